@@ -14,16 +14,17 @@ import (
 	"ostor/internal/iam/entity"
 )
 
-// The pages below /account show and change the user's own account. The operator has the same
-// pages below /admin/accounts/ID. Package iam makes every decision. A page asks it for the IAM
-// action that would return the same facts.
+// The pages below /account show and change the user's own account. The operator has the same pages
+// below /admin/accounts/ID. Package iam makes every decision about access. To read something, a
+// page names the action of the IAM API that would return the same facts, and package iam checks
+// that action.
 
 // accountID is the account that a page is about.
 type accountID string
 
 const ownAccount accountID = ""
 
-// in returns the account of the request.
+// in returns the account that the request is about.
 func (req *request) in() accountID {
 	if req.account == nil {
 		return ownAccount
@@ -31,7 +32,8 @@ func (req *request) in() accountID {
 	return accountID(req.account.ID)
 }
 
-// url returns a page of the account. The page "" is the operator's overview.
+// url returns the URL of a page of the account. The page "" is the account's overview, which only
+// the operator has.
 func (a accountID) url(page string) string {
 	if a == ownAccount {
 		return "./account/" + page
@@ -39,7 +41,7 @@ func (a accountID) url(page string) string {
 	return strings.TrimSuffix(accountsURL+"/"+string(a)+"/"+page, "/")
 }
 
-// pages returns the links to the lists of the account.
+// pages returns the links to the account's lists of users, groups, roles and policies.
 func (a accountID) pages() (items []navItem) {
 	for _, kind := range listedKinds {
 		items = append(items, a.kind(kind).link())
@@ -49,7 +51,8 @@ func (a accountID) pages() (items []navItem) {
 
 var listedKinds = []entity.Kind{entity.User, entity.Group, entity.Role, entity.Policy}
 
-// inNamedAccount returns the handler of a route for the account that the path names.
+// inNamedAccount wraps the handler of a route below /admin/accounts/{account}. The wrapper looks up
+// that account and stores it in the request.
 func inNamedAccount(h func(*request) error) func(*request) error {
 	return func(req *request) error {
 		var root admin.User
@@ -64,17 +67,19 @@ func inNamedAccount(h func(*request) error) func(*request) error {
 	}
 }
 
-// selfService is the part of a gateway that these pages need.
+// selfService is the method of a gateway that runs IAM transactions in the user's own account.
 type selfService interface {
 	AsCustomer(incoming *http.Request, who s3.Credential, f func(*iam.Tx) error) error
 }
 
-// administration is the part of a gateway that these pages need in other accounts.
+// administration is the method of a gateway that runs an administrator's IAM transactions in any
+// account.
 type administration interface {
 	AsAdministrator(incoming *http.Request, who s3.Credential, account entity.ID, f func(*iam.Tx) error) error
 }
 
-// inAccount runs a transaction with the rights of the user. f must not call the gateway.
+// inAccount runs f as an IAM transaction with the rights of the user, and words its errors for
+// people. f must not call the gateway.
 func (req *request) inAccount(f func(*iam.Tx) error) error {
 	g, ok := req.Gateway.(selfService)
 	if !ok {
@@ -87,6 +92,8 @@ func (req *request) inAccount(f func(*iam.Tx) error) error {
 	return errors.Join(accountProblem(err), err)
 }
 
+// transact runs f in the account that the page is about: as a customer in the user's own account,
+// and as an administrator in an account that the path names.
 func (req *request) transact(g selfService, f func(*iam.Tx) error) error {
 	if req.account == nil {
 		return g.AsCustomer(req.r, req.who, f)
@@ -106,7 +113,8 @@ func (req *request) transact(g selfService, f func(*iam.Tx) error) error {
 func accountProblem(err error) *problem {
 	p := *problemOf(err)
 	switch {
-	case p.Status >= http.StatusInternalServerError: // its text is for the operator
+	case p.Status >= http.StatusInternalServerError:
+		// The text of an internal error is meant for the operator, so customers do not get it.
 		p.Title = "The account cannot be reached"
 		p.Detail = "Try again in a moment"
 	case errors.Is(err, fault.TooLarge):
@@ -118,7 +126,8 @@ func accountProblem(err error) *problem {
 	return &p
 }
 
-// changeIAM makes a change, and leads to a page with a text about the result.
+// changeIAM runs f as an IAM transaction, and then redirects to the page back, which shows text as
+// a notice.
 func (req *request) changeIAM(back, text string, f func(*iam.Tx) error) error {
 	if err := req.inAccount(f); err != nil {
 		return err
@@ -126,8 +135,9 @@ func (req *request) changeIAM(back, text string, f func(*iam.Tx) error) error {
 	return req.done(back, text)
 }
 
-// showRefusal explains why the user may not see a page, and returns other errors. Unlike an
-// error it shows the result of the last change: some users may change what they may not see.
+// showRefusal shows a page that explains a denied access. It returns any other error unchanged.
+// Unlike the usual error page, this one includes the notice about the last change, because some
+// users may change what they may not see.
 func (req *request) showRefusal(section string, err error) error {
 	if !errors.Is(err, fault.Denied) || req.isPart() {
 		return err
@@ -137,16 +147,17 @@ func (req *request) showRefusal(section string, err error) error {
 	return req.show("problem", section, section, &p)
 }
 
-// reader collects the parts of a page, of which the user may be allowed only some.
+// reader collects the parts of an account's page. The user may be allowed to see only some of them.
 type reader struct {
 	*iam.Tx
 	in      accountID
 	failed  error // the first error other than a refusal
 	refused error // the first refusal
-	shown   bool  // a part is allowed
+	shown   bool  // the user may see at least one part
 }
 
-// readAccount calls f, and fails if a part has failed or if all parts were refused.
+// readAccount lets f read the parts of a page in one transaction. It fails if reading a part has
+// failed, or if the user may see none of the parts.
 func (req *request) readAccount(f func(*reader)) error {
 	return req.inAccount(func(t *iam.Tx) error {
 		r := &reader{Tx: t, in: req.in()}
@@ -158,7 +169,7 @@ func (req *request) readAccount(f func(*reader)) error {
 	})
 }
 
-// ok notes an error, and reports whether there is none.
+// ok reports whether err is nil. It remembers the first refusal and the first other error.
 func (r *reader) ok(err error) bool {
 	first := &r.failed
 	if errors.Is(err, fault.Denied) {
@@ -173,10 +184,11 @@ func (r *reader) ok(err error) bool {
 // listPart is a list on a page.
 type listPart[T any] struct {
 	Items []T
-	Needs string // the action that the user lacks to see it
+	Needs string // the IAM action that the user lacks to see the list; "" = none
 }
 
-// readPart returns what an action shows of an entity.
+// readPart reads an entity with an IAM action, and returns the list that items takes from the
+// entity. If the entity cannot be read, the result names the action instead.
 func readPart[T any](r *reader, action string, of entity.Ref, items func(*entity.Entity) []T) listPart[T] {
 	if e := r.get(action, of); e != nil {
 		return listPart[T]{Items: items(e)}
@@ -184,25 +196,27 @@ func readPart[T any](r *reader, action string, of entity.Ref, items func(*entity
 	return listPart[T]{Needs: action}
 }
 
-// get returns an entity, or nil.
+// get reads an entity with an IAM action. It returns nil if that fails or is refused.
 func (r *reader) get(action string, ref entity.Ref) *entity.Entity {
 	e, err := r.Get(action, ref)
-	r.shown = r.ok(err) || r.shown
+	if r.ok(err) {
+		r.shown = true
+	}
 	return e
 }
 
-// links returns the names of entities, in the order of entity.Fold.
+// links returns links to the entities with these ids, sorted by name as entity.Fold spells it.
 func (r *reader) links(ids ...entity.ID) []entityLink {
 	all, err := r.Resolve(ids...)
 	r.ok(err)
 	return r.in.links(all)
 }
 
-// picker offers the names for a field.
+// picker has the names that a form field offers for selection.
 type picker struct {
 	Options []pickerOption
-	BuiltIn []pickerOption // policies
-	Partial bool           // there may be others, so the user can type a name
+	BuiltIn []pickerOption // the built-in policies, if the field selects a policy
+	Partial bool           // there may be more names than options, so the user can type one
 }
 
 type pickerOption struct{ Value, Text string }
@@ -225,6 +239,7 @@ func (req *request) accountBuckets() picker {
 	return p
 }
 
+// picker offers the names of the account's entities of one kind.
 func (r *reader) picker(k entity.Kind) picker {
 	all, more, err := r.List(k, iam.Query{Limit: maxOptions})
 	if k == entity.Policy {
@@ -232,7 +247,8 @@ func (r *reader) picker(k entity.Kind) picker {
 	}
 	p := picker{Partial: !r.ok(err) || more}
 	for _, l := range r.in.links(all) {
-		if o := (pickerOption{l.Value(), l.Name}); l.BuiltIn {
+		o := pickerOption{l.Value(), l.Name}
+		if l.BuiltIn {
 			p.BuiltIn = append(p.BuiltIn, o)
 		} else {
 			p.Options = append(p.Options, o)
@@ -266,31 +282,33 @@ func (a accountID) kind(kind entity.Kind) entityKind {
 	return k
 }
 
-// List returns the URL of the list of this kind.
+// List returns the URL of the page that lists the entities of this kind.
 func (k entityKind) List() string { return k.In.url(strings.ToLower(k.Title)) }
 
 func (k entityKind) link() navItem { return navItem{Icon: k.Icon, Text: k.Title, URL: k.List()} }
 
-// Page returns the URL of one entity, without its name.
+// Page returns the URL of the page for a single entity of this kind. The caller adds the name.
 func (k entityKind) Page() string { return k.In.url(k.Noun) }
 
-// ofKind returns the handler of a route for one kind.
+// ofKind returns a route's handler that calls h with the entity kind k.
 func ofKind(k entity.Kind, h func(*request, entityKind) error) func(*request) error {
 	return func(req *request) error { return h(req, req.in().kind(k)) }
 }
 
-// ofNamed returns the handler of a route for the entity that the query names.
+// ofNamed returns a route's handler that calls h with the entity that the query parameter "name"
+// identifies.
 func ofNamed(k entity.Kind, h func(*request, entityLink) error) func(*request) error {
 	return func(req *request) error {
 		l := req.parseLink(k, req.r.URL.Query().Get("name"))
-		if l.Name == "" { // package iam would take it for the user
+		// Package iam would take an empty name to mean the signed-in user.
+		if l.Name == "" {
 			return req.noPage()
 		}
 		return h(req, l)
 	}
 }
 
-// entityLink names an entity on a page.
+// entityLink identifies a user, group, role or policy, so that a page can link to it.
 type entityLink struct {
 	entity.Ref
 	In accountID
@@ -300,7 +318,7 @@ type entityLink struct {
 // colon.
 const builtInPrefix = "aws:"
 
-// parseLink reads an [entityLink.Value].
+// parseLink is the inverse of [entityLink.Value].
 func (req *request) parseLink(k entity.Kind, value string) entityLink {
 	l := entityLink{k.Named(strings.TrimSpace(value)), req.in()}
 	if k == entity.Policy {
@@ -316,7 +334,7 @@ func (a accountID) links(all []*entity.Entity) (links []entityLink) {
 	return links
 }
 
-// Value stands for the entity in forms and URLs.
+// Value returns the text that identifies the entity in forms and URLs.
 func (l entityLink) Value() string {
 	if l.BuiltIn {
 		return builtInPrefix + l.Name
@@ -327,8 +345,8 @@ func (l entityLink) Value() string {
 // Of returns the kind of the entity.
 func (l entityLink) Of() entityKind { return l.In.kind(l.Kind) }
 
-// URL returns the page of the entity, with more parameters. The name is in the query, because it
-// may be "..".
+// URL returns the URL of the entity's page, with further query parameters. The entity's name is in
+// the query, because it may be "..", which browsers remove from a path.
 func (l entityLink) URL(params ...string) string {
 	return withParams(l.Of().Page(), append([]string{"name", l.Value()}, params...)...)
 }
@@ -340,9 +358,10 @@ type entitiesPage struct {
 	Find, Next   string
 	Count, Limit int64
 
-	Policies picker // for a new user
-	Trust    string // for a new role
-	Buckets  picker // for a new policy
+	// These fields fill the form that creates an entity.
+	Policies picker // the policies that a new user can get
+	Trust    string // the suggested trust policy of a new role
+	Buckets  picker // the buckets that a new policy can cover
 }
 
 const entityRows = 100
@@ -355,7 +374,9 @@ func (req *request) listEntities(k entityKind) error {
 	q := req.r.URL.Query()
 	p := &entitiesPage{entityKind: k, Find: strings.TrimSpace(q.Get("find"))}
 	err := req.readAccount(func(r *reader) {
-		r.shown = true // without the list, the user can still create one or open one by name
+		// Show the page even if the user may not list. They can still create an entity, or open one
+		// by its name.
+		r.shown = true
 		p.read(r, q.Get("after"))
 		if k.Kind == entity.User && !req.isPart() {
 			p.Policies = r.picker(entity.Policy)
@@ -375,6 +396,8 @@ func (req *request) listEntities(k entityKind) error {
 	return req.show("account-list", k.Title, k.Title, p)
 }
 
+// read fills in the rows that follow the name after. The built-in policies come at the end of the
+// last page.
 func (p *entitiesPage) read(r *reader, after string) {
 	rows, more, err := r.List(p.Kind, iam.Query{After: after, Contains: p.Find, Limit: entityRows})
 	if !r.ok(err) {
@@ -397,12 +420,12 @@ func (p *entitiesPage) read(r *reader, after string) {
 	p.Limit = int64(limit)
 }
 
-// Link returns the link of a row.
+// Link returns the link to the entity of a row.
 func (p *entitiesPage) Link(e *entity.Entity) entityLink { return entityLink{e.Ref(), p.In} }
 
 func nameHas(name, text string) bool { return strings.Contains(entity.Fold(name), entity.Fold(text)) }
 
-// identitiesPart has some of the users of a group, or of the entities that have a policy.
+// identitiesPart is one page of the members of a group, or of the identities that have a policy.
 type identitiesPart struct {
 	listPart[entityLink]
 	Of         entityLink
@@ -410,6 +433,8 @@ type identitiesPart struct {
 	Find, Next string
 }
 
+// readIdentities reads the members of a group, or the identities that have a policy attached or as
+// their boundary. The query parameters "find" and "after" select the rows.
 func (req *request) readIdentities(r *reader, action string, of entityLink) identitiesPart {
 	q := req.r.URL.Query()
 	p := identitiesPart{Of: of, Find: strings.TrimSpace(q.Get("find"))}
@@ -418,18 +443,22 @@ func (req *request) readIdentities(r *reader, action string, of entityLink) iden
 		r.ok(err)
 		all := slices.Compact(r.links(slices.Concat(rights, boundary)...))
 		p.Count = int64(len(all))
+
 		after := q.Get("after")
 		last := ""
 		for _, l := range all {
-			switch name := entity.Fold(l.Name); {
-			case name <= after || !nameHas(name, p.Find):
-			case len(rows) >= entityRows && name != last: // a user and a group may have one name
+			name := entity.Fold(l.Name)
+			if name <= after || !nameHas(name, p.Find) {
+				continue
+			}
+			// A user and a group may have the same name. They must be on the same page, because the
+			// next page begins after that name.
+			if len(rows) >= entityRows && name != last {
 				p.Next = of.URL("find", p.Find, "after", last)
 				return rows
-			default:
-				rows = append(rows, l)
-				last = name
 			}
+			rows = append(rows, l)
+			last = name
 		}
 		return rows
 	})

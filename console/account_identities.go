@@ -6,7 +6,8 @@ import (
 	"ostor/internal/iam/entity"
 )
 
-// createUser makes a user with a first policy and key, or nothing at all.
+// createUser creates a user, with a first policy and a key if the form asks for them. If one step
+// fails, nothing is created.
 func (req *request) createUser(k entityKind) error {
 	if err := req.readForm(); err != nil {
 		return err
@@ -14,8 +15,11 @@ func (req *request) createUser(k entityKind) error {
 	l := req.parseLink(k.Kind, req.field("name"))
 	wanted := req.chosenKey()
 	if wanted.AccessKey == "" && wanted.Secret != "" {
-		wanted.AccessKey = l.Name // as in mc admin user add: they sign in with name and password
+		// As with mc admin user add, the user then signs in with their name and a password.
+		wanted.AccessKey = l.Name
 	}
+	needsKey := req.field("with-key") != "" || wanted.AccessKey != ""
+
 	var key entity.Key
 	err := req.inAccount(func(t *iam.Tx) error {
 		_, err := t.Create(iam.New{Kind: l.Kind, Name: l.Name})
@@ -25,7 +29,7 @@ func (req *request) createUser(k entityKind) error {
 		if err == nil && req.field("own-keys") != "" {
 			err = t.SetOwnKeys(l.Name, true)
 		}
-		if err == nil && (req.field("with-key") != "" || wanted.AccessKey != "") {
+		if err == nil && needsKey {
 			key, err = t.CreateKey(l.Name, wanted)
 		}
 		return err
@@ -54,25 +58,25 @@ func (req *request) createEntity(k entityKind) error {
 // identityPage is the page of something that has policies: a user, a group or a role.
 type identityPage struct {
 	entityLink
-	Entity   *entity.Entity // nil without GetUser, GetGroup or GetRole
+	Entity   *entity.Entity // nil if the user may not call GetUser, GetGroup or GetRole
 	Attached listPart[entityLink]
 	Inline   listPart[entity.Inline]
-	Boundary []entityLink // at most one
-	Self     bool         // the user
+	Boundary []entityLink // the permissions boundary: at most one policy
+	Self     bool         // the page shows the signed-in user
 
-	// Of a user.
+	// Only a user has keys and groups.
 	Keys   keysPart
 	Groups listPart[entityLink]
 
-	Users identitiesPart // of a group
-	Trust string         // of a role
+	Users identitiesPart // the members of a group
+	Trust string         // the trust policy of a role
 
 	Policies, Buckets picker
-	Others            picker // groups for a user, users for a group
+	Others            picker // the groups that a user can join, or the users that a group can get
 }
 
-// MayDisable reports whether the page offers Disable. The operator can lock a user whom the account
-// has disabled, but not themselves.
+// MayDisable reports whether the page offers the button Disable. An operator gets it even for a
+// user whom the account has already disabled, but never for themselves.
 func (p *identityPage) MayDisable() bool {
 	switch {
 	case p.Entity == nil:
@@ -100,10 +104,12 @@ func (req *request) showIdentity(l entityLink) error {
 	if req.account != nil && p.Entity != nil && p.Kind.IsPrincipal() {
 		req.shownUser = p.Entity.ID.String()
 	}
-	p.Buckets, p.Self = req.accountBuckets(), p.Entity != nil && idText(uint64(p.Entity.ID)) == req.self()
+	p.Buckets = req.accountBuckets()
+	p.Self = p.Entity != nil && idText(uint64(p.Entity.ID)) == req.self()
 	return req.show("account-identity", l.Of().Title, l.Name, p)
 }
 
+// readIdentity fills in those parts of an identity's page that the user may see.
 func (req *request) readIdentity(r *reader, p *identityPage) {
 	noun := p.Kind.Noun()
 	p.Entity = r.get("Get"+noun, p.Ref)
@@ -123,7 +129,7 @@ func (req *request) readIdentity(r *reader, p *identityPage) {
 		p.Others = r.picker(entity.Group)
 		p.Groups = readPart(r, "ListGroupsForUser", p.Ref,
 			func(e *entity.Entity) []entityLink { return r.links(e.Groups...) })
-	case p.Entity != nil:
+	case p.Entity != nil: // a role
 		trust, err := r.Trust(p.Entity)
 		r.ok(err)
 		p.Trust = indented(trust)
@@ -137,11 +143,14 @@ func (req *request) changeIdentity(l entityLink) error {
 	}
 	change := func(text string, f func(*iam.Tx) error) error { return req.changeIAM(l.URL(), text, f) }
 	attached := req.parseLink(entity.Policy, req.field("attached")).Ref
+	// On a user's page the field "other" names a group, and on a group's page a user.
 	user := l.Name
 	group := req.field("other")
 	if l.Kind == entity.Group {
 		user, group = group, user
 	}
+
+	// Users, groups and roles share these changes.
 	switch do := req.field("do"); do {
 	case "delete":
 		return req.deleteEntity(l)
@@ -163,6 +172,8 @@ func (req *request) changeIdentity(l entityLink) error {
 	case "delete-inline":
 		return change("Policy deleted.", func(t *iam.Tx) error { return t.DeleteInline(l.Ref, req.field("name")) })
 	}
+
+	// Roles have no further changes. Only users have keys.
 	switch do := req.field("do"); {
 	case l.Kind == entity.Role:
 		return errOldPage
@@ -178,11 +189,12 @@ func (req *request) changeIdentity(l entityLink) error {
 	return req.changeKeys(keysOfUser(l))
 }
 
-// Locks reports whether Disable is the operator's lock. Groups have none.
+// Locks reports whether the button Disable sets the operator's lock, which the account cannot lift.
+// That is so on the operator's pages, except for groups, which have no lock.
 func (l entityLink) Locks() bool { return l.In != ownAccount && l.Kind != entity.Group }
 
-// setLocked disables or enables a user or role through the management API. What package iam
-// disables, the account could enable again.
+// setLocked disables or enables a user or role as the operator. It uses the management API, because
+// the account could enable again what package iam has disabled.
 func (req *request) setLocked(l entityLink, do string) error {
 	var e *entity.Entity
 	if err := req.readAccount(func(r *reader) { e = r.get("Get"+l.Kind.Noun(), l.Ref) }); err != nil {

@@ -12,9 +12,9 @@ import (
 	"ostor/internal/iam/entity"
 )
 
-// keyOwner is a user with the page that shows their keys.
+// keyOwner names a user who has access keys, and the page that shows those keys.
 type keyOwner struct {
-	user         string // "" = the user
+	user         string // "" = the signed-in user
 	section, url string
 }
 
@@ -31,7 +31,7 @@ type keysPage struct {
 	System   bool // unrestricted keys can administer the store
 }
 
-// keysPart has the keys of a user.
+// keysPart is the list of a user's access keys on a page.
 type keysPart struct {
 	listPart[keyRow]
 	Spent    int64 // how many keys removeExpired would remove
@@ -40,9 +40,9 @@ type keysPart struct {
 
 type keyRow struct {
 	entity.Key
-	LastUse *time.Time // nil = the user may not see it; zero = never
+	LastUse *time.Time // nil = the user may not see the last use; zero = never used
 	Expired bool
-	Current bool // the user has signed in with it
+	Current bool // the user has signed in with this key
 }
 
 func (req *request) showOwnKeys() error {
@@ -92,7 +92,8 @@ func (req *request) hasExpired(k entity.Key) bool {
 	return !k.Expires.IsZero() && !req.Clock().Before(k.Expires)
 }
 
-// isSpent reports whether a key only takes room, and everybody who manages keys can remove it.
+// isSpent reports whether a key is an expired application key that is not locked. Such a key only
+// counts against the limit, and everybody who manages keys can remove it.
 func (req *request) isSpent(k entity.Key) bool {
 	return req.hasExpired(k) && k.Application && !k.Locked
 }
@@ -156,6 +157,8 @@ func (req *request) createApplicationKey(h keyOwner) error {
 	return req.createKey(h, wanted, s.path())
 }
 
+// createKey creates an access key and shows it. path is the bucket and folder that the sample
+// commands list, or "" for the list of buckets.
 func (req *request) createKey(h keyOwner, wanted entity.Key, path string) error {
 	var made entity.Key
 	err := req.inAccount(func(t *iam.Tx) (err error) {

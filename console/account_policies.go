@@ -12,13 +12,13 @@ import (
 // editorPage edits an inline policy, or a managed policy that does not exist yet.
 type editorPage struct {
 	Section  entityKind
-	Identity string // of an inline policy
-	URL      string // takes the form, and is the way back
+	Identity string // the user, group or role that has the inline policy
+	URL      string // receives the form, and is the page to go back to
 	Name     string // "" = a new policy
 	Policy   policyPart
 }
 
-// showDraft opens the editor with the policy of the scope in the form.
+// showDraft opens the editor with a policy for the bucket, folder and access that the form names.
 func (req *request) showDraft(p *editorPage) error {
 	s, err := req.readScope()
 	if err != nil {
@@ -65,7 +65,8 @@ func (req *request) showInline(of entityLink, name string) error {
 			customerPolicy(indented(iam.Enforced(inline.Document)))})
 }
 
-// putInline stores the inline policy in the form. A new one does not replace another.
+// putInline stores the inline policy from the form. If isNew is set, it refuses to replace a policy
+// of the same name.
 func (req *request) putInline(t *iam.Tx, of entity.Ref, isNew bool) error {
 	e, err := t.Get("Put"+of.Kind.Noun()+"Policy", of)
 	if err != nil {
@@ -95,11 +96,11 @@ func (req *request) createManaged(k entityKind) error {
 // managedPage is the page of a managed policy.
 type managedPage struct {
 	entityLink
-	Entity     *entity.Entity // nil without GetPolicy
-	Policy     policyPart     // has no text without GetPolicyVersion
+	Entity     *entity.Entity // nil if the user may not call GetPolicy
+	Policy     policyPart     // empty if the user may not call GetPolicyVersion
 	Versions   listPart[entity.Version]
-	Default    int
-	Dropped    int // the version that makes room for the next one; 0 = there is room
+	Default    int // the number of the version in use
+	Dropped    int // the version that saving must delete to make room; 0 = there is room
 	Identities identitiesPart
 }
 
@@ -135,7 +136,8 @@ func (req *request) changeManaged(l entityLink) error {
 	if err := req.readForm(); err != nil {
 		return err
 	}
-	version, _ := strconv.Atoi(req.field("version")) // no version has the number 0
+	// A missing or invalid number gives 0, which no version has.
+	version, _ := strconv.Atoi(req.field("version"))
 	switch req.field("do") {
 	case "delete":
 		return req.deleteEntity(l)
@@ -147,7 +149,9 @@ func (req *request) changeManaged(l entityLink) error {
 			func(t *iam.Tx) error { return t.DeleteVersion(l.Ref, version) })
 	case "save":
 		return req.changeIAM(l.URL(), "Policy saved.", func(t *iam.Tx) error {
-			if version != 0 { // the user has agreed to drop it
+			// The policy has all the versions that it can keep, and the user has agreed to drop
+			// this one.
+			if version != 0 {
 				if err := t.DeleteVersion(l.Ref, version); err != nil {
 					return err
 				}

@@ -10,9 +10,9 @@ import (
 	"ostor/internal/iam/scopepolicy"
 )
 
-// scope is the access that people can give without writing a policy.
+// scope describes access by bucket, folder and level, so that people need not write a policy.
 type scope struct {
-	bucket string // "" = all
+	bucket string // "" = all buckets
 	folder string // "" = the whole bucket; otherwise it ends with a slash
 	level  accessLevel
 }
@@ -25,9 +25,11 @@ const (
 	unrestricted accessLevel = "all" // a key without a policy
 )
 
-const maxFolder = 1023 // bytes of an object's key, without the slash
+// maxFolder is the longest key of an object in bytes, less one for the folder's final slash.
+const maxFolder = 1023
 
-// readScope reads the fields of the template "scope". It never returns more than they say.
+// readScope reads the form fields of the template "scope". The result never allows more than the
+// fields say: unclear input is refused.
 func (req *request) readScope() (scope, error) {
 	s := scope{req.field("bucket"), req.r.PostForm.Get("folder"), accessLevel(req.field("access"))}
 	switch {
@@ -65,7 +67,8 @@ func (s scope) policy() string {
 	return scopepolicy.ConsoleRead.Policy(path)
 }
 
-// summary says in some words what the policy of a key allows, if it is exactly a scope's policy.
+// summary describes the policy of a key in a few words. A policy that is not exactly that of a
+// scope is a "Custom policy".
 func summary(doc string) string {
 	verb := "Read "
 	paths := scopepolicy.ConsoleRead.Paths(doc)
@@ -95,6 +98,7 @@ func (s scope) path() string {
 // bucketButtons is how many buckets a form offers with one click each.
 const bucketButtons = 12
 
+// bucketPicker offers the buckets of the signed-in user.
 func (req *request) bucketPicker() picker {
 	out, err := req.s3().ListBuckets(req.r.Context(), "", "", maxOptions)
 	if err != nil { // some users may not list buckets

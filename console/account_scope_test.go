@@ -6,8 +6,9 @@ import (
 	"testing"
 )
 
-// TestScopesOfRelease compares with the policies that the console of 0.3.0 gives to keys, one in
-// each line. New keys must not get more, and the keys that exist must keep their summary.
+// TestScopesOfRelease checks that scopes give keys the same policies as in release 0.3.0. New keys
+// must not get more rights, and existing keys must keep their summary. The test data has one policy
+// in each line.
 func TestScopesOfRelease(t *testing.T) {
 	t.Parallel()
 	b, err := os.ReadFile("testdata/scopes-0.3.0.txt")

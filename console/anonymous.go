@@ -13,10 +13,11 @@ import (
 // anonymousPart is the form for anonymous access in the settings of a bucket.
 type anonymousPart struct {
 	Rules   []anonymousRule
-	Others  bool // the policy has statements about everybody that are no rules
+	Others  bool // the policy has other statements about everybody, which the form cannot show
 	Blocked bool // Block Public Access overrides the rules
 }
 
+// readAnonymous fills in the form for anonymous access from doc, the policy of the bucket.
 func (req *request) readAnonymous(p *anonymousPart, doc string) error {
 	policy, err := parseBucketPolicy(req.bucket(), doc)
 	if err != nil {
@@ -24,8 +25,11 @@ func (req *request) readAnonymous(p *anonymousPart, doc string) error {
 	}
 	p.Rules = policy.rules()
 	p.Others = policy.hasOthers()
-	// The block may also be one of the whole account, which only the gateway knows.
-	p.Blocked = p.Blocked || len(p.Rules) > 0 && req.accessOf(req.r.Context(), req.bucket()).Text == "private"
+	// Block Public Access may also be set for the whole account, which only the gateway knows. A
+	// bucket that has rules and is private all the same must be blocked.
+	if !p.Blocked && len(p.Rules) > 0 {
+		p.Blocked = req.accessOf(req.r.Context(), req.bucket()).Text == "private"
+	}
 	return nil
 }
 
@@ -47,7 +51,8 @@ func (req *request) addAnonymous(bucket string) (string, error) {
 	})
 }
 
-const maxPrefix = 1024 // bytes of an object's key
+// maxPrefix is the length in bytes of the longest key that an object can have.
+const maxPrefix = 1024
 
 func (req *request) removeAnonymous(bucket string) (string, error) {
 	return "Rule removed.", req.changeAnonymous(bucket, func(p *bucketPolicy) error {
@@ -58,7 +63,8 @@ func (req *request) removeAnonymous(bucket string) (string, error) {
 	})
 }
 
-// clearAnonymous works under Block Public Access too, which refuses a policy in which a rule stays.
+// clearAnonymous removes all rules for anonymous access at once. Unlike removing them one by one,
+// this works under Block Public Access, which refuses a policy that still has such a rule.
 func (req *request) clearAnonymous(bucket string) (string, error) {
 	return "Rules removed.", req.changeAnonymous(bucket, func(p *bucketPolicy) error {
 		p.drop(func(grant) bool { return true })
@@ -66,7 +72,8 @@ func (req *request) clearAnonymous(bucket string) (string, error) {
 	})
 }
 
-// changeAnonymous reads the policy of a bucket, and stores it as f has changed it.
+// changeAnonymous reads the policy of a bucket, lets f change it, and stores the result. It deletes
+// a policy that has no statements left.
 func (req *request) changeAnonymous(bucket string, f func(*bucketPolicy) error) error {
 	ctx := req.r.Context()
 	doc, err := req.s3().GetBucketPolicy(ctx, bucket)

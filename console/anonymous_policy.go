@@ -11,16 +11,25 @@ import (
 	"ostor/internal/iam/scopepolicy"
 )
 
-// A rule for anonymous access is some statements in the policy of a bucket. They are those of
-// mc anonymous set, so that each side understands the other's rules. mc merges statements, so this
-// file takes them apart into grants. A change adds and drops single grants: a statement that loses
-// none keeps its text, and a rule that somebody has written by hand gains nothing.
+// A rule for anonymous access consists of several statements in the policy of a bucket. The console
+// writes the same statements as mc anonymous set, so each of the two understands the rules of the
+// other.
+//
+// mc merges the statements of different rules, so this file takes statements apart into grants. A
+// change adds and drops single grants. A statement that loses no grant keeps its text, and a rule
+// that somebody has written by hand gains no rights.
 
 // grant is one action that a statement allows to everybody.
 type grant struct {
-	action   string
-	pattern  string // of the keys, as in a resource; "" = the action is about the whole bucket
-	operator string // of the condition on s3:prefix, for listObjects; "" = none
+	action string
+
+	// pattern selects keys, as the end of a resource's ARN does. It is "" for an action on the
+	// whole bucket.
+	pattern string
+
+	// operator is the operator of the condition on s3:prefix. It is "" if there is no condition.
+	// Only listObjects can have one.
+	operator string
 }
 
 const (
@@ -31,11 +40,13 @@ const (
 	getLocation = "s3:GetBucketLocation"
 
 	prefixKey = "s3:prefix"
-	// exactPrefix is the only operator that mc removes with its rule. With likePrefix, which newer
-	// versions of mc write, the names would stay public after mc anonymous set none.
+	// The console writes conditions with exactPrefix, because mc removes only those together with
+	// their rule. Newer versions of mc write likePrefix, but with it the names would stay public
+	// after mc anonymous set none.
 	exactPrefix, likePrefix = "StringEquals", "StringLike"
 
-	// variablesVersion is the version of the language in which ${*} stands for an asterisk.
+	// variablesVersion is the version of the policy language in which ${*} stands for a literal
+	// asterisk.
 	variablesVersion = `"2012-10-17"`
 )
 
@@ -50,7 +61,7 @@ type bucketPolicy struct {
 
 type policyStatement struct {
 	text   json.RawMessage
-	grants []grant // nil = it is no part of a rule
+	grants []grant // nil if the statement is not part of a rule for anonymous access
 }
 
 // parseBucketPolicy reads a valid policy, or "" for none.
@@ -61,7 +72,8 @@ func parseBucketPolicy(bucket, doc string) (*bucketPolicy, error) {
 		return nil, err
 	}
 	var texts []json.RawMessage
-	if json.Unmarshal(p.fields["Statement"], &texts) != nil { // a single one needs no array
+	// A policy with a single statement may have it without an array.
+	if json.Unmarshal(p.fields["Statement"], &texts) != nil {
 		texts = []json.RawMessage{p.fields["Statement"]}
 	}
 	for _, text := range texts {
@@ -81,7 +93,8 @@ type plainStatement struct {
 
 const everybodyPrincipal = `{"AWS":["*"]}`
 
-// grantsOf returns nil unless its grants say all that a statement says.
+// grantsOf takes a statement apart into grants. It returns nil if grants cannot express everything
+// that the statement says.
 func (p *bucketPolicy) grantsOf(text json.RawMessage) (all []grant) {
 	var s plainStatement
 	d := json.NewDecoder(bytes.NewReader(text))
@@ -94,11 +107,13 @@ func (p *bucketPolicy) grantsOf(text json.RawMessage) (all []grant) {
 	}
 	for _, resource := range s.Resource {
 		pattern, isObjects := strings.CutPrefix(resource, s3ARN+p.bucket+"/")
-		if isObjects && pattern == "" || !isObjects && resource != s3ARN+p.bucket {
+		isBucket := resource == s3ARN+p.bucket
+		hasPattern := isObjects && pattern != ""
+		if !isBucket && !hasPattern {
 			return nil
 		}
 		for _, action := range s.Action {
-			// An action does nothing on a resource of the other kind.
+			// An action on objects has no effect if the resource is the bucket, and the reverse.
 			switch {
 			case action == getObject || slices.Contains(uploadActions, action):
 				if isObjects {
@@ -106,9 +121,9 @@ func (p *bucketPolicy) grantsOf(text json.RawMessage) (all []grant) {
 				}
 			case action != listObjects && action != listUploads && action != getLocation:
 				return nil
-			case !isObjects && action == listObjects:
+			case isBucket && action == listObjects:
 				all = append(all, grant{action: action, pattern: "*"})
-			case !isObjects:
+			case isBucket:
 				all = append(all, grant{action: action})
 			}
 		}
@@ -123,12 +138,14 @@ func isEverybody(principal json.RawMessage) bool {
 
 // listGrantsOf is grantsOf for a statement with a condition.
 func (p *bucketPolicy) listGrantsOf(s *plainStatement) (all []grant) {
-	if !slices.Equal(s.Action, oneOrMore{listObjects}) || !slices.Equal(s.Resource, oneOrMore{s3ARN + p.bucket}) ||
-		len(s.Condition) > 1 {
+	onlyListsBucket := slices.Equal(s.Action, oneOrMore{listObjects}) &&
+		slices.Equal(s.Resource, oneOrMore{s3ARN + p.bucket})
+	if !onlyListsBucket || len(s.Condition) > 1 {
 		return nil
 	}
 	for operator, keys := range s.Condition {
-		if len(keys) > 1 || operator != exactPrefix && operator != likePrefix {
+		isKnownOperator := operator == exactPrefix || operator == likePrefix
+		if len(keys) > 1 || !isKnownOperator {
 			return nil
 		}
 		for _, value := range keys[prefixKey] {
@@ -141,7 +158,8 @@ func (p *bucketPolicy) listGrantsOf(s *plainStatement) (all []grant) {
 	return all
 }
 
-// add appends the statements for the grants that the policy lacks: one for each resource.
+// add appends statements for those grants that the policy lacks. Grants on the same resource share
+// a statement. Each grant to list objects gets its own, because it may have a condition.
 func (p *bucketPolicy) add(grants ...grant) {
 	statements := map[grant]*plainStatement{}
 	var order []grant
@@ -149,21 +167,21 @@ func (p *bucketPolicy) add(grants ...grant) {
 		if slices.Contains(p.grants(), g) {
 			continue
 		}
-		s := p.statementFor(g)
-		same := grant{pattern: g.pattern}
+		group := grant{pattern: g.pattern}
 		if g.action == listObjects {
-			same = g
+			group = g
 		}
-		if statements[same] == nil {
-			statements[same] = s
-			order = append(order, same)
+		if statements[group] == nil {
+			statements[group] = p.statementFor(g)
+			order = append(order, group)
 		}
-		statements[same].Action = append(statements[same].Action, g.action)
+		statements[group].Action = append(statements[group].Action, g.action)
 	}
-	for _, same := range order {
-		text, err := json.Marshal(statements[same])
+
+	for _, group := range order {
+		text, err := json.Marshal(statements[group])
 		if err != nil {
-			panic(err) // it has only strings
+			panic(err) // cannot happen: a statement consists of strings
 		}
 		p.statements = append(p.statements, policyStatement{text, p.grantsOf(text)})
 	}
@@ -191,25 +209,29 @@ func (p *bucketPolicy) grants() (all []grant) {
 	return all
 }
 
-// drop removes grants, and reports whether there were any.
-func (p *bucketPolicy) drop(goes func(grant) bool) (found bool) {
-	var kept []grant // of the statements that lose some
+// drop removes the grants that matches selects, and reports whether there were any. It deletes each
+// statement that has such a grant, and then adds the other grants of those statements again.
+func (p *bucketPolicy) drop(matches func(grant) bool) (found bool) {
+	var kept []grant
 	p.statements = slices.DeleteFunc(p.statements, func(s policyStatement) bool {
-		if !slices.ContainsFunc(s.grants, goes) {
+		if !slices.ContainsFunc(s.grants, matches) {
 			return false
 		}
 		found = true
-		kept = append(kept, slices.DeleteFunc(slices.Clone(s.grants), goes)...)
+		kept = append(kept, slices.DeleteFunc(slices.Clone(s.grants), matches)...)
 		return true
 	})
 	p.add(kept...)
 	return found
 }
 
-// allow replaces the rule for the objects that begin with a prefix.
+// allow lets everybody read or write the objects that begin with a prefix. It replaces an earlier
+// rule for the same prefix.
 func (p *bucketPolicy) allow(prefix string, read, write bool) error {
 	pattern := scopepolicy.ToPattern(prefix) + "*"
-	if pattern != prefix+"*" && !p.hasVariables() { // another version could change the other statements
+	// Only the newer policy language can escape *, ? and $. Raising the version of the policy here
+	// could change the meaning of its other statements.
+	if pattern != prefix+"*" && !p.hasVariables() {
 		return invalid("The policy is too old for this prefix",
 			"Only a policy with the Version 2012-10-17 can name objects with *, ? or $. Change its Version first.")
 	}
@@ -223,7 +245,9 @@ func (p *bucketPolicy) allow(prefix string, read, write bool) error {
 		grants = append(grants, list, grant{action: getObject, pattern: pattern})
 	}
 	if write {
-		grants = append(grants, grant{action: listUploads}) // mc sees no rule if this has a condition
+		// This grant covers the whole bucket, because mc does not recognise the rule if it has a
+		// condition.
+		grants = append(grants, grant{action: listUploads})
 		for _, action := range uploadActions {
 			grants = append(grants, grant{action: action, pattern: pattern})
 		}
@@ -237,20 +261,27 @@ func (p *bucketPolicy) hasVariables() bool { return string(p.fields["Version"]) 
 // remove drops a rule, and the grants on the whole bucket that no other rule needs. It reports
 // whether the rule was there.
 func (p *bucketPolicy) remove(pattern string) bool {
-	wrote := slices.Contains(p.grants(), grant{action: putObject, pattern: pattern})
+	allowedWrites := slices.Contains(p.grants(), grant{action: putObject, pattern: pattern})
 	if !p.drop(func(g grant) bool { return g.pattern == pattern }) {
 		return false
 	}
-	if wrote && !slices.ContainsFunc(p.grants(), func(g grant) bool { return g.action == putObject }) {
+
+	if allowedWrites && !p.allowsUploads() {
 		p.drop(func(g grant) bool { return g.action == listUploads })
 	}
-	if !slices.ContainsFunc(p.grants(), func(g grant) bool { return g.action != getLocation }) {
+	hasOtherRules := slices.ContainsFunc(p.grants(), func(g grant) bool { return g.action != getLocation })
+	if !hasOtherRules {
 		p.drop(func(grant) bool { return true })
 	}
 	return true
 }
 
-// text returns the policy in one line, because its length is limited.
+// allowsUploads reports whether any rule lets everybody write objects.
+func (p *bucketPolicy) allowsUploads() bool {
+	return slices.ContainsFunc(p.grants(), func(g grant) bool { return g.action == putObject })
+}
+
+// text returns the policy as JSON in one line, because the length of a policy is limited.
 func (p *bucketPolicy) text() (string, error) {
 	var texts []string
 	for _, s := range p.statements {
@@ -264,7 +295,7 @@ func (p *bucketPolicy) text() (string, error) {
 	return strings.TrimSpace(b.String()), err
 }
 
-// hasOthers reports whether a statement that is no part of a rule is about everybody.
+// hasOthers reports whether the policy has a statement about everybody that is not part of a rule.
 func (p *bucketPolicy) hasOthers() bool {
 	return slices.ContainsFunc(p.statements, func(s policyStatement) bool {
 		var parsed statement
@@ -279,25 +310,30 @@ func (p *bucketPolicy) hasOthers() bool {
 // anonymousRule says what everybody may do to some objects. Its pattern identifies it in forms.
 type anonymousRule struct{ Pattern, Title, Text string }
 
-// rules returns the rules by pattern. Grants on the whole bucket that mc has left behind are a rule
-// too, so that people can see and remove them.
+// rules returns the rules for anonymous access, sorted by pattern. Grants on the whole bucket that
+// mc has left behind count as a rule too, so that people can see and remove them.
 func (p *bucketPolicy) rules() (all []anonymousRule) {
 	actions := map[string][]string{}
 	for _, g := range p.grants() {
 		actions[g.pattern] = append(actions[g.pattern], g.action)
 	}
-	uploads := slices.ContainsFunc(p.grants(), func(g grant) bool { return g.action == putObject })
-	if len(actions) > 1 && (uploads || !slices.Contains(actions[""], listUploads)) {
-		delete(actions, "") // the other rules need them
+
+	// Hide the grants on the whole bucket if they only serve the other rules.
+	listUploadsLeftOver := slices.Contains(actions[""], listUploads) && !p.allowsUploads()
+	if len(actions) > 1 && !listUploadsLeftOver {
+		delete(actions, "")
 	}
+
 	for _, pattern := range slices.Sorted(maps.Keys(actions)) {
-		s := statement{Action: slices.DeleteFunc(slices.Concat([]string{getObject, listObjects}, uploadActions,
-			[]string{listUploads, getLocation}), func(a string) bool { return !slices.Contains(actions[pattern], a) })}
+		inOrder := slices.Concat([]string{getObject, listObjects}, uploadActions, []string{listUploads, getLocation})
+		notGranted := func(action string) bool { return !slices.Contains(actions[pattern], action) }
+		s := statement{Action: slices.DeleteFunc(inOrder, notGranted)}
 		all = append(all, anonymousRule{pattern, p.title(pattern), "Everybody may " + what(&s) + "."})
 	}
 	return all
 }
 
+// title says in words which objects the rule with this pattern covers.
 func (p *bucketPolicy) title(pattern string) string {
 	prefix := strings.TrimSuffix(pattern, "*")
 	if p.hasVariables() {

@@ -38,7 +38,8 @@ func (*auditPage) Words(e admin.AuditEntry) string {
 
 var userVerbs = map[string]string{"create": "Create", "change": "Change", "delete": "Delete"}
 
-// kindInEntry says what the user of the management API in an entry is.
+// kindInEntry returns whether an entry is about an "account", a "user" or a "role". The management
+// API calls all three a user.
 func kindInEntry(e *admin.AuditEntry) string {
 	var u admin.User
 	if json.Unmarshal(e.After, &u) != nil && json.Unmarshal(e.Before, &u) != nil {

@@ -14,7 +14,8 @@ import (
 	"ostor/internal/s3client/s3api"
 )
 
-// withParams appends the parameters "name", "value" and so on to a path. Empty values are left out.
+// withParams appends a query to a path. params has names and values in turn. Parameters with empty
+// values are left out.
 func withParams(path string, params ...string) string {
 	q := s3api.Params(params...)
 	if len(q) == 0 {
@@ -25,9 +26,13 @@ func withParams(path string, params ...string) string {
 
 // folderView says which folder a page shows, and how.
 type folderView struct {
-	Bucket  string
-	Prefix  string // "" or with a slash at its end, unless a policy allows only the beginning of a name
-	Find    string // a part of the shown names
+	Bucket string
+
+	// Prefix is "" or ends with a slash. It ends inside a name only if the user's policy allows
+	// nothing but such a prefix, as "logs*" does.
+	Prefix string
+
+	Find    string // the search text, which the shown names contain
 	Order   order
 	Deleted bool // shows deleted objects too
 	At      moment
@@ -40,12 +45,12 @@ type folderPage struct {
 	Rows  []row
 	First bool   // no rows came before these
 	Next  string // URL of the next rows
-	Read  int64  // entries that this request and the ones before it have listed
-	Waits bool   // maxRead entries gave few rows, so Next needs a click
+	Read  int64  // how many entries this request and the earlier ones have listed
+	Waits bool   // listing maxRead entries found few rows, so the page loads Next only after a click
 
-	// A sorted view of more than maxRead entries has several batches.
-	LaterBatch bool
-	NextBatch  string // URL
+	// A folder of more than maxRead entries is sorted in batches of that size.
+	LaterBatch bool   // this is not the first batch
+	NextBatch  string // URL of the next batch
 
 	Crumbs     []crumb
 	Access     *accessLabel
@@ -60,12 +65,13 @@ type row struct {
 	entry
 	Name       string // the part of the key after the prefix
 	URL        string
-	MaybeEmpty bool // a folder that is not known to have held an object at the page's moment
+	MaybeEmpty bool // this folder may have held no object at the time that the page shows
 }
 
 // folderRows is how many rows the browser gets at once. It asks for more when the user scrolls.
 const folderRows = 200
 
+// browse shows a folder of a bucket. To an open page it sends only the listing, or further rows.
 func (req *request) browse() error {
 	view, err := req.readView()
 	if err != nil {
@@ -74,7 +80,7 @@ func (req *request) browse() error {
 	p := &folderPage{folderView: view}
 	switch err := req.readRows(p); {
 	case errors.Is(req.r.Context().Err(), context.Canceled):
-		return nil // the user has left, or has typed the next letter
+		return nil // the user has left the page, or has typed the next letter of a search
 	case s3client.HasCode(err, "AccessDenied") && !req.isPart():
 		return req.showOwnFolders(p, err)
 	case err != nil:
@@ -88,7 +94,9 @@ func (req *request) browse() error {
 	if p.At.IsSet() && !p.Versioned {
 		return errNoPast
 	}
-	if p.Prefix == "" && !p.At.IsSet() { // the label says nothing about one folder, or the past
+	// The label "public" or "private" describes the whole bucket as it is now, so subfolders and
+	// views of the past do not show it.
+	if p.Prefix == "" && !p.At.IsSet() {
 		p.Access = req.accessOf(req.r.Context(), p.Bucket)
 	}
 	p.Unfinished = !p.At.IsSet() && req.hasUnfinished()
@@ -96,6 +104,7 @@ func (req *request) browse() error {
 	return req.show("browse", "buckets", p.Title(), p)
 }
 
+// readView parses the query, which says which folder to show and how.
 func (req *request) readView() (f folderView, err error) {
 	q := req.r.URL.Query()
 	f = folderView{Bucket: req.bucket(), Prefix: q.Get("prefix"), Find: q.Get("find")}
@@ -111,6 +120,7 @@ func (req *request) readView() (f folderView, err error) {
 	return f, err
 }
 
+// readRows fills in the rows of a folder's page, from the position that the query names.
 func (req *request) readRows(p *folderPage) error {
 	q := req.r.URL.Query()
 	s := newScan(p.folderView, q)
@@ -136,11 +146,12 @@ func (req *request) readRows(p *folderPage) error {
 	return nil
 }
 
-// listedRows returns the next rows in the order of S3. When a scan first reaches maxRead, it waits
-// for a click. After that it continues while the end of the list is in view.
+// listedRows returns the next rows in the order of S3. The first time that a request lists maxRead
+// entries without filling its rows, the page waits for a click. After that click, which sets the
+// parameter "rest", the page goes on loading while the end of the list is in view.
 func (req *request) listedRows(p *folderPage, s *scan, q url.Values) ([]entry, error) {
 	found, err := s.collect(req, folderRows)
-	before, _ := strconv.ParseInt(q.Get("read"), 10, 64) // "" = 0
+	before, _ := strconv.ParseInt(q.Get("read"), 10, 64) // a missing number counts as 0
 	p.Read = before + int64(s.read)
 	if err != nil || s.done {
 		return found, err
@@ -154,7 +165,7 @@ func (req *request) listedRows(p *folderPage, s *scan, q url.Values) ([]entry, e
 	return found, nil
 }
 
-// url returns a page of the same view.
+// url returns the URL of this view, with further query parameters.
 func (f folderView) url(params ...string) string {
 	params = append(params, "prefix", f.Prefix, "find", f.Find, "sort", string(f.Order), "at", f.At.String())
 	if f.Deleted {
@@ -174,17 +185,18 @@ func (f folderView) Target() string {
 	return f.Prefix + "/"
 }
 
-// Own returns the first rows of this view.
+// Own returns the URL of the first rows of this view.
 func (f folderView) Own() string { return f.url() }
 
-// Folder returns a folder in the same order and at the same time, without the search.
+// Folder returns the URL of another folder. It keeps the order and the time of this view, but not
+// the search.
 func (f folderView) Folder(prefix string) string {
 	f.Prefix = prefix
 	f.Find = ""
 	return f.url()
 }
 
-// Toggled returns the folder with the deleted objects, or without them.
+// Toggled returns the URL of this folder with the display of deleted objects switched over.
 func (f folderView) Toggled() string {
 	f.Deleted = !f.Deleted
 	return f.Folder(f.Prefix)
@@ -218,10 +230,12 @@ func iconOf(r row) string {
 	return "file"
 }
 
-// crumbs returns links to a bucket and to each folder of a path. The last one is the page itself.
-// The links have the given parameters.
+// crumbs returns the breadcrumbs of a folder: links to the bucket and to each folder on the path,
+// including the last one. Each link has the given query parameters.
 func crumbs(bucket, prefix string, params ...string) []crumb {
-	const most = 12 // links to all of 500 folders would have 250 KB
+	// Only the innermost folders get links, and "…" stands for the others. The links to all folders
+	// of a path that is 500 deep would take 250 KB.
+	const most = 12
 	all := []crumb{{bucket, bucketURL(bucket, "", params...)}}
 	folders := strings.SplitAfter(prefix, "/")
 	if folders[len(folders)-1] == "" {
@@ -254,7 +268,8 @@ func (req *request) createFolder() error {
 	}
 	key := prefix + name + "/"
 	err := req.s3().PutObject(req.r.Context(), req.object(key, ""), nil, s3api.Headers("If-None-Match", "*"))
-	if err != nil && !s3client.HasCode(err, "PreconditionFailed") { // the folder exists
+	// PreconditionFailed means that the folder exists already, which is fine.
+	if err != nil && !s3client.HasCode(err, "PreconditionFailed") {
 		return err
 	}
 	redirect(req.w, req.r, bucketURL(req.bucket(), "", "prefix", key))

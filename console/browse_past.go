@@ -10,17 +10,19 @@ import (
 // moment is the time at which a bucket is shown, with the user's offset from UTC. The zero value
 // is the present.
 type moment struct {
-	text string    // for URLs
-	end  time.Time // the last instant that counts
+	text string    // the time as URLs spell it
+	end  time.Time // versions written up to this instant are shown
 }
 
-// parseMoment reads a time of RFC 3339. Without an offset it is UTC. Without a fraction it includes
-// the whole second, because pages and Last-Modified show the time of a version rounded down.
+// parseMoment parses a time in the format of RFC 3339. A time without an offset is in UTC. A time
+// without a fraction includes that whole second, because pages and Last-Modified round the time of
+// a version down.
 func parseMoment(text string) (moment, error) {
 	if text == "" {
 		return moment{}, nil
 	}
-	text = strings.ReplaceAll(text, " ", "+") // a plus that was typed into the address bar
+	// A plus that somebody has typed into the address bar arrives as a space.
+	text = strings.ReplaceAll(text, " ", "+")
 	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04Z07:00", "2006-01-02T15:04:05", "2006-01-02T15:04"} {
 		t, err := time.ParseInLocation(layout, text, time.UTC)
 		if err != nil {
@@ -41,12 +43,12 @@ func (m moment) String() string { return m.text }
 
 func (m moment) precedes(t time.Time) bool { return m.IsSet() && m.end.Before(t) }
 
-// Shown returns the moment for people.
+// Shown formats the moment for people, with its offset from UTC.
 func (m moment) Shown() string {
 	return m.Local(m.end) + " UTC" + strings.TrimSuffix(m.end.Format("Z07:00"), "Z")
 }
 
-// Local returns a time with the moment's offset.
+// Local formats t in the time zone of the moment.
 func (m moment) Local(t time.Time) string {
 	return t.In(m.end.Location()).Format("2 Jan 2006, 15:04:05")
 }
@@ -60,18 +62,21 @@ func (req *request) mayHaveVersions() bool {
 var errNoPast = invalid("This bucket keeps no earlier versions",
 	"Enable versioning in its settings. You can then go back to any later time.")
 
-// dropEmptyFolders removes the folders that held no object at the page's moment: S3 lists a folder
-// if it has a version of any time. Each folder gets a short listing, and all share maxRead further
-// entries. A folder that this does not decide stays, and is marked.
+// dropEmptyFolders removes the rows of folders that held no object at the time that the page shows.
+// S3 lists a folder if it has a version of any age.
+//
+// Each folder gets one short listing. Further listings grow in size, and all folders share a budget
+// of maxRead entries for them. A folder that is still undecided keeps its row, with MaybeEmpty set.
 func (req *request) dropEmptyFolders(p *folderPage) error {
-	const glance = 10
+	const firstLimit = 10
 	kept := p.Rows[:0]
-	left := maxRead
+	budget := maxRead
 	for i := range p.Rows {
 		r := &p.Rows[i]
 		l := listing{prefix: r.Key, deep: true, at: p.At}
 		r.MaybeEmpty = r.Folder
-		for limit := glance; r.MaybeEmpty && !l.done && limit > 0; limit = min(listPage, 4*l.read, left-l.read) {
+		limit := firstLimit
+		for r.MaybeEmpty && !l.done && limit > 0 {
 			found, err := l.next(req, limit)
 			if s3client.HasCode(err, "AccessDenied") {
 				break
@@ -80,9 +85,12 @@ func (req *request) dropEmptyFolders(p *folderPage) error {
 				return err
 			}
 			r.MaybeEmpty = len(found) == 0
+			limit = min(listPage, 4*l.read, budget-l.read)
 		}
-		left -= max(0, l.read-glance)
-		if !r.MaybeEmpty || !l.done {
+		budget -= max(0, l.read-firstLimit)
+
+		isEmpty := r.MaybeEmpty && l.done
+		if !isEmpty {
 			kept = append(kept, *r)
 		}
 	}

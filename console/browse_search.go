@@ -15,11 +15,14 @@ import (
 // fast in a folder of any size. The second reads every name in the folder and its subfolders.
 type scan struct {
 	listing
-	view     folderView
-	previous string // the last key of the second pass. The folders above it have been compared
+	view folderView
+
+	// previous is the last key that the second pass has read. The folders that contain this key
+	// have been matched already, and must not be found again.
+	previous string
 }
 
-// newScan returns a scan at the position that a URL names.
+// newScan returns a scan that continues at the position in the query q.
 func newScan(view folderView, q url.Values) *scan {
 	s := &scan{view: view, previous: q.Get("previous"), listing: listing{prefix: view.Prefix + view.Find,
 		deleted: view.Deleted, at: view.At, after: q.Get("after"), afterVersion: q.Get("after-version")}}
@@ -30,7 +33,7 @@ func newScan(view folderView, q url.Values) *scan {
 	return s
 }
 
-// position returns the parameters with which newScan continues.
+// position returns the query parameters from which newScan continues this scan.
 func (s *scan) position() []string {
 	params := []string{"after", s.after, "after-version", s.afterVersion}
 	if s.deep {
@@ -39,7 +42,8 @@ func (s *scan) position() []string {
 	return params
 }
 
-// collect reads until it has enough entries, has listed maxRead, or is done.
+// collect returns the next entries of the view. It stops when it has enough of them, when it has
+// listed maxRead entries, or at the end.
 func (s *scan) collect(req *request, enough int) (all []entry, err error) {
 	for !s.done && len(all) < enough && s.read < maxRead {
 		limit := min(listPage, maxRead-s.read)
@@ -53,19 +57,21 @@ func (s *scan) collect(req *request, enough int) (all []entry, err error) {
 		if s.deep {
 			found = s.matches(found)
 		} else if s.done && s.view.Find != "" {
+			// The first pass of the search is complete, so begin the second.
 			s.listing = listing{prefix: s.view.Prefix, deep: true, deleted: s.deleted, at: s.at, read: s.read}
 		}
 		all = append(all, found...)
 	}
-	keepsFolder := func(e entry) bool { return e.Key == s.view.Prefix }
-	return slices.DeleteFunc(all, keepsFolder), nil
+	isFolderItself := func(e entry) bool { return e.Key == s.view.Prefix }
+	return slices.DeleteFunc(all, isFolderItself), nil
 }
 
-// matchesInKey bounds the folders that one key adds to the results. It can have 512.
+// matchesInKey limits how many folders one key adds to the results of a search. A key can lie in up
+// to 512 nested folders.
 const matchesInKey = 8
 
-// matches returns the objects, and the folders above them, whose names have the text. Each slash in
-// the text extends a name by one folder above it.
+// matches returns those objects, and those folders on their paths, whose names contain the search
+// text. If the text has n slashes, each name is compared together with the n folders above it.
 func (s *scan) matches(objects []entry) (found []entry) {
 	text := folded(s.view.Find)
 	slashes := strings.Count(s.view.Find, "/")
@@ -73,15 +79,22 @@ func (s *scan) matches(objects []entry) (found []entry) {
 		path := o.Key[len(s.view.Prefix):]
 		plain := folded(path)
 		most := len(found) + matchesInKey
-		cuts, plainCuts := segmentCuts(path), segmentCuts(plain) // folding keeps the slashes
+		// Folding can change the length of a path, but keeps its slashes. So both paths have the
+		// same segments.
+		cuts := segmentCuts(path)
+		plainCuts := segmentCuts(plain)
 		for i := 1; i < min(len(cuts), len(plainCuts)); i++ {
 			key := o.Key[:len(s.view.Prefix)+cuts[i]]
-			name := strings.TrimSuffix(plain[plainCuts[max(0, i-1-slashes)]:plainCuts[i]], "/")
+			firstSegment := max(0, i-1-slashes)
+			name := strings.TrimSuffix(plain[plainCuts[firstSegment]:plainCuts[i]], "/")
+			if !strings.Contains(name, text) || s.inFirstPass(path[:cuts[i]]) {
+				continue
+			}
+			isNewFolder := !strings.HasPrefix(s.previous, key)
 			switch {
-			case !strings.Contains(name, text), s.inFirstPass(path[:cuts[i]]):
 			case !isFolder(key):
 				found = append(found, o)
-			case !strings.HasPrefix(s.previous, key) && len(found) < most:
+			case isNewFolder && len(found) < most:
 				found = append(found, entry{Key: key, Folder: true})
 			}
 		}
@@ -90,12 +103,15 @@ func (s *scan) matches(objects []entry) (found []entry) {
 	return found
 }
 
+// inFirstPass reports whether the first pass of the search has already found a path, which is
+// relative to the folder of the view.
 func (s *scan) inFirstPass(path string) bool {
 	rest, begins := strings.CutPrefix(path, s.view.Find)
 	return begins && !strings.Contains(strings.TrimSuffix(rest, "/"), "/")
 }
 
-// segmentCuts returns 0, and where each segment of a path ends, with its slash.
+// segmentCuts returns the offsets that divide a path into segments: 0, and the end of each segment
+// including its slash.
 func segmentCuts(path string) []int {
 	cuts := []int{0}
 	for i := range len(path) {
@@ -106,11 +122,12 @@ func segmentCuts(path string) []int {
 	return cuts
 }
 
-// folded returns a text without differences of letter case and of Unicode composition. Names from
-// macOS often have "ä" as two code points.
+// folded normalises a text for comparisons that ignore letter case and Unicode composition. Names
+// from macOS often have "ä" as two code points.
 func folded(s string) string {
 	return norm.NFC.String(turkishI.Replace(cases.Fold().String(norm.NFD.String(s))))
 }
 
-// turkishI joins the dotted and the dotless i, whose capitals depend on the language.
+// turkishI turns the dotted and the dotless i into a plain i, because their capital letters depend
+// on the language.
 var turkishI = strings.NewReplacer("i\u0307", "i", "ı", "i")

@@ -11,7 +11,8 @@ import (
 	"golang.org/x/text/unicode/norm"
 )
 
-// order is a column, with a minus before it for descending order. "" is the order of S3.
+// order is the column by which a view is sorted, with a minus in front for descending order. "" is
+// the order in which S3 lists.
 type order string
 
 func parseOrder(text string) (order, error) {
@@ -36,13 +37,15 @@ func (req *request) sortedRows(p *folderPage, s *scan, q url.Values) ([]entry, e
 	if !s.done {
 		p.NextBatch = p.url(s.position()...)
 	}
+	// The query of the first rows names no last row, so these values are zero then.
 	last := entry{Key: q.Get("last"), Folder: isFolder(q.Get("last"))}
-	last.Size, _ = strconv.ParseInt(q.Get("last-size"), 10, 64)         // missing for the first rows
-	last.Modified, _ = time.Parse(time.RFC3339Nano, q.Get("last-time")) // likewise
+	last.Size, _ = strconv.ParseInt(q.Get("last-size"), 10, 64)
+	last.Modified, _ = time.Parse(time.RFC3339Nano, q.Get("last-time"))
 	p.First = p.First && last.Key == ""
 	all = p.Order.sortAfter(all, last)
 	if len(all) > folderRows {
-		all, last = all[:folderRows], all[folderRows-1]
+		all = all[:folderRows]
+		last = all[folderRows-1]
 		p.Next = p.url(append(start, "last", last.Key, "last-size", strconv.FormatInt(last.Size, 10),
 			"last-time", last.Modified.Format(time.RFC3339Nano))...)
 	}
@@ -53,7 +56,8 @@ func (req *request) sortedRows(p *folderPage, s *scan, q url.Values) ([]entry, e
 func (o order) sortAfter(all []entry, last entry) []entry {
 	names := map[string]string{}
 	for _, e := range append(all, last) {
-		names[e.Key] = norm.NFD.String(folded(strings.TrimSuffix(e.Key, "/"))) // "ä" comes before "b"
+		// Decomposed letters sort with their base letter, so that "ä" comes before "b".
+		names[e.Key] = norm.NFD.String(folded(strings.TrimSuffix(e.Key, "/")))
 	}
 	compare := func(a, b entry) int {
 		switch {
@@ -70,7 +74,7 @@ func (o order) sortAfter(all []entry, last entry) []entry {
 		case "time":
 			byColumn = a.Modified.Compare(b.Modified)
 		}
-		if o != o.column() {
+		if descending := o != o.column(); descending {
 			byColumn = -byColumn
 		}
 		return cmp.Or(byColumn, byName)
@@ -82,13 +86,14 @@ func (o order) sortAfter(all []entry, last entry) []entry {
 	return all
 }
 
-// heading is the head of a column that sorts.
+// heading is a column's heading, which sorts the view when it is clicked.
 type heading struct {
 	Text, Class, URL string
-	Direction        string // for aria-sort; "" = the view has another order
+	Direction        string // the value of aria-sort; "" = the view is not sorted by this column
 }
 
-// Headings returns the columns. The first click puts the largest or newest object on top.
+// Headings returns the headings of the columns. The first click on the size or the time puts the
+// largest or newest object on top.
 func (f folderView) Headings() []heading {
 	all := []heading{{Text: "Name", Class: "name"}, {Text: "Size", Class: "num"}, {Text: "Changed", Class: "num wide"}}
 	for i, first := range []order{"name", "-size", "-time"} {

@@ -19,19 +19,19 @@ import (
 // bucketsPage lists buckets. It is the first page of a customer.
 type bucketsPage struct {
 	Buckets []ownBucket
-	Find    string // a part of the shown names
+	Find    string // the search text, which the shown names contain
 	First   bool   // no rows came before these
 	Next    string // URL of the next rows
 	Denied  bool   // the user may not list buckets
 
-	Quota, Total int64 // bytes; Quota 0 = no limit, or not known
+	Quota, Total int64 // in bytes; a Quota of 0 means no limit, or not known
 	Part         int64 // percent of the quota that is used
 
 	// The operator sees the buckets of other accounts after their own.
 	Others     []admin.Bucket
-	Everybody  bool      // the user sees them
-	MoreOthers bool      // they continue earlier rows
-	Names      fullNames // of their owners
+	Everybody  bool      // the user may see the buckets of other accounts
+	MoreOthers bool      // Others continues the rows of an earlier request
+	Names      fullNames // the names of the owners of Others
 }
 
 const (
@@ -60,8 +60,8 @@ func (req *request) listBuckets() error {
 	return req.show("buckets", "buckets", "Buckets", p)
 }
 
-// readBuckets reads the user's next buckets. token is where S3 continues, and last is the name
-// in the row before them.
+// readBuckets fills in the next rows of the user's own buckets. token is the continuation token of
+// S3, and last is the name in the last row that the page already has.
 func (req *request) readBuckets(p *bucketsPage, token, last string) (err error) {
 	for read := 0; read < maxRead; read += bucketRows {
 		own, err := req.ownBuckets("", token)
@@ -69,7 +69,9 @@ func (req *request) readBuckets(p *bucketsPage, token, last string) (err error) 
 		if err != nil && !p.Denied {
 			return err
 		}
-		if token == "" && own.Next == "" && p.Find == "" && own.Quota > 0 { // these are all buckets
+		// The total covers only the buckets in the reply, so show the quota only if these are all.
+		showsAll := token == "" && own.Next == "" && p.Find == ""
+		if showsAll && own.Quota > 0 {
 			p.Quota = own.Quota
 			p.Total = own.Total
 			p.Part = min(100, own.Total*100/own.Quota)
@@ -81,6 +83,7 @@ func (req *request) readBuckets(p *bucketsPage, token, last string) (err error) 
 			break
 		}
 	}
+
 	p.Buckets, err = req.addFolders(p.Buckets, p.Find, last, token == "")
 	if err != nil {
 		return err
@@ -100,9 +103,9 @@ func hasPart(name, part string) bool { return strings.Contains(folded(name), fol
 // ownBuckets is the reply of GetUsage.
 type ownBuckets struct {
 	Quota   int64       `xml:"Summary>QuotaMaxBytes"` // 0 = no limit
-	Total   int64       `xml:"Summary>TotalBytes"`    // of the buckets below
+	Total   int64       `xml:"Summary>TotalBytes"`    // bytes in the buckets of this reply
 	Buckets []ownBucket `xml:"CapacityUsed>User>Buckets>Entry"`
-	Next    string      `xml:"ContinuationToken"` // "" = these are the last ones
+	Next    string      `xml:"ContinuationToken"` // "" = no more buckets follow
 }
 
 type ownBucket struct {
@@ -111,22 +114,23 @@ type ownBucket struct {
 	Bytes                *int64    // nil = not known, and neither are the figures below
 	Versions             int64     `xml:"Objects"` // current and old ones
 	OldVersions          int64
-	Uploads, UploadBytes int64 // unfinished
+	Uploads, UploadBytes int64 // the number and the size of unfinished uploads
 
-	Access  *accessLabel    `xml:"-"` // nil = the browser asks for it
-	Folders []access.Folder `xml:"-"` // in which the user has more rights than in the bucket
+	Access  *accessLabel    `xml:"-"` // nil = the browser fetches the label later
+	Folders []access.Folder `xml:"-"` // the folders in which the user has more rights than in the bucket
 }
 
 // Objects returns the number of current versions, as the operator's pages count objects.
 func (b ownBucket) Objects() int64 { return b.Versions - b.OldVersions }
 
-// ownBuckets returns a page of the user's buckets. When GetUsage fails, it asks ListBuckets,
-// which needs no figures of the name servers. Then the buckets have no sizes.
+// ownBuckets returns a page of the user's buckets, with their sizes. If GetUsage fails, it falls
+// back to ListBuckets, which works without the name servers' counts and gives no sizes.
 func (req *request) ownBuckets(prefix, token string) (own ownBuckets, err error) {
 	query := s3api.Params("usage", "1", "max-buckets", strconv.Itoa(bucketRows), "prefix", prefix,
 		"continuation-token", token)
 	err = req.s3().Get(req.r.Context(), "GetUsage", "", query, &own)
-	if s3client.Code(err) == "" { // not a refusal
+	// Without an error code of S3, the call has either succeeded or got no reply.
+	if s3client.Code(err) == "" {
 		return own, err
 	}
 	out, err := req.s3().ListBuckets(req.r.Context(), prefix, token, bucketRows)
@@ -163,7 +167,7 @@ func (req *request) createBucket() error {
 	if err := req.s3().CreateBucket(req.r.Context(), name, lock); err != nil {
 		return err
 	}
-	if req.r.PostFormValue("versions") != "" && !lock { // a lock switches versions on
+	if req.r.PostFormValue("versions") != "" && !lock { // object lock enables versioning by itself
 		err := req.s3().Versioning(name).Put(req.r.Context(), s3.VersioningConfiguration{Status: s3api.Enabled})
 		if err != nil {
 			return &problem{http.StatusBadGateway, "The bucket was created, but versioning is not enabled",

@@ -14,14 +14,15 @@ import (
 type accessLabel struct{ Text, Why string }
 
 const (
-	// labelsAtOnce is how many buckets of a list come with their label. The browser asks for each
-	// other label when its row comes into view.
+	// labelsAtOnce is how many buckets of a list get their access label with the page. The browser
+	// fetches each further label when its row comes into view.
 	labelsAtOnce = 20
-	// labelTime is how long a list waits for these labels.
+	// labelTime is how long a list of buckets waits for its first access labels.
 	labelTime = time.Second
 )
 
-// accessOf asks the gateway, which weighs the policy, the ACL and the public access blocks.
+// accessOf returns the label that says whether a bucket is public. It asks the gateway, which
+// considers the policy, the ACL and the public access blocks.
 func (req *request) accessOf(ctx context.Context, bucket string) *accessLabel {
 	public, err := req.s3().GetBucketPolicyStatus(ctx, bucket)
 	switch {
@@ -36,6 +37,7 @@ func (req *request) accessOf(ctx context.Context, bucket string) *accessLabel {
 		"The bucket's policy and ACL give the public no access. The ACLs of single objects are not checked."}
 }
 
+// labelBuckets gives the first buckets of a list their access labels, as far as labelTime allows.
 func (req *request) labelBuckets(buckets []ownBucket) {
 	ctx, cancel := context.WithTimeout(req.r.Context(), labelTime)
 	defer cancel()
@@ -52,12 +54,13 @@ func (req *request) showAccess() error {
 	return req.fragment("buckets", "access", req.accessOf(req.r.Context(), req.bucket()))
 }
 
-// publicGroups names the groups of an ACL that stand for people.
+// publicGroups has the words for the two groups with which an ACL makes a bucket public.
 var publicGroups = map[string]string{
 	acl.AllUsers.URI(): "everybody", acl.AuthenticatedUsers.URI(): "every account",
 }
 
-// readWriters finds those whom the ACL of a bucket lets write. The console cannot change that ACL.
+// readWriters lists who, besides the owner, may write according to the bucket's ACL. The console
+// cannot change that ACL.
 func (req *request) readWriters(p *settingsPage) error {
 	out, err := req.s3().GetBucketACL(req.r.Context(), p.Bucket)
 	if err != nil {

@@ -6,7 +6,8 @@ import (
 	"ostor/gateway/admin"
 )
 
-// otherRows is how many buckets of other accounts come at once. Each owner's name is a request.
+// otherRows is how many buckets of other accounts a page loads at once. It is small, because
+// looking up each owner's name takes a request.
 const otherRows = 50
 
 // readOthers adds the next buckets of other accounts to the operator's list.
@@ -34,7 +35,9 @@ func (req *request) readOthers(p *bucketsPage, after string) error {
 		if after == "" {
 			return nil
 		}
-		if len(page.Buckets) < otherRows { // the gateway has searched as much as one request may
+		// A short page with a marker means that the gateway has searched as many buckets as one
+		// request may.
+		if len(page.Buckets) < otherRows {
 			break
 		}
 	}

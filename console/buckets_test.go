@@ -10,7 +10,8 @@ import (
 	"ostor/gateway/s3"
 )
 
-// TestBucketsWithoutSizes lists buckets while GetUsage fails.
+// TestBucketsWithoutSizes checks that buckets are still listed, without sizes, while GetUsage
+// fails.
 func TestBucketsWithoutSizes(t *testing.T) {
 	t.Parallel()
 	gateway := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -8,25 +8,26 @@ import (
 	"ostor/gateway/admin"
 )
 
-// chart is a line chart. The page draws it with SVG, and writes its labels as text beside it, so
-// that they keep their size on small screens.
+// chart is a line chart. The page draws the lines with SVG. It writes the labels as text beside the
+// drawing, so that they keep their size on small screens.
 type chart struct {
 	Title       string
-	Line, Area  string // paths on a field of 1000 by 100
-	Second      string // path of another value, "" for none
-	Names       []string
-	Top, Middle string // labels of the axis
-	Begin, End  string // times
-	Now, When   string // the last value, and its time. It is not the present one
+	Line, Area  string   // SVG paths in a box of 1000 by 100
+	Second      string   // the SVG path of a second curve; "" = none
+	Names       []string // the legend, if there are two curves
+	Top, Middle string   // the labels of the vertical axis
+	Begin, End  string   // the labels of the time axis
+	Now, When   string   // the last recorded value, which is not the present one, and its time
 }
 
-// curve is one value of a history.
+// curve selects the figure of a usage history that one line of a chart shows.
 type curve struct {
 	name  string
 	value func(*admin.UsagePoint) int64
 }
 
-// newChart draws one or two curves of a history. write writes a value for people.
+// newChart draws one or two curves of a history. write formats a value for people. The result is
+// nil if the history has fewer than two points.
 func newChart(title string, h *admin.UsageHistory, write func(int64) string, curves ...curve) *chart {
 	if len(h.Points) < 2 {
 		return nil
@@ -60,7 +61,7 @@ func newChart(title string, h *admin.UsageHistory, write func(int64) string, cur
 	return c
 }
 
-// niceTop returns 1, 2, 5 or 10 times a power of ten, so that the labels of the axis are short.
+// niceTop rounds n up to 1, 2 or 5 times a power of ten, so that the labels of the axis are short.
 func niceTop(n int64) int64 {
 	for unit := int64(1); ; unit *= 10 {
 		for _, f := range []int64{1, 2, 5} {
@@ -71,19 +72,22 @@ func niceTop(n int64) int64 {
 	}
 }
 
+// pathOfCurve returns the SVG path of a curve in a box of 1000 by 100. The value top lies near the
+// upper edge.
 func pathOfCurve(h *admin.UsageHistory, value func(*admin.UsagePoint) int64, top int64) string {
 	var b strings.Builder
 	command := byte('M')
 	for i := range h.Points {
 		x := float64(i) / float64(len(h.Points)-1) * 1000
-		y := 100 - float64(value(&h.Points[i]))/float64(top)*96 // leaves room for the width of the line
+		// A height of 96 instead of 100 leaves room for the width of the line.
+		y := 100 - float64(value(&h.Points[i]))/float64(top)*96
 		fmt.Fprintf(&b, "%c%.1f %.2f", command, x, y)
 		command = 'L'
 	}
 	return b.String()
 }
 
-// timeRange is a time that a chart covers.
+// timeRange is a period that a chart can cover.
 type timeRange struct {
 	Name, Text string
 	lasts      time.Duration
@@ -94,6 +98,6 @@ const day = 24 * time.Hour
 var (
 	week  = timeRange{"week", "7 days", 7 * day}
 	month = timeRange{"month", "30 days", 30 * day}
-	// ranges are the times that a user can choose.
+	// ranges are the periods that a user can choose for charts.
 	ranges = []timeRange{week, month, {"year", "1 year", 365 * day}}
 )

@@ -17,10 +17,10 @@ type clusterPage struct {
 	Shown     []admin.Service   // services that need attention come first
 	Hidden    int               // services that are not shown
 	Meter     *spaceMeter       // nil = not known
-	Parts     []admin.SpaceLine // of the space that the store uses
-	Stored    *chart            // by clients
-	Used      *chart            // of the whole file system
-	Work      []field
+	Parts     []admin.SpaceLine // what the store uses its space for
+	Stored    *chart            // the bytes that clients have stored
+	Used      *chart            // the bytes in use on the whole file system
+	Work      []field           // the counters of background work
 }
 
 // shownServices is how many services the page shows, unless the user wants all.
@@ -44,6 +44,7 @@ func (req *request) showCluster() error {
 	if p.Space != nil {
 		p.Parts = p.Space.Lines(parse.DecimalSize.Format)
 	}
+
 	for _, w := range []struct {
 		name  string
 		value int64
@@ -60,6 +61,8 @@ func (req *request) showCluster() error {
 	} {
 		p.Work = append(p.Work, field{w.name, w.write(w.value)})
 	}
+
+	// The page is useful without its charts, so it waits only briefly for them.
 	ctx, cancel := context.WithTimeout(req.r.Context(), extrasTime)
 	defer cancel()
 	if h, err := req.readHistory(ctx, &usagePage{}); err == nil {
@@ -89,7 +92,8 @@ func (req *request) listAudit() error {
 		if e.User != "" {
 			p.Names.ofID(req, e.User)
 		}
-		if _, err := strconv.ParseUint(e.Subject, 16, 64); err == nil && len(e.Subject) == 16 { // the id of a user
+		// A subject of 16 hexadecimal digits is the id of a user.
+		if _, err := strconv.ParseUint(e.Subject, 16, 64); err == nil && len(e.Subject) == idDigits {
 			p.Names.ofID(req, e.Subject)
 		}
 	}

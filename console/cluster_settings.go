@@ -13,22 +13,23 @@ import (
 
 const clusterSettingsURL = "./admin/settings"
 
-// clusterSettingsPage is ostor config list, set and unset.
+// clusterSettingsPage offers what the commands ostor config list, set and unset do.
 type clusterSettingsPage struct {
-	Rows            []settingRow
-	Restart, Silent []string // names of hosts
-	Tabs            []navItem
+	Rows    []settingRow
+	Restart []string // the hosts that need a restart to apply all settings
+	Silent  []string // the hosts that are stopped, or too old to take settings from the cluster
+	Tabs    []navItem
 	settingsFilter
 }
 
 // settingRow is a setting with its form.
 type settingRow struct {
 	admin.ConfigSetting
-	Typed string // what the field has
-	Error string // why the management API has refused Typed; "" = it has not
+	Typed string // the text in the form's field
+	Error string // why the management API has refused Typed; "" = no error
 }
 
-// Options returns the values that the user can choose, or nil if they type one.
+// Options returns the values that the user can choose from. It is nil if the user types the value.
 func (r settingRow) Options() []string {
 	if r.Type == "switch" {
 		return []string{"true", "false"}
@@ -36,7 +37,7 @@ func (r settingRow) Options() []string {
 	return r.Choices
 }
 
-// Word returns a value of the setting for people.
+// Word returns a value of the setting as the page spells it, such as "on" for true.
 func (r settingRow) Word(value string) string {
 	switch {
 	case value == "":
@@ -49,9 +50,10 @@ func (r settingRow) Word(value string) string {
 	return value
 }
 
-// settingsFilter selects the rows of the page. Its forms lead back to the same selection.
+// settingsFilter selects the rows of the settings page. After a change, the page comes back with
+// the same filter.
 type settingsFilter struct {
-	Find        string // a part of the name or the meaning
+	Find        string // the search text, which is looked for in names and meanings
 	OnlyChanged bool
 }
 
@@ -148,7 +150,8 @@ func (req *request) refuseSetting(name string, refusal error) error {
 	return req.showWithStatus(http.StatusBadRequest, "cluster-settings", "settings", "Settings", p)
 }
 
-// settingResult says what a setting is after a change, and when that applies.
+// settingResult returns the notice after a setting has changed: whether it is set, and when the
+// change takes effect.
 func settingResult(config *admin.Config, name string) string {
 	at := slices.IndexFunc(config.Settings, func(s admin.ConfigSetting) bool { return s.Name == name })
 	if at < 0 { // the management API also accepts other spellings of a name
@@ -157,7 +160,8 @@ func settingResult(config *admin.Config, name string) string {
 	row := settingRow{ConfigSetting: config.Settings[at]}
 	text := name + " has its default again."
 	if row.IsSet {
-		text = name + " is set." // the value may be too long for the cookie that carries this text
+		// Leave the value out, because it may be too long for the cookie that carries the notice.
+		text = name + " is set."
 	}
 	if n := int64(len(row.Overrides)); n > 0 {
 		text += " This does not change the own value of " + plural(n, "host") + "."
@@ -171,8 +175,8 @@ func settingResult(config *admin.Config, name string) string {
 	return text + " The change applies when ostor starts again."
 }
 
-// changeNumberedSettings takes the released form, which has a field for each setting that is a
-// number.
+// changeNumberedSettings handles the form of an earlier release, which has one field for each
+// numeric setting.
 func (req *request) changeNumberedSettings() error {
 	var now admin.SettingList
 	if err := req.manage("GET", "/settings", nil, &now); err != nil {

@@ -25,11 +25,13 @@ type Accounts interface {
 	ObjectKeyOf(ctx context.Context, id account.ObjectKeyID) ([]byte, error)
 }
 
-// Options describe a [Console]. A field is required unless it says what nil means.
+// Options configure a [Console]. A field is required unless its comment says what nil means.
 type Options struct {
-	// Gateway answers S3 and management requests. Customers get pages for their own account if it
-	// has the method AsCustomer of gateway.Gateway, and are led to their folders if it has
-	// FoldersOf. Administrators get these pages for all accounts if it has AsAdministrator.
+	// Gateway answers S3 and management requests. Three methods of gateway.Gateway are optional:
+	//
+	//   - With AsCustomer, customers get pages for their own account.
+	//   - With AsAdministrator as well, administrators get these pages for all accounts.
+	//   - With FoldersOf, users who may not list a bucket are led to their folders.
 	Gateway  http.Handler
 	Accounts Accounts
 	Region   string
@@ -50,11 +52,11 @@ type Console struct {
 	Options
 	mux     *http.ServeMux
 	protect *http.CrossOriginProtection
-	logins  chan struct{} // has a place for each login that is checked at the same time
+	logins  chan struct{} // a semaphore that limits how many logins are checked at once
 }
 
-// parallelLogins is small, because anybody can send logins. The others wait, and delay no request
-// of S3.
+// parallelLogins is how many logins are checked at once. It is small, because anybody can send
+// logins. Further logins wait, and so cannot slow down S3 requests.
 const parallelLogins = 1
 
 // New returns a Console.
@@ -77,7 +79,8 @@ func New(o Options) *Console {
 	}
 	for pattern, h := range routes {
 		c.handle(pattern, h)
-		// The operator has the same pages in each account. Its keys are on the account's own page.
+		// The operator gets the same pages for every account. The page of keys is left out, because
+		// the operator's overview of an account shows them.
 		if method, page, ok := strings.Cut(pattern, " /account/"); ok && page != "keys" {
 			c.handle(method+" /admin/accounts/{account}/"+page, inNamedAccount(h))
 		}
@@ -173,12 +176,14 @@ func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.Set("Content-Security-Policy", c.contentPolicy(r))
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("X-Frame-Options", "DENY")
-	// With no-referrer, browsers post forms with "Origin: null". Over plain HTTP they send no
-	// Sec-Fetch-Site either, so nothing would tell our forms from foreign ones.
+	// The policy is not no-referrer, because browsers would then post forms with "Origin: null".
+	// Over plain HTTP they send no Sec-Fetch-Site either, so nothing would tell our forms from
+	// those of other sites.
 	h.Set("Referrer-Policy", "same-origin")
 	h.Set("Cross-Origin-Opener-Policy", "same-origin")
 	h.Set("Cross-Origin-Resource-Policy", "same-origin")
-	h.Set("Cache-Control", "no-store") // static files change it
+	h.Set("Cache-Control", "no-store") // the handler of static files overrides this
+
 	r, moved := c.withoutPrefix(r)
 	if moved != "" {
 		h.Set("Location", (&url.URL{Opaque: moved, RawQuery: r.URL.RawQuery}).String())
@@ -205,7 +210,8 @@ func (c *Console) contentPolicy(r *http.Request) string {
 // userHeader names the user for whom a page was made. The script of the console sends it.
 const userHeader = "X-Visitor"
 
-// serveSignedIn answers a request of a user with a session. Others are asked to sign in.
+// serveSignedIn calls h if the request has a valid session, and shows the error that h returns.
+// Without a session, it asks the user to sign in.
 func (c *Console) serveSignedIn(w http.ResponseWriter, r *http.Request, h func(*request) error) {
 	s, who, err := c.session(r)
 	if err != nil {
@@ -216,12 +222,17 @@ func (c *Console) serveSignedIn(w http.ResponseWriter, r *http.Request, h func(*
 		c.askForLogin(w, r)
 		return
 	}
+
 	req := &request{Console: c, w: w, r: r, who: who, token: s.Token, ends: s.Expires}
-	if page := r.Header.Get(userHeader); page != "" && page != req.self() && staysOpen(r) {
+	// Somebody may have signed in as another user in a second tab. The forms of the first tab must
+	// not act for that user.
+	pageUser := r.Header.Get(userHeader)
+	if pageUser != "" && pageUser != req.self() && staysOpen(r) {
 		c.showProblem(w, r, &problem{http.StatusConflict, "You are now signed in as " + req.email(),
 			"This page belongs to another user. Load it again, or sign in as that user in a new tab."}, nil)
 		return
 	}
+
 	if err := h(req); err != nil {
 		p := problemOf(err)
 		if p.Status >= http.StatusInternalServerError {
@@ -231,8 +242,8 @@ func (c *Console) serveSignedIn(w http.ResponseWriter, r *http.Request, h func(*
 	}
 }
 
-// askForLogin leads to the login page. But a page that is open stays as it is, with the text that
-// somebody typed into its forms.
+// askForLogin redirects to the login page. If an open page has sent the request, it only shows a
+// message there, so that the user keeps what they have typed.
 func (c *Console) askForLogin(w http.ResponseWriter, r *http.Request) {
 	if staysOpen(r) {
 		c.showProblem(w, r, signedOut, nil)

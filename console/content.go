@@ -13,7 +13,8 @@ import (
 )
 
 // Downloads and previews pass through the console, because its address is the only one that the
-// browser is known to reach. Content of customers must not run there:
+// browser is known to reach. These rules keep the content of customers from running as code on the
+// console's origin:
 //
 //  1. The console chooses the Content-Type. It is an image, video, audio or PDF type, or
 //     application/octet-stream. With nosniff, nothing is a page, a script or a style sheet.
@@ -25,11 +26,11 @@ import (
 // download sends an object as a file to save.
 func (req *request) download() error { return req.sendContent(false) }
 
-// sendPreview sends an object for an element of its page.
+// sendPreview sends an object for the element that shows it on its page, such as <img>.
 func (req *request) sendPreview() error { return req.sendContent(true) }
 
-// sendContent lets the gateway answer on the connection of the user. So ranges, limits of
-// bandwidth and deadlines work as on the S3 endpoint.
+// sendContent lets the gateway write the object straight to the user's connection. So ranges,
+// bandwidth limits and deadlines work as on the S3 endpoint.
 func (req *request) sendContent(preview bool) error {
 	q := req.r.URL.Query()
 	key := q.Get("key")
@@ -55,7 +56,8 @@ func (req *request) sendContent(preview bool) error {
 	return w.refusal(q.Get("version") != "")
 }
 
-// presignRead signs a request with the method of the user's request: GET or HEAD.
+// presignRead returns a presigned URL that reads an object. Its method, GET or HEAD, is that of the
+// user's request.
 func (req *request) presignRead(key, version string) (string, error) {
 	if req.r.Method == http.MethodHead {
 		return req.s3().PresignHeadObject(req.r.Context(), req.object(key, version), time.Minute)
@@ -63,13 +65,13 @@ func (req *request) presignRead(key, version string) (string, error) {
 	return req.s3().PresignGetObject(req.r.Context(), req.object(key, version), "", time.Minute)
 }
 
-// contentWriter passes an object from the gateway to the browser, with headers that keep it from
-// running. It holds back any other reply.
+// contentWriter passes an object from the gateway to the browser, with headers that keep the
+// content from running as code. It holds back any other reply, such as an error.
 type contentWriter struct {
 	browser http.ResponseWriter
 	name    string
 	preview bool
-	gateway inprocess.Reply // the status, the headers, and the document of an error
+	gateway inprocess.Reply // the gateway's status and headers, and the body of an error
 }
 
 func (w *contentWriter) Header() http.Header { return w.gateway.Header() }
@@ -89,7 +91,8 @@ func (w *contentWriter) WriteHeader(status int) {
 	if !w.isObject() {
 		return
 	}
-	stored, h := w.gateway.Sent, w.browser.Header()
+	stored := w.gateway.Sent
+	h := w.browser.Header()
 	copyHeaders(h, stored, "Content-Length", "Content-Range", "Content-Encoding", "Accept-Ranges", "Etag",
 		"Last-Modified")
 	kind := "application/octet-stream"
@@ -99,7 +102,7 @@ func (w *contentWriter) WriteHeader(status int) {
 		switch previewOf(stored.Get("Content-Type"), w.name) {
 		case "image", "video", "audio":
 			kind = mediaTypeOf(stored.Get("Content-Type"), w.name)
-		case "pdf": // browsers start no viewer in a sandbox
+		case "pdf": // browsers start no PDF viewer in a sandbox
 			kind = "application/pdf"
 			disposition = "inline"
 			policy = "script-src 'none'; frame-ancestors 'self'"
@@ -109,7 +112,8 @@ func (w *contentWriter) WriteHeader(status int) {
 	h.Set("Content-Type", kind)
 	h.Set("Content-Disposition", dispositionOf(disposition, w.name))
 	h.Set("Content-Security-Policy", policy)
-	h.Set("X-Accel-Buffering", "no") // nginx would copy the object to its disk
+	// Without this header, nginx would buffer the object on its disk.
+	h.Set("X-Accel-Buffering", "no")
 	w.browser.WriteHeader(status)
 }
 

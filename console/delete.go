@@ -8,36 +8,41 @@ import (
 	"ostor/internal/s3client/s3api"
 )
 
-// deletion is the work that is left when many objects are deleted. The page sends it back until
-// nothing is left, so the server keeps no state, and closing the page ends the work.
+// deletion is the remaining work of deleting many objects. The page posts it back until nothing is
+// left. So the server keeps no state, and closing the page stops the deletion.
 type deletion struct {
 	Bucket, Prefix string
 	Keys           selection
 	Deleted        int64
 }
 
-// deleteObjects deletes objects and folders. One request deletes up to 1,000 objects.
+// deletesAtOnce is the most keys that S3 deletes in one call.
+const deletesAtOnce = 1000
+
+// deleteObjects deletes the selected objects and folders, up to deletesAtOnce objects in one
+// request.
 func (req *request) deleteObjects() error {
 	if err := req.readFormWithin(selectionInput); err != nil {
 		return err
 	}
 	d := &deletion{Bucket: req.bucket(), Prefix: req.r.PostForm.Get("prefix"),
 		Keys: newSelection(req.r.PostForm["key"])}
-	d.Deleted, _ = strconv.ParseInt(req.r.PostForm.Get("deleted"), 10, 64) // "" = 0
+	d.Deleted, _ = strconv.ParseInt(req.r.PostForm.Get("deleted"), 10, 64) // a missing number counts as 0
 	if len(d.Keys) == 0 {
 		return errNoSelection
 	}
 	if req.r.PostForm.Has("ask") {
 		return req.askToDelete(d)
 	}
+
 	var keys []string
-	for len(d.Keys) > 0 && len(keys) < 1000 {
+	for len(d.Keys) > 0 && len(keys) < deletesAtOnce {
 		if key := d.Keys[0]; !isFolder(key) {
 			keys = append(keys, key)
 			d.Keys = d.Keys[1:]
 			continue
 		}
-		found, more, err := req.keysIn(d.Keys[0], 1000-len(keys))
+		found, more, err := req.keysIn(d.Keys[0], deletesAtOnce-len(keys))
 		if err != nil {
 			return err
 		}
@@ -45,9 +50,10 @@ func (req *request) deleteObjects() error {
 		if !more {
 			d.Keys = d.Keys[1:]
 		} else if len(keys) > 0 {
-			break // the rest of the folder follows
+			break // the next request deletes the rest of this folder
 		}
 	}
+
 	if err := req.deleteKeys(keys); err != nil {
 		return err
 	}
@@ -58,17 +64,18 @@ func (req *request) deleteObjects() error {
 	return req.done(bucketURL(d.Bucket, "", "prefix", d.Prefix), plural(d.Deleted, "object")+" deleted.")
 }
 
-// deletePage asks before a deletion.
+// deletePage asks the user to confirm a deletion.
 type deletePage struct {
 	*deletion
 	Objects, Folders int64
 	More             bool     // the folders have more objects than were counted
-	Named            []string // the first keys
-	Unnamed          int64    // number of the other keys
+	Named            []string // the first selected keys, which the page shows
+	Unnamed          int64    // how many more keys are selected
 	Versioned        bool
 }
 
-// askToDelete shows how many objects a deletion would delete. It counts up to maxRead in folders.
+// askToDelete asks for a confirmation, and says how many objects would be deleted. It stops
+// counting the objects in folders at maxRead.
 func (req *request) askToDelete(d *deletion) error {
 	const named = 5
 	p := &deletePage{deletion: d, Named: d.Keys[:min(len(d.Keys), named)], Unnamed: int64(max(0, len(d.Keys)-named)),

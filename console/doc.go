@@ -29,7 +29,7 @@
 //   - The browser needs only the address of the console, under any name, port and path (root.go).
 //     Only share links lead to the S3 endpoint, and they say when that is in doubt (endpoint.go).
 //
-// The pages about the cluster send their requests side by side, and wait for these goroutines. The
-// package has no locks. Only the early end of a session is stored, and each gateway can serve each
-// session.
+// The pages about the cluster send their requests concurrently, and wait for these goroutines. The
+// package has no locks. The server stores nothing about a session except a sign-out, so every
+// gateway can serve every session.
 package console

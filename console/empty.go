@@ -9,20 +9,21 @@ import (
 	"ostor/internal/s3client/s3api"
 )
 
-// emptying is the state while a bucket is deleted with everything in it. Like a deletion, it is in
-// the page.
+// emptying is the progress of deleting a bucket with everything in it. The page posts it back, as
+// it does a deletion, so the server keeps no state.
 type emptying struct {
 	Bucket  string
 	Deleted int64
 }
 
-// deleteBucket deletes a bucket. One request deletes up to 1,000 versions in it.
+// deleteBucket deletes a bucket, and first its contents if the form says so. One request deletes up
+// to 1,000 versions.
 func (req *request) deleteBucket() error {
 	if err := req.readForm(); err != nil {
 		return err
 	}
 	e := &emptying{Bucket: req.bucket()}
-	e.Deleted, _ = strconv.ParseInt(req.r.PostForm.Get("deleted"), 10, 64) // "" = 0
+	e.Deleted, _ = strconv.ParseInt(req.r.PostForm.Get("deleted"), 10, 64) // a missing number counts as 0
 	if req.r.PostForm.Get("confirm") != e.Bucket {
 		return invalid("The name does not match", "Type the name of the bucket to delete it.")
 	}
@@ -49,7 +50,8 @@ func (req *request) deleteBucket() error {
 	return req.done(bucketsURL, "Bucket "+e.Bucket+" deleted.")
 }
 
-// deleteVersions deletes the first versions and delete markers of the bucket.
+// deleteVersions deletes one listing's worth of the bucket's versions and delete markers, and
+// returns their number.
 func (req *request) deleteVersions() (int, error) {
 	out, err := req.s3().ListObjectVersions(req.r.Context(), req.bucket(), "", 0)
 	if err != nil {

@@ -18,20 +18,24 @@ const (
 	EndpointConfigured EndpointSource = iota
 	// EndpointGuessed is the host name in the request, with the port of S3.
 	EndpointGuessed
-	// EndpointWrong is such a guess, but the gateway does not serve S3 under that name.
+	// EndpointWrong is guessed like EndpointGuessed, but the gateway is known not to serve S3 under
+	// that host name.
 	EndpointWrong
 )
 
-// endpoint is the address of S3 as a page shows it. The console itself never needs it, but share
-// links and S3 clients do.
+// endpoint is the address of S3 as a page shows it. The console itself never needs this address,
+// but share links and S3 clients do.
 type endpoint struct {
 	URL   string
-	Doubt string // why it may be wrong; "" = no reason is known
-	Probe string // of a guess without a doubt: the browser tries this URL, and warns if it fails
+	Doubt string // why URL may be wrong; "" = no reason is known
+
+	// Probe is set if URL is a guess that nothing speaks against. The browser fetches Probe, and
+	// warns the user if that fails.
+	Probe string
 }
 
-// endpoint returns where the user reaches S3. It knows most in POST requests, whose Origin tells
-// the address of the console in the browser.
+// endpoint returns where the user reaches S3. The result is most reliable for a POST request, whose
+// Origin header has the address under which the browser sees the console.
 func (req *request) endpoint() endpoint {
 	seen := browserOrigin(req.r)
 	r := req.r.WithContext(req.r.Context())
@@ -52,8 +56,9 @@ func (req *request) endpoint() endpoint {
 	return e
 }
 
-// probeSource returns what connect-src needs for endpoint.Probe. A policy cannot name an IPv6
-// address, so it names only the port.
+// probeSource returns the source that connect-src must allow, so that the browser can fetch
+// endpoint.Probe. A Content-Security-Policy cannot name an IPv6 address, so the source allows any
+// host with the port of S3.
 func (c *Console) probeSource(r *http.Request) string {
 	if c.EndpointSource(r) != EndpointGuessed {
 		return ""
@@ -66,7 +71,7 @@ func (c *Console) probeSource(r *http.Request) string {
 }
 
 // sharesOriginWithS3 reports whether a proxy is known to serve S3 and the console on one origin.
-// Pages in buckets would run there.
+// HTML pages in buckets could then use the session of the console.
 func (c *Console) sharesOriginWithS3(r *http.Request) bool {
 	s3, err := url.Parse(c.Endpoint(r))
 	return err == nil && c.EndpointSource(r) == EndpointConfigured && sameOrigin(s3, browserOrigin(r))
@@ -80,7 +85,8 @@ func browserOrigin(r *http.Request) *url.URL {
 	return requestOrigin(r)
 }
 
-// requestOrigin returns the origin that a request has when it arrives.
+// requestOrigin returns the scheme and the host with which a request has arrived. Behind a proxy,
+// they may differ from those in the browser.
 func requestOrigin(r *http.Request) *url.URL {
 	if r.TLS != nil {
 		return &url.URL{Scheme: "https", Host: r.Host}
@@ -88,7 +94,8 @@ func requestOrigin(r *http.Request) *url.URL {
 	return &url.URL{Scheme: "http", Host: r.Host}
 }
 
-// isDirect reports whether the browser seems to talk to the listener of the console itself.
+// isDirect reports whether the browser seems to reach the console's listener without a proxy, a
+// tunnel or a mapped port. seen is the origin of the console in the browser.
 func isDirect(r *http.Request, seen *url.URL) bool {
 	for _, name := range forwarded {
 		if r.Header.Get(name) != "" {

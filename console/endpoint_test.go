@@ -10,7 +10,8 @@ import (
 	"testing"
 )
 
-// TestEndpoint checks when a page warns of the address of S3. The console listens on port 9001.
+// TestEndpoint checks when a page warns that the address of S3 may be wrong. The console listens on
+// port 9001.
 func TestEndpoint(t *testing.T) {
 	t.Parallel()
 	const proxy = "a proxy, a tunnel or a mapped port"
@@ -40,14 +41,19 @@ func TestEndpoint(t *testing.T) {
 			},
 			EndpointSource: func(*http.Request) EndpointSource { return test.source }})}
 		e := req.endpoint()
-		if !strings.Contains(e.Doubt, test.doubt) || (e.Doubt == "") != (test.doubt == "") ||
-			(e.Probe != "") != test.probes || strings.Contains(e.URL, "127.0.0.1") {
-			t.Errorf("%s: got %+v", test.name, e)
+		if !strings.Contains(e.Doubt, test.doubt) || (e.Doubt == "") != (test.doubt == "") {
+			t.Errorf("%s: the doubt is %q, want %q", test.name, e.Doubt, test.doubt)
+		}
+		if probes := e.Probe != ""; probes != test.probes {
+			t.Errorf("%s: the probe is %q, want one: %v", test.name, e.Probe, test.probes)
+		}
+		if strings.Contains(e.URL, "127.0.0.1") {
+			t.Errorf("%s: the URL %s has the address that the proxy uses", test.name, e.URL)
 		}
 	}
 }
 
-// TestSharedOrigin checks that the console knows when S3 has its origin.
+// TestSharedOrigin checks that the console notices when S3 is served on the console's own origin.
 func TestSharedOrigin(t *testing.T) {
 	t.Parallel()
 	c := New(Options{Endpoint: func(*http.Request) string { return "https://NAS.test:443" }})

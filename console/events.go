@@ -10,12 +10,12 @@ import (
 	"ostor/internal/s3client/s3api"
 )
 
-// targetsPage lists where events can go.
+// targetsPage lists the targets to which buckets can send event notifications.
 type targetsPage struct{ Targets []targetRow }
 
 type targetRow struct {
 	admin.Target
-	For []string // the accounts that may use it; empty = all
+	For []string // the accounts that may use the target; empty = all
 }
 
 func (req *request) listTargets() error {
@@ -72,7 +72,7 @@ func (req *request) changeTargets() error {
 	return req.done("./admin/events", text)
 }
 
-// userOf returns the id of the user with an address.
+// userOf returns the id of the user with this email address.
 func (req *request) userOf(email string) (string, error) {
 	var users admin.UserPage
 	if err := req.manage("GET", withParams("/users", "email", email), nil, &users); err != nil {
@@ -84,10 +84,10 @@ func (req *request) userOf(email string) (string, error) {
 	return users.Users[0].ID, nil
 }
 
-// targetARN begins the names of targets in S3.
+// targetARN is the prefix that turns the name of an event target into its ARN.
 const targetARN = "arn:aws:sns:::"
 
-// events are the choices of the page, and what they mean in S3.
+// events are the S3 event types that the page offers, each with its description.
 var events = []struct{ Event, Text string }{
 	{"s3:ObjectCreated:*", "created or replaced"},
 	{"s3:ObjectRemoved:*", "deleted"},

@@ -15,8 +15,9 @@ type folderFinder interface {
 	FoldersOf(incoming *http.Request, who s3.Credential, bucket, prefix string) ([]access.Folder, error)
 }
 
-// folders returns where the user may list or upload, at and below a prefix. An empty bucket
-// stands for all. It leaves out a folder that may be listed only as the way to another one.
+// folders returns the folders in which the user may list or upload, at or below a prefix. The
+// bucket "" stands for all buckets. A folder that the user may list only in order to reach a
+// subfolder is left out.
 func (req *request) folders(bucket, prefix string) ([]access.Folder, error) {
 	g, ok := req.Gateway.(folderFinder)
 	if !ok {
@@ -25,23 +26,24 @@ func (req *request) folders(bucket, prefix string) ([]access.Folder, error) {
 	all, err := g.FoldersOf(req.r, req.who, bucket, prefix)
 	var found []access.Folder
 	for i, f := range all {
-		leadsOn := i+1 < len(all) && all[i+1].Bucket == f.Bucket && strings.HasPrefix(all[i+1].Prefix, f.Prefix)
-		if f.ListsBelow || f.Uploads || !leadsOn || f.Prefix == prefix {
+		leadsToNext := i+1 < len(all) && all[i+1].Bucket == f.Bucket && strings.HasPrefix(all[i+1].Prefix, f.Prefix)
+		isOnlyPassage := leadsToNext && !f.ListsBelow && !f.Uploads
+		if !isOnlyPassage || f.Prefix == prefix {
 			found = append(found, f)
 		}
 	}
 	return found, err
 }
 
-// foldersPage stands in for a folder that the user may not list.
+// foldersPage is shown instead of a folder that the user may not list.
 type foldersPage struct {
 	*folderPage
-	Folders []access.Folder // below it
-	Uploads bool            // the user may upload to it
+	Folders []access.Folder // the subfolders in which the user may list or upload
+	Uploads bool            // the user may upload to the folder itself
 }
 
-// showOwnFolders answers a refused listing with what the user may do instead. If there is
-// nothing, the refusal stands.
+// showOwnFolders answers a refused listing with the folders in which the user may work instead. If
+// there are none, it returns the refusal.
 func (req *request) showOwnFolders(listed *folderPage, refusal error) error {
 	found, err := req.folders(listed.Bucket, listed.Prefix)
 	if err != nil {
@@ -49,7 +51,9 @@ func (req *request) showOwnFolders(listed *folderPage, refusal error) error {
 	}
 	p := &foldersPage{folderPage: listed, Folders: found}
 	if len(found) > 0 && found[0].Prefix == listed.Prefix {
-		if found[0].Lists { // the refusal is about versions, or about the subfolders of a search
+		// The user may list this very folder. So the refusal is about its versions, or about the
+		// subfolders that a search reads.
+		if found[0].Lists {
 			return refusal
 		}
 		p.Uploads = true
@@ -65,10 +69,13 @@ func (req *request) showOwnFolders(listed *folderPage, refusal error) error {
 	return req.show("folders", "buckets", p.Title(), p)
 }
 
-// addFolders gives the rows of buckets their folders, and adds the buckets that S3 does not list
-// for the user. The rows cover the names after one name, up to their last one or, if final, all.
+// addFolders adds to each row of a bucket the folders in which the user may work. It also inserts
+// rows for buckets that have such folders, but that S3 does not list for the user.
+//
+// rows is one page of the list. The page covers the names that follow after, up to the name in its
+// last row. If final is set, it covers all later names too.
 func (req *request) addFolders(rows []ownBucket, find, after string, final bool) ([]ownBucket, error) {
-	if req.who.Identity == nil { // a root user has whole buckets
+	if req.who.Identity == nil { // a root user has rights to whole buckets
 		return rows, nil
 	}
 	found, err := req.folders("", "")
@@ -77,7 +84,9 @@ func (req *request) addFolders(rows []ownBucket, find, after string, final bool)
 			return strings.Compare(b.Name, name)
 		})
 		if !listed {
-			if f.Bucket <= after || i == len(rows) && !final || !hasPart(f.Bucket, find) {
+			onEarlierPage := f.Bucket <= after
+			onLaterPage := i == len(rows) && !final
+			if onEarlierPage || onLaterPage || !hasPart(f.Bucket, find) {
 				continue
 			}
 			rows = slices.Insert(rows, i, ownBucket{Name: f.Bucket})

@@ -18,7 +18,7 @@ type hostRow struct {
 	admin.Host
 	Servers []serverCount
 	Load    *admin.Load // nil = not known
-	Share   float64     // its requests, in percent of the requests of the busiest host
+	Share   float64     // the host's requests, in percent of those of the busiest host
 }
 
 // serverCount counts the services of a host that have the same type and the same state.
@@ -54,7 +54,7 @@ func newHostTable(c *admin.Cluster, load *admin.ClusterLoad) hostTable {
 	return t
 }
 
-// countServers returns the counts by the id of their host.
+// countServers counts the services of each host by type and state. The keys are the ids of hosts.
 func countServers(services []admin.Service) map[string][]serverCount {
 	byHost := map[string][]serverCount{}
 	for i := range services {
@@ -75,7 +75,7 @@ func countServers(services []admin.Service) map[string][]serverCount {
 	return byHost
 }
 
-// keep hides all rows except for the first ones.
+// keep cuts the table down to its first rows, and counts the others as hidden.
 func (t *hostTable) keep(rows int) {
 	if len(t.Rows) > rows {
 		t.Hidden = int64(len(t.Rows) - rows)
@@ -83,8 +83,8 @@ func (t *hostTable) keep(rows int) {
 	}
 }
 
-// rank is the worst rank of the host and of its services. A host in maintenance is expected to be
-// away, so it follows the hosts that are away without a reason.
+// rank returns the worst rank among the host and its services. A host in maintenance is expected to
+// be down, so it sorts after the hosts that are down without a reason.
 func (r *hostRow) rank() int {
 	if !r.MaintenanceUntil.IsZero() {
 		return rankChanging
@@ -96,7 +96,8 @@ func (r *hostRow) rank() int {
 	return worst
 }
 
-// Works reports whether the services serve, so that their state is not worth a word.
+// Works reports whether the counted services are running. The page then does not mention their
+// state.
 func (c serverCount) Works() bool { return rank(c.State) == rankWorking }
 
 // The ranks of states, in the order in which tables show them.
@@ -106,7 +107,7 @@ const (
 	rankWorking
 )
 
-// rank sorts hosts and services that do not work before the others.
+// rank returns the sort key of a state. Hosts and services that do not work come first.
 func rank(state string) int {
 	switch state {
 	case "failed", "silent", "stopped":

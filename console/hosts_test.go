@@ -7,7 +7,8 @@ import (
 	"ostor/gateway/admin"
 )
 
-// TestHostTable keeps the host with a failed server in view, although it is the last one by name.
+// TestHostTable checks that a shortened table shows the host with a failed server first, although
+// that host is the last one by name.
 func TestHostTable(t *testing.T) {
 	t.Parallel()
 	c := &admin.Cluster{

@@ -6,12 +6,13 @@ import (
 	"strings"
 )
 
-// iconLines has a name in each line, and the lines of the icon on a field of 24 by 24, as SVG.
+// iconLines has one icon in each line: its name, a space, and its SVG elements in a box of 24 by
+// 24.
 //
 //go:embed icons.txt
 var iconLines string
 
-// icons are the drawings by name. Screen readers skip them.
+// icons has the SVG of each icon by name. Screen readers skip the icons.
 var icons = func() map[string]template.HTML {
 	all := map[string]template.HTML{}
 	for line := range strings.Lines(iconLines) {

@@ -10,18 +10,19 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// inputBounds says how large the body of a request may be. Parsers and pages take memory for each
-// of its values, so these are counted first.
+// inputBounds limits the body of a request, in bytes and in form fields or JSON values. Parsers and
+// pages take memory for each value, so the values are counted before the body is parsed.
 type inputBounds struct{ bytes, values int }
 
 var (
 	loginInput     = inputBounds{bytes: 64 << 10, values: 1000}
 	usualInput     = inputBounds{bytes: 128 << 10, values: 1000}
-	selectionInput = inputBounds{bytes: 1 << 20, values: 10_000}       // names many objects
-	partsInput     = inputBounds{bytes: 2 << 20, values: 6 * maxParts} // lists the parts of an upload
+	selectionInput = inputBounds{bytes: 1 << 20, values: 10_000}       // for a form that names many objects
+	partsInput     = inputBounds{bytes: 2 << 20, values: 6 * maxParts} // for the list of an upload's parts
 )
 
-// maxPolicyValues is more than the different values that fit into a policy.
+// maxPolicyValues limits the JSON values in a policy. A policy of the largest allowed size has room
+// for fewer distinct values than this.
 const maxPolicyValues = 4000
 
 // maxManagedPath bounds a URL of the management API, as the HTTP server does for other clients.
@@ -29,7 +30,7 @@ const maxManagedPath = 32 << 10
 
 var errTooMuch = invalid("The request is too large", "Select or enter less, and try again.")
 
-// readForm reads the form of a request into v.r.PostForm.
+// readForm parses the form of a request into req.r.PostForm.
 func (req *request) readForm() error { return req.readFormWithin(usualInput) }
 
 func (req *request) readFormWithin(bounds inputBounds) error {
@@ -45,7 +46,7 @@ func (req *request) readFormWithin(bounds inputBounds) error {
 	return nil
 }
 
-// readJSON decodes what the script of the console has sent.
+// readJSON decodes the JSON body that the console's script has sent.
 func (req *request) readJSON(bounds inputBounds, value any) error {
 	doc, err := bounds.read(req.r)
 	if err != nil {
@@ -60,10 +61,11 @@ func (req *request) readJSON(bounds inputBounds, value any) error {
 	return nil
 }
 
-// checkForm refuses a request whose form is too large, or has too many fields. The form of another
-// request can be parsed afterwards.
+// checkForm refuses a request whose form is too large, or has too many fields. Otherwise it puts
+// the body back, so that the caller can parse the form.
 func (b inputBounds) checkForm(r *http.Request) error {
-	if r.PostForm != nil { // It was checked before it was parsed.
+	// A form that is already parsed has been checked before.
+	if r.PostForm != nil {
 		return nil
 	}
 	form, err := b.read(r)
@@ -77,7 +79,7 @@ func (b inputBounds) checkForm(r *http.Request) error {
 	return nil
 }
 
-// read returns the body of a request.
+// read returns the body of a request, or errTooMuch if it has too many bytes.
 func (b inputBounds) read(r *http.Request) ([]byte, error) {
 	if r.ContentLength > int64(b.bytes) {
 		return nil, errTooMuch

@@ -13,15 +13,15 @@ type jobsPage struct {
 	Shown   []jobRow // failing jobs first
 	Hidden  int64    // jobs that are not shown
 	Failing int64
-	Silent  []string
+	Silent  []string // the hosts whose jobs are missing, each with the reason
 }
 
 type jobRow struct {
 	admin.Job
-	NextIn int64 // seconds until the next round; 0 = it has no time
+	NextIn int64 // seconds until the job's next round; 0 = none is scheduled
 }
 
-// jobTitles say what the jobs do, by the names that scripts and metrics know.
+// jobTitles describe the jobs for people. The keys are the names that scripts and metrics use.
 var jobTitles = map[string]string{
 	"address-watch":        "Watch the host's address",
 	"alarms":               "Report the gateway's problems",
@@ -71,7 +71,8 @@ var jobTitles = map[string]string{
 	"usage-history":        "Record usage for the charts",
 }
 
-// jobTitle returns the name itself for a job that only a newer ostor on another host has.
+// jobTitle returns the description of a job. It falls back to the name, because another host may
+// run a newer ostor with jobs that this one does not know.
 func jobTitle(name string) string { return cmp.Or(jobTitles[name], name) }
 
 // shownJobs is how many jobs the page shows, unless the user wants all.
@@ -96,7 +97,8 @@ func (req *request) showJobs() error {
 	}
 	p := &jobsPage{Shown: slices.Concat(failing, others), Failing: int64(len(failing)), Silent: list.Silent}
 	if len(p.Shown) > shownJobs && req.r.URL.Query().Get("all") == "" {
-		p.Shown, p.Hidden = p.Shown[:shownJobs], int64(len(p.Shown)-shownJobs)
+		p.Hidden = int64(len(p.Shown) - shownJobs)
+		p.Shown = p.Shown[:shownJobs]
 	}
 	return req.show("jobs", "jobs", "Jobs", p)
 }

@@ -15,7 +15,8 @@ import (
 	"testing"
 )
 
-// computedJobNames has the values of the expressions that stand for a job's name in the source.
+// computedJobNames covers the jobs whose name is not a string literal in the source. It maps each
+// such expression to the names that it can give.
 var computedJobNames = map[string][]string{
 	"jobNames[r.o.Queue]": {"events", "replication"},
 	"startFilesJob":       {"start-files"},
@@ -24,7 +25,8 @@ var computedJobNames = map[string][]string{
 	`m.jobName("term")`:   {"records-term", "partner-records-term"},
 }
 
-// TestEveryJobHasATitle finds each worker.Job in the source of ostor.
+// TestEveryJobHasATitle finds each worker.Job in the source of ostor, and checks that jobTitles has
+// exactly the names of these jobs.
 func TestEveryJobHasATitle(t *testing.T) {
 	t.Parallel()
 	var names []string
@@ -46,12 +48,15 @@ func TestEveryJobHasATitle(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	slices.Sort(names)
-	if titled := slices.Sorted(maps.Keys(jobTitles)); !slices.Equal(slices.Compact(names), titled) {
+	names = slices.Compact(names)
+	if titled := slices.Sorted(maps.Keys(jobTitles)); !slices.Equal(names, titled) {
 		t.Errorf("jobTitles has\n%q\nbut the jobs are\n%q", titled, names)
 	}
 }
 
+// jobNamesIn returns the names in the worker.Job literals of a Go file.
 func jobNamesIn(t *testing.T, path string) (names []string) {
 	t.Helper()
 	file, err := parser.ParseFile(token.NewFileSet(), path, nil, 0)
@@ -71,12 +76,12 @@ func jobNamesIn(t *testing.T, path string) (names []string) {
 		}
 		if name, err := strconv.Unquote(value); err == nil {
 			names = append(names, name)
-		} else {
-			names = append(names, computedJobNames[value]...)
-			if computedJobNames[value] == nil {
-				t.Errorf("%s: add the values of the job name %q to computedJobNames", path, value)
-			}
+			continue
 		}
+		if computedJobNames[value] == nil {
+			t.Errorf("%s: add the values of the job name %q to computedJobNames", path, value)
+		}
+		names = append(names, computedJobNames[value]...)
 	}
 	return names
 }

@@ -7,7 +7,7 @@ import (
 	"ostor/gateway/limits"
 )
 
-// rate is a limit that the page can change.
+// rate is the form field of one limit.
 type rate struct{ Name, Text, Value string }
 
 // rates are the limits of accounts, users and buckets, in the order of the page.
@@ -19,7 +19,7 @@ var rates = []rate{
 
 const gigabyte = 1e9
 
-// describeLimits returns the limits as a page shows them: the quota in GB.
+// describeLimits returns the values for the form of limits: the quota in GB, and the rates.
 func describeLimits(l *limits.Limits) (gb string, all []rate) {
 	values := map[string]*float64{"requests": l.Requests, "get": l.Get, "put": l.Put}
 	for name, n := range map[string]*int64{"bytesOut": l.BytesOut, "bytesIn": l.BytesIn, "quota": l.QuotaBytes} {
@@ -40,13 +40,13 @@ func describeLimits(l *limits.Limits) (gb string, all []rate) {
 	return gb, all
 }
 
-// readLimits reads the fields of a form as describeLimits shows them. An empty field brings the
-// default back.
+// readLimits parses the form of limits, in the units of describeLimits. An empty field resets its
+// limit to the default.
 func (req *request) readLimits() (limits.Change, error) {
 	return req.readFields(append([]rate{quota}, rates...))
 }
 
-// quota is the field of quotas, in GB.
+// quota is the form field of a quota. A number without a unit is in GB.
 var quota = rate{"quotaBytes", "Quota", ""}
 
 // readQuota is readLimits for a form with nothing but a quota.
@@ -60,11 +60,11 @@ func (req *request) readFields(fields []rate) (limits.Change, error) {
 			c[r.Name] = nil
 			continue
 		}
-		bare := int64(1)
+		defaultUnit := int64(1)
 		if r.Name == quota.Name {
-			bare = gigabyte
+			defaultUnit = gigabyte
 		}
-		if err := c.SetText(r.Name, text, bare); err != nil {
+		if err := c.SetText(r.Name, text, defaultUnit); err != nil {
 			return nil, invalid(r.Text+" must be a number", err.Error()+".")
 		}
 	}

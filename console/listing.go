@@ -18,16 +18,16 @@ const (
 	maxRead = 10 * listPage
 )
 
-// listing reads the names below a prefix in the visited bucket, page by page.
+// listing reads the names below a prefix in the request's bucket, page by page.
 type listing struct {
 	prefix  string
 	deep    bool   // lists the objects in subfolders instead of the subfolders
 	deleted bool   // also lists objects whose newest version is a delete marker
-	at      moment // lists the versions that were current then
+	at      moment // if set, lists the versions that were current at that time
 
 	after, afterVersion string // the gateway's markers for the next page
 	done                bool
-	read                int // entries so far. A page that the gateway cut short counts as a full one
+	read                int // entries listed so far; a truncated page counts as a full one
 }
 
 // entry is a folder or a version of an object.
@@ -36,7 +36,7 @@ type entry struct {
 	Size     int64
 	Modified time.Time `xml:"LastModified"`
 	ETag     string
-	Version  string `xml:"VersionId"` // "" = the current one
+	Version  string `xml:"VersionId"` // "" = the current version
 	Folder   bool   `xml:"-"`
 	Deleted  bool   `xml:"-"` // a delete marker
 }
@@ -52,7 +52,8 @@ type listReply struct {
 	Elements              []listElement `xml:",any"`
 }
 
-// listElement is an object, a version or a delete marker if it has a key.
+// listElement is any XML element of a listing. It describes an object, a version or a delete marker
+// if it has a key.
 type listElement struct {
 	XMLName xml.Name
 	entry
@@ -84,12 +85,15 @@ func (l *listing) next(req *request, limit int) ([]entry, error) {
 	return l.take(&page), nil
 }
 
-// take chooses the entries of a page, and moves the markers behind it.
+// take returns the entries to show from one page of a listing, and advances the markers past that
+// page.
 func (l *listing) take(page *listReply) (all []entry) {
 	for _, f := range page.Folders {
 		all = append(all, entry{Key: decoded(f), Folder: true})
 	}
-	var chosen string // the last key whose version is found. Versions come newest first
+	// The versions of a key come newest first. Choose the first one that is not newer than l.at,
+	// and skip the rest. chosen is the last key for which that has happened.
+	var chosen string
 	for i := range page.Elements {
 		e := page.Elements[i].entry
 		e.Key = decoded(e.Key)
@@ -101,7 +105,8 @@ func (l *listing) take(page *listReply) (all []entry) {
 		if !l.at.IsSet() {
 			e.Version = ""
 		}
-		if !l.deep && isFolder(e.Key) { // the object that keeps the listed folder
+		// The placeholder object of the listed folder itself counts as a folder.
+		if !l.deep && isFolder(e.Key) {
 			e = entry{Key: e.Key, Folder: true, Deleted: e.Deleted}
 		}
 		if !e.Deleted || l.deleted {
@@ -112,13 +117,14 @@ func (l *listing) take(page *listReply) (all []entry) {
 	l.after = cmp.Or(page.NextContinuationToken, decoded(page.NextKeyMarker))
 	l.afterVersion = page.NextVersionMarker
 	if l.after == chosen {
-		l.afterVersion = "" // skips its older versions
+		// The page ends within a key whose version is chosen, so skip its older versions.
+		l.afterVersion = ""
 	}
 	return all
 }
 
-// decoded returns a name of a listing. XML has no way to write some characters, so names come with
-// the encoding of URLs.
+// decoded undoes the URL encoding of a name in a listing. The console asks for that encoding,
+// because XML cannot represent some characters.
 func decoded(name string) string {
 	if s, err := url.QueryUnescape(name); err == nil {
 		return s

@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// TestVersionAtMoment reads pages that end in the middle of a key's versions.
+// TestVersionAtMoment checks which version of a key a listing chooses for a time in the past, and
+// where it continues. The listed page ends in the middle of the key's versions.
 func TestVersionAtMoment(t *testing.T) {
 	t.Parallel()
 	element := func(kind, id, hour string) string {

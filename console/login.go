@@ -16,20 +16,22 @@ import (
 // loginPage is the content of the login page.
 type loginPage struct {
 	AccessKey string
-	Next      string // page after the login
-	Token     string // see isOwnRequest
+	Next      string // the page to open after the login
+	Token     string // proves that the form comes from the console: see isOwnRequest
 	Error     string
 
 	SignOn *signOnLink // nil = there is no single sign-on
-	Again  bool        // the identity provider must ask who it is, although it remembers somebody
+	Again  bool        // the identity provider must ask for the user, even if it remembers one
 }
 
 const sharedOrigin = "S3 is served at this address too, so pages in buckets could use your session. " +
 	"Give the console another host name or port."
 
-// loginURL returns the login page that leads back to the page of a request.
+// loginURL returns the URL of the login page. After the login, that page leads back to the page
+// that r has asked for.
 func loginURL(r *http.Request) string {
-	if r.Method != http.MethodGet || r.URL.Path == "/" && r.URL.RawQuery == "" {
+	isFirstPage := r.URL.Path == "/" && r.URL.RawQuery == ""
+	if r.Method != http.MethodGet || isFirstPage {
 		return "./login"
 	}
 	return "./login?next=" + url.QueryEscape(r.URL.RequestURI())
@@ -52,7 +54,8 @@ func (c *Console) renderLogin(w http.ResponseWriter, r *http.Request, status int
 	}
 }
 
-// login begins a session when the gateway accepts a request that is signed with the keys.
+// login checks the keys in the form, and begins a session. To check them, it sends the gateway a
+// request that is signed with them.
 func (c *Console) login(w http.ResponseWriter, r *http.Request) {
 	if err := loginInput.checkForm(r); err != nil {
 		c.showProblem(w, r, problemOf(err), nil)
@@ -70,6 +73,7 @@ func (c *Console) login(w http.ResponseWriter, r *http.Request) {
 		c.renderLogin(w, r, http.StatusForbidden, p)
 		return
 	}
+
 	select {
 	case c.logins <- struct{}{}:
 		defer func() { <-c.logins }()
@@ -77,7 +81,8 @@ func (c *Console) login(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	var err error
-	// Spaces around a secret mostly come from pasting it, but a chosen secret can have them.
+	// Try the secret without surrounding spaces first, and then as it was typed. Such spaces mostly
+	// come from pasting, but a secret that somebody has chosen can have them.
 	for _, secret = range slices.Compact([]string{secret, r.PostFormValue("secret-key")}) {
 		req := &request{Console: c, w: w, r: r, who: s3.Credential{AccessKey: p.AccessKey, Secret: secret}}
 		_, err = req.s3().ListBuckets(r.Context(), "", "", 1)
@@ -90,10 +95,12 @@ func (c *Console) login(w http.ResponseWriter, r *http.Request) {
 		c.renderLogin(w, r, http.StatusForbidden, p)
 		return
 	}
-	if err != nil && !s3client.HasCode(err, "AccessDenied") { // some users may not list buckets
+	// AccessDenied proves the keys right too: some users may not list buckets.
+	if err != nil && !s3client.HasCode(err, "AccessDenied") {
 		c.showProblem(w, r, problemOf(err), nil)
 		return
 	}
+
 	s := session{AccessKey: p.AccessKey, Secret: digestOf(secret), Expires: c.Clock().Add(SessionTime),
 		Origin: r.Header.Get("Origin")}
 	if err := c.setCookie(w, r, sessionCookie, s); err != nil {
@@ -103,11 +110,16 @@ func (c *Console) login(w http.ResponseWriter, r *http.Request) {
 	redirect(w, r, "."+ownPath(p.Next))
 }
 
-// ownPath returns a path of the console, or "/" when next leads elsewhere.
+// ownPath returns next if it is a clean path within the console, and otherwise "/". So a link to
+// the login page cannot send the user on to another site.
 func ownPath(next string) string {
 	u, err := url.Parse(next)
-	if err != nil || u.Scheme != "" || u.Host != "" || !strings.HasPrefix(next, "/") || strings.HasPrefix(next, "//") ||
-		strings.Contains(next, `\`) || path.Clean(u.Path) != u.Path {
+	if err != nil || u.Scheme != "" || u.Host != "" {
+		return "/"
+	}
+	// Browsers read a backslash as a slash, and two slashes as the beginning of a host name.
+	mayNameHost := strings.HasPrefix(next, "//") || strings.Contains(next, `\`)
+	if mayNameHost || !strings.HasPrefix(next, "/") || path.Clean(u.Path) != u.Path {
 		return "/"
 	}
 	return next

@@ -17,8 +17,9 @@ import (
 	"ostor/internal/s3client/s3api"
 )
 
-// move is the state of a rename or a move. Like a deletion it is in the page, which sends it back
-// until the work is done. It needs no protection: every step has only the user's rights.
+// move is the state of a rename or a move. The page holds it, and posts it back until the work is
+// done. The state needs no protection against changes, because every step runs with the user's own
+// rights.
 type move struct {
 	Bucket, Prefix     string // the folder that the user has open
 	Keys               selection
@@ -26,19 +27,23 @@ type move struct {
 	Name               string // the new name of a single key; "" = names stay
 	Reset              bool   // copies need not keep the owner and the ACL
 
-	Done         uint      // how many of Keys are finished
-	After, Token string    // the position in the next one, if it is a folder. Token wins
-	Large        *partCopy // of the object at that position
+	Done uint // how many of Keys are finished
 
-	Total, Moved, Stayed int64   // objects; Total 0 = too many to count
+	// If the next key is a folder, After and Token say where its listing continues. Token has
+	// priority.
+	After, Token string
+
+	Large *partCopy // the unfinished multipart copy of the next object, if there is one
+
+	Total, Moved, Stayed int64   // numbers of objects; Total is 0 if there are too many to count
 	Reasons              []field // the first keys that stayed, and why
 }
 
 // movingPage shows the progress of a move, or what it has left undone.
 type movingPage struct {
 	*move
-	State   string   // for the next request; "" = the move has ended
-	Failure *problem // that has ended it early
+	State   string   // the encoded move, for the next request; "" = the move has ended
+	Failure *problem // the error that has ended the move early
 }
 
 const (
@@ -54,7 +59,8 @@ func (req *request) moveObjects() error {
 	if err != nil {
 		return err
 	}
-	// A user who leaves must not interrupt an object between its copy and its deletion.
+	// Go on if the browser disconnects. Otherwise the move could stop between the copy of an object
+	// and its deletion.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(req.r.Context()), time.Hour)
 	defer cancel()
 	step := &mover{request: req, move: m, until: req.Clock().Add(stepTime)}
@@ -62,14 +68,18 @@ func (req *request) moveObjects() error {
 	if err != nil || req.r.Context().Err() != nil {
 		step.dropParts(ctx)
 	}
-	// A copy can outlast the server's deadline. This fails only without a connection.
+	// A copy can take longer than the server's write deadline, so extend the deadline. That fails
+	// only if there is no connection.
 	_ = http.NewResponseController(req.w).SetWriteDeadline(time.Now().Add(stallTime))
 	return req.showMove(m, err)
 }
 
+// showMove answers one request of a move: with the progress, with the result, or with the failure.
 func (req *request) showMove(m *move, failure error) error {
 	p := movingPage{move: m}
-	inDialog := !req.r.PostForm.Has("state") && m.Moved == 0 // the user can correct the form
+	// While the first request has moved nothing, show errors in the dialog, where the user can
+	// correct the form.
+	inDialog := !req.r.PostForm.Has("state") && m.Moved == 0
 	switch {
 	case failure != nil && inDialog:
 		return failure
@@ -92,12 +102,14 @@ func (req *request) showMove(m *move, failure error) error {
 	return req.showWork("moving", "Moving", p)
 }
 
-// suggestBuckets sends the user's first buckets to the dialog.
+// suggestBuckets sends the user's first buckets, which the move dialog suggests as destinations.
 func (req *request) suggestBuckets() error {
 	own, _ := req.ownBuckets("", "") // without suggestions, the user types the name
 	return req.fragment("moving", "suggestions", own.Buckets)
 }
 
+// readMove returns a new move from the dialog's form, or the state that the progress page has
+// posted back.
 func (req *request) readMove() (*move, error) {
 	if err := req.readFormWithin(selectionInput); err != nil {
 		return nil, err
@@ -121,7 +133,9 @@ func newMove(bucket string, form url.Values) *move {
 	m := &move{Bucket: bucket, Prefix: form.Get("prefix"), Name: form.Get("name"), ToFolder: form.Get("folder"),
 		ToBucket: cmp.Or(strings.TrimSpace(form.Get("bucket")), bucket), Keys: newSelection(form["key"]),
 		Reset: form.Get("resets") != ""}
-	if len(m.Keys) > 0 && !m.keepsFolder() { // an existing folder may have any name
+	// Tidy up a folder that the user has typed. If the keys stay in their folder, leave its name
+	// alone, because an existing folder may have any name.
+	if len(m.Keys) > 0 && !m.keepsFolder() {
 		m.ToFolder = strings.Trim(m.ToFolder, "/ ")
 		if m.ToFolder != "" {
 			m.ToFolder += "/"
@@ -130,8 +144,10 @@ func newMove(bucket string, form url.Values) *move {
 	return m
 }
 
-// check refuses a move that cannot be what the user means.
+// check refuses a move that cannot be what the user means. renames says whether the move gives its
+// key a new name.
 func (m *move) check(renames bool) error {
+	isBadName := strings.TrimSpace(m.Name) == "" || isDots(m.Name) || strings.Contains(m.Name, "/")
 	keys, err := json.Marshal(m.Keys)
 	switch {
 	case err != nil:
@@ -142,7 +158,7 @@ func (m *move) check(renames bool) error {
 		return invalid("Too much is selected", "Select fewer objects, or move their folder.")
 	case renames && len(m.Keys) > 1:
 		return invalid("Several objects cannot get one name", "Select one object or folder to rename it.")
-	case renames && (strings.TrimSpace(m.Name) == "" || isDots(m.Name) || strings.Contains(m.Name, "/")):
+	case renames && isBadName:
 		return invalid("The name is not valid", "It cannot be empty, “.” or “..”, or contain a slash.")
 	case s3.CheckExistingBucketName(m.ToBucket) != nil:
 		return invalid(titles["InvalidBucketName"], "Type only the bucket's name. The folder has its own field.")
@@ -153,7 +169,7 @@ func (m *move) check(renames bool) error {
 		switch to := m.destination(key); {
 		case s3.CheckKey(to) != nil:
 			return invalid("The name is not valid", string(errLongName))
-		case m.ToBucket != m.Bucket:
+		case m.ToBucket != m.Bucket: // the conflicts below arise only within one bucket
 		case to == key:
 			return invalid(s3.Shown(key)+" is already there", "Choose another name, folder or bucket.")
 		case isFolder(key) && strings.HasPrefix(to, key):
@@ -208,7 +224,7 @@ func (req *request) countObjects(m *move) error {
 	return nil
 }
 
-// mover does one request's share of a move.
+// mover does the part of a move that fits into one request.
 type mover struct {
 	*request
 	*move
@@ -216,9 +232,11 @@ type mover struct {
 	copies int
 }
 
-// errPaused says that the next request continues at the same position.
+// errPaused says that this request has done its part of the move. The next request continues at the
+// same position.
 var errPaused = errors.New("console: the move is paused")
 
+// run moves the selected keys in order, until all are done or the request must pause.
 func (m *mover) run(ctx context.Context) error {
 	for !m.finished() {
 		key := m.Keys[m.Done]
@@ -226,9 +244,11 @@ func (m *mover) run(ctx context.Context) error {
 		if isFolder(key) {
 			moveKey = m.moveFolder
 		}
-		if err := moveKey(ctx, key, m.destination(key)); errors.Is(err, errPaused) {
+		err := moveKey(ctx, key, m.destination(key))
+		if errors.Is(err, errPaused) {
 			return nil
-		} else if err != nil {
+		}
+		if err != nil {
 			return err
 		}
 		m.Done++
@@ -238,11 +258,17 @@ func (m *mover) run(ctx context.Context) error {
 	return nil
 }
 
-// mustPause reports whether the request has done its share. Each request makes some progress.
+// mustPause reports whether this request has done its part of the move, or the browser has
+// disconnected.
 func (m *mover) mustPause() bool {
-	return m.r.Context().Err() != nil || m.copies >= stepCopies || m.copies > 0 && m.Clock().After(m.until)
+	if m.r.Context().Err() != nil || m.copies >= stepCopies {
+		return true
+	}
+	// The time limit applies only after the first copy, so that every request makes progress.
+	return m.copies > 0 && m.Clock().After(m.until)
 }
 
+// moveFolder moves the next objects of a folder. It returns errPaused if the folder has more.
 func (m *mover) moveFolder(ctx context.Context, folder, to string) error {
 	if m.mustPause() {
 		return errPaused
@@ -261,15 +287,17 @@ func (m *mover) moveFolder(ctx context.Context, folder, to string) error {
 		m.Token = ""
 	}
 	if page.IsTruncated {
-		m.Token = page.Next // the page may have been empty
+		// Continue with the token, because an empty page does not advance m.After.
+		m.Token = page.Next
 		return errPaused
 	}
-	m.dropParts(ctx) // of an object that somebody deleted between two requests
-	m.copies++       // empty folders are work too
+	// If a multipart copy is still open, somebody has deleted its source between two requests.
+	m.dropParts(ctx)
+	m.copies++ // listing an empty folder counts as work too
 	return nil
 }
 
-// moveAndCount moves an object, or notes why it stays.
+// moveAndCount moves an object and counts it. If the object has to stay, it records the reason.
 func (m *mover) moveAndCount(ctx context.Context, key, to string) error {
 	if m.mustPause() {
 		return errPaused

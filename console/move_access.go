@@ -11,8 +11,9 @@ import (
 	"ostor/internal/s3client/s3api"
 )
 
-// A copy is private, and belongs to its writer. So a move sends the ACL with the copy. If the owner
-// or the ACL cannot be kept, the object stays, unless the user has chosen move.Reset.
+// S3 makes a copy private, and gives it to the account that writes it. So a move sends the ACL of
+// the original with the copy. If the owner or the ACL cannot be kept, the object is not moved,
+// unless the user has chosen move.Reset.
 
 const (
 	resetHint = " To move it anyway, choose “Reset owner and ACL”."
@@ -38,11 +39,12 @@ func (m *mover) grantsOf(ctx context.Context, key string) (grants, error) {
 		return nil, err
 	case acl.Owner.ID != own:
 		return nil, errOtherOwner
-	case len(acl.Grants) == 0: // no header says that
+	case len(acl.Grants) == 0: // headers cannot express an ACL without grants
 		return nil, errRefusedACL
 	case isPrivate(acl.Grants, own):
 		return nil, nil
-	case m.ToBucket != m.Bucket: // only one of them may ignore public ACLs
+	case m.ToBucket != m.Bucket:
+		// One of the two buckets may ignore public ACLs, while the other obeys them.
 		return nil, errBoundACL
 	}
 	all := grants{}
@@ -53,7 +55,8 @@ func (m *mover) grantsOf(ctx context.Context, key string) (grants, error) {
 	return all, nil
 }
 
-// granteeInHeader names a user by address if the ACL shows it, so that the copy's ACL shows it too.
+// granteeInHeader formats a grantee for an X-Amz-Grant header. It uses the email address if the ACL
+// shows one, so that the copy's ACL shows it too.
 func granteeInHeader(g s3api.Grantee) string {
 	name := g.DisplayName
 	switch {

@@ -15,7 +15,8 @@ import (
 	"ostor/internal/s3client/s3api"
 )
 
-// S3 has no rename, so an object is copied and then deleted. This loses nothing:
+// S3 has no rename, so a move copies each object and then deletes it. These rules keep a move from
+// losing data:
 //
 //  1. The copy is written with If-None-Match, so it replaces no object.
 //  2. The source is deleted only after the gateway has confirmed the copy.
@@ -40,11 +41,13 @@ const (
 	errCustomerKey staysError = "It is encrypted with a customer's key (SSE-C), which the console does not have."
 )
 
+// moveObject copies one object to the key to, and deletes the original. It returns a staysError if
+// only this object cannot be moved.
 func (m *mover) moveObject(ctx context.Context, key, to string) error {
 	switch {
 	case s3.CheckKey(to) != nil:
 		return errLongName
-	case m.ToBucket == m.Bucket && m.Keys.covers(to): // it would be moved twice
+	case m.ToBucket == m.Bucket && m.Keys.covers(to): // the copy would be moved a second time
 		return errInSelection
 	}
 	from, err := m.inspect(ctx, key)
@@ -52,23 +55,27 @@ func (m *mover) moveObject(ctx context.Context, key, to string) error {
 		return err
 	}
 	if m.Large != nil && m.Large.Source != from.digest {
-		m.dropParts(ctx) // they are of another object, or of an earlier state
+		// The parts copied so far are from another object, or from an earlier state of this one.
+		m.dropParts(ctx)
 	}
+
 	copyTo := m.copyWhole
 	if from.needsParts() {
 		copyTo = m.copyParts
 	}
 	switch err := copyTo(ctx, from, to); {
-	case s3client.HasCode(err, "PreconditionFailed"): // of the source or of the destination
+	case s3client.HasCode(err, "PreconditionFailed"):
+		// Either the source has changed, or the destination exists.
 		if err := m.checkUnchanged(ctx, from); err != nil {
 			return err
 		}
-		if !from.onlyKeepsFolder() { // folders merge
+		if !from.onlyKeepsFolder() { // a folder merges with an existing one
 			return errTaken
 		}
 	case s3client.HasCode(err, "NoSuchKey", "NotFound"):
 		return errGone
-	case from.grants != nil && s3client.HasCode(err, "AccessDenied", "InvalidArgument"): // or a grantee is deleted
+	case from.grants != nil && s3client.HasCode(err, "AccessDenied", "InvalidArgument"):
+		// InvalidArgument means that the ACL names a user who has been deleted.
 		return errRefusedACL
 	case m.needsOwnBucket() && s3client.HasCode(err, "AccessDenied"):
 		return errOtherBucket
@@ -80,30 +87,37 @@ func (m *mover) moveObject(ctx context.Context, key, to string) error {
 	return m.deleteOriginal(ctx, from)
 }
 
-// original is an object before its copy.
+// original describes an object as it was before the move copied it.
 type original struct {
 	*s3api.Head
 	source s3api.Object
-	tags   string // as in x-amz-tagging
+	tags   string // in the format of the header x-amz-tagging
 	grants grants
-	digest string // of the key, the version, the metadata, the tags and the grants
+	digest string // a hash of the key, the version, the metadata, the tags and the grants
 }
 
+// onlyKeepsFolder reports whether the object is a folder's placeholder, with no data of its own.
 func (o *original) onlyKeepsFolder() bool {
 	return isFolder(o.source.Key) && o.Size == 0 && len(o.Metadata) == 0 && o.tags == ""
 }
 
-// needsParts reports whether the object is too large for CopyObject, or for one request: the copy
-// of an encrypted object shares no blocks.
+// needsParts reports whether the object must be copied in parts. CopyObject takes at most 5 GiB. An
+// encrypted object has a lower limit: its copy shares no blocks with it, and would take too long
+// for one request.
 func (o *original) needsParts() bool {
-	return o.Size > 5<<30 || o.Encryption != "" && o.Size > 1<<30
+	if o.Encryption != "" {
+		return o.Size > 1<<30
+	}
+	return o.Size > 5<<30
 }
 
+// inspect reads all that a move must keep of an object: its headers, its tags and its ACL.
 func (m *mover) inspect(ctx context.Context, key string) (*original, error) {
 	source := m.object(key, "")
 	head, err := m.s3().HeadObject(ctx, source)
 	o := &original{Head: head, source: source}
-	// A key that may not read tags gets no count. CopyObject then fails, but parts would drop them.
+	// HEAD does not reveal tags to a user who may not read them. CopyObject then fails, but a copy
+	// in parts would silently drop the tags. So always ask for the tags before a copy in parts.
 	if err == nil && (head.HasTags || o.needsParts()) {
 		o.tags, err = m.tagsOf(ctx, key)
 	}
@@ -120,8 +134,10 @@ func (m *mover) inspect(ctx context.Context, key string) (*original, error) {
 	case err != nil:
 		return nil, err
 	}
+
+	// The digest leaves out the replication status, which changes without a write.
 	stable := *head
-	stable.ReplicationStatus = "" // it changes without a write
+	stable.ReplicationStatus = ""
 	state, err := json.Marshal([]any{key, &stable, o.tags, o.grants})
 	o.digest = fmt.Sprintf("%x", sha256.Sum256(state))
 	return o, err
@@ -147,8 +163,8 @@ func (m *mover) checkUnchanged(ctx context.Context, o *original) error {
 	return err
 }
 
-// deleteOriginal deletes an object that has its copy. A refusal ends the whole move, which would
-// otherwise duplicate everything.
+// deleteOriginal deletes an object that has been copied, unless it has changed meanwhile. If the
+// deletion is refused, the whole move ends, because it would otherwise duplicate every object.
 func (m *mover) deleteOriginal(ctx context.Context, o *original) error {
 	err := m.checkUnchanged(ctx, o)
 	if err == nil {
@@ -173,15 +189,16 @@ func (m *mover) copyWhole(ctx context.Context, o *original, to string) error {
 	return m.s3().CopyObject(ctx, o.source, s3api.Object{Bucket: m.ToBucket, Key: to}, h)
 }
 
-// headersOfCopy forbids replacing an object, and names the properties that CopyObject does not take
-// from the source.
+// headersOfCopy returns the headers of the request that creates a copy. They forbid replacing an
+// object, and set the properties that CopyObject does not take from the source.
 func (m *mover) headersOfCopy(o *original) http.Header {
 	h := o.Storage()
 	h.Set("If-None-Match", "*")
 	if o.KMSKey == "" {
 		h.Del(s3api.BucketKeyHeader)
 	} else if o.BucketKey == "" {
-		h.Set(s3api.BucketKeyHeader, "false") // the default of the destination must not apply
+		// Say so explicitly, or the default of the destination bucket would apply.
+		h.Set(s3api.BucketKeyHeader, "false")
 	}
 	if o.Redirect != "" {
 		h.Set(s3api.RedirectHeader, o.Redirect)
@@ -192,13 +209,17 @@ func (m *mover) headersOfCopy(o *original) http.Header {
 
 // partCopy is the multipart upload that copies a large object, over several requests.
 type partCopy struct {
-	Key, UploadID string // of the destination
+	Key, UploadID string // the destination's key, and its upload
 	Source        string // the digest of the original
 	Parts         int32
 	Copied, Size  int64
-	Even          bool // the numbers of the original's parts have a gap, so the rest is cut evenly
+	// Even is set once the original turns out to have a gap in its part numbers. The rest is then
+	// cut into parts of equal size.
+	Even bool
 }
 
+// copyParts copies a large object with a multipart upload. It returns errPaused if the next request
+// has to go on with it.
 func (m *mover) copyParts(ctx context.Context, o *original, to string) error {
 	if m.Large == nil {
 		if err := m.beginParts(ctx, o, to); err != nil {
@@ -226,13 +247,13 @@ func (m *mover) copyParts(ctx context.Context, o *original, to string) error {
 	return m.completeParts(ctx, o, to)
 }
 
-// uploadTo names the upload of the large object that is being copied.
+// uploadTo identifies the multipart upload of the large object that is being copied to key.
 func (m *move) uploadTo(key string) s3api.Upload {
 	return s3api.Upload{Bucket: m.ToBucket, Key: key, ID: m.Large.UploadID}
 }
 
-// nextPartSize cuts the copy where the original has its parts, so that it shares their ETags and
-// the gateway need not read them.
+// nextPartSize returns the size of the next part to copy. It follows the parts of the original
+// where it can. The copy then shares their ETags, and the gateway need not read them.
 func (m *mover) nextPartSize(ctx context.Context, o *original) (int64, error) {
 	c := m.Large
 	if !c.Even {
@@ -245,8 +266,12 @@ func (m *mover) nextPartSize(ctx context.Context, o *original) (int64, error) {
 			return 0, err
 		}
 	}
-	left := o.Size - c.Copied
-	return min(left, max(minPart, left/max(1, maxParts-int64(c.Parts))+1)), nil
+
+	// Spread the rest over the part numbers that are left.
+	bytesLeft := o.Size - c.Copied
+	partsLeft := max(1, maxParts-int64(c.Parts))
+	evenSize := bytesLeft/partsLeft + 1
+	return min(bytesLeft, max(minPart, evenSize)), nil
 }
 
 func (m *mover) beginParts(ctx context.Context, o *original, to string) error {

@@ -11,7 +11,7 @@ import (
 type navItem struct {
 	Heading         string
 	Icon, Text, URL string
-	On              bool // the page belongs to it
+	On              bool // the open page belongs to this item, which is highlighted
 }
 
 // navigation returns the links that the user can use.
@@ -38,7 +38,8 @@ func (req *request) ownAccountPages() (links []navItem) {
 	if _, ok := req.Gateway.(selfService); !ok {
 		return nil
 	}
-	if req.offersOwn("iam:ListAccessKeys") || req.who.Profile != nil && req.who.Profile.OwnKeys {
+	managesOwnKeys := req.who.Profile != nil && req.who.Profile.OwnKeys
+	if req.offersOwn("iam:ListAccessKeys") || managesOwnKeys {
 		links = append(links, navItem{Icon: "key", Text: ownKeys.section, URL: ownKeys.url})
 	}
 	for _, kind := range listedKinds {
@@ -49,7 +50,7 @@ func (req *request) ownAccountPages() (links []navItem) {
 	return links
 }
 
-// operatorLinks are the operator's pages, each with the action that shows it.
+// operatorLinks are the operator's pages, each with the action that a user needs to see its link.
 var operatorLinks = []struct {
 	action adminpolicy.Action
 	navItem
@@ -74,7 +75,7 @@ func (req *request) operatorPages() (links []navItem) {
 	return links
 }
 
-// marked returns the items, with the one of a section switched on.
+// marked highlights the item whose text is section, and returns all items.
 func marked(items []navItem, section string) []navItem {
 	for i := range items {
 		items[i].On = strings.EqualFold(items[i].Text, section)

@@ -18,7 +18,7 @@ type newKeyPage struct {
 	Endpoint endpoint
 
 	region string
-	path   string // a bucket and folder that the keys can list; "" = the buckets
+	path   string // the bucket and folder that the sample commands list; "" = all buckets
 }
 
 func (req *request) showNewKeys(section string, p *newKeyPage) error {
@@ -27,14 +27,15 @@ func (req *request) showNewKeys(section string, p *newKeyPage) error {
 	return req.show("newkey", section, "New access key", p)
 }
 
-// chosenKey returns the fields of the template "chosen-key". The gateway checks them, and makes up
-// what is empty. The sign-in page drops spaces around a secret, so this does too.
+// chosenKey returns the access key and the secret that the user has typed into the template
+// "chosen-key". The gateway checks them, and generates what is empty. Spaces around the secret are
+// dropped, as on the sign-in page.
 func (req *request) chosenKey() entity.Key {
 	return entity.Key{AccessKey: req.field("access-key"), Secret: req.field("secret-key")}
 }
 
-// clientSetup is what a program needs to use a key. The secret goes into a file, because a command
-// would stay in the history of the shell.
+// clientSetup tells the user how to configure one client program for a key. The secret goes into a
+// file, because on a command line it would stay in the shell's history.
 type clientSetup struct{ Name, File, Settings, Command string }
 
 const awsSettings = `[profile %s]
@@ -55,23 +56,28 @@ region = %s
 endpoint = %s
 `
 
-// Clients returns the settings for a key.
+// Clients returns the instructions for using a key with aws-cli and with rclone.
 func (p *newKeyPage) Clients(k entity.Key) []clientSetup {
 	name := profileName(k.AccessKey)
 	values := []any{name, k.AccessKey, k.Secret, p.region, p.Endpoint.URL}
 	rclone := fmt.Sprintf(rcloneSettings, values...)
 	if k.Policy.Text != "" {
-		rclone += "no_check_bucket = true\n" // rclone would try to create the bucket before an upload
+		// rclone would otherwise try to create the bucket before an upload, which a restricted key
+		// may not do.
+		rclone += "no_check_bucket = true\n"
 	}
+	// The command of aws-cli repeats the endpoint, because versions before 2.13 ignore endpoint_url
+	// in the file.
 	return []clientSetup{
-		{"aws-cli", "~/.aws/config", fmt.Sprintf(awsSettings, values...), // versions before 2.13 ignore endpoint_url
+		{"aws-cli", "~/.aws/config", fmt.Sprintf(awsSettings, values...),
 			shellLine("aws", "--profile", name, "--endpoint-url", p.Endpoint.URL, "s3", "ls", "s3://"+p.path)},
 		{"rclone", "~/.config/rclone/rclone.conf", rclone, shellLine("rclone", "lsf", name+":"+p.path)},
 	}
 }
 
-// profileName gives each key its own name, because aws-cli refuses a file that has a profile twice.
-// Only a generated key has a random end.
+// profileName returns a profile name that differs for each key, because aws-cli refuses a file that
+// has a profile twice. The last four characters are enough for a generated key, where they are
+// random. A chosen key is used in full.
 func profileName(accessKey string) string {
 	if account.IsGenerated(accessKey) {
 		return "ostor-" + strings.ToLower(accessKey[len(accessKey)-4:])

@@ -21,24 +21,24 @@ import (
 // objectPage is the content of the page of an object, or of one of its versions.
 type objectPage struct {
 	Bucket, Key, Name string
-	Version           string // "" = the current one
-	Folder            string // URL
-	At                moment // of the folder that the user came from
+	Version           string // "" = the current version
+	Folder            string // URL of the object's folder
+	At                moment // the time at which the user has viewed that folder
 	Crumbs            []crumb
 
 	Head       *s3api.Head // nil when the object is deleted
 	Modified   time.Time
 	Size       int64
 	Tags       []field
-	TagsDenied bool // the user may not read them
+	TagsDenied bool // the user may not read the tags
 	Metadata   []field
 	Headers    []field // headers that describe the content
 
-	Public   string   // the address at which it needs no key; "" = there is none
-	Endpoint endpoint // of Public
+	Public   string   // the URL at which anybody can read the object; "" = it is not public
+	Endpoint endpoint // the S3 endpoint in that URL
 
 	Preview  string // image, video, audio, pdf, text or ""
-	URL      string // of the preview
+	URL      string // where the browser fetches the preview
 	Text     string
 	MoreText bool
 
@@ -60,7 +60,7 @@ type version struct {
 	URL      string
 }
 
-// maxText is how much of a text the page shows.
+// maxText is how many bytes of a text object the preview shows.
 const maxText = 64 << 10
 
 func (req *request) showObject() error {
@@ -76,17 +76,21 @@ func (req *request) showObject() error {
 	p.Name = path.Base(p.Key)
 	folder := p.Key[:strings.LastIndexByte(p.Key, '/')+1]
 	p.Folder = bucketURL(p.Bucket, "", "prefix", folder)
-	p.At, p.Crumbs = at, crumbs(p.Bucket, folder, "at", at.String())
+	p.At = at
+	p.Crumbs = crumbs(p.Bucket, folder, "at", at.String())
 	if err := req.readVersions(p); err != nil && !s3client.HasCode(err, "AccessDenied") {
 		return err
 	}
+
+	// A deleted object still has a page if it has versions to restore.
 	head, err := req.s3().HeadObject(req.r.Context(), req.object(p.Key, p.Version))
+	isDeleted := len(p.Versions) > 0 && s3client.HasCode(err, "NotFound", "MethodNotAllowed", "NoSuchKey")
 	switch {
 	case err == nil:
 		if err := req.describe(p, head); err != nil {
 			return err
 		}
-	case len(p.Versions) == 0 || !s3client.HasCode(err, "NotFound", "MethodNotAllowed", "NoSuchKey"):
+	case !isDeleted:
 		return err
 	}
 	return req.show("object", "buckets", p.Name, p)
@@ -100,7 +104,9 @@ func (req *request) describe(p *objectPage, head *s3api.Head) error {
 	p.Size = head.Size
 	p.Modified = head.Modified
 	for name, value := range head.Metadata {
-		if text := encodedword.Decode(value); encodedword.IsLiteral(text) { // an input would drop line ends
+		// Decode an encoded value only if the text survives in a form: an input field would drop
+		// line ends.
+		if text := encodedword.Decode(value); encodedword.IsLiteral(text) {
 			value = text
 		}
 		p.Metadata = append(p.Metadata, field{name, value})
@@ -109,18 +115,20 @@ func (req *request) describe(p *objectPage, head *s3api.Head) error {
 	for _, name := range s3api.ContentHeaders {
 		p.Headers = append(p.Headers, field{name, head.Content.Get(name)})
 	}
+
 	tags, err := req.s3().GetObjectTagging(req.r.Context(), req.object(p.Key, p.Version))
-	if err == nil {
+	switch {
+	case err == nil:
 		p.Tags = []field{}
 		for _, t := range tags {
 			p.Tags = append(p.Tags, field{t.Key, t.Value})
 		}
-	} else {
-		p.TagsDenied = s3client.HasCode(err, "AccessDenied")
-		if !p.TagsDenied {
-			return err
-		}
+	case s3client.HasCode(err, "AccessDenied"):
+		p.TagsDenied = true
+	default:
+		return err
 	}
+
 	if err := req.readLock(p, head); err != nil {
 		return err
 	}
@@ -130,7 +138,7 @@ func (req *request) describe(p *objectPage, head *s3api.Head) error {
 	return req.preview(p)
 }
 
-// readLock finds out how the object is protected.
+// readLock fills in the object's retention and legal hold, if its bucket has object lock.
 func (req *request) readLock(p *objectPage, head *s3api.Head) error {
 	conf, err := req.s3().Lock(p.Bucket).Get(req.r.Context())
 	if err != nil {
@@ -162,8 +170,11 @@ func (req *request) readVersions(p *objectPage) error {
 	add(out.Versions, false)
 	add(out.DeleteMarkers, true)
 	slices.SortStableFunc(p.Versions, func(a, b version) int {
-		if a.Latest != b.Latest {
-			return map[bool]int{true: -1, false: 1}[a.Latest]
+		switch {
+		case a.Latest && !b.Latest:
+			return -1
+		case b.Latest && !a.Latest:
+			return 1
 		}
 		return b.Modified.Compare(a.Modified)
 	})
@@ -171,19 +182,21 @@ func (req *request) readVersions(p *objectPage) error {
 	return nil
 }
 
-// kinds are the previews by the beginning of the content type.
+// kinds maps the beginning of a content type to the kind of preview.
 var kinds = []struct{ begins, preview string }{
 	{"image/", "image"}, {"video/", "video"}, {"audio/", "audio"}, {"application/pdf", "pdf"}, {"text/", "text"},
 	{"application/json", "text"}, {"application/xml", "text"}, {"application/yaml", "text"},
 	{"application/javascript", "text"}, {"application/x-sh", "text"}, {"application/toml", "text"},
 }
 
-// textNames are the ends of names of texts whose type programs often don't know.
+// textNames are the endings of the names of text files that clients often upload without a content
+// type.
 var textNames = []string{".md", ".txt", ".log", ".csv", ".json", ".yaml", ".yml", ".toml", ".ini", ".conf", ".go",
 	".py", ".js", ".ts", ".sh", ".sql", ".tf", ".env", ".xml", ".rs", ".c", ".h", ".java", "Makefile", "Dockerfile"}
 
-// mediaTypeOf returns the type of an object without parameters: the stored one, or the one that its
-// name suggests. It returns "" if the stored one is not a single valid type.
+// mediaTypeOf returns the media type of an object, without parameters. If the stored type is
+// missing or generic, it guesses from the name. It returns "" if the stored type is not a single
+// valid type.
 func mediaTypeOf(stored, name string) string {
 	kind, _, _ := strings.Cut(strings.ToLower(stored), ";")
 	if kind == "" || kind == "application/octet-stream" || kind == "binary/octet-stream" {
@@ -196,6 +209,8 @@ func mediaTypeOf(stored, name string) string {
 	return kind
 }
 
+// previewOf returns the kind of preview for an object with this content type and name, or "" if it
+// has none.
 func previewOf(stored, name string) string {
 	kind := mediaTypeOf(stored, name)
 	for _, k := range kinds {
@@ -206,8 +221,8 @@ func previewOf(stored, name string) string {
 	return ""
 }
 
-// preview adds what the browser needs to show the content. Texts are shown by the page itself.
-// Everything else comes from sendPreview.
+// preview fills in the preview of an object. A text is part of the page itself. The browser fetches
+// every other kind from sendPreview.
 func (req *request) preview(p *objectPage) error {
 	p.Preview = previewOf(p.Head.Content.Get("Content-Type"), p.Name)
 	if p.Size == 0 || p.Head.CustomerKey {
@@ -220,6 +235,7 @@ func (req *request) preview(p *objectPage) error {
 	return nil
 }
 
+// readText fills in the preview of a text object with its first maxText bytes.
 func (req *request) readText(p *objectPage) error {
 	beginning := s3api.Headers("Range", "bytes=0-"+strconv.Itoa(maxText-1))
 	b, err := req.s3().GetObject(req.r.Context(), req.object(p.Key, p.Version), beginning)
@@ -231,11 +247,13 @@ func (req *request) readText(p *objectPage) error {
 		return err
 	}
 	p.MoreText = p.Size > int64(len(b))
+	// The range may end in the middle of a character. Drop that character's continuation bytes.
 	for p.MoreText && len(b) > 0 && !utf8.Valid(b[max(0, len(b)-utf8.UTFMax):]) && !utf8.RuneStart(b[len(b)-1]) {
-		b = b[:len(b)-1] // half of a character
+		b = b[:len(b)-1]
 	}
-	if !utf8.Valid(b) && strings.Count(string(b), "\x00") > 0 {
-		p.Preview = "" // not a text
+	isBinary := !utf8.Valid(b) && strings.Contains(string(b), "\x00")
+	if isBinary {
+		p.Preview = ""
 		return nil
 	}
 	p.Text = strings.ToValidUTF8(string(b), "\ufffd")
@@ -267,7 +285,8 @@ func (req *request) changeObject() error {
 	return req.done(back, text)
 }
 
-// objectChanges return a text about the result.
+// objectChanges has a function for each form on an object's page, by the value of the field "do".
+// Each function returns the notice that reports its result.
 var objectChanges = map[string]func(req *request, o s3api.Object) (string, error){
 	"delete": func(req *request, o s3api.Object) (string, error) {
 		err := req.s3().DeleteObject(req.r.Context(), o.Bucket, o.Key, nil)
@@ -297,8 +316,8 @@ var objectChanges = map[string]func(req *request, o s3api.Object) (string, error
 	},
 }
 
-// restoreVersion makes an old version the current one. After a deletion it is enough to remove the
-// delete marker.
+// restoreVersion makes an old version the current one. If only a delete marker is newer, it removes
+// that marker. Otherwise it copies the version.
 func (req *request) restoreVersion(o s3api.Object) (string, error) {
 	p := &objectPage{Bucket: o.Bucket, Key: o.Key}
 	if err := req.readVersions(p); err != nil {
@@ -311,22 +330,25 @@ func (req *request) restoreVersion(o s3api.Object) (string, error) {
 	return "The old version is the current one again.", req.copyInPlace(o, nil)
 }
 
-// copyInPlace makes a copy of a version the current one. The copy keeps the storage class and the
-// encryption, which S3 would take from the bucket.
+// copyInPlace copies a version onto its own key, with the headers in changes. The copy keeps the
+// storage class and the encryption, for which S3 would use the bucket's defaults.
 func (req *request) copyInPlace(o s3api.Object, changes http.Header) error {
 	head, err := req.s3().HeadObject(req.r.Context(), o)
 	if err != nil {
 		return err
 	}
 	h := head.Storage()
-	h.Set("X-Amz-Copy-Source-If-Match", head.ETag) // or somebody else's new content would be lost
+	// Without this condition, the copy could overwrite content that somebody has just written.
+	h.Set("X-Amz-Copy-Source-If-Match", head.ETag)
 	maps.Copy(h, changes)
 	return req.s3().CopyObject(req.r.Context(), o, req.object(o.Key, ""), h)
 }
 
-// fields reads rows of two inputs: "name" and "value". Rows without a name are left out.
+// fields returns the form's rows of two inputs, "name" and "value". Rows without a name are left
+// out.
 func (req *request) fields() (all []field) {
-	names, values := req.r.PostForm["name"], req.r.PostForm["value"]
+	names := req.r.PostForm["name"]
+	values := req.r.PostForm["value"]
 	for i := range min(len(names), len(values)) {
 		if name := strings.TrimSpace(names[i]); name != "" {
 			all = append(all, field{name, strings.TrimSpace(values[i])})

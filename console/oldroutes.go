@@ -2,8 +2,8 @@ package console
 
 import "ostor/gateway/admin"
 
-// oldRoutes are released addresses that no page links to. A link leads on to today's page, and a
-// form is handled at once, so that its sender need not follow a redirect.
+// oldRoutes are addresses of earlier releases, to which no page links. A GET is redirected to
+// today's page. A POST is handled at once, so that its sender need not follow a redirect.
 var oldRoutes = map[string]func(*request) error{
 	"GET /account/members":  movedTo("./account/users"),
 	"POST /account/members": routes["POST /account/users"],

@@ -23,7 +23,8 @@ const (
 	overviewTab                  = "Overview"
 )
 
-// accountsPage lists accounts by name. A search also finds their users and roles, and an id.
+// accountsPage lists accounts by name. A search also finds users and roles, and accepts an id as
+// well as a name.
 type accountsPage struct {
 	Rows       []accountRow
 	Find, Next string
@@ -32,10 +33,10 @@ type accountsPage struct {
 
 type accountRow struct {
 	admin.User
-	Link *entityLink // of a user or role
-	Name string      // with its account
+	Link *entityLink // set if the row is a user or role
+	Name string      // for a user or role, it includes the account's name
 
-	Size, Quota string // of an account; "" = not known
+	Size, Quota string // set if the row is an account; "" = not known
 }
 
 func (req *request) listAccounts() error {
@@ -50,11 +51,15 @@ func (req *request) listAccounts() error {
 	if list.Next != "" {
 		p.Next = withParams(accountsURL, "find", p.Find, "after", list.Next)
 	}
-	var byID admin.User
-	if p.First && len(p.Find) == idDigits && // what is no id gets an error
-		req.manage("GET", userPath(strings.ToLower(p.Find)), nil, &byID) == nil {
-		list.Users = append([]admin.User{byID}, list.Users...)
+
+	// A search text of the right length may be an id. If it is none, the lookup just fails.
+	if p.First && len(p.Find) == idDigits {
+		var byID admin.User
+		if err := req.manage("GET", userPath(strings.ToLower(p.Find)), nil, &byID); err == nil {
+			list.Users = append([]admin.User{byID}, list.Users...)
+		}
 	}
+
 	names := fullNames{}
 	for i := range list.Users {
 		row := accountRow{User: list.Users[i], Name: names.of(req, &list.Users[i])}
@@ -80,7 +85,8 @@ func (req *request) createAccount() error {
 	}
 	in := admin.NewUser{Email: req.field("email"), System: req.field("system") != "", Roles: roles,
 		Keys: []admin.NewKey{req.newKey()}}
-	if owner := req.field("owner"); owner != "" { // the form of /admin/users has it
+	// Only the form of the old address /admin/users has the field "owner".
+	if owner := req.field("owner"); owner != "" {
 		in.Owner, err = req.userOf(owner)
 		if err != nil {
 			return err
@@ -107,8 +113,9 @@ func (req *request) showKeys(u *admin.User, keys []admin.Key) error {
 	return req.showNewKeys(accountsSection, p)
 }
 
-// linkOf returns a user or role as its account knows it. Unless the operator has made it, its
-// address is its name with the id of the account.
+// linkOf converts a user or role of the management API into a link to its IAM entity. The API's
+// address is NAME@ACCOUNT-ID for a user, and NAME@roles.ACCOUNT-ID for a role. A user whom the
+// operator has created can have any other address, which is then the name.
 func linkOf(u *admin.User) entityLink {
 	if name, ok := strings.CutSuffix(u.Email, "@roles."+u.Owner); ok {
 		return entityLink{entity.Role.Named(name), accountID(u.Owner)}
@@ -124,7 +131,7 @@ func nameOf(u admin.User) string {
 	return linkOf(&u).Name
 }
 
-// operatorURL returns the page with what the operator sets for an account, a user or a role.
+// operatorURL returns the URL of the operator's page for an account, a user or a role.
 func operatorURL(u admin.User) string {
 	if u.Owner == "" {
 		return accountID(u.ID).url("")
@@ -132,10 +139,12 @@ func operatorURL(u admin.User) string {
 	return withParams(accountID(u.Owner).url(""), "user", u.ID)
 }
 
-// fullNames finds the names that tell users of different accounts apart, and remembers them by id.
+// fullNames caches full names by id. The full name of a user or role includes its account, so that
+// users of different accounts can be told apart.
 type fullNames map[string]string
 
-// ofID returns the id itself for somebody who was deleted.
+// ofID returns the full name for an id. It returns the id itself if the lookup fails, as for a
+// deleted user.
 func (n fullNames) ofID(req *request, id string) string {
 	if n[id] == "" {
 		var u admin.User
@@ -157,14 +166,14 @@ func (n fullNames) of(req *request, u *admin.User) string {
 // accountPage has what the operator sets for an account, or for a user or role in it.
 type accountPage struct {
 	admin.User
-	Link      *entityLink      // of a user or role
-	Usage     *admin.UserUsage // of an account; nil while it is not known
+	Link      *entityLink      // set on the page of a user or role
+	Usage     *admin.UserUsage // set on the page of an account, unless the usage is not known
 	Buckets   []admin.Bucket
 	More      bool // the account has more buckets
 	Quota     string
 	Rates     []rate
 	AllGroups []string // operator groups
-	Self      bool     // the user
+	Self      bool     // the page shows the signed-in user
 	Policy    policyPart
 }
 
@@ -175,6 +184,8 @@ func (req *request) subject() string {
 	return cmp.Or(req.r.URL.Query().Get("user"), req.r.PathValue("account"))
 }
 
+// showAccount shows the operator's page of an account. With the query parameter "user", it shows
+// the page of a user or role in that account.
 func (req *request) showAccount() error {
 	p := &accountPage{User: *req.account}
 	tab := overviewTab
@@ -191,6 +202,7 @@ func (req *request) showAccount() error {
 	} else if err := req.readStored(p); err != nil {
 		return err
 	}
+
 	p.AllGroups = p.Groups
 	if req.may(adminpolicy.ListPolicies) {
 		all, err := req.operatorGroups()
@@ -208,7 +220,8 @@ func (req *request) showAccount() error {
 // readStored reads the usage and the first buckets of an account.
 func (req *request) readStored(p *accountPage) error {
 	var usage admin.UserUsage
-	if req.manage("GET", userPath(p.ID)+"/usage", nil, &usage) == nil { // the rest of the page is useful without it
+	// Ignore an error, because the rest of the page is useful without the usage.
+	if req.manage("GET", userPath(p.ID)+"/usage", nil, &usage) == nil {
 		p.Usage = &usage
 	}
 	if !req.may(adminpolicy.ListBuckets) {
@@ -221,7 +234,7 @@ func (req *request) readStored(p *accountPage) error {
 	return err
 }
 
-// self returns the id of the user.
+// self returns the id of the signed-in user.
 func (req *request) self() string {
 	if req.who.Member != 0 {
 		return idText(req.who.Member)
@@ -231,6 +244,7 @@ func (req *request) self() string {
 
 const idDigits = 16
 
+// idText formats an id as the management API does: in hexadecimal, padded with zeros.
 func idText(id uint64) string {
 	s := strconv.FormatUint(id, 16)
 	return strings.Repeat("0", idDigits-len(s)) + s
@@ -263,7 +277,7 @@ func (req *request) changeAccount() error {
 			return err
 		}
 		return req.showKeys(&u, []admin.Key{k})
-	case "account":
+	case "account": // creates a key set
 		var a admin.Account
 		in := admin.NewAccount{Name: req.field("name"), Keys: []admin.NewKey{req.newKey()}}
 		if err := req.manage("POST", path+"/accounts", in, &a); err != nil {
@@ -321,15 +335,16 @@ func (req *request) changeAccount() error {
 	return req.done(back, text)
 }
 
-// readOwnPolicy returns the operator's policy in the form. The API gets it in one line, so
-// only this check can say where a mistake is.
+// readOwnPolicy checks and returns the policy that the operator has typed into the form. The
+// management API gets the policy in one line, so only this check can name the line of a mistake.
 func (req *request) readOwnPolicy() (json.RawMessage, error) {
 	doc := parse.Text([]byte(req.r.PostForm.Get("policy")))
 	err := parse.CheckJSONSize(doc, maxPolicyValues)
 	if err == nil {
 		_, err = parse.ParseJSON(doc)
 	}
-	if err == nil && len(doc) <= policy.MaxBytes { // a longer one may fit without its spaces
+	// Leave a longer policy to the API, because it may fit once its spaces are removed.
+	if err == nil && len(doc) <= policy.MaxBytes {
 		_, err = policy.ParseIdentity(doc)
 	}
 	if err != nil {
@@ -338,5 +353,5 @@ func (req *request) readOwnPolicy() (json.RawMessage, error) {
 	return doc, nil
 }
 
-// errOldPage is returned for a form that this version does not have.
+// errOldPage is returned for a form that this version of the console does not know.
 var errOldPage = invalid("The request is not valid", "The page is out of date. Load it again.")

@@ -8,11 +8,11 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// sizesTime is how long the list of accounts goes on asking for their sizes.
+// sizesTime is how long the list of accounts spends at most on looking up their sizes.
 const sizesTime = 3 * time.Second
 
 // addSizes adds the size and the quota to the rows of accounts. The list is useful without them, so
-// it leaves out what the user may not read, and what name servers do not say in time.
+// it leaves out what the user may not read, and what the name servers do not report in time.
 func (req *request) addSizes(rows []accountRow) {
 	var defaults limits.Defaults
 	withQuotas := req.manage("GET", "/defaults", nil, &defaults) == nil

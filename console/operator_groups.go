@@ -26,7 +26,7 @@ func (req *request) listOperatorGroups() error {
 	return req.show("operator-groups", operatorGroupsSection, operatorGroupsSection, names)
 }
 
-// operatorGroups returns all names, sorted for people.
+// operatorGroups returns the names of all operator groups, sorted without regard to case.
 func (req *request) operatorGroups() (names []string, _ error) {
 	for after := ""; ; {
 		var page admin.GroupPage
@@ -54,7 +54,8 @@ type operatorGroupPage struct {
 	More, New  bool
 }
 
-// newGroupPolicy allows reading everything. People change it more easily than they write one.
+// newGroupPolicy is the policy that a new operator group starts with. It allows reading everything.
+// People find it easier to change a policy than to write one.
 const newGroupPolicy = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow",` +
 	`"Action":["s3:GetObject","s3:ListBucket","s3:ListAllMyBuckets"],"Resource":"*"}]}`
 

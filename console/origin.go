@@ -8,16 +8,18 @@ import (
 
 // isOwnRequest reports whether a request changes nothing, or comes from a page of the console.
 //
-// Over HTTPS and on loopback, Sec-Fetch-Site tells. Over plain HTTP there is only Origin, which
-// differs from Host when a proxy has replaced that or dropped its port. The port matters, because
-// pages of customers are on another port of the same host. So the login form proves itself with a
-// token, and the session remembers the origin of that form.
+// Over HTTPS and on loopback, browsers say so in Sec-Fetch-Site. Over plain HTTP they send only
+// Origin. That differs from Host if a proxy has replaced Host, or has dropped its port. The port
+// cannot be ignored, because the pages in customers' buckets are on another port of the same host.
+// So the login form proves itself with a token, and the session remembers the Origin of that form.
+// Later requests must have the same Origin.
 func (c *Console) isOwnRequest(r *http.Request) bool {
 	if c.protect.Check(r) == nil {
 		return true
 	}
 	origin := r.Header.Get("Origin")
-	if r.Header.Get("Sec-Fetch-Site") != "" || origin == "null" { // every page can send null
+	// Any page can make the browser send "Origin: null", so that value proves nothing.
+	if r.Header.Get("Sec-Fetch-Site") != "" || origin == "null" {
 		return false
 	}
 	if r.URL.Path == "/login" {
@@ -27,10 +29,12 @@ func (c *Console) isOwnRequest(r *http.Request) bool {
 	return c.readCookie(r, sessionCookie, &s) && s.Origin == origin
 }
 
-// refuseForeign answers a request that isOwnRequest does not accept. Without a session, that may be
-// a page of the console whose session has ended.
+// refuseForeign answers a request that isOwnRequest does not accept. Over plain HTTP, a request
+// without a session may still come from a page of the console, whose session has expired. Its user
+// is asked to sign in.
 func (c *Console) refuseForeign(w http.ResponseWriter, r *http.Request) {
-	mayBeOwn := r.Header.Get("Sec-Fetch-Site") == "" && (staysOpen(r) || r.URL.Path == "/logout")
+	looksLikeOurForm := staysOpen(r) || r.URL.Path == "/logout"
+	mayBeOwn := r.Header.Get("Sec-Fetch-Site") == "" && looksLikeOurForm
 	if mayBeOwn && !c.readCookie(r, sessionCookie, &session{}) {
 		c.askForLogin(w, r)
 		return
@@ -39,8 +43,8 @@ func (c *Console) refuseForeign(w http.ResponseWriter, r *http.Request) {
 		"Open the console in a new tab, sign in, and try again there."}, nil)
 }
 
-// loginToken returns the token for a login form, which the browser also has in a cookie. All tabs
-// share one.
+// loginToken returns the token for a login form, and stores it in a cookie if the browser has none
+// yet. All tabs share one token.
 func (c *Console) loginToken(w http.ResponseWriter, r *http.Request) (token string, err error) {
 	if c.readCookie(r, loginCookie, &token) {
 		return token, nil

@@ -13,7 +13,7 @@ import (
 
 // overviewPage is the first page of an operator. It has the parts that the user may see.
 type overviewPage struct {
-	Cluster  *admin.Cluster // nil = the user may not see it
+	Cluster  *admin.Cluster // nil = the user may not see the cluster
 	Problems []admin.Problem
 	Notes    []admin.Note
 	Hidden   int64 // problems and notes that only the page Cluster shows
@@ -29,19 +29,19 @@ type overviewPage struct {
 	NoHistory bool // the history could not be read
 }
 
-// How much the overview shows. The page Cluster has the rest.
+// These constants limit how much the overview shows. The page Cluster has the rest.
 const (
 	shownFindings = 2 // problems and notes together
 	shownHosts    = 8
 )
 
-// overviewActions are the actions that show a part of the overview.
+// overviewActions are the actions that each let a user see a part of the overview.
 var overviewActions = []adminpolicy.Action{adminpolicy.GetCluster, adminpolicy.GetUsage, adminpolicy.ListBackups}
 
 func (req *request) hasOverview() bool { return slices.ContainsFunc(overviewActions, req.may) }
 
-// showFirstPage shows the overview to operators, and their buckets to everybody else. An address
-// with a query is a released link to the list of buckets.
+// showFirstPage shows the overview to operators, and the list of buckets to everybody else. A
+// request with a query gets the list too, because earlier releases have linked to it in that way.
 func (req *request) showFirstPage() error {
 	if req.r.URL.RawQuery != "" || !req.hasOverview() {
 		return req.listBuckets()
@@ -49,9 +49,11 @@ func (req *request) showFirstPage() error {
 	return req.showOverview()
 }
 
-// showOverview also answers the open page, which asks for its content every few seconds.
+// showOverview shows the overview. An open overview calls it every few seconds, and gets only the
+// content.
 func (req *request) showOverview() error {
-	// A user who may see no part gets the gateway's refusal, which names the missing action.
+	// For a user who may see no part, ask for the cluster anyway. They then get the gateway's
+	// refusal, which names the missing action.
 	seesCluster := req.may(adminpolicy.GetCluster) || !req.hasOverview()
 	p := &overviewPage{SeesUsage: req.may(adminpolicy.GetUsage),
 		SeesBackup: seesCluster || req.may(adminpolicy.ListBackups)}
@@ -111,8 +113,8 @@ func storedChart(title string, h *admin.UsageHistory) *chart {
 	return newChart(title, h, parse.DecimalSize.Format, curve{"", func(u *admin.UsagePoint) int64 { return u.Bytes }})
 }
 
-// extrasTime is how long a page waits for its charts and for the load. People need the rest of the
-// page most when a server is away.
+// extrasTime is how long a page waits for its charts and for the load. They can be slow while a
+// server is unreachable, and that is when people need the rest of the page most.
 const extrasTime = 3 * time.Second
 
 // readCluster returns the description of the cluster, and its load. The load is nil if the hosts do
@@ -136,7 +138,7 @@ func (req *request) readCluster() (*admin.Cluster, *admin.ClusterLoad, error) {
 // spaceMeter shows the store as a part of its file system, which other programs may use too.
 type spaceMeter struct {
 	admin.Capacity
-	Others int64 // bytes of other files; 0 also if the size of the store is not known
+	Others int64 // bytes in files outside of the store; 0 if the store's size is not known
 
 	// The widths of the bars, in percent of the file system. Used includes Store.
 	Store, Used float64
@@ -150,7 +152,8 @@ func newSpaceMeter(c *admin.Cluster) *spaceMeter {
 	m := &spaceMeter{Capacity: *c.Capacity}
 	m.Used = percent(float64(m.UsedBytes), float64(m.TotalBytes))
 	if c.Space != nil && c.Space.Total != nil {
-		own := min(*c.Space.Total, m.UsedBytes) // a file system may compress the files
+		// The store's files can add up to more than is in use, if the file system compresses them.
+		own := min(*c.Space.Total, m.UsedBytes)
 		m.Store = percent(float64(own), float64(m.TotalBytes))
 		m.Others = m.UsedBytes - own
 	}

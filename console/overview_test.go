@@ -8,7 +8,8 @@ import (
 	"ostor/gateway/admin"
 )
 
-// TestSpaceMeter tells a small store from the other files on its disk.
+// TestSpaceMeter checks that the meter tells the store's bytes from those of other files on the
+// disk.
 func TestSpaceMeter(t *testing.T) {
 	t.Parallel()
 	disk := &admin.Capacity{TotalBytes: 100e9, UsedBytes: 38e9, FreeBytes: 62e9}
@@ -29,7 +30,9 @@ func TestSpaceMeter(t *testing.T) {
 	}
 }
 
-// TestHealthyBesideNoComplaint counts the space during a handover, which is no problem.
+// TestHealthyBesideNoComplaint checks that the cluster's page never says both "healthy" and that a
+// server does not answer. A server may miss the count of the used space during a handover, and that
+// is no problem.
 func TestHealthyBesideNoComplaint(t *testing.T) {
 	t.Parallel()
 	space := &admin.Space{Notes: []string{"name server 0800000000000001 does not answer"}}
@@ -39,13 +42,15 @@ func TestHealthyBesideNoComplaint(t *testing.T) {
 		if err := templates()["cluster"].ExecuteTemplate(&page, "content", p); err != nil {
 			t.Fatal(err)
 		}
-		if strings.Contains(page.String(), "healthy") == strings.Contains(page.String(), "does not answer") {
+		saysHealthy := strings.Contains(page.String(), "healthy")
+		complains := strings.Contains(page.String(), "does not answer")
+		if saysHealthy == complains {
 			t.Errorf("in the state %s the page is\n%s", state, &page)
 		}
 	}
 }
 
-// TestFindings shows problems before notes, each with the id of its check.
+// TestFindings checks that the overview shows problems before notes, each with the id of its check.
 func TestFindings(t *testing.T) {
 	t.Parallel()
 	p := &overviewPage{}

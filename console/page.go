@@ -26,24 +26,25 @@ import (
 
 // frame is what each page shows around its content.
 type frame struct {
-	Name   string // of the page's template
+	Name   string // the name of the page's template
 	Title  string
 	Nav    []navItem
-	Tabs   []navItem // the pages of the account that the operator looks at
-	Within string    // the name of that account
-	Who    string    // address of the user; "" before the login
-	ID     string    // id of the user
-	Notice string    // result of the last change
-	Root   string    // leads from the address of the page to the first page
+	Tabs   []navItem // the pages of the account that the operator has opened
+	Within string    // the name of the account that the operator has opened
+	Who    string    // the user's address or name; "" before the login
+	ID     string    // the user's id
+	Notice string    // the result of the last change
+	Root   string    // the URL of the first page, relative to this page
 	Static func(string) string
 	Page   any
 }
 
-// Initial stands for the user in a small circle.
+// Initial returns the first letter of the user's name, which the page shows as their avatar.
 func (f *frame) Initial() string { return strings.ToUpper(f.Who[:1]) }
 
-// templates has each page of pages/ with the layout.
-var templates = sync.OnceValue(parseTemplates) // most commands show no page
+// templates returns the template of each page in pages/, combined with the layout. They are parsed
+// on first use, because most commands of ostor show no page.
+var templates = sync.OnceValue(parseTemplates)
 
 func parseTemplates() map[string]*template.Template {
 	all := map[string]*template.Template{}
@@ -64,7 +65,8 @@ func parsePage(page string) *template.Template {
 	return template.Must(template.Must(sharedTemplates().Clone()).ParseFS(files, "pages/"+page+".html"))
 }
 
-// sharedTemplates are the layout and the parts. They never run, so they can be cloned.
+// sharedTemplates returns the layout and the parts that pages share. Only their clones are
+// executed, because a template cannot be cloned once it has run.
 var sharedTemplates = sync.OnceValue(func() *template.Template {
 	return template.Must(template.New("").Funcs(functions).ParseFS(files, "pages/layout.html", "pages/*parts.html"))
 })
@@ -86,11 +88,11 @@ var functions = template.FuncMap{
 	"json":    func(doc json.RawMessage) string { return string(doc) },
 	"int64":   func(n int) int64 { return int64(n) },
 	"has":     func(list []string, s string) bool { return slices.Contains(list, s) },
-	"may":     func(string) bool { return true }, // see request.template
+	"may":     func(string) bool { return true }, // request.template replaces this for some users
 	"methods": func() []string { return []string{"GET", "PUT", "POST", "DELETE", "HEAD"} },
 	"events":  func() any { return events },
 	"ranges":  func() any { return ranges },
-	"dict": func(pairs ...any) map[string]any { // several values for one template
+	"dict": func(pairs ...any) map[string]any { // passes several values to one template
 		m := map[string]any{}
 		for i := 0; i < len(pairs); i += 2 {
 			m[pairs[i].(string)] = pairs[i+1]
@@ -102,7 +104,8 @@ var functions = template.FuncMap{
 // notice is the text that the next page shows once.
 type notice struct{ Text string }
 
-// show sends a page.
+// show sends a whole page. page names the template, and section the item of the navigation to
+// highlight.
 func (req *request) show(page, section, title string, data any) error {
 	return req.showWithStatus(http.StatusOK, page, section, title, data)
 }
@@ -118,8 +121,9 @@ func (req *request) showWithStatus(status int, page, section, title string, data
 	return render(req.w, req.r, status, req.template(page), "layout", f)
 }
 
-// showWork sends a page that goes on with its work by itself. It keeps the address of the page
-// before it, so that the button "back" does not lead to a half of the work.
+// showWork sends a page of a longer task, which may post itself back to continue. The browser keeps
+// the address of the previous page, so that the back button does not lead into the middle of the
+// task.
 func (req *request) showWork(page, title string, data any) error {
 	req.w.Header().Set("HX-Push-Url", "false")
 	return req.show(page, "buckets", title, data)
@@ -150,7 +154,7 @@ func (req *request) fragment(page, name string, data any) error {
 	return render(req.w, req.r, http.StatusOK, req.template(page), name, data)
 }
 
-// done shows a page after a change, with a text about the result.
+// done finishes a change: it redirects to url, whose page shows text as a notice.
 func (req *request) done(url, text string) error {
 	if err := req.setCookie(req.w, req.r, noticeCookie, notice{text}); err != nil {
 		return err
@@ -185,7 +189,7 @@ func (p *problem) Error() string { return p.Title + ": " + p.Detail }
 
 func invalid(title, detail string) error { return &problem{http.StatusBadRequest, title, detail} }
 
-// titles say what went wrong, for the codes of S3 that people meet most.
+// titles has the headings for the S3 error codes that people meet most often.
 var titles = map[string]string{
 	"AccessDenied": "You may not do this", "NoSuchBucket": "This bucket does not exist",
 	"NoSuchKey": "This object does not exist", "NoSuchVersion": "This version does not exist",
@@ -202,7 +206,8 @@ func problemOf(err error) *problem {
 	if errors.As(err, &p) {
 		return p
 	}
-	if kind := fault.KindOf(err); kind != fault.Other { // of the management API
+	// Errors of the management API have a kind.
+	if kind := fault.KindOf(err); kind != fault.Other {
 		p := &problem{admin.StatusOf(err), "The change was refused", ""}
 		switch kind {
 		case fault.Denied:
@@ -240,21 +245,25 @@ func problemOf(err error) *problem {
 	return &problem{status, cmp.Or(titles[code], "The request failed"), cmp.Or(detail, code)}
 }
 
-// staysOpen reports whether an error leaves the page of the browser as it is. It does so when
-// somebody sends a form, because they would lose what they typed. Forms that are sent again and
-// again by themselves ask for a page, with the header Accept.
+// staysOpen reports whether an error must appear in the page that the browser has open, instead of
+// replacing that page. This is so when the user sends a form, because they would lose what they
+// have typed, and when the page fetches one of its parts.
 func staysOpen(r *http.Request) bool {
 	accept := r.Header.Get("Accept")
 	if accept == "application/json" {
-		return true // the script shows it
+		return true // the console's script shows the error
 	}
-	return r.Header.Get("HX-Request") != "" && accept != "text/html" &&
-		(r.Method != http.MethodGet || r.Header.Get("HX-Boosted") == "") &&
-		r.Header.Get("HX-History-Restore-Request") == ""
+	if r.Header.Get("HX-Request") == "" {
+		return false // the browser itself navigates
+	}
+	wantsPage := accept == "text/html" // as the forms do that post themselves back
+	followsLink := r.Method == http.MethodGet && r.Header.Get("HX-Boosted") != ""
+	restoresHistory := r.Header.Get("HX-History-Restore-Request") != ""
+	return !wantsPage && !followsLink && !restoresHistory
 }
 
-// showProblem sends an error as a page, as a message in the open page, or as text for the script of
-// the console. v is nil when nobody is signed in.
+// showProblem sends an error as a page, as a message in the open page, or as text for the console's
+// script. req is nil when nobody is signed in.
 func (c *Console) showProblem(w http.ResponseWriter, r *http.Request, p *problem, req *request) {
 	if r.Header.Get("Accept") == "application/json" {
 		http.Error(w, p.Title+". "+p.Detail, p.Status)
@@ -278,19 +287,22 @@ func (c *Console) showProblem(w http.ResponseWriter, r *http.Request, p *problem
 	}
 	status := p.Status
 	if r.Header.Get("HX-History-Restore-Request") != "" {
-		status = http.StatusOK // browsers would log an error for going back to a deleted object
+		// With an error status, browsers would log an error when the user goes back to the page of
+		// a deleted object.
+		status = http.StatusOK
 	}
 	if err := render(w, r, status, templates()[page], name, data); err != nil {
 		c.Logger.Error("console: cannot show an error", logkey.Error, err)
 	}
 }
 
-// Static files have a digest of their content in the URL, so browsers keep them.
-var staticNames = func() map[string]string { // by name
+// staticNames maps the name of each static file to a digest of its content. The digest is part of
+// the file's URL, so browsers can cache the file for ever.
+var staticNames = func() map[string]string {
 	all := map[string]string{}
 	entries, err := fs.ReadDir(files, "static")
 	if err != nil {
-		panic(err) // they are in the program
+		panic(err) // cannot happen: the files are embedded
 	}
 	for _, e := range entries {
 		b, err := fs.ReadFile(files, "static/"+e.Name())

@@ -10,14 +10,14 @@ import (
 	"ostor/gateway/policy"
 )
 
-// policyPart is a policy with what it means.
+// policyPart is the text of a policy on a page, with its explanation or its error.
 type policyPart struct {
-	URL      string // of the page that checks it
+	URL      string // where the editor sends the text to have it checked
 	Text     string
-	Error    string // why it is not valid
-	Line     int    // of the error
+	Error    string // why the policy is not valid
+	Line     int    // the line of Text that has the error
 	Meanings []meaning
-	Without  string // what holds without a policy
+	Without  string // the explanation to show while Text is empty
 }
 
 // meaning says what a statement of a policy does.
@@ -26,8 +26,8 @@ type meaning struct {
 	Text         string
 }
 
-// policyPart checks and explains the policy of a bucket, or of a user or group if the page has
-// none.
+// policyPart checks and explains doc. On a bucket's page doc is a bucket policy, and elsewhere the
+// policy of a user or group.
 func (req *request) policyPart(doc string) policyPart {
 	bucket := req.bucket()
 	p := policyPart{URL: withParams("."+req.r.URL.EscapedPath(), "name", req.r.URL.Query().Get("name")), Text: doc,
@@ -49,17 +49,18 @@ func (req *request) policyPart(doc string) policyPart {
 // policyScope is where a policy applies.
 type policyScope struct {
 	bucket   string // "" for the policy of a user or group
-	customer bool   // a customer gives it to users, so the action "*" includes IAM
+	customer bool   // a customer gives the policy to users, so the action "*" includes IAM
 }
 
-// checked returns the part with the error of parse, or with the meaning of its text.
+// checked adds to p the error that parse returns or, if there is none, the explanation of the
+// policy.
 func (p policyPart) checked(at policyScope, parse func() error) policyPart {
 	if strings.TrimSpace(p.Text) == "" {
 		return p
 	}
 	if err := parse(); err != nil {
 		p.Error = err.Error()
-		if e := (*policy.Error)(nil); errors.As(err, &e) {
+		if e, ok := errors.AsType[*policy.Error](err); ok {
 			p.Error = e.Message
 			p.Line = e.Line
 			if e.Path != "" {
@@ -108,6 +109,7 @@ func explain(doc []byte, at policyScope) (all []meaning) {
 		return nil
 	}
 	if json.Unmarshal(p.Statement, &list) != nil {
+		// A policy with a single statement may have it without an array.
 		list = make([]statement, 1)
 		if json.Unmarshal(p.Statement, &list[0]) != nil {
 			return nil
@@ -132,7 +134,8 @@ func explain(doc []byte, at policyScope) (all []meaning) {
 	return all
 }
 
-// whom returns the principals of a statement, and whether these are all people.
+// whom describes the principals of a statement in words, and reports whether the statement applies
+// to everybody.
 func whom(s *statement) (text string, everybody bool) {
 	raw := s.Principal
 	prefix := ""
@@ -175,6 +178,7 @@ var verbs = map[string]string{
 	"iam:*": "manage users, keys and policies",
 }
 
+// what describes the actions of a statement in words.
 func what(s *statement) string {
 	actions := s.Action
 	prefix := ""
@@ -200,6 +204,7 @@ func beyondS3(s *statement) bool {
 	})
 }
 
+// where describes the resources of a statement in words.
 func where(s *statement, at policyScope) string {
 	resources := s.Resource
 	prefix := " in "
@@ -211,12 +216,14 @@ func where(s *statement, at policyScope) string {
 	for _, r := range resources {
 		everywhere := r == "*" && at.customer && beyondS3(s)
 		r = strings.TrimPrefix(r, s3ARN)
-		switch bucket := at.bucket; {
+		bucket := at.bucket
+		namesBucket := r == bucket || r == bucket+"/*" || r == bucket+"*"
+		switch {
 		case everywhere:
 			r = "the whole account"
 		case r == "*" || r == "*/*":
 			r = "all buckets"
-		case bucket != "" && (r == bucket || r == bucket+"/*" || r == bucket+"*"):
+		case bucket != "" && namesBucket:
 			r = "this bucket"
 		}
 		if !slices.Contains(texts, r) {
@@ -226,13 +233,14 @@ func where(s *statement, at policyScope) string {
 	return prefix + listed(texts, "and")
 }
 
+// when describes the conditions of a statement in words. It returns "" if there are none.
 func when(s *statement) string {
 	var texts []string
 	for operator, keys := range s.Condition {
 		for key, value := range keys {
 			b, err := json.Marshal(value)
 			if err != nil {
-				continue // it came from JSON
+				continue // cannot happen: the value was decoded from JSON
 			}
 			texts = append(texts, key+" "+operator+" "+strings.Trim(string(b), `"`))
 		}
@@ -244,7 +252,7 @@ func when(s *statement) string {
 	return ", if " + listed(texts, "and")
 }
 
-// listed joins texts as in a sentence.
+// listed joins texts as in a sentence, with word before the last one: "a, b and c".
 func listed(texts []string, word string) string {
 	if len(texts) < 2 {
 		return strings.Join(texts, "")

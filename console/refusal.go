@@ -7,8 +7,9 @@ import (
 	"ostor/internal/s3client/s3api"
 )
 
-// lacking explains AccessDenied with the gateway's message. The gateway gives its reason only to
-// callers of the bucket's account, and a reply to HEAD has no text. Then the action stands for it.
+// lacking returns the explanation of an AccessDenied, from the gateway's message and the action
+// that the request needed. The gateway gives its reason only to callers from the bucket's account,
+// and a reply to HEAD has no text. Without a reason, the explanation names the missing action.
 func lacking(action, message string) string {
 	switch s3api.DenialOf(message) {
 	case s3api.DeniedPlainly:
@@ -19,7 +20,8 @@ func lacking(action, message string) string {
 	return strings.TrimSuffix(message, ".") + ". The action is " + action + "."
 }
 
-// actions are the names in policies of the operations that the console sends, where they differ.
+// actions maps the S3 operations that the console sends to the actions that policies must allow. An
+// operation whose action has the same name is left out.
 var actions = map[string]string{
 	"ListBuckets": "ListAllMyBuckets", "GetUsage": "ListAllMyBuckets",
 	"HeadBucket": "ListBucket", "ListObjectsV2": "ListBucket", "ListObjectVersions": "ListBucketVersions",
@@ -47,7 +49,7 @@ var actions = map[string]string{
 	"DeletePublicAccessBlock":            "PutBucketPublicAccessBlock",
 }
 
-// versionActions replace actions in a request that names a version.
+// versionActions maps an action to the one that is needed instead if the request names a version.
 var versionActions = map[string]string{
 	"GetObject": "GetObjectVersion", "DeleteObject": "DeleteObjectVersion", "GetObjectAcl": "GetObjectVersionAcl",
 	"GetObjectTagging": "GetObjectVersionTagging", "PutObjectTagging": "PutObjectVersionTagging",

@@ -18,7 +18,7 @@ type replicationPart struct {
 	Copies *copyCount // only for the operator
 }
 
-// copyCount counts the versions that lack a copy, among the first ones of a bucket.
+// copyCount counts how many of a bucket's first versions have not been replicated.
 type copyCount struct {
 	Searched, Pending, Failed int64
 	More                      bool // the bucket has more versions
@@ -30,9 +30,13 @@ func (req *request) readReplication(p *settingsPage) error {
 		return err
 	}
 	p.Replication.Rules = conf.describe()
+	if len(conf.Rules) == 0 || !req.mayHere(adminpolicy.GetBucket) {
+		return nil
+	}
+
+	// Ignore an error, because the page is useful without the count.
 	var page admin.FailedCopyPage
-	if len(conf.Rules) > 0 && req.mayHere(adminpolicy.GetBucket) && // the rules are useful without the count
-		req.manage("GET", "/buckets/"+p.Bucket+"/failed-copies?pending=true", nil, &page) == nil {
+	if req.manage("GET", "/buckets/"+p.Bucket+"/failed-copies?pending=true", nil, &page) == nil {
 		c := &copyCount{Searched: int64(page.Searched), More: page.Next != ""}
 		for i := range page.Copies {
 			if page.Copies[i].Status == "FAILED" {
@@ -46,7 +50,7 @@ func (req *request) readReplication(p *settingsPage) error {
 	return nil
 }
 
-// replicationConf is the configuration of a bucket, which may have no rules.
+// replicationConf is the replication configuration of a bucket. It may have no rules.
 type replicationConf struct{ s3api.Replication }
 
 func (req *request) replication() (*replicationConf, error) {
@@ -55,7 +59,9 @@ func (req *request) replication() (*replicationConf, error) {
 		return nil, err
 	}
 	conf := &replicationConf{out}
-	if len(conf.Rules) == 0 { // S3 demands a role, but the copies are made with the rights of the bucket's owner
+	// S3 demands a role in a new configuration. Any name will do, because the copies are made with
+	// the rights of the bucket's owner.
+	if len(conf.Rules) == 0 {
 		conf.Role = "console"
 	}
 	for i := range conf.Rules {
@@ -64,13 +70,14 @@ func (req *request) replication() (*replicationConf, error) {
 	return conf, nil
 }
 
-// server says where a destination is.
+// server returns the endpoint that has a destination bucket, or the words "this server".
 func (c *replicationConf) server(bucket string) string {
 	return cmp.Or(c.Servers.Get(bucket), "this server")
 }
 
-// withFilter says the same in the second version of the schema, because the versions cannot be
-// mixed. The first one always replicates delete markers, and its first matching rule counts.
+// withFilter converts a rule from the first version of S3's schema to the second, because a
+// configuration cannot mix the two. The rule keeps its meaning: the first version always replicates
+// delete markers, and obeys the first rule that matches, so earlier rules need a higher priority.
 func withFilter(r *s3api.ReplicationRule, priority int) {
 	if r.Filter != nil {
 		return
@@ -120,6 +127,7 @@ func (req *request) addReplication(string) (string, error) {
 	if err := conf.checkServer(destination, endpoint, withKey); err != nil {
 		return "", err
 	}
+
 	r := s3api.ReplicationRule{Markers: &s3api.Switch{Status: s3api.Disabled}, Rule: replication.Rule{
 		Status:   s3api.Enabled,
 		Priority: new(1),
@@ -129,10 +137,12 @@ func (req *request) addReplication(string) (string, error) {
 	if req.field("markers") != "" {
 		r.Markers.Status = s3api.Enabled
 	}
+	// The new rule gets the highest priority.
 	for i := range conf.Rules {
 		*r.Priority = max(*r.Priority, valueOf(conf.Rules[i].Priority)+1)
 	}
 	conf.Rules = append(conf.Rules, r)
+
 	server := http.Header{}
 	if withKey {
 		server.Set("X-Amz-Geo-Endpoint", endpoint)
@@ -142,9 +152,11 @@ func (req *request) addReplication(string) (string, error) {
 	return "Rule added. It copies new objects.", req.putReplication(conf, server)
 }
 
-// checkServer refuses a new rule that would not copy to its endpoint ("" = this server), or that
-// would move other rules. The gateway has one server for each name of a destination. A request with
-// a key sets the server of all destinations, and a request without one keeps them.
+// checkServer refuses a new rule if its copies would not go to endpoint, or if it would redirect
+// the copies of other rules. The endpoint "" is this server.
+//
+// The gateway stores one server for each name of a destination bucket. A request with a key sets
+// the server of all destinations, and a request without a key keeps the stored servers.
 func (c *replicationConf) checkServer(destination, endpoint string, withKey bool) error {
 	stored := c.Servers.Get(destination)
 	isOther := func(r s3api.ReplicationRule) bool { return r.To.BucketName() != destination }
@@ -152,7 +164,9 @@ func (c *replicationConf) checkServer(destination, endpoint string, withKey bool
 	case withKey && slices.ContainsFunc(c.Rules, isOther):
 		return invalid("The other rules have another destination", "A server that you name here would get "+
 			"the copies of all rules. Remove the other rules, add this one, and then add them again.")
-	case endpoint == stored || withKey && len(c.Rules) == 0:
+	case endpoint == stored:
+		return nil
+	case withKey && len(c.Rules) == 0:
 		return nil
 	case !withKey && stored == "":
 		return invalid("The endpoint needs a key", "Enter an access key and a secret key of that server.")
@@ -177,8 +191,8 @@ func (req *request) removeReplication(bucket string) (string, error) {
 	return req.clearReplication(bucket)
 }
 
-// clearReplication works also when single rules cannot be removed: the gateway checks the
-// destinations of the rules that stay.
+// clearReplication removes all replication rules at once. This works even if removing a single rule
+// fails, because the gateway then checks the destinations of the remaining rules.
 func (req *request) clearReplication(bucket string) (string, error) {
 	return "Replication removed.", req.s3().DeleteBucketReplication(req.r.Context(), bucket)
 }

@@ -20,13 +20,20 @@ type request struct {
 	r   *http.Request
 	who s3.Credential
 
-	token string    // of the temporary key of a single sign-on; "" = the user entered keys
+	token string    // the session token after a single sign-on; "" = the user entered keys
 	ends  time.Time // when the session expires
 
-	account *admin.User // the root user of the account in the operator's address; nil = none
+	// account is the root user of the account that the path names, on the operator's pages below
+	// /admin/accounts/ID. It is nil on other pages.
+	account *admin.User
 
-	shownUser string                          // the id of the user or role whom the page shows; "" = see subject
-	rights    map[string][]adminpolicy.Action // of an administrator with limits: see mayFor
+	// shownUser is the id of the user or role that the page shows. If it is "", mayHere uses the
+	// result of subject.
+	shownUser string
+
+	// rights caches the actions that a limited administrator may do, by the path that mayFor has
+	// asked for.
+	rights map[string][]adminpolicy.Action
 }
 
 func (req *request) keys() s3client.Keys {
@@ -55,7 +62,7 @@ func (req *request) manage(method, path string, in, out any) error {
 	return json.Unmarshal(reply, out)
 }
 
-// send is an admin.Sender.
+// send signs a request with the user's keys, and passes it to the gateway. It is an admin.Sender.
 func (req *request) send(r *http.Request) (*http.Response, error) {
 	client := s3client.Client{Endpoint: url.URL{Scheme: "http", Host: internalHost}, Region: req.Region,
 		Clock: req.Clock,
@@ -66,18 +73,18 @@ func (req *request) send(r *http.Request) (*http.Response, error) {
 // bucket returns the bucket in the path of the request.
 func (req *request) bucket() string { return req.r.PathValue("bucket") }
 
-// object names an object in the visited bucket. The version "" is the current one.
+// object names an object in the request's bucket. The version "" is the current one.
 func (req *request) object(key, version string) s3api.Object {
 	return s3api.Object{Bucket: req.bucket(), Key: key, Version: version}
 }
 
-// upload names a multipart upload in the visited bucket.
+// upload names a multipart upload in the request's bucket.
 func (req *request) upload(key, id string) s3api.Upload {
 	return s3api.Upload{Bucket: req.bucket(), Key: key, ID: id}
 }
 
-// bucketURL returns the page of a bucket, with the parameters "name", "value" and so on. Empty
-// values are left out.
+// bucketURL returns the URL of a page of a bucket. params has the names and values of the query in
+// turn. Parameters with empty values are left out.
 func bucketURL(bucket, page string, params ...string) string {
 	u := "./buckets/" + url.PathEscape(bucket)
 	if page != "" {

@@ -26,10 +26,10 @@ type requestsPage struct {
 	Live    bool
 	Paused  bool
 	Refusal string    // why the user cannot watch at the moment
-	Since   time.Time // from when on a live page lacks no request
+	Since   time.Time // a live page covers all requests since this time
 	Busiest []senderRate
-	Next    string // of the next update; "" = none
-	Toggle  string // of this page, paused or running again
+	Next    string // the URL of the next update; "" = none
+	Toggle  string // the URL that pauses or resumes the updates
 }
 
 // requestsForm is the filter as the user has typed it.
@@ -64,23 +64,27 @@ type senderRate struct {
 	Rate float64
 }
 
-// How much the page shows.
+// These constants limit how much the page Requests shows.
 const (
 	shownRequests = 100
 	shownSenders  = 5
 )
 
+// showRequests shows live, failed or slow requests. An open live page calls it again for each
+// update.
 func (req *request) showRequests() error {
 	q := req.r.URL.Query()
 	field := func(name string) string { return strings.TrimSpace(q.Get(name)) }
 	form := requestsForm{field("view"), field("user"), q.Get("bucket"), field("status"), field("slower"), field("id")}
-	if form.ID != "" { // an id is found wherever it is
+	// A search for a request id ignores the other filters.
+	if form.ID != "" {
 		form = requestsForm{ID: form.ID}
 	}
 	filter, err := form.filter()
 	if err != nil {
 		return &problem{http.StatusBadRequest, "The filter is not valid", sentence(err.Error())}
 	}
+
 	p := &requestsPage{Form: form, Live: form.View == "" && form.ID == "", Paused: q.Has("paused")}
 	query := requests.Query{Filter: filter, Limit: shownRequests}
 	if p.Live {
@@ -93,11 +97,14 @@ func (req *request) showRequests() error {
 		}
 	}
 	err = req.manage(http.MethodPost, admin.RequestsPath, &query, &p.Answer)
-	if errors.Is(err, fault.Busy) { // the page goes on asking, and so gets the next free place
+	// If the gateway has too many watchers, the page keeps polling, and so begins to watch as soon
+	// as another watcher leaves.
+	if errors.Is(err, fault.Busy) {
 		p.Refusal = requests.ErrTooManyWatchers.Error()
 	} else if err != nil {
 		return err
 	}
+
 	for _, g := range p.Gateways {
 		if g.Since.After(p.Since) {
 			p.Since = g.Since
@@ -108,17 +115,21 @@ func (req *request) showRequests() error {
 	if q.Has("part") {
 		return req.fragment("requests", "live", p)
 	}
-	for _, t := range [][3]string{{"", "Live", "eye"}, {"failed", "Failed", "warning"}, {"slow", "Slow", "history"}} {
+
+	for _, tab := range []struct{ view, text, icon string }{
+		{"", "Live", "eye"}, {"failed", "Failed", "warning"}, {"slow", "Slow", "history"},
+	} {
 		other := form
-		other.View = t[0]
+		other.View = tab.view
 		other.ID = ""
-		p.Tabs = append(p.Tabs, navItem{Icon: t[2], Text: t[1], URL: other.url(), On: form == other})
+		p.Tabs = append(p.Tabs, navItem{Icon: tab.icon, Text: tab.text, URL: other.url(), On: form == other})
 	}
 	return req.show("requests", "requests", "Requests", p)
 }
 
-// watchName returns the same name whenever a user has the same filter. So a reload or a second
-// tab takes no further place. Nobody else can guess the name, and end the watch with it.
+// watchName returns the name under which the gateway keeps a live page's watch. The same user with
+// the same filter gets the same name, so a reload or a second tab does not count as another
+// watcher. The name depends on the user's secret, so nobody else can guess it and stop the watch.
 func (req *request) watchName(form requestsForm) string {
 	mac := hmac.New(sha256.New, []byte(req.who.Secret))
 	mac.Write([]byte("watch " + form.url()))
@@ -133,5 +144,5 @@ func busiest(rates map[string]float64) (list []senderRate) {
 	return list[:min(len(list), shownSenders)]
 }
 
-// Took returns a duration for people.
+// Took formats the duration of a request for people.
 func (*requestsPage) Took(d time.Duration) string { return requests.FormatTime(d) }

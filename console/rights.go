@@ -32,7 +32,9 @@ func (req *request) mayHere(a adminpolicy.Action) bool {
 	return req.mayFor(withParams("/rights", "user", user, "bucket", req.bucket()), a)
 }
 
-// mayFor asks the gateway once for each path. If it does not answer, the page offers nothing.
+// mayFor reports whether the user may do an action. For a limited administrator it gets the allowed
+// actions from path in the management API, once for each request. If that fails, the page offers
+// nothing.
 func (req *request) mayFor(path string, a adminpolicy.Action) bool {
 	if !req.isLimited() {
 		return req.isAdministrator()
@@ -51,14 +53,14 @@ func (req *request) mayFor(path string, a adminpolicy.Action) bool {
 	return slices.Contains(actions, a)
 }
 
-// offersOwn reports whether pages offer an action of S3 or IAM. Customers see all of these, and a
-// refusal tells them what to ask their root user for.
+// offersOwn reports whether pages offer an action of S3 or IAM. Customers are offered all such
+// actions, because a refusal tells them what to ask their root user for.
 func (req *request) offersOwn(action string) bool {
 	return !req.isLimited() || req.who.Identity.CanAllow(action)
 }
 
-// offers is the function "may" of templates. On the pages of the user's own account, the actions
-// of management do not count.
+// offers implements the template function "may". The pages of the user's own account need no rights
+// of management, so they offer every "admin:" action.
 func (req *request) offers(action string) bool {
 	if !strings.HasPrefix(action, "admin:") {
 		return req.offersOwn(action)
@@ -66,8 +68,9 @@ func (req *request) offers(action string) bool {
 	return strings.HasPrefix(req.r.URL.Path, "/account/") || req.mayHere(adminpolicy.Action(action))
 }
 
-// template returns a page for the user. The functions of a template are fixed once it has run,
-// so an administrator with limits gets a template of their own.
+// template returns the template of a page for this user. The functions of a template cannot change
+// once it has run, so a limited administrator gets a newly parsed template with their own function
+// "may".
 func (req *request) template(page string) *template.Template {
 	if !req.isLimited() {
 		return templates()[page]

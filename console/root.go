@@ -17,7 +17,8 @@ import (
 
 // rootOf returns the URL of the first page, for a reply to r. It ends with a slash.
 func rootOf(r *http.Request) string {
-	// Only this header helps when a proxy serves the first page at /console, without the slash.
+	// If a proxy serves the first page at /console, without a final slash, no relative URL leads
+	// there. Only this header can tell the prefix then.
 	if prefix := r.Header.Get("X-Forwarded-Prefix"); plainPath.MatchString(prefix) {
 		return strings.TrimSuffix(prefix, "/") + "/"
 	}
@@ -39,15 +40,15 @@ func redirect(w http.ResponseWriter, r *http.Request, url string) {
 const (
 	// maxDepth is the number of segments in the longest route.
 	maxDepth = 4
-	// usualPrefix is taken as a prefix also in front of a page that does not exist.
+	// usualPrefix is removed from a path even if the rest is not a route.
 	usualPrefix = "/console"
 )
 
-// withoutPrefix returns the request with the path that it has within the console: the longest end
-// of its path that is a route. If the address only has a slash too many or too few, it also returns
-// the relative URL of the right one.
+// withoutPrefix removes a proxy's prefix from the path of a request. It keeps the longest end of
+// the path that is a route. If the address has one slash too many or too few, moved is the relative
+// URL to redirect to.
 func (c *Console) withoutPrefix(r *http.Request) (_ *http.Request, moved string) {
-	// nginx doubles the slash when its location has none at the end.
+	// nginx doubles the leading slash if its location directive does not end with a slash.
 	whole := "/" + strings.TrimLeft(r.URL.EscapedPath(), "/")
 	if whole == usualPrefix {
 		return r, "." + usualPrefix + "/"
@@ -55,6 +56,7 @@ func (c *Console) withoutPrefix(r *http.Request) (_ *http.Request, moved string)
 	if page, ok := strings.CutSuffix(whole, "/"); ok && page != "" && c.isRoute(withPath(r, page)) {
 		return r, "../" + path.Base(page)
 	}
+
 	segments := strings.Split(whole[1:], "/")
 	for i := max(0, len(segments)-maxDepth); i < len(segments); i++ {
 		if inner := withPath(r, "/"+strings.Join(segments[i:], "/")); c.isRoute(inner) {
@@ -67,18 +69,18 @@ func (c *Console) withoutPrefix(r *http.Request) (_ *http.Request, moved string)
 	return withPath(r, whole), ""
 }
 
-// isRoute reports whether a handler answers r. For a path that is not clean, the mux would answer
-// itself, with an absolute redirect.
+// isRoute reports whether one of the console's handlers answers r. A path that is not clean counts
+// as no route, because the mux would answer it with an absolute redirect.
 func (c *Console) isRoute(r *http.Request) bool {
 	_, pattern := c.mux.Handler(r)
 	escaped := r.URL.EscapedPath()
 	return pattern != "" && path.Clean(escaped) == escaped
 }
 
-// withPath returns a shallow copy of r with another path, which is escaped.
+// withPath returns a shallow copy of r with another path. The argument is in its escaped form.
 func withPath(r *http.Request, escaped string) *http.Request {
 	u := *r.URL
-	u.Path, _ = url.PathUnescape(escaped) // it is made of whole segments of EscapedPath
+	u.Path, _ = url.PathUnescape(escaped) // cannot fail: callers pass whole segments of EscapedPath
 	u.RawPath = escaped
 	r = r.WithContext(r.Context())
 	r.URL = &u

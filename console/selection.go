@@ -5,15 +5,16 @@ import (
 	"strings"
 )
 
-// selection is the sorted keys that a user has chosen. Folders end with a slash, and no key lies
-// in a selected folder.
+// selection has the keys that a user has selected, in sorted order. Folders end with a slash. No
+// key lies in a folder that is selected too.
 type selection []string
 
 var errNoSelection = invalid("Nothing is selected", "Select objects or folders first.")
 
 func newSelection(keys []string) (s selection) {
 	for _, key := range slices.Sorted(slices.Values(keys)) {
-		if key != "" && !s.covers(key) { // a search can show a folder and its content
+		// A search can show a folder together with its content, so the user may have selected both.
+		if key != "" && !s.covers(key) {
 			s = append(s, key)
 		}
 	}
@@ -23,12 +24,17 @@ func newSelection(keys []string) (s selection) {
 // covers reports whether a key is selected, or lies in a selected folder.
 func (s selection) covers(key string) bool {
 	i, found := slices.BinarySearch(s, key)
-	return found || i > 0 && isFolder(s[i-1]) && strings.HasPrefix(key, s[i-1])
+	if found {
+		return true
+	}
+	// Only the selected key just before this one can be a folder that contains it.
+	return i > 0 && isFolder(s[i-1]) && strings.HasPrefix(key, s[i-1])
 }
 
 func isFolder(key string) bool { return strings.HasSuffix(key, "/") }
 
-// folderOf returns the folder that holds an object or a folder: "", or with a slash at its end.
+// folderOf returns the folder that contains an object or a folder. The result ends with a slash, or
+// is "" for the top of the bucket.
 func folderOf(key string) string {
 	return key[:strings.LastIndexByte(strings.TrimSuffix(key, "/"), '/')+1]
 }

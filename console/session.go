@@ -31,30 +31,38 @@ var errNoSession = errors.New("console: no session")
 // the temporary key of a single sign-on.
 type session struct {
 	AccessKey string
-	Secret    []byte // the first half of its SHA-256. A key that gets another secret ends the session
-	Token     string `json:",omitempty"` // of a temporary key, instead of Secret
-	Expires   time.Time
-	Origin    string // of the login form, as the browser has sent it
+
+	// Secret is the first half of the SHA-256 of the secret key. So the session ends when the key
+	// gets another secret.
+	Secret []byte
+
+	Token   string `json:",omitempty"` // the session token of a temporary key, which replaces Secret
+	Expires time.Time
+	Origin  string // the Origin header that the browser has sent with the login form
 }
 
 // cookie is a kind of cookie.
 type cookie struct {
 	kind  string
-	lasts time.Duration // 0 = until the browser ends
-	// path is "" for the folder of the request, as the browser sees it. For /login and /logout that
-	// is the root of the console, whatever prefix a proxy has removed.
+	lasts time.Duration // 0 = until the browser is closed
+
+	// path is the cookie's Path. With "", the browser uses the folder of the request's address. For
+	// /login and /logout that folder is the root of the console, whatever prefix a proxy has
+	// removed.
 	path string
-	lax  bool // the browser sends it also when another site leads to the console
+
+	lax bool // the browser sends the cookie even when it comes from another site
 }
 
 var (
 	sessionCookie = cookie{kind: "session", lasts: SessionTime}
 	loginCookie   = cookie{kind: "login"}
-	noticeCookie  = cookie{kind: "notice", lasts: time.Minute, path: "/"} // pages of any depth set it
+	noticeCookie  = cookie{kind: "notice", lasts: time.Minute, path: "/"} // pages at any depth set this cookie
 	signOnCookie  = cookie{kind: "sign-on", lasts: sso.AttemptTime, lax: true}
 )
 
-// name returns the name of the cookie. Cookies ignore ports, so each port has names of its own.
+// name returns the name of the cookie. Browsers share cookies between the ports of a host, so the
+// name includes the port.
 func (k cookie) name(r *http.Request) string {
 	_, port, _ := net.SplitHostPort(r.Host)
 	return "ostor-" + k.kind + port
@@ -86,14 +94,15 @@ func dropCookie(w http.ResponseWriter, r *http.Request, k cookie) {
 		Secure: isSecure(r), SameSite: http.SameSiteStrictMode})
 }
 
-// readCookie decodes the value of a cookie. It reports false when there is none, or not one of this
-// cluster.
+// readCookie decrypts and decodes the value of a cookie. It reports false if the cookie is missing,
+// or was not made by this cluster.
 func (c *Console) readCookie(r *http.Request, k cookie, value any) bool {
 	sent, err := r.Cookie(k.name(r))
 	return err == nil && c.open(r.Context(), k.kind, sent.Value, value)
 }
 
-// sessions is what [Accounts] also need for single sign-on, and to end sessions on the server.
+// sessions has the optional methods of [Accounts] that single sign-on needs, and that record
+// sign-outs on the server.
 type sessions interface {
 	Session(ctx context.Context, accessKey, token string) (s3.Credential, error)
 	CheckSignIn(ctx context.Context, who *s3.Credential, began time.Time) error
@@ -116,10 +125,12 @@ func (c *Console) session(r *http.Request) (s session, who s3.Credential, err er
 	return s, who, err
 }
 
+// credential looks up the key of a session. It fails if the key's secret has changed, or if the
+// user has signed out of this session.
 func (c *Console) credential(ctx context.Context, s *session) (s3.Credential, error) {
 	all, ok := c.Accounts.(sessions)
 	if ok && s.Token != "" {
-		return all.Session(ctx, s.AccessKey, s.Token) // it knows about sign-outs
+		return all.Session(ctx, s.AccessKey, s.Token) // Session checks for a sign-out itself
 	}
 	who, err := c.Accounts.Lookup(ctx, s.AccessKey)
 	if err == nil && subtle.ConstantTimeCompare(digestOf(who.Secret), s.Secret) != 1 {
@@ -131,7 +142,8 @@ func (c *Console) credential(ctx context.Context, s *session) (s3.Credential, er
 	return who, err
 }
 
-// began returns the time that tells this session from the user's others.
+// began returns when the session began. A sign-out uses this time to tell the session from the
+// user's other sessions.
 func (s *session) began(who *s3.Credential) time.Time {
 	if s.Token != "" {
 		return who.Issued
@@ -139,7 +151,8 @@ func (s *session) began(who *s3.Credential) time.Time {
 	return s.Expires.Add(-SessionTime)
 }
 
-// seal encrypts a value: the id of the cluster key, a nonce, and JSON with AES-256-GCM.
+// seal encrypts the value of a cookie. The result has the id of the cluster key, a nonce, and the
+// value's JSON encrypted with AES-256-GCM.
 func (c *Console) seal(kind string, value any) (string, error) {
 	id, key := c.Accounts.ObjectKey()
 	plain, err := json.Marshal(value)
@@ -157,6 +170,7 @@ func (c *Console) seal(kind string, value any) (string, error) {
 	return base64.RawURLEncoding.EncodeToString(aead.Seal(b, nonce, plain, nil)), nil
 }
 
+// open is the inverse of seal. It reports whether it could decrypt and decode the value.
 func (c *Console) open(ctx context.Context, kind, sealed string, value any) bool {
 	b, err := base64.RawURLEncoding.DecodeString(sealed)
 	var id account.ObjectKeyID
@@ -164,6 +178,7 @@ func (c *Console) open(ctx context.Context, kind, sealed string, value any) bool
 		return false
 	}
 	copy(id[:], b)
+
 	newest, key := c.Accounts.ObjectKey()
 	if id != newest {
 		key, err = c.Accounts.ObjectKeyOf(ctx, id)
@@ -171,16 +186,20 @@ func (c *Console) open(ctx context.Context, kind, sealed string, value any) bool
 			return false
 		}
 	}
+
 	aead, err := sessionCipher(key, kind)
-	if err != nil || len(b) < len(id)+aead.NonceSize() {
+	rest := b[len(id):]
+	if err != nil || len(rest) < aead.NonceSize() {
 		return false
 	}
-	nonce, rest := b[len(id):len(id)+aead.NonceSize()], b[len(id)+aead.NonceSize():]
-	plain, err := aead.Open(nil, nonce, rest, nil)
+	nonce := rest[:aead.NonceSize()]
+	encrypted := rest[aead.NonceSize():]
+	plain, err := aead.Open(nil, nonce, encrypted, nil)
 	return err == nil && json.Unmarshal(plain, value) == nil
 }
 
-// sessionCipher derives a key, so that a cookie of one kind is no use as one of another kind.
+// sessionCipher returns the cipher for one kind of cookie. Each kind has its own derived key, so
+// that one kind of cookie cannot pass for another.
 func sessionCipher(clusterKey []byte, kind string) (cipher.AEAD, error) {
 	key, err := hkdf.Key(sha256.New, clusterKey, nil, "ostor console "+kind, 32)
 	if err != nil {
@@ -193,7 +212,8 @@ func sessionCipher(clusterKey []byte, kind string) (cipher.AEAD, error) {
 	return cipher.NewGCM(block)
 }
 
-// isSecure reports whether the browser uses HTTPS. Behind a proxy, Origin says it.
+// isSecure reports whether the browser uses HTTPS. Behind a proxy that ends TLS, only the Origin
+// header shows that.
 func isSecure(r *http.Request) bool {
 	return r.TLS != nil || strings.HasPrefix(r.Header.Get("Origin"), "https://")
 }

@@ -27,39 +27,41 @@ type settingsPage struct {
 
 	Versions    string // Enabled, Suspended or ""
 	Locked      bool   // has object lock
-	LockMode    string // default retention of new objects
+	LockMode    string // the mode of the default retention of new objects
 	LockDays    int64
 	Encryption  string
 	KMSKey      string
 	Policy      policyPart
-	Writers     []string // whom the ACL grants WRITE, besides the owner
+	Writers     []string // who may write according to the ACL, besides the owner
 	Blocked     bool     // all public access is blocked
 	Anonymous   anonymousPart
 	Replication replicationPart
 	Lifecycle   []rule
 	CORS        []rule
 	Events      []rule
-	Targets     []string // of events. Only the operator sees them
+	Targets     []string // the names of event targets, which only the operator sees
 	Tags        []field
 
-	// Only for the operator.
+	// Only the operator sees these fields.
 	Admin *admin.Bucket
-	Owner string // address
+	Owner string // the owner's email address
 	Quota string // in GB
 }
 
-// rule is a rule of the bucket in words. Its position identifies it in forms.
+// rule describes one of a bucket's rules in words. Forms identify a rule by its position in the
+// list.
 type rule struct {
 	Title string
 	Texts []string
 }
 
-// absent are the errors of settings that a bucket does not have.
+// absent are the error codes with which S3 says that a bucket does not have a setting.
 var absent = []string{"NoSuchBucketPolicy", "NoSuchLifecycleConfiguration", "NoSuchCORSConfiguration", "NoSuchTagSet",
 	"ServerSideEncryptionConfigurationNotFoundError", "ObjectLockConfigurationNotFoundError",
 	"NoSuchPublicAccessBlockConfiguration"}
 
-// settingReaders read the settings, by the action that each needs.
+// settingReaders has a function that reads each setting of a bucket. The key is the action that the
+// function needs.
 var settingReaders = map[string]func(*request, *settingsPage) error{
 	"GetBucketVersioning":              (*request).readVersioning,
 	"GetBucketObjectLockConfiguration": (*request).readLockDefault,
@@ -77,6 +79,7 @@ func (req *request) showSettings() error {
 	if name := req.r.URL.Query().Get("example"); name != "" {
 		return req.fragment("settings", "editor", req.policyPart(examplePolicy(name, req.bucket())))
 	}
+
 	p := &settingsPage{Bucket: req.bucket(), Denied: map[string]bool{}}
 	p.Crumbs = append(crumbs(p.Bucket, ""), crumb{"Settings", ""})
 	for action, read := range settingReaders {
@@ -98,7 +101,7 @@ func (req *request) showSettings() error {
 			return err
 		}
 	}
-	// Without figures, the form that deletes the bucket names no count.
+	// Ignore an error. The form that deletes the bucket then does not say how much it would delete.
 	if own, err := req.ownBuckets(p.Bucket, ""); err == nil && len(own.Buckets) > 0 && own.Buckets[0].Name == p.Bucket {
 		p.Content = own.Buckets[0]
 	}
@@ -305,13 +308,15 @@ func (req *request) changeSettings() error {
 	return req.done(bucketURL(req.bucket(), "settings"), text)
 }
 
-// number reads a number of days, or a duration such as 2w. "" is 0.
+// number reads a form field as a number of days. It also accepts a duration such as 2w. An empty
+// field gives 0.
 func (req *request) number(name string) (int, error) {
 	s := strings.TrimSpace(req.r.PostForm.Get(name))
 	if s == "" {
 		return 0, nil
 	}
-	if n, err := parse.Whole[int32](s); err == nil && n >= 0 { // can be too many for a duration
+	// Try a plain number first, because a duration cannot hold very many days.
+	if n, err := parse.Whole[int32](s); err == nil && n >= 0 {
 		return int(n), nil
 	}
 	if d, err := parse.Duration(s); err == nil && d%parse.Day == 0 {
@@ -320,7 +325,8 @@ func (req *request) number(name string) (int, error) {
 	return 0, invalid("This is not a number of days", "You entered "+s+". Use whole days, such as 30, 30d or 2w.")
 }
 
-// settingChanges return a text about the result.
+// settingChanges has a function for each form on a bucket's settings page, by the value of the
+// field "do". Each function returns the notice that reports its result.
 var settingChanges = map[string]func(req *request, bucket string) (string, error){
 	"versions": func(req *request, bucket string) (string, error) {
 		status := s3api.Suspended
@@ -389,7 +395,8 @@ var settingChanges = map[string]func(req *request, bucket string) (string, error
 			return "", err
 		}
 		change := admin.BucketChange{Limits: quota}
-		owner, err := req.userOf(cmp.Or(strings.TrimSpace(req.r.PostForm.Get("owner")), "-")) // "" would list all users
+		// Look up "-" instead of an empty owner, which would match all users.
+		owner, err := req.userOf(cmp.Or(strings.TrimSpace(req.r.PostForm.Get("owner")), "-"))
 		if err != nil {
 			return "", err
 		}
@@ -397,7 +404,9 @@ var settingChanges = map[string]func(req *request, bucket string) (string, error
 		if err := req.manage("GET", "/buckets/"+bucket, nil, &now); err != nil {
 			return "", err
 		}
-		if owner != now.Owner { // a change removes the policy and the ACL
+		// Send the owner only if it differs, because setting it removes the bucket's policy and
+		// ACL.
+		if owner != now.Owner {
 			change.Owner = &owner
 		}
 		return "Owner and quota saved.", req.manage("PATCH", "/buckets/"+bucket, change, nil)
@@ -416,50 +425,60 @@ var settingChanges = map[string]func(req *request, bucket string) (string, error
 	"remove-events":      (*request).removeEvents,
 }
 
-// wholeBucket is the question before a rule is saved that deletes in the whole bucket. An empty
-// field is enough to make such a rule. The server asks, so that it works without scripts too.
+// wholeBucket is the error that asks for a confirmation before a lifecycle rule is saved that
+// deletes in the whole bucket. Leaving the prefix empty is enough to make such a rule. The server
+// asks, so that the question also appears without scripts.
 type wholeBucket struct {
 	Bucket string
 	Rule   rule
-	Days   []field // of the form, to send again
+	Days   []field // the form's numbers of days, which the confirmation sends again
 }
 
 func (*wholeBucket) Error() string { return "the rule needs a confirmation" }
 
+// addLifecycle adds the lifecycle rule that the form describes. If the rule would delete more than
+// the user may expect, it returns a *wholeBucket or a *widePrefix until the user has confirmed.
 func (req *request) addLifecycle(bucket string) (string, error) {
 	rules, err := req.lifecycle()
 	if err != nil {
 		return "", err
 	}
-	var days [3]int
+
+	var currentDays, oldDays, uploadDays int
 	var given []field
-	for i, name := range []string{"days", "old-days", "upload-days"} {
-		days[i], err = req.number(name)
+	for _, input := range []struct {
+		name string
+		days *int
+	}{{"days", &currentDays}, {"old-days", &oldDays}, {"upload-days", &uploadDays}} {
+		*input.days, err = req.number(input.name)
 		if err != nil {
 			return "", err
 		}
-		given = append(given, field{name, req.r.PostForm.Get(name)})
+		given = append(given, field{input.name, req.r.PostForm.Get(input.name)})
 	}
-	if days == [3]int{} {
+	if currentDays == 0 && oldDays == 0 && uploadDays == 0 {
 		return "", invalid("The rule does nothing", "Enter at least one number of days.")
 	}
-	r := lifecycle.Rule{Status: s3api.Enabled,
-		Filter: &lifecycle.Filter{Prefix: new(req.r.PostForm.Get("prefix"))}}
-	if days[0] > 0 {
-		r.Expiration = &lifecycle.Expiration{Days: &days[0]}
+
+	prefix := req.r.PostForm.Get("prefix")
+	r := lifecycle.Rule{Status: s3api.Enabled, Filter: &lifecycle.Filter{Prefix: &prefix}}
+	if currentDays > 0 {
+		r.Expiration = &lifecycle.Expiration{Days: &currentDays}
 	}
-	if days[1] > 0 {
-		r.NoncurrentExpiration = &lifecycle.NoncurrentExpiration{Days: &days[1]}
+	if oldDays > 0 {
+		r.NoncurrentExpiration = &lifecycle.NoncurrentExpiration{Days: &oldDays}
 	}
-	if days[2] > 0 {
-		r.AbortUploads = &lifecycle.AbortUploads{Days: &days[2]}
+	if uploadDays > 0 {
+		r.AbortUploads = &lifecycle.AbortUploads{Days: &uploadDays}
 	}
+
 	deletes := r.Expiration != nil || r.NoncurrentExpiration != nil
-	if deletes && *r.Filter.Prefix == "" && req.r.PostForm.Get("confirm") != bucket {
-		return "", &wholeBucket{bucket, describeLifecycle(&r), given}
-	}
-	if deletes && req.r.PostForm.Get("confirm") != bucket {
-		if err := req.checkPrefix(*r.Filter.Prefix, describeLifecycle(&r), given); err != nil {
+	confirmed := req.r.PostForm.Get("confirm") == bucket
+	if deletes && !confirmed {
+		if prefix == "" {
+			return "", &wholeBucket{bucket, describeLifecycle(&r), given}
+		}
+		if err := req.checkPrefix(prefix, describeLifecycle(&r), given); err != nil {
 			return "", err
 		}
 	}
@@ -469,8 +488,9 @@ func (req *request) addLifecycle(bucket string) (string, error) {
 // errOutdated is returned when somebody else has changed the rules since the page was made.
 var errOutdated = &problem{http.StatusConflict, "The rules have changed", "Load the page again."}
 
-// position returns which rule a form is about. Its title protects the other rules when somebody has
-// changed them meanwhile.
+// position returns the index of the rule that a form is about. The form also has the rule's title,
+// which must still match. Otherwise the form could hit another rule after somebody has changed the
+// list.
 func (req *request) position(rules []rule) (int, error) {
 	i, err := strconv.Atoi(req.r.PostForm.Get("rule"))
 	if err != nil || i < 0 || i >= len(rules) || rules[i].Title != req.r.PostForm.Get("title") {

@@ -5,14 +5,14 @@ import (
 	"strings"
 )
 
-// widePrefix is the question before a rule is saved that deletes in more than the folder of its
-// prefix, as run1 also selects run10/.
+// widePrefix is the error that asks for a confirmation before a lifecycle rule is saved that
+// deletes in more than one folder. For example, the prefix run1 also selects run10/.
 type widePrefix struct {
 	Bucket, Prefix string
-	Others         []string // the first of the other folders and objects; nil = the user may not list them
+	Others         []string // the first other names that Prefix selects; nil = the user may not list them
 	More           bool
 	Rule           rule
-	Days           []field // of the form, to send again
+	Days           []field // the form's numbers of days, which the confirmation sends again
 }
 
 func (*widePrefix) Error() string { return "the rule needs a confirmation" }
@@ -26,7 +26,9 @@ func (req *request) checkPrefix(prefix string, r rule, days []field) error {
 	const named = 5
 	q := &widePrefix{Bucket: req.bucket(), Prefix: prefix, Rule: r, Days: days}
 	l := listing{prefix: prefix}
-	found, err := l.next(req, named+2) // the folder and the object of that name may be among them
+	// List two more than the page names, for the folder and the object that are named exactly like
+	// the prefix.
+	found, err := l.next(req, named+2)
 	if err != nil && problemOf(err).Status != http.StatusForbidden {
 		return err
 	}

@@ -11,16 +11,22 @@ import (
 	"ostor/internal/s3client"
 )
 
-// sharePart is the link in the dialog.
+// sharePart is the share link that the dialog shows.
 type sharePart struct {
 	URL      string
 	Until    time.Time
 	Endpoint endpoint
-	Climbs   bool // as a file name, the path would lead above the root. Proxies refuse that
-	Session  bool // it is signed with the temporary key of the session, and ends with it
+
+	// Climbs is set if the key has so many ".." that its path would lead above the root. Proxies
+	// refuse such a link.
+	Climbs bool
+
+	// Session is set if the link is signed with the temporary key of a single sign-on. The link
+	// then expires with the session.
+	Session bool
 }
 
-// maxShare is how long Amazon's signatures are valid at most.
+// maxShare is the longest time for which S3 accepts a presigned URL.
 const maxShare = 7 * 24 * time.Hour
 
 // share makes a presigned URL of the S3 endpoint.
@@ -46,6 +52,7 @@ func (req *request) share() error {
 	if len(object.Key) > maxPrefix || len(object.Version) > maxPrefix {
 		return errTooMuch
 	}
+
 	disposition := ""
 	if req.r.PostFormValue("save") != "" {
 		disposition = dispositionOf("attachment", path.Base(key))
@@ -67,14 +74,17 @@ func (req *request) share() error {
 	return req.fragment("object", "link", p)
 }
 
-// readPublic finds the plain address of an object. Policies, ACLs and blocks all have a say in
-// whether it is public, so the gateway gets a request without a key.
+// readPublic fills in the public URL of an object, if it has one. Policies, ACLs and public access
+// blocks all decide whether an object is public, so it simply sends the gateway an unsigned
+// request.
 func (req *request) readPublic(p *objectPage) error {
 	if isDots(p.Key) {
 		return nil
 	}
 	key := s3client.Segment(p.Key)
-	if !slices.ContainsFunc(strings.Split(p.Key, "/"), isDots) { // see asOneSegment
+	// If the key has a segment "." or "..", keep its slashes escaped, so that browsers do not
+	// remove the segment.
+	if !slices.ContainsFunc(strings.Split(p.Key, "/"), isDots) {
 		key = strings.ReplaceAll(key, "%2F", "/")
 	}
 	address := withParams("/"+s3client.Segment(p.Bucket)+"/"+key, "versionId", p.Version)
@@ -97,8 +107,9 @@ func (req *request) readPublic(p *objectPage) error {
 // escaped.
 func isDots(segment string) bool { return segment == "." || segment == ".." }
 
-// asOneSegment escapes the slashes of the key in a link, which follows the URL of its bucket. For
-// the gateway and for the signature, that is the same key.
+// asOneSegment escapes the slashes of the key in a presigned link, so that browsers keep its
+// segments "." and "..". bucket is the part of the link before the key. The gateway reads the same
+// key, and the signature stays valid.
 func asOneSegment(link, bucket string) string {
 	key, query, _ := strings.Cut(strings.TrimPrefix(link, bucket), "?")
 	return bucket + strings.ReplaceAll(key, "/", "%2F") + "?" + query

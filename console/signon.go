@@ -14,20 +14,22 @@ import (
 // each tab may begin one.
 type attempt struct {
 	sso.Attempt
-	Next []byte // the page after it. Unlike a string, it has a known size in JSON
+	Next []byte // the page to open afterwards; bytes have a predictable size in JSON, unlike a string
 }
 
-// These bounds keep the cookie below the 4096 bytes that browsers store.
+// These limits keep the cookie of attempts below the 4096 bytes that browsers store.
 const (
 	maxAttempts = 3
 	maxNext     = 512
 )
 
-// signOnLink is the button of the login page.
+// signOnLink is the login page's button for single sign-on.
 type signOnLink struct{ Name, URL string }
 
-// signOnLink leads to where the identity provider returns, so that the cookie is set there.
-// It is no form, because the content policy lets no form lead to another origin.
+// signOnLink returns the button for single sign-on, or nil if there is none. The button uses the
+// address of the console to which the identity provider returns, so that the attempt's cookie is
+// set for that address. It is a link, because the Content-Security-Policy lets no form lead to
+// another origin.
 func (c *Console) signOnLink(p *loginPage) *signOnLink {
 	if c.SignOn == nil {
 		return nil
@@ -76,8 +78,9 @@ func (c *Console) finishSignOn(w http.ResponseWriter, r *http.Request) {
 		c.refuseSignOn(w, r, p, err)
 		return
 	}
-	// A redirect would go on with the navigation of the identity provider, and the browser
-	// would hold back the session's cookie, which is SameSite=Strict. A page begins a new one.
+	// Send a page that refreshes, instead of a redirect. A redirect would continue the navigation
+	// that came from the identity provider, and the browser would hold back the session's cookie,
+	// which is SameSite=Strict.
 	w.Header().Set("Refresh", "0; url="+rootOf(r)+strings.TrimPrefix(p.Next, "/"))
 	f := &frame{Name: "signedin", Title: "Signed in", Page: "." + p.Next}
 	if err := render(w, r, http.StatusOK, templates()["signedin"], "bare", f); err != nil {
@@ -90,7 +93,8 @@ func (c *Console) attempts(r *http.Request) (all []attempt) {
 	return all
 }
 
-// takeAttempt removes the attempt that the identity provider answers from the cookie.
+// takeAttempt finds the attempt to which the identity provider is answering, and removes it from
+// the cookie.
 func (c *Console) takeAttempt(w http.ResponseWriter, r *http.Request) (attempt, error) {
 	all := c.attempts(r)
 	state := r.URL.Query().Get("state")
@@ -102,6 +106,8 @@ func (c *Console) takeAttempt(w http.ResponseWriter, r *http.Request) (attempt, 
 	return a, c.setCookie(w, r, signOnCookie, slices.Delete(all, i, i+1))
 }
 
+// admit exchanges the identity provider's answer for a temporary key, and sets the session's
+// cookie.
 func (c *Console) admit(w http.ResponseWriter, r *http.Request, a sso.Attempt) error {
 	key, err := c.SignOn.Finish(r.Context(), a, r.URL.Query())
 	if err != nil {
@@ -121,12 +127,14 @@ func (c *Console) refuseSignOn(w http.ResponseWriter, r *http.Request, p *loginP
 		return
 	}
 	p.Error = refusal.Text
-	p.Again = p.Again || refusal.Status == http.StatusForbidden // they may have another account
+	// The user may have another account at the identity provider, so let it ask who they are.
+	p.Again = p.Again || refusal.Status == http.StatusForbidden
 	c.renderLogin(w, r, refusal.Status, p)
 }
 
-// withOwnOrigin adds the header Origin, which browsers send with forms but not with links. Behind a
-// proxy, only it tells the address and the scheme of the console.
+// withOwnOrigin returns a copy of r whose Origin header has the configured address of the console.
+// Browsers send that header with forms, but not with links. Behind a proxy, nothing else shows the
+// console's address and scheme.
 func (c *Console) withOwnOrigin(r *http.Request) *http.Request {
 	u, _ := url.Parse(c.SignOn.ConsoleURL()) // sso.Load has checked it
 	r = r.Clone(r.Context())

@@ -28,7 +28,7 @@ func ago(t, now time.Time) string {
 	return t.UTC().Format("2 Jan 2006")
 }
 
-// lasts returns a time in its largest fitting unit.
+// lasts formats a number of seconds in the largest unit that fits.
 func lasts(seconds int64) string {
 	switch {
 	case seconds < 60:
@@ -55,6 +55,7 @@ func plural(n int64, what string) string {
 	return grouped(n) + " " + what + "s"
 }
 
+// grouped formats a number with commas between its thousands.
 func grouped(n int64) string {
 	s := strconv.FormatInt(n, 10)
 	for i := len(s) - 3; i > 0 && s[i-1] != '-'; i -= 3 {
@@ -63,7 +64,7 @@ func grouped(n int64) string {
 	return s
 }
 
-// perSecond returns a number of events a second for people.
+// perSecond formats a rate of events for people.
 func perSecond(r float64) string {
 	if r < 10 && r > 0 {
 		return strconv.FormatFloat(max(r, 0.1), 'f', 1, 64)
@@ -71,10 +72,10 @@ func perSecond(r float64) string {
 	return grouped(int64(r))
 }
 
-// speed returns a number of bytes a second for people.
+// speed formats a rate of bytes per second for people.
 func speed(bytes float64) string { return parse.DecimalSize.Format(int64(bytes)) + "/s" }
 
-// busy returns a number of busy processors as top does, in percent of one processor.
+// busy formats a number of busy processors as top does: in percent of one processor.
 func busy(processors float64) string { return grouped(int64(math.Round(processors*100))) + " %" }
 
 func milliseconds(ms float64) string {

@@ -32,8 +32,10 @@ func TestAgo(t *testing.T) {
 func TestPartSize(t *testing.T) {
 	t.Parallel()
 	for size := int64(singlePut + 1); size <= 5<<40; size = size*3/2 + 1 {
-		if p := partSize(size); (size+p-1)/p > maxParts || p < minPart || p > 5<<30 {
-			t.Errorf("%d bytes: %d parts of %d bytes", size, (size+p-1)/p, p)
+		p := partSize(size)
+		parts := (size + p - 1) / p
+		if parts > maxParts || p < minPart || p > 5<<30 {
+			t.Errorf("%d bytes: %d parts of %d bytes", size, parts, p)
 		}
 	}
 }

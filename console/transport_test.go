@@ -11,8 +11,9 @@ import (
 	"ostor/gateway/proxies"
 )
 
-// TestReplyHasItsOwnHeaders checks that a client in the process cannot write to values that the
-// gateway shares among its replies.
+// TestReplyHasItsOwnHeaders checks that the console gets a copy of a reply's headers. The gateway
+// shares some header values among its replies, so a client in the same process must not be able to
+// change them.
 func TestReplyHasItsOwnHeaders(t *testing.T) {
 	t.Parallel()
 	shared := []string{"bytes"}
@@ -28,7 +29,8 @@ func TestReplyHasItsOwnHeaders(t *testing.T) {
 	}
 }
 
-// TestTransportNamesTheBrowser: policies see aws:Referer and aws:UserAgent of the user.
+// TestTransportNamesTheBrowser checks that the gateway gets the Referer and the User-Agent of the
+// user's browser, which policies can have conditions on.
 func TestTransportNamesTheBrowser(t *testing.T) {
 	t.Parallel()
 	var seen string
@@ -49,8 +51,8 @@ func TestTransportNamesTheBrowser(t *testing.T) {
 	}
 }
 
-// TestTransportBehindProxy: policies see the user's address and version of TLS, also if the
-// proxy of this host does not connect over loopback.
+// TestTransportBehindProxy checks that the gateway sees the user's address and TLS version, even if
+// the proxy on the same host does not connect over loopback.
 func TestTransportBehindProxy(t *testing.T) {
 	t.Parallel()
 	var seen *http.Request

@@ -31,7 +31,8 @@ const (
 	singlePut = 16 << 20
 	minPart   = 16 << 20
 	maxParts  = 10_000
-	// lookFirst is the size above which a look at the name is cheaper than sending a file in vain.
+	// lookFirst is the file size above which the console first checks whether the object exists.
+	// That check is cheaper than sending a file that is then refused.
 	lookFirst = 1 << 20
 	// urlTime is how long a presigned URL for an upload is valid. A part may take long on a slow
 	// line.
@@ -46,13 +47,14 @@ type uploadRequest struct {
 	Key      string       `json:"key"`
 	Size     int64        `json:"size"`
 	Type     string       `json:"type"`
-	UploadID string       `json:"uploadId"` // of an earlier attempt; "" = none
+	UploadID string       `json:"uploadId"` // the multipart upload to continue; "" = none
 	Keep     bool         `json:"keep"`     // an existing object must not be replaced
-	Parts    []s3api.Part `json:"parts"`    // to complete
-	Numbers  []int32      `json:"numbers"`  // to sign
+	Parts    []s3api.Part `json:"parts"`    // the parts that complete the upload
+	Numbers  []int32      `json:"numbers"`  // the numbers of the parts that need URLs
 }
 
-// condition returns the header that keeps the upload from replacing an object, if it must not.
+// condition returns the headers of the write: If-None-Match if it must not replace an object, and
+// otherwise none.
 func (u *uploadRequest) condition() http.Header {
 	if u.Keep {
 		return s3api.Headers("If-None-Match", "*")
@@ -64,7 +66,7 @@ type uploadReply struct {
 	URL      string       `json:"url,omitempty"`
 	UploadID string       `json:"uploadId,omitempty"`
 	PartSize int64        `json:"partSize,omitempty"`
-	Parts    []s3api.Part `json:"parts,omitempty"` // that the server has
+	Parts    []s3api.Part `json:"parts,omitempty"` // the parts that the server already has
 	URLs     []string     `json:"urls,omitempty"`
 }
 
@@ -85,13 +87,15 @@ func (req *request) readUpload(bounds inputBounds) (*uploadRequest, error) {
 	return u, nil
 }
 
-// partSize returns the size of the parts of a large file: a multiple of 1 MiB, so that there are at
-// most maxParts.
+// partSize returns the size of the parts of a large file. It is a multiple of 1 MiB, and large
+// enough for the file to have at most maxParts parts.
 func partSize(size int64) int64 {
 	const mib = 1 << 20
 	return max(minPart, (size/maxParts/mib+1)*mib)
 }
 
+// beginUpload answers a small file with a presigned URL. For a large file it resumes the earlier
+// multipart upload, or creates a new one.
 func (req *request) beginUpload() error {
 	u, err := req.readUpload(usualInput)
 	if err != nil {
@@ -102,6 +106,7 @@ func (req *request) beginUpload() error {
 	if u.Type != "" {
 		h.Set("Content-Type", u.Type)
 	}
+
 	if u.Size <= singlePut {
 		if u.Keep && u.Size > lookFirst {
 			if _, err := req.s3().HeadObject(req.r.Context(), object); err == nil {
@@ -114,20 +119,24 @@ func (req *request) beginUpload() error {
 		}
 		return req.replyJSON(uploadReply{URL: uploadURL(signed)})
 	}
+
 	out := uploadReply{PartSize: partSize(u.Size)}
 	if u.UploadID != "" {
 		out.Parts, err = req.partsOf(u)
-		if err == nil {
+		switch {
+		case err == nil:
 			out.UploadID = u.UploadID
 			return req.replyJSON(out)
-		}
-		if s3client.HasCode(err, "AccessDenied") { // the user may not list parts, and begins again
-			_ = req.abort(u.Key, u.UploadID) // if they may not abort either, the parts stay for the owner
-		} else if !s3client.HasCode(err, "NoSuchUpload") {
+		case s3client.HasCode(err, "AccessDenied"):
+			// The user may not list parts, so begin again. If they may not abort the old upload
+			// either, its parts stay until the bucket's owner removes them.
+			_ = req.abort(u.Key, u.UploadID)
+		case !s3client.HasCode(err, "NoSuchUpload"):
 			return err
 		}
 	}
-	// The gateway checks the condition here too, so the question comes before the parts.
+	// The gateway checks If-None-Match here too. So the user is asked about replacing the object
+	// before any part is sent.
 	created, err := req.s3().CreateMultipartUpload(req.r.Context(), object, h)
 	if err != nil {
 		return err
@@ -138,10 +147,13 @@ func (req *request) beginUpload() error {
 
 // partsOf returns the complete parts of an earlier attempt.
 func (req *request) partsOf(u *uploadRequest) ([]s3api.Part, error) {
-	want := partSize(u.Size)
+	fullSize := partSize(u.Size)
 	parts, err := req.s3().ListParts(req.r.Context(), req.upload(u.Key, u.UploadID))
-	otherSize := func(p s3api.Part) bool { return p.Size != min(want, u.Size-int64(p.Number-1)*want) }
-	return slices.DeleteFunc(parts, otherSize), err
+	hasWrongSize := func(p s3api.Part) bool {
+		offset := int64(p.Number-1) * fullSize
+		return p.Size != min(fullSize, u.Size-offset)
+	}
+	return slices.DeleteFunc(parts, hasWrongSize), err
 }
 
 func (req *request) signParts() error {
@@ -188,11 +200,13 @@ func (req *request) abortUpload() error {
 	return nil
 }
 
-// pathParam begins the query of an upload, and has the path that was signed. As the path of the
-// URL, browsers and proxies would remove its segments "." and "..", and merge its slashes.
+// pathParam is the first query parameter of an upload's URL. It carries the path that was signed.
+// If that were the URL's own path, browsers and proxies would remove its segments "." and "..", and
+// merge its slashes.
 const pathParam = "path="
 
-// uploadURL returns where the browser sends a presigned request, from the root of the console.
+// uploadURL converts a presigned URL into the one to which the browser uploads, relative to the
+// root of the console.
 func uploadURL(signed string) string {
 	path, query, _ := strings.Cut(pathOf(signed), "?")
 	return "/upload?" + pathParam + url.QueryEscape(path) + "&" + query
@@ -208,6 +222,7 @@ func (c *Console) serveUpload(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "uploads must come from the console", http.StatusForbidden)
 		return
 	}
+	// Restore the URL that was signed, which uploadURL has converted.
 	if rest, ok := strings.CutPrefix(r.URL.RawQuery, pathParam); ok {
 		_, query, _ := strings.Cut(rest, "&")
 		signed, err := url.ParseRequestURI(r.URL.Query().Get("path") + "?" + query)

@@ -20,10 +20,10 @@ type usagePage struct {
 	Range        string
 	User, Bucket string
 	Charts       []*chart
-	Space        *spacePart // only for the volume
+	Space        *spacePart // set only on the page of the whole volume
 }
 
-// URL returns the same page with another range.
+// URL returns the URL of this page for another time range.
 func (p *usagePage) URL(name string) string {
 	return withParams("./admin/usage", "range", name, "user", p.User, "bucket", p.Bucket)
 }
@@ -33,22 +33,23 @@ func (p *usagePage) CSV() string {
 	return withParams("./admin/usage", "range", p.Range, "user", p.User, "bucket", p.Bucket, "format", "csv")
 }
 
-// Fresh returns the same page with figures that are counted for it.
+// Fresh returns the URL that shows this page with newly counted figures.
 func (p *usagePage) Fresh() string {
 	return withParams("./admin/usage", "range", p.Range, "fresh", "1")
 }
 
-// spacePart says who uses most space.
+// spacePart lists the accounts and buckets that use the most space.
 type spacePart struct {
 	admin.UsageSummary
-	Names fullNames // of the shown accounts
+	Names fullNames // the names of the shown accounts
 }
 
 func (req *request) showUsage() error {
 	q := req.r.URL.Query()
 	p := &usagePage{Range: q.Get("range"), User: q.Get("user"), Bucket: q.Get("bucket")}
 	if q.Get("format") == "csv" {
-		p.Range = cmp.Or(p.Range, "month") // a script gets the same step each time
+		// Use a fixed default, so that a script gets the same interval between rows each time.
+		p.Range = cmp.Or(p.Range, "month")
 	}
 	h, err := req.readHistory(req.r.Context(), p)
 	if err != nil {
@@ -58,6 +59,7 @@ func (req *request) showUsage() error {
 		req.csv("usage.csv")
 		return h.WriteCSV(req.w, p.User == "" && p.Bucket == "")
 	}
+
 	for _, c := range []*chart{
 		storedChart("Stored", &h),
 		newChart("Objects", &h, grouped, curve{"", func(u *admin.UsagePoint) int64 { return u.Objects }}),
@@ -70,6 +72,7 @@ func (req *request) showUsage() error {
 			p.Charts = append(p.Charts, c)
 		}
 	}
+
 	p.Title = cmp.Or(p.Bucket, "Usage")
 	if p.User != "" {
 		var u admin.User
@@ -87,8 +90,9 @@ func (req *request) showUsage() error {
 	return req.show("usage", "usage", p.Title, p)
 }
 
-// readHistory returns the history for a page, and sets its range. Unless the user has chosen
-// one, it is 30 days, or the hours of 7 days if the history is no longer than that.
+// readHistory returns the usage history for a page, and sets p.Range. If the user has chosen no
+// range, it reads 30 days. If less than a week has been recorded, it reads 7 days instead, which
+// have a point for each hour.
 func (req *request) readHistory(ctx context.Context, p *usagePage) (admin.UsageHistory, error) {
 	read := func(r timeRange) (h admin.UsageHistory, err error) {
 		now := req.Clock().UTC()
@@ -120,6 +124,7 @@ func (req *request) topSpace(fresh bool) (*spacePart, error) {
 	return p, nil
 }
 
+// csv sets the headers for the download of a CSV file.
 func (req *request) csv(name string) {
 	req.w.Header().Set("Content-Type", "text/csv; charset=utf-8")
 	req.w.Header().Set("Content-Disposition", `attachment; filename="`+name+`"`)
@@ -131,7 +136,8 @@ func (req *request) usageOfAccounts() error {
 	if err := req.manage("GET", "/usage-summary?all=true", nil, &all); err != nil {
 		return err
 	}
-	if all.Incomplete { // the file could not say so
+	// Refuse, because a CSV file could not say that its figures are incomplete.
+	if all.Incomplete {
 		return &problem{http.StatusServiceUnavailable, "The usage of some buckets is not known",
 			"A name server does not answer, or still counts its names. Try again later."}
 	}
@@ -154,7 +160,7 @@ func asCell(text string) string {
 	return text
 }
 
-// Share returns the part of all bytes in percent.
+// Share returns bytes as a percentage of all stored bytes.
 func (p *spacePart) Share(bytes int64) float64 {
 	if p.Total.TotalBytes == 0 {
 		return 0

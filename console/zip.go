@@ -21,6 +21,8 @@ func (req *request) downloadFolder() error {
 	if view.At.IsSet() && !req.mayHaveVersions() {
 		return errNoPast
 	}
+
+	// Read the first page before the reply begins, so that a refusal can still be shown.
 	prefix := view.Prefix
 	objects := listing{prefix: prefix, deep: true, at: view.At}
 	page, err := objects.next(req, listPage)
@@ -34,6 +36,7 @@ func (req *request) downloadFolder() error {
 	}
 	req.w.Header().Set("Content-Type", "application/zip")
 	req.w.Header().Set("Content-Disposition", dispositionOf("attachment", safeName(name)+".zip"))
+
 	z := zip.NewWriter(steadyWriter{req.w})
 	names := zipNames{}
 	for {
@@ -58,7 +61,8 @@ func (req *request) downloadFolder() error {
 	return nil
 }
 
-// abortDownload ends the connection, so that the browser does not take a part for the whole file.
+// abortDownload breaks the connection, so that the browser does not take a truncated ZIP file for a
+// complete one. It does not return.
 func (req *request) abortDownload(err error) {
 	if req.r.Context().Err() == nil {
 		req.Logger.Warn("the download of a folder ended early", "bucket", req.bucket(), "error", err)
@@ -66,7 +70,8 @@ func (req *request) abortDownload(err error) {
 	panic(http.ErrAbortHandler)
 }
 
-// addToZip adds an object to the ZIP file. Every part is of the same version of it.
+// addToZip adds an object to the ZIP file. It reads the object in parts, and If-Match ensures that
+// all parts are from the same content.
 func (req *request) addToZip(z *zip.Writer, o *entry, name string) error {
 	key := o.Key
 	w, err := z.CreateHeader(&zip.FileHeader{Name: name, Modified: o.Modified, Method: zip.Store})
@@ -90,19 +95,22 @@ func (req *request) addToZip(z *zip.Writer, o *entry, name string) error {
 	return nil
 }
 
-// zipNames are the names in a ZIP file.
+// zipNames is the set of names that a ZIP file already has.
 type zipNames map[string]bool
 
-// add returns a new name that stays in the folder where somebody unpacks it. Keys may have any
-// segments, also "..", so several keys can ask for one name.
+// add returns an unused name for a key, which cannot lead out of the folder where somebody unpacks
+// the file. Segments such as ".." are replaced, so several keys can ask for the same name. The
+// later ones get a number.
 func (taken zipNames) add(key string, size int64) string {
 	segments := strings.Split(key, "/")
 	for i, s := range segments {
-		if isFolder := s == "" && i == len(segments)-1 && size == 0; !isFolder {
+		endsFolder := s == "" && i == len(segments)-1 && size == 0
+		if !endsFolder {
 			segments[i] = safeName(s)
 		}
 	}
 	wanted := strings.Join(segments, "/")
+
 	stem := strings.TrimSuffix(wanted, path.Ext(wanted))
 	end := path.Ext(wanted)
 	if strings.HasSuffix(wanted, "/") {
@@ -117,7 +125,7 @@ func (taken zipNames) add(key string, size int64) string {
 	return name
 }
 
-// safeName returns a segment of a key as the name of a file.
+// safeName turns one segment of a key into a name that is safe for a file.
 func safeName(segment string) string {
 	if segment == "" || segment == "/" || isDots(segment) {
 		return "_"
@@ -125,8 +133,8 @@ func safeName(segment string) string {
 	return strings.ReplaceAll(segment, `\`, "_")
 }
 
-// steadyWriter gives the browser stallTime for each steadyBytes. The server's own deadline is for a
-// whole reply.
+// steadyWriter extends the write deadline by stallTime before each steadyBytes. The server's own
+// deadline covers a whole reply, and would cut off a long download.
 type steadyWriter struct{ w http.ResponseWriter }
 
 const (
@@ -136,7 +144,7 @@ const (
 
 func (s steadyWriter) Write(p []byte) (written int, err error) {
 	for written < len(p) && err == nil {
-		// It fails only without a connection, and then there is no deadline.
+		// Setting the deadline fails only without a connection, and then there is none to extend.
 		_ = http.NewResponseController(s.w).SetWriteDeadline(time.Now().Add(stallTime))
 		var n int
 		n, err = s.w.Write(p[written:min(len(p), written+steadyBytes)])
