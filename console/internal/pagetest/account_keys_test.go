@@ -16,7 +16,7 @@ import (
 	"ostor/internal/testkit/testhttp"
 )
 
-// wantStatus sends a request without a body to S3.
+// wantStatus sends S3 a signed request without a body, and checks the status of the reply.
 func wantStatus(t *testing.T, access, secret string, want int, method, path, query string, headers ...string) {
 	t.Helper()
 	target := (&url.URL{Path: "/" + path, RawQuery: query}).String()
@@ -40,6 +40,8 @@ func wantStatus(t *testing.T, access, secret string, want int, method, path, que
 	}
 }
 
+// TestKeyStaysInItsFolder checks that a key for one folder cannot read, write or list outside of
+// it, even if the folder's name has characters that are special in policies.
 func TestKeyStaysInItsFolder(t *testing.T) {
 	t.Parallel()
 	owner, ownKey, ownSecret := newCustomer(t, "folders", "fenced")
@@ -62,6 +64,8 @@ func TestKeyStaysInItsFolder(t *testing.T) {
 	}
 }
 
+// TestKeyChangesNoSettings checks that a key for reading or writing objects cannot change the
+// settings of a bucket, or make further keys.
 func TestKeyChangesNoSettings(t *testing.T) {
 	t.Parallel()
 	owner, _, _ := newCustomer(t, "levels", "levels", "levels-too")
@@ -90,6 +94,8 @@ func TestKeyChangesNoSettings(t *testing.T) {
 	}
 }
 
+// TestKeyFormNeverGuesses checks that the form for a key refuses unclear input, and then creates no
+// key. Each case has the expected message, followed by form fields.
 func TestKeyFormNeverGuesses(t *testing.T) {
 	t.Parallel()
 	owner, _, _ := newCustomer(t, "guesses")
@@ -134,7 +140,8 @@ func TestLifeOfKey(t *testing.T) {
 	wantStatus(t, access, secret, 403, "GET", "", "")
 }
 
-// TestOperatorDisablesKey ends a session, which does not come back with its key.
+// TestOperatorDisablesKey checks that disabling a key ends its session, and that enabling the key
+// again does not bring the session back.
 func TestOperatorDisablesKey(t *testing.T) {
 	t.Parallel()
 	owner, _, _ := newCustomer(t, "leak")
@@ -152,7 +159,8 @@ func TestOperatorDisablesKey(t *testing.T) {
 	signedIn(t, access, secret).shows(keysURL, access)
 }
 
-// setKeyDisabled calls the management API of the console's gateway, which then follows at once.
+// setKeyDisabled disables or enables a key. It calls the gateway that also serves the console, so
+// the console sees the change at once.
 func setKeyDisabled(t *testing.T, key string, disabled bool) {
 	t.Helper()
 	id, err := accounts.FindKey(t.Context(), key)
@@ -213,6 +221,8 @@ func TestPersonalKeys(t *testing.T) {
 	signedIn(t, access, secret).makeKey(keysURL, keyForm()...)
 }
 
+// TestExpiredKeysMakeRoom fills an account with keys, lets three expire, and checks that removing
+// the expired keys makes room. One of the three is locked, and must stay.
 func TestExpiredKeysMakeRoom(t *testing.T) {
 	t.Parallel()
 	owner, _, _ := newCustomer(t, "full")
@@ -230,6 +240,7 @@ func TestExpiredKeysMakeRoom(t *testing.T) {
 	t.Logf("%d keys fit", fit)
 	owner.hides(keysURL, "remove-expired")
 
+	// Let the first three application keys expire, and lock one of them.
 	id, err := accounts.FindEmailID(t.Context(), "full@customers.example")
 	must.Succeed(t, err)
 	service := &iam.Service{Accounts: accounts, Clock: time.Now,
@@ -237,7 +248,7 @@ func TestExpiredKeysMakeRoom(t *testing.T) {
 	expireAt := func(end time.Time) error {
 		return service.AsOperator(id, audit.Entry{}).Do(t.Context(), func(tx *iam.Tx) error {
 			e, err := tx.Keys("")
-			for i := 1; i <= 3 && err == nil; i++ { // the personal key comes first
+			for i := 1; i <= 3 && err == nil; i++ { // key 0 is the personal key
 				err = tx.UpdateKey("", e.Keys[i].AccessKey, func(k *entity.Key) {
 					k.Expires = end
 					k.Locked = i == 1
@@ -246,7 +257,8 @@ func TestExpiredKeysMakeRoom(t *testing.T) {
 			return err
 		})
 	}
-	// An end that has passed is refused, so a busy machine may need a longer life.
+	// An expiry time in the past is refused. If a busy machine is too slow for the chosen time, try
+	// again with a later one.
 	for life := time.Second; ; life *= 2 {
 		end := time.Now().Add(life).Round(time.Second)
 		if err := expireAt(end); err == nil || time.Now().Before(end) {
@@ -255,6 +267,7 @@ func TestExpiredKeysMakeRoom(t *testing.T) {
 			break
 		}
 	}
+	// Only the two keys that are not locked can be removed.
 	owner.shows(keysURL, "Remove 2 expired keys")
 	page := owner.must("Expired keys removed", keysURL, "do", "remove-expired")
 	if left := strings.Count(page, ">application<"); left != fit-2 {

@@ -33,7 +33,7 @@ func newCustomer(t *testing.T, name string, buckets ...string) (b *browser, acce
 	return b, access, secret
 }
 
-// makeKey posts a form that makes a key.
+// makeKey posts a form that creates a key, and returns the key from the resulting page.
 func (b *browser) makeKey(path string, pairs ...string) (access, secret string) {
 	b.t.Helper()
 	keys := regexp.MustCompile(`readonly value="([^"]+)"`).FindAllStringSubmatch(b.must(secretShown, path, pairs...), 2)
@@ -47,12 +47,14 @@ func (b *browser) newUser(name string, pairs ...string) *browser {
 	return signedIn(b.t, access, secret)
 }
 
-// keyForm returns the form for a key that reads everything, with some other values.
+// keyForm returns the form for a key that may read all buckets and never expires. The names and
+// values in pairs override these defaults.
 func keyForm(pairs ...string) []string {
 	return append(pairs, "do", "key", "access", "read", "hours", "never")
 }
 
-// refuses posts a form as an open page does, and wants a message that leaves the page as it is.
+// refuses posts a form as an open page does. It wants this status, and a message with the text want
+// that appears within the open page.
 func (b *browser) refuses(status int, want, path string, pairs ...string) {
 	b.t.Helper()
 	form := url.Values{}
@@ -60,7 +62,8 @@ func (b *browser) refuses(status int, want, path string, pairs ...string) {
 		form.Add(pairs[i], pairs[i+1])
 	}
 	got, h, text := b.send("POST", path, "application/x-www-form-urlencoded", form.Encode(), "HX-Request", "true")
-	if got != status || h.Get("HX-Retarget") != "#alerts" || !strings.Contains(html.UnescapeString(text), want) {
+	staysOpen := h.Get("HX-Retarget") == "#alerts"
+	if got != status || !staysOpen || !strings.Contains(html.UnescapeString(text), want) {
 		b.t.Errorf("%s %q: got %d, want %d with %q:\n%s", path, pairs, got, status, want, text)
 	}
 }
@@ -76,6 +79,7 @@ func (b *browser) hides(path string, texts ...string) {
 	}
 }
 
+// allowing returns a policy that allows these actions on all resources.
 func allowing(actions ...string) string {
 	return `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":["` + strings.Join(actions, `","`) +
 		`"],"Resource":"*"}]}`
@@ -84,7 +88,8 @@ func allowing(actions ...string) string {
 func TestUsersAndGroups(t *testing.T) {
 	t.Parallel()
 	owner, _, _ := newCustomer(t, "users", "of-users")
-	owner.refuses(404, "cannot be found", usersURL, "name", "bob", "attached", "missing") // and makes no bob
+	// This request must not create bob either, or the next one would fail.
+	owner.refuses(404, "cannot be found", usersURL, "name", "bob", "attached", "missing")
 	access, secret := owner.makeKey(usersURL, "name", "bob", "with-key", "1")
 	bob := signedIn(t, access, secret)
 	owner.refuses(409, "This name is taken", usersURL, "name", "BOB")
@@ -94,11 +99,13 @@ func TestUsersAndGroups(t *testing.T) {
 	const group, reader = "/account/group?name=..", "aws:AmazonS3ReadOnlyAccess"
 	const lists, denied, out = "of-users", "You may not list buckets", "Sign in to ostor"
 	bob.shows("/", denied, `title="bob"`)
-	for _, do := range []string{"disable", "enable"} { // the old session does not come back
+	// Disabling bob ends his session, and enabling him does not bring it back.
+	for _, do := range []string{"disable", "enable"} {
 		owner.must("bob is "+do+"d", bobURL, "do", do)
 		bob.shows("/", out)
 	}
 	bob = signedIn(t, access, secret)
+	// Each step posts a form as the owner, and checks what bob then sees on the first page.
 	for _, step := range []struct {
 		path string
 		form []string
@@ -137,7 +144,7 @@ func TestUsersAndGroups(t *testing.T) {
 func TestManagedPolicies(t *testing.T) {
 	t.Parallel()
 	owner, _, _ := newCustomer(t, "managed", "of-managed")
-	const name = "AdministratorAccess" // a built-in policy has it too
+	const name = "AdministratorAccess" // also the name of a built-in policy
 	const own, builtIn = "/account/policy?name=" + name, "/account/policy?name=aws:" + name
 	owner.must("of-managed/in/*", policiesURL, "do", "draft", "bucket", "of-managed", "folder", "in", "access", "read")
 	owner.must("Line 3", "/account/check-policy", "policy", "\n\n"+allowing("s3:GetObjekt"))
@@ -153,7 +160,8 @@ func TestManagedPolicies(t *testing.T) {
 	}
 	bob.shows("/", "of-managed")
 	owner.refuses(400, "A limit is reached", own, "do", "save", "policy", allowing("*"))
-	owner.refuses(400, "not valid", own, "do", "save", "version", "1", "policy", "{") // and keeps version 1
+	// This request must not delete version 1, which the next one uses.
+	owner.refuses(400, "not valid", own, "do", "save", "version", "1", "policy", "{")
 	owner.must("Delete version 2 to save", own, "do", "use-version", "version", "1")
 	bob.hides("/", "of-managed")
 	owner.must("Version 6", own, "do", "save", "version", "2", "policy", allowing("s3:*"))
@@ -164,7 +172,7 @@ func TestManagedPolicies(t *testing.T) {
 	owner.must("deleted", own, "do", "delete")
 }
 
-// furnish gives an account a user, a group and a policy with one name. It returns the user's
+// furnish creates a user, a group and a policy that all have this name. It returns the user's
 // access key.
 func (b *browser) furnish(name string) string {
 	b.t.Helper()
@@ -179,7 +187,8 @@ func (b *browser) furnish(name string) string {
 	return key
 }
 
-// refusesAll tries each change of the things that furnish has made.
+// refusesAll tries each change to the user, group and policy that furnish has created, and wants
+// each to be refused with this status and text.
 func (b *browser) refusesAll(status int, want, name, key string) {
 	b.t.Helper()
 	const common = "delete disable enable attach detach join leave create save delete-inline"
@@ -194,6 +203,8 @@ func (b *browser) refusesAll(status int, want, name, key string) {
 	}
 }
 
+// TestAccountsReachNothingOfOthers checks that no customer can see or change the users, groups,
+// policies, keys and buckets of another account.
 func TestAccountsReachNothingOfOthers(t *testing.T) {
 	t.Parallel()
 	type customer struct {
@@ -235,12 +246,14 @@ func TestAccountsReachNothingOfOthers(t *testing.T) {
 			wantStatus(t, access, secret, 403, "PUT", other.name+"/a", "")
 		}
 	}
+	// All these attempts must have left each account as it was.
 	for _, c := range all {
 		c.shows("/account/user?name="+c.name, "Deactivate "+c.userKey, "Detach "+c.name, "Remove "+c.name, "inner")
 	}
 }
 
-// TestUserSeesWhatPoliciesAllow checks that each fact needs its own action of IAM.
+// TestUserSeesWhatPoliciesAllow checks that a user sees each fact on the account's pages only if
+// their policy allows the matching IAM action.
 func TestUserSeesWhatPoliciesAllow(t *testing.T) {
 	t.Parallel()
 	owner, ownKey, _ := newCustomer(t, "delegating")
@@ -276,13 +289,15 @@ func TestUserSeesWhatPoliciesAllow(t *testing.T) {
 	bob.refusesAll(404, "cannot be found", "delegating@customers.example", ownKey)
 }
 
+// TestThousandUsers checks that long lists of users are complete and in order across pages. The
+// long run fills the account up to its limit.
 func TestThousandUsers(t *testing.T) {
 	t.Parallel()
 	owner, _, _ := newCustomer(t, "thousand")
 	const group = "/account/group?name=all"
 	owner.must("created", groupsURL, "name", "all")
 	owner.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
-	from, to := 1670, 1790 // two pages
+	from, to := 1670, 1790 // enough users for two pages
 	full := longtest.On(t)
 	if full {
 		from, to = 1000, 2000
@@ -301,6 +316,8 @@ func TestThousandUsers(t *testing.T) {
 		owner.refuses(400, "limit of 1000", usersURL, "name", "one-more")
 		owner.shows(group, "1,000 in all", `<input name="other"`)
 	}
+	// Follow each list to its end. want has the number of its first user, and the number after its
+	// last.
 	row := regexp.MustCompile(`>User-(\d+)<`)
 	more := regexp.MustCompile(`class="more" hx-get="\.([^"]+)"`)
 	for first, want := range map[string][2]int{
@@ -327,14 +344,17 @@ func TestThousandUsers(t *testing.T) {
 func TestSelfServiceOff(t *testing.T) {
 	t.Parallel()
 	store := storeWithCustomer(t)
-	admin, owner := newBrowser(t), newBrowser(t)
-	admin.home, owner.home = store.Console, store.Console
+	admin := newBrowser(t)
+	admin.home = store.Console
+	owner := newBrowser(t)
+	owner.home = store.Console
 	admin.must("Sign out", "/login", "access-key", store.AccessKey, "secret-key", store.SecretKey)
 	access, secret := newAccount(t, admin, "email", "off@example.com")
 	owner.must("Sign out", "/login", "access-key", access, "secret-key", secret)
 	key := owner.furnish("bob")
 	admin.must("Settings saved", "/admin/settings", "ostor.self_service.enabled", "0")
 	const off = "turned self-service off"
+	// Wait until the gateway has the new setting.
 	for end := time.Now().Add(time.Minute); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
 		if _, page := owner.get(keysURL); strings.Contains(page, off) {
 			break

@@ -23,7 +23,8 @@ var (
 	buttonInPage  = regexp.MustCompile(`<button[^>]* (?:name="do" value|data-open)="([^"]+)"|<button class="primary">`)
 )
 
-// customerWithAll makes an account with something of each kind, and returns its id.
+// customerWithAll creates an account with a bucket, a user, a group, a role and policies. It
+// returns the account's id.
 func customerWithAll(t *testing.T, name string) string {
 	t.Helper()
 	access, secret := newAccount(t, asAdmin(t), "email", name+"@example.com")
@@ -41,8 +42,8 @@ func customerWithAll(t *testing.T, name string) string {
 	return access[:16]
 }
 
-// buttons opens each page of the navigation and of one customer, and returns the buttons that send
-// something. Each link on the way must work.
+// buttons opens each page of the navigation, and the pages of the customer with this id and bucket.
+// Every link on the way must work. It returns the names of all buttons that change something.
 func (b *browser) buttons(id, bucket string) (buttons []string) {
 	b.t.Helper()
 	todo := []string{"", "admin/accounts/" + id}
@@ -57,8 +58,10 @@ func (b *browser) buttons(id, bucket string) (buttons []string) {
 		}
 		for _, link := range linkInPage.FindAllStringSubmatch(page, -1) {
 			to := html.UnescapeString(link[1])
-			isOurs := strings.Contains(to, id) && !strings.Contains(to, "name=aws") || to == "buckets/"+bucket
-			if (isOurs || !linkOfOthers.MatchString(to)) && !slices.Contains(todo, to) {
+			isOfAccount := strings.Contains(to, id) && !strings.Contains(to, "name=aws")
+			isOfCustomer := isOfAccount || to == "buckets/"+bucket
+			isWanted := isOfCustomer || !linkOfOthers.MatchString(to)
+			if isWanted && !slices.Contains(todo, to) {
 				todo = append(todo, to)
 			}
 		}
@@ -71,7 +74,7 @@ func (b *browser) buttons(id, bucket string) (buttons []string) {
 	return slices.Sorted(maps.Keys(found))
 }
 
-// TestPagesOfRoles checks that the holder of a role is offered only what they may do.
+// TestPagesOfRoles checks that an administrator with a role is offered only what they may do.
 func TestPagesOfRoles(t *testing.T) {
 	t.Parallel()
 	id := customerWithAll(t, "of-roles")
@@ -89,8 +92,8 @@ func TestPagesOfRoles(t *testing.T) {
 			t.Errorf("%s has the buttons %q, want %q", role, got, want)
 		}
 		_, page := b.get("/admin/accounts/" + access[:16])
-		if !strings.Contains(page, "administrator: "+role) || buttonInPage.MatchString(
-			regexp.MustCompile(`(?s)<dialog.*`).ReplaceAllString(page, "")) {
+		withoutDialogs := regexp.MustCompile(`(?s)<dialog.*`).ReplaceAllString(page, "")
+		if !strings.Contains(page, "administrator: "+role) || buttonInPage.MatchString(withoutDialogs) {
 			t.Errorf("%s can change their own account:\n%s", role, page)
 		}
 		for path, form := range map[string]url.Values{
@@ -104,8 +107,8 @@ func TestPagesOfRoles(t *testing.T) {
 	}
 }
 
-// TestEachPageNeedsAnAction sends each route of the operator with the keys of a system account
-// whose policy allows only S3 and IAM.
+// TestEachPageNeedsAnAction checks that each of the operator's routes needs an "admin:" action. It
+// calls them all as a system account whose policy allows only S3 and IAM.
 func TestEachPageNeedsAnAction(t *testing.T) {
 	t.Parallel()
 	id := customerWithAll(t, "of-denied")
@@ -130,7 +133,7 @@ func TestEachPageNeedsAnAction(t *testing.T) {
 	const form = "do=delete&name=till&email=mine%40example.com"
 	for _, route := range routes {
 		if route[2] == "/account/keys" || strings.HasPrefix(route[2], "/account/member") {
-			continue // only the user's own account has these
+			continue // these routes exist only for the user's own account
 		}
 		path := names.Replace(route[2]) + "?name=till"
 		body := form

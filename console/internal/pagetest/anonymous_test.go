@@ -12,7 +12,7 @@ import (
 	miniopolicy "github.com/minio/minio-go/v7/pkg/policy"
 )
 
-// withoutKey wants a status for a request that has no signature.
+// withoutKey sends S3 an unsigned request, and checks the status of the reply.
 func withoutKey(t *testing.T, want int, method, address string) {
 	t.Helper()
 	b := newBrowser(t)
@@ -22,6 +22,7 @@ func withoutKey(t *testing.T, want int, method, address string) {
 	}
 }
 
+// policyOf returns the policy of a bucket, or the text of the error if it cannot be read.
 func policyOf(t *testing.T, bucket string) string {
 	t.Helper()
 	out, err := client().GetBucketPolicy(t.Context(), bucket)
@@ -52,7 +53,8 @@ func TestAnonymousAccess(t *testing.T) {
 	}
 	b.must("delete objects", settings, "do", "add-anonymous", "prefix", "in/", "access", "both")
 	withoutKey(t, 200, "GET", "/anon/in/1")
-	b.must("Rule added", settings, "do", "add-anonymous", "prefix", "in/", "access", "write") // it replaces the rule
+	// A new rule for the same prefix replaces the old one.
+	b.must("Rule added", settings, "do", "add-anonymous", "prefix", "in/", "access", "write")
 	withoutKey(t, 200, "PUT", "/anon/in/2")
 	for _, path := range []string{"/ab/1", "/bc/1", "/in/1", "", "?prefix=a", "?prefix=ab", "?prefix=in/"} {
 		withoutKey(t, 403, "GET", "/anon"+path)
@@ -94,7 +96,8 @@ func TestRemoveBlockedRules(t *testing.T) {
 	}
 }
 
-// TestAnonymousRuleByHand checks that a rule gains nothing when another one leaves its statement.
+// TestAnonymousRuleByHand writes two rules in one statement, and removes one of them. The other
+// rule must not gain any rights.
 func TestAnonymousRuleByHand(t *testing.T) {
 	t.Parallel()
 	const settings = "/buckets/by-hand/settings"
@@ -115,7 +118,8 @@ func TestAnonymousRuleByHand(t *testing.T) {
 	}
 }
 
-// TestAnonymousRulesOfMC lets the library of mc read what the form wrote, and the other way round.
+// TestAnonymousRulesOfMC checks that the library of mc understands the rules that the form writes,
+// and that the form understands those of mc.
 func TestAnonymousRulesOfMC(t *testing.T) {
 	t.Parallel()
 	const bucket, settings = "of-mc", "/buckets/of-mc/settings"

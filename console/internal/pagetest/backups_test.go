@@ -9,8 +9,8 @@ import (
 	"ostor/discovery"
 )
 
-// TestBackupsAfterAReplacedRepository has a damaged repository that is not listed, and a snapshot
-// with only embedded objects.
+// TestBackupsAfterAReplacedRepository checks the page of backups in two special cases: a repository
+// is damaged but is not listed, and a snapshot has only embedded objects.
 func TestBackupsAfterAReplacedRepository(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

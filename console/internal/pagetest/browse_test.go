@@ -23,7 +23,7 @@ const (
 	nextBatch = `href="\.([^"]+)">Next batch`
 )
 
-// found returns the first group of each match in a page.
+// found returns the text of the first capture group for each match of pattern in a page.
 func found(pattern, page string) (all []string) {
 	for _, m := range regexp.MustCompile(pattern).FindAllStringSubmatch(page, -1) {
 		all = append(all, html.UnescapeString(m[1]))
@@ -31,7 +31,7 @@ func found(pattern, page string) (all []string) {
 	return all
 }
 
-// lists scrolls to the end of a folder, and wants these names.
+// lists loads all rows of a folder, as scrolling does, and wants exactly these names in this order.
 func (b *browser) lists(path string, want ...string) {
 	b.t.Helper()
 	var got []string
@@ -45,10 +45,10 @@ func (b *browser) lists(path string, want ...string) {
 	}
 }
 
-// instant returns a time that lies before all later writes.
+// instant returns the current time for the parameter "at". All later writes get a later time.
 func instant() string {
 	now := time.Now()
-	time.Sleep(2 * time.Millisecond) // versions have milliseconds
+	time.Sleep(2 * time.Millisecond) // the times of versions are rounded to milliseconds
 	return now.UTC().Format("2006-01-02T15:04:05.000Z")
 }
 
@@ -65,7 +65,7 @@ func TestSortAcrossPages(t *testing.T) {
 	})
 	for _, key := range []string{"z/b", "z/c", "z/a"} {
 		put(t, "sorted", key, "same size")
-		instant()
+		instant() // gives each object another time
 	}
 	for column, want := range map[string][]string{"name": byName, "size": bySize} {
 		b.lists("/buckets/sorted?sort="+column, append([]string{"z"}, want...)...)
@@ -76,11 +76,14 @@ func TestSortAcrossPages(t *testing.T) {
 	b.lists("/buckets/sorted?prefix=z/&sort=-time", "a", "c", "b")
 	b.lists("/buckets/sorted?prefix=z/&sort=-size", "a", "b", "c")
 
+	// Deleting a row of the first page must not shift the rows of the second.
 	next := found(moreRows, b.shows("/buckets/sorted?sort=-size", `aria-sort="descending"`))[0]
 	b.must("deleted", "/buckets/sorted/delete", "key", bySize[0])
 	b.lists(next, bySize[199:]...)
+
+	// These queries are invalid. The last two ask for the past of a bucket that has no versioning.
 	for _, query := range []string{"?sort=colour", "?sort=-", "?at=yesterday", "?find=" + strings.Repeat("x", 1025),
-		"?at=2026-01-01T00:00", "/zip?at=2026-01-01T00:00"} { // the bucket has no versioning
+		"?at=2026-01-01T00:00", "/zip?at=2026-01-01T00:00"} {
 		if status, _ := b.get("/buckets/sorted" + query); status != http.StatusBadRequest {
 			t.Errorf("%s: got %d", query, status)
 		}
@@ -102,12 +105,14 @@ func TestSearch(t *testing.T) {
 	} {
 		b.lists("/buckets/searched?find="+url.QueryEscape(text), want...)
 	}
-	b.shows("/buckets/searched?find=docs/", `/zip?prefix=docs%2F"`) // a folder, not an empty file
+	// The placeholder docs/ must be shown as a folder, and not as an empty file.
+	b.shows("/buckets/searched?find=docs/", `/zip?prefix=docs%2F"`)
 	b.lists("/buckets/searched?prefix=docs/&find=doc")
 	b.lists("/buckets/searched?prefix=docs/&find=port&sort=-name", "Reports/old reports", "Reports", "2026/Report.txt")
 }
 
-// TestHugeFolder checks that each bound is stated, and has a way past it.
+// TestHugeFolder checks that a page says so when it stops searching or sorting a huge folder, and
+// offers a way to go on.
 func TestHugeFolder(t *testing.T) {
 	longtest.OrRace(t, "it stores 10,050 objects, and lists them several times")
 	t.Parallel()
@@ -140,7 +145,8 @@ func TestEarlierTime(t *testing.T) {
 	}
 	first := instant()
 	b.must("2 objects deleted", "/buckets/earlier/delete", "key", "gone", "key", "old/", "key", "old/file")
-	putMany(t, "earlier", 250, func(int) (string, int) { return "busy", 1 }) // more than a page
+	// Give one key more versions than fit into a page of the listing.
+	putMany(t, "earlier", 250, func(int) (string, int) { return "busy", 1 })
 	put(t, "earlier", "new/file", "second")
 	second := instant()
 	put(t, "earlier", "gone", "back")
@@ -196,7 +202,10 @@ func TestAccessLabels(t *testing.T) {
 		got = append(got, found(`>([a-z ]+)</span>`, b.shows(path))...)
 	}
 	want := slices.Repeat([]string{"private"}, 22)
-	want[0], want[2], want[4], want[21] = "public", "public", "access unknown", "public"
+	want[0] = "public"
+	want[2] = "public"
+	want[4] = "access unknown"
+	want[21] = "public"
 	if !slices.Equal(got, want) {
 		t.Errorf("the labels are %q", got)
 	}

@@ -28,7 +28,8 @@ func TestSetAndUnset(t *testing.T) {
 	operator.shows(changed, "All settings have their defaults")
 }
 
-// TestRefusedSetting wants the reason in the row of the setting, and the typed text in its field.
+// TestRefusedSetting checks that the page shows the reason for a refusal in the setting's row, and
+// keeps the typed text in its field.
 func TestRefusedSetting(t *testing.T) {
 	t.Parallel()
 	operator := asAdmin(t)

@@ -34,7 +34,9 @@ func TestClusterPageShowsRepairs(t *testing.T) {
 	if err := record.Publish(fsys, 7); err != nil {
 		t.Fatal(err)
 	}
-	operator.awaits("/admin", "1 damaged object repaired") // the overview has left a description of the cluster
+	// Poll, because the gateway may still cache the description of the cluster that the overview
+	// has fetched.
+	operator.awaits("/admin", "1 damaged object repaired")
 	operator.shows("/admin", "pool-08.000001", "node7", "photos/<b>")
 }
 
@@ -48,7 +50,8 @@ func TestClusterPageWithoutBackup(t *testing.T) {
 func TestClusterPageShowsSpace(t *testing.T) {
 	t.Parallel()
 	operator := asAdmin(t)
-	operator.awaits("/admin", "in the files of the store") // the servers have counted
+	// Wait until the servers have counted their space.
+	operator.awaits("/admin", "in the files of the store")
 	operator.shows("/admin", "Used space", "Current objects", "Old versions", "Unfinished uploads", "Trash",
 		"Waiting to be freed", "Overhead")
 }

@@ -29,10 +29,10 @@ import (
 	"ostor/internal/testkit/testhttp"
 )
 
-// server is a store with a console. All tests share it, with buckets of their own.
+// server is a store with a console. The tests share it, and each uses its own buckets.
 var server *ostor.Server
 
-// accounts are the users of server.
+// accounts gives direct access to the accounts and users of server.
 var accounts *account.Accounts
 
 // parallelTests bounds the load on the shared store. An overloaded gateway refuses requests, and
@@ -49,7 +49,8 @@ func TestMain(m *testing.M) {
 }
 
 func run(m *testing.M) int {
-	debug.SetGCPercent(300) // pages make much garbage beside a small heap
+	// Pages make much garbage while the heap is small, so collect less often.
+	debug.SetGCPercent(300)
 	dir, err := os.MkdirTemp("", "console")
 	if err != nil {
 		panic(err)
@@ -82,7 +83,7 @@ func run(m *testing.M) int {
 	return m.Run()
 }
 
-// browser sends requests as the pages of the console do.
+// browser is an HTTP client with cookies that sends requests as the console's pages do.
 type browser struct {
 	t *testing.T
 	*http.Client
@@ -116,6 +117,8 @@ func signedIn(t *testing.T, access, secret string) *browser {
 
 func asAdmin(t *testing.T) *browser { return signedIn(t, server.AccessKey, server.SecretKey) }
 
+// send makes a request with the content type kind, and returns the reply's status, headers and
+// body. headers has names and values in turn.
 func (b *browser) send(method, path, kind, body string, headers ...string) (int, http.Header, string) {
 	b.t.Helper()
 	r, err := http.NewRequestWithContext(b.t.Context(), method, b.home+path, strings.NewReader(body))
@@ -152,7 +155,8 @@ func (b *browser) post(path string, form url.Values) (int, string) {
 	return status, page
 }
 
-// must posts a form, and wants a page with a text.
+// must posts a form, and wants status 200 and a page with the text want. pairs has the form's names
+// and values in turn. It returns the page.
 func (b *browser) must(want, path string, pairs ...string) string {
 	b.t.Helper()
 	form := url.Values{}
@@ -187,7 +191,8 @@ func TestSession(t *testing.T) {
 		for _, keys := range [][2]string{{server.AccessKey, "x"}, {"unknown-key", server.SecretKey}, {"", ""}} {
 			b := newBrowser(t)
 			status, page := b.post("/login", url.Values{"access-key": {keys[0]}, "secret-key": {keys[1]}})
-			if status != http.StatusForbidden && status != http.StatusBadRequest || !strings.Contains(page, "Sign in") {
+			isRefused := status == http.StatusForbidden || status == http.StatusBadRequest
+			if !isRefused || !strings.Contains(page, "Sign in") {
 				t.Errorf("%v: got %d:\n%s", keys, status, page)
 			}
 		}
@@ -203,6 +208,7 @@ func TestSession(t *testing.T) {
 			strings.Contains(cookie, server.AccessKey) {
 			t.Errorf("the cookie is %q", cookie)
 		}
+		// No forged value may pass for a session.
 		name, value, _ := strings.Cut(strings.SplitN(cookie, ";", 2)[0], "=")
 		for what, forged := range map[string]string{
 			"changed":       value[:len(value)-8] + "AAAAAAAA",
@@ -229,7 +235,7 @@ func TestSession(t *testing.T) {
 	})
 }
 
-// noticeCookie returns a cookie that the console has encrypted for another use.
+// noticeCookie returns the value of a notice cookie: validly encrypted, but not a session.
 func noticeCookie(t *testing.T, b *browser) string {
 	t.Helper()
 	_, h, _ := b.send("POST", "/admin/settings", "application/x-www-form-urlencoded", "")
@@ -255,8 +261,8 @@ func TestNextStaysHere(t *testing.T) {
 	}
 }
 
-// TestOtherOrigins checks that pages of others cannot use the session of a user: neither
-// other websites, nor pages in public buckets, which are on another port of the same host.
+// TestOtherOrigins checks that pages of other origins cannot use a user's session. That includes
+// pages in public buckets, which are on another port of the same host.
 func TestOtherOrigins(t *testing.T) {
 	t.Parallel()
 	b := asAdmin(t)
@@ -325,8 +331,9 @@ func TestOpenPage(t *testing.T) {
 	} {
 		status, h, page := test.who.send("POST", "/buckets", "application/x-www-form-urlencoded", "name=open-page",
 			"HX-Request", "true", "HX-Boosted", "true", "X-Visitor", user[1])
-		if status != test.status || !strings.Contains(page, test.text) || strings.Contains(page, "<html") ||
-			h.Get("HX-Retarget") != "#alerts" || h.Get("HX-Push-Url") != "false" {
+		isMessage := strings.Contains(page, test.text) && !strings.Contains(page, "<html")
+		staysOpen := h.Get("HX-Retarget") == "#alerts" && h.Get("HX-Push-Url") == "false"
+		if status != test.status || !isMessage || !staysOpen {
 			t.Errorf("want a message %q: got %d, %v\n%s", test.text, status, h, page)
 		}
 	}
@@ -336,8 +343,8 @@ func TestOpenPage(t *testing.T) {
 	}
 }
 
-// TestManyBuckets lists the buckets of somebody with more than one page of them, with one request
-// to the name servers for each page.
+// TestManyBuckets checks that 450 buckets are listed completely on three pages, and that a search
+// finds the right ones.
 func TestManyBuckets(t *testing.T) {
 	t.Parallel()
 	access, secret := newAccount(t, asAdmin(t), "email", "many-buckets@example.com")
@@ -350,7 +357,8 @@ func TestManyBuckets(t *testing.T) {
 	next := "/"
 	for pages := 1; next != ""; pages++ {
 		_, page := b.get(next)
-		found += strings.Count(page, `href="./buckets/many-buckets-`) / 2 // the bucket and its settings
+		// Each row has two links: to the bucket, and to its settings.
+		found += strings.Count(page, `href="./buckets/many-buckets-`) / 2
 		if more := regexp.MustCompile(`hx-get="\.(/buckets\?after=[^"]+)"`).FindStringSubmatch(page); more != nil {
 			next = html.UnescapeString(more[1])
 		} else {
@@ -369,7 +377,8 @@ func TestManyBuckets(t *testing.T) {
 	}
 }
 
-// TestOwnSizes checks that a customer sees the quotas of their buckets and their user.
+// TestOwnSizes checks that a customer sees the sizes of their buckets, and the quota of their
+// account.
 func TestOwnSizes(t *testing.T) {
 	t.Parallel()
 	admin := asAdmin(t)
@@ -391,8 +400,8 @@ func TestOwnSizes(t *testing.T) {
 	}
 }
 
-// TestCustomersContent checks that pages have content of customers only as text: it would run with
-// the rights of the user.
+// TestCustomersContent checks that pages show the names and contents of objects only as escaped
+// text. A script in them would run with the rights of the signed-in user.
 func TestCustomersContent(t *testing.T) {
 	t.Parallel()
 	b := asAdmin(t)
@@ -421,7 +430,8 @@ func TestCustomersContent(t *testing.T) {
 	}
 }
 
-// upload calls the upload requests as the script does.
+// upload sends one of the JSON requests of an upload, as the console's script does. what is the end
+// of the path, such as "/parts".
 func (b *browser) upload(bucket, what string, in map[string]any) (out struct {
 	URL, UploadID string
 	PartSize      int64
@@ -459,7 +469,7 @@ func TestUpload(t *testing.T) {
 	if _, page := b.get("/buckets/uploads/object?key=a+b.txt"); !strings.Contains(page, ">hello</pre>") {
 		t.Errorf("the page has no preview:\n%s", page)
 	}
-	// The URL is only valid on the port of the console.
+	// The URL is valid only on the console's port, so the S3 endpoint must refuse it.
 	r, err := http.NewRequestWithContext(t.Context(), "PUT", server.Endpoint+small.URL, strings.NewReader("again"))
 	if err != nil {
 		t.Fatal(err)
@@ -473,6 +483,7 @@ func TestUpload(t *testing.T) {
 		t.Errorf("the S3 endpoint answers %s", reply.Status)
 	}
 
+	// Upload the second part of a large file, begin again as after a reload, and add the first.
 	const size = 20 << 20
 	file := map[string]any{"key": "large", "size": size}
 	large := b.upload("uploads", "", file)
@@ -503,8 +514,9 @@ func TestUpload(t *testing.T) {
 	}
 }
 
-// TestDownloadFolder downloads a folder as a ZIP file. It has an object of several parts, one with
-// a name that leads out of the folder, and one that would get the same name.
+// TestDownloadFolder downloads a folder as a ZIP file. The folder has an object that is read in
+// several parts, an object whose name leads out of the folder, and two that would get the same
+// name.
 func TestDownloadFolder(t *testing.T) {
 	t.Parallel()
 	admin := asAdmin(t)
@@ -529,7 +541,7 @@ func TestDownloadFolder(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		text, err := io.ReadAll(r) // with its checksum
+		text, err := io.ReadAll(r) // reading to the end verifies the checksum
 		if w, ok := want[f.Name]; !ok || err != nil || string(text) != w {
 			t.Errorf("%s: %d bytes, %v", f.Name, len(text), err)
 		}
@@ -543,7 +555,7 @@ func TestDownloadFolder(t *testing.T) {
 	}
 }
 
-// TestDeleteFolder deletes more objects than one request can delete.
+// TestDeleteFolder deletes a folder that has more objects than one request can delete.
 func TestDeleteFolder(t *testing.T) {
 	t.Parallel()
 	b := asAdmin(t)
@@ -551,6 +563,7 @@ func TestDeleteFolder(t *testing.T) {
 	putMany(t, "folders", 1005, func(i int) (string, int) { return fmt.Sprintf("old/%d/%d", i%3, i), 0 })
 	put(t, "folders", "older", "x")
 	page := b.must("1,000 objects deleted", "/buckets/folders/delete", "key", "old/")
+	// Post the progress page back, as the browser would.
 	form := []string{}
 	hidden := regexp.MustCompile(`type="hidden" name="([^"]+)" value="([^"]*)"`)
 	for _, field := range hidden.FindAllStringSubmatch(page, -1) {
@@ -587,7 +600,7 @@ func TestVersions(t *testing.T) {
 	b.must(">first</pre>", page, "key", "a.txt", "version", old(), "do", "restore")
 }
 
-// TestObjectChanges changes what the page of an object offers.
+// TestObjectChanges makes each change that the page of an object offers.
 func TestObjectChanges(t *testing.T) {
 	t.Parallel()
 	b := asAdmin(t)
@@ -623,8 +636,8 @@ func TestSettings(t *testing.T) {
 	b.must(`value="AES256" selected`, page, "do", "encryption", "algorithm", "AES256")
 	b.must("default applies to new objects", page, "do", "encryption", "algorithm", "")
 	b.must(`value="shop"`, page, "do", "tags", "name", "team", "value", "shop")
-	if status, _ := b.post(page, url.Values{"do": {"add-lifecycle"}, "prefix": {"tmp/"}, "days": {"36h"}}); status !=
-		http.StatusBadRequest {
+	status, _ := b.post(page, url.Values{"do": {"add-lifecycle"}, "prefix": {"tmp/"}, "days": {"36h"}})
+	if status != http.StatusBadRequest {
 		t.Errorf("a day and a half got %d", status)
 	}
 	b.must("Delete old versions after 7 days.", page, "do", "add-lifecycle", "prefix", "tmp/", "days", "30",
@@ -637,7 +650,8 @@ func TestSettings(t *testing.T) {
 		t.Errorf("a rule for the whole bucket was saved without a confirmation:\n%s", shown)
 	}
 	b.must("Rule added", page, "do", "add-lifecycle", "days", "3", "confirm", "settings-test")
-	b.must("Rule added", page, "do", "add-lifecycle", "upload-days", "3") // it deletes no object
+	// A rule that only aborts uploads deletes no object, so it needs no confirmation.
+	b.must("Rule added", page, "do", "add-lifecycle", "upload-days", "3")
 	b.must("May send GET, PUT requests.", page, "do", "add-cors", "origins", "https://www.example.com", "method", "GET",
 		"method", "PUT")
 	b.must("Rule removed", page, "do", "remove-cors", "rule", "0", "title", "https://www.example.com")
@@ -663,7 +677,8 @@ func TestSettings(t *testing.T) {
 	b.must("Bucket settings-test deleted", empty, "confirm", "settings-test", "all", "1")
 }
 
-// TestEvents lets a bucket tell a web server of new objects.
+// TestEvents sets up a webhook in the console, and checks that it is notified of a bucket's new
+// objects.
 func TestEvents(t *testing.T) {
 	t.Parallel()
 	heard := make(chan string, 10)
@@ -695,6 +710,7 @@ func TestEvents(t *testing.T) {
 	}
 	put(t, "console-events", "out/a", "a")
 	put(t, "console-events", "in/b", "b")
+	// Wait for the event of in/b. The object out/a must cause none.
 	for got := ""; !strings.Contains(got, `"in%2Fb"`) && !strings.Contains(got, `"in/b"`); {
 		got = <-heard
 		if strings.Contains(got, "out") {
@@ -704,5 +720,3 @@ func TestEvents(t *testing.T) {
 	admin.must("sends no event notifications", settings, "do", "remove-events", "rule", "0", "title", "console-hook")
 	admin.must("No targets yet", "/admin/events", "do", "remove", "name", "console-hook")
 }
-
-// TestUsers makes users, groups and keys, and changes them.

@@ -13,8 +13,8 @@ import (
 	"ostor/internal/testkit/testhttp"
 )
 
-// TestContentCannotRun checks the headers that keep downloads and previews from running on the
-// origin of the console.
+// TestContentCannotRun checks the headers that keep downloads and previews from running as code on
+// the console's origin.
 func TestContentCannotRun(t *testing.T) {
 	t.Parallel()
 	b := asAdmin(t)
@@ -56,8 +56,8 @@ func TestContentCannotRun(t *testing.T) {
 	}
 }
 
-// TestDownload downloads from the port of the console: a range, only the headers, and what is not
-// there.
+// TestDownload checks downloads through the console: a range, a HEAD request, a missing object, and
+// an object of another user.
 func TestDownload(t *testing.T) {
 	t.Parallel()
 	b := asAdmin(t)
@@ -83,8 +83,8 @@ func TestDownload(t *testing.T) {
 	}
 }
 
-// TestDotSegments uploads, shows, downloads and shares keys that browsers and proxies would change
-// in a path.
+// TestDotSegments uploads, shows, downloads and shares keys with the segments "." and "..", which
+// browsers and proxies would remove from a path.
 func TestDotSegments(t *testing.T) {
 	t.Parallel()
 	b := asAdmin(t)
@@ -104,8 +104,8 @@ func TestDotSegments(t *testing.T) {
 			}
 		}
 		folder := key[:strings.LastIndexByte(key, '/')+1]
-		if _, page := b.get("/buckets/dots?prefix=" + url.QueryEscape(folder)); !strings.Contains(
-			html.UnescapeString(page), `href="./buckets/dots/object`+query+`"`) {
+		_, page := b.get("/buckets/dots?prefix=" + url.QueryEscape(folder))
+		if !strings.Contains(html.UnescapeString(page), `href="./buckets/dots/object`+query+`"`) {
 			t.Errorf("the folder of %s is\n%s", key, page)
 		}
 		status, part := b.post("/buckets/dots/share", url.Values{"key": {key}, "hours": {"1"}})
@@ -124,7 +124,7 @@ func TestDotSegments(t *testing.T) {
 	}
 }
 
-// linkIn returns the link in the dialog for sharing.
+// linkIn returns the link that the share dialog shows.
 func linkIn(t *testing.T, part string) string {
 	t.Helper()
 	m := regexp.MustCompile(`readonly value="([^"]+)"`).FindStringSubmatch(part)
@@ -134,7 +134,8 @@ func linkIn(t *testing.T, part string) string {
 	return html.UnescapeString(m[1])
 }
 
-// fetch returns what is at a link. Like a browser, it removes the segments "." and "..".
+// fetch downloads a link, and returns the body. Like a browser, it first removes the segments "."
+// and "..".
 func fetch(t *testing.T, link string) string {
 	t.Helper()
 	u, err := new(url.URL).Parse(link)

@@ -1,5 +1,5 @@
 // Package pagetest tests the pages of the console on a real store, with the requests of a browser.
 //
-// The store imports the console. If these tests stood beside the console's own, Go would compile
-// the store once more for them.
+// These tests have their own package, because the store imports the console. In the console's
+// package, they would make Go compile the store a second time.
 package pagetest

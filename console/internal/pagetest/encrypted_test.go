@@ -4,7 +4,8 @@ import (
 	"testing"
 )
 
-// TestCopiesStayEncrypted saves metadata and restores a version. Both copy the object.
+// TestCopiesStayEncrypted checks that an object stays encrypted when its metadata is saved, and
+// when a version is restored. Both changes copy the object.
 func TestCopiesStayEncrypted(t *testing.T) {
 	t.Parallel()
 	b := asAdmin(t)

@@ -13,7 +13,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// statement returns a statement about a resource. more has further members, each after a comma.
+// statement returns a policy statement about an S3 resource. more is the JSON of further members,
+// each with a comma in front.
 func statement(effect, action, resource, more string) string {
 	return fmt.Sprintf(`{"Effect":%q,"Action":%q,"Resource":"arn:aws:s3:::%s"%s}`, effect, action, resource, more)
 }
@@ -22,6 +23,7 @@ func document(statements ...string) string {
 	return `{"Version":"2012-10-17","Statement":[` + strings.Join(statements, ",") + `]}`
 }
 
+// prefixes returns a condition on s3:prefix, for the argument more of statement.
 func prefixes(operator string, all ...string) string {
 	return `,"Condition":{"` + operator + `":{"s3:prefix":["` + strings.Join(all, `","`) + `"]}}`
 }
@@ -52,6 +54,8 @@ func (b *browser) folderLinks(path string) (all []string) {
 	return all
 }
 
+// TestOwnFolders checks that users who may not list a whole bucket are led to the folders that
+// their policies allow, and are shown no others.
 func TestOwnFolders(t *testing.T) {
 	t.Parallel()
 	owner, access, secret := newCustomer(t, "led", "led", "led-shared", "led-hidden")
@@ -106,14 +110,16 @@ func TestOwnFolders(t *testing.T) {
 		t.Errorf("the folder a/ leads to %q", got)
 	}
 
-	// A wildcard names no bucket, and a statement about somebody else no folder.
+	// A user whose policy has only a wildcard is led to no bucket. Statements about other users
+	// reveal no folder to them.
 	anywhere := owner.userWith("anywhere", statement("Allow", "s3:PutObject", "*", ""))
 	anywhere.hides("/", "buckets/led")
 	anywhere.shows("/buckets/led-shared", "You may upload to it")
 	anywhere.hides("/buckets/led-shared", "for-named", "hidden/")
 }
 
-// TestRefusalNamesAction asks as a user of the account, and as a stranger, who gets no reason.
+// TestRefusalNamesAction checks that a refusal names the missing action. It asks as a user of the
+// bucket's account, and as a stranger, to whom the gateway gives no reason.
 func TestRefusalNamesAction(t *testing.T) {
 	t.Parallel()
 	owner, _, _ := newCustomer(t, "refusing", "refusing")
@@ -153,7 +159,8 @@ func TestDeleteAsksWithCount(t *testing.T) {
 	b.must("3 objects deleted", "/buckets/counted/delete", form...)
 }
 
-// TestOperatorPagesThroughBuckets follows the links to further rows of other accounts' buckets.
+// TestOperatorPagesThroughBuckets checks that the operator gets all buckets of another account by
+// following the links to further rows.
 func TestOperatorPagesThroughBuckets(t *testing.T) {
 	t.Parallel()
 	var want, got []string
@@ -177,7 +184,8 @@ func TestOperatorPagesThroughBuckets(t *testing.T) {
 	}
 }
 
-// TestFindBuckets searches as a customer, and as an operator who has no buckets.
+// TestFindBuckets searches for buckets as a customer, and as an operator who has no buckets of
+// their own.
 func TestFindBuckets(t *testing.T) {
 	t.Parallel()
 	customer, _, _ := newCustomer(t, "finder", "red-apples", "green-pears")

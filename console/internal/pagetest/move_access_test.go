@@ -37,6 +37,7 @@ func TestRenameKeepsACL(t *testing.T) {
 		}
 		wantStatus(t, access, secret, status, "HEAD", bucket+"/new-"+key, "")
 	}
+	// Changing the ACL just before the copy must stop the move.
 	watched(t, func(r *http.Request) {
 		if r.Method == http.MethodPut {
 			setACL(t, bucket+"/new-public", "X-Amz-Acl", "private")
@@ -88,7 +89,8 @@ func TestMoveBetweenAccounts(t *testing.T) {
 	partner.moves("1 object renamed", foreign, "key=a&name=b&resets=1")
 	partner.moves("1 object moved", own, "key=mine&resets=1&bucket="+foreign)
 	b.setPolicy(foreign, "Allow", "s3:ListBucket")
-	wantObjects(t, foreign, objects{"b": "1", "mine": ""}) // the bucket's owner can read both
+	// The bucket's owner must be able to read both moved objects.
+	wantObjects(t, foreign, objects{"b": "1", "mine": ""})
 }
 
 func TestMoveWithRestrictedKey(t *testing.T) {

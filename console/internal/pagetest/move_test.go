@@ -23,7 +23,8 @@ import (
 
 const moveState = `name="state" value="([^"]+)"`
 
-// moves sends a form and its next steps, and wants a text on the last page. It returns all pages.
+// moves posts the move form in query, and then each progress page until the move ends. The last
+// page must have the text want. It returns all pages, joined.
 func (b *browser) moves(want, bucket, query string) (pages string) {
 	b.t.Helper()
 	form, err := url.ParseQuery(query)
@@ -31,7 +32,7 @@ func (b *browser) moves(want, bucket, query string) (pages string) {
 	for {
 		_, page := b.post("/buckets/"+bucket+"/move", form)
 		pages += page
-		form = (url.Values{"state": found(moveState, page)})
+		form = url.Values{"state": found(moveState, page)}
 		if form.Get("state") != "" {
 			continue
 		}
@@ -44,6 +45,7 @@ func (b *browser) moves(want, bucket, query string) (pages string) {
 
 type objects = map[string]string
 
+// fill creates a bucket with these objects.
 func (b *browser) fill(bucket string, all objects) {
 	b.t.Helper()
 	b.must("created", "/buckets", "name", bucket)
@@ -72,7 +74,7 @@ func TestMove(t *testing.T) {
 	const odd = "..//ä +%41?versionId=1\r\x01"
 	for i, test := range []struct {
 		form, says    string
-		before, after objects // after: nil = unchanged
+		before, after objects // after is nil if nothing changes
 	}{
 		{"key=a&name=A", "1 object renamed", objects{"a": "1", "ab": "2"}, objects{"A": "1", "ab": "2"}},
 		{"key=/a&folder=/&name=b", "renamed", objects{"/a": "1"}, objects{"/b": "1"}},
@@ -141,7 +143,8 @@ func TestMoveWithoutRights(t *testing.T) {
 
 func TestMoveWithCustomerKey(t *testing.T) {
 	t.Parallel()
-	// SSE-C needs TLS, which the store lacks. A HEAD without the key gets 400.
+	// The store has no TLS, which SSE-C needs. So fake the status 400 with which S3 answers a HEAD
+	// that lacks the customer's key.
 	b := watched(t, func(*http.Request) {}, func(r *http.Response) error {
 		if strings.HasSuffix(r.Request.URL.Path, "/closed") {
 			r.StatusCode = http.StatusBadRequest
@@ -153,12 +156,15 @@ func TestMoveWithCustomerKey(t *testing.T) {
 	b.lists("/buckets/move-sse-c?find=/", "d/closed", "e/plain")
 }
 
-// TestMoveWhileOthersWrite writes an object just before the console's copy, or its deletion.
+// TestMoveWhileOthersWrite checks that a move loses no write that another client makes just before
+// the console copies or deletes the object.
 func TestMoveWhileOthersWrite(t *testing.T) {
 	t.Parallel()
 	for i, test := range []struct {
-		before, writes, says string // writes: a key; "" = the tags of a
-		want                 objects
+		before string // the method of the console's request that the write precedes
+		writes string // the key that is written; "" = the tags of the key a
+		says   string
+		want   objects
 	}{
 		{"PUT", "a", "changed during", objects{"a": "new"}},
 		{"PUT", "b", "already has", objects{"a": "old", "b": "new"}},
@@ -169,9 +175,12 @@ func TestMoveWhileOthersWrite(t *testing.T) {
 		other := asAdmin(t)
 		other.fill(bucket, objects{"a": "old"})
 		watched(t, func(r *http.Request) {
-			if r.Method == test.before && test.writes == "" {
+			if r.Method != test.before {
+				return
+			}
+			if test.writes == "" {
 				other.must("saved", "/buckets/"+bucket+"/object", "key", "a", "do", "tags", "name", "n", "value", "v")
-			} else if r.Method == test.before {
+			} else {
 				put(t, bucket, test.writes, "new")
 			}
 		}, nil).moves(test.says, bucket, "key=a&name=b")
@@ -179,8 +188,8 @@ func TestMoveWhileOthersWrite(t *testing.T) {
 	}
 }
 
-// watched signs in to a console that calls a function before each of its requests to the store.
-// editReply may be nil.
+// watched starts another console for the shared store, and signs in as the operator. The test sees
+// each request of that console in before, and can change the reply in editReply, which may be nil.
 func watched(t *testing.T, before func(*http.Request), editReply func(*http.Response) error) *browser {
 	t.Helper()
 	store := &httputil.ReverseProxy{ModifyResponse: editReply, Rewrite: func(r *httputil.ProxyRequest) {
@@ -196,6 +205,7 @@ func watched(t *testing.T, before func(*http.Request), editReply func(*http.Resp
 	return b
 }
 
+// adminOnly is a console.Accounts that takes every access key for the operator's.
 type adminOnly struct{ console.Accounts }
 
 func (adminOnly) Lookup(ctx context.Context, _ string) (s3.Credential, error) {
@@ -204,11 +214,13 @@ func (adminOnly) Lookup(ctx context.Context, _ string) (s3.Credential, error) {
 
 func (adminOnly) ObjectKey() (id account.ObjectKeyID, key []byte) { return id, make([]byte, 32) }
 
-// TestMoveKeepsProperties moves a small encrypted object, and one above 5 GiB.
+// TestMoveKeepsProperties checks that a move keeps the headers, tags and content of a small
+// encrypted object, and of an object above 5 GiB.
 func TestMoveKeepsProperties(t *testing.T) {
 	t.Parallel()
 	const from, to, partBytes = "move-kept", "move-kept-to", 25 << 20
-	// The store has one storage class, which it does not name in replies.
+	// The store has one storage class, and does not name it in replies. So add it to the replies,
+	// and count the requests in which the console passes it on.
 	var classes atomic.Int32
 	b := watched(t, func(r *http.Request) {
 		if r.Header.Get("X-Amz-Storage-Class") == "STANDARD" {
@@ -239,6 +251,8 @@ func TestMoveKeepsProperties(t *testing.T) {
 		}
 	}
 
+	// If the destination is taken during a copy in parts, the move must keep both objects and abort
+	// its upload.
 	state := found(moveState, b.must("Moving", "/buckets/"+to+"/move", "key", "large", "name", "taken"))[0]
 	put(t, to, "taken", "meanwhile")
 	b.moves("already has", to, "state="+state)
@@ -247,7 +261,8 @@ func TestMoveKeepsProperties(t *testing.T) {
 	b.shows("/buckets/"+to+"/uploads", "No unfinished uploads")
 }
 
-// joinCopies makes an object of copies of "part", which take no space. Its last numbers have a gap.
+// joinCopies creates a multipart object whose parts are copies of the object "part", and so take no
+// space. The part numbers have a gap before the last two parts.
 func joinCopies(t *testing.T, bucket, key string, parts int, encryption string) {
 	t.Helper()
 	c := client()
@@ -269,7 +284,8 @@ func joinCopies(t *testing.T, bucket, key string, parts int, encryption string) 
 	must.Succeed(t, c.CompleteMultipartUpload(t.Context(), upload, list, nil))
 }
 
-// propertiesOf includes the checksum of the whole content.
+// propertiesOf returns the headers and tags of an object that a move must keep. They include the
+// checksum of the whole content.
 func propertiesOf(t *testing.T, bucket, key string) string {
 	t.Helper()
 	head := headOf(t, bucket, key)

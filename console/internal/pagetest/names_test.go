@@ -12,7 +12,8 @@ import (
 	"ostor/internal/testkit/testhttp"
 )
 
-// TestImportedNames uses buckets whose names Amazon refuses, or its SDK takes for other services.
+// TestImportedNames checks that the console works with imported buckets whose names Amazon refuses,
+// or that Amazon's SDK takes for those of other services.
 func TestImportedNames(t *testing.T) {
 	t.Parallel()
 	store, b := startStore(t, t.TempDir())

@@ -10,7 +10,7 @@ import (
 )
 
 // TestDeleteKeysThatXMLCannotName deletes keys with characters that an XML encoder replaces by
-// U+FFFD. The key that really has that character must stay.
+// U+FFFD. A key that really has U+FFFD in that place must not be deleted instead.
 func TestDeleteKeysThatXMLCannotName(t *testing.T) {
 	t.Parallel()
 	const bucket = "unnameable"
@@ -41,8 +41,8 @@ func TestDeleteKeysThatXMLCannotName(t *testing.T) {
 	must.Succeed(t, client().DeleteBucket(t.Context(), bucket))
 }
 
-// TestUploadKeyThatXMLCannotName begins, continues and completes a multipart upload. The gateway's
-// reply to each of these steps has the key.
+// TestUploadKeyThatXMLCannotName makes a multipart upload to a key with a character that XML cannot
+// represent. The gateway's XML reply to each step contains that key.
 func TestUploadKeyThatXMLCannotName(t *testing.T) {
 	t.Parallel()
 	const bucket, key = "unnameable-upload", "a\x01"

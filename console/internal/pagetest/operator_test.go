@@ -13,14 +13,15 @@ import (
 	"ostor/gateway/account"
 )
 
-// accountURL returns the operator's page of an account.
+// accountURL searches for an account by name, and returns the path of the operator's page for it.
 func (b *browser) accountURL(name string) string {
 	b.t.Helper()
 	_, found := b.get("/admin/accounts?find=" + url.QueryEscape(name))
 	return strings.TrimSuffix(regexp.MustCompile(`/admin/accounts/[0-9a-f]{16}"`).FindString(found), `"`)
 }
 
-// settingsURL returns the operator's settings of a user or role, from the page of that user.
+// settingsURL opens the page of a user or role, and returns its link to the operator's settings for
+// them.
 func (b *browser) settingsURL(page string) string {
 	b.t.Helper()
 	_, found := b.get(page)
@@ -37,7 +38,8 @@ func TestAccountsAreSortedAcrossPages(t *testing.T) {
 			t.Fatal(err)
 		}
 		want = append(want, name)
-		if i%50 == 0 { // a user whom the operator has put into the account
+		// Some accounts also get a user, which the operator creates.
+		if i%50 == 0 {
 			_, err := accounts.Create(t.Context(), account.CreateOptions{Email: name + ".in", Owner: u.ID})
 			if err != nil {
 				t.Fatal(err)
@@ -66,16 +68,20 @@ func TestAccountsAreSortedAcrossPages(t *testing.T) {
 		t.Errorf("%d pages have %q", pages, got)
 	}
 	operator.shows("/admin/accounts?find=sorted-none", "No name matches")
-	const odd = "odd@0123456789abcdef" // it looks like the address of a user
+	// The name of this account looks like the internal address of a user.
+	const odd = "odd@0123456789abcdef"
 	newAccount(t, operator, "email", odd)
 	operator.shows(operator.accountURL(odd), odd)
 }
 
+// trusting returns a trust policy that lets a principal assume a role.
 func trusting(principal string) string {
 	return `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":{"AWS":"` + principal +
 		`"},"Action":"sts:AssumeRole"}]}`
 }
 
+// TestOperatorInAnAccount checks that the operator can see and change the users, groups, roles and
+// policies of a customer's account, and that the customer cannot open these pages of the operator.
 func TestOperatorInAnAccount(t *testing.T) {
 	t.Parallel()
 	root, _, _ := newCustomer(t, "visited", "of-visited")
@@ -103,7 +109,7 @@ func TestOperatorInAnAccount(t *testing.T) {
 	operator.shows("/admin/audit?text=visited@customers.example", "Create account")
 	operator.hides("/admin/audit?text=visited@customers.example", "create-user")
 
-	// No page has the address under which a user or role is stored.
+	// No page may show the internal address of a user or role, which contains the account's id.
 	operator.must("saved", "/admin/operator-groups/visitors", "policy", allowing("s3:ListAllMyBuckets"))
 	settings := operator.settingsURL(user)
 	for _, page := range []string{settings, operator.settingsURL(in + "/role?name=deploy")} {
@@ -125,6 +131,7 @@ func TestOperatorInAnAccount(t *testing.T) {
 		}
 	}
 
+	// Each change has the expected text, followed by the form's fields.
 	for _, change := range [][]string{
 		{`value="1.5"`, "do", "limits", "quotaBytes", "1.5", "get", "100"},
 		{"s3:GetObject", "do", "policy", "policy", allowing("s3:GetObject")},
@@ -143,6 +150,8 @@ func TestOperatorInAnAccount(t *testing.T) {
 	}
 }
 
+// TestOperatorsDisableIsALock checks that an account cannot enable a user or role that the operator
+// has disabled.
 func TestOperatorsDisableIsALock(t *testing.T) {
 	t.Parallel()
 	root, _, _ := newCustomer(t, "locked")
@@ -239,7 +248,7 @@ func TestChosenKeys(t *testing.T) {
 	in := operator.accountURL("choosing@customers.example")
 	root.must("created", usersURL, "name", "bob")
 	root.makeKey(usersURL, "name", "taken-by-choice", "secret-key", "a password")
-	signedIn(t, "taken-by-choice", "a password") // the name is the access key
+	signedIn(t, "taken-by-choice", "a password") // the user's name has become the access key
 	for i, form := range []struct {
 		*browser
 		path   string
@@ -268,7 +277,8 @@ func TestChosenKeys(t *testing.T) {
 	}
 }
 
-// Spaces around a pasted secret are ignored, unless they belong to it.
+// TestSecretWithSpacesAround checks that the login ignores spaces around a pasted secret, unless
+// they are part of the secret.
 func TestSecretWithSpacesAround(t *testing.T) {
 	t.Parallel()
 	_, err := accounts.Create(t.Context(), account.CreateOptions{Email: "spaces@customers.example",

@@ -8,7 +8,8 @@ import (
 	"testing"
 )
 
-// postFrom posts a form as a page of an origin does over plain HTTP: without Sec-Fetch-Site.
+// postFrom posts a form as a page of this origin does over plain HTTP, where browsers send no
+// Sec-Fetch-Site. host is the Host header that reaches the console.
 func (b *browser) postFrom(origin, host, path string, form url.Values, headers ...string) (int, string) {
 	b.t.Helper()
 	status, _, page := b.send("POST", path, "application/x-www-form-urlencoded", form.Encode(),
@@ -74,7 +75,8 @@ func TestForeignLogin(t *testing.T) {
 	}
 }
 
-// TestSecureCookie signs in behind a proxy that ends TLS, and says nothing about it.
+// TestSecureCookie checks that the session's cookie is Secure behind a proxy that ends TLS, even if
+// the proxy adds no header that says so.
 func TestSecureCookie(t *testing.T) {
 	t.Parallel()
 	b := newBrowser(t)

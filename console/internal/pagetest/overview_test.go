@@ -10,14 +10,15 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// TestOverviewOfOneServer signs in to a store that runs in one process.
+// TestOverviewOfOneServer checks the overview of a store that runs in one process.
 func TestOverviewOfOneServer(t *testing.T) {
 	t.Parallel()
 	_, operator := startStore(t, t.TempDir())
 	host, err := os.Hostname()
 	must.Succeed(t, err)
-	operator.awaits("/", "in this store")       // the servers have counted
-	operator.awaits("/", `data-label="Memory"`) // the first measurement has ended
+	// Wait until the servers have counted their space, and have measured their load once.
+	operator.awaits("/", "in this store")
+	operator.awaits("/", `data-label="Memory"`)
 	operator.shows("/", "Healthy", "1 host ", host, "1 gateway", "1 name server", "object server", "a second",
 		"No backup of the whole store")
 	operator.hides("/", `class="problem`)

@@ -13,7 +13,7 @@ import (
 	"ostor/internal/testkit/testhttp"
 )
 
-// awaits opens a page until it has a text.
+// awaits polls a page until it has a text, and fails the test if that takes two minutes.
 func (b *browser) awaits(path, text string) {
 	b.t.Helper()
 	for end := time.Now().Add(2 * time.Minute); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
@@ -70,7 +70,7 @@ func TestReplicationToAnotherServer(t *testing.T) {
 		"access-key": {server.AccessKey}, "secret-key": {server.SecretKey}}
 	_, page := here.post(settings, form)
 	for end := time.Now().Add(time.Minute); strings.Contains(page, "private address") && time.Now().Before(end); {
-		time.Sleep(50 * time.Millisecond) // the gateway has the setting within some seconds
+		time.Sleep(50 * time.Millisecond) // the new setting takes a few seconds to reach the gateway
 		_, page = here.post(settings, form)
 	}
 	if !strings.Contains(page, "All objects → far") || strings.Contains(page, server.SecretKey) {
@@ -79,7 +79,7 @@ func TestReplicationToAnotherServer(t *testing.T) {
 	here.must("copied", "/buckets/own/folder", "name", "copied")
 	there.awaits("/buckets/far", "copied")
 
-	// A bucket here has the same name. No new rule mixes the two up.
+	// Create a local bucket with the name of the remote one. No new rule may confuse the two.
 	here.must("created", "/buckets", "name", "far", "versions", "1")
 	add := func(fields ...string) []string { return append(fields, "do", "add-replication", "destination", "far") }
 	on := func(s *ostor.Server) []string {
@@ -95,7 +95,8 @@ func TestReplicationToAnotherServer(t *testing.T) {
 	here.refuses(400, "needs a key", settings, add("endpoint", server.Endpoint)...)
 	here.must("No objects are copied", settings, "do", "clear-replication")
 
-	// The operator can store a server before there is a rule.
+	// The operator can set the server of a destination before there is a rule. The form must then
+	// respect that server.
 	target := `{"bucket":"far","endpoint":"` + server.Endpoint + `","accessKey":"` + server.AccessKey +
 		`","secretKey":"` + server.SecretKey + `"}`
 	c := s3client.Client{Endpoint: url.URL{Scheme: "http", Host: strings.TrimPrefix(store.Endpoint, "http://")},

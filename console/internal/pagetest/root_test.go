@@ -60,7 +60,8 @@ func TestLinks(t *testing.T) {
 	}
 }
 
-// storeWithCustomer starts a store that no other test changes, with something for each page.
+// storeWithCustomer starts a store that no other test changes, and gives each of the console's
+// pages something to show.
 func storeWithCustomer(t *testing.T) *ostor.Server {
 	t.Helper()
 	store, admin := startStore(t, t.TempDir())
@@ -97,22 +98,26 @@ func startStore(t *testing.T, dir string) (*ostor.Server, *browser) {
 
 var urlAttribute = regexp.MustCompile(` (href|src|hx-get|data-url|data-go|action|hx-post)="([^"#][^"]*)"`)
 
-// crawl opens the first page and everything that it leads to. It returns the URLs.
+// crawl opens the first page, and everything that its links lead to. Each link must work, and stay
+// below b.home. It returns the set of URLs that it has found.
 func (b *browser) crawl() map[string]bool {
 	b.t.Helper()
 	seen := map[string]bool{}
 	for todo := []string{b.home + "/"}; len(todo) > 0; todo = todo[1:] {
 		base, page := b.open(todo[0])
 		for _, at := range urlAttribute.FindAllStringSubmatchIndex(page, -1) {
-			name, value := page[at[2]:at[3]], page[at[4]:at[5]]
+			name := page[at[2]:at[3]]
+			value := page[at[4]:at[5]]
 			u, err := base.Parse(html.UnescapeString(value))
 			if err != nil || !strings.HasPrefix(u.String(), b.home+"/") {
 				b.t.Fatalf("%s: %s leads to %v, %v", todo[0], value, u, err)
 			}
+			isBase := strings.HasSuffix(page[:at[0]], "<base")
+			isForm := name == "action" || name == "hx-post"
 			switch {
-			case strings.HasSuffix(page[:at[0]], "<base"):
+			case isBase:
 				base = u
-			case name != "action" && name != "hx-post" && !seen[u.String()]:
+			case !isForm && !seen[u.String()]:
 				seen[u.String()] = true
 				todo = append(todo, u.String())
 			}
@@ -121,7 +126,8 @@ func (b *browser) crawl() map[string]bool {
 	return seen
 }
 
-// open returns the address that a URL leads to, and the page there. It returns "" for other files.
+// open fetches a URL, and returns the address after all redirects, and the page there. The page is
+// "" if the reply is not HTML.
 func (b *browser) open(address string) (*url.URL, string) {
 	b.t.Helper()
 	r, err := http.NewRequestWithContext(b.t.Context(), "GET", address, http.NoBody)

@@ -16,7 +16,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// writers is how many requests fill a bucket at once. They share the syncs of the store.
+// writers is how many concurrent requests fill a bucket. Concurrent writes share the store's syncs,
+// so they finish sooner.
 const writers = 12
 
 var s3Transport = &http.Transport{MaxIdleConnsPerHost: parallelTests * writers, DisableCompression: true}
@@ -29,8 +30,8 @@ func clientOf(access, secret string) *s3api.Client {
 		Keys: s3client.Keys{AccessKey: access, SecretKey: secret}}
 }
 
-// try sends a request as the operator. It shares no code with the console's calls, so that a fault
-// in them cannot hide itself.
+// try sends an S3 request as the operator. It does not use the console's own S3 calls, so that a
+// fault in those calls cannot hide from the tests.
 func try(t *testing.T, q s3client.Request) (http.Header, string, error) {
 	c := s3client.Client{Endpoint: url.URL{Scheme: "http", Host: strings.TrimPrefix(server.Endpoint, "http://")},
 		Send: sendWithRetries, Keys: s3client.Static(client().Keys)}
@@ -54,8 +55,8 @@ func send(t *testing.T, method, path, query, body string, headers ...string) (ht
 	return h, text
 }
 
-// sendWithRetries repeats a request that the gateway of a busy machine has refused, as S3 clients
-// do.
+// sendWithRetries sends a request, and retries it after status 503, as S3 clients do. The gateway
+// refuses requests when the machine is busy.
 func sendWithRetries(r *http.Request) (*http.Response, error) {
 	var body []byte
 	if r.Body != nil {
@@ -93,7 +94,7 @@ func put(t *testing.T, bucket, key, text string, headers ...string) {
 	send(t, http.MethodPut, bucket+"/"+key, "", text, headers...)
 }
 
-// putMany stores n objects, and returns their keys.
+// putMany stores n objects, and returns their keys. object gives the key and the size of each.
 func putMany(t *testing.T, bucket string, n int, object func(i int) (key string, size int)) []string {
 	t.Helper()
 	keys := make([]string, n)
@@ -107,7 +108,7 @@ func putMany(t *testing.T, bucket string, n int, object func(i int) (key string,
 	return keys
 }
 
-// inParallel calls f with 0 to n-1, and wants no error.
+// inParallel calls f concurrently with each number from 0 to n-1, and fails the test on an error.
 func inParallel(t *testing.T, n int, f func(i int) error) {
 	t.Helper()
 	var all errgroup.Group

@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// TestDeniedSettings also checks that the action that a page names is the one that is missing.
+// TestDeniedSettings checks that a page hides a setting that the user may not read, together with
+// its forms, and names the missing action.
 func TestDeniedSettings(t *testing.T) {
 	t.Parallel()
 	const settings, object = "/buckets/unread/settings", "/buckets/unread/object?key=dir/"
@@ -37,7 +38,8 @@ func TestDeniedSettings(t *testing.T) {
 	}
 }
 
-// TestWritersOfACL wants a warning for each ACL that lets others replace the owner's objects.
+// TestWritersOfACL checks that the settings page warns of each ACL that lets others replace the
+// owner's objects.
 func TestWritersOfACL(t *testing.T) {
 	t.Parallel()
 	b := asAdmin(t)
@@ -54,7 +56,8 @@ func TestWritersOfACL(t *testing.T) {
 	}
 }
 
-// TestLifecycleOfFolderWithoutSlash wants a question before a rule for run1 deletes in run10/.
+// TestLifecycleOfFolderWithoutSlash checks that the console asks for a confirmation if a lifecycle
+// rule for run1 would also delete in run10/.
 func TestLifecycleOfFolderWithoutSlash(t *testing.T) {
 	t.Parallel()
 	b := asAdmin(t)

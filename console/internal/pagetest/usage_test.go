@@ -20,8 +20,8 @@ func (b *browser) shows(path string, texts ...string) string {
 	return page
 }
 
-// TestSameFigures checks that a customer and the operator see the same number of objects, and
-// what else takes space.
+// TestSameFigures checks that a customer and the operator see the same figures for objects, old
+// versions and unfinished uploads.
 func TestSameFigures(t *testing.T) {
 	t.Parallel()
 	admin := asAdmin(t)
@@ -45,7 +45,8 @@ func TestSameFigures(t *testing.T) {
 		"quotaBytes", "2.5")
 }
 
-// leaveUpload begins an upload, and sends one part of 5,000 bytes. It returns the id.
+// leaveUpload begins a multipart upload, sends one part of 5,000 bytes, and leaves it unfinished.
+// It returns the upload's id.
 func (b *browser) leaveUpload(bucket, key string) string {
 	b.t.Helper()
 	file := map[string]any{"key": key, "size": 20 << 20, "numbers": []int{1}}
@@ -58,7 +59,8 @@ func (b *browser) leaveUpload(bucket, key string) string {
 	return id
 }
 
-// TestUnfinishedUploads shows uploads that have failed, and aborts them. That frees the quota.
+// TestUnfinishedUploads checks that the console lists unfinished uploads, and that aborting them
+// frees their space.
 func TestUnfinishedUploads(t *testing.T) {
 	t.Parallel()
 	access, secret := newAccount(t, asAdmin(t), "email", "unfinished@example.com")

@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-// TestTypedValues types values into forms as into the flags of commands.
+// TestTypedValues checks that forms accept and refuse the same spellings of values as the flags of
+// commands do.
 func TestTypedValues(t *testing.T) {
 	t.Parallel()
 	admin := asAdmin(t)
