@@ -17,14 +17,15 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// shortTimeoutAgent is the user agent that gets its first sign of life soonest.
+// shortTimeoutAgent is the user agent with the shortest timeout. During a long request, the gateway
+// starts to send it keep-alive white space soonest.
 const shortTimeoutAgent = "User-Agent: aws-sdk-cpp/1.11"
 
-// stalled is a topology whose writes wait until the test lets them go on.
+// stalled is a topology whose writes block until the test closes open.
 type stalled struct {
 	cluster.Topology
 	open chan struct{}
-	err  error // that the writes return once open is closed; nil = they are executed
+	err  error // what the writes return once open is closed; nil lets them run
 }
 
 func (s *stalled) wait(ctx context.Context) error {
@@ -119,7 +120,9 @@ func (s *site) beginLong(a ask) *longRequest {
 	resp, err := transport.RoundTrip(req) //nolint:bodyclose // Cleanup closes it
 	must.Succeed(s.t, err)
 	s.t.Cleanup(func() { _ = resp.Body.Close() })
-	l.header, l.body, l.text = resp.Header, resp.Body, bufio.NewReader(resp.Body)
+	l.header = resp.Header
+	l.body = resp.Body
+	l.text = bufio.NewReader(resp.Body)
 	start, _ := l.text.Peek(len(xml.Header) + 1)
 	if resp.StatusCode != http.StatusOK || string(start) != xml.Header+" " {
 		s.t.Fatalf("%s %s begins with %d %q, want 200, the declaration and a space", a.method, a.target,
@@ -128,7 +131,8 @@ func (s *site) beginLong(a ask) *longRequest {
 	return l
 }
 
-// finish lets the writes go on, or fail with an error. It returns the whole reply.
+// finish unblocks the writes, and returns the whole reply. If err is not nil, the writes fail with
+// it.
 func (l *longRequest) finish(err error) answer {
 	l.t.Helper()
 	l.stalled.err = err
@@ -145,8 +149,8 @@ func (l *longRequest) finish(err error) answer {
 
 var longContent = strings.Repeat("long", 100_000)
 
-// newLongSite has the versioned bucket box, whose objects expire. Its object source is encrypted,
-// so a copy must write its bytes again.
+// newLongSite returns a site with the versioned bucket "box", whose large objects expire. The
+// object "source" is encrypted, so a copy of it must write the bytes again.
 func newLongSite(t *testing.T) *site {
 	s := newSite(t, 1, 1)
 	s.bucket("box")
@@ -154,7 +158,7 @@ func newLongSite(t *testing.T) *site {
 	s.want(200, "", ask{method: "PUT", target: "/box?lifecycle", body: "<LifecycleConfiguration><Rule><ID>large</ID>" +
 		"<Status>Enabled</Status><Filter><ObjectSizeGreaterThan>1000</ObjectSizeGreaterThan></Filter>" +
 		"<Expiration><Date>2100-01-01T00:00:00Z</Date></Expiration></Rule></LifecycleConfiguration>"})
-	s = s.with(gateway.Options{}) // a new gateway has no earlier record of the bucket
+	s = s.with(gateway.Options{}) // a new gateway has no stale record of the bucket in its cache
 	s.want(200, "", ask{method: "PUT", target: "/box/plain", body: longContent})
 	s.want(200, "", ask{method: "PUT", target: "/box/source", body: longContent, header: []string{encrypted}})
 	return s
@@ -193,7 +197,8 @@ func (s *site) wantWritten(got answer, key string) {
 	}
 }
 
-// TestLongRequests: a request that takes long shows signs of life, and loses none of its headers.
+// TestLongRequests checks that a slow request sends keep-alive white space, and that its reply
+// still has all its headers.
 func TestLongRequests(t *testing.T) {
 	t.Parallel()
 	onLongSites(t, map[string]func(*testing.T, *site){
@@ -236,7 +241,8 @@ func TestLongRequests(t *testing.T) {
 	})
 }
 
-// TestLateErrors: no client takes a long request that has failed for a success.
+// TestLateErrors fails long requests after the status 200 was sent. No client may mistake such a
+// request for a success.
 func TestLateErrors(t *testing.T) {
 	t.Parallel()
 	full := fault.New(fault.NoSpace, "the disk is full")
@@ -274,10 +280,12 @@ func TestLateErrors(t *testing.T) {
 	})
 }
 
-// TestCopyOutlivesItsClient has clients that leave as soon as they have the status 200.
+// TestCopyOutlivesItsClient checks that a long copy completes if its client disconnects after the
+// status 200, but does not overwrite a later write.
 func TestCopyOutlivesItsClient(t *testing.T) {
 	t.Parallel()
-	// leave returns what the key has when the copy has ended without its client.
+	// leave starts a copy, disconnects, and sends another request meanwhile. It returns the content
+	// of the copy's key once the gateway is done with the copy.
 	leave := func(s *site, meanwhile ask) string {
 		l := s.beginLong(longCopy("copy"))
 		must.Succeed(s.t, l.body.Close())

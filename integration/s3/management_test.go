@@ -38,8 +38,8 @@ func TestManageUsers(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 3, 1)
 	u, got := manage[admin.User](s, 201, "POST", "/users", `{"email":"new@example.com"}`)
-	if u.Email != "new@example.com" || len(u.Keys) != 1 || len(u.Keys[0].SecretKey) != 40 ||
-		got.header.Get("ETag") == "" {
+	hasSecretKey := len(u.Keys) == 1 && len(u.Keys[0].SecretKey) == 40
+	if u.Email != "new@example.com" || !hasSecretKey || got.header.Get("ETag") == "" {
 		t.Fatalf("created %+v, %v", u, got.header)
 	}
 	p, _ := manage[problem](s, 409, "POST", "/users", `{"email":"NEW@example.com"}`)
@@ -76,8 +76,7 @@ func TestManageUsers(t *testing.T) {
 	}
 	manage[problem](s, 412, "PATCH", path, `{"disabled":true}`, "If-Match: "+tag)
 	changed, _ = manage[admin.User](s, 200, "PATCH", path, `{"disabled":true}`)
-	if !changed.Disabled ||
-		*changed.Limits.QuotaBytes != 1000 {
+	if !changed.Disabled || *changed.Limits.QuotaBytes != 1000 {
 		t.Errorf("changed to %+v", changed)
 	}
 	manage[admin.User](s, 200, "PATCH", path, `{"disabled":false}`)
@@ -117,9 +116,10 @@ func TestManageBuckets(t *testing.T) {
 		t.Errorf("buckets %v", names)
 	}
 	b, _ := manage[admin.Bucket](s, 200, "GET", "/buckets/one", "")
-	if b.Owner != s.alice.ID.String() || b.Usage.Objects != 2 || b.Usage.TotalBytes != 5005 || b.Versioning != "none" ||
-		len(b.ACL) != 1 || b.ACL[0] != (admin.Grant{Grantee: b.Owner, Permission: "FULL_CONTROL"}) ||
-		b.Usage.Classes["STANDARD"].Bytes != 5005 {
+	rightSettings := b.Owner == s.alice.ID.String() && b.Versioning == "none"
+	rightUsage := b.Usage.Objects == 2 && b.Usage.TotalBytes == 5005 && b.Usage.Classes["STANDARD"].Bytes == 5005
+	isPrivate := len(b.ACL) == 1 && b.ACL[0] == (admin.Grant{Grantee: b.Owner, Permission: "FULL_CONTROL"})
+	if !rightSettings || !rightUsage || !isPrivate {
 		t.Errorf("%+v %+v", b, b.Usage)
 	}
 	used, _ := manage[admin.UserUsage](s, 200, "GET", "/users/"+b.Owner+"/usage", "")
@@ -132,12 +132,13 @@ func TestManageBuckets(t *testing.T) {
 	// The new owner gets the objects too, and the former one loses them.
 	s.want(403, "AccessDenied", ask{method: "GET", target: "/one/a", who: &s.bob})
 	manage[admin.Bucket](s, 200, "PATCH", "/buckets/one", `{"owner":"`+s.bob.ID.String()+`"}`)
-	s.want(200, "", ask{method: "GET", target: "/one?acl", who: &s.bob}) // this reads the new record
+	// Reading the ACL makes the gateway reload the bucket's record.
+	s.want(200, "", ask{method: "GET", target: "/one?acl", who: &s.bob})
 	s.want(200, "", ask{method: "GET", target: "/one/a", who: &s.bob})
 	s.want(403, "AccessDenied", ask{method: "GET", target: "/one/a"})
-	if got := s.want(200, "", ask{method: "GET", target: "/one/a?acl", who: &s.bob}); strings.Contains(got.body,
-		s.alice.ID.String()) {
-		t.Errorf("the ACL has the former owner: %s", got.body)
+	acl := s.want(200, "", ask{method: "GET", target: "/one/a?acl", who: &s.bob})
+	if strings.Contains(acl.body, s.alice.ID.String()) {
+		t.Errorf("the ACL has the former owner: %s", acl.body)
 	}
 	manage[struct{}](s, 204, "DELETE", "/buckets/one", "")
 	manage[problem](s, 404, "GET", "/buckets/one", "")
@@ -152,7 +153,9 @@ func TestManageCluster(t *testing.T) {
 	list, _ := manage[admin.SettingList](s, 200, "PATCH", "/settings", `{"ostor.default_cors.enabled":0}`)
 	found := false
 	for _, v := range list.Settings {
-		found = found || v.Name == "ostor.default_cors.enabled" && v.Value == 0
+		if v.Name == "ostor.default_cors.enabled" && v.Value == 0 {
+			found = true
+		}
 	}
 	if !found {
 		t.Errorf("%+v", list)
@@ -177,8 +180,8 @@ func TestManageCluster(t *testing.T) {
 	}
 }
 
-// TestManagementErrors makes mistakes whose replies must not have secrets, and must not pretend
-// that everything is right.
+// TestManagementErrors sends faulty management requests. Each must fail, and no error may repeat a
+// secret key from the request.
 func TestManagementErrors(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
@@ -199,7 +202,8 @@ func TestManagementErrors(t *testing.T) {
 	}
 }
 
-// TestManagementIsNotLimited sets a limit for all users that is far too low, and removes it.
+// TestManagementIsNotLimited sets a rate limit for all users that is far too low. The operator must
+// still be able to use the management API, and to remove the limit.
 func TestManagementIsNotLimited(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
@@ -211,7 +215,8 @@ func TestManagementIsNotLimited(t *testing.T) {
 	manage[any](s, 200, "PATCH", "/defaults", `{"user":{"requests":null}}`)
 }
 
-// TestManagementIsClosed lets everybody but the system user call every path of the API.
+// TestManagementIsClosed checks that the management APIs refuse customers and anonymous callers,
+// and that other spellings and hosts do not reach them.
 func TestManagementIsClosed(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
@@ -236,7 +241,7 @@ func TestManagementIsClosed(t *testing.T) {
 	}
 	s.want(400, "InvalidArgument", ask{method: "GET", target: "/?ostor-unknown", who: &s.root})
 	escaped := s.signed(ask{method: "GET", target: "/?ostor-users=", who: &s.root})
-	escaped.URL.RawQuery = "%6Fstor-users=" // has the same signature
+	escaped.URL.RawQuery = "%6Fstor-users=" // the escaped spelling has the same signature
 	if got := s.send(escaped); got.code() != "InvalidArgument" {
 		t.Errorf("an escaped parameter: %d %s", got.status, got.body)
 	}
@@ -244,7 +249,7 @@ func TestManagementIsClosed(t *testing.T) {
 	if got.status != 404 {
 		t.Errorf("another host name: %d", got.status)
 	}
-	// In a virtual host this is a key.
+	// If the host names a bucket, the path of the management API is just a key in that bucket.
 	s.bucket("box")
 	s.want(404, "NoSuchKey", ask{method: "GET", target: admin.Prefix + "/users", host: "box." + domain})
 }

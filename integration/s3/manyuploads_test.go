@@ -10,8 +10,9 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// bucketOn creates a bucket whose keys are on so many of two name servers. That depends on its id,
-// which the gateway chooses. So this takes the record of another bucket, and changes the id.
+// bucketOn creates a bucket whose keys are spread over the given number of name servers, 1 or 2.
+// That number depends on the bucket's id, which the gateway normally chooses. So bucketOn copies
+// the record of another bucket, and tries random ids until one fits.
 func (s *site) bucketOn(servers int, name string) {
 	s.t.Helper()
 	find := func(name string) cluster.NameServer {
@@ -24,7 +25,7 @@ func (s *site) bucketOn(servers int, name string) {
 	must.Succeed(s.t, err)
 	b.Name = name
 	b.Epoch = 0
-	for n := 0; n != servers; { // one id of 33 is on both
+	for n := 0; n != servers; { // one id in 33 spreads the keys over both servers
 		b.ID = cluster.BucketID(cluster.RandomID())
 		shares, err := s.topology.Shares(b.ID)
 		must.Succeed(s.t, err)
@@ -34,14 +35,15 @@ func (s *site) bucketOn(servers int, name string) {
 	must.Succeed(s.t, err)
 }
 
-// startUpload returns a function for fill that begins an upload without parts.
+// startUpload starts a multipart upload without parts. Tests pass it to fill.
 func (s *site) startUpload(keys cluster.Keys, b cluster.BucketID, key string) error {
 	return keys.CreateUpload(s.t.Context(), b, cluster.Upload{ID: cluster.UploadID(cluster.NewObjectID()), Key: key,
 		Owner: s.alice.ID, Initiated: time.Now()})
 }
 
-// TestManyLongUploads lists uploads with so long keys that the pages of name servers end early. The
-// first name server has all uploads of the first directory, and the other one can be far ahead.
+// TestManyLongUploads lists uploads whose keys are so long that the name servers cut their pages
+// short. One name server has all uploads of the first directory, so the other one's page can be far
+// ahead in the order of keys. Each upload must be listed once.
 func TestManyLongUploads(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 2, 1)

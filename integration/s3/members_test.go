@@ -13,7 +13,8 @@ import (
 	"ostor/internal/testkit/testgateway"
 )
 
-// newUser makes a user with the management API. fields are further fields of the request.
+// newUser creates a user with the management API. fields has further JSON members of the request,
+// and begins with a comma.
 func (s *site) newUser(email, fields string) *account.User {
 	s.t.Helper()
 	u, _ := manage[admin.User](s, 201, "POST", "/users", fmt.Sprintf(`{"email":%q%s}`, email, fields))
@@ -22,6 +23,8 @@ func (s *site) newUser(email, fields string) *account.User {
 	return &out
 }
 
+// allow gives the user or group at a path of the management API a policy that allows actions on
+// resource. actions is a JSON string or array.
 func (s *site) allow(path, actions, resource string) {
 	s.t.Helper()
 	method := "PATCH"
@@ -32,7 +35,7 @@ func (s *site) allow(path, actions, resource string) {
 		`{"policy":{"Statement":[{"Sid":"Own","Effect":"Allow","Action":%s,"Resource":%q}]}}`, actions, resource))
 }
 
-// TestMembers lets members work in the buckets of their owner, with the rights of policies and
+// TestMembers lets an IAM user work in the buckets of their account, with rights from policies and
 // groups.
 func TestMembers(t *testing.T) {
 	t.Parallel()
@@ -47,26 +50,26 @@ func TestMembers(t *testing.T) {
 	foreign := ask{method: "GET", target: "/other/a", who: m}
 	put := ask{method: "PUT", target: "/box/b", body: "y", who: m}
 
-	// Without policies the member may do nothing.
+	// Without policies the IAM user may do nothing.
 	for _, a := range []ask{get, put, {method: "GET", target: "/", who: m}, {method: "PUT", target: "/new", who: m},
 		{method: "GET", target: "/box", who: m}, {method: "DELETE", target: "/box/a", who: m}, foreign} {
 		s.want(403, "AccessDenied", a)
 	}
-	// A group gives the member rights in the owner's buckets only.
+	// A group gives the IAM user rights only in the buckets of their own account.
 	s.allow("/groups/readers", `["s3:Get*","s3:List*"]`, "*")
 	manage[problem](s, 404, "PATCH", path, `{"groups":["writers"]}`)
 	manage[any](s, 200, "PATCH", path, `{"groups":["readers"]}`)
 	s.want(200, "", get)
-	if got := s.want(200, "", ask{method: "GET", target: "/", who: m}); !strings.Contains(got.body, "<Name>box<") ||
-		strings.Contains(got.body, "<Name>other<") {
-		t.Errorf("the member's buckets: %s", got.body)
+	listed := s.want(200, "", ask{method: "GET", target: "/", who: m}).body
+	if !strings.Contains(listed, "<Name>box<") || strings.Contains(listed, "<Name>other<") {
+		t.Errorf("the member's buckets: %s", listed)
 	}
 	s.want(403, "AccessDenied", foreign)
 	s.want(403, "AccessDenied", put)
 	manage[problem](s, 409, "DELETE", "/groups/readers", "")
 	manage[problem](s, 409, "DELETE", "/users/"+s.alice.ID.String(), "")
 
-	// An inline policy adds other rights. What the member makes belongs to the owner.
+	// An inline policy adds more rights. What the IAM user creates belongs to the account.
 	s.allow(path, `["s3:PutObject","s3:CreateBucket"]`, "*")
 	s.want(200, "", put)
 	s.want(200, "", ask{method: "PUT", target: "/new", who: m})
@@ -80,15 +83,16 @@ func TestMembers(t *testing.T) {
 	s.want(200, "", ask{method: "GET", target: "/box/b"})
 	s.want(403, "AccessDenied", ask{method: "DELETE", target: "/box/b", who: m})
 
-	// The bucket policy of another user is not enough, but with it the inline policy counts there.
+	// In another account's bucket, the IAM user needs both a bucket policy that names them and a
+	// policy from their own account.
 	s.want(204, "", ask{method: "PUT", target: "/other?policy", who: &s.bob, body: `{"Statement":[{"Effect":"Allow",` +
 		`"Principal":{"AWS":"arn:aws:iam::` + s.alice.ID.String() + `:user/` + m.ID.String() +
 		`"},"Action":"s3:GetObject","Resource":"arn:aws:s3:::other/*"}]}`})
 	s.want(200, "", foreign)
-	s.want(403, "AccessDenied", ask{method: "GET", target: "/other/a"}) // the owner is not named
+	s.want(403, "AccessDenied", ask{method: "GET", target: "/other/a"}) // the policy does not name alice
 	manage[any](s, 200, "PATCH", path, `{"groups":[]}`)
 	s.want(403, "AccessDenied", foreign)
-	// In the owner's buckets, a bucket policy that names the member is enough.
+	// In the account's own buckets, a bucket policy that names the IAM user is enough.
 	s.want(403, "AccessDenied", get)
 	name := func(who string) ask {
 		return ask{method: "PUT", target: "/box?policy", body: `{"Statement":[{"Effect":"Allow","Principal":{"AWS":"` +
@@ -99,7 +103,7 @@ func TestMembers(t *testing.T) {
 	s.want(204, "", name(m.ID.String()))
 	s.want(200, "", get)
 
-	// A policy of the owner limits the owner and their members.
+	// A policy on the account limits both its root user and its IAM users.
 	s.allow("/users/"+s.alice.ID.String(), `["s3:List*"]`, "*")
 	s.want(403, "AccessDenied", get)
 	s.want(403, "AccessDenied", ask{method: "GET", target: "/box/a"})
@@ -112,7 +116,8 @@ func TestMembers(t *testing.T) {
 	s.want(403, "InvalidAccessKeyId", get)
 }
 
-// TestMembersSeeTheirBuckets lists buckets for members whose policies do not mention it.
+// TestMembersSeeTheirBuckets lists buckets as an IAM user who lacks s3:ListAllMyBuckets. The list
+// must have only the buckets that the user may list or locate.
 func TestMembersSeeTheirBuckets(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 2, 1)
@@ -143,10 +148,12 @@ func TestMembersSeeTheirBuckets(t *testing.T) {
 	if got := list(""); got != "box logs team" {
 		t.Errorf("the member sees %s", got)
 	}
-	if got := list("?max-buckets=3"); got != "box logs team" { // secret takes no room on the page
+	// The hidden bucket "secret" must not count towards max-buckets.
+	if got := list("?max-buckets=3"); got != "box logs team" {
 		t.Errorf("the member sees %s on the first page", got)
 	}
-	// The member sees the names of more buckets than they may list, but not their sizes.
+	// The usage shows the name of each visible bucket, but the size only if the user may list the
+	// bucket.
 	for _, more := range []string{"", `,{"Effect":"Allow","Action":"s3:ListAllMyBuckets","Resource":"*"}`} {
 		policy(seen + more)
 		used := s.want(200, "", ask{method: "GET", target: "/?usage", who: m}).body
@@ -165,7 +172,8 @@ func TestMembersSeeTheirBuckets(t *testing.T) {
 	s.want(403, "AccessDenied", ask{method: "GET", target: "/", who: m})
 }
 
-// TestMembersAreLimited checks what members, groups and trusts must not be.
+// TestMembersAreLimited checks that the management API refuses invalid IAM users, policies, trusts
+// and groups.
 func TestMembersAreLimited(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "waits for the caches of gateways")
@@ -193,7 +201,7 @@ func TestMembersAreLimited(t *testing.T) {
 	manage[problem](s, 400, "PUT", "/groups/g", `{"policy":null}`)
 	manage[problem](s, 400, "PUT", "/groups/a%3Ab",
 		`{"policy":{"Statement":[{"Effect":"Allow","Action":"*","Resource":"*"}]}}`)
-	// Documents from other systems have actions of other services.
+	// A policy may name actions of other AWS services, because policies from other systems do.
 	s.allow("/groups/full", `["s3:*","s3-object-lambda:*"]`, "*")
 	_, got := manage[any](s, 200, "GET", "/groups/full", "")
 	manage[problem](s, 412, "PUT", "/groups/full",
@@ -205,7 +213,7 @@ func TestMembersAreLimited(t *testing.T) {
 	manage[any](s, 204, "DELETE", "/users/"+s.alice.ID.String(), "")
 }
 
-// TestConditionsOfMembers tests variables and conditions in the policy of a member.
+// TestConditionsOfMembers tests variables and conditions in the policy of an IAM user.
 func TestConditionsOfMembers(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
@@ -222,10 +230,10 @@ func TestConditionsOfMembers(t *testing.T) {
 	s.want(403, "AccessDenied", ask{method: "GET", target: "/box?prefix=home%2F", who: m})
 	keys := `<Delete><Object><Key>home/member@example.com/a</Key></Object><Object><Key>home/x</Key></Object></Delete>`
 	for _, agent := range []string{"bad", "good"} {
+		wantDenied := map[string]int{"bad": 2, "good": 1}[agent]
 		got := s.want(200, "", ask{method: "POST", target: "/box?delete", body: keys, who: m,
 			header: []string{md5Header(keys), "User-Agent: " + agent}})
-		denied := strings.Count(got.body, "AccessDenied")
-		if agent == "bad" && denied != 2 || agent == "good" && denied != 1 {
+		if strings.Count(got.body, "AccessDenied") != wantDenied {
 			t.Errorf("%s: %s", agent, got.body)
 		}
 	}
@@ -247,7 +255,7 @@ func TestExplain(t *testing.T) {
 	s.allow("/groups/readers", `"s3:GetObject"`, "*")
 	manage[any](s, 200, "PATCH", "/users/"+m.ID.String(), `{"groups":["readers"]}`)
 	for _, tc := range []struct {
-		who                   *account.User // nil = anonymous
+		who                   *account.User // nil for an anonymous request
 		action, resource      string
 		rule, reason, address string
 	}{
@@ -277,7 +285,7 @@ func TestExplain(t *testing.T) {
 		}
 		methods := map[string]string{"s3:GetObject": "GET", "s3:PutObject": "PUT", "s3:ListAllMyBuckets": "GET"}
 		if tc.address != "" {
-			continue // the test cannot come from there
+			continue // the test cannot send a real request from that address
 		}
 		got := s.do(ask{method: methods[tc.action], target: "/" + strings.TrimPrefix(tc.resource, "arn:aws:s3:::"),
 			who: tc.who, anonymous: tc.who == nil})
@@ -289,7 +297,8 @@ func TestExplain(t *testing.T) {
 	manage[problem](s, 404, "GET", "/explain?user="+s.bob.ID.String()+"&action=s3:GetObject&resource=none/a", "")
 }
 
-// TestRightsReachOtherGateways changes rights through one gateway, and waits for another.
+// TestRightsReachOtherGateways changes a group's policy as another gateway would. This gateway must
+// apply the new policy within account.MaxTTL.
 func TestRightsReachOtherGateways(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
@@ -302,7 +311,8 @@ func TestRightsReachOtherGateways(t *testing.T) {
 	s.want(200, "", get)
 	other, err := testgateway.Accounts(s.topology, nil)
 	must.Succeed(t, err)
-	_, err = other.PutGroup(t.Context(), "readers", 1, // joining has stored the group again
+	// The group's epoch is 2, because the group was stored again when the user joined it.
+	_, err = other.PutGroup(t.Context(), "readers", 1,
 		[]byte(`{"Statement":[{"Effect":"Allow","Action":"s3:PutObject","Resource":"*"}]}`))
 	if err == nil {
 		t.Error("the group has an old epoch")
@@ -311,9 +321,11 @@ func TestRightsReachOtherGateways(t *testing.T) {
 		[]byte(`{"Statement":[{"Effect":"Allow","Action":"s3:PutObject","Resource":"*"}]}`))
 	must.Succeed(t, err)
 	for changed := time.Now(); ; time.Sleep(50 * time.Millisecond) {
-		if asked := time.Now(); s.do(get).status != 200 {
+		asked := time.Now()
+		if s.do(get).status != 200 {
 			break
-		} else if asked.Sub(changed) > account.MaxTTL {
+		}
+		if asked.Sub(changed) > account.MaxTTL {
 			t.Fatal("the gateway still has the old policy")
 		}
 	}

@@ -21,8 +21,8 @@ import (
 	"ostor/migrate"
 )
 
-// foreignStore is a store of another kind, with the bucket "box". It has no listing of versions,
-// and pages of two objects.
+// foreignStore is a fake of another vendor's S3 store, with the bucket "box". It cannot list
+// versions, and its listings have two objects on each page.
 type foreignStore struct {
 	mu      sync.Mutex
 	objects []*foreignObject // in the order of the listing
@@ -32,20 +32,21 @@ type foreignStore struct {
 
 type foreignObject struct {
 	key, etag string
-	listed    *string // the ETag in listings, if it is another one
+	listed    *string // if set, listings show this ETag instead of etag
 	body      []byte
-	parts     map[int]int // sizes by number
+	parts     map[int]int // the size of each part, by its number
 	header    http.Header
 }
 
 var foreignTime = time.Date(2020, 2, 3, 4, 5, 6, 0, time.UTC)
 
-// foreignPut returns an object that was written at once.
+// foreignPut returns an object as a single PUT creates it.
 func foreignPut(key string, body []byte) *foreignObject {
 	return &foreignObject{key: key, body: body, etag: fmt.Sprintf("%x", md5.Sum(body)), header: http.Header{}}
 }
 
-// foreignUpload returns an object with parts from the beginning of data.
+// foreignUpload returns an object as a multipart upload creates it. parts has the size of each part
+// by its number, and the bytes come from the start of data.
 func foreignUpload(key string, data []byte, parts map[int]int) *foreignObject {
 	var sums []byte
 	at := 0
@@ -74,11 +75,13 @@ func (f *foreignStore) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	q := r.URL.Query()
 	key, isObject := strings.CutPrefix(r.URL.Path, "/box/")
 	i := slices.IndexFunc(objects, func(o *foreignObject) bool { return o.key == key })
+	isSubresource := q.Has("versions") || q.Has("tagging") || q.Has("acl")
+	isBucketSetting := !isObject && !q.Has("max-keys")
 	switch {
 	case r.URL.Path == "/":
 		fmt.Fprint(w, "<ListAllMyBucketsResult><Buckets><Bucket><Name>box</Name></Bucket></Buckets>"+
 			"</ListAllMyBucketsResult>")
-	case q.Has("versions") || q.Has("tagging") || q.Has("acl") || !isObject && !q.Has("max-keys"):
+	case isSubresource || isBucketSetting:
 		refuseWith(w, http.StatusNotImplemented, "NotImplemented")
 	case !isObject:
 		listForeign(w, q, objects)
@@ -89,6 +92,7 @@ func (f *foreignStore) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
+// refuseWith sends an S3 error. It returns true, so that a quirk can return its result.
 func refuseWith(w http.ResponseWriter, status int, code string) bool {
 	w.WriteHeader(status)
 	fmt.Fprintf(w, "<Error><Code>%s</Code></Error>", code)
@@ -147,7 +151,8 @@ func (o *foreignObject) serve(w http.ResponseWriter, r *http.Request) {
 	http.ServeContent(w, r, "", foreignTime, bytes.NewReader(o.body))
 }
 
-// without removes a parameter from a request, as a store that does not know it.
+// without removes a parameter from a request, to act like a store that ignores the parameter. It
+// returns false, so that a quirk can return its result.
 func without(r *http.Request, name string) bool {
 	q := r.URL.Query()
 	q.Del(name)
@@ -159,7 +164,7 @@ func without(r *http.Request, name string) bool {
 type foreignMigration struct {
 	*site
 	from     *migrate.Store
-	target   string // "" = the site itself
+	target   string // the URL to copy to; "" means the site's gateway
 	findings string
 }
 
@@ -193,16 +198,16 @@ func (m *foreignMigration) has(o *foreignObject) answer {
 	m.t.Helper()
 	got := m.do(ask{method: "GET", target: "/box/" + url.PathEscape(o.key), who: &m.root,
 		header: []string{"X-Amz-Checksum-Mode: ENABLED", "Accept-Encoding: identity"}})
-	if got.body != string(o.body) || got.header.Get("ETag") != `"`+o.etag+`"` ||
-		got.header.Get("Last-Modified") != foreignTime.Format(http.TimeFormat) ||
-		got.header.Get("Content-Type") != "text/x-foreign" {
+	sameContent := got.body == string(o.body) && got.header.Get("ETag") == `"`+o.etag+`"`
+	sameTime := got.header.Get("Last-Modified") == foreignTime.Format(http.TimeFormat)
+	if !sameContent || !sameTime || got.header.Get("Content-Type") != "text/x-foreign" {
 		m.t.Errorf("the copy of %q: %d, %d bytes, %v\n%s", o.key, got.status, len(got.body), got.header, m.findings)
 	}
 	return got
 }
 
 // copies checks that a run copies the objects, and that a second one has nothing to do. It returns
-// the findings of the first.
+// the findings of the first run.
 func (m *foreignMigration) copies(objects ...*foreignObject) string {
 	m.t.Helper()
 	n := int64(len(objects))

@@ -28,7 +28,8 @@ func (m *foreignMigration) follow() (last migrate.Report) {
 	return last
 }
 
-// TestMigrateFailsForLosses: what the copy would lack is an error, also in each later run.
+// TestMigrateFailsForLosses checks that an object counts as failed if its copy would lack
+// something, such as its tags or the right bytes.
 func TestMigrateFailsForLosses(t *testing.T) {
 	t.Parallel()
 	to := newSite(t, 1, 1)
@@ -71,7 +72,8 @@ func TestMigrateFailsForLosses(t *testing.T) {
 	}
 }
 
-// TestMigrateOddNames copies keys that are no clean paths, and version ids of further stores.
+// TestMigrateOddNames copies keys that are not clean paths, and version ids in the formats of other
+// vendors' stores.
 func TestMigrateOddNames(t *testing.T) {
 	t.Parallel()
 	var objects []*foreignObject
@@ -84,7 +86,7 @@ func TestMigrateOddNames(t *testing.T) {
 		t.Errorf("the findings are %q", found)
 	}
 
-	// The source lists ids, but denies that it has versioning.
+	// The source lists version ids, but does not report that the bucket has versioning.
 	ids := []string{"Jx0+q7/Lm2VtA9cEr4uZkw==", "2020-02-03T04:05:06.1234567Z", "1580702706000"}
 	o := foreignPut("versions", []byte("x"))
 	m = newForeignMigration(t, m.site, &foreignStore{objects: []*foreignObject{o},
@@ -112,8 +114,8 @@ func TestMigrateOddNames(t *testing.T) {
 	}
 }
 
-// TestMigrateFollowsHiddenVersions: the source stops to list versions that are copied already. They
-// stay, and new ones are added.
+// TestMigrateFollowsHiddenVersions follows a source that refuses to list versions, after some were
+// copied. The copied versions must stay, and new ones must be added.
 func TestMigrateFollowsHiddenVersions(t *testing.T) {
 	t.Parallel()
 	to := newSite(t, 1, 1)
@@ -130,13 +132,15 @@ func TestMigrateFollowsHiddenVersions(t *testing.T) {
 		switch q := r.URL.Query(); {
 		case q.Has("versioning"):
 			fmt.Fprint(w, versioningXML("Enabled"))
-		case q.Has("lifecycle") && passes.Add(1) == 1: // the first copy has ended
+			// The first request for the lifecycle rules shows that the first copy has ended.
+		case q.Has("lifecycle") && passes.Add(1) == 1:
 			f.set(o)
 			return false
 		case q.Has("versions"), q.Get("versionId") == minioID2:
 			refuseWith(w, 403, "AccessDenied")
 		case q.Get("versionId") == "null":
-		case r.URL.Path == "/box/deleted": // Ceph answers so also when the request names the marker
+			// Ceph answers with this 404 even if the request names the delete marker's version.
+		case r.URL.Path == "/box/deleted":
 			w.Header().Set("X-Amz-Delete-Marker", "true")
 			w.WriteHeader(404)
 		default:
@@ -146,7 +150,8 @@ func TestMigrateFollowsHiddenVersions(t *testing.T) {
 	}
 	m := newForeignMigration(t, to, f)
 	m.follow()
-	if got, want := to.versionsOf("box", ""), []string{minioID, "null", amazonID, minioID2}; !slices.Equal(got, want) {
+	want := []string{minioID, "null", amazonID, minioID2}
+	if got := to.versionsOf("box", ""); !slices.Equal(got, want) {
 		t.Errorf("the versions are %q, want %q\n%s", got, want, m.findings)
 	}
 }

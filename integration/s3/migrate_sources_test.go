@@ -25,7 +25,8 @@ import (
 
 type quirk = func(w http.ResponseWriter, r *http.Request) bool
 
-// unsortedObjects are in the order of SeaweedFS, which walks folders.
+// unsortedObjects returns objects in the order in which SeaweedFS lists them. It walks folders, so
+// the keys are not sorted by their bytes.
 func unsortedObjects() (all []*foreignObject) {
 	for _, key := range []string{"a/1", "a/2", "a/3", "a b+%20", "a.txt", "dir/"} {
 		all = append(all, foreignPut(key, []byte(strings.TrimSuffix(key, "dir/"))))
@@ -33,7 +34,8 @@ func unsortedObjects() (all []*foreignObject) {
 	return all
 }
 
-// empty deletes the bucket of a migration, so that the next one can use the site.
+// empty deletes the copies of some objects from the target, so that the next migration can use the
+// same site.
 func (m *foreignMigration) empty(objects []*foreignObject) {
 	m.t.Helper()
 	for _, o := range objects {
@@ -42,7 +44,8 @@ func (m *foreignMigration) empty(objects []*foreignObject) {
 	}
 }
 
-// TestMigrateWithoutVersions copies from stores that have only some of the listings.
+// TestMigrateWithoutVersions copies from stores that support only some of S3's listing operations
+// and parameters.
 func TestMigrateWithoutVersions(t *testing.T) {
 	t.Parallel()
 	to := newSite(t, 1, 1)
@@ -89,8 +92,8 @@ func TestMigrateWithoutVersions(t *testing.T) {
 	}
 }
 
-// TestMigrateResumesAndFollowsObjects continues after a key of an unsorted listing, and then
-// follows the changes.
+// TestMigrateResumesAndFollowsObjects resumes a migration after a key in an unsorted listing, and
+// then follows the source's changes.
 func TestMigrateResumesAndFollowsObjects(t *testing.T) {
 	t.Parallel()
 	objects := unsortedObjects()
@@ -114,7 +117,9 @@ func TestMigrateResumesAndFollowsObjects(t *testing.T) {
 	changed := foreignPut("a.txt", []byte("changed"))
 	failed := false
 	run = m.migration()
-	run.Found = func(migrate.Finding) { // a listing that fails is not an empty one
+	// When the listing fails, the migration must not take the source for empty and delete its
+	// copies.
+	run.Found = func(migrate.Finding) {
 		if broken.Swap(false) {
 			failed = true
 			m.has(objects[0])
@@ -129,7 +134,8 @@ func TestMigrateResumesAndFollowsObjects(t *testing.T) {
 	m.want(404, "NoSuchKey", ask{method: "GET", target: "/box/a/1", who: &m.root})
 }
 
-// TestMigrateHiddenVersions: a bucket with versions that cannot be listed is never complete.
+// TestMigrateHiddenVersions checks that every run reports a difference for a bucket whose versions
+// the source refuses to list.
 func TestMigrateHiddenVersions(t *testing.T) {
 	t.Parallel()
 	o := foreignPut("key", []byte("newest"))
@@ -141,7 +147,8 @@ func TestMigrateHiddenVersions(t *testing.T) {
 				return true
 			}
 			q := r.URL.Query()
-			return (q.Has("versions") || q.Has("versionId")) && refuseWith(w, 403, "AccessDenied")
+			isAboutVersions := q.Has("versions") || q.Has("versionId")
+			return isAboutVersions && refuseWith(w, 403, "AccessDenied")
 		}})
 	for _, copied := range []int64{1, 0} {
 		r := m.run(true)
@@ -154,7 +161,7 @@ func TestMigrateHiddenVersions(t *testing.T) {
 	}
 }
 
-// TestMigrateOddETags copies small objects whose ETags or replies are not what Amazon S3 has.
+// TestMigrateOddETags copies small objects whose ETags or replies differ from those of Amazon S3.
 func TestMigrateOddETags(t *testing.T) {
 	t.Parallel()
 	odd := func(key, etag, body string) *foreignObject {
@@ -171,7 +178,8 @@ func TestMigrateOddETags(t *testing.T) {
 		foreignUpload("small parts", []byte("abcdefg"), map[int]int{1: 3, 2: 4}), odd("too many", hex+"-20000", "x"),
 		foreignPut("wrongly listed", []byte("x")), foreignPut("xlisted without ETag", []byte("x")),
 	}
-	objects[9].listed, objects[10].listed = &hex, new(string)
+	objects[9].listed = &hex
+	objects[10].listed = new(string)
 	objects[6].header.Set("X-Amz-Checksum-Sha256", base64.StdEncoding.EncodeToString(sum[:]))
 	objects[0].header.Set("X-Amz-Tagging-Count", "1")
 	m := newForeignMigration(t, newSite(t, 1, 1), &foreignStore{objects: objects,
@@ -179,7 +187,7 @@ func TestMigrateOddETags(t *testing.T) {
 			if r.URL.Path != "/box/packed" || strings.Contains(r.Header.Get("Accept-Encoding"), "br") {
 				return false
 			}
-			w.(http.Flusher).Flush() // so the reply has no length
+			w.(http.Flusher).Flush() // an early flush keeps Content-Length out of the reply
 			fmt.Fprint(w, "unpacked on the way")
 			return true
 		}})
@@ -192,7 +200,8 @@ func TestMigrateOddETags(t *testing.T) {
 	if got := m.has(objects[6]).header; got.Get("X-Amz-Checksum-Sha256") == "" {
 		t.Errorf("the checksum is lost: %v", got)
 	}
-	// An ETag that is no MD5 cannot be the ETag of a part.
+	// A part that is copied from an object with a foreign ETag must get the MD5 of its bytes as its
+	// ETag.
 	at := "/box/joined?uploadId=" + m.want(200, "", ask{method: "POST", target: "/box/joined?uploads",
 		who: &m.root}).between("UploadId")
 	m.want(200, "", ask{method: "PUT", target: at + "&partNumber=1", who: &m.root,
@@ -200,7 +209,8 @@ func TestMigrateOddETags(t *testing.T) {
 	m.want(200, "", ask{method: "POST", target: at, who: &m.root, body: completeXML(strings.Trim(etagOf("x"), `"`))})
 }
 
-// TestMigrateRandomETags: a bucket full of ETags that only look like MD5s gets a few findings.
+// TestMigrateRandomETags copies many objects whose ETags only look like MD5 sums. The migration
+// must list only the first few of them as findings.
 func TestMigrateRandomETags(t *testing.T) {
 	t.Parallel()
 	var objects []*foreignObject
@@ -215,7 +225,8 @@ func TestMigrateRandomETags(t *testing.T) {
 	}
 }
 
-// TestMigrateDamagedAtRest: the source sends the same wrong bytes each time.
+// TestMigrateDamagedAtRest copies an object whose bytes never match its ETag. The copy must fail,
+// unless AnyETag is set.
 func TestMigrateDamagedAtRest(t *testing.T) {
 	t.Parallel()
 	o := foreignPut("key", []byte("wrong"))
@@ -232,7 +243,8 @@ func TestMigrateDamagedAtRest(t *testing.T) {
 	m.has(o)
 }
 
-// TestMigrateRanges copies objects with several parts from stores that do not show them well.
+// TestMigrateRanges copies multipart objects from stores that ignore or refuse requests for parts
+// and ranges.
 func TestMigrateRanges(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "moves large objects")
@@ -252,7 +264,8 @@ func TestMigrateRanges(t *testing.T) {
 
 	to := newSite(t, 1, 1)
 	narrow := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.ContentLength > part { // as an object above 5 GiB
+		// Refuse a PUT of more than one part's size, as S3 refuses a PUT of more than 5 GiB.
+		if r.ContentLength > part {
 			_, _ = io.Copy(io.Discard, r.Body)
 			refuseWith(w, 400, "EntityTooLarge")
 			return
@@ -295,7 +308,9 @@ func TestMigrateRanges(t *testing.T) {
 		if tc.object == single {
 			m.target = narrow.URL
 		}
-		if found := m.copies(tc.object); !strings.Contains(found, tc.finding) || tc.finding == "" && found != "" {
+		found := m.copies(tc.object)
+		unexpected := tc.finding == "" && found != ""
+		if unexpected || !strings.Contains(found, tc.finding) {
 			t.Errorf("%s: the findings are %q", tc.name, found)
 		}
 		switch tc.object {

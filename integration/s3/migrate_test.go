@@ -21,7 +21,8 @@ import (
 	"ostor/migrate"
 )
 
-// store returns the site for a migration, at another URL if one is given.
+// store returns the site as the source or target of a migration. If at is not empty, it replaces
+// the gateway's URL.
 func (s *site) store(at string) *migrate.Store {
 	s.t.Helper()
 	if at == "" {
@@ -35,7 +36,8 @@ func (s *site) store(at string) *migrate.Store {
 	return st
 }
 
-// likeMinIO fills a site with what a MinIO server can hold.
+// likeMinIO fills a site with the kinds of buckets, objects and versions that a MinIO server can
+// have.
 func (s *site) likeMinIO() {
 	s.t.Helper()
 	root := func(status int, method, target, body string, header ...string) answer {
@@ -96,9 +98,10 @@ func (s *site) everything(bucket string) (all []string) {
 		for _, m := range regexp.MustCompile(`<Version><Key>([^<]*)</Key><VersionId>([^<]*)<`).
 			FindAllStringSubmatch(got.body, -1) {
 			if bucket == "plain" && !strings.HasSuffix(m[1], "7") {
-				continue // a part of them is enough
+				continue // reading a tenth of the objects is enough
 			}
-			// It is 404 when somebody has just deleted the version.
+			// This request may get 404, because the version may have been deleted since the
+			// listing.
 			h := s.do(ask{method: "GET", who: &s.root, header: []string{"X-Amz-Checksum-Mode: ENABLED"},
 				target: "/" + bucket + "/" + url.PathEscape(m[1]) + "?versionId=" + m[2]})
 			for _, name := range []string{"Date", "X-Amz-Request-Id", "X-Amz-Id-2", "X-Amz-Req-Time-Micros",
@@ -115,6 +118,7 @@ func (s *site) everything(bucket string) (all []string) {
 	}
 }
 
+// same checks that the buckets look the same to clients here as on the site from.
 func (s *site) same(from *site, buckets ...string) {
 	s.t.Helper()
 	for _, b := range buckets {
@@ -132,7 +136,8 @@ func (s *site) same(from *site, buckets ...string) {
 func TestMigrate(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "moves large objects")
-	from, to := newSite(t, 1, 1), newSite(t, 2, 1)
+	from := newSite(t, 1, 1)
+	to := newSite(t, 2, 1)
 	from.likeMinIO()
 	ctx, kill := context.WithCancel(t.Context())
 	defer kill()
@@ -145,7 +150,8 @@ func TestMigrate(t *testing.T) {
 	}))
 	t.Cleanup(middle.Close)
 
-	// A customer cannot import, and the copy does not begin.
+	// A customer may not import, so a migration with a customer's keys fails before it copies an
+	// object.
 	k := to.alice.Keys[0]
 	customer, err := migrate.NewStore(to.gateway.URL, "", func(context.Context) (migrate.Keys, error) {
 		return migrate.Keys{AccessKey: k.AccessKey, SecretKey: k.Secret}, nil
@@ -167,7 +173,7 @@ func TestMigrate(t *testing.T) {
 	if _, err := killed.Run(ctx); err == nil {
 		t.Fatal("the first run was not stopped")
 	}
-	// A kill can also leave an upload at the target. The next run ends it.
+	// A killed run can also leave a multipart upload at the target. The next run must abort it.
 	to.want(200, "", ask{method: "POST", target: "/plain/n/0001?uploads", who: &to.root})
 	text, err := os.ReadFile(killed.State)
 	must.Succeed(t, err)
@@ -178,8 +184,9 @@ func TestMigrate(t *testing.T) {
 	again.State = killed.State
 	again.ReadBack = true
 	r, err := again.Run(t.Context())
-	if err != nil || r.Different+r.Failed+r.Newer+r.Findings > 0 || r.Versions != 1108 || r.Copied == 0 ||
-		r.Copied > 900 {
+	problems := r.Different + r.Failed + r.Newer + r.Findings
+	resumed := r.Copied > 0 && r.Copied <= 900
+	if err != nil || problems > 0 || r.Versions != 1108 || !resumed {
 		t.Errorf("the second run: %+v, %v, %v", r, err, findings)
 	}
 	uploads := to.want(200, "", ask{method: "GET", target: "/plain?uploads", who: &to.root})
@@ -208,7 +215,7 @@ func TestMigrate(t *testing.T) {
 	to.want(200, "", ask{method: "GET", target: "/public/key", anonymous: true})
 	to.want(403, "AccessDenied", ask{method: "GET", target: "/public/to-bob", anonymous: true})
 
-	// Nothing is copied twice. A damaged copy is found.
+	// Another run copies nothing again. A comparison finds a version that is missing at the target.
 	if r, err := m("").Run(t.Context()); err != nil || r.Copied+r.Different > 0 {
 		t.Errorf("another run: %+v, %v", r, err)
 	}
@@ -232,7 +239,8 @@ func TestMigrate(t *testing.T) {
 // TestMigrateFollows changes the source while the migration follows it.
 func TestMigrateFollows(t *testing.T) {
 	t.Parallel()
-	from, to := newSite(t, 1, 1), newSite(t, 1, 1)
+	from := newSite(t, 1, 1)
+	to := newSite(t, 1, 1)
 	put := func(s *site, status int, method, target, body string) {
 		t.Helper()
 		s.want(status, "", ask{method: method, target: target, body: body, who: &s.root})
@@ -285,10 +293,13 @@ func TestMigrateFollows(t *testing.T) {
 	if got := to.versionsOf("box", "a"); !slices.Equal(got, from.versionsOf("box", "a")) || len(got) != 2 {
 		t.Errorf("the copy has the versions %q", got)
 	}
+
+	// The migration deletes only its own copies, so an object that a client writes to the target
+	// stays.
 	put(to, 200, "PUT", "/plain/here", "x")
 	ctx, stop = context.WithCancel(t.Context())
 	defer stop()
 	following.Synced = func(migrate.Pass) { stop() }
 	must.Succeed(t, m.Follow(ctx, following))
-	put(to, 200, "GET", "/plain/here", "") // only copies are deleted
+	put(to, 200, "GET", "/plain/here", "")
 }

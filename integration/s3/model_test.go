@@ -16,8 +16,8 @@ import (
 	"ostor/gateway"
 )
 
-// leftOut are the members of Amazon's replies that no reply here has. A member is named by its
-// operation and its path in the types of the SDK.
+// leftOut lists the members of Amazon's replies that ostor never sends. Each pattern matches a
+// member's operation and its path in the types of the SDK.
 var leftOut = []struct{ members, reason string }{
 	{`\.(Restore|RestoreStatus\..*|ArchiveStatus)$`, "no object is archived"},
 	{`\.ObjectLockEventHold|\.(Default)?EventHold`, "ostor has no event holds"},
@@ -37,8 +37,8 @@ var leftOut = []struct{ members, reason string }{
 
 // TestRepliesOfModel compares the replies with Amazon's current model, as the AWS SDK has it. It
 // uses each operation in several ways, and notes which members of its output the SDK has filled.
-// Each member must have been filled once, or be in leftOut. So a newer SDK shows what Amazon has
-// added.
+// Each member must have been filled at least once, or be in leftOut. After an update of the SDK,
+// the test therefore shows what Amazon has added.
 func TestRepliesOfModel(t *testing.T) {
 	t.Parallel()
 	s := newSiteWithoutGateway(t, serversOfSite(1, 1))
@@ -70,7 +70,10 @@ func TestRepliesOfModel(t *testing.T) {
 func supportedOutputs(t *testing.T) (outputs []reflect.Type) {
 	for _, sm := range newSite(t, 1, 1).samples() {
 		method, ok := reflect.TypeFor[*awss3.Client]().MethodByName(sm.op)
-		if ok && (sm.status < 300 || sm.op == "UpdateObjectEncryption") { // its sample has a plain object
+		// UpdateObjectEncryption can succeed. Its sample fails only because the object is not
+		// encrypted.
+		canSucceed := sm.status < 300 || sm.op == "UpdateObjectEncryption"
+		if ok && canSucceed {
 			outputs = append(outputs, method.Type.Out(0))
 		}
 	}
@@ -84,7 +87,7 @@ func operationOf(output reflect.Type) string {
 	return strings.TrimSuffix(output.Elem().Name(), "Output")
 }
 
-// membersOf returns the paths of all members that have no members themselves.
+// membersOf returns the paths of all leaf members of a type of the SDK.
 func membersOf(path string, t reflect.Type) (members []string) {
 	if t.Kind() == reflect.Pointer || t.Kind() == reflect.Slice {
 		return membersOf(path, t.Elem())
@@ -116,7 +119,7 @@ func memberTypes(t reflect.Type) map[string]reflect.Type {
 // filledMembers has the paths of the members that some reply had.
 type filledMembers map[string]bool
 
-// note is an option of the SDK that notes the output of each call.
+// note is an API option of the SDK. It records which members the output of each call has.
 func (f filledMembers) note(stack *middleware.Stack) error {
 	return stack.Initialize.Add(middleware.InitializeMiddlewareFunc("note members",
 		func(ctx context.Context, in middleware.InitializeInput, next middleware.InitializeHandler) (

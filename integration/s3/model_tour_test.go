@@ -22,14 +22,15 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// modelTour calls the operations of the SDK in the ways that make each member of a reply appear.
+// modelTour calls the operations of the SDK with enough different inputs that every member of a
+// reply appears at least once.
 type modelTour struct {
 	*site
 	owner, payer *awss3.Client // alice and bob
 }
 
 func newModelTour(s *site, option func(*middleware.Stack) error) *modelTour {
-	secure := httptest.NewTLSServer(s.gateway) // for SSE-C
+	secure := httptest.NewTLSServer(s.gateway) // SSE-C needs TLS
 	cleanup.Register(s.t, secure.Close)
 	client := func(u *account.User) *awss3.Client {
 		return s.aws(func(o *awss3.Options) {
@@ -46,8 +47,8 @@ func newModelTour(s *site, option func(*middleware.Stack) error) *modelTour {
 // members are values for the input of an operation, by the names of its fields.
 type members map[string]any
 
-// call calls an operation, and returns its output. Each of the members is set if the input has it,
-// and later ones replace earlier ones.
+// call calls an operation, and returns its output. It sets each given member that the operation's
+// input has, and ignores the others. A later value for a member replaces an earlier one.
 func (m *modelTour) call(client *awss3.Client, operation string, all ...members) reflect.Value {
 	m.t.Helper()
 	method := reflect.ValueOf(client).MethodByName(operation)
@@ -82,7 +83,7 @@ func setMember(field reflect.Value, value any) {
 	}
 }
 
-// each calls several operations as the owner.
+// each calls several operations as the owner. White space separates their names.
 func (m *modelTour) each(operations string, all ...members) {
 	m.t.Helper()
 	for operation := range strings.FieldsSeq(operations) {
@@ -90,7 +91,7 @@ func (m *modelTour) each(operations string, all ...members) {
 	}
 }
 
-// configure stores a document of the bucket "model".
+// configure stores a configuration document of the bucket "model", under the subresource in query.
 func (m *modelTour) configure(query, doc string, header ...string) {
 	m.t.Helper()
 	if got := m.do(ask{method: "PUT", target: "/model?" + query, body: doc, header: header}); got.status/100 != 2 {
@@ -112,7 +113,7 @@ func (m *modelTour) run() {
 	m.configurations()
 }
 
-// Parts of the documents.
+// These are pieces of the configuration documents that the tour stores.
 const (
 	modelTag     = "<Tag><Key>k</Key><Value>v</Value></Tag>"
 	modelAnd     = "<And><Prefix>p</Prefix>" + modelTag + "</And>"
@@ -123,7 +124,8 @@ const (
 
 var modelFilters = []string{"<Prefix>p</Prefix>", modelTag, modelAnd}
 
-// rules reads lifecycle and replication rules of each form. The last ones apply to all objects.
+// rules stores and reads lifecycle and replication rules of each form. The last rule of each kind
+// stays, and applies to the objects that the tour writes next.
 func (m *modelTour) rules() {
 	lifecycle := func(rules ...string) {
 		m.configure("lifecycle", "<LifecycleConfiguration><Rule>"+modelEnabled+
@@ -169,7 +171,8 @@ func (m *modelTour) rules() {
 	replication("<Prefix>a</Prefix>", "")
 }
 
-// objects writes and reads objects with each checksum and encryption, and as a payer.
+// objects writes and reads objects with each checksum and each kind of encryption, and as the payer
+// in a Requester Pays bucket.
 func (m *modelTour) objects() {
 	for _, algorithm := range types.ChecksumAlgorithm("").Values() {
 		m.each("PutObject", inModel, members{"Body": "c0ntent"})
@@ -219,8 +222,8 @@ func (m *modelTour) objects() {
 		{Key: aws.String("a/gone"), VersionId: aws.String("no version")}}}})
 }
 
-// writeAndRead makes an object in each way, and reads it. All requests get always, and those that
-// begin an object also get creating.
+// writeAndRead creates an object with a PUT, a copy and a multipart upload, and reads it. Every
+// request gets the members in always. The requests that start an object also get those in creating.
 func (m *modelTour) writeAndRead(client *awss3.Client, always, creating members) {
 	m.t.Helper()
 	call := func(operation string, more ...members) reflect.Value {
@@ -255,7 +258,9 @@ func (m *modelTour) writeAndRead(client *awss3.Client, always, creating members)
 	}
 	completion := members{"MultipartUpload": &types.CompletedMultipartUpload{Parts: []types.CompletedPart{part}}}
 	for name := range always {
-		if strings.HasPrefix(name, "Checksum") { // the checksum of the part is not that of the object
+		// Leave the checksums out of the completion: they describe the part, and not the whole
+		// object.
+		if strings.HasPrefix(name, "Checksum") {
 			completion[name] = (*string)(nil)
 		}
 	}
@@ -278,7 +283,7 @@ func (m *modelTour) listings() {
 	m.each("ListObjectVersions ListMultipartUploads", inModel, page, members{"KeyMarker": "l/2"})
 }
 
-// settings reads each setting of which a bucket has one.
+// settings stores and reads each setting that exists once for a bucket, such as its CORS rules.
 func (m *modelTour) settings() {
 	const everybody = `<Grantee xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance" xsi:type="Group">` +
 		"<URI>http://acs.amazonaws.com/groups/global/AllUsers</URI></Grantee>"
@@ -334,7 +339,8 @@ func (m *modelTour) settings() {
 	}
 }
 
-// configurations reads two pages of each kind of which a bucket has several.
+// configurations stores 101 of each kind of configuration that has an id, and reads both pages of
+// their list.
 func (m *modelTour) configurations() {
 	const to = "<Format>CSV</Format><Bucket>arn:aws:s3:::more</Bucket><Prefix>p</Prefix>"
 	encryptions := []string{"<SSE-S3/>", "<SSE-KMS><KeyId>" + modelKMSKey + "</KeyId></SSE-KMS>"}

@@ -19,7 +19,7 @@ func TestNewOwner(t *testing.T) {
 		header: []string{"X-Amz-Grant-Full-Control: id=" + s.carol.ID.String()}})
 	up := "/box/up?uploadId=" + s.want(200, "", ask{method: "POST", target: "/box/up?uploads"}).between("UploadId")
 	manage[admin.Bucket](s, 200, "PATCH", "/buckets/box", `{"owner":"`+s.bob.ID.String()+`"}`)
-	time.Sleep(2100 * time.Millisecond) // gateways may use the old record for a second
+	time.Sleep(2100 * time.Millisecond) // gateways may use their cached record for a second
 	for _, a := range []ask{
 		{method: "GET", target: up}, {method: "DELETE", target: up}, {method: "GET", target: "/box/old"},
 		{method: "GET", target: "/box"}, {method: "GET", target: "/box", who: &s.carol},
@@ -36,7 +36,8 @@ func TestNewOwner(t *testing.T) {
 	s.want(200, "", ask{method: "GET", target: "/box/new"})
 }
 
-// TestNewOwnerDuringUpload gives the bucket away during a long upload.
+// TestNewOwnerDuringUpload gives a bucket to another account during a slow upload. If the upload
+// succeeds, the object must belong to the new owner.
 func TestNewOwnerDuringUpload(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)

@@ -12,14 +12,14 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// TestWebhook writes objects and reads their events from a webhook. While that refuses them, they
-// must wait, and then come in their order.
+// TestWebhook writes objects, and receives their events at a webhook. While the webhook refuses
+// events, they must wait, and then arrive in order.
 func TestWebhook(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 2, 1)
-	var away atomic.Bool
+	var refusing atomic.Bool
 	type event struct {
-		Event     string // of a test
+		Event     string // set only in the test event
 		EventName string
 		S3        struct {
 			Object struct{ Key, ETag, Sequencer string }
@@ -31,7 +31,7 @@ func TestWebhook(t *testing.T) {
 			event
 			Records []event
 		}
-		if err := json.NewDecoder(r.Body).Decode(&doc); err != nil || away.Load() {
+		if err := json.NewDecoder(r.Body).Decode(&doc); err != nil || refusing.Load() {
 			w.WriteHeader(http.StatusServiceUnavailable)
 			return
 		}
@@ -63,14 +63,15 @@ func TestWebhook(t *testing.T) {
 	if e := next("ObjectCreated:Put", "a+b"); `"`+e.S3.Object.ETag+`"` != a.header.Get("ETag") {
 		t.Errorf("the event has the ETag %s", e.S3.Object.ETag)
 	}
-	s.want(204, "", ask{method: "DELETE", target: "/box/a%20b"}) // nobody has asked for this event
+	s.want(204, "", ask{method: "DELETE", target: "/box/a%20b"}) // the bucket's rule does not select this event
 
-	away.Store(true)
+	refusing.Store(true)
 	for range 3 {
 		s.want(200, "", ask{method: "PUT", target: "/box/k", body: "x"})
 	}
-	away.Store(false)
-	// Each write lets the gateway try again. Others would do so after a minute.
+	refusing.Store(false)
+	// Keep writing, because each write makes the gateway retry the delivery. Without a write, the
+	// retry would come only after a minute.
 	wrote := 3
 	for end := time.Now().Add(time.Minute); len(got) == 0 && time.Now().Before(end); wrote++ {
 		s.want(200, "", ask{method: "PUT", target: "/box/k", body: "x"})
