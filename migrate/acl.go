@@ -40,8 +40,8 @@ func (a *accessControl) canned() (name string, others bool) {
 	return name, others
 }
 
-// aclOf returns the canned ACL of a bucket or a version at the source. It reports grants that do
-// not fit.
+// aclOf returns the canned ACL of a bucket or a version at the source. It calls note if the ACL
+// cannot be read, or has grants that a canned ACL cannot express.
 func aclOf(ctx context.Context, from *Store, o *object, note func(Finding)) (string, error) {
 	q := url.Values{}
 	if o.key != "" {
@@ -71,7 +71,9 @@ func aclOf(ctx context.Context, from *Store, o *object, note func(Finding)) (str
 // prepareACL lets a bucket at the target have ACLs, as it has them at the source.
 func (m *Migration) prepareACL(ctx context.Context, bucket string) error {
 	block, err := m.From.get(ctx, bucket, blockName)
-	if err == nil { // ACLs that the source ignores must not count while the objects are copied
+	// Copy the public access block first. ACLs that the source ignores must not take effect at the
+	// target while the objects are copied.
+	if err == nil {
 		err = m.To.putFirst(ctx, bucket, blockName, forExisting(block))
 	}
 	if err != nil && !s3client.IsForbidden(err) {
@@ -81,13 +83,16 @@ func (m *Migration) prepareACL(ctx context.Context, bucket string) error {
 	if err != nil && !s3client.IsForbidden(err) {
 		return err
 	}
-	if doc == nil { // the bucket is older than this configuration
+	// A bucket that is older than ownership controls has none, and behaves like ObjectWriter.
+	if doc == nil {
 		doc = []byte("<OwnershipControls><Rule><ObjectOwnership>ObjectWriter</ObjectOwnership></Rule>" +
 			"</OwnershipControls>")
 	}
-	if err := m.To.put(ctx, bucket, "ownershipControls", doc); err != nil ||
-		strings.Contains(string(doc), "BucketOwnerEnforced") {
+	if err := m.To.put(ctx, bucket, "ownershipControls", doc); err != nil {
 		return err
+	}
+	if strings.Contains(string(doc), "BucketOwnerEnforced") { // this setting disables ACLs
+		return nil
 	}
 	name, err := aclOf(ctx, m.From, &object{bucket: bucket}, m.find)
 	if err != nil || name == "" {

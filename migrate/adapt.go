@@ -13,8 +13,9 @@ import (
 // adapt returns a configuration of another store in the form of Amazon S3, or nil if nothing of it
 // is left.
 //
-// It removes only what makes a rule do more, never a condition. So it does not touch elements that
-// it does not know: the target refuses them, and configure reports that.
+// It may remove actions from a rule, but never a condition, because the rule would then apply to
+// more objects. An unknown element could be a condition, so it stays: the target refuses the
+// document, and configure reports that.
 func adapt(name string, doc []byte) []byte {
 	var root element
 	if xml.Unmarshal(doc, &root) != nil {
@@ -32,14 +33,14 @@ func adapt(name string, doc []byte) []byte {
 		return nil
 	}
 	root.tidy()
-	adapted, _ := xml.Marshal(&root) // it has only texts
+	adapted, _ := xml.Marshal(&root) // a tree of strings always marshals
 	return adapted
 }
 
-// adaptLifecycle removes the actions that only MinIO has, which examine reports, and the rules that
-// have no other action.
+// adaptLifecycle removes the actions that only MinIO has, and then the rules that are left without
+// an action. examine reports these actions to the user.
 func adaptLifecycle(root *element) {
-	root.remove("ExpiryUpdatedAt") // when MinIO has stored the rules
+	root.remove("ExpiryUpdatedAt") // MinIO's timestamp of the rules
 	for _, rule := range root.Children {
 		removeUnset(rule)
 	}
@@ -65,26 +66,34 @@ func removeUnset(rule *element) {
 		})
 	}
 	rule.Children = slices.DeleteFunc(rule.Children, isUnset)
-	filter, prefix := rule.child("Filter"), rule.child("Prefix")
+	filter := rule.child("Filter")
+	prefix := rule.child("Prefix")
 	if filter == nil {
 		return
 	}
 	filter.Children = slices.DeleteFunc(filter.Children, isUnset)
-	switch own := filter.child("Prefix"); {
+
+	// The rule may have a Prefix beside its Filter. Drop an empty Prefix, and move any other into a
+	// Filter that has no condition.
+	inner := filter.child("Prefix")
+	hasOnlyEmptyPrefix := len(filter.Children) == 1 && inner != nil && inner.Text == ""
+	switch {
 	case prefix == nil:
 	case prefix.Text == "":
 		rule.remove("Prefix")
-	case len(filter.Children) == 0, len(filter.Children) == 1 && own != nil && own.Text == "":
+	case len(filter.Children) == 0, hasOnlyEmptyPrefix:
 		rule.remove("Prefix")
 		filter.Children = []*element{prefix}
 	}
+
+	// Unwrap an And that has a single condition.
 	if and := filter.child("And"); and != nil && len(filter.Children) == 1 && len(and.Children) == 1 {
 		filter.Children = and.Children
 	}
 }
 
-// fitRules returns the lifecycle rules of a drive without the moves to tiers, which are other
-// stores, and without the rules that ostor refuses. It returns nil if none is left.
+// fitRules returns the lifecycle configuration of a drive without transitions to MinIO's remote
+// tiers, and without the rules that ostor refuses. It returns nil if no rule is left.
 func (m *Migration) fitRules(bucket string, doc []byte) []byte {
 	var root element
 	if xml.Unmarshal(doc, &root) != nil {
@@ -95,7 +104,9 @@ func (m *Migration) fitRules(bucket string, doc []byte) []byte {
 			id := cmp.Or(rule.child("ID"), &element{}).Text
 			m.find(Finding{Bucket: bucket, What: "lifecycle", Reason: fmt.Sprintf("the rule %.80q %s", id, text)})
 		}
-		if current, old := rule.remove("Transition"), rule.remove("NoncurrentVersionTransition"); current || old {
+		movedCurrent := rule.remove("Transition")
+		movedNoncurrent := rule.remove("NoncurrentVersionTransition")
+		if movedCurrent || movedNoncurrent {
 			say("does not move objects to its tier")
 			if !hasAction(rule) {
 				return true
@@ -104,7 +115,7 @@ func (m *Migration) fitRules(bucket string, doc []byte) []byte {
 		if m.Check == nil {
 			return false
 		}
-		alone, _ := xml.Marshal(newElement(root.XMLName.Local, rule)) // it has only texts
+		alone, _ := xml.Marshal(newElement(root.XMLName.Local, rule)) // a tree of strings always marshals
 		err := m.Check(bucket, "lifecycle", alone)
 		if err != nil {
 			say("is left out: " + err.Error())
@@ -171,7 +182,7 @@ func (e *element) child(name string) *element {
 	return nil
 }
 
-// says reports whether a child has a text.
+// hasChildText reports whether a direct child has exactly this text, apart from white space.
 func (e *element) says(text string) bool {
 	return slices.ContainsFunc(e.Children, func(c *element) bool { return strings.TrimSpace(c.Text) == text })
 }
@@ -181,10 +192,13 @@ func (e *element) hasText() bool {
 	return strings.TrimSpace(e.Text) != "" || slices.ContainsFunc(e.Children, (*element).hasText)
 }
 
-// hasValue is hasText for conditions, in which a blank prefix or tag selects objects too.
+// hasValue is like hasText, but white space counts in a prefix or a tag, where it selects objects.
 func (e *element) hasValue() bool {
 	isCondition := slices.Contains([]string{"Prefix", "Key", "Value"}, e.XMLName.Local)
-	return isCondition && e.Text != "" || e.hasText() || slices.ContainsFunc(e.Children, (*element).hasValue)
+	if isCondition && e.Text != "" {
+		return true
+	}
+	return e.hasText() || slices.ContainsFunc(e.Children, (*element).hasValue)
 }
 
 // remove removes the children with a name, and reports whether there were any.

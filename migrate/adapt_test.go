@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-// TestAdaptLifecycle converts rules of Ceph and MinIO. No rule may lose a condition.
+// TestAdaptLifecycle checks the conversion of Ceph's and MinIO's lifecycle rules. No rule may lose
+// a condition.
 func TestAdaptLifecycle(t *testing.T) {
 	t.Parallel()
 	const (

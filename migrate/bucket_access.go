@@ -13,19 +13,21 @@ import (
 
 const blockName = "publicAccessBlock"
 
-// publicAccessBlock is the configuration of that name. Its root may have any name, as at Ceph 16.
+// publicAccessBlock has the four flags of a bucket's public access block. The root element may have
+// any name, because Ceph 16 uses its own.
 type publicAccessBlock struct {
 	BlockPublicAcls, BlockPublicPolicy      bool // refuse new grants to everybody
 	IgnorePublicAcls, RestrictPublicBuckets bool // disable existing grants
 }
 
 func readBlock(doc []byte) (b publicAccessBlock) {
-	_ = xml.Unmarshal(doc, &b) // the target has checked both documents
+	_ = xml.Unmarshal(doc, &b) // the target has accepted each document that is passed here
 	return b
 }
 
-// forExisting returns the part of a public access block that is about existing grants. It is set
-// before the grants are copied, and the rest after them, because the rest would refuse them.
+// forExisting returns a public access block with only the flags that disable existing grants. These
+// flags are set before the grants are copied. The other two flags are set afterwards, because they
+// would make the target refuse the grants.
 func forExisting(doc []byte) []byte {
 	var root element
 	doc = adapt(blockName, doc)
@@ -37,7 +39,7 @@ func forExisting(doc []byte) []byte {
 			e.Text = "false"
 		}
 	}
-	doc, _ = xml.Marshal(&root) // it has only texts
+	doc, _ = xml.Marshal(&root) // a tree of strings always marshals
 	return doc
 }
 
@@ -45,7 +47,7 @@ func forExisting(doc []byte) []byte {
 // to more people than the source, also not for a moment.
 func (m *Migration) configureAccess(ctx context.Context, bucket string) error {
 	block, blockErr := m.From.get(ctx, bucket, blockName)
-	unknown := s3client.IsForbidden(blockErr) // examine reports it
+	unknown := s3client.IsForbidden(blockErr) // examine reports that the block is unreadable
 	if blockErr == nil {
 		blockErr = m.To.putFirst(ctx, bucket, blockName, forExisting(block))
 	}
@@ -54,18 +56,22 @@ func (m *Migration) configureAccess(ctx context.Context, bucket string) error {
 			return err
 		}
 	}
-	if err := m.copyPolicy(ctx, bucket, blockErr == nil); err != nil || blockErr != nil || block == nil {
+	hasBlock := blockErr == nil
+	if err := m.copyPolicy(ctx, bucket, hasBlock); err != nil {
 		return err
+	}
+	if !hasBlock || block == nil {
+		return nil
 	}
 	return m.leftOut(bucket, blockName, m.To.completeBlock(ctx, bucket, block))
 }
 
-// copyPolicy copies the policy of a bucket. One that is public needs the block that may restrict
-// it.
+// copyPolicy copies the policy of a bucket. hasBlock is false if the bucket's public access block
+// could not be read or copied. A public policy is then left out, because the block may restrict it.
 func (m *Migration) copyPolicy(ctx context.Context, bucket string, hasBlock bool) error {
 	doc, err := m.From.get(ctx, bucket, "policy")
 	if s3client.IsForbidden(err) {
-		return nil // examine reports it
+		return nil // examine reports that the policy is unreadable
 	}
 	if err != nil {
 		return m.leftOut(bucket, "policy", err)
@@ -86,8 +92,9 @@ func (m *Migration) copyPolicy(ctx context.Context, bucket string, hasBlock bool
 
 var denies = regexp.MustCompile(`"Effect"\s*:\s*"Deny"`)
 
-// translatePolicy returns the policy of a bucket as it is, unless the source is a MinIO and the
-// policy would allow more here. It returns nil if nothing is left of it.
+// translatePolicy returns the bucket policy for the target. It changes the policy only if the
+// source is a MinIO and the same text would allow more in ostor. It returns nil if no statement is
+// left.
 func (m *Migration) translatePolicy(ctx context.Context, bucket string, doc []byte) ([]byte, error) {
 	translation, notes := miniopolicy.ConvertBucket(doc, bucket)
 	hasDeny := denies.Match(doc)
@@ -108,8 +115,9 @@ func (m *Migration) translatePolicy(ctx context.Context, bucket string, doc []by
 	return translation, nil
 }
 
-// isMinIO reports whether the store is a MinIO, to a key that may read the policy of a bucket. A
-// proxy may replace the header Server, but not MinIO's ACL, whose grantee has neither id nor URI.
+// isMinIO reports whether the store is a MinIO. The caller's key must have the right to read the
+// bucket's policy. A proxy may replace the header Server, so isMinIO checks the bucket's ACL
+// instead: MinIO's only grantee has neither an id nor a URI.
 func (s *Store) isMinIO(ctx context.Context, bucket string) (bool, error) {
 	if s.drive != nil {
 		return true, nil
@@ -128,8 +136,8 @@ func (s *Store) isMinIO(ctx context.Context, bucket string) (bool, error) {
 	return g.Type == "CanonicalUser" && g.ID+g.URI+g.EmailAddress == "", nil
 }
 
-// completeBlock sets the whole block of the source, if the bucket has its part for existing grants.
-// Any other block is the choice of the target's administrator.
+// completeBlock sets the source's whole public access block, if the bucket has exactly the part
+// that forExisting returns. Any other block was chosen by the target's administrator, and stays.
 func (s *Store) completeBlock(ctx context.Context, bucket string, block []byte) error {
 	doc, err := s.get(ctx, bucket, blockName)
 	if err != nil {

@@ -15,18 +15,20 @@ import (
 	"ostor/internal/text/escape"
 )
 
-// BucketNames returns the buckets to copy: Buckets, or else all that the source lists. A store
-// lists only the buckets of the key's user, so BucketNames asks for each other one in Buckets.
+// BucketNames returns the buckets to copy: m.Buckets, or else all that the source lists. A store
+// lists only the buckets that the key's user owns, so BucketNames checks each unlisted bucket of
+// m.Buckets with a request of its own.
 func (m *Migration) BucketNames(ctx context.Context) ([]string, error) {
 	if m.From.drive != nil {
 		return m.driveBuckets()
 	}
 	listed, err := m.From.buckets(ctx)
+	refused := codeOf(err) != "" // a refusal is harmless if the buckets are named
 	switch {
 	case s3client.IsForbidden(err) && len(m.Buckets) == 0:
 		return nil, fmt.Errorf("list the buckets of %s: %w; a key that may not list them needs --bucket NAME",
 			m.From, err)
-	case err != nil && (len(m.Buckets) == 0 || codeOf(err) == ""):
+	case err != nil && (len(m.Buckets) == 0 || !refused):
 		return nil, fmt.Errorf("list the buckets of %s: %w", m.From, err)
 	case len(m.Buckets) == 0:
 		return listed, nil
@@ -67,18 +69,21 @@ func (s *Store) checkReadable(ctx context.Context, bucket string) error {
 
 // bucketPage is the reply to ListBuckets.
 type bucketPage struct {
-	XMLName           xml.Name
-	Names             []string `xml:"Buckets>Bucket>Name"`
-	ContinuationToken string   // at Amazon S3: of the next page; at others it may repeat the request
+	XMLName xml.Name
+	Names   []string `xml:"Buckets>Bucket>Name"`
 
-	// Of stores that had pages before Amazon S3.
+	// At Amazon S3, ContinuationToken leads to the next page. Other stores may just echo the token
+	// of the request.
+	ContinuationToken string
+
+	// These fields come from stores that paged their bucket lists before Amazon S3 did.
 	IsTruncated           *bool
 	NextContinuationToken string
 	NextMarker            string
 }
 
-// maxBuckets is the largest page of Amazon S3. It refuses requests without a size from accounts
-// that may have more buckets.
+// maxBuckets is the largest page size of ListBuckets at Amazon S3. Amazon refuses a request without
+// a page size if the account's quota allows more buckets than this.
 const maxBuckets = "10000"
 
 // buckets returns the buckets of the key's user.
@@ -104,8 +109,12 @@ func (s *Store) buckets(ctx context.Context) ([]string, error) {
 		all = append(all, page.Names...)
 		token := cmp.Or(page.NextContinuationToken, page.ContinuationToken)
 		next := cmp.Or(token, page.NextMarker)
+		isLast := token == ""
+		if page.IsTruncated != nil {
+			isLast = !*page.IsTruncated && tried[token]
+		}
 		switch {
-		case page.IsTruncated == nil && token == "", page.IsTruncated != nil && !*page.IsTruncated && tried[token]:
+		case isLast:
 			return distinct(all), nil
 		case tried[next]:
 			return nil, fault.New(fault.Corrupt, "it says that there are more than %d buckets, but gives no marker "+

@@ -28,8 +28,8 @@ type Finding struct {
 // NotCopied is the What of a Finding about objects that the target lacks.
 const NotCopied = "not copied"
 
-// LeftBehind is the What of a Finding about a file, a setting or an entry of metadata that only the
-// drive has. Outside of buckets, Bucket has its path.
+// LeftBehind is the What of a Finding about a file, a setting or an entry of metadata that stays on
+// the drive and is not copied. For a file outside of all buckets, Finding.Bucket has its path.
 const LeftBehind = "left behind"
 
 // String returns one line that is safe to print.
@@ -47,8 +47,9 @@ func (f Finding) String() string {
 	return escape.Line(at + ": " + f.What + ": " + f.Reason)
 }
 
-// configurations of buckets are copied after the objects. Otherwise a lifecycle rule could delete
-// objects while others are being copied. configureAccess copies the policy and its guard.
+// configurations names the bucket configurations that are copied after the objects. If they came
+// first, a lifecycle rule could delete objects during the copy. The policy and the public access
+// block are not in this list, because configureAccess copies them.
 var configurations = []string{"tagging", "cors", "encryption", "ownershipControls", "website", "notification",
 	"requestPayment", "lifecycle"}
 
@@ -63,7 +64,9 @@ func (s *Store) get(ctx context.Context, bucket, name string) ([]byte, error) {
 	}
 	_, text, err := s.send(ctx, request{method: http.MethodGet, bucket: bucket, query: url.Values{name: {""}}}, nil,
 		nil)
-	if saysNone(err) || err == nil && s3client.RootOf(text) == "ListBucketResult" { // or it ignores the parameter
+	// A store that does not know the parameter may ignore it, and list the bucket.
+	ignoresParameter := err == nil && s3client.RootOf(text) == "ListBucketResult"
+	if saysNone(err) || ignoresParameter {
 		return nil, nil
 	}
 	if err != nil || isEmpty(name, text) {
@@ -77,23 +80,28 @@ func (s *Store) get(ctx context.Context, bucket, name string) ([]byte, error) {
 func saysNone(err error) bool {
 	switch codeOf(err) {
 	case "NoSuchBucket", "ExpiredToken", "InvalidToken", "TokenRefreshRequired", "AuthorizationHeaderMalformed":
-		return false // these are about the request, whatever it asks for
+		return false // these codes say nothing about the configuration
 	}
 	return s3client.CauseOf(err) == s3client.Other && s3client.HasStatus(err, http.StatusNotFound,
 		http.StatusBadRequest, http.StatusMethodNotAllowed, http.StatusNotImplemented)
 }
 
+// put sets a configuration of a bucket.
 func (s *Store) put(ctx context.Context, bucket, name string, doc []byte) error {
 	h := http.Header{}
 	if name == "policy" {
 		h.Set("Content-Type", "application/json")
 	}
-	if name == "notification" && s.local { // a new store has no targets, and the import is not repeated
+	// A new store has no event targets yet. The import runs only once, so the configuration must be
+	// accepted without them.
+	if name == "notification" && s.local {
 		h.Set("X-Amz-Skip-Destination-Validation", "true")
 	}
 	q := request{method: http.MethodPut, bucket: bucket, query: url.Values{name: {""}}, header: h}
 	_, _, err := s.send(ctx, q, doc, nil)
-	if codeOf(err) == s3.ErrInvalidTag.Code && name == "tagging" { // older targets know no such import
+	// An import may have tags that S3 refuses. It is only the second try, because older targets
+	// cannot import a bucket's tags.
+	if codeOf(err) == s3.ErrInvalidTag.Code && name == "tagging" {
 		q.header = importOf(time.Now())
 		if _, _, again := s.send(ctx, q, doc, nil); again == nil {
 			return nil
@@ -110,7 +118,7 @@ func importOf(t time.Time) http.Header {
 // isEmpty reports whether a configuration says nothing.
 func isEmpty(name string, doc []byte) bool {
 	var root element
-	if xml.Unmarshal(doc, &root) != nil { // such as a policy
+	if xml.Unmarshal(doc, &root) != nil { // the document is no XML, for example a policy
 		return len(bytes.TrimSpace(doc)) == 0
 	}
 	switch {
@@ -120,7 +128,8 @@ func isEmpty(name string, doc []byte) bool {
 		return !root.hasText()
 	case name == "object-lock":
 		return !root.says("Enabled") && root.child("Rule") == nil
-	case root.XMLName.Local == "BlockPublicAccessBlockConfiguration": // Ceph 16 has one for each bucket
+		// Ceph 16 returns a block for every bucket, also if no flag is set.
+	case root.XMLName.Local == "BlockPublicAccessBlockConfiguration":
 		return !root.says("true")
 	}
 	return len(root.Children) == 0
@@ -156,8 +165,9 @@ func (s *Store) versioningOf(ctx context.Context, bucket string) (string, error)
 	return doc.Status, nil
 }
 
-// versioningFor returns the versioning that the copy of a bucket needs. If the key may not read it,
-// the listing tells: versions with ids need versioning.
+// versioningFor returns the versioning status that the copy of a bucket needs. If the key may not
+// read the source's status, versioningFor lists the bucket: any version with an id needs
+// versioning.
 func (m *Migration) versioningFor(ctx context.Context, bucket string) (string, error) {
 	status, err := m.From.versioningOf(ctx, bucket)
 	if !s3client.IsForbidden(err) {
@@ -181,6 +191,8 @@ func (m *Migration) versioningFor(ctx context.Context, bucket string) (string, e
 func (m *Migration) prepare(ctx context.Context, bucket string) error {
 	m.preparing.Lock()
 	defer m.preparing.Unlock()
+
+	// Find out what the bucket needs.
 	lock, err := m.From.get(ctx, bucket, "object-lock")
 	if err != nil && !s3client.IsForbidden(err) { // examine reports what is forbidden
 		return err
@@ -192,6 +204,8 @@ func (m *Migration) prepare(ctx context.Context, bucket string) error {
 	if want != "" {
 		m.versioned.Store(bucket, true)
 	}
+
+	// Create the bucket. As an import, the request can keep a drive's creation time.
 	h := http.Header{}
 	if m.From.drive != nil && m.To.local {
 		b, err := m.From.driveSettings(bucket)
@@ -202,7 +216,8 @@ func (m *Migration) prepare(ctx context.Context, bucket string) error {
 			h = importOf(b.Created)
 		}
 	}
-	if len(h) == 0 && s3.CheckBucketName(bucket) != nil { // only an import may create it everywhere
+	// If S3's rules refuse the name, only an import can create the bucket on every target.
+	if len(h) == 0 && s3.CheckBucketName(bucket) != nil {
 		h = importOf(time.Now())
 	}
 	if lock != nil {
@@ -216,8 +231,11 @@ func (m *Migration) prepare(ctx context.Context, bucket string) error {
 	case err != nil && code != "BucketAlreadyOwnedByYou":
 		return err
 	}
-	now, err := m.To.versioningOf(ctx, bucket)
-	if err == nil && want != "" && now == "" { // later, the administrator of the target decides
+
+	// Set versioning only if the bucket has none. Once it is set, the target's administrator
+	// decides about it.
+	current, err := m.To.versioningOf(ctx, bucket)
+	if err == nil && want != "" && current == "" {
 		err = m.To.put(ctx, bucket, "versioning",
 			[]byte("<VersioningConfiguration><Status>"+want+"</Status></VersioningConfiguration>"))
 	}
@@ -227,7 +245,7 @@ func (m *Migration) prepare(ctx context.Context, bucket string) error {
 		if err == nil && !bytes.Contains(present, []byte("<Rule>")) {
 			err = m.To.put(ctx, bucket, "object-lock", lock)
 			if s3client.HasStatus(err, http.StatusBadRequest, http.StatusNotImplemented) {
-				// The copies have their own locks.
+				// The copy can go on without the default, because each version brings its own lock.
 				m.findOnce(Finding{Bucket: bucket, What: "object-lock",
 					Reason: "the default for new objects is left out: " + err.Error()})
 				err = nil
@@ -275,7 +293,7 @@ func (m *Migration) configure(ctx context.Context, bucket string) error {
 	for _, name := range configurations {
 		doc, err := m.From.get(ctx, bucket, name)
 		if s3client.IsForbidden(err) {
-			continue // examine reports it
+			continue // examine reports that the configuration is unreadable
 		}
 		if err == nil {
 			err = m.To.putFirst(ctx, bucket, name, m.fit(bucket, name, adapt(name, doc)))
@@ -287,7 +305,8 @@ func (m *Migration) configure(ctx context.Context, bucket string) error {
 	return nil
 }
 
-// fit returns a configuration for a new store, which has neither targets nor, usually, a KMS.
+// fit adapts a configuration to a new store, which has no event targets and usually no KMS. It
+// reports what will work differently there.
 func (m *Migration) fit(bucket, name string, doc []byte) []byte {
 	switch {
 	case name == "lifecycle" && doc != nil && m.From.drive != nil:
@@ -303,7 +322,7 @@ func (m *Migration) fit(bucket, name string, doc []byte) []byte {
 	return doc
 }
 
-// putFirst sets a configuration, unless it is nil or the bucket has one.
+// putIfAbsent sets a configuration, unless doc is nil or the bucket has this configuration already.
 func (s *Store) putFirst(ctx context.Context, bucket, name string, doc []byte) error {
 	if doc == nil {
 		return nil
@@ -314,7 +333,7 @@ func (s *Store) putFirst(ctx context.Context, bucket, name string, doc []byte) e
 	return s.put(ctx, bucket, name, doc)
 }
 
-// leftOut reports a configuration that a store has refused. It returns other errors.
+// leftOut turns a store's refusal of a configuration into a finding. It returns any other error.
 func (m *Migration) leftOut(bucket, name string, err error) error {
 	if codeOf(err) == "" {
 		return err

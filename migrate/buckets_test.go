@@ -12,8 +12,9 @@ import (
 	"testing"
 )
 
-// settings is a store with the configurations of one bucket. A number stands for a refusal with
-// this status, and may have a code behind it.
+// settings is a fake store that serves the configurations of one bucket. A document that begins
+// with a number is sent as a refusal with that status, and with the error code that follows the
+// number.
 type settings struct {
 	docs map[string]string
 	puts []string
@@ -39,7 +40,8 @@ func (s *settings) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	fmt.Fprint(w, doc)
 }
 
-// TestWaysToSayNone has the replies of stores for configurations that a bucket does not have.
+// TestWaysToSayNone checks that all the replies with which stores say that a bucket lacks a
+// configuration are understood.
 func TestWaysToSayNone(t *testing.T) {
 	t.Parallel()
 	docs := map[string]string{}
@@ -68,7 +70,8 @@ func TestWaysToSayNone(t *testing.T) {
 	}
 }
 
-// TestPolicyAndBlock copies a public policy that is older than the block that would refuse it.
+// TestPolicyAndBlock checks the order in which a public policy and a public access block are
+// copied. The whole block would make the target refuse the policy, so it must come last.
 func TestPolicyAndBlock(t *testing.T) {
 	t.Parallel()
 	const public = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":"*","Action":"s3:GetObject",` +
@@ -96,7 +99,8 @@ func TestPolicyAndBlock(t *testing.T) {
 	}
 }
 
-// TestBucketOfAnotherOwner has a key that may only list and read the objects of a bucket.
+// TestBucketOfAnotherOwner checks a migration with a key that may only list and read the objects of
+// a bucket.
 func TestBucketOfAnotherOwner(t *testing.T) {
 	t.Parallel()
 	from := storeOf(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -126,14 +130,16 @@ func TestBucketOfAnotherOwner(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if !strings.Contains(to.docs["versioning"], "Enabled") || strings.Count(said, "may not read") != 1 ||
-		!strings.Contains(said, "may not read versioning, object-lock, publicAccessBlock, policy, tagging") {
+	isVersioned := strings.Contains(to.docs["versioning"], "Enabled")
+	reportsOnce := strings.Count(said, "may not read") == 1
+	namesAll := strings.Contains(said, "may not read versioning, object-lock, publicAccessBlock, policy, tagging")
+	if !isVersioned || !reportsOnce || !namesAll {
 		t.Errorf("the target has %q, and the findings are\n%s", to.docs, said)
 	}
 }
 
-// TestSizeOfBucketPages lists stores that need the size of a page, that refuse it, and that repeat
-// the token of the request.
+// TestSizeOfBucketPages lists the buckets of a store that requires max-buckets, and of one that
+// refuses it. Both echo the continuation token of the request.
 func TestSizeOfBucketPages(t *testing.T) {
 	t.Parallel()
 	for _, needsSize := range []bool{true, false} {
@@ -156,7 +162,8 @@ func TestSizeOfBucketPages(t *testing.T) {
 	}
 }
 
-// TestDenyOfMinIO: a Deny stops more users here than at MinIO, so a migration from there says so.
+// TestDenyOfMinIO checks that a migration from MinIO warns of a Deny in a bucket policy, which
+// stops more users in ostor than in MinIO.
 func TestDenyOfMinIO(t *testing.T) {
 	t.Parallel()
 	const deny = `{"Version":"2012-10-17","Statement":[{"Effect":"Deny","Principal":"*","Action":"s3:GetObject",` +

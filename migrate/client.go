@@ -30,11 +30,12 @@ type Keys struct{ AccessKey, SecretKey, SessionToken string }
 type Store struct {
 	client s3client.Client
 	keys   func(context.Context) (Keys, error)
-	drive  *miniodrive.Drive // see DriveStore
-	local  bool              // see LocalStore
+	drive  *miniodrive.Drive // nil unless DriveStore has created the store
+	local  bool              // the store is the ostor of this process: see LocalStore
 }
 
-const idleTimeout = 2 * time.Minute // without a byte of an object
+// idleTimeout is how long a download may go without a byte before it is cancelled.
+const idleTimeout = 2 * time.Minute
 
 // NewStore returns the store at an endpoint such as http://minio:9000. keys is called for each
 // request, because temporary keys change.
@@ -47,8 +48,7 @@ func NewStore(endpoint, region string, keys func(context.Context) (Keys, error))
 func NewStoreWithCAs(endpoint, region string, roots *x509.CertPool,
 	keys func(context.Context) (Keys, error)) (*Store, error) {
 	u, err := url.Parse(endpoint)
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || strings.Trim(u.Path, "/") != "" ||
-		u.RawQuery != "" || u.User != nil {
+	if err != nil || !isEndpoint(u) {
 		return nil, fault.New(fault.Invalid, "the endpoint %q must be a URL like https://minio.example.com:9000",
 			endpoint)
 	}
@@ -63,9 +63,16 @@ func NewStoreWithCAs(endpoint, region string, roots *x509.CertPool,
 	return server.WithKeys(region, keys), nil
 }
 
-// sender returns a function that sends requests and follows no redirects. A certificate that fails
-// before the first reply is a mistake in the settings, so that error is final. Later it may come
-// from a proxy that restarts.
+// isEndpoint reports whether u is an HTTP or HTTPS address without a path, a query or a user.
+func isEndpoint(u *url.URL) bool {
+	isHTTP := u.Scheme == "http" || u.Scheme == "https"
+	isBare := strings.Trim(u.Path, "/") == "" && u.RawQuery == "" && u.User == nil
+	return isHTTP && u.Host != "" && isBare
+}
+
+// sender returns a function that sends requests and follows no redirects. A certificate error
+// before the first reply is a mistake in the settings, so it is not retried. A later certificate
+// error is retried, because it may come from a proxy that restarts.
 func sender(t *http.Transport) func(*http.Request) (*http.Response, error) {
 	client := &http.Client{Transport: t, CheckRedirect: func(*http.Request, []*http.Request) error {
 		return http.ErrUseLastResponse
@@ -148,9 +155,9 @@ func (s *Store) do(ctx context.Context, q request) (*http.Response, error) {
 		Header: q.header, Body: q.body, Size: q.size})
 }
 
-// send is do for a request with a small body, or none, and a reply with at most a document. It
-// repeats the request when that can help. doc may be nil. Its texts need s3client.Undisguised if
-// they can have control characters.
+// send sends a request with a small body or none, and reads the whole reply. It retries when that
+// can help. If doc is not nil, the XML of the reply is decoded into it. Strings of doc that can
+// have control characters must go through s3client.Undisguised.
 func (s *Store) send(ctx context.Context, q request, body []byte, doc any) (h http.Header, text []byte, err error) {
 	err = retry(ctx, func() error {
 		q.body = nil
@@ -174,11 +181,16 @@ func (s *Store) send(ctx context.Context, q request, body []byte, doc any) (h ht
 	return h, text, err
 }
 
-// maxTries is how often a request is sent. All tries take about two minutes, so that a restart of a
-// server does not end a migration.
-const maxTries = 9
+const (
+	// maxTries is how often a request is sent at most. All tries take about two minutes, so that a
+	// restart of a server does not end a migration.
+	maxTries = 9
+	// maxDamagedTries replaces maxTries for a request that fails because of damaged bytes.
+	maxDamagedTries = 3
+)
 
-// triedError is the last error of many tries.
+// triedError marks an error that must not be retried: all tries are used up, or another try cannot
+// help.
 type triedError struct{ error }
 
 func (e triedError) Unwrap() error { return e.error }
@@ -192,7 +204,7 @@ func retry(ctx context.Context, fn func() error) error {
 		if err == nil || isFinal(err) || ctx.Err() != nil {
 			return err
 		}
-		if try == maxTries || damaged && try == 3 {
+		if try == maxTries || (damaged && try == maxDamagedTries) {
 			return triedError{err}
 		}
 		if err := pauses.Wait(ctx, err); err != nil {

@@ -16,13 +16,14 @@ import (
 	"ostor/internal/s3client"
 )
 
-// TestRefusalsOfSource lets a source refuse the first request for an object.
+// TestRefusalsOfSource checks which refusals of a source are retried, after what pause, and which
+// advice the others give.
 func TestRefusalsOfSource(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		status                    int
 		code, message, retryAfter string
-		advice                    string // "" = the request is repeated
+		advice                    string // part of the final error; "" if the request is retried
 		waits                     time.Duration
 	}{
 		{503, "SlowDown", "", "200", "", 200 * time.Second},
@@ -52,9 +53,14 @@ func TestRefusalsOfSource(t *testing.T) {
 				}
 				return err
 			})
-			if (err == nil) != (tc.advice == "") || time.Since(begun) != tc.waits ||
-				err != nil && !strings.Contains(err.Error(), tc.advice) {
-				t.Errorf("%+v: %v after %v", tc, err, time.Since(begun))
+			if waited := time.Since(begun); waited != tc.waits {
+				t.Errorf("%+v: %v after %v", tc, err, waited)
+			}
+			if wantRetry := tc.advice == ""; (err == nil) != wantRetry {
+				t.Errorf("%+v: got the error %v", tc, err)
+			}
+			if err != nil && !strings.Contains(err.Error(), tc.advice) {
+				t.Errorf("%+v: %v lacks the advice", tc, err)
 			}
 			if lacksListing(err) || s3client.IsForbidden(err) || errors.Is(err, errGone) {
 				t.Errorf("%v passes for a missing right or a deleted object", err)
@@ -63,7 +69,8 @@ func TestRefusalsOfSource(t *testing.T) {
 	}
 }
 
-// TestUntrustedCertificate: only a server that has answered before gets another try.
+// TestUntrustedCertificate checks that a certificate error is retried only if the server has
+// answered before.
 func TestUntrustedCertificate(t *testing.T) {
 	t.Parallel()
 	server := httptest.NewUnstartedServer(http.NotFoundHandler())

@@ -26,33 +26,39 @@ import (
 // copier copies versions from one store to another.
 type copier struct {
 	from, to *Store
-	parts    chan struct{} // has a place for each part that may be copied at the same time
+	parts    chan struct{} // a semaphore that limits how many parts are copied at the same time
 	copied   func(bytes int64)
 	note     func(Finding)
-	acls     bool   // copy them, too
+	acls     bool   // see Migration.ACLs
 	anyETag  bool   // see Migration.AnyETag
 	noKMS    bool   // see Migration.NoKMS
 	uploads  *state // remembers the running uploads at the target
 
 	missingKeys sync.Map // names of keys for SSE-KMS that the target does not have
-	doubts      sync.Map // an *atomic.Int64 for each bucket and kind of finding: see noteFew
+	doubts      sync.Map // counts the calls of noteFew: an *atomic.Int64 for each bucket and kind of finding
 }
 
 // object is a version that is being copied.
 type object struct {
 	bucket, key string
 	version
-	order    time.Time // see s3.ImportOrderHeader
-	single   bool      // the key has no other version
-	standard bool      // the target does not have its storage class
-	noMD5    bool      // its ETag looks like an MD5, but is none
-	hasSum   bool      // the source has a checksum of its bytes, which the target verifies
-	noSum    bool      // a drive has verified its bytes, but its checksum does not fit them
-	tooLarge bool      // the target, or a proxy in front of it, has refused the size of a request
-	packed   bool      // the source unpacks it, unless the request accepts its Content-Encoding
-	shown    string    // the ETag in the reply of the last try; see keptETag
-	refused  []byte    // not nil after a BadDigest; after the next one, the MD5 of the bytes
-	kmsKey   string    // the key for SSE-KMS that the last try has asked for; "" = none
+	order  time.Time // the value of s3.ImportOrderHeader
+	single bool      // the key has no other version
+
+	// The other fields record what earlier tries have found out. See copier.adjust.
+
+	standard bool   // the target lacks the version's storage class, so the copy is STANDARD
+	noMD5    bool   // the ETag looks like an MD5, but is not the MD5 of the bytes
+	hasSum   bool   // the source has a checksum of the bytes, which the target verifies
+	noSum    bool   // a drive has verified the bytes, but the stored checksum does not match them
+	tooLarge bool   // the target, or a proxy in front of it, has refused the size of a request
+	packed   bool   // the source decompresses the object unless the request accepts its Content-Encoding
+	shown    string // the ETag in the reply of the last try; see keptETag
+	kmsKey   string // the key for SSE-KMS that the last try has asked for; "" = none
+
+	// refused is nil until the target answers BadDigest. From then on copyWhole hashes what it
+	// sends, so after a second BadDigest refused is the MD5 of the source's bytes.
+	refused []byte
 }
 
 func (o *object) String() string { return escape.Sprintf("%s/%s version %s", o.bucket, o.key, o.ID) }
@@ -60,7 +66,9 @@ func (o *object) String() string { return escape.Sprintf("%s/%s version %s", o.b
 // query returns the query for the version at its source.
 func (o *object) query(more ...string) url.Values {
 	q := url.Values{}
-	if !o.Current && (o.ID != nullID || !o.single) { // not all stores know "null"
+	// Not all stores know the version id "null", so it is left out if the key has no other version.
+	isOnlyNull := o.ID == nullID && o.single
+	if !o.Current && !isOnlyNull {
 		q.Set("versionId", o.ID)
 	}
 	for i := 0; i < len(more); i += 2 {
@@ -82,8 +90,8 @@ func (o *object) identity() http.Header {
 	return h
 }
 
-// keptETag returns the ETag for the copy. If the source lists another one than it sends with the
-// object, clients of the copy go on to get the one that is sent.
+// keptETag returns the ETag for the copy. If the source's listing and its reply to a GET have
+// different ETags, the copy keeps the ETag of the reply, which is what clients have seen.
 func (o *object) keptETag() string { return cmp.Or(o.shown, o.ETag) }
 
 // strongETag returns the ETag of a reply, or "". A weak ETag comes from a proxy.
@@ -99,7 +107,8 @@ func strongETag(h http.Header) string {
 func (c *copier) copy(ctx context.Context, o *object) error {
 	err := c.copyAsIs(ctx, o)
 	if codeOf(err) == s3.ErrInvalidBucketState.Code && o.ID != nullID {
-		if status, _ := c.to.versioningOf(ctx, o.bucket); status == "" { // an error comes again below
+		// An error of versioningOf can be ignored: the put below would meet the same error.
+		if status, _ := c.to.versioningOf(ctx, o.bucket); status == "" {
 			c.noteFew(Finding{Bucket: o.bucket, What: "versioning",
 				Reason: "the source lists version ids, so the copy of the bucket gets versioning"}, 1)
 			if err := c.to.put(ctx, o.bucket, "versioning",
@@ -128,8 +137,7 @@ func (c *copier) adjust(o *object, err error) bool {
 	case code == s3.ErrInvalidStorageClass.Code && !o.standard:
 		c.note(o.finding("storage class", "the target does not have "+o.Class+", so the copy is STANDARD"))
 		o.standard = true
-	case o.kmsKey != "" && (code == s3.ErrKMSNotFound.Code || code == s3.ErrNotImplemented.Code ||
-		code == s3.ErrInvalidArgument.Code && o.stored != nil): // it may refuse the name
+	case isKMSKeyRefused(o, code):
 		if _, known := c.missingKeys.LoadOrStore(o.kmsKey, true); !known {
 			reason := "the target does not have the key " + o.kmsKey + " for SSE-KMS, so the copies get SSE-S3"
 			if !c.noKMS {
@@ -144,8 +152,7 @@ func (c *copier) adjust(o *object, err error) bool {
 		o.noSum = true
 		o.noMD5 = false
 		o.refused = nil
-	case (code == s3.ErrEntityTooLarge.Code || s3client.HasStatus(err, http.StatusRequestEntityTooLarge)) &&
-		!o.tooLarge:
+	case !o.tooLarge && isTooLarge(err):
 		o.tooLarge = true
 	case errors.Is(err, errOtherSize) && !o.packed:
 		o.packed = true
@@ -153,6 +160,22 @@ func (c *copier) adjust(o *object, err error) bool {
 		return false
 	}
 	return true
+}
+
+// isKMSKeyRefused reports whether an error code means that the target cannot use the key for
+// SSE-KMS that the last try has asked for.
+func isKMSKeyRefused(o *object, code string) bool {
+	if o.kmsKey == "" {
+		return false
+	}
+	// A key of a drive can have a name that the target does not allow.
+	hasInvalidName := code == s3.ErrInvalidArgument.Code && o.stored != nil
+	return code == s3.ErrKMSNotFound.Code || code == s3.ErrNotImplemented.Code || hasInvalidName
+}
+
+// isTooLarge reports whether a store or a proxy has refused the size of a request.
+func isTooLarge(err error) bool {
+	return codeOf(err) == s3.ErrEntityTooLarge.Code || s3client.HasStatus(err, http.StatusRequestEntityTooLarge)
 }
 
 const noMD5Reason = "it is not the MD5 of the bytes that the source sends. The copy has these bytes and this ETag"
@@ -174,10 +197,12 @@ func (c *copier) mayBeNoMD5(o *object) bool {
 // errGone says that a version was deleted or replaced at the source after it was listed.
 var errGone = fault.New(fault.NotFound, "the version was deleted at the source")
 
-// maxBuffered is the size up to which an object with the ETag of one part is held in memory.
+// maxBuffered is the size up to which an object whose ETag ends with -1 is read into memory. See
+// copySmall.
 const maxBuffered = 1 << 20
 
-// copyAsIs copies a version in the way that o says.
+// copyAsIs copies a version with the current flags of o. Unlike copy, it does not adjust them after
+// a refusal.
 func (c *copier) copyAsIs(ctx context.Context, o *object) error {
 	if o.stored != nil && o.stored.Err != nil {
 		return o.stored.Err
@@ -204,17 +229,17 @@ func (c *copier) copyAsIs(ctx context.Context, o *object) error {
 			return err
 		}
 		sum := checksumOf(from.header)
-		n := partsOf(from.etag())
+		parts := partsOf(from.etag())
 		if o.noSum {
 			sum = checksum{}
 		}
 		switch {
 		case len(plan.pieces) > 1:
-		case n == 0:
+		case parts == 0:
 			return c.copyWhole(ctx, from, h, plan, sum)
-		case n == 1 && o.Size <= maxBuffered && sum.kind != s3.ChecksumComposite && !o.noMD5:
+		case parts == 1 && o.Size <= maxBuffered && sum.kind != s3.ChecksumComposite && !o.noMD5:
 			return c.copySmall(ctx, from, h, plan, sum)
-		case n == 1 && sum.isOfOnePut() && !o.noMD5:
+		case parts == 1 && sum.isOfOnePut() && !o.noMD5:
 			return c.copyWhole(ctx, from, h, plan, sum)
 		}
 		return c.copyParts(ctx, from, h, plan, sum)
@@ -245,13 +270,19 @@ func (c *copier) copySmall(ctx context.Context, from *original, h http.Header, p
 
 // copyWhole copies an object with one request. The target verifies its MD5 and its checksum.
 func (c *copier) copyWhole(ctx context.Context, from *original, h http.Header, plan layout, sum checksum) error {
-	o, random := from.object, c.hasRandomETags(from.bucket)
+	o := from.object
+	random := c.hasRandomETags(from.bucket)
+
+	// Choose the digests that the target verifies.
 	digest := from.md5()
-	if o.noMD5 { // damage on the way would not give the same bytes twice
+	if o.noMD5 {
+		// Expect the MD5 of the refused try. Damage in transit would not give the same bytes twice.
 		digest = o.refused
 	}
 	locked := h.Get("X-Amz-Object-Lock-Mode")+h.Get("X-Amz-Object-Lock-Legal-Hold") != ""
-	if digest != nil && (!random || sum.text == "") && (locked || !c.isVerified(o)) {
+	prefersChecksum := random && sum.text != ""
+	needsDigest := locked || !c.isVerified(o)
+	if digest != nil && needsDigest && !prefersChecksum {
 		h.Set("Content-MD5", base64.StdEncoding.EncodeToString(digest))
 	}
 	if sum.text != "" && sum.kind != s3.ChecksumComposite {
@@ -260,14 +291,17 @@ func (c *copier) copyWhole(ctx context.Context, from *original, h http.Header, p
 	} else if locked && h.Get("Content-MD5") == "" { // a locked object needs a digest, unless it has parts
 		return c.copyParts(ctx, from, h, plan, sum)
 	}
-	if o.Size == 0 { // nobody else would read it
+
+	// Read an empty body here, to see its errors. The transport would never read it.
+	if o.Size == 0 {
 		if _, err := io.ReadAll(from.body); err != nil {
 			return err
 		}
 	}
 	body := c.counted(from.body)
 	sent := &sharedMD5{hash: md5.New()}
-	if random || o.refused != nil { // usual objects do not pay for it
+	// Hash the bytes only if the ETag is in doubt, so that ordinary objects do not pay for it.
+	if random || o.refused != nil {
 		body = io.TeeReader(body, sent)
 	}
 	done, err := c.to.do(ctx, request{method: http.MethodPut, bucket: o.bucket, key: o.key, header: h,
@@ -281,14 +315,16 @@ func (c *copier) copyWhole(ctx context.Context, from *original, h http.Header, p
 	if err != nil {
 		return err
 	}
-	if o.stored != nil && o.stored.OldETag != "" && o.stored.OldETag != strongETag(done.Header) && !from.isEncrypted() {
+	fileWasChanged := o.stored != nil && o.stored.OldETag != "" && o.stored.OldETag != strongETag(done.Header)
+	if fileWasChanged && !from.isEncrypted() {
 		c.note(o.finding("changed file", "it was written after MinIO gave it the ETag "+o.stored.OldETag+
 			", so the copy has a new one"))
 	}
 	return done.Body.Close()
 }
 
-// sharedMD5 is an MD5 of a request's body, which the transport may still read after the reply.
+// sharedMD5 is the MD5 of a request's body. It has a lock, because the transport may still read the
+// body after the reply has come.
 type sharedMD5 struct {
 	mu   sync.Mutex
 	hash hash.Hash
@@ -310,7 +346,7 @@ func (o *object) finding(what, reason string) Finding {
 	return Finding{Bucket: o.bucket, Key: o.key, Version: o.ID, What: what, Reason: reason}
 }
 
-// fewFindings is how many objects of a bucket get a finding that may be true for millions.
+// fewFindings limits the findings of one kind in a bucket. Some apply to millions of objects.
 const fewFindings = 5
 
 // noteFew reports only the first findings of one kind in a bucket.
@@ -324,8 +360,8 @@ func (c *copier) noteFew(f Finding, limit int64) {
 	}
 }
 
-// hasRandomETags reports whether so many ETags in a bucket were no MD5s that the next one is no
-// sign of damage.
+// hasRandomETags reports whether fewFindings objects of a bucket have had an ETag that is not their
+// MD5. A further mismatch in such a bucket is no sign of damage.
 func (c *copier) hasRandomETags(bucket string) bool {
 	return c.doubted(bucket, "ETag").Load() >= fewFindings
 }
@@ -335,7 +371,7 @@ func (c *copier) doubted(bucket, what string) *atomic.Int64 {
 	return n.(*atomic.Int64)
 }
 
-// counted returns a reader that tells copied how many bytes pass.
+// counted returns a reader that reports the number of bytes of each read to c.copied.
 func (c *copier) counted(r io.Reader) io.Reader { return countingReader{r, c.copied} }
 
 type countingReader struct {

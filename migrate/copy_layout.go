@@ -24,7 +24,10 @@ type layout struct {
 type piece struct {
 	number       int
 	offset, size int64
-	inner        []int64 // the sizes of the source's parts in it: several if they are too small
+
+	// inner has the sizes of the source's parts in this piece. There are several if they are too
+	// small to be parts in ostor.
+	inner []int64
 }
 
 // isOriginal reports whether the copy surely gets the parts of the source.
@@ -38,7 +41,7 @@ func (l layout) sizes() (all []int64) {
 	return all
 }
 
-// Sizes of the parts of an object that cannot keep its own.
+// These part sizes are for objects that cannot keep their original parts.
 const (
 	usualPartBytes = 64 << 20
 	smallPartBytes = cluster.MinPartBytes // after a request was too large
@@ -74,8 +77,8 @@ func (s *Store) layoutOf(ctx context.Context, o *object) (layout, error) {
 
 // Part numbers can have gaps. askParts gives up after this many numbers in a row without a part.
 const (
-	maxFirstGap = 20 // a store that refuses partNumber looks the same
-	maxGap      = 1000
+	maxFirstGap = 20   // before the first part; small, because a store that refuses partNumber looks like a gap
+	maxGap      = 1000 // between two parts
 )
 
 // askParts returns the n parts of a version. It returns nil unless the answers of the store cover
@@ -88,7 +91,7 @@ func (s *Store) askParts(ctx context.Context, o *object, n int, method string) (
 	offset := int64(0)
 	last := 0
 	gap := maxFirstGap
-	heeded := false
+	heeded := false // the store has shown that it does not ignore partNumber
 	for number := 1; offset < o.Size; number++ {
 		if len(parts) == n || number > cluster.MaxParts || number-last > gap {
 			return nil, nil
@@ -98,7 +101,7 @@ func (s *Store) askParts(ctx context.Context, o *object, n int, method string) (
 			reply, err := s.do(ctx, request{method: method, bucket: o.bucket, key: o.key,
 				query: o.query("partNumber", strconv.Itoa(number)), header: o.accept()})
 			if s3client.HasStatus(err, http.StatusInternalServerError) {
-				return triedError{err} // ranges work without it
+				return triedError{err} // do not retry: the object can be copied by ranges instead
 			}
 			if err != nil {
 				return err
@@ -117,7 +120,10 @@ func (s *Store) askParts(ctx context.Context, o *object, n int, method string) (
 		}
 		size, _ := strconv.ParseInt(h.Get("Content-Length"), 10, 64) // 0 if it is missing
 		from, _, ranged := contentRange(h)
-		if size <= 0 || size > o.Size-offset || ranged && from != offset {
+		if size <= 0 || size > o.Size-offset {
+			return nil, nil
+		}
+		if ranged && from != offset {
 			return nil, nil
 		}
 		parts = append(parts, piece{number, offset, size, []int64{size}})
@@ -135,7 +141,8 @@ func (s *Store) askParts(ctx context.Context, o *object, n int, method string) (
 	return parts, nil
 }
 
-// joinSmall joins each part that is too small for ostor with the next ones. Garage allows them.
+// joinSmall merges each part that is too small for ostor with the parts that follow it. Garage
+// allows such small parts.
 func joinSmall(parts []piece) (joined []piece) {
 	for _, p := range parts {
 		if n := len(joined); n > 0 && joined[n-1].size < cluster.MinPartBytes {
@@ -179,7 +186,7 @@ func divideUp(a, b int64) int64 { return (a + b - 1) / b }
 
 var multipartETag = regexp.MustCompile(`^[0-9a-fA-F]{32}-([0-9]{1,9})$`)
 
-// partsOf returns the number of parts that an ETag tells, 0 for an object that was written at once.
+// partsOf returns the number of parts in a multipart ETag, or 0 for any other ETag.
 func partsOf(etag string) int {
 	m := multipartETag.FindStringSubmatch(etag)
 	if m == nil {

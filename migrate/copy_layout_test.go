@@ -6,7 +6,8 @@ import (
 	"ostor/internal/cluster"
 )
 
-// TestLayoutsFit plans objects that ostor cannot take as the source has them.
+// TestLayoutsFit checks that objects whose original parts are beyond ostor's limits get a layout
+// within these limits.
 func TestLayoutsFit(t *testing.T) {
 	t.Parallel()
 	const md5 = "0123456789abcdef0123456789abcdef"
@@ -17,7 +18,9 @@ func TestLayoutsFit(t *testing.T) {
 		l, err := new(Store).layoutOf(t.Context(), &object{version: v})
 		at := int64(0)
 		for i, p := range l.pieces {
-			if p.offset != at || p.size > cluster.MaxPutBytes || p.size < cluster.MinPartBytes && i < len(l.pieces)-1 {
+			isLast := i == len(l.pieces)-1
+			tooSmall := p.size < cluster.MinPartBytes && !isLast
+			if p.offset != at || p.size > cluster.MaxPutBytes || tooSmall {
 				t.Fatalf("%+v has the piece %+v", v, p)
 			}
 			at += p.size
@@ -28,7 +31,8 @@ func TestLayoutsFit(t *testing.T) {
 	}
 }
 
-// TestLikelyParts guesses the part sizes of the AWS CLI, rclone, s3cmd and MinIO's clients.
+// TestLikelyParts checks that the part sizes of the AWS CLI, rclone, s3cmd and MinIO's clients are
+// guessed right.
 func TestLikelyParts(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct{ size, part int64 }{{20<<20 + 1, 8}, {23 << 20, 5}, {110 << 20, 15}, {17 << 20, 16},

@@ -55,7 +55,9 @@ func (c *copier) metadata(ctx context.Context, o *object, h http.Header) (http.H
 	case s3client.HasStatus(err, http.StatusNotImplemented, http.StatusMethodNotAllowed):
 		c.note(o.finding("tags", "the copy has none, because the source does not send them: "+err.Error()))
 		return out, nil
-	case s3client.IsForbidden(err): // no later run would add them to a copy, and policies may depend on them
+		// Fail instead of copying without the tags. No later run would add them, and policies may
+		// depend on them.
+	case s3client.IsForbidden(err):
 		return nil, fmt.Errorf("it has tags, so the key of the source needs s3:GetObjectTagging and "+
 			"s3:GetObjectVersionTagging: %w", err)
 	case err != nil:
@@ -113,14 +115,21 @@ func checksumOf(h http.Header) checksum {
 	return checksum{}
 }
 
-// isOfOnePut reports whether an upload in parts could not keep the checksum, or might not.
+// isOfOnePut reports whether only a single PUT is sure to keep the checksum. A multipart upload
+// might get another one.
 func (s checksum) isOfOnePut() bool {
-	return s.text != "" && (s.kind == "" || s.kind == s3.ChecksumFullObject && !s.algorithm.FullObject())
+	if s.text == "" {
+		return false
+	}
+	if s.kind == "" {
+		return true
+	}
+	return s.kind == s3.ChecksumFullObject && !s.algorithm.FullObject()
 }
 
 // forUpload sets the headers that begin and complete an upload, so that the target computes the
-// same checksum, and verifies it if it can. parts is the number in the ETag of the source. It
-// returns whether the target verifies all bytes, and whether it keeps the checksum.
+// same checksum, and verifies it if it can. parts is the number of parts in the source's ETag.
+// forUpload returns whether the target verifies all bytes, and whether it keeps the checksum.
 func (s checksum) forUpload(begin, complete http.Header, plan layout, parts int) (verified, kept bool) {
 	if s.text == "" {
 		return false, true
@@ -129,7 +138,9 @@ func (s checksum) forUpload(begin, complete http.Header, plan layout, parts int)
 	switch {
 	case kind == "" && parts == 0:
 		kind = s3.ChecksumFullObject
-	case kind == "": // the default of uploads, but the source may know better
+		// The source does not say the type. Use the target's default for uploads, and do not verify
+		// the checksum, because the source's type may differ.
+	case kind == "":
 		begin.Set("X-Amz-Checksum-Algorithm", s.algorithm.String())
 		return false, plan.isOriginal()
 	}

@@ -17,7 +17,8 @@ import (
 // copyParts copies an object as an upload. Each piece of the plan is a range at the source, and a
 // part at the target. The upload is completed only after the bytes are checked.
 func (c *copier) copyParts(ctx context.Context, from *original, h http.Header, plan layout, sum checksum) error {
-	o, complete := from.object, from.identity()
+	o := from.object
+	complete := from.identity()
 	verified, kept := sum.forUpload(h, complete, plan, partsOf(from.etag()))
 	t := &transfer{copier: c, from: from, plan: plan, parts: make([]uploadedPart, len(plan.pieces)),
 		sums: make([][]byte, len(plan.pieces))}
@@ -37,7 +38,7 @@ func (c *copier) copyParts(ctx context.Context, from *original, h http.Header, p
 		sums := bytes.Join(t.sums, nil)
 		switch {
 		case etagOfParts(sums) == from.etag():
-			if plan.guessed && len(sums) == md5.Size*len(plan.pieces) { // the guess was right
+			if plan.guessed && len(sums) == md5.Size*len(plan.pieces) { // the guessed layout has the original parts
 				sameParts = true
 				kept = kept || h.Get("X-Amz-Checksum-Algorithm") != ""
 			}
@@ -60,12 +61,16 @@ func (c *copier) copyParts(ctx context.Context, from *original, h http.Header, p
 	return err
 }
 
-// confirm decides about bytes that do not have the ETag of their object. Either they were damaged
-// on their way, or the ETag is no MD5. So it reads them again, until that has shown for some
-// objects of the bucket that the source has such ETags. sums are the MD5s of the parts in the plan.
+// confirm checks bytes that do not match their object's ETag. Either they were damaged in transit,
+// or the ETag is no MD5. confirm reads the object a second time, and returns an error if the bytes
+// differ. It skips this read once several objects of the bucket have proved to have such ETags.
+// sums has the MD5s of the parts in the plan, from the first read.
 func (c *copier) confirm(ctx context.Context, from *original, plan layout, sums []byte) error {
-	if from.stored != nil || from.isEncrypted() || partsOf(from.etag()) == 0 && from.md5() == nil ||
-		c.hasRandomETags(from.bucket) {
+	if from.stored != nil { // the drive has verified the bytes
+		return nil
+	}
+	etagLooksLikeMD5 := partsOf(from.etag()) > 0 || from.md5() != nil
+	if from.isEncrypted() || !etagLooksLikeMD5 || c.hasRandomETags(from.bucket) {
 		return nil
 	}
 	body, err := from.read(ctx, 0, from.Size, false)
@@ -91,17 +96,17 @@ type transfer struct {
 	plan  layout
 	parts []uploadedPart
 	sums  [][]byte  // for each piece, the MD5s of the source's parts in it
-	whole hash.Hash // the MD5 of the pieces so far; nil if the ETag is none
+	whole hash.Hash // the MD5 of the pieces so far; nil if the ETag is not the object's MD5
 }
 
-// run copies all pieces. They go one after the other, from one reply, if the source has no ranges
-// or the MD5 needs their order.
+// run copies all pieces, in parallel if it can. It copies them in order, from one reply, if the
+// source does not serve ranges, or if the MD5 of the whole object is needed.
 func (t *transfer) run(ctx context.Context, id string) error {
 	pieces := t.plan.pieces
 	ranges := len(pieces) > 1 && t.from.hasRanges(ctx)
 	inOrder := len(pieces)
 	if ranges && t.whole == nil {
-		inOrder = 1 // its reply is open
+		inOrder = 1 // the first piece comes from the reply that is already open
 	}
 	for i := range inOrder {
 		if err := retry(ctx, func() error { return t.copyNext(ctx, id, i, ranges) }); err != nil {
@@ -135,7 +140,8 @@ func (t *transfer) run(ctx context.Context, id string) error {
 	return all.Wait()
 }
 
-// copyNext copies a piece from the open reply. After an error it continues with a new one.
+// copyNext copies piece i from the open reply. After an error it closes the reply, and the next try
+// opens a new one.
 func (t *transfer) copyNext(ctx context.Context, id string, i int, ranges bool) (err error) {
 	p := t.plan.pieces[i]
 	from := t.from
@@ -147,7 +153,7 @@ func (t *transfer) copyNext(ctx context.Context, id string, i int, ranges bool) 
 	}
 	body := io.LimitReader(from.body, p.size)
 	whole := t.whole
-	if whole != nil { // a failed try must not change it
+	if whole != nil { // hash into a clone, so that a failed try leaves t.whole unchanged
 		whole, err = whole.(hash.Cloner).Clone()
 		if err != nil {
 			return err
@@ -165,7 +171,7 @@ func (t *transfer) copyNext(ctx context.Context, id string, i int, ranges bool) 
 
 // partSums computes the MD5 of each part of the bytes that are written to it.
 type partSums struct {
-	left []int64 // bytes that the present part and the later ones lack
+	left []int64 // how many bytes the current part and each later part still need
 	md5  hash.Hash
 	done []byte
 }
@@ -179,11 +185,12 @@ func (s *partSums) Write(b []byte) (int, error) {
 		n := min(int64(len(rest)), s.left[0])
 		_, _ = s.md5.Write(rest[:n]) // never fails
 		rest = rest[n:]
-		s.left[0] = s.left[0] - n
+		s.left[0] -= n
 		if s.left[0] > 0 {
 			break
 		}
-		s.left, s.done = s.left[1:], s.md5.Sum(s.done)
+		s.done = s.md5.Sum(s.done)
+		s.left = s.left[1:]
 		s.md5.Reset()
 	}
 	return len(b), nil
@@ -191,6 +198,6 @@ func (s *partSums) Write(b []byte) (int, error) {
 
 // all returns the MD5s of the complete parts, one after the other.
 func (s *partSums) all() []byte {
-	_, _ = s.Write(nil) // it ends empty parts
+	_, _ = s.Write(nil) // completes the parts of size 0
 	return s.done
 }

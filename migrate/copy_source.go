@@ -29,11 +29,12 @@ type original struct {
 // errOtherSize says that a reply does not have the size that the listing shows.
 var errOtherSize = triedError{fault.New(fault.Corrupt, "the source sends another number of bytes than it lists")}
 
-// errShortened says that the reply for a key with dots between slashes is another object.
+// errShortened says that the source has sent another object for a key with "." or ".." between
+// slashes. Proxies often remove such segments from a path.
 var errShortened = triedError{fault.New(fault.Corrupt, "the source sends another object than it lists: if a proxy "+
 	`shortens paths with "." or "..", use the address of the store itself`)}
 
-// open requests all of a version. It returns errGone if that was deleted or replaced.
+// open requests all bytes of a version. It returns errGone if the version was deleted or replaced.
 func (s *Store) open(ctx context.Context, o *object) (*original, error) {
 	from := &original{object: o, store: s}
 	h := o.accept()
@@ -54,8 +55,9 @@ func (s *Store) open(ctx context.Context, o *object) (*original, error) {
 	return from, nil
 }
 
-// accept returns the headers of a request for the bytes as they are stored. Google and R2 unpack
-// objects with a Content-Encoding for other clients. Proxies would pack others for this one.
+// accept returns the request headers that make the source send the bytes as they are stored. Google
+// and R2 decompress an object with a Content-Encoding unless the request accepts that encoding. The
+// header is not sent by default, because proxies would then compress other objects.
 func (o *object) accept() http.Header {
 	if o.packed {
 		return http.Header{"Accept-Encoding": {"gzip, br, zstd"}}
@@ -73,10 +75,11 @@ func (f *original) checkListed(ctx context.Context, reply *http.Response) error 
 		return triedError{fault.New(fault.Corrupt, "the source sends version %s instead", id)}
 	}
 	otherSize := reply.ContentLength >= 0 && reply.ContentLength != f.Size
-	otherETag := f.ETag != "" && f.etag() != strings.ToLower(f.ETag) && (id != f.ID || id == nullID)
+	namesVersion := id == f.ID && id != nullID
+	otherETag := f.ETag != "" && f.etag() != strings.ToLower(f.ETag) && !namesVersion
 	if otherSize || otherETag {
-		// Either it was replaced, or listings and replies disagree, as for some uploads at
-		// SeaweedFS.
+		// Either the object was replaced, or the store's listings and replies disagree, as
+		// SeaweedFS's do for some uploads. List the key again to find out.
 		now, err := f.store.lookup(ctx, f.bucket, f.key, !f.Current)
 		if err != nil {
 			return err
@@ -87,24 +90,31 @@ func (f *original) checkListed(ctx context.Context, reply *http.Response) error 
 		if f.Current {
 			now.versions[0].ID = f.ID
 		}
-		// Unless the reply names it, only the newest version is surely what the store sends.
-		if !f.same(now.versions[0]) && (id != f.ID || !slices.ContainsFunc(now.versions, f.same)) {
+		// The store has surely sent the listed version if that is still the newest one, or if the
+		// reply names it and it still exists.
+		isNewest := f.same(now.versions[0])
+		isNamed := id == f.ID && slices.ContainsFunc(now.versions, f.same)
+		if !isNewest && !isNamed {
 			return errGone
 		}
-		if path := "/" + f.key + "/"; otherETag && (strings.Contains(path, "/./") || strings.Contains(path, "/../")) {
+		path := "/" + f.key + "/"
+		hasDotSegment := strings.Contains(path, "/./") || strings.Contains(path, "/../")
+		if otherETag && hasDotSegment {
 			return errShortened
 		}
 	}
-	if otherSize || reply.StatusCode != http.StatusOK && !f.isAll(reply.Header) {
+	isPartial := reply.StatusCode != http.StatusOK && !f.isAll(reply.Header)
+	if otherSize || isPartial {
 		return errOtherSize
 	}
 	return nil
 }
 
-// isAll reports whether the range of a reply begins with the object, and the object has its size.
+// isAll reports whether a reply has no range, or a range that starts at byte 0 of an object with
+// the listed size.
 func (f *original) isAll(h http.Header) bool {
 	from, total, ok := contentRange(h)
-	return !ok || from == 0 && total == f.Size
+	return !ok || (from == 0 && total == f.Size)
 }
 
 // etag returns the ETag of the first reply, in lower case.
@@ -149,13 +159,14 @@ func (f *original) hasRanges(ctx context.Context) bool {
 func (f *original) rangeHeader(offset, size int64) http.Header {
 	h := f.accept()
 	h.Set("Range", fmt.Sprintf("bytes=%d-%d", offset, offset+size-1))
-	if strongETag(f.header) != "" { // a weak one never matches
+	if strongETag(f.header) != "" { // a weak ETag never satisfies If-Match
 		h.Set("If-Match", f.header.Get("ETag"))
 	}
 	return h
 }
 
-// read requests some bytes of the version. Without ranges it skips the preceding bytes.
+// read requests size bytes of the version, from offset on. If ranges is false, it requests the
+// whole object and discards the bytes before offset.
 func (f *original) read(ctx context.Context, offset, size int64, ranges bool) (*content, error) {
 	if size == 0 {
 		return &content{Reader: http.NoBody, close: func() {}}, nil
@@ -180,7 +191,7 @@ func (f *original) read(ctx context.Context, offset, size int64, ranges bool) (*
 		err = errGone
 	case total >= 0 && total != f.Size:
 		err = errOtherSize
-	case from > offset || !ranged && reply.StatusCode != http.StatusOK:
+	case from > offset, !ranged && reply.StatusCode != http.StatusOK:
 		err = fault.New(fault.Corrupt, "%s answers %s of %s with another range", f.store, h.Get("Range"), f.object)
 	default:
 		_, err = io.CopyN(io.Discard, body, offset-from)
@@ -192,11 +203,13 @@ func (f *original) read(ctx context.Context, offset, size int64, ranges bool) (*
 	return body, nil
 }
 
-// sameVersion reports whether two replies agree in all that tells versions apart. Old MinIO gives
-// many objects one ETag.
+// sameVersion reports whether two replies agree in ETag, time and version id, as far as both have
+// them. The ETag alone is not enough, because old releases of MinIO give many objects the same one.
 func sameVersion(a, b http.Header) bool {
 	for _, name := range []string{"ETag", "Last-Modified", "X-Amz-Version-Id"} {
-		if x, y := s3.TrimETag(a.Get(name)), s3.TrimETag(b.Get(name)); x != y && x != "" && y != "" {
+		x := s3.TrimETag(a.Get(name))
+		y := s3.TrimETag(b.Get(name))
+		if x != "" && y != "" && x != y {
 			return false
 		}
 	}
@@ -246,7 +259,8 @@ func (f *original) close() {
 	}
 }
 
-// watched runs a timer while it waits for bytes, so that a silent connection does not stop a copy.
+// idleTimeoutReader runs a timer during each read. The timer cancels the request, so that a silent
+// connection cannot block a copy for ever.
 type watched struct {
 	io.Reader
 	silence *time.Timer
@@ -258,7 +272,8 @@ func (w watched) Read(p []byte) (int, error) {
 	return w.Reader.Read(p)
 }
 
-// content has exactly the bytes of an object up to an offset, also from a reply without a length.
+// content reads the bytes of an object from the offset at to the offset end. It returns
+// errOtherSize if the reply is too short or too long, even if the reply has no Content-Length.
 type content struct {
 	io.Reader
 	at, end int64
@@ -277,7 +292,9 @@ func (c *content) Read(p []byte) (n int, err error) {
 		}
 		return n, err
 	}
-	if c.last { // the last bytes are kept back, or the target would have a complete object
+	// If the reply is too long, withhold the last bytes. Otherwise the target would get a complete
+	// object, and store it.
+	if c.last {
 		if more, _ := io.CopyN(io.Discard, c.Reader, 1); more > 0 {
 			return 0, errOtherSize
 		}

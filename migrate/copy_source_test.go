@@ -31,7 +31,7 @@ func TestSilentSource(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer from.close()
-		time.Sleep(2 * idleTimeout) // a slow target is not the fault of the source
+		time.Sleep(2 * idleTimeout) // time spent outside of a read, as for a slow target, does not count
 		began := time.Now()
 		_, err = io.ReadAll(from.body)
 		if err == nil || !strings.Contains(err.Error(), "sent nothing") || isFinal(err) ||

@@ -19,7 +19,8 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// A drive is a source without a server. This file answers what the copy would ask that server.
+// A drive is a source without a server. This file answers from the drive's files what the copy
+// would otherwise ask a server.
 
 // DriveStore returns a source that reads a drive of MinIO, or a folder. root has the keys of
 // MinIO's root user.
@@ -27,8 +28,8 @@ func DriveStore(d *miniodrive.Drive, root Keys) *Store {
 	return &Store{drive: d, keys: func(context.Context) (Keys, error) { return root, nil }}
 }
 
-// LocalStore returns the ostor of this process as a target. It need not verify bytes that a drive
-// has verified, which saves their MD5.
+// LocalStore returns the ostor of this process as a target. Bytes that a drive has verified are not
+// verified again by this target, which saves computing their MD5.
 func LocalStore(send func(*http.Request) (*http.Response, error), region string, k Keys) *Store {
 	return &Store{local: true, keys: func(context.Context) (Keys, error) { return k, nil },
 		client: s3client.Client{Endpoint: url.URL{Scheme: "http", Host: inprocess.Host}, Send: send, Region: region,
@@ -74,7 +75,8 @@ func (m *Migration) driveBuckets() ([]string, error) {
 	return names, nil
 }
 
-// driveSettings returns the settings of a bucket, or none if driveBuckets has reported them.
+// driveSettings returns the settings of a bucket. If they are unreadable it returns empty settings
+// and no error, because driveBuckets reports that.
 func (s *Store) driveSettings(bucket string) (miniodrive.Bucket, error) {
 	b, err := s.drive.Bucket(bucket)
 	if miniodrive.IsUnreadable(err) {
@@ -87,7 +89,7 @@ func (s *Store) driveSettings(bucket string) (miniodrive.Bucket, error) {
 type driveListing struct {
 	next  func() (*miniodrive.Key, error, bool)
 	close func()
-	lacks func(key, version, what string) // nil = nobody asks
+	lacks func(key, version, what string) // reports what the copy leaves behind; may be nil
 }
 
 func (m *Migration) listDrive(ctx context.Context, bucket, after string) *driveListing {
@@ -121,7 +123,8 @@ func (l *driveListing) key() (*listedKey, error) {
 	return k, nil
 }
 
-// getStored is get for a drive. A range begins with the part that has its first byte.
+// getStored is original.get for a drive. The reply to a range starts at the beginning of the part
+// that has the range's first byte.
 func (f *original) getStored(request http.Header) (*http.Response, *content, error) {
 	var offset int64
 	_, _ = fmt.Sscanf(request.Get("Range"), "bytes=%d-", &offset) // 0 without a range
@@ -141,7 +144,7 @@ func (f *original) getStored(request http.Header) (*http.Response, *content, err
 	return reply, &content{Reader: readOnce{r}, close: func() { _ = r.Close() }}, nil
 }
 
-// readOnce reads from a drive, where a second try would fail too.
+// readOnce marks each read error as final, because a second read from a drive would fail too.
 type readOnce struct{ io.Reader }
 
 func (r readOnce) Read(p []byte) (int, error) {
@@ -152,7 +155,8 @@ func (r readOnce) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// storedParts is askParts for a drive.
+// storedParts is askParts for a drive: it returns the n parts of a version, or nil if their count
+// or their numbers do not fit.
 func storedParts(v *miniodrive.Version, n int) (parts []piece) {
 	if len(v.Parts) != n {
 		return nil
@@ -170,6 +174,6 @@ func storedParts(v *miniodrive.Version, n int) (parts []piece) {
 	return parts
 }
 
-// isVerified reports whether nothing can change the bytes of a version between the check of its
-// drive and the target, which is also told the ETag.
+// isVerified reports whether the target need not verify the bytes of a version. That is so if a
+// drive checks them, they never leave this process, and the ETag for the copy is known.
 func (c *copier) isVerified(o *object) bool { return o.stored != nil && c.to.local && o.ETag != "" }

@@ -14,21 +14,22 @@ import (
 
 // Import says how a drive becomes a store that serves nobody yet.
 type Import struct {
-	// Skip puts a delete marker in the place of a current version that cannot be copied. Otherwise
-	// clients would take an older one for the object.
+	// Skip writes a delete marker instead of a current version that cannot be copied. Otherwise an
+	// older version would become the current one.
 	Skip bool
-	// Move removes each key from the drive, once the target has sent all its bytes back. A key
-	// stays if its copy lacks anything.
+	// Move removes each key from the drive, once all its bytes have been read back from the target.
+	// A key stays if its copy lacks anything.
 	Move bool
 
 	stop  context.CancelCauseFunc // ends the import after an error that is not about one object
-	large chan struct{}           // has a place for each large key that is being copied
+	large chan struct{}           // a semaphore that limits how many large keys are copied at once
 }
 
-// Many workers make small objects share their syncs. Large ones would only take memory.
+// An import has many workers, so that small objects share their syncs. Large objects gain nothing
+// from that and need more memory, so fewer of them are copied at once.
 const (
 	largeKeyBytes = 128 << 10 // MinIO keeps smaller objects in xl.meta
-	maxStreams    = 32        // of large keys, and of parts
+	maxStreams    = 32        // how many large keys, and how many parts, are copied at once
 )
 
 // admit waits until a key may be copied. how may be nil.
@@ -36,7 +37,7 @@ func (how *Import) admit(k *listedKey) (done func()) {
 	if how == nil || k == nil || k.bytes() <= largeKeyBytes {
 		return func() {}
 	}
-	how.large <- struct{}{} // each holder ends with the context
+	how.large <- struct{}{} // cannot block for ever: each running copy ends with the context
 	return func() { <-how.large }
 }
 
@@ -52,7 +53,8 @@ func (m *Migration) Import(ctx context.Context, how Import) (Report, error) {
 	if err != nil {
 		return Report{}, err
 	}
-	for _, b := range buckets { // if the target refuses one, no object is moved yet
+	// Prepare all buckets first, so that no object has been moved if the target refuses a bucket.
+	for _, b := range buckets {
 		if err := m.prepare(ctx, b); err != nil {
 			return Report{}, fmt.Errorf("prepare bucket %s: %w", escape.Line(b), err)
 		}
@@ -78,15 +80,18 @@ func (m *Migration) Progress() Amount {
 	return Amount{m.counts.versions.Load(), m.counts.passed.Load()}
 }
 
-// goesOn decides about the newer versions of a key after one of a drive has failed.
+// continuesAfter handles a version of a drive that could not be copied, and reports whether to go
+// on with the key's newer versions. It goes on if the error concerns only this version. Any other
+// error stops an import.
 func (m *Migration) goesOn(ctx context.Context, c *copier, k *listedKey, o *object, cause error) bool {
 	aboutObject := miniodrive.IsUnreadable(cause) ||
 		s3client.HasStatus(cause, http.StatusBadRequest, http.StatusConflict)
+	isCurrent := o.stored == k.versions[0].stored
 	switch how := m.importing; {
 	case how == nil:
 	case !aboutObject:
 		how.stop(fmt.Errorf("copy %s: %w", o, cause))
-	case how.Skip && !o.Marker && o.stored == k.versions[0].stored && !o.single:
+	case how.Skip && isCurrent && !o.Marker && !o.single:
 		marker := object{bucket: o.bucket, key: o.key, order: o.order,
 			version: version{ID: o.ID, Marker: true, Modified: o.Modified}}
 		if err := c.copy(ctx, &marker); err != nil {

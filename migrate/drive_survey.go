@@ -20,7 +20,7 @@ type Survey struct {
 	Report
 	Skipped Amount // what the next copy need not look at, because an earlier one has finished it
 	Stored  int64  // the bytes as the drive has them, which may be compressed
-	Kept    int64  // those of them that are copied, but that Import.Move leaves on the drive
+	Kept    int64  // the part of Stored that is copied, but that Import.Move leaves on the drive
 	Largest int64  // the bytes of the largest key, with all its versions
 	Linked  string // a key to which a symbolic link leads; "" = none
 }
@@ -81,9 +81,9 @@ func (m *Migration) Survey(ctx context.Context, verify bool) (s Survey, err erro
 	return s, nil
 }
 
-// checkStored reports the versions of a key that cannot be copied. All others can: they get the
-// same readers in the copy, and their headers are such that a gateway takes them. It returns the
-// share of the key in Survey.Kept.
+// checkStored reports the versions of a key that cannot be copied. Every other version can be
+// copied: the copy reads it in the same way, and a gateway accepts its headers. checkStored returns
+// the bytes that the key adds to Survey.Kept.
 func (m *Migration) checkStored(ctx context.Context, bucket string, k *listedKey, verify bool) (kept int64, _ error) {
 	if !m.checkName(bucket, k) {
 		return 0, nil
@@ -123,8 +123,8 @@ func (m *Migration) checkName(bucket string, k *listedKey) bool {
 	return false
 }
 
-// beginNaming reports what a drive has beside the objects of its buckets, and lets the listings
-// report what these leave behind.
+// beginLeftBehind reports the bucket settings and other files of a drive that the copy leaves
+// behind. It also makes the following listings report what each object leaves behind.
 func (m *Migration) beginNaming(ctx context.Context, buckets []string) error {
 	m.naming = m.From.drive != nil
 	if !m.naming {

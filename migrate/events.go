@@ -18,7 +18,9 @@ import (
 // change is a key that the source has reported.
 type change struct {
 	bucket, key string
-	version     string // only the tags or locks of this version have changed; "" otherwise
+
+	// version is set if only the tags or locks of this version have changed.
+	version string
 }
 
 // errNoEvents says that a store does not report its changes.
@@ -26,17 +28,18 @@ var errNoEvents = fault.New(fault.NotSupported, "it does not report its changes,
 
 const (
 	pingSeconds = "1"              // a source without changes sends an empty report this often
-	maxSilence  = 30 * time.Second // then the connection is broken
-	maxEvent    = 1 << 20          // MinIO puts the metadata of the object into its events
+	maxSilence  = 30 * time.Second // a connection that is silent for longer counts as broken
+	maxEvent    = 1 << 20          // in bytes; large, because MinIO's events have the object's metadata
 
-	// MinIO built from sources after October 2025 never flushes its reply. So it sends the reports,
-	// and even the header, only when some KiB have come together. With the empty ones this takes
-	// minutes.
+	// A MinIO built from sources after October 2025 never flushes its reply. It sends the events,
+	// and even the header, only when its buffer of some KiB is full, which takes minutes with pings
+	// alone. A header that takes longer than lateAnswer shows such a server, and its events can be
+	// maxDelay late.
 	lateAnswer = 10 * time.Second
 	maxDelay   = 5 * time.Minute
 )
 
-// event is what MinIO says of a change. The field names follow S3's event notifications.
+// event is MinIO's report of one change. The field names follow S3's event notifications.
 type event struct {
 	EventName string
 	S3        struct {
@@ -48,10 +51,10 @@ type event struct {
 	}
 }
 
-// listen calls each for the changes in a bucket, or in all with "", until the connection ends. It
-// calls begun first: the store reports all changes after that. late says that the reports take up
-// to maxDelay. MinIO sends them as lines of JSON (ListenNotification). Other stores answer with a
-// listing, and listen returns errNoEvents.
+// listen calls each for every change in a bucket, or in all buckets if bucket is "", until the
+// connection ends. It first calls begun, and the store reports all changes from then on. late says
+// that the reports take up to maxDelay. MinIO sends them as lines of JSON (ListenNotification).
+// Other stores answer with a listing, and listen then returns errNoEvents.
 //
 // MinIO drops events that it cannot send at once, and events of its other servers while they cannot
 // reach this one. Nothing in the stream shows that.
@@ -68,7 +71,8 @@ func (s *Store) listen(ctx context.Context, bucket string, begun func(late bool)
 		return err
 	}
 	defer reply.Body.Close()
-	// An ostor does not report all changes of old versions.
+	// An ostor marks its stream as partial, because it does not report all changes of old versions.
+	// Such a stream is not enough to follow the store.
 	if !strings.HasPrefix(reply.Header.Get("Content-Type"), "text/event-stream") ||
 		reply.Header.Get("X-Ostor-Events") == "partial" {
 		return errNoEvents
@@ -104,7 +108,7 @@ func (s *Store) listen(ctx context.Context, bucket string, begun func(late bool)
 	return io.ErrUnexpectedEOF
 }
 
-// change returns what there is to copy.
+// change returns the key or version that must be copied because of the event.
 func (e *event) change() change {
 	c := change{bucket: e.S3.Bucket.Name, key: e.S3.Object.Key}
 	_, what, _ := strings.Cut(e.EventName, "ObjectCreated:")

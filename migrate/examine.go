@@ -9,8 +9,8 @@ import (
 	"ostor/internal/s3client"
 )
 
-// manual are parts of configurations that need a decision. They name other places, or only MinIO
-// has them.
+// manual lists the elements of configurations that are not copied, and need the user's decision.
+// They refer to other buckets or stores, or only MinIO has them.
 var manual = []struct{ name, element, reason string }{
 	{"replication", "Rule", "its targets need keys: see ostor admin set-replication-target"},
 	{"logging", "LoggingEnabled", "set it again when the target bucket exists"},
@@ -23,7 +23,8 @@ var manual = []struct{ name, element, reason string }{
 
 const expireOldVersions = ", so it is left out: add a rule with NoncurrentVersionExpiration, or old versions stay"
 
-// needs are parts of configurations that work only if the target has something else.
+// needs lists texts in configurations that work only if the target has something more, such as a
+// user or a KMS.
 var needs = []struct{ name, text, reason string }{
 	{"notification", "<Event>", "create its targets first, with the same ARNs: docs/events.md"},
 	{"policy", `"arn:aws:iam:`, "it names users: they must exist at the target with the same names"},
@@ -44,7 +45,7 @@ func (m *Migration) examine(ctx context.Context, bucket string, dry bool) error 
 			forbidden = append(forbidden, name)
 		case err != nil && codeOf(err) == "":
 			return err
-		case err != nil && dry: // else configure reports it
+		case err != nil && dry: // in a real run, configure reports the refusal
 			m.find(Finding{Bucket: bucket, What: name, Reason: err.Error()})
 		}
 	}
@@ -63,7 +64,7 @@ func (m *Migration) examine(ctx context.Context, bucket string, dry bool) error 
 	return m.rehearse(ctx, bucket, docs)
 }
 
-// findExisting reports those of the buckets that the target has already.
+// findExisting reports each of the buckets that the target has already.
 func (m *Migration) findExisting(ctx context.Context, buckets []string) error {
 	if m.To == nil {
 		return nil
@@ -80,8 +81,8 @@ func (m *Migration) findExisting(ctx context.Context, buckets []string) error {
 	return nil
 }
 
-// rehearse reports what the configurations of a bucket need at the target, and those that configure
-// would change or leave out. docs has them by name.
+// rehearse reports what the configurations of a bucket need at the target, and which of them
+// configure would change or leave out. docs has the configurations by name.
 func (m *Migration) rehearse(ctx context.Context, bucket string, docs map[string][]byte) (err error) {
 	for _, n := range needs {
 		if bytes.Contains(docs[n.name], []byte(n.text)) {

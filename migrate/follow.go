@@ -17,25 +17,25 @@ import (
 	"ostor/internal/text/escape"
 )
 
-// Following says how Follow works, and who hears of it. Its functions are never called at the same
-// time.
+// Following has the options and callbacks of Follow. The callbacks never run concurrently.
 type Following struct {
-	// Every is the time between the beginnings of two passes over a source that does not report
-	// its changes, and between two calls of Behind for other sources, which are listed rarely: see
-	// fullListings.
+	// Every is the interval between the starts of two passes, if the source does not report its
+	// changes. A source that reports them is listed far less often (see fullListings), and Every is
+	// the interval between the calls of Behind.
 	Every time.Duration
-	// Note hears how the source is followed, and why it must be listed again.
+	// Note is called with messages that say how the source is followed, and why it must be listed
+	// again.
 	Note func(text string)
-	// Behind hears how far the target is behind the source, when that has changed.
+	// Behind is called when the backlog of changes is different from the last call.
 	Behind func(Behind)
-	// Synced hears of each pass over all keys.
+	// Synced is called after each pass over all keys.
 	Synced func(Pass)
 }
 
 // Behind says what the source has reported, and the target does not have yet.
 type Behind struct {
-	Waiting int       `json:"waiting"` // changes
-	Failed  int       `json:"failed"`  // changes of them that failed, and are tried again
+	Waiting int       `json:"waiting"` // the number of changes that are not copied yet
+	Failed  int       `json:"failed"`  // how many of the waiting changes have failed, and will be retried
 	Newest  time.Time `json:"newest"`  // when the source reported its newest change
 }
 
@@ -52,13 +52,16 @@ type Pass struct {
 const (
 	// maxWaiting bounds the memory for changes that wait. It is some 10 MB for usual keys.
 	maxWaiting = 100_000
-	tryAgain   = time.Minute
-	// After a long time without a connection, the source is listed anyway.
+	// tryAgain is the interval between the retries of failed changes.
+	tryAgain = time.Minute
+	// maxUnconnected is how long a pass waits for a broken event connection to come back. Then the
+	// source is listed anyway.
 	maxUnconnected = 5 * time.Minute
 )
 
-// fullListings returns the time between two listings of a source that reports its changes. They
-// only find what it has forgotten to report, so they may take a twentieth of the time.
+// fullListings returns the pause between two listings of a source that reports its changes. took is
+// the duration of the last listing. These listings only find changes whose events were lost, so
+// they get at most a twentieth of the time.
 func (o *Following) fullListings(took time.Duration) time.Duration { return max(360*o.Every, 20*took) }
 
 // Follow copies the buckets, and then what changes at the source, also what is deleted there. When
@@ -66,7 +69,8 @@ func (o *Following) fullListings(took time.Duration) time.Duration { return max(
 // has everything that was written before ctx ended. When ctx ends during the first copy, Follow
 // returns at once.
 //
-// Follow listens to the changes before it lists the first key. So no change is between both.
+// Follow subscribes to the changes before it lists the first key, so no change falls between the
+// two.
 func (m *Migration) Follow(ctx context.Context, o Following) error {
 	if m.From.drive != nil {
 		return fault.New(fault.Invalid, "only a server can be followed")
@@ -92,7 +96,7 @@ func (m *Migration) Follow(ctx context.Context, o Following) error {
 		switch {
 		case ctx.Err() != nil:
 			return f.finish(context.WithoutCancel(ctx), buckets)
-		case err != nil: // perhaps one of the stores is away
+		case err != nil: // perhaps one of the stores is unreachable
 			f.miss()
 			m.find(Finding{What: NotCopied, Reason: err.Error()})
 		default:
@@ -122,7 +126,7 @@ func (f *follower) pass(ctx context.Context, kind passKind) (Pass, error) {
 	return p, err
 }
 
-// synced reports a pass, and all that was copied since the one before.
+// synced reports a pass, with all that was copied since the previous pass, and resets these counts.
 func (f *follower) synced(p *Pass) {
 	f.counts.copied.Add(-p.Copied)
 	f.counts.deleted.Add(-p.Deleted)
@@ -138,10 +142,10 @@ func (f *follower) wait(ctx context.Context, p *Pass) {
 		f.mu.Lock()
 		due := p.Since.Add(f.o.Every)
 		switch {
-		case !f.reports || f.connected && f.missed:
+		case !f.reports, f.connected && f.missed: // only a pass finds the changes
 		case f.connected:
 			due = p.Since.Add(p.Took + f.o.fullListings(p.Took))
-		default:
+		default: // give the broken connection time to come back
 			due = f.since.Add(maxUnconnected)
 			if end := p.Since.Add(p.Took + maxUnconnected); end.After(due) {
 				due = end
@@ -162,21 +166,22 @@ func (f *follower) wait(ctx context.Context, p *Pass) {
 	}
 }
 
-// finish makes the last pass. first are the buckets that have their configurations.
+// finish makes the last pass. first has the buckets of the first copy, whose configurations are
+// copied already.
 func (f *follower) finish(ctx context.Context, first []string) error {
 	f.note("comparing all keys a last time")
 	p, err := f.pass(ctx, lastPass)
 	if err != nil {
 		return err
 	}
-	// Changes of tags and locks are only in the queue.
+	// Drain the queue, because a pass does not find changes of tags and locks.
 	f.hangUp()
 	f.mu.Lock()
 	f.retry()
 	for len(f.waiting) > 0 {
 		f.idle.Wait()
 	}
-	if !f.full { // else some failed keys may be missing
+	if !f.full { // after an overflow, f.failed may lack some failed keys
 		f.counts.failed.Store(int64(len(f.failed)))
 	}
 	f.mu.Unlock()
@@ -209,24 +214,24 @@ type follower struct {
 	*Migration
 	o      *Following
 	copier *copier
-	queue  chan change   // changes in waiting that no worker has taken; it has a place for each
-	wake   chan struct{} // wait must look again
+	queue  chan change   // the waiting changes that no worker has taken yet; never full
+	wake   chan struct{} // makes wait compute its deadline again
 	cancel context.CancelFunc
 	hangUp context.CancelFunc // ends the connection to the source
 	all    sync.WaitGroup
 
 	mu        sync.Mutex
-	waiting   map[change]bool // including changes being copied; true: reported again
-	idle      *sync.Cond      // waiting has become shorter
-	failed    map[change]bool // tried again after some time
-	retried   time.Time
-	newest    time.Time
-	told      Behind
-	reports   bool      // the source can report changes
-	connected bool      // it does now
-	since     time.Time // when connected became what it is
-	missed    bool      // there may be changes that it has not reported, or that are not in waiting
-	full      bool      // there were too many changes
+	waiting   map[change]bool // queued and running changes; true if the change was reported again meanwhile
+	idle      *sync.Cond      // signalled when a worker has finished a change
+	failed    map[change]bool // changes that failed, and wait for their retry
+	retried   time.Time       // when the failed changes were last queued again
+	newest    time.Time       // when the last event came
+	told      Behind          // the argument of the last call of Following.Behind
+	reports   bool            // the source can report changes
+	connected bool            // the event connection is open
+	since     time.Time       // when connected last changed
+	missed    bool            // some changes may be missing from waiting, so a pass is needed
+	full      bool            // changes were dropped, because more than maxWaiting were pending
 }
 
 func newFollower(m *Migration, o *Following) *follower {
@@ -256,7 +261,8 @@ func (f *follower) failKey(bucket, key string) {
 	}
 }
 
-// start returns when the source reports its changes, or when it is clear that it does not yet.
+// start starts the listener and the workers. It returns when the first attempt to subscribe to the
+// source's changes has succeeded or failed, or after lateAnswer.
 func (f *follower) start(ctx context.Context) {
 	f.copier = f.Migration.copier(&state{})
 	var working, listening context.Context
@@ -271,7 +277,7 @@ func (f *follower) start(ctx context.Context) {
 	defer late.Stop()
 	select {
 	case <-answered:
-	case <-late.C: // keys are listed until it answers, and once more
+	case <-late.C: // go on with passes until the source answers, and with one more after that
 	case <-ctx.Done():
 	}
 }
@@ -287,7 +293,8 @@ func (f *follower) note(format string, args ...any) {
 	f.o.Note(escape.Sprintf(format, args...))
 }
 
-// listen keeps the connection to the source. It calls answered after the first answer.
+// listen keeps an event connection to the source open, and reconnects with backoff. It calls
+// answered once the first attempt has succeeded or failed.
 func (f *follower) listen(ctx context.Context, answered func()) {
 	defer answered()
 	bucket := "" // MinIO has a request for one bucket, and one for all
@@ -308,7 +315,7 @@ func (f *follower) listen(ctx context.Context, answered func()) {
 		if ctx.Err() != nil {
 			return
 		}
-		was := f.connect(false)
+		wasConnected := f.connect(false)
 		if errors.Is(err, errNoEvents) {
 			reason := "does not report its changes"
 			if codeOf(err) == s3.ErrAccessDenied.Code {
@@ -321,7 +328,7 @@ func (f *follower) listen(ctx context.Context, answered func()) {
 			pause.Wake(f.wake)
 			return
 		}
-		if was {
+		if wasConnected {
 			f.note("the connection that reports changes has ended (%v): all keys are listed when it is back", err)
 		}
 		answered()
@@ -334,13 +341,14 @@ func (f *follower) listen(ctx context.Context, answered func()) {
 	}
 }
 
-// connect says whether the source reports its changes from now on. It returns what was before.
+// connect records whether the event connection is open, and returns the previous state.
 func (f *follower) connect(now bool) (before bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	before = f.connected
 	if now {
-		f.reports, f.missed = true, true // it does not report what happened before
+		f.reports = true
+		f.missed = true // the source does not report what changed before the connection began
 		pause.Wake(f.wake)
 	}
 	if before != now {
@@ -353,7 +361,8 @@ func (f *follower) connect(now bool) (before bool) {
 // add puts a reported change into the queue.
 func (f *follower) add(e *event) {
 	c := e.change()
-	if len(f.Buckets) > 0 && !slices.Contains(f.Buckets, c.bucket) || c.key == "" {
+	isSelected := len(f.Buckets) == 0 || slices.Contains(f.Buckets, c.bucket)
+	if !isSelected || c.key == "" {
 		return
 	}
 	if id := e.S3.Object.VersionID; id != "" && id != nullID {
@@ -361,15 +370,15 @@ func (f *follower) add(e *event) {
 	}
 	f.mu.Lock()
 	f.newest = time.Now()
-	full := f.full
+	wasFull := f.full
 	if !f.put(c) {
 		f.full = true
 		f.missed = true
 		pause.Wake(f.wake)
 	}
-	full = f.full && !full
+	becameFull := f.full && !wasFull
 	f.mu.Unlock()
-	if full {
+	if becameFull {
 		f.note("more than %d changes wait, so all keys are listed again. Until then, changes of tags and locks "+
 			"are not noticed", maxWaiting)
 	}
@@ -386,10 +395,11 @@ func (f *follower) put(c change) bool {
 		return false
 	}
 	f.waiting[c] = false
-	f.queue <- c // it has a place for each
+	f.queue <- c // never blocks: the queue has room for maxWaiting changes
 	return true
 }
 
+// work copies the changes of the queue until ctx ends.
 func (f *follower) work(ctx context.Context) {
 	for {
 		var c change
@@ -422,7 +432,7 @@ func (f *follower) work(ctx context.Context) {
 	}
 }
 
-// errReported says that a key failed, and Found has heard why.
+// errReported says that a key was not copied, and that a finding has reported the reason already.
 var errReported = errors.New("the key is not copied")
 
 // copyChange makes a key at the target the same as at the source.
@@ -453,7 +463,8 @@ func (f *follower) copyChange(ctx context.Context, c change) error {
 	if c.version == "" || p.from == nil || p.to == nil {
 		return nil
 	}
-	// A version that was copied just now has its tags and locks.
+	// Copy tags and locks only if the target had the version before. A version that copyKey has
+	// just copied has them already.
 	for i := range p.from.versions {
 		v := &p.from.versions[i]
 		if v.ID == c.version && slices.ContainsFunc(p.to.versions, v.same) {
@@ -464,7 +475,7 @@ func (f *follower) copyChange(ctx context.Context, c change) error {
 	return nil
 }
 
-// ignoreGone returns nil for the error that the bucket was deleted at the source.
+// ignoreGone returns nil if err says that the bucket was deleted at the source, and otherwise err.
 func ignoreGone(err error) error {
 	if codeOf(err) == s3.ErrNoSuchBucket.Code {
 		return nil
@@ -483,7 +494,7 @@ func (m *Migration) copyDetails(ctx context.Context, o *object) error {
 			_, text, err := s.send(ctx, request{method: http.MethodGet, bucket: o.bucket, key: o.key,
 				query: o.query(d.name, "")}, nil, nil)
 			if s3client.HasStatus(err, http.StatusNotFound, http.StatusBadRequest, http.StatusNotImplemented) {
-				return d.none, nil // it has none, or the bucket or the store cannot have one
+				return d.none, nil // the version has none, or the bucket or store does not support it
 			}
 			return string(text), err
 		}
@@ -511,11 +522,12 @@ func (m *Migration) copyDetails(ctx context.Context, o *object) error {
 func (f *follower) retry() {
 	f.retried = time.Now()
 	for c := range f.failed {
-		f.put(c) // there is a place, because it leaves failed
+		f.put(c) // always succeeds, because put first removes c from f.failed
 	}
 }
 
-// tell says how far the target is behind. It also looks after the failed changes.
+// reportBacklog calls Following.Behind if the backlog has changed. It also queues the failed
+// changes again when their retry is due.
 func (f *follower) tell() {
 	f.mu.Lock()
 	if time.Since(f.retried) > tryAgain {

@@ -20,7 +20,7 @@ func TestTooManyChanges(t *testing.T) {
 		e.S3.Object.Key = key
 		f.add(&e)
 	}
-	for range 2 { // the same key again needs no other place
+	for range 2 { // a key that is reported again takes no more room in the queue
 		for i := range maxWaiting {
 			report(strconv.Itoa(i))
 		}
@@ -33,10 +33,10 @@ func TestTooManyChanges(t *testing.T) {
 	if notes != 1 || !f.missed || len(f.queue) != maxWaiting {
 		t.Errorf("%d changes wait, %d notes, missed: %t", len(f.queue), notes, f.missed)
 	}
-	f.wait(t.Context(), &Pass{Since: time.Now().Add(-time.Hour)}) // the next pass is due
+	f.wait(t.Context(), &Pass{Since: time.Now().Add(-time.Hour)}) // returns at once, because the next pass is due
 }
 
-// TestFailedKeys copies a key again that has failed, without another listing.
+// TestFailedKeys checks that a failed key is queued again after a minute, without another listing.
 func TestFailedKeys(t *testing.T) {
 	t.Parallel()
 	var told Behind

@@ -15,26 +15,30 @@ import (
 // version is a version of a key in a listing.
 type version struct {
 	ID       string // "null" for a null version
-	Marker   bool   // it is a delete marker
+	Marker   bool   // the version is a delete marker
 	Modified time.Time
 	ETag     string // without quotes
 	Size     int64
 	Class    string
-	Current  bool // a listing of objects has shown it, so it is requested without its id
+	Current  bool // the version comes from a listing of objects, so it is requested without its id
 
 	stored *miniodrive.Version // nil unless a drive has it
 }
 
-// same reports whether two stores have the same version. The times of Amazon S3 have no fractions.
-// Other stores have fractions, which matter when an object was written twice in a second, with the
-// same bytes and other metadata. Some stores list objects without an ETag.
+// same reports whether v and w, from two stores, are the same version. It compares whole seconds if
+// one of the times has no fraction, as at Amazon S3. Otherwise it compares milliseconds, which
+// matter when an object was written twice in a second with the same bytes and other metadata. An
+// empty ETag of v matches any ETag, because some stores list objects without one.
 func (v *version) same(w version) bool {
 	unit := time.Millisecond
 	if v.Modified.Nanosecond() == 0 || w.Modified.Nanosecond() == 0 {
 		unit = time.Second
 	}
-	return v.ID == w.ID && v.Marker == w.Marker && (v.ETag == w.ETag || v.ETag == "") && v.Size == w.Size &&
-		v.Modified.Truncate(unit).Equal(w.Modified.Truncate(unit))
+	sameETag := v.ETag == w.ETag || v.ETag == ""
+	if v.ID != w.ID || v.Marker != w.Marker || v.Size != w.Size || !sameETag {
+		return false
+	}
+	return v.Modified.Truncate(unit).Equal(w.Modified.Truncate(unit))
 }
 
 // listedKey is a key with its versions, from new to old.
@@ -50,11 +54,11 @@ type listing struct {
 	ctx   context.Context
 	pages chan versionsPage
 	stop  context.CancelFunc
-	after string // keys up to this one are left out: Ceph begins with the key of the marker
+	after string // keys up to this one are skipped, because Ceph repeats the marker's key
 
 	page versionsPage
 	at   int
-	next *listedKey // the begun key
+	next *listedKey // the key whose versions are being collected
 }
 
 type versionsPage struct {
@@ -148,18 +152,20 @@ func (l *listing) key() (*listedKey, error) {
 	return nil, l.page.err
 }
 
-// add appends an older version. Some stores begin a page with the last version of the one before.
+// add appends an older version, unless it repeats the last one. Some stores begin a page with the
+// last version of the previous page.
 func (k *listedKey) add(v version) {
 	if n := len(k.versions); n == 0 || !v.same(k.versions[n-1]) {
 		k.versions = append(k.versions, v)
 	}
 }
 
-// lookup returns a key with its versions, or nil if the bucket does not have it. Without versioned,
-// the bucket has never had versions.
+// lookup returns a key with its versions, or nil if the bucket does not have the key. If versioned
+// is false, lookup lists only the current object, which is enough for a bucket that never had
+// versions.
 func (s *Store) lookup(ctx context.Context, bucket, key string, versioned bool) (*listedKey, error) {
-	// The key itself is the first one with this prefix. For a listing of one object, MinIO reads
-	// only that object. For others it reads the names in its directory.
+	// The key itself is the first one with this prefix. With max-keys=1, MinIO reads only that
+	// object. For a larger page it reads all names in the object's directory.
 	q := url.Values{"prefix": {key}, "max-keys": {"1"}}
 	if versioned {
 		q.Set("versions", "")
@@ -176,7 +182,8 @@ func (s *Store) lookup(ctx context.Context, bucket, key string, versioned bool) 
 				k.add(all[i].version)
 			}
 		}
-		if !versioned || len(all) > 0 && all[len(all)-1].key != key {
+		isPastKey := len(all) > 0 && all[len(all)-1].key != key
+		if !versioned || isPastKey {
 			break
 		}
 	}

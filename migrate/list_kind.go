@@ -43,7 +43,7 @@ func (k listingKind) query(after string, page int) url.Values {
 // bucketListing says how a bucket at the source can be listed.
 type bucketListing struct {
 	versions bool        // ListObjectVersions works
-	objects  listingKind // noListing only with versions
+	objects  listingKind // how to list current objects; can be noListing only if versions is true
 	hidden   bool        // the bucket has versioning, but its versions cannot be listed
 }
 
@@ -61,7 +61,8 @@ func (m *Migration) chooseListing(ctx context.Context, bucket string) (bucketLis
 	}
 	first, err := m.From.firstKey(ctx, bucket, ofVersions)
 	if err == nil && first == "" && object != "" {
-		// Some stores list no versions in a bucket without versioning. Or the object is deleted.
+		// Either the store lists no versions in a bucket without versioning, or the object has just
+		// been deleted. Ask again to find out.
 		object, err = m.From.firstKey(ctx, bucket, how.objects)
 		if err == nil && object != "" {
 			first, err = m.From.firstKey(ctx, bucket, ofVersions)
@@ -99,7 +100,7 @@ func lacksListing(err error) bool {
 
 // firstKey returns the first key of a listing, "" if it is empty.
 func (s *Store) firstKey(ctx context.Context, bucket string, kind listingKind) (string, error) {
-	// MinIO treats a page of one key as a question for its prefix.
+	// Ask for two keys, because MinIO treats max-keys=1 as a lookup of the prefix itself.
 	for p := s.pager(bucket, kind.query("", 2)); !p.Done; p.Query.Set("max-keys", strconv.Itoa(copyPage)) {
 		all, err := nextPage(ctx, p)
 		if err != nil {
@@ -131,7 +132,7 @@ func (m *Migration) checkHidden(ctx context.Context, bucket, key string, why err
 	}
 	const advice = "only current objects are copied. The key of the source needs s3:ListBucketVersions: "
 	switch {
-	case versioned || id != nullID && id != "":
+	case versioned, id != nullID && id != "":
 		if m.findOnce(Finding{Bucket: bucket, What: "different",
 			Reason: "the bucket has versions, but the source does not list them, so " + advice + why.Error()}) {
 			m.counts.different.Add(1)
@@ -152,31 +153,36 @@ func (s *Store) currentID(ctx context.Context, bucket, key string) (string, erro
 	return cmp.Or(h.Get("X-Amz-Version-Id"), nullID), err
 }
 
-// identify gives a key from a listing of objects its version id. So a later run that can list
-// versions adds the older ones to it. It returns nil if the key is deleted.
+// identify looks up the version id of a key that comes from a listing of objects, if the bucket's
+// versions cannot be listed. With the right id, a later run that can list versions only adds the
+// older ones. identify returns nil if the key has been deleted.
 func (how bucketListing) identify(ctx context.Context, s *Store, bucket string, k *listedKey) (*listedKey, error) {
 	if !how.hidden || k == nil {
 		return k, nil
 	}
 	id, err := s.currentID(ctx, bucket, k.name)
-	if id == "" || err != nil && !s3client.HasStatus(err, http.StatusBadRequest) && !s3client.IsForbidden(err) {
+	refused := s3client.HasStatus(err, http.StatusBadRequest) || s3client.IsForbidden(err)
+	failed := err != nil && !refused
+	if id == "" || failed {
 		return nil, err
 	}
-	k.versions[0].ID = id // after a refusal it is null, and the copy reports the refusal
+	k.versions[0].ID = id // after a refusal the id is "null", and the copy will report the refusal
 	return k, nil
 }
 
 // lookupSource returns a key at the source as a pass would list it, or nil.
 func (m *Migration) lookupSource(ctx context.Context, bucket, key string) (*listedKey, error) {
-	how := bucketListing{versions: true, objects: ofObjectsV2} // until a pass has seen the bucket
+	how := bucketListing{versions: true, objects: ofObjectsV2} // the default until a pass has seen the bucket
 	if known, ok := m.listings.Load(bucket); ok {
 		how = known.(bucketListing)
 	}
-	_, versioned := m.versioned.Load(bucket)
-	versioned = how.versions && (versioned || how.objects == noListing)
-	k, err := m.From.lookup(ctx, bucket, key, versioned)
-	if k == nil && err == nil && versioned && how.objects != noListing && strings.HasSuffix(key, "/") {
-		k, err = m.From.lookup(ctx, bucket, key, false) // see askFor
+	_, hadVersioning := m.versioned.Load(bucket)
+	canListObjects := how.objects != noListing
+	byVersions := how.versions && (hadVersioning || !canListObjects)
+	k, err := m.From.lookup(ctx, bucket, key, byVersions)
+	notFound := k == nil && err == nil
+	if notFound && byVersions && canListObjects && strings.HasSuffix(key, "/") {
+		k, err = m.From.lookup(ctx, bucket, key, false) // SeaweedFS lists some folders only as objects
 	}
 	if err != nil {
 		return nil, err

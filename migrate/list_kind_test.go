@@ -12,7 +12,8 @@ import (
 	"ostor/internal/s3client"
 )
 
-// TestLossyKeys lists stores whose texts do not say which key they mean.
+// TestLossyKeys lists stores whose encoding of keys is ambiguous. The listing must still have the
+// true keys.
 func TestLossyKeys(t *testing.T) {
 	t.Parallel()
 	asSeaweed := strings.NewReplacer("\x01", "\uFFFD", "\x1b", "\uFFFD").Replace
@@ -54,7 +55,8 @@ func TestOtherDocuments(t *testing.T) {
 	} {
 		s := storeOf(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, doc) }))
 		_, err := keysOf(newListing(t.Context(), s.pager("b", ofObjectsV2.query("", copyPage)), ""))
-		if err == nil || !errors.Is(err, s3client.ErrOtherReply) && !strings.Contains(err.Error(), "no marker") {
+		isRefused := err != nil && (errors.Is(err, s3client.ErrOtherReply) || strings.Contains(err.Error(), "no marker"))
+		if !isRefused {
 			t.Errorf("%s: %v", doc, err)
 		}
 	}

@@ -8,32 +8,34 @@ import (
 	"ostor/internal/s3client"
 )
 
-// A comparison uses other page boundaries than a copy. So what gets lost between two
-// pages of one listing is in the middle of a page of the other.
+// The copy and the comparison use different page sizes. A key that a store loses at a page boundary
+// of one listing is then in the middle of a page of the other listing.
 const (
 	copyPage    = 1000
 	comparePage = 997
 )
 
-// sourceListing reads the keys of a bucket at the source. A key that the listing of versions skips
-// would be neither copied nor missed. So it also reads a listing of objects, whose pages follow
-// each other by opaque tokens, and asks for each key that only this second listing has. A source
-// that does not list versions has only the listing of objects.
+// sourceListing reads the keys of a bucket at the source. If the listing of versions skipped a key,
+// the key would not be copied and nobody would notice. So sourceListing also reads a listing of
+// objects, which pages by opaque tokens, and looks up each key that only this second listing has.
+// For a source that cannot list versions, it reads only the listing of objects.
 //
 // The keys need not be sorted: SeaweedFS lists the objects in "a/" before "a.txt".
 type sourceListing struct {
 	m                 *Migration
 	bucket            string
 	how               bucketListing
-	versions, objects *listing   // nil = the source does not have it
+	versions, objects *listing   // nil if the source does not offer this listing
 	version, object   *listedKey // the next key of each listing; nil = not read yet, or at the end
 
-	// ahead has current keys of the listing of versions that the other one has not shown yet.
+	// ahead has the current keys that the listing of versions has shown, and the listing of objects
+	// has not shown yet.
 	ahead map[string]bool
-	// skipped is the first key that only the second listing has. It may also be a new key.
+	// skipped is the first key that only the listing of objects has. The listing of versions has
+	// skipped it, or the key is new.
 	skipped string
 
-	drive *driveListing // instead of all the above
+	drive *driveListing // if set, all other fields are unused
 }
 
 // maxAhead bounds sourceListing.ahead. Each further key costs a request, and is compared twice.
@@ -48,7 +50,9 @@ func (m *Migration) listSource(ctx context.Context, bucket, after string, page i
 		return nil, err
 	}
 	l := &sourceListing{m: m, bucket: bucket, how: how, ahead: map[string]bool{}}
-	if !how.versions { // the store knows which keys follow after in its order
+	// Do not filter by after: the store may have its own order, and only it knows which keys
+	// follow.
+	if !how.versions {
 		l.objects = newListing(ctx, m.From.pager(bucket, how.objects.query(after, page)), "")
 		return l, nil
 	}
@@ -81,7 +85,10 @@ func (l *sourceListing) key(ctx context.Context) (*listedKey, error) {
 		}
 		v := l.version
 		o := l.object
-		if o == nil || v != nil && v.name <= o.name {
+
+		// Take the key of the listing of versions, unless the listing of objects has an earlier
+		// one.
+		if o == nil || (v != nil && v.name <= o.name) {
 			l.version = nil
 			if o != nil && v.name == o.name {
 				l.object = nil
@@ -90,6 +97,8 @@ func (l *sourceListing) key(ctx context.Context) (*listedKey, error) {
 			}
 			return v, nil
 		}
+
+		// The key comes from the listing of objects alone.
 		l.object = nil
 		if l.ahead[o.name] {
 			delete(l.ahead, o.name)
@@ -111,7 +120,7 @@ func (l *sourceListing) key(ctx context.Context) (*listedKey, error) {
 	}
 }
 
-// read fills version and object.
+// read advances both listings as needed, so that l.version and l.object have their next keys.
 func (l *sourceListing) read() (err error) {
 	if l.version == nil && l.versions != nil {
 		l.version, err = l.versions.key()
@@ -146,9 +155,9 @@ func (l *sourceListing) askFor(ctx context.Context, o *listedKey) (*listedKey, e
 		"repair the index of the bucket there", from, key)
 }
 
-// checkSkipped reports a bucket with versions whose listing skips a key a second time, which a new
-// key does not explain. The second listing has only current objects, so it cannot make up for all
-// that the first one skips.
+// checkSkipped lists the versions of a versioned bucket again, and reports a difference if key is
+// missing again. A key that was merely new would appear this time. The listing of objects cannot
+// make up for such a store, because it does not show deleted keys and their old versions.
 func (m *Migration) checkSkipped(ctx context.Context, bucket, key string, page int) error {
 	if status, err := m.From.versioningOf(ctx, bucket); status == "" && !s3client.IsForbidden(err) {
 		return err
@@ -157,8 +166,11 @@ func (m *Migration) checkSkipped(ctx context.Context, bucket, key string, page i
 	defer l.close()
 	for {
 		k, err := l.key()
-		if err != nil || k != nil && k.name == key {
+		if err != nil {
 			return err
+		}
+		if k != nil && k.name == key {
+			return nil
 		}
 		if k == nil {
 			break

@@ -18,13 +18,13 @@ import (
 var oddKeys = slices.Sorted(slices.Values([]string{" lead", "a\x01b", "a\rb", "a\x1b[2J", "a b", "a!", "a%", "a%20b",
 	"a%2Bb", "a%zz", "a&<b", "a+b", "a+c", "a,", "ts=10%3A00/1", "ts=10%3A00/2", "ts=10:00", "ü", "\uE00041"}))
 
-// lister is a store with one bucket, whose pages have one key.
+// lister is a fake store with one bucket. Each page of its listings has one key.
 type lister struct {
 	keys      []string
-	key       func(string) string // how it writes a key
-	marker    func(string) string // how it writes NextKeyMarker
-	silent    bool                // it leaves out EncodingType
-	skips     string              // a key that is only in listings of versions with a prefix
+	key       func(string) string // encodes a key
+	marker    func(string) string // encodes NextKeyMarker
+	silent    bool                // the replies have no EncodingType
+	skips     string              // a key that listings of versions show only if they have a prefix
 	hides     string              // a key that is in no listing of versions
 	versioned bool
 	noObjects bool
@@ -59,8 +59,11 @@ func (l *lister) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		after = q.Get("continuation-token")
 	}
 	rest := slices.DeleteFunc(slices.Clone(l.keys), func(k string) bool {
-		return k <= after || !strings.HasPrefix(k, q.Get("prefix")) ||
-			q.Has("versions") && (k == l.hides || k == l.skips && !q.Has("prefix"))
+		if k <= after || !strings.HasPrefix(k, q.Get("prefix")) {
+			return true
+		}
+		isSkipped := k == l.skips && !q.Has("prefix")
+		return q.Has("versions") && (k == l.hides || isSkipped)
 	})
 	fmt.Fprintf(w, "<%s><IsTruncated>%t</IsTruncated>", root, len(rest) > 1)
 	if !l.silent {
@@ -147,7 +150,8 @@ func TestMarkersThatLeadNowhere(t *testing.T) {
 	}
 }
 
-// TestStoppedListing: a listing that is stopped has not ended. A comparison would find nothing.
+// TestStoppedListing checks that a cancelled listing returns an error. If it just ended, a
+// comparison would find no differences.
 func TestStoppedListing(t *testing.T) {
 	t.Parallel()
 	s := storeOf(t, amazonLike(oddKeys))
@@ -190,7 +194,8 @@ func TestSkippedKeys(t *testing.T) {
 		if err != nil {
 			said += err.Error()
 		}
-		if r.Different != tc.different || !strings.Contains(said, tc.says) || tc.says == "" && said != "" {
+		saysUnwanted := tc.says == "" && said != ""
+		if r.Different != tc.different || !strings.Contains(said, tc.says) || saysUnwanted {
 			t.Errorf("%s: %+v, %q", name, r, said)
 		}
 	}
@@ -220,7 +225,8 @@ func TestPagesOfBuckets(t *testing.T) {
 	}
 }
 
-// TestRefusalsArePlain: neither a key nor the message of a store gives commands to the terminal.
+// TestRefusalsArePlain checks that errors escape the control characters in a key and in a store's
+// message, which a terminal would execute.
 func TestRefusalsArePlain(t *testing.T) {
 	t.Parallel()
 	_, _, err := storeOf(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {

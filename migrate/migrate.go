@@ -34,32 +34,33 @@ type Migration struct {
 	ACLs bool
 	// NoKMS says that the target has no KMS. Buckets that ask for SSE-KMS then get SSE-S3.
 	NoKMS bool
-	// State is a file that says how far an earlier run came. "": always begin with the first key.
+	// State is the path of a file that records how far an earlier run came. If it is "", each run
+	// begins with the first key.
 	State string
-	// Bar shows the progress. Nil: nobody looks.
+	// Bar shows the progress. It may be nil.
 	Bar *progress.Bar
-	// Found hears of everything that the copy does not have, while Run works. Nil: nobody listens.
+	// Found is called, while Run works, for everything that the copy does not have. It may be nil.
 	Found func(Finding)
 	// Check is gateway.CheckConfiguration. With it, a dry run names the configurations that ostor
-	// refuses, and one refused lifecycle rule of a drive does not take the others along. It may be
-	// nil.
+	// refuses, and a refused lifecycle rule of a drive is left out alone, not with all other rules.
+	// It may be nil.
 	Check func(bucket, name string, doc []byte) error
 
-	mu       sync.Mutex // guards the calls of Found, and of a Following
+	mu       sync.Mutex // serialises the calls of Found, and the callbacks of a Following
 	findings atomic.Int64
 	counts   counts
 	busy     keyLocks
-	failedAt func(bucket, key string) // hears of keys that are not copied; nil = nobody does
+	failedAt func(bucket, key string) // is called for each key that is not copied; may be nil
 
 	importing *Import // nil except in Import
 	naming    bool    // listings of a drive report what is LeftBehind
 
 	preparing sync.Mutex // held while a bucket is prepared
 	checked   bool       // the target accepts imports
-	prepared  sync.Map   // names of buckets
+	prepared  sync.Map   // names of the buckets that prepare has created at the target
 	versioned sync.Map   // names of buckets at the source that have, or had, versioning
 	listings  sync.Map   // the last bucketListing of each bucket at the source
-	told      sync.Map   // the Findings of findOnce
+	told      sync.Map   // the findings that findOnce has reported
 }
 
 // Report says what a migration did, and what the comparison at its end found.
@@ -68,13 +69,14 @@ type Report struct {
 	Keys     int64 `json:"keys"`
 	Versions int64 `json:"versions"` // with delete markers
 	Bytes    int64 `json:"bytes"`
-	Copied   int64 `json:"copied"` // versions in this run
+	Copied   int64 `json:"copied"` // versions copied in this run
 	Deleted  int64 `json:"deleted"`
 	Failed   int64 `json:"failed"`
-	// Newer are keys that clients have written at the target. They keep their objects.
+	// Newer counts the keys that clients have written at the target. The migration does not
+	// overwrite them.
 	Newer    int64 `json:"newer"`
 	Findings int64 `json:"findings"`
-	// Different are versions that the target lacks, or has with another size, time or ETag.
+	// Different counts the versions that the target lacks, or has with another size, time or ETag.
 	Different int64 `json:"different"`
 }
 
@@ -105,7 +107,8 @@ func (m *Migration) find(f Finding) {
 	}
 }
 
-// findOnce is find for what each pass would find again. It reports whether f is new.
+// findOnce reports a finding only the first time, although each pass finds it again. It returns
+// whether f is new.
 func (m *Migration) findOnce(f Finding) bool {
 	_, known := m.told.LoadOrStore(f, true)
 	if !known {
@@ -114,7 +117,7 @@ func (m *Migration) findOnce(f Finding) bool {
 	return !known
 }
 
-// names returns the buckets to copy.
+// names fills in the defaults of m, and returns the buckets to copy.
 func (m *Migration) names(ctx context.Context) ([]string, error) {
 	if m.Bar == nil {
 		m.Bar = &progress.Bar{}
@@ -217,15 +220,16 @@ func (m *Migration) copyFirst(ctx context.Context, buckets []string) (*state, er
 	return state, m.configureAll(ctx, buckets)
 }
 
-// between names the pair of stores in the state.
+// between returns both endpoints, which identify this migration in the state file.
 func (m *Migration) between() string { return m.From.String() + " " + m.To.String() }
 
+// copyObjects makes the first pass, from where the state file says that an earlier run stopped.
 func (m *Migration) copyObjects(ctx context.Context, buckets []string) (*state, error) {
 	state, err := openState(m.State, m.between())
 	if err != nil {
 		return nil, err
 	}
-	for _, u := range state.Uploads { // of a run that was killed
+	for _, u := range state.Uploads { // left behind by a run that was killed
 		if err := m.To.abortOwn(ctx, u); err != nil && codeOf(err) != s3.ErrNoSuchBucket.Code {
 			return nil, err
 		}
@@ -250,9 +254,9 @@ func (m *Migration) configureAll(ctx context.Context, buckets []string) error {
 type passKind int
 
 const (
-	firstPass passKind = iota // it copies what the target lacks
-	laterPass                 // it also removes imported versions that the source does not have
-	lastPass                  // it also decides whether the target has everything
+	firstPass passKind = iota // copies what the target lacks
+	laterPass                 // also removes imported versions that the source does not have
+	lastPass                  // also decides whether the target has everything
 )
 
 // copyAll copies what the target lacks.
@@ -269,7 +273,7 @@ func (m *Migration) copyAll(ctx context.Context, buckets []string, state *state,
 		if state.isDone(b) {
 			continue
 		}
-		if m.importing == nil { // Import has prepared all
+		if m.importing == nil { // Import has prepared all buckets already
 			if err := m.prepare(ctx, b); err != nil {
 				return fmt.Errorf("prepare bucket %s: %w", escape.Line(b), err)
 			}
@@ -290,7 +294,7 @@ func (m *Migration) copier(state *state) *copier {
 		acls: m.ACLs, anyETag: m.AnyETag, noKMS: m.NoKMS, uploads: state}
 }
 
-// estimate counts what there is to copy, so that the bar can show when it ends.
+// estimate adds up the bytes to copy, so that the progress bar can show the remaining time.
 func (m *Migration) estimate(ctx context.Context, buckets []string, state *state) {
 	var total int64
 	for _, b := range buckets {
@@ -305,13 +309,14 @@ func (m *Migration) estimate(ctx context.Context, buckets []string, state *state
 				last = time.Now()
 			}
 		})
-		if err != nil { // the copy has the same error, or ends
+		if err != nil { // the copy will report the same error, or has ended
 			return
 		}
 	}
 	m.Bar.SetTotal(total, true)
 }
 
+// copyBucket lists a bucket at both stores, and hands each key to one of m.Workers workers.
 func (m *Migration) copyBucket(ctx context.Context, c *copier, bucket string, state *state, kind passKind) error {
 	workers, ctx := errgroup.WithContext(ctx)
 	jobs := make(chan job, m.Workers)
@@ -364,8 +369,10 @@ type job struct {
 	done func(failed bool) error
 }
 
-// copyKey copies the versions of a key that the target lacks, from old to new. It reports whether
-// one failed: then it leaves out the newer ones, unless a drive will never have that one.
+// copyKey copies the versions of a key that the target lacks, from old to new, and reports whether
+// one failed. After a failure it leaves out the newer versions, unless the source is a drive and
+// the failed version can never be copied. With deletions, it first deletes the imported versions
+// that the source does not have.
 func (m *Migration) copyKey(ctx context.Context, c *copier, bucket string, j *job, deletions bool) (failed bool) {
 	defer m.importing.admit(j.from)()
 	if deletions && j.to != nil {
@@ -386,7 +393,9 @@ func (m *Migration) copyKey(ctx context.Context, c *copier, bucket string, j *jo
 	for o := range missing(bucket, j.pair) {
 		present -= o.Size
 		err := c.copy(ctx, o)
-		if deletions && errors.Is(err, errGone) { // no comparison follows such a pass
+		// No comparison follows a pass with deletions, so check here that the version is really
+		// gone.
+		if deletions && errors.Is(err, errGone) {
 			err = m.checkGone(ctx, o)
 		}
 		switch {
@@ -409,7 +418,8 @@ func (m *Migration) copyKey(ctx context.Context, c *copier, bucket string, j *jo
 	return failed || m.move(ctx, bucket, j.from)
 }
 
-// checkGone returns errGone if the source does not list a version any more, else another error.
+// checkGone lists the key of a version that the source did not send. It returns errGone if the
+// version is gone from the listing too, and otherwise another error.
 func (m *Migration) checkGone(ctx context.Context, o *object) error {
 	k, err := m.lookupSource(ctx, o.bucket, o.key)
 	switch {
@@ -432,8 +442,9 @@ func (m *Migration) fail(bucket, key string, v *version, err error) {
 // missing yields the versions of a key that the target lacks, from old to new.
 func missing(bucket string, p pair) func(yield func(*object) bool) {
 	return func(yield func(*object) bool) {
-		var order time.Time
+		var order time.Time // the latest time so far, which keeps the order even if the times go back
 		present := func(v *version) bool { return p.to != nil && slices.ContainsFunc(p.to.versions, v.same) }
+		// With many versions, an index by id avoids a quadratic search.
 		if p.to != nil && len(p.to.versions) > 100 {
 			ids := make(map[string]int, len(p.to.versions))
 			for i := range p.to.versions {
@@ -467,8 +478,9 @@ func (m *Migration) deleteCopy(ctx context.Context, bucket string, j *job, v *ve
 	}
 	o := object{bucket: bucket, key: j.to.name, version: *v, order: v.Modified,
 		single: j.from == nil && len(j.to.versions) == 1}
-	// The listings can have another order or only current objects, or the version can be new. So
-	// ask for it.
+	// Ask the source for the version before deleting its copy. The version can be missing from the
+	// listing because that has another order, shows only current objects, or is older than the
+	// version.
 	_, _, err := m.From.send(ctx, request{method: http.MethodHead, bucket: bucket, key: o.key, query: o.query()}, nil,
 		nil)
 	switch e, refused := errors.AsType[*s3client.Refusal](err); {
@@ -477,7 +489,7 @@ func (m *Migration) deleteCopy(ctx context.Context, bucket string, j *job, v *ve
 	case e.Status == http.StatusMethodNotAllowed, e.DeleteMarker && v.Marker: // a delete marker that exists
 		return nil
 	case s3client.IsForbidden(err) && j.from != nil && j.from.versions[0].Current:
-		return nil // the key may not see old versions
+		return nil // the source's access key may not see old versions
 	case e.Status != http.StatusNotFound:
 		return err
 	}
@@ -524,7 +536,7 @@ func (m *Migration) compareAll(ctx context.Context, buckets []string) error {
 			}
 			for i := 0; m.ReadBack && i < len(p.from.versions); i++ {
 				if p.to == nil || !slices.ContainsFunc(p.to.versions, p.from.versions[i].same) {
-					continue // it is reported already
+					continue // the loop above has reported or counted this version
 				}
 				workers.Go(func() error {
 					o := &object{bucket: b, key: p.from.name, version: p.from.versions[i],
@@ -544,8 +556,7 @@ func (m *Migration) compareAll(ctx context.Context, buckets []string) error {
 	return nil
 }
 
-// hasNewer reports whether the target has a later object instead of a null version. A client has
-// written it there.
+// hasNewer reports whether o is a null version that a client has since overwritten at the target.
 func hasNewer(p pair, o *object) bool {
 	return o.ID == nullID && p.to != nil && slices.ContainsFunc(p.to.versions, func(w version) bool {
 		return w.ID == nullID && w.Modified.After(o.Modified)

@@ -14,8 +14,9 @@ import (
 
 func at(seconds int64) time.Time { return time.Unix(seconds, 0).UTC() }
 
-// TestOrderOfUploads copies versions of Amazon S3, where a multipart object has the time at which
-// its upload began. Sorted by these times, the older object would become the current version.
+// TestOrderOfUploads checks that versions keep the order of the listing. At Amazon S3 a multipart
+// object has the time at which its upload began, so sorting by time would make an older object the
+// current version.
 func TestOrderOfUploads(t *testing.T) {
 	t.Parallel()
 	p := pair{from: &listedKey{name: "k", versions: []version{
@@ -84,7 +85,7 @@ func TestWindow(t *testing.T) {
 	}
 	finish("2", false, "")
 	finish("1", false, "2")
-	finish("3", true, "2") // it is copied by the next run
+	finish("3", true, "2") // the next run must copy the failed key
 	finish("4", false, "2")
 	if err := w.end(); err != nil || s.isDone("b") {
 		t.Errorf("a bucket with a failed key is done: %v", err)
@@ -94,7 +95,7 @@ func TestWindow(t *testing.T) {
 	}
 }
 
-// TestFinalErrors says which errors are worth another try.
+// TestFinalErrors checks which errors are retried.
 func TestFinalErrors(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {

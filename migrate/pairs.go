@@ -16,9 +16,9 @@ func (p pair) name() string {
 	return p.to.name
 }
 
-// pairs calls fn for each key that one of the stores has, in the order of the keys. A key that the
-// source lists too late comes when it is listed, and may have come before as one that only the
-// target has.
+// pairs calls fn for each key that at least one of the stores has, in the order of the keys. If the
+// source lists a key out of order, fn gets it at that late point. fn may then have got the key
+// before, as one that only the target has.
 func (m *Migration) pairs(ctx context.Context, bucket, after string, kind passKind, fn func(pair) error) error {
 	page := copyPage
 	if kind == lastPass {
@@ -32,7 +32,7 @@ func (m *Migration) pairs(ctx context.Context, bucket, after string, kind passKi
 	target := m.To.list(ctx, bucket, after, page)
 	defer target.close()
 	var p pair
-	passed := after // the listing of the target is beyond this key
+	passed := after // the target's listing has been read up to this key
 	for next := (pair{}); ; {
 		if next.from == nil {
 			next.from, err = source.key(ctx)
@@ -52,15 +52,16 @@ func (m *Migration) pairs(ctx context.Context, bucket, after string, kind passKi
 			return m.checkSkipped(ctx, bucket, source.skipped, page)
 		case p == pair{}:
 			return nil
-		case p.from != nil && p.from.name <= passed:
+		case p.from != nil && p.from.name <= passed: // the source lists this key out of order
 			next.from = nil
 			p.to, err = m.To.lookup(ctx, bucket, p.from.name, true)
 			if err != nil {
 				return err
 			}
-		case p.from == nil || p.to != nil && p.to.name < p.from.name:
-			p.from, next.to = nil, nil
-		case p.to == nil || p.from.name < p.to.name:
+		case p.from == nil, p.to != nil && p.to.name < p.from.name: // only the target has the key
+			p.from = nil
+			next.to = nil
+		case p.to == nil, p.from.name < p.to.name: // only the source has the key
 			p.to = nil
 			next.from = nil
 		default:
@@ -74,9 +75,9 @@ func (m *Migration) pairs(ctx context.Context, bucket, after string, kind passKi
 	}
 }
 
-// settleETags asks the source for each version whose copy differs only in its ETag. If the source
-// sends the ETag of the copy, its listing is wrong, and p gets the right one. After an error the
-// versions stay different.
+// settleETags sends a HEAD to the source for each version whose copy differs only in its ETag. If
+// the reply has the ETag of the copy, the source's listing is wrong, and settleETags corrects the
+// ETag in p. After an error the versions still count as different.
 func (m *Migration) settleETags(ctx context.Context, bucket string, p pair) {
 	if p.from == nil || p.to == nil || p.from.stored != nil {
 		return

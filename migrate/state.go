@@ -24,10 +24,10 @@ type state struct {
 	mu      sync.Mutex
 	Between string             `json:"between"` // both endpoints
 	Buckets map[string]*copied `json:"buckets"`
-	Uploads []upload           `json:"uploads,omitempty"` // that run at the target, or are about to begin
+	Uploads []upload           `json:"uploads,omitempty"` // uploads that run at the target, or are about to begin
 }
 
-// upload is where an upload runs.
+// upload names the key of a multipart upload at the target.
 type upload struct {
 	Bucket string `json:"bucket"`
 	Key    string `json:"key"`
@@ -57,7 +57,7 @@ func openState(file, between string) (*state, error) {
 	if err := json.Unmarshal(b, &found); err != nil {
 		return nil, fault.Wrap(fault.Corrupt, err, "read %s: delete it to compare all keys again", file)
 	}
-	if found.Between == between && found.Buckets != nil { // else it is of another migration
+	if found.Between == between && found.Buckets != nil { // ignore the file of another migration
 		s.Buckets = found.Buckets
 		s.Uploads = found.Uploads
 	}
@@ -74,8 +74,9 @@ func (s *state) of(bucket string) *copied {
 	return s.Buckets[bucket]
 }
 
-// beginUpload remembers an upload that is about to begin, so that the next run can end it after a
-// kill. An error is no reason to stop: then the upload stays in the list of uploads.
+// beginUpload records an upload that is about to begin, so that the next run can abort it if this
+// run is killed. An error in saving the state is ignored: at worst, an unfinished upload stays at
+// the target.
 func (s *state) beginUpload(u upload) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -145,7 +146,7 @@ type window struct {
 	bucket string
 	keys   []*running
 	failed bool // one key is not copied, so the next run must begin before it
-	full   bool // too many keys wait for a large one; the next run begins with that
+	full   bool // maxWindow keys wait behind a slow key, so later keys are not tracked
 }
 
 // maxWindow bounds the memory of a window to some MB.
@@ -158,7 +159,7 @@ type running struct {
 
 func (s *state) begin(bucket string) *window { return &window{state: s, bucket: bucket} }
 
-// add adds the next key. The result must be called when that is copied, or has failed.
+// add adds the next key. The caller must call done when the key is copied, or has failed.
 func (w *window) add(name string) (done func(failed bool) error) {
 	k := &running{name: name}
 	w.mu.Lock()

@@ -22,8 +22,9 @@ type uploadedPart struct {
 	ETag       string
 }
 
-// upload copies an object in parts. begin and complete are the headers of these two requests.
-// copyAll copies the parts into the upload.
+// upload copies an object as a multipart upload, and aborts the upload after an error. begin and
+// complete are the headers of CreateMultipartUpload and CompleteMultipartUpload. copyAll uploads
+// the parts.
 func (c *copier) upload(ctx context.Context, o *object, begin, complete http.Header,
 	copyAll func(id string) ([]uploadedPart, error)) error {
 	at := request{method: http.MethodPost, bucket: o.bucket, key: o.key, query: url.Values{"uploads": {""}},
@@ -39,7 +40,7 @@ func (c *copier) upload(ctx context.Context, o *object, begin, complete http.Hea
 	}
 	parts, err := copyAll(made.ID)
 	if err == nil {
-		body, _ := xml.Marshal(struct { // it has only numbers and texts
+		body, _ := xml.Marshal(struct { // numbers and strings always marshal
 			XMLName xml.Name `xml:"CompleteMultipartUpload"`
 			Part    []uploadedPart
 		}{Part: parts})
@@ -54,8 +55,8 @@ func (c *copier) upload(ctx context.Context, o *object, begin, complete http.Hea
 	return err
 }
 
-// putPart uploads a part, and checks that the target has got its bytes. It returns the MD5s of the
-// source's parts in it.
+// putPart uploads a piece as one part, and checks that the target has got its bytes. It also
+// returns the MD5s of the source's parts in the piece.
 func (c *copier) putPart(ctx context.Context, o *object, id string, p piece, body io.Reader) (
 	uploadedPart, []byte, error) {
 	q := url.Values{"uploadId": {id}, "partNumber": {strconv.Itoa(p.number)}}
@@ -73,7 +74,8 @@ func (c *copier) putPart(ctx context.Context, o *object, id string, p piece, bod
 	if len(p.inner) > 1 {
 		body = io.TeeReader(body, whole)
 	}
-	// The transport may still read after it has returned. A pipe keeps it away from the source.
+	// The transport may go on reading the request's body after the reply. Give it a pipe, so that
+	// it cannot read from the source once putPart has returned.
 	r, w := io.Pipe()
 	read := make(chan error, 1)
 	go func() {
@@ -85,9 +87,12 @@ func (c *copier) putPart(ctx context.Context, o *object, id string, p piece, bod
 		body: io.NopCloser(r), size: p.size})
 	_ = r.Close() // never fails
 	if err == nil {
-		_ = reply.Body.Close() // it is empty
+		_ = reply.Body.Close() // the reply has no body
 	}
-	if readErr := <-read; readErr != nil && (err == nil || readErr != io.ErrClosedPipe) {
+	// A read error wins, unless it only says that the failed request has closed the pipe.
+	readErr := <-read
+	causedByRequest := err != nil && readErr == io.ErrClosedPipe
+	if readErr != nil && !causedByRequest {
 		err = readErr
 	}
 	if err != nil {
@@ -105,7 +110,8 @@ func (c *copier) putPart(ctx context.Context, o *object, id string, p piece, bod
 	return uploadedPart{p.number, etag}, sums.all(), nil
 }
 
-// abort ends an upload. One that cannot be ended stays in the list of uploads.
+// abort aborts a multipart upload, even if ctx is cancelled. It ignores errors, which only leave
+// the unfinished upload at the target.
 func (s *Store) abort(ctx context.Context, u upload, id string) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
 	defer cancel()
@@ -116,7 +122,7 @@ func (s *Store) abort(ctx context.Context, u upload, id string) {
 	}
 }
 
-// abortOwn ends the uploads of a key that the user of the store has begun.
+// abortOwn aborts the multipart uploads of a key that the store's own user has begun.
 func (s *Store) abortOwn(ctx context.Context, u upload) error {
 	var user struct {
 		ID string `xml:"Owner>ID"`

@@ -14,11 +14,11 @@
 //
 // # Guarantees
 //
-//   - A user of ostor who has one of the access keys, or one of the names, is never changed. Only
-//     users of that account who have their imported access key are.
+//   - An existing user of ostor is changed only if they belong to that account and have their
+//     imported access key. Any other user with one of the access keys or names stays as they are.
 //   - Each access key that cannot use the account's buckets afterwards counts as failed, unless it
 //     is left out on purpose. A key that the account's root user has already, such as MinIO's root
-//     key, stays there.
+//     key, stays with the root user.
 //   - Import is repeatable: what is there already stays as it is, unless [Options].Update is set.
 //   - Nobody gets more rights than in MinIO. Some parts of policies cannot be translated. An Allow
 //     leaves them out, and a Deny becomes broader. The [Report] says so.

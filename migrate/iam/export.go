@@ -22,26 +22,27 @@ type Export struct {
 	keys          map[string]serviceAccount
 	userPolicies  map[string]mapping
 	groupPolicies map[string]mapping
-	otherPolicies map[string]mapping // of users from LDAP and OpenID Connect
+	otherPolicies map[string]mapping // the policies of users from LDAP and OpenID Connect
 
-	drive   *miniodrive.UsersOfDrive // nil = it comes from a zip file
-	unknown []string                 // other files of the zip file
+	drive   *miniodrive.UsersOfDrive // nil if the export comes from a zip file
+	unknown []string                 // names of the files in the zip file that this package does not know
 }
 
-// Has reports whether a user or a service account of the export has an access key. Only the root
-// user is not in it.
+// Has reports whether a user or a service account of the export has an access key. The export has
+// all keys except that of the root user.
 func (e *Export) Has(accessKey string) bool {
 	_, user := e.users[accessKey]
 	_, service := e.keys[accessKey]
-	return (user || service) && (e.drive == nil || e.drive.Root != accessKey)
+	isRoot := e.drive != nil && e.drive.Root == accessKey
+	return (user || service) && !isRoot
 }
 
-// The fields that all versions of MinIO since 2022 write.
+// These types have the fields of an export that all releases of MinIO since 2022 write.
 type (
 	user struct {
 		SecretKey string `json:"secretKey"`
 		Disabled  status `json:"status"`
-		// Only from a drive.
+		// Only a drive has the following fields.
 		Expiration time.Time `json:"expiration"`
 		Doubt      string    `json:"doubt"` // why MinIO may have refused the key
 	}
@@ -58,8 +59,8 @@ type (
 		Description   *string         `json:"description"` // since 2023
 		Expiration    *time.Time      `json:"expiration"`  // since 2024; 1970 = never
 		Groups        []string        `json:"groups"`
-		Claims        map[string]any  `json:"claims"` // of its token; nil in some releases
-		Doubt         string          `json:"doubt"`  // as for a user
+		Claims        map[string]any  `json:"claims"` // the claims of its token; nil in some releases
+		Doubt         string          `json:"doubt"`  // why MinIO may have refused the key
 	}
 	mapping struct {
 		Policy string `json:"policy"` // names with commas between them
@@ -69,7 +70,8 @@ type (
 // status says whether a user, a group or a service account is disabled.
 type status bool
 
-// UnmarshalText implements encoding.TextUnmarshaler. An unknown status must not let somebody in.
+// UnmarshalText implements encoding.TextUnmarshaler. An unknown status is an error, because taking
+// it for "enabled" could let somebody in.
 func (s *status) UnmarshalText(text []byte) error {
 	switch strings.ToLower(string(text)) {
 	case "", "enabled", "on":
@@ -122,7 +124,7 @@ func Read(r io.ReaderAt, n int64) (*Export, error) {
 			return nil, err
 		}
 		left -= int64(len(b))
-		b = parse.Text(b) // somebody may have edited it
+		b = parse.Text(b) // an editor may have added a byte order mark
 		_, err = parse.ParseJSON(b)
 		if err == nil {
 			err = json.Unmarshal(b, to)
@@ -157,7 +159,8 @@ func Of(users miniodrive.Users) (*Export, error) {
 	return e, nil
 }
 
-// file returns where the content of a file belongs, nil for other files.
+// file returns a pointer to the field that a file of the export is decoded into, or nil for an
+// unknown file.
 func (e *Export) file(name string) any {
 	switch name {
 	case "policies.json":
@@ -178,8 +181,8 @@ func (e *Export) file(name string) any {
 	return nil
 }
 
-// unpack returns the content of a file, which may have up to limit bytes whatever the zip file
-// says.
+// unpack returns the content of a file. It refuses more than limit bytes, whatever size the zip
+// file claims.
 func unpack(f *zip.File, limit int64) ([]byte, error) {
 	r, err := f.Open()
 	if err != nil {

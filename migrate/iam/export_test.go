@@ -11,7 +11,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// pack returns a zip file with files in iam-assets: names and contents in turn.
+// pack returns a zip file with files in the folder iam-assets. The arguments alternate between a
+// name and its content.
 func pack(t testing.TB, files ...string) []byte {
 	t.Helper()
 	var b bytes.Buffer
@@ -81,7 +82,7 @@ func TestReadDamaged(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	z.File[0].UncompressedSize64 = 1 // so says the file
+	z.File[0].UncompressedSize64 = 1 // the zip file lies about the size
 	if b, err := unpack(z.File[0], 1<<10); !errors.Is(err, fault.Invalid) {
 		t.Errorf("%d bytes, %v", len(b), err)
 	}

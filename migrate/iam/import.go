@@ -18,9 +18,10 @@ import (
 
 // Options of [Import].
 type Options struct {
-	Owner string // id of the account that owns the copied buckets, and gets the imported users
-	// Root is the access key of MinIO's root user, who is not in the export. Root's service
-	// accounts are only imported with it. With RootSecret, the root key is imported too.
+	Owner string // the id of the account that owns the copied buckets, and gets the imported users
+	// Root is the access key of MinIO's root user, who is not in the export. The root user's
+	// service accounts are imported only if Root is set. With RootSecret, the root key is imported
+	// too.
 	Root, RootSecret string
 
 	Update bool // change what was imported before, if it is different in the export now
@@ -31,7 +32,7 @@ type Options struct {
 	Secrets SecretChecker
 }
 
-// SecretChecker asks ostor whether an access key has a secret key.
+// SecretChecker asks ostor whether it accepts an access key with a certain secret key.
 type SecretChecker interface {
 	Accepts(ctx context.Context, accessKey, secretKey string) (bool, error)
 }
@@ -52,11 +53,11 @@ type Count struct {
 	Failed  int `json:"failed"`
 }
 
-// Note says what is not as in MinIO, and why.
+// Note says what differs from MinIO after the import, and why.
 type Note struct {
 	Subject string `json:"subject"` // such as "user alice"
 	Text    string `json:"text"`
-	Failed  bool   `json:"failed,omitempty"` // it was not imported because of what ostor has already
+	Failed  bool   `json:"failed,omitempty"` // the subject was not imported, because of what ostor has already
 }
 
 // Failed returns how many things were not imported because of what ostor has already.
@@ -66,12 +67,15 @@ func (r *Report) Failed() int { return r.Groups.Failed + r.Users.Failed + r.Acco
 type importer struct {
 	Options
 	*plan
-	send      admin.Sender // nil = the cluster has only the owner
+	send      admin.Sender // nil for Check, which assumes a cluster with only the owner
 	owner     *admin.User
 	report    *Report
 	keyOwners map[string]*admin.User // users of the account, by access key
-	taken     map[string]bool        // names of groups that this import uses, and with a space in front of users
-	placed    []string               // the names of plan.groups in ostor; "" = failed
+	placed    []string               // the name in ostor of each of plan.groups; "" if the group failed
+
+	// taken has the names that this import uses. User names have a space in front, to keep them
+	// apart from group names.
+	taken map[string]bool
 }
 
 // Import brings the content of an export to a cluster. send needs the keys of a system account.
@@ -90,8 +94,8 @@ func Import(ctx context.Context, send admin.Sender, e *Export, o Options) (*Repo
 	return run(ctx, send, e, o, &owner)
 }
 
-// Check is a dry run of Import that needs no cluster. It assumes a new one whose only user has the
-// address owner, and the key o.Root if o.RootSecret is set.
+// Check is a dry run of Import that needs no cluster. It assumes a new cluster with a single user,
+// whose e-mail address is owner. That user has the key o.Root if o.RootSecret is set.
 func Check(ctx context.Context, e *Export, o Options, owner string) (*Report, error) {
 	u := &admin.User{ID: "owner", Email: owner}
 	if o.RootSecret != "" {
@@ -122,7 +126,7 @@ func run(ctx context.Context, send admin.Sender, e *Export, o Options, owner *ad
 	return i.report, nil
 }
 
-// know notes which access keys a user has.
+// indexKeys records u as the owner of each of their access keys.
 func (i *importer) know(u *admin.User) {
 	for _, k := range u.Keys {
 		i.keyOwners[k.AccessKey] = u
@@ -160,7 +164,8 @@ func (i *importer) eachUser(ctx context.Context, filter, value string, f func(*a
 	}
 }
 
-// fail notes that something was not imported. It returns errors that end the import.
+// fail counts and notes something that was not imported. If err does not concern only that thing,
+// fail returns it instead, which ends the import.
 func (i *importer) fail(c *Count, what string, err error) error {
 	switch fault.KindOf(err) {
 	case fault.Invalid, fault.TooLarge, fault.Exists, fault.NotFound, fault.Precondition:
@@ -173,8 +178,8 @@ func (i *importer) fail(c *Count, what string, err error) error {
 
 const updateHint = "import-minio-users --update replaces it"
 
-// differs notes a difference between ostor and the export, which stays without Update. It returns
-// whether to change it.
+// differs handles a difference between ostor and the export, and returns whether the caller must
+// change ostor. Without Update it only notes the difference.
 func (i *importer) differs(c *Count, what, field string) bool {
 	if i.Update {
 		c.Changed++
@@ -185,8 +190,9 @@ func (i *importer) differs(c *Count, what, field string) bool {
 	return false
 }
 
-// putGroup makes a group, or finds the one that an earlier import has made. A group of others with
-// this name and another policy stays as it is: then the new one gets a number.
+// putGroup creates a group, or finds the one that an earlier import has created. If somebody else's
+// group has this name and another policy, that group stays as it is, and the new group gets a
+// number after its name.
 func (i *importer) putGroup(ctx context.Context, g *wantedGroup) error {
 	const maxTries = 100
 	c := &i.report.Groups
@@ -220,7 +226,7 @@ func (i *importer) putGroup(ctx context.Context, g *wantedGroup) error {
 		switch {
 		case isNew:
 			c.New++
-			etag = `"0"` // it must not exist
+			etag = `"0"` // makes the PUT fail if the group exists
 			if i.DryRun {
 				return nil
 			}
@@ -273,8 +279,8 @@ func (i *importer) find(ctx context.Context, filter, value string) (found *admin
 	return found, err
 }
 
-// checkKey returns fault.Exists when somebody else has an access key, and fault.Invalid when nobody
-// can have it.
+// checkKey returns fault.Exists if somebody else has the access key, and fault.Invalid if the key
+// is not valid in ostor.
 func (i *importer) checkKey(ctx context.Context, k *account.NewKey) error {
 	if err := k.Check(i.now); err != nil {
 		return err
@@ -297,8 +303,8 @@ func (i *importer) checkKey(ctx context.Context, k *account.NewKey) error {
 		"remove the key there, or choose that user as the owner", u.Email, k.AccessKey, i.owner.Email)
 }
 
-// checkSecret returns fault.Exists when one of keys has another secret key than in the export, so
-// that the applications with it are refused.
+// checkSecret returns fault.Exists if ostor has the access key of k with another secret key.
+// Applications that use k would then be refused. keys must contain that access key.
 func (i *importer) checkSecret(ctx context.Context, keys []admin.Key, k *account.NewKey) (err error) {
 	same := true
 	at := slices.IndexFunc(keys, func(o admin.Key) bool { return o.AccessKey == k.AccessKey })
@@ -316,11 +322,13 @@ func (i *importer) checkSecret(ctx context.Context, keys []admin.Key, k *account
 
 var errOtherSecret = fault.New(fault.Exists, "ostor has this access key with another secret key")
 
-// keepOwner checks a user of the export whose access key the account's root user has. That is so
-// for MinIO's root user when ostor runs with their key. The key has all buckets, and stays as it
-// is.
+// keepOwner handles a user of the export whose access key already belongs to the account's root
+// user. That happens when ostor runs with the key of MinIO's root user. The key has access to all
+// buckets, and stays as it is.
 func (i *importer) keepOwner(ctx context.Context, m *wantedUser) error {
-	if m.disabled || len(m.accounts) > 0 { // they would get the rights of the root user
+	// Report a conflict if the user is disabled or has service accounts. These keys would get the
+	// rights of the root user.
+	if m.disabled || len(m.accounts) > 0 {
 		return i.checkKey(ctx, &m.key)
 	}
 	if err := i.checkSecret(ctx, i.owner.Keys, &m.key); err != nil {
@@ -357,13 +365,15 @@ func (i *importer) putUser(ctx context.Context, m *wantedUser) error {
 	if m.doubt != "" {
 		i.noteDoubt(m.what, m.doubt, quoted(u.Email))
 	}
-	var sets []account.NewKeySet // that the user has got
+
+	// sets has the key sets that the user has got so far.
+	var sets []account.NewKeySet
 	for at := range m.accounts {
 		a := &m.accounts[at]
 		with := append(slices.Clip(sets), account.NewKeySet{Name: freeName(u, a.names), Disabled: a.disabled,
 			Policy: a.policy, Keys: []account.NewKey{a.key}})
 		err := account.CheckPolicy(a.policy)
-		if err == nil && i.DryRun { // otherwise the cluster says what fits
+		if err == nil && i.DryRun { // in a real import, the cluster checks the limits
 			err = i.checkRights(m, with)
 		}
 		if err == nil {
@@ -481,7 +491,7 @@ func keyOf(k *account.NewKey) admin.NewKey {
 	return n
 }
 
-// changeUser compares a user with the export.
+// changeUser compares an existing user with the export, and changes the user if Update is set.
 func (i *importer) changeUser(ctx context.Context, m *wantedUser, u *admin.User) error {
 	c := &i.report.Users
 	groups, err := i.groupsOf(m)
@@ -505,7 +515,7 @@ func (i *importer) changeUser(ctx context.Context, m *wantedUser, u *admin.User)
 	return err
 }
 
-// orNull returns a policy as changes have it: null removes the old one.
+// orNull returns JSON's null for a nil policy. In a PATCH, null removes the old policy.
 func orNull(policy json.RawMessage) json.RawMessage {
 	if policy == nil {
 		return json.RawMessage("null")
@@ -515,8 +525,9 @@ func orNull(policy json.RawMessage) json.RawMessage {
 
 func isSamePolicy(a, b json.RawMessage) bool { return isEqual(orNull(a), orNull(b)) }
 
-// replaceKey gives one of keys the secret of the export, if Update is set. It reports whether that
-// was another one. Without Update, another secret is an error.
+// replaceKey sets the secret key of k in ostor if Update is set, and reports whether that has
+// changed it. keys must contain the access key of k. Without Update, a different secret key is an
+// error.
 func (i *importer) replaceKey(ctx context.Context, u *admin.User, keys []admin.Key, k *account.NewKey) (
 	changed bool, err error) {
 	if !i.Update || i.DryRun {
@@ -580,8 +591,8 @@ func (i *importer) putAccount(ctx context.Context, a *wantedAccount, u *admin.Us
 	return nil
 }
 
-// freeName returns the first name that no key set of a user has. If all are taken, a number
-// follows.
+// freeName returns the first of names that no key set of the user has. If all are taken, it appends
+// a number.
 func freeName(u *admin.User, names []string) string {
 	for n := 1; ; n++ {
 		for _, name := range names {

@@ -13,7 +13,7 @@ import (
 	"ostor/internal/iam/miniopolicy"
 )
 
-// plan is what an export means for ostor, before anybody looks at what is there already.
+// plan is what an export means for ostor, regardless of what the cluster has already.
 type plan struct {
 	groups []wantedGroup // by name; groups of MinIO come before its policies
 	users  []wantedUser
@@ -26,28 +26,28 @@ type plan struct {
 type wantedGroup struct {
 	name   string
 	policy json.RawMessage
-	denies bool // has a Deny, without which its users would have more rights
+	denies bool // the policy has a Deny, so the users would have more rights without this group
 }
 
 // wantedUser is a user of the account.
 type wantedUser struct {
-	what     string // for people: "user alice"
-	names    []string
+	what     string   // the subject in notes, such as "user alice"
+	names    []string // the user gets the first of these names that is free
 	key      account.NewKey
 	disabled bool
-	doubt    string          // why it is disabled, unless MinIO's status says so
+	doubt    string          // why the user is imported as disabled, whatever their status in MinIO
 	policy   json.RawMessage // nil = none
-	groups   []int           // places in plan.groups
+	groups   []int           // indexes in plan.groups
 	accounts []wantedAccount
 }
 
 // wantedAccount is a service account of a user.
 type wantedAccount struct {
 	what     string
-	names    []string // the first one that is free
+	names    []string // the key set gets the first of these names that is free
 	key      account.NewKey
 	disabled bool
-	doubt    string          // as for a user
+	doubt    string          // why the key set is imported as disabled, whatever its status in MinIO
 	policy   json.RawMessage // nil = none
 }
 
@@ -57,6 +57,7 @@ func (p *plan) note(subject, text string) {
 	p.notes = append(p.notes, Note{Subject: subject, Text: text})
 }
 
+// newPlan translates the groups, users and service accounts of an export, in this order.
 func newPlan(e *Export, o *Options, now time.Time) *plan {
 	p := &plan{now: now, root: o.Root}
 	if e.drive != nil {
@@ -69,7 +70,9 @@ func newPlan(e *Export, o *Options, now time.Time) *plan {
 	}
 	groups := map[string][]int{}
 	attached := map[string]bool{}
-	lockedOut := map[string]string{} // newer MinIOs refuse all requests of the users of a disabled group
+	// Newer releases of MinIO refuse all requests of the users in a disabled group. lockedOut has
+	// the reason for each such user.
+	lockedOut := map[string]string{}
 	for _, name := range sortedKeys(e.groups) {
 		policies := p.policies(e.groupPolicies[name], "group "+name, converted, attached)
 		switch g := e.groups[name]; {
@@ -123,7 +126,7 @@ func newPlan(e *Export, o *Options, now time.Time) *plan {
 			for _, text := range notes[name] {
 				p.note("policy "+name, text)
 			}
-		case miniopolicy.Canned[name] == nil: // each MinIO has those, so nobody misses them
+		case miniopolicy.Canned[name] == nil: // every MinIO has the canned policies, so they need no note
 			p.note("policy "+name, "no user or group has it, so it was left out")
 		}
 	}
@@ -154,7 +157,8 @@ func (p *plan) policies(m mapping, of string, converted map[string][]statement, 
 	return all
 }
 
-// group returns the place of a group with this policy. If the name is taken, a number follows it.
+// group returns the index of the group with this name and policy, and adds the group if needed. If
+// a group with another policy has the name, a number is appended.
 func (p *plan) group(name string, statements []statement) int {
 	g := wantedGroup{policy: miniopolicy.Encode(statements),
 		denies: slices.ContainsFunc(statements, statement.Denies)}
@@ -182,12 +186,14 @@ func numbered(name string, n int) string {
 func allowedName(name string) string {
 	const longest = 120 // leaves room for a number
 	name = strings.Map(func(r rune) rune {
-		if r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || strings.ContainsRune("-._@+", r) {
+		isLetter := (r >= 'a' && r <= 'z') || (r >= 'A' && r <= 'Z')
+		isDigit := r >= '0' && r <= '9'
+		if isLetter || isDigit || strings.ContainsRune("-._@+", r) {
 			return r
 		}
 		return '-'
 	}, strings.TrimSpace(name))
-	if strings.Trim(name, ".") == "" { // it is part of a path
+	if strings.Trim(name, ".") == "" { // "." and ".." would not work in the path of a URL
 		name = strings.ReplaceAll(name, ".", "-")
 	}
 	return name[:min(len(name), longest)]
@@ -217,7 +223,10 @@ func (p *plan) serviceAccounts(e *Export, indexes map[string]int) {
 		if k.Description != nil && *k.Description != "" {
 			p.note(a.what, "its description was left out")
 		}
-		lacksExpiry = lacksExpiry || k.Description != nil && k.Expiration == nil
+		// The releases of 2023 export a description, but not yet the expiry.
+		if k.Description != nil && k.Expiration == nil {
+			lacksExpiry = true
+		}
 		switch {
 		case hasUser:
 			a.disabled = a.disabled || a.doubt != ""
@@ -231,6 +240,8 @@ func (p *plan) serviceAccounts(e *Export, indexes map[string]int) {
 			orphans[k.Parent] = append(orphans[k.Parent], key)
 			continue
 		}
+
+		// The service account belongs to the root user, and becomes a user of its own.
 		if a.policy == nil {
 			a.policy = miniopolicy.FullAccess
 		}
@@ -253,13 +264,16 @@ func (p *plan) serviceAccounts(e *Export, indexes map[string]int) {
 	}
 }
 
-// mayBeRoot reports whether a drive has no sign that a name belongs to somebody else than root.
+// mayBeRoot reports whether name could be that of the root user: the export comes from a drive, and
+// nothing on it shows that the name is somebody else's.
 func (e *Export) mayBeRoot(name string) bool {
 	_, isUser := e.users[name]
 	_, isKey := e.keys[name]
 	_, wasUser := e.userPolicies[name]
 	_, isOther := e.otherPolicies[name]
-	return e.drive != nil && name != "" && !isUser && !isKey && !wasUser && !isOther && !strings.Contains(name, "=")
+	isKnown := isUser || isKey || wasUser || isOther
+	isLDAP := strings.Contains(name, "=")
+	return e.drive != nil && name != "" && !isKnown && !isLDAP
 }
 
 // leftovers notes the parts of an export that concern nobody in the plan.

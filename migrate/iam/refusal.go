@@ -9,10 +9,11 @@ import (
 	"ostor/internal/iam/miniopolicy"
 )
 
-// The ways in which MinIO shuts a key out. An export does not name its release, so a key that one
-// release refuses is disabled. Package miniodrive has the reasons that only a drive shows.
+// This file finds the reasons for which MinIO refuses a key. An export does not name its release,
+// so a key is disabled if any release refuses it. Package miniodrive has the reasons that only a
+// drive shows.
 
-// leftOut returns why no MinIO will accept a key again, or "".
+// leftOut returns the reason to leave out a key that no release of MinIO will ever accept, or "".
 func (p *plan) leftOut(key, secret string, expires time.Time) string {
 	const minKey, minSecret = 3, 8
 	switch {
@@ -26,10 +27,14 @@ func (p *plan) leftOut(key, secret string, expires time.Time) string {
 	return ""
 }
 
-// expiry returns the earliest of some times, or zero. For MinIO, the start of 1970 means never too.
+// expiry returns the earliest of some expiry times, or zero if all mean "never". MinIO writes
+// "never" as the zero time or as the start of 1970.
 func expiry(times ...time.Time) (first time.Time) {
 	for _, t := range times {
-		if !t.IsZero() && !t.Equal(time.Unix(0, 0)) && (first.IsZero() || t.Before(first)) {
+		if t.IsZero() || t.Equal(time.Unix(0, 0)) {
+			continue
+		}
+		if first.IsZero() || t.Before(first) {
 			first = t
 		}
 	}
@@ -72,24 +77,28 @@ func (p *plan) doubt(e *Export, key string, k *serviceAccount) string {
 	return k.tokenDoubt(p.now)
 }
 
-// tokenDoubt returns why MinIO may refuse the claims. The exports of some releases have none.
+// tokenDoubt returns why MinIO may refuse the claims of the service account's token, or "". The
+// exports of some releases have no claims.
 func (k *serviceAccount) tokenDoubt(now time.Time) string {
 	if k.Claims == nil {
 		return ""
 	}
 	for _, name := range []string{"exp", "nbf", "iat"} {
-		if t, ok := k.claimedTime(name); !ok || name != "exp" && t.After(now) {
+		t, ok := k.claimedTime(name)
+		isNotYetValid := name != "exp" && t.After(now)
+		if !ok || isNotYetValid {
 			return "MinIO refuses the time " + name + " in its token"
 		}
 	}
 	kind, hasKind := k.Claims["sa-policy"].(string)
-	hasPolicy := k.Claims["sessionPolicy"] != nil || len(k.SessionPolicy) > 0 && string(k.SessionPolicy) != "null"
+	hasInlinePolicy := len(k.SessionPolicy) > 0 && string(k.SessionPolicy) != "null"
+	hasPolicy := k.Claims["sessionPolicy"] != nil || hasInlinePolicy
 	switch {
 	case k.Claims["parent"] != k.Parent:
 		return "its token names another user"
 	case k.Claims["accessKey"] == nil && k.Claims["sub"] == nil:
 		return "its token names no access key"
-	case !hasKind || kind != "inherited-policy" && !hasPolicy:
+	case !hasKind, kind != "inherited-policy" && !hasPolicy:
 		return "its token neither has a policy nor inherits one"
 	}
 	return ""

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// TestRefusedInExport has the reasons that an export shows. The tests of package driveimport have
-// the others, and try the keys.
+// TestRefusedInExport checks the reasons to refuse a key that an export shows. The tests of package
+// driveimport check the other reasons, and try the keys.
 func TestRefusedInExport(t *testing.T) {
 	t.Parallel()
 	const secret = `"secretKey":"some-secret"`
