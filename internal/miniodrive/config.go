@@ -22,7 +22,8 @@ import (
 	"ostor/internal/iam/minioapi/envelope"
 )
 
-// readConfig returns a JSON file below SystemDir, which may be encrypted, or nil.
+// readConfig returns the content of a JSON file below SystemDir, and decrypts it if needed. It
+// returns nil if there is no such file.
 func (d *Drive) readConfig(name string) ([]byte, error) {
 	b, err := d.readSystem(name)
 	if err != nil || len(b) == 0 || json.Valid(b) {
@@ -93,13 +94,14 @@ func (d *Drive) Config() (Config, error) {
 // ParseConfig reads a config.json that is not encrypted. Until 2018 that file was not on the drive.
 func ParseConfig(b []byte) (Config, error) {
 	var c Config
-	if json.Unmarshal(b, &c) != nil { // the error may quote a secret
+	if json.Unmarshal(b, &c) != nil { // drop the error, which may quote a secret
 		return nil, damaged("it is not the JSON of MinIO")
 	}
 	return c, nil
 }
 
-// section returns nil if name is no section. Since 2019, the innermost ones are lists of pairs.
+// section returns a subsection, or nil if there is none with this name. Since 2019, the innermost
+// sections are stored as lists of key-value pairs.
 func (c Config) section(name string) Config {
 	section, _ := c[name].(map[string]any)
 	pairs, _ := c[name].([]any)
@@ -122,8 +124,8 @@ func (c Config) text(name string) string {
 	return fmt.Sprint(c[name])
 }
 
-// RootKeys returns the keys that an old release has stored, or nothing. MinIO uses them unless its
-// environment has others.
+// RootKeys returns the root keys that an old release has stored, or empty strings. MinIO uses the
+// stored keys unless its environment has others.
 func (c Config) RootKeys() (accessKey, secretKey string) {
 	keys := c.section("credentials").section("_")
 	older := c.section("credential")
@@ -178,7 +180,7 @@ func (d *Drive) configLeftovers() ([]Leftover, error) {
 			return err
 		case err != nil:
 			all = append(all, Leftover{path.Join(SystemDir, name), classify(err).Error()})
-		case name == configFile, name == "config/iam", name == "config/history": // the last has former settings
+		case name == configFile, name == "config/iam", name == "config/history": // config/history has only former settings
 		case e.IsDir() && !exists(filepath.Join(d.Dir, SystemDir, name, metaFile)):
 			return nil
 		default:
@@ -199,14 +201,13 @@ var configFiles = map[string]string{
 	"config/site-replication/state.json": "site replication is not imported, so the other sites get no changes",
 }
 
-// idleSettings match the sections and settings whose loss changes nothing for clients: what
-// tunes MinIO's own machinery, and the root user's settings and the expiry of uploads, which are
-// imported.
+// idleSettings matches the sections and settings that need no report. They only tune MinIO's
+// internals, or they are imported, like the root user's settings and the expiry of uploads.
 var idleSettings = regexp.MustCompile(`^(version|credentials?|batch|cache|crawler|drive|heal|ilm|scanner|` +
 	`storage_?class|logger:console|browser:csp_policy|` +
 	`api:(\w+_(workers|deadline|interval|quorum|priority|life)|\w*odirect|root_access|stale_uploads_expiry))$`)
 
-// defaultSettings are the defaults that are not one of emptyValues.
+// defaultSettings lists MinIO's default values as name=value, except for those in emptyValues.
 var defaultSettings = strings.Fields(`browser=on cors_allow_origin=*
 	object_max_versions=9223372036854775807 referrer_policy=strict-origin-when-cross-origin coredns_path=/skydns
 	sts_expiry=1h claim_name=policy auth_type=approle format=namespace sasl_mechanism=plain max_open_connections=2
@@ -215,8 +216,8 @@ var defaultSettings = strings.Fields(`browser=on cors_allow_origin=*
 
 var emptyValues = []string{"", "off", "false", "0", "0s", "[]"}
 
-// leftovers names the settings of a section that MinIO does not have by default, without values.
-// A section that is off means nothing.
+// leftovers names the settings of a section that differ from MinIO's defaults. It leaves out their
+// values, which may be secret. It ignores a section that is turned off.
 func (c Config) leftovers(section string) (all []Leftover) {
 	if on := c.text("enable") + c.text("enabled") + c.text("state"); on == "off" || on == "false" {
 		return nil

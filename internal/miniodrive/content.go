@@ -14,8 +14,8 @@ import (
 	"github.com/minio/highwayhash"
 )
 
-// Open returns the bytes of the version as a client gets them. They begin at from, the start of
-// the part that has offset.
+// Open returns the bytes of the version as a client gets them. The reader starts at the beginning
+// of the part that contains offset, and from is that position.
 func (v *Version) Open(offset int64) (r io.ReadCloser, from int64, err error) {
 	if v.Err != nil {
 		return nil, 0, v.Err
@@ -31,13 +31,15 @@ func (v *Version) Open(offset int64) (r io.ReadCloser, from int64, err error) {
 	return c, from, nil
 }
 
-// Check returns an error if the version cannot be read, as far as that shows without its bytes.
+// Check returns an error if the version cannot be read. It checks metadata and file sizes, and
+// reads no content.
 func (v *Version) Check() error {
 	if v.Err != nil {
 		return v.Err
 	}
 	for _, p := range v.Parts {
-		if p.stored == 0 || p.offset > 0 || v.blockBytes == 0 { // the walk has seen these files
+		// Skip empty parts, inline data and plain files. The walk has seen their files already.
+		if p.stored == 0 || p.offset > 0 || v.blockBytes == 0 {
 			continue
 		}
 		st, err := os.Stat(p.file)
@@ -51,7 +53,8 @@ func (v *Version) Check() error {
 	return nil
 }
 
-// Verify is Check with all bytes. Of a file in a Folder it reads only the first one.
+// Verify is like Check, but also reads all bytes. Of a file in a Folder it reads only the first
+// byte.
 func (v *Version) Verify() error {
 	if err := v.Check(); err != nil {
 		return err
@@ -69,7 +72,8 @@ func (v *Version) Verify() error {
 	return err
 }
 
-// withHashes returns how many bytes some data takes in a file.
+// withHashes returns how many bytes of a file size bytes of data take, with the hashes of their
+// blocks.
 func (v *Version) withHashes(size int64) int64 {
 	if v.blockBytes == 0 || size == 0 {
 		return size
@@ -77,15 +81,15 @@ func (v *Version) withHashes(size int64) int64 {
 	return size + ((size-1)/v.blockBytes+1)*highwayhash.Size
 }
 
-// content reads the parts of a version, one after the other. An error comes in place of the last
-// bytes of a part, never after them (rule 2).
+// content reads the parts of a version, one after the other. It returns an error instead of the
+// last bytes of a part, never after them (rule 2 in doc.go).
 type content struct {
 	version *Version
 	parts   []Part
 	file    *os.File  // nil for a part in memory
-	plain   io.Reader // of the first part; nil = it is not open
-	left    int64     // of the open part
-	md5     hash.Hash // nil = not needed
+	plain   io.Reader // the decoded bytes of parts[0]; nil until that part is opened
+	left    int64     // how many bytes of the open part are not read yet
+	md5     hash.Hash // nil unless the bytes must be checked against the ETag
 	err     error
 }
 
@@ -98,7 +102,8 @@ func (c *content) Read(p []byte) (int, error) {
 	if err == nil || err == io.EOF {
 		return n, err
 	}
-	// Only the system has errors of this type. The others come from decoders.
+	// A PathError comes from the operating system. Any other error comes from a decoder, and means
+	// that the bytes are damaged.
 	if _, ofSystem := err.(*os.PathError); !ofSystem && !IsUnreadable(err) {
 		err = damaged("%s: %v", c.parts[0].file, err)
 	}
@@ -161,12 +166,13 @@ func (c *content) openPart() (err error) {
 		}
 	}
 	if v.compressed {
-		c.plain = s2.NewReader(c.plain, s2.ReaderAllocBlock(4<<10)) // it grows for larger blocks
+		c.plain = s2.NewReader(c.plain, s2.ReaderAllocBlock(4<<10)) // the buffer grows for larger blocks
 	}
 	return nil
 }
 
-// endPart reads what follows the last byte, so that each layer checks its end.
+// endPart reads past the last byte of a part, so that each decoder checks the end of its stream.
+// Then it moves on to the next part.
 func (c *content) endPart() error {
 	if n, err := io.ReadFull(c.plain, make([]byte, 1)); n > 0 {
 		return damaged("part %d is longer than its size", c.parts[0].Number)
@@ -183,7 +189,7 @@ func (c *content) endPart() error {
 
 func (c *content) Close() error {
 	if c.file != nil {
-		_ = c.file.Close() // it was only read
+		_ = c.file.Close() // closing a read-only file loses nothing
 		c.file = nil
 	}
 	return nil
@@ -193,11 +199,12 @@ func (c *content) Close() error {
 var bitrotKey = []byte("\x4b\xe7\x34\xfa\x8e\x23\x8a\xcd\x26\x3e\x83\xe6\xbb\x96\x85\x52" +
 	"\x04\x0f\x93\x5d\xa3\x9f\x44\x14\x97\xe0\x9d\x13\x22\xde\x36\xa0")
 
-// blocks reads data in which each block follows its hash. It hashes in the caller's buffer.
+// blocks reads data in which each block follows its hash, and verifies the hashes. It needs no
+// buffer, because it hashes the bytes in the caller's buffer.
 type blocks struct {
 	from             io.Reader
 	blockBytes       int64
-	left, leftInside int64 // of all data, and of the present block
+	left, leftInside int64 // the unread bytes of all data, and of the current block
 	hash             hash.Hash
 	want, got        [highwayhash.Size]byte
 }
@@ -213,7 +220,8 @@ func (b *blocks) Read(p []byte) (int, error) {
 		b.leftInside = min(b.left, b.blockBytes)
 		b.hash.Reset()
 	}
-	const cached = 128 << 10 // so many bytes are still in the processor's cache when they are hashed
+	// Read little enough that the bytes are still in the processor's cache when they are hashed.
+	const cached = 128 << 10
 	p = p[:min(int64(len(p)), b.leftInside, cached)]
 	if err := readFull(b.from, p); err != nil {
 		return 0, err

@@ -8,7 +8,7 @@
 //
 //  1. Only [Key.Remove] changes the drive.
 //
-//     Why: the way back is to start MinIO again.
+//     Why: users must be able to go back by starting MinIO again.
 //
 //  2. A reader returns the last bytes of a block only after their hash has matched.
 //
@@ -22,7 +22,7 @@
 //
 //  4. Memory does not depend on the number of objects. A large directory is read several times.
 //
-//  5. A reader has a list of what it knows, and names all other files, fields and entries: see
+//  5. Each parser has a list of what it knows, and reports all other files, fields and entries: see
 //     [Drive.Leftovers].
 //
 //     Why: users delete the drive after the import, and MinIO's formats are not documented.

@@ -16,7 +16,7 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// SystemDir is in each drive of MinIO, beside the directories of its buckets.
+// SystemDir is the directory with MinIO's own files. It lies beside the directories of the buckets.
 const SystemDir = ".minio.sys"
 
 // Format says how a directory keeps objects.
@@ -26,12 +26,12 @@ type Format string
 const (
 	XL     Format = "xl.meta"     // MinIO since June 2022
 	FS     Format = "fs"          // older MinIO: plain files, with their metadata in SystemDir
-	Folder Format = "plain files" // no MinIO
+	Folder Format = "plain files" // a directory that MinIO has not written
 )
 
 // Options say how to read a drive.
 type Options struct {
-	// KMSKey has values of MINIO_KMS_SECRET_KEY and MINIO_KMS_MASTER_KEY, each on a line.
+	// KMSKey has the values of MINIO_KMS_SECRET_KEY and MINIO_KMS_MASTER_KEY, one on each line.
 	KMSKey string
 	// The root keys, with which releases of 2019 to 2021 encrypt their users.
 	AccessKey, SecretKey string
@@ -45,7 +45,7 @@ type Options struct {
 	// AnyETag accepts files of the format FS whose bytes do not have the MD5 of their ETag.
 	AnyETag bool
 	// MovedSince is when [Key.Remove] was first called, or zero. An empty directory that has
-	// changed since then is the remains of a crash, and no key.
+	// changed since then was left by an interrupted Remove, and does not count as a key.
 	MovedSince time.Time
 }
 
@@ -56,7 +56,7 @@ type Drive struct {
 
 	options  Options
 	kms      *kmsKeys       // nil = none
-	settings *settingsCache // a pointer, because released programs may compare drives
+	settings *settingsCache // a pointer, so that Drive stays comparable for existing programs
 }
 
 // Open finds the format of a directory. It refuses one drive of an erasure set, and formats that
@@ -110,11 +110,12 @@ func formatOf(dir string) (Format, error) {
 	for _, set := range f.XL.Sets {
 		drives += len(set)
 	}
+	isKnownFS := f.FS.Version == "1" || f.FS.Version == "2"
 	switch {
 	case drives > 1:
 		return "", fault.New(fault.NotSupported, "%s is one of the %d drives of an erasure set, and has only pieces "+
 			"of each object: %s", dir, drives, askMinIO)
-	case f.Version == "1" && f.Format == "fs" && (f.FS.Version == "1" || f.FS.Version == "2"):
+	case f.Version == "1" && f.Format == "fs" && isKnownFS:
 		return FS, nil
 	case f.Version == "1" && f.Format == "xl-single" && f.XL.Version == "3":
 		return XL, nil
@@ -123,8 +124,8 @@ func formatOf(dir string) (Format, error) {
 		"know: %s", dir, f.Format, f.Version+"."+f.XL.Version+f.FS.Version, askMinIO)
 }
 
-// checkFolder refuses a drive that has lost its format, and a directory in a drive or above one.
-// As plain files, their objects would be copied in pieces.
+// checkFolder refuses a drive that has lost its format.json, and a directory inside a drive. Read
+// as plain files, their objects would be copied in pieces.
 func checkFolder(dir string) error {
 	if st, err := os.Stat(dir); err != nil {
 		return err
@@ -147,7 +148,7 @@ func checkFolder(dir string) error {
 
 // Contents is what lies at the top of a drive.
 type Contents struct {
-	Buckets []string // ascending. Their names are not checked
+	Buckets []string // in ascending order; the names may be invalid in S3
 	Strays  []string // files of a Folder, which are in no bucket
 }
 
@@ -163,7 +164,8 @@ func (d *Drive) Contents() (c Contents, err error) {
 	for _, e := range entries {
 		name := e.Name()
 		mayBeBucket := e.IsDir() && s3.CheckExistingBucketName(name) == nil
-		if strings.HasPrefix(name, ".") || fsbackend.IsClutter(name) && !mayBeBucket {
+		isClutter := fsbackend.IsClutter(name) && !mayBeBucket
+		if strings.HasPrefix(name, ".") || isClutter {
 			continue
 		}
 		st, err := os.Stat(filepath.Join(d.Dir, name))
@@ -205,7 +207,8 @@ func unsupported(format string, args ...any) error {
 	return unreadable{fault.New(fault.NotSupported, format, args...)}
 }
 
-// classify makes an error of the system unreadable, if it says that one file is lost.
+// classify turns an error of the operating system into an unreadable error, if it means that a
+// single file is lost.
 func classify(err error) error {
 	for _, lost := range []error{syscall.ENOENT, syscall.ENOTDIR, syscall.EISDIR, syscall.EIO, syscall.ELOOP,
 		syscall.EBADMSG, syscall.ENAMETOOLONG} {

@@ -132,8 +132,8 @@ func TestWithoutTheKey(t *testing.T) {
 	}
 }
 
-// TestDamage changes or cuts each file of the objects. No reader may then return all bytes of a
-// version, unless they are right.
+// TestDamage flips bits in each file of the objects, or truncates it. A reader may then return all
+// bytes of a version only if they are right.
 func TestDamage(t *testing.T) {
 	t.Parallel()
 	d := open(t, unpack(t, "2025"), Options{KMSKey: testKey})
@@ -159,8 +159,10 @@ func TestDamage(t *testing.T) {
 				}
 				must.Succeed(t, os.WriteFile(file, bad, 0o600))
 				b, err := read(keys(t, d, "audit")[name].Versions[0])
-				if err == nil && !bytes.Equal(b, lines(size)) || err != nil && !IsUnreadable(err) ||
-					err != nil && size > 0 && int64(len(b)) >= size || err == nil && file != k.entry {
+				// Only damage in xl.meta can be harmless. An error must come before the last byte.
+				isHarmless := err == nil && file == k.entry && bytes.Equal(b, lines(size))
+				isCaught := IsUnreadable(err) && (size == 0 || int64(len(b)) < size)
+				if !isHarmless && !isCaught {
 					t.Errorf("%s, damaged at %d: %d bytes, %v", file, at, len(b), err)
 				}
 			}
@@ -223,8 +225,8 @@ func TestOpen(t *testing.T) {
 	}
 }
 
-// TestOrder walks random trees in both layouts, with a window that is smaller than their
-// directories, and begins after each key.
+// TestOrder checks that a walk yields its keys in order, from any starting key. It walks random
+// trees in both layouts, with a window that is smaller than their directories.
 func TestOrder(t *testing.T) {
 	t.Parallel()
 	meta, err := os.ReadFile(unpack(t, "2025") + "/audit/a/xl.meta")
@@ -245,7 +247,9 @@ func TestOrder(t *testing.T) {
 					file = key[:len(key)-1] + folderSuffix + "/" + metaFile
 				}
 			} else {
-				key, file = key+"!", file+"!" // a file cannot be a directory too
+				// The suffix keeps a file from having the name of a directory.
+				key += "!"
+				file += "!"
 			}
 			write(t, d.Dir, map[string]string{"box/" + file: string(meta)})
 			want = append(want, key)
@@ -294,7 +298,8 @@ func TestFolder(t *testing.T) {
 	}
 }
 
-// Removing a key through a link would take the files of the key to which the link leads.
+// TestLinkedKeys checks that keys behind a symbolic link are marked. Removing such a key would
+// delete the files of the key to which the link leads.
 func TestLinkedKeys(t *testing.T) {
 	t.Parallel()
 	dir := unpack(t, "2025")

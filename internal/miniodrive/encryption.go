@@ -92,11 +92,11 @@ func (d *Drive) unlock(v *Version, bucket, key string) (err error) {
 	v.objectKey = objectKey
 	const md5Digits = 32
 	switch {
-	case len(v.ETag) <= md5Digits, strings.Contains(v.ETag, "-"): // that of an upload in parts is not sealed
+	case len(v.ETag) <= md5Digits, strings.Contains(v.ETag, "-"): // a plain MD5, or a multipart ETag, is not sealed
 	case method == "SSE-KMS":
 		v.ETag = v.ETag[len(v.ETag)-md5Digits:]
 	default:
-		sealedETag, _ := hex.DecodeString(v.ETag) // unseal fails with wrong bytes
+		sealedETag, _ := hex.DecodeString(v.ETag) // after an error here, unseal fails
 		etag, err := unseal(mac(objectKey, []byte("SSE-etag")), sealedETag)
 		if err != nil || len(etag) == 0 {
 			return damaged("its ETag cannot be unsealed")
@@ -106,7 +106,7 @@ func (d *Drive) unlock(v *Version, bucket, key string) (err error) {
 	return nil
 }
 
-// fromBase64 leaves errors to the decryption, which fails with wrong bytes.
+// fromBase64 ignores errors, because the decryption then fails on the wrong bytes.
 func fromBase64(text string) []byte {
 	b, _ := base64.StdEncoding.DecodeString(text)
 	return b
@@ -150,8 +150,8 @@ func mac(key, text []byte) []byte {
 	return h.Sum(nil)
 }
 
-// kmsKeys are the keys of MinIO's built-in key management. Each is tried for each generation of
-// data keys, because users have moved the same bytes from one variable to the next.
+// kmsKeys are the master keys of MinIO's built-in KMS. Each key is tried with both the old and the
+// new format of data keys, because users have moved the same key from one variable to the other.
 type kmsKeys struct{ secrets [][]byte }
 
 func parseKMSKeys(text string) (*kmsKeys, error) {
@@ -173,7 +173,7 @@ func parseKMSKeys(text string) (*kmsKeys, error) {
 
 // open decrypts a data key. k may be nil.
 func (k *kmsKeys) open(name string, sealed []byte, context map[string]string) ([]byte, error) {
-	const oldBytes = 64 // a key in one package of DARE
+	const oldBytes = 64 // the size of a data key in the old format, which is one DARE package
 	variable := "MINIO_KMS_SECRET_KEY"
 	open := openDataKey
 	if len(sealed) == oldBytes {
@@ -216,7 +216,8 @@ func openDataKey(secret []byte, _ string, sealed []byte, context map[string]stri
 	return aead.Open(nil, box.Nonce, box.Bytes, []byte(contextText(context, escapeJSON)))
 }
 
-// openOldDataKey opens a data key of the releases before that. Most of them escape nothing.
+// openOldDataKey opens a data key of the releases before April 2021. Most of these releases do not
+// escape the context, so that is tried first.
 func openOldDataKey(secret []byte, name string, sealed []byte, context map[string]string) ([]byte, error) {
 	if key, err := unseal(mac(secret, []byte(name+contextText(context, strings.Clone))), sealed); err == nil {
 		return key, nil
@@ -239,8 +240,8 @@ func dataKeyCipher(name string, secret, iv []byte) (cipher.AEAD, error) {
 	return cipher.NewGCM(block)
 }
 
-// contextText returns the JSON to which a data key is bound. Each byte counts, so package json
-// cannot write it: its escapes differ from MinIO's, and between releases of Go.
+// contextText returns the JSON to which a data key is bound. It must match MinIO's byte for byte,
+// so package json cannot write it: its escapes differ from MinIO's, and between releases of Go.
 func contextText(context map[string]string, escape func(string) string) string {
 	var entries []string
 	for _, name := range slices.Sorted(maps.Keys(context)) {
@@ -249,6 +250,7 @@ func contextText(context map[string]string, escape func(string) string) string {
 	return "{" + strings.Join(entries, ",") + "}"
 }
 
+// escapeJSON escapes a string of a context exactly as MinIO does.
 func escapeJSON(text string) string {
 	var b []byte
 	for at, r := range text {

@@ -58,8 +58,11 @@ func TestGenerationsOfKeys(t *testing.T) {
 				v := &Version{meta: metadata{metaIV: encode(iv), metaSealing: sealing, metaKeyName: "name",
 					metaSealedS3: encode(seal(sealingKey, objectKey)), metaDataKey: encode(c.sealed)}}
 				err := open(t, t.TempDir(), Options{KMSKey: keys}).unlock(v, "box", key)
-				if want == "" && !bytes.Equal(v.objectKey, objectKey) ||
-					want != "" && (!IsUnreadable(err) || !strings.Contains(err.Error(), want)) {
+				ok := bytes.Equal(v.objectKey, objectKey)
+				if want != "" {
+					ok = IsUnreadable(err) && strings.Contains(err.Error(), want)
+				}
+				if !ok {
 					t.Errorf("%s with %q: got %v, want %q", sealing, keys, err, want)
 				}
 			}

@@ -21,8 +21,8 @@ import (
 	"ostor/internal/text/mediatype"
 )
 
-// loadFile looks at a name in a drive of the format FS, or in a Folder. It follows links, as MinIO
-// and the clients of S3 do.
+// loadFile examines one name in a drive of the format FS, or in a Folder. It follows symbolic
+// links, as MinIO and the clients of S3 do.
 func (w *walk) loadFile(f folder, name string) (n node, err error) {
 	file := f.path + "/" + name
 	st, err := os.Lstat(file)
@@ -62,8 +62,10 @@ func (w *walk) loadFile(f folder, name string) (n node, err error) {
 		v.meta["content-type"] = mediatype.ByName(name)
 	}
 	v.Err = w.decode(v, w.bucket, k.Name)
-	// The ETag of a compressed object can be the MD5 of its file. Its stream has checksums.
-	v.wantMD5 = s3.IsMD5(v.ETag) && v.objectKey == nil && !v.compressed && len(v.Parts) == 1 && !w.options.AnyETag
+	// Check the bytes against the ETag only for a plain object with one part. The ETag of a
+	// compressed object can be the MD5 of the compressed file, and its stream has checksums anyway.
+	isPlain := v.objectKey == nil && !v.compressed && len(v.Parts) == 1
+	v.wantMD5 = isPlain && s3.IsMD5(v.ETag) && !w.options.AnyETag
 	return node{key: k}, nil
 }
 
@@ -83,8 +85,9 @@ func (w *walk) emptyFolder(f folder) error {
 	if err != nil {
 		return w.failed(f, err)
 	}
-	if since := w.options.MovedSince; !since.IsZero() && !st.ModTime().Before(since) &&
-		st.ModTime().Before(time.Now()) {
+	// Skip a directory that an interrupted Key.Remove has emptied.
+	since := w.options.MovedSince
+	if !since.IsZero() && !st.ModTime().Before(since) && st.ModTime().Before(time.Now()) {
 		return nil
 	}
 	const md5OfNothing = "d41d8cd98f00b204e9800998ecf8427e"
@@ -104,11 +107,13 @@ type fsMeta struct {
 	}
 }
 
-// fsFields are those of fsMeta, and others that say nothing about the object.
+// fsFields lists the known fields of fs.json: the fields of fsMeta, and some that say nothing about
+// the object.
 var fsFields = []string{"version", "meta", "parts", "checksum", "format", "minio"}
 
-// editedAfter is how much younger than its fs.json a file must be to count as replaced by hand.
-// MinIO writes the file first, but a copy of the drive may not.
+// editedAfter is how much newer than its fs.json a file must be to count as replaced by hand. MinIO
+// writes the file before its fs.json, but a copy of the drive may have written them in the other
+// order.
 const editedAfter = 2 * time.Second
 
 // readFSMeta adds what fs.json says about a file. Files that were put there by hand have none.
@@ -122,19 +127,21 @@ func (w *walk) readFSMeta(k *Key) error {
 	}
 	defer f.Close()
 	b, err := io.ReadAll(io.LimitReader(f, maxSystemBytes))
-	if err != nil || len(b) == 0 { // MinIO makes it empty, as a lock, before an upload
+	if err != nil || len(b) == 0 { // before an upload, MinIO creates an empty fs.json as a lock
 		return err
 	}
 	v := k.Versions[0]
 	return v.applyFSMeta(b, v.Modified.Sub(st.ModTime()) > editedAfter)
 }
 
+// applyFSMeta takes the metadata and the parts of a version from the content of its fs.json.
+// younger says that the object's file was written after fs.json.
 func (v *Version) applyFSMeta(b []byte, younger bool) error {
 	var m fsMeta
 	switch err := json.Unmarshal(b, &m); {
 	case err != nil && bytes.Contains(bytes.ToLower(b), []byte(internal)): // the file is compressed or encrypted
 		return damaged("its fs.json: %v", err)
-	case err != nil: // MinIO serves the file alone
+	case err != nil: // MinIO then serves the file without metadata
 		v.lost = append(v.lost, "its fs.json, which is damaged")
 		return nil //nolint:nilerr // it is named
 	}
@@ -144,14 +151,16 @@ func (v *Version) applyFSMeta(b []byte, younger bool) error {
 	for _, name := range slices.Sorted(maps.Keys(m.Meta)) {
 		v.lost = append(v.lost, v.meta.add(name, m.Meta[name])...)
 	}
-	v.meta["etag"] = cmp.Or(v.meta["etag"], v.meta["md5sum"]) // its name until 2017
+	v.meta["etag"] = cmp.Or(v.meta["etag"], v.meta["md5sum"]) // until 2017 the ETag was stored as md5sum
 	var fields map[string]json.RawMessage
-	_ = json.Unmarshal(b, &fields) // it is valid
+	_ = json.Unmarshal(b, &fields) // cannot fail: b was decoded above
 	for name := range fields {
 		if !slices.Contains(fsFields, name) {
 			v.lost = append(v.lost, fmt.Sprintf("the field %.80q of its fs.json", name))
 		}
 	}
+
+	// The parts lie one after the other in the file.
 	whole := v.Parts[0]
 	parts := []Part(nil)
 	at := int64(0)
@@ -163,11 +172,14 @@ func (v *Version) applyFSMeta(b []byte, younger bool) error {
 		parts = append(parts, Part{Number: p.Number, Size: p.ActualSize, file: whole.file, offset: at, stored: p.Size})
 		at += p.Size
 	}
+
 	encoded := v.meta[metaCompressed] != "" || v.isEncrypted()
+	sizeDiffers := len(m.Parts) > 0 && at != whole.stored
+	mayBeEdited := younger && !encoded
 	switch {
-	case len(m.Parts) > 0 && at != whole.stored && (encoded || !younger):
+	case sizeDiffers && !mayBeEdited:
 		return damaged("its file does not have the size of its parts")
-	case len(m.Parts) > 0 && at != whole.stored, younger && !encoded && s3.IsMD5(v.meta["etag"]):
+	case sizeDiffers, mayBeEdited && s3.IsMD5(v.meta["etag"]):
 		v.OldETag = v.meta["etag"] // the copy gets the MD5 of the present bytes
 		delete(v.meta, "etag")
 	case len(parts) > 0:

@@ -12,7 +12,7 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// seeds adds files of both drives.
+// seeds adds the named files of each release's drive to the corpus. It returns the last drive.
 func seeds(f *testing.F, content func(d *Drive, name string) ([]byte, error), names ...string) *Drive {
 	var d *Drive
 	for _, release := range releases {
@@ -26,7 +26,8 @@ func seeds(f *testing.F, content func(d *Drive, name string) ([]byte, error), na
 	return d
 }
 
-// use does with a version what an import does.
+// use reads the headers and bytes of a version, as an import does. Any error must be an unreadable
+// one.
 func use(t *testing.T, v *Version) {
 	_, headerErr := v.Header()
 	r, _, err := v.Open(0)
@@ -35,8 +36,14 @@ func use(t *testing.T, v *Version) {
 		defer r.Close()
 		n, err = io.Copy(io.Discard, r)
 	}
-	if err == nil && n != v.Size || err != nil && !IsUnreadable(err) || headerErr != nil && !IsUnreadable(headerErr) {
-		t.Errorf("%d of %d bytes: %v, %v", n, v.Size, err, headerErr)
+	if headerErr != nil && !IsUnreadable(headerErr) {
+		t.Errorf("the headers: %v", headerErr)
+	}
+	if err != nil && !IsUnreadable(err) {
+		t.Errorf("after %d of %d bytes: %v", n, v.Size, err)
+	}
+	if err == nil && n != v.Size {
+		t.Errorf("got %d bytes, want %d", n, v.Size)
 	}
 }
 
@@ -44,7 +51,9 @@ func FuzzXLMeta(f *testing.F) {
 	d := seeds(f, func(d *Drive, name string) ([]byte, error) { return os.ReadFile(d.Dir + "/" + name + "/xl.meta") },
 		"audit/a", "audit/dir/parts.txt", "audit/sse-kms", "audit/sse-s3.txt", "history/key")
 	f.Fuzz(func(t *testing.T, b []byte) {
-		const start = 13 // of the versions. With the right checksum, their decoder is reached
+		// The versions begin at start. Correct their checksum, so that the input reaches their
+		// decoder.
+		const start = 13
 		b = bytes.Clone(b)
 		if len(b) > start {
 			if end := start + int(binary.BigEndian.Uint32(b[start-4:])); end+5 <= len(b) {
@@ -87,7 +96,7 @@ func FuzzSystemFiles(f *testing.F) {
 		}
 		_, _ = (&userReader{}).serviceAccount(b)
 		_, _ = (&userReader{}).policy(b)
-		if len(b) > 32 && b[32] < 2 { // each try of the root keys would take 64 MiB
+		if len(b) > 32 && b[32] < 2 { // skip what looks sealed with the root keys: each try takes 64 MiB
 			return
 		}
 		if _, err := d.decryptConfig(key, b); err != nil && !IsUnreadable(err) {

@@ -18,21 +18,21 @@ import (
 // Leftover is a file or a setting on the drive that an import does not bring over.
 type Leftover struct {
 	What   string // a path below the drive, or the name of a setting
-	Reason string // never has a secret
+	Reason string // never contains a secret
 }
 
 const unknownFile = "this ostor does not know what it means"
 
-// Files below SystemDir that have their own readers, or that MinIO makes anew. A * stands for any
-// ending.
+// These lists have the files below SystemDir that are no leftovers: other code reads them, or they
+// are MinIO's scratch data. A * stands for any ending.
 var (
 	knownInSystem = []string{"format.json", "buckets", "config", "multipart", "tmp*", "backend-encrypted", "pool.bin",
 		"rebalance.bin", "speedtest", "ilm", ".healing.bin", ".writable-check*"}
 	knownInBucket = []string{".metadata.bin", ".usage-cache.bin*", ".metacache", ".replication"}
 )
 
-// Leftovers calls found for what is outside of the buckets, and is not imported. [Drive.Walk],
-// [Version.Losses], [Bucket] and [Drive.Users] name the rest.
+// Leftovers calls found for everything outside of the buckets that is not imported. [Drive.Walk],
+// [Version.Losses], [Bucket] and [Drive.Users] report the other losses.
 func (d *Drive) Leftovers(ctx context.Context, found func(Leftover)) error {
 	if d.options.Into != "" {
 		return nil
@@ -58,16 +58,20 @@ func (d *Drive) Leftovers(ctx context.Context, found func(Leftover)) error {
 	}
 	const buckets = SystemDir + "/buckets"
 	err = d.others(buckets, "no bucket has this name", found, func(e fs.DirEntry) bool {
-		return isBucket(e.Name()) || strings.HasPrefix(e.Name(), ".") || // these are of the scanner
-			e.IsDir() && !hasSettings(filepath.Join(d.Dir, buckets, e.Name()))
+		if isBucket(e.Name()) || strings.HasPrefix(e.Name(), ".") { // MinIO's scanner writes the dot files
+			return true
+		}
+		return e.IsDir() && !hasSettings(filepath.Join(d.Dir, buckets, e.Name()))
 	})
 	if err != nil {
 		return err
 	}
 	for _, b := range top.Buckets {
 		err := d.otherMetadata(ctx, path.Join(buckets, b), found, func(name string) bool {
-			return isOneOf(name, knownInBucket) ||
-				d.Format == FS && slices.ContainsFunc(documents, func(doc document) bool { return doc.file == name })
+			if isOneOf(name, knownInBucket) {
+				return true
+			}
+			return d.Format == FS && slices.ContainsFunc(documents, func(doc document) bool { return doc.file == name })
 		})
 		if err != nil {
 			return err
@@ -88,8 +92,9 @@ func hasSettings(dir string) bool {
 		slices.ContainsFunc(documents, func(doc document) bool { return doc.file != "" && exists(dir+"/"+doc.file) })
 }
 
-// otherMetadata is others for the directory of a bucket below SystemDir. In the format FS, that has
-// a directory for each key and folder.
+// otherMetadata calls found for the unknown files in a bucket's directory below SystemDir. In the
+// format FS it also descends into the subdirectories, of which there is one for each key and
+// folder.
 func (d *Drive) otherMetadata(ctx context.Context, dir string, found func(Leftover), isKnown func(string) bool) error {
 	below := ctx.Err()
 	if below != nil {

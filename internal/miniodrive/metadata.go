@@ -17,7 +17,7 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// metadata has the user's and MinIO's own entries about a version, by their names in lower case.
+// metadata has the user's and MinIO's own entries about a version. The names are in lower case.
 type metadata map[string]string
 
 const (
@@ -32,7 +32,8 @@ const (
 	lockLegalHold = "X-Amz-Object-Lock-Legal-Hold"
 )
 
-// add returns what is lost if the entry is there in another letter case. MinIO serves either one.
+// add adds an entry. If the name is already there in another letter case with another value, add
+// keeps the first value and reports the second as lost. MinIO would serve either one.
 func (m metadata) add(name, value string) (lost []string) {
 	name = strings.ToLower(name)
 	if before := m[name]; before == "" {
@@ -43,13 +44,13 @@ func (m metadata) add(name, value string) (lost []string) {
 	return nil
 }
 
-// spentEntries have done their work when a version is read, or mean something only inside MinIO.
-// A * stands for any ending.
+// spentEntries lists the metadata entries that are neither copied nor reported as lost. They are
+// needed only to read the version, or mean something only inside MinIO. A * stands for any ending.
 var spentEntries = []string{
-	// The readers of this package use them.
+	// This package uses these entries to read the version.
 	"etag", "md5sum", metaTags, metaCompressed, metaSize, metaChecksum, metaInParts, sse + "*",
 	internal + "inline-data", internal + "transition*", internal + "purgestatus", "x-amz-restore*",
-	// MinIO computes or hides them.
+	// MinIO computes these entries, or hides them from clients.
 	"content-length", "x-amz-meta-x-amz-unencrypted-content-*", "x-amz-server-side-encryption*",
 	internal + "actual-object-size", internal + "archive-*", "x-minio-multipart-checksum*",
 	// The state of replication, tiers and healing.
@@ -61,7 +62,7 @@ var spentEntries = []string{
 func isOneOf(name string, patterns []string) bool {
 	return slices.ContainsFunc(patterns, func(p string) bool {
 		prefix, open := strings.CutSuffix(p, "*")
-		return name == p || open && strings.HasPrefix(name, prefix)
+		return name == p || (open && strings.HasPrefix(name, prefix))
 	})
 }
 
@@ -72,9 +73,9 @@ func (v *Version) Header() (http.Header, error) {
 	return h, nil
 }
 
-// Losses says what the drive has about the version, and its copy lacks.
+// Losses describes what the drive knows about the version, but its copy will lack.
 func (v *Version) Losses() []string {
-	if v.Err != nil { // there is no copy
+	if v.Err != nil { // an unreadable version is not copied at all
 		return nil
 	}
 	_, lost := v.describe()
@@ -87,7 +88,8 @@ func (k *Key) IsWhole() bool {
 	return !slices.ContainsFunc(k.Versions, func(v *Version) bool { return v.Err != nil || v.Losses() != nil })
 }
 
-// describe makes each entry a header, knows it as spent, or names it as lost.
+// describe turns the metadata of a version into headers. It skips spentEntries, and returns every
+// other entry that cannot be a header as lost.
 func (v *Version) describe() (h http.Header, lost []string) {
 	h = http.Header{}
 	lost = slices.Clone(v.lost)
@@ -97,7 +99,7 @@ func (v *Version) describe() (h http.Header, lost []string) {
 		case value == "" && !strings.HasPrefix(name, "x-amz-meta-"), isOneOf(name, spentEntries):
 		case !httpguts.ValidHeaderFieldName(name), !s3.IsImported(header) && header != "X-Amz-Storage-Class":
 			lost = append(lost, fmt.Sprintf("the entry %.80q of its metadata", name))
-		case !httpguts.ValidHeaderFieldValue(value): // a form can have line breaks
+		case !httpguts.ValidHeaderFieldValue(value): // metadata from a POST form can have line breaks
 			h.Set(header, mime.QEncoding.Encode("utf-8", value))
 		default:
 			h.Set(header, value)
@@ -125,7 +127,8 @@ func describeTags(h http.Header, stored string) (lost []string) {
 	tags := url.Values{}
 	for pair := range strings.SplitSeq(stored, "&") {
 		key, value, _ := strings.Cut(pair, "=")
-		key, value = unescape(key), unescape(value)
+		key = unescape(key)
+		value = unescape(value)
 		switch {
 		case pair == "":
 		case !tags.Has(key):
@@ -152,8 +155,10 @@ func fitLocks(h http.Header, lockable bool) (lost []string) {
 	if !lockable {
 		why = "needs a bucket with object lock"
 	}
-	if t, ok := s3.ParseISOTime(until); ok && lockable && (mode == s3.Governance || mode == s3.Compliance) &&
-		t.UTC().Year() <= 9999 {
+	t, isTime := s3.ParseISOTime(until)
+	hasValidDate := isTime && t.UTC().Year() <= 9999
+	hasValidMode := mode == s3.Governance || mode == s3.Compliance
+	if lockable && hasValidMode && hasValidDate {
 		h.Set(lockMode, mode)
 		h.Set(lockUntil, until)
 	} else if mode != "" {
@@ -167,8 +172,8 @@ func fitLocks(h http.Header, lockable bool) (lost []string) {
 	return lost
 }
 
-// maxHeaderBytes leaves room for the other headers of a request to a gateway. MinIO takes 8 KiB,
-// except in a form.
+// maxHeaderBytes limits the metadata of a version, and leaves room for the other headers of a
+// request to a gateway. MinIO accepts only 8 KiB in headers, but more in a POST form.
 const maxHeaderBytes = 24 << 10
 
 // fitSize removes the largest headers until the others fit into a request. Locks stay.
@@ -207,6 +212,7 @@ func (v *Version) fitIdentity() {
 	if len(v.ETag) > maxETagBytes || strings.ContainsFunc(v.ETag, func(r rune) bool {
 		return r <= ' ' || r > '~' || r == '"'
 	}) {
-		v.ETag, v.lost = "", append(v.lost, fmt.Sprintf("its ETag %.80q", v.ETag))
+		v.lost = append(v.lost, fmt.Sprintf("its ETag %.80q", v.ETag))
+		v.ETag = ""
 	}
 }

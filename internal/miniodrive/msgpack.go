@@ -13,7 +13,7 @@ type decoder struct {
 	err  error
 }
 
-// next decodes one value with a function of package msgp. nil is the zero value.
+// next decodes one value with a function of package msgp. MessagePack's nil becomes the zero value.
 func next[T any](d *decoder, read func([]byte) (T, []byte, error)) (value T) {
 	switch {
 	case d.err != nil:
@@ -52,7 +52,7 @@ func (d *decoder) skip() {
 	}
 }
 
-// skipEmpty is skip that reports whether the value is nil, false, 0 or without content.
+// skipEmpty skips a value, and reports whether it was nil, false, 0 or empty.
 func (d *decoder) skipEmpty() bool {
 	value := d.rest
 	d.skip()

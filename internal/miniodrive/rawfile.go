@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// rawFile is an open file or directory. An os.File takes twice as many system calls, and these
-// decide how fast small objects are read.
+// rawFile is an open file or directory. An os.File would take twice as many system calls, which
+// limit how fast small objects are read.
 type rawFile struct {
 	fd   int
 	name string // for errors
@@ -29,7 +29,7 @@ func openRaw(at int, path, name string, flags int) (rawFile, error) {
 	}
 }
 
-func (f rawFile) close() { _ = unix.Close(f.fd) } // it was only read
+func (f rawFile) close() { _ = unix.Close(f.fd) } // closing a read-only file loses nothing
 
 // ReadAt implements io.ReaderAt.
 func (f rawFile) ReadAt(p []byte, offset int64) (n int, err error) {

@@ -15,8 +15,9 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// MinIO locks only a drive of the format FS. Otherwise there are two signs that it runs: its
-// process, and the files that it writes even when it is idle.
+// This file finds out whether MinIO still runs. MinIO locks only a drive of the format FS. For
+// other drives there are two signs: MinIO's process, and the files that it writes even when it is
+// idle.
 
 // CheckStopped returns fault.Exists if a MinIO has locked the drive, or is a visible process that
 // serves it.
@@ -28,7 +29,7 @@ func (d *Drive) CheckStopped() error {
 	if err != nil {
 		return err
 	}
-	defer f.Close() // which unlocks it
+	defer f.Close() // also releases the lock
 	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); errors.Is(err, syscall.EWOULDBLOCK) {
 		return d.inUse("it has locked the drive")
 	}
@@ -49,12 +50,12 @@ func (d *Drive) inUse(sign string) error {
 	return fault.New(fault.Exists, "a MinIO is using %s (%s): stop it first", d.Dir, sign)
 }
 
-// serves reports whether a process is a MinIO whose drive is a directory.
+// serves reports whether a process is a MinIO server that uses the directory drive.
 func serves(pid string, drive os.FileInfo) bool {
-	line, _ := os.ReadFile("/proc/" + pid + "/cmdline") // empty if it has ended
+	line, _ := os.ReadFile("/proc/" + pid + "/cmdline") // empty if the process has exited
 	args := strings.Split(string(line), "\x00")
 	program, err := os.Readlink("/proc/" + pid + "/exe")
-	if err != nil { // it belongs to another user
+	if err != nil { // the process belongs to another user
 		program = args[0]
 	}
 	if !strings.Contains(filepath.Base(program), "minio") || !slices.Contains(args, "server") ||
@@ -70,7 +71,7 @@ func serves(pid string, drive os.FileInfo) bool {
 	return slices.ContainsFunc(args[1:], func(arg string) bool {
 		seen := "/proc/" + pid + "/cwd/" + arg
 		if filepath.IsAbs(arg) {
-			seen = "/proc/" + pid + "/root" + arg // it may be in a container
+			seen = "/proc/" + pid + "/root" + arg // MinIO may run in a container with another root
 		}
 		st, err := os.Stat(seen)
 		if errors.Is(err, os.ErrPermission) && filepath.IsAbs(arg) {
@@ -86,7 +87,9 @@ func (d *Drive) LastWrite() (last time.Time) {
 	dir := filepath.Join(d.Dir, SystemDir, "tmp")
 	names := []string{""}
 	if f, err := openDir(dir); err == nil {
-		some, _ := f.Readdirnames(1000) // an idle MinIO has few, and a busy one changes the directory
+		// A sample is enough: an idle MinIO has few files here, and a busy one changes the time of
+		// the directory itself.
+		some, _ := f.Readdirnames(1000)
 		names = append(names, some...)
 		_ = f.Close()
 	}
@@ -98,7 +101,8 @@ func (d *Drive) LastWrite() (last time.Time) {
 	return last
 }
 
-// CheckUnchanged returns fault.Exists if MinIO has written since LastWrite returned a time.
+// CheckUnchanged returns fault.Exists if MinIO has written after since, which is an earlier result
+// of LastWrite.
 func (d *Drive) CheckUnchanged(since time.Time) error {
 	if d.LastWrite().After(since) {
 		return d.inUse("it has just written to it")
@@ -112,7 +116,7 @@ const idleWrites = 17 * time.Second
 // Doubt returns how much longer the drive must stay unchanged to show that MinIO has stopped. That
 // is needed only in a container, where CheckStopped sees no other process.
 func (d *Drive) Doubt() time.Duration {
-	const firstNamespace = "pid:[4026531836]" // a constant of Linux
+	const firstNamespace = "pid:[4026531836]" // the host's PID namespace always has this id
 	if name, _ := os.Readlink("/proc/self/ns/pid"); d.Format != XL || name == firstNamespace {
 		return 0
 	}

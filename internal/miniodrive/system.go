@@ -20,8 +20,8 @@ import (
 // maxSystemBytes bounds a file with settings, a policy or the metadata of an object.
 const maxSystemBytes = 16 << 20
 
-// readSystem returns a file below SystemDir, or nil if there is none. In the format XL it is an
-// object.
+// readSystem returns the content of a file below SystemDir, or nil if there is none. In the format
+// XL, such a file is stored as an object.
 func (d *Drive) readSystem(name string) (b []byte, err error) {
 	file := filepath.Join(d.Dir, SystemDir, name)
 	var r io.ReadCloser
@@ -84,8 +84,8 @@ var documents = []document{
 	{"quota", "QuotaConfigJSON", "quota.json"},
 }
 
-// Bucket returns the settings of a bucket. It reads them once, and again only after more than
-// maxSettingsBytes of other buckets. The caller must not change the documents.
+// Bucket returns the settings of a bucket. They are cached, up to maxSettingsBytes for all buckets.
+// The caller must not change the documents.
 func (d *Drive) Bucket(name string) (Bucket, error) {
 	c := d.settings
 	c.mu.Lock()
@@ -94,7 +94,7 @@ func (d *Drive) Bucket(name string) (Bucket, error) {
 		return known.bucket, known.err
 	}
 	b, err := d.readBucket(name)
-	if err == nil || IsUnreadable(err) { // other errors may pass
+	if err == nil || IsUnreadable(err) { // other errors may be temporary, so they are not cached
 		c.add(name, bucketSettings{b, err})
 	}
 	return b, err
@@ -105,7 +105,8 @@ const (
 	entryBytes       = 1 << 10 // what a bucket takes in the cache besides its documents
 )
 
-// settingsCache has the settings of buckets. A copy asks for one configuration at a time.
+// settingsCache caches the settings of buckets, because a migration asks for each configuration of
+// a bucket separately.
 type settingsCache struct {
 	mu      sync.Mutex
 	buckets map[string]bucketSettings
@@ -117,8 +118,8 @@ type bucketSettings struct {
 	err    error
 }
 
-// add empties a cache that is full. Each step of a copy takes the buckets in turn, so it then reads
-// the settings of a bucket once.
+// add caches the settings of a bucket. If the cache is full, add empties it first. That is good
+// enough, because each step of a migration finishes one bucket before it begins the next.
 func (c *settingsCache) add(name string, s bucketSettings) {
 	size := entryBytes
 	for _, doc := range s.bucket.Documents {
@@ -152,9 +153,12 @@ func (d *Drive) readBucket(name string) (b Bucket, err error) {
 		}
 	}
 	for _, doc := range documents {
-		// In the format FS, an object or a folder of the same name has a directory here.
-		if content != nil || d.Format == XL || doc.file == "" ||
-			exists(filepath.Join(d.Dir, SystemDir, dir, doc.file)+"/") {
+		// Only a drive of the format FS without a .metadata.bin has a file for each document.
+		if content != nil || d.Format == XL || doc.file == "" {
+			continue
+		}
+		// A directory with the document's name has the metadata of an object or a folder.
+		if exists(filepath.Join(d.Dir, SystemDir, dir, doc.file) + "/") {
 			continue
 		}
 		b.Documents[doc.name], err = d.readSystem(dir + doc.file)
@@ -180,7 +184,8 @@ func (b *Bucket) readQuota() {
 	if err == nil && quota.Type == "hard" { // "fifo" never refused a write: it deleted old objects
 		b.Quota = size
 	}
-	if len(doc) > 0 && (err != nil || b.Quota != size || quota.Rate != 0 || quota.Requests != 0) {
+	isImported := err == nil && b.Quota == size && quota.Rate == 0 && quota.Requests == 0
+	if len(doc) > 0 && !isImported {
 		b.Losses = append(b.Losses, fmt.Sprintf("all but a hard limit of the size in its quota %.200q", doc))
 	}
 }

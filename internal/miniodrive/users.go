@@ -17,9 +17,10 @@ import (
 	"ostor/internal/iam/miniopolicy"
 )
 
-// Users has what `mc admin cluster iam export` would write: by the name of a file in its archive,
-// the JSON of each user, group, policy or service account. A key that MinIO may have refused has
-// the reason in the field "doubt". Under the name AboutDrive are the fields of a UsersOfDrive.
+// Users has what `mc admin cluster iam export` would write. The outer map is indexed by the name of
+// a file in that archive, and the inner map has the JSON of each user, group, policy or service
+// account. A key that MinIO may have refused has the reason in its field "doubt". The entry
+// AboutDrive has the fields of a UsersOfDrive.
 type Users map[string]map[string]json.RawMessage
 
 // AboutDrive is the entry of Users that no export has.
@@ -36,7 +37,7 @@ const usersDir = "config/iam/"
 // userFile is a kind of file below usersDir. A name stands between prefix and suffix.
 type userFile struct {
 	prefix, suffix, exported string
-	convert                  func(*userReader, []byte) (any, error) // nil = only its name counts
+	convert                  func(*userReader, []byte) (any, error) // nil if the file's content does not matter
 }
 
 var userFiles = []userFile{
@@ -47,7 +48,7 @@ var userFiles = []userFile{
 	{"policydb/users/", ".json", "user_mappings.json", (*userReader).mapping},
 	{"policydb/groups/", ".json", "group_mappings.json", (*userReader).mapping},
 	{"policydb/sts-users/", ".json", "stsuser_mappings.json", nil},
-	{"users/", "/policy.json", "user_mappings.json", (*userReader).oldMapping}, // it sorts last, so it wins
+	{"users/", "/policy.json", "user_mappings.json", (*userReader).oldMapping}, // is read last, so it wins
 }
 
 // userReader is the state of Drive.Users.
@@ -57,17 +58,18 @@ type userReader struct {
 	revocations
 	all       Users
 	leftovers []Leftover
-	temporary int    // keys of STS
-	oldLayout bool   // of the releases before August 2019
-	file      string // that is being read, below usersDir
-	name      string // of what the file describes
+	temporary int    // the number of temporary keys from STS
+	oldLayout bool   // the files have the layout of the releases before August 2019
+	file      string // the file that is being read, relative to usersDir
+	name      string // the name of the user, group or policy that the file describes
 }
 
-// Users returns the users of the drive, or nil if it has none. It returns all or none: without one
-// policy, a user could have more rights.
+// Users returns the users of the drive, or nil if it has none. If a single file is unreadable,
+// Users fails as a whole, because a user could have more rights without one of their policies.
 func (d *Drive) Users(ctx context.Context) (Users, error) { return d.UsersWith(ctx, nil) }
 
-// UsersWith is Users for a MinIO with variables, which have the form of os.Environ.
+// UsersWith is like Users, but also considers MinIO's environment variables. environ has the form
+// of os.Environ.
 func (d *Drive) UsersWith(ctx context.Context, environ []string) (Users, error) {
 	if _, err := os.Lstat(filepath.Join(d.Dir, SystemDir, usersDir)); errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
@@ -103,7 +105,7 @@ func (d *Drive) UsersWith(ctx context.Context, environ []string) (Users, error) 
 	if found == 0 {
 		return nil, nil
 	}
-	policies := maps.Clone(miniopolicy.Canned) // they are in MinIO's program
+	policies := maps.Clone(miniopolicy.Canned) // the canned policies are built into MinIO, not stored
 	maps.Copy(policies, r.all["policies.json"])
 	r.all["policies.json"] = policies
 	r.all[AboutDrive] = map[string]json.RawMessage{"Root": toJSON(r.root), "Leftovers": toJSON(r.leftovers)}
@@ -124,7 +126,7 @@ func (r *userReader) readLayout() error {
 	return nil
 }
 
-// read takes in one file, or makes it a leftover.
+// read adds the content of one file to r.all, or records the file as a leftover.
 func (r *userReader) read(k *Key) error {
 	r.file = k.Name
 	for _, kind := range userFiles {
@@ -139,7 +141,7 @@ func (r *userReader) read(k *Key) error {
 	case strings.HasPrefix(k.Name, "sts/") && !isFolder:
 		r.temporary++
 		delete(r.all["stsuser_mappings.json"], strings.TrimPrefix(path.Dir(k.Name), "sts/"))
-	case err != nil: // it may hide other files
+	case err != nil: // an unreadable directory may hide files of users
 		return r.failed(err)
 	case !isFolder && k.Name != "format.json":
 		r.leave("this ostor does not know this file")
@@ -161,7 +163,7 @@ func (r *userReader) export(kind userFile) error {
 		return nil
 	}
 	exported, err := kind.convert(r, b)
-	if err != nil { // it may quote a secret
+	if err != nil { // drop the error, which may quote a secret
 		return r.failed(damaged("it is not the JSON of MinIO"))
 	}
 	if exported != nil {
@@ -224,8 +226,8 @@ func (r *userReader) oldMapping(b []byte) (any, error) {
 	return map[string]string{"policy": name}, err
 }
 
-// decode parses a JSON object. Each field that has a value, and is not among the known names in
-// lower case, becomes a leftover.
+// decode parses a JSON object. known lists the expected field names, in lower case. Every other
+// field with a value is recorded as a leftover.
 func (r *userReader) decode(b []byte, to any, known string) error {
 	var fields map[string]json.RawMessage
 	if err := errors.Join(json.Unmarshal(b, &fields), json.Unmarshal(b, to)); err != nil {
@@ -251,6 +253,6 @@ func (r *userReader) failed(err error) error {
 }
 
 func toJSON(v any) json.RawMessage {
-	b, _ := json.Marshal(v) // it has only texts, and what was JSON before
+	b, _ := json.Marshal(v) // strings and valid JSON always marshal
 	return b
 }

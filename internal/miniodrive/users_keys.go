@@ -15,8 +15,8 @@ import (
 	"ostor/internal/iam/miniopolicy"
 )
 
-// This file finds the reasons to refuse a key that only a drive shows. Package migrate/iam has
-// those that an export shows too.
+// This file finds the reasons for which MinIO refuses a key, as far as only a drive shows them.
+// Package migrate/iam finds the reasons that an export shows too.
 
 // signOn is what MinIO's settings say about all keys.
 type signOn struct {
@@ -42,7 +42,7 @@ func (d *Drive) readSignOn(environ []string) (s signOn, err error) {
 	if err != nil {
 		return s, err
 	}
-	// The default keys prove nothing: MinIO stores them also if it runs with others.
+	// Ignore the default root keys. MinIO stores them even if it runs with other keys.
 	if root, password := stored.RootKeys(); s.root == "" && d.Format == FS && password != "minioadmin" {
 		s.root = root
 		s.password = password
@@ -56,9 +56,11 @@ func (d *Drive) readSignOn(environ []string) (s signOn, err error) {
 		}
 		return stored.section(section).section("_").text(key)
 	}
-	oldLDAP, oldOPA := stored.section("ldapserverconfig"), stored.section("policy").section("opa") // until 2019
-	if oldLDAP.text("enabled") == "true" ||
-		setting("identity_ldap", "server_addr") != "" && setting("identity_ldap", "enable") != "off" {
+	// Until 2019, LDAP and OPA had other sections.
+	oldLDAP := stored.section("ldapserverconfig")
+	oldOPA := stored.section("policy").section("opa")
+	usesLDAP := setting("identity_ldap", "server_addr") != "" && setting("identity_ldap", "enable") != "off"
+	if usesLDAP || oldLDAP.text("enabled") == "true" {
 		s.usersDoubt = "MinIO uses LDAP, and then ignores its own users"
 	}
 	if o.NoRootAccess || cmp.Or(setting("api", "root_access"), "on") != "on" {
@@ -92,12 +94,13 @@ type identity struct {
 	SessionPolicy json.RawMessage `json:"sessionPolicy"`
 	Doubt         string          `json:"doubt"`
 
-	revoked time.Time // see revocations
+	revoked time.Time // when an earlier user of this name was deleted; see revocations
 }
 
-// doubt keeps the first reason.
+// doubt records why MinIO may refuse the key. Only the first reason is kept.
 func (k *identity) doubt(reason string) { k.Doubt = cmp.Or(k.Doubt, reason) }
 
+// identity decodes the identity.json of a user or a service account.
 func (r *userReader) identity(b []byte) (*identity, error) {
 	k := &identity{}
 	var record struct {
@@ -118,7 +121,10 @@ func (r *userReader) identity(b []byte) (*identity, error) {
 		"parentuser claims")
 	k.Parent = k.ParentUser
 	k.Description = cmp.Or(k.Description, k.Comment)
-	k.Claims, k.SessionPolicy, k.Doubt = nil, nil, "" // only the token has the first two
+	// Discard what the file says in these fields. Claims and SessionPolicy count only in the token.
+	k.Claims = nil
+	k.SessionPolicy = nil
+	k.Doubt = ""
 	if record.Credentials == nil && !r.oldLayout {
 		k.doubt("its file has a form that MinIO has ignored since 2019")
 	}
@@ -202,6 +208,7 @@ func decodeToken(token string, part int, to any) bool {
 	return err == nil && json.Unmarshal(b, to) == nil
 }
 
+// hasSigned reports whether a JWT is signed with secret.
 func hasSigned(secret, token string) bool {
 	var header struct{ Alg string }
 	methods := map[string]func() hash.Hash{"HS256": sha256.New, "HS384": sha512.New384, "HS512": sha512.New}

@@ -5,12 +5,13 @@ import (
 	"time"
 )
 
-// A fork of MinIO notes when a user or a group was deleted. If it is made again, the rights and
-// service accounts from before that time do not count, although their files may stay.
+// A fork of MinIO records when a user or a group was deleted. If it is created again, the rights
+// and service accounts from before the deletion do not count, although their files may stay.
 
-// revocations has what the files before "users/" say about this.
+// revocations collects the times of grants and deletions. The files with the grants sort before
+// "users/", so they are all known when a user is read.
 type revocations struct {
-	oldest map[string]time.Time // grant, by "users/NAME" or "groups/NAME"
+	oldest map[string]time.Time // the time of the oldest grant, by "users/NAME" or "groups/NAME"
 	groups []revokedGroup
 }
 

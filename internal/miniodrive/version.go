@@ -24,7 +24,7 @@ type Key struct {
 	Linked   bool       // a symbolic link leads to it, so another key may share its files
 
 	entry    string   // the file or directory without which the key does not exist
-	rest     []string // the files of its parts
+	rest     []string // the files of the key's parts
 	topLevel string   // the directory of its bucket
 }
 
@@ -34,11 +34,11 @@ type Version struct {
 	Marker   bool // it is a delete marker
 	Modified time.Time
 	ETag     string // without quotes; "" = the drive has none
-	OldETag  string // of a file that is newer than its metadata, and may have been changed
+	OldETag  string // the ETag in the metadata, if the file is newer and may have been changed
 	Size     int64
 	Parts    []Part // an object that was written at once has one
-	// Err says why the version cannot be read. If nothing is known of a key, it has one such
-	// version.
+	// Err says why the version cannot be read. A key whose metadata is unreadable has a single
+	// version with this error.
 	Err error
 
 	meta       metadata
@@ -46,9 +46,9 @@ type Version struct {
 	compressed bool     // with S2 or Snappy
 	objectKey  []byte   // nil = not encrypted
 	wantMD5    bool     // nothing but the ETag protects the bytes
-	inFolder   bool     // it is a file of a Folder
-	lockable   bool     // its bucket has object lock
-	lost       []string // what the readers have found, and the copy lacks
+	inFolder   bool     // the version is a file of a Folder
+	lockable   bool     // the version's bucket has object lock
+	lost       []string // what was found on the drive, but cannot be copied
 }
 
 // Part is a part of a version.
@@ -57,11 +57,12 @@ type Part struct {
 	Size   int64
 
 	file           string
-	offset, stored int64  // of its bytes in the file. stored does not count the hashes
+	offset, stored int64  // where the part begins in file, and its size there without the hashes
 	inMemory       []byte // the bytes with their hashes, if the walk has read them
 }
 
-// unreadableKey returns a key of which only an error is known. It returns other errors as they are.
+// unreadableKey returns a key whose only version has err, if err concerns only this key. It returns
+// any other error as it is.
 func unreadableKey(name string, err error) (*Key, error) {
 	err = classify(err)
 	if !IsUnreadable(err) {
@@ -70,8 +71,8 @@ func unreadableKey(name string, err error) (*Key, error) {
 	return &Key{Name: name, Versions: []*Version{{ID: s3.NullVersion, Modified: time.Unix(0, 0), Err: err}}}, nil
 }
 
-// decode finds what clients see of a version whose Parts say where its bytes are. The size of a
-// part is what the drive has noted, or 0.
+// decode works out the ETag, the encryption key and the sizes that clients see. v.Parts must
+// already say where the bytes are, and have the plain sizes that the drive has recorded, or 0.
 func (d *Drive) decode(v *Version, bucket, key string) error {
 	v.ETag = s3.TrimETag(v.meta["etag"])
 	if err := d.unlock(v, bucket, key); err != nil {
@@ -104,7 +105,8 @@ func (d *Drive) decode(v *Version, bucket, key string) error {
 		}
 		v.Size += v.Parts[i].Size
 	}
-	if v.compressed && (totalErr != nil || total != v.Size) {
+	hasRightTotal := totalErr == nil && total == v.Size
+	if v.compressed && !hasRightTotal {
 		return damaged("its size is not the sum of its parts")
 	}
 	return nil
@@ -121,7 +123,7 @@ func (v *Version) StoredSize() (size int64) {
 // maxObjectBytes is far above all real sizes, and keeps their sums from overflowing.
 const maxObjectBytes = 1 << 50
 
-// The bits of the number that begins a checksum.
+// A stored checksum begins with a varint, which has these flags.
 const (
 	checksumInvalid = 1 << 5 // a sealed checksum begins with this byte too
 	checksumOfParts = 1 << 6
@@ -131,8 +133,8 @@ const (
 var checksumBits = map[uint64]s3.ChecksumAlgorithm{1 << 1: s3.ChecksumSHA256, 1 << 2: s3.ChecksumSHA1,
 	1 << 3: s3.ChecksumCRC32, 1 << 4: s3.ChecksumCRC32C, 1 << 8: s3.ChecksumCRC64NVME}
 
-// describeChecksum sets the checksum that a client has sent. It returns false for one that it does
-// not understand.
+// describeChecksum sets the headers for the checksum that the client sent with the object. It
+// returns false if the stored checksum is of an unknown kind.
 func (v *Version) describeChecksum(h http.Header) bool {
 	b := []byte(v.meta[metaChecksum])
 	if v.objectKey != nil && len(b) > 0 {
@@ -146,14 +148,15 @@ func (v *Version) describeChecksum(h http.Header) bool {
 		text := base64.StdEncoding.EncodeToString(b[n : n+a.Size()])
 		kind := s3.ChecksumFullObject
 		if bits&checksumOfParts != 0 && bits&checksumOfWhole == 0 && a != s3.ChecksumCRC64NVME {
-			text = text + "-" + strconv.Itoa(len(v.Parts))
+			text += "-" + strconv.Itoa(len(v.Parts))
 			kind = s3.ChecksumComposite
 		}
 		h.Set(a.Header(), text)
 		h.Set("X-Amz-Checksum-Type", kind)
 		return true
 	}
-	// MinIO shows none for a copy that has inherited a sealed checksum without its key.
+	// A copied object can inherit a sealed checksum without its key. MinIO shows no checksum then,
+	// so nothing is lost.
 	return len(b) == 0 || bits&checksumInvalid != 0
 }
 
@@ -165,7 +168,7 @@ func (k *Key) Remove() error {
 	}
 	if len(k.rest) > 0 {
 		err := fsbackend.SyncHostDir(filepath.Dir(k.entry))
-		if err != nil && !errors.Is(err, fs.ErrNotExist) { // it went with another key
+		if err != nil && !errors.Is(err, fs.ErrNotExist) { // removing another key may have removed the directory
 			return err
 		}
 	}
@@ -173,9 +176,10 @@ func (k *Key) Remove() error {
 		if err := os.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
-		_ = os.Remove(filepath.Dir(name)) // it stays while it has other files
+		_ = os.Remove(filepath.Dir(name)) // fails while the directory has other files
 	}
-	// Among plain files, an empty directory would be a new key.
+	// Remove the parent directories that have become empty. Among plain files, an empty directory
+	// would count as a new key.
 	for dir := filepath.Dir(k.entry); len(dir) > len(k.topLevel) && os.Remove(dir) == nil; {
 		dir = filepath.Dir(dir)
 	}

@@ -16,14 +16,14 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// Keys yields the keys of a bucket that follow after, in ascending order. An error is its last
-// value.
+// Keys yields the keys of a bucket that sort after the key after, in ascending order. It stops
+// after it has yielded an error.
 func (d *Drive) Keys(ctx context.Context, bucket, after string) iter.Seq2[*Key, error] {
 	return d.Walk(ctx, bucket, after, nil)
 }
 
-// Walk is Keys that also calls stray, unless it is nil, for each file that belongs to no key. name
-// is its path in the bucket.
+// Walk is like Keys, but also calls stray for each file that belongs to no key, with the file's
+// path in the bucket. stray may be nil.
 func (d *Drive) Walk(ctx context.Context, bucket, after string, stray func(name string)) iter.Seq2[*Key, error] {
 	return func(yield func(*Key, error) bool) {
 		top := folder{path: d.bucketDir(bucket)}
@@ -46,9 +46,9 @@ func (d *Drive) Walk(ctx context.Context, bucket, after string, stray func(name 
 }
 
 const (
-	maxNames  = 100_000 // of a directory that are sorted at once; twice as many are in memory
-	readAhead = 256     // names that are looked at before the first one is yielded
-	readers   = 8       // goroutines that do it, so that a slow disk has several requests
+	maxNames  = 100_000 // how many names of a directory are sorted at once; twice as many are in memory
+	readAhead = 256     // how many names are loaded before the first of them is yielded
+	readers   = 8       // how many goroutines load names, so that a slow disk has several requests
 )
 
 var errStopped = errors.New("the caller wants no more keys")
@@ -58,7 +58,7 @@ type walk struct {
 	*Drive
 	ctx           context.Context
 	bucket, after string
-	window        int // maxNames
+	window        int // maxNames, except in tests
 	yield         func(*Key, error) bool
 	stray         func(name string) // may be nil
 	lockable      bool              // the bucket has object lock
@@ -67,9 +67,9 @@ type walk struct {
 // folder is a directory in a bucket.
 type folder struct {
 	path   string
-	prefix string    // of its keys
+	prefix string    // the common prefix of the folder's keys
 	linked bool      // a symbolic link leads to it
-	owned  partFiles // of the nearest key above it
+	owned  partFiles // the part files of the nearest key above the folder
 }
 
 // node is what one name in a directory stands for. It can be a key and a folder.
@@ -83,8 +83,12 @@ type node struct {
 // such as "a.txt".
 func (w *walk) visit(f folder) error {
 	var waiting []folder // ascending
+	// enterBefore visits the waiting folders that sort before key, or all of them.
 	enterBefore := func(key string, all bool) error {
-		for ; len(waiting) > 0 && (all || waiting[0].prefix < key); waiting = waiting[1:] {
+		for ; len(waiting) > 0; waiting = waiting[1:] {
+			if !all && waiting[0].prefix >= key {
+				break
+			}
 			if err := w.visit(waiting[0]); err != nil {
 				return err
 			}
@@ -152,8 +156,8 @@ func (w *walk) failed(f folder, err error) error {
 	return w.emit(k)
 }
 
-// hasVanished reports whether an error says that a name was removed after it was listed, unlike a
-// link that leads nowhere.
+// hasVanished reports whether an error means that a name was removed after it was listed. A
+// dangling symbolic link gives the same error, but has not vanished.
 func hasVanished(name string, err error) bool {
 	if !errors.Is(err, fs.ErrNotExist) {
 		return false
@@ -162,7 +166,7 @@ func hasVanished(name string, err error) bool {
 	return errors.Is(err, fs.ErrNotExist)
 }
 
-// load looks at some names of a folder, several at a time.
+// load finds out what some names of a folder stand for, on several goroutines.
 func (w *walk) load(f folder, names []string) ([]node, error) {
 	nodes := make([]node, len(names))
 	load := w.loadFile
@@ -172,7 +176,9 @@ func (w *walk) load(f folder, names []string) ([]node, error) {
 	run := func(first, step int) (err error) {
 		for i := first; i < len(names) && err == nil; i += step {
 			key := f.prefix + w.keyName(names[i])
-			if f.prefix+names[i]+"0" <= w.after && key <= w.after { // "0" follows the slash
+			// Skip the name if its key and all keys below it are done. "0" is the character after
+			// "/", so name+"0" sorts after every key in the folder name.
+			if f.prefix+names[i]+"0" <= w.after && key <= w.after {
 				continue
 			}
 			nodes[i], err = load(f, names[i])
@@ -198,7 +204,7 @@ func (w *walk) load(f folder, names []string) ([]node, error) {
 	return nodes, all.Wait()
 }
 
-// keyName returns what a name in a directory is in a key.
+// keyName translates a name in a directory into its part of a key.
 func (w *walk) keyName(name string) string {
 	if w.Format == XL && strings.HasSuffix(name, folderSuffix) {
 		return name[:len(name)-len(folderSuffix)] + "/"
@@ -214,8 +220,9 @@ func (w *walk) names(f folder) iter.Seq2[[]string, error] {
 			var names []string
 			var err error
 			names, more, err = w.nextNames(f.path, last)
-			if last != "" && (errors.Is(err, fs.ErrNotExist) || err == nil && len(names) == 0) {
-				return // Key.Remove has taken the rest
+			nothingLeft := errors.Is(err, fs.ErrNotExist) || (err == nil && len(names) == 0)
+			if last != "" && nothingLeft {
+				return // Key.Remove has removed the remaining names, or the whole directory
 			}
 			if err != nil || len(names) == 0 {
 				yield(nil, err)
@@ -231,7 +238,8 @@ func (w *walk) names(f folder) iter.Seq2[[]string, error] {
 	}
 }
 
-// nextNames reads a whole directory, and returns the first names after last.
+// nextNames reads a whole directory, and returns the first names after last, in key order. It keeps
+// fewer than 2*w.window names, and more says whether it has left some out.
 func (w *walk) nextNames(dir, last string) (names []string, more bool, err error) {
 	f, err := openDir(dir)
 	if err != nil {
@@ -255,7 +263,10 @@ func (w *walk) nextNames(dir, last string) (names []string, more bool, err error
 			return nil, false, err
 		}
 		for _, name := range some {
-			if w.keyName(name) <= last || more && byKey(name, names[w.window-1]) > 0 {
+			if w.keyName(name) <= last {
+				continue
+			}
+			if more && byKey(name, names[w.window-1]) > 0 { // the name is beyond the window
 				continue
 			}
 			names = append(names, name)

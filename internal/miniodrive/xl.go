@@ -15,10 +15,10 @@ import (
 
 const (
 	metaFile     = "xl.meta"
-	folderSuffix = "__XLDIR__" // of the directory of a key that ends with a slash
+	folderSuffix = "__XLDIR__" // replaces the final slash of a key in the name of its directory
 )
 
-// loadXL looks at a name in a drive of the format XL. Keys and folders are both directories.
+// loadXL examines one name in a drive of the format XL. Keys and folders are both directories.
 // MinIO ignores all other files, so they are strays.
 func (w *walk) loadXL(f folder, name string) (n node, err error) {
 	path := f.path + "/" + name
@@ -26,12 +26,13 @@ func (w *walk) loadXL(f folder, name string) (n node, err error) {
 		return n, nil
 	}
 	dir, err := openRaw(unix.AT_FDCWD, path, path, unix.O_DIRECTORY|unix.O_NOFOLLOW)
-	isLink := errors.Is(err, unix.ENOTDIR) || errors.Is(err, unix.ELOOP) // or a file, which fails again
+	isLink := errors.Is(err, unix.ENOTDIR) || errors.Is(err, unix.ELOOP) // a plain file then fails again
 	if isLink {
 		dir, err = openRaw(unix.AT_FDCWD, path, path, unix.O_DIRECTORY)
 	}
 	if errors.Is(err, unix.ENOTDIR) {
-		n.isStray = (name != metaFile || f.prefix == "") && !fsbackend.IsClutter(name)
+		isMetaOfKey := name == metaFile && f.prefix != ""
+		n.isStray = !isMetaOfKey && !fsbackend.IsClutter(name)
 		return n, nil
 	}
 	if err != nil {
@@ -48,7 +49,8 @@ func (w *walk) loadXL(f folder, name string) (n node, err error) {
 	}
 	owned := f.owned
 	if n.key != nil {
-		n.key.Linked, owned = f.linked || isLink, ownedBy(n.key)
+		n.key.Linked = f.linked || isLink
+		owned = ownedBy(n.key)
 		if hasMore, err := owned.hasOthers(n.key, dir); err != nil || !hasMore {
 			return n, err
 		}
@@ -77,12 +79,13 @@ func ownedBy(k *Key) (owned partFiles) {
 	return owned
 }
 
-// has reports whether a name is a part, or what MinIO leaves beside parts.
+// has reports whether a name in dir is a part, or a file that MinIO leaves beside the parts.
 func (p partFiles) has(dir, name string) bool {
-	return p[dir][strings.TrimSuffix(name, ".meta")] || p[dir] != nil && name == metaFile+".bkp"
+	isBackupOfMeta := p[dir] != nil && name == metaFile+".bkp"
+	return p[dir][strings.TrimSuffix(name, ".meta")] || isBackupOfMeta
 }
 
-// hasOthers reports whether the directory of a key has more than its files.
+// hasOthers reports whether the directory of a key has anything besides the key's own files.
 func (p partFiles) hasOthers(k *Key, dir rawFile) (bool, error) {
 	return dir.hasOthers(func(name string) bool {
 		path := dir.name + "/" + name
@@ -90,7 +93,7 @@ func (p partFiles) hasOthers(k *Key, dir rawFile) (bool, error) {
 			return name == metaFile
 		}
 		parts, err := openRaw(dir.fd, name, path, unix.O_DIRECTORY|unix.O_NOFOLLOW)
-		if err != nil { // the walk looks closer
+		if err != nil { // count the name as unknown, so that the walk examines it
 			k.Linked = k.Linked || errors.Is(err, unix.ENOTDIR) || errors.Is(err, unix.ELOOP)
 			return false
 		}
@@ -113,7 +116,7 @@ func (d *Drive) readKey(bucket, key string, dir rawFile) (*Key, error) {
 	}
 	defer f.close()
 	records, err := readMeta(f)
-	if errors.Is(err, unix.EISDIR) { // a key has this name
+	if errors.Is(err, unix.EISDIR) { // this is the directory of a key that is itself named xl.meta
 		return nil, nil
 	}
 	if err != nil {
@@ -161,15 +164,15 @@ func (d *Drive) versionOf(r *record, bucket, key, dir string) *Version {
 	return v
 }
 
-// isHidden reports whether a version is deleted, and stays only until MinIO has told a tier or a
-// replica.
+// isHidden reports whether a version is deleted. Its record stays only until MinIO has passed the
+// deletion on to a tier or a replica.
 func (r *record) isHidden() bool {
 	_, free := r.meta[internal+"free-version"]
 	purge := r.meta[internal+"purgestatus"]
 	return free || strings.Contains(purge, "PENDING") || strings.Contains(purge, "FAILED")
 }
 
-// check refuses what a single drive of a known release does not have.
+// check refuses a record that no known release of MinIO writes on a single drive.
 func (r *record) check() error {
 	switch {
 	case r.kind != objectRecord:
@@ -207,7 +210,8 @@ func (r *record) locate(dir string) []Part {
 	if len(parts) != 1 || r.inlineAt == 0 {
 		return parts
 	}
-	// Without the mark, inline data counts only if there is no file.
+	// Unless the metadata says that the data is inline, use inline data only if the part has no
+	// file.
 	if _, marked := r.meta[internal+"inline-data"]; marked || !exists(parts[0].file) {
 		parts[0].file = dir + "/" + metaFile
 		parts[0].offset = r.inlineAt
@@ -218,8 +222,11 @@ func (r *record) locate(dir string) []Part {
 
 // checkTier refuses a version whose bytes are in another store, unless it is restored.
 func (r *record) checkTier(parts []Part) error {
-	if r.meta[internal+"transition-status"] != "complete" || r.size == 0 ||
-		strings.Contains(r.meta["x-amz-restore"], `ongoing-request="false"`) && exists(parts[0].file) {
+	if r.meta[internal+"transition-status"] != "complete" || r.size == 0 {
+		return nil
+	}
+	isRestored := strings.Contains(r.meta["x-amz-restore"], `ongoing-request="false"`)
+	if isRestored && exists(parts[0].file) {
 		return nil
 	}
 	return unsupported("its bytes are in the tier %.80q: start MinIO again, and restore it with mc ilm restore",

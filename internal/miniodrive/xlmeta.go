@@ -25,8 +25,8 @@ type record struct {
 	dataShards, blockBytes, hashKind   int64
 	size                               int64   // as stored: compressed and encrypted
 	partNumbers, partSizes, plainSizes []int64 // partSizes are as stored
-	inlineAt                           int64   // where its inline data begins in the file; 0 = nowhere
-	inline                             []byte  // that data, if it came with the first read
+	inlineAt                           int64   // where the inline data begins in xl.meta; 0 = there is none
+	inline                             []byte  // the inline data, if it came with the first read
 }
 
 // Values of record.kind and record.hashKind.
@@ -37,9 +37,9 @@ const (
 )
 
 const (
-	firstRead       = 20 << 10 // all of a file with a small object
+	firstRead       = 20 << 10 // large enough for the whole xl.meta of a small object
 	maxRecordsBytes = 64 << 20 // 10,000 versions with 2 KiB of metadata each need a third of it
-	newestLayout    = 3        // of the summaries and of the records
+	newestLayout    = 3        // the newest known format of the summaries and of the records
 )
 
 // readMeta returns the versions in an xl.meta, from new to old.
@@ -56,8 +56,9 @@ func readMeta(f io.ReaderAt) ([]record, error) {
 	if len(start) < len(magic)+4 || !bytes.HasPrefix(start, []byte(magic)) {
 		return nil, damaged("its xl.meta does not begin with %q", magic)
 	}
-	if major, minor := binary.LittleEndian.Uint16(start[4:]), binary.LittleEndian.Uint16(start[6:]); major != 1 ||
-		minor != 3 {
+	major := binary.LittleEndian.Uint16(start[4:])
+	minor := binary.LittleEndian.Uint16(start[6:])
+	if major != 1 || minor != 3 {
 		return nil, unsupported("its xl.meta has version %d.%d, which this ostor does not know", major, minor)
 	}
 	n, rest, err := msgp.ReadBytesHeader(start[8:])
@@ -82,7 +83,9 @@ func readMeta(f io.ReaderAt) ([]record, error) {
 
 func parseRecords(b []byte) (all []record, err error) {
 	d := &decoder{rest: b}
-	if summaries, records := d.int(), d.int(); summaries > newestLayout || records > newestLayout {
+	summaries := d.int()
+	records := d.int()
+	if summaries > newestLayout || records > newestLayout {
 		return nil, unsupported("its xl.meta has the layout %d.%d, which this ostor does not know", summaries, records)
 	}
 	for n := d.int(); n > 0 && d.err == nil; n-- {
@@ -95,7 +98,7 @@ func parseRecords(b []byte) (all []record, err error) {
 				r.kind = one.int()
 			case "V2Obj", "DelObj":
 				one.fields(func(name []byte) { r.read(one, name) })
-			case "v": // the release that has written it
+			case "v": // the release of MinIO that wrote the record
 				one.skip()
 			default:
 				r.unknown(one, name)
@@ -137,7 +140,8 @@ func (r *record) read(d *decoder, name []byte) {
 		r.plainSizes = d.ints()
 	case "MetaSys", "MetaUsr":
 		d.fields(func(name []byte) { r.lost = append(r.lost, r.meta.add(string(name), string(d.bytes()))...) })
-	case "EcAlgo", "EcN", "EcIndex", "EcDist", "PartETags", "PartIdx": // for other drives, and to seek
+		// These fields serve only erasure sets and seeking.
+	case "EcAlgo", "EcN", "EcIndex", "EcDist", "PartETags", "PartIdx":
 		d.skip()
 	default:
 		r.unknown(d, name)
@@ -161,8 +165,9 @@ func uuid(b []byte) string {
 	return h[:8] + "-" + h[8:12] + "-" + h[12:16] + "-" + h[16:20] + "-" + h[20:]
 }
 
-// findInline notes where the inline data of each version begins. The map of ids to data has no
-// checksum. If it is damaged, the versions that it does not lead to miss their files.
+// findInline notes where the inline data of each version begins. The map from version ids to inline
+// data has no checksum. If the map is damaged, the versions that it does not lead to fail later,
+// because they have no part files.
 func findInline(file *prefetched, at int64, records []record) error {
 	const headBytes = 64 // enough for an id and two lengths
 	b, err := file.upTo(at, headBytes)
