@@ -74,7 +74,7 @@ func (m *Migration) prepareACL(ctx context.Context, bucket string) error {
 	// Copy the public access block first. ACLs that the source ignores must not take effect at the
 	// target while the objects are copied.
 	if err == nil {
-		err = m.To.putFirst(ctx, bucket, blockName, forExisting(block))
+		err = m.To.putIfAbsent(ctx, bucket, blockName, forExisting(block))
 	}
 	if err != nil && !s3client.IsForbidden(err) {
 		return err

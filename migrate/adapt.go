@@ -183,7 +183,7 @@ func (e *element) child(name string) *element {
 }
 
 // hasChildText reports whether a direct child has exactly this text, apart from white space.
-func (e *element) says(text string) bool {
+func (e *element) hasChildText(text string) bool {
 	return slices.ContainsFunc(e.Children, func(c *element) bool { return strings.TrimSpace(c.Text) == text })
 }
 

@@ -49,7 +49,7 @@ func (m *Migration) configureAccess(ctx context.Context, bucket string) error {
 	block, blockErr := m.From.get(ctx, bucket, blockName)
 	unknown := s3client.IsForbidden(blockErr) // examine reports that the block is unreadable
 	if blockErr == nil {
-		blockErr = m.To.putFirst(ctx, bucket, blockName, forExisting(block))
+		blockErr = m.To.putIfAbsent(ctx, bucket, blockName, forExisting(block))
 	}
 	if !unknown {
 		if err := m.leftOut(bucket, blockName, blockErr); err != nil {
@@ -87,7 +87,7 @@ func (m *Migration) copyPolicy(ctx context.Context, bucket string, hasBlock bool
 			"and the public access block that may restrict it is not copied"})
 		return nil
 	}
-	return m.leftOut(bucket, "policy", m.To.putFirst(ctx, bucket, "policy", doc))
+	return m.leftOut(bucket, "policy", m.To.putIfAbsent(ctx, bucket, "policy", doc))
 }
 
 var denies = regexp.MustCompile(`"Effect"\s*:\s*"Deny"`)

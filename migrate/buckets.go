@@ -123,14 +123,14 @@ func isEmpty(name string, doc []byte) bool {
 	}
 	switch {
 	case name == "requestPayment":
-		return !root.says("Requester")
+		return !root.hasChildText("Requester")
 	case name == "ownershipControls": // SeaweedFS has a rule without a value
 		return !root.hasText()
 	case name == "object-lock":
-		return !root.says("Enabled") && root.child("Rule") == nil
+		return !root.hasChildText("Enabled") && root.child("Rule") == nil
 		// Ceph 16 returns a block for every bucket, also if no flag is set.
 	case root.XMLName.Local == "BlockPublicAccessBlockConfiguration":
-		return !root.says("true")
+		return !root.hasChildText("true")
 	}
 	return len(root.Children) == 0
 }
@@ -296,7 +296,7 @@ func (m *Migration) configure(ctx context.Context, bucket string) error {
 			continue // examine reports that the configuration is unreadable
 		}
 		if err == nil {
-			err = m.To.putFirst(ctx, bucket, name, m.fit(bucket, name, adapt(name, doc)))
+			err = m.To.putIfAbsent(ctx, bucket, name, m.fit(bucket, name, adapt(name, doc)))
 		}
 		if err := m.leftOut(bucket, name, err); err != nil {
 			return err
@@ -323,7 +323,7 @@ func (m *Migration) fit(bucket, name string, doc []byte) []byte {
 }
 
 // putIfAbsent sets a configuration, unless doc is nil or the bucket has this configuration already.
-func (s *Store) putFirst(ctx context.Context, bucket, name string, doc []byte) error {
+func (s *Store) putIfAbsent(ctx context.Context, bucket, name string, doc []byte) error {
 	if doc == nil {
 		return nil
 	}

@@ -35,7 +35,7 @@ type copier struct {
 	uploads  *state // remembers the running uploads at the target
 
 	missingKeys sync.Map // names of keys for SSE-KMS that the target does not have
-	doubts      sync.Map // counts the calls of noteFew: an *atomic.Int64 for each bucket and kind of finding
+	noteCounts  sync.Map // counts the calls of noteFew: an *atomic.Int64 for each bucket and kind of finding
 }
 
 // object is a version that is being copied.
@@ -351,7 +351,7 @@ const fewFindings = 5
 
 // noteFew reports only the first findings of one kind in a bucket.
 func (c *copier) noteFew(f Finding, limit int64) {
-	n := c.doubted(f.Bucket, f.What).Add(1)
+	n := c.noteCount(f.Bucket, f.What).Add(1)
 	if n == limit && limit > 1 {
 		f.Reason += ". Further objects of this bucket with the same finding are not listed"
 	}
@@ -363,11 +363,11 @@ func (c *copier) noteFew(f Finding, limit int64) {
 // hasRandomETags reports whether fewFindings objects of a bucket have had an ETag that is not their
 // MD5. A further mismatch in such a bucket is no sign of damage.
 func (c *copier) hasRandomETags(bucket string) bool {
-	return c.doubted(bucket, "ETag").Load() >= fewFindings
+	return c.noteCount(bucket, "ETag").Load() >= fewFindings
 }
 
-func (c *copier) doubted(bucket, what string) *atomic.Int64 {
-	n, _ := c.doubts.LoadOrStore([2]string{bucket, what}, new(atomic.Int64))
+func (c *copier) noteCount(bucket, what string) *atomic.Int64 {
+	n, _ := c.noteCounts.LoadOrStore([2]string{bucket, what}, new(atomic.Int64))
 	return n.(*atomic.Int64)
 }
 

@@ -246,7 +246,7 @@ func (f *original) get(ctx context.Context, h http.Header) (*http.Response, *con
 		stop(fault.New(fault.Unavailable, "%s has sent nothing for %s", f.store, idleTimeout))
 	})
 	silence.Stop()
-	return reply, &content{Reader: watched{reply.Body, silence}, close: func() {
+	return reply, &content{Reader: idleTimeoutReader{reply.Body, silence}, close: func() {
 		_ = reply.Body.Close()
 		stop(nil)
 	}}, nil
@@ -261,12 +261,12 @@ func (f *original) close() {
 
 // idleTimeoutReader runs a timer during each read. The timer cancels the request, so that a silent
 // connection cannot block a copy for ever.
-type watched struct {
+type idleTimeoutReader struct {
 	io.Reader
 	silence *time.Timer
 }
 
-func (w watched) Read(p []byte) (int, error) {
+func (w idleTimeoutReader) Read(p []byte) (int, error) {
 	w.silence.Reset(idleTimeout)
 	defer w.silence.Stop()
 	return w.Reader.Read(p)

@@ -87,19 +87,21 @@ func (s *Store) driveSettings(bucket string) (miniodrive.Bucket, error) {
 
 // driveListing is the sourceListing of a drive.
 type driveListing struct {
-	next  func() (*miniodrive.Key, error, bool)
-	close func()
-	lacks func(key, version, what string) // reports what the copy leaves behind; may be nil
+	next       func() (*miniodrive.Key, error, bool)
+	close      func()
+	leftBehind func(key, version, what string) // reports what the copy leaves behind; may be nil
 }
 
 func (m *Migration) listDrive(ctx context.Context, bucket, after string) *driveListing {
 	l := &driveListing{}
 	var stray func(string)
-	if m.naming {
-		l.lacks = func(key, version, what string) {
+	if m.findLeftBehind {
+		l.leftBehind = func(key, version, what string) {
 			m.find(Finding{Bucket: bucket, Key: key, Version: version, What: LeftBehind, Reason: what})
 		}
-		stray = func(name string) { l.lacks(name, "", "the file belongs to no object, and MinIO does not show it") }
+		stray = func(name string) {
+			l.leftBehind(name, "", "the file belongs to no object, and MinIO does not show it")
+		}
 	}
 	l.next, l.close = iter.Pull2(m.From.drive.Walk(ctx, bucket, after, stray))
 	return l
@@ -113,11 +115,11 @@ func (l *driveListing) key() (*listedKey, error) {
 	k := &listedKey{name: stored.Name, stored: stored, versions: make([]version, len(stored.Versions))}
 	for i, v := range stored.Versions {
 		k.versions[i] = version{ID: v.ID, Marker: v.Marker, Modified: v.Modified, ETag: v.ETag, Size: v.Size, stored: v}
-		if l.lacks == nil {
+		if l.leftBehind == nil {
 			continue
 		}
 		for _, lost := range v.Losses() {
-			l.lacks(k.name, v.ID, lost)
+			l.leftBehind(k.name, v.ID, lost)
 		}
 	}
 	return k, nil

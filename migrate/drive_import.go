@@ -83,7 +83,7 @@ func (m *Migration) Progress() Amount {
 // continuesAfter handles a version of a drive that could not be copied, and reports whether to go
 // on with the key's newer versions. It goes on if the error concerns only this version. Any other
 // error stops an import.
-func (m *Migration) goesOn(ctx context.Context, c *copier, k *listedKey, o *object, cause error) bool {
+func (m *Migration) continuesAfter(ctx context.Context, c *copier, k *listedKey, o *object, cause error) bool {
 	aboutObject := miniodrive.IsUnreadable(cause) ||
 		s3client.HasStatus(cause, http.StatusBadRequest, http.StatusConflict)
 	isCurrent := o.stored == k.versions[0].stored

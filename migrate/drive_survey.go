@@ -39,10 +39,10 @@ func (m *Migration) Survey(ctx context.Context, verify bool) (s Survey, err erro
 			return s, err
 		}
 	}
-	if err := m.beginNaming(ctx, buckets); err != nil {
+	if err := m.beginLeftBehind(ctx, buckets); err != nil {
 		return s, err
 	}
-	defer func() { m.naming = false }()
+	defer func() { m.findLeftBehind = false }()
 	var kept atomic.Int64
 	for _, b := range buckets {
 		checks, ctx := errgroup.WithContext(ctx)
@@ -125,9 +125,9 @@ func (m *Migration) checkName(bucket string, k *listedKey) bool {
 
 // beginLeftBehind reports the bucket settings and other files of a drive that the copy leaves
 // behind. It also makes the following listings report what each object leaves behind.
-func (m *Migration) beginNaming(ctx context.Context, buckets []string) error {
-	m.naming = m.From.drive != nil
-	if !m.naming {
+func (m *Migration) beginLeftBehind(ctx context.Context, buckets []string) error {
+	m.findLeftBehind = m.From.drive != nil
+	if !m.findLeftBehind {
 		return nil
 	}
 	for _, name := range buckets {

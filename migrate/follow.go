@@ -90,7 +90,7 @@ func (m *Migration) Follow(ctx context.Context, o Following) error {
 		return err
 	}
 	m.Bar.Finish()
-	defer pause.Every(o.Every, f.tell)()
+	defer pause.Every(o.Every, f.reportBacklog)()
 	for {
 		p, err := f.pass(ctx, laterPass)
 		switch {
@@ -226,7 +226,7 @@ type follower struct {
 	failed    map[change]bool // changes that failed, and wait for their retry
 	retried   time.Time       // when the failed changes were last queued again
 	newest    time.Time       // when the last event came
-	told      Behind          // the argument of the last call of Following.Behind
+	backlog   Behind          // the argument of the last call of Following.Behind
 	reports   bool            // the source can report changes
 	connected bool            // the event connection is open
 	since     time.Time       // when connected last changed
@@ -528,14 +528,14 @@ func (f *follower) retry() {
 
 // reportBacklog calls Following.Behind if the backlog has changed. It also queues the failed
 // changes again when their retry is due.
-func (f *follower) tell() {
+func (f *follower) reportBacklog() {
 	f.mu.Lock()
 	if time.Since(f.retried) > tryAgain {
 		f.retry()
 	}
 	b := Behind{Waiting: len(f.waiting) + len(f.failed), Failed: len(f.failed), Newest: f.newest}
-	changed := b != f.told
-	f.told = b
+	changed := b != f.backlog
+	f.backlog = b
 	f.mu.Unlock()
 	if changed {
 		f.Migration.mu.Lock()

@@ -48,12 +48,12 @@ func TestFailedKeys(t *testing.T) {
 	if f.missed || len(f.queue) > 0 {
 		t.Errorf("%d changes are tried again at once, missed: %t", len(f.queue), f.missed)
 	}
-	f.tell()
+	f.reportBacklog()
 	if told.Failed != 1 || told.Waiting != 1 {
 		t.Errorf("before the next try: %+v", told)
 	}
 	f.retried = time.Now().Add(-tryAgain)
-	f.tell()
+	f.reportBacklog()
 	if told.Failed != 0 || told.Waiting != 1 {
 		t.Errorf("after a minute: %+v", told)
 	}

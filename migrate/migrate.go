@@ -52,15 +52,15 @@ type Migration struct {
 	busy     keyLocks
 	failedAt func(bucket, key string) // is called for each key that is not copied; may be nil
 
-	importing *Import // nil except in Import
-	naming    bool    // listings of a drive report what is LeftBehind
+	importing      *Import // nil except in Import
+	findLeftBehind bool    // listings of a drive report what is LeftBehind
 
 	preparing sync.Mutex // held while a bucket is prepared
 	checked   bool       // the target accepts imports
 	prepared  sync.Map   // names of the buckets that prepare has created at the target
 	versioned sync.Map   // names of buckets at the source that have, or had, versioning
 	listings  sync.Map   // the last bucketListing of each bucket at the source
-	told      sync.Map   // the findings that findOnce has reported
+	reported  sync.Map   // the findings that findOnce has reported
 }
 
 // Report says what a migration did, and what the comparison at its end found.
@@ -110,7 +110,7 @@ func (m *Migration) find(f Finding) {
 // findOnce reports a finding only the first time, although each pass finds it again. It returns
 // whether f is new.
 func (m *Migration) findOnce(f Finding) bool {
-	_, known := m.told.LoadOrStore(f, true)
+	_, known := m.reported.LoadOrStore(f, true)
 	if !known {
 		m.find(f)
 	}
@@ -409,7 +409,7 @@ func (m *Migration) copyKey(ctx context.Context, c *copier, bucket string, j *jo
 		default:
 			m.fail(bucket, o.key, &o.version, err)
 			failed = true
-			if o.stored == nil || !m.goesOn(ctx, c, j.from, o, err) {
+			if o.stored == nil || !m.continuesAfter(ctx, c, j.from, o, err) {
 				return true
 			}
 		}
@@ -512,10 +512,10 @@ func (m *Migration) compareAll(ctx context.Context, buckets []string) error {
 	m.counts.versions.Store(0)
 	m.counts.bytes.Store(0)
 	m.counts.newer.Store(0)
-	if err := m.beginNaming(ctx, buckets); err != nil {
+	if err := m.beginLeftBehind(ctx, buckets); err != nil {
 		return err
 	}
-	defer func() { m.naming = false }()
+	defer func() { m.findLeftBehind = false }()
 	for _, b := range buckets {
 		workers, ctx := errgroup.WithContext(ctx)
 		workers.SetLimit(m.Workers)

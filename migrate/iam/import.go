@@ -109,7 +109,7 @@ func Check(ctx context.Context, e *Export, o Options, owner string) (*Report, er
 func run(ctx context.Context, send admin.Sender, e *Export, o Options, owner *admin.User) (*Report, error) {
 	i := &importer{Options: o, plan: newPlan(e, &o, time.Now()), send: send, owner: owner, report: &Report{},
 		keyOwners: map[string]*admin.User{}, taken: map[string]bool{" " + strings.ToLower(owner.Email): true}}
-	if err := i.eachUser(ctx, "owner", o.Owner, func(u *admin.User) { i.know(u) }); err != nil {
+	if err := i.eachUser(ctx, "owner", o.Owner, func(u *admin.User) { i.indexKeys(u) }); err != nil {
 		return nil, err
 	}
 	for at := range i.groups {
@@ -127,7 +127,7 @@ func run(ctx context.Context, send admin.Sender, e *Export, o Options, owner *ad
 }
 
 // indexKeys records u as the owner of each of their access keys.
-func (i *importer) know(u *admin.User) {
+func (i *importer) indexKeys(u *admin.User) {
 	for _, k := range u.Keys {
 		i.keyOwners[k.AccessKey] = u
 	}
@@ -477,7 +477,7 @@ func (i *importer) newUser(ctx context.Context, m *wantedUser) (*admin.User, err
 		}
 		i.taken[" "+strings.ToLower(name)] = true
 		i.report.Users.New++
-		i.know(&u)
+		i.indexKeys(&u)
 		return &u, nil
 	}
 	return nil, taken
@@ -587,7 +587,7 @@ func (i *importer) putAccount(ctx context.Context, a *wantedAccount, u *admin.Us
 	}
 	c.New++
 	u.Accounts = append(u.Accounts, made)
-	i.know(u)
+	i.indexKeys(u)
 	return nil
 }
 
