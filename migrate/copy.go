@@ -168,7 +168,7 @@ func isKMSKeyRefused(o *object, code string) bool {
 	if o.kmsKey == "" {
 		return false
 	}
-	// A key of a drive can have a name that the target does not allow.
+	// A KMS key of a drive can have a name that the target does not allow.
 	hasInvalidName := code == s3.ErrInvalidArgument.Code && o.stored != nil
 	return code == s3.ErrKMSNotFound.Code || code == s3.ErrNotImplemented.Code || hasInvalidName
 }

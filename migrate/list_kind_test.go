@@ -55,8 +55,8 @@ func TestOtherDocuments(t *testing.T) {
 	} {
 		s := storeOf(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, doc) }))
 		_, err := keysOf(newListing(t.Context(), s.pager("b", ofObjectsV2.query("", copyPage)), ""))
-		isRefused := err != nil && (errors.Is(err, s3client.ErrOtherReply) || strings.Contains(err.Error(), "no marker"))
-		if !isRefused {
+		lacksMarker := err != nil && strings.Contains(err.Error(), "no marker")
+		if !lacksMarker && !errors.Is(err, s3client.ErrOtherReply) {
 			t.Errorf("%s: %v", doc, err)
 		}
 	}

@@ -180,7 +180,7 @@ func (d *Drive) configLeftovers() ([]Leftover, error) {
 			return err
 		case err != nil:
 			all = append(all, Leftover{path.Join(SystemDir, name), classify(err).Error()})
-		case name == configFile, name == "config/iam", name == "config/history": // config/history has only former settings
+		case name == configFile, name == "config/iam", name == "config/history": // history has only former settings
 		case e.IsDir() && !exists(filepath.Join(d.Dir, SystemDir, name, metaFile)):
 			return nil
 		default:
