@@ -219,13 +219,13 @@ func listBackups(c daemon.Config, out result) error {
 // listWhole returns the snapshots of a repository. The size of a snapshot is the number of bytes
 // that it has added to the repository.
 func listWhole(cmd *cobra.Command, c daemon.Config) ([]snapshotInfo, error) {
-	a, err := openRepository(cmd, c)
+	repo, err := openRepository(cmd, c)
 	if err != nil {
 		return nil, err
 	}
-	names := a.Snapshots()
+	names := repo.Snapshots()
 	snapshots := make([]snapshotInfo, len(names))
-	return snapshots, a.EachSnapshot(cmd.Context(), names, func(i int, p *repository.Snapshot) error {
+	return snapshots, repo.EachSnapshot(cmd.Context(), names, func(i int, p *repository.Snapshot) error {
 		snapshots[i] = snapshotInfo{Time: names[i].String(), Contents: true, Complete: p != nil, Files: []fileInfo{}}
 		if p != nil {
 			snapshots[i].Bytes = p.Written

@@ -78,6 +78,6 @@ func hasBackups(ctx context.Context, c daemon.Config, text string) bool {
 			return true
 		}
 	}
-	p, err := backend.Open(ctx, text, c.BackupProfile)
-	return err == nil && repository.Exists(ctx, p)
+	be, err := backend.Open(ctx, text, c.BackupProfile)
+	return err == nil && repository.Exists(ctx, be)
 }

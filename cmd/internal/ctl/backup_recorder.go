@@ -118,8 +118,8 @@ func forgetRepository(args []string, c daemon.Config, out result) error {
 		"stay, and the next backup may begin afresh there", rec.Location))
 }
 
-// lookAtBackups lets ostor status notice at once that the directory of a repository is gone.
-func lookAtBackups(ctx context.Context, fsys fsbackend.FS, dir string) {
+// checkRepositories lets ostor status notice at once that the directory of a repository is gone.
+func checkRepositories(ctx context.Context, fsys fsbackend.FS, dir string) {
 	const limit = 5 * time.Second
 	// Ignore the error. A user who may not write to the store still sees what a server has
 	// recorded.

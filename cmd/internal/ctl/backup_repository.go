@@ -26,20 +26,20 @@ var repositoryFlags = []string{"backup-dir", "backup-key-file", "backup-profile"
 
 // openBackend returns the backend that --backup-dir names, and the passphrase with which a backup
 // writes to it. With newDir, it refuses a flawed passphrase before the directory is created.
-func openBackend(cmd *cobra.Command, c daemon.Config, newDir bool) (p backend.Backend, text string, err error) {
-	p, key, err := findBackend(cmd, c)
+func openBackend(cmd *cobra.Command, c daemon.Config, newDir bool) (be backend.Backend, phrase string, err error) {
+	be, key, err := findBackend(cmd, c)
 	if err != nil {
 		return nil, "", err
 	}
-	if dir, isDir := p.(backend.Dir); isDir && newDir && key.Refusal() != nil && backup.IsNewDir(c, string(dir)) {
+	if dir, isDir := be.(backend.Dir); isDir && newDir && key.Refusal() != nil && backup.IsNewDir(c, string(dir)) {
 		return nil, "", key.Refusal()
 	}
 	warn := warningsOf(result{cmd: cmd})
-	text, err = key.ForBackup(cmd.Context(), p, c, warn)
-	if dir, isDir := p.(backend.Dir); isDir && text != "" {
+	phrase, err = key.ForBackup(cmd.Context(), be, c, warn)
+	if dir, isDir := be.(backend.Dir); isDir && phrase != "" {
 		warnOfPlainNames(string(dir), warn)
 	}
-	return p, text, err
+	return be, phrase, err
 }
 
 // maxBackupMemory is the soft memory limit of the Go runtime in backup commands. It keeps the
@@ -48,7 +48,7 @@ const maxBackupMemory = 384 << 20
 
 // findBackend returns the backend that --backup-dir names, and the key from the settings. It also
 // limits the memory of the process, unless GOMEMLIMIT is set.
-func findBackend(cmd *cobra.Command, c daemon.Config) (p backend.Backend, key passphrase.Key, err error) {
+func findBackend(cmd *cobra.Command, c daemon.Config) (be backend.Backend, key passphrase.Key, err error) {
 	if os.Getenv("GOMEMLIMIT") == "" {
 		debug.SetMemoryLimit(maxBackupMemory)
 	}
@@ -58,9 +58,9 @@ func findBackend(cmd *cobra.Command, c daemon.Config) (p backend.Backend, key pa
 	}
 	key, err = passphrase.Of(c)
 	if err == nil {
-		p, err = backup.OpenBackend(cmd.Context(), c)
+		be, err = backup.OpenBackend(cmd.Context(), c)
 	}
-	return p, key, cli.Usage(err)
+	return be, key, cli.Usage(err)
 }
 
 const repositoryAt = "repository-at"
@@ -86,17 +86,17 @@ func openRepository(cmd *cobra.Command, c daemon.Config) (*repository.Repository
 	if err != nil {
 		return nil, err
 	}
-	p, key, err := findBackend(cmd, c)
+	be, key, err := findBackend(cmd, c)
 	if err != nil {
 		return nil, err
 	}
 	if !at.IsZero() {
-		p, err = backend.AsOf(p, at)
+		be, err = backend.AsOf(be, at)
 		if err != nil {
 			return nil, cli.Usage(err)
 		}
 	}
-	return unlock(cmd, c, p, key)
+	return unlock(cmd, c, be, key)
 }
 
 // adviseRepositoryAt adds the advice to try --repository-at to an error, if the repository is in a
@@ -115,23 +115,23 @@ func looksAttacked(err error) bool {
 
 // unlock opens a repository with its key. If the repository is encrypted and no passphrase is set,
 // it asks for one, provided that the standard input is a terminal.
-func unlock(cmd *cobra.Command, c daemon.Config, p backend.Backend, key passphrase.Key) (*repository.Repository,
+func unlock(cmd *cobra.Command, c daemon.Config, be backend.Backend, key passphrase.Key) (*repository.Repository,
 	error) {
 	warn := warningsOf(result{cmd: cmd})
-	a, _, err := key.Open(cmd.Context(), p, repository.Open, warn)
+	repo, _, err := key.Open(cmd.Context(), be, repository.Open, warn)
 	in, ok := cmd.InOrStdin().(*os.File)
 	if errors.Is(err, repository.ErrEncrypted) && ok && term.IsTerminal(int(in.Fd())) {
 		typed, readErr := readPassword(cmd, "Passphrase of the backups: ")
 		if readErr != nil {
 			return nil, readErr
 		}
-		a, _, err = passphrase.Typed(typed).Open(cmd.Context(), p, repository.Open, warn)
+		repo, _, err = passphrase.Typed(typed).Open(cmd.Context(), be, repository.Open, warn)
 	}
 	if err != nil {
 		return nil, err
 	}
-	backup.UseHost(a, c)
-	return a, nil
+	backup.UseHost(repo, c)
+	return repo, nil
 }
 
 // mayHaveContents reports whether dir may have snapshots of the whole store. It is false for a

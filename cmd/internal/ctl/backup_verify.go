@@ -63,18 +63,18 @@ func (e damageError) Unwrap() error { return e.error }
 // prints the findings. If it finds damage, it asks the next backup to heal it.
 func verifyRepository(args []string, c daemon.Config, out result, share float64) error {
 	ctx := out.cmd.Context()
-	a, err := openRepository(out.cmd, c)
+	repo, err := openRepository(out.cmd, c)
 	if err != nil {
 		return err
 	}
-	snapshots := a.Snapshots()
+	snapshots := repo.Snapshots()
 	if len(snapshots) == 0 {
-		return fmt.Errorf("%s %w", a, backup.ErrNoSnapshot)
+		return fmt.Errorf("%s %w", repo, backup.ErrNoSnapshot)
 	}
-	if err := a.CheckHidden(ctx, snapshots[len(snapshots)-1], time.Time{}); err != nil {
+	if err := repo.CheckHidden(ctx, snapshots[len(snapshots)-1], time.Time{}); err != nil {
 		return err
 	}
-	store := storeOf(args, a)
+	store := storeOf(args, repo)
 	bar := progress.Start(out.cmd.ErrOrStderr(), "verifying", progress.Bytes)
 	out.cmd.SetOut(bar.Above(out.cmd.OutOrStdout()))
 	affected := 0
@@ -86,7 +86,7 @@ func verifyRepository(args []string, c daemon.Config, out result, share float64)
 		Lacking: func(o backup.Object, since repository.SnapshotName) {
 			_ = out.print(fields{"lost": o, "since": since.String()}, "lost in the store at %s: %s", since, o)
 		}}
-	found, err := v.Run(ctx, a)
+	found, err := v.Run(ctx, repo)
 	bar.Finish()
 
 	// Record the result for ostor status, unless it is about a past state of the repository.
@@ -94,9 +94,9 @@ func verifyRepository(args []string, c daemon.Config, out result, share float64)
 	hasResult := err == nil || errors.Is(err, backend.ErrArchived)
 	if store != nil && !isPast && hasResult {
 		isDamaged := err != nil || !found.Clean()
-		recordErr := backup.RecordDamage(store, a, isDamaged)
+		recordErr := backup.RecordDamage(store, repo, isDamaged)
 		if recordErr == nil && err == nil {
-			recordErr = discovery.RecordVerificationOf(store, a.ID(), time.Now())
+			recordErr = discovery.RecordVerificationOf(store, repo.ID(), time.Now())
 		}
 		if recordErr != nil {
 			progressOf(out)(escape.Sprintf("ostor status will not know of this result: %v", recordErr))
@@ -106,7 +106,7 @@ func verifyRepository(args []string, c daemon.Config, out result, share float64)
 		return err
 	}
 
-	err = printFindings(out, a, found, share, affected)
+	err = printFindings(out, repo, found, share, affected)
 	if found.Clean() {
 		return err
 	}
@@ -114,30 +114,30 @@ func verifyRepository(args []string, c daemon.Config, out result, share float64)
 	next := "the next backup heals what the store still has"
 	if isPast {
 		next = "try an earlier --repository-at"
-	} else if err := a.Note(ctx, found); err != nil {
+	} else if err := repo.Note(ctx, found); err != nil {
 		// The note of damage could not be written to the repository. Try to leave it in the store.
-		askedInStore := store != nil && backup.AskToRead(store, a) == nil
+		askedInStore := store != nil && backup.AskToRead(store, repo) == nil
 		if !askedInStore {
 			next = fmt.Sprintf("verify again with the right to write there, so that the next backup heals them (%v)",
 				err)
 		}
 	}
-	return damageError{fault.New(fault.Corrupt, "the backups in %s are damaged: %s", a, next)}
+	return damageError{fault.New(fault.Corrupt, "the backups in %s are damaged: %s", repo, next)}
 }
 
 // storeOf returns the store that args name, if the repository belongs to it, and otherwise nil. It
 // also lets the repository keep its pins in that store.
-func storeOf(args []string, a *repository.Repository) fsbackend.FS {
+func storeOf(args []string, repo *repository.Repository) fsbackend.FS {
 	fsys, err := openCluster(args)
-	if err != nil || backup.CheckStore(fsys, a) != nil {
+	if err != nil || backup.CheckStore(fsys, repo) != nil {
 		return nil
 	}
 	dir, _ := config.DirArg(args) // openCluster has checked it
-	backup.UseStore(a, dir)
+	backup.UseStore(repo, dir)
 	return fsys
 }
 
-func printFindings(out result, a *repository.Repository, f *repository.Findings, share float64, affected int) error {
+func printFindings(out result, repo *repository.Repository, f *repository.Findings, share float64, affected int) error {
 	var lines []string
 	broken := []string{}
 	for _, name := range f.Damaged {
@@ -163,8 +163,8 @@ func printFindings(out result, a *repository.Repository, f *repository.Findings,
 	case share < 1:
 		verdict = fmt.Sprintf("nothing is missing, and a sample of %.3g%% of the contents is intact", 100*share)
 	}
-	read, _ := a.Traffic()
-	lines = append(lines, escape.Sprintf("%s in %s, %s read: %s", parse.FormatCount(f.Snapshots, "backup"), a,
+	read, _ := repo.Traffic()
+	lines = append(lines, escape.Sprintf("%s in %s, %s read: %s", parse.FormatCount(f.Snapshots, "backup"), repo,
 		parse.ColumnSize.Format(read), verdict))
 	return out.print(fields{"backups": f.Snapshots, "sample": share, "read_bytes": read, "intact": f.Clean(),
 		"damaged_objects": affected, "damaged_files": append([]string{}, f.Damaged...), "unreadable_backups": broken},

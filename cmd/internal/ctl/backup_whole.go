@@ -117,9 +117,9 @@ func backupOnce(ctx context.Context, b *backup.Backup, rec *backup.Recorder, out
 }
 
 func printBackup(out result, b *backup.Backup, r *backup.Report) error {
-	p := r.Snapshot
-	text := escape.Sprintf("backup of %s in %s, with contents: %s, %s read, %s written", p.Name, b.Backend,
-		parse.FormatCount(int(p.Changed), "change"), parse.ColumnSize.Format(r.Read),
+	snap := r.Snapshot
+	text := escape.Sprintf("backup of %s in %s, with contents: %s, %s read, %s written", snap.Name, b.Backend,
+		parse.FormatCount(int(snap.Changed), "change"), parse.ColumnSize.Format(r.Read),
 		parse.ColumnSize.Format(r.Written))
 	if r.Healed > 0 {
 		text += fmt.Sprintf(", %s healed", parse.FormatCount(r.Healed, "object"))
@@ -127,19 +127,19 @@ func printBackup(out result, b *backup.Backup, r *backup.Report) error {
 	if r.Removed > 0 {
 		text += fmt.Sprintf(", %s removed", parse.FormatCount(r.Removed, "old backup"))
 	}
-	if b.Passphrase == "" && p.Parent == "" {
+	if b.Passphrase == "" && snap.Parent == "" {
 		text += "\nit is not encrypted, and has the keys of all users: protect it, or see --backup-key-file"
 	}
 	for _, o := range r.Lost {
 		text += "\nlost in the store: " + o.String()
 	}
-	err := out.print(fields{"time": p.Name.String(), "contents": true, "encrypted": b.Passphrase != "",
-		"changed": p.Changed, "read_bytes": r.Read, "written_bytes": r.Written, "removed": r.Removed,
-		"healed": r.Healed, "lost": p.Lost, "lost_objects": append([]backup.Object{}, r.Lost...)}, "%s", text)
-	if err == nil && p.Lost > 0 {
+	err := out.print(fields{"time": snap.Name.String(), "contents": true, "encrypted": b.Passphrase != "",
+		"changed": snap.Changed, "read_bytes": r.Read, "written_bytes": r.Written, "removed": r.Removed,
+		"healed": r.Healed, "lost": snap.Lost, "lost_objects": append([]backup.Object{}, r.Lost...)}, "%s", text)
+	if err == nil && snap.Lost > 0 {
 		err = fault.New(fault.Corrupt, "the backup has everything but the contents of %s, which the store cannot "+
 			"read: restore them from an older backup, upload them again, or delete them",
-			parse.FormatCount(int(p.Lost), "object"))
+			parse.FormatCount(int(snap.Lost), "object"))
 	}
 	return err
 }

@@ -16,9 +16,9 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// hasPerson reports whether somebody is at the terminal to answer a question. If the output goes to
-// a program, the command is a part of a script, and must not wait for an answer.
-func hasPerson(out result) bool {
+// isInteractive reports whether somebody is at the terminal to answer a question. If the output
+// goes to a program, the command is a part of a script, and must not wait for an answer.
+func isInteractive(out result) bool {
 	in, ok := out.cmd.InOrStdin().(*os.File)
 	return ok && term.IsTerminal(int(in.Fd())) && !*out.asJSON &&
 		progress.IsTerminal(out.cmd.OutOrStdout()) && progress.IsTerminal(out.cmd.ErrOrStderr())

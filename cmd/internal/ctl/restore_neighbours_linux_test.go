@@ -19,15 +19,15 @@ import (
 // terminal has shown.
 func (s *servedStore) onTerminal(typed string, args ...string) (string, error) {
 	window, err := os.OpenFile("/dev/ptmx", os.O_RDWR|syscall.O_NOCTTY, 0)
-	s.no(err)
+	s.noError(err)
 	defer window.Close()
-	s.no(unix.IoctlSetPointerInt(int(window.Fd()), unix.TIOCSPTLCK, 0))
+	s.noError(unix.IoctlSetPointerInt(int(window.Fd()), unix.TIOCSPTLCK, 0))
 	n, err := unix.IoctlGetInt(int(window.Fd()), unix.TIOCGPTN)
-	s.no(err)
+	s.noError(err)
 	terminal, err := os.OpenFile(fmt.Sprint("/dev/pts/", n), os.O_RDWR|syscall.O_NOCTTY, 0)
-	s.no(err)
+	s.noError(err)
 	_, err = window.WriteString(typed)
-	s.no(err)
+	s.noError(err)
 	screen := make(chan []byte)
 	go func() {
 		text, _ := io.ReadAll(window) // the read ends with an error when the terminal is closed
@@ -40,7 +40,7 @@ func (s *servedStore) onTerminal(typed string, args ...string) (string, error) {
 	cmd.SetArgs(append(args, "--profile", "safe", "--local-dir", filepath.Join(s.local, "local"), "--run-dir",
 		filepath.Join(s.local, "run")))
 	err = cmd.ExecuteContext(s.Context())
-	s.no(terminal.Close())
+	s.noError(terminal.Close())
 	return string(<-screen), err
 }
 

@@ -63,16 +63,16 @@ func newServedStore(t *testing.T) *servedStore {
 	volume := s.running.Volume().ID
 	s.down()
 	_, err := discovery.AddClass(fsys, volume, 1, 1, discovery.Attributes{})
-	s.no(err)
+	s.noError(err)
 	_, err = discovery.PutSettings(fsys, discovery.Setting{Key: discovery.SettingLifecycleDay, Value: "1"})
-	s.no(err)
+	s.noError(err)
 	s.up()
-	s.no(s.s3.MakeBucket(t.Context(), servedBucket, minio.MakeBucketOptions{}))
+	s.noError(s.s3.MakeBucket(t.Context(), servedBucket, minio.MakeBucketOptions{}))
 	return s
 }
 
-// no stops the test if err is not nil.
-func (s *servedStore) no(err error) {
+// noError stops the test if err is not nil.
+func (s *servedStore) noError(err error) {
 	s.Helper()
 	if err != nil {
 		s.Fatal(err)
@@ -83,12 +83,12 @@ func (s *servedStore) up() {
 	s.Helper()
 	var err error
 	s.server, err = ostor.Start(s.Context(), ostor.Options{Dir: s.dir, Config: &s.config})
-	s.no(err)
+	s.noError(err)
 	s.running, err = daemon.FindRunning(s.config, s.dir)
-	s.no(err)
+	s.noError(err)
 	s.s3, err = minio.NewCore(strings.TrimPrefix(s.server.Endpoint, "http://"),
 		&minio.Options{Creds: credentials.NewStaticV4(s.server.AccessKey, s.server.SecretKey, ""), MaxRetries: 1})
-	s.no(err)
+	s.noError(err)
 }
 
 func (s *servedStore) down() {
@@ -98,10 +98,10 @@ func (s *servedStore) down() {
 	s.server = nil
 	s.running = nil
 	if running != nil {
-		s.no(running.Close())
+		s.noError(running.Close())
 	}
 	if server != nil {
-		s.no(server.Close())
+		s.noError(server.Close())
 	}
 }
 
@@ -130,7 +130,7 @@ func (s *servedStore) put(key string, body []byte, sse encrypt.ServerSide) store
 	s.Helper()
 	done, err := s.s3.Client.PutObject(s.Context(), servedBucket, key, bytes.NewReader(body), int64(len(body)),
 		minio.PutObjectOptions{ServerSideEncryption: sse, DisableContentSha256: true})
-	s.no(err)
+	s.noError(err)
 	return storedVersion{key, done.VersionID, body}
 }
 
@@ -140,17 +140,17 @@ func (s *servedStore) upload(key string, sse encrypt.ServerSide, bodies ...[]byt
 	s.Helper()
 	id, err := s.s3.NewMultipartUpload(s.Context(), servedBucket, key,
 		minio.PutObjectOptions{ServerSideEncryption: sse})
-	s.no(err)
+	s.noError(err)
 	var parts []minio.CompletePart
 	for i, b := range bodies {
 		p, err := s.s3.PutObjectPart(s.Context(), servedBucket, key, id, i+1, bytes.NewReader(b), int64(len(b)),
 			minio.PutObjectPartOptions{})
-		s.no(err)
+		s.noError(err)
 		parts = append(parts, minio.CompletePart{PartNumber: i + 1, ETag: p.ETag})
 	}
 	return func() storedVersion {
 		done, err := s.s3.CompleteMultipartUpload(s.Context(), servedBucket, key, id, parts, minio.PutObjectOptions{})
-		s.no(err)
+		s.noError(err)
 		return storedVersion{key, done.VersionID, slices.Concat(bodies...)}
 	}
 }
@@ -159,12 +159,12 @@ func (s *servedStore) upload(key string, sse encrypt.ServerSide, bodies ...[]byt
 func (s *servedStore) copyRange(key string, from storedVersion, offset, length int64) storedVersion {
 	s.Helper()
 	id, err := s.s3.NewMultipartUpload(s.Context(), servedBucket, key, minio.PutObjectOptions{})
-	s.no(err)
+	s.noError(err)
 	part, err := s.s3.CopyObjectPart(s.Context(), servedBucket, from.key, servedBucket, key, id, 1, offset, length, nil)
-	s.no(err)
+	s.noError(err)
 	done, err := s.s3.CompleteMultipartUpload(s.Context(), servedBucket, key, id, []minio.CompletePart{part},
 		minio.PutObjectOptions{})
-	s.no(err)
+	s.noError(err)
 	return storedVersion{key, done.VersionID, from.body[offset:][:length]}
 }
 
@@ -187,7 +187,7 @@ func (s *servedStore) read(v storedVersion) error {
 func (s *servedStore) classOf(key string) string {
 	s.Helper()
 	info, err := s.s3.StatObject(s.Context(), servedBucket, key, minio.StatObjectOptions{})
-	s.no(err)
+	s.noError(err)
 	return info.Metadata.Get("X-Amz-Storage-Class")
 }
 
@@ -195,9 +195,9 @@ func (s *servedStore) classOf(key string) string {
 func (s *servedStore) linksTo(server cluster.ServiceID) []cluster.ObjectID {
 	s.Helper()
 	names, err := s.running.NameServers()
-	s.no(err)
+	s.noError(err)
 	page, err := names[0].ListLinks(s.Context(), server, cluster.ObjectID{}, cluster.ObjectID{0xff})
-	s.no(err)
+	s.noError(err)
 	return page.Objects
 }
 
@@ -206,9 +206,9 @@ func (s *servedStore) linksTo(server cluster.ServiceID) []cluster.ObjectID {
 func (s *servedStore) moveByRandomIDs(from, to cluster.ServiceID) {
 	s.Helper()
 	names, err := s.running.NameServers()
-	s.no(err)
+	s.noError(err)
 	referrers, err := names[0].FindLinks(s.Context(), from, s.linksTo(from))
-	s.no(err)
+	s.noError(err)
 	// Move each object only once. A part can have referrers in two tables.
 	moved := map[cluster.ObjectID]bool{}
 	for _, h := range referrers {
@@ -220,8 +220,8 @@ func (s *servedStore) moveByRandomIDs(from, to cluster.ServiceID) {
 			Old: cluster.Link{Server: from, Object: h.Object},
 			New: cluster.Link{Server: to, Object: cluster.NewObjectID()}}
 		info, err := relocate.Stat(s.Context(), s.running, r.Old)
-		s.no(err)
-		s.no(relocate.Move(s.Context(), names[0], s.running, r, info))
+		s.noError(err)
+		s.noError(relocate.Move(s.Context(), names[0], s.running, r, info))
 	}
 }
 
@@ -230,8 +230,8 @@ func (s *servedStore) removeServer(id cluster.ServiceID) {
 	fsys := s.running.Store.FS
 	_, err := removal.Server(s.Context(), removal.Options{FS: fsys, Topology: s.running.Topology, Server: id,
 		Pause: 20 * time.Millisecond, Notice: -1})
-	s.no(err)
-	s.no(removal.DeleteFiles(s.Context(), fsys, s.running.Volume().ID, id, removal.Stopping{Dead: time.Minute}))
+	s.noError(err)
+	s.noError(removal.DeleteFiles(s.Context(), fsys, s.running.Volume().ID, id, removal.Stopping{Dead: time.Minute}))
 }
 
 // wantStatus checks the exit code of status, and that it prints a text.
@@ -255,7 +255,7 @@ func TestRestoreFindsMoved(t *testing.T) {
 			first := volume.Class(0)[0]
 			second := volume.Class(0)[1]
 			cold := volume.Class(1)[0]
-			s.no(s.s3.EnableVersioning(t.Context(), servedBucket))
+			s.noError(s.s3.EnableVersioning(t.Context(), servedBucket))
 			const size = 100 << 10
 			sse := encrypt.NewSSE()
 			twin := randomBytes(size)
@@ -272,8 +272,8 @@ func TestRestoreFindsMoved(t *testing.T) {
 			if how == "by lineage" {
 				// Add an object without an MD5. It cannot be found by content, only by lineage.
 				random, err := tags.MapToBucketTags(map[string]string{"ostor:etag": "random"})
-				s.no(err)
-				s.no(s.s3.SetBucketTagging(t.Context(), servedBucket, random))
+				s.noError(err)
+				s.noError(s.s3.SetBucketTagging(t.Context(), servedBucket, random))
 				all = append(all, s.put("no MD5", randomBytes(size), nil))
 			}
 			s.must(onlyNames, "backup", s.dir, "--all", "--backup-dir", s.backups)
@@ -294,7 +294,7 @@ func TestRestoreFindsMoved(t *testing.T) {
 				restore = append(restore[:4], "--service", nsID)
 			}
 			s.down()
-			s.no(os.RemoveAll(filepath.Join(s.dir, "services", nsID)))
+			s.noError(os.RemoveAll(filepath.Join(s.dir, "services", nsID)))
 			s.must("each name has its bytes", restore...)
 			if longtest.On(t) {
 				// A second restore must find the moved objects again.
@@ -307,7 +307,7 @@ func TestRestoreFindsMoved(t *testing.T) {
 				all = append(all, complete())
 			}
 			for _, v := range all {
-				s.no(s.read(v))
+				s.noError(s.read(v))
 			}
 			for _, key := range []string{"plain", "parts"} {
 				if class := s.classOf(key); class != "STANDARD_IA" {
@@ -325,7 +325,7 @@ func TestRestoreFindsMoved(t *testing.T) {
 // until their old objects are deleted.
 func (s *servedStore) transition(from cluster.ServiceID) {
 	s.Helper()
-	s.no(s.s3.SetBucketLifecycle(s.Context(), servedBucket, &lifecycle.Configuration{Rules: []lifecycle.Rule{{
+	s.noError(s.s3.SetBucketLifecycle(s.Context(), servedBucket, &lifecycle.Configuration{Rules: []lifecycle.Rule{{
 		ID: "cold", Status: "Enabled", RuleFilter: lifecycle.Filter{ObjectSizeGreaterThan: 1},
 		Transition: lifecycle.Transition{Days: 1, StorageClass: "STANDARD_IA"},
 	}}}))
@@ -350,8 +350,8 @@ func TestStatusOfLostContents(t *testing.T) {
 	// First, reads discover that the contents are gone.
 	for _, id := range servers {
 		server, err := s.running.ObjectServer(id)
-		s.no(err)
-		s.no(server.DeleteObjects(t.Context(), s.linksTo(id)))
+		s.noError(err)
+		s.noError(server.DeleteObjects(t.Context(), s.linksTo(id)))
 	}
 	s.await("the reads have recorded both losses", func() bool {
 		for _, v := range []storedVersion{a, b} {
@@ -364,13 +364,13 @@ func TestStatusOfLostContents(t *testing.T) {
 	})
 	s.put("a", a.body, nil)
 	s.wantStatus(exitDown, "at least 1 object of")
-	s.no(s.s3.RemoveObject(t.Context(), servedBucket, "b", minio.RemoveObjectOptions{}))
+	s.noError(s.s3.RemoveObject(t.Context(), servedBucket, "b", minio.RemoveObjectOptions{}))
 	s.wantStatus(0, "All is well")
 
 	// Second, an administrator accepts the loss of all object servers.
 	s.down()
 	for _, id := range servers {
-		s.no(os.RemoveAll(filepath.Join(s.dir, discovery.ServiceDir(id))))
+		s.noError(os.RemoveAll(filepath.Join(s.dir, discovery.ServiceDir(id))))
 		s.must("can start", "accept-loss", s.dir, "--service", id.String())
 	}
 	s.up()

@@ -71,24 +71,24 @@ type restoreFunc func(*backup.Restore) (*backup.Result, error)
 func (f *contentFlags) restore(c daemon.Config, out result, at time.Time, run restoreFunc) (
 	done *backup.Result, err error) {
 	cmd := out.cmd
-	a, err := openRepository(cmd, c)
+	repo, err := openRepository(cmd, c)
 	if err == nil {
-		done, err = f.restoreFrom(a, out, at, run)
+		done, err = f.restoreFrom(repo, out, at, run)
 	}
 	if !looksAttacked(err) || at.IsZero() || cmd.Flags().Changed(repositoryAt) {
 		return done, adviseRepositoryAt(cmd, c, err)
 	}
-	a = sameInThePast(cmd, c, at)
-	if a == nil {
+	repo = openAsOf(cmd, c, at)
+	if repo == nil {
 		return nil, adviseRepositoryAt(cmd, c, err)
 	}
-	progressOf(out)(escape.Sprintf("%v\nreading %s as it was at %s", err, a, at.Format(time.RFC3339)))
-	return f.restoreFrom(a, out, at, run)
+	progressOf(out)(escape.Sprintf("%v\nreading %s as it was at %s", err, repo, at.Format(time.RFC3339)))
+	return f.restoreFrom(repo, out, at, run)
 }
 
-// sameInThePast opens the repository as it was at the time at. It returns nil if that is not
+// openAsOf opens the repository as it was at the time at. It returns nil if that is not
 // possible, or if that view lacks the newest snapshot up to at, which was still being written then.
-func sameInThePast(cmd *cobra.Command, c daemon.Config, at time.Time) *repository.Repository {
+func openAsOf(cmd *cobra.Command, c daemon.Config, at time.Time) *repository.Repository {
 	now, key, err := findBackend(cmd, c)
 	if err != nil {
 		return nil
@@ -97,26 +97,26 @@ func sameInThePast(cmd *cobra.Command, c daemon.Config, at time.Time) *repositor
 	if err != nil {
 		return nil
 	}
-	a, err := unlock(cmd, c, past, key)
+	repo, err := unlock(cmd, c, past, key)
 	if err != nil {
 		return nil
 	}
-	snapshots := a.Snapshots()
+	snapshots := repo.Snapshots()
 	if len(snapshots) == 0 || repository.HasSnapshotBetween(cmd.Context(), now, snapshots[len(snapshots)-1].Time, at) {
 		return nil
 	}
-	return a
+	return repo
 }
 
-// restoreFrom calls run with a restore from the repository a, and shows its progress.
-func (f *contentFlags) restoreFrom(a *repository.Repository, out result, at time.Time, run restoreFunc) (
+// restoreFrom calls run with a restore from repo, and shows its progress.
+func (f *contentFlags) restoreFrom(repo *repository.Repository, out result, at time.Time, run restoreFunc) (
 	*backup.Result, error) {
 	bar := progress.Start(out.cmd.ErrOrStderr(), "restoring", progress.Bytes)
 	stdout := out.cmd.OutOrStdout()
 	defer bar.Finish()
 	defer out.cmd.SetOut(stdout)
 	out.cmd.SetOut(bar.Above(stdout))
-	return run(&backup.Restore{Repository: a, At: at, SkipDamaged: f.skipDamaged, Bar: bar,
+	return run(&backup.Restore{Repository: repo, At: at, SkipDamaged: f.skipDamaged, Bar: bar,
 		Reader: backup.Reader{Unprotected: func(err error) {
 			// A view of the past cannot be pinned. It needs no pin, because a prune removes no
 			// versions.
@@ -170,7 +170,7 @@ func (f *contentFlags) restoreBucket(e *daemon.Env, out result, at time.Time) er
 	if err := needs(out.cmd, "a name", part.As.Bucket != "", "as"); err != nil {
 		return err
 	}
-	asks := !f.yes && hasPerson(out)
+	asks := !f.yes && isInteractive(out)
 	done, err := f.restore(e.Config, out, at, func(r *backup.Restore) (*backup.Result, error) {
 		r.Neighbours = func(n backup.Neighbours) error {
 			return warnOfNeighbours(out.cmd, r.Bar.Above(out.cmd.ErrOrStderr()), &part, n, asks)

@@ -232,7 +232,7 @@ func readStatus(ctx context.Context, dir string, settings func() (daemon.Config,
 	if err != nil {
 		return nil, daemon.WithRescued(err, dir)
 	}
-	lookAtBackups(ctx, fs, dir)
+	checkRepositories(ctx, fs, dir)
 	c, err := settings()
 	if err != nil {
 		// Wrong settings of this host must not hide the state of the cluster.

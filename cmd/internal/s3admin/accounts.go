@@ -10,8 +10,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// withAccount adds the flag that names a key set.
-func (s *subcommand) withAccount() (name *string) {
+// withKeySet adds the flag that names a key set.
+func (s *subcommand) withKeySet() (name *string) {
 	name = s.Flags().StringP("name", "n", "", "`NAME` of the key set")
 	s.require("name")
 	return name
@@ -29,21 +29,21 @@ The new keys have the same rights as the holder's other keys, unless you restric
 set-policy -n. You can delete a key set without affecting the other keys.`,
 		Example: "  ostor admin create-account -n backup -e user@email.com",
 	}).withUser()
-	name := s.withAccount()
+	name := s.withKeySet()
 	return s.runForUser(func(ctx context.Context, c *client, u *admin.User) error {
 		a, err := call[admin.Account](ctx, c, "POST", "/users/"+u.ID+"/accounts", map[string]string{"name": *name})
 		if err != nil {
 			return err
 		}
-		return s.printAccount(u, &a)
+		return s.printKeySet(u, &a)
 	})
 }
 
-func (s *subcommand) printAccount(u *admin.User, a *admin.Account) error {
+func (s *subcommand) printKeySet(u *admin.User, a *admin.Account) error {
 	if *s.asJSON {
-		return writeJSON(s.OutOrStdout(), accountJSON{u.Email, u.ID, legacyOwner(a)})
+		return writeJSON(s.OutOrStdout(), keySetJSON{u.Email, u.ID, legacyOwner(a)})
 	}
-	return writeAccount(s.OutOrStdout(), u, a)
+	return writeKeySet(s.OutOrStdout(), u, a)
 }
 
 func legacyOwner(a *admin.Account) admin.LegacyOwner {
@@ -66,7 +66,7 @@ access keys. To list accounts, use ostor account list.`,
 			}
 			return writeJSON(s.OutOrStdout(), list)
 		}
-		return writeAccounts(s.OutOrStdout(), u)
+		return writeKeySets(s.OutOrStdout(), u)
 	})
 }
 
@@ -78,14 +78,14 @@ func queryAccount(open opener) *cobra.Command {
 of additional access keys. To show an account, use ostor account show.`,
 		Example: "  ostor admin query-account-info -n backup -e user@email.com",
 	}).withUser()
-	name := s.withAccount()
+	name := s.withKeySet()
 	return s.runForUser(func(ctx context.Context, c *client, u *admin.User) error {
 		for i := range u.Accounts {
 			a := &u.Accounts[i]
 			if a.Name != *name {
 				continue
 			}
-			return s.printAccount(u, a)
+			return s.printKeySet(u, a)
 		}
 		return fault.New(fault.NotFound, "user %s has no account %q", u.ID, *name)
 	})
@@ -99,7 +99,7 @@ func deleteAccount(open opener) *cobra.Command {
 delete-account deletes one key set of an account or user, with the keys in that set.`,
 		Example: "  ostor admin delete-account -n backup -e user@email.com",
 	}).withUser()
-	name := s.withAccount()
+	name := s.withKeySet()
 	return s.run(func(ctx context.Context, c *client) error {
 		id, err := s.userID(ctx, c)
 		if err != nil {

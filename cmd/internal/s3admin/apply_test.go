@@ -29,9 +29,9 @@ import (
 	"ostor/internal/testkit/testhttp"
 )
 
-// declaring is the fixture for tests of ostor apply: a running server, and a directory with the
+// applyFixture is the fixture for tests of ostor apply: a running server, and a directory with the
 // sample file from the package apply.
-type declaring struct {
+type applyFixture struct {
 	*testing.T
 	*server
 	file, sample string
@@ -39,9 +39,9 @@ type declaring struct {
 	via          []string // the flags that name the store
 }
 
-func startDeclaring(t *testing.T) *declaring {
+func startApplyFixture(t *testing.T) *applyFixture {
 	dir := t.TempDir()
-	d := &declaring{T: t, server: startServer(t), file: filepath.Join(dir, "store.yaml")}
+	d := &applyFixture{T: t, server: startServer(t), file: filepath.Join(dir, "store.yaml")}
 	must.Succeed(d, os.CopyFS(dir, os.DirFS("../apply/testdata")))
 	sample, err := os.ReadFile(d.file)
 	must.Succeed(d, err)
@@ -53,11 +53,11 @@ func startDeclaring(t *testing.T) *declaring {
 	return d
 }
 
-func (d *declaring) onMount() []string { return []string{"--mount", d.dir, "--run-dir", d.runDir} }
+func (d *applyFixture) onMount() []string { return []string{"--mount", d.dir, "--run-dir", d.runDir} }
 
-func (d *declaring) write(text string) { must.Succeed(d, os.WriteFile(d.file, []byte(text), 0o600)) }
+func (d *applyFixture) write(text string) { must.Succeed(d, os.WriteFile(d.file, []byte(text), 0o600)) }
 
-func (d *declaring) command(line string) string {
+func (d *applyFixture) command(line string) string {
 	d.Helper()
 	out, err := d.run(append(strings.Fields(line), d.via...)...)
 	must.Succeed(d, err)
@@ -66,7 +66,7 @@ func (d *declaring) command(line string) string {
 
 // apply writes text to the file, applies it, and checks that the output has the lines in want. A
 // dry run must predict the changes, and a second run must find nothing to change.
-func (d *declaring) apply(text string, want ...string) {
+func (d *applyFixture) apply(text string, want ...string) {
 	d.Helper()
 	d.write(text)
 	// unchanged runs apply with flags, and checks that the run adds nothing to the audit log.
@@ -96,7 +96,7 @@ func (d *declaring) apply(text string, want ...string) {
 	}
 }
 
-func (d *declaring) audit() string {
+func (d *applyFixture) audit() string {
 	log := d.request(d.T, "GET /-/admin/v1/audit?limit=1000")
 	if !strings.Contains(log, "create-user") {
 		d.Fatal(log)
@@ -106,7 +106,7 @@ func (d *declaring) audit() string {
 
 // expect sends S3 requests that are signed with secret, and checks their status. Each line has the
 // form "ACCESS-KEY METHOD TARGET STATUS".
-func (d *declaring) expect(secret string, lines ...string) {
+func (d *applyFixture) expect(secret string, lines ...string) {
 	d.Helper()
 	for _, line := range lines {
 		f := strings.Fields(line)
@@ -124,7 +124,7 @@ func (d *declaring) expect(secret string, lines ...string) {
 const webSecret, otherSecret = "hush-of-web", "hush-of-others"
 
 func TestApply(t *testing.T) {
-	d := startDeclaring(t)
+	d := startApplyFixture(t)
 	profile := d.via
 	d.via = d.onMount()
 	d.apply(d.sample, "15 created, 0 changed, 0 deleted.")
@@ -172,7 +172,7 @@ users:
 // TestApplyIAM checks that root keys from the file may create users through the IAM API, and that a
 // later apply leaves these users alone.
 func TestApplyIAM(t *testing.T) {
-	d := startDeclaring(t)
+	d := startApplyFixture(t)
 	d.apply(d.sample)
 	const form = "Action=CreateUser&Version=2010-05-08&UserName=mine"
 	for _, key := range []string{"acme", "boss"} {
@@ -195,7 +195,7 @@ func TestApplyIAM(t *testing.T) {
 // TestApplyConflicts checks that apply refuses a file with a conflict before it changes anything,
 // even if the conflict is in the last account of the file.
 func TestApplyConflicts(t *testing.T) {
-	d := startDeclaring(t)
+	d := startApplyFixture(t)
 	d.apply(d.sample)
 	d.command("create-user -e bob --owner acme@example.com")
 	d.command("gen-access-key -e acme@example.com --key by-hand")
@@ -246,7 +246,7 @@ func TestApplyConflicts(t *testing.T) {
 // TestApplyTruncated applies the sample cut off at and within each line, as after an incomplete
 // write. No such file may delete anything.
 func TestApplyTruncated(t *testing.T) {
-	d := startDeclaring(t)
+	d := startApplyFixture(t)
 	d.apply(d.sample)
 	text := ""
 	accepted := 0
@@ -272,7 +272,7 @@ func TestApplyTruncated(t *testing.T) {
 // TestApplyTogether interrupts an apply by losing the reply to its first changes. Then it checks
 // that four concurrent runs make each of the remaining changes exactly once.
 func TestApplyTogether(t *testing.T) {
-	d := startDeclaring(t)
+	d := startApplyFixture(t)
 	users := "\nusers:\n"
 	for i := range 2 * declared.Batch {
 		users += fmt.Sprintf("  - {name: u%d, read: photos, keys: [{accessKey: key%[1]d, secretFile: secrets/web}]}\n",
@@ -324,7 +324,7 @@ func TestApplyWatch(t *testing.T) {
 
 func watchFile(t *testing.T, kubernetes string) {
 	t.Setenv("KUBERNETES_SERVICE_HOST", kubernetes)
-	d := startDeclaring(t)
+	d := startApplyFixture(t)
 	later := filepath.Join(t.TempDir(), "later")
 	r, w := io.Pipe()
 	cmd := rootCommand(open)
@@ -368,7 +368,7 @@ func watchFile(t *testing.T, kubernetes string) {
 // TestApplyFirstUser checks that apply needs --create-first-user in a store without the first
 // account, as in a new cluster.
 func TestApplyFirstUser(t *testing.T) {
-	d := startDeclaring(t)
+	d := startApplyFixture(t)
 	d.command("delete-user -e " + ostor.FirstUser)
 	_, err := d.run("apply", "-f", d.file, "--profile", "shop")
 	if err == nil || !strings.Contains(err.Error(), "--create-first-user") {

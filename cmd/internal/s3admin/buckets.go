@@ -189,15 +189,15 @@ minute.`,
 // accounts or all buckets.
 type limited struct {
 	*subcommand
-	bucket    *string
-	everybody *string // "user" or "bucket" if the default for that kind is meant
+	bucket     *string
+	defaultFor *string // "user" or "bucket" if the default for that kind is meant
 }
 
 // withLimited adds the flags that name a user, a bucket, or the default for all users or buckets.
 func (s *subcommand) withLimited() limited {
 	s.addUser()
 	l := limited{subcommand: s, bucket: s.Flags().StringP("bucket", "b", "", "`NAME` of a bucket")}
-	l.everybody = s.Flags().StringP("default", "o", "",
+	l.defaultFor = s.Flags().StringP("default", "o", "",
 		"use the default for this `KIND`: user (all accounts) or bucket (all buckets)")
 	s.MarkFlagsMutuallyExclusive("email", "id", "bucket", "default")
 	s.MarkFlagsOneRequired("email", "id", "bucket", "default")
@@ -206,8 +206,8 @@ func (s *subcommand) withLimited() limited {
 
 // kind returns whether the limits are for a "user" or for a "bucket".
 func (l limited) kind() string {
-	if *l.everybody != "" {
-		return *l.everybody
+	if *l.defaultFor != "" {
+		return *l.defaultFor
 	}
 	if *l.bucket != "" {
 		return "bucket"
@@ -218,9 +218,9 @@ func (l limited) kind() string {
 // path returns the path of the management API that has these limits.
 func (l limited) path(ctx context.Context, c *client) (string, error) {
 	switch {
-	case *l.everybody != "" && *l.everybody != "user" && *l.everybody != "bucket":
-		return "", cli.Usage(fault.New(fault.Invalid, "--default is %q, want user or bucket", *l.everybody))
-	case *l.everybody != "":
+	case *l.defaultFor != "" && *l.defaultFor != "user" && *l.defaultFor != "bucket":
+		return "", cli.Usage(fault.New(fault.Invalid, "--default is %q, want user or bucket", *l.defaultFor))
+	case *l.defaultFor != "":
 		return "/defaults", nil
 	case *l.bucket != "":
 		return "/buckets/" + url.PathEscape(*l.bucket), nil
@@ -236,8 +236,8 @@ func (l limited) change(ctx context.Context, c *client, change limits.Change) er
 		return err
 	}
 	field := "limits"
-	if *l.everybody != "" {
-		field = *l.everybody
+	if *l.defaultFor != "" {
+		field = *l.defaultFor
 	}
 	_, err = call[any](ctx, c, "PATCH", path, map[string]limits.Change{field: change})
 	return err
@@ -257,7 +257,7 @@ func (l limited) values(ctx context.Context, c *client) (v limits.Values, err er
 	if l.kind() == "bucket" {
 		defaults = &d.Bucket
 	}
-	if *l.everybody != "" {
+	if *l.defaultFor != "" {
 		return defaults.Values(&limits.Limits{}), nil
 	}
 	now, err := call[struct{ Limits limits.Limits }](ctx, c, "GET", path, nil)

@@ -123,7 +123,7 @@ func (t *table) addBucketAccess(b *admin.Bucket, a *admin.BucketAccess) {
 		t.add("ABAC", "policies can ask about the tags")
 	}
 	t.addTags(a.Tags)
-	t.addOutlets(a)
+	t.addExports(a)
 	for _, rule := range a.Lifecycle {
 		t.add("lifecycle", compact(rule))
 	}
@@ -134,9 +134,9 @@ func (t *table) addBucketAccess(b *admin.Bucket, a *admin.BucketAccess) {
 	}
 }
 
-// addOutlets adds a line for each feature through which objects or their names can leave a bucket,
+// addExports adds a line for each feature through which objects or their names can leave a bucket,
 // such as its website, replication, events and access logs.
-func (t *table) addOutlets(a *admin.BucketAccess) {
+func (t *table) addExports(a *admin.BucketAccess) {
 	if w := a.Website; w != nil {
 		t.add("website", notes(labelled("index", w.Index), labelled("error page", w.Error),
 			labelled("redirects to", w.RedirectTo), when(w.Rules > 0, countText(int64(w.Rules), "routing rule"))))

@@ -146,7 +146,7 @@ The command changes only the values that you give, and then prints all values th
 		l := v.limitsOf("", "")
 		if *all {
 			// The management API calls an account a user.
-			*l.everybody = strings.Replace(noun, "account", "user", 1)
+			*l.defaultFor = strings.Replace(noun, "account", "user", 1)
 		} else {
 			*l.bucket, *l.id, err = v.subject(ctx, c, noun)
 			if err != nil {

@@ -59,8 +59,8 @@ func writeCreated(w io.Writer, u *admin.User) error {
 	return err
 }
 
-// writeAccount prints a key set with its user and its keys.
-func writeAccount(w io.Writer, u *admin.User, a *admin.Account) error {
+// writeKeySet prints a key set with its user and its keys.
+func writeKeySet(w io.Writer, u *admin.User, a *admin.Account) error {
 	var b strings.Builder
 	state := *u
 	state.Disabled = u.Disabled || a.Disabled
@@ -70,8 +70,8 @@ func writeAccount(w io.Writer, u *admin.User, a *admin.Account) error {
 	return err
 }
 
-// writeAccounts prints the table of list-user-accounts.
-func writeAccounts(w io.Writer, u *admin.User) error {
+// writeKeySets prints the table of list-user-accounts.
+func writeKeySets(w io.Writer, u *admin.User) error {
 	var b strings.Builder
 	const form = "%-24s  %-16s  %-24s  %-20s  %s\n"
 	escape.Printf(&b, form, "NAME", "USER_ID", "EMAIL", "S3AccessKeyId", "S3SecretAccessKey")
@@ -290,8 +290,8 @@ type changedKeyJSON struct {
 	State string `json:",omitempty"`
 }
 
-// accountJSON is the --json output for a key set, with its user.
-type accountJSON struct {
+// keySetJSON is the --json output for a key set, with its user.
+type keySetJSON struct {
 	UserEmail string
 	UserID    string `json:"UserId"`
 	admin.LegacyOwner

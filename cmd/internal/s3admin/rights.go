@@ -83,13 +83,13 @@ func (s *subcommand) change(ctx context.Context, c *client, f func(u *admin.User
 // group.
 type identityFlags struct {
 	*subcommand
-	group, account *string
+	group, keySet *string
 }
 
 // withIdentity adds the flags that name a user, one of their key sets, or an operator group.
 func (s *subcommand) withIdentity() identityFlags {
 	s.addUser()
-	id := identityFlags{s, s.Flags().StringP("group", "g", "", "`NAME` of an operator group"), s.accountFlag()}
+	id := identityFlags{s, s.Flags().StringP("group", "g", "", "`NAME` of an operator group"), s.keySetFlag()}
 	s.MarkFlagsMutuallyExclusive("email", "id", "group")
 	s.MarkFlagsMutuallyExclusive("account", "group")
 	s.MarkFlagsOneRequired("email", "id", "group")
@@ -102,21 +102,21 @@ func (h identityFlags) path(ctx context.Context, c *client) (string, error) {
 		return "/groups/" + url.PathEscape(*h.group), nil
 	}
 	id, err := h.userID(ctx, c)
-	return userPath(id, *h.account), err
+	return userPath(id, *h.keySet), err
 }
 
-// accountFlag adds the flag --account, which names a key set of the user.
-func (s *subcommand) accountFlag() (name *string) {
+// keySetFlag adds the flag --account, which names a key set of the user.
+func (s *subcommand) keySetFlag() (name *string) {
 	return s.Flags().StringP("account", "n", "", "act on the key set with this `NAME`, not on its account or user")
 }
 
-// userPath returns the path of the management API for a user. If account is not empty, it returns
+// userPath returns the path of the management API for a user. If keySet is not empty, it returns
 // the path for the user's key set of that name.
-func userPath(id, account string) string {
-	if account == "" {
+func userPath(id, keySet string) string {
+	if keySet == "" {
 		return "/users/" + id
 	}
-	return "/users/" + id + "/accounts/" + url.PathEscape(account)
+	return "/users/" + id + "/accounts/" + url.PathEscape(keySet)
 }
 
 // withPolicy is the field with the policy in the JSON of a user, key set or group.
@@ -222,14 +222,14 @@ func removePolicy(open opener) *cobra.Command {
 		Short:   "remove the inline policy of an account, user or key set",
 		Example: "  ostor admin rm-policy -e bob@example.com",
 	}).withUser()
-	account := s.accountFlag()
+	keySet := s.keySetFlag()
 	return s.run(func(ctx context.Context, c *client) error {
 		id, err := s.userID(ctx, c)
 		if err != nil {
 			return err
 		}
 		none := withPolicy{json.RawMessage("null")}
-		_, err = call[withPolicy](ctx, c, "PATCH", userPath(id, *account), none)
+		_, err = call[withPolicy](ctx, c, "PATCH", userPath(id, *keySet), none)
 		if err != nil {
 			return err
 		}

@@ -158,13 +158,13 @@ func setState(open opener, name string, disable bool) *cobra.Command {
 		Short:   short,
 		Example: "  ostor admin " + name + " -e user@email.com",
 	}).withUser()
-	account := s.accountFlag()
+	keySet := s.keySetFlag()
 	return s.run(func(ctx context.Context, c *client) error {
 		id, err := s.userID(ctx, c)
 		if err != nil {
 			return err
 		}
-		_, err = call[any](ctx, c, "PATCH", userPath(id, *account), admin.UserChange{Disabled: &disable})
+		_, err = call[any](ctx, c, "PATCH", userPath(id, *keySet), admin.UserChange{Disabled: &disable})
 		if err != nil || !*s.asJSON {
 			return err
 		}
