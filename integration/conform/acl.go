@@ -2,13 +2,14 @@ package conform
 
 import "strings"
 
-// The predefined groups of ACLs.
+// These URIs name the predefined groups to which an ACL can grant permissions.
 const (
 	allUsers      = "http://acs.amazonaws.com/groups/global/AllUsers"
 	authenticated = "http://acs.amazonaws.com/groups/global/AuthenticatedUsers"
 	logDelivery   = "http://acs.amazonaws.com/groups/s3/LogDelivery"
 )
 
+// These are short names for error codes that many steps expect.
 const (
 	denied       = "AccessDenied"
 	unresolvable = "UnresolvableGrantByEmailAddress"
@@ -45,7 +46,8 @@ func aclDocument(owner string, grants ...string) string {
 		"</ID></Owner><AccessControlList>" + strings.Join(grants, "") + "</AccessControlList></AccessControlPolicy>"
 }
 
-// shownGrant returns a grant as replies show it.
+// shownGrant returns the XML of a grant as the server writes it in replies. The grantee is the URI
+// of a group, or one of the users "main", "alt" and "other".
 func shownGrant(who, permission string) string {
 	start := `<Grant><Grantee xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance" xsi:type="`
 	end := "</Grantee><Permission>" + permission + "</Permission></Grant>"
@@ -55,12 +57,14 @@ func shownGrant(who, permission string) string {
 	return start + `CanonicalUser">` + shownUser(who) + end
 }
 
-// shownUser returns a user as replies show them to the sender of the step.
+// shownUser returns the XML with which a reply names a user: their id and their display name. The
+// display name depends on who sends the request, and step.run fills it in.
 func shownUser(who string) string {
 	return "<ID>{" + who + "}</ID><DisplayName>{" + who + "name}</DisplayName>"
 }
 
-// shownACL returns an ACL as replies show it. Pairs are grantees and permissions.
+// shownACL returns the XML of an ACL as the server writes it in replies. pairs has a grantee and a
+// permission for each grant.
 func shownACL(owner string, pairs ...string) string {
 	var b strings.Builder
 	b.WriteString("<Owner>" + shownUser(owner) + "</Owner><AccessControlList>")
@@ -70,8 +74,9 @@ func shownACL(owner string, pairs ...string) string {
 	return b.String() + "</AccessControlList></AccessControlPolicy>"
 }
 
-// canned has the grants of each canned ACL besides FULL_CONTROL for the owner. Replies show groups
-// first.
+// canned lists, for each canned ACL, the grants that it adds to the owner's FULL_CONTROL. Each
+// grant is a grantee followed by a permission. Replies show these grants to groups before the
+// owner's grant.
 var canned = map[string][]string{
 	"private":            nil,
 	"public-read":        {allUsers, "READ"},
@@ -80,20 +85,22 @@ var canned = map[string][]string{
 	"log-delivery-write": {logDelivery, "WRITE", logDelivery, "READ_ACP"},
 }
 
-// allGrants are the headers that grant alt each permission.
+// allGrants are request headers that grant every permission to the user alt.
 var allGrants = []string{"x-amz-grant-read: id={alt}", "x-amz-grant-write: id={alt}", "x-amz-grant-read-acp: id={alt}",
 	"x-amz-grant-write-acp: id={alt}", "x-amz-grant-full-control: id={alt}"}
 
+// allGranted is the ACL that the server shows after a request with the headers allGrants.
 var allGranted = shownACL("main", "alt", "READ", "alt", "WRITE", "alt", "READ_ACP", "alt", "WRITE_ACP", "alt",
 	"FULL_CONTROL")
 
+// aclCases test how the ACLs of buckets and objects are set and read, and what they allow.
 func aclCases() section {
 	cases := []testCase{
 		{"default", []step{
 			get("/{b}?acl").shows(shownACL("main", "main", "FULL_CONTROL")),
 			put("/{b}/k", "x").with("x-amz-acl: public-read"),
 			get("/{b}/k").by(nobody).shows("x"),
-			put("/{b}/k", "y"), // replaces the ACL too
+			put("/{b}/k", "y"), // overwriting an object also replaces its ACL
 			get("/{b}/k").by(nobody).fails(403, denied),
 			get("/{b}/k?acl").shows(shownACL("main", "main", "FULL_CONTROL")),
 			get("/{b}/none?acl").fails(404, "NoSuchKey"),
@@ -155,7 +162,7 @@ func aclCases() section {
 			get("/{b}/k").shows("x"),
 		}},
 		{"bad documents", badACLs()},
-		{"WRITE_ACP", []step{ // is enough to get the other permissions
+		{"WRITE_ACP", []step{ // a user with WRITE_ACP can grant themselves the other permissions
 			put("/{b}?acl", "").by(alt).with("x-amz-acl: public-read").fails(403, denied),
 			put("/{b}?acl", "").with("x-amz-grant-write-acp: id={alt}"),
 			get("/{b}?acl").by(alt).fails(403, denied),
@@ -184,7 +191,8 @@ func aclCases() section {
 			put("/{b}?versioning", versioning("Enabled")),
 			put("/{b}/k", "x").by(nobody).save("v=@x-amz-version-id"),
 			del("/{b}/k").by(nobody).replyHeader("x-amz-delete-marker: true"),
-			do("DELETE", "/{b}/k?versionId={v}").by(nobody).fails(403, denied), // WRITE cannot delete versions
+			// The permission WRITE does not allow a user to delete a version.
+			do("DELETE", "/{b}/k?versionId={v}").by(nobody).fails(403, denied),
 			get("/{b}/k?versionId={v}").shows("x"),
 			get("/{b}?versions").by(nobody).times("<DeleteMarker>", 1),
 			post("/{b}/m?uploads", "").by(nobody).fails(403, denied).shows("Anonymous users cannot initiate"),
@@ -328,7 +336,8 @@ func badACLs() []step {
 	return steps
 }
 
-// grantsToAddresses name a grantee by e-mail address in every request that takes grants.
+// grantsToAddresses returns steps that name a grantee by email address, in every kind of request
+// that takes grants. They also check who gets to see that address in the ACL.
 func grantsToAddresses() []step {
 	const header = `x-amz-grant-read: emailAddress="{altmail}"`
 	granted := func(target string) step {
@@ -342,7 +351,8 @@ func grantsToAddresses() []step {
 		return put("/{b}?logging", "<BucketLoggingStatus><LoggingEnabled><TargetBucket>{c}</TargetBucket>"+
 			"<TargetPrefix/><TargetGrants>"+grant+"</TargetGrants></LoggingEnabled></BucketLoggingStatus>")
 	}
-	// Clients send the names back that they have read, or their own.
+	// Clients put display names into an ACL, either those that they have read or their own. The
+	// server must ignore them.
 	named := strings.ReplaceAll(aclDocument("{main}", grantDocument("{alt}", "READ")), "</ID>",
 		"</ID><DisplayName>{othermail}</DisplayName>")
 	return []step{
@@ -352,7 +362,8 @@ func grantsToAddresses() []step {
 		put("/{b}/from", "x"),
 		put("/{b}/copy", "").with("x-amz-copy-source: {b}/from", header), granted("/{b}/copy?acl"),
 		put("/{b}/k", "x"), put("/{b}/k?acl", document), granted("/{b}/k?acl"),
-		// s3cmd writes grants back by id. Only the account that knew the address sees it.
+		// s3cmd reads an ACL and writes its grants back by id. The account that named the grantee
+		// by email address must still see that address afterwards, and no other account may see it.
 		put("/{b}/k?acl", again), granted("/{b}/k?acl").hides("{othermail}"), byID("/{b}/k?acl").by(other),
 		put("/{b}/moved", "").with("x-amz-copy-source: {b}/k"), put("/{b}/moved?acl", again), granted("/{b}/moved?acl"),
 		put("/{b}?acl", again), granted("/{b}?acl").hides("{othermail}"), byID("/{b}?acl").by(other),
@@ -370,13 +381,15 @@ func grantsToAddresses() []step {
 		put("/{b}?logging", "<BucketLoggingStatus/>"),
 		put("/{b}?acl", "").with("x-amz-acl: public-read-write"),
 		form{fields: []string{"key", "form", "x-amz-grant-read", "emailAddress={altmail}"}, file: "x"}.step(),
-		byID("/{b}/form?acl"), // no account has named the address
+		// The form was anonymous, so no account gets to see the email address that it named.
+		byID("/{b}/form?acl"),
 		put("/{b}/none", "x").with("x-amz-grant-read: emailAddress=no-address").fails(400, unresolvable),
 		head("/{b}/none").fails(404, "NoSuchKey"),
 	}
 }
 
-// emailSteps read everything that names users. Users see no e-mail address but their own.
+// emailSteps returns steps that read every kind of reply that names users. They check that a user
+// sees no email address but their own.
 func emailSteps() []step {
 	const everybody = "uri=" + allUsers
 	const own, id = "<ID>{main}</ID><DisplayName>{mainmail}<", "<ID>{main}</ID><DisplayName>{main}<"
@@ -403,7 +416,8 @@ func emailSteps() []step {
 	return steps
 }
 
-// deniedSettings read settings that no ACL allows others to read.
+// deniedSettings returns steps in which the user w tries to read the settings of the bucket and the
+// tags of an object. All must be refused, because no ACL can allow these reads.
 func deniedSettings(w who, key string) []step {
 	var steps []step
 	for _, target := range []string{"?location", "?versioning", "?policy", "?ownershipControls", "?publicAccessBlock",
@@ -413,14 +427,14 @@ func deniedSettings(w who, key string) []step {
 	return steps
 }
 
-// permissionCase grants alt one permission on a bucket and then on an object, and tries every
-// operation that an ACL can allow.
+// permissionCase grants the user alt one permission, first on a bucket and then on an object. Each
+// time, alt tries every operation that an ACL can allow.
 func permissionCase(p string) testCase {
-	may := func(st step, with ...string) step {
-		for _, w := range append(with, "FULL_CONTROL") {
-			if w == p {
-				return st.by(alt)
-			}
+	// may sends a step as alt. The step must succeed if alt has the needed permission, and must be
+	// refused otherwise.
+	may := func(st step, needed string) step {
+		if p == needed || p == "FULL_CONTROL" {
+			return st.by(alt)
 		}
 		return st.by(alt).refused()
 	}
@@ -474,15 +488,24 @@ func accessCases() section {
 				put("/{b}/plain", "barcontent"),
 			}
 			for _, w := range []who{main, alt, nobody} {
-				may := func(st step, yes bool) step {
-					if w == main || yes {
+				// may sends a step as the user w. The step must succeed if w owns the bucket or the
+				// ACL allows it, and must be refused otherwise.
+				may := func(st step, allowed bool) step {
+					if w == main || allowed {
 						return st.by(w)
 					}
 					return st.by(w).refused()
 				}
-				reads := strings.HasPrefix(object, "public") || object == "authenticated-read" && w == alt
-				lists := strings.HasPrefix(bucket, "public") || bucket == "authenticated-read" && w == alt
+				canRead := func(acl string) bool {
+					if acl == "authenticated-read" {
+						return w == alt
+					}
+					return strings.HasPrefix(acl, "public")
+				}
+				reads := canRead(object)
+				lists := canRead(bucket)
 				writes := bucket == "public-read-write"
+				// Only a user who may list the bucket learns that a key does not exist.
 				missing := get("/{b}/none").by(w).fails(403, denied)
 				if w == main || lists {
 					missing = missing.fails(404, "NoSuchKey")
@@ -512,7 +535,8 @@ func accessCases() section {
 					)
 				}
 			}
-			// At the end others overwrite the objects. The objects then belong to them.
+			// Finally, other users try to overwrite the objects. An object that alt overwrites
+			// belongs to alt, and an anonymous upload belongs to the owner of the bucket.
 			over := put("/{b}/listed", "overwritten").by(alt)
 			if bucket == "public-read-write" {
 				steps = append(steps,
@@ -551,7 +575,9 @@ func accessCases() section {
 	return section{"access", cases}
 }
 
-// anonymousSteps try each way to a right that would outlast the policy or the grant of a visitor.
+// anonymousSteps checks that an anonymous client cannot change ACLs or other access settings, even
+// if a policy or a grant allows it. Such a change would give rights that outlast the policy or the
+// grant.
 func anonymousSteps() []step {
 	const (
 		public    = "x-amz-acl: public-read"
@@ -585,7 +611,8 @@ func anonymousSteps() []step {
 		put("/{b}?policy", all).by(nobody).fails(405, "MethodNotAllowed"),
 		get("/{b}/k?acl").by(nobody),
 		copied.by(nobody).with("x-amz-acl: bucket-owner-full-control"),
-		put("/{b}/own", "y").by(nobody).with(public), // as at Amazon
+		// As at Amazon, an anonymous client may give an ACL to an object that it uploads.
+		put("/{b}/own", "y").by(nobody).with(public),
 		del("/{b}?policy"),
 		get("/{b}/k").by(nobody).fails(403, denied),
 		get("/{b}/own").by(nobody).exactly("y"),

@@ -2,9 +2,11 @@ package conform
 
 import "strings"
 
+// created is the start of a CreateBucket body, up to the name of the region.
 const created = `<CreateBucketConfiguration xmlns="http://s3.amazonaws.com/doc/2006-03-01/"><LocationConstraint>`
 
-// serviceCases test ListBuckets. Only they create buckets as other.
+// serviceCases test ListBuckets. They create buckets as the user other, who owns no buckets in any
+// other section.
 func serviceCases() section {
 	return section{"service", []testCase{
 		{"list", []step{
@@ -76,7 +78,9 @@ func serviceCases() section {
 	}}
 }
 
+// bucketCases test the creation and deletion of buckets, their names, and their versioning state.
 func bucketCases() section {
+	// With this suffix and one separator, the name {c} has the maximum length of 63 characters.
 	long := strings.Repeat("a", 63-len("conform-abcdefghijkl."))
 	var good, bad []step
 	for _, name := range []string{"0{c}", "{c}.111", "{c}-111", "a.{c}", "{c}." + long, "{c}-" + long} {
@@ -107,7 +111,9 @@ func bucketCases() section {
 	} {
 		missing = append(missing, st.fails(404, "NoSuchBucket").shows("<BucketName>{c}</BucketName>"))
 	}
-	missing[len(missing)-1].has = nil // the reply names only one of the two buckets
+	// The last step is a copy, which involves two buckets. Do not check which of them the error
+	// names.
+	missing[len(missing)-1].has = nil
 	return section{"bucket", []testCase{
 		{"create again", []step{
 			put("/{b}/key", "content"),
@@ -154,21 +160,23 @@ func bucketCases() section {
 			put("/{b}/key", "x"),
 			do("DELETE", "/{b}").fails(409, "BucketNotEmpty").shows("<BucketName>{b}</BucketName>"),
 			get("/{b}/key").shows("x"),
-			put("/{b}/dir/1", "x"), // the bucket takes writes again, on every name server
+			// After the refused deletion, the bucket must accept writes again. Keys in several
+			// directories reach several name servers.
+			put("/{b}/dir/1", "x"),
 			put("/{b}/other/1", "x"),
 			put("/{b}/third/1", "x"),
 			del("/{b}/dir/1"),
 			del("/{b}/other/1"),
 			del("/{b}/third/1"),
 			del("/{b}/key"),
-			post("/{b}/key?uploads", ""), // an upload does not prevent the deletion
+			post("/{b}/key?uploads", ""), // an unfinished upload does not prevent the deletion of the bucket
 			del("/{b}"),
 			do("DELETE", "/{b}").fails(404, "NoSuchBucket"),
 			get("/{b}/key").fails(404, "NoSuchBucket"),
 			put("/{b}/key", "x").fails(404, "NoSuchBucket"),
 			put("/{b}", "").by(alt),
 			get("/{b}").by(alt).hides("<Contents>"),
-			get("/{b}").fails(403, denied), // a new bucket with another owner
+			get("/{b}").fails(403, denied), // the name belongs to a new bucket, which alt owns
 		}},
 		{"delete with versions", []step{
 			put("/{b}?versioning", versioning("Enabled")),
@@ -176,7 +184,7 @@ func bucketCases() section {
 			del("/{b}/key").save("m=@X-Amz-Version-Id"),
 			do("DELETE", "/{b}").fails(409, "BucketNotEmpty"),
 			del("/{b}/key?versionId={v}"),
-			do("DELETE", "/{b}").fails(409, "BucketNotEmpty"), // there still is a delete marker
+			do("DELETE", "/{b}").fails(409, "BucketNotEmpty"), // the bucket still has a delete marker
 			del("/{b}/key?versionId={m}"),
 			del("/{b}"),
 		}},
@@ -215,11 +223,13 @@ func bucketCases() section {
 	}}
 }
 
+// mfaDelete returns a body of PutBucketVersioning that also sets MfaDelete to value.
 func mfaDelete(value, status string) string {
 	return "<VersioningConfiguration><MfaDelete>" + value + "</MfaDelete><Status>" + status +
 		"</Status></VersioningConfiguration>"
 }
 
+// versioning returns the body of PutBucketVersioning.
 func versioning(status string) string {
 	return `<VersioningConfiguration xmlns="http://s3.amazonaws.com/doc/2006-03-01/"><Status>` + status +
 		`</Status></VersioningConfiguration>`

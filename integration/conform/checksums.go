@@ -8,6 +8,7 @@ import (
 	"encoding/base64"
 	"encoding/binary"
 	"hash/crc32"
+	"slices"
 	"strings"
 
 	"github.com/cespare/xxhash/v2"
@@ -15,11 +16,10 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// algorithm is a checksum algorithm. Multipart objects can have a full-object checksum if full is
-// set.
+// algorithm is one of the checksum algorithms of S3.
 type algorithm struct {
 	name string
-	full bool
+	full bool // whether a multipart upload can have a checksum of the type FULL_OBJECT
 	sum  func(string) []byte
 }
 
@@ -56,7 +56,22 @@ var algorithms = []algorithm{
 	}},
 }
 
-// remembering returns the algorithm with a cache, for steps that name large bodies many times.
+// These are the algorithms that single steps ask for by name.
+var (
+	algCRC32  = algorithmNamed("CRC32")
+	algCRC32C = algorithmNamed("CRC32C")
+	algCRC64  = algorithmNamed("CRC64NVME")
+	algSHA1   = algorithmNamed("SHA1")
+	algSHA256 = algorithmNamed("SHA256")
+)
+
+func algorithmNamed(name string) *algorithm {
+	i := slices.IndexFunc(algorithms, func(a algorithm) bool { return a.name == name })
+	return &algorithms[i]
+}
+
+// remembering returns a copy of the algorithm that caches its checksums. It saves time where many
+// steps need the checksum of the same large body.
 func (a *algorithm) remembering() *algorithm {
 	sums := map[string][]byte{}
 	return &algorithm{a.name, a.full, func(s string) []byte {
@@ -67,18 +82,24 @@ func (a *algorithm) remembering() *algorithm {
 	}}
 }
 
+// text returns the checksum of s in base64, as headers and documents have it.
 func (a *algorithm) text(s string) string { return base64.StdEncoding.EncodeToString(a.sum(s)) }
 
+// header returns the checksum header of the algorithm, with the given value.
 func (a *algorithm) header(value string) string {
 	return "x-amz-checksum-" + strings.ToLower(a.name) + ": " + value
 }
 
+// element returns the XML element for a checksum of the algorithm, with the given value.
 func (a *algorithm) element(value string) string {
 	return "<Checksum" + a.name + ">" + value + "</Checksum" + a.name + ">"
 }
 
+// enabled is the request header that asks GetObject and HeadObject to return the checksum.
 const enabled = "x-amz-checksum-mode: ENABLED"
 
+// checksumCases test every checksum algorithm, and GetObjectAttributes. With quick, only the first
+// algorithm is tested with large multipart uploads.
 func checksumCases(quick bool) section {
 	var cases []testCase
 	for i := range algorithms {
@@ -94,12 +115,12 @@ func checksumCases(quick bool) section {
 	}
 	cases = append(cases,
 		testCase{"contradictions", []step{
-			put("/{b}/k", "x").with(algorithms[0].header(algorithms[0].text("x")),
-				algorithms[4].header(algorithms[4].text("x"))).fails(400, "InvalidRequest"),
+			put("/{b}/k", "x").with(algCRC32.header(algCRC32.text("x")),
+				algSHA256.header(algSHA256.text("x"))).fails(400, "InvalidRequest"),
 			put("/{b}/k", "x").with("x-amz-checksum-md4: abcd").fails(400, "InvalidRequest"),
 			put("/{b}/k", "x").with("x-amz-checksum-algorithm: MD4").fails(400, "InvalidRequest"),
 			put("/{b}/k", "x").with("x-amz-sdk-checksum-algorithm: CRC32",
-				algorithms[4].header(algorithms[4].text("x"))).fails(400, "InvalidRequest"),
+				algSHA256.header(algSHA256.text("x"))).fails(400, "InvalidRequest"),
 			post("/{b}/k?uploads", "").with("x-amz-checksum-algorithm: SHA256", "x-amz-checksum-type: FULL_OBJECT").
 				fails(400, "InvalidRequest"),
 			post("/{b}/k?uploads", "").with("x-amz-checksum-algorithm: XXHASH3", "x-amz-checksum-type: FULL_OBJECT").
@@ -112,9 +133,9 @@ func checksumCases(quick bool) section {
 				fails(400, "InvalidRequest"),
 			post("/{b}/k?uploads", "").with("x-amz-checksum-algorithm: SHA1").
 				replyHeader("x-amz-checksum-algorithm: SHA1", "x-amz-checksum-type: COMPOSITE").save("u=UploadId"),
-			put("/{b}/k?partNumber=1&uploadId={u}", "x").with(algorithms[0].header(algorithms[0].text("x"))).
+			put("/{b}/k?partNumber=1&uploadId={u}", "x").with(algCRC32.header(algCRC32.text("x"))).
 				fails(400, "InvalidRequest"),
-			put("/{b}/k?partNumber=1&uploadId={u}", "x").replyHeader(algorithms[3].header(algorithms[3].text("x"))),
+			put("/{b}/k?partNumber=1&uploadId={u}", "x").replyHeader(algSHA1.header(algSHA1.text("x"))),
 		}},
 		testCase{"attributes", []step{
 			put("/{b}/k", "foo").save("e=@Etag"),
@@ -174,7 +195,7 @@ func checksumCases(quick bool) section {
 	return section{"checksum", cases}
 }
 
-// objectSteps writes, reads and copies an object with the checksum.
+// objectSteps returns steps that write, read and copy an object with a checksum of this algorithm.
 func (a *algorithm) objectSteps() []step {
 	text := strings.Repeat("A", 1024)
 	sum := a.header(a.text(text))
@@ -210,15 +231,19 @@ func (a *algorithm) objectSteps() []step {
 	}
 }
 
-// uploadSteps uploads an object of three parts with the checksum.
+// uploadSteps returns steps that upload an object in three parts, with checksums of this algorithm.
+// The checksum of the object has the type FULL_OBJECT if full is set, and COMPOSITE otherwise.
 func (a *algorithm) uploadSteps(full bool) []step {
 	if !full && a.name == "CRC64NVME" {
-		return nil // CRC64NVME has no composite type
+		return nil // S3 has no composite checksums with CRC64NVME
 	}
 	one := strings.Repeat("A", 5*mib)
 	two := strings.Repeat("B", 5*mib)
 	three := strings.Repeat("C", 1024)
 	a = a.remembering()
+
+	// whole is the checksum of the object with all three parts. single is the checksum of an object
+	// whose only part is three.
 	kind := "COMPOSITE"
 	whole := base64.StdEncoding.EncodeToString(a.sum(string(a.sum(one))+string(a.sum(two))+string(a.sum(three)))) + "-3"
 	single := base64.StdEncoding.EncodeToString(a.sum(string(a.sum(three))))
@@ -243,14 +268,16 @@ func (a *algorithm) uploadSteps(full bool) []step {
 	ranged := func(bytes, sum string) step {
 		return head("/{b}/k").with(enabled, "Range: bytes="+bytes).gives(206).replyHeader(a.header(sum))
 	}
-	// Only a composite checksum needs the checksums of the parts in the completion.
+	// The last steps complete an upload of one part. For a composite checksum,
+	// CompleteMultipartUpload must list the checksum of each part. For a full-object checksum it
+	// need not.
 	listed := func(checksum string) step {
 		return complete.body("<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>{e1}</ETag>" + checksum +
 			"</Part></CompleteMultipartUpload>").with(a.header(single))
 	}
 	last := []step{listed("").shows("<Checksum" + a.name + ">"), ranged("0-", a.text(three))}
 	if !full {
-		another := &algorithms[2]
+		another := algCRC64
 		last[0] = listed(a.element(a.text(three))).shows("<Checksum" + a.name + ">")
 		last = append([]step{
 			listed("").fails(400, "InvalidRequest").shows("It was missing for part 1"),
@@ -272,7 +299,7 @@ func (a *algorithm) uploadSteps(full bool) []step {
 		complete.with(a.header(a.text("other"))).fails(400, "BadDigest"),
 		complete.body(wrong).fails(400, "InvalidPart").shows("<PartNumber>"),
 		complete.with(typed, a.header(whole)).shows(a.element(whole), "<ChecksumType>"+kind+"</ChecksumType>"),
-		complete.with(a.header(whole)).shows(a.element(whole)), // a repeated request
+		complete.with(a.header(whole)).shows(a.element(whole)), // a retry gets the same reply
 		head("/{b}/k").replyHeader(a.header("")),
 		head("/{b}/k").with(enabled).replyHeader(a.header(whole), typed),
 		get("/{b}/k?partNumber=1").with(enabled).gives(206).replyHeader(a.header(a.text(one)), typed),
@@ -289,17 +316,18 @@ func (a *algorithm) uploadSteps(full bool) []step {
 			shows("<Checksum>"+a.element(whole), "<ChecksumType>"+kind+"</ChecksumType>",
 				"<Part><PartNumber>2</PartNumber><Size>5242880</Size>"+a.element(a.text(two))+"</Part>"),
 		get("/{b}").shows("<ChecksumAlgorithm>"+a.name+"</ChecksumAlgorithm>", "<ChecksumType>"+kind+"</ChecksumType>"),
-		// The checksum of the object may omit the number of parts.
+		// The client may send a composite checksum without the suffix that counts the parts.
 		post("/{b}/k?uploads", "").with("x-amz-checksum-algorithm: "+a.name, typed).save("u=UploadId"),
 		put("/{b}/k?partNumber=1&uploadId={u}", three).save("e1=@Etag"),
 	}, last...)
 }
 
-// defaultChecksumSteps uploads objects without naming an algorithm. They get a CRC64NVME.
+// defaultChecksumSteps returns steps that upload objects without naming a checksum algorithm. The
+// server must give these objects a CRC64NVME checksum.
 func defaultChecksumSteps() []step {
-	ieee := &algorithms[0]
-	castagnoli := &algorithms[1]
-	crc := &algorithms[2]
+	ieee := algCRC32
+	castagnoli := algCRC32C
+	crc := algCRC64
 	single := post("/{b}/m?uploadId={u}", parts("1", "{e1}"))
 	kind := "x-amz-checksum-type: FULL_OBJECT"
 	one := strings.Repeat("A", 5*mib)
@@ -323,7 +351,8 @@ func defaultChecksumSteps() []step {
 		complete.with(sum(one+two), kind).shows(crc.element(crc.text(one+two)), "<ChecksumType>FULL_OBJECT<"),
 		head("/{b}/m").with(enabled).replyHeader(sum(one+two), kind),
 
-		// The same without a checksum in the last request, and with a copied part.
+		// The object also gets its checksum if CompleteMultipartUpload sends none, and if a part is
+		// copied.
 		post("/{b}/m?uploads", "").save("u=UploadId"),
 		put("/{b}/m?partNumber=1&uploadId={u}", "").
 			with("x-amz-copy-source: {b}/m", "x-amz-copy-source-range: bytes=0-5242879").
@@ -331,7 +360,8 @@ func defaultChecksumSteps() []step {
 		part("2", two),
 		complete.shows(crc.element(crc.text(one+two)), "<ChecksumType>FULL_OBJECT<"),
 
-		// A checksum counts only if the parts have its algorithm.
+		// The server verifies a checksum in CompleteMultipartUpload only if the parts have
+		// checksums of the same algorithm. Otherwise it ignores the checksum.
 		post("/{b}/m?uploads", "").save("u=UploadId"),
 		part("1", two),
 		single.with(ieee.header(ieee.text("other"))).shows(crc.element(crc.text(two))),
@@ -344,7 +374,7 @@ func defaultChecksumSteps() []step {
 
 // damagedChunks sends aws-chunked bodies whose framing is wrong.
 func damagedChunks() []step {
-	crc := &algorithms[0]
+	crc := algCRC32
 	end := "0\r\nx-amz-checksum-crc32:" + crc.text("foobar") + "\r\n\r\n"
 	chunked := func(target, length, body string) step {
 		return put(target, body).with("Content-Encoding: aws-chunked", "x-amz-decoded-content-length: "+length,

@@ -5,8 +5,9 @@ import (
 	"strings"
 )
 
-// configurationCases are about the settings that tools store in a bucket and that have no effect,
-// and about RestoreObject, which no object needs.
+// configurationCases test bucket settings that tools expect to be able to store, such as
+// accelerate, metrics and analytics. Most of them have no effect. The cases also test
+// RestoreObject, which always fails because no object is archived.
 func configurationCases() section {
 	status := func(element, value string) string {
 		return "<" + element + "><Status>" + value + "</Status></" + element + ">"
@@ -75,9 +76,10 @@ func configurationCases() section {
 	}}
 }
 
-// severalConfigurations tests one kind of configuration with an id. rest is what each document
-// needs besides id and filter. badID and badAnd are the errors for a document with a wrong id, and
-// for an And with one member.
+// severalConfigurations tests one kind of configuration of which a bucket can have several, each
+// with an id. rest is the XML that each document needs besides its id and its filter. badID is the
+// error code for an invalid id, and badAnd is the error code for a filter whose And has only one
+// member.
 func severalConfigurations(subresource, element, rest, badID, badAnd string) []step {
 	at := func(id string) string { return "/{b}?" + subresource + "&id=" + id }
 	doc := func(id, filter string) string {
@@ -124,14 +126,15 @@ func severalConfigurations(subresource, element, rest, badID, badAnd string) []s
 	}
 }
 
-// inventorySteps store inventories of all kinds, and wrong ones. TestInventory in integration/s3
-// reads what they write.
+// inventorySteps returns steps that store valid and invalid inventory configurations. The reports
+// that inventories write are checked by TestInventory in integration/s3.
 func inventorySteps() []step {
 	const target = "<Destination><S3BucketDestination><Bucket>arn:aws:s3:::lists</Bucket><Format>CSV</Format>" +
 		"</S3BucketDestination></Destination>"
 	const valid = "<Id>a</Id>" + target + "<IsEnabled>true</IsEnabled><Filter><Prefix>x/</Prefix></Filter>" +
 		"<IncludedObjectVersions>All</IncludedObjectVersions><OptionalFields><Field>Size</Field><Field>ETag</Field>" +
 		"</OptionalFields><Schedule><Frequency>Weekly</Frequency></Schedule>"
+		// set stores the valid configuration, with the first occurrence of old replaced.
 	set := func(old, replacement string) step {
 		return put("/{b}?inventory&id=a", "<InventoryConfiguration>"+strings.Replace(valid, old, replacement, 1)+
 			"</InventoryConfiguration>")
@@ -161,8 +164,8 @@ func inventorySteps() []step {
 	}
 }
 
-// manyConfigurations gives a bucket more configurations than fit on a page, or into its record.
-// s3.TestLargestRequests goes up to their limit.
+// manyConfigurations gives a bucket more metrics configurations than fit on one page of a listing,
+// or into the bucket's record. TestLargestRequests in integration/s3 tests the maximum number.
 func manyConfigurations() []step {
 	set := func(bucket string, id int, prefix string) step {
 		doc := fmt.Sprintf("<MetricsConfiguration><Id>%d</Id><Filter><Prefix>%s</Prefix></Filter>"+
@@ -178,6 +181,7 @@ func manyConfigurations() []step {
 			hides("<Id>200</Id>"))
 }
 
+// analyticsSteps checks the export destination of an analytics configuration.
 func analyticsSteps() []step {
 	export := func(bucket, format string) step {
 		return put("/{b}?analytics&id=e", "<AnalyticsConfiguration><Id>e</Id><StorageClassAnalysis><DataExport>"+
@@ -196,7 +200,8 @@ func analyticsSteps() []step {
 	}
 }
 
-// tierings returns the end of a tiering configuration. Its arguments are tiers and days.
+// tierings returns the status and the tiers of an intelligent-tiering configuration as XML. pairs
+// has a name and a number of days for each tier.
 func tierings(pairs ...any) string {
 	out := "<Status>Enabled</Status>"
 	for i := 0; i < len(pairs); i += 2 {
@@ -205,6 +210,7 @@ func tierings(pairs ...any) string {
 	return out
 }
 
+// tieringSteps checks that invalid intelligent-tiering configurations are refused.
 func tieringSteps() []step {
 	set := func(rest string) step {
 		return put("/{b}?intelligent-tiering&id=t",

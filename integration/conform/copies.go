@@ -6,6 +6,7 @@ import (
 	"strings"
 )
 
+// copyCases test CopyObject.
 func copyCases() section {
 	from := func(source string, more ...string) step {
 		return put("/{b}/to", "").with("x-amz-copy-source: " + source).with(more...)
@@ -74,10 +75,10 @@ func copyCases() section {
 			get("/{b}/to").by(nobody).shows("open"),
 		}},
 		{"another checksum", []step{
-			put("/{b}/from", "bar").with(algorithms[0].header(algorithms[0].text("bar"))),
-			from("{b}/from").shows(algorithms[0].element(algorithms[0].text("bar"))),
+			put("/{b}/from", "bar").with(algCRC32.header(algCRC32.text("bar"))),
+			from("{b}/from").shows(algCRC32.element(algCRC32.text("bar"))),
 			from("{b}/from", "x-amz-checksum-algorithm: SHA256").
-				shows(algorithms[4].element(algorithms[4].text("bar"))),
+				shows(algSHA256.element(algSHA256.text("bar"))),
 		}},
 		{"sources of others", foreignSources()},
 		{"denied sources", join(
@@ -149,7 +150,7 @@ func copyCases() section {
 				replyHeader("x-amz-version-id:", "x-amz-copy-source-version-id: {v1}"),
 			get("/{c}/to").shows("one"),
 			put("/{b}/from", "").with("x-amz-copy-source: {b}/from?versionId={v1}"),
-			get("/{b}/from").shows("one"), // restores an old version
+			get("/{b}/from").shows("one"), // copying an old version onto its key has restored it
 			del("/{b}/from").save("m=@X-Amz-Version-Id"),
 			from("{b}/from").fails(404, "NoSuchKey"),
 			from("{b}/from?versionId={m}").fails(400, "InvalidRequest"),
@@ -160,11 +161,12 @@ func copyCases() section {
 	}}
 }
 
-// largeCopies copy objects that are large enough to share their space, and delete the sources. The
-// copies have the same bytes, ETags and checksums.
+// largeCopies returns steps that copy objects so large that a copy shares the blocks of its source,
+// and then delete the sources. The copies must keep the bytes, ETags and checksums of their
+// sources.
 func largeCopies() []step {
-	crc := &algorithms[2]
-	sha := &algorithms[4]
+	crc := algCRC64
+	sha := algSHA256
 	var text strings.Builder
 	for i := range 60_000 {
 		fmt.Fprintf(&text, "%06d,", i)
@@ -193,23 +195,27 @@ func largeCopies() []step {
 		get("/{b}/three").shows(all).replyHeader("ETag: {e}"),
 		get("/{b}/m").shows(some).replyHeader(fmt.Sprint("Content-Length: ", len(some))),
 		del("/{b}/two"),
-		copied("/{b}/n", "{b}/m").shows(crc.element(crc.text(some))), // the only part has ETag and checksum
+		// The source has only one part, so the copy can take its ETag and checksum from that part.
+		copied("/{b}/n", "{b}/m").shows(crc.element(crc.text(some))),
 		del("/{b}/m"),
 		get("/{b}/n").with("Range: bytes=100-199999").gives(206, some[100:200_000]),
 	}
 }
 
-// copiesOfParts copy ranges that lie in several parts of an object, and copy these copies. Then the
-// sources are deleted.
+// copiesOfParts returns steps that copy ranges which span several parts of an object, and then copy
+// these copies. Each copy must stay readable after its source is deleted.
 func copiesOfParts() []step {
 	all := digits(11_320_000)
-	one, two, three := all[:5*mib], all[5*mib:10*mib+1000], all[10*mib+1000:]
+	one := all[:5*mib]
+	two := all[5*mib : 10*mib+1000]
+	three := all[10*mib+1000:]
 	copied := func(to string, from, end int) step {
 		return put(to, "").with("x-amz-copy-source: {b}/from",
 			fmt.Sprintf("x-amz-copy-source-range: bytes=%d-%d", from, end-1)).
 			shows(fmt.Sprintf("%x", md5.Sum([]byte(all[from:end]))))
 	}
-	some, edge := all[100:len(all)-5], all[len(one)-1:len(one)+1]
+	some := all[100 : len(all)-5]        // spans all three parts
+	edge := all[len(one)-1 : len(one)+1] // the last byte of the first part and the first byte of the second
 	return []step{
 		post("/{b}/from?uploads", "").save("u=UploadId"),
 		put("/{b}/from?partNumber=1&uploadId={u}", one).save("e1=@Etag"),
@@ -239,7 +245,8 @@ func copiesOfParts() []step {
 	}
 }
 
-// refusedCopies copy sources that main may not read, to an object and to a part of the upload {u}.
+// refusedCopies returns steps in which main tries to copy sources that it may not read. Each source
+// is copied to an object and to a part of the upload {u}, and each copy must be refused.
 func refusedCopies(sources ...string) []step {
 	var steps []step
 	for _, target := range []string{"/{b}/copied", "/{b}/parts?partNumber=2&uploadId={u}"} {
@@ -250,7 +257,8 @@ func refusedCopies(sources ...string) []step {
 	return append(steps, get("/{b}/copied").fails(404, "NoSuchKey"))
 }
 
-// foreignSources copy from a bucket of alt. The replies do not show which of its keys exist.
+// foreignSources returns steps in which main tries to copy from a private bucket of alt, with many
+// spellings of the source. The replies must not reveal which keys exist in that bucket.
 func foreignSources() []step {
 	steps := []step{
 		put("/{c}1", "").by(alt),
@@ -278,7 +286,8 @@ func foreignSources() []step {
 		}
 		steps = append(steps,
 			from("{c}none/key").fails(404, "NoSuchBucket"),
-			from("{c}1/secret").by(alt).fails(403, denied), // may read the source, but not write here
+			// alt may read the source, but may not write to the destination.
+			from("{c}1/secret").by(alt).fails(403, denied),
 			from("{b}/key", "x-amz-copy-source: {c}1/secret").fails(400, "InvalidArgument"),
 		)
 	}

@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// corsRules returns a CORS configuration. Each pair of methods and origins is one rule.
+// corsRules returns the body of PutBucketCors. pairs has two strings for each rule: its methods and
+// its origins, each separated by spaces.
 func corsRules(pairs ...string) string {
 	var b strings.Builder
 	b.WriteString(`<CORSConfiguration xmlns="http://s3.amazonaws.com/doc/2006-03-01/">`)
@@ -23,19 +24,22 @@ func corsRules(pairs ...string) string {
 	return b.String() + "</CORSConfiguration>"
 }
 
-// page turns st into the request of a browser for a page of origin. The reply must allow the given
-// origin and methods; "" means that it has no such header.
-func page(st step, origin, asks, allowed, methods string) step {
+// page turns st into an anonymous request that a browser sends for a web page of the given origin.
+// askedMethod is the value of Access-Control-Request-Method. The reply must have wantOrigin and
+// wantMethods in its Access-Control-Allow headers. For each of the four strings, "" means that the
+// header is absent.
+func page(st step, origin, askedMethod, wantOrigin, wantMethods string) step {
 	st = st.by(nobody)
 	if origin != "" {
 		st = st.with("Origin: " + origin)
 	}
-	if asks != "" {
-		st = st.with("Access-Control-Request-Method: " + asks)
+	if askedMethod != "" {
+		st = st.with("Access-Control-Request-Method: " + askedMethod)
 	}
-	return st.replyHeader("Access-Control-Allow-Origin: "+allowed, "Access-Control-Allow-Methods: "+methods)
+	return st.replyHeader("Access-Control-Allow-Origin: "+wantOrigin, "Access-Control-Allow-Methods: "+wantMethods)
 }
 
+// corsCases test CORS configurations, preflight requests, and the CORS headers of replies.
 func corsCases() section {
 	options := func(target string) step { return do("OPTIONS", target) }
 	origins := []step{
@@ -124,7 +128,7 @@ func corsCases() section {
 			get("/{b}?cors").shows("<ID>one</ID>"),
 		}},
 		{"origins", origins},
-		{"no configuration", []step{ // allows pages of all origins
+		{"no configuration", []step{ // a bucket without a CORS configuration allows every origin
 			put("/{b}/k", "x"),
 			options("/{b}/k").by(nobody).with("Origin: https://x.test", "Access-Control-Request-Method: DELETE",
 				"Access-Control-Request-Headers: x-anything").replyHeader("Access-Control-Allow-Origin: *",
@@ -162,8 +166,9 @@ func corsCases() section {
 	}}
 }
 
-// addressSteps open a bucket to the address of the client. Without a CORS configuration, this does
-// not open it to the pages that the client visits.
+// addressSteps returns steps whose policy opens a bucket to the client's IP address. Unless the
+// bucket has a CORS configuration, this must not open it to the web pages that run in a browser at
+// that address.
 func addressSteps() []step {
 	const here, office = `"aws:SourceIp":["127.0.0.0/8","::1"]`, `"aws:SourceIp":"192.0.2.0/24"`
 	page := func(st step) step { return st.by(nobody).with("Origin: https://evil.test") }
@@ -185,19 +190,21 @@ func addressSteps() []step {
 		get("/{b}/k").with("Origin: https://app.test").shows("x").replyHeader(anyOrigin),
 		get("/{b}/k").with("Origin: https://app.test").presigned(0, time.Hour).shows("x").replyHeader(anyOrigin),
 
-		// A page cannot copy the object to a bucket of its own.
+		// A web page cannot get around the refusal by copying the object to a bucket that the page
+		// controls.
 		put("/{c}", "").by(alt).with("x-amz-acl: public-read-write"),
 		put("/{c}?cors", corsRules("GET PUT", "*")).by(alt),
 		put("/{c}/copy", "").by(nobody).with("x-amz-copy-source: {b}/k"),
 		page(put("/{c}/copy", "")).with("x-amz-copy-source: {b}/k").fails(403, denied),
 
-		// The header opens nothing that is closed without it.
+		// Sending an Origin header must not allow a request that is refused without the header.
 		open("s3:GetObject", `"IpAddressIfExists":{`+office+`}`),
 		page(get("/{b}/k")).fails(403, denied),
 		open("s3:GetObject", `"NotIpAddress":{`+here+`}`),
 		page(get("/{b}/k")).fails(403, denied),
 
-		// Pages read what is public, and what a CORS configuration allows.
+		// A web page can read public objects, and objects that a CORS configuration opens to its
+		// origin.
 		open("s3:GetObject", `"NotIpAddress":{`+office+`}`),
 		page(get("/{b}/k")).shows("x").replyHeader(anyOrigin),
 		open("s3:GetObject", `"IpAddress":{`+here+`}`),
@@ -208,7 +215,8 @@ func addressSteps() []step {
 	}
 }
 
-// twoRules has a rule for the pages of one domain, and one for all others.
+// twoRules tests a CORS configuration with one rule for the subdomains of example.com, and a second
+// rule for all other origins.
 func twoRules() []step {
 	const domain = "https://a.example.com"
 	named := []string{"Access-Control-Allow-Origin: " + domain, "Access-Control-Allow-Methods: GET, PUT",
@@ -251,8 +259,8 @@ func twoRules() []step {
 	}
 }
 
-// refusalsOfPages has requests that fail before and after their sender is known. A page may read
-// why, if its origin is allowed.
+// refusalsOfPages returns requests that fail, some before and some after authentication. Each error
+// must have CORS headers if its origin is allowed, so that the web page can read why it failed.
 func refusalsOfPages() []step {
 	const origin = "https://app.test"
 	steps := []step{put("/{b}/k", "x"), put("/{b}?cors", corsRules("GET PUT POST", origin)), website("")}
@@ -279,7 +287,9 @@ func refusalsOfPages() []step {
 		page(do("OPTIONS", "/k").with("Host: {b}."+WebsiteDomain), origin, "GET", origin, "GET, PUT, POST"))
 }
 
-// defaultRuleSteps have what browsers need besides the origin. integration/e2e tries it in one.
+// defaultRuleSteps checks the headers that browsers need from a bucket without a CORS
+// configuration, such as Vary and Access-Control-Expose-Headers. integration/e2e tests this default
+// in a real browser.
 func defaultRuleSteps() []step {
 	const (
 		origin, vary      = "Origin: https://app.test", "Vary: Origin"
@@ -310,7 +320,7 @@ func defaultRuleSteps() []step {
 		ask("/{c}", "PUT").replyHeader(allowed),
 		put("/{c}", "").with(origin).replyHeader(allowed),
 
-		// The default does not open a bucket with rules of its own.
+		// The default CORS rule does not apply to a bucket that has its own rules.
 		put("/{c}?cors", corsRules("GET", "https://other.test")),
 		ask("/{c}", "PUT").fails(403, "AccessForbidden"),
 		put("/{c}", "").by(nobody).with(origin).fails(403, denied).replyHeader(unshared),

@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// count counts the requests of each operation by method and sub-resource, such as "PUT
-// /bucket/key?acl".
+// count adds a request to the statistics that Run logs. Requests are grouped by method, kind of
+// path and sub-resource, such as "PUT /bucket/key?acl".
 func (s *Site) count(st *step) {
 	path, query, _ := strings.Cut(st.target, "?")
 	bucket, key, _ := strings.Cut(strings.TrimPrefix(path, "/"), "/")
@@ -20,8 +20,10 @@ func (s *Site) count(st *step) {
 		name += "/key"
 	}
 	for p := range strings.SplitSeq(query, "&") {
-		// Sub-resources are parameters without a value, and uploadId.
-		if parameter, _, hasValue := strings.Cut(p, "="); parameter != "" && !hasValue || parameter == "uploadId" {
+		parameter, _, hasValue := strings.Cut(p, "=")
+		isBare := parameter != "" && !hasValue
+		// A sub-resource is a parameter without a value, or the parameter uploadId.
+		if isBare || parameter == "uploadId" {
 			name += "?" + parameter
 			break
 		}

@@ -8,10 +8,12 @@ import (
 // remove returns a DeleteObjects request with the Content-MD5 that it needs.
 func remove(doc string) step { return post("/{b}?delete", doc).withMD5() }
 
+// deleteCases test DeleteObjects, and conditional deletes.
 func deleteCases() section {
 	enable := put("/{b}?versioning", versioning("Enabled"))
 	var most, existing []string
-	for i := range 1000 { // in directories of several name servers
+	// The keys lie in seven directories, so that they spread over several name servers.
+	for i := range 1000 {
 		most = append(most, object(fmt.Sprintf("d%d/key-%d", i%7, i)))
 		if i < 20 {
 			existing = append(existing, fmt.Sprintf("d%d/key-%d", i%7, i))
@@ -140,6 +142,8 @@ func deleteCases() section {
 	}}
 }
 
+// conditionCases test conditional writes with If-Match and If-None-Match: PutObject,
+// CompleteMultipartUpload and CopyObject, each with and without versioning.
 func conditionCases() section {
 	missing := func(condition string) step { return put("/{b}/k", "x").with(condition).fails(404, "NoSuchKey") }
 	failed := func(condition string) step {
@@ -173,11 +177,13 @@ func conditionCases() section {
 			post("/{b}/k?uploadId={u}", parts("1", "{e}")).with(conditions...),
 		}
 	}
+	// ends expects the last of the steps to fail.
 	ends := func(steps []step, status int, code string) []step {
 		last := len(steps) - 1
 		steps[last] = steps[last].fails(status, code)
 		return steps
 	}
+	// done expects the last of the steps to complete an upload, and saves the ETag of the object.
 	done := func(steps []step) []step {
 		last := len(steps) - 1
 		steps[last] = steps[last].save("etag=ETag")

@@ -12,7 +12,8 @@ import (
 const KMSKeys = "s3 c3Nzc3Nzc3Nzc3Nzc3Nzc3Nzc3Nzc3Nzc3Nzc3Nzc3M=\n" +
 	"finance ZmZmZmZmZmZmZmZmZmZmZmZmZmZmZmZmZmZmZmZmZmY=\n"
 
-// customerKey returns the headers with a key of SSE-C. prefix is "" or "copy-source-".
+// customerKey returns the three headers that send an SSE-C key: the algorithm, the key and its MD5.
+// prefix is "copy-source-" for the key of a copy's source, and "" otherwise.
 func customerKey(prefix, key string) []string {
 	name := "x-amz-" + prefix + "server-side-encryption-customer-"
 	sum := md5.Sum([]byte(key))
@@ -31,7 +32,7 @@ func secure(steps ...step) []step {
 	return steps
 }
 
-// fields returns headers as fields of a form.
+// fields converts headers of the form "Name: value" into the names and values of form fields.
 func fields(first string, headers ...string) (pairs []string) {
 	for _, h := range append([]string{first}, headers...) {
 		name, value, _ := strings.Cut(h, ": ")
@@ -40,24 +41,27 @@ func fields(first string, headers ...string) (pairs []string) {
 	return pairs
 }
 
-// encryptedSizes are sizes of objects: embedded, small, and of several chunks of 64 KiB.
+// encryptedSizes are the object sizes with which encryption is tested. They cover objects that the
+// name server embeds, small objects, and objects of several encrypted chunks of 64 KiB.
 var encryptedSizes = []int{1, 2000, 2048, 65504, 65505, 300_000}
 
-const fourRanges = 4 // of encryptedReads
-
-// encryptedReads returns requests for an object and some of its ranges.
+// encryptedReads returns steps that read an object, first whole and then in four overlapping
+// ranges. Each reply must have the right bytes of content.
 func encryptedReads(target, content string, headers ...string) (steps []step) {
 	size := len(content)
 	read := get(target).with(headers...)
 	steps = append(steps, read.replyHeader(fmt.Sprint("Content-Length: ", size)).exactly(content))
-	for i := range fourRanges {
-		from, to := i*size/fourRanges, min(size, (i+2)*size/fourRanges+1)
+	const ranges = 4
+	for i := range ranges {
+		from := i * size / ranges
+		to := min(size, (i+2)*size/ranges+1)
 		steps = append(steps, read.with(fmt.Sprintf("Range: bytes=%d-%d", from, to-1)).gives(206).
 			replyHeader(fmt.Sprintf("Content-Range: bytes %d-%d/%d", from, to-1, size)).exactly(content[from:to]))
 	}
 	return steps
 }
 
+// digits returns size bytes of the text "0 1 2 3 ...", in which bytes from a wrong offset show.
 func digits(size int) string {
 	b := make([]byte, 0, size+20)
 	for i := int64(0); len(b) < size; i++ {
@@ -66,12 +70,14 @@ func digits(size int) string {
 	return string(b[:size])
 }
 
-// encryptionDoc is the document of PutBucketEncryption.
+// encryptionDoc returns the body of PutBucketEncryption.
 func encryptionDoc(rules ...string) string {
 	return "<ServerSideEncryptionConfiguration><Rule>" + strings.Join(rules, "</Rule><Rule>") +
 		"</Rule></ServerSideEncryptionConfiguration>"
 }
 
+// byDefault returns the XML that sets a bucket's default encryption. more is XML that follows the
+// algorithm.
 func byDefault(algorithm, more string) string {
 	return "<ApplyServerSideEncryptionByDefault><SSEAlgorithm>" + algorithm + "</SSEAlgorithm>" + more +
 		"</ApplyServerSideEncryptionByDefault>"
@@ -79,14 +85,17 @@ func byDefault(algorithm, more string) string {
 
 const refuseCustomerKeys = "<BlockedEncryptionTypes><EncryptionType>SSE-C</EncryptionType></BlockedEncryptionTypes>"
 
-// copiesOfAllKinds copies an object of each kind to one of each kind, and as a part of an upload.
+// copiesOfAllKinds returns steps that copy from each kind of encryption to each kind, including
+// none. Each copy is made with CopyObject and with UploadPartCopy.
 func copiesOfAllKinds() (steps []step) {
 	text := digits(100_000)
 	one := customerKey("", strings.Repeat("k", 32))
 	other := customerKey("", strings.Repeat("o", 32))
 	kinds := []struct {
-		name              string
-		ask, read, source []string
+		name   string
+		ask    []string // the headers that ask for this encryption in a write
+		read   []string // the headers that a read or the upload of a part needs
+		source []string // the headers that a copy needs to read such an object as its source
 	}{
 		{"plain", nil, nil, nil},
 		{"managed", []string{"x-amz-server-side-encryption: AES256"}, nil, nil},
@@ -113,6 +122,7 @@ func copiesOfAllKinds() (steps []step) {
 	return steps
 }
 
+// encryptionCases test SSE-S3, and the default encryption of buckets.
 func encryptionCases() section {
 	const ask, plain = "x-amz-server-side-encryption: AES256", "x-amz-server-side-encryption:"
 	secret := put("/{b}/k", "secret").with(ask).replyHeader(ask, `ETag: "5ebe2294ecd0e0f08eab7690d2a6ee69"`)
@@ -122,11 +132,12 @@ func encryptionCases() section {
 		sizes = append(sizes, put("/{b}/k", text).with(ask).replyHeader(ask))
 		sizes = append(sizes, encryptedReads("/{b}/k", text)...)
 	}
-	one, two := digits(5*mib+7), digits(100_000)
+	one := digits(5*mib + 7)
+	two := digits(100_000)
 	part := func(n int, body string) step {
 		return put(fmt.Sprintf("/{b}/m?partNumber=%d&uploadId={u}", n), body)
 	}
-	// Most policies that want encryption are like this one.
+	// This is the usual policy with which a bucket refuses unencrypted uploads.
 	want := `{"Statement":[{"Effect":"Deny","Principal":"*","Action":"s3:PutObject","Resource":"arn:aws:s3:::{b}/*",` +
 		`"Condition":{"StringNotEquals":{"s3:x-amz-server-side-encryption":"AES256"}}}]}`
 	config := put("/{b}?encryption", encryptionDoc(byDefault("AES256", "")))
@@ -157,7 +168,7 @@ func encryptionCases() section {
 			get("/{b}/copy").exactly("secret").replyHeader(plain),
 			copied.with(ask).replyHeader(ask),
 			get("/{b}/copy").exactly("secret").replyHeader(ask),
-			put("/{b}/k", "").with("x-amz-copy-source: {b}/k", ask), // to itself
+			put("/{b}/k", "").with("x-amz-copy-source: {b}/k", ask), // copies the object onto itself
 			get("/{b}/k").exactly("secret"),
 		}},
 		{"copies between all kinds", secure(copiesOfAllKinds()...)},
@@ -215,7 +226,8 @@ func encryptionCases() section {
 			put("/{b}/j", "x").with(key...).fails(403, denied),
 			post("/{b}/j?uploads", "").with(key...).fails(403, denied),
 			get("/{b}/k").with(key...).exactly("secret"),
-			config, // says nothing about it
+			// A configuration without BlockedEncryptionTypes leaves SSE-C blocked.
+			config,
 			get("/{b}?encryption").shows("<EncryptionType>SSE-C<", "AES256"),
 			config.body(encryptionDoc(strings.ReplaceAll(refuseCustomerKeys, "SSE-C", "NONE"))),
 			put("/{b}/j", "x").with(key...),
@@ -226,6 +238,7 @@ func encryptionCases() section {
 
 const byKMS = "x-amz-server-side-encryption: aws:kms"
 
+// kmsCases test SSE-KMS, and UpdateObjectEncryption.
 func kmsCases() section {
 	const keyHeader, shared = "x-amz-server-side-encryption-aws-kms-key-id: ",
 		"x-amz-server-side-encryption-bucket-key-enabled: "
@@ -239,7 +252,8 @@ func kmsCases() section {
 		sizes = append(sizes, put("/{b}/k", text).with(byKMS, shared+"true").replyHeader(byKMS, shared+"true"))
 		sizes = append(sizes, encryptedReads("/{b}/k", text)...)
 	}
-	one, two := digits(5*mib+7), digits(100_000)
+	one := digits(5*mib + 7)
+	two := digits(100_000)
 	part := func(n int, body string) step {
 		return put(fmt.Sprintf("/{b}/m?partNumber=%d&uploadId={u}", n), body).replyHeader(byKMS, keyHeader+arn("s3"))
 	}
@@ -341,12 +355,15 @@ func kmsCases() section {
 			ask.with(shared+"false").replyHeader(byKMS, keyHeader+arn("finance"), shared),
 			put("/{b}/k", "x").with("x-amz-server-side-encryption: AES256").
 				replyHeader("x-amz-server-side-encryption: AES256", keyHeader),
-			config("<KMSMasterKeyID>none</KMSMasterKeyID>", ""), // S3 does not check it
+			// Like S3, the server accepts a default key that does not exist. Only the next upload
+			// fails.
+			config("<KMSMasterKeyID>none</KMSMasterKeyID>", ""),
 			put("/{b}/k", "x").fails(400, "KMS.NotFoundException"),
 		)},
 	}}
 }
 
+// customerKeyCases test SSE-C, where the client sends the encryption key with each request.
 func customerKeyCases() section {
 	key := customerKey("", strings.Repeat("k", 32))
 	wrong := customerKey("", strings.Repeat("w", 32))
@@ -363,7 +380,8 @@ func customerKeyCases() section {
 		sizes = append(sizes, put("/{b}/k", text).with(key...).replyHeader(shown...).replyHeader("ETag: *"))
 		sizes = append(sizes, encryptedReads("/{b}/k", text, key...)...)
 	}
-	one, two := digits(5*mib+7), digits(100_000)
+	one := digits(5*mib + 7)
+	two := digits(100_000)
 	begin := post("/{b}/m?uploads", "").with(key...).replyHeader(shown...).save("u=UploadId")
 	part := func(n int, body string) step {
 		return put(fmt.Sprintf("/{b}/m?partNumber=%d&uploadId={u}", n), body)
@@ -378,7 +396,7 @@ func customerKeyCases() section {
 			fmt.Sprintf("x-amz-copy-source-range: bytes=%d-%d", len(one), len(one+two)-1)).
 			replyHeader(shown...).save("e2=ETag"),
 		get("/{b}/m?uploadId={u}").shows(fmt.Sprintf("<Size>%d</Size>", len(two))).hides("<Checksum"),
-		get("/{b}/m?uploadId={u}").with(key...).shows(algorithms[2].element(algorithms[2].text(two))),
+		get("/{b}/m?uploadId={u}").with(key...).shows(algCRC64.element(algCRC64.text(two))),
 		get("/{b}/m?uploadId={u}").with(wrong...).fails(400, "InvalidRequest"),
 		post("/{b}/m?uploadId={u}", parts("1", "{e1}", "2", "{e2}")).with(wrong...).fails(400, "InvalidRequest"),
 		post("/{b}/m?uploadId={u}", parts("1", "{e1}", "2", "{e2}")).shows("-2&quot;</ETag>"),
@@ -449,9 +467,12 @@ func customerKeyCases() section {
 			get("/{b}/to").exactly("secret"),
 			copied.with(source...).with(wrong...).replyHeader(shown[0]),
 			get("/{b}/to").with(wrong...).exactly("secret"),
-			put("/{b}/k", "").with("x-amz-copy-source: {b}/k").with(source...).with(key...), // to itself
+			// Copy the object onto itself, with the same key.
+			put("/{b}/k", "").with("x-amz-copy-source: {b}/k").with(source...).with(key...),
 			get("/{b}/k").with(key...).exactly("secret"),
-			put("/{b}/k", "").with("x-amz-copy-source: {b}/k").with(source...), // from now on not encrypted
+			// Copying the object onto itself without a key for the destination removes its
+			// encryption.
+			put("/{b}/k", "").with("x-amz-copy-source: {b}/k").with(source...),
 			get("/{b}/k").exactly("secret"),
 			copied.with(source...).fails(400, "InvalidRequest"),
 		)},

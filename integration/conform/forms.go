@@ -15,23 +15,30 @@ import (
 // form is a POST Object request. Its policy is signed when it is sent, because the conditions
 // contain the name of the bucket.
 type form struct {
-	to         string   // bucket; "" is {b}
-	conditions []string // JSON conditions of the policy; nil: no policy
-	document   string   // a whole policy instead of conditions
-	life       time.Duration
-	encoded    string // a policy that is signed and sent as it is
+	to string // the name of the bucket; "" means {b}
+
+	// conditions are the conditions of the form's policy, in JSON. The form has no policy if
+	// conditions, document and encoded are all unset.
+	conditions []string
+	document   string        // a whole policy in JSON, which is used instead of conditions
+	life       time.Duration // how long the policy is valid; 0 means an hour
+	encoded    string        // the final value of the policy field, which is signed and sent without encoding
 	signer     who
-	v4         bool
-	alter      func(fields []string) []string // changes the signed fields, which are pairs of name and value
-	fields     []string                       // pairs of name and value after the signed ones
-	file       string
-	filename   string
-	after      []string // pairs after the file
+	v4         bool // whether the policy is signed with Signature Version 4 instead of 2
+
+	// alter may change the fields with the policy and its signature before the form is sent. The
+	// slice has a name and a value for each field.
+	alter    func(fields []string) []string
+	fields   []string // the names and values of the fields between the signature and the file
+	file     string
+	filename string
+	after    []string // the names and values of the fields that follow the file
 }
 
 const boundary = "a-boundary-of-forms"
 
-// step returns the request. It has no signature of its own.
+// step returns the POST request that submits the form. The request is sent without an Authorization
+// header, because a form carries its signature in a field.
 func (f form) step() step {
 	if f.to == "" {
 		f.to = "{b}"
@@ -44,7 +51,8 @@ func (f form) step() step {
 		}
 		var b strings.Builder
 		write := func(pairs []string) {
-			for i := 0; i+1 < len(pairs); i += 2 { // some clients send a file name with each field
+			// Every field gets a file name, because some clients send their fields this way.
+			for i := 0; i+1 < len(pairs); i += 2 {
 				b.WriteString("--" + boundary + "\r\nContent-Disposition: form-data; name=\"" + pairs[i] +
 					"\"; filename=\"" + pairs[i] + "\"\r\n\r\n" + expand(pairs[i+1]) + "\r\n")
 			}
@@ -63,7 +71,8 @@ func (f form) step() step {
 	return st
 }
 
-// signed returns the policy and its signature as fields. A form without a policy has none.
+// signed returns the names and values of the form fields that carry the policy and its signature.
+// It returns nil for a form without a policy.
 func (f form) signed(u *User, expand func(string) string) []string {
 	if f.conditions == nil && f.document == "" && f.encoded == "" {
 		return nil
@@ -83,13 +92,14 @@ func (f form) signed(u *User, expand func(string) string) []string {
 				`{"`+strings.ToLower(v4[i])+`":"`+v4[i+1]+`"}`)
 		}
 	}
+
+	expires := now.Add(life).Format("2006-01-02T15:04:05Z")
 	doc := f.document
 	if doc == "" {
-		doc = `{"expiration":"` + now.Add(life).
-			Format("2006-01-02T15:04:05Z") + `","conditions":[` + strings.Join(conditions, ",") + "]}"
+		doc = `{"expiration":"` + expires + `","conditions":[` + strings.Join(conditions, ",") + "]}"
 	}
-	policy := base64.StdEncoding.EncodeToString([]byte(expand(strings.ReplaceAll(doc, "{expires}",
-		now.Add(life).Format("2006-01-02T15:04:05Z")))))
+	doc = expand(strings.ReplaceAll(doc, "{expires}", expires))
+	policy := base64.StdEncoding.EncodeToString([]byte(doc))
 	if f.encoded != "" {
 		policy = f.encoded
 	}
@@ -99,6 +109,8 @@ func (f form) signed(u *User, expand func(string) string) []string {
 		return []string{"AWSAccessKeyId", u.AccessKey, "signature", base64.StdEncoding.EncodeToString(mac.Sum(nil)),
 			"policy", policy}
 	}
+	// A signature of version 4 is a chain of HMACs over the parts of the scope, and then the
+	// policy.
 	key := []byte("AWS4" + u.SecretKey)
 	for _, part := range append(scope, policy) {
 		h := hmac.New(sha256.New, key)
@@ -108,16 +120,18 @@ func (f form) signed(u *User, expand func(string) string) []string {
 	return append(v4, "policy", policy, "X-Amz-Signature", hex.EncodeToString(key))
 }
 
-// usual returns the conditions of most forms, and usually their fields. More can be added.
+// usual returns the policy conditions that most test forms have, followed by more.
 func usual(more ...string) []string {
 	return append([]string{`{"bucket":"{b}"}`, `["starts-with","$key","foo"]`, `{"acl":"private"}`,
 		`["starts-with","$Content-Type","text/plain"]`, `["content-length-range",0,1024]`}, more...)
 }
 
+// usually returns form fields that satisfy the conditions of usual, followed by more.
 func usually(more ...string) []string {
 	return append([]string{"key", "foo.txt", "acl", "private", "Content-Type", "text/plain"}, more...)
 }
 
+// formCases test POST Object, with which browsers upload files from HTML forms.
 func formCases() section {
 	without := func(name string) func([]string) []string {
 		return func(fields []string) []string {
@@ -133,6 +147,7 @@ func formCases() section {
 	with := func(name, value string) func([]string) []string {
 		return func(fields []string) []string { return append(without(name)(fields), name, value) }
 	}
+	// bar submits a form whose file contains "bar", unless the form has other content.
 	bar := func(f form) step {
 		if f.file == "" {
 			f.file = "bar"
@@ -164,7 +179,16 @@ func formCases() section {
 		bar(form{fields: append(plain, "x-amz-storage-class", "FAST")}).fails(400, "InvalidStorageClass"),
 	)
 	for _, v4 := range []bool{false, true} {
-		v := map[bool]string{false: "2", true: "4"}[v4]
+		v := "2"
+		keyField := "AWSAccessKeyId"
+		signatureField := "signature"
+		wrongSignature := "c2lnbmF0dXJlIG9mIG5vYm9keQ=="
+		if v4 {
+			v = "4"
+			keyField = "X-Amz-Credential"
+			signatureField = "X-Amz-Signature"
+			wrongSignature = strings.Repeat("0", 64)
+		}
 		sign := func(f form) step {
 			f.v4 = v4
 			return bar(f)
@@ -231,17 +255,12 @@ func formCases() section {
 				"Content-Encoding: gzip", "Expires: Thu, 01 Jan 2026 00:00:00 GMT"),
 		)
 		add("refused with version "+v,
-			sign(form{conditions: usual(), fields: usually(),
-				alter: with(map[bool]string{false: "signature", true: "X-Amz-Signature"}[v4],
-					map[bool]string{false: "c2lnbmF0dXJlIG9mIG5vYm9keQ==", true: strings.Repeat("0", 64)}[v4])}).
+			sign(form{conditions: usual(), fields: usually(), alter: with(signatureField, wrongSignature)}).
 				fails(403, "SignatureDoesNotMatch"),
-			sign(form{conditions: usual(), fields: usually(),
-				alter: without(map[bool]string{false: "signature", true: "X-Amz-Signature"}[v4])}).
+			sign(form{conditions: usual(), fields: usually(), alter: without(signatureField)}).
 				fails(400, "InvalidArgument"),
 			sign(form{conditions: usual(), fields: usually(), alter: without("policy")}).fails(400, "InvalidArgument"),
-			sign(form{conditions: usual(), fields: usually(),
-				alter: without(map[bool]string{false: "AWSAccessKeyId", true: "X-Amz-Credential"}[v4])}).
-				fails(400, "InvalidArgument"),
+			sign(form{conditions: usual(), fields: usually(), alter: without(keyField)}).fails(400, "InvalidArgument"),
 			sign(form{conditions: usual(), fields: usually(), life: -6000 * time.Second}).fails(403, denied),
 			sign(form{conditions: usual(), fields: usually(), signer: alt}).fails(403, denied),
 			sign(form{conditions: []string{`{"bucket":"{b}"}`}, fields: []string{"key", "k"}}).fails(403, denied),
@@ -283,7 +302,9 @@ func formCases() section {
 			`["content-length-range","a",0]`} {
 			bad = append(bad, sign(form{conditions: usual(c), fields: usually()}).fails(400, "InvalidPolicyDocument"))
 		}
-		if !v4 { // these documents lack the conditions that version 4 needs
+		// These whole policies are tried only with signature version 2, because they lack the
+		// conditions that version 4 needs.
+		if !v4 {
 			for _, doc := range []string{`{"expiration":"{expires}","CONDITIONS":[{"bucket":"{b}"}]}`,
 				`{"EXPIRATION":"{expires}","conditions":[{"bucket":"{b}"}]}`, `{"conditions":[{"bucket":"{b}"}]}`,
 				`{"expiration":"{expires}"}`, `{"expiration":"2126-01-01 00:00:00.123456+00:00","conditions":[]}`,

@@ -2,8 +2,9 @@ package conform
 
 import "strings"
 
-// habitCases send what clients add to requests although the API does not ask for it, where it has
-// one meaning or none. unsupportedCases has the relatives that must fail.
+// habitCases test headers, parameters and XML that real clients add to requests although the API
+// does not define them. The server accepts these additions where their meaning is clear, or where
+// they mean nothing. unsupportedCases has the similar requests that must fail.
 func habitCases() section {
 	const (
 		past, future = "Sat, 29 Oct 1994 19:43:31 GMT", "Fri, 01 Jan 2100 00:00:00 GMT"
@@ -72,8 +73,10 @@ func habitCases() section {
 			failed(unmodified(put("/{b}/k", "x"), past)), failed(unmodified(copying, past)),
 			failed(unmodified(complete, past)), failed(unmodified(del("/{b}/k"), past)),
 			failed(unmodified(tagging, past)), unchanged.replyHeader("x-amz-tagging-count:"),
-			unmodified(first, past).with("If-Match: " + barETag),     // it overrides the date
-			unmodified(complete, future), unmodified(complete, past), // it is done, and its reply may have been lost
+			unmodified(first, past).with("If-Match: " + barETag), // If-Match overrides If-Unmodified-Since
+			// The second request is a retry of the completion, as after a lost reply. It succeeds
+			// although its condition is false.
+			unmodified(complete, future), unmodified(complete, past),
 			unmodified(copying, future), get("/{b}/k").exactly("source"),
 			unmodified(del("/{b}/k"), future).with("If-Modified-Since: 0"), gone, unmodified(del("/{b}/k"), past),
 			put("/{b}?versioning", versioning("Enabled")).with("If-Modified-Since: " + past),

@@ -70,7 +70,8 @@ func headerCases() section {
 	}}
 }
 
-// presigned returns a GET with a URL of an unknown user that is valid for some seconds.
+// presigned returns a GET with a presigned URL whose X-Amz-Expires is seconds. The access key in
+// the URL does not exist, so even a valid lifetime ends in an error.
 func presigned(seconds string) step {
 	now := time.Now().UTC()
 	return get("/{b}/k?X-Amz-Algorithm=AWS4-HMAC-SHA256&X-Amz-Credential=AKIAIGR7ZNNBHC5BKSUB%2F" +

@@ -5,19 +5,26 @@ import (
 	"time"
 )
 
-// keyCase is a policy condition, a request by alt that fulfils it, and one that does not.
+// keyCase tests one condition key with a policy that allows an action under a condition.
 type keyCase struct {
 	name, action, condition string
-	yes, no                 step
+
+	// yes is a request that fulfils the condition, and no is a request that does not. no is the
+	// zero step if every request of the test fulfils the condition. The user alt sends both, unless
+	// they name other or nobody.
+	yes, no step
 }
 
 // conditionKeyCases test every condition key of policies with a true and a false condition.
 func conditionKeyCases() section {
-	const objects = "s3:PutObject*" // also allows tags, ACLs and locks of the new object
+	// This action covers uploads, and also the tags, ACL and lock of the new object.
+	const objects = "s3:PutObject*"
 	write := func() step { return put("/{b}/k", "x") }
 	read := func() step { return get("/{b}/source") }
 	list := func(query string) step { return get("/{b}" + query) }
 	equals := func(key, value string) string { return `"StringEquals":{"` + key + `":"` + value + `"}` }
+	// header returns the case for a key that holds the request header h. The refused request has
+	// the value other in that header, or lacks the header if other is "".
 	header := func(key, h, value, other string) keyCase {
 		no := write()
 		if other != "" {
@@ -127,11 +134,14 @@ func signedV2(s step) step {
 	return s
 }
 
+// test returns a case that checks that the policy allows the request k.yes, and refuses k.no.
 func (k keyCase) test() testCase {
 	resource := func(condition string) string {
 		return strings.Replace(statement("Allow", `"*"`, k.action, "{c}1", condition), `"arn:aws:s3:::{c}1"`,
 			`"arn:aws:s3:::{c}1","arn:aws:s3:::{c}1/*"`, 1)
 	}
+	// as sends a step to the bucket with the policy. The user alt replaces the default sender,
+	// because the owner needs no policy.
 	as := func(st step) step {
 		st.target = strings.Replace(st.target, "{b}", "{c}1", 1)
 		if st.user == main {
@@ -151,13 +161,15 @@ func (k keyCase) test() testCase {
 	}
 	if k.no.method != "" {
 		steps = append(steps, as(k.no).refused())
-	} else { // every request fulfils the condition: negate it
+	} else {
+		// No request can fail the condition. So negate the condition, and expect the request that
+		// was allowed to be refused.
 		steps = append(steps, put("/{c}1?policy", resource(opposite(k.condition))).gives(204), as(k.yes).refused())
 	}
 	return testCase{k.name, steps}
 }
 
-// opposite negates a condition.
+// opposite negates a policy condition by replacing its operator or its boolean value.
 func opposite(c string) string {
 	return strings.NewReplacer("StringEquals", "StringNotEquals", `"IpAddress`, `"NotIpAddress`, "GreaterThan",
 		"LessThan", `:"true"`, `:"false"`, `:"false"`, `:"true"`).Replace(c)

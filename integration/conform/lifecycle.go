@@ -16,6 +16,7 @@ func lifecycleRule(id, filter, actions string) string {
 	return "<ID>" + id + "</ID><Filter>" + filter + "</Filter><Status>Enabled</Status>" + actions
 }
 
+// lifecycleCases test lifecycle configurations, and the reply headers that announce an expiration.
 func lifecycleCases() section {
 	set := func(rules ...string) step { return put("/{b}?lifecycle", lifecycleRules(rules...)) }
 	const days = "<Expiration><Days>1</Days></Expiration>"
@@ -23,7 +24,9 @@ func lifecycleCases() section {
 	invalid := func(st step, message string) step { return st.fails(400, "InvalidArgument").shows(message) }
 	refused := func(st step, message string) step { return st.fails(400, "InvalidRequest").shows(message) }
 	malformed := func(st step) step { return st.fails(400, "MalformedXML") }
-	day := func(n int) string { // when an object of now expires after n days
+	// day returns the expiry date of an object that is created now, under a rule of n days. S3
+	// rounds this date up to the next midnight in UTC.
+	day := func(n int) string {
 		return time.Now().UTC().Truncate(24*time.Hour).AddDate(0, 0, n+1).Format("Mon, 02 Jan 2006 15:04:05 GMT")
 	}
 	const noncurrent = "<NoncurrentVersionExpiration><NoncurrentDays>2</NoncurrentDays>" +

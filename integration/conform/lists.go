@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// objects creates an object for each key. Its content is the key.
+// objects returns steps that create an object for each key. The content of each object is its key.
 func objects(keys ...string) []step {
 	var steps []step
 	for _, k := range keys {
@@ -14,21 +14,17 @@ func objects(keys ...string) []step {
 	return steps
 }
 
-// listed lists with both versions of ListObjects. It expects exactly these keys and common
-// prefixes, and more text.
+// listed returns steps that send a query to both versions of ListObjects. Each reply must have
+// exactly these keys and common prefixes, and must also contain the texts in more.
 func listed(query string, keys, prefixes []string, more ...string) []step {
 	var steps []step
 	for _, v := range []string{"", "list-type=2"} {
 		st := get("/{b}?" + strings.Trim(v+"&"+query, "&")).shows("<ListBucketResult").shows(more...)
-		var doc strings.Builder
 		for _, k := range keys {
-			doc.WriteString("<Key>" + k + "</Key>\n")
+			st = st.shows("<Key>" + k + "</Key>")
 		}
 		for _, p := range prefixes {
-			doc.WriteString("<CommonPrefixes><Prefix>" + p + "</Prefix></CommonPrefixes>\n")
-		}
-		for part := range strings.Lines(doc.String()) {
-			st = st.shows(strings.TrimSuffix(part, "\n"))
+			st = st.shows("<CommonPrefixes><Prefix>" + p + "</Prefix></CommonPrefixes>")
 		}
 		if len(keys) == 0 {
 			st.hasNot = append(st.hasNot, "<Contents>")
@@ -53,6 +49,7 @@ func join(parts ...[]step) []step {
 	return all
 }
 
+// listCases test ListObjects and ListObjectsV2.
 func listCases() section {
 	four := objects("bar", "baz", "cab", "foo")
 	quux := objects("bar", "baz", "foo", "quxx")

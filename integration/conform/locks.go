@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// lockConfiguration returns the body of PutObjectLockConfiguration. "" means no default retention.
+// lockConfiguration returns the body of PutObjectLockConfiguration. retention is the XML inside
+// DefaultRetention, or "" for a bucket without a default retention.
 func lockConfiguration(retention string) string {
 	if retention != "" {
 		retention = "<Rule><DefaultRetention>" + retention + "</DefaultRetention></Rule>"
@@ -14,6 +15,7 @@ func lockConfiguration(retention string) string {
 		"<ObjectLockEnabled>Enabled</ObjectLockEnabled>" + retention + "</ObjectLockConfiguration>"
 }
 
+// retained returns the body of PutObjectRetention.
 func retained(mode, until string) string {
 	return `<Retention xmlns="http://s3.amazonaws.com/doc/2006-03-01/"><Mode>` + mode + "</Mode><RetainUntilDate>" +
 		until + "</RetainUntilDate></Retention>"
@@ -25,6 +27,7 @@ func legalHoldXML(status string) string {
 
 const bypass = "x-amz-bypass-governance-retention: true"
 
+// lockCases test object lock: its configuration, retention periods and legal holds.
 func lockCases() section {
 	locked := put("/{c}", "").with("x-amz-bucket-object-lock-enabled: true")
 	conf := func(doc string) step { return put("/{c}?object-lock", doc) }
@@ -239,7 +242,7 @@ func lockCases() section {
 	}}
 }
 
-// locked expects the refusal by object lock.
+// locked expects the request to be refused because object lock protects the object.
 func (s step) locked() step {
 	return s.fails(403, denied).shows("Access Denied because object protected by object lock.")
 }

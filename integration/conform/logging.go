@@ -2,12 +2,15 @@ package conform
 
 import "strings"
 
+// logTo returns a body of PutBucketLogging that sends the logs to bucket. rest is the XML that
+// follows the name of the bucket.
 func logTo(bucket, rest string) string {
 	return `<BucketLoggingStatus xmlns="http://s3.amazonaws.com/doc/2006-03-01/"><LoggingEnabled><TargetBucket>` +
 		bucket + "</TargetBucket>" + rest + "</LoggingEnabled></BucketLoggingStatus>"
 }
 
-// loggingCases has the settings of access logs. integration/s3 also reads the logs.
+// loggingCases test the settings of a bucket's access log. The delivered logs are checked in
+// integration/s3.
 func loggingCases() section {
 	const (
 		prefix  = "<TargetPrefix>logs/</TargetPrefix>"
@@ -68,7 +71,8 @@ func loggingCases() section {
 			put("/{c}", "").by(alt).with("x-amz-acl: log-delivery-write"),
 			put("/{b}?logging", logTo("{c}", prefix)).fails(400, invalid).
 				shows("The owner for the bucket to be logged and the target bucket must be the same."),
-			set(prefix), // the target need not admit the service yet
+			// Logging can be enabled before the target bucket allows the logging service to write.
+			set(prefix),
 			put("/{b}?requestPayment", payment("Requester")),
 			set(prefix).fails(400, invalid),
 			put("/{b}?requestPayment", payment("BucketOwner")),

@@ -19,6 +19,7 @@ func parts(numbersAndTags ...string) string {
 	return b.String() + "</CompleteMultipartUpload>"
 }
 
+// multipartCases test multipart uploads, from their creation to their completion or abortion.
 func multipartCases() section {
 	begin := post("/{b}/k?uploads", "").save("u=UploadId")
 	part := func(n int, body, save string) step {
@@ -52,7 +53,8 @@ func multipartCases() section {
 			complete(parts("1", "{e1}", "3", "{e3}", "7", "{e7}")).
 				shows("<CompleteMultipartUploadResult", "<Location>http", "<Bucket>{b}</Bucket>", "<Key>k</Key>",
 					"-3&quot;</ETag>").save("etag=ETag"),
-			complete(parts("1", "{e1}", "3", "{e3}", "7", "{e7}")).shows("-3&quot;</ETag>"), // a repeated request
+			// A retry of the completion gets the same reply.
+			complete(parts("1", "{e1}", "3", "{e3}", "7", "{e7}")).shows("-3&quot;</ETag>"),
 			get("/{b}/k").shows(big+big[1:]+"xend").
 				replyHeader("ETag: {etag}", "Content-Type: text/bla", "x-amz-meta-foo: bar",
 					fmt.Sprint("Content-Length: ", 10*mib+3), "x-amz-mp-parts-count:"),
@@ -273,6 +275,7 @@ func multipartCases() section {
 	}}
 }
 
+// uploadListCases test ListMultipartUploads and ListParts.
 func uploadListCases() section {
 	begin := func(key, save string) step { return post("/{b}/"+key+"?uploads", "").save(save + "=UploadId") }
 	three := []step{begin("a", "a1"), begin("a", "a2"), begin("dir/x", "x1"), begin("dir/y", "y1"), begin("z", "z1")}
@@ -339,7 +342,7 @@ func uploadListCases() section {
 			get("/{c}/k2").fails(403, denied),
 			del("/{c}/k1?uploadId={u1}"),
 			post("/{c}/k3?uploads", "").by(alt).save("u3=UploadId"),
-			del("/{c}/k3?uploadId={u3}"), // the owner of the bucket may abort it
+			del("/{c}/k3?uploadId={u3}"), // the owner of a bucket may abort the uploads of other users
 		}},
 		{"owners after ACLs are disabled", []step{
 			put("/{b}?policy", everything).gives(204),

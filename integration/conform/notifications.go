@@ -2,8 +2,9 @@ package conform
 
 import "strings"
 
-// notificationCases has the rules for events. The sites have no targets: gateway/notify and
-// integration/brokers send events.
+// notificationCases test the configuration of event notifications. No events are sent, because a
+// Site has no notification targets. The tests of gateway/notify and integration/brokers cover their
+// delivery.
 func notificationCases() section {
 	const (
 		skip      = "x-amz-skip-destination-validation: true"

@@ -7,7 +7,7 @@ import (
 )
 
 const (
-	barETag   = `"37b51d194a7513e45b56f6524f2d51f2"` // of "bar"
+	barETag   = `"37b51d194a7513e45b56f6524f2d51f2"` // the ETag of an object that contains "bar"
 	emptyETag = `"d41d8cd98f00b204e9800998ecf8427e"`
 	barMD5    = "N7UdGUp1E+RbVvZSTy1R8g=="
 )
@@ -16,8 +16,7 @@ const (
 func escape(key string) string {
 	var b strings.Builder
 	for _, c := range []byte(key) {
-		if c == '/' || strings.IndexByte("-._~", c) >= 0 || c >= '0' && c <= '9' || c >= 'A' && c <= 'Z' || c >= 'a' &&
-			c <= 'z' {
+		if isUnreserved(c) || c == '/' {
 			b.WriteByte(c)
 		} else {
 			fmt.Fprintf(&b, "%%%02X", c)
@@ -26,7 +25,16 @@ func escape(key string) string {
 	return b.String()
 }
 
-// specialKeys are keys that a path, a query or a document could confuse with others.
+// isUnreserved reports whether RFC 3986 lets a URL contain c without escaping.
+func isUnreserved(c byte) bool {
+	isDigit := '0' <= c && c <= '9'
+	isUpper := 'A' <= c && c <= 'Z'
+	isLower := 'a' <= c && c <= 'z'
+	return isDigit || isUpper || isLower || strings.IndexByte("-._~", c) >= 0
+}
+
+// specialKeys are object keys that a server could mistake for other keys when it parses a path, a
+// query or an XML document.
 var specialKeys = []string{" ", `"`, "$", "%", "&", "'", "<", ">", "_", "_ ", "_ _", "__", "?", "#", ";", "+", "*", "=",
 	":", "{", `\`, "\x01", "\x7f", "\n", "a", "a b", "a+b", "a&b=c", "a?b", "a#b", "a;b", "a:b@c", "a\tb", "tab\t",
 	"new\nline", "nul\x00", "<&>\"'", `back\slash`, "%2F", "%25", "%2e%2e%2f", "%252e",
@@ -35,7 +43,8 @@ var specialKeys = []string{" ", `"`, "$", "%", "&", "'", "<", ">", "_", "_ ", "_
 	"\u00fc", "\u65e5\u672c", "\U0001f600", "\u00fcml\u00e4ut/\u043a\u043b\u044e\u0447/\u9375",
 	strings.Repeat("k", 1024), strings.Repeat("\u00f6", 512)}
 
-// specialKeySteps store all keys beside each other. Then they list, copy, read and delete each.
+// specialKeySteps returns steps that store all specialKeys in one bucket, and then list, copy, read
+// and delete each key.
 func specialKeySteps() []step {
 	steps := []step{put("/{c}", "")}
 	path := func(key string) string { return "/{b}/" + escape(key) }
@@ -52,9 +61,11 @@ func specialKeySteps() []step {
 			put("/{c}/copy", "").with("x-amz-copy-source: {b}/"+escape(key)),
 			get("/{c}/copy").shows(content(key)),
 		)
-		if !strings.ContainsAny(key, "\x00\x01") { // XML cannot contain these
+		// DeleteObjects cannot name a key with these control characters, because XML cannot contain
+		// them.
+		if !strings.ContainsAny(key, "\x00\x01") {
 			var text strings.Builder
-			_ = xml.EscapeText(&text, []byte(key)) // a Builder does not fail
+			_ = xml.EscapeText(&text, []byte(key)) // writing to a strings.Builder cannot fail
 			steps = append(steps,
 				remove(deletion(object(text.String()))).shows("<Deleted>").hides("<Error>"),
 				get(path(key)).fails(404, "NoSuchKey"),
@@ -66,6 +77,7 @@ func specialKeySteps() []step {
 	return append(steps, get("/{b}").hides("<Contents>"), get("/{c}").times("<Contents>", 1))
 }
 
+// objectCases test PutObject and DeleteObject, with metadata, digests and unusual keys.
 func objectCases() section {
 	long := strings.Repeat("k", 1024)
 	meta := "x-amz-meta-a: " + strings.Repeat("v", 2047)
@@ -150,7 +162,9 @@ func objectCases() section {
 			put("/{b}/k", "").with("x-amz-copy-source: {b}/a%80").fails(400, "InvalidURI"),
 			put("/{b}/k", "").with("x-amz-copy-source: {b}/"+long+"k").fails(400, "KeyTooLongError"),
 		}},
-		{"missing special keys", []step{ // XML has no way to write some of them
+		// The error document names the key, and must be well formed even if XML cannot represent
+		// the key.
+		{"missing special keys", []step{
 			get("/{b}/%00").fails(404, "NoSuchKey").shows("<Resource>/{b}/"),
 			get("/{b}/%01%1F").fails(404, "NoSuchKey").shows("<Resource>/{b}/"),
 			get("/{b}/%7f").fails(404, "NoSuchKey").shows("<Resource>/{b}/"),
@@ -238,7 +252,9 @@ func readCases() section {
 		extremes = append(extremes,
 			get("/{b}/k").with("Range: bytes="+r).gives(206, text).replyHeader("Content-Length: 11"))
 	}
-	for _, r := range []string{"--1", "+1-2", "0-0x1", strings.Repeat("0-0,", 999) + "0-0"} { // ignored
+	// The server ignores a Range header that is malformed or has several ranges, and returns the
+	// whole object.
+	for _, r := range []string{"--1", "+1-2", "0-0x1", strings.Repeat("0-0,", 999) + "0-0"} {
 		extremes = append(extremes,
 			get("/{b}/k").with("Range: bytes="+r).gives(200, text).replyHeader("Content-Length: 11"))
 	}
@@ -339,7 +355,7 @@ func readCases() section {
 			get("/{b}/foo").with("If-Unmodified-Since: Sat, 29 Oct 2100 19:43:31 GMT").shows("bar"),
 			get("/{b}/foo").with("If-Modified-Since: nonsense").shows("bar"),
 			get("/{b}/foo").with("If-Match: "+barETag, "If-Unmodified-Since: Sat, 29 Oct 1994 19:43:31 GMT").
-				shows("bar"), // If-Match overrides the date
+				shows("bar"), // If-Match overrides If-Unmodified-Since
 			get("/{b}/foo").with("If-None-Match: "+barETag, "If-Modified-Since: Sat, 29 Oct 1994 19:43:31 GMT").
 				gives(304),
 			get("/{b}/none").with("If-Match: *").fails(404, "NoSuchKey"),

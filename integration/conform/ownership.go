@@ -5,15 +5,18 @@ import (
 	"time"
 )
 
+// everything is a policy that allows everybody all actions on the bucket {b} and its objects.
 const everything = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":{"AWS":"*"},"Action":"*",
 	"Resource":["arn:aws:s3:::{b}","arn:aws:s3:::{b}/*"]}]}`
 
+// ownership returns the body of PutBucketOwnershipControls.
 func ownership(value string) string {
 	return `<OwnershipControls xmlns="http://s3.amazonaws.com/doc/2006-03-01/"><Rule><ObjectOwnership>` + value +
 		"</ObjectOwnership></Rule></OwnershipControls>"
 }
 
-// ownedCase lets alt write objects under an ownership setting and checks their owners.
+// ownedCase gives the bucket an object ownership setting, lets the user alt write objects, and
+// checks who owns them.
 func ownedCase(controls string) testCase {
 	steps := []step{
 		put("/{b}?ownershipControls", ownership(controls)),
@@ -23,6 +26,8 @@ func ownedCase(controls string) testCase {
 	owner := func(key, who string) step {
 		return get("/{b}/" + key + "?acl").by(alt).shows("<Owner><ID>{" + who + "}</ID>")
 	}
+	// writer is the expected owner of an upload without an ACL. preferred is the expected owner of
+	// an upload with the ACL bucket-owner-full-control.
 	writer := "alt"
 	preferred := "alt"
 	switch controls {
@@ -89,7 +94,7 @@ func ownershipCases() section {
 			get("/{b}/k").shows("x"),
 			get("/{b}/k?acl").shows(shownACL("main", "main", "FULL_CONTROL")),
 			get("/{b}/k").by(alt).fails(403, denied),
-			del("/{b}?ownershipControls"), // the ACL of the object counts again
+			del("/{b}?ownershipControls"), // without ownership controls, the object's ACL applies again
 			get("/{b}/k").fails(403, denied),
 			get("/{b}/k").by(alt).shows("x"),
 		}},
@@ -125,7 +130,8 @@ func ownershipCases() section {
 	}}
 }
 
-// blocked returns the body of PutPublicAccessBlock with some settings on.
+// blocked returns a body of PutPublicAccessBlock in which the named settings are true, and the
+// others false.
 func blocked(on ...string) string {
 	b := `<PublicAccessBlockConfiguration xmlns="http://s3.amazonaws.com/doc/2006-03-01/">`
 	for _, name := range []string{"BlockPublicAcls", "IgnorePublicAcls", "BlockPublicPolicy", "RestrictPublicBuckets"} {
@@ -138,6 +144,7 @@ func blocked(on ...string) string {
 	return b + "</PublicAccessBlockConfiguration>"
 }
 
+// status returns a step that expects GetBucketPolicyStatus to report this value of IsPublic.
 func status(public string) step {
 	return get("/{b}?policyStatus").shows("<IsPublic>" + public + "</IsPublic>")
 }
@@ -147,6 +154,8 @@ func allow(action, resource, condition string) string {
 	return statement("Allow", `{"AWS":"*"}`, action, resource, condition)
 }
 
+// statement returns a bucket policy with one statement. condition is the JSON inside Condition, or
+// "" for none.
 func statement(effect, principal, action, resource, condition string) string {
 	if condition != "" {
 		condition = `,"Condition":{` + condition + "}"
@@ -155,6 +164,7 @@ func statement(effect, principal, action, resource, condition string) string {
 		action + `","Resource":["arn:aws:s3:::` + resource + `"]` + condition + `}]}`
 }
 
+// publicCases test which buckets count as public, and the settings that block public access.
 func publicCases() section {
 	foreign := statement("Allow", `{"AWS":"arn:aws:iam::s3tenant1:root"}`, "s3:GetObject", "{b}/*", "")
 	const one = "<PublicAccessBlockConfiguration><BlockPublicAcls>true</BlockPublicAcls>" +
@@ -214,7 +224,7 @@ func publicCases() section {
 			put("/{b}/k", "x"),
 			put("/{b}/public", "x").with("x-amz-acl: public-read"),
 			put("/{b}?publicAccessBlock", blocked("BlockPublicAcls")),
-			get("/{b}/public").by(nobody).shows("x"), // existing ACLs stay valid
+			get("/{b}/public").by(nobody).shows("x"), // BlockPublicAcls leaves existing public ACLs in force
 			put("/{b}?acl", "").with("x-amz-acl: public-read").fails(403, denied),
 			put("/{b}?acl", "").with("x-amz-acl: public-read-write").fails(403, denied),
 			put("/{b}?acl", "").with("x-amz-acl: authenticated-read").fails(403, denied),
@@ -265,11 +275,13 @@ func publicCases() section {
 	}}
 }
 
+// payment returns the body of PutBucketRequestPayment.
 func payment(payer string) string {
 	return `<RequestPaymentConfiguration xmlns="http://s3.amazonaws.com/doc/2006-03-01/"><Payer>` + payer +
 		"</Payer></RequestPaymentConfiguration>"
 }
 
+// paymentCases test Requester Pays buckets.
 func paymentCases() section {
 	const pays = "x-amz-request-payer: requester"
 	return section{"payment", []testCase{

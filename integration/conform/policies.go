@@ -2,7 +2,9 @@ package conform
 
 import "strings"
 
+// policyCases test how bucket policies are stored, validated and applied.
 func policyCases() section {
+	// both returns a policy whose resources are both the bucket and its objects.
 	both := func(effect, action string) string {
 		return `{"Version":"2012-10-17","Statement":[{"Effect":"` + effect + `","Principal":{"AWS":"*"},"Action":"` +
 			action + `","Resource":["arn:aws:s3:::{b}","arn:aws:s3:::{b}/*"]}]}`
@@ -16,6 +18,8 @@ func policyCases() section {
 		put("/{b}/privatetag", "x").with("x-amz-tagging: security=private"),
 		put("/{b}/invalidtag", "x").with("x-amz-tagging: security1=public"),
 	}
+	// existing returns a case in which a policy allows an action only on objects with the tag
+	// security=public.
 	existing := func(action string, st func(key string) step) testCase {
 		return testCase{"existing tag " + action, join(
 			tagged,
@@ -145,7 +149,7 @@ func policyCases() section {
 			get("/{b}/home/{alt}/x").by(other).fails(403, denied),
 			get("/{b}/home/{alt}/x").by(nobody).fails(403, denied),
 		}},
-		{"DeleteObjects", []step{ // is decided key by key
+		{"DeleteObjects", []step{ // the policy is evaluated for each key separately
 			put("/{b}/public/b", "x"),
 			put("/{b}/keep/a", "x"),
 			set(`{"Version":"2012-10-17","Statement":[
@@ -156,13 +160,17 @@ func policyCases() section {
 			remove(deletion(object("public/b")+object("keep/a"))).by(alt).
 				shows("<Deleted><Key>public/b</Key>", "<Error><Key>keep/a</Key><Code>AccessDenied</Code>"),
 			get("/{b}/public/b").fails(404, "NoSuchKey"),
-			do("DELETE", "/{b}/keep/a").fails(403, denied), // also for the owner
+			do("DELETE", "/{b}/keep/a").fails(403, denied), // a Deny also applies to the owner of the bucket
 			get("/{b}/keep/a").shows("x"),
 		}},
-		{"client address", []step{ // the address of the connection
+		// aws:SourceIp is the address of the connection. A client cannot claim another address in a
+		// header.
+		{"client address", []step{
 			put("/{b}/k", "x"),
 			set(allow("s3:GetObject", "{b}/*", `"IpAddress":{"aws:SourceIp":"203.0.113.7"}`)),
-			get("/{b}/k").by(nobody).with("X-Forwarded-For: 203.0.113.7").fails(403, denied), // proxies change it
+			// This request is unsigned, because a proxy changes X-Forwarded-For and would break a
+			// signature.
+			get("/{b}/k").by(nobody).with("X-Forwarded-For: 203.0.113.7").fails(403, denied),
 			get("/{b}/k").by(alt).with("X-Real-Ip: 203.0.113.7").fails(403, denied),
 			get("/{b}/k").by(alt).with("Forwarded: for=203.0.113.7").fails(403, denied),
 			get("/{b}/k").by(alt).with("X-Amz-Source-Ip: 203.0.113.7").fails(403, denied),
@@ -176,7 +184,7 @@ func policyCases() section {
 			get("/{b}?prefix=a/&max-keys=11").by(alt).fails(403, denied),
 			get("/{b}?max-keys=1").by(alt).fails(403, denied),
 		}},
-		{"conditions of denials", []step{ // they also restrict the owner
+		{"conditions of denials", []step{ // a Deny with a condition also restricts the bucket's owner
 			put("/{b}/key", "x"),
 			set(statement("Deny", `"*"`, "s3:PutObject", "{b}/*", `"StringLike":{"s3:x-amz-acl":"public-*"}`)),
 			put("/{b}/x", "x").with("x-amz-acl: public-read").fails(403, denied),
@@ -219,7 +227,9 @@ func policyCases() section {
 			put("/{c}/l", "").by(alt).with("x-amz-copy-source: /{b}%2Fprivate%2Ffoo").fails(403, denied),
 			put("/{c}/l", "").by(alt).with("x-amz-copy-source: {b}/public/foo"),
 			put("/{c}/l", "").by(alt).with("x-amz-copy-source: {b}/public/foo?versionId=null").fails(403, denied),
-			get("/{b}/public/foo?versionId=null").by(alt).fails(403, denied), // needs s3:GetObjectVersion
+			// Reading a version by its id needs s3:GetObjectVersion, which the policy does not
+			// allow.
+			get("/{b}/public/foo?versionId=null").by(alt).fails(403, denied),
 		}},
 		existing("s3:GetObject", func(key string) step { return get("/{b}/" + key) }),
 		existing("s3:GetObjectTagging", func(key string) step { return get("/{b}/" + key + "?tagging") }),
@@ -264,7 +274,7 @@ func policyCases() section {
 			get("/{b}/k").by(alt).fails(403, denied),
 		}},
 		{"tags and ACLs of new objects", []step{
-			// s3:PutObject alone allows writes without tags and ACLs.
+			// The action s3:PutObject alone allows only uploads that set neither tags nor an ACL.
 			put("/{c}", "").by(alt),
 			put("/{c}/tagged", "x").by(alt).with("x-amz-tagging: a=1"),
 			put("/{c}/plain", "x").by(alt),
@@ -282,13 +292,14 @@ func policyCases() section {
 			put("/{b}/k", "").by(alt).with("x-amz-copy-source: {c}/tagged").fails(403, denied),
 			put("/{b}/k", "").by(alt).with("x-amz-copy-source: {c}/tagged", "x-amz-tagging-directive: REPLACE"),
 
-			// The owner needs no policy, and WRITE of an ACL includes both.
+			// The bucket's owner can set tags and ACLs without a policy. So can a user whom the
+			// bucket's ACL grants WRITE.
 			put("/{b}/k", "x").with("x-amz-tagging: a=1", "x-amz-acl: public-read"),
 			put("/{b}?acl", "").with("x-amz-acl: public-read-write"),
 			put("/{b}/k", "x").by(alt).with("x-amz-tagging: a=1", "x-amz-acl: public-read"),
 			put("/{b}?acl", "").with("x-amz-acl: private"),
 
-			// A policy can allow each by itself.
+			// A policy can allow uploads with tags and uploads with an ACL separately.
 			set(writeAnd("s3:PutObjectTagging")),
 			put("/{b}/k", "x").by(alt).with("x-amz-tagging: a=1"),
 			put("/{b}/k", "").by(alt).with("x-amz-copy-source: {c}/tagged"),
@@ -321,14 +332,15 @@ func policyCases() section {
 	}...)}
 }
 
-// replaceContent replaces text of the body. It is for text that must not be expanded with the rest.
+// replaceContent replaces each occurrence of old in the request body with text. It lets a step
+// insert a placeholder, such as {b}, after an earlier replacement that would have changed it.
 func (s step) replaceContent(old, text string) step {
 	s.content = strings.ReplaceAll(s.content, old, text)
 	return s
 }
 
-// actionCases have an action for each operation. A policy with only this action allows alt the
-// operation, and a policy with all other actions does not.
+// actionCases check which policy action each operation needs. A policy with only that action must
+// allow the user alt the operation, and a policy with all other actions must not.
 func actionCases() section {
 	bucket := []actionCase{
 		{"s3:ListBucket", []step{get("/{b}"), get("/{b}?list-type=2"), head("/{b}")}},
@@ -429,10 +441,12 @@ func actionCases() section {
 
 // actionCase is an action and the requests that it allows.
 type actionCase struct {
-	action string // several with spaces between them, if the requests need all
+	action string // several actions are separated by spaces, and the requests need all of them
 	steps  []step
 }
 
+// test returns a case that sends the requests as alt: first under policies that lack one of the
+// actions, and then under a policy with exactly these actions.
 func (a actionCase) test() testCase {
 	resource := `"Resource":["arn:aws:s3:::{c}1","arn:aws:s3:::{c}1/*"]`
 	policy := func(key string, actions ...string) string {

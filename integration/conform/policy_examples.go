@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// exampleCases are policies of the kinds that Amazon's guides recommend.
+// exampleCases test the kinds of bucket policies that Amazon's guides recommend.
 func exampleCases() []testCase {
 	policy := func(statements ...string) step {
 		return put("/{c}?policy", `{"Version":"2012-10-17","Statement":[`+strings.Join(statements, ",")+`]}`).gives(204)

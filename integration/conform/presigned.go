@@ -16,15 +16,16 @@ import (
 	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 )
 
-// presigned sends the request as a presigned URL with signed headers. The URL was signed some time
-// (age) ago and is valid for life.
+// presigned sends the request as a presigned URL of Signature Version 4, which also signs the
+// headers of the step. age says how long ago the URL was signed, and life for how long after that
+// it is valid.
 func (s step) presigned(age, life time.Duration) step {
 	who := s.user
 	s.prepare = func(site *Site, st *step, expand func(string) string) {
 		path, query, _ := strings.Cut(expand(st.target), "?")
 		req, err := http.NewRequest(st.method, site.Endpoint, nil) //nolint:noctx // only signed, never sent
 		if err != nil {
-			return // the step then fails without a signature
+			return // the step is sent without a signature, and so it fails
 		}
 		if query != "" {
 			query += "&"
@@ -51,8 +52,8 @@ func (s step) presigned(age, life time.Duration) step {
 	return s.by(nobody)
 }
 
-// presignedV2 sends the request as a URL with a signature of version 2 that expires after life.
-// Parameters x-amz-* of the target are signed like headers.
+// presignedV2 sends the request as a presigned URL of Signature Version 2 that expires after life.
+// The signature covers the x-amz-* parameters of the query as if they were headers.
 func (s step) presignedV2(life time.Duration) step {
 	who := s.user
 	s.prepare = func(site *Site, st *step, expand func(string) string) {
@@ -127,16 +128,20 @@ func presignedCases() section {
 				fails(400, "InvalidRequest"),
 			put("/{b}/foo?x-amz-acl=secret", "x").presigned(0, time.Hour).fails(400, "InvalidArgument"),
 			put("/{b}/foo?x-amz-acl=private", "z"),
-			get("/{b}/foo").shows("z"), // ignored, because the signature is in a header
+			// The server has ignored x-amz-acl in the query, because the PUT was not a presigned
+			// URL.
+			get("/{b}/foo").shows("z"),
 		}},
 		{"checksums in the query", checksumsInQuery()},
 	}}
 }
 
-// checksumsInQuery sends what the SDK for JavaScript puts into URLs: the checksum of an empty body,
-// or one that the application has chosen.
+// checksumsInQuery tests presigned URLs with a checksum in their query, as the SDK for JavaScript
+// creates them. By default the SDK puts in the checksum of an empty body, which the server must
+// ignore. A checksum that the application has chosen must be verified.
 func checksumsInQuery() []step {
-	crc32, sha256 := algorithms[0], algorithms[4]
+	crc32 := algCRC32
+	sha256 := algSHA256
 	param := func(header string) string {
 		name, value, _ := strings.Cut(header, ": ")
 		return name + "=" + url.QueryEscape(value)
@@ -149,7 +154,7 @@ func checksumsInQuery() []step {
 	chosen := "/{b}/k?" + param(sha256.header(sha256.text("y")))
 	return append(steps,
 		get("/{b}/k").with("x-amz-checksum-mode: ENABLED").shows("x").
-			replyHeader(algorithms[2].header(algorithms[2].text("x"))),
+			replyHeader(algCRC64.header(algCRC64.text("x"))),
 		put(chosen, "z").presigned(0, time.Hour).fails(400, "BadDigest"),
 		put(chosen, "y").presigned(0, time.Hour).replyHeader(sha256.header(sha256.text("y"))),
 		put("/{b}/k", "x").with(crc32.header(crc32.text(""))).presigned(0, time.Hour).fails(400, "BadDigest"),

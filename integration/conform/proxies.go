@@ -6,11 +6,11 @@ import (
 	"strings"
 )
 
-// Proxy is a program in front of a site. The requests that it changes or answers itself are left
-// out. docs/reference/proxies.md names those that clients may send.
+// Proxy names a reverse proxy in front of a site. Run skips the requests that this proxy changes or
+// answers itself. docs/reference/proxies.md says which of these requests real clients may send.
 type Proxy string
 
-// The proxies of docs/proxy.md and docs/reference/proxies.md.
+// These are the proxies that docs/proxy.md and docs/reference/proxies.md describe.
 const (
 	Nginx   Proxy = "nginx"
 	HAProxy Proxy = "haproxy"
@@ -18,23 +18,25 @@ const (
 	Traefik Proxy = "traefik"
 )
 
-// changes reports whether a step has another result behind the proxy.
+// changes reports whether the proxy changes the result of a step, so that the step must be skipped.
 func (p Proxy) changes(s step) bool {
 	header := fmt.Sprint(s.header)
 	switch p {
 	case Nginx:
-		// It refuses keys with a NUL, and a repeated If-Unmodified-Since. It may find out the
-		// length of a body in chunks.
+		// nginx refuses keys with a NUL byte, and requests that repeat If-Unmodified-Since. It may
+		// also give a chunked body a Content-Length, so that the server does not miss the length.
 		return s.code == "MissingContentLength" || strings.Count(header, "If-Unmodified-Since:") > 1 ||
 			strings.Contains(fmt.Sprint(s.target, header, s.has), "%00")
-	case Traefik: // it replaces both, which the client has signed
+	case Traefik:
+		// Traefik rewrites the escape %7f in a path, and replaces the header X-Real-Ip. Either
+		// change breaks the client's signature.
 		return strings.Contains(s.target, "%7f") || strings.Contains(header, "X-Real-Ip:")
 	default:
 		return false
 	}
 }
 
-// changesWire reports the same for a case of runWire.
+// changesWire reports whether the proxy changes the result of the case of runWire with this name.
 func (p Proxy) changesWire(name string) bool { return slices.Contains(changedWire[p], name) }
 
 var changedWire = map[Proxy][]string{

@@ -2,8 +2,8 @@ package conform
 
 import "strings"
 
-// replicationCases are about the configuration. That objects are copied is tested with two clusters
-// in integration/s3.
+// replicationCases test the replication configuration of a bucket. The replication of objects needs
+// two clusters, and integration/s3 tests it.
 func replicationCases() section {
 	const (
 		to       = "<Destination><Bucket>arn:aws:s3:::{c}</Bucket></Destination>"

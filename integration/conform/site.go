@@ -23,19 +23,20 @@ import (
 	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 )
 
-// Site is a running endpoint with three users. It has the website domain WebsiteDomain, and a
-// domain for the S3 API.
+// Site is a running S3 endpoint with three users, on which the tables can run. The endpoint must
+// serve websites under [WebsiteDomain], and must have a domain for the S3 API.
 type Site struct {
 	Endpoint         string // http://host:port
-	Secure           string // https://host:port, with the keys of KMSKeys
+	Secure           string // https://host:port; its gateway must have the keys in KMSKeys
 	Main, Alt, Other User
-	Proxy            Proxy // "" = none
-	Nginx            bool  // the same as that Proxy
+	Proxy            Proxy // the proxy in front of the site, or "" if there is none
+	Nginx            bool  // if true, Run sets Proxy to Nginx
 
-	// Quick leaves out the uploads of 10 MiB with each checksum algorithm but the first.
+	// Quick runs the multipart uploads of 10 MiB with only the first checksum algorithm.
 	Quick bool
 
-	// Dial connects to a site in another network. It may be nil.
+	// Dial opens the connections to the site, for example in another network. If it is nil, Run
+	// uses a net.Dialer.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error) `json:"-"`
 
 	transport *http.Transport
@@ -95,6 +96,7 @@ func (s *Site) Run(t *testing.T) {
 	t.Log(s.report())
 }
 
+// runCase creates the bucket {b} and runs the steps of a case in order, until one fails.
 func (s *Site) runCase(t *testing.T, c testCase) {
 	vars := map[string]string{
 		"b": bucketName(), "c": bucketName(),
@@ -109,12 +111,13 @@ func (s *Site) runCase(t *testing.T, c testCase) {
 			continue
 		}
 		if !complete {
-			st.counts = nil // they count all keys
+			// The expected counts include the objects that the skipped steps would have created.
+			st.counts = nil
 		}
 		st.header = slices.Clone(st.header)
 		st.run(t, s, vars)
 		if t.Failed() {
-			return // the next steps need this one
+			return // the later steps depend on the one that has failed
 		}
 	}
 }
@@ -131,7 +134,8 @@ func (s *Site) user(w who) *User {
 	return &s.Main
 }
 
-// do signs and sends a request. The path is sent as it is.
+// do signs and sends the request of a step, and returns the reply. The path is sent exactly as the
+// step spells it.
 func (s *Site) do(t *testing.T, st *step) *reply {
 	t.Helper()
 	endpoint := s.Endpoint
@@ -144,28 +148,31 @@ func (s *Site) do(t *testing.T, st *step) *reply {
 	}
 	path, query, _ := strings.Cut(st.target, "?")
 	_, host, _ := strings.Cut(endpoint, "://")
-	req.URL.Opaque, req.URL.RawQuery = "//"+host+path, query // for the signer
+	// The signer expects the host in an opaque URL.
+	req.URL.Opaque = "//" + host + path
+	req.URL.RawQuery = query
 	unsized := false
 	for _, h := range st.header {
 		name, value, _ := strings.Cut(h, ":")
 		value = strings.TrimPrefix(value, " ")
-		if name == "Host" {
+		switch name {
+		case "Host":
 			req.Host = value
-			continue
-		}
-		unsized = unsized || name == "Transfer-Encoding"
-		if name != "Transfer-Encoding" {
+		case "Transfer-Encoding":
+			unsized = true
+		default:
 			req.Header.Add(name, value)
 		}
 	}
 	if unsized {
+		// net/http sends a body of unknown length in chunks.
 		body := struct{ io.Reader }{strings.NewReader(st.content)}
 		req.ContentLength = -1
 		req.Body = io.NopCloser(body)
 		req.GetBody = nil
 	}
 	s.sign(t, req, st, path)
-	req.URL.Opaque = path // for the request line
+	req.URL.Opaque = path // the request line must have only the path
 	resp, err := s.transport.RoundTrip(req)
 	if err != nil {
 		t.Fatalf("%s %s: %v", st.method, st.target, err)
@@ -175,10 +182,11 @@ func (s *Site) do(t *testing.T, st *step) *reply {
 		body.Grow(int(resp.ContentLength) + bytes.MinRead)
 	}
 	_, err = body.ReadFrom(resp.Body)
-	_ = resp.Body.Close() // the body was read
+	_ = resp.Body.Close() // the body has been read, so an error does not matter
 	if err != nil {
 		t.Errorf("%s %s: the reply was cut off: %v", st.method, st.target, err)
 	}
+	// Requests with another Host header, such as those for websites, are not counted.
 	if req.Host == host {
 		s.count(st)
 	}
@@ -207,7 +215,8 @@ func (s *Site) sign(t *testing.T, req *http.Request, st *step, path string) {
 	}
 }
 
-// signV2 signs a request without sub-resources with version 2. It keeps a date that is already set.
+// signV2 signs a request with Signature Version 2. The request must have no sub-resources. It gets
+// the current time as its X-Amz-Date, unless it has that header already.
 func signV2(req *http.Request, u *User, path string) {
 	if req.Header["X-Amz-Date"] == nil {
 		req.Header.Set("X-Amz-Date", time.Now().UTC().Format(http.TimeFormat))

@@ -2,7 +2,8 @@ package conform
 
 import "strings"
 
-// spellingCases has bodies, dates and sources of copies as libraries write them.
+// spellingCases test the unusual ways in which client libraries write XML bodies, dates and the
+// sources of copies.
 func spellingCases() section {
 	from := func(source string, more ...string) step {
 		return put("/{b}/to", "").with("x-amz-copy-source: " + source).with(more...)

@@ -15,42 +15,51 @@ import (
 type who uint8
 
 const (
-	main who = iota // owns the bucket of the case
+	main who = iota // owns the bucket of each case, and is the default sender
 	alt
 	other
-	nobody // anonymous
+	nobody // sends anonymous requests
 )
 
-// step is one request and the expected reply. Its strings can contain {b}, {c}, and {name} for
-// values that earlier steps saved.
+// step is one request and the reply that it expects. Its strings can contain placeholders: {b} and
+// {c} for the names of buckets, and {name} for a value that an earlier step saved under that name.
 type step struct {
-	method, target string // escaped path and query
+	method, target string // target is the escaped path with its query
 	header         []string
 	content        string
 	user           who
-	digest         bool // send a Content-MD5
-	v2             bool // sign with version 2
-	tls            bool // send it to Site.Secure
-	prepare        func(s *Site, st *step,
-		expand func(string) string) // changes the step just before it is sent
+	digest         bool // whether the request has a Content-MD5 header
+	v2             bool // whether the request is signed with Signature Version 2 instead of 4
+	tls            bool // whether the request goes to Site.Secure instead of Site.Endpoint
 
-	status  int
-	code    string // of the error document; "" means no error
-	has     []string
-	hasNot  []string
-	whole   *string  // the reply must be exactly this
-	replies []string // "Name: value"; "Name:" means absent, "Name: *" any value
-	saved   []string // "name=Element" or "name=@Header"
+	// prepare, if set, changes the step just before it is sent. expand replaces the placeholders in
+	// a string.
+	prepare func(s *Site, st *step, expand func(string) string)
+
+	status int
+	code   string   // the expected S3 error code, or "" for a success
+	has    []string // texts that the body of the reply must contain
+	hasNot []string // texts that the body of the reply must not contain
+	whole  *string  // if not nil, the body of the reply must equal this text
+
+	// replies are the expected headers of the reply, as "Name: value". "Name:" expects the header
+	// to be absent, and "Name: *" accepts any value.
+	replies []string
+
+	// saved lists the values to save from the reply for later steps. "name=Element" saves the
+	// content of an XML element, and "name=@Header" saves a header.
+	saved   []string
 	counts  []count
-	ordered []string
+	ordered []string // texts that the body of the reply must contain in this order
 }
 
-// count says how often the document contains a text.
+// count says how often the body of a reply must contain a text.
 type count struct {
 	what string
 	n    int
 }
 
+// do returns a step that sends a request without a body, and expects the status 200.
 func do(method, target string) step {
 	return step{method: method, target: target, status: http.StatusOK}
 }
@@ -77,22 +86,23 @@ func (s step) by(w who) step {
 	return s
 }
 
-// gives expects a success with this status, and these texts in the document.
+// gives expects a reply with this status and no S3 error, whose body contains these texts.
 func (s step) gives(status int, has ...string) step {
 	s.status = status
 	s.has = append(s.has[:len(s.has):len(s.has)], has...)
 	return s
 }
 
-// shows expects these texts in the document.
+// shows expects the body of the reply to contain these texts.
 func (s step) shows(has ...string) step { return s.gives(s.status, has...) }
 
-// exactly expects this reply.
+// exactly expects the body of the reply to equal the given text.
 func (s step) exactly(reply string) step {
 	s.whole = &reply
 	return s
 }
 
+// hides expects the body of the reply to contain none of these texts.
 func (s step) hides(hasNot ...string) step {
 	s.hasNot = hasNot
 	return s
@@ -105,19 +115,20 @@ func (s step) fails(status int, code string) step {
 	return s
 }
 
-// replyHeader expects headers in the reply, in the form of the field replies.
+// replyHeader expects headers in the reply, each as "Name: value". "Name:" expects the header to be
+// absent, and "Name: *" accepts any value.
 func (s step) replyHeader(headers ...string) step {
 	s.replies = append(s.replies[:len(s.replies):len(s.replies)], headers...)
 	return s
 }
 
-// times expects a text n times in the document.
+// times expects the body of the reply to contain a text exactly n times.
 func (s step) times(what string, n int) step {
 	s.counts = append(s.counts[:len(s.counts):len(s.counts)], count{what, n})
 	return s
 }
 
-// inOrder expects these texts in this order.
+// inOrder expects the body of the reply to contain these texts in this order.
 func (s step) inOrder(what ...string) step {
 	s.ordered = what
 	return s
@@ -129,19 +140,22 @@ func (s step) withMD5() step {
 	return s
 }
 
+// save keeps values from the reply, which later steps can use as {name}. "name=Element" saves the
+// content of an XML element, and "name=@Header" saves a header.
 func (s step) save(names ...string) step {
 	s.saved = names
 	return s
 }
 
-// reply is the reply to a request.
+// reply is an HTTP response whose body has been read.
 type reply struct {
 	status int
 	header http.Header
 	body   string
 }
 
-// element returns the content of the first element with this name.
+// element returns the content of the first XML element with this name in the body, and whether
+// there is one.
 func (r *reply) element(name string) (string, bool) {
 	_, rest, ok := strings.Cut(r.body, "<"+name+">")
 	if !ok {
@@ -151,11 +165,12 @@ func (r *reply) element(name string) (string, bool) {
 	return strings.ReplaceAll(v, "&quot;", `"`), ok
 }
 
-// run sends the step and checks the reply. It replaces {name} by vars[name], and adds the values
-// that the step saves.
+// run sends the request of the step and checks the reply. It replaces each placeholder {name} with
+// vars[name], and adds to vars the values that the step saves.
 func (s step) run(t *testing.T, site *Site, vars map[string]string) {
 	t.Helper()
-	// {mainname} is the display name of main for this sender, and so on.
+	// Set {mainname}, {altname} and {othername} to the display names that the sender should see.
+	// Users see their own email address, but only the ids of other users.
 	for user, name := range map[who]string{main: "main", alt: "alt", other: "other"} {
 		vars[name+"name"] = vars[name]
 		if user == s.user {
@@ -174,7 +189,8 @@ func (s step) run(t *testing.T, site *Site, vars map[string]string) {
 	if s.prepare != nil {
 		s.prepare(site, &s, expand)
 	}
-	s.target, s.content = expand(s.target), expand(s.content)
+	s.target = expand(s.target)
+	s.content = expand(s.content)
 	for i, h := range s.header {
 		s.header[i] = expand(h)
 	}
@@ -192,10 +208,13 @@ func (s step) run(t *testing.T, site *Site, vars map[string]string) {
 	if !strings.Contains(got.body, "<Error>") || got.status < http.StatusMultipleChoices {
 		code = ""
 	}
-	if got.status != s.status || code != s.code && s.method != http.MethodHead {
+	wrongCode := code != s.code && s.method != http.MethodHead // the reply to a HEAD has no error document
+	if got.status != s.status || wrongCode {
 		problem("got %d %s, want %d %s", got.status, code, s.status, s.code)
 		return
 	}
+
+	// Check what the step expects of the body and the headers.
 	if s.whole != nil && got.body != *s.whole {
 		problem("got %d other bytes, want %.100q with %d", len(got.body), *s.whole, len(*s.whole))
 	}
@@ -228,24 +247,32 @@ func (s step) run(t *testing.T, site *Site, vars map[string]string) {
 	for _, h := range s.replies {
 		name, want, _ := strings.Cut(expand(h), ":")
 		want = strings.TrimSpace(want)
-		if v := got.header.Get(name); v != want && (want != "*" || v == "") {
+		v := got.header.Get(name)
+		matchesWildcard := want == "*" && v != ""
+		if v != want && !matchesWildcard {
 			problem("%s is %q, want %q", name, v, want)
 		}
 	}
+
+	// Check what holds for the reply to every request.
 	if got.header.Get("X-Amz-Request-Id") == "" || got.header.Get("X-Amz-Id-2") == "" || got.header.Get("Date") == "" {
 		problem("the reply has no request id, host id or date")
 	}
 	if got.header.Get("X-Content-Type-Options") != "nosniff" {
 		problem("a browser may guess the content type")
 	}
-	if id, ok := got.element("RequestId"); code != "" && (!ok || id != got.header.Get("X-Amz-Request-Id")) {
-		problem("the document's request id is not the header's")
+	if code != "" {
+		if id, ok := got.element("RequestId"); !ok || id != got.header.Get("X-Amz-Request-Id") {
+			problem("the document's request id is not the header's")
+		}
 	}
 	if got.header.Get("Content-Type") == "application/xml" && got.body != "" {
 		if err := wellFormed(got.body); err != nil {
 			problem("the document is not well formed: %v", err)
 		}
 	}
+
+	// Save the values that later steps need.
 	for _, v := range s.saved {
 		name, from, _ := strings.Cut(v, "=")
 		if h, ok := strings.CutPrefix(from, "@"); ok {

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// tagSet returns tags as XML. Pairs are keys and values.
+// tagSet returns a Tagging document. pairs has a key and a value for each tag.
 func tagSet(pairs ...string) string {
 	var b strings.Builder
 	b.WriteString("<Tagging><TagSet>")
@@ -15,6 +15,7 @@ func tagSet(pairs ...string) string {
 	return b.String() + "</TagSet></Tagging>"
 }
 
+// numbered returns the keys and values of n tags. Each key is a number followed by keyTail.
 func numbered(n int, keyTail, value string) []string {
 	var pairs []string
 	for i := range n {
@@ -23,11 +24,14 @@ func numbered(n int, keyTail, value string) []string {
 	return pairs
 }
 
-// shownTags returns tags as replies show them, without the start of the document.
+// shownTags returns the XML of tags as the server writes it in replies. It leaves out the opening
+// Tagging element, which has a namespace in replies.
 func shownTags(pairs ...string) string { return strings.TrimPrefix(tagSet(pairs...), "<Tagging>") }
 
+// tagCases test the tags of objects and buckets.
 func tagCases() section {
-	longKey, longValue := strings.Repeat("k", 127), strings.Repeat("v", 256)
+	longKey := strings.Repeat("k", 127) // numbered adds a digit, which gives the maximum length of 128
+	longValue := strings.Repeat("v", 256)
 	umlauts := []string{strings.Repeat("\u00e9", 128), strings.Repeat("\u00e9", 256)}
 	const marker = "x-amz-delete-marker: true"
 	return section{"tagging", []testCase{
@@ -203,7 +207,8 @@ func tagCases() section {
 	}}
 }
 
-// randomETagSteps checks the setting ostor:etag, which Amazon does not have.
+// randomETagSteps checks the bucket tag ostor:etag, with which new objects get random ETags instead
+// of MD5s. Amazon has no such setting.
 func randomETagSteps() []step {
 	const md5OfX = "9dd4e461268c8034f5c8564e155c67a6"
 	isMD5 := `ETag: "` + md5OfX + `"`
@@ -217,7 +222,7 @@ func randomETagSteps() []step {
 		put("/{b}?tagging", tagSet("a", "b", "ostor:etag", "random")).gives(204),
 		head("/{b}/k").replyHeader(isMD5), // an existing object keeps its ETag
 
-		// The same bytes get another ETag each time. It is no MD5.
+		// Each upload of the same bytes gets another ETag, which is not their MD5.
 		put("/{b}/k", "x").replyHeader(isRandom...).save("e1=@Etag"),
 		head("/{b}/k").replyHeader("ETag: {e1}"),
 		get("/{b}?list-type=2").shows("-1&quot;</ETag>").hides(md5OfX),
@@ -225,11 +230,12 @@ func randomETagSteps() []step {
 		put("/{b}/k", "y").with("If-Match: {e1}").fails(412, "PreconditionFailed"),
 		get("/{b}/k").with("If-None-Match: {e2}").gives(304),
 
-		// A Content-MD5 is verified, and is the ETag.
+		// If the client sends a Content-MD5, the server verifies it and uses it as the ETag.
 		put("/{b}/md5", "x").withMD5().replyHeader(isMD5),
 		put("/{b}/md5", "y").with("Content-MD5: ndTkYSaMgDT1yFZOFVxnpg==").fails(400, "BadDigest"),
 
-		// A copy keeps the ETag, unless the other bucket has MD5s.
+		// A copy keeps the ETag of its source. Only in a bucket without random ETags does the copy
+		// get its MD5 instead.
 		from("/{b}/copy", "{b}/k"),
 		head("/{b}/copy").replyHeader("ETag: {e2}"),
 		put("/{c}", ""),

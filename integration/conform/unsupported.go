@@ -1,7 +1,7 @@
 package conform
 
-// unsupportedCases send requests that ask for something that the server does not do. They must fail
-// and change nothing.
+// unsupportedCases send requests that ask for features which the server lacks. Such a request must
+// fail and change nothing.
 func unsupportedCases() section {
 	const date = "Sat, 29 Oct 1994 19:43:31 GMT"
 	first := put("/{b}/k", "bar")
@@ -9,6 +9,7 @@ func unsupportedCases() section {
 	begin := post("/{b}/k?uploads", "").save("u=UploadId")
 	lacking := func(st step) step { return st.fails(501, "NotImplemented") }
 	invalid := func(st step) step { return st.fails(400, "InvalidArgument") }
+	// each sends st once with each of the headers, and then checks that the object is unchanged.
 	each := func(fails func(step) step, st step, headers ...string) []step {
 		steps := []step{first, put("/{b}/from", "source")}
 		for _, h := range headers {
@@ -16,6 +17,8 @@ func unsupportedCases() section {
 		}
 		return append(steps, unchanged)
 	}
+	// queries sends a PUT and a DELETE with each of the queries, and then checks that the object is
+	// unchanged.
 	queries := func(fails func(step) step, queries ...string) []step {
 		steps := []step{first}
 		for _, q := range queries {

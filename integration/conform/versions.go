@@ -1,5 +1,6 @@
 package conform
 
+// versionCases test writes, reads and deletes in buckets whose versioning is enabled or suspended.
 func versionCases() section {
 	enable := put("/{b}?versioning", versioning("Enabled"))
 	suspend := put("/{b}?versioning", versioning("Suspended"))
@@ -21,7 +22,7 @@ func versionCases() section {
 			del("/{b}/k?versionId={v3}").replyHeader("x-amz-version-id: {v3}", "x-amz-delete-marker:"),
 			get("/{b}/k").shows("two"),
 			get("/{b}/k?versionId={v3}").fails(404, "NoSuchVersion"),
-			del("/{b}/k?versionId={v3}"), // a repeated request
+			del("/{b}/k?versionId={v3}"), // deleting the version again also succeeds
 			del("/{b}/k").replyHeader("x-amz-delete-marker: true", "x-amz-version-id: *").save("m=@X-Amz-Version-Id"),
 			gone.replyHeader("x-amz-version-id: {m}"),
 			head("/{b}/k").fails(404, "").replyHeader("x-amz-delete-marker: true", "x-amz-version-id: {m}"),
@@ -124,6 +125,7 @@ func versionCases() section {
 	}}
 }
 
+// versionListCases test ListObjectVersions.
 func versionListCases() section {
 	enable := put("/{b}?versioning", versioning("Enabled"))
 	two := join(
@@ -215,6 +217,8 @@ func deletion(objects string) string {
 	return `<Delete xmlns="http://s3.amazonaws.com/doc/2006-03-01/">` + objects + `</Delete>`
 }
 
+// object returns the XML for one key in the body of DeleteObjects. more has further elements, such
+// as VersionId.
 func object(key string, more ...string) string {
 	doc := "<Object><Key>" + key + "</Key>"
 	for _, m := range more {
@@ -223,7 +227,8 @@ func object(key string, more ...string) string {
 	return doc + "</Object>"
 }
 
-// idsWithoutVersioning name versions in a bucket that can only have null versions.
+// idsWithoutVersioning returns steps that name version ids in a bucket that never had versioning.
+// They must fail, because such a bucket has only null versions.
 func idsWithoutVersioning() []step {
 	steps := []step{put("/{b}/k", "x"), post("/{b}/to?uploads", "").save("u=UploadId")}
 	for _, id := range []string{"00000000000000010000000000000009", "HPniJFCxqTsMuIH9KX8K8wEjNUgmABCD"} {

@@ -2,14 +2,15 @@ package conform
 
 import "strings"
 
-// WebsiteDomain is the website domain of a [Site]. Browsers find the names below localhost on their
-// own host.
+// WebsiteDomain is the domain under which a [Site] serves websites. It ends in localhost, because
+// browsers resolve such names to their own host without DNS.
 const WebsiteDomain = "web.localhost"
 
-// browse is the request of a browser for a page of the bucket's website. path can have a query.
+// browse returns the request that a browser sends for a page of the bucket's website. path can have
+// a query.
 func browse(path string) step { return get(path).by(nobody).with("Host: {b}." + WebsiteDomain) }
 
-// peek is browse with the method HEAD.
+// peek returns a HEAD request for a page of the bucket's website.
 func peek(path string) step {
 	st := browse(path)
 	st.method = "HEAD"
@@ -21,8 +22,8 @@ func (s step) moves(status int, to string) step {
 	return s.gives(status).replyHeader("Location: "+to, "Content-Length: 0")
 }
 
-// website returns the request that gives the bucket a website with an index document and these
-// elements.
+// website returns a PutBucketWebsite request with the index document index.html. more is further
+// XML for the configuration.
 func website(more string) step {
 	return put("/{b}?website", "<WebsiteConfiguration><IndexDocument><Suffix>index.html</Suffix></IndexDocument>"+
 		more+"</WebsiteConfiguration>")
@@ -30,12 +31,14 @@ func website(more string) step {
 
 const errorDocument = "<ErrorDocument><Key>oops.html</Key></ErrorDocument>"
 
+// routes returns the RoutingRules element of a website configuration.
 func routes(rules ...string) string {
 	return "<RoutingRules><RoutingRule>" + strings.Join(rules, "</RoutingRule><RoutingRule>") +
 		"</RoutingRule></RoutingRules>"
 }
 
-// rule is a routing rule. An empty condition is left out.
+// rule returns the XML inside a website's RoutingRule. If condition is "", the rule has no
+// Condition element.
 func rule(condition, redirect string) string {
 	if condition != "" {
 		condition = "<Condition>" + condition + "</Condition>"
@@ -47,6 +50,7 @@ func prefix(p string) string { return "<KeyPrefixEquals>" + p + "</KeyPrefixEqua
 
 const on404 = "<HttpErrorCodeReturnedEquals>404</HttpErrorCodeReturnedEquals>"
 
+// websiteCases test the hosting of static websites.
 func websiteCases() section {
 	publicPage := func(key, body string) step {
 		return put("/{b}/"+key, body).with("x-amz-acl: public-read", "Content-Type: text/html")
@@ -102,7 +106,8 @@ func websiteCases() section {
 			post("/", "x").by(nobody).with("Host: {b}."+WebsiteDomain).
 				gives(405, "<li>Code: MethodNotAllowed</li>", "<li>Method: POST</li>").replyHeader("Allow: GET, HEAD"),
 			put("/none", "x").with("Host: {b}." + WebsiteDomain).gives(405),
-			get("/private").with("Host: {b}." + WebsiteDomain).gives(403).hides("secret"), // signatures do not count
+			// A website ignores signatures, so not even the owner can read a private page.
+			get("/private").with("Host: {b}." + WebsiteDomain).gives(403).hides("secret"),
 			get("/").by(nobody).with("Host: {c}."+WebsiteDomain).gives(404, "<li>Code: NoSuchBucket</li>"),
 			get("/{b}/index.html").by(nobody).with("Host: "+WebsiteDomain).gives(404, "<li>Code: NoSuchBucket</li>"),
 			del("/{b}?website"),
@@ -198,7 +203,8 @@ func websiteCases() section {
 	}}
 }
 
-// websiteErrors has the configurations that S3 refuses, with its messages.
+// websiteErrors returns steps with the website configurations that Amazon refuses. They expect
+// Amazon's error messages.
 func websiteErrors() []step {
 	conf := func(inner string) step {
 		return put("/{b}?website", "<WebsiteConfiguration>"+inner+"</WebsiteConfiguration>")
@@ -260,7 +266,8 @@ func websiteErrors() []step {
 	}
 }
 
-// redirectCases are about redirects of objects.
+// redirectCases test the header x-amz-website-redirect-location, which makes an object a redirect
+// on the bucket's website.
 func redirectCases() section {
 	const header = "x-amz-website-redirect-location"
 	to := func(st step, location string) step { return st.with(header + ": " + location) }
@@ -285,7 +292,8 @@ func redirectCases() section {
 			shows("copy", "").replyHeader("Content-Type: text/plain"),
 			to(put("/{b}/copy", ""), "/other").with("x-amz-copy-source: {b}/k"),
 			shows("copy", "/other").replyHeader("Content-Type: text/plain"),
-			to(put("/{b}/copy", ""), "/third").with("x-amz-copy-source: {b}/copy"), // a copy to itself
+			// A new redirect is enough of a change to allow a copy of an object onto itself.
+			to(put("/{b}/copy", ""), "/third").with("x-amz-copy-source: {b}/copy"),
 			shows("copy", "/third"),
 			to(put("/{b}/copy", ""), "/fourth").with("x-amz-copy-source: {b}/k", "x-amz-metadata-directive: REPLACE"),
 			shows("copy", "/fourth").replyHeader("Content-Type: binary/octet-stream"),

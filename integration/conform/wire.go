@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// runWire sends bytes that no client library would send. Everybody can write to the bucket, so the
-// requests need no signature.
+// runWire sends raw HTTP requests that no client library would send, and checks their replies. The
+// requests need no signature, because everybody may write to the bucket.
 func (s *Site) runWire(t *testing.T) {
 	vars := map[string]string{"b": bucketName()}
 	put("/{b}", "").with("x-amz-acl: public-read-write").run(t, s, vars)
@@ -65,14 +65,16 @@ func (s *Site) runWire(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			got := s.wire(t, host, strings.ReplaceAll(c.request, "{b}", vars["b"]))
 			code, _ := got.element("Code")
-			if got.status != c.status || c.code != "" && code != c.code {
+			wrongCode := c.code != "" && code != c.code
+			if got.status != c.status || wrongCode {
 				t.Errorf("got %d %s, want %d %s\n%s", got.status, code, c.status, c.code, got.body)
 			}
 		})
 	}
 }
 
-// wire sends bytes and reads one reply. After a body that is too short it closes its side.
+// wire sends the raw bytes of a request on a new connection, and reads one reply. If the request
+// ends in "short", wire closes the sending side, so that the server sees the body end early.
 func (s *Site) wire(t *testing.T, host, request string) reply {
 	t.Helper()
 	conn, err := s.Dial(t.Context(), "tcp", host)
@@ -87,7 +89,8 @@ func (s *Site) wire(t *testing.T, host, request string) reply {
 		t.Fatal(err)
 	}
 	if strings.HasSuffix(request, "short") {
-		_ = conn.(*net.TCPConn).CloseWrite() // fails when the server has already replied and closed
+		// CloseWrite may fail if the server has already replied and closed the connection.
+		_ = conn.(*net.TCPConn).CloseWrite()
 	}
 	resp, err := http.ReadResponse(bufio.NewReader(conn), nil)
 	if err != nil {
@@ -96,7 +99,8 @@ func (s *Site) wire(t *testing.T, host, request string) reply {
 	defer resp.Body.Close() //nolint:errcheck // the body was read
 	var b strings.Builder
 	if resp.StatusCode != http.StatusContinue {
-		_, _ = bufio.NewReader(resp.Body).WriteTo(&b) // the server may close the connection early
+		// Ignore errors, because the server may close the connection before the body ends.
+		_, _ = bufio.NewReader(resp.Body).WriteTo(&b)
 	}
 	return reply{resp.StatusCode, resp.Header, b.String()}
 }
