@@ -18,8 +18,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// cliCluster makes a cluster of one host with the configuration service, changes it, and takes it
-// apart.
+// cliCluster creates a cluster of one host with ostor-ctl and the configuration service, changes
+// it, and dismantles it.
 func cliCluster(s *cliSession) {
 	s.isolate()
 	s.stdin = "a-long-password\na-long-password\n"
@@ -62,8 +62,8 @@ func cliCluster(s *cliSession) {
 	s.shape(ctl + "make-certificate --authority $TMP -a 127.0.0.1 $TMP/tls")
 }
 
-// cliHosts plans each command of ostor cluster. Running the plans needs systemd, so
-// packages.TestThreeHosts checks the further fields of their results.
+// cliHosts runs each subcommand of ostor cluster as a dry run, because a real run needs systemd.
+// packages.TestThreeHosts checks the JSON fields that only a real run prints.
 func cliHosts(s *cliSession) {
 	s.asPackagedHost()
 	s.shape("ostor cluster create $DIR --address 127.0.0.1 --dry-run", "dry_run")
@@ -79,7 +79,7 @@ func cliHosts(s *cliSession) {
 	s.shape("ostor cluster leave --lost --dry-run")
 }
 
-// cliOperations runs the commands with which an operator looks after a cluster.
+// cliOperations runs the commands with which an operator maintains a running cluster.
 func cliOperations(s *cliSession) {
 	s.asPackagedHost()
 	const replica = " -r $TMP/replica"
@@ -89,7 +89,9 @@ func cliOperations(s *cliSession) {
 	s.output("ostor ctl add-host --hostname one --roles OBJ -H 127.0.0.1" + replica)
 	s.output("ostor ctl add-vol -s $TMP/mount --os-count 1 --ns-count 1" + replica)
 	s.output("ostor ctl add-s3gw -a 127.0.0.1:9000 -V $VOLUME" + replica)
-	s.store.Env = append(s.store.Env, "OSTOR_MOUNT=") // a move needs agents that follow their membership
+	// ostor cluster move needs agents that find the mount in their membership file, and not in a
+	// variable.
+	s.store.Env = append(s.store.Env, "OSTOR_MOUNT=")
 	_, stopAgent := s.start("ostor-agentd")
 	s.await("ostor ctl agent-status $DIR", "ACTIVE", 3)
 	s.shape("ostor config set $DIR region=eu")
@@ -105,11 +107,13 @@ func cliOperations(s *cliSession) {
 	s.shape("ostor fsck $DIR")
 }
 
-// asPackagedHost isolates the session, and gives it what ostor cluster expects of a host.
+// asPackagedHost isolates the session, and fakes what ostor cluster expects of a host with the
+// package installed: the user ostor, and systemctl.
 func (s *cliSession) asPackagedHost() {
 	s.isolate()
 	s.write("passwd", "ostor:x:791:791::/:/bin/false\n")
-	s.write("systemctl", "#!/bin/sh\n") // it knows nothing that is in the way
+	// This systemctl prints nothing, so no unit seems to be in the way.
+	s.write("systemctl", "#!/bin/sh\n")
 	if err := errors.Join(unix.Mount(s.expand("$TMP/passwd"), "/etc/passwd", "", unix.MS_BIND, ""),
 		os.Chmod(s.expand("$TMP/systemctl"), 0o755), os.Chmod(s.vars["TMP"], 0o755)); err != nil {
 		s.t.Fatal(err)
@@ -120,22 +124,32 @@ func (s *cliSession) asPackagedHost() {
 }
 
 // isolate gives the programs that this goroutine starts their own loopback interface and their own
-// mounts, with an empty file system on $TMP/mount. Commands look for storages on all mounts.
+// mount table, with an empty mount on $TMP/mount. The commands search all mounts for stores, so
+// they must not see the mounts of other tests.
 func (s *cliSession) isolate() {
 	s.unshare()
 	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""); err != nil {
 		s.t.Fatal(err)
 	}
+
+	// The new namespace has copies of the mounts of other tests, which would keep those mounts
+	// alive. Detach them, except for a mount that holds the programs.
 	mounts, err := os.ReadFile("/proc/thread-self/mounts")
 	for line := range strings.Lines(string(mounts)) {
-		if point := strings.Fields(line)[1]; strings.HasPrefix(point, os.TempDir()+"/") &&
-			!strings.HasPrefix(string(s.store.Programs), point) {
-			unix.Unmount(point, unix.MNT_DETACH) // the copy of another test's mount would keep it alive
+		point := strings.Fields(line)[1]
+		isTemporary := strings.HasPrefix(point, os.TempDir()+"/")
+		holdsPrograms := strings.HasPrefix(string(s.store.Programs), point)
+		if isTemporary && !holdsPrograms {
+			unix.Unmount(point, unix.MNT_DETACH)
 		}
 	}
-	point := s.expand("$TMP/mount") // it stays on the disk, because a cluster in memory is not safe
+
+	// Use a bind mount on the disk, because a file system in memory is not safe for a cluster.
+	point := s.expand("$TMP/mount")
 	err = errors.Join(err, os.Mkdir(point, 0o755), unix.Mount(point, point, "", unix.MS_BIND, ""))
 	s.t.Cleanup(func() { unix.Unmount(point, unix.MNT_DETACH) })
+
+	// The loopback interface of a new network namespace starts out down.
 	socket, serr := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
 	defer unix.Close(socket)
 	loopback, _ := unix.NewIfreq("lo")
@@ -145,9 +159,9 @@ func (s *cliSession) isolate() {
 	}
 }
 
-// unshare moves the thread of this goroutine into new namespaces until the test ends. Then the
-// thread returns and lives on, because its end would kill the servers that it has started for other
-// tests.
+// unshare moves the thread of this goroutine into new mount and network namespaces until the test
+// ends. The thread then returns to its old namespaces instead of exiting, because its exit would
+// kill the servers that it has started for other tests.
 func (s *cliSession) unshare() {
 	directory := must.Get(os.Getwd())
 	mounts := must.Get(os.Open("/proc/thread-self/ns/mnt"))
@@ -163,12 +177,13 @@ func (s *cliSession) unshare() {
 	s.t.Cleanup(func() {
 		must.Succeed(s.t, unix.Setns(int(network.Fd()), unix.CLONE_NEWNET))
 		must.Succeed(s.t, unix.Setns(int(mounts.Fd()), unix.CLONE_NEWNS))
-		must.Succeed(s.t, unix.Chdir(directory)) // Entering the mounts has changed it to the root.
+		// Entering a mount namespace resets the working directory to the root.
+		must.Succeed(s.t, unix.Chdir(directory))
 		runtime.UnlockOSThread()
 	})
 }
 
-// writeAuthority writes the certificate and the key of a new authority to $TMP.
+// writeAuthority writes the certificate and the key of a new certificate authority to $TMP.
 func (s *cliSession) writeAuthority() {
 	key, _ := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	template := &x509.Certificate{IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,

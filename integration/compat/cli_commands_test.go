@@ -13,7 +13,8 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// cliMeant has the differences of TestCommandLines that are meant.
+// cliMeant lists the intended differences from releases that TestCommandLines accepts. It maps a
+// regular expression for a difference to the reason.
 var cliMeant = map[string]string{
 	` --(new-place|place-at) works, but the help lacks it`: "the help has its name with the word repository",
 
@@ -27,8 +28,9 @@ var cliMeant = map[string]string{
 	`^0.1.0: ostor-s3-admin does not document the exit code 3`:   "the program owns no service, and never had the code",
 }
 
-// TestCommandLines compares what the help and the source of each release declare with today:
-// programs, commands, flags, arguments, exit codes, keys, variables, settings and fields of JSON.
+// TestCommandLines checks that today's programs still have everything that the help and the source
+// of each release declare: programs, commands, flags, arguments, exit codes, configuration keys,
+// environment variables, settings and JSON fields.
 func TestCommandLines(t *testing.T) {
 	longtest.Only(t, "reads the help of all commands")
 	t.Parallel()
@@ -65,8 +67,8 @@ func (c cliComparison) differs(format string, args ...any) {
 	c.differences.add(c.release, fmt.Sprintf(format, args...))
 }
 
-// cliMoved has the types that have the JSON fields of a released type today. The released name is
-// an alias of that type, or embeds it.
+// cliMoved maps a released type to the type that declares its JSON fields today. The released type
+// has become an alias of the new one, or embeds it.
 var cliMoved = map[string]string{
 	"daemon.Job":                  "internal/observe/jobs.Job",
 	"daemon.JobList":              "internal/observe/jobs.List",
@@ -79,6 +81,8 @@ var cliMoved = map[string]string{
 	"discovery/agent.HostVersion": "internal/health/survey.HostVersion",
 }
 
+// types checks that each exported type of the release still has its JSON fields, with the same
+// kinds of values.
 func (c cliComparison) types() {
 	for name, fields := range c.oldSource.Types {
 		now := map[string]string{}
@@ -94,6 +98,8 @@ func (c cliComparison) types() {
 	}
 }
 
+// command checks that a command of the release still exists, and accepts everything that it did:
+// aliases, flags, arguments and settings. Its documented exit codes must stay too.
 func (c cliComparison) command(name string) {
 	was := c.old[name]
 	is := c.now.commands[name]
@@ -132,7 +138,8 @@ func (c cliComparison) command(name string) {
 		}
 	}
 	oldLeast, oldMost := cliArguments(was)
-	if least, most := cliArguments(is); least > oldLeast || most < oldMost {
+	least, most := cliArguments(is)
+	if least > oldLeast || most < oldMost {
 		c.differs("%s takes the arguments %s, not %s", name, is.Usage, was.Usage)
 	}
 	for _, code := range was.ExitCodes {
@@ -141,23 +148,32 @@ func (c cliComparison) command(name string) {
 		}
 	}
 	for setting, old := range was.Settings {
-		if now, ok := is.Settings[setting]; !ok || now[0] > old[0] || now[1] < old[1] {
+		now, ok := is.Settings[setting]
+		narrower := now[0] > old[0] || now[1] < old[1]
+		if !ok || narrower {
 			c.differs("%s lacks the setting %s with the values %d..%d", name, setting, old[0], old[1])
 		}
 	}
 }
 
+// cliSameDefault reports whether two defaults of a flag are equal. A duration may be spelled
+// differently, such as "60s" and "1m".
 func cliSameDefault(was, is string) bool {
-	a, err := parse.Duration(was)
-	b, berr := parse.Duration(is)
-	return was == is || err == nil && berr == nil && a == b
+	if was == is {
+		return true
+	}
+	old, oldErr := parse.Duration(was)
+	now, nowErr := parse.Duration(is)
+	return oldErr == nil && nowErr == nil && old == now
 }
 
-// cliUsageFlag is a flag in a line of usage, with the word after it.
+// cliUsageFlag matches a flag in a usage line, together with the word that follows it.
 var cliUsageFlag = regexp.MustCompile(`(^|[\s\[{])(--?[A-Za-z][\w-]*)( [^-\s|\[\]{}][^\s\[\]{}]*| "[^"]*")?`)
 
-// cliArguments returns how many arguments a command takes besides its flags.
+// cliArguments returns the least and the most positional arguments that a command takes, according
+// to its usage line.
 func cliArguments(c *cliCommand) (least, most int) {
+	// Remove the flags and their values. The word after a flag without a value is an argument.
 	usage := cliUsageFlag.ReplaceAllStringFunc(c.Usage, func(text string) string {
 		m := cliUsageFlag.FindStringSubmatch(text)
 		if f, ok := c.Flags[strings.TrimPrefix(m[2], "--")]; ok && f.Value == "none" {
@@ -165,6 +181,8 @@ func cliArguments(c *cliCommand) (least, most int) {
 		}
 		return m[1]
 	})
+
+	// Each word in capitals is an argument. Brackets make it optional, and dots repeat it.
 	for _, word := range regexp.MustCompile(`[\[{]?[A-Z][A-Z=|]*(\.\.\.)?`).FindAllString(usage, -1) {
 		most++
 		if !strings.ContainsAny(word, "[{") {
@@ -177,7 +195,8 @@ func cliArguments(c *cliCommand) (least, most int) {
 	return least, min(most, math.MaxInt32)
 }
 
-// program compares what only the source of a program shows.
+// program compares the details of a program that its help does not show: the types of its flags,
+// and the JSON fields that it prints.
 func (c cliComparison) program(program string) {
 	was := c.oldSource.Programs[program]
 	is := c.source.Programs[program]
@@ -192,7 +211,9 @@ func (c cliComparison) program(program string) {
 	}
 	for field, kinds := range was.Fields {
 		now := slices.Clone(is.Fields[field])
-		if len(now) == 0 { // the program may print a type of the management API
+		// If the program does not declare the field itself, it may print a type of the management
+		// API that has the field.
+		if len(now) == 0 {
 			for name, fields := range c.source.Types {
 				if kind, ok := fields[field]; ok && strings.HasPrefix(name, "gateway/admin.") {
 					now = append(now, kind)
@@ -207,13 +228,23 @@ func (c cliComparison) program(program string) {
 	}
 }
 
-// cliSameKind reports whether each of the old kinds is among today's, as far as they are known.
+// cliSameKind reports whether each kind of value in was is also in is. The kind "" is unknown, and
+// matches every kind.
 func cliSameKind(was, is []string) bool {
-	return slices.Contains(is, "") ||
-		!slices.ContainsFunc(was, func(kind string) bool { return kind != "" && !slices.Contains(is, kind) })
+	if slices.Contains(is, "") {
+		return true
+	}
+	for _, kind := range was {
+		if kind != "" && !slices.Contains(is, kind) {
+			return false
+		}
+	}
+	return true
 }
 
-// configuration compares keys and variables, and lets today's program read them.
+// configuration checks that today's programs know each configuration key and environment variable
+// of the release. It compares the sources, and then starts ostor init with all of these keys and
+// variables.
 func (c cliComparison) configuration(t *testing.T) {
 	s := newCLISession(t, today(t))
 	variables := c.old.variables()
@@ -229,13 +260,17 @@ func (c cliComparison) configuration(t *testing.T) {
 		file += key + ":\n"
 		variables["OSTOR_"+strings.ToUpper(strings.ReplaceAll(key, "-", "_"))] = true
 	}
+
+	// This unknown variable must cause the only warning. It proves that the program warns at all.
 	s.store.Env = []string{"OSTOR_NOBODY_READS_THIS=1"}
 	for name := range variables {
 		if strings.HasPrefix(name, "OSTOR_") {
 			s.store.Env = append(s.store.Env, name+"=")
 		}
 		isKey := c.source.Keys[strings.ToLower(strings.ReplaceAll(strings.TrimPrefix(name, "OSTOR_"), "_", "-"))] != ""
-		if !isKey && !c.source.Variables[name] && (c.oldSource.Variables[name] || !mentioned[name]) {
+		// A variable that only the help of the release has named need only be in today's help.
+		onlyDocumented := !c.oldSource.Variables[name] && mentioned[name]
+		if !isKey && !c.source.Variables[name] && !onlyDocumented {
 			c.differs("nothing reads the variable %s", name)
 		}
 	}

@@ -16,19 +16,20 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// cliCommands has the commands of a version by their words, such as "ostor-ctl trash list".
+// cliCommands has the commands of a version by their full names, such as "ostor-ctl trash list".
 type cliCommands map[string]*cliCommand
 
 // cliCommand is what --help says about a command.
 type cliCommand struct {
-	Usage     string   // what follows the words of the command
+	Usage     string   // the usage line, without the name of the command
 	Aliases   []string `yaml:",omitempty"`
 	Flags     map[string]cliFlag
 	ExitCodes []string          `yaml:"exit-codes,omitempty"`
-	Settings  map[string][2]int `yaml:",omitempty"` // the lowest and the highest value of each
-	Variables []string          `yaml:",omitempty"` // that the help mentions
+	Settings  map[string][2]int `yaml:",omitempty"` // the lowest and the highest value of each setting
+	Variables []string          `yaml:",omitempty"` // the environment variables that the help mentions
 
-	// Only records have what a command takes although its help does not say so.
+	// HiddenCommands and HiddenFlags are accepted by the command, but missing from its help. They
+	// are set only in the records of releases.
 	HiddenCommands []string `yaml:"hidden-commands,omitempty"`
 	HiddenFlags    []string `yaml:"hidden-flags,omitempty"`
 
@@ -38,10 +39,11 @@ type cliCommand struct {
 type cliFlag struct {
 	Short   string `yaml:",omitempty"`
 	Value   string // "none", "optional" or "required"
-	Default string `yaml:",omitempty"` // "" if it is zero, or only described
+	Default string `yaml:",omitempty"` // "" if the default is the zero value, or is only described in words
 }
 
-// commandsTopic finds what is hidden by trying each hidden name of the source on each command.
+// commandsTopic records the commands of a version. To find the hidden flags and subcommands of each
+// command, it tries every name that the source marks as hidden.
 var commandsTopic = topic[cliCommands]{"commands", "0.1.0", func(t *testing.T, v *version) cliCommands {
 	help := cliHelpOf(t, v)
 	source := cliReadSource(t, v)
@@ -66,14 +68,15 @@ var commandsTopic = topic[cliCommands]{"commands", "0.1.0", func(t *testing.T, v
 
 func sortedSet(list []string) []string { return slices.Compact(slices.Sorted(slices.Values(list))) }
 
-// cliHelp is the help of a version.
+// cliHelp holds the parsed --help of all commands of a version.
 type cliHelp struct {
 	programs rig.Programs
 	commands cliCommands
-	texts    sync.Map // the results of textOf, by command line
+	texts    sync.Map // caches the results of textOf, by command line
 }
 
-// cliHelps keeps the help for all tests, because reading it starts a process for each command.
+// cliHelps caches the help of each version for all tests, because reading it starts a process for
+// each command.
 var cliHelps = struct {
 	sync.Mutex
 	byVersion map[string]*cliHelp
@@ -93,7 +96,7 @@ func cliHelpOf(t *testing.T, v *version) *cliHelp {
 	return cliHelps.byVersion[v.name]
 }
 
-// cliPrograms returns the directory in the source for each program of a version.
+// cliPrograms returns the source directory of each program of a version, by the program's name.
 func cliPrograms(t *testing.T, v *version) map[string]string {
 	files, err := fs.Glob(os.DirFS(string(v.programs(t))), "ostor*")
 	must.Succeed(t, err)
@@ -127,24 +130,31 @@ func (h *cliHelp) textOf(line string) string {
 	return text
 }
 
-// runs reports whether a version takes a command line that may have hidden or other names.
+// runs reports whether the programs accept a command with these flags. It tries them, so it also
+// finds the hidden names and aliases that the help does not list.
 func (h *cliHelp) runs(command string, flags ...string) bool {
 	words := strings.Fields(command)
 	text := h.textOf(strings.Join(slices.Concat(words, flags), " "))
+	if text == "" {
+		return false
+	}
+	// For an unknown subcommand, --help prints the help of the parent command.
 	parent := h.commands[strings.Join(words[:len(words)-1], " ")]
-	return text != "" && (parent == nil || text != parent.help)
+	return parent == nil || text != parent.help
 }
 
 var (
 	cliFlagLine    = regexp.MustCompile(`(?m)^  (?:-(\w), |    )--([\w-]+)( [^\s\[]+)?(\[=.*?\])?  +(.*)$`)
 	cliCommandLine = regexp.MustCompile(`(?m)^  ([a-z][\w-]*) +\S`)
-	// cliDefault is a default as pflag prints it, and not a description such as "(default off)".
+	// cliDefault matches a default value as pflag prints it. It does not match a description in
+	// words, such as "(default off)".
 	cliDefault = regexp.MustCompile(`\(default (".*"|\[.*\]|-?\d[\w.]*|true)\)$`)
-	// cliNanoseconds is a default that comes from the clock, and would differ in each record.
+	// cliNanoseconds matches a default that is the current time in nanoseconds. Such a default
+	// would differ in each record.
 	cliNanoseconds = regexp.MustCompile(`^[12]\d{18}$`)
 )
 
-// cliFoldedLine matches the line that names the commands without an entry in the help.
+// cliFoldedLine matches the line of a help text that lists further commands only by name.
 var cliFoldedLine = regexp.MustCompile(`(?m)^For agents.*: (.*)$`)
 
 // readCommand reads the help of a command and of all commands below it.
@@ -159,7 +169,9 @@ func (h *cliHelp) readCommand(t *testing.T, name string) {
 	h.commands[name] = c
 	if m := cliFoldedLine.FindStringSubmatch(help); m != nil {
 		for folded := range strings.SplitSeq(m[1], ", ") {
-			if h.textOf("ostor-"+folded) == "" { // a link is read under its own name
+			// Skip a command that is also a program of its own, such as ostor-agentd. Its help is
+			// read under the program's name.
+			if h.textOf("ostor-"+folded) == "" {
 				h.readCommand(t, name+" "+folded)
 			}
 		}
@@ -175,14 +187,16 @@ func (h *cliHelp) readCommand(t *testing.T, name string) {
 			for _, m := range cliFlagLine.FindAllStringSubmatch(body, -1) {
 				c.Flags[m[2]] = cliParseFlag(m)
 			}
-		default: // a group of commands, or examples
+		default:
+			// Any other section has examples, or lists a group of subcommands.
+			hasSubcommands := strings.Contains(help, "\n  "+name+" [command]\n")
 			for _, m := range cliCommandLine.FindAllStringSubmatch(body, -1) {
-				if !strings.Contains(help, "\n  "+name+" [command]\n") || title == "Examples" ||
-					strings.HasPrefix(m[1], "ostor") {
+				isExample := title == "Examples" || strings.HasPrefix(m[1], "ostor")
+				if !hasSubcommands || isExample {
 					break
 				}
-				// "ostor ctl" and its like are read under their own names. help and completion are
-				// cobra's.
+				// Skip commands such as "ostor ctl", whose help is read under the name of their own
+				// program. Also skip help and completion, which cobra adds.
 				if !strings.HasPrefix(title, "The other commands") && m[1] != "help" && m[1] != "completion" {
 					h.readCommand(t, name+" "+m[1])
 				}
@@ -191,6 +205,8 @@ func (h *cliHelp) readCommand(t *testing.T, name string) {
 	}
 }
 
+// cliParseFlag converts a match of cliFlagLine. Its groups are the short name, the long name, the
+// required value, the optional value and the description.
 func cliParseFlag(m []string) cliFlag {
 	f := cliFlag{Short: m[1], Value: "none"}
 	if m[4] != "" {
@@ -207,6 +223,7 @@ func cliParseFlag(m []string) cliFlag {
 	return f
 }
 
+// cliExitCodes returns the numbers in the paragraph "Exit codes" of a help text.
 func cliExitCodes(help string) (codes []string) {
 	_, text, _ := strings.Cut(help, "Exit codes")
 	text, _, _ = strings.Cut(text, "\n\n")
@@ -216,8 +233,8 @@ func cliExitCodes(help string) (codes []string) {
 	return codes
 }
 
-// cliSettingRanges returns the lowest and the highest value of the cluster's settings in a help.
-// TestScripts compares their defaults.
+// cliSettingRanges returns the lowest and the highest value of each cluster setting that a help
+// text lists. It ignores their defaults, which TestScripts compares.
 func cliSettingRanges(help string) map[string][2]int {
 	ranges := map[string][2]int{}
 	for _, m := range regexp.MustCompile(`(?m)^  (\w+\.\S+) +(\d+)\.\.(\d+) `).FindAllStringSubmatch(help, -1) {
@@ -230,8 +247,8 @@ func cliSettingRanges(help string) map[string][2]int {
 
 var cliVariable = regexp.MustCompile(`\b(OSTOR|MINIO|AWS|SOURCE)_[A-Z_]+\b`)
 
-// commandOf returns the command that a line runs. It is "" if the version lacks the command, or one
-// of the flags.
+// commandOf returns the name of the command that a command line runs. It returns "" if the version
+// lacks that command or one of the line's flags.
 func (all cliCommands) commandOf(words []string) string {
 	name := words[0]
 	for _, word := range words[1:] {
@@ -254,8 +271,9 @@ func (all cliCommands) commandOf(words []string) string {
 	return name
 }
 
-// cliDifferences reports what has changed since the releases. meant has the reasons for the
-// differences that are meant, by a pattern for "RELEASE: DIFFERENCE".
+// cliDifferences reports the differences between a release and today's programs, unless they are
+// intended. meant maps a regular expression for "RELEASE: DIFFERENCE" to the reason why that
+// difference is intended.
 type cliDifferences struct {
 	t     *testing.T
 	meant map[string]string
@@ -266,7 +284,7 @@ func newCLIDifferences(t *testing.T, meant map[string]string) *cliDifferences {
 	return &cliDifferences{t, meant, map[string]bool{}}
 }
 
-// add fails the test, unless a row excuses the difference.
+// add reports a difference from a release as an error, unless a row of d.meant excuses it.
 func (d *cliDifferences) add(release, difference string) (excused bool) {
 	d.t.Helper()
 	text := release + ": " + difference
@@ -280,7 +298,7 @@ func (d *cliDifferences) add(release, difference string) (excused bool) {
 	return false
 }
 
-// checkRows fails the test if a row has excused nothing.
+// checkRows fails the test for each row of d.meant that has excused no difference.
 func (d *cliDifferences) checkRows() {
 	d.t.Helper()
 	for pattern, reason := range d.meant {

@@ -8,21 +8,25 @@ import (
 )
 
 var (
-	// heading matches the first line of a table. A row of masks is none.
+	// heading matches the first line of a table. maskRow matches a row that only looks like a
+	// heading, because its values were replaced by masks in capitals.
 	heading = regexp.MustCompile(`^[A-Z][A-Z_]+( \*?[A-Z][A-Z_/]+)+$`)
 	maskRow = regexp.MustCompile(`^(ID|KEY|LONG) `)
 
-	// changingRows matches the commands whose rows show the moment, so only their headings count.
+	// changingRows matches the commands whose rows show the current activity. Only the headings of
+	// their tables are compared.
 	changingRows = regexp.MustCompile(`^ostor-ctl (top|jobs)\b`)
-	// randomOrder matches the commands whose lines are in the order of random ids.
+	// randomOrder matches the commands that sort their lines by random ids. The order of their
+	// lines is not compared.
 	randomOrder = regexp.MustCompile(`^ostor-s3-admin query-users|^ostor-ctl (inspect check|fsck --payloads)`)
 )
 
-// pipeTable is a heading, with the lines up to the next heading or the next empty line.
+// pipeTable is a table in the output of a command. It reaches from its heading to the next heading
+// or the next empty line.
 type pipeTable struct {
 	heading     string
 	rows        []string
-	first, last bool // of the whole output
+	first, last bool // whether the table begins or ends the whole output
 }
 
 // layoutOf separates the tables of an output from its other lines.
@@ -47,8 +51,8 @@ func layoutOf(lines []string) (tables []pipeTable, text []string) {
 	return tables, text
 }
 
-// brokenInPipe says what a script for an old output cannot rely on any more. A line may have grown
-// at its end, and new rows and lines may have come. Apart from that:
+// brokenInPipe describes the changes between two outputs of a command that could break a script. A
+// line may grow at its end, and new rows and lines may appear. Apart from that, these rules hold:
 //
 //   - A table keeps its columns and rows, and the table that follows it.
 //   - A table that begins or ends the output stays there.
@@ -68,11 +72,12 @@ func brokenInPipe(command string, was, is []string) []string {
 	next := 0
 	for i, line := range oldText {
 		at := slices.IndexFunc(text[next:], beginsWith(line))
+		lostFirstPosition := i == 0 && at > 0
 		switch {
 		case !slices.ContainsFunc(text, beginsWith(line)):
 			facts = append(facts, "the line "+line+" is gone")
 		case !ordered:
-		case at < 0 || i == 0 && at > 0:
+		case at < 0 || lostFirstPosition:
 			facts = append(facts, "the line "+line+" has moved")
 		default:
 			next += at
@@ -81,6 +86,8 @@ func brokenInPipe(command string, was, is []string) []string {
 	return facts
 }
 
+// brokenTables describes the old tables that are gone or have moved. With withRows, it also
+// describes their missing rows.
 func brokenTables(old, now []pipeTable, withRows bool) (facts []string) {
 	previous := -1
 	for _, was := range old {
@@ -107,8 +114,9 @@ func brokenTables(old, now []pipeTable, withRows bool) (facts []string) {
 	return facts
 }
 
-// beginsWith returns the test for today's form of an old line. If that line was cut off inside a
-// quoted value, such as a random key, the value does not count.
+// beginsWith returns a function that reports whether a line of today's output begins with an old
+// line. If the old line was truncated inside a quoted value, such as a random key, that value is
+// ignored.
 func beginsWith(old string) func(line string) bool {
 	if quote := strings.LastIndexByte(old, '"'); quote >= 0 && strings.HasSuffix(old, "...") {
 		old = old[:quote]

@@ -12,7 +12,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// cliPipesMeant has the differences of TestPipes that are meant.
+// cliPipesMeant lists the intended differences from releases that TestPipes accepts. It maps a
+// regular expression for a difference to the reason.
 var cliPipesMeant = map[string]string{
 	`^0.5.0: ostor-ctl top .* SENT BY .* does not follow the table USER`: "USER ends the output of earlier releases, " +
 		"and only one table can be the last",
@@ -23,7 +24,7 @@ var cliPipesMeant = map[string]string{
 	`^0.5.0: ostor-ctl status: the line \* N object servers .* are unavailable`: "one cause is one problem, so this " +
 		"text continues the line about the name servers",
 
-	// Later releases have reworded some advice for people.
+	// These rows excuse advice for human readers that later releases have reworded.
 	`^0.[23].0: .*: the line .*(start ostor-cfgd|see ostor-s3-admin|see ostor-ctl backup)`: "it names today's command",
 	`^0.2.0: ostor-ctl restore .*: the line before you start a service`:                    "restore does that itself",
 	`^0.2.0: ostor-ctl remove-service .*; make new backups`:                                "that is not needed",
@@ -32,7 +33,8 @@ var cliPipesMeant = map[string]string{
 	`^0.4.0: ostor status .*: the line N services without an agent`:                        "0.5.0 has other words",
 }
 
-// cliPipes has the text that commands print into a pipe, by the script and the command line.
+// cliPipes has the lines that commands print into a pipe, by the name of the script and then by the
+// command line.
 type cliPipes map[string]map[string][]string
 
 var pipesTopic = topic[cliPipes]{"pipes", "0.1.0", func(t *testing.T, v *version) cliPipes {
@@ -43,6 +45,8 @@ var pipesTopic = topic[cliPipes]{"pipes", "0.1.0", func(t *testing.T, v *version
 	return pipes
 }}
 
+// cliRunInPipes runs all scripts without --json, and returns what they print. complete is false if
+// a script was skipped or has stopped early.
 func cliRunInPipes(t *testing.T, v *version) (all cliPipes, complete bool) {
 	sessions, complete := cliSessions(t, v, true)
 	all = cliPipes{}
@@ -52,8 +56,8 @@ func cliRunInPipes(t *testing.T, v *version) (all cliPipes, complete bool) {
 	return all, complete
 }
 
-// TestPipes runs the lines of TestScripts without --json, and compares what they print into a pipe
-// with each release. See brokenInPipe for what scripts can rely on.
+// TestPipes runs the command lines of TestScripts without --json, and compares the text that they
+// print into a pipe with the record of each release. brokenInPipe says which changes are allowed.
 func TestPipes(t *testing.T) {
 	longtest.Only(t, "runs all commands")
 	t.Parallel()
@@ -69,7 +73,9 @@ func TestPipes(t *testing.T) {
 				}
 				excused := true
 				for _, fact := range brokenInPipe(line, old[script][line], is) {
-					excused = d.add(release, line+": "+fact) && excused
+					if !d.add(release, line+": "+fact) {
+						excused = false
+					}
 				}
 				if !excused {
 					t.Logf("today it prints:\n%.1500s", strings.Join(is, "\n"))
@@ -82,7 +88,8 @@ func TestPipes(t *testing.T) {
 	}
 }
 
-// onlyInPipe runs a line only if the session leaves out --json. The line must change nothing.
+// onlyInPipe runs a command line only in a session that records text instead of JSON. The line must
+// not change the store, because the other sessions skip it.
 func (s *cliSession) onlyInPipe(line string) {
 	s.t.Helper()
 	if s.pipes != nil {
@@ -90,7 +97,8 @@ func (s *cliSession) onlyInPipe(line string) {
 	}
 }
 
-// pipeMasks are applied after cliMasks. They leave the form of a line, without its numbers.
+// pipeMasks replace the numbers, times and versions in a line of output, so that only its form is
+// compared. They are applied after cliMasks.
 var pipeMasks = []struct {
 	pattern *regexp.Regexp
 	name    string
@@ -103,8 +111,9 @@ var pipeMasks = []struct {
 	{regexp.MustCompile(`\(on \S+\)`), "(on FILESYSTEM)"},
 }
 
-// recordPipe keeps the lines of a text in their order, without what differs between runs and
-// machines. It leaves out ostor ctl inspect dump, whose lines are the insides of a version's files.
+// recordPipe records the lines of a command's output in their order, and masks what differs between
+// runs or machines. It ignores ostor ctl inspect dump, which prints the internals of a version's
+// files.
 func (s *cliSession) recordPipe(line, output string) {
 	if s.pipes == nil || strings.Contains(line, "inspect dump") {
 		return

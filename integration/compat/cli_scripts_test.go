@@ -21,9 +21,12 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// cliScripts are run by each version that has the command needs. A new command with --json needs a
-// line in one of them. Lines that the oldest such version lacks must not change what later lines
-// print.
+// cliScripts are the sequences of command lines that TestScripts and TestPipes run. A release runs
+// a script only if it has the command in the field needs. Each new command with --json needs a line
+// in one of the scripts.
+//
+// A release skips the lines that it does not know. So if an older release that runs the script
+// lacks a line, that line must not change what later lines print.
 var cliScripts = []struct {
 	name, needs string
 	run         func(*cliSession)
@@ -35,13 +38,15 @@ var cliScripts = []struct {
 	{"cluster", "ostor-ctl create", cliCluster},
 	{"hosts", "ostor cluster create", cliHosts},
 	{"declared", "ostor-s3-admin apply", cliDeclared},
-	{"contents", "ostor-s3-admin apply", cliContents}, // that command came with backup --contents
+	// This script needs backup --contents, which came in the same release as apply.
+	{"contents", "ostor-s3-admin apply", cliContents},
 	{"everyday", "ostor backup", cliEveryday},
 	{"nouns", "ostor trace", cliNouns},
 	{"operations", "ostor config set", cliOperations},
 }
 
-// cliScriptsMeant has the differences of TestScripts that are meant.
+// cliScriptsMeant lists the intended differences from releases that TestScripts accepts. It maps a
+// regular expression for a difference to the reason.
 var cliScriptsMeant = map[string]string{
 	`^0.1.0: ostor-ctl fsck --repair .*: the value summary.objects`: "0.2.0 counts the objects after the repair, " +
 		"0.1.0 before it, and both cannot hold",
@@ -49,7 +54,8 @@ var cliScriptsMeant = map[string]string{
 	`^0.1.0: ostor-ctl fsck: the line .* were freed`:                    "0.2.0 prints the trash there",
 }
 
-// cliTranscripts has the results of scripts, by the name of the script and the command line.
+// cliTranscripts has the results of all scripts, by the name of the script and then by the command
+// line.
 type cliTranscripts map[string]map[string]cliResult
 
 var scriptsTopic = topic[cliTranscripts]{"scripts", "0.1.0", func(t *testing.T, v *version) cliTranscripts {
@@ -60,8 +66,8 @@ var scriptsTopic = topic[cliTranscripts]{"scripts", "0.1.0", func(t *testing.T, 
 	return transcripts
 }}
 
-// TestScripts runs the command lines that each release has run for its record, on real stores. It
-// compares exit codes, the fields of --json with their types and values, and text.
+// TestScripts runs command lines on real stores, and compares their results with the record of each
+// release. It compares exit codes, text, and the fields of --json with their types and values.
 func TestScripts(t *testing.T) {
 	longtest.Only(t, "runs all commands")
 	t.Parallel()
@@ -87,6 +93,8 @@ func TestScripts(t *testing.T) {
 	}
 }
 
+// cliCompareResults reports each command line of a release whose exit code has changed, or whose
+// output has lost something.
 func cliCompareResults(d *cliDifferences, release string, old, now map[string]cliResult) {
 	for _, line := range slices.Sorted(maps.Keys(old)) {
 		was := old[line]
@@ -110,7 +118,9 @@ func cliCompareResults(d *cliDifferences, release string, old, now map[string]cl
 	}
 }
 
-// cliRunScripts returns the results of all scripts, with --json. See cliSessions for complete.
+// cliRunScripts runs all scripts with --json, and returns their results. complete is false if a
+// script was skipped or has stopped early. After a complete run, it fails the test for each command
+// with --json that no script has covered.
 func cliRunScripts(t *testing.T, v *version) (all cliTranscripts, complete bool) {
 	sessions, complete := cliSessions(t, v, false)
 	all = cliTranscripts{}
@@ -130,8 +140,9 @@ func cliRunScripts(t *testing.T, v *version) (all cliTranscripts, complete bool)
 	return all, true
 }
 
-// cliSessions runs all scripts that a version can run, at the same time. With asText, they leave
-// out --json. The result is not complete if a script has failed, or needs root.
+// cliSessions runs, in parallel, all scripts that a version can run. With asText, the scripts leave
+// out --json. complete is false if a script has stopped early, or was skipped because it needs
+// root.
 func cliSessions(t *testing.T, v *version, asText bool) (all map[string]*cliSession, complete bool) {
 	commands := cliHelpOf(t, v).commands
 	all = map[string]*cliSession{}
@@ -160,7 +171,7 @@ func cliSessions(t *testing.T, v *version, asText bool) (all map[string]*cliSess
 	return all, len(all) == started
 }
 
-// cliUsers manages the users and the settings of one process.
+// cliUsers manages the users and the settings of a store that runs in one process.
 func cliUsers(s *cliSession) {
 	stop := s.serve()
 	const admin, user = "ostor-s3-admin ", " -e user@example.com"
@@ -194,7 +205,8 @@ func cliUsers(s *cliSession) {
 	s.serve()
 }
 
-// cliDeclared starts a store as MinIO's scripts do, and applies a file to it.
+// cliDeclared starts a store with MinIO's command line, and runs apply with a file that declares
+// buckets and users.
 func cliDeclared(s *cliSession) {
 	s.start("ostor server $DIR --address 127.0.0.1:0 --console-address 127.0.0.1:0 --json")
 	s.write("web.secret", "secret-of-web\n")
@@ -207,7 +219,8 @@ func cliDeclared(s *cliSession) {
 	s.fails("ostor-s3-admin apply -f nothing.yaml")
 }
 
-// cliContents makes encrypted backups with contents, and restores a bucket and the whole store.
+// cliContents makes an encrypted backup that includes the contents of objects. It restores one
+// bucket from it, and then the whole store.
 func cliContents(s *cliSession) {
 	stop := s.serve()
 	s.put("/bucket", "")
@@ -227,7 +240,7 @@ func cliContents(s *cliSession) {
 	s.shape("ostor-ctl restore $TMP/new --all --ns 2 --skip-damaged"+place, "buckets", "bytes", "contents")
 }
 
-// cliEveryday uses the short forms of commands.
+// cliEveryday runs the short commands for everyday use: ostor apply, backup, restore and status.
 func cliEveryday(s *cliSession) {
 	stop := s.serve()
 	s.write("store.yaml", "buckets: [photos]\n")
@@ -243,7 +256,7 @@ func cliEveryday(s *cliSession) {
 	stop()
 }
 
-// cliNouns uses ostor account, user, key, bucket and trace.
+// cliNouns runs the commands ostor account, user, key, bucket and trace.
 func cliNouns(s *cliSession) {
 	stop := s.serve()
 	for line := range strings.SplitSeq(`account create a@example.com --quota 1GB
@@ -295,7 +308,8 @@ func cliNouns(s *cliSession) {
 	stop()
 }
 
-// cliRepair restores names that are older than some objects, repairs the store, and damages it.
+// cliRepair restores a name backup that is older than some objects, and repairs the store. Then it
+// damages the store, and runs the commands that detect and accept damage.
 func cliRepair(s *cliSession) {
 	large := strings.Repeat("contents", 40_000)
 	stop := s.serve()
@@ -341,7 +355,8 @@ func cliRepair(s *cliSession) {
 	}
 }
 
-// cliDamage changes a byte of each object at the beginning of a pool file.
+// cliDamage corrupts the test objects in the first 4 MiB of a pool file. It overwrites the byte at
+// each multiple of 64 KiB where their text begins.
 func cliDamage(t *testing.T, name string) {
 	f, err := os.OpenFile(name, os.O_RDWR, 0)
 	if err != nil {
@@ -350,14 +365,15 @@ func cliDamage(t *testing.T, name string) {
 	defer f.Close()
 	b := make([]byte, 4<<20)
 	n, _ := f.ReadAt(b, 0)
-	for at := 0; at < n; at += 4096 {
-		if bytes.HasPrefix(b[at:], []byte("contents")) && at%(64<<10) == 0 {
+	for at := 0; at < n; at += 64 << 10 {
+		if bytes.HasPrefix(b[at:], []byte("contents")) {
 			f.WriteAt([]byte("!"), int64(at))
 		}
 	}
 }
 
-// cliServices runs the services as separate processes, by hand and with an agent.
+// cliServices runs the services as separate processes. It starts them first one by one, and then
+// with an agent.
 func cliServices(s *cliSession) {
 	s.exact("ostor init $DIR --ns 1 --os 1")
 	s.fails("ostor init $DIR")
@@ -385,7 +401,8 @@ func cliServices(s *cliSession) {
 	}
 }
 
-// cliManagement uses the commands for customers, and the commands for a store that runs.
+// cliManagement runs the commands that manage accounts, policies, quotas and buckets. Then it runs
+// the commands that maintain a running store.
 func cliManagement(s *cliSession) {
 	hook := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	defer hook.Close()
@@ -464,7 +481,7 @@ func cliManagement(s *cliSession) {
 	s.shape("ostor-ctl restore --all --backup-dir $TMP/backups", "services")
 }
 
-// cliMinIOExport returns users as MinIO exports them.
+// cliMinIOExport returns a zip archive of users and policies, as MinIO exports it.
 func cliMinIOExport(t *testing.T) string {
 	var b strings.Builder
 	z := zip.NewWriter(&b)

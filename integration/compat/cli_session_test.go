@@ -25,9 +25,9 @@ import (
 	"ostor/internal/testkit/testhttp"
 )
 
-// cliSession runs command lines with the programs of one version, and keeps what they print. In a
-// line, $NAME stands for an entry of vars. A release leaves out the lines whose command or flags it
-// does not have.
+// cliSession runs command lines with the programs of one version, and records what they print. In a
+// command line, $NAME stands for vars[NAME]. A session of a release skips the lines whose command
+// or flags that release does not have.
 type cliSession struct {
 	t        *testing.T
 	version  *version
@@ -35,19 +35,24 @@ type cliSession struct {
 	store    *rig.Store
 	vars     map[string]string
 	stdin    string
-	// pipes has the lines of text that each command line prints, if the session leaves out --json.
+	// pipes has the lines of text that each command line has printed. If it is not nil, the session
+	// runs its commands without --json.
 	pipes map[string][]string
 
-	results     map[string]cliResult // by the line, with its number among equal lines
-	printedJSON map[string]bool      // by command
+	// results has the result of each command line. The key of a repeated line ends in " #2", " #3"
+	// and so on.
+	results map[string]cliResult
+
+	// printedJSON has the commands whose output with --json the session has seen.
+	printedJSON map[string]bool
 }
 
-// cliResult is what a script can rely on in the output of a line.
+// cliResult has the parts of a command's output that a user's script can rely on.
 type cliResult struct {
 	Code   int      `yaml:",omitempty"`
-	Lines  []string `yaml:",omitempty"` // of text
-	Fields textSets `yaml:",omitempty"` // the types in JSON by their paths, such as ".users[].id"
-	Values textSets `yaml:",omitempty"` // of some of these fields
+	Lines  []string `yaml:",omitempty"` // the lines of an output that is text
+	Fields textSets `yaml:",omitempty"` // the types of the JSON fields, by path, such as ".users[].id"
+	Values textSets `yaml:",omitempty"` // the values of the JSON fields whose values must not change
 
 	output string
 }
@@ -78,7 +83,7 @@ func (s *cliSession) write(name, text string) {
 	}
 }
 
-// has reports whether the session runs a line.
+// has reports whether the session's version has the command and the flags of a command line.
 func (s *cliSession) has(line string) bool {
 	return s.version.name == todayName || s.commands.commandOf(strings.Fields(line)) != ""
 }
@@ -91,7 +96,7 @@ func (s *cliSession) command(line string) *exec.Cmd {
 	return cmd
 }
 
-// run runs a line, and records nothing.
+// run runs a command line and returns its output and exit code, without recording them.
 func (s *cliSession) run(line string) cliOutput {
 	s.t.Helper()
 	var stdout, stderr strings.Builder
@@ -104,7 +109,8 @@ func (s *cliSession) run(line string) cliOutput {
 	return cliOutput{stdout.String(), stderr.String(), cmd.ProcessState.ExitCode()}
 }
 
-// output returns what a line prints, and records nothing. The line must succeed.
+// output runs a command line that must succeed, and returns its standard output without recording
+// it.
 func (s *cliSession) output(line string) string {
 	s.t.Helper()
 	out := s.run(line)
@@ -114,8 +120,12 @@ func (s *cliSession) output(line string) string {
 	return out.stdout
 }
 
-// shape runs a line with --json. Its fields and their types must stay, and so must the values of
-// the named fields.
+// allFields is the field name with which shape records the values of all fields.
+const allFields = ""
+
+// shape runs a command line with --json, and records the names and types of its fields. It also
+// records the values of the fields that values names. Later versions must keep all that is
+// recorded.
 func (s *cliSession) shape(line string, values ...string) cliOutput {
 	s.t.Helper()
 	if s.pipes != nil {
@@ -131,7 +141,8 @@ func (s *cliSession) shape(line string, values ...string) cliOutput {
 	return out
 }
 
-// read is exact for a line whose values the script needs, so it always has --json.
+// read runs a command line whose output the script needs. It is like exact, but adds --json even in
+// a session that records text.
 func (s *cliSession) read(line string) cliOutput { return s.withJSON().exact(line) }
 
 // withJSON returns a session on the same store that never leaves out --json.
@@ -141,13 +152,15 @@ func (s *cliSession) withJSON() *cliSession {
 	return &other
 }
 
-// exact is shape for a line whose values must all stay, except ids, keys and times.
+// exact runs a command line with --json, and records its fields with all their values. Ids, keys
+// and times are masked.
 func (s *cliSession) exact(line string) cliOutput {
 	s.t.Helper()
-	return s.shape(line, "")
+	return s.shape(line, allFields)
 }
 
-// text runs a line whose lines of text must stay, except ids, keys and times. They may grow.
+// text runs a command line and records the lines that it prints, with ids, keys and times masked.
+// Later versions must keep these lines, but may append to them.
 func (s *cliSession) text(line string) {
 	s.t.Helper()
 	if s.has(line) {
@@ -155,7 +168,8 @@ func (s *cliSession) text(line string) {
 	}
 }
 
-// fails runs a line whose exit code must stay, and with --json also its fields.
+// fails runs a command line that must fail, and records its exit code. If the line has --json, it
+// also records the fields of the output.
 func (s *cliSession) fails(line string) {
 	s.t.Helper()
 	if !s.has(strings.ReplaceAll(line, "--no-such-flag", "")) {
@@ -175,7 +189,7 @@ func (s *cliSession) fails(line string) {
 	s.recordJSON(line, out, nil)
 }
 
-// await runs a line until its output has a text so many times.
+// await repeats a command line until its output contains text exactly the given number of times.
 func (s *cliSession) await(line, text string, times int) {
 	s.t.Helper()
 	rig.Wait.Every(time.Second).For(s.t, line, func() error {
@@ -186,7 +200,8 @@ func (s *cliSession) await(line, text string, times int) {
 	})
 }
 
-// start starts a server, and returns its first line. stop ends it, and returns its log.
+// start starts a server, and returns the first line that it prints. stop stops the server and
+// returns its log.
 func (s *cliSession) start(line string) (first cliOutput, stop func() string) {
 	s.t.Helper()
 	service := rig.StartService(s.t, func() *exec.Cmd { return s.command(line) })
@@ -212,14 +227,15 @@ func (s *cliSession) start(line string) (first cliOutput, stop func() string) {
 func (s *cliSession) serve() (stop func() string) {
 	s.t.Helper()
 	first, stop := s.start("ostor serve $DIR --listen 127.0.0.1:0 --json")
-	s.vars["ENDPOINT"], s.vars["ACCESS"] = first.field("endpoint"), first.field("accessKey")
+	s.vars["ENDPOINT"] = first.field("endpoint")
+	s.vars["ACCESS"] = first.field("accessKey")
 	if secret := first.field("secretKey"); secret != "" {
 		s.vars["SECRET"] = secret
 	}
 	return stop
 }
 
-// field returns the first text with a name in JSON.
+// field returns the value of the first JSON string field with this name in the output, or "".
 func (o cliOutput) field(name string) string {
 	if m := regexp.MustCompile(`"` + name + `": ?"([^"]*)"`).FindStringSubmatch(o.stdout); m != nil {
 		return m[1]
@@ -229,7 +245,8 @@ func (o cliOutput) field(name string) string {
 
 func (s *cliSession) record(line string, r cliResult) { s.results[numbered(line, s.results)] = r }
 
-// numbered returns a line with its number among the equal lines that are recorded.
+// numbered returns a key for a command line that recorded does not have yet. That is the line
+// itself, or the line followed by " #2", " #3" and so on.
 func numbered[T any](line string, recorded map[string]T) string {
 	key := line
 	for n := 2; ; n++ {
@@ -249,17 +266,21 @@ func (s *cliSession) recordText(line, output string) {
 	s.record(line, cliResult{Lines: sortedSet(lines), output: output})
 }
 
+// recordJSON records the exit code of a command line, and the path and type of each JSON field in
+// its output. It also records the values of the fields that values names.
 func (s *cliSession) recordJSON(line string, out cliOutput, values []string) {
 	s.t.Helper()
 	r := cliResult{Code: out.code, Fields: textSets{}, Values: textSets{}, output: out.stdout}
+	keepsAll := slices.Contains(values, allFields)
 	var walk func(path string, v any)
 	walk = func(path string, v any) {
 		kind := fmt.Sprintf("%T", v)
 		switch v := v.(type) {
 		case nil:
-			return // it says nothing about the type
+			return // null says nothing about the type of the field
 		case map[string]any:
 			kind = "object"
+			// A command can print several kinds of documents. Keep their fields apart.
 			if name, ok := v["kind"].(string); ok && path == "" {
 				path = name
 			}
@@ -272,28 +293,32 @@ func (s *cliSession) recordJSON(line string, out cliOutput, values []string) {
 				walk(path+"[]", value)
 			}
 		default:
-			if slices.Contains(values, "") || slices.Contains(values, path[strings.LastIndex(path, ".")+1:]) {
+			name := path[strings.LastIndex(path, ".")+1:]
+			if keepsAll || slices.Contains(values, name) {
 				r.Values.add(cmp.Or(path, "."), s.mask(fmt.Sprint(v)))
 			}
 		}
 		r.Fields.add(cmp.Or(path, "."), strings.Replace(kind, "float64", "number", 1))
 	}
-	for d := json.NewDecoder(strings.NewReader(out.stdout)); ; {
+	decoder := json.NewDecoder(strings.NewReader(out.stdout))
+	for {
 		var v any
-		if err := d.Decode(&v); err == io.EOF {
+		if err := decoder.Decode(&v); err == io.EOF {
 			break
 		} else if err != nil {
 			s.t.Fatalf("%s: %v\n%s", line, err, out.stdout)
 		}
 		walk("", v)
 	}
-	if out.code == 0 && (len(r.Fields) > 0 || slices.Contains(values, "")) { // exact may expect silence
+	// With exact, an empty output covers the command too, because that may be what it must print.
+	covered := len(r.Fields) > 0 || keepsAll
+	if out.code == 0 && covered {
 		s.printedJSON[s.commands.commandOf(strings.Fields(line))] = true
 	}
 	s.record(line, r)
 }
 
-// cliMasks match what differs from one run to the next.
+// cliMasks replace the parts of an output that differ between runs, such as times and ids.
 var cliMasks = []struct {
 	pattern *regexp.Regexp
 	name    string
@@ -315,7 +340,8 @@ func (s *cliSession) mask(text string) string {
 	return text
 }
 
-// lacks describes what an old result has, and r does not. A line of text may have grown.
+// lacks describes the lines, fields and values of an old result that are missing from r. A line
+// that has only grown at its end is not missing.
 func (r cliResult) lacks(old cliResult) (facts []string) {
 	for _, was := range old.Lines {
 		if !slices.ContainsFunc(r.Lines, func(is string) bool { return strings.HasPrefix(is, was) }) {
@@ -357,7 +383,7 @@ func (s *cliSession) request(method, resource, body string, header http.Header) 
 	return reply.Status, reply.Body
 }
 
-// put makes a bucket, an object or a configuration.
+// put sends a PUT that must succeed, to create a bucket, an object or a configuration.
 func (s *cliSession) put(resource, body string) {
 	s.t.Helper()
 	if status, reply := s.send(http.MethodPut, resource, body); status != http.StatusOK {

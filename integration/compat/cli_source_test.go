@@ -18,19 +18,26 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// cliSource has what the source of a version says, and its help does not.
+// cliSource has the parts of a version's interface that can be read from its source, but not from
+// its help.
 type cliSource struct {
-	Keys      map[string]string // of the configuration file, with their kinds
-	Variables map[string]bool   // that are read by their names
-	// Types has the kinds of the JSON fields of exported types, by "folder.Type" and field. A
-	// program prints some of them only when they are not empty, or after an error.
+	Keys      map[string]string // the kind of value of each key in the configuration file
+	Variables map[string]bool   // the environment variables that the source reads by a literal name
+
+	// Types has the kinds of the JSON fields of exported types, by "folder.Type" and then by field.
+	// The scripts do not see all of these fields, because a program prints some only when they are
+	// not empty, or after an error.
 	Types    map[string]map[string]string
-	Programs map[string]*cliProgramSource // by their names
+	Programs map[string]*cliProgramSource // by the name of the program
 }
 
 type cliProgramSource struct {
-	Flags  textSets // their kinds; commands may use a name for different things
-	Fields textSets // the kinds of the JSON fields that the program makes itself
+	// Flags has the kinds of value of each flag. A flag can have several kinds, because different
+	// commands may use the same name.
+	Flags textSets
+
+	// Fields has the kinds of the JSON fields that the program's own code declares.
+	Fields textSets
 
 	hiddenFlags, hiddenCommands []string
 }
@@ -46,8 +53,8 @@ func (s textSets) add(name, text string) {
 
 var sourceTopic = topic[*cliSource]{"source", "0.1.0", cliReadSource}
 
-// cliParts has the directories and files that hold the flags and the output of a program, besides
-// the directory of its main function.
+// cliParts maps the directories and files that define a program's flags and output to the directory
+// of that program's main function.
 var cliParts = map[string]string{
 	"cmd/internal/ctl": "cmd/ostor-ctl", "cmd/internal/inspect": "cmd/ostor-ctl", "cmd/internal/top": "cmd/ostor-ctl",
 	"cmd/internal/status": "cmd/ostor-ctl", "internal/ops/maintain/slots_plan.go": "cmd/ostor-ctl",
@@ -59,8 +66,8 @@ var cliParts = map[string]string{
 	"cmd/internal/service/objectserver.go": "cmd/ostor-os",
 }
 
-// cliRenamed has the types with JSON fields that releases called by another name. After adding a
-// row, run make record RELEASE=all.
+// cliRenamed maps the name that a type with JSON fields had in a release to today's name. After
+// adding a row, run make record RELEASE=all.
 var cliRenamed = map[string]string{
 	"internal/backup/repository.Point": "internal/backup/repository.Snapshot",
 	"discovery.BackupMaker":            "discovery.BackupRunner",
@@ -69,9 +76,12 @@ var cliRenamed = map[string]string{
 	"internal/cluster.CutMark":         "internal/cluster.CutPosition",
 }
 
-// cliWorthParsing matches the files outside of programs that have something for a cliSource.
+// cliWorthParsing speeds up cliReadSource: a file that belongs to no program is parsed only if it
+// contains one of these texts.
 var cliWorthParsing = []string{`json:"`, `mapstructure:"`, "os.Getenv(", "os.LookupEnv("}
 
+// cliReadSource parses the Go source of a version, and collects its configuration keys, environment
+// variables, flags and JSON fields.
 func cliReadSource(t *testing.T, v *version) *cliSource {
 	s := &cliSource{Keys: map[string]string{}, Variables: map[string]bool{}, Types: map[string]map[string]string{},
 		Programs: map[string]*cliProgramSource{}}
@@ -83,7 +93,8 @@ func cliReadSource(t *testing.T, v *version) *cliSource {
 	v.walk(t, func(name string) {
 		moved := releases.Today(name)
 		p := byDirectory[cmp.Or(cliParts[moved], cliParts[path.Dir(moved)], path.Dir(moved))]
-		if !isCode(name) || p == nil && strings.HasPrefix(name, "integration/") {
+		isTestHelper := p == nil && strings.HasPrefix(name, "integration/")
+		if !isCode(name) || isTestHelper {
 			return
 		}
 		text := v.read(t, name)
@@ -103,14 +114,19 @@ func cliReadSource(t *testing.T, v *version) *cliSource {
 	return s
 }
 
+// read adds the environment variables, configuration keys and exported JSON types of one file.
 func (s *cliSource) read(name string, file *ast.File) {
 	forTests := regexp.MustCompile(`test\w*/`).MatchString(name)
 	ast.Inspect(file, func(n ast.Node) bool {
 		switch n := n.(type) {
 		case *ast.CallExpr:
 			f := types.ExprString(n.Fun)
-			if (f == "os.Getenv" || f == "os.LookupEnv") && !forTests && cliLiteral(n.Args[0]) != "" {
-				s.Variables[cliLiteral(n.Args[0])] = true
+			readsVariable := f == "os.Getenv" || f == "os.LookupEnv"
+			if !readsVariable || forTests {
+				break
+			}
+			if variable := cliLiteral(n.Args[0]); variable != "" {
+				s.Variables[variable] = true
 			}
 		case *ast.TypeSpec:
 			if record, ok := n.Type.(*ast.StructType); ok && n.Name.IsExported() && file.Name.Name != "main" {
@@ -130,6 +146,8 @@ func (s *cliSource) read(name string, file *ast.File) {
 // cliFlagMethod matches the methods of pflag that define a flag.
 var cliFlagMethod = regexp.MustCompile(`^(Bool|String|Duration|Float|Int|Uint|)\d*(Slice|Array|Func)?(Var)?P?$`)
 
+// read adds the flags, hidden commands and JSON fields that one node of the program's source
+// declares. It is a callback for ast.Inspect.
 func (p *cliProgramSource) read(n ast.Node) bool {
 	switch n := n.(type) {
 	case *ast.CallExpr:
@@ -138,7 +156,7 @@ func (p *cliProgramSource) read(n ast.Node) bool {
 		for name, kind := range cliTagged(n, "json") {
 			p.Fields.add(name, kind)
 		}
-	case *ast.AssignStmt: // facts["name"] = value
+	case *ast.AssignStmt: // a JSON field that is set as in facts["name"] = value
 		if index, ok := n.Lhs[0].(*ast.IndexExpr); ok {
 			p.Fields.add(cliLiteral(index.Index), "")
 		}
@@ -161,7 +179,8 @@ func (p *cliProgramSource) read(n ast.Node) bool {
 		if kind == "field" && len(n.Elts) > 0 {
 			p.Fields.add(cliLiteral(n.Elts[0]), "")
 		}
-		if kind == "cobra.Command" && (elements["Hidden"] != nil || elements["Deprecated"] != nil) {
+		isHidden := elements["Hidden"] != nil || elements["Deprecated"] != nil
+		if kind == "cobra.Command" && isHidden {
 			name, _, _ := strings.Cut(cliLiteral(elements["Use"]), " ")
 			p.hiddenCommands = append(p.hiddenCommands, name)
 		}
@@ -169,6 +188,7 @@ func (p *cliProgramSource) read(n ast.Node) bool {
 	return true
 }
 
+// readCall adds the flag that a call of a pflag method defines or hides.
 func (p *cliProgramSource) readCall(call *ast.CallExpr) {
 	method, ok := call.Fun.(*ast.SelectorExpr)
 	if !ok || len(call.Args) == 0 {
@@ -181,22 +201,25 @@ func (p *cliProgramSource) readCall(call *ast.CallExpr) {
 	if m == nil || len(call.Args) < 3 {
 		return
 	}
+	valueType := m[1]
+	collection := m[2]
+	isVar := m[3] != "" // methods such as StringVar take a pointer before the name
 	name := cliLiteral(call.Args[0])
-	if m[3] != "" {
+	if isVar {
 		name = cliLiteral(call.Args[1])
 	}
-	kind := cliKind(strings.ToLower(m[1]))
-	switch m[2] {
+	kind := cliKind(strings.ToLower(valueType))
+	switch collection {
 	case "Slice":
 		kind = "list"
-	case "Array": // takes commas as a part of the value
+	case "Array": // unlike a Slice flag, an Array flag does not split its value at commas
 		kind = "repeated text"
 	}
 	p.Flags.add(name, kind)
 }
 
-// cliTagged returns the kinds of the fields of a struct by their names in a format. It is empty if
-// no field has a tag for the format.
+// cliTagged returns the kind of each field of a struct, by the name that the field has in a format
+// such as "json". It returns nil if no field has a tag for that format.
 func cliTagged(record *ast.StructType, format string) map[string]string {
 	kinds := map[string]string{}
 	tagged := false
@@ -225,7 +248,8 @@ func cliTagged(record *ast.StructType, format string) map[string]string {
 	return kinds
 }
 
-// cliKind returns what a type of Go is for a user, or "" if its name does not tell.
+// cliKind returns the kind of value that a user sees for a Go type, such as "text" or "list". It
+// returns "" if the name of the type does not show the kind.
 func cliKind(goType string) string {
 	switch name := strings.TrimRight(strings.TrimPrefix(goType, "*"), "0123456789"); {
 	case name == "bool":
@@ -248,7 +272,7 @@ func cliKind(goType string) string {
 	return ""
 }
 
-// cliLiteral returns the value of a literal string, or "".
+// cliLiteral returns the value of a string literal, or "" for any other expression.
 func cliLiteral(e ast.Expr) string {
 	if literal, ok := e.(*ast.BasicLit); ok && literal.Kind == token.STRING {
 		text, _ := strconv.Unquote(literal.Value)

@@ -9,8 +9,9 @@ import (
 	"ostor/internal/testkit/longtest"
 )
 
-// TestGatewaySwitches sends real requests to gateways with sigv2 and default-cors from each source.
-// Each release that has these settings must give the same answers when it is recorded.
+// TestGatewaySwitches checks that the settings sigv2 and default-cors take effect from flags,
+// variables, configuration files and cluster settings. It sends real requests to the gateways.
+// Recording a release that has these settings runs the same checks on it.
 func TestGatewaySwitches(t *testing.T) {
 	longtest.Only(t, "starts many gateways")
 	checkSwitches(t, []*version{today(t)})
@@ -27,12 +28,15 @@ func checkSwitches(t *testing.T, versions []*version) {
 	}
 }
 
+// cliSwitches starts gateways with sigv2 and default-cors set in different ways, and checks which
+// setting wins.
 func cliSwitches(s *cliSession) {
 	s.write("c.yaml", "sigv2: false\n")
 	s.write("c.json", `{"default-cors": false}`)
 	s.write("c.toml", "sigv2 = false\ndefault-cors = false\n")
 	s.write("c.env", "SIGV2=false\n")
-	// try starts a gateway with variables, and checks which features it has.
+	// try runs a command line that starts a gateway, with these environment variables. The gateway
+	// must have exactly the features in want.
 	try := func(variables, line, want string) {
 		s.t.Helper()
 		defer func(env []string) { s.store.Env = env }(s.store.Env)
@@ -71,7 +75,8 @@ func cliSwitches(s *cliSession) {
 	try("", serve+"--sigv2=true --default-cors=true", "")
 }
 
-// features returns which of the two features the gateway at $ENDPOINT has.
+// features finds out whether the gateway at $ENDPOINT accepts signature version 2, and whether it
+// has the default CORS rule. It returns "sigv2", "cors", both with a space between them, or "".
 func (s *cliSession) features() string {
 	s.t.Helper()
 	var on []string

@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// chart has the values of the Helm chart.
+// chart has the schema and the defaults of the Helm chart's values.
 type chart struct {
 	Schema   *jsonSchema
 	Defaults any
@@ -21,11 +21,11 @@ var chartTopic = topic[chart]{"chart", "0.2.0", func(t *testing.T, v *version) c
 	return chart{readDocument[*jsonSchema](t, dir+"values.schema.json"), readDocument[any](t, dir+"values.yaml")}
 }}
 
-// meantInChart has differences from the chart of a release, each with its reason.
+// meantInChart maps each intended difference from the Helm chart of a release to its reason.
 var meantInChart = map[string]string{}
 
-// TestChartValues checks that the Helm chart takes the values of each release, and that their
-// defaults are the same.
+// TestChartValues checks that today's Helm chart accepts all values that the chart of each release
+// accepted, and has the same defaults.
 func TestChartValues(t *testing.T) {
 	t.Parallel()
 	now := chartTopic.observe(t, today(t))
@@ -53,14 +53,15 @@ func (c *schemaComparison) compareDefaults(where string, old, now any) {
 
 var unitsTopic = topic[map[string][]string]{"units", "0.1.0", unitsOf}
 
-// meantInUnits has differences from the units of a release, each with its reason.
+// meantInUnits maps each intended difference from the systemd units of a release to its reason.
 var meantInUnits = map[string]string{}
 
-// unitSettings matches what administrators and other units rely on: where settings and data are,
-// and how a unit is enabled.
+// unitSettings matches the lines of a systemd unit on which administrators and other units rely.
+// They say where settings and data are kept, and how the unit is enabled.
 var unitSettings = regexp.MustCompile(`(?m)^(EnvironmentFile|StateDirectory|LogsDirectory|Alias|WantedBy)=-?(.*)$`)
 
-// TestUnitNames checks that each unit of systemd that a release had exists, with the same paths.
+// TestUnitNames checks that each systemd unit of each release still exists, and has the same paths,
+// aliases and targets.
 func TestUnitNames(t *testing.T) {
 	t.Parallel()
 	now := unitsOf(t, today(t))
@@ -81,7 +82,8 @@ func TestUnitNames(t *testing.T) {
 	reportBreaks(t, breaks, meantInUnits)
 }
 
-// unitsOf returns the unitSettings of each unit in the source of ostor, by the unit's name.
+// unitsOf returns, for each systemd unit in a version's source, the settings that unitSettings
+// matches.
 func unitsOf(t *testing.T, v *version) map[string][]string {
 	t.Helper()
 	units := map[string][]string{}

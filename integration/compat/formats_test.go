@@ -15,13 +15,20 @@ import (
 	"ostor/integration/internal/releases"
 )
 
-// storedFormat says where the source has the versions of a format in docs/reference/formats.md.
+// storedFormat says where in the source to find the version numbers and the golden files of a
+// format that docs/reference/formats.md lists.
 type storedFormat struct {
-	// Probes have spaces between them. PACKAGE:NAME is a constant with a version, and
-	// PACKAGE:"KIND" a kind of control file. PACKAGE:=WORD stands for version 1 if the package has
-	// this word.
+	// probes says where the source defines the versions of the format. It is a list of these forms,
+	// separated by spaces:
+	//
+	//   - PACKAGE:NAME is a constant whose value is a version.
+	//   - PACKAGE:"KIND" is a kind of control file, which declares its version.
+	//   - PACKAGE:=WORD stands for version 1 if the source of the package contains the word.
 	probes string
-	golden string // the package, and a pattern for its golden files
+
+	// golden is the directory of a package, followed by a pattern for the names of the format's
+	// golden files in that package.
+	golden string
 }
 
 var storedFormats = map[string]storedFormat{
@@ -148,17 +155,18 @@ var storedFormats = map[string]storedFormat{
 	"notes of an import":    {"cmd:notesVersion", "cmd/internal/driveimport/notes"},
 }
 
-// unstoredVersions has the constants that look like versions of stored formats, and are none.
+// unstoredVersions lists the constants that look like the version of a stored format, but are not.
 var unstoredVersions = []string{"internal/rpc:version", "gateway/fastcgi:version",
 	"fsbackend/fstest/fusesim:ProtocolVersion", "internal/fault:maxValueVersion"}
 
 var (
 	versionConstant = regexp.MustCompile(`^\s*(?:const )?((?:[fF]ormat\w*|\w*(?:[vV]ersion|Format)))\s+= (\d+)\b`)
 	controlKind     = regexp.MustCompile(`\{Name: ("[a-z-]+"), Version: (\d+)\}`)
-	listedFormat    = regexp.MustCompile(`^(.+?)(?:\\\*)?(?: \(([\d, ]+)\))?$`) // name\* (2, 3)
+	// listedFormat matches a format in a cell of the table, with its versions: "name\* (2, 3)".
+	listedFormat = regexp.MustCompile(`^(.+?)(?:\\\*)?(?: \(([\d, ]+)\))?$`)
 )
 
-// formatVersions has the versions that the probes find in a source tree, by probe.
+// formatVersions has the version numbers that each probe of storedFormats finds in a source tree.
 type formatVersions map[string][]string
 
 var formatsTopic = topic[formatVersions]{"formats", "0.1.0", func(t *testing.T, v *version) formatVersions {
@@ -168,7 +176,7 @@ var formatsTopic = topic[formatVersions]{"formats", "0.1.0", func(t *testing.T, 
 // formatSource is what a source tree says about formats.
 type formatSource struct {
 	versions formatVersions
-	words    map[string][]string // that the probes look for, by package
+	words    map[string][]string // the words that the PACKAGE:=WORD probes look for, by package
 	pages    []string            // paths of the FORMAT.md files
 }
 
@@ -194,8 +202,9 @@ func readFormatSource(t *testing.T, v *version) formatSource {
 	return s
 }
 
-// add reads a file. The internal packages of a package count as that package, and an exported name
-// there as the unexported one, so that a probe also fits the source of releases.
+// add collects the format versions in one Go file of the package pkg. Code has moved into internal
+// packages since the releases, and the same probe must fit both. So a package below pkg/internal
+// counts as pkg, and its exported constants count as unexported ones.
 func (s formatSource) add(pkg, code string) {
 	pkg, _, internal := strings.Cut(pkg, "/internal/")
 	for _, word := range s.words[pkg] {
@@ -212,14 +221,16 @@ func (s formatSource) add(pkg, code string) {
 			if internal {
 				m[1] = strings.ToLower(m[1][:1]) + m[1][1:]
 			}
-			if !strings.HasSuffix(m[1], "OffVersion") { // the offset of the field
+			// A constant that ends in OffVersion is the offset of a version field, and not a
+			// version.
+			if !strings.HasSuffix(m[1], "OffVersion") {
 				s.versions[pkg+":"+m[1]] = append(s.versions[pkg+":"+m[1]], m[2])
 			}
 		}
 	}
 }
 
-// of returns the versions of a format that the source writes.
+// of returns the sorted version numbers that the source defines for a format.
 func (v formatVersions) of(f storedFormat) (versions []string) {
 	for probe := range strings.FieldsSeq(f.probes) {
 		versions = append(versions, v[probe]...)
@@ -232,9 +243,10 @@ func (v formatVersions) of(f storedFormat) (versions []string) {
 type formatTable struct {
 	page     string
 	releases []string
-	cells    map[string][]string // the versions of a format, for each release
+	cells    map[string][]string // by format: the text of its versions in the column of each release
 }
 
+// readFormatTable parses the table of format versions in docs/reference/formats.md.
 func readFormatTable(t *testing.T) formatTable {
 	t.Helper()
 	b, err := os.ReadFile(filepath.Join(releases.Root(t), "docs/reference/formats.md"))
@@ -317,7 +329,9 @@ func TestFormatTable(t *testing.T) {
 func TestFormatTableOfReleases(t *testing.T) {
 	t.Parallel()
 	table := readFormatTable(t)
-	written := map[string][]string{} // by the releases so far
+	written := map[string][]string{} // by format: the versions that the releases checked so far have written
+
+	// check compares the column of a release with the versions that are new in that release.
 	check := func(release string, versions formatVersions) {
 		column := slices.Index(table.releases, release)
 		for name, f := range storedFormats {
@@ -337,7 +351,7 @@ func TestFormatTableOfReleases(t *testing.T) {
 	for release, versions := range formatsTopic.records(t) {
 		check(release, versions)
 		if release == coming {
-			coming = "the coming release" // it has no column yet
+			coming = "the coming release" // the table has no column for today's source yet
 		}
 	}
 	check(coming, formatsTopic.observe(t, today(t)))

@@ -13,11 +13,12 @@ import (
 
 const goldenDir = "/testdata/golden/"
 
-// oldGoldenFiles has the golden files of the formats that only 0.1.0 wrote. Later formats have
-// taken their places.
+// oldGoldenFiles is the directory with the golden files of the formats that only 0.1.0 wrote. They
+// were moved there, because newer formats use their original paths.
 const oldGoldenFiles = "internal/control/format1/testdata/golden/v1"
 
-// goldenColumns has the golden files of which only the beginning of each line counts.
+// goldenColumns lists, by release and path, the golden files whose lines are compared only up to
+// the text upTo.
 var goldenColumns = map[string]struct{ upTo, reason string }{
 	"0.1.0 discovery/testdata/golden/v1/placement.txt": {" name ",
 		"the other columns chose the object server of a new object, which its name stores"},
@@ -26,17 +27,19 @@ var goldenColumns = map[string]struct{ upTo, reason string }{
 // goldenFile has hashes of a golden file.
 type goldenFile struct {
 	Hash string
-	// Lines has the hash of each line of a text file, because such a file may get more lines.
+	// Lines has the hash of each line of a text file. They allow a later version to add lines to
+	// the file.
 	Lines []string `yaml:",omitempty"`
-	// Beginnings is like Lines, for the part of each line that counts in a file of goldenColumns.
+	// Beginnings is set for a file in goldenColumns. It has a hash of the compared beginning of
+	// each line.
 	Beginnings []string `yaml:",omitempty"`
 }
 
 var goldenTopic = topic[map[string]goldenFile]{"golden", "0.1.0", goldenFiles}
 
-// TestGoldenFilesOfReleases checks that each golden file of each release is still there, with the
-// same bytes. The tests of its package compare it with today's code. So a format that changes fails
-// there, or here if the file was written again.
+// TestGoldenFilesOfReleases checks that each golden file of each release still exists, with the
+// same bytes. Each package tests its own code against its golden files. So an accidental change of
+// a format fails either in that package, or here if somebody has regenerated the golden file.
 func TestGoldenFilesOfReleases(t *testing.T) {
 	t.Parallel()
 	now := goldenFiles(t, today(t))
@@ -65,7 +68,8 @@ func TestGoldenFilesOfReleases(t *testing.T) {
 	}
 }
 
-// hasLines reports whether there are such lines, and the file has all of them.
+// hasLines reports whether the file has a line for each of the hashes. It returns false if there
+// are no hashes.
 func (f goldenFile) hasLines(hashes []string) bool {
 	lacks := func(hash string) bool { return !slices.Contains(f.Lines, hash) }
 	return len(hashes) > 0 && !slices.ContainsFunc(hashes, lacks)

@@ -7,8 +7,8 @@
 //
 // `make record RELEASE=VERSION` writes a record from the real programs and source of a release. Run
 // it for each new line of RELEASES. Run it with RELEASE=all after changing what the tests observe,
-// such as a script or a request. Never edit a record: each test has a table for the differences
-// that are meant.
+// such as a script or a request. Never edit a record by hand. Each test has a table in which to
+// list the intended differences.
 package compat
 
 import (

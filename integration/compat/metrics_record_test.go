@@ -15,28 +15,31 @@ import (
 
 // metricRecord has what the programs of a release have exported.
 type metricRecord struct {
-	Steps []string // the names of the metricSteps that the release has taken
-	// Metrics has each metric by its name, and then by the programs that export it in this way. The
-	// names of these programs have spaces between them.
+	Steps []string // the names of the metricSteps that the release has run
+
+	// Metrics has each metric by its name, and then by the programs that export it. Programs that
+	// export identical series share an entry, whose key is their names separated by spaces.
 	Metrics map[string]map[string]*recordedMetric
 }
 
 type recordedMetric struct {
 	Type   string
 	Labels []string `yaml:",omitempty"`
-	Bounds string   `yaml:",omitempty"` // of buckets or quantiles
-	// Series has the values of each series after each step, with spaces between them. The last
-	// value also holds for all later steps.
+	Bounds string   `yaml:",omitempty"` // the bounds of a histogram's buckets, or a summary's quantiles
+
+	// Series maps the labels of each series to its values: one for each step, separated by spaces.
+	// The last value also holds for all later steps.
 	Series map[string]string
 }
 
-// These words stand for values in a record.
+// A record has these words in place of a number if it does not fix the value of a series.
 const (
 	noValue  = "absent" // the series need not exist
 	anyValue = "any"    // the series exists, and its value differs from run to run
 )
 
-// after returns the values of the series that exist after a step.
+// after returns the value of each series that exists after the step with this index, by the labels
+// of the series.
 func (m *recordedMetric) after(step int) map[string]string {
 	series := map[string]string{}
 	for labels, text := range m.Series {
@@ -48,7 +51,8 @@ func (m *recordedMetric) after(step int) map[string]string {
 	return series
 }
 
-// note adds the value of a series after a step.
+// note records the value of a series after a step. It stores nothing if the value has not changed,
+// because the last stored value holds for all later steps.
 func (m *recordedMetric) note(labels string, step int, value string) {
 	values := strings.Fields(m.Series[labels])
 	last := noValue
@@ -66,7 +70,8 @@ func (m *recordedMetric) note(labels string, step int, value string) {
 
 var metricsTopic = topic[metricRecord]{"metrics", "0.1.0", recordMetrics}
 
-// recordMetrics takes the steps that a release can take, with each wiring.
+// recordMetrics runs all metricSteps that a release supports, once with each wiring, and records
+// the metrics after each step.
 func recordMetrics(t *testing.T, v *version) metricRecord {
 	record := metricRecord{Metrics: map[string]map[string]*recordedMetric{}}
 	for _, step := range metricSteps {
@@ -102,7 +107,7 @@ type metricSample map[exportedMetric]recordedMetric
 
 type exportedMetric struct{ program, name string }
 
-// add adds the sample after a step.
+// add records a sample that was taken after the step with this index.
 func (r metricRecord) add(step int, sample metricSample) {
 	for key, sampled := range sample {
 		if r.Metrics[key.name] == nil {
@@ -119,7 +124,8 @@ func (r metricRecord) add(step int, sample metricSample) {
 	}
 }
 
-// joinPrograms gives one entry to all programs that export a metric in the same way.
+// joinPrograms merges the entries of programs that export identical series of a metric. The key of
+// a merged entry has their names, separated by spaces.
 func joinPrograms(byProgram map[string]*recordedMetric) map[string]*recordedMetric {
 	joined := map[string]*recordedMetric{}
 	for _, m := range byProgram {
@@ -130,8 +136,8 @@ func joinPrograms(byProgram map[string]*recordedMetric) map[string]*recordedMetr
 	return joined
 }
 
-// settle returns a sample that has not changed for some seconds. Programs count some things after
-// they have replied.
+// settle samples the metrics until they have not changed for three seconds, and returns the last
+// sample. This is needed because programs update some metrics only after they have replied.
 func (s *metricStore) settle(t *testing.T, v *version, step int) metricSample {
 	var last metricSample
 	var changed time.Time
@@ -145,6 +151,8 @@ func (s *metricStore) settle(t *testing.T, v *version, step int) metricSample {
 	return last
 }
 
+// sample scrapes all programs of the store. A series whose value differs between runs gets
+// anyValue.
 func (s *metricStore) sample(t *testing.T, v *version, step int) metricSample {
 	sample := metricSample{}
 	for program := range s.services {
@@ -166,14 +174,15 @@ func (s *metricStore) sample(t *testing.T, v *version, step int) metricSample {
 
 func metricType(f *dto.MetricFamily) string { return strings.ToLower(f.GetType().String()) }
 
-// unsteadyMetrics have values that depend on the time, the machine or the layout of files. For the
-// old names among them, TestOldMetricValues in package daemon checks the values.
+// unsteadyMetrics matches the metrics whose values depend on timing, on the machine or on the
+// layout of files, and so cannot be recorded. TestOldMetricValues in package daemon checks the
+// values of those that have old names.
 var unsteadyMetrics = regexp.MustCompile(`^(go|process)_|^ostor_(mount|(ns|os)_store|os_pools?)_|` +
 	`^ostor_(commit|ns_req|os_req)_latency|^ostor_s3gw_bucket_cache|^ostor_agent_heartbeats|^ostor_job_|` +
 	`^ostor_status_problems$|` +
 	`^ostor_os_(scrubs|scrub_passes|scrubbed|swept|pinned|cached|punched|orphan_(passes|searches)|orphans_examined)`)
 
-// isSteady reports whether a metric has the same values after a step in each run.
+// isSteady reports whether a metric has reproducible values after the step with this index.
 func isSteady(name string, step int) bool {
 	unsettles := func(s metricStep) bool { return s.unsettles != nil && s.unsettles.MatchString(name) }
 	return !unsteadyMetrics.MatchString(name) && !slices.ContainsFunc(metricSteps[:step+1], unsettles)
@@ -182,8 +191,8 @@ func isSteady(name string, step int) bool {
 var seriesOfPings = regexp.MustCompile(
 	`^ostor_s3gw_((bucket_|user_)?req_total|req_latency_ms) .*(operation=None|(bucket|user)=_other)`)
 
-// countsPings reports whether a series grows with time, because 0.1.0 counts the pings of the agent
-// as refused S3 requests.
+// countsPings reports whether a series counts the agent's pings, so that its value grows with time.
+// Release 0.1.0 counts these pings as refused S3 requests.
 func countsPings(v *version, m exportedMetric, labels string) bool {
 	return v.name == "0.1.0" && m.program == "ostor-agentd" && seriesOfPings.MatchString(m.name+" "+labels)
 }

@@ -13,8 +13,9 @@ import (
 
 var declaredMetricsTopic = topic[map[string]string]{"declared-metrics", "0.1.0", declaredMetrics}
 
-// compareUnseen compares the metrics that a release's source has, but that its programs did not
-// export for its record: they appear only after a rare event, or with other settings.
+// compareUnseen compares the metrics that the source of a release declares, but that its programs
+// did not export while they were recorded. Such metrics appear only after a rare event, or with
+// other settings.
 func (c *metricComparison) compareUnseen(t *testing.T) {
 	now := declaredMetrics(t, today(t))
 	var changes []metricChange
@@ -37,13 +38,15 @@ func (c *metricComparison) compareUnseen(t *testing.T) {
 }
 
 var (
-	quotedMetricName = regexp.MustCompile(`"ostor(_[a-z0-9]+){2,}"`) // not a prefix
+	// quotedMetricName matches the whole name of a metric in quotes, but not a mere prefix such as
+	// "ostor_ns".
+	quotedMetricName = regexp.MustCompile(`"ostor(_[a-z0-9]+){2,}"`)
 	metricTypeWord   = regexp.MustCompile(`(?i)counter|gauge|histogram|summary|untyped`)
 )
 
-// declaredMetrics returns the metrics whose whole names are in a source tree, each with what the
-// source says there about its type and labels. It leaves out tests, commands and the status,
-// which only read metrics.
+// declaredMetrics returns the metrics whose whole names appear in a source tree, each with the type
+// and labels that the source declares for it. It skips tests, commands and the code of ostor
+// status, which only read metrics.
 func declaredMetrics(t *testing.T, v *version) map[string]string {
 	t.Helper()
 	all := map[string]string{}
@@ -72,8 +75,9 @@ func declaredMetrics(t *testing.T, v *version) map[string]string {
 	return all
 }
 
-// metricDeclaration returns the type and the labels in the innermost call around the name of a
-// metric, such as "counter{target,result}". stack has the nodes around the name.
+// metricDeclaration returns the type and the labels of a metric, such as "counter{target,result}".
+// It finds them in the innermost call around the metric's name. stack has the syntax nodes that
+// enclose the name, outermost first.
 func metricDeclaration(stack []ast.Node) string {
 	around := stack[len(stack)-1]
 	for _, n := range stack {

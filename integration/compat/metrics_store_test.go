@@ -14,13 +14,17 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// metricWait is how the tests of metrics wait for a condition.
+// metricWait is the timeout and the polling interval with which the tests of metrics wait for a
+// condition.
 var metricWait = harness.Within(90 * time.Second).Every(time.Second)
 
-// metricWiring is one way to run a store. Each program is in only one wiring.
+// metricWiring is one way to divide a store into processes. No program exports metrics in more than
+// one wiring, so a record can name metrics by program alone.
 type metricWiring struct {
 	name string
-	run  func(t *testing.T, s *metricStore, flags []string) // starts the processes, and sets the endpoint
+
+	// run starts the processes with these flags, and sets the endpoint of the store.
+	run func(t *testing.T, s *metricStore, flags []string)
 }
 
 var metricWirings = []metricWiring{
@@ -41,7 +45,7 @@ var metricWirings = []metricWiring{
 		s.Endpoint = "http://" + address
 		agent := s.Start("ostor-agentd", append([]string{s.Dir, "--gateway", address}, flags...)...)
 		s.services["ostor-agentd"] = agent
-		t.Cleanup(agent.Stop) // it stops its services
+		t.Cleanup(agent.Stop) // a clean stop of the agent also stops its services
 		metricWait.Until(t, "the services of the agent", func() bool {
 			return strings.Count(s.Run("ostor-ctl", "agent-status", s.Dir), " ACTIVE ") == 3
 		})
@@ -49,13 +53,13 @@ var metricWirings = []metricWiring{
 	}},
 }
 
-// metricStore is a running store.
+// metricStore is a running store whose metrics the tests scrape.
 type metricStore struct {
 	*rig.Store
 	services map[string]*rig.Service // by program
 }
 
-// start runs a new store. Each process that serves gets the flags.
+// start starts a new store in this wiring. Each server process gets the flags.
 func (w metricWiring) start(t *testing.T, v *version, flags ...string) *metricStore {
 	t.Helper()
 	s := &metricStore{v.newStore(t, "OSTOR_GARBAGE_DELAY=0s"), map[string]*rig.Service{}}

@@ -17,17 +17,18 @@ import (
 	"ostor/internal/testkit/longtest"
 )
 
-// metricExcuse is a difference from a release that is meant.
+// metricExcuse describes an intended difference between the metrics of a release and today's.
 type metricExcuse struct {
 	release string
-	metrics string // regular expression of whole names
-	change  string // as in metricDifference
-	wiring  string // name in metricWirings; "" = all
-	since   string // the step of metricSteps from which on it holds; "" = the first
+	metrics string // a regular expression for the whole names of the metrics
+	change  string // must equal metricDifference.what
+	wiring  string // the name of one of metricWirings, or "" for all of them
+	since   string // the first of metricSteps after which the excuse applies, or "" for all steps
 	reason  string
 }
 
-// typedLater are the metrics of servers that have kept their names of 0.1.0.
+// typedLater matches the metrics of name servers and object servers that were untyped in 0.1.0, and
+// have kept their names.
 const typedLater = `ostor_ns_guards|ostor_os_(objects|live_bytes|damaged_objects)|` +
 	`ostor_(ns|os)_store_((memtable|frozen|log)_bytes|tree_(entries|pages|files))`
 
@@ -48,8 +49,8 @@ var metricExcuses = []metricExcuse{
 		reason: "the reply of ListBuckets is longer, because it has BucketArn"},
 }
 
-// TestMetrics gives today's programs the work that each release has done for its record. After each
-// step, each metric of the release must be there with the same meaning.
+// TestMetrics runs on today's programs the same steps that each release ran for its record. After
+// each step, every metric of the release must exist, with the same type, labels and values.
 func TestMetrics(t *testing.T) {
 	longtest.Only(t, "it runs programs")
 	t.Parallel()
@@ -72,6 +73,7 @@ func TestMetrics(t *testing.T) {
 			})
 		}
 	})
+	// An excuse may be unused only because a wiring was skipped or has stopped early.
 	if int(compared.Load()) < len(metricWirings) {
 		return
 	}
@@ -82,7 +84,8 @@ func TestMetrics(t *testing.T) {
 	}
 }
 
-// TestOldMetricNamesOff checks that the setting reaches the servers of each wiring.
+// TestOldMetricNamesOff checks that --old-metric-names=false reaches the servers in each wiring, so
+// that they export no old names.
 func TestOldMetricNamesOff(t *testing.T) {
 	longtest.Only(t, "it runs programs")
 	t.Parallel()
@@ -112,15 +115,16 @@ func TestOldMetricNamesOff(t *testing.T) {
 // metricComparison compares today's metrics with the records of all releases.
 type metricComparison struct {
 	records map[string]metricRecord // by release
-	used    sync.Map                // its keys are the rows of metricExcuses that have excused a change
+	used    sync.Map                // the set of those metricExcuses that have excused a change
 }
 
-// run takes all steps with a new store.
+// run starts a store in one wiring, and compares its metrics with the records after each of
+// metricSteps.
 func (c *metricComparison) run(t *testing.T, w metricWiring) {
 	s := w.start(t, today(t))
 	for i, step := range metricSteps {
 		step.do(t, s)
-		// Programs count some things after they have replied.
+		// Retry the comparison, because programs update some metrics only after they have replied.
 		metricWait.For(t, "equal metrics", func() error {
 			var changes []metricChange
 			for program := range s.services {
@@ -134,7 +138,8 @@ func (c *metricComparison) run(t *testing.T, w metricWiring) {
 	}
 }
 
-// changesOf compares what a program exports after a step with each release that has taken the step.
+// changesOf compares the metrics that a program exports after a step with the record of each
+// release that has run that step.
 func (c *metricComparison) changesOf(program string, now map[string]*dto.MetricFamily, step int) (all []metricChange) {
 	for release, record := range c.records {
 		if step >= len(record.Steps) {
@@ -157,8 +162,8 @@ func (c *metricComparison) changesOf(program string, now map[string]*dto.MetricF
 const metricAdvice = "Keep them as they were: package exporter has the old names. If a quantity does not exist " +
 	"any more, or was wrong, add a row with the reason to metricExcuses."
 
-// judge returns an error with the changes that have no excuse after some steps. If there are none,
-// the excuses count as used.
+// judge returns an error that lists the changes which no row of metricExcuses allows. done has the
+// steps that have run so far. If all changes are allowed, judge marks their excuses as used.
 func (c *metricComparison) judge(changes []metricChange, wiring string, done []metricStep) error {
 	var faults []string
 	var used []metricExcuse
@@ -195,13 +200,13 @@ func (e metricExcuse) allows(change metricChange, wiring string, done []metricSt
 // metricChange is a difference between a metric of a release and today's.
 type metricChange struct {
 	release string
-	where   string // a program, or the source
+	where   string // the name of the program that exports the metric, or "the source"
 	metric  string
 	metricDifference
 }
 
 type metricDifference struct {
-	what   string // completes a sentence that begins with the name of the metric
+	what   string // follows the name of the metric in a message, such as "is gone"
 	detail string
 }
 
@@ -214,8 +219,8 @@ func (c metricChange) String() string {
 	return strings.TrimSuffix(fmt.Sprintf("%s of %s: %s %s: %s", c.where, c.release, c.metric, c.what, c.detail), ": ")
 }
 
-// differencesTo compares a metric of a release after a step with today's, which may be nil. New
-// series are no difference.
+// differencesTo compares a recorded metric, as it was after a step, with today's metric. is is nil
+// if today's programs do not export the metric. Additional series do not count as a difference.
 func (m *recordedMetric) differencesTo(is *dto.MetricFamily, step int) (all []metricDifference) {
 	before := m.after(step)
 	if len(before) == 0 {
@@ -264,8 +269,8 @@ func labelNamesOf(f *dto.MetricFamily) (names []string) {
 
 // metricSeries is a metric with one set of labels.
 type metricSeries struct {
-	value  float64 // of a histogram or summary: its count
-	bounds string  // of buckets or quantiles
+	value  float64 // for a histogram or a summary, this is the number of observations
+	bounds string  // the bounds of a histogram's buckets, or a summary's quantiles
 }
 
 func (s metricSeries) text() string { return strconv.FormatFloat(s.value, 'f', -1, 64) }
@@ -273,9 +278,10 @@ func (s metricSeries) text() string { return strconv.FormatFloat(s.value, 'f', -
 // noLabels names the only series of a metric without labels.
 const noLabels = "total"
 
-// chosenLabelValues match, by the name of the label, the values that each store or build chooses.
+// chosenLabelValues has, by label name, a pattern for the values that differ between stores or
+// builds, such as ids. metricSeriesOf replaces such values with "*".
 var chosenLabelValues = map[string]*regexp.Regexp{
-	"service":   regexp.MustCompile(`^80[0-9a-f]{14}$`), // a gateway
+	"service":   regexp.MustCompile(`^80[0-9a-f]{14}$`), // the id of a gateway
 	"sender":    regexp.MustCompile(`^[0-9a-f]{16}$`),
 	"user":      regexp.MustCompile(`^[0-9a-f]{16}$`),
 	"volume":    regexp.MustCompile(`^[0-9a-f]{16}$`),
@@ -283,13 +289,15 @@ var chosenLabelValues = map[string]*regexp.Regexp{
 	"goversion": regexp.MustCompile(`.+`),
 }
 
-// metricSeriesOf returns the series of a metric, summed by some labels.
+// metricSeriesOf returns the series of a metric, grouped by the labels in by. It sums the series
+// that differ only in other labels.
 func metricSeriesOf(f *dto.MetricFamily, by []string) map[string]metricSeries {
 	all := map[string]metricSeries{}
 	for _, m := range f.Metric {
 		var labels []string
 		for _, l := range m.Label {
-			name, value := l.GetName(), l.GetValue()
+			name := l.GetName()
+			value := l.GetValue()
 			if chosen := chosenLabelValues[name]; chosen != nil && chosen.MatchString(value) {
 				value = "*"
 			}
@@ -299,8 +307,10 @@ func metricSeriesOf(f *dto.MetricFamily, by []string) map[string]metricSeries {
 		}
 		slices.Sort(labels)
 		key := cmp.Or(strings.Join(labels, " "), noLabels)
-		s := metricSeries{value: all[key].value + m.Counter.GetValue() + m.Gauge.GetValue() + m.Untyped.GetValue() +
-			float64(m.Histogram.GetSampleCount()+m.Summary.GetSampleCount())}
+		// A series has only one of these types. The getters of the others return 0.
+		own := m.Counter.GetValue() + m.Gauge.GetValue() + m.Untyped.GetValue() +
+			float64(m.Histogram.GetSampleCount()+m.Summary.GetSampleCount())
+		s := metricSeries{value: all[key].value + own}
 		var bounds []float64
 		for _, b := range m.Histogram.GetBucket() {
 			bounds = append(bounds, b.GetUpperBound())

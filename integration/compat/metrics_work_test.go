@@ -11,16 +11,17 @@ import (
 	"ostor/integration/internal/harness"
 )
 
-// metricStep is work after which TestMetrics compares.
+// metricStep is a group of requests. TestMetrics compares the metrics after each step.
 type metricStep struct {
 	name      string
-	since     string         // the first release that can take the step; "" = all
-	unsettles *regexp.Regexp // metrics whose values cannot be compared from here on
+	since     string         // the first release that can run the step, or "" if all can
+	unsettles *regexp.Regexp // matches the metrics whose values are not compared from this step on
 	do        func(*testing.T, *metricStore)
 }
 
-// metricSteps begin with work that all releases do in the same way, because an excuse holds for all
-// later steps too. Steps that need a newer release come last.
+// metricSteps are the steps of TestMetrics, in order. Those on which all releases agree come first,
+// because an excuse for one step also applies to all later steps. Steps that need a newer release
+// come last.
 var metricSteps = []metricStep{
 	{name: "objects", do: func(t *testing.T, s *metricStore) {
 		s.request(t, 200, "PUT /watched", "")
@@ -41,7 +42,8 @@ var metricSteps = []metricStep{
 		metricWait.Until(t, "garbage collection", func() bool { return s.value(t, "ostor_os_objects") == 3 })
 	}},
 	{name: "documents",
-		unsettles: regexp.MustCompile(`^ostor_s3gw_(out|bucket|user|sender)_bytes_total$`), // XML may grow
+		// The counts of bytes are not compared, because later versions may add elements to the XML.
+		unsettles: regexp.MustCompile(`^ostor_s3gw_(out|bucket|user|sender)_bytes_total$`),
 		do: func(t *testing.T, s *metricStore) {
 			for _, target := range []string{"/", "/watched", "/watched?list-type=2", "/watched?versions",
 				"/watched?uploads", "/watched?acl", "/watched?location", "/watched?versioning", "/watched/0?acl",
@@ -87,7 +89,8 @@ func (s *metricStore) beginUpload(t *testing.T, path string) string {
 	return path + "?uploadId=" + id
 }
 
-// request sends a request once, and checks its status. header is a name and a value.
+// request sends a request without retries, and checks its status. line has the method and the
+// target. header is empty, or has the name and the value of one header.
 func (s *metricStore) request(t *testing.T, status int, line, body string, header ...string) harness.Reply {
 	t.Helper()
 	method, target, _ := strings.Cut(line, " ")

@@ -45,10 +45,12 @@ var openAPITopic = topic[openAPI]{"openapi", "0.2.0", func(t *testing.T, v *vers
 	return document
 }}
 
-// meantInOpenAPI has differences from the document of a release, each with its reason.
+// meantInOpenAPI maps each intended difference from the OpenAPI document of a release to its
+// reason.
 var meantInOpenAPI = map[string]string{}
 
-// TestOpenAPI compares docs/openapi.yaml, and the document that the server has, with each release.
+// TestOpenAPI checks that the management API is compatible with the OpenAPI document of each
+// release. It checks both docs/openapi.yaml and the document that today's server serves.
 func TestOpenAPI(t *testing.T) {
 	longtest.Only(t, "builds programs")
 	t.Parallel()
@@ -65,6 +67,8 @@ func TestOpenAPI(t *testing.T) {
 	reportBreaks(t, breaks, meantInOpenAPI)
 }
 
+// openAPIBreaks describes the changes between two OpenAPI documents that could break a client of
+// the old one.
 func openAPIBreaks(old, now openAPI) []string {
 	c := schemaComparison{old: old.Components.Schemas, now: now.Components.Schemas}
 	for _, s := range old.Servers {
@@ -72,7 +76,8 @@ func openAPIBreaks(old, now openAPI) []string {
 			c.note("the prefix "+s.URL, "is gone")
 		}
 	}
-	for name := range c.old { // generated clients name their types after them
+	// The names of schemas must stay, because generated clients name their types after them.
+	for name := range c.old {
 		if c.now[name] == nil {
 			c.note("the schema "+name, "is gone")
 		}
@@ -112,12 +117,17 @@ func (c *schemaComparison) compareOperations(where string, old, now *apiOperatio
 	}
 }
 
-// parameterSchema describes the parameters as the fields of an object.
+// parameterSchema describes the parameters of an operation as the fields of one object, so that
+// they can be compared like any other schema.
 func (o *apiOperation) parameterSchema() *jsonSchema {
 	all := &jsonSchema{Properties: map[string]*jsonSchema{}}
 	for _, p := range o.Parameters {
 		name := p.In + "." + p.Name
-		if p.Schema != nil && p.Schema.Items != nil && (p.Explode || p.Style != "") { // how a list is written
+		// Put the way in which a list is serialised into the name, so that a change of it is
+		// reported.
+		isList := p.Schema != nil && p.Schema.Items != nil
+		hasStyle := p.Explode || p.Style != ""
+		if isList && hasStyle {
 			name += "(" + cmp.Or(p.Style, "explode") + ")"
 		}
 		all.Properties[name] = cmp.Or(p.Schema, &jsonSchema{})
@@ -145,7 +155,8 @@ func (c *schemaComparison) compareMessages(where string, side schemaSide, old, n
 	}
 }
 
-// TestOpenAPIRules changes a small document, and checks which changes count as breaks.
+// TestOpenAPIRules makes single changes to a small OpenAPI document, and checks which of them
+// openAPIBreaks reports.
 func TestOpenAPIRules(t *testing.T) {
 	t.Parallel()
 	const document = `
@@ -200,9 +211,13 @@ components:
 		{"up, down", "up, down, gone", "has other values"},
 	} {
 		changed := strings.Replace(document, c.old, c.now, 1)
+		if changed == document {
+			t.Errorf("%q in place of %q does not change the document", c.now, c.old)
+		}
 		got := strings.Join(openAPIBreaks(decodeDocument[openAPI](t, []byte(document)),
 			decodeDocument[openAPI](t, []byte(changed))), "\n")
-		if changed == document || !strings.Contains(got, c.want) || c.want == "" && got != "" {
+		unwanted := c.want == "" && got != ""
+		if unwanted || !strings.Contains(got, c.want) {
 			t.Errorf("%q in place of %q: got %q, want %q", c.now, c.old, got, c.want)
 		}
 	}

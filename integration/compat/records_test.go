@@ -16,14 +16,15 @@ import (
 
 var toRecord = flag.String("record", "", "write the record of this release into testdata, or of all releases")
 
-// topic is a part of the interface of ostor. The record of a release has a file for each topic.
+// topic is one part of ostor's interface, such as its commands or its metrics. The record of a
+// release has a file for each topic.
 type topic[T any] struct {
 	name    string
-	since   string // the first release that has this part
+	since   string // the first release that has this topic
 	observe func(*testing.T, *version) T
 }
 
-// topics has all parts of a record.
+// topics lists every topic that is recorded for a release.
 var topics = []interface {
 	check(*testing.T)
 	record(*testing.T, []*version)
@@ -32,8 +33,8 @@ var topics = []interface {
 	routesTopic, consoleTopic, minioTopic, chartTopic, unitsTopic, formatsTopic, goldenTopic,
 }
 
-// TestRecords checks that each line of RELEASES has its record. With the flag -record, it first
-// writes that record from the programs and the source of the release.
+// TestRecords checks that each release in the file RELEASES has a readable record. With the flag
+// -record, it first writes the record from the programs and the source of the release.
 func TestRecords(t *testing.T) {
 	if *toRecord != "" {
 		versions := versionsToRecord(t)
@@ -49,6 +50,7 @@ func TestRecords(t *testing.T) {
 	}
 }
 
+// versionsToRecord returns the releases that the flag -record names.
 func versionsToRecord(t *testing.T) (versions []*version) {
 	if runtime.GOOS != "linux" || os.Geteuid() != 0 {
 		t.Fatal("recording needs root on Linux, because the scripts of clusters run in namespaces")
@@ -67,7 +69,8 @@ func versionsToRecord(t *testing.T) (versions []*version) {
 // recordCommand returns the command that writes the record of a release.
 func recordCommand(release string) string { return "make record RELEASE=" + release }
 
-// records yields the number and the record of each release that has the topic, oldest first.
+// records yields the version number and the record of each release that has the topic, oldest
+// first.
 func (p topic[T]) records(t *testing.T) iter.Seq2[string, T] {
 	return func(yield func(string, T) bool) {
 		documents := p.read(t)
@@ -94,7 +97,8 @@ func (p topic[T]) newest(t *testing.T) (newest T) {
 // check fails the test if a record is missing or cannot be read.
 func (p topic[T]) check(t *testing.T) { p.newest(t) }
 
-// record observes some releases in a parallel subtest, and replaces their records.
+// record observes the topic in each of the given releases, and replaces their files in testdata. It
+// runs as a parallel subtest.
 func (p topic[T]) record(t *testing.T, versions []*version) {
 	t.Run(p.name, func(t *testing.T) {
 		t.Parallel()
@@ -114,7 +118,8 @@ func (p topic[T]) file(release string) string {
 	return filepath.Join("testdata", release, p.name+".yaml")
 }
 
-// read returns the whole records by release, up to the first one that is missing.
+// read returns the records of the topic by release, up to the first release without a file. Each
+// file is a patch to the record of the previous release, and read applies these patches.
 func (p topic[T]) read(t *testing.T) map[string]object {
 	documents := map[string]object{}
 	var document object
@@ -130,7 +135,7 @@ func (p topic[T]) read(t *testing.T) map[string]object {
 	return documents
 }
 
-// write stores each record as its differences from the record before it.
+// write stores the record of each release as a patch to the record of the previous release.
 func (p topic[T]) write(t *testing.T, documents map[string]object) {
 	previous := ""
 	for _, r := range releases.Since(t, p.since) {

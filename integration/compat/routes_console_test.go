@@ -15,17 +15,19 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// consolePage matches a row of the table of pages in the source.
+// consolePage matches a row of the table of pages in console/console.go, and captures the path of
+// the page.
 var consolePage = regexp.MustCompile(`(?m)^\t"GET (/[^"]*)":`)
 
-// consoleQueries has the parameters that some pages need, by the last part of their paths.
+// consoleQueries has the query strings that some pages of the console need, by the last element of
+// the page's path.
 var consoleQueries = map[string]string{
 	"object": "?key=key.txt", "download": "?key=key.txt", "preview": "?key=key.png",
 	"member": "?name=app", "user": "?name=app", "role": "?name=deploy", "group": "?name=team",
 	"policy": "?name=aws:readonly",
 }
 
-// meantInConsole has differences from the pages of a release, each with its reason.
+// meantInConsole maps each intended difference from the console of a release to its reason.
 var meantInConsole = map[string]string{
 	"GET /buckets/{bucket}/download?key=key.txt: the reply was 303 text/html, and is 200 application/octet-stream": "" +
 		"0.2.0 redirects to S3, which a browser may not reach. The link brings the same file",
@@ -49,9 +51,9 @@ var consoleTopic = topic[replies]{"console", "0.2.0", func(t *testing.T, v *vers
 	return all
 }}
 
-// TestConsoleRoutes opens each page of a release's console in today's, because people keep links to
-// them. It compares status and media type, after a redirect to another page of the console.
-// console.TestOldAddresses has the forms.
+// TestConsoleRoutes checks that each page of a release's console still opens, because people keep
+// links to these pages. It follows a redirect within the console, and then compares the status and
+// the media type. The addresses of forms are checked by console.TestOldAddresses.
 func TestConsoleRoutes(t *testing.T) {
 	longtest.Only(t, "builds programs")
 	t.Parallel()
@@ -71,13 +73,14 @@ func TestConsoleRoutes(t *testing.T) {
 const trustEverybody = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":{"AWS":"*"},` +
 	`"Action":"sts:AssumeRole"}]}`
 
-// consoleSession is a session of the first user.
+// consoleSession is a server whose first user has signed in to the console.
 type consoleSession struct {
 	*apiServer
 	cookies []string
 }
 
-// startConsole starts a store that has something for each page, and signs in.
+// startConsole starts a store, creates the objects and users that the pages of the console show,
+// and signs in.
 func startConsole(t *testing.T, v *version) *consoleSession {
 	t.Helper()
 	s := &consoleSession{apiServer: startAPIServer(t, v, "--console", "127.0.0.1:0")}
@@ -113,6 +116,8 @@ func startConsole(t *testing.T, v *version) *consoleSession {
 	return s
 }
 
+// expect signs a request for an AWS service such as "s3", sends it, and checks the status of the
+// reply.
 func (s *consoleSession) expect(status int, service string, q harness.Request) harness.Reply {
 	s.t.Helper()
 	r, err := q.SignedFor(s.t.Context(), service)
@@ -125,6 +130,8 @@ func (s *consoleSession) expect(status int, service string, q harness.Request) h
 	return got
 }
 
+// open requests a page of the console with the cookies of the session. It follows one relative
+// redirect, unless that leads to the login page.
 func (s *consoleSession) open(call apiCall) apiReply {
 	s.t.Helper()
 	target := strings.NewReplacer("{$}", "", "{bucket}", "box", "{user}", s.user, "{account}", s.user,
@@ -134,7 +141,8 @@ func (s *consoleSession) open(call apiCall) apiReply {
 	got, err := q.Send(s.t.Context(), s.Transport)
 	must.Succeed(s.t, err)
 	if moved := got.Header.Get("Location"); strings.HasPrefix(moved, "../") && !strings.Contains(moved, "login") {
-		q.URL = s.Console + "/" + strings.TrimLeft(moved, "./") // it leads up to the first page
+		// The leading "../" elements of the redirect lead up to the root of the console.
+		q.URL = s.Console + "/" + strings.TrimLeft(moved, "./")
 		got, err = q.Send(s.t.Context(), s.Transport)
 		must.Succeed(s.t, err)
 	}

@@ -19,7 +19,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// minioCalls has each call of MinIO's admin API, in an order in which all succeed.
+// minioCalls lists each call of MinIO's admin API that ostor serves, in an order in which all of
+// them succeed.
 var minioCalls = []apiCall{
 	{"GET", "info", ""},
 	{"GET", "datausageinfo", ""},
@@ -55,13 +56,16 @@ var minioCalls = []apiCall{
 const minioPolicy = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":["s3:GetObject"],` +
 	`"Resource":["arn:aws:s3:::box/*"]}]}`
 
-// minioCallRow matches a row of the table of calls in the source: its name, and the rest.
+// minioCallRow matches a row of the table of MinIO's calls in ostor's source. It captures the
+// method with the path, and the rest of the row.
 var minioCallRow = regexp.MustCompile(`(?m)^\t"([A-Z]+ [\w/-]+)": +(\{.*)$`)
 
-// meantInMinIO has differences from the replies of a release, each with its reason.
+// meantInMinIO maps each intended difference from a release's replies to MinIO's calls to its
+// reason.
 var meantInMinIO = map[string]string{}
 
-// sealing says which bodies of a call are in envelopes.
+// sealing says whether the request and the reply of a call to MinIO's admin API have encrypted
+// bodies.
 type sealing struct {
 	Request, Reply bool `yaml:",omitempty"`
 }
@@ -84,8 +88,8 @@ var minioTopic = topic[replies]{"minio", "0.3.0", func(t *testing.T, v *version)
 	return callMinIO(t, v, served)
 }}
 
-// TestMinIORoutes sends today's server each call of MinIO's admin API that a release has. It
-// compares status, media type and fields.
+// TestMinIORoutes sends today's server each call of MinIO's admin API that a release serves. It
+// compares the status, the media type and the JSON fields of each reply with the record.
 func TestMinIORoutes(t *testing.T) {
 	longtest.Only(t, "builds programs")
 	t.Parallel()
@@ -101,7 +105,8 @@ func TestMinIORoutes(t *testing.T) {
 
 const minioV3, minioV4 = "/minio/admin/v3/", "/minio/admin/v4/"
 
-// callMinIO sends the minioCalls with some routes to a new server.
+// callMinIO starts a new server, sends it those minioCalls whose routes are in served, and returns
+// the shapes of the replies.
 func callMinIO(t *testing.T, v *version, served map[string]sealing) replies {
 	prefixes := []string{minioV3}
 	if v.has(t, "0.4.0") {
@@ -124,7 +129,8 @@ func callMinIO(t *testing.T, v *version, served map[string]sealing) replies {
 			shape := call.shapeOf(reply)
 			shape.Sealed = sealed
 			shape.Fields = slices.DeleteFunc(shape.Fields, func(field string) bool {
-				return strings.HasPrefix(field, ".servers[].uptime") // a server has none in its first second
+				// Ignore the uptime, which a server omits during its first second.
+				return strings.HasPrefix(field, ".servers[].uptime")
 			})
 			all[call.String()] = shape
 		}
@@ -138,14 +144,16 @@ func (call apiCall) route() string {
 	return route
 }
 
-// The envelope of bodies with secrets: a salt, the suite, a nonce, and a stream of package sio.
+// MinIO's admin API encrypts bodies that contain secrets. Such an envelope has a salt, a byte for
+// the cipher suite, a nonce, and then a stream of package sio.
 const (
 	envelopeSalt   = 32
 	envelopeHeader = envelopeSalt + 1 + 8
 	pbkdf2Suite    = 2
 )
 
-// sendAsMC sends a call as MinIO's client does.
+// sendAsMC sends a call as MinIO's client mc does. It encrypts the request and decrypts the reply
+// where envelopes says so.
 func (s *apiServer) sendAsMC(call apiCall, envelopes sealing) apiReply {
 	s.t.Helper()
 	body := []byte(call.body)
@@ -167,13 +175,16 @@ func (s *apiServer) sendAsMC(call apiCall, envelopes sealing) apiReply {
 		if len(reply.body) < envelopeHeader || reply.body[envelopeSalt] != pbkdf2Suite {
 			s.t.Fatalf("the reply to %v is no envelope with PBKDF2: %.100q", call, reply.body)
 		}
-		header, sealed := reply.body[:envelopeHeader], bytes.NewReader(reply.body[envelopeHeader:])
+		header := reply.body[:envelopeHeader]
+		sealed := bytes.NewReader(reply.body[envelopeHeader:])
 		reply.body, err = io.ReadAll(s.streamOf(header).DecryptReader(sealed, header[envelopeSalt+1:], nil))
 		must.Succeed(s.t, err)
 	}
 	return reply
 }
 
+// streamOf returns the cipher for an envelope. Its key derives from the secret key and the salt in
+// the envelope's header.
 func (s *apiServer) streamOf(header []byte) *sio.Stream {
 	s.t.Helper()
 	key, err := pbkdf2.Key(sha256.New, s.Keys.SecretKey, header[:envelopeSalt], 8192, 32)

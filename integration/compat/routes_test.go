@@ -20,13 +20,14 @@ import (
 
 const apiPrefix = "/-/admin/v1"
 
-// apiCall is a request. Its target can have names in braces, as in the OpenAPI document.
+// apiCall is an HTTP request. Its target can have placeholders in braces, like the paths of the
+// OpenAPI document.
 type apiCall struct{ method, target, body string }
 
 func (call apiCall) String() string { return call.method + " " + call.target }
 
-// otherRoutes are the routes beside the OpenAPI document. Each counts for the releases that serve
-// it.
+// otherRoutes are requests for the routes that the OpenAPI document does not describe. Each is
+// compared only with the releases that serve it.
 var otherRoutes = []apiCall{
 	{"GET", "/metrics", ""},
 	{"GET", "/-/healthy", ""},
@@ -58,7 +59,8 @@ var otherRoutes = []apiCall{
 	{"DELETE", "/?ostor-users&emailAddress=old@example.com", ""},
 }
 
-// apiBodies has the bodies of operations that need more than {}.
+// apiBodies has the request bodies of the operations that need more than an empty JSON object, by
+// operation id.
 var apiBodies = map[string]string{
 	"create-user":     `{"email":"ann@example.com","keys":[{"accessKey":"anns-key","secretKey":"anns-secret"}]}`,
 	"apply":           `{"dryRun":true,"account":{"buckets":[{"name":"declared","quota":1}]}}`,
@@ -73,25 +75,26 @@ var apiBodies = map[string]string{
 		`"Resource":"arn:aws:s3:::box/*"}]}}`,
 }
 
-// timedReplies are parts of targets whose replies have more fields as time goes by. TestOpenAPI
-// compares their fields.
+// timedReplies identifies, by a part of their targets, the requests whose replies gain fields as
+// the server runs. Their fields are not recorded, because TestOpenAPI compares them.
 var timedReplies = []string{"/cluster", "/jobs", "/audit", "/usage-history", "/traffic", "ostor-usage", "/openapi.",
 	"/requests"}
 
-// meantInReplies has differences from the replies of a release, each with its reason.
+// meantInReplies maps each intended difference from the HTTP replies of a release to its reason.
 var meantInReplies = map[string]string{}
 
-// replies has what clients can rely on in the replies to some requests, by method and target.
+// replies maps requests, as "METHOD TARGET", to the parts of their replies that clients can rely
+// on.
 type replies map[string]replyShape
 
 type replyShape struct {
 	Reply  string   // the status and the media type
 	Fields []string `yaml:",omitempty"`
-	// Sealed says which bodies of a call of MinIO's admin API are in envelopes.
+	// Sealed says which bodies are encrypted, for a call of MinIO's admin API.
 	Sealed sealing `yaml:",omitempty"`
 }
 
-// notServed is the reply of a release that lacks a route.
+// notServed is recorded in place of the reply if a release does not have the route.
 const notServed = "not served"
 
 var routesTopic = topic[replies]{"routes", "0.1.0", func(t *testing.T, v *version) replies {
@@ -103,7 +106,8 @@ var routesTopic = topic[replies]{"routes", "0.1.0", func(t *testing.T, v *versio
 }}
 
 // TestRoutes sends today's server the requests that the releases have answered: all operations of
-// their OpenAPI document, and otherRoutes. It compares status, media type and fields.
+// their OpenAPI document, and otherRoutes. It compares the status, the media type and the JSON
+// fields of each reply with the record.
 func TestRoutes(t *testing.T) {
 	longtest.Only(t, "builds programs")
 	t.Parallel()
@@ -117,15 +121,18 @@ func TestRoutes(t *testing.T) {
 	compareReplies(t, routesTopic, callRoutes(t, today(t), openAPITopic.newest(t)), meantInReplies)
 }
 
-// callRoutes sends otherRoutes and the operations of a document to a new server.
+// callRoutes starts a new server, and sends it otherRoutes and all operations of an OpenAPI
+// document. It returns the shapes of the replies.
 func callRoutes(t *testing.T, v *version, document openAPI) replies {
 	s := startAPIServer(t, v)
 	all := replies{}
 	for _, call := range otherRoutes {
 		reply := s.send(call)
 		all[call.String()] = call.shapeOf(reply)
-		// To a release without the route it is a request of S3, which has replies in XML.
-		if v.name != todayName && (reply.status >= 300 || reply.mediaType == "application/xml") {
+		// A release that lacks the route takes the request for an S3 request. It refuses it, or
+		// answers in XML.
+		lacksRoute := reply.status >= 300 || reply.mediaType == "application/xml"
+		if v.name != todayName && lacksRoute {
 			all[call.String()] = replyShape{Reply: notServed}
 		}
 	}
@@ -135,7 +142,8 @@ func callRoutes(t *testing.T, v *version, document openAPI) replies {
 	return all
 }
 
-// documentedCalls returns a request for each operation. Things are made first and deleted last.
+// documentedCalls returns a request for each operation of an OpenAPI document. The requests that
+// create things come first, and those that delete them come last.
 func documentedCalls(document openAPI) (calls []apiCall) {
 	for _, method := range []string{"POST", "PUT", "PATCH", "GET", "DELETE"} {
 		paths := slices.Sorted(maps.Keys(document.Paths))
@@ -178,6 +186,7 @@ func compareReplies(t *testing.T, recorded topic[replies], now replies, meant ma
 	reportBreaks(t, breaks, meant)
 }
 
+// changesIn describes what a client of this recorded reply would miss in today's reply.
 func (r replyShape) changesIn(now replyShape) (changes []string) {
 	switch {
 	case r.Reply == notServed:
@@ -209,8 +218,7 @@ type apiReply struct {
 	body      []byte
 }
 
-// fields returns the paths and types of the values in a reply with JSON, such as ".keys[].id
-// (string)".
+// fields returns the path and type of each value in a JSON reply, such as ".keys[].id (string)".
 func (r apiReply) fields() map[string]bool {
 	all := map[string]bool{}
 	var visit func(path string, value any)
@@ -238,12 +246,12 @@ func (r apiReply) fields() map[string]bool {
 	return all
 }
 
-// apiServer is a running ostor serve with a new store.
+// apiServer is a running ostor serve process with a new store.
 type apiServer struct {
 	*rig.Store
 
 	t    *testing.T
-	user string // id of the one that create-user has made
+	user string // the id of the user that the operation create-user has created
 }
 
 func startAPIServer(t *testing.T, v *version, flags ...string) *apiServer {
@@ -251,7 +259,8 @@ func startAPIServer(t *testing.T, v *version, flags ...string) *apiServer {
 	return &apiServer{Store: v.newStore(t).Serve(flags...), t: t}
 }
 
-// send signs all requests but the probes of monitors and load balancers.
+// send fills in the placeholders of a call and sends it. It signs every request except the probes
+// that monitors and load balancers send.
 func (s *apiServer) send(call apiCall) apiReply {
 	s.t.Helper()
 	fill := strings.NewReplacer("{user}", s.user, "{bucket}", "box", "{account}", "app", "{group}", "staff",
@@ -274,6 +283,8 @@ func (s *apiServer) send(call apiCall) apiReply {
 	must.Succeed(s.t, err)
 	reply := apiReply{status: got.Status, body: []byte(got.Body)}
 	reply.mediaType, _, _ = strings.Cut(got.Header.Get("Content-Type"), ";")
+
+	// Remember the id of a new user, for the placeholder {user} in later calls.
 	var created struct{ ID string }
 	if call.method == "POST" && call.target == apiPrefix+"/users" && json.Unmarshal(reply.body, &created) == nil {
 		s.user = created.ID

@@ -19,14 +19,14 @@ type jsonSchema struct {
 	Enum        []string               `yaml:",omitempty"`
 	Required    []string               `yaml:",omitempty"`
 	Properties  map[string]*jsonSchema `yaml:",omitempty"`
-	Definitions map[string]*jsonSchema `yaml:",omitempty"` // what $ref can name in the chart
+	Definitions map[string]*jsonSchema `yaml:",omitempty"` // the schemas that $ref can name in the Helm chart
 	Items       *jsonSchema            `yaml:",omitempty"`
 	Others      *jsonSchema            `yaml:"additionalProperties,omitempty"`
-	Keywords    map[string]any         `yaml:",inline"` // all others, such as minimum and default
+	Keywords    map[string]any         `yaml:",inline"` // all other keywords, such as minimum
 }
 
-// UnmarshalYAML also reads the schemas true, which allows all values, and false. It drops the
-// keywords that are only for people.
+// UnmarshalYAML decodes a schema, including the boolean schemas: true allows every value, and false
+// allows none. It drops the keywords that are only documentation.
 func (s *jsonSchema) UnmarshalYAML(n *yaml.Node) error {
 	if n.Kind != yaml.ScalarNode {
 		type plain jsonSchema
@@ -44,10 +44,10 @@ func (s *jsonSchema) UnmarshalYAML(n *yaml.Node) error {
 	return nil
 }
 
-// schemaTypes are the types that a value can have. None means any.
+// schemaTypes lists the JSON types that a value can have. An empty list allows every type.
 type schemaTypes []string
 
-// noType is the type of the schema false.
+// noType stands for the boolean schema false, which allows no value.
 const noType = "nothing"
 
 func (l *schemaTypes) UnmarshalYAML(n *yaml.Node) error {
@@ -58,14 +58,25 @@ func (l *schemaTypes) UnmarshalYAML(n *yaml.Node) error {
 	return n.Decode((*[]string)(l))
 }
 
-// within reports whether each value of these types has one of the other types.
+// within reports whether other allows every value that l allows.
 func (l schemaTypes) within(other schemaTypes) bool {
-	return len(other) == 0 || len(l) > 0 && !slices.ContainsFunc(l, func(t string) bool {
-		return t != noType && !slices.Contains(other, t) && !(t == "integer" && slices.Contains(other, "number"))
-	})
+	if len(other) == 0 {
+		return true
+	}
+	if len(l) == 0 {
+		return false
+	}
+	for _, t := range l {
+		isNumber := t == "integer" && slices.Contains(other, "number")
+		if t != noType && !isNumber && !slices.Contains(other, t) {
+			return false
+		}
+	}
+	return true
 }
 
-// schemaSide says who writes the values of a schema.
+// schemaSide says whether the user or ostor writes the values that a schema describes. This decides
+// which changes of the schema are compatible.
 type schemaSide bool
 
 const (
@@ -73,10 +84,11 @@ const (
 	fromOstor schemaSide = false // today's schema must promise all that the old one promised
 )
 
-// schemaComparison collects what breaks the users of old schemas.
+// schemaComparison compares the schemas of a release with today's, and collects the changes that
+// could break their users.
 type schemaComparison struct {
-	old, now map[string]*jsonSchema // what $ref can name
-	entered  []string               // the references that are being compared
+	old, now map[string]*jsonSchema // the schemas that $ref can name
+	entered  []string               // the references under comparison, to stop at recursive schemas
 	breaks   []string
 }
 
@@ -84,6 +96,8 @@ func (c *schemaComparison) note(where, format string, args ...any) {
 	c.breaks = append(c.breaks, where+": "+fmt.Sprintf(format, args...))
 }
 
+// compare notes each incompatible change between two schemas, and between the schemas inside them.
+// where names their position, for the messages.
 func (c *schemaComparison) compare(where string, side schemaSide, old, now *jsonSchema) {
 	if old == nil && now == nil {
 		return
@@ -100,7 +114,11 @@ func (c *schemaComparison) compare(where string, side schemaSide, old, now *json
 	if slices.Contains(old.Type, noType) {
 		return
 	}
-	if side == fromUser && !old.Type.within(now.Type) || side == fromOstor && !now.Type.within(old.Type) {
+	compatible := old.Type.within(now.Type)
+	if side == fromOstor {
+		compatible = now.Type.within(old.Type)
+	}
+	if !compatible {
 		c.note(where, "the type was %v, and is %v", old.Type, now.Type)
 		return
 	}
@@ -125,6 +143,8 @@ func (c *schemaComparison) compare(where string, side schemaSide, old, now *json
 	c.compare(where+".*", side, old.Others, now.Others)
 }
 
+// resolveSchema follows the $ref of a schema. For a missing schema it returns one that allows every
+// value.
 func resolveSchema(named map[string]*jsonSchema, s *jsonSchema) *jsonSchema {
 	if s != nil && s.Ref != "" {
 		s = named[path.Base(s.Ref)]
@@ -135,22 +155,27 @@ func resolveSchema(named map[string]*jsonSchema, s *jsonSchema) *jsonSchema {
 	return s
 }
 
+// compareEnums notes the values that an enum has lost. It also notes a new restriction of input,
+// and new values in replies. A nil enum allows every value.
 func (c *schemaComparison) compareEnums(where string, side schemaSide, old, now []string) {
 	for _, value := range old {
 		if now != nil && !slices.Contains(now, value) {
 			c.note(where, "the value %s is gone", value)
 		}
 	}
+	newlyRestricted := old == nil && now != nil
+	extended := old != nil && (now == nil || len(now) > len(old))
 	switch {
-	case side == fromUser && old == nil && now != nil:
+	case side == fromUser && newlyRestricted:
 		c.note(where, "takes only %v", now)
-	case side == fromOstor && old != nil && (now == nil || len(now) > len(old)):
-		c.note(where, "has other values than %v", old) // generated clients refuse them
+	case side == fromOstor && extended:
+		// Generated clients refuse a reply with a value that they do not know.
+		c.note(where, "has other values than %v", old)
 	}
 }
 
-// compareKeywords lets the bounds of input become wider, and the bounds of replies narrower. A
-// keyword that it does not know must not change.
+// compareKeywords notes incompatible changes of keywords such as minimum and pattern. The bounds of
+// input may widen, and the bounds of replies may narrow. Any other keyword must not change.
 func (c *schemaComparison) compareKeywords(where string, side schemaSide, old, now map[string]any) {
 	all := map[string]any{}
 	maps.Copy(all, old)
@@ -161,10 +186,12 @@ func (c *schemaComparison) compareKeywords(where string, side schemaSide, old, n
 		if side == fromOstor {
 			narrow, wide = wide, narrow
 		}
-		lower, upper := strings.HasPrefix(name, "min"), strings.HasPrefix(name, "max")
+		lower := strings.HasPrefix(name, "min")
+		upper := strings.HasPrefix(name, "max")
+		restricts := lower || upper || name == "pattern"
 		switch {
 		case reflect.DeepEqual(narrow, wide):
-		case wide == nil && (lower || upper || name == "pattern"):
+		case wide == nil && restricts: // the wider schema may lack a restriction
 		case narrow != nil && lower && schemaNumber(wide) <= schemaNumber(narrow):
 		case narrow != nil && upper && schemaNumber(wide) >= schemaNumber(narrow):
 		default:
@@ -177,7 +204,9 @@ func schemaNumber(v any) float64 {
 	return reflect.ValueOf(v).Convert(reflect.TypeFor[float64]()).Float()
 }
 
-// reportBreaks fails for each break of a release, by its version, unless meant has a reason for it.
+// reportBreaks fails the test for each incompatible change in breaks, which lists them by release,
+// unless meant has a reason for the change. It also fails for each row of meant that excuses
+// nothing.
 func reportBreaks(t *testing.T, breaks map[string][]string, meant map[string]string) {
 	t.Helper()
 	needless := maps.Clone(meant)

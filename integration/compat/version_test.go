@@ -14,10 +14,11 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// version is what the tests observe: the working tree, or a release while it is being recorded.
+// version is a version of ostor that the tests observe: the working tree, or a release that is
+// being recorded.
 type version struct {
 	name     string // todayName, or a number such as 0.2.0
-	source   string // the top of its source tree
+	source   string // the root directory of its source tree
 	programs func(rig.T) rig.Programs
 }
 
@@ -32,20 +33,20 @@ func released(t *testing.T, r releases.Release) *version {
 	return &version{name: r.Version, source: r.Source(t), programs: func(rig.T) rig.Programs { return programs }}
 }
 
-// has reports whether the version is that release or a later one.
+// has reports whether v is the given release or a later version.
 func (v *version) has(t *testing.T, release string) bool {
 	return v.name == todayName || releases.Release{Version: v.name}.AtLeast(t, release)
 }
 
-// newStore returns a store that does not exist yet. Its leases outlast a busy machine, and its
-// small logs and reserves make each start cheap.
+// newStore returns a store whose directory does not exist yet. The store has long leases, which do
+// not expire on a busy machine, and small logs and reserves, which make each start cheap.
 func (v *version) newStore(t *testing.T, env ...string) *rig.Store {
 	settings := []string{"OSTOR_PROFILE=safe", "OSTOR_LOG_SIZE=16", "OSTOR_MEMTABLE=1", "GOGC=400"}
 	return v.programs(t).NewStore(t, append(settings, env...)...)
 }
 
-// walk visits the files of the source by their paths. It leaves out what make has built, the tools
-// of developers, and hidden directories.
+// walk calls visit with the relative path of each file in the version's source tree. It skips build
+// output, the developers' tools, and hidden directories.
 func (v *version) walk(t *testing.T, visit func(name string)) {
 	t.Helper()
 	must.Succeed(t, fs.WalkDir(os.DirFS(v.source), ".", func(name string, d fs.DirEntry, err error) error {
@@ -61,13 +62,13 @@ func (v *version) walk(t *testing.T, visit func(name string)) {
 	}))
 }
 
-// read returns a file of the source.
+// read returns the contents of a file in the version's source tree.
 func (v *version) read(t *testing.T, name string) string {
 	t.Helper()
 	return harness.ReadFile(t, filepath.Join(v.source, name))
 }
 
-// isCode reports whether a file has Go code that is no test.
+// isCode reports whether a path names a Go file that is neither a test nor test data.
 func isCode(name string) bool {
 	return path.Ext(name) == ".go" && !strings.HasSuffix(name, "_test.go") && !strings.Contains(name, "/testdata/")
 }

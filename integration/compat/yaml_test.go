@@ -15,8 +15,9 @@ import (
 // object is a mapping in a YAML document.
 type object = map[string]any
 
-// removed is the value with which a patch removes a key. Apart from that, a patch is a JSON merge
-// patch. Such a patch removes keys with null, which is a value in the documents of these tests.
+// removed is the value with which a patch removes a key. Otherwise the patches of records work like
+// JSON merge patches. Those remove a key with null, which is impossible here because records
+// contain null as a real value.
 const removed = "(removed)"
 
 // patchBetween returns the patch that turns one object into another.
@@ -75,7 +76,8 @@ func TestPatches(t *testing.T) {
 	}
 }
 
-// encodeDocument returns YAML with sorted keys, in which each short collection takes one line.
+// encodeDocument encodes a document as YAML with sorted keys. It writes each short list or mapping
+// on one line.
 func encodeDocument(t *testing.T, document object) string {
 	t.Helper()
 	var root yaml.Node
@@ -89,8 +91,8 @@ func encodeDocument(t *testing.T, document object) string {
 	return text.String()
 }
 
-// foldShort gives short collections the flow style. It returns the approximate width of the node in
-// that style.
+// foldShort gives YAML's one-line flow style to the short lists and mappings at or below n. It
+// returns the approximate width of n in that style.
 func foldShort(n *yaml.Node) int {
 	width := len(n.Value) + len(", ")
 	for _, child := range n.Content {
@@ -102,7 +104,7 @@ func foldShort(n *yaml.Node) int {
 	return width
 }
 
-// convert returns a value as another type that has the same YAML.
+// convert converts a value to the type T, by encoding it as YAML and decoding the result.
 func convert[T any](t *testing.T, value any) T {
 	t.Helper()
 	text, err := yaml.Marshal(value)
