@@ -7,8 +7,10 @@ import (
 	"strings"
 )
 
+// acls stores a bucket and objects with canned ACLs and with grants to single users.
 func acls(c client) func() {
-	owner, guest := c.newUser("owner"), c.newUser("guest")
+	owner := c.newUser("owner")
+	guest := c.newUser("guest")
 	c = c.as(owner).create("X-Amz-Grant-Full-Control: id="+owner.id, "X-Amz-Grant-Write: id="+guest.id)
 	c.put("private", "x")
 	c.put("public", "x", "X-Amz-Acl: public-read")
@@ -31,9 +33,11 @@ func acls(c client) func() {
 	}
 }
 
-// addressees has grants to an e-mail address, which the ACLs show to the account that has named it.
+// addressees stores ACLs with grants to an email address. The ACLs must go on showing that address
+// to the account that named it.
 func addressees(c client) func() {
-	owner, guest := c.newUser("owner"), c.newUser("guest")
+	owner := c.newUser("owner")
+	guest := c.newUser("guest")
 	grants := []string{"X-Amz-Grant-Full-Control: id=" + owner.id, "X-Amz-Grant-Read: emailAddress=" + guest.email}
 	c = c.as(owner).create(grants...)
 	c.put("key", "x", grants...)
@@ -43,18 +47,22 @@ func addressees(c client) func() {
 	c.as(guest).askAll("key")
 	return func() {
 		c.put("key?acl", "", grants[0], "X-Amz-Grant-Read-Acp: id="+guest.id)
-		c.await(200, "GET key?acl", guest.email) // a grantee who keeps a grant stays an addressee
+		// The new ACL names the guest by id, but must still show the email address from the old
+		// grant.
+		c.await(200, "GET key?acl", guest.email)
 		c.as(guest).do(403, "GET key", "")
 	}
 }
 
-// setPolicy gives the bucket a policy. In the statements, BUCKET stands for its ARN.
+// setPolicy gives the client's bucket a policy. In the statements, BUCKET stands for the bucket's
+// ARN.
 func (c client) setPolicy(statements ...string) {
 	c.Helper()
 	policy := `{"Version":"2012-10-17","Statement":[` + strings.Join(statements, ",") + `]}`
 	c.do(204, "PUT ?policy", strings.ReplaceAll(policy, "BUCKET", "arn:aws:s3:::"+c.bucket))
 }
 
+// policies stores a bucket policy with conditions and variables.
 func policies(c client) func() {
 	guest := c.as(c.newUser("guest"))
 	c.create().put("open/a", "x")
@@ -80,7 +88,8 @@ func policies(c client) func() {
 	}
 }
 
-// ownership has the other settings that decide about access to a bucket.
+// ownership stores the settings besides ACLs and policies that control access to a bucket: object
+// ownership, the public access block, and Requester Pays.
 func ownership(c client) func() {
 	enforced := c.in("enforced").create("X-Amz-Object-Ownership: BucketOwnerEnforced")
 	enforced.askAll("?ownershipControls")
@@ -143,7 +152,8 @@ func websites(c client) func() {
 	}
 }
 
-// configurations has the bucket configurations that have no feature of their own.
+// configurations stores the small bucket configurations that no other feature covers, such as
+// accelerate and metrics.
 func configurations(c client) func() {
 	c.create()
 	documents := map[string]string{
@@ -169,7 +179,8 @@ func configurations(c client) func() {
 	}
 }
 
-// largeSettings stores rules and a website that do not fit into the record of their bucket.
+// largeSettings stores lifecycle rules and a website configuration that are too large for the
+// record of their bucket.
 func largeSettings(c client) func() {
 	c.create()
 	rules := func(id string) string {

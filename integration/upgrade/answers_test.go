@@ -17,7 +17,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// difference is a fact that today's programs give differently on purpose.
+// difference is an intended change between an answer of a release and the answer of today's
+// programs.
 type difference struct {
 	release string
 	change  *regexp.Regexp // matches "QUESTION: FACT was OLD and is NEW"
@@ -33,46 +34,54 @@ var differences = []difference{
 		"a policy that is written back must mean the same user"},
 }
 
-// volatile matches the facts that change without an upgrade: facts of the request itself and of the
-// clock. The length of a document changes with each addition, and messages are for people.
+// volatile matches the names of facts that are not compared. Most of them change without an
+// upgrade, because they depend on the request or the clock. Error messages are for people, and may
+// be reworded.
 var volatile = regexp.MustCompile(`^(Date|X-Amz-Request-Id|X-Amz-Id-2|X-Amz-Req-Time-Micros)$|` +
 	`^/Error/(RequestId|HostId|Message|CanonicalRequest|StringToSign|SignatureProvided)|\.(lastHour|lastUsed)\b|` +
 	`^/\w+Response/(ResponseMetadata/RequestId|RequestId|Error/Message)$|^X-Amzn-Requestid$`)
 
-// items are the XML elements of which a list has one for each stored thing. Unlike other elements,
-// they must not appear where the release has shown none.
+// items are the XML elements that stand for one stored thing in a list. Today's answers may have
+// new elements of other kinds, but no items where the release showed none.
 var items = []string{"Bucket", "CommonPrefixes", "Contents", "DeleteMarker", "Grant", "Part", "Tag", "Upload",
 	"Version", "member"}
 
-// question is a request or a command that changes nothing.
+// question is a read-only request or command. The tests ask it before and after an upgrade, and
+// compare the answers.
 type question struct {
-	name   string
-	status int // that the release must give, so that no question is useless by mistake
+	name string
+
+	// status is the status with which the release must answer. It exposes a mistyped question,
+	// which would get the same error from every version.
+	status int
 	send   func() (reply, error)
-	// settles says that the answer may be missing for a while after a start.
+
+	// settles says that the right answer may take a while after a start, so that the question is
+	// retried.
 	settles bool
 	answer  facts
 }
 
-// facts are the details of an answer, by their names: the status, each header, and each value of a
-// document.
+// facts maps the name of each detail of an answer to its value. The details are the status, each
+// header, and each value in an XML or JSON body.
 type facts map[string]string
 
-// ask adds a request to the questions. The release answers them when the store is full.
+// ask adds a request to the store's questions, without sending it. The release answers all
+// questions after it has filled the store.
 func (c client) ask(status int, request string, header ...string) *question {
 	name := fmt.Sprintf("%s in %s by %q %.60q", request, c.bucket, c.user.email, header)
 	return c.store.add(&question{name: name, status: status,
 		send: func() (reply, error) { return c.send(request, "", header...) }})
 }
 
-// askAll adds a GET of each target.
+// askAll adds a question for each target: a GET that must succeed.
 func (c client) askAll(targets ...string) {
 	for _, target := range targets {
 		c.ask(200, "GET "+target)
 	}
 }
 
-// askCommand adds a command to the questions.
+// askCommand adds a command to the store's questions. Its output is the answer.
 func (s *store) askCommand(program string, args ...string) *question {
 	return s.add(&question{name: program + " " + strings.Join(args, " "), send: func() (reply, error) {
 		out, err := s.output(program, args...)
@@ -87,7 +96,7 @@ func (s *store) add(q *question) *question {
 	return q
 }
 
-// answered returns an error while a service that the question needs is away.
+// answered sends the question, and returns an error if a service that it needs is unavailable.
 func (q *question) answered() error {
 	r, err := q.send()
 	if err == nil && r.status >= 500 {
@@ -96,7 +105,8 @@ func (q *question) answered() error {
 	return err
 }
 
-// record keeps the answers of the release.
+// record asks the release all questions and keeps the answers. Each answer must have the status
+// that its question expects.
 func (s *store) record() {
 	s.recordAgain()
 	for _, q := range s.questions {
@@ -107,7 +117,8 @@ func (s *store) record() {
 	s.Logf("%d questions", len(s.questions))
 }
 
-// recordAgain keeps the answers of the programs that run.
+// recordAgain asks the running programs all questions, and replaces the recorded answers with
+// theirs.
 func (s *store) recordAgain() {
 	for _, q := range s.questions {
 		r, err := q.send()
@@ -117,7 +128,8 @@ func (s *store) recordAgain() {
 	s.recordedBy = s.rig.Programs
 }
 
-// compare asks all questions again.
+// compare asks all questions again, and fails the test if an answer differs from the recorded one.
+// when describes the moment, for the message.
 func (s *store) compare(when string) {
 	s.Helper()
 	var allowed []difference
@@ -148,7 +160,8 @@ func (s *store) compare(when string) {
 	}
 }
 
-// unexcused returns an error with the changes of an answer that no difference allows.
+// unexcused compares got with the recorded answer of a question. It returns an error that lists the
+// changes which none of the allowed differences matches.
 func (s *store) unexcused(q *question, got facts, allowed []difference) error {
 	var errs []error
 	for _, name := range q.answer.changedIn(got) {
@@ -169,7 +182,8 @@ func (s *store) unexcused(q *question, got facts, allowed []difference) error {
 	return errors.Join(errs[:min(len(errs), 5)]...)
 }
 
-// checkDifferences fails if a difference of the release has excused nothing.
+// checkDifferences fails the test for each row of differences for this release that has matched no
+// change.
 func (s *store) checkDifferences() {
 	for _, d := range differences {
 		if d.release == s.release.Version && !s.excused[d] {
@@ -181,7 +195,9 @@ func (s *store) checkDifferences() {
 // changedIn returns the names of the facts that are gone or different in a later answer.
 func (f facts) changedIn(later facts) (names []string) {
 	for name, was := range f {
-		if value, ok := later[name]; (!ok || value != was) && !volatile.MatchString(name) {
+		value, ok := later[name]
+		changed := !ok || value != was
+		if changed && !volatile.MatchString(name) {
 			names = append(names, name)
 		}
 	}
@@ -189,6 +205,7 @@ func (f facts) changedIn(later facts) (names []string) {
 	return names
 }
 
+// factsOf breaks a reply up into facts. A body that is neither XML nor JSON is a single fact.
 func factsOf(r reply) facts {
 	f := facts{"status": strconv.Itoa(r.status)}
 	for name, values := range r.header {
@@ -206,8 +223,9 @@ func factsOf(r reply) facts {
 		if r.status < 300 {
 			return f
 		}
-		delete(f, "body") // an error page has the id of its request
+		delete(f, "body") // an error page contains the request id, which differs each time
 	}
+	// The length of a document changes whenever a version adds something to it.
 	delete(f, "Content-Length")
 	return f
 }
@@ -219,6 +237,8 @@ type xmlElement struct {
 	Children []xmlElement `xml:",any"`
 }
 
+// addXML adds the text and the attributes of an element and of all elements inside it. It also adds
+// the number of children with each name, so that an additional child counts as a change.
 func (f facts) addXML(path string, e xmlElement) {
 	f[path] = e.Text
 	for _, a := range e.Attrs {
@@ -243,7 +263,8 @@ func (f facts) addXML(path string, e xmlElement) {
 	}
 }
 
-// lists are the XML elements that have nothing but items.
+// lists are the XML elements that contain nothing but items. Their items are counted even if they
+// are empty.
 var lists = []string{"AccessControlList", "Buckets", "TagSet"}
 
 func (f facts) addJSON(path string, value any) {

@@ -16,8 +16,9 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// TestUnfitKeysOfRelease lets 0.3.0 make backups with keys that a new place refuses. Today's
-// programs must continue and restore them with the same files, and warn.
+// TestUnfitKeysOfRelease lets 0.3.0 make backups with keys that today's programs refuse for a new
+// repository. With the same key files, today's programs must continue and restore these backups,
+// and must print a warning.
 func TestUnfitKeysOfRelease(t *testing.T) {
 	longtest.Only(t, "builds the programs of a release")
 	t.Parallel()

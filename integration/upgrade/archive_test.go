@@ -18,9 +18,9 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// TestBackupsOfReleases lets each release make backups with contents of a store with all features:
-// plain, with a passphrase, and with a key file. Today's programs must list, verify, restore and
-// continue them.
+// TestBackupsOfReleases lets each release fill a store with all its features, and back it up with
+// contents to three repositories: unencrypted, with a passphrase, and with a key file. Today's
+// programs must list, verify, restore and continue these backups.
 func TestBackupsOfReleases(t *testing.T) { eachRelease(t, "0.3.0", backupsOfRelease) }
 
 func backupsOfRelease(s *store) {
@@ -34,12 +34,12 @@ func backupsOfRelease(s *store) {
 	s.host.create(s)
 	s.putSettings()
 	s.host.start(s)
-	// No question is about this object, which differs in each backup.
+	// The object in this bucket differs in each backup, so no question may be about it.
 	c := s.client("changing").manager()
 	c = c.as(c.newUser("owner")).create()
 	version := func(name string) string { return content(name, 70_000) }
 
-	// The release makes two backups in each place.
+	// The release makes two backups in each repository.
 	saved := map[string][]backup{}
 	for _, r := range []round{inTree, inLog} {
 		s.fillRound(serveFeatures, r)
@@ -61,7 +61,7 @@ func backupsOfRelease(s *store) {
 	s.host.stop(s, syscall.SIGKILL)
 	s.useToday()
 
-	// Today's programs bring the store back from them.
+	// Today's programs restore the whole store from each repository.
 	for _, a := range archives {
 		a.check(saved[a.name])
 		s.restoreWhole(a)
@@ -70,7 +70,7 @@ func backupsOfRelease(s *store) {
 		must.Succeed(s.T, os.RemoveAll(s.path(s.folder)))
 	}
 
-	// They take over the original store, and continue its backups.
+	// Today's programs take over the original store, and add a backup to each repository.
 	s.moveTo("original")
 	s.host = &serve{}
 	s.host.start(s)
@@ -81,7 +81,8 @@ func backupsOfRelease(s *store) {
 	}
 	c.put("key", version("today"))
 	for _, a := range archives {
-		first, next := saved[a.name][0], a.backUp()
+		first := saved[a.name][0]
+		next := a.backUp()
 		if next.Written > first.Written/4 {
 			s.Errorf("%s: today's backup writes %d bytes and the first one %d: it does not use the contents that "+
 				"are there", a.name, next.Written, first.Written)
@@ -93,7 +94,8 @@ func backupsOfRelease(s *store) {
 		c.in(a.name).wantContent("key", version(string(inTree)))
 	}
 
-	// The newest backup has files of the release and of today.
+	// Restore the newest backup, which consists of files that the release wrote and files that
+	// today's programs wrote.
 	s.host.stop(s, syscall.SIGKILL)
 	s.restoreWhole(archives[len(archives)-1])
 	c.wantContent("key", version("today"))
@@ -101,7 +103,8 @@ func backupsOfRelease(s *store) {
 	s.goOn()
 }
 
-// catalogs returns what the store has recorded about repositories. It must know some archives.
+// catalogs returns what the store has recorded about its backup repositories. It fails the test if
+// one of the archives is missing there.
 func (s *store) catalogs(archives []archive) facts {
 	s.Helper()
 	c := s.client("catalogs").manager()
@@ -117,13 +120,14 @@ func (s *store) catalogs(archives []archive) facts {
 	return f
 }
 
-// restoredAs has encrypted objects that a restore has brought into another bucket. Their envelopes
-// name the first bucket.
+// restoredAs stores an encrypted object that a restore has copied into a bucket with another name.
+// The encryption envelope of that copy still names the original bucket.
 func restoredAs(c client) func() {
 	body := content("restored", 100_000)
 	c = c.as(c.newUser("owner")).create()
 	c.put("key", body, "X-Amz-Server-Side-Encryption: AES256")
-	a, restored := archive{store: c.store, name: c.name()}, c.in("copy")
+	a := archive{store: c.store, name: c.name()}
+	restored := c.in("copy")
 	a.backUp()
 	a.run("restore", c.store.mount(), "--bucket", c.bucket, "--as", restored.bucket)
 	must.Succeed(c.T, os.RemoveAll(c.store.path(a.name)))
@@ -135,14 +139,14 @@ func restoredAs(c client) func() {
 	}
 }
 
-// archive is a directory for backups with contents.
+// archive is a backup repository in a directory, for backups that include the contents of objects.
 type archive struct {
 	store  *store
 	name   string
-	secret string // the variable that opens it; "" = it is not encrypted
+	secret string // the environment variable that unlocks it, as NAME=VALUE; "" if it is unencrypted
 }
 
-// backup is what the commands print about a backup.
+// backup has the JSON fields that ostor-ctl prints about a backup.
 type backup struct {
 	Time                          string
 	Complete, Contents, Encrypted bool
@@ -159,7 +163,8 @@ func (a archive) backUp() (b backup) {
 	return b
 }
 
-// check lists and verifies the archive, which must have exactly some backups.
+// check lists and verifies the archive, which must have exactly the backups in want. An encrypted
+// archive must not open without its secret.
 func (a archive) check(want []backup) {
 	a.store.Helper()
 	var list struct{ Backups []backup }
@@ -185,7 +190,7 @@ func (a archive) check(want []backup) {
 	}
 }
 
-// hasFormat checks the version in each header of the repository.
+// hasFormat checks that each header file of the repository has this format version.
 func (a archive) hasFormat(version int) {
 	a.store.Helper()
 	headers, err := filepath.Glob(a.store.path(a.name, "header", "*"))

@@ -14,15 +14,16 @@ import (
 	"sync/atomic"
 )
 
-// receivers get events and replicas. They refuse writes until after the upgrade, so that the
-// release leaves work that waits.
+// receivers are the HTTP servers to which a store sends its events and replicas. They refuse writes
+// until open is set after the upgrade, so that the release leaves undelivered work for today's
+// programs.
 type receivers struct {
 	open     atomic.Bool
-	webhook  *httptest.Server // its paths that begin with /early never refuse
-	replicas *httptest.Server // another way to the store itself
+	webhook  *httptest.Server // receives events; it never refuses paths that begin with /early
+	replicas *httptest.Server // receives replicas, and forwards them to the store itself
 
 	mu     sync.Mutex
-	events []string // path, token and body of each request
+	events []string // the path, the Authorization header and the body of each event received
 }
 
 func newReceivers(s *store) *receivers {
@@ -51,7 +52,7 @@ func newReceivers(s *store) *receivers {
 	return r
 }
 
-// got returns an error unless the webhook has got an event with all these texts.
+// got returns an error unless the webhook has received an event that contains all these texts.
 func (r *receivers) got(texts ...string) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -72,6 +73,9 @@ func containsAll(text string, parts []string) bool {
 	return true
 }
 
+// events stores notification rules for two targets. The early target gets its events from the
+// release. The late target refuses them until after the upgrade, so today's programs must deliver
+// them.
 func events(c client) func() {
 	c.create()
 	var rules string
@@ -83,8 +87,9 @@ func events(c client) func() {
 			"<Event>s3:ObjectCreated:*</Event><Event>s3:ObjectRemoved:*</Event><Filter><S3Key><FilterRule>" +
 			"<Name>prefix</Name><Value>" + kind + "</Value></FilterRule></S3Key></Filter></TopicConfiguration>"
 	}
-	// A gateway drops the events of a target that it does not know yet. A validation makes it read
-	// all targets, but only the early one would pass.
+	// A gateway drops the events for a target that it has not loaded yet. Validating a notification
+	// configuration makes it load all targets. Only the early target would pass the validation, so
+	// validate a rule for that target first, and skip the validation for the real rules.
 	c.put("?notification", "<NotificationConfiguration><TopicConfiguration><Topic>arn:aws:sns:::early-"+c.name()+
 		"</Topic><Event>s3:ObjectCreated:*</Event></TopicConfiguration></NotificationConfiguration>")
 	c.put("?notification", "<NotificationConfiguration>"+rules+"</NotificationConfiguration>",
@@ -99,7 +104,8 @@ func events(c client) func() {
 	c.delete("late-old")
 	c.askAll("?notification")
 	return func() {
-		c.put("late-old", "again") // without a change of its key, an event waits for a minute
+		// Change the key, or the retry of its undelivered events would wait for a minute.
+		c.put("late-old", "again")
 		arrives("late", "late-old", "ObjectCreated:Put", `"size":4321`, strings.Trim(etag, `"`), `"127.0.0.1"`)
 		arrives("late", "late-old", "ObjectRemoved:Delete")
 		c.put("early-new", "x")
@@ -107,7 +113,8 @@ func events(c client) func() {
 	}
 }
 
-// minioEvents has a rule with an ARN of MinIO, and an event for it that waits.
+// minioEvents stores a notification rule with an ARN in MinIO's form, and an undelivered event for
+// that rule.
 func minioEvents(c client) func() {
 	target := "late-" + c.name()
 	c.create().put(api+"/targets/"+target, fmt.Sprintf(`{"url":"%s/%s"}`, c.store.receivers.webhook.URL, target))
@@ -116,14 +123,17 @@ func minioEvents(c client) func() {
 	c.put("key", content("event", 4321))
 	c.askAll("?notification")
 	return func() {
-		c.put("key", "again") // without a change of its key, an event waits for a minute
+		// Change the key, or the retry of its undelivered event would wait for a minute.
+		c.put("key", "again")
 		wait.For(c.T, "an event in MinIO's form", func() error {
 			return c.store.receivers.got("/"+target+" ", `"Key":"`+c.bucket+`/key"`, `"size":4321`)
 		})
 	}
 }
 
-// replication has copies that are done, in the same store, and copies that wait for another server.
+// replication stores two replicated buckets. The replicas of the near bucket are complete, in the
+// same store. Those of the far bucket are pending, because their endpoint refuses writes until
+// after the upgrade.
 func replication(c client) func() {
 	c = c.as(c.newUser("owner"))
 	replicate := func(from client, header ...string) (to client) {
@@ -136,7 +146,8 @@ func replication(c client) func() {
 		from.askAll("?replication", "key")
 		return to
 	}
-	near, far := c.in("near"), c.in("far")
+	near := c.in("near")
+	far := c.in("far")
 	nearCopy := replicate(near)
 	farCopy := replicate(far, "X-Amz-Geo-Endpoint: "+c.store.receivers.replicas.URL,
 		"X-Amz-Geo-Access-Key: "+c.user.accessKey, "X-Amz-Geo-Access-Secret: "+c.user.secretKey)
@@ -147,7 +158,7 @@ func replication(c client) func() {
 	nearCopy.askAll("key", "?versions")
 	farCopy.askAll("?versions")
 	return func() {
-		// Without a change of its key, a copy waits for a minute.
+		// Change the key, or the retry of its pending replica would wait for a minute.
 		far.put("marked", "new")
 		for from, to := range map[client]client{near: nearCopy, far: farCopy} {
 			from.put("key", "new")
@@ -165,7 +176,8 @@ func replication(c client) func() {
 	}
 }
 
-// lifecycle has a rule that works at once, because a day lasts a second, and one that must wait.
+// lifecycle stores a lifecycle rule that expires objects at once, and rules that do not come due
+// during the test. In this store a lifecycle day lasts one second.
 func lifecycle(c client) func() {
 	c.create().put("?lifecycle", "<LifecycleConfiguration><Rule><ID>soon</ID><Status>Enabled</Status><Filter>"+
 		"<Tag><Key>life</Key><Value>short</Value></Tag></Filter><Expiration><Days>1</Days></Expiration></Rule>"+
@@ -187,10 +199,11 @@ func lifecycle(c client) func() {
 	}
 }
 
-// awaitReport waits until a service has written an object with a text to the bucket.
+// awaitReport waits until the bucket has an object that contains text, such as an inventory or an
+// access log, and returns its key. The object may be compressed.
 func (c client) awaitReport(text string) (key string) {
 	c.Helper()
-	read := map[string]bool{} // by key and ETag
+	read := map[string]bool{} // the objects that were already searched, by key and ETag
 	wait.For(c.T, "an answer", func() error {
 		list := c.do(200, "GET ", "")
 		etags := list.elements("ETag")
@@ -214,7 +227,8 @@ func (c client) awaitReport(text string) (key string) {
 	return key
 }
 
-// reports makes a bucket to which a service may write.
+// reports creates a bucket whose policy lets an AWS service principal write to it, and returns a
+// client for that bucket.
 func (c client) reports(service string) client {
 	target := c.in("reports").create()
 	target.setPolicy(`{"Effect":"Allow","Principal":{"Service":"` + service +

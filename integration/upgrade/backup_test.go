@@ -10,20 +10,24 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// backUp backs up the running name servers: each to a file, and all to a directory if the release
-// can do so. There the first backup is full, and the second has only the changes.
+// backUp makes name backups of the running store after a round. If the release can, it backs up all
+// name servers to a directory, where the first backup is full and the second is incremental. After
+// the last round it also backs up each name server to its own file.
 func (s *store) backUp(r round) {
 	if s.has("0.2.0") {
 		s.rig.Run("ostor-ctl", "backup", s.mount(), "--all", "--running", "--backup-dir", s.path("backups"))
 	}
-	for i := 0; i < nameServers && r == inLog; i++ {
+	if r != inLog {
+		return
+	}
+	for i := range nameServers {
 		s.rig.Run("ostor-ctl", "backup", s.mount(), "--service", nameServer(i), "--output", s.backupFile(i))
 	}
 }
 
 func (s *store) backupFile(i int) string { return s.path(nameServer(i) + ".bak") }
 
-// restoreFiles replaces the contents of the name servers by their files.
+// restoreFiles restores each name server from its own backup file, and checks the store.
 func (s *store) restoreFiles() {
 	for i := range nameServers {
 		s.rig.Run("ostor-ctl", "restore", s.mount(), "--service", nameServer(i), "--input", s.backupFile(i))
@@ -31,7 +35,8 @@ func (s *store) restoreFiles() {
 	s.checkRestored()
 }
 
-// restoreLost removes the name servers, and makes them again from the directory of backups.
+// restoreLost deletes the directories of all name servers, restores them from the backup directory,
+// and checks the store.
 func (s *store) restoreLost() {
 	for i := range nameServers {
 		must.Succeed(s.T, os.RemoveAll(filepath.Join(s.mount(), "services", nameServer(i))))

@@ -19,10 +19,10 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// user signs requests. The zero user is anonymous.
+// user has the keys with which a client signs its requests. The zero user is anonymous.
 type user struct{ id, email, accessKey, secretKey, token string }
 
-// client sends the requests of a part.
+// client sends the requests of one part, that is, of one use of a feature in one round.
 //
 // A request is a method and a target, such as "GET key?acl". A target that does not begin with a
 // slash is in the bucket of the client. Headers have the form "Name: value".
@@ -47,19 +47,21 @@ func (c client) as(u user) client {
 }
 func (c client) anonymous() client { return c.as(user{}) }
 func (c client) manager() client   { return c.as(c.store.admin) }
+
+// in returns a client for another bucket, whose name has this suffix.
 func (c client) in(suffix string) client {
 	c.bucket += "-" + suffix
 	return c
 }
 
-// create makes the bucket of the client.
+// create creates the client's bucket.
 func (c client) create(header ...string) client {
 	c.Helper()
 	c.put("", "", header...)
 	return c
 }
 
-// versioned makes the bucket of the client, with versions.
+// versioned creates the client's bucket, and enables its versioning.
 func (c client) versioned() client {
 	c.Helper()
 	c.create().setVersioning("Enabled")
@@ -81,7 +83,7 @@ func (c client) delete(target string, header ...string) reply {
 	return c.do(204, "DELETE "+target, "", header...)
 }
 
-// wantContent checks the content of an object.
+// wantContent checks that a GET of the target returns exactly want.
 func (c client) wantContent(target, want string, header ...string) {
 	c.Helper()
 	if got := c.do(200, "GET "+target, "", header...).body; got != want {
@@ -89,7 +91,7 @@ func (c client) wantContent(target, want string, header ...string) {
 	}
 }
 
-// do sends a request that must get a status.
+// do sends a request, and stops the test unless the reply has this status.
 func (c client) do(status int, request, body string, header ...string) reply {
 	c.Helper()
 	r, err := c.try(status, request, body, header...)
@@ -97,7 +99,8 @@ func (c client) do(status int, request, body string, header ...string) reply {
 	return r
 }
 
-// await repeats a request until its reply has a status, and a text in the headers or the body.
+// await repeats a request until its reply has this status, and contains text in its headers or its
+// body.
 func (c client) await(status int, request, text string) (r reply) {
 	c.Helper()
 	wait.For(c.T, "an answer", func() (err error) {
@@ -118,9 +121,11 @@ func (c client) try(status int, request, body string, header ...string) (reply, 
 	return r, err
 }
 
-// send repeats a request that gets SlowDown, as clients do. A gateway lets few changes
-// of policies wait for the audit log, and all parts make theirs at once. It also refuses a request
-// that has waited for a processor too long. The reply to HEAD has no body, and so no error code.
+// send sends a request, and retries it after a SlowDown error, as real clients do. A gateway lets
+// only a few changes of policies wait for the audit log, and all features make their changes at
+// once. It also refuses a request that has waited too long for a CPU.
+//
+// The reply to a HEAD has no error code, so every status 503 for a HEAD is retried.
 func (c client) send(request, body string, header ...string) (r reply, err error) {
 	wait.Reached(func() bool {
 		r, err = c.sendOnce(request, body, header...)
@@ -130,6 +135,8 @@ func (c client) send(request, body string, header ...string) (r reply, err error
 	return r, err
 }
 
+// sendOnce signs and sends a request. The target and the body decide which headers it adds, and
+// whether it signs for S3, STS or IAM.
 func (c client) sendOnce(request, body string, header ...string) (reply, error) {
 	method, target, _ := strings.Cut(request, " ")
 	if !strings.HasPrefix(target, "/") {
@@ -159,7 +166,7 @@ func (c client) sendOnce(request, body string, header ...string) (reply, error) 
 	return reply{got.Status, got.Header, got.Body}, err
 }
 
-// elements returns the texts of all elements with a name.
+// elements returns the text of each XML element with this name in the body.
 func (r reply) elements(name string) (texts []string) {
 	for _, rest := range strings.Split(r.body, "<"+name+">")[1:] {
 		text, _, _ := strings.Cut(rest, "</"+name+">")
@@ -168,12 +175,13 @@ func (r reply) elements(name string) (texts []string) {
 	return texts
 }
 
-// element returns the text of the first element with a name, or "".
+// element returns the text of the first XML element with this name in the body, or "".
 func (r reply) element(name string) string { return append(r.elements(name), "")[0] }
 
 func (r reply) version() string { return r.header.Get("X-Amz-Version-Id") }
 
-// content returns random bytes that depend only on the seed. They never look like a document.
+// content returns pseudo-random bytes that depend only on the seed. They begin with a dot, so that
+// they are never mistaken for XML or JSON.
 func content(seed string, size int) string {
 	b := make([]byte, size)
 	rand.NewChaCha8(sha256.Sum256([]byte(seed))).Read(b)

@@ -10,9 +10,11 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// TestClonesOfReleases lets each release store the sources of a copy of a copy, and repair a
-// deleted object for its copies alone, which leaves a hollow block. Today's programs must read the
-// copies, repair them again by these sources, and never take the hollow block for the object.
+// TestClonesOfReleases checks the records with which clones are repaired. Each release makes a copy
+// of a copy, which records the sources of its bytes. It also repairs a deleted object that only its
+// copies still use, which leaves a hollow block. Today's programs must read the copies, and repair
+// them again with the recorded sources. They must never serve the hollow block as the deleted
+// object.
 func TestClonesOfReleases(t *testing.T) {
 	eachRelease(t, "0.5.0", func(s *store) {
 		h := &serve{}
@@ -28,7 +30,7 @@ func TestClonesOfReleases(t *testing.T) {
 		part.complete()
 		c.delete("film")
 		s.awaitRecord("deleted, has clones")
-		a.backUp() // it has only the bytes of the clip
+		a.backUp() // the film is deleted, so the backup has only the bytes of the clip
 		c.put("copy", "", c.source("clip"))
 		c.delete("clip")
 		s.awaitRecord("made from")
@@ -47,7 +49,8 @@ func TestClonesOfReleases(t *testing.T) {
 		s.damage(clip[1000:])
 		h.startWith(s, "--backup-dir", s.path(a.name))
 		c.wantContent("copy", clip)
-		wait.For(s.T, "the repair", func() error { // a read does not wait for it
+		// A read returns before the repair is written, so wait until fsck finds no damage.
+		wait.For(s.T, "the repair", func() error {
 			_, err := s.output("ostor-ctl", "fsck", s.mount(), "--payloads", "--running")
 			return err
 		})
@@ -58,7 +61,7 @@ func TestClonesOfReleases(t *testing.T) {
 	})
 }
 
-// awaitRecord waits until an object server has a record whose description contains a text.
+// awaitRecord waits until the output of inspect dump for the object servers contains text.
 func (s *store) awaitRecord(text string) {
 	s.Helper()
 	var last error

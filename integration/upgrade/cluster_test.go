@@ -17,8 +17,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// TestCluster upgrades a host whose agent runs each service in a process of its own. The release
-// makes it with the configuration service, if it has one.
+// TestCluster upgrades a host whose agent runs each service in its own process. A release that has
+// the configuration service uses it to set up the cluster.
 func TestCluster(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("needs root, because init-storage wants a mount point")
@@ -26,7 +26,8 @@ func TestCluster(t *testing.T) {
 	eachStop(t, func(s *store, stop syscall.Signal) {
 		s.host = newCluster()
 		s.fill(clusterFeatures, stop)
-		if s.has("0.4.0") { // only calls between processes have tickets
+		// Only calls between processes carry tickets, so TestServe cannot check their receipts.
+		if s.has("0.4.0") {
 			s.onCopy("receipts", s.settleTickets)
 		}
 		s.upgrade(stop)
@@ -42,16 +43,18 @@ const (
 	cfgPort, agentPort, gatewayPort, secondGatewayPort = ":23531", ":23530", ":23900", ":23901"
 )
 
-// cluster is one host with ostor-agentd.
+// cluster runs the services of a store under ostor-agentd, on one host.
 type cluster struct {
 	ip          string
 	cfgd, agent *rig.Service
-	// first runs the first round. An agent is slow to start, and with it lifecycle rules wait for
-	// the clocks of other hosts.
+
+	// first serves the store during the first round, in place of the agent. An agent is slow to
+	// start, and under an agent the lifecycle rules wait for the clocks of other hosts.
 	first serve
 }
 
-// newCluster gives each cluster its own loopback address, because the configuration has addresses.
+// newCluster returns a cluster with its own loopback address. The configuration stores fixed
+// addresses and ports, which must not collide between tests.
 func newCluster() *cluster {
 	return &cluster{ip: fmt.Sprintf("127.%d.%d.%d", 100+clusters.Add(1)%100, os.Getpid()>>8&255, os.Getpid()&255)}
 }
@@ -61,7 +64,8 @@ func (h *cluster) create(s *store) {
 		s.rig.Run("ostor", "init", s.mount(), "--ns", fmt.Sprint(nameServers))
 		return
 	}
-	// Each program gets a mount point that only it sees, so no other cluster finds the storage.
+	// Run each program in a mount namespace with its own mount point, so that no other test's
+	// cluster finds this store.
 	disk := s.path(s.folder, "disk")
 	s.rig.Prepare = func(cmd *exec.Cmd) {
 		const script = `mount --bind "$0" "$0" && exec "$@"`
@@ -80,10 +84,12 @@ func (h *cluster) create(s *store) {
 	s.end(h.cfgd, syscall.SIGTERM)
 }
 
-// configure runs a command of the configuration service.
+// configure runs an ostor-ctl command that needs the configuration service, with the cluster's
+// password.
 //
-// The service ends a login that takes too long, and on a busy machine the key of the password can
-// take that long. Then nothing has changed, so the command is repeated.
+// The service closes a login that takes too long, and on a busy machine the derivation of a key
+// from the password can take that long. Nothing has changed in that case, so configure retries the
+// command.
 func (h *cluster) configure(s *store, args ...string) error {
 	return wait.Retry(s.Context(), func() error {
 		cmd := s.rig.Command("ostor-ctl", with(args, "-n", h.ip+cfgPort, "-r", s.path("configuration"))...)
@@ -112,7 +118,8 @@ func (h *cluster) start(s *store) {
 		h.agent = s.rig.Start("ostor-agentd", s.mount(), "--gateway", h.ip+gatewayPort)
 	}
 	s.setURL("http://" + h.ip + gatewayPort)
-	// The gateway answers before all servers do. Only these requests may fail for that.
+	// The gateway answers before all servers have started. Wait until each question gets an answer,
+	// because later requests must not fail for that reason.
 	for _, q := range s.questions {
 		wait.For(s.T, "an answer", q.answered)
 	}
@@ -133,18 +140,21 @@ func (h *cluster) stop(s *store, signal syscall.Signal) {
 	}
 }
 
-// killChildren kills the services of an agent. They would stop cleanly after its end.
+// killChildren kills the services of an agent. If only the agent were killed, they would notice it
+// and stop cleanly.
 func killChildren(s *store, agent *rig.Service) {
-	agent.Freeze() // so that it starts no others
+	agent.Freeze() // keeps the agent from restarting the services
 	for _, pid := range harness.Children(agent.Pid()) {
 		syscall.Kill(pid, syscall.SIGKILL)
 	}
 }
 
-// configuration changes the configuration of the release, with its password and its certificates.
+// configuration checks that today's programs can change the cluster configuration of the release,
+// with the password and the certificates that the release stored.
 func configuration(c client) func() {
 	h := c.store.host.(*cluster)
-	// Until its election, a replica shows the configuration of its last snapshot.
+	// Until a replica is elected leader, it shows the configuration of its last snapshot, so the
+	// question may need retries.
 	c.store.askCommand("ostor-ctl", "get-config", "--json", "-r", c.store.path("configuration")).settles = true
 	return func() {
 		must.Succeed(c.T, h.configure(c.store, "add-s3gw", "-a", h.ip+secondGatewayPort, "-V", volume))
@@ -155,7 +165,7 @@ func configuration(c client) func() {
 	}
 }
 
-// classes has objects in a second storage class, one of which a lifecycle rule has moved there.
+// classes stores objects in a second storage class. A lifecycle rule moves one of them there.
 func classes(c client) func() {
 	const class = "X-Amz-Storage-Class: STANDARD_IA"
 	body := content("class", 9000)

@@ -19,8 +19,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// TestImportedDrive lets each release import the drive of a MinIO. Today's programs must serve that
-// store, and not import the drive again.
+// TestImportedDrive lets each release import a drive that MinIO has written. Today's programs must
+// serve the resulting store, and must not import the drive again.
 func TestImportedDrive(t *testing.T) {
 	eachRelease(t, "0.4.0", func(s *store) {
 		h := &server{}
@@ -28,8 +28,9 @@ func TestImportedDrive(t *testing.T) {
 		h.create(s)
 		h.start(s)
 		s.hasNotes(`"moved":false,"copied":true`)
-		audit, history := s.bucketOfDrive("audit"), s.bucketOfDrive("history")
-		audit.delete("a.b") // another import would bring it back
+		audit := s.bucketOfDrive("audit")
+		history := s.bucketOfDrive("history")
+		audit.delete("a.b") // a second import would bring this object back
 		audit.ask(404, "GET a.b")
 		audit.askAll("/", "", "?policy", "a", "a?tagging", "folder/", "dir/empty", "sse-s3.txt", "sse-kms")
 		audit.ask(206, "GET dir/parts.txt?partNumber=2")
@@ -48,7 +49,8 @@ func TestImportedDrive(t *testing.T) {
 		s.compare("after the upgrade")
 		s.goOnWithDrive()
 
-		// The notes have the time of MinIO's last write.
+		// The import has noted the time of MinIO's last write. Today's server must warn only if
+		// MinIO has written later.
 		const warning = "MinIO has written to this drive since the import"
 		if strings.Contains(s.rig.Server.Log(), warning) {
 			s.Error("today's server warns of writes, although MinIO has not run")
@@ -62,8 +64,9 @@ func TestImportedDrive(t *testing.T) {
 	})
 }
 
-// TestUnfinishedImport lets each release move the objects of a drive, until a damaged one stops it.
-// The store then has the only copy of the others, so today's programs must continue with it.
+// TestUnfinishedImport lets each release import a MinIO drive with --import-move, until a damaged
+// object stops the import. The store then has the only copy of the objects that were moved, so
+// today's programs must continue the import in that store.
 func TestUnfinishedImport(t *testing.T) {
 	eachRelease(t, "0.4.0", func(s *store) {
 		h := &server{flags: []string{"--import-move"}}
@@ -91,10 +94,11 @@ func TestUnfinishedImport(t *testing.T) {
 }
 
 // importAndDamage runs an import, and returns its error. It calls damage just before the first
-// object is moved, because an import that finds damage in its survey moves nothing.
+// object is moved. Earlier damage would be found by the import's survey of the drive, and the
+// import would move nothing.
 //
-// An import reads its progress before the survey and before the move. A pipe in the place of that
-// file makes it wait each time.
+// An import reads its progress file before the survey, and again before the move. A named pipe in
+// place of that file makes the import wait at both points.
 func (s *store) importAndDamage(args []string, damage func()) error {
 	progress := s.importFile("progress.json")
 	must.Succeed(s.T, os.MkdirAll(filepath.Dir(progress), 0o700))
@@ -128,21 +132,24 @@ func (s *store) importAndDamage(args []string, damage func()) error {
 	return <-ended
 }
 
-// The users on the drive. internal/miniodrive/testdata/fill.sh shows all that it has.
+// These users exist on the MinIO drive. internal/miniodrive/testdata/fill.sh shows everything that
+// the drive contains.
 var (
 	minioRoot = user{email: "root", accessKey: "root-user", secretKey: "root-secret"}
 	alice     = user{email: "alice", accessKey: "alice", secretKey: "alice-secret"}
 	reader    = user{email: "reader", accessKey: "reader", secretKey: "reader-secret"}
 )
 
-// fileOfDrive returns the content of the drive's objects with a size.
+// fileOfDrive returns the content that the objects of this size have on the MinIO drive.
 func fileOfDrive(size int) string { return strings.Repeat("0123456789\n", size/11+1)[:size] }
 
 func (s *store) bucketOfDrive(name string) client { return s.client(name).manager() }
 
-// goOnWithDrive uses what was imported, stops the server, and checks the store.
+// goOnWithDrive reads and changes the imported buckets. Then it stops the server and checks the
+// store.
 func (s *store) goOnWithDrive() {
-	audit, history := s.bucketOfDrive("audit"), s.bucketOfDrive("history")
+	audit := s.bucketOfDrive("audit")
+	history := s.bucketOfDrive("history")
 	audit.anonymous().wantContent("dir/blocks", fileOfDrive(2_500_000))
 	audit.as(alice).put("copy", "", audit.source("sse-s3.txt"))
 	audit.as(reader).wantContent("copy", fileOfDrive(17_000_000))
@@ -159,7 +166,7 @@ func (s *store) goOnWithDrive() {
 
 func (s *store) importFile(name string) string { return s.mount() + "/.ostor.sys/minio-import/" + name }
 
-// notes returns the notes of the import.
+// notes returns the contents of notes.json, in which the import of a drive records its state.
 func (s *store) notes() string {
 	s.Helper()
 	notes, err := os.ReadFile(s.importFile("notes.json"))
@@ -167,7 +174,7 @@ func (s *store) notes() string {
 	return string(notes)
 }
 
-// hasNotes checks a part of the notes of the import.
+// hasNotes checks that the import's notes.json contains the given text.
 func (s *store) hasNotes(part string) {
 	s.Helper()
 	if notes := s.notes(); !strings.Contains(notes, part) {
@@ -175,7 +182,8 @@ func (s *store) hasNotes(part string) {
 	}
 }
 
-// setLastWrite sets the times from which ostor learns when MinIO has last run.
+// setLastWrite sets the modification times in MinIO's temporary directory, from which ostor learns
+// when MinIO last ran.
 func (s *store) setLastWrite(at time.Time) {
 	must.Succeed(s.T, filepath.WalkDir(s.mount()+"/.minio.sys/tmp", func(name string, _ fs.DirEntry, err error) error {
 		if err != nil {
@@ -185,7 +193,7 @@ func (s *store) setLastWrite(at time.Time) {
 	}))
 }
 
-// server is ostor server on a drive that a real MinIO has written.
+// server runs the command ostor server on a drive that a real MinIO has written.
 type server struct {
 	serve
 	flags []string
@@ -196,14 +204,16 @@ func (h *server) create(s *store) {
 	must.Succeed(s.T, err)
 	defer drive.Close()
 	must.Succeed(s.T, os.CopyFS(s.mount(), drive))
-	s.setLastWrite(time.Now().Add(-time.Hour)) // an import waits after a recent one
+	// An import would wait if MinIO had written recently.
+	s.setLastWrite(time.Now().Add(-time.Hour))
 	s.admin = minioRoot
 	s.rig.Env = slices.DeleteFunc(s.rig.Env, func(v string) bool { return strings.HasPrefix(v, "OSTOR_KMS=") })
 	s.rig.Env = append(s.rig.Env, "MINIO_BROWSER=off", "MINIO_ROOT_USER="+minioRoot.accessKey,
 		"MINIO_ROOT_PASSWORD="+minioRoot.secretKey, "MINIO_KMS_SECRET_KEY=key:"+strings.Repeat("A", 43)+"=")
 }
 
-// args returns the arguments of ostor, with a new address that becomes the store's endpoint.
+// args returns the command line for ostor server. It chooses a free address, and makes it the
+// store's endpoint.
 func (h *server) args(s *store) []string {
 	address := harness.FreeAddress(s.T)
 	s.setURL("http://" + address)

@@ -7,14 +7,18 @@ import (
 	"testing"
 )
 
-// feature is something that a release can store.
+// feature is a function of ostor that stores something, with the code that tests it across an
+// upgrade.
 type feature struct {
-	name  string // also of its bucket
-	since string // the first version that has it
-	// fill uses the feature with the programs of the release, and asks questions about the result.
-	// What it returns goes on with today's programs.
+	name  string // also begins the name of the feature's bucket
+	since string // the first release that has the feature
+
+	// fill uses the feature with the programs of the release, and adds questions about the result.
+	// It returns a function that continues to use the feature with today's programs.
 	fill func(client) (goOn func())
-	// alone says that the feature concerns the whole store. It is used once, between the rounds.
+
+	// alone says that the feature affects the whole store. It then runs only once, by itself, at
+	// the end of the first round.
 	alone bool
 }
 
@@ -77,7 +81,8 @@ var serveFeatures = []feature{
 	{name: "large-settings", since: "0.6.0", fill: largeSettings},
 }
 
-// clusterFeatures need the configuration service, or reach each kind of service.
+// clusterFeatures are the features that TestCluster uses. Some need the configuration service, and
+// the others reach each kind of service.
 var clusterFeatures = []feature{
 	{name: "acls", since: "0.1.0", fill: acls},
 	{name: "versions", since: "0.1.0", fill: versions},
@@ -87,7 +92,8 @@ var clusterFeatures = []feature{
 	{name: "iam-roles", since: "0.3.0", fill: iamRoles},
 }
 
-// round says where the data of a part is when the release ends.
+// round is one of the two passes in which a release uses all its features. It is named for where
+// its data is when the release stops: in the B+trees, or only in the redo logs.
 type round string
 
 const (
@@ -95,9 +101,9 @@ const (
 	inLog  round = "log"
 )
 
-// part is one use of a feature.
+// part is the use of one feature in one round.
 type part struct {
-	*testing.T // of the step that runs
+	*testing.T // the subtest that is running, which changes between fill and goOn
 	store      *store
 	feature    feature
 	round      round
@@ -111,22 +117,27 @@ func (s *store) client(name string) client {
 	return client{part: &part{T: s.T, store: s, feature: feature{name: name}, round: inLog}, bucket: name}
 }
 
-// fillRound uses all features that the release has.
+// fillRound runs the fill function of each feature that the release has.
 func (s *store) fillRound(features []feature, r round) {
 	var parts []*part
 	for _, f := range features {
-		if s.has(f.since) && (!f.alone || r == inTree) {
-			parts = append(parts, &part{store: s, feature: f, round: r})
+		if !s.has(f.since) {
+			continue
 		}
+		if f.alone && r != inTree {
+			continue
+		}
+		parts = append(parts, &part{store: s, feature: f, round: r})
 	}
 	s.parts = append(s.parts, parts...)
 	s.each(parts, "fill", func(p *part) { p.goOn = p.feature.fill(client{p, s.admin, p.name()}) })
 }
 
-// goOn works with all that the release has stored.
+// goOn continues to use every feature that the release has filled, with today's programs.
 func (s *store) goOn() { s.each(s.parts, "go-on", func(p *part) { p.goOn() }) }
 
-// each runs a step of some parts. Most run at the same time, because they wait for background work.
+// each runs step for each part, in a subtest. The parts run concurrently, because most of them wait
+// for background work. Those whose feature must be alone run afterwards, one by one.
 func (s *store) each(parts []*part, name string, step func(*part)) {
 	run := func(p *part) {
 		s.Run(name+"-"+p.name(), func(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"ostor/integration/internal/releases"
 )
 
-// history has the usage of an hour, with the traffic up to the last stop.
+// history stores the usage history for one hour, with the traffic up to the store's last stop.
 func history(c client) func() {
 	c = c.as(c.newUser("owner")).create()
 	c.put("key", content("history", 4321))
@@ -29,7 +29,8 @@ func history(c client) func() {
 	}
 }
 
-// buildHistory builds testdata/history with the source of the store's release.
+// buildHistory builds the program testdata/history against the source of the store's release, and
+// returns its path.
 func buildHistory(c client) string {
 	const source = "testdata/history/main.go"
 	if c.store.release != unreleased {
@@ -37,7 +38,9 @@ func buildHistory(c client) string {
 	}
 	program := c.store.path("history")
 	build := exec.Command("go", "build", "-ldflags=-s -w", "-o", program, "integration/upgrade/"+source)
-	build.Dir = releases.Root(c.T) // there Go's cache has the packages as make compiles them
+	// Build in the root of the repository, so that Go's cache already has the packages that make
+	// has compiled.
+	build.Dir = releases.Root(c.T)
 	harness.Run(c.T, build)
 	return program
 }

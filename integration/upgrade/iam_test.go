@@ -16,7 +16,8 @@ const (
 	mcAgent  = "User-Agent: MinIO (linux; amd64) madmin-go/3.0.70"
 )
 
-// iamUsers has a user with all that a user can have, and a user who was deleted.
+// iamUsers stores an IAM user with tags, keys, a group, an inline policy and a permissions
+// boundary. It also deletes a user.
 func iamUsers(c client) func() {
 	const app = "&UserName=app"
 	c = c.as(c.newUser("owner")).create()
@@ -28,7 +29,8 @@ func iamUsers(c client) func() {
 	c.iam(200, "CreateGroup&GroupName=readers&Path=/teams/")
 	c.iam(200, "PutGroupPolicy&GroupName=readers&PolicyName=read&PolicyDocument="+url.QueryEscape(readOnly))
 	c.iam(200, "AddUserToGroup&GroupName=readers"+app)
-	active, inactive := c.keyOf("app"), c.keyOf("app")
+	active := c.keyOf("app")
+	inactive := c.keyOf("app")
 	setStatus := "UpdateAccessKey" + app + "&AccessKeyId=" + inactive.user.accessKey + "&Status="
 	c.iam(200, setStatus+"Inactive")
 	c.iam(200, "CreateUser&UserName=gone")
@@ -36,7 +38,7 @@ func iamUsers(c client) func() {
 
 	active.await(200, "PUT inbox/old", "")
 	active.askAll("key")
-	active.ask(403, "GET ") // the group allows it, and the boundary does not
+	active.ask(403, "GET ") // the group allows listing, but the permissions boundary does not
 	inactive.ask(403, "GET key")
 	c.askIAM("ListUsers", "GetUser"+app, "ListUserTags"+app, "ListAccessKeys"+app, "ListGroupsForUser"+app,
 		"ListUserPolicies"+app, "GetUserPolicy&PolicyName=inbox"+app, "ListGroups", "GetGroup&GroupName=readers",
@@ -54,7 +56,8 @@ func iamUsers(c client) func() {
 	}
 }
 
-// iamPolicies has a managed policy whose default is not its newest version, and a built-in one.
+// iamPolicies stores a managed policy whose default version is not its newest, and attaches a
+// built-in policy to a user.
 func iamPolicies(c client) func() {
 	c = c.as(c.newUser("owner")).create()
 	document := func(key string) string { return "&PolicyDocument=" + allow("s3:GetObject", c.arn("/"+key)) }
@@ -70,7 +73,8 @@ func iamPolicies(c client) func() {
 	c.iam(200, "AttachUserPolicy&UserName=app"+arn)
 	c.iam(200, "CreateUser&UserName=reader")
 	c.iam(200, "AttachUserPolicy&UserName=reader&PolicyArn=arn:aws:iam::aws:policy/AmazonS3ReadOnlyAccess")
-	app, reader := c.keyOf("app"), c.keyOf("reader")
+	app := c.keyOf("app")
+	reader := c.keyOf("reader")
 
 	app.askAll("v2")
 	app.ask(403, "GET v3")
@@ -89,7 +93,7 @@ func iamPolicies(c client) func() {
 	}
 }
 
-// iamRoles has a role that trusts a user, and temporary keys of that role.
+// iamRoles stores a role that trusts a user, and gets temporary keys for that role.
 func iamRoles(c client) func() {
 	const role = "&RoleName=auditor"
 	c = c.as(c.newUser("owner")).create()
@@ -100,7 +104,8 @@ func iamRoles(c client) func() {
 		"&AssumeRolePolicyDocument="+trust("sts:AssumeRole", "AWS", trusted, "")).element("Arn")
 	c.iam(200, "AttachRolePolicy"+role+"&PolicyArn=arn:aws:iam::aws:policy/AmazonS3ReadOnlyAccess")
 	c.iam(200, "PutRolePolicy"+role+"&PolicyName=notes&PolicyDocument="+allow("s3:PutObject", c.arn("/notes/*")))
-	member, other := c.keyOf("trusted"), c.keyOf("other")
+	member := c.keyOf("trusted")
+	other := c.keyOf("other")
 	assume := "Action=AssumeRole&RoleSessionName=review&RoleArn=" + arn
 	session := member.session(assume)
 
@@ -118,7 +123,8 @@ func iamRoles(c client) func() {
 	}
 }
 
-// sessionTags has temporary keys with a tag and a source identity, whose token has version 2.
+// sessionTags gets temporary keys with a session tag and a source identity. Their session token has
+// format version 2.
 func sessionTags(c client) func() {
 	c = c.as(c.newUser("owner")).create()
 	c.put("blue/key", "x")
@@ -146,8 +152,8 @@ func sessionTags(c client) func() {
 	}
 }
 
-// endedSessions has an access key that was switched off and on. Its earlier temporary keys stay
-// revoked, and its later ones work.
+// endedSessions disables an access key and enables it again. The temporary keys that it got before
+// must stay revoked, and those that it gets afterwards must work.
 func endedSessions(c client) func() {
 	c = c.as(c.newUser("owner")).create()
 	c.put("key", "x")
@@ -176,7 +182,8 @@ func endedSessions(c client) func() {
 	}
 }
 
-// iamProviders has an OpenID provider, a role that trusts it, and temporary keys for a token.
+// iamProviders stores an OpenID provider and a role that trusts it, and exchanges an ID token for
+// temporary keys.
 func iamProviders(c client) func() {
 	c = c.as(c.newUser("owner")).create()
 	p := c.store.provider
@@ -197,7 +204,9 @@ func iamProviders(c client) func() {
 	session := c.anonymous().session(assume("shop1"))
 	session.put("shop1/key", "x")
 
-	session.askAll("shop1/key") // the temporary key has the subject of the token
+	// The policy allows this key only if the temporary keys still carry the subject of the ID
+	// token.
+	session.askAll("shop1/key")
 	session.ask(403, "GET shop2/key")
 	c.askIAM("ListOpenIDConnectProviders", "GetOpenIDConnectProvider&OpenIDConnectProviderArn="+arn,
 		"GetRole&RoleName=shop")
@@ -209,8 +218,8 @@ func iamProviders(c client) func() {
 	}
 }
 
-// principals has a bucket policy that names a user. It follows that user to a new name, and does
-// not serve the next user with the old name.
+// principals stores a bucket policy that names an IAM user, and then renames that user. The policy
+// must go on applying to the renamed user, and not to a new user with the old name.
 func principals(c client) func() {
 	c = c.as(c.newUser("owner")).create()
 	c.put("key", "x")
@@ -218,7 +227,8 @@ func principals(c client) func() {
 	c.setPolicy(`{"Effect":"Allow","Principal":{"AWS":"` + arn + `"},"Action":"s3:GetObject","Resource":"BUCKET/*"}`)
 	c.iam(200, "UpdateUser&UserName=app&NewUserName=renamed")
 	c.iam(200, "CreateUser&UserName=app")
-	named, namesake := c.keyOf("renamed"), c.keyOf("app")
+	named := c.keyOf("renamed")
+	namesake := c.keyOf("app")
 	named.await(200, "GET key", "")
 	named.askAll("key")
 	namesake.ask(403, "GET key")
@@ -229,8 +239,8 @@ func principals(c client) func() {
 	}
 }
 
-// minioAdmin has what only mc admin stores: the original of a translated policy, and a user and a
-// group that are switched off.
+// minioAdmin stores what only MinIO's admin API can create: the original text of a policy that
+// ostor has translated, a disabled user and a disabled group.
 func minioAdmin(c client) func() {
 	c = c.as(c.newUser("owner")).create()
 	c.put("key", "x")
@@ -238,7 +248,8 @@ func minioAdmin(c client) func() {
 		`"Action":["s3:GetObject","s3:ListBucket"],"Resource":["`+c.arn("/*")+`"]}]}`, mcAgent)
 	c.iam(200, "CreateUser&UserName=off")
 	c.iam(200, "CreateUser&UserName=grouped")
-	off, grouped := c.keyOf("off"), c.keyOf("grouped")
+	off := c.keyOf("off")
+	grouped := c.keyOf("grouped")
 	c.put(mc+"update-group-members", `{"group":"team","members":["grouped"]}`, mcAgent)
 	c.put(mc+"set-user-or-group-policy?policyName=read&userOrGroup=off&isGroup=false", "", mcAgent)
 	c.put(mc+"set-user-or-group-policy?policyName=read&userOrGroup=team&isGroup=true", "", mcAgent)
@@ -255,11 +266,12 @@ func minioAdmin(c client) func() {
 	return func() {
 		setStatus("enabled")
 		off.await(200, "GET key", "")
-		grouped.await(200, "GET ", "") // as in MinIO, BUCKET/* includes the bucket
+		grouped.await(200, "GET ", "") // as in MinIO, the resource BUCKET/* also covers the bucket itself
 	}
 }
 
-// minioSharing has a translation of s3:*. That of 0.3.0 lets its user open a bucket by an ACL.
+// minioSharing stores a MinIO policy that allows s3:*. Release 0.3.0 translated it in a way that
+// lets the user make a bucket public with an ACL. Today's programs must refuse that.
 func minioSharing(c client) func() {
 	c = c.as(c.newUser("owner")).create()
 	c.put(mc+"add-canned-policy?name=team", `{"Version":"2012-10-17","Statement":[{"Effect":"Allow",`+
@@ -282,19 +294,21 @@ func minioSharing(c client) func() {
 	}
 }
 
-// iam sends an action with its parameters, such as "GetUser&UserName=app".
+// iam sends an IAM action with its parameters, such as "GetUser&UserName=app". The reply must have
+// this status.
 func (c client) iam(status int, action string) reply {
 	c.Helper()
 	return c.do(status, "POST /", iamForm+action, formType)
 }
 
-// askIAM adds actions to the questions.
+// askIAM adds a question for each IAM action.
 func (c client) askIAM(actions ...string) {
 	for _, action := range actions {
 		c.store.add(&question{name: fmt.Sprintf("%s by %q", action, c.user.email), status: 200,
 			send: func() (reply, error) {
 				r, err := c.send("POST /", iamForm+action, formType)
-				if !strings.HasPrefix(r.body, "<?xml") { // so that factsOf takes it apart
+				// factsOf parses a body as XML only if it begins with an XML declaration.
+				if !strings.HasPrefix(r.body, "<?xml") {
 					r.body = `<?xml version="1.0"?>` + r.body
 				}
 				return r, err
@@ -302,13 +316,15 @@ func (c client) askIAM(actions ...string) {
 	}
 }
 
-// keyOf makes a key for a user in the client's account, and returns a client with it.
+// keyOf creates an access key for an IAM user in the client's account, and returns a client that
+// signs with that key.
 func (c client) keyOf(name string) client {
 	c.Helper()
 	return c.withKeysIn(c.iam(200, "CreateAccessKey&UserName="+name), name)
 }
 
-// session returns a client with temporary keys that last 12 hours. The form is a request to STS.
+// session sends a form to STS, and returns a client that signs with the temporary keys in the
+// reply. The keys last 12 hours.
 func (c client) session(form string) client {
 	c.Helper()
 	return c.withKeysIn(c.do(200, "POST /", form+"&Version=2011-06-15&DurationSeconds=43200", formType), "a session")
@@ -322,13 +338,14 @@ func (c client) withKeysIn(r reply, name string) client {
 // arn returns the ARN of the client's bucket, followed by a path.
 func (c client) arn(path string) string { return "arn:aws:s3:::" + c.bucket + path }
 
-// allow returns a policy as the value of a form.
+// allow returns a policy that allows one action on one resource, escaped for use in a form.
 func allow(action, resource string) string {
 	return url.QueryEscape(fmt.Sprintf(
 		`{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":%q,"Resource":%q}]}`, action, resource))
 }
 
-// trust returns a trust policy as the value of a form. more has further fields of its statement.
+// trust returns a role's trust policy, escaped for use in a form. more is JSON with further fields
+// for its statement.
 func trust(action, kind, principal, more string) string {
 	return url.QueryEscape(fmt.Sprintf(
 		`{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":%q,"Principal":{%q:%q}%s}]}`,

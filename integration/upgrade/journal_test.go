@@ -14,8 +14,8 @@ import (
 )
 
 // TestJournalsOfReleases lets each release change objects after its last backup. Some of these
-// changes are only in the journals of its name servers, and others only in their logs. Today's
-// next backup must have all of them.
+// changes reach the journals of its name servers, and others are only in their redo logs. The next
+// backup, by today's programs, must include all of them.
 func TestJournalsOfReleases(t *testing.T) {
 	eachRelease(t, "0.5.0", func(s *store) {
 		s.host = &serve{}
@@ -53,8 +53,8 @@ func TestJournalsOfReleases(t *testing.T) {
 	})
 }
 
-// TestFailedBackupsOfReleases lets a backup of each release fail. Today's status must report that
-// failure until a backup works again.
+// TestFailedBackupsOfReleases lets a backup fail in each release. After the upgrade, ostor status
+// must report that failure until a backup succeeds.
 func TestFailedBackupsOfReleases(t *testing.T) {
 	eachRelease(t, "0.5.0", func(s *store) {
 		s.host = &serve{}
@@ -83,7 +83,7 @@ func TestFailedBackupsOfReleases(t *testing.T) {
 	})
 }
 
-// hasFiles checks that the store has files that match a pattern.
+// hasFiles checks that at least one file in the store's directory matches a glob pattern.
 func (s *store) hasFiles(pattern string) {
 	s.Helper()
 	found, err := filepath.Glob(filepath.Join(s.mount(), pattern))
@@ -92,10 +92,11 @@ func (s *store) hasFiles(pattern string) {
 	}
 }
 
-// reportsProblem reports whether status lists a problem that contains a text.
+// reportsProblem reports whether ostor-ctl status lists a problem that contains text.
 func (s *store) reportsProblem(text string) bool {
 	s.Helper()
-	out, _ := s.rig.Command("ostor-ctl", "status", "--json").Output() // a problem is exit code 1
+	// Ignore the error, because status exits with 1 if it finds a problem.
+	out, _ := s.rig.Command("ostor-ctl", "status", "--json").Output()
 	var status struct{ Problems []json.RawMessage }
 	must.Succeed(s.T, json.Unmarshal(out, &status))
 	return slices.ContainsFunc(status.Problems, func(p json.RawMessage) bool {

@@ -12,7 +12,7 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// putSettings sets what the features need, before they begin.
+// putSettings stores the cluster settings that the features need. It runs before the first round.
 func (s *store) putSettings() {
 	args := []string{"put-settings", s.mount(), "ostor.sigv2.enabled=0", "ostor.default_cors.enabled=0"}
 	if s.has("0.2.0") {
@@ -25,7 +25,8 @@ func (s *store) putSettings() {
 	s.rig.Run("ostor-ctl", args...)
 }
 
-// settings checks that the settings of putSettings stay in effect.
+// settings checks that the cluster settings which putSettings has stored stay in effect after the
+// upgrade.
 func settings(c client) func() {
 	c.create().store.askCommand("ostor-ctl", "get-settings", "--json")
 	c.anonymous().ask(403, "OPTIONS key", "Origin: https://example.com", "Access-Control-Request-Method: GET")
@@ -40,7 +41,8 @@ func settings(c client) func() {
 	}
 }
 
-// quotas also has limits, and the usage that a quota counts.
+// quotas stores quotas and rate limits for a user and a bucket, and some objects that count against
+// the quotas.
 func quotas(c client) func() {
 	c = c.as(c.newUser("owner")).versioned()
 	c.put("key", content("old", 3000))
@@ -78,9 +80,11 @@ func defaults(c client) func() {
 	}
 }
 
-// newOwner gives a bucket away. Its objects still name the former owner.
+// newOwner gives a bucket to another account. The stored ACLs of its objects still name the former
+// owner.
 func newOwner(c client) func() {
-	former, next := c.as(c.newUser("former")), c.as(c.newUser("next"))
+	former := c.as(c.newUser("former"))
+	next := c.as(c.newUser("next"))
 	former.create().put("key", "x")
 	c.manage("change-bucket-owner", "-b", c.bucket, "-e", next.user.email)
 	next.await(200, "GET key", "")
@@ -90,7 +94,8 @@ func newOwner(c client) func() {
 	return func() { next.put("key", "y") }
 }
 
-// audit checks that today's entries continue the chain of the release.
+// audit checks that today's entries in the audit log continue the hash chain that the release has
+// written.
 func audit(c client) func() {
 	u := c.newUser("subject")
 	c.do(200, "PATCH "+api+"/users/"+u.id, `{"limits":{"get":5}}`)
@@ -98,7 +103,7 @@ func audit(c client) func() {
 	c.askAll(api + "/audit?text=" + u.id)
 	return func() {
 		c.manage("delete-user", "-e", u.email)
-		// The command verifies the hashes of all lines.
+		// ostor-ctl audit verifies the hash of every line, and fails if the chain is broken.
 		out, err := c.store.output("ostor-ctl", "audit", "--json", "--subject", u.id)
 		if err != nil || strings.Count(out, "\n") < 3 || !strings.Contains(out, "delete-user") {
 			c.Errorf("the audit log lacks old or new entries: %v\n%s", err, out)
@@ -106,7 +111,8 @@ func audit(c client) func() {
 	}
 }
 
-// traffic asks for the counts of the requests so far. A stop of the gateway ends their period.
+// traffic checks that the request counts of a finished period survive the upgrade. It restarts the
+// gateway first, because a stop finishes the current period.
 func traffic(c client) func() {
 	c.store.host.stop(c.store, syscall.SIGTERM)
 	c.store.host.start(c.store)
@@ -122,7 +128,8 @@ func traffic(c client) func() {
 
 func nameServer(i int) string { return fmt.Sprintf("08%014x", i) }
 
-// movedSlots lets names move to the other name server.
+// movedSlots moves slots from the first name server to the second, both before and after the
+// upgrade.
 func movedSlots(c client) func() {
 	move := func(count string) {
 		_, err := c.store.output("ostor-ctl", "slots", "move", "--service", nameServer(0), "--to", nameServer(1),
@@ -133,7 +140,8 @@ func movedSlots(c client) func() {
 	return func() { move("300") }
 }
 
-// rotatedKey leaves objects and sessions with the first cluster key, and users with the second.
+// rotatedKey rotates the cluster key, both before and after the upgrade. The release leaves objects
+// and sessions that need the first key, and users that need the second.
 func rotatedKey(c client) func() {
 	rotate := func() {
 		_, err := c.store.output("ostor-ctl", "rotate-cluster-key")

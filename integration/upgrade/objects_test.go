@@ -11,15 +11,20 @@ import (
 )
 
 const (
-	embedded = 2 << 10 // the largest object that is stored with its name
+	embedded = 2 << 10 // the largest object that the name server stores with its name
 	minPart  = 5 << 20
 )
 
-// sizes stores objects with their names, in blocks of each size, and in several blocks.
+// sizes stores objects that are embedded in their names, objects in a block of each size, and an
+// object in several blocks.
 func sizes(c client) func() {
 	c.create()
 	all := []int{0, 1, embedded, embedded + 1}
-	for block := 4 << 10; block <= 1<<20 || c.round == inTree && block <= 8<<20; block *= 2 {
+	largestBlock := 1 << 20
+	if c.round == inTree {
+		largestBlock = 8 << 20
+	}
+	for block := 4 << 10; block <= largestBlock; block *= 2 {
 		all = append(all, block)
 	}
 	all = append(all, all[len(all)-1]+70_001)
@@ -36,14 +41,16 @@ func sizes(c client) func() {
 		c.wantContent("1", content("larger", 9000))
 		c.wantContent("8192", "smaller")
 		c.do(404, "GET 65536", "")
-		for _, size := range all[2:12] { // new blocks must not reuse the blocks of old objects
+		// Write new objects of many sizes. They must not overwrite the blocks of the old objects.
+		for _, size := range all[2:12] {
 			c.put(fmt.Sprint("new-", size), content("new", size))
 		}
 		c.wantContent("4096", content("4096", 4096))
 	}
 }
 
-// metadata stores headers, odd keys, and more names than fit on a page of a tree.
+// metadata stores objects with many headers and unusual keys, and more names than fit on one page
+// of a B+tree.
 func metadata(c client) func() {
 	c.create()
 	keys := []string{"plain", "a%20b/%C3%A4%E2%82%AC", "dir/", "dir/deep/er", strings.Repeat("k", 1024)}
@@ -106,7 +113,8 @@ func newerChecksums(c client) func() {
 	}
 }
 
-// withChecksums lets the server compute each checksum, for a copy.
+// withChecksums stores objects with a checksum of each algorithm. It lets the server compute each
+// checksum for a copy, and then sends that checksum with an upload.
 func withChecksums(c client, algorithms ...string) func() {
 	body := content("sum", 3000)
 	c.create().put("source", body)
@@ -175,7 +183,8 @@ func locks(c client) func() {
 	retain := func(mode string) string {
 		return lock(mode, "X-Amz-Object-Lock-Mode: "+mode, "X-Amz-Object-Lock-Retain-Until-Date: "+until)
 	}
-	compliance, governance := retain("COMPLIANCE"), retain("GOVERNANCE")
+	compliance := retain("COMPLIANCE")
+	governance := retain("GOVERNANCE")
 	held := lock("held", "X-Amz-Object-Lock-Legal-Hold: ON")
 	c.put("?object-lock", "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled><Rule>"+
 		"<DefaultRetention><Mode>GOVERNANCE</Mode><Years>2</Years></DefaultRetention></Rule></ObjectLockConfiguration>")
@@ -197,7 +206,7 @@ func locks(c client) func() {
 type upload struct {
 	client
 	key, target string
-	parts       [3]string // what CompleteMultipartUpload says about the parts 1 and 2
+	parts       [3]string // the XML that completes the parts 1 and 2; index 0 is unused
 }
 
 func (c client) begin(key string, header ...string) *upload {
@@ -209,7 +218,8 @@ func (c client) begin(key string, header ...string) *upload {
 func (u *upload) add(number int, body string, header ...string) {
 	u.Helper()
 	r := u.put(fmt.Sprint(u.target, "&partNumber=", number), body, header...)
-	part := "<ETag>" + r.header.Get("ETag") + r.element("ETag") + "</ETag>" // a copy has it in the body
+	// UploadPart returns the ETag in a header, and UploadPartCopy returns it in the body.
+	part := "<ETag>" + r.header.Get("ETag") + r.element("ETag") + "</ETag>"
 	if sum := r.header.Get("X-Amz-Checksum-Sha256"); sum != "" {
 		part += "<ChecksumSHA256>" + sum + "</ChecksumSHA256>"
 	}
@@ -229,9 +239,12 @@ func sha256Header(body string) string {
 	return "X-Amz-Checksum-Sha256: " + base64.StdEncoding.EncodeToString(sum[:])
 }
 
+// uploads stores a completed multipart upload, an aborted one, and several that are still in
+// progress at the upgrade.
 func uploads(c client) func() {
 	c.create()
-	large, small := content("large", minPart), content("small", 7000)
+	large := content("large", minPart)
+	small := content("small", 7000)
 	done := c.begin("done", "X-Amz-Checksum-Algorithm: SHA256", "X-Amz-Meta-Kind: done")
 	done.add(1, large, sha256Header(large))
 	done.add(2, small, sha256Header(small))
@@ -247,7 +260,8 @@ func uploads(c client) func() {
 	summed.add(1, small, sha256Header(small))
 	whole := c.begin("whole", "X-Amz-Checksum-Algorithm: CRC32", "X-Amz-Checksum-Type: FULL_OBJECT")
 	whole.add(1, "123456789", "X-Amz-Checksum-Crc32: y/Q5Jg==")
-	unwanted, aborted := c.begin("unwanted"), c.begin("aborted")
+	unwanted := c.begin("unwanted")
+	aborted := c.begin("aborted")
 	unwanted.add(1, small)
 	aborted.add(1, small)
 	c.delete(aborted.target)
@@ -263,12 +277,12 @@ func uploads(c client) func() {
 		c.wantContent("summed", small)
 		whole.complete("X-Amz-Checksum-Crc32: y/Q5Jg==")
 		c.delete(unwanted.target)
-		done.complete() // a client that has missed the reply
+		done.complete() // a retry, as from a client that has missed the reply before the upgrade
 	}
 }
 
-// copies share the blocks of their source, in the releases that can do so. Deleting some of them
-// must not free the blocks of the others.
+// copies stores copies of an object, which share its blocks if the release supports that. Deleting
+// some of them after the upgrade must not free the blocks that the others need.
 func copies(c client) func() {
 	body := content("shared", 300_000)
 	c.create().put("source", body)
@@ -291,7 +305,8 @@ func copies(c client) func() {
 	}
 }
 
-// deleted leaves garbage, a deleted bucket, and a bucket with the name of a deleted one.
+// deleted stores the traces of deletions: uncollected garbage, a deleted bucket, and a new bucket
+// with the name of a deleted one.
 func deleted(c client) func() {
 	gone := c.in("gone")
 	for _, b := range []client{c, gone} {
@@ -312,12 +327,14 @@ func deleted(c client) func() {
 	}
 }
 
+// encryption stores objects and multipart uploads with each kind of server-side encryption.
 func encryption(c client) func() {
 	const sse = "X-Amz-Server-Side-Encryption"
 	key := content("customer", 32)
 	customer := []string{sse + "-Customer-Algorithm: AES256", sse + "-Customer-Key-Md5: " + md5Of(key),
 		sse + "-Customer-Key: " + base64.StdEncoding.EncodeToString([]byte(key)),
-		"X-Forwarded-For: 127.0.0.1", "X-Forwarded-Proto: https"} // like a proxy that has ended TLS
+		// SSE-C needs TLS, so pretend to be a proxy that has terminated it.
+		"X-Forwarded-For: 127.0.0.1", "X-Forwarded-Proto: https"}
 	context := base64.StdEncoding.EncodeToString([]byte(`{"team":"blue"}`))
 	kinds := map[string]struct{ write, read []string }{
 		"s3": {write: []string{sse + ": AES256"}},
@@ -327,7 +344,7 @@ func encryption(c client) func() {
 		"customer":   {customer, customer},
 	}
 	c.create()
-	body := content("secret", 150_000) // three chunks
+	body := content("secret", 150_000) // is encrypted in three chunks of up to 64 KiB
 	running := map[string]*upload{}
 	for name, kind := range kinds {
 		c.put(name, body, kind.write...)

@@ -16,9 +16,9 @@ import (
 // printedReceipt matches the receipt of an executed change in the output of inspect dump.
 var printedReceipt = regexp.MustCompile(`receipt for ticket (\d+) of book ([0-9a-f]{16}): executed true`)
 
-// settleTickets asks today's name servers about each change for which the release has stored a
-// receipt, as a gateway does that has missed the answer. A wrong "not executed" would let the
-// gateway repeat the change.
+// settleTickets checks that today's name servers honour the receipts that the release has stored.
+// It asks whether changes with a receipt were executed, as a gateway does after a lost reply. A
+// wrong "not executed" would make the gateway repeat the change.
 func (s *store) settleTickets() {
 	s.useRelease()
 	defer s.useToday()
@@ -31,7 +31,7 @@ func (s *store) settleTickets() {
 	for i := range nameServers {
 		dump, err := s.dump(nameServer(i))
 		must.Succeed(s.T, err)
-		last := map[uint64]uint64{} // the number of the last ticket in each book
+		last := map[uint64]uint64{} // the highest ticket number with a receipt, by ticket book
 		for _, m := range printedReceipt.FindAllStringSubmatch(dump, -1) {
 			number, err := strconv.ParseUint(m[1], 10, 64)
 			must.Succeed(s.T, err)

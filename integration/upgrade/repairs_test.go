@@ -16,8 +16,9 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// TestRepairsOfReleases lets each release repair an object from its backup. Today's programs must
-// read the new block without that backup, keep the record of the repair, and add their own.
+// TestRepairsOfReleases lets each release repair a damaged object from a backup. Today's programs
+// must read the repaired block without that backup, keep the record of the repair, and record their
+// own repairs too.
 func TestRepairsOfReleases(t *testing.T) {
 	eachRelease(t, "0.4.0", func(s *store) {
 		h := &serve{}
@@ -26,7 +27,8 @@ func TestRepairsOfReleases(t *testing.T) {
 		h.create(s)
 		h.start(s)
 		c := s.client("repairs").manager().create()
-		early, late := content("early", 9<<20), content("late", 300_000) // one block of two is repaired
+		early := content("early", 9<<20) // has two blocks, of which only the first gets damaged
+		late := content("late", 300_000)
 		c.put("early", early)
 		c.put("copy", "", c.source("early"))
 		c.put("late", late)
@@ -62,7 +64,7 @@ func TestRepairsOfReleases(t *testing.T) {
 	})
 }
 
-// damage flips a bit at the beginning of an object in the stopped store.
+// damage finds the beginning of body in the pool files of the stopped store, and flips a bit there.
 func (s *store) damage(body string) {
 	s.Helper()
 	files, err := filepath.Glob(s.mount() + "/services/*/gen/*/pool-*")
@@ -91,7 +93,8 @@ func flipBit(t *testing.T, name string, offset int64) {
 	must.Succeed(t, err)
 }
 
-// awaitRepairs waits until the store is healthy and has repaired a number of objects.
+// awaitRepairs waits until ostor-ctl status finds no problem, and reports this number of repaired
+// objects. It returns the reported repairs.
 func (s *store) awaitRepairs(objects int64) discovery.Repairs {
 	s.Helper()
 	var status struct{ Repairs discovery.Repairs }

@@ -19,13 +19,14 @@ import (
 )
 
 // TestReplicasOfReleases lets each release and today's programs replicate a bucket to each other.
-// Then it repeats the requests with which they have made the replicas, oldest last. Today's store
-// must recognise those of the release. After its upgrade, the other store must recognise the
-// replicas that the release has stored.
+// Then it replays the replication requests, newest first, and checks that they create no new
+// versions. Today's store must recognise the requests that the release sent. The release's store,
+// once upgraded, must recognise the replicas that it stored before the upgrade.
 func TestReplicasOfReleases(t *testing.T) {
 	eachRelease(t, "0.2.0", func(s *store) {
 		other := newStore(s.T, unreleased)
-		old, now := startReplicating(s), startReplicating(other)
+		old := startReplicating(s)
+		now := startReplicating(other)
 		toOld := now.replicateTo(old)
 		toNow := old.replicateTo(now)
 
@@ -51,8 +52,10 @@ func TestReplicasOfReleases(t *testing.T) {
 	})
 }
 
-// TestLateReplicasAfterGoingBack stores replicas and stamps with today's programs. Each release to
-// which a store can go back must find no damage, and work with these versions.
+// TestLateReplicasAfterGoingBack checks a downgrade. Today's programs store replicas that arrive
+// after a newer version of their key, and a stamp, which orders the changes of a version's tags.
+// Each release to which a store can be downgraded must find no damage, and must read and delete
+// these versions.
 func TestLateReplicasAfterGoingBack(t *testing.T) {
 	eachRelease(t, "0.4.0", func(s *store) {
 		s.useToday()
@@ -76,7 +79,8 @@ func TestLateReplicasAfterGoingBack(t *testing.T) {
 	})
 }
 
-// startReplicating starts a new store, and returns the client of a bucket with versions.
+// startReplicating starts a new store that may replicate to local addresses, and returns a client
+// for a versioned bucket in it.
 func startReplicating(s *store) client {
 	s.host = &serve{}
 	s.host.create(s)
@@ -85,7 +89,8 @@ func startReplicating(s *store) client {
 	return s.client("replicas").manager().versioned()
 }
 
-// hasVersions checks the current version of the key, and the number of all versions.
+// hasVersions checks that the object "key" has the content current, and that the bucket has n
+// versions, including delete markers.
 func (c client) hasVersions(current string, n int) {
 	c.Helper()
 	c.wantContent("key", current)
@@ -94,15 +99,19 @@ func (c client) hasVersions(current string, n int) {
 	}
 }
 
-// link carries the requests of replication to a store, and remembers those that make a replica.
+// link is a proxy through which one store replicates to another. It remembers the requests that
+// create replicas.
 type link struct {
 	mu       sync.Mutex
 	requests []*http.Request
 }
 
+// replicateTo makes the client's bucket replicate to the bucket of another client, through a new
+// link.
 func (c client) replicateTo(to client) *link {
 	l := &link{}
-	proxy := &httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) { // the signed host stays
+	// Leave the Host header as it is, because the signature covers it.
+	proxy := &httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
 		r.Out.URL.Scheme = "http"
 		r.Out.URL.Host = strings.TrimPrefix(to.store.url(), "http://")
 	}}
@@ -140,7 +149,7 @@ func (l *link) remember(t *testing.T, r *http.Request) {
 	l.requests = append(l.requests, again)
 }
 
-// repeat sends the requests again, the oldest one last. There must be at least n of them.
+// repeat sends the remembered requests again, newest first. There must be at least n of them.
 func (l *link) repeat(t *testing.T, n int) {
 	t.Helper()
 	l.mu.Lock()

@@ -9,7 +9,7 @@ import (
 	"ostor/integration/internal/rig"
 )
 
-// serve runs all services in one process.
+// serve runs all services of a store in one ostor serve process.
 type serve struct{}
 
 func (h *serve) create(s *store) {
@@ -40,7 +40,8 @@ func (h *serve) startWith(s *store, flags ...string) {
 
 func (h *serve) stop(s *store, signal syscall.Signal) { s.end(s.rig.Server, signal) }
 
-// end ends a service with SIGTERM or SIGKILL. It must have run until now.
+// end stops a service with SIGTERM, or kills it with SIGKILL. The service must not have exited
+// already.
 func (s *store) end(service *rig.Service, signal syscall.Signal) {
 	s.Helper()
 	s.rig.Transport.CloseIdleConnections()

@@ -25,8 +25,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// signOn has members that single sign-on has made, with their sessions. Carol has lost her access
-// at a later sign-in.
+// signOn stores IAM users that single sign-on has created, and their console sessions. One of them,
+// Carol, loses her access at a later sign-in.
 func signOn(c client) func() {
 	c = c.as(c.newUser("owner")).create()
 	c.put("key", "x")
@@ -39,7 +39,8 @@ func signOn(c client) func() {
 	left := c.signOn(200, person("1", "alice", c.name()))
 	left.do(303, "POST /logout", "")
 	carol := c.signOn(200, person("2", "carol", c.name()))
-	keyOfAlice, keyOfCarol := c.keyOf("alice"), c.keyOf("carol")
+	keyOfAlice := c.keyOf("alice")
+	keyOfCarol := c.keyOf("carol")
 	c.signOn(403, person("2", "carol", "none"))
 	keyOfCarol.await(403, "GET key", "")
 
@@ -53,7 +54,8 @@ func signOn(c client) func() {
 		"ListAttachedUserPolicies&UserName=carol", "ListAccessKeys&UserName=carol")
 	return func() {
 		keyOfAlice.put("new", "x")
-		// The subject leads to the member, whatever the name is. Another subject never does.
+		// The subject of the ID token identifies the user, even under a new name. Another subject
+		// with the same name gets a new user.
 		again := c.signOn(200, person("1", "renamed", c.name()))
 		c.signOn(200, person("3", "alice", c.name()))
 		names := c.iam(200, "ListUsers").elements("UserName")
@@ -66,7 +68,8 @@ func signOn(c client) func() {
 	}
 }
 
-// signOuts has sessions of the console that began with keys. One has ended, and the other not.
+// signOuts stores two console sessions that began with a login by access key. One has signed out,
+// and the other is still open.
 func signOuts(c client) func() {
 	c = c.as(c.newUser("owner")).create()
 	logIn := func() *browser {
@@ -76,7 +79,8 @@ func signOuts(c client) func() {
 		b.do(200, "GET /", "")
 		return b
 	}
-	ended, open := logIn(), logIn()
+	ended := logIn()
+	open := logIn()
 	ended.do(303, "POST /logout", "")
 	ended.ask("the session that has ended", 303, "/")
 	open.ask("the open session", 200, "/buckets/"+c.bucket)
@@ -88,12 +92,14 @@ func signOuts(c client) func() {
 	}
 }
 
-// consoleHost is the console's name in the browser. Cookies have the port in their names, and the
-// real port changes with each start.
+// consoleHost is the Host header that the test's browser sends to the console. It must be fixed,
+// because the names of the console's cookies contain the port, and the real port changes with each
+// start.
 const consoleHost = "console.test"
 
-// browser visits the console. It keeps a cookie that the console removes, as a copy would, so only
-// the store can tell that a session has ended.
+// browser sends requests to the console, with cookies. It keeps a cookie even after the console has
+// deleted it, as somebody with a copy of the cookie would. So only the store's own records can show
+// that a session has ended.
 type browser struct {
 	*part
 	cookies map[string]string // "NAME=VALUE", by name
@@ -101,20 +107,22 @@ type browser struct {
 
 func (c client) browser() *browser { return &browser{c.part, map[string]string{}} }
 
-// signOn returns the browser of a person whose sign-in has ended with a status.
+// signOn signs a person in through the OpenID provider, and returns their browser. The console must
+// answer the provider's callback with this status.
 func (c client) signOn(status int, person claims) *browser {
 	c.Helper()
 	b := c.browser()
 	to, err := url.Parse(b.do(303, "GET /sign-on", "").header.Get("Location"))
 	must.Succeed(c.T, err)
 	state := to.Query().Get("state")
-	person["aud"], person["nonce"] = "ostor", to.Query().Get("nonce")
+	person["aud"] = "ostor"
+	person["nonce"] = to.Query().Get("nonce")
 	c.store.provider.codes.Store(state, person)
 	b.do(status, "GET /callback?"+url.Values{"code": {state}, "state": {state}}.Encode(), "")
 	return b
 }
 
-// do sends a request that must get a status, and keeps the cookies of the reply.
+// do sends a request to the console, checks the status of the reply, and keeps its cookies.
 func (b *browser) do(status int, request, form string) reply {
 	b.Helper()
 	r, err := b.send(request, form)
@@ -141,7 +149,8 @@ func (b *browser) await(status int, page string) {
 	})
 }
 
-// ask adds the status of a page to the questions. Its text is for people, and may change.
+// ask adds a question for a page of the console. Only the status is compared, because the text of a
+// page is for people and may change.
 func (b *browser) ask(who string, status int, page string) {
 	b.store.add(&question{name: fmt.Sprintf("the console's page %s in %s by %s", page, b.name(), who), status: status,
 		send: func() (reply, error) {
@@ -165,16 +174,18 @@ func (b *browser) send(request, form string) (reply, error) {
 
 type claims = map[string]any
 
-// provider is an OpenID provider, for single sign-on and for the roles of customers.
+// provider is a fake OpenID provider. It serves the console's single sign-on, and the roles that
+// accounts assume with a web identity.
 type provider struct {
 	*httptest.Server
 	signer jose.Signer
-	codes  sync.Map // the claims that each code stands for
+	codes  sync.Map // maps each authorization code to the claims of its ID token
 }
 
 const signOnFile = "sign-on.yaml"
 
-// newProvider starts a provider, and writes signOnFile with a rule for each round of signOn.
+// newProvider starts a provider, and writes the configuration of single sign-on to signOnFile. That
+// file has a rule for each round of the feature signOn.
 func newProvider(s *store) *provider {
 	public, private, err := ed25519.GenerateKey(nil)
 	must.Succeed(s.T, err)
@@ -195,7 +206,8 @@ func newProvider(s *store) *provider {
 				http.Error(w, "invalid_grant", http.StatusBadRequest)
 				return
 			}
-			token, _ := p.token(person) // without a token, the sign-in fails
+			// An error leaves the token empty, so that the sign-in fails.
+			token, _ := p.token(person)
 			answer = claims{"access_token": "unused", "token_type": "Bearer", "id_token": token}
 		}
 		w.Header().Set("Content-Type", "application/json")
@@ -213,7 +225,7 @@ func newProvider(s *store) *provider {
 	return p
 }
 
-// token returns an ID token with some claims.
+// token returns a signed ID token with the claims of a person.
 func (p *provider) token(person any) (string, error) {
 	return jwt.Signed(p.signer).Claims(claims{"iss": p.URL, "exp": time.Now().Add(time.Hour).Unix()}).Claims(person).
 		Serialize()

@@ -22,13 +22,14 @@ var wait = rig.Wait.Every(500 * time.Millisecond)
 
 const nameServers = 2
 
-// store is a store that a release makes and today's programs take over.
+// store is a store that a release creates and today's programs take over. It also holds the state
+// of its test.
 type store struct {
 	*testing.T
 	release releases.Release
 	today   rig.Programs
-	rig     *rig.Store // has the programs that are in use
-	folder  string     // the folder with the mount and the host's own files
+	rig     *rig.Store // runs the programs in use: those of the release, or today's
+	folder  string     // the test's subdirectory with the mount and the host's local files
 	host    host
 	admin   user
 
@@ -37,7 +38,7 @@ type store struct {
 	parts        []*part
 	writer       user
 	acknowledged acknowledged
-	recordedBy   rig.Programs // they gave the answers
+	recordedBy   rig.Programs // the programs that gave the recorded answers
 	excused      map[difference]bool
 
 	mu        sync.Mutex
@@ -48,9 +49,9 @@ type store struct {
 
 // host is a way to run the services of a store.
 type host interface {
-	// create makes the store and its administrator. No service of the volume runs afterwards.
+	// create creates the store and its administrator. It leaves no service of the volume running.
 	create(*store)
-	// start returns when the endpoint serves.
+	// start starts the services, and returns when the S3 endpoint serves requests.
 	start(*store)
 	stop(*store, syscall.Signal)
 }
@@ -64,7 +65,8 @@ func newStore(t *testing.T, release releases.Release) *store {
 	// A release ignores the variables that it does not know.
 	s.rig.Env = []string{"OSTOR_PROFILE=safe", "OSTOR_GARBAGE_DELAY=100ms", "OSTOR_KMS=" + s.path("kms.keys"),
 		"OSTOR_CONSOLE=none", "OSTOR_TRUSTED_PROXY=127.0.0.0/8", "OSTOR_WEBSITE_DOMAIN=" + websiteDomain,
-		"OSTOR_LOG_SIZE=16", "OSTOR_MEMTABLE=4", "GOGC=400"} // these three save processor time
+		// These three settings save CPU time.
+		"OSTOR_LOG_SIZE=16", "OSTOR_MEMTABLE=4", "GOGC=400"}
 	key := base64.StdEncoding.EncodeToString([]byte(content("kms", 32)))
 	must.Succeed(t, os.WriteFile(s.path("kms.keys"), []byte("s3 "+key+"\nother "+key+"\n"), 0o600))
 	must.Succeed(t, os.MkdirAll(s.path(s.folder, "disk"), 0o700))
@@ -74,18 +76,18 @@ func newStore(t *testing.T, release releases.Release) *store {
 	return s
 }
 
-// useRelease and useToday choose the programs of all later commands.
+// useRelease and useToday choose which programs all later commands run.
 func (s *store) useRelease() { s.rig.Programs = rig.Programs(s.release.Bin(s.T)) }
 func (s *store) useToday()   { s.rig.Programs = s.today }
 
-// moveTo lets all later commands work in another folder.
+// moveTo makes all later commands use the store in another folder. It moves no files.
 func (s *store) moveTo(place string) {
 	s.folder = place
 	s.rig.Dir = s.path(place, "disk", "ostor")
 	s.rig.LocalDir = s.path(place, "local")
 }
 
-// has reports whether the release is that version or a later one.
+// has reports whether the store's release is the given version or a later one.
 func (s *store) has(version string) bool { return s.release.AtLeast(s.T, version) }
 
 func (s *store) path(names ...string) string { return s.rig.Path(filepath.Join(names...)) }
@@ -103,8 +105,8 @@ func (s *store) setURL(endpoint string) {
 	s.endpoint = endpoint
 }
 
-// onCopy runs a test on a copy of the stopped store. So each of several programs can be the first
-// of today that opens the files of the release.
+// onCopy runs a subtest on a copy of the stopped store. With copies, each of several tools can be
+// the first of today's programs to open the files of the release.
 func (s *store) onCopy(name string, test func()) {
 	parent := s.T
 	original := s.folder
@@ -124,7 +126,8 @@ func (s *store) onCopy(name string, test func()) {
 	})
 }
 
-// output runs a command. An error has all that the command has printed.
+// output runs a command and returns its output. If the command fails, the error includes all that
+// it has printed.
 func (s *store) output(program string, args ...string) (string, error) {
 	return rig.OutputWithin(rig.Timeout, s.rig.Command(program, args...))
 }

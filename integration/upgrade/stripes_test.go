@@ -28,7 +28,8 @@ func TestSlowMount(t *testing.T) {
 		s.fill([]feature{{name: "stripes", since: "0.4.0", fill: stripes}}, syscall.SIGKILL)
 		s.upgrade(syscall.SIGKILL)
 
-		// The headers of blocks do not say that their object is striped.
+		// Check a rebuild too. It reads the headers of the blocks, which do not say that their
+		// object is striped.
 		s.rig.Run("ostor-ctl", "fsck", s.mount(), "--rebuild")
 		s.host.start(s)
 		s.compare("after a rebuild")
@@ -36,16 +37,18 @@ func TestSlowMount(t *testing.T) {
 	})
 }
 
-// stripes has an object of only stripes, one that begins with whole blocks, and a copy that shares
-// some stripes.
+// stripes stores an object that consists only of stripes, an object that begins with whole blocks,
+// and a copy that shares some stripes with its source.
 func stripes(c client) func() {
 	c.create()
-	short, long := c.putStriped("short", 3<<20), c.putStriped("long", 33<<20)
+	short := c.putStriped("short", 3<<20)
+	long := c.putStriped("long", 33<<20)
 	part := c.begin("range")
 	part.add(1, "", c.source("short"), "X-Amz-Copy-Source-Range: bytes=1000000-2199999")
 	part.complete()
 	c.askAll("", "short", "long", "range")
-	c.ask(206, "GET long", fmt.Sprintf("Range: bytes=%d-%d", 15<<20, 18<<20)) // the first stripe is at 16 MiB
+	// This range spans the border at 16 MiB, where the whole blocks end and the stripes begin.
+	c.ask(206, "GET long", fmt.Sprintf("Range: bytes=%d-%d", 15<<20, 18<<20))
 	return func() {
 		c.put("copy", "", c.source("long"))
 		c.delete("long")
@@ -58,9 +61,10 @@ func stripes(c client) func() {
 	}
 }
 
-// putStriped stores an object until it is striped, and returns its content. An object server must
-// first see that its mount is slow. The size is a little larger in each round, so that it tells the
-// record of the object from all others.
+// putStriped uploads an object again and again until it is stored in stripes, and returns its
+// content. An object server stripes only after it has noticed that its mount is slow. The object is
+// a little larger than size, and differs in size between the rounds, so that its size identifies
+// its record in a dump.
 func (c client) putStriped(key string, size int) string {
 	c.Helper()
 	body := content(c.name()+key, size+1000+len(c.round))
@@ -68,7 +72,8 @@ func (c client) putStriped(key string, size int) string {
 	wait.Until(c.T, "a record like "+record.String(), func() bool {
 		c.put(key, body)
 		var dump string
-		wait.For(c.T, "a dump", func() (err error) { // it fails if a server removes a file meanwhile
+		// Retry the dump, which fails if a running server removes a file meanwhile.
+		wait.For(c.T, "a dump", func() (err error) {
 			dump, err = c.store.dump("10*")
 			return err
 		})

@@ -15,11 +15,13 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	debug.SetGCPercent(400) // the answers of the stores are large, and soon garbage
+	// Collect garbage less often. The replies of the stores are large, and are soon discarded.
+	debug.SetGCPercent(400)
 	rig.Main(m, 12)
 }
 
-// TestServe upgrades stores of ostor serve. Each release fills one store, and is killed.
+// TestServe upgrades stores that run under ostor serve. Each release fills one store and is killed,
+// and today's programs take over.
 func TestServe(t *testing.T) {
 	eachRelease(t, "0.1.0", func(s *store) {
 		s.host = &serve{}
@@ -34,8 +36,8 @@ func TestServe(t *testing.T) {
 	})
 }
 
-// upgradeAfterCleanStop lets the release run once more, and stops it cleanly under writes. Today's
-// programs must read that store, and write to it.
+// upgradeAfterCleanStop starts the release once more, and stops it cleanly while clients write.
+// Today's programs must read that store, and write to it.
 func (s *store) upgradeAfterCleanStop() {
 	stop := func() { s.host.stop(s, syscall.SIGTERM) }
 	s.useRelease()
@@ -53,7 +55,8 @@ func (s *store) upgradeAfterCleanStop() {
 	s.fsck()
 }
 
-// eachStop runs a test for each release of a sample, and each way to stop it.
+// eachStop runs a test twice for each of a sample of the releases: once for a clean stop, and once
+// for a kill.
 func eachStop(t *testing.T, test func(*store, syscall.Signal)) {
 	longtest.Only(t, "builds the programs of all releases")
 	t.Parallel()
@@ -67,7 +70,8 @@ func eachStop(t *testing.T, test func(*store, syscall.Signal)) {
 	}
 }
 
-// eachRelease runs a test for a sample of the releases since a version.
+// eachRelease runs a test, with a new store each time, for a sample of the releases from the
+// version since onwards.
 func eachRelease(t *testing.T, since string, test func(*store)) {
 	longtest.Only(t, "builds the programs of the releases")
 	t.Parallel()
@@ -79,10 +83,11 @@ func eachRelease(t *testing.T, since string, test func(*store)) {
 	}
 }
 
-// fill lets the release use its features, records its answers, and stops it under writes.
+// fill lets the release use its features, records its answers, and stops it with the signal stop
+// while clients write.
 //
-// It uses each feature twice. A clean stop writes the first round to the trees, and the second
-// round stays in the redo logs.
+// It uses each feature in two rounds. A clean stop between them writes the data of the first round
+// to the B+trees. The data of the second round stays in the redo logs, if the release is killed.
 func (s *store) fill(features []feature, stop syscall.Signal) {
 	s.host.create(s)
 	s.putSettings()
@@ -99,7 +104,9 @@ func (s *store) fill(features []feature, stop syscall.Signal) {
 	s.useToday()
 }
 
-// upgrade starts today's programs on the store of the release, and works with it.
+// upgrade starts today's programs on the store of the release. They must give the recorded answers,
+// continue to use each feature, and survive a kill. stop is the signal that has stopped the
+// release.
 func (s *store) upgrade(stop syscall.Signal) {
 	if report := s.inspect(); stop == syscall.SIGKILL && !inTreeAndLog.MatchString(report) {
 		s.Fatalf("no name server has data both in its tree and only in its log:\n%s", report)
@@ -125,7 +132,7 @@ var inTreeAndLog = regexp.MustCompile(`type=NS .* entries_in_tree=[1-9]\d* chang
 func (s *store) fsck()           { s.rig.Run("ostor-ctl", "fsck", s.mount(), "--payloads") }
 func (s *store) inspect() string { return s.rig.Run("ostor-ctl", "inspect", "check", s.mount()) }
 
-// dump returns the records of the services whose ids match a pattern.
+// dump returns the output of inspect dump for the services whose ids match a glob pattern.
 func (s *store) dump(services string) (string, error) {
 	dirs, err := filepath.Glob(filepath.Join(s.mount(), "services", services))
 	if err != nil {

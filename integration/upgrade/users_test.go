@@ -10,7 +10,7 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// manage runs ostor-s3-admin on the mount.
+// manage runs ostor-s3-admin on the store, and returns its output. The command must succeed.
 func (c client) manage(args ...string) string {
 	c.Helper()
 	out, err := c.store.output("ostor-s3-admin", args...)
@@ -23,11 +23,13 @@ func (c client) decode(text string, into any) {
 	must.Succeed(c.T, json.Unmarshal([]byte(text), into))
 }
 
-// newUser makes a user for the part. flags go to create-user.
+// newUser creates a user whose email address is unique to the client's feature and round. flags are
+// passed to create-user.
 func (c client) newUser(name string, flags ...string) user {
 	c.Helper()
 	email := name + "@" + c.name() + ".example.com"
-	if c.store.has("0.2.0") && len(flags) == 0 { // a request costs much less than a command
+	// Use the management API where possible, because a request is much cheaper than a command.
+	if c.store.has("0.2.0") && len(flags) == 0 {
 		var made struct {
 			ID   string
 			Keys []struct{ AccessKey, SecretKey string }
@@ -44,7 +46,7 @@ func (c client) newUser(name string, flags ...string) user {
 		accessKey: made.AWSAccessKeys[0].AWSAccessKeyID, secretKey: made.AWSAccessKeys[0].AWSSecretAccessKey}
 }
 
-// newKey returns a user with one more pair of keys.
+// newKey creates another access key for u, and returns u with that key.
 func (c client) newKey(u user) user {
 	c.Helper()
 	var made struct{ AWSAccessKeyID, AWSSecretAccessKey string }
@@ -54,7 +56,8 @@ func (c client) newKey(u user) user {
 	return u
 }
 
-// firstUser checks that the user whom ostor serve has made is an administrator after the upgrade.
+// firstUser checks that the user whom ostor serve has created is an administrator after the
+// upgrade.
 func firstUser(c client) func() {
 	c.askAll("/")
 	c.store.askCommand("ostor-s3-admin", "query-users", "--json")
@@ -64,6 +67,7 @@ func firstUser(c client) func() {
 	}
 }
 
+// users stores a user with a revoked key, a disabled user and a system user, and deletes a user.
 func users(c client) func() {
 	revoked := c.newUser("keys")
 	disabled := c.newUser("disabled")
@@ -90,7 +94,7 @@ func users(c client) func() {
 		c.as(third).put("old", "x")
 		c.await(403, "GET /", "")
 		c.as(disabled).await(200, "GET /", "")
-		c.newUser("removed") // the address is free
+		c.newUser("removed") // the email address of the deleted user is free again
 		if _, err := c.store.output("ostor-s3-admin", "create-user", "-e", second.email); err == nil {
 			c.Errorf("two users have the address %s", second.email)
 		}
@@ -99,7 +103,7 @@ func users(c client) func() {
 
 const readOnly = `{"Statement":[{"Effect":"Allow","Action":["s3:Get*","s3:List*"],"Resource":"*"}]}`
 
-// accounts has named keys with a policy, and a key from another system that expires.
+// accounts stores a key set with a policy, and an imported access key with an expiry date.
 func accounts(c client) func() {
 	c = c.as(c.newUser("owner")).create()
 	path := api + "/users/" + c.user.id
@@ -124,7 +128,7 @@ func accounts(c client) func() {
 	}
 }
 
-// teams has a member with a group and an inline policy.
+// teams stores a user who belongs to an account, and has an operator group and an inline policy.
 func teams(c client) func() {
 	c = c.as(c.newUser("owner")).create()
 	c.put("key", "x")
@@ -150,6 +154,8 @@ func teams(c client) func() {
 	}
 }
 
+// selfService stores a user, a group and a policy that an account has created for itself with the
+// IAM API.
 func selfService(c client) func() {
 	c = c.as(c.newUser("owner")).create()
 	c.put("key", "x")
@@ -157,7 +163,9 @@ func selfService(c client) func() {
 	return readThroughGroup(c, c.keyOf("app"), "app")
 }
 
-// readThroughGroup lets a member read, with the IAM API. What it returns checks that, and ends it.
+// readThroughGroup uses the IAM API to put a user into a group that may read. It returns a function
+// that checks that the user can read, removes them from the group, and checks that they cannot read
+// any more.
 func readThroughGroup(owner, member client, name string) func() {
 	arn := owner.iam(200, "CreatePolicy&PolicyName=p&PolicyDocument="+url.QueryEscape(readOnly)).element("Arn")
 	owner.iam(200, "CreateGroup&GroupName=g")
@@ -170,6 +178,8 @@ func readThroughGroup(owner, member client, name string) func() {
 	}
 }
 
+// temporaryKeys stores the trust relationships of an account, and gets temporary keys with
+// GetSessionToken and AssumeRole.
 func temporaryKeys(c client) func() {
 	c = c.as(c.newUser("owner")).create()
 	guest := c.as(c.newUser("guest"))

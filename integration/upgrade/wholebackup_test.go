@@ -16,11 +16,12 @@ import (
 	"ostor/internal/version"
 )
 
-// unreleased stands for today's programs.
+// unreleased is the release value that stands for today's programs.
 var unreleased = releases.Release{Version: version.Number}
 
-// TestWholeBackup loses a store with all features. The restored store has other numbers of servers.
-// It must give the same answers, and go on with each feature.
+// TestWholeBackup backs up a store with all features, deletes it, and restores it with different
+// numbers of servers. The restored store must give the same answers, and continue to use each
+// feature.
 func TestWholeBackup(t *testing.T) {
 	s := startToday(t, &serve{})
 	s.fillAndBackUp(serveFeatures)
@@ -33,7 +34,8 @@ func TestWholeBackup(t *testing.T) {
 	s.loseAndRestore("--ns", "1", "--os", "3")
 }
 
-// TestWholeBackupOfCluster brings a cluster with storage classes back as one process.
+// TestWholeBackupOfCluster restores the backup of a cluster with storage classes as a store that
+// runs in one process.
 func TestWholeBackupOfCluster(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("needs root, because init-storage wants a mount point")
@@ -45,7 +47,8 @@ func TestWholeBackupOfCluster(t *testing.T) {
 	s.goOn()
 }
 
-// TestDeletedBucketsReturn restores buckets with their settings into the running store.
+// TestDeletedBucketsReturn deletes buckets, and restores them with their settings into the running
+// store.
 func TestDeletedBucketsReturn(t *testing.T) {
 	s := startToday(t, &serve{})
 	names := strings.Fields("acls policies ownership cors sizes metadata tags checksums versions copies " +
@@ -68,13 +71,14 @@ func TestDeletedBucketsReturn(t *testing.T) {
 		s.rig.Run("ostor-ctl", "restore", s.mount(), "--bucket", b.Name, "--backup-dir", s.path("backups"))
 	}
 	for _, q := range s.questions {
-		q.settles = true // the gateway caches buckets
+		q.settles = true // the gateway may still have the deleted buckets in its cache
 	}
 	s.compare("after a restore of each bucket")
 	s.host.stop(s, syscall.SIGTERM)
 	s.fsck()
 }
 
+// startToday creates a store with today's programs, and starts it.
 func startToday(t *testing.T, h host) *store {
 	longtest.Only(t, "runs the programs")
 	t.Parallel()
@@ -86,7 +90,8 @@ func startToday(t *testing.T, h host) *store {
 	return s
 }
 
-// fillAndBackUp uses each feature before the first backup, and again before the second one.
+// fillAndBackUp uses each feature in two rounds, and makes a backup with contents after each round.
+// Then it records the answers to all questions.
 func (s *store) fillAndBackUp(features []feature) {
 	s.fillRound(features, inTree)
 	s.backUpWhole()
@@ -99,7 +104,8 @@ func (s *store) fillAndBackUp(features []feature) {
 
 func (s *store) backUpWhole() { archive{store: s, name: "backups"}.backUp() }
 
-// loseAndRestore leaves nothing but the backups and the keys of the KMS.
+// loseAndRestore kills the store, and deletes everything but its backups and the key file of the
+// KMS. Then it restores the store, passing flags to the restore command.
 func (s *store) loseAndRestore(flags ...string) {
 	s.host.stop(s, syscall.SIGKILL)
 	for _, dir := range []string{s.folder, "run", "configuration"} {
@@ -120,16 +126,20 @@ func (s *store) restoreWhole(a archive, flags ...string) {
 	s.host.start(s)
 	for _, q := range s.questions {
 		if strings.Contains(q.name, api) {
-			delete(q.answer, "Etag") // the revisions of users, groups and buckets begin anew
+			// These ETags are revisions of users, groups and buckets, which a restore resets.
+			delete(q.answer, "Etag")
 		}
 		if strings.Contains(q.name, "usage-history") {
-			delete(q.answer, ".detail") // this error names its call only if there are several name servers
+			// The detail of this error names the failed call only if there are several name
+			// servers, and a restore may change their number.
+			delete(q.answer, ".detail")
 		}
 	}
 	s.compare(fmt.Sprint("after a restore with contents from ", a.name, " ", flags))
 }
 
-// restored is serve with the servers that a restore has chosen.
+// restored runs a restored store with ostor serve. It passes no numbers of servers, because the
+// restore has chosen them.
 type restored struct{ serve }
 
 func (h *restored) start(s *store) { h.startWith(s) }

@@ -11,16 +11,16 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// TestWaitingWithdrawal lets a gateway of each release refuse a sign-in while no name server runs.
-// It can only note on its host that the person must lose access. Today's gateway must carry that
-// out.
+// TestWaitingWithdrawal lets a gateway of each release refuse a single sign-on while no name server
+// runs. The gateway cannot withdraw the person's access then, and only notes the withdrawal in a
+// file on its host. Today's gateway must carry out that withdrawal.
 func TestWaitingWithdrawal(t *testing.T) {
 	eachRelease(t, "0.4.0", func(s *store) {
 		h := &serve{}
 		h.create(s)
 		s.putSettings()
 		h.start(s)
-		c := s.client("sign-on") // the rules in signOnFile have this name
+		c := s.client("sign-on") // the rules in signOnFile expect a feature with this name
 		c = c.as(c.newUser("owner")).create()
 		c.iam(200, "CreateGroup&GroupName=staff")
 		carol := func(team string) claims { return claims{"sub": "1", "preferred_username": "carol", "team": team} }

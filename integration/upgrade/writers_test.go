@@ -7,11 +7,11 @@ import (
 	"sync"
 )
 
-// acknowledged is what a store has promised the writers: the size of the object under each key, or
-// -1 if it is deleted.
+// acknowledged has the writes that a store has confirmed to its clients. It maps each key to the
+// size of its object, or to -1 if the object was deleted.
 type acknowledged map[string]int
 
-// prepareWriters makes a bucket about which there is no question.
+// prepareWriters creates the user and the bucket for writeUntil. No question is about that bucket.
 func (s *store) prepareWriters() {
 	s.writer = s.writers().newUser("writer")
 	s.writers().create()
@@ -19,10 +19,11 @@ func (s *store) prepareWriters() {
 
 func (s *store) writers() client { return s.client("busy").as(s.writer) }
 
-// writeUntil puts and deletes objects with a prefix, and calls stop when all writers are at work.
+// writeUntil starts several writers that put and delete objects under a prefix. It calls stop when
+// each of them has written some objects, and returns the writes that the store has acknowledged.
 // Each writer ends at its first error.
 func (s *store) writeUntil(prefix string, stop func()) acknowledged {
-	const enough = 8 // objects of each writer
+	const enough = 8 // the number of the last object that each writer must write before the stop
 	w := s.writers()
 	a := acknowledged{}
 	var mu sync.Mutex
@@ -37,27 +38,29 @@ func (s *store) writeUntil(prefix string, stop func()) acknowledged {
 		defer mu.Unlock()
 		a[key] = size
 		if err != nil {
-			delete(a, key) // the outcome is unknown
+			delete(a, key) // a write that has failed may or may not have happened
 		}
 		return err
 	}
 	for _, size := range []int{100, 5000, 70_000, 600_000} {
 		atWork.Add(1)
 		running.Go(func() {
+			ready := sync.OnceFunc(atWork.Done)
+			defer ready()
 			for i := 0; ; i++ {
 				key := fmt.Sprint(prefix, "/", size, "/", i)
 				err := write(key, size)
 				if err == nil && i%3 == 0 {
 					err = write(key, -1)
 				}
-				if err != nil && i <= enough {
-					w.Errorf("a write fails before the stop: %v", err)
-				}
-				if i == enough || err != nil && i < enough {
-					atWork.Done()
-				}
 				if err != nil {
+					if i <= enough {
+						w.Errorf("a write fails before the stop: %v", err)
+					}
 					return
+				}
+				if i == enough {
+					ready()
 				}
 			}
 		})
@@ -68,6 +71,7 @@ func (s *store) writeUntil(prefix string, stop func()) acknowledged {
 	return a
 }
 
+// checkWrites checks that every acknowledged write and delete has survived.
 func (s *store) checkWrites(a acknowledged) {
 	w := s.writers()
 	for key, size := range a {
