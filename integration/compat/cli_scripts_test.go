@@ -227,17 +227,17 @@ func cliContents(s *cliSession) {
 	s.put("/bucket/large", strings.Repeat("contents", 40_000))
 	s.write("key", "a passphrase\n")
 	must.Succeed(s.t, os.Mkdir(s.expand("$TMP/backups"), 0o700))
-	const place = " --backup-dir $TMP/backups --backup-key-file key"
-	s.shape("ostor-ctl backup --all --contents --backup-rate unlimited --backup-keep 30d"+place,
+	const repo = " --backup-dir $TMP/backups --backup-key-file key"
+	s.shape("ostor-ctl backup --all --contents --backup-rate unlimited --backup-keep 30d"+repo,
 		"contents", "encrypted", "lost")
-	s.shape("ostor-ctl backup --list"+place, "complete", "contents")
-	s.shape("ostor-ctl backup --verify --sample 50%"+place, "backups", "intact", "sample")
+	s.shape("ostor-ctl backup --list"+repo, "complete", "contents")
+	s.shape("ostor-ctl backup --verify --sample 50%"+repo, "backups", "intact", "sample")
 	s.fails("ostor-ctl backup --verify --backup-dir $TMP/backups")
 	s.put("/bucket/large", "overwritten")
-	s.shape("ostor-ctl restore --bucket bucket --dry-run"+place, "action", "bucket", "key", "size", "dry_run")
-	s.shape("ostor-ctl restore --bucket bucket --as copy --keep-newer"+place, "buckets", "bytes", "dry_run")
+	s.shape("ostor-ctl restore --bucket bucket --dry-run"+repo, "action", "bucket", "key", "size", "dry_run")
+	s.shape("ostor-ctl restore --bucket bucket --as copy --keep-newer"+repo, "buckets", "bytes", "dry_run")
 	stop()
-	s.shape("ostor-ctl restore $TMP/new --all --ns 2 --skip-damaged"+place, "buckets", "bytes", "contents")
+	s.shape("ostor-ctl restore $TMP/new --all --ns 2 --skip-damaged"+repo, "buckets", "bytes", "contents")
 }
 
 // cliEveryday runs the short commands for everyday use: ostor apply, backup, restore and status.

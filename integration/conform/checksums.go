@@ -70,9 +70,9 @@ func algorithmNamed(name string) *algorithm {
 	return &algorithms[i]
 }
 
-// remembering returns a copy of the algorithm that caches its checksums. It saves time where many
+// cached returns a copy of the algorithm that caches its checksums. It saves time where many
 // steps need the checksum of the same large body.
-func (a *algorithm) remembering() *algorithm {
+func (a *algorithm) cached() *algorithm {
 	sums := map[string][]byte{}
 	return &algorithm{a.name, a.full, func(s string) []byte {
 		if sums[s] == nil {
@@ -240,7 +240,7 @@ func (a *algorithm) uploadSteps(full bool) []step {
 	one := strings.Repeat("A", 5*mib)
 	two := strings.Repeat("B", 5*mib)
 	three := strings.Repeat("C", 1024)
-	a = a.remembering()
+	a = a.cached()
 
 	// whole is the checksum of the object with all three parts. single is the checksum of an object
 	// whose only part is three.

@@ -149,7 +149,7 @@ func conditionCases() section {
 	failed := func(condition string) step {
 		return put("/{b}/k", "x").with(condition).fails(412, "PreconditionFailed")
 	}
-	story := []step{
+	puts := []step{
 		missing("If-Match: *"),
 		missing("If-Match: badetag"),
 		put("/{b}/k", "bar").with("If-None-Match: *"),
@@ -177,33 +177,33 @@ func conditionCases() section {
 			post("/{b}/k?uploadId={u}", parts("1", "{e}")).with(conditions...),
 		}
 	}
-	// ends expects the last of the steps to fail.
-	ends := func(steps []step, status int, code string) []step {
+	// failing expects the last of the steps to fail.
+	failing := func(steps []step, status int, code string) []step {
 		last := len(steps) - 1
 		steps[last] = steps[last].fails(status, code)
 		return steps
 	}
-	// done expects the last of the steps to complete an upload, and saves the ETag of the object.
-	done := func(steps []step) []step {
+	// succeeding expects the last of the steps to complete an upload, and saves the object's ETag.
+	succeeding := func(steps []step) []step {
 		last := len(steps) - 1
 		steps[last] = steps[last].save("etag=ETag")
 		return steps
 	}
 	completes := join(
-		ends(upload("If-Match: *"), 404, "NoSuchKey"),
-		ends(upload("If-Match: badetag"), 404, "NoSuchKey"),
-		done(upload("If-None-Match: *")),
-		ends(upload("If-None-Match: *"), 412, "PreconditionFailed"),
-		ends(upload("If-None-Match: {etag}"), 412, "PreconditionFailed"),
-		done(upload("If-None-Match: badetag")),
-		done(upload("If-Match: {etag}")),
-		done(upload("If-Match: *")),
-		ends(upload("If-Match: badetag"), 412, "PreconditionFailed"),
-		ends(upload("If-Match: *", "If-None-Match: *"), 501, "NotImplemented"),
+		failing(upload("If-Match: *"), 404, "NoSuchKey"),
+		failing(upload("If-Match: badetag"), 404, "NoSuchKey"),
+		succeeding(upload("If-None-Match: *")),
+		failing(upload("If-None-Match: *"), 412, "PreconditionFailed"),
+		failing(upload("If-None-Match: {etag}"), 412, "PreconditionFailed"),
+		succeeding(upload("If-None-Match: badetag")),
+		succeeding(upload("If-Match: {etag}")),
+		succeeding(upload("If-Match: *")),
+		failing(upload("If-Match: badetag"), 412, "PreconditionFailed"),
+		failing(upload("If-Match: *", "If-None-Match: *"), 501, "NotImplemented"),
 		[]step{del("/{b}/k")},
-		ends(upload("If-Match: *"), 404, "NoSuchKey"),
-		ends(upload("If-Match: {etag}"), 404, "NoSuchKey"),
-		done(upload("If-None-Match: {etag}")),
+		failing(upload("If-Match: *"), 404, "NoSuchKey"),
+		failing(upload("If-Match: {etag}"), 404, "NoSuchKey"),
+		succeeding(upload("If-None-Match: {etag}")),
 	)
 	copied := func(conditions ...string) step {
 		return put("/{b}/k", "").with("x-amz-copy-source: {b}/s").with(conditions...)
@@ -224,8 +224,8 @@ func conditionCases() section {
 	}
 	enable := []step{put("/{b}?versioning", versioning("Enabled"))}
 	return section{"condition", []testCase{
-		{"put", story},
-		{"put with versions", join(enable, story)},
+		{"put", puts},
+		{"put with versions", join(enable, puts)},
 		{"complete", completes},
 		{"complete with versions", join(enable, completes)},
 		{"a refused put changes nothing", []step{

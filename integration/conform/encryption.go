@@ -138,7 +138,8 @@ func encryptionCases() section {
 		return put(fmt.Sprintf("/{b}/m?partNumber=%d&uploadId={u}", n), body)
 	}
 	// This is the usual policy with which a bucket refuses unencrypted uploads.
-	want := `{"Statement":[{"Effect":"Deny","Principal":"*","Action":"s3:PutObject","Resource":"arn:aws:s3:::{b}/*",` +
+	onlyEncrypted := `{"Statement":[{"Effect":"Deny","Principal":"*","Action":"s3:PutObject",` +
+		`"Resource":"arn:aws:s3:::{b}/*",` +
 		`"Condition":{"StringNotEquals":{"s3:x-amz-server-side-encryption":"AES256"}}}]}`
 	config := put("/{b}?encryption", encryptionDoc(byDefault("AES256", "")))
 	key := customerKey("", strings.Repeat("k", 32))
@@ -173,7 +174,7 @@ func encryptionCases() section {
 		}},
 		{"copies between all kinds", secure(copiesOfAllKinds()...)},
 		{"uploads", append([]step{
-			put("/{b}?policy", want).gives(204),
+			put("/{b}?policy", onlyEncrypted).gives(204),
 			post("/{b}/m?uploads", "").fails(403, denied),
 			post("/{b}/m?uploads", "").with(ask).replyHeader(ask).save("u=UploadId"),
 			part(1, "x").with(ask).fails(400, "InvalidArgument").shows("not supported for this operation"),

@@ -278,10 +278,10 @@ func multipartCases() section {
 // uploadListCases test ListMultipartUploads and ListParts.
 func uploadListCases() section {
 	begin := func(key, save string) step { return post("/{b}/"+key+"?uploads", "").save(save + "=UploadId") }
-	three := []step{begin("a", "a1"), begin("a", "a2"), begin("dir/x", "x1"), begin("dir/y", "y1"), begin("z", "z1")}
+	begun := []step{begin("a", "a1"), begin("a", "a2"), begin("dir/x", "x1"), begin("dir/y", "y1"), begin("z", "z1")}
 	return section{"uploads", []testCase{
 		{"uploads", join(
-			three,
+			begun,
 			[]step{
 				get("/{b}?uploads").times("<Upload>", 5).
 					shows("<ListMultipartUploadsResult", "<Bucket>{b}</Bucket>", "<KeyMarker></KeyMarker>",
@@ -315,7 +315,7 @@ func uploadListCases() section {
 				get("/{b}?uploads&max-uploads=0").hides("<Upload>"),
 			},
 		)},
-		{"markers", join(three, []step{
+		{"markers", join(begun, []step{
 			get("/{b}?uploads&key-marker=a&upload-id-marker={z1}").fails(400, "InvalidArgument").
 				shows("<ArgumentName>upload-id-marker</ArgumentName>"),
 			get("/{b}?uploads&key-marker=none&upload-id-marker={a1}").fails(400, "InvalidArgument"),

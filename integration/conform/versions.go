@@ -128,7 +128,7 @@ func versionCases() section {
 // versionListCases test ListObjectVersions.
 func versionListCases() section {
 	enable := put("/{b}?versioning", versioning("Enabled"))
-	two := join(
+	filled := join(
 		[]step{enable},
 		[]step{
 			put("/{b}/a", "1").save("a1=@X-Amz-Version-Id"),
@@ -152,7 +152,7 @@ func versionListCases() section {
 					"<StorageClass>STANDARD</StorageClass>", "<Owner><ID>{main}</ID>"),
 		}},
 		{"order", join(
-			two,
+			filled,
 			[]step{
 				get("/{b}?versions").times("<Version>", 5).times("<DeleteMarker>", 1).
 					shows("<Key>a</Key><VersionId>{a2}</VersionId><IsLatest>true</IsLatest>",
@@ -168,7 +168,7 @@ func versionListCases() section {
 			},
 		)},
 		{"pages", join(
-			two,
+			filled,
 			[]step{
 				get("/{b}?versions&max-keys=1").
 					shows("{a2}", "<IsTruncated>true</IsTruncated>", "<NextKeyMarker>a</NextKeyMarker>",

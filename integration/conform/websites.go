@@ -10,15 +10,15 @@ const WebsiteDomain = "web.localhost"
 // a query.
 func browse(path string) step { return get(path).by(nobody).with("Host: {b}." + WebsiteDomain) }
 
-// peek returns a HEAD request for a page of the bucket's website.
-func peek(path string) step {
+// browseHead returns a HEAD request for a page of the bucket's website.
+func browseHead(path string) step {
 	st := browse(path)
 	st.method = "HEAD"
 	return st
 }
 
-// moves expects a redirect.
-func (s step) moves(status int, to string) step {
+// redirects expects a redirect.
+func (s step) redirects(status int, to string) step {
 	return s.gives(status).replyHeader("Location: "+to, "Content-Length: 0")
 }
 
@@ -78,16 +78,16 @@ func websiteCases() section {
 			browse("/?acl&versionId=x&response-content-type=a&a=1&a=2").shows("home"),
 			browse("/index.html").shows("home"),
 			browse("/docs/").shows("docs"),
-			browse("/docs?x=y").moves(302, "/docs/"),
-			browse("/%2Fevil.test").moves(302, "/%2Fevil.test/"),
+			browse("/docs?x=y").redirects(302, "/docs/"),
+			browse("/%2Fevil.test").redirects(302, "/%2Fevil.test/"),
 			browse("/%2Fevil.test/").shows("evil"),
 			browse("/docs/a%20b").shows("0123456789"),
 			browse("/docs/a%20b").with("Range: bytes=2-4").gives(206, "234").replyHeader("Content-Range: bytes 2-4/10"),
 			browse("/docs/a%20b").with("Range: bytes=20-").gives(416, "<li>Code: InvalidRange</li>"),
 			browse("/").with("If-None-Match: *").gives(304),
 			browse("/").with("If-Match: x").gives(412, "<h1>412 Precondition Failed</h1>"),
-			peek("/").replyHeader("Content-Length: 4"),
-			peek("/none").gives(403).replyHeader("x-amz-error-code: AccessDenied"),
+			browseHead("/").replyHeader("Content-Length: 4"),
+			browseHead("/none").gives(403).replyHeader("x-amz-error-code: AccessDenied"),
 			// Users who may not list the bucket learn nothing about private keys.
 			browse("/none").gives(403, "<title>403 Forbidden</title>", "<li>Code: AccessDenied</li>"),
 			browse("/private").gives(403, "<li>Code: AccessDenied</li>").hides("secret"),
@@ -126,9 +126,9 @@ func websiteCases() section {
 			browse("/none").with("Range: bytes=2-4", "If-None-Match: *").gives(404, "0123456789").
 				replyHeader("Content-Type: text/html", "x-amz-error-code: NoSuchKey"),
 			browse("/private").gives(403, "0123456789").replyHeader("x-amz-error-code: AccessDenied"),
-			peek("/none").gives(404).replyHeader("Content-Length: 10"),
+			browseHead("/none").gives(404).replyHeader("Content-Length: 10"),
 			publicPage("oops.html", "").with("x-amz-website-redirect-location: /sorry"),
-			browse("/none").moves(301, "/sorry"),
+			browse("/none").redirects(301, "/sorry"),
 		}},
 		{"routing rules", []step{
 			publicList,
@@ -145,27 +145,27 @@ func websiteCases() section {
 				rule(prefix("both/")+on404, "<ReplaceKeyWith>both.html</ReplaceKeyWith>"),
 				rule(on404, "<HostName>errors.test</HostName><ReplaceKeyPrefixWith>404/</ReplaceKeyPrefixWith>"))),
 			browse("/").shows("home"),
-			browse("/old/page").moves(301, "http://{b}."+WebsiteDomain+"/new/page"),
-			browse("/old/").moves(301, "http://{b}."+WebsiteDomain+"/new/"),
-			browse("/cut/a%3Fb?c=d").moves(301, "https://{b}."+WebsiteDomain+"/a%3Fb?c=d"),
-			browse("/gone/x").moves(307, "http://{b}."+WebsiteDomain+"/gone%20page.html"),
-			browse("/host/x").moves(301, "http://example.com/host/x"),
-			browse("/query/x%26y?z").moves(301, "http://{b}."+WebsiteDomain+"/find?key=x%26y&z"),
-			browse("/line").moves(301, "http://{b}."+WebsiteDomain+"/a%0D%0ASet-Cookie:%20b=c").
+			browse("/old/page").redirects(301, "http://{b}."+WebsiteDomain+"/new/page"),
+			browse("/old/").redirects(301, "http://{b}."+WebsiteDomain+"/new/"),
+			browse("/cut/a%3Fb?c=d").redirects(301, "https://{b}."+WebsiteDomain+"/a%3Fb?c=d"),
+			browse("/gone/x").redirects(307, "http://{b}."+WebsiteDomain+"/gone%20page.html"),
+			browse("/host/x").redirects(301, "http://example.com/host/x"),
+			browse("/query/x%26y?z").redirects(301, "http://{b}."+WebsiteDomain+"/find?key=x%26y&z"),
+			browse("/line").redirects(301, "http://{b}."+WebsiteDomain+"/a%0D%0ASet-Cookie:%20b=c").
 				replyHeader("Set-Cookie:"),
-			browse("/both/x").moves(301, "http://{b}."+WebsiteDomain+"/both.html"),
-			browse("/x").moves(301, "http://errors.test/404/x"),
+			browse("/both/x").redirects(301, "http://{b}."+WebsiteDomain+"/both.html"),
+			browse("/x").redirects(301, "http://errors.test/404/x"),
 			website(routes(rule("", "<HostName>example.com</HostName>"))),
-			browse("/").moves(301, "http://example.com/"),
+			browse("/").redirects(301, "http://example.com/"),
 		}},
 		{"redirect all", []step{
 			redirectAll(""),
 			get("/{b}?website").shows("<RedirectAllRequestsTo><HostName>example.com</HostName>" +
 				"</RedirectAllRequestsTo>"),
-			browse("/").moves(301, "http://example.com/"),
-			browse("/a%2Fb/c?d=e").moves(301, "http://example.com/a%2Fb/c?d=e"),
+			browse("/").redirects(301, "http://example.com/"),
+			browse("/a%2Fb/c?d=e").redirects(301, "http://example.com/a%2Fb/c?d=e"),
 			redirectAll("<Protocol>https</Protocol>"),
-			browse("/a").moves(301, "https://example.com/a"),
+			browse("/a").redirects(301, "https://example.com/a"),
 		}},
 		{"access", []step{
 			website(""),
@@ -180,7 +180,7 @@ func websiteCases() section {
 			browse("/").shows("home"),
 			browse("/none").gives(403, "<li>Code: AccessDenied</li>"),
 			put("/{b}/folder/index.html", "folder"),
-			browse("/folder").moves(302, "/folder/"),
+			browse("/folder").redirects(302, "/folder/"),
 			put("/{b}?publicAccessBlock", "<PublicAccessBlockConfiguration><RestrictPublicBuckets>true"+
 				"</RestrictPublicBuckets></PublicAccessBlockConfiguration>"),
 			browse("/").gives(403).hides("home"),
@@ -278,9 +278,9 @@ func redirectCases() section {
 			website(""),
 			to(put("/{b}/k", "body"), "/new?a=b#c").with("Content-Type: text/plain"),
 			get("/{b}/k").shows("body").replyHeader(header+": /new?a=b#c", "Content-Type: text/plain"),
-			browse("/k?x").moves(301, "/new?a=b#c").hides("body"),
+			browse("/k?x").redirects(301, "/new?a=b#c").hides("body"),
 			to(put("/{b}/abs", ""), "https://example.com/"),
-			browse("/abs").moves(301, "https://example.com/"),
+			browse("/abs").redirects(301, "https://example.com/"),
 			to(put("/{b}/x", ""), "new").fails(400, "InvalidRedirectLocation").shows(
 				"The website redirect location must have a prefix of 'http://' or 'https://' or '/'."),
 			to(put("/{b}/x", ""), "javascript:alert(1)").fails(400, "InvalidRedirectLocation"),
@@ -302,7 +302,7 @@ func redirectCases() section {
 			post("/{b}/parts?uploadId={id}", "<CompleteMultipartUpload><Part><PartNumber>1</PartNumber>"+
 				"<ETag>{etag}</ETag></Part></CompleteMultipartUpload>"),
 			shows("parts", "/parts"),
-			browse("/parts").moves(301, "/parts"),
+			browse("/parts").redirects(301, "/parts"),
 			put("/{b}?acl", "").with("x-amz-acl: public-read-write"),
 			form{fields: []string{"key", "form", header, "/form"}}.step(),
 			shows("form", "/form"),

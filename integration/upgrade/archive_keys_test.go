@@ -36,14 +36,14 @@ func TestUnfitKeysOfRelease(t *testing.T) {
 			s.Prepare = func(cmd *exec.Cmd) { cmd.Dir = s.Home }
 			harness.WriteFile(t, s.Path(tc.file), tc.text+"\n")
 			must.Succeed(t, os.Mkdir(s.Path("place"), 0o700))
-			place := []string{"--backup-dir", "place", tc.flag, tc.file}
+			repository := []string{"--backup-dir", "place", tc.flag, tc.file}
 			backup := []string{"backup", s.Dir, "--all", "--contents"}
 			s.Init()
-			s.Run("ostor-ctl", slices.Concat(backup, place)...)
+			s.Run("ostor-ctl", slices.Concat(backup, repository)...)
 			s.Programs = rig.Today(t)
 			for _, args := range [][]string{backup, {"backup", "--list"}, {"backup", "--verify"},
 				{"restore", s.Path("copy"), "--all"}} {
-				out := harness.RunCombined(t, s.Command("ostor-ctl", slices.Concat(args, place)...))
+				out := harness.RunCombined(t, s.Command("ostor-ctl", slices.Concat(args, repository)...))
 				if !strings.Contains(out, tc.warning) {
 					t.Errorf("%q does not warn with %q:\n%s", args, tc.warning, out)
 				}

@@ -104,19 +104,19 @@ func iamRoles(c client) func() {
 		"&AssumeRolePolicyDocument="+trust("sts:AssumeRole", "AWS", trusted, "")).element("Arn")
 	c.iam(200, "AttachRolePolicy"+role+"&PolicyArn=arn:aws:iam::aws:policy/AmazonS3ReadOnlyAccess")
 	c.iam(200, "PutRolePolicy"+role+"&PolicyName=notes&PolicyDocument="+allow("s3:PutObject", c.arn("/notes/*")))
-	member := c.keyOf("trusted")
+	caller := c.keyOf("trusted")
 	other := c.keyOf("other")
 	assume := "Action=AssumeRole&RoleSessionName=review&RoleArn=" + arn
-	session := member.session(assume)
+	session := caller.session(assume)
 
 	session.askAll("key")
-	member.ask(403, "GET key")
+	caller.ask(403, "GET key")
 	c.askIAM("ListRoles", "GetRole"+role, "ListRoleTags"+role, "ListAttachedRolePolicies"+role,
 		"GetRolePolicy&PolicyName=notes"+role)
 	return func() {
 		session.put("notes/old", "x")
 		session.do(403, "PUT key", "y")
-		member.session(assume).put("notes/new", "x")
+		caller.session(assume).put("notes/new", "x")
 		other.do(403, "POST /", assume, formType)
 		c.iam(200, "DeleteRolePolicy&PolicyName=notes"+role)
 		session.await(403, "PUT notes/last", "")
@@ -136,10 +136,10 @@ func sessionTags(c client) func() {
 		allow("s3:*", c.arn("/${aws:PrincipalTag/team}/*")))
 	c.iam(200, "PutRolePolicy&RoleName=team&PolicyName=home&PolicyDocument="+
 		allow("s3:*", c.arn("/${aws:SourceIdentity}/*")))
-	member := c.keyOf("trusted")
+	caller := c.keyOf("trusted")
 	assume := "Action=AssumeRole&RoleSessionName=work&SourceIdentity=kim&RoleArn=" + arn +
 		"&Tags.member.1.Key=team&Tags.member.1.Value="
-	blue := member.session(assume + "blue")
+	blue := caller.session(assume + "blue")
 	if first, err := base64.URLEncoding.DecodeString(blue.user.token[:4]); err != nil || first[0] != 2 {
 		c.Errorf("the token begins with %x, want version 2: %v", first, err)
 	}
@@ -148,7 +148,7 @@ func sessionTags(c client) func() {
 	return func() {
 		blue.put("kim/new", "x")
 		blue.do(403, "PUT ann/new", "x")
-		member.session(assume+"red").put("red/new", "x")
+		caller.session(assume+"red").put("red/new", "x")
 	}
 }
 

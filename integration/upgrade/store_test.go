@@ -81,10 +81,10 @@ func (s *store) useRelease() { s.rig.Programs = rig.Programs(s.release.Bin(s.T))
 func (s *store) useToday()   { s.rig.Programs = s.today }
 
 // moveTo makes all later commands use the store in another folder. It moves no files.
-func (s *store) moveTo(place string) {
-	s.folder = place
-	s.rig.Dir = s.path(place, "disk", "ostor")
-	s.rig.LocalDir = s.path(place, "local")
+func (s *store) moveTo(folder string) {
+	s.folder = folder
+	s.rig.Dir = s.path(folder, "disk", "ostor")
+	s.rig.LocalDir = s.path(folder, "local")
 }
 
 // has reports whether the store's release is the given version or a later one.

@@ -132,25 +132,25 @@ func accounts(c client) func() {
 func teams(c client) func() {
 	c = c.as(c.newUser("owner")).create()
 	c.put("key", "x")
-	member := c.as(c.newUser("member", "--owner", c.user.email))
-	path := api + "/users/" + member.user.id
+	iamUser := c.as(c.newUser("member", "--owner", c.user.email))
+	path := api + "/users/" + iamUser.user.id
 	group := api + "/groups/" + c.name()
 	c.manager().put(group, `{"policy":`+readOnly+`}`)
-	c.manage("join-group", "-g", c.name(), "-e", member.user.email)
+	c.manage("join-group", "-g", c.name(), "-e", iamUser.user.email)
 	c.manager().do(200, "PATCH "+path,
 		`{"policy":{"Statement":[{"Effect":"Allow","Action":"s3:PutObject","Resource":"arn:aws:s3:::*/inbox/*"}]}}`)
-	member.await(200, "PUT inbox/old", "")
-	member.askAll("key", "inbox/old?acl", "/")
+	iamUser.await(200, "PUT inbox/old", "")
+	iamUser.askAll("key", "inbox/old?acl", "/")
 	c.manager().askAll(path, group, api+"/users?owner="+c.user.id, api+"/users?group="+c.name())
 	return func() {
-		member.put("inbox/new", "x")
-		member.do(403, "PUT key", "x")
-		c.manage("leave-group", "-g", c.name(), "-e", member.user.email)
-		member.await(403, "GET key", "")
+		iamUser.put("inbox/new", "x")
+		iamUser.do(403, "PUT key", "x")
+		c.manage("leave-group", "-g", c.name(), "-e", iamUser.user.email)
+		iamUser.await(403, "GET key", "")
 		c.manager().delete(group)
-		member.iam(403, "CreateAccessKey")
-		readThroughGroup(c, member, member.user.email)()
-		member.put("inbox/last", "x")
+		iamUser.iam(403, "CreateAccessKey")
+		readThroughGroup(c, iamUser, iamUser.user.email)()
+		iamUser.put("inbox/last", "x")
 	}
 }
 
@@ -166,15 +166,15 @@ func selfService(c client) func() {
 // readThroughGroup uses the IAM API to put a user into a group that may read. It returns a function
 // that checks that the user can read, removes them from the group, and checks that they cannot read
 // any more.
-func readThroughGroup(owner, member client, name string) func() {
+func readThroughGroup(owner, iamUser client, name string) func() {
 	arn := owner.iam(200, "CreatePolicy&PolicyName=p&PolicyDocument="+url.QueryEscape(readOnly)).element("Arn")
 	owner.iam(200, "CreateGroup&GroupName=g")
 	owner.iam(200, "AttachGroupPolicy&GroupName=g&PolicyArn="+arn)
 	owner.iam(200, "AddUserToGroup&GroupName=g&UserName="+name)
 	return func() {
-		member.await(200, "GET key", "")
+		iamUser.await(200, "GET key", "")
 		owner.iam(200, "RemoveUserFromGroup&GroupName=g&UserName="+name)
-		member.await(403, "GET key", "")
+		iamUser.await(403, "GET key", "")
 	}
 }
 
