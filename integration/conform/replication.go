@@ -76,7 +76,7 @@ func replicationCases() section {
 		{"status", join(versioned, []step{
 			set(newer),
 			put("/{b}/b", "x"),
-			get("/{b}/b").hides("x-amz-replication-status"),
+			get("/{b}/b").replyHeader("x-amz-replication-status:"), // no rule matches this key
 			put("/{b}/a", "x").by(alt).with("x-ostor-replica: true").fails(403, denied),
 		})},
 	}}
