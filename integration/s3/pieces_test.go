@@ -14,7 +14,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// faulty is a topology with faults in copies: of clones, and of parts that get their names.
+// faulty is a topology that injects faults into copies. onClone wraps CloneObject. onPart wraps
+// PutPart and CreateFromParts.
 type faulty struct {
 	cluster.Topology
 	clones  atomic.Int32
@@ -79,13 +80,15 @@ func (k *faultyKeys) CreateFromParts(ctx context.Context, r cluster.CreateEntryR
 	return e, err
 }
 
-// TestCopiesOfPiecesFail copies a range over several parts of an object, and then the object with
-// this part, while a step fails. The copies must have the right bytes or must not exist. When all
-// objects are deleted, nothing may be left on the object servers.
+// TestCopiesOfPiecesFail copies a range that spans several parts of an object into a new part, and
+// then copies the object with that part. One step of each copy fails. A copy must have the right
+// bytes, or not exist. After all objects are deleted, nothing may be left on the object servers.
 func TestCopiesOfPiecesFail(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "moves large objects")
 	lost := fault.New(fault.Unavailable, "the connection was lost")
+	// second makes the second clone fail with err. If done is set, the clone is made, and only its
+	// reply is lost.
 	second := func(err error, done bool) func(int32, func() error) error {
 		return func(n int32, clone func() error) error {
 			if n != 2 {
@@ -144,9 +147,11 @@ func TestCopiesOfPiecesFail(t *testing.T) {
 			part := ask{method: "PUT", target: "/box/to?partNumber=1&uploadId=" + id, header: []string{
 				"X-Amz-Copy-Source: /box/from", fmt.Sprintf("X-Amz-Copy-Source-Range: bytes=100-%d", 3*len(body)-101)}}
 			got := other.do(part)
-			if failed := got.between("ETag") == ""; failed != tc.fails {
+			failed := got.between("ETag") == ""
+			if failed != tc.fails {
 				t.Fatalf("the copy of a range: %d %s", got.status, got.body)
-			} else if failed {
+			}
+			if failed {
 				got = s.want(200, "", part)
 			}
 			s.collect()

@@ -12,7 +12,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// TestPoliciesAboutTemporaryKeys: the keys about a session have no value for a permanent key.
+// TestPoliciesAboutTemporaryKeys checks condition keys that describe a session, such as
+// aws:TokenIssueTime. They apply to temporary keys, and have no value for a permanent key.
 func TestPoliciesAboutTemporaryKeys(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
@@ -36,7 +37,8 @@ func TestPoliciesAboutTemporaryKeys(t *testing.T) {
 	}
 }
 
-// TestCreateBucketAlone: tools send the defaults of a new bucket, which need no other action.
+// TestCreateBucketAlone checks that s3:CreateBucket is enough for a request whose headers only
+// repeat the defaults of a new bucket, as tools send them.
 func TestCreateBucketAlone(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
@@ -52,7 +54,8 @@ func TestCreateBucketAlone(t *testing.T) {
 	}
 }
 
-// TestCreateLockedBucket: object lock turns versioning on for ever, so it needs both actions.
+// TestCreateLockedBucket checks that creating a bucket with object lock needs the rights to set
+// both object lock and versioning, because object lock turns versioning on for ever.
 func TestCreateLockedBucket(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)

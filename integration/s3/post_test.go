@@ -55,6 +55,7 @@ func policy(life time.Duration, conditions ...string) string {
 	return base64.StdEncoding.EncodeToString([]byte(doc))
 }
 
+// signV2 returns the form fields that carry a policy and its version 2 signature.
 func signV2(u *account.User, policy string) []string {
 	mac := hmac.New(sha1.New, []byte(u.Keys[0].Secret))
 	mac.Write([]byte(policy))
@@ -62,8 +63,8 @@ func signV2(u *account.User, policy string) []string {
 		"Policy", policy}
 }
 
-// v4Fields returns the fields that a signature of version 4 needs, and the conditions for them. The
-// policy for signV4 must contain these.
+// v4Fields returns the form fields that a version 4 signature needs, and a policy condition for
+// each field. The policy for signV4 must contain these conditions.
 func v4Fields(u *account.User) (fields []string, conditions []string) {
 	date := time.Now().UTC()
 	fields = []string{"X-Amz-Algorithm", "AWS4-HMAC-SHA256", "X-Amz-Credential",
@@ -75,6 +76,8 @@ func v4Fields(u *account.User) (fields []string, conditions []string) {
 	return fields, conditions
 }
 
+// signV4 returns the fields from v4Fields, followed by those that carry a policy and its version 4
+// signature.
 func signV4(u *account.User, fields []string, policy string) []string {
 	key := []byte("AWS4" + u.Keys[0].Secret)
 	for _, part := range append(strings.Split(fields[3], "/")[1:], policy) {
@@ -90,8 +93,8 @@ const (
 	anyKey = `["starts-with", "$key", ""]`
 )
 
-// TestLargeForms uploads a file that streams to the object servers, and leaves nothing behind when
-// the form is refused after it.
+// TestLargeForms uploads forms whose file is so large that it streams to the object servers. If
+// such a form is refused after its file, no bytes may be left behind.
 func TestLargeForms(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 2, 2)
@@ -105,7 +108,8 @@ func TestLargeForms(t *testing.T) {
 		t.Errorf("the object has %d bytes and is wrong, want %d", len(got.body), len(big))
 	}
 
-	// The object is a clone of what was stored with the size of the whole rest of the form.
+	// If a field follows the file, the gateway cannot know the file's size in advance. It stores an
+	// object as large as the rest of the form, and then clones the file's part of it.
 	s.want(204, "", form{fields: fields, file: big, after: []string{"submit", "x"}}.ask("/box"))
 	if got := s.want(200, "", ask{method: "GET", target: "/box/big"}); got.body != big {
 		t.Errorf("with a field after the file, the object has %d bytes and is wrong", len(got.body))

@@ -51,12 +51,12 @@ func TestQuotas(t *testing.T) {
 	s.want(200, "", ask{method: "PUT", target: "/free/a", body: data})
 	s.want(204, "", ask{method: "DELETE", target: "/box/a"})
 	time.Sleep(300 * time.Millisecond)
-	put("", "c", data) // the space is free at once
+	put("", "c", data) // the deletion has freed the quota at once
 
-	set("/buckets/box", limits.Quota{Objects: 5}) // one is the running upload
+	set("/buckets/box", limits.Quota{Objects: 5}) // the unfinished upload counts as an object
 	put("", "d", "x")
 	put("QuotaExceeded", "e", "x")
-	put("", "d", "xx") // it replaces an object
+	put("", "d", "xx") // replacing an object does not raise the count
 
 	set("/buckets/box", limits.Quota{})
 	put("", "e", "x")
@@ -64,7 +64,7 @@ func TestQuotas(t *testing.T) {
 	manage[any](s, 200, "PATCH", alice, `{"limits":{"quotaBytes":200000}}`)
 	s.want(204, "", ask{method: "PUT", target: "/box?policy", body: `{"Version":"2012-10-17","Statement":[` +
 		`{"Effect":"Allow","Principal":"*","Action":"s3:PutObject","Resource":"arn:aws:s3:::box/*"}]}`})
-	// Gateways read limits every 5 s.
+	// Retry until the gateway has reloaded the user's limits, which it does every 5 s.
 	harness.Within(time.Minute).For(t, "the quota of the user", func() error {
 		got := s.do(ask{method: "PUT", target: "/free/b", body: strings.Repeat(data, 2)})
 		if got.status == 403 && got.code() == "QuotaExceeded" {
@@ -76,7 +76,8 @@ func TestQuotas(t *testing.T) {
 		s.want(204, "", ask{method: "DELETE", target: "/free/b"})
 		return fmt.Errorf("got %d %s", got.status, got.body)
 	})
-	// Others that write to the user's bucket are bound by it, but don't learn the figures.
+	// The owner's quota also binds other users who write to the bucket, but their error does not
+	// show the figures.
 	got = s.want(403, "QuotaExceeded",
 		ask{method: "PUT", target: "/box/x", body: strings.Repeat(data, 2), who: &s.bob})
 	if strings.Contains(got.body, "200000") {

@@ -28,7 +28,7 @@ type generator struct {
 	samples []sample
 }
 
-// oddText are values for all places that take text.
+// oddText has odd values for any parameter, header or element that takes text.
 var oddText = []string{"", "0", "1", "-1", "+1", "00", "0x10", "2147483648", "9223372036854775807",
 	"9223372036854775808", "99999999999999999999999", "1e9", "NaN", "null", "true", "TRUE", "*", "a", "a,b", "a=b",
 	"a=b&a=c", "\"\"", "\"x",
@@ -171,7 +171,8 @@ func TestRandomRequests(t *testing.T) {
 	classes := map[int]int{}
 	failures := 0
 	for i := range count {
-		if i%200 == 199 { // create again the targets that requests have deleted
+		// Now and then, recreate the buckets and objects that the random requests may have deleted.
+		if i%200 == 199 {
 			for _, target := range []string{"/box", "/ruled", "/box/key", "/box/old", "/vault/key"} {
 				s.do(ask{method: "PUT", target: target})
 			}
@@ -191,8 +192,10 @@ func TestRandomRequests(t *testing.T) {
 			continue
 		}
 		classes[got.status/100]++
-		if a.target == "/" && (a.method == "OPTIONS" || a.method == "HEAD") {
-			continue // a health check (gateway/request_route.go): its replies have no request id
+		// A health check gets a reply without a request id (see gateway/request_route.go).
+		isProbeMethod := a.method == "OPTIONS" || a.method == "HEAD"
+		if a.target == "/" && isProbeMethod {
+			continue
 		}
 		if problem := wellFormed(req.Method, got); problem != "" {
 			t.Errorf("%s: %s: %d %v %.500s", what, problem, got.status, got.header, got.body)
@@ -209,7 +212,8 @@ func TestRandomRequests(t *testing.T) {
 	s.noPanics()
 }
 
-// exchange sends a request. An error of the HTTP client is a possible result.
+// exchange sends a request. Unlike send, it returns an error of the HTTP client instead of ending
+// the test.
 func (s *site) exchange(req *http.Request) (answer, error) {
 	if rest, ok := strings.CutPrefix(req.URL.Opaque, "//"); ok {
 		req.URL.Opaque = rest[strings.IndexByte(rest, '/'):]
@@ -228,10 +232,17 @@ func (s *site) exchange(req *http.Request) (answer, error) {
 // as in S3 (docs/reference/s3.md).
 var controlReference = regexp.MustCompile(`&#x?[0-9A-Fa-f]+;`)
 
-// wellFormed returns the error in a reply, or "".
+// wellFormed describes what is wrong with a reply. It returns "" if the reply is well-formed.
 func wellFormed(method string, got answer) string {
+	// A reply to HEAD has no body, and therefore no error code.
+	hasNotImplementedCode := method == "HEAD" || got.code() == "NotImplemented"
+	isNotImplemented := got.status == 501 && hasNotImplementedCode
+	isSTSError := strings.HasPrefix(got.body, "<ErrorResponse ")
+	isWebsiteError := got.header.Get("X-Amz-Error-Code") != ""
+	hasErrorDocument := got.code() != "" || isSTSError || isWebsiteError
+
 	switch {
-	case got.status >= 500 && !(got.status == 501 && (method == "HEAD" || got.code() == "NotImplemented")):
+	case got.status >= 500 && !isNotImplemented:
 		return "a fault of the server"
 	case got.status < 200:
 		return "no final status"
@@ -242,17 +253,17 @@ func wellFormed(method string, got answer) string {
 			return "a body where none may be"
 		}
 		return ""
-	case got.status >= 400 && got.code() == "" &&
-		!strings.HasPrefix(got.body, "<ErrorResponse ") && // of temporary keys
-		got.header.Get("X-Amz-Error-Code") == "": // of a website
+	case got.status >= 400 && !hasErrorDocument:
 		return "an error without a document"
 	}
 	if got.header.Get("Content-Type") == "application/xml" && strings.HasPrefix(got.body, "<?xml") {
 		dec := xml.NewDecoder(strings.NewReader(controlReference.ReplaceAllString(got.body, "")))
 		for {
-			if _, err := dec.Token(); errors.Is(err, io.EOF) {
+			_, err := dec.Token()
+			if errors.Is(err, io.EOF) {
 				return ""
-			} else if err != nil {
+			}
+			if err != nil {
 				return "malformed XML: " + err.Error()
 			}
 		}

@@ -16,7 +16,8 @@ import (
 func TestRates(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "waits for the caches of gateways")
-	// A full budget has a second's worth at the beginning.
+	// The limiter starts with a burst of one second's requests. The bound also allows an error of
+	// 20%.
 	if n, took := loadAtLimit(t); float64(n) > 50*(took.Seconds()+1)*1.2 {
 		t.Errorf("%d requests in %v, the limit is 50 a second", n, took)
 	}
@@ -34,8 +35,8 @@ func BenchmarkBoundRates(b *testing.B) {
 	}
 }
 
-// loadAtLimit reads with a limit of 50 requests a second, until four budgets are used up. It
-// returns how many requests were served.
+// loadAtLimit sends GETs under a limit of 50 requests a second, until 200 were served. It returns
+// how many requests were served, and how long that took.
 func loadAtLimit(t testing.TB) (int64, time.Duration) {
 	s := newSite(t, 2, 1)
 	s.bucket("box")
@@ -66,12 +67,13 @@ func loadAtLimit(t testing.TB) (int64, time.Duration) {
 	clients.Wait()
 	took := time.Since(begin)
 	t.Logf("%d served, %d refused", served.Load(), refused.Load())
-	s.want(200, "", ask{method: "GET", target: "/box"}) // other kinds have no limit
+	s.want(200, "", ask{method: "GET", target: "/box"}) // the limit on GETs does not apply to listings
 	s.want(403, "AccessDenied", ask{method: "GET", target: "/box/a", who: &s.bob})
 	return served.Load(), took
 }
 
-// TestBandwidth reads and writes objects of a bucket with a limit.
+// TestBandwidth checks that a download and an upload are no faster than the bucket's bandwidth
+// limit.
 func TestBandwidth(t *testing.T) {
 	t.Parallel()
 	transferAtLimit(t)

@@ -63,7 +63,7 @@ func TestEarlyEnd(t *testing.T) {
 		must.Succeed(t, conn.(*net.TCPConn).CloseWrite())
 		resp, err := http.ReadResponse(bufio.NewReader(conn), nil)
 		if err == nil {
-			b, _ := io.ReadAll(resp.Body) // checked below
+			b, _ := io.ReadAll(resp.Body) // an incomplete body fails the check below
 			if resp.StatusCode != 400 || (answer{body: string(b)}).code() != "IncompleteBody" {
 				t.Errorf("%d of %d bytes: got %d %s", size/2, size, resp.StatusCode, b)
 			}
@@ -71,12 +71,13 @@ func TestEarlyEnd(t *testing.T) {
 		_ = conn.Close()
 		s.want(404, "NoSuchKey", ask{method: "GET", target: "/box/key"})
 	}
-	// The gateway drops the guards of a refused body before it replies.
+	// The gateway drops the guards of a refused body before it replies, so garbage collection can
+	// free the bytes at once.
 	s.nothingLeft()
 }
 
-// TestFormEndsEarly cuts off forms at many places. Files of both sizes are tried, because large
-// ones stream to the object servers.
+// TestFormEndsEarly cuts off forms at many positions. It tries a small and a large file, because
+// only large files stream to the object servers.
 func TestFormEndsEarly(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
@@ -94,7 +95,7 @@ func TestFormEndsEarly(t *testing.T) {
 			must.Succeed(t, conn.(*net.TCPConn).CloseWrite())
 			resp, err := http.ReadResponse(bufio.NewReader(conn), nil)
 			must.Succeed(t, err)
-			b, _ := io.ReadAll(resp.Body) // checked below
+			b, _ := io.ReadAll(resp.Body) // an incomplete body fails the check below
 			must.Succeed(t, conn.Close())
 			if code := (answer{body: string(b)}).code(); resp.StatusCode != 400 || code != "IncompleteBody" {
 				t.Errorf("%d of %d bytes: got %d %s", end, len(a.body), resp.StatusCode, b)
@@ -184,7 +185,9 @@ func TestNothingSmuggled(t *testing.T) {
 			t.Errorf("%s: %v %s", name, statuses, bodies)
 			continue
 		}
-		if statuses[0] < 400 || statuses[0] >= 500 && statuses[0] != 501 || len(statuses) == 2 && statuses[1] != 404 {
+		firstRefused := statuses[0]/100 == 4 || statuses[0] == 501
+		secondIsWrong := len(statuses) == 2 && statuses[1] != 404 // only the last request may follow
+		if !firstRefused || secondIsWrong {
 			t.Errorf("%s: %v %s", name, statuses, bodies)
 		}
 	}

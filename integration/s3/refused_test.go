@@ -17,12 +17,14 @@ import (
 func TestRefusedDeleteKeepsUploads(t *testing.T) {
 	t.Parallel()
 	s := newSpreadSite(t)
-	const most = 10 // a deletion has fewer
+	const most = 10 // more than the number of steps of a deletion
 	disturbances := map[string]func(bucket string, n int) *steps{
 		"killed": func(_ string, n int) *steps { return killed(s.topology, n, n%2 == 0) },
 		"written": func(bucket string, n int) *steps {
 			return &steps{Topology: s.topology, before: func(step int) error {
-				for i := 0; step == n && i < 8; i++ { // some name servers refuse it
+				// At step n, write objects to several directories. Some name servers refuse these
+				// writes.
+				for i := 0; step == n && i < 8; i++ {
 					s.do(ask{method: "PUT", target: fmt.Sprintf("/%s/dir%d/object", bucket, i), body: "x"})
 				}
 				return nil
@@ -77,7 +79,8 @@ func newSpreadSite(t *testing.T) *site {
 	return s
 }
 
-// bucketWithUploads makes a bucket without objects, and returns the addresses of its uploads.
+// bucketWithUploads creates a bucket with unfinished uploads and no objects. It returns the
+// bucket's id, and the path and query of each upload.
 func (s *site) bucketWithUploads(bucket string) (id cluster.BucketID, uploads []string) {
 	s.t.Helper()
 	s.want(200, "", ask{method: "PUT", target: "/" + bucket})
@@ -94,7 +97,8 @@ func (s *site) bucketWithUploads(bucket string) (id cluster.BucketID, uploads []
 	return b.ID, uploads
 }
 
-// checkNoUploads opens a deleted bucket on every name server. A forgotten hold would show uploads.
+// checkNoUploads checks that no name server still has uploads of a deleted bucket. It unseals the
+// bucket first, so that a server that has only closed the bucket shows its uploads.
 func (s *site) checkNoUploads(id cluster.BucketID) {
 	s.t.Helper()
 	shares, err := s.topology.Shares(id)
@@ -109,7 +113,8 @@ func (s *site) checkNoUploads(id cluster.BucketID) {
 	}
 }
 
-// TestRefusedDeleteOnlyReads deletes a bucket with an object. No other request may notice that.
+// TestRefusedDeleteOnlyReads tries to delete a bucket that has an object. The refused deletion must
+// not change the bucket's record, so that no other request notices it.
 func TestRefusedDeleteOnlyReads(t *testing.T) {
 	t.Parallel()
 	s := newSpreadSite(t)

@@ -19,7 +19,7 @@ import (
 
 // changedReply is a reply that differs from a release's reply on purpose.
 type changedReply struct {
-	version string // several are separated by spaces
+	version string // the releases that answered differently, separated by spaces
 	failure string // regular expression for "SECTION/CASE: what the table of the release reports"
 	reason  string
 }
@@ -114,8 +114,9 @@ type tableRun struct {
 	failures map[string][]string // by the name of the case
 }
 
-// tableEdits let the table of a release go on after a failure: a change that is meant must not hide
-// the later steps of its case. They also make it use the functions in testdata/release_test.go.
+// tableEdits returns the edits to the source of a release's table. They let a case continue after a
+// failure, so that an intended change does not hide the case's later steps. They also make the
+// table call the functions in testdata/release_test.go.
 func tableEdits(t *testing.T, r releases.Release) *strings.Replacer {
 	edits := []string{"if t.Failed() {", "if false {", "s.runCase(t, c)", "s.runChangedCase(t, c)"}
 	if !r.AtLeast(t, "0.3.0") {
@@ -124,8 +125,9 @@ func tableEdits(t *testing.T, r releases.Release) *strings.Replacer {
 	return strings.NewReplacer(edits...)
 }
 
-// runTableOf returns what the table of a release reports about a new site, by case. It notes its
-// cases in a directory, and takes the results of unchanged cases from the run of the next release.
+// runTableOf runs the table of a release against a new site, and returns the failures by case. It
+// records the table's cases in the directory cases. For a case that is unchanged in the next
+// release, it takes the result from next.
 func runTableOf(t *testing.T, r releases.Release, cases string, next tableRun) map[string][]string {
 	s := newSite(t, 1, 1)
 	sources, err := filepath.Glob(filepath.Join(r.Source(t), "integration/conform/*.go"))
@@ -133,7 +135,7 @@ func runTableOf(t *testing.T, r releases.Release, cases string, next tableRun) m
 	scratch := t.TempDir()
 	// Optimising the table would take longer than running it.
 	args := []string{"test", "-json", "-count=1", "-vet=off", "-gcflags=-N -l", "-run", "^TestRelease$"}
-	args = append(args, "-timeout=0") // the time limit of this test applies
+	args = append(args, "-timeout=0") // the timeout of the outer test applies instead
 	add := func(name, text string) {
 		args = append(args, filepath.Join(scratch, name))
 		must.Succeed(t, os.WriteFile(filepath.Join(scratch, name), []byte(text), 0o600))
@@ -149,11 +151,13 @@ func runTableOf(t *testing.T, r releases.Release, cases string, next tableRun) m
 	site, err := json.Marshal(s.conformSite(t))
 	must.Succeed(t, err)
 
-	// In today's module, the table finds its dependencies in Go's cache.
+	// Run the table inside today's module, so that it finds its dependencies in Go's cache.
 	test := exec.CommandContext(t.Context(), "go", args...)
 	test.Env = append(os.Environ(), "CONFORM_SITE="+string(site), "CONFORM_CASES="+cases,
 		"CONFORM_NEXT_CASES="+next.cases)
 	out, err := test.CombinedOutput()
+
+	// Collect the failures of each case from the JSON events of go test.
 	failures := map[string][]string{}
 	printed := map[string]string{}
 	var passed, unchanged int
@@ -161,7 +165,7 @@ func runTableOf(t *testing.T, r releases.Release, cases string, next tableRun) m
 	for line := range bytes.Lines(out) {
 		var e struct{ Action, Test, Output string }
 		if json.Unmarshal(line, &e) != nil {
-			continue // of the go command
+			continue // this line is a message of the go command
 		}
 		switch name := strings.TrimPrefix(e.Test, "TestRelease/tables/"); {
 		case e.Action == "output" && strings.HasPrefix(e.Output, "    "):
@@ -186,5 +190,5 @@ func runTableOf(t *testing.T, r releases.Release, cases string, next tableRun) m
 	return failures
 }
 
-// reportStart is how package testing begins a message.
+// reportStart matches the file name and line number with which package testing begins a message.
 var reportStart = regexp.MustCompile(`(?m)^    \w+\.go:\d+: `)

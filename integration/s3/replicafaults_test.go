@@ -25,11 +25,12 @@ func (s *replicatingSite) putInParts(path, body string, header ...string) {
 		"<PartNumber>1</PartNumber><ETag>" + part.header.Get("Etag") + "</ETag></Part></CompleteMultipartUpload>"})
 }
 
-// TestEncryptedReplicas copies encrypted objects within a cluster, and to another one that wants a
-// digest for each body.
+// TestEncryptedReplicas replicates encrypted objects within a cluster, and to another cluster that
+// requires a Content-MD5 for each body.
 func TestEncryptedReplicas(t *testing.T) {
 	t.Parallel()
-	a, b := newReplicatingSite(t), newReplicatingSite(t)
+	a := newReplicatingSite(t)
+	b := newReplicatingSite(t)
 	strict := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.ContentLength != 0 && r.Header.Get("Content-Md5") == "" {
 			t.Errorf("%s %s has no digest", r.Method, r.URL)
@@ -42,7 +43,8 @@ func TestEncryptedReplicas(t *testing.T) {
 		a.versionedBucket(from)
 		to.versionedBucket("copies")
 		var geo []string
-		if key := b.alice.Keys[0]; to == b {
+		if to == b {
+			key := b.alice.Keys[0]
 			geo = []string{"X-Amz-Geo-Endpoint: " + strict.URL, "X-Amz-Geo-Access-Key: " + key.AccessKey,
 				"X-Amz-Geo-Access-Secret: " + key.Secret}
 		}
@@ -51,15 +53,20 @@ func TestEncryptedReplicas(t *testing.T) {
 				"</SourceSelectionCriteria>",
 			"<EncryptionConfiguration><ReplicaKmsKeyID>s3</ReplicaKmsKeyID></EncryptionConfiguration>")})
 		for i, how := range []string{"AES256", "aws:kms"} {
-			whole, parts := fmt.Sprint("/whole", i), fmt.Sprint("/parts", i)
-			bodies := map[string]string{whole: "secret", parts: strings.Repeat("secret", 200_000)} // read twice
+			whole := fmt.Sprint("/whole", i)
+			parts := fmt.Sprint("/parts", i)
+			// The second body is so large that the replicator reads it twice: for its digest, and
+			// to send it.
+			bodies := map[string]string{whole: "secret", parts: strings.Repeat("secret", 200_000)}
 			a.want(200, "", ask{method: "PUT", target: "/" + from + whole, body: bodies[whole],
 				header: []string{method + ": " + how}})
 			a.putInParts("/"+from+parts, bodies[parts], method+": "+how)
 			for path, body := range bodies {
 				a.wait("/"+from+path, "COMPLETED")
 				got := to.want(200, "", ask{method: "GET", target: "/copies" + path})
-				if got.body != body || got.header.Get(method) != how || (got.header.Get(keyID) != "") != (i == 1) {
+				hasKeyID := got.header.Get(keyID) != ""
+				rightEncryption := got.header.Get(method) == how && hasKeyID == (how == "aws:kms")
+				if got.body != body || !rightEncryption {
 					t.Errorf("%s%s: the copy has %d bytes and the headers %v", from, path, len(got.body), got.header)
 				}
 			}
@@ -70,7 +77,8 @@ func TestEncryptedReplicas(t *testing.T) {
 	}
 }
 
-// TestReplicaWithLargeTags has tags that are larger than the note of a change.
+// TestReplicaWithLargeTags replicates an object whose tags are too large for the note that is
+// queued with a change.
 func TestReplicaWithLargeTags(t *testing.T) {
 	t.Parallel()
 	s := newReplicatingSite(t)
@@ -89,8 +97,8 @@ func TestReplicaWithLargeTags(t *testing.T) {
 	}
 }
 
-// TestRetryFailedCopies lets a destination refuse versions, one of them with a retention that has
-// passed when they are tried again.
+// TestRetryFailedCopies lets a destination refuse versions, and then retries them through the
+// management API. The retention of one version expires before the retry.
 func TestRetryFailedCopies(t *testing.T) {
 	t.Parallel()
 	s := newReplicatingSite(t)
@@ -101,7 +109,9 @@ func TestRetryFailedCopies(t *testing.T) {
 	s.want(204, "", ask{method: "PUT", target: "/copies?policy", body: `{"Version":"2012-10-17","Statement":[` +
 		`{"Effect":"Deny","Principal":"*","Action":"s3:PutObject","Resource":"arn:aws:s3:::copies/*"}]}`})
 	var until time.Time
-	for wait, status := time.Second, 0; status != 200 && wait < time.Minute; wait *= 2 { // the machine may be busy
+	// Store a version with a short retention. On a busy machine the date may pass before the
+	// request arrives, so retry with longer retentions.
+	for wait, status := time.Second, 0; status != 200 && wait < time.Minute; wait *= 2 {
 		until = time.Now().Add(wait).UTC().Truncate(time.Millisecond)
 		status = s.do(ask{method: "PUT", target: "/box/locked", body: "x", header: []string{md5Header("x"),
 			"X-Amz-Object-Lock-Mode: COMPLIANCE", "X-Amz-Object-Lock-Legal-Hold: ON",
@@ -120,12 +130,14 @@ func TestRetryFailedCopies(t *testing.T) {
 	if len(page.Copies) != 2 || page.Searched != 3 || page.Next != "" {
 		t.Fatalf("got %+v", page)
 	}
-	if c := page.Copies[0]; c.Key != "k" || c.VersionID != old || c.Current || c.Status != "FAILED" ||
-		!slices.Equal(c.Lacking, []string{"copies"}) {
+	c := page.Copies[0]
+	isOldVersion := c.Key == "k" && c.VersionID == old && !c.Current
+	if !isOldVersion || c.Status != "FAILED" || !slices.Equal(c.Lacking, []string{"copies"}) {
 		t.Errorf("got %+v", c)
 	}
 	s.eventually("the retention does not pass", func() bool { return time.Now().After(until) })
-	s.now.Load().Changes()[1].Start() // as in a server
+	// Start the background job of replication, as a real server does.
+	s.now.Load().Changes()[1].Start()
 	if got, _ := manage[admin.RetryPage](s.site, 200, "POST", failed+"/retry", ""); got.Retried != 2 {
 		t.Errorf("got %+v", got)
 	}
@@ -146,7 +158,8 @@ func TestRetryFailedCopies(t *testing.T) {
 	}
 }
 
-// TestFailedCopiesInPages has more FAILED versions than a page holds, most of them of one key.
+// TestFailedCopiesInPages lists more FAILED versions than fit on a page. Most of them belong to one
+// key.
 func TestFailedCopiesInPages(t *testing.T) {
 	t.Parallel()
 	s := newReplicatingSite(t)

@@ -15,11 +15,12 @@ import (
 	"ostor/internal/testkit/testgateway"
 )
 
-// moveTime is how long the name servers of a moving topology are away.
+// moveTime is how long a name server of the topology moving is unavailable during a move.
 const moveTime = 2 * time.Minute
 
-// moving is a topology whose name servers move during each change of a key. The changes of clients
-// must take another way. As in package discovery, only a call that may wait gets its answer.
+// moving is a topology that simulates a move of the name server during each change of a key. As in
+// package discovery, a call gets its answer only if its context lets it wait for the whole move.
+// Tests send the writes of clients through another gateway.
 type moving struct{ cluster.Topology }
 
 func (t moving) KeysFor(b cluster.BucketID, key string) (cluster.Keys, error) {
@@ -29,7 +30,8 @@ func (t moving) KeysFor(b cluster.BucketID, key string) (cluster.Keys, error) {
 
 type movingKeys struct{ cluster.Keys }
 
-// answered returns the result of a call that the name server has executed before its move.
+// answered returns the result of a call that the name server has executed just before its move. If
+// the caller cannot wait for the move, the result is lost, and the call fails as unavailable.
 func answered[T any](ctx context.Context, result T, err error) (T, error) {
 	if r := hold.Of(ctx); r == nil || hold.SettleLimit(r) < moveTime {
 		return *new(T), fault.Unavailable
@@ -58,7 +60,7 @@ func (k movingKeys) DeleteEntry(ctx context.Context, r cluster.DeleteEntryReques
 	return answered(ctx, d, err)
 }
 
-// UpdateEntry comes too late for the old name server.
+// UpdateEntry arrives after the move has begun, so it is executed only if the caller can wait.
 func (k movingKeys) UpdateEntry(ctx context.Context, r cluster.UpdateEntryRequest) (cluster.Entry, error) {
 	if held := hold.Of(ctx); held == nil || held.Limit() < moveTime {
 		return cluster.Entry{}, fault.Unavailable
@@ -67,14 +69,15 @@ func (k movingKeys) UpdateEntry(ctx context.Context, r cluster.UpdateEntryReques
 }
 
 // TestReplicasOnceDuringMoves replicates within the cluster, while each name server moves as soon
-// as it has stored a replica.
+// as it has stored a replica. No replica may be stored twice.
 func TestReplicasOnceDuringMoves(t *testing.T) {
 	t.Parallel()
 	s := newReplicatingSite(t)
 	s.versionedBucket("box")
 	s.versionedBucket("copies")
 	s.replicate("box", "copies", nil)
-	testgateway.CloseReaders(s.now.Load()) // the changes wait for the other gateway
+	// Stop this gateway's readers, so that the changes stay queued for the other gateway.
+	testgateway.CloseReaders(s.now.Load())
 	large := string(content(300_000))
 	s.want(200, "", ask{method: "PUT", target: "/box/k", body: "small"})
 	s.want(200, "", ask{method: "PUT", target: "/box/k", body: large})
@@ -96,7 +99,8 @@ func TestReplicasOnceDuringMoves(t *testing.T) {
 	}
 }
 
-// TestLogOnceDuringMoves does the same for an access log.
+// TestLogOnceDuringMoves checks that a log object is stored only once, although the name server
+// moves as soon as it has stored it.
 func TestLogOnceDuringMoves(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)

@@ -11,7 +11,8 @@ import (
 	"ostor/gateway/changes"
 )
 
-// replicaRule is a rule for all objects, with more elements for the rule and its destination.
+// replicaRule returns a replication configuration with one rule for all objects. The arguments rule
+// and destination have further XML elements for <Rule> and <Destination>.
 func replicaRule(bucket, rule, destination string) string {
 	return "<ReplicationConfiguration><Role>r</Role><Rule><ID>all</ID><Priority>1</Priority><Filter/>" +
 		"<Status>Enabled</Status><DeleteMarkerReplication><Status>Enabled</Status></DeleteMarkerReplication>" + rule +
@@ -19,7 +20,7 @@ func replicaRule(bucket, rule, destination string) string {
 		"</Destination></Rule></ReplicationConfiguration>"
 }
 
-// eventually waits until ok returns true.
+// eventually waits until ok returns true. After a minute it fails the test with the message what.
 func (s *site) eventually(what string, ok func() bool) {
 	s.t.Helper()
 	if !soon.Reached(ok) {
@@ -27,10 +28,12 @@ func (s *site) eventually(what string, ok func() bool) {
 	}
 }
 
-// TestReplicaModifications changes the tags of a replica. The original gets them.
+// TestReplicaModifications changes the tags of a replica. The original must get them only if the
+// rule enables ReplicaModifications.
 func TestReplicaModifications(t *testing.T) {
 	t.Parallel()
-	a, b := newReplicatingSite(t), newReplicatingSite(t)
+	a := newReplicatingSite(t)
+	b := newReplicatingSite(t)
 	a.versionedBucket("photos")
 	b.versionedBucket("photos")
 	a.replicate("photos", "photos", b)
@@ -76,7 +79,7 @@ func TestReplicaOwner(t *testing.T) {
 			`{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":{"AWS":"%s"},"Action":[%s],`+
 				`"Resource":"arn:aws:s3:::there/*"}]}`, s.alice.ID, actions)})
 	}
-	allow(`"s3:ReplicateObject"`) // enough at Amazon too
+	allow(`"s3:ReplicateObject"`) // at Amazon, this action alone is enough too
 	account := "<Account>" + s.bob.ID.String() + "</Account>"
 	override := account + "<AccessControlTranslation><Owner>Destination</Owner></AccessControlTranslation>"
 	for _, tc := range []struct {
@@ -99,14 +102,15 @@ func TestReplicaOwner(t *testing.T) {
 		if tc.owner == s.alice.ID.String() {
 			who = &s.alice
 		}
-		if got := s.want(200, "", ask{method: "GET", target: "/there/" + tc.key + "?acl", who: who}); got.
-			between("ID") != tc.owner {
+		got := s.want(200, "", ask{method: "GET", target: "/there/" + tc.key + "?acl", who: who})
+		if got.between("ID") != tc.owner {
 			t.Errorf("%s: %s", tc.key, got.body)
 		}
 	}
 }
 
-// TestReplicationEvents hears of a copy that was made, and of one that was refused.
+// TestReplicationEvents checks the events for a successful replication, and for one that the
+// destination refuses.
 func TestReplicationEvents(t *testing.T) {
 	t.Parallel()
 	s := newReplicatingSite(t)
@@ -123,8 +127,13 @@ func TestReplicationEvents(t *testing.T) {
 		case e := <-heard:
 			if e.Event != event || e.Key != key {
 				t.Errorf("got %s of %s, want %s of %s", e.Event, e.Key, event, key)
-			} else if strings.HasPrefix(event, "Replication:") &&
-				(e.Copy == nil || *e.Copy != changes.Copy{Rule: "all", Bucket: "arn:aws:s3:::copies", Reason: reason}) {
+				return
+			}
+			if !strings.HasPrefix(event, "Replication:") {
+				return
+			}
+			want := changes.Copy{Rule: "all", Bucket: "arn:aws:s3:::copies", Reason: reason}
+			if e.Copy == nil || *e.Copy != want {
 				t.Errorf("%s says %+v, want the reason %q", event, e.Copy, reason)
 			}
 		case <-time.After(time.Minute):
@@ -144,7 +153,8 @@ func TestReplicationEvents(t *testing.T) {
 	next(changes.ReplicationFailed, "other", "DstPutObjectNotPermitted")
 }
 
-// TestReplicateHistory copies the versions of a bucket that is older than its rules.
+// TestReplicateHistory replicates the versions that a bucket had before it got its replication
+// rules.
 func TestReplicateHistory(t *testing.T) {
 	t.Parallel()
 	s := newReplicatingSite(t)
@@ -159,13 +169,15 @@ func TestReplicateHistory(t *testing.T) {
 	}
 	s.want(204, "", ask{method: "DELETE", target: "/old/gone"})
 	s.replicate("old", "new", nil)
-	for range 2 { // as after an interruption
+	// Send the request twice, as an operator does after an interruption.
+	for range 2 {
 		got, _ := manage[admin.ReplicationPage](s.site, 200, "POST", "/buckets/old/replicate", "")
 		if got.Objects != 7 {
 			t.Errorf("got %+v, want 7 versions", got)
 		}
 	}
-	s.want(200, "", ask{method: "PUT", target: "/old/k?tagging", body: tagXML("a", "c")}) // so a gateway looks now
+	// Change both keys, so that a gateway starts to replicate them at once.
+	s.want(200, "", ask{method: "PUT", target: "/old/k?tagging", body: tagXML("a", "c")})
 	s.want(200, "", ask{method: "PUT", target: "/old/gone?tagging&versionId=" + last, body: tagXML("a", "c")})
 	all := []string{etagOf("3"), etagOf("2"), etagOf("1")}
 	s.eventually("the versions did not arrive in their order", func() bool {

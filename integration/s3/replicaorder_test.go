@@ -19,10 +19,11 @@ import (
 	"ostor/internal/testkit/testgateway"
 )
 
-// newTwoWaySites returns two clusters that replicate the bucket box to each other, with the changes
-// of replicas. Their changes wait until the test calls deliver.
+// newTwoWaySites returns two clusters that replicate the bucket "box" to each other, including
+// modifications of replicas. Their changes stay queued until the test calls deliver.
 func newTwoWaySites(t *testing.T) (a, b *replicatingSite) {
-	a, b = startReplicatingSite(t, false), startReplicatingSite(t, false)
+	a = startReplicatingSite(t, false)
+	b = startReplicatingSite(t, false)
 	for _, s := range []*replicatingSite{a, b} {
 		s.want(200, "", ask{method: "PUT", target: "/box", header: []string{"X-Amz-Bucket-Object-Lock-Enabled: true"}})
 	}
@@ -37,7 +38,7 @@ func newTwoWaySites(t *testing.T) (a, b *replicatingSite) {
 	return a, b
 }
 
-// deliver lets a new gateway make one attempt with the waiting changes of /box/k.
+// deliver starts a new gateway, and lets it try once to replicate the queued changes of /box/k.
 func (s *replicatingSite) deliver() {
 	s.t.Helper()
 	s.restart()
@@ -49,7 +50,7 @@ func (s *replicatingSite) deliver() {
 	testgateway.CloseReaders(s.now.Load())
 }
 
-// deliverUnheard is deliver with a destination whose replies are lost.
+// deliverUnheard is like deliver, but the destination's replies are lost.
 func (s *replicatingSite) deliverUnheard(to *replicatingSite) {
 	to.mute.Store(true)
 	s.deliver()
@@ -61,7 +62,8 @@ func (s *replicatingSite) write(body string, header ...string) {
 	s.want(200, "", ask{method: "PUT", target: "/box/k", body: body, header: append(header, md5Header(body))})
 }
 
-// shows checks the current version of /box/k, "" for a delete marker, and the number of versions.
+// shows checks the content of the current version of /box/k, and the number of versions. The body
+// "" stands for a delete marker.
 func (s *site) shows(body string, versions int) {
 	s.t.Helper()
 	got := s.do(ask{method: "GET", target: "/box/k"})
@@ -74,7 +76,8 @@ func (s *site) shows(body string, versions int) {
 	}
 }
 
-// replicatedWrites are the kinds of versions. Each returns what the key shows afterwards.
+// replicatedWrites has a function for each kind of version. Each function writes /box/k, and
+// returns the content that the key then shows.
 var replicatedWrites = map[string]func(s *replicatingSite, body string) string{
 	"small": func(s *replicatingSite, body string) string {
 		s.write(body)
@@ -99,8 +102,9 @@ var replicatedWrites = map[string]func(s *replicatingSite, body string) string{
 	},
 }
 
-// TestRepeatedReplicaHidesNothing loses the reply to a replica. Before the sender repeats it, a
-// client replaces it at the destination, whose clock is behind.
+// TestRepeatedReplicaHidesNothing loses the reply to a replica. Before the sender retries, a client
+// overwrites the key at the destination, whose clock is behind the sender's. The retried replica
+// must not hide the client's version.
 func TestRepeatedReplicaHidesNothing(t *testing.T) {
 	t.Parallel()
 	for name, write := range replicatedWrites {
@@ -126,8 +130,8 @@ func TestRepeatedReplicaHidesNothing(t *testing.T) {
 	}
 }
 
-// nextMillisecond gives the next change a later time than the last one. Two stores order the
-// changes of one millisecond by chance.
+// nextMillisecond waits, so that the next change has a later time than the last one. Two stores put
+// changes of the same millisecond into an arbitrary order.
 func nextMillisecond() { time.Sleep(5 * time.Millisecond) }
 
 // TestWritesOnBothSides writes on each side before the other side's version has arrived.
@@ -191,8 +195,8 @@ func (s *site) hasTag(query, want string) {
 	}
 }
 
-// replicatedChanges has the subresources whose changes are replicated. Each returns the document of
-// its nth change.
+// replicatedChanges has the subresources whose changes are replicated. Each function returns the
+// document for the nth change.
 var replicatedChanges = map[string]func(n int) string{
 	"tagging": func(n int) string { return tagXML("a", fmt.Sprint(n)) },
 	"legal-hold": func(n int) string {
@@ -205,8 +209,8 @@ var replicatedChanges = map[string]func(n int) string{
 	},
 }
 
-// TestChangesOnBothSides repeats the change of a version after a newer one, and lets two changes
-// cross each other.
+// TestChangesOnBothSides checks that both sites keep the newest tags, legal hold or retention of a
+// version: when an older change is retried, and when two changes cross each other.
 func TestChangesOnBothSides(t *testing.T) {
 	t.Parallel()
 	for subresource, document := range replicatedChanges {
@@ -242,7 +246,8 @@ func TestChangesOnBothSides(t *testing.T) {
 	}
 }
 
-// TestRepeatKeepsNewerTags repeats an upload with tags after a client has changed them.
+// TestRepeatKeepsNewerTags retries the replica of a tagged upload after a client has changed the
+// tags at the destination. The newer tags must stay.
 func TestRepeatKeepsNewerTags(t *testing.T) {
 	t.Parallel()
 	a, b := newTwoWaySites(t)
@@ -255,8 +260,9 @@ func TestRepeatKeepsNewerTags(t *testing.T) {
 	b.hasTag("", "new")
 }
 
-// TestChangeWaitsForItsCopy changes a version whose copy exists, but whose sender has not heard of
-// that. The repeat of the copy changes nothing, so the change itself must reach the destination.
+// TestChangeWaitsForItsCopy changes a version whose replica exists, although the sender has lost
+// the reply. The retry of the replica changes nothing at the destination, so the sender must also
+// send the change itself.
 func TestChangeWaitsForItsCopy(t *testing.T) {
 	t.Parallel()
 	for subresource, document := range replicatedChanges {
@@ -266,7 +272,8 @@ func TestChangeWaitsForItsCopy(t *testing.T) {
 			a.write("x")
 			a.deliverUnheard(b)
 
-			target, body := "/box/k?"+subresource, document(0)
+			target := "/box/k?" + subresource
+			body := document(0)
 			a.want(200, "", ask{method: "PUT", target: target, body: body, header: []string{md5Header(body)}})
 			a.deliverUnheard(b)
 			a.deliver()
@@ -302,8 +309,9 @@ func TestRetryFindsEarlierCopy(t *testing.T) {
 	b.hasTag("", "new")
 }
 
-// TestEventsOfReplicas hears of each replica once, by the id that clients know. A delete marker
-// that hides nothing has no event.
+// TestEventsOfReplicas checks that each replica produces one event, even if it is sent twice, and
+// that the event has the version id that clients see. A delete marker that hides nothing produces
+// no event.
 func TestEventsOfReplicas(t *testing.T) {
 	t.Parallel()
 	s := newReplicatingSite(t)
@@ -339,8 +347,8 @@ func replicaOf(n int) []string {
 		fmt.Sprintf("%s: far/%016x%016x", s3.ReplicaOfHeader, 1, n)}
 }
 
-// TestForgedReplicas sends the headers of replicas by hand. They must not keep a real replica or a
-// client's write out, and must count for nothing without the right to replicate.
+// TestForgedReplicas sends the headers of replicas by hand. A forged replica must not block a real
+// replica or a client's write, and the headers must have no effect without the right to replicate.
 func TestForgedReplicas(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
@@ -362,7 +370,8 @@ func TestForgedReplicas(t *testing.T) {
 	bob := ask{who: &s.bob}
 	carol := ask{who: &s.carol}
 
-	// Another user claims a version before it arrives, and later tries to learn the real one's id.
+	// Bob forges a replica before the real one arrives, and later tries to learn the real replica's
+	// version id.
 	put(bob, "fake", replicaOf(1)...)
 	genuine := put(alice, "real", replicaOf(1)...)
 	s.shows("real", 2)
@@ -392,7 +401,8 @@ func TestForgedReplicas(t *testing.T) {
 	}
 }
 
-// markerless is a topology whose name servers create no delete markers of replicas, as in 0.5.0.
+// markerless is a topology whose name servers refuse to create a delete marker with CreateEntry, as
+// those of release 0.5.0 do.
 type markerless struct{ cluster.Topology }
 
 func (t markerless) KeysFor(b cluster.BucketID, key string) (cluster.Keys, error) {
@@ -427,7 +437,7 @@ func isCommit(r *http.Request) bool {
 	return r.Header.Get(s3.ReplicaHeader) != "" && !r.URL.Query().Has("uploads")
 }
 
-// serveUnheard carries a request out, and ends the connection in place of a reply.
+// serveUnheard executes a request, and then aborts the connection instead of sending the reply.
 func serveUnheard(h http.Handler, r *http.Request) {
 	h.ServeHTTP(httptest.NewRecorder(), r)
 	panic(http.ErrAbortHandler)

@@ -7,8 +7,9 @@ import (
 	"ostor/gateway/s3"
 )
 
-// TestHeadersOfReplicasGiveNoRights sends them by hand. With s3:ReplicateObject they change the
-// tags of replicas only, and a retention that has no effect satisfies no condition.
+// TestHeadersOfReplicasGiveNoRights sends the headers of replicas by hand. With s3:ReplicateObject
+// they can change the tags of replicas, but not of originals. A retention in such a header that has
+// no effect must not satisfy a policy's condition.
 func TestHeadersOfReplicasGiveNoRights(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
@@ -35,8 +36,9 @@ func TestHeadersOfReplicasGiveNoRights(t *testing.T) {
 		s3.ReplicaRetainedHeader+": COMPLIANCE 2020-01-02T03:04:05Z")
 }
 
-// TestTakenDestinationGetsNoCopies lets another account take the name of a deleted destination,
-// and open it to the source's account.
+// TestTakenDestinationGetsNoCopies lets another account create a bucket with the name of a deleted
+// destination, and open it to the source's account. The new bucket must get no replicas from the
+// old rule.
 func TestTakenDestinationGetsNoCopies(t *testing.T) {
 	t.Parallel()
 	s := newReplicatingSite(t)
@@ -53,7 +55,7 @@ func TestTakenDestinationGetsNoCopies(t *testing.T) {
 	s.wait("/source/secret", "FAILED")
 	s.want(404, "NoSuchKey", ask{method: "GET", target: "/copies/secret", who: &s.bob})
 
-	// The source's account can choose the new bucket.
+	// Once the source's account stores its rules again, the new bucket gets replicas.
 	s.replicate("source", "copies", nil)
 	s.want(200, "", ask{method: "PUT", target: "/source/shared", body: "x"})
 	s.wait("/source/shared", "COMPLETED")

@@ -26,16 +26,17 @@ import (
 	"ostor/internal/testkit/testgateway"
 )
 
-// replicatingSite is a cluster whose server can go away.
+// replicatingSite is a site whose gateway can be restarted, be unreachable, or lose its replies.
 type replicatingSite struct {
 	*site
-	now  atomic.Pointer[gateway.Gateway]
-	away atomic.Bool
-	mute atomic.Bool // its replies to replicas are lost
+	now  atomic.Pointer[gateway.Gateway] // the current gateway
+	away atomic.Bool                     // the server aborts every connection
+	mute atomic.Bool                     // the server stores replicas, but its replies are lost
 
-	events  changes.Handler  // nil: the gateway's handler
-	clock   func() time.Time // of the next gateway; nil: the real one
-	managed bool             // the next gateway has the management API, which is slow to set up
+	// These fields take effect at the next restart.
+	events  changes.Handler  // nil means the gateway's own handler
+	clock   func() time.Time // nil means the real clock
+	managed bool             // the gateway has the management API, which is slow to set up
 }
 
 func newReplicatingSite(t *testing.T) *replicatingSite { return startReplicatingSite(t, true) }
@@ -60,7 +61,7 @@ func startReplicatingSite(t *testing.T, managed bool) *replicatingSite {
 	return s
 }
 
-// restart replaces the gateway by one that remembers nothing.
+// restart replaces the gateway with a new one, which has none of the old one's state in memory.
 func (s *replicatingSite) restart() {
 	o := gateway.Options{Accounts: s.accounts, KMS: s.kms, LocalTargets: func() bool { return true },
 		Events: s.events, Clock: s.clock}
@@ -80,7 +81,8 @@ func (s *replicatingSite) versionedBucket(name string) {
 	s.want(200, "", ask{method: "PUT", target: "/" + name + "?versioning", body: versioningXML("Enabled")})
 }
 
-// replicate copies a bucket to one of the same name in another cluster, or to a local bucket.
+// replicate adds a rule that replicates bucket to the bucket target of the site to. If to is nil,
+// the target is in the same cluster.
 func (s *replicatingSite) replicate(bucket, target string, to *replicatingSite) {
 	s.t.Helper()
 	var h []string
@@ -99,10 +101,10 @@ func replicationXML(target string) string {
 		"</DeleteMarkerReplication></Rule></ReplicationConfiguration>"
 }
 
-// soon waits for replication.
+// soon polls for up to a minute, for example until a replica has arrived.
 var soon = harness.Within(time.Minute).Every(20 * time.Millisecond)
 
-// wait returns the reply to HEAD when the object has a replication status.
+// wait polls an object with HEAD until it has the given replication status, and returns that reply.
 func (s *replicatingSite) wait(path, status string) (a answer) {
 	s.t.Helper()
 	soon.For(s.t, path, func() error {
@@ -115,7 +117,8 @@ func (s *replicatingSite) wait(path, status string) (a answer) {
 	return a
 }
 
-// versions returns the ETags of all versions of a key, the newest first. A delete marker has none.
+// versions returns the ETags of all versions of a key, the newest first. If the current version is
+// a delete marker, the list begins with "".
 func (s *replicatingSite) versions(bucket, key string) (etags []string) {
 	s.t.Helper()
 	out, err := s.aws().ListObjectVersions(s.t.Context(), &s3.ListObjectVersionsInput{Bucket: &bucket, Prefix: &key})
@@ -135,7 +138,8 @@ func (s *replicatingSite) versions(bucket, key string) (etags []string) {
 // replicated in its own cluster.
 func TestReplication(t *testing.T) {
 	t.Parallel()
-	a, b := newReplicatingSite(t), newReplicatingSite(t)
+	a := newReplicatingSite(t)
+	b := newReplicatingSite(t)
 	for _, s := range []*replicatingSite{a, b} {
 		s.versionedBucket("photos")
 	}
@@ -199,7 +203,7 @@ func TestReplication(t *testing.T) {
 		return a.do(ask{method: "GET", target: "/copies/acl", who: &a.bob}).status == 200
 	})
 
-	// Later changes of tags and locks follow.
+	// Later changes of tags, legal hold and retention reach the replica too.
 	locked := ask{method: "PUT", target: "/vault", header: []string{"X-Amz-Bucket-Object-Lock-Enabled: true"}}
 	a.want(200, "", locked)
 	b.want(200, "", locked)
@@ -223,7 +227,7 @@ func TestReplication(t *testing.T) {
 		return fmt.Errorf("it has the tags %s and the headers %v", tags.body, got)
 	})
 
-	// Parts stay the same.
+	// A multipart object keeps its parts, and therefore its ETag.
 	client := a.aws()
 	bucket := aws.String("photos")
 	key := aws.String("parts")
@@ -250,7 +254,8 @@ func TestReplication(t *testing.T) {
 		t.Error("the replica has other bytes")
 	}
 
-	// A destination that is away gets everything later, in order, also from another gateway.
+	// A destination that was unreachable gets all versions later and in order, even after the
+	// source's gateway has restarted.
 	b.away.Store(true)
 	for _, text := range []string{"1", "2"} {
 		a.want(200, "", ask{method: "PUT", target: "/photos/late", body: text})
@@ -298,7 +303,8 @@ func TestReplication(t *testing.T) {
 			t.Errorf("got %+v, want %+v", got, want)
 		}
 	}
-	a.want(200, "", ask{method: "PUT", target: "/old/k?tagging", body: tagXML("a", "c")}) // so a gateway looks now
+	// Change the object, so that a gateway starts to replicate at once.
+	a.want(200, "", ask{method: "PUT", target: "/old/k?tagging", body: tagXML("a", "c")})
 	a.wait("/old/k", "COMPLETED")
 	if got := b.versions("new", "k"); !slices.Equal(got, []string{etagOf("current"), etagOf("first")}) {
 		t.Errorf("the new bucket has %q", got)
@@ -307,7 +313,7 @@ func TestReplication(t *testing.T) {
 		t.Errorf("got %+v after everything was copied", got)
 	}
 
-	// Only users who may replicate can mark an object.
+	// Only a user with the right to replicate can mark an object as a replica.
 	a.want(204, "", ask{method: "PUT", target: "/photos?policy", body: `{"Version":"2012-10-17","Statement":[` +
 		`{"Effect":"Allow","Principal":"*","Action":"s3:PutObject","Resource":"arn:aws:s3:::photos/*"}]}`})
 	a.want(200, "", ask{method: "PUT", target: "/photos/bobs", who: &a.bob})

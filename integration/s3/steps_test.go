@@ -16,12 +16,13 @@ type steps struct {
 	cluster.Topology
 	mu     sync.Mutex
 	n      int
-	before func(n int) error // runs before step n, from 1; an error replaces the call
+	before func(n int) error // runs before step n, counted from 1; an error replaces the call
 	after  func(n int) error // runs after step n; an error replaces the result
 }
 
-// killed returns a topology for a gateway that dies at step n, after the step if after is set. All
-// later calls fail without an effect.
+// killed returns a topology for a gateway that dies just before step n. If after is set, it dies
+// after the server has executed step n, but before it gets the result. All later calls fail without
+// an effect.
 func killed(t cluster.Topology, n int, after bool) *steps {
 	s := &steps{Topology: t}
 	dead := func(last int) func(int) error {
@@ -32,7 +33,8 @@ func killed(t cluster.Topology, n int, after bool) *steps {
 			return nil
 		}
 	}
-	s.before, s.after = dead(n-1), dead(n-1)
+	s.before = dead(n - 1)
+	s.after = dead(n - 1)
 	if after {
 		s.before = dead(n)
 	}
@@ -46,6 +48,7 @@ func (s *steps) taken() int {
 	return s.n
 }
 
+// stepped runs one call as a step of s, between the hooks before and after.
 func stepped[T any](s *steps, do func() (T, error)) (T, error) {
 	s.mu.Lock()
 	s.n++
@@ -66,6 +69,7 @@ func stepped[T any](s *steps, do func() (T, error)) (T, error) {
 	return v, err
 }
 
+// stepOnly is stepped for a call that returns only an error.
 func stepOnly(s *steps, do func() error) error {
 	_, err := stepped(s, func() (struct{}, error) { return struct{}{}, do() })
 	return err
@@ -86,7 +90,9 @@ type keysOnly struct {
 	others
 }
 
-type others struct{ cluster.NameServer } // one level deeper than Keys, whose methods are called
+// others gives keysOnly the remaining methods of a name server. It embeds them one level deeper
+// than Keys, so the methods of Keys take precedence.
+type others struct{ cluster.NameServer }
 
 func (s *steps) Shares(b cluster.BucketID) ([]cluster.Share, error) {
 	all, err := s.Topology.Shares(b)

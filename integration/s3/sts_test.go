@@ -44,7 +44,8 @@ func (s *site) s3With(accessKey, secret, token *string) *s3.Client {
 	})
 }
 
-// wantCode checks the error of a client of AWS. "" means no error.
+// wantCode checks the code of an error from the AWS SDK. The code "" means that there must be no
+// error.
 func wantCode(t *testing.T, what string, err error, code string) {
 	t.Helper()
 	var e smithy.APIError
@@ -52,7 +53,8 @@ func wantCode(t *testing.T, what string, err error, code string) {
 	if errors.As(err, &e) {
 		got = e.ErrorCode()
 	}
-	if got != code || code == "" && err != nil {
+	unexpectedError := code == "" && err != nil
+	if got != code || unexpectedError {
 		t.Errorf("%s: got %v, want %q", what, err, code)
 	}
 }
@@ -102,7 +104,7 @@ func TestSessionToken(t *testing.T) {
 	}
 	s.want(204, "", f.ask(target.Path))
 
-	// The token belongs to its access key.
+	// A session token works only with its own access key.
 	other, err := client.GetSessionToken(ctx, &sts.GetSessionTokenInput{})
 	must.Succeed(t, err)
 	for what, token := range map[string]string{"another token": *other.Credentials.SessionToken, "no token": "",
@@ -118,7 +120,7 @@ func TestSessionToken(t *testing.T) {
 	_, err = s.s3With(c.AccessKeyId, &wrong, c.SessionToken).GetObject(ctx, in)
 	wantCode(t, "a wrong secret", err, "SignatureDoesNotMatch")
 
-	// Temporary keys make no others, and manage nothing.
+	// Temporary keys cannot get another session token, and cannot use the management API.
 	inner := s.sts(*c.AccessKeyId, *c.SecretAccessKey, *c.SessionToken)
 	_, err = inner.GetSessionToken(ctx, &sts.GetSessionTokenInput{})
 	wantCode(t, "another session", err, "AccessDenied")
@@ -133,13 +135,13 @@ func TestSessionToken(t *testing.T) {
 		t.Errorf("management with temporary keys: %d", got.status)
 	}
 
-	// They end with the key that made them.
+	// Temporary keys stop working when the key that created them is revoked.
 	must.Succeed(t, s.accounts.RevokeKey(ctx, s.alice.ID, s.alice.Keys[0].AccessKey))
 	_, err = temporary.GetObject(ctx, in)
 	wantCode(t, "after the key was revoked", err, "InvalidAccessKeyId")
 }
 
-// TestAssumeRole gives temporary keys to users that a member trusts.
+// TestAssumeRole lets users assume an IAM user as a role, if that IAM user trusts them.
 func TestAssumeRole(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
@@ -172,7 +174,7 @@ func TestAssumeRole(t *testing.T) {
 		t.Errorf("the role is %v", who)
 	}
 
-	// A policy of the temporary keys takes rights away, and never adds any.
+	// A session policy can take rights away from the role, but never adds any.
 	in.Policy = aws.String(`{"Statement":[{"Effect":"Allow","Action":"s3:GetObject","Resource":"*"}]}`)
 	out, err = bob.AssumeRole(ctx, in)
 	must.Succeed(t, err)
@@ -206,7 +208,8 @@ func TestAssumeRole(t *testing.T) {
 		wantCode(t, what, err, code)
 	}
 
-	// The keys end with the key of the caller, and with the role.
+	// The temporary keys stop working when the caller's key is revoked, or when the role is
+	// disabled.
 	own := s.stsOf(&s.carol)
 	manage[any](s, 200, "PATCH", path, `{"trusts":[{"user":"`+s.carol.ID.String()+`"}]}`)
 	out, err = own.AssumeRole(ctx, &sts.AssumeRoleInput{RoleArn: arn, RoleSessionName: aws.String("test")})
@@ -287,14 +290,15 @@ func (s *site) login(p *mockoidc.MockOIDC, subject string) string {
 	return tokens.ID
 }
 
-// TestWebIdentity gets temporary keys with a token of an OpenID Connect provider for tests.
-// e2e.TestKubernetes has a real issuer.
+// TestWebIdentity gets temporary keys with a token from a mock OpenID Connect provider.
+// e2e.TestKubernetes does the same with a real issuer.
 func TestWebIdentity(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
 	ctx := t.Context()
 	s.bucket("box")
-	trusted, foreign := s.provider(), s.provider()
+	trusted := s.provider()
+	foreign := s.provider()
 	issuer := trusted.Issuer()
 	token := s.login(trusted, "id2")
 	role := s.newUser("web@example.com", `,"owner":"`+s.alice.ID.String()+`"`)
@@ -324,7 +328,7 @@ func TestWebIdentity(t *testing.T) {
 		Bucket: aws.String("box"), Key: aws.String("a"), Body: strings.NewReader("x")})
 	wantCode(t, "with the keys", err, "")
 
-	// Policies see the identity, and a trust may have a slash that the issuer lacks.
+	// A policy can use the token's subject as a variable.
 	s.want(204, "", ask{method: "PUT", target: "/box?policy", body: `{"Version":"2012-10-17","Statement":{
 		"Effect":"Deny","Principal":"*","Action":"s3:PutObject",
 		"NotResource":"arn:aws:s3:::box/${` + strings.TrimPrefix(issuer, "http://") + `:sub}/*"}}`})
@@ -333,6 +337,9 @@ func TestWebIdentity(t *testing.T) {
 			Bucket: aws.String("box"), Key: &key, Body: strings.NewReader("x")})
 		wantCode(t, key, err, code)
 	}
+
+	// The issuer in a trust may end in a slash that the token's issuer lacks, and a token may end
+	// in a newline.
 	trust(issuer+"/", "web", "id*")
 	_, err = assume(token + "\n")
 	wantCode(t, "a token from a file", err, "")
@@ -394,7 +401,7 @@ func TestSTSErrors(t *testing.T) {
 			t.Errorf("%.40s: %d %s", tc.body, got.status, got.body)
 		}
 	}
-	// A request that is signed for S3 is none for this service.
+	// STS refuses a request that is signed for the service S3.
 	got := s.do(ask{method: "POST", target: "/", body: "Action=GetCallerIdentity", header: form})
 	if got.status != 400 || !strings.Contains(got.body, "service is wrong") {
 		t.Errorf("signed for S3: %d %s", got.status, got.body)

@@ -57,11 +57,12 @@ func TestTenants(t *testing.T) {
 	}
 }
 
-// lastHour is the part of a bucket's usage that changes by itself, at each full hour.
+// lastHour matches the part of a bucket's usage that changes by itself at each full hour.
 var lastHour = regexp.MustCompile(`"lastHour":\{[^}]*\}`)
 
-// attack sends a request with all kinds of signatures. The replies must have none of the secrets
-// that are not in the request. It returns how many were refused with 403.
+// attack sends a request with each kind of signature, and returns how many replies had the
+// status 403. No reply may contain one of the secrets, unless the request itself contains that
+// secret.
 func (s *site) attack(a ask, secrets ...string) (refused int) {
 	s.t.Helper()
 	asked, err := url.QueryUnescape(a.host + a.target + a.body)
@@ -76,8 +77,10 @@ func (s *site) attack(a ask, secrets ...string) (refused int) {
 		if reply.status == 403 {
 			refused++
 		}
+		// A customer may use only one operation of the JSON API: the trace of their own requests.
 		ownTrace := a.target == admin.Prefix+admin.RequestsPath && how == "version 4"
-		if strings.HasPrefix(a.target, admin.Prefix) && a.host == "" && reply.status < 400 && !ownTrace {
+		isManagement := strings.HasPrefix(a.target, admin.Prefix) && a.host == ""
+		if isManagement && !ownTrace && reply.status < 400 {
 			s.t.Errorf("%s %s, %s: %d", a.method, a.target, how, reply.status)
 		}
 	}
@@ -142,8 +145,8 @@ func (s *site) administration(name string, victim *account.User) (all []ask) {
 	return all
 }
 
-// spellings returns other requests that a careless server takes for the same one. The customer may
-// not use the bucket.
+// spellings returns a request together with variants that a careless server would treat as the same
+// request. bucket names a bucket to which the sender has no access.
 func spellings(a ask, bucket string) []ask {
 	all := []ask{a}
 	add := func(target, host string) {

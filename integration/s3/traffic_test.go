@@ -11,8 +11,8 @@ import (
 	"ostor/integration/internal/harness"
 )
 
-// avoidEndOfPeriod waits for the full hour if it is near, so that all requests of a test count in
-// one running period.
+// avoidEndOfPeriod sleeps until the next full hour if that is less than 30 seconds away. All
+// requests of a test then count in the same, unfinished traffic period.
 func avoidEndOfPeriod() {
 	if left := time.Until(time.Now().Truncate(time.Hour).Add(time.Hour)); left < 30*time.Second {
 		time.Sleep(left)
@@ -61,19 +61,20 @@ func TestTraffic(t *testing.T) {
 		t.Errorf("%+v", p)
 	}
 	got := s.want(200, "", ask{method: "GET", target: "/?ostor-usage&obj=" + name, who: &s.root})
-	if want := fmt.Sprintf(`"user_id":"%s","tag":""},"counters":{"ops":{"put":1,"get":3,"list":0,"other":1},`+
-		`"net_io":{"uploaded":5,"downloaded":15}}`, s.alice.ID); !strings.Contains(got.body, want) {
+	want := fmt.Sprintf(`"user_id":"%s","tag":""},"counters":{"ops":{"put":1,"get":3,"list":0,"other":1},`+
+		`"net_io":{"uploaded":5,"downloaded":15}}`, s.alice.ID)
+	if !strings.Contains(got.body, want) {
 		t.Errorf("got %s\nwant %s", got.body, want)
 	}
-	// The older API lists it when it is over.
-	if got := s.want(200, "", ask{method: "GET", target: "/?ostor-usage", who: &s.root}); p.Over ||
-		!strings.Contains(got.body, `"nr_items":0`) {
+
+	// The older API lists a period only when the period is over.
+	listPeriods := ask{method: "GET", target: "/?ostor-usage", who: &s.root}
+	if got := s.want(200, "", listPeriods); p.Over || !strings.Contains(got.body, `"nr_items":0`) {
 		t.Errorf("%t %s", p.Over, got.body)
 	}
 	manage[problem](s, 409, "DELETE", "/traffic/"+name, "")
 	s.traffic.Close()
-	if got := s.want(200, "", ask{method: "GET", target: "/?ostor-usage", who: &s.root}); !strings.Contains(
-		got.body, name) {
+	if got := s.want(200, "", listPeriods); !strings.Contains(got.body, name) {
 		t.Errorf("after the end: %s", got.body)
 	}
 	manage[struct{}](s, 204, "DELETE", "/traffic/"+name, "")

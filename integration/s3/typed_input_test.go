@@ -19,7 +19,8 @@ func TestPolicyWithMark(t *testing.T) {
 	}
 }
 
-// TestTypedValuesInAPI sends values as people type them for commands.
+// TestTypedValuesInAPI checks that the management API accepts values as people type them on the
+// command line, such as "1.5T" and "off".
 func TestTypedValuesInAPI(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)

@@ -124,7 +124,7 @@ func TestListObjectVersions(t *testing.T) {
 	s := newSite(t, 3, 1)
 	s.bucket("box")
 	history := map[string][]string{} // "kind id" of each version, newest first
-	newest := map[string]string{}    // id of the newest version with one
+	newest := map[string]string{}    // for each key, the newest version id other than "null"
 	write := func(key string, remove bool) {
 		a := ask{method: "PUT", target: "/box/" + key, body: key}
 		kind := "V"
@@ -164,6 +164,8 @@ func TestListObjectVersions(t *testing.T) {
 	write("d/1", true)
 	s.versioning("box", "Enabled")
 	write("b/1", false)
+
+	// Build the expected listings: want without a delimiter, and grouped with the delimiter "/".
 	var want, grouped []string
 	slices.Sort(keys)
 	prefixes := map[string]bool{}

@@ -24,11 +24,13 @@ import (
 	"ostor/objserver"
 )
 
-// These tests count for how many operations of the mount a request waits in a row. They run in
-// simulated time, in which each read, write and sync takes mountDelay, and nothing else takes any.
+// mountDelay is the simulated time that each read, write and sync takes in the tests of this file.
+// Nothing else takes any time, so the duration of a request shows for how many operations of the
+// mount it has waited in a row.
 const mountDelay = 5 * time.Millisecond
 
-// waitCase has the most waits for an object. A durable step is two: a write and its sync.
+// waitCase has the largest numbers of waits that a PUT and a GET of an object may need. A durable
+// step counts as two waits: a write and its sync.
 type waitCase struct {
 	size           int
 	put, putOnFUSE int
@@ -38,9 +40,12 @@ type waitCase struct {
 func TestWaits(t *testing.T) {
 	t.Parallel()
 	testWaits(t, []waitCase{
-		{0, 2, 2, 0}, {2 << 10, 2, 2, 0}, // the name
-		{16 << 10, 4, 4, 0}, {64 << 10, 4, 4, 0}, // the object's record before that
-		{100 << 10, 6, 7, 2}, {1 << 20, 6, 7, 1}, {3<<20 + 5, 6, 6, 1}, // its blocks before that
+		// The smallest objects need only one durable step, which stores the name.
+		{0, 2, 2, 0}, {2 << 10, 2, 2, 0},
+		// Small objects first need a step that stores the object's record.
+		{16 << 10, 4, 4, 0}, {64 << 10, 4, 4, 0},
+		// Larger objects need a further step before that, which writes their blocks.
+		{100 << 10, 6, 7, 2}, {1 << 20, 6, 7, 1}, {3<<20 + 5, 6, 6, 1},
 	})
 }
 
@@ -57,7 +62,7 @@ func TestWaitsOfLargeObjects(t *testing.T) {
 			list := ""
 			for n := 1; n <= 8; n++ {
 				a, waits := s.count("PUT", fmt.Sprintf("%s&partNumber=%d", upload, n), part)
-				if n > 1 && waits > 6 { // the first one creates pool files
+				if n > 1 && waits > 6 { // the first part also creates pool files
 					t.Errorf("part %d with %v: %d waits", n, header, waits)
 				}
 				etag := a.header["ETag"][0] //nolint:staticcheck // the gateway spells it as S3 does
@@ -79,7 +84,9 @@ func testWaits(t *testing.T, cases []waitCase) {
 				body := string(clustertest.Content(1, c.size))
 				var put, get int
 				var got answer
-				for range 2 { // the first round creates pool files, and shows that the mount is slow
+				// Only the second round counts. In the first, the servers create pool files, and
+				// learn that the mount is slow.
+				for range 2 {
 					_, put = s.count("PUT", "/slow/object", body)
 					got, get = s.count("GET", "/slow/object", "")
 				}
@@ -108,7 +115,9 @@ func newSlowSite(t *testing.T, fuse bool) slowSite {
 	s := slowSite{newSiteWithoutGateway(t, testcluster.Options{FS: fs, FullSize: true,
 		Name: func(o *nameserver.Options) {
 			o.FS = mount
-			o.GarbageDelay = time.Second // without a delay, it polls 3,000 times before each request
+			// Without a delay, the garbage collector would poll 3,000 times in the pause before
+			// each request.
+			o.GarbageDelay = time.Second
 		},
 		Object: func(o *objserver.Options) {
 			o.FS = mount
@@ -125,7 +134,8 @@ func newSlowSite(t *testing.T, fuse bool) slowSite {
 	return s
 }
 
-// count sends a request that must succeed to an idle site, and returns the number of its waits.
+// count waits until the site is idle, and sends a request that must succeed. It returns the reply,
+// and for how many operations of the mount the request has waited in a row.
 func (s slowSite) count(method, target, body string, header ...string) (answer, int) {
 	s.t.Helper()
 	time.Sleep(time.Minute + 333*time.Millisecond)
@@ -151,7 +161,9 @@ type lockingFS struct{ fsbackend.FS }
 
 type lockingFile struct {
 	fsbackend.File
-	inode chan struct{} // a lock for which simulated time goes on
+	// inode is a lock. It is a channel because simulated time does not advance while a goroutine
+	// waits for a mutex.
+	inode chan struct{}
 }
 
 func (lockingFS) QueuesWrites() bool { return true }

@@ -17,7 +17,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// way is a signature type.
+// way is one way to sign a request: the signature's version, and where the signature and the
+// bucket's name go.
 type way struct {
 	name      string
 	version   int
@@ -37,7 +38,9 @@ var ways = []way{
 func (w way) sign(s *site, a ask, who *account.User, at time.Time) *http.Request {
 	s.t.Helper()
 	bucket, rest, _ := strings.Cut(strings.TrimPrefix(a.target, "/"), "/")
-	if w.hosted && strings.HasPrefix(a.target, "/v20180820/") { // S3 Control has the account there
+	// With a virtual host, S3 Control has the account's id in the host name, and S3 has the
+	// bucket's name.
+	if w.hosted && strings.HasPrefix(a.target, "/v20180820/") {
 		a.host = who.ID.String() + "." + domain
 	} else if w.hosted && bucket != "" && bucket[0] != '?' {
 		name, query, sub := strings.Cut(bucket, "?")
@@ -74,7 +77,8 @@ func (w way) sign(s *site, a ask, who *account.User, at time.Time) *http.Request
 	return req
 }
 
-// unsignedV2 has the parameters of the samples that are no sub-resources.
+// unsignedV2 lists the query parameters of the samples that are not subresources. A version 2
+// signature does not cover them.
 var unsignedV2 = []string{"", "list-type", "id", "events", "annotationName"}
 
 // signV2 signs with version 2.

@@ -10,8 +10,8 @@ import (
 	"ostor/internal/testkit/longtest"
 )
 
-// TestWebsiteLimits: pages of a website count for the traffic of its bucket, and the limits of the
-// bucket apply to them.
+// TestWebsiteLimits checks that the pages of a website count towards the traffic of its bucket, and
+// that the bucket's limits apply to them.
 func TestWebsiteLimits(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "waits for the caches of gateways")
@@ -48,8 +48,9 @@ func TestWebsiteLimits(t *testing.T) {
 	refused := 0
 	begun := time.Now()
 	for range 10 {
-		if got := browse(); got.status == 503 && strings.Contains(got.body, "<li>Code: SlowDown</li>") &&
-			got.header.Get("Retry-After") != "" {
+		got := browse()
+		isSlowDown := got.status == 503 && strings.Contains(got.body, "<li>Code: SlowDown</li>")
+		if isSlowDown && got.header.Get("Retry-After") != "" {
 			refused++
 		} else if got.status != 200 {
 			t.Errorf("got %d %s", got.status, got.body)
