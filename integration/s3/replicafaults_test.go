@@ -35,7 +35,7 @@ func TestEncryptedReplicas(t *testing.T) {
 		if r.ContentLength != 0 && r.Header.Get("Content-Md5") == "" {
 			t.Errorf("%s %s has no digest", r.Method, r.URL)
 		}
-		b.now.Load().ServeHTTP(w, r)
+		b.current.Load().ServeHTTP(w, r)
 	}))
 	defer strict.Close()
 	const method, keyID = "X-Amz-Server-Side-Encryption", "X-Amz-Server-Side-Encryption-Aws-Kms-Key-Id"
@@ -137,7 +137,7 @@ func TestRetryFailedCopies(t *testing.T) {
 	}
 	s.eventually("the retention does not pass", func() bool { return time.Now().After(until) })
 	// Start the background job of replication, as a real server does.
-	s.now.Load().Changes()[1].Start()
+	s.current.Load().Changes()[1].Start()
 	if got, _ := manage[admin.RetryPage](s.site, 200, "POST", failed+"/retry", ""); got.Retried != 2 {
 		t.Errorf("got %+v", got)
 	}

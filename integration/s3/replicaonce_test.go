@@ -77,7 +77,7 @@ func TestReplicasOnceDuringMoves(t *testing.T) {
 	s.versionedBucket("copies")
 	s.replicate("box", "copies", nil)
 	// Stop this gateway's readers, so that the changes stay queued for the other gateway.
-	testgateway.CloseReaders(s.now.Load())
+	testgateway.CloseReaders(s.current.Load())
 	large := string(content(300_000))
 	s.want(200, "", ask{method: "PUT", target: "/box/k", body: "small"})
 	s.want(200, "", ask{method: "PUT", target: "/box/k", body: large})

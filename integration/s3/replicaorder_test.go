@@ -33,7 +33,7 @@ func newTwoWaySites(t *testing.T) (a, b *replicatingSite) {
 			"<SourceSelectionCriteria><ReplicaModifications><Status>Enabled</Status></ReplicaModifications>"+
 				"<SseKmsEncryptedObjects><Status>Enabled</Status></SseKmsEncryptedObjects></SourceSelectionCriteria>",
 			"<EncryptionConfiguration><ReplicaKmsKeyID>s3</ReplicaKmsKeyID></EncryptionConfiguration>")})
-		testgateway.CloseReaders(s.now.Load())
+		testgateway.CloseReaders(s.current.Load())
 	}
 	return a, b
 }
@@ -46,15 +46,15 @@ func (s *replicatingSite) deliver() {
 	must.Succeed(s.t, err)
 	b, err := ns.GetBucket(s.t.Context(), "box")
 	must.Succeed(s.t, err)
-	s.now.Load().Changes()[1].Add(b.ID, "k")
-	testgateway.CloseReaders(s.now.Load())
+	s.current.Load().Changes()[1].Add(b.ID, "k")
+	testgateway.CloseReaders(s.current.Load())
 }
 
 // deliverUnheard is like deliver, but the destination's replies are lost.
 func (s *replicatingSite) deliverUnheard(to *replicatingSite) {
-	to.mute.Store(true)
+	to.losesReplies.Store(true)
 	s.deliver()
-	to.mute.Store(false)
+	to.losesReplies.Store(false)
 }
 
 func (s *replicatingSite) write(body string, header ...string) {
@@ -330,7 +330,7 @@ func TestEventsOfReplicas(t *testing.T) {
 		send(204, "DELETE", 1)
 		want = append(want, changes.ObjectHidden+send(204, "DELETE", 4))
 	}
-	testgateway.CloseReaders(s.now.Load())
+	testgateway.CloseReaders(s.current.Load())
 	var got []string
 	for len(heard) > 0 {
 		e := <-heard
@@ -427,7 +427,7 @@ func TestMarkerAtOldNameServer(t *testing.T) {
 	s.write("x")
 	gw, err := testgateway.New(markerless{s.topology}, gateway.Options{Accounts: s.accounts})
 	must.Succeed(t, err)
-	testgateway.CloseReaders(s.now.Swap(gw))
+	testgateway.CloseReaders(s.current.Swap(gw))
 	s.want(204, "", ask{method: "DELETE", target: "/box/k", header: replicaOf(1)})
 	s.shows("", 2)
 }

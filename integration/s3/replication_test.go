@@ -29,9 +29,9 @@ import (
 // replicatingSite is a site whose gateway can be restarted, be unreachable, or lose its replies.
 type replicatingSite struct {
 	*site
-	now  atomic.Pointer[gateway.Gateway] // the current gateway
-	away atomic.Bool                     // the server aborts every connection
-	mute atomic.Bool                     // the server stores replicas, but its replies are lost
+	current      atomic.Pointer[gateway.Gateway] // the current gateway
+	unreachable  atomic.Bool                     // the server aborts every connection
+	losesReplies atomic.Bool                     // the server stores replicas, but its replies are lost
 
 	// These fields take effect at the next restart.
 	events  changes.Handler  // nil means the gateway's own handler
@@ -45,16 +45,16 @@ func startReplicatingSite(t *testing.T, managed bool) *replicatingSite {
 	s := &replicatingSite{site: newSiteWithoutGateway(t, serversOfSite(2, 1)), managed: managed}
 	s.restart()
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if s.away.Load() {
+		if s.unreachable.Load() {
 			panic(http.ErrAbortHandler)
 		}
-		if s.mute.Load() && isCommit(r) {
-			serveUnheard(s.now.Load(), r)
+		if s.losesReplies.Load() && isCommit(r) {
+			serveUnheard(s.current.Load(), r)
 		}
-		s.now.Load().ServeHTTP(w, r)
+		s.current.Load().ServeHTTP(w, r)
 	}))
 	cleanup.Register(t, func() {
-		testgateway.CloseReaders(s.now.Load())
+		testgateway.CloseReaders(s.current.Load())
 		server.Close()
 	})
 	s.gateway = &testgateway.Server{URL: server.URL}
@@ -70,7 +70,7 @@ func (s *replicatingSite) restart() {
 	}
 	gw, err := testgateway.New(s.topology, o)
 	must.Succeed(s.t, err)
-	if old := s.now.Swap(gw); old != nil {
+	if old := s.current.Swap(gw); old != nil {
 		testgateway.CloseReaders(old)
 	}
 }
@@ -256,13 +256,13 @@ func TestReplication(t *testing.T) {
 
 	// A destination that was unreachable gets all versions later and in order, even after the
 	// source's gateway has restarted.
-	b.away.Store(true)
+	b.unreachable.Store(true)
 	for _, text := range []string{"1", "2"} {
 		a.want(200, "", ask{method: "PUT", target: "/photos/late", body: text})
 	}
 	a.want(204, "", ask{method: "DELETE", target: "/photos/late"})
 	a.restart()
-	b.away.Store(false)
+	b.unreachable.Store(false)
 	if n := len(b.versions("photos", "late")); n != 0 {
 		t.Errorf("the destination has %d versions already", n)
 	}
