@@ -115,7 +115,8 @@ func TestSummaryAndSearchOfManyBuckets(t *testing.T) {
 		if len(got.Accounts) != accounts || len(got.Buckets) != min(20, int(buckets)) {
 			t.Fatalf("wrong number of accounts or buckets in %+v", got)
 		}
-		topAccount, topBucket := got.Accounts[0], got.Buckets[0]
+		topAccount := got.Accounts[0]
+		topBucket := got.Buckets[0]
 		if topAccount.TotalBytes != bytes || topBucket.Bucket != "the-last" || topBucket.Owner != topAccount.Owner {
 			t.Errorf("want the-last and its owner first, got %+v", got)
 		}
