@@ -149,8 +149,10 @@ func TestReplication(t *testing.T) {
 	b.replicate("photos", "photos", a)
 	a.replicate("near", "copies", nil)
 	doc := a.want(200, "", ask{method: "GET", target: "/photos?replication"})
-	if strings.Contains(doc.body, "Targets") || strings.Contains(doc.body, a.alice.Keys[0].AccessKey) ||
-		doc.between("ID") != "all" {
+	destinationKey := b.alice.Keys[0]
+	showsKey := strings.Contains(doc.body, destinationKey.AccessKey) ||
+		strings.Contains(doc.body, destinationKey.Secret)
+	if showsKey || strings.Contains(doc.body, "Targets") || doc.between("ID") != "all" {
 		t.Errorf("the configuration is %s", doc.body)
 	}
 
