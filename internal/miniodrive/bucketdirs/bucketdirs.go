@@ -1,5 +1,6 @@
-// Package bucketdirs turns empty directories into buckets, as MinIO shows each directory at the top
-// of its drive. Later it removes the directory, so that a deleted bucket does not come back.
+// Package bucketdirs turns empty directories into buckets, because MinIO shows each directory at
+// the top of its drive as a bucket. Later it removes the directory, so that a deleted bucket does
+// not come back.
 //
 // [Watch] runs one background job.
 package bucketdirs
@@ -31,14 +32,15 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// driveDirsFile names the empty directories that a drive had when its import ended, one in each
-// line. They stay for the way back to MinIO, and do not become buckets again.
+// driveDirsFile lists the empty directories that a drive had when its import ended, one on each
+// line. These directories are kept in case the user goes back to MinIO, and do not become buckets a
+// second time.
 const driveDirsFile = drivestore.ImportDir + "/directories"
 
 // Options say where the directories are, and how they become buckets.
 type Options struct {
 	Store string       // the path of the store, which may be in a drive
-	FS    fsbackend.FS // of the store
+	FS    fsbackend.FS // the file system of the store
 	Log   *slog.Logger
 
 	MakeBucket func(ctx context.Context, name string) error
@@ -49,15 +51,15 @@ type Options struct {
 // watcher is the state of [Watch].
 type watcher struct {
 	Options
-	dir string // the store, or the drive that it is in
+	dir string // the watched directory: the store, or the drive that contains it
 
-	recent  map[string]time.Time // when directories that are not yet removed got their bucket
-	kept    []string             // directories that have had their bucket, and stay
-	scanned time.Time            // when dir had last changed, at the last complete scan
+	recent  map[string]time.Time // directories that wait for their removal, and when each got its bucket
+	kept    []string             // directories that have got their bucket, and will not be removed
+	scanned time.Time            // the modification time of dir at the last complete scan
 }
 
 // Watch makes buckets of the empty directories in a store, or in its drive. It returns after the
-// first scan. A job in the group then looks four times a second, until stop is called.
+// first scan. A job in the group then polls four times a second, until stop is called.
 func Watch(ctx context.Context, group *worker.Group, o Options) (stop func()) {
 	w := &watcher{Options: o, dir: o.Store, recent: map[string]time.Time{}}
 	if filepath.Base(o.Store) == cli.DriveStore {
@@ -80,7 +82,8 @@ func Watch(ctx context.Context, group *worker.Group, o Options) (stop func()) {
 // scriptTime is how long a start script may still use a directory that it has made.
 const scriptTime = time.Minute
 
-// remove keeps a directory that has got files, or is a mount point.
+// remove removes a directory that has become a bucket. The directory stays if it has got files, or
+// is a mount point.
 func (w *watcher) remove(name string) {
 	gone, _ := stall.Call(w.dir, func() (bool, error) { // false if the file system hangs
 		return forEmptyDirs(filepath.Join(w.dir, name), syscall.Rmdir), nil
@@ -91,6 +94,7 @@ func (w *watcher) remove(name string) {
 	}
 }
 
+// poll removes the directories that are due, and scans w.dir if it has changed.
 func (w *watcher) look(ctx context.Context) error {
 	for name, made := range w.recent {
 		if time.Since(made) > scriptTime || w.IsDeleted(ctx, name) {
@@ -101,7 +105,8 @@ func (w *watcher) look(ctx context.Context) error {
 	if err != nil || st.ModTime().Equal(w.scanned) {
 		return err
 	}
-	// The times of some file systems are so coarse that a second change can keep a recent one.
+	// Do not remember a recent modification time. Some file systems have such coarse times that a
+	// second change would not alter it, and would go unnoticed.
 	isRecent := time.Since(st.ModTime()).Abs() < 2*time.Second
 	err = w.scan(ctx)
 	if err == nil && !isRecent {
@@ -110,6 +115,8 @@ func (w *watcher) look(ctx context.Context) error {
 	return err
 }
 
+// scan makes a bucket of each new empty directory. The first scan of a drive keeps the directories,
+// and lists them in driveDirsFile.
 func (w *watcher) scan(ctx context.Context) error {
 	list := filepath.Join(w.Store, driveDirsFile)
 	isFirst := false
@@ -159,8 +166,13 @@ func List(dir string) (names []string) {
 	entries, _ := os.ReadDir(dir)
 	for _, e := range entries {
 		name := e.Name()
-		if e.IsDir() && s3.CheckMinIOBucketName(name) == nil && !slices.Contains(own, name) &&
-			!fsbackend.IsClutter(name) && forEmptyDirs(filepath.Join(dir, name), func(string) error { return nil }) {
+		if !e.IsDir() || s3.CheckMinIOBucketName(name) != nil {
+			continue
+		}
+		if slices.Contains(own, name) || fsbackend.IsClutter(name) {
+			continue
+		}
+		if forEmptyDirs(filepath.Join(dir, name), func(string) error { return nil }) {
 			names = append(names, name)
 		}
 	}
@@ -176,12 +188,16 @@ func forEmptyDirs(dir string, use func(dir string) error) bool {
 		return false
 	}
 	entries, err := f.ReadDir(large)
-	_ = f.Close() // it was only read
-	if err != nil && !errors.Is(err, io.EOF) || len(entries) == large {
+	_ = f.Close() // closing a read-only file loses nothing
+	failed := err != nil && !errors.Is(err, io.EOF)
+	if failed || len(entries) == large {
 		return false
 	}
 	for _, e := range entries {
-		if !fsbackend.IsClutter(e.Name()) && (!e.IsDir() || !forEmptyDirs(filepath.Join(dir, e.Name()), use)) {
+		if fsbackend.IsClutter(e.Name()) {
+			continue
+		}
+		if !e.IsDir() || !forEmptyDirs(filepath.Join(dir, e.Name()), use) {
 			return false
 		}
 	}

@@ -15,8 +15,8 @@ import (
 	"ostor/internal/miniodrive"
 )
 
-// ImportDir is in a store that began as a drive of MinIO. It has the notes of the import, and
-// UnfinishedFile until the store has everything.
+// ImportDir is a directory in a store that began as a drive of MinIO. It has the notes of the
+// import. UnfinishedFile exists until the import is complete.
 const (
 	ImportDir      = "minio-import"
 	UnfinishedFile = ImportDir + "/unfinished"
@@ -31,8 +31,8 @@ func CheckImported(store string) error {
 		filepath.Dir(store))
 }
 
-// LocalDir moves the host-local directory of the image, DIR/local, along with the store of a
-// drive. There, local may be a bucket.
+// LocalDir returns where the container image's host-local directory, DIR/local, really is. If DIR
+// is a drive of MinIO, it is inside the drive's store, because DIR/local may be a bucket.
 func LocalDir(local string) string {
 	if filepath.Base(local) != "local" {
 		return local
@@ -65,7 +65,8 @@ func Refuse(dir string) error {
 	return nil
 }
 
-// hasVolume reads the volumes, because a bucket of MinIO may have the name "volumes".
+// hasVolume reports whether dir has a volume of ostor. It reads the volumes instead of only
+// checking for their directory, because a bucket of MinIO may have the name "volumes".
 func hasVolume(dir string) bool {
 	fsys, err := fsbackend.NewOS(dir)
 	if err != nil {
