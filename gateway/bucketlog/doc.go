@@ -1,5 +1,5 @@
 // Package bucketlog writes the access logs of buckets: the logs that PutBucketLogging turns on and
-// that users read as objects. The access log of the gateway's own process is another one.
+// that users read as objects. They are not the access log of the gateway's process.
 //
 // [Record] writes a line in the format of Amazon S3 (S3 User Guide, "Amazon S3 server access log
 // format"). [Log] collects the lines of all buckets, and hands them over in batches. The gateway
@@ -9,7 +9,8 @@
 //
 // Lines are in memory until they are delivered. A process that is killed loses the lines since the
 // last delivery. A Log that is closed delivers everything first. When a batch cannot be delivered,
-// the Log keeps it and tries again, for a day. When it has maxBytes, it drops the oldest batches.
+// the Log keeps it and retries for a day. When its lines reach maxBytes, it drops the oldest
+// batches.
 //
 // # Goroutines and locks
 //

@@ -20,16 +20,16 @@ import (
 
 // Limits of a Log.
 const (
-	maxBytes      = 64 << 20 // of lines in memory
-	largeBytes    = 4 << 20  // a batch of this size is delivered at once
-	batchBytes    = 1 << 10  // what a batch takes in memory besides its lines
-	maxDeliveries = 8        // at the same time
-	keepFor       = 24 * time.Hour
+	maxBytes      = 64 << 20       // the most memory that all batches may take
+	largeBytes    = 4 << 20        // a batch of this size is delivered at once
+	batchBytes    = 1 << 10        // what a batch takes in memory besides its lines
+	maxDeliveries = 8              // how many batches are delivered at the same time
+	keepFor       = 24 * time.Hour // how long the delivery of a batch is retried
 )
 
 // Batch has lines of one bucket and one day.
 type Batch struct {
-	Source *cluster.Bucket // the newest record that the Log has got; not modified
+	Source *cluster.Bucket // the newest record of the bucket that the Log has seen; must not be modified
 	Day    time.Time       // midnight UTC
 	Lines  []byte
 }
@@ -49,20 +49,20 @@ type Options struct {
 type Log struct {
 	o      Options
 	jobs   worker.Group
-	wake   chan struct{}   // capacity 1: there is a first line, or a batch of largeBytes
-	due    time.Time       // of the next delivery of all batches; zero = none. It belongs to the job
-	ctx    context.Context // of deliveries
+	wake   chan struct{}   // wakes the job for a first line, or for a batch of largeBytes
+	due    time.Time       // when all batches are delivered next; zero = not planned. Only the job uses it
+	ctx    context.Context // the context of deliveries
 	cancel context.CancelFunc
-	once   sync.Once // for finish
+	once   sync.Once // runs finish only once
 
 	mu        sync.Mutex
-	open      map[key]*batch // that get new lines
+	open      map[key]*batch // the batches that take new lines
 	all       []*batch       // oldest first
-	bytes     int            // of all lines and batches
-	dropped   int            // lines, since the last warning
+	bytes     int            // the memory of all lines and batches
+	dropped   int            // how many lines were dropped since the last warning
 	closed    bool
-	delivered int64 // batches
-	trouble   error // why batches wait; nil = none has failed
+	delivered int64 // how many batches were delivered
+	trouble   error // the error of the last failed delivery; nil once all batches are delivered
 }
 
 // key says to which batch a line belongs.
@@ -74,7 +74,7 @@ type key struct {
 type batch struct {
 	key
 	Batch
-	begun   time.Time // when it got its first line, or was delivered
+	begun   time.Time // when the batch got its first line, or was last delivered
 	sending bool      // Lines are being delivered
 	failed  bool      // the last delivery has failed
 }
@@ -124,7 +124,7 @@ func (l *Log) finish() {
 	l.mu.Lock()
 	l.closed = true
 	l.mu.Unlock()
-	_ = l.deliver(true) // it logs the error
+	_ = l.deliver(true) // deliver has logged the error
 	l.mu.Lock()
 	for _, b := range l.all {
 		l.drop(b)
@@ -164,9 +164,10 @@ func (l *Log) Add(source *cluster.Bucket, at time.Time, line []byte) {
 	}
 }
 
-// makeRoom drops the oldest batches until an eighth of the memory is free. Batches that could not
-// be delivered are first, so that a bucket with a bad target does not cost others their lines.
-// Batches that are being delivered stay: at most maxDeliveries of about largeBytes.
+// makeRoom drops the oldest batches until an eighth of the memory is free. It first drops batches
+// whose delivery has failed, so that a bucket with a bad target does not cost other buckets their
+// lines. Batches that are being delivered stay: these are at most maxDeliveries batches of about
+// largeBytes.
 func (l *Log) makeRoom() {
 	for _, failed := range [...]bool{true, false} {
 		for _, b := range l.all {
@@ -201,9 +202,10 @@ func (l *Log) forgetEmpty() {
 	})
 }
 
-// round delivers everything when Every has passed since the first line. Large batches do not wait.
-// So a bucket that logs into itself gets one log object in this time, and not one for each log
-// object. Deliveries use l.ctx, so that the end of the job does not interrupt them.
+// round delivers all batches once the interval Every has passed since the first line. Only large
+// batches are delivered earlier. The wait matters for a bucket that logs into itself: it gets one
+// log object in each interval, instead of a new one for each log object. Deliveries use l.ctx, so
+// that stopping the job does not interrupt them.
 func (l *Log) round(context.Context) (time.Duration, error) {
 	all := !l.due.IsZero() && !time.Now().Before(l.due)
 	if l.due.IsZero() {
@@ -217,7 +219,7 @@ func (l *Log) round(context.Context) (time.Duration, error) {
 	l.due = time.Time{}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if len(l.all) > 0 { // they could not be delivered, or came meanwhile
+	if len(l.all) > 0 { // some batches have failed, or have got lines meanwhile
 		return 0, err
 	}
 	return worker.Idle, err
@@ -229,7 +231,8 @@ func (l *Log) deliver(all bool) error {
 	var todo []*batch
 	l.mu.Lock()
 	for _, b := range l.all {
-		if all || len(b.Lines) >= largeBytes && !b.failed {
+		isLarge := len(b.Lines) >= largeBytes
+		if all || (isLarge && !b.failed) {
 			todo = append(todo, b)
 		}
 	}
@@ -247,6 +250,7 @@ func (l *Log) deliver(all bool) error {
 
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	// Warn only of batches that fail for the first time.
 	var first *batch
 	var why, failed error
 	count := 0
@@ -280,7 +284,7 @@ func (l *Log) deliverOne(b *batch) error {
 	what := b.Batch // Add only appends, so these lines do not change
 	b.sending = len(what.Lines) > 0
 	l.mu.Unlock()
-	if len(what.Lines) == 0 { // dropped meanwhile
+	if len(what.Lines) == 0 { // the batch was dropped meanwhile
 		return nil
 	}
 	err := l.o.Deliver(l.ctx, what)

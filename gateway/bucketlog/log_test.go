@@ -69,7 +69,8 @@ func (s *target) got() []string {
 	return out
 }
 
-// start returns a Log in a bubble of synctest. It delivers once a minute.
+// start returns a started Log that delivers once a minute. It must be called in a bubble of
+// synctest.
 func start() *target {
 	s := &target{}
 	s.Log = New(Options{Deliver: s.deliver, Every: func() time.Duration { return time.Minute },
@@ -111,7 +112,7 @@ func TestDelivery(t *testing.T) {
 		s.add(1, "a\n")
 		s.add(2, "b\n")
 		s.add(1, "c\n")
-		s.Add(bucket(1), time.Now().Add(-24*time.Hour), []byte("old\n")) // a long request
+		s.Add(bucket(1), time.Now().Add(-24*time.Hour), []byte("old\n")) // a long request that began yesterday
 		wait(time.Minute - 1)
 		want(t, s.got())
 		wait(1)
@@ -162,7 +163,8 @@ func TestLargeBatch(t *testing.T) {
 	})
 }
 
-// TestTargetGone: lines wait until the target is there again. The log has one warning.
+// TestTargetGone checks that lines wait for up to a day until the target is back, and that the
+// failures cause only one warning.
 func TestTargetGone(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 
 // Record is one line of a log. An empty text or a negative number is written as "-".
 type Record struct {
-	Owner     string // of the bucket
+	Owner     string // the owner of the bucket
 	Bucket    string
 	Time      time.Time // when the request came
 	RemoteIP  string
@@ -20,14 +20,14 @@ type Record struct {
 	Operation string // such as REST.GET.OBJECT
 	Key       string
 	Status    int
-	Error     string // code
-	Size      int64  // of the object
+	Error     string // the S3 error code
+	Size      int64  // the size of the object
 	Version   string // as the request names it
 	HostID    string
 	Signature string // SigV2 or SigV4
 	Cipher    string
 	AuthType  string // AuthHeader or QueryString
-	Host      string // header
+	Host      string // the header Host
 	TLS       string // such as TLSv1.3
 	ByACL     bool   // an ACL allowed the request
 	*Exchange        // nil for a part of a request, such as one key of DeleteObjects
@@ -70,7 +70,8 @@ func (r *Record) Append(b []byte) []byte {
 		b = number(b, r.Size)
 		b = append(b, "- - - - "...)
 	}
-	accessPoint, required, region := "", "", "" // there are no access points, and no regions of callers
+	const accessPoint, region = "", "" // ostor has no access points, and no regions of callers
+	required := ""
 	if r.ByACL {
 		required = "Yes"
 	}
@@ -92,8 +93,8 @@ func requestLine(line string) string {
 	return strings.Join(words, " ")
 }
 
-// key returns the key as Amazon writes it: encoded like a form, and this twice in the line of a
-// whole request or of the source of a copy. A space is "%2B" then.
+// key returns the key as Amazon writes it: encoded like a form value. In the line of a whole
+// request or of the source of a copy it is encoded twice, so a space becomes "%2B".
 func (r *Record) key() string {
 	key := encode(redact.Text(r.Key))
 	if strings.HasPrefix(r.Operation, "REST.") {
@@ -133,8 +134,8 @@ func quoted(b []byte, s string) []byte {
 	return append(escape(append(b, '"'), s, '"'), '"', ' ')
 }
 
-// escape appends s. It writes quotes, control characters, bytes outside of ASCII and end as %XX.
-// Otherwise a client could write a line that looks like somebody else's.
+// escape appends s. It writes quotes, control characters, bytes outside of ASCII and the delimiter
+// end as %XX. Otherwise a client could write a line that looks like somebody else's.
 func escape(b []byte, s string, end byte) []byte {
 	const digits = "0123456789ABCDEF"
 	for i := range len(s) {

@@ -59,15 +59,15 @@ func TestParts(t *testing.T) {
 	r := Record{Owner: "o", Bucket: "b", Time: time.Date(2026, 1, 2, 3, 4, 5, 0, time.FixedZone("", 3600)),
 		RequestID: "id", Operation: "BATCH.DELETE.OBJECT", Key: "dir/a b+c%é", Status: 204, Size: -1, HostID: "host"}
 	const front = "o b [02/Jan/2026:02:04:05 +0000] - - id "
-	if got, want := string(r.Append(nil)), front+
-		"BATCH.DELETE.OBJECT dir/a+b%2Bc%25%C3%A9 - 204 - - - - - - - - host - - - - - - - -\n"; got != want {
+	want := front + "BATCH.DELETE.OBJECT dir/a+b%2Bc%25%C3%A9 - 204 - - - - - - - - host - - - - - - - -\n"
+	if got := string(r.Append(nil)); got != want {
 		t.Errorf("got  %swant %s", got, want)
 	}
 	r.Operation = "REST.COPY.OBJECT_GET"
 	r.Status = 200
 	r.Size = 5
-	if got, want := string(r.Append(nil)), front+"REST.COPY.OBJECT_GET "+
-		"dir/a%2Bb%252Bc%2525%25C3%25A9 - 200 - - 5 - - - - - host - - - - - - - -\n"; got != want {
+	want = front + "REST.COPY.OBJECT_GET dir/a%2Bb%252Bc%2525%25C3%25A9 - 200 - - 5 - - - - - host - - - - - - - -\n"
+	if got := string(r.Append(nil)); got != want {
 		t.Errorf("got  %swant %s", got, want)
 	}
 }
@@ -83,7 +83,7 @@ func TestForgedLine(t *testing.T) {
 	if strings.Count(line, "\n") != 1 || len(fields) != 7 || fields[1] != "a%22 200 - %22b%0Ac%00%C3%A9" {
 		t.Errorf("%q", line)
 	}
-	// The fields outside of quotes. The time has a space.
+	// Count the fields outside of quotes. The time counts as two, because it has a space.
 	if n := len(strings.Fields(fields[0] + fields[2] + fields[4] + fields[6])); n != 25 {
 		t.Errorf("%d fields in %q", n, line)
 	}
