@@ -33,37 +33,39 @@ const (
 	ReplicatedLate    = "Replication:OperationReplicatedAfterThreshold"
 )
 
-// Copy is what events of replication say.
+// Copy has the details of a replication event.
 type Copy struct {
 	Rule   string `json:"rule"`
 	Bucket string `json:"bucket"`           // ARN of the destination
-	Reason string `json:"reason,omitempty"` // why it has refused the copy
+	Reason string `json:"reason,omitempty"` // why the destination has refused the copy
 }
 
-// Note is what a gateway stores with a change: the request that made it, and who has heard of it.
+// Note is what a gateway stores with a change: the request that made the change, and the targets
+// that have got it already.
 type Note struct {
 	Event     string   `json:"event,omitempty"`
 	RequestID string   `json:"request,omitempty"`   // this and the fields below are empty for lifecycle rules
 	HostID    string   `json:"host,omitempty"`      // x-amz-id-2
-	SourceIP  string   `json:"ip,omitempty"`        // of the client
+	SourceIP  string   `json:"ip,omitempty"`        // the address of the client
 	Principal string   `json:"principal,omitempty"` // id of the user; "" = anonymous
-	Done      []string `json:"done,omitempty"`      // who has heard of the change already
-	Imported  string   `json:"imported,omitempty"`  // version that the request names by its id in another store
-	Copy      *Copy    `json:"copy,omitempty"`      // of an event of replication
+	Done      []string `json:"done,omitempty"`      // the targets that have got the change already
+	Imported  string   `json:"imported,omitempty"`  // the version's id in another store, if the request names one
+	Copy      *Copy    `json:"copy,omitempty"`      // only in an event of replication
 }
 
-// Encode returns the note as it is stored. It has at most cluster.MaxNoteBytes, also when a hundred
-// targets have heard of the change.
+// Encode returns the note as it is stored. It has at most cluster.MaxNoteBytes, even if Done lists
+// a hundred targets.
 func (n *Note) Encode() []byte {
 	b, err := json.Marshal(n)
 	if err != nil {
-		panic(err) // it has only strings
+		panic(err) // strings always marshal
 	}
 	return b
 }
 
-// NoteOf returns the note of a change, with the event that has really happened. The gateway could
-// not know whether a deletion would add a delete marker.
+// NoteOf returns the note of a change, with the event that has really happened. It corrects the
+// stored event, because the gateway could not know in advance whether a deletion would add a delete
+// marker.
 func NoteOf(c *cluster.Change) (n Note, err error) {
 	if len(c.Note) > 0 {
 		if err := json.Unmarshal(c.Note, &n); err != nil {

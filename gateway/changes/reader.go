@@ -18,38 +18,44 @@ import (
 
 const (
 	maxWorkers = 32
-	// maxSearchWorkers is for all name servers together, with the workers of earlier searches.
+	// maxSearchWorkers limits the workers for all name servers together, including those of earlier
+	// searches that still run.
 	maxSearchWorkers = 8 * maxWorkers
-	maxQueued        = 10_000 // keys; the search finds the others
-	// A handler must end before the name server gives the changes to somebody else.
+	// maxQueued limits the keys in the queue. The search finds the keys that did not fit.
+	maxQueued = 10_000
+	// handleTimeout makes a handler end before its reservation expires, and the name server gives
+	// the changes to another gateway.
 	handleTimeout = cluster.TakenFor * 3 / 4
-	// restAfterNothing is how long a worker of the search rests after a key of which nothing could
-	// be reported. So a target that is away for long costs little, even with a million changes.
+	// restAfterNothing is how long a worker of the search pauses after a key of which no change
+	// could be delivered. So a target that is unreachable for long costs little, even with a
+	// million changes.
 	restAfterNothing = 50 * time.Millisecond
-	// A name server that has moved waits for a few calls of keep.
+	// renewEvery is the interval at which a slow handler's reservation is renewed. A name server
+	// that has moved waits for ReclaimFor, so several renewals can reach it in time.
 	keepEvery = cluster.ReclaimFor / 4
 	// againAfter is the pause between two calls to a name server that moves.
 	againAfter = time.Second
 )
 
-// Handler reports events to whoever wants to hear of them.
+// Handler sends events to their targets.
 type Handler interface {
-	// Wants reports whether somebody may want to hear of an event of a key. The bucket has
-	// AttrNotification. It is called for each write in such a bucket, before the write.
+	// Wants reports whether a target may want an event of a key. It is called before each write in
+	// a bucket that has AttrNotification.
 	Wants(b *cluster.Bucket, event, key string) bool
 	Deliverer
 }
 
 // Deliverer takes the changes of a queue. Its methods are called by several goroutines at once, but
-// Deliver not for the same key.
+// never Deliver twice at once for the same key.
 type Deliverer interface {
-	// Active reports whether there is anybody to hear of changes at all.
+	// Active reports whether there are any targets at all.
 	Active() bool
 	// Deliver reports changes of one key, the oldest first. b is a recent record of their bucket.
 	// NoteOf explains the changes.
 	//
-	// notes has an element for each change: nil when nobody has to hear of it any more, otherwise
-	// the note with which it comes again. After an error, all changes come again as they are.
+	// notes has an element for each change. It is nil if the change is done, and otherwise the note
+	// with which the change is retried. After an error, all changes are retried with their old
+	// notes.
 	Deliver(ctx context.Context, b *cluster.Bucket, changes []cluster.Change) (notes [][]byte, err error)
 }
 
@@ -74,20 +80,20 @@ type Reader struct {
 	ctx    context.Context
 	cancel context.CancelFunc
 	stop   chan struct{}  // ends the search
-	jobs   worker.Group   // the search
-	tasks  sync.WaitGroup // workers
+	jobs   worker.Group   // runs the search
+	tasks  sync.WaitGroup // counts the running workers
 	begun  atomic.Bool    // Start was called
-	missed bool           // the last search has missed a name server; only the search uses it
+	missed bool           // the last search could not reach a name server; only the search uses it
 
-	reporting atomic.Int64 // keys at this moment
-	reported  atomic.Int64 // changes
+	reporting atomic.Int64 // how many keys are being delivered
+	reported  atomic.Int64 // how many changes were delivered
 
 	mu      sync.Mutex
 	queue   []name
 	later   map[name]bool // keys that addLater is about to add
 	workers int
 	closed  bool
-	failure error // of a worker, since the last search began
+	failure error // the last error of a worker since the current search began
 }
 
 type name struct {
@@ -95,19 +101,21 @@ type name struct {
 	key    string
 }
 
-// New returns a Reader. It reads changes of the keys that Add gets. Start begins the search for
-// others.
+// New returns a Reader. It reads the changes of the keys that are passed to Add. Start begins the
+// search for the changes of other keys.
 func New(o Options) *Reader {
 	r := &Reader{o: o, stop: make(chan struct{}), later: map[name]bool{}}
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	return r
 }
 
-// Start begins to search for changes that others have left behind. The caller must call Close.
+// Start begins the periodic search for changes that nobody has delivered. The caller must call
+// Close.
 func (r *Reader) Start() {
 	r.begun.Store(true)
 	busy := make(chan struct{}, maxSearchWorkers)
-	// A pause, not a ticker: a name server offers nothing a moment before its minute has passed.
+	// Pause between the searches instead of using a ticker. A name server offers a change again
+	// only after its reservation of TakenFor, and a ticker could ask a moment too early.
 	r.jobs.Start(r.ctx, worker.Job{Name: jobNames[r.o.Queue], First: cluster.TakenFor, Report: r.describe,
 		Run: worker.Every(cluster.TakenFor, func(context.Context) error { return r.search(busy) })})
 }
@@ -129,7 +137,7 @@ func (r *Reader) describe() worker.Report {
 	return report
 }
 
-// Started reports whether Start was called. The process of a command never calls it.
+// Started reports whether Start was called. Commands never call Start, only servers do.
 func (r *Reader) Started() bool { return r.begun.Load() }
 
 // Close ends the search, and reports the changes of keys that Add has got before. It returns when
@@ -168,7 +176,7 @@ func (r *Reader) Add(bucket cluster.BucketID, key string) {
 	}
 }
 
-// work reports the changes of the keys in the queue until that is empty.
+// work reports the changes of the keys in the queue, until the queue is empty.
 func (r *Reader) work() {
 	for {
 		r.mu.Lock()
@@ -224,8 +232,8 @@ func (r *Reader) addLater(n name) {
 	})
 }
 
-// report gives changes of one key to the handler, and finishes them. done is how many changes
-// nobody has to hear of any more. more says that there are other changes to report now.
+// report gives changes of one key to the handler, and tells the name server the outcome. done is
+// how many of them need no retry. more says that the key has further changes to report now.
 func (r *Reader) report(changes []cluster.Change) (done int, more bool, err error) {
 	r.reporting.Add(1)
 	defer r.reporting.Add(-1)
@@ -251,12 +259,14 @@ func (r *Reader) report(changes []cluster.Change) (done int, more bool, err erro
 	}
 	r.reported.Add(int64(done))
 	more, err = r.finish(finish)
-	// After a full page of which nothing could be reported, the next one would be the same.
-	return done, more && (done > 0 || len(changes) < cluster.MaxTakenChanges), err
+	// If no change of a full page was delivered, the next page would be the same one. Do not ask
+	// for it.
+	isStuck := done == 0 && len(changes) >= cluster.MaxTakenChanges
+	return done, more && !isStuck, err
 }
 
-// finish tells the name server what was reported. It waits for it however long it is away, because
-// otherwise the changes would be reported again.
+// finish tells the name server which changes were reported. It retries for as long as the name
+// server is unreachable, because otherwise the changes would be reported again.
 func (r *Reader) finish(q cluster.FinishChangesRequest) (more bool, err error) {
 	for {
 		keys, err := r.o.Topology.KeysFor(q.Bucket, q.Key)
@@ -273,7 +283,8 @@ func (r *Reader) finish(q cluster.FinishChangesRequest) (more bool, err error) {
 	}
 }
 
-// deliver calls the handler. A slow one keeps the key until it returns.
+// deliver calls the handler. For a Slow handler, it renews the reservation of the key until the
+// handler returns.
 func (r *Reader) deliver(b *cluster.Bucket, changes []cluster.Change) (notes [][]byte, err error) {
 	if !r.o.Slow {
 		ctx, cancel := context.WithTimeout(r.ctx, handleTimeout)
@@ -292,12 +303,12 @@ func (r *Reader) deliver(b *cluster.Bucket, changes []cluster.Change) (notes [][
 		case <-ended:
 			return notes, err
 		case <-timer.C:
-			r.warn(r.keep(&changes[0])) // the next attempt is early enough
+			r.warn(r.keep(&changes[0])) // after an error, the next tick is still early enough
 		}
 	}
 }
 
-// keep reserves the key of a change for another [cluster.TakenFor].
+// renew reserves the key of a change for another [cluster.TakenFor].
 func (r *Reader) keep(c *cluster.Change) error {
 	keys, err := r.o.Topology.KeysFor(c.Bucket, c.Key)
 	if err == nil {
@@ -306,8 +317,8 @@ func (r *Reader) keep(c *cluster.Change) error {
 	return err
 }
 
-// search looks for changes on all name servers, if somebody wants them. It returns the error that
-// it has logged last.
+// search looks for changes on all name servers, if there are any targets. It returns the last error
+// that it has logged.
 func (r *Reader) search(busy chan struct{}) error {
 	r.mu.Lock()
 	r.failure = nil
@@ -320,8 +331,9 @@ func (r *Reader) search(busy chan struct{}) error {
 	err := r.o.Topology.EachNameServer(func(ns cluster.NameServer) error {
 		servers.Go(func() {
 			err := r.searchServer(ns, busy)
-			// A name server that moves is back for the next search. Until then, status reports the
-			// server, and must not blame the targets.
+			// Report an unreachable name server only if the previous search has missed one too. A
+			// server that moves is back by the next search. Until then the status reports the
+			// server itself, and must not blame the targets.
 			if errors.Is(err, fault.Unavailable) {
 				missed.Store(true)
 				if !r.missed {
@@ -340,9 +352,10 @@ func (r *Reader) search(busy chan struct{}) error {
 	return r.failure
 }
 
-// searchServer reports what a name server offers. The gateways share this work, because the name
-// server offers each key to one of them. It does not wait for its workers: one large copy would
-// keep the next search from all other keys. busy has an element for each worker of all searches.
+// searchServer reports the changes that a name server offers. The gateways share this work, because
+// the name server offers each key to only one of them. searchServer does not wait for its workers,
+// because one large copy would then delay the next search for all other keys. busy is the semaphore
+// for the workers of all searches.
 func (r *Reader) searchServer(ns cluster.NameServer, busy chan struct{}) error {
 	own := make(chan struct{}, maxWorkers)
 	for r.enter(own) && r.enter(busy) {
@@ -352,7 +365,10 @@ func (r *Reader) searchServer(ns cluster.NameServer, busy chan struct{}) error {
 			return err
 		}
 		r.tasks.Go(func() {
-			defer func() { _, _ = <-own, <-busy }()
+			defer func() {
+				<-own
+				<-busy
+			}()
 			done, more, err := r.report(changes)
 			r.warn(err)
 			if more {
@@ -366,7 +382,7 @@ func (r *Reader) searchServer(ns cluster.NameServer, busy chan struct{}) error {
 	return nil
 }
 
-// enter waits for room among workers. It returns false when the search has ended.
+// acquire takes a slot of the semaphore workers. It returns false if the Reader is closed.
 func (r *Reader) enter(workers chan struct{}) bool {
 	select {
 	case workers <- struct{}{}:
@@ -395,7 +411,8 @@ func (r *Reader) stopped() bool {
 	}
 }
 
-// warn logs an error, unless it is a normal one. The changes come again.
+// warn logs an error, unless it only says that a bucket was deleted or a key has moved. The changes
+// are retried later.
 func (r *Reader) warn(err error) {
 	switch fault.KindOf(err) {
 	case fault.NoBucket, fault.Elsewhere:

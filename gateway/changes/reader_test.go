@@ -25,14 +25,14 @@ import (
 type volume struct {
 	cluster.Topology // the other methods are not called
 	*nameserver.Server
-	calls   atomic.Int64 // of EachNameServer
+	calls   atomic.Int64 // how often EachNameServer was called
 	servers *testcluster.Cluster
 	moved   atomic.Pointer[nameserver.Server] // the successor of Server; nil: none
 	away    atomic.Bool
 
 	mu      sync.Mutex
 	idle    bool                                             // Active returns false
-	deliver func(c *cluster.Change) (note []byte, err error) // nil: everybody hears of everything
+	deliver func(c *cluster.Change) (note []byte, err error) // nil: every change is delivered
 	heard   []string
 }
 
@@ -106,7 +106,8 @@ func (v *volume) set(idle bool, deliver func(c *cluster.Change) (note []byte, er
 	v.deliver = deliver
 }
 
-// take returns what was heard since the last call, when nothing happens any more.
+// take waits until all goroutines are idle, and returns the changes that were delivered since the
+// last call.
 func (v *volume) take() []string {
 	synctest.Wait()
 	v.mu.Lock()
@@ -179,8 +180,8 @@ func TestAdd(t *testing.T) {
 	})
 }
 
-// TestTargetAway lets a target not answer. Its changes must come in their order when it answers
-// again.
+// TestTargetAway checks that changes are delivered in their order once an unreachable target
+// answers again.
 func TestTargetAway(t *testing.T) {
 	t.Parallel()
 	run(t, func(t *testing.T, v *volume, r *Reader) {
@@ -203,8 +204,8 @@ func TestTargetAway(t *testing.T) {
 	})
 }
 
-// TestPartly lets one of two targets refuse the first change of a key. Only that one comes again,
-// with its note.
+// TestPartly lets one of two targets refuse the first change of a key. Only that change must be
+// retried, with its note.
 func TestPartly(t *testing.T) {
 	t.Parallel()
 	run(t, func(t *testing.T, v *volume, r *Reader) {
@@ -223,7 +224,8 @@ func TestPartly(t *testing.T) {
 	})
 }
 
-// slowReader returns a reader like another one. The handler works for a time on the ETag "1".
+// slowReader returns a Slow reader with the options of like. Its handler takes the time works for a
+// change with the ETag "1".
 func slowReader(v *volume, like *Reader, works time.Duration) (_ *Reader, calls *int) {
 	o := like.o
 	o.Slow = true
@@ -231,7 +233,7 @@ func slowReader(v *volume, like *Reader, works time.Duration) (_ *Reader, calls 
 	v.set(false, func(c *cluster.Change) ([]byte, error) {
 		*calls++
 		if c.ETag == "1" {
-			v.mu.Unlock() // for other calls of Deliver
+			v.mu.Unlock() // let other calls of Deliver run meanwhile
 			time.Sleep(works)
 			v.mu.Lock()
 		}
@@ -287,8 +289,8 @@ func TestNameServerMoves(t *testing.T) {
 	}
 }
 
-// TestLeftByEarlierOwner has a change that nobody claims after a move. It must not wait for the
-// search, and must not hold up other keys.
+// TestLeftByEarlierOwner checks a change that no gateway reclaims after its name server has moved.
+// The change must not wait for the search, and must not hold up other keys.
 func TestLeftByEarlierOwner(t *testing.T) {
 	t.Parallel()
 	run(t, func(t *testing.T, v *volume, r *Reader) {
@@ -320,7 +322,8 @@ func TestIdle(t *testing.T) {
 	})
 }
 
-// TestClose reports what was added before, and nothing that comes later.
+// TestClose checks that Close reports the keys that were added before it, and none that are added
+// later.
 func TestClose(t *testing.T) {
 	t.Parallel()
 	run(t, func(t *testing.T, v *volume, r *Reader) {

@@ -16,7 +16,7 @@ func TestSearchGoesOn(t *testing.T) {
 		v.set(false, func(c *cluster.Change) ([]byte, error) {
 			if c.Key == "large" && first {
 				first = false
-				v.mu.Unlock() // for other calls of Deliver
+				v.mu.Unlock() // let other calls of Deliver run meanwhile
 				time.Sleep(time.Hour)
 				v.mu.Lock()
 			}
@@ -31,7 +31,8 @@ func TestSearchGoesOn(t *testing.T) {
 	})
 }
 
-// TestSearchMissesNameServer keeps ostor status from blaming the targets for a takeover.
+// TestSearchMissesNameServer checks that an unreachable name server counts as trouble only in the
+// second search in a row. Otherwise ostor status would blame the targets for a takeover.
 func TestSearchMissesNameServer(t *testing.T) {
 	t.Parallel()
 	run(t, func(t *testing.T, v *volume, r *Reader) {
