@@ -31,9 +31,10 @@ const (
 	headerBytes = 8
 	maxContent  = 65535
 	responder   = 1 // the only role
-	keepConn    = 1 // flag of beginRequest
+	keepConn    = 1 // the flag of beginRequest that keeps the connection open
 
-	requestComplete = 0 // protocol status of endRequest
+	// The protocol statuses of endRequest.
+	requestComplete = 0
 	cannotMultiplex = 1
 	unknownRole     = 3
 )
@@ -42,11 +43,12 @@ const (
 // answers 431 above it.
 const maxParams = 128 << 10
 
-// maxSmall bounds records that are read at once.
+// maxSmall bounds the size of control records, which are read in one piece.
 const maxSmall = 1024
 
-// Replies about the connection itself are small. A client that does not read them cannot fill the
-// buffers of the kernel with maxControls, and has controlTimeout.
+// These limits protect against a client that sends control records and does not read the replies.
+// The replies to maxControls records are too small to fill the kernel's buffers, and a write that
+// blocks anyway ends after controlTimeout.
 const (
 	maxControls    = 16 // between two requests
 	controlTimeout = 10 * time.Second
@@ -74,39 +76,40 @@ type Conn struct {
 
 	// Only Read uses these.
 	in       *bufio.Reader
-	err      error    // that ends the connection
-	content  int      // bytes of the current record that were not read
-	padding  int      // after them
+	err      error    // the error that has ended the connection
+	content  int      // unread bytes of the current record
+	padding  int      // unread bytes of padding after the content
 	inBody   bool     // the content belongs to the body, not to the parameters
 	chunked  bool     // the body has no known length
 	left     int64    // bytes of the body that have not arrived, unless chunked
-	params   []byte   // of the request that begins
+	params   []byte   // the parameters of the current request, as far as they have arrived
 	ready    bool     // all parameters have arrived
-	out      []byte   // translated, and not read yet
-	begun    *request // its head waits for the first record of the body
-	controls int      // records about the connection since the last request began
+	out      []byte   // translated bytes that the server has not read yet
+	begun    *request // a request whose head is held back until the first record of its body
+	controls int      // how many control records have come since the last request began
 
-	mu      sync.Mutex // also keeps records of Read and Write apart
-	request uint16     // the one that is being answered; 0 = none
+	mu      sync.Mutex // also keeps Read and Write from interleaving the records that they send
+	request uint16     // the id of the request that is being answered; 0 = none
 	keep    bool       // the web server wants to use the connection again
 	head    bool       // the request is HEAD
 
 	reply reply // only Write uses it
 }
 
+// Values of Conn.protocol.
 const (
 	unknown = iota
 	plain
 	translated
 )
 
-// NetConn lets others find the socket.
+// NetConn returns the underlying connection, for code that needs the socket.
 func (c *Conn) NetConn() net.Conn { return c.Conn }
 
 // Read returns a part of an HTTP request.
 //
-// A deadline may end it at any point, and the next call goes on there. The server interrupts a
-// running Read in that way when it has answered a request.
+// A deadline may interrupt Read at any point, and the next call resumes there. The server relies on
+// that: it interrupts a running Read with a deadline when it has answered a request.
 func (c *Conn) Read(p []byte) (int, error) {
 	if len(p) == 0 {
 		return 0, nil
@@ -153,7 +156,7 @@ func (c *Conn) Read(p []byte) (int, error) {
 	}
 }
 
-// next reads one step: parameters, padding, or the begin of a record.
+// next reads one step: parameters, padding, or the header of a record.
 func (c *Conn) next() error {
 	if c.content > 0 {
 		if len(c.params)+c.content > maxParams {
@@ -162,7 +165,7 @@ func (c *Conn) next() error {
 		if _, err := c.in.Peek(1); err != nil {
 			return err
 		}
-		b, _ := c.in.Peek(min(c.content, c.in.Buffered())) // they are in the buffer
+		b, _ := c.in.Peek(min(c.content, c.in.Buffered())) // cannot fail: the bytes are buffered
 		c.params = append(c.params, b...)
 		c.content -= len(b)
 		_, err := c.in.Discard(len(b))
@@ -180,9 +183,11 @@ func (c *Conn) next() error {
 	if h[0] != version {
 		return errMalformed
 	}
-	kind, id := h[1], binary.BigEndian.Uint16(h[2:])
+	kind := h[1]
+	id := binary.BigEndian.Uint16(h[2:])
 	size := int(binary.BigEndian.Uint16(h[4:]))
 	padding := int(h[6])
+	isKnownKind := kind == params || kind == stdin || kind == abortRequest
 	switch {
 	case id == 0 || kind == beginRequest:
 		if size > maxSmall {
@@ -193,11 +198,12 @@ func (c *Conn) next() error {
 			return err
 		}
 		err = c.control(kind, id, b[headerBytes:])
-		_, _ = c.in.Discard(len(b)) // they are in the buffer
+		_, _ = c.in.Discard(len(b)) // cannot fail: the bytes are buffered
 		c.padding = padding
 		return err
-	case id != c.current() || kind != params && kind != stdin && kind != abortRequest:
-		c.padding = size + padding // of a request that was refused, or has ended
+	case id != c.current() || !isKnownKind:
+		// Skip the record. It is of an unknown kind, or its request was refused or has ended.
+		c.padding = size + padding
 	case kind == abortRequest:
 		return io.EOF
 	case kind == params && !c.ready:
@@ -268,9 +274,9 @@ func (c *Conn) control(kind byte, id uint16, content []byte) error {
 	return nil
 }
 
-// send sends a small record. The caller has c.mu.
+// send sends a small record. The caller holds c.mu.
 func (c *Conn) send(kind byte, id uint16, content []byte) error {
-	if c.request == 0 { // during a request, the limits of the server hold
+	if c.request == 0 { // during a request, the server's own deadlines apply
 		if err := c.SetWriteDeadline(time.Now().Add(controlTimeout)); err != nil {
 			return err
 		}
@@ -291,7 +297,7 @@ func appendHeader(b []byte, kind byte, id uint16, size int) []byte {
 
 // beginBody begins a record of the body. Size 0 ends the body.
 //
-// A body must have exactly its announced length. The server would take more bytes for another
+// A body must have exactly its announced length. The server would read any further bytes as another
 // request.
 func (c *Conn) beginBody(size int) (err error) {
 	if !c.ready {
@@ -320,9 +326,10 @@ func (c *Conn) beginBody(size int) (err error) {
 	return nil
 }
 
-// endParams turns the parameters into the head of a request. The server gets it before the body, so
-// that it can answer a client that sends none. Web servers say whether there is a body, except for
-// HTTP/2 without a length: then the first record of the body shows it.
+// endParams turns the parameters into the head of an HTTP request. The server gets the head before
+// the body arrives, so that it can answer a client that never sends the body. Web servers say
+// whether there is a body, except for HTTP/2 without a length. In that case the head waits for the
+// first record of the body, which shows it.
 func (c *Conn) endParams() error {
 	r, err := parseParams(c.params)
 	if err != nil {

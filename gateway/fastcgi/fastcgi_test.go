@@ -55,7 +55,8 @@ func ask(id uint16, list []string, body ...string) []byte {
 	return b
 }
 
-// answer reads the output of a request until its end. It returns the status of the end too.
+// answer reads the output of a request up to its endRequest, and returns the output and the
+// protocol status.
 func answer(t *testing.T, r io.Reader) (out string, status byte) {
 	t.Helper()
 	for {
@@ -78,7 +79,8 @@ func answer(t *testing.T, r io.Reader) (out string, status byte) {
 	}
 }
 
-// echo replies what it got. The path chooses how.
+// echo replies with a description of the request. Some paths make it stall, abort, flush, or send a
+// large body.
 func echo(w http.ResponseWriter, r *http.Request) {
 	switch r.URL.Path {
 	case "/stall":
@@ -171,14 +173,15 @@ func TestRequests(t *testing.T) {
 				t.Errorf("%s: got %.1000q, want %.100q", tc.name, got, want)
 			}
 		}
-		if strings.Contains(got, "Transfer-Encoding") || tc.name == "HEAD" && !strings.HasSuffix(got, "\r\n\r\n") {
+		headHasBody := tc.name == "HEAD" && !strings.HasSuffix(got, "\r\n\r\n")
+		if strings.Contains(got, "Transfer-Encoding") || headHasBody {
 			t.Errorf("%s: got %.1000q", tc.name, got)
 		}
 	}
 }
 
-// TestProtocol: other roles, more requests than one, and questions about the connection get the
-// replies of the specification.
+// TestProtocol checks that unknown roles, concurrent requests and management records get the
+// replies that the specification asks for.
 func TestProtocol(t *testing.T) {
 	t.Parallel()
 	c := serve(t)
@@ -324,7 +327,8 @@ func TestMalformed(t *testing.T) {
 	}
 }
 
-// FuzzRead reads any records. The result is never more than one request for each that began.
+// FuzzRead checks that no sequence of records yields a second HTTP request before the first is
+// answered.
 func FuzzRead(f *testing.F) {
 	get := []string{"REQUEST_METHOD=GET", "REQUEST_URI=/", "HTTP_HOST=x"}
 	f.Add(ask(1, get), 3)

@@ -10,7 +10,7 @@ import (
 // request is what the parameters of a FastCGI request say.
 type request struct {
 	method, uri string
-	length      int64 // of the body; -1 = not known
+	length      int64 // the length of the body; -1 = not known
 	chunked     bool  // there is a body without a length
 	header      []field
 
@@ -20,11 +20,12 @@ type request struct {
 
 type field struct{ name, value string }
 
-// dropped are headers about the connection between the client and the web server.
+// dropped lists the headers that are not passed on. Most describe the connection between the client
+// and the web server.
 var dropped = map[string]bool{
 	"HTTP_CONNECTION": true, "HTTP_CONTENT_LENGTH": true, "HTTP_EXPECT": true, "HTTP_KEEP_ALIVE": true,
 	"HTTP_TE": true, "HTTP_TRAILER": true, "HTTP_UPGRADE": true,
-	"HTTP_X_FORWARDED_TLS_VERSION": true, "HTTP_CONTENT_TYPE": true, // CONTENT_TYPE has it
+	"HTTP_X_FORWARDED_TLS_VERSION": true, "HTTP_CONTENT_TYPE": true, // CONTENT_TYPE has the type
 }
 
 // parseParams reads the parameters of a request.
@@ -36,10 +37,11 @@ func parseParams(b []byte) (*request, error) {
 		if !ok || !ok2 || n > len(rest) || m > len(rest)-n {
 			return nil, errMalformed
 		}
-		name, value := string(rest[:n]), string(rest[n:n+m])
+		name := string(rest[:n])
+		value := string(rest[n : n+m])
 		b = rest[n+m:]
 		if strings.ContainsAny(name, "\r\n\x00: ") || strings.ContainsAny(value, "\r\n\x00") {
-			return nil, errMalformed // it could begin another header
+			return nil, errMalformed // these characters could inject another header
 		}
 		if err := r.set(name, value); err != nil {
 			return nil, err
@@ -84,7 +86,9 @@ func (r *request) set(name, value string) (err error) {
 	case "REMOTE_ADDR":
 		r.client = value
 	case "HTTPS":
-		r.https = r.https || value != "" && !strings.EqualFold(value, "off")
+		if value != "" && !strings.EqualFold(value, "off") {
+			r.https = true
+		}
 	case "REQUEST_SCHEME":
 		r.https = r.https || value == "https"
 	case "SSL_PROTOCOL":
@@ -121,7 +125,7 @@ func (r *request) append(b []byte, keep bool) []byte {
 	if !keep {
 		line("Connection", "close")
 	}
-	// These come last, after what the client may have sent.
+	// The X-Forwarded headers come last, after any that the client has sent.
 	if r.client == "" {
 		r.client = "unknown"
 	}
@@ -135,8 +139,8 @@ func (r *request) append(b []byte, keep bool) []byte {
 	return append(b, "\r\n"...)
 }
 
-// signedNames returns the signed headers that have a "_" in their name, by the name that FastCGI
-// has for them.
+// signedNames returns the signed metadata headers that have a "_" in their name. The map leads from
+// FastCGI's spelling to the original one.
 func (r *request) signedNames() map[string]string {
 	list := ""
 	for _, f := range r.header {
@@ -156,7 +160,7 @@ func (r *request) signedNames() map[string]string {
 	}
 	names := map[string]string{}
 	for name := range strings.SplitSeq(strings.ToLower(list), ";") {
-		// The list comes from the client. It may only change the spelling.
+		// The list comes from the client, so it may only change the spelling of metadata headers.
 		if strings.Contains(name, "_") && strings.HasPrefix(name, "x-amz-meta-") {
 			names[strings.ToUpper(strings.ReplaceAll(name, "-", "_"))] = name
 		}

@@ -8,16 +8,16 @@ import (
 	"strings"
 )
 
-// reply translates the reply of the HTTP server. The server writes it correctly, so that unexpected
-// bytes are bugs here.
+// reply is the state of the translation of the HTTP server's reply. The server writes valid HTTP,
+// so unexpected bytes mean a bug in this package.
 type reply struct {
 	state   int
 	line    []byte      // the head, or the line of a chunk, as far as it was written
 	left    int64       // bytes of the body or chunk that follow; -1 = until the connection is closed
-	chunked bool        //
+	chunked bool        // the body has chunks
 	close   bool        // the server closes the connection after this reply
-	bufs    net.Buffers // of one Write
-	headers []byte      // of the records in bufs
+	bufs    net.Buffers // what the current Write will send
+	headers []byte      // the headers of the records in bufs
 }
 
 // States of a reply.
@@ -28,7 +28,7 @@ const (
 	inChunk
 	inChunkEnd
 	inTrailer
-	complete // and the record endRequest waits for the end of the connection
+	complete // the reply is sent, but its endRequest waits until the connection is closed
 )
 
 // Write takes a part of an HTTP reply.
@@ -93,7 +93,8 @@ func (c *Conn) take(p []byte) (n int, err error) {
 		return n, nil
 	}
 	if c.head {
-		// net/http sends a text with its own errors, such as 431. Then it closes the connection.
+		// Discard the body of a reply to HEAD. net/http sends one with its own errors, such as 431,
+		// and then closes the connection.
 		return len(p), nil
 	}
 	return 0, io.ErrShortWrite // the reply is longer than it said
@@ -135,7 +136,7 @@ func (c *Conn) takeHead(head string) {
 	r := &c.reply
 	status, rest, _ := strings.Cut(strings.TrimPrefix(head, "HTTP/1.1 "), "\r\n")
 	if strings.HasPrefix(status, "1") {
-		return // the web server has sent 100 Continue
+		return // the web server has sent its own 100 Continue
 	}
 	out := append(make([]byte, 0, len(head)+16), "Status: "+status+"\r\n"...)
 	r.left = -1
@@ -187,7 +188,8 @@ func (c *Conn) record(kind byte, size int) {
 // requestEnded is the content of an endRequest.
 var requestEnded = []byte{0, 0, 0, 0, requestComplete, 0, 0, 0}
 
-// end ends the request. If the server closes the connection, finish does it later.
+// end sends the endRequest. If the server is about to close the connection, end leaves that to
+// finish.
 func (c *Conn) end() {
 	r := &c.reply
 	r.state = complete
@@ -200,9 +202,9 @@ func (c *Conn) end() {
 	r.state = inHead
 }
 
-// finish sends the end of the request that waits for the end of the connection. During a Write
-// there is none. When the reply has broken off, it lets Close reset the connection: nginx takes a
-// normal end of the connection for the end of the reply.
+// finish runs when the connection is closed, and sends the endRequest that end has held back. It
+// does nothing during a Write. If the reply has broken off, finish makes Close reset the
+// connection, because nginx would take a normal close for the end of the reply.
 //
 // nginx must not send the next request to a connection that is about to end: a write would get 502.
 // FastCGI has no record that says so. But nginx uses a connection again only if nothing follows the
@@ -212,7 +214,9 @@ func (c *Conn) finish() {
 		return
 	}
 	defer c.mu.Unlock()
-	if c.request != 0 && (c.reply.state == complete || c.reply.state == inBody && c.reply.left < 0) {
+	endsWithClose := c.reply.state == inBody && c.reply.left < 0
+	isComplete := c.reply.state == complete || endsWithClose
+	if c.request != 0 && isComplete {
 		end := append(appendHeader(nil, endRequest, c.request, len(requestEnded)), requestEnded...)
 		if c.keep {
 			end = appendHeader(end, getValuesResult, 0, 0)
@@ -233,8 +237,8 @@ func (c *Conn) CloseWrite() error {
 	return nil
 }
 
-// Close closes the connection. A reply that is not complete stays so, and the web server notices
-// that.
+// Close closes the connection. After an incomplete reply it resets the connection, so that the web
+// server notices.
 func (c *Conn) Close() error {
 	c.finish()
 	return c.Conn.Close()
