@@ -77,7 +77,8 @@ func (r Reader) EachDeletedAccount(ctx context.Context, f func(DeletedAccount) e
 	}
 }
 
-// forgetAccounts removes the addresses of the accounts that were deleted too long before an hour.
+// forgetAccounts removes the addresses of the accounts that were deleted more than keptFor hours
+// before hour.
 func (r *Recorder) forgetAccounts(ctx context.Context, hour int64) error {
 	return r.read.EachDeletedAccount(ctx, func(d DeletedAccount) error {
 		if d.Deleted.Unix()/3600 >= hour-keptFor {

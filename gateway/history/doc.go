@@ -8,18 +8,19 @@
 //
 // # Who writes
 //
-// Every gateway has a [Recorder], but one at a time works. After each hour it reads the traffic of
-// that hour (package traffic), which names all buckets that clients have used. It asks for the
-// usage of these buckets only, and changes only their records and their owners' records. So the
-// work depends on what has happened, and not on the number of buckets.
+// Every gateway has a [Recorder], but only one works at a time. After each hour it reads the
+// traffic of that hour (package traffic), which names all buckets that clients have used. It asks
+// for the usage of these buckets only, and changes only their records and their owners' records. So
+// the work depends on what has happened, and not on the number of buckets.
 //
 // A pass comes minutes after its hour, or much later after a downtime. So it asks the name servers
 // what the buckets had at the end of the hour, and in which hour they got it (cluster.Closing).
 //
-// Lifecycle rules change buckets without a request. Therefore the first pass of a day reads the
-// usage of all buckets, as inventories and lifecycle rules do. Small volumes get that every hour.
-// It also corrects the sums of users when a gateway was killed in the middle of a pass. In a volume
-// with many buckets it also records the largest buckets and accounts, for the console.
+// Lifecycle rules change buckets without a request. Therefore the first pass of a day is a full
+// pass: it reads the usage of all buckets, as inventories and lifecycle rules do. In a small volume
+// every pass is a full one. A full pass also corrects the sums of users after a gateway was killed
+// in the middle of a pass. In a volume with many buckets it records the largest buckets and
+// accounts too, for the console.
 //
 // # Goroutines and locks
 //

@@ -133,7 +133,8 @@ func TestDowntime(t *testing.T) {
 	for _, back := range []time.Duration{9, 10 * 24} {
 		d := newDay(t)
 		d.at(1, 3).record()
-		early, late := d.create("early", 1), d.create("late", 1)
+		early := d.create("early", 1)
+		late := d.create("late", 1)
 		d.at(1, 40).put(early, "a", 100)
 		d.at(2, 1).put(late, "a", 20)
 		d.at(back, 20).put(early, "b", 3)
@@ -179,7 +180,8 @@ func TestNewOwnerAfterTheHour(t *testing.T) {
 	b := d.at(23, 10).create("box", 1)
 	d.put(b, "a", 100)
 	former := []access.FormerOwner{{User: 1, Until: d.at(24, 1).now.Add(access.OwnerMargin)}}
-	b.Owner, b.Attrs = 2, cluster.SetAttribute(b.Attrs, cluster.AttrOwners, access.EncodeOwners(former))
+	b.Owner = 2
+	b.Attrs = cluster.SetAttribute(b.Attrs, cluster.AttrOwners, access.EncodeOwners(former))
 	ns, err := d.NameServerOfBucket(b.Name)
 	must.Succeed(t, err)
 	_, err = ns.UpdateBucket(t.Context(), *b)

@@ -30,26 +30,26 @@ import (
 type Options struct {
 	Topology cluster.Topology
 	Traffic  traffic.Periods
-	Name     string // of this gateway, for people
-	// Buckets returns a function that returns the next bucket each time, and nil at the end. nil =
-	// the buckets of Topology
+	Name     string // the name of this gateway, for people
+	// Buckets returns an iterator over all buckets, which returns nil at the end. If Buckets is
+	// nil, the buckets of Topology are used.
 	Buckets func() (next func(context.Context) (*cluster.Bucket, error), err error)
 	// Space returns the free and the whole size of the storage.
 	Space func() (free, size uint64, err error)
-	// Small is the number of buckets up to which all are read every hour. 0 = 1000: that is one
-	// call.
+	// Small is the number of buckets up to which every hourly pass reads all of them. 0 means 1000,
+	// which fit into one call.
 	Small  int64
 	Clock  func() time.Time // nil = time.Now
 	Logger *slog.Logger
 }
 
 const (
-	interval    = 5 * time.Minute // between two looks at the state
+	interval    = 5 * time.Minute // how often a gateway checks whether a pass is due
 	outageRetry = 10 * time.Second
-	settled     = 2 * time.Minute // after an hour, all gateways have stored its traffic
-	atOnce      = 16              // calls to name servers
-	firstHours  = 7 * 24          // that the first pass of a volume looks back
-	punctual    = 4 * interval    // a later pass cannot know the size of the storage at the end of its hour
+	settled     = 2 * time.Minute // this long after an hour, all gateways have stored its traffic
+	atOnce      = 16              // how many calls to name servers run at the same time
+	firstHours  = 7 * 24          // how many hours the first pass of a volume looks back
+	punctual    = 4 * interval    // a pass that is later than this does not record the size of the storage
 )
 
 // A volume with more than censusFrom times Options.Small buckets keeps the census of its last full
@@ -60,12 +60,12 @@ const censusFrom = 10
 type Recorder struct {
 	o        Options
 	read     Reader
-	election *leader.Election[state] // of the job
+	election *leader.Election[state] // chooses the gateway that records
 	jobs     worker.Group
-	recorded atomic.Int64 // buckets
+	recorded atomic.Int64 // how many buckets were recorded
 
 	mu  sync.Mutex
-	sum *sums // of the running pass
+	sum *sums // the sums of the running pass
 }
 
 // New returns a Recorder.
@@ -96,7 +96,8 @@ func (r *Recorder) Start() {
 		Report: func() worker.Report { return worker.Count(r.recorded.Load(), "buckets") }})
 }
 
-// round comes back soon after an outage, because the job counts as failing until its next round.
+// round calls Record, and returns the pause before the next round. The pause is short after an
+// outage, because the job counts as failing until a round succeeds.
 func (r *Recorder) round(ctx context.Context) (time.Duration, error) {
 	err := r.Record(ctx)
 	if errors.Is(err, fault.Unavailable) || errors.Is(err, context.DeadlineExceeded) {
@@ -115,8 +116,8 @@ func (r *Recorder) Jobs() []worker.Status { return r.jobs.Status() }
 type sums struct {
 	first, last int64                       // the hours that the pass records
 	full        bool                        // all buckets are read
-	users       map[cluster.UserID]*userSum // of the buckets that are read
-	total       *userSum                    // the same for all users
+	users       map[cluster.UserID]*userSum // the sums of the buckets that were read, by owner
+	total       *userSum                    // the sum of all users
 	census      census.Counter
 }
 
@@ -151,9 +152,10 @@ func (s *sums) grow(id cluster.UserID, hour int64, by size) {
 
 // bucketTraffic is the traffic of the buckets that have had one name.
 type bucketTraffic struct {
-	// byCreation has the traffic that their owners have got already, by traffic.Key.Created.
+	// byCreation has the traffic that is already added to the buckets' owners, by
+	// traffic.Key.Created.
 	byCreation map[int64]hourly
-	// unowned was counted by gateways of 0.5.0, which name no owner.
+	// unowned is traffic that gateways of release 0.5.0 have counted, which name no owner.
 	unowned hourly
 }
 
@@ -190,10 +192,15 @@ func (r *Recorder) Record(ctx context.Context) error {
 		return err
 	}
 	hour := r.o.Clock().Add(-settled).Unix()/3600 - 1
-	if s.Done && s.Hour >= hour || !s.Done && found && unchanged < 2*interval {
+	if s.Done && s.Hour >= hour {
 		return nil
 	}
-	// A pass that did not end may have changed buckets, but not yet the sums of their owners.
+	// An unfinished pass whose state has changed recently still runs on another gateway.
+	if found && !s.Done && unchanged < 2*interval {
+		return nil
+	}
+	// After an unfinished pass, read all buckets. That pass may have recorded buckets, but not yet
+	// the sums of their owners.
 	full := !s.Done || s.Buckets <= r.o.Small || s.Day != hour/24
 	s.Hour = hour
 	s.Done = false
@@ -205,6 +212,8 @@ func (r *Recorder) Record(ctx context.Context) error {
 	return leader.IgnoreLost(err)
 }
 
+// pass records the hours after s.Counted, up to s.Hour. A full pass reads all buckets, and any
+// other pass only those with traffic.
 func (r *Recorder) pass(ctx context.Context, s *state, full bool) error {
 	r.sum = &sums{first: min(s.Counted+1, s.Hour), last: s.Hour, full: full, users: map[cluster.UserID]*userSum{},
 		total: newUserSum()}
@@ -312,8 +321,8 @@ func (r *Recorder) find(ctx context.Context, name string) (*cluster.Bucket, erro
 	return &b, err
 }
 
-// buckets records buckets, and removes them from used. If there are many, it works half of the
-// time, so that clients hardly notice.
+// buckets records the buckets that next returns, and removes them from used. Between two pages it
+// pauses for as long as a page took, so that clients hardly notice.
 func (r *Recorder) buckets(ctx context.Context, s *state, next func(context.Context) (*cluster.Bucket, error),
 	used map[string]bucketTraffic) error {
 	for more := true; more; {
@@ -353,7 +362,8 @@ func (r *Recorder) bucket(ctx context.Context, b *cluster.Bucket, used *cluster.
 	end := size{used.Closing.Bytes, used.Closing.Objects}
 	grown := min(max(used.Closing.Changed, r.sum.first), last)
 	owner := ownerAt(b, time.Unix((last+1)*3600, 0))
-	var old Series // its owner had this
+	var old Series    // what the owner's sum has for this bucket so far
+	var replaced bool // the series was about another bucket, or had another owner
 	err := r.change(ctx, bucketSeries(b.Name), func(s *Series) bool {
 		old = Series{Bucket: s.Bucket, Owner: s.Owner, Points: []Point{s.last()}}
 		if s.Bucket != b.ID { // the bucket is gone, and another one may have its name
@@ -363,7 +373,8 @@ func (r *Recorder) bucket(ctx context.Context, b *cluster.Bucket, used *cluster.
 		s.Owner = owner
 		growth := map[int64]size{grown: end.minus(s.last().size())}
 		changed := b.ID != 0 && s.recordHours(last, end, growth, traffic.of(b))
-		return changed || old.Bucket != 0 && (old.Bucket != b.ID || old.Owner != owner)
+		replaced = old.Bucket != 0 && (old.Bucket != b.ID || old.Owner != owner)
+		return changed || replaced
 	})
 	if err != nil {
 		return err
@@ -373,7 +384,7 @@ func (r *Recorder) bucket(ctx context.Context, b *cluster.Bucket, used *cluster.
 	switch {
 	case b.ID == 0: // the last request to a bucket is usually its deletion
 		grown = cmp.Or(traffic.lastHour(), last)
-	case old.Bucket != 0 && (old.Bucket != b.ID || old.Owner != owner): // the hour of that is not known
+	case replaced: // the hour of the replacement is not known
 		grown = last
 	}
 	r.sum.grow(old.Owner, grown, size{}.minus(old.last().size()))
@@ -405,8 +416,8 @@ func ownerAt(b *cluster.Bucket, t time.Time) cluster.UserID {
 	return b.Owner
 }
 
-// findDeleted adds buckets without traffic to used, if they were deleted and have a history. Each
-// day it looks at one of the directories.
+// findDeleted adds to used the deleted buckets that have a history but no traffic, so that the pass
+// removes their history. Each day it searches another one of the directories.
 func (r *Recorder) findDeleted(ctx context.Context, s *state, used map[string]bucketTraffic) error {
 	dir := fmt.Sprintf("%s%02x/", bucketsDir, s.Day%directories)
 	return r.each(ctx, dir, func(record string, _ *Series) error {
@@ -446,7 +457,7 @@ func (r *Recorder) users(ctx context.Context, s *state) error {
 	work, each := errgroup.WithContext(ctx)
 	work.SetLimit(atOnce)
 	for id, u := range r.sum.users {
-		if id == 0 { // nobody
+		if id == 0 { // anonymous requests have no history
 			continue
 		}
 		work.Go(func() error { return r.add(each, userSeries(id), s.Hour, u) })
@@ -457,7 +468,7 @@ func (r *Recorder) users(ctx context.Context, s *state) error {
 	return r.add(ctx, volumeSeries, s.Hour, r.sum.total)
 }
 
-// add records a sum.
+// add records the sum of a user or of the volume in its series.
 func (r *Recorder) add(ctx context.Context, to subject, hour int64, u *userSum) error {
 	return r.change(ctx, to, func(s *Series) bool {
 		end := u.size
@@ -471,8 +482,9 @@ func (r *Recorder) add(ctx context.Context, to subject, hour int64, u *userSum) 
 	})
 }
 
-// totals records the size of the storage, which can only be measured as it is now. So a pass leaves
-// it out if it comes late, or if the volume may be younger than the end of the hour.
+// totals records the size of the storage, which can only be measured as it is now. So totals
+// records nothing if the pass comes late, or if the volume may have been created after the end of
+// the hour.
 func (r *Recorder) totals(ctx context.Context, s *state) error {
 	hour := s.Hour
 	isNew := s.Counted == 0 && r.sum.total.size == size{} && len(r.sum.total.traffic) == 0
@@ -541,7 +553,7 @@ func (r *Recorder) each(ctx context.Context, dir string, f func(name string, s *
 	return nil
 }
 
-// alive changes the state from time to time, so that no other gateway begins to work.
+// heartbeat rewrites the state from time to time, so that no other gateway takes over the pass.
 func (r *Recorder) alive(ctx context.Context, s *state) error {
 	return r.election.Keep(ctx, s, interval/2)
 }

@@ -19,7 +19,7 @@ import (
 	"ostor/internal/testkit/testseed"
 )
 
-// dying is the topology of a gateway that is killed before it changes its next record but `left`.
+// dying is the topology of a gateway that is killed after it has changed left records.
 type dying struct {
 	*discovery.Topology
 	left *atomic.Int64
@@ -57,7 +57,8 @@ func newStore(t *testing.T) *store {
 	return &store{Topology: c.Topology, t: t, fs: fs, now: time.Date(2026, 12, 21, 20, 0, 0, 0, time.UTC)}
 }
 
-// recorder returns a new gateway. It reads all buckets only once a day, and after another one died.
+// recorder returns the Recorder of a new gateway. It reads all buckets only once a day, or after
+// another gateway has died.
 func (s *store) recorder(t cluster.Topology) *Recorder {
 	return New(Options{Topology: t, Traffic: traffic.Periods{FS: s.fs}, Logger: slog.New(slog.DiscardHandler),
 		Clock: func() time.Time { return s.now }, Small: -1,
@@ -117,7 +118,7 @@ func TestRecorder(t *testing.T) {
 					Owner: cluster.UserID(1 + r.IntN(3))})
 				must.Succeed(t, err)
 				buckets[name] = &bucket{Bucket: made}
-			case r.IntN(6) == 0: // with all its content
+			case r.IntN(6) == 0: // delete the bucket with all its content
 				must.Succeed(t, s.EachNameServer(func(n cluster.NameServer) error {
 					return n.SealBucket(ctx, b.ID, b.Epoch, true)
 				}))
@@ -153,7 +154,7 @@ func TestRecorder(t *testing.T) {
 		if r.IntN(3) == 0 {
 			left := &atomic.Int64{}
 			left.Store(r.Int64N(10))
-			_ = s.recorder(dying{s.Topology, left}).Record(ctx) // an error, unless it had little to do
+			_ = s.recorder(dying{s.Topology, left}).Record(ctx) // fails, unless the pass ends before the kill
 		}
 		for _, g := range gateways {
 			must.Succeed(t, g.Record(ctx))
@@ -162,7 +163,7 @@ func TestRecorder(t *testing.T) {
 		reader := Reader{s}
 		if last, err := reader.LastHour(ctx); err != nil || last != s.now.Unix()/3600-1 {
 			must.Succeed(t, err)
-			continue // it waits for the gateway that was killed
+			continue // the other gateways still wait for the one that was killed
 		}
 		recorded++
 		var total Point
@@ -217,7 +218,7 @@ func TestRecorder(t *testing.T) {
 		must.Succeed(t, err)
 		must.Succeed(t, ns.DeleteBucket(ctx, name, b.ID, b.Epoch))
 	}
-	for _, days := range []int{1, 397, 4} { // it is kept in whole days
+	for _, days := range []int{1, 397, 4} { // the history expires in whole days
 		s.now = s.now.AddDate(0, 0, days)
 		for range 2 { // the first call may still wait for a gateway that was killed
 			s.now = s.now.Add(time.Hour)

@@ -16,7 +16,7 @@ const (
 	stateName    = census.RecordName
 	usersDir     = directory + "user/"
 	bucketsDir   = directory + "bucket/"
-	directories  = 64 // of users, and of buckets, so that all name servers have some
+	directories  = 64 // the number of subdirectories, which spread the series over the name servers
 	volumeSeries = subject(directory + "total/volume")
 	spaceSeries  = subject(directory + "total/storage")
 )
@@ -36,11 +36,11 @@ func shard(name string) string {
 
 // state is the record of the last pass.
 type state struct {
-	Hour    int64  `json:"hour"`    // that is being recorded, or was; counted from 1970 UTC
+	Hour    int64  `json:"hour"`    // the hour of the current or last pass, counted from 1970 UTC
 	Done    bool   `json:"done"`    // the pass has ended
 	Counted int64  `json:"counted"` // the last hour whose traffic is recorded
-	Day     int64  `json:"day"`     // of the last pass over all buckets, counted from 1970 UTC
-	Buckets int64  `json:"buckets"` // that it has found
+	Day     int64  `json:"day"`     // the day of the last pass over all buckets, counted from 1970 UTC
+	Buckets int64  `json:"buckets"` // how many buckets the last full pass has found
 	Gateway string `json:"gateway"`
 	census.Record
 }
@@ -71,7 +71,8 @@ func (r Reader) Volume(ctx context.Context) (Series, error) {
 	return s, err
 }
 
-// Storage returns the history of the file system. Bytes are used, and Objects is its size in bytes.
+// Storage returns the history of the file system. In its points, Bytes is the used space, and
+// Objects is the total size in bytes.
 func (r Reader) Storage(ctx context.Context) (Series, error) {
 	s, _, err := r.series(ctx, spaceSeries)
 	return s, err
@@ -90,7 +91,7 @@ func (r Reader) series(ctx context.Context, of subject) (s Series, epoch cluster
 		return s, 0, err
 	}
 	s, err = decode(record.Value)
-	return s, record.Epoch, err // the epoch also of a damaged record
+	return s, record.Epoch, err // a damaged record has an epoch too, so it can be replaced
 }
 
 // get returns a record, or an empty one when it does not exist.

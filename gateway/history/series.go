@@ -13,8 +13,8 @@ import (
 
 // How long points are kept, in hours.
 const (
-	hourlyFor = 14 * 24  // then a day has one point
-	keptFor   = 400 * 24 // then only the last known size is kept
+	hourlyFor = 14 * 24  // older points are merged into one for each day
+	keptFor   = 400 * 24 // of older points, only the last known size is kept
 )
 
 // Point is what a subject had at the end of an hour, and its traffic since the point before.
@@ -55,7 +55,8 @@ func (s *Series) last() Point {
 type hourly map[int64]Traffic
 
 // record adds the traffic of some hours, and the sizes at the end of the last one. It reports
-// whether that has changed anything. It may be repeated: an hour that has a point has its traffic.
+// whether that has changed anything. It is idempotent, because it adds no traffic to an hour that
+// has a point.
 func (s *Series) record(hour, bytes, objects int64, traffic hourly) (changed bool) {
 	before := s.last()
 	for _, h := range slices.Sorted(maps.Keys(traffic)) {
@@ -91,8 +92,8 @@ func (s size) minus(o size) size { return size{s.bytes - o.bytes, s.objects - o.
 
 func (p Point) size() size { return size{p.Bytes, p.Objects} }
 
-// recordHours is record for the hours that have passed since the last pass. end is the size at the
-// end of the last hour, and growth says in which hours the size has changed.
+// recordHours is like record, but for all hours since the last pass. end is the size at the end of
+// the hour last, and growth says by how much the size has changed in each hour.
 func (s *Series) recordHours(last int64, end size, growth map[int64]size, traffic hourly) (changed bool) {
 	at := end
 	for _, g := range growth {
@@ -110,15 +111,17 @@ func (s *Series) recordHours(last int64, end size, growth map[int64]size, traffi
 	return s.record(last, max(0, end.bytes), max(0, end.objects), traffic) || changed
 }
 
-// condense replaces the old points of each day by one, and removes very old ones.
+// condense merges the points of each day that is older than hourlyFor. Of the points that are older
+// than keptFor, it keeps only the last one.
 func (s *Series) condense(now int64) {
 	out := s.Points[:0]
 	for _, p := range s.Points {
 		if p.Hour/24 < (now-hourlyFor)/24 {
 			p.Hour = p.Hour/24*24 + 23
 		}
-		if n := len(out); n > 0 && (out[n-1].Hour >= p.Hour || p.Hour <= now-keptFor) {
-			if p.Hour > now-keptFor {
+		isExpired := p.Hour <= now-keptFor
+		if n := len(out); n > 0 && (isExpired || out[n-1].Hour >= p.Hour) { // p replaces the previous point
+			if !isExpired {
 				p.Traffic.Add(out[n-1].Traffic)
 			}
 			out = out[:n-1]
@@ -135,7 +138,7 @@ type Sample struct {
 }
 
 // Samples returns the usage in each hour or day between two times. step is time.Hour or 24 hours.
-// There is none before the first point, nor after the hour until, which was recorded last.
+// until is the last recorded hour. There are no samples after it, and none before the first point.
 func (s *Series) Samples(from, to time.Time, step time.Duration, until int64) (all []Sample) {
 	if len(s.Points) == 0 {
 		return nil
@@ -233,12 +236,13 @@ func decode(b []byte) (s Series, err error) {
 	return s, nil
 }
 
-// FullAt estimates when a storage of some size will be full. It takes the median of the changes
-// between all pairs of the last 28 days, so that a day on which much was stored or deleted hardly
-// counts. There is no estimate when less than two days are known, when the used bytes have grown in
-// less than three quarters of the pairs, or when it would take more than ten years.
+// FullAt estimates when the free bytes of a storage will be used up. It takes the median growth
+// rate between all pairs of samples of the last 28 days, so that a day on which much was stored or
+// deleted hardly counts. There is no estimate when less than two days are known, when the used
+// bytes have grown in less than three quarters of the pairs, or when it would take more than ten
+// years.
 func (s *Series) FullAt(now time.Time, free int64) (full time.Time, perDay int64, found bool) {
-	const every, days = 6, 28
+	const every, days = 6, 28 // a sample every 6 hours, for 28 days
 	all := s.Samples(now.Add(-days*24*time.Hour), now, time.Hour, now.Unix()/3600-1)
 	var rates []float64 // bytes an hour
 	grown := 0

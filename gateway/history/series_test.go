@@ -43,7 +43,9 @@ func TestGolden(t *testing.T) {
 	for i := range want {
 		damaged := bytes.Clone(want)
 		damaged[i] ^= 0x40
-		if _, err := decode(damaged); !errors.Is(err, fault.Corrupt) && (i > 0 || !errors.Is(err, fault.NotSupported)) {
+		_, err := decode(damaged)
+		isOtherVersion := i == 0 && errors.Is(err, fault.NotSupported)
+		if !errors.Is(err, fault.Corrupt) && !isOtherVersion {
 			t.Errorf("byte %d is damaged: %v", i, err)
 		}
 	}
@@ -114,7 +116,7 @@ func TestSeries(t *testing.T) {
 	}
 }
 
-// TestFullAt estimates when a storage of 1000 bytes is full.
+// TestFullAt checks the estimate for a storage with 2400 free bytes.
 func TestFullAt(t *testing.T) {
 	t.Parallel()
 	const last = 496_000
@@ -144,7 +146,8 @@ func TestFullAt(t *testing.T) {
 		}
 		full, perDay, found := s.FullAt(now, 2400)
 		days := int(full.Sub(now).Hours()+12) / 24
-		if found != (tc.days > 0) || found && (days != tc.days || perDay < 230 || perDay > 250) {
+		isRight := days == tc.days && perDay >= 230 && perDay <= 250
+		if found != (tc.days > 0) || (found && !isRight) {
 			t.Errorf("%s: %v, %d days, %d bytes a day", tc.name, found, days, perDay)
 		}
 	}
