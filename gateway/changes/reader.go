@@ -32,7 +32,7 @@ const (
 	restAfterNothing = 50 * time.Millisecond
 	// renewEvery is the interval at which a slow handler's reservation is renewed. A name server
 	// that has moved waits for ReclaimFor, so several renewals can reach it in time.
-	keepEvery = cluster.ReclaimFor / 4
+	renewEvery = cluster.ReclaimFor / 4
 	// againAfter is the pause between two calls to a name server that moves.
 	againAfter = time.Second
 )
@@ -296,20 +296,20 @@ func (r *Reader) deliver(b *cluster.Bucket, changes []cluster.Change) (notes [][
 		defer close(ended)
 		notes, err = r.o.Handler.Deliver(r.ctx, b, changes)
 	}()
-	timer := time.NewTicker(keepEvery)
+	timer := time.NewTicker(renewEvery)
 	defer timer.Stop()
 	for {
 		select {
 		case <-ended:
 			return notes, err
 		case <-timer.C:
-			r.warn(r.keep(&changes[0])) // after an error, the next tick is still early enough
+			r.warn(r.renew(&changes[0])) // after an error, the next tick is still early enough
 		}
 	}
 }
 
 // renew reserves the key of a change for another [cluster.TakenFor].
-func (r *Reader) keep(c *cluster.Change) error {
+func (r *Reader) renew(c *cluster.Change) error {
 	keys, err := r.o.Topology.KeysFor(c.Bucket, c.Key)
 	if err == nil {
 		_, err = keys.FinishChanges(r.ctx, cluster.FinishChangesRequest{Queue: r.o.Queue, Bucket: c.Bucket, Key: c.Key})
@@ -358,7 +358,7 @@ func (r *Reader) search(busy chan struct{}) error {
 // for the workers of all searches.
 func (r *Reader) searchServer(ns cluster.NameServer, busy chan struct{}) error {
 	own := make(chan struct{}, maxWorkers)
-	for r.enter(own) && r.enter(busy) {
+	for r.acquire(own) && r.acquire(busy) {
 		changes, err := ns.TakeChanges(r.ctx, cluster.TakeChangesRequest{Queue: r.o.Queue})
 		if err != nil || len(changes) == 0 {
 			<-busy
@@ -383,7 +383,7 @@ func (r *Reader) searchServer(ns cluster.NameServer, busy chan struct{}) error {
 }
 
 // acquire takes a slot of the semaphore workers. It returns false if the Reader is closed.
-func (r *Reader) enter(workers chan struct{}) bool {
+func (r *Reader) acquire(workers chan struct{}) bool {
 	select {
 	case workers <- struct{}{}:
 		return !r.stopped()

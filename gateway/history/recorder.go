@@ -46,10 +46,10 @@ type Options struct {
 const (
 	interval    = 5 * time.Minute // how often a gateway checks whether a pass is due
 	outageRetry = 10 * time.Second
-	settled     = 2 * time.Minute // this long after an hour, all gateways have stored its traffic
+	settleTime  = 2 * time.Minute // this long after an hour, all gateways have stored its traffic
 	atOnce      = 16              // how many calls to name servers run at the same time
 	firstHours  = 7 * 24          // how many hours the first pass of a volume looks back
-	punctual    = 4 * interval    // a pass that is later than this does not record the size of the storage
+	maxLateness = 4 * interval    // a pass that is later than this does not record the size of the storage
 )
 
 // A volume with more than censusFrom times Options.Small buckets keeps the census of its last full
@@ -191,7 +191,7 @@ func (r *Recorder) Record(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	hour := r.o.Clock().Add(-settled).Unix()/3600 - 1
+	hour := r.o.Clock().Add(-settleTime).Unix()/3600 - 1
 	if s.Done && s.Hour >= hour {
 		return nil
 	}
@@ -343,7 +343,7 @@ func (r *Recorder) buckets(ctx context.Context, s *state, next func(context.Cont
 			delete(used, b.Name)
 			work.Go(func() error { return r.bucket(each, b, &sizes[i], traffic) })
 		}
-		if err := errors.Join(work.Wait(), r.alive(ctx, s)); err != nil {
+		if err := errors.Join(work.Wait(), r.heartbeat(ctx, s)); err != nil {
 			return err
 		}
 		r.recorded.Add(int64(len(page)))
@@ -488,7 +488,7 @@ func (r *Recorder) add(ctx context.Context, to subject, hour int64, u *userSum) 
 func (r *Recorder) totals(ctx context.Context, s *state) error {
 	hour := s.Hour
 	isNew := s.Counted == 0 && r.sum.total.size == size{} && len(r.sum.total.traffic) == 0
-	if isNew || r.o.Clock().Sub(time.Unix((hour+1)*3600, 0)) > punctual {
+	if isNew || r.o.Clock().Sub(time.Unix((hour+1)*3600, 0)) > maxLateness {
 		return nil
 	}
 	free, size, err := r.o.Space()
@@ -554,6 +554,6 @@ func (r *Recorder) each(ctx context.Context, dir string, f func(name string, s *
 }
 
 // heartbeat rewrites the state from time to time, so that no other gateway takes over the pass.
-func (r *Recorder) alive(ctx context.Context, s *state) error {
+func (r *Recorder) heartbeat(ctx context.Context, s *state) error {
 	return r.election.Keep(ctx, s, interval/2)
 }

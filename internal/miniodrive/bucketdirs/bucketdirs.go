@@ -69,7 +69,7 @@ func Watch(ctx context.Context, group *worker.Group, o Options) (stop func()) {
 	if err := w.scan(ctx); err != nil {
 		o.Log.Warn(warning, logkey.Error, err)
 	}
-	stopJob := group.Start(ctx, worker.Job{Name: "bucket-directories", Run: worker.Every(time.Second/4, w.look),
+	stopJob := group.Start(ctx, worker.Job{Name: "bucket-directories", Run: worker.Every(time.Second/4, w.poll),
 		Retry: worker.Backoff{First: time.Second, Max: time.Hour}, Log: o.Log, Warning: warning})
 	return func() {
 		stopJob()
@@ -95,7 +95,7 @@ func (w *watcher) remove(name string) {
 }
 
 // poll removes the directories that are due, and scans w.dir if it has changed.
-func (w *watcher) look(ctx context.Context) error {
+func (w *watcher) poll(ctx context.Context) error {
 	for name, made := range w.recent {
 		if time.Since(made) > scriptTime || w.IsDeleted(ctx, name) {
 			w.remove(name)
