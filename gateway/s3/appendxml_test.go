@@ -26,7 +26,7 @@ func TestXMLText(t *testing.T) {
 	}
 }
 
-// FuzzXMLText parses the output with encoding/xml. The text must come back.
+// FuzzXMLText checks that encoding/xml reads back any text that XML.Text has written.
 func FuzzXMLText(f *testing.F) {
 	f.Add("a<b>&\"'\n\t\r")
 	f.Fuzz(func(t *testing.T, s string) {
@@ -45,6 +45,8 @@ func FuzzXMLText(f *testing.F) {
 	})
 }
 
+// TestURLEncodeDecodes checks that each byte survives URLEncode, whether the client decodes the
+// result as a path or as a query.
 func TestURLEncodeDecodes(t *testing.T) {
 	t.Parallel()
 	for c := range 256 {

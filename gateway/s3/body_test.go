@@ -46,7 +46,7 @@ func TestBody(t *testing.T) {
 		name    string
 		body    string
 		headers []string
-		want    error // of OpenBody or of reading; nil: good
+		want    error // the error of OpenBody or of Read; nil for a valid request
 	}{
 		{"plain", text, nil, nil},
 		{"empty", "", nil, nil},
@@ -142,7 +142,7 @@ func TestBody(t *testing.T) {
 			if err == nil {
 				got, err = io.ReadAll(b)
 			}
-			if !errors.Is(err, tc.want) || (err == nil) != (tc.want == nil) {
+			if !errors.Is(err, tc.want) {
 				t.Fatalf("read %q, error %v, want %v", got, err, tc.want)
 			}
 			if err != nil {
@@ -160,7 +160,9 @@ func TestBody(t *testing.T) {
 	}
 }
 
-// unsigned returns the headers of a STREAMING-UNSIGNED-PAYLOAD-TRAILER request.
+// unsigned returns the headers of a STREAMING-UNSIGNED-PAYLOAD-TRAILER request, as names and
+// values. Tests cut the list: the first 2 items give the payload mode, and the first 4 also give
+// the decoded length. The last 2 announce a CRC32 in the trailer.
 func unsigned(decoded string) []string {
 	return []string{"X-Amz-Content-Sha256", StreamingUnsigned, "X-Amz-Decoded-Content-Length", decoded, "X-Amz-Trailer",
 		"x-amz-checksum-crc32"}
@@ -171,13 +173,14 @@ func hexMD5(b []byte) string {
 	return hex.EncodeToString(sum[:])
 }
 
-// TestChunkGrammar checks that bodies are refused when other readers could understand them
-// differently.
+// TestChunkGrammar checks that aws-chunked bodies are parsed strictly. A body that another parser
+// could read differently must be refused.
 func TestChunkGrammar(t *testing.T) {
 	t.Parallel()
 	const incomplete = "IncompleteBody"
 	end := "\r\n0\r\nx-amz-checksum-crc32:" + SumChecksum(ChecksumCRC32, []byte("0123456789")).Text(0) + "\r\n\r\n"
-	for _, tc := range []struct{ name, body, want string }{ // want: text of the error; "" = good
+	// want is a part of the error's text, or empty for a valid body.
+	for _, tc := range []struct{ name, body, want string }{
 		{"one chunk", "a\r\n0123456789" + end, ""},
 		{"capitals", "A\r\n0123456789" + end, ""},
 		{"two chunks", "4\r\n0123\r\n6\r\n456789" + end, ""},
@@ -216,25 +219,30 @@ func TestChunkGrammar(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
-			for _, src := range []struct {
-				name string
-				r    io.Reader
-			}{{"whole", strings.NewReader(tc.body)}, {"byte by byte", iotest.OneByteReader(strings.NewReader(tc.body))},
-				{"with the last bytes", iotest.DataErrReader(strings.NewReader(tc.body))}} {
-				b := NewBody(src.r, BodyOptions{Size: 10, Payload: PayloadUnsignedTrailer, Trailer: ChecksumCRC32})
+			sources := map[string]io.Reader{
+				"whole":               strings.NewReader(tc.body),
+				"byte by byte":        iotest.OneByteReader(strings.NewReader(tc.body)),
+				"with the last bytes": iotest.DataErrReader(strings.NewReader(tc.body)),
+			}
+			for name, src := range sources {
+				b := NewBody(src, BodyOptions{Size: 10, Payload: PayloadUnsignedTrailer, Trailer: ChecksumCRC32})
 				got, err := io.ReadAll(b)
-				if tc.want == "" && (err != nil || string(got) != "0123456789") {
-					t.Errorf("%s: got %q, %v", src.name, got, err)
+				if tc.want == "" {
+					if err != nil || string(got) != "0123456789" {
+						t.Errorf("%s: got %q, %v", name, got, err)
+					}
+					continue
 				}
-				if tc.want != "" && (err == nil || !strings.Contains(err.Error(), tc.want)) {
-					t.Errorf("%s: got %q, %v, want %s", src.name, got, err, tc.want)
+				if err == nil || !strings.Contains(err.Error(), tc.want) {
+					t.Errorf("%s: got %q, %v, want %s", name, got, err, tc.want)
 				}
 			}
 		})
 	}
 }
 
-// TestSignedChunkGrammar has bodies whose signatures are accepted when they are where they must be.
+// TestSignedChunkGrammar checks where the signatures of chunks and trailers must stand, and how
+// long they must be. Their values are not verified here.
 func TestSignedChunkGrammar(t *testing.T) {
 	t.Parallel()
 	const text = "0123456789"
@@ -267,8 +275,11 @@ func TestSignedChunkGrammar(t *testing.T) {
 			o.Trailer = ChecksumCRC32
 		}
 		got, err := io.ReadAll(NewBody(strings.NewReader(tc.body), o))
-		if !errors.Is(err, tc.want) || (err == nil) != (tc.want == nil) || err == nil && string(got) != text {
+		if !errors.Is(err, tc.want) {
 			t.Errorf("%s: got %q, %v, want %v", tc.name, got, err, tc.want)
+		}
+		if err == nil && string(got) != text {
+			t.Errorf("%s: got %q, want %q", tc.name, got, text)
 		}
 	}
 }
@@ -296,7 +307,9 @@ func TestBodyCut(t *testing.T) {
 			t.Errorf("%s: got %q, %v, want %v", tc.name, got, err, tc.want)
 		}
 	}
-	// An aws-chunked body may be cut everywhere, also before the end of the request.
+
+	// An aws-chunked body that breaks off at any position is an error. So is a read error after its
+	// last byte.
 	wire := "a\r\n0123456789\r\n0\r\nx-amz-checksum-crc32:" +
 		SumChecksum(ChecksumCRC32, []byte("0123456789")).Text(0) + "\r\n\r\n"
 	for cause, want := range map[error]*Error{
@@ -318,6 +331,7 @@ func TestBodyCut(t *testing.T) {
 			}
 		}
 	}
+
 	// Bytes after the announced length do not belong to the body.
 	b := NewBody(strings.NewReader("1234567890next"), BodyOptions{Size: 10})
 	if got, err := io.ReadAll(b); err != nil || string(got) != "1234567890" {
@@ -358,15 +372,16 @@ func TestBodyProperty(t *testing.T) {
 		if len(wire) == 0 {
 			continue
 		}
-		bent := bytes.Clone(wire)
-		bent[rnd.IntN(len(bent))] ^= 1 << rnd.IntN(8)
-		b = NewBody(&pieces{rnd: rnd, b: bent}, o)
+		damaged := bytes.Clone(wire)
+		damaged[rnd.IntN(len(damaged))] ^= 1 << rnd.IntN(8)
+		b = NewBody(&pieces{rnd: rnd, b: damaged}, o)
 		if got, err := b.ReadAll(make([]byte, 0, len(text)+1)); err == nil && !bytes.Equal(got, text) {
 			t.Fatalf("SEED=%d, round %d: a flipped bit in %d bytes with %v was not found", seed, i, len(text), a)
 		}
 	}
 }
 
+// encodeChunks returns text as an unsigned aws-chunked body with chunks of random sizes.
 func encodeChunks(rnd *rand.Rand, text []byte, trailer string) []byte {
 	var b bytes.Buffer
 	for len(text) > 0 {
@@ -393,11 +408,16 @@ func (p *pieces) Read(q []byte) (int, error) {
 	return n, nil
 }
 
+// TestCompute checks that Compute adds a checksum to a body that has none, and never replaces the
+// checksum of the client.
 func TestCompute(t *testing.T) {
 	t.Parallel()
 	b := NewBody(strings.NewReader("x"), BodyOptions{Size: 1})
-	if err := b.Compute(ChecksumSHA256); err != nil || b.Digested() {
+	if err := b.Compute(ChecksumSHA256); err != nil {
 		t.Fatal(err)
+	}
+	if b.Digested() {
+		t.Fatal("Digested takes a computed checksum for one that the client sent")
 	}
 	if _, err := b.ReadAll(make([]byte, 1)); err != nil {
 		t.Fatal(err)
@@ -411,8 +431,8 @@ func TestCompute(t *testing.T) {
 	}
 }
 
-// TestRandomETag: without a Content-MD5, the ETag is another one for each body, and no MD5. Parts
-// with such ETags can be completed.
+// TestRandomETag checks that each body gets another ETag, which is no MD5, unless the client has
+// sent an MD5. MultipartETag must accept such ETags.
 func TestRandomETag(t *testing.T) {
 	t.Parallel()
 	read := func(o BodyOptions) string {
@@ -428,7 +448,8 @@ func TestRandomETag(t *testing.T) {
 		}
 		return etag
 	}
-	one, two := read(BodyOptions{}), read(BodyOptions{})
+	one := read(BodyOptions{})
+	two := read(BodyOptions{})
 	if one == two || IsMD5(one) || IsMD5(two) {
 		t.Errorf("got %s and %s", one, two)
 	}
@@ -446,16 +467,23 @@ func TestRandomETag(t *testing.T) {
 
 func TestContentEncoding(t *testing.T) {
 	t.Parallel()
-	for _, tc := range [][3]string{{"gzip", "", "gzip"}, {"aws-chunked", "", ""}, {"aws-chunked,gzip", "", "gzip"},
-		{"gzip, aws-chunked", "", "gzip"}, {"aws-chunked", "br", "br"}, {"", "", ""}} {
+	for _, tc := range []struct {
+		headers []string
+		want    string
+	}{
+		{[]string{"gzip"}, "gzip"},
+		{[]string{"aws-chunked"}, ""},
+		{[]string{"aws-chunked,gzip"}, "gzip"},
+		{[]string{"gzip, aws-chunked"}, "gzip"},
+		{[]string{"aws-chunked", "br"}, "br"},
+		{nil, ""},
+	} {
 		h := http.Header{}
-		for _, v := range tc[:2] {
-			if v != "" {
-				h.Add("Content-Encoding", v)
-			}
+		for _, v := range tc.headers {
+			h.Add("Content-Encoding", v)
 		}
-		if got := ContentEncoding(h); got != tc[2] {
-			t.Errorf("%q: got %q, want %q", tc[:2], got, tc[2])
+		if got := ContentEncoding(h); got != tc.want {
+			t.Errorf("%q: got %q, want %q", tc.headers, got, tc.want)
 		}
 	}
 }
@@ -467,8 +495,8 @@ type acceptAll struct{}
 func (acceptAll) VerifyChunk(*[sha256.Size]byte, []byte) bool   { return true }
 func (acceptAll) VerifyTrailer(*[sha256.Size]byte, []byte) bool { return true }
 
-// TestSmallSignedChunks sends a signed chunk after one of each size. Each signature takes as long
-// as the hash of many bytes.
+// TestSmallSignedChunks checks that a signed chunk below 8192 bytes is refused if another chunk
+// follows it. The limit exists because each signature takes as long as the hash of many bytes.
 func TestSmallSignedChunks(t *testing.T) {
 	t.Parallel()
 	sig := ";chunk-signature=" + strings.Repeat("0", 64)
@@ -477,8 +505,11 @@ func TestSmallSignedChunks(t *testing.T) {
 		b := NewBody(strings.NewReader(wire), BodyOptions{Size: int64(size) + 1, Payload: PayloadChunked,
 			Chunks: acceptAll{}})
 		_, err := io.Copy(io.Discard, b)
-		if !errors.Is(err, want) || want != nil && !slices.Contains(DetailsOf(err), Detail{"Chunk", "2"}) {
-			t.Errorf("a chunk of %d bytes before the last one: got %v %v, want %v", size, err, DetailsOf(err), want)
+		if !errors.Is(err, want) {
+			t.Errorf("a chunk of %d bytes before the last one: got %v, want %v", size, err, want)
+		}
+		if want != nil && !slices.Contains(DetailsOf(err), Detail{"Chunk", "2"}) {
+			t.Errorf("after a chunk of %d bytes: the details %v do not name chunk 2", size, DetailsOf(err))
 		}
 	}
 }
@@ -549,9 +580,11 @@ func benchmarkBody(b *testing.B, size int, o BodyOptions) {
 		r.Reset(text)
 		body := NewBody(r, o)
 		for {
-			if _, err := body.Read(buf); err == io.EOF {
+			_, err := body.Read(buf)
+			if err == io.EOF {
 				break
-			} else if err != nil {
+			}
+			if err != nil {
 				b.Fatal(err)
 			}
 		}

@@ -65,7 +65,7 @@ func TestCombine(t *testing.T) {
 			whole[j] = byte(rnd.Uint32())
 		}
 		var cuts [][]byte
-		for rest := whole; len(rest) > 0 || len(cuts) == 0; {
+		for rest := whole; len(rest) > 0 || len(cuts) == 0; { // even empty content has one part
 			n := rnd.IntN(len(rest) + 1)
 			cuts = append(cuts, rest[:n])
 			rest = rest[n:]
@@ -96,7 +96,9 @@ func TestCombine(t *testing.T) {
 			}
 		}
 	}
-	// Test long lengths with a terabyte of zeros, whose CRC is computed by doubling.
+
+	// Test huge lengths with a terabyte of zeros, whose CRC is computed by doubling. One more block
+	// of zeros must give the same CRC before the terabyte as after it.
 	f := newCRCField(uint64(nvmePolynomial))
 	const block = 1 << 20
 	one := crc64Of(make([]byte, block))
@@ -107,8 +109,9 @@ func TestCombine(t *testing.T) {
 	if got := f.combine(doubled, one, block); got != f.combine(one, doubled, 1<<40) {
 		t.Errorf("a terabyte and a block: %x against %x", got, f.combine(one, doubled, 1<<40))
 	}
-	if _, err := CombineChecksums(ChecksumCRC32, false, []PartChecksum{{Value: nil, Size: 1}}); !errors.Is(err,
-		ErrInvalidRequest) {
+
+	_, err := CombineChecksums(ChecksumCRC32, false, []PartChecksum{{Value: nil, Size: 1}})
+	if !errors.Is(err, ErrInvalidRequest) {
 		t.Errorf("a part without a value: %v", err)
 	}
 }
@@ -141,7 +144,7 @@ func TestParseChecksum(t *testing.T) {
 
 func TestMultipartETag(t *testing.T) {
 	t.Parallel()
-	// The parts are "a" and "b".
+	// These are the MD5s of two parts with the contents "a" and "b".
 	got, err := MultipartETag([]string{"0cc175b9c0f1b6a831c399e269772661", "92eb5ffee6ae2fec3ad71c777531578f"})
 	if err != nil || got != "96e024ba2074fe77e8e965ba43a704be-2" {
 		t.Errorf("got %s, %v", got, err)

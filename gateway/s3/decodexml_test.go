@@ -56,21 +56,28 @@ func TestDecodeXML(t *testing.T) {
 			t.Parallel()
 			var d Delete
 			err := DecodeXML(strings.NewReader(tc.text), 400000, &d)
-			if !errors.Is(err, tc.want) || (err == nil) != (tc.want == nil) {
+			if !errors.Is(err, tc.want) {
 				t.Fatalf("got %v, want %v", err, tc.want)
 			}
-			if err == nil && (!d.Quiet || len(d.Objects) != 1 || d.Objects[0].Key != "a&b") {
+			if err != nil {
+				return
+			}
+			if !d.Quiet || len(d.Objects) != 1 || d.Objects[0].Key != "a&b" {
 				t.Errorf("got %+v", d)
 			}
 		})
 	}
-	// The number of elements is limited too. Here, each 7 bytes would become a struct of 100 bytes.
+
+	// The number of elements is limited too. Otherwise each 7 bytes of these documents would become
+	// a struct of 100 bytes.
 	for name, tc := range map[string]struct {
 		text string
 		v    any
-	}{"parts": {"<CompleteMultipartUpload>" + strings.Repeat("<Part/>", 1<<20) + "</CompleteMultipartUpload>",
-		new(CompleteMultipartUpload)}, "objects": {"<Delete>" + strings.Repeat("<Object/>", 800_000) + "</Delete>",
-		new(Delete)}} {
+	}{
+		"parts": {"<CompleteMultipartUpload>" + strings.Repeat("<Part/>", 1<<20) + "</CompleteMultipartUpload>",
+			new(CompleteMultipartUpload)},
+		"objects": {"<Delete>" + strings.Repeat("<Object/>", 800_000) + "</Delete>", new(Delete)},
+	} {
 		if err := DecodeXML(strings.NewReader(tc.text), 8<<20, tc.v); !errors.Is(err, ErrMalformedXML) {
 			t.Errorf("a million %s: %v", name, err)
 		}
@@ -81,7 +88,8 @@ func TestDecodeXML(t *testing.T) {
 	if err := DecodeXML(strings.NewReader(most), 8<<20, new(CompleteMultipartUpload)); err != nil {
 		t.Errorf("10,000 parts: %v", err)
 	}
-	// An error of the body is more important than an error of the parser.
+
+	// If reading the body fails, DecodeXML returns that error and not the error of the parser.
 	bad := io.MultiReader(strings.NewReader("<Delete>"), iotest.ErrReader(ErrBadDigest))
 	if err := DecodeXML(bad, 100, new(Delete)); !errors.Is(err, ErrBadDigest) {
 		t.Errorf("got %v, want BadDigest", err)

@@ -12,6 +12,7 @@ import (
 	"time"
 )
 
+// formStart is a form with the boundary "b" and two fields, up to the first byte of its file.
 const formStart = "preamble\r\n--b\r\nContent-Disposition: form-data; " +
 	"name=\"Key\"\r\n\r\na\r\nb\r\n--b\r\nContent-Disposition: form-data; name=empty\r\nX: y\r\n\r\n\r\n" +
 	"--b\r\nContent-Disposition: form-data; name=\"file\"; filename=\"d/x.txt\"\r\nContent-Type: a/b\r\n\r\n"
@@ -45,8 +46,8 @@ func TestForm(t *testing.T) {
 	}
 }
 
-// TestFormEnd has what comes after the file "file". When the file is streamed, its form must end
-// there. Otherwise fields may follow.
+// TestFormEnd checks what may follow the file of a form. File, which streams, needs the closing
+// boundary right after the file. ReadFile also accepts more fields.
 func TestFormEnd(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
@@ -66,16 +67,23 @@ func TestFormEnd(t *testing.T) {
 				t.Fatal(err)
 			}
 			b, err := io.ReadAll(shortReader{f.File(), piece})
-			if !errors.Is(err, tc.streamed) || err == nil && string(b) != "file" {
+			if !errors.Is(err, tc.streamed) {
 				t.Errorf("%q, streamed in pieces of %d: got %q, %v, want %v", tc.end, piece, b, err, tc.streamed)
+			}
+			if err == nil && string(b) != "file" {
+				t.Errorf("%q, streamed in pieces of %d: the file is %q", tc.end, piece, b)
 			}
 		}
 		f, err := openForm(formStart+"file"+tc.end, 1<<10)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if b, err := f.ReadFile(); !errors.Is(err, tc.read) || err == nil && string(b) != "file" {
+		b, err := f.ReadFile()
+		if !errors.Is(err, tc.read) {
 			t.Errorf("%q: got %q, %v, want %v", tc.end, b, err, tc.read)
+		}
+		if err == nil && string(b) != "file" {
+			t.Errorf("%q: the file is %q", tc.end, b)
 		}
 	}
 }
@@ -88,7 +96,7 @@ type shortReader struct {
 
 func (s shortReader) Read(p []byte) (int, error) { return s.r.Read(p[:min(len(p), s.n)]) }
 
-// TestFormCut: the connection fails after any byte.
+// TestFormCut breaks the connection after each byte of a form, and checks the error.
 func TestFormCut(t *testing.T) {
 	t.Parallel()
 	const text = formStart + "file\r\n--b--\r\n"
@@ -118,7 +126,7 @@ func TestFormCut(t *testing.T) {
 	}
 }
 
-// TestFormFields has the fields before the file, and their values or an error.
+// TestFormFields checks how the fields before the file are parsed, and which of them are refused.
 func TestFormFields(t *testing.T) {
 	t.Parallel()
 	field := func(name, value string) string {
@@ -127,7 +135,7 @@ func TestFormFields(t *testing.T) {
 	long := strings.Repeat("a", 19_000)
 	for _, tc := range []struct {
 		name, body string
-		fields     string // name=value;...
+		fields     string // the expected fields, as name=value;name=value;
 		want       error
 	}{
 		{"none", "", "", nil},
@@ -151,7 +159,7 @@ func TestFormFields(t *testing.T) {
 		{"nothing", "--b--\r\n", "", ErrIncorrectNumberOfFilesInPost},
 	} {
 		f, err := openForm(tc.body+field("file", "x")+"--b--\r\n", 1<<20)
-		if !errors.Is(err, tc.want) || (err == nil) != (tc.want == nil) {
+		if !errors.Is(err, tc.want) {
 			t.Errorf("%s: got %v, want %v", tc.name, err, tc.want)
 			continue
 		}
@@ -165,7 +173,7 @@ func TestFormFields(t *testing.T) {
 	}
 }
 
-// TestOpenForm has the headers of forms.
+// TestOpenForm checks which values of Content-Type and Content-Length a form may have.
 func TestOpenForm(t *testing.T) {
 	t.Parallel()
 	const typ = "multipart/form-data; boundary="
@@ -174,7 +182,7 @@ func TestOpenForm(t *testing.T) {
 	most += strings.Repeat("a", 1024-len(most))
 	for _, tc := range []struct {
 		name, typ string
-		length    int // compared with the length of the body
+		length    int // added to the real length of the body
 		want      error
 	}{
 		{"good", typ + "b", 0, nil},
@@ -182,7 +190,7 @@ func TestOpenForm(t *testing.T) {
 		{"type too long", most + "a", 0, ErrRequestIsNotMultiPartContent},
 		{"another type", "multipart/mixed; boundary=b", 0, ErrRequestIsNotMultiPartContent},
 		{"no boundary", "multipart/form-data", 0, ErrRequestIsNotMultiPartContent},
-		{"long boundary", typ + strings.Repeat("b", 200), 0, ErrMalformedPOSTRequest}, // it is not in the body
+		{"long boundary", typ + strings.Repeat("b", 200), 0, ErrMalformedPOSTRequest}, // valid, but not in the body
 		{"boundary too long", typ + strings.Repeat("b", 201), 0, ErrRequestIsNotMultiPartContent},
 		{"no length", typ + "b", -len(formStart+end) - 1, nil},
 		{"length 0", typ + "b", -len(formStart + end), ErrMalformedPOSTRequest},
@@ -190,7 +198,7 @@ func TestOpenForm(t *testing.T) {
 	} {
 		body := formStart + end
 		_, err := OpenForm(tc.typ, int64(len(body)+tc.length), strings.NewReader(body), 9)
-		if !errors.Is(err, tc.want) || (err == nil) != (tc.want == nil) {
+		if !errors.Is(err, tc.want) {
 			t.Errorf("%s: got %v, want %v", tc.name, err, tc.want)
 		}
 	}
@@ -201,16 +209,24 @@ func TestOpenForm(t *testing.T) {
 	}
 }
 
-// TestExpandFileName: signed fields do not change. All values together have a limit.
+// TestExpandFileName checks that ${filename} is replaced except in the policy and its signature,
+// and that the expanded values together have a limit.
 func TestExpandFileName(t *testing.T) {
 	t.Parallel()
 	f := &Form{FileName: "x.txt", Fields: []FormField{
 		{"key", "a/${filename}-${filename}"}, {"policy", "${filename}"}, {"signature", "${filename}"},
 		{"x-amz-signature", "${filename}"}, {"acl", "private"},
 	}}
-	if err := f.ExpandFileName(); err != nil || f.Get("key") != "a/x.txt-x.txt" || f.Get("policy") != "${filename}" ||
-		f.Get("signature") != "${filename}" || f.Get("x-amz-signature") != "${filename}" || f.Get("acl") != "private" {
+	if err := f.ExpandFileName(); err != nil {
 		t.Errorf("got %v, %v", f.Fields, err)
+	}
+	for name, want := range map[string]string{
+		"key": "a/x.txt-x.txt", "acl": "private",
+		"policy": "${filename}", "signature": "${filename}", "x-amz-signature": "${filename}",
+	} {
+		if got := f.Get(name); got != want {
+			t.Errorf("%s is %q, want %q", name, got, want)
+		}
 	}
 	for size, want := range map[int]error{20 << 10: nil, 20<<10 + 1: ErrMaxPostPreDataLengthExceeded} {
 		f := &Form{FileName: strings.Repeat("a", 1000), Fields: []FormField{
@@ -222,8 +238,8 @@ func TestExpandFileName(t *testing.T) {
 	}
 }
 
-// TestEndlessForm sends lines before the first boundary and never the boundary, and a field without
-// end.
+// TestEndlessForm checks that OpenForm gives up early on an endless preamble, and on an endless
+// field.
 func TestEndlessForm(t *testing.T) {
 	t.Parallel()
 	for _, start := range []string{"", "--b\r\nContent-Disposition: form-data; name=a\r\n\r\n"} {
@@ -250,10 +266,16 @@ func FuzzForm(f *testing.F) {
 		if err != nil || stream.Size < 0 {
 			return
 		}
-		a, err := whole.ReadFile()
-		b, err2 := io.ReadAll(stream.File())
-		if err == nil && bytes.Contains(a, []byte("\r\n--b")) || err2 == nil && (err != nil || !bytes.Equal(a, b)) {
-			t.Fatalf("%q, %v; %q, %v", a, err, b, err2)
+		read, readErr := whole.ReadFile()
+		streamed, streamErr := io.ReadAll(stream.File())
+		if readErr == nil && bytes.Contains(read, []byte("\r\n--b")) {
+			t.Fatalf("the file %q contains the delimiter", read)
+		}
+		if streamErr != nil {
+			return
+		}
+		if readErr != nil || !bytes.Equal(read, streamed) {
+			t.Fatalf("File gives %q, but ReadFile gives %q, %v", streamed, read, readErr)
 		}
 	})
 }
@@ -281,17 +303,25 @@ func TestPostPolicyContentType(t *testing.T) {
 		}
 		fields := []FormField{{strings.ToLower(tc.field), tc.value}}
 		err = p.Check(fields, time.Date(2029, 1, 1, 0, 0, 0, 0, time.UTC))
-		if (err == nil) != tc.ok || err != nil && !errors.Is(err, ErrAccessDenied) {
+		var want error
+		if !tc.ok {
+			want = ErrAccessDenied
+		}
+		if !errors.Is(err, want) {
 			t.Errorf("%s: %q: %v", tc.field, tc.value, err)
 		}
 	}
 }
 
+// FuzzPostPolicy checks that no policy allows a negative size, or a file above the server's limit.
 func FuzzPostPolicy(f *testing.F) {
 	f.Add("eyJleHBpcmF0aW9uIjogIjIwMzAtMDEtMDFUMDA6MDA6MDBaIiwgImNvbmRpdGlvbnMiOiBbWyJlcSIsICIka2V5IiwgImEiXV19")
 	f.Fuzz(func(t *testing.T, text string) {
 		p, err := ParsePostPolicy(text, 100)
-		if err == nil && (p.max > 100 || p.min < 0) {
+		if err != nil {
+			return
+		}
+		if p.max > 100 || p.min < 0 {
 			t.Fatalf("a range of %d to %d", p.min, p.max)
 		}
 	})

@@ -12,14 +12,15 @@ func parsePostPolicy(text string) (*PostPolicy, error) {
 	return ParsePostPolicy(base64.StdEncoding.EncodeToString([]byte(text)), 100)
 }
 
-// TestPostPolicy has conditions, the fields of a form, and what the error says. Every field must be
-// in a condition.
+// TestPostPolicy checks the fields of forms against conditions, and the text of each error. Every
+// field must be named in a condition.
 func TestPostPolicy(t *testing.T) {
 	t.Parallel()
 	expires := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
 	for _, tc := range []struct {
-		conditions, fields string // fields: name=value;...
-		want               string // "" = the form is valid
+		conditions string
+		fields     string // as name=value;name=value
+		want       string // a part of the error's text; empty for a valid form
 	}{
 		{`{"key":"a"}`, "key=a", ""},
 		{`{"Key":"a"}`, "key=a", ""},
@@ -30,7 +31,7 @@ func TestPostPolicy(t *testing.T) {
 		{`["starts-with","$key","a/"]`, "key=a/b", ""},
 		{`["Starts-With","$key","a/"]`, "key=b/a/", `Policy Condition failed: ["starts-with", "$key", "a/"]`},
 		{`["starts-with","$key",""]`, "key=b", ""},
-		{`["eq","key","a"]`, "key=a", `Policy Condition failed: ["eq", "key", "a"]`}, // it names no field
+		{`["eq","key","a"]`, "key=a", `Policy Condition failed: ["eq", "key", "a"]`}, // without "$" it names no field
 		{`{"key":"a"},{"acl":"private"}`, "key=a;acl=private", ""},
 		{`{"key":"a"},{"acl":"private"}`, "key=a;acl=public-read", "Policy Condition failed"},
 		{`["content-length-range","a","b"]`, "", `Policy Condition failed: ["content-length-range", "a", "b"]`},
@@ -59,8 +60,14 @@ func TestPostPolicy(t *testing.T) {
 			}
 		}
 		err = p.Check(fields, expires.Add(-time.Nanosecond))
-		if (err == nil) != (tc.want == "") || err != nil && (!errors.Is(err, ErrAccessDenied) ||
-			!strings.Contains(err.Error(), tc.want)) {
+		var wantErr error
+		if tc.want != "" {
+			wantErr = ErrAccessDenied
+		}
+		if !errors.Is(err, wantErr) {
+			t.Errorf("%s with %s: got %v, want %v", tc.conditions, tc.fields, err, wantErr)
+		}
+		if err != nil && !strings.Contains(err.Error(), tc.want) {
 			t.Errorf("%s with %s: got %v, want %q", tc.conditions, tc.fields, err, tc.want)
 		}
 		if err := p.Check(fields, expires); !errors.Is(err, ErrAccessDenied) {
@@ -76,8 +83,8 @@ func TestPostPolicyErrors(t *testing.T) {
 		`"eq"`, `["ends-with","$key","a"]`, `["eq",1,"a"]`, `["eq","$key",1]`, `["starts-with","$key",1]`,
 		`["content-length-range",-1,5]`, `["content-length-range",1,5.5]`, `["content-length-range",1,true]`,
 		`["content-length-range",true,1]`, `["content-length-range",true,"b"]`, `["content-length-range","a",true]`} {
-		if _, err := parsePostPolicy(`{"expiration":"2030-01-01T00:00:00Z","conditions":[` + conditions +
-			`]}`); !errors.Is(err, ErrInvalidPolicyDocument) {
+		_, err := parsePostPolicy(`{"expiration":"2030-01-01T00:00:00Z","conditions":[` + conditions + `]}`)
+		if !errors.Is(err, ErrInvalidPolicyDocument) {
 			t.Errorf("%s: got %v", conditions, err)
 		}
 	}
@@ -104,7 +111,8 @@ func TestPostPolicyErrors(t *testing.T) {
 	}
 }
 
-// TestPostPolicySize: all ranges count, and the limit of the server.
+// TestPostPolicySize checks that a file must fit all content-length-range conditions of a policy,
+// and also the limit of the server.
 func TestPostPolicySize(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
@@ -116,7 +124,7 @@ func TestPostPolicySize(t *testing.T) {
 		{`["Content-Length-Range","5","10"]`, 5, 10},
 		{`["content-length-range",5,1000]`, 5, 100},
 		{`["content-length-range","0","1000"]`, 0, 100},
-		{`["content-length-range",0,9223372036854775807]`, 0, 100}, // the largest number of Java
+		{`["content-length-range",0,9223372036854775807]`, 0, 100}, // Java's Long.MAX_VALUE
 		{`["content-length-range",5,50],["content-length-range",2,20]`, 5, 20},
 	} {
 		p, err := parsePostPolicy(`{"expiration":"2030-01-01T00:00:00Z","conditions":[` + tc.conditions + `]}`)

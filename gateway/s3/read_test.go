@@ -14,7 +14,7 @@ func TestParseRange(t *testing.T) {
 	for _, tc := range []struct {
 		header string
 		size   int64
-		want   Range // whole: the header is ignored
+		want   Range // set to whole if the header must be ignored
 		err    error
 	}{
 		{"", 10, whole, nil},
@@ -58,8 +58,11 @@ func TestParseRange(t *testing.T) {
 				got = Range{}
 			}
 		}
-		if got != tc.want || !errors.Is(err, tc.err) || ok && err != nil {
+		if got != tc.want || !errors.Is(err, tc.err) {
 			t.Errorf("%q of %d: got %+v, %v, %v, want %+v, %v", tc.header, tc.size, got, ok, err, tc.want, tc.err)
+		}
+		if ok && err != nil {
+			t.Errorf("%q of %d: got a range together with the error %v", tc.header, tc.size, err)
 		}
 	}
 	for _, tc := range []struct {
@@ -76,6 +79,7 @@ func TestParseRange(t *testing.T) {
 	}
 }
 
+// FuzzRange checks that every accepted range is not empty, and lies within the object.
 func FuzzRange(f *testing.F) {
 	f.Add("bytes=0-0", int64(1))
 	f.Add("bytes=-99999999999999999999", int64(5<<40))
@@ -84,12 +88,15 @@ func FuzzRange(f *testing.F) {
 		if size < 0 || size > 5<<40 {
 			t.Skip()
 		}
+		fits := func(r Range) bool { return r.Offset >= 0 && r.Length >= 1 && r.Offset+r.Length <= size }
 		r, ok, err := ParseRange(header, size)
-		if ok && (err != nil || r.Offset < 0 || r.Length < 1 || r.Offset+r.Length > size) {
-			t.Errorf("%q of %d: %+v, %v", header, size, r, err)
+		if ok && err != nil {
+			t.Errorf("%q of %d: got a range together with the error %v", header, size, err)
 		}
-		if r, err := ParseCopyRange(header, size); err == nil && (r.Offset < 0 || r.Length < 1 ||
-			r.Offset+r.Length > size) {
+		if ok && !fits(r) {
+			t.Errorf("%q of %d: %+v", header, size, r)
+		}
+		if r, err := ParseCopyRange(header, size); err == nil && !fits(r) {
 			t.Errorf("copy: %q of %d: %+v", header, size, r)
 		}
 	})
@@ -168,11 +175,17 @@ func TestNames(t *testing.T) {
 		"1.2.3.4": false, "999.1.1.1": false, "xn--abc": false, "sthree-x": false,
 		"abc-s3alias": false, "abc--ol-s3": false, "abc--x-s3": false, "abc.mrap": false, "..": false, "../": false,
 	} {
-		if err := CheckBucketName(name); (err == nil) != ok || err != nil && !errors.Is(err, ErrInvalidBucketName) {
+		var want error
+		if !ok {
+			want = ErrInvalidBucketName
+		}
+		if err := CheckBucketName(name); !errors.Is(err, want) {
 			t.Errorf("bucket %q: %v", name, err)
 		}
 	}
-	for name, want := range map[string][2]bool{ // may be created as in MinIO, and may exist
+	// The two booleans say whether CheckMinIOBucketName and CheckExistingBucketName accept the
+	// name.
+	for name, want := range map[string][2]bool{
 		"xn--abc": {true, true}, "a--table-s3": {true, true}, "a.mrap": {true, true}, "a_b": {true, true},
 		"Photos": {false, true}, "a:b": {false, true}, "a_.b": {false, true}, "ab": {}, "_ab": {}, "ab:": {},
 		"a..b": {}, "a.-b": {}, "a-.b": {}, "a b": {}, "a/b": {}, "a*b": {}, "äbc": {}, "1.2.3.4": {},
@@ -189,7 +202,7 @@ func TestNames(t *testing.T) {
 		strings.Repeat("ä", 513): ErrKeyTooLong, "": ErrInvalidURI, "\xff": ErrInvalidURI, "a\xc3": ErrInvalidURI,
 		"\xed\xa0\x80": ErrInvalidURI,
 	} {
-		if err := CheckKey(key); !errors.Is(err, want) || (err == nil) != (want == nil) {
+		if err := CheckKey(key); !errors.Is(err, want) {
 			t.Errorf("key %q: got %v, want %v", key, err, want)
 		}
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/tags"
 )
 
-// schemaOnly is a document that is only checked.
+// schemaOnly is a Document without fields, so DecodeXML only checks the text against the schema.
 type schemaOnly struct{ root string }
 
 func (d *schemaOnly) XMLRoot() string { return d.root }
@@ -30,6 +30,8 @@ func ruleWith(filter, action string) string {
 		"\r\n</Rule></LifecycleConfiguration>"
 }
 
+// TestMistakesAreNamed checks that the error for an invalid document says what is wrong, and in
+// which line.
 func TestMistakesAreNamed(t *testing.T) {
 	t.Parallel()
 	const logs, month = "<Filter><Prefix>logs/</Prefix></Filter>", "<Expiration><Days>30</Days></Expiration>"
@@ -37,7 +39,7 @@ func TestMistakesAreNamed(t *testing.T) {
 	expire := func(e string) string { return ruleWith(logs, "<Expiration>"+e+"</Expiration>") }
 	good := ruleWith(logs, month)
 	for _, tc := range []struct{ text, want string }{
-		// Each of these would select more objects than its author meant.
+		// If these mistakes were ignored, the rule would select more objects than its author meant.
 		{filter("<prefix>logs/</prefix>"), "line 3: prefix is not an element of Filter. Write Prefix."},
 		{filter("<Prefx>logs/</Prefx>"), "line 3: Prefx is not an element of Filter. It takes Prefix, Tag,"},
 		{filter("\n\n logs/"), `line 5: Filter has the text "logs/"`},
@@ -82,7 +84,7 @@ func TestMistakesAreNamed(t *testing.T) {
 	}
 }
 
-// datedRules reads a value of each type.
+// datedRules is a lifecycle document from which a text, a number and a time are decoded.
 type datedRules struct {
 	Prefix string    `xml:"Rule>Filter>Prefix"`
 	Days   int       `xml:"Rule>Transition>Days"`
@@ -91,6 +93,7 @@ type datedRules struct {
 
 func (*datedRules) XMLRoot() string { return "LifecycleConfiguration" }
 
+// TestSpellingsOfXML checks that equivalent ways to write a document give the same values.
 func TestSpellingsOfXML(t *testing.T) {
 	t.Parallel()
 	const date = "2030-01-31T00:00:00.000Z"
@@ -129,7 +132,7 @@ func TestNamesOfRoots(t *testing.T) {
 		{"Delete", "<DeleteRequest><Object><Key>a</Key></Object></DeleteRequest>", true},
 		{"Tagging", "<tagging><TagSet/></tagging>", true},
 		{"Retention", "<ObjectLockRetention/>", true},
-		{"Retention", "<x/>", false}, // it would remove the retention
+		{"Retention", "<x/>", false}, // an empty root would remove the retention, so its name must be right
 		{"VersioningConfiguration", "<AccelerateConfiguration><Status>Suspended</Status></AccelerateConfiguration>",
 			false},
 		{"AccessControlPolicy", "<Policy><AccessControlList/></Policy>", false},
@@ -140,7 +143,8 @@ func TestNamesOfRoots(t *testing.T) {
 	}
 }
 
-// TestDocumentsOfMinIO checks what minio-go and mc send. Extensions are refused by their names.
+// TestDocumentsOfMinIO checks the documents that minio-go and mc send. The error for an extension
+// of MinIO must name that extension.
 func TestDocumentsOfMinIO(t *testing.T) {
 	t.Parallel()
 	rule := func(r lifecycle.Rule) *lifecycle.Configuration {
@@ -188,9 +192,15 @@ func TestDocumentsOfMinIO(t *testing.T) {
 			t.Fatal(err)
 		}
 		err = checkSchema(root.XMLName.Local, string(text))
-		if (err == nil) != (tc.refused == "") ||
-			err != nil && !strings.Contains(err.Error(), tc.refused+" is not supported. It is an extension of MinIO") {
-			t.Errorf("%s: %v", text, err)
+		if tc.refused == "" {
+			if err != nil {
+				t.Errorf("%s: %v", text, err)
+			}
+			continue
+		}
+		want := tc.refused + " is not supported. It is an extension of MinIO"
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want %q", text, err, want)
 		}
 	}
 }

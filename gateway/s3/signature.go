@@ -14,42 +14,45 @@ import (
 type Credential struct {
 	AccessKey string
 	Secret    string // never logged
-	UserID    uint64 // the account
-	Email     string // of UserID; the display name in replies to that user
-	System    bool   // may use the management API, as far as Identity allows
-	// AdminRoles has the policies of an administrator's ready-made roles. They may use the
-	// management API as far as these policies and Identity allow. nil = they have no role.
+	UserID    uint64 // the id of the account that the key belongs to
+	Email     string // the account's e-mail address, which replies show as its display name
+	System    bool   // the caller may use the management API, as far as Identity allows
+
+	// AdminRoles has the policies of an administrator's ready-made roles, or is nil for a caller
+	// without such a role. An administrator may use the management API as far as these policies and
+	// Identity allow.
 	AdminRoles *policy.Layer
 
-	Member      uint64 // the IAM user or role that has the key; 0 = the account's root user
+	Member      uint64 // the IAM user or role that has the key; 0 for the account's root user
 	MemberEmail string
-	Identity    *policy.Identity // the policies of whoever has the key; nil = none
-	Temporary   bool             // the key comes with a session token, and ends by itself
-	Parent      string           // the access key that made a temporary one; "" = a web identity did
+	Identity    *policy.Identity // the policies of the key's owner; nil if there are none
+	Temporary   bool             // the key comes with a session token, and expires
+	Parent      string           // the access key that has created this temporary key; empty for a web identity
 	Restricted  bool             // the key has a policy of its own, and cannot get keys of other users
-	Expiring    bool             // the permanent key, or Parent, has an expiry
-	Application bool             // it belongs to one of the user's accounts
-	SignedIn    bool             // the temporary key is a session of the console, from single sign-on
+	Expiring    bool             // this permanent key, or the Parent of this temporary key, has an expiry date
+	Application bool             // the key, or its Parent, is an application key in one of the user's key sets
+	SignedIn    bool             // this temporary key is a console session from single sign-on
+
 	// Stale says that the key may have been revoked, because its record cannot be read at the
-	// moment. Such a caller gets nothing that lasts, like a bucket or a key.
+	// moment. Such a caller may create nothing that lasts, such as a bucket or a key.
 	Stale bool
 
-	Issued time.Time   // when the key was made, or an earlier time if that is not known
-	Web    WebIdentity // that got a temporary key; zero for other keys
+	Issued time.Time   // when the key was created, or an earlier time if that is not known
+	Web    WebIdentity // the web identity that has obtained this temporary key; zero for other keys
 
-	Profile *Profile // what the customer says about the IAM user; nil = nothing
+	Profile *Profile // describes the IAM user or role that has the key; may be nil
 }
 
-// Profile describes a user or role of a customer. It is not modified.
+// Profile describes an IAM user or role of an account. It must not be modified.
 type Profile struct {
 	ARN, Name string
 	Role      bool
-	OwnKeys   bool              // of a user: they may manage their application keys without a policy for that
-	Link      string            // of a user: who they are at the identity provider of single sign-on
-	Session   string            // of a role: the name that the caller gave it
-	Tags      map[string]string // by key in lower case; those of a role's session replace the role's
+	OwnKeys   bool              // this user may manage their own application keys without a policy for that
+	Link      string            // who this user is at the identity provider of single sign-on
+	Session   string            // for a role, the name that the caller has given to the session
+	Tags      map[string]string // with keys in lower case; a session's tags replace the tags of its role
 
-	SourceIdentity string // of a role's session
+	SourceIdentity string // for a role, the source identity of the session
 }
 
 // WebIdentity is a user of an identity provider.
@@ -60,22 +63,22 @@ type WebIdentity struct {
 }
 
 // Lookup returns the credential of an access key. It returns ErrInvalidAccessKeyID when the key
-// does not exist or must not be used. The request then fails with this error, after the same work
-// as for a known key. Every other error ends the verification, which returns it.
+// does not exist or must not be used. The verifier then does the same work as for a known key
+// before it fails with this error. After any other error, the verifier returns that error at once.
 type Lookup func(ctx context.Context, accessKey string) (Credential, error)
 
 // Signature is the verified signature of a request. Packages sigv4 and sigv2 return it. It proves
-// that the holder of the secret signed the method, path and query of the request at Time, and all
-// x-amz-* headers.
+// that somebody who knows the secret key signed the method, path, query and all x-amz-* headers of
+// the request at Time.
 type Signature struct {
 	Version    int // 2 or 4
 	Credential Credential
 	Presigned  bool      // the signature is in the query
-	Time       time.Time // as the client says; at most the allowed skew from now
+	Time       time.Time // when the client says that it signed; checked against the allowed clock skew
 
 	Payload PayloadMode
-	SHA256  [sha256.Size]byte // of the whole body, with PayloadHashed
-	Chunks  ChunkVerifier     // with PayloadChunked and PayloadChunkedTrailer; otherwise nil
+	SHA256  [sha256.Size]byte // the hash of the whole body, if Payload is PayloadHashed
+	Chunks  ChunkVerifier     // nil unless Payload is PayloadChunked or PayloadChunkedTrailer
 }
 
 // ParseDate reads the date of a signed request: a Date or x-amz-date header. Clients send the
@@ -103,7 +106,7 @@ const (
 	PayloadUnsigned        PayloadMode = iota // UNSIGNED-PAYLOAD, or no header
 	PayloadHashed                             // the header has the SHA-256 of the body
 	PayloadChunked                            // STREAMING-AWS4-HMAC-SHA256-PAYLOAD: each chunk is signed
-	PayloadChunkedTrailer                     // STREAMING-AWS4-HMAC-SHA256-PAYLOAD-TRAILER: and a signed trailer
+	PayloadChunkedTrailer                     // STREAMING-AWS4-HMAC-SHA256-PAYLOAD-TRAILER: signed chunks and trailer
 	PayloadUnsignedTrailer                    // STREAMING-UNSIGNED-PAYLOAD-TRAILER: no signatures, maybe a trailer
 )
 

@@ -73,7 +73,13 @@ func TestEncodingsOfXML(t *testing.T) {
 	} {
 		var got Delete
 		err := DecodeXML(iotest.OneByteReader(strings.NewReader(text)), 1000, &got)
-		if ok && (err != nil || got.Objects[0].Key != "café") || !ok && !errors.Is(err, ErrMalformedXML) {
+		if !ok {
+			if !errors.Is(err, ErrMalformedXML) {
+				t.Errorf("%q: got %+v, %v, want MalformedXML", text, got, err)
+			}
+			continue
+		}
+		if err != nil || got.Objects[0].Key != "café" {
 			t.Errorf("%q: got %+v, %v", text, got, err)
 		}
 	}
@@ -83,14 +89,19 @@ func TestSpellingsOfETags(t *testing.T) {
 	t.Parallel()
 	for _, text := range []string{
 		"ab", `"ab"`, `""ab""`, `\"ab\"`, "&amp;quot;ab&amp;quot;", "\n W/&#34;a<![CDATA[b]]>&quot;\n",
-		" ", `""`, `""""`, // an empty condition must not become none
+		" ", `""`, `""""`, // an empty ETag must stay a condition, and not be read as a missing ETag
 	} {
 		var got Delete
 		doc := "<Delete><Object><Key>k</Key><ETag>" + text + "</ETag></Object></Delete>"
 		err := DecodeXML(strings.NewReader(doc), 200, &got)
-		if err != nil || got.Objects[0].ETag == "" ||
-			(TrimETag(got.Objects[0].ETag) == "ab") != strings.Contains(text, "b") {
-			t.Errorf("%q: got %+v, %v", text, got, err)
+		if err != nil {
+			t.Errorf("%q: %v", text, err)
+			continue
+		}
+		etag := got.Objects[0].ETag
+		wantAB := strings.Contains(text, "b")
+		if etag == "" || (TrimETag(etag) == "ab") != wantAB {
+			t.Errorf("%q: got the ETag %q", text, etag)
 		}
 	}
 }
@@ -114,8 +125,10 @@ func TestSpellingsOfPostPolicies(t *testing.T) {
 			continue
 		}
 		end := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
-		if p.Check([]FormField{{"key", key}}, end.Add(-1)) != nil || p.Check([]FormField{{"key", key}}, end) == nil ||
-			p.Check([]FormField{{"key", "other"}}, end.Add(-1)) == nil {
+		acceptsKey := p.Check([]FormField{{"key", key}}, end.Add(-1)) == nil
+		expires := p.Check([]FormField{{"key", key}}, end) != nil
+		refusesOtherKey := p.Check([]FormField{{"key", "other"}}, end.Add(-1)) != nil
+		if !acceptsKey || !expires || !refusesOtherKey {
 			t.Errorf("%d is read as %+v", i, p)
 		}
 	}
@@ -160,11 +173,13 @@ func TestSpellingsOfForms(t *testing.T) {
 	}
 }
 
-// TestFormWithMixedLines: a CR that may belong to the boundary must not become a part of the file.
+// TestFormWithMixedLines checks forms whose lines end with LF before the file. If a CR before the
+// last boundary may be a part of a line ending, the form must be refused.
 func TestFormWithMixedLines(t *testing.T) {
 	t.Parallel()
 	const start = "--b\nContent-Disposition: form-data; name=key\n\nk\n" +
 		"--b\nContent-Disposition: form-data; name=file\n\n"
+	// An empty want means that the form is refused.
 	for rest, want := range map[string]string{
 		"x\r\n--b--\r\n": "", "x\r\n--b\r\n\r\n\r\n--b--": "",
 		"x\r\n--b--\n": "x\r", "x\r\n--b--": "x\r", "x\n--b--\r\n": "x",
@@ -174,8 +189,14 @@ func TestFormWithMixedLines(t *testing.T) {
 			t.Fatal(err)
 		}
 		got, err := io.ReadAll(f.Content())
-		if want == "" && !errors.Is(err, ErrMalformedPOSTRequest) || want != "" && (err != nil || string(got) != want) {
-			t.Errorf("%q: got %q, %v", rest, got, err)
+		if want == "" {
+			if !errors.Is(err, ErrMalformedPOSTRequest) {
+				t.Errorf("%q: got %q, %v, want MalformedPOSTRequest", rest, got, err)
+			}
+			continue
+		}
+		if err != nil || string(got) != want {
+			t.Errorf("%q: got %q, %v, want %q", rest, got, err, want)
 		}
 	}
 }

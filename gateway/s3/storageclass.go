@@ -1,5 +1,5 @@
 package s3
 
-// StorageClasses are the names of the storage classes 0 to 3. S3 clients accept no names that
-// Amazon S3 does not have. Objects of these four need no restore before they can be read.
+// StorageClasses are the names of the storage classes 0 to 3. They are Amazon's names, because S3
+// clients accept no others. At Amazon, objects of these four classes can be read without a restore.
 var StorageClasses = [...]string{"STANDARD", "STANDARD_IA", "ONEZONE_IA", "REDUCED_REDUNDANCY"}

@@ -19,8 +19,8 @@ const (
 	MaxObjectTags = 10
 	MaxBucketTags = 50
 
-	maxTagKey   = 128 // characters
-	maxTagValue = 256
+	maxTagKey   = 128 // in characters
+	maxTagValue = 256 // in characters
 )
 
 // Tagging is the request body of PutObjectTagging and PutBucketTagging. TagSet is nil when the
@@ -58,15 +58,16 @@ func CheckTags(tags []Tag, limit int) error {
 	return nil
 }
 
-// tagText reports whether s has only characters that tags may have: letters, digits, spaces and + -
-// = . _ : / @.
+// tagText reports whether s has only characters that tags may have: letters with their combining
+// marks, digits, spaces, and the punctuation "+-=._:/@".
 func tagText(s string) bool {
 	if !utf8.ValidString(s) {
 		return false
 	}
 	for _, r := range s {
-		if !unicode.IsLetter(r) && !unicode.IsDigit(r) && !unicode.Is(unicode.M, r) && !unicode.Is(unicode.Z, r) &&
-			!strings.ContainsRune("+-=._:/@", r) {
+		allowed := unicode.IsLetter(r) || unicode.IsDigit(r) || unicode.In(r, unicode.Mark, unicode.Space) ||
+			strings.ContainsRune("+-=._:/@", r)
+		if !allowed {
 			return false
 		}
 	}
@@ -83,7 +84,7 @@ func ParseTagging(v string) ([]Tag, error) {
 			continue
 		}
 		if len(tags) > MaxObjectTags {
-			break
+			break // CheckTags reports that there are too many tags
 		}
 		tag, ok := parseTag(pair)
 		if !ok || slices.ContainsFunc(tags, func(t Tag) bool { return t.Key == tag.Key }) {
@@ -104,7 +105,10 @@ func parseTag(pair string) (_ Tag, ok bool) {
 		return Tag{}, false
 	}
 	value, err := url.QueryUnescape(escapedValue)
-	if err != nil || strings.Contains(escapedValue, "=") && !tagText(value) {
+	if err != nil {
+		return Tag{}, false
+	}
+	if strings.Contains(escapedValue, "=") && !tagText(value) {
 		return Tag{}, false
 	}
 	return Tag{key, value}, true

@@ -7,35 +7,40 @@ import (
 	"time"
 )
 
-// isoTime is a day, then perhaps a time of day, then perhaps a zone. Letters are capitals.
+// isoTime matches a time of ISO 8601 in upper case: a day, an optional time of day, and an optional
+// zone. Groups 1 to 3 are the day, hours with minutes, and seconds of the extended format, as in
+// 2030-01-31T08:00:00. Groups 4 to 6 are the same for the basic format, as in 20300131T080000.
+// Group 7 is the zone.
 var isoTime = regexp.MustCompile(`^(?:(\d{4}-\d\d-\d\d)(?:T(\d\d:\d\d)(:\d\d(?:[.,]\d+)?)?)?|` +
 	`(\d{8})T(\d{4})(\d\d(?:[.,]\d+)?))(Z|UTC|GMT|[+-]\d\d(?::?\d\d)?)?$`)
 
-// ParseISOTime reads a time of ISO 8601, as documents, policies of forms and the headers of locks
-// have it. Without a zone it is in UTC, as at Amazon. A day alone begins at midnight. An offset
-// needs no colon.
+// ParseISOTime reads a time of ISO 8601, as in XML documents, POST policies and the headers of
+// object lock. As at Amazon, a time without a zone is in UTC. A day without a time means midnight.
+// An offset needs no colon.
 func ParseISOTime(text string) (time.Time, bool) {
-	if t, err := time.Parse(time.RFC3339, text); err == nil { // also with an hour of one digit
+	if t, err := time.Parse(time.RFC3339, text); err == nil { // this also accepts an hour with one digit
 		return t.UTC(), true
 	}
 	m := isoTime.FindStringSubmatch(strings.ToUpper(strings.TrimSpace(text)))
 	if m == nil {
 		return time.Time{}, false
 	}
+	// Only the groups of one format have matched. The groups of the other format are empty.
 	day := strings.ReplaceAll(m[1]+m[4], "-", "")
 	clock := strings.ReplaceAll(m[2]+m[3]+m[5]+m[6], ":", "")
-	clock += "000000"[min(len(clock), 6):]
+	clock += "000000"[min(len(clock), 6):] // pad to hhmmss
 	return parseInZone("20060102150405", day+clock, m[7])
 }
 
-// mailTime is the format of RFC 822, with the parts that clients leave out. Letters are capitals.
+// mailTime matches a date of RFC 822 in upper case. The weekday and the zone are optional, because
+// clients leave them out. The groups are the day, month, year, time of day and zone.
 var mailTime = regexp.MustCompile(
 	`^(?:[A-Z]{3,9},? *)?(\d\d?)[ -]([A-Z]{3})[ -](\d{4}) (\d\d?:\d\d:\d\d(?:\.\d+)?) ?(\S*)(?: \(.*\))?$`)
 
 // ParseConditionTime reads the time of a condition such as If-Modified-Since: the formats of HTTP,
 // RFC 822 with any of its zones or none, and what [ParseISOTime] reads.
 func ParseConditionTime(text string) (time.Time, bool) {
-	if t, err := time.Parse(http.TimeFormat, text); err == nil { // caches send it with many reads
+	if t, err := time.Parse(http.TimeFormat, text); err == nil { // fast path for the format that caches send
 		return t, true
 	}
 	if m := mailTime.FindStringSubmatch(strings.ToUpper(strings.TrimSpace(text))); m != nil {
@@ -49,8 +54,8 @@ func ParseConditionTime(text string) (time.Time, bool) {
 	return ParseISOTime(text)
 }
 
-// zoneOffsets has the names of zones in RFC 822. Other names are ambiguous, and package time would
-// take them for UTC.
+// zoneOffsets maps the zone names of RFC 822 to their offsets. Other names are refused: they are
+// ambiguous, and package time would take them for UTC.
 var zoneOffsets = map[string]string{
 	"": "+00", "Z": "+00", "UT": "+00", "UTC": "+00", "GMT": "+00",
 	"EDT": "-04", "EST": "-05", "CDT": "-05", "CST": "-06", "MDT": "-06", "MST": "-07", "PDT": "-07", "PST": "-08",

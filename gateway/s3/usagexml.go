@@ -5,31 +5,33 @@ import "time"
 // BucketUsage says what a bucket stores.
 type BucketUsage struct {
 	Name    string
-	Bytes   int64 // of all versions and unfinished uploads
-	Objects int64 // with old versions
+	Bytes   int64 // the size of all versions and unfinished uploads
+	Objects int64 // the number of objects, including old versions
 	Created time.Time
 	Hidden  bool // the caller may not know Bytes and Objects
 
-	OldVersions          int64 // of Objects
-	Uploads, UploadBytes int64 // unfinished uploads, and their part of Bytes
+	OldVersions          int64 // how many of the Objects are old versions
+	Uploads, UploadBytes int64 // the number of unfinished uploads, and their share of Bytes
 }
 
 // UsageResult is the reply of GetUsage, as Ceph's gateway sends it.
 type UsageResult struct {
 	Buckets   []BucketUsage // sorted by name
-	Quota     int64         // bytes that the user may store; 0 = no limit
-	NextToken string        // "" = this is the last page
+	Quota     int64         // the bytes that the user may store; 0 for no limit
+	NextToken string        // empty on the last page
 }
 
-// Write writes the document. Objects, OldVersions, Uploads, UploadBytes, CreationDate and
-// ContinuationToken are not in Ceph's.
+// Write writes the document. The elements Objects, OldVersions, Uploads, UploadBytes, CreationDate
+// and ContinuationToken are additions to Ceph's format.
 func (r *UsageResult) Write(x *XML) {
 	x.Begin("Usage")
-	x.Empty("Entries") // requests, which ostor counts elsewhere
+	x.Empty("Entries") // Ceph has statistics of requests here; ostor counts them elsewhere
 	var all, rounded, objects int64
 	for i := range r.Buckets {
 		b := &r.Buckets[i]
-		all, rounded, objects = all+b.Bytes, rounded+blocks(b.Bytes), objects+b.Objects
+		all += b.Bytes
+		rounded += roundUpTo4KiB(b.Bytes)
+		objects += b.Objects
 	}
 	x.Open("Summary")
 	if r.Quota > 0 {
@@ -48,7 +50,7 @@ func (r *UsageResult) Write(x *XML) {
 		x.Text("Bucket", b.Name)
 		if !b.Hidden {
 			x.Int("Bytes", b.Bytes)
-			x.Int("Bytes_Rounded", blocks(b.Bytes))
+			x.Int("Bytes_Rounded", roundUpTo4KiB(b.Bytes))
 			x.Int("Objects", b.Objects)
 		}
 		if b.OldVersions > 0 {
@@ -68,5 +70,4 @@ func (r *UsageResult) Write(x *XML) {
 	x.Close("Usage")
 }
 
-// blocks rounds up to 4 KiB.
-func blocks(bytes int64) int64 { return (bytes + 4095) &^ 4095 }
+func roundUpTo4KiB(bytes int64) int64 { return (bytes + 4095) &^ 4095 }

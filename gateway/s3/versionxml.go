@@ -6,15 +6,16 @@ type VersioningConfiguration struct {
 	MFADelete string `xml:"MfaDelete"`
 }
 
-// VersionsHead is the head of ListObjectVersions, before its entries. Names are not encoded.
+// VersionsHead is the head of the reply of ListObjectVersions, before its entries. Its keys and
+// prefixes are plain text, which Begin encodes if URLEncode is set.
 type VersionsHead struct {
 	Bucket            string
 	Prefix            string
-	Delimiter         string // "" = left out
+	Delimiter         string // left out of the reply if empty
 	KeyMarker         string
 	VersionMarker     string
-	NextKeyMarker     string // "" = left out
-	NextVersionMarker string // "" = left out
+	NextKeyMarker     string // left out of the reply if empty
+	NextVersionMarker string // left out of the reply if empty
 	URLEncode         bool   // encoding-type=url
 	MaxKeys           int
 	Truncated         bool

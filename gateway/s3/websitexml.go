@@ -21,33 +21,35 @@ type WebsiteConfiguration struct {
 // RedirectAll redirects all requests to another host.
 type RedirectAll struct {
 	HostName *string
-	Protocol string `xml:",omitempty" json:",omitempty"` // "" = the request's protocol
+	Protocol string `xml:",omitempty" json:",omitempty"` // if empty, the protocol of the request is kept
 }
 
-// IndexDocument is what a request for a folder gets.
+// IndexDocument names the object that a request for a folder gets.
 type IndexDocument struct {
-	Suffix string // what is added to the path of the folder
+	Suffix string // appended to the path of the folder, such as index.html
 }
 
 // ErrorDocument is the page for errors of class 4xx.
 type ErrorDocument struct{ Key *string }
 
-// RoutingRules are tried in their order.
+// RoutingRules is the list of a website's redirect rules. The first rule that matches applies.
 type RoutingRules struct{ RoutingRule []RoutingRule }
 
-// RoutingRule redirects the requests that have the condition, or all requests without one.
+// RoutingRule redirects the requests that meet its Condition. Without a Condition it redirects all
+// requests.
 type RoutingRule struct {
 	Condition *RoutingCondition `json:",omitempty"`
 	Redirect  *Redirect
 }
 
-// RoutingCondition has the prefix of the key, the status of the error, or both.
+// RoutingCondition selects requests by the prefix of their key, by the status of their error, or by
+// both.
 type RoutingCondition struct {
 	KeyPrefix *string `xml:"KeyPrefixEquals" json:"KeyPrefixEquals,omitempty"`
 	Status    *string `xml:"HttpErrorCodeReturnedEquals" json:"HttpErrorCodeReturnedEquals,omitempty"`
 }
 
-// Redirect has what is different in the new address.
+// Redirect says how the target of a redirect differs from the address of the request.
 type Redirect struct {
 	HostName             *string `json:",omitempty"`
 	Status               *string `xml:"HttpRedirectCode" json:"HttpRedirectCode,omitempty"`
@@ -56,7 +58,8 @@ type Redirect struct {
 	ReplaceKeyWith       *string `json:",omitempty"`
 }
 
-// maxRoutingRules is the limit of S3. Redirects of single objects have no limit.
+// maxRoutingRules is the number of routing rules that S3 allows for a website. Redirects that are
+// stored with single objects do not count.
 const maxRoutingRules = 50
 
 // Check returns ErrMalformedXML, ErrInvalidArgument or ErrInvalidRequest, with the messages of S3,
@@ -150,7 +153,7 @@ func (r *RoutingRule) check() error {
 	if to.ReplaceKeyWith != nil && to.ReplaceKeyPrefixWith != nil {
 		return ErrInvalidRequest.With("You can only define ReplaceKeyPrefix or ReplaceKey but not both.")
 	}
-	if to.Status != nil && (to.Code() <= 300 || to.Code() >= 400 || http.StatusText(to.Code()) == "") {
+	if to.Status != nil && !isRedirectStatus(to.Code()) {
 		return ErrInvalidRequest.With("The provided HTTP redirect code (" + *to.Status +
 			") is not valid. Valid codes are 3XX except 300.")
 	}
@@ -170,12 +173,17 @@ func (r *RoutingRule) check() error {
 	return nil
 }
 
+// isRedirectStatus reports whether code is a known HTTP status of class 3xx, other than 300.
+func isRedirectStatus(code int) bool {
+	return code > 300 && code < 400 && http.StatusText(code) != ""
+}
+
 // Code returns the status of the redirect.
 func (r *Redirect) Code() int {
 	if r.Status == nil {
 		return http.StatusMovedPermanently
 	}
-	n, _ := strconv.Atoi(*r.Status) // 0 is refused by check
+	n, _ := strconv.Atoi(*r.Status) // text that is no number gives 0, which RoutingRule.check refuses
 	return n
 }
 
@@ -205,9 +213,9 @@ func (r *RoutingRule) prefix() string {
 	return *r.Condition.KeyPrefix
 }
 
-// Path returns the path of the new address for a key, without the first slash. What the rule
-// replaces may have a query or a fragment, because Amazon S3 allows that too. The rest of the key
-// cannot add one.
+// Path returns the path to which the rule redirects a key, without the first slash. The rule's
+// replacement is not encoded, so it may have a query or a fragment, as at Amazon S3. The rest of
+// the key is URL-encoded, so that it cannot add a query or a fragment.
 func (r *RoutingRule) Path(key string) string {
 	switch to := r.Redirect; {
 	case to.ReplaceKeyWith != nil:
@@ -223,7 +231,8 @@ func (w *WebsiteConfiguration) Write(x *XML) {
 	var b bytes.Buffer
 	root := xml.StartElement{Name: xml.Name{Space: Namespace, Local: "WebsiteConfiguration"}}
 	if err := xml.NewEncoder(&b).EncodeElement(w, root); err != nil {
-		panic(err) // the type cannot be written
+		panic(err) // only a type that encoding/xml cannot marshal fails here
 	}
-	x.b = append(append(x.b, xml.Header...), b.Bytes()...)
+	x.b = append(x.b, xml.Header...)
+	x.b = append(x.b, b.Bytes()...)
 }

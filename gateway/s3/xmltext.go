@@ -16,13 +16,14 @@ import (
 
 const (
 	byteOrderMark  = "\ufeff"
-	maxDeclaration = 512 // bytes up to its end
+	maxDeclaration = 512 // the XML declaration must end within this many bytes
 )
 
 var errCharset = errors.New("the document must be in UTF-8, or declare an encoding such as ISO-8859-1")
 
-// Templates leave space before a declaration, and people write it by hand. So only its version and
-// its encoding count. No document of S3 means something else in XML 1.1.
+// These patterns read the XML declaration leniently, because templates leave space before it, and
+// people write it by hand. Only its version and its encoding count. XML 1.1 is accepted, because it
+// changes the meaning of no S3 document.
 var (
 	xmlDeclaration = regexp.MustCompile(`^\s*<\?xml(?:\s[^<>]*)?\?>`)
 	xmlVersion     = regexp.MustCompile(`version\s*=\s*["']([^"']+)["']`)
@@ -30,42 +31,52 @@ var (
 	nameSeparators = strings.NewReplacer("-", "", "_", "", " ", "")
 )
 
-// unicodeNames are declared for documents whose first bytes show their encoding. .NET declares
-// utf-16 in every document that it writes to a string, which is then sent in UTF-8.
+// unicodeNames are the declared encodings that are ignored, because the first bytes of the document
+// show its real encoding. For example, .NET declares utf-16 in every document that it writes to a
+// string, and the string is then sent in UTF-8.
 var unicodeNames = []string{
 	"", "utf8", "utf8sig", "usascii", "ascii", "unicode", "utf16", "utf16le", "utf16be", "utf32",
 }
 
-// xmlText returns a document in UTF-8, without its byte order mark and its declaration. The numbers
-// of its lines stay. r must return an error again when it is read after one.
+// xmlText returns a reader of the document in UTF-8, without its byte order mark and its
+// declaration. Line numbers do not change. After an error, r must return an error again from each
+// later Read.
 func xmlText(r io.Reader) (io.Reader, error) {
 	in := bufio.NewReaderSize(r, maxDeclaration)
-	head, _ := in.Peek(maxDeclaration) // the parser gets the error
-	marked := bytes.HasPrefix(head, []byte(byteOrderMark))
-	if marked {
-		_, _ = in.Discard(len(byteOrderMark)) // it is in the buffer
-	} else if len(head) >= 2 && (head[0] == 0 || head[1] == 0 || head[0] >= 0xfe) { // UTF-16 or UTF-32
+	head, _ := in.Peek(maxDeclaration) // a read error comes again when the parser reads
+	isUnicode := false                 // set if the first bytes show the encoding, whatever the declaration says
+	switch {
+	case bytes.HasPrefix(head, []byte(byteOrderMark)):
+		_, _ = in.Discard(len(byteOrderMark)) // cannot fail: Peek has buffered the bytes
+		isUnicode = true
+	case isUTF16Or32(head):
 		wide, err := io.ReadAll(in)
 		if err != nil {
 			return nil, err
 		}
 		in.Reset(bytes.NewReader(parse.Text(wide)))
-		marked = true
+		isUnicode = true
 	}
+
 	head, _ = in.Peek(maxDeclaration)
 	declaration := string(xmlDeclaration.Find(head))
-	version := xmlVersion.FindStringSubmatch(declaration)
-	if declaration == "" || version != nil && !strings.HasPrefix(version[1], "1.") { // the parser refuses it
+	if declaration == "" {
 		return in, nil
 	}
+	version := xmlVersion.FindStringSubmatch(declaration)
+	if version != nil && !strings.HasPrefix(version[1], "1.") {
+		return in, nil // the declaration stays in the text, so that the parser refuses it
+	}
+
 	charset := ""
 	if m := xmlEncoding.FindStringSubmatch(declaration); m != nil {
 		charset = plainName(m[1])
 	}
+	// Replace the declaration by its line breaks.
 	lines := strings.Repeat("\n", strings.Count(declaration, "\n"))
-	_, _ = in.Discard(len(declaration)) // it is in the buffer
+	_, _ = in.Discard(len(declaration)) // cannot fail: Peek has buffered the bytes
 	text := io.MultiReader(strings.NewReader(lines), in)
-	if marked || slices.Contains(unicodeNames, charset) {
+	if isUnicode || slices.Contains(unicodeNames, charset) {
 		return text, nil
 	}
 	if table := charmapNamed(charset); table != nil {
@@ -74,7 +85,17 @@ func xmlText(r io.Reader) (io.Reader, error) {
 	return nil, errCharset
 }
 
-// charmapNamed returns an encoding with one byte for each character, or nil.
+// isUTF16Or32 reports whether a document begins like UTF-16 or UTF-32: with a zero byte in the
+// first character, or with a byte order mark.
+func isUTF16Or32(head []byte) bool {
+	if len(head) < 2 {
+		return false
+	}
+	return head[0] == 0 || head[1] == 0 || head[0] >= 0xfe
+}
+
+// charmapNamed returns the single-byte encoding with the given name, or nil. The name must be a
+// result of plainName.
 func charmapNamed(name string) *charmap.Charmap {
 	name = strings.NewReplacer("latin1", "iso88591", "cp125", "windows125").Replace(name)
 	for _, e := range charmap.All {
@@ -85,4 +106,5 @@ func charmapNamed(name string) *charmap.Charmap {
 	return nil
 }
 
+// plainName normalizes the name of an encoding: the result is in lower case, and has no separators.
 func plainName(charset string) string { return nameSeparators.Replace(strings.ToLower(charset)) }
