@@ -153,9 +153,18 @@ func FuzzDecodeXML(f *testing.F) {
 			}
 		}
 		a, err := ParseACL([]byte(text))
+		if err != nil {
+			return
+		}
 		for _, g := range a.Grants {
-			if err == nil && (g.ID != "") == (g.Email != "") && (g.ID != "") == (g.URI != "") {
-				t.Fatalf("a grant without a grantee, or with two: %+v", g)
+			grantees := 0
+			for _, name := range []string{g.ID, g.Email, g.URI} {
+				if name != "" {
+					grantees++
+				}
+			}
+			if grantees != 1 {
+				t.Fatalf("a grant with %d grantees: %+v", grantees, g)
 			}
 		}
 	})
