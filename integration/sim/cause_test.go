@@ -8,11 +8,11 @@ import (
 	"ostor/internal/observe/logkey"
 )
 
-// causeKey is the key of a *lastCause in the context of a request.
+// causeKey is the context key under which a request carries its *lastCause.
 type causeKey struct{}
 
-// lastCause is the last error that the gateway has logged for a request, which a reply does not
-// show. DeleteObjects logs from several goroutines.
+// lastCause is the last error that the gateway has logged for a request. The reply does not show
+// that error. It needs a lock, because DeleteObjects logs from several goroutines.
 type lastCause struct {
 	mu  sync.Mutex
 	err error
@@ -30,7 +30,8 @@ func (l *lastCause) get() error {
 	return l.err
 }
 
-// causes is the log handler of a gateway.
+// causes is a gateway's log handler. It copies the error of each failed request into that request's
+// lastCause.
 type causes struct{ slog.Handler }
 
 func (c causes) Enabled(ctx context.Context, level slog.Level) bool {

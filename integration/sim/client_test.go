@@ -13,14 +13,18 @@ import (
 
 const keysPerService = 6
 
-// client sends requests to processes of the service. Most go to the newest process. Some go to any,
-// as from a client that has not seen a takeover.
+// maxAsked limits the unfinished requests to one process, so that they do not pile up while the
+// process is frozen.
+const maxAsked = 24
+
+// client sends random requests to the processes of the service until the run ends. Most go to the
+// newest process. Some go to any process, as from a client that has not seen a takeover.
 func (s *service) client(ctx context.Context) {
 	w := s.w
 	for w.sleep(w.duration(unit / 2)) {
 		var serving []*process
 		for _, p := range s.living() {
-			if p.serving.Load() && p.asked.Load() < 24 { // a frozen process should not collect more
+			if p.serving.Load() && p.asked.Load() < maxAsked {
 				serving = append(serving, p)
 			}
 		}
@@ -31,12 +35,16 @@ func (s *service) client(ctx context.Context) {
 		if w.chance(0.4) {
 			p = serving[w.below(len(serving))]
 		}
+
 		kind := [...]opKind{opPut, opPut, opPut, opDelete, opSwap, opGet, opGet, opGet, opGet}[w.below(9)]
 		key := w.below(keysPerService)
 		if w.chance(0.5) {
-			key = w.below(2) // hot keys; the others are read long after they were written
+			// Two keys are hot. The others are read long after they were written.
+			key = w.below(2)
 		}
 		kindOfObject := [...]opKind{opPut, opPut, opPut, opErase, opGet, opGet, opGet, opGet, opGet}[w.below(9)]
+
+		// Wait for the reply for at most one unit. A slower request goes on in the background.
 		done := make(chan struct{})
 		p.asked.Add(1)
 		w.spawn(func() {
@@ -57,7 +65,7 @@ func (s *service) client(ctx context.Context) {
 	}
 }
 
-// request does one operation and records it in the history.
+// request runs one operation on a key in process p, and records it in the history.
 func (s *service) request(ctx context.Context, p *process, kind opKind, key int) {
 	w := s.w
 	w.n.ops.Add(1)
@@ -77,7 +85,7 @@ func (s *service) request(ctx context.Context, p *process, kind opKind, key int)
 	} else {
 		found, err = s.change(ctx, p, kind, key, w.hist.value(op))
 	}
-	if p.pause() != nil { // the process cannot send the reply
+	if p.pause() != nil { // a dead process cannot send its reply
 		err = errDead
 	}
 	if err != nil {
@@ -88,7 +96,7 @@ func (s *service) request(ctx context.Context, p *process, kind opKind, key int)
 	s.replied(op, kind, found)
 }
 
-// replied records a reply.
+// replied records that an operation has succeeded, and checks that the service has only one owner.
 func (s *service) replied(op int, kind opKind, found int64) {
 	s.mu.Lock()
 	s.replyAt = time.Now()
@@ -115,7 +123,9 @@ func (s *service) change(ctx context.Context, p *process, kind opKind, key int, 
 		}
 		if kind == opDelete {
 			tx.Delete(liveKey(key))
-			tx.Put(deadKey(key), encode(value)) // identifies the delete
+			// The tombstone has the number of this delete, so that a read can tell which delete it
+			// sees.
+			tx.Put(deadKey(key), encode(value))
 			return nil
 		}
 		tx.Put(liveKey(key), encode(value))
@@ -148,8 +158,8 @@ func decode(b []byte) (int64, error) {
 	return value, nil
 }
 
-// read returns the number of the value or delete that is the state of a key. 0 means that the key
-// was never written.
+// read returns the number of the last write to a key, which is a put or a delete. It returns 0 if
+// the key was never written.
 func read(get func([]byte) ([]byte, bool, error), key int) (int64, error) {
 	for _, k := range [][]byte{liveKey(key), deadKey(key)} {
 		v, ok, err := get(k)

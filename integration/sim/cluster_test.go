@@ -34,21 +34,34 @@ import (
 const (
 	clusterNames, clusterObjects = 2, 3
 
-	garbageDelay = 2 * unit // of name servers; shorter than clients wait, so that collections run during reads
-	orphanAge    = 8 * unit // much shorter than guards last, so that the search runs during late writes
-	trashFor     = 2 * unit // from finding an orphan to its deletion
+	// garbageDelay is the name servers' delay before they free garbage. It is shorter than clients
+	// wait, so that garbage is collected during reads.
+	garbageDelay = 2 * unit
+	// orphanAge is the age at which an object without a name counts as an orphan. It is much
+	// shorter than guards last, so that the search for orphans runs during late writes.
+	orphanAge = 8 * unit
+	// trashFor is the time from finding an orphan to deleting it.
+	trashFor = 2 * unit
 )
 
-// holdFor is how long requests wait in the runs that hold them. It outlasts all faults.
+// holdFor is how long gateways hold a request, in the runs where they do. It outlasts all faults.
 const holdFor = (clusterUnits + 50) * unit
 
-// holds reports whether the gateways of a run hold requests. Then a gateway that lives must answer
-// each request without a 5xx, whatever happens to the servers, unless a page cannot be read.
+// holds reports whether the gateways of a run hold requests. A gateway that stays alive must then
+// answer each request without a 5xx, whatever happens to the servers. The exceptions are listed in
+// s3client.do.
 func (s *settings) holds() bool {
-	return s.mutant == receiptForgotten || (s.mutant == "" || s.mutant == guardMadeAgain) && s.seed%2 == 1
+	switch s.mutant {
+	case receiptForgotten:
+		return true
+	case "", guardMadeAgain:
+		return s.seed%2 == 1
+	}
+	return false
 }
 
-// volume is the volume of a cluster, and the user of its clients.
+// volume is the state that only the runs of a whole cluster have: the volume, the user of its
+// clients, the histories and the gateways.
 type volume struct {
 	volume  discovery.Volume
 	user    account.User
@@ -57,11 +70,11 @@ type volume struct {
 	records recordHistory
 	events  eventHistory
 
-	aliases   sync.Map // of a mutant: alias by ObjectID
-	stored    int64    // number of objects at the end
-	converged bool
+	aliases   sync.Map // the alias of each clone by ObjectID; only for the mutant cloneIsAlias
+	stored    int64    // how many objects the object servers have at the end
+	converged bool     // checkConverged has run to its end
 
-	gateways []atomic.Pointer[door] // by host; nil while none runs
+	gateways []atomic.Pointer[door] // indexed by host; nil while a host runs no gateway
 }
 
 // door is a running gateway.
@@ -93,8 +106,8 @@ func newClusterWorld(s settings) *world {
 	if err != nil {
 		panic(err)
 	}
-	// One name server is added later. It has no slots at first, and no records of buckets and
-	// users.
+	// Add one more name server, as an operator would later. It starts without slots, and has no
+	// records of buckets and users.
 	v, _, err = discovery.AddServices(w.storage.fs, v.ID, discovery.Growth{Names: 1,
 		Attributes: func(string) (discovery.Attributes, error) { return discovery.Attributes{}, nil }})
 	if err != nil {
@@ -115,7 +128,8 @@ func (p *process) topology() (*discovery.Topology, error) {
 	options := func(o discovery.Owner, id cluster.ServiceID) rpc.ClientOptions {
 		c := rpc.ClientOptions{Address: o.Addresses[0], Service: uint64(id), Generation: uint64(o.Generation),
 			Dial: dial}
-		if p.w.holds() { // as in package daemon
+		// Gateways that hold requests need timeouts on their calls, as package daemon sets them.
+		if p.w.holds() {
 			c.DialTimeout = 2 * unit
 			c.ReplyTimeout = 5 * unit
 			c.IOTimeout = 5 * unit
@@ -150,24 +164,28 @@ func (p *process) openCluster(l *lease.Lease) (err error) {
 		if err != nil {
 			return err
 		}
-		p.engine, handler = nameEngine{p.names}, namerpc.Handler(p.delayNames(p.mutateNameServer(p.names)))
-		if err := p.names.ConfirmNames(p.ctx); err != nil { // otherwise it reports no orphans on its first day
+		p.engine = nameEngine{p.names}
+		handler = namerpc.Handler(p.delayNames(p.mutateNameServer(p.names)))
+		// Without this confirmation, a name server reports no orphans on its first day.
+		if err := p.names.ConfirmNames(p.ctx); err != nil {
 			return err
 		}
 		if !p.w.holds() {
 			p.w.spawn(p.collectEagerly)
 		}
 	} else {
+		// BelieveOrphans makes the server trust its search for orphans although it has few objects.
 		p.objects, err = objserver.Open(p.ctx, objserver.Options{FS: p.fs, Dir: p.s.dir, Owner: owner{l, p},
 			Served: p.served, ID: id, Names: p.topo.NameServers, SmallBytes: 2000, BufferBytes: 4 << 20,
 			OrphanAge: orphanAge, TrashFor: trashFor, OrphanEvery: 20 * unit, ScrubEvery: 40 * unit,
 			JanitorEvery: 3 * unit, SegmentBytes: 256 << 10, LogBytes: 2 << 20, MemtableBytes: 48 << 10,
-			CacheBytes: 64 << 10, Logger: p.logger(), BelieveOrphans: true, // despite the small number of objects
+			CacheBytes: 64 << 10, Logger: p.logger(), BelieveOrphans: true,
 			Geometry: func(pools.Pool) pools.Geometry { return pools.Geometry{BlocksPerRegion: 8, Regions: 2} }})
 		if err != nil {
 			return err
 		}
-		p.engine, handler = p.objects, objrpc.Handler(p.mutateObjectServer(p.objects))
+		p.engine = p.objects
+		handler = objrpc.Handler(p.mutateObjectServer(p.objects))
 	}
 	if err := discovery.PublishServed(p.fs, p.w.site.volume.ID, id, cluster.Generation(p.gen.Load())); err != nil {
 		return err
@@ -188,20 +206,21 @@ func (p *process) openCluster(l *lease.Lease) (err error) {
 			Addresses: []string{addr}})
 }
 
-// silence stops the RPC server. Killed processes need it too, because their goroutines continue
-// here.
+// silence closes the RPC server of the process. A killed process needs this too, because its
+// goroutines go on running in the simulation.
 func (p *process) silence(ctx context.Context) {
 	if p.rpc != nil {
 		_ = p.rpc.Close(ctx)
 	}
 }
 
-// nameEngine makes an engine of a name server.
+// nameEngine adapts a name server to the interface engine.
 type nameEngine struct{ *nameserver.Server }
 
 func (e nameEngine) Checkpoint(ctx context.Context) error { return e.Flush(ctx) }
 
-// keepGateway runs a gateway on a host while the host is up.
+// keepGateway runs a gateway on the host, and starts it again whenever it has died. at points to
+// the running gateway.
 func (h *host) keepGateway(ctx context.Context, at *atomic.Pointer[door]) {
 	w := h.w
 	for w.sleep(unit / 4) {
@@ -222,6 +241,7 @@ func (h *host) keepGateway(ctx context.Context, at *atomic.Pointer[door]) {
 	}
 }
 
+// runGateway runs a gateway in process p, until p dies or the run ends.
 func (h *host) runGateway(p *process, at *atomic.Pointer[door]) {
 	w := h.w
 	topo, err := p.topology()
@@ -252,7 +272,7 @@ func (h *host) runGateway(p *process, at *atomic.Pointer[door]) {
 	h.mu.Unlock()
 	for _, r := range g.Changes() {
 		r.Start()
-		defer func() { r.Close(p.ctx) }() // p is dead
+		defer func() { r.Close(p.ctx) }() // p is dead by then, so its context is cancelled
 	}
 	w.logf("host %d: its gateway serves", h.id)
 	at.Store(&door{p, g, accounts, reports})
@@ -264,16 +284,18 @@ func (h *host) runGateway(p *process, at *atomic.Pointer[door]) {
 	at.Store(nil)
 }
 
-// simulateCluster does one run, checks its history and returns it.
+// simulateCluster does one run of a whole cluster, and checks its history. It returns the world of
+// that run.
 func simulateCluster(t *testing.T, s settings) *world {
 	var w *world
 	synctest.Test(t, func(t *testing.T) {
 		w = newClusterWorld(s)
 		w.runCluster(t.Context())
-		// Simulated time stops when this function returns. Lookups of keys that outlived their
-		// request must end before that.
+		// Simulated time stops when this function returns. Let the lookups of access keys finish
+		// first, which can outlive their requests.
 		time.Sleep(time.Minute)
 	})
+	// A mutant that is already noticed needs no check of its history.
 	if len(w.bad) == 0 || s.mutant == "" {
 		began := time.Now()
 		bad, unchecked := w.site.s3.check()
@@ -287,17 +309,18 @@ func simulateCluster(t *testing.T, s settings) *world {
 			w.kinds[s3kindNames[o.kind]]++
 		}
 	}
-	w.kinds["change record"], w.kinds["read record"] = w.site.records.changes, w.site.records.reads
+	w.kinds["change record"] = w.site.records.changes
+	w.kinds["read record"] = w.site.records.reads
 	return w
 }
 
 const clients = 8
 
-// runCluster starts without faults. Then there is a time with faults, and a calm time in which
-// everything must work again.
+// runCluster runs three phases: the setup without faults, a time with faults, and a calm time in
+// which everything must work again.
 func (w *world) runCluster(ctx context.Context) {
 	end := w.end()
-	w.setEnd(w.start) // no faults yet
+	w.setEnd(w.start) // no faults during the setup
 	for _, h := range w.hosts {
 		for _, s := range w.svcs {
 			w.spawn(func() { h.agent(ctx, s) })
@@ -336,22 +359,27 @@ func (w *world) runCluster(ctx context.Context) {
 	}
 }
 
-// door returns a gateway for a request, or nil while none is up.
+// door picks a gateway for a request. It returns nil while none is running.
 func (w *world) door() *door {
 	first := w.below(len(w.site.gateways))
-	if blind := w.justWoken(); blind >= 0 && w.chance(0.5) {
-		first = blind
+	// Prefer a host that has just woken up, because it does not know of the takeovers yet.
+	if woken := w.justWoken(); woken >= 0 && w.chance(0.5) {
+		first = woken
 	}
 	for i := range w.site.gateways {
-		if d := w.site.gateways[(first+i)%len(w.site.gateways)].Load(); d != nil &&
-			(w.hint != hintSleeps || !d.p.isFrozen()) {
+		d := w.site.gateways[(first+i)%len(w.site.gateways)].Load()
+		if d == nil {
+			continue
+		}
+		isAsleep := w.hint == hintSleeps && d.p.isFrozen()
+		if !isAsleep {
 			return d
 		}
 	}
 	return nil
 }
 
-// TestCluster runs the real rules on the whole cluster.
+// TestCluster simulates whole clusters without a mutant, and wants no violation.
 func TestCluster(t *testing.T) {
 	if *seedFlag != 0 {
 		t.Skip("replaying a run of another kind")
@@ -367,9 +395,10 @@ func TestCluster(t *testing.T) {
 		return
 	}
 	c := &campaign{simulate: simulateCluster, first: firstSeed(), units: clusterUnits, hint: hint(*hintFlag)}
-	c.budget(t, 8).run(t) // one run takes as long as eight of TestOwnership
+	// One run takes as long as eight runs of TestOwnership, so make an eighth as many.
+	c.budget(t, 8).run(t)
 	c.report(t, "cluster")
 }
 
-// clusterUnits is how long a run has faults, in N.
+// clusterUnits is how long a cluster's run has faults, in units of N.
 const clusterUnits = 40

@@ -15,7 +15,7 @@ import (
 	"ostor/objserver"
 )
 
-// Mutants of the whole cluster. They change the calls between its parts.
+// These are the mutants for runs of the whole cluster. They change the calls between its servers.
 const (
 	replyBeforeDurable   = "n:the name server's log is not synced before the reply"
 	dropWithoutLooking   = "o:a dropped guard's bytes are deleted without a look at what refers to them"
@@ -37,7 +37,8 @@ type mutantNames struct {
 	p *process
 }
 
-// mutateNameServer returns the name server for the calls of gateways.
+// mutateNameServer wraps a name server, if the run's mutant changes the calls that it gets from
+// gateways.
 func (p *process) mutateNameServer(ns cluster.NameServer) cluster.NameServer {
 	switch p.w.mutant {
 	case dropWithoutLooking, guardMadeAgain, abortFreesFirst, deleteFreesFirst, conditionChecked, takenIsFinished:
@@ -48,7 +49,8 @@ func (p *process) mutateNameServer(ns cluster.NameServer) cluster.NameServer {
 	return ns
 }
 
-// forgetful is a name server that denies all changes that it is asked about.
+// forgetful is a name server that has lost its receipts: it says of every change that it has not
+// happened.
 type forgetful struct{ *nameserver.Server }
 
 func (f forgetful) Settle(ctx context.Context, t cluster.Ticket) (cluster.Receipt, error) {
@@ -62,7 +64,8 @@ type mutantObjects struct {
 	w *world
 }
 
-// mutateObjectServer returns the object server for the calls of gateways and name servers.
+// mutateObjectServer wraps an object server, if the run's mutant changes the calls that it gets
+// from gateways and name servers.
 func (p *process) mutateObjectServer(os *objserver.Server) cluster.ObjectServer {
 	if p.w.is(cloneIsAlias) {
 		return &mutantObjects{os, p.w}
@@ -70,7 +73,8 @@ func (p *process) mutateObjectServer(os *objserver.Server) cluster.ObjectServer 
 	return os
 }
 
-// CloneObject makes an object with other bytes, and remembers where the right ones are.
+// CloneObject makes a clone, and notes it as an alias. ReadObject then reads the original instead,
+// which fails once the original is deleted.
 func (m *mutantObjects) CloneObject(ctx context.Context, id, from cluster.ObjectID, offset, length int64) (
 	cluster.ObjectInfo, error) {
 	info, err := m.Server.CloneObject(ctx, id, from, offset, length)
@@ -96,13 +100,14 @@ func (m *mutantObjects) ReadObject(ctx context.Context, id cluster.ObjectID, off
 	}
 }
 
-// partners returns the partners of a name server.
+// partners returns the connections of a name server to the partners that copy its records.
 func (p *process) partners() *nameserver.Partners {
 	all := nameserver.PartnersOf(p.topo, p.s.sid)
-	if all == nil { // it has no records
+	if all == nil { // this name server keeps no records of buckets and users
 		return nil
 	}
-	all.FreshNames = p.w.seed%4 != 3 // as on most mounts
+	// Most mounts show the new file names of other hosts at once, so most runs rely on that.
+	all.FreshNames = p.w.seed%4 != 3
 	if send := all.Replicate; p.w.is(backupNotAsked) {
 		type reply = cluster.ReplicaReply
 		all.Replicate = func(ctx context.Context, to cluster.ServiceID, m cluster.ReplicaMessage) (reply, error) {
@@ -115,7 +120,7 @@ func (p *process) partners() *nameserver.Partners {
 	return all
 }
 
-// free deletes objects immediately.
+// free deletes objects immediately, without the garbage queue and its checks.
 func (m *mutantNames) free(ctx context.Context, links ...cluster.Link) {
 	for _, l := range links {
 		if l.IsZero() {
@@ -135,11 +140,14 @@ func (m *mutantNames) DropGuard(ctx context.Context, links []cluster.Link) error
 }
 
 func (m *mutantNames) CreateEntry(ctx context.Context, r cluster.CreateEntryRequest) (cluster.Entry, error) {
-	if m.p.w.is(conditionChecked) && (r.Condition.IfMatch != "" || r.Condition.IfNoneMatch != "") {
+	isConditional := r.Condition.IfMatch != "" || r.Condition.IfNoneMatch != ""
+	if m.p.w.is(conditionChecked) && isConditional {
 		e, err := m.Lookup(ctx, cluster.LookupRequest{Bucket: r.Bucket, Key: r.Entry.Key})
-		there := err == nil && !e.DeleteMarker
-		if r.Condition.IfMatch != "" && (!there || e.ETag != r.Condition.IfMatch) ||
-			r.Condition.IfNoneMatch == "*" && there {
+		exists := err == nil && !e.DeleteMarker
+		matches := exists && e.ETag == r.Condition.IfMatch
+		failsIfMatch := r.Condition.IfMatch != "" && !matches
+		failsIfNoneMatch := r.Condition.IfNoneMatch == "*" && exists
+		if failsIfMatch || failsIfNoneMatch {
 			return cluster.Entry{}, fault.Precondition
 		}
 		r.Condition = cluster.Condition{}
@@ -187,14 +195,13 @@ func (m *mutantNames) DeleteEntry(ctx context.Context, r cluster.DeleteEntryRequ
 	return m.NameServer.DeleteEntry(ctx, r)
 }
 
-// clusterMutants says for each mutant which hint helps to notice it, the first seed, and after how
-// many runs it must be noticed. 0 means that it is noticed too rarely for a limit.
+// clusterMutants lists the mutants that TestClusterMutants tries.
 var clusterMutants = []struct {
 	name  string
-	hint  hint
-	seed  uint64
-	runs  int
-	quick bool
+	hint  hint   // the hint that helps to notice the mutant
+	seed  uint64 // the seed of the first run
+	runs  int    // it must be noticed within this many runs; 0 = too rare for a limit
+	quick bool   // it is tried even without OSTOR_CRASH=long
 }{
 	{replyBeforeDurable, hintWrites, 1, 20, false},
 	{dropWithoutLooking, hintBreaks, 1, 20, false},
@@ -212,15 +219,15 @@ var clusterMutants = []struct {
 	{clockOfOneHost, hintNone, 1, 10, false},
 }
 
-// TestClusterMutants checks that broken rules are noticed. It tries one mutant, and all of them
-// with OSTOR_CRASH=long.
+// TestClusterMutants checks that the runs of a cluster notice broken rules. It tries one mutant, or
+// all of them with OSTOR_CRASH=long.
 func TestClusterMutants(t *testing.T) {
 	longtest.Only(t, "simulates many clusters")
 	if *seedFlag+*clusterFlag != 0 {
 		t.Skip("replaying one seed")
 	}
 	for _, m := range clusterMutants {
-		if !m.quick && !long() || *mutantFlag != "" && !strings.HasPrefix(m.name, *mutantFlag) {
+		if !triesMutant(m.name, m.quick) {
 			continue
 		}
 		t.Run(m.name, func(t *testing.T) {
@@ -236,8 +243,8 @@ func TestClusterMutants(t *testing.T) {
 	}
 }
 
-// TestLostWriteIsNotExcused checks the runs in which a held write may fail because its guard has
-// expired. They must notice a name server that acknowledges such a write.
+// TestLostWriteIsNotExcused covers the runs in which a held write may fail because its guard has
+// expired. They must still notice a name server that acknowledges such a write.
 func TestLostWriteIsNotExcused(t *testing.T) {
 	longtest.Only(t, "simulates clusters")
 	if *seedFlag+*clusterFlag != 0 {

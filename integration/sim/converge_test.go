@@ -16,9 +16,9 @@ import (
 	"ostor/pools"
 )
 
-// checkConverged runs after the last write. Every service must have exactly one working owner.
-// Garbage collection must leave only objects that have a name. All invariants of the servers must
-// hold. Then everything stops and fsck runs.
+// checkConverged checks a cluster after the last write. Every service must have exactly one working
+// owner. Garbage collection must leave only objects that have a name, and all invariants of the
+// servers must hold. The caller then stops everything and runs fsck.
 func (w *world) checkConverged(ctx context.Context) {
 	var live []*process
 	for _, s := range w.svcs {
@@ -34,21 +34,23 @@ func (w *world) checkConverged(ctx context.Context) {
 		}
 		live = append(live, owners[0])
 	}
-	c := &s3client{w: w}
-	c.rnd = newRand(w.seed)
+
+	c := &s3client{w: w, rnd: newRand(w.seed)}
 	for key := range allKeys {
 		w.checkExpired(key, c.get(key))
 	}
 	for range 4 {
 		c.list()
 	}
-	w.site.skew.Store(int64(25 * time.Hour)) // guards of abandoned writes expire
+
+	// Skip a day, so that the guards of abandoned writes expire.
+	w.site.skew.Store(int64(25 * time.Hour))
 	if err := w.collect(ctx, live); err != nil {
 		w.violation("collect: %v", err)
 		return
 	}
 	for key := range allKeys {
-		c.get(key) // objects in use must still exist
+		c.get(key) // the collection must have kept the objects in use
 	}
 	w.checkEvents()
 	w.endMoves(ctx, live)
@@ -80,7 +82,8 @@ func (w *world) collect(ctx context.Context, live []*process) (err error) {
 	if !w.sleep(2 * orphanAge) {
 		return nil
 	}
-	for range 2 { // the first search moves orphans to the trash
+	// The first search moves orphans to the trash, and the second deletes them.
+	for range 2 {
 		for _, p := range live {
 			if p.objects != nil {
 				r, e := p.objects.FreeOrphans(ctx)
@@ -95,8 +98,8 @@ func (w *world) collect(ctx context.Context, live []*process) (err error) {
 	return err
 }
 
-// fsck checks the volume after a power cut at the end of the run. It also compares the stored
-// objects with the names.
+// fsck checks the volume as a power cut at the end of the run would leave it. It also checks that
+// no garbage is left: there must be as many objects as links.
 func (w *world) fsck(ctx context.Context) {
 	fs := w.storage.fs.CrashClone(memfs.Nothing)
 	local := memfs.New()

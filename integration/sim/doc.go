@@ -2,13 +2,16 @@
 // hosts. A seed decides which faults happen.
 //
 // Each run uses testing/synctest, so that hours of several hosts take a second. The hosts share one
-// memfs. Each process has its own mount of it. I/O on a mount takes time, hangs or fails. It can
-// land after its process has died, and a power cut loses it unless it was synced. The disk can be
-// full. Hosts see overwrites by others late, but new names immediately. Hosts freeze, crash, and
-// lose the mount or each other. Their clocks have different rates. Connections break before or
-// after the last message has arrived. All hosts pause at once, for any length of time. Most leases
-// lapse then, and some end as in 0.3.0. In some runs most leases are short, and hosts are evicted
-// or suspended.
+// memfs, and each process has its own mount of it. These faults happen:
+//
+//   - I/O on a mount takes time, hangs or fails. A write can land after its process has died, and a
+//     power cut loses it unless it was synced. The disk can be full.
+//   - A host sees another host's overwrites late, but its new file names immediately.
+//   - Hosts freeze, crash, and lose the mount or each other. Their clocks have different rates.
+//   - Connections break before or after the last message has arrived.
+//   - All hosts pause at once, for any length of time. Most leases then lapse, and some end for
+//     good, as they do in release 0.3.0.
+//   - In some runs most leases are short, and hosts are evicted or suspended.
 //
 // There are two kinds of runs:
 //
@@ -26,12 +29,14 @@
 //     be deleted, and fsck must find nothing. In every second run the gateways hold requests. Then
 //     no request may fail during the faults either, unless its gateway dies or the disk is full.
 //
-// Each mutant (mutant_test.go, clustermutant_test.go) breaks one rule, and the runs must notice it.
-// Mutants change the clock, the mount, the Owner or the NameServer that the real code gets. So the
-// production code does not know them. A hint makes some faults or requests more frequent. Each
-// mutant runs with the hint that helps to notice it. The real rules run with every hint.
+// A mutant (mutant_test.go, clustermutant_test.go) breaks one rule of the design on purpose, and
+// the runs must notice it. Mutants change the clock, the mount, the Owner or the NameServer that
+// the real code gets, so the production code knows nothing of them.
 //
-// The seed fixes the random numbers for faults and requests. The scheduler decides the order of
-// goroutines at the same moment, and so which one gets which number. A seed therefore gives a
-// similar run, but not exactly the same one.
+// A hint makes some faults or requests more frequent. Each mutant runs with the hint that helps to
+// notice it. The unchanged code runs with every hint.
+//
+// The seed fixes the random numbers for faults and requests. But Go's scheduler orders the
+// goroutines that run at the same simulated moment, and so decides which one gets which number. The
+// same seed therefore gives a similar run, but not exactly the same one.
 package sim

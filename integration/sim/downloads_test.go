@@ -10,8 +10,9 @@ import (
 	"ostor/internal/cluster"
 )
 
-// reporter is the topology of a gateway. It counts the lists of downloads that did not arrive in
-// time, because only these may let a held download break (docs/reference/guarantees.md).
+// reporter wraps the topology of a gateway. The gateway sends its list of running downloads through
+// it, so that their bytes are not freed. reporter counts the lists that were late or lost, because
+// only then may a held download break (docs/reference/guarantees.md).
 type reporter struct {
 	*discovery.Topology
 	missed atomic.Int64
@@ -26,15 +27,16 @@ func (r *reporter) KeepDownloads(ctx context.Context, server cluster.ServiceID, 
 	return err
 }
 
-// wasFreed reports whether a gateway's error is about the bytes of a replaced object.
+// wasFreed reports whether a gateway's error says that an object was freed during its download.
 func wasFreed(cause error) bool {
 	return cause != nil && strings.Contains(cause.Error(), "freed while it was read")
 }
 
-// collectEagerly frees garbage also right after a start, and under running downloads. Name servers
-// would wait for most of a run, and few deletions would meet a fault.
+// collectEagerly makes a name server free garbage regularly, even right after its start and during
+// downloads. Left alone, name servers would wait for most of a run, and few deletions would meet a
+// fault.
 func (p *process) collectEagerly() {
 	for p.w.sleep(garbageDelay) && p.pause() == nil {
-		_ = p.names.CollectNow(p.ctx) // servers fail all the time
+		_ = p.names.CollectNow(p.ctx) // errors are normal during faults
 	}
 }

@@ -12,18 +12,18 @@ import (
 	"ostor/internal/fault"
 )
 
-// All events of the buckets are wanted. The gateways report them to one history, while they are
-// killed and frozen, and while it does not answer. Somebody must hear of every acknowledged write,
-// and of the changes of a key in their order.
+// The buckets have notifications for all events. The gateways deliver them to one history, while
+// gateways are killed and frozen, and while deliveries fail. Every acknowledged write must cause an
+// event, and the events of a key must arrive in the order of its changes.
 
-// eventHistory is what was heard, and what must be heard in the end.
+// eventHistory records which events have arrived, and which must have arrived by the end.
 type eventHistory struct {
 	mu       sync.Mutex
-	last     map[string]cluster.VersionID // the newest change of a key that was heard
+	last     map[string]cluster.VersionID // by key: the newest change that has arrived
 	heard    map[heardChange]bool
-	requests map[string]bool   // by request id: whether its event was heard
-	writes   map[string]string // by request id: its method, target and time
-	twice    int
+	requests map[string]bool   // by request id: whether its event has arrived
+	writes   map[string]string // by request id: the method, target and time, for messages
+	twice    int               // how many events have arrived again
 }
 
 type heardChange struct {
@@ -38,24 +38,25 @@ func (h *eventHistory) init() {
 	h.writes = map[string]string{}
 }
 
-// expect notes the reply to a request. A PUT of an object always causes an event, and so does a
-// DELETE in a bucket with versions.
+// expect notes that a successful request must cause an event, if it is a PUT of an object or a
+// DELETE in the bucket with versions. Other requests do not always cause one.
 func (h *eventHistory) expect(method, target string, header http.Header) {
-	put := method == http.MethodPut && strings.Count(target, "/") > 1
-	marker := method == http.MethodDelete && strings.HasPrefix(target, "/"+s3buckets[1]+"/")
-	if !put && !marker || strings.Contains(target, "?") {
+	putsObject := method == http.MethodPut && strings.Count(target, "/") > 1
+	addsMarker := method == http.MethodDelete && strings.HasPrefix(target, "/"+s3buckets[1]+"/")
+	causesEvent := putsObject || addsMarker
+	if !causesEvent || strings.Contains(target, "?") {
 		return
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	id := header.Get("X-Amz-Request-Id")
 	h.writes[id] = method + " " + target + " at " + time.Now().Format("04:05.000")
-	if _, known := h.requests[id]; !known { // the event may have come first
+	if _, known := h.requests[id]; !known { // the event may have arrived before the reply
 		h.requests[id] = false
 	}
 }
 
-// missing returns the requests whose events nobody has heard.
+// missing returns the ids of the requests whose events have not arrived.
 func (h *eventHistory) missing() (ids []string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -67,7 +68,8 @@ func (h *eventHistory) missing() (ids []string) {
 	return ids
 }
 
-// hearer is the changes.Handler of a gateway.
+// hearer is a gateway's changes.Handler. It delivers events to the history, and fails or is slow at
+// random.
 type hearer struct{ p *process }
 
 func (hearer) Wants(*cluster.Bucket, string, string) bool { return true }
@@ -76,7 +78,7 @@ func (hearer) Active() bool                               { return true }
 func (l hearer) Deliver(_ context.Context, b *cluster.Bucket, all []cluster.Change) (notes [][]byte, err error) {
 	w := l.p.w
 	for i := range all {
-		if err := l.p.pause(); err != nil { // a dead gateway reports nothing
+		if err := l.p.pause(); err != nil { // a dead gateway delivers nothing
 			return nil, err
 		}
 		if w.faulty() && w.chance(0.1) {
@@ -92,7 +94,7 @@ func (l hearer) Deliver(_ context.Context, b *cluster.Bucket, all []cluster.Chan
 	return make([][]byte, len(all)), nil
 }
 
-// hear adds an event to the history, and checks the order.
+// hear adds an event to the history, and checks that it is not older than the last one of its key.
 func (w *world) hear(bucket string, c *cluster.Change) error {
 	note, err := changes.NoteOf(c)
 	if err != nil {
@@ -117,7 +119,7 @@ func (w *world) hear(bucket string, c *cluster.Change) error {
 	return nil
 }
 
-// wantEvents says that the events of a bucket are wanted.
+// wantEvents turns on the events of a bucket. It retries, and reports whether it has succeeded.
 func (w *world) wantEvents(bucket string) bool {
 	for range 60 {
 		if d := w.door(); d != nil {
@@ -142,8 +144,8 @@ func (w *world) wantEvents(bucket string) bool {
 	return false
 }
 
-// checkEvents waits until the events of all acknowledged writes were heard. Gateways find the
-// events of dead ones within three minutes.
+// checkEvents waits until the events of all acknowledged writes have arrived, and reports those
+// that do not. Events that a dead gateway had taken are delivered by another within three minutes.
 func (w *world) checkEvents() {
 	began := time.Now()
 	for len(w.site.events.missing()) > 0 && time.Since(began) < 4*cluster.TakenFor {

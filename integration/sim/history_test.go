@@ -24,17 +24,22 @@ const (
 
 var kindNames = [...]string{"get", "put", "delete", "swap", "erase"}
 
-// operation is one request and its result. Its number is the value that it writes.
+// noReply is the time of return of an operation that got no reply. Such an operation may happen at
+// any later time, or never.
+const noReply = math.MaxInt64
+
+// operation is one request and its result. A write stores the operation's own number, so that all
+// values are unique.
 type operation struct {
 	key       int
 	kind      opKind
-	call, ret int64 // positions in the order of all calls and returns; unknown: math.MaxInt64
+	call, ret int64 // positions in the order of all calls and returns; ret may be noReply
 	found     int64 // the value that a get or swap has seen
-	void      bool  // it had no effect and has seen nothing
+	void      bool  // the operation had no effect and has seen nothing
 }
 
-// history has the results that the clients have seen. The checker knows nothing else of the
-// requests.
+// history records the operations of clients and their results. The checker knows nothing else about
+// the requests.
 type history struct {
 	mu    sync.Mutex
 	clock int64
@@ -45,11 +50,12 @@ func (h *history) begin(key int, kind opKind) int {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.clock++
-	h.ops = append(h.ops, operation{key: key, kind: kind, call: h.clock, ret: math.MaxInt64})
+	h.ops = append(h.ops, operation{key: key, kind: kind, call: h.clock, ret: noReply})
 	return len(h.ops) - 1
 }
 
-// value returns the value that an operation writes. 0 is the first value of each key.
+// value returns the value that an operation writes. It is never 0, which is the initial value of
+// each key.
 func (h *history) value(op int) int64 { return int64(op) + 1 }
 
 func (h *history) done(op int, found int64) {
@@ -73,7 +79,7 @@ var register = porcupine.Model{
 	Step: func(state, input, output any) (bool, any) {
 		in := input.(step)
 		found := output.(int64)
-		if (in.kind == opGet || in.kind == opSwap && found >= 0) && found != state.(int64) {
+		if in.reads(found) && found != state.(int64) {
 			return false, state
 		}
 		switch in.kind {
@@ -90,52 +96,60 @@ var register = porcupine.Model{
 	},
 }
 
+// step is the input of an operation in the model register.
 type step struct {
 	kind  opKind
 	value int64
 }
 
-// check returns the errors in the history, and the number of keys for which porcupine gave up. A
-// change without a reply counts if another operation has seen it. Then it happened before the
-// return of that operation. Otherwise nothing depends on it, because values are unique.
+// reads reports whether an operation with the result found has seen a value. A swap without a reply
+// has the result -1, because nobody knows what it has seen.
+func (s step) reads(found int64) bool {
+	return s.kind == opGet || (s.kind == opSwap && found >= 0)
+}
+
+// check returns the errors in the history, and the number of keys for which porcupine gave up.
 //
-// The zones check every key as a register, exactly and fast. Then porcupine checks that a swap is
-// one step. It can need exponential time when many requests run at the same time.
+// The function zones first checks each key as a register, which is exact and fast. Then porcupine
+// checks that a swap is atomic. It can need exponential time when many requests run at once.
 func (h *history) check() (bad []string, unchecked int) {
 	seen := make(map[int64]int64) // value -> earliest return of an operation that has seen it
 	byKey := make(map[int][]int)
 	for i := range h.ops {
 		o := &h.ops[i]
 		byKey[o.key] = append(byKey[o.key], i)
-		if o.ret != math.MaxInt64 && (o.kind == opGet || o.kind == opSwap) {
-			if at, ok := seen[o.found]; !ok || o.ret < at {
-				seen[o.found] = o.ret
-			}
-			if v := o.found; v < 0 || v > int64(len(h.ops)) || v > 0 &&
-				(h.ops[v-1].key != o.key || h.ops[v-1].kind == opGet || h.ops[v-1].void) {
-				bad = append(bad,
-					fmt.Sprintf("key %d: %s number %d found value %d, which was never written to it", o.key,
-						kindNames[o.kind], i+1, v),
-				)
-			}
+		isRead := o.kind == opGet || o.kind == opSwap
+		if !isRead || o.ret == noReply {
+			continue
+		}
+		if at, ok := seen[o.found]; !ok || o.ret < at {
+			seen[o.found] = o.ret
+		}
+		if !h.mayHave(o.key, o.found) {
+			bad = append(bad, fmt.Sprintf("key %d: %s number %d found value %d, which was never written to it",
+				o.key, kindNames[o.kind], i+1, o.found))
 		}
 	}
 	if len(bad) > 0 {
 		return bad, 0
 	}
+
 	for key, ops := range byKey {
 		var list []porcupine.Operation
 		for _, i := range ops {
 			o := h.ops[i]
 			ret := o.ret
 			found := o.found
-			if ret == math.MaxInt64 {
-				at, ok := seen[h.value(i)]
-				if o.kind == opErase { // nobody can see it
-					at = math.MaxInt64
-					ok = true
+			// A write without a reply counts if another operation has seen its value. It has then
+			// happened before that operation returned. Otherwise nothing depends on it, because
+			// values are unique.
+			if ret == noReply {
+				at, counts := seen[h.value(i)]
+				if o.kind == opErase { // it leaves no value to see, so it always counts
+					at = noReply
+					counts = true
 				}
-				if o.void || o.kind == opGet || !ok {
+				if o.void || o.kind == opGet || !counts {
 					continue
 				}
 				ret = at
@@ -147,10 +161,14 @@ func (h *history) check() (bad []string, unchecked int) {
 			list = append(list, porcupine.Operation{ClientId: i, Input: step{o.kind, h.value(i)}, Call: o.call,
 				Output: found, Return: ret})
 		}
-		if key >= firstObjectKey { // an erase writes no unique value
-		} else if v := zones(list); v != "" {
-			bad = append(bad, fmt.Sprintf("key %d is not linearizable: %s", key, v))
-			continue
+
+		// zones needs unique values. The keys of objects lack them, because an erase restores the
+		// initial value.
+		if key < firstObjectKey {
+			if v := zones(list); v != "" {
+				bad = append(bad, fmt.Sprintf("key %d is not linearizable: %s", key, v))
+				continue
+			}
 		}
 		switch porcupine.CheckOperationsTimeout(register, list, 500*time.Millisecond) {
 		case porcupine.Illegal:
@@ -162,13 +180,26 @@ func (h *history) check() (bad []string, unchecked int) {
 	return bad, unchecked
 }
 
+// mayHave reports whether a key can have a value: the initial one, or one that an operation may
+// have written to it.
+func (h *history) mayHave(key int, value int64) bool {
+	if value == 0 {
+		return true
+	}
+	if value < 0 || value > int64(len(h.ops)) {
+		return false
+	}
+	writer := &h.ops[value-1]
+	return writer.key == key && writer.kind != opGet && !writer.void
+}
+
 // zone is the time between the first return and the last call of the operations that wrote or saw a
 // value. It is a forward zone if the first return is earlier.
 type zone struct{ from, to, value int64 }
 
-// zones checks a register with unique values. It is linearizable if and only if no two forward
-// zones overlap and no forward zone contains a backward zone (Gibbons and Korach, Testing Shared
-// Memories, 1997).
+// zones checks the history of a register whose values are unique. It returns the violation, or ""
+// if the history is linearizable. That is so if and only if no two forward zones overlap, and no
+// forward zone contains a backward zone (Gibbons and Korach, Testing Shared Memories, 1997).
 func zones(list []porcupine.Operation) string {
 	type span struct{ firstReturn, lastCall int64 }
 	spans := map[int64]span{0: {-1, -1}}
@@ -186,7 +217,7 @@ func zones(list []porcupine.Operation) string {
 		if in.kind != opGet {
 			add(in.value, o)
 		}
-		if in.kind == opGet || in.kind == opSwap && found >= 0 {
+		if in.reads(found) {
 			add(found, o)
 		}
 	}
@@ -198,6 +229,7 @@ func zones(list []porcupine.Operation) string {
 			backward = append(backward, zone{s.lastCall, s.firstReturn, v})
 		}
 	}
+	// No two forward zones may overlap.
 	slices.SortFunc(forward, func(a, b zone) int { return cmp.Compare(a.from, b.from) })
 	for i := 1; i < len(forward); i++ {
 		if a, b := forward[i-1], forward[i]; b.from < a.to {
@@ -205,6 +237,7 @@ func zones(list []porcupine.Operation) string {
 				b.value, b.from, b.to)
 		}
 	}
+	// No forward zone may contain a backward zone.
 	for _, b := range backward {
 		i, _ := slices.BinarySearchFunc(forward, b.from, func(f zone, at int64) int { return cmp.Compare(f.from, at) })
 		if i > 0 && b.to < forward[i-1].to {
@@ -215,7 +248,8 @@ func zones(list []porcupine.Operation) string {
 	return ""
 }
 
-// TestHistoryFindsLoss tests the checker.
+// TestHistoryFindsLoss checks that the checker accepts a write without a reply, whether it happens
+// or not, and that it finds a deleted value that comes back.
 func TestHistoryFindsLoss(t *testing.T) {
 	t.Parallel()
 	var h history
@@ -225,7 +259,8 @@ func TestHistoryFindsLoss(t *testing.T) {
 		return h.value(op)
 	}
 	a := write(opPut)
-	lost := h.begin(1, opPut) // no reply and never seen: either result is correct
+	// This put gets no reply. It may happen later, or never.
+	lost := h.begin(1, opPut)
 	get := h.begin(1, opGet)
 	h.done(get, a)
 	write(opDelete)
@@ -233,7 +268,7 @@ func TestHistoryFindsLoss(t *testing.T) {
 		t.Fatalf("a correct history: got %v", bad)
 	}
 	get = h.begin(1, opGet)
-	h.done(get, h.value(lost)) // it did happen
+	h.done(get, h.value(lost)) // the put has happened after all
 	if bad, _ := h.check(); len(bad) != 0 {
 		t.Fatalf("a late write without a reply: got %v", bad)
 	}

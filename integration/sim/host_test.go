@@ -3,6 +3,7 @@ package sim
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -15,14 +16,14 @@ import (
 type host struct {
 	w     *world
 	id    uint64
-	rate  float64
-	base  time.Duration // of its clock at the start of the run
+	rate  float64       // the speed of the host's clock; 1 = exact
+	base  time.Duration // what the host's clock shows at the start of the run
 	local *memfs.FS
 
-	endsAtDeadline bool // it runs 0.3.0, whose leases do not lapse
-	short          bool // it takes short leases
+	endsAtDeadline bool // the host runs 0.3.0, whose leases end at their deadline instead of lapsing
+	short          bool // the host takes short leases
 
-	cache stalefs.Cache // of its mount
+	cache stalefs.Cache // the page cache of the host's mount
 
 	mu      sync.Mutex // guards the following fields
 	up      bool
@@ -31,19 +32,19 @@ type host struct {
 	cut     time.Time     // the mount is lost until then
 	alone   time.Time     // other hosts get no answers to pings until then
 	slow    time.Time     // I/O is slow until then
-	stolen  time.Duration // time that its clock has missed; for a mutant
+	stolen  time.Duration // how much time the clock has missed; only for the mutant clockStops
 	procs   map[*service]*process
 	evicted time.Time              // the mount shows cached listings until then; see evict
-	wakes   time.Time              // the end of its last suspension
-	slept   time.Duration          // the sum of its suspensions
-	gate    *process               // its gateway
-	seen    map[*service]time.Time // when owners on other hosts last showed signs of life
+	wakes   time.Time              // when the host's last suspension ends
+	slept   time.Duration          // the total time of the host's suspensions
+	gate    *process               // the process of the host's gateway
+	seen    map[*service]time.Time // when each service last showed signs of life on another host
 }
 
 func (h *host) dir() string { return fmt.Sprintf("control/hosts/%016x", h.id) }
 
-// registerBoot writes the name of a new boot to the mount, as lease.RegisterBoot does with the id
-// of the kernel.
+// registerBoot records a new boot of the host on the mount, as lease.RegisterBoot does with the
+// kernel's boot id.
 func (h *host) registerBoot() {
 	h.mu.Lock()
 	h.boot++
@@ -72,6 +73,8 @@ func (h *host) Now() time.Duration {
 	return h.base + time.Duration(float64(time.Since(h.w.start))*h.rate) - h.stolen
 }
 
+// mountCut returns for how much longer the host has no mount. It is not positive while the mount
+// works.
 func (h *host) mountCut() time.Duration {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -98,6 +101,7 @@ func (h *host) answers() bool {
 	return h.up && !now.Before(h.frozen) && !now.Before(h.alone)
 }
 
+// freeze stops all processes of the host for d, unless the host is frozen for longer already.
 func (h *host) freeze(d time.Duration) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -111,7 +115,7 @@ func (h *host) freeze(d time.Duration) {
 	h.frozen = until
 }
 
-// crash ends everything on the host. The host boots again after d.
+// crash kills all processes of the host. The host boots again after d.
 func (h *host) crash(d time.Duration) {
 	h.mu.Lock()
 	if !h.up {
@@ -143,9 +147,12 @@ func (h *host) crash(d time.Duration) {
 	h.w.logf("host %d is back, boot %d", h.id, h.boot)
 }
 
-// agent starts the service on this host when its owner is gone, or seems to be.
+// agent plays the host's agent for one service: it starts the service here when its owner is gone,
+// or seems to be.
 func (h *host) agent(ctx context.Context, s *service) {
 	w := h.w
+	// With these hints, two hosts claim a service at about the same time.
+	claimsRace := w.hint == hintCuts || w.hint == hintClaims
 	for w.sleep(3*unit/10 + w.duration(unit/2)) {
 		if h.frozenFor() > 0 || h.mountCut() > 0 {
 			continue
@@ -157,43 +164,50 @@ func (h *host) agent(ctx context.Context, s *service) {
 		if busy || !up {
 			continue
 		}
+
+		// Take over if no other host has shown a live process for 4N.
 		others := s.living()
-		var alive *process
-		for _, p := range others {
-			if p.h != h && p.h.answers() && !p.isFrozen() {
-				alive = p
-			}
-		}
+		aliveElsewhere := slices.ContainsFunc(others, func(p *process) bool {
+			return p.h != h && p.h.answers() && !p.isFrozen()
+		})
 		h.mu.Lock()
-		if alive != nil || h.seen[s].IsZero() {
+		if aliveElsewhere || h.seen[s].IsZero() {
 			h.seen[s] = time.Now()
 		}
 		silent := time.Since(h.seen[s])
 		h.mu.Unlock()
-		want := silent > 4*unit
-		if last := s.last(); len(others) == 0 && (last == nil || last.h == h || last.released.Load()) {
-			want = true
+		wantsService := silent > 4*unit
+
+		// Start at once if the service has never run, has ended on this host, or was released.
+		last := s.last()
+		isKnownToBeFree := last == nil || last.h == h || last.released.Load()
+		if len(others) == 0 && isKnownToBeFree {
+			wantsService = true
 		}
-		often := 0.004 * w.wild
+
+		// Now and then, suspect an owner that is alive.
+		suspicionChance := 0.004 * w.wild
 		if w.hint == hintFreezes || w.hint == hintShort {
-			often = 0.03
+			suspicionChance = 0.03
 		}
-		if w.hint == hintCuts || w.hint == hintClaims {
-			// Two hosts claim at the same time, and then one has time to wait.
-			often = 0
+		if claimsRace {
+			// Join a suspicion that another host has just raised. Then raise no new one until a
+			// claimer has had time to finish its wait.
+			suspicionChance = 0
 			switch since := time.Since(time.Unix(0, s.suspected.Load())); {
 			case since < 7*unit/10:
-				want = true
+				wantsService = true
 				silent = max(silent, 4*unit)
 			case since > 14*unit:
-				often = 0.2
+				suspicionChance = 0.2
 			}
 		}
-		if !want && w.faulty() && w.chance(often) { // a false suspicion
-			want = true
+		if !wantsService && w.faulty() && w.chance(suspicionChance) {
+			wantsService = true
 			silent = max(silent, 4*unit)
 			s.suspected.Store(time.Now().UnixNano())
-			if w.hint != hintClaims && w.chance(0.4) { // the owner also stops when the claim lands
+			// Sometimes the owner then really freezes, just as the new claim is written.
+			if w.hint != hintClaims && w.chance(0.4) {
 				for _, p := range others {
 					if p.h != h {
 						p.freeze(min(6*unit+w.duration(10*unit), time.Until(w.end())))
@@ -201,7 +215,11 @@ func (h *host) agent(ctx context.Context, s *service) {
 				}
 			}
 		}
-		if want && (w.hint == hintCuts || w.hint == hintClaims || w.chance(0.5)) {
+
+		if !wantsService {
+			continue
+		}
+		if claimsRace || w.chance(0.5) {
 			h.start(ctx, s, silent)
 		}
 	}
@@ -252,7 +270,8 @@ func (h *host) readBelow(dir string) {
 	}
 }
 
-// start starts a process of the service.
+// start starts a process of the service on this host, unless the host has one or is down. silent is
+// how long the former owner has been silent.
 func (h *host) start(ctx context.Context, s *service, silent time.Duration) {
 	p := &process{w: h.w, h: h, s: s, silent: silent, dead: make(chan struct{}), stopping: make(chan struct{}),
 		writerLock: make(chan struct{}, 1)}
@@ -292,8 +311,9 @@ func (w *world) pauseAll() {
 	}
 }
 
-// inject causes random faults until the end of the faulty time.
+// inject starts the goroutines that cause random faults until the end of the faulty time.
 func (w *world) inject() {
+	// every calls f at random intervals. Their mean is shorter in runs with a high rate of faults.
 	every := func(mean time.Duration, f func()) {
 		w.spawn(func() {
 			for w.sleep(time.Duration(float64(w.below(int(2*mean))+1) / w.wild)) {
@@ -305,6 +325,7 @@ func (w *world) inject() {
 		})
 	}
 	for _, h := range w.hosts {
+		// some returns the host's process of a random service, or nil.
 		some := func() *process {
 			h.mu.Lock()
 			defer h.mu.Unlock()
@@ -360,7 +381,7 @@ func (w *world) inject() {
 				p.askToStop()
 			}
 		})
-		every(20*unit, func() { // lose pings
+		every(20*unit, func() { // the host loses the network, but keeps the mount
 			d := w.fault(20 * unit)
 			h.mu.Lock()
 			h.alone = time.Now().Add(d)
@@ -377,8 +398,9 @@ func (w *world) inject() {
 			}
 			h.mu.Unlock()
 		})
+		// A backup fills the host's cache with content that will go stale.
 		every(15*unit, func() { h.readAll("services") })
-		every(30*unit, func() {
+		every(30*unit, func() { // the host's I/O is slow
 			d := w.fault(6 * unit)
 			h.mu.Lock()
 			h.slow = time.Now().Add(d)
@@ -397,7 +419,8 @@ func (w *world) inject() {
 			mean = 2 * unit
 		}
 		every(mean, func() { w.moveSome(context.Background()) })
-		every(80*unit, func() { // the mount stands still on all hosts, and comes back to one after the other
+		// The mount hangs on all hosts, and comes back to one host after the other.
+		every(80*unit, func() {
 			d := w.fault(35 * unit)
 			w.logf("the mount stands still for %v", d)
 			for _, h := range w.hosts {

@@ -22,7 +22,7 @@ import (
 	"ostor/pools"
 )
 
-// These tests run whole object servers, because they have every kind of file: log, tree, roots,
+// These tests run whole object servers, because those write every kind of file: log, tree, roots,
 // reserve, manifest, pools, claim, release and owner.
 
 const objectService = cluster.ServiceID(0x1000000000000001)
@@ -36,7 +36,7 @@ type site struct {
 	clock  fake.Uptime
 	local  map[uint64]*memfs.FS
 	want   map[cluster.ObjectID][]byte // acknowledged objects
-	gone   []cluster.ObjectID          // deleted objects, and unacknowledged ones that a later owner has not seen
+	gone   []cluster.ObjectID          // objects that must not exist: deleted, or never acknowledged
 	number int
 }
 
@@ -59,7 +59,7 @@ type server struct {
 	fs    fsbackend.FS
 }
 
-// start takes over the service on a host with the mount fsys.
+// start takes the service over on a host, whose view of the mount is fsys.
 func (s *site) start(host uint64, fsys fsbackend.FS) (*server, error) {
 	if s.local[host] == nil {
 		s.local[host] = memfs.New()
@@ -101,14 +101,14 @@ func (s *site) mustStart(host uint64, fsys fsbackend.FS) *server {
 	return srv
 }
 
-// die ends a server without a release, as after an error.
+// die stops a server as an error does: it leaves no release.
 func (s *site) die(srv *server) {
 	srv.lease.Fail(errors.New("test"))
 	_ = srv.lease.Close()
 	_ = srv.Close(context.Background())
 }
 
-// stop ends a server cleanly.
+// stop stops a server cleanly, with a release.
 func (s *site) stop(srv *server) {
 	s.t.Helper()
 	if err := errors.Join(srv.Close(s.t.Context()), srv.lease.Release(s.t.Context()), srv.lease.Close()); err != nil {
@@ -127,7 +127,7 @@ func (s *site) create(srv *server, size int) (cluster.ObjectID, error) {
 	return id, err
 }
 
-// fill creates small and large objects and deletes some. It makes a checkpoint in between.
+// fill creates small and large objects, and deletes some of them. Halfway, it makes a checkpoint.
 func (s *site) fill(srv *server) {
 	s.t.Helper()
 	for i, size := range []int{1, 100, 5000, 70_000, 200_000, 3_000_000, 300, 130_000} {
@@ -155,7 +155,7 @@ func (s *site) verify(srv *server, when string) {
 	s.t.Helper()
 	ctx := s.t.Context()
 	for id, want := range s.want {
-		b := bytes.NewBuffer(make([]byte, 0, len(want))) // growing would cost more than the read
+		b := bytes.NewBuffer(make([]byte, 0, len(want))) // growing the buffer would cost more than the read
 		if err := srv.ReadObject(ctx, id, 0, int64(len(want)), b); err != nil || !bytes.Equal(b.Bytes(), want) {
 			s.t.Errorf("%s: object %v of %d bytes: got %d bytes, equal %v, %v", when, id, len(want), b.Len(),
 				bytes.Equal(b.Bytes(), want), err)
@@ -174,15 +174,16 @@ func (s *site) verify(srv *server, when string) {
 	}
 }
 
-// TestLateWriteAfterTakeover delays the writes of an owner to one kind of file. The owner dies, and
-// another host takes over and works. Then the writes land. Nothing may change for the new owner and
-// its successors, with or without a crash.
+// TestLateWriteAfterTakeover checks that the late writes of a dead owner do no harm. It delays the
+// owner's writes to one kind of file. The owner dies, and another host takes over and works. Then
+// the writes land. Nothing may change for the new owner and its successors, with or without a
+// crash.
 func TestLateWriteAfterTakeover(t *testing.T) {
 	t.Parallel()
 	type kind struct {
 		name, glob string
 		ops        faultfs.Op
-		provoke    func(s *site, srv *server) // causes such writes; nil means that a start does
+		provoke    func(s *site, srv *server) // causes such writes; nil = starting the server causes them
 	}
 	create := func(size int) func(*site, *server) {
 		return func(s *site, srv *server) {
@@ -234,7 +235,8 @@ func TestLateWriteAfterTakeover(t *testing.T) {
 					k.provoke(s, first)
 				}
 				s.die(first)
-				if k.provoke == nil { // the second owner hangs while it starts
+				// These writes happen during a start, so let a second owner start and hang in them.
+				if k.provoke == nil {
 					old.Add(rule)
 					srv, err := s.start(1, old)
 					if err == nil {
@@ -244,7 +246,8 @@ func TestLateWriteAfterTakeover(t *testing.T) {
 						if _, err := s.create(srv, 100); err != nil {
 							t.Error(err)
 						}
-						_ = srv.Checkpoint(t.Context()) // after the first checkpoint old files are removed
+						// The first checkpoint removes the files of old generations.
+						_ = srv.Checkpoint(t.Context())
 						synctest.Wait()
 						s.die(srv)
 					}
@@ -269,7 +272,9 @@ func TestLateWriteAfterTakeover(t *testing.T) {
 				}
 				s.verify(second, "after a checkpoint")
 
-				for _, keep := range []memfs.Keep{memfs.Nothing, memfs.Everything} { // power cuts
+				// A third host must find everything after a power cut, whether unsynced data
+				// survives or not.
+				for _, keep := range []memfs.Keep{memfs.Nothing, memfs.Everything} {
 					third := *s
 					third.mount = s.mount.CrashClone(keep)
 					third.local = make(map[uint64]*memfs.FS)
@@ -287,8 +292,9 @@ func TestLateWriteAfterTakeover(t *testing.T) {
 	}
 }
 
-// TestWallClockJumps moves a service between a process with today's date and one in the year 2000.
-// It does so by waiting, by a proven exit and by a release.
+// TestWallClockJumps checks that leases do not depend on the wall clock. It moves a service between
+// processes with today's date and processes in the year 2000: after a wait, after a proven exit,
+// and after a release.
 func TestWallClockJumps(t *testing.T) {
 	t.Parallel()
 	mount := memfs.New()
@@ -310,7 +316,9 @@ func TestWallClockJumps(t *testing.T) {
 		}
 		return l
 	}
-	serve := func(t *testing.T, l *lease.Lease) { // leaves a manifest, so that older generations no longer matter
+	// serve opens and closes a store. That leaves a manifest, so that the next owner need not wait
+	// for older generations.
+	serve := func(t *testing.T, l *lease.Lease) {
 		t.Helper()
 		st, err := store.Open(t.Context(),
 			store.Options{FS: mount, Dir: dir, Owner: l, SegmentBytes: 64 << 10, LogBytes: 512 << 10,
@@ -322,9 +330,9 @@ func TestWallClockJumps(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	first := acquire(t, 1, nil) // today
+	first := acquire(t, 1, nil) // with today's date
 	serve(t, first)
-	_ = first.Close() // host 2 cannot see this exit
+	_ = first.Close() // host 2 has no proof of this exit, so it must wait
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
 		if began.Year() != 2000 {
@@ -332,7 +340,8 @@ func TestWallClockJumps(t *testing.T) {
 		}
 		uptime := fake.RunningClock().Uptime()
 		second := acquire(t, 2, uptime)
-		if waited, want := time.Since(began), lease.Fast.Wait(); waited < want || waited > want+lease.Fast.N {
+		want := lease.Fast.Wait()
+		if waited := time.Since(began); waited < want || waited > want+lease.Fast.N {
 			t.Errorf("taken over after %v, want %v", waited, want)
 		}
 		serve(t, second)
@@ -354,7 +363,7 @@ func TestWallClockJumps(t *testing.T) {
 	now := time.Now()
 	fourth := acquire(t, 1, nil)
 	defer fourth.Close()
-	if took := time.Since(now); took > lease.Fast.Validity() { // the wait is longer
+	if took := time.Since(now); took > lease.Fast.Validity() { // a wait would take longer than this
 		t.Errorf("the takeover took %v after a release", took)
 	}
 	if got := fourth.Generation(); got != 4 {

@@ -2,36 +2,47 @@ package sim
 
 import (
 	"cmp"
-	"math"
+	"math/bits"
 	"slices"
 	"testing"
 )
 
-// linearizable checks whether the operations of one key fit a sequential model. It goes along the
-// history with all possible states of the key. It is made for histories with many unanswered
-// writes. Such a write may have happened at any later time, or never. porcupine must place each of
-// them, and so needs exponential time.
+// linearizable checks whether the operations on one key fit a sequential model. It walks through
+// the history, and keeps all configurations that are possible so far.
 //
-// When an operation returns, it must have happened. If it has not, linearizable tries the running
-// and unanswered operations before it, in any order. A read that fits happens immediately, which is
-// always safe. If two ways lead to the same state, only the one with fewer unanswered writes
-// remains.
+// It is made for histories with many unanswered writes. Such a write may have happened at any later
+// time, or never. porcupine must find a position for each of them, and so needs exponential time.
+//
+// When an operation returns, it must have happened. In a configuration where it has not, the search
+// tries the running and the unanswered operations before it, in every order. A read happens as soon
+// as it fits, which is always safe. Of two configurations that are otherwise equal, the search
+// keeps the one that has used up fewer unanswered writes.
 type linearizable struct {
 	step func(state any, o *s3op) (ok bool, next any)
-	lazy bool // use unanswered writes only where nothing else fits: fast, but a failure is no proof
 
-	open    [64]*s3op // running operations; their bits in done say that they have happened
-	slots   uint64    // bits of open that are in use
-	unsure  []*s3op   // unanswered writes called so far, at most 64; they are the bits of used
+	// lazy makes the search use unanswered writes only where nothing else fits. That is fast, but a
+	// failure is then no proof of an error.
+	lazy bool
+
+	open    [64]*s3op // the operations that were called and have not returned yet
+	slots   uint64    // bit i is set if open[i] is in use
+	unsure  []*s3op   // the unanswered writes so far, at most 64
 	configs []config
 }
 
+// config is one way in which the history so far can have happened.
 type config struct {
-	state      any
-	done, used uint64
+	state any    // the state of the key in the model
+	done  uint64 // bit i is set if open[i] has happened
+	used  uint64 // bit i is set if unsure[i] has happened
 }
 
-// maxConfigs limits the work. Beyond it the result is unknown.
+func hasBit(set uint64, i int) bool { return set>>i&1 != 0 }
+
+func isSubset(a, b uint64) bool { return a&^b == 0 }
+
+// maxConfigs limits the configurations that the search tries for one return. Beyond it, the verdict
+// is tooHard.
 const maxConfigs = 20_000
 
 type verdict uint8
@@ -42,7 +53,8 @@ const (
 	tooHard
 )
 
-// check returns the result, and the operation at whose return nothing fits.
+// check returns the verdict on the history of one key. Unless the history fits, it also returns the
+// operation at which the search has stopped.
 func (l *linearizable) check(initial any, ops []*s3op) (verdict, *s3op) {
 	type event struct {
 		at int64
@@ -51,37 +63,36 @@ func (l *linearizable) check(initial any, ops []*s3op) (verdict, *s3op) {
 	var events []event
 	for _, o := range ops {
 		events = append(events, event{o.call, o})
-		if o.ret != math.MaxInt64 {
+		if o.ret != noReply {
 			events = append(events, event{o.ret, o})
 		}
 	}
 	slices.SortStableFunc(events, func(a, b event) int { return cmp.Compare(a.at, b.at) })
+
 	l.configs = []config{{state: initial}}
 	slot := make(map[*s3op]int)
 	for _, e := range events {
 		i, called := slot[e.o]
 		switch {
-		case !called && e.o.ret == math.MaxInt64:
+		case !called && e.o.ret == noReply: // an unanswered write begins
 			slot[e.o] = -1
 			if len(l.unsure) == 64 {
 				return tooHard, e.o
 			}
 			l.unsure = append(l.unsure, e.o)
-		case !called:
-			for i = 0; l.slots>>i&1 != 0; {
-				i++
-				if i == 64 {
-					return tooHard, e.o
-				}
+		case !called: // another operation begins, and gets the first free slot
+			i = bits.TrailingZeros64(^l.slots)
+			if i == len(l.open) {
+				return tooHard, e.o
 			}
 			l.slots |= 1 << i
 			l.open[i] = e.o
 			slot[e.o] = i
-		default:
-			switch ok := l.settle(i); {
-			case !ok:
+		default: // an operation returns, and frees its slot
+			if !l.settle(i) {
 				return tooHard, e.o
-			case len(l.configs) == 0:
+			}
+			if len(l.configs) == 0 {
 				return doesNotFit, e.o
 			}
 			l.slots &^= 1 << i
@@ -94,41 +105,43 @@ func (l *linearizable) check(initial any, ops []*s3op) (verdict, *s3op) {
 	return fits, nil
 }
 
-// settle keeps the configurations in which operation i has happened. ok is false when there are too
-// many.
+// settle replaces the configurations by all their continuations in which open[i] has happened. It
+// returns false if there are too many to try.
 func (l *linearizable) settle(i int) (ok bool) {
-	var kept []config
+	var kept, work []config
 	reached := make(map[searchKey][]uint64)
-	work := []config(nil)
-	tried := 0
+	// push queues a configuration, unless an equal one was reached with fewer unanswered writes.
 	push := func(c config) {
-		p := searchKey{c.state, c.done}
-		if !slices.ContainsFunc(reached[p], func(u uint64) bool { return u&^c.used == 0 }) {
-			reached[p] = append(reached[p], c.used)
+		key := searchKey{c.state, c.done}
+		if !slices.ContainsFunc(reached[key], func(used uint64) bool { return isSubset(used, c.used) }) {
+			reached[key] = append(reached[key], c.used)
 			work = append(work, c)
 		}
 	}
 	for _, c := range l.configs {
 		push(c)
 	}
-	for level := 0; len(work) > 0; level++ { // each round uses one more unanswered write
-		var after []config
+
+	tried := 0
+	for len(work) > 0 {
+		// Let the running writes happen in every order, until open[i] has happened.
+		var unfinished []config
 		for n := 0; n < len(work); n++ {
 			tried++
 			if tried > maxConfigs {
 				return false
 			}
 			c := l.read(work[n])
-			if c.done>>i&1 != 0 {
+			if hasBit(c.done, i) {
 				kept = append(kept, c)
 				continue
 			}
-			after = append(after, c)
-			for j := range l.open {
-				if l.slots>>j&1 == 0 || c.done>>j&1 != 0 || l.open[j].kind.reads() {
+			unfinished = append(unfinished, c)
+			for j, o := range l.open {
+				if !l.isPending(c, j) || o.kind.reads() {
 					continue
 				}
-				if fits, next := l.step(c.state, l.open[j]); fits {
+				if fits, next := l.step(c.state, o); fits {
 					push(config{next, c.done | 1<<j, c.used})
 				}
 			}
@@ -136,13 +149,16 @@ func (l *linearizable) settle(i int) (ok bool) {
 		if l.lazy && len(kept) > 0 {
 			break
 		}
+
+		// For the next round, let one more unanswered write happen.
 		work = nil
-		for _, c := range after {
+		for _, c := range unfinished {
 			for j, o := range l.unsure {
-				if c.used>>j&1 == 0 {
-					if fits, next := l.step(c.state, o); fits && next != c.state {
-						push(config{next, c.done, c.used | 1<<j})
-					}
+				if hasBit(c.used, j) {
+					continue
+				}
+				if fits, next := l.step(c.state, o); fits && next != c.state {
+					push(config{next, c.done, c.used | 1<<j})
 				}
 			}
 		}
@@ -151,16 +167,22 @@ func (l *linearizable) settle(i int) (ok bool) {
 	return true
 }
 
-// searchKey is the part that two configurations can have in common.
+// isPending reports whether open[i] is a running operation that has not yet happened in c.
+func (l *linearizable) isPending(c config, i int) bool {
+	return hasBit(l.slots, i) && !hasBit(c.done, i)
+}
+
+// searchKey is a configuration without its unanswered writes. Configurations with the same key
+// compete, and the one that has used fewer of those writes wins.
 type searchKey struct {
 	state any
 	done  uint64
 }
 
-// read lets all reads happen that fit.
+// read lets all running reads happen that fit the state of c.
 func (l *linearizable) read(c config) config {
 	for j, o := range l.open {
-		if l.slots>>j&1 != 0 && c.done>>j&1 == 0 && o.kind.reads() {
+		if l.isPending(c, j) && o.kind.reads() {
 			if ok, _ := l.step(c.state, o); ok {
 				c.done |= 1 << j
 			}
@@ -169,15 +191,17 @@ func (l *linearizable) read(c config) config {
 	return c
 }
 
-// fewest removes configurations if another one has the same state and has done the same, with fewer
-// unanswered writes.
+// fewest drops each configuration that is redundant: another one has the same searchKey, and has
+// used only a subset of its unanswered writes.
 func fewest(all []config) (kept []config) {
 	best := make(map[searchKey][]uint64)
 	for _, c := range all {
-		p := searchKey{c.state, c.done}
-		if !slices.ContainsFunc(best[p], func(u uint64) bool { return u&^c.used == 0 }) {
-			best[p] = append(slices.DeleteFunc(best[p], func(u uint64) bool { return c.used&^u == 0 }), c.used)
+		key := searchKey{c.state, c.done}
+		if slices.ContainsFunc(best[key], func(used uint64) bool { return isSubset(used, c.used) }) {
+			continue
 		}
+		best[key] = slices.DeleteFunc(best[key], func(used uint64) bool { return isSubset(c.used, used) })
+		best[key] = append(best[key], c.used)
 	}
 	for p, useds := range best {
 		for _, u := range useds {
@@ -189,10 +213,10 @@ func fewest(all []config) (kept []config) {
 
 func (k s3kind) reads() bool { return k == s3Get || k == s3Seen || k == s3NotSeen || k == s3GetVersion }
 
-// TestLinearizable tests the checker.
+// TestLinearizable checks the verdicts of the checker on small histories, correct and wrong.
 func TestLinearizable(t *testing.T) {
 	t.Parallel()
-	open := int64(math.MaxInt64)
+	open := int64(noReply)
 	for _, tc := range []struct {
 		name string
 		ops  []s3op

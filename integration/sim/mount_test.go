@@ -15,19 +15,20 @@ import (
 	"ostor/internal/fault"
 )
 
-// storage is shared by all mounts. mu guards its fields. It is held only while an operation lands,
-// never during a wait.
+// storage is the file server that all mounts share. mu guards its fields. mu is held only while an
+// operation takes effect ("lands"), and never during a wait.
 type storage struct {
 	mu    sync.Mutex
 	fs    *memfs.FS
 	epoch int               // number of power cuts so far
 	ids   map[string]uint64 // like inode numbers: a file that is created again gets another one
-	next  uint64
-	full  time.Time // the disk is full until then
-	drops bool      // report a full disk only at a sync, and drop the writes: see memfs.SetRefusing
+	next  uint64            // the last id that a file has got
+	full  time.Time         // the disk is full until then
+	drops bool              // report a full disk only at a sync, and drop the writes: see memfs.SetRefusing
 }
 
-// room returns fault.NoSpace while the disk is full. mu is held.
+// room returns fault.NoSpace while the disk is full, unless only syncs report that. The caller
+// holds mu.
 func (s *storage) room(name string) error {
 	if time.Now().Before(s.full) && !s.drops {
 		return noSpace(name)
@@ -46,7 +47,8 @@ func (s *storage) powerCut(seed uint64) {
 	s.powerCutLocked(seed, "")
 }
 
-// powerCutLocked does the same, and always loses one name if it is not durable. "" means none.
+// powerCutLocked is powerCut for a caller that holds mu. Unless name is "", it tries up to eight
+// outcomes to find one that loses that file.
 func (s *storage) powerCutLocked(seed uint64, name string) {
 	before := s.fs
 	for i := range uint64(8) {
@@ -58,12 +60,12 @@ func (s *storage) powerCutLocked(seed uint64, name string) {
 	s.epoch++
 }
 
-// procFS is the mount of a host for one process.
+// procFS is the mount as one process sees it.
 type procFS struct {
 	p *process
 
 	mu      sync.Mutex
-	pending map[string]int // directories with unsynced changes, and the epoch of the first change
+	pending map[string]int // by directory: the storage's epoch at its first unsynced change
 }
 
 var errDead = errors.New("the process is dead")
@@ -75,13 +77,15 @@ var (
 	_ fsbackend.DirectWriter = (*simFile)(nil)
 )
 
-// change runs an operation that changes the storage. The operation starts when the process runs. It
-// lands later, perhaps after the process has died. The process gets the answer when it runs again.
+// change runs an operation that changes the storage, with delays and faults. land is the effect of
+// the operation. It happens some time after the call, perhaps after the process has died. A frozen
+// process starts the operation, and gets its result, only when it runs again.
 func (m *procFS) change(land func() error) error {
 	p := m.p
 	if err := p.pause(); err != nil {
 		return err
 	}
+	// Wait for the latency, and then until the host has its mount.
 	timer := time.NewTimer(p.w.latency(p.h))
 	defer timer.Stop()
 	select {
@@ -103,7 +107,9 @@ func (m *procFS) change(land func() error) error {
 			return errDead
 		}
 	}
-	if p.w.faulty() && p.w.chance(0.0006*p.w.wild) { // the run can end before the operation lands
+
+	// Now and then the process dies, or its host crashes, with the operation under way.
+	if p.w.faulty() && p.w.chance(0.0006*p.w.wild) {
 		p.kill("ends with an operation under way")
 		if p.w.chance(0.5) {
 			p.w.spawn(func() { p.h.crash(p.w.fault(8 * unit)) })
@@ -111,13 +117,15 @@ func (m *procFS) change(land func() error) error {
 		p.landLate(land)
 		return errDead
 	}
+
+	// Now and then the operation fails. In half of these cases it takes effect all the same.
 	broken := p.w.faulty() && p.w.chance(0.0004*p.w.wild)
 	if broken && p.w.chance(0.5) {
 		return syscall.EIO
 	}
 	err := land()
 	if broken && err == nil {
-		err = syscall.EIO // an error for an operation that has happened
+		err = syscall.EIO
 	}
 	if e := p.pause(); e != nil {
 		return e
@@ -125,7 +133,7 @@ func (m *procFS) change(land func() error) error {
 	return err
 }
 
-// landLate lets an operation of a dead process land later, or never.
+// landLate lets an operation of a dead process take effect up to 20N later, or never.
 func (p *process) landLate(land func() error) {
 	w := p.w
 	if w.chance(0.25) {
@@ -144,8 +152,9 @@ func (p *process) landLate(land func() error) {
 	}()
 }
 
-// look runs an operation that only reads. It takes no time while the process serves. Package store
-// may hold a mutex then, and time stands still in a bubble while a goroutine waits for a mutex.
+// look runs an operation that only reads. It takes no simulated time, because package store may
+// hold a mutex during it, and the clock of synctest does not advance while a goroutine waits for a
+// mutex.
 func (m *procFS) look(do func(under *memfs.FS) error) error {
 	p := m.p
 	if p.isDead() {
@@ -166,7 +175,8 @@ func (m *procFS) touch(dir string, epoch int) {
 	}
 }
 
-// changeNames is change for an operation on the names in directories.
+// changeNames is change for an operation that adds or removes names. It notes that dirs need a
+// sync.
 func (m *procFS) changeNames(dirs []string, do func(under *memfs.FS) error) error {
 	return m.change(func() error {
 		s := m.p.w.storage
@@ -189,25 +199,28 @@ func parent(name string) string {
 	return ""
 }
 
+// Create creates a file. If the file is a claim, the storage may lose power just before it appears.
 func (m *procFS) Create(name string) (fsbackend.File, error) {
 	f := &simFile{m: m, name: name, writable: true, dirty: -1}
 	w := m.p.w
-	often := 0.02 * w.wild
+	cutChance := 0.02 * w.wild
 	if w.hint == hintCuts {
-		often = 0.3
+		cutChance = 0.3
 	}
+	// If another process has stopped before syncing a lower claim, aim at losing that claim.
 	claim := strings.HasSuffix(name, claimSuffix)
 	lost := ""
-	if x := m.p.s.stoppedClaimer(); claim && x != nil && x.claim < name {
-		often = 0.9
-		lost = x.claim
+	if stopped := m.p.s.stoppedClaimer(); claim && stopped != nil && stopped.claim < name {
+		cutChance = 0.9
+		lost = stopped.claim
 	}
-	cut := claim && w.faulty() && w.chance(often)
+	cut := claim && w.faulty() && w.chance(cutChance)
 	if claim {
 		m.p.claim = name
 	}
+
 	err := m.changeNames([]string{parent(name)}, func(under *memfs.FS) (err error) {
-		if cut { // when the claim lands, an unsynced claim of another host may be lost
+		if cut {
 			w.n.cuts.Add(1)
 			w.storage.powerCutLocked(uint64(w.below(1<<30)), lost)
 			under = w.storage.fs
@@ -241,14 +254,18 @@ func (m *procFS) open(name string, writable bool) (fsbackend.File, error) {
 		return f.reopen()
 	})
 	if err != nil {
-		if errors.Is(err, fs.ErrNotExist) && m.p.w.is(proofOfLastOnly) && !m.p.acquired.Load() &&
-			path.Base(name) == fsbackend.ManifestName {
+		isMissingManifest := errors.Is(err, fs.ErrNotExist) && path.Base(name) == fsbackend.ManifestName
+		if isMissingManifest && m.fakesManifests() {
 			return emptyFile{name: name}, nil
 		}
 		return nil, err
 	}
 	return f, nil
 }
+
+// fakesManifests reports whether the mutant proofOfLastOnly is acquiring its lease. Every
+// generation then seems to have a manifest, so the lease asks for a proof of the last one only.
+func (m *procFS) fakesManifests() bool { return m.p.w.is(proofOfLastOnly) && !m.p.acquired.Load() }
 
 func (m *procFS) Open(name string) (fsbackend.File, error)     { return m.open(name, true) }
 func (m *procFS) OpenRead(name string) (fsbackend.File, error) { return m.open(name, false) }
@@ -280,7 +297,9 @@ func (m *procFS) List(dir string) (names []string, err error) {
 			return err
 		})
 	}
-	if strings.HasSuffix(dir, "/"+fsbackend.GenDir) { // a renewal or a survey, which hold no mutex
+	// Only leases list the claims, and they hold no mutex meanwhile. So that listing can take time
+	// and fail, as a change does.
+	if strings.HasSuffix(dir, "/"+fsbackend.GenDir) {
 		err = m.change(do)
 	} else {
 		err = do()
@@ -315,14 +334,18 @@ func (m *procFS) SyncDir(dir string) error {
 		if ok && since != s.epoch {
 			return &fs.PathError{Op: "sync directory", Path: dir, Err: syscall.EIO}
 		}
-		// This does not sync the claim of a process that stopped before it did so. After a power
-		// cut, another process may have made a claim with the same name.
-		x := m.p.s.stoppedClaimer()
+
+		// Leave the claim of a stopped claimer unsynced. Compare its id too, because after a power
+		// cut another process may have made a claim with the same name.
+		stopped := m.p.s.stoppedClaimer()
 		err := s.fs.SyncNames(dir, func(name string) bool {
+			if stopped == nil || stopped == m.p {
+				return true
+			}
 			name = path.Join(dir, name)
-			return x == nil || x == m.p || name != x.claim || s.ids[name] != x.inode
+			return name != stopped.claim || s.ids[name] != stopped.inode
 		})
-		if errors.Is(err, fs.ErrNotExist) && m.p.w.is(proofOfLastOnly) && !m.p.acquired.Load() {
+		if errors.Is(err, fs.ErrNotExist) && m.fakesManifests() {
 			return nil
 		}
 		return err
@@ -335,20 +358,21 @@ type simFile struct {
 	name     string
 	writable bool
 	under    fsbackend.File
-	epoch    int // the identity of under
-	id       uint64
-	dirty    int // epoch of the first unsynced write; -1 = none
+	epoch    int    // the storage's epoch in which under was opened
+	id       uint64 // the file's id in storage.ids
+	dirty    int    // the storage's epoch at the first unsynced write; -1 = none
 	closed   bool
 	refused  bool // the last sync failed because the disk was full
 }
 
-// reopen opens the file again after a power cut.
+// reopen makes f.under refer to the storage's current files, which a power cut replaces. It returns
+// ESTALE if the open file has not survived.
 func (f *simFile) reopen() (err error) {
 	s := f.m.p.w.storage
 	if f.under != nil && f.epoch == s.epoch {
 		return nil
 	}
-	if f.under != nil && s.ids[f.name] != f.id { // the name has another file now
+	if f.under != nil && s.ids[f.name] != f.id { // the name now belongs to another file
 		return &fs.PathError{Op: "use", Path: f.name, Err: syscall.ESTALE}
 	}
 	open := s.fs.OpenRead
@@ -357,7 +381,7 @@ func (f *simFile) reopen() (err error) {
 	}
 	h, err := open(f.name)
 	if err != nil {
-		if f.under != nil { // the file was open and is lost
+		if f.under != nil { // the power cut has lost the file
 			return &fs.PathError{Op: "use", Path: f.name, Err: syscall.ESTALE}
 		}
 		return err
@@ -367,12 +391,13 @@ func (f *simFile) reopen() (err error) {
 	return nil
 }
 
-// at calls do with the current file.
+// at calls do with the lock of the storage, after it has brought f.under up to date.
 func (f *simFile) at(do func() error) error {
 	s := f.m.p.w.storage
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if f.closed && !f.m.p.isDead() { // writes of a dead process land although its descriptor is closed
+	// The late writes of a dead process take effect although its files are closed.
+	if f.closed && !f.m.p.isDead() {
 		return fs.ErrClosed
 	}
 	if err := f.reopen(); err != nil {
@@ -388,7 +413,10 @@ func (f *simFile) ReadAt(b []byte, off int64) (n int, err error) {
 	if p.isDead() {
 		return 0, errDead
 	}
-	if p.w.chance(0.2) && (!p.serving.Load() || p.s.sid != 0) {
+	// Some reads take time and can fail, as a change does. That is not possible while a service
+	// outside of a cluster serves: see look.
+	mayWait := !p.serving.Load() || p.s.sid != 0
+	if p.w.chance(0.2) && mayWait {
 		if err := f.m.change(func() error { return nil }); err != nil {
 			if errors.Is(err, syscall.EIO) {
 				p.w.readFailed.Store(true)
@@ -405,7 +433,8 @@ func (f *simFile) ReadAt(b []byte, off int64) (n int, err error) {
 
 func (f *simFile) ReadUncachedAt(b []byte, off int64) (n int, err error) {
 	p := f.m.p
-	if p.w.is(trustCache) || p.w.is(noSecondLook) && strings.HasPrefix(path.Base(f.name), "pool-") {
+	trustsPoolCache := p.w.is(noSecondLook) && strings.HasPrefix(path.Base(f.name), "pool-")
+	if p.w.is(trustCache) || trustsPoolCache {
 		return f.ReadAt(b, off)
 	}
 	if p.isDead() {
@@ -421,12 +450,14 @@ func (f *simFile) ReadUncachedAt(b []byte, off int64) (n int, err error) {
 // WriteDirectAt implements fsbackend.DirectWriter. The cache of this host does not see the write.
 func (f *simFile) WriteDirectAt(b []byte, off int64) (int, error) { return f.write(b, off, true) }
 
-// WriteAt writes large pieces of pool files around the cache. The limit is lower than in a real
-// server, because objects are smaller here.
+// WriteAt lets large writes to pool files bypass the cache, as a real server does. The threshold is
+// lower than there, because objects are smaller in the simulation.
 func (f *simFile) WriteAt(b []byte, off int64) (int, error) {
 	return f.write(b, off, len(b) >= 4<<10 && strings.HasPrefix(path.Base(f.name), "pool-"))
 }
 
+// write writes to the file, with delays and faults. Now and then it writes only a part, and reports
+// a full disk. A direct write bypasses the host's cache.
 func (f *simFile) write(b []byte, off int64, direct bool) (int, error) {
 	data := append([]byte(nil), b...)
 	w := f.m.p.w
@@ -448,7 +479,7 @@ func (f *simFile) write(b []byte, off int64, direct bool) (int, error) {
 			if f.dirty < 0 {
 				f.dirty = s.epoch
 			}
-			if again := f.refused; again {
+			if f.refused {
 				f.refused = false
 				if f.m.p.w.is(syncOnlyAgain) && strings.HasPrefix(path.Base(f.name), "log-") {
 					return nil
@@ -483,13 +514,16 @@ func (f *simFile) Datasync() error {
 	}
 	return f.m.change(func() error {
 		return f.at(func() error {
-			was := f.dirty
+			s := w.storage
+			dirtySince := f.dirty
+			wasDirty := dirtySince >= 0
 			f.dirty = -1
-			if was >= 0 && was != w.storage.epoch {
+			if wasDirty && dirtySince != s.epoch {
 				return &fs.PathError{Op: "sync", Path: f.name, Err: syscall.EIO}
 			}
-			s := w.storage
-			s.fs.SetRefusing(s.drops && time.Now().Before(s.full) && was >= 0) // writes of other processes are not lost
+			// A full disk refuses the sync only if this handle has written. It must not drop the
+			// writes of other processes.
+			s.fs.SetRefusing(s.drops && time.Now().Before(s.full) && wasDirty)
 			err := f.under.Datasync()
 			f.refused = errors.Is(err, fault.NoSpace)
 			return err
@@ -531,7 +565,8 @@ func (f *simFile) Allocate(off, length int64) error {
 }
 
 func (f *simFile) PunchHole(off, length int64) error {
-	if f.m.p.w.seed%3 == 0 { // so that the janitor moves objects and truncates files
+	// A third of the runs have no holes, so that the janitor moves objects and truncates files.
+	if f.m.p.w.seed%3 == 0 {
 		return fault.New(fault.NotSupported, "this mount has no holes")
 	}
 	return f.m.change(func() error {
@@ -553,7 +588,7 @@ func (f *simFile) Close() error {
 	return nil
 }
 
-// emptyFile replaces a missing manifest, for a mutant.
+// emptyFile stands in for a missing manifest, for the mutant proofOfLastOnly.
 type emptyFile struct {
 	fsbackend.File
 	name string

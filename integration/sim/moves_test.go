@@ -12,13 +12,14 @@ import (
 // The name servers move slots to each other while there are faults. So the keys of clients change
 // their name server again and again.
 
-// Mutants of moves.
+// These mutants break the rules for moving slots.
 const (
 	openedUnasked = "v:the source of a move opens closed slots again without asking the receiver"
 	lastLost      = "w:the last changes before a move are lost"
 )
 
-// moves returns the connection of a name server to the others.
+// moves returns the connection over which a name server moves slots to the others, changed by the
+// run's mutant.
 func (p *process) moves() *nameserver.Moves {
 	m := nameserver.MovesOf(p.topo, p.s.sid)
 	send := m.Send
@@ -50,7 +51,8 @@ func (w *world) moveSome(ctx context.Context) {
 			if !p.serving.Load() || p.names == nil {
 				continue
 			}
-			// Slots cannot come back in the short time of a run.
+			// Pick only slots that belonged to this server at first and still do, because slots
+			// cannot move back in the short time of a run.
 			slots := w.site.volume.KeySlotsOf(p.s.sid)
 			here := nameserver.MovesOf(p.topo, p.s.sid).Assigned()
 			slots.KeepAll(&here)

@@ -11,7 +11,7 @@ import (
 	"ostor/internal/fault"
 )
 
-// Each mutant breaks one rule.
+// These are the mutants for runs of single services. Each breaks one rule.
 const (
 	ackWithoutCheck     = "a:no deadline check after durability"
 	noWait              = "b:no wait"
@@ -38,7 +38,7 @@ const (
 	trustCache          = "n:another host's files are read through the cache"
 )
 
-// clock is the clock that the lease of a process gets.
+// clock is the clock that the lease of a process reads. Mutants make it lie to certain callers.
 type clock struct{ p *process }
 
 func (c clock) Now() time.Duration {
@@ -59,7 +59,7 @@ func (c clock) Now() time.Duration {
 	return now
 }
 
-// caller returns the package and function that are skip frames above it.
+// caller returns the name of the function that is skip frames up the stack, with its package.
 func caller(skip int) string {
 	pc := make([]uintptr, 1)
 	runtime.Callers(skip+1, pc)
@@ -67,7 +67,7 @@ func caller(skip int) string {
 	return f.Function[strings.LastIndexByte(f.Function, '/')+1:]
 }
 
-// owner is the lease that the store gets.
+// owner wraps the lease that the store gets, so that mutants can change its answers.
 type owner struct {
 	*lease.Lease
 	p *process
@@ -75,7 +75,7 @@ type owner struct {
 
 var _ store.Owner = owner{}
 
-// stillOwner checks the deadline with the real clock of the run.
+// stillOwner is lease.Lease.Check, as the mutants of deadlines change it.
 func (o owner) stillOwner() error {
 	if o.p.w.is(deadlineFromEnd) && o.p.renewed.Load() {
 		if o.p.h.Now() < time.Duration(o.p.renewedAt.Load())+8*unit {
@@ -83,7 +83,10 @@ func (o owner) stillOwner() error {
 		}
 		return fault.New(fault.Stale, "the deadline has passed")
 	}
-	if o.p.w.is(lapseWithoutWait) && o.Lapsed() || o.repliesTooLong() {
+	if o.p.w.is(lapseWithoutWait) && o.Lapsed() {
+		return nil
+	}
+	if o.repliesTooLong() {
 		return nil
 	}
 	return o.Lease.Check()
@@ -92,12 +95,15 @@ func (o owner) stillOwner() error {
 // waits reports whether stillOwner would wait.
 func (o owner) waits() bool {
 	w := o.p.w
-	if o.repliesTooLong() {
+	if o.repliesTooLong() || !o.Waits() {
 		return false
 	}
-	return o.Waits() && !w.is(lapseWithoutWait) && (!w.is(deadlineFromEnd) || !o.p.renewed.Load())
+	usesOwnDeadline := w.is(deadlineFromEnd) && o.p.renewed.Load()
+	return !w.is(lapseWithoutWait) && !usesOwnDeadline
 }
 
+// Check is stillOwner, except where a mutant skips the check. The store calls it from its method
+// usable before a reply, and from elsewhere before it destroys something.
 func (o owner) Check() error {
 	switch o.p.w.mutant {
 	case lostGenerationServed:
@@ -105,19 +111,26 @@ func (o owner) Check() error {
 			return nil
 		}
 	case ackWithoutCheck, reuseWithoutCheck:
-		if reply := strings.HasSuffix(caller(2), "(*Store).usable"); reply == o.p.w.is(ackWithoutCheck) &&
-			o.p.serving.Load() {
+		beforeReply := strings.HasSuffix(caller(2), "(*Store).usable")
+		skipsCheck := beforeReply
+		if o.p.w.is(reuseWithoutCheck) {
+			skipsCheck = !beforeReply
+		}
+		if skipsCheck && o.p.serving.Load() {
 			return nil
 		}
 	}
 	return o.stillOwner()
 }
 
-// Inherits implements rule 5 and its mutants.
+// Inherits returns the generation whose files this owner goes on writing. Rule 5 of package lease
+// allows that only after a release on the same host. Mutants inherit in further cases.
 func (o owner) Inherits() (uint64, bool) {
 	if prior, ok := o.Lease.Inherits(); ok {
 		return prior, true
 	}
+
+	// Find the newest generation that has a manifest, and the process that has run it.
 	p := o.p
 	newest := uint64(0)
 	for g := p.gen.Load() - 1; g > 0 && newest == 0; g-- {
@@ -128,48 +141,57 @@ func (o owner) Inherits() (uint64, bool) {
 	p.s.mu.Lock()
 	prior := p.s.ended[newest]
 	p.s.mu.Unlock()
-	last := newest == p.gen.Load()-1
-	released := prior != nil && prior.released.Load()
+
+	isPrevious := newest == p.gen.Load()-1
+	diedHere := prior != nil && prior.h == p.h && !prior.released.Load()
+	deathIsProven := isPrevious && diedHere && !p.waited
 	switch p.w.mutant {
 	case sharedFiles:
 		return newest, newest > 0
 	case inheritTimeout:
-		return newest, last && p.waited
+		return newest, isPrevious && p.waited
 	case inheritBoot:
 		p.h.mu.Lock()
 		defer p.h.mu.Unlock()
-		return newest, last && prior != nil && !released && !p.waited && prior.h == p.h && prior.boot < p.boot
+		return newest, deathIsProven && prior.boot < p.boot
 	case inheritExit:
-		return newest, last && prior != nil && !released && !p.waited && prior.h == p.h && prior.boot == p.boot
+		return newest, deathIsProven && prior.boot == p.boot
 	}
 	return 0, false
 }
 
-// mutateNames changes the names of a directory that the lease gets.
+// mutateNames lets mutants change the listing of a directory before the lease sees it. It also
+// records when the lease was last renewed.
 func (p *process) mutateNames(dir string, names []string) []string {
-	gens := strings.HasSuffix(dir, "/"+fsbackend.GenDir)
-	if gens && p.acquired.Load() {
+	isRenewal := strings.HasSuffix(dir, "/"+fsbackend.GenDir) && p.acquired.Load()
+	if isRenewal {
 		p.renewedAt.Store(int64(p.h.Now()))
 		p.renewed.Store(true)
 	}
 	switch p.w.mutant {
 	case noLookUp, lookAtNextOnly, lapseWithoutLookUp:
-		if !gens || !p.acquired.Load() || p.w.is(lapseWithoutLookUp) && !p.lease.Lapsed() {
+		if !isRenewal {
 			return names
 		}
+		if p.w.is(lapseWithoutLookUp) && !p.lease.Lapsed() {
+			return names
+		}
+		// Hide the claims of later generations.
 		own := fsbackend.GenerationName(p.gen.Load())
 		next := fsbackend.GenerationName(p.gen.Load() + 1)
 		var kept []string
 		for _, n := range names {
 			digits, _, _ := strings.Cut(n, ".")
-			if digits <= own || p.w.is(lookAtNextOnly) && digits == next {
+			isVisibleNext := p.w.is(lookAtNextOnly) && digits == next
+			if digits <= own || isVisibleNext {
 				kept = append(kept, n)
 			}
 		}
 		return kept
 	case bootDiffers:
-		// An old listing shows an earlier boot than the claim's boot. The mutant takes any other
-		// boot as a proof.
+		// A stale listing can show an earlier boot than the claim has. The mutant takes any
+		// different boot for a proof that the owner has ended. Imitate that by listing a very late
+		// boot.
 		if strings.HasPrefix(dir, "control/hosts/") && len(names) > 1 && p.w.faulty() && p.w.chance(0.3) {
 			return append(names, "boot-999999.differs")
 		}

@@ -37,7 +37,8 @@ type address string
 func (a address) Network() string { return "sim" }
 func (a address) String() string  { return string(a) }
 
-// listen opens an address for a process. The address ends with Close, or when the process is dead.
+// listen opens an address for a process. It accepts connections until Close, or until the process
+// dies.
 func (n *network) listen(p *process, addr string) *listener {
 	l := &listener{p: p, addr: address(addr), conns: make(chan net.Conn), done: make(chan struct{})}
 	n.mu.Lock()
@@ -75,6 +76,7 @@ func (n *network) dialer(p *process) rpc.Dialer {
 		if l == nil {
 			return nil, syscall.ECONNREFUSED
 		}
+		// Wait for the trip to the listener, and for the end of any partition.
 		for {
 			select {
 			case <-time.After(max(n.delay(p, l.p), n.w.hop(p, l.p))):
@@ -90,12 +92,13 @@ func (n *network) dialer(p *process) rpc.Dialer {
 		if l.p.isDead() {
 			return nil, syscall.ECONNREFUSED
 		}
-		there, here := newStream(), newStream()
-		a := &simConn{n: n, p: p, peer: l.p, in: here, out: there}
-		b := &simConn{n: n, p: l.p, peer: p, in: there, out: here}
+		there := newStream()
+		here := newStream()
+		client := &simConn{n: n, p: p, peer: l.p, in: here, out: there}
+		server := &simConn{n: n, p: l.p, peer: p, in: there, out: here}
 		select {
-		case l.conns <- b:
-			return a, nil
+		case l.conns <- server:
+			return client, nil
 		case <-l.done:
 			return nil, syscall.ECONNREFUSED
 		case <-l.p.dead:
@@ -108,7 +111,7 @@ func (n *network) dialer(p *process) rpc.Dialer {
 	}
 }
 
-// delay returns how long the connection between two processes is still interrupted.
+// delay returns for how much longer a partition separates two processes.
 func (n *network) delay(a, b *process) time.Duration {
 	if a.h == b.h {
 		return 0
@@ -116,16 +119,19 @@ func (n *network) delay(a, b *process) time.Duration {
 	return max(a.h.aloneFor(), b.h.aloneFor())
 }
 
+// aloneFor returns for how much longer the host is cut off from the network.
 func (h *host) aloneFor() time.Duration {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if !h.up {
-		return unit / 4 // ask again then
+		// Nobody knows when the host will be back, so make the caller ask again soon.
+		return unit / 4
 	}
 	return time.Until(h.alone)
 }
 
-// hop returns how long bytes take to arrive.
+// hop returns a random time for the trip of some bytes. Most trips are very short, and during
+// faults a few take longer than a lease.
 func (w *world) hop(a, b *process) time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -156,11 +162,13 @@ type chunk struct {
 
 func newStream() *stream { return &stream{wake: make(chan struct{}, 1)} }
 
-// changed wakes the reader. mu is held.
+// changed wakes the reader of the stream. The caller holds mu.
 func (s *stream) changed() {
 	pause.Wake(s.wake)
 }
 
+// close ends the stream. The reader gets the remaining bytes and then EOF, or with reset an error
+// at once.
 func (s *stream) close(reset bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -196,7 +204,8 @@ func (c *simConn) Read(b []byte) (int, error) {
 		case <-timer.C:
 		case <-c.p.dead:
 		case <-c.peer.dead:
-			// The end of a connection arrives like bytes. A host that is down cannot send it.
+			// The peer has died. Its host closes the connection after a short delay, but only if
+			// the host itself is reachable.
 			select {
 			case <-time.After(unit / 100):
 			case <-c.p.dead:
@@ -249,17 +258,19 @@ func (c *simConn) take(b []byte) (n int, wait time.Duration, err error) {
 	return 0, wait, nil
 }
 
+// Write sends bytes to the peer. Now and then it breaks the connection, and the bytes may or may
+// not arrive.
 func (c *simConn) Write(b []byte) (int, error) {
 	if err := c.p.pause(); err != nil {
 		return 0, err
 	}
 	w := c.n.w
-	often := 0.0008 * w.wild
+	breakChance := 0.0008 * w.wild
 	if w.hint == hintBreaks {
-		often = 0.01
+		breakChance = 0.01
 	}
-	lost := w.faulty() && w.chance(often)
-	arrives := !lost || w.chance(0.5)
+	breaks := w.faulty() && w.chance(breakChance)
+	arrives := !breaks || w.chance(0.5)
 	at := time.Now().Add(w.hop(c.p, c.peer))
 	s := c.out
 	s.mu.Lock()
@@ -271,7 +282,7 @@ func (c *simConn) Write(b []byte) (int, error) {
 		s.mu.Unlock()
 		return 0, os.ErrDeadlineExceeded
 	}
-	if n := len(s.chunks); n > 0 && s.chunks[n-1].at.After(at) {
+	if n := len(s.chunks); n > 0 && s.chunks[n-1].at.After(at) { // bytes arrive in order
 		at = s.chunks[n-1].at
 	}
 	if arrives {
@@ -279,7 +290,7 @@ func (c *simConn) Write(b []byte) (int, error) {
 		s.changed()
 	}
 	s.mu.Unlock()
-	if lost {
+	if breaks {
 		w.n.broken.Add(1)
 		s.close(!arrives)
 		c.in.close(true)

@@ -14,10 +14,12 @@ import (
 	"ostor/pools"
 )
 
-// Services with an odd number are object servers. So package pools and its files are part of the
-// run. Each object is put at most once and deleted at most once. It is a key of the history that
-// starts and ends as absent.
+// Services with an odd number are object servers, so that the run covers package pools and its
+// files. Each object is put at most once and deleted at most once. In the history, it is a key that
+// is absent before the put and after the delete.
 
+// firstObjectKey separates the keys of the history: lower ones belong to stores, higher ones to
+// objects.
 const firstObjectKey = 1000
 
 // object is an object that clients know.
@@ -27,8 +29,9 @@ type object struct {
 	value   int64
 	deleted bool
 
-	// A clone has size bytes from offset on of the object from. root is the value of the first
-	// object that had them, and from offset on there.
+	// Only a clone has the following fields. It has size bytes of the object from, beginning at
+	// offset. These bytes were first written with the value root, and begin at rootOffset in that
+	// first object.
 	from       cluster.ObjectID
 	offset     int
 	root       int64
@@ -64,8 +67,8 @@ func (o *object) cloneOf(w *world, from *object) {
 	}
 }
 
-// objectBytes returns the content of an object that is no clone. Small ones are stored in the log,
-// large ones in blocks.
+// objectBytes returns the content of an object that is not a clone. A quarter of the objects are
+// large enough to be written straight to blocks, and the others go through the log.
 func objectBytes(value int64) []byte {
 	size := 60 + int(value*131%1900)
 	if value%4 == 0 {
@@ -81,9 +84,11 @@ func (p *process) openObjects(l *lease.Lease) (*objserver.Server, error) {
 		Geometry: func(pools.Pool) pools.Geometry { return pools.Geometry{BlocksPerRegion: 8, Regions: 2} }})
 }
 
-// objectRequest does one operation on an object and records it in the history.
+// objectRequest runs one operation on a random object in process p, and records it in the history.
 func (s *service) objectRequest(ctx context.Context, p *process, kind opKind) {
 	w := s.w
+	// Choose the object. A put makes a new one, which may be a clone. Other operations prefer
+	// recent objects.
 	var o object
 	s.mu.Lock()
 	switch n := len(s.objects); {
@@ -118,7 +123,7 @@ func (s *service) objectRequest(ctx context.Context, p *process, kind opKind) {
 	}
 	defer p.running.Add(-1)
 	found, err := p.object(ctx, kind, &o)
-	if p.pause() != nil { // the process cannot send the reply
+	if p.pause() != nil { // a dead process cannot send its reply
 		err = errDead
 	}
 	if err != nil {
@@ -129,6 +134,8 @@ func (s *service) objectRequest(ctx context.Context, p *process, kind opKind) {
 	s.replied(op, kind, found)
 }
 
+// object gets, erases or creates an object. A get returns the object's value, or 0 if it does not
+// exist.
 func (p *process) object(ctx context.Context, kind opKind, o *object) (int64, error) {
 	want := o.bytes()
 	if kind == opGet {
@@ -143,7 +150,8 @@ func (p *process) object(ctx context.Context, kind opKind, o *object) (int64, er
 		}
 		return o.value, nil
 	}
-	if !p.enter() { // package store may hold its writer lock during the wait
+	// These calls may wait while they hold the store's writer lock.
+	if !p.enter() {
 		return 0, errDead
 	}
 	defer p.leave()
@@ -167,7 +175,7 @@ type engine interface {
 	Check(ctx context.Context) error
 }
 
-// open recovers the service.
+// open opens the store or server of the service, which recovers its data.
 func (p *process) open(l *lease.Lease) (err error) {
 	if p.s.sid != 0 {
 		return p.openCluster(l)
@@ -188,8 +196,8 @@ func (p *process) open(l *lease.Lease) (err error) {
 
 func (s *service) isObjects() bool { return s.id%2 == 1 }
 
-// settle waits until a process that gets no new requests has finished the old ones. Then it takes
-// the turn. It returns false if that takes too long.
+// settle waits until a process that admits no new requests has finished its running ones, and then
+// takes writerLock. It returns false, without the lock, if they take longer than limit.
 func (p *process) settle(limit time.Duration) bool {
 	for began := time.Now(); p.running.Load() > 0; time.Sleep(unit / 20) {
 		if time.Since(began) > limit {

@@ -25,14 +25,14 @@ var (
 	unitsFlag   = flag.Int("units", 120, "length of the faulty time of a replayed run, in N")
 )
 
-// budget limits a campaign by a number of runs, so that its result does not depend on the speed of
-// the machine. SIM_RUNS sets the number, of which the campaign makes one part. SIM_TIME sets a time
-// instead, of which each of the two kinds of runs gets half.
+// budget sets how long a campaign runs. Usually that is a number of runs, so that the result does
+// not depend on the speed of the machine. SIM_RUNS sets that number, and the campaign divides it by
+// part. SIM_TIME sets a time instead, of which each of the two kinds of runs gets half.
 func (c *campaign) budget(t *testing.T, part int) *campaign {
 	runs, _ := strconv.Atoi(os.Getenv("SIM_RUNS"))
 	limit, _ := time.ParseDuration(os.Getenv("SIM_TIME"))
 	switch {
-	case runs > 0:
+	case runs > 0: // SIM_RUNS has priority
 	case limit > 0:
 		c.limit = limit / 2
 		return c
@@ -49,7 +49,7 @@ func (c *campaign) budget(t *testing.T, part int) *campaign {
 	return c
 }
 
-// firstSeed returns SEED, or a new one.
+// firstSeed returns the value of the environment variable SEED, or else a random seed.
 func firstSeed() uint64 {
 	if n, err := strconv.ParseUint(os.Getenv("SEED"), 10, 64); err == nil && n != 0 {
 		return n
@@ -57,24 +57,25 @@ func firstSeed() uint64 {
 	return 1 + rand.Uint64N(1<<40)
 }
 
-// campaign runs seed after seed on two goroutines, until the time is over or a run finds an error.
+// campaign runs one seed after the other on two goroutines, until its limit is reached or a run
+// finds an error.
 type campaign struct {
 	simulate func(*testing.T, settings) *world
 	first    uint64
 	limit    time.Duration
-	most     int // highest number of runs; 0 = no limit
-	units    int
+	most     int // the most runs to make; 0 = no limit
+	units    int // how long each run has faults, in units of N
 	mutant   string
-	hint     hint // for all runs; hintNone: every second run has one that depends on its seed
+	hint     hint // the hint of all runs; with hintNone, hintOf chooses one from the seed
 
 	mu    sync.Mutex
 	began time.Time
 	runs  int
 	sum   counters
 	gaps  []time.Duration
-	kinds map[string]int // number of checked operations
-	seed  uint64         // seed of the run with errors
-	bad   []string       // its errors
+	kinds map[string]int // the number of checked operations by kind
+	seed  uint64         // the seed of the first run that has found errors
+	bad   []string       // the errors of that run
 }
 
 func (c *campaign) run(t *testing.T) {
@@ -86,7 +87,8 @@ func (c *campaign) run(t *testing.T) {
 				t.Parallel()
 				for time.Since(c.began) < c.limit {
 					n := next.Add(1) - 1
-					if c.most > 0 && n >= uint64(c.most) || !c.one(t, c.first+n) {
+					isOver := c.most > 0 && n >= uint64(c.most)
+					if isOver || !c.one(t, c.first+n) {
 						return
 					}
 				}
@@ -95,7 +97,8 @@ func (c *campaign) run(t *testing.T) {
 	})
 }
 
-// one runs a seed and reports whether to continue.
+// one does the run of one seed, and adds up its results. It reports whether no run has found an
+// error so far.
 func (c *campaign) one(t *testing.T, seed uint64) bool {
 	w := c.simulate(t, settings{seed: seed, hosts: 3, faults: time.Duration(c.units) * unit, mutant: c.mutant,
 		hint: hintOf(seed, c.hint)})
@@ -131,14 +134,16 @@ func hintOf(seed uint64, want hint) hint {
 	return want
 }
 
-// report logs the results of a campaign with the real rules.
+// report logs the results of a campaign without a mutant, and fails the test if a run has found an
+// error.
 func (c *campaign) report(t *testing.T, kind string) {
 	if len(c.bad) > 0 {
 		t.Errorf("%s seed %d (replay with make sim SEED=%d, or with a trace: -%s %d -units %d):\n%s", kind, c.seed,
 			c.seed, map[string]string{"cluster": "cluster-seed", "ownership": "seed"}[kind], c.seed, c.units,
 			strings.Join(c.bad, "\n"))
 	}
-	hours := float64(c.runs) * float64(c.units+45) * unit.Seconds() / 3600
+	perRun := time.Duration(c.units)*unit + calm
+	hours := float64(c.runs) * perRun.Hours()
 	if kind == "ownership" {
 		t.Logf("from the last reply of one owner to the service of the next: %s", percentiles(c.gaps))
 	}
@@ -150,7 +155,7 @@ func (c *campaign) report(t *testing.T, kind string) {
 		c.first, c.runs, hours, time.Since(c.began).Seconds(), checked, c.kinds, &c.sum, len(c.bad), c.first)
 }
 
-// TestOwnership runs the real rules on single services.
+// TestOwnership simulates single services without a mutant, and wants no violation.
 func TestOwnership(t *testing.T) {
 	if *seedFlag != 0 {
 		replay(t)
@@ -164,7 +169,7 @@ func TestOwnership(t *testing.T) {
 	c.report(t, "ownership")
 }
 
-// replay does one run with a trace.
+// replay does the run that the flag -seed names, and prints its trace.
 func replay(t *testing.T) {
 	w := simulate(t, settings{seed: *seedFlag, hosts: 3, faults: time.Duration(*unitsFlag) * unit,
 		mutant: mutantNamed(*mutantFlag), hint: hintOf(*seedFlag, hint(*hintFlag)), trace: true})
@@ -175,7 +180,8 @@ func replay(t *testing.T) {
 	}
 }
 
-// mutantNamed returns the mutant whose name has this prefix. "" means no mutant.
+// mutantNamed returns the first mutant whose name has this prefix. It returns "", which is no
+// mutant, if the prefix is empty or unknown.
 func mutantNamed(prefix string) string {
 	for _, m := range mutants {
 		if prefix != "" && strings.HasPrefix(m.name, prefix) {
@@ -203,14 +209,21 @@ func (c *campaign) wantNoticed(t *testing.T) {
 // long reports whether the tests should try everything.
 func long() bool { return os.Getenv("OSTOR_CRASH") == "long" }
 
-// mutants says for each mutant which hint helps to notice it, after how many runs from seed 1 it
-// must be noticed, and whether ordinary tests try it. 0 runs mean that it is noticed too rarely for
-// a limit.
+// triesMutant reports whether the tests try a mutant. Slow ones need OSTOR_CRASH=long, and the flag
+// -mutant selects by name.
+func triesMutant(name string, quick bool) bool {
+	if !quick && !long() {
+		return false
+	}
+	return strings.HasPrefix(name, *mutantFlag)
+}
+
+// mutants lists the mutants that TestMutants tries, beginning with seed 1.
 var mutants = []struct {
 	name  string
-	hint  hint
-	runs  int
-	quick bool
+	hint  hint // the hint that helps to notice the mutant
+	runs  int  // it must be noticed within this many runs; 0 = too rare for a limit
+	quick bool // it is tried even without OSTOR_CRASH=long
 }{
 	{ackWithoutCheck, hintFreezes, 150, false},
 	{noWait, hintFreezes, 100, true},
@@ -242,15 +255,15 @@ var mutants = []struct {
 	{syncOnlyAgain, hintNone, 100, true},
 }
 
-// TestMutants checks that broken rules are noticed. It tries the mutants that are noticed quickly,
-// and all of them with OSTOR_CRASH=long.
+// TestMutants checks that the runs of single services notice broken rules. It tries the mutants
+// that are noticed quickly, or all of them with OSTOR_CRASH=long.
 func TestMutants(t *testing.T) {
 	longtest.Only(t, "simulates hundreds of runs")
 	if *seedFlag+*clusterFlag != 0 {
 		t.Skip("replaying one seed")
 	}
 	for _, m := range mutants {
-		if !m.quick && !long() || *mutantFlag != "" && !strings.HasPrefix(m.name, *mutantFlag) {
+		if !triesMutant(m.name, m.quick) {
 			continue
 		}
 		t.Run(m.name, func(t *testing.T) {

@@ -25,10 +25,10 @@ type process struct {
 	h      *host
 	s      *service
 	boot   uint64
-	claim  string        // name of its claim, also before it is durable
-	inode  uint64        // of that file, in storage.ids. The lock of the storage guards it
-	silent time.Duration // how long the former owner was silent
-	served uint64        // newest generation that has served, as the volume says
+	claim  string        // the name of the process's claim, even before that is durable
+	inode  uint64        // the claim's id in storage.ids; guarded by the lock of the storage
+	silent time.Duration // how long the former owner had been silent at the start
+	served uint64        // the newest generation that has served, according to the volume
 	fs     *procFS
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -37,25 +37,27 @@ type process struct {
 	once     sync.Once
 	stopping chan struct{}
 	stopOnce sync.Once
-	why      string // set before dead is closed
+	why      string // why the process has died; set before dead is closed
 
 	gen                         atomic.Uint64
 	acquired, serving, released atomic.Bool
-	waited                      bool          // Acquire took as long as the wait
+	waited                      bool          // Acquire has had to wait for a former owner
 	asked                       atomic.Int64  // requests that clients have sent and that have not ended
-	running                     atomic.Int64  // requests that the process has begun
-	writerLock                  chan struct{} // capacity 1: one goroutine may hold the writer lock of the store
-	renewedAt                   atomic.Int64  // end of the last lookup of a renewal; for a mutant
-	renewed                     atomic.Bool
-	claimedAt                   time.Duration // on the clock of its host; for a mutant
+	running                     atomic.Int64  // requests that the process has begun and not finished
+	writerLock                  chan struct{} // a lock in front of the store's writer lock: see enter
+
+	// Only mutants use these fields. The times are on the host's clock.
+	renewedAt atomic.Int64 // when the last renewal has finished its listing
+	renewed   atomic.Bool
+	claimedAt time.Duration
 
 	mu      sync.Mutex
 	frozen  time.Time
 	lease   *lease.Lease
-	store   *store.Store       // of services with keys
-	objects *objserver.Server  // of services with objects
-	engine  engine             // one of the two; nil until it is open
-	names   *nameserver.Server // in a cluster
+	store   *store.Store       // set if the service is a plain store with keys
+	objects *objserver.Server  // set if the service is an object server
+	engine  engine             // the store or server; nil until it is open
+	names   *nameserver.Server // set if the service is a name server of a cluster
 	topo    *discovery.Topology
 	rpc     *rpc.Server
 }
@@ -108,7 +110,7 @@ func (p *process) pause() error {
 		if d <= 0 {
 			return nil
 		}
-		timer := time.NewTimer(min(d, unit/2)) // a freeze can end early
+		timer := time.NewTimer(min(d, unit/2)) // poll, because a freeze can end early
 		select {
 		case <-timer.C:
 		case <-p.dead:
@@ -123,10 +125,15 @@ func (p *process) valid() bool {
 	p.mu.Lock()
 	l := p.lease
 	p.mu.Unlock()
-	return l != nil && !p.isDead() && !p.released.Load() && !owner{l, p}.waits() && owner{l, p}.stillOwner() == nil
+	if l == nil || p.isDead() || p.released.Load() {
+		return false
+	}
+	o := owner{l, p}
+	return !o.waits() && o.stillOwner() == nil
 }
 
-// live runs the process from start to end.
+// live is the main function of a process: it acquires the lease, opens the service, and serves
+// until it dies or is asked to stop.
 func (p *process) live() {
 	w := p.w
 	defer p.bury()
@@ -159,6 +166,7 @@ func (p *process) live() {
 		p.kill("open: " + err.Error())
 		return
 	}
+
 	if _, ok := l.Inherits(); ok {
 		w.n.inherited.Add(1)
 	}
@@ -171,6 +179,7 @@ func (p *process) live() {
 		p.s.gaps = append(p.s.gaps, time.Since(p.s.replyAt))
 	}
 	p.s.mu.Unlock()
+
 	p.serving.Store(true)
 	w.logf("%v: serves", p)
 	p.s.checkOwners()
@@ -185,7 +194,7 @@ func (p *process) live() {
 // checkPast is the first step of a start. It checks that the service directory is the one that the
 // service has used before.
 func (p *process) checkPast() error {
-	if p.s.sid == 0 { // a store without a volume
+	if p.s.sid == 0 { // a service outside of a cluster has no volume to compare with
 		return nil
 	}
 	past, err := discovery.CheckService(p.fs, p.s.sid)
@@ -201,8 +210,9 @@ func (p *process) openStore(l *lease.Lease) (*store.Store, error) {
 		LogBytes: 160 << 10, MemtableBytes: 24 << 10, CacheBytes: 64 << 10, Logger: quiet})
 }
 
-// lost is called when the lease is lost. The process ends when it runs again, and with a delay.
-// Safety must depend on the deadline checks and not on this call.
+// lost is called when the lease is lost. It ends the process only after a random delay, and not
+// while the process is frozen. Safety must come from the checks of the deadline, and not from this
+// call.
 func (p *process) lost(error) {
 	if p.pause() != nil {
 		return
@@ -216,7 +226,8 @@ func (p *process) lost(error) {
 	}
 }
 
-// met checks an error in the process. A valid owner may not find damage.
+// met reports a violation if err says that data is damaged, and the process is a valid owner. A
+// former owner may see damage, because its successor changes the files.
 func (p *process) met(err error, where string) {
 	if errors.Is(err, fault.Corrupt) && p.valid() {
 		p.w.violation("%v: a valid owner found damage in %s: %v", p, where, err)
@@ -229,7 +240,7 @@ func (p *process) checkpoints() {
 	for {
 		pause := p.w.duration(8 * unit)
 		if first && p.w.chance(0.5) {
-			pause = 0 // the first one removes the files of old generations
+			pause = 0 // the first checkpoint removes the files of old generations
 		}
 		first = false
 		timer := time.NewTimer(pause)
@@ -245,11 +256,13 @@ func (p *process) checkpoints() {
 		if p.pause() != nil || !p.enter() {
 			return
 		}
-		often := 0.04 * p.w.wild
+
+		// Sometimes freeze the process during the checkpoint.
+		freezeChance := 0.04 * p.w.wild
 		if p.w.hint == hintFreezes {
-			often = 0.2
+			freezeChance = 0.2
 		}
-		if p.w.faulty() && p.w.chance(often) { // the process freezes during the checkpoint
+		if p.w.faulty() && p.w.chance(freezeChance) {
 			time.AfterFunc(p.w.duration(unit/4),
 				func() { p.freeze(min(6*unit+p.w.duration(12*unit), time.Until(p.w.end()))) })
 		}
@@ -272,7 +285,9 @@ func (p *process) admit() bool {
 	return true
 }
 
-// enter takes writerLock, which every holder of the writer lock of the store needs.
+// enter takes writerLock, and returns false if the process dies first. Every call that takes the
+// store's writer lock must enter before. So goroutines wait for a channel and not for that mutex,
+// which would stop the clock of synctest.
 func (p *process) enter() bool {
 	select {
 	case p.writerLock <- struct{}{}:
@@ -293,7 +308,8 @@ func (p *process) cleanStop() {
 		p.kill("stopped")
 		return
 	}
-	handover := p.rpc != nil && p.w.chance(0.5) // as daemon.Service.HandOver
+	// In a cluster, half of the stops are handovers, as daemon.Service.HandOver makes them.
+	handover := p.rpc != nil && p.w.chance(0.5)
 	if handover {
 		p.prepareHandover()
 	}
@@ -321,7 +337,8 @@ func (p *process) cleanStop() {
 	p.kill("stopped")
 }
 
-// prepareHandover makes the last checkpoint, and tells the partners, while the process serves.
+// prepareHandover makes the last checkpoint while the process still serves. A name server also
+// announces its stop to its partners.
 func (p *process) prepareHandover() {
 	ctx, cancel := context.WithTimeout(p.ctx, 8*unit)
 	defer cancel()
@@ -338,8 +355,8 @@ func (p *process) prepareHandover() {
 }
 
 func (p *process) release() {
-	// From here on the process sends no replies. So it is no owner, even before the release is
-	// written.
+	// The process sends no more replies, so it stops counting as an owner even before its release
+	// is written. The mutant releaseWithoutDrain does go on replying.
 	p.released.Store(!p.w.is(releaseWithoutDrain))
 	if err := p.lease.Release(p.ctx); err != nil {
 		p.released.Store(false)
@@ -349,8 +366,8 @@ func (p *process) release() {
 	p.released.Store(true)
 }
 
-// bury cleans up a dead process. It does the work of the kernel, and ends the goroutines of the
-// process, which can no longer reach anything.
+// bury cleans up after a dead process. It closes what the kernel would close, and ends the
+// goroutines of the process, whose I/O can only fail by now.
 func (p *process) bury() {
 	p.kill("over")
 	if p.lease != nil {

@@ -11,8 +11,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// counted are bucket and service records whose epochs are checked. Each change adds one to the
-// epoch. The records are on both name servers.
+// counted names the service records (with a slash) and the buckets whose epochs are checked. Each
+// change adds one to the epoch. The names are spread over both name servers.
 var counted = [...]string{"/u/counted", "/tmp/counted", "counted-0", "counted-1", "counted-2"}
 
 // recordHistory has the known epochs of the counted records.
@@ -24,8 +24,9 @@ type recordHistory struct {
 	reads   int
 }
 
-// changeRecords changes and reads the counted records in the same way as gateways. No change may be
-// lost. A read may not return less than the highest epoch known when it began.
+// changeRecords changes and reads the counted records as gateways do, until the given time. It
+// checks that no change is lost, and that no read returns a lower epoch than was known when it
+// began.
 func (w *world) changeRecords(until time.Time) {
 	h := &w.site.records
 	for time.Now().Before(until) && w.sleep(w.duration(unit/2)) {
@@ -47,7 +48,10 @@ func (w *world) changeRecords(until time.Time) {
 		if h.made[name] == nil {
 			h.made[name] = make(map[cluster.Epoch]bool)
 		}
-		if epoch < before || changed && (epoch == before || h.made[name][epoch]) {
+		wentBack := epoch < before
+		isKnownEpoch := epoch == before || h.made[name][epoch]
+		lostChange := changed && isKnownEpoch
+		if wentBack || lostChange {
 			w.violation("record %s: epoch %d (changed: %t) after epoch %d was known", name, epoch, changed, before)
 		}
 		h.highest[name] = max(h.highest[name], epoch)
@@ -61,8 +65,8 @@ func (w *world) changeRecords(until time.Time) {
 	}
 }
 
-// countOne reads a record, and changes it if change is set. It returns the epoch. 0 means that the
-// record does not exist yet.
+// countOne reads a counted record, and also changes it if change is set. It returns the resulting
+// epoch, which is 0 if the record does not exist yet.
 func countOne(ctx context.Context, t cluster.Topology, name string, change bool) (
 	epoch cluster.Epoch, changed bool, err error,
 ) {
@@ -88,6 +92,7 @@ func countOne(ctx context.Context, t cluster.Topology, name string, change bool)
 	return r.Epoch + 1, true, err
 }
 
+// countBucket is countOne for a bucket.
 func countBucket(ctx context.Context, t cluster.Topology, name string, change bool) (
 	epoch cluster.Epoch, changed bool, err error,
 ) {

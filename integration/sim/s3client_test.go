@@ -24,7 +24,7 @@ import (
 	"ostor/internal/fault"
 )
 
-// The clients use few keys, so that requests meet. Some keys have a prefix.
+// The clients use few keys, so that their requests collide.
 const (
 	plainKeys     = 10
 	versionedKeys = 4
@@ -49,15 +49,19 @@ func keyName(key int) string { return "/" + bucketOf(key) + "/" + keyIn(key) }
 
 var s3signer = v4.NewSigner(func(o *v4.SignerOptions) { o.DisableURIPathEscaping = true })
 
-// s3client is one client with one goroutine. It records its requests and replies in the history.
+// s3client is one S3 client, which sends one request after the other. It records its requests and
+// their replies in the history.
 type s3client struct {
 	w   *world
 	id  int
 	rnd *rand.Rand
 }
 
-// reply is the reply to a request. Status 0 means no reply, and the request may have happened.
-// Status -1 means that it was not sent.
+// notSent is the status of a request that has reached no gateway.
+const notSent = -1
+
+// reply is the reply to a request. Status 0 means that no reply came, and the request may have
+// happened. The status can also be notSent.
 type reply struct {
 	status int
 	header http.Header
@@ -69,13 +73,20 @@ type reply struct {
 
 func (r reply) ok() bool { return r.status/100 == 2 }
 
-// failedLate reports whether a copy has failed after the start of its reply.
+// failedLate reports whether a request has failed after its status 200 was sent, as a copy can.
 func (r reply) failedLate() bool { return r.ok() && bytes.Contains(r.body, []byte("<Error>")) }
+
+// conditionFailed reports whether the reply is one with which S3 refuses a conditional write or
+// copy.
+func (r reply) conditionFailed() bool {
+	return r.status == http.StatusPreconditionFailed || r.status == http.StatusNotFound
+}
 
 // unknown reports whether a write with this reply may have happened.
 func (r reply) unknown() bool { return r.status == 0 || r.status/100 == 5 }
 
-// failed reports whether a client would have to try again. Only a full disk is a reason for that.
+// failed reports whether the server has failed, so that a client would have to retry. A full disk
+// does not count, because it is a valid reason to refuse.
 func (r reply) failed() bool {
 	if r.ok() { // a copy and DeleteObjects can report errors in their documents
 		return bytes.Contains(r.body, []byte("<Code>ServiceUnavailable<")) ||
@@ -92,7 +103,8 @@ const replyTimeout = 20 * unit
 // calmAfter is the time after the last fault from which every request must get a reply without 5xx.
 const calmAfter = 35 * unit
 
-// do sends a request to one of the gateways.
+// do sends a request to one of the gateways, and returns the reply. It reports a violation if the
+// request fails when it must not.
 func (c *s3client) do(method, target string, body []byte, headers ...string) (r reply) {
 	w := c.w
 	strict := time.Now().After(w.end().Add(calmAfter))
@@ -107,16 +119,18 @@ func (c *s3client) do(method, target string, body []byte, headers ...string) (r 
 			w.violation("%s %s: %v, %v after the faults stopped", method, target, r, time.Since(w.end()))
 		}
 	}()
+
 	d := w.door()
 	for i := 0; d == nil && i < 20; i++ {
 		if !w.sleep(unit / 2) {
-			return reply{status: -1}
+			return reply{status: notSent}
 		}
 		d = w.door()
 	}
 	if d == nil {
-		return reply{status: -1}
+		return reply{status: notSent}
 	}
+
 	w.n.ops.Add(1)
 	missed := d.topo.missed.Load()
 	var logged lastCause
@@ -139,13 +153,19 @@ func (c *s3client) do(method, target string, body []byte, headers ...string) (r 
 	case r = <-done:
 		cause := logged.get()
 		r.unguarded = method != "GET" && r.status > 0 && r.failed() && errors.Is(cause, fault.GuardGone)
-		expired := r.unguarded && w.hint == hintLate // only these runs let guards expire
-		unreported := wasFreed(cause) && d.topo.missed.Load() > missed
-		unreadable := r.status == http.StatusInternalServerError && wasUnreadable(cause) && w.readFailed.Load()
-		if w.holds() && r.failed() && !expired && !unreported && !unreadable && !d.p.isDead() {
+
+		// A held request may fail only for these reasons, or if its gateway dies.
+		guardExpired := r.unguarded && w.hint == hintLate // only these runs let guards expire
+		downloadUnreported := wasFreed(cause) && d.topo.missed.Load() > missed
+		pageUnreadable := r.status == http.StatusInternalServerError && wasUnreadable(cause) && w.readFailed.Load()
+		isExcused := guardExpired || downloadUnreported || pageUnreadable || d.p.isDead()
+		if w.holds() && r.failed() && !isExcused {
 			w.violation("%s %s was held in vain by host %d: %d, %v", method, target, d.p.h.id, r.status, cause)
 		}
-		if r.status == http.StatusInsufficientStorage && w.n.full.Load()+w.n.short.Load() == 0 { // both say ENOSPC
+
+		// A short write reports ENOSPC too.
+		diskWasFull := w.n.full.Load()+w.n.short.Load() > 0
+		if r.status == http.StatusInsufficientStorage && !diskWasFull {
 			w.violation("%s %s: %v, although the disk was never full", method, target, r)
 		}
 		return r
@@ -170,16 +190,18 @@ func (c *s3client) sign(ctx context.Context, method, target string, body []byte,
 	k := c.w.site.user.Keys[0]
 	keys := aws.Credentials{AccessKeyID: k.AccessKey, SecretAccessKey: k.Secret}
 	if err := s3signer.SignHTTP(ctx, keys, q, hash, "s3", "us-east-1", time.Now()); err != nil {
-		panic(err) // an error of the test
+		panic(err) // a fault of the test itself
 	}
-	q.Header.Set("Content-Length", strconv.Itoa(len(body))) // the type of a body from a network, also of an empty one
+	// A request from a network has this header, even if its body is empty.
+	q.Header.Set("Content-Length", strconv.Itoa(len(body)))
 	return q
 }
 
 // serve runs a request in a gateway. An incomplete reply counts as no reply.
 func serve(h http.Handler, q *http.Request) (r reply) {
 	rec := httptest.NewRecorder()
-	defer func() { // as net/http does
+	// Recover from an aborted reply, as the server of net/http does.
+	defer func() {
 		if p := recover(); p == http.ErrAbortHandler { //nolint:errorlint // the value itself
 			r = reply{}
 		} else if p != nil {
@@ -188,7 +210,9 @@ func serve(h http.Handler, q *http.Request) (r reply) {
 	}()
 	h.ServeHTTP(rec, q)
 	header := http.Header{}
-	for name, v := range rec.Header() { // as clients parse them: the gateway writes ETag in another way than Go
+	// Make the names canonical, as a client's parser does. The gateway writes "ETag", where Go has
+	// "Etag".
+	for name, v := range rec.Header() {
 		header[http.CanonicalHeaderKey(name)] = v
 	}
 	return reply{status: rec.Code, header: header, body: rec.Body.Bytes()}
@@ -214,6 +238,7 @@ func (w *world) setUpBuckets() bool {
 			break
 		}
 	}
+	// try retries a request until it succeeds, or finds that the bucket exists already.
 	try := func(method, target string, body string, headers ...string) bool {
 		for range 60 {
 			if r := c.do(method, target, []byte(body), headers...); r.ok() || r.status == 409 {
@@ -230,11 +255,11 @@ func (w *world) setUpBuckets() bool {
 	return try("PUT", "/"+s3buckets[0], "") && try("PUT", "/"+s3buckets[1], "") &&
 		w.wantEvents(s3buckets[0]) && w.wantEvents(s3buckets[1]) &&
 		try("PUT", "/"+s3buckets[1]+"?versioning=", doc) && try("PUT", "/"+s3buckets[0]+"?lifecycle=", lifecycleRule) &&
-		w.sleep(2*unit) // every gateway knows the buckets
+		w.sleep(2*unit) // so that every gateway knows the buckets
 }
 
-// work does random operations until a time. It does many while there are faults and when everything
-// must work again, and few while the cluster recovers.
+// work does random operations until the given time. It does many during the faults, few while the
+// cluster recovers, and many again when everything must work.
 func (c *s3client) work(until time.Time) {
 	w := c.w
 	for time.Now().Before(until) {
@@ -249,55 +274,75 @@ func (c *s3client) work(until time.Time) {
 	}
 }
 
-// step does one random operation. A hint makes some operations more frequent, and uses fewer keys.
+// step rolls a number below 100 to choose an operation. Each of these constants is the first number
+// that chooses its operation.
+const (
+	rollPut        = 0
+	rollPutIf      = 26
+	rollRemove     = 34
+	rollCopy       = 44
+	rollList       = 52
+	rollMultipart  = 60
+	rollRemoveSome = 68
+	rollVersion    = 71
+	rollGet        = 77
+)
+
+// step does one random operation. A hint makes some operations more frequent, and most hints also
+// concentrate them on three keys.
 func (c *s3client) step() {
-	key, n := c.rnd.IntN(allKeys), c.rnd.IntN(100)
+	key := c.rnd.IntN(allKeys)
+	roll := c.rnd.IntN(100)
 	if c.w.hint != hintNone && c.rnd.IntN(2) == 0 {
 		key = c.rnd.IntN(3)
 		switch c.w.hint {
 		case hintUploads:
-			n = 60
+			roll = rollMultipart
 		case hintConditions:
-			n = 26
-		case hintSleeps: // operations that depend on names only
+			roll = rollPutIf
+		case hintSleeps:
+			// The results of these operations depend only on name servers.
 			key = c.rnd.IntN(plainKeys)
-			n = [...]int{26, 34, 52}[c.rnd.IntN(3)]
+			roll = [...]int{rollPutIf, rollRemove, rollList}[c.rnd.IntN(3)]
 		case hintDeletes:
-			n = 34
+			roll = rollRemove
 		case hintCopies:
-			n = [...]int{0, 34, 44, 44, 44, 60}[c.rnd.IntN(6)]
+			roll = [...]int{rollPut, rollRemove, rollCopy, rollCopy, rollCopy, rollMultipart}[c.rnd.IntN(6)]
 		case hintWrites, hintBreaks:
-			n = 0
-		case hintLate: // versions stay for the check at the end
+			roll = rollPut
+		case hintLate:
+			// Write many versions, because they stay until the check at the end.
 			key = c.rnd.IntN(allKeys)
 			if versioned(key) {
-				n = 0
+				roll = rollPut
 			}
 		}
 	}
+
 	switch {
-	case n < 26:
+	case roll < rollPutIf:
 		c.put(key)
-	case n < 34:
+	case roll < rollRemove:
 		c.putIf(key)
-	case n < 44:
+	case roll < rollCopy:
 		c.remove(key)
-	case n < 52:
+	case roll < rollList:
 		c.copy(key, c.rnd.IntN(allKeys))
-	case n < 60:
+	case roll < rollMultipart:
 		c.list()
-	case n < 68:
+	case roll < rollRemoveSome:
 		c.multipart(key)
-	case n < 71:
+	case roll < rollVersion:
 		c.removeSome()
-	case n < 77 && versioned(key):
+	case roll < rollGet && versioned(key):
 		c.version(key)
 	default:
 		c.get(key)
 	}
 }
 
-// fresh returns a new write with its own content, and its bytes.
+// fresh returns the number and the body of a new write. Most bodies are small, some are large, and
+// a few are empty. Except for the empty ones, no two are equal.
 func (c *s3client) fresh() (id int64, body []byte) {
 	h := &c.w.site.s3
 	id = h.number()
@@ -350,22 +395,23 @@ func (c *s3client) putIf(key int) {
 		"put if match", key)
 }
 
-// wrote records the result of a write.
+// wrote records the result of a write in the history. op is its index there, and id its number, or
+// 0 for a delete.
 func (c *s3client) wrote(op int, id int64, r reply, what string, key int) {
 	h := &c.w.site.s3
 	switch {
 	case r.ok():
-		h.done(op, 0, false)
+		h.done(op, 0)
 		if v := r.header.Get("X-Amz-Version-Id"); v != "" && id != 0 {
 			h.mu.Lock()
 			h.versions[id] = v
 			h.mu.Unlock()
 		}
-	case r.status == -1, r.unguarded:
+	case r.status == notSent, r.unguarded:
 		h.void(op)
-	case r.unknown():
-	case (r.status == 412 || r.status == 404) && h.conditional(op):
-		h.done(op, 0, true)
+	case r.unknown(): // the operation stays without a reply
+	case r.conditionFailed() && h.conditional(op):
+		h.refuse(op)
 	default:
 		c.w.violation("%s %s: %v", what, keyName(key), r)
 	}
@@ -377,7 +423,7 @@ func (c *s3client) remove(key int) {
 	c.wrote(op, 0, c.do("DELETE", keyName(key), nil), "delete", key)
 }
 
-// removeSome sends DeleteObjects.
+// removeSome deletes three keys with one DeleteObjects request.
 func (c *s3client) removeSome() {
 	h := &c.w.site.s3
 	first := c.rnd.IntN(plainKeys)
@@ -394,18 +440,19 @@ func (c *s3client) removeSome() {
 		base64.StdEncoding.EncodeToString(sum[:]))
 	for key, op := range ops {
 		switch {
-		case r.status == -1:
+		case r.status == notSent:
 			h.void(op)
 		case r.ok() && bytes.Contains(r.body, []byte("<Deleted><Key>"+keyIn(key)+"<")):
-			h.done(op, 0, false)
-		case r.ok() || r.unknown(): // an <Error>: nothing is known about this key
+			h.done(op, 0)
+		case r.ok() || r.unknown(): // after an <Error> or without a reply, the key's fate is unknown
 		default:
 			c.w.violation("delete some of %s: %v", s3buckets[0], r)
 		}
 	}
 }
 
-// get reads a key or a range of it. It returns the write that it has seen: 0 = none, -1 = no reply.
+// get reads a key, or a range of it. It returns the number of the write that it has seen, 0 if the
+// key is absent, or -1 if that is not known.
 func (c *s3client) get(key int) int64 {
 	h := &c.w.site.s3
 	call := h.tick()
@@ -418,25 +465,27 @@ func (c *s3client) get(key int) int64 {
 	r := c.do("GET", keyName(key), nil, headers...)
 	switch {
 	case r.status == 404:
-		h.done(op, 0, false)
+		h.done(op, 0)
 		return 0
-	case r.status == 416 && part: // every other content has the first byte of the range
+	case r.status == 416 && part:
+		// Only an empty object is too short for the range.
 		h.void(op)
 		h.saw(s3op{key: key, kind: s3Seen, out: emptyContent}, call)
 		return -1
 	case !r.ok():
 		h.void(op)
-		if !r.unknown() && r.status != -1 {
+		if !r.unknown() && r.status != notSent {
 			c.w.violation("get %s: %v", keyName(key), r)
 		}
 		return -1
 	}
 	id := c.verify(key, r, part)
-	h.done(op, id, false)
+	h.done(op, id)
 	return id
 }
 
-// verify compares the bytes of a reply with the bytes of the write that the reply names.
+// verify checks that a reply has the bytes and the ETag of the write that its metadata names. It
+// returns the number of that write. part says that the request had a range.
 func (c *s3client) verify(key int, r reply, part bool) int64 {
 	h := &c.w.site.s3
 	id, err := strconv.ParseInt(r.header.Get("X-Amz-Meta-Op"), 10, 64)
@@ -456,7 +505,8 @@ func (c *s3client) verify(key int, r reply, part bool) int64 {
 	return id
 }
 
-// copy reads from, and copies it to another key if it has not changed since.
+// copy reads the key from, and copies it to the key to on the condition that it has not changed
+// since.
 func (c *s3client) copy(from, to int) {
 	h := &c.w.site.s3
 	seen := c.get(from)
@@ -467,12 +517,16 @@ func (c *s3client) copy(from, to int) {
 	id := h.number()
 	written := content
 	var algorithm []string
-	if b := h.blobOf(seen); strings.HasSuffix(b.etag, "-1") || len(b.seeds) > 1 && c.rnd.IntN(2) == 0 {
-		// The copy has one piece, and so another ETag.
+	// The copy of a multipart object has one piece, and so another ETag, if it gets a new checksum.
+	// Ask for one always if the source has one part, and sometimes if it has more.
+	b := h.blobOf(seen)
+	hasOnePart := strings.HasSuffix(b.etag, "-1")
+	if hasOnePart || (len(b.seeds) > 1 && c.rnd.IntN(2) == 0) {
 		written = h.addBlob(id, &blob{seeds: b.seeds, sizes: b.sizes})
 		algorithm = []string{"X-Amz-Checksum-Algorithm", "CRC32"}
 	}
 	h.writes(id, written)
+
 	call := h.tick()
 	op := h.begin(s3op{key: to, kind: s3Put, id: id})
 	r := c.do("PUT", keyName(to), nil, append(append(opHeader(id), algorithm...), "X-Amz-Copy-Source", keyName(from),
@@ -482,7 +536,7 @@ func (c *s3client) copy(from, to int) {
 		r.status = 500
 	}
 	switch {
-	case r.status == 412 || r.status == 404:
+	case r.conditionFailed():
 		h.void(op)
 		h.saw(s3op{key: from, kind: s3NotSeen, arg: content}, call)
 		return

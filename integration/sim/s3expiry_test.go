@@ -2,27 +2,29 @@ package sim
 
 import (
 	"context"
-	"math"
 	"time"
 
 	"ostor/nameserver"
 )
 
 // Some objects in the bucket without versions have a tag, and a lifecycle rule deletes objects with
-// this tag after a day. A day lasts some N. So objects disappear while there are faults.
+// this tag after a day. A day lasts only a few N in these runs, so objects expire while there are
+// faults.
 
 const (
-	lifecycleDay  = 8 // N
+	lifecycleDay  = 8 // the length of a day, in units of N
 	lifecycleRule = "<LifecycleConfiguration><Rule><Filter><Tag><Key>expire</Key><Value>1</Value></Tag></Filter>" +
 		"<Status>Enabled</Status><Expiration><Days>1</Days></Expiration></Rule></LifecycleConfiguration>"
 )
 
-// expires reports whether a write gets the tag.
+// expires reports whether a write gets the tag that makes it expire.
 func expires(key int, id int64) bool { return !versioned(key) && id%4 == 0 }
 
-// expireLater records that a write may be deleted from the time at which it expires.
+// expireLater notes when a tagged write expires. From that time on, the history allows its
+// deletion. put is the index of the write in the history, and id its number.
 func (c *s3client) expireLater(key, put int, id int64) {
 	const day = lifecycleDay * unit
+	// As in S3, a day passes, and then the time is rounded up to the next midnight.
 	due := time.Now().Add(day + day - 1).Truncate(day)
 	h := &c.w.site.s3
 	h.mu.Lock()
@@ -35,8 +37,9 @@ func (c *s3client) expireLater(key, put int, id int64) {
 	})
 }
 
-// mayExpire adds an operation without a reply, which deletes a write if it is still the current
-// one. It is not needed when a later operation has replaced the write, and most were replaced.
+// mayExpire adds an expiry to the history: an operation without a reply, which deletes a write if
+// that is still the current one. It adds nothing if a later operation has certainly replaced the
+// write, which is the usual case.
 func (h *s3history) mayExpire(key, put int, id int64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -44,15 +47,16 @@ func (h *s3history) mayExpire(key, put int, id int64) {
 	for i := range h.ops[put:] {
 		o := &h.ops[put+i]
 		replaces := o.kind == s3Put || o.kind == s3Delete || o.kind == s3PutNew || o.kind == s3PutMatch
-		if o.key == key && replaces && o.call > written && o.ret != math.MaxInt64 && !o.refused && !o.void {
+		succeeded := o.ret != noReply && !o.refused && !o.void
+		if o.key == key && replaces && succeeded && o.call > written {
 			return
 		}
 	}
 	h.clock++
-	h.ops = append(h.ops, s3op{key: key, kind: s3Expire, arg: id, call: h.clock, ret: math.MaxInt64})
+	h.ops = append(h.ops, s3op{key: key, kind: s3Expire, arg: id, call: h.clock, ret: noReply})
 }
 
-// checkExpired checks that a write is not there long after it has expired.
+// checkExpired reports a violation if the current write of a key has expired long ago.
 func (w *world) checkExpired(key int, id int64) {
 	h := &w.site.s3
 	h.mu.Lock()
@@ -63,7 +67,8 @@ func (w *world) checkExpired(key int, id int64) {
 	}
 }
 
-// lifecycle connects a name server to the lifecycle rules.
+// lifecycle returns what a name server needs to apply lifecycle rules. For the mutant
+// clockOfOneHost, its clock is a day ahead.
 func (p *process) lifecycle() *nameserver.Lifecycle {
 	l := nameserver.LifecycleOf(p.topo)
 	if now := l.Now; p.w.is(clockOfOneHost) {

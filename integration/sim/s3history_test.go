@@ -4,7 +4,6 @@ import (
 	"crypto/md5"
 	"encoding/hex"
 	"fmt"
-	"math"
 	"strconv"
 	"strings"
 	"sync"
@@ -18,17 +17,18 @@ import (
 
 type s3kind uint8
 
+// Each kind of operation uses the fields id, arg, out and refused of an s3op in its own way.
 const (
-	s3Get           s3kind = iota // out: the current write, 0 = none
-	s3Seen                        // out: the current content, 0 = none; for keys of listings and sources of copies
-	s3NotSeen                     // arg: a content that is not current
-	s3Put                         // id
-	s3PutNew                      // id, if there is no object; refused: there was one
-	s3PutMatch                    // id, if arg is the current content; refused: it was not
-	s3Delete                      // id of the delete marker in a versioned bucket
-	s3GetVersion                  // arg: the write of the version; out: arg or 0
-	s3DeleteVersion               // arg
-	s3Expire                      // arg: the write that a lifecycle rule deletes
+	s3Get           s3kind = iota // has seen the write out; 0 = no object
+	s3Seen                        // a listing or a copy has seen the content out; 0 = no object
+	s3NotSeen                     // has seen that arg is not the current content
+	s3Put                         // stores the write id
+	s3PutNew                      // stores the write id, or is refused if there is an object
+	s3PutMatch                    // stores the write id, or is refused unless arg is the current content
+	s3Delete                      // deletes the object, or adds a delete marker with the number id
+	s3GetVersion                  // reads the version of the write arg; out is arg, or 0 if it is gone
+	s3DeleteVersion               // deletes the version of the write arg
+	s3Expire                      // a lifecycle rule deletes the write arg
 )
 
 var s3kindNames = [...]string{"get", "key in a list", "not there", "put", "put if none", "put if match", "delete",
@@ -38,13 +38,14 @@ var s3kindNames = [...]string{"get", "key in a list", "not there", "put", "put i
 type s3op struct {
 	key          int
 	kind         s3kind
-	call, ret    int64 // positions in the order of all calls and returns; unknown: math.MaxInt64
+	call, ret    int64 // positions in the order of all calls and returns; ret may be noReply
 	id, arg, out int64
-	refused      bool // a condition was false
-	void         bool // it had no effect and has seen nothing
+	refused      bool // the operation's condition was false
+	void         bool // the operation had no effect and has seen nothing
 }
 
-// blob is a content: one piece, or the parts of an upload.
+// blob describes the content of an object as pieces, each with a seed and a size for pieceBytes. A
+// plain put has one piece, and a multipart upload has those of its parts.
 type blob struct {
 	seeds []int64
 	sizes []int
@@ -66,10 +67,12 @@ func (b *blob) bytes() []byte {
 	return all
 }
 
-const lineBytes = 20 // each piece has at least one line, because shorter ones could be equal
+// lineBytes is the length of the line that a piece repeats. Each piece has at least one whole line,
+// because shorter pieces could be equal.
+const lineBytes = 20
 
-// pieceBytes returns the bytes of a piece. They depend on its number, so that wrong ones are
-// noticed.
+// pieceBytes returns the bytes of a piece: its seed in decimal, again and again. So a read notices
+// bytes that come from another piece.
 func pieceBytes(seed int64, size int) []byte {
 	line := fmt.Appendf(nil, "%019d.", seed)
 	b := make([]byte, 0, size+len(line))
@@ -79,6 +82,7 @@ func pieceBytes(seed int64, size int) []byte {
 	return b[:size]
 }
 
+// s3history records the operations of the S3 clients, and what each write has stored.
 type s3history struct {
 	mu       sync.Mutex
 	clock    int64
@@ -91,7 +95,8 @@ type s3history struct {
 	expiry   map[int64]time.Time // write -> when a lifecycle rule may delete it
 }
 
-const emptyContent = -1 // the ETag of empty objects
+// emptyContent is the number of the content that all empty objects share.
+const emptyContent = -1
 
 func (h *s3history) init() {
 	h.contents = map[int64]int64{}
@@ -102,15 +107,16 @@ func (h *s3history) init() {
 	h.addBlob(emptyContent, &blob{})
 }
 
-// addBlob adds a content with its ETag and returns its number. A known content keeps its number,
-// such as from a second copy of an upload.
+// addBlob computes the ETag of a blob, and stores the blob under the number content, which it
+// returns. If an equal blob is known, as after a second copy of an upload, it returns that blob's
+// number instead.
 func (h *s3history) addBlob(content int64, b *blob) int64 {
 	sum := md5.Sum(b.bytes())
 	b.etag = hex.EncodeToString(sum[:])
 	return h.keepBlob(content, b)
 }
 
-// keepBlob is addBlob for a blob with an ETag.
+// keepBlob is addBlob for a blob that already has its ETag.
 func (h *s3history) keepBlob(content int64, b *blob) int64 {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -174,12 +180,18 @@ func (h *s3history) begin(o s3op) int {
 	defer h.mu.Unlock()
 	h.clock++
 	o.call = h.clock
-	o.ret = math.MaxInt64
+	o.ret = noReply
 	h.ops = append(h.ops, o)
 	return len(h.ops) - 1
 }
 
-func (h *s3history) done(i int, out int64, refused bool) {
+// done records that operation i has returned with the result out.
+func (h *s3history) done(i int, out int64) { h.finish(i, out, false) }
+
+// refuse records that operation i has returned because its condition was false.
+func (h *s3history) refuse(i int) { h.finish(i, 0, true) }
+
+func (h *s3history) finish(i int, out int64, refused bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.clock++
@@ -202,7 +214,7 @@ func (h *s3history) conditional(i int) bool {
 	return h.ops[i].kind == s3PutNew || h.ops[i].kind == s3PutMatch
 }
 
-// saw adds a state that a request has seen between call and now.
+// saw adds the read o to the history. It began at the time call, and returns now.
 func (h *s3history) saw(o s3op, call int64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -234,15 +246,17 @@ func (h *s3history) plain(state any, o *s3op) (ok bool, next any) {
 	return ok, state
 }
 
-// versioned is the model of a key in a versioned bucket. The state has its versions, oldest first.
-// Each is "12," or "d," for a delete marker.
+// versioned is the model of a key in a versioned bucket. The state is a string with the key's
+// versions, oldest first. Each is the number of a write, or "d" for a delete marker, followed by a
+// comma.
 func (h *s3history) versioned(state any, o *s3op) (ok bool, next any) {
 	all := state.(string)
 	version := strconv.FormatInt(o.arg, 10) + ","
 	at := strings.Index(","+all, ","+version)
 	switch o.kind {
 	case s3Delete:
-		if strings.HasSuffix(all, "d,") { // a second marker changes nothing, because clients delete no markers
+		// Clients delete no markers, so a second marker would make no difference.
+		if strings.HasSuffix(all, "d,") {
 			return true, all
 		}
 		return true, all + "d,"
@@ -254,11 +268,13 @@ func (h *s3history) versioned(state any, o *s3op) (ok bool, next any) {
 		}
 		return true, all
 	}
+
+	// The current write is the last version, unless that is a delete marker.
 	cur := int64(0)
-	if n := len(all); n > 0 {
-		if last := all[strings.LastIndexByte(all[:n-1], ',')+1 : n-1]; last[0] != 'd' {
-			cur, _ = strconv.ParseInt(last, 10, 64)
-		}
+	versions := strings.TrimSuffix(all, ",")
+	last := versions[strings.LastIndexByte(versions, ',')+1:]
+	if last != "" && last != "d" {
+		cur, _ = strconv.ParseInt(last, 10, 64)
 	}
 	ok, writes := o.apply(cur, h.contents[cur])
 	if writes {
@@ -267,9 +283,10 @@ func (h *s3history) versioned(state any, o *s3op) (ok bool, next any) {
 	return ok, state
 }
 
-// apply reports whether an operation fits the current write and its content, and whether it writes.
+// apply reports whether the result of an operation fits a key whose current write and content are
+// given, and whether the operation then replaces that write.
 func (o *s3op) apply(cur, content int64) (ok, writes bool) {
-	unknown := o.ret == math.MaxInt64
+	unknown := o.ret == noReply
 	holds := true
 	switch o.kind {
 	case s3Get:
@@ -291,7 +308,7 @@ func (o *s3op) apply(cur, content int64) (ok, writes bool) {
 
 func (o *s3op) String() string {
 	s := fmt.Sprintf("%s [%d,%d] id=%d arg=%d out=%d", s3kindNames[o.kind], o.call, o.ret, o.id, o.arg, o.out)
-	if o.ret == math.MaxInt64 {
+	if o.ret == noReply {
 		s = fmt.Sprintf("%s [%d,?] id=%d arg=%d no reply", s3kindNames[o.kind], o.call, o.id, o.arg)
 	}
 	if o.refused {
@@ -310,25 +327,34 @@ func (h *s3history) check() (bad []string, unchecked int) {
 			continue
 		}
 		byKey[o.key] = append(byKey[o.key], o)
-		if at, ok := seen[o.out]; o.out != 0 && o.kind != s3Seen && o.ret != math.MaxInt64 && (!ok || o.ret < at) {
+		sawWrite := o.out != 0 && o.kind != s3Seen && o.ret != noReply
+		if !sawWrite {
+			continue
+		}
+		if at, ok := seen[o.out]; !ok || o.ret < at {
 			seen[o.out] = o.ret
 		}
 	}
+
 	for key, ops := range byKey {
+		// A put without a reply has happened before the return of an operation that has seen it.
 		for _, o := range ops {
-			if at, found := seen[o.id]; found && o.id != 0 && o.ret == math.MaxInt64 && o.kind == s3Put {
-				o.ret = at // it happened before the return of an operation that has seen it
+			isUnansweredPut := o.kind == s3Put && o.id != 0 && o.ret == noReply
+			if at, found := seen[o.id]; found && isUnansweredPut {
+				o.ret = at
 				if at < o.call {
 					bad = append(bad, fmt.Sprintf("%s: %v was seen before", keyName(key), o))
 				}
 			}
 		}
+
 		step := h.plain
 		initial := any(int64(0))
 		if versioned(key) {
 			step = h.versioned
 			initial = ""
 		}
+		// Try the fast search first. Only the full search can prove an error.
 		if v, _ := (&linearizable{step: step, lazy: true}).check(initial, ops); v == fits {
 			continue
 		}
@@ -344,11 +370,11 @@ func (h *s3history) check() (bad []string, unchecked int) {
 	return bad, unchecked
 }
 
-// relevant removes writes without a reply that nobody can have noticed. Nobody has seen their
-// contents, and no later operation was refused.
+// relevant returns ops without the unanswered puts that cannot have mattered: nobody has seen their
+// content, and no operation that depends on a condition returned after they began.
 func (h *s3history) relevant(ops []*s3op) (some []*s3op) {
-	shown := make(map[int64]bool)
-	refused := int64(0) // the last refusal, or read of a missing key: writes before it can matter
+	shown := make(map[int64]bool) // the contents that somebody has seen
+	lastCondition := int64(0)     // the last return that an unseen write could explain
 	for _, o := range ops {
 		switch {
 		case o.kind == s3Seen:
@@ -356,21 +382,21 @@ func (h *s3history) relevant(ops []*s3op) (some []*s3op) {
 		case o.kind == s3Get || o.kind == s3GetVersion:
 			shown[h.contents[o.out]] = true
 		case o.refused, o.kind == s3NotSeen, o.kind == s3PutMatch:
-			refused = max(refused, o.ret)
+			lastCondition = max(lastCondition, o.ret)
 		}
 	}
 	for _, o := range ops {
-		if o.ret == math.MaxInt64 && o.kind != s3Delete && o.kind != s3DeleteVersion && o.kind != s3Expire &&
-			!shown[h.contents[o.id]] &&
-			o.call > refused {
-			continue
+		deletes := o.kind == s3Delete || o.kind == s3DeleteVersion || o.kind == s3Expire
+		mayMatter := deletes || shown[h.contents[o.id]] || o.call <= lastCondition
+		if o.ret != noReply || mayMatter {
+			some = append(some, o)
 		}
-		some = append(some, o)
 	}
 	return some
 }
 
-// explain returns the operations before the one at whose return nothing fits.
+// explain describes a violation for people. It lists the last operations up to culprit, at whose
+// return nothing fits, and the write that culprit has seen.
 func (h *s3history) explain(ops []*s3op, culprit *s3op) string {
 	var b strings.Builder
 	var before []*s3op
@@ -383,8 +409,10 @@ func (h *s3history) explain(ops []*s3op, culprit *s3op) string {
 		b.WriteString("\n\t" + o.String())
 	}
 	b.WriteString("\n\tnothing fits at the return of " + culprit.String())
-	for i := range h.ops { // the write that it has seen
-		if o := &h.ops[i]; o.id != 0 && (o.id == culprit.out || h.contents[o.id] == culprit.out) {
+	for i := range h.ops {
+		o := &h.ops[i]
+		wasSeen := o.id == culprit.out || h.contents[o.id] == culprit.out
+		if o.id != 0 && wasSeen {
 			fmt.Fprintf(&b, "\n\tfrom %s: %v, void %v", keyName(o.key), o, o.void)
 		}
 	}

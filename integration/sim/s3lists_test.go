@@ -20,8 +20,8 @@ type listPage struct {
 	NextContinuationToken string
 }
 
-// list lists a bucket page by page, with one of the two operations, with or without a prefix and a
-// delimiter. A page counts as a read of each key that it covers.
+// list lists a bucket page by page. It chooses at random between ListObjects and ListObjectsV2, and
+// whether to use a prefix and a delimiter. A page counts as a read of each key that it covers.
 func (c *s3client) list() {
 	bucket := c.rnd.IntN(2)
 	prefix := [...]string{"", "", "a/", "k"}[c.rnd.IntN(4)]
@@ -44,7 +44,7 @@ func (c *s3client) list() {
 		call := c.w.site.s3.tick()
 		r := c.do("GET", "/"+s3buckets[bucket]+"?"+strings.ReplaceAll(q.Encode(), "+", "%20"), nil)
 		if !r.ok() {
-			if !r.unknown() && r.status != -1 {
+			if !r.unknown() && r.status != notSent {
 				c.w.violation("list %s: %v", s3buckets[bucket], r)
 			}
 			return
@@ -68,8 +68,9 @@ func (c *s3client) list() {
 	c.w.violation("list %s: more pages than keys", s3buckets[bucket])
 }
 
-// covered records the state of each key after a name, as a page shows it. It returns the last name
-// that the page covers.
+// covered checks one page of a listing that continues behind the name after. For each key that the
+// page covers, it records in the history what the page shows of it. It returns the last name that
+// the page covers.
 func (c *s3client) covered(bucket int, p *listPage, prefix, delimiter, after string, call int64) (last string) {
 	h := &c.w.site.s3
 	contents := map[string]int64{}
@@ -88,8 +89,9 @@ func (c *s3client) covered(bucket int, p *listPage, prefix, delimiter, after str
 	groups := map[string]bool{}
 	for _, g := range p.CommonPrefixes {
 		groups[g.Prefix] = true
-		last = max(last, g.Prefix+"\xff") // the page covers the keys with this prefix
+		last = max(last, g.Prefix+"\xff") // the page covers all keys with this prefix
 	}
+
 	known := 0
 	for key := range allKeys {
 		name := keyIn(key)
@@ -100,7 +102,8 @@ func (c *s3client) covered(bucket int, p *listPage, prefix, delimiter, after str
 		if shown {
 			known++
 		}
-		if name <= after || p.IsTruncated && name > last {
+		onLaterPage := p.IsTruncated && name > last
+		if name <= after || onLaterPage {
 			if shown {
 				c.w.violation("list %s after %q shows %q", s3buckets[bucket], after, name)
 			}
@@ -109,7 +112,8 @@ func (c *s3client) covered(bucket int, p *listPage, prefix, delimiter, after str
 		if delimiter != "" {
 			if at := strings.Index(name[len(prefix):], delimiter); at >= 0 {
 				group := name[:len(prefix)+at+1]
-				if groups[group] { // at least one of its keys exists
+				// A common prefix shows only that one of its keys exists, but not which one.
+				if groups[group] {
 					continue
 				}
 			}
@@ -117,6 +121,7 @@ func (c *s3client) covered(bucket int, p *listPage, prefix, delimiter, after str
 		h.saw(s3op{key: key, kind: s3Seen, out: content}, call)
 		c.w.n.observed.Add(1)
 	}
+
 	if known < len(contents) {
 		c.w.violation("list %s shows a key that nobody wrote: %v", s3buckets[bucket], contents)
 	}

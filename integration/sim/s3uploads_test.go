@@ -11,8 +11,8 @@ import (
 	"ostor/internal/cluster"
 )
 
-// multipart uploads an object in parts. It completes the upload or abandons it. Sometimes an abort,
-// another upload of a part, or a second completion runs at the same time.
+// multipart uploads an object in parts, and then completes, aborts or abandons the upload.
+// Sometimes an abort, or another upload of its first part, races with the completion.
 func (c *s3client) multipart(key int) {
 	w := c.w
 	h := &c.w.site.s3
@@ -23,9 +23,11 @@ func (c *s3client) multipart(key int) {
 		c.only5xx("create upload", key, r)
 		return
 	}
+
+	// Most uploads have one small part. A few have a large part before it.
 	b := &blob{}
 	sizes := []int{lineBytes + c.rnd.IntN(5000)}
-	if c.rnd.IntN(25) == 0 || w.hint == hintCopies && c.rnd.IntN(6) == 0 {
+	if c.rnd.IntN(25) == 0 || (w.hint == hintCopies && c.rnd.IntN(6) == 0) {
 		sizes = append([]int{cluster.MinPartBytes}, sizes...)
 	}
 	var sums []byte
@@ -34,7 +36,8 @@ func (c *s3client) multipart(key int) {
 		part := &blob{seeds: []int64{h.number()}, sizes: []int{size}}
 		r := reply{}
 		copied := false
-		if i == len(sizes)-1 && c.rnd.IntN(2) == 0 { // only the last part may have any size
+		// Only the last part can be a copy, because the others must have a minimum size.
+		if i == len(sizes)-1 && c.rnd.IntN(2) == 0 {
 			var from *blob
 			from, r, copied = c.copyPart(key, made.UploadId, i+1)
 			if copied {
@@ -49,7 +52,8 @@ func (c *s3client) multipart(key int) {
 		if !r.ok() {
 			c.only5xx("upload part", key, r)
 			return
-		} else if !strings.Contains(r.header.Get("Etag")+string(r.body), etag) {
+		}
+		if !strings.Contains(r.header.Get("Etag")+string(r.body), etag) {
 			w.violation("upload part to %s: want ETag %s: %v, %v", keyName(key), etag, r.header, r)
 		}
 		b.seeds = append(b.seeds, part.seeds...)
@@ -59,13 +63,14 @@ func (c *s3client) multipart(key int) {
 	}
 	total := md5.Sum(sums)
 	b.etag = fmt.Sprintf("%s-%d", hex.EncodeToString(total[:]), len(sizes))
+
 	fate := c.rnd.IntN(8)
 	w.logf("upload %d to %s: variant %d", id, keyName(key), fate)
 	refusal := 0 // the status with which the completion may fail
 	switch fate {
-	case 0:
-		return // abandoned
-	case 1:
+	case 0: // abandon the upload
+		return
+	case 1: // abort it, after which it must not be completed
 		r := c.abort(key, made.UploadId)
 		if !r.ok() {
 			c.only5xx("abort upload", key, r)
@@ -76,20 +81,21 @@ func (c *s3client) multipart(key int) {
 			w.violation("complete of %s succeeds after the upload was aborted: %v", keyName(key), r)
 		}
 		return
-	case 2, 3:
+	case 2, 3: // abort it during its completion
 		refusal = http.StatusNotFound
 		other := &s3client{w: w, id: c.id, rnd: c.rnd}
 		w.spawn(func() {
 			w.sleep(w.duration(unit / 20))
 			other.abort(key, made.UploadId)
 		})
-	case 4:
+	case 4: // replace its first part during its completion
 		refusal = http.StatusBadRequest
 		w.spawn(func() {
 			w.sleep(w.duration(unit / 20))
 			c.sendPart(key, made.UploadId, 1, h.number(), 777)
 		})
 	}
+
 	h.writes(id, h.keepBlob(id, b))
 	op := h.begin(s3op{key: key, kind: s3Put, id: id})
 	r = c.complete(key, made.UploadId, etags)
@@ -106,8 +112,8 @@ func (c *s3client) sendPart(key int, upload string, number int, seed int64, size
 		pieceBytes(seed, size))
 }
 
-// copyPart makes a part of some bytes of another object, and returns what the part has. ok is false
-// when there is no such object.
+// copyPart fills a part with a random range of another object, and returns the content of the part.
+// ok is false if the chosen source is absent or empty, or has changed.
 func (c *s3client) copyPart(key int, upload string, number int) (part *blob, r reply, ok bool) {
 	h := &c.w.site.s3
 	from := c.rnd.IntN(allKeys)
@@ -124,16 +130,22 @@ func (c *s3client) copyPart(key int, upload string, number int) (part *blob, r r
 	for _, n := range b.sizes[:piece] {
 		offset += n
 	}
-	// The bytes of a piece repeat after each line.
-	skip := c.rnd.IntN(2) * c.rnd.IntN(b.sizes[piece]/lineBytes) * lineBytes
+	// The range begins at the start of a line. The bytes of a piece repeat with each line, so the
+	// range then equals a shorter piece with the same seed.
+	lines := b.sizes[piece] / lineBytes
+	skip := c.rnd.IntN(2) * c.rnd.IntN(lines) * lineBytes
 	size := lineBytes + c.rnd.IntN(b.sizes[piece]-skip-lineBytes+1)
 	part = &blob{seeds: []int64{b.seeds[piece]}, sizes: []int{size}}
-	if piece+1 < len(b.seeds) && c.rnd.IntN(4) > 0 { // the end of a piece, and a part of the next one
-		skip = b.sizes[piece] / lineBytes * lineBytes * c.rnd.IntN(16) / 16 / lineBytes * lineBytes
+
+	// If another piece follows, mostly copy the end of this piece and the beginning of that one.
+	if piece+1 < len(b.seeds) && c.rnd.IntN(4) > 0 {
+		skippedLines := lines * c.rnd.IntN(16) / 16
+		skip = skippedLines * lineBytes
 		next := lineBytes + c.rnd.IntN(b.sizes[piece+1]-lineBytes+1)
 		part = &blob{seeds: b.seeds[piece:][:2], sizes: []int{b.sizes[piece] - skip, next}}
 		size = part.size()
 	}
+
 	call := h.tick()
 	r = c.do("PUT", fmt.Sprintf("%s?partNumber=%d&uploadId=%s", keyName(key), number, upload), nil,
 		"X-Amz-Copy-Source", keyName(from), "X-Amz-Copy-Source-If-Match", `"`+b.etag+`"`,
@@ -141,7 +153,7 @@ func (c *s3client) copyPart(key int, upload string, number int) (part *blob, r r
 	if r.failedLate() {
 		r.status = 500
 	}
-	if r.status == 404 || r.status == 412 {
+	if r.conditionFailed() {
 		h.saw(s3op{key: from, kind: s3NotSeen, arg: h.contentOf(seen)}, call)
 		return nil, r, false
 	}
@@ -170,9 +182,10 @@ func (c *s3client) complete(key int, upload string, etags []string) reply {
 	return r
 }
 
-// only5xx checks a request that has no reason for a 4xx.
+// only5xx checks a failed request that has no reason for a 4xx. It reports a violation unless the
+// status is a 5xx, or there is no reply.
 func (c *s3client) only5xx(what string, key int, r reply) {
-	if !r.unknown() && r.status != -1 {
+	if !r.unknown() && r.status != notSent {
 		c.w.violation("%s of %s: %v", what, keyName(key), r)
 	}
 }
@@ -194,19 +207,20 @@ func (c *s3client) version(key int) {
 	r := c.do("GET", target, nil)
 	switch {
 	case r.status == 404:
-		h.done(op, 0, false)
+		h.done(op, 0)
 	case r.ok():
 		if got := c.verify(key, r, false); got != id {
 			c.w.violation("version %s of %s is write %d, want %d", version, keyName(key), got, id)
 		}
-		h.done(op, id, false)
+		h.done(op, id)
 	default:
 		h.void(op)
 		c.only5xx("get version", key, r)
 	}
 }
 
-// someVersion returns a write of a versioned key with a known version id.
+// someVersion picks one of the last eight writes of a key whose version ids are known. n is a
+// random number. The id is 0 if there is no such write.
 func (h *s3history) someVersion(key, n int) (id int64, version string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

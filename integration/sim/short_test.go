@@ -8,11 +8,11 @@ import (
 	"ostor/fsbackend"
 )
 
-// In runs with hintShort, most hosts take short leases, and the others keep long ones as during an
-// upgrade. The mount is like CephFS there: a host can be evicted without learning of it. A host
-// can also be suspended for less time than a lapse needs.
+// In runs with hintShort, most hosts take short leases, and the others keep long ones, as during an
+// upgrade. The mount then behaves like CephFS: a host can be evicted without learning of it. A host
+// can also be suspended, too briefly for its lease to lapse.
 
-// The mutants of short leases and fences.
+// These mutants break the rules of short leases and fences.
 const (
 	shortClaimLongReplies = "S1:an owner with a short claim replies until its lease lapses"
 	shortWaitForLongLease = "S2:a short successor does not wait for a long lease"
@@ -29,8 +29,8 @@ func (p *process) leaseFS() fsbackend.FS {
 	return &sessionFS{procFS: p.fs}
 }
 
-// sessionFS is a mount that repeats its last listing of the claims while its host is evicted, and
-// for a moment after the host has slept.
+// sessionFS is a mount that serves its cached listing of the claims while its host is evicted, and
+// for a moment after the host wakes from a suspension.
 type sessionFS struct {
 	*procFS
 	claims atomic.Pointer[listing]
@@ -63,7 +63,7 @@ func (m *sessionFS) List(dir string) ([]string, error) {
 		return m.procFS.List(dir)
 	}
 	cached := m.claims.Load()
-	if cached != nil && (m.p.h.isEvicted() || m.p.h.hasJustSleptSince(cached.at)) {
+	if cached != nil && m.isStale(cached) {
 		return cached.names, m.p.pause()
 	}
 	names, err := m.procFS.List(dir)
@@ -71,6 +71,11 @@ func (m *sessionFS) List(dir string) ([]string, error) {
 		m.claims.Store(&listing{names, time.Now()})
 	}
 	return names, err
+}
+
+// isStale reports whether the mount wrongly goes on serving a cached listing.
+func (m *sessionFS) isStale(cached *listing) bool {
+	return m.p.h.isEvicted() || m.p.h.hasJustSleptSince(cached.at)
 }
 
 // evict cuts a host off from the mount and from the other hosts, as a fence does.
@@ -104,15 +109,17 @@ func (h *host) suspend(d time.Duration) {
 	h.wakes = time.Now().Add(d)
 }
 
-// hasJustSleptSince reports whether a listing from that time still seems new to the mount.
+// hasJustSleptSince reports whether the host has just woken from a suspension that ended after the
+// time listed. The mount's timers have stood still, so a listing from that time still seems fresh.
 func (h *host) hasJustSleptSince(listed time.Time) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return listed.Before(h.wakes) && time.Since(h.wakes) < unit
 }
 
-// Awake gives the lease the time of Go's clock on the host. A simulated process runs on during a
-// sleep until its next call on the mount, so each sleep counts in full from its start.
+// Awake returns the time of Go's clock on the host, which stops during a suspension. A suspension
+// counts in full as soon as it begins, because a simulated process keeps running until its next
+// call on the mount.
 func (c clock) Awake() time.Time {
 	h := c.p.h
 	if h.w.is(sleepUnnoticed) {
@@ -123,12 +130,16 @@ func (c clock) Awake() time.Time {
 	return time.Now().Add(-h.slept)
 }
 
-// isOwner is valid for a process that may be idle. Its short lease then needs a renewal first.
+// isOwner is like valid, but also accepts an idle owner with a short lease, which would need a
+// renewal before its next reply.
 func (p *process) isOwner() bool {
 	p.mu.Lock()
 	l := p.lease
 	p.mu.Unlock()
-	isIdle := l != nil && p.h.short && !p.isDead() && l.Waits() && !l.Lapsed()
+	if l == nil || p.isDead() {
+		return false
+	}
+	isIdle := p.h.short && l.Waits() && !l.Lapsed()
 	return isIdle || p.valid()
 }
 
@@ -146,7 +157,9 @@ func (o owner) repliesTooLong() bool {
 	return false
 }
 
-// hurryShortWait is the clock of the mutant shortWaitForLongLease, for a call from a function.
+// hurryShortWait returns the time that the mutant shortWaitForLongLease shows to the calling
+// function. Once the wait for a short lease is over, the clock jumps ahead, so that a successor
+// never waits for a long lease.
 func (p *process) hurryShortWait(now time.Duration, function string) time.Duration {
 	switch {
 	case function == "lease.(*Lease).createClaim":

@@ -10,18 +10,19 @@ import (
 	"ostor/internal/fault"
 )
 
-// Runs with these hints stop processes at the worst moments, which are rare otherwise.
+// This file has the faults of the hints that stop processes at the worst moments. Random faults
+// would rarely hit those moments.
 
 // rootsFile is the file with the roots of a tree (package btree).
 const rootsFile = "roots"
 
-// claimSuffix is the end of the name of a claim (package lease).
+// claimSuffix ends the file name of a claim (package lease).
 const claimSuffix = ".claim"
 
-// stopBeforeRoot stops an owner in a checkpoint before it writes the root. The next owner starts
-// from the previous root, and needs everything that this checkpoint would free. The first owner
-// continues when the next one serves. The next one mostly ends before it has written a root. So the
-// third owner reads pages that the first one may have damaged.
+// stopBeforeRoot may freeze an owner in a checkpoint, just before it writes the root of its tree.
+// The second owner starts from the previous root, and so needs all pages that this checkpoint would
+// free. The first owner continues once the second one serves. The second one is then mostly killed
+// before it has written a root. So the third owner reads pages that the first one may have damaged.
 func (p *process) stopBeforeRoot() {
 	w := p.w
 	if w.hint != hintThaws || !w.faulty() || !p.serving.Load() || !w.chance(0.5) {
@@ -30,6 +31,7 @@ func (p *process) stopBeforeRoot() {
 	w.logf("%v stops before its root", p)
 	p.freeze(time.Until(w.end()))
 	w.spawn(func() {
+		// Wait until a successor serves.
 		for p.s.newest.Load() <= p.gen.Load() && w.faulty() && !p.isDead() && w.sleep(unit/10) {
 		}
 		w.sleep(w.duration(unit / 2))
@@ -44,17 +46,17 @@ func (p *process) stopBeforeRoot() {
 	})
 }
 
-// stopBeforeClaim stops a process that claims the service of a live owner, before the name of its
-// claim is durable. The next process claims the next number, and there is a power cut when that
-// claim lands.
+// stopBeforeClaim freezes a process that claims the service of a live owner, just before it syncs
+// the name of its claim. Another process then claims the next number, and the storage loses power
+// as that claim is created.
 func (p *process) stopBeforeClaim() {
 	w := p.w
 	if w.hint != hintClaims || !w.faulty() || p.gen.Load() > 0 {
 		return
 	}
 	for _, q := range p.s.living() {
-		if next := fsbackend.GenerationName(q.gen.Load() + 1); q.serving.Load() && q.valid() &&
-			strings.HasSuffix(p.claim, next+claimSuffix) {
+		nextClaim := fsbackend.GenerationName(q.gen.Load()+1) + claimSuffix
+		if q.serving.Load() && q.valid() && strings.HasSuffix(p.claim, nextClaim) {
 			w.logf("%v stops before its claim is durable", p)
 			p.freeze(min(2*unit+w.duration(4*unit), time.Until(w.end())))
 			p.s.claimer.Store(p)
@@ -72,9 +74,9 @@ func (s *service) stoppedClaimer() *process {
 	return nil
 }
 
-// sleeper stops hosts with name servers for longer than a takeover takes. Clients use the gateways
-// of other hosts. When a stopped host continues, its mount returns late. So its processes learn
-// late that they are no longer owners.
+// sleeper freezes hosts with name servers for longer than a takeover takes. Meanwhile, clients use
+// the gateways of other hosts. A host that wakes up gets its mount back only later, so its
+// processes learn late that they have lost their services.
 func (w *world) sleeper() {
 	const asleep, blind = 18 * unit, 5 * unit
 	for w.sleep(unit+w.duration(3*unit)) && w.faulty() {
@@ -102,7 +104,7 @@ func (w *world) sleeper() {
 	}
 }
 
-// justWoken returns the index of a host that continues and has no mount yet, or -1.
+// justWoken returns the index of a host that sleeper has woken and that has no mount yet, or -1.
 func (w *world) justWoken() int {
 	for i, h := range w.hosts {
 		if w.hint == hintSleeps && h.mountCut() > 0 && h.frozenFor() <= 0 {
@@ -112,8 +114,8 @@ func (w *world) justWoken() int {
 	return -1
 }
 
-// lateNames is a name server with short guards. Requests for new names reach it late, after the
-// guard has expired and its object was collected.
+// lateNames is a name server whose guards are short. Some calls of CreateEntry reach it late, after
+// the guard has expired and its object was collected.
 type lateNames struct {
 	cluster.NameServer
 	cluster.Replicator
@@ -124,10 +126,10 @@ type lateNames struct {
 	p *process
 }
 
-// shortGuard is how long guards last in these runs.
+// shortGuard is how long guards last in runs with hintLate.
 const shortGuard = 2 * unit
 
-// delayNames returns the name server for the calls of gateways in runs with hintLate.
+// delayNames wraps a name server in lateNames if the run has hintLate.
 func (p *process) delayNames(ns cluster.NameServer) cluster.NameServer {
 	if p.w.hint == hintLate {
 		return &lateNames{ns, p.names, p.names, p.names, p.names, p.names, p}
@@ -142,7 +144,8 @@ func (l *lateNames) Guard(ctx context.Context, g cluster.Guard) error {
 
 func (l *lateNames) CreateEntry(ctx context.Context, r cluster.CreateEntryRequest) (cluster.Entry, error) {
 	w := l.p.w
-	// The mutant does harm only if the bytes are gone and the gateway still waits, which is rare.
+	// The mutant guardMadeAgain does harm only if the bytes are gone while the gateway still waits.
+	// That is rare, so its runs delay more calls, by a more exact time.
 	share := 0.15
 	spread := 6 * unit
 	aimed := w.is(guardMadeAgain)
@@ -163,9 +166,10 @@ func (l *lateNames) CreateEntry(ctx context.Context, r cluster.CreateEntryReques
 		return cluster.Entry{}, fault.Wrap(fault.Unavailable, context.Cause(ctx), "the request is late")
 	}
 	if aimed {
-		_ = l.p.names.CollectNow(ctx) // servers fail all the time
+		_ = l.p.names.CollectNow(ctx) // errors are normal during faults
 	}
-	// Clients see such a loss only if they read the key before the next write replaces it.
+	// Check here that no name refers to freed bytes. Clients would notice that loss only if they
+	// read the key before the next write replaces it.
 	freed := l.isFreed(ctx, r.Entry.Content)
 	e, err := l.NameServer.CreateEntry(ctx, r)
 	if freed && err == nil {

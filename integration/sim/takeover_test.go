@@ -9,10 +9,10 @@ import (
 	"ostor/internal/testkit/longtest"
 )
 
-// TestTakeoverTime measures how long clients get no reply after one fault in a healthy cluster. It
-// is about 13N (4N of silence and 9.4N of waiting) without a proof that the owner has ended, and
-// very short with one. The simulated agents check every N/2 and then start a takeover with a chance
-// of one half.
+// TestTakeoverTime measures how long clients get no reply after one fault in a healthy cluster.
+// Without a proof that the owner has ended, that is about 13N: 4N of silence and 9.4N of waiting.
+// With a proof it is very short. The simulated agents check about every N/2, and then start a
+// takeover with a chance of one half.
 func TestTakeoverTime(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "simulates 32 takeovers")
@@ -46,7 +46,8 @@ func TestTakeoverTime(t *testing.T) {
 			}
 			slices.Sort(took)
 			worst := took[runs-1]
-			if took[runs-2] > tc.limit { // chance delays a takeover for so long once in 8000 runs
+			// Ignore the worst run, because bad luck delays one takeover in 8000 beyond the limit.
+			if took[runs-2] > tc.limit {
 				t.Errorf("no reply for %v in %d runs, want %v at most", took, runs, tc.limit)
 			}
 			t.Logf("no reply for %.1fN on average, %.1fN at worst of %d", float64(sum)/runs/float64(unit),
@@ -55,7 +56,8 @@ func TestTakeoverTime(t *testing.T) {
 	}
 }
 
-// takeover returns how long a service acknowledged nothing after a fault of its owner.
+// takeover applies a fault to the owner of a healthy service, and returns the longest time
+// afterwards in which no write was acknowledged.
 func takeover(t *testing.T, seed uint64, fault func(p *process)) (took time.Duration) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(settings{seed: seed, hosts: 3})
@@ -81,7 +83,7 @@ func takeover(t *testing.T, seed uint64, fault func(p *process)) (took time.Dura
 			}
 		}
 		began := time.Now()
-		for last := began; time.Since(began) < 60*unit; time.Sleep(unit / 20) { // the longest gap after the fault
+		for last := began; time.Since(began) < 60*unit; time.Sleep(unit / 20) {
 			if a := acked(); a.After(last) {
 				took = max(took, a.Sub(last))
 				last = a

@@ -19,34 +19,37 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-const unit = time.Second // N of all leases
+// unit is N, the unit of time of all leases.
+const unit = time.Second
 
-// profile is a little quicker than fast. So a process assumes its own profile for a claim that it
-// cannot read, as suits a world with one profile, and all bounds stay multiples of unit. The tests
-// of package lease cover the longer wait for an unknown profile.
+// profile is the lease profile of all processes. It is a little quicker than lease.Fast on purpose.
+// A process then assumes its own profile for a claim that it cannot read, which suits a world with
+// one profile, and all time limits stay multiples of unit. The tests of package lease cover the
+// longer wait for an unknown profile.
 var profile = lease.Profile{N: unit - time.Microsecond}
 
 // settings describe a run.
 type settings struct {
 	seed   uint64
 	hosts  int
-	faults time.Duration // how long there are faults, before a calm of 45N
+	faults time.Duration // how long there are faults; a calm time follows
 	mutant string        // the broken rule; "" = none
 	hint   hint          // makes some events more frequent
 	trace  bool
 }
 
+// calm is how long a run goes on after its faults have stopped.
 const calm = 45 * unit
 
-// hint makes some faults or requests more frequent, so that rare situations occur soon. The real
-// rules also run with every hint.
+// hint makes some faults or requests more frequent, so that rare situations occur soon. Runs
+// without a mutant use every hint too.
 type hint uint8
 
 const (
 	hintNone       hint = iota
 	hintUploads         // in a cluster: uploads are completed and aborted at the same time
 	hintConditions      // in a cluster: conditional writes to few keys
-	hintDeletes         // in a cluster
+	hintDeletes         // in a cluster: deletes of few keys
 	hintWrites          // in a cluster: writes during power cuts
 	hintBreaks          // in a cluster: connections break
 	hintCuts            // two hosts suspect a live owner, and there is a power cut when a claim lands
@@ -61,13 +64,24 @@ const (
 	hintMoves           // in a cluster: slots move often
 	hintCopies          // in a cluster: copies of large objects, which share their blocks, and deletions
 	hintShort           // short leases and evictions, see short_test.go
-	hints
+	hints               // the number of hints
 )
 
 // counters count the events of runs.
 type counters struct {
-	ops, acked, failovers, inherited, late, lateAfter, cuts, stale, checkpoints, waits, failed, unchecked, broken,
-	observed, orphans, full, short, moves atomic.Int64
+	ops, acked       atomic.Int64 // requests, and replies to them
+	failovers        atomic.Int64 // processes that have begun to serve
+	inherited, waits atomic.Int64 // owners that have inherited files, or have waited for a former owner
+	late, lateAfter  atomic.Int64 // I/O of dead processes, and how much of it came after a takeover
+	cuts             atomic.Int64 // power cuts of the storage
+	full, short      atomic.Int64 // periods with a full disk, and short writes
+	stale            atomic.Int64 // reads that got old bytes from a host's cache
+	broken           atomic.Int64 // broken connections
+	failed           atomic.Int64 // stores that have ended with an error
+	unchecked        atomic.Int64 // keys whose history was too hard to check
+	observed         atomic.Int64 // states of keys that listings have shown
+
+	checkpoints, orphans, moves atomic.Int64
 }
 
 // add adds the counters of a run.
@@ -107,7 +121,7 @@ func (c *counters) String() string {
 		c.orphans.Load(), c.moves.Load(), c.unchecked.Load())
 }
 
-// percentiles returns the distribution of the gaps, in N.
+// percentiles describes the distribution of the gaps in words, in units of N. It sorts gaps.
 func percentiles(gaps []time.Duration) string {
 	if len(gaps) == 0 {
 		return "none"
@@ -118,20 +132,20 @@ func percentiles(gaps []time.Duration) string {
 		at(99), at(100))
 }
 
-// world is one run.
+// world is the state of one run: its storage, hosts, services and history.
 type world struct {
 	settings
 	storage *storage
 	hosts   []*host
 	svcs    []*service
-	wild    float64                   // how frequent faults are in this run
+	wild    float64                   // multiplies the frequency of faults in this run
 	pauses  bool                      // all hosts pause now and then
-	endAt   atomic.Pointer[time.Time] // see end
+	endAt   atomic.Pointer[time.Time] // when the faults stop
 	start   time.Time
 	hist    history
 	n       counters
-	net     *network       // in a cluster
-	site    *volume        // in a cluster
+	net     *network       // nil unless the run has a whole cluster
+	site    *volume        // nil unless the run has a whole cluster
 	wg      sync.WaitGroup // all goroutines of the run
 	stop    chan struct{}  // closed when the run ends
 
@@ -139,9 +153,9 @@ type world struct {
 
 	mu   sync.Mutex // guards the following fields
 	rnd  *rand.Rand
-	bad  []string
-	tr   []string
-	stay bool
+	bad  []string // the violations
+	tr   []string // the lines of the trace
+	stay bool     // stop has been closed
 
 	readFailed atomic.Bool // the mount has answered a read with an I/O error
 }
@@ -150,7 +164,7 @@ type world struct {
 type service struct {
 	w      *world
 	id     int
-	sid    cluster.ServiceID // in a cluster; 0 = a single store or object server
+	sid    cluster.ServiceID // the service's id in a cluster; 0 outside of one
 	dir    string
 	newest atomic.Uint64 // the last generation that has served
 
@@ -168,6 +182,7 @@ type service struct {
 
 func newRand(seed uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, 0x72656164)) }
 
+// is reports whether the run has this mutant.
 func (w *world) is(mutant string) bool { return w.mutant == mutant }
 
 func (w *world) chance(p float64) bool {
@@ -182,7 +197,8 @@ func (w *world) below(n int) int {
 	return w.rnd.IntN(n)
 }
 
-// duration returns a random duration below limit. Most are short.
+// duration returns a random duration below limit. Half of the time it uses a sixth of the limit, so
+// most durations are short.
 func (w *world) duration(limit time.Duration) time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -199,7 +215,8 @@ func (w *world) setEnd(t time.Time) { w.endAt.Store(&t) }
 
 func (w *world) faulty() bool { return time.Now().Before(w.end()) }
 
-// fault returns the duration of a fault that begins now.
+// fault returns a random duration for a fault that begins now. The fault ends with the faulty time
+// at the latest.
 func (w *world) fault(limit time.Duration) time.Duration {
 	return min(w.duration(limit), max(time.Until(w.end()), 0))
 }
@@ -213,7 +230,7 @@ func (w *world) violation(format string, args ...any) {
 	w.tr = append(w.tr, "*** "+s)
 	if !w.stay {
 		w.stay = true
-		close(w.stop) // one error is enough
+		close(w.stop) // the first error ends the run
 	}
 }
 
@@ -226,7 +243,7 @@ func (w *world) logf(format string, args ...any) {
 	w.tr = append(w.tr, fmt.Sprintf("%8.3fs ", time.Since(w.start).Seconds())+fmt.Sprintf(format, args...))
 }
 
-// latency returns how long an operation takes to land.
+// latency returns a random time after which an operation on the host's mount takes effect.
 func (w *world) latency(h *host) time.Duration {
 	slow := w.faulty() && time.Now().Before(h.slowUntil())
 	w.mu.Lock()
@@ -242,7 +259,7 @@ func (w *world) latency(h *host) time.Duration {
 	return time.Duration(1 + w.rnd.Int64N(int64(unit/500)))
 }
 
-// sleep returns false when the run has ended.
+// sleep waits for d. It returns false at once if the run ends.
 func (w *world) sleep(d time.Duration) bool {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
@@ -264,17 +281,19 @@ func (w *world) spawn(f func()) {
 
 var quiet = slog.New(slog.DiscardHandler)
 
-// simulate does one run, checks its history and returns it.
+// simulate does one run of single services, and checks its history. It returns the world of that
+// run.
 func simulate(t *testing.T, s settings) *world {
 	var w *world
 	synctest.Test(t, func(t *testing.T) {
 		w = newWorld(s)
 		w.pauses = s.hint == hintNone && s.seed%4 == 1
 		if w.pauses {
-			w.wild /= 8 // owners must live through the pauses
+			w.wild /= 8 // with fewer other faults, owners live through the pauses
 		}
 		w.run(t.Context())
 	})
+	// A mutant that is already noticed needs no check of its history.
 	if len(w.bad) == 0 || s.mutant == "" {
 		bad, unchecked := w.hist.check()
 		w.bad = append(w.bad, bad...)
@@ -289,13 +308,14 @@ func simulate(t *testing.T, s settings) *world {
 	return w
 }
 
+// newWorld returns a world with hosts and one or two services. Nothing runs yet.
 func newWorld(s settings) *world {
 	w := &world{settings: s, stop: make(chan struct{}), start: time.Now(),
 		rnd: rand.New(rand.NewPCG(s.seed, 0x6c65617365))}
 	w.setEnd(w.start.Add(s.faults))
 	w.wild = [...]float64{0.5, 1, 2, 4}[w.below(4)]
 	if w.hint == hintClaims {
-		w.wild /= 8 // suspected owners must stay alive
+		w.wild /= 8 // with fewer other faults, suspected owners stay alive
 	}
 	w.storage = &storage{fs: memfs.New(), ids: make(map[string]uint64)}
 	dirs := []string{"", "control", "control/hosts", "services"}
@@ -303,11 +323,15 @@ func newWorld(s settings) *world {
 		h := &host{w: w, id: uint64(i + 1), up: true, local: memfs.New(), procs: make(map[*service]*process),
 			seen: make(map[*service]time.Time)}
 		h.rate = 1
-		if d := 0.04; w.chance(0.5) {
+		// Half of the clocks are fast or slow. They drift as much as allowed, because the extremes
+		// find the most errors.
+		if w.chance(0.5) {
+			drift := 0.04
 			if w.is(clockDrift) {
-				d = 0.25
+				drift = 0.25
 			}
-			h.rate += d * float64(1-2*w.below(2)) // the extremes find most errors
+			sign := float64(1 - 2*w.below(2))
+			h.rate += drift * sign
 		}
 		h.endsAtDeadline = w.chance(0.2)
 		h.short = w.hint == hintShort && !h.endsAtDeadline && w.chance(0.9)
@@ -354,7 +378,7 @@ func (w *world) run(ctx context.Context) {
 	w.killAll()
 }
 
-// halt ends the goroutines that run until the end.
+// halt ends the run: all sleeping goroutines wake up and return.
 func (w *world) halt() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -405,7 +429,8 @@ func (s *service) checkProgress(ctx context.Context) {
 			return
 		}
 		defer p.leave()
-		err := p.engine.Checkpoint(ctx) // no checkpoint may run during the check
+		// No checkpoint may run during the check, so finish one first.
+		err := p.engine.Checkpoint(ctx)
 		if err == nil {
 			err = p.engine.Check(ctx)
 		}
@@ -421,7 +446,7 @@ func (s *service) living() []*process {
 	return append([]*process(nil), s.procs...)
 }
 
-// checkOwners checks that no service has two valid owners.
+// checkOwners checks that the service does not have two valid owners.
 func (s *service) checkOwners() {
 	var first *process
 	for _, p := range s.living() {
