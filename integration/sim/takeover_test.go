@@ -91,10 +91,7 @@ func takeover(t *testing.T, seed uint64, fault func(p *process)) (took time.Dura
 				took = max(took, time.Since(last))
 			}
 		}
-		w.mu.Lock()
-		w.stay = true
-		close(w.stop)
-		w.mu.Unlock()
+		w.halt()
 		for _, p := range s.living() {
 			p.kill("the run ends")
 		}
