@@ -17,10 +17,10 @@ import (
 	"ostor/internal/cluster"
 )
 
-// backupStore is a running store with one bucket, and a place for its backups.
+// backupStore is a running store with one bucket, and a backend directory for its backups.
 type backupStore struct {
 	*served
-	home   string // has all files
+	home   string // the directory with the store, the files of its host, and the backend
 	bucket cluster.Bucket
 	rng    *rand.Rand
 }
@@ -33,7 +33,8 @@ const (
 	encrypted   passphrase = "the passphrase of the benchmark"
 )
 
-// quietServer keeps the reads of the scrubber from counting as the backup's.
+// quietServer has flags that turn off the scrubber and the console, so that their work does not
+// count as the backup's.
 const quietServer = " --scrub-rate 0 --console none"
 
 func withBackupStore(c config, f func(*backupStore) error) error {
@@ -51,7 +52,8 @@ func withBackupStore(c config, f func(*backupStore) error) error {
 
 func (s *backupStore) path(name string) string { return filepath.Join(s.home, name) }
 
-// fill adds objects while the server is stopped, which is much faster than requests.
+// fill adds the objects with the numbers from to to-1. It stops the server and writes them
+// directly, which is much faster than requests.
 func (s *backupStore) fill(from, to int, content func(i int) []byte) error {
 	s.stop()
 	if err := fillVolume(s.path("store"), s.path("host"), s.bucket, from, to, content); err != nil {
@@ -64,7 +66,8 @@ func (s *backupStore) fill(from, to int, content func(i int) []byte) error {
 	return nil
 }
 
-// distinctBytes returns other random bytes for each i, because a backup stores equal contents once.
+// distinctBytes returns different random bytes for each i. Equal objects would distort the result,
+// because a backup stores them only once.
 func distinctBytes(i, size int) []byte {
 	var seed [32]byte
 	binary.LittleEndian.PutUint64(seed[:], uint64(i))
@@ -73,7 +76,8 @@ func distinctBytes(i, size int) []byte {
 	return b
 }
 
-// emptyBackend also lets the store forget its backups, so that older programs need no other flags.
+// emptyBackend deletes the repository. It also deletes the store's records of its backups, so that
+// the next backup starts a new repository without a flag that older versions lack.
 func (s *backupStore) emptyBackend() error {
 	for _, dir := range []string{"store/control/backups", "place"} {
 		if err := os.RemoveAll(s.path(dir)); err != nil {
@@ -99,9 +103,9 @@ func (s *backupStore) verify(p passphrase) (cost, error) {
 	return s.measure(s.ctl(p, "host", "backup", "--verify"), nil)
 }
 
-// heal measures a backup after the loss of a pack.
+// heal deletes one pack from the repository, and measures the backup that has to replace it.
 func (s *backupStore) heal(p passphrase) (cost, error) {
-	packs, _ := filepath.Glob(s.path("place/contents/*/*")) // the pattern is right
+	packs, _ := filepath.Glob(s.path("place/contents/*/*")) // the pattern is valid
 	if len(packs) == 0 {
 		return cost{}, errors.New("the repository has no contents")
 	}
@@ -113,7 +117,8 @@ func (s *backupStore) heal(p passphrase) (cost, error) {
 
 // restore measures a restore on a new host. Then it checks that the new store lists n objects.
 func (s *backupStore) restore(p passphrase, n int) (c cost, err error) {
-	dir, host := s.path("restored"), s.path("host2")
+	dir := s.path("restored")
+	host := s.path("host2")
 	defer func() { err = errors.Join(err, os.RemoveAll(dir), os.RemoveAll(host)) }()
 	c, err = s.measure(s.ctl(p, "host2", "restore", dir, "--all"), nil)
 	if err != nil {
@@ -138,7 +143,8 @@ func (s *backupStore) ctl(p passphrase, host string, args ...string) *exec.Cmd {
 	return harness.EndWithParent(cmd, syscall.SIGKILL)
 }
 
-// rclone has four times its default number of transfers. The server is the remote "store".
+// rclone returns a command that syncs from one location to another, with four times the default
+// number of transfers. The remote "store" is the given server.
 func (s *backupStore) rclone(server config, from, to string) *exec.Cmd {
 	cmd := exec.Command("rclone", "sync", "--transfers", "16", "--checkers", "16", from, to)
 	const remote = "RCLONE_CONFIG_STORE_"
@@ -153,14 +159,15 @@ func (s *backupStore) sync() error {
 	return err
 }
 
-// cost is what a command has cost.
+// cost is the time, the I/O and the memory that a command has used.
 type cost struct {
-	took, cpu        time.Duration // cpu includes the server
+	took, cpu        time.Duration // cpu includes the CPU time of the server
 	command, server  ioBytes
-	peak, serverPeak int64 // resident bytes
+	peak, serverPeak int64 // the peak resident memory of the command and of the server, in bytes
 }
 
-// measure runs a command and a sync. server has the processes that work for the command.
+// measure returns the cost of a command, including a sync of the file system after it. server has
+// the ids of the processes that work for the command.
 func (s *backupStore) measure(cmd *exec.Cmd, server []int) (c cost, err error) {
 	if err := s.settle(server); err != nil {
 		return c, err
@@ -186,14 +193,17 @@ func (s *backupStore) measure(cmd *exec.Cmd, server []int) (c cost, err error) {
 	c, err = costSoFar(server)
 	c.took = took
 	c.cpu = c.cpu - before.cpu + cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()
-	c.command, c.server = c.command.minus(before.command), c.server.minus(before.server)
+	c.command = c.command.minus(before.command)
+	c.server = c.server.minus(before.server)
 	if u, ok := cmd.ProcessState.SysUsage().(*syscall.Rusage); ok {
 		c.peak = u.Maxrss << 10 // KiB on Linux
 	}
 	return c, err
 }
 
-// settle keeps earlier work out of a measurement. A child inherits the peak memory of this process.
+// settle keeps earlier work out of a measurement: it syncs, drops the page cache, and resets the
+// peaks of memory. It resets the peak of this process too, because the measured command inherits
+// it.
 func (s *backupStore) settle(server []int) error {
 	err := s.sync()
 	if !s.c.backup.warm {
@@ -206,7 +216,9 @@ func (s *backupStore) settle(server []int) error {
 	return err
 }
 
-// costSoFar reads the counters in /proc. Linux adds the I/O of an ended command to its parent.
+// costSoFar reads the counters of the server and of this process from /proc. The I/O of this
+// process stands for that of the command, because Linux adds the I/O of a child that has exited to
+// its parent.
 func costSoFar(server []int) (c cost, err error) {
 	for _, pid := range server {
 		own, ioErr := ioOf(pid)

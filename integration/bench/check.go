@@ -26,7 +26,7 @@ import (
 
 // This file prints the table of checks: what `ostor-ctl fsck` and `ostor-ctl inspect check` cost
 // with very many objects. The servers create the objects themselves, without requests, and the
-// checks run on the stopped volume. check_running.go has the tables for a running volume.
+// checks run on the stopped volume. The tables for a running volume are in check_running.go.
 
 // checkedBytes is the size of each object. All bytes are zero, so that quickFS can leave them out.
 const checkedBytes = 100
@@ -35,7 +35,8 @@ func checkedContent(int) []byte { return zeroes[:checkedBytes] }
 
 func runCheck(c config) error {
 	parent := c.tempDir()
-	dir, host := filepath.Join(parent, "ostor"), filepath.Join(parent, "host")
+	dir := filepath.Join(parent, "ostor")
+	host := filepath.Join(parent, "host")
 	out := newTable(" objects\tcommand\tseconds\tCPU s\tpeak MiB")
 	have := 0
 	for _, text := range strings.Split(c.check, ",") {
@@ -67,7 +68,8 @@ func runCheck(c config) error {
 
 // measureCheck runs a command and prints what it has cost.
 func measureCheck(out table, bin string, n int, args []string) error {
-	debug.FreeOSMemory() // a child inherits the peak memory of this process
+	// Reset the peak memory of this process, because the command inherits it.
+	debug.FreeOSMemory()
 	if err := harness.ResetPeakMemory(os.Getpid()); err != nil {
 		return err
 	}
@@ -89,8 +91,9 @@ func measureCheck(out table, bin string, n int, args []string) error {
 	return nil
 }
 
-// fillVolume creates the objects from number from to number to, with their names, in a stopped
-// volume of one name server and one object server. If dir is missing, it makes the volume first.
+// fillVolume creates the objects with the numbers from to to-1, and their names, in a stopped
+// volume. The volume has one name server and one object server. If dir does not exist, fillVolume
+// creates the volume first.
 func fillVolume(dir, host string, b cluster.Bucket, from, to int, content func(i int) []byte) error {
 	_, err := os.Stat(dir)
 	isNew := errors.Is(err, os.ErrNotExist)
@@ -111,7 +114,9 @@ func fillVolume(dir, host string, b cluster.Bucket, from, to int, content func(i
 			return err
 		}
 	}
-	env.FS = quickFS{env.FS} // InitVolume cannot tell whether two files of a quickFS are the same
+	// Wrap the file system only after InitVolume, which can't tell whether two files of a quickFS
+	// are the same file.
+	env.FS = quickFS{env.FS}
 	v, err := daemon.FindVolume(env.FS, "")
 	if err != nil {
 		return err
@@ -131,7 +136,8 @@ func fillVolume(dir, host string, b cluster.Bucket, from, to int, content func(i
 
 func filledKey(i int) string { return fmt.Sprintf("photos/img-%09d.jpg", i) }
 
-// createDirectly makes an object and its name by calls to the servers, in the order of a PUT.
+// createDirectly creates an object and its name with direct calls to the servers, in the same order
+// as a PUT.
 func createDirectly(ctx context.Context, ns *nameserver.Server, os *objserver.Server, id cluster.ServiceID,
 	b cluster.Bucket, key string, body []byte) error {
 	size := int64(len(body))
@@ -176,14 +182,15 @@ const sparsePage = 4096
 
 var zeroes [sparsePage]byte
 
-// WriteAt leaves out the pages of a pool file that are zero. They were never written before,
-// because nothing deletes objects here.
+// WriteAt skips the pages of a pool file that are all zero. The resulting holes read as zero:
+// nothing deletes objects here, so no page has older content.
 func (f quickFile) WriteAt(p []byte, off int64) (n int, err error) {
 	if !f.sparse {
 		return f.File.WriteAt(p, off)
 	}
 	for from := 0; from < len(p); {
-		to := min(len(p), from+sparsePage-int((off+int64(from))%sparsePage))
+		inPage := int((off + int64(from)) % sparsePage)
+		to := min(len(p), from+sparsePage-inPage)
 		if !bytes.Equal(p[from:to], zeroes[:to-from]) {
 			if _, err := f.File.WriteAt(p[from:to], off+int64(from)); err != nil {
 				return from, err
@@ -194,7 +201,7 @@ func (f quickFile) WriteAt(p []byte, off int64) (n int, err error) {
 	return len(p), f.extend(off + int64(len(p)))
 }
 
-// extend makes the file as long as the write would have made it.
+// extend grows the file to end bytes, in case WriteAt has skipped its last pages.
 func (f quickFile) extend(end int64) error {
 	size, err := f.Size()
 	if err != nil || size >= end {

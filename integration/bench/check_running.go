@@ -9,7 +9,8 @@ import (
 	"ostor/integration/internal/harness"
 )
 
-// checkRunning prints what fsck costs on a running volume of n objects, and what clients keep.
+// checkRunning prints what fsck costs on a running volume of n objects, and how much it slows
+// clients down.
 func (s *backupStore) checkRunning(n int) error {
 	if err := s.fill(0, n, checkedContent); err != nil {
 		return err
@@ -49,7 +50,8 @@ func (s *backupStore) checkRunning(n int) error {
 	return nil
 }
 
-// duringChecks runs one check after the other while f runs. The next call continues the last one.
+// duringChecks runs fsck again and again while f runs. The last fsck is interrupted, and the next
+// call of duringChecks resumes it.
 func (s *backupStore) duringChecks(f func() error) error {
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)

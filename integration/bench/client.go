@@ -25,7 +25,7 @@ import (
 type client struct {
 	c      config
 	http   *http.Client
-	sent   atomic.Uint64 // requests
+	sent   atomic.Uint64 // how many requests were sent
 	mu     sync.Mutex
 	keyDay string
 	key    []byte
@@ -58,7 +58,7 @@ func (cl *client) do(ctx context.Context, method, path, query string, body []byt
 	if err != nil {
 		return 0, err
 	}
-	if query == "delete=" || query == "encryption=" { // these need a digest of their body
+	if query == "delete=" || query == "encryption=" { // these requests need a digest of their body
 		sum := md5.Sum(body)
 		req.Header.Set("Content-MD5", base64.StdEncoding.EncodeToString(sum[:]))
 	}
@@ -85,7 +85,7 @@ func (cl *client) copyObject(ctx context.Context, from, to string) error {
 	return err
 }
 
-// putParts uploads an object in parts, over so many connections.
+// putParts uploads an object in parts, with up to conns parts at a time.
 func (cl *client) putParts(ctx context.Context, path string, body []byte, partSize, conns int) error {
 	var reply bytes.Buffer
 	if _, err := cl.do(ctx, "POST", path, "uploads=", nil, &reply); err != nil {
@@ -158,9 +158,11 @@ func (cl *client) open(req *http.Request, query string, body []byte) (*http.Resp
 	return resp, nil
 }
 
+// sign adds an AWS Signature Version 4 to a request.
 func (cl *client) sign(req *http.Request, query string, body []byte) {
 	now := time.Now().UTC()
-	day, stamp := now.Format("20060102"), now.Format("20060102T150405Z")
+	day := now.Format("20060102")
+	stamp := now.Format("20060102T150405Z")
 	payload := "UNSIGNED-PAYLOAD"
 	if cl.c.sign == "signed" || len(body) == 0 {
 		sum := sha256.Sum256(body)
@@ -189,7 +191,12 @@ func (cl *client) signingKey(day string) []byte {
 	cl.mu.Lock()
 	defer cl.mu.Unlock()
 	if cl.keyDay != day {
-		cl.keyDay, cl.key = day, mac(mac(mac(mac([]byte("AWS4"+cl.c.secret), day), "us-east-1"), "s3"), "aws4_request")
+		key := []byte("AWS4" + cl.c.secret)
+		for _, part := range []string{day, "us-east-1", "s3", "aws4_request"} {
+			key = mac(key, part)
+		}
+		cl.key = key
+		cl.keyDay = day
 	}
 	return cl.key
 }
@@ -213,8 +220,8 @@ func (cl *client) listAll(ctx context.Context, bucket, prefix string) (int, erro
 		if _, err := cl.do(ctx, "GET", bucket, q, nil, &buf); err != nil {
 			return keys, err
 		}
-		// The client runs on the same machine as the server, and encoding/xml would cost more than
-		// the server.
+		// Count the keys without parsing. The client shares the machine with the server, and
+		// encoding/xml would take more CPU time than the server does.
 		keys += bytes.Count(buf.Bytes(), []byte("<Key>"))
 		_, rest, more := bytes.Cut(buf.Bytes(), []byte("<NextContinuationToken>"))
 		if !more {

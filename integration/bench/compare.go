@@ -28,9 +28,9 @@ func compare(c config) error {
 	return measureSides(c, sides, "old µs/op\tnew µs/op\tnew/old")
 }
 
-// measureSides prints, for each row, the CPU time per operation of two running servers. They take
-// turns. The ratio is the median of the ratios of all rounds. So the result hardly changes when
-// other programs slow down the machine for some seconds.
+// measureSides prints, for each row, the CPU time per operation of two running servers. Each round
+// measures one server after the other, and the printed ratio is the median over all rounds. So the
+// result hardly changes when other programs slow down the machine for some seconds.
 func measureSides(c config, sides [2]side, columns string) error {
 	var clients [2]*client
 	for i, s := range sides {
@@ -48,7 +48,8 @@ func measureSides(c config, sides [2]side, columns string) error {
 		var ratios, totalRatios []float64
 		for r.round = range c.rounds {
 			for trial := range 2 {
-				i := (trial + r.round) % 2 // the first place may be the better one, so both get it
+				// Alternate which server goes first, because the order may matter.
+				i := (trial + r.round) % 2
 				res, err := measure(sides[i].config, clients[i], r)
 				if err != nil {
 					return fmt.Errorf("%s of %s: %w", r.name(), sides[i].name, err)

@@ -12,8 +12,9 @@ func randomBytes(size int) []byte {
 	return b
 }
 
-// makeUnique changes the start of each MiB of b, and returns b. Garage stores equal blocks of that
-// size only once. New bytes throughout would cost the client as much as the upload costs a server.
+// makeUnique randomizes the first bytes of each MiB of b, and returns b. Otherwise Garage would
+// deduplicate the uploads, which it does in blocks of 1 MiB. Randomizing all bytes would cost the
+// client as much as the upload costs a server.
 func makeUnique(b []byte) []byte {
 	for i := 0; i+8 <= len(b); i += 1 << 20 {
 		binary.LittleEndian.PutUint64(b[i:], rand.Uint64())

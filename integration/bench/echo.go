@@ -16,7 +16,7 @@ import (
 	"ostor/integration/internal/rig"
 )
 
-const echoBytes = 200 // a typical request between services
+const echoBytes = 200 // the size of a typical request between services
 
 // serveEcho sends back what it receives on a unix socket, until a client closes its connection.
 func serveEcho(path string) error {
@@ -29,7 +29,7 @@ func serveEcho(path string) error {
 	go func() {
 		for {
 			nc, err := l.Accept()
-			if err != nil {
+			if err != nil { // the process is about to exit
 				return // the process ends
 			}
 			go func() {
@@ -80,7 +80,8 @@ func echoCost(t rig.T, conns int) (time.Duration, error) {
 	}
 	var n atomic.Int64
 	var work sync.WaitGroup
-	for begin, i := time.Now(), 0; i < conns; i++ {
+	begin := time.Now()
+	for i := range conns {
 		work.Go(func() {
 			b := make([]byte, echoBytes)
 			for time.Since(begin) < time.Second {

@@ -23,7 +23,7 @@ func (s *scale) expired() error {
 	if err != nil {
 		return err
 	}
-	// Rules are applied once a day.
+	// Lifecycle rules are applied once a day, so shorten the day to a second.
 	day := discovery.Setting{Key: discovery.SettingLifecycleDay, Value: "1"}
 	if _, err := discovery.PutSettings(fsys, day); err != nil {
 		return err
@@ -31,7 +31,7 @@ func (s *scale) expired() error {
 	ctx := context.Background()
 	body := make([]byte, 4096)
 	request := func(i int) (int64, error) {
-		path := fmt.Sprintf("/busy/%d", i/2%1000)
+		path := fmt.Sprintf("/busy/%d", (i/2)%1000) // each GET reads the object of the PUT before it
 		if i%2 == 0 {
 			return s.cl.do(ctx, "PUT", path, "", body, io.Discard)
 		}
@@ -60,11 +60,12 @@ func (s *scale) expired() error {
 		if i%1000 != 0 {
 			continue
 		}
+		// The rule deletes the names in order, so it is done when the last name is gone.
 		left, err := s.cl.listAll(ctx, "/"+b.Name, fmt.Sprintf("logs/%08d", s.n-1))
 		if err != nil {
 			return err
 		}
-		if left == 0 { // the last name
+		if left == 0 {
 			break
 		}
 	}

@@ -9,16 +9,17 @@ import (
 	"ostor/internal/base/pause"
 )
 
-// followEvery is the pause between two reads of a follower. It makes their own cost small.
+// followEvery is the pause between two reads of a follower. It keeps the cost of these reads small.
 const followEvery = 250 * time.Millisecond
 
-// follower reads the newest upload now and then. In a cluster it does that through another host, so
-// a row shows what a reader does to the writer of the same files.
+// follower reads the newest upload at regular intervals. In a cluster it reads through another host
+// than the uploads use, so a row shows how a reader slows down the writer of the same files.
 type follower struct {
 	newest atomic.Pointer[string] // the path of an object
 }
 
-// start begins to read, if the row wants that. stop returns the error of a read.
+// start starts the reads if the row is a followed one. stop ends them, and returns the error of a
+// failed read.
 func (f *follower) start(cl *client, r row) (stop func() error) {
 	if !r.followed {
 		return func() error { return nil }

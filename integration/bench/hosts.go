@@ -17,7 +17,8 @@ import (
 )
 
 // This file starts a cluster as users get it. Each host has an agent, a gateway, a name server and
-// two object servers. It has an address of its own, and on a cluster file system its own mount.
+// two object servers. Each host also has its own IP address, and on a cluster file system its own
+// mount.
 
 const objectServersPerHost = 2
 
@@ -27,22 +28,23 @@ type clusterShape struct {
 	// spread lets the clients use all gateways in turn. Otherwise they write through the first
 	// host, and read through the second one.
 	spread bool
-	// mountReads is the setting of that name. "" leaves the default.
+	// mountReads is the value of the setting mount-reads, or "" for the default.
 	mountReads string
 }
 
 // host is a running host of a cluster.
 type host struct {
 	agent    *harness.Process
-	ip       string // at which its services answer other hosts
-	endpoint string // of its gateway
-	metrics  string // the socket at which its agent has the metrics of all its processes
+	ip       string // the address at which the host's services answer other hosts
+	endpoint string // the URL of the host's gateway
+	metrics  string // the socket at which the agent serves the metrics of all its processes
 }
 
-// hostIP returns the address of a host. None has 127.0.0.1, from which all connections come.
+// hostIP returns the address of host n. No host gets 127.0.0.1, because that is the source address
+// of all connections.
 func hostIP(n int) string { return fmt.Sprint("127.0.0.", n+2) }
 
-// run is the wiring of the cluster.
+// run is the wiring that starts a cluster of this shape.
 func (shape clusterShape) run(d *deployment) error {
 	flags, err := certify(d.host, shape.hostIPs()...)
 	if err != nil {
@@ -109,8 +111,9 @@ func (shape clusterShape) create(d *deployment) error {
 	return nil
 }
 
-// startHost starts the agent of a host, which sees the store at dir. It does not wait, because the
-// first agent would take all servers before the last one has started.
+// startHost starts the agent of host n, which sees the store at dir. It does not wait until the
+// agent is ready, because the first agent would then take all servers before the last agent has
+// started.
 func (d *deployment) startHost(n int, dir string, flags []string) host {
 	own := filepath.Join(d.host, fmt.Sprint("h", n))
 	gateway := harness.FreeAddress(d.c.t)
@@ -125,7 +128,7 @@ func (d *deployment) startHost(n int, dir string, flags []string) host {
 
 // checkShares returns an error unless each host runs its share of the servers.
 func (c *config) checkShares() error {
-	const share = 2 + objectServersPerHost // with the gateway and the name server
+	const share = 2 + objectServersPerHost // a gateway, a name server, and the object servers
 	for _, h := range c.hosts {
 		metrics, err := c.metricsOf(h)
 		if err != nil {
@@ -140,11 +143,13 @@ func (c *config) checkShares() error {
 
 const furtherMount = "bench-mount-"
 
-// mounting is held while a mount is made, because clusters start at the same time.
+// mounting serializes viewOf, because several clusters can start at the same time and need the same
+// mount.
 var mounting sync.Mutex
 
-// viewOf returns the path at which host n sees dir, which is below the first mount. Each further
-// host gets its own mount of a cluster file system, which all clusters of the benchmark share.
+// viewOf returns the path at which host n sees dir, which is below the mount first. On a cluster
+// file system, each host but host 0 gets a mount of its own. All clusters of the benchmark share
+// these mounts.
 func (fs clusterFS) viewOf(n int, first, dir string) (string, error) {
 	if fs == "" || n == 0 {
 		return dir, nil
@@ -179,6 +184,6 @@ func (c *config) endpointFor(method string, n uint64) string {
 	return c.hosts[0].endpoint
 }
 
-// connections returns how many connections the clients of a row have. A larger cluster gets as many
-// for each host as one of three hosts.
+// connections returns how many connections the clients of a row open. r.conns is the number for up
+// to three hosts, and a larger cluster gets proportionally more.
 func (c *config) connections(r row) int { return r.conns * max(3, len(c.hosts)) / 3 }

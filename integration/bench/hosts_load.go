@@ -16,11 +16,11 @@ import (
 	"ostor/integration/internal/rig"
 )
 
-// This file measures what the hosts of a cluster ask of their network and of their mounts.
+// This file measures the load that the hosts of a cluster put on their network and their mounts.
 
 // hostsLoad is the work of the hosts of a cluster.
 type hostsLoad struct {
-	crossed  int64 // bytes between the processes of different hosts, in both directions
+	crossed  int64 // bytes sent between the processes of different hosts, in both directions
 	mountOps int64
 }
 
@@ -29,11 +29,13 @@ func (l *hostsLoad) add(more hostsLoad) {
 	l.mountOps += more.mountOps
 }
 
-// afterCount is how long the processes may collect the garbage of a request for their metrics.
+// afterCount is the pause between reading the metrics and a measurement. It lets the processes
+// collect the garbage that the request for their metrics has left.
 const afterCount = 200 * time.Millisecond
 
-// duringOnHosts returns the work that the hosts do while f runs. It is zero without a cluster. The
-// heartbeats go on while the hosts are counted, so f should take several seconds.
+// duringOnHosts returns the work that the hosts do while f runs, or zero if the server is no
+// cluster. The result includes the heartbeats during the counting itself, so f should take several
+// seconds.
 func (c config) duringOnHosts(f func() error) (hostsLoad, error) {
 	if c.hosts == nil {
 		return hostsLoad{}, f()
@@ -53,10 +55,12 @@ func (c config) duringOnHosts(f func() error) (hostsLoad, error) {
 	return after.since(before), nil
 }
 
-// tally has a counter for each connection or process. These come and go.
+// tally has a counter for each connection or process. Connections and processes can appear and
+// vanish between two tallies.
 type tally map[string]int64
 
-// since returns by how much the counters have grown. A counter that is lower has begun anew.
+// since returns by how much the counters have grown in total. A counter that is lower than before
+// has restarted from zero.
 func (t tally) since(before tally) (sum int64) {
 	for name, n := range t {
 		if n >= before[name] {
@@ -71,7 +75,8 @@ func (t tally) since(before tally) (sum int64) {
 type hostsCount struct{ crossed, mountOps tally }
 
 func (c hostsCount) since(before hostsCount) hostsLoad {
-	// An agent leaves out the metrics of a busy process, which must not count as a new one.
+	// Ignore the series that the earlier count lacks. An agent leaves out the metrics of a busy
+	// process, whose whole counters would otherwise count as growth.
 	known := maps.Clone(c.mountOps)
 	maps.DeleteFunc(known, func(series string, _ int64) bool {
 		_, wasSeen := before.mountOps[series]
@@ -112,8 +117,8 @@ func (c config) metricsOf(h host) (rig.Metrics, error) {
 	return rig.MetricsIn(c.t, text), nil
 }
 
-// processesByHost returns the processes of the measured server. Those of a cluster change when its
-// hosts trade servers.
+// processesByHost returns the process ids of the measured server, for each host. For a cluster it
+// looks them up at each call, because they change when hosts trade servers.
 func (c config) processesByHost() (all [][]int) {
 	if c.hosts == nil {
 		return [][]int{c.pids}
@@ -126,7 +131,7 @@ func (c config) processesByHost() (all [][]int) {
 
 func (c config) livePids() []int { return slices.Concat(c.processesByHost()...) }
 
-// cpu returns the CPU time of the measured server, with that of its processes that have ended.
+// cpu returns the CPU time of the measured server, including the services that have exited.
 func (c config) cpu(livePids []int) (time.Duration, error) {
 	sum, err := cpuOf(livePids)
 	if err != nil {
@@ -143,7 +148,10 @@ func (c config) cpu(livePids []int) (time.Duration, error) {
 }
 
 func cpuOfEndedChildren(pid int) (time.Duration, error) {
-	const userField, tick = 13, 10 * time.Millisecond // the field counts from the end of the name
+	const (
+		userField = 13                    // the index of cutime among the fields after the program's name
+		tick      = 10 * time.Millisecond // the unit of the times in /proc/PID/stat
+	)
 	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {
 		return 0, err
@@ -154,7 +162,8 @@ func cpuOfEndedChildren(pid int) (time.Duration, error) {
 	return (user + system) * tick, err
 }
 
-// memory returns memoryOf for the host that uses most.
+// memory returns the memory of the host that uses most. field names a line of /proc/PID/status, as
+// for memoryOf.
 func (c config) memory(field string) (most int64, err error) {
 	for _, pids := range c.processesByHost() {
 		used, err := memoryOf(pids, field)
@@ -184,8 +193,12 @@ func crossings(sockets string, hostOf map[int]string) tally {
 		columns := strings.Fields(line)
 		pid, _ := strconv.Atoi(owner[1]) // the pattern allows only numbers
 		peer, err := netip.ParseAddrPort(columns[peerColumn])
-		notOther := []string{"127.0.0.1", hostOf[pid]}
-		if err != nil || hostOf[pid] == "" || slices.Contains(notOther, peer.Addr().String()) {
+		if err != nil || hostOf[pid] == "" {
+			continue
+		}
+		// Connections from other hosts come from 127.0.0.1. They are counted at their other end.
+		peerIP := peer.Addr().String()
+		if peerIP == "127.0.0.1" || peerIP == hostOf[pid] {
 			continue
 		}
 		for _, field := range socketBytes.FindAllStringSubmatch(line, -1) {

@@ -20,7 +20,7 @@ func newCertDir(t rig.T) certDir {
 	return d
 }
 
-// MinIO demands these names.
+// The certificate and the key have the file names that MinIO demands.
 func (d certDir) cert() string { return string(d) + "/public.crt" }
 func (d certDir) key() string  { return string(d) + "/private.key" }
 
@@ -39,13 +39,14 @@ func (d certDir) flags() []string {
 	return []string{"--https-cert", d.cert(), "--https-key", d.key()}
 }
 
-// trust returns the configuration of a client.
+// trust returns a TLS configuration with which a client trusts the certificate, or nil for plain
+// HTTP.
 func (d certDir) trust() *tls.Config {
 	if d == "" {
 		return nil
 	}
 	roots := x509.NewCertPool()
-	pem, _ := os.ReadFile(d.cert()) // without it, each request fails
+	pem, _ := os.ReadFile(d.cert()) // an error shows in each request, which then fails
 	roots.AppendCertsFromPEM(pem)
 	return &tls.Config{RootCAs: roots}
 }

@@ -32,8 +32,8 @@ import (
 // heartbeats of these hosts, and answers connections and pings for them.
 
 const (
-	perHost = 20               // services on each of the other hosts
-	settle  = 20 * time.Second // from the start of the last service to the measurement
+	perHost = 20               // the number of services on each of the other hosts
+	settle  = 20 * time.Second // the time from the start of the last service to the measurement
 )
 
 func otherHost(n int) cluster.HostID { return cluster.HostID(0xfeed0000 + n) }
@@ -59,12 +59,12 @@ func runIdle(c config) error {
 	return nil
 }
 
-// hostCost is what all processes of a host need together, per second where it makes sense.
+// hostCost is what all processes of a host use together.
 type hostCost struct {
-	operations, lists float64 // on the mount
-	cpu               float64 // milliseconds
+	operations, lists float64 // operations and listings on the mount, per second
+	cpu               float64 // milliseconds per second
 	sockets           int
-	memory            int64 // bytes; shared pages count once
+	memory            int64 // in bytes; shared pages count once
 }
 
 // idleCost measures one host of a cluster with n services.
@@ -121,7 +121,8 @@ func runOthers(ctx context.Context, fsys fsbackend.FS, dir string, v discovery.V
 	var all errgroup.Group
 	all.SetLimit(64)
 	for some := range slices.Chunk(ids, perHost) {
-		// With their trouble, these hosts are no candidates for the services that are free.
+		// A host that reports trouble is no candidate for free services, so the real host takes
+		// them all.
 		beat := discovery.Heartbeat{Host: otherHost(len(beats)), Boot: 1, Since: 1, Trouble: "it is not real"}
 		if err := fsys.MkdirAll(discovery.HostsDir + "/" + beat.Host.String()); err != nil {
 			return nil, err
@@ -139,7 +140,9 @@ func runOthers(ctx context.Context, fsys fsbackend.FS, dir string, v discovery.V
 	if err != nil {
 		return nil, err
 	}
-	go func() { _ = server.Serve(l) }() // ends with Close
+	go func() { _ = server.Serve(l) }() // returns when stop closes the server
+
+	// Publish the heartbeats of the other hosts until stop is called.
 	ctx, cancel := context.WithCancel(ctx)
 	done := make(chan struct{})
 	go func() {
@@ -164,8 +167,9 @@ func runOthers(ctx context.Context, fsys fsbackend.FS, dir string, v discovery.V
 	}, nil
 }
 
-// pretend claims a service for a host and publishes an owner. The server there accepts connections
-// and pings, and refuses everything else.
+// pretend makes a service look as if it ran on a host: it claims the service, and publishes the
+// host as its owner. The RPC server accepts connections and pings for the service, and refuses all
+// other calls.
 func pretend(ctx context.Context, fsys, local fsbackend.FS, server *rpc.Server, volume cluster.ServiceID,
 	host cluster.HostID, id cluster.ServiceID, address string) error {
 	l, err := lease.Acquire(ctx, lease.Options{FS: fsys, Dir: discovery.ServiceDir(id), Host: uint64(host), Boot: 1,
@@ -185,7 +189,7 @@ func pretend(ctx context.Context, fsys, local fsbackend.FS, server *rpc.Server, 
 // measureHost measures an agent and its child processes for a while.
 func measureHost(agent int, metrics string, d time.Duration) (cost hostCost, err error) {
 	pids := family(agent)
-	// Reading the metrics costs CPU time, so it is outside of the time that counts.
+	// Reading the metrics costs CPU time, so do it before and after the CPU time is measured.
 	operations, lists, err := mountOperations(metrics)
 	if err != nil {
 		return cost, err
@@ -216,11 +220,14 @@ func measureHost(agent int, metrics string, d time.Duration) (cost hostCost, err
 	return cost, err
 }
 
-// family returns a process and its children.
+// family returns the ids of a process and of its running children.
 func family(parent int) []int {
 	children := slices.DeleteFunc(harness.Children(parent), func(pid int) bool {
-		args, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))       // empty if it has ended
-		return len(args) == 0 || bytes.Contains(args, []byte("--dry-run")) // an agent's trial ends soon
+		args, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
+		hasExited := len(args) == 0
+		// With --dry-run, an agent only tests whether a service could start. Such a process exits
+		// soon.
+		return hasExited || bytes.Contains(args, []byte("--dry-run"))
 	})
 	return append(children, parent)
 }
@@ -237,18 +244,19 @@ func cpuOf(pids []int) (sum time.Duration, err error) {
 	return sum, nil
 }
 
-// cpuTime reads the CPU clock of a process, as clock_getcpuclockid(3) numbers it. It counts
-// nanoseconds, while /proc/PID/stat counts hundredths of a second.
+// cpuTime reads the CPU clock of a process. That clock counts nanoseconds, while /proc/PID/stat
+// counts only hundredths of a second.
 func cpuTime(pid int) (time.Duration, error) {
 	var t unix.Timespec
-	if err := unix.ClockGettime(int32(^pid<<3|2), &t); err != nil {
+	clock := int32((^pid << 3) | 2) // the id that clock_getcpuclockid(3) returns on Linux
+	if err := unix.ClockGettime(clock, &t); err != nil {
 		return 0, fmt.Errorf("read the CPU time of process %d: %w", pid, err)
 	}
 	return time.Duration(t.Nano()), nil
 }
 
-// usage returns the number of sockets and the memory of a process. Of a page that several processes
-// share, each has its part.
+// usage returns the number of sockets and the memory of a process. The memory is the proportional
+// set size: a shared page is divided among the processes that share it.
 func usage(pid int) (sockets int, memory int64, err error) {
 	files, err := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", pid))
 	if err != nil {

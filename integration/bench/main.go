@@ -13,8 +13,8 @@
 // with a small one.
 //
 // With -against OLD it compares two versions of ostor. Both servers run, and each row measures them
-// in turns. So a machine that is faster for some seconds favours neither. OLD can also be the URL
-// of another S3 server that runs on this machine. With -processes it compares one process with
+// alternately, so a machine that is faster for some seconds favours neither. OLD can also be the
+// URL of another S3 server that runs on this machine. With -processes it compares one process with
 // separate processes in the same way.
 package main
 
@@ -40,42 +40,46 @@ import (
 	"ostor/integration/internal/rig"
 )
 
+// config has the flags, and describes the server that is being measured. Functions pass it by
+// value, and change their copy for the servers that they start.
 type config struct {
-	t rig.T // the scope, which owns processes and directories
+	t rig.T // owns the processes and directories of the current scope; see inScope
 
 	bin, endpoint, access, secret, metrics, only string
-	pids                                         []int // of the server
+	pids                                         []int // the processes of the server
 	time                                         time.Duration
 	sign, mount, console                         string
-	extra                                        string
+	extra                                        string // additional flags for ostor
 	randomETags                                  bool
-	// > 0: print the table of large buckets, with this number of names in each
-	names int
+
+	names int // if above 0, print the table of large buckets, with this many names in each
 	age   ageConfig
 	idle  string // print the table of idle clusters, with these numbers of services
-	here  int    // services on the measured host of an idle cluster, at most
+	here  int    // the most services that run on the measured host of an idle cluster
 	check string // print the table of checks, with these numbers of objects
-	dir   string // of the started server
-	// compare bin with this command, in this number of rounds for each row
-	against string
-	rounds  int
-	// print the table of slow mounts, with these delays of each read; fuse is the command that
-	// mounts
-	slow, fuse string
-	processes  bool // compare one process with separate processes
-	// print the table of transfers, with these delays of the mount, for these wirings
-	transfers, wirings string
-	// compare these servers; minio and stores are the directories of their programs
-	peers, minio, stores string
-	paced, keepServers   bool
-	keepCaches           bool
-	fs                   clusterFS
-	https                certDir
-	hosts                []host          // of the started cluster; nil = the server is no cluster
-	spread               bool            // as in clusterShape
-	interrupted          <-chan struct{} // once it is closed, all requests fail
-	backup               backupConfig
-	growth               growthConfig
+	dir   string // the data directory of the started server
+
+	against string // compare bin with this command
+	rounds  int    // how often a comparison measures each row
+
+	slow      string // print the table of slow mounts, with these delays of each read
+	fuse      string // the command that provides a slow mount
+	processes bool   // compare one process with separate processes
+
+	transfers string // print the table of transfers, with these delays of the mount
+	wirings   string // the wirings for the table of transfers
+
+	peers              string // compare these servers
+	minio, stores      string // the directories with the programs of the other vendors
+	paced, keepServers bool
+	keepCaches         bool
+	fs                 clusterFS
+	https              certDir
+	hosts              []host          // the hosts of the started cluster; nil if the server is no cluster
+	spread             bool            // clients use all gateways of the cluster; see clusterShape
+	interrupted        <-chan struct{} // once it is closed, all requests fail
+	backup             backupConfig
+	growth             growthConfig
 }
 
 func main() {
@@ -200,8 +204,8 @@ func run(c config) error {
 	return nil
 }
 
-// interruptibly turns signals into failed requests, so that f stops its servers and removes their
-// files.
+// interruptibly calls f, and makes its requests fail when a signal arrives. So f returns as after
+// any error, and its servers and their files are cleaned up.
 func interruptibly(c config, f func(config) error) error {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
 	defer stop()
@@ -227,6 +231,7 @@ func createBucket(cl *client) error {
 	return nil
 }
 
+// wanted reports whether the value of the flag -only selects the row with this name.
 func wanted(only, name string) bool {
 	if only == "" {
 		return true
@@ -237,21 +242,21 @@ func wanted(only, name string) bool {
 // row is one line of the table.
 type row struct {
 	op    string // PUT, GET, HEAD, DELETE, COPY, LIST, LISTALL
-	size  int    // bytes of the objects
+	size  int    // the size of each object, in bytes
 	conns int
 	time  time.Duration
-	round int     // of a comparison
-	pace  float64 // requests per second for each host; 0 = as many as possible
+	round int     // the current round of a comparison
+	pace  float64 // requests per second for each host; 0 for as many as possible
 
-	objects  int   // to read or delete; 0: objectsOf chooses
-	uploads  int64 // > 0: end early after this many PUTs
-	warm     bool  // the caller has uploaded the objects to read, and warms up the server
-	passes   int   // > 0: the caches are emptied, and then each object is read so often
-	pass     int   // the one of these that is measured, from 1
-	random   bool  // the passes have random keys, and one result together
+	objects  int   // how many objects the row reads or deletes; with 0, objectsOf chooses
+	uploads  int64 // if above 0, the row ends early after this many PUTs
+	warm     bool  // the caller uploads the objects to read, and warms up the server
+	passes   int   // if above 0, the caches are emptied, and then each object is read this often
+	pass     int   // the pass that is being measured, counted from 1
+	random   bool  // the passes read random keys, and have one result together
 	https    bool
 	followed bool // another client keeps reading the newest upload
-	rests    bool // the memory is also measured when the load has ended
+	rests    bool // the memory is measured again restTime after the load has ended
 }
 
 func (r row) name() string {
@@ -285,6 +290,7 @@ func bytesName(n int) string {
 	return fmt.Sprintf("%dK", n>>10)
 }
 
+// rows returns the rows of the default table. Each takes the time d.
 func rows(d time.Duration) (all []row) {
 	for _, size := range []int{2 << 10, 4 << 10, 64 << 10, 1 << 20, 16 << 20} {
 		for _, conns := range []int{1, 16, 64} {
@@ -294,11 +300,9 @@ func rows(d time.Duration) (all []row) {
 				continue
 			}
 			for _, op := range []string{"PUT", "GET", "HEAD", "DELETE", "COPY"} {
-				if size > 4<<10 && (op == "HEAD" || op == "DELETE") && conns != 16 ||
-					op == "COPY" && (size != 1<<20 || conns != 16) {
-					continue
+				if isMeasured(op, size, conns) {
+					all = append(all, row{op: op, size: size, conns: conns, time: d})
 				}
-				all = append(all, row{op: op, size: size, conns: conns, time: d})
 			}
 		}
 	}
@@ -308,12 +312,24 @@ func rows(d time.Duration) (all []row) {
 	return append(all, row{op: "LISTALL", size: 4 << 10, conns: 1, time: d})
 }
 
+// isMeasured reports whether the default table has a row for an operation with this size and this
+// number of connections. Operations that transfer no bytes have fewer rows.
+func isMeasured(op string, size, conns int) bool {
+	switch op {
+	case "HEAD", "DELETE":
+		return size <= 4<<10 || conns == 16
+	case "COPY":
+		return size == 1<<20 && conns == 16
+	}
+	return true
+}
+
 // result is the measurement of a row.
 type result struct {
 	ops           int64
 	elapsed       time.Duration
 	latency       []time.Duration
-	cpu, client   time.Duration // of the server, and of this process
+	cpu, client   time.Duration // the CPU time of the server, and of this process
 	syncs, preads float64
 	written       float64
 	stored        int64
@@ -350,7 +366,7 @@ func quantile[T cmp.Ordered](v []T, q float64) (value T) {
 	return value
 }
 
-// median keeps the order of v.
+// median returns the median of v. Unlike quantile, it does not sort v.
 func median[T cmp.Ordered](v []T) T { return quantile(slices.Clone(v), .5) }
 
 // medianRatio returns the median of a[i]/b[i].
@@ -373,7 +389,9 @@ func objectsOf(r row) int {
 	case "LISTALL":
 		return 20000
 	case "DELETE":
-		return max(64, int(r.time.Seconds()*3000)*min(r.conns, 4)/max(1, r.size>>18))
+		// The row should not run out of objects early, but large objects take long to upload.
+		small := int(r.time.Seconds()*3000) * min(r.conns, 4)
+		return max(64, small/max(1, r.size>>18))
 	}
 	return max(8, min(2000, (256<<20)/r.size))
 }
@@ -382,20 +400,24 @@ func objectsOf(r row) int {
 // use them again, unless the row deletes them.
 func measure(c config, cl *client, r row) (*result, error) {
 	prefix := r.prefix()
-	bodies := make([][]byte, c.connections(r)) // each connection changes its own
+	// Each connection has its own body, because makeUnique changes it before each upload.
+	bodies := make([][]byte, c.connections(r))
 	if r.op == "PUT" {
 		for i := range bodies {
 			bodies[i] = randomBytes(r.size)
 		}
 	}
 	n := objectsOf(r)
-	if r.op == "DELETE" || r.op != "PUT" && r.round == 0 && !r.warm {
+	readsObjects := r.op != "PUT"
+	isPrepared := r.round > 0 || r.warm
+	if r.op == "DELETE" || (readsObjects && !isPrepared) {
 		if err := prepare(cl, prefix, randomBytes(r.size), n); err != nil {
 			return nil, err
 		}
 	}
 	var next, uploads, bytesStored, keys atomic.Int64
 	var reader follower
+	// one sends request number i of the row.
 	one := func(ctx context.Context, i int64, body []byte) error {
 		key := objectPath(prefix, i%int64(n))
 		switch r.op {
@@ -434,7 +456,8 @@ func measure(c config, cl *client, r row) (*result, error) {
 		}
 		return errors.New("unknown operation")
 	}
-	// Warm up the connections and the server, then measure.
+
+	// Warm up the connections and the server.
 	for i := range int64(min(r.conns, 8)) {
 		if r.op != "DELETE" && !r.warm {
 			if err := one(context.Background(), i, bodies[0]); err != nil {
@@ -444,10 +467,12 @@ func measure(c config, cl *client, r row) (*result, error) {
 	}
 	next.Store(int64(r.conns))
 	if r.op == "DELETE" {
-		next.Store(-1)
+		next.Store(-1) // start with object 0, because the warm-up has deleted none
 	}
 	bytesStored.Store(0)
 	keys.Store(0)
+
+	// Send requests on all connections until the time is up.
 	before, err := sample(c)
 	if err != nil {
 		return nil, err
@@ -516,8 +541,10 @@ func measure(c config, cl *client, r row) (*result, error) {
 	return res, nil
 }
 
+// errDone ends a row early, because it has no more objects to upload or delete.
 var errDone = errors.New("done")
 
+// prepare uploads n objects below a prefix. Each is a variation of body.
 func prepare(cl *client, prefix string, body []byte, n int) error {
 	var next atomic.Int64
 	var wg sync.WaitGroup
@@ -548,12 +575,13 @@ type counters struct {
 	cpu                    time.Duration
 	syncs, preads, written float64
 	steps                  float64 // entries that name servers have read in listings
-	checkpoints, frozen    float64 // of name servers: finished ones, and bytes of running ones
-	treeWritten            float64 // bytes, by name servers
+	checkpoints, frozen    float64 // the finished checkpoints of name servers, and the bytes in running ones
+	treeWritten            float64 // bytes that name servers have written to their trees
 	rss                    int64
-	switches               int64 // of the processor, because a thread had to wait
+	switches               int64 // how often a thread had to wait, and gave up its processor
 }
 
+// sample reads the counters of the server from /proc, and from its metrics if it has any.
 func sample(c config) (s counters, err error) {
 	pids := c.livePids()
 	s.cpu, err = c.cpu(pids)

@@ -35,8 +35,12 @@ func TestUploadsAreBoundedAndUnique(t *testing.T) {
 }
 
 func TestMedianRatioPairsRounds(t *testing.T) {
-	a, b := []float64{30, 2, 8}, []float64{10, 1, 16}
-	if m, ratio := median(a), medianRatio(a, b); m != 8 || ratio != 2 {
-		t.Errorf("median %v and ratio %v, want 8 and 2", m, ratio)
+	a := []float64{30, 2, 8}
+	b := []float64{10, 1, 16}
+	if got := median(a); got != 8 {
+		t.Errorf("median %v, want 8", got)
+	}
+	if got := medianRatio(a, b); got != 2 {
+		t.Errorf("ratio %v, want 2", got)
 	}
 }

@@ -5,10 +5,11 @@ import (
 	"time"
 )
 
-// Real hosts bring their own processors, so each host of a larger cluster does as much as before.
-// On one machine, the hosts share the processors. At full speed each of twelve hosts would get a
-// fraction of the requests, and pay for as many heartbeats. So clusters of different sizes are
-// compared at a rate for each host that the largest one can keep up.
+// This file limits the rate of requests, so that clusters of different sizes can be compared on one
+// machine. Real hosts bring their own processors, so each host of a larger cluster serves as many
+// requests as a host of a small one. Here the hosts share the processors: at full speed, each of
+// twelve hosts would get a fraction of the requests, but still pay for all its heartbeats. So each
+// host gets the same fixed rate, which even the largest cluster can sustain.
 
 var pacedRows = []row{
 	{op: "PUT", size: 4 << 10, conns: 16, pace: 30},
@@ -23,11 +24,12 @@ var pacedRows = []row{
 
 // pacer lets the requests of all connections begin at even intervals.
 type pacer struct {
-	perSecond float64 // 0 = no request waits
-	given     atomic.Int64
+	perSecond float64      // with 0, no request waits
+	given     atomic.Int64 // how many starting times were handed out
 }
 
-// await waits for the next turn. It reports whether there is one within length after begin.
+// await sleeps until the next request is due. It returns false if that would be later than length
+// after begin, when the row is over.
 func (p *pacer) await(begin time.Time, length time.Duration) bool {
 	if p.perSecond == 0 {
 		return true

@@ -45,11 +45,12 @@ var peerRows = []row{
 }
 
 const (
-	trialSpace = 512 << 20 // bytes that one trial uploads at most
-	peersSpace = 16 << 30  // bytes that all servers get before empty ones replace them
-	restTime   = 20 * time.Second
+	trialSpace = 512 << 20        // the most bytes that one trial uploads
+	peersSpace = 16 << 30         // the bytes that all servers together get before empty ones replace them
+	restTime   = 20 * time.Second // how long servers are idle before their memory is measured again
 )
 
+// runPeers prints the table of -peers. In a round of a row, each server has one trial.
 func runPeers(c config) error {
 	peers, err := choosePeers(c)
 	if err != nil {
@@ -68,7 +69,8 @@ func runPeers(c config) error {
 	rows := peerRows
 	perTrial := trialSpace
 	if c.fs != "" {
-		rows, perTrial = clusterRows, trialSpace/2 // it keeps two copies
+		rows = clusterRows
+		perTrial = trialSpace / 2 // the file system keeps two copies
 	}
 	if c.paced {
 		rows = pacedRows
@@ -103,12 +105,14 @@ func runPeers(c config) error {
 			}
 			continue
 		}
+
+		// Run the rounds in batches, each on new servers, so that uploads do not fill the disk.
 		batch := c.rounds
 		if r.op == "PUT" {
 			if !c.paced {
 				r.uploads = int64(perTrial / r.size)
 			}
-			batch = max(1, peersSpace/trialSpace/len(servers)-1) // one trial warms up
+			batch = max(1, peersSpace/trialSpace/len(servers)-1) // the warm-up takes the space of one trial
 		}
 		for from := 0; from < c.rounds; from += batch {
 			if err := measurePeers(c, servers, r, from, min(from+batch, c.rounds)); err != nil {
@@ -148,7 +152,8 @@ func measurePeers(c config, servers []*contestant, r row, from, to int) error {
 	return nil
 }
 
-// startFilled starts the servers with the objects of a row. Call stop also after an error.
+// startFilled starts the servers, and uploads the objects that a row reads. Call stop even after an
+// error.
 func startFilled(c config, servers []*contestant, r row) (stop func(), err error) {
 	stops := make([]func(), len(servers))
 	stop = func() {
@@ -160,7 +165,7 @@ func startFilled(c config, servers []*contestant, r row) (stop func(), err error
 	}
 	atOnce := len(servers)
 	if c.fs != "" {
-		atOnce = 2 // more would overload the mount until leases are late
+		atOnce = 2 // more would overload the mount, and leases would be renewed too late
 	}
 	return stop, parallel(atOnce, len(servers), func(i int) (err error) {
 		s := servers[i]
@@ -175,7 +180,7 @@ func startFilled(c config, servers []*contestant, r row) (stop func(), err error
 	})
 }
 
-// measureRest notes how much memory the servers keep without requests.
+// measureRest waits for restTime, and records how much memory the idle servers still use.
 func measureRest(c config, servers []*contestant) error {
 	select {
 	case <-time.After(restTime):
@@ -198,7 +203,7 @@ type contestant struct {
 	server *instance
 	cl     *client
 	score  *score
-	spare  *instance // settles for the next row, which saves the wait
+	spare  *instance // started ahead for the next row, so that it has settled by then
 	kept   *instance // serves all rows, with -keep-servers
 }
 
@@ -206,7 +211,7 @@ type contestant struct {
 type instance struct {
 	*deployment
 	scope     *rig.Scope
-	settled   time.Time
+	settled   time.Time // the time from which the server can take uploads
 	hasBucket bool
 }
 
@@ -238,14 +243,15 @@ func (s *contestant) start(c config) (stop func(), err error) {
 	}
 	select {
 	case <-time.After(time.Until(server.settled)):
-	case <-c.interrupted: // the next request fails
+	case <-c.interrupted: // stop waiting; the next request reports the interruption
 	}
 	s.server = server
 	s.connect()
 	return server.stop, nil
 }
 
-// startOnce starts a server for all rows, unless it runs. HTTPS needs another one.
+// startOnce starts one server for all rows, unless it is running. It replaces the server when the
+// rows switch between HTTP and HTTPS.
 func (s *contestant) startOnce(c config) (err error) {
 	if s.kept != nil && s.kept.c.https == c.https {
 		return nil
@@ -261,7 +267,8 @@ func (s *contestant) startOnce(c config) (err error) {
 }
 
 func (s *contestant) connect() {
-	s.server.c.metrics = "" // only ostor would pay for them
+	// Do not read the metrics. Only ostor has them, so only ostor would pay for serving them.
+	s.server.c.metrics = ""
 	s.cl = newClient(*s.server.c)
 }
 
@@ -276,7 +283,7 @@ func (s *contestant) newInstance(c config) (*instance, error) {
 		server.deployment = d
 	})
 	if err != nil {
-		return nil, server.scope.Close() // it returns err too
+		return nil, server.scope.Close() // Close returns err too
 	}
 	server.settled = time.Now().Add(s.settles)
 	return server, nil
@@ -310,6 +317,7 @@ func (s *contestant) fill(r row) error {
 	return prepare(s.cl, r.prefix(), randomBytes(r.size), objectsOf(r))
 }
 
+// writeFiles writes the objects of a row as plain files, for a server of static files.
 func writeFiles(dir string, r row) error {
 	if err := os.MkdirAll(filepath.Join(dir, r.prefix()), 0o700); err != nil {
 		return err
@@ -351,7 +359,8 @@ func (s *contestant) resetPeak() error {
 }
 
 func (s *contestant) measureTrial(r row) error {
-	syscall.Sync() // or this server would wait for the dirty pages of the previous one
+	// Sync first, or this server would wait for the dirty pages that the previous server has left.
+	syscall.Sync()
 	var res *result
 	fs, hosts, err := s.during(func() (err error) {
 		res, err = measure(s.cl.c, s.cl, r)
@@ -384,8 +393,8 @@ func (s *contestant) record(res *result) error {
 	return nil
 }
 
-// memoryOf returns the sum of a field of /proc/PID/status, in bytes. The processes run one program,
-// so its pages count once.
+// memoryOf returns the sum of a field of /proc/PID/status over some processes, in bytes. The
+// processes run the same program, so the pages of its file count only once.
 func memoryOf(pids []int, field string) (int64, error) {
 	var own, program int64
 	for _, pid := range pids {
@@ -400,8 +409,9 @@ func memoryOf(pids []int, field string) (int64, error) {
 				return 0, fmt.Errorf("%s of process %d: %w", name, pid, err)
 			}
 		}
-		own = own + kib[0] - kib[1]
-		program = max(program, kib[1])
+		total, ofFiles := kib[0], kib[1]
+		own += total - ofFiles
+		program = max(program, ofFiles)
 	}
 	return (own + program) << 10, nil
 }

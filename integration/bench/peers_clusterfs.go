@@ -50,8 +50,8 @@ func (fs clusterFS) file(name string) string { return filepath.Join(filepath.Dir
 
 // fsLoad is the work of a cluster file system.
 type fsLoad struct {
-	cpu        time.Duration // of its mounts and servers
-	ops, bytes int64         // that clients have asked of Ceph's OSDs
+	cpu        time.Duration // the CPU time of the file system's mounts and servers
+	ops, bytes int64         // the operations and bytes that Ceph's OSDs have served to clients
 }
 
 // during returns the work that the file system does while f runs. It first waits until the file
@@ -78,7 +78,8 @@ func (fs clusterFS) during(f func() error) (fsLoad, error) {
 	return fsLoad{after.cpu - before.cpu, after.ops - before.ops, after.bytes - before.bytes}, err
 }
 
-// fsDaemons goes by names, because the namespace of this process has no other file system.
+// fsDaemons returns the processes of the cluster file system. Their names are enough to find them,
+// because no other file system runs in the namespace of this process.
 func fsDaemons() (pids []int, err error) {
 	out, err := exec.Command("pgrep", "^(ceph-|mfs|gluster)").Output()
 	if err != nil {
@@ -135,7 +136,8 @@ func (l *fsLoad) add(more fsLoad) {
 	l.bytes += more.bytes
 }
 
-// loadOfOSD asks an admin socket itself, because the command ceph takes longer than a trial.
+// loadOfOSD reads the counters of one OSD from its admin socket. It does not use the command ceph,
+// which takes longer than a whole trial.
 func loadOfOSD(socket string) (fsLoad, error) {
 	conn, err := net.Dial("unix", socket)
 	if err != nil {
@@ -145,7 +147,7 @@ func loadOfOSD(socket string) (fsLoad, error) {
 	if _, err := io.WriteString(conn, `{"prefix": "perf dump", "logger": "osd"}`+"\x00"); err != nil {
 		return fsLoad{}, err
 	}
-	if _, err := io.CopyN(io.Discard, conn, 4); err != nil { // the length of the reply
+	if _, err := io.CopyN(io.Discard, conn, 4); err != nil { // skip the length of the reply
 		return fsLoad{}, err
 	}
 	var reply struct {
@@ -200,7 +202,7 @@ func (d *deployment) radosGW() error {
 			return err
 		}
 	}
-	// If this fails, the next row fills the same bucket.
+	// Ignore a failure to remove the bucket: the next row then fills the same bucket.
 	d.c.t.Cleanup(func() { _ = admin("bucket", "rm", "--bucket", "bench", "--purge-objects", "--bypass-gc") })
 	frontend := "beast tcp_nodelay=1 endpoint=" + site.Address
 	if d.c.https != "" {

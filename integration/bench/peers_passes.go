@@ -10,16 +10,18 @@ import (
 	"time"
 )
 
-// This file measures downloads of more than a server keeps in its own memory, as in a restore or a
-// scan of a data lake. Each pass reads every object once, in a random order. Before the first pass,
-// no cache has any of them.
+// This file measures downloads of more data than a server keeps in its own memory, as in a restore
+// or a scan of a data lake. Each pass reads every object once, in a random order. The first pass
+// starts with empty caches.
 
-const passTrials = 8 // in which the servers read a pass
+// passTrials is the number of trials into which a pass is divided, so that the servers alternate.
+const passTrials = 8
 
 var passNames = [...]string{"", ", first read", ", second read", ", third read"}
 
-// measurePasses calls done when the servers have their scores for a pass. A score is the mean of
-// the whole pass, because a cache makes some turns cheaper than others.
+// measurePasses measures the passes of a row, and calls done after each pass, when the servers have
+// their scores. A score is the mean over the whole pass and not a median, because a cache makes
+// some trials cheaper than others.
 func measurePasses(c config, servers []*contestant, r row, done func(row)) error {
 	stop, err := startFilled(c, servers, r)
 	defer stop()
@@ -75,7 +77,8 @@ func emptyCaches(c config, servers []*contestant) error {
 	return nil
 }
 
-// keysOfPasses returns the numbers of the objects to read, for each result of a row.
+// keysOfPasses returns the numbers of the objects that each pass reads. With r.random, all passes
+// form one list, because they have one result.
 func keysOfPasses(r row) (passes [][]int) {
 	random := rand.New(rand.NewPCG(1, 1))
 	if r.random {
@@ -115,8 +118,8 @@ func (s *contestant) readTrial(r row, keys []int, sum *result) error {
 	}
 	sum.ops += int64(len(latency))
 	sum.latency = append(sum.latency, latency...)
-	sum.cpu = sum.cpu + serverAfter - server
-	sum.client = sum.client + clientAfter - client
+	sum.cpu += serverAfter - server
+	sum.client += clientAfter - client
 	return nil
 }
 

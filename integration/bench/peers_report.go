@@ -8,10 +8,11 @@ import (
 	"time"
 )
 
-// peerReport prints the results of -peers: each row at once, and all of them as Markdown.
+// peerReport prints the results of -peers: each row as soon as it is measured, and all rows as
+// Markdown at the end.
 type peerReport struct {
 	peers  []peer
-	onFS   bool // on a cluster file system
+	onFS   bool // the servers run on a cluster file system
 	out    table
 	rows   []row
 	scores [][]score // by row and peer
@@ -20,13 +21,13 @@ type peerReport struct {
 // score is the result of a server in a row. It is empty if the server did not take part.
 type score struct {
 	rate        []float64 // requests per second, in each round
-	cpu, client []float64 // µs per request, in each round. cpu includes a cluster file system.
+	cpu, client []float64 // CPU µs per request, in each round; cpu includes a cluster file system
 	requests    int64
-	fs          fsLoad // of these requests
+	fs          fsLoad // the work of the file system for all requests
 	hosts       hostsLoad
 	latency     []time.Duration
-	memory      int64 // the sum of the peaks of its processes, on the host that needs most
-	rested      int64 // their memory restTime after the load; 0 = not measured
+	memory      int64 // the sum of the peak memory of the processes, on the host that needs most
+	rested      int64 // the memory restTime after the load; 0 if it was not measured
 }
 
 func (s *score) add(res *result, memory int64) {
@@ -45,7 +46,7 @@ func (s *score) milliseconds(q float64) string {
 	return figure(quantile(s.latency, q).Seconds() * 1000)
 }
 
-// crossed returns the bytes between the hosts of a cluster for each byte of an object.
+// crossed formats how many bytes went between the hosts of a cluster for each byte of an object.
 func (s *score) crossed(r row) string {
 	if s.hosts == (hostsLoad{}) {
 		return "-"
@@ -53,7 +54,7 @@ func (s *score) crossed(r row) string {
 	return fmt.Sprintf("%.3f", float64(s.hosts.crossed)/float64(s.requests)/float64(r.size))
 }
 
-// mountOps returns the operations of a cluster on its mounts for each request.
+// mountOps formats how many operations a cluster did on its mounts for each request.
 func (s *score) mountOps() string {
 	if s.hosts == (hostsLoad{}) {
 		return "-"
@@ -96,7 +97,8 @@ func (p *peerReport) add(r row, scores []score) {
 			ratio = figure(medianRatio(s.cpu, scores[0].cpu))
 		}
 		last := mebibytes(s.rested)
-		if n := float64(s.requests); p.onFS {
+		if p.onFS {
+			n := float64(s.requests)
 			last = figure(s.fs.cpu.Seconds() * 1e6 / n)
 			if s.fs.ops > 0 {
 				last += "\t" + figure(float64(s.fs.ops)/n) + "\t" + figure(float64(s.fs.bytes)/n/float64(r.size))
@@ -167,7 +169,7 @@ func mebibytes(n int64) string {
 	return strconv.FormatInt(n>>20, 10)
 }
 
-// figure gives smaller numbers more decimals.
+// figure formats a number, with more decimals the smaller it is.
 func figure(v float64) string {
 	switch {
 	case v < 10:

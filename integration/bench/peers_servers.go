@@ -26,16 +26,17 @@ type peer struct {
 	name, program string
 	run           wiring
 	versionArg    string
-	settings      string         // and what it syncs
-	missing       string         // what to do if there is no program
-	static        bool           // it serves files
-	only          func(row) bool // the rows that it takes part in; nil = all
+	settings      string         // describes the server's settings, and what it syncs, for the report
+	missing       string         // the advice if the program is not installed
+	static        bool           // the server only serves files, and takes no uploads
+	only          func(row) bool // selects the rows in which the server takes part; nil for all
 	randomETags   bool
-	settles       time.Duration // between its start and the first upload
+	settles       time.Duration // how long the server needs between its start and the first upload
 }
 
-// choosePeers returns the servers of c.peers and c.against. The ratios refer to the first one. The
-// older version runs as a cluster if the comparison has one.
+// choosePeers returns the servers that -peers and -against name. The ratios in the report refer to
+// the first server. The older version of -against runs as a cluster if -peers includes "cluster",
+// and otherwise as one process.
 func choosePeers(c config) (chosen []peer, err error) {
 	const syncs, build = "; syncs data and metadata before the reply", "run make build"
 	const conda = "make bench-peers installs it"
@@ -66,13 +67,13 @@ func choosePeers(c config) (chosen []peer, err error) {
 			missing: conda, settings: "one drive; syncs files before the reply, but not their directories"},
 		{name: "seaweedfs", program: filepath.Join(c.stores, "weed"), run: (*deployment).seaweedFS,
 			versionArg: "version", missing: conda,
-			settles:  15 * time.Second, // until then its master fails concurrent uploads
+			settles:  15 * time.Second, // before that, its master fails concurrent uploads
 			settings: "weed server -s3; does not sync before the reply"},
 		{name: "garage", program: filepath.Join(c.stores, "garage"), run: (*deployment).garage,
 			versionArg: "--version", missing: conda,
 			settings: "one node, LMDB, data_fsync and metadata_fsync off by default; does not sync before the reply"},
 		{name: "nginx", program: findNginx(), run: (*deployment).nginx, versionArg: "-v", static: true,
-			only:     func(r row) bool { return (r.op == "GET" || r.op == "HEAD") && !r.https },
+			only:     isPlainRead,
 			missing:  "install it (apt install nginx-light)",
 			settings: "static files with sendfile, a worker for each processor; checks no signatures"},
 	}
@@ -112,6 +113,12 @@ func choosePeers(c config) (chosen []peer, err error) {
 
 func isLarge(r row) bool { return r.size >= 256<<10 }
 
+// isPlainRead reports whether a row only reads objects, without HTTPS.
+func isPlainRead(r row) bool {
+	isRead := r.op == "GET" || r.op == "HEAD"
+	return isRead && !r.https
+}
+
 func findNginx() string {
 	if path, err := exec.LookPath("nginx"); err == nil {
 		return path
@@ -120,7 +127,8 @@ func findNginx() string {
 }
 
 func (p peer) version() (string, error) {
-	// The Garage of conda-forge prints only a commit, so ask its package.
+	// Prefer the version of the conda package, because the Garage of conda-forge prints only a
+	// commit.
 	records, _ := filepath.Glob(filepath.Join(p.program, "../../conda-meta", p.name+"-[0-9]*.json"))
 	if records != nil {
 		return strings.TrimSuffix(filepath.Base(records[0]), ".json"), nil
@@ -148,7 +156,8 @@ func (d *deployment) floor() error {
 
 func (d *deployment) seaweedFS() error {
 	site := d.site()
-	cmd, clean, err := site.SeaweedFS(context.Background(), d.c.bin, "-master.peers=none") // no wait for an election
+	// Without peers, the master does not wait for an election.
+	cmd, clean, err := site.SeaweedFS(context.Background(), d.c.bin, "-master.peers=none")
 	if err != nil {
 		return err
 	}
@@ -199,7 +208,7 @@ func (d *deployment) nginx() error {
 	site := d.site()
 	conf := fmt.Appendf(nil, nginxConfig, runtime.NumCPU(), site.Address, site.Dir)
 	if os.Geteuid() == 0 {
-		conf = append(conf, "user root;\n"...) // only its owner can read the directory
+		conf = append(conf, "user root;\n"...) // only root, the owner, can read the directory
 	}
 	if err := os.WriteFile(d.host+"/nginx.conf", conf, 0o600); err != nil {
 		return err
@@ -217,7 +226,7 @@ func (d *deployment) nginx() error {
 func (d *deployment) site() stores.Site {
 	dir, err := filepath.Abs(d.dir)
 	must.Succeed(d.c.t, err)
-	keys := stores.GarageKeys // the others accept any keys
+	keys := stores.GarageKeys // only Garage demands a format; the other servers accept any keys
 	address := harness.FreeAddress(d.c.t)
 	d.c.endpoint = d.c.https.url(address)
 	d.c.access = keys.AccessKey
@@ -225,7 +234,7 @@ func (d *deployment) site() stores.Site {
 	return stores.Site{Dir: dir, Address: address, Keys: keys}
 }
 
-// launch starts the program of a peer that stops quickly.
+// launch starts the program of a peer that stops quickly, and so gets a clean stop at the end.
 func (d *deployment) launch(args ...string) *harness.Process {
 	cmd := exec.Command(d.c.bin, args...)
 	detach(cmd)

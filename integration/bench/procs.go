@@ -45,8 +45,8 @@ func compareProcesses(c config) error {
 	return nil
 }
 
-// switches returns how often the threads of several processes have waited for something. Each of
-// these waits needs a wake-up.
+// switches returns the number of voluntary context switches of some processes: how often their
+// threads had to wait, and so needed a wake-up.
 func switches(pids []int) (sum int64, err error) {
 	for _, pid := range pids {
 		threads, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/status", pid))

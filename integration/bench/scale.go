@@ -28,7 +28,7 @@ import (
 type scale struct {
 	c        config
 	cl       *client
-	n        int // names of each large bucket
+	n        int // the number of names in each large bucket
 	out      *tabwriter.Writer
 	rng      *rand.Rand
 	topology cluster.Topology
@@ -73,7 +73,7 @@ func runScale(c config, cl *client) error {
 	return nil
 }
 
-// flat measures one directory with all names. They are on one name server.
+// flat measures a bucket with all names in one directory, and so on one name server.
 func (s *scale) flat() error {
 	b, err := s.fill("flat", false, func(i int) string { return fmt.Sprintf("logs/%08d", i) })
 	if err != nil {
@@ -92,7 +92,8 @@ func (s *scale) flat() error {
 	)
 }
 
-// tree measures directories of 1000 names each, on all name servers.
+// tree measures a bucket with directories of 1000 names each, which are spread over all name
+// servers.
 func (s *scale) tree() error {
 	b, err := s.fill("tree", false, func(i int) string { return fmt.Sprintf("d%05d/%04d", i/1000, i%1000) })
 	if err != nil {
@@ -123,7 +124,7 @@ func (s *scale) prefixes() error {
 	)
 }
 
-// markers measures a versioned bucket in which all names but the last are deleted.
+// markers measures a versioned bucket in which all names but the last have a delete marker.
 func (s *scale) markers() error {
 	b, err := s.bucket("markers", true)
 	if err != nil {
@@ -171,7 +172,7 @@ func (s *scale) versions() error {
 	if err != nil {
 		return err
 	}
-	any := func(int) string { return ids[s.rng.IntN(s.n)].String() }
+	anyVersion := func() string { return ids[s.rng.IntN(s.n)].String() }
 	one := func(what, method string, n int, query func(i int) string) error {
 		return s.measure("versions", what, n, func(i int) (int64, error) {
 			return s.cl.do(context.Background(), method, "/versions/k", query(i), nil, io.Discard)
@@ -180,11 +181,11 @@ func (s *scale) versions() error {
 	none := func(int) string { return "" }
 	return errors.Join(
 		one("GET current", "GET", 1000, none),
-		one("HEAD of a version", "HEAD", 1000, func(i int) string { return "versionId=" + any(i) }),
+		one("HEAD of a version", "HEAD", 1000, func(int) string { return "versionId=" + anyVersion() }),
 		one("PUT", "PUT", 500, none),
-		one("DELETE of a version", "DELETE", 500, func(i int) string { return "versionId=" + any(i) }),
+		one("DELETE of a version", "DELETE", 500, func(int) string { return "versionId=" + anyVersion() }),
 		s.row(b, "versions from anywhere", 200,
-			func(i int) string { return "key-marker=k&version-id-marker=" + any(i) + "&versions=" }),
+			func(int) string { return "key-marker=k&version-id-marker=" + anyVersion() + "&versions=" }),
 		s.row(b, "list", 200, func(int) string { return "list-type=2" }),
 		// Delete the newest version first. Each deletion then makes an older version the current
 		// one.
@@ -278,6 +279,8 @@ func (s *scale) parts() error {
 	if err != nil {
 		return err
 	}
+
+	// Record the parts directly in the name server.
 	var reply bytes.Buffer
 	if _, err := s.cl.do(ctx, "POST", "/parts/whole", "uploads=", nil, &reply); err != nil {
 		return err
@@ -302,32 +305,29 @@ func (s *scale) parts() error {
 	if err != nil {
 		return err
 	}
+
+	// Measure the S3 requests for the upload, and for the completed object.
 	complete := []byte("<CompleteMultipartUpload>")
 	for i := range n {
 		complete = fmt.Appendf(complete, "<Part><PartNumber>%d</PartNumber><ETag>%s</ETag></Part>", i+1, one.ETag)
 	}
 	complete = append(complete, "</CompleteMultipartUpload>"...)
-	do := func(what string, n int, method, query func(i int) string, body []byte) error {
-		return s.measure("parts", what, n, func(i int) (int64,
-			error) {
-			return s.cl.do(ctx, method(i), "/parts/whole", query(i), body, io.Discard)
+	do := func(what string, n int, method string, query func() string, body []byte) error {
+		return s.measure("parts", what, n, func(int) (int64, error) {
+			return s.cl.do(ctx, method, "/parts/whole", query(), body, io.Discard)
 		})
 	}
-	get, head, post := is("GET"), is("HEAD"), is("POST")
+	upload := func() string { return "uploadId=" + ids[0] }
+	anyPage := func() string { return fmt.Sprintf("part-number-marker=%d&uploadId=%s", s.rng.IntN(n), ids[0]) }
+	anyPart := func() string { return fmt.Sprintf("partNumber=%d", 1+s.rng.IntN(n)) }
 	return errors.Join(
-		do("ListParts anywhere", 100, get, func(int) string {
-			return fmt.Sprintf("part-number-marker=%d&uploadId=%s",
-				s.rng.IntN(n), ids[0])
-		}, nil),
-		do("complete", 1, post, is("uploadId="+ids[0]), complete),
-		do("complete again", 5, post, is("uploadId="+ids[0]), complete),
-		do("HEAD of a part", 300, head, func(int) string { return fmt.Sprintf("partNumber=%d", 1+s.rng.IntN(n)) }, nil),
-		do("GET of a part of 5 MiB", 30, get, func(int) string { return fmt.Sprintf("partNumber=%d", 1+s.rng.IntN(n)) },
-			nil),
+		do("ListParts anywhere", 100, "GET", anyPage, nil),
+		do("complete", 1, "POST", upload, complete),
+		do("complete again", 5, "POST", upload, complete),
+		do("HEAD of a part", 300, "HEAD", anyPart, nil),
+		do("GET of a part of 5 MiB", 30, "GET", anyPart, nil),
 	)
 }
-
-func is(s string) func(int) string { return func(int) string { return s } }
 
 // bucket creates a bucket and returns its record.
 func (s *scale) bucket(name string, versioned bool) (cluster.Bucket, error) {
@@ -349,7 +349,7 @@ func (s *scale) bucket(name string, versioned bool) (cluster.Bucket, error) {
 	return ns.GetBucket(ctx, name)
 }
 
-// fill creates a bucket with empty objects.
+// fill creates a bucket with s.n empty objects.
 func (s *scale) fill(bucket string, versioned bool, key func(i int) string) (cluster.Bucket, error) {
 	return s.fillN(bucket, versioned, s.n, key)
 }
@@ -422,7 +422,8 @@ func (s *scale) row(b cluster.Bucket, what string, n int, query func(i int) stri
 	})
 }
 
-// measure calls f n times, one after the other.
+// measure calls f n times, one after the other, and prints the cost. f returns the bytes that it
+// has received.
 func (s *scale) measure(bucket, what string, n int, f func(i int) (int64, error)) error {
 	before, err := sample(s.c)
 	if err != nil {
@@ -502,6 +503,8 @@ func elements(b []byte, name string) (all []string) {
 	}
 }
 
+// print prints one row of the table. It shows dashes for the latency if all its values are zero,
+// and for the cost if after is empty.
 func (s *scale) print(bucket, what string, latency []time.Duration, elapsed time.Duration, before, after counters,
 	received int64, names int) {
 	n := float64(max(len(latency), 1))

@@ -20,13 +20,14 @@ import (
 
 const bucketsOfAccount = 10
 
-// bucketLoad is the workload of a bucketStore with so many buckets. Its PUTs replace objects.
+// bucketLoad is the workload of a bucketStore. Its value is the number of buckets. Its PUTs replace
+// existing objects.
 type bucketLoad int
 
 func (n bucketLoad) size() int    { return int(n) }
 func (n bucketLoad) objects() int { return max(int(n), fewObjects) }
 
-// place returns the owner and the bucket of hashedObject(i).
+// place returns the bucket of hashedObject(i), and a client with the keys of that bucket's owner.
 func (n bucketLoad) place(cl *client, i int) (*client, string) {
 	i %= int(n)
 	owner := &client{c: cl.c, http: cl.http}
@@ -45,21 +46,22 @@ func (n bucketLoad) putObject(cl *client, i int) error {
 	return err
 }
 
-func (n bucketLoad) get(cl *client, place int) error {
-	i := place % n.objects()
+func (n bucketLoad) get(cl *client, position int) error {
+	i := position % n.objects()
 	owner, bucket := n.place(cl, i)
 	key, _ := hashedObject(i)
 	return owner.get(context.Background(), "/"+bucket+"/"+key, hashedBytes, io.Discard)
 }
 
 // list lists the buckets of an account.
-func (n bucketLoad) list(cl *client, place int) error {
-	owner, _ := n.place(cl, place)
+func (n bucketLoad) list(cl *client, position int) error {
+	owner, _ := n.place(cl, position)
 	_, err := owner.do(context.Background(), "GET", "/", "", nil, io.Discard)
 	return err
 }
 
-// bucketStore returns a store below parent with n buckets. Requests fill it.
+// bucketStore returns a store below parent with n buckets. If the store does not exist, it fills a
+// new one with requests.
 func bucketStore(c config, parent string, n int) (*keptStore, error) {
 	c.extra = "--console none"
 	return keepStore(filepath.Join(parent, countName(n)+"-buckets"), func(k *keptStore) error {
@@ -99,7 +101,8 @@ func (n bucketLoad) fill(c config) error {
 	return nil
 }
 
-// recordHistory does at once what a gateway does five minutes after its start.
+// recordHistory records the usage history at once. A gateway would first do that five minutes after
+// its start.
 func recordHistory(dir string) error {
 	o := daemon.Defaults()
 	o.Log = "warn"

@@ -11,8 +11,8 @@ import (
 	"ostor/gateway/admin"
 )
 
-// The pages of the console. Words in capitals are replaced. A search for zzz finds nothing, and so
-// reads as much as one request may.
+// These are the measured pages of the console. B, KEY and ID stand for a bucket, a key and an
+// account. A search for zzz finds nothing, and so reads as much as one request may.
 var (
 	accountPages = []string{"/", "/?find=zzz", "/buckets/B", "/buckets/B?prefix=blobs/", "/buckets/B?find=zzz",
 		"/buckets/B?prefix=blobs/&sort=size", "/buckets/B/object?key=KEY", "/buckets/B/download?key=KEY",
@@ -26,12 +26,13 @@ var (
 		"/admin/users.csv", "/admin/backups", "/admin/events", "/admin/audit", "/admin/settings"}
 )
 
-// consoleUsers are signed in to the console of one store.
+// consoleUsers has the browsers of two users who are signed in to the console of one store.
 type consoleUsers struct {
 	account, operator *http.Client
 	words             *strings.Replacer
 }
 
+// pages prints a row with the CPU time of each page of the console.
 func (t *growth) pages() error {
 	of := map[*grown]*consoleUsers{}
 	for _, g := range t.stores {
@@ -59,6 +60,8 @@ func (t *growth) pages() error {
 	return nil
 }
 
+// newConsoleUsers signs in as the operator and as an account. It creates the user, group, role and
+// policy named "bench" that the pages show.
 func newConsoleUsers(g *grown) (*consoleUsers, error) {
 	owner, bucket := g.load.firstObject(g.cl)
 	b, err := manage[admin.Bucket](g.cl, "GET", "/buckets/"+bucket, nil)
@@ -82,7 +85,7 @@ func newConsoleUsers(g *grown) (*consoleUsers, error) {
 		{"policy", "policies", fmt.Sprintf(statement, `"Action":"s3:GetObject","Resource":"*"`)},
 	} {
 		if fetch(v.account, g.c.console+"/account/"+e.page+"?name=bench") == nil {
-			continue // an earlier run has made it
+			continue // an earlier run has created this entity
 		}
 		err := submit(v.account, g.c.console+"/account/"+e.list, url.Values{"name": {"bench"}, "policy": {e.policy}})
 		if err != nil {

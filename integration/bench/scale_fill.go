@@ -24,13 +24,15 @@ import (
 	"ostor/nameserver"
 )
 
-// keptStore is a stopped store that takes long to fill, so that later runs use it again.
+// keptStore is a stopped store that takes long to fill, and is kept so that later runs can use it
+// again.
 type keptStore struct {
-	home           string // has the store, the files of its host, and keptFile
+	home           string // the directory with the store, the files of its host, and keptFile
 	Access, Secret string
 }
 
-// keptFile has the keys of a keptStore. It is written when the store is full.
+// keptFile is the file with the keys of a keptStore. It is written last, so it also shows that the
+// store is complete.
 const keptFile = "filled.json"
 
 func (k *keptStore) dir() string  { return filepath.Join(k.home, "store") }
@@ -62,7 +64,8 @@ func keepStore(home string, fill func(*keptStore) error) (*keptStore, error) {
 	return k, os.WriteFile(filepath.Join(home, keptFile), text, 0o600)
 }
 
-// serve starts the store. The caller stops it, so that the next run needs no recovery.
+// serve starts the store. The caller should stop it cleanly, so that the next run needs no
+// recovery.
 func (k *keptStore) serve(c config) *served {
 	c.access = k.Access
 	c.secret = k.Secret
@@ -95,7 +98,8 @@ func hashedObject(i int) (key string, body []byte) {
 
 func hashedBody(i int) []byte { return fmt.Appendf(nil, "%0*d", hashedBytes, i) }
 
-// hashStore returns a store below parent whose bucket "bench" has the first n of hashedObject.
+// hashStore returns a store below parent whose bucket "bench" has hashedObject(0) to
+// hashedObject(n-1).
 func hashStore(c config, parent string, n int) (*keptStore, error) {
 	return keepStore(filepath.Join(parent, countName(n)), func(k *keptStore) error {
 		c.extra = "--console none"
@@ -131,17 +135,21 @@ func (k *keptStore) withNames(f func(*nameserver.Server) error) error {
 
 // fillHashes makes the calls that n PUTs make to a name server.
 //
-// In random order, each of them would write a page. In the order of their keys, they would leave
-// full pages, which no real store has. So it fills one range of keys after the other: most of a
-// range in order, and the rest at random, with checkpoints that change few of its leaves, as those
-// of a large tree do. One difference remains: the bodies of neighbouring keys are neighbours too.
+// The order matters. In random order, each call would write a page, which is too slow. In the order
+// of the keys, the calls would leave full pages, which no real store has. So fillHashes fills one
+// range of keys after the other. It inserts most of a range in order, and the rest at random, with
+// checkpoints that change few leaves, as the checkpoints of a large tree do. One difference from a
+// real store remains: the bodies of neighbouring keys are neighbours too.
 func fillHashes(ns *nameserver.Server, b cluster.Bucket, n int, interrupted <-chan struct{}) error {
 	const rangeKeys = 100_000
 	defer debug.SetGCPercent(debug.SetGCPercent(300))
+
+	// Sort the objects into ranges of equal width, by the first 32 bits of their hashes.
 	ranges := make([][]uint32, (n+rangeKeys-1)/rangeKeys)
 	for i := range n {
 		sum := sha256.Sum256(hashedBody(i))
-		r := uint64(binary.BigEndian.Uint32(sum[:])) * uint64(len(ranges)) >> 32
+		prefix := uint64(binary.BigEndian.Uint32(sum[:]))
+		r := (prefix * uint64(len(ranges))) >> 32
 		ranges[r] = append(ranges[r], uint32(i))
 	}
 	begun := time.Now()
@@ -163,8 +171,10 @@ func fillHashes(ns *nameserver.Server, b cluster.Bucket, n int, interrupted <-ch
 	return nil
 }
 
+// fillRange inserts the objects of one range: four fifths in the order of their keys, and then the
+// rest in small random batches. A checkpoint follows each batch.
 func fillRange(ns *nameserver.Server, b cluster.Bucket, numbers []uint32) error {
-	const scatteredKeys = 400 // of one checkpoint
+	const scatteredKeys = 400 // the size of a random batch
 	type object struct {
 		key  string
 		body []byte
@@ -175,7 +185,8 @@ func fillRange(ns *nameserver.Server, b cluster.Bucket, numbers []uint32) error 
 	}
 	ordered := objects[:len(objects)*4/5]
 	slices.SortFunc(ordered, func(a, b object) int { return strings.Compare(a.key, b.key) })
-	for _, some := range slices.AppendSeq([][]object{ordered}, slices.Chunk(objects[len(ordered):], scatteredKeys)) {
+	batches := slices.AppendSeq([][]object{ordered}, slices.Chunk(objects[len(ordered):], scatteredKeys))
+	for _, some := range batches {
 		err := parallel(scatteredKeys, len(some), func(i int) error { return embed(ns, b, some[i].key, some[i].body) })
 		if err != nil {
 			return err

@@ -14,7 +14,7 @@ import (
 )
 
 // This file prints the tables of growth: the CPU time of the same work in a small and in a large
-// store. Both servers run with the default settings, and take turns.
+// store. Both servers run with the default settings, and are measured alternately.
 
 // growthConfig has the flags of the tables of growth.
 type growthConfig struct {
@@ -28,7 +28,8 @@ func (g *growthConfig) addFlags() {
 	flag.StringVar(&g.keep, "keep", "", "keep the filled stores in this `DIR`, and use those that it has")
 }
 
-// The sizes of the small stores. Their lists fill a page of the console.
+// These are the sizes of the small stores. They are still large enough to fill a page of the
+// console.
 const fewObjects, fewBuckets = 100_000, 1000
 
 func runGrowth(c config) error {
@@ -60,17 +61,18 @@ func runGrowth(c config) error {
 		&grown{parent: c.growth.keep, load: bucketLoad(c.growth.buckets)})
 }
 
-// workload makes requests to a filled store. cl has the operator's keys, and place is any number.
+// workload sends requests to a filled store. cl has the operator's keys. position is any number,
+// and selects what a request reads.
 type workload interface {
 	size() int
 	put(cl *client) error
-	get(cl *client, place int) error
-	list(cl *client, place int) error
+	get(cl *client, position int) error
+	list(cl *client, position int) error
 	// firstObject returns the owner and the bucket of hashedObject(0).
 	firstObject(cl *client) (owner *client, bucket string)
 }
 
-// hashLoad is the workload of a hashStore with so many objects. Its PUTs add keys.
+// hashLoad is the workload of a hashStore. Its value is the number of objects. Its PUTs add keys.
 type hashLoad int
 
 func (n hashLoad) size() int                              { return int(n) }
@@ -82,13 +84,13 @@ func (hashLoad) put(cl *client) error {
 	return err
 }
 
-func (n hashLoad) get(cl *client, place int) error {
-	key, _ := hashedObject(place % int(n))
+func (n hashLoad) get(cl *client, position int) error {
+	key, _ := hashedObject(position % int(n))
 	return cl.get(context.Background(), "/bench/"+key, hashedBytes, io.Discard)
 }
 
-func (hashLoad) list(cl *client, place int) error {
-	key, _ := hashedObject(place)
+func (hashLoad) list(cl *client, position int) error {
+	key, _ := hashedObject(position)
 	_, err := cl.do(context.Background(), "GET", "/bench", "list-type=2&start-after="+url.QueryEscape(key), nil,
 		io.Discard)
 	return err
@@ -103,9 +105,9 @@ type grown struct {
 	*served
 }
 
-// growth is one table.
+// growth is one table that compares a small store with a large one.
 type growth struct {
-	stores [2]*grown // the small and the large one
+	stores [2]*grown // the small store, then the large store
 	only   string
 	out    table
 }
@@ -134,7 +136,8 @@ func compareStores(c config, unit string, fill func(c config, parent string, n i
 	return nil
 }
 
-// rows lets the stores take turns at f, which returns a figure for each title. It prints medians.
+// rows calls f for both stores in each round, and prints a row with the medians for each title. f
+// returns one figure for each title.
 func (t *growth) rows(titles []string, rounds int, f func(*grown) ([]float64, error)) error {
 	if !wanted(t.only, titles[0]) {
 		return nil
@@ -152,7 +155,8 @@ func (t *growth) rows(titles []string, rounds int, f func(*grown) ([]float64, er
 		}
 	}
 	for i, r := range results {
-		small, large := median(r[0]), median(r[1])
+		small := median(r[0])
+		large := median(r[1])
 		t.out.row("%s\t%.0f\t%.0f\t%.2f", titles[i], small, large, large/small)
 	}
 	return nil
@@ -166,6 +170,7 @@ func (t *growth) cpuRow(title string, conns, n int, f func(*grown) error) error 
 	})
 }
 
+// cpuOfEach calls f n times on conns goroutines, and returns the server's CPU time for each call.
 func (g *grown) cpuOfEach(conns, n int, f func(i int) error) (micros float64, _ error) {
 	before, err := cpuOf(g.c.pids)
 	if err != nil {
@@ -204,16 +209,17 @@ func (t *growth) reads() error {
 	return t.readTwice("page of a listing", 1, 300, workload.list)
 }
 
-// readTwice reads at random places, and at the same places again. In a large bucket their pages are
-// too many for the server's cache, but the second pass finds them in the page cache of the kernel.
+// readTwice reads at random positions, and then at the same positions again. In a large bucket the
+// first pass touches too many pages for the server's cache, but the second pass finds them in the
+// page cache of the kernel.
 func (t *growth) readTwice(title string, conns, n int, read func(workload, *client, int) error) error {
 	return t.rows([]string{title, title + ", repeated"}, 5, func(g *grown) (costs []float64, _ error) {
-		places := make([]int, n)
-		for i := range places {
-			places[i] = rand.Int()
+		positions := make([]int, n)
+		for i := range positions {
+			positions[i] = rand.Int()
 		}
 		for range 2 {
-			cost, err := g.cpuOfEach(conns, n, func(i int) error { return read(g.load, g.cl, places[i]) })
+			cost, err := g.cpuOfEach(conns, n, func(i int) error { return read(g.load, g.cl, positions[i]) })
 			if err != nil {
 				return nil, err
 			}
@@ -231,7 +237,8 @@ func (t *growth) upkeep() error {
 	}
 	err = t.cpuRow("status", 1, 2, func(g *grown) error {
 		out, err := exec.Command(g.c.bin, "status", g.store.Dir, "--local-dir", g.store.LocalDir).CombinedOutput()
-		if err != nil && !bytes.HasPrefix(out, []byte("DEGRADED")) { // a large store may leave little space
+		// Accept DEGRADED, because a large store may leave little free space.
+		if err != nil && !bytes.HasPrefix(out, []byte("DEGRADED")) {
 			return fmt.Errorf("%w: %s", err, out)
 		}
 		return nil
@@ -250,10 +257,12 @@ func (t *growth) writes() error {
 		func(g *grown) ([]float64, error) { return g.putCheckpoints(0) })
 }
 
-// putCheckpoints sends n PUTs, and more until a checkpoint begins. Then it waits for its end. Only
-// the metrics tell of it, so their cost is subtracted.
+// putCheckpoints sends n PUTs, and then more until a whole checkpoint has happened. It returns
+// three figures per PUT: the CPU time in µs, the bytes written, and the bytes written to the tree.
+// It has to poll the metrics to notice the checkpoint, and subtracts the CPU time of these polls.
 func (g *grown) putCheckpoints(n int) ([]float64, error) {
 	const burst = 2500
+	// Two samples in a row show what one sample costs.
 	first, err := sample(g.c)
 	if err != nil {
 		return nil, err
@@ -262,32 +271,36 @@ func (g *grown) putCheckpoints(n int) ([]float64, error) {
 	if err != nil {
 		return nil, err
 	}
+	sampleCost := before.cpu - first.cpu
 	now := before
 	puts := 0.0
 	watching := time.Duration(0)
+	// step sends n PUTs, and waits until no checkpoint is running.
 	step := func(n int) (err error) {
 		if err := parallel(growthConns, n, func(int) error { return g.load.put(g.cl) }); err != nil {
 			return err
 		}
 		puts += float64(n)
-		for ; ; time.Sleep(time.Second) {
-			watching += before.cpu - first.cpu
+		for {
+			watching += sampleCost
 			now, err = sample(g.c)
 			if err != nil || now.frozen == 0 {
 				return err
 			}
+			time.Sleep(time.Second)
 		}
 	}
 	err = step(n)
-	for done := now.checkpoints; err == nil && now.checkpoints == done; {
+	checkpoints := now.checkpoints
+	for err == nil && now.checkpoints == checkpoints {
 		err = step(burst)
 	}
 	return []float64{float64((now.cpu - before.cpu - watching).Microseconds()) / puts,
 		(now.written - before.written) / puts, (now.treeWritten - before.treeWritten) / puts}, err
 }
 
-// memory prints the peak since the restarts. The load does not pause for checkpoints, so that both
-// memtables fill.
+// memory prints the peak memory since the last restart. It sends many PUTs without a pause for
+// checkpoints, so that both memtables fill.
 func (t *growth) memory() error {
 	titles := []string{"peak of memory, MiB", "bytes that a PUT writes at full load"}
 	return t.rows(titles, 1, func(g *grown) ([]float64, error) {

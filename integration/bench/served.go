@@ -18,8 +18,9 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// This file connects the tables to the rig. The rig reports a failure with Fatal, so only the
-// goroutine that inScope has called may start processes with its config.
+// This file connects the tables to package rig. The rig reports a failure with Fatal, which ends
+// the calling goroutine. So only the goroutine in which inScope runs its function may start
+// processes with that function's config.
 
 // inScope calls f. Then it ends the processes that f has started, and removes its directories.
 func inScope(c config, f func(config) error) error {
@@ -49,7 +50,7 @@ func (c config) program() string {
 	return path
 }
 
-// storeAt returns the store in dir, as the host sees it that has its own files in hostDir.
+// storeAt returns the store in dir, as seen from a host that keeps its local files in hostDir.
 func (c config) storeAt(dir, hostDir string) *rig.Store {
 	store := c.programs().NewStore(c.t)
 	store.Dir = dir
@@ -57,7 +58,7 @@ func (c config) storeAt(dir, hostDir string) *rig.Store {
 	store.RunDir = filepath.Join(hostDir, "run")
 	program := c.program()
 	store.Prepare = func(cmd *exec.Cmd) {
-		if filepath.Base(cmd.Path) == "ostor" { // the file of an older version may have any name
+		if filepath.Base(cmd.Path) == "ostor" { // the program in -bin or -against may have any name
 			cmd.Path = program
 		}
 		detach(cmd)
@@ -65,8 +66,9 @@ func (c config) storeAt(dir, hostDir string) *rig.Store {
 	return store
 }
 
-// detach lets a server log to the terminal, and stop cleanly if the benchmark dies. Ctrl-C does not
-// reach it, because a mount must not end before its server.
+// detach makes a server log to the terminal, and stop cleanly if the benchmark dies. It also
+// shields the server from Ctrl-C, so that the benchmark can stop processes in order: a mount must
+// outlast the server that uses it.
 func detach(cmd *exec.Cmd) {
 	cmd.Stderr = os.Stderr
 	harness.EndWithParent(cmd, syscall.SIGTERM)
@@ -77,10 +79,12 @@ func detach(cmd *exec.Cmd) {
 // stopTimeout is how long a program may need to stop, also with millions of names.
 const stopTimeout = 30 * time.Minute
 
-// end stops a process in order, unless it has ended. Its log tells of a failure.
+// end stops a process cleanly, unless it has exited. It ignores the exit code, because the process
+// logs its failures to the terminal.
 func end(p *harness.Process) { _ = p.Stop(syscall.SIGINT, stopTimeout) }
 
-// served is a store under `ostor serve`. Unless it is stopped, it is killed with its scope.
+// served is a store that runs under `ostor serve`. The server is killed at the end of its scope,
+// unless it was stopped before.
 type served struct {
 	store *rig.Store
 	c     config // has the address, the keys and the process of the server
@@ -93,7 +97,7 @@ func serve(c config, dir, hostDir string) *served {
 	c.dir = dir
 	c.metrics = "http://" + metrics + "/metrics"
 	s := &served{store: c.storeAt(dir, hostDir), c: c}
-	s.store.Env = []string{"OSTOR_CONSOLE=127.0.0.1:0"} // as by default, the console runs
+	s.store.Env = []string{"OSTOR_CONSOLE=127.0.0.1:0"} // the console runs, as it does by default
 	s.store.Flags = slices.Concat([]string{"--metrics", metrics, "--log", "warn"}, strings.Fields(c.extra),
 		c.https.flags())
 	s.start()
@@ -105,7 +109,7 @@ func (s *served) start() {
 	s.c.endpoint = s.store.Endpoint
 	s.c.console = s.store.Console
 	s.c.pids = []int{s.store.Server.Pid()}
-	if keys := s.store.Keys; keys.SecretKey != "" { // only the first start prints them
+	if keys := s.store.Keys; keys.SecretKey != "" { // only the first start prints the keys
 		s.c.access = keys.AccessKey
 		s.c.secret = keys.SecretKey
 	}

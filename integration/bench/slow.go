@@ -27,13 +27,13 @@ import (
 // slowConns is the number of connections of each row.
 const slowConns = 64
 
-// slowRounds is how often each row is measured. The delays take turns, so that checkpoints and
-// other programs on the machine slow down all rows.
+// slowRounds is how often each row is measured. Each round goes through all delays, so that
+// checkpoints and other programs on the machine slow down all rows alike.
 const slowRounds = 3
 
 // slowRow is one line of the table.
 type slowRow struct {
-	took, refused, reads, syncs float64 // took: seconds
+	took, refused, reads, syncs float64 // sums over all rounds; took is in seconds
 	latency                     []time.Duration
 }
 
@@ -135,12 +135,14 @@ func (s *scale) slowRow(op string, r *slowRow) error {
 				} else {
 					_, err = s.cl.do(context.Background(), op, key, "", nil, io.Discard)
 				}
+				// HEAD may hit a name that the row DELETE has removed.
+				isDeleted := err != nil && op == "HEAD" && strings.Contains(err.Error(), " 404 ")
 				switch {
 				case err != nil && strings.Contains(err.Error(), " 503 "):
 					refused.Add(1)
 					time.Sleep(time.Second) // as Retry-After says
 					continue
-				case err != nil && !(op == "HEAD" && strings.Contains(err.Error(), " 404 ")):
+				case err != nil && !isDeleted:
 					mu.Lock()
 					failed = err
 					mu.Unlock()
@@ -169,11 +171,13 @@ func (s *scale) slowRow(op string, r *slowRow) error {
 func mountSlow(c config, parent string) *rig.Simulator {
 	mount := rig.MountSimulator(c.t, rig.SimulatorOptions{Program: c.fuse, Source: parent + "/files",
 		Mounts: []string{parent + "/mount"}, Control: parent + "/control", Prepare: detach})
-	c.t.Cleanup(runtime.GC) // it closes descriptors of this process on the mount
+	// Before the unmount, let finalizers close the files that this process still has open there.
+	c.t.Cleanup(runtime.GC)
 	return mount
 }
 
-// setDelay sets the time that each of the operations takes in addition. Commas separate them.
+// setDelay makes some operations on the mount take d longer, and removes all other delays. ops is a
+// list with commas.
 func setDelay(mount *rig.Simulator, ops string, d time.Duration) {
 	mount.Ctl("clear --host all")
 	if d > 0 {

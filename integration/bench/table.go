@@ -6,8 +6,8 @@ import (
 	"unicode/utf8"
 )
 
-// table prints each row as soon as it is measured. So the titles decide how wide the columns are,
-// and not the values. Tabs separate the cells.
+// table prints each row as soon as it is measured, so the widths of the columns come from the
+// titles and not from the values. Tabs separate the cells.
 type table struct{ widths []int }
 
 // newTable prints the titles. Blanks before a title widen its column.

@@ -21,15 +21,16 @@ import (
 type transfer struct {
 	op        string // PUT or GET
 	size      int
-	variant   string // ends the name
-	partSize  int    // 0: one request uploads the object
-	atOnce    int    // parts; 0 = one
+	variant   string // the suffix of the row's name
+	partSize  int    // 0 for an upload with a single request
+	atOnce    int    // how many parts are uploaded at a time; 0 means one
 	encrypted bool
 }
 
 const largeTransfer = 128 << 20
 
-// plainUpload is compared with MD5, which bounds its rate.
+// plainUpload is the row that is also compared with the speed of MD5, which limits the rate of an
+// upload.
 var plainUpload = transfer{op: "PUT", size: largeTransfer}
 
 var transfers = []transfer{
@@ -121,11 +122,11 @@ type transferRun struct {
 
 	mount   *rig.Simulator // nil with noMount
 	uploads int
-	seconds map[transferTrial][]float64 // for one object, in each round
-	md5     []float64                   // seconds, in each round
+	seconds map[transferTrial][]float64 // the time for one object, in each round
+	md5     []float64                   // the seconds that MD5 needs for the body, in each round
 }
 
-// transferTrial has indexes of sides and delays.
+// transferTrial identifies a trial by its indexes in transferRun.sides and transferRun.delays.
 type transferTrial struct{ side, delay int }
 
 // transferSpace is how many bytes servers get before empty ones replace them. Deleting objects
@@ -211,7 +212,8 @@ func (r *transferRun) warmUp(cl *client) error {
 	return nil
 }
 
-// measureTrial returns the median time for one object.
+// measureTrial transfers the objects of one trial with a delay on the mount, and returns the median
+// time for one object.
 func (r *transferRun) measureTrial(cl *client, delay time.Duration) (_ time.Duration, err error) {
 	paths := make([]string, r.objects())
 	if r.op == "GET" {

@@ -25,13 +25,14 @@ var wirings = map[string]wiring{
 	"remote":   (*deployment).remote,
 }
 
-// deployment is the processes whose cost counts as that of one server, of any vendor.
+// deployment is the set of processes that together count as one server, of ostor or of another
+// vendor.
 type deployment struct {
 	c       *config
-	dir     string // on the measured file system
-	host    string // for files that belong to this host
+	dir     string // the data directory, on the measured file system
+	host    string // the directory for the local files of the host
 	running []*harness.Process
-	stops   []func() // they end these processes
+	stops   []func() // has a function that stops each process in running
 }
 
 // deploy runs a server on a new directory until the end of the scope. It stores the server's
@@ -64,7 +65,9 @@ func (d *deployment) add(p *harness.Process, end func(*harness.Process)) {
 
 // halt ends the processes, and keeps their data.
 func (d *deployment) halt() {
-	for _, h := range d.c.hosts { // all at once, or the last host would get all servers
+	// Stop all agents at once. Otherwise each would hand its servers over, and the last host would
+	// get them all.
+	for _, h := range d.c.hosts {
 		h.agent.Signal(syscall.SIGINT)
 	}
 	for _, h := range d.c.hosts {
@@ -105,9 +108,11 @@ func (d *deployment) remote() error {
 	return d.awaitS3()
 }
 
-// initVolume makes the volume and its first user, and returns an address for the gateway.
+// initVolume creates the volume and its first user, unless this is a restart. It returns an address
+// for the gateway.
 func (d *deployment) initVolume() string {
-	if d.c.dir != d.dir { // or this is a restart
+	isNew := d.c.dir != d.dir
+	if isNew {
 		s := serve(*d.c, d.dir, d.host)
 		s.stop()
 		*d.c = s.c
@@ -121,13 +126,14 @@ func (d *deployment) initVolume() string {
 // start starts a service of ostor without metrics, on the host that has its files in hostDir.
 func (d *deployment) start(program, hostDir string, flags ...[]string) {
 	store := d.c.storeAt(d.dir, hostDir)
-	store.Env = []string{"OSTOR_MOUNT_READS=own-host"} // older releases would refuse the flag
+	// Use a variable for this setting, because older releases refuse the flag.
+	store.Env = []string{"OSTOR_MOUNT_READS=own-host"}
 	args := append([]string{d.dir, "--log", "error"}, slices.Concat(flags...)...)
 	service := rig.StartService(d.c.t, func() *exec.Cmd { return store.Command(program, args...) })
 	d.add(service.Process, end)
 }
 
-// awaitS3 waits until the server stores an object, for which it needs all its processes.
+// awaitS3 waits until the server can store an object, which shows that all its processes work.
 func (d *deployment) awaitS3() error {
 	ctx := context.Background()
 	cl := newClient(*d.c)
@@ -138,7 +144,7 @@ func (d *deployment) awaitS3() error {
 			return err
 		})
 	}
-	bucket := fmt.Sprint("/ready", time.Now().UnixNano()) // new also after a restart
+	bucket := fmt.Sprint("/ready", time.Now().UnixNano()) // the name must also be new after a restart
 	err := put(bucket, nil)
 	if err == nil {
 		err = put(bucket+"/object", make([]byte, 64<<10))
@@ -149,7 +155,7 @@ func (d *deployment) awaitS3() error {
 	return nil
 }
 
-// await repeats try until it succeeds, or a process ends.
+// await repeats try until it succeeds. It fails early if a process of the deployment exits.
 func (d *deployment) await(try func() error) error { return d.awaitFor(rig.Wait, try) }
 
 func (d *deployment) awaitFor(wait harness.Wait, try func() error) error {

@@ -4,11 +4,11 @@
 // PUT or GET costs at least. It checks no signature, computes no checksum, and keeps its names in
 // memory until it stops. It syncs the bytes of a PUT before it replies.
 //
-// These ways were the cheapest on ceph-fuse:
+// It uses the methods that were the cheapest on ceph-fuse:
 //
 //   - All writes go through the mount's cache, with one sync at the end.
-//   - A large object has its own file, and is read in order. So the mount reads ahead, but never in
-//     vain.
+//   - A large object has its own file, and is read in order. So all that the mount reads ahead is
+//     needed.
 //   - Smaller objects are appended to open files, which saves calls to the metadata server. They
 //     are read with O_DIRECT, which reads nothing ahead.
 package main
@@ -34,9 +34,9 @@ import (
 )
 
 const (
-	pieceBytes   = 1 << 20
-	ownFileBytes = 4 << 20
-	sharedFiles  = 16
+	pieceBytes   = 1 << 20 // the size of each read and write
+	ownFileBytes = 4 << 20 // an object of at least this size gets a file of its own
+	sharedFiles  = 16      // the number of files to which smaller objects are appended
 )
 
 func main() {
@@ -48,7 +48,9 @@ func main() {
 	flag.Parse()
 	if *version {
 		fmt.Println(runtime.Version())
-	} else if err := run(*dir, *listen, *cert, *key); err != nil {
+		return
+	}
+	if err := run(*dir, *listen, *cert, *key); err != nil {
 		log.Fatal(err)
 	}
 }
@@ -75,8 +77,8 @@ func run(dir, listen, cert, key string) error {
 
 type store struct {
 	dir     string
-	writers chan *os.File       // shared files that no PUT uses
-	readers map[string]*os.File // of the shared files
+	writers chan *os.File       // the shared files to which no PUT is writing
+	readers map[string]*os.File // the shared files by name, opened with O_DIRECT
 
 	mu    sync.Mutex
 	names map[string]location
@@ -107,7 +109,8 @@ func open(dir string) (*store, error) {
 	names, err := os.ReadFile(dir + "/names")
 	if errors.Is(err, fs.ErrNotExist) {
 		return s, nil
-	} else if err != nil {
+	}
+	if err != nil {
 		return nil, err
 	}
 	return s, json.Unmarshal(names, &s.names)
@@ -181,7 +184,7 @@ func (s *store) get(name string, w http.ResponseWriter) (err error) {
 
 var buffers = sync.Pool{New: func() any { return new(fsbackend.AlignedBuffer(pieceBytes)) }}
 
-// copyPieces is io.CopyN with full buffers.
+// copyPieces is like io.CopyN, but fills its buffer completely before each write.
 func copyPieces(w io.Writer, r io.Reader, size int64) error {
 	buf := buffers.Get().(*[]byte)
 	defer buffers.Put(buf)
