@@ -12,15 +12,15 @@ type campaign struct {
 	faults      int
 	from, seeds int64
 	limit       time.Duration
-	stopAtFirst bool // violation
+	stopAtFirst bool // stop at the first run with a violation
 }
 
 // result adds up the runs of a campaign.
 type result struct {
 	runs, violating int64
-	silent          int64  // runs in which a client got a wrong answer
-	firstSeed       int64  // lowest seed with a violation
-	example         string // of the first violation of that seed
+	silent          int64  // how many runs gave a client a wrong answer
+	firstSeed       int64  // the lowest seed with a violation
+	example         string // the first violation in the run of firstSeed
 	count           counts
 }
 
@@ -33,7 +33,9 @@ func (c *campaign) run() result {
 	take := func() (seed int64, ok bool) {
 		mu.Lock()
 		defer mu.Unlock()
-		if next >= c.from+c.seeds || time.Since(start) > c.limit || c.stopAtFirst && r.violating > 0 {
+		isExhausted := next >= c.from+c.seeds || time.Since(start) > c.limit
+		hasFound := c.stopAtFirst && r.violating > 0
+		if isExhausted || hasFound {
 			return 0, false
 		}
 		next++
@@ -76,8 +78,8 @@ func (r *result) add(seed int64, w *World) {
 	}
 }
 
-// smallestFaults removes fault classes one by one while some seed still fails. Then it looks for
-// the seed with the shortest trace.
+// smallestFaults removes one class of faults after the other, and puts a class back if no seed
+// fails without it. It returns the remaining classes, and the failing seed with the shortest trace.
 func (c *campaign) smallestFaults() (faults int, seed int64, lines int) {
 	smaller := *c
 	smaller.limit = 8 * time.Second
@@ -89,7 +91,11 @@ func (c *campaign) smallestFaults() (faults int, seed int64, lines int) {
 		}
 	}
 	for s := c.from; s < c.from+c.seeds; s++ {
-		if w := run(s, c.rules, smaller.faults, true); len(w.violations) > 0 && (seed == 0 || len(w.trace) < lines) {
+		w := run(s, c.rules, smaller.faults, true)
+		if len(w.violations) == 0 {
+			continue
+		}
+		if seed == 0 || len(w.trace) < lines {
 			seed = s
 			lines = len(w.trace)
 		}

@@ -7,8 +7,8 @@ func (p *Process) checkpointLoop() {
 	})
 }
 
-// checkpoint writes the changed pages to free places and syncs them. Then it writes a root and
-// syncs it. It checks the deadline before it reuses old pages and log records.
+// checkpoint writes the changed pages to free cells and syncs them. Then it writes a root and syncs
+// it. It checks the lease before it reuses old pages and log records.
 func (p *Process) checkpoint() {
 	if p.checkpointing || p.stopping {
 		return
@@ -20,48 +20,53 @@ func (p *Process) checkpoint() {
 	}
 	tree := p.manifest.tree
 	var pages []*Record
-	var places []int
+	var cells []int
 	var unused []Address
 	for k, e := range p.state {
 		if !e.has || !p.changed[k] {
 			continue
 		}
 		if len(p.freePages) == 0 {
-			return // cannot happen with this number of pages
+			return // cannot happen, because treePages is large enough
 		}
-		place := p.freePages[len(p.freePages)-1]
+		address := p.freePages[len(p.freePages)-1]
 		p.freePages = p.freePages[:len(p.freePages)-1]
 		if old := root.pages[k]; old.content != nil && old.address.file == tree.id {
 			unused = append(unused, old.address)
 		}
 		page := &Record{key: k, version: e.version, block: e.block, writer: p}
-		root.pages[k] = reference{place, page}
-		places = append(places, place.cell)
+		root.pages[k] = reference{address, page}
+		cells = append(cells, address.cell)
 		pages = append(pages, page)
 		p.changed[k] = false
 	}
+
+	// Each step starts when the I/O of the step before it has returned.
 	p.checkpointing = true
 	sync := func(then func()) {
 		issued := p.w.now
 		p.io(func(bool) { tree.sync(p, issued) }, then)
 	}
-	p.io(func(torn bool) {
-		for i, place := range places {
-			tree.write(p, place, pages[i], torn, false)
+	writePages := func(torn bool) {
+		for i, cell := range cells {
+			tree.write(p, cell, pages[i], torn, false)
 		}
-	}, func() {
+	}
+	writeRoot := func(torn bool) {
+		tree.write(p, int(root.number%rootSlots), &Record{root: root, writer: p}, torn, false)
+	}
+	finish := func() {
+		p.checked(p.w.rules.checkBeforeReuse, func() { p.endCheckpoint(root, unused) })
+	}
+	p.io(writePages, func() {
 		sync(func() {
-			p.io(func(torn bool) {
-				tree.write(p, int(root.number%rootSlots), &Record{root: root, writer: p}, torn, false)
-			}, func() {
-				sync(func() {
-					p.checked(p.w.rules.checkBeforeReuse, func() { p.endCheckpoint(root, unused) })
-				})
-			})
+			p.io(writeRoot, func() { sync(finish) })
 		})
 	})
 }
 
+// endCheckpoint switches to a root that is durable, and frees the pages and log records that only
+// the old root needed.
 func (p *Process) endCheckpoint(root *Root, unused []Address) {
 	p.w.count[countCheckpoints]++
 	first := !p.ownRoot
@@ -70,7 +75,9 @@ func (p *Process) endCheckpoint(root *Root, unused []Address) {
 	p.root = root
 	p.tail = root.lsn
 	p.freePages = append(p.freePages, unused...)
-	if first { // the own files now have everything
+	if first {
+		// After its first checkpoint, this generation's files have all the data but the blocks. So
+		// the files of older generations can go, except for their pools.
 		for _, f := range p.service.files {
 			if f.generation < p.manifest.tree.generation && f.kind != "pool" && !f.unlinked {
 				p.unlink(f)
@@ -85,8 +92,8 @@ func (p *Process) unlink(f *File) {
 	p.io(func(bool) { f.unlinked = true }, func() {})
 }
 
-// moveLoop moves objects from the pools of older generations to the own pool, and removes empty
-// pools.
+// moveLoop keeps moving objects from the pools of older generations to the pool of this process. It
+// removes the old pools that are empty.
 func (p *Process) moveLoop() {
 	p.after(500+p.w.random(4000), func() {
 		if p.stopping {
@@ -96,13 +103,14 @@ func (p *Process) moveLoop() {
 		if !p.valid() {
 			return
 		}
-		used := map[int]bool{} // files
+		used := map[int]bool{} // the ids of the pool files that have blocks in use
 		for key, e := range p.state {
 			if !e.has || e.block == nowhere {
 				continue
 			}
 			used[e.block.file] = true
-			if e.block.file == p.manifest.pool.id || p.moving[key] || !p.w.chance(0.4) {
+			mayMove := e.block.file != p.manifest.pool.id && !p.moving[key]
+			if !mayMove || !p.w.chance(0.4) {
 				continue
 			}
 			if !p.move(key, e) {
@@ -113,14 +121,16 @@ func (p *Process) moveLoop() {
 			used[block.file] = true
 		}
 		for _, f := range p.service.files {
-			if f.kind == "pool" && f.generation < p.manifest.pool.generation && !f.unlinked && !used[f.id] {
+			isOldPool := f.kind == "pool" && f.generation < p.manifest.pool.generation
+			if isOldPool && !f.unlinked && !used[f.id] {
 				p.unlink(f)
 			}
 		}
 	})
 }
 
-// move copies a block to the own pool. It reports false when there is no space.
+// move copies the block of an object to the pool of this process. It returns false if that pool is
+// full.
 func (p *Process) move(key int, e entry) bool {
 	to, ok := p.allocate()
 	if !ok {

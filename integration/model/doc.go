@@ -1,7 +1,10 @@
 // Command model is a randomised model of how ostor's hosts own their services: claim, wait, seal,
-// renew. It also has the parts of the redo log, the tree and the pools that rely on ownership. It
-// breaks each rule on purpose and shows that the rule matters. The same seed always gives the same
-// run.
+// renew. It also has the parts of the redo log, the tree and the pools that rely on ownership. A
+// mutant is a variant of the model that breaks one rule on purpose, to show that the rule matters.
+// The same seed always gives the same run.
+//
+// All times are simulated milliseconds. N is the unit of time for leases: an owner renews its lease
+// every 2N, and each renewal is valid for 8N.
 //
 // The real code runs under the same faults in integration/sim. The model is smaller: a run takes
 // some 20 ms, so that it can try tens of thousands of histories, and its rules fit on one page
@@ -15,12 +18,12 @@
 // # The model
 //
 //   - The mount (mount.go) holds files of cells: a block, a page, a root or a log record. A write
-//     lands some time after it was issued, perhaps after its issuer died, perhaps torn or never.
-//     Landed writes are visible. Only fsync makes them durable: a power cut of the storage takes
-//     away any subset of the rest.
+//     lands (reaches the storage) some time after it was issued, perhaps after its issuer died,
+//     perhaps torn or never. Landed writes are visible. Only fsync makes them durable: a power cut
+//     of the storage takes away any subset of the writes that were not synced.
 //   - Hosts have caches (pagecache.go). In most runs a host returns the bytes of its first read for
 //     ever, and does not see its own writes around its cache. A backup on each host reads all files
-//     now and then. In the other runs reads past the cache are late.
+//     now and then. In the other runs, reads that bypass the cache can return stale bytes.
 //   - A host (host.go) has a clock of its own speed. It freezes, crashes, and loses the mount or
 //     the other hosts.
 //   - A process (process.go) claims a service and waits (ownership.go), recovers and seals the

@@ -1,6 +1,6 @@
 package main
 
-// The classes of faults are bits.
+// Each class of faults is one bit, so that a set of classes is a number.
 const (
 	faultFreeze = 1 << iota
 	faultSlow
@@ -27,7 +27,8 @@ var faultNames = []string{
 // mayFail reports whether faults of a class are possible now.
 func (w *World) mayFail(class int) bool { return w.faults&class != 0 && w.now < faultsEnd }
 
-// every repeats a fault, about every mean ms.
+// every repeats a fault of a class at random intervals, until the time of faults is over. The mean
+// interval is mean ms, divided by the intensity of the run.
 func (w *World) every(class int, mean int64, fault func()) {
 	var again func()
 	again = func() {
@@ -42,8 +43,8 @@ func (w *World) every(class int, mean int64, fault func()) {
 	w.after(w.random(2*mean), again)
 }
 
-// faultTime returns how long a fault lasts. Most are short. None lasts longer than longest, or
-// beyond the time of faults.
+// faultTime returns a random duration for a fault, which is often short. It is at most longest, and
+// the fault ends by faultsEnd.
 func (w *World) faultTime(longest int64) int64 {
 	if w.chance(0.5) {
 		longest /= 6
@@ -101,7 +102,7 @@ func (h *Host) freeze() {
 	w.logf("host%d frozen for %d ms", h.id, d)
 }
 
-// crash ends everything on the host. The host boots again after a while.
+// crash kills all processes of the host, and empties its cache. The host boots again after a while.
 func (h *Host) crash() {
 	w := h.w
 	if !h.up {
@@ -131,7 +132,8 @@ func (h *Host) loseMount() {
 	h.noMount = w.now + w.faultTime(25*N)
 	if w.chance(0.5) {
 		for i, other := range w.hosts {
-			other.noPing[h.id], h.noPing[i] = h.noMount, h.noMount
+			other.noPing[h.id] = h.noMount
+			h.noPing[i] = h.noMount
 		}
 	}
 	w.logf("host%d loses the mount until %.3fs", h.id, float64(h.noMount)/1000)

@@ -6,12 +6,18 @@ import (
 	"sort"
 )
 
-// operation is a write, and when its value was read. Its index in World.history is the version that
-// it writes. So every write has its own value. A delete is also a write.
+// operation is a write, together with the times at which its value was read. Its index in
+// World.history is the version that it writes, so every write has a unique value. A delete is also
+// a write.
 type operation struct {
 	service, key int
-	firstSeen    int64 // earliest end of the write and of all reads that returned it; never = not read
-	lastAsked    int64 // latest start of the write and of these reads
+
+	// firstSeen is the earliest end of the write or of a read that returned its value. It is never
+	// if the write was neither acknowledged nor read.
+	firstSeen int64
+
+	// lastAsked is the latest start of the write or of a read that returned its value.
+	lastAsked int64
 }
 
 const never = math.MaxInt64
@@ -73,6 +79,7 @@ func (w *World) checkHistory() {
 	}
 }
 
+// checkRegister reports each conflict between the zones of one key as a violation.
 func (w *World) checkRegister(register int, forward, backward []zone) {
 	conflict := func(a, b zone) {
 		w.silent = true

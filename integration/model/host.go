@@ -6,18 +6,18 @@ type Host struct {
 	w  *World
 	id int
 
-	clockRate float64 // local ms per true ms
-	stolen    int64   // local ms that the clock has missed; see Rules.clockStops
+	clockRate float64 // ms on the host's clock for each ms of true time
+	stolen    int64   // ms that the host's clock has missed; see Rules.clockStops
 
-	endsAtDeadline bool // it runs 0.3.0, whose leases do not lapse
-	short          bool // it takes short leases
+	endsAtDeadline bool // the host runs release 0.3.0, whose owners exit at the deadline of their lease
+	short          bool // the host takes short leases
 
 	up          bool
 	boot        int
 	frozenUntil int64
-	noMount     int64            // the mount is lost until then
-	noPing      [hostCount]int64 // by host: it does not answer pings until then
-	lag         [hostCount]int64 // by host: the delay of its heartbeats
+	noMount     int64            // the time until which the mount is unreachable
+	noPing      [hostCount]int64 // for each other host, the time until which pings to it fail
+	lag         [hostCount]int64 // for each other host, how late this host sees its heartbeats
 
 	heartbeats []heartbeat
 	processes  [maxServices]*Process
@@ -30,7 +30,8 @@ type heartbeat struct {
 
 func newHost(w *World, id int) *Host {
 	h := &Host{w: w, id: id, boot: 1, up: true, clockRate: 1 + w.rules.clockDrift*(2*w.rand.Float64()-1)}
-	if w.chance(0.5) { // the extremes find most errors
+	if w.chance(0.5) {
+		// Use the fastest or the slowest clock, because the extremes find most errors.
 		h.clockRate = 1 + w.rules.clockDrift*float64(1-2*w.random(2))
 	}
 	h.endsAtDeadline = w.chance(0.2)
@@ -42,13 +43,13 @@ func newHost(w *World, id int) *Host {
 // clock returns the local time. Only differences on the same host have a meaning.
 func (h *Host) clock() int64 { return int64(float64(h.w.now)*h.clockRate) - h.stolen }
 
-// trueTime converts a local duration.
+// trueTime converts a duration on the host's clock to true time.
 func (h *Host) trueTime(local int64) int64 { return int64(float64(local)/h.clockRate) + 1 }
 
 func (h *Host) mountAway() bool { return h.w.now < h.noMount }
 
-// lastHeartbeat returns the newest heartbeat of another host that h can see. It is a hint, not a
-// proof.
+// lastHeartbeat returns the newest heartbeat of another host that h can see. That host may have
+// sent newer ones, which h sees late.
 func (h *Host) lastHeartbeat(other int) (heartbeat, bool) {
 	t := h.w.now
 	if h.w.now < faultsEnd {
@@ -75,13 +76,15 @@ func (h *Host) suspects(other int) bool {
 
 // suspectAfter returns how long another host must be silent before this one suspects it.
 func (h *Host) suspectAfter(other *Host) int64 {
-	if h.short && other.short { // the network tells sooner
+	if h.short && other.short {
+		// Hosts with short leases notice a loss over the network, which is quicker than heartbeats.
 		return 6 * N / 5
 	}
 	return 4 * N
 }
 
-// agent runs every N/2 until the next boot of the host.
+// agent is one round of the host's agent. It schedules itself about every N/2, until the host
+// crashes.
 func (h *Host) agent(boot int) {
 	w := h.w
 	if h.boot != boot {
@@ -102,6 +105,7 @@ func (h *Host) agent(boot int) {
 	w.after(h.trueTime(N/2+w.random(200)), func() { h.agent(boot) })
 }
 
+// sendHeartbeat publishes a heartbeat every 2N, and at once after a boot.
 func (h *Host) sendHeartbeat() {
 	n := len(h.heartbeats)
 	if n > 0 && h.w.now-h.heartbeats[n-1].at < 2*N && h.heartbeats[n-1].boot == h.boot {
@@ -118,11 +122,13 @@ func (h *Host) considerTakeover(s *Service) {
 	w := h.w
 	last := s.lastClaim()
 	wanted, silentSince := h.ownerSeemsGone(s, last)
-	if !wanted && w.mayFail(faultHeartbeats) && w.chance(0.003) { // a false suspicion
+	if !wanted && w.mayFail(faultHeartbeats) && w.chance(0.003) {
+		// Now and then, suspect an owner that is alive.
 		wanted = true
-		silentSince -= 4*N
+		silentSince -= 4 * N
 	}
-	if !wanted || w.chance(0.5) { // another host may be faster
+	// Skip half of the chances, so that another host can be faster.
+	if !wanted || w.chance(0.5) {
 		return
 	}
 	p := &Process{w: w, host: h, service: s, generation: last + 1, alive: true, silentSince: silentSince, boot: h.boot}
@@ -130,8 +136,8 @@ func (h *Host) considerTakeover(s *Service) {
 	p.claim()
 }
 
-// ownerSeemsGone checks the owner of the last claim. silentSince is the local time of its last sign
-// of life.
+// ownerSeemsGone reports whether the owner of the last claim seems to be gone. silentSince is the
+// time of that owner's last sign of life, on this host's clock.
 func (h *Host) ownerSeemsGone(s *Service, last int64) (gone bool, silentSince int64) {
 	now := h.clock()
 	if last == 0 {

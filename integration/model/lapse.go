@@ -1,7 +1,8 @@
 package main
 
-// Past its deadline a lease has lapsed. The owner waits with every reply and every destructive step
-// until a renewal decides. On a host that runs 0.3.0 it ends instead.
+// This file handles lapses. A lease has lapsed when its deadline has passed. The owner then delays
+// every reply and every destructive step until a renewal shows whether it is still the owner. On a
+// host that runs 0.3.0 it exits instead.
 
 // whenValid calls step when the lease is valid: at once, after a renewal, or never.
 func (p *Process) whenValid(step func()) {
@@ -20,10 +21,17 @@ func (p *Process) whenValid(step func()) {
 
 // mayGoOn reports whether the lease is valid, or can become valid again. It is for the checkers.
 func (p *Process) mayGoOn() bool {
-	return p.alive && (p.valid() || !p.host.endsAtDeadline && !p.detached && !p.service.claimedAbove(p.generation))
+	if !p.alive {
+		return false
+	}
+	if p.valid() {
+		return true
+	}
+	return !p.host.endsAtDeadline && !p.detached && !p.service.claimedAbove(p.generation)
 }
 
-// checked is whenValid for a step whose check a mutant leaves out.
+// checked calls step when the lease is valid, as whenValid does. If a mutant has turned the rule
+// off, it calls step at once.
 func (p *Process) checked(rule bool, step func()) {
 	if rule {
 		p.whenValid(step)
@@ -32,7 +40,8 @@ func (p *Process) checked(rule bool, step func()) {
 	step()
 }
 
-// unblock continues the steps that waited for a renewal. The process can pause again before each.
+// unblock resumes the steps that have waited for a renewal. The process can pause again before each
+// step, so each step checks the lease again.
 func (p *Process) unblock() {
 	steps := p.blocked
 	p.blocked = nil
@@ -40,7 +49,8 @@ func (p *Process) unblock() {
 		p.w.count[countLapses]++
 		p.w.logf("%s goes on", p.name())
 	}
-	checksAgain := p.w.rules.checkAfterLapse && (p.w.rules.checkAfterRenewal || p.lapsed())
+	rules := &p.w.rules
+	checksAgain := rules.checkAfterLapse && (rules.checkAfterRenewal || p.lapsed())
 	for _, step := range steps {
 		p.unblocked++
 		p.after(0, func() {
@@ -50,8 +60,9 @@ func (p *Process) unblock() {
 	}
 }
 
-// confirmClaim precedes the listing of a renewal that begins past the deadline. It reads the own
-// claim, and makes a durable change of the directory, after which no cached listing is used.
+// confirmClaim is the first step of a renewal that begins after a lapse. It checks that the claim
+// on the mount is still the one of this process. It then makes a durable change to the directory,
+// so that the listing which follows does not come from a cache.
 func (p *Process) confirmClaim(then func()) {
 	rules := &p.w.rules
 	var found *Claim
@@ -71,7 +82,8 @@ func (p *Process) confirmClaim(then func()) {
 	})
 }
 
-// seesHigherClaim is the result of a listing now.
+// seesHigherClaim reports whether a listing of the claims would show a higher generation now. The
+// listing may come from a cache.
 func (p *Process) seesHigherClaim() bool {
 	if p.w.now < p.cachedUntil {
 		return p.cachedHigher
@@ -89,10 +101,12 @@ func (w *World) pauseTime() int64 {
 	return min(limits[i]+w.random(limits[i+1]-limits[i]), faultsEnd-w.now) + 1
 }
 
-// pause stops a process, as SIGSTOP does. Its host goes on, so mostly nobody takes over. Meanwhile
-// the storage may lose power, or an operator may take the service for stopped.
+// pause stops a process, as SIGSTOP does. Its host keeps running, so usually nobody takes over.
+// Meanwhile the storage may lose power, or an operator may think that the service is stopped, and
+// replace its directory.
 func (h *Host) pause() {
-	w, p := h.w, h.anyProcess()
+	w := h.w
+	p := h.anyProcess()
 	if p == nil {
 		return
 	}
@@ -107,8 +121,9 @@ func (h *Host) pause() {
 	}
 }
 
-// sleep suspends a host. The clock of the lease goes on, but the timers of the mount's client stand
-// still. So what the client has cached just before a long sleep is still fresh after it.
+// sleep suspends a host. The clock of the lease keeps running, but the timers of the mount's client
+// do not. So a listing that the client has cached just before a long sleep still counts as fresh
+// after it.
 func (h *Host) sleep() {
 	w := h.w
 	d := w.pauseTime()
@@ -126,7 +141,7 @@ func (h *Host) sleep() {
 	}
 }
 
-// stall makes the mount stand still on all hosts.
+// stall makes the mount hang on all hosts.
 func (w *World) stall() {
 	d := w.pauseTime()
 	w.logf("the mount stalls for %d ms", d)
@@ -135,8 +150,9 @@ func (w *World) stall() {
 	}
 }
 
-// replaceDirectory puts other files with the same names and data in place of those that a paused
-// owner has open. They are a copy, or a tool has made them anew, up to the same generation.
+// replaceDirectory replaces the files that a paused owner has open with other files that have the
+// same names and data. The new files are either a copy, or a tool has created them anew, with
+// claims up to the same generation but with another nonce.
 func (p *Process) replaceDirectory() {
 	s := p.service
 	w := p.w

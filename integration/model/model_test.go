@@ -50,7 +50,7 @@ func TestMutants(t *testing.T) {
 	for _, v := range variants[correctVariants:] {
 		id, _, _ := strings.Cut(v.name, ":")
 		if id == "F5" {
-			continue // harmless since recovery reads past the cache
+			continue // F5 is harmless, because recovery reads past the cache
 		}
 		seed, ok := seeds[id]
 		if !ok {
@@ -73,12 +73,13 @@ func TestSameSeedSameRun(t *testing.T) {
 	}
 }
 
-// TestCheckHistory has writes 1 and 2 of one key, and reads.
+// TestCheckHistory checks the linearizability checker itself, on histories with two writes of one
+// key.
 func TestCheckHistory(t *testing.T) {
 	for _, test := range []struct {
 		name string
 		ops  []operation // firstSeen and lastAsked of versions 1 and 2
-		want int         // violations
+		want int         // the number of violations
 	}{
 		{"one after the other", []operation{{firstSeen: 10, lastAsked: 20}, {firstSeen: 30, lastAsked: 40}}, 0},
 		{"at the same time, each seen once", []operation{{firstSeen: 20, lastAsked: 10}, {firstSeen: 25, lastAsked: 5}},
@@ -95,7 +96,8 @@ func TestCheckHistory(t *testing.T) {
 	}
 }
 
-// TestCache has a writer on host 0, and a reader on host 1.
+// TestCache checks what the cache of a keepsPages mount shows to a writer on host 0, and to a
+// reader on host 1.
 func TestCache(t *testing.T) {
 	w := &World{rand: rand.New(rand.NewSource(1)), rules: corrected(), mount: keepsPages, now: 1}
 	for i := range w.hosts {

@@ -2,7 +2,7 @@ package main
 
 // Address is a cell of a file.
 type Address struct {
-	file int // index in Service.files; -1 = none
+	file int // the index in Service.files, or -1 for no file
 	cell int
 }
 
@@ -17,9 +17,9 @@ type Record struct {
 	version int64 // the number of the write in the history
 	block   Address
 
-	lsn       int64 // of a log record
+	lsn       int64 // only for a log record
 	operation int
-	old       Address // the old place of a moved block
+	old       Address // where a moved block was before
 	root      *Root
 	manifest  *Manifest
 }
@@ -37,8 +37,8 @@ type Root struct {
 	pages       [keyCount]reference
 }
 
-// reference says where a page is. It also has the content, in place of a checksum. The zero value
-// refers to nothing.
+// reference says where a page is. It also points to the expected content, which stands in for a
+// checksum. The zero value refers to no page.
 type reference struct {
 	address Address
 	content *Record
@@ -49,7 +49,7 @@ type Cell struct {
 	current  *Record // the content that has landed
 	durable  *Record // the content after a power cut
 	previous *Record // the content that a stale cache shows
-	lost     *Record // lost in a power cut; the next fsync of its writer restores it
+	lost     *Record // the content that a power cut has lost; the writer's next fsync restores it
 	since    int64   // the time when current landed
 	dirty    bool    // current is not durable yet
 }
@@ -60,20 +60,20 @@ type File struct {
 	kind       string // log, tree, pool or manifest
 	generation int64
 	cells      []Cell
-	dirty      []int // cells
-	lost       []int // cells
+	dirty      []int // the indexes of the cells that are not durable yet
+	lost       []int // the indexes of the cells whose content a power cut has lost
 	unlinked   bool
 
-	touched [hostCount]int64 // last use by the running kernel of each host; 0 = never
-	kept    [hostCount][]keptCell
+	touched [hostCount]int64      // when each host last used the file; 0 if not since its boot
+	kept    [hostCount][]keptCell // the page cache of each host
 
-	// Only for logs.
-	highWater int64 // the highest LSN in a file name durable-<LSN>; 0 = none
-	synced    int64 // the highest synced LSN; for the counters
+	// Only logs use these fields.
+	highWater int64 // the highest LSN that was published in a file name durable-<LSN>, or 0
+	synced    int64 // the highest LSN that was synced; only the counters use it
 }
 
-// write stores a record of p in a cell, through the cache or around it. A torn write may leave the
-// old content, the new one or neither.
+// write stores a record of p in a cell. A direct write bypasses the cache of the host. A torn write
+// may leave the old content, the new content or garbage.
 func (f *File) write(p *Process, cell int, r *Record, torn, direct bool) {
 	w := p.w
 	c := &f.cells[cell]
@@ -97,18 +97,20 @@ func (f *File) write(p *Process, cell int, r *Record, torn, direct bool) {
 	f.keepWritten(p, cell, r, direct)
 }
 
-// sync is an fsync that p issued at a time. It makes everything durable that had landed by then. It
-// also repeats writes of p that a power cut has lost, as NFS does. So data is durable once fsync
-// returns.
+// sync is an fsync that p has issued at the given time. It makes everything durable that had landed
+// by then. It also repeats the writes of p that a power cut has lost, as NFS does. So data is
+// durable once fsync returns.
 func (f *File) sync(p *Process, issued int64) {
 	lost := f.lost[:0]
 	for _, i := range f.lost {
 		c := &f.cells[i]
-		if c.lost != nil && c.lost.writer == p {
+		switch {
+		case c.lost == nil: // the cell was overwritten since
+		case c.lost.writer == p:
 			c.current = c.lost
 			c.durable = c.lost
 			c.lost = nil
-		} else if c.lost != nil && c.lost.writer.alive {
+		case c.lost.writer.alive:
 			lost = append(lost, i)
 		}
 	}
@@ -125,7 +127,8 @@ func (f *File) sync(p *Process, issued int64) {
 	f.dirty = dirty
 }
 
-// powerCut loses a random part of the landed data that is not durable: content and file names.
+// powerCut is a power cut of the storage. It loses a random part of the contents and file names
+// that have landed, but are not durable.
 func (w *World) powerCut() {
 	w.count[countPowerCuts]++
 	w.logf("storage power cut: any subset of what landed unsynced is lost")

@@ -1,7 +1,7 @@
 package main
 
-// An owner claims a generation, waits until no older owner can reply, renews its lease, and
-// releases it.
+// This file has the life of an owner. It claims a generation, waits until no older owner can reply,
+// renews its lease, and releases it.
 
 // claim creates the claim file, writes its content and syncs it. Only one process can create the
 // file.
@@ -24,7 +24,8 @@ func (p *Process) claim() {
 		}
 		p.claimed = c
 		slow := int64(0)
-		if w.mayFail(faultSlow) && w.chance(0.2) { // anything can happen between the name and its fsync
+		if w.mayFail(faultSlow) && w.chance(0.2) {
+			// Delay the fsync, so that other faults can hit a claim that is not durable yet.
 			slow = w.random(4 * N)
 		}
 		p.io(func(torn bool) { c.readable = !torn }, func() {
@@ -34,7 +35,7 @@ func (p *Process) claim() {
 }
 
 // cutOffOwner sometimes disconnects the old owner from the mount when a new claim lands. That is
-// the worst moment.
+// the worst moment, because the old owner then can't see the claim.
 func (w *World) cutOffOwner(s *Service) {
 	if owner := s.owner; w.mayFail(faultMount) && owner != nil && owner.alive && w.chance(0.25) {
 		w.after(w.random(N/2), func() {
@@ -45,8 +46,8 @@ func (w *World) cutOffOwner(s *Service) {
 	}
 }
 
-// syncClaim makes the claim durable. It restores a claim that a power cut has lost, unless the name
-// was used again.
+// syncClaim makes the claim durable. It restores a claim that a power cut has lost, unless another
+// process has claimed the same generation since.
 func (p *Process) syncClaim() {
 	s := p.service
 	c := p.claimed
@@ -69,7 +70,8 @@ func (p *Process) beginWait() {
 	p.await()
 }
 
-// await starts the recovery when no older generation can reply. It needs a proof, or enough time.
+// await starts the recovery once no older generation can reply. That takes either a proof that the
+// older owners have ended, or a wait until their leases have expired.
 func (p *Process) await() {
 	if p.generation == 1 || !p.w.rules.wait {
 		p.recover("none")
@@ -91,8 +93,9 @@ func (p *Process) await() {
 	p.after(N/4, p.await)
 }
 
-// proofOfDeath returns the weakest kind of proof that all older generations have ended. It returns
-// "" when one of them has no proof.
+// proofOfDeath returns how it is proven that the owners of all older generations have ended:
+// "release" if all of them have stopped cleanly, and otherwise "exit" or "boot". It returns "" if
+// there is no proof for one of them.
 func (p *Process) proofOfDeath() string {
 	s := p.service
 	oldest := p.generation - 1
@@ -122,15 +125,17 @@ func (p *Process) proofOfDeath() string {
 	return weakest
 }
 
-// renew sets the deadlines from the start of the renewal, unless there is a newer claim. It runs
-// again after 2N. One renewal runs at a time. then follows the first one.
+// renew starts a renewal of the lease, unless one is running. If the renewal finds no newer claim,
+// it sets the deadlines, counted from its start, and schedules the next renewal after 2N. then is
+// nil except for the first renewal, which calls it when it has succeeded.
 func (p *Process) renew(then func()) {
 	if p.renewing {
 		return
 	}
 	p.renewing = true
 	begin := p.host.clock()
-	afterPause := p.lapsed() || p.slept && p.w.rules.noticeShortSleeps
+	hasSlept := p.slept && p.w.rules.noticeShortSleeps
+	afterPause := p.lapsed() || hasSlept
 	p.slept = false
 	if then == nil && afterPause && !p.host.endsAtDeadline {
 		p.confirmClaim(func() { p.list(begin, nil) })
@@ -139,22 +144,31 @@ func (p *Process) renew(then func()) {
 	p.list(begin, then)
 }
 
-// list is the listing of a renewal that started at begin.
+// list is the main step of a renewal that started at the time begin. It lists the claims, and exits
+// if there is a newer one. Otherwise it extends the lease.
 func (p *Process) list(begin int64, then func()) {
 	w := p.w
 	slow := int64(0)
 	if w.mayFail(faultSlow) && w.chance(0.05) {
 		slow = w.random(4 * N)
 	}
+
+	// One mutant ignores the listing after a lapse. The first renewal always heeds it.
+	heedsListing := func() bool { return w.rules.listAfterLapse || p.valid() }
+	isFirst := then != nil
+
 	// The listing shows every claim that existed when it began. It may also show newer ones.
-	superseded := p.seesHigherClaim() && (w.rules.listAfterLapse || p.valid() || then != nil)
+	superseded := false
+	if heedsListing() || isFirst {
+		superseded = p.seesHigherClaim()
+	}
 	ask := p.ioByName
 	if p.listsFromCache() {
 		superseded = false
 		ask = func(_ func(bool), returned func()) { returned() }
 	}
 	ask(func(bool) {
-		if w.chance(0.5) && (w.rules.listAfterLapse || p.valid()) {
+		if w.chance(0.5) && heedsListing() {
 			superseded = superseded || p.seesHigherClaim()
 		}
 	}, func() {
@@ -163,7 +177,7 @@ func (p *Process) list(begin int64, then func()) {
 				p.exit("newer claim seen")
 				return
 			}
-			if then == nil && !p.valid() && p.host.endsAtDeadline {
+			if !isFirst && !p.valid() && p.host.endsAtDeadline {
 				p.exit("deadline passed")
 				return
 			}
@@ -179,15 +193,15 @@ func (p *Process) list(begin int64, then func()) {
 				}
 			})
 			p.unblock()
-			if then != nil {
+			if isFirst {
 				then()
 			}
 		})
 	})
 }
 
-// watchDeadline notices that the deadline of an idle process has passed. It checks rarely, because
-// safety depends on the checks before each step.
+// watchDeadline lets an idle process notice that its deadline has passed. It checks rarely, because
+// safety does not depend on it: each step checks the deadline itself.
 func (p *Process) watchDeadline() {
 	p.whenValid(func() { p.after(4*N, p.watchDeadline) })
 }
@@ -201,7 +215,8 @@ func (p *Process) stop() {
 	p.stopping = true
 	var release func()
 	release = func() {
-		if p.w.rules.drainBeforeRelease && (p.inFlight > 0 || len(p.queue) > 0 || len(p.blocked)+p.unblocked > 0) {
+		hasWork := p.inFlight > 0 || len(p.queue) > 0 || len(p.blocked) > 0 || p.unblocked > 0
+		if hasWork && p.w.rules.drainBeforeRelease {
 			p.after(50, release)
 			return
 		}

@@ -4,15 +4,15 @@ package main
 type mountKind int
 
 const (
-	// showsAll: every read returns the newest content.
+	// With showsAll, every read returns the newest content.
 	showsAll mountKind = iota
 
-	// keepsPages: a host always returns the bytes of its first read, also to other processes. It
-	// sees its own ordinary writes, but not writes around the cache (O_DIRECT). Reads past the
-	// cache are correct. ceph-fuse behaves like that.
+	// With keepsPages, a host always returns the bytes of its first read, also to other processes.
+	// It sees its own ordinary writes, but not its direct writes (O_DIRECT). Direct reads are
+	// correct. ceph-fuse behaves like that.
 	keepsPages
 
-	// lateDirect: reads past the cache may return old content for up to 6N. Ordinary reads are
+	// With lateDirect, direct reads may return old content for up to 6N. Ordinary reads are
 	// correct. Some reads of JuiceFS behave like that.
 	lateDirect
 )
@@ -32,7 +32,7 @@ func (w *World) chooseMount() {
 type keptCell struct {
 	record *Record
 	valid  bool
-	fixed  bool // cannot be dropped: it is old because this host wrote around its cache
+	fixed  bool // the copy is stale after a direct write of this host, and can't be dropped
 }
 
 // keptBy returns the cached cells of a host.
@@ -46,7 +46,7 @@ func (f *File) keptBy(h *Host) []keptCell {
 // readFunc returns the content of a cell as a host sees it.
 type readFunc func(f *File, h *Host, cell int) *Record
 
-// readCached is an ordinary read.
+// readCached is an ordinary read, through the cache of the host.
 func (f *File) readCached(h *Host, cell int) *Record {
 	if h.w.mount != keepsPages {
 		return f.cells[cell].current
@@ -61,7 +61,8 @@ func (f *File) readCached(h *Host, cell int) *Record {
 	return k.record
 }
 
-// readUncached reads past the cache of the host, and drops the cell from the cache.
+// readUncached is a direct read, which bypasses the cache of the host. It also drops the cell from
+// the cache.
 func (f *File) readUncached(h *Host, cell int) *Record {
 	if h.w.rules.dropCache {
 		f.drop(h, cell)
@@ -88,18 +89,22 @@ func (f *File) drop(h *Host, cell int) {
 	}
 }
 
-// late returns the content of a cell. It sometimes returns the previous content if another host
-// changed the cell in the last 6N.
+// late returns the content of a cell, as a mount with delayed updates shows it. If another host has
+// changed the cell in the last 6N, since this host last used the file, it sometimes returns the
+// previous content.
 func (f *File) late(h *Host, cell int) *Record {
 	c := &f.cells[cell]
-	if h.w.mayFail(faultCache) && f.touched[h.id] > 0 && c.since > f.touched[h.id] && h.w.now-c.since < 6*N &&
-		c.current != nil && c.current.writer.host != h && h.w.chance(0.5) {
+	changedSinceUse := f.touched[h.id] > 0 && c.since > f.touched[h.id]
+	isRecent := h.w.now-c.since < 6*N
+	byOtherHost := c.current != nil && c.current.writer.host != h
+	mayBeStale := changedSinceUse && isRecent && byOtherHost
+	if mayBeStale && h.w.mayFail(faultCache) && h.w.chance(0.5) {
 		return c.previous
 	}
 	return c.current
 }
 
-// keepWritten updates the cache of the host after a write. A write around the cache leaves old
+// keepWritten updates the cache of the writer's host after a write. A direct write leaves the old
 // content in the cache.
 func (f *File) keepWritten(p *Process, cell int, r *Record, direct bool) {
 	h := p.host
@@ -116,8 +121,8 @@ func (f *File) keepWritten(p *Process, cell int, r *Record, direct bool) {
 	}
 }
 
-// backup is another process on the host. It reads the files of all services as usual, so that the
-// cache keeps them.
+// backup simulates a backup program on the host. It makes ordinary reads of the files of all
+// services, which fills the host's cache.
 func (h *Host) backup() {
 	w := h.w
 	for _, s := range w.services {

@@ -6,50 +6,50 @@ import "fmt"
 type Process struct {
 	w          *World
 	host       *Host
-	boot       int // of the host, when the process started
+	boot       int // the host's boot number when the process started
 	service    *Service
 	generation int64
 
 	alive, serving, stopping bool
 	frozenUntil              int64
-	inFlight                 int // I/O operations
+	inFlight                 int // how many I/O operations have not returned yet
 
-	// Ownership. Times come from the host's clock.
+	// The state of the lease. The times are on the host's clock.
 	claimed     *Claim // nil until the claim exists
 	silentSince int64  // when the old owner became silent
 	waitSince   int64
-	deadline    int64  // no replies after it
-	lapseAt     int64  // later than deadline only for a short lease
-	proof       string // why the process could stop waiting early
+	deadline    int64  // the process must not reply after this time
+	lapseAt     int64  // when the lease lapses; later than deadline only for a short lease
+	proof       string // why the process has stopped waiting for the old owner
 	shortReads  int    // how often the old log was shorter than its high-water mark
 
-	// Lapses.
+	// The state of renewals, and of the faults that they must survive.
 	renewing     bool
 	blocked      []func() // steps that wait for a renewal
 	unblocked    int      // steps that a renewal has woken, and that have not run yet
-	detached     bool     // its open files have been replaced by others
-	cachedUntil  int64    // true time until which listings come from a cache
+	detached     bool     // the files that the process has open were replaced on the mount
+	cachedUntil  int64    // the true time until which listings come from a cache
 	cachedHigher bool     // the cached listing has a higher claim
-	slept        bool     // its host has slept since its last renewal began
-	evictedUntil int64    // true time until which its host is evicted, and does not know it
+	slept        bool     // the host has slept since the last renewal began
+	evictedUntil int64    // the true time until which the host is evicted without knowing it
 
-	// State.
+	// The data of the service.
 	manifest *Manifest
-	state    [keyCount]entry // up to durableLSN
-	changed  [keyCount]bool  // since the last checkpoint
-	root     *Root           // newest durable one
-	ownRoot  bool            // root is in the own tree
+	state    [keyCount]entry // the value of each key, as of durableLSN
+	changed  [keyCount]bool  // which keys have changed since the last checkpoint
+	root     *Root           // the newest durable root
+	ownRoot  bool            // root is in the tree file that this process writes
 
-	// Log.
+	// The redo log.
 	queue      []request
 	committing bool
 	durableLSN int64
 	nextLSN    int64
-	tail       int64 // older log records are no longer needed
+	tail       int64 // the log records up to this LSN may be overwritten
 
-	// Space.
+	// The free space.
 	freeBlocks, freePages []Address
-	pins                  map[Address]int  // readers of a block
+	pins                  map[Address]int  // the number of readers of each block
 	freeLater             map[Address]bool // blocks to free after their last reader
 	checkpointing         bool
 	moving                [keyCount]bool
@@ -58,7 +58,7 @@ type Process struct {
 // entry is the value that the service stores for a key.
 type entry struct {
 	version int64
-	block   Address // nowhere = deleted
+	block   Address // nowhere if the key is deleted
 	has     bool
 }
 
@@ -75,7 +75,8 @@ func (p *Process) name() string {
 // valid reports whether the process may still reply.
 func (p *Process) valid() bool { return p.host.clock() < p.deadline }
 
-// run calls do in the process, unless it is dead. A frozen process calls it later, in any order.
+// run calls do in the process, unless the process is dead. While the process is frozen, the calls
+// wait, and then run in random order.
 func (p *Process) run(do func()) {
 	if !p.alive {
 		return
@@ -103,12 +104,15 @@ func (p *Process) io(land func(torn bool), returned func()) {
 	}, returned)
 }
 
-// ioByName is io for an operation that uses no open file, and so finds a replaced directory.
+// ioByName is like io for an operation that goes by a path instead of an open file. It takes effect
+// even after the directory was replaced.
 func (p *Process) ioByName(land func(torn bool), returned func()) {
 	o := &operationIO{p: p, boot: p.host.boot, land: land, returned: returned, waiting: true}
 	p.inFlight++
 	latency := p.w.latency()
-	if p.w.now < faultsEnd && p.w.now+latency > faultsEnd+N { // faults end for live processes
+	if p.w.now < faultsEnd && p.w.now+latency > faultsEnd+N {
+		// A slow operation must return soon after the end of all faults, so that the service can
+		// recover.
 		latency = faultsEnd + 1 + p.w.random(N) - p.w.now
 	}
 	p.w.after(latency, o.arrive)
@@ -128,9 +132,10 @@ func (w *World) latency() int64 {
 	return 1 + w.random(14)
 }
 
+// operationIO is an I/O operation on its way to the storage and back.
 type operationIO struct {
 	p        *Process
-	boot     int // of the host, when the operation was issued
+	boot     int // the host's boot number when the operation was issued
 	land     func(torn bool)
 	returned func()
 	waiting  bool // the process has no answer yet
@@ -143,13 +148,16 @@ func (o *operationIO) arrive() {
 	h := o.p.host
 	torn := false
 	switch {
-	case h.boot != o.boot: // the kernel that issued it is gone: the operation is lost, torn, or still lands
+	case h.boot != o.boot:
+		// The host has crashed since it issued the operation, which is lost, is torn, or still
+		// lands.
 		x := w.rand.Float64()
 		if x < 0.5 {
 			return
 		}
 		torn = x < 0.75
-	case w.now < h.frozenUntil && w.chance(0.5): // the client of the mount is frozen too, and sends the operation later
+	case w.now < h.frozenUntil && w.chance(0.5):
+		// The client of the mount is frozen with its host, and sends the operation later.
 		w.after(h.frozenUntil-w.now+1+w.random(20), o.arrive)
 		return
 	case h.mountAway():
@@ -163,14 +171,16 @@ func (o *operationIO) arrive() {
 	if !o.waiting {
 		return
 	}
-	if w.faults&faultSlow != 0 && w.chance(0.001) && w.now < faultsEnd { // the answer also takes time
+	if w.faults&faultSlow != 0 && w.chance(0.001) && w.now < faultsEnd {
+		// The operation has landed, but its answer is slow.
 		w.after(w.random(3*N), func() { o.answer(false) })
 		return
 	}
 	o.answer(false)
 }
 
-// hang waits for the mount. The process may get an error. Then the operation lands later or never.
+// hang delays an operation until the mount is back. Sometimes the process gets an error before
+// that, and the operation then lands later or never.
 func (o *operationIO) hang() {
 	w := o.p.w
 	back := o.p.host.noMount - w.now
@@ -185,8 +195,8 @@ func (o *operationIO) hang() {
 	w.after(back+1+w.random(20), o.arrive)
 }
 
-// answer returns the result to the process. After a failed write or fsync the process ends without
-// another try.
+// answer returns the result of the operation to the process. After a failure the process exits, and
+// does not retry.
 func (o *operationIO) answer(failed bool) {
 	p := o.p
 	p.run(func() {
@@ -199,8 +209,8 @@ func (o *operationIO) answer(failed bool) {
 	})
 }
 
-// exit ends the process. The agent of the host sees that, and records it on the mount under a new
-// name.
+// exit ends the process. The agent of the host notices that a little later, and records the exit in
+// a new file on the mount, as soon as it can reach the mount.
 func (p *Process) exit(why string) {
 	if !p.alive {
 		return
@@ -220,7 +230,7 @@ func (p *Process) exit(why string) {
 	var note func()
 	note = func() {
 		switch {
-		case h.boot != boot:
+		case h.boot != boot: // the agent has crashed with its host
 		case w.now < h.frozenUntil:
 			w.after(h.frozenUntil-w.now, note)
 		case h.mountAway():

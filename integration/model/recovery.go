@@ -5,16 +5,16 @@ import (
 	"slices"
 )
 
-// recovered is the state of the old owner, as the new one has found it.
+// recovered is the state of the old owner, as the new owner has found it.
 type recovered struct {
 	root   *Root
 	sealed []Segment
-	last   int64  // LSN
+	last   int64  // the LSN of the last log record
 	short  bool   // the log is shorter than its high-water mark says
-	damage string // "" = none
+	damage string // describes the damage that was found, if any
 }
 
-// recover renews the lease for the first time and starts to read.
+// recover renews the lease for the first time, and then reads the files of the old owner.
 func (p *Process) recover(proof string) {
 	p.proof = proof
 	p.renew(func() {
@@ -45,20 +45,22 @@ func (p *Process) seal() {
 			p.load(base, first)
 		default:
 			issued := p.w.now
-			p.io(func(bool) {
+			syncOldFiles := func(bool) {
 				base.log.sync(p, issued)
 				base.tree.sync(p, issued)
-			},
-				func() { p.readAgain(base, first) })
+			}
+			p.io(syncOldFiles, func() { p.readAgain(base, first) })
 		}
 	})
 }
 
+// readAgain reads the old owner's files a second time, after their sync. It ignores log records
+// beyond those of the first read, because they may not be durable.
 func (p *Process) readAgain(base *Manifest, first recovered) {
 	var again recovered
 	limit := first.last
 	if limit == 0 {
-		limit = -1
+		limit = -1 // read no record; 0 would mean no limit
 	}
 	p.io(func(bool) { again = p.read(base, limit) }, func() {
 		switch {
@@ -80,7 +82,7 @@ func (p *Process) readLater() {
 		p.refuse("log is shorter than its high-water mark")
 		return
 	}
-	p.after(N/4<<p.shortReads, p.seal)
+	p.after((N/4)<<p.shortReads, p.seal)
 }
 
 // countMissing counts takeovers that see less of the log than was synced, and how many of them have
@@ -103,8 +105,8 @@ func (p *Process) refuse(why string) {
 	p.exit("refuses: " + why)
 }
 
-// trustedRead returns how recovery reads cells that could be outdated without a sign of it: logs,
-// roots and manifests.
+// trustedRead returns the way in which recovery reads logs, roots and manifests. No checksum shows
+// that such a cell is stale, so recovery has to trust what it reads.
 func (r *Rules) trustedRead() readFunc {
 	switch {
 	case r.readPastCache:
@@ -115,8 +117,9 @@ func (r *Rules) trustedRead() readFunc {
 	return (*File).readCached
 }
 
-// reads returns all ways in which recovery reads logs and roots. The second way helps when reads
-// past the cache are late. It is safe because the first way has emptied the cache.
+// reads returns all ways in which recovery reads logs and roots. The second way, an ordinary read,
+// helps on mounts whose direct reads can be stale. It is safe because the direct read before it has
+// emptied the cache.
 func (r *Rules) reads() []readFunc {
 	if r.readPastCache && r.secondView {
 		return []readFunc{(*File).readUncached, (*File).readCached}
@@ -125,7 +128,7 @@ func (r *Rules) reads() []readFunc {
 }
 
 // read returns the newest root of the tree in a manifest, and the valid records of its log. It
-// stops at limit unless that is 0.
+// stops after the record with the LSN limit, unless limit is 0.
 func (p *Process) read(m *Manifest, limit int64) (r recovered) {
 	if m == nil {
 		return r
@@ -138,26 +141,37 @@ func (p *Process) read(m *Manifest, limit int64) (r recovered) {
 	r.sealed = append([]Segment(nil), m.sealed...)
 	from := m.logStart
 	root := p.newestRoot(m.tree)
-	if root != nil && (r.root == nil || root.number > r.root.number) && root.lsn+1 >= from {
-		r.root = root
-		r.sealed = nil
+	if root != nil {
+		// A checkpoint of the old owner replaces the base of the manifest, and the sealed logs too.
+		isNewer := r.root == nil || root.number > r.root.number
+		reachesLog := root.lsn+1 >= from
+		if isNewer && reachesLog {
+			r.root = root
+			r.sealed = nil
+		}
 	}
 	if r.root != nil && r.sealed == nil {
 		from = max(from, r.root.lsn+1)
 	}
 	tail := p.readLog(m.log, from, limit)
-	m.log.touched[p.host.id], m.tree.touched[p.host.id] = p.w.now, p.w.now
+	m.log.touched[p.host.id] = p.w.now
+	m.tree.touched[p.host.id] = p.w.now
 	r.sealed = append(r.sealed, tail)
 	r.last = tail.to
 	r.short = p.w.rules.highWater && r.last < m.log.highWater
 	return r
 }
 
-// newestRoot reads the roots in every way, because a root does not show that it is the newest.
+// newestRoot returns the root with the highest number. It reads each slot in all ways of
+// Rules.reads, because a stale root looks just as valid as the newest.
 func (p *Process) newestRoot(tree *File) (newest *Root) {
 	for i := range rootSlots {
 		for _, read := range p.w.rules.reads() {
-			if r := read(tree, p.host, i); r != nil && !r.torn && (newest == nil || r.root.number > newest.number) {
+			r := read(tree, p.host, i)
+			if r == nil || r.torn {
+				continue
+			}
+			if newest == nil || r.root.number > newest.number {
 				newest = r.root
 			}
 		}
@@ -165,8 +179,8 @@ func (p *Process) newestRoot(tree *File) (newest *Root) {
 	return newest
 }
 
-// readLog returns the valid records from an LSN on. At their end it tries the next way, which may
-// show more records.
+// readLog returns the valid log records, starting at the LSN from. Where they end, it tries the
+// next way of Rules.reads, which may show more records.
 func (p *Process) readLog(log *File, from, limit int64) Segment {
 	tail := Segment{log: log, from: from, to: from - 1}
 	for _, read := range p.w.rules.reads() {
@@ -278,8 +292,8 @@ func (p *Process) readPages(root *Root) (damage string) {
 	return ""
 }
 
-// replay applies sealed log records, which must still exist. It returns a description of damage, or
-// "".
+// replay applies the records of sealed log segments. It returns a description of the damage if a
+// log has lost such a record, and otherwise "".
 func (p *Process) replay(sealed []Segment) (damage string) {
 	for _, segment := range sealed {
 		if segment.log.unlinked || !p.hasSegment(segment) {
@@ -293,8 +307,8 @@ func (p *Process) replay(sealed []Segment) (damage string) {
 	return ""
 }
 
-// hasSegment reports whether a log still has the records of a sealed segment, with any way of
-// reading.
+// hasSegment reports whether a log still has the records of a sealed segment, in at least one of
+// the ways of Rules.reads.
 func (p *Process) hasSegment(s Segment) bool {
 	for _, read := range p.w.rules.reads() {
 		differs := func(r *Record) bool { return read(s.log, p.host, int(r.lsn%logRecords)) != r }
@@ -310,7 +324,8 @@ func (p *Process) apply(r *Record) (unused Address) {
 	e := &p.state[r.key]
 	p.changed[r.key] = true
 	if r.operation == opMove {
-		if !e.has || e.version != r.version || e.block != r.old { // the object has changed since
+		if !e.has || e.version != r.version || e.block != r.old {
+			// The object has changed during the move, so the copy is not needed.
 			return r.block
 		}
 		e.block = r.block
@@ -324,7 +339,7 @@ func (p *Process) apply(r *Record) (unused Address) {
 	return unused
 }
 
-// prepare finds free space and the place where the log continues.
+// prepare finds the free blocks and pages, and the LSN at which the log continues.
 func (p *Process) prepare(r recovered) {
 	p.durableLSN = r.last
 	p.nextLSN = r.last + 1

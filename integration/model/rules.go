@@ -1,51 +1,52 @@
 package main
 
-// Rules is the protocol. Each field is one rule, and a mutant breaks one of them.
+// Rules is the protocol. Each field is one rule, and a mutant breaks one of them. The comment of a
+// field says what happens if it is true.
 type Rules struct {
-	// Ownership.
+	// Rules of ownership.
 	checkBeforeReply   bool    // check the deadline before each reply
-	checkBeforeReuse   bool    // check it also before a block, a page or a log record is reused
+	checkBeforeReuse   bool    // check the deadline before a block, a page or a log record is reused
 	wait               bool    // a claimer waits until no older owner can reply
 	waitFromClaim      bool    // the wait begins when the claim is durable, not when the old owner became silent
 	lookUp             bool    // a renewal looks for newer claims
-	lookUpAll          bool    // for all higher claims, not only for the next one
+	lookUpAll          bool    // a renewal looks for all higher claims, not only for the next generation
 	deadlineFromBegin  bool    // the deadline counts from the start of the renewal
-	bootOrdered        bool    // only a later boot is proof of death, not a different one
+	bootOrdered        bool    // only a higher boot number proves an owner's death, not any other number
 	proofOfAll         bool    // every generation since the newest manifest needs a proof, not only the last one
 	drainBeforeRelease bool    // write the release after all I/O has returned
 	clockDrift         float64 // clocks run up to this share too fast or too slow
 	clockStops         bool    // the clock stops while a host is frozen, as in a paused virtual machine
 
-	// Lapses: what an owner does to go on after its deadline.
-	listAfterLapse      bool // it looks for higher claims
+	// Rules of lapses: what an owner does before it goes on after its deadline.
+	listAfterLapse      bool // the owner looks for higher claims
 	checkAfterLapse     bool // a step that has waited for a renewal checks the new deadline
-	sameNonce           bool // the claim with its number has its nonce
-	sameFile            bool // and is the file that it has open
-	changeBeforeListing bool // it changes the directory first, so that the listing is not from a cache
+	sameNonce           bool // the claim of the owner's generation must have the owner's nonce
+	sameFile            bool // that claim must be the very file that the owner has open
+	changeBeforeListing bool // the owner changes the directory first, so that the listing is not from a cache
 
-	// Short leases and fences.
-	shortLeases       bool // the run has both; the other rules of this group matter only then
+	// Rules of short leases and fences.
+	shortLeases       bool // the run has short leases and fences; only then the rest of this group matters
 	repliesEndEarly   bool // an owner replies only for as long as its claim says
 	waitForLongest    bool // a claimer waits for the longest lease of the former owners
 	checkAfterRenewal bool // a step that has waited for a renewal without a lapse checks the new deadline
 	noticeShortSleeps bool // a sleep without a lapse leads to the same steps as a lapse
 	confirmSession    bool // a renewal needs an answer of the storage, even if the listing is cached
 
-	// Files.
+	// Rules of files. To inherit files is to go on writing those of the previous generation.
 	ownFiles       bool // each generation writes its own files
 	inheritTimeout bool // inherit the old files after a timeout
-	inheritBoot    bool // inherit them after a reboot
-	inheritExit    bool // inherit them after an exit that the agent saw
-	inheritOthers  bool // inherit them after a clean release on another host
+	inheritBoot    bool // inherit the old files after a reboot
+	inheritExit    bool // inherit the old files after an exit that the agent saw
+	inheritOthers  bool // inherit the old files after a clean release on another host
 	syncBeforeSeal bool // read the old log, sync it, read it again, and only then write the manifest
 	manifestFirst  bool // serve when the manifest is durable and the deadline was checked
 
-	// Caches. Another process of the host may have read any file at any time.
+	// Rules of caches. Another process of the host may have read any file at any time.
 	readPastCache bool    // recovery reads logs, roots and manifests past the cache of the host
-	dropCache     bool    // such a read also drops the cell from the cache
+	dropCache     bool    // a read past the cache also drops the cell from the cache
 	secondView    bool    // at the end of the log or roots, recovery also reads through the emptied cache
 	readDropped   bool    // recovery only drops the cache, and then reads as usual
-	pagesInUse    float64 // share of pages that are in use and cannot be dropped
+	pagesInUse    float64 // the share of cached pages that are in use, and so can't be dropped
 	secondLook    bool    // pages and blocks with a wrong checksum are read again past the cache
 	highWater     bool    // a takeover refuses a log that is shorter than its high-water mark says
 	syncHighWater bool    // make the name of a high-water mark durable; ostor does not do that
@@ -86,8 +87,8 @@ type variant struct {
 const correctVariants = 2
 
 // variants begins with the corrected rules, with long and with short leases. The others are
-// mutants, which the checkers must catch. Only F5 is harmless alone, since recovery reads past the
-// cache.
+// mutants, which the checkers must catch. Only the mutant F5 is harmless by itself, because
+// recovery reads past the cache.
 var variants = []variant{
 	{"corrected", func(*Rules) {}},
 	{"short", func(r *Rules) { r.shortLeases = true }},

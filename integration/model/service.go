@@ -6,17 +6,20 @@ type Service struct {
 	id    int
 	files []*File
 
-	// By generation.
+	// These maps have the generation as their key.
 	claims     map[int64]*Claim
-	lostClaims map[int64]*Claim // lost in a power cut before they were durable
-	manifests  map[int64]*File  // of one cell
-	durable    map[int64]bool   // the name of the manifest is durable
-	began      map[int64]bool   // files exist that a generation creates only after its manifest
-	releases   map[int64]*Claim // releases; each names its claim
-	exits      map[int64]*Claim // notes of agents that saw a process end
-	newest     int64            // highest generation that was ever claimed
+	lostClaims map[int64]*Claim // the claims that a power cut has lost before they were durable
+	manifests  map[int64]*File  // each manifest is a file of one cell
+	durable    map[int64]bool   // whether the name of the manifest is durable
+	began      map[int64]bool   // whether files exist that a generation creates only after its manifest
+	releases   map[int64]*Claim // the claims whose owners have stopped cleanly
+	exits      map[int64]*Claim // the claims whose owners an agent has seen exit
 
-	owner *Process // of the newest generation that has served; for the checkers
+	newest int64 // the highest generation that was ever claimed
+
+	// owner is the process of the newest generation that has served. The checkers need it, and no
+	// process may rely on it.
+	owner *Process
 }
 
 func newService(w *World, id int) *Service {
@@ -33,11 +36,11 @@ type Claim struct {
 	host, boot int
 	at         int64
 	nonce      int64
-	unit       int64 // of its owner's deadline for replies
+	unit       int64 // the unit of time of the owner's lease: N or shortUnit
 	durable    bool
 
-	readable  bool            // its content has landed
-	seenEmpty [hostCount]bool // by host: the cached content; for mutants that trust it
+	readable  bool            // the content of the file has landed
+	seenEmpty [hostCount]bool // which hosts have cached the file while it was empty; only for mutants
 }
 
 // Manifest says from which files a generation starts, and where it writes.
@@ -49,7 +52,7 @@ type Manifest struct {
 	sealed []Segment
 
 	log, tree, pool *File
-	logStart        int64 // first LSN of the first owner of the log
+	logStart        int64 // the LSN at which the log file begins
 }
 
 // Segment is a part of a log whose end is known.
@@ -57,7 +60,7 @@ type Segment struct {
 	log     *File
 	from    int64
 	to      int64
-	records []*Record // in place of a checksum of the sealed bytes
+	records []*Record // stands in for a checksum of the sealed bytes
 }
 
 func (s *Service) newFile(kind string, generation int64, cells int) *File {
@@ -95,9 +98,9 @@ func (s *Service) readable(c *Claim, h *Host) bool {
 	return c.readable && !c.seenEmpty[h.id]
 }
 
-// base returns the newest manifest below a generation as host h reads it, or nil. It ignores a
-// manifest that cannot be read, because its owner died while writing it. ok is false when that
-// owner has other files. Then the manifest was durable, and this host sees old content.
+// base returns the newest manifest below a generation as host h reads it, or nil. It skips an
+// unreadable manifest, whose owner has died while writing it. But if that owner has created further
+// files, its manifest was durable, and this host only sees stale content. Then ok is false.
 func (s *Service) base(generation int64, h *Host) (m *Manifest, ok bool) {
 	for g := generation - 1; g > 0; g-- {
 		f := s.manifests[g]

@@ -21,7 +21,8 @@ func (p *Process) serve() {
 	p.highWaterLoop()
 }
 
-// client makes one request after a while. The end of the request calls client again.
+// client simulates a client: it sends one request after a random pause. Each request calls client
+// again when it ends.
 func (p *Process) client() {
 	p.after(20+p.w.random(160), func() { p.whenValid(p.beginRequest) })
 }
@@ -33,13 +34,15 @@ func (p *Process) beginRequest() {
 	w := p.w
 	key := int(w.random(keyCount))
 	kind := w.rand.Float64()
-	if kind < 0.58 && w.chance(0.95) { // each generation writes some keys more often; reads are even
+	isWrite := kind < 0.58
+	if isWrite && w.chance(0.95) {
+		// Each generation mostly writes two keys of its own. Reads are spread over all keys.
 		key = int((p.generation*2 + w.random(2)) % keyCount)
 	}
 	switch {
 	case kind < 0.45:
 		p.put(key)
-	case kind < 0.58:
+	case isWrite:
 		version := w.beginWrite(p.service, key)
 		p.submit(&Record{operation: opDelete, key: key, version: version, block: nowhere}, func() {
 			p.acknowledge(version)
@@ -67,7 +70,7 @@ func (p *Process) acknowledge(version int64) {
 		o := &p.w.history[version]
 		o.firstSeen = min(o.firstSeen, p.w.now)
 		p.w.count[countAcknowledged]++
-		if p.w.tracing { // there are many
+		if p.w.tracing { // acknowledgements are frequent, so save the cost of the arguments
 			p.w.logf("%s acks write ver %d of key %d (deadline in %d local ms, LSN durable %d)",
 				p.name(), version, o.key, p.deadline-p.host.clock(), p.durableLSN)
 		}
@@ -87,12 +90,15 @@ func (p *Process) get(key int) {
 			p.client()
 		})
 	}
-	if !e.has || e.block == nowhere || w.chance(0.5) { // works without the mount, until the deadline
+	if !e.has || e.block == nowhere || w.chance(0.5) {
+		// Reply from memory. That works without the mount, until the deadline.
 		p.after(w.random(5), reply)
 		return
 	}
 	p.pins[e.block]++
-	ok := true // a file that has been replaced keeps its content
+	// The read is skipped if the directory was replaced. It then succeeds, because the open file
+	// keeps its content.
+	ok := true
 	p.io(func(bool) { ok = p.readBlock(e) }, func() {
 		if !ok {
 			p.damaged("read of key %d ver %d: block %v holds something else", key, e.version, e.block)
@@ -174,7 +180,7 @@ func (p *Process) writeBlock(block Address, key int, version int64, then func())
 	f := p.service.files[block.file]
 	p.io(func(torn bool) {
 		p.checkNotInUse(block)
-		large := p.w.chance(0.5) // large objects are written around the cache
+		large := p.w.chance(0.5) // large objects are written directly, without the cache
 		f.write(p, block.cell, &Record{key: key, version: version, writer: p}, torn, large)
 	}, func() {
 		issued := p.w.now
@@ -182,8 +188,8 @@ func (p *Process) writeBlock(block Address, key int, version int64, then func())
 	})
 }
 
-// checkNotInUse is a checker. No write may land on a block that the owner uses or will use
-// after a lapse.
+// checkNotInUse reports a violation if a write lands on a block that the current owner uses, or may
+// use again after a lapse.
 func (p *Process) checkNotInUse(block Address) {
 	owner := p.service.owner
 	if owner == nil || !owner.mayGoOn() {
@@ -205,8 +211,8 @@ func (p *Process) highWaterLoop() {
 	})
 }
 
-// publishHighWater writes in a new file name up to which LSN the log is durable. Other hosts see
-// names immediately, despite their caches.
+// publishHighWater publishes the LSN up to which the log is durable, as the name of a new file.
+// Other hosts see new names immediately, despite their caches.
 func (p *Process) publishHighWater(then func()) {
 	log := p.manifest.log
 	lsn := p.durableLSN
@@ -229,7 +235,7 @@ func (p *Process) commit() {
 	room := p.tail + logRecords - p.nextLSN + 1
 	n := min(int64(len(p.queue)), room)
 	if n <= 0 {
-		return // the next checkpoint frees space and calls again
+		return // the log is full; the next checkpoint frees space and calls commit again
 	}
 	p.committing = true
 	batch := append([]request(nil), p.queue[:n]...)
@@ -289,8 +295,8 @@ func (p *Process) finish(batch []request) {
 	}
 }
 
-// reuseAtOnce is a mutant: a write that waited for space takes the blocks before the deadline is
-// checked.
+// reuseAtOnce is what the mutant without checkBeforeReuse does: it frees the blocks, and lets a
+// waiting write take one, before the deadline is checked.
 func (p *Process) reuseAtOnce(unused []Address) {
 	if len(unused) == 0 {
 		return

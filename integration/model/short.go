@@ -25,10 +25,11 @@ func (p *Process) replyTime() int64 {
 // lapsed reports whether the lease has not been renewed for 8N.
 func (p *Process) lapsed() bool { return p.host.clock() >= p.lapseAt }
 
-// waitTime returns how long a claimer waits without a proof. It follows from the largest unit of
-// its own and of the claims since the newest manifest.
+// waitTime returns how long a new owner waits if it has no proof that the old owners have ended. It
+// assumes the longest lease among its own and those of the claims since the newest manifest.
 func (p *Process) waitTime() int64 {
-	s, unit := p.service, p.host.unit()
+	s := p.service
+	unit := p.host.unit()
 	oldest := int64(1)
 	if unit < N && p.w.rules.waitForLongest {
 		if m, _ := s.base(p.generation, p.host); m != nil {
@@ -36,7 +37,7 @@ func (p *Process) waitTime() int64 {
 		}
 		for g := oldest; g < p.generation; g++ {
 			switch c := s.claims[g]; {
-			case c == nil: // it was never durable, so its process has not served
+			case c == nil: // the claim was never durable, so its process has not served
 			case s.readable(c, p.host):
 				unit = max(unit, c.unit)
 			default:
@@ -44,7 +45,7 @@ func (p *Process) waitTime() int64 {
 			}
 		}
 	}
-	return 8*unit*105/100 + unit
+	return 8*unit*105/100 + unit // the validity, 5 % for the drift of clocks, and one unit to spare
 }
 
 // renewOnDemand renews a short lease that is in use, when half of its time is over.
@@ -54,13 +55,15 @@ func (p *Process) renewOnDemand() {
 	}
 }
 
-// evict cuts a host off from the mount, and lets the others go on at once. Its client does not know
-// that, and keeps its cached listings until its session times out.
+// evict cuts a host off from the mount, as a fence does, and lets the other hosts go on at once.
+// The evicted client of the mount does not know that, and keeps its cached listings until its
+// session times out.
 func (h *Host) evict() {
 	w := h.w
 	h.noMount = max(h.noMount, w.now+w.faultTime(40*N))
 	for i, other := range w.hosts {
-		other.noPing[h.id], h.noPing[i] = h.noMount, h.noMount
+		other.noPing[h.id] = h.noMount
+		h.noPing[i] = h.noMount
 	}
 	w.logf("host%d is evicted until %.3fs", h.id, float64(h.noMount)/1000)
 	for _, p := range h.processes {

@@ -6,16 +6,16 @@ import (
 	"math/rand"
 )
 
-// Sizes are small, so that everything is reused soon.
+// The sizes are small, so that blocks, pages and log records are reused soon.
 const (
-	N           = 1000 // ms: the time unit of leases
+	N           = 1000 // the unit of time for leases, in ms
 	hostCount   = 3
 	maxServices = 2
-	keyCount    = 5  // of a service
-	poolBlocks  = 12 // of a pool file
+	keyCount    = 5  // keys in each service
+	poolBlocks  = 12 // blocks in each pool file
 	treePages   = 14
 	rootSlots   = 4
-	logRecords  = 48 // of the ring of recycled log segments
+	logRecords  = 48 // records in each log, which is a ring
 
 	faultsEnd = 300 * N
 	runEnd    = faultsEnd + 45*N
@@ -25,12 +25,12 @@ const (
 type World struct {
 	rand      *rand.Rand
 	rules     Rules
-	faults    int     // bits of the fault classes that may happen
-	intensity float64 // of the faults in this run
+	faults    int     // the bits of the fault classes that may happen
+	intensity float64 // a factor for the frequency of faults in this run
 
-	now    int64 // ms of true time
+	now    int64 // the true time, in ms
 	events events
-	issued int64 // events so far
+	issued int64 // how many events have been scheduled so far
 
 	mount    mountKind
 	hosts    [hostCount]*Host
@@ -49,7 +49,8 @@ type World struct {
 func run(seed int64, rules Rules, faults int, tracing bool) *World {
 	w := &World{rand: rand.New(rand.NewSource(seed)), rules: rules, faults: faults, tracing: tracing}
 	w.intensity = []float64{0.5, 1, 2, 4}[w.random(4)]
-	if w.chance(0.25) { // with all faults, few owners live through a long pause
+	if w.chance(0.25) {
+		// Leave some classes out, because with all faults few owners survive a long pause.
 		w.faults &= faultPause | faultRestore | faultPower | faultCache | faultSlow | faultStuck
 	}
 	w.chooseMount()
@@ -124,11 +125,15 @@ func (w *World) after(d int64, do func()) {
 	heap.Push(&w.events, event{w.now + d, w.issued, do})
 }
 
-type events []event // a heap
+// events is a heap of events, with the earliest on top.
+type events []event
 
 func (e events) Len() int { return len(e) }
 func (e events) Less(i, j int) bool {
-	return e[i].at < e[j].at || e[i].at == e[j].at && e[i].number < e[j].number
+	if e[i].at != e[j].at {
+		return e[i].at < e[j].at
+	}
+	return e[i].number < e[j].number
 }
 func (e events) Swap(i, j int) { e[i], e[j] = e[j], e[i] }
 func (e *events) Push(x any)   { *e = append(*e, x.(event)) }
@@ -147,7 +152,7 @@ const (
 	countFailovers = iota
 	countAcknowledged
 	countReads
-	countLateIO // landed after a newer owner had started to serve
+	countLateIO // operations that landed after a newer owner had started to serve
 	countInherited
 	countProofs
 	countUnlinked
@@ -156,12 +161,12 @@ const (
 	countReused
 	countPowerCuts
 	countStaleReads  // ordinary reads that returned old content
-	countSecondLooks // that found the content for a checksum
+	countSecondLooks // direct reads that found the right content after a wrong checksum
 	countShortViews  // takeovers that first saw less of the log than was synced
-	countWarned      // the cases whose high-water mark showed it
-	countRefusals    // takeovers that gave up because of that, or because of an unreadable manifest
-	countLapses      // after which the owner went on
-	countReplaced    // directories of paused owners
+	countWarned      // short views that the high-water mark revealed
+	countRefusals    // takeovers that gave up because of a short log or an unreadable manifest
+	countLapses      // lapses after which the owner went on
+	countReplaced    // directories that were replaced under a paused owner
 	counterCount
 )
 
