@@ -102,7 +102,7 @@ func (c serverCount) Works() bool { return rank(c.State) == rankWorking }
 
 // The ranks of states, in the order in which tables show them.
 const (
-	rankAway = iota
+	rankDown = iota
 	rankChanging
 	rankWorking
 )
@@ -111,7 +111,7 @@ const (
 func rank(state string) int {
 	switch state {
 	case "failed", "silent", "stopped":
-		return rankAway
+		return rankDown
 	case "active", "manual":
 		return rankWorking
 	}

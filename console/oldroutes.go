@@ -10,13 +10,13 @@ var oldRoutes = map[string]func(*request) error{
 	"GET /account/member":   movedTo("./account/user"),
 	"POST /account/member":  routes["POST /account/user"],
 
-	"GET /admin/users":            (*request).leadToAccounts,
+	"GET /admin/users":            (*request).redirectToAccounts,
 	"POST /admin/users":           (*request).createAccount,
-	"GET /admin/users/{account}":  (*request).leadToAccount,
+	"GET /admin/users/{account}":  (*request).redirectToAccount,
 	"POST /admin/users/{account}": (*request).changeAccount,
 
 	"GET /admin/groups":          movedTo(operatorGroupsURL),
-	"GET /admin/groups/{group}":  (*request).leadToOperatorGroup,
+	"GET /admin/groups/{group}":  (*request).redirectToOperatorGroup,
 	"POST /admin/groups/{group}": (*request).changeOperatorGroup,
 }
 
@@ -24,29 +24,29 @@ var oldRoutes = map[string]func(*request) error{
 func movedTo(url string) func(*request) error {
 	return func(req *request) error {
 		if query := req.r.URL.Query().Encode(); query != "" {
-			return req.lead(url + "?" + query)
+			return req.redirectTo(url + "?" + query)
 		}
-		return req.lead(url)
+		return req.redirectTo(url)
 	}
 }
 
-func (req *request) lead(url string) error {
+func (req *request) redirectTo(url string) error {
 	redirect(req.w, req.r, url)
 	return nil
 }
 
-func (req *request) leadToAccounts() error {
-	return req.lead(withParams(accountsURL, "find", req.r.URL.Query().Get("email")))
+func (req *request) redirectToAccounts() error {
+	return req.redirectTo(withParams(accountsURL, "find", req.r.URL.Query().Get("email")))
 }
 
-func (req *request) leadToAccount() error {
+func (req *request) redirectToAccount() error {
 	var u admin.User
 	if err := req.manage("GET", userPath(req.subject()), nil, &u); err != nil {
 		return err
 	}
-	return req.lead(operatorURL(u))
+	return req.redirectTo(operatorURL(u))
 }
 
-func (req *request) leadToOperatorGroup() error {
-	return req.lead(operatorGroupURL(req.operatorGroup()))
+func (req *request) redirectToOperatorGroup() error {
+	return req.redirectTo(operatorGroupURL(req.operatorGroup()))
 }

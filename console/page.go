@@ -296,9 +296,9 @@ func (c *Console) showProblem(w http.ResponseWriter, r *http.Request, p *problem
 	}
 }
 
-// staticNames maps the name of each static file to a digest of its content. The digest is part of
+// staticDigests maps the name of each static file to a digest of its content. The digest is part of
 // the file's URL, so browsers can cache the file for ever.
-var staticNames = func() map[string]string {
+var staticDigests = func() map[string]string {
 	all := map[string]string{}
 	entries, err := fs.ReadDir(files, "static")
 	if err != nil {
@@ -315,17 +315,17 @@ var staticNames = func() map[string]string {
 	return all
 }()
 
-func staticURL(name string) string { return "./static/" + name + "?" + staticNames[name] }
+func staticURL(name string) string { return "./static/" + name + "?" + staticDigests[name] }
 
 func staticFiles() http.Handler {
 	h := http.FileServerFS(files)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		name := path.Base(r.URL.Path)
-		if _, known := staticNames[name]; !known {
+		if _, known := staticDigests[name]; !known {
 			http.NotFound(w, r)
 			return
 		}
-		if r.URL.RawQuery == staticNames[name] {
+		if r.URL.RawQuery == staticDigests[name] {
 			w.Header().Set("Cache-Control", "public, max-age=31536000, immutable")
 		}
 		h.ServeHTTP(w, r)

@@ -308,9 +308,9 @@ func (req *request) changeSettings() error {
 	return req.done(bucketURL(req.bucket(), "settings"), text)
 }
 
-// number reads a form field as a number of days. It also accepts a duration such as 2w. An empty
+// daysField reads a form field as a number of days. It also accepts a duration such as 2w. An empty
 // field gives 0.
-func (req *request) number(name string) (int, error) {
+func (req *request) daysField(name string) (int, error) {
 	s := strings.TrimSpace(req.r.PostForm.Get(name))
 	if s == "" {
 		return 0, nil
@@ -369,7 +369,7 @@ var settingChanges = map[string]func(req *request, bucket string) (string, error
 		return "Nothing in this bucket is public.", err
 	},
 	"lock": func(req *request, bucket string) (string, error) {
-		days, err := req.number("days")
+		days, err := req.daysField("days")
 		if err != nil {
 			return "", err
 		}
@@ -450,7 +450,7 @@ func (req *request) addLifecycle(bucket string) (string, error) {
 		name string
 		days *int
 	}{{"days", &currentDays}, {"old-days", &oldDays}, {"upload-days", &uploadDays}} {
-		*input.days, err = req.number(input.name)
+		*input.days, err = req.daysField(input.name)
 		if err != nil {
 			return "", err
 		}

@@ -31,9 +31,9 @@ const (
 	singlePut = 16 << 20
 	minPart   = 16 << 20
 	maxParts  = 10_000
-	// lookFirst is the file size above which the console first checks whether the object exists.
-	// That check is cheaper than sending a file that is then refused.
-	lookFirst = 1 << 20
+	// checkFirstAbove is the file size above which the console first checks whether the object
+	// exists. That check is cheaper than sending a file that is then refused.
+	checkFirstAbove = 1 << 20
 	// urlTime is how long a presigned URL for an upload is valid. A part may take long on a slow
 	// line.
 	urlTime = 6 * time.Hour
@@ -108,7 +108,7 @@ func (req *request) beginUpload() error {
 	}
 
 	if u.Size <= singlePut {
-		if u.Keep && u.Size > lookFirst {
+		if u.Keep && u.Size > checkFirstAbove {
 			if _, err := req.s3().HeadObject(req.r.Context(), object); err == nil {
 				return &problem{http.StatusPreconditionFailed, "This object exists", "Replace it, or skip the file."}
 			}
