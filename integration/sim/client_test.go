@@ -89,7 +89,7 @@ func (s *service) request(ctx context.Context, p *process, kind opKind, key int)
 		err = errDead
 	}
 	if err != nil {
-		p.met(err, "a request")
+		p.checkDamage(err, "a request")
 		w.hist.fail(op, kind == opGet)
 		return
 	}
@@ -111,7 +111,7 @@ func (s *service) replied(op int, kind opKind, found int64) {
 
 // change does a put, delete or swap. A swap returns the old value.
 func (s *service) change(ctx context.Context, p *process, kind opKind, key int, value int64) (found int64, err error) {
-	if !p.enter() {
+	if !p.lockWriter() {
 		return 0, errDead
 	}
 	wait, err := p.store.Submit(func(tx *store.Tx) error {
@@ -131,7 +131,7 @@ func (s *service) change(ctx context.Context, p *process, kind opKind, key int, 
 		tx.Put(liveKey(key), encode(value))
 		return nil
 	})
-	p.leave()
+	p.unlockWriter()
 	if err != nil {
 		return 0, err
 	}

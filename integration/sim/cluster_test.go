@@ -74,11 +74,11 @@ type volume struct {
 	stored    int64    // how many objects the object servers have at the end
 	converged bool     // checkConverged has run to its end
 
-	gateways []atomic.Pointer[door] // indexed by host; nil while a host runs no gateway
+	gateways []atomic.Pointer[liveGateway] // indexed by host; nil while a host runs no gateway
 }
 
-// door is a running gateway.
-type door struct {
+// liveGateway is a running gateway.
+type liveGateway struct {
 	p       *process
 	gateway http.Handler
 
@@ -91,8 +91,8 @@ func (w *world) wallClock() time.Time { return time.Now().Add(time.Duration(w.si
 // newClusterWorld returns a world with an empty volume. Nothing runs yet.
 func newClusterWorld(s settings) *world {
 	w := newWorld(s)
-	w.wild = [...]float64{0.2, 0.4, 0.8, 1.5}[w.below(4)]
-	w.site = &volume{gateways: make([]atomic.Pointer[door], len(w.hosts))}
+	w.faultRate = [...]float64{0.2, 0.4, 0.8, 1.5}[w.below(4)]
+	w.site = &volume{gateways: make([]atomic.Pointer[liveGateway], len(w.hosts))}
 	w.site.s3.init()
 	w.site.events.init()
 	w.site.records = recordHistory{highest: make(map[string]cluster.Epoch),
@@ -206,9 +206,9 @@ func (p *process) openCluster(l *lease.Lease) (err error) {
 			Addresses: []string{addr}})
 }
 
-// silence closes the RPC server of the process. A killed process needs this too, because its
+// closeRPC closes the RPC server of the process. A killed process needs this too, because its
 // goroutines go on running in the simulation.
-func (p *process) silence(ctx context.Context) {
+func (p *process) closeRPC(ctx context.Context) {
 	if p.rpc != nil {
 		_ = p.rpc.Close(ctx)
 	}
@@ -221,7 +221,7 @@ func (e nameEngine) Checkpoint(ctx context.Context) error { return e.Flush(ctx) 
 
 // keepGateway runs a gateway on the host, and starts it again whenever it has died. at points to
 // the running gateway.
-func (h *host) keepGateway(ctx context.Context, at *atomic.Pointer[door]) {
+func (h *host) keepGateway(ctx context.Context, at *atomic.Pointer[liveGateway]) {
 	w := h.w
 	for w.sleep(unit / 4) {
 		h.mu.Lock()
@@ -242,7 +242,7 @@ func (h *host) keepGateway(ctx context.Context, at *atomic.Pointer[door]) {
 }
 
 // runGateway runs a gateway in process p, until p dies or the run ends.
-func (h *host) runGateway(p *process, at *atomic.Pointer[door]) {
+func (h *host) runGateway(p *process, at *atomic.Pointer[liveGateway]) {
 	w := h.w
 	topo, err := p.topology()
 	if err != nil {
@@ -255,7 +255,7 @@ func (h *host) runGateway(p *process, at *atomic.Pointer[door]) {
 	}
 	reports := &reporter{Topology: topo}
 	options := gateway.Options{Topology: reports, Accounts: accounts, Logger: slog.New(causes{p.logger().Handler()}),
-		ServiceID: cluster.NewServiceID(cluster.TypeGateway, h.id), Events: hearer{p}}
+		ServiceID: cluster.NewServiceID(cluster.TypeGateway, h.id), Events: eventSink{p}}
 	if w.holds() {
 		options.HoldFor = holdFor
 	}
@@ -268,14 +268,14 @@ func (h *host) runGateway(p *process, at *atomic.Pointer[door]) {
 		h.mu.Unlock()
 		return
 	}
-	h.gate = p
+	h.gateway = p
 	h.mu.Unlock()
 	for _, r := range g.Changes() {
 		r.Start()
 		defer func() { r.Close(p.ctx) }() // p is dead by then, so its context is cancelled
 	}
 	w.logf("host %d: its gateway serves", h.id)
-	at.Store(&door{p, g, accounts, reports})
+	at.Store(&liveGateway{p, g, accounts, reports})
 	select {
 	case <-p.dead:
 	case <-w.stop:
@@ -359,8 +359,8 @@ func (w *world) runCluster(ctx context.Context) {
 	}
 }
 
-// door picks a gateway for a request. It returns nil while none is running.
-func (w *world) door() *door {
+// pickGateway picks a gateway for a request. It returns nil while none is running.
+func (w *world) pickGateway() *liveGateway {
 	first := w.below(len(w.site.gateways))
 	// Prefer a host that has just woken up, because it does not know of the takeovers yet.
 	if woken := w.justWoken(); woken >= 0 && w.chance(0.5) {
@@ -387,7 +387,7 @@ func TestCluster(t *testing.T) {
 	if *clusterFlag != 0 {
 		w := simulateCluster(t, settings{seed: *clusterFlag, hosts: 3, faults: time.Duration(*unitsFlag) * unit,
 			mutant: mutantNamed(*mutantFlag), hint: hintOf(*clusterFlag, hint(*hintFlag)), trace: true})
-		fmt.Println(strings.Join(w.tr, "\n"))
+		fmt.Println(strings.Join(w.traceLines, "\n"))
 		t.Log(&w.n)
 		if len(w.bad) > 0 {
 			t.Error(strings.Join(w.bad, "\n"))

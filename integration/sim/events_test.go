@@ -68,14 +68,14 @@ func (h *eventHistory) missing() (ids []string) {
 	return ids
 }
 
-// hearer is a gateway's changes.Handler. It delivers events to the history, and fails or is slow at
-// random.
-type hearer struct{ p *process }
+// eventSink is a gateway's changes.Handler. It delivers events to the history, and fails or is slow
+// at random.
+type eventSink struct{ p *process }
 
-func (hearer) Wants(*cluster.Bucket, string, string) bool { return true }
-func (hearer) Active() bool                               { return true }
+func (eventSink) Wants(*cluster.Bucket, string, string) bool { return true }
+func (eventSink) Active() bool                               { return true }
 
-func (l hearer) Deliver(_ context.Context, b *cluster.Bucket, all []cluster.Change) (notes [][]byte, err error) {
+func (l eventSink) Deliver(_ context.Context, b *cluster.Bucket, all []cluster.Change) (notes [][]byte, err error) {
 	w := l.p.w
 	for i := range all {
 		if err := l.p.pause(); err != nil { // a dead gateway delivers nothing
@@ -122,7 +122,7 @@ func (w *world) hear(bucket string, c *cluster.Change) error {
 // wantEvents turns on the events of a bucket. It retries, and reports whether it has succeeded.
 func (w *world) wantEvents(bucket string) bool {
 	for range 60 {
-		if d := w.door(); d != nil {
+		if d := w.pickGateway(); d != nil {
 			ns, err := d.topo.NameServerOfBucket(bucket)
 			if err != nil {
 				continue

@@ -25,20 +25,20 @@ type host struct {
 
 	cache stalefs.Cache // the page cache of the host's mount
 
-	mu      sync.Mutex // guards the following fields
-	up      bool
-	boot    uint64
-	frozen  time.Time     // the host is frozen until then
-	cut     time.Time     // the mount is lost until then
-	alone   time.Time     // other hosts get no answers to pings until then
-	slow    time.Time     // I/O is slow until then
-	stolen  time.Duration // how much time the clock has missed; only for the mutant clockStops
-	procs   map[*service]*process
-	evicted time.Time              // the mount shows cached listings until then; see evict
-	wakes   time.Time              // when the host's last suspension ends
-	slept   time.Duration          // the total time of the host's suspensions
-	gate    *process               // the process of the host's gateway
-	seen    map[*service]time.Time // when each service last showed signs of life on another host
+	mu       sync.Mutex // guards the following fields
+	up       bool
+	boot     uint64
+	frozen   time.Time     // the host is frozen until then
+	cut      time.Time     // the mount is lost until then
+	isolated time.Time     // other hosts get no answers to pings until then
+	slow     time.Time     // I/O is slow until then
+	stolen   time.Duration // how much time the clock has missed; only for the mutant clockStops
+	procs    map[*service]*process
+	evicted  time.Time              // the mount shows cached listings until then; see evict
+	wakes    time.Time              // when the host's last suspension ends
+	slept    time.Duration          // the total time of the host's suspensions
+	gateway  *process               // the process of the host's gateway
+	seen     map[*service]time.Time // when each service last showed signs of life on another host
 }
 
 func (h *host) dir() string { return fmt.Sprintf("control/hosts/%016x", h.id) }
@@ -98,7 +98,7 @@ func (h *host) answers() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	now := time.Now()
-	return h.up && !now.Before(h.frozen) && !now.Before(h.alone)
+	return h.up && !now.Before(h.frozen) && !now.Before(h.isolated)
 }
 
 // freeze stops all processes of the host for d, unless the host is frozen for longer already.
@@ -129,8 +129,8 @@ func (h *host) crash(d time.Duration) {
 			procs = append(procs, p)
 		}
 	}
-	if h.gate != nil {
-		procs = append(procs, h.gate)
+	if h.gateway != nil {
+		procs = append(procs, h.gateway)
 	}
 	h.mu.Unlock()
 	h.w.logf("host %d crashes", h.id)
@@ -186,7 +186,7 @@ func (h *host) agent(ctx context.Context, s *service) {
 		}
 
 		// Now and then, suspect an owner that is alive.
-		suspicionChance := 0.004 * w.wild
+		suspicionChance := 0.004 * w.faultRate
 		if w.hint == hintFreezes || w.hint == hintShort {
 			suspicionChance = 0.03
 		}
@@ -316,7 +316,7 @@ func (w *world) inject() {
 	// every calls f at random intervals. Their mean is shorter in runs with a high rate of faults.
 	every := func(mean time.Duration, f func()) {
 		w.spawn(func() {
-			for w.sleep(time.Duration(float64(w.below(int(2*mean))+1) / w.wild)) {
+			for w.sleep(time.Duration(float64(w.below(int(2*mean))+1) / w.faultRate)) {
 				if !w.faulty() {
 					return
 				}
@@ -370,7 +370,7 @@ func (w *world) inject() {
 		})
 		every(40*unit, func() {
 			h.mu.Lock()
-			p := h.gate
+			p := h.gateway
 			h.mu.Unlock()
 			if p != nil {
 				p.kill("kill -9")
@@ -384,7 +384,7 @@ func (w *world) inject() {
 		every(20*unit, func() { // the host loses the network, but keeps the mount
 			d := w.fault(20 * unit)
 			h.mu.Lock()
-			h.alone = time.Now().Add(d)
+			h.isolated = time.Now().Add(d)
 			h.mu.Unlock()
 		})
 		every(50*unit, func() { // lose the mount, with or without the rest of the network
@@ -394,7 +394,7 @@ func (w *world) inject() {
 			h.mu.Lock()
 			h.cut = time.Now().Add(d)
 			if all {
-				h.alone = h.cut
+				h.isolated = h.cut
 			}
 			h.mu.Unlock()
 		})
@@ -408,7 +408,7 @@ func (w *world) inject() {
 		})
 	}
 	if w.pauses {
-		every(time.Duration(w.wild*float64(25*unit)), w.pauseAll)
+		every(time.Duration(w.faultRate*float64(25*unit)), w.pauseAll)
 	}
 	if w.hint == hintSleeps {
 		w.spawn(w.sleeper)

@@ -109,7 +109,7 @@ func (m *procFS) change(land func() error) error {
 	}
 
 	// Now and then the process dies, or its host crashes, with the operation under way.
-	if p.w.faulty() && p.w.chance(0.0006*p.w.wild) {
+	if p.w.faulty() && p.w.chance(0.0006*p.w.faultRate) {
 		p.kill("ends with an operation under way")
 		if p.w.chance(0.5) {
 			p.w.spawn(func() { p.h.crash(p.w.fault(8 * unit)) })
@@ -119,7 +119,7 @@ func (m *procFS) change(land func() error) error {
 	}
 
 	// Now and then the operation fails. In half of these cases it takes effect all the same.
-	broken := p.w.faulty() && p.w.chance(0.0004*p.w.wild)
+	broken := p.w.faulty() && p.w.chance(0.0004*p.w.faultRate)
 	if broken && p.w.chance(0.5) {
 		return syscall.EIO
 	}
@@ -152,10 +152,10 @@ func (p *process) landLate(land func() error) {
 	}()
 }
 
-// look runs an operation that only reads. It takes no simulated time, because package store may
+// readOnly runs an operation that only reads. It takes no simulated time, because package store may
 // hold a mutex during it, and the clock of synctest does not advance while a goroutine waits for a
 // mutex.
-func (m *procFS) look(do func(under *memfs.FS) error) error {
+func (m *procFS) readOnly(do func(under *memfs.FS) error) error {
 	p := m.p
 	if p.isDead() {
 		return errDead
@@ -203,7 +203,7 @@ func parent(name string) string {
 func (m *procFS) Create(name string) (fsbackend.File, error) {
 	f := &simFile{m: m, name: name, writable: true, dirty: -1}
 	w := m.p.w
-	cutChance := 0.02 * w.wild
+	cutChance := 0.02 * w.faultRate
 	if w.hint == hintCuts {
 		cutChance = 0.3
 	}
@@ -249,7 +249,7 @@ func (m *procFS) Create(name string) (fsbackend.File, error) {
 
 func (m *procFS) open(name string, writable bool) (fsbackend.File, error) {
 	f := &simFile{m: m, name: name, writable: writable, dirty: -1}
-	err := m.look(func(under *memfs.FS) (err error) {
+	err := m.readOnly(func(under *memfs.FS) (err error) {
 		f.id = m.p.w.storage.ids[name]
 		return f.reopen()
 	})
@@ -292,7 +292,7 @@ func (m *procFS) MkdirAll(name string) error {
 
 func (m *procFS) List(dir string) (names []string, err error) {
 	do := func() error {
-		return m.look(func(under *memfs.FS) (err error) {
+		return m.readOnly(func(under *memfs.FS) (err error) {
 			names, err = under.List(dir)
 			return err
 		})
@@ -311,7 +311,7 @@ func (m *procFS) List(dir string) (names []string, err error) {
 }
 
 func (m *procFS) Stat(name string) (in fsbackend.Info, err error) {
-	err = m.look(func(under *memfs.FS) (err error) {
+	err = m.readOnly(func(under *memfs.FS) (err error) {
 		in, err = under.Stat(name)
 		return err
 	})
@@ -414,7 +414,7 @@ func (f *simFile) ReadAt(b []byte, off int64) (n int, err error) {
 		return 0, errDead
 	}
 	// Some reads take time and can fail, as a change does. That is not possible while a service
-	// outside of a cluster serves: see look.
+	// outside of a cluster serves: see readOnly.
 	mayWait := !p.serving.Load() || p.s.sid != 0
 	if p.w.chance(0.2) && mayWait {
 		if err := f.m.change(func() error { return nil }); err != nil {
@@ -461,7 +461,7 @@ func (f *simFile) WriteAt(b []byte, off int64) (int, error) {
 func (f *simFile) write(b []byte, off int64, direct bool) (int, error) {
 	data := append([]byte(nil), b...)
 	w := f.m.p.w
-	short := len(b) > 1 && w.faulty() && w.chance(0.0001*w.wild)
+	short := len(b) > 1 && w.faulty() && w.chance(0.0001*w.faultRate)
 	if short {
 		data = data[:1+w.below(len(data)-1)]
 		w.n.short.Add(1)

@@ -116,18 +116,18 @@ func (n *network) delay(a, b *process) time.Duration {
 	if a.h == b.h {
 		return 0
 	}
-	return max(a.h.aloneFor(), b.h.aloneFor())
+	return max(a.h.isolatedFor(), b.h.isolatedFor())
 }
 
-// aloneFor returns for how much longer the host is cut off from the network.
-func (h *host) aloneFor() time.Duration {
+// isolatedFor returns for how much longer the host is cut off from the network.
+func (h *host) isolatedFor() time.Duration {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if !h.up {
 		// Nobody knows when the host will be back, so make the caller ask again soon.
 		return unit / 4
 	}
-	return time.Until(h.alone)
+	return time.Until(h.isolated)
 }
 
 // hop returns a random time for the trip of some bytes. Most trips are very short, and during
@@ -265,7 +265,7 @@ func (c *simConn) Write(b []byte) (int, error) {
 		return 0, err
 	}
 	w := c.n.w
-	breakChance := 0.0008 * w.wild
+	breakChance := 0.0008 * w.faultRate
 	if w.hint == hintBreaks {
 		breakChance = 0.01
 	}

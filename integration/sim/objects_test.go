@@ -127,7 +127,7 @@ func (s *service) objectRequest(ctx context.Context, p *process, kind opKind) {
 		err = errDead
 	}
 	if err != nil {
-		p.met(err, kindNames[kind]+" of an object")
+		p.checkDamage(err, kindNames[kind]+" of an object")
 		w.hist.fail(op, kind == opGet)
 		return
 	}
@@ -151,10 +151,10 @@ func (p *process) object(ctx context.Context, kind opKind, o *object) (int64, er
 		return o.value, nil
 	}
 	// These calls may wait while they hold the store's writer lock.
-	if !p.enter() {
+	if !p.lockWriter() {
 		return 0, errDead
 	}
-	defer p.leave()
+	defer p.unlockWriter()
 	ctx, cancel := context.WithTimeout(ctx, 6*unit)
 	defer cancel()
 	if kind == opErase {
@@ -196,9 +196,9 @@ func (p *process) open(l *lease.Lease) (err error) {
 
 func (s *service) isObjects() bool { return s.id%2 == 1 }
 
-// settle waits until a process that admits no new requests has finished its running ones, and then
-// takes writerLock. It returns false, without the lock, if they take longer than limit.
-func (p *process) settle(limit time.Duration) bool {
+// drainAndLock waits until a process that admits no new requests has finished its running ones, and
+// then takes writerLock. It returns false, without the lock, if they take longer than limit.
+func (p *process) drainAndLock(limit time.Duration) bool {
 	for began := time.Now(); p.running.Load() > 0; time.Sleep(unit / 20) {
 		if time.Since(began) > limit {
 			return false

@@ -173,7 +173,7 @@ func TestOwnership(t *testing.T) {
 func replay(t *testing.T) {
 	w := simulate(t, settings{seed: *seedFlag, hosts: 3, faults: time.Duration(*unitsFlag) * unit,
 		mutant: mutantNamed(*mutantFlag), hint: hintOf(*seedFlag, hint(*hintFlag)), trace: true})
-	fmt.Println(strings.Join(w.tr, "\n"))
+	fmt.Println(strings.Join(w.traceLines, "\n"))
 	t.Log(&w.n)
 	if len(w.bad) > 0 {
 		t.Error(strings.Join(w.bad, "\n"))

@@ -44,7 +44,7 @@ type process struct {
 	waited                      bool          // Acquire has had to wait for a former owner
 	asked                       atomic.Int64  // requests that clients have sent and that have not ended
 	running                     atomic.Int64  // requests that the process has begun and not finished
-	writerLock                  chan struct{} // a lock in front of the store's writer lock: see enter
+	writerLock                  chan struct{} // a lock in front of the store's writer lock: see lockWriter
 
 	// Only mutants use these fields. The times are on the host's clock.
 	renewedAt atomic.Int64 // when the last renewal has finished its listing
@@ -136,7 +136,7 @@ func (p *process) valid() bool {
 // until it dies or is asked to stop.
 func (p *process) live() {
 	w := p.w
-	defer p.bury()
+	defer p.cleanUp()
 	if err := p.checkPast(); err != nil {
 		p.kill("check: " + err.Error())
 		return
@@ -162,7 +162,7 @@ func (p *process) live() {
 	p.s.checkOwners()
 
 	if err := p.open(l); err != nil {
-		p.met(err, "recovery")
+		p.checkDamage(err, "recovery")
 		p.kill("open: " + err.Error())
 		return
 	}
@@ -226,9 +226,9 @@ func (p *process) lost(error) {
 	}
 }
 
-// met reports a violation if err says that data is damaged, and the process is a valid owner. A
-// former owner may see damage, because its successor changes the files.
-func (p *process) met(err error, where string) {
+// checkDamage reports a violation if err says that data is damaged, and the process is a valid
+// owner. A former owner may see damage, because its successor changes the files.
+func (p *process) checkDamage(err error, where string) {
 	if errors.Is(err, fault.Corrupt) && p.valid() {
 		p.w.violation("%v: a valid owner found damage in %s: %v", p, where, err)
 	}
@@ -253,12 +253,12 @@ func (p *process) checkpoints() {
 			timer.Stop()
 			return
 		}
-		if p.pause() != nil || !p.enter() {
+		if p.pause() != nil || !p.lockWriter() {
 			return
 		}
 
 		// Sometimes freeze the process during the checkpoint.
-		freezeChance := 0.04 * p.w.wild
+		freezeChance := 0.04 * p.w.faultRate
 		if p.w.hint == hintFreezes {
 			freezeChance = 0.2
 		}
@@ -267,11 +267,11 @@ func (p *process) checkpoints() {
 				func() { p.freeze(min(6*unit+p.w.duration(12*unit), time.Until(p.w.end()))) })
 		}
 		err := p.engine.Checkpoint(p.ctx)
-		p.leave()
+		p.unlockWriter()
 		if err == nil {
 			p.w.n.checkpoints.Add(1)
 		}
-		p.met(err, "checkpoint")
+		p.checkDamage(err, "checkpoint")
 	}
 }
 
@@ -285,10 +285,10 @@ func (p *process) admit() bool {
 	return true
 }
 
-// enter takes writerLock, and returns false if the process dies first. Every call that takes the
-// store's writer lock must enter before. So goroutines wait for a channel and not for that mutex,
-// which would stop the clock of synctest.
-func (p *process) enter() bool {
+// lockWriter takes writerLock, and returns false if the process dies first. Every call that takes
+// the store's writer lock must lock it first. So goroutines wait for a channel and not for that
+// mutex, which would stop the clock of synctest.
+func (p *process) lockWriter() bool {
 	select {
 	case p.writerLock <- struct{}{}:
 		return true
@@ -297,7 +297,7 @@ func (p *process) enter() bool {
 	}
 }
 
-func (p *process) leave() { <-p.writerLock }
+func (p *process) unlockWriter() { <-p.writerLock }
 
 // cleanStop lets running requests end and closes the store. It writes a release if that succeeds.
 func (p *process) cleanStop() {
@@ -314,7 +314,7 @@ func (p *process) cleanStop() {
 		p.prepareHandover()
 	}
 	p.serving.Store(false) // no new requests
-	if !p.settle(4 * unit) {
+	if !p.drainAndLock(4 * unit) {
 		p.kill("stop takes too long")
 		return
 	}
@@ -325,11 +325,11 @@ func (p *process) cleanStop() {
 		grace, cancel = context.WithTimeout(ctx, unit/5)
 		defer cancel()
 	}
-	p.silence(grace)
+	p.closeRPC(grace)
 	err := p.engine.Close(ctx)
-	p.leave()
+	p.unlockWriter()
 	if err != nil {
-		p.met(err, "close")
+		p.checkDamage(err, "close")
 		p.kill("close: " + err.Error())
 		return
 	}
@@ -342,15 +342,15 @@ func (p *process) cleanStop() {
 func (p *process) prepareHandover() {
 	ctx, cancel := context.WithTimeout(p.ctx, 8*unit)
 	defer cancel()
-	if !p.enter() {
+	if !p.lockWriter() {
 		return
 	}
-	defer p.leave()
+	defer p.unlockWriter()
 	if p.names == nil {
-		p.met(p.objects.PrepareClose(ctx), "the last checkpoint")
+		p.checkDamage(p.objects.PrepareClose(ctx), "the last checkpoint")
 		return
 	}
-	p.met(p.names.PrepareClose(ctx), "the last checkpoint")
+	p.checkDamage(p.names.PrepareClose(ctx), "the last checkpoint")
 	p.names.AnnounceClose(ctx)
 }
 
@@ -366,15 +366,15 @@ func (p *process) release() {
 	p.released.Store(true)
 }
 
-// bury cleans up after a dead process. It closes what the kernel would close, and ends the
+// cleanUp cleans up after a dead process. It closes what the kernel would close, and ends the
 // goroutines of the process, whose I/O can only fail by now.
-func (p *process) bury() {
+func (p *process) cleanUp() {
 	p.kill("over")
 	if p.lease != nil {
 		_ = p.lease.Close()
 	}
 	p.serving.Store(false)
-	p.silence(context.WithoutCancel(p.ctx))
+	p.closeRPC(context.WithoutCancel(p.ctx))
 	if p.topo != nil {
 		_ = p.topo.Close()
 	}
@@ -382,9 +382,9 @@ func (p *process) bury() {
 		if p.store != nil && p.store.Err() != nil {
 			p.w.n.failed.Add(1)
 		}
-		p.settle(time.Hour)
+		p.drainAndLock(time.Hour)
 		_ = p.engine.Close(context.WithoutCancel(p.ctx))
-		p.leave()
+		p.unlockWriter()
 	}
 	p.s.mu.Lock()
 	for i, q := range p.s.procs {

@@ -30,7 +30,7 @@ type recordHistory struct {
 func (w *world) changeRecords(until time.Time) {
 	h := &w.site.records
 	for time.Now().Before(until) && w.sleep(w.duration(unit/2)) {
-		d := w.door()
+		d := w.pickGateway()
 		if d == nil {
 			continue
 		}

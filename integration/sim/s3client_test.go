@@ -120,12 +120,12 @@ func (c *s3client) do(method, target string, body []byte, headers ...string) (r 
 		}
 	}()
 
-	d := w.door()
+	d := w.pickGateway()
 	for i := 0; d == nil && i < 20; i++ {
 		if !w.sleep(unit / 2) {
 			return reply{status: notSent}
 		}
-		d = w.door()
+		d = w.pickGateway()
 	}
 	if d == nil {
 		return reply{status: notSent}
@@ -225,7 +225,7 @@ func (w *world) setUpBuckets() bool {
 		if !w.sleep(unit) {
 			return false
 		}
-		d := w.door()
+		d := w.pickGateway()
 		if d == nil {
 			continue
 		}
@@ -341,9 +341,9 @@ func (c *s3client) step() {
 	}
 }
 
-// fresh returns the number and the body of a new write. Most bodies are small, some are large, and
-// a few are empty. Except for the empty ones, no two are equal.
-func (c *s3client) fresh() (id int64, body []byte) {
+// newWrite returns the number and the body of a new write. Most bodies are small, some are large,
+// and a few are empty. Except for the empty ones, no two are equal.
+func (c *s3client) newWrite() (id int64, body []byte) {
 	h := &c.w.site.s3
 	id = h.number()
 	size := lineBytes + int(id*131%1900)
@@ -365,7 +365,7 @@ func (c *s3client) fresh() (id int64, body []byte) {
 func opHeader(id int64) []string { return []string{"X-Amz-Meta-Op", strconv.FormatInt(id, 10)} }
 
 func (c *s3client) put(key int) {
-	id, body := c.fresh()
+	id, body := c.newWrite()
 	op := c.w.site.s3.begin(s3op{key: key, kind: s3Put, id: id})
 	headers := opHeader(id)
 	if expires(key, id) {
@@ -378,7 +378,7 @@ func (c *s3client) put(key int) {
 // putIf puts an object if the key has none, or if it still has the content of an earlier read.
 func (c *s3client) putIf(key int) {
 	h := &c.w.site.s3
-	id, body := c.fresh()
+	id, body := c.newWrite()
 	if c.rnd.IntN(2) == 0 {
 		op := h.begin(s3op{key: key, kind: s3PutNew, id: id})
 		c.wrote(op, id, c.do("PUT", keyName(key), body, append(opHeader(id), "If-None-Match", "*")...), "put if none",

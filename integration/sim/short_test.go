@@ -85,7 +85,7 @@ func (h *host) evict(d time.Duration) {
 	defer h.mu.Unlock()
 	h.evicted = time.Now().Add(d)
 	h.cut = h.evicted
-	h.alone = h.evicted
+	h.isolated = h.evicted
 }
 
 // isEvicted reports whether the host is still cut off after an eviction.

@@ -31,7 +31,7 @@ func TestTakeoverTime(t *testing.T) {
 		{"host loses mount and network for 40N", func(p *process) {
 			p.h.mu.Lock()
 			p.h.cut = time.Now().Add(long)
-			p.h.alone = time.Now().Add(long)
+			p.h.isolated = time.Now().Add(long)
 			p.h.mu.Unlock()
 		}, 18 * unit},
 		{"storage loses power", func(p *process) { p.w.storage.powerCut(1) }, 18 * unit},

@@ -135,27 +135,27 @@ func percentiles(gaps []time.Duration) string {
 // world is the state of one run: its storage, hosts, services and history.
 type world struct {
 	settings
-	storage *storage
-	hosts   []*host
-	svcs    []*service
-	wild    float64                   // multiplies the frequency of faults in this run
-	pauses  bool                      // all hosts pause now and then
-	endAt   atomic.Pointer[time.Time] // when the faults stop
-	start   time.Time
-	hist    history
-	n       counters
-	net     *network       // nil unless the run has a whole cluster
-	site    *volume        // nil unless the run has a whole cluster
-	wg      sync.WaitGroup // all goroutines of the run
-	stop    chan struct{}  // closed when the run ends
+	storage   *storage
+	hosts     []*host
+	svcs      []*service
+	faultRate float64                   // multiplies the frequency of faults in this run
+	pauses    bool                      // all hosts pause now and then
+	endAt     atomic.Pointer[time.Time] // when the faults stop
+	start     time.Time
+	hist      history
+	n         counters
+	net       *network       // nil unless the run has a whole cluster
+	site      *volume        // nil unless the run has a whole cluster
+	wg        sync.WaitGroup // all goroutines of the run
+	stop      chan struct{}  // closed when the run ends
 
 	kinds map[string]int // number of checked operations by kind
 
-	mu   sync.Mutex // guards the following fields
-	rnd  *rand.Rand
-	bad  []string // the violations
-	tr   []string // the lines of the trace
-	stay bool     // stop has been closed
+	mu         sync.Mutex // guards the following fields
+	rnd        *rand.Rand
+	bad        []string // the violations
+	traceLines []string // the lines of the trace
+	halted     bool     // stop has been closed
 
 	readFailed atomic.Bool // the mount has answered a read with an I/O error
 }
@@ -227,9 +227,9 @@ func (w *world) violation(format string, args ...any) {
 	defer w.mu.Unlock()
 	s := fmt.Sprintf("%8.3fs ", time.Since(w.start).Seconds()) + fmt.Sprintf(format, args...)
 	w.bad = append(w.bad, s)
-	w.tr = append(w.tr, "*** "+s)
-	if !w.stay {
-		w.stay = true
+	w.traceLines = append(w.traceLines, "*** "+s)
+	if !w.halted {
+		w.halted = true
 		close(w.stop) // the first error ends the run
 	}
 }
@@ -240,7 +240,8 @@ func (w *world) logf(format string, args ...any) {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.tr = append(w.tr, fmt.Sprintf("%8.3fs ", time.Since(w.start).Seconds())+fmt.Sprintf(format, args...))
+	line := fmt.Sprintf("%8.3fs ", time.Since(w.start).Seconds()) + fmt.Sprintf(format, args...)
+	w.traceLines = append(w.traceLines, line)
 }
 
 // latency returns a random time after which an operation on the host's mount takes effect.
@@ -289,7 +290,7 @@ func simulate(t *testing.T, s settings) *world {
 		w = newWorld(s)
 		w.pauses = s.hint == hintNone && s.seed%4 == 1
 		if w.pauses {
-			w.wild /= 8 // with fewer other faults, owners live through the pauses
+			w.faultRate /= 8 // with fewer other faults, owners live through the pauses
 		}
 		w.run(t.Context())
 	})
@@ -313,9 +314,9 @@ func newWorld(s settings) *world {
 	w := &world{settings: s, stop: make(chan struct{}), start: time.Now(),
 		rnd: rand.New(rand.NewPCG(s.seed, 0x6c65617365))}
 	w.setEnd(w.start.Add(s.faults))
-	w.wild = [...]float64{0.5, 1, 2, 4}[w.below(4)]
+	w.faultRate = [...]float64{0.5, 1, 2, 4}[w.below(4)]
 	if w.hint == hintClaims {
-		w.wild /= 8 // with fewer other faults, suspected owners stay alive
+		w.faultRate /= 8 // with fewer other faults, suspected owners stay alive
 	}
 	w.storage = &storage{fs: memfs.New(), ids: make(map[string]uint64)}
 	dirs := []string{"", "control", "control/hosts", "services"}
@@ -382,8 +383,8 @@ func (w *world) run(ctx context.Context) {
 func (w *world) halt() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if !w.stay {
-		w.stay = true
+	if !w.halted {
+		w.halted = true
 		close(w.stop)
 	}
 }
@@ -425,10 +426,10 @@ func (s *service) checkProgress(ctx context.Context) {
 		)
 	default:
 		p := owners[0]
-		if !p.enter() {
+		if !p.lockWriter() {
 			return
 		}
-		defer p.leave()
+		defer p.unlockWriter()
 		// No checkpoint may run during the check, so finish one first.
 		err := p.engine.Checkpoint(ctx)
 		if err == nil {
