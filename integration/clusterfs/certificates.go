@@ -11,7 +11,7 @@ import (
 )
 
 // connect lets the services of hosts on different machines call each other. It makes certificates
-// with the commands of docs/reference/cluster.md, and gives each host its own.
+// with the commands of docs/reference/cluster.md, and gives each host its own certificate.
 func connect(t rig.T, cluster *rig.Cluster) {
 	dir := t.TempDir() + "/"
 	newKey := []string{"req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days", "2"}

@@ -13,8 +13,9 @@ import (
 	"ostor/fsbackend"
 )
 
-// checkNoDeadlock reads files on one mount while the other mount opens them for writing. Reads
-// through the page cache deadlock ceph-fuse within a few dozen files.
+// checkNoDeadlock checks that fsbackend can read files on one mount while another mount opens them
+// for writing. If it read through the page cache, ceph-fuse would deadlock within a few dozen
+// files.
 func checkNoDeadlock(writerMount, readerMount string) error {
 	writer, err := fsbackend.NewOS(writerMount)
 	if err != nil {
@@ -25,7 +26,8 @@ func checkNoDeadlock(writerMount, readerMount string) error {
 		return err
 	}
 	ended := make(chan error, 1)
-	go func() { // a read that hangs ends with the namespaces
+	// If a read hangs, this goroutine stays until the run ends and its namespaces go.
+	go func() {
 		var files errgroup.Group
 		files.SetLimit(4)
 		for i := range 100 {
@@ -41,6 +43,8 @@ func checkNoDeadlock(writerMount, readerMount string) error {
 	}
 }
 
+// readWhileOpened creates a file on the writer's mount. It then reads the file on the reader's
+// mount, while the writer opens and writes it again.
 func readWhileOpened(writer, reader fsbackend.FS, name string) error {
 	const size = 4 << 20
 	writeLastByte := func(f fsbackend.File, err error) error {

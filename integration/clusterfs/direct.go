@@ -22,9 +22,10 @@ func reportDirectWrites(mount string) int {
 	return exitPassed
 }
 
-// checkDirectWrites overwrites a part of a file past the cache and reads it through the cache,
-// several times. On ceph-fuse such a read always returns the old bytes, so fsbackend must write
-// through the cache there.
+// checkDirectWrites checks that a cached read sees what fsbackend.WriteDirectAt has written. On
+// ceph-fuse, a cached read after a write with O_DIRECT returns the old bytes, so fsbackend must
+// write through the cache there. hidden reports whether fsbackend has found that this mount behaves
+// so.
 func checkDirectWrites(mount string) (hidden bool, err error) {
 	fsys, err := fsbackend.NewOS(mount)
 	if err != nil {

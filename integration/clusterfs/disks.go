@@ -21,10 +21,10 @@ import (
 
 // disk is a file system on a loop device.
 type disk struct {
-	dir     string // where it is mounted
+	dir     string // the mount point
 	kind    string // ext4, xfs or btrfs
-	options string // of the mount
-	image   string
+	options string // the mount options
+	image   string // the file behind the loop device
 }
 
 // rack is a set of disks that lose power at the same moment.
@@ -34,9 +34,9 @@ type disk struct {
 // the volatile write cache of a real disk. Shutting the XFS down drops these caches, and keeps all
 // later writes away from the images. That works for each kind of file system on the disks.
 type rack struct {
-	images disk
+	images disk // the XFS that has the images of the other disks
 	disks  []disk
-	idle   disk // one of disks, which only the controls use
+	idle   disk // the first of disks; only the control files are written to it
 }
 
 // newRack makes and mounts disks in base. Each line of the list has the directory of a disk, its
@@ -78,7 +78,7 @@ func (d disk) mount() error {
 	return err
 }
 
-// unmount waits until the processes that were killed have closed their files.
+// unmount unmounts the disk. It retries until the killed processes have closed their files.
 func (d disk) unmount() error {
 	err := harness.Within(hang).Retry(context.Background(), func() error { return unix.Unmount(d.dir, 0) })
 	if err != nil {
@@ -87,8 +87,8 @@ func (d disk) unmount() error {
 	return nil
 }
 
-// settle makes all that the disks have durable, as on storage that was set up long ago. That
-// includes the files of the controls.
+// settle syncs all disks, so that they are like storage that was set up long ago. Before that it
+// writes the control file that must survive a cut.
 func (r *rack) settle() error {
 	for _, d := range r.disks {
 		if err := os.WriteFile(filepath.Join(d.dir, syncedControl), oldBytes, 0o600); err != nil {
@@ -113,7 +113,7 @@ const (
 // loopMajor is the major number of loop devices.
 const loopMajor = 7
 
-// cut drops all that the disks have not made durable. They fail from then on.
+// cut cuts the power of all disks. They lose all that is not durable, and all further I/O fails.
 func (r *rack) cut() error {
 	dir, err := os.Open(r.images.dir)
 	if err != nil {
@@ -124,7 +124,8 @@ func (r *rack) cut() error {
 	if err := errors.Join(unix.Fstat(int(dir.Fd()), &own), unix.Stat(r.images.image, &above)); err != nil {
 		return err
 	}
-	// If the mount were gone, the directory would belong to a disk of this machine.
+	// Make sure not to shut down a file system of this machine, to which the directory would belong
+	// if its mount were gone.
 	if own.Dev == above.Dev || unix.Major(own.Dev) != loopMajor {
 		return fmt.Errorf("%s is not mounted from a loop device of this run", r.images.dir)
 	}
@@ -149,7 +150,8 @@ func (r *rack) restore() error {
 	return nil
 }
 
-// The controls are files that show that a cut is real.
+// The control files prove that a cut is real: the synced one must survive it, and the unsynced one
+// must not.
 const (
 	syncedControl   = "control-synced"
 	unsyncedControl = "control-unsynced"
@@ -161,8 +163,8 @@ var (
 )
 
 // writeControls makes changes that the next cut must drop. Each disk gets a file that is not
-// synced. The idle disk also gets a direct write, which reaches the disk but only its write cache.
-// On the other disks, a server's next sync would flush such a write.
+// synced. The idle disk also gets a direct write, which reaches only the disk's write cache. That
+// would not work on the other disks, where a server's next sync would flush the write.
 func (r *rack) writeControls() error {
 	for _, d := range r.disks {
 		if err := os.WriteFile(filepath.Join(d.dir, unsyncedControl), newBytes, 0o600); err != nil {
@@ -205,7 +207,8 @@ func (r *rack) checkControls() (dropped bool, err error) {
 		if bytes.Equal(unsynced, newBytes) {
 			dropped = false
 		}
-		// A file system may write a file early if it replaces the contents of an existing one.
+		// Remove the file, so that the next control is a new file. A file system may write a file
+		// early if it replaces the contents of an existing one.
 		if err := os.Remove(name); err != nil {
 			return false, err
 		}

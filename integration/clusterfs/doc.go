@@ -9,7 +9,7 @@
 //
 // It starts CephFS, GlusterFS or MooseFS with all its servers on this machine, and mounts it three
 // times. Each mount is a host: an agent runs there, with servers and a gateway. The clients of
-// package workload use all gateways, and repeat no request. The hosts have the profile auto, unless
+// package workload use all gateways, and retry no request. The hosts have the profile auto, unless
 // PROFILE names another. These rows of the table in integration/internal/faults run, in this order:
 //
 //	service  Kill the name servers and object servers of a host.
@@ -32,9 +32,9 @@
 //
 // FS=nfs mounts with version 4.2, and FS=nfs3 with version 3. Both need
 // `contrib/install-clusterfs-deps.sh nfs`. The server is NFS-Ganesha. Each host is a virtual
-// machine with the NFS client of Linux, and the hosts call each other over TLS. The fault mount
-// cuts the power of a machine, storage kills the NFS server, and quota fills its disk. The
-// reader reads the files only once.
+// machine with the NFS client of Linux, and the hosts call each other over TLS. On NFS, the row
+// "mount" cuts the power of a machine, "storage" kills the NFS server, "quota" fills the server's
+// disk, and "reader" reads the files only once.
 //
 // NFS_OPTIONS replaces the mount options hard,lookupcache=none,actimeo=0. The machines run
 // User-Mode Linux, in which each system call is slow.
@@ -42,11 +42,11 @@
 // # The table
 //
 // The run ends with a line for each step of a fault: the requests to gateways that the step has
-// spared, how many of them failed, and the longest time until a reply. The rows power and fence
-// have a further line, for the requests that need nothing of the lost host.
+// spared, how many of them failed, and the longest time until a reply. The rows "power" and "fence"
+// have a further line, for the requests that do not depend on the lost host.
 //
-// The first row that fails ends the run with exit code 1. Requests may fail only during
-// storage and quota. On NFS, the status and the alerts are not checked.
+// The first row that fails ends the run with exit code 1. Requests may fail only in the rows
+// "storage" and "quota". On NFS, the status and the alerts are not checked.
 //
 // If a daemon of the file system ends by itself, or a plain write outside of ostor's directory
 // hangs, the result does not count: the run says so and starts again. If that happens twice, it
@@ -63,9 +63,10 @@
 //
 // Clients write, overwrite and delete objects of all sizes, also in parts and in versioned buckets.
 // Each cut follows an acknowledgement at once. Afterwards the store must start, every acknowledged
-// change must be there, and fsck --payloads must find no problem. Controls prove for each cut and
-// each disk that a file without a sync is lost, or else the cut is repeated. One more cut comes
-// after ostor has stopped, and shows whether the sync of a directory makes its names durable.
+// change must be there, and fsck --payloads must find no problem. Control files on each disk prove
+// that the cut has really lost what was not synced; if it has not, the cut is repeated. One more
+// cut comes after ostor has stopped, and shows whether the sync of a directory makes its names
+// durable.
 //
 // The run ends with a line that has the acknowledged and the lost objects. MooseFS may lose objects
 // or the whole store, as the manual says. There the test requires only that ostor has warned, and

@@ -23,10 +23,12 @@ import (
 //go:embed ceph.sh gluster.sh local.sh moosefs.sh nfs.sh
 var scripts embed.FS
 
-// serverIP is an address of the loopback device, because GlusterFS refuses 127.0.0.1.
+// serverIP is the address of the file system's servers. It is an additional address of the loopback
+// device, because GlusterFS refuses 127.0.0.1.
 const serverIP = "10.99.0.1"
 
-// hang is how long a plain write on a healthy mount may take on a busy machine.
+// hang is the time after which a plain write counts as hung. It is long enough for a healthy mount
+// on a busy machine.
 const hang = 60 * time.Second
 
 // timeout is how long a mount or the store may need to start.
@@ -36,9 +38,9 @@ const timeout = 3 * time.Minute
 type filesystem struct {
 	name    string
 	base    string
-	hosts   int            // that mount it
-	daemons map[int]string // pid and command of daemons that must run until a fault ends them
-	undo    func() error   // ends the present fault; nil = there is none
+	hosts   int            // how many hosts mount the file system
+	daemons map[int]string // the command line of each daemon, by pid; only a fault may end a daemon
+	undo    func() error   // ends the present fault; nil if there is none
 }
 
 // newFilesystem puts the script of a file system into base. It starts nothing.
@@ -91,10 +93,11 @@ func (fs *filesystem) local() bool {
 // acknowledges a sync before its chunkservers have the data on their disks.
 func (fs *filesystem) durable() bool { return fs.name != "moosefs" }
 
-// virtual reports whether each host is a virtual machine, because the client is a part of Linux.
+// virtual reports whether each host is a virtual machine. NFS needs that, because its client is in
+// the kernel.
 func (fs *filesystem) virtual() bool { return fs.name == "nfs" || fs.name == "nfs3" }
 
-// runAt is command on the machine that has a mount.
+// runAt is like command, but runs the program on the machine that has the given mount.
 func (fs *filesystem) runAt(mount int, limit time.Duration, name string, args ...string) (string, error) {
 	cmd := exec.Command(name, args...)
 	if fs.virtual() {
@@ -124,20 +127,22 @@ func (fs *filesystem) script(limit time.Duration, args ...string) error {
 	return nil
 }
 
-// remember notes the running processes, which are the daemons of the file system.
+// remember records the daemons of the file system, so that healthy can notice if one exits. They
+// are the children of this process that are neither programs of ostor nor shells.
 func (fs *filesystem) remember() {
 	fs.daemons = map[int]string{}
 	for pid, args := range processes() {
 		isMachine := strings.HasPrefix(args, "linux.uml")
-		ours := strings.Contains(args, "ostor") && !isMachine || strings.HasPrefix(args, "bash")
-		if !ours && parent(pid) == os.Getpid() {
+		isOstor := strings.Contains(args, "ostor") && !isMachine
+		isShell := strings.HasPrefix(args, "bash")
+		if !isOstor && !isShell && parent(pid) == os.Getpid() {
 			fs.daemons[pid] = args
 		}
 	}
 }
 
-// client returns the pid of the FUSE client or the virtual machine of a host's mount. Its title or
-// arguments end with the directory.
+// client returns the pid of the FUSE client or the virtual machine behind a host's mount. It
+// recognizes the process by its command line, which ends with the mount point.
 func (fs *filesystem) client(host int) (int, error) {
 	for pid, args := range fs.daemons {
 		if strings.HasSuffix(strings.TrimRight(args, ") "), fs.mount(host)) {
@@ -166,14 +171,15 @@ func (fs *filesystem) remount(host int) error {
 	if err != nil {
 		return err
 	}
-	_ = fs.signal(pid, syscall.SIGKILL) // a fault may have ended it
+	_ = fs.signal(pid, syscall.SIGKILL) // fails if a fault has killed the client already
 	if err := fs.endSilence(); err != nil {
 		return err
 	}
 	if err := fs.release(host); err != nil {
 		return fmt.Errorf("%w: unmount: %w", faults.ErrStorage, err)
 	}
-	if !harness.Within(hang).Reached(func() bool { return threads(pid) <= 1 }) { // a zombie has one
+	// A dead process that is not reaped yet still has one thread.
+	if !harness.Within(hang).Reached(func() bool { return threads(pid) <= 1 }) {
 		return fmt.Errorf("%w: the client of host %d cannot be killed", faults.ErrStorage, host+1)
 	}
 	if err := fs.script(timeout, "mount_host", fs.mount(host)); err != nil {
@@ -183,7 +189,8 @@ func (fs *filesystem) remount(host int) error {
 	return nil
 }
 
-// writable writes a small file on a host's mount, outside of ostor's directory.
+// writable returns an error unless a small file can be written on a host's mount, outside of
+// ostor's directory.
 func (fs *filesystem) writable(host int, limit time.Duration) error {
 	file := filepath.Join(fs.mount(host), fmt.Sprint("plain", host))
 	_, err := fs.runAt(host, limit, "dd", "if=/dev/zero", "of="+file, "bs=4k", "count=1", "conv=fsync")
@@ -212,7 +219,7 @@ func processes() map[int]string {
 	names, _ := filepath.Glob("/proc/[0-9]*/cmdline")
 	for _, name := range names {
 		pid, _ := strconv.Atoi(filepath.Base(filepath.Dir(name)))
-		if b, _ := os.ReadFile(name); len(b) > 0 && pid != os.Getpid() { // a zombie has none
+		if b, _ := os.ReadFile(name); len(b) > 0 && pid != os.Getpid() { // a zombie has no command line
 			all[pid] = strings.TrimSpace(string(bytes.ReplaceAll(b, []byte{0}, []byte{' '})))
 		}
 	}
@@ -224,6 +231,7 @@ func threads(pid int) int {
 	return len(all)
 }
 
+// parent returns the pid of the parent of a process, or 0 if the process is gone.
 func parent(pid int) int {
 	b, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	fields := strings.Fields(string(b[bytes.LastIndexByte(b, ')')+1:]))
@@ -235,8 +243,8 @@ func parent(pid int) int {
 }
 
 // command runs a program and returns its output. It returns after the limit even if the program
-// hangs on a dead mount. This process must not use the mounts itself, because a process that hangs
-// in a FUSE request cannot end.
+// hangs on a dead mount. Use it for all access to the mounts: if this process itself hung in a FUSE
+// request, it could not exit.
 func command(limit time.Duration, name string, args ...string) (string, error) {
 	out, err := rig.OutputWithin(limit, exec.Command(name, args...))
 	if err != nil {

@@ -19,11 +19,12 @@ const hosts = 3
 // fewHosts is the number of hosts for power cuts and commands, which need no majority.
 const fewHosts = 2
 
-// newCluster returns a plain host for each mount. A host that is alone runs ostor serve.
+// newCluster returns a cluster with a plain host for each mount. If there is only one host, it runs
+// ostor serve.
 func (c *config) newCluster(t rig.T, fs *filesystem) *rig.Cluster {
 	cluster := rig.Programs(c.bin).PlainCluster(t, fs)
 	for n, h := range cluster.Hosts {
-		h.Plain.LocalDir = fmt.Sprintf("%s/local%d", fs.base, h.Number) // the scripts put a disk there
+		h.Plain.LocalDir = fmt.Sprintf("%s/local%d", fs.base, h.Number) // during power cuts, this is a disk
 		h.Plain.RunDir = h.Plain.LocalDir + "/run"
 		h.Plain.Restart = true
 		h.Plain.Alone = fs.hosts == 1
@@ -45,8 +46,8 @@ func (c *config) newCluster(t rig.T, fs *filesystem) *rig.Cluster {
 	return cluster
 }
 
-// setHostname gives a command a host name of its own. ostor status would take a silent host for a
-// replaced one if a living host had the same name.
+// setHostname gives a command a host name of its own. If all hosts had the same name, ostor status
+// would think that a silent host has been replaced by a living one.
 func setHostname(cmd *exec.Cmd, name string) {
 	cmd.SysProcAttr.Cloneflags |= syscall.CLONE_NEWUTS
 	cmd.Args = append([]string{"sh", "-ec", `hostname "$0"; exec "$@"`, name}, cmd.Args...)

@@ -5,9 +5,9 @@ package main
 import "fmt"
 
 // changeNames makes a directory, renames a file and removes a file on the mount, and then syncs
-// only the directory that has these names. ostor needs that to make them durable. Under load, a
-// file system that ignores the sync of a directory can pass by luck, because the next sync of any
-// file usually commits the whole journal of a disk.
+// only the directory that has these names. ostor relies on such a sync to make names durable. The
+// test does this on quiet storage. Under load, a file system that ignores the sync of a directory
+// can pass by luck, because the next sync of any file usually commits the whole journal of a disk.
 func (fs *filesystem) changeNames() error {
 	const script = `rm -rf "$0"; mkdir "$0"; cd "$0"; echo 1 >old; echo 2 >removed; sync old removed . ..
 		mkdir made; mv old renamed; rm removed; sync .`

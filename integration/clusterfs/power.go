@@ -25,17 +25,18 @@ type powerTest struct {
 	clients *rig.Load
 	rack    *rack
 	rng     *mathrand.Rand
-	cuts    int     // so far
-	spoiled int     // further cuts, which do not count
+	cuts    int     // how many cuts have counted so far
+	spoiled int     // how many cuts did not count, because unsynced data survived them
 	audited bool    // no load has run since the last audit
-	lost    []error // one for each key, from the last audit
+	lost    []error // has an error for each key that the last audit found lost
 }
 
-// mostSpoiled is how many cuts that do not count a run may have.
+// mostSpoiled is the limit for cuts that do not count. With more of them, the run fails.
 const mostSpoiled = 3
 
-// errDamage says that the store has not survived a cut whole. All other errors are about the test
-// itself, or break a promise that holds on every file system.
+// errDamage says that the store has not survived a cut whole, which is accepted on a file system
+// that is not durable. All other errors are about the test itself, or break a promise that holds on
+// every file system.
 var errDamage = errors.New("the store is damaged")
 
 // damage marks an error as errDamage. It returns nil for nil.
@@ -68,7 +69,8 @@ func (c *config) cutPower(owner rig.T) error {
 	}
 	if errors.Is(err, errDamage) && !t.fs.durable() {
 		fmt.Printf("The manual warns of this on %s: %v\n", c.fs, err)
-		return t.releaseMounts() // servers may hang on chunks that are lost
+		// Remove the mounts by force, because servers may hang on chunks that are lost.
+		return t.releaseMounts()
 	}
 	return err
 }
@@ -92,7 +94,8 @@ func (c *config) startPowerTest(owner rig.T) (*powerTest, error) {
 	if err := c.prepare(); err != nil {
 		return nil, err
 	}
-	if err := os.WriteFile(c.log, nil, 0o600); err != nil { // the test reads the log
+	// Empty the log, because the test searches it for a warning.
+	if err := os.WriteFile(c.log, nil, 0o600); err != nil {
 		return nil, err
 	}
 	fs, err := newFilesystem(c.fs, c.base, fewHosts)
@@ -106,7 +109,8 @@ func (c *config) startPowerTest(owner rig.T) (*powerTest, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !fs.virtual() { // nfs.sh puts the disks of its machines into the rack
+	// Give each host a local disk. For virtual machines, nfs.sh has listed these disks already.
+	if !fs.virtual() {
 		for n := range fs.hosts {
 			disks += fmt.Sprintf("\nlocal%d ext4", n+1)
 		}
@@ -142,8 +146,8 @@ func (c *config) startPowerTest(owner rig.T) (*powerTest, error) {
 	return t, checkWarning(fs, logs.String())
 }
 
-// checkWarning requires that ostor has warned of the mount if a power cut can harm the store, and
-// otherwise has not.
+// checkWarning checks that ostor has logged a warning about the mount if a power cut can harm the
+// store, and that it has not otherwise.
 func checkWarning(fs *filesystem, log string) error {
 	const warning = `level=WARN msg="the mount is not safe"`
 	warned := strings.Contains(log, warning)
@@ -156,17 +160,20 @@ func checkWarning(fs *filesystem, log string) error {
 	return nil
 }
 
-// run cuts the power so many times. Short and long loads alternate. A short load has one client
-// for each host, and begins as soon as the store serves. Its cut thus finds the files of that start
-// before the file system writes them by itself, and few other syncs cover for a missing one. A long
-// load has many clients, and lasts for checkpoints and the reuse of freed blocks.
+// run cuts the power the given number of times. Short and long loads alternate.
+//
+// A short load has one client for each host, and begins as soon as the store serves. Its cut comes
+// before the file system writes the files of that start by itself, and there are few other syncs
+// that could hide a missing one. A long load has many clients, and lasts long enough for
+// checkpoints and the reuse of freed blocks.
 func (t *powerTest) run(cuts int) error {
 	for t.cuts < cuts {
 		short := t.cuts%2 == 0
 		clients := 1
 		changes := 1 + t.rng.IntN(8)
 		if !short {
-			clients, changes = 8/len(t.cluster.Hosts), 300+t.rng.IntN(600)
+			clients = 8 / len(t.cluster.Hosts)
+			changes = 300 + t.rng.IntN(600)
 		}
 		if t.fs.virtual() { // the virtual machines are slow
 			changes = min(changes, 150)
@@ -188,7 +195,8 @@ func (t *powerTest) run(cuts int) error {
 	return t.cutStopped()
 }
 
-// load lets clients work, and cuts the power as soon as so many changes are acknowledged.
+// load lets clients write, and cuts the power as soon as the given number of changes is
+// acknowledged.
 func (t *powerTest) load(clients, changes int) error {
 	t.audited = false
 	var cutErr error
@@ -241,7 +249,7 @@ func (t *powerTest) bootStorage() error {
 		return err
 	}
 	if !harness.Within(hang).Reached(func() bool {
-		// A host may just have started its agent again.
+		// Repeat the signal, because a host may just have restarted its agent.
 		return signalAll(syscall.SIGKILL) == nil && len(processes()) == 0
 	}) {
 		return fmt.Errorf("processes have survived the cut: %v", processes())
@@ -267,8 +275,9 @@ func (t *powerTest) releaseMounts() error {
 	return nil
 }
 
-// countCut counts the last cut if it has dropped the controls. They survive if the kernel has just
-// then written its caches, by itself or because another program on this machine has called sync(2).
+// countCut counts the last cut if it has dropped the unsynced control files. They survive if the
+// kernel has written its caches just before the cut, by itself or because another program on this
+// machine has called sync(2).
 func (t *powerTest) countCut() error {
 	dropped, err := t.rack.checkControls()
 	if err != nil {
@@ -286,7 +295,8 @@ func (t *powerTest) countCut() error {
 	return nil
 }
 
-// newBoot gives the processes that start next an empty /run and another boot id.
+// newBoot simulates a reboot for the processes that start next: they get an empty /run and a new
+// boot id.
 func newBoot() error {
 	if err := syscall.Mount("tmpfs", "/run", "tmpfs", 0, "mode=755"); err != nil {
 		return fmt.Errorf("mount /run: %w", err)
@@ -321,7 +331,9 @@ func (t *powerTest) cutStopped() error {
 	for _, h := range t.cluster.Hosts {
 		h.StopAgent()
 	}
-	for before := t.cuts; t.cuts == before; {
+	// Repeat the cut until one counts.
+	before := t.cuts
+	for t.cuts == before {
 		if err := t.fs.changeNames(); err != nil {
 			return err
 		}

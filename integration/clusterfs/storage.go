@@ -14,8 +14,9 @@ import (
 	"ostor/integration/internal/faults"
 )
 
-// The methods in this file cause the faults of a real file system. Each cause leaves its repair in
-// the field undo, so that a row that fails halfway is not taken for a failure of the file system.
+// The methods in this file cause the faults of a real file system. Each of them leaves its repair
+// in the field undo. If a row fails halfway, the run ends the fault before it checks the health of
+// the file system, so that the file system is not blamed for the fault.
 var _ faults.Storage = (*filesystem)(nil)
 
 func (fs *filesystem) Mounts() (dirs []string) {
@@ -47,7 +48,8 @@ func (fs *filesystem) Thaw(mount int) error {
 	return fs.signalClient(mount, syscall.SIGCONT)
 }
 
-// trustsTCP reports whether the servers take a client for alive while its connections stand.
+// trustsTCP reports whether the file system's servers consider a client alive as long as its TCP
+// connections are open.
 func (fs *filesystem) trustsTCP() bool { return fs.name == "gluster" }
 
 func (fs *filesystem) endSilence() error {
@@ -57,7 +59,8 @@ func (fs *filesystem) endSilence() error {
 	return fs.script(time.Minute, "end_silence")
 }
 
-// Break kills the client of a mount. The client of NFS is the whole machine, which loses power.
+// Break kills the client of a mount. With NFS the client is a whole virtual machine, so this is
+// like a power cut of that machine.
 func (fs *filesystem) Break(mount int) error {
 	fs.undo = func() error { return fs.remount(mount) }
 	return fs.signalClient(mount, syscall.SIGKILL)
@@ -65,7 +68,8 @@ func (fs *filesystem) Break(mount int) error {
 
 func (fs *filesystem) Mend(mount int) error {
 	fs.undo = nil
-	time.Sleep(5 * time.Second) // a client that wakes up sends its late writes, and learns of its eviction
+	// Give a thawed client time to send its late writes, and to learn of its eviction.
+	time.Sleep(5 * time.Second)
 	if err := fs.checkMount(mount); err != nil {
 		say("host%d has lost its mount, and mounts again: %v", mount+1, err)
 		return fs.remount(mount)
@@ -73,8 +77,9 @@ func (fs *filesystem) Mend(mount int) error {
 	return nil
 }
 
-// checkMount returns an error if a host must mount again. An evicted ceph-fuse may end and remove
-// its mount. A write would then succeed, but in the directory below.
+// checkMount returns an error if a host must mount again. It checks the client's process before it
+// tries a write. An evicted ceph-fuse may exit and remove its mount, and the write would then
+// succeed in the bare mount point.
 func (fs *filesystem) checkMount(mount int) error {
 	pid, err := fs.client(mount)
 	if err != nil {
@@ -95,8 +100,8 @@ func (fs *filesystem) signalClient(mount int, sig syscall.Signal) error {
 }
 
 // signal sends a signal to the client of a mount. A virtual machine consists of several processes,
-// which all must end. But only its kernel is stopped, because that kernel traces the others, and
-// takes their stop for a fault.
+// so SIGKILL goes to its whole process group. Other signals go only to its kernel, because that
+// kernel traces the other processes, and would take their stop for a fault.
 func (fs *filesystem) signal(client int, sig syscall.Signal) error {
 	if fs.virtual() && sig == syscall.SIGKILL {
 		return syscall.Kill(-client, sig)
@@ -144,7 +149,7 @@ func (fs *filesystem) SetQuota(dir string, bytes int64) error {
 	return fs.script(time.Minute, "quota", dir, fmt.Sprint(bytes))
 }
 
-// canFence reports whether the file system has a blocklist.
+// canFence reports whether the file system can block a client, which fencing needs.
 func (fs *filesystem) canFence() bool { return fs.name == "ceph" }
 
 // AllowFencing makes a key with the command of the manual.
@@ -162,7 +167,7 @@ func (fs *filesystem) AllowFencing() (variables []string, _ error) {
 
 const fencingGuide = "docs/file-systems.md"
 
-// keyCommand finds a command whose lines end with a backslash, but for the last one.
+// keyCommand finds the command that makes the key for fencing, with all its continuation lines.
 var keyCommand = regexp.MustCompile(`ceph auth get-or-create client\.ostor-fence (.*\\\n)*.*`)
 
 // endFault ends the present fault, if there is one.

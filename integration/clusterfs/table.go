@@ -37,10 +37,13 @@ func (c *config) tryRows(t rig.T) {
 	}
 	must.Succeed(t, c.prepare())
 	say("%s starts", c.fs)
-	must.Succeed(t, os.Setenv("CEPH_AUTH", "cephx")) // so that the key for fencing is put to the test
+	// Turn Ceph's authentication on, so that the rights of the key for fencing are tested.
+	must.Succeed(t, os.Setenv("CEPH_AUTH", "cephx"))
 	fs, err := startFilesystem(c.fs, c.base, hosts)
 	must.Succeed(t, err)
-	if c.fs == "ceph" { // a deadlock is ostor's fault, although it breaks the mount
+	if c.fs == "ceph" {
+		// This check comes before the file system can be blamed: a deadlock breaks the mount, but
+		// it is ostor's fault.
 		must.Succeed(t, checkNoDeadlock(fs.mount(0), fs.mount(1)))
 		say("reads do not deadlock the mount")
 	}

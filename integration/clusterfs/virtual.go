@@ -15,14 +15,15 @@ import (
 	"ostor/integration/internal/rig"
 )
 
-// nfs.sh boots a virtual machine for each mount. Each connection to its port 23 gets a shell. The
-// programs, the mount and the local directory have the same paths there as on this machine.
+// This file runs commands on virtual machines. nfs.sh boots one for each mount. Each connection to
+// port 23 of a machine gets a shell. The programs, the mount and the local directory have the same
+// paths there as on this machine.
 
-// machineIP returns the address of the virtual machine with a mount.
+// machineIP returns the address of the virtual machine that has the given mount.
 func machineIP(mount int) string { return fmt.Sprintf("10.99.0.1%d", mount+1) }
 
-// moveToMachine changes a command so that it runs on a virtual machine, with its settings of ostor.
-// This program then stands in for the command, as ssh would.
+// moveToMachine changes a command so that it runs on a virtual machine, and passes its OSTOR_
+// variables along. The command becomes this program with -machine, which works like ssh.
 func moveToMachine(cmd *exec.Cmd, mount int) {
 	words := []string{"env", "PATH=" + os.Getenv("BIN") + ":/bin"}
 	for _, variable := range cmd.Env {
@@ -41,12 +42,14 @@ func moveToMachine(cmd *exec.Cmd, mount int) {
 // exitPrefix begins the line with the exit code of a command.
 const exitPrefix = "clusterfs-exit "
 
-// remoteScript runs a command. It shows the command's standard error only after a failure.
+// remoteScript is the template of the line that runs a command on a virtual machine. It shows the
+// command's standard error only after a failure, and ends with the exit code.
 const remoteScript = `%s </dev/null 2>/run/log$$; code=$?; [ $code = 0 ] || cat /run/log$$; rm /run/log$$; ` +
 	`echo; echo ` + exitPrefix + "$code; exit\n"
 
-// runOnMachine runs a command line, prints its output, and returns its exit code. If the machine
-// loses power, runOnMachine returns when it is back and answers a keep-alive probe with a reset.
+// runOnMachine runs a command line on a virtual machine, prints its output, and returns its exit
+// code. If the machine loses power, runOnMachine returns an error once the machine is back, and
+// answers a keep-alive probe with a reset.
 func runOnMachine(ip, command string) (code int, err error) {
 	dialer := net.Dialer{Timeout: hang, KeepAliveConfig: net.KeepAliveConfig{
 		Enable: true, Idle: 2 * time.Second, Interval: 2 * time.Second, Count: 120}}
@@ -58,7 +61,8 @@ func runOnMachine(ip, command string) (code int, err error) {
 	if _, err := fmt.Fprintf(conn, remoteScript, command); err != nil {
 		return 0, err
 	}
-	for lines := bufio.NewReader(conn); ; {
+	lines := bufio.NewReader(conn)
+	for {
 		line, err := lines.ReadString('\n')
 		if err != nil {
 			return 0, err
