@@ -30,7 +30,8 @@ type oddCase struct {
 	run      func(c config, s *server) (tally, error)
 }
 
-// cases has the tests of integration/s3 that can join a server process, and more.
+// cases has the tests of integration/s3 that can run against a server process, and three cases of
+// this package.
 var cases = append(joining("TestAttacks/V4_header", "TestAttacks/V4_header,_virtual_host", "TestAttacks/V4_presigned",
 	"TestAttacks/V2_header", "TestAttacks/V2_query", "TestFormAttacks", "TestChunkAttacks", "TestAnnouncedLengths",
 	"TestDocumentBombs", "TestHostileNames", "TestOthersUploads", "TestHeaderInjection", "TestNoSideDoors",
@@ -39,6 +40,7 @@ var cases = append(joining("TestAttacks/V4_header", "TestAttacks/V4_header,_virt
 	oddCase{"garbage to a name server", true, sendGarbage}, oddCase{"guesses of the password", false, guessPasswords},
 	oddCase{"planted links", false, plantLinks})
 
+// joining returns a case for each named test of integration/s3.
 func joining(tests ...string) (all []oddCase) {
 	for _, name := range tests {
 		all = append(all, oddCase{name: name, run: func(c config, s *server) (tally, error) {
@@ -68,7 +70,7 @@ func runTest(s *server, program, name string) (t tally, err error) {
 	out, err := cmd.CombinedOutput()
 	for line := range strings.Lines(string(out)) {
 		if m := sentRequests.FindStringSubmatch(line); m != nil {
-			t.sent, _ = strconv.Atoi(m[1]) // they are digits
+			t.sent, _ = strconv.Atoi(m[1]) // the pattern allows only digits
 		} else if logLine.MatchString(line) && !otherLogs.MatchString(line) {
 			t.unexpected = append(t.unexpected, strings.TrimSpace(line))
 		}
@@ -86,8 +88,8 @@ func runTest(s *server, program, name string) (t tally, err error) {
 	return t, err
 }
 
-// startForTests runs a server with the options that the tests need. Its log has every request, so
-// that healthy can find secrets there.
+// startForTests runs a server with the options that the tests of integration/s3 need. The server
+// logs every request, so that the method healthy can notice secrets that leak into the log.
 func (s *server) startForTests() {
 	keys := s.Path("kms")
 	must.Succeed(s.t, os.WriteFile(keys, []byte(conform.KMSKeys), 0o600))
@@ -95,8 +97,9 @@ func (s *server) startForTests() {
 		"--website-domain", conform.WebsiteDomain)
 }
 
-// sendGarbage sends bytes to the port of a name server: without TLS, without a certificate, with a
-// certificate of another cluster, and with the right one. The server must do nothing for them.
+// sendGarbage sends malformed bytes to the port of a name server: without TLS, without a
+// certificate, with a certificate of another cluster, and with the right certificate. The server
+// must answer with nothing, or with "malformed frame".
 func sendGarbage(_ config, s *server) (t tally, err error) {
 	other := filepath.Join(s.Home, "other")
 	if err := errors.Join(os.Mkdir(other, 0o700), certificate(other)); err != nil {
@@ -132,14 +135,15 @@ func sendGarbage(_ config, s *server) (t tally, err error) {
 	return t, nil
 }
 
-// answerTo returns what a server answers to some bytes and their end.
+// answerTo sends some bytes to a server, closes its own side of the connection, and returns the
+// server's answer.
 func answerTo(address string, security *tls.Config, bytes string) string {
 	nc, err := net.Dial("tcp", address)
 	if err != nil {
 		return err.Error()
 	}
 	defer nc.Close()
-	_ = nc.SetDeadline(time.Now().Add(timeout)) // ReadAll returns the error
+	_ = nc.SetDeadline(time.Now().Add(timeout)) // a broken connection also fails in the calls below
 	var c io.ReadWriter = nc
 	if security != nil {
 		c = tls.Client(nc, security)

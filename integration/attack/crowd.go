@@ -24,19 +24,20 @@ import (
 	"ostor/integration/internal/harness"
 )
 
-// attack is what many clients of one user, or of nobody, do at the same time. They run in a process
-// of their own.
+// attack is a load that many clients of one user, or anonymous clients, cause at the same time. The
+// clients run in a process of their own.
 type attack struct {
 	name  string
 	conns int
 	// prepare makes the objects that the attack needs.
 	prepare func(c *crowd) error
-	// connect is what each client does with a connection, until that ends. Then it opens the next.
+	// connect is what a client does with one connection. When it returns, the client opens the next
+	// connection.
 	connect func(c *crowd, k *conn) error
 
-	files     int  // that the server may open; 0 = as many as this process
+	files     int  // how many files the server may open; 0 for the limit of this process
 	proxied   bool // attackers and tenants come through the same proxy
-	separate  bool // the services are separate processes, and for the gateway on other hosts
+	separate  bool // the services are separate processes, and the gateway seems to be on another host
 	names     bool // the attackers connect to the name server
 	elsewhere bool // the attackers use another gateway than the tenants
 }
@@ -45,11 +46,11 @@ const (
 	bucket   = "/crowd"
 	smallKey = bucket + "/small"
 	largeKey = bucket + "/large"
-	retry    = 200 * time.Millisecond // until a client connects again
+	retry    = 200 * time.Millisecond // the pause before a client connects again
 )
 
 var attacks = []attack{
-	{name: "none"}, // the first one
+	{name: "none"}, // must come first, because the other rows are compared with it
 	{name: "idle forms", conns: 1100, connect: trickleForm},
 	{name: "idle forms, proxied", conns: 1100, proxied: true, connect: trickleForm},
 	{name: "idle connections", conns: 3000, files: 600, prepare: putSmall, connect: askOnce},
@@ -91,17 +92,19 @@ var attacks = []attack{
 
 var none = &attacks[0]
 
-// crowd is the process of the attackers. Its fields with upper case come from the parent.
+// crowd is the state of the attackers' process. The parent process sends the exported fields as
+// JSON.
 type crowd struct {
 	client
 	Attack string
 	Target string // host:port
 
-	request []byte // that the clients repeat
+	request []byte // the request that the clients repeat
 	replies atomic.Int64
 }
 
-// runCrowd is the main function of the attackers' process. It ends with its standard input.
+// runCrowd is the main function of the attackers' process. It runs until its standard input is
+// closed, and then prints the replies per second.
 func runCrowd(in io.Reader, out io.Writer) error {
 	var c crowd
 	if err := json.NewDecoder(in).Decode(&c); err != nil {
@@ -119,7 +122,7 @@ func runCrowd(in io.Reader, out io.Writer) error {
 		go func() {
 			for ; ; time.Sleep(retry) {
 				if k, err := c.dial(c.Target); err == nil {
-					_ = a.connect(&c, k) // the server may end it at any time
+					_ = a.connect(&c, k) // the server may close the connection at any time
 					_ = k.Close()
 				}
 			}
@@ -158,7 +161,7 @@ func (c *crowd) repeat(k *conn, next func() []byte) error {
 func (c *crowd) trickle(k *conn, begin, piece []byte, every time.Duration) error {
 	_, err := k.Write(begin)
 	for err == nil {
-		_ = k.SetReadDeadline(time.Now().Add(every)) // Peek returns the error
+		_ = k.SetReadDeadline(time.Now().Add(every)) // a broken connection also fails in Peek
 		_, err = k.r.Peek(1)
 		if err == nil {
 			var status int
@@ -175,7 +178,8 @@ func (c *crowd) trickle(k *conn, begin, piece []byte, every time.Duration) error
 	return err
 }
 
-// form is the head of an upload by a web page, from nobody to a bucket that does not exist.
+// form returns the headers of an anonymous upload from an HTML form, to a bucket that does not
+// exist.
 func (c *crowd) form() []byte {
 	nobody := c.client
 	nobody.User = harness.Keys{}
@@ -184,7 +188,7 @@ func (c *crowd) form() []byte {
 
 func trickleForm(c *crowd, k *conn) error { return c.trickle(k, c.form(), nil, time.Minute) }
 
-// stall sends all but the last byte of the request, if there is one.
+// stall sends all but the last byte of c.request, and waits. Without a request it sends nothing.
 func stall(c *crowd, k *conn) error {
 	return c.trickle(k, c.request[:max(0, len(c.request)-1)], nil, time.Minute)
 }
@@ -196,7 +200,7 @@ func askOnce(c *crowd, k *conn) error {
 	status, _, err := k.do(c.request)
 	if err == nil {
 		c.count(status)
-		_ = k.SetReadDeadline(time.Time{}) // Peek returns the error
+		_ = k.SetReadDeadline(time.Time{}) // a broken connection also fails in Peek
 		_, err = k.r.Peek(1)
 	}
 	return err
@@ -213,8 +217,10 @@ func readSlowly(c *crowd, k *conn) error {
 		return err
 	}
 	_, err := k.Write(c.sign("GET", largeKey, nil))
-	for piece := make([]byte, 1<<10); err == nil; time.Sleep(time.Second) {
+	piece := make([]byte, 1<<10)
+	for err == nil {
 		_, err = io.ReadFull(k.Conn, piece)
+		time.Sleep(time.Second)
 	}
 	return err
 }
@@ -226,7 +232,8 @@ func putSmall(c *crowd) error {
 
 func putLarge(c *crowd) error { return c.once(c.sign("PUT", largeKey, make([]byte, 64<<20))) }
 
-// putFolders makes 2,000 folders, and the listing that shows the first half of them.
+// putFolders creates 2,000 folders, and sets c.request to a listing that shows the first half of
+// them.
 func putFolders(c *crowd) error {
 	c.request = c.sign("GET", bucket+"?delimiter=%2F&list-type=2", nil)
 	var work sync.WaitGroup
@@ -244,8 +251,8 @@ func putFolders(c *crowd) error {
 	return errors.Join(errs...)
 }
 
-// putMarkers makes 50,000 delete markers, and a listing that passes all of them. It costs the name
-// server much, and the gateway little.
+// putMarkers creates 50,000 delete markers, and sets c.request to a listing that has to skip all of
+// them. That listing costs the name server much, and the gateway little.
 func putMarkers(c *crowd) error {
 	err := c.once(c.sign("PUT", bucket+"?versioning=",
 		[]byte("<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")))
@@ -259,7 +266,8 @@ func putMarkers(c *crowd) error {
 	return err
 }
 
-// prepareDeletes makes a DeleteObjects request for objects that don't exist.
+// prepareDeletes returns a function that sets c.request to a DeleteObjects request, for a number of
+// keys of the given length that don't exist.
 func prepareDeletes(keys, length int) func(c *crowd) error {
 	return func(c *crowd) error {
 		doc := []byte("<Delete>")
@@ -330,7 +338,8 @@ func startCrowd(s *server, a *attack) (stop func() (replies float64, err error),
 	return end, nil
 }
 
-// politely returns a command of low priority. Real attackers don't use the server's processors.
+// politely returns a command with a low CPU priority, because real attackers would not share the
+// server's processors.
 func politely(name string, args ...string) *exec.Cmd {
 	return exec.Command("nice", append([]string{"-n", "10", name}, args...)...)
 }

@@ -18,9 +18,10 @@ import (
 
 var numbers = regexp.MustCompile(`[0-9a-f]{8,}|[0-9]+`)
 
-// plantLinks plants symbolic links in the store of a server that is stopped, and starts it: one for
-// each kind of file and directory there, and some that the server will make next. It may refuse to
-// start, but it must not change anything that the links point to.
+// plantLinks checks that the server does not follow symbolic links out of its store. It replaces
+// one file or directory of a stopped store with a link, and starts the server. It does that for
+// each kind of file and directory there, and for some that the server will create next. The server
+// may refuse to start, but it must not change anything that a link points to.
 func plantLinks(c config, _ *server) (t tally, err error) {
 	err = c.withServer(func(s *server) (err error) {
 		t, err = s.plantEach()
@@ -36,32 +37,34 @@ func (s *server) plantEach() (t tally, err error) {
 	if err := os.Rename(s.Dir, original); err != nil {
 		return t, err
 	}
-	var places []string
+	// Choose one path of each kind. Paths that differ only in their numbers are of the same kind.
+	var paths []string
 	kinds := map[string]bool{}
 	err = filepath.WalkDir(original, func(path string, _ fs.DirEntry, err error) error {
 		kind := numbers.ReplaceAllString(strings.TrimPrefix(path, original), "#")
 		if kind != "" && !kinds[kind] {
 			kinds[kind] = true
-			places = append(places, path)
+			paths = append(paths, path)
 		}
 		return err
 	})
 	if err != nil {
 		return t, err
 	}
-	// What the server makes at its next start.
+
+	// Also try the names that the server creates at its next start, and finally no link at all.
 	next := original + "/services/1000000000000000/gen/0000000002"
-	for _, place := range append(places, next, next+".claim", "") {
+	for _, path := range append(paths, next, next+".claim", "") {
 		t.sent++
 		if out, err := exec.Command("cp", "-a", original, s.Dir).CombinedOutput(); err != nil {
 			return t, fmt.Errorf("cp: %w: %s", err, out)
 		}
-		changed, err := s.plant(strings.TrimPrefix(place, original))
+		changed, err := s.plant(strings.TrimPrefix(path, original))
 		if err := errors.Join(err, os.RemoveAll(s.Dir), os.RemoveAll(s.Path("outside"))); err != nil {
-			return t, fmt.Errorf("link at %s: %w", place, err)
+			return t, fmt.Errorf("link at %s: %w", path, err)
 		}
 		if changed != "" {
-			t.unexpected = append(t.unexpected, fmt.Sprintf("link at %s: the server changed %s", place, changed))
+			t.unexpected = append(t.unexpected, fmt.Sprintf("link at %s: the server changed %s", path, changed))
 		}
 	}
 	return t, nil
@@ -77,27 +80,28 @@ func (s *server) startAndStop() error {
 	return p.Stop(syscall.SIGTERM, timeout)
 }
 
-// plant moves a file or directory out of the store, and starts the server with a link at its place.
-// If there is none, the link is to an empty directory. Without a name there is no link, and the
-// server must start. plant returns what the server has changed outside.
+// plant moves the named file or directory out of the store, puts a link in its place, and starts
+// the server. If the name does not exist, the link points to an empty directory. plant returns what
+// the server has changed outside of the store. With an empty name it plants no link, and the server
+// must start.
 func (s *server) plant(name string) (changed string, err error) {
 	if name == "" {
 		return "", s.startAndStop()
 	}
 	outside := s.Path("outside")
-	place := s.Dir + name
-	err = os.Rename(place, outside)
+	link := s.Dir + name
+	err = os.Rename(link, outside)
 	if errors.Is(err, fs.ErrNotExist) {
 		err = os.Mkdir(outside, 0o700)
 	}
-	if err := errors.Join(err, os.Symlink(outside, place)); err != nil {
+	if err := errors.Join(err, os.Symlink(outside, link)); err != nil {
 		return "", err
 	}
 	before, err := contents(outside)
 	if err != nil {
 		return "", err
 	}
-	_ = s.startAndStop() // it may refuse to start or to work
+	_ = s.startAndStop() // the server may refuse to start or to work
 	after, err := contents(outside)
 	for name, text := range after {
 		if old, ok := before[name]; !ok || old != text {
@@ -110,7 +114,7 @@ func (s *server) plant(name string) (changed string, err error) {
 	return changed, err
 }
 
-// contents returns the text of all files below a path. Directories have none.
+// contents returns the text of all files below root, by path. A directory has an empty text.
 func contents(root string) (map[string]string, error) {
 	all := map[string]string{}
 	return all, filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {

@@ -4,11 +4,11 @@
 // gets a new store and its server. Three tenants work there at a modest pace, and the table says
 // how well.
 //
-// There are two kinds of attacks. Some need many connections or costly requests: crowd.go has them.
-// The others are odd requests, from the tests of integration/s3, which then run against the server
-// process: cases.go.
+// There are two kinds of attacks. Attacks by load use many connections or costly requests, and are
+// in crowd.go. Attacks with odd requests are in cases.go. Most of those are tests of
+// integration/s3, which then run against the server process.
 //
-// It exits with 1 if a tenant loses too much: see the constants in main.go.
+// The command exits with 1 if a tenant suffers too much. The constants in main.go set the bounds.
 package main
 
 import (
@@ -25,15 +25,15 @@ import (
 // A run fails if a tenant gets an error, if an odd request gets an unexpected reply, or if a result
 // is beyond these bounds.
 //
-// A server that lets its users take turns is slowed down by a thousand clients of one user only as
-// much as by one of them. With one client of the costliest attack, 99 % of the tenants' requests
-// took up to 110 ms, on a busy machine with two processors. With 300 slow readers, this was up to
-// 200 ms.
+// A server that shares its capacity fairly between users lets a thousand clients of one user slow
+// the others down only as much as a single client would. So the bounds come from measurements on a
+// busy machine with two processors. With one client of the costliest attack, 99 % of the tenants'
+// requests took up to 110 ms. With 300 slow readers, they took up to 200 ms.
 const (
-	leastRate  = 0.5                    // of the rate without an attack
-	mostWait   = 500 * time.Millisecond // of 99 % of the requests
-	longest    = 2 * time.Second        // of all requests: after that, people think that it hangs
-	mostMemory = 512 << 20              // of the server, in bytes
+	leastRate  = 0.5                    // a tenant's rate, as a share of its rate without an attack
+	mostWait   = 500 * time.Millisecond // the 99th percentile of a tenant's waits
+	longest    = 2 * time.Second        // the longest wait; after that, people think that the server hangs
+	mostMemory = 512 << 20              // the server's peak memory, in bytes
 )
 
 type config struct {
@@ -79,9 +79,9 @@ func run(c config) error {
 	return fmt.Errorf("%d results are out of bounds", r.broken)
 }
 
-// report has what is not in the tables.
+// report collects what the tables do not show, for the end of the run.
 type report struct {
-	broken  int // results out of bounds
+	broken  int // how many results are out of bounds
 	remarks []string
 }
 
@@ -89,7 +89,7 @@ func (r *report) remark(format string, args ...any) {
 	r.remarks = append(r.remarks, fmt.Sprintf(format, args...))
 }
 
-// verdict returns the last column of a row.
+// verdict returns the last column of a row, and counts the row if it is out of bounds.
 func (r *report) verdict(broken bool) string {
 	if !broken {
 		return " "
@@ -142,8 +142,8 @@ func (c config) underLoad(r *report) error {
 // result is what an attack by load did.
 type result struct {
 	notices []notice
-	peak    int64   // memory of the server, in bytes
-	replies float64 // to the attackers, per second
+	peak    int64   // the server's peak memory, in bytes
+	replies float64 // the replies that the attackers got per second
 }
 
 // try starts a server, and attacks it while the tenants work.
@@ -166,9 +166,11 @@ func (c config) try(s *server, a *attack) (r result, err error) {
 		return r, err
 	}
 	end = sync.OnceValues(end)
-	s.t.Cleanup(func() { _, _ = end() }) // in case the gateway does not start again
+	s.t.Cleanup(func() { _, _ = end() }) // stop the attackers even if the gateway's restart fails
 
-	if a.names { // the connections that it had are no help then
+	if a.names {
+		// Restart the gateway, so that it has to open new connections to the name server under
+		// attack.
 		s.gateway.Kill()
 		s.gateway.Start()
 	}
@@ -255,7 +257,7 @@ func (c config) send(s *server, t oddCase) (found tally, notices []notice, err e
 		return found, nil, err
 	}
 	stop := sync.OnceValue(work())
-	defer stop() // in case a process does not start
+	defer stop() // stop the tenants even if t.run ends with Fatal
 	found, err = t.run(c, s)
 	return found, stop(), errors.Join(err, s.healthy())
 }

@@ -24,18 +24,19 @@ type server struct {
 	t        rig.T
 	endpoint string         // host:port of the gateway
 	second   string         // host:port of another gateway, if there is one
-	users    []harness.Keys // the tenants, and then the attacker
-	gateway  *rig.Gateway   // the first one, if it is a process of its own
+	users    []harness.Keys // the keys of the tenants, and then of the attacker
+	gateway  *rig.Gateway   // the first gateway, if it is a process of its own
 	running  []*rig.Service
-	files    int // how many files a process may open; 0 = as many as this process
+	files    int // how many files a process may open; 0 for the limit of this process
 	log      *os.File
 }
 
-// withServer calls f with a server that has not started yet. Afterwards nothing is left of it.
+// withServer calls f with a server that has not started yet. Afterwards it removes the server's
+// processes and files.
 func (c config) withServer(f func(s *server) error) error {
 	return rig.Run(context.Background(), func(t rig.T) {
 		s := &server{Store: rig.Programs(c.bin).NewStore(t), t: t}
-		s.Dir = s.Path("s3") // the tests of integration/s3 look for it there
+		s.Dir = s.Path("s3") // the tests of integration/s3 expect the store there
 		s.Flags = []string{"--trusted-proxy", proxyAddress}
 		s.Prepare = s.prepare
 		log, err := os.Create(s.Path("log"))
@@ -90,7 +91,7 @@ func (s *server) addGateway() (gateway *rig.Gateway, address string) {
 // nameServer returns host:port of the name server, if it is a process of its own.
 func (s *server) nameServer() string { return strings.TrimPrefix(s.NameServers[0].Address, "tcp:") }
 
-// certificate makes a certificate and its key, c.pem and k.pem, which is also its own authority.
+// certificate writes a self-signed certificate and its key to dir, as c.pem and k.pem.
 func certificate(dir string) error {
 	return harness.SelfSigned(dir+"/c.pem", dir+"/k.pem", "IP:127.0.0.1,URI:ostor:host")
 }
@@ -114,7 +115,8 @@ func (s *server) peak() (sum int64, err error) {
 	return sum, nil
 }
 
-// healthy returns an error if a process has ended or panicked, or shows a secret to others.
+// healthy returns an error if a process has exited or panicked, if others may read the cluster key,
+// or if a secret key appears in the log, the arguments or the environment of a process.
 func (s *server) healthy() error {
 	if _, err := s.peak(); err != nil {
 		return err

@@ -14,9 +14,9 @@ import (
 // tenant is a user who works all the time at a modest pace, one request after the other.
 type tenant struct {
 	name   string
-	pause  time.Duration // between the beginnings of two requests
-	size   int           // of the objects
-	delete bool          // it lists and deletes, instead of reading
+	pause  time.Duration // the time between the starts of two requests
+	size   int           // the size of each object
+	delete bool          // the tenant lists and deletes, instead of reading
 }
 
 var tenants = []tenant{
@@ -28,21 +28,21 @@ var tenants = []tenant{
 const (
 	// timeout is how long a tenant waits for a reply before it counts an error.
 	timeout = 30 * time.Second
-	// After perConnection requests a tenant opens another connection, because some attacks only
-	// hinder new ones.
+	// After perConnection requests a tenant opens a new connection, because some attacks hinder
+	// only new connections.
 	perConnection = 10
 )
 
-// notice is what a tenant noticed.
+// notice is what a tenant has experienced during an attack.
 type notice struct {
-	replies int     // before the end of the attack
-	rate    float64 // of these replies, per second
+	replies int     // the successful replies before the end of the attack
+	rate    float64 // the successful replies per second
 	waits   []time.Duration
 	errors  int
-	last    string // error
+	last    string // the text of the last error
 }
 
-// at returns the wait below which the share q of all waits lies.
+// at returns the quantile q of the waits.
 func (n *notice) at(q float64) time.Duration {
 	if len(n.waits) == 0 {
 		return 0
@@ -69,7 +69,8 @@ func (t tenant) requests(c client) (bucket []byte, all [][]byte) {
 	return c.sign("PUT", name, nil), all
 }
 
-// work sends requests until ctx ends. It waits for the last reply.
+// work sends the requests in a loop until ctx is cancelled. It waits for the reply to the last
+// request.
 func (t tenant) work(ctx context.Context, c client, requests [][]byte) (n notice) {
 	var k *conn
 	defer func() {
@@ -84,12 +85,12 @@ func (t tenant) work(ctx context.Context, c client, requests [][]byte) (n notice
 		next = now.Add(t.pause)
 		status := 0
 		ended := true
-		err := error(nil)
+		var err error
 		if k == nil {
 			k, err = c.dial(c.Endpoint)
 		}
 		if err == nil {
-			_ = k.SetDeadline(now.Add(timeout)) // do returns the error
+			_ = k.SetDeadline(now.Add(timeout)) // a broken connection also fails in the next line
 			status, ended, err = k.do(requests[i%len(requests)])
 		}
 		n.waits = append(n.waits, time.Since(now))
@@ -102,7 +103,8 @@ func (t tenant) work(ctx context.Context, c client, requests [][]byte) (n notice
 		} else if ctx.Err() == nil {
 			n.replies++
 		}
-		if k != nil && (ended || i%perConnection == perConnection-1) {
+		isUsedUp := ended || i%perConnection == perConnection-1
+		if k != nil && isUsedUp {
 			_ = k.Close()
 			k = nil
 		}
@@ -110,8 +112,8 @@ func (t tenant) work(ctx context.Context, c client, requests [][]byte) (n notice
 	return n
 }
 
-// moveIn makes the buckets of all tenants. work lets them work until stop is called, which returns
-// what they noticed.
+// moveIn creates the buckets of all tenants. The returned function work starts the tenants. Its
+// result stop ends them, and returns what each has experienced.
 func moveIn(s *server, proxied bool) (work func() (stop func() []notice), err error) {
 	clients := make([]client, len(tenants))
 	requests := make([][][]byte, len(tenants))

@@ -17,20 +17,20 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// Addresses of clients. In a proxied attack, all connections come from the address of the proxy,
-// and a header names the client.
+// These are the source addresses of the clients. In a proxied attack, all connections come from the
+// address of the proxy, and X-Forwarded-For names the client.
 const (
 	tenantsAddress = "127.0.0.1"
 	crowdAddress   = "127.0.0.2"
 	proxyAddress   = "127.0.0.9"
 )
 
-// client sends requests that were signed before. So a reply costs the client far less CPU time than
-// the server, with which it shares the machine.
+// client signs requests in advance, and sends them as raw bytes. That way a request costs the
+// client far less CPU time than the server, with which it shares the machine.
 type client struct {
 	Endpoint string // host:port of the gateway
 	User     harness.Keys
-	Address  string // of the client
+	Address  string // the client's own IP address
 	Proxied  bool
 }
 
@@ -48,7 +48,7 @@ func (c client) head(method, target string, size int, header ...string) []byte {
 	}
 	if c.User.AccessKey != "" {
 		if err := s3client.Sign(r, c.User, "UNSIGNED-PAYLOAD", "us-east-1", time.Now()); err != nil {
-			panic(err) // the credentials are complete
+			panic(err) // cannot happen, because the credentials are complete
 		}
 	}
 	if c.Proxied {

@@ -17,7 +17,7 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// interruption is a part of a body that has no bytes. It calls a function when it is reached.
+// interruption is an empty part of a body. It calls its function when the upload reaches it.
 type interruption func()
 
 func (f interruption) Read([]byte) (int, error) {
@@ -25,9 +25,10 @@ func (f interruption) Read([]byte) (int, error) {
 	return 0, io.EOF
 }
 
-// TestServerDiesDuringUpload kills the object server beside a gateway while its socket still refers
-// to the gateway's buffers. The gateway sends its copy to another server. It has the copy of the
-// first object in memory, and that of the second one in a file.
+// TestServerDiesDuringUpload checks that an upload succeeds if the object server on the gateway's
+// host dies in the middle of it. The server is killed while its socket still refers to the
+// gateway's buffers. The gateway must send its own copy of the body to another server. It keeps
+// that copy in memory for the first object, and in a file for the second.
 func TestServerDiesDuringUpload(t *testing.T) {
 	longtest.Only(t, "waits until the hosts have their shares")
 	t.Parallel()
@@ -48,7 +49,7 @@ func TestServerDiesDuringUpload(t *testing.T) {
 				killed <- fmt.Errorf("the upload has not reached the server beside the gateway: %w", err)
 				return
 			}
-			_ = syscall.Kill(server, syscall.SIGSTOP) // the next signal fails too if this one does
+			_ = syscall.Kill(server, syscall.SIGSTOP) // if this fails, SIGKILL fails too, and reports it
 			time.AfterFunc(300*time.Millisecond, func() { killed <- syscall.Kill(server, syscall.SIGKILL) })
 		}
 

@@ -50,6 +50,7 @@ func startSite(t *testing.T) site {
 
 func metricsSocket(h *rig.Host) string { return h.Plain.RunDir + "/all.sock" }
 
+// awaitShares waits until all services are active, and each host has an object server.
 func (s site) awaitShares() {
 	s.t.Helper()
 	s.Hosts[0].AwaitServices("an object server on each host", func(all rig.ServiceTable) bool {
@@ -66,8 +67,8 @@ func (s site) stored() (bytes []int) {
 	return bytes
 }
 
-// awaitUploadsOn waits until the gateway of a host has found the object server beside it. It may
-// choose that server by chance before, so several uploads in a row must arrive there.
+// awaitUploadsOn waits until the gateway of a host sends its uploads to the object server on the
+// same host. A single upload could arrive there by chance, so several in a row must.
 func (s site) awaitUploadsOn(h *rig.Host) {
 	s.t.Helper()
 	const uploads, size = 8, 2 << 20
@@ -87,8 +88,9 @@ func content(size int) string {
 	return string(b)
 }
 
-// TestUploadsStayOnTheirHost uploads through each host in turn, and reads through the next one. The
-// largest object has its copy in a file of the gateway.
+// TestUploadsStayOnTheirHost checks that each upload is stored on the host whose gateway received
+// it, and can be read through the next host. The largest object is so large that the gateway keeps
+// its copy of the body in a file.
 func TestUploadsStayOnTheirHost(t *testing.T) {
 	longtest.Only(t, "waits until the hosts have their shares")
 	t.Parallel()
@@ -115,8 +117,9 @@ func TestUploadsStayOnTheirHost(t *testing.T) {
 	}
 }
 
-// TestOneGatewayFillsOtherServers uploads through one host until it has traded its server. No
-// request fails meanwhile, and the status finds nothing wrong.
+// TestOneGatewayFillsOtherServers uploads through one host until that host has traded its object
+// server for an emptier one. No request may fail meanwhile, and ostor status must find nothing
+// wrong.
 func TestOneGatewayFillsOtherServers(t *testing.T) {
 	longtest.Only(t, "uploads more than a GiB")
 	t.Parallel()
@@ -127,9 +130,10 @@ func TestOneGatewayFillsOtherServers(t *testing.T) {
 	first := busy.Services().OfType("OS").On(busy)[0].ID
 	stopReading := keepReading(t, s.Hosts[1].Client(), "/bucket/read", body[:1<<20])
 
-	// Bytes from before the agent's first look at the others do not count, so it may take more.
+	// Upload until the host has another server. That can take more than trade.LeastLead, because
+	// the bytes from before the agent first compares the hosts do not count.
 	uploads := 0
-	for ; s.serverOf(busy) == first || s.serverOf(busy) == ""; time.Sleep(time.Second) {
+	for s.serverOf(busy) == first || s.serverOf(busy) == "" {
 		if uploads*len(body) > 4*trade.LeastLead {
 			s.Poll.Until(t, "a trade", func() bool { return s.serverOf(busy) != first })
 			break
@@ -139,6 +143,7 @@ func TestOneGatewayFillsOtherServers(t *testing.T) {
 			uploads++
 		}
 		s.Hosts[2].Run("ostor status")
+		time.Sleep(time.Second)
 	}
 	s.awaitShares()
 	stopReading()
