@@ -32,7 +32,8 @@ type oddCase struct {
 
 // cases has the tests of integration/s3 that can run against a server process, and three cases of
 // this package.
-var cases = append(joining("TestAttacks/V4_header", "TestAttacks/V4_header,_virtual_host", "TestAttacks/V4_presigned",
+var cases = append(casesOfTests(
+	"TestAttacks/V4_header", "TestAttacks/V4_header,_virtual_host", "TestAttacks/V4_presigned",
 	"TestAttacks/V2_header", "TestAttacks/V2_query", "TestFormAttacks", "TestChunkAttacks", "TestAnnouncedLengths",
 	"TestDocumentBombs", "TestHostileNames", "TestOthersUploads", "TestHeaderInjection", "TestNoSideDoors",
 	"TestServiceBucketHasNoName", "TestVersionsHaveOneName", "TestHugeHeader", "TestEarlyEnd", "TestNothingSmuggled",
@@ -40,8 +41,8 @@ var cases = append(joining("TestAttacks/V4_header", "TestAttacks/V4_header,_virt
 	oddCase{"garbage to a name server", true, sendGarbage}, oddCase{"guesses of the password", false, guessPasswords},
 	oddCase{"planted links", false, plantLinks})
 
-// joining returns a case for each named test of integration/s3.
-func joining(tests ...string) (all []oddCase) {
+// casesOfTests returns a case for each named test of integration/s3.
+func casesOfTests(tests ...string) (all []oddCase) {
 	for _, name := range tests {
 		all = append(all, oddCase{name: name, run: func(c config, s *server) (tally, error) {
 			return runTest(s, c.tests, name)
@@ -65,7 +66,7 @@ var (
 // runTest runs one test of integration/s3 on a server.
 func runTest(s *server, program, name string) (t tally, err error) {
 	pattern := "^" + strings.Join(strings.Split(name, "/"), "$/^") + "$"
-	cmd := politely(program, "-test.v", "-test.run", pattern)
+	cmd := lowPriorityCommand(program, "-test.v", "-test.run", pattern)
 	cmd.Env = append(os.Environ(), "OSTOR_LONG=1", "OSTOR_SITE="+s.Home, "OSTOR_ENDPOINT=http://"+s.endpoint)
 	out, err := cmd.CombinedOutput()
 	for line := range strings.Lines(string(out)) {
@@ -162,7 +163,7 @@ func answerTo(address string, security *tls.Config, bytes string) string {
 func guessPasswords(_ config, s *server) (t tally, err error) {
 	address := harness.FreeAddress(s.t)
 	ctl := func(host, input string, args ...string) (string, error) {
-		cmd := politely(s.Programs.Path("ostor-ctl"), append(args, "--local-dir", s.Home+host, "--run-dir",
+		cmd := lowPriorityCommand(s.Programs.Path("ostor-ctl"), append(args, "--local-dir", s.Home+host, "--run-dir",
 			s.Home+host+"/run")...)
 		cmd.Stdin = strings.NewReader(input)
 		out, err := cmd.CombinedOutput()

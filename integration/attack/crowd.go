@@ -90,7 +90,7 @@ var attacks = []attack{
 	{name: "silent to name server", conns: 2700, separate: true, names: true, connect: stall},
 }
 
-var none = &attacks[0]
+var noAttack = &attacks[0]
 
 // crowd is the state of the attackers' process. The parent process sends the exported fields as
 // JSON.
@@ -309,7 +309,7 @@ func startCrowd(s *server, a *attack) (stop func() (replies float64, err error),
 	if err != nil {
 		return nil, err
 	}
-	cmd := politely(self, "-crowd")
+	cmd := lowPriorityCommand(self, "-crowd")
 	cmd.Stderr = os.Stderr
 	in, err := cmd.StdinPipe()
 	if err != nil {
@@ -338,8 +338,8 @@ func startCrowd(s *server, a *attack) (stop func() (replies float64, err error),
 	return end, nil
 }
 
-// politely returns a command with a low CPU priority, because real attackers would not share the
-// server's processors.
-func politely(name string, args ...string) *exec.Cmd {
+// lowPriorityCommand returns a command with a low CPU priority, because real attackers would not
+// share the server's processors.
+func lowPriorityCommand(name string, args ...string) *exec.Cmd {
 	return exec.Command("nice", append([]string{"-n", "10", name}, args...)...)
 }

@@ -114,7 +114,7 @@ func (c config) underLoad(r *report) error {
 	var alone []notice
 	for i := range attacks {
 		a := &attacks[i]
-		if a != none && !c.wants(a.name) {
+		if a != noAttack && !c.wants(a.name) {
 			continue
 		}
 		var found result
@@ -122,7 +122,7 @@ func (c config) underLoad(r *report) error {
 			found, err = c.try(s, a)
 			return err
 		})
-		if a == none {
+		if a == noAttack {
 			if err != nil {
 				return err
 			}
@@ -157,7 +157,7 @@ func (c config) try(s *server, a *attack) (r result, err error) {
 	if a.elsewhere {
 		_, s.second = s.addGateway()
 	}
-	work, err := moveIn(s, a.proxied)
+	work, err := prepareTenants(s, a.proxied)
 	if err != nil {
 		return r, err
 	}
@@ -252,7 +252,7 @@ func (c config) send(s *server, t oddCase) (found tally, notices []notice, err e
 	} else {
 		s.startForTests()
 	}
-	work, err := moveIn(s, false)
+	work, err := prepareTenants(s, false)
 	if err != nil {
 		return found, nil, err
 	}

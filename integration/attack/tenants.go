@@ -112,9 +112,9 @@ func (t tenant) work(ctx context.Context, c client, requests [][]byte) (n notice
 	return n
 }
 
-// moveIn creates the buckets of all tenants. The returned function work starts the tenants. Its
-// result stop ends them, and returns what each has experienced.
-func moveIn(s *server, proxied bool) (work func() (stop func() []notice), err error) {
+// prepareTenants creates the buckets of all tenants. The returned function work starts the tenants.
+// Its result stop ends them, and returns what each has experienced.
+func prepareTenants(s *server, proxied bool) (work func() (stop func() []notice), err error) {
 	clients := make([]client, len(tenants))
 	requests := make([][][]byte, len(tenants))
 	for i, t := range tenants {

@@ -27,8 +27,9 @@ type bucketLoad int
 func (n bucketLoad) size() int    { return int(n) }
 func (n bucketLoad) objects() int { return max(int(n), fewObjects) }
 
-// place returns the bucket of hashedObject(i), and a client with the keys of that bucket's owner.
-func (n bucketLoad) place(cl *client, i int) (*client, string) {
+// ownerAndBucket returns the bucket of hashedObject(i), and a client with the keys of that bucket's
+// owner.
+func (n bucketLoad) ownerAndBucket(cl *client, i int) (*client, string) {
 	i %= int(n)
 	owner := &client{c: cl.c, http: cl.http}
 	owner.c.access = fmt.Sprintf("CUSTOMER%012d", i/bucketsOfAccount)
@@ -36,11 +37,11 @@ func (n bucketLoad) place(cl *client, i int) (*client, string) {
 	return owner, fmt.Sprintf("bucket-%07d", i)
 }
 
-func (n bucketLoad) firstObject(cl *client) (*client, string) { return n.place(cl, 0) }
+func (n bucketLoad) firstObject(cl *client) (*client, string) { return n.ownerAndBucket(cl, 0) }
 func (n bucketLoad) put(cl *client) error                     { return n.putObject(cl, rand.IntN(n.objects())) }
 
 func (n bucketLoad) putObject(cl *client, i int) error {
-	owner, bucket := n.place(cl, i)
+	owner, bucket := n.ownerAndBucket(cl, i)
 	key, body := hashedObject(i)
 	_, err := owner.do(context.Background(), "PUT", "/"+bucket+"/"+key, "", body, io.Discard)
 	return err
@@ -48,14 +49,14 @@ func (n bucketLoad) putObject(cl *client, i int) error {
 
 func (n bucketLoad) get(cl *client, position int) error {
 	i := position % n.objects()
-	owner, bucket := n.place(cl, i)
+	owner, bucket := n.ownerAndBucket(cl, i)
 	key, _ := hashedObject(i)
 	return owner.get(context.Background(), "/"+bucket+"/"+key, hashedBytes, io.Discard)
 }
 
 // list lists the buckets of an account.
 func (n bucketLoad) list(cl *client, position int) error {
-	owner, _ := n.place(cl, position)
+	owner, _ := n.ownerAndBucket(cl, position)
 	_, err := owner.do(context.Background(), "GET", "/", "", nil, io.Discard)
 	return err
 }
@@ -80,13 +81,13 @@ func (n bucketLoad) fill(c config) error {
 		make  func(i int) error
 	}{
 		{"accounts", (int(n) + bucketsOfAccount - 1) / bucketsOfAccount, func(i int) error {
-			owner, _ := n.place(cl, i*bucketsOfAccount)
+			owner, _ := n.ownerAndBucket(cl, i*bucketsOfAccount)
 			_, err := manage[admin.User](cl, "POST", "/users", admin.NewUser{Email: fmt.Sprintf("customer-%06d", i),
 				Keys: []admin.NewKey{{AccessKey: owner.c.access, SecretKey: owner.c.secret}}})
 			return err
 		}},
 		{"buckets", int(n), func(i int) error {
-			owner, bucket := n.place(cl, i)
+			owner, bucket := n.ownerAndBucket(cl, i)
 			_, err := owner.do(context.Background(), "PUT", "/"+bucket, "", nil, io.Discard)
 			return err
 		}},

@@ -274,7 +274,7 @@ func (g *grown) putCheckpoints(n int) ([]float64, error) {
 	sampleCost := before.cpu - first.cpu
 	now := before
 	puts := 0.0
-	watching := time.Duration(0)
+	pollCost := time.Duration(0)
 	// step sends n PUTs, and waits until no checkpoint is running.
 	step := func(n int) (err error) {
 		if err := parallel(growthConns, n, func(int) error { return g.load.put(g.cl) }); err != nil {
@@ -282,7 +282,7 @@ func (g *grown) putCheckpoints(n int) ([]float64, error) {
 		}
 		puts += float64(n)
 		for {
-			watching += sampleCost
+			pollCost += sampleCost
 			now, err = sample(g.c)
 			if err != nil || now.frozen == 0 {
 				return err
@@ -295,7 +295,7 @@ func (g *grown) putCheckpoints(n int) ([]float64, error) {
 	for err == nil && now.checkpoints == checkpoints {
 		err = step(burst)
 	}
-	return []float64{float64((now.cpu - before.cpu - watching).Microseconds()) / puts,
+	return []float64{float64((now.cpu - before.cpu - pollCost).Microseconds()) / puts,
 		(now.written - before.written) / puts, (now.treeWritten - before.treeWritten) / puts}, err
 }
 

@@ -64,7 +64,7 @@ func (d disk) create(size string) error {
 	if err := os.Mkdir(d.dir, 0o700); err != nil {
 		return err
 	}
-	if _, err := command(hang, "truncate", "-s", size, d.image); err != nil {
+	if _, err := command(hangTimeout, "truncate", "-s", size, d.image); err != nil {
 		return err
 	}
 	if _, err := command(timeout, "mkfs."+d.kind, "-q", d.image); err != nil {
@@ -80,7 +80,7 @@ func (d disk) mount() error {
 
 // unmount unmounts the disk. It retries until the killed processes have closed their files.
 func (d disk) unmount() error {
-	err := harness.Within(hang).Retry(context.Background(), func() error { return unix.Unmount(d.dir, 0) })
+	err := harness.Within(hangTimeout).Retry(context.Background(), func() error { return unix.Unmount(d.dir, 0) })
 	if err != nil {
 		return fmt.Errorf("unmount %s: %w", d.dir, err)
 	}

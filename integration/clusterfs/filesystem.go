@@ -27,9 +27,9 @@ var scripts embed.FS
 // device, because GlusterFS refuses 127.0.0.1.
 const serverIP = "10.99.0.1"
 
-// hang is the time after which a plain write counts as hung. It is long enough for a healthy mount
-// on a busy machine.
-const hang = 60 * time.Second
+// hangTimeout is the time after which a plain write counts as hung. It is long enough for a healthy
+// mount on a busy machine.
+const hangTimeout = 60 * time.Second
 
 // timeout is how long a mount or the store may need to start.
 const timeout = 3 * time.Minute
@@ -80,7 +80,7 @@ func (fs *filesystem) start(function string) error {
 			return err
 		}
 	}
-	fs.remember()
+	fs.recordDaemons()
 	return fs.healthy()
 }
 
@@ -127,9 +127,9 @@ func (fs *filesystem) script(limit time.Duration, args ...string) error {
 	return nil
 }
 
-// remember records the daemons of the file system, so that healthy can notice if one exits. They
-// are the children of this process that are neither programs of ostor nor shells.
-func (fs *filesystem) remember() {
+// recordDaemons records the daemons of the file system, so that healthy can notice if one exits.
+// They are the children of this process that are neither programs of ostor nor shells.
+func (fs *filesystem) recordDaemons() {
 	fs.daemons = map[int]string{}
 	for pid, args := range processes() {
 		isMachine := strings.HasPrefix(args, "linux.uml")
@@ -179,13 +179,13 @@ func (fs *filesystem) remount(host int) error {
 		return fmt.Errorf("%w: unmount: %w", faults.ErrStorage, err)
 	}
 	// A dead process that is not reaped yet still has one thread.
-	if !harness.Within(hang).Reached(func() bool { return threads(pid) <= 1 }) {
+	if !harness.Within(hangTimeout).Reached(func() bool { return threads(pid) <= 1 }) {
 		return fmt.Errorf("%w: the client of host %d cannot be killed", faults.ErrStorage, host+1)
 	}
 	if err := fs.script(timeout, "mount_host", fs.mount(host)); err != nil {
 		return err
 	}
-	fs.remember()
+	fs.recordDaemons()
 	return nil
 }
 
@@ -206,7 +206,7 @@ func (fs *filesystem) healthy() error {
 		}
 	}
 	for n := range fs.hosts {
-		if err := fs.writable(n, hang); err != nil {
+		if err := fs.writable(n, hangTimeout); err != nil {
 			return fmt.Errorf("%w: a plain write on the mount of host %d: %w", faults.ErrStorage, n+1, err)
 		}
 	}

@@ -11,7 +11,7 @@ import "fmt"
 func (fs *filesystem) changeNames() error {
 	const script = `rm -rf "$0"; mkdir "$0"; cd "$0"; echo 1 >old; echo 2 >removed; sync old removed . ..
 		mkdir made; mv old renamed; rm removed; sync .`
-	_, err := fs.runAt(0, hang, "sh", "-ec", script, fs.mount(0)+"/names")
+	_, err := fs.runAt(0, hangTimeout, "sh", "-ec", script, fs.mount(0)+"/names")
 	return err
 }
 

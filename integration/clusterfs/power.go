@@ -105,7 +105,7 @@ func (c *config) startPowerTest(owner rig.T) (*powerTest, error) {
 	if fs.local() || fs.virtual() { // a second virtual machine would double the time of a run
 		fs.hosts = 1
 	}
-	disks, err := command(hang, "bash", fs.scriptFile(), "disks")
+	disks, err := command(hangTimeout, "bash", fs.scriptFile(), "disks")
 	if err != nil {
 		return nil, err
 	}
@@ -248,7 +248,7 @@ func (t *powerTest) bootStorage() error {
 	if err := t.releaseMounts(); err != nil {
 		return err
 	}
-	if !harness.Within(hang).Reached(func() bool {
+	if !harness.Within(hangTimeout).Reached(func() bool {
 		// Repeat the signal, because a host may just have restarted its agent.
 		return signalAll(syscall.SIGKILL) == nil && len(processes()) == 0
 	}) {

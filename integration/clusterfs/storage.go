@@ -129,7 +129,7 @@ func (fs *filesystem) LoseServer() error {
 
 func (fs *filesystem) ReturnServer() error {
 	fs.undo = nil
-	defer fs.remember()
+	defer fs.recordDaemons()
 	return fs.script(time.Minute, "return_storage")
 }
 

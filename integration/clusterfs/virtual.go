@@ -51,7 +51,7 @@ const remoteScript = `%s </dev/null 2>/run/log$$; code=$?; [ $code = 0 ] || cat 
 // code. If the machine loses power, runOnMachine returns an error once the machine is back, and
 // answers a keep-alive probe with a reset.
 func runOnMachine(ip, command string) (code int, err error) {
-	dialer := net.Dialer{Timeout: hang, KeepAliveConfig: net.KeepAliveConfig{
+	dialer := net.Dialer{Timeout: hangTimeout, KeepAliveConfig: net.KeepAliveConfig{
 		Enable: true, Idle: 2 * time.Second, Interval: 2 * time.Second, Count: 120}}
 	conn, err := dialer.Dial("tcp", ip+":23")
 	if err != nil {

@@ -10,9 +10,9 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// keepAsking runs ostor status in a loop, until the caller calls stop. The test fails if the status
+// pollStatus runs ostor status in a loop, until the caller calls stop. The test fails if the status
 // is ever DOWN or UNKNOWN, which are the exit codes above 1.
-func (x *Trial) keepAsking() (stop func()) {
+func (x *Trial) pollStatus() (stop func()) {
 	stopped := make(chan struct{})
 	var asking sync.WaitGroup
 	asking.Go(func() {

@@ -33,7 +33,7 @@ func (x *Trial) fillQuota() {
 
 	end := time.Now().Add(time.Minute)
 	for n := range quotaDeletes {
-		x.insist("a delete on a full quota", time.Until(end), func(ctx context.Context, gateway int) error {
+		x.retryOnGateways("a delete on a full quota", time.Until(end), func(ctx context.Context, gateway int) error {
 			return x.Load.Delete(ctx, gateway, quotaKey(n))
 		})
 	}
@@ -41,7 +41,7 @@ func (x *Trial) fillQuota() {
 	must.Succeed(x.t, x.storage().SetQuota(dir, 1))
 	end = time.Now().Add(30 * time.Second)
 	for n := 0; time.Now().Before(end); n++ {
-		x.insist("a read on an exceeded quota", 10*time.Second, func(ctx context.Context, gateway int) error {
+		x.retryOnGateways("a read on an exceeded quota", 10*time.Second, func(ctx context.Context, gateway int) error {
 			return x.Load.Get(ctx, gateway, quotaKey(quotaDeletes+n%quotaReads))
 		})
 		time.Sleep(200 * time.Millisecond)
@@ -55,7 +55,7 @@ func quotaKey(n int) string { return fmt.Sprintf("quota%d/key", n) }
 func (x *Trial) writeUntilFull() {
 	for n := range 1 << 10 {
 		full := false
-		x.insist("a write, or its refusal", rig.Timeout, func(ctx context.Context, gateway int) error {
+		x.retryOnGateways("a write, or its refusal", rig.Timeout, func(ctx context.Context, gateway int) error {
 			err := x.Load.Put(ctx, gateway, fmt.Sprint("quota/fill", n), 1<<20)
 			full = harness.Status(err) == http.StatusInsufficientStorage
 			if full {
@@ -71,9 +71,10 @@ func (x *Trial) writeUntilFull() {
 	x.t.Fatal("the quota is not full after 1 GiB")
 }
 
-// insist retries a request, each time with the next gateway, until it succeeds. The test fails
-// after the timeout.
-func (x *Trial) insist(what string, timeout time.Duration, request func(ctx context.Context, gateway int) error) {
+// retryOnGateways retries a request, each time with the next gateway, until it succeeds. The test
+// fails after the timeout.
+func (x *Trial) retryOnGateways(what string, timeout time.Duration,
+	request func(ctx context.Context, gateway int) error) {
 	ctx, cancel := context.WithTimeout(x.t.Context(), timeout)
 	defer cancel()
 	tries := 0

@@ -88,13 +88,13 @@ func (x *Trial) startReaders() {
 		// Read only once, because a loop would take most of the CPU of a slow host.
 		next = "break"
 	}
-	mark := func(h *rig.Host) string { return rig.Quote(h.Plain.LocalDir + "/read") }
+	doneFile := func(h *rig.Host) string { return rig.Quote(h.Plain.LocalDir + "/read") }
 	for _, h := range x.Hosts {
-		h.Run(fmt.Sprintf(readAllFiles, rig.Quote(h.Dir()), mark(h), next))
+		h.Run(fmt.Sprintf(readAllFiles, rig.Quote(h.Dir()), doneFile(h), next))
 	}
 	for _, h := range x.Hosts {
 		hasRead := func() bool {
-			_, err := h.Try("test -e " + mark(h))
+			_, err := h.Try("test -e " + doneFile(h))
 			return err == nil
 		}
 		if !x.Poll.Reached(hasRead) {

@@ -123,7 +123,7 @@ func (x *Trial) loseHost(row Row) {
 func (x *Trial) cause(row Row) {
 	begin := time.Now()
 	if row.Planned && x.watch != nil {
-		defer x.keepAsking()()
+		defer x.pollStatus()()
 	}
 	row.Cause(x)
 	if x.watch != nil && row.Status.State != "" {

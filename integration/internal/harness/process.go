@@ -105,19 +105,19 @@ func (p *Process) WaitLine(pattern string, timeout time.Duration) ([]string, err
 			}
 		}
 		if ended {
-			return nil, fmt.Errorf("%s ended before it was ready (%v):\n%s", p, p.Cmd.ProcessState, p.lastWords())
+			return nil, fmt.Errorf("%s ended before it was ready (%v):\n%s", p, p.Cmd.ProcessState, p.outputTails())
 		}
 		select {
 		case <-p.stdout.grown:
 		case <-p.ended:
 		case <-timedOut:
-			return nil, fmt.Errorf("%s was not ready in %v:\n%s", p, timeout, p.lastWords())
+			return nil, fmt.Errorf("%s was not ready in %v:\n%s", p, timeout, p.outputTails())
 		}
 	}
 }
 
-// lastWords returns the end of both outputs, for an error message.
-func (p *Process) lastWords() string { return Tail(p.Printed(), logTail) + Tail(p.Log(), logTail) }
+// outputTails returns the end of both outputs, for an error message.
+func (p *Process) outputTails() string { return Tail(p.Printed(), logTail) + Tail(p.Log(), logTail) }
 
 // Signal sends a signal, unless the process has ended. If the process leads a process group, the
 // whole group gets the signal.

@@ -155,9 +155,9 @@ func (h *history) changed(o object, call int64, s step, out outcome, version *st
 	r.operations = append(r.operations, porcupine.Operation{Input: s, Call: call, Output: out, Return: end})
 }
 
-// worn reports whether clients should stop using a key, because its history has reached the limit
-// of keyLength or keyUnknown.
-func (h *history) worn(o object) bool {
+// isUsedUp reports whether clients should stop using a key, because its history has reached the
+// limit of keyLength or keyUnknown.
+func (h *history) isUsedUp(o object) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	r := h.of(o)

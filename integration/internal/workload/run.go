@@ -156,7 +156,7 @@ func (r *Run) key(slot int) object {
 	r.mu.Lock()
 	o, ok := r.slots[slot]
 	r.mu.Unlock()
-	if ok && !r.workload.history.worn(o) {
+	if ok && !r.workload.history.isUsedUp(o) {
 		return o
 	}
 	r.mu.Lock()

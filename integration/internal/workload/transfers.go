@@ -12,9 +12,9 @@ import (
 )
 
 const (
-	largeBytes = 16 << 20 // the size of a transfer; more than the sockets between server and client can buffer
-	dropBytes  = 16 << 10 // how much a slow transfer moves after each dropPause
-	dropPause  = 100 * time.Millisecond
+	largeBytes   = 16 << 20 // the size of a transfer; more than the sockets between server and client can buffer
+	trickleBytes = 16 << 10 // how much a slow transfer moves after each tricklePause
+	tricklePause = 100 * time.Millisecond
 )
 
 // largeKey returns the key that a transfer writes in a run. The next run reads it.
@@ -44,7 +44,7 @@ func (c *client) uploadSlowly(ctx context.Context, key string, short bool, begun
 // downloadSlowly reads the first bytes of a large object, calls begun, and then trickles the rest,
 // which takes 100 s. When the run stops, the download finishes at full speed.
 func (c *client) downloadSlowly(ctx context.Context, key string, begun func()) {
-	body := &trickle{quick: dropBytes, begun: sync.OnceFunc(begun), hurry: c.run.stopping}
+	body := &trickle{quick: trickleBytes, begun: sync.OnceFunc(begun), hurry: c.run.stopping}
 	defer body.begun()
 	c.slow = true
 	// The error is in the report.
@@ -79,8 +79,8 @@ func (t *trickle) Read(p []byte) (int, error) {
 		select {
 		case <-t.hurry:
 			t.quick = largeBytes
-		case <-time.After(dropPause):
-			t.quick = dropBytes
+		case <-time.After(tricklePause):
+			t.quick = trickleBytes
 		}
 	}
 	n, err := t.ReadCloser.Read(p[:min(len(p), t.quick)])

@@ -59,8 +59,8 @@ func isVersioned(bucket string) bool { return strings.HasPrefix(bucket, "version
 // holds a request.
 const timeout = 5 * time.Minute
 
-// insist retries the requests with which Check and Audit read the store.
-var insist = harness.Within(timeout).Every(time.Second)
+// readRetries retries the requests with which Check and Audit read the store.
+var readRetries = harness.Within(timeout).Every(time.Second)
 
 // readers is the number of keys that a check reads at a time.
 const readers = 8
@@ -177,7 +177,7 @@ func (w *Workload) Check(ctx context.Context, gateways ...int) error {
 		c := w.client(gateways[r%len(gateways)], 0)
 		reading.Go(func() {
 			for i := r; i < len(all) && failed[r] == nil; i += readers {
-				failed[r] = insist.Retry(ctx, func() error { return c.get(ctx, all[i]) })
+				failed[r] = readRetries.Retry(ctx, func() error { return c.get(ctx, all[i]) })
 			}
 		})
 	}
@@ -190,7 +190,7 @@ func (w *Workload) Check(ctx context.Context, gateways ...int) error {
 func (w *Workload) listBuckets(ctx context.Context, gateway int, keys []object) (map[string]harness.Listing, error) {
 	c := w.client(gateway, 0)
 	versions := map[string]harness.Listing{}
-	err := insist.Retry(ctx, func() error {
+	err := readRetries.Retry(ctx, func() error {
 		for _, bucket := range Buckets {
 			if err := c.list(ctx, bucket, "", keys); err != nil {
 				return err
