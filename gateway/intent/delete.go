@@ -23,7 +23,8 @@ import (
 // the error is fault.Unavailable. It returns fault.Denied for a forced deletion if the bucket has
 // got object lock since b was read.
 //
-// A request that is held for longer than [AttemptTimeout] makes another attempt.
+// If the request is held while a name server moves, and an attempt runs into [AttemptTimeout],
+// DeleteBucket makes another attempt.
 func (j *Journal) DeleteBucket(ctx context.Context, b cluster.Bucket, force bool) error {
 	request := hold.Of(ctx)
 	if request == nil {
@@ -31,7 +32,9 @@ func (j *Journal) DeleteBucket(ctx context.Context, b cluster.Bucket, force bool
 		ctx, cancel = context.WithTimeout(ctx, AttemptTimeout)
 		defer cancel()
 	}
-	for first, doubt := time.Now(), false; ; {
+	first := time.Now()
+	mayBeDeleted := false // an earlier attempt has failed with an unknown outcome
+	for {
 		if !force {
 			if err := j.checkEmpty(ctx, &b); err != nil {
 				return err
@@ -39,22 +42,31 @@ func (j *Journal) DeleteBucket(ctx context.Context, b cluster.Bucket, force bool
 		}
 		limited, cancel := context.WithTimeout(ctx, AttemptTimeout)
 		unknown, err := j.attempt(ctx, limited, b, force)
-		late := request != nil && limited.Err() != nil && ctx.Err() == nil
+		timedOut := request != nil && limited.Err() != nil && ctx.Err() == nil
 		cancel()
-		switch kind := fault.KindOf(err); {
-		case doubt && kind == fault.NoBucket: // an earlier attempt has succeeded, or its Finisher
+
+		kind := fault.KindOf(err)
+		if mayBeDeleted && kind == fault.NoBucket { // the earlier attempt, or a Finisher, has deleted it
 			return nil
-		case !late || kind != fault.Unavailable && !errors.Is(err, context.DeadlineExceeded),
-			time.Since(first) > hold.StallFactor*request.Limit():
+		}
+		if !timedOut || !isUnanswered(err) {
 			return err
 		}
-		doubt = doubt || unknown
+		if time.Since(first) > hold.StallFactor*request.Limit() {
+			return err
+		}
+		mayBeDeleted = mayBeDeleted || unknown
 	}
 }
 
-// attempt tries to delete a bucket. Its steps forward end with limited, before a Finisher may take
-// its record away (invariant 1). Those back are safe at any time. unknown says that the bucket may
-// be deleted in spite of the error.
+// isUnanswered reports whether a call has failed without an answer, so that its outcome is unknown.
+func isUnanswered(err error) bool {
+	return fault.KindOf(err) == fault.Unavailable || errors.Is(err, context.DeadlineExceeded)
+}
+
+// attempt tries once to delete a bucket. The steps that delete use the context limited, so they end
+// before a Finisher may take over the record (invariant 1 in doc.go). The steps that undo are safe
+// at any time, and use ctx. unknown says that the bucket may be deleted in spite of the error.
 func (j *Journal) attempt(ctx, limited context.Context, b cluster.Bucket, force bool) (unknown bool, err error) {
 	r, err := j.begin(limited, record{Operation: deleteBucket, Forced: force, Bucket: b.ID, Name: b.Name,
 		Begun: time.Now().UTC().Truncate(time.Millisecond)})
@@ -73,7 +85,9 @@ func (j *Journal) attempt(ctx, limited context.Context, b cluster.Bucket, force 
 	}
 	deleted := err == nil || fault.KindOf(err) == fault.NoBucket
 	if !deleted {
-		if force { // not a refusal, whatever the cause is
+		// A forced deletion is never undone: a Finisher completes it. So the client must not get a
+		// refusal, whatever the cause is.
+		if force {
 			return true, fault.Wrap(fault.Unavailable, err, "the deletion of bucket %s is not finished", b.Name)
 		}
 		var uerr error
@@ -83,13 +97,14 @@ func (j *Journal) attempt(ctx, limited context.Context, b cluster.Bucket, force 
 			j.log.Warn("bucket stays closed until its interrupted deletion is undone",
 				slog.String(logkey.Bucket, b.Name), slog.Any(logkey.Error, uerr))
 			return true, err
-		case deleted && (fault.KindOf(err) == fault.Unavailable || errors.Is(err, context.DeadlineExceeded)):
+		case deleted && isUnanswered(err):
 			err = nil // the removal succeeded, and only its answer was lost
 		case deleted:
 			err = fault.New(fault.NoBucket, "bucket %s was deleted by another request", b.Name)
 		}
 	}
-	ctx, cancel := context.WithTimeout(hold.Without(ctx), AttemptTimeout) // a Finisher can do the rest
+	// The cleanup does not wait for name servers that move, because a Finisher can do the rest.
+	ctx, cancel := context.WithTimeout(hold.Without(ctx), AttemptTimeout)
 	defer cancel()
 	if deleted && !force {
 		if serr := j.sealDeleted(ctx, b.ID); serr != nil {
@@ -106,8 +121,9 @@ var errLockedMeanwhile = fault.New(fault.Denied, "the bucket has just got object
 
 func hasLock(b *cluster.Bucket) bool { return cluster.GetAttribute(b.Attrs, cluster.AttrLock) != nil }
 
-// stillUnlocked gives a bucket without object lock a new epoch. So a request that has asked
-// [Journal.IsDoomed] too early must ask again (invariant 5). After an error it returns b.
+// stillUnlocked checks that a bucket has no object lock, and gives its record a new epoch. A
+// request to enable object lock that asked [Journal.IsDoomed] before the deletion began then fails
+// with a stale epoch, and must ask again (invariant 5 in doc.go). After an error it returns b.
 func (j *Journal) stillUnlocked(ctx context.Context, b cluster.Bucket) (cluster.Bucket, error) {
 	assigned, err := j.topology.NameServerOfBucket(b.Name)
 	if err != nil {
@@ -133,14 +149,15 @@ func (j *Journal) stillUnlocked(ctx context.Context, b cluster.Bucket) (cluster.
 }
 
 // IsDoomed reports whether a forced deletion of a bucket has begun. Such a bucket must not get
-// object lock. Call it after reading the record that is to be changed.
+// object lock. Call it after reading the bucket record that is to be changed.
 func (j *Journal) IsDoomed(ctx context.Context, id cluster.BucketID) (bool, error) {
 	attempts, _, err := j.list(ctx, (&record{Bucket: id}).recordName(), "")
 	return slices.ContainsFunc(attempts, func(r listedRecord) bool { return r.Forced }), err
 }
 
-// checkEmpty returns fault.NotEmpty when it finds a version in the bucket. It only reads, so the
-// usual refusal disturbs no other request. The holds decide about a bucket that looks empty.
+// checkEmpty returns fault.NotEmpty if it finds a version in the bucket. It only reads, so this
+// common refusal disturbs no other request. If the bucket looks empty, HoldBucket makes the final
+// check.
 func (j *Journal) checkEmpty(ctx context.Context, b *cluster.Bucket) error {
 	shares, err := j.topology.Shares(b.ID)
 	if err != nil {
@@ -159,11 +176,13 @@ func (j *Journal) checkEmpty(ctx context.Context, b *cluster.Bucket) error {
 	return nil
 }
 
-// sealDeleted turns the holds of a bucket whose record is removed into seals (invariant 4).
+// sealDeleted seals a closed bucket on every name server. The bucket's record must be removed
+// already (invariant 4 in doc.go).
 func (j *Journal) sealDeleted(ctx context.Context, id cluster.BucketID) error {
 	var errs []error
 	err := j.topology.EachNameServer(func(ns cluster.NameServer) error {
-		// A hold becomes a seal with any epoch. A name server that refuses has no hold.
+		// A closed bucket can be sealed with any epoch. A name server that refuses has not closed
+		// the bucket, and needs no seal.
 		err := ns.SealBucket(ctx, id, 0, false)
 		if kind := fault.KindOf(err); kind != fault.Stale && kind != fault.NotEmpty {
 			errs = append(errs, err)
@@ -173,8 +192,9 @@ func (j *Journal) sealDeleted(ctx context.Context, id cluster.BucketID) error {
 	return errors.Join(append(errs, err)...)
 }
 
-// remove holds the bucket on every name server, or seals it by force, and then removes its record.
-// It starts over when the record changed meanwhile.
+// remove closes the bucket on every name server, or seals it if force is set, and then removes its
+// record.
+// It starts over if the record has changed meanwhile.
 func (j *Journal) remove(ctx context.Context, b cluster.Bucket, force bool) error {
 	assigned, err := j.topology.NameServerOfBucket(b.Name)
 	if err != nil {
@@ -201,8 +221,8 @@ func (j *Journal) remove(ctx context.Context, b cluster.Bucket, force bool) erro
 	return errConflict(b.Name)
 }
 
-// reopen undoes an unfinished removal. It reports whether the bucket is deleted. Then there is
-// nothing to undo.
+// reopen undoes an unfinished deletion. If the bucket's record is removed already, there is nothing
+// to undo, and reopen reports that the bucket is deleted.
 func (j *Journal) reopen(ctx context.Context, name string, id cluster.BucketID) (deleted bool, err error) {
 	assigned, err := j.topology.NameServerOfBucket(name)
 	if err != nil {
@@ -216,8 +236,8 @@ func (j *Journal) reopen(ctx context.Context, name string, id cluster.BucketID) 
 		if err != nil {
 			return false, err
 		}
-		// A new epoch comes first. After it, every removal that relied on the present holds fails
-		// (invariant 3).
+		// First give the record a new epoch. Any deletion that has closed the bucket with the old
+		// epoch then fails to remove the record (invariant 3 in doc.go).
 		switch _, err := assigned.UpdateBucket(ctx, b); fault.KindOf(err) {
 		case fault.Stale, fault.NoBucket:
 			continue
@@ -228,7 +248,7 @@ func (j *Journal) reopen(ctx context.Context, name string, id cluster.BucketID) 
 		}
 		var errs []error
 		err = j.topology.EachNameServer(func(ns cluster.NameServer) error {
-			errs = append(errs, ns.UnsealBucket(ctx, id, b.Epoch)) // do not stop at the first that is unavailable
+			errs = append(errs, ns.UnsealBucket(ctx, id, b.Epoch)) // go on even if one server is unavailable
 			return nil
 		})
 		return false, errors.Join(append(errs, err)...)

@@ -19,7 +19,7 @@ type moving struct {
 	cluster.Topology
 	cluster.NameServer
 	executed bool // the removal without an answer has happened
-	away     int  // reads that fail afterwards
+	away     int  // how many reads of the bucket fail afterwards
 	rival    bool // another request deletes the bucket when it is open again
 
 	tried, gone bool

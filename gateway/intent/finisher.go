@@ -20,9 +20,9 @@ const (
 	TakeoverDelay = AttemptTimeout + 5*time.Second
 	// Interval is the time between two passes over the records.
 	Interval = 5 * time.Second
-	// Bound is the time after which an operation of a dead gateway is finished, while the name
-	// servers answer. The gateway may have died right after a pass, and its record becomes old
-	// enough between two passes.
+	// Bound is the longest time until an operation of a dead gateway is finished, provided that the
+	// name servers answer. It has two intervals: one until a pass first sees the record, and one
+	// until a pass sees that the record is old enough.
 	Bound = Interval + TakeoverDelay + Interval
 )
 
@@ -33,7 +33,7 @@ type Finisher struct {
 	clock     func() time.Time
 	once      sync.Once // starts the job
 	jobs      worker.Group
-	awaySince time.Time // of a name server; only the job uses it
+	awaySince time.Time // since when a name server is unreachable; only the job uses it
 	finished  atomic.Int64
 
 	mu      sync.Mutex             // held during a pass
@@ -65,17 +65,19 @@ func (f *Finisher) Close() { f.jobs.Stop() }
 // Jobs describes the background job.
 func (f *Finisher) Jobs() []worker.Status { return f.jobs.Status() }
 
-// round makes a pass. The time that it takes counts as a part of the Interval, because of [Bound].
+// round makes a pass. It subtracts the duration of the pass from the pause, so that [Bound] holds.
 func (f *Finisher) round(ctx context.Context) (time.Duration, error) {
 	begun := time.Now()
 	_, err := f.Pass(ctx)
 	return Interval - time.Since(begun), f.unlessBrief(err)
 }
 
-// briefOutage is how long a name server may be away before that is a failure of this job. The
-// server itself is reported meanwhile, and the job must not look broken after each of its starts.
+// briefOutage is how long a name server may be unreachable before that counts as a failure of this
+// job. The status reports the server itself meanwhile, and the job must not look broken after each
+// restart of a server.
 const briefOutage = time.Minute
 
+// unlessBrief returns err, or nil during the first briefOutage of a name server's outage.
 func (f *Finisher) unlessBrief(err error) error {
 	if !errors.Is(err, fault.Unavailable) {
 		f.awaySince = time.Time{}

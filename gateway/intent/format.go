@@ -27,10 +27,10 @@ type record struct {
 	Operation string           `json:"operation"`
 	Forced    bool             `json:"forced"` // finish the operation, do not undo it
 	Bucket    cluster.BucketID `json:"bucket"`
-	Name      string           `json:"name"`      // of the bucket; 1 to maxBucketName bytes
+	Name      string           `json:"name"`      // the name of the bucket; 1 to maxBucketName bytes
 	Attempt   string           `json:"attempt"`   // random, so that the record's name is never used again
 	Begun     time.Time        `json:"begun"`     // UTC; for people
-	Takeovers int              `json:"takeovers"` // by other gateways
+	Takeovers int              `json:"takeovers"` // how often another gateway has taken the record over
 }
 
 // recordName returns the name under which the record is stored.

@@ -46,8 +46,8 @@ type listedRecord struct {
 	epoch cluster.Epoch
 }
 
-// begin makes the record of a new attempt durable. Other gateways may work on the same bucket at
-// the same time. They do no harm.
+// begin makes the record of a new attempt durable. It does no harm if other gateways work on the
+// same bucket at the same time.
 func (j *Journal) begin(ctx context.Context, r record) (storedRecord, error) {
 	r.Attempt = fmt.Sprintf("%016x", rand.Uint64())
 	return j.put(ctx, storedRecord{record: r})
@@ -74,8 +74,9 @@ func (j *Journal) end(ctx context.Context, r storedRecord) {
 	}
 }
 
-// list returns one page of the records with a prefix after a name, and the name to continue after,
-// "" at the end. It logs records that it cannot read, and leaves them out.
+// list returns one page of the records whose names have a prefix and sort after the name after.
+// next is where the following page begins, or "" at the end. list logs and skips records that it
+// cannot read.
 func (j *Journal) list(ctx context.Context, prefix, after string) (all []listedRecord, next string, err error) {
 	ns, err := j.topology.NameServerOfRecord(directory)
 	if err != nil {

@@ -7,7 +7,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// TestBriefOutage keeps a cluster that has just started from being degraded.
+// TestBriefOutage checks that a short outage of a name server is no failure of the job. Otherwise a
+// cluster would look degraded after each start.
 func TestBriefOutage(t *testing.T) {
 	t.Parallel()
 	now := time.Now()
