@@ -16,8 +16,8 @@ import (
 // column is a column of an inventory. The columns are always in this order.
 type column struct {
 	name     string
-	optional bool // it must be in the configuration
-	versions bool // it is there when the inventory has all versions
+	optional bool // the column is written only if the configuration names it
+	versions bool // the column is written only if the inventory has all versions
 	value    func(*row) string
 }
 
@@ -25,10 +25,11 @@ type column struct {
 type row struct {
 	bucket string
 	*cluster.Entry
-	expires time.Time // zero: not by a lifecycle rule, or the inventory does not say it
+	expires time.Time // zero if no lifecycle rule applies, or the inventory lacks this column
 }
 
-// expirationDate needs the lifecycle rules of the bucket, and perhaps the tags of the object.
+// expirationDate is the one column that needs more than the entry: the lifecycle rules of the
+// bucket, and perhaps the tags of the object.
 const expirationDate = "LifecycleExpirationDate"
 
 var columns = []column{
@@ -78,9 +79,9 @@ var columns = []column{
 		}
 		return "Off"
 	}),
-	ofObjects("ObjectLockEventHoldStatus", nothing), // a newer kind of lock
+	ofObjects("ObjectLockEventHoldStatus", nothing), // ostor does not have this kind of lock
 	ofObjects("ObjectLockEventHoldDuration", nothing),
-	ofObjects("IntelligentTieringAccessTier", nothing), // a class that no volume has
+	ofObjects("IntelligentTieringAccessTier", nothing), // ostor does not have this storage class
 	ofObjects("IntelligentTieringReferenceDate", nothing),
 	ofObjects("BucketKeyStatus", func(e *cluster.Entry) string {
 		v := envelopeOf(e)
@@ -124,7 +125,7 @@ var encryptionNames = map[sse.Method]string{
 	0: "NOT-SSE", sse.Customer: "SSE-C", sse.Managed: "SSE-S3", sse.KMS: "SSE-KMS",
 }
 
-// envelopeOf returns how an object is encrypted. The zero value is: not at all.
+// envelopeOf returns how an object is encrypted, or the zero value if it is not.
 func envelopeOf(e *cluster.Entry) (found sse.Envelope) {
 	if v, err := sse.DecodeEnvelope(cluster.GetAttribute(e.Attrs, cluster.AttrSSE)); err == nil {
 		found = *v
@@ -152,7 +153,7 @@ func accessList(e *cluster.Entry) string {
 		Grants  []grant `json:"grants"`
 	}{Version: "2022-11-10", Status: "AVAILABLE"}
 	list, err := acl.Decode(cluster.GetAttribute(e.Attrs, cluster.AttrACL))
-	if err != nil { // it has none
+	if err != nil { // the object has no stored ACL
 		list = acl.Private(uint64(e.Owner))
 	}
 	for _, g := range list {
@@ -166,7 +167,7 @@ func accessList(e *cluster.Entry) string {
 	}
 	text, err := json.Marshal(doc)
 	if err != nil {
-		panic(err) // strings only
+		panic(err) // strings always marshal
 	}
 	return base64.StdEncoding.EncodeToString(text)
 }

@@ -87,5 +87,8 @@ func (c *Configuration) Target() string { return bucketARN.FindStringSubmatch(c.
 
 // due reports whether there is an inventory on a day. Weekly ones are made on Sundays.
 func (c *Configuration) due(day time.Time) bool {
-	return *c.Enabled && (c.Frequency != weekly || day.Weekday() == time.Sunday)
+	if !*c.Enabled {
+		return false
+	}
+	return c.Frequency != weekly || day.Weekday() == time.Sunday
 }

@@ -16,7 +16,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// world has one record, some buckets with an inventory each, and what was written.
+// world is a fake store with three buckets that each have an inventory. It records which
+// inventories were written.
 type world struct {
 	clustertest.OneRecord
 
@@ -41,7 +42,9 @@ func (w *world) Expires(context.Context, *cluster.Bucket, *cluster.Entry) (time.
 }
 
 func (w *world) Put(ctx context.Context, source *cluster.Bucket, _ *Configuration, key, _ string, _ []byte) error {
-	if r := hold.Of(ctx); w.away > 0 && (r == nil || r.Limit() < w.away) {
+	r := hold.Of(ctx)
+	waitsLongEnough := r != nil && r.Limit() >= w.away
+	if w.away > 0 && !waitsLongEnough {
 		return fault.Unavailable
 	}
 	if w.onPut != nil {
@@ -80,8 +83,8 @@ func (w *world) runner(name string, frequency string) *Runner {
 	})
 }
 
-// TestTakeover lets a gateway die while it writes the second inventory. Others wait, and then one
-// continues there.
+// TestTakeover lets a gateway die while it writes the second inventory. The other gateways must
+// wait ten minutes, and then one must continue with that inventory.
 func TestTakeover(t *testing.T) {
 	t.Parallel()
 	w := &world{now: time.Date(2026, 12, 21, 0, 1, 0, 0, time.UTC)} // a Monday
@@ -92,7 +95,8 @@ func TestTakeover(t *testing.T) {
 		}
 		return dying.Err()
 	}
-	first, second := w.runner("first", "Daily"), w.runner("second", "Daily")
+	first := w.runner("first", "Daily")
+	second := w.runner("second", "Daily")
 	if err := first.pass(dying); !errors.Is(err, context.Canceled) {
 		t.Fatal(err)
 	}
@@ -125,7 +129,7 @@ func TestTakeover(t *testing.T) {
 	}
 }
 
-// TestTargetMoves must not leave out the inventories of a day because of a takeover.
+// TestTargetMoves checks that no inventory is skipped while the target's name server is taken over.
 func TestTargetMoves(t *testing.T) {
 	t.Parallel()
 	w := &world{now: time.Date(2026, 12, 21, 0, 1, 0, 0, time.UTC), away: 2 * time.Minute}
@@ -134,12 +138,13 @@ func TestTargetMoves(t *testing.T) {
 	}
 }
 
-// TestSlowGateway lets another gateway take over while the first one still writes. That one stops.
+// TestSlowGateway lets another gateway take over while the first one still writes. The first
+// gateway must stop.
 func TestSlowGateway(t *testing.T) {
 	t.Parallel()
 	w := &world{now: time.Date(2026, 12, 21, 0, 1, 0, 0, time.UTC)}
 	w.onPut = func() error {
-		w.Record.Epoch++ // as another gateway does
+		w.Record.Epoch++ // as if another gateway had written the record
 		w.onPut = nil
 		return nil
 	}

@@ -28,8 +28,8 @@ type Writer interface {
 
 // Lister reads the objects of a bucket.
 type Lister interface {
-	// Objects returns some objects with a prefix, in order, beginning after one. all includes old
-	// versions and delete markers. It returns none at the end.
+	// Objects returns the next page of the objects with a prefix, in order, beginning after the
+	// entry after. all includes old versions and delete markers. At the end the page is empty.
 	Objects(ctx context.Context, bucket cluster.BucketID, prefix string, after *cluster.Entry, all bool) (
 		[]*cluster.Entry, error)
 	// Expires returns when a lifecycle rule removes a current object, the zero time for never.
@@ -41,7 +41,7 @@ type report struct {
 	source  *cluster.Bucket
 	config  *Configuration
 	columns []column
-	folder  string // of the configuration, in the target bucket
+	folder  string // the prefix of this inventory's keys in the target bucket
 	from    Lister
 	to      Writer
 	limit   int // fileBytes, unless a test changes it
@@ -76,7 +76,10 @@ func newReport(source *cluster.Bucket, c *Configuration, from Lister, to Writer)
 		r.folder = strings.TrimSuffix(p, "/") + "/" + r.folder
 	}
 	for _, f := range columns {
-		if f.optional && !slices.Contains(c.Fields, f.name) || f.versions && c.Versions != allVersions {
+		if f.optional && !slices.Contains(c.Fields, f.name) {
+			continue
+		}
+		if f.versions && c.Versions != allVersions {
 			continue
 		}
 		r.columns = append(r.columns, f)
@@ -103,7 +106,7 @@ func (r *report) add(ctx context.Context, objects []*cluster.Entry) error {
 				line = append(line, ',')
 			}
 			line = append(line, '"')
-			line = append(line, r.columns[i].value(&about)...) // none has a quote or a line break
+			line = append(line, r.columns[i].value(&about)...) // no value has a quote or a line break
 			line = append(line, '"')
 		}
 		if _, err := r.rows.Write(append(line, '\n')); err != nil {
@@ -134,8 +137,8 @@ func (r *report) endFile(ctx context.Context) error {
 	return nil
 }
 
-// end stores the last file and the manifest. Its checksum comes last. When that is there, the
-// inventory is complete.
+// end stores the last file and the manifest. The manifest's checksum is stored last, and shows
+// readers that the inventory is complete.
 func (r *report) end(ctx context.Context, now time.Time) error {
 	if err := r.endFile(ctx); err != nil {
 		return err

@@ -25,18 +25,18 @@ const (
 
 // state is the record of the inventories of a day.
 type state struct {
-	Day    int64  `json:"day"`    // since 1970
-	Runner string `json:"runner"` // gateway that works on them
-	After  string `json:"after"`  // buckets up to this one have got theirs
+	Day    int64  `json:"day"`    // in days since 1970
+	Runner string `json:"runner"` // the gateway that writes the inventories
+	After  string `json:"after"`  // the buckets up to this name have got their inventories
 	Done   bool   `json:"done"`
 }
 
 // Options of New.
 type Options struct {
 	Topology cluster.Topology
-	Name     string // of this gateway, for people
-	// Buckets returns a function that returns the next bucket after one each time, and nil at the
-	// end. nil = the buckets of Topology
+	Name     string // the name of this gateway, for people
+	// Buckets returns an iterator over the buckets whose names sort after the name after. The
+	// iterator returns nil at the end. If Buckets is nil, the buckets of Topology are used.
 	Buckets func(after string) (next func(context.Context) (*cluster.Bucket, error), err error)
 	// Configurations returns the configurations of a bucket.
 	Configurations func(*cluster.Bucket) ([]*Configuration, error)
@@ -52,8 +52,8 @@ type Runner struct {
 	o        Options
 	election *leader.Election[state]
 	jobs     worker.Group
-	listed   atomic.Int64         // objects
-	missed   atomic.Pointer[miss] // the last one; nil = none
+	listed   atomic.Int64         // how many objects were listed
+	missed   atomic.Pointer[miss] // the last inventory that failed; nil = none
 }
 
 // miss is an inventory that could not be written. The next attempt is on another day.
@@ -94,11 +94,11 @@ func (r *Runner) report() worker.Report {
 // today returns the number of this day since 1970.
 func (r *Runner) today() int64 { return r.o.Clock().UnixNano() / int64(r.o.Day()) }
 
-// interval is the time between two looks at the record: 5 minutes, unless a test has short days.
+// interval is how often the record is polled: every 5 minutes, unless a test has short days.
 func (r *Runner) interval() time.Duration { return max(r.o.Day()/288, time.Second) }
 
-// pass makes all inventories that are due, unless another gateway does. Its calls wait for
-// services that move: a failure costs an inventory, or makes the next pass write it again.
+// pass makes all inventories that are due, unless another gateway does. Its calls wait for services
+// that move, because a failed call loses an inventory or makes the next pass write it again.
 func (r *Runner) pass(ctx context.Context) error {
 	ctx = hold.With(ctx, hold.LongWait(ctx))
 	length := r.o.Day()
@@ -108,7 +108,7 @@ func (r *Runner) pass(ctx context.Context) error {
 	}
 	today := r.o.Clock().UnixNano() / int64(length)
 	switch {
-	case s.Day > today || s.Day == today && s.Done:
+	case s.Day > today, s.Day == today && s.Done:
 		return nil
 	case s.Day == today && unchanged < 2*r.interval():
 		return nil // another gateway works, or has just died
@@ -153,11 +153,11 @@ func (r *Runner) buckets(after string) (next func(context.Context) (*cluster.Buc
 // startOf returns when a day begins.
 func startOf(day int64, length time.Duration) time.Time { return time.Unix(0, day*int64(length)).UTC() }
 
-// errPass is the error of a pass that must end. Another pass continues with the same bucket.
+// errPass marks an error that ends a pass. The next pass continues with the same bucket.
 var errPass = errors.New("inventory: a pass ended early")
 
-// bucket makes the inventories of a bucket that are due. It only returns an error when the pass
-// must end. Other errors are about the target, and there is no inventory on this day.
+// bucket makes the inventories of a bucket that are due. It returns an error only if the pass must
+// end. It logs other errors, which concern the target, and skips that inventory for the day.
 func (r *Runner) bucket(ctx context.Context, b *cluster.Bucket, s *state, day time.Time) error {
 	if cluster.GetAttribute(b.Attrs, cluster.AttrInventory) == nil {
 		return nil
@@ -193,7 +193,8 @@ func (r *Runner) bucket(ctx context.Context, b *cluster.Bucket, s *state, day ti
 	return r.election.Write(ctx, s)
 }
 
-// inventory writes one inventory. It works half of the time, so that clients hardly notice.
+// inventory writes one inventory. After each page it pauses for as long as the page took, so that
+// clients hardly notice.
 func (r *Runner) inventory(ctx context.Context, b *cluster.Bucket, c *Configuration, s *state) error {
 	out := newReport(b, c, r.o.Lister, r.o.Writer)
 	prefix := ""
