@@ -18,9 +18,9 @@ const (
 	maxKeys = 10_000
 )
 
-// Cache saves calls of a service. It remembers outer keys for some minutes, in memory only. Objects
-// of a bucket can share an outer key (S3 User Guide, "Reducing the cost of SSE-KMS with Amazon S3
-// Bucket Keys"). Errors are not remembered.
+// Cache saves calls to a key management service. It remembers outer keys for some minutes, in
+// memory only. Objects of a bucket can share an outer key (S3 User Guide, "Reducing the cost of
+// SSE-KMS with Amazon S3 Bucket Keys"). Errors are not remembered.
 type Cache struct {
 	service Service
 	now     func() time.Time
@@ -44,7 +44,7 @@ func NewCache(s Service, now func() time.Time) *Cache {
 // NewKey returns a new outer key.
 func (c *Cache) NewKey(ctx context.Context, name string) (Outer, error) {
 	made, err := c.service.NewKey(ctx, name)
-	if err == nil { // what was written is often read soon
+	if err == nil { // cache the key, because new objects are often read soon
 		c.put(c.opened, name+"\x00"+string(made.Sealed), made)
 	}
 	return made, err
@@ -77,7 +77,8 @@ func (c *Cache) get(ctx context.Context, m map[string]cached, id string,
 		return found.Outer, nil
 	}
 	done := c.flight.DoChan(id, func() (any, error) {
-		// The request that was first may end before the others.
+		// Ignore the cancellation of the first request, because other requests may still wait for
+		// the key.
 		loaded, err := load(context.WithoutCancel(ctx))
 		if err == nil {
 			c.put(m, id, loaded)

@@ -1,10 +1,11 @@
 // Package kms asks a key management service for the outer keys of SSE-KMS: the transit engine of
-// HashiCorp Vault, or a file with keys. The keys of the service never leave it. It makes an outer
-// key, and returns it also in encrypted form, which is stored with the object.
+// HashiCorp Vault, or a file with keys. The service's own keys never leave it. The service creates
+// an outer key, and returns it both plain and encrypted. The encrypted form is stored with the
+// object.
 //
-// [Service] has the errors that a service returns, and [Cache] saves most calls. [Watch] renews the
-// token for Vault, and knows whether the service works. S3 User Guide, "Using server-side
-// encryption with AWS KMS keys", has the model.
+// [Service] lists the errors that a service returns, and [Cache] saves most calls. [Watch] renews
+// the token for Vault, and knows whether the service works. The model is described in the S3 User
+// Guide, "Using server-side encryption with AWS KMS keys".
 package kms
 
 import (
@@ -26,7 +27,7 @@ type Service interface {
 	Open(ctx context.Context, name string, sealed []byte) (sse.Key, error)
 }
 
-// Outer is an outer key.
+// Outer is an outer key, which encrypts the keys of objects.
 type Outer struct {
 	Key    sse.Key
 	Sealed []byte // the key, encrypted by the service

@@ -47,7 +47,9 @@ func TestFile(t *testing.T) {
 	}
 	opens := func(name string, o Outer, want error) {
 		t.Helper()
-		if key, err := f.Open(ctx, name, o.Sealed); !errors.Is(err, want) || want == nil && key != o.Key {
+		key, err := f.Open(ctx, name, o.Sealed)
+		isWrongKey := want == nil && key != o.Key
+		if !errors.Is(err, want) || isWrongKey {
 			t.Errorf("%s: %v, want %v", name, err, want)
 		}
 	}
@@ -79,7 +81,8 @@ func TestFile(t *testing.T) {
 	}
 }
 
-// TestVaultErrors sends the errors that Vault has. `make vault` tests a real one.
+// TestVaultErrors checks how the error replies of Vault are classified. `make vault` tests a real
+// Vault.
 func TestVaultErrors(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
@@ -92,7 +95,7 @@ func TestVaultErrors(t *testing.T) {
 		{400, `{"errors":["encryption key not found"]}`, fault.NotFound},
 		{400, `{"errors":["ciphertext or signature version is disallowed by policy (too old)"]}`, fault.Invalid},
 		{400, `Client sent an HTTP request to an HTTPS server.`, fault.Unavailable},
-		{403, `{"errors":["permission denied"]}`, fault.Unavailable}, // to every request, so it is the token
+		{403, `{"errors":["permission denied"]}`, fault.Unavailable}, // all calls get it, so the token is bad
 		{403, `{"errors":["2 errors occurred:\n\t* permission denied\n\t* invalid token\n\n"]}`, fault.Unavailable},
 		{403, `<html>a proxy</html>`, fault.Unavailable},
 		{404, `{"errors":["no handler for route \"transit/decrypt/s3\""]}`, fault.Unavailable},
@@ -164,7 +167,7 @@ func TestCache(t *testing.T) {
 		})
 	}
 	all.Wait()
-	if n := s.calls.Swap(0); n < 1 || n > 10 { // a request can come between a call and its end
+	if n := s.calls.Swap(0); n < 1 || n > 10 { // a request can miss both the cache and the running call
 		t.Errorf("100 requests for a bucket made %d calls", n)
 	}
 	first, err := c.BucketKey(ctx, "s3", 1)

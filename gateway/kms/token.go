@@ -17,8 +17,10 @@ type tokenData struct {
 	Renewable bool  `json:"renewable"`
 }
 
-// endsSoon reports whether somebody must replace the token. People replace a token that lives for
-// weeks, and get a week for it. Vault's agent replaces others when a tenth of their time is left.
+// endsSoon reports whether the token is about to expire, so that somebody must replace it. A token
+// that lives for two weeks or more is replaced by a person, who gets a week's notice. Vault's agent
+// replaces a shorter one when a tenth of its time is left, so a twentieth means that it has failed
+// to.
 func (t tokenData) endsSoon() bool {
 	const week = int64(7 * 24 * time.Hour / time.Second)
 	if t.Life >= 2*week {
@@ -44,15 +46,16 @@ func (v Vault) lookUpToken(ctx context.Context) (tokenData, error) {
 	return reply.Data.tokenData, nil
 }
 
-// renewToken renews the token when a third of its time has passed. The rest is for outages of
-// Vault. With an error it returns what it knows of the token.
+// renewToken renews the token once a third of its lifetime has passed. The other two thirds are a
+// reserve for outages of Vault. Even with an error, it returns what it knows of the token.
 func (v Vault) renewToken(ctx context.Context) (tokenData, error) {
 	t, err := v.lookUpToken(ctx)
 	due := err == nil && t.Renewable && t.Life > 0 && 3*t.Left <= 2*t.Life
-	if !due && !errors.Is(err, fault.Denied) { // a policy may allow the renewal alone
+	if !due && !errors.Is(err, fault.Denied) { // a policy may allow the renewal but not the lookup
 		return t, err
 	}
-	// Without an increment, Vault gives as much as at the last renewal, which may have been short.
+	// Ask for the full lifetime. Without an increment, Vault grants as much as at the last renewal,
+	// which may have been short.
 	reply, err := v.callToken(ctx, http.MethodPost, "renew-self", vaultRequest{Increment: t.Life})
 	if err == nil {
 		t.Left = reply.Auth.Lease

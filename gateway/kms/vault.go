@@ -20,7 +20,7 @@ import (
 // Vault is the transit engine of HashiCorp Vault, or of OpenBao. It needs a token that may update
 // datakey/plaintext/NAME and decrypt/NAME. A [Watch] renews the token.
 type Vault struct {
-	URL       string // of the engine, such as https://vault:8200/v1/transit
+	URL       string // the URL of the engine, such as https://vault:8200/v1/transit
 	TokenFile string // is read for each call, so that an agent of Vault can replace the token
 }
 
@@ -29,8 +29,8 @@ var _ Service = Vault{}
 const (
 	vaultTimeout   = 10 * time.Second
 	maxVaultReply  = 64 << 10
-	maxVaultIdle   = 64 // connections: each upload without a bucket key is a call
-	maxVaultDetour = 3  // redirects: a standby sends its callers to the active node
+	maxVaultIdle   = 64 // idle connections; many, because each upload without a bucket key is a call
+	maxVaultDetour = 3  // redirects to follow; a standby sends its callers to the active node
 )
 
 var vaultClient = &http.Client{
@@ -158,7 +158,7 @@ func vaultError(status int, path string, texts []string) error {
 	text := strings.Join(strings.Fields(strings.Join(texts, "; ")), " ")
 	kind := fault.Unavailable // also 404: no transit engine has this URL
 	switch {
-	case text == "": // from a proxy, or from a port that expects TLS
+	case text == "": // the reply comes from a proxy, or from a port that expects TLS
 		text = "the reply is not one of the transit engine: check the URL"
 	case status == http.StatusForbidden:
 		kind = fault.Denied
@@ -170,19 +170,22 @@ func vaultError(status int, path string, texts []string) error {
 	return fault.Wrap(kind, errors.New(text), "kms: Vault answered %d to %s", status, path)
 }
 
-// tokenError is an error that a new token ends.
+// tokenError is an error that only a new token can fix.
 type tokenError struct{ error }
 
 func (e tokenError) Unwrap() error { return e.error }
 
-// blameToken tells the two meanings of 403 apart. A policy that denies a key is fault.Denied. A
-// token that has expired or was revoked is not the fault of the client, and is fault.Unavailable.
+// blameToken tells the two meanings of Vault's 403 apart. If a policy denies the key, the error
+// stays fault.Denied. If the token has expired or was revoked, the client is not at fault, and the
+// error becomes fault.Unavailable.
 func (v Vault) blameToken(ctx context.Context, err error) error {
 	if !errors.Is(err, fault.Denied) {
 		return err
 	}
+	// OpenBao and older releases of Vault do not say "invalid token". Test the token with other
+	// calls.
 	//nolint:gocritic // these are the words of Vault, which has no codes
-	if !strings.Contains(err.Error(), "invalid token") { // OpenBao and older versions do not say it
+	if !strings.Contains(err.Error(), "invalid token") {
 		_, refused := v.lookUpToken(ctx)
 		if refused != nil { // a token without the policy "default" may not look itself up
 			_, refused = v.dataKey(ctx, DefaultKey)

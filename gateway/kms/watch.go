@@ -27,37 +27,37 @@ const (
 	Away                      // Vault does not answer or is sealed, or the file with keys is unusable
 )
 
-// Times of a Watch.
+// The intervals of a Watch.
 const (
-	checkEvery  = time.Minute     // while the service works
-	retryEvery  = 5 * time.Second // while it does not
-	lookEvery   = 2 * time.Second // at the file of the token
-	leastPause  = 250 * time.Millisecond
-	deniedEvery = 10 * time.Second // between warnings about denied keys, which customers can cause
+	checkEvery  = time.Minute            // between checks while the service works
+	retryEvery  = 5 * time.Second        // between checks while the service does not work
+	lookEvery   = 2 * time.Second        // between reads of the token's file
+	leastPause  = 250 * time.Millisecond // the least time between two checks
+	deniedEvery = 10 * time.Second       // between warnings about denied keys, which customers can cause
 )
 
 // Watch is a Service that knows whether the service behind it works, and logs when that changes. It
 // renews the token of a [Vault].
 //
-// The state comes from checks of its own. A failed request only makes the next check come sooner,
-// so no customer can cause a false alarm with the name of a key.
+// The state comes only from the Watch's own checks. A failed request only makes the next check come
+// sooner, so no customer can cause a false alarm with the name of a key.
 type Watch struct {
 	service Service
 	log     *slog.Logger
 	jobs    worker.Group
-	wake    chan struct{} // capacity 1: suspect was set
+	wake    chan struct{} // wakes the job after suspect was set
 	suspect atomic.Bool   // a request found the service unavailable
 	changed chan struct{}
 
-	// These belong to the job.
-	earliest, due time.Time // of the next check
+	// Only the job uses these fields.
+	earliest, due time.Time // the earliest and the regular time of the next check
 	checked       string    // the token of the last check
 
 	mu     sync.Mutex
 	state  State
 	cause  error     // why the state is not Works
-	key    string    // the last one that worked; a policy need not allow DefaultKey
-	denied time.Time // of the last warning
+	key    string    // the last key that worked; checks use it, because a policy may deny DefaultKey
+	denied time.Time // when a denied key was last logged
 }
 
 var _ Service = (*Watch)(nil)
@@ -92,7 +92,7 @@ func (w *Watch) State() State {
 // Changed gets a value when the state has changed. It is for one reader.
 func (w *Watch) Changed() <-chan struct{} { return w.changed }
 
-// note takes note of the result of a request.
+// note records the result of a request, and triggers a check if the service was unavailable.
 func (w *Watch) note(name string, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -163,8 +163,8 @@ func (w *Watch) token() (token string) {
 type finding struct {
 	state State
 	cause error
-	left  time.Duration // of the token
-	next  time.Duration // until the next check
+	left  time.Duration // the remaining lifetime of the token
+	next  time.Duration // the pause until the next check
 }
 
 // check asks for a key as a request does, and renews the token.
@@ -173,7 +173,8 @@ func (w *Watch) check(ctx context.Context) finding {
 	name := w.key
 	w.mu.Unlock()
 	f := finding{state: Works, next: checkEvery}
-	if v, ok := w.service.(Vault); ok { // first, so that the token survives a transit engine that is away
+	// Renew the token first, so that it stays valid even while the transit engine is unavailable.
+	if v, ok := w.service.(Vault); ok {
 		token, err := v.renewToken(ctx)
 		f.cause = err
 		f.left = time.Duration(token.Left) * time.Second
@@ -198,7 +199,8 @@ func (w *Watch) check(ctx context.Context) finding {
 	return f
 }
 
-// enter logs and announces a new state.
+// enter stores the result of a check. If the state has changed, enter logs that and signals
+// Changed.
 func (w *Watch) enter(f finding) {
 	w.mu.Lock()
 	before := w.state

@@ -44,11 +44,12 @@ func (v *oldVault) RoundTrip(r *http.Request) (*http.Response, error) {
 	defer v.Unlock()
 	w := httptest.NewRecorder()
 	last := path.Base(r.URL.Path)
+	isValidToken := r.Header.Get("X-Vault-Token") == v.token && time.Now().Before(v.ends)
+	isDeniedLookup := v.noLookup && strings.HasSuffix(last, "-self")
 	switch {
 	case v.sealed:
 		http.Error(w, `{"errors":["Vault is sealed"]}`, http.StatusServiceUnavailable)
-	case r.Header.Get("X-Vault-Token") != v.token || !time.Now().Before(v.ends) || last == "forbidden" ||
-		v.noLookup && strings.HasSuffix(last, "-self"):
+	case !isValidToken, isDeniedLookup, last == "forbidden":
 		http.Error(w, `{"errors":["permission denied"]}`, http.StatusForbidden)
 	case r.URL.Path == "/v1/auth/token/lookup-self":
 		_, _ = fmt.Fprintf(w, `{"data":{"ttl":%d,"creation_ttl":%d,"renewable":true}}`,
@@ -75,7 +76,8 @@ type watched struct {
 	log   bytes.Buffer
 }
 
-// watch is not for parallel tests, because it replaces the transport of all Vaults.
+// watch runs a test with a Watch of a token that lives for life. It is not for parallel tests,
+// because it replaces the transport of all Vaults.
 func watch(t *testing.T, life time.Duration, test func(w *watched)) {
 	t.Helper()
 	before := vaultClient.Transport
@@ -96,15 +98,17 @@ func watch(t *testing.T, life time.Duration, test func(w *watched)) {
 	})
 }
 
-// after waits, and checks the state and what was logged meanwhile: one line with a text, or none.
+// after waits for d, and checks the state and the log. The log must have exactly one new line,
+// which contains line, or none if line is empty.
 func (w *watched) after(d time.Duration, want State, line string) {
 	w.Helper()
 	time.Sleep(d)
 	synctest.Wait()
 	log := w.log.String()
 	w.log.Reset()
-	if w.State() != want || !strings.Contains(log, line) || strings.Count(log, "\n") != min(len(line), 1) ||
-		strings.Contains(log, "s3cr3t") {
+	wantLines := min(len(line), 1)
+	logIsRight := strings.Contains(log, line) && strings.Count(log, "\n") == wantLines
+	if w.State() != want || !logIsRight || strings.Contains(log, "s3cr3t") {
 		w.Fatalf("state %d and log %q, want %d and %q", w.State(), log, want, line)
 	}
 }
@@ -112,7 +116,8 @@ func (w *watched) after(d time.Duration, want State, line string) {
 func (w *watched) request(key string, want fault.Kind) {
 	w.Helper()
 	_, err := w.NewKey(w.Context(), key)
-	if !errors.Is(err, want) || want != fault.Denied && errors.Is(err, fault.Denied) {
+	isWronglyDenied := want != fault.Denied && errors.Is(err, fault.Denied)
+	if !errors.Is(err, want) || isWronglyDenied {
 		w.Fatalf("key %s: %v, want %v", key, err, want)
 	}
 }
