@@ -27,19 +27,19 @@ type Limits struct {
 	BytesIn      *int64   `json:"bytesIn,omitempty" doc:"Bytes a second from clients."`
 }
 
-// Change has new values by the names that Limits has in JSON. nil removes a value, so that the
-// default applies. Other values stay.
+// Change has new values of limits, by the names that Limits has in JSON. A nil value removes a
+// limit, so that the default applies. Limits that are not in the map stay as they are.
 type Change map[string]*float64
 
-// These changes remove all quotas, and all other limits.
+// NoQuota is the change that removes all quotas, and NoRates removes all other limits.
 var (
 	NoQuota = Change{"quotaBytes": nil, "quotaObjects": nil}
 	NoRates = Change{"requests": nil, "get": nil, "put": nil, "list": nil, "delete": nil, "bytesOut": nil,
 		"bytesIn": nil}
 )
 
-// Names are the names of limits in commands and in the older API, by kind, with their names in
-// Change.
+// Names translates the kind and name that a limit has in commands and in the older API into its
+// name in Change.
 var Names = map[string]map[string]string{
 	"ops":       {"default": "requests", "get": "get", "put": "put", "list": "list", "delete": "delete"},
 	"bandwidth": {"out": "bytesOut", "in": "bytesIn"},
@@ -60,8 +60,8 @@ type Quota struct {
 	Bytes, Objects int64
 }
 
-// Operations say how many requests a second are answered. A request counts as one of its kind. If
-// there is no limit for the kind, it counts as one of Default, which these kinds share.
+// Operations say how many requests a second are answered. A request counts against the limit of its
+// kind. All kinds without their own limit share the limit Default.
 type Operations struct {
 	Default, Get, Put, List, Delete float64
 }
@@ -158,7 +158,7 @@ func (l *Limits) Encode() []byte {
 	}
 	b, err := json.Marshal(l)
 	if err != nil {
-		panic(err) // Check has refused what JSON does not have
+		panic(err) // Check has refused NaN and infinity, which JSON cannot encode
 	}
 	return append([]byte{format}, b...)
 }

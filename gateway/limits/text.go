@@ -22,8 +22,8 @@ func (c Change) Set(kind, name, text string) error {
 }
 
 // SetText sets a value of the change from what somebody has typed, such as 10GB, 500 KiB/s or 0.5.
-// A size without a unit counts in units of bare bytes. Only a zero or a word such as none gives 0,
-// which is no limit. The word default brings the default back.
+// A size without a unit is multiplied by bare. Only a zero or a word such as "none" gives 0, which
+// is no limit. The word "default" brings the default back.
 func (c Change) SetText(name, text string, bare int64) error {
 	switch {
 	case IsNoLimit(text):
@@ -81,7 +81,7 @@ func ungrouped(text string) string {
 
 // bandwidth reads bytes a second.
 func bandwidth(text string, bare parse.Unit) (int64, error) {
-	size := perSecond.ReplaceAllString(strings.Replace(text, "kbs/s", "kB", 1), "") // as commands print it
+	size := perSecond.ReplaceAllString(strings.Replace(text, "kbs/s", "kB", 1), "") // commands print kbs/s
 	if bits.MatchString(size) {
 		return 0, fault.New(fault.Invalid, "%q may mean bits; write bytes a second, such as 12.5MB", text)
 	}
