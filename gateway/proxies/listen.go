@@ -11,8 +11,9 @@ import (
 const headerTimeout = 5 * time.Second
 
 // Listen returns a listener whose connections have the address that a trusted proxy names with the
-// PROXY protocol, version 1 or 2. Without the header, as in health checks of a balancer, the proxy
-// itself is the client. From anybody else the header is a malformed request.
+// PROXY protocol, version 1 or 2. If a proxy sends no header, as in the health checks of a
+// balancer, the proxy itself is the client. If anybody else sends the header, it is a malformed
+// request.
 //
 // It returns l itself when t does not use this protocol.
 func (t *Trusted) Listen(l net.Listener) net.Listener {

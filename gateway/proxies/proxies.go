@@ -29,7 +29,7 @@ type Header string
 const (
 	XForwardedFor Header = "X-Forwarded-For" // with X-Forwarded-Proto and X-Forwarded-Tls-Version
 	Forwarded     Header = "Forwarded"       // RFC 7239
-	ProxyProtocol Header = "PROXY"           // before the first request of a connection: see Listen
+	ProxyProtocol Header = "PROXY"           // sent once, at the start of a connection: see Listen
 )
 
 // ThisHost is the name of the programs on the gateway's host in a list of trusted proxies.
@@ -78,11 +78,14 @@ func Parse(list []string, header string) (t Trusted, err error) {
 // of this host that the connection was made to. A program on this host connects from that address
 // or from a loopback address. The kernel drops packets of other hosts with such addresses.
 func (t *Trusted) trustsPeer(peer, local netip.Addr) bool {
-	return t.ThisHost && onThisHost(peer, local) || t.trusts(peer)
+	if t.ThisHost && onThisHost(peer, local) {
+		return true
+	}
+	return t.trusts(peer)
 }
 
 func onThisHost(peer, local netip.Addr) bool {
-	return peer.IsLoopback() || peer.IsValid() && peer == local
+	return peer.IsLoopback() || (peer.IsValid() && peer == local)
 }
 
 // trusts reports whether an address in a header belongs to a trusted proxy. ThisHost does not
@@ -97,9 +100,13 @@ const Unknown = "unknown"
 // Restore makes a request look as if the client had sent it directly. It sets RemoteAddr and TLS,
 // if the request comes from a trusted proxy. RemoteAddr then has no port.
 func (t *Trusted) Restore(r *http.Request) {
-	if !t.Nginx && (!t.ThisHost && len(t.networks) == 0 || t.Header == ProxyProtocol) {
+	trustsSome := t.ThisHost || len(t.networks) > 0
+	readsHeaders := t.Nginx || (trustsSome && t.Header != ProxyProtocol)
+	if !readsHeaders {
 		return
 	}
+
+	// Choose the header that this peer may write.
 	peer := AddrOf(r.RemoteAddr)
 	var local netip.Addr
 	if a, ok := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr); ok {
@@ -112,6 +119,8 @@ func (t *Trusted) Restore(r *http.Request) {
 	case header == ProxyProtocol || !peer.IsValid() || !t.trustsPeer(peer, local):
 		return
 	}
+
+	// Follow the addresses from the last proxy back to the first one that is not trusted.
 	client := Unknown
 	hops := 0
 	var scheme string
@@ -128,7 +137,9 @@ func (t *Trusted) Restore(r *http.Request) {
 		}
 		client = a.String()
 		hops++
-		if !t.trusts(a) || header != t.Header { // trusted proxies elsewhere write another header
+		// If the local nginx uses another header than the other trusted proxies, only its own entry
+		// counts.
+		if !t.trusts(a) || header != t.Header {
 			break
 		}
 	}
@@ -143,9 +154,11 @@ func (t *Trusted) Restore(r *http.Request) {
 	}
 	if strings.EqualFold(scheme, "https") {
 		r.TLS = encrypted[""]
-		// Only the first proxy sees the connection of the client.
-		if v := r.Header["X-Forwarded-Tls-Version"]; header == XForwardedFor && hops <= 1 && len(v) == 1 &&
-			encrypted[v[0]] != nil {
+		// Only the first proxy sees the client's connection, so the TLS version counts only after a
+		// single hop.
+		v := r.Header["X-Forwarded-Tls-Version"]
+		isFromFirstProxy := header == XForwardedFor && hops <= 1 && len(v) == 1
+		if isFromFirstProxy && encrypted[v[0]] != nil {
 			r.TLS = encrypted[v[0]]
 		}
 	}
@@ -160,9 +173,10 @@ var encrypted = map[string]*tls.ConnectionState{
 	"TLSv1.3": {Version: tls.VersionTLS13},
 }
 
-// schemeAt returns what X-Forwarded-Proto says about the hop with a number, from 1, counted from
-// this gateway. Some proxies add a scheme to the list, as they add an address. Others replace the
-// list, or keep a value that is there: then it has fewer elements, and the first one counts.
+// schemeAt returns the scheme that X-Forwarded-Proto gives for a hop. Hop 1 is the nearest to this
+// gateway. Some proxies append a scheme to the list, as they append an address. Others replace the
+// list, or keep the value that is there. The list then has fewer elements than hops, and its first
+// element counts.
 func schemeAt(lines []string, hop int) (scheme string) {
 	for e := range fromRight(lines) {
 		scheme = e
@@ -174,9 +188,9 @@ func schemeAt(lines []string, hop int) (scheme string) {
 	return scheme
 }
 
-// fromRight returns the elements of a list in header lines, the last one first. Elements that
-// trusted proxies write have no commas in quotes. So what a client wrote before them, such as a
-// single quote, cannot change them.
+// fromRight returns the elements of a list in header lines, the last one first. It splits at every
+// comma and ignores quotes, because trusted proxies write no commas in quotes. So nothing that a
+// client wrote before their elements, such as an unclosed quote, can change them.
 func fromRight(lines []string) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		for _, line := range slices.Backward(lines) {
@@ -219,10 +233,11 @@ func parseForwarded(element string) (node, scheme string) {
 // AddrOf returns the address in "1.2.3.4", "1.2.3.4:80", "2001:db8::1", "[2001:db8::1]" or
 // "[2001:db8::1]:80", without a zone. It returns an invalid address for other texts.
 func AddrOf(s string) netip.Addr {
-	// Errors cost allocations. So each text goes to the parser that will take it.
-	if n := len(s); n > 2 && s[0] == '[' && s[n-1] == ']' {
+	// A failed parse allocates an error, so choose the right parser first.
+	opens := strings.HasPrefix(s, "[")
+	if n := len(s); opens && n > 2 && s[n-1] == ']' {
 		s = s[1 : n-1]
-	} else if n > 0 && s[0] == '[' || strings.Count(s, ":") == 1 {
+	} else if opens || strings.Count(s, ":") == 1 { // the text has a port
 		p, _ := netip.ParseAddrPort(s)
 		return p.Addr().Unmap().WithZone("")
 	}

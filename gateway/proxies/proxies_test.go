@@ -29,7 +29,8 @@ func request(t *testing.T, peer string, header ...string) *http.Request {
 	return r
 }
 
-// TestRestore: "proxy" is 10.0.0.5, a trusted proxy. 10.9.0.0/16 has other ones.
+// TestRestore checks which client and scheme a request gets from its headers. The trusted proxies
+// are 10.0.0.5 and all of 10.9.0.0/16.
 func TestRestore(t *testing.T) {
 	t.Parallel()
 	const proxy, stranger = "10.0.0.5:40000", "203.0.113.7:40000"
@@ -164,7 +165,8 @@ func TestNginx(t *testing.T) {
 		if seen(r) != "203.0.113.7:1 http" {
 			t.Errorf("%s: a stranger is %s", kind, seen(r))
 		}
-		// A balancer in front of nginx. Only in the first case its header is the one of nginx.
+		// A trusted balancer is in front of nginx. Its entry counts only if balancers are set to
+		// write X-Forwarded-For, as nginx does.
 		want := map[string]string{"X-Forwarded-For": "192.0.2.1 http"}[kind]
 		if want == "" {
 			want = "10.0.0.5 http"
@@ -187,7 +189,7 @@ func TestAllocations(t *testing.T) {
 	if n := testing.AllocsPerRun(100, func() {
 		r.RemoteAddr = "127.0.0.1:40000"
 		trusted.Restore(r)
-	}); n > 1 { // the text of the address
+	}); n > 1 { // only the text of the address may be allocated
 		t.Errorf("%v allocations", n)
 	}
 }
