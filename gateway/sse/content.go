@@ -20,7 +20,7 @@ const (
 	chunkBytes   = cluster.EncryptedChunkBytes
 	saltBytes    = 16
 	tagBytes     = 16
-	contentBytes = chunkBytes - saltBytes - tagBytes // in a full chunk
+	contentBytes = chunkBytes - saltBytes - tagBytes // the content of a full chunk
 )
 
 // These constants do not compile when package cluster has another size.
@@ -33,11 +33,11 @@ const (
 type Content struct {
 	Key  Key
 	Part int32 // 0 for an object without parts
-	Size int64 // of the content, at least 1
+	Size int64 // the size of the plain content, at least 1
 }
 
-// newCipher returns the cipher for the chunks with a salt. The key depends on everything that says
-// what the chunks belong to. So a chunk of another object, part or size does not open.
+// newCipher returns the cipher for the chunks with a salt. Its key is derived from the object's
+// key, the part number and the size. So a chunk of another object, part or size does not open.
 func (c *Content) newCipher(salt []byte) cipher.AEAD {
 	info := append(make([]byte, 0, 32), "ostor content "...)
 	info = binary.LittleEndian.AppendUint32(info, uint32(c.Part))
@@ -63,7 +63,7 @@ func deriveCipher(secret, salt []byte, info string) cipher.AEAD {
 	return aead
 }
 
-// nonce is the number of a chunk. Each salt has its own cipher, so that is enough.
+// nonce is the number of a chunk. That is unique enough, because each salt has its own cipher.
 type nonce [12]byte
 
 func (n *nonce) of(chunk int64) []byte {
@@ -75,8 +75,8 @@ func (n *nonce) of(chunk int64) []byte {
 func (c *Content) lengthOf(chunk int64) int { return int(min(c.Size-chunk*contentBytes, contentBytes)) }
 
 // Encrypt returns a reader of the stored form of body, which must have exactly c.Size bytes. The
-// last chunk follows only after body has returned io.EOF. So when body verifies itself at its end,
-// nothing incomplete or wrong is ever complete in its stored form. The error of body is returned.
+// reader passes on the errors of body. It returns the last chunk only after body has returned
+// io.EOF. So if body verifies a digest at its end, wrong content never has a complete stored form.
 func (c Content) Encrypt(body io.Reader) io.Reader {
 	r := &encrypter{c: c, body: body}
 	rand.Read(r.salt[:]) // never fails: crypto/rand, Go 1.24
@@ -91,8 +91,8 @@ type encrypter struct {
 	aead cipher.AEAD
 	nonce
 	next int64  // number of the next chunk
-	rest []byte // of the last chunk: what did not fit into the buffer of the caller
-	buf  []byte // has rest
+	rest []byte // the part of the previous chunk that did not fit into the caller's buffer
+	buf  []byte // the memory behind rest
 	err  error
 }
 
@@ -105,7 +105,7 @@ func (r *encrypter) Read(p []byte) (int, error) {
 		if n == len(p) || r.err != nil {
 			break
 		}
-		if len(p)-n >= chunkBytes { // no copy
+		if len(p)-n >= chunkBytes { // a whole chunk fits, so encrypt it in the caller's buffer
 			n += len(r.chunk(p[n:]))
 			continue
 		}
@@ -120,8 +120,8 @@ func (r *encrypter) Read(p []byte) (int, error) {
 	return 0, r.err
 }
 
-// chunk encrypts the next chunk into b, which has room for it. It sets err instead when there is
-// none.
+// chunk encrypts the next chunk into b, which has room for it. At the end of the content, or after
+// an error, it sets r.err and returns nil.
 func (r *encrypter) chunk(b []byte) []byte {
 	length := r.c.lengthOf(r.next)
 	if length <= 0 {
@@ -175,7 +175,8 @@ func (c Content) Seal(content []byte) []byte {
 // Stored returns which stored bytes are needed to read a range of the content, which must not be
 // empty.
 func (c *Content) Stored(offset, length int64) (from, size int64) {
-	first, last := offset/contentBytes, (offset+length-1)/contentBytes
+	first := offset / contentBytes
+	last := (offset + length - 1) / contentBytes
 	from = first * chunkBytes
 	return from, min((last+1)*chunkBytes, cluster.StoredBytes(c.Size)) - from
 }
@@ -238,7 +239,8 @@ func (d *decrypter) open(b, chunk []byte) error {
 		if d.aead != nil {
 			return fault.New(fault.Corrupt, "sse: chunk %d belongs to other content", d.next)
 		}
-		d.salt, d.aead = salt, d.c.newCipher(salt[:])
+		d.salt = salt
+		d.aead = d.c.newCipher(salt[:])
 	}
 	content, err := d.aead.Open(b, d.nonce.of(d.next), chunk[saltBytes:], nil)
 	if err != nil {

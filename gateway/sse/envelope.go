@@ -14,7 +14,7 @@ const keyBytes = 32
 // Key encrypts the content of one object, or the parts of one upload.
 type Key [keyBytes]byte
 
-// Method says who has the outer key. The numbers are stored: only append.
+// Method says who has the outer key. The numbers are stored, so they must never change.
 type Method uint8
 
 // The methods.
@@ -30,8 +30,8 @@ type Envelope struct {
 	Outer  KeyID  // with Managed: the key of the cluster
 	KMS    KMSKey // with KMS
 
-	sealedFor ObjectRef            // for which the key was sealed, if a restore has moved the object
-	sealed    [SealedKeyBytes]byte // the key of the object
+	sealedFor ObjectRef            // the object that the key was sealed for, if a restore has moved it
+	sealed    [SealedKeyBytes]byte // the encrypted key of the object
 }
 
 // KeyID identifies a key of the cluster.
@@ -39,7 +39,7 @@ type KeyID [8]byte
 
 // KMSKey is the outer key of SSE-KMS, which the service has encrypted.
 type KMSKey struct {
-	ID        string // of the key in the service
+	ID        string // the name of the service's key
 	Context   string // encryption context of the client, as it was sent; "" = none
 	BucketKey bool   // the outer key is shared by objects of the bucket
 	Sealed    []byte // the outer key, encrypted by the service
@@ -53,14 +53,14 @@ type ObjectRef struct {
 
 const (
 	envelopeVersion = 1
-	movedVersion    = 2 // an origin, and then an envelope of version 1
+	movedVersion    = 2 // Envelope.sealedFor, followed by an envelope of version 1
 )
 
 // SealedKeyBytes is the size of an encrypted key: salt, key and tag.
 const SealedKeyBytes = saltBytes + keyBytes + tagBytes
 
-// SealKey encrypts a key with an outer key. use says what the outer key is used for, and bound what
-// the result is valid for.
+// SealKey encrypts a key with an outer key. use names the purpose, so that each purpose gets its
+// own derived key. bound is authenticated data, which OpenKey must get too.
 func SealKey(outer []byte, use string, key Key, bound []byte) (sealed [SealedKeyBytes]byte) {
 	rand.Read(sealed[:saltBytes]) // never fails: crypto/rand, Go 1.24
 	var n nonce
@@ -68,7 +68,7 @@ func SealKey(outer []byte, use string, key Key, bound []byte) (sealed [SealedKey
 	return sealed
 }
 
-// OpenKey is the inverse of SealKey. It returns false when one of the arguments is another one.
+// OpenKey is the inverse of SealKey. It returns false if an argument differs from that of SealKey.
 func OpenKey(outer []byte, use string, sealed [SealedKeyBytes]byte, bound []byte) (key Key, ok bool) {
 	var n nonce
 	_, err := deriveCipher(outer, sealed[:saltBytes], use).Open(key[:0], n.of(0), sealed[saltBytes:], bound)
@@ -83,7 +83,8 @@ func SealText(outer []byte, use, text string, bound []byte) []byte {
 	return deriveCipher(outer, sealed, use).Seal(sealed, n.of(0), []byte(text), bound)
 }
 
-// OpenText is the inverse of SealText. It returns false when one of the arguments is another one.
+// OpenText is the inverse of SealText. It returns false if an argument differs from that of
+// SealText.
 func OpenText(outer []byte, use string, sealed, bound []byte) (text string, ok bool) {
 	if len(sealed) < saltBytes {
 		return "", false
@@ -101,30 +102,33 @@ func NewKey() (key Key) {
 
 const objectKeyUse = "ostor object key "
 
-// Seal makes a new key for the object at a place, and encrypts it with the outer key.
+// Seal creates a key for the object at, and stores it in the envelope, encrypted with the outer
+// key.
 func (e *Envelope) Seal(outer []byte, at ObjectRef) Key {
 	key := NewKey()
 	e.SealAgain(key, outer, at)
 	return key
 }
 
-// SealAgain encrypts the key that the object at a place already has.
+// SealAgain is like Seal for a key that the object already has.
 func (e *Envelope) SealAgain(key Key, outer []byte, at ObjectRef) {
 	e.sealedFor = ObjectRef{}
 	e.sealed = SealKey(outer, objectKeyUse, key, e.bound(at))
 }
 
-// Open returns the key of the object. It returns false for another outer key or place.
+// Open returns the key of the object. It returns false if the envelope was sealed with another
+// outer key, or for another object.
 func (e *Envelope) Open(outer []byte, at ObjectRef) (Key, bool) {
 	return OpenKey(outer, objectKeyUse, e.sealed, e.bound(cmp.Or(e.sealedFor, at)))
 }
 
-// MoveFrom lets the envelope of the object at a place open at other places. It is for restores,
-// which have neither the keys of customers nor those of a key management service.
+// MoveFrom records that the envelope was sealed for the object at, so that it opens under any other
+// name. A restore needs this, because it cannot seal the key again: it has neither the keys of
+// customers nor those of a key management service.
 func (e *Envelope) MoveFrom(at ObjectRef) { e.sealedFor = cmp.Or(e.sealedFor, at) }
 
-// bound returns what an envelope is valid for. A changed field, or an envelope that was copied to
-// another object, does not open.
+// bound returns the authenticated data of an envelope: its fields and its object. So an envelope
+// does not open if a field was changed, or if it was copied to another object.
 func (e *Envelope) bound(at ObjectRef) []byte {
 	b := e.appendFields(make([]byte, 0, 128+len(at.Key)))
 	b = binary.LittleEndian.AppendUint64(b, uint64(at.Bucket))

@@ -24,7 +24,7 @@ var rewrite = flag.Bool("rewrite", false, "write the golden files again")
 // text returns size bytes that are the same in every run.
 func text(size int64) []byte {
 	b := make([]byte, size)
-	_, _ = rand.NewChaCha8([32]byte{byte(size)}).Read(b) // always nil
+	_, _ = rand.NewChaCha8([32]byte{byte(size)}).Read(b) // never fails
 	return b
 }
 
@@ -96,7 +96,8 @@ func TestWrongContent(t *testing.T) {
 	c := Content{Key: Key{1}, Part: 1, Size: 3*contentBytes + 100}
 	size := int64(3*contentBytes + 100)
 	plain := text(size)
-	stored, again := encrypt(t, c, plain), encrypt(t, c, plain)
+	stored := encrypt(t, c, plain)
+	again := encrypt(t, c, plain)
 	chunk := func(b []byte, i int) []byte { return b[i*chunkBytes:][:chunkBytes] }
 	wrong := map[string]func(b []byte) (Content, []byte){
 		"one bit": func(b []byte) (Content, []byte) {
@@ -274,7 +275,8 @@ func FuzzDecrypt(f *testing.F) {
 		}
 		var out bytes.Buffer
 		_, err := (Content{Key: Key{1}, Size: size}).Decrypt(&out, offset, length).Write(b)
-		if out.Len() > 0 || len(b) >= chunkBytes && err == nil {
+		acceptedChunk := len(b) >= chunkBytes && err == nil
+		if out.Len() > 0 || acceptedChunk {
 			t.Errorf("%d bytes were accepted, %v", out.Len(), err)
 		}
 	})
@@ -305,7 +307,7 @@ func BenchmarkDecrypt(b *testing.B) {
 	}
 }
 
-// BenchmarkEnvelope is what a read of a small object costs more.
+// BenchmarkEnvelope measures what encryption adds to the read of a small object.
 func BenchmarkEnvelope(b *testing.B) {
 	var e Envelope
 	e.Method = Managed
