@@ -1,8 +1,8 @@
 // Package traffic stores how many requests and bytes each user and bucket had, in periods.
 //
-// A gateway adds each request to a [Log]. It writes the sums to a file on the mount every
-// [FlushEvery], if there was a request. So a gateway that dies loses the counts of these seconds at
-// most. [Periods] lists and reads the files of all gateways. FORMAT.md describes them.
+// A gateway adds each request to a [Log]. The Log writes the sums to a file on the mount every
+// [FlushEvery], if there was a request. So a gateway that dies loses at most the counts of these
+// seconds. [Periods] lists and reads the files of all gateways. FORMAT.md describes them.
 //
 // # Goroutines and locks
 //

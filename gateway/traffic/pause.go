@@ -9,25 +9,26 @@ import (
 	"ostor/fsbackend"
 )
 
-// Each start of a gateway begins a new file. So that many restarts do not leave many files, a
-// gateway that is not among the first of its period leaves its log to the next one.
+// Each start of a gateway normally begins a new file, so many restarts would leave many files. Once
+// a period has crowdedFiles files, a gateway that stops pauses its log instead, and the next
+// gateway continues that log.
 
 const (
-	paused       = ".paused" // extension of the empty file that says so
+	paused       = ".paused" // the extension of the empty file that marks a log as paused
 	crowdedFiles = 2
 )
 
-// pause ends this gateway's part of the log, which is durable.
+// pause closes the log, which is durable already, and marks it for the next gateway to continue.
 func (l *Log) pause() {
 	l.drop()
-	if f, err := l.o.FS.Create(l.name + paused); err == nil { // otherwise the log just stays
+	if f, err := l.o.FS.Create(l.name + paused); err == nil { // without the marker, nobody continues the log
 		_ = f.Close()
 	}
 }
 
 // resume continues a paused log of the present period, and reports whether there was one.
 func (l *Log) resume(now time.Time) bool {
-	files, _ := list(l.o.FS, l.dir()) // without them a new log begins
+	files, _ := list(l.o.FS, l.dir()) // after an error, a new log begins
 	running := 0
 	for _, file := range files {
 		base := strings.TrimSuffix(file, path.Ext(file))
@@ -36,13 +37,20 @@ func (l *Log) resume(now time.Time) bool {
 		if ok && end.After(now) {
 			running++
 		}
-		// Of two gateways, only one can remove the file.
-		if !ok || path.Ext(file) != paused || l.o.FS.Remove(p.file()+paused) != nil || !end.After(now) {
+		if !ok || path.Ext(file) != paused {
+			continue
+		}
+		// Removing the marker claims the log, because only one of two gateways can remove it. The
+		// marker of a period that is over is removed too.
+		if l.o.FS.Remove(p.file()+paused) != nil || !end.After(now) {
 			continue
 		}
 		b, err := fsbackend.ReadFile(l.o.FS, p.file()+".log", maxLogBytes)
-		if err != nil || !bytes.HasSuffix(b, []byte("\n")) || exists(l.o.FS, p.file()+".sum") ||
-			l.o.FS.SyncDir(l.dir()) != nil {
+		isComplete := err == nil && bytes.HasSuffix(b, []byte("\n"))
+		if !isComplete || exists(l.o.FS, p.file()+".sum") {
+			continue
+		}
+		if l.o.FS.SyncDir(l.dir()) != nil {
 			continue
 		}
 		l.name = p.file()

@@ -16,7 +16,8 @@ func TestRestarts(t *testing.T) {
 		fsys := memfs.New()
 		key := Key{Bucket: "a"}
 		for range 200 {
-			a, b := open(fsys, yes), open(fsys, yes)
+			a := open(fsys, yes)
+			b := open(fsys, yes)
 			a.Count(key, Counts{Get: 1})
 			time.Sleep(time.Second)
 			b.Count(key, Counts{Put: 1})
@@ -26,7 +27,7 @@ func TestRestarts(t *testing.T) {
 		}
 		last := open(fsys, yes)
 		last.Count(key, Counts{List: 1})
-		time.Sleep(time.Hour) // it writes the sums of the log that it has continued
+		time.Sleep(time.Hour) // the last gateway ends the log that it has continued, and writes its sums
 		last.Close()
 		got, periods := totals(t, fsys)
 		if want := (Counts{Get: 200, Put: 200, List: 1}); got[key] != want || periods != crowdedFiles+2 {

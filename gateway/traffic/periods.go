@@ -32,7 +32,7 @@ type Period struct {
 	Items   []Item // only from Read; sorted by bucket and user
 }
 
-// overAfter is how long after its end the last counts of a period may be written.
+// overAfter is how long after the end of a period its last counts may still be written.
 const overAfter = time.Minute
 
 // Name returns the name of a period in the management API.
@@ -77,6 +77,7 @@ func (s Periods) List(after string, limit int, over bool) (periods []Period, mor
 		return nil, false, err
 	}
 	for _, gateway := range gateways {
+		// Skip a gateway if all its names sort before after. "~" sorts after the rest of any name.
 		if "s3-usage-"+gateway+"~" < after {
 			continue
 		}
@@ -89,8 +90,14 @@ func (s Periods) List(after string, limit int, over bool) (periods []Period, mor
 			base, isSum := strings.CutSuffix(base, ".sum")
 			p, ok := parseFile(gateway, base)
 			p.Over = p.Over || isSum
-			if !ok || p.Name() <= after || over && !p.Over ||
-				isLog && i+1 < len(files) && files[i+1] == base+".sum" { // which comes next
+			if !ok || p.Name() <= after {
+				continue
+			}
+			if over && !p.Over {
+				continue
+			}
+			// If a period has both a log and its sums, list only the sums, which are the next file.
+			if isLog && i+1 < len(files) && files[i+1] == base+".sum" {
 				continue
 			}
 			if limit > 0 && len(periods) == limit {
@@ -110,7 +117,7 @@ func list(fsys fsbackend.FS, dir string) ([]string, error) {
 	return slices.DeleteFunc(names, fsbackend.IsClutter), err
 }
 
-// maxFile is more than maxLogBytes and one line.
+// maxFile bounds a file that is read. It leaves room for maxLogBytes and one more line.
 const maxFile = 256 << 20
 
 // Read returns a period with one item for each bucket and sender.
@@ -119,7 +126,8 @@ func (s Periods) Read(name string) (Period, error) {
 	if err != nil {
 		return p, err
 	}
-	// The gateway may replace the log by the sums between two steps.
+	// Try the sums a second time, because the gateway may replace the log by the sums between the
+	// first two reads.
 	found, err := s.readItems(&p, ".sum", ".log", ".sum")
 	if err == nil && !found {
 		err = fault.New(fault.NotFound, "there is no usage %q", name)
@@ -141,7 +149,8 @@ func withoutOwners(items []Item) (joined []Item) {
 	return joined
 }
 
-// readItems reads the items of a period from the first of some files that has them.
+// readItems reads the items of a period from its first file that has them, trying the extensions in
+// order.
 func (s Periods) readItems(p *Period, extensions ...string) (found bool, err error) {
 	sum := map[Key]Counts{}
 	for _, extension := range extensions {
@@ -223,9 +232,10 @@ func (s Periods) Delete(name string) error {
 	return s.FS.SyncDir(path.Dir(p.file()))
 }
 
-// removeOld removes files that are too old, and periods that were deleted a day ago. It looks at
-// the gateway that begins a period, and at another one, which may be lost. So the work does not
-// grow with the number of gateways. Errors do no harm: the next gateway tries again.
+// removeOld removes files that are older than keep, and deleted periods that ended more than a day
+// ago. It checks the directory of the gateway self, and that of one random gateway, which may be
+// gone for good. So the work does not grow with the number of gateways. Errors do no harm: the next
+// gateway tries again.
 func removeOld(fsys fsbackend.FS, self string, now time.Time, keep time.Duration) {
 	gateways, err := list(fsys, Dir)
 	if err != nil || len(gateways) == 0 {
@@ -243,7 +253,8 @@ func removeOld(fsys fsbackend.FS, self string, now time.Time, keep time.Duration
 			extension := path.Ext(file)
 			p, ok := parseFile(gateway, strings.TrimSuffix(file, extension))
 			age := now.Sub(p.Start.Add(p.Length))
-			if ok && (age > keep || extension == deleted && age > 24*time.Hour) {
+			isDueAfterDeletion := extension == deleted && age > 24*time.Hour
+			if ok && (age > keep || isDueAfterDeletion) {
 				_ = fsys.Remove(path.Join(Dir, gateway, file))
 			}
 		}

@@ -34,9 +34,9 @@ const FlushEvery = 5 * time.Second
 // Key is what requests are counted for.
 type Key struct {
 	Bucket  string         `json:"bucket,omitempty"`
-	Created int64          `json:"created,omitempty"` // of the bucket, in seconds since 1970
+	Created int64          `json:"created,omitempty"` // when the bucket was created, in seconds since 1970
 	User    cluster.UserID `json:"user,omitzero"`
-	Owner   cluster.UserID `json:"owner,omitzero"` // of the bucket; 0 in the files of 0.5.0
+	Owner   cluster.UserID `json:"owner,omitzero"` // the bucket's owner; 0 in the files of release 0.5.0
 }
 
 // Counts are requests by kind, and bytes of bodies.
@@ -84,37 +84,37 @@ type Options struct {
 type Log struct {
 	o    Options
 	jobs worker.Group
-	wake chan struct{} // capacity 1: there is a first count, or there are very many
-	once sync.Once     // for Close
+	wake chan struct{} // wakes the job for a first count, or for very many keys
+	once sync.Once     // runs Close only once
 
 	mu    sync.Mutex
-	new   batch // since the last write
-	ended batch // the same, if the period has ended before the write
+	new   batch // the counts since the last write
+	ended batch // unwritten counts of a period that has ended
 
-	// These belong to the job.
-	collecting bool   // it waits for FlushEvery after the first count
-	name       string // of the present period, without extension; "" = none
+	// Only the job uses these fields.
+	collecting bool   // the job is waiting for FlushEvery after the first count
+	name       string // the file of the current period, without extension; "" = none
 	end        time.Time
 	crowded    bool           // Close leaves the log to the next gateway: see pause.go
-	file       fsbackend.File // its log; nil: it must be opened again
+	file       fsbackend.File // the log of the current period; nil if it must be opened again
 	size       int64
-	total      map[Key]Counts // of the period; nil: too many
-	line       []byte         // not durable yet; it will be written again at the same place
+	total      map[Key]Counts // the sums of the period; nil if there are too many keys
+	line       []byte         // the line that is not durable yet; a retry writes it at the same offset
 	added      map[Key]Counts // the counts in line
-	counted    time.Time      // when the first of them was counted
+	counted    time.Time      // when the first request in line was counted
 }
 
 // batch has counts that wait for their write.
 type batch struct {
 	counts     map[Key]Counts
-	first, end time.Time // of the first count, and of its period
+	first, end time.Time // the time of the first count, and the end of its period
 }
 
 const (
-	// maxKeys bounds the maps. If there are more, counts without a key of their own are added to
-	// the empty key.
+	// maxKeys bounds the maps of counts. Once a map is full, the counts of further keys are added
+	// to the empty key.
 	maxKeys = 100_000
-	// maxLogBytes ends a period early.
+	// maxLogBytes is the size at which a log is ended before its period is over.
 	maxLogBytes = 64 << 20
 )
 
@@ -154,12 +154,13 @@ func (l *Log) Count(k Key, c Counts) {
 	sum.Add(c)
 	l.new.counts[k] = sum
 	l.mu.Unlock()
-	if n == 0 || n == maxKeys/2 && !known {
+	isHalfFull := n == maxKeys/2 && !known
+	if n == 0 || isHalfFull {
 		pause.Wake(l.wake)
 	}
 }
 
-// endOf returns the end of the period that has a time.
+// endOf returns the end of the period that contains t.
 func (l *Log) endOf(t time.Time) time.Time { return t.Truncate(l.o.Period).Add(l.o.Period) }
 
 // Close writes the last counts and ends the period, unless the next gateway should continue it.
@@ -187,11 +188,11 @@ func (l *Log) round(context.Context) (time.Duration, error) {
 		return FlushEvery, nil
 	}
 	err := l.flush()
-	l.collecting = err != nil // the retry has waited long enough
+	l.collecting = err != nil // a retry need not wait for FlushEvery a second time
 	if l.name == "" {
 		return worker.Idle, err
 	}
-	// Not all gateways should end their periods in the same moment.
+	// Add jitter, so that the gateways do not all end their periods at the same moment.
 	return l.end.Sub(l.o.Now()) + rand.N(overAfter/2), err
 }
 
@@ -236,8 +237,9 @@ func (l *Log) take() batch {
 	return b
 }
 
-// bookedAt returns a time in the period that gets l.line. That is the period of the requests,
-// unless readers may soon take it to be complete.
+// bookedAt returns a time in the period to which l.line is added. That is normally the period of
+// the requests. If that period ended so long ago that readers may soon take it as complete, it is
+// the current period.
 func (l *Log) bookedAt() time.Time {
 	if now := l.o.Now(); now.Sub(l.endOf(l.counted)) > overAfter/2 {
 		return now
@@ -245,8 +247,8 @@ func (l *Log) bookedAt() time.Time {
 	return l.counted
 }
 
-// write writes l.line. If it was written already, but maybe not stored, nothing counts twice,
-// because the same bytes go to the same place.
+// write writes and syncs l.line. A retry counts nothing twice, because it writes the same bytes at
+// the same offset.
 func (l *Log) write() error {
 	if l.name == "" {
 		if err := l.beginPeriod(); err != nil {
@@ -315,7 +317,9 @@ func (l *Log) beginPeriod() error {
 		end := l.endOf(start)
 		name := fmt.Sprintf("%s/%s-%d", l.dir(), start.Format(timeForm), int(end.Sub(start).Seconds()))
 		f, err := l.o.FS.Create(name + ".log")
-		if err == nil && exists(l.o.FS, name+".sum") { // of another gateway of this host, which has ended
+		// Another gateway with this id has used the name already, and has ended its period. Try the
+		// next second.
+		if err == nil && exists(l.o.FS, name+".sum") {
 			err = errors.Join(f.Close(), l.o.FS.Remove(name+".log"), fs.ErrExist)
 		}
 		if err == nil {
@@ -387,7 +391,7 @@ func writeSums(fsys fsbackend.FS, name string, total map[Key]Counts) error {
 		return err
 	}
 	err = fsys.Remove(name + ".log")
-	if errors.Is(err, fs.ErrNotExist) { // it was deleted meanwhile
+	if errors.Is(err, fs.ErrNotExist) { // somebody has deleted the period meanwhile
 		err = fsys.Remove(name + ".sum")
 	}
 	return err
@@ -402,7 +406,7 @@ func encode(counts map[Key]Counts) []byte {
 	slices.SortFunc(items, compare)
 	b, err := json.Marshal(items)
 	if err != nil {
-		panic(err) // strings and numbers
+		panic(err) // strings and numbers always marshal
 	}
 	return fmt.Appendf(nil, "%08x %s\n", checksum.CRC32C(b), b)
 }
@@ -428,7 +432,7 @@ func decode(b []byte, sum map[Key]Counts) (lines int) {
 		var items []Item
 		if fmt.Sprintf("%08x", checksum.CRC32C(line[9:])) != string(line[:8]) ||
 			json.Unmarshal(line[9:], &items) != nil {
-			continue // damaged: the other lines are still right
+			continue // skip a damaged line; the other lines are still right
 		}
 		lines++
 		for _, item := range items {

@@ -48,7 +48,8 @@ func TestLog(t *testing.T) {
 		fsys := memfs.New()
 		var off atomic.Bool
 		l := open(fsys, func() bool { return !off.Load() })
-		a, b := Key{Bucket: "a", Created: 5, User: 7}, Key{Bucket: "b"}
+		a := Key{Bucket: "a", Created: 5, User: 7}
+		b := Key{Bucket: "b"}
 		for i := range 5 {
 			l.Count(a, Counts{Get: 1, Out: 10})
 			l.Count(b, Counts{Put: 1, In: int64(i)})
@@ -70,7 +71,7 @@ func TestLog(t *testing.T) {
 		if err := (Periods{fsys}).Delete(both[1].Name()); !errors.Is(err, fault.Denied) {
 			t.Errorf("delete a period that still grows: %v", err)
 		}
-		// What was counted in the last seconds is lost with the gateway.
+		// A count is written only after FlushEvery, so it would be lost if the gateway died before.
 		l.Count(a, Counts{Get: 1})
 		time.Sleep(FlushEvery - time.Second)
 		if got, _ := totals(t, fsys); got[a].Get != 5 {
@@ -107,7 +108,7 @@ func TestLog(t *testing.T) {
 				t.Errorf("delete %s: %v", name, err)
 			}
 		}
-		// Old files go.
+		// Files that are older than Keep are removed.
 		time.Sleep(10 * time.Hour)
 		l = open(fsys, yes)
 		l.Count(b, Counts{Get: 1})
@@ -118,7 +119,7 @@ func TestLog(t *testing.T) {
 	})
 }
 
-// TestCrash cuts the power at every sync. The counts that were written before are there.
+// TestCrash simulates a power cut at every sync. No count that was durable before may be lost.
 func TestCrash(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -147,8 +148,8 @@ func TestCrash(t *testing.T) {
 	})
 }
 
-// TestEndOfPeriod counts requests in the seconds around the end of a period, which one write
-// stores.
+// TestEndOfPeriod counts requests just before and after the end of a period. A single flush must
+// store each request in its own period.
 func TestEndOfPeriod(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
