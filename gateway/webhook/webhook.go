@@ -41,8 +41,8 @@ func (c *Client) Post(ctx context.Context, document []byte) error {
 	return c.PostWithID(ctx, "", document)
 }
 
-// PostWithID is Post with the header Webhook-Id, by which the receiver knows a document that comes
-// again.
+// PostWithID is like Post, but sends id in the header Webhook-Id. The receiver can recognise a
+// repeated document by it.
 func (c *Client) PostWithID(ctx context.Context, id string, document []byte) error {
 	r, err := http.NewRequestWithContext(ctx, http.MethodPost, c.url, bytes.NewReader(document))
 	if err != nil {
@@ -62,7 +62,7 @@ func (c *Client) PostWithID(ctx context.Context, id string, document []byte) err
 		}
 		return fault.Wrap(fault.Unavailable, err, "the webhook does not answer")
 	}
-	text, _ := io.ReadAll(io.LimitReader(reply.Body, 64<<10)) // also so that the connection is used again
+	text, _ := io.ReadAll(io.LimitReader(reply.Body, 64<<10)) // reading also lets the connection be reused
 	_ = reply.Body.Close()
 	switch {
 	case reply.StatusCode/100 == 2:

@@ -42,7 +42,8 @@ func TestPost(t *testing.T) {
 	post("good", fault.Unavailable)
 }
 
-// TestPortForTLS keeps a document that a server refuses only because the URL lacks the s of https.
+// TestPortForTLS checks that a document is retried if the server refuses it only because the URL
+// says http instead of https.
 func TestPortForTLS(t *testing.T) {
 	t.Parallel()
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
