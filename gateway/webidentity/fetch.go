@@ -33,7 +33,7 @@ func (v *Verifier) fetch(ctx context.Context, issuerURL string) ([]crypto.Public
 	if !SameIssuer(configuration.Issuer, issuerURL) {
 		return nil, fmt.Errorf("its configuration belongs to issuer %q", configuration.Issuer)
 	}
-	// The keys must be as safe as the configuration.
+	// The keys must come with the issuer's scheme. Over plain HTTP they could be forged.
 	if scheme, _, _ := strings.Cut(issuerURL, ":"); !strings.HasPrefix(strings.ToLower(configuration.Keys),
 		strings.ToLower(scheme)+"://") {
 		return nil, fmt.Errorf("its jwks_uri is %q, want an %s URL", configuration.Keys, scheme)
@@ -52,10 +52,11 @@ func (v *Verifier) fetch(ctx context.Context, issuerURL string) ([]crypto.Public
 	return nil, failed
 }
 
-// Each token is tried with all keys of its issuer, whom a customer may control.
+// These limits bound the work for a token. Each token is tried with all keys of its issuer, and a
+// customer may control the issuer.
 const (
 	maxKeys     = 100     // as at Amazon
-	maxKeyBytes = 2 << 10 // of JSON: enough for RSA with 8192 bits
+	maxKeyBytes = 2 << 10 // the JSON of one key; enough for RSA with 8192 bits
 )
 
 // signingKeys returns the public keys for signatures. Their certificates are not needed, and
@@ -71,15 +72,19 @@ func signingKeys(set []json.RawMessage) (keys []crypto.PublicKey) {
 		}
 		var key jose.JSONWebKey
 		text, err := json.Marshal(fields)
-		if err == nil && json.Unmarshal(text, &key) == nil && key.IsPublic() && key.Use != "enc" &&
-			len(text) <= maxKeyBytes && len(keys) < maxKeys {
+		if err != nil || json.Unmarshal(text, &key) != nil {
+			continue
+		}
+		isForSignatures := key.IsPublic() && key.Use != "enc"
+		if isForSignatures && len(text) <= maxKeyBytes && len(keys) < maxKeys {
 			keys = append(keys, key.Key)
 		}
 	}
 	return keys
 }
 
-// get reads a JSON document. Errors have nothing of its content.
+// get reads a JSON document. over replaces the transport, unless it is nil. Errors never quote the
+// document.
 func (p *Private) get(ctx context.Context, over http.RoundTripper, address string, to any) error {
 	how, err := p.request(address)
 	if err != nil {

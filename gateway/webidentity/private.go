@@ -15,13 +15,13 @@ import (
 )
 
 // Private says how to reach an issuer that does not show its keys to everybody, such as the API
-// server of Kubernetes. Its files are read for each question, so they may be replaced. The token is
-// only sent to the host and port of URL.
+// server of Kubernetes. CAFile and TokenFile are read for each request, so they may be replaced.
+// The token is only sent to the host and port of URL.
 type Private struct {
-	Issuer    string // as in its tokens; "" = there is no such issuer
-	URL       string // where it answers; "" = Issuer
-	CAFile    string // PEM: the authority of its certificate; "" = the system's authorities
-	TokenFile string // has the bearer token that it wants; "" = none
+	Issuer    string // the issuer as its tokens name it; "" = there is no private issuer
+	URL       string // where the issuer answers; "" = Issuer
+	CAFile    string // the authority of the issuer's certificate, as PEM; "" = the system's authorities
+	TokenFile string // has the bearer token that the issuer wants; "" = none
 }
 
 // Check returns fault.Invalid if an address or a file can't be used.
@@ -38,12 +38,12 @@ func (p *Private) Check() error {
 // base returns the address below which the issuer has its configuration.
 func (p *Private) base() string { return canonical(cmp.Or(p.URL, p.Issuer)) }
 
-// kubernetesKeys is where each API server has its keys. Its configuration names them with the
-// address that it has in the network of the nodes.
+// kubernetesKeys is the path of the keys at each API server of Kubernetes. The server's
+// configuration gives this path with the address that the server has in the network of the nodes.
 const kubernetesKeys = "/openid/v1/jwks"
 
-// keyURLs returns where to ask for the keys that the configuration has at the address named.
-// The own address of the issuer comes first, because only that one gets the token.
+// keyURLs returns the addresses to try for the keys, whose address in the issuer's configuration is
+// named. The issuer's own address comes first, because only requests to it carry the token.
 func (p *Private) keyURLs(named string) []string {
 	own := named
 	if path, ok := strings.CutPrefix(named, canonical(p.Issuer)+"/"); ok {
@@ -57,7 +57,7 @@ func (p *Private) keyURLs(named string) []string {
 	return []string{own, named}
 }
 
-// request is how to ask one address.
+// request has the client and the bearer token for one address.
 type request struct {
 	client *http.Client
 	token  string // "" = none

@@ -48,7 +48,7 @@ func sign(t *testing.T, claims string) string {
 	return token
 }
 
-// TestTokensOfProviders has the claims as several providers write them.
+// TestTokensOfProviders checks the claims in the forms that several providers write.
 func TestTokensOfProviders(t *testing.T) {
 	t.Parallel()
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -129,8 +129,11 @@ func TestPrivateIssuer(t *testing.T) {
 		keysAt.Store(keys)
 		var log bytes.Buffer
 		_, err := NewWith(nil, slog.New(slog.NewTextHandler(&log, nil)), p).Verify(t.Context(), token, issuer, "s3")
-		if errors.Is(err, fault.Unavailable) != (logged != "") || logged == "" && err != nil ||
-			!strings.Contains(log.String(), logged) || strings.Contains(log.String(), "first") {
+		isExpected := err == nil
+		if logged != "" {
+			isExpected = errors.Is(err, fault.Unavailable)
+		}
+		if !isExpected || !strings.Contains(log.String(), logged) || strings.Contains(log.String(), "first") {
 			t.Errorf("%+v, keys at %s: %v, want %q in the log: %s", p, keys, err, logged, &log)
 		}
 	}
@@ -143,7 +146,7 @@ func TestPrivateIssuer(t *testing.T) {
 	try(Private{Issuer: issuer, URL: server.URL, CAFile: full.CAFile}, "", "oidc-token")
 	try(Private{Issuer: issuer, URL: server.URL, TokenFile: full.TokenFile}, "", "oidc-ca")
 
-	// One verifier follows the file.
+	// A running verifier picks up a new token from the file.
 	now := time.Now()
 	v := NewWith(func() time.Time { return now }, slog.New(slog.DiscardHandler), full)
 	wanted.Store("second")

@@ -3,8 +3,8 @@
 //
 // The caller names the issuers that it trusts, and the package asks no others. It reads the signing
 // keys of an issuer when a token needs them, and keeps them. Strangers can send tokens with
-// invented keys, and an issuer may not answer. So an issuer is asked once in fetchEvery at most,
-// and few callers wait for it at the same time.
+// invented keys, and an issuer may not answer. So an issuer is asked at most once in fetchEvery,
+// and only a few callers may wait for it at the same time.
 //
 // An issuer that wants a token, or has its own certificate authority, is [Private].
 //
@@ -39,10 +39,10 @@ import (
 const (
 	fetchEvery   = 5 * time.Second
 	fetchTimeout = 5 * time.Second
-	maxAge       = time.Hour // then the keys of an issuer are read again
+	maxAge       = time.Hour // older keys of an issuer are read again
 	maxReply     = 1 << 20
-	maxWaiting   = 16   // callers that wait for an issuer
-	maxIssuers   = 1024 // whose keys are kept
+	maxWaiting   = 16   // how many callers may wait for one issuer
+	maxIssuers   = 1024 // how many issuers have their keys cached
 )
 
 // algorithms are the signatures with public keys.
@@ -53,20 +53,20 @@ type Verifier struct {
 	now     func() time.Time
 	log     *slog.Logger
 	private Private
-	guarded http.RoundTripper // for all other issuers; nil = the default
+	guarded http.RoundTripper // the transport for all issuers except the private one; nil = the default
 	flight  singleflight.Group
 
 	mu      sync.Mutex
 	issuers map[string]issuer // by URL
-	waiting map[string]int    // callers, by URL
+	waiting map[string]int    // how many callers wait for each issuer, by URL
 }
 
 // issuer is what is known about an identity provider.
 type issuer struct {
 	keys  []crypto.PublicKey
-	read  time.Time // when keys was read; zero = never
-	asked time.Time // when the last question ended
-	err   error     // of the last question
+	read  time.Time // when the keys were read; zero = never
+	asked time.Time // when the last attempt to read the keys ended
+	err   error     // the error of the last attempt
 }
 
 // New returns a Verifier. A nil clock is time.Now. The log says when an issuer does not answer.
@@ -90,7 +90,8 @@ func NewGuarded(now func() time.Time, log *slog.Logger, private Private, local f
 		}
 		return nil
 	}}
-	v.guarded = &http.Transport{DialContext: dialer.DialContext, DisableKeepAlives: true} // a proxy connects anywhere
+	// Use no proxy, because it would connect to any address and bypass the check.
+	v.guarded = &http.Transport{DialContext: dialer.DialContext, DisableKeepAlives: true}
 	return v
 }
 
@@ -105,7 +106,8 @@ func canonical(issuer string) string {
 	return strings.TrimSuffix(issuer, "/")
 }
 
-// Why a token with a good signature is not valid. [Verifier.Verify] wraps them in fault.Denied.
+// These errors say why a token with a good signature is not valid. [Verifier.Verify] wraps them in
+// fault.Denied.
 var (
 	ErrExpired  = errors.New("it has expired")
 	ErrAudience = errors.New("neither aud nor azp names the audience")
@@ -119,8 +121,8 @@ func Issuer(token string) (string, error) {
 	return "", fault.New(fault.Invalid, "the token is no signed JSON web token with an issuer")
 }
 
-// IsFor reports whether a token was issued to an audience. As at Amazon, that is the client in azp,
-// and only without it one in aud. Nothing is verified yet.
+// IsFor reports whether a token was issued to an audience. As at Amazon, the audience is the client
+// in the claim azp, and aud counts only if there is no azp. Nothing is verified yet.
 func IsFor(token, audience string) bool {
 	claims := unverified(token)
 	if claims.Client != nil && claims.Client != "" {
@@ -135,6 +137,7 @@ type addressing struct {
 	Client   any          `json:"azp"`
 }
 
+// unverified returns the issuer and the audience of a token, without checking its signature.
 func unverified(token string) (claims addressing) {
 	if parts := strings.Split(token, "."); len(parts) == 3 {
 		if b, err := base64.RawURLEncoding.DecodeString(parts[1]); err == nil {
@@ -158,11 +161,14 @@ func (v *Verifier) Verify(ctx context.Context, token, issuerURL, audience string
 		}
 	}
 	claims, err := v.verify(ctx, token, issuerURL, audience, i.keys)
-	if err == nil || errors.Is(err, ErrExpired) || errors.Is(err, ErrAudience) || v.now().Sub(i.asked) < fetchEvery {
+	hasGoodSignature := err == nil || errors.Is(err, ErrExpired) || errors.Is(err, ErrAudience)
+	if hasGoodSignature || v.now().Sub(i.asked) < fetchEvery {
 		return claims, err
 	}
+
+	// The issuer may have a new key, so read its keys again.
 	i, err = v.ask(ctx, issuerURL)
-	if err != nil { // the issuer may have a new key
+	if err != nil {
 		return nil, err
 	}
 	return v.verify(ctx, token, issuerURL, audience, i.keys)
@@ -183,7 +189,7 @@ func (v *Verifier) verify(ctx context.Context, token, issuerURL, audience string
 	case err != nil:
 	case !SameIssuer(t.Issuer, issuerURL):
 		err = errors.New("it is of another issuer")
-	case audience == "" || !slices.Contains(t.Audience, audience) && claims["azp"] != audience:
+	case audience == "", !slices.Contains(t.Audience, audience) && claims["azp"] != audience:
 		err = ErrAudience
 	default:
 		return claims, nil
@@ -222,6 +228,7 @@ func (v *Verifier) ask(ctx context.Context, issuerURL string) (issuer, error) {
 		}
 		v.mu.Lock()
 		defer v.mu.Unlock()
+		// If the cache is full, evict random issuers.
 		for other := range v.issuers {
 			if len(v.issuers) < maxIssuers {
 				break

@@ -117,7 +117,8 @@ func TestIssuerChangesKey(t *testing.T) {
 			t.Fatal(err)
 		}
 		claims, err := v.Verify(t.Context(), token, server.URL, "a")
-		if !errors.Is(err, want) || err == nil && claims["sub"] != "alice" {
+		hasWrongClaims := err == nil && claims["sub"] != "alice"
+		if !errors.Is(err, want) || hasWrongClaims {
 			t.Errorf("%s: %v, %v, want %v", what, claims, err, want)
 		}
 	}
