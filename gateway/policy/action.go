@@ -5,13 +5,13 @@ import (
 	"strings"
 )
 
-// level says what an action is done to.
+// level is the kind of resource that an action works on.
 type level uint8
 
 const (
 	onBucket level = iota + 1
 	onObject
-	elsewhere // to the account, an access point, a job and the like
+	elsewhere // the account, an access point, a job and the like
 )
 
 // actions has the level of each action that a policy may name. The names are in lower case.
@@ -71,7 +71,8 @@ var (
 // ListBuckets is the action of listing one's own buckets. Only the policies of users can name it.
 const ListBuckets = "s3:ListAllMyBuckets"
 
-// known reports whether a pattern in a policy matches at least one action.
+// isKnownAction reports whether an action in a policy, which may have wildcards, matches at least
+// one action of S3.
 func known(a string) bool {
 	a = strings.ToLower(a)
 	if a == "*" {
@@ -89,7 +90,8 @@ func known(a string) bool {
 	return false
 }
 
-// actionHint is hint for an action. People often write the name of an operation in its place.
+// actionHint suggests the action that was meant by an unknown name, as [hint] does. It also knows
+// the names of operations, which people often write instead of actions.
 func actionHint(a string) string {
 	if meant, ok := actionOfOperation[strings.ToLower(a)]; ok {
 		return didYouMean(meant)
@@ -97,6 +99,7 @@ func actionHint(a string) string {
 	return hint(a, slices.Concat(ObjectActions, BucketActions))
 }
 
+// actionOfOperation maps the names of operations that are no actions to the action that they need.
 var actionOfOperation = map[string]string{
 	"s3:completemultipartupload": "s3:PutObject", "s3:copyobject": "s3:PutObject",
 	"s3:createmultipartupload": "s3:PutObject", "s3:headbucket": "s3:ListBucket", "s3:headobject": "s3:GetObject",
@@ -106,19 +109,22 @@ var actionOfOperation = map[string]string{
 	"s3:deleteobjects": "s3:DeleteObject", "s3:listbuckets": ListBuckets, "s3:uploadpartcopy": "s3:PutObject",
 }
 
-// isOtherService reports whether the prefix of an action or a key can belong to another service,
-// and is no misspelling of s3.
+// isOtherService reports whether the prefix of an action or a key looks like the name of another
+// AWS service. A misspelling of s3 does not count.
 func isOtherService(prefix string) bool {
-	return prefix != "s3" && !misspells(prefix, "s3") && prefix != "" &&
-		strings.Trim(prefix, "abcdefghijklmnopqrstuvwxyz0123456789-") == ""
+	if prefix == "" || prefix == "s3" || misspells(prefix, "s3") {
+		return false
+	}
+	return strings.Trim(prefix, "abcdefghijklmnopqrstuvwxyz0123456789-") == ""
 }
 
-// unchecked are actions of other services that ostor does without asking a policy. A Deny of one
-// would protect nothing, although its author relies on it.
+// unchecked are actions of other services that ostor performs without consulting a policy. The
+// parser refuses a Deny of these actions, because it would protect nothing while its author relies
+// on it.
 var unchecked = []string{"sts:AssumeRole", "sts:GetSessionToken", "kms:Decrypt", "kms:GenerateDataKey"}
 
-// applies reports whether an action that a matches can be done to one of the resources. A Deny of
-// s3:PutObject on a bucket without "/*" cannot, for example.
+// applies reports whether the action pattern a matches an action that can work on one of the
+// resources. For example, s3:PutObject cannot work on a bucket's ARN without "/*".
 func applies(a pattern, resources []pattern, bucket string) bool {
 	var bucketOK, objectOK bool
 	for _, r := range resources {
@@ -126,14 +132,15 @@ func applies(a pattern, resources []pattern, bucket string) bool {
 		objectOK = objectOK || r.variables || r.matchPrefix(bucket+"/")
 	}
 	for name, l := range actions {
-		if (l == onBucket && bucketOK || l == onObject && objectOK) && a.match(name, nil) {
+		hasResource := (l == onBucket && bucketOK) || (l == onObject && objectOK)
+		if hasResource && a.match(name, nil) {
 			return true
 		}
 	}
 	return false
 }
 
-// appliesAnywhere is applies for the resources of a policy that belongs to no bucket.
+// appliesAnywhere is like applies, for a user's policy, whose resources may be in any bucket.
 func appliesAnywhere(a pattern, resources []*node) bool {
 	if a.match(strings.ToLower(ListBuckets), nil) {
 		return true
@@ -141,10 +148,13 @@ func appliesAnywhere(a pattern, resources []*node) bool {
 	for _, r := range resources {
 		fields := strings.SplitN(r.s, ":", arnFields)
 		name := fields[len(fields)-1]
-		onObjects := strings.ContainsAny(name, "/*?$")
-		onBuckets := !strings.Contains(name, "/")
+		canName := [...]bool{
+			onBucket:  !strings.Contains(name, "/"),
+			onObject:  strings.ContainsAny(name, "/*?$"),
+			elsewhere: true,
+		}
 		for action, l := range actions {
-			if (l == onBucket && onBuckets || l == onObject && onObjects || l == elsewhere) && a.match(action, nil) {
+			if canName[l] && a.match(action, nil) {
 				return true
 			}
 		}

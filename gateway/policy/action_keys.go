@@ -19,16 +19,18 @@ const (
 	retentionKeys = "s3:object-lock-mode s3:object-lock-retain-until-date s3:object-lock-remaining-retention-days "
 )
 
-// Policies cannot name these keys, but a [Request] is asked for them.
+// These keys are internal. Policies cannot name them, but the evaluation passes them to the
+// Condition function of a [Request].
 const (
 	// GrantsKey has a value if the request sets an ACL that grants something to others.
 	GrantsKey = "s3:grants-to-others"
-	// Unlisted precedes a key that a statement sees although [ActionHasKey] does not list it.
+	// Unlisted is put before a key if the statement may see that key although [ActionHasKey] says
+	// that the action does not have it. Only policies from MinIO see such keys.
 	Unlisted = "s3:unlisted:"
-	// UploadsPrefix stands for s3:prefix in a statement that spells out the action
-	// s3:ListBucketMultipartUploads. Amazon gives that action no prefix, and neither does a
-	// wildcard here. But keys that are limited to a folder have such statements, and need them to
-	// find their uploads.
+	// UploadsPrefix replaces s3:prefix in a statement that names s3:ListBucketMultipartUploads
+	// without a wildcard. At Amazon that action has no s3:prefix, and the same holds here for
+	// statements that match it only by a wildcard. But access keys that are limited to a folder
+	// have statements that name the action, and need the prefix to find their uploads.
 	UploadsPrefix = "s3:prefix-of-uploads"
 )
 
@@ -39,7 +41,8 @@ var actionKeys = map[string]string{
 	"s3:ListBucket":         listingKeys,
 	"s3:ListBucketVersions": listingKeys,
 
-	// Amazon does not have these two. A watcher learns what a listing of the prefix shows.
+	// Amazon does not have these two actions. They have s3:prefix like a listing, because a client
+	// that listens to events learns the same as from a listing of that prefix.
 	"s3:ListenBucketNotification": "s3:prefix",
 	"s3:ListenNotification":       "s3:prefix",
 
@@ -73,8 +76,9 @@ var actionKeys = map[string]string{
 	"s3:UpdateObjectEncryption":  oldTagKey + kmsKeys,
 	"s3:ReplicateObject":         sseKeys,
 
-	// Only earlier editions of the reference have the retention here. Without it, a Deny would stop
-	// protecting a retention from being shortened.
+	// Only earlier editions of Amazon's reference give this action the keys of a retention. The
+	// keys are kept, because without them a Deny would not protect a retention from being
+	// shortened.
 	"s3:BypassGovernanceRetention": uploadKeys + retentionKeys,
 
 	"s3:DeleteObject":               "s3:if-match",
@@ -83,9 +87,9 @@ var actionKeys = map[string]string{
 	"s3:DeleteObjectVersionTagging": oldTagKey + "s3:versionid",
 }
 
-// askedKey returns the key that a [Request] is asked for when the statement uses key. It differs if
-// the statement sees a key that actionKeys does not give the action. Action and key are in lower
-// case.
+// askedKey returns the name under which the statement looks up a condition key in a [Request]. That
+// is the key itself, unless the statement may see a key that actionKeys does not give to the
+// action. action and key are in lower case.
 func (s *statement) askedKey(action, key string) string {
 	switch {
 	case s.ofMinIO && minioKeys[key][action]:
@@ -96,7 +100,7 @@ func (s *statement) askedKey(action, key string) string {
 	return key
 }
 
-// actionsOfKey is actionKeys the other way round. Its keys are in lower case.
+// actionsOfKey is the inverse of actionKeys: it maps a condition key in lower case to its actions.
 var actionsOfKey = func() map[string][]string {
 	m := make(map[string][]string)
 	for action, list := range actionKeys {
@@ -117,7 +121,8 @@ func ActionHasKey(action, key string) bool {
 	return strings.HasPrefix(action, "s3:") || !strings.HasPrefix(key, "s3:")
 }
 
-// isTagKey reports whether a key, in lower case, ends with the name of a tag.
+// isTagKey reports whether a key, in lower case, has the name of a tag after a slash, as in
+// s3:existingobjecttag/color.
 func isTagKey(key string) bool {
 	family := keyFamily(key)
 	return strings.HasSuffix(family, "/") && keys[family]
@@ -131,20 +136,24 @@ func keyFamily(key string) string {
 	return key
 }
 
-// MissingKeys returns a sentence for each condition key that a statement uses although one of its
-// actions does not have it. For that action, the condition does not depend on the request.
+// MissingKeys returns a warning for each condition key that a statement uses although one of the
+// statement's actions does not have that key. For such an action, the condition has the same result
+// in every request.
 func (p *Policy) MissingKeys() (sentences []string) {
 	for i := range p.statements {
 		s := &p.statements[i]
 		for _, key := range keyNames {
 			lower := strings.ToLower(key)
-			named := slices.ContainsFunc(s.conditions, func(c condition) bool { return c.key == lower })
-			if actionsOfKey[lower] == nil || !named && (!s.uses(lower) || s.uses(lower+"-")) {
+			if actionsOfKey[lower] == nil || !s.usesKey(lower) {
 				continue
 			}
 			lacking := slices.DeleteFunc(slices.Concat(BucketActions, ObjectActions), func(action string) bool {
 				name := strings.ToLower(action)
-				return !s.hasAction(name, nil) || ActionHasKey(action, lower) || s.askedKey(name, lower) != lower
+				if !s.hasAction(name, nil) {
+					return true
+				}
+				seesKey := ActionHasKey(action, lower) || s.askedKey(name, lower) != lower
+				return seesKey
 			})
 			if len(lacking) > 3 {
 				lacking = append(lacking[:2], fmt.Sprintf("%d other actions", len(lacking)-2))
@@ -156,4 +165,14 @@ func (p *Policy) MissingKeys() (sentences []string) {
 		}
 	}
 	return sentences
+}
+
+// usesKey reports whether the statement has a key, in lower case, in a condition or in a variable.
+func (s *statement) usesKey(key string) bool {
+	if slices.ContainsFunc(s.conditions, func(c condition) bool { return c.key == key }) {
+		return true
+	}
+	// The method uses compares prefixes, which finds variables and the names of tags. But it would
+	// also take s3:x-amz-grant-read-acp for s3:x-amz-grant-read.
+	return s.uses(key) && !s.uses(key+"-")
 }

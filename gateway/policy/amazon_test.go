@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// TestAbsentKeys: keys about what does not exist here are accepted, and are in no request.
+// TestAbsentKeys checks that keys about things that ostor does not have, such as VPCs, are
+// accepted, and count as missing in every request.
 func TestAbsentKeys(t *testing.T) {
 	t.Parallel()
 	for condition, holds := range map[string]bool{
@@ -37,8 +38,8 @@ func TestAbsentKeys(t *testing.T) {
 	}
 }
 
-// TestStatementsForAmazon: what a policy says about other services and accounts has no effect on
-// a request to read an object.
+// TestStatementsForAmazon checks that what a policy says about other services, and about accounts
+// at Amazon, has no effect on a request to read an object.
 func TestStatementsForAmazon(t *testing.T) {
 	t.Parallel()
 	const read = `"Action":"s3:GetObject","Resource":"arn:aws:s3:::box/*"`
@@ -69,13 +70,15 @@ func TestStatementsForAmazon(t *testing.T) {
 		}
 		if err != nil {
 			t.Errorf("%s: %v", statement, err)
-		} else if got := decide(t, p, &Request{User: alice, Action: "s3:GetObject", Resource: "box/a"}); got != want {
+			continue
+		}
+		if got := decide(t, p, &Request{User: alice, Action: "s3:GetObject", Resource: "box/a"}); got != want {
 			t.Errorf("%s: got %s, want %s", statement, got, want)
 		}
 	}
 }
 
-// TestHints: a typing mistake is an error that says what to write.
+// TestHints checks that the error for a typing mistake says what to write instead.
 func TestHints(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct{ action, operator, key, want string }{

@@ -2,6 +2,8 @@ package policy
 
 import "testing"
 
+// TestAccountOfUnsignedRequests checks that aws:PrincipalAccount of an unsigned request is
+// "anonymous" in conditions that name this value, and missing in all others.
 func TestAccountOfUnsignedRequests(t *testing.T) {
 	t.Parallel()
 	unsigned := &Request{Action: "s3:GetObject", Resource: "box/a",

@@ -17,10 +17,11 @@ type condition struct {
 	op       *operator
 	set      setOperator
 	ifExists bool
-	isNull   bool // the operator is Null; operand.yes says whether the key must be missing
+	isNull   bool // the operator is Null; an operand whose yes is set demands that the key is missing
 	operands []operand
 }
 
+// setOperator is the prefix of an operator that says how to treat a key with several values.
 type setOperator uint8
 
 const (
@@ -32,16 +33,16 @@ const (
 // operand is one value in the policy, parsed for its operator. Each operator uses some of the
 // fields.
 type operand struct {
-	pat    pattern
-	number *big.Rat
-	date   time.Time
-	prefix netip.Prefix
-	bytes  string
-	yes    bool
+	pat    pattern      // for the String operators
+	number *big.Rat     // for the Numeric operators
+	date   time.Time    // for the Date operators
+	prefix netip.Prefix // for IpAddress and NotIpAddress
+	bytes  string       // the decoded bytes for BinaryEquals, or the pattern for the Arn operators
+	yes    bool         // the value for Bool and Null; for the Arn operators, whether variables count
 }
 
-// operator compares a value of the request with one of the policy. compare returns false when the
-// value of the request is malformed.
+// operator compares a value of the request with a value of the policy. Its function compare returns
+// false when the value of the request is malformed.
 type operator struct {
 	parse   func(s string, variables bool) (operand, bool)
 	compare func(value string, o *operand, r *Request) bool
@@ -78,7 +79,8 @@ var operators = map[string]*operator{
 	"Null":                      {parseBool, nil, false},
 }
 
-// example returns the end of an error that shows a valid value for an operator, if that helps.
+// example returns an example of a valid value for an operator, to be appended to an error message.
+// It returns "" for operators that need no example.
 func example(operator string) string {
 	switch {
 	case strings.Contains(operator, "Date"):
@@ -89,7 +91,8 @@ func example(operator string) string {
 	return ""
 }
 
-// operatorHint is hint for an operator without its prefix and suffix.
+// operatorHint suggests the operator that was meant by an unknown name, as [hint] does. name has no
+// set operator and no IfExists.
 func operatorHint(name string) string {
 	if operators[name] != nil {
 		return ""
@@ -97,73 +100,93 @@ func operatorHint(name string) string {
 	return hint(name, slices.Sorted(maps.Keys(operators)))
 }
 
-// conditions parses the Condition element of a statement.
+// conditions parses the Condition element of a statement, and adds a condition to s for each of its
+// keys.
 func (p *parser) conditions(n *node, path string, variables bool, s *statement) error {
 	if n.kind != object {
 		return p.at(n, path, "Condition must be an object")
 	}
 	for i, block := range n.items {
-		c := condition{}
-		full := n.names[i]
-		name, ok := strings.CutPrefix(full, "ForAnyValue:")
-		if ok {
-			c.set = forAnyValue
-		} else {
-			name, ok = strings.CutPrefix(full, "ForAllValues:")
-			if ok {
-				c.set = forAllValues
-			}
+		fullName := n.names[i]
+		c, name := splitOperator(fullName)
+		hasModifier := c.ifExists || c.set != noSet
+		if c.op == nil || (c.isNull && hasModifier) {
+			return p.at(block, path, "%q is not a condition operator%s", fullName, operatorHint(name))
 		}
-		name, c.ifExists = strings.CutSuffix(name, "IfExists")
-		c.op = operators[name]
-		c.isNull = name == "Null"
-		if c.op == nil || c.isNull && (c.ifExists || c.set != noSet) {
-			return p.at(block, path, "%q is not a condition operator%s", full, operatorHint(name))
-		}
-		here := path + "." + full
+		blockPath := path + "." + fullName
 		if block.kind != object || len(block.items) == 0 {
-			return p.at(block, here, "an operator needs an object with condition keys")
+			return p.at(block, blockPath, "an operator needs an object with condition keys")
 		}
+
 		for j, values := range block.items {
-			k := c
-			k.key = strings.ToLower(block.names[j])
-			if !p.knowsKey(k.key) {
-				return p.at(values, here, "%q is not a condition key%s", block.names[j], keyHint(block.names[j]))
+			key := block.names[j]
+			c.key = strings.ToLower(key)
+			if !p.knowsKey(c.key) {
+				return p.at(values, blockPath, "%q is not a condition key%s", key, keyHint(key))
 			}
 			items := values.items
 			if values.kind != array {
 				items = []*node{values}
 			}
 			if len(items) == 0 {
-				return p.at(values, here+"."+block.names[j], "a condition needs at least one value")
+				return p.at(values, blockPath+"."+key, "a condition needs at least one value")
 			}
-			k.operands = make([]operand, len(items))
-			for l, v := range items {
-				ok := v.kind == text || v.kind == number || v.kind == boolean
-				ok = ok && (!variables || p.knowsVariables(v.s))
-				if ok {
-					k.operands[l], ok = k.op.parse(v.s, variables)
-				}
+			c.operands = make([]operand, len(items))
+			for k, v := range items {
+				o, ok := p.operand(v, c.op, variables)
 				if !ok {
-					return p.at(v, here+"."+block.names[j], "%q is not a valid value for %s%s", v.s, full,
-						example(full))
+					return p.at(v, blockPath+"."+key, "%q is not a valid value for %s%s", v.s, fullName,
+						example(fullName))
 				}
+				c.operands[k] = o
 			}
-			s.conditions = append(s.conditions, k)
+			s.conditions = append(s.conditions, c)
 		}
 	}
 	return nil
 }
 
-// holds evaluates the condition for a request. deny is the effect of its statement.
+// splitOperator parses an operator such as ForAnyValue:StringLikeIfExists. It returns a condition
+// without key and operands, and the bare name of the operator. c.op is nil for an unknown name.
+func splitOperator(fullName string) (c condition, name string) {
+	name = fullName
+	if rest, ok := strings.CutPrefix(fullName, "ForAnyValue:"); ok {
+		c.set = forAnyValue
+		name = rest
+	}
+	if rest, ok := strings.CutPrefix(fullName, "ForAllValues:"); ok {
+		c.set = forAllValues
+		name = rest
+	}
+	name, c.ifExists = strings.CutSuffix(name, "IfExists")
+	c.op = operators[name]
+	c.isNull = name == "Null"
+	return c, name
+}
+
+// operand parses one value of a condition. It returns false if the value is not valid for op.
+func (p *parser) operand(v *node, op *operator, variables bool) (operand, bool) {
+	if v.kind != text && v.kind != number && v.kind != boolean {
+		return operand{}, false
+	}
+	if variables && !p.knowsVariables(v.s) {
+		return operand{}, false
+	}
+	return op.parse(v.s, variables)
+}
+
+// holds evaluates the condition for a request. deny says whether the condition is in a Deny.
 func (c *condition) holds(r *Request, deny bool) bool {
 	values := r.values(c.key)
 	r.work += workOfKey + len(values)*len(c.operands)*workOfPattern
-	if c.key == "aws:principalaccount" && slices.Equal(values, []string{Anonymous}) &&
-		!slices.ContainsFunc(c.operands, func(o operand) bool { return strings.EqualFold(o.literal(), Anonymous) }) {
-		// Policies that were written for 0.2.0 tell unsigned requests by the absence of this key.
+
+	// For an unsigned request, aws:PrincipalAccount has the value "anonymous" only in conditions
+	// that name this value. For other conditions the key is missing, because policies that were
+	// written for ostor 0.2.0 recognize unsigned requests by its absence.
+	if c.key == "aws:principalaccount" && slices.Equal(values, []string{Anonymous}) && !c.namesAnonymous() {
 		values = nil
 	}
+
 	if c.isNull {
 		return slices.ContainsFunc(c.operands, func(o operand) bool { return o.yes == (len(values) == 0) })
 	}
@@ -176,24 +199,40 @@ func (c *condition) holds(r *Request, deny bool) bool {
 		}
 		return c.op.negated
 	}
-	// Without a set operator, one matching value is enough. With a negated operator, all values
-	// must differ.
-	all := c.set == forAllValues || c.set == noSet && c.op.negated
-	if c.key == "iam:policyarn" || c.key == "iam:permissionsboundary" { // spellings of one value
-		all = c.op.negated
+
+	if c.needsAllValues(len(values), deny) {
+		failsFor := func(v string) bool { return !c.holdsFor(v, r) }
+		return !slices.ContainsFunc(values, failsFor)
 	}
-	if len(values) > 1 && isTagKey(c.key) { // one spelling of a tag must not hide the other
-		all = !deny
-	}
-	for _, v := range values {
-		if c.one(v, r) != all {
-			return !all
-		}
-	}
-	return all
+	return slices.ContainsFunc(values, func(v string) bool { return c.holdsFor(v, r) })
 }
 
-func (c *condition) one(value string, r *Request) bool {
+// namesAnonymous reports whether one of the operands is the literal text "anonymous".
+func (c *condition) namesAnonymous() bool {
+	return slices.ContainsFunc(c.operands, func(o operand) bool { return strings.EqualFold(o.literal(), Anonymous) })
+}
+
+// needsAllValues reports whether the condition must hold for all n values that the request has for
+// the key. Otherwise one value is enough. deny says whether the condition is in a Deny.
+func (c *condition) needsAllValues(n int, deny bool) bool {
+	switch {
+	case n > 1 && isTagKey(c.key):
+		// The names of several tags differ only in case. One tag must not hide another, so an Allow
+		// needs all of them, and a Deny only one.
+		return !deny
+	case c.key == "iam:policyarn" || c.key == "iam:permissionsboundary":
+		// The values are spellings of a single ARN, so a set operator does not apply.
+		return c.op.negated
+	case c.set == noSet:
+		// One matching value is enough, but with a negated operator all values must differ.
+		return c.op.negated
+	}
+	return c.set == forAllValues
+}
+
+// holdsFor evaluates the operator for one value of the request: that value must match one of the
+// operands, or none of them if the operator is negated.
+func (c *condition) holdsFor(value string, r *Request) bool {
 	for i := range c.operands {
 		if c.op.compare(value, &c.operands[i], r) {
 			return !c.op.negated
@@ -212,7 +251,8 @@ func equalText(value string, o *operand, r *Request) bool {
 }
 
 func equalFold(value string, o *operand, r *Request) bool {
-	s, ok := o.pat.text(r, utf8.UTFMax*len(value)) // the other case of a letter may have more bytes
+	// The same letter in another case may have more bytes, so allow for a longer text.
+	s, ok := o.pat.text(r, utf8.UTFMax*len(value))
 	return ok && strings.EqualFold(s, value)
 }
 
@@ -222,10 +262,12 @@ func parsePattern(s string, variables bool) (operand, bool) {
 
 func like(value string, o *operand, r *Request) bool { return o.pat.match(value, r) }
 
-// maxNumber limits the text of a number. Together with the ban on exponents it limits the memory
-// that a number takes.
+// maxNumber limits the length of a number's text. Exponents are refused too, so a parsed number
+// cannot take much memory.
 const maxNumber = 32
 
+// parseRat parses a plain decimal number, or returns nil. It refuses the other forms that big.Rat
+// accepts: exponents, fractions, underscores and other bases.
 func parseRat(s string) *big.Rat {
 	if len(s) > maxNumber || strings.ContainsAny(s, "eEpPxX/_oObB") {
 		return nil
@@ -239,6 +281,8 @@ func parseNumber(s string, _ bool) (operand, bool) {
 	return operand{number: n}, n != nil
 }
 
+// numeric returns the compare function of a Numeric operator. ok gets the result of comparing the
+// request's number with the operand: -1, 0 or 1.
 func numeric(ok func(int) bool) func(string, *operand, *Request) bool {
 	return func(value string, o *operand, _ *Request) bool {
 		n := parseRat(value)
@@ -246,8 +290,8 @@ func numeric(ok func(int) bool) func(string, *operand, *Request) bool {
 	}
 }
 
-// parseTime parses a time of the W3C profile of ISO 8601, or seconds since 1970. Without a zone it
-// is in UTC.
+// parseTime parses a time of the W3C profile of ISO 8601, or seconds since 1970. A time without a
+// zone is in UTC.
 func parseTime(s string) (time.Time, bool) {
 	for _, layout := range []string{time.RFC3339Nano, "2006-01-02T15:04:05Z0700", "2006-01-02T15:04:05",
 		"2006-01-02T15:04Z07:00", "2006-01-02", "2006-01", "2006"} {
@@ -266,6 +310,8 @@ func parseDate(s string, _ bool) (operand, bool) {
 	return operand{date: t}, ok
 }
 
+// dated returns the compare function of a Date operator. ok gets the result of comparing the
+// request's time with the operand: -1, 0 or 1.
 func dated(ok func(int) bool) func(string, *operand, *Request) bool {
 	return func(value string, o *operand, _ *Request) bool {
 		t, valid := parseTime(value)
@@ -295,6 +341,8 @@ func parseBinary(s string, _ bool) (operand, bool) {
 
 func equalBytes(value string, o *operand, _ *Request) bool { return value == o.bytes }
 
+// parsePrefix parses an IP address or a network. IPv4 addresses that are mapped into IPv6 become
+// plain IPv4.
 func parsePrefix(s string, _ bool) (operand, bool) {
 	if !strings.Contains(s, "/") {
 		a, err := netip.ParseAddr(s)
@@ -306,37 +354,43 @@ func parsePrefix(s string, _ bool) (operand, bool) {
 	}
 	p, err := netip.ParsePrefix(s)
 	if p.Addr().Is4In6() {
-		if p.Bits() < 96 {
+		const mappingBits = 96 // the length of the prefix ::ffff:0:0/96
+		if p.Bits() < mappingBits {
 			return operand{}, false
 		}
-		p = netip.PrefixFrom(p.Addr().Unmap(), p.Bits()-96)
+		p = netip.PrefixFrom(p.Addr().Unmap(), p.Bits()-mappingBits)
 	}
 	return operand{prefix: p.Masked()}, err == nil
 }
 
 func inPrefix(value string, o *operand, _ *Request) bool {
-	a, _ := netip.ParseAddr(value) // no network contains the zero value
+	a, _ := netip.ParseAddr(value) // a malformed address gives the zero Addr, which is in no network
 	return o.prefix.Contains(a.Unmap().WithZone(""))
 }
 
-// ARNs are compared field by field. A wildcard matches colons only in the last field.
+// arnFields is the number of fields in an ARN. ARNs are compared field by field, so a wildcard
+// matches colons only in the last field.
 const arnFields = 6
 
 func parseARN(s string, variables bool) (operand, bool) {
-	valid := s == "*" || strings.HasPrefix(s, "arn:") && strings.Count(s, ":") >= arnFields-1
-	return operand{bytes: s, yes: variables}, valid
+	isARN := strings.HasPrefix(s, "arn:") && strings.Count(s, ":") >= arnFields-1
+	return operand{bytes: s, yes: variables}, isARN || s == "*"
 }
 
+// likeARN reports whether an ARN of the request matches the operand's pattern, field by field.
 func likeARN(value string, o *operand, r *Request) bool {
-	if o.bytes == "*" {
+	arnPattern := o.bytes
+	variables := o.yes
+	if arnPattern == "*" {
 		return true
 	}
-	want, got := splitARN(o.bytes), strings.SplitN(value, ":", arnFields)
+	want := splitARN(arnPattern)
+	got := strings.SplitN(value, ":", arnFields)
 	if len(want) != arnFields || len(got) != arnFields {
 		return false
 	}
 	for i := range want {
-		if !compile(want[i], o.yes).match(got[i], r) {
+		if !compile(want[i], variables).match(got[i], r) {
 			return false
 		}
 	}
@@ -347,14 +401,14 @@ func likeARN(value string, o *operand, r *Request) bool {
 func splitARN(s string) []string {
 	var fields []string
 	from := 0
-	inside := false
+	inVariable := false
 	for i := 0; i < len(s) && len(fields) < arnFields-1; i++ {
 		switch {
 		case strings.HasPrefix(s[i:], "${"):
-			inside = true
+			inVariable = true
 		case s[i] == '}':
-			inside = false
-		case s[i] == ':' && !inside:
+			inVariable = false
+		case s[i] == ':' && !inVariable:
 			fields = append(fields, s[from:i])
 			from = i + 1
 		}

@@ -10,38 +10,47 @@ import (
 
 // Request has the facts of one decision. Decide does not keep it.
 type Request struct {
-	User     string  // id of the user, 16 lower-case hex digits; name of a service; "" for an anonymous caller
-	Owner    string  // of an IAM user: id of their account, whose statements concern them too; "" for others
+	// User is the caller: the id of a user in 16 lower-case hex digits, or the name of a service.
+	// It is empty for an anonymous caller.
+	User string
+
+	// Owner is the id of the caller's account if the caller is an IAM user, and otherwise empty.
+	// Statements that name the account also apply to its IAM users.
+	Owner string
+
 	Action   string  // such as "s3:GetObject"; case does not matter
 	Resource string  // bucket, or bucket/key: an ARN without arn:aws:s3:::
-	Entity   *Entity // in place of Resource, for actions of IAM and STS
+	Entity   *Entity // what an action of IAM or STS works on; it replaces Resource
 
-	// Condition returns the values of a condition key, none when the request does not have it. The
-	// key is in lower case, such as "s3:prefix", also the name of a tag at its end. A nil Condition
-	// means that the request has no keys.
+	// Condition returns the values of a condition key, or no values if the request does not have
+	// the key. The whole key is in lower case, such as "s3:prefix", including the name of a tag at
+	// its end. A nil Condition means that the request has no keys.
 	Condition func(key string) []string
 
-	// OnlyNamed leaves out the statements that do not spell out the service of the action. Their
-	// authors may never have heard of that service.
+	// OnlyNamed makes the evaluation skip statements that do not name the service of the action:
+	// "iam:*" names it, but "*" and NotAction do not. The authors of such statements may never have
+	// heard of that service.
 	OnlyNamed bool
 
-	// Work counts about how many bytes the policies compare; nil = not counted. A million bytes
-	// take up to a millisecond.
+	// Work, if not nil, is increased by roughly the number of bytes that the policies compare. A
+	// million bytes take up to a millisecond.
 	Work *atomic.Int64
-	work int // of this decision
+	work int // the work of the current decision, which Decide adds to Work at its end
 
-	denier  *statement // of the last decision, if that was Deny
+	denier  *statement // the statement that caused the last decision, if that was Deny
 	twoTags bool       // a variable stood for several tags, whose names differ only in case
 
-	// While a statement is compared: that statement, and Action in lower case.
+	// These two fields are set while a statement is evaluated. lowerAction is Action in lower case.
 	statement   *statement
 	lowerAction string
 
-	// forS3 is set for a policy that the operator has given to an IAM user. Its author may have
-	// thought of S3 alone, so it allows actions of IAM and STS only where it names the service.
+	// forS3 is set while a policy is evaluated that the operator has given to an IAM user. The
+	// operator may have thought of S3 alone, so such a policy allows actions of IAM and STS only in
+	// statements that name the service.
 	forS3 bool
 }
 
+// values returns the values of a condition key, as the current statement sees them.
 func (r *Request) values(key string) []string {
 	if r.Condition == nil {
 		return nil
@@ -83,7 +92,10 @@ func (p *Policy) Decide(r *Request) Decision {
 	action := strings.ToLower(r.Action)
 	for i := range p.statements {
 		s := &p.statements[i]
-		if (out == Allow && !s.deny) || !s.matches(r, action) {
+		if out == Allow && !s.deny {
+			continue // only a Deny can still change the result
+		}
+		if !s.matches(r, action) {
 			continue
 		}
 		if s.deny {
@@ -95,16 +107,16 @@ func (p *Policy) Decide(r *Request) Decision {
 	return out
 }
 
-// objectKeys are the beginnings of condition keys whose values may differ between the objects and
-// the actions of one request.
+// objectKeys are the prefixes of the condition keys whose values may differ between the objects, or
+// between the actions, of one request.
 var objectKeys = slices.Collect(maps.Keys(actionsOfKey))
 
-// Narrow returns the part of the policy that can matter for the objects of one request. It
-// evaluates the principals and all conditions except conditions on [objectKeys]. So requests to the
-// result may differ from r only in action, resource and the values of objectKeys.
+// Narrow returns a smaller policy for a request that needs many decisions. It evaluates in advance
+// the principals, and all conditions that use none of the [objectKeys]. So the result is valid only
+// for requests that differ from r in nothing but action, resource and the values of objectKeys.
 //
-// DeleteObjects needs it: it decides about up to a thousand keys, and conditions may compare long
-// headers.
+// DeleteObjects needs Narrow: it makes a decision for each of up to a thousand objects, and
+// conditions may compare long headers.
 func (p *Policy) Narrow(r *Request) *Policy {
 	if p == nil {
 		return nil
@@ -114,19 +126,19 @@ func (p *Policy) Narrow(r *Request) *Policy {
 		if !s.concerns(r.User, r.Owner) {
 			continue
 		}
-		var open []condition
+		var undecided []condition
 		holds := true
 		for _, c := range s.conditions {
 			if slices.ContainsFunc(objectKeys, c.uses) {
-				open = append(open, c)
-			} else {
-				holds = s.holds(&c, r)
-				if !holds {
-					break
-				}
+				undecided = append(undecided, c)
+				continue
+			}
+			if !s.holds(&c, r) {
+				holds = false
+				break
 			}
 		}
-		s.conditions = open
+		s.conditions = undecided
 		if holds {
 			out.statements = append(out.statements, s)
 		}
@@ -142,16 +154,16 @@ func (p *Policy) Grants(user, owner, action string) bool {
 	})
 }
 
-// NamesInDeny reports whether a Deny spells an action out. The action is in lower case. Statements
-// that were translated from MinIO do not count.
+// NamesInDeny reports whether a Deny names an action without a wildcard. The action is in lower
+// case. Statements that were translated from MinIO do not count.
 func (p *Policy) NamesInDeny(action string) bool {
 	return p != nil && slices.ContainsFunc(p.statements, func(s statement) bool {
 		return s.deny && !s.ofMinIO && s.spellsOut(action)
 	})
 }
 
-// Which names the statement that makes a decision, for example "statement 2 (NoDeletes)". It
-// returns "" when there is none.
+// Which names the first matching statement with the effect d, for example "statement 2
+// (NoDeletes)". It returns "" when there is none.
 func (p *Policy) Which(r *Request, d Decision) string {
 	if p == nil {
 		return ""
@@ -166,7 +178,7 @@ func (p *Policy) Which(r *Request, d Decision) string {
 	return ""
 }
 
-// Statement is a statement of a policy. The zero value is none.
+// Statement refers to a statement of a policy. The zero value refers to no statement.
 type Statement struct{ s *statement }
 
 // Denier returns the statement that made [Policy.Decide] deny the request, if it did.
@@ -189,8 +201,9 @@ func (s Statement) String() string {
 // OfCustomer reports whether the policy comes from [ParseCustomer].
 func (p *Policy) OfCustomer() bool { return p.customer }
 
-// concerns reports whether the statement is about a user. NotPrincipal excepts an IAM user only if
-// it names that user, and not their account.
+// concerns reports whether the statement's principals include a user, either directly or through
+// owner, the user's account. NotPrincipal exempts an IAM user only if it names that user: naming
+// the account is not enough.
 func (s *statement) concerns(user, owner string) bool {
 	if s.notPrincipal {
 		return !s.principals.match(user)
@@ -198,10 +211,13 @@ func (s *statement) concerns(user, owner string) bool {
 	return s.principals.match(user) || s.principals.match(owner)
 }
 
+// hasAction reports whether the statement's Action or NotAction covers an action in lower case. r
+// is only used to count the work, and may be nil.
 func (s *statement) hasAction(lower string, r *Request) bool {
 	return slices.ContainsFunc(s.actions, func(p pattern) bool { return p.match(lower, r) }) != s.notAction
 }
 
+// matches reports whether the statement applies to a request. action is r.Action in lower case.
 func (s *statement) matches(r *Request, action string) bool {
 	r.statement = s
 	r.lowerAction = action
@@ -212,15 +228,22 @@ func (s *statement) matches(r *Request, action string) bool {
 	return s.matchesAsWritten(r, action)
 }
 
+// matchesAsWritten is like matches, without the special rules for policies from MinIO.
 func (s *statement) matchesAsWritten(r *Request, action string) bool {
 	if !s.concerns(r.User, r.Owner) || !s.hasAction(action, r) {
 		return false
 	}
-	if r.OnlyNamed && (s.notAction || !s.namesService(action)) {
-		return false
+	if r.OnlyNamed {
+		if s.notAction || !s.namesService(action) {
+			return false
+		}
 	}
 	r.twoTags = false
-	if !s.unlessTwoTags(s.hasResource(r) != s.notResource, r) || r.forS3 && !s.deny && !s.namesService(action) {
+	coversResource := s.hasResource(r) != s.notResource
+	if !s.unlessTwoTags(coversResource, r) {
+		return false
+	}
+	if r.forS3 && !s.deny && !s.namesService(action) {
 		return false
 	}
 	for i := range s.conditions {
@@ -231,13 +254,14 @@ func (s *statement) matchesAsWritten(r *Request, action string) bool {
 	return true
 }
 
+// holds evaluates one condition of the statement.
 func (s *statement) holds(c *condition, r *Request) bool {
 	r.twoTags = false
 	return s.unlessTwoTags(c.holds(r, s.deny), r)
 }
 
-// unlessTwoTags returns the result of a comparison, unless a variable in it had no clear value.
-// Then a Deny matches and an Allow does not.
+// unlessAmbiguous returns the result of a comparison, unless a variable in that comparison stood
+// for several tags. In that case it takes the safe side: a Deny matches, and an Allow does not.
 func (s *statement) unlessTwoTags(result bool, r *Request) bool {
 	if r.twoTags {
 		return s.deny
@@ -246,12 +270,12 @@ func (s *statement) unlessTwoTags(result bool, r *Request) bool {
 }
 
 func (p *principals) match(user string) bool {
-	return p.all || slices.Contains(p.ids, user) // ids never has "", which is an anonymous caller
+	return p.all || slices.Contains(p.ids, user) // an anonymous caller is "", which ids never has
 }
 
-// Public reports whether the policy is public (S3 User Guide, "The meaning of public"). It is when
-// it has an Allow for everybody without a condition that limits it to fixed addresses or users.
-// When in doubt, Public returns true.
+// Public reports whether the policy is public (S3 User Guide, "The meaning of public"). A public
+// policy has an Allow for everybody, with no condition that limits that Allow to fixed addresses or
+// users. When in doubt, Public returns true.
 func (p *Policy) Public() bool {
 	if p == nil {
 		return false
@@ -265,13 +289,13 @@ func (p *Policy) Public() bool {
 	return false
 }
 
-// Larger networks do not count as fixed addresses.
+// A network with a shorter prefix than these is too large to keep a policy from being public.
 const (
 	minIPv4Bits = 8
 	minIPv6Bits = 32
 )
 
-// fixed reports whether a condition limits a statement to fixed addresses, networks, users,
+// limitsCallers reports whether a condition limits a statement to fixed addresses, networks, users,
 // organisations or sources of services.
 func fixed(c condition) bool {
 	if c.ifExists || c.set == forAllValues || c.op.negated {
@@ -280,7 +304,8 @@ func fixed(c condition) bool {
 	return !slices.ContainsFunc(c.operands, func(o operand) bool { return !o.fixes(c.key) })
 }
 
-// literal returns the text of an operand, "" if it has wildcards or variables.
+// literal returns the text of an operand, or "" if it has wildcards or variables. An operand has
+// its text either in pat or in bytes.
 func (o *operand) literal() string {
 	if strings.ContainsAny(o.bytes, "*?$") {
 		return o.pat.literal
@@ -288,7 +313,7 @@ func (o *operand) literal() string {
 	return o.pat.literal + o.bytes
 }
 
-// fixes reports whether only certain callers have this value of a key.
+// limitsCallers reports whether only certain callers can make a condition key match the operand.
 func (o *operand) fixes(key string) bool {
 	value := o.literal()
 	switch key {
@@ -304,9 +329,11 @@ func (o *operand) fixes(key string) bool {
 		"aws:sourcevpc", "aws:sourcevpcarn", "aws:sourcevpce", "aws:vpceaccount", "aws:vpceorgid",
 		"s3:dataaccesspointaccount":
 		return value != ""
-	case "aws:principalorgpaths", "aws:sourceorgpaths", "aws:vpceorgpaths": // the organisation is enough
+	case "aws:principalorgpaths", "aws:sourceorgpaths", "aws:vpceorgpaths":
+		// Wildcards may follow once the organisation, before the first slash, is fixed.
 		return strings.Contains(o.fixedStart(), "/")
-	case "s3:dataaccesspointarn": // the account is enough
+	case "s3:dataaccesspointarn":
+		// Wildcards may follow once the account in the ARN is fixed.
 		return strings.Count(o.fixedStart(), ":") >= arnFields-1
 	}
 	return false

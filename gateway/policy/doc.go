@@ -4,9 +4,9 @@
 //
 // The package does no I/O and reads no clock. [Parse] checks the whole document, and its errors say
 // where the mistake is. It accepts all actions and condition keys of Amazon S3, and refuses others:
-// a Deny that never matches because of a typing mistake would be a security hole. Only an Allow of
-// a user may also have unknown actions. [Policy.Decide] evaluates a policy. A Policy is immutable
-// and safe for concurrent use.
+// a Deny that never matches because of a typing mistake would be a security hole. The exception is
+// an Allow in a user's policy, which may also have unknown actions. [Policy.Decide] evaluates a
+// policy. A Policy is immutable and safe for concurrent use.
 //
 // # Rules
 //
@@ -25,7 +25,7 @@
 //     StringNotEquals, none may match.
 //  3. A condition on a key that the request does not have is false. It is true with a negated
 //     operator, with IfExists and with ForAllValues, but not with ForAnyValue.
-//  4. Text from the request is never a wildcard, also not where a policy variable stands for it.
-//  5. The name of a tag in a key has no case, so it can mean several tags. A Deny holds if it holds
-//     for one of them, and an Allow if it holds for all.
+//  4. Text from the request is never a wildcard, not even where it replaces a policy variable.
+//  5. The name of a tag in a condition key is case-insensitive, so it can mean several tags. A Deny
+//     applies if the condition holds for one of these tags, and an Allow only if it holds for all.
 package policy

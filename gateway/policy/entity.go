@@ -7,9 +7,11 @@ import (
 
 // Entity is what a request of IAM or STS is about, such as a user or a role.
 type Entity struct {
-	Accounts  []string // the spellings of the account in its ARN
-	Resources []string // the spellings of the last field, such as user/staff/bob
-	// OrResource says that Request.Resource names the same thing, so that either can match.
+	Accounts  []string // all ways to write the account field of the entity's ARN
+	Resources []string // all ways to write the last field of the ARN, such as user/staff/bob
+
+	// OrResource says that Request.Resource is another name for the entity, so a statement may
+	// match either of the two.
 	OrResource bool
 }
 
@@ -23,13 +25,18 @@ func ParseCustomer(doc []byte) (*Policy, error) {
 // entityPattern is a resource of a statement that can match an [Entity].
 type entityPattern struct{ account, resource pattern }
 
-// addEntity notes a resource, if it can match an Entity.
+// addEntity adds a resource to s.entities if it can match an Entity, which "*" and ARNs of IAM can.
 func (s *statement) addEntity(arn string, variables bool) {
 	if arn == "*" {
 		arn = "arn:aws:iam::*:*"
 	}
-	if f := splitARN(arn); len(f) == arnFields && f[2] == "iam" && Like(f[3], "") {
-		s.entities = append(s.entities, entityPattern{compile(f[4], variables), compile(f[5], variables)})
+	f := splitARN(arn)
+	if len(f) != arnFields {
+		return
+	}
+	service, region, account, resource := f[2], f[3], f[4], f[5]
+	if service == "iam" && Like(region, "") { // entities of IAM have no region
+		s.entities = append(s.entities, entityPattern{compile(account, variables), compile(resource, variables)})
 	}
 }
 
@@ -38,7 +45,10 @@ func (s *statement) hasResource(r *Request) bool {
 	if r.Entity == nil {
 		return s.hasBucketOrObject(r)
 	}
-	return s.hasEntity(r) || r.Entity.OrResource && s.hasBucketOrObject(r)
+	if s.hasEntity(r) {
+		return true
+	}
+	return r.Entity.OrResource && s.hasBucketOrObject(r)
 }
 
 func (s *statement) hasBucketOrObject(r *Request) bool {
@@ -52,8 +62,8 @@ func (s *statement) hasEntity(r *Request) bool {
 	})
 }
 
-// namesService reports whether the statement has an action in a pattern that spells out the service
-// of the action: "iam:*" does, "*" does not.
+// namesService reports whether the statement matches an action with a pattern that names the
+// action's service. "iam:*" names the service, and "*" does not.
 func (s *statement) namesService(action string) bool {
 	service, _, _ := strings.Cut(action, ":")
 	return slices.ContainsFunc(s.actions, func(p pattern) bool {
@@ -70,7 +80,7 @@ func (id *Identity) CustomerDenies(r *Request) bool {
 	})
 }
 
-// view returns the request as the policies of the layer see it.
+// view returns the request as the policies of the layer see it: see [Layer.Username].
 func (l *Layer) view(r *Request) *Request {
 	if l.Username == "" {
 		return r
@@ -89,5 +99,5 @@ func (l *Layer) view(r *Request) *Request {
 	return &q
 }
 
-// PrincipalTag begins the condition keys with the tags of the caller.
+// PrincipalTag is the prefix of the condition keys for the tags of the caller.
 const PrincipalTag = "aws:principaltag/"

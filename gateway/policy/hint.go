@@ -6,19 +6,21 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// hint returns the end of an error about an unknown name: the name that was probably meant, if
-// there is one.
+// hint returns a suggestion to append to an error about an unknown name, such as " (did you mean
+// s3:GetObject?)". It picks a name that differs only in the prefix before the colon, or else the
+// closest name within two typing mistakes. It returns "" if there is none.
 func hint(wrong string, names []string) string {
 	wrong = strings.ToLower(wrong)
 	meant := ""
-	best := 3
+	best := 3 // a name is suggested only if its edit distance is below this
+	wrongBare := wrong[strings.Index(wrong, ":")+1:]
 	for _, name := range names {
 		lower := strings.ToLower(name)
-		if _, bare, _ := strings.Cut(lower, ":"); bare != "" && bare == wrong[strings.Index(wrong, ":")+1:] {
+		if _, bare, _ := strings.Cut(lower, ":"); bare != "" && bare == wrongBare {
 			return didYouMean(name)
 		}
 		if len(wrong) >= len(name)+best {
-			continue
+			continue // the lengths alone rule this name out
 		}
 		if d := parse.Distance(wrong, lower); d < best {
 			meant = name

@@ -3,56 +3,58 @@ package policy
 import "slices"
 
 // Identity has the policies of a caller, in layers. Each layer must allow a request, and no policy
-// may deny it. For the layer of an IAM user, a bucket policy can allow it instead. A nil Identity
+// may deny it. A bucket policy can allow a request in place of an IAM user's layer. A nil Identity
 // allows everything.
 type Identity struct{ Layers []Layer }
 
 // Layer has the policies from one source: the account, the IAM user or the temporary key. One of
 // them must allow the request.
 type Layer struct {
-	Of       string // the source, for people: "user bob@example.com"
+	Of       string // names the source in messages, such as "user bob@example.com"
 	Kind     Kind
 	Policies []Named
 	// Member says that these are the policies of an IAM user. In the buckets of their account, a
 	// bucket policy that names them can allow a request in place of these policies.
 	Member bool
-	// Boundary says that this is the permissions boundary of a user. A bucket policy can stand in
-	// for it too, but a trust policy cannot: the role would lead out of the boundary.
+	// Boundary says that this layer is the permissions boundary of a user. A bucket policy can
+	// allow a request in place of this layer. A role's trust policy cannot, because the user would
+	// escape the boundary by assuming the role.
 	Boundary bool
-	// Username, if set, is the value of aws:username for these policies, and they see no tags of
-	// the caller.
+	// Username, if set, replaces the value of aws:username for these policies. They then see no
+	// aws:PrincipalTag keys.
 	Username string
 }
 
-// Kind is a type of a caller's policies, as Amazon tells them apart in its errors.
+// Kind is the type of a caller's policies, as Amazon's error messages name it.
 type Kind uint8
 
 // The kinds.
 const (
-	IdentityBased       Kind = iota // of an account, a user, a role or their groups
-	SessionPolicy                   // of a temporary key or a key set
-	PermissionsBoundary             // of a user or a role
+	IdentityBased       Kind = iota // policies of an account, a user, a role or a group
+	SessionPolicy                   // the policy of a temporary key or a key set
+	PermissionsBoundary             // the boundary of a user or a role
 )
 
 func (k Kind) String() string {
 	return [...]string{"identity-based policy", "session policy", "permissions boundary"}[k]
 }
 
-// Named is a policy with the name of its place.
+// Named is a policy with a name that says where it is attached.
 type Named struct {
-	Name   string // for people: "group readers"
+	Name   string // for messages, such as "group readers"
 	Policy *Policy
 }
 
-// Reason says what made a decision of an Identity.
+// Reason says which layer and which policy of an Identity caused a decision.
 type Reason struct {
 	Layer  *Layer
-	Policy *Named    // nil: no policy of the layer allows the request
-	Denier Statement // of Policy, if that denies the request
+	Policy *Named    // nil if no policy of the layer allows the request
+	Denier Statement // the statement of Policy that denies the request, if there is one
 }
 
-// Decide returns Deny or Allow, or None when only the layer of an IAM user is silent. Then a bucket
-// policy may still allow the request.
+// Decide returns Deny if a policy denies the request, and Allow if each layer allows it. Otherwise
+// some layers do not allow the request. The result is then None if a bucket policy may allow it in
+// place of all these layers (see [Layer.Member] and [Layer.Boundary]), and Deny if not.
 func (id *Identity) Decide(r *Request) (Decision, Reason) {
 	result := Allow
 	why := Reason{}
@@ -63,7 +65,7 @@ func (id *Identity) Decide(r *Request) (Decision, Reason) {
 		switch {
 		case d == Deny:
 			return Deny, Reason{l, by, view.Denier()}
-		case d == None && !l.Member && (!l.Boundary || r.Entity != nil):
+		case d == None && !l.yieldsToBucketPolicy(r):
 			result = Deny
 			why = Reason{Layer: l}
 		case d == None && result != Deny:
@@ -76,9 +78,19 @@ func (id *Identity) Decide(r *Request) (Decision, Reason) {
 	return result, why
 }
 
+// yieldsToBucketPolicy reports whether a bucket policy may allow r in place of the layer.
+func (l *Layer) yieldsToBucketPolicy(r *Request) bool {
+	if l.Member {
+		return true
+	}
+	return l.Boundary && r.Entity == nil
+}
+
+// decide evaluates the policies of the layer. It also returns the policy that caused the decision,
+// or nil for None.
 func (l *Layer) decide(r *Request) (Decision, *Named) {
 	result := None
-	by := (*Named)(nil)
+	var by *Named
 	for i := range l.Policies {
 		p := &l.Policies[i]
 		r.forS3 = r.Entity != nil && l.Member && !p.Policy.customer

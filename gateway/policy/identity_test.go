@@ -15,8 +15,8 @@ func parseIdentity(t *testing.T, statement string) *Policy {
 	return p
 }
 
-// TestIdentity: every layer must allow a request, and no policy may deny it. None says that only a
-// member's own policies are missing.
+// TestIdentity checks that every layer must allow a request, and that no policy may deny it. The
+// result is None if only the layer of an IAM user does not allow the request.
 func TestIdentity(t *testing.T) {
 	t.Parallel()
 	policies := map[string]*Policy{
@@ -26,9 +26,12 @@ func TestIdentity(t *testing.T) {
 	}
 	const get, put, del = "s3:GetObject", "s3:PutObject", "s3:DeleteObject"
 	for _, tc := range []struct {
-		layers, action string // a layer is the names of its policies; the one of a member begins with "member"
-		want           Decision
-		why            string // the layer and policy that decide
+		// layers has the layers, separated by commas. Each layer lists the names of its policies.
+		// The layer of an IAM user begins with the word "member".
+		layers string
+		action string
+		want   Decision
+		why    string // the layer and policy that decide, as layer/policy
 	}{
 		{"all", put, Allow, "all/all"},
 		{"read", get, Allow, "read/read"},
@@ -82,7 +85,8 @@ func TestIdentity(t *testing.T) {
 	}
 }
 
-// TestIdentityIsNotChanged: With and Narrow return new identities, because requests share them.
+// TestIdentityIsNotChanged checks that With and Narrow return a copy. Requests share an Identity,
+// so it must not be modified.
 func TestIdentityIsNotChanged(t *testing.T) {
 	t.Parallel()
 	tags := parseIdentity(t, `"Effect":"Allow","Action":"s3:*","Resource":"*",
@@ -108,13 +112,15 @@ func TestIdentityIsNotChanged(t *testing.T) {
 
 func TestParseIdentity(t *testing.T) {
 	t.Parallel()
-	for _, tc := range []struct{ statement, want string }{ // want: "" = valid
+	// want is a part of the error's text, or empty for a valid statement.
+	for _, tc := range []struct{ statement, want string }{
 		{`"Effect":"Allow","Action":"s3:*","Resource":"*","Principal":"*"`, "remove this field"},
 		{`"Effect":"Allow","Action":"s3:*","Resource":"*","NotPrincipal":"*"`, "remove this field"},
 		{`"Effect":"Allow","Action":"s3:GetObject","Resource":"box/*"`, "neither * nor the ARN"},
 		{`"Effect":"Allow","Action":"s3:GetObject","Resource":"arn:aws:s3:::"`, "neither * nor the ARN"},
 
-		// Other services have no effect here. That is a mistake only in a Deny of what ostor does.
+		// Actions of other services have no effect here, and are accepted. The exception is a Deny
+		// of an action that ostor performs without consulting a policy.
 		{`"Effect":"Allow","Action":["iam:*","ec2:RunInstances"],"Resource":"*"`, ""},
 		{`"Effect":"Deny","Action":"iam:*","Resource":"*"`, ""},
 		{`"Effect":"Deny","Action":"sts:*","Resource":"*"`, "cannot deny it"},
@@ -131,7 +137,8 @@ func TestParseIdentity(t *testing.T) {
 		{`"Effect":"Allow","Action":"s3:Fly","Resource":"*"`, "not an action"},
 		{`"Effect":"Allow","Action":"s3:ListAllMyBuckets","Resource":"*"`, ""},
 
-		// An unknown action grants nothing. It is refused where it would protect nothing.
+		// An unknown action in an Allow grants nothing, and is accepted. In a Deny or a NotAction
+		// it is refused, because its author relies on a protection that it does not give.
 		{`"Effect":"Allow","Action":["s3:Fly","s3:GetObject"],"Resource":"*"`, ""},
 		{`"Effect":"Allow","Action":"s3:HeadBucket","Resource":"*"`, ""},
 		{`"Effect":"Allow","NotAction":["s3:HeadObject","s3:PutObject"],"Resource":"*"`, "not an action"},
@@ -148,14 +155,20 @@ func TestParseIdentity(t *testing.T) {
 		{`"Effect":"Deny","Action":"s3:ListBucket","Resource":"*"`, ""},
 	} {
 		_, err := ParseIdentity([]byte(`{"Statement":{` + tc.statement + `}}`))
-		if (err == nil) != (tc.want == "") || err != nil && !strings.Contains(err.Error(), tc.want) {
+		if tc.want == "" {
+			if err != nil {
+				t.Errorf("%s: %v", tc.statement, err)
+			}
+			continue
+		}
+		if err == nil || !strings.Contains(err.Error(), tc.want) {
 			t.Errorf("%s: got %v, want %q", tc.statement, err, tc.want)
 		}
 	}
 }
 
-// TestGrantsAndWhich: Grants ignores resources and conditions. Which names the statement that
-// decides.
+// TestGrantsAndWhich checks that Grants ignores resources and conditions, and that Which names the
+// statement that decides.
 func TestGrantsAndWhich(t *testing.T) {
 	t.Parallel()
 	p := mustParse(t, `{"Statement":[
@@ -164,10 +177,10 @@ func TestGrantsAndWhich(t *testing.T) {
 	for _, tc := range []struct {
 		user, owner, action string
 		grants              bool
-		which               string // for box/a
+		which               string // the result of Which for the object box/a
 	}{
 		{alice, "", "s3:GetObject", true, "statement 1"},
-		{bob, alice, "s3:GetObject", true, "statement 1"}, // a member of alice
+		{bob, alice, "s3:GetObject", true, "statement 1"}, // bob is an IAM user in alice's account
 		{bob, "", "s3:GetObject", false, ""},
 		{alice, "", "s3:PutObject", false, ""},
 		{alice, "", "s3:DeleteObject", false, "statement 2 (NoDeletes)"},
@@ -193,7 +206,8 @@ func TestGrantsAndWhich(t *testing.T) {
 	}
 }
 
-// TestWork: a request counts the cost of its decisions, because policies can be made to take long.
+// TestWork checks that a request counts the cost of its decisions. The count matters because
+// somebody can write a policy that takes long to evaluate.
 func TestWork(t *testing.T) {
 	t.Parallel()
 	document := func(condition string) *Policy {
@@ -219,7 +233,7 @@ func TestWork(t *testing.T) {
 		var work atomic.Int64
 		r := &Request{Action: "s3:GetObject", Resource: "box/a", Work: &work,
 			Condition: facts{"aws:useragent": tc.agent}.values}
-		for i := int64(1); i < 3; i++ { // the second decision costs the same
+		for i := int64(1); i < 3; i++ { // decide twice: the second decision must add the same work
 			if got := p.Decide(r); got != None {
 				t.Errorf("%s: got %s", tc.name, got)
 			}
@@ -230,7 +244,8 @@ func TestWork(t *testing.T) {
 	}
 }
 
-// TestVariableOfTwoTags: a variable that stands for two tags lets a Deny match, and no Allow.
+// TestVariableOfTwoTags checks that a Deny matches, and an Allow does not, if a variable stands for
+// two tags whose names differ only in case.
 func TestVariableOfTwoTags(t *testing.T) {
 	t.Parallel()
 	r := Request{Action: "s3:GetObject", Resource: "box/red", Condition: func(key string) []string {

@@ -8,8 +8,8 @@ import (
 
 // keyNames are the condition keys of Amazon S3 and the global ones (Service Authorization
 // Reference, "Condition keys for Amazon S3"; IAM User Guide, "AWS global condition context keys").
-// The name of a tag follows after a slash. Keys about something that does not exist here, such as
-// a VPC, are in no request.
+// A key that ends with a slash is followed by the name of a tag. No request has a value for keys
+// about things that ostor does not have, such as a VPC.
 var keyNames = strings.Fields(`
 	aws:AssumedRoot aws:CalledVia aws:CalledViaAWSMCP aws:CalledViaFirst aws:CalledViaLast aws:ChatbotSourceArn
 	aws:CurrentTime aws:Ec2InstanceSourcePrivateIPv4 aws:Ec2InstanceSourceVpc aws:EpochTime aws:FederatedProvider
@@ -51,17 +51,18 @@ var keys = func() map[string]bool {
 	return m
 }()
 
-// keyKnown reports whether every policy may have a key, which is in lower case.
+// keyKnown reports whether a condition key in lower case is valid in all kinds of policies.
 func keyKnown(lower string) bool {
 	if isTagKey(lower) {
-		return lower != keyFamily(lower)
+		return lower != keyFamily(lower) // the name of the tag must follow
 	}
 	return keys[lower] || isClaim(lower)
 }
 
 // isClaim reports whether a key names a claim of a web identity, such as
 // token.actions.githubusercontent.com:sub (IAM User Guide, "Available keys for AWS OIDC
-// federation"). The keys with id and amr belong to Amazon's own providers.
+// federation"). Any provider has the claims sub and aud. The four providers that are built into
+// Amazon's IAM have more.
 func isClaim(lower string) bool {
 	i := strings.LastIndexByte(lower, ':')
 	if i < 0 {
@@ -71,10 +72,12 @@ func isClaim(lower string) bool {
 	if !providerName.MatchString(provider) {
 		return false
 	}
-	ofAmazon := slices.Contains([]string{"cognito-identity.amazonaws.com", "www.amazon.com", "graph.facebook.com",
+	if claim == "sub" || claim == "aud" {
+		return true
+	}
+	isBuiltIn := slices.Contains([]string{"cognito-identity.amazonaws.com", "www.amazon.com", "graph.facebook.com",
 		"accounts.google.com"}, provider)
-	return claim == "sub" || claim == "aud" ||
-		ofAmazon && slices.Contains([]string{"amr", "app_id", "id", "oaud", "user_id"}, claim)
+	return isBuiltIn && slices.Contains([]string{"amr", "app_id", "id", "oaud", "user_id"}, claim)
 }
 
 // providerName matches the URL of an issuer without its scheme. The host has a dot or a port.
@@ -85,17 +88,23 @@ var providerName = regexp.MustCompile(`^[a-z0-9-]+((\.[a-z0-9-]+)+(:\d+)?|:\d+)(
 func (p *parser) knowsKey(lower string) bool {
 	service, name, _ := strings.Cut(lower, ":")
 	switch {
-	case keyKnown(lower), p.trust && isTrustKey(lower):
+	case keyKnown(lower):
+		return true
+	case p.trust && isTrustKey(lower):
 		return true
 	case !p.identity || name == "" || !isOtherService(service):
 		return false
-	case service == "aws" || misspells(service, "aws") && keyKnown("aws:"+name):
+	case service == "aws": // keyKnown has all global keys
+		return false
+	case misspells(service, "aws") && keyKnown("aws:"+name):
 		return false
 	}
-	return service != "jwt" && service != "ldap" // at MinIO, these keys have values in requests to S3
+	// At MinIO, the keys jwt:* and ldap:* have values in S3 requests. Here they have none, so a
+	// policy with these keys would silently mean something else.
+	return service != "jwt" && service != "ldap"
 }
 
-// keyHint is hint for a condition key.
+// keyHint suggests how to correct an unknown condition key, as [hint] does.
 func keyHint(key string) string {
 	if family, _, ok := strings.Cut(key, "/"); ok {
 		key = family + "/"
@@ -113,13 +122,19 @@ func (p *Policy) NeedsObjectTags() bool { return p.uses("s3:existingobjecttag/")
 // NeedsRequestTags reports whether a decision can depend on the tags in the request
 // (s3:RequestObjectTag/..., s3:RequestObjectTagKeys).
 func (p *Policy) NeedsRequestTags() bool {
-	return p.uses("s3:requestobjecttag") || p.OfMinIO() && p.NeedsObjectTags()
+	if p.uses("s3:requestobjecttag") {
+		return true
+	}
+	// In a write, a policy from MinIO also compares s3:ExistingObjectTag with the request's tags.
+	return p.OfMinIO() && p.NeedsObjectTags()
 }
 
+// uses reports whether a statement of the policy depends on a key that begins with prefix.
 func (p *Policy) uses(prefix string) bool {
 	return p != nil && slices.ContainsFunc(p.statements, func(s statement) bool { return s.uses(prefix) })
 }
 
+// uses reports whether a resource or a condition depends on a key that begins with prefix.
 func (s *statement) uses(prefix string) bool {
 	return slices.ContainsFunc(s.resources, func(r pattern) bool { return r.uses(prefix) }) ||
 		slices.ContainsFunc(s.conditions, func(c condition) bool { return c.uses(prefix) })
@@ -127,9 +142,15 @@ func (s *statement) uses(prefix string) bool {
 
 // uses reports whether the condition depends on a key that begins with prefix.
 func (c *condition) uses(prefix string) bool {
-	return strings.HasPrefix(c.key, prefix) || slices.ContainsFunc(c.operands, func(o operand) bool {
-		return o.pat.uses(prefix) ||
-			o.yes && strings.Contains(strings.ToLower(o.bytes), prefix) // an ARN with variables
+	if strings.HasPrefix(c.key, prefix) {
+		return true
+	}
+	return slices.ContainsFunc(c.operands, func(o operand) bool {
+		if o.pat.uses(prefix) {
+			return true
+		}
+		// An ARN is not compiled in advance, so search its text if it may have variables.
+		return o.yes && strings.Contains(strings.ToLower(o.bytes), prefix)
 	})
 }
 

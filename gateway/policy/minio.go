@@ -9,17 +9,19 @@ import (
 // Amazon, and gives its condition keys to more of them. Four rules keep such a policy from
 // allowing more than its original:
 //
-//  1. An Allow covers an action that MinIO lacks only if it spells the action out. Otherwise s3:*
-//     would let a user open a bucket by its ACL or by its public access block.
-//  2. Some of these actions follow a right on the bucket, as they do at MinIO: minioStandIns. That
-//     never allows an ACL with a grant to others: [GrantsKey].
+//  1. An Allow covers an action that MinIO lacks only if it names the action without a wildcard.
+//     Otherwise s3:* would let a user open a bucket by its ACL or by its public access block.
+//  2. As at MinIO, some of these actions are governed by another action on the bucket: see
+//     minioStandIns. This rule never allows an ACL that grants something to others: see
+//     [GrantsKey].
 //  3. Conditions also see the keys in minioKeys. Otherwise a Deny would stop matching.
-//  4. MinIO takes the tags of a write for those of the object, and in a read the other way round.
-//     An Allow must hold in this reading too, and a Deny in either.
+//  4. In a write, MinIO compares s3:ExistingObjectTag with the tags of the request. In a read, it
+//     compares s3:RequestObjectTag with the tags of the object. An Allow must match both in MinIO's
+//     and in Amazon's reading, and a Deny applies if it matches in either.
 const MinIOID = "TranslatedFromMinIO"
 
 // minioActions are the actions of ostor that mean the same at MinIO. PutReplicationConfiguration is
-// not among them: here it chooses the destination, which at MinIO needs an administrator.
+// not among them: in ostor it also chooses the destination, which at MinIO needs an administrator.
 var minioActions = actionSet(`AbortMultipartUpload BypassGovernanceRetention CreateBucket DeleteBucket
 	DeleteBucketPolicy DeleteObject DeleteObjectTagging DeleteObjectVersion DeleteObjectVersionTagging GetBucketCORS
 	GetBucketLocation GetBucketNotification GetBucketObjectLockConfiguration GetBucketPolicy GetBucketPolicyStatus
@@ -32,7 +34,8 @@ var minioActions = actionSet(`AbortMultipartUpload BypassGovernanceRetention Cre
 	PutObject PutObjectLegalHold PutObjectRetention PutObjectTagging PutObjectVersionTagging ReplicateDelete
 	ReplicateObject ReplicateTags RestoreObject`)
 
-// minioStandIns has the actions that follow an action on their bucket.
+// minioStandIns maps an action on a bucket to the actions that MinIO lacks and that it governs. For
+// example, whoever may get a bucket's policy may also get its ACL.
 var minioStandIns = map[string]map[string]bool{
 	"s3:getbucketpolicy": actionSet(`GetAccelerateConfiguration GetAnalyticsConfiguration GetBucketAbac GetBucketAcl
 		GetBucketLogging GetBucketOwnershipControls GetBucketPublicAccessBlock GetBucketRequestPayment
@@ -47,7 +50,8 @@ const (
 	sseActions  = lockActions + "GetObject GetObjectVersion GetObjectAttributes GetObjectVersionAttributes"
 )
 
-// minioKeys has the actions that have a condition key at MinIO, besides those of actionKeys.
+// minioKeys maps a condition key to the actions that have this key only at MinIO. actionKeys has
+// the actions that also have the key at Amazon.
 var minioKeys = map[string]map[string]bool{
 	"s3:prefix":    actionSet("ListBucketMultipartUploads"),
 	"s3:delimiter": actionSet("ListBucketMultipartUploads"),
@@ -62,7 +66,8 @@ var minioKeys = map[string]map[string]bool{
 	"s3:x-amz-server-side-encryption-customer-algorithm": actionSet(sseActions),
 }
 
-// actionSet returns the actions of S3 with some names, in lower case.
+// actionSet turns a list of names such as "GetObject PutObject" into a set of actions in lower
+// case, with the prefix "s3:".
 func actionSet(names string) map[string]bool {
 	set := map[string]bool{}
 	for name := range strings.FieldsSeq(names) {
@@ -95,28 +100,41 @@ func (s *statement) matchesAsAtMinIO(r *Request, action string) bool {
 		return s.matchesAsWritten(r, action)
 	}
 	defer func(resource string) { r.Resource = resource }(r.Resource)
-	if (s.deny || minioActions[action] || s.spellsOut(action)) && s.matchesWithEitherTags(r, action) {
+
+	// Rule 1 of MinIOID: a wildcard in an Allow covers only the actions that MinIO has.
+	mayCoverAction := s.deny || minioActions[action] || s.spellsOut(action)
+	if mayCoverAction && s.matchesWithEitherTags(r, action) {
 		return true
 	}
+
+	// Rule 2 of MinIOID: try the action on the bucket that governs this action.
 	for standIn, actions := range minioStandIns {
-		if actions[action] && (s.deny || r.values(GrantsKey) == nil) {
-			r.Resource, _, _ = strings.Cut(r.Resource, "/")
-			return s.matchesWithEitherTags(r, standIn)
+		if !actions[action] {
+			continue
 		}
+		if !s.deny && r.values(GrantsKey) != nil {
+			continue
+		}
+		r.Resource, _, _ = strings.Cut(r.Resource, "/")
+		return s.matchesWithEitherTags(r, standIn)
 	}
 	return false
 }
 
 const existingTag, requestTag = "s3:existingobjecttag/", "s3:requestobjecttag/"
 
-// matchesWithEitherTags applies rule 4 of [MinIOID].
+// matchesWithEitherTags evaluates the statement with Amazon's and with MinIO's reading of the keys
+// for tags. An Allow must match in both readings, and a Deny in either. See rule 4 of [MinIOID].
 func (s *statement) matchesWithEitherTags(r *Request, action string) bool {
 	matches := s.matchesAsWritten(r, action)
-	if matches == s.deny || len(s.conditions) == 0 || r.Condition == nil {
+	isDecided := matches == s.deny // a Deny has matched, or an Allow has not
+	if isDecided || len(s.conditions) == 0 || r.Condition == nil {
 		return matches
 	}
+
+	// Evaluate again in MinIO's reading, which looks up one kind of tags in place of the other.
 	from, to := requestTag, existingTag
-	if ActionHasKey(r.Action, requestTag) {
+	if writesTags := ActionHasKey(r.Action, requestTag); writesTags {
 		from, to = to, from
 	}
 	if !slices.ContainsFunc(s.conditions, func(c condition) bool { return c.uses(from) }) {

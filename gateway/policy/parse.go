@@ -11,22 +11,27 @@ import (
 
 // Limits of a document.
 const (
-	MaxBytes = 20 << 10 // S3: 20 KB
-	maxAny   = 32       // question marks in the whole document: each can cost another pass over the value
-	maxDepth = 8        // of nested JSON values; the values of a condition have depth 6
+	MaxBytes = 20 << 10 // S3 allows 20 KB
+
+	// maxQuestionMarks limits the question marks in the whole document, because each can cost
+	// another pass over a value of the request.
+	maxAny = 32
+
+	// maxDepth limits the nesting of JSON values. The values of a condition are at depth 6.
+	maxDepth = 8
 )
 
 // The versions of the policy language. Only the newer one has variables.
 const (
-	version2008 = "2008-10-17" // the default
+	version2008 = "2008-10-17" // applies to a policy without a Version
 	version2012 = "2012-10-17"
 )
 
 // Error is an error in a policy, with its position.
 type Error struct {
-	Path    string // of the element, such as Statement[0].Condition.IpAddress; "" for the document
-	Line    int    // from 1
-	Column  int    // in bytes, from 1
+	Path    string // the faulty element, such as Statement[0].Condition.IpAddress; "" for the whole document
+	Line    int    // counted from 1
+	Column  int    // in bytes, counted from 1
 	Message string // a sentence without a period
 }
 
@@ -41,33 +46,33 @@ func (e *Error) Error() string {
 // Policy is a parsed policy.
 type Policy struct {
 	statements []statement
-	usernames  map[string]bool // what conditions compare aws:username with, in lower case; no patterns
-	customer   bool            // from ParseCustomer
+	usernames  map[string]bool // the literal names that conditions compare aws:username with, in lower case
+	customer   bool            // the policy comes from ParseCustomer
 }
 
-// statement is one statement of a policy. A flag says whether a field has the values of Principal
-// or of NotPrincipal, and so on.
+// statement is one statement of a policy. If notPrincipal is set, principals has the values of the
+// element NotPrincipal instead of Principal. notAction and notResource work in the same way.
 type statement struct {
-	number       int    // in its document, from 1
-	sid          string // "" for none
+	number       int    // the position in the document, counted from 1
+	sid          string // empty if the statement has no Sid
 	deny         bool
 	principals   principals
 	notPrincipal bool
 	actions      []pattern // lower case
 	notAction    bool
 	resources    []pattern       // without arn:aws:s3:::
-	entities     []entityPattern // the resources that are of IAM
+	entities     []entityPattern // the resources that can match an entity of IAM
 	notResource  bool
 	conditions   []condition
-	ofMinIO      bool // see MinIOID
+	ofMinIO      bool // the policy was translated from MinIO; see MinIOID
 }
 
 // principals are the users and services that a statement names.
 type principals struct {
 	all bool     // "*": everybody, also anonymous callers
-	ids []string // of users, 16 hex digits each, and names of services, such as logging.s3.amazonaws.com
+	ids []string // ids of users in 16 hex digits, and services such as logging.s3.amazonaws.com
 
-	named []namedPrincipal
+	named []namedPrincipal // the entries of ids that were written with the name of a user or role
 }
 
 // Parse parses and checks the policy of a bucket. Every error is an *Error. Each action must exist,
@@ -87,12 +92,14 @@ func ParseWithRoles(doc []byte, bucket string) (*Policy, error) {
 
 // ParseIdentity parses and checks the policy of a user, a group or a temporary key. It names no
 // principals. Its resources may be in any bucket. It may also have actions, resources and keys of
-// other services, because such documents are copied from other systems. Only IAM and STS count.
+// other services, because such documents are copied from other systems. Of the other services, only
+// IAM and STS have an effect.
 func ParseIdentity(doc []byte) (*Policy, error) {
 	p := parser{doc: doc, identity: true}
 	return p.parse("")
 }
 
+// parse parses p.doc. bucket is the bucket of a bucket policy, and "" for other policies.
 func (p *parser) parse(bucket string) (*Policy, error) {
 	doc := p.doc
 	if len(doc) > MaxBytes {
@@ -112,6 +119,7 @@ func (p *parser) parse(bucket string) (*Policy, error) {
 	return p.policy(root, bucket)
 }
 
+// policy builds a Policy from the JSON tree of the document.
 func (p *parser) policy(root *node, bucket string) (*Policy, error) {
 	if root.kind != object {
 		return nil, p.at(root, "", "a policy must be a JSON object")
@@ -137,10 +145,13 @@ func (p *parser) policy(root *node, bucket string) (*Policy, error) {
 	items := list.items
 	if list.kind == object {
 		items = []*node{list}
-	} else if len(items) == 0 { // also for a text or a number
+	}
+	if len(items) == 0 { // an empty array, or a value such as a string
 		return nil, p.at(list, "Statement", "Statement must be an object, or an array of at least one")
 	}
-	// A statement takes far more memory than "{}", so room is made only for those that are valid.
+
+	// out.statements is not allocated in advance. Otherwise a document with thousands of invalid
+	// statements "{}" would take far more memory than its text.
 	out := &Policy{customer: p.customer}
 	sids := map[string]bool{}
 	for i, n := range items {
@@ -153,7 +164,7 @@ func (p *parser) policy(root *node, bucket string) (*Policy, error) {
 			if sids[sid.s] {
 				return nil, p.at(sid, path+".Sid", "two statements have the Sid %q", sid.s)
 			}
-			sids[sid.s] = sid.s != ""
+			sids[sid.s] = sid.s != "" // an empty Sid may be repeated
 			s.sid = sid.s
 		}
 		if err := p.statement(n, path, bucket, variables, &s); err != nil {
@@ -165,6 +176,7 @@ func (p *parser) policy(root *node, bucket string) (*Policy, error) {
 	return out, nil
 }
 
+// statement parses one statement into s. variables says whether the policy's version has variables.
 func (p *parser) statement(n *node, path, bucket string, variables bool, s *statement) error {
 	if n.kind != object {
 		return p.at(n, path, "a statement must be an object")
@@ -175,7 +187,7 @@ func (p *parser) statement(n *node, path, bucket string, variables bool, s *stat
 		return err
 	}
 	effect := n.member("Effect")
-	if effect == nil || effect.s != "Allow" && effect.s != "Deny" {
+	if effect == nil || (effect.s != "Allow" && effect.s != "Deny") {
 		return p.at(effect.or(n), path+".Effect", "Effect must be Allow or Deny")
 	}
 	s.deny = effect.s == "Deny"
@@ -183,70 +195,19 @@ func (p *parser) statement(n *node, path, bucket string, variables bool, s *stat
 	if err := p.who(n, path, s); err != nil {
 		return err
 	}
-
-	acts, not, err := p.either(n, path, "Action")
+	actions, err := p.statementActions(n, path, s)
 	if err != nil {
 		return err
-	}
-	s.notAction = not
-	actions, err := p.strings(acts, path+"."+notName(not, "Action"))
-	if err != nil {
-		return err
-	}
-	// Many manuals allow names such as s3:HeadObject, which grant nothing. But a statement with
-	// nothing but invented names is a mistake.
-	lenient := p.identity && !s.deny && !s.notAction && slices.ContainsFunc(actions, isMeant)
-	for _, a := range actions {
-		if !lenient || !Like("s3:?*", strings.ToLower(a.s)) {
-			if err := p.action(a, path+"."+notName(not, "Action"), s); err != nil {
-				return err
-			}
-		}
-		s.actions = append(s.actions, compile(strings.ToLower(a.s), false))
 	}
 	if p.trust {
 		return p.trustStatement(n, path, variables, s)
 	}
-
-	res, not, err := p.either(n, path, "Resource")
+	resources, err := p.statementResources(n, path, bucket, variables, s)
 	if err != nil {
 		return err
 	}
-	s.notResource = not
-	resources, err := p.strings(res, path+"."+notName(not, "Resource"))
-	if err != nil {
+	if err := p.checkDenyApplies(s, actions, resources, path, bucket); err != nil {
 		return err
-	}
-	for _, r := range resources {
-		if p.identity {
-			s.addEntity(r.s, variables)
-		}
-		pat, ok := p.resource(r.s, bucket, variables)
-		if !ok && p.identity && foreignResource(r.s) {
-			continue
-		}
-		if !ok && p.identity {
-			return p.at(r, path+"."+notName(not, "Resource"),
-				"%q is neither * nor the ARN of a bucket or object, such as arn:aws:s3:::bucket/*", r.s)
-		}
-		if !ok {
-			return p.at(r, path+"."+notName(not, "Resource"),
-				"%q is neither the bucket arn:aws:s3:::%s nor an object in it", r.s, bucket)
-		}
-		s.resources = append(s.resources, pat)
-	}
-	// An Allow that applies to no resource is harmless. A Deny that applies to none protects
-	// nothing, so it is a mistake that the caller must hear about.
-	if s.deny && !s.notAction && !s.notResource && len(s.resources) == len(resources) {
-		inBucket := func(i int) bool { return applies(s.actions[i], s.resources, bucket) }
-		if p.identity {
-			inBucket = func(i int) bool { return appliesAnywhere(s.actions[i], resources) }
-		}
-		for i, a := range actions {
-			if known(a.s) && !inBucket(i) {
-				return p.at(a, path+".Action", "the action %q does not apply to any resource of the statement", a.s)
-			}
-		}
 	}
 	if cond := n.member("Condition"); cond != nil {
 		return p.conditions(cond, path+".Condition", variables, s)
@@ -254,7 +215,93 @@ func (p *parser) statement(n *node, path, bucket string, variables bool, s *stat
 	return nil
 }
 
-// who parses the principals of a statement.
+// statementActions parses the Action or NotAction of the statement n into s. It returns the JSON
+// strings from which s.actions were compiled, in the same order.
+func (p *parser) statementActions(n *node, path string, s *statement) ([]*node, error) {
+	list, not, err := p.either(n, path, "Action")
+	if err != nil {
+		return nil, err
+	}
+	s.notAction = not
+	path += "." + notName(not, "Action")
+	actions, err := p.strings(list, path)
+	if err != nil {
+		return nil, err
+	}
+
+	// An Allow in a user's policy may have unknown actions of S3, which grant nothing. Many manuals
+	// recommend such names, for example s3:HeadObject. But a statement with nothing but invented
+	// names is a mistake.
+	lenient := p.identity && !s.deny && !s.notAction && slices.ContainsFunc(actions, isMeant)
+	for _, a := range actions {
+		lower := strings.ToLower(a.s)
+		tolerated := lenient && Like("s3:?*", lower)
+		if !tolerated {
+			if err := p.action(a, path, s); err != nil {
+				return nil, err
+			}
+		}
+		s.actions = append(s.actions, compile(lower, false))
+	}
+	return actions, nil
+}
+
+// statementResources parses the Resource or NotResource of the statement n into s. It returns the
+// JSON strings of all resources, including resources of other services, which s.resources leaves
+// out.
+func (p *parser) statementResources(n *node, path, bucket string, variables bool, s *statement) ([]*node, error) {
+	list, not, err := p.either(n, path, "Resource")
+	if err != nil {
+		return nil, err
+	}
+	s.notResource = not
+	path += "." + notName(not, "Resource")
+	resources, err := p.strings(list, path)
+	if err != nil {
+		return nil, err
+	}
+
+	for _, r := range resources {
+		if p.identity {
+			s.addEntity(r.s, variables)
+		}
+		pat, ok := p.resource(r.s, bucket, variables)
+		switch {
+		case ok:
+			s.resources = append(s.resources, pat)
+		case !p.identity:
+			return nil, p.at(r, path, "%q is neither the bucket arn:aws:s3:::%s nor an object in it", r.s, bucket)
+		case !foreignResource(r.s):
+			return nil, p.at(r, path,
+				"%q is neither * nor the ARN of a bucket or object, such as arn:aws:s3:::bucket/*", r.s)
+		}
+	}
+	return resources, nil
+}
+
+// checkDenyApplies returns an error if s is a Deny with an action that applies to none of its
+// resources. Such a Deny protects nothing, so its author must hear about the mistake. The same
+// mistake in an Allow is harmless.
+func (p *parser) checkDenyApplies(s *statement, actions, resources []*node, path, bucket string) error {
+	hasForeignResources := len(s.resources) != len(resources)
+	if !s.deny || s.notAction || s.notResource || hasForeignResources {
+		return nil
+	}
+	hasResourceFor := func(action pattern) bool {
+		if p.identity {
+			return appliesAnywhere(action, resources)
+		}
+		return applies(action, s.resources, bucket)
+	}
+	for i, a := range actions {
+		if known(a.s) && !hasResourceFor(s.actions[i]) {
+			return p.at(a, path+".Action", "the action %q does not apply to any resource of the statement", a.s)
+		}
+	}
+	return nil
+}
+
+// statementPrincipals parses the Principal or NotPrincipal of the statement n into s.
 func (p *parser) who(n *node, path string, s *statement) error {
 	if p.identity {
 		for _, name := range [...]string{"Principal", "NotPrincipal"} {
@@ -283,30 +330,44 @@ func (p *parser) action(a *node, path string, s *statement) error {
 	lower := strings.ToLower(a.s)
 	service, name, _ := strings.Cut(lower, ":")
 	matches := func(action string) bool { return Like(lower, strings.ToLower(action)) }
+	notAnAction := func() error { return p.at(a, path, "%q is not an action of S3%s", a.s, actionHint(a.s)) }
 	switch {
 	case p.trust:
 		return p.trustAction(a, path)
 	case p.customer && service == "sts" && name != "":
 		return nil
-	case known(lower) || service == "s3" && p.identity && matches(ListBuckets):
+	case known(lower):
 		return nil
 	case service == "s3" && matches(ListBuckets):
+		if p.identity {
+			return nil
+		}
 		return p.at(a, path, "%q is not an action on a bucket; put it into the policy of a user", a.s)
-	case service == "s3" || name == "" || !p.identity || s.deny && !isOtherService(service):
-		return p.at(a, path, "%q is not an action of S3%s", a.s, actionHint(a.s))
+	case service == "s3" || name == "":
+		return notAnAction()
+	}
+
+	// The action belongs to another service, which only the policy of a user may name.
+	switch {
+	case !p.identity:
+		return notAnAction()
+	case s.deny && !isOtherService(service): // probably a misspelling of s3
+		return notAnAction()
 	case s.deny && !s.notAction && slices.ContainsFunc(unchecked, matches):
 		return p.at(a, path, "%q is not an action of S3, and policies cannot deny it here", a.s)
 	}
 	return nil
 }
 
-// isMeant reports whether a name is an action or an operation of S3, or is not about S3.
+// isPlausibleAction reports whether a name is an action or an operation of S3, or belongs to
+// another service.
 func isMeant(a *node) bool {
 	lower := strings.ToLower(a.s)
 	return !strings.HasPrefix(lower, "s3:") || actionOfOperation[lower] != "" || known(lower) ||
 		Like(lower, strings.ToLower(ListBuckets))
 }
 
+// notName returns the name of an element, such as Action, with Not in front of it if not is set.
 func notName(not bool, name string) string {
 	if not {
 		return "Not" + name
@@ -317,14 +378,15 @@ func notName(not bool, name string) string {
 // either returns the member with the given name or with Not in front of it. Exactly one of them
 // must exist.
 func (p *parser) either(n *node, path, name string) (v *node, not bool, err error) {
-	yes, no := n.member(name), n.member("Not"+name)
+	plain := n.member(name)
+	negated := n.member("Not" + name)
 	switch {
-	case yes != nil && no != nil:
-		return nil, false, p.at(no, path, "a statement has %s or Not%s, not both", name, name)
-	case yes != nil:
-		return yes, false, nil
-	case no != nil:
-		return no, true, nil
+	case plain != nil && negated != nil:
+		return nil, false, p.at(negated, path, "a statement has %s or Not%s, not both", name, name)
+	case plain != nil:
+		return plain, false, nil
+	case negated != nil:
+		return negated, true, nil
 	}
 	return nil, false, p.at(n, path, "the statement has no %s", name)
 }
@@ -356,8 +418,8 @@ const wantPrincipal = `a principal must be "*", {"AWS": ...}, {"CanonicalUser": 
 //	arn:aws:iam::<id of the account>:user/<id of an IAM user>, also with role/
 //	arn:aws:iam:::user/<id>
 //
-// The ARN or id of an account at Amazon belongs to another system. It matches nobody here, so it is
-// not added to ids.
+// The ARN or id of an account at Amazon is accepted. It matches nobody here, so it is not added to
+// out.ids.
 func (p *parser) principals(n *node, path string, not bool, out *principals) error {
 	path += "." + notName(not, "Principal")
 	if n.kind == text {
@@ -372,49 +434,21 @@ func (p *parser) principals(n *node, path string, not bool, out *principals) err
 	}
 	kinds := []string{"AWS", "CanonicalUser", "Service"}
 	if p.trust {
-		kinds[1] = "Federated"
+		kinds = []string{"AWS", "Federated", "Service"}
 	}
 	if err := p.only(n, path, kinds...); err != nil {
 		return err
 	}
-	for i, v := range n.items {
-		values, err := p.strings(v, path+"."+n.names[i])
+	for i, list := range n.items {
+		kind := n.names[i]
+		values, err := p.strings(list, path+"."+kind)
 		if err != nil {
 			return err
 		}
 		for _, v := range values {
-			if v.s == "*" && n.names[i] == "AWS" {
-				out.all = true
-				continue
+			if err := p.principal(v, kind, path+"."+kind, out); err != nil {
+				return err
 			}
-			id, ok := principalID(v.s)
-			if n.names[i] == "Federated" {
-				id = strings.ToLower(strings.TrimSuffix(v.s, "/"))
-				ok = true
-				if !Like("arn:aws:iam::*:oidc-provider/?*", id) {
-					return p.at(v, path+".Federated", "%q is not the ARN of an OpenID Connect provider", v.s)
-				}
-			} else if isNamed(v.s) && (ok || p.roles) {
-				out.named = append(out.named, namedPrincipal{v.s, len(out.ids), v.offset})
-				if !ok || p.trust {
-					id, ok = v.s, true // matches nobody
-				}
-			}
-			if n.names[i] == "Service" {
-				id = v.s
-				if !isService(id) {
-					return p.at(v, path+".Service", "%q is not a service, such as logging.s3.amazonaws.com", id)
-				}
-				ok = true
-			}
-			if n.names[i] == "AWS" && foreignARN(v.s) || n.names[i] != "Service" && foreignID(v.s) {
-				continue
-			}
-			if !ok {
-				return p.at(v, path+"."+n.names[i],
-					"%q is not a user: use an id of 16 hex digits or arn:aws:iam::<id>:root", v.s)
-			}
-			out.ids = append(out.ids, id)
 		}
 	}
 	if not && out.all {
@@ -423,20 +457,66 @@ func (p *parser) principals(n *node, path string, not bool, out *principals) err
 	return nil
 }
 
-func principalID(s string) (string, bool) {
-	if rest, ok := strings.CutPrefix(s, "arn:aws:iam::"); ok {
-		account, name, _ := strings.Cut(rest, ":")
-		kind, member, _ := strings.Cut(name, "/")
+// principal adds one value of a principal to out. kind is AWS, CanonicalUser, Federated or Service.
+func (p *parser) principal(v *node, kind, path string, out *principals) error {
+	switch {
+	case kind == "Service":
+		if !isService(v.s) {
+			return p.at(v, path, "%q is not a service, such as logging.s3.amazonaws.com", v.s)
+		}
+		out.ids = append(out.ids, v.s)
+		return nil
+	case kind == "Federated":
+		provider := strings.ToLower(strings.TrimSuffix(v.s, "/"))
+		if !Like("arn:aws:iam::*:oidc-provider/?*", provider) {
+			return p.at(v, path, "%q is not the ARN of an OpenID Connect provider", v.s)
+		}
+		out.ids = append(out.ids, provider)
+		return nil
+	case kind == "AWS" && v.s == "*":
+		out.all = true
+		return nil
+	case kind == "AWS" && foreignARN(v.s), foreignID(v.s):
+		return nil // an account at Amazon matches nobody here
+	}
+
+	id, hasID := principalID(v.s)
+	named := isNamed(v.s)
+	mayLackID := named && p.roles // a role with a name has no id until it is bound
+	if !hasID && !mayLackID {
+		return p.at(v, path, "%q is not a user: use an id of 16 hex digits or arn:aws:iam::<id>:root", v.s)
+	}
+	if named {
+		out.named = append(out.named, namedPrincipal{v.s, len(out.ids), v.offset})
+		// Until Policy.Bind resolves the name, a user in a bucket policy stands for the whole
+		// account. Other named principals keep their ARN as the id, which matches nobody.
+		if !hasID || p.trust {
+			id = v.s
+		}
+	}
+	out.ids = append(out.ids, id)
+	return nil
+}
+
+// principalID returns the id, in lower case, that a principal means: see [parser.principals] for
+// the forms. A user with a name gives the id of the account. ok is false if s has no valid id.
+func principalID(s string) (id string, ok bool) {
+	if rest, isARN := strings.CutPrefix(s, "arn:aws:iam::"); isARN {
+		account, resource, _ := strings.Cut(rest, ":")
+		kind, name, hasName := strings.Cut(resource, "/")
+		isUser := hasName && kind == "user"
+		isUserOrRole := kind == "user" || kind == "role"
 		switch {
-		case isID(account) && isID(member) && (kind == "user" || kind == "role"):
-			s = member
-		case name == "root" || account != "" && strings.HasPrefix(name, "user/"):
+		case isUserOrRole && isID(account) && isID(name):
+			s = name
+		case resource == "root":
 			s = account
+		case isUser && account != "":
+			s = account
+		case isUser:
+			s = name
 		default:
-			s, ok = strings.CutPrefix(name, "user/")
-			if !ok {
-				return "", false
-			}
+			return "", false
 		}
 	}
 	return strings.ToLower(s), isID(s)
@@ -456,11 +536,17 @@ func isService(s string) bool {
 
 // foreignID reports whether s is the number of an account at Amazon, or its canonical id.
 func foreignID(s string) bool {
-	return len(s) == 12 && strings.Trim(s, "0123456789") == "" ||
-		len(s) == 64 && strings.Trim(s, "0123456789abcdefABCDEF") == ""
+	switch len(s) {
+	case 12:
+		return strings.Trim(s, "0123456789") == ""
+	case 64:
+		return strings.Trim(s, "0123456789abcdefABCDEF") == ""
+	}
+	return false
 }
 
-// foreignARN reports whether s is the ARN of a principal whose account is not the id of a user.
+// foreignARN reports whether s is the ARN of a principal in an account of another system, such as
+// Amazon: the ARN is well-formed, but its account is not an id of ostor.
 func foreignARN(s string) bool {
 	rest, ok := strings.CutPrefix(s, "arn:aws:iam::")
 	kinds := []string{"user", "role"}
@@ -476,13 +562,16 @@ func foreignARN(s string) bool {
 	if _, ours := principalID(account); ours {
 		return false
 	}
+	if name == "root" {
+		return true
+	}
 	kind, id, _ := strings.Cut(name, "/")
-	return name == "root" || slices.Contains(kinds, kind) && id != "" && !strings.ContainsAny(id, "*?")
+	return slices.Contains(kinds, kind) && id != "" && !strings.ContainsAny(id, "*?")
 }
 
 // resource parses "*" or arn:aws:s3:<region>:<account>:bucket[/key], where region and account are
-// empty or "*". It reports whether the result can match the bucket or something in it; "" stands
-// for every bucket.
+// empty or "*". It reports whether the result can match the bucket or something in it. If bucket is
+// "", any bucket will do.
 func (p *parser) resource(arn, bucket string, variables bool) (pattern, bool) {
 	if arn == "*" {
 		return compile("*", false), true
@@ -492,32 +581,42 @@ func (p *parser) resource(arn, bucket string, variables bool) (pattern, bool) {
 		return pattern{}, false
 	}
 	fields := strings.SplitN(rest, ":", 3)
+	if len(fields) != 3 {
+		return pattern{}, false
+	}
+	region, account, path := fields[0], fields[1], fields[2]
 	anyOrNone := []string{"", "*"}
-	if len(fields) != 3 || !slices.Contains(anyOrNone, fields[0]) || !slices.Contains(anyOrNone, fields[1]) ||
-		fields[2] == "" {
+	if !slices.Contains(anyOrNone, region) || !slices.Contains(anyOrNone, account) || path == "" {
 		return pattern{}, false
 	}
-	if variables && !p.knowsVariables(fields[2]) {
+	if variables && !p.knowsVariables(path) {
 		return pattern{}, false
 	}
-	name, _, _ := strings.Cut(fields[2], "/")
-	pat := compile(fields[2], variables)
+	pat := compile(path, variables)
 	if bucket == "" {
 		return pat, true
 	}
+
+	name, _, _ := strings.Cut(path, "/")
+	namePattern := compile(name, false)
+	if namePattern.match(bucket, nil) {
+		return pat, true
+	}
 	// A star in the name of the bucket can also match a slash and the beginning of a key.
-	head := compile(name, false)
-	return pat, head.match(bucket, nil) || strings.Contains(name, "*") && head.matchPrefix(bucket)
+	return pat, strings.Contains(name, "*") && namePattern.matchPrefix(bucket)
 }
 
 // foreignResource reports whether arn names a resource of another service, or something of S3 that
 // does not exist here, such as an access point.
 func foreignResource(arn string) bool {
 	f := splitARN(arn)
-	if len(f) != arnFields || f[0] != "arn" || f[1] != "aws" && f[1] != "*" {
+	if len(f) != arnFields || f[0] != "arn" {
 		return false
 	}
-	service, account, name := f[2], f[4], f[5]
+	partition, service, account, name := f[1], f[2], f[4], f[5]
+	if partition != "aws" && partition != "*" {
+		return false
+	}
 	if service != "s3" {
 		return isOtherService(service)
 	}

@@ -5,9 +5,9 @@ import (
 	"strings"
 )
 
-// Paths returns the places that a policy spells out for the caller of r to list or to upload, each
-// as BUCKET/PREFIX with the values of its variables. They come from resources and, for the bucket
-// r.Resource, from conditions on s3:prefix. A Deny contributes only its exceptions.
+// Paths returns the folders that a policy names for the caller of r to list or to upload to, each
+// as BUCKET/PREFIX with its variables replaced. They come from resources and, for the bucket
+// r.Resource, from conditions on s3:prefix. A Deny contributes only the folders that it exempts.
 //
 // The paths are candidates: [Policy.Decide] says what the caller may do there.
 func (p *Policy) Paths(r *Request) (paths []string) {
@@ -18,10 +18,11 @@ func (p *Policy) Paths(r *Request) (paths []string) {
 		if !s.hasAction("s3:listbucket", nil) && !s.hasAction("s3:putobject", nil) {
 			continue
 		}
+		// The caller may have access to the Resource of an Allow, and to the NotResource of a Deny.
 		if s.deny == s.notResource {
 			paths = append(paths, s.resourcePaths(r)...)
 		}
-		if r.Resource != "" && s.hasResource(r) != s.notResource {
+		if r.Resource != "" && s.hasResource(r) != s.notResource { // the statement covers the bucket
 			paths = append(paths, s.prefixPaths(r)...)
 		}
 	}
@@ -41,33 +42,42 @@ func (id *Identity) Paths(r *Request) (paths []string) {
 	return paths
 }
 
+// resourcePaths returns the buckets and folders that the statement's resources name.
 func (s *statement) resourcePaths(r *Request) (paths []string) {
 	for _, resource := range s.resources {
 		start, whole, ok := resource.start(r)
-		switch inBucket := strings.Contains(start, "/"); {
+		inBucket := strings.Contains(start, "/")
+		switch {
 		case !ok:
 		case whole && !inBucket:
 			paths = append(paths, start+"/")
-		case inBucket && (!whole || strings.HasSuffix(start, "/")): // otherwise it is one object
+		case inBucket && isFolder(start, whole):
 			paths = append(paths, start)
 		}
 	}
 	return paths
 }
 
+// prefixPaths returns the folders of the bucket r.Resource that the statement's conditions on
+// s3:prefix leave open: the values of a plain operator in an Allow, or of a negated operator in a
+// Deny.
 func (s *statement) prefixPaths(r *Request) (paths []string) {
 	for _, c := range s.conditions {
 		if c.key != "s3:prefix" || c.isNull || c.op.negated != s.deny {
 			continue
 		}
 		for i := range c.operands {
-			if start, whole, ok := c.operands[i].pat.start(r); ok && (!whole || strings.HasSuffix(start, "/")) {
+			if start, whole, ok := c.operands[i].pat.start(r); ok && isFolder(start, whole) {
 				paths = append(paths, r.Resource+"/"+start)
 			}
 		}
 	}
 	return paths
 }
+
+// isFolder reports whether the results of [pattern.start] name a folder or prefix, and not a single
+// object.
+func isFolder(start string, whole bool) bool { return !whole || strings.HasSuffix(start, "/") }
 
 // maxPath is more than the name of a bucket and a key can have together.
 const maxPath = 2 << 10

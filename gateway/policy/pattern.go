@@ -10,17 +10,17 @@ import (
 // character.
 type pattern struct {
 	parts     []part
-	literal   string // the whole text, when plain
-	plain     bool
-	variables bool // a part is a variable
-	any       int  // number of question marks; each can cost another pass over the text
+	literal   string // the whole text, if plain is set
+	plain     bool   // the pattern is one piece of text, without wildcards and variables
+	variables bool   // a part is a variable
+	any       int    // number of question marks; each can cost another pass over the text
 }
 
 // part is text, a wildcard or a variable.
 type part struct {
 	kind     partKind
 	text     string // literal text, or the key of a variable in lower case
-	fallback string // of a variable
+	fallback string // what a variable stands for if the request has no value for it
 	has      bool   // the variable has a fallback
 }
 
@@ -28,8 +28,8 @@ type partKind uint8
 
 const (
 	partText partKind = iota
-	partStar
-	partAny
+	partStar          // the wildcard "*"
+	partAny           // the wildcard "?"
 	partVariable
 )
 
@@ -42,7 +42,7 @@ func compile(s string, variables bool) pattern {
 	return compileParts(s, variables, true)
 }
 
-// compileText is compile without wildcards.
+// compileText is like compile, but treats * and ? as plain text.
 func compileText(s string, variables bool) pattern {
 	return compileParts(s, variables, false)
 }
@@ -93,6 +93,8 @@ func compileParts(s string, variables, wildcards bool) pattern {
 	return p
 }
 
+// variable parses the text between the braces of a variable: a key, which may be followed by a
+// comma and a fallback in single quotes.
 func variable(inner string) part {
 	name, fallback, _ := strings.Cut(inner, ",")
 	v := part{kind: partVariable, text: strings.ToLower(strings.TrimSpace(name))}
@@ -113,14 +115,15 @@ func (p *parser) knowsVariables(s string) bool {
 }
 
 // expand replaces variables by their values in the request, as literal text. It returns false when
-// the result cannot match a value of n bytes: a variable has no value and no fallback, or the
-// literal text is longer than n. This limits the cost for all values that a client can send.
+// the result cannot match a value of n bytes: either a variable has no value and no fallback, or
+// the literal text is longer than n. Stopping at n bytes bounds the cost, however long the values
+// are that a client sends.
 func (p pattern) expand(r *Request, n int) (pattern, bool) {
 	if !p.variables {
 		return p, true
 	}
 	out := pattern{parts: make([]part, 0, len(p.parts))}
-	var texts []string // adjacent texts, joined by flush because wild needs it
+	var texts []string // flush joins these, because matchParts takes no adjacent texts
 	flush := func() {
 		if text := strings.Join(texts, ""); text != "" {
 			out.parts = append(out.parts, part{kind: partText, text: text})
@@ -157,7 +160,9 @@ func (v *part) value(r *Request) (string, bool) {
 		if len(vs) == 1 {
 			return vs[0], true
 		}
-		r.twoTags = r.twoTags || len(vs) > 1 && isTagKey(v.text)
+		if len(vs) > 1 && isTagKey(v.text) {
+			r.twoTags = true
+		}
 	}
 	return v.fallback, v.has
 }
@@ -172,10 +177,11 @@ func (p pattern) text(r *Request, n int) (string, bool) {
 	return p.parts[0].text, true
 }
 
-// The cost of steps that do not depend on the length of a text, for Request.Work.
+// These constants are what Request.Work counts for the steps whose cost does not depend on the
+// length of a text.
 const (
-	workOfKey     = 160 // to find the value of a condition key
-	workOfPattern = 8
+	workOfKey     = 160 // looking up the value of a condition key
+	workOfPattern = 8   // starting to match a pattern, or one part of it
 )
 
 // match reports whether the pattern matches all of s. r has the values of variables.
@@ -209,12 +215,13 @@ func (p pattern) matchPrefix(s string) bool {
 	return s == ""
 }
 
-// wild reports whether parts match all of s. The parts have no variables and no adjacent texts.
+// matchParts reports whether parts match all of s. The parts have no variables and no adjacent
+// texts.
 //
 // Parts before the first star must match the beginning of s, and parts after the last star its end.
-// Each piece between two stars is matched at the first possible place, because that leaves the most
+// Each piece between two stars is matched at the earliest position, because that leaves the most
 // text for the next piece. So s is read once, except for pieces with a "?", of which a policy has
-// at most maxAny.
+// at most maxQuestionMarks.
 func wild(parts []part, s string) bool {
 	var ok bool
 	for len(parts) > 0 && parts[0].kind != partStar {
@@ -245,8 +252,8 @@ func wild(parts []part, s string) bool {
 	return true
 }
 
-// findPiece finds the first place in s where a piece without stars matches. It returns the text
-// after it.
+// findPiece finds the first position in s at which a piece without stars matches. It returns the
+// text after the match.
 func findPiece(piece []part, s string) (rest string, ok bool) {
 	for len(piece) > 0 && piece[0].kind == partAny { // "*?" means the same as "?*"
 		s, ok = piece[0].trimStart(s)

@@ -3,6 +3,7 @@ package policy
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"runtime"
 	"slices"
@@ -18,7 +19,8 @@ const (
 	bob   = "0000000000000b0b"
 )
 
-// facts are the condition keys of a request.
+// facts maps the condition keys of a request to their values. "|" separates several values of a
+// key.
 type facts map[string]string
 
 func (f facts) values(key string) []string {
@@ -37,7 +39,8 @@ func mustParse(t *testing.T, doc string) *Policy {
 	return p
 }
 
-// decide returns the decision of a policy. It checks that Narrow does not change it.
+// decide returns the decision of a policy. It also checks that the narrowed policy decides the
+// same.
 func decide(t *testing.T, p *Policy, r *Request) Decision {
 	t.Helper()
 	got := p.Decide(r)
@@ -127,8 +130,8 @@ func TestDecide(t *testing.T) {
 			if q.user != "" {
 				f["aws:userid"] = q.user
 			}
-			if got := decide(t, p, &Request{User: q.user, Action: q.action, Resource: q.resource,
-				Condition: f.values}); got != q.want {
+			got := decide(t, p, &Request{User: q.user, Action: q.action, Resource: q.resource, Condition: f.values})
+			if got != q.want {
 				t.Errorf("%s: %q %s %s: got %s, want %s", tc.name, q.user, q.action, q.resource, got, q.want)
 			}
 		}
@@ -138,15 +141,16 @@ func TestDecide(t *testing.T) {
 	}
 }
 
-// TestOperators has, for each operator, values that make it true and false, and its result for a
-// missing key.
+// TestOperators checks each operator with values that make it true, with values that make it false,
+// and with a missing key.
 func TestOperators(t *testing.T) {
 	t.Parallel()
 	seen := map[string]bool{}
 	for _, tc := range []struct {
-		op, key, values string // values: JSON
-		yes, no         []string
-		missing         bool
+		op, key string
+		values  string   // the values in the policy, as JSON
+		yes, no []string // values of the request for which the condition holds, and does not hold
+		missing bool     // the result if the request does not have the key
 	}{
 		{"StringEquals", "s3:prefix", `["a","b"]`, []string{"a", "b"}, []string{"A", "", "ab", "*"}, false},
 		{"StringNotEquals", "s3:prefix", `["a","b"]`, []string{"A", "c", ""}, []string{"a", "b"}, true},
@@ -160,9 +164,11 @@ func TestOperators(t *testing.T) {
 			false},
 		{"StringEquals", "s3:prefix", `""`, []string{""}, []string{"a"}, false},
 		{"StringEquals", "s3:prefix", `"${aws:username, ''}"`, []string{""}, []string{"a"}, false},
-		{"StringEquals", "s3:prefix", `"${aws:username, a'}"`, nil, []string{"", "a"}, false}, // half a fallback
+		// A fallback without its opening quote does not count.
+		{"StringEquals", "s3:prefix", `"${aws:username, a'}"`, nil, []string{"", "a"}, false},
 		{"StringLike", "s3:prefix", `"${aws:username}"`, nil, []string{"", "a"}, false},
-		// Without the empty text, the two marks could match the second half of a letter.
+		// A variable that expands to nothing must not let the question marks match single bytes of
+		// a multi-byte character.
 		{"StringLike", "s3:prefix", `"*${aws:username, ''}??b*"`, []string{"€€b"}, []string{"€b"}, false},
 		{"NumericEquals", "s3:max-keys", `[10,"2.50"]`, []string{"10", "10.0", "2.5"},
 			[]string{"11", "", "ten", "1e1"}, false},
@@ -190,7 +196,8 @@ func TestOperators(t *testing.T) {
 			[]string{"10.1.2.3", "192.0.2.7", "::ffff:10.1.1.1", "2001:db8::1"},
 			[]string{"11.0.0.1", "192.0.2.8", "2001:db9::1", "x", "10.1"}, false},
 		{"IpAddress", "aws:SourceIp", `"::ffff:10.0.0.1"`, []string{"10.0.0.1"}, []string{"10.0.0.2"}, false},
-		{"StringEquals", "s3:prefix", `"${aws:username}"`, nil, []string{"", "a"}, false}, // it has no value here
+		// These requests have no aws:username, so the variable has no value.
+		{"StringEquals", "s3:prefix", `"${aws:username}"`, nil, []string{"", "a"}, false},
 		{"StringEqualsIgnoreCase", "s3:prefix", `"${aws:username}"`, nil, []string{"", "a"}, false},
 		{"StringEqualsIgnoreCase", "s3:prefix", `"${aws:username, 'ſs'}"`, []string{"SS", "ſS"}, []string{"s"}, false},
 		{"NotIpAddress", "aws:SourceIp", `"10.0.0.0/8"`, []string{"11.0.0.1"}, []string{"10.0.0.1"}, true},
@@ -252,8 +259,8 @@ func TestOperators(t *testing.T) {
 	}
 }
 
-// TestConditionsTogether: all conditions of a statement must hold. Values may have variables. Each
-// condition key works.
+// TestConditionsTogether checks that all conditions of a statement must hold, also conditions with
+// variables. It then tries a condition on each known key.
 func TestConditionsTogether(t *testing.T) {
 	t.Parallel()
 	p := mustParse(t, `{"Version":"2012-10-17","Statement":{"Effect":"Allow","Principal":"*","Action":"s3:ListBucket","Resource":"arn:aws:s3:::box","Condition":{
@@ -267,10 +274,7 @@ func TestConditionsTogether(t *testing.T) {
 	}
 	for key, bad := range map[string]string{"s3:prefix": "even/x", "s3:delimiter": "-", "s3:max-keys": "101",
 		"aws:username": "eve"} {
-		f := facts{}
-		for k, v := range good {
-			f[k] = v
-		}
+		f := maps.Clone(good)
 		f[key] = bad
 		if got := ask(f); got != None {
 			t.Errorf("%s %q: %s", key, bad, got)
@@ -285,15 +289,16 @@ func TestConditionsTogether(t *testing.T) {
 		p := mustParse(t, fmt.Sprintf(`{"Statement":
 			{"Effect":"Deny","Principal":"*","Action":"*","Resource":"*","Condition":{"StringEquals":{%q:"v"}}}}`, k))
 		for v, want := range map[string]Decision{"v": Deny, "w": None} {
-			if got := decide(t, p, &Request{Action: "s3:GetObject", Resource: "box/a",
-				Condition: facts{strings.ToLower(k): v}.values}); got != want {
+			r := &Request{Action: "s3:GetObject", Resource: "box/a", Condition: facts{strings.ToLower(k): v}.values}
+			if got := decide(t, p, r); got != want {
 				t.Errorf("%s is %q: %s", k, v, got)
 			}
 		}
 	}
 }
 
-// TestNeedsTags: tags are read only if the policy can depend on them.
+// TestNeedsTags checks that a policy asks for the tags of the object, or of the request, only if a
+// decision can depend on them.
 func TestNeedsTags(t *testing.T) {
 	t.Parallel()
 	const old, new = `"2008-10-17"`, `"2012-10-17"`
@@ -312,13 +317,15 @@ func TestNeedsTags(t *testing.T) {
 	} {
 		p := mustParse(t, fmt.Sprintf(`{"Version":%s,"Statement":{"Effect":"Allow","Principal":"*",
 			"Action":"s3:GetObject","Resource":%q,"Condition":{%s}}}`, tc.version, tc.resource, tc.condition))
-		if object, request := p.NeedsObjectTags(), p.NeedsRequestTags(); object != tc.object || request != tc.request {
+		object := p.NeedsObjectTags()
+		request := p.NeedsRequestTags()
+		if object != tc.object || request != tc.request {
 			t.Errorf("%+v: got %v, %v", tc, object, request)
 		}
 	}
 }
 
-// TestActions: policies may name each of these actions.
+// TestActions checks that ObjectActions and BucketActions have the common actions, and are sorted.
 func TestActions(t *testing.T) {
 	t.Parallel()
 	for _, a := range strings.Fields(`
@@ -515,7 +522,7 @@ func TestParseErrors(t *testing.T) {
 	}
 }
 
-// TestParse has documents that are valid for a reason of their own.
+// TestParse checks that unusual but valid policies are accepted.
 func TestParse(t *testing.T) {
 	t.Parallel()
 	const rest = `"Action":"s3:GetObject","Resource":"arn:aws:s3:::box/*"}`
@@ -549,9 +556,9 @@ func TestParse(t *testing.T) {
 	for _, version := range []string{"2008-10-17", "2012-10-17"} {
 		mustParse(t, `{"Version":"`+version+`","Statement":`+by(bob)+`}`)
 	}
-	// Nobody knows the value of a variable yet. So each action may apply to the resource.
+	// The value of a variable is not known at parse time, so any action may apply to this resource.
 	mustParse(t, `{"Version":"2012-10-17","Statement":`+deny(both+`"arn:aws:s3:::box${aws:userid}*"`)+`}`)
-	// A role or user with the id of a member is that member, and not their owner.
+	// An ARN with the id of an IAM user or role means that user or role, and not the account.
 	for _, kind := range []string{"user", "role"} {
 		p := mustParse(t, `{"Statement":`+by("arn:aws:iam::"+bob+":"+kind+"/"+alice)+`}`)
 		if got := p.Principals(); !slices.Equal(got, []string{alice}) {
@@ -626,8 +633,8 @@ func TestPublic(t *testing.T) {
 	}
 }
 
-// TestForeignPrincipals: accounts of another system match no user. A Deny for all others matches
-// everybody.
+// TestForeignPrincipals checks that principals of another system, such as Amazon, match no user. So
+// a Deny with such a NotPrincipal applies to everybody.
 func TestForeignPrincipals(t *testing.T) {
 	t.Parallel()
 	for _, who := range []string{"arn:aws:iam::123456789012:root", "arn:aws:iam::s3tenant1:root",
@@ -651,7 +658,8 @@ func TestForeignPrincipals(t *testing.T) {
 	}
 }
 
-// TestServices: a statement about a service matches its requests only. Everybody includes services.
+// TestServices checks that a Service principal matches only the requests of that service, and that
+// the principal "*" includes services.
 func TestServices(t *testing.T) {
 	t.Parallel()
 	const logs, trail = "logging.s3.amazonaws.com", "cloudtrail.amazonaws.com"
@@ -680,8 +688,8 @@ func TestServices(t *testing.T) {
 	}
 }
 
-// TestAllowOfNothing: an Allow whose action applies to none of its resources is accepted, and
-// allows nothing.
+// TestAllowOfNothing checks that an Allow whose action applies to none of its resources is
+// accepted, and allows nothing.
 func TestAllowOfNothing(t *testing.T) {
 	t.Parallel()
 	p := mustParse(t, `{"Statement":
@@ -691,8 +699,9 @@ func TestAllowOfNothing(t *testing.T) {
 	}
 }
 
-// TestWildcardsAreBounded matches patterns that need much backtracking. Without the limit maxAny, a
-// policy with 9,900 question marks cost seconds of CPU for each request with a long User-Agent.
+// TestWildcardsAreBounded matches patterns that need much backtracking. Without the limit
+// maxQuestionMarks, a policy with 9,900 question marks would cost seconds of CPU for each request
+// with a long User-Agent.
 func TestWildcardsAreBounded(t *testing.T) {
 	t.Parallel()
 	long := strings.Repeat("a", 30_000)
@@ -724,9 +733,9 @@ func TestWildcardsAreBounded(t *testing.T) {
 	}
 }
 
-// TestLongTextIsReadOnce matches megabytes of text with a pattern half as long. A matcher that
-// tries the pattern at each position needs an hour. One that reads the text once needs a moment,
-// also on a busy machine.
+// TestLongTextIsReadOnce matches 32 MiB of text with patterns half as long. A matcher that tries
+// the pattern at each position needs an hour. A matcher that reads the text once stays far below
+// the timeout, even on a busy machine.
 func TestLongTextIsReadOnce(t *testing.T) {
 	t.Parallel()
 	half := strings.Repeat("a", 16<<20)
@@ -744,9 +753,9 @@ func TestLongTextIsReadOnce(t *testing.T) {
 	}
 }
 
-// TestVariablesAreBounded: the memory for patterns with many variables grows with their number, not
-// with its square. The test does not run in parallel, because it reads the allocations of the
-// process.
+// TestVariablesAreBounded checks that the memory for a pattern grows linearly with the number of
+// its variables, not quadratically. The test does not run in parallel, because it reads the
+// allocations of the whole process.
 func TestVariablesAreBounded(t *testing.T) {
 	r := &Request{Condition: func(string) []string { return []string{"0123456789ab"} }}
 	allocated := func(variables int) uint64 {
@@ -762,10 +771,13 @@ func TestVariablesAreBounded(t *testing.T) {
 		runtime.ReadMemStats(&after)
 		return after.TotalAlloc - before.TotalAlloc
 	}
-	if few, many := allocated(300), allocated(1200); many > 8*few {
+	few := allocated(300)
+	many := allocated(1200)
+	if many > 8*few {
 		t.Errorf("300 variables take %d bytes, and four times as many take %d", few, many)
 	}
-	// The pattern is not built when it is longer than the value.
+
+	// The expansion stops as soon as the pattern is longer than the value.
 	p := compile(strings.Repeat("${aws:useragent}", 1200), true)
 	asked := 0
 	r.Condition = func(string) []string {
@@ -777,7 +789,8 @@ func TestVariablesAreBounded(t *testing.T) {
 	}
 }
 
-// TestNarrow: a narrowed policy does not ask for values that all objects of a request share.
+// TestNarrow checks that a narrowed policy still decides by the keys of each object, but does not
+// evaluate again the conditions that are the same for all objects of the request.
 func TestNarrow(t *testing.T) {
 	t.Parallel()
 	p := mustParse(t, `{"Version":"2012-10-17","Statement":[
@@ -812,21 +825,25 @@ func TestNarrow(t *testing.T) {
 	}
 }
 
-// TestWildcards compares the matcher with one that tries all possibilities.
+// matchesNaively is a reference for Like on ASCII text. It tries all possibilities.
+func matchesNaively(pattern, s string) bool {
+	switch {
+	case pattern == "":
+		return s == ""
+	case pattern[0] == '*':
+		if matchesNaively(pattern[1:], s) {
+			return true
+		}
+		return s != "" && matchesNaively(pattern, s[1:])
+	case pattern[0] == '?':
+		return s != "" && matchesNaively(pattern[1:], s[1:])
+	}
+	return s != "" && s[0] == pattern[0] && matchesNaively(pattern[1:], s[1:])
+}
+
+// TestWildcards compares the matcher with matchesNaively on random patterns and texts.
 func TestWildcards(t *testing.T) {
 	t.Parallel()
-	var all func(pattern, s string) bool
-	all = func(pattern, s string) bool {
-		switch {
-		case pattern == "":
-			return s == ""
-		case pattern[0] == '*':
-			return all(pattern[1:], s) || s != "" && all(pattern, s[1:])
-		case pattern[0] == '?':
-			return s != "" && all(pattern[1:], s[1:])
-		}
-		return s != "" && s[0] == pattern[0] && all(pattern[1:], s[1:])
-	}
 	seed := testseed.New(t)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	word := func(letters string, n int) string {
@@ -838,21 +855,22 @@ func TestWildcards(t *testing.T) {
 	}
 	matched := 0
 	for range 20_000 {
-		pattern, s := word("ab*?", 9), word("ab", 12)
+		pattern := word("ab*?", 9)
+		s := word("ab", 12)
 		p := compile(pattern, false)
-		want := all(pattern, s)
+		want := matchesNaively(pattern, s)
 		if got := Like(pattern, s); got != want {
 			t.Fatalf("seed %d: %q matches %q: %v", seed, pattern, s, got)
 		}
 		if want {
 			matched++
 		}
-		// A pattern can match a text with this prefix when it matches with some text after it.
-		can := false
+		// If the pattern matches s with some text appended, matchPrefix must accept s.
+		matchesLonger := false
 		for _, more := range []string{"", "a", "b", "ab", "ba", "aab", "abb", "bba", "baa", "aaaaaaaa", "bbbbbbbb"} {
-			can = can || all(pattern, s+more)
+			matchesLonger = matchesLonger || matchesNaively(pattern, s+more)
 		}
-		if can && !p.matchPrefix(s) {
+		if matchesLonger && !p.matchPrefix(s) {
 			t.Fatalf("seed %d: %q cannot begin with %q", seed, pattern, s)
 		}
 	}
@@ -861,6 +879,8 @@ func TestWildcards(t *testing.T) {
 	}
 }
 
+// FuzzParse checks that any document gives either an error with a position, or a policy whose
+// decision is repeatable and does not depend on space around the document.
 func FuzzParse(f *testing.F) {
 	f.Add(`{"Version":"2012-10-17","Statement":[
 		{"Sid":"1","Effect":"Allow","Principal":{"AWS":["*"]},"Action":["s3:*"],"Resource":["arn:aws:s3:::box/${aws:userid,'x'}/*"],
@@ -887,9 +907,16 @@ func FuzzParse(f *testing.F) {
 		if again := p.Decide(r); again != first {
 			t.Fatalf("%s, then %s", first, again)
 		}
-		again, err := Parse([]byte(" "+doc+"\n"), "box")
-		if err != nil && len(doc)+2 <= MaxBytes || err == nil && again.Decide(r) != first {
-			t.Fatalf("with space around it: %v", err)
+		padded := " " + doc + "\n"
+		again, err := Parse([]byte(padded), "box")
+		if err != nil {
+			if len(padded) <= MaxBytes {
+				t.Fatalf("with space around it: %v", err)
+			}
+			return
+		}
+		if got := again.Decide(r); got != first {
+			t.Fatalf("%s, but %s with space around it", first, got)
 		}
 	})
 }

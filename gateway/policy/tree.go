@@ -11,6 +11,7 @@ import (
 	"ostor/internal/text/parse"
 )
 
+// kind is the type of a JSON value.
 type kind uint8
 
 const (
@@ -26,7 +27,7 @@ const (
 type node struct {
 	kind   kind
 	s      string   // a text, or the literal of a number or boolean
-	names  []string // of the items of an object, without duplicates
+	names  []string // for an object, the name of each of its items; no duplicates
 	items  []*node
 	offset int
 }
@@ -48,7 +49,7 @@ func (n *node) or(other *node) *node {
 
 // parser parses one document.
 type parser struct {
-	customer, trust, roles bool // see ParseCustomer, ParseTrust and ParseWithRoles
+	customer, trust, roles bool // set by ParseCustomer, ParseTrust and ParseWithRoles
 
 	doc []byte
 	dec *json.Decoder
@@ -57,17 +58,19 @@ type parser struct {
 	identity bool // the policy belongs to a user, not to a bucket
 }
 
+// fail returns an error about the element path, at a byte offset in the document.
 func (p *parser) fail(path string, offset int, format string, args ...any) *Error {
 	line := 1 + bytes.Count(p.doc[:offset], []byte{'\n'})
 	column := offset - bytes.LastIndexByte(p.doc[:offset], '\n')
 	return &Error{Path: path, Line: line, Column: column, Message: fmt.Sprintf(format, args...)}
 }
 
+// at returns an error about the element path, at the position of n.
 func (p *parser) at(n *node, path, format string, args ...any) error {
 	return p.fail(path, n.offset, format, args...)
 }
 
-// only returns an error when an object has members with other names.
+// only returns an error if the object n has a member that is not among the given names.
 func (p *parser) only(n *node, path string, names ...string) error {
 	for i, name := range n.names {
 		if !slices.Contains(names, name) {
@@ -92,6 +95,7 @@ func (p *parser) tree() (*node, error) {
 	return root, nil
 }
 
+// token returns the next JSON token and the offset of its end.
 func (p *parser) token() (json.Token, int, error) {
 	t, err := p.dec.Token()
 	end := int(p.dec.InputOffset())
@@ -114,6 +118,7 @@ func (p *parser) start() int {
 	return i
 }
 
+// value parses the next JSON value, which is nested at the given depth.
 func (p *parser) value(depth int) (*node, error) {
 	if depth > maxDepth {
 		return nil, p.fail("", p.start(), "the policy is nested deeper than %d", maxDepth)
@@ -146,6 +151,7 @@ func (p *parser) value(depth int) (*node, error) {
 	return n, nil
 }
 
+// members parses the items of the array or object n, up to its closing bracket.
 func (p *parser) members(n *node, depth int) error {
 	for p.dec.More() {
 		if n.kind == object {

@@ -27,7 +27,8 @@ func (p *parser) trustAction(a *node, path string) error {
 	return p.at(a, path, "%q is not an action of a trust policy%s", a.s, hint(a.s, trustActions))
 }
 
-// trustStatement parses what follows the actions in a statement of a trust policy.
+// trustStatement parses the rest of a statement of a trust policy, after its principals and
+// actions.
 func (p *parser) trustStatement(n *node, path string, variables bool, s *statement) error {
 	for _, name := range [...]string{"Resource", "NotResource", "NotPrincipal"} {
 		if v := n.member(name); v != nil {
@@ -43,29 +44,33 @@ func (p *parser) trustStatement(n *node, path string, variables bool, s *stateme
 
 // isTrustKey reports whether a key, in lower case, is a parameter of STS or any claim of a token.
 func isTrustKey(lower string) bool {
-	at := strings.LastIndexByte(lower, ':')
-	return lower == "sts:externalid" || lower == "sts:rolesessionname" || lower == "sts:durationseconds" ||
-		lower == "sts:sourceidentity" || lower == "sts:transitivetagkeys" ||
-		at > 0 && providerName.MatchString(lower[:at])
+	switch lower {
+	case "sts:externalid", "sts:rolesessionname", "sts:durationseconds", "sts:sourceidentity", "sts:transitivetagkeys":
+		return true
+	}
+	colon := strings.LastIndexByte(lower, ':')
+	return colon > 0 && providerName.MatchString(lower[:colon])
 }
 
 // namedPrincipal is a principal whose ARN has the name of a user or role, and not an id.
 type namedPrincipal struct {
 	arn    string
-	at     int // in principals.ids
-	offset int // in the document
+	at     int // the index of this principal in principals.ids
+	offset int // the position of the ARN in the document
 }
 
-// isNamed reports whether s is the ARN of such a principal.
+// isNamed reports whether s is the ARN of a user or role that has a name instead of an id.
 func isNamed(s string) bool {
 	rest, ok := strings.CutPrefix(s, "arn:aws:iam::")
 	account, resource, _ := strings.Cut(rest, ":")
 	kind, name, _ := strings.Cut(resource, "/")
-	return ok && isID(account) && (kind == "user" || kind == "role") && !isID(name)
+	isUserOrRole := kind == "user" || kind == "role"
+	return ok && isUserOrRole && isID(account) && !isID(name)
 }
 
-// NamedPrincipals returns the principals with the name of a user or role, as sorted ARNs. Without
-// [Policy.Bind], such a user stands for the whole account, and such a role for nobody.
+// NamedPrincipals returns the sorted ARNs of the principals that have the name of a user or role.
+// Until [Policy.Bind] resolves them, such a user stands for the whole account, and such a role for
+// nobody.
 func (p *Policy) NamedPrincipals() (arns []string) {
 	for i := range p.statements {
 		for _, n := range p.statements[i].principals.named {
@@ -76,7 +81,8 @@ func (p *Policy) NamedPrincipals() (arns []string) {
 	return slices.Compact(arns)
 }
 
-// MeansAccount reports whether the policy has a named principal that stands for its whole account.
+// MeansAccount reports whether the policy has the named principal arn, and that principal stands
+// for its whole account instead of one user.
 func (p *Policy) MeansAccount(arn string) bool {
 	account, _ := principalID(arn)
 	return p != nil && slices.ContainsFunc(p.statements, func(s statement) bool {
@@ -86,7 +92,8 @@ func (p *Policy) MeansAccount(arn string) bool {
 	})
 }
 
-// Bind returns the policy in which named principals mean the IAM users with these ids, by ARN.
+// Bind returns a copy of the policy in which named principals mean certain IAM users. ids maps the
+// ARN of a principal to the id of its user.
 func (p *Policy) Bind(ids map[string]string) *Policy {
 	out := *p
 	out.statements = slices.Clone(p.statements)
@@ -103,10 +110,11 @@ func (p *Policy) Bind(ids map[string]string) *Policy {
 }
 
 // Respell returns doc, the text of the policy, with each named principal replaced by what spell
-// returns. id is whom the principal means: an IAM user, an account, or nobody if it is the ARN.
+// returns. spell gets the principal's ARN and the id that it is bound to. That is the id of an IAM
+// user or an account, or the ARN itself if the principal means nobody.
 func (p *Policy) Respell(doc []byte, spell func(arn, id string) (string, error)) ([]byte, error) {
 	var out []byte
-	done := 0
+	done := 0 // doc[:done] has been copied to out
 	for i := range p.statements {
 		who := &p.statements[i].principals
 		for _, n := range who.named {
@@ -117,19 +125,23 @@ func (p *Policy) Respell(doc []byte, spell func(arn, id string) (string, error))
 			if spelled == n.arn {
 				continue
 			}
+
+			// Decode the old JSON string to find where it ends.
 			old := json.NewDecoder(bytes.NewReader(doc[n.offset:]))
 			if _, err := old.Token(); err != nil {
 				return nil, err
 			}
-			quoted, _ := json.Marshal(spelled) // a string
-			out = append(append(out, doc[done:n.offset]...), quoted...)
+			quoted, _ := json.Marshal(spelled) // cannot fail for a string
+			out = append(out, doc[done:n.offset]...)
+			out = append(out, quoted...)
 			done = n.offset + int(old.InputOffset())
 		}
 	}
 	return append(out, doc[done:]...), nil
 }
 
-// WithoutEverybody returns the policy in which the principal "*" is allowed nothing.
+// WithoutEverybody returns a copy of the policy in which the principal "*" is removed from each
+// Allow.
 func (p *Policy) WithoutEverybody() *Policy {
 	out := *p
 	out.statements = slices.Clone(p.statements)

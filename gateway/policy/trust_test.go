@@ -5,6 +5,8 @@ import (
 	"testing"
 )
 
+// TestBind checks that a named principal in a trust policy matches nobody until Bind gives it an
+// id.
 func TestBind(t *testing.T) {
 	t.Parallel()
 	const ann = "arn:aws:iam::" + bob + ":user/ann"

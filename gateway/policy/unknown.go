@@ -2,18 +2,19 @@ package policy
 
 import "slices"
 
-// AssumingWorst returns the policy for a request that has some keys, but not their values. These
-// keys begin with one of the prefixes, in lower case. No condition on them lets an Allow apply, and
-// none keeps a Deny from applying.
+// AssumingWorst returns a policy for a request in which the values of some condition keys are not
+// known. These keys begin with one of the prefixes, which are in lower case. An Allow with a
+// condition on such a key is dropped. A Deny loses such conditions, so it applies whatever the
+// values are.
 func (p *Policy) AssumingWorst(prefixes []string) *Policy {
 	out := *p
 	out.statements = nil
 	for _, s := range p.statements {
-		known := slices.DeleteFunc(slices.Clone(s.conditions), func(c condition) bool {
+		decidable := slices.DeleteFunc(slices.Clone(s.conditions), func(c condition) bool {
 			return slices.ContainsFunc(prefixes, c.uses)
 		})
-		if s.deny || len(known) == len(s.conditions) {
-			s.conditions = known
+		if s.deny || len(decidable) == len(s.conditions) {
+			s.conditions = decidable
 			out.statements = append(out.statements, s)
 		}
 	}

@@ -6,7 +6,7 @@ import "strings"
 // in any case. Patterns do not count.
 func (p *Policy) NamesUser(name string) bool { return p != nil && p.usernames[strings.ToLower(name)] }
 
-// noteUsernames collects the names of a statement for NamesUser.
+// noteUsernames records the names that a statement compares aws:username with, for NamesUser.
 func (p *Policy) noteUsernames(s *statement) {
 	for _, c := range s.conditions {
 		if c.key != "aws:username" {
