@@ -73,7 +73,7 @@ const ListBuckets = "s3:ListAllMyBuckets"
 
 // isKnownAction reports whether an action in a policy, which may have wildcards, matches at least
 // one action of S3.
-func known(a string) bool {
+func isKnownAction(a string) bool {
 	a = strings.ToLower(a)
 	if a == "*" {
 		return true

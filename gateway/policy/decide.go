@@ -37,8 +37,8 @@ type Request struct {
 	Work *atomic.Int64
 	work int // the work of the current decision, which Decide adds to Work at its end
 
-	denier  *statement // the statement that caused the last decision, if that was Deny
-	twoTags bool       // a variable stood for several tags, whose names differ only in case
+	denier       *statement // the statement that caused the last decision, if that was Deny
+	ambiguousTag bool       // a variable stood for several tags, whose names differ only in case
 
 	// These two fields are set while a statement is evaluated. lowerAction is Action in lower case.
 	statement   *statement
@@ -238,9 +238,9 @@ func (s *statement) matchesAsWritten(r *Request, action string) bool {
 			return false
 		}
 	}
-	r.twoTags = false
+	r.ambiguousTag = false
 	coversResource := s.hasResource(r) != s.notResource
-	if !s.unlessTwoTags(coversResource, r) {
+	if !s.unlessAmbiguous(coversResource, r) {
 		return false
 	}
 	if r.forS3 && !s.deny && !s.namesService(action) {
@@ -256,14 +256,14 @@ func (s *statement) matchesAsWritten(r *Request, action string) bool {
 
 // holds evaluates one condition of the statement.
 func (s *statement) holds(c *condition, r *Request) bool {
-	r.twoTags = false
-	return s.unlessTwoTags(c.holds(r, s.deny), r)
+	r.ambiguousTag = false
+	return s.unlessAmbiguous(c.holds(r, s.deny), r)
 }
 
 // unlessAmbiguous returns the result of a comparison, unless a variable in that comparison stood
 // for several tags. In that case it takes the safe side: a Deny matches, and an Allow does not.
-func (s *statement) unlessTwoTags(result bool, r *Request) bool {
-	if r.twoTags {
+func (s *statement) unlessAmbiguous(result bool, r *Request) bool {
+	if r.ambiguousTag {
 		return s.deny
 	}
 	return result
@@ -282,7 +282,7 @@ func (p *Policy) Public() bool {
 	}
 	for i := range p.statements {
 		s := &p.statements[i]
-		if !s.deny && s.principals.all && !slices.ContainsFunc(s.conditions, fixed) {
+		if !s.deny && s.principals.all && !slices.ContainsFunc(s.conditions, limitsCallers) {
 			return true
 		}
 	}
@@ -297,11 +297,11 @@ const (
 
 // limitsCallers reports whether a condition limits a statement to fixed addresses, networks, users,
 // organisations or sources of services.
-func fixed(c condition) bool {
+func limitsCallers(c condition) bool {
 	if c.ifExists || c.set == forAllValues || c.op.negated {
 		return false
 	}
-	return !slices.ContainsFunc(c.operands, func(o operand) bool { return !o.fixes(c.key) })
+	return !slices.ContainsFunc(c.operands, func(o operand) bool { return !o.limitsCallers(c.key) })
 }
 
 // literal returns the text of an operand, or "" if it has wildcards or variables. An operand has
@@ -314,7 +314,7 @@ func (o *operand) literal() string {
 }
 
 // limitsCallers reports whether only certain callers can make a condition key match the operand.
-func (o *operand) fixes(key string) bool {
+func (o *operand) limitsCallers(key string) bool {
 	value := o.literal()
 	switch key {
 	case "aws:sourceip":

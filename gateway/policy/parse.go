@@ -15,7 +15,7 @@ const (
 
 	// maxQuestionMarks limits the question marks in the whole document, because each can cost
 	// another pass over a value of the request.
-	maxAny = 32
+	maxQuestionMarks = 32
 
 	// maxDepth limits the nesting of JSON values. The values of a condition are at depth 6.
 	maxDepth = 8
@@ -113,8 +113,8 @@ func (p *parser) parse(bucket string) (*Policy, error) {
 	if err != nil {
 		return nil, err
 	}
-	if p.any > maxAny {
-		return nil, p.fail("", 0, "the policy has more than %d question marks", maxAny)
+	if p.questionMarks > maxQuestionMarks {
+		return nil, p.fail("", 0, "the policy has more than %d question marks", maxQuestionMarks)
 	}
 	return p.policy(root, bucket)
 }
@@ -192,7 +192,7 @@ func (p *parser) statement(n *node, path, bucket string, variables bool, s *stat
 	}
 	s.deny = effect.s == "Deny"
 
-	if err := p.who(n, path, s); err != nil {
+	if err := p.statementPrincipals(n, path, s); err != nil {
 		return err
 	}
 	actions, err := p.statementActions(n, path, s)
@@ -232,7 +232,7 @@ func (p *parser) statementActions(n *node, path string, s *statement) ([]*node, 
 	// An Allow in a user's policy may have unknown actions of S3, which grant nothing. Many manuals
 	// recommend such names, for example s3:HeadObject. But a statement with nothing but invented
 	// names is a mistake.
-	lenient := p.identity && !s.deny && !s.notAction && slices.ContainsFunc(actions, isMeant)
+	lenient := p.identity && !s.deny && !s.notAction && slices.ContainsFunc(actions, isPlausibleAction)
 	for _, a := range actions {
 		lower := strings.ToLower(a.s)
 		tolerated := lenient && Like("s3:?*", lower)
@@ -294,7 +294,7 @@ func (p *parser) checkDenyApplies(s *statement, actions, resources []*node, path
 		return applies(action, s.resources, bucket)
 	}
 	for i, a := range actions {
-		if known(a.s) && !hasResourceFor(s.actions[i]) {
+		if isKnownAction(a.s) && !hasResourceFor(s.actions[i]) {
 			return p.at(a, path+".Action", "the action %q does not apply to any resource of the statement", a.s)
 		}
 	}
@@ -302,7 +302,7 @@ func (p *parser) checkDenyApplies(s *statement, actions, resources []*node, path
 }
 
 // statementPrincipals parses the Principal or NotPrincipal of the statement n into s.
-func (p *parser) who(n *node, path string, s *statement) error {
+func (p *parser) statementPrincipals(n *node, path string, s *statement) error {
 	if p.identity {
 		for _, name := range [...]string{"Principal", "NotPrincipal"} {
 			if v := n.member(name); v != nil {
@@ -336,7 +336,7 @@ func (p *parser) action(a *node, path string, s *statement) error {
 		return p.trustAction(a, path)
 	case p.customer && service == "sts" && name != "":
 		return nil
-	case known(lower):
+	case isKnownAction(lower):
 		return nil
 	case service == "s3" && matches(ListBuckets):
 		if p.identity {
@@ -361,9 +361,9 @@ func (p *parser) action(a *node, path string, s *statement) error {
 
 // isPlausibleAction reports whether a name is an action or an operation of S3, or belongs to
 // another service.
-func isMeant(a *node) bool {
+func isPlausibleAction(a *node) bool {
 	lower := strings.ToLower(a.s)
-	return !strings.HasPrefix(lower, "s3:") || actionOfOperation[lower] != "" || known(lower) ||
+	return !strings.HasPrefix(lower, "s3:") || actionOfOperation[lower] != "" || isKnownAction(lower) ||
 		Like(lower, strings.ToLower(ListBuckets))
 }
 

@@ -9,19 +9,19 @@ import (
 // pattern is compiled text with wildcards and policy variables. "*" matches any text, "?" one
 // character.
 type pattern struct {
-	parts     []part
-	literal   string // the whole text, if plain is set
-	plain     bool   // the pattern is one piece of text, without wildcards and variables
-	variables bool   // a part is a variable
-	any       int    // number of question marks; each can cost another pass over the text
+	parts         []part
+	literal       string // the whole text, if plain is set
+	plain         bool   // the pattern is one piece of text, without wildcards and variables
+	variables     bool   // a part is a variable
+	questionMarks int    // number of question marks; each can cost another pass over the text
 }
 
 // part is text, a wildcard or a variable.
 type part struct {
-	kind     partKind
-	text     string // literal text, or the key of a variable in lower case
-	fallback string // what a variable stands for if the request has no value for it
-	has      bool   // the variable has a fallback
+	kind        partKind
+	text        string // literal text, or the key of a variable in lower case
+	fallback    string // what a variable stands for if the request has no value for it
+	hasFallback bool   // the variable has a fallback
 }
 
 type partKind uint8
@@ -66,7 +66,7 @@ func compileParts(s string, variables, wildcards bool) pattern {
 		case wildcards && c == '?':
 			flush()
 			p.parts = append(p.parts, part{kind: partAny})
-			p.any++
+			p.questionMarks++
 		case variables && strings.HasPrefix(s[i:], "${"):
 			inner, _, ok := strings.Cut(s[i+2:], "}")
 			if !ok {
@@ -99,7 +99,7 @@ func variable(inner string) part {
 	name, fallback, _ := strings.Cut(inner, ",")
 	v := part{kind: partVariable, text: strings.ToLower(strings.TrimSpace(name))}
 	if quoted, ok := strings.CutPrefix(strings.TrimSpace(fallback), "'"); ok {
-		v.fallback, v.has = strings.CutSuffix(quoted, "'")
+		v.fallback, v.hasFallback = strings.CutSuffix(quoted, "'")
 	}
 	return v
 }
@@ -161,10 +161,10 @@ func (v *part) value(r *Request) (string, bool) {
 			return vs[0], true
 		}
 		if len(vs) > 1 && isTagKey(v.text) {
-			r.twoTags = true
+			r.ambiguousTag = true
 		}
 	}
-	return v.fallback, v.has
+	return v.fallback, v.hasFallback
 }
 
 // text returns the text of a pattern without wildcards. It returns false when that is longer than n
@@ -193,10 +193,10 @@ func (p pattern) match(s string, r *Request) bool {
 		return s == p.literal
 	}
 	if r != nil {
-		r.work += workOfPattern*len(p.parts) + len(s)*(1+p.any)
+		r.work += workOfPattern*len(p.parts) + len(s)*(1+p.questionMarks)
 	}
 	p, ok := p.expand(r, len(s))
-	return ok && wild(p.parts, s)
+	return ok && matchParts(p.parts, s)
 }
 
 // matchPrefix reports whether the pattern can match a text that begins with s. The pattern must not
@@ -222,7 +222,7 @@ func (p pattern) matchPrefix(s string) bool {
 // Each piece between two stars is matched at the earliest position, because that leaves the most
 // text for the next piece. So s is read once, except for pieces with a "?", of which a policy has
 // at most maxQuestionMarks.
-func wild(parts []part, s string) bool {
+func matchParts(parts []part, s string) bool {
 	var ok bool
 	for len(parts) > 0 && parts[0].kind != partStar {
 		s, ok = parts[0].trimStart(s)

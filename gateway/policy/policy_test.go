@@ -723,12 +723,12 @@ func TestWildcardsAreBounded(t *testing.T) {
 			{"Effect":"Allow","Principal":"*","Action":"s3:GetObject","Resource":"arn:aws:s3:::box/*",
 				"Condition":{"StringLike":{"aws:UserAgent":"*` + marks + `b"}}}]}`
 	}
-	if _, err := Parse([]byte(doc(strings.Repeat("?", maxAny))), "box"); err != nil {
+	if _, err := Parse([]byte(doc(strings.Repeat("?", maxQuestionMarks))), "box"); err != nil {
 		t.Error(err)
 	}
-	for _, marks := range []string{strings.Repeat("?", maxAny+1), strings.Repeat(`\u003f`, maxAny+1)} {
+	for _, marks := range []string{strings.Repeat("?", maxQuestionMarks+1), strings.Repeat(`\u003f`, maxQuestionMarks+1)} {
 		if _, err := Parse([]byte(doc(marks)), "box"); err == nil || !strings.Contains(err.Error(), "question marks") {
-			t.Errorf("%d question marks: %v", maxAny+1, err)
+			t.Errorf("%d question marks: %v", maxQuestionMarks+1, err)
 		}
 	}
 }

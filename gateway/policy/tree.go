@@ -51,9 +51,9 @@ func (n *node) or(other *node) *node {
 type parser struct {
 	customer, trust, roles bool // set by ParseCustomer, ParseTrust and ParseWithRoles
 
-	doc []byte
-	dec *json.Decoder
-	any int // number of question marks in all texts
+	doc           []byte
+	dec           *json.Decoder
+	questionMarks int // number of question marks in all texts
 
 	identity bool // the policy belongs to a user, not to a bucket
 }
@@ -132,7 +132,7 @@ func (p *parser) value(depth int) (*node, error) {
 	case string:
 		n.kind = text
 		n.s = t
-		p.any += strings.Count(t, "?")
+		p.questionMarks += strings.Count(t, "?")
 	case json.Number:
 		n.kind = number
 		n.s = t.String()

@@ -55,7 +55,7 @@ func isTrustKey(lower string) bool {
 // namedPrincipal is a principal whose ARN has the name of a user or role, and not an id.
 type namedPrincipal struct {
 	arn    string
-	at     int // the index of this principal in principals.ids
+	index  int // the index of this principal in principals.ids
 	offset int // the position of the ARN in the document
 }
 
@@ -87,7 +87,7 @@ func (p *Policy) MeansAccount(arn string) bool {
 	account, _ := principalID(arn)
 	return p != nil && slices.ContainsFunc(p.statements, func(s statement) bool {
 		return slices.ContainsFunc(s.principals.named, func(n namedPrincipal) bool {
-			return n.arn == arn && s.principals.ids[n.at] == account
+			return n.arn == arn && s.principals.ids[n.index] == account
 		})
 	})
 }
@@ -102,7 +102,7 @@ func (p *Policy) Bind(ids map[string]string) *Policy {
 		who.ids = slices.Clone(who.ids)
 		for _, n := range who.named {
 			if id := ids[n.arn]; id != "" {
-				who.ids[n.at] = id
+				who.ids[n.index] = id
 			}
 		}
 	}
@@ -118,7 +118,7 @@ func (p *Policy) Respell(doc []byte, spell func(arn, id string) (string, error))
 	for i := range p.statements {
 		who := &p.statements[i].principals
 		for _, n := range who.named {
-			spelled, err := spell(n.arn, who.ids[n.at])
+			spelled, err := spell(n.arn, who.ids[n.index])
 			if err != nil {
 				return nil, err
 			}
