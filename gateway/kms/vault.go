@@ -27,10 +27,10 @@ type Vault struct {
 var _ Service = Vault{}
 
 const (
-	vaultTimeout   = 10 * time.Second
-	maxVaultReply  = 64 << 10
-	maxVaultIdle   = 64 // idle connections; many, because each upload without a bucket key is a call
-	maxVaultDetour = 3  // redirects to follow; a standby sends its callers to the active node
+	vaultTimeout      = 10 * time.Second
+	maxVaultReply     = 64 << 10
+	maxVaultIdle      = 64 // idle connections; many, because each upload without a bucket key is a call
+	maxVaultRedirects = 3  // redirects to follow; a standby sends its callers to the active node
 )
 
 var vaultClient = &http.Client{
@@ -38,7 +38,7 @@ var vaultClient = &http.Client{
 		MaxIdleConnsPerHost: maxVaultIdle, IdleConnTimeout: 90 * time.Second},
 	CheckRedirect: func(next *http.Request, via []*http.Request) error {
 		switch {
-		case len(via) > maxVaultDetour:
+		case len(via) > maxVaultRedirects:
 			return errors.New("too many redirects")
 		case via[0].URL.Scheme == "https" && next.URL.Scheme != "https":
 			return errors.New("a redirect would send the token without TLS")

@@ -29,11 +29,11 @@ const (
 
 // The intervals of a Watch.
 const (
-	checkEvery  = time.Minute            // between checks while the service works
-	retryEvery  = 5 * time.Second        // between checks while the service does not work
-	lookEvery   = 2 * time.Second        // between reads of the token's file
-	leastPause  = 250 * time.Millisecond // the least time between two checks
-	deniedEvery = 10 * time.Second       // between warnings about denied keys, which customers can cause
+	checkEvery     = time.Minute            // between checks while the service works
+	retryEvery     = 5 * time.Second        // between checks while the service does not work
+	tokenPollEvery = 2 * time.Second        // between reads of the token's file
+	leastPause     = 250 * time.Millisecond // the least time between two checks
+	deniedEvery    = 10 * time.Second       // between warnings about denied keys, which customers can cause
 )
 
 // Watch is a Service that knows whether the service behind it works, and logs when that changes. It
@@ -126,7 +126,7 @@ func (w *Watch) round(ctx context.Context) (time.Duration, error) {
 	token := w.token()
 	suspect := w.suspect.Swap(false)
 	if left := time.Until(w.due); left > 0 && token == w.checked && !suspect {
-		return min(left, lookEvery), nil
+		return min(left, tokenPollEvery), nil
 	}
 	found := w.check(ctx)
 	if ctx.Err() != nil {

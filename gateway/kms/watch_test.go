@@ -149,7 +149,7 @@ func TestTokenEnds(t *testing.T) {
 		if err := os.WriteFile(w.file, []byte("new"), 0o600); err != nil {
 			w.Fatal(err)
 		}
-		w.after(lookEvery, Works, "works again")
+		w.after(tokenPollEvery, Works, "works again")
 		w.after(5*time.Minute, Works, "")
 	})
 }
