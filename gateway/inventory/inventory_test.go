@@ -153,6 +153,27 @@ func TestSlowGateway(t *testing.T) {
 	}
 }
 
+// TestDamagedConfigurations checks that a bucket whose configurations cannot be decoded shows in
+// the status of the job, and that the other buckets get their inventories.
+func TestDamagedConfigurations(t *testing.T) {
+	t.Parallel()
+	w := &world{now: time.Date(2026, 12, 21, 0, 1, 0, 0, time.UTC)}
+	r := w.runner("only", "Daily")
+	intact := r.o.Configurations
+	r.o.Configurations = func(b *cluster.Bucket) ([]*Configuration, error) {
+		if b.Name == "b" {
+			return nil, fault.Corrupt
+		}
+		return intact(b)
+	}
+	if err := r.pass(t.Context()); err != nil || !slices.Equal(w.written, []string{"a", "c"}) {
+		t.Errorf("inventories of %v, %v, want those of a and c", w.written, err)
+	}
+	if trouble := r.report().Trouble; !errors.Is(trouble, fault.Corrupt) {
+		t.Errorf("the job reports %v, want the damage of bucket b", trouble)
+	}
+}
+
 // TestFiles writes an inventory of several files.
 func TestFiles(t *testing.T) {
 	t.Parallel()

@@ -166,17 +166,19 @@ func (r *Runner) bucket(ctx context.Context, b *cluster.Bucket, s *state, day ti
 	switch kind := fault.KindOf(err); {
 	case kind == fault.NoBucket:
 		return nil
-	case kind == fault.Corrupt: // the other buckets must still get their inventories
-		r.o.Logger.Warn("cannot read the inventories of a bucket", slog.String(logkey.Bucket, b.Name),
-			slog.Any(logkey.Error, err))
-		r.missed.Store(&miss{s.Day, fmt.Errorf("inventories of bucket %s: %w", b.Name, err)})
+	case kind == fault.Corrupt:
+		r.reportDamaged(b, s.Day, err)
 		return nil
 	case err != nil:
 		return fmt.Errorf("%w: %w", errPass, err)
 	}
 	all, err := r.o.Configurations(&whole)
+	if err != nil {
+		r.reportDamaged(b, s.Day, err)
+		return nil
+	}
 	for _, c := range all {
-		if err == nil && c.due(day) {
+		if c.due(day) {
 			err = r.inventory(ctx, b, c, s)
 		}
 		if errors.Is(err, errPass) || ctx.Err() != nil {
@@ -191,6 +193,14 @@ func (r *Runner) bucket(ctx context.Context, b *cluster.Bucket, s *state, day ti
 	}
 	s.After = b.Name
 	return r.election.Write(ctx, s)
+}
+
+// reportDamaged logs that the configurations of a bucket cannot be read, and shows it in the status
+// of the job. The pass goes on, because the other buckets must still get their inventories.
+func (r *Runner) reportDamaged(b *cluster.Bucket, day int64, err error) {
+	r.o.Logger.Warn("cannot read the inventories of a bucket", slog.String(logkey.Bucket, b.Name),
+		slog.Any(logkey.Error, err))
+	r.missed.Store(&miss{day, fmt.Errorf("inventories of bucket %s: %w", b.Name, err)})
 }
 
 // inventory writes one inventory. After each page it pauses for as long as the page took, so that
