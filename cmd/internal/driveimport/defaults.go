@@ -7,8 +7,9 @@ import (
 	"ostor/migrate"
 )
 
-// adoptDefaults gives the store MinIO's clean-up of abandoned uploads, and reports the defaults of
-// MinIO that ostor does not have. It follows the copy, so that the import's own uploads are safe.
+// adoptDefaults makes the store clean up abandoned uploads as MinIO did, and reports the defaults
+// of MinIO that ostor does not have. It runs after the copy, so that the clean-up cannot remove the
+// import's own uploads.
 func (r *run) adoptDefaults(ctx context.Context) error {
 	expiry, err := miniodefaults.OfDrive(r.drive, r.options.UploadExpiry)
 	if err != nil {
@@ -30,7 +31,9 @@ func (r *run) adoptDefaults(ctx context.Context) error {
 		r.report.add(migrate.Finding{Bucket: miniodefaults.Subject, What: "abandoned uploads", Reason: plan.Note})
 	}
 	for _, f := range miniodefaults.Others() {
-		r.report.write(f) // each drive has these, so they are no reason for a warning
+		// These differences apply to every drive, so they go into the report without a warning in
+		// the log.
+		r.report.write(f)
 	}
 	return nil
 }

@@ -14,6 +14,8 @@ import (
 
 func (s *site) storeFS() fsbackend.FS { return must.Get(fsbackend.NewOS(cli.StoreIn(s.dir))) }
 
+// wantsExpiry checks the store's expiry of abandoned uploads, and that the report mentions these
+// uploads only if note is not empty.
 func (s *site) wantsExpiry(seconds int, note string) {
 	s.Helper()
 	settings := must.Get(discovery.LoadSettings(s.storeFS()))
@@ -68,7 +70,8 @@ func TestExpiryOfUploads(t *testing.T) {
 	}
 }
 
-// TestImportKeepsOperatorsExpiry turns the setting off between two runs of an import.
+// TestImportKeepsOperatorsExpiry checks that an import does not replace the expiry of uploads that
+// the operator has set between two of its runs.
 func TestImportKeepsOperatorsExpiry(t *testing.T) {
 	t.Parallel()
 	s := newSite(t).withXL()

@@ -1,5 +1,6 @@
 // Package driveimport turns the drive of a stopped MinIO into a store, at the first start of
-// `ostor server`. Package migrate copies. This package decides when to begin, to stop and to serve.
+// `ostor server`. Package migrate does the copying. This package decides when to begin, when to
+// stop, and when the store may serve.
 //
 // # Rules
 //
@@ -14,7 +15,7 @@
 //     Why: users and objects that were deleted meanwhile must not come back. No client has written
 //     to that store.
 //
-//  3. The notes say that objects are moved before the first one is.
+//  3. The file notes.json records that objects are being moved before the first object is moved.
 //
 //     Why: from then on the store has the only copy, so rule 2 must not apply.
 //
@@ -22,7 +23,8 @@
 //
 //  5. Nothing is moved before the users are in the store, and all bytes of the drive were read.
 //
-//     Why: an import that stops after that leaves a drive that neither server can serve.
+//     Why: an import that fails after its first move leaves a drive that neither MinIO nor ostor
+//     can serve.
 //
 // During Fill, one goroutine logs the progress and watches for writes of MinIO.
 package driveimport
@@ -48,28 +50,28 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// Files of the store.
+// The files of an import, relative to the store.
 const (
 	notesFile    = daemon.ImportDir + "/notes.json"
 	progressFile = daemon.ImportDir + "/progress.json"
 	reportFile   = daemon.ImportDir + "/report.txt"
-	movingFile   = daemon.ImportDir + "/moving" // is empty, and older than the first move
+	movingFile   = daemon.ImportDir + "/moving" // an empty file, created before the first move
 	earlierFile  = daemon.ImportDir + "/report-of-copies.txt"
 )
 
 // notes is what the store remembers of its import.
 type notes struct {
 	Version   int       `json:"version"`
-	LastWrite time.Time `json:"lastWrite"` // of MinIO, before the import
+	LastWrite time.Time `json:"lastWrite"` // MinIO's last write before the import
 	Moved     bool      `json:"moved"`     // the drive may lack objects that the store has
-	Copied    bool      `json:"copied"`    // only the configurations of buckets are missing
+	Copied    bool      `json:"copied"`    // all is copied but the configurations of buckets
 }
 
 const notesVersion = 1
 
 // Import is an import that is not finished.
 type Import struct {
-	Store string // its directory
+	Store string // the directory of the store
 
 	drive   *miniodrive.Drive
 	options Options
@@ -89,7 +91,8 @@ type Options struct {
 	UploadExpiry string // MINIO_API_STALE_UPLOADS_EXPIRY
 }
 
-// DriveOf returns the drive that a store is in, or dir itself.
+// DriveOf returns the drive's directory if dir is the store inside a drive. Otherwise it returns
+// dir.
 func DriveOf(dir string) string {
 	if filepath.Base(dir) == cli.DriveStore {
 		return filepath.Dir(dir)
@@ -97,17 +100,25 @@ func DriveOf(dir string) string {
 	return dir
 }
 
-// IsPending reports whether dir is a drive of MinIO that is not imported yet, or the store in one.
+// IsPending reports whether a drive of MinIO still has to be imported. dir is the drive, or the
+// store inside of it.
 func IsPending(dir string) bool {
 	drive := DriveOf(dir)
 	store := filepath.Join(drive, cli.DriveStore)
 	if _, err := os.Lstat(filepath.Join(store, daemon.UnfinishedFile)); err == nil {
 		return true
 	}
-	// A store with anything else has served, even if it is damaged.
+	if !daemon.IsDrive(drive) {
+		return false
+	}
 	entries, err := os.ReadDir(store)
-	return daemon.IsDrive(drive) && (err == nil || errors.Is(err, fs.ErrNotExist)) &&
-		!slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() != daemon.ImportDir })
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return false
+	}
+	// A store that contains more than the import's own directory has served clients. It must not be
+	// replaced, even if it is damaged.
+	hasServed := slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() != daemon.ImportDir })
+	return !hasServed
 }
 
 // Begin prepares the store in a drive for which IsPending is true. The caller must call Close.
@@ -133,7 +144,8 @@ func Begin(dir string, o Options) (_ *Import, err error) {
 			_ = i.lock.Close()
 		}
 	}()
-	// A file system without locks still has the leases of the store.
+	// Other errors of Flock are ignored. On a file system without locks, the leases of the store
+	// still keep a second process out.
 	err = syscall.Flock(int(i.lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
 	if errors.Is(err, syscall.EWOULDBLOCK) || !IsPending(dir) {
 		return nil, fault.New(fault.Exists, "another ostor is importing %s", i.drive.Dir)
@@ -156,8 +168,10 @@ func (i *Import) prepare() (err error) {
 	if err != nil {
 		return err
 	}
+	hasBegun := i.notes.Version != 0
+	hasMinIOWritten := last.After(i.notes.LastWrite)
 	switch {
-	case !last.After(i.notes.LastWrite) && i.notes.Version != 0:
+	case hasBegun && !hasMinIOWritten:
 		return nil
 	case i.notes.Moved:
 		i.options.Log.Warn("MinIO has run since the import began", "advice", "what it has deleted stays in ostor")
@@ -167,7 +181,7 @@ func (i *Import) prepare() (err error) {
 		i.notes.LastWrite = last
 		i.notes.Copied = false
 		return i.save()
-	case i.notes.Version != 0:
+	case hasBegun:
 		i.options.Log.Warn("MinIO has run since the import began, so it begins again")
 		if err := i.discard(); err != nil {
 			return err
@@ -184,7 +198,8 @@ func (i *Import) prepare() (err error) {
 	if err := os.Mkdir(i.Store, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
-	if err := daemon.MakeDir(i.Store); err != nil { // it makes the name durable
+	// The directory exists by now. MakeDir makes its name durable.
+	if err := daemon.MakeDir(i.Store); err != nil {
 		return err
 	}
 	if err := daemon.MakeDir(i.file(daemon.ImportDir)); err != nil {
@@ -196,7 +211,8 @@ func (i *Import) prepare() (err error) {
 	return i.save()
 }
 
-// discarded ends the name of a store that is being deleted. Half of one must not look finished.
+// discarded is the suffix that a store gets before it is deleted. Without the rename, a
+// half-deleted store could look like a finished one.
 const discarded = ".old"
 
 func (i *Import) discard() error {
@@ -251,7 +267,8 @@ func readNotes(store string) (n notes, err error) {
 	return n, nil
 }
 
-// WarnOfWrites logs if MinIO has used the drive around a store since its import.
+// WarnOfWrites logs a warning if MinIO has written to the drive that contains a store, after the
+// drive was imported.
 func WarnOfWrites(store string, log *slog.Logger) {
 	dir := DriveOf(store)
 	if dir == store {
@@ -262,7 +279,9 @@ func WarnOfWrites(store string, log *slog.Logger) {
 		log.Warn("cannot tell whether MinIO has written since the import", logkey.Error, err)
 	}
 	drive, err := miniodrive.Open(dir, miniodrive.Options{})
-	if err != nil || n.Version == 0 { // somebody has deleted MinIO's files, or restored a backup here
+	if err != nil || n.Version == 0 {
+		// There is nothing to compare: somebody has deleted MinIO's files, or has restored a backup
+		// here.
 		return
 	}
 	if last := drive.LastWrite(); last.After(n.LastWrite) {

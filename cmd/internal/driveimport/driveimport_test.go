@@ -57,7 +57,7 @@ func newSite(t testing.TB) *site {
 	return s
 }
 
-// withXL fills the drive with one that a real MinIO has written.
+// withXL fills the drive with the files that a real MinIO has written, in the format xl.
 func (s *site) withXL() *site {
 	z, err := zip.OpenReader("../../../internal/miniodrive/testdata/2025.zip")
 	must.Succeed(s, err)
@@ -90,7 +90,7 @@ func (s *site) start() error {
 	return errors.Join(err, i.Close())
 }
 
-// stops checks that the start fails, and that error and log have some texts.
+// stops checks that the start fails, and that each text is in its error or its log.
 func (s *site) stops(texts ...string) {
 	s.Helper()
 	err := s.start()
@@ -101,7 +101,8 @@ func (s *site) stops(texts ...string) {
 	}
 }
 
-// get returns the status, some headers and the beginning of the body.
+// get sends a GET. It returns the size of the body, the named headers and the beginning of the
+// body, or else the code of the error.
 func (s *site) get(keys s3client.Keys, path string, headers ...string) string {
 	u, err := url.Parse(s.server.Endpoint + path)
 	must.Succeed(s, err)
@@ -153,7 +154,9 @@ func TestImport(t *testing.T) {
 	s.wants(reader, "/audit/a", "100 12 0123456789", "X-Amz-Meta-Room")
 	s.wants(reader, "/history/key", "AccessDenied")
 	s.wants(s3client.Keys{}, "/audit/dir/blocks", "2500000 ")
-	s.wants(s3client.Keys{}, "/history/key", "AccessDenied") // a bucket that exists keeps its policy
+	// The bucket is among the public default buckets, but it exists already, and so keeps its
+	// policy.
+	s.wants(s3client.Keys{}, "/history/key", "AccessDenied")
 	if IsPending(s.dir) {
 		t.Error("the next start would import again")
 	}
@@ -170,13 +173,16 @@ func TestDamagedObject(t *testing.T) {
 			t.Fatalf("move %t: the drive has only %q", move, all)
 		}
 		_, err := ostor.Start(t.Context(), ostor.Options{Dir: cli.StoreIn(s.dir), Config: &s.config})
-		if move && cli.StoreIn(s.dir) != s.dir || !move && !errors.Is(err, fault.Precondition) {
+		if move && cli.StoreIn(s.dir) != s.dir {
+			t.Fatalf("the refused move has left half a store: %v", err)
+		}
+		if !move && !errors.Is(err, fault.Precondition) {
 			t.Fatalf("half a store: %v", err)
 		}
 
 		s.options.Skip = true
 		must.Succeed(t, s.start())
-		s.wants(root, "/history/key", "NoSuchKey") // and not an older version
+		s.wants(root, "/history/key", "NoSuchKey") // No older version may take its place.
 		s.wants(root, "/history?versions", "<Size>100</Size>")
 		s.wants(root, "/audit/dir/blocks", "2500000 ")
 		report, err := os.ReadFile(cli.StoreIn(s.dir) + "/" + reportFile)
@@ -187,7 +193,8 @@ func TestDamagedObject(t *testing.T) {
 	}
 }
 
-// TestRefusalLeavesNothing has the reasons that show before an object is copied.
+// TestRefusalLeavesNothing checks that an import which is refused before it copies an object leaves
+// no store behind, and then succeeds with Skip.
 func TestRefusalLeavesNothing(t *testing.T) {
 	t.Parallel()
 	for want, change := range map[string]func(*site){
@@ -214,7 +221,8 @@ func TestRefusalLeavesNothing(t *testing.T) {
 	}
 }
 
-// TestDamagedStoreStays removes the volume of a store that has served.
+// TestDamagedStoreStays checks that no import replaces a store that has served and has lost its
+// volume.
 func TestDamagedStoreStays(t *testing.T) {
 	t.Parallel()
 	s := newSite(t).withXL().write(map[string]string{cli.DriveStore + "/services/data": ""})
@@ -223,7 +231,8 @@ func TestDamagedStoreStays(t *testing.T) {
 	}
 }
 
-// TestMinIOInBetween deletes a user and an object while an import is unfinished.
+// TestMinIOInBetween checks that a user and an object do not come back if MinIO deletes them while
+// an import is unfinished.
 func TestMinIOInBetween(t *testing.T) {
 	t.Parallel()
 	s := newSite(t).withXL()
@@ -238,6 +247,8 @@ func TestMinIOInBetween(t *testing.T) {
 	s.wants(s3client.Keys{AccessKey: "reader", SecretKey: "reader-secret"}, "/audit/a.b", "InvalidAccessKeyId")
 }
 
+// TestClosedMeanwhile checks that during an import, only the liveness probes succeed. Readiness
+// probes and S3 requests get 503.
 func TestClosedMeanwhile(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
@@ -304,6 +315,7 @@ func (s *site) withFS() *site {
 	})
 }
 
+// hasFS checks that the server has the objects that withFS has written.
 func (s *site) hasFS() {
 	s.Helper()
 	s.wants(s3client.Keys{}, "/local/a/file", "5 text/x 12 first", "Content-Type", "X-Amz-Meta-Room")
@@ -354,7 +366,8 @@ func TestEditedFile(t *testing.T) {
 	s.wants(root, "/local/a/file", fmt.Sprintf(`"%x" other`, md5.Sum([]byte("other"))), "ETag")
 }
 
-// TestToAnotherServer copies over HTTP, as ostor migrate does.
+// TestToAnotherServer checks the copy of drives over HTTP, as ostor migrate makes it. A second run
+// must copy nothing.
 func TestToAnotherServer(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)

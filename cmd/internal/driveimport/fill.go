@@ -30,7 +30,8 @@ import (
 // DefaultKey is the access key and the secret key of a MinIO without settings.
 const DefaultKey = "minioadmin"
 
-// maxWorkers keep the redo logs busy with small objects, which share a sync.
+// maxWorkers is how many keys are copied at a time. It is high to keep the redo logs busy with
+// small objects, many of which share one sync.
 const maxWorkers = 768
 
 // run is one attempt to finish an import.
@@ -64,7 +65,7 @@ func (i *Import) Fill(ctx context.Context, s *ostor.Server, handler http.Handler
 	switch {
 	case err == nil:
 		return nil
-	case errors.Is(context.Cause(ctx), fault.Exists): // of the watch
+	case errors.Is(context.Cause(ctx), fault.Exists): // The watch has seen MinIO write.
 		return context.Cause(ctx)
 	case ctx.Err() != nil:
 		i.options.Log.Info("the import was stopped, and continues at the next start")
@@ -73,9 +74,10 @@ func (i *Import) Fill(ctx context.Context, s *ostor.Server, handler http.Handler
 	return err
 }
 
-// ErrStopped says that the context of Fill has ended.
+// ErrStopped says that the context of Fill was cancelled.
 var ErrStopped = errors.New("the import was stopped")
 
+// finish does all that remains of the import, and then marks the store as complete.
 func (r *run) finish(ctx context.Context) error {
 	log := r.options.Log
 	log.Info("importing the drive of MinIO", logkey.File, r.drive.Dir, "format", r.drive.Format)
@@ -86,7 +88,8 @@ func (r *run) finish(ctx context.Context) error {
 	}
 	m := r.migration(maxWorkers)
 	m.Found = func(f migrate.Finding) {
-		if f.What != migrate.NotCopied { // the copy has named these
+		// The copy has already reported the objects that were not copied.
+		if f.What != migrate.NotCopied {
 			r.report.add(f)
 		}
 	}
@@ -105,7 +108,7 @@ func (r *run) finish(ctx context.Context) error {
 	if err := os.Remove(r.file(daemon.UnfinishedFile)); err != nil {
 		return err
 	}
-	_ = os.Remove(r.file(earlierFile)) // the report has its lines
+	_ = os.Remove(r.file(earlierFile)) // The report contains all lines of this file.
 	if err := fsbackend.SyncHostDir(r.file(daemon.ImportDir)); err != nil {
 		return err
 	}
@@ -117,12 +120,15 @@ func (r *run) finish(ctx context.Context) error {
 	return nil
 }
 
-// copy brings users and objects into the store. It looks at all metadata first, so that most
-// reasons to stop show before the long part. Before a move it also reads all bytes (rule 5).
+// copy brings users and objects into the store. It first surveys all metadata, so that most reasons
+// to stop show before the long copy begins. Before a move, the survey also reads all bytes (rule 5
+// in the package's documentation).
 func (r *run) copy(ctx context.Context) error {
 	m := r.migration(8)
 	m.Found = func(f migrate.Finding) {
-		if !r.options.Skip || f.What != migrate.NotCopied { // the copy names these
+		// With Skip, the copy will run and report the objects that it cannot copy. Do not report
+		// them twice.
+		if !r.options.Skip || f.What != migrate.NotCopied {
 			r.report.add(f)
 		}
 	}
@@ -144,7 +150,8 @@ func (r *run) copy(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if r.options.Move { // there is no second try
+	// A move cannot be undone, so make sure beforehand that MinIO has stopped.
+	if r.options.Move {
 		if err := r.checkStopped(ctx); err != nil {
 			return err
 		}
@@ -152,7 +159,8 @@ func (r *run) copy(ctx context.Context) error {
 			return err
 		}
 	}
-	r.isEmpty, m = false, r.migration(workers)
+	r.isEmpty = false
+	m = r.migration(workers)
 	m.Found = r.report.addForGood
 	r.watch.follow(m, &survey)
 	copied, err := m.Import(ctx, migrate.Import{Skip: r.options.Skip, Move: r.options.Move})
@@ -176,13 +184,16 @@ func (r *run) copy(ctx context.Context) error {
 		r.options.Log.Warn("serving without what cannot be imported", logkey.Count, lacking,
 			"report", r.file(reportFile))
 	}
-	if err := r.report.sync(); err != nil { // no later run writes these lines
+	// Sync the report before noting that the copy is done, because no later run would write these
+	// lines again.
+	if err := r.report.sync(); err != nil {
 		return err
 	}
 	r.notes.Copied = true
 	return r.save()
 }
 
+// beginMove records durably that the drive may lack objects from now on.
 func (r *run) beginMove() error {
 	if _, err := os.Stat(r.file(movingFile)); err != nil {
 		if err := atomicfile.Replace(r.file(movingFile), nil, 0o600); err != nil {
@@ -198,7 +209,8 @@ func (r *run) migration(workers int) *migrate.Migration {
 		State: r.file(progressFile), Found: r.report.add, Check: gateway.CheckConfiguration}
 }
 
-// copyUsers returns how many users, groups and service accounts cannot be imported.
+// copyUsers imports the users, groups and service accounts, and returns how many of them cannot be
+// imported.
 func (r *run) copyUsers(ctx context.Context) (lacking int64, err error) {
 	export, err := usermove.OfDrive(ctx, r.drive)
 	if miniodrive.IsUnreadable(err) {
@@ -219,6 +231,8 @@ func (r *run) copyUsers(ctx context.Context) (lacking int64, err error) {
 	return int64(moved.Failed), nil
 }
 
+// checkComplete stops the import if some items cannot be imported, unless the operator has chosen
+// to skip them.
 func (r *run) checkComplete(lacking int64) error {
 	if lacking == 0 || r.options.Skip {
 		return nil
@@ -229,7 +243,8 @@ func (r *run) checkComplete(lacking int64) error {
 		cli.Quote(r.drive.Dir))
 }
 
-// checkStopped returns an error if a MinIO has shown itself since the import began.
+// checkStopped returns an error if MinIO runs, or has written to the drive since the import began.
+// In a container, it may have to watch the drive for some seconds.
 func (r *run) checkStopped(ctx context.Context) error {
 	if doubt := r.drive.Doubt(); doubt > 0 {
 		r.options.Log.Info("waiting to see that no MinIO uses the drive", logkey.Duration, doubt.Round(time.Second))

@@ -21,7 +21,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// This file writes drives from internal/miniodrive/FORMAT.md, with all that no client should send.
+// This file generates drives as internal/miniodrive/FORMAT.md describes them. They contain odd
+// values that no client should send.
 
 // stored is a version on a drive.
 type stored struct {
@@ -57,7 +58,7 @@ func pack(b []byte, value any) []byte {
 	return b
 }
 
-// withHashes returns a part as its file has it.
+// withHashes returns the content of a part's file: each block of 1 MiB follows its bitrot hash.
 func withHashes(b []byte) (file []byte) {
 	key, _ := hex.DecodeString("4be734fa8e238acd263e83e6bb968552040f935da39f441497e09d1322de36a0")
 	for block := range slices.Chunk(b, 1<<20) {
@@ -140,10 +141,11 @@ func (s *site) withFormat(isXL bool) *site {
 	return s.write(map[string]string{".minio.sys/format.json": format})
 }
 
-// oddities chooses among the values below.
+// oddities generates random keys, versions and settings with odd values.
 type oddities struct {
 	*rand.Rand
-	isXL, refusable bool // refusable: some versions cannot be imported
+	isXL      bool
+	refusable bool // also generate versions that cannot be imported
 }
 
 func oneOf[T any](o oddities, values ...T) T { return values[o.IntN(len(values))] }

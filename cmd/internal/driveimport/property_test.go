@@ -24,8 +24,9 @@ import (
 	"ostor/migrate"
 )
 
-// TestOddDrives imports generated drives. If the dry run passes, so does the import. Otherwise it
-// stops before it has deleted a file, and ends with Skip. What is not named has arrived.
+// TestOddDrives imports generated drives. If the dry run passes, the import must pass too.
+// Otherwise the import must stop before it has deleted a file, and must succeed with Skip.
+// Everything that the report does not name must be in the store.
 func TestOddDrives(t *testing.T) {
 	t.Parallel()
 	seed := testseed.New(t)
@@ -88,8 +89,8 @@ func (s *site) report() string {
 	return string(b)
 }
 
-// reportsTheSame compares what the dry run and the import leave out. Their reasons may have other
-// words.
+// reportsTheSame checks that the dry run and the import leave out the same things. It does not
+// compare their reasons, which may be worded differently.
 func (s *site) reportsTheSame(found []migrate.Finding) {
 	s.Helper()
 	subjects := func(lines []string) (all []string) {
@@ -108,11 +109,15 @@ func (s *site) reportsTheSame(found []migrate.Finding) {
 	for _, f := range found {
 		planned = append(planned, f.String())
 	}
-	if want, got := subjects(planned), subjects(strings.Split(s.report(), "\n")); !slices.Equal(got, want) {
+	want := subjects(planned)
+	got := subjects(strings.Split(s.report(), "\n"))
+	if !slices.Equal(got, want) {
 		s.Errorf("only the dry run names %.200q, and only the import %.200q", without(want, got), without(got, want))
 	}
 }
 
+// checkKey checks that a key is still on the drive only if it must stay there, and that the store
+// has its versions unless a finding says otherwise.
 func (s *site) checkKey(path string, versions []*stored, found []migrate.Finding) {
 	found = slices.DeleteFunc(slices.Clone(found), func(f migrate.Finding) bool { return f.Bucket+"/"+f.Key != path })
 	entry := s.dir + "/" + path
@@ -122,7 +127,10 @@ func (s *site) checkKey(path string, versions []*stored, found []migrate.Finding
 	if st, err := os.Stat(entry); err == nil && st.IsDir() {
 		entry += "/xl.meta"
 	}
-	if _, err := os.Stat(entry); (err == nil) != (!s.options.Move || len(found) > 0) {
+	_, err := os.Stat(entry)
+	isOnDrive := err == nil
+	mustStay := !s.options.Move || len(found) > 0
+	if isOnDrive != mustStay {
 		s.Errorf("%.80q with the findings %q: %v", path, found, err)
 	}
 	if slices.ContainsFunc(found, func(f migrate.Finding) bool { return f.What == migrate.NotCopied }) {
@@ -139,6 +147,8 @@ func (s *site) checkKey(path string, versions []*stored, found []migrate.Finding
 	}
 }
 
+// checkVersion checks that the store has the content, time and metadata of a version. named has the
+// reasons of the version's findings, and what it mentions may differ.
 func (s *site) checkVersion(path string, v *stored, named string) {
 	u, err := url.Parse(s.server.Endpoint)
 	must.Succeed(s, err)
@@ -171,17 +181,20 @@ func (s *site) checkVersion(path string, v *stored, named string) {
 		case "x-amz-object-lock-legal-hold":
 			word = "its legal hold"
 		case "x-amz-storage-class", "x-minio-internal-crc":
-			continue // the copy names them
+			continue // Only the copy reports these, and not the dry run.
 		}
-		means := value != "" && value != "aws-chunked" && value != "off" &&
-			(word != "its retention" || v.meta["x-amz-object-lock-mode"] != "")
-		if means && reply.Header[header] == nil && !strings.Contains(named, word) {
+		isBlank := value == "" || value == "aws-chunked" || value == "off"
+		isRetentionWithoutMode := word == "its retention" && v.meta["x-amz-object-lock-mode"] == ""
+		if isBlank || isRetentionWithoutMode {
+			continue
+		}
+		if reply.Header[header] == nil && !strings.Contains(named, word) {
 			s.Errorf("%.80q has lost %s=%.40q in silence", path, name, value)
 		}
 	}
 }
 
-// without removes from a list one entry for each of others.
+// without returns a copy of list from which one occurrence of each of others is removed.
 func without(list, others []string) []string {
 	list = slices.Clone(list)
 	for _, other := range others {

@@ -14,22 +14,24 @@ import (
 // maxLogged is how many findings of a kind also go to the log.
 const maxLogged = 50
 
-// maxKnown is how many lines of earlier runs are remembered. Later ones may appear twice.
+// maxKnown is how many lines of earlier runs are remembered to avoid duplicates. Further lines may
+// appear twice in the report.
 const maxKnown = 10_000
 
-// report has what is different from MinIO. It needs no lock: one migration runs at a time, and it
-// reports one finding at a time.
+// report writes the file that lists what is different from MinIO. It needs no lock: one migration
+// runs at a time, and it reports one finding at a time.
 type report struct {
 	log     *slog.Logger
 	file    *os.File
 	lines   *bufio.Writer
-	earlier *os.File        // the lines that the next run might not find again
-	known   map[string]bool // the first lines of earlier
-	err     error           // of earlier
+	earlier *os.File        // keeps the findings that the next run might not make again
+	known   map[string]bool // the first maxKnown lines of the file earlier
+	err     error           // the first error in reading or writing the file earlier
 	counts  map[string]int  // by migrate.NotCopied, migrate.LeftBehind, and "" for all others
 }
 
-// newReport begins the report again while objects are missing, because each run names these.
+// newReport opens the report. While the copy is unfinished, it starts the report afresh, because
+// each run reports the objects that cannot be copied again.
 func (i *Import) newReport() (*report, error) {
 	earlier, err := os.OpenFile(i.file(earlierFile), os.O_RDWR|os.O_CREATE|os.O_APPEND, 0o600)
 	if err != nil {
@@ -57,14 +59,15 @@ func (r *report) repeatEarlier() error {
 	for len(r.known) < maxKnown && first.Scan() {
 		r.known[first.Text()] = true
 	}
-	_, err := io.Copy(r.lines, r.earlier) // what the scanner has not read, also after its error
+	// Copy what the scanner has left unread, also if the scanner has failed.
+	_, err := io.Copy(r.lines, r.earlier)
 	return err
 }
 
-// write is add without the log.
+// write adds a finding to the report, but does not log it.
 func (r *report) write(f migrate.Finding) {
 	if !r.known[f.String()] {
-		_, _ = fmt.Fprintln(r.lines, f) // sync returns the error
+		_, _ = fmt.Fprintln(r.lines, f) // sync returns the error of the buffered writer.
 	}
 }
 
@@ -82,7 +85,8 @@ func (r *report) add(f migrate.Finding) {
 	}
 }
 
-// addForGood is add for the copy, which does not look again at the objects that it has copied.
+// addForGood is like add, but also saves the finding for later runs. These skip the objects that
+// are already copied, and so would not find it again.
 func (r *report) addForGood(f migrate.Finding) {
 	r.add(f)
 	if f.What != migrate.NotCopied && !r.known[f.String()] && r.err == nil {
@@ -98,7 +102,7 @@ func (r *report) sync() error {
 }
 
 func (r *report) close() {
-	_ = r.sync() // it matters only for an import that succeeds
+	_ = r.sync() // An import that succeeds has already synced the report, and checked the error.
 	_ = r.file.Close()
 	_ = r.earlier.Close()
 }

@@ -19,7 +19,7 @@ import (
 	"ostor/migrate"
 )
 
-// names checks that the report and a dry run each have all texts.
+// names checks that each text is both in the report and in the findings of a dry run.
 func (s *site) names(found []migrate.Finding, texts ...string) {
 	s.Helper()
 	for _, text := range texts {
@@ -39,7 +39,8 @@ func TestDriveOfMinIOLeavesNothingBehind(t *testing.T) {
 	}
 }
 
-// TestOtherFiles puts a file into each place of a drive. A move names and keeps them all.
+// TestOtherFiles puts foreign files into all kinds of directories of a drive. It checks that a move
+// reports each of them, and deletes none.
 func TestOtherFiles(t *testing.T) {
 	t.Parallel()
 	s := newSite(t).withXL()
@@ -101,7 +102,8 @@ func TestSettingsOfBuckets(t *testing.T) {
 		days+"</Rule><Rule><ID>cold</ID><Filter></Filter><Status>Enabled</Status>"+days+"</Rule></Life")
 }
 
-// TestWhatOldReleasesServed has objects of the format fs.
+// TestWhatOldReleasesServed checks the import of unusual objects in the format fs, which old
+// releases of MinIO served.
 func TestWhatOldReleasesServed(t *testing.T) {
 	t.Parallel()
 	var packed bytes.Buffer
@@ -141,7 +143,8 @@ func TestWhatOldReleasesServed(t *testing.T) {
 	}
 }
 
-// TestKilledMove leaves the drive as a kill does between the removal of a file and of its folder.
+// TestKilledMove simulates a move that was killed after it has removed a file, but before it has
+// removed the file's folder. The next run must not import that folder as an object.
 func TestKilledMove(t *testing.T) {
 	t.Parallel()
 	s := newSite(t).withFormat(false).write(map[string]string{"box/emptied/file": "x", "box/empty/": ""})
@@ -156,7 +159,8 @@ func TestKilledMove(t *testing.T) {
 	s.wants(root, "/box/empty/", "0 ")
 }
 
-// TestCopyOfEncryptedObject has the checksum that MinIO cannot read itself.
+// TestCopyOfEncryptedObject checks that the copy of an encrypted object causes no finding, although
+// it has a checksum that MinIO itself cannot read.
 func TestCopyOfEncryptedObject(t *testing.T) {
 	t.Parallel()
 	s := newSite(t).withFormat(true)
@@ -167,8 +171,9 @@ func TestCopyOfEncryptedObject(t *testing.T) {
 	}
 }
 
-// TestReportOfTwoRuns stops an import after a finding about an object that the next run skips,
-// and one about a bucket that it finds again.
+// TestReportOfTwoRuns checks the report of an import that needs two runs. It must keep the finding
+// about an object that the second run skips, and must not repeat the finding about a bucket that
+// both runs see.
 func TestReportOfTwoRuns(t *testing.T) {
 	t.Parallel()
 	s := newSite(t).withFormat(true)

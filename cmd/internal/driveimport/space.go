@@ -17,12 +17,13 @@ import (
 
 // What the store needs besides the bytes of the objects (docs/reference/benchmarks.md, "Space").
 const (
-	baseBytes    = 128 << 20 // logs and reserves
+	baseBytes    = 128 << 20 // for logs and reserves
 	nameBytes    = 1 << 10
-	versionBytes = nameBytes + 2<<10 // with the rest of its last block
+	versionBytes = nameBytes + 2<<10 // a name, and the unused rest of the version's last block
 )
 
-// checkSpace returns how many keys may be copied at the same time.
+// checkSpace refuses an import that would not fit on the drive. It returns how many keys may be
+// copied at the same time.
 func (i *Import) checkSpace(s *migrate.Survey) (workers int, err error) {
 	if i.options.Move && s.Linked != "" {
 		return 0, fault.New(fault.Invalid, "--import-move cannot delete %s, because a symbolic link leads to it",
@@ -42,8 +43,11 @@ func (i *Import) checkSpace(s *migrate.Survey) (workers int, err error) {
 	advice := ", or let ostor delete each object from the drive once its copy is verified: --import-move " +
 		"(OSTOR_IMPORT_MOVE=true). MinIO cannot use the drive after that"
 	if i.options.Move {
-		growth := max(s.Bytes-s.Stored, 0) + s.Kept + s.Bytes/100 // ostor does not compress
-		if i.drive.Format == miniodrive.FS {                      // otherwise each key frees a directory too
+		// A move frees each key after its copy. So it needs room for the largest key, and for the
+		// growth of the data: ostor does not compress, and some files stay on the drive.
+		growth := max(s.Bytes-s.Stored, 0) + s.Kept + s.Bytes/100
+		// In the format xl, each key also frees a directory, which makes up for its name.
+		if i.drive.Format == miniodrive.FS {
 			growth += s.Versions * nameBytes
 		}
 		need = withOverhead(s.Largest) + growth + max(baseBytes-used, 0)
@@ -54,7 +58,9 @@ func (i *Import) checkSpace(s *migrate.Survey) (workers int, err error) {
 			parse.FormatTotal(need), i.drive.Dir, parse.FormatTotal(free), advice)
 	}
 	if i.options.Move {
-		return int(min(1+(free-need)/(withOverhead(s.Largest)+1), maxWorkers)), nil
+		// Each further worker needs room for another key of the largest size.
+		furtherWorkers := (free - need) / (withOverhead(s.Largest) + 1)
+		return int(min(1+furtherWorkers, maxWorkers)), nil
 	}
 	return maxWorkers, nil
 }
@@ -69,7 +75,8 @@ func bytesBelow(dir string) (bytes int64, err error) {
 				bytes += hostdisk.Allocated(st.Sys().(*syscall.Stat_t).Blocks)
 			}
 		}
-		if errors.Is(err, fs.ErrNotExist) { // the store is running
+		// The store is running, so a file may disappear during the walk.
+		if errors.Is(err, fs.ErrNotExist) {
 			return nil
 		}
 		return err

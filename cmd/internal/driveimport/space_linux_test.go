@@ -11,7 +11,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// TestMoreThanHalfFull imports 400 MiB on a file system of 640.
+// TestMoreThanHalfFull checks that 400 MiB on a file system of 640 MiB can only be imported by a
+// move.
 func TestMoreThanHalfFull(t *testing.T) {
 	longtest.Only(t, "it writes 800 MiB")
 	s := newSite(t)

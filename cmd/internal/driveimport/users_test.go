@@ -23,12 +23,12 @@ import (
 	"ostor/migrate"
 )
 
-// iamFiles are files below config/iam, with what they have as JSON.
+// iamFiles maps the names of files below config/iam to their content, which is written as JSON.
 type iamFiles map[string]any
 
 type jsonObject = map[string]any
 
-// changed returns fields with those of a JSON object. null removes one.
+// changed applies changes, the inside of a JSON object, to fields. The value null removes a field.
 func changed(fields jsonObject, changes string) jsonObject {
 	if err := json.Unmarshal([]byte("{"+changes+"}"), &fields); err != nil {
 		panic(err)
@@ -67,7 +67,8 @@ func embeddedClaims(policy string) string {
 	return `"sa-policy":"embedded-policy","sessionPolicy":"` + base64.StdEncoding.EncodeToString([]byte(policy)) + `"`
 }
 
-// policyOn returns a policy about the bucket box, and about as many others.
+// policyOn returns a policy for the objects of the bucket box. others is the number of further
+// resources, which make the policy larger.
 func policyOn(effect string, others int) string {
 	resources := []string{`"arn:aws:s3:::box/*"`}
 	for n := range others {
@@ -88,7 +89,7 @@ func (s *site) withUsers(f iamFiles) *site {
 	return s.write(files)
 }
 
-// checkUsers does what a dry run without ostor does.
+// checkUsers checks the drive's users as a dry run does that has no running ostor.
 func (s *site) checkUsers() (r usermove.Result, notes string) {
 	d, err := miniodrive.Open(s.dir, s.options.Drive)
 	must.Succeed(s, err)
@@ -107,8 +108,8 @@ func (s *site) checkUsers() (r usermove.Result, notes string) {
 	return r, notes
 }
 
-// importUsers starts ostor, and checks who may read. The report must have the notes of the dry run,
-// and these must name each refused key.
+// importUsers starts ostor, and checks that the accepted keys can read and the refused keys cannot.
+// The notes of the dry run must name each refused key, contain each text, and be in the report.
 func (s *site) importUsers(accepted, refused string, texts ...string) {
 	s.Helper()
 	_, notes := s.checkUsers()
@@ -135,7 +136,8 @@ func (s *site) importUsers(accepted, refused string, texts ...string) {
 	}
 }
 
-// TestRefusedKeys has keys that all of MinIO 2023-08 to 2025-01 accept, and keys that one refuses.
+// TestRefusedKeys checks that ostor accepts the keys that all releases of MinIO from 2023-08 to
+// 2025-01 accept, and refuses each key that one of these releases refuses.
 func TestRefusedKeys(t *testing.T) {
 	t.Parallel()
 	const past, future = `"expiration":"2020-01-01T00:00:00Z"`, `"expiration":"2099-01-01T00:00:00Z"`
@@ -198,7 +200,8 @@ func TestRefusedKeys(t *testing.T) {
 	}
 }
 
-// TestMadeAgain has users and groups of a fork of MinIO, which were deleted in 2026.
+// TestMadeAgain checks users and groups that were deleted and created again in a fork of MinIO.
+// Policies, keys and memberships from before the deletion must not work.
 func TestMadeAgain(t *testing.T) {
 	t.Parallel()
 	const before, deleted, after = "2025-01-01T00:00:00Z", "2026-01-01T00:00:00Z", "2026-02-01T00:00:00Z"
@@ -300,8 +303,8 @@ func TestLeftoversOfUsers(t *testing.T) {
 	}
 }
 
-// TestDryRunOfUsers generates odd users. If the dry run passes, so does the import, and an import
-// that may skip always ends.
+// TestDryRunOfUsers imports random odd users. If the dry run passes, the import must pass too.
+// Otherwise the import must pass with Skip.
 func TestDryRunOfUsers(t *testing.T) {
 	t.Parallel()
 	random := testseed.Rand(t)
@@ -322,7 +325,7 @@ func TestDryRunOfUsers(t *testing.T) {
 	}
 }
 
-// oddUsers returns some users with a few oddities, so that no failure hides most others.
+// oddUsers returns users with only one or two oddities, because one failure would hide the others.
 func oddUsers(random *rand.Rand) iamFiles {
 	pick := func(texts ...string) string { return texts[random.IntN(len(texts))] }
 	name := func() string {

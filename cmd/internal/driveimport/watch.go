@@ -11,14 +11,14 @@ import (
 	"ostor/migrate"
 )
 
-// watch logs the progress of an import, and ends it when MinIO writes to the drive.
+// watch logs the progress of an import, and cancels the import if MinIO writes to the drive.
 type watch struct {
 	*Import
 	stop func()
 
 	mu            sync.Mutex
-	running       *migrate.Migration // nil = none
-	total         *migrate.Survey    // nil = not known yet
+	running       *migrate.Migration // nil while no migration runs
+	total         *migrate.Survey    // nil until the objects are counted
 	begun, logged time.Time
 }
 
@@ -34,7 +34,7 @@ func (i *Import) startWatch(cancel context.CancelCauseFunc) *watch {
 	return w
 }
 
-// follow says which step runs.
+// follow sets the migration whose progress is logged, and the total amount of its work.
 func (w *watch) follow(m *migrate.Migration, total *migrate.Survey) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -49,7 +49,8 @@ func (w *watch) logProgress(now time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	spent := now.Sub(w.begun)
-	if w.running == nil || spent < time.Second/2 || now.Sub(w.logged) < min(max(spent/10, 3*time.Second), time.Minute) {
+	interval := min(max(spent/10, 3*time.Second), time.Minute)
+	if w.running == nil || spent < time.Second/2 || now.Sub(w.logged) < interval {
 		return
 	}
 	w.logged = now
@@ -67,11 +68,13 @@ func (w *watch) logProgress(now time.Time) {
 		"left", left)
 }
 
-// estimate returns how far an import is that has done some work in this run.
+// estimate returns how far an import is, and how long it will still take. skipped is the work of
+// earlier runs, and done is the work that this run has done in the time spent.
 func estimate(all, skipped, done migrate.Amount, spent time.Duration) (percent int, left time.Duration) {
-	const versionCost = 100 << 10 // a version takes as long as so many bytes
+	const versionCost = 100 << 10 // Each version costs as much time as copying this many bytes.
 	work := func(a migrate.Amount) float64 { return float64(a.Bytes) + float64(a.Versions)*versionCost }
 	rest := max(work(all)-work(skipped)-work(done), 0)
-	return int(100 * (1 - rest/max(work(all), 1))),
-		(time.Duration(spent.Seconds()*rest/max(work(done), versionCost)) + 1) * time.Second
+	percent = int(100 * (1 - rest/max(work(all), 1)))
+	secondsLeft := spent.Seconds() * rest / max(work(done), versionCost)
+	return percent, (time.Duration(secondsLeft) + 1) * time.Second
 }
