@@ -1,5 +1,5 @@
 // Package endpoint sends requests of the management API to an S3 endpoint, with the keys of an
-// administrator. It finds both as the AWS tools do.
+// administrator. It finds the endpoint and the keys as the AWS tools do.
 package endpoint
 
 import (
@@ -23,8 +23,9 @@ import (
 	awsprofile "ostor/internal/s3client/profile"
 )
 
-// Open returns a sender with the keys of a profile. Without names it uses what the AWS tools would
-// use, such as the variables AWS_ENDPOINT_URL, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
+// Open returns a sender with the keys of a profile. If endpoint or profile is empty, it uses what
+// the AWS tools would use, such as the variables AWS_ENDPOINT_URL, AWS_ACCESS_KEY_ID and
+// AWS_SECRET_ACCESS_KEY.
 func Open(ctx context.Context, endpoint, profile string) (admin.Sender, error) {
 	e, err := Find(ctx, endpoint, profile)
 	if err != nil {
@@ -35,14 +36,14 @@ func Open(ctx context.Context, endpoint, profile string) (admin.Sender, error) {
 
 // Endpoint is the S3 endpoint of an ostor.
 type Endpoint struct {
-	Keys aws.Credentials // of the profile
+	Keys aws.Credentials // the keys of the profile
 
 	url    *url.URL
 	region string
 	client aws.HTTPClient
 }
 
-// Find returns the endpoint to which Open sends.
+// Find returns an endpoint with its keys. The arguments are the same as for Open.
 func Find(ctx context.Context, endpoint, profile string) (*Endpoint, error) {
 	c, err := awsprofile.SDKConfig(ctx, profile)
 	if err != nil {
@@ -52,7 +53,8 @@ func Find(ctx context.Context, endpoint, profile string) (*Endpoint, error) {
 		endpoint = cmp.Or(os.Getenv("AWS_ENDPOINT_URL_S3"), aws.ToString(c.BaseEndpoint))
 	}
 	u, err := url.Parse(endpoint)
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
+	isHTTP := err == nil && (u.Scheme == "http" || u.Scheme == "https")
+	if !isHTTP || u.Host == "" {
 		return nil, fault.New(fault.Invalid, "the endpoint is %q: name it with --endpoint-url, AWS_ENDPOINT_URL or "+
 			"endpoint_url in the profile, for example https://s3.example.com", endpoint)
 	}
@@ -70,7 +72,7 @@ func Local(client aws.HTTPClient, region string, keys aws.Credentials) *Endpoint
 		region: cmp.Or(region, sigv4.DefaultRegion), client: client}
 }
 
-// Trust replaces the CAs of the profile.
+// Trust makes the endpoint trust these CAs instead of the profile's CAs.
 func (e *Endpoint) Trust(roots *x509.CertPool) {
 	e.client = awshttp.NewBuildableClient().WithTransportOptions(func(t *http.Transport) {
 		t.TLSClientConfig.RootCAs = roots
