@@ -25,18 +25,22 @@ func (s *Setup) chooseAddress() error {
 	if err != nil {
 		return err
 	}
+
+	// kept is the address that the cluster already knows: the member's, or else the replica's.
 	kept := ""
 	if s.isMember() {
 		kept = hostOf(s.member.Address)
 	} else if s.member.Address == "" || s.keepsReplica() {
 		kept = hostOf(s.replica.Address)
 	}
+	// A member that has lost its address needs a new one.
 	former := ""
 	if s.isMember() && daemon.IsForeignAddress(s.member.Address) {
 		former = kept
 		kept = ""
 	}
-	if kept != "" && (s.Address == "" || s.Address == kept) {
+	wantsOther := s.Address != "" && s.Address != kept
+	if kept != "" && !wantsOther {
 		s.Address = kept
 		s.choose("address", kept, "as before")
 		return nil
@@ -107,10 +111,12 @@ func networks() (all []Network, err error) {
 // forGuests matches the bridges that only connect the containers or virtual machines of one host.
 var forGuests = regexp.MustCompile(`^(docker|podman|cni|virbr|lxcbr|lxdbr|br-[0-9a-f]{12})`)
 
-// likely returns the networks over which this host could reach its peers, which are host:port.
+// likely returns the networks over which this host probably reaches its peers. Each peer is given
+// as host:port.
 func likely(all []Network, peers []string) (list []Network) {
 	for _, n := range all {
-		// A second address in a network often moves between hosts.
+		// Skip an interface's second address in the same network. It is often a floating address,
+		// which moves between hosts.
 		isSecond := slices.ContainsFunc(list, func(first Network) bool {
 			return first.Interface == n.Interface && first.Prefix.Contains(n.Prefix.Addr())
 		})
@@ -127,7 +133,8 @@ func likely(all []Network, peers []string) (list []Network) {
 	if len(shared) > 0 {
 		return shared
 	}
-	return keep(list, func(n Network) bool { // an interface with IPv4 and IPv6 is one network
+	// An interface with IPv4 and IPv6 counts as one network, with its IPv4 address.
+	return keep(list, func(n Network) bool {
 		return n.Prefix.Addr().Is4() || !slices.ContainsFunc(list, func(other Network) bool {
 			return other.Interface == n.Interface && other.Prefix.Addr().Is4()
 		})

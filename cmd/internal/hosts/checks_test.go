@@ -14,7 +14,8 @@ import (
 	"ostor/internal/mounts"
 )
 
-// integration/packages runs the commands under systemd. These tests have what its machines lack.
+// integration/packages runs the commands under systemd. The tests here cover the cases that its
+// machines cannot provide, such as several networks or wrong clocks.
 
 func TestLikelyNetworks(t *testing.T) {
 	t.Parallel()
@@ -65,7 +66,8 @@ func TestSafetyOfMount(t *testing.T) {
 		if !strings.Contains(fmt.Sprint(err), c.refusal) {
 			t.Errorf("%+v: got the error %v", c, err)
 		}
-		if !strings.Contains(notes, c.note) || c.note == "" && notes != "" {
+		hasUnwantedNotes := c.note == "" && notes != ""
+		if !strings.Contains(notes, c.note) || hasUnwantedNotes {
 			t.Errorf("%+v: got the notes %q", c, notes)
 		}
 		if s.chosen.AcceptUnsafeMount != c.keepsAccept {
@@ -110,7 +112,7 @@ func TestEndpoints(t *testing.T) {
 		{flags: Wishes{Console: "7001"}, set: everywhere, overrides: typed, want: "the setting console wins"},
 		{flags: Wishes{Listen: "7000"}, set: everywhere, old: everywhere, overrides: typed, want: "it in s3.yaml"},
 		{flags: Wishes{Console: "7001"}, set: everywhere, old: everywhere, overrides: typed, want: "it in web.yaml"},
-		{flags: Wishes{Listen: ":7000"}, overrides: typed, want: "the setting gateway wins"}, // an empty list
+		{flags: Wishes{Listen: ":7000"}, overrides: typed, want: "the setting gateway wins"}, // an empty gateway
 		{overrides: typed, want: "[fd00::1]:9000 none"},
 	} {
 		s := &Setup{site: &site{Settings: daemon.Defaults()}, Wishes: c.flags}
@@ -124,8 +126,12 @@ func TestEndpoints(t *testing.T) {
 			err = s.chooseConsole()
 		}
 		got := s.Listen + " " + s.Console
-		if err == nil && got != c.want || err != nil && !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%+v: got %s, %v", c, got, err)
+		if err != nil {
+			if !strings.Contains(err.Error(), c.want) {
+				t.Errorf("%+v: got the error %v", c, err)
+			}
+		} else if got != c.want {
+			t.Errorf("%+v: got %s", c, got)
 		}
 	}
 }

@@ -21,16 +21,16 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// The servers of a new store. Each of three hosts gets a third of them.
+// The default numbers of servers in a new store. Each of three hosts gets a third of them.
 const (
 	DefaultNames   = 3
 	DefaultObjects = 6
 )
 
-// NewStore describes the store that Create makes if there is none. Create chooses what is empty.
+// NewStore describes the store that Create makes if there is none. Empty fields get defaults.
 type NewStore struct {
 	Names, Objects int
-	Attributes     string // for the file system
+	Attributes     string // attributes for the file system, from --vstorage-attr
 }
 
 // Create plans a cluster with this host, on a new store or on one that exists. With
@@ -54,7 +54,8 @@ func Create(ctx context.Context, o Options, w Wishes, n NewStore) (*Setup, error
 	if err != nil {
 		return nil, err
 	}
-	if s.state != nil && s.wasAdded() { // an earlier attempt has come this far
+	// If an earlier attempt has already added this host, what remains is the same as for a join.
+	if s.state != nil && s.wasAdded() {
 		err = s.planJoin(ctx)
 	} else {
 		err = s.planFirstHost(ctx, isNew, n.Attributes)
@@ -96,7 +97,8 @@ func (s *Setup) checkDirectory() error {
 	return daemon.CheckMount(s.Settings, s.Dir)
 }
 
-// storeBelow returns a hint for those who have named the mount point instead of the store.
+// storeBelow returns a hint if dir seems to be the mount point, with the store below it. Otherwise
+// it returns "".
 func storeBelow(dir string) string {
 	if below := filepath.Join(dir, "ostor"); daemon.IsStore(below) == nil {
 		return "\nDid you mean " + cli.Quote(below) + "?"
@@ -104,10 +106,14 @@ func storeBelow(dir string) string {
 	return ""
 }
 
-// planEndOfCluster refuses a store that has another cluster, or plans to take it from a lost one.
+// planEndOfCluster refuses a store that already has another cluster. With Takeover, it plans to
+// remove the configuration of a cluster that does not answer.
 func (s *Setup) planEndOfCluster(ctx context.Context) error {
 	isOwn := s.keepsReplica() || s.isMember()
-	if s.state == nil || isOwn && !s.Settings.Takeover {
+	if s.state == nil {
+		return nil
+	}
+	if isOwn && !s.Settings.Takeover {
 		return nil
 	}
 	client, err := provision.ConnectByStore(s.Dir)
@@ -115,9 +121,11 @@ func (s *Setup) planEndOfCluster(ctx context.Context) error {
 		return err
 	}
 	replicas := client.Addresses
-	if slices.ContainsFunc(replicas, func(address string) bool { // another cluster may listen there
+	// Any answer counts, even a refusal: a replica of another cluster may listen at that address.
+	answers := func(address string) bool {
 		return !errors.Is(cfgd.Ping(ctx, address, client.Security), fault.Unavailable)
-	}) {
+	}
+	if slices.ContainsFunc(replicas, answers) {
 		if isOwn {
 			return nil
 		}
@@ -154,7 +162,8 @@ func (s *Setup) chooseServers(ctx context.Context, n NewStore) (isNew bool, err 
 		_, err = daemon.AttributesFor(ctx, s.nearestDir(), n.Attributes)
 		return true, err
 	}
-	names, objects := len(v.Names), len(v.Objects())
+	names := len(v.Names)
+	objects := len(v.Objects())
 	s.choose("servers", describe(names, objects), "the store keeps its servers, data and keys")
 	switch {
 	case n.Names != 0 && n.Names != names, n.Objects != 0 && n.Objects != objects:
@@ -180,7 +189,8 @@ func (s *Setup) planFirstHost(ctx context.Context, isNew bool, attributes string
 			return err
 		}
 	}
-	// Until this host is a member, its replica accepts no proof. It has the password instead.
+	// Until this host is a member, its replica cannot verify a proof of access to the store. So the
+	// client uses the replica's saved password.
 	client := &provision.Client{Address: s.Address, Dir: daemon.ConfigurationDir, Warn: s.Warn,
 		Password: func(string) (string, error) { return "", errTypedPassword }}
 	if s.replica.Host == 0 || s.member.Address != "" {
@@ -250,9 +260,9 @@ func (s *Setup) checkStopped(ctx context.Context) error {
 	return nil
 }
 
-// claimStore makes the directory a storage of the new cluster. The configuration is there before
-// the storage gets its name. Otherwise the surviving replicas of a lost cluster could recognise
-// that name, and publish their configuration first.
+// claimStore registers the directory as a storage of the new cluster. It publishes the
+// configuration there before it gives the storage its name. Otherwise the surviving replicas of a
+// lost cluster could recognise that name, and publish their configuration first.
 func (s *Setup) claimStore(ctx context.Context, client *provision.Client) error {
 	state, err := client.State(ctx)
 	if err != nil {
@@ -282,5 +292,7 @@ func (s *Setup) claimStore(ctx context.Context, client *provision.Client) error 
 	if _, _, err := client.AddStorage(ctx, s.Dir, ""); err != nil {
 		return err
 	}
-	return claim() // another host may have taken the first file for a damaged one while it was written
+	// Claim again. Another host may have read the first file while it was half written, taken it
+	// for damaged, and published its own configuration.
+	return claim()
 }

@@ -16,7 +16,7 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// A host may have served a store alone, or have been in a cluster.
+// This file deals with a host's past: it may have served a store alone, or have been in a cluster.
 
 // checkOtherCluster refuses a host that another cluster may still need.
 func (s *Setup) checkOtherCluster() error {
@@ -30,7 +30,8 @@ func (s *Setup) checkOtherCluster() error {
 	if s.wasAdded() && !parse.SamePath(s.member.Mount, s.Dir) {
 		return s.checkIsSameStore()
 	}
-	if !parse.SamePath(s.member.Mount, s.Dir) { // a store that is not mounted looks like a lost one
+	// The former store may not be lost, but only unmounted. So the operator must decide.
+	if !parse.SamePath(s.member.Mount, s.Dir) {
 		return refuse("this host belongs to the cluster in %s: run ostor cluster leave first. If that store is lost "+
 			"or was restored here, run ostor cluster leave --lost", s.member.Mount)
 	}
@@ -40,7 +41,8 @@ func (s *Setup) checkOtherCluster() error {
 	return s.checkReplicaIsNeedless()
 }
 
-// checkReplicaIsNeedless refuses if the replica of this host is for more than the lost store.
+// checkReplicaIsNeedless refuses if the replica on this host also serves other storages than the
+// lost store.
 func (s *Setup) checkReplicaIsNeedless() error {
 	const giveUp = "If that whole cluster is lost, run ostor cluster leave --lost first"
 	scratch, err := os.MkdirTemp(filepath.Split(replicaCopies))
@@ -65,13 +67,14 @@ func (s *Setup) checkReplicaIsNeedless() error {
 	return nil
 }
 
-// planEndOfServe plans to disable ostor.service. It shares its directories with the agent.
+// planEndOfServe plans to disable ostor.service, which would share its directories with the agent.
 func (s *Setup) planEndOfServe(ctx context.Context) error {
 	runs := serveUnit.runs(ctx)
 	isStore := func(word string) bool { return parse.SamePath(word, s.Dir) }
 	if runs && !slices.ContainsFunc(strings.Fields(serveUnit.property(ctx, "ExecStart")), isStore) {
 		const busy = "ostor.service serves another store on this host: run systemctl stop ostor. "
-		if s.fs != nil { // a copy would overwrite what is there
+		// Do not advise a copy if the directory exists, because it would overwrite what is there.
+		if s.fs != nil {
 			return refuse(busy + "That store does not become a part of the cluster")
 		}
 		return refuse(busy+"To make that store the cluster's, copy it afterwards: cp -aT %s %s", daemon.PackagedDir,

@@ -36,7 +36,8 @@ func (s *Setup) planStart() error {
 	} else {
 		s.planRenumberedGateways()
 	}
-	if s.chosen != s.old { // so late, because the agent stops for it
+	// The file is written this late, because the agent must stop for it.
+	if s.chosen != s.old {
 		s.add("write "+config.ClusterFile(), s.chosen.write)
 	} else if s.hasFailingGateway() {
 		s.add("stop the agent, whose gateway fails, so that it reads its settings again", agentUnit.stop)
@@ -63,10 +64,11 @@ func (s *Setup) hasFailingGateway() bool {
 	if !s.isMember() {
 		return false
 	}
-	living, _ := agent.Living(s.fs, time.Now()) // the wait for S3 reports an error
+	living, _ := agent.Living(s.fs, time.Now()) // checkServes reports an error later.
 	return slices.ContainsFunc(living, func(b discovery.Heartbeat) bool {
 		return b.Host == s.id && slices.ContainsFunc(b.Running, func(r discovery.Running) bool {
-			hasFailed := r.Condition == discovery.Failed || r.Condition == discovery.Starting && r.Restarts > 0
+			isRestarting := r.Condition == discovery.Starting && r.Restarts > 0
+			hasFailed := r.Condition == discovery.Failed || isRestarting
 			return r.Service.Type() == cluster.TypeGateway && hasFailed
 		})
 	})
@@ -117,7 +119,8 @@ func (s *Setup) checkServes(ctx context.Context) error {
 	return nil
 }
 
-// URL returns how clients reach Listen or Console. It returns "" for daemon.NoConsole.
+// URL returns the URL at which clients reach an address, such as Listen or Console. It returns ""
+// for daemon.NoConsole.
 func (s *Setup) URL(address string) string {
 	switch {
 	case address == daemon.NoConsole:
@@ -128,7 +131,7 @@ func (s *Setup) URL(address string) string {
 	return "http://" + s.reachable(address)
 }
 
-// reachable puts the address of this host in the place of "all addresses".
+// reachable replaces a wildcard such as 0.0.0.0 in host:port by the address of this host.
 func (s *Setup) reachable(address string) string {
 	if isWildcard(address) {
 		return net.JoinHostPort(s.Address, portOf(address))

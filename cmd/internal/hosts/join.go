@@ -15,13 +15,14 @@ import (
 	"ostor/internal/mounts"
 )
 
-// Wishes are what the operator has chosen for this host. Setup chooses the empty ones.
+// Wishes are what the operator has chosen for this host. Setup chooses a value for each empty
+// field.
 type Wishes struct {
 	Name    string
 	Address string // the IP address for other hosts
 	Listen  string // host:port of S3
 	Console string // host:port, or daemon.NoConsole
-	// Ask lets the operator choose among several networks. nil = nobody is there.
+	// Ask lets the operator choose among several networks. It is nil if nobody is there to answer.
 	Ask func([]Network) (Network, error)
 }
 
@@ -29,12 +30,12 @@ type Wishes struct {
 type Setup struct {
 	*site
 	Wishes
-	Operator *Operator // after the plan of create has run
+	Operator *Operator // set when the plan of create has run
 
-	old, chosen defaults
-	overrides   map[string]string // see config.Overrides
+	old, chosen defaults          // the content of config.ClusterFile before and after the plan
+	overrides   map[string]string // the settings that win over that file, and where they are set
 
-	hasSystemName bool // see daemon.Membership
+	hasSystemName bool // Name is the system's host name, and so follows a rename
 }
 
 // Join plans how this host joins the cluster of a store.
@@ -63,7 +64,8 @@ func Join(ctx context.Context, o Options, w Wishes) (*Setup, error) {
 	return s, s.planStart()
 }
 
-// planHost checks this host, makes its choices, and plans the end of all that is in the way.
+// planHost checks this host, chooses its address, name and settings, and plans to stop or remove
+// all that is in the way.
 func (s *Setup) planHost(ctx context.Context) error {
 	user, err := checkInstallation(ctx)
 	if err != nil {
@@ -95,7 +97,7 @@ func (s *Setup) planHost(ctx context.Context) error {
 	return s.checkPortsFree(ctx)
 }
 
-// planJoin plans the steps that enter this host into a configuration which exists.
+// planJoin plans the steps that add this host to an existing configuration.
 func (s *Setup) planJoin(ctx context.Context) error {
 	if !s.isMember() {
 		if err := s.checkNetwork(ctx); err != nil {
@@ -137,7 +139,8 @@ func (s *Setup) planJoin(ctx context.Context) error {
 		if err := startReplica(ctx); err != nil {
 			return err
 		}
-		// Another replica may lack its vote for long, if the join of its host was interrupted.
+		// Wait until all replicas have a vote, but only for a while. If the join of another host
+		// was interrupted, its replica may lack a vote for a long time.
 		end := time.Now().Add(30 * time.Second)
 		return s.awaitVoters(ctx, func(voters, all int) bool { return voters >= all || time.Now().After(end) })
 	})
@@ -145,7 +148,9 @@ func (s *Setup) planJoin(ctx context.Context) error {
 }
 
 func startReplica(ctx context.Context) error {
-	if err := fsbackend.InheritOwner(daemon.ConfigurationDir); err != nil { // its creator may have been killed
+	// Root creates the files of the replica, and may have been killed before it has handed them
+	// over.
+	if err := fsbackend.InheritOwner(daemon.ConfigurationDir); err != nil {
 		return err
 	}
 	return replicaUnit.enable(ctx)
@@ -166,6 +171,6 @@ func (s *Setup) planAddHost(client *provision.Client, text string) {
 				return err
 			}
 		}
-		return s.Settings.Complete(true) // finds the new certificate
+		return s.Settings.Complete(true) // Complete finds the new certificate.
 	})
 }

@@ -52,9 +52,11 @@ func Leave(ctx context.Context, o Options) (*Plan, error) {
 	return &s.Plan, nil
 }
 
-// LeaveLost plans how this host forgets its cluster, without a word to the other hosts.
+// LeaveLost plans how this host forgets its cluster, without contacting the other hosts.
 func LeaveLost(o Options) (*Plan, error) {
-	o.Dir = o.Settings.Local // it has no configuration, and unlike a lost mount, it does not hang
+	// Inspect the local directory instead of the store. It has no configuration, and unlike a lost
+	// mount, it cannot hang.
+	o.Dir = o.Settings.Local
 	s, err := look(o)
 	if err != nil {
 		return nil, err
@@ -68,8 +70,8 @@ func LeaveLost(o Options) (*Plan, error) {
 	return &s.Plan, nil
 }
 
-// planHandover plans the steps that need the cluster. The replica goes first, because that step is
-// the one that the others can refuse.
+// planHandover plans the steps that need the cluster. It removes the replica first, because that is
+// the step that the other hosts can refuse.
 func (s *site) planHandover(ctx context.Context) error {
 	view, err := agent.ReadOverview(ctx, s.fs, time.Now(), daemon.HeartbeatWait)
 	if err != nil {
@@ -107,17 +109,21 @@ func (s *site) checkCanLeave(ctx context.Context) error {
 	return checkMajority(ctx, others)
 }
 
-// planCleanup plans to remove what made this host a member. The host loses its identity too. The
-// other agents still know the numbers of its heartbeats, and would ignore lower ones if it joined
-// again at once.
+// planCleanup plans to remove what made this host a member. That includes its host id. The other
+// agents still remember the sequence number of that id's last heartbeat, and would ignore the lower
+// numbers if the host joined again at once.
 func (s *site) planCleanup(ownsReplica bool) {
 	isMember := s.member.Address != ""
-	if s.replica.Host != 0 && (ownsReplica || isMember) {
+	isInCluster := isMember || ownsReplica
+	if s.replica.Host != 0 && isInCluster {
 		s.add("stop "+string(replicaUnit)+", and delete its files", discardReplica)
 	}
 	s.add("delete this host's identity in the cluster", func(context.Context) error {
-		if err := daemon.RemoveHostID(s.Settings.Local); err != nil || !isMember && !ownsReplica {
+		if err := daemon.RemoveHostID(s.Settings.Local); err != nil {
 			return err
+		}
+		if !isInCluster {
+			return nil
 		}
 		if err := errors.Join(os.RemoveAll(config.ClusterFile()), os.RemoveAll(discardedReplica)); err != nil {
 			return err
@@ -126,12 +132,15 @@ func (s *site) planCleanup(ownsReplica bool) {
 	})
 }
 
-// stopAgent ends the agent of this host, also one that systemd has not started.
+// stopAgent stops the agent of this host, even if systemd has not started it.
 func (s *site) stopAgent(ctx context.Context) error {
 	lock := filepath.Join(s.Settings.Local, daemon.AgentLock)
-	isPackaged := parse.IsBelow(lock, filepath.Dir(daemon.PackagedDir)) // else the unit may be of another cluster
+	// Disable the unit only if it is this agent's unit. With another local directory than the
+	// package's, it may belong to another cluster.
+	isPackaged := parse.IsBelow(lock, filepath.Dir(daemon.PackagedDir))
 	mainPID, _ := strconv.Atoi(agentUnit.property(ctx, "MainPID"))
-	if isPackaged && agentUnit.isInstalled(ctx) || slices.Contains(lockersOf(lock), mainPID) {
+	isPackagedUnit := isPackaged && agentUnit.isInstalled(ctx)
+	if isPackagedUnit || slices.Contains(lockersOf(lock), mainPID) {
 		if err := agentUnit.disable(ctx); err != nil {
 			return err
 		}
@@ -154,8 +163,8 @@ func (s *site) stopAgent(ctx context.Context) error {
 	})
 }
 
-// lockersOf returns the processes that have a lock on a file. It looks only at files of that name,
-// because others can be on a mount that hangs.
+// lockersOf returns the processes that have a lock on a file. It calls stat only on open files with
+// the same base name, because other files can be on a mount that hangs.
 func lockersOf(file string) (pids []int) {
 	want, err := os.Stat(file)
 	if err != nil {
@@ -169,7 +178,7 @@ func lockersOf(file string) (pids []int) {
 		details, _ := parse.ReadFile(strings.Replace(link, "/fd/", "/fdinfo/", 1), parse.StateLimit)
 		isLocked := strings.Contains(string(details), "lock:")
 		if got, err := os.Stat(link); err == nil && os.SameFile(got, want) && isLocked {
-			pid, _ := strconv.Atoi(strings.Split(link, "/")[2]) // the pattern admits only numbers
+			pid, _ := strconv.Atoi(strings.Split(link, "/")[2]) // The glob has matched a process id.
 			pids = append(pids, pid)
 		}
 	}

@@ -16,7 +16,7 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// State is how a host is, in one word.
+// State describes the condition of a host in one word.
 type State string
 
 // The states of a host.
@@ -26,7 +26,7 @@ const (
 	Failing     State = "failing"     // it sends heartbeats, but cannot run servers
 	Unreachable State = "unreachable" // its last heartbeat is recent, but it does not answer
 	Down        State = "down"        // it sends no heartbeats
-	Stopped     State = "stopped"     // its agent has ended in order, or has never run
+	Stopped     State = "stopped"     // its agent has stopped cleanly, or has never run
 	Removed     State = "removed"     // its agent runs, although the host was removed
 )
 
@@ -39,13 +39,14 @@ type Host struct {
 	Trouble  string         `json:"trouble,omitempty"` // why it is failing
 	Version  string         `json:"version"`
 	Servers  int            `json:"servers"`  // name servers and object servers that serve there
-	Gateways int            `json:"gateways"` // that serve there
+	Gateways int            `json:"gateways"` // gateways that serve there
 	Replica  bool           `json:"replica"`  // it keeps a replica of the configuration
 
-	Maintenance time.Time `json:"maintenance_until,omitzero"` // zero = none is announced
+	Maintenance time.Time `json:"maintenance_until,omitzero"` // zero if no maintenance is announced
 }
 
-// List returns the hosts of a store by name. It asks them, but needs no configuration service.
+// List returns the hosts of a store, sorted by name. It contacts each host, but needs no
+// configuration service.
 func List(ctx context.Context, o Options) ([]Host, error) {
 	s, err := lookAtStore(o)
 	if err != nil {
@@ -60,8 +61,10 @@ func List(ctx context.Context, o Options) ([]Host, error) {
 	list := []Host{}
 	for _, row := range view.HostRows {
 		h := s.describe(row, &view)
-		// Without a certificate, no host answers.
-		if h.Version == agent.Unknown && (h.State == Up || h.State == Drained) && s.Settings.TLSCert != "" {
+		// A living host whose version is unknown has not answered. That only shows a fault if we
+		// have a certificate, because no host answers without one.
+		isLiving := h.State == Up || h.State == Drained
+		if isLiving && h.Version == agent.Unknown && s.Settings.TLSCert != "" {
 			h.State = Unreachable
 		}
 		list = append(list, h)
@@ -70,7 +73,7 @@ func List(ctx context.Context, o Options) ([]Host, error) {
 	return list, nil
 }
 
-// lookAtStore is look for a store that must exist.
+// lookAtStore is like readSite, but fails if the directory is not a store.
 func lookAtStore(o Options) (*site, error) {
 	if err := daemon.IsStore(o.Dir); err != nil {
 		return nil, err
@@ -114,8 +117,8 @@ func (s *site) describe(row agent.HostRow, view *agent.Overview) Host {
 	return h
 }
 
-// Size says how many hosts and replicas a store has, and what it lacks to outlast a failure. It
-// returns "" for a store without a configuration.
+// Size returns a text that says how many hosts and replicas a store has, and what it still needs to
+// survive the failure of a host. It returns "" for a store without a configuration.
 func Size(dir string) string {
 	fsys, err := fsbackend.NewOS(dir)
 	if err != nil {

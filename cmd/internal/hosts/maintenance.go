@@ -10,12 +10,12 @@ import (
 	"ostor/internal/health/maintenance"
 )
 
-// CheckMaintenance returns an error unless maintenance may be announced for so long.
+// CheckMaintenance returns an error unless d is a valid duration for a maintenance.
 func CheckMaintenance(d time.Duration) error { return maintenance.Check(d) }
 
-// Maintain announces that the maintenance of a host lasts for some time from now on. The time 0
-// ends it. host is its name, address or id. Maintain needs only the mount, and writes to the audit
-// log.
+// Maintain announces that a host is in maintenance for the time d from now. A d of 0 ends the
+// maintenance. host is the host's name, address or id. Maintain needs only the mount, and writes to
+// the audit log.
 func Maintain(ctx context.Context, o Options, host string, d time.Duration) (admin.Maintenance, error) {
 	s, err := lookAtStore(o)
 	if err != nil {

@@ -21,7 +21,8 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// nearestDir returns the directory of the store, or its parent while there is none.
+// nearestDir returns the directory of the store, or its parent if that directory does not exist
+// yet.
 func (s *site) nearestDir() string {
 	if s.fs == nil {
 		return filepath.Dir(s.Dir)
@@ -52,8 +53,8 @@ func (s *Setup) checkMount(ctx context.Context, user *serviceUser, verdict mount
 	return errors.Join(problems...)
 }
 
-// checkSafety refuses a mount that is known to be unsafe, unless the operator accepts it. It notes
-// what ostor cannot know.
+// checkSafety refuses a mount that is known to be unsafe, unless the operator accepts it. It adds a
+// note about each requirement that ostor cannot check.
 func (s *Setup) checkSafety(v mounts.Verdict) error {
 	if v.IsUntested() {
 		s.note("ostor is untested on the file system %s. Make sure that it does what ostor needs: see "+
@@ -75,7 +76,7 @@ func (s *Setup) checkSafety(v mounts.Verdict) error {
 // checkPrefix begins the names of the files of tryFile. A store ignores them (fsbackend.IsClutter).
 const checkPrefix = "._ostor-check-"
 
-// tryFile tries what ostor needs of a file system on files that it removes again.
+// tryFile tests whether a file system does what ostor needs. It uses temporary files in dir.
 func (s *Setup) tryFile(dir, kind string, user *serviceUser) error {
 	removeOldChecks(dir)
 	f, err := os.CreateTemp(dir, checkPrefix)
@@ -128,7 +129,8 @@ func makeCheckFile(dir string) (name string, remove func(), err error) {
 	return filepath.Base(f.Name()), func() { _ = os.Remove(f.Name()) }, nil
 }
 
-// removeOldChecks removes the files of checks that were killed. Newer ones may be of other hosts.
+// removeOldChecks removes the files that killed checks have left. It keeps files younger than an
+// hour, because they may belong to a running check of another host.
 func removeOldChecks(dir string) {
 	files, _ := fs.Glob(os.DirFS(dir), checkPrefix+"*") // the pattern is valid
 	for _, name := range files {
@@ -139,8 +141,9 @@ func removeOldChecks(dir string) {
 	}
 }
 
-// usesPageCache tells how a FUSE file was opened: Linux shares no mapping of one that bypasses the
-// cache. The options of ceph-fuse can come from its monitors, so they show nowhere on this host.
+// usesPageCache reports whether a FUSE file was opened with the page cache. It tries a shared
+// mapping, which Linux refuses for a file that bypasses the cache. Reading the mount's options
+// would not do, because ceph-fuse can get them from its monitors.
 func usesPageCache(f *os.File) bool {
 	page, err := unix.Mmap(int(f.Fd()), 0, 1, unix.PROT_READ, unix.MAP_SHARED)
 	return err == nil && unix.Munmap(page) == nil
@@ -154,8 +157,9 @@ func checkSandbox(ctx context.Context, dir string) error {
 		})
 	}
 	for _, u := range []unit{replicaUnit, agentUnit} {
-		if isIn("/home /root") && u.property(ctx, "ProtectHome") == "yes" ||
-			isIn("/tmp /var/tmp") && u.property(ctx, "PrivateTmp") == "yes" {
+		isHiddenHome := isIn("/home /root") && u.property(ctx, "ProtectHome") == "yes"
+		isHiddenTmp := isIn("/tmp /var/tmp") && u.property(ctx, "PrivateTmp") == "yes"
+		if isHiddenHome || isHiddenTmp {
 			return refuse("the sandbox of %s hides %s: mount the file system below /mnt or /srv", u, dir)
 		}
 		if isIn("/usr /boot /etc "+u.property(ctx, "ReadOnlyPaths")) &&

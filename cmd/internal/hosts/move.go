@@ -29,18 +29,19 @@ import (
 const (
 	// A server with fewer unsealed bytes is not worth a handover.
 	worthSealing = 4 << 20
-	// No further round begins if so few bytes are unsealed in all.
+	// No further round begins if all servers together have at most this many unsealed bytes.
 	fewBytes  = 32 << 20
 	maxRounds = 8
 )
 
-// callLimit is for a call to an agent. A gateway may take two minutes to stop.
+// callLimit is the timeout of a call to an agent. It is long because a gateway may take two minutes
+// to stop.
 const callLimit = 3 * time.Minute
 
 // MoveWishes are what the operator has chosen for a move.
 type MoveWishes struct {
 	To                string // the new directory
-	Finish            bool   // take the last step too
+	Finish            bool   // also stop the cluster, and switch to the new directory
 	DefaultRedundancy bool   // leave out the attributes of the servers' directories
 	Terminal          io.Writer
 }
@@ -49,10 +50,10 @@ type MoveWishes struct {
 type Relocation struct {
 	*site
 	MoveWishes
-	Online   move.Copied // while clients worked
-	Offline  move.Copied // while the cluster was stopped
+	Online   move.Copied // copied while clients worked
+	Offline  move.Copied // copied while the cluster was stopped
 	Downtime time.Duration
-	Unsealed int64 // about the bytes that were left after the last round
+	Unsealed int64 // roughly how many bytes were left to copy after the last round
 	IsDone   bool  // the store is in the new directory
 
 	move      *move.Move
@@ -60,7 +61,7 @@ type Relocation struct {
 	served    []cluster.HostID // the hosts that ran before the last step
 }
 
-// Move plans how the store of this host's cluster gets another directory.
+// Move plans the move of this host's store to another directory.
 func Move(ctx context.Context, o Options, w MoveWishes) (*Relocation, error) {
 	found, err := look(o)
 	if err != nil {
@@ -132,7 +133,7 @@ func (r *Relocation) checkDestination(ctx context.Context) error {
 			"directory on it. If the other hosts do share this directory, add --new", r.To)
 	}
 	verdict := mounts.Judge(there.nearestDir())
-	there.Settings.AcceptUnsafeMount = true // each agent judges its own mount by its own settings
+	there.Settings.AcceptUnsafeMount = true // Each agent judges its own mount by its own settings.
 	if err := (&Setup{site: there}).checkMount(ctx, user, verdict); err != nil {
 		return err
 	}
@@ -173,7 +174,7 @@ func (r *Relocation) checkAttributes(ctx context.Context, dir string) error {
 	return nil
 }
 
-// begin opens the move, and lets each agent look at the new directory.
+// begin opens the move, and lets each agent check the new directory.
 func (r *Relocation) begin(ctx context.Context) error {
 	_, before, err := move.Read(r.fs)
 	if err != nil {
@@ -182,7 +183,8 @@ func (r *Relocation) begin(ctx context.Context) error {
 	if err := daemon.MakeDir(r.To); err != nil {
 		return err
 	}
-	if before != move.Done { // then the hosts may serve it already
+	// After a finished move, leave the new directory alone, because hosts may already serve it.
+	if before != move.Done {
 		if err := daemon.GiveToServices(r.To); err != nil {
 			return err
 		}
@@ -206,7 +208,9 @@ func (r *Relocation) begin(ctx context.Context) error {
 		return err
 	}
 	err = r.checkHosts(ctx)
-	if err != nil && before == move.NotMoving { // the operator may want to name another directory
+	// If a move fails in its first check, cancel it, so that the operator can name another
+	// directory.
+	if err != nil && before == move.NotMoving {
 		closed := r.Close()
 		_, cancelled := move.Cancel(context.WithoutCancel(ctx), o.Source, o.Target)
 		return errors.Join(err, closed, cancelled)
@@ -214,7 +218,7 @@ func (r *Relocation) begin(ctx context.Context) error {
 	return err
 }
 
-// Close lets another command work on the move.
+// Close releases the move, so that another command can work on it.
 func (r *Relocation) Close() error {
 	if r.move == nil {
 		return nil
@@ -224,7 +228,7 @@ func (r *Relocation) Close() error {
 	return m.Close()
 }
 
-// checkHosts returns why hosts that run could not follow the store.
+// checkHosts returns an error if a running host could not follow the store to its new directory.
 func (r *Relocation) checkHosts(ctx context.Context) error {
 	living, err := agent.Living(r.fs, time.Now())
 	if err != nil {
@@ -240,7 +244,7 @@ func (r *Relocation) checkHosts(ctx context.Context) error {
 	return r.askAll(ctx, living, daemon.CheckMove)
 }
 
-// askAll lets some agents take a step at the same time.
+// askAll asks the agents of some hosts, in parallel, to take a step.
 func (r *Relocation) askAll(ctx context.Context, hosts []discovery.Heartbeat, step daemon.MoveStep) error {
 	ctx, cancel := context.WithTimeout(ctx, callLimit)
 	defer cancel()
@@ -262,7 +266,9 @@ func (r *Relocation) askAll(ctx context.Context, hosts []discovery.Heartbeat, st
 
 // copyInRounds copies until little is left, or until clients write about as fast as it copies.
 func (r *Relocation) copyInRounds(ctx context.Context) error {
-	if r.move.Stage() == move.Stopped { // an earlier attempt was killed in its last step
+	// The stage is Stopped if an earlier attempt was killed in its last step. Stop takes back what
+	// that step has done.
+	if r.move.Stage() == move.Stopped {
 		return r.move.Stop()
 	}
 	for round := 1; ; round++ {
@@ -276,7 +282,8 @@ func (r *Relocation) copyInRounds(ctx context.Context) error {
 			r.Unsealed += s.Unsealed
 		}
 		gainsLittle := round > 2 && r.Unsealed > before*3/4
-		if round > 1 && (r.Unsealed <= fewBytes || gainsLittle || round > maxRounds) {
+		isEnough := r.Unsealed <= fewBytes || gainsLittle || round > maxRounds
+		if round > 1 && isEnough {
 			return nil
 		}
 		if err := r.seal(ctx, servers); err != nil {
@@ -308,7 +315,9 @@ func (r *Relocation) seal(ctx context.Context, servers []move.Server) error {
 	return nil
 }
 
-// askToSeal returns nil if a server has left its former home. Otherwise it asks for a handover.
+// askToSeal returns nil if a server writes to the files of a new generation, so that its former
+// files are sealed. Otherwise it asks for a handover, and returns an error so that the caller
+// retries.
 func (r *Relocation) askToSeal(ctx context.Context, s move.Server) error {
 	living, err := agent.Living(r.fs, time.Now())
 	if err != nil {
@@ -328,7 +337,7 @@ func (r *Relocation) askToSeal(ctx context.Context, s move.Server) error {
 	return errors.Join(fmt.Errorf("server %s has not started again with new files: see ostor status", s.ID), err)
 }
 
-// resumingAfter returns a step whose failure lets the cluster continue in its old directory.
+// resumingAfter wraps a step, so that the cluster continues in its old directory if the step fails.
 func (r *Relocation) resumingAfter(step func(context.Context) error) func(context.Context) error {
 	return func(ctx context.Context) error {
 		err := step(ctx)
@@ -342,10 +351,11 @@ func (r *Relocation) resumingAfter(step func(context.Context) error) func(contex
 	}
 }
 
-// stop ends all gateways, and then all agents with their servers. In the other order, the last
+// stop stops all gateways, and then all agents with their servers. In the other order, the last
 // requests would wait for servers that never answer.
 func (r *Relocation) stop(ctx context.Context) error {
-	if r.move.Stage() == move.Copying { // the copy may have taken days
+	// Check the hosts again, because the copy may have taken days.
+	if r.move.Stage() == move.Copying {
 		if err := r.checkHosts(ctx); err != nil {
 			return err
 		}
@@ -359,7 +369,8 @@ func (r *Relocation) stop(ctx context.Context) error {
 		if err != nil || len(living) == 0 {
 			return err
 		}
-		// The heartbeats show which agents have obeyed. One that ends may not reply any more.
+		// The next heartbeats show which agents have stopped. The replies to StopAgent are ignored,
+		// because an agent may exit before it replies.
 		failed := r.askAll(ctx, living, daemon.StopGateways)
 		_ = r.askAll(context.WithoutCancel(ctx), living, daemon.StopAgent)
 		if failed != nil {
@@ -386,7 +397,8 @@ func (r *Relocation) complete(ctx context.Context) error {
 		return err
 	}
 	r.IsDone = true
-	if err := daemon.SetMemberMount(r.Settings.Local, r.To); err != nil { // this host's agent may be off
+	// Update the membership of this host here, because its agent may not be running.
+	if err := daemon.SetMemberMount(r.Settings.Local, r.To); err != nil {
 		return err
 	}
 	var view agent.Overview
@@ -419,7 +431,7 @@ func (r *Relocation) complete(ctx context.Context) error {
 	return nil
 }
 
-// CancelMove plans how a store stays where it is, and its unfinished copy is deleted.
+// CancelMove plans to delete the unfinished copy of a store. The store stays where it is.
 func CancelMove(o Options) (*Plan, error) {
 	s, err := look(o)
 	if err != nil {

@@ -25,7 +25,8 @@ func (s *Setup) chooseName() error {
 		s.Name = s.member.Name
 	}
 	s.hasSystemName = s.Name == system
-	isKept := s.isMember() && s.Name == s.member.Name // an earlier release may have accepted it
+	// A member may keep an invalid name, which an earlier release may have accepted.
+	isKept := s.isMember() && s.Name == s.member.Name
 	if !isKept && !isHostName(s.Name) {
 		return cli.Usage(refuse("%.50q is no name for a host: give --hostname one with letters, digits, hyphens and "+
 			"dots, such as node1.example.com", s.Name))
@@ -40,7 +41,8 @@ func (s *Setup) chooseName() error {
 
 func isHostName(name string) bool { return hostName.MatchString(name) && discovery.IsHostName(name) }
 
-// checkIsUnique refuses the identity, the address and the name of another host.
+// checkIsUnique refuses if this host has the same id, address or name as another host of the
+// cluster.
 func (s *Setup) checkIsUnique() error {
 	if s.state == nil {
 		return nil
@@ -57,7 +59,8 @@ func (s *Setup) checkIsUnique() error {
 		case h.Name == s.Name:
 			return refuse("the cluster has a host %s at %s already. If this host replaces it, run %s. Otherwise "+
 				"choose another --hostname", h.Name, hostOf(h.Address), remove)
-		case sameAddress && !s.isMember() && !discovery.IsAddressGone(s.fs, h.ID): // members may swap addresses
+		case sameAddress && !s.isMember() && !discovery.IsAddressGone(s.fs, h.ID):
+			// Members are exempt from this check, because two of them may swap their addresses.
 			return refuse("the cluster has a host %s at %s already. If this host replaces it, run %s. If that host "+
 				"has a new address, first run ostor cluster join there", h.Name, hostOf(h.Address), remove)
 		}

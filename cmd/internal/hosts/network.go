@@ -37,7 +37,8 @@ func (s *site) replicaAddresses() (list []string) {
 	return list
 }
 
-// checkPortsFree makes sure that the units can listen. They may do so already.
+// checkPortsFree checks that the ports of the units are free, or are in use by these units
+// themselves.
 func (s *Setup) checkPortsFree(ctx context.Context) error {
 	agentRuns := s.member.Address != "" || agentUnit.runs(ctx)
 	var s3, console []string // where our own units listen
@@ -48,10 +49,13 @@ func (s *Setup) checkPortsFree(ctx context.Context) error {
 			s3 = append(s3, g.Address)
 		}
 	} else if serveUnit.runs(ctx) {
-		s3, console = []string{s.Settings.Listen}, []string{s.Settings.Console, consoleBeside(s.Settings.Listen)}
+		s3 = []string{s.Settings.Listen}
+		console = []string{s.Settings.Console, consoleBeside(s.Settings.Listen)}
 	}
 	isAmong := func(address string, ours []string) bool {
-		isUnknown := s.member.Address != "" && !s.wasAdded() // the configuration is lost with its gateways
+		// If this host's former cluster is lost, nobody knows the ports of its gateways. Any port
+		// may be ours then.
+		isUnknown := s.member.Address != "" && !s.wasAdded()
 		return isUnknown || slices.ContainsFunc(ours, func(a string) bool { return portOf(a) == portOf(address) })
 	}
 	mayBind := strings.Contains(agentUnit.property(ctx, "AmbientCapabilities"), "cap_net_bind_service")
@@ -77,7 +81,8 @@ func (s *Setup) checkPortsFree(ctx context.Context) error {
 		case err != nil:
 			problems = append(problems, refuse("%v: choose another %s", err, p.otherwise))
 		default:
-			defer func() { _ = l.Close() }() // only at the end, so that two equal addresses are found
+			// Keep the port until the function returns, so that two equal addresses collide.
+			defer func() { _ = l.Close() }()
 			if l.Addr().(*net.TCPAddr).Port < 1024 && !mayBind {
 				problems = append(problems, refuse("the user ostor may not listen on %s: allow that as "+
 					"\"In a cluster\" in docs/https.md shows, or give %s a port from 1024 on", p.address, p.otherwise))
@@ -87,10 +92,11 @@ func (s *Setup) checkPortsFree(ctx context.Context) error {
 	return errors.Join(problems...)
 }
 
-// checkService refuses if the configuration cannot change. It looks again for a while, because the
-// replica of a host that joins at the same time may not run yet.
+// checkService refuses if the configuration cannot change, because most replicas do not answer. It
+// retries for a while, because the replica of a host that joins at the same time may not run yet.
 func (s *Setup) checkService(ctx context.Context) error {
-	for end := time.Now().Add(20 * time.Second); ; {
+	end := time.Now().Add(20 * time.Second)
+	for {
 		err := checkMajority(ctx, s.replicaAddresses())
 		if err == nil || time.Now().After(end) || pause.For(ctx, time.Second) != nil {
 			return err
@@ -118,12 +124,14 @@ func (s *Setup) checkNetwork(ctx context.Context) error {
 	return s.checkService(ctx)
 }
 
-// checkInbound lets replicas connect to the ports of the agent and the replica, and to a free one.
+// checkInbound asks the replicas to connect to this host: to the agent's port, to the replica's
+// port, and to a random free port.
 func (s *Setup) checkInbound(ctx context.Context, replicas []string) error {
 	var own []string
 	for _, port := range []string{provision.AgentPort, cfgd.DefaultPort, "0"} {
 		address := net.JoinHostPort(s.Address, port)
-		if l, err := new(net.ListenConfig).Listen(ctx, "tcp", address); err == nil { // else a former unit listens
+		// If Listen fails, a unit from before already listens there, and can take the connection.
+		if l, err := new(net.ListenConfig).Listen(ctx, "tcp", address); err == nil {
 			defer func() { _ = l.Close() }()
 			address = l.Addr().String()
 		}
@@ -133,7 +141,8 @@ func (s *Setup) checkInbound(ctx context.Context, replicas []string) error {
 	if err != nil {
 		return err
 	}
-	client.Security.Certificates = nil // those of a removed host
+	// Present no certificate, because this host may still have one from before it was removed.
+	client.Security.Certificates = nil
 	var silent []error
 	for _, replica := range replicas {
 		p, err := client.Probe(ctx, replica, own)
@@ -150,7 +159,8 @@ func (s *Setup) checkInbound(ctx context.Context, replicas []string) error {
 	return errors.Join(silent...)
 }
 
-// judgeProbe returns what the result of a probe shows to be wrong between this host and another.
+// judgeProbe returns an error if the result of a probe shows a problem with the network or the
+// clocks between this host and other.
 func judgeProbe(other string, p cfgd.Probe, err error) error {
 	switch invalid, isInvalid := errors.AsType[x509.CertificateInvalidError](err); {
 	case isInvalid && invalid.Reason == x509.Expired:
@@ -186,7 +196,8 @@ func (s *Setup) checkOutbound(ctx context.Context) error {
 			fixed = append(fixed, r.Address)
 		}
 		closed := cfgd.Unreachable(ctx, fixed)
-		if len(servers) > 1 && len(cfgd.Unreachable(ctx, servers)) == len(servers) { // one may just be moving
+		// One unreachable server proves nothing, because it may just be moving to another host.
+		if len(servers) > 1 && len(cfgd.Unreachable(ctx, servers)) == len(servers) {
 			closed = append(closed, servers[0])
 		}
 		if len(closed) == 0 {

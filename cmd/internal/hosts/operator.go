@@ -18,7 +18,8 @@ type Operator struct {
 	SecretKey string `json:"secret_key"`
 }
 
-// withAccounts calls use until the name servers answer: they may not have found their partners yet.
+// withAccounts calls use with the accounts of the store. It retries until the name servers answer,
+// because they may not have found their partners yet.
 func (s *Setup) withAccounts(ctx context.Context, use func(*account.Accounts) error) (err error) {
 	v, err := daemon.GatewayVolume(s.fs, s.Settings.Volume)
 	if err != nil {
@@ -48,12 +49,13 @@ func (s *Setup) withAccounts(ctx context.Context, use func(*account.Accounts) er
 	})
 }
 
-// checkKey keeps a gateway from sealing secrets with a key that no other host has.
+// checkKey checks that this host's cluster key opens the store's secrets. With a wrong key, its
+// gateway would seal new secrets that no other host can open.
 func (s *Setup) checkKey(ctx context.Context) error {
 	return s.withAccounts(ctx, func(*account.Accounts) error { return nil })
 }
 
-// findOperator sets s.Operator.
+// findOperator sets s.Operator to a system account that works. It may create that account.
 func (s *Setup) findOperator(ctx context.Context) error {
 	var u account.User
 	if err := s.withAccounts(ctx, func(accounts *account.Accounts) (err error) {
@@ -87,11 +89,13 @@ func (s *Setup) operatorIn(ctx context.Context, accounts *account.Accounts) (acc
 	if at := slices.IndexFunc(all, isOperator); at >= 0 {
 		return all[at], nil
 	}
-	if missing == nil { // somebody has taken its rights on purpose
+	// If the first account exists but is no operator, somebody has taken its rights on purpose.
+	if missing == nil {
 		return first, nil
 	}
 	o := account.CreateOptions{Email: ostor.FirstUser, System: true}
-	if key, _ := s.Settings.RootKey(); key.AccessKey != "" { // checkSettings has read it
+	// checkSettings has already reported any error of RootKey.
+	if key, _ := s.Settings.RootKey(); key.AccessKey != "" {
 		o.Keys = []account.NewKey{key}
 	}
 	u, err := accounts.Create(ctx, o)

@@ -36,7 +36,8 @@ type Step struct {
 
 // Run takes the steps in order, and calls begin before each of them.
 func (p *Plan) Run(ctx context.Context, begin func(Step)) error {
-	if dir, err := os.Open(filepath.Dir(config.ClusterFile())); err == nil { // a container has none
+	// Lock the directory of the settings against a second plan. A container has no such directory.
+	if dir, err := os.Open(filepath.Dir(config.ClusterFile())); err == nil {
 		defer func() { _ = dir.Close() }()
 		if err := unix.Flock(int(dir.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
 			return fault.New(fault.Busy, "ostor cluster runs on this host already: wait until it has ended")
@@ -67,9 +68,11 @@ func (p *Plan) note(format string, args ...any) {
 // minutes.
 const stepTimeout = 5 * time.Minute
 
-// await calls check until it returns nil or fault.Precondition, or stepTimeout is over.
+// await polls check until it returns nil or an error of the kind fault.Precondition, for at most
+// stepTimeout.
 func await(ctx context.Context, check func() error) error {
-	for end := time.Now().Add(stepTimeout); ; {
+	end := time.Now().Add(stepTimeout)
+	for {
 		err := check()
 		if err == nil || fault.KindOf(err) == fault.Precondition || time.Now().After(end) {
 			return err
@@ -80,5 +83,5 @@ func await(ctx context.Context, check func() error) error {
 	}
 }
 
-// refuse returns the error of a check, which only the operator can end.
+// refuse returns an error whose cause only the operator can remove. await does not retry it.
 func refuse(format string, args ...any) error { return fault.New(fault.Precondition, format, args...) }

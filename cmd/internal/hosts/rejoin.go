@@ -22,8 +22,8 @@ import (
 )
 
 // A member may have a new address, a new name, or a new path to the store. It keeps its identity,
-// so its servers and bindings stay. Each step is planned by comparing one place with the new value,
-// so a repetition finds what an interrupted command has left.
+// so its servers and bindings stay. Each step is planned by comparing one stored value with the new
+// value, so a repeated command finds what an interrupted one has left undone.
 
 // checkIsSameStore refuses a directory of this host's cluster that is only a copy of its store.
 // Hosts that serve both would split the cluster, and each half would lose the writes of the other.
@@ -68,7 +68,8 @@ func (s *Setup) planNewPath() {
 	})
 }
 
-// hasNewAddress reports whether the cluster or this host still has a former address of this member.
+// hasNewAddress reports whether this member's address has changed, so that the cluster's
+// configuration or the host's membership still has the former one.
 func (s *Setup) hasNewAddress() bool {
 	if !s.isMember() {
 		return false
@@ -85,7 +86,8 @@ func (s *Setup) hasNewName() bool {
 	return h.Name != s.Name || s.member.Name != s.Name
 }
 
-// replicaHasFormerAddress reports whether this host's replica cannot be used as it is.
+// replicaHasFormerAddress reports whether this host's replica is still registered with a former
+// address, and so cannot be used as it is.
 func (s *Setup) replicaHasFormerAddress() bool {
 	if !s.keepsReplica() {
 		return false
@@ -133,7 +135,8 @@ func (s *Setup) planNewIdentity(ctx context.Context) (losesReplica bool, err err
 	return losesReplica, nil
 }
 
-// stopAsOnlyOwner stops the agent, and refuses if heartbeats with its identity go on.
+// stopAsOnlyOwner stops the agent. It refuses if heartbeats with this host's id go on, because this
+// host is then a clone of another one.
 func (s *Setup) stopAsOnlyOwner(ctx context.Context) error {
 	if err := agentUnit.stop(ctx); err != nil {
 		return err
@@ -142,7 +145,8 @@ func (s *Setup) stopAsOnlyOwner(ctx context.Context) error {
 	if err != nil || !alive {
 		return err
 	}
-	// The clone's agent has left this mark in the name of the original.
+	// The clone's agent has published, under the original's id, that the address is gone. Take that
+	// back.
 	if err := discovery.PublishAddressGone(s.fs, s.id, false); err != nil {
 		return err
 	}
@@ -159,8 +163,10 @@ func (s *Setup) isMajorityLost(ctx context.Context) (bool, error) {
 	for _, r := range others {
 		addresses = append(addresses, r.Address)
 	}
-	// It takes some seconds until a lost address is reported, or a host counts as silent.
-	for end := time.Now().Add(30 * time.Second); ; {
+	// Retry for a while. It takes some seconds until a lost address is reported, or a host counts
+	// as silent.
+	end := time.Now().Add(30 * time.Second)
+	for {
 		down := cfgd.Unreachable(ctx, addresses)
 		if 2*(len(others)-len(down)) > len(s.state.Replicas) {
 			return false, nil
@@ -170,8 +176,12 @@ func (s *Setup) isMajorityLost(ctx context.Context) (bool, error) {
 			return false, err
 		}
 		usable := keep(others, func(r configuration.Replica) bool {
+			if !slices.Contains(down, r.Address) {
+				return true
+			}
+			// The replica may come back if its host is alive, and still has its address.
 			isAlive := slices.ContainsFunc(living, func(b discovery.Heartbeat) bool { return b.Host == r.Host })
-			return !slices.Contains(down, r.Address) || isAlive && !discovery.IsAddressGone(s.fs, r.Host)
+			return isAlive && !discovery.IsAddressGone(s.fs, r.Host)
 		})
 		if 2*len(usable) <= len(s.state.Replicas) {
 			return true, nil
@@ -188,7 +198,8 @@ func (s *Setup) rebuildAtNewAddress(ctx context.Context) error {
 	return s.rebuildAs(ctx, self)
 }
 
-// renumbered returns host:port with this host's address in the place of a former one.
+// renumbered replaces a former address of this host in host:port by the present one. It returns
+// other addresses unchanged.
 func (s *Setup) renumbered(address string) string {
 	isFormer := s.hasNewAddress() && hostOf(address) == hostOf(s.member.Address)
 	if isFormer || daemon.IsForeignAddress(address) {
@@ -197,8 +208,9 @@ func (s *Setup) renumbered(address string) string {
 	return address
 }
 
-// renumberSettings lets ports alone, and the console that ostor has chosen, follow the host's
-// address. It refuses settings of the operator that have an address which this host lacks.
+// renumberSettings puts the host's present address into the settings that were given as a port
+// alone, and into the console's address if ostor has chosen it. It refuses a setting in which the
+// operator has written an address that this host does not have.
 func (s *Setup) renumberSettings() error {
 	overrides, err := config.Overrides()
 	if err != nil {

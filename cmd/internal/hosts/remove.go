@@ -46,7 +46,8 @@ func Remove(ctx context.Context, o Options, host string) (*Plan, error) {
 		}
 		s.planRemoveReplica(row.Host)
 	}
-	// The host stays in the configuration until the waits are over, so that a repetition finds it.
+	// The host stays in the configuration until the waits are over, so that a repeated command
+	// still finds it.
 	if s.hasHeir(&view, row.Host) {
 		s.add("wait until other hosts run its servers", func(ctx context.Context) error {
 			return s.awaitTakeover(ctx, row.Host)
@@ -54,7 +55,8 @@ func Remove(ctx context.Context, o Options, host string) (*Plan, error) {
 		s.add("remove its heartbeats", func(ctx context.Context) error { return agent.ForgetGone(ctx, s.fs, row.Host) })
 	} else if !s.isPlanned(row.Host) {
 		s.add("remove its heartbeats", func(ctx context.Context) error {
-			_, err := agent.Forget(ctx, s.fs, row.Host.String(), daemon.HeartbeatWait) // refuses an owner
+			// Forget refuses a host that still owns a service.
+			_, err := agent.Forget(ctx, s.fs, row.Host.String(), daemon.HeartbeatWait)
 			return err
 		})
 	}
@@ -62,9 +64,10 @@ func Remove(ctx context.Context, o Options, host string) (*Plan, error) {
 	return &s.Plan, nil
 }
 
-// findHost also finds a host that has only a replica.
+// findHost returns the host whose name, address or id is text. It also finds a host that has only a
+// replica.
 func (s *site) findHost(view *agent.Overview, text string) (agent.HostRow, error) {
-	id, _ := cluster.ParseID(text) // it may be a name
+	id, _ := cluster.ParseID(text) // text need not be an id.
 	var names []string
 	var found []agent.HostRow
 	for _, row := range view.HostRows {
@@ -92,7 +95,8 @@ func (s *site) findHost(view *agent.Overview, text string) (agent.HostRow, error
 		len(found), text)
 }
 
-// isAlive waits until a host sends its next heartbeat, or has been silent for long enough.
+// isAlive reports whether a host sends heartbeats. It waits until the next heartbeat comes, or
+// until the host has been silent for long enough.
 func (s *site) isAlive(ctx context.Context, h agent.HostRow) (alive bool, err error) {
 	if h.Status == agent.StatusSilent || h.Status == agent.StatusStopped {
 		return false, nil
@@ -126,10 +130,14 @@ func (s *site) isPlanned(id cluster.HostID) bool {
 // hasHeir reports whether another host can run the servers of a host.
 func (s *site) hasHeir(view *agent.Overview, id cluster.HostID) bool {
 	return slices.ContainsFunc(view.HostRows, func(h agent.HostRow) bool {
-		return h.Host != id && h.Status == agent.StatusActive && (s.state == nil || s.state.Wants(h.Host))
+		if h.Host == id || h.Status != agent.StatusActive {
+			return false
+		}
+		return s.state == nil || s.state.Wants(h.Host)
 	})
 }
 
+// checkMajority refuses unless more than half of the replicas answer.
 func checkMajority(ctx context.Context, replicas []string) error {
 	if down := cfgd.Unreachable(ctx, replicas); 2*len(down) >= len(replicas) {
 		return refuse("the configuration cannot change, because its replicas at %s do not answer: start %s there. If "+
@@ -158,10 +166,13 @@ func (s *site) planQuorum(ctx context.Context, view *agent.Overview) error {
 			}
 		}
 	}
+	// Starting the stopped replica of this host is enough if a majority answers then.
+	isOwnDown := slices.Contains(down, s.replica.Address)
+	startIsEnough := isOwnDown && 2*(len(down)-1) < len(s.state.Replicas)
 	if 2*lost >= len(s.state.Replicas) {
 		s.add("continue the configuration with this host's replica, because the majority is lost", s.rebuild)
 		s.note("The other hosts have lost their replicas. On each one that comes back, run ostor cluster join.")
-	} else if !slices.Contains(down, s.replica.Address) || 2*(len(down)-1) >= len(s.state.Replicas) {
+	} else if !startIsEnough {
 		return noMajority
 	}
 	s.add("start "+string(replicaUnit), startReplica)
@@ -213,7 +224,8 @@ func (s *site) planRemoveHost(id cluster.HostID) {
 	})
 }
 
-// renameService lets control/name lead to a replica that stays, if it has the address of a host.
+// renameService updates the file control/name, which tells new hosts where the configuration
+// service is. If that file names the address gone, it gets the address of another replica.
 func (s *site) renameService(gone string) error {
 	storage, err := daemon.OpenStorage(s.Dir)
 	if err != nil || hostOf(cfgd.WithPort(storage.Service)) != gone {
@@ -237,7 +249,9 @@ func (s *site) awaitTakeover(ctx context.Context, id cluster.HostID) error {
 		rows, err := agent.Status(s.fs, time.Now())
 		for _, r := range rows {
 			isServer := r.Service != 0 && r.Service.Type() != cluster.TypeGateway
-			if isServer && (r.Host == id || r.Status == agent.StatusMoving || r.Status == agent.StatusStarting) {
+			isOnItsWay := r.Status == agent.StatusMoving || r.Status == agent.StatusStarting
+			isPending := r.Host == id || isOnItsWay
+			if isServer && isPending {
 				return fmt.Errorf("no other host runs server %s yet: see ostor status", r.Service)
 			}
 		}

@@ -22,7 +22,8 @@ import (
 // A host that joins gets its settings from the cluster, but must bring its secrets. The checks in
 // this file name all that it lacks in one go.
 
-// namedFiles returns the files that the settings of this host name, and that a server reads.
+// namedFiles returns the files that a server would read because a setting of this host names them.
+// It maps each path to the name of its setting.
 func (s *Setup) namedFiles() map[string]string {
 	fields := settings.FieldsOf(&s.Settings)
 	files := map[string]string{}
@@ -56,9 +57,9 @@ func (s *Setup) checkFiles(ctx context.Context, user *serviceUser) error {
 	return errors.Join(problems...)
 }
 
-// compareWithOthers looks for what each of the other hosts has in its own files, and this host
-// lacks. That is an error if it is a secret which the settings of the cluster need. The rest
-// becomes a note, because the operator may be about to copy the files.
+// compareWithOthers looks for settings that all other hosts have in their own files, and that this
+// host lacks. A missing secret that the settings of the cluster need is an error. All else becomes
+// a note, because the operator may be about to copy the files.
 func (s *Setup) compareWithOthers() error {
 	state, err := stored.Read(s.fs)
 	if err != nil {
@@ -100,15 +101,16 @@ func (s *Setup) compareWithOthers() error {
 	return errors.Join(problems...)
 }
 
-// hasValue reports whether somebody has made a setting for this host, or its default is as wanted.
+// hasValue reports whether somebody has set a setting for this host, or else whether its default is
+// the wanted value.
 func (s *Setup) hasValue(row *settings.Setting, wanted string) bool {
 	_, isShared := s.Settings.Sources.Cluster[row.Name]
 	isOwn := slices.Contains(s.Settings.Sources.Own, row.Name) || unitHas(row.Variable())
 	return isShared || isOwn || settings.FieldsOf(&s.Settings).Get(row).Text == wanted
 }
 
-// ownOfAll returns the value that the first host has for a setting, if each host has made it
-// itself.
+// ownOfAll reports whether each of the hosts sets a setting itself. If so, it also returns the
+// first host's value.
 func ownOfAll(hosts stored.Hosts, row *settings.Setting) (value string, allHave bool) {
 	for _, r := range hosts {
 		if running := r.Settings[row.Name]; running.Source != settings.FromHost || running.Value == "" {
@@ -139,7 +141,8 @@ func unitFiles() []string {
 	return []string{filepath.Join(settingsDir(), "backup.env"), filepath.Join(settingsDir(), "agentd.env")}
 }
 
-// unitHas reports whether the agent gets a variable, which the operator's shell need not have.
+// unitHas reports whether systemd gives the agent a variable. It reads the unit's files, because
+// the operator's shell need not have that variable.
 func unitHas(variable string) bool {
 	line := regexp.MustCompile(`(?m)^\s*` + regexp.QuoteMeta(variable) + `\s*=`)
 	return slices.ContainsFunc(unitFiles(), func(file string) bool {

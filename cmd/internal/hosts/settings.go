@@ -26,9 +26,11 @@ import (
 
 // defaults is the content of config.ClusterFile.
 type defaults struct {
-	// Listen is for ostor health, and for the next cluster of this host if this one is lost.
+	// Listen is read by ostor health. It also gives the port for this host's next cluster, if the
+	// present one is lost.
 	Listen string `yaml:"listen,omitempty"`
-	// Gateway is for all addresses of the host. The configuration has gateways on single ones.
+	// Gateway is set if S3 listens on all addresses of the host. The cluster's configuration can
+	// only hold gateways on a single address.
 	Gateway string `yaml:"gateway,omitempty"`
 	Console string `yaml:"console,omitempty"`
 	HoldFor string `yaml:"hold-for,omitempty"`
@@ -38,15 +40,19 @@ type defaults struct {
 
 const defaultsHeader = "# ostor cluster has chosen these settings, and rewrites this file. Those in ostor.yaml win.\n"
 
-// checkSettings returns the settings of this host that would keep its agent from working.
+// checkSettings returns an error for each setting of this host that would keep its agent from
+// working.
 func (s *Setup) checkSettings(ctx context.Context, user *serviceUser) error {
 	c := &s.Settings
 	files := s.checkFiles(ctx, user)
 	problems := []error{c.CheckFirstSteps(), files}
-	if files == nil { // Otherwise this check would name one of the files again.
+	// CheckGateway reads the same files, and would report a bad one a second time.
+	if files == nil {
 		problems = append(problems, c.CheckGateway(slog.New(slog.DiscardHandler), ""))
 	}
-	if c.TLSCA != "" && filepath.Dir(c.TLSCA) != c.Local || c.RPC != daemon.Defaults().RPC {
+	hasOwnCA := c.TLSCA != "" && filepath.Dir(c.TLSCA) != c.Local
+	hasOwnAddress := c.RPC != daemon.Defaults().RPC
+	if hasOwnCA || hasOwnAddress {
 		problems = append(problems, refuse("the cluster gives this host its certificate and its address: remove the "+
 			"settings rpc, tls-cert, tls-key and tls-ca. ostor config shows where they are"))
 	}
@@ -56,12 +62,13 @@ func (s *Setup) checkSettings(ctx context.Context, user *serviceUser) error {
 	return errors.Join(problems...)
 }
 
-// keyPaths returns the files of the setting cluster-key. The first is gone after a rotation.
+// keyPaths returns the key files that belong to the setting cluster-key. After a rotation, the file
+// that the setting names is gone, and only its successors exist.
 func keyPaths(c daemon.Config) (paths []string) {
 	if c.Key == "" {
 		return nil
 	}
-	files, _ := daemon.KeyFiles(nil, c) // the caller reports those that cannot be read
+	files, _ := daemon.KeyFiles(nil, c) // The caller reports files that cannot be read.
 	if len(files) == 0 {
 		return []string{c.Key}
 	}
@@ -111,8 +118,8 @@ func (s *Setup) chooseSettings() error {
 	return nil
 }
 
-// chooseForMount chooses the settings that depend on the file system. A mount with hazards has only
-// come this far if the operator accepts them.
+// chooseForMount chooses the settings that depend on the file system. If the mount has hazards, the
+// operator has accepted them, or checkSafety would have refused it.
 func (s *Setup) chooseForMount(v mounts.Verdict) {
 	for _, h := range v.Hazards {
 		s.chosen.AcceptUnsafeMount = true
@@ -139,9 +146,11 @@ func (s *Setup) chooseListen() (err error) {
 		wish = known[0].Address
 	case len(c.Gateways) > 0:
 		wish = c.Gateways[0]
-	case s.old.Listen != "" && hostOf(s.old.Listen) == hostOf(s.member.Address): // the host may have a new address
+	case s.old.Listen != "" && hostOf(s.old.Listen) == hostOf(s.member.Address):
+		// Keep only the port, because the host may have a new address.
 		wish = portOf(s.old.Listen)
-	case c.Listen != daemon.Defaults().Listen: // the clients of ostor serve know this address
+	case c.Listen != daemon.Defaults().Listen:
+		// Keep the address of ostor serve, which its clients already know.
 		wish = c.Listen
 	default:
 		wish = "9000"
@@ -151,7 +160,11 @@ func (s *Setup) chooseListen() (err error) {
 		return err
 	}
 	s.choose("S3", s.Listen, "--listen")
-	switch isOperators := s.overrides["gateway"] != "" && (len(c.Gateways) > 0 || isWildcard(s.Listen)); {
+	// The operator's setting gateway only matters if it names a gateway, or if we need that setting
+	// for a wildcard.
+	usesSetting := len(c.Gateways) > 0 || isWildcard(s.Listen)
+	isOperators := s.overrides["gateway"] != "" && usesSetting
+	switch {
 	case slices.Contains(c.Gateways, s.Listen), !isOperators && isWildcard(s.Listen):
 		s.chosen.Gateway = s.Listen
 	case isOperators && !s.hasGatewayOn(s.Listen):
@@ -160,12 +173,13 @@ func (s *Setup) chooseListen() (err error) {
 	return nil
 }
 
-// chooseConsole sets s.Console. Without a wish, it gets the port after that of S3.
+// chooseConsole sets s.Console. By default, the console gets the port after S3's port.
 func (s *Setup) chooseConsole() (err error) {
 	set := s.Settings.Console
 	old := s.old.Console
 	isOperators := s.overrides["console"] != ""
-	if isOperators && set == "" { // an agent then runs no console
+	// If the operator has set the console to the empty text, an agent runs no console.
+	if isOperators && set == "" {
 		set = daemon.NoConsole
 	}
 	if isOperators || s.Listen == s.old.Listen || old == daemon.NoConsole {
@@ -189,13 +203,14 @@ func (s *Setup) chooseConsole() (err error) {
 
 func consoleBeside(listen string) string {
 	port, _ := strconv.Atoi(portOf(listen))
-	if port < 1024 { // nobody looks for a console on 81 or 444
+	// Nobody would look for a console on port 81 or 444, so it gets 9001 then.
+	if port < 1024 {
 		port = 9000
 	}
 	return net.JoinHostPort(hostOf(listen), strconv.Itoa(port+1))
 }
 
-// withHost checks host:port. A port alone is on the address of this host.
+// withHost validates the host:port of a flag. It adds the address of this host to a port alone.
 func (s *Setup) withHost(flag, text string) (string, error) {
 	address := text
 	if !strings.Contains(text, ":") {
@@ -215,7 +230,8 @@ func (d defaults) write(ctx context.Context) error {
 	if err := agentUnit.stop(ctx); err != nil {
 		return err
 	}
-	// The tarball has no such directory, and the services must read it whatever the umask is.
+	// An installation from the tarball lacks the directory. The services must be able to read it,
+	// whatever the umask is.
 	if dir := filepath.Dir(config.ClusterFile()); os.Mkdir(dir, 0o700) == nil {
 		if err := os.Chmod(dir, 0o755); err != nil { //nolint:gosec // it has no secrets
 			return err

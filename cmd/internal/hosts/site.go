@@ -20,8 +20,8 @@ import (
 
 // Options are what all commands need.
 type Options struct {
-	Dir      string        // of the store
-	Settings daemon.Config // of this host
+	Dir      string        // the directory of the store
+	Settings daemon.Config // the settings of this host
 	Warn     func(error)
 }
 
@@ -33,13 +33,13 @@ type site struct {
 	Options
 	Plan
 	fs      fsbackend.FS          // nil while Dir does not exist
-	state   *configuration.State  // as the store has it; nil = it has no configuration
-	id      cluster.HostID        // 0 = this host has none yet
-	member  daemon.Membership     // empty = none; it can be of another cluster
-	replica configuration.Replica // empty = none; it can be of another cluster
+	state   *configuration.State  // the configuration in the store, or nil if there is none
+	id      cluster.HostID        // 0 if this host has no id yet
+	member  daemon.Membership     // this host's membership, if any; it may be in another cluster
+	replica configuration.Replica // this host's replica, if any; it may belong to another cluster
 }
 
-// look reads a site, and changes nothing.
+// readSite reads the state of this host and of the store. It changes nothing.
 func look(o Options) (s *site, err error) {
 	s = &site{Options: o}
 	s.Dir, err = filepath.Abs(o.Dir)
@@ -52,8 +52,11 @@ func look(o Options) (s *site, err error) {
 			return nil, err
 		}
 		s.state, err = discovery.LoadConfiguration(s.fs)
-		_, unnamed := daemon.OpenStorage(s.Dir) // then a kill has torn the first configuration
-		isDisposable := errors.Is(err, fault.Corrupt) && (errors.Is(unnamed, fault.NotFound) || o.Settings.Takeover)
+		// A corrupt configuration can be replaced in a takeover, and if the storage has no name
+		// yet. In the latter case, a kill has torn the first configuration.
+		_, storageErr := daemon.OpenStorage(s.Dir)
+		mayReplace := errors.Is(storageErr, fault.NotFound) || o.Settings.Takeover
+		isDisposable := errors.Is(err, fault.Corrupt) && mayReplace
 		if unlessMissing(err) != nil && !isDisposable {
 			return nil, err
 		}
@@ -68,7 +71,7 @@ func look(o Options) (s *site, err error) {
 	}
 	s.replica, err = cfgd.ReadReplica(daemon.ConfigurationDir)
 	if errors.Is(err, fs.ErrPermission) {
-		return s, nil // it belongs to the cluster of another user
+		return s, nil // The replica belongs to the cluster of another user.
 	}
 	return s, unlessMissing(err)
 }
@@ -80,7 +83,8 @@ func unlessMissing(err error) error {
 	return err
 }
 
-// wasAdded reports whether this host was added to the store's cluster. It may be removed by now.
+// wasAdded reports whether this host was added to the store's cluster, even if it has been removed
+// since.
 func (s *site) wasAdded() bool {
 	return s.member.Address != "" && daemon.IsOfCluster(s.Settings.Local, s.state)
 }
@@ -108,8 +112,8 @@ func (s *site) client() *provision.Client {
 	return &provision.Client{Store: s.Dir, Dir: daemon.ConfigurationDir, Warn: s.Warn}
 }
 
-// change makes a change. An earlier attempt may have made it without publishing it, so an error of
-// the kind done counts as success.
+// change changes the cluster's configuration. An error of the kind done counts as success, because
+// an earlier attempt may have made the change without publishing it.
 func (s *site) change(ctx context.Context, c *configuration.Change, done fault.Kind) error {
 	if _, err := s.client().Change(ctx, c); !errors.Is(err, done) {
 		return err
@@ -117,7 +121,8 @@ func (s *site) change(ctx context.Context, c *configuration.Change, done fault.K
 	return nil
 }
 
-// awaitVoters waits until the number of replicas with a vote is right. Only then may one stop.
+// awaitVoters waits until isRight accepts the number of replicas that have a vote. Before that, it
+// is not safe to stop a replica.
 func (s *site) awaitVoters(ctx context.Context, isRight func(voters, replicas int) bool) error {
 	return await(ctx, func() error {
 		client, err := provision.ConnectByStore(s.Dir)
@@ -136,12 +141,12 @@ func (s *site) awaitVoters(ctx context.Context, isRight func(voters, replicas in
 // discardedReplica is where the files of a replica wait for their removal.
 const discardedReplica = daemon.ConfigurationDir + ".discarded"
 
-// replicaCopies matches the copies that commands read a replica from. A kill can leave one. Root
-// writes them, so they are not below a directory of the user ostor.
+// replicaCopies matches the temporary copies from which commands read a replica. A killed command
+// can leave one behind. Root writes them, so they must not be below a directory of the user ostor.
 const replicaCopies = "/var/lib/.ostor-replica-*"
 
-// discardReplica stops the replica of this host, and deletes it with the secrets in it. The rename
-// keeps a kill from leaving half a replica.
+// discardReplica stops the replica of this host, and deletes it with the secrets in it. It renames
+// the directory first, so that a kill cannot leave half a replica.
 func discardReplica(ctx context.Context) error {
 	if err := replicaUnit.disable(ctx); err != nil {
 		return err

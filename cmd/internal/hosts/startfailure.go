@@ -10,17 +10,21 @@ import (
 	"time"
 )
 
-// checkAgentSettings returns the settings for which the agent would end at once.
+// checkAgentSettings returns the error with which the agent would refuse its settings at its start.
 func (s *Setup) checkAgentSettings() error {
 	c := s.Settings
-	c.TLSCert, c.TLSKey, c.TLSCA = "", "", "" // the plan may replace the certificate
+	// Do not check the certificate, because the plan may replace it.
+	c.TLSCert = ""
+	c.TLSKey = ""
+	c.TLSCA = ""
 	return c.CheckHost(slog.New(slog.DiscardHandler), "", false, map[string][]string{})
 }
 
 // startAgent starts the agent, and waits until this host serves. systemd and the agent would go on
 // restarting what cannot start, so startAgent returns at the first such failure, with its message.
 func (s *Setup) startAgent(ctx context.Context) error {
-	// An attempt that is under way may have former settings, and systemctl would report its result.
+	// Stop a start that is under way. It may use former settings, and systemctl would report its
+	// result instead of ours.
 	if agentUnit.property(ctx, "ActiveState") != "active" {
 		if err := agentUnit.stop(ctx); err != nil {
 			return err
@@ -57,11 +61,12 @@ func (s *Setup) startAgent(ctx context.Context) error {
 	}
 }
 
-// failureSince returns the error with which the agent or a gateway has ended, or nil. A program
-// prints that error behind its name, whereas the lines of its log begin with their time.
+// failureSince returns the error with which the agent or a gateway has last exited, or nil. It
+// finds the error in the journal: a program prints it after its own name, whereas log lines begin
+// with a time. If journalctl is missing, the result is nil.
 func failureSince(ctx context.Context, since time.Time) error {
 	out, _ := exec.CommandContext(ctx, "journalctl", "--unit", string(agentUnit), "--output", "cat", "--quiet",
-		"--since", fmt.Sprintf("@%d.%06d", since.Unix(), since.Nanosecond()/1000)).Output() // it may be missing
+		"--since", fmt.Sprintf("@%d.%06d", since.Unix(), since.Nanosecond()/1000)).Output()
 	return lastFailure(string(out))
 }
 

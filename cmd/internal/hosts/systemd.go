@@ -20,10 +20,10 @@ const (
 // enable starts the unit now, and at each boot.
 func (u unit) enable(ctx context.Context) error { return u.run(ctx, "enable", "--now") }
 
-// disable stops the unit, and waits for its end.
+// disable stops the unit, waits until it has stopped, and keeps it from starting at boot.
 func (u unit) disable(ctx context.Context) error { return u.run(ctx, "disable", "--now") }
 
-// stop ends the unit if it runs. The next boot starts it again.
+// stop stops the unit if it runs. The next boot starts it again.
 func (u unit) stop(ctx context.Context) error {
 	if !u.runs(ctx) {
 		return nil

@@ -37,8 +37,8 @@ func checkInstallation(ctx context.Context) (*serviceUser, error) {
 	return &serviceUser{Uid: ids[0], Gid: ids[1], Groups: ids[2:]}, err
 }
 
-// lacks reports whether test(1) fails for the user, for example with -r for a file. Modes do not
-// tell that, because a mount can admit only root.
+// lacks reports whether test(1) with the option right, such as -r, fails for the user. The modes of
+// the files would not show that, because a mount can admit only root.
 func (u *serviceUser) lacks(ctx context.Context, right, path string) bool {
 	cmd := exec.CommandContext(ctx, "test", right, path)
 	cmd.Env = []string{}
