@@ -10,15 +10,16 @@ import (
 	"ostor/pools"
 )
 
-// groupBlocks is the number of blocks whose owners are compared at once.
+// groupBlocks is the number of blocks that share one sum of hashes in fileBlocks.owners.
 const groupBlocks = 512
 
-// fileBlocks says which blocks of a pool file belong to objects, with two bits for each block. It
-// knows their objects only as a sum of hashes for each group of blocks. So an object server with
-// 100 million blocks needs 30 MB.
+// fileBlocks says which blocks of a pool file belong to objects, with two bits for each block. To
+// save memory, it does not store the owner of each block, but only a sum of hashes for each group
+// of blocks. So an object server with 100 million blocks needs 30 MB.
 type fileBlocks struct {
-	used, pending bitmap // pending: the payload is in the log, and may not be in the block yet
-	owners        []uint64
+	used    bitmap
+	pending bitmap   // blocks whose payload is in the log, and may not be in the block yet
+	owners  []uint64 // for each group, the sum of the ownerHash of its written blocks
 }
 
 type bitmap []uint64
@@ -41,8 +42,7 @@ func ownerHash(block uint32, object cluster.ObjectID) uint64 {
 	return maphash.Bytes(ownerSeed, b[:])
 }
 
-// add notes that a block belongs to an object. It returns false when it belongs to another one,
-// too.
+// add notes that a block belongs to an object. It returns false if the block already has an owner.
 func (f *fileBlocks) add(block uint32, object cluster.ObjectID, pending bool) bool {
 	if f.used.has(block) {
 		return false
@@ -82,14 +82,15 @@ func (s pageSet) has(id btree.PageID) bool {
 	return s[file] != nil && s[file].has(page)
 }
 
-// wrongOwners compares the headers of a pool file with the objects that have the blocks of some
-// groups. It reads all objects again for that, because there is usually nothing to compare.
+// wrongOwners reports the blocks in some groups whose headers name another object than their owner.
+// To learn the owners, it reads all objects again. That is slow, but only needed if the pool file
+// is damaged.
 func (in *inspector) wrongOwners(f *file, sys pools.System, name string, groups map[uint32]bool) error {
 	owners := map[uint32]cluster.ObjectID{}
 	err := in.eachEntry(f.svc, func(error) {}, func(_ string, _ int64, key, value []byte) {
 		r, err := f.svc.decoder.Decode(key, value)
 		if err != nil {
-			return // it was reported
+			return // The first pass has reported this error.
 		}
 		for _, b := range r.Blocks {
 			if b.Addr.FileID == sys.File && groups[b.Addr.Block/groupBlocks] {

@@ -7,14 +7,16 @@ import (
 	"ostor/internal/testkit/testseed"
 )
 
-// TestDescribeSurvivesAnything describes random entries, because a disk may hold any bytes.
+// TestDescribeSurvivesAnything checks that describing random entries causes no panic, because a
+// disk may hold any bytes.
 func TestDescribeSurvivesAnything(t *testing.T) {
 	t.Parallel()
 	r := testseed.Rand(t)
 	const tags = "bBgopqrstuvLORV?"
 	said := 0
 	for range 50000 {
-		key, value := make([]byte, 1+r.IntN(50)), make([]byte, r.IntN(120))
+		key := make([]byte, 1+r.IntN(50))
+		value := make([]byte, r.IntN(120))
 		for i := range key {
 			key[i] = byte(r.IntN(3))
 		}

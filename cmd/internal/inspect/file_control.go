@@ -56,7 +56,7 @@ func (in *inspector) settings(f *file) error {
 	return nil
 }
 
-// hostSettings prints with which settings the agent of a host runs.
+// hostSettings prints the settings with which the agent of a host runs.
 func (in *inspector) hostSettings(f *file) error {
 	r, isValid, err := decodeSmall(in, f, stored.DecodeReport, "the settings of a host", "a valid report")
 	if !isValid {

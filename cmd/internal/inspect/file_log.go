@@ -28,7 +28,9 @@ func (in *inspector) log(f *file) error {
 		return nil
 	}
 	h, err := redolog.DecodeSegmentHeader(b)
-	if err != nil { // a sector is written whole or not at all: no crash leaves half a header
+	if err != nil {
+		// This is damage. No crash leaves half a header, because a sector is written whole or not
+		// at all.
 		in.refused(f.abs, 0, "segment header", "a valid header", err)
 		return nil
 	}
@@ -56,8 +58,8 @@ func (in *inspector) log(f *file) error {
 		return in.ctx.Err()
 	})
 	if err != nil && f.svc != nil && seg.Valid {
-		// A segment that was about to be reused may be torn: only records above the root are
-		// needed.
+		// A segment that was about to be reused may be torn. That does no harm, because only the
+		// records after the LSN of the tree's root are needed.
 		if s := in.load(f.svc); s != nil && s.Manifest != nil {
 			if again := seg.Read(f.fs, 0, s.Root.LSN, nil); again == nil {
 				in.note(f.abs, seg.End, "torn or damaged, but the tree has all its records: "+err.Error())
@@ -72,6 +74,7 @@ func (in *inspector) log(f *file) error {
 	return in.tail(f, &seg)
 }
 
+// record prints a record of the redo log with its puts and deletes, and verifies their values.
 func (in *inspector) record(f *file, off int64, r *redolog.Record) {
 	crc := field{"crc", "?"}
 	if !in.opts.Check {
@@ -108,8 +111,8 @@ func entryFields(key []byte, n int, text string) []field {
 	return fields
 }
 
-// tail inspects the bytes after the last valid record. A record there is damaged if its generation
-// ended cleanly. Otherwise it may also be torn.
+// tail inspects the bytes after the last valid record. An invalid record there is damage if its
+// generation has ended cleanly. Otherwise a crash may have torn it, which is only worth a note.
 func (in *inspector) tail(f *file, seg *redolog.Segment) error {
 	if !seg.Valid {
 		return nil
@@ -146,7 +149,7 @@ func newDecoder(f *file) *decoder {
 	return &decoder{kind: f.svc.id.Type()}
 }
 
-// describe returns "" for a service whose entries are not known.
+// describe returns the meaning of an entry as text, or "" if the kind of the service is not known.
 func (d *decoder) describe(key, value []byte) (string, error) {
 	switch d.kind {
 	case cluster.TypeName:

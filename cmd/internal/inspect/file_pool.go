@@ -11,15 +11,15 @@ import (
 	"ostor/pools"
 )
 
-// pool inspects a pool file. In a service's directory only the blocks of objects are needed. A file
-// by itself does not show which these are.
+// pool inspects a pool file. Inside a service's directory, only the blocks that objects use must be
+// valid. For a file on its own, nothing shows which blocks these are.
 func (in *inspector) pool(f *file) error {
 	b, err := readStart(f.abs, pools.SystemBytes)
 	if err != nil {
 		return err
 	}
 	blocks := &fileBlocks{}
-	known := false
+	known := false // whether the used blocks of this file are known
 	if f.svc != nil && in.opts.Check && f.svc.id.Type() == cluster.TypeObject {
 		if s := in.load(f.svc); s != nil && s.Manifest != nil && !f.svc.damaged {
 			known = true
@@ -34,7 +34,8 @@ func (in *inspector) pool(f *file) error {
 	case err != nil:
 		in.refused(f.abs, 0, "system block", "the system block of a pool file", err)
 		return nil
-	case f.svc != nil && (sys.Service != f.svc.id || sys.File.Name(f.dir) != name):
+	case f.svc == nil: // There is no service to compare with.
+	case sys.Service != f.svc.id || sys.File.Name(f.dir) != name:
 		in.damage(f.abs, 0, "system block", fmt.Sprintf("service %s, %s", f.svc.id, name),
 			fmt.Sprintf("service %s, %s", sys.Service, sys.File.Name(f.dir)))
 		return nil
@@ -47,10 +48,14 @@ func (in *inspector) pool(f *file) error {
 		field{"block_bytes", sys.File.Pool.BlockBytes()}, field{"blocks", sys.Geometry.Blocks()},
 		field{"blocks_per_region", sys.Geometry.BlocksPerRegion}, field{"regions", sys.Geometry.Regions},
 		field{"created_ms", sys.CreatedMs}, crcField(binary.LittleEndian.Uint32(b[pools.SystemBytes-4:])))
+
+	// Verify each block.
 	free := 0
 	blank := 0
 	var seen bitmap
-	left := slices.Clone(blocks.owners) // without the headers that were found
+	// Each header that is found is subtracted from the sum of its group. If all headers name the
+	// right objects, all sums end at 0.
+	left := slices.Clone(blocks.owners)
 	_, err = pools.Inspect(in.ctx, f.fs, name, true, func(x pools.Inspected) error {
 		seen.set(x.Block)
 		if x.Err != nil {
@@ -78,6 +83,8 @@ func (in *inspector) pool(f *file) error {
 	if err != nil {
 		return err
 	}
+
+	// Report the used blocks whose header is missing, or names another object.
 	for i := range uint32(len(blocks.used) * 64) {
 		if blocks.written(i) && !seen.has(i) {
 			in.damage(f.abs, sys.Geometry.HeaderOffset(sys.File.Pool, i), fmt.Sprintf("header of block %d", i),

@@ -50,7 +50,8 @@ func (in *inspector) manifest(f *file) error {
 	return nil
 }
 
-// served says whether a generation's directory has files that only follow its manifest.
+// served reports whether a generation's directory has files that are only created after its
+// manifest is complete.
 func served(dir string) bool {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
@@ -126,8 +127,8 @@ func zero(b []byte) bool {
 	return true
 }
 
-// claim inspects a claim or a release. generation and kind come from its name; 0 and "" = not
-// known.
+// claim inspects a claim or a release. generation and kind come from the file's name, and are 0 and
+// "" if the name does not show them.
 func (in *inspector) claim(f *file, generation uint64, kind string) error {
 	b, err := readSmall(f.abs)
 	if err != nil {
@@ -138,11 +139,12 @@ func (in *inspector) claim(f *file, generation uint64, kind string) error {
 		return nil
 	}
 	n, err := lease.Describe(b)
+	fitsName := n.Generation == generation && n.Kind == kind
 	switch {
 	case err != nil:
 		in.refused(f.abs, 0, "lease record", "a claim or release", err)
 		return nil
-	case generation > 0 && (n.Generation != generation || n.Kind != kind):
+	case generation > 0 && !fitsName:
 		in.damage(f.abs, 0, "lease record", fmt.Sprintf("%s of generation %d", kind, generation),
 			fmt.Sprintf("%s of generation %d", n.Kind, n.Generation))
 		return nil
@@ -173,7 +175,8 @@ func (in *inspector) owner(f *file) error {
 	case err != nil:
 		in.refused(f.abs, 0, "owner record", "a valid record", err)
 		return nil
-	case f.svc != nil && (o.Service != f.svc.id || uint64(o.Generation) != f.generation):
+	case f.svc == nil: // There is no service to compare with.
+	case o.Service != f.svc.id || uint64(o.Generation) != f.generation:
 		in.damage(f.abs, 0, "owner record", fmt.Sprintf("service %s generation %d", f.svc.id, f.generation),
 			fmt.Sprintf("service %s generation %s", o.Service, o.Generation))
 		return nil
@@ -200,8 +203,9 @@ func (in *inspector) volume(f *file) error {
 		return nil
 	}
 	up := filepath.Dir(f.abs)
-	if filepath.Base(filepath.Dir(up)) == "volumes" && (v.ID.String() != filepath.Base(up) ||
-		fsbackend.GenerationName(uint64(v.Epoch)) != f.name) {
+	isInStore := filepath.Base(filepath.Dir(up)) == "volumes"
+	fitsPath := v.ID.String() == filepath.Base(up) && fsbackend.GenerationName(uint64(v.Epoch)) == f.name
+	if isInStore && !fitsPath {
 		in.damage(f.abs, 0, "volume descriptor", fmt.Sprintf("volume %s epoch %s", filepath.Base(up), f.name),
 			fmt.Sprintf("volume %s epoch %d", v.ID, v.Epoch))
 		return nil
@@ -225,7 +229,8 @@ func (in *inspector) volume(f *file) error {
 	return nil
 }
 
-// hasOtherEpoch reports whether the directory of a volume descriptor has another one.
+// hasOtherEpoch reports whether the directory of a volume descriptor also has the descriptor of
+// another epoch.
 func hasOtherEpoch(f *file) bool {
 	entries, _ := os.ReadDir(filepath.Dir(f.abs))
 	return slices.ContainsFunc(entries, func(e os.DirEntry) bool {
@@ -261,7 +266,7 @@ func (in *inspector) id(f *file) error {
 	return nil
 }
 
-// attributes inspects what the file system was told about the directory of a service.
+// attributes inspects the record of the file system attributes of a service's directory.
 func (in *inspector) attributes(f *file) error {
 	b, err := readSmall(f.abs)
 	if err != nil {
@@ -297,8 +302,8 @@ func (in *inspector) reserve(f *file) error {
 	return nil
 }
 
-// decodeSmall reads and decodes a file that is one item. If the content is not valid, it reports
-// that with what and want, and returns no error.
+// decodeSmall reads and decodes a file that holds a single item. Invalid content is not an error,
+// but a finding: what names the item in it, and want says what was expected.
 func decodeSmall[T any](in *inspector, f *file, decode func([]byte) (T, error), what, want string) (
 	item T, isValid bool, err error) {
 	b, err := readSmall(f.abs)

@@ -12,13 +12,13 @@ import (
 
 func genDir(f *file) string { return fsbackend.GenerationDir(f.dir, f.generation) }
 
-// tree inspects a tree file. In a service's directory only the pages that the newest root reaches
-// are needed. A file by itself does not show which these are.
+// tree inspects a tree file. Inside a service's directory, only the pages that the newest root
+// reaches must be valid. For a file on its own, nothing shows which pages these are.
 func (in *inspector) tree(f *file) error {
 	generation := f.generation
 	number := uint32(f.number)
 	var reached pageSet
-	whole := false
+	whole := false // whether reached has all pages of the tree
 	if f.svc == nil {
 		id, err := firstPage(f.abs)
 		if err != nil || id == 0 {
@@ -90,8 +90,8 @@ func (in *inspector) page(f *file, p btree.PageInfo, entries []btree.PageEntry) 
 	return nil
 }
 
-// firstPage returns the address that the first page of a file should have, taken from the first
-// page that has a magic.
+// firstPage returns the id of the first page in a tree file that looks valid. The id shows the
+// generation and the number of the file.
 func firstPage(abs string) (btree.PageID, error) {
 	st, err := os.Stat(abs)
 	if err != nil {

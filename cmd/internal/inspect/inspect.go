@@ -1,8 +1,8 @@
 // Package inspect shows and verifies the files of a store: logs, trees, pools, manifests, claims
 // and control files.
 //
-// It only reads, takes no lease, and needs no running service. It reads around the page cache, and
-// never prints a secret. In the whole directory of a service, a check also reads the log and the
+// It only reads, takes no lease, and needs no running service. It bypasses the page cache, and
+// never prints a secret. Given the whole directory of a service, a check also reads the log and the
 // tree together, as a start does. What a newer ostor wrote is reported as such, not as damage.
 //
 // walk.go finds the kind of each file, file_*.go decode the kinds, and service.go checks the files
@@ -26,7 +26,7 @@ import (
 type Options struct {
 	Check bool              // verify, and print only findings; otherwise print the content
 	JSON  bool              // print one JSON object a line
-	Limit int               // lines for each file, without Check; 0 = all
+	Limit int               // the most lines to print for a file without Check; 0 = all
 	Began func(path string) // called for each file and each service; may be nil
 }
 
@@ -34,13 +34,13 @@ type Options struct {
 type Summary struct {
 	Files   int
 	Items   int // headers, records, pages and blocks that were verified
-	Damages int // places
-	Newer   int // places that a newer ostor wrote
+	Damages int // locations that are damaged
+	Newer   int // locations that a newer ostor wrote
 	Notes   int
 }
 
-// Run inspects files and directories, and writes a line to w for each fact or finding. Damage is no
-// error: see [Summary.Err].
+// Run inspects files and directories, and writes a line to w for each fact or finding. It returns
+// no error for damage: use [Summary.Err] for that.
 func Run(ctx context.Context, w io.Writer, paths []string, o Options) (Summary, error) {
 	r := newReport(w, o)
 	in := &inspector{ctx: ctx, report: r, services: make(map[string]*service)}

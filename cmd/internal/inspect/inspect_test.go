@@ -55,7 +55,7 @@ func TestCleanDirectoryPasses(t *testing.T) {
 	}
 }
 
-// digest is names, sizes and times of everything.
+// digest lists the name, size, time and mode of all files below dir, so that any change shows.
 func digest(t *testing.T, dir string) string {
 	t.Helper()
 	var s strings.Builder
@@ -107,7 +107,8 @@ func TestDumpSaysWhatIsThere(t *testing.T) {
 	}
 }
 
-// TestFlippedByteIsFound flips one byte of each kind of file.
+// TestFlippedByteIsFound flips one byte in each kind of file, and checks that the damage is
+// reported at the right offset.
 func TestFlippedByteIsFound(t *testing.T) {
 	t.Parallel()
 	tests := []struct {
@@ -147,7 +148,8 @@ func TestFlippedByteIsFound(t *testing.T) {
 			if err := os.WriteFile(lone, b, 0o600); err != nil {
 				t.Fatal(err)
 			}
-			// whose file names say nothing elsewhere
+			// The copy of a volume descriptor must fail too, but need not name the offset: outside
+			// of its directory, its name does not show its kind.
 			if filepath.Dir(filepath.Dir(name)) != filepath.Join(dir, "volumes") {
 				wantDamage(t, lone, tc.at, lone)
 			} else if _, err := run(t, check, lone); err == nil {
@@ -207,7 +209,7 @@ func TestFlippedRecordIsFound(t *testing.T) {
 			}
 		}
 		off := offsetOf(t, name, `"kind":"record"`)
-		storetest.Flip(t, name, off+40) // the first record is short: store.Begin
+		storetest.Flip(t, name, off+40) // The first record, store.Begin, is short.
 		wantDamage(t, name, off, name)
 	}
 }
@@ -292,7 +294,8 @@ func TestUnknownFilesAreTold(t *testing.T) {
 	}
 }
 
-// TestForeignText prints a name that others have chosen. It stays in its line.
+// TestForeignText checks that a file name with control characters is escaped, and cannot forge
+// another line.
 func TestForeignText(t *testing.T) {
 	t.Parallel()
 	const evil = "a\x1b[31m\nforged\u009b\u202e"
@@ -306,7 +309,8 @@ func TestForeignText(t *testing.T) {
 	}
 }
 
-// TestBlankBlocks cuts a pool file behind its headers. Only its service knows that this is damage.
+// TestBlankBlocks truncates a pool file after its headers. A check of the whole service must report
+// damage. A check of the file alone cannot know that objects need the blocks.
 func TestBlankBlocks(t *testing.T) {
 	t.Parallel()
 	dir := storetest.Copy(t)

@@ -13,15 +13,15 @@ import (
 	"ostor/internal/text/escape"
 )
 
-// report writes lines, as text or JSON, and counts.
+// report writes the lines of an inspection, as text or JSON, and counts the findings.
 type report struct {
 	Summary
 	w     *bufio.Writer
 	opts  Options
 	under string // only damage in files at or below this path is reported
 	name  func(abs string) string
-	seen  map[string]bool // places that were reported
-	lines int             // of the present file
+	seen  map[string]bool // the locations (file and offset) that were already reported
+	lines int             // how many lines were printed for the current file
 }
 
 func newReport(w io.Writer, o Options) *report {
@@ -31,19 +31,19 @@ func newReport(w io.Writer, o Options) *report {
 
 func (r *report) flush() error { return r.w.Flush() }
 
-// field is one named value of a line. Keys of stores are of type quoted.
+// field is one named value of a line. A key of the engine has a value of the type quoted.
 type field struct {
 	name  string
 	value any
 }
 
-// quoted is bytes that are printed in Go's syntax.
+// quoted is a sequence of bytes that is printed as a Go string literal.
 type quoted string
 
 func (q quoted) MarshalText() ([]byte, error) { return []byte(strconv.Quote(string(q))), nil }
 
-// line prints a fact about a file at an offset, but only in a dump. It returns false when the limit
-// is reached.
+// line prints a fact about a file at an offset. With Check it prints nothing. It returns false when
+// the file's limit of lines is reached.
 func (r *report) line(abs string, off int64, kind string, fields ...field) bool {
 	if r.opts.Check {
 		return true
@@ -63,7 +63,7 @@ func (r *report) print(kind, abs string, off int64, fields []field) {
 	}
 	all = append(all, fields...)
 	if r.opts.JSON {
-		_, _ = r.w.Write(jsonLine(all)) // flush returns the first error
+		_, _ = r.w.Write(jsonLine(all)) // flush returns the first error of the writer.
 		return
 	}
 	var b []byte
@@ -88,7 +88,7 @@ func (r *report) print(kind, abs string, off int64, fields []field) {
 	_, _ = r.w.WriteString(escape.Line(string(b)) + "\n")
 }
 
-// jsonLine keeps the order of the fields.
+// jsonLine encodes fields as one JSON object. Unlike a map, it keeps their order.
 func jsonLine(fields []field) []byte {
 	b := []byte{'{'}
 	for i, f := range fields {
@@ -104,7 +104,7 @@ func jsonLine(fields []field) []byte {
 	return append(b, '}', '\n')
 }
 
-// damage reports a damaged place, once.
+// damage reports a damaged location, unless it was already reported.
 func (r *report) damage(abs string, off int64, what, want, got string) {
 	if r.first(abs, off) {
 		r.Damages++
@@ -112,7 +112,7 @@ func (r *report) damage(abs string, off int64, what, want, got string) {
 	}
 }
 
-// refused reports the error of a decoder. It is damage, unless a newer ostor wrote the place.
+// refused reports the error of a decoder. It counts as damage, unless a newer ostor wrote the data.
 func (r *report) refused(abs string, off int64, what, want string, err error) {
 	if !fault.IsNewer(err) {
 		r.damage(abs, off, what, want, err.Error())
@@ -122,18 +122,20 @@ func (r *report) refused(abs string, off int64, what, want string, err error) {
 	}
 }
 
-// first reports whether a place is in the path that the user named, and was not reported yet.
+// first reports whether a location is in the path that the user named, and has not been reported
+// yet. It marks the location as reported.
 func (r *report) first(abs string, off int64) bool {
 	key := abs + "+" + strconv.FormatInt(off, 10)
-	if abs != r.under && !strings.HasPrefix(abs, strings.TrimSuffix(r.under, "/")+"/") || r.seen[key] {
+	isNamed := abs == r.under || strings.HasPrefix(abs, strings.TrimSuffix(r.under, "/")+"/")
+	if !isNamed || r.seen[key] {
 		return false
 	}
 	r.seen[key] = true
 	return true
 }
 
-// failed reports an error like refused: a fault.Corruption at its own place, and any other error at
-// the beginning of the file. base is the directory that names in corruptions are relative to.
+// failed reports an error as damage. A fault.Corruption is reported at the file and offset that it
+// names, relative to the directory base. Any other error goes to refused, with the offset 0.
 func (r *report) failed(base, abs, what string, err error) {
 	var c *fault.Corruption
 	if errors.As(err, &c) {

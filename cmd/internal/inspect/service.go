@@ -25,18 +25,18 @@ import (
 type service struct {
 	abs string
 	id  cluster.ServiceID
-	fs  fsbackend.FS // of the directory above
-	dir string       // last part of abs: the service within fs
+	fs  fsbackend.FS // the directory that contains the service's directory
+	dir string       // the name of the service's directory in fs
 
 	loaded  bool
-	damaged bool // the fields below are incomplete
+	damaged bool // damage was found, so the fields below are incomplete
 	found   store.Inspected
-	overlay map[string][]byte // changes above the root, by key; nil = removed
+	overlay map[string][]byte // changes in the log that the tree lacks; nil for a deleted key
 	reached pageSet
 	blocks  map[pools.FileID]*fileBlocks
 	regions map[pools.RegionID]pools.RegionRecord
 	moving  map[cluster.ObjectID]bool // objects with a payload that is not in their blocks yet
-	decoder objserver.Decoder         // for the entries in the order of their keys
+	decoder objserver.Decoder         // must get the entries in the order of their keys
 }
 
 // note returns the path of a claim or release.
@@ -46,7 +46,8 @@ func (s *service) note(g uint64, kind string) string {
 
 // begin prints a line about a whole service, and reads its files for a check.
 func (in *inspector) begin(s *service) {
-	for _, other := range in.services { // whose files were checked: free the memory
+	// Free the memory of the other services, whose files have been checked by now.
+	for _, other := range in.services {
 		if other != s {
 			*other = service{abs: other.abs, id: other.id, fs: other.fs, dir: other.dir}
 		}
@@ -125,7 +126,8 @@ func (in *inspector) load(s *service) *store.Inspected {
 		in.payloads(s, damage)
 	}
 	in.entries(s, damage)
-	if !s.damaged { // order, bounds and counts
+	// Check the order of the keys, their bounds, and the counts of the tree.
+	if !s.damaged {
 		if _, err := btree.Inspect(in.ctx, s.fs, s.dir, s.found.Root); err != nil {
 			damage(err)
 		}
@@ -136,7 +138,8 @@ func (in *inspector) load(s *service) *store.Inspected {
 	return &s.found
 }
 
-// owners checks that each generation with an owner file has a manifest, which was durable before.
+// owners checks that each generation with an owner file also has a manifest. A service makes its
+// manifest durable before it writes that file.
 func (in *inspector) owners(s *service) {
 	gens, _ := filepath.Glob(filepath.Join(s.abs, fsbackend.GenDir, "*", fsbackend.OwnerName))
 	for _, name := range gens {
@@ -178,7 +181,7 @@ func (in *inspector) payloads(s *service, damage func(error)) {
 	}
 }
 
-// entries decodes every entry of the service: the entries of the tree, and the changes above it.
+// entries decodes every entry of the service, both in the tree and in the log's later changes.
 func (in *inspector) entries(s *service, damage func(error)) {
 	err := in.eachEntry(s, damage, func(abs string, off int64, key, value []byte) {
 		in.Items++
@@ -203,8 +206,8 @@ func (in *inspector) entries(s *service, damage func(error)) {
 	}
 }
 
-// eachEntry calls fn for every entry of the service, with the place where it is: first the entries
-// of the tree in the order of their keys, and then the changes above it.
+// eachEntry calls fn for every entry of the service, with its file and offset. The entries of the
+// tree come first, in the order of their keys. Then come the log's later changes.
 func (in *inspector) eachEntry(s *service, damage func(error),
 	fn func(abs string, off int64, key, value []byte)) error {
 	treeFile := func(id btree.PageID) string {
@@ -218,7 +221,9 @@ func (in *inspector) eachEntry(s *service, damage func(error),
 			}
 			abs := treeFile(p.ID)
 			for _, e := range list {
-				if _, changed := s.overlay[string(e.Key)]; !changed && (e.Value != nil || e.Overflow == 0) {
+				_, changed := s.overlay[string(e.Key)]
+				hasValue := e.Value != nil || e.Overflow == 0 // false if its overflow pages could not be read
+				if !changed && hasValue {
 					fn(abs, p.ID.Offset(), e.Key, e.Value)
 				}
 			}
@@ -235,7 +240,7 @@ func (in *inspector) eachEntry(s *service, damage func(error),
 	return nil
 }
 
-// take notes the facts about blocks in a record of an object server.
+// take notes which regions and blocks a record of an object server uses.
 func (s *service) take(r objserver.Record) error {
 	if r.Region != nil {
 		s.regions[*r.Region] = pools.RegionRecord{Objects: r.InUse.Objects, LiveBytes: r.InUse.LiveBytes,
@@ -255,7 +260,8 @@ func (s *service) take(r objserver.Record) error {
 	return nil
 }
 
-// regionRecords compares the masks of blocks in use with the objects' blocks.
+// regionRecords checks that the records of the regions mark exactly those blocks as used that
+// objects have.
 func (in *inspector) regionRecords(s *service, damage func(error)) {
 	used := make(map[pools.RegionID]int)
 	for id, blocks := range s.blocks {
@@ -268,7 +274,7 @@ func (in *inspector) regionRecords(s *service, damage func(error)) {
 		}
 		sys, err := pools.DecodeSystem(b)
 		if err != nil {
-			continue // the check of that file reports it
+			continue // The check of the pool file itself reports this error.
 		}
 		for i := range uint32(len(blocks.used) * 64) {
 			if !blocks.used.has(i) {

@@ -9,11 +9,12 @@ import (
 	"ostor/fsbackend"
 )
 
-// Inspection reads around the page cache. The services may run on other hosts, and there
+// An inspection bypasses the page cache. The services may write the files on other hosts, and then
 //
-//   - a cached read can hang for ever: ceph-fuse 16 keeps a page locked while it reads it, and when
-//     the file is written on another host it waits for that page before it answers the read;
-//   - a cached read can be old.
+//   - a cached read can hang for ever. ceph-fuse 16 keeps a page locked while it reads it. If
+//     another host writes the file meanwhile, ceph-fuse waits for that page before it answers the
+//     read;
+//   - a cached read can be stale.
 
 // openDir returns the files below a directory, for reading only.
 func openDir(path string) (*uncachedFS, error) {
@@ -28,10 +29,10 @@ type uncachedFS struct {
 	fsbackend.FS
 }
 
-// Close gives the descriptor of the directory back.
+// Close closes the descriptor of the directory.
 func (u *uncachedFS) Close() error { return u.FS.(io.Closer).Close() }
 
-// OpenRead opens a file whose reads go around the cache.
+// OpenRead opens a file whose reads bypass the page cache.
 func (u *uncachedFS) OpenRead(name string) (fsbackend.File, error) {
 	f, err := u.FS.OpenRead(name)
 	if err != nil {
@@ -40,10 +41,11 @@ func (u *uncachedFS) OpenRead(name string) (fsbackend.File, error) {
 	return &uncachedFile{File: f, next: -1}, nil
 }
 
-// sequentialBytes are read at once when a read goes on where the last one ended.
+// sequentialBytes is how much is read ahead when a read begins where the last one ended.
 const sequentialBytes = 256 << 10
 
-// uncachedFile keeps the last piece that it has read. Safe for concurrent use.
+// uncachedFile reads without the page cache, and buffers the last piece that it has read. It is
+// safe for concurrent use.
 type uncachedFile struct {
 	fsbackend.File
 
@@ -56,7 +58,7 @@ type uncachedFile struct {
 // inspectedBytes counts what was read from all files.
 var inspectedBytes atomic.Int64
 
-// ReadUncachedAt counts the bytes.
+// ReadUncachedAt reads from the file, and counts the bytes in inspectedBytes.
 func (f *uncachedFile) ReadUncachedAt(p []byte, off int64) (n int, err error) {
 	n, err = f.File.ReadUncachedAt(p, off)
 	inspectedBytes.Add(int64(n))
@@ -73,7 +75,9 @@ func (f *uncachedFile) ReadAt(p []byte, off int64) (n int, err error) {
 			if len(f.have) == 0 {
 				return n, err
 			}
-			err = nil // an error behind the bytes is for the next call
+			// If fill has read some bytes before an error, use them. The next call of fill meets
+			// the error again.
+			err = nil
 		}
 		n += copy(p[n:], f.have[at-f.at:])
 	}
@@ -86,7 +90,8 @@ func (f *uncachedFile) fill(off int64, want int) error {
 	if off == f.next {
 		want = max(want, sequentialBytes)
 	}
-	f.at, f.have = off, slices.Grow(f.have[:0], want)[:want]
+	f.at = off
+	f.have = slices.Grow(f.have[:0], want)[:want]
 	n, err := f.ReadUncachedAt(f.have, off)
 	f.have = f.have[:n]
 	return err

@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// TestUncachedReads compares reads around the page cache with the file's bytes, at places of all
-// kinds.
+// TestUncachedReads checks that reads which bypass the page cache return the file's bytes, at all
+// kinds of offsets and sizes.
 func TestUncachedReads(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -39,8 +39,11 @@ func TestUncachedReads(t *testing.T) {
 		p := make([]byte, n)
 		k, err := f.ReadAt(p, int64(off))
 		left := want[min(off, len(want)):]
-		if wantErr := len(left) < n; k != min(n, len(left)) || !bytes.Equal(p[:k], left[:k]) ||
-			wantErr != (err == io.EOF) || !wantErr && err != nil {
+		var wantErr error
+		if len(left) < n {
+			wantErr = io.EOF
+		}
+		if k != min(n, len(left)) || !bytes.Equal(p[:k], left[:k]) || err != wantErr {
 			t.Errorf("%d bytes at %d: got %d, %v", n, off, k, err)
 		}
 	}
@@ -48,7 +51,8 @@ func TestUncachedReads(t *testing.T) {
 		{len(want) + 5000, 10}, {4095, 2}} {
 		check(at[0], at[1])
 	}
-	for off := 0; off < len(want); off += 10000 { // in order, as logs are read
+	// Read sequentially, as logs are read.
+	for off := 0; off < len(want); off += 10000 {
 		check(off, 10000)
 	}
 	for range 500 {

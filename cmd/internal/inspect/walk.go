@@ -28,26 +28,26 @@ import (
 	"ostor/pools"
 )
 
-// inspector goes through paths.
+// inspector walks through the paths that the user has named, and inspects each file.
 type inspector struct {
 	*report
 	ctx      context.Context
 	services map[string]*service // by absolute path
 }
 
-// file is one file to look at.
+// file is one file to inspect.
 type file struct {
 	abs        string
-	name       string // last part
+	name       string // the last element of abs
 	svc        *service
-	generation uint64 // of the directory; 0 = it lies in none
+	generation uint64 // of the directory that has the file, or 0 outside of a generation
 	fs         fsbackend.FS
-	dir        string // of the service, within fs
-	number     uint64 // of a segment or tree file
+	dir        string // the service's directory in fs
+	number     uint64 // the number of a log segment or tree file
 }
 
-// base returns the directory that names in fs are relative to, "" when every name is the file
-// itself.
+// base returns the directory to which the names in f.fs are relative. It returns "" for a file
+// outside of a service, because every name then stands for that file (see loneFS).
 func (f *file) base() string {
 	if f.svc == nil {
 		return ""
@@ -105,7 +105,7 @@ func (in *inspector) path(arg string) error {
 	})
 }
 
-// serviceAt returns the service whose directory p is, nil for another directory.
+// serviceAt returns the service whose directory is p, or nil if p is another directory.
 func (in *inspector) serviceAt(p string) *service {
 	if s := in.services[p]; s != nil {
 		return s
@@ -174,37 +174,40 @@ func (in *inspector) file(p string) error {
 	return err
 }
 
-// dispatch inspects a file by its kind. Its place and name show the kind, or otherwise its first
-// bytes.
+// dispatch inspects a file according to its kind. The file's directory and name show the kind, or
+// otherwise its first bytes do.
 func (in *inspector) dispatch(f *file) error {
-	inGen := filepath.Base(filepath.Dir(f.abs)) == fsbackend.GenDir
-	note, suffix, _ := strings.Cut(f.name, ".")
+	up := filepath.Dir(f.abs)
+	parent := filepath.Base(up)
+	grandparent := filepath.Base(filepath.Dir(up))
+	_, idErr := cluster.ParseID(parent)
+	parentIsID := idErr == nil // as in the directory of a service, volume or host
+
+	stem, suffix, _ := strings.Cut(f.name, ".")
 	segment, isLog := redolog.ParseSegmentName(f.name)
 	tree, isTree := btree.ParseFileName(f.name)
 	durable, isHighWater := store.ParseHighWaterMark(f.name)
-	up := filepath.Dir(f.abs)
-	_, idErr := cluster.ParseID(filepath.Base(up))
+	isLease := suffix == "claim" || suffix == "release"
+	isIDFile := f.name == "host" || f.name == "volume"
+	isReplacement := strings.HasPrefix(f.name, "host.") || strings.HasPrefix(f.name, "origin.")
+
 	switch {
 	case strings.HasPrefix(f.name, "cluster.key"):
 		in.line(f.abs, 0, "secret", field{"text", "the cluster key: not read"})
 		return nil
-	case filepath.Base(up) == "control" && (f.name == "name" || f.name == "storage" || note == "proof"):
+	case isText(f):
 		in.line(f.abs, 0, "text", field{"what", f.name})
 		return nil
-	case strings.HasSuffix(filepath.Dir(up), "/"+discovery.HostsDir) && (note == "metrics" || note == "start-error"),
-		filepath.Base(up) == "alive" && strings.HasSuffix(suffix, ".unit"):
-		in.line(f.abs, 0, "text", field{"what", f.name})
+	case strings.HasSuffix(up, "/"+discovery.BackupsDir) && slices.Contains(backupRecords, stem):
+		in.line(f.abs, 0, "backup", field{"what", stem}, field{"name", suffix})
 		return nil
-	case strings.HasSuffix(up, "/"+discovery.BackupsDir) && slices.Contains(backupRecords, note):
-		in.line(f.abs, 0, "backup", field{"what", note}, field{"name", suffix})
+	case strings.HasSuffix(up, "/"+maintenance.Dir) && idOf(stem) != 0:
+		in.line(f.abs, 0, "maintenance", field{"host", stem}, field{"until", suffix})
 		return nil
-	case strings.HasSuffix(up, "/"+maintenance.Dir) && idOf(note) != 0:
-		in.line(f.abs, 0, "maintenance", field{"host", note}, field{"until", suffix})
+	case strings.HasSuffix(up, "/"+discovery.RepairsDir) && idOf(stem) != 0:
+		in.line(f.abs, 0, "repairs", field{"service", stem})
 		return nil
-	case strings.HasSuffix(up, "/"+discovery.RepairsDir) && idOf(note) != 0:
-		in.line(f.abs, 0, "repairs", field{"service", note})
-		return nil
-	case filepath.Base(up) == "journal" && idOf(filepath.Base(filepath.Dir(up))) != 0:
+	case parent == "journal" && idOf(grandparent) != 0:
 		in.line(f.abs, 0, "backup", field{"what", "journal"}, field{"name", f.name})
 		return nil
 	case isLog:
@@ -221,93 +224,102 @@ func (in *inspector) dispatch(f *file) error {
 		return in.manifest(f)
 	case f.name == fsbackend.OwnerName:
 		return in.owner(f)
-	case generationOf(note) > 0 && (suffix == "claim" || suffix == "release"):
-		return in.claim(f, generationOf(note), suffix)
-	case inGen && generationOf(note) > 0:
-		in.line(f.abs, 0, "mark", field{"generation", generationOf(note)}, field{"what", suffix})
+	case generationOf(stem) > 0 && isLease:
+		return in.claim(f, generationOf(stem), suffix)
+	case parent == fsbackend.GenDir && generationOf(stem) > 0:
+		in.line(f.abs, 0, "mark", field{"generation", generationOf(stem)}, field{"what", suffix})
 		return nil
 	case f.generation > 0 && f.name == "reserve":
 		return in.reserve(f)
 	case f.generation > 0 && isHighWater:
 		in.line(f.abs, 0, "high-water-mark", field{"durable_lsn", durable})
 		return nil
-	case idErr == nil && f.name == store.KeepName:
+	case parentIsID && f.name == store.KeepName:
 		in.line(f.abs, 0, "mark", field{"what", "a rebuild left something out: old generations are kept"})
 		return nil
-	case idErr == nil && (f.name == "host" || f.name == "volume"):
+	case parentIsID && isIDFile:
 		return in.id(f)
-	case idErr == nil && f.name == "attributes":
+	case parentIsID && f.name == "attributes":
 		return in.attributes(f)
-	case idErr == nil && f.name == "origin":
+	case parentIsID && f.name == "origin":
 		return in.fileIdentity(f)
-	case idErr == nil && (strings.HasPrefix(f.name, "host.") || strings.HasPrefix(f.name, "origin.")):
+	case parentIsID && isReplacement:
 		in.note(f.abs, 0, "left from an unfinished replacement of the file of that name")
 		return nil
-	case idErr == nil && strings.HasPrefix(f.name, "room."):
-		return nil // of a start that found out whether the storage is full
-	case idErr == nil && filepath.Base(filepath.Dir(up)) == "volumes" && f.name == "removed":
-		in.line(f.abs, 0, "removed", field{"volume", filepath.Base(up)})
+	case parentIsID && strings.HasPrefix(f.name, "room."):
+		return nil // A starting service writes this file to find out whether the storage is full.
+	case parentIsID && grandparent == "volumes" && f.name == "removed":
+		in.line(f.abs, 0, "removed", field{"volume", parent})
 		return nil
-	case idErr == nil && filepath.Base(filepath.Dir(up)) == "volumes":
+	case parentIsID && grandparent == "volumes":
 		return in.volume(f)
-	case idErr == nil && filepath.Base(filepath.Dir(up)) == "replicas" && generationOf(note) > 0:
-		in.line(
-			f.abs,
-			0,
-			"term",
-			field{"home", filepath.Base(up)},
-			field{"term", generationOf(note)},
-			field{"what", suffix},
-		)
+	case parentIsID && grandparent == "replicas" && generationOf(stem) > 0:
+		in.line(f.abs, 0, "term", field{"home", parent}, field{"term", generationOf(stem)}, field{"what", suffix})
 		return nil
-	case idErr == nil && strings.HasPrefix(f.name, agent.OverwrittenPrefix):
-		return nil // of a trial of the mount by two agents
-	case idErr == nil && f.name == discovery.AddressGoneName:
-		return nil // ostor status reports it
+	case parentIsID && strings.HasPrefix(f.name, agent.OverwrittenPrefix):
+		return nil // Two agents use this file to test the mount.
+	case parentIsID && f.name == discovery.AddressGoneName:
+		return nil // ostor status reports that the host has lost its address.
 	case move.IsOwnFile(f.name):
-		return nil // of ostor cluster move
-	case filepath.Base(up) == "served" && idOf(note) != 0:
-		in.line(f.abs, 0, "served", field{"service", note}, field{"generation", generationOf(suffix)})
+		return nil // ostor cluster move keeps its state in these files.
+	case parent == "served" && idOf(stem) != 0:
+		in.line(f.abs, 0, "served", field{"service", stem}, field{"generation", generationOf(suffix)})
 		return nil
-	case filepath.Base(up) == "lost" && suffix != "":
-		in.line(f.abs, 0, "lost", field{"kind", note}, field{"what", suffix})
+	case parent == "lost" && suffix != "":
+		in.line(f.abs, 0, "lost", field{"kind", stem}, field{"what", suffix})
 		return nil
-	case filepath.Base(up) == "left" && idOf(f.name) != 0:
+	case parent == "left" && idOf(f.name) != 0:
 		in.line(f.abs, 0, "left", field{"service", f.name})
 		return nil
-	case filepath.Base(up) == "reserved" && idOf(f.name) != 0:
+	case parent == "reserved" && idOf(f.name) != 0:
 		in.line(f.abs, 0, "reserved", field{"service", f.name})
 		return nil
-	case filepath.Base(up) == "alive" && strings.HasSuffix(suffix, ".unreachable"):
+	case parent == "alive" && strings.HasSuffix(suffix, ".unreachable"):
 		return in.unreachable(f)
-	case filepath.Base(up) == "alive" && f.name == "probe":
-		return nil // of a process that found out whether the mount answers
-	case filepath.Base(up) == "alive" && idOf(note) != 0:
+	case parent == "alive" && f.name == "probe":
+		return nil // A process uses this file to find out whether the mount answers.
+	case parent == "alive" && idOf(stem) != 0:
 		number, since, _ := strings.Cut(suffix, ".")
-		in.line(f.abs, 0, "alive", field{"host", note}, field{"heartbeat", generationOf(number)},
+		in.line(f.abs, 0, "alive", field{"host", stem}, field{"heartbeat", generationOf(number)},
 			field{"since", generationOf(since)})
 		return nil
-	case filepath.Base(up) == "changes" && generationOf(note) > 0:
+	case parent == "changes" && generationOf(stem) > 0:
 		id, number, _ := strings.Cut(suffix, ".")
 		in.line(f.abs, 0, "change", field{"id", id}, field{"number", generationOf(number)})
 		return nil
-	case filepath.Base(up) == "orphans" && idOf(note) != 0:
+	case parent == "orphans" && idOf(stem) != 0:
 		return in.tally(f)
-	case idErr == nil && slices.Contains([]string{audit.Dir, traffic.Dir}, filepath.Base(filepath.Dir(up))):
-		in.line(f.abs, 0, filepath.Base(filepath.Dir(up)), field{"of", filepath.Base(up)}, field{"name", f.name})
+	case parentIsID && slices.Contains([]string{audit.Dir, traffic.Dir}, grandparent):
+		in.line(f.abs, 0, grandparent, field{"of", parent}, field{"name", f.name})
 		return nil
-	case idErr == nil && strings.HasPrefix(f.name, "boot-"):
-		in.line(f.abs, 0, "boot", field{"host", filepath.Base(up)}, field{"name", f.name})
+	case parentIsID && strings.HasPrefix(f.name, "boot-"):
+		in.line(f.abs, 0, "boot", field{"host", parent}, field{"name", f.name})
 		return nil
 	}
 	return in.byMagic(f)
 }
 
-// backupRecords begin the names of the files in discovery.BackupsDir.
+// isText reports whether a file is one of the plain texts of a store, which have no format to
+// verify.
+func isText(f *file) bool {
+	up := filepath.Dir(f.abs)
+	stem, suffix, _ := strings.Cut(f.name, ".")
+	if filepath.Base(up) == "alive" && strings.HasSuffix(suffix, ".unit") {
+		return true
+	}
+	isControlText := f.name == "name" || f.name == "storage" || stem == "proof"
+	if filepath.Base(up) == "control" && isControlText {
+		return true
+	}
+	isHostText := stem == "metrics" || stem == "start-error"
+	return isHostText && strings.HasSuffix(filepath.Dir(up), "/"+discovery.HostsDir)
+}
+
+// backupRecords are the prefixes of the file names in discovery.BackupsDir.
 var backupRecords = []string{"afresh", "begun", "catalog", "copied-elsewhere", "damaged", "encrypted", "failed",
 	"good", "maker", "place", "scheduled", "store", "unread", "verified"}
 
-// idOf reads an id of 16 digits; 0 is none.
+// idOf parses an id of 16 hex digits. It returns 0 for other names.
 func idOf(name string) cluster.ServiceID {
 	id, err := cluster.ParseID(name)
 	if err != nil || cluster.ServiceID(id).String() != name {
@@ -316,6 +328,7 @@ func idOf(name string) cluster.ServiceID {
 	return cluster.ServiceID(id)
 }
 
+// byMagic inspects a file whose kind only its first bytes show.
 func (in *inspector) byMagic(f *file) error {
 	b, err := readStart(f.abs, 32)
 	if err != nil {
@@ -384,9 +397,10 @@ func readPart(abs string, off, n int64) ([]byte, error) {
 	return b[:k], err
 }
 
-// loneFS shows one file under every name: a file that was copied out of its directory.
+// loneFS is the file system for a file that was copied out of its directory. Every name opens that
+// one file.
 type loneFS struct {
-	fsbackend.FS // nil: nothing else is called
+	fsbackend.FS // nil, because only OpenRead is called
 	path         string
 }
 
@@ -395,7 +409,7 @@ func (l loneFS) OpenRead(string) (fsbackend.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = osfs.Close() }() // the file stays open
+	defer func() { _ = osfs.Close() }() // The file stays open after its directory is closed.
 	return osfs.OpenRead(filepath.Base(l.path))
 }
 
@@ -403,7 +417,9 @@ func (l loneFS) OpenRead(string) (fsbackend.File, error) {
 const maxSmallBytes = 8 << 20
 
 func readSmall(abs string) ([]byte, error) {
-	const usual = 64 << 10 // a read costs as much as its buffer, also when the file is shorter
+	// Try a small buffer first, because a read costs as much as its buffer even if the file is
+	// shorter.
+	const usual = 64 << 10
 	b, err := readStart(abs, usual)
 	if len(b) == usual {
 		b, err = readStart(abs, maxSmallBytes+1)
