@@ -20,8 +20,8 @@ import (
 	"ostor/internal/text/escape"
 )
 
-// Open returns a sender for the running cluster in the ostor directory mount. closer ends its
-// connections.
+// Open returns a sender for the running cluster in the ostor directory mount. closer closes the
+// sender's connections.
 func Open(c daemon.Config, mount string) (send admin.Sender, closer func() error, err error) {
 	running, err := daemon.FindRunning(c, mount)
 	if err != nil {
@@ -50,10 +50,11 @@ func Open(c daemon.Config, mount string) (send admin.Sender, closer func() error
 	return send, closer, nil
 }
 
-// Sender returns a sender for a gateway in this process, which serves nobody else. mount is for
-// messages.
+// Sender creates a gateway in this process that serves only the returned sender. mount is only used
+// in error messages.
 func Sender(o gateway.Options, mount string) (admin.Sender, error) {
-	o.Manage.Secrets = func() bool { return true } // the caller can read the cluster key
+	// Replies may show secrets, because the caller can read the cluster key anyway.
+	o.Manage.Secrets = func() bool { return true }
 	g, err := gateway.New(o)
 	if err != nil {
 		return nil, err
@@ -77,7 +78,8 @@ func Sender(o gateway.Options, mount string) (admin.Sender, error) {
 	}, nil
 }
 
-// oneLine is an error that may quote another server, such as the target of events.
+// oneLine escapes the text of an error, so that it stays on one line. The text may quote another
+// server, such as the target of events.
 type oneLine struct{ error }
 
 func (e oneLine) Error() string { return escape.Line(e.error.Error()) }
