@@ -15,16 +15,16 @@ const ExpiryVariable = "API_STALE_UPLOADS_EXPIRY"
 
 const (
 	usualExpiry = parse.Day
-	// oldExpiry is the longest time that releases with a numbered config.json have used. They
-	// had no setting for it.
+	// oldExpiry is the longest expiry that the old releases of MinIO have used, whose config.json
+	// has a version number. They had no setting for it.
 	oldExpiry = 14 * parse.Day
 )
 
 // Expiry says after what time a MinIO removed unfinished uploads.
 type Expiry struct {
 	After time.Duration // in whole seconds; 0 if it is not known
-	Doubt string        // why After is 0, or differs from what MinIO was told
-	Store string        // the directory that advised commands name; "" = it is not known
+	Doubt string        // why After is 0, or differs from MinIO's setting
+	Store string        // the store's directory, for the commands in notes; "" if unknown
 }
 
 // ExpiryOf returns the expiry of a MinIO with these values of its variable and of its stored
@@ -48,7 +48,8 @@ func ExpiryOf(variable, stored string) Expiry {
 	return Expiry{After: (d + time.Second - 1).Truncate(time.Second)}
 }
 
-// OfDrive returns the expiry of the MinIO that has used a drive, with this value of its variable.
+// OfDrive returns the expiry of the MinIO that has used a drive. variable is the value of MinIO's
+// variable for the expiry.
 func OfDrive(d *miniodrive.Drive, variable string) (Expiry, error) {
 	if variable != "" {
 		return ExpiryOf(variable, ""), nil

@@ -12,15 +12,18 @@ import (
 	"ostor/migrate"
 )
 
-// minioOwner is the owner in each list of buckets from MinIO. It also identifies a MinIO behind a
-// proxy that replaces the header Server.
+// minioOwner is the owner id that every MinIO puts into its lists of buckets. It identifies a MinIO
+// even behind a proxy that replaces the header Server.
 const minioOwner = "<ID>02d6176db174dc93cb1b899f7c6078f08654445fe8cf1b6ce98d8855f66bdbf4</ID>"
 
-// OfServer asks a running server for its expiry. It sends MinIO's admin call only to a MinIO. A
-// server that does not answer is none: the copy then says what is wrong.
+// OfServer asks a running server for its expiry. It sends MinIO's admin call only if the server is
+// a MinIO. A server that does not answer counts as no MinIO, and the copy reports the error later.
 func OfServer(ctx context.Context, s *migrate.Store) (e Expiry, isMinIO bool) {
 	list, err := get(ctx, s, "/")
-	if err != nil || !strings.HasPrefix(list.server, "MinIO") && !bytes.Contains(list.body, []byte(minioOwner)) {
+	if err != nil {
+		return Expiry{}, false
+	}
+	if !strings.HasPrefix(list.server, "MinIO") && !bytes.Contains(list.body, []byte(minioOwner)) {
 		return Expiry{}, false
 	}
 	text, err := readAPISettings(ctx, s)
@@ -49,7 +52,8 @@ func readAPISettings(ctx context.Context, s *migrate.Store) (string, error) {
 	return string(text), fault.Wrap(fault.Invalid, err, "its settings cannot be decrypted")
 }
 
-// expiryIn reads MinIO's settings. Its variables stand in comments above the stored values.
+// expiryIn finds the expiry in MinIO's listing of its settings. The listing shows variables in
+// comments above the stored values.
 func expiryIn(settings string) Expiry {
 	var variable, stored string
 	for word := range strings.FieldsSeq(settings) {

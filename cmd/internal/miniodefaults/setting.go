@@ -21,10 +21,10 @@ const setting = discovery.SettingAbandonedUploads
 // Plan is what an import does with the setting for abandoned uploads.
 type Plan struct {
 	Set  time.Duration // the new value; 0 = the setting stays as it is
-	Note string        // what the user should know besides; may be empty
+	Note string        // a remark for the user; may be empty
 }
 
-// ForImport plans for the new store in a drive, which has nothing but what MinIO had.
+// ForImport returns the plan for the new store in a drive, which contains only what MinIO had.
 func ForImport(ctx context.Context, ostor admin.Sender, e Expiry) (Plan, error) {
 	present, err := readSetting(ctx, ostor)
 	if err != nil {
@@ -36,7 +36,7 @@ func ForImport(ctx context.Context, ostor admin.Sender, e Expiry) (Plan, error) 
 	return ForNewStore(e), nil
 }
 
-// ForNewStore plans for a store without settings, customers and contents.
+// ForNewStore returns the plan for a store without settings, customers and contents.
 func ForNewStore(e Expiry) Plan {
 	if e.After == 0 {
 		return leaveOff(e.Doubt, e)
@@ -44,8 +44,9 @@ func ForNewStore(e Expiry) Plan {
 	return Plan{Set: e.After, Note: e.Doubt}
 }
 
-// ForCopy plans for a store that may be in use. Call it before anything is copied. If ostor cannot
-// be asked, the note says so, because the copy itself needs no management API.
+// ForCopy returns the plan for a store that may be in use. Call it before anything is copied. If
+// ostor's management API fails, that is only a note, because the copy itself does not need that
+// API.
 func ForCopy(ctx context.Context, ostor admin.Sender, e Expiry) Plan {
 	present, err := readSetting(ctx, ostor)
 	if err != nil {
@@ -64,9 +65,11 @@ func ForCopy(ctx context.Context, ostor admin.Sender, e Expiry) Plan {
 	return ForNewStore(e)
 }
 
-// keep leaves the operator's value, and mentions it if MinIO had another one.
+// keep returns the plan that keeps the operator's value. Its note says so if MinIO had another
+// value.
 func keep(present time.Duration, e Expiry) Plan {
-	if present == e.After || e.After == 0 && present > 0 {
+	isUnknown := e.After == 0
+	if present == e.After || (isUnknown && present > 0) {
 		return Plan{}
 	}
 	if present == 0 {
@@ -81,7 +84,8 @@ func leaveOff(why string, e Expiry) Plan {
 		"lifecycle rule with AbortIncompleteMultipartUpload, or run: %s", why, command(e))}
 }
 
-// command returns the command that gives a store an expiry, or else MinIO's default.
+// command returns the command line that gives a store the expiry e, or MinIO's default if e is
+// unknown.
 func command(e Expiry) string {
 	if e.After == 0 {
 		e.After = usualExpiry
@@ -104,9 +108,9 @@ func (p Plan) Apply(ctx context.Context, ostor admin.Sender) error {
 	return writeSetting(ctx, ostor, p.Set)
 }
 
-// BeginCopy is Apply before a copy, so that a copy that is interrupted has turned the setting on.
-// The value is at least a day until EndCopy. A shorter one could abort the copy's own uploads while
-// it waits for a slow source.
+// BeginCopy turns the setting on before a copy begins, so that it is on even if the copy is
+// interrupted. Until EndCopy, the value is at least a day. A shorter one could abort the copy's own
+// uploads while it waits for a slow source.
 func (p Plan) BeginCopy(ctx context.Context, ostor admin.Sender) error {
 	if p.Set == 0 {
 		return nil
@@ -114,7 +118,8 @@ func (p Plan) BeginCopy(ctx context.Context, ostor admin.Sender) error {
 	return writeSetting(ctx, ostor, max(p.Set, usualExpiry))
 }
 
-// EndCopy sets a value below a day, unless the operator has chosen another one since BeginCopy.
+// EndCopy sets the planned value if it is below the day that BeginCopy has set. It does nothing if
+// the operator has changed the setting meanwhile.
 func (p Plan) EndCopy(ctx context.Context, ostor admin.Sender) error {
 	if p.Set == 0 || p.Set >= usualExpiry {
 		return nil
@@ -157,6 +162,7 @@ func isInUse(ctx context.Context, ostor admin.Sender) (bool, error) {
 	return false, nil
 }
 
+// hasNames reports whether a bucket of the store is not empty, or may not be.
 func hasNames(ctx context.Context, ostor admin.Sender) (bool, error) {
 	for after := ""; ; {
 		page, _, err := admin.Call[admin.BucketPage](ctx, ostor, http.MethodGet,
@@ -192,7 +198,8 @@ func hasCustomers(ctx context.Context, ostor admin.Sender) (bool, error) {
 	}
 }
 
-// hasBytes also sees the other volumes of the store, which share the setting.
+// hasBytes reports whether the store holds any data. Unlike hasNames, it also sees the store's
+// other volumes, which share the setting.
 func hasBytes(ctx context.Context, ostor admin.Sender) (bool, error) {
 	c, _, err := admin.Call[admin.Cluster](ctx, ostor, http.MethodGet, "/cluster", "", nil)
 	if err != nil {
