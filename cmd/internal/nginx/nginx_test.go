@@ -32,11 +32,11 @@ func run(t *testing.T, dir string, args ...string) error {
 	return cmd.Execute()
 }
 
-// TestRemove takes back what create has done.
+// TestRemove checks that remove deletes the files of create, and succeeds if there are none.
 func TestRemove(t *testing.T) {
-	t.Setenv("PATH", t.TempDir()) // nginx would test the configuration of this machine
+	t.Setenv("PATH", t.TempDir()) // Hide nginx, which would test this machine's configuration.
 	dir := t.TempDir()
-	for range 2 { // the second time, there is nothing to remove
+	for range 2 {
 		if err := run(t, dir, "remove"); err != nil {
 			t.Fatal(err)
 		}
@@ -58,11 +58,12 @@ func TestRemove(t *testing.T) {
 	}
 }
 
-// TestFormerFile: when the gateways cannot be told, the configuration of nginx is as before.
+// TestFormerFile checks that create restores nginx's former file if it cannot write the file for
+// the gateways.
 func TestFormerFile(t *testing.T) {
 	dir := t.TempDir()
 	conf := filepath.Join(dir, "ostor-s3.conf")
-	// The name of the file for the gateways is taken by a directory.
+	// A directory blocks the name of the file for the gateways.
 	if err := os.MkdirAll(filepath.Join(dir, "local/nginx.json/x"), 0o700); err != nil {
 		t.Fatal(err)
 	}
@@ -81,8 +82,8 @@ func TestFormerFile(t *testing.T) {
 	}
 }
 
-// TestRefused: wrong values do not get into the configuration of nginx. integration/nginx tests the
-// right ones.
+// TestRefused checks that wrong values do not get into the configuration of nginx.
+// integration/nginx tests the right ones.
 func TestRefused(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
@@ -118,7 +119,8 @@ func TestRefused(t *testing.T) {
 	}
 }
 
-// TestHTTPSGateways: nginx talks HTTP, which gateways with HTTPS would answer with 400.
+// TestHTTPSGateways checks that create refuses gateways that serve HTTPS. They would answer nginx's
+// plain HTTP with 400.
 func TestHTTPSGateways(t *testing.T) {
 	t.Setenv("OSTOR_HTTPS_CERT", "s3.pem")
 	t.Setenv("OSTOR_HTTPS_KEY", "s3.key")
@@ -128,7 +130,8 @@ func TestHTTPSGateways(t *testing.T) {
 	}
 }
 
-// TestValuesStayValues: nothing that nginx would read as a directive gets into its file.
+// TestValuesStayValues checks that no value gets into nginx's file that nginx would read as a
+// directive.
 func TestValuesStayValues(t *testing.T) {
 	t.Setenv("PATH", t.TempDir())
 	dir := t.TempDir()
