@@ -1,9 +1,9 @@
 // Package nginxconf writes the configuration with which nginx serves S3 through the gateways of
 // this host, and tells the gateways to trust that nginx.
 //
-// No value gets into the file that nginx would read as a directive. If nginx refuses a new file, or
-// the gateways cannot be told, the former file comes back. The package has no goroutines and no
-// locks.
+// No value that nginx would read as a directive gets into the file. The former file is restored if
+// nginx refuses the new one, or if the file for the gateways cannot be written. The package has no
+// goroutines and no locks.
 package nginxconf
 
 import (
@@ -21,9 +21,9 @@ import (
 
 // Host is the host whose nginx is configured.
 type Host struct {
-	Config daemon.Config // its settings
-	File   string        // of nginx
-	Volume string        // whose gateways to use; "" = the only volume with gateways here
+	Config daemon.Config // the settings of the host
+	File   string        // the configuration file of nginx
+	Volume string        // the volume whose gateways to use; "" = the only one with gateways here
 }
 
 // Result says what Create or Update has done.
@@ -107,8 +107,8 @@ func Update(h Host) (Result, error) {
 	return r, nil
 }
 
-// Remove deletes the configuration, and ends the trust of the gateways. It reports whether there
-// was a file.
+// Remove deletes the configuration, and makes the gateways stop trusting nginx. It reports whether
+// there was a file.
 func Remove(h Host) (changed bool, err error) {
 	err = os.Remove(h.File)
 	changed = err == nil
@@ -131,8 +131,9 @@ func (h *Host) gateways() ([]string, error) {
 	return all, fault.Wrap(fault.Invalid, checkGateways(all), "the configuration of the cluster")
 }
 
-// install writes the file and lets nginx test its whole configuration. If nginx refuses it, the
-// former file comes back: nginx would not start again. restore brings it back later.
+// install writes the file, and lets nginx test its whole configuration. If nginx refuses it,
+// install puts the former file back, because nginx would fail at its next start. After a success,
+// the caller can do that with restore.
 func install(file, text string) (tested bool, restore func() error, err error) {
 	former, err := parse.ReadFile(file, parse.NginxLimit)
 	isNew := errors.Is(err, os.ErrNotExist)
@@ -161,7 +162,8 @@ func install(file, text string) (tested bool, restore func() error, err error) {
 		restore())
 }
 
-// findNginx looks also where the PATH of users does not lead.
+// findNginx returns the path of nginx. It also looks in sbin, which the PATH of ordinary users
+// lacks.
 func findNginx() (string, error) {
 	for _, name := range []string{"nginx", "/usr/sbin/nginx", "/usr/local/sbin/nginx"} {
 		if path, err := exec.LookPath(name); err == nil {

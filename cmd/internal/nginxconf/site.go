@@ -23,9 +23,9 @@ type Site struct {
 	SSL       bool
 	Cert, Key string
 	FastCGI   bool
-	IPv6      bool     // listen there too; set by Create
+	IPv6      bool     // also listen on IPv6; set by Create
 	Gateways  []string // host:port; set by Create
-	Timeout   string   // for gateways, which may hold a request without reading its body; set by Create
+	Timeout   string   // how long nginx waits for a gateway that holds a request; set by Create
 
 	Console        string // domain of the web console; "" = nginx doesn't serve it
 	ConsoleAddress string // host:port; set by Create
@@ -45,7 +45,7 @@ func (s *Site) url() string {
 	return scheme + net.JoinHostPort(s.Domain, strconv.Itoa(int(s.Port)))
 }
 
-// withConsole sets the address of the console, as the settings of this host have it.
+// withConsole sets s.ConsoleAddress from address, the value of this host's setting console.
 func (s *Site) withConsole(address string) error {
 	host, port, err := net.SplitHostPort(address)
 	known := err == nil && port != "0"
@@ -56,7 +56,9 @@ func (s *Site) withConsole(address string) error {
 		return fault.New(fault.Invalid, "--console-domain needs the address of the console: put "+
 			"console: 127.0.0.1:9001 into /etc/ostor/ostor.yaml, and run systemctl restart ostor-agentd")
 	}
-	if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() {
+	ip := net.ParseIP(host)
+	isWildcard := ip != nil && ip.IsUnspecified()
+	if host == "" || isWildcard {
 		host = "127.0.0.1"
 	}
 	s.ConsoleAddress = net.JoinHostPort(host, port)
@@ -95,8 +97,8 @@ func isAddress(address string) bool {
 	return hostName.MatchString(host)
 }
 
-// checkGateways refuses what nginx would not read as the address of one server. nginx takes port 80
-// where there is none.
+// checkGateways refuses what nginx would not read as the address of one server. An address may lack
+// the port, because nginx then uses port 80.
 func checkGateways(gateways []string) error {
 	for _, g := range gateways {
 		if !isAddress(g) && !isAddress(g+":80") && !socketName.MatchString(g) {
@@ -111,8 +113,8 @@ func isBelow(name, domain string) bool {
 	return strings.HasSuffix(strings.ToLower(name), "."+strings.ToLower(domain))
 }
 
-// check refuses values that nginx would understand in another way, and certificates that clients
-// would refuse. It makes the names of files absolute.
+// check refuses values that nginx would misread, and certificates that clients would refuse. It
+// makes the names of files absolute.
 func (s *Site) check() (err error) {
 	for _, d := range s.Websites {
 		if !domainName.MatchString(d) {
@@ -123,10 +125,11 @@ func (s *Site) check() (err error) {
 				s.Console, d)
 		}
 	}
+	isConsoleInDomain := strings.EqualFold(s.Console, s.Domain) || isBelow(s.Console, s.Domain)
 	switch {
 	case s.Console != "" && !domainName.MatchString(s.Console):
 		return fault.New(fault.Invalid, "--console-domain %q is no domain, such as console.mydomain.com", s.Console)
-	case s.Console != "" && (strings.EqualFold(s.Console, s.Domain) || isBelow(s.Console, s.Domain)):
+	case s.Console != "" && isConsoleInDomain:
 		return fault.New(fault.Invalid, "--console-domain %s must not be below %s, where buckets are", s.Console,
 			s.Domain)
 	case !domainName.MatchString(s.Domain):
@@ -159,7 +162,8 @@ func (s *Site) check() (err error) {
 			return fault.Wrap(fault.Invalid, err, "--ssl-cert must be for *.%s", d)
 		}
 	}
-	for _, file := range []*string{&s.Cert, &s.Key} { // nginx looks for others in its own directory
+	// nginx would look for a relative name in its own directory.
+	for _, file := range []*string{&s.Cert, &s.Key} {
 		*file, err = filepath.Abs(*file)
 		if err != nil {
 			return err
@@ -184,14 +188,14 @@ func hasIPv6() bool {
 	return err == nil && l.Close() == nil
 }
 
-// upstream is the list of gateways in a configuration, and gatewayLine is one of them.
+// upstream matches the list of gateways in a configuration, and gatewayLine matches one gateway.
 var (
 	upstream    = regexp.MustCompile(`(?m)^upstream ostor_s3 \{\n(?:.*\n)*?\}\n`)
 	gatewayLine = regexp.MustCompile(`^\s*server\s+([^\s;]+)`)
 )
 
-// replaceGateways adds and removes lines in the list of gateways. Others stay as they are, also
-// with parameters that an administrator has added.
+// replaceGateways updates the list of gateways by adding and removing lines. The line of a gateway
+// that stays is kept as it is, with any parameters that an administrator has added.
 func replaceGateways(text string, gateways []string) (string, error) {
 	at := upstream.FindStringIndex(text)
 	if at == nil {
@@ -201,7 +205,8 @@ func replaceGateways(text string, gateways []string) (string, error) {
 		)
 	}
 	var lines []string
-	missing, end := slices.Clone(gateways), 1 // end is where new gateways go
+	missing := slices.Clone(gateways)
+	end := 1 // the index in lines at which new gateways are inserted
 	for line := range strings.Lines(text[at[0]:at[1]]) {
 		m := gatewayLine.FindStringSubmatch(line)
 		if m == nil || slices.Contains(gateways, m[1]) {

@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// TestReplaceGateways keeps what an administrator has changed in the list.
+// TestReplaceGateways checks that an update of the gateways keeps what an administrator has changed
+// in the list.
 func TestReplaceGateways(t *testing.T) {
 	t.Parallel()
 	const before = "# x\nupstream ostor_s3 {\n    least_conn;\n    server a:1 weight=2;\n    server b:1;\n" +
@@ -35,7 +36,8 @@ func TestAddresses(t *testing.T) {
 	}
 }
 
-// TestAllowForHolding brings the timeouts of a file along, and keeps those of an administrator.
+// TestAllowForHolding checks that our own timeouts are raised, and that an administrator's are
+// kept.
 func TestAllowForHolding(t *testing.T) {
 	t.Parallel()
 	const read, send = "  proxy_read_timeout ", "  proxy_send_timeout "
@@ -62,7 +64,8 @@ func TestAllowForHolding(t *testing.T) {
 	}
 }
 
-// TestUpdateEqualsCreate: a file of 0.3.0, which has no timeouts for sending, becomes a new one.
+// TestUpdateEqualsCreate checks that updating a file of 0.3.0, which has no timeouts for sending,
+// gives the same text as creating a new one.
 func TestUpdateEqualsCreate(t *testing.T) {
 	t.Parallel()
 	for _, s := range []Site{{Console: "c"}, {Console: "c", FastCGI: true}} {

@@ -12,20 +12,25 @@ import (
 )
 
 const (
-	// timeoutStep divides the timeouts that this package writes. Others are an administrator's.
+	// This package only writes timeouts that are multiples of timeoutStep. Any other timeout was
+	// written by an administrator.
 	timeoutStep = 300 * time.Second
-	// serveTime is how long a gateway may take for a request, besides holding it.
+	// serveTime is how long a gateway may take for a request, not counting the time for which it
+	// holds the request.
 	serveTime = 30 * time.Second
-	// fewConnections is too few for each worker of nginx: a held request takes two.
+	// A worker_connections below fewConnections causes a warning, because each held request takes
+	// two connections.
 	fewConnections = 4096
 )
 
-// longestSilence returns for how long a gateway may neither read a body nor reply.
+// longestSilence returns the longest time for which a gateway may neither read a request's body nor
+// reply.
 func longestSilence(holdFor time.Duration) time.Duration {
 	return hold.StallFactor*holdFor + serveTime
 }
 
-// timeoutFor returns the timeout of nginx for gateways with this setting.
+// timeoutFor returns the timeout that nginx needs for gateways with this value of hold-for. It is
+// rounded up to a multiple of timeoutStep.
 func timeoutFor(holdFor time.Duration) string {
 	return fmt.Sprintf("%.0fs", (longestSilence(holdFor) + timeoutStep - 1).Truncate(timeoutStep).Seconds())
 }
@@ -36,8 +41,9 @@ var (
 	timeoutLine = regexp.MustCompile(`(?m)^([ \t]*)(proxy|fastcgi)_(read|send)_timeout\s+([^\s;]+);.*\n`)
 )
 
-// allowForHolding raises the timeouts that this package has written and that are too short, and
-// adds those for sending. It returns a warning for each timeout of an administrator that is too
+// allowForHolding makes the timeouts in a configuration long enough for requests that gateways
+// hold. It raises the timeouts that this package has written, and adds missing timeouts for
+// sending. It does not change an administrator's timeout, but returns a warning if that is too
 // short.
 func allowForHolding(text string, holdFor time.Duration) (_ string, warnings []string) {
 	if holdFor == 0 {
@@ -47,7 +53,10 @@ func allowForHolding(text string, holdFor time.Duration) (_ string, warnings []s
 	return serverBlock.ReplaceAllStringFunc(text, func(server string) string {
 		return timeoutLine.ReplaceAllStringFunc(server, func(line string) string {
 			m := timeoutLine.FindStringSubmatch(line)
-			indent, module, direction, value := m[1], m[2], m[3], m[4]
+			indent := m[1]
+			module := m[2]
+			direction := m[3]
+			value := m[4]
 			switch d, ok := parseTime(value); {
 			case !ok || d >= longestSilence(holdFor):
 			case d%timeoutStep == 0:
@@ -64,7 +73,8 @@ func allowForHolding(text string, holdFor time.Duration) (_ string, warnings []s
 	}), warnings
 }
 
-// parseTime reads the usual times of nginx, which has seconds without a unit.
+// parseTime parses the usual forms of a time in nginx's configuration. A number without a unit
+// means seconds.
 func parseTime(s string) (time.Duration, bool) {
 	if _, err := strconv.Atoi(s); err == nil {
 		s += "s"
@@ -84,7 +94,7 @@ func checkConnections(holdFor time.Duration) []string {
 	}
 	all, err := exec.Command(nginx, "-T").Output()
 	if err != nil {
-		return nil // install reports what nginx refuses
+		return nil // install reports it if nginx refuses its configuration.
 	}
 	n := 512 // the default of nginx
 	if m := connectionsLine.FindSubmatch(all); m != nil {
