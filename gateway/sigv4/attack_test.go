@@ -23,8 +23,8 @@ var sdkCredentials = aws.Credentials{AccessKeyID: exampleKey, SecretAccessKey: e
 
 var sdkSigner = v4.NewSigner(func(o *v4.SignerOptions) { o.DisableURIPathEscaping = true })
 
-// signed returns a request that the AWS SDK signed, as a server receives it. edit changes the
-// request before.
+// signed returns a request that the AWS SDK has signed, as a server receives it. edit, if not nil,
+// changes the request before it is signed.
 func signed(t testing.TB, method, target, body string, edit func(*http.Request)) *http.Request {
 	t.Helper()
 	r, err := http.NewRequest(method, "http://bucket.example.com"+target, strings.NewReader(body))
@@ -107,7 +107,8 @@ func TestSDKRequests(t *testing.T) {
 	}
 }
 
-// TestCanonical checks that a request may arrive in another form than it was signed.
+// TestCanonical checks that a signature stays valid if the request arrives in an equivalent form,
+// such as with its query in another order.
 func TestCanonical(t *testing.T) {
 	t.Parallel()
 	edit := func(r *http.Request) {
@@ -160,7 +161,7 @@ func TestAttacksOnHeaders(t *testing.T) {
 	tests := []struct {
 		name   string
 		change func(*http.Request)
-		want   error // nil: still good
+		want   error // nil if the request must still be accepted
 	}{
 		{"as signed", func(*http.Request) {}, nil},
 		{"other method", func(r *http.Request) { r.Method = "DELETE" }, s3.ErrSignatureDoesNotMatch},
@@ -272,7 +273,7 @@ func TestAttacksOnHeaders(t *testing.T) {
 				func(r *http.Request) { r.Header.Set("Content-Type", "text/plain") })
 			tc.change(r)
 			sig, err := v.Verify(r, exampleTime, exampleLookup)
-			if !errors.Is(err, tc.want) || (err == nil) != (tc.want == nil) {
+			if !errors.Is(err, tc.want) {
 				t.Errorf("got %v, want %v", err, tc.want)
 			}
 			if (sig == nil) != (tc.want != nil) {
@@ -285,6 +286,7 @@ func TestAttacksOnHeaders(t *testing.T) {
 // signedHeaders is how many headers the SDK signs in TestAttacksOnHeaders.
 const signedHeaders = 5
 
+// manyHeaders returns n different header names in sorted order, each followed by ";".
 func manyHeaders(n int) string {
 	var b strings.Builder
 	for i := range n {
@@ -293,6 +295,7 @@ func manyHeaders(n int) string {
 	return b.String()
 }
 
+// manyParameters returns a query with n different parameters.
 func manyParameters(n int) string {
 	var b strings.Builder
 	for i := range n {
@@ -308,16 +311,23 @@ func TestSkew(t *testing.T) {
 	for _, tc := range []struct {
 		off  time.Duration
 		want error
-	}{{15 * time.Minute, nil}, {-15 * time.Minute, nil}, {15*time.Minute + time.Second, s3.ErrRequestTimeTooSkewed},
-		{-15*time.Minute - time.Second, s3.ErrRequestTimeTooSkewed}, {24 * time.Hour, s3.ErrRequestTimeTooSkewed},
-		{-1000000 * time.Hour, s3.ErrRequestTimeTooSkewed}} {
-		if _, err := v.Verify(signed(t, "GET", "/k", "", nil), exampleTime.Add(tc.off), exampleLookup); !errors.Is(err,
-			tc.want) {
+	}{
+		{15 * time.Minute, nil},
+		{-15 * time.Minute, nil},
+		{15*time.Minute + time.Second, s3.ErrRequestTimeTooSkewed},
+		{-15*time.Minute - time.Second, s3.ErrRequestTimeTooSkewed},
+		{24 * time.Hour, s3.ErrRequestTimeTooSkewed},
+		{-1000000 * time.Hour, s3.ErrRequestTimeTooSkewed},
+	} {
+		_, err := v.Verify(signed(t, "GET", "/k", "", nil), exampleTime.Add(tc.off), exampleLookup)
+		if !errors.Is(err, tc.want) {
 			t.Errorf("%v later: %v, want %v", tc.off, err, tc.want)
 		}
 	}
 }
 
+// TestAttacksOnPresigned changes a presigned request in many ways, and uses it at the limits of its
+// lifetime. Each case must give the expected error.
 func TestAttacksOnPresigned(t *testing.T) {
 	t.Parallel()
 	query := func(name, value string) func(*http.Request) {
@@ -392,26 +402,40 @@ func TestAttacksOnPresigned(t *testing.T) {
 			r := presignedRequest(t, "GET", "/key", "60", nil)
 			tc.change(r)
 			sig, err := v.Verify(r, exampleTime, exampleLookup)
-			if !errors.Is(err, tc.want) || (err == nil) != (tc.want == nil) || (sig == nil) != (err != nil) {
-				t.Errorf("got %v, %v, want %v", sig, err, tc.want)
+			if !errors.Is(err, tc.want) {
+				t.Errorf("got %v, want %v", err, tc.want)
+			}
+			if (sig == nil) != (err != nil) {
+				t.Errorf("a signature of %+v came with error %v", sig, err)
 			}
 		})
 	}
+
 	for _, tc := range []struct {
 		seconds string
 		after   time.Duration
 		want    error
-	}{{"60", 60 * time.Second, nil}, {"60", 61 * time.Second, s3.ErrRequestExpired}, {"60", -15 * time.Minute, nil},
+	}{
+		{"60", 60 * time.Second, nil},
+		{"60", 61 * time.Second, s3.ErrRequestExpired},
+		{"60", -15 * time.Minute, nil},
 		{"60", -15*time.Minute - time.Second, s3.ErrAccessDenied},
-		{"1", time.Second, nil}, {"604800", 604800 * time.Second, nil},
-		{"604800", 604801 * time.Second, s3.ErrRequestExpired}} {
-		if _, err := v.Verify(presignedRequest(t, "GET", "/key", tc.seconds, nil), exampleTime.Add(tc.after),
-			exampleLookup); !errors.Is(err, tc.want) || tc.want == s3.ErrRequestExpired &&
-			!slices.Contains(s3.DetailsOf(err), s3.Detail{Name: "X-Amz-Expires", Value: tc.seconds}) {
+		{"1", time.Second, nil},
+		{"604800", 604800 * time.Second, nil},
+		{"604800", 604801 * time.Second, s3.ErrRequestExpired},
+	} {
+		r := presignedRequest(t, "GET", "/key", tc.seconds, nil)
+		_, err := v.Verify(r, exampleTime.Add(tc.after), exampleLookup)
+		if !errors.Is(err, tc.want) {
 			t.Errorf("expires %s, after %v: got %v, want %v", tc.seconds, tc.after, err, tc.want)
 		}
+		lifetime := s3.Detail{Name: "X-Amz-Expires", Value: tc.seconds}
+		if tc.want == s3.ErrRequestExpired && !slices.Contains(s3.DetailsOf(err), lifetime) {
+			t.Errorf("expires %s, after %v: the details %v lack X-Amz-Expires", tc.seconds, tc.after, s3.DetailsOf(err))
+		}
 	}
-	// A signed header is accepted, and must not change.
+
+	// A presigned request may have a signed header, whose value must then not change.
 	withHeader := func() *http.Request {
 		return presignedRequest(t, "PUT", "/key", "60",
 			func(r *http.Request) { r.Header.Set("Content-Md5", "1B2M2Y8AsgTpgAmY7PhCfg==") })
@@ -426,7 +450,7 @@ func TestAttacksOnPresigned(t *testing.T) {
 	}
 }
 
-// TestMessages has errors that only their text tells apart.
+// TestMessages checks the messages of errors that share their code, and differ only in their text.
 func TestMessages(t *testing.T) {
 	t.Parallel()
 	zero := strings.Repeat("0", 64)
@@ -458,8 +482,8 @@ func TestMessages(t *testing.T) {
 	}
 }
 
-// TestPresignedPayload: a presigned request may name the hash of its body in the query. It cannot
-// have signed chunks.
+// TestPresignedPayload checks that a presigned request may name the hash of its body in the query,
+// and that it gets no verifier for signed chunks.
 func TestPresignedPayload(t *testing.T) {
 	t.Parallel()
 	for value, want := range map[string]s3.PayloadMode{
@@ -490,8 +514,9 @@ func TestPresignedPayload(t *testing.T) {
 func TestAttacksOnChunks(t *testing.T) {
 	t.Parallel()
 	c := exampleChunks
+	// tr[0] to tr[2] are the chunks, tr[3] is the checksum, tr[4] its signature, and tr[5] the
+	// empty line at the end.
 	tr := exampleTrailerChunks
-	head := func(old, new string) string { return strings.Replace(chunkedHead, old, new, 1) }
 	zero := strings.Repeat("0", 64)
 	for _, tc := range []struct {
 		name, head, body string
@@ -518,7 +543,6 @@ func TestAttacksOnChunks(t *testing.T) {
 		{"bytes after the end", chunkedHead, c[0] + c[1] + c[2] + "x", s3.ErrIncompleteBody},
 		{"trailer not announced", chunkedHead, c[0] + c[1] + strings.TrimSuffix(c[2], "\r\n") +
 			"x-amz-checksum-crc32c:sOO8/Q==\r\n\r\n", s3.ErrIncompleteBody},
-		{"decoded length raised", head("decoded-content-length: 66560", "decoded-content-length: 66561"), "", nil},
 		{"trailer dropped", trailerHead, tr[0] + tr[1] + tr[2] + tr[5], s3.ErrMalformedTrailer},
 		{"trailer's signature dropped", trailerHead, tr[0] + tr[1] + tr[2] + tr[3] + tr[5], s3.ErrMalformedTrailer},
 		{"trailer's signature wrong", trailerHead, tr[0] + tr[1] + tr[2] + tr[3] + "x-amz-trailer-signature:" + zero +
@@ -531,39 +555,33 @@ func TestAttacksOnChunks(t *testing.T) {
 		{"field after the signature", trailerHead, tr[0] + tr[1] + tr[2] + tr[3] + tr[4] + "x-amz-meta-a:b\r\n" +
 			tr[5], s3.ErrMalformedTrailer},
 		{"end cut", trailerHead, tr[0] + tr[1] + tr[2] + tr[3] + tr[4], s3.ErrIncompleteBody},
-		{"line feed kept by minio-go", trailerHead, tr[0] + tr[1] + tr[2] + strings.Replace(tr[3], "\r\n", "\n\r\n",
-			1) + tr[4] + tr[5], errGood},
+		{"line feed kept by minio-go", trailerHead,
+			tr[0] + tr[1] + tr[2] + strings.Replace(tr[3], "\r\n", "\n\r\n", 1) + tr[4] + tr[5], nil},
 		{"bare line feed", trailerHead, tr[0] + tr[1] + tr[2] + strings.Replace(tr[3], "\r\n", "\n", 1) + tr[4] + tr[5],
 			s3.ErrIncompleteBody},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
-			if tc.body == "" { // a signed header is changed: that is found earlier
-				r := request(t, tc.head, "")
-				if _, err := New(Options{}).Verify(r, exampleTime, exampleLookup); !errors.Is(err,
-					s3.ErrSignatureDoesNotMatch) {
-					t.Errorf("got %v, want SignatureDoesNotMatch", err)
-				}
-				return
-			}
 			got, err := send(t, tc.head, tc.body)
-			if tc.want == errGood {
-				if err != nil {
-					t.Errorf("got %v, want it to be read", err)
-				}
-				return
-			}
 			if !errors.Is(err, tc.want) {
 				t.Errorf("got %d bytes, %v, want %v", len(got), err, tc.want)
 			}
 		})
 	}
+
+	// The decoded length is a signed header, so Verify notices a change before the body is read.
+	t.Run("decoded length raised", func(t *testing.T) {
+		t.Parallel()
+		head := strings.Replace(chunkedHead, "decoded-content-length: 66560", "decoded-content-length: 66561", 1)
+		_, err := New(Options{}).Verify(request(t, head, ""), exampleTime, exampleLookup)
+		if !errors.Is(err, s3.ErrSignatureDoesNotMatch) {
+			t.Errorf("got %v, want SignatureDoesNotMatch", err)
+		}
+	})
 }
 
-var errGood = errors.New("no error")
-
 // TestUnsignedTrailerNeedsSignature checks that a request with an unsigned body still needs a valid
-// signature. Other servers had this bug.
+// signature. Other S3 servers have skipped the check for such requests.
 func TestUnsignedTrailerNeedsSignature(t *testing.T) {
 	t.Parallel()
 	v := New(Options{})
@@ -593,7 +611,8 @@ func TestUnsignedTrailerNeedsSignature(t *testing.T) {
 	}
 }
 
-// TestOptions: the skew can be smaller. The access key comes from the request.
+// TestOptions checks that Options.Skew can shorten the allowed clock skew. It also checks that the
+// result has the request's access key, even if the lookup returns only a secret.
 func TestOptions(t *testing.T) {
 	t.Parallel()
 	v := New(Options{Skew: time.Minute})
@@ -610,7 +629,7 @@ func TestOptions(t *testing.T) {
 	}
 }
 
-// TestSTS: the signature of a request to the Security Token Service covers the body.
+// TestSTS checks that the signature of a request to the Security Token Service covers the body.
 func TestSTS(t *testing.T) {
 	t.Parallel()
 	const body = "Action=AssumeRole"
@@ -630,9 +649,9 @@ func TestSTS(t *testing.T) {
 	}
 }
 
-// TestExplain: the reply to a wrong signature shows the canonical request, but not with a header
-// that a proxy may have added. Otherwise a client could claim to have signed it, and would see its
-// value.
+// TestExplain checks that the reply to a wrong signature shows the canonical request, unless a
+// signed header may have been added by a proxy. Otherwise a client could claim to have signed such
+// a header, and would see its value.
 func TestExplain(t *testing.T) {
 	t.Parallel()
 	for header, shown := range map[string]bool{
@@ -664,7 +683,7 @@ func TestExplain(t *testing.T) {
 	}
 }
 
-// TestInQuery: one parameter of a signature is enough.
+// TestInQuery checks that a single parameter of a signature is enough for InQuery to report true.
 func TestInQuery(t *testing.T) {
 	t.Parallel()
 	for query, want := range map[string]bool{
@@ -686,6 +705,7 @@ func TestLookupErrors(t *testing.T) {
 	if !errors.Is(err, down) || s3.DetailsOf(err) != nil {
 		t.Errorf("got %v, want only the lookup's error", err)
 	}
+
 	// The cache of signing keys must notice a changed secret.
 	v := New(Options{})
 	if _, err := v.Verify(signed(t, "GET", "/", "", nil), exampleTime, exampleLookup); err != nil {

@@ -24,21 +24,25 @@ const (
 	serviceIAM = "iam"
 )
 
-// authorization has the fields of a signature. The strings point into the request.
+// authorization has the fields of a signature. Its strings share their memory with the request.
 type authorization struct {
 	accessKey string
-	date      string // of the scope: 8 digits
+	date      string // the day in the credential's scope, in 8 digits
 	region    string
 	service   string
-	signed    []string // names of the signed headers, in the client's order and case: unique, with "host"
+	signed    []string // the signed headers in the client's order and case; unique, and including "host"
 	signature [sha256.Size]byte
-	time      string        // in timeFormat
-	expires   time.Duration // only when presigned: 1 s to MaxExpires
+	time      string        // the time of the request, in timeFormat
+	expires   time.Duration // from 1 s to MaxExpires for a presigned request, and otherwise 0
 
-	// suspect is the error for something unusual that only a right signature makes acceptable. It
-	// is the likely cause of a wrong signature.
+	// suspect is set if the request has an irregularity that is tolerated as long as the signature
+	// is right. If the signature is wrong, the irregularity is the likely cause, so the client gets
+	// this error.
 	suspect error
 }
+
+// presigned reports whether the signature is in the query.
+func (a *authorization) presigned() bool { return a.expires > 0 }
 
 func headerError(what string) error {
 	return s3.ErrAuthorizationHeaderMalformed.With("The authorization header is malformed; " + what + ".")
@@ -107,12 +111,14 @@ func parseHeader(h http.Header) (a authorization, err error) {
 const separators = ", \t"
 
 // cutValue splits s after the value of a field. A value ends at a comma, or at a space before
-// another field. Other spaces belong to it, for example to the name of a region.
+// another field. Other spaces belong to the value, for example in the name of a region.
 func cutValue(s string) (value, rest string) {
 	end := strings.IndexByte(s, ',')
 	if end < 0 {
 		end = len(s)
 	}
+	// If a "=" follows a space, another field has begun. The value ends at the last space before
+	// that "=".
 	if space := strings.IndexAny(s[:end], " \t"); space >= 0 {
 		if equals := strings.IndexByte(s[space:end], '='); equals >= 0 {
 			end = strings.LastIndexAny(s[:space+equals], " \t")
@@ -124,11 +130,14 @@ func cutValue(s string) (value, rest string) {
 // parsePresigned reads the X-Amz-* parameters of the query.
 func (c *scratch) parsePresigned() (a authorization, err error) {
 	var credential, signed, signature, expires string
-	for _, f := range [...]struct {
+	required := [...]struct {
 		name string
 		to   *string
-	}{{"X-Amz-Credential", &credential}, {"X-Amz-SignedHeaders", &signed}, {"X-Amz-Signature", &signature},
-		{"X-Amz-Expires", &expires}, {"X-Amz-Date", &a.time}} {
+	}{
+		{"X-Amz-Credential", &credential}, {"X-Amz-SignedHeaders", &signed}, {"X-Amz-Signature", &signature},
+		{"X-Amz-Expires", &expires}, {"X-Amz-Date", &a.time},
+	}
+	for _, f := range required {
 		*f.to = c.get(f.name)
 		if *f.to == "" {
 			return a, queryError("Query-string authentication version 4 requires the X-Amz-Algorithm, " +
@@ -138,7 +147,8 @@ func (c *scratch) parsePresigned() (a authorization, err error) {
 	if c.get("X-Amz-Algorithm") != Algorithm {
 		return a, queryError(`X-Amz-Algorithm only supports "` + Algorithm + `"`)
 	}
-	n, err := strconv.ParseInt(expires, 10, 64) // the largest or smallest number when it is out of range
+	// ParseInt clamps a number that is out of range, so the checks of the limits below refuse it.
+	n, err := strconv.ParseInt(expires, 10, 64)
 	switch {
 	case errors.Is(err, strconv.ErrSyntax), expires[0] == '+':
 		return a, queryError("X-Amz-Expires should be a number")
@@ -153,8 +163,8 @@ func (c *scratch) parsePresigned() (a authorization, err error) {
 	return a, err
 }
 
-// parseFields reads the three fields that headers and queries have in common. fail makes the error
-// for a message.
+// parseFields reads the three fields that headers and queries have in common. fail turns a message
+// into the right error for a header or for a query.
 func (a *authorization) parseFields(credential, signed, signature string, fail func(string) error) error {
 	const form = `the credential must be of the form "<access key>/YYYYMMDD/region/s3/aws4_request"`
 	rest, ok := strings.CutSuffix(credential, "/"+terminator)
@@ -164,10 +174,11 @@ func (a *authorization) parseFields(credential, signed, signature string, fail f
 	// Split from the end, because an access key may have slashes. The region may be empty.
 	for _, f := range [...]*string{&a.service, &a.region, &a.date} {
 		i := strings.LastIndexByte(rest, '/')
-		if i <= 0 { // also when the access key is empty
+		if i <= 0 { // a slash at 0 would leave no room for the access key
 			return fail(form)
 		}
-		rest, *f = rest[:i], rest[i+1:]
+		*f = rest[i+1:]
+		rest = rest[:i]
 	}
 	a.accessKey = rest
 	if err := a.setSigned(signed, fail); err != nil {
@@ -182,19 +193,24 @@ func (a *authorization) parseFields(credential, signed, signature string, fail f
 }
 
 const (
-	maxCredential = 256          // bytes; this also bounds an entry of the cache of signing keys
-	maxSigned     = s3.MaxFields // headers
+	// maxCredential limits the bytes of a credential, and with that the size of an entry in the
+	// cache of signing keys.
+	maxCredential = 256
+
+	// maxSigned limits the number of signed headers.
+	maxSigned = s3.MaxFields
 )
 
-// setSigned reads the list of signed headers. It should be sorted and in lower case. Another list
-// is accepted when the client has signed it in that spelling, or as it should be.
+// setSigned reads the list of signed headers. The list should be sorted and in lower case. An
+// irregular list is accepted too, if the signature covers either the list as it was sent or its
+// regular form.
 func (a *authorization) setSigned(list string, fail func(string) error) error {
 	n := strings.Count(list, ";") + 1
 	if n > maxSigned {
 		return fail("too many headers are signed")
 	}
 	a.signed = make([]string, 0, n)
-	regular := true
+	regular := true // the names so far are sorted and in lower case, and therefore unique
 	last := ""
 	for name := range strings.SplitSeq(list, ";") {
 		if name == "" || strings.ContainsFunc(name, func(c rune) bool { return c <= ' ' || c >= 0x7f || c == ':' }) {
@@ -221,6 +237,7 @@ func (a *authorization) signs(header string) bool {
 	return slices.ContainsFunc(a.signed, func(name string) bool { return strings.EqualFold(name, header) })
 }
 
+// appendScope appends the scope of the credential: date/region/service/aws4_request.
 func (a *authorization) appendScope(b []byte) []byte {
 	b = append(b, a.date...)
 	b = append(b, '/')
@@ -230,8 +247,7 @@ func (a *authorization) appendScope(b []byte) []byte {
 	return append(b, "/"+terminator...)
 }
 
-// parseTime reads a time in timeFormat. It does not accept fractions of seconds, which time.Parse
-// does.
+// parseTime reads a time in timeFormat. Unlike time.Parse, it refuses fractions of seconds.
 func parseTime(s string) (time.Time, error) {
 	if len(s) != len(timeFormat) {
 		return time.Time{}, s3.ErrAccessDenied

@@ -15,23 +15,25 @@ import (
 // scratch has the buffers for building a canonical request. Requests reuse them.
 type scratch struct {
 	b      []byte // the canonical request, and later the string to sign
-	name   []byte // name of a header
+	name   []byte // a buffer for canonicalName
 	params []param
-	text   []byte // encoded names and values of params
+	text   []byte // the encoded names and values of params, one after the other
 }
 
-// param is a query parameter. Its strings share the memory of the request when nothing was escaped.
+// param is a query parameter. Unless they were escaped, its strings share their memory with the
+// request.
 type param struct {
 	name, value     string // decoded
 	from, eq, until int    // text[from:eq] is the encoded name, text[eq:until] the encoded value
 }
 
-// Parameters that may be repeated. The order of their values means nothing.
+// These query parameters may be repeated. The order of their values means nothing.
 const (
-	setParam    = "tagKeys" // of UntagResource of S3 Control
-	eventsParam = "events"  // of MinIO's ListenNotification
+	setParam    = "tagKeys" // in UntagResource of S3 Control
+	eventsParam = "events"  // in MinIO's ListenNotification
 )
 
+// mayRepeat reports whether a query parameter may appear more than once in the URL.
 func mayRepeat(u *url.URL, name string) bool {
 	switch name {
 	case setParam, eventsParam:
@@ -42,7 +44,8 @@ func mayRepeat(u *url.URL, name string) bool {
 	return false
 }
 
-// isMinIOAdmin reports whether a URL can be of MinIO's admin API, which has lists of names.
+// isMinIOAdmin reports whether a URL may belong to MinIO's admin API, which repeats parameters to
+// pass lists of names.
 func isMinIOAdmin(u *url.URL) bool { return strings.HasPrefix(u.Path, "/minio/admin/") }
 
 // maxParams is the largest number of query parameters.
@@ -54,9 +57,11 @@ var scratches = sync.Pool{New: func() any {
 
 func getScratch() *scratch { return scratches.Get().(*scratch) }
 
+// release returns the buffers to the pool, unless a large request has made them grow too much.
 func (c *scratch) release() {
-	clear(c.params) // otherwise the strings keep the memory of the request
-	if cap(c.b)+cap(c.text) <= 128<<10 {
+	const maxPooledBytes = 128 << 10
+	clear(c.params) // otherwise the pool would keep the request's memory alive
+	if cap(c.b)+cap(c.text) <= maxPooledBytes {
 		scratches.Put(c)
 	}
 }
@@ -77,10 +82,13 @@ func (c *scratch) parseQuery(u *url.URL) error {
 		}
 		name, value, _ := strings.Cut(part, "=")
 		var p param
-		var err1, err2 error
-		p.name, err1 = url.QueryUnescape(name)
-		p.value, err2 = url.QueryUnescape(value)
-		if err1 != nil || err2 != nil {
+		var err error
+		p.name, err = url.QueryUnescape(name)
+		if err != nil {
+			return s3.ErrInvalidURI
+		}
+		p.value, err = url.QueryUnescape(value)
+		if err != nil {
 			return s3.ErrInvalidURI
 		}
 		for i := range c.params {
@@ -109,14 +117,16 @@ func (c *scratch) get(name string) string {
 	return ""
 }
 
-// hoisted returns the value of the parameter that stands for an x-amz-* header in a presigned URL.
+// hoisted returns the value of the query parameter that has the name of an x-amz-* header. Signers
+// "hoist" such headers into the query of a presigned URL.
 func (c *scratch) hoisted(header string) (value string, ok bool) {
 	const prefix = "x-amz-"
 	if len(header) < len(prefix) || !strings.EqualFold(header[:len(prefix)], prefix) {
 		return "", false
 	}
 	for i := range c.params {
-		// Equal lengths rule out letters that only Unicode takes for the letters of the header.
+		// Compare the lengths too, because EqualFold also matches non-ASCII letters, such as the
+		// Kelvin sign for "k".
 		if p := &c.params[i]; len(p.name) == len(header) && strings.EqualFold(p.name, header) {
 			return p.value, true
 		}
@@ -157,7 +167,7 @@ func (c *scratch) canonical(r *http.Request, a *authorization, s spelling) {
 	for _, name := range signed {
 		b = append(b, name...)
 		b = append(b, ':')
-		b = c.appendHeader(b, r, strings.ToLower(name), s, a.expires > 0)
+		b = c.appendHeader(b, r, strings.ToLower(name), s, a.presigned())
 		b = append(b, '\n')
 	}
 	b = append(b, '\n')
@@ -211,7 +221,7 @@ func (c *scratch) appendHeader(b []byte, r *http.Request, name string, s spellin
 	case "host":
 		return append(b, s.host...)
 	case "content-length":
-		if r.ContentLength >= 0 { // net/http keeps this header, but FastCGI may not
+		if r.ContentLength >= 0 { // prefer the field, because FastCGI may drop the header
 			return strconv.AppendInt(b, r.ContentLength, 10)
 		}
 	case "accept-encoding":
@@ -239,8 +249,8 @@ func (c *scratch) appendHeader(b []byte, r *http.Request, name string, s spellin
 	return b
 }
 
-// canonicalName returns the key that a name in lower case has in an http.Header. It is valid until
-// the next call.
+// canonicalName converts a header name in lower case to its key in an http.Header. The result is
+// valid until the next call.
 func (c *scratch) canonicalName(name string) []byte {
 	c.name = c.name[:0]
 	upper := true
@@ -255,15 +265,16 @@ func (c *scratch) canonicalName(name string) []byte {
 	return c.name
 }
 
-// isCovered reports whether a header must be signed. key is in canonical form.
+// mustBeSigned reports whether the signature must cover a header. key is in canonical form.
 func isCovered(key string) bool {
 	return strings.HasPrefix(key, "X-Amz-") || strings.HasPrefix(key, s3.ReplicaHeader) ||
 		strings.HasPrefix(key, s3.ImportHeader)
 }
 
-// checkHeaders refuses important headers that are not signed. Somebody without the secret may have
-// added them. Two kinds need not be in the list, because the signature covers their values in
-// another place: the hash of the payload, and the repetition of a parameter of a presigned URL.
+// checkHeaders refuses a request with a header that must be signed but is not, because somebody
+// without the secret key may have added that header. Two kinds of headers need not be listed as
+// signed, because the signature covers their values elsewhere: x-amz-content-sha256, and a header
+// that repeats a query parameter of a presigned URL.
 func (c *scratch) checkHeaders(h http.Header, a *authorization, presigned bool) error {
 	for key, values := range h {
 		if !isCovered(key) || a.signs(key) {
@@ -277,7 +288,7 @@ func (c *scratch) checkHeaders(h http.Header, a *authorization, presigned bool) 
 			}
 		case key != payloadHeader:
 			return notSigned(key)
-		case presigned:
+		case presigned: // an unlisted x-amz-content-sha256 is tolerated if the signature matches
 			a.suspect = notSigned(key)
 		}
 	}
@@ -292,16 +303,16 @@ func notSigned(header string) error {
 // appendTrimmed appends v without space around it, and with one space for each run of spaces.
 func appendTrimmed(b []byte, v string) []byte {
 	start := len(b)
-	space := false
+	pendingSpace := false
 	for i := 0; i < len(v); i++ {
 		if v[i] == ' ' || v[i] == '\t' {
-			space = true
+			pendingSpace = true
 			continue
 		}
-		if space && len(b) > start {
+		if pendingSpace && len(b) > start {
 			b = append(b, ' ')
 		}
-		space = false
+		pendingSpace = false
 		b = append(b, v[i])
 	}
 	return b
@@ -309,19 +320,20 @@ func appendTrimmed(b []byte, v string) []byte {
 
 const upperHex = "0123456789ABCDEF"
 
-// unreserved marks the characters that UriEncode does not escape: the unreserved ones of RFC 3986.
+// unreserved marks the characters that Amazon's UriEncode does not escape. They are the unreserved
+// characters of RFC 3986.
 var unreserved = func() (t [256]bool) {
-	for c := range t {
-		t[c] = c >= 'A' && c <= 'Z' || c >= 'a' && c <= 'z' || c >= '0' && c <= '9' || c == '-' || c == '.' ||
-			c == '_' || c == '~'
+	for _, c := range []byte("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-._~") {
+		t[c] = true
 	}
 	return t
 }()
 
-// appendEncoded appends s encoded like Amazon's UriEncode.
+// appendEncoded appends s encoded like Amazon's UriEncode. keepSlash leaves "/" unescaped, as in a
+// path.
 func appendEncoded(b []byte, s string, keepSlash bool) []byte {
 	for i := 0; i < len(s); i++ {
-		if ch := s[i]; unreserved[ch] || keepSlash && ch == '/' {
+		if ch := s[i]; unreserved[ch] || (keepSlash && ch == '/') {
 			b = append(b, ch)
 		} else {
 			b = append(b, '%', upperHex[ch>>4], upperHex[ch&15])

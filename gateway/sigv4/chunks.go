@@ -8,12 +8,12 @@ import (
 	"ostor/gateway/s3"
 )
 
-// chain verifies the signatures of chunks. Each signature covers the one before it. The first one
-// covers the signature of the request.
+// chain verifies the signatures of the chunks of a body. Each signature covers the previous
+// signature, and the first chunk's signature covers the signature of the request.
 type chain struct {
 	key   [sha256.Size]byte
-	scope string // "\n<time>\n<scope>\n"
-	last  [sha256.Size]byte
+	scope string            // "\n<time>\n<scope>\n"
+	last  [sha256.Size]byte // the previous signature
 	buf   []byte
 }
 
@@ -29,7 +29,8 @@ func newChain(key [sha256.Size]byte, a *authorization) *chain {
 	return &chain{key: key, scope: string(b), last: a.signature, buf: make([]byte, 0, 320)}
 }
 
-// emptySHA256 is the SHA-256 of no bytes. It stands for the headers of a chunk, which has none.
+// emptySHA256 is the SHA-256 of no bytes. The string to sign of a chunk has it in place of a hash
+// of headers, because a chunk has no headers.
 const emptySHA256 = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
 
 // VerifyChunk implements [s3.ChunkVerifier].
@@ -45,6 +46,7 @@ func (c *chain) VerifyTrailer(sum *[sha256.Size]byte, signature []byte) bool {
 	return c.verify(sum, signature)
 }
 
+// begin starts the string to sign in c.buf, up to and including the previous signature.
 func (c *chain) begin(algorithm string) {
 	c.buf = append(c.buf[:0], algorithm...)
 	c.buf = append(c.buf, c.scope...)
@@ -52,6 +54,8 @@ func (c *chain) begin(algorithm string) {
 	c.buf = append(c.buf, '\n')
 }
 
+// verify ends the string to sign with sum, computes its signature, and compares the result with the
+// client's signature in hex. The computed signature becomes c.last.
 func (c *chain) verify(sum *[sha256.Size]byte, signature []byte) bool {
 	c.buf = hex.AppendEncode(c.buf, sum[:])
 	hmacSHA256(&c.last, c.key[:], c.buf)

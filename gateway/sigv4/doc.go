@@ -8,7 +8,7 @@
 // A verified [s3.Signature] covers the method, the path, the query, the Host header and every
 // x-amz-* header of the request. A request fails when somebody added such a header after it was
 // signed. The package does not guess: a part that is missing, repeated or malformed is an error.
-// It accepts several spellings of a request (spelling.go), but never one with another meaning.
+// It accepts several spellings of a request (spelling.go), but no spelling with another meaning.
 // An unknown access key causes the same work as a wrong signature, and signatures are compared in
 // constant time.
 //

@@ -31,7 +31,8 @@ func exampleLookup(_ context.Context, accessKey string) (s3.Credential, error) {
 	return s3.Credential{AccessKey: exampleKey, Secret: exampleSecret, UserID: 7}, nil
 }
 
-// request reads a request as net/http does. Lines of text end with LF.
+// request parses a request as net/http does. The lines of text end with LF, which request turns
+// into CRLF.
 func request(t testing.TB, text, body string) *http.Request {
 	t.Helper()
 	r, err := http.ReadRequest(bufio.NewReader(strings.NewReader(strings.ReplaceAll(text, "\n", "\r\n") + "\r\n" +
@@ -94,14 +95,18 @@ Host: examplebucket.s3.amazonaws.com
 			if err != nil {
 				t.Fatalf("Verify: %v", err)
 			}
-			if sig.Version != 4 || sig.Credential.UserID != 7 || sig.Credential.AccessKey != exampleKey ||
-				sig.Presigned != tc.presigned || sig.Payload != tc.payload ||
-				!sig.Time.Equal(exampleTime) {
+			if sig.Version != 4 || sig.Presigned != tc.presigned || sig.Payload != tc.payload {
 				t.Errorf("got %+v", sig)
 			}
-			// A change of one character must be found.
-			wrong := request(t, strings.Replace(strings.Replace(tc.text, "Signature=f", "Signature=e", 1),
-				"HTTP/1.1\nHost: e", "HTTP/1.1\nHost: f", 1), "")
+			if sig.Credential.UserID != 7 || sig.Credential.AccessKey != exampleKey {
+				t.Errorf("got the credential %+v", sig.Credential)
+			}
+			if !sig.Time.Equal(exampleTime) {
+				t.Errorf("got the time %v", sig.Time)
+			}
+
+			// Changing one character of the host must invalidate the signature.
+			wrong := request(t, strings.Replace(tc.text, "HTTP/1.1\nHost: e", "HTTP/1.1\nHost: f", 1), "")
 			if _, err := v.Verify(wrong, exampleTime, exampleLookup); !errors.Is(err, s3.ErrSignatureDoesNotMatch) {
 				t.Errorf("another host: %v, want SignatureDoesNotMatch", err)
 			}
@@ -120,7 +125,7 @@ x-amz-decoded-content-length: 66560
 Content-Length: 66824
 `
 
-// The three chunks of Amazon's example.
+// exampleChunks are the three chunks of Amazon's example. The last one is empty.
 var exampleChunks = []string{
 	"10000;chunk-signature=ad80c730a21e5b8d04586a2213dd63b9a0e99e0e2307b0ade35a65485a288648\r\n" +
 		strings.Repeat("a", 65536) + "\r\n",

@@ -13,8 +13,8 @@ import (
 )
 
 // VerifyForm verifies the signature of a form (POST Object, "Creating an HTML form using AWS
-// Signature Version 4"). It covers only the policy of the form. The caller must then check the form
-// against this policy.
+// Signature Version 4"). The signature covers only the policy of the form, so the caller must then
+// check the form against this policy.
 //
 // Errors: s3.ErrInvalidArgument for a malformed field, scope or region; s3.ErrRequestExpired when
 // the form is older than a week; s3.ErrRequestTimeTooSkewed, s3.ErrInvalidAccessKeyID,
@@ -24,16 +24,19 @@ func (v *Verifier) VerifyForm(ctx context.Context, form *s3.Form, now time.Time,
 	if form.Get("x-amz-algorithm") != Algorithm {
 		return nil, s3.ErrInvalidArgument.With("x-amz-algorithm must be " + Algorithm + ".")
 	}
-	scope := strings.Split(form.Get("x-amz-credential"), "/")
-	if len(scope) < 5 {
+
+	// The credential is <access key>/<date>/<region>/s3/aws4_request. The access key may have
+	// slashes.
+	const scopeFields = 4
+	fields := strings.Split(form.Get("x-amz-credential"), "/")
+	if len(fields) <= scopeFields {
 		return nil, s3.ErrInvalidArgument.With("x-amz-credential must be of the form <access " +
 			"key>/YYYYMMDD/REGION/s3/aws4_request.")
 	}
-	n := len(scope) - 4
-	accessKey := strings.Join(scope[:n], "/")
-	date := scope[n]
-	region := scope[n+1]
-	if scope[n+2] != "s3" || scope[n+3] != terminator || accessKey == "" {
+	accessKey := strings.Join(fields[:len(fields)-scopeFields], "/")
+	scope := fields[len(fields)-scopeFields:]
+	date, region, service, end := scope[0], scope[1], scope[2], scope[3]
+	if service != serviceS3 || end != terminator || accessKey == "" {
 		return nil, s3.ErrInvalidArgument.With("The scope of x-amz-credential is wrong; expecting " + v.region +
 			"/s3/" + terminator + ".")
 	}
@@ -44,6 +47,7 @@ func (v *Verifier) VerifyForm(ctx context.Context, form *s3.Form, now time.Time,
 			s3.Detail{Name: "ArgumentValue", Value: form.Get("x-amz-credential")},
 			s3.Detail{Name: "Region", Value: v.region})
 	}
+
 	at, err := time.Parse(timeFormat, form.Get("x-amz-date"))
 	if err != nil || at.Format("20060102") != date {
 		return nil, s3.ErrInvalidArgument.With("x-amz-date must be a date in ISO 8601 of the day in x-amz-credential.")
@@ -54,24 +58,27 @@ func (v *Verifier) VerifyForm(ctx context.Context, form *s3.Form, now time.Time,
 	case now.Sub(at) > MaxExpires:
 		return nil, s3.ErrRequestExpired
 	}
-	given, malformed := hex.DecodeString(form.Get("x-amz-signature"))
-	if malformed != nil {
+
+	given, err := hex.DecodeString(form.Get("x-amz-signature"))
+	if err != nil {
 		return nil, s3.ErrSignatureDoesNotMatch
 	}
-	cred, unknown := lookup(ctx, accessKey)
-	if unknown != nil {
-		if !errors.Is(unknown, s3.ErrInvalidAccessKeyID) {
-			return nil, unknown
+	cred, keyErr := lookup(ctx, accessKey)
+	if keyErr != nil {
+		if !errors.Is(keyErr, s3.ErrInvalidAccessKeyID) {
+			return nil, keyErr
 		}
+		// Go on with a dummy secret, so that an unknown key takes as long as a wrong signature.
 		cred = s3.Credential{Secret: v.unknownSecret}
 	}
 	var sum [sha256.Size]byte
 	key := signingKey(cred.Secret, date, region, serviceS3)
 	hmacSHA256(&sum, key[:], []byte(form.Get("policy")))
-	switch ok := subtle.ConstantTimeCompare(sum[:], given) == 1; {
-	case unknown != nil:
-		return nil, unknown
-	case !ok:
+	matches := subtle.ConstantTimeCompare(sum[:], given) == 1
+	if keyErr != nil {
+		return nil, keyErr
+	}
+	if !matches {
 		return nil, s3.ErrSignatureDoesNotMatch
 	}
 	cred.AccessKey = accessKey

@@ -80,14 +80,20 @@ func TestForm(t *testing.T) {
 			tc.lookup = exampleLookup
 		}
 		sig, err := New(tc.options).VerifyForm(t.Context(), form, exampleTime.Add(tc.after), tc.lookup)
-		if !errors.Is(err, tc.want) || (err == nil) != (tc.want == nil) || (sig == nil) != (err != nil) {
+		if !errors.Is(err, tc.want) {
 			t.Errorf("%s: got %v, want %v", tc.name, err, tc.want)
+		}
+		if (sig == nil) != (err != nil) {
+			t.Errorf("%s: a signature of %+v came with error %v", tc.name, sig, err)
 		}
 		if tc.options.Region != "" && err != nil &&
 			!slices.Contains(s3.DetailsOf(err), s3.Detail{Name: "Region", Value: tc.options.Region}) {
 			t.Errorf("%s: the error does not name the region: %v", tc.name, s3.DetailsOf(err))
 		}
-		if sig != nil && (sig.Credential.AccessKey == "" || !sig.Time.Equal(exampleTime)) {
+		if sig == nil {
+			continue
+		}
+		if sig.Credential.AccessKey == "" || !sig.Time.Equal(exampleTime) {
 			t.Errorf("%s: got %+v", tc.name, sig)
 		}
 	}

@@ -23,15 +23,15 @@ func signingKey(secret, date, region, service string) (key [sha256.Size]byte) {
 	return key
 }
 
-// cachedKey computes signatures with one signing key. It keeps HMACs for the next ones, because a
-// new HMAC takes more time than a signature.
+// cachedKey computes signatures with one signing key. It reuses its HMAC objects, because creating
+// an HMAC takes longer than computing a signature.
 type cachedKey struct {
-	secret string // the key was derived from it
+	secret string // the secret key from which key was derived
 	key    [sha256.Size]byte
-	macs   sync.Pool // of hash.Hash
+	macs   sync.Pool // holds hash.Hash values
 }
 
-// sign appends the signature of msg to b. They may overlap.
+// sign appends the signature of msg to b. b and msg may share their memory.
 func (c *cachedKey) sign(b, msg []byte) []byte {
 	h, ok := c.macs.Get().(hash.Hash)
 	if ok {
@@ -46,8 +46,8 @@ func (c *cachedKey) sign(b, msg []byte) []byte {
 }
 
 // keyCache remembers signing keys, so that a request costs one HMAC instead of five. It has two
-// generations of at most maxKeys keys. When the young one is full, it becomes the old one, and keys
-// that are still used move to the new young one.
+// generations of at most maxKeys keys each. When the young generation is full, it replaces the old
+// generation, and a new young generation begins. A key that is used again moves from old to young.
 type keyCache struct {
 	mu         sync.RWMutex
 	young, old map[keyID]*cachedKey
@@ -74,9 +74,10 @@ func (k *keyCache) get(accessKey, secret, date, region, service string) *cachedK
 		c = &cachedKey{secret: secret, key: signingKey(secret, date, region, service)}
 	}
 	if k.young == nil || len(k.young) >= maxKeys {
-		k.young, k.old = make(map[keyID]*cachedKey), k.young
+		k.old = k.young
+		k.young = make(map[keyID]*cachedKey)
 	}
-	// Copy the strings. Otherwise they keep the whole header of the request in memory.
+	// Copy the strings. Otherwise the cache would keep the request's whole header in memory.
 	k.young[keyID{string([]byte(accessKey)), string([]byte(date)), string([]byte(region)), service}] = c
 	return c
 }

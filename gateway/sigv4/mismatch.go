@@ -24,20 +24,22 @@ type Mismatch struct {
 // Unwrap returns the error for the client.
 func (m *Mismatch) Unwrap() error { return m.error }
 
-// Anybody can send a wrong signature, so the search for its cause is bounded.
+// These constants bound the search for the cause of a wrong signature, because anybody can send a
+// wrong signature.
 const (
 	maxGuesses    = 24
-	maxGuessBytes = 16 << 10 // of the canonical request
+	maxGuessBytes = 16 << 10 // no search is made for a longer canonical request
 )
 
 // guess is a request that the client may have signed, before something changed it.
 type guess struct {
-	method, host, path string // "" = as it arrived
+	method, host, path string // an empty field means that this part arrived unchanged
 }
 
-// Cause returns one or two sentences about why the signature is wrong. It tries the signature on
-// likely originals of the request, which never admits the request. publicHost is where clients
-// reach the gateway, or "". The text has no value of a header except of Host.
+// Cause returns one or two sentences about why the signature is wrong. It checks the signature
+// against requests that the client may have sent before a proxy changed them. A match only explains
+// the error, and never admits the request. publicHost is where clients reach the gateway, or "".
+// Host is the only header whose value the text shows.
 func (m *Mismatch) Cause(publicHost string) string {
 	c := getScratch()
 	defer c.release()
@@ -68,13 +70,14 @@ func (m *Mismatch) Cause(publicHost string) string {
 		"header (%.300s); Host arrived as %.200q.", strings.Join(m.a.signed, ", "), m.r.Host)
 }
 
-// findOriginal returns the guess that has the request's signature, if there is one.
+// findOriginal returns the guess for which the request's signature is right, if there is one.
 func (m *Mismatch) findOriginal(c *scratch, publicHost string) (guess, bool) {
 	c.canonical(m.r, &m.a, m.usual)
 	if len(c.b) > maxGuessBytes {
 		return guess{}, false
 	}
-	// The same proxy may have made the changes that the verifier tolerates.
+	// A proxy that has changed the host or path may also have removed or replaced the headers that
+	// the verifier tolerates. So try each guess in that spelling too.
 	proxied := m.usual
 	proxied.consumed = true
 	proxied.encoding = encodingIdentity
@@ -95,8 +98,10 @@ func (m *Mismatch) findOriginal(c *scratch, publicHost string) (guess, bool) {
 // guesses returns likely originals of the request, the likeliest first.
 func (m *Mismatch) guesses(publicHost string) (all []guess) {
 	add := func(g guess) {
-		if g != (guess{}) && len(all) < maxGuesses && len(g.host)+len(g.path) < maxGuessBytes &&
-			!slices.Contains(all, g) {
+		if g == (guess{}) || slices.Contains(all, g) {
+			return
+		}
+		if len(all) < maxGuesses && len(g.host)+len(g.path) < maxGuessBytes {
 			all = append(all, g)
 		}
 	}
@@ -104,6 +109,8 @@ func (m *Mismatch) guesses(publicHost string) (all []guess) {
 		v, _, _ := strings.Cut(m.r.Header.Get(header), ",")
 		return strings.TrimSpace(v)
 	}
+
+	// Try the hosts that proxies report, with and without a port.
 	_, forwarded, _ := strings.Cut(strings.ToLower(first("Forwarded")), "host=")
 	forwarded, _, _ = strings.Cut(forwarded, ";")
 	for _, host := range [...]string{first("X-Forwarded-Host"), strings.Trim(forwarded, `"`), publicHost, m.r.Host} {
@@ -120,12 +127,16 @@ func (m *Mismatch) guesses(publicHost string) (all []guess) {
 			add(guess{host: bare + ":" + port})
 		}
 	}
-	// Caches turn HEAD into GET, and people use a presigned URL with another method.
+
+	// Try other methods. Caches turn HEAD into GET, and people use a presigned URL with another
+	// method.
 	for _, method := range [...]string{http.MethodGet, http.MethodHead, http.MethodPut} {
 		if method != m.r.Method {
 			add(guess{method: method})
 		}
 	}
+
+	// Try the paths that proxies report.
 	addPath := func(path string) { add(guess{path: string(appendEncoded(nil, path, true))}) }
 	path := m.r.URL.Path
 	for _, header := range [...]string{"X-Original-Uri", "X-Forwarded-Uri"} {
@@ -136,13 +147,18 @@ func (m *Mismatch) guesses(publicHost string) (all []guess) {
 	if prefix := first("X-Forwarded-Prefix"); prefix != "" {
 		addPath(strings.TrimSuffix(prefix, "/") + path)
 	}
-	for _, port := range [...]string{":9000", ":8080", ":8443"} { // nginx's $host has no port
-		if !strings.Contains(m.r.Host, ":") {
+
+	// Try common ports, because nginx's variable $host drops the port.
+	if !strings.Contains(m.r.Host, ":") {
+		for _, port := range [...]string{":9000", ":8080", ":8443"} {
 			add(guess{host: m.r.Host + port})
 		}
 	}
-	for i, tries := 0, 0; i < len(path) && tries < maxGuesses; i++ {
-		if path[i] == '/' { // proxies merge slashes
+
+	// Try doubling each slash, because proxies merge repeated slashes.
+	tries := 0
+	for i := 0; i < len(path) && tries < maxGuesses; i++ {
+		if path[i] == '/' {
 			addPath(path[:i] + "/" + path[i:])
 			tries++
 		}
@@ -150,21 +166,22 @@ func (m *Mismatch) guesses(publicHost string) (all []guess) {
 	return all
 }
 
-// hostLooksReplaced reports whether a proxy seems to have put the gateway's address into Host. By
-// default nginx does that, and shows itself only by speaking HTTP/1.0.
+// hostLooksReplaced reports whether a proxy seems to have put the gateway's internal address into
+// Host. nginx does that by default, and then the only sign of the proxy is that it speaks HTTP/1.0.
 func (m *Mismatch) hostLooksReplaced() bool {
 	h := m.r.Header
 	proxied := !m.r.ProtoAtLeast(1, 1) || h["X-Forwarded-For"] != nil || h["Forwarded"] != nil || h["Via"] != nil
 	name := (&url.URL{Host: m.r.Host}).Hostname()
-	return proxied && (net.ParseIP(name) != nil || !strings.Contains(name, "."))
+	looksInternal := net.ParseIP(name) != nil || !strings.Contains(name, ".")
+	return proxied && looksInternal
 }
 
 // lostHeaders returns the names of the signed headers that the request does not have.
 func (m *Mismatch) lostHeaders(c *scratch) (lost []string) {
 	for _, name := range regularNames(m.a.signed) {
 		switch name {
-		case "host", "content-length", "accept-encoding", "expect", "transfer-encoding": // see appendHeader
-			continue
+		case "host", "content-length", "accept-encoding", "expect", "transfer-encoding":
+			continue // the verifier copes without these headers; see appendHeader
 		}
 		if _, inQuery := c.hoisted(name); !inQuery && m.r.Header[textproto.CanonicalMIMEHeaderKey(name)] == nil {
 			lost = append(lost, name)

@@ -10,9 +10,9 @@ import (
 	"ostor/gateway/s3"
 )
 
-// Sign signs a request to an S3 server in its header. The signature covers the URL, Content-MD5
-// and all x-amz-* headers, but not the body. The path is signed as it is, also with "." or ".." as
-// an element.
+// Sign adds an Authorization header to a request for an S3 server. The signature covers the URL,
+// Content-MD5 and all x-amz-* headers, but not the body. The path is not cleaned, so elements such
+// as "." and ".." are signed as they are.
 func Sign(r *http.Request, accessKey, secret, region string, now time.Time) error {
 	c := getScratch()
 	defer c.release()
@@ -27,7 +27,8 @@ func Sign(r *http.Request, accessKey, secret, region string, now time.Time) erro
 		signed: []string{"host"}}
 	a.date = a.time[:len("20060102")]
 	for name := range r.Header {
-		if isCovered(name) || name == "Content-Md5" && r.Header.Get(name) != "" {
+		hasMD5 := name == "Content-Md5" && r.Header.Get(name) != ""
+		if hasMD5 || isCovered(name) {
 			a.signed = append(a.signed, strings.ToLower(name))
 		}
 	}

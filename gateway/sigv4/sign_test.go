@@ -11,7 +11,8 @@ import (
 	"ostor/gateway/s3"
 )
 
-// TestSign verifies requests that Sign has signed, and changes what it must cover.
+// TestSign checks that Verify accepts a request that Sign has signed, and refuses it after a change
+// to anything that the signature must cover.
 func TestSign(t *testing.T) {
 	t.Parallel()
 	v := New(Options{Region: "eu-west-1"})
@@ -67,7 +68,8 @@ func TestSignMalformed(t *testing.T) {
 	}
 }
 
-// TestUnsignedReplica adds the header of replicas to a request that was signed without it.
+// TestUnsignedReplica checks that a request is refused if somebody has added ReplicaHeader to it
+// after it was signed.
 func TestUnsignedReplica(t *testing.T) {
 	t.Parallel()
 	r, err := http.NewRequest("PUT", "http://s3.example.com/bucket/key", http.NoBody)

@@ -12,29 +12,29 @@ import (
 // spelling has the parts of a canonical request that clients write in more than one way. All
 // spellings of a request name the same operation on the same object.
 type spelling struct {
-	path     string // "" = decoded once and encoded as Amazon does
+	path     string // the encoded path; if empty, the request's path is encoded as Amazon does
 	host     string
-	payload  string // the last line
-	consumed bool   // a proxy has removed consumedHeaders
+	payload  string // the last line of the canonical request, which stands for the body
+	consumed bool   // the client has signed consumedHeaders, and a proxy has removed them
 	encoding encoding
-	regular  bool // the list of signed headers is sent in another order or case than it is signed
+	regular  bool // the client has signed its list of headers sorted and in lower case, but sent it otherwise
 
 	sortsDecoded bool // the values of setParam are sorted before they are encoded, as in the SDK for Go
 	unsorted     bool // the values of a repeated parameter keep their order, as in minio-go
 }
 
-// consumedHeaders are about one connection, and have one possible value. Some clients sign them,
-// and a proxy that buffers the body removes them.
+// consumedHeaders maps two hop-by-hop headers to their only possible value. Some clients sign these
+// headers, and a proxy that buffers the body removes them.
 var consumedHeaders = map[string]string{"expect": "100-continue", "transfer-encoding": "chunked"}
 
-// encoding is the value of Accept-Encoding that the client has signed. Proxies replace or remove
-// this header, and it changes no reply of S3.
+// encoding is a value of Accept-Encoding that the client may have signed. Proxies replace or remove
+// this header. It is safe to try other values, because the header changes no reply of S3.
 type encoding uint8
 
 const (
 	encodingAsSent   encoding = iota
-	encodingIdentity          // of the SDK for Go
-	encodingGzip              // of rclone's downloads
+	encodingIdentity          // the SDK for Go signs this value
+	encodingGzip              // rclone signs this value in downloads
 )
 
 var encodings = [...]string{encodingIdentity: "identity", encodingGzip: "gzip"}
@@ -42,6 +42,7 @@ var encodings = [...]string{encodingIdentity: "identity", encodingGzip: "gzip"}
 // otherSpellings returns the spellings to try when the signature does not match the usual one.
 func (c *scratch) otherSpellings(r *http.Request, a *authorization, usual spelling) []spelling {
 	all := []spelling{usual}
+	// vary applies a change to a copy of each spelling so far, so that all combinations are tried.
 	vary := func(change func(*spelling)) {
 		for _, s := range slices.Clone(all) {
 			change(&s)
@@ -50,15 +51,20 @@ func (c *scratch) otherSpellings(r *http.Request, a *authorization, usual spelli
 			}
 		}
 	}
-	// Some clients sign the path as they send it. Both name the same key.
+
+	// Some clients sign the path in the encoding in which they send it. Both encodings name the
+	// same object.
 	if sent := cmp.Or(r.URL.RawPath, r.URL.EscapedPath()); sent != string(appendEncoded(nil, r.URL.Path, true)) {
 		vary(func(s *spelling) { s.path = sent })
 	}
 	// Signers and HTTP libraries disagree on whether a default port belongs to the host. Behind a
 	// proxy the scheme may be unknown, so both ports count.
-	if bare := strings.TrimSuffix(strings.TrimSuffix(r.Host, ":80"), ":443"); bare != r.Host {
+	bare := strings.TrimSuffix(strings.TrimSuffix(r.Host, ":80"), ":443")
+	hasPort := strings.LastIndexByte(r.Host, ':') > strings.LastIndexByte(r.Host, ']')
+	switch {
+	case bare != r.Host:
 		vary(func(s *spelling) { s.host = bare })
-	} else if strings.LastIndexByte(r.Host, ':') <= strings.LastIndexByte(r.Host, ']') {
+	case !hasPort:
 		vary(func(s *spelling) { s.host = r.Host + ":80" })
 		vary(func(s *spelling) { s.host = r.Host + ":443" })
 	}
@@ -78,12 +84,14 @@ func (c *scratch) otherSpellings(r *http.Request, a *authorization, usual spelli
 	} else if c.get(eventsParam) != "" || isMinIOAdmin(r.URL) {
 		vary(func(s *spelling) { s.unsorted = true })
 	}
-	// The last line of a presigned URL may be UNSIGNED-PAYLOAD whatever its query says.
-	if _, inQuery := c.hoisted(payloadHeader); inQuery && a.expires > 0 && a.service == serviceS3 &&
-		r.Header[payloadHeader] == nil {
+	// A presigned URL may have been signed with UNSIGNED-PAYLOAD, although its query has an
+	// X-Amz-Content-Sha256.
+	_, hashInQuery := c.hoisted(payloadHeader)
+	hashOnlyInQuery := hashInQuery && r.Header[payloadHeader] == nil
+	if hashOnlyInQuery && a.presigned() && a.service == serviceS3 {
 		vary(func(s *spelling) { s.payload = s3.UnsignedPayload })
 	}
-	return all[1:]
+	return all[1:] // without the usual spelling
 }
 
 // regularNames returns names of headers in lower case and sorted.

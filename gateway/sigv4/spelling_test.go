@@ -21,7 +21,8 @@ func signatureOf(canonical, region string) string {
 	return hex.EncodeToString(sum[:])
 }
 
-// TestSpellingsInHeaders sends one thing and signs another. Empty fields have the usual spelling.
+// TestSpellingsInHeaders checks which differences between the sent and the signed request are
+// tolerated. An empty field of a case stands for the usual spelling.
 func TestSpellingsInHeaders(t *testing.T) {
 	t.Parallel()
 	const (
@@ -33,9 +34,9 @@ func TestSpellingsInHeaders(t *testing.T) {
 	wrong := s3.ErrSignatureDoesNotMatch
 	for _, tc := range []struct {
 		name, region           string
-		target, signedTarget   string // the latter has a line for the path and one for the query
+		target, signedTarget   string // signedTarget has one line for the path and one for the query
 		headers, signedHeaders string
-		fields                 string // with $C, $H and $S for the values
+		fields                 string // the Authorization header, with $C, $H and $S in place of its values
 		want                   error
 	}{
 		{name: "no spaces", fields: "Credential=$C,SignedHeaders=$H,Signature=$S"},
@@ -76,8 +77,9 @@ func TestSpellingsInHeaders(t *testing.T) {
 			want: s3.ErrAuthorizationHeaderMalformed},
 		{name: "empty Expect of curl", signedHeaders: "expect:\nhost:h\n" + rest},
 		{name: "condition removed", signedHeaders: "host:h\nif-match:*\n" + rest, want: wrong},
+		// Unless a request is presigned, a query parameter cannot stand in for a signed header.
 		{name: "header in the query", target: "/k?x-amz-acl=private", signedTarget: "/k\nx-amz-acl=private",
-			signedHeaders: "host:h\nx-amz-acl:private\n" + rest, want: wrong}, // it has no effect there
+			signedHeaders: "host:h\nx-amz-acl:private\n" + rest, want: wrong},
 		{name: "header repeats the query", target: "/k?x-amz-acl=private", signedTarget: "/k\nx-amz-acl=private",
 			headers: "host:h\nx-amz-acl:private\n" + rest, signedHeaders: "host:h\n" + rest, want: s3.ErrAccessDenied},
 		{name: "raw path", target: "/a=b+c;d|e", signedTarget: "/a%3Db%2Bc%3Bd%7Ce\n"},
@@ -99,9 +101,11 @@ func TestSpellingsInHeaders(t *testing.T) {
 		}
 		list := strings.Join(names, ";")
 		canonical := "GET\n" + cmp.Or(tc.signedTarget, "/k\n") + "\n" + lines + "\n" + list + "\nUNSIGNED-PAYLOAD"
-		fields := strings.NewReplacer("$C", exampleKey+"/20130524/"+tc.region+"/s3/aws4_request", "$H", list,
-			"$S", signatureOf(canonical, tc.region)).
-			Replace(cmp.Or(tc.fields, "Credential=$C, SignedHeaders=$H, Signature=$S"))
+		values := strings.NewReplacer(
+			"$C", exampleKey+"/20130524/"+tc.region+"/s3/aws4_request",
+			"$H", list,
+			"$S", signatureOf(canonical, tc.region))
+		fields := values.Replace(cmp.Or(tc.fields, "Credential=$C, SignedHeaders=$H, Signature=$S"))
 		r := request(t, "GET "+cmp.Or(tc.target, "/k")+" HTTP/1.1\n"+headers+
 			"Authorization: "+Algorithm+" "+fields+"\n", "")
 		if _, err := New(Options{AnyRegion: true}).Verify(r, exampleTime, exampleLookup); !errors.Is(err, tc.want) {
@@ -110,7 +114,8 @@ func TestSpellingsInHeaders(t *testing.T) {
 	}
 }
 
-// TestRegionsOfSTS: with a region, STS also accepts signatures for Amazon's global endpoint.
+// TestRegionsOfSTS checks that STS accepts signatures for Amazon's global endpoint, beside
+// signatures for the configured region.
 func TestRegionsOfSTS(t *testing.T) {
 	t.Parallel()
 	v := New(Options{Region: "eu-1"})
@@ -128,7 +133,8 @@ func TestRegionsOfSTS(t *testing.T) {
 	}
 }
 
-// TestEncodingOfOtherServices: a proxy replaces Accept-Encoding in requests to STS and IAM too.
+// TestEncodingOfOtherServices checks that requests to STS and IAM also stay valid when a proxy
+// replaces Accept-Encoding.
 func TestEncodingOfOtherServices(t *testing.T) {
 	t.Parallel()
 	for _, service := range []string{serviceSTS, serviceIAM} {
@@ -144,7 +150,8 @@ func TestEncodingOfOtherServices(t *testing.T) {
 	}
 }
 
-// TestEncodingBeforeChunks: the signatures of chunks follow from the seed that the client has made.
+// TestEncodingBeforeChunks checks that the chain of chunk signatures starts from the client's
+// signature, even if a proxy has removed Accept-Encoding.
 func TestEncodingBeforeChunks(t *testing.T) {
 	t.Parallel()
 	const payload = "STREAMING-AWS4-HMAC-SHA256-PAYLOAD"
@@ -164,15 +171,16 @@ func TestEncodingBeforeChunks(t *testing.T) {
 	}
 }
 
-// TestSpellingsInURLs has headers that are in the query, in the list of signed headers, or sent.
+// TestSpellingsInURLs checks presigned URLs with a header that is in the query, in the list of
+// signed headers, in the request, or in several of these.
 func TestSpellingsInURLs(t *testing.T) {
 	t.Parallel()
 	const acl, hash = "&x-amz-acl=private", "&x-amz-content-sha256=" + emptyHash
 	for _, tc := range []struct {
 		name, params string
-		signed, sent string // a header besides Host
-		host         string // its name in the URL; "" = host
-		last         string // line of the canonical request; "" = UNSIGNED-PAYLOAD
+		signed, sent string // a header line besides Host, as it is signed and as it is sent
+		host         string // how X-Amz-SignedHeaders spells the name "host"; empty for lower case
+		last         string // the last line of the canonical request; empty for UNSIGNED-PAYLOAD
 		payload      s3.PayloadMode
 		want         error
 	}{
@@ -210,8 +218,11 @@ func TestSpellingsInURLs(t *testing.T) {
 		r := request(t, "PUT /k?"+query+"&X-Amz-Signature="+signatureOf(canonical, DefaultRegion)+
 			" HTTP/1.1\nHost: h\n"+tc.sent, "")
 		sig, err := New(Options{}).Verify(r, exampleTime, exampleLookup)
-		if !errors.Is(err, tc.want) || err == nil && sig.Payload != tc.payload {
+		if !errors.Is(err, tc.want) {
 			t.Errorf("%s: got %+v, %v, want %v", tc.name, sig, err, tc.want)
+		}
+		if err == nil && sig.Payload != tc.payload {
+			t.Errorf("%s: got the payload mode %v, want %v", tc.name, sig.Payload, tc.payload)
 		}
 	}
 }

@@ -18,9 +18,9 @@ import (
 
 // Options configures a [Verifier].
 type Options struct {
-	Region    string        // that a scope must name; "" = us-east-1
+	Region    string        // the region that requests must be signed for; "" means us-east-1
 	AnyRegion bool          // accept every region
-	Skew      time.Duration // allowed difference between the clocks of client and server; 0 = 15 minutes
+	Skew      time.Duration // allowed difference between the clocks of client and server; 0 means 15 minutes
 }
 
 // Verifier verifies signatures.
@@ -29,7 +29,7 @@ type Verifier struct {
 	any           bool
 	skew          time.Duration
 	keys          keyCache
-	unknownSecret string // stands for the secret of unknown access keys
+	unknownSecret string // a random dummy secret, with which unknown access keys are checked
 }
 
 // The defaults of [Options], and how long a presigned request can be valid.
@@ -64,8 +64,8 @@ func (v *Verifier) Verify(r *http.Request, now time.Time, lookup s3.Lookup) (*s3
 	return v.verify(r, now, lookup, serviceS3, nil)
 }
 
-// VerifySTS verifies the signature of a request to the Security Token Service. It always covers the
-// body. It returns the same errors as [Verifier.Verify].
+// VerifySTS verifies the signature of a request to the Security Token Service. Such a signature
+// always covers the body. VerifySTS returns the same errors as [Verifier.Verify].
 func (v *Verifier) VerifySTS(r *http.Request, body []byte, now time.Time, lookup s3.Lookup) (*s3.Signature, error) {
 	return v.verify(r, now, lookup, serviceSTS, body)
 }
@@ -75,42 +75,24 @@ func (v *Verifier) VerifyIAM(r *http.Request, body []byte, now time.Time, lookup
 	return v.verify(r, now, lookup, serviceIAM, body)
 }
 
+// verify verifies a request that must be signed for the given service. body is the body of a
+// request to STS or IAM, and is not used for S3.
 func (v *Verifier) verify(r *http.Request, now time.Time, lookup s3.Lookup, service string, body []byte) (
 	*s3.Signature, error) {
 	c := getScratch()
 	defer c.release()
-	var a authorization
-	var err error
-	sig := &s3.Signature{Version: 4}
 	if err := c.parseQuery(r.URL); err != nil {
 		return nil, err
 	}
-	const both = "Only one auth mechanism allowed; only the X-Amz-Algorithm query parameter, Signature query string " +
-		"parameter or the Authorization header should be specified."
-	switch {
-	case !InHeader(r):
-		if len(r.Header["Authorization"]) > 0 {
-			return nil, s3.ErrInvalidArgument.With(both)
-		}
-		sig.Presigned = true
-		a, err = c.parsePresigned()
-		if err == nil {
-			err = v.checkPresigned(&a, sig, now)
-		}
-	case c.hasSignature():
-		err = s3.ErrInvalidArgument.With(both)
-	default:
-		a, err = parseHeader(r.Header)
-		if err == nil {
-			err = v.checkDate(&a, r.Header, sig, now)
-		}
-	}
+	sig := &s3.Signature{Version: 4}
+	a, err := v.readAuthorization(r, c, sig, now)
 	if err != nil {
 		return nil, err
 	}
 	if err := v.checkScope(&a, sig, service); err != nil {
 		return nil, err
 	}
+
 	var payload string
 	if service == serviceS3 {
 		payload, err = v.payloadHash(&a, r.Header, c, sig)
@@ -125,34 +107,67 @@ func (v *Verifier) verify(r *http.Request, now time.Time, lookup s3.Lookup, serv
 		return nil, err
 	}
 
-	cred, unknown := lookup(r.Context(), a.accessKey)
-	if unknown != nil {
-		if !errors.Is(unknown, s3.ErrInvalidAccessKeyID) {
-			return nil, unknown
+	cred, keyErr := lookup(r.Context(), a.accessKey)
+	if keyErr != nil {
+		if !errors.Is(keyErr, s3.ErrInvalidAccessKeyID) {
+			return nil, keyErr
 		}
+		// Go on with a dummy secret, so that an unknown key takes as long as a wrong signature.
 		cred = s3.Credential{Secret: v.unknownSecret}
 	}
 	key := v.keys.get(cred.AccessKey, cred.Secret, a.date, a.region, service)
 	usual := spelling{host: r.Host, payload: payload}
-	switch signed, ok := c.findSpelling(r, &a, key, usual); {
+	signed, ok := c.findSpelling(r, &a, key, usual)
+	switch {
 	case !ok && a.suspect != nil:
 		return nil, a.suspect
-	case unknown != nil:
-		return nil, c.explain(unknown, r, &a, usual)
+	case keyErr != nil:
+		return nil, c.explain(keyErr, r, &a, usual)
 	case !ok:
 		return nil, &Mismatch{c.explain(s3.ErrSignatureDoesNotMatch, r, &a, usual), r, a, key, usual}
-	case signed.payload != payload:
+	}
+
+	if signed.payload != payload { // the client has signed UNSIGNED-PAYLOAD instead
 		sig.Payload = s3.PayloadUnsigned
 		sig.SHA256 = [sha256.Size]byte{}
 	}
 	cred.AccessKey = a.accessKey
 	sig.Credential = cred
-	if sig.Payload == s3.PayloadChunked || sig.Payload == s3.PayloadChunkedTrailer {
-		if !sig.Presigned {
-			sig.Chunks = newChain(key.key, &a)
-		}
+	hasSignedChunks := sig.Payload == s3.PayloadChunked || sig.Payload == s3.PayloadChunkedTrailer
+	if hasSignedChunks && !sig.Presigned {
+		sig.Chunks = newChain(key.key, &a)
 	}
 	return sig, nil
+}
+
+// readAuthorization reads the signature's fields from the header or from the query, and checks the
+// time of the request. It sets sig.Presigned and sig.Time. c must have the parsed query.
+func (v *Verifier) readAuthorization(r *http.Request, c *scratch, sig *s3.Signature, now time.Time) (
+	a authorization, err error) {
+	const both = "Only one auth mechanism allowed; only the X-Amz-Algorithm query parameter, Signature query string " +
+		"parameter or the Authorization header should be specified."
+	if InHeader(r) {
+		if c.hasSignature() {
+			return a, s3.ErrInvalidArgument.With(both)
+		}
+		a, err = parseHeader(r.Header)
+		if err != nil {
+			return a, err
+		}
+		err = v.checkDate(&a, r.Header, sig, now)
+		return a, err
+	}
+
+	if len(r.Header["Authorization"]) > 0 {
+		return a, s3.ErrInvalidArgument.With(both)
+	}
+	sig.Presigned = true
+	a, err = c.parsePresigned()
+	if err != nil {
+		return a, err
+	}
+	err = v.checkPresigned(&a, sig, now)
+	return a, err
 }
 
 // findSpelling returns the spelling of the request that the client has signed, if there is one.
@@ -187,8 +202,8 @@ func (c *scratch) stringToSign(a *authorization) {
 	c.b = hex.AppendEncode(c.b, sum[:])
 }
 
-// explain adds to err the text that the client should have signed. It does so for an unknown access
-// key and for a wrong signature.
+// explain adds to err the text that the client should have signed. It is called for an unknown
+// access key and for a wrong signature.
 //
 // It shows the canonical request only when the client itself sends all signed headers. Otherwise
 // somebody could claim to have signed a header that a proxy adds, and would see its value. A proxy
@@ -274,21 +289,23 @@ func (v *Verifier) checkScope(a *authorization, sig *s3.Signature, service strin
 	if sig.Presigned {
 		fail = queryError
 	}
+	isGlobalRegion := a.region == DefaultRegion || a.region == ""
 	switch {
-	case a.date != a.time[:8]:
+	case a.date != a.time[:len("20060102")]:
 		return fail("the credential's date is not the date of the request")
 	case a.service != service:
 		return fail("the credential's service is wrong; expecting '" + service + "'")
-	case service != serviceS3 && (a.region == DefaultRegion || a.region == ""):
-		// Clients sign for Amazon's global endpoint, and none of them asks STS or IAM for its
-		// region.
+	case service != serviceS3 && isGlobalRegion:
+		// Clients sign requests to STS and IAM for Amazon's global endpoint, and never ask these
+		// services for their region. So the global region is always accepted.
 	case !v.any && a.region != v.region:
 		return &WrongRegion{a.region, fail("the region '" + a.region + "' is wrong; expecting '" + v.region + "'")}
 	}
 	return nil
 }
 
-// WrongRegion is in the error of a request that was signed for another region than the verifier's.
+// WrongRegion is the error, possibly wrapped, for a request that was signed for another region than
+// the verifier's.
 type WrongRegion struct {
 	Signed string // the region in the credential
 	reply  error
@@ -302,8 +319,8 @@ func (w *WrongRegion) Unwrap() error { return w.reply }
 // payloadHeader says how the signature covers the body.
 const payloadHeader = "X-Amz-Content-Sha256"
 
-// payloadHash returns the line of the canonical request that stands for the body. It stores its
-// meaning in sig.
+// payloadHash returns the last line of the canonical request, which stands for the body. It sets
+// sig.Payload and sig.SHA256 to what that line means.
 func (v *Verifier) payloadHash(a *authorization, h http.Header, c *scratch, sig *s3.Signature) (string, error) {
 	values := h[payloadHeader]
 	var value string

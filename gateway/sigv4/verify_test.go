@@ -71,7 +71,7 @@ func TestMinioRequests(t *testing.T) {
 				t.Fatal(err)
 			}
 			signed := tc.sign(r)
-			signed.Trailer = nil // minio-go writes it into the body
+			signed.Trailer = nil // minio-go has already written the trailer into the body
 			content, err := io.ReadAll(signed.Body)
 			if err != nil {
 				t.Fatal(err)
@@ -123,7 +123,8 @@ func TestPathStyles(t *testing.T) {
 	}
 }
 
-// TestNoBody: FastCGI has no header for the length of an empty body, but the client signed it.
+// TestNoBody checks a request whose client has signed Content-Length: 0, but which arrives without
+// that header, as it does through FastCGI.
 func TestNoBody(t *testing.T) {
 	t.Parallel()
 	r := request(t, "PUT /key HTTP/1.1\nHost: h\nX-Amz-Date: 20130524T000000Z\n"+
@@ -134,8 +135,9 @@ func TestNoBody(t *testing.T) {
 	}
 }
 
-// signByHand signs a request without a query. It follows the documentation, and does not use the
-// code under test. first are canonical headers that sort before "host".
+// signByHand signs a request without a query. It builds the canonical request as Amazon's
+// documentation says, without the code under test. first are additional canonical headers, which
+// must sort before "host".
 func signByHand(r *http.Request, path string, first ...string) {
 	headers := append(first, "host:"+r.Host, "x-amz-content-sha256:UNSIGNED-PAYLOAD", "x-amz-date:20130524T000000Z")
 	names := make([]string, len(headers))
@@ -208,7 +210,8 @@ func TestKeyCache(t *testing.T) {
 	}
 }
 
-// TestKeyCacheKeeps: a used key stays in the cache, but not with another secret.
+// TestKeyCacheKeeps checks that a key in use stays in the cache, and that a cached key is not used
+// for another secret.
 func TestKeyCacheKeeps(t *testing.T) {
 	t.Parallel()
 	var c keyCache
@@ -220,7 +223,7 @@ func TestKeyCacheKeeps(t *testing.T) {
 		}
 		get(fmt.Sprint(i), "")
 	}
-	for range maxKeys { // moves the key to the old generation
+	for range maxKeys { // fill the cache until the key is in the old generation
 		if c.young[keyID{"a", "20130524", "r", serviceS3}] == nil {
 			break
 		}
@@ -257,7 +260,9 @@ func FuzzVerify(f *testing.F) {
 		sig, err := v.Verify(r, exampleTime, exampleLookup)
 		if err == nil {
 			t.Errorf("accepted %+v without the secret", sig)
-		} else if _, ok := errors.AsType[*s3.Error](err); !ok {
+			return
+		}
+		if _, ok := errors.AsType[*s3.Error](err); !ok {
 			t.Errorf("%v is not an S3 error", err)
 		}
 	})
@@ -279,7 +284,11 @@ func FuzzTamper(f *testing.F) {
 		if _, err := v.Verify(r, exampleTime, exampleLookup); err != nil {
 			t.Fatalf("as signed: %v", err)
 		}
-		before, wantPath, wantQuery := r.Header.Clone(), r.URL.Path, r.URL.Query()
+		before := r.Header.Clone()
+		wantPath := r.URL.Path
+		wantQuery := r.URL.Query()
+
+		// Change the request, but keep the parameters of a presigned signature.
 		r.Method = method
 		r.URL.Path = path
 		r.URL.RawPath = rawPath
@@ -294,17 +303,26 @@ func FuzzTamper(f *testing.F) {
 		if _, err := v.Verify(r, exampleTime, exampleLookup); err != nil {
 			return
 		}
+
+		// The changed request was accepted, so it must mean the same as the signed request.
+		if method != "GET" && method != "" {
+			t.Errorf("accepted the method %s", method)
+		}
 		got, err := url.ParseQuery(query)
-		for key := range wantQuery {
-			if err == nil && (len(got[key]) != 1 || got.Get(key) != wantQuery.Get(key)) {
-				t.Errorf("accepted the query %q for %v", query, wantQuery)
+		if err == nil {
+			for key := range wantQuery {
+				if len(got[key]) != 1 || got.Get(key) != wantQuery.Get(key) {
+					t.Errorf("accepted the query %q for %v", query, wantQuery)
+				}
 			}
 		}
-		if len(got) > len(wantQuery) || method != "GET" && method != "" {
-			t.Errorf("accepted %s with %q for %v", method, query, wantQuery)
+		if len(got) > len(wantQuery) {
+			t.Errorf("accepted the query %q for %v", query, wantQuery)
 		}
-		// The client may have signed the path as it sent it. Then it must name the same key.
-		if sent, err := url.PathUnescape(rawPath); path != wantPath && (err != nil || sent != wantPath) {
+		// The client may have signed the raw path. That path must then name the same object.
+		sent, err := url.PathUnescape(rawPath)
+		sameRawPath := err == nil && sent == wantPath
+		if path != wantPath && !sameRawPath {
 			t.Errorf("accepted the path %q, %q for %q", path, rawPath, wantPath)
 		}
 		for key, values := range r.Header {
@@ -314,10 +332,11 @@ func FuzzTamper(f *testing.F) {
 				}
 			}
 			if presigned && key == payloadHeader {
-				before.Set(key, s3.UnsignedPayload) // the last line of the canonical request
+				before.Set(key, s3.UnsignedPayload) // the header may repeat what the URL was signed with
 			}
-			if strings.HasPrefix(key, "X-Amz-") && strings.Join(values, ",") != strings.Join(before[key], ",") &&
-				strings.TrimSpace(value) != before.Get(key) {
+			isChanged := strings.Join(values, ",") != strings.Join(before[key], ",")
+			onlySpaceDiffers := strings.TrimSpace(value) == before.Get(key)
+			if strings.HasPrefix(key, "X-Amz-") && isChanged && !onlySpaceDiffers {
 				t.Errorf("accepted %s: %q", key, values)
 			}
 		}
@@ -338,13 +357,15 @@ func FuzzSignedChunks(f *testing.F) {
 		signer := newChain(key, &a)
 		sign := func(data []byte) string {
 			sum := sha256.Sum256(data)
-			signer.VerifyChunk(&sum, nil) // false, but it goes on in the chain
+			signer.VerifyChunk(&sum, nil) // fails, but leaves the right signature in signer.last
 			return fmt.Sprintf("%x;chunk-signature=%x\r\n", len(data), signer.last)
 		}
 		var wire []byte
 		for rest := content; len(rest) > 0; {
 			n := min(step, len(rest))
-			wire = append(append(append(wire, sign(rest[:n])...), rest[:n]...), "\r\n"...)
+			wire = append(wire, sign(rest[:n])...)
+			wire = append(wire, rest[:n]...)
+			wire = append(wire, "\r\n"...)
 			rest = rest[n:]
 		}
 		wire = append(wire, sign(nil)...)
@@ -358,6 +379,8 @@ func FuzzSignedChunks(f *testing.F) {
 			wire = append(wire, fmt.Sprintf("%s\r\nx-amz-trailer-signature:%x\r\n", line, signer.last)...)
 		}
 		wire = append(wire, "\r\n"...)
+
+		// Flip bits in the byte at the offset at, and then drop bytes from there.
 		changed := bytes.Clone(wire)
 		if at < len(changed) {
 			changed[at] ^= flip
