@@ -41,8 +41,11 @@ func TestForm(t *testing.T) {
 		form := &s3.Form{Fields: []s3.FormField{{Name: "awsaccesskeyid", Value: tc.key},
 			{Name: "policy", Value: tc.policy}, {Name: "signature", Value: tc.signature}}}
 		sig, err := VerifyForm(t.Context(), form, time.Now(), tc.lookup)
-		if !errors.Is(err, tc.want) || (err == nil) != (tc.want == nil) || (sig == nil) != (err != nil) {
+		if !errors.Is(err, tc.want) {
 			t.Errorf("%s: got %v, want %v", tc.name, err, tc.want)
+		}
+		if (sig == nil) != (err != nil) {
+			t.Errorf("%s: a signature of %+v came with error %v", tc.name, sig, err)
 		}
 		if sig != nil && sig.Credential.AccessKey != exampleKey {
 			t.Errorf("%s: the access key is %q", tc.name, sig.Credential.AccessKey)

@@ -57,10 +57,10 @@ func InQuery(r *http.Request) bool {
 
 // request has the fields of a signature, and the query parameters.
 type request struct {
-	resource  string // of the management API: the first parameter if it begins with ostor-
+	resource  string // the first parameter, if it begins with "ostor-" and so selects the management API
 	accessKey string
-	signature []byte // decoded
-	date      string // the third line of the string to sign
+	signature []byte // decoded from base64
+	date      string // the line for Date or Expires in the string to sign
 	params    []param
 }
 
@@ -75,8 +75,8 @@ func (q *request) get(name string) string {
 	return ""
 }
 
-// getHeader returns the value of the parameter that replaces a header. name is the canonical name
-// of the header.
+// getHeader returns the value of the query parameter that stands for a header in a presigned URL.
+// name is the canonical name of the header.
 func (q *request) getHeader(name string) string {
 	for i := range q.params {
 		if textproto.CanonicalMIMEHeaderKey(q.params[i].name) == name {
@@ -127,44 +127,63 @@ func Verify(r *http.Request, now time.Time, bucket string, lookup s3.Lookup) (*s
 		return nil, err
 	}
 
-	cred, unknown := lookup(r.Context(), q.accessKey)
-	if unknown != nil {
-		if !errors.Is(unknown, s3.ErrInvalidAccessKeyID) {
-			return nil, unknown
+	cred, keyErr := lookup(r.Context(), q.accessKey)
+	if keyErr != nil {
+		if !errors.Is(keyErr, s3.ErrInvalidAccessKeyID) {
+			return nil, keyErr
 		}
+		// Go on with a dummy secret, so that an unknown key takes as long as a wrong signature.
 		cred = s3.Credential{Secret: strings.Repeat("0", 40)}
 	}
 	text := q.stringToSign(r, amz, bucket, r.URL.EscapedPath())
-	ok := q.matches(text, cred.Secret)
-	if !ok { // a proxy may have removed escapes from the path
-		ok = q.matches(q.stringToSign(r, amz, bucket, encodePath(r.URL.Path)), cred.Secret)
+	ok := q.matches(text, cred.Secret) || q.matchesOtherSpelling(r, amz, bucket, cred.Secret)
+	if keyErr != nil {
+		return nil, q.explain(keyErr, text)
 	}
-	if !ok && r.URL.RawPath != "" { // EscapedPath escapes characters that the client has sent raw
-		ok = q.matches(q.stringToSign(r, amz, bucket, r.URL.RawPath), cred.Secret)
-	}
-	if path := r.URL.EscapedPath(); !ok && bucket == "" && len(path) > 1 && strings.LastIndexByte(path, '/') == 0 {
-		// boto3 signs /bucket/ and asks for /bucket, which is the same
-		ok = q.matches(q.stringToSign(r, amz, bucket, path+"/"), cred.Secret)
-	}
-	if date := r.Header.Get("Date"); !ok && q.date == "" && date != "" {
-		// The line for Date should be empty beside x-amz-date, but some clients fill it.
-		q.date = date
-		ok = q.matches(q.stringToSign(r, amz, bucket, r.URL.EscapedPath()), cred.Secret)
-	}
-	if !ok && unknown == nil {
-		unknown = s3.ErrSignatureDoesNotMatch
-	}
-	if unknown != nil { // both errors have the same details
-		return nil, s3.Explain(unknown, s3.SignatureDetails(q.accessKey, base64.StdEncoding.EncodeToString(q.signature),
-			text, nil)...)
+	if !ok {
+		return nil, q.explain(s3.ErrSignatureDoesNotMatch, text)
 	}
 	cred.AccessKey = q.accessKey
 	sig.Credential = cred
 	return sig, nil
 }
 
-// parseQuery splits and decodes the query. It refuses a parameter that is given twice, and one that
-// looks like several parameters in the string to sign.
+// matchesOtherSpelling reports whether the signature fits an unusual spelling of the request that
+// clients or proxies are known to cause. It may change q.date.
+func (q *request) matchesOtherSpelling(r *http.Request, amz []string, bucket, secret string) bool {
+	signedWith := func(path string) bool { return q.matches(q.stringToSign(r, amz, bucket, path), secret) }
+
+	// A proxy may have removed escapes from the path.
+	if signedWith(encodePath(r.URL.Path)) {
+		return true
+	}
+	// The client may have signed and sent raw characters, which EscapedPath escapes.
+	if r.URL.RawPath != "" && signedWith(r.URL.RawPath) {
+		return true
+	}
+	// boto3 signs /bucket/ but asks for /bucket. Both paths name the same bucket.
+	path := r.URL.EscapedPath()
+	isBucketPath := bucket == "" && len(path) > 1 && strings.LastIndexByte(path, '/') == 0
+	if isBucketPath && signedWith(path+"/") {
+		return true
+	}
+	// In a request with x-amz-date, the line for Date should be empty, but some clients fill it.
+	if date := r.Header.Get("Date"); q.date == "" && date != "" {
+		q.date = date
+		return signedWith(path)
+	}
+	return false
+}
+
+// explain adds to err the text that the client should have signed. An unknown access key and a
+// wrong signature get the same details.
+func (q *request) explain(err error, stringToSign []byte) error {
+	provided := base64.StdEncoding.EncodeToString(q.signature)
+	return s3.Explain(err, s3.SignatureDetails(q.accessKey, provided, stringToSign, nil)...)
+}
+
+// parseQuery splits and decodes the query. It refuses a parameter that is given twice, and a
+// parameter that would look like several parameters in the string to sign.
 func (q *request) parseQuery(raw string) error {
 	for part := range strings.SplitSeq(raw, "&") {
 		if part == "" {
@@ -174,9 +193,12 @@ func (q *request) parseQuery(raw string) error {
 			return s3.ErrInvalidURI.With("The query has too many parameters.")
 		}
 		name, value, _ := strings.Cut(part, "=")
-		name, err1 := url.QueryUnescape(name)
-		value, err2 := url.QueryUnescape(value)
-		if err1 != nil || err2 != nil {
+		name, err := url.QueryUnescape(name)
+		if err != nil {
+			return s3.ErrInvalidURI
+		}
+		value, err = url.QueryUnescape(value)
+		if err != nil {
 			return s3.ErrInvalidURI
 		}
 		for i := range q.params {
@@ -234,7 +256,7 @@ func (q *request) readHeader(r *http.Request, sig *s3.Signature, now time.Time) 
 
 	var text string
 	if amz := r.Header["X-Amz-Date"]; len(amz) > 0 {
-		text = amz[0] // also when it is empty; the line for Date is empty then
+		text = amz[0] // x-amz-date wins even if it is empty; q.date then stays empty
 	} else {
 		text = r.Header.Get("Date")
 		q.date = text
@@ -257,8 +279,10 @@ func (q *request) readQuery(r *http.Request, sig *s3.Signature, now time.Time) e
 	if len(r.Header["Authorization"]) > 0 || q.get("X-Amz-Algorithm") != "" {
 		return s3.ErrInvalidArgument.With(bothMechanisms)
 	}
-	q.accessKey, q.date = q.get("AWSAccessKeyId"), q.get("Expires")
-	signature := strings.ReplaceAll(q.get("Signature"), " ", "+") // a plus of base64 that was not escaped
+	q.accessKey = q.get("AWSAccessKeyId")
+	q.date = q.get("Expires")
+	// Clients may leave a "+" of base64 unescaped, and the query parser has turned it into a space.
+	signature := strings.ReplaceAll(q.get("Signature"), " ", "+")
 	if q.accessKey == "" || q.date == "" || !q.setSignature(signature) {
 		return s3.ErrAccessDenied.With("Query-string authentication requires the Signature, Expires and " +
 			"AWSAccessKeyId parameters")
@@ -275,7 +299,7 @@ func (q *request) readQuery(r *http.Request, sig *s3.Signature, now time.Time) e
 	return nil
 }
 
-// setSignature decodes the signature. It returns false when it is malformed.
+// setSignature decodes the signature into q. It returns false if the signature is malformed.
 func (q *request) setSignature(text string) bool {
 	sum, err := base64.StdEncoding.Strict().DecodeString(text)
 	q.signature = sum
@@ -284,7 +308,7 @@ func (q *request) setSignature(text string) bool {
 
 // amzHeaders returns the canonical lines "name:value\n" of the x-amz-* headers, sorted by name. For
 // a presigned request, it includes the headers that the signer put into the query. It returns
-// s3.ErrInvalidArgument for a parameter that could look like other lines.
+// s3.ErrInvalidArgument for a parameter that could pass for several lines, or for another header.
 func (q *request) amzHeaders(h http.Header, presigned bool) ([]string, error) {
 	var lines []string
 	for i := range q.params {
@@ -310,8 +334,8 @@ func (q *request) amzHeaders(h http.Header, presigned bool) ([]string, error) {
 		}
 		lines = append(lines, string(append(b, '\n')))
 	}
-	// Sort by name and not by line: the '-' in a longer name sorts before the ':' after a shorter
-	// one.
+	// Sort by name and not by whole line. Otherwise "a-b:" would come before "a:", because '-'
+	// sorts before ':'.
 	slices.SortFunc(lines, func(a, b string) int {
 		return strings.Compare(a[:strings.IndexByte(a, ':')], b[:strings.IndexByte(b, ':')])
 	})
@@ -346,8 +370,9 @@ func (q *request) stringToSign(r *http.Request, amz []string, bucket, path strin
 // appendSubresources appends the parameters that version 2 signs, sorted by name, with decoded
 // values.
 func (q *request) appendSubresources(b []byte) []byte {
-	if q.resource != "" { // clients of the management API sign only this one
-		return append(append(b, '?'), q.resource...)
+	if q.resource != "" { // clients of the management API sign only their first parameter
+		b = append(b, '?')
+		return append(b, q.resource...)
 	}
 	slices.SortFunc(q.params, func(a, b param) int { return strings.Compare(a.name, b.name) })
 	sep := byte('?')
@@ -367,13 +392,15 @@ func (q *request) appendSubresources(b []byte) []byte {
 	return b
 }
 
+// matches reports whether the request's signature is the signature of text with the secret key.
 func (q *request) matches(text []byte, secret string) bool {
 	h := hmac.New(sha1.New, []byte(secret))
 	h.Write(text)
 	return subtle.ConstantTimeCompare(h.Sum(nil), q.signature) == 1
 }
 
-// encodePath encodes a path like Amazon.
+// encodePath escapes a path as Amazon does: all bytes but "/" and the unreserved characters of RFC
+// 3986.
 func encodePath(s string) string {
 	const upperHex = "0123456789ABCDEF"
 	b := make([]byte, 0, len(s)+8)
@@ -389,8 +416,8 @@ func encodePath(s string) string {
 }
 
 // subresources has the query parameters that version 2 signs: parameters that select a subresource,
-// and parameters that override headers of the reply. It has all of S3 and of this server, so that
-// an attacker cannot add one to a signed request.
+// and parameters that override headers of the reply. The list has all such parameters of S3 and of
+// ostor, so that an attacker cannot add any of them to a signed request.
 var subresources = func() map[string]bool {
 	m := make(map[string]bool)
 	for name := range strings.FieldsSeq(`

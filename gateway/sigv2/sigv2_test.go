@@ -118,13 +118,19 @@ Host: johnsmith.s3.amazonaws.com
 			if err != nil {
 				t.Fatalf("Verify: %v", err)
 			}
-			if sig.Version != 2 || sig.Credential.UserID != 7 || sig.Presigned != (tc.name == "query") ||
-				InQuery(r) != sig.Presigned || InHeader(r) == sig.Presigned || !sig.Time.Equal(date(t, tc.now)) ||
-				sig.Credential.AccessKey != exampleKey {
+			if sig.Version != 2 || !sig.Time.Equal(date(t, tc.now)) {
 				t.Errorf("got %+v", sig)
 			}
-			if _, err := Verify(r, date(t, tc.now), tc.bucket+"x", exampleLookup); !errors.Is(err,
-				s3.ErrSignatureDoesNotMatch) {
+			if sig.Credential.UserID != 7 || sig.Credential.AccessKey != exampleKey {
+				t.Errorf("got the credential %+v", sig.Credential)
+			}
+			presigned := tc.name == "query"
+			if sig.Presigned != presigned || InQuery(r) != presigned || InHeader(r) == presigned {
+				t.Errorf("Presigned = %v, InQuery = %v, InHeader = %v", sig.Presigned, InQuery(r), InHeader(r))
+			}
+
+			_, err = Verify(r, date(t, tc.now), tc.bucket+"x", exampleLookup)
+			if !errors.Is(err, s3.ErrSignatureDoesNotMatch) {
 				t.Errorf("another bucket: %v", err)
 			}
 		})
@@ -147,6 +153,7 @@ func sign(t testing.TB, method, target string, edit func(*http.Request)) *http.R
 	return arrive(t, signer.SignV2(*r, exampleKey, exampleSecret, false))
 }
 
+// arrive converts a request of a client into the request that the server gets.
 func arrive(t testing.TB, r *http.Request) *http.Request {
 	t.Helper()
 	var b bytes.Buffer
@@ -170,9 +177,9 @@ func TestResource(t *testing.T) {
 		ok           bool
 	}{
 		{"http://s3.example.com", "/", true},
-		// A proxy may have removed escapes.
+		// A proxy may have removed escapes from the path.
 		{"/box/(AZaz09-._~:[{", "/box/%28AZaz09-._~%3A%5B%7B", true}, {"/box/(", "/box/%29", false},
-		// Clients of the management API sign only its parameter, when it is the first one.
+		// If the first parameter selects the management API, clients sign only that parameter.
 		{"/?ostor-users&acl", "/?ostor-users", true}, {"/?acl&ostor-users", "/?ostor-users", false},
 		{"/?acl&ostor-users", "/?acl&ostor-users", true},
 		{"/box?prefix=a%26versionId%3D1", "/box", true}, {"/box?&&acl&&", "/box?acl", true},
@@ -185,11 +192,16 @@ func TestResource(t *testing.T) {
 		r := readRequest(t, "PUT "+tc.sent+" HTTP/1.1\nHost: s3.example.com\nDate: "+now+
 			"\nAuthorization: AWS "+exampleKey+":"+base64.StdEncoding.EncodeToString(h.Sum(nil))+"\n")
 		_, err := Verify(r, date(t, now), "", exampleLookup)
-		if tc.ok && err != nil || !tc.ok && !errors.Is(err, s3.ErrSignatureDoesNotMatch) {
+		var want error
+		if !tc.ok {
+			want = s3.ErrSignatureDoesNotMatch
+		}
+		if !errors.Is(err, want) {
 			t.Errorf("%s signed as %s: %v", tc.sent, tc.signed, err)
 		}
 	}
-	// With the bucket in the name of the host, the path is a key. "k" and "k/" are two objects.
+
+	// If the host names the bucket, the path is a key, and "k" and "k/" are two different objects.
 	for signed, want := range map[string]error{"/box/k": nil, "/box/k/": s3.ErrSignatureDoesNotMatch} {
 		h := hmac.New(sha1.New, []byte(exampleSecret))
 		fmt.Fprintf(h, "PUT\n\n\n\nx-amz-date:%s\n%s", now, signed)
@@ -201,7 +213,8 @@ func TestResource(t *testing.T) {
 	}
 }
 
-// TestSpellings has requests that are not sent or signed as the specification says.
+// TestSpellings checks that requests are accepted which real clients send or sign in another way
+// than the specification says.
 func TestSpellings(t *testing.T) {
 	t.Parallel()
 	signature := func(text string) string {
@@ -214,6 +227,8 @@ func TestSpellings(t *testing.T) {
 		return "GET " + target + " HTTP/1.1\nHost: h\nDate: " + at + "\n" + headers +
 			"Authorization: AWS " + exampleKey + ":" + signature("GET\n\n\n"+at+"\n"+text) + "\n"
 	}
+
+	// Find an expiry time whose signature has a "+", which the last request sends unescaped.
 	var expires, withPlus string
 	for i := int64(0); !strings.Contains(withPlus, "+"); i++ {
 		expires = strconv.FormatInt(now.Unix()+i, 10)
@@ -232,6 +247,7 @@ func TestSpellings(t *testing.T) {
 	}
 }
 
+// parameters returns a query with n different parameters.
 func parameters(n int) string {
 	var b strings.Builder
 	for i := range n {
@@ -256,13 +272,15 @@ func TestMinioRequests(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := Verify(arrive(t, signer.PreSignV2(*r, exampleKey, exampleSecret, 600, false)), time.Now(), "",
-			exampleLookup); err != nil {
+		presigned := arrive(t, signer.PreSignV2(*r, exampleKey, exampleSecret, 600, false))
+		if _, err := Verify(presigned, time.Now(), "", exampleLookup); err != nil {
 			t.Errorf("query, %s: %v", target, err)
 		}
 	}
 }
 
+// TestAttacks changes a signed request in many ways. Each change must give the expected error. The
+// test's own header X-Test-Skew says by how many seconds the client's clock is ahead.
 func TestAttacks(t *testing.T) {
 	t.Parallel()
 	set := func(name, value string) func(*http.Request) {
@@ -326,8 +344,7 @@ func TestAttacks(t *testing.T) {
 		{"two types", func(r *http.Request) {
 			r.Header.Add("Content-Type", "a")
 			r.Header.Add("Content-Type", "b")
-		},
-			s3.ErrInvalidArgument},
+		}, s3.ErrInvalidArgument},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
@@ -342,8 +359,11 @@ func TestAttacks(t *testing.T) {
 				at = now.Add(-time.Duration(s) * time.Second)
 			}
 			sig, err := Verify(r, at, "", exampleLookup)
-			if !errors.Is(err, tc.want) || (err == nil) != (tc.want == nil) || (sig == nil) != (err != nil) {
-				t.Errorf("got %v, %v, want %v", sig, err, tc.want)
+			if !errors.Is(err, tc.want) {
+				t.Errorf("got %v, want %v", err, tc.want)
+			}
+			if (sig == nil) != (err != nil) {
+				t.Errorf("a signature of %+v came with error %v", sig, err)
 			}
 			skew := s3.Detail{Name: "MaxAllowedSkewMilliseconds", Value: "900000"}
 			if got := slices.Contains(s3.DetailsOf(err), skew); got != (tc.want == s3.ErrRequestTimeTooSkewed) {
@@ -353,6 +373,8 @@ func TestAttacks(t *testing.T) {
 	}
 }
 
+// TestAttacksOnQuery changes a presigned URL in many ways. Each change must give the expected
+// error.
 func TestAttacksOnQuery(t *testing.T) {
 	t.Parallel()
 	base, err := http.NewRequest("GET", "http://s3.example.com/b/k", nil)
@@ -401,15 +423,15 @@ func TestAttacksOnQuery(t *testing.T) {
 				tc.change(r, q)
 				r.URL.RawQuery = q.Encode()
 			}
-			if _, err := Verify(arrive(t, r), start.Add(tc.after), "", exampleLookup); !errors.Is(err, tc.want) ||
-				(err == nil) != (tc.want == nil) {
+			if _, err := Verify(arrive(t, r), start.Add(tc.after), "", exampleLookup); !errors.Is(err, tc.want) {
 				t.Errorf("got %v, want %v", err, tc.want)
 			}
 		})
 	}
 }
 
-// TestPresignedReadsOneWay signs one request and sends another one with the same string to sign.
+// TestPresignedReadsOneWay checks that a request is refused if it has the same string to sign as a
+// signed request, but another meaning.
 func TestPresignedReadsOneWay(t *testing.T) {
 	t.Parallel()
 	const sum = "2cf24dba5fb0a30e26e83b2ac5b9e29e1b161e5c1fa7425e73043362938b9824"
@@ -451,20 +473,21 @@ func TestPresignedReadsOneWay(t *testing.T) {
 			t.Errorf("%s: got %+v, %v", name, sig, err)
 		}
 	}
-	// A header counts more than a parameter with its name.
+	// A header takes precedence over a query parameter with the same name.
 	sig, err := verify("x-amz-content-sha256:"+sum+"\n", "/b/k", "x-amz-content-sha256=UNSIGNED-PAYLOAD",
 		"X-Amz-Content-Sha256", sum)
 	if err != nil || hex.EncodeToString(sig.SHA256[:]) != sum {
 		t.Errorf("header and parameter: got %+v, %v", sig, err)
 	}
-	// An ampersand is allowed when no signed parameter follows it.
-	if _, err := verify("", "/b/k?response-content-disposition=a&b=c",
-		"response-content-disposition=a%26b%3Dc"); err != nil {
+	// A value may have an ampersand, as long as no name of a signed parameter follows it.
+	_, err = verify("", "/b/k?response-content-disposition=a&b=c", "response-content-disposition=a%26b%3Dc")
+	if err != nil {
 		t.Error(err)
 	}
 }
 
-// TestKind: other signatures are not of version 2.
+// TestKind checks that InHeader does not take a version 4 signature for version 2, and that a
+// single parameter is enough for InQuery.
 func TestKind(t *testing.T) {
 	t.Parallel()
 	r := readRequest(t, "GET /?AWSAccessKeyId=a HTTP/1.1\nHost: h\nAuthorization: AWS4-HMAC-SHA256 x\n")
@@ -493,6 +516,7 @@ func TestLookupErrors(t *testing.T) {
 	}
 }
 
+// FuzzVerify checks that no request is accepted when its sender does not know the secret.
 func FuzzVerify(f *testing.F) {
 	f.Add("AWS a:MyyxeRY7whkBe+bq8fHCL/2kKUg=", "acl&prefix=x", "Tue, 27 Mar 2007 21:15:45 +0000")
 	f.Add("", "AWSAccessKeyId=a&Signature=NpgCjnDzrM%2BWFzoENXmpNDUsSn8%3D&Expires=1175139620", "")
@@ -526,9 +550,13 @@ func FuzzTamper(f *testing.F) {
 		if _, err := Verify(r, now, "", exampleLookup); err != nil {
 			return
 		}
+		if method != "GET" || path != "/b/k" {
+			t.Errorf("accepted %s %s", method, path)
+		}
 		q, err := url.ParseQuery(query)
-		if err == nil && (len(q["acl"]) != 1 || q.Get("versionId") != "1") || method != "GET" || path != "/b/k" {
-			t.Errorf("accepted %s %s?%s", method, path, query)
+		hasSignedParameters := len(q["acl"]) == 1 && q.Get("versionId") == "1"
+		if err == nil && !hasSignedParameters {
+			t.Errorf("accepted the query %s", query)
 		}
 		for key := range q {
 			if subresources[key] && key != "acl" && key != "versionId" {
