@@ -266,7 +266,7 @@ func (c *scratch) canonicalName(name string) []byte {
 }
 
 // mustBeSigned reports whether the signature must cover a header. key is in canonical form.
-func isCovered(key string) bool {
+func mustBeSigned(key string) bool {
 	return strings.HasPrefix(key, "X-Amz-") || strings.HasPrefix(key, s3.ReplicaHeader) ||
 		strings.HasPrefix(key, s3.ImportHeader)
 }
@@ -277,7 +277,7 @@ func isCovered(key string) bool {
 // that repeats a query parameter of a presigned URL.
 func (c *scratch) checkHeaders(h http.Header, a *authorization, presigned bool) error {
 	for key, values := range h {
-		if !isCovered(key) || a.signs(key) {
+		if !mustBeSigned(key) || a.signs(key) {
 			continue
 		}
 		inQuery, hoisted := c.hoisted(key)

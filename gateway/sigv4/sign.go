@@ -28,7 +28,7 @@ func Sign(r *http.Request, accessKey, secret, region string, now time.Time) erro
 	a.date = a.time[:len("20060102")]
 	for name := range r.Header {
 		hasMD5 := name == "Content-Md5" && r.Header.Get(name) != ""
-		if hasMD5 || isCovered(name) {
+		if hasMD5 || mustBeSigned(name) {
 			a.signed = append(a.signed, strings.ToLower(name))
 		}
 	}
