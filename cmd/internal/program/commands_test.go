@@ -17,7 +17,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// TestMain lets a link to this test be the program.
+// TestMain runs the program instead of the tests if the test binary was started under a name that
+// begins with ostor.
 func TestMain(m *testing.M) {
 	if strings.HasPrefix(filepath.Base(os.Args[0]), "ostor") {
 		root, line := Select(os.Args)
@@ -47,8 +48,9 @@ var withoutStore = map[string]string{
 		"add-vol add-acc add-s3gw remove-s3gw set-storage-class cfg-storage get-config make-certificate",
 }
 
-// TestDirOrMount names a directory to each command as the argument, as --mount, and in both ways.
-// Nothing can be made there, and the error shows where the command has looked.
+// TestDirOrMount checks that each command takes its directory as the argument, as --mount, and in
+// both ways at once. The directory is below a file, so each command fails, and its error shows
+// which directory it has used.
 func TestDirOrMount(t *testing.T) {
 	tmp := t.TempDir()
 	t.Chdir(tmp)
@@ -60,7 +62,7 @@ func TestDirOrMount(t *testing.T) {
 		t.Fatal(err)
 	}
 	const object, service = "01a20a7ccbee65ae0b93eb87e20d769e", " --service 0800000000000000"
-	needs := map[string]string{ // further arguments, which a command checks first
+	needs := map[string]string{ // further arguments, without which a command would fail too early
 		"ostor apply": "file", "ostor backup": "repository", "ostor restore": "--backup-dir repository --bucket photos",
 		"ostor ns": service, "ostor os": "--service 1000000000000000", "ostor admin apply": "-f file",
 		"ostor ctl backup": "--all", "ostor ctl restore": "--bucket photos", "ostor ctl put-settings": "a=b",
@@ -97,7 +99,7 @@ func TestDirOrMount(t *testing.T) {
 		if err := cmd.ValidateArgs(cmd.Flags().Args()); err != nil {
 			return err
 		}
-		return cmd.RunE(cmd, cmd.Flags().Args()) // without the check of required flags
+		return cmd.RunE(cmd, cmd.Flags().Args()) // Unlike Execute, this skips the check of required flags.
 	}
 	eachCommand(All(), func(c *cobra.Command) {
 		path := c.CommandPath()
@@ -131,8 +133,8 @@ func TestHelpIsCompleteAndGrouped(t *testing.T) {
 	})
 }
 
-// TestFirstHelp checks that the first help and the shell offer what people need, and only name the
-// commands that programs call.
+// TestFirstHelp checks that ostor --help and the shell's completion offer the commands that people
+// need. The commands that only programs call are just named in the last line of the help.
 func TestFirstHelp(t *testing.T) {
 	t.Parallel()
 	run := func(args ...string) string {
@@ -164,14 +166,16 @@ func TestFirstHelp(t *testing.T) {
 		t.Errorf("no line names the other commands:\n%s", help)
 	}
 	for _, name := range []string{"fsck", "audit", "top", "jobs"} {
-		direct, old := run(name, "--help"), run("ctl", name, "--help")
+		direct := run(name, "--help")
+		old := run("ctl", name, "--help")
 		if direct != strings.Replace(old, "Usage:\n  ostor ctl ", "Usage:\n  ostor ", 1) {
 			t.Errorf("ostor %s has the help\n%s\nand ostor ctl has\n%s", name, direct, old)
 		}
 	}
 }
 
-// TestWrongCommandLines runs the program, whose message must lead to the right line.
+// TestWrongCommandLines checks that the program's message for a wrong command line leads the user
+// to the right one.
 func TestWrongCommandLines(t *testing.T) {
 	t.Parallel()
 	self, err := os.Executable()

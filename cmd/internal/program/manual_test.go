@@ -55,7 +55,8 @@ func TestManual(t *testing.T) {
 		if !strings.Contains(page, "\n.SH EXIT STATUS\n") {
 			t.Errorf("%s: its help has no paragraph that begins with \"Exit codes: \"", name)
 		}
-		if strings.Contains(page, "\n.SH COMMANDS\n") { // it only has commands
+		// A command that only groups other commands needs no example and no JSON.
+		if strings.Contains(page, "\n.SH COMMANDS\n") {
 			continue
 		}
 		if !strings.Contains(page, "\n.SH EXAMPLES\n") {

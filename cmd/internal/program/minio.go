@@ -5,9 +5,9 @@ import (
 	"strings"
 )
 
-// fromMinIO turns the ways to start a MinIO into "ostor server ...". Its image takes the name of
-// the program as a first argument, flags may come before the command, and long flags may have one
-// dash. Other lines stay as they are.
+// fromMinIO rewrites a command line that would start MinIO as "ostor server ...". It allows for
+// three habits of MinIO: its image takes "minio" as a first argument, flags may come before the
+// command, and long flags may have one dash. Other lines stay as they are.
 func fromMinIO(line []string) []string {
 	args := line[1:]
 	if len(args) > 0 && args[0] == "minio" {
@@ -16,7 +16,7 @@ func fromMinIO(line []string) []string {
 	at := 0
 	for ; at < len(args) && strings.HasPrefix(args[at], "-"); at++ {
 		if slices.Contains([]string{"C", "config-dir", "S", "certs-dir"}, strings.TrimLeft(args[at], "-")) {
-			at++ // its value
+			at++ // Skip the value of the flag.
 		}
 	}
 	if at >= len(args) || args[at] != "server" {

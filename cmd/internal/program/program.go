@@ -50,7 +50,7 @@ func Select(line []string) (*cobra.Command, []string) {
 	return ostor(), fromMinIO(line)
 }
 
-// All returns ostor and the other commands, by their words.
+// All returns ostor and the other commands. The others are shown under names such as "ostor ctl".
 func All() []*cobra.Command {
 	all := []*cobra.Command{ostor()}
 	for _, o := range others {
@@ -59,16 +59,19 @@ func All() []*cobra.Command {
 	return all
 }
 
-// wordAt returns the index of the word that can name another command, or 0. Help and the completion
-// of shells put a word of their own before it.
+// wordAt returns the index of the argument that can name another command, or 0 if there is none.
+// That is the first argument, or the second after "help" or after the word of a shell's completion.
 func wordAt(line []string) int {
-	switch {
-	case len(line) < 2:
+	if len(line) < 2 {
 		return 0
+	}
+	isCompletion := line[1] == cobra.ShellCompRequestCmd || line[1] == cobra.ShellCompNoDescRequestCmd
+	switch {
 	case line[1] == "help" && len(line) > 2:
 		return 2
-	case (line[1] == cobra.ShellCompRequestCmd || line[1] == cobra.ShellCompNoDescRequestCmd) && len(line) > 3:
-		return 2 // with fewer arguments, the word itself is being completed
+	case isCompletion && len(line) > 3:
+		// With fewer arguments, the shell is completing the name of the command itself.
+		return 2
 	}
 	return 1
 }
@@ -91,7 +94,8 @@ func ostor() *cobra.Command {
 	root.AddCommand(s3admin.Nouns()...)
 	root.AddCommand(config.WarnOfVariables(ctl.Cluster()))
 	for _, o := range others {
-		// Select has taken all lines that begin with the word.
+		// Select handles every line that begins with the command's word. So this placeholder only
+		// runs if flags stand before the word.
 		late := cli.Usage(fault.New(fault.Invalid, "%s must be the first argument: put flags at the end", o.word))
 		c := &cobra.Command{Use: o.word, Short: o.short,
 			Annotations: map[string]string{cli.ManualAnnotation: o.link},

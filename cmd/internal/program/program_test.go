@@ -33,7 +33,8 @@ func TestSelect(t *testing.T) {
 	}
 }
 
-// The Makefile makes a link for each folder in cmd.
+// TestEachFolderIsACommand checks that the program knows the name of each folder in cmd, because
+// the Makefile makes a link to the program for each of them.
 func TestEachFolderIsACommand(t *testing.T) {
 	mains, err := filepath.Glob("../../*/main.go")
 	if err != nil || len(mains) != len(others)+1 {
@@ -47,12 +48,16 @@ func TestEachFolderIsACommand(t *testing.T) {
 	}
 }
 
+// TestWordsAreTheirLinks checks that a command has the same usage as "ostor ctl" and as
+// "ostor-ctl".
 func TestWordsAreTheirLinks(t *testing.T) {
 	for _, o := range others {
 		byWord, _ := Select([]string{"ostor", o.word})
 		byLink, _ := Select([]string{o.link})
 		asLink := strings.NewReplacer("ostor "+o.word, o.link).Replace
-		if got, want := asLink(byWord.UsageString()), asLink(byLink.UsageString()); got != want {
+		got := asLink(byWord.UsageString())
+		want := asLink(byLink.UsageString())
+		if got != want {
 			t.Errorf("ostor %s has the usage\n%s\nand %s has\n%s", o.word, got, o.link, want)
 		}
 	}
