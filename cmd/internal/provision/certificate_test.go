@@ -11,8 +11,8 @@ import (
 	"ostor/discovery/authority"
 )
 
-// TestNoCertificateWithoutItsKey fails the write of the key. The certificate must not be written
-// then, because it could replace one that still has its key.
+// TestNoCertificateWithoutItsKey makes the write of the key fail, and checks that the certificate
+// is not written either. It could replace a certificate that still has its key.
 func TestNoCertificateWithoutItsKey(t *testing.T) {
 	t.Parallel()
 	from, to := t.TempDir(), t.TempDir()

@@ -19,10 +19,11 @@ import (
 type NewClass struct {
 	Class      uint8
 	Servers    int    // number of object servers
-	Attributes string // for the file system
+	Attributes string // attributes for the file system, from --vstorage-attr
 }
 
-// AddClass gives a volume of the configuration a storage class, and returns its object servers.
+// AddClass adds a storage class to a volume of the configuration, and returns the class's object
+// servers.
 func (c *Client) AddClass(ctx context.Context, storage daemon.MountedStorage, known configuration.Volume,
 	n NewClass) ([]cluster.ServiceID, error) {
 	if known.Storage != storage.URI {
@@ -53,7 +54,8 @@ func (c *Client) AddClass(ctx context.Context, storage daemon.MountedStorage, kn
 	return added, nil
 }
 
-// sameClass returns fault.Exists if a storage class differs from what the command asks for.
+// sameClass returns fault.Exists if an existing storage class, with the object servers has, differs
+// from the number of servers and the attributes that the command asks for.
 func sameClass(fsys fsbackend.FS, class uint8, has []cluster.ServiceID, servers int, text string) error {
 	old, err := discovery.AttributesOf(fsys, has[0])
 	if err != nil {
@@ -70,9 +72,9 @@ func containsAll(all, some []cluster.ServiceID) bool {
 	return !slices.ContainsFunc(some, func(id cluster.ServiceID) bool { return !slices.Contains(all, id) })
 }
 
-// ChangeClass changes attributes of the directories of a storage class. Attributes that change does
-// not name stay. It returns all attributes, and the number of directories. It may be repeated after
-// an error.
+// ChangeClass changes the file system attributes of the directories of a storage class. Attributes
+// that change does not name keep their values. It returns all attributes, and the number of
+// directories. It is safe to repeat after an error.
 func (c *Client) ChangeClass(ctx context.Context, storage daemon.MountedStorage, host cluster.HostID,
 	volume cluster.ServiceID, class uint8, change attributes.Attributes) (a attributes.Attributes, n int, err error) {
 	fsys, err := fsbackend.NewOS(storage.Path)

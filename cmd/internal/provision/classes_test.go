@@ -10,7 +10,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// TestSameClass repeats an interrupted set-storage-class with the same and with other arguments.
+// TestSameClass checks that an interrupted set-storage-class can only be repeated with the same
+// arguments, and that the error names these.
 func TestSameClass(t *testing.T) {
 	t.Parallel()
 	fsys := memfs.New()

@@ -2,7 +2,7 @@
 // storages, hosts, volumes, storage classes and certificates.
 //
 // Most steps change the mount first and the configuration second. If such a step is interrupted,
-// the same call finds what the first one has made, and completes it.
+// repeating the call finds what the first call has made, and completes it.
 //
 // The package has no goroutines and no locks. A [Client] is for one goroutine.
 package provision
@@ -26,20 +26,22 @@ import (
 
 // Client reaches the configuration service from this host. It connects anew for each call.
 type Client struct {
-	Address string // of a replica; "" = find one
-	Dir     string // of the replica on this host, which need not exist
-	// Password asks the user. It is called when this host has no certificate.
+	Address string // the address of a replica; "" = find one
+	Dir     string // the directory of this host's replica, which need not exist
+	// Password asks the user for the password of the configuration service. It is called when this
+	// host has no certificate.
 	Password func(address string) (string, error)
 	// Store is an ostor directory with a configuration. If it is set, the client finds the replicas
-	// there, and proves that it may write there instead of asking for the password.
+	// there. Instead of asking for the password, it then logs in by proving that it can write to
+	// that directory.
 	Store       string
 	MaxReplicas int // as in cfgd.Client
 	// Warn gets errors that do not make a call fail.
 	Warn func(error)
 
 	secret string // the password, once it is known
-	// stranger makes the client log in with the password, because this host can have the
-	// certificate of a former cluster.
+	// stranger makes the client log in with the password and not with this host's certificate,
+	// which may be from a former cluster.
 	stranger bool
 }
 
@@ -89,8 +91,9 @@ func (c *Client) connect(ctx context.Context) (*cfgd.Client, error) {
 	return client, err
 }
 
-// ConnectByStore returns a client for the configuration service of an ostor directory. It logs in
-// with a proof where the certificate of this host is not enough.
+// ConnectByStore returns a client for the configuration service of an ostor directory. If this host
+// has no certificate that the service accepts, the client logs in by creating a file in that
+// directory.
 func ConnectByStore(dir string) (*cfgd.Client, error) {
 	fsys, err := fsbackend.NewOS(dir)
 	if err != nil {
@@ -123,7 +126,9 @@ func (c *Client) newClient(ctx context.Context) (*cfgd.Client, error) {
 	}
 	if r, err := cfgd.ReadReplica(c.Dir); err == nil {
 		client.Addresses = append(client.Addresses, r.Address)
-		if c.secret == "" && client.Addresses[0] == r.Address { // another address can be of another cluster
+		// Use the saved password only for this host's own replica. Another address may belong to
+		// another cluster.
+		if c.secret == "" && client.Addresses[0] == r.Address {
 			c.secret, err = cfgd.SavedPassword(c.Dir)
 			if err != nil {
 				return nil, err
@@ -172,11 +177,13 @@ func publishedAddresses(ctx context.Context) (list []string, err error) {
 }
 
 // publish writes the configuration to the mounts of this host. The replicas do that too, but
-// perhaps later. The change is made already, so an error is only a warning. It returns an error
-// when the change was made by replicas that count as lost.
+// perhaps later. A failure is only a warning, because the change is already made. publish returns
+// an error only if the mounts show that the service was rebuilt, so that the replicas which took
+// the change count as lost.
 func (c *Client) publish(ctx context.Context, s *configuration.State) error {
 	newest, err := daemon.PublishConfiguration(ctx, s)
-	if errors.Is(err, fault.Busy) && pause.For(ctx, time.Second) == nil { // the leader is writing it
+	// fault.Busy means that the leader of the replicas is writing the same file, so retry once.
+	if errors.Is(err, fault.Busy) && pause.For(ctx, time.Second) == nil {
 		newest, err = daemon.PublishConfiguration(ctx, s)
 	}
 	if newest != nil && newest.Rebuilds() > s.Rebuilds() {

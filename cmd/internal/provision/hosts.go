@@ -70,9 +70,11 @@ func (c *Client) AddHost(ctx context.Context, local daemon.Config, n NewHost) (h
 // AgentPort is the port of the agents.
 const AgentPort = "2530"
 
-// agentAddress returns the address of this host's agent.
+// agentAddress returns the address of this host's agent. If none is chosen, it takes the local
+// address from which this host reaches the configuration service.
 func agentAddress(chosen, service string) (string, error) {
-	if chosen == "" { // connecting a UDP socket sends nothing
+	if chosen == "" {
+		// Connecting a UDP socket chooses the local address, and sends nothing.
 		c, err := net.Dial("udp", service)
 		if err != nil {
 			return "", fault.Wrap(fault.Unavailable, err, "cannot find the address of this host; name it with -H")
@@ -118,11 +120,11 @@ func (c *Client) FindHost(ctx context.Context, text string) (h configuration.Hos
 	if err != nil {
 		return h, err
 	}
-	id, _ := cluster.ParseID(text)
-	at := slices.IndexFunc(
-		s.Hosts,
-		func(h configuration.Host) bool { return h.Name == text || uint64(h.ID) == id && id != 0 },
-	)
+	id, _ := cluster.ParseID(text) // It is 0 if text is a name.
+	at := slices.IndexFunc(s.Hosts, func(h configuration.Host) bool {
+		hasID := id != 0 && uint64(h.ID) == id
+		return hasID || h.Name == text
+	})
 	if at < 0 {
 		return h, fault.New(fault.NotFound, "there is no host %s: ostor ctl get-config shows the hosts", text)
 	}

@@ -26,8 +26,8 @@ func ReplicaHere(c daemon.Config, address string) (r configuration.Replica, err 
 	return configuration.Replica{Host: host.ID, Address: cfgd.WithPort(address)}, nil
 }
 
-// Create makes the configuration of a new cluster in dir, with self as its only replica. It asks
-// for the new password only when dir can be used. If newPassword is nil, it generates one.
+// Create makes the configuration of a new cluster in dir, with self as its only replica. It calls
+// newPassword only after it has checked dir. If newPassword is nil, it generates a password.
 func Create(dir string, self configuration.Replica, newPassword func() (string, error)) error {
 	if err := errors.Join(cfgd.CheckFree(dir), checkLocalDisk(dir)); err != nil {
 		return err
@@ -71,8 +71,9 @@ func (c *Client) Join(ctx context.Context, self configuration.Replica) (*configu
 }
 
 // checkLocalDisk refuses a directory on a cluster file system. The configuration service must work
-// when that is down, and its database maps files into memory, which is not safe there.
+// when that file system is down. Its database also maps files into memory, which is not safe there.
 func checkLocalDisk(dir string) error {
+	// dir may not exist yet, so check its nearest ancestor that does.
 	for ; ; dir = filepath.Dir(dir) {
 		if _, err := os.Stat(dir); err == nil || dir == filepath.Dir(dir) {
 			break
@@ -95,9 +96,10 @@ func (c *Client) RemoveReplica(ctx context.Context, host string) (r configuratio
 	if err != nil {
 		return r, err
 	}
-	id, _ := cluster.ParseID(host)
+	id, _ := cluster.ParseID(host) // It is 0 if host is an address.
 	at := slices.IndexFunc(s.Replicas, func(r configuration.Replica) bool {
-		return r.Address == cfgd.WithPort(host) || uint64(r.Host) == id && id != 0
+		hasID := id != 0 && uint64(r.Host) == id
+		return hasID || r.Address == cfgd.WithPort(host)
 	})
 	if at < 0 {
 		return r, fault.New(fault.NotFound, "%s has no replica of the configuration", host)
@@ -109,9 +111,9 @@ func (c *Client) RemoveReplica(ctx context.Context, host string) (r configuratio
 
 // RebuildOptions are for Rebuild.
 type RebuildOptions struct {
-	Dir        string                // of this host's replica
-	Self       configuration.Replica // only if Dir has no replica, or it gets a new address
-	Storage    string                // an ostor directory that is not found among the mounts; "" = none
+	Dir        string                // the directory of this host's replica
+	Self       configuration.Replica // only needed if Dir has no replica, or the address changes
+	Storage    string                // a further ostor directory, besides those among the mounts
 	Incomplete bool                  // continue although some storages cannot be read
 	Password   func() (string, error)
 	Warn       func(error)
@@ -171,7 +173,7 @@ func newestPublished(ctx context.Context, storage string) (p cfgd.Published, err
 		}
 		s, err := discovery.LoadConfiguration(fsys)
 		if err != nil {
-			continue // Rebuild says which storages are missing
+			continue // cfgd.Rebuild reports the storages that are missing.
 		}
 		p.Storages = append(p.Storages, m.URI)
 		if p.State == nil || s.Epoch > p.State.Epoch {

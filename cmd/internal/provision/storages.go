@@ -19,8 +19,8 @@ import (
 )
 
 // InitStorage makes a directory in the root of a mounted file system a storage of the cluster. name
-// is for its URI; "" = choose one. It returns the URI, and the volumes that were there and are now
-// in the configuration. It logs in with the password.
+// becomes a part of the storage's URI, and is chosen if it is "". InitStorage returns the URI, and
+// the existing volumes that it has added to the configuration. It logs in with the password.
 func (c *Client) InitStorage(ctx context.Context, mount, directory, name string) (
 	uri string, adopted []cluster.ServiceID, err error) {
 	if mounted, err := daemon.IsMountPoint(mount); err != nil || !mounted {
@@ -51,6 +51,7 @@ func (c *Client) AddStorage(ctx context.Context, path, name string) (
 		changes = append(changes, &configuration.Change{AddVolume: v})
 		adopted = append(adopted, v.ID)
 	}
+	// Try the changes on a local copy first, so that a refusal changes nothing.
 	for _, change := range changes {
 		s, err = configuration.Apply(s, change)
 		if err != nil {
@@ -83,8 +84,9 @@ func chooseURI(s *configuration.State, path, name string) (string, error) {
 	return storageURI(s, daemon.SchemeOf(on), name, filepath.Base(path))
 }
 
-// restoredURI returns the URI of this host's storage, if path has a store in its place. A restore
-// does not bring the URI back.
+// restoredURI returns the URI that the configuration has for this host's storage, if path is this
+// host's mount and holds a store. Otherwise it returns "". A restored store needs this, because a
+// restore does not bring back the file with the URI.
 func restoredURI(s *configuration.State, path string) string {
 	local, err := daemon.LocalDir()
 	if err != nil || daemon.IsStore(path) != nil {
@@ -93,7 +95,7 @@ func restoredURI(s *configuration.State, path string) string {
 	if m, err := daemon.ReadMembership(local); err != nil || !parse.SamePath(m.Mount, path) {
 		return ""
 	}
-	id, _ := daemon.ReadHostID(local) // no host has the id 0
+	id, _ := daemon.ReadHostID(local) // After an error the id is 0, which no host has.
 	h, _ := s.Host(id)
 	return h.Storage
 }
@@ -129,8 +131,8 @@ func storageURI(s *configuration.State, scheme, name, directory string) (string,
 	}
 }
 
-// unknownVolumes returns the volumes of an ostor directory that the configuration lacks, such as
-// those of ostor init, or that were restored with other servers.
+// unknownVolumes returns the volumes of an ostor directory that the configuration lacks, or has
+// with another storage or other servers. They may come from ostor init, or from a restore.
 func unknownVolumes(s *configuration.State, path, uri string) (unknown []*configuration.Volume, err error) {
 	if errors.Is(daemon.IsStore(path), fault.NotFound) {
 		return nil, nil

@@ -13,7 +13,7 @@ import (
 )
 
 // AddVolume makes a volume on the storage at mount, and adds it to the configuration. settings has
-// the numbers of its servers, and the place of the cluster key.
+// the numbers of its servers, and the path of the cluster key.
 func (c *Client) AddVolume(ctx context.Context, settings daemon.Config, mount, attributes string) (
 	v discovery.Volume, err error) {
 	storage, err := StorageAt(mount)
@@ -43,8 +43,8 @@ func (c *Client) AddVolume(ctx context.Context, settings daemon.Config, mount, a
 	return v, nil
 }
 
-// makeVolume makes a volume. It takes one that an interrupted add-vol has made, if that has as many
-// servers with the same attributes.
+// makeVolume makes a volume. If an interrupted add-vol has left a volume with the same numbers of
+// servers and the same attributes, it returns that one instead.
 func makeVolume(fsys fsbackend.FS, c daemon.Config, s *configuration.State, a discovery.Attributes) (
 	v discovery.Volume, err error) {
 	all, err := discovery.Volumes(fsys)
