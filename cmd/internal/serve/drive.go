@@ -32,9 +32,15 @@ func (s *start) isNew() bool {
 // beginImport returns the import that must end before the directory is served, or nil.
 func (s *start) beginImport() (*driveimport.Import, error) {
 	c := &s.config
-	kmsKey, keyErr := s.minio.KMSKey(inImage()) // a later start need not warn of it
-	// Only a command line for MinIO begins an import. Each one continues it.
-	if !driveimport.IsPending(s.dir) || !s.asMinIO && driveimport.DriveOf(s.dir) == s.dir {
+	// Read the KMS key even without an import. That marks its variables as used, so that later
+	// starts do not warn of them.
+	kmsKey, keyErr := s.minio.KMSKey(inImage())
+	if !driveimport.IsPending(s.dir) {
+		return nil, nil
+	}
+	// Only a command line for MinIO begins an import, but any command line continues one.
+	hasBegun := driveimport.DriveOf(s.dir) != s.dir
+	if !s.asMinIO && !hasBegun {
 		return nil, nil
 	}
 	if keyErr != nil {
@@ -56,15 +62,19 @@ func (s *start) beginImport() (*driveimport.Import, error) {
 	if err := noteRootAccess(i.Store, drive.NoRootAccess); err != nil {
 		return nil, errors.Join(err, i.Close())
 	}
-	s.dir, c.New = i.Store, true             // the drive shows that its file system is mounted
-	if err := c.Complete(true); err != nil { // the image's host-local directory moves into the store
+	s.dir = i.Store
+	c.New = true // The drive proves that its file system is mounted.
+	// Complete the settings again, because in the image the host-local directory moves into the
+	// store.
+	if err := c.Complete(true); err != nil {
 		return nil, errors.Join(err, i.Close())
 	}
 	return i, nil
 }
 
-// checkUploadExpiry lets a start warn of MinIO's variable for the expiry of uploads, unless the
-// store has that value. Only an import copies the variable into the setting.
+// checkUploadExpiry marks MinIO's variable for the expiry of uploads as ignored, so that the start
+// warns of it, unless the store has the same value. Only an import copies the variable into the
+// setting.
 func (s *start) checkUploadExpiry() {
 	variable := s.minio.Get(miniodefaults.ExpiryVariable)
 	if variable != "" && miniodefaults.ExpiryOf(variable, "").After != storedUploadExpiry(cli.StoreIn(s.dir)) {
@@ -72,7 +82,8 @@ func (s *start) checkUploadExpiry() {
 	}
 }
 
-// storedUploadExpiry returns 0 if the settings cannot be read. The start reports that.
+// storedUploadExpiry returns the store's expiry of abandoned uploads. It returns 0 if the settings
+// cannot be read, which the start reports later.
 func storedUploadExpiry(store string) time.Duration {
 	fsys, err := fsbackend.NewOS(store)
 	if err != nil {
@@ -83,7 +94,8 @@ func storedUploadExpiry(store string) time.Duration {
 	return time.Duration(settings.Number(discovery.SettingAbandonedUploads)) * time.Second
 }
 
-// openDrive opens the SOURCE of ostor migrate. It also returns the keys of MinIO's root user.
+// openDrive opens a directory as the SOURCE of ostor migrate. The returned store has the keys of
+// MinIO's root user.
 func (o *migrateOptions) openDrive(dir string) (*migrate.Store, error) {
 	if o.follow || o.acls || o.sourceProfile != "" {
 		return nil, cli.Usage(fault.New(fault.Invalid, "--follow, --acls and --source-profile need a server as "+
@@ -104,7 +116,8 @@ func (o *migrateOptions) openDrive(dir string) (*migrate.Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !o.dryRun { // that only counts
+	// A dry run only counts, so MinIO may still be running.
+	if !o.dryRun {
 		if err := o.drive.CheckStopped(); err != nil {
 			return nil, err
 		}
@@ -113,15 +126,20 @@ func (o *migrateOptions) openDrive(dir string) (*migrate.Store, error) {
 		SecretKey: options.SecretKey}), nil
 }
 
-// driveOptions finds MinIO's keys as ostor server does. A copy to another ostor takes less: ostor's
-// own settings are then those of the target, and keys that nobody names may not have been in use.
+// driveOptions finds MinIO's keys for a drive. A dry run without a target previews an import, so it
+// finds them as ostor server does. A copy to another ostor uses only the keys that MinIO's
+// variables name: ostor's own settings then belong to the target, and default keys may never have
+// been in use.
 func (o *migrateOptions) driveOptions(dir string) (options miniodrive.Options, err error) {
 	access := parse.Line(os.Getenv("SOURCE_ACCESS_KEY_ID"))
 	secret := parse.Line(os.Getenv("SOURCE_SECRET_ACCESS_KEY"))
 	isImport := o.dryRun && o.to+o.profile+access+secret == "" && daemon.IsDrive(dir)
 	var s start
-	if err := s.minio.ReadFile(inImage()); err != nil || s.minio.UsualFileError != nil && isImport {
-		return options, cli.Usage(cmp.Or(err, s.minio.UsualFileError))
+	if err := s.minio.ReadFile(inImage()); err != nil {
+		return options, cli.Usage(err)
+	}
+	if isImport && s.minio.UsualFileError != nil {
+		return options, cli.Usage(s.minio.UsualFileError)
 	}
 	o.uploadExpiry = s.minio.Get(miniodefaults.ExpiryVariable)
 	c := &s.config
@@ -136,7 +154,8 @@ func (o *migrateOptions) driveOptions(dir string) (options miniodrive.Options, e
 		}
 		s.ownKeys = config.HasOwnKeys(c)
 	}
-	if err := s.chooseKeys(true, ""); err != nil && isImport {
+	const isNew = true
+	if err := s.chooseKeys(isNew, ""); err != nil && isImport {
 		return options, err
 	}
 	if s.defaultKeys && !isImport {
@@ -145,7 +164,8 @@ func (o *migrateOptions) driveOptions(dir string) (options miniodrive.Options, e
 	}
 	config.FindKeyFiles(c)
 	root, err := c.RootKey()
-	if err != nil && isImport { // for a copy, the access key alone names the root user
+	// A copy does not need a valid pair of keys. The access key alone identifies the root user.
+	if err != nil && isImport {
 		return options, cli.Usage(err)
 	}
 	options = miniodrive.Options{Into: o.into, AnyETag: o.anyETag,

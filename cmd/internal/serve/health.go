@@ -16,7 +16,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// healthTimeout is longer than a gateway needs for its own check.
+// healthTimeout is the timeout of the request. It is longer than a gateway needs for its own
+// readiness check.
 const healthTimeout = 5 * time.Second
 
 func healthCommand() *cobra.Command {
@@ -45,7 +46,7 @@ Exit codes: 0 the endpoint can serve; 1 it cannot, or nothing answers; 2 wrong u
 			return err
 		}
 		if inImage() && cmd.Flags().NFlag() == 0 {
-			noted, _ := os.ReadFile(endpointFile(&c)) // missing until the server has started
+			noted, _ := os.ReadFile(endpointFile(&c)) // The file is missing until the server has started.
 			if scheme, address, ok := strings.Cut(reachable(string(noted)), "://"); ok {
 				return askReady(cmd.Context(), address, scheme == "https")
 			}
@@ -92,7 +93,9 @@ func askReady(ctx context.Context, listen string, https bool) error {
 		return fault.Wrap(fault.Unavailable, err, "no S3 endpoint answers")
 	}
 	_ = reply.Body.Close()
-	// The certificate can be a setting of the cluster, and this command does not read the mount.
+	// An HTTPS server answers plain HTTP with 400, so retry with HTTPS. This command may not know
+	// of the certificate: it can be a setting of the cluster, and this command does not read the
+	// mount.
 	if reply.StatusCode == http.StatusBadRequest && !https {
 		return askReady(ctx, listen, true)
 	}

@@ -19,7 +19,7 @@ import (
 // hints makes the commands that serve prints. They work when pasted into another shell of this
 // host, which may have another working directory and none of serve's settings.
 type hints struct {
-	adminFlags string // that lead ostor account and ostor key to the served volume
+	adminFlags string // flags that point ostor account and ostor key at the served volume
 	aws        bool   // the AWS command line is installed
 	region     string
 }
@@ -51,7 +51,7 @@ func (h hints) adminCommand(what, command string) string {
 	return fmt.Sprintf("This shows %s:\n  %s%s\n", what, cli.Hint(command), h.adminFlags)
 }
 
-// tryIt returns the lines that make a first bucket.
+// tryIt returns shell commands that create a first bucket.
 func (h hints) tryIt(s3 *ostor.Server, secret string) string {
 	endpoint := reachable(s3.Endpoint)
 	if h.aws {
@@ -64,7 +64,7 @@ func (h hints) tryIt(s3 *ostor.Server, secret string) string {
 		cli.Quote(endpoint+"/hello"))
 }
 
-// reachable replaces "all addresses" in a URL with one that a client can call.
+// reachable replaces a wildcard address such as 0.0.0.0 in a URL by 127.0.0.1.
 func reachable(endpoint string) string {
 	u, err := url.Parse(endpoint)
 	if err != nil || !net.ParseIP(u.Hostname()).IsUnspecified() {

@@ -8,7 +8,8 @@ import (
 	"ostor/daemon"
 )
 
-// TestAdminHint pastes the printed command into a shell, in which a function stands for ostor.
+// TestAdminHint checks that the printed command works in a shell with another working directory. A
+// shell function stands in for ostor.
 func TestAdminHint(t *testing.T) {
 	work := t.TempDir()
 	t.Chdir(work)

@@ -23,8 +23,8 @@ func inImage() bool {
 	return os.Getenv("OSTOR_MOUNT") == imageDir && os.Getenv("OSTOR_LOCAL_DIR") == imageLocal
 }
 
-// useDir chooses the directory to serve. A container keeps its identity in the same volume, so that
-// the next container is the same host.
+// useDir sets the directory to serve. In the image, the host-local directory moves into the same
+// volume. It has the host's id, so the next container is the same host.
 func (s *start) useDir(dir string) {
 	isUsual := s.config.Local == imageLocal || s.config.Local == filepath.Join(imageDir, cli.DriveStore, "local")
 	s.dir = cli.StoreIn(dir)
@@ -33,9 +33,10 @@ func (s *start) useDir(dir string) {
 	}
 }
 
-// followBitnami adapts a container without a command to a compose file for Bitnami's image of
-// MinIO. The same variables may be meant for an application that shares the environment. So they
-// change nothing in a store that began without them, and never beat a setting.
+// followBitnami adapts a container without a command to a compose file that was written for
+// Bitnami's image of MinIO. Bitnami's variables may instead be meant for an application that shares
+// the environment. So they change nothing in a store that began without them, and never win over a
+// setting of ostor.
 func (s *start) followBitnami(onVolume func(dir string) bool) {
 	c := &s.config
 	if s.isNew() {
@@ -43,23 +44,32 @@ func (s *start) followBitnami(onVolume func(dir string) bool) {
 	} else if _, err := os.Stat(bitnamiFile(c)); err != nil {
 		return
 	}
+
+	// Try the keys on copies, and keep them only if they are valid.
 	keyed := *c
 	variables := s.minio
 	variables.TakeOlderKeys(&keyed)
 	taken := keyed.RootUser != c.RootUser || keyed.RootUserFile != c.RootUserFile
 	config.FindKeyFiles(&keyed)
 	if _, err := keyed.RootKey(); taken && err == nil {
-		*c, s.minio, s.asBitnami = keyed, variables, true
+		*c = keyed
+		s.minio = variables
+		s.asBitnami = true
 	}
 	s.takePort(&c.Listen, imageListen, "API_PORT_NUMBER")
 	s.takePort(&c.Console, "", "CONSOLE_PORT_NUMBER")
 }
 
-// findBitnamiVolume keeps the store from lying beside its volume, and ending with the container.
-// In many compose files, MINIO_DATA_DIR is a directory of the host.
+// findBitnamiVolume puts a new store on the volume that a compose file for Bitnami's image has
+// mounted. Anywhere else, the store would be lost with the container. MINIO_DATA_DIR counts only if
+// it is on a volume, because in many compose files it names a directory of the host.
 func (s *start) findBitnamiVolume(onVolume func(dir string) bool) {
-	if dir := s.minio.Get("DATA_DIR"); filepath.IsAbs(dir) && onVolume(dir) &&
-		(!strings.HasPrefix(dir, imageDir+"/") || !onVolume(bitnamiDir)) { // imageDir is always a volume
+	dir := s.minio.Get("DATA_DIR")
+	isOnVolume := filepath.IsAbs(dir) && onVolume(dir)
+	// imageDir is always a volume, even if nobody has mounted one there. So a directory below it
+	// loses to a volume at bitnamiDir.
+	prefersBitnamiDir := isOnVolume && strings.HasPrefix(dir, imageDir+"/") && onVolume(bitnamiDir)
+	if isOnVolume && !prefersBitnamiDir {
 		s.useDir(dir)
 		return
 	}
@@ -69,18 +79,22 @@ func (s *start) findBitnamiVolume(onVolume func(dir string) bool) {
 	}
 }
 
-// takePort replaces an address that has its usual value.
+// takePort sets an address to the port in one of Bitnami's variables, if the address still has its
+// usual value.
 func (s *start) takePort(address *string, usual, variable string) {
 	if *address != usual {
 		return
 	}
 	if port := s.minio.Get(variable); port != "" {
-		*address, s.asBitnami = ":"+port, true
+		*address = ":" + port
+		s.asBitnami = true
 	}
 }
 
-// bitnamiFile is empty. It exists if the store began with Bitnami's variables.
+// bitnamiFile returns the path of an empty file, which exists if the store began with Bitnami's
+// variables.
 func bitnamiFile(c *daemon.Config) string { return filepath.Join(c.Local, "bitnami") }
 
-// endpointFile has the URL of the server in a container. Health checks cannot see its arguments.
+// endpointFile returns the path of the file in which a server in a container notes its URL. Health
+// checks need it, because they cannot see the server's arguments.
 func endpointFile(c *daemon.Config) string { return filepath.Join(c.Run, "endpoint") }

@@ -11,13 +11,16 @@ import (
 	"ostor/daemon"
 )
 
-// container returns the start of the image without a command.
+// container returns the start of the image without a command. volumes are the directories that
+// count as mounted volumes.
 func container(dir, listen string, volumes ...string) *start {
 	s := &start{dir: dir, config: daemon.Config{Local: dir, Listen: listen}, quiet: true}
 	s.followBitnami(func(dir string) bool { return slices.Contains(volumes, dir) })
 	return s
 }
 
+// TestBitnamiLeavesOtherStoresAlone checks that Bitnami's variables apply only to a store that
+// began with them, and only if they are valid.
 func TestBitnamiLeavesOtherStoresAlone(t *testing.T) {
 	run := func(dir, listen, want string) {
 		t.Helper()
@@ -32,7 +35,8 @@ func TestBitnamiLeavesOtherStoresAlone(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	plain, bitnami := t.TempDir(), t.TempDir()
+	plain := t.TempDir()
+	bitnami := t.TempDir()
 	run(plain, imageListen, "@"+imageListen)
 	t.Setenv("MINIO_ACCESS_KEY", "app")
 	t.Setenv("MINIO_SECRET_KEY", "the-secret")

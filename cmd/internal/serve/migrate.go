@@ -128,9 +128,9 @@ type migrateOptions struct {
 	dryRun, compare, readBack, acls, follow, json   bool
 	anyETag                                         bool
 
-	loaded   []*profile.Profile
-	ostorCAs *x509.CertPool    // nil = those of the system
-	drive    *miniodrive.Drive // nil = the source is a server
+	loaded   []*profile.Profile // the AWS profiles in use, which can explain errors
+	ostorCAs *x509.CertPool     // the CAs of the target; nil = the system's CAs
+	drive    *miniodrive.Drive  // nil = the source is a server
 
 	uploadExpiry string // MINIO_API_STALE_UPLOADS_EXPIRY, if the source is a drive
 }
@@ -139,7 +139,7 @@ func runMigrate(ctx context.Context, out, errOut io.Writer, source string, o *mi
 	if o.workers < 1 || o.every < time.Second {
 		return cli.Usage(fault.New(fault.Invalid, "--workers must be at least 1, and --every at least 1s"))
 	}
-	if o.dryRun && o.follow || o.dryRun && o.compare || o.compare && o.follow {
+	if countTrue(o.dryRun, o.compare, o.follow) > 1 {
 		return cli.Usage(fault.New(fault.Invalid, "--dry-run, --compare and --follow exclude each other"))
 	}
 	m := &migrate.Migration{Buckets: o.buckets, Workers: o.workers, ReadBack: o.readBack, CompareOnly: o.compare,
@@ -159,8 +159,13 @@ func runMigrate(ctx context.Context, out, errOut io.Writer, source string, o *mi
 		return err
 	}
 	m.To, err = openTarget(ctx, o)
-	// A dry run needs no ostor. But if the user names one, a bad CA bundle must not hide it.
-	if named := o.to != "" || o.profile != ""; err != nil && !o.dryRun || named && errors.Is(err, profile.ErrBundle) {
+	if err != nil && !o.dryRun {
+		return cli.Usage(err)
+	}
+	// A dry run needs no ostor. But if the user names one, a bad CA bundle must not silently hide
+	// it.
+	isNamed := o.to != "" || o.profile != ""
+	if isNamed && errors.Is(err, profile.ErrBundle) {
 		return cli.Usage(err)
 	}
 	if m.State == "" && !o.dryRun {
@@ -180,14 +185,28 @@ func runMigrate(ctx context.Context, out, errOut io.Writer, source string, o *mi
 	return err
 }
 
+func countTrue(switches ...bool) (n int) {
+	for _, isOn := range switches {
+		if isOn {
+			n++
+		}
+	}
+	return n
+}
+
 // copyAll copies the users, and then the buckets.
 func (o *migrateOptions) copyAll(ctx context.Context, out, errOut io.Writer, m *migrate.Migration) error {
 	failed, err := o.moveUsers(ctx, m, out)
 	if err != nil {
 		return err
 	}
-	if err := copyBuckets(ctx, out, errOut, m, o); err != nil || failed == 0 || o.dryRun && o.drive == nil {
+	if err := copyBuckets(ctx, out, errOut, m, o); err != nil {
 		return err
+	}
+	// Users that cannot be imported make a dry run fail only if the source is a drive.
+	isDryRunOfServer := o.dryRun && o.drive == nil
+	if failed == 0 || isDryRunOfServer {
+		return nil
 	}
 	if o.dryRun {
 		return fault.New(fault.Other, "not all users, groups and service accounts can be imported: the first lines "+
@@ -225,7 +244,7 @@ func copyBuckets(ctx context.Context, out, errOut io.Writer, m *migrate.Migratio
 	return complete(&r)
 }
 
-// stopped returns the error of a command that may have been stopped by a signal.
+// stopped returns err, or advice on how to continue if a signal has stopped the command.
 func stopped(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return fault.New(fault.Unavailable, "stopped: start the same command again to continue")
@@ -233,6 +252,7 @@ func stopped(ctx context.Context, err error) error {
 	return err
 }
 
+// complete returns an error unless the report says that ostor has everything.
 func complete(r *migrate.Report) error {
 	if r.Failed+r.Different > 0 {
 		return fault.New(fault.Other, "ostor does not have everything: the lines above say what is missing and why")
@@ -286,7 +306,7 @@ func describePass(p *migrate.Pass) string {
 
 func printLine(w io.Writer, asJSON bool, kind string, v any, text string) {
 	if asJSON {
-		b, _ := json.Marshal(map[string]any{kind: v}) // it has only texts and numbers
+		b, _ := json.Marshal(map[string]any{kind: v}) // It cannot fail: v has only texts and numbers.
 		text = string(b)
 	}
 	_, _ = fmt.Fprintln(w, escape.Text(text))
@@ -317,8 +337,8 @@ func describeReport(r *migrate.Report, dryRun bool) string {
 	return text
 }
 
-// openSource returns the source with its keys, which never are arguments: arguments are in the list
-// of processes and in the history of the shell.
+// openSource returns the source with its keys. The keys are never taken from arguments, because
+// arguments show in the list of processes and in the history of the shell.
 func openSource(ctx context.Context, endpoint string, o *migrateOptions, prompt io.Writer) (*migrate.Store, error) {
 	if o.sourceProfile != "" {
 		p, err := profile.Load(ctx, o.sourceProfile)
@@ -396,7 +416,8 @@ func keysOf(p *profile.Profile) func(context.Context) (migrate.Keys, error) {
 	}
 }
 
-// stateFile returns the file for this pair of endpoints.
+// stateFile returns the default file for the progress of a copy. Each pair of source and target has
+// its own.
 func stateFile(m *migrate.Migration) (string, error) {
 	dir := os.Getenv("XDG_STATE_HOME")
 	if dir == "" {

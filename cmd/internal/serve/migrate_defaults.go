@@ -11,11 +11,12 @@ import (
 	"ostor/migrate"
 )
 
-// endCopyLimit bounds the last change of the setting, which must also happen after Ctrl-C.
+// endCopyLimit is the timeout for setting the final expiry of uploads after a copy. That step must
+// also run after Ctrl-C, so the command's context cannot limit it.
 const endCopyLimit = 30 * time.Second
 
-// adoptDefaults takes care of what a MinIO does without being configured. Call it before anything
-// is copied, and call end after the copy.
+// adoptDefaults gives the target MinIO's expiry of uploads, and reports the defaults of MinIO that
+// ostor does not have. Call it before anything is copied, and call end after the copy.
 func (o *migrateOptions) adoptDefaults(ctx context.Context, m *migrate.Migration, out io.Writer) (
 	end func() error, err error) {
 	end = func() error { return nil }
@@ -28,7 +29,7 @@ func (o *migrateOptions) adoptDefaults(ctx context.Context, m *migrate.Migration
 	}
 	var ostor admin.Sender
 	plan := miniodefaults.ForNewStore(expiry)
-	if m.To != nil { // a dry run needs no ostor
+	if m.To != nil { // A dry run may have no target.
 		target, err := o.findOstor(ctx)
 		if err != nil {
 			return end, err
@@ -65,7 +66,8 @@ func (o *migrateOptions) expiryOfSource(ctx context.Context, m *migrate.Migratio
 	e miniodefaults.Expiry, isMinIO bool, err error) {
 	switch {
 	case o.drive == nil:
-		// This waits for a source that is briefly away, and would otherwise not count as MinIO.
+		// BucketNames retries while the source is briefly unreachable. OfServer does not, and would
+		// conclude that the source is no MinIO.
 		if _, err := m.BucketNames(ctx); err != nil {
 			return e, false, stopped(ctx, err)
 		}

@@ -33,7 +33,7 @@ func newCopyTarget(t *testing.T) *copyTarget {
 	return &copyTarget{T: t, url: s.Endpoint, send: e.As(e.Keys)}
 }
 
-// source returns a folder with one object, which may be a drive of MinIO.
+// source returns a folder with one object. With isDrive, the folder is a drive of MinIO.
 func (c *copyTarget) source(isDrive bool) string {
 	dir := c.TempDir()
 	files := map[string]string{"photos/cat": "meow"}
@@ -63,6 +63,7 @@ func (c *copyTarget) call(method, path string, request any) admin.SettingList {
 	return list
 }
 
+// choose sets the expiry of abandoned uploads, as an operator would.
 func (c *copyTarget) choose(seconds int) {
 	c.call(http.MethodPatch, "/settings", map[string]int{discovery.SettingAbandonedUploads: seconds})
 }
@@ -109,7 +110,8 @@ func TestMigrateTakesExpiryOfUploads(t *testing.T) {
 	}
 }
 
-// TestShortExpiryFollowsCopy looks at the setting while a copy runs.
+// TestShortExpiryFollowsCopy checks that a short expiry of uploads is raised to a day during a
+// copy, and that the end of the copy keeps a value that the operator has set meanwhile.
 func TestShortExpiryFollowsCopy(t *testing.T) {
 	c := newCopyTarget(t)
 	plan := miniodefaults.ForNewStore(miniodefaults.ExpiryOf("1m", ""))

@@ -80,12 +80,14 @@ func TestMigrateWithPrivateCAs(t *testing.T) {
 	target := startWithRootKey(t)
 	from, fromPEM := behindTLS(t, startWithRootKey(t, "photos"))
 	to, toPEM := behindTLS(t, target)
-	fromCA, toCA := tempFile(t, "from.pem", fromPEM), tempFile(t, "to.pem", toPEM)
+	fromCA := tempFile(t, "from.pem", fromPEM)
+	toCA := tempFile(t, "to.pem", toPEM)
 	both := tempFile(t, "both.pem", fromPEM+toPEM)
 	bad := tempFile(t, "bad.pem", "no PEM")
 	missing := filepath.Join(t.TempDir(), "missing.pem")
 
-	// With --iam the copy changes from this user to the one who has the key of the source.
+	// The copy begins with the keys of this second system account. With --iam, it must switch to
+	// the account that has the source's root key.
 	u, err := url.Parse(target.Endpoint)
 	must.Succeed(t, err)
 	root := &s3client.Client{Endpoint: *u, Send: testhttp.Client.Do,

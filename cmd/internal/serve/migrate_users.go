@@ -16,8 +16,8 @@ import (
 	"ostor/migrate/iam"
 )
 
-// moveUsers returns how many users, groups and service accounts could not be imported. It may give
-// m.To other keys.
+// moveUsers imports the users, groups and service accounts, and returns how many of them could not
+// be imported. It may give m.To other keys.
 func (o *migrateOptions) moveUsers(ctx context.Context, m *migrate.Migration, out io.Writer) (failed int, err error) {
 	var export *iam.Export
 	if o.iam != "" {
@@ -41,7 +41,7 @@ func (o *migrateOptions) moveUsers(ctx context.Context, m *migrate.Migration, ou
 		}
 	}
 	var r usermove.Result
-	if m.To == nil && o.iam == "" { // a dry run needs no ostor
+	if m.To == nil && o.iam == "" { // This is a dry run without a target.
 		r, err = usermove.Check(ctx, m, export, ostor.FirstUser)
 	} else {
 		var target *endpoint.Endpoint

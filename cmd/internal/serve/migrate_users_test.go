@@ -41,11 +41,13 @@ func startWithRootKey(t *testing.T, buckets ...string) *ostor.Server {
 	return s
 }
 
-// TestMigrateWithRootKey moves to an ostor that has the root key of the source, with the keys of
-// another system user. Each key must reach the buckets, or the command must fail.
+// TestMigrateWithRootKey migrates to an ostor that has the source's root key, while signing with
+// the keys of another system account. Afterwards each imported key must reach the buckets, or else
+// the command must have failed.
 func TestMigrateWithRootKey(t *testing.T) {
 	longtest.Only(t, "runs two stores and eight migrations")
-	from, to := startWithRootKey(t, "photos", "texts"), startWithRootKey(t)
+	from := startWithRootKey(t, "photos", "texts")
+	to := startWithRootKey(t)
 	for name, value := range map[string]string{"HOME": t.TempDir(), "AWS_EC2_METADATA_DISABLED": "true",
 		"SOURCE_ACCESS_KEY_ID": rootKey, "SOURCE_SECRET_ACCESS_KEY": rootSecret, "XDG_STATE_HOME": "",
 		"AWS_ACCESS_KEY_ID": "migration", "AWS_SECRET_ACCESS_KEY": "migration-secret"} {
@@ -128,7 +130,8 @@ func TestMigrateWithRootKey(t *testing.T) {
 	migrate(false, "user alice: ostor has this access key with another secret key", "--iam", export)
 }
 
-// TestDryRunChecksUsers has no ostor to ask.
+// TestDryRunChecksUsers checks that a dry run finds users that cannot be imported, even without a
+// target.
 func TestDryRunChecksUsers(t *testing.T) {
 	const format = `{"version":"1","format":"fs","fs":{"version":"2"}}`
 	dir := t.TempDir()

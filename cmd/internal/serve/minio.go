@@ -29,7 +29,7 @@ type minioFlags struct {
 	quiet, json             bool
 }
 
-// idleFlags are accepted, and get a line in the log.
+// idleFlags are flags of MinIO that have no effect. The server accepts them, and logs a warning.
 var idleFlags = []struct {
 	name     string
 	isSwitch bool
@@ -105,12 +105,13 @@ var severalDrives = regexp.MustCompile(`\{\w+\.\.\.?\w+\}|^https?://`)
 
 // takeDrive finds the directory to serve.
 func (s *start) takeDrive(args []string) (err error) {
-	if named := strings.Fields(s.minio.Get("VOLUMES")); len(args) == 0 || beatsArgument(named, args) {
+	named := strings.Fields(s.minio.Get("VOLUMES"))
+	if len(args) == 0 || beatsArgument(named, args) {
 		args = named
 	} else if !slices.Equal(named, args) {
 		s.minio.Ignore("VOLUMES")
 	}
-	if len(args) > 1 || len(args) == 1 && severalDrives.MatchString(args[0]) {
+	if len(args) > 1 || slices.ContainsFunc(args, severalDrives.MatchString) {
 		return cli.Usage(fault.New(fault.Invalid, "these are several drives or hosts, but ostor serves one "+
 			"directory and has no erasure coding: name one directory on RAID or a cluster file system, such as "+
 			"server /data; to take over the data of MinIO, see ostor migrate --help"))
@@ -126,19 +127,27 @@ func (s *start) takeDrive(args []string) (err error) {
 	return daemon.RefuseMinIO(s.dir)
 }
 
-// beatsArgument reports whether MINIO_VOLUMES counts in place of the argument, as it always does in
-// MinIO. Here it never hides data that the argument has.
+// beatsArgument reports whether the directory in MINIO_VOLUMES, named, wins over the argument. In
+// MinIO it always does. Here it does not if that would hide data in the argument's directory.
 func beatsArgument(named, args []string) bool {
-	if len(named) != 1 || len(args) != 1 || cli.StoreIn(args[0]) != args[0] ||
-		fault.KindOf(daemon.IsStore(args[0])) != fault.NotFound {
+	if len(named) != 1 || len(args) != 1 {
 		return false
 	}
-	st, err := os.Stat(named[0])
-	hasData := daemon.IsDrive(named[0]) || daemon.IsStore(cli.StoreIn(named[0])) == nil
-	return err == nil && st.IsDir() && (hasData || !daemon.IsDrive(args[0]))
+	variable := named[0]
+	argument := args[0]
+	argumentHasStore := cli.StoreIn(argument) != argument || fault.KindOf(daemon.IsStore(argument)) != fault.NotFound
+	if argumentHasStore {
+		return false
+	}
+	if st, err := os.Stat(variable); err != nil || !st.IsDir() {
+		return false
+	}
+	variableHasData := daemon.IsDrive(variable) || daemon.IsStore(cli.StoreIn(variable)) == nil
+	return variableHasData || !daemon.IsDrive(argument)
 }
 
-// takeVariables reads the variables that stand for flags. A flag wins.
+// takeVariables reads the variables of MinIO that correspond to flags. A flag wins over its
+// variable.
 func (f *minioFlags) takeVariables(variables *config.MinIOVariables) error {
 	if err := variables.ReadFile(inImage()); err != nil {
 		return err
@@ -172,7 +181,9 @@ func (f *minioFlags) apply(c *daemon.Config) error {
 	}
 	for _, dir := range dirs {
 		cert := filepath.Join(dir, "public.crt")
-		if _, err := os.Stat(cert); !os.IsNotExist(err) && c.HTTPSCert == "" { // an unreadable one must not mean HTTP
+		// Take the certificate even if it is unreadable. The start then fails, instead of serving
+		// plain HTTP.
+		if _, err := os.Stat(cert); !os.IsNotExist(err) && c.HTTPSCert == "" {
 			c.HTTPSCert = cert
 			c.HTTPSKey = filepath.Join(dir, "private.key")
 		}
@@ -180,8 +191,9 @@ func (f *minioFlags) apply(c *daemon.Config) error {
 	return nil
 }
 
-// inHomes returns the places of a name in ~/.minio. In the image that is also the home of root, for
-// which compose files are written. A user who cannot enter a home has nothing in it.
+// inHomes returns the paths that a name may have in ~/.minio. In the image it also tries the home
+// of root, because compose files for MinIO mount their files there. It skips a home that this user
+// cannot enter.
 func inHomes(name string) (paths []string) {
 	own := filepath.Join(os.Getenv("HOME"), ".minio")
 	if !inImage() {
@@ -195,7 +207,7 @@ func inHomes(name string) (paths []string) {
 	return paths
 }
 
-// runAsMinIO is run with what MinIO does at its start.
+// runAsMinIO does what MinIO does at its start, such as finding the root keys, and then calls run.
 func (s *start) runAsMinIO(cmd *cobra.Command) error {
 	c := &s.config
 	log, err := s.warnings()
@@ -219,7 +231,8 @@ func (s *start) runAsMinIO(cmd *cobra.Command) error {
 	if err := s.chooseKeys(s.isNew(), configDir); err != nil {
 		return err
 	}
-	if configDir != "" && !s.defaultKeys { // only the search for default keys looks there
+	// Only the search for default keys reads --config-dir.
+	if configDir != "" && !s.defaultKeys {
 		log.Warn("ignoring a flag of MinIO", "flag", "--config-dir", "advice",
 			"ostor reads it only in the container image, for a new store that is given no root keys")
 	}

@@ -23,16 +23,19 @@ import (
 func (s *start) chooseKeys(isNew bool, configDir string) error {
 	c := &s.config
 	s.minio.TakeOlderKeys(c)
-	// Secrets with these names may be an application's. They change no store that began without
-	// looking at them.
+	// Files with the names of MinIO's secrets may belong to an application. So they only count for
+	// a new store, and for a store that began with them.
 	_, err := os.Stat(keyFilesFile(c))
-	s.keyFiles = inImage() && !s.ownKeys && (isNew || err == nil)
+	mayUseKeyFiles := isNew || err == nil
+	s.keyFiles = inImage() && !s.ownKeys && mayUseKeyFiles
 	if s.keyFiles {
 		s.minio.TakeKeyFiles(c)
 	}
-	// Not on a host, where server may be a slip of the finger, and never for a store that has keys.
-	if !inImage() || !isNew || c.RootUser+c.RootUserFile+c.RootPassword+c.RootPasswordFile != "" ||
-		s.minio.MayChooseKeys() {
+
+	// Everybody knows MinIO's default keys, so only a new store in the image gets them. On a host,
+	// "server" may be a typo for "serve".
+	hasKeys := c.RootUser+c.RootUserFile+c.RootPassword+c.RootPasswordFile != ""
+	if !inImage() || !isNew || hasKeys || s.minio.MayChooseKeys() {
 		return nil
 	}
 	files := inHomes("config.json")
@@ -46,8 +49,8 @@ func (s *start) chooseKeys(isNew bool, configDir string) error {
 	return err
 }
 
-// keysAtHome returns the root keys in the first of some files that exists. Until 2018, MinIO kept
-// its configuration there.
+// keysAtHome returns the root keys in the first of files that exists. Until 2018, MinIO kept its
+// configuration in the home directory.
 func keysAtHome(files []string) (accessKey, secretKey string, err error) {
 	for _, file := range files {
 		b, err := parse.ReadFile(file, parse.SettingsLimit)
@@ -65,8 +68,9 @@ func keysAtHome(files []string) (accessKey, secretKey string, err error) {
 	return "", "", nil
 }
 
-// completeKeys adds what the configuration on a drive says about MinIO's root user. An import also
-// takes the keys in it, unless the environment has others.
+// completeKeys adds to o what the configuration on a drive says about MinIO's root user. For an
+// import, it also takes the root keys from that configuration, unless the environment has other
+// keys.
 func (s *start) completeKeys(dir string, o *miniodrive.Options, isImport bool) error {
 	o.OldAccessKey = cmp.Or(s.minio.Get("ROOT_USER_OLD"), s.minio.Get("ACCESS_KEY_OLD"))
 	o.OldSecretKey = cmp.Or(s.minio.Get("ROOT_PASSWORD_OLD"), s.minio.Get("SECRET_KEY_OLD"))
@@ -79,16 +83,19 @@ func (s *start) completeKeys(dir string, o *miniodrive.Options, isImport bool) e
 	case err == nil, !isImport:
 	case s.defaultKeys, o.AccessKey == "" && d.Format == miniodrive.FS:
 		return fmt.Errorf("without MINIO_ROOT_USER, look for the root keys in %w", err)
-	case !miniodrive.IsUnreadable(err): // else the report names the file
+	case !miniodrive.IsUnreadable(err): // An unreadable file only gets a line in the import's report.
 		return err
 	}
 	access, secret := stored.RootKeys()
-	if access == "" && stored != nil { // such a release does not look in its home
+	// A release of MinIO that has its configuration on the drive does not look in its home. Without
+	// stored keys, it has used the default ones.
+	if access == "" && stored != nil {
 		access = driveimport.DefaultKey
 		secret = driveimport.DefaultKey
 	}
 	isDefault := access == driveimport.DefaultKey && secret == driveimport.DefaultKey
-	if isImport && access != "" && (s.defaultKeys || o.AccessKey == "" && !isDefault) {
+	replacesKeys := s.defaultKeys || (o.AccessKey == "" && !isDefault)
+	if isImport && access != "" && replacesKeys {
 		s.config.RootUser = access
 		s.config.RootPassword = secret
 		o.AccessKey = access
@@ -96,7 +103,8 @@ func (s *start) completeKeys(dir string, o *miniodrive.Options, isImport bool) e
 	}
 	o.NoRootAccess = s.refusesRoot(stored.RootAccess())
 	if o.NoRootAccess && !s.ownKeys {
-		// An access key with its secret key would be imported. These keys only decrypt.
+		// The import would make a complete pair of keys valid in ostor. Pass them as old keys,
+		// which it only uses to decrypt.
 		o.OldAccessKey = o.AccessKey
 		o.OldSecretKey = o.SecretKey
 		o.SecretKey = ""
@@ -104,7 +112,8 @@ func (s *start) completeKeys(dir string, o *miniodrive.Options, isImport bool) e
 	return nil
 }
 
-// refusesRoot reports whether MinIO would refuse its root keys. It does for each word but one.
+// refusesRoot reports whether MinIO would refuse its root keys. It does if its setting root_access
+// has any other value than "on". stored is that setting's value on the drive.
 func (s *start) refusesRoot(stored string) bool {
 	return cmp.Or(s.minio.Get("API_ROOT_ACCESS"), stored, "on") != "on"
 }
@@ -117,7 +126,12 @@ func (s *start) obeyRootAccess(log *slog.Logger) {
 	if _, err := os.Stat(noRootFile(cli.StoreIn(s.dir))); err == nil {
 		stored = "off"
 	}
-	if s.ownKeys || !s.asMinIO && stored == "" || !s.refusesRoot(stored) {
+	if s.ownKeys {
+		return
+	}
+	// A plain ostor serve only obeys if the store is the import of a MinIO without root access.
+	applies := s.asMinIO || stored != ""
+	if !applies || !s.refusesRoot(stored) {
 		return
 	}
 	c.RootUser = ""
@@ -128,7 +142,8 @@ func (s *start) obeyRootAccess(log *slog.Logger) {
 		"MINIO_API_ROOT_ACCESS=on; if this store has had them before, they work until ostor key delete")
 }
 
-// noteRootAccess keeps the root access of MinIO for later starts, which do not read its drive.
+// noteRootAccess records in the store whether MinIO's root access was off. Later starts need that,
+// and do not read MinIO's files.
 func noteRootAccess(store string, isOff bool) error {
 	if isOff {
 		return atomicfile.Replace(noRootFile(store), nil, 0o600)
@@ -139,8 +154,10 @@ func noteRootAccess(store string, isOff bool) error {
 	return nil
 }
 
-// keyFilesFile is empty. It exists if the store began by looking for the secrets of MinIO's image.
+// keyFilesFile returns the path of an empty file. It exists if the store's first start has looked
+// for root keys in the secret files of MinIO's image.
 func keyFilesFile(c *daemon.Config) string { return filepath.Join(c.Local, "minio-secrets") }
 
-// noRootFile is empty. It exists if the store is the import of a MinIO whose root access was off.
+// noRootFile returns the path of an empty file. It exists if the store is the import of a MinIO
+// whose root access was off.
 func noRootFile(store string) string { return filepath.Join(store, daemon.ImportDir, "no-root-access") }

@@ -18,7 +18,7 @@ func inFakeImage(t *testing.T, items ...string) {
 	t.Chdir(t.TempDir())
 	for _, name := range []string{"ROOT_USER", "ROOT_PASSWORD", "ROOT_USER_FILE", "ROOT_PASSWORD_FILE",
 		"API_ROOT_ACCESS"} {
-		t.Setenv("MINIO_"+name, "") // config.env sets them
+		t.Setenv("MINIO_"+name, "") // Reading config.env sets these, so they need a cleanup.
 	}
 	for _, item := range append([]string{"HOME=.", "OSTOR_MOUNT=" + imageDir, "OSTOR_LOCAL_DIR=" + imageLocal,
 		`drive/.minio.sys/format.json={"version":"1","format":"fs","fs":{"version":"2"}}`}, items...) {
@@ -38,6 +38,8 @@ const (
 	rootIsOff    = storedConfig + `{"api":{"_":[{"key":"root_access","value":"off"}]}}`
 )
 
+// TestRootKeysOfImage checks which of the many sources of MinIO's root keys wins in the image. want
+// is "ACCESS:SECRET NOROOTACCESS", or a part of the error.
 func TestRootKeysOfImage(t *testing.T) {
 	const (
 		env     = "MINIO_ROOT_USER=env MINIO_ROOT_PASSWORD=env-secret "
@@ -75,9 +77,14 @@ func TestRootKeysOfImage(t *testing.T) {
 		t.Run("", func(t *testing.T) {
 			inFakeImage(t, strings.FieldsFunc(c.items, func(r rune) bool { return r == ' ' })...)
 			o, err := (&migrateOptions{dryRun: true}).driveOptions("drive")
-			if got := fmt.Sprintf("%s:%s %t", o.AccessKey, o.SecretKey, o.NoRootAccess); err == nil && got != c.want ||
-				err != nil && !strings.Contains(err.Error(), c.want) {
-				t.Errorf("%q: got %s, %v; want %s", c.items, got, err, c.want)
+			if err != nil {
+				if !strings.Contains(err.Error(), c.want) {
+					t.Errorf("%q: got %v, want %s", c.items, err, c.want)
+				}
+				return
+			}
+			if got := fmt.Sprintf("%s:%s %t", o.AccessKey, o.SecretKey, o.NoRootAccess); got != c.want {
+				t.Errorf("%q: got %s, want %s", c.items, got, c.want)
 			}
 		})
 	}

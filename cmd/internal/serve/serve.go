@@ -95,7 +95,8 @@ acknowledged write is lost.
 		return s.run(cmd)
 	}
 	config.Service{Program: settings.Serve, Store: store, Run: run}.Attach(cmd)
-	for _, name := range importSettings { // serve only continues an import
+	// serve only continues an import that ostor server has begun, so its help omits these flags.
+	for _, name := range importSettings {
 		cmd.Flags().Lookup(name).Hidden = true
 	}
 	return cmd
@@ -110,7 +111,7 @@ func dirToServe(args []string) (string, error) {
 	return dir, err
 }
 
-// start is what serve and server make of their command lines.
+// start is the state of one start of ostor serve or ostor server.
 type start struct {
 	config      daemon.Config
 	log         *slog.Logger
@@ -126,7 +127,7 @@ type start struct {
 	asJSON, quiet, noSecret bool // how the endpoint is printed
 }
 
-// run serves until the command's context ends.
+// run serves until the command's context is cancelled.
 func (s *start) run(cmd *cobra.Command) error {
 	c := &s.config
 	warnings, err := s.warnings()
@@ -180,7 +181,8 @@ func (s *start) warnings() (*slog.Logger, error) {
 	return c.Logger(os.Stderr)
 }
 
-// announce is the last step of the start.
+// announce is the last step of the start. It writes the files that later starts and health checks
+// need, and prints the endpoint.
 func (s *start) announce(w io.Writer, log *slog.Logger, s3 *ostor.Server) error {
 	if s3.SecretKey == driveimport.DefaultKey {
 		log.Warn("everybody knows the first user's secret key", "advice", "set MINIO_ROOT_USER and MINIO_ROOT_PASSWORD")
@@ -203,8 +205,12 @@ func (s *start) announce(w io.Writer, log *slog.Logger, s3 *ostor.Server) error 
 	if s.quiet {
 		return nil
 	}
+	// Output that does not go to a terminal often ends up in a log, so it gets no secret key unless
+	// JSON was asked for.
+	isFirstOnTerminal := s3.NewUser && term.IsTerminal(int(os.Stdout.Fd()))
+	wantsSecret := s.asJSON || isFirstOnTerminal
 	secret := ""
-	if !s.noSecret && (s.asJSON || s3.NewUser && term.IsTerminal(int(os.Stdout.Fd()))) {
+	if wantsSecret && !s.noSecret {
 		secret = s3.SecretKey
 	}
 	return printServer(w, s3, secret, s.dir, findHints(&s.config, s.dir, s3.Volume), s.asJSON)
@@ -223,7 +229,7 @@ func consoleBeside(listen string) string {
 	if err != nil {
 		return net.JoinHostPort(host, "0")
 	}
-	_ = l.Close() // nobody has connected
+	_ = l.Close() // The listener has only tested that the port is free.
 	return address
 }
 

@@ -33,7 +33,8 @@ func TestPrintServer(t *testing.T) {
 	}
 }
 
-// TestHealth asks servers that can serve, that cannot, and one that is gone.
+// TestHealth checks the result of ostor health for servers that can serve, that cannot, and that
+// are gone.
 func TestHealth(t *testing.T) {
 	t.Parallel()
 	status := http.StatusOK
