@@ -24,7 +24,8 @@ func Agent() *cobra.Command {
 	config.AddCheckFlag(cmd)
 	run := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		signalled := cmd.Context() // run replaces the context of the command
+		// Keep the context that only a signal cancels, because run replaces the command's context.
+		signalled := cmd.Context()
 		process = daemon.BeginAgent()
 		return process.End(signalled, run(cmd, args))
 	}

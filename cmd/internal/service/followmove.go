@@ -9,9 +9,9 @@ import (
 	"ostor/internal/cli"
 )
 
-// followingMoves lets an agent without a directory of its own wait for the last step of ostor
-// cluster move. It does so before it reads its settings, because some of them are in the store.
-// follows is set for such an agent.
+// followingMoves makes an agent that was given no directory follow its store after ostor cluster
+// move: the agent waits for the move's last step. It does so before it reads its settings, because
+// some of them are in the store. *follows is set to true for such an agent.
 func followingMoves(cmd *cobra.Command, follows *bool) *cobra.Command {
 	run := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {

@@ -12,8 +12,8 @@ import (
 	"ostor/internal/testkit/shortdir"
 )
 
-// TestNameServerDryRunWithLostDirectory removes the files of a service. A dry run succeeds all the
-// same, because the host can start services. A start fails.
+// TestNameServerDryRunWithLostDirectory checks a name server whose files are lost. A dry run must
+// succeed, because the host is able to start services. A real start must fail.
 func TestNameServerDryRunWithLostDirectory(t *testing.T) {
 	t.Parallel()
 	tmp := shortdir.New(t)
@@ -28,7 +28,8 @@ func TestNameServerDryRunWithLostDirectory(t *testing.T) {
 		t.Fatal(err)
 	}
 	id := v.Names[0]
-	if err := discovery.PublishServed(e.FS, v.ID, id, 1); err != nil { // and no generation is there
+	// Record that generation 1 has served, although its files do not exist.
+	if err := discovery.PublishServed(e.FS, v.ID, id, 1); err != nil {
 		t.Fatal(err)
 	}
 	_, lost := discovery.CheckService(e.FS, id)

@@ -21,29 +21,33 @@ func runServer(ctx context.Context, p *daemon.Process, kind cluster.ServiceType,
 		return err
 	}
 	volume, err := discovery.VolumeOf(p.FS, id)
-	if err != nil || p.Config.DryRun { // otherwise the start checks the service
+	// A real start checks the service by itself, so the check is only needed here for a dry run, or
+	// to find the volume.
+	if err != nil || p.Config.DryRun {
 		past, err := discovery.CheckService(p.FS, id)
-		// The start returns fault.Precondition: a dry run is about the host.
+		// Ignore fault.Precondition, which says that the service's files are lost. A dry run only
+		// tests this host, and a real start returns that error itself.
 		if err != nil && !errors.Is(err, fault.Precondition) {
 			return err
 		}
 		volume = past.Volume
 	}
 	p.LeaveCachingToGateways()
-	topology, err := p.ServerTopology(discovery.Volume{ID: volume}) // it loads the volume
+	topology, err := p.ServerTopology(discovery.Volume{ID: volume}) // It loads the volume, given only the id.
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, topology.Close()) }()
 	if p.Config.DryRun {
-		return nil // all steps that need no ownership work
+		return nil // All steps that need no ownership of the service have worked.
 	}
 	defer p.Trace(program, id.String())()
 	var s *daemon.Service
 	if kind == cluster.TypeName {
 		s, err = daemon.StartName(ctx, p.Env, id, topology)
 	} else {
-		p.Names, p.Backups = topology.NameServers, backup.NewFinder(p.Env)
+		p.Names = topology.NameServers
+		p.Backups = backup.NewFinder(p.Env)
 		s, err = daemon.StartObject(ctx, p.Env, id)
 	}
 	if err != nil {
@@ -54,7 +58,7 @@ func runServer(ctx context.Context, p *daemon.Process, kind cluster.ServiceType,
 	ctx, cancel := topology.UntilRemoved(ctx, id)
 	defer cancel()
 	if kind == cluster.TypeObject {
-		go p.GrowClass(ctx, topology, s) // it ends with the process
+		go p.GrowClass(ctx, topology, s) // Nothing waits for it: it ends with the process.
 	}
 	if err := p.WatchLapse(ctx, s); err != nil {
 		return errors.Join(err, s.Stop(context.WithoutCancel(ctx)))
