@@ -29,11 +29,13 @@ type Wait struct {
 
 const fileSystem = "file system"
 
-// Held are the requests that gateways hold, the most first. One can wait for several services.
+// Held counts the requests that gateways hold, by what they wait for, with the largest count first.
+// One request can wait for several services.
 type Held []Wait
 
-// HeldIn returns what the gateways in some metrics hold. In a stall all requests of a gateway wait
-// for the file system, also those that are inside a server of its own process.
+// HeldIn returns the held requests of the gateways in some hosts' metrics. If a gateway's mount has
+// stalled, all its requests count as waiting for the file system, even those that are inside a
+// server of the gateway's own process.
 func HeldIn(hosts []daemon.HostMetrics) Held {
 	waits := map[string]int{}
 	for _, h := range hosts {
@@ -64,7 +66,8 @@ func HeldIn(hosts []daemon.HostMetrics) Held {
 	return all
 }
 
-// awaited returns Wait.For of a series. A gateway that writes to the mount itself names no service.
+// awaited returns what the requests of a series wait for, as in Wait.For. If the series names no
+// service, the gateway itself is writing to the mount.
 func awaited(m *dto.Metric) string {
 	what := label(m, "waits_for")
 	if id, err := cluster.ParseID(what); err != nil || id == 0 {

@@ -28,8 +28,8 @@ type Report struct {
 	Size   uint64 `json:"size_bytes"`
 	Used   Space  `json:"space"`
 	agent.Health
-	Held    Held   `json:"held"`    // by the gateways that have answered
-	Version string `json:"version"` // of this program
+	Held    Held   `json:"held"`    // held requests of the gateways that have answered
+	Version string `json:"version"` // the version of this program
 
 	Supervisor agent.Supervisor `json:"-"`
 	Remote     bool             `json:"-"` // a gateway has made the report: see Ask
@@ -52,18 +52,19 @@ type Space struct {
 	Notices     []admin.Notice `json:"notices,omitempty"`
 }
 
-// Options say which cluster Read looks at.
+// Options say which cluster Read examines, and how.
 type Options struct {
 	FS  fsbackend.FS // the ostor directory
 	Dir string       // its path
-	// Config lets Read ask the servers whether lost objects are still lost, and all processes how
-	// they are. nil = only the mount counts.
+	// Config lets Read ask the servers whether lost objects are still lost, and ask all processes
+	// for their state. If Config is nil, Read uses only the files on the mount.
 	Config *daemon.Config
-	// HeartbeatWait is how long a host that seems to be silent may take for its next heartbeat.
+	// HeartbeatWait is how long Read waits for the next heartbeat of a host that seems to be
+	// silent.
 	HeartbeatWait time.Duration
 	// Space returns the free and the whole size of a file system in bytes.
 	Space   func(dir string) (free, size uint64, err error)
-	Version string // of this program
+	Version string // the version of this program
 }
 
 // Read returns the state of a cluster.
@@ -75,19 +76,23 @@ func Read(ctx context.Context, o Options) (*Report, error) {
 		}
 		return r, nil
 	}
-	_ = daemon.RecheckLosses(ctx, *o.Config, o.FS) // without an answer, the marks stay
+	// If a server does not answer, its loss records stay, and the report shows them.
+	_ = daemon.RecheckLosses(ctx, *o.Config, o.FS)
 	e := &daemon.Env{Config: *o.Config, FS: o.FS, Path: o.Dir}
 	q := e.Inquiry(o.HeartbeatWait, func(hosts []daemon.HostMetrics) { r.Held = HeldIn(hosts) })
 
+	// Ask for the space in parallel with the health, so that a server that hangs delays Read only
+	// once.
 	var used admin.Space
-	var space sync.WaitGroup // beside the inquiry, so that a server that hangs delays Read only once
+	var space sync.WaitGroup
 	space.Go(func() { used = e.UsedSpace(ctx) })
 	err := r.readHealth(ctx, q, o)
 	space.Wait()
 	if err != nil {
 		return nil, err
 	}
-	// A server that has not answered the question for its space may have come back since.
+	// If the space is unknown although all is healthy, a server has come back since it was asked.
+	// Ask again.
 	if used.Total == nil && len(r.Problems) == 0 && len(r.Notes) == 0 {
 		used = e.UsedSpace(ctx)
 	}

@@ -2,7 +2,7 @@ package status
 
 import "testing"
 
-// TestStatusOfFreeSpace checks what a nearly full and a full storage mean.
+// TestStatusOfFreeSpace checks that a nearly full storage is degraded, and that a full one is down.
 func TestStatusOfFreeSpace(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
@@ -11,7 +11,9 @@ func TestStatusOfFreeSpace(t *testing.T) {
 	}{{50 << 30, "well"}, {5 << 30, "degraded"}, {100 << 20, "down"}} {
 		s := Report{Free: tc.free, Size: 100 << 30}
 		s.judge()
-		if s.Status != tc.want || len(s.Problems) > 0 != (tc.want != "well") {
+		hasProblems := len(s.Problems) > 0
+		wantProblems := tc.want != "well"
+		if s.Status != tc.want || hasProblems != wantProblems {
 			t.Errorf("%d bytes free: %+v, want %s", tc.free, s, tc.want)
 		}
 	}

@@ -2,7 +2,7 @@ package status
 
 import "ostor/internal/health"
 
-// UnreadError says that there is no report, and what to do about that.
+// UnreadError says that the state of the cluster could not be read, and what to do about that.
 type UnreadError struct {
 	Problem health.Problem
 	Cause   error
@@ -12,7 +12,7 @@ type UnreadError struct {
 func (e *UnreadError) Error() string { return e.Problem.What + "\n" + e.Problem.Advice }
 func (e *UnreadError) Unwrap() error { return e.Cause }
 
-// Report returns the report that has only this problem, for programs that select by its id.
+// Report returns a report that has only this problem, for programs that look for the problem's id.
 func (e *UnreadError) Report(version string) *Report {
 	r := &Report{Status: e.Problem.State(), Dir: e.Dir, Held: Held{}, Version: version}
 	r.Problems = []health.Problem{e.Problem}
