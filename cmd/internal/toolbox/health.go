@@ -14,7 +14,7 @@ import (
 	"ostor/internal/fault"
 )
 
-// curl sends one GET or HEAD.
+// curl is a small substitute for curl, for health checks. It sends one GET or HEAD.
 func curl(ctx context.Context, args []string) error {
 	flags := pflag.NewFlagSet("curl", pflag.ContinueOnError)
 	fail := flags.BoolP("fail", "f", false, "fail after a status of 400 or more")

@@ -28,14 +28,15 @@ type mcRun struct {
 	region, attr, tags, class          string
 }
 
-// mcCommands are what start scripts use. The first words of a line choose one.
+// mcCommands are the commands of mc that start scripts use. The first words of a command line
+// select one.
 var mcCommands = []struct {
 	words, arguments string
 	least, most      int
 	run              func(r *mcRun, ctx context.Context, args []string) error
 }{
 	{"alias set", "ALIAS URL ACCESSKEY SECRETKEY", 4, 4, (*mcRun).setAlias},
-	{"config host add", "ALIAS URL ACCESSKEY SECRETKEY", 4, 5, (*mcRun).setAlias}, // the fifth is S3v4
+	{"config host add", "ALIAS URL ACCESSKEY SECRETKEY", 4, 5, (*mcRun).setAlias}, // The fifth is the API.
 	{"anonymous set", "none|download|upload|public ALIAS/BUCKET[/PREFIX]", 2, 2, (*mcRun).setAnonymous},
 	{"policy set", "none|download|upload|public ALIAS/BUCKET[/PREFIX]", 2, 2, (*mcRun).setAnonymous},
 	{"mb", "ALIAS/BUCKET|DIR...", 1, math.MaxInt, (*mcRun).makeBuckets},
@@ -91,8 +92,8 @@ func notInSubstitute(what string) error {
 		"set, ready, and uploads with cp and mirror: run other commands in a container with the real mc", what)
 }
 
-// ready waits until a server can serve. Without an alias of that name, local is the server in this
-// container, whatever its port.
+// ready waits until a server can serve. The name "local" means the server in this container,
+// whatever its port, unless an alias has that name.
 func (r *mcRun) ready(ctx context.Context, args []string) error {
 	name := strings.TrimSuffix(args[0], "/")
 	check := serve.Health
@@ -132,8 +133,8 @@ func (r *mcRun) makeBuckets(ctx context.Context, args []string) error {
 	return nil
 }
 
-// makeDirectory is mb without an alias. At the top of what ostor server serves, the directory
-// becomes a bucket.
+// makeDirectory is mc mb for a path without an alias. If the directory is at the top of what ostor
+// server serves, it becomes a bucket.
 func makeDirectory(_ context.Context, dir string) error { return os.MkdirAll(dir, 0o777) }
 
 func (r *mcRun) makeBucket(ctx context.Context, target string) error {
@@ -175,7 +176,9 @@ func (r *mcRun) setAnonymous(ctx context.Context, args []string) error {
 	if !ok {
 		return usage("mc anonymous set none|download|upload|public ALIAS/BUCKET[/PREFIX]")
 	}
-	if st, err := os.Stat(args[1]); err == nil && st.IsDir() && !hasAlias(args[1]) { // mc only changes its mode
+	// For a local directory, the real mc only changes the file mode, which has no effect on a
+	// bucket.
+	if st, err := os.Stat(args[1]); err == nil && st.IsDir() && !hasAlias(args[1]) {
 		return say("`%s` is a directory, so its bucket stays as it is. Name the bucket as ALIAS/BUCKET.", args[1])
 	}
 	s, bucket, prefix, err := r.open(args[1])
@@ -193,7 +196,8 @@ func (r *mcRun) setAnonymous(ctx context.Context, args []string) error {
 		return err
 	}
 	d := json.NewDecoder(strings.NewReader(string(doc)))
-	d.DisallowUnknownFields() // the new policy would lack them
+	// Refuse unknown fields, because they would be missing from the policy that is written back.
+	d.DisallowUnknownFields()
 	if err := d.Decode(&p); err != nil {
 		return fault.Wrap(fault.NotSupported, err, "the bucket has a policy that this command cannot change")
 	}

@@ -28,8 +28,9 @@ import (
 // alias is a server with keys.
 type alias struct{ URL, AccessKey, SecretKey string }
 
-// aliasFile is not the file of the real mc, which may share the directory. Without MC_CONFIG_DIR it
-// is in the one directory that each container can write.
+// aliasFile returns the file that stores an alias. Its name differs from the real mc's file,
+// because both may share MC_CONFIG_DIR. Without that variable, the file is in /dev/shm, where every
+// container can write.
 func aliasFile(name string) string {
 	return filepath.Join(cmp.Or(os.Getenv("MC_CONFIG_DIR"), "/dev/shm/mc"), "alias-"+url.PathEscape(name)+".json")
 }
@@ -41,7 +42,8 @@ func (r *mcRun) setAlias(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	// Scripts repeat this command until the server is there.
+	// Fail if the server does not answer, because scripts repeat this command to wait for the
+	// server.
 	_, err = s.send(ctx, s3client.Request{Method: http.MethodGet, Query: "max-buckets=1"})
 	if err != nil && !s3client.HasCode(err, "AccessDenied") {
 		return err
@@ -59,8 +61,8 @@ func (r *mcRun) setAlias(ctx context.Context, args []string) error {
 	return say("Added `%s` successfully.", name)
 }
 
-// hasAlias reports whether an argument names a server. All others are paths. The real mc has four
-// aliases from the start.
+// hasAlias reports whether an argument begins with the alias of a server. Any other argument is a
+// local path. The four aliases that the real mc predefines count too.
 func hasAlias(arg string) bool {
 	name, _, _ := strings.Cut(arg, "/")
 	_, err := os.Stat(aliasFile(name))
@@ -71,7 +73,8 @@ func hasAlias(arg string) bool {
 func findAlias(name string) (a alias, err error) {
 	if text := os.Getenv("MC_HOST_" + name); text != "" {
 		scheme, rest, _ := strings.Cut(text, "://")
-		at := strings.LastIndexByte(rest, '@') // mc takes the keys as they are, without escapes
+		// As in mc, the keys are not escaped, so a key may contain an @ itself.
+		at := strings.LastIndexByte(rest, '@')
 		a.AccessKey, a.SecretKey, _ = strings.Cut(rest[:max(at, 0)], ":")
 		a.URL = scheme + "://" + rest[at+1:]
 		return a, nil
@@ -91,7 +94,8 @@ type server struct{ client s3client.Client }
 
 func (r *mcRun) connect(a alias) (*server, error) {
 	u, err := url.Parse(a.URL)
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
+	isHTTP := err == nil && (u.Scheme == "http" || u.Scheme == "https")
+	if !isHTTP || u.Host == "" {
 		return nil, fault.New(fault.Invalid, "the URL of an alias must be like http://localhost:9000")
 	}
 	transport := &http.Transport{ResponseHeaderTimeout: time.Minute,
@@ -102,13 +106,15 @@ func (r *mcRun) connect(a alias) (*server, error) {
 }
 
 const (
-	// startTime is how long a server may take to listen. Scripts give it a few seconds of sleep.
+	// startTime is how long a refused connection is retried, because the server may still be
+	// starting. Scripts only sleep for a few seconds before they call mc.
 	startTime = 10 * time.Second
-	// bucketTime is how long a server may take to make the bucket for a new directory.
+	// bucketTime is how long NoSuchBucket is retried, because the server may not have turned a new
+	// directory into a bucket yet.
 	bucketTime = 2 * time.Second
 )
 
-// send returns the body of a reply.
+// send sends a request, and returns the body of the reply.
 func (s *server) send(ctx context.Context, q s3client.Request) ([]byte, error) {
 	reply, err := s.do(ctx, q)
 	if err != nil {
@@ -118,11 +124,15 @@ func (s *server) send(ctx context.Context, q s3client.Request) ([]byte, error) {
 	return s3client.ReadText(reply)
 }
 
-// do waits for a server that answers 503, as during an import: the end of a start script would end
-// the container. A Body must be an io.ReaderAt.
+// do sends a request. It retries without a limit while the server answers 503, as it does during an
+// import, because a start script that fails would stop the container. If q has a Body, it must be
+// an io.ReaderAt, so that it can be sent again.
 func (s *server) do(ctx context.Context, q s3client.Request) (*http.Response, error) {
 	file, _ := q.Body.(io.ReaderAt)
-	for start, served, told := time.Now(), time.Now(), false; ; {
+	start := time.Now()
+	lastDown := start // the last time at which the server did not serve yet
+	hasLogged := false
+	for {
 		if file != nil {
 			q.Body = io.NewSectionReader(file, 0, q.Size)
 		}
@@ -130,17 +140,17 @@ func (s *server) do(ctx context.Context, q s3client.Request) (*http.Response, er
 		switch {
 		case err == nil:
 			return reply, nil
-		case s3client.HasCode(err, "NoSuchBucket") && time.Since(served) < bucketTime:
+		case s3client.HasCode(err, "NoSuchBucket") && time.Since(lastDown) < bucketTime:
 		case errors.Is(err, syscall.ECONNREFUSED) && time.Since(start) < startTime:
-			served = time.Now()
+			lastDown = time.Now()
 		case !s3client.HasStatus(err, http.StatusServiceUnavailable):
 			return nil, err
 		default:
-			if !told {
+			if !hasLogged {
 				fmt.Fprintln(os.Stderr, "mc: waiting:", err)
 			}
-			served = time.Now()
-			told = true
+			lastDown = time.Now()
+			hasLogged = true
 		}
 		if err := pause.For(ctx, time.Second/4); err != nil {
 			return nil, err

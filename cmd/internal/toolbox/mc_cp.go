@@ -30,14 +30,16 @@ type upload struct {
 	isFolder           bool // key ends with a slash, or has objects below it
 	header             http.Header
 
-	onlyChanges, overwrite bool // of mirror
-	files                  int  // that it has found
+	onlyChanges bool // upload only files that the target lacks or has differently, as mirror does
+	overwrite   bool // with onlyChanges, replace objects that differ
+	files       int  // how many files were found
 }
 
 // copy uploads files, and with --recursive directories. It continues with the next source after an
 // error.
 func (r *mcRun) copy(ctx context.Context, args []string) error {
-	sources, target := args[:len(args)-1], args[len(args)-1]
+	sources := args[:len(args)-1]
+	target := args[len(args)-1]
 	u, err := r.newUpload(ctx, sources, target)
 	if err != nil {
 		return err
@@ -47,8 +49,11 @@ func (r *mcRun) copy(ctx context.Context, args []string) error {
 	}
 	for _, source := range sources {
 		key := u.key
-		// As in rsync, DIR/ stands for what is in the directory.
-		if abs, _ := filepath.Abs(source); (u.isFolder || r.recursive) && !strings.HasSuffix(source, "/") {
+		// As in rsync, DIR/ stands for the content of the directory, so its name is not added to
+		// the key.
+		isIntoFolder := u.isFolder || r.recursive
+		if isIntoFolder && !strings.HasSuffix(source, "/") {
+			abs, _ := filepath.Abs(source)
 			key += "/" + filepath.Base(abs)
 		}
 		switch st, statErr := os.Stat(source); {
@@ -91,7 +96,8 @@ func (r *mcRun) newUpload(ctx context.Context, sources []string, target string) 
 	if err != nil {
 		return nil, err
 	}
-	// This request also waits for the server and finds its region, before any file is sent.
+	// List the key to learn whether it is a folder. This request also waits for the server and
+	// finds its region, before any file is sent.
 	query := url.Values{"list-type": {"2"}, "max-keys": {"1"}, "prefix": {u.key + "/"}}
 	list, err := u.send(ctx, s3client.Request{Method: http.MethodGet, Bucket: u.bucket, Query: query.Encode()})
 	if err != nil && !s3client.HasCode(err, "AccessDenied") {
@@ -124,9 +130,11 @@ func (r *mcRun) uploadHeader() http.Header {
 	return h
 }
 
-// tree uploads the regular files below dir. As mc does, it follows only the links to such files.
+// tree uploads the regular files below dir. Like mc, it follows symbolic links to files, but not to
+// directories.
 func (u *upload) tree(ctx context.Context, dir, folder string) error {
-	dir += "/" // it may be a link, and must not be a file
+	// The slash makes WalkDir follow dir if it is a symbolic link, and fail if it is a file.
+	dir += "/"
 	return filepath.WalkDir(dir, func(name string, _ fs.DirEntry, err error) error {
 		if st, statErr := os.Stat(name); err != nil || statErr != nil || !st.Mode().IsRegular() {
 			return err
@@ -139,7 +147,8 @@ func (u *upload) tree(ctx context.Context, dir, folder string) error {
 	})
 }
 
-// file uploads a regular file in one request. Its name chooses the type, whatever the key is.
+// file uploads a regular file in one request. The content type follows from the file's name, and
+// not from the key.
 func (u *upload) file(ctx context.Context, name, key string) error {
 	u.files++
 	f, err := os.Open(name)
@@ -156,15 +165,17 @@ func (u *upload) file(ctx context.Context, name, key string) error {
 	target := u.alias + q.Path()
 	if u.onlyChanges {
 		reply, err := u.do(ctx, q)
+		if err != nil && !s3client.HasStatus(err, http.StatusNotFound) {
+			return err
+		}
 		if err == nil {
-			_ = reply.Body.Close() // it is empty
+			_ = reply.Body.Close() // The reply to HEAD has no body.
 			if s3.TrimETag(reply.Header.Get("ETag")) == hex.EncodeToString(sum.Sum(nil)) {
 				return nil
-			} else if !u.overwrite {
+			}
+			if !u.overwrite {
 				return say("`%s` exists. Use `--overwrite` to replace it.", target)
 			}
-		} else if !s3client.HasStatus(err, http.StatusNotFound) {
-			return err
 		}
 	}
 	q.Method = http.MethodPut

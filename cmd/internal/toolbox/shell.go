@@ -18,8 +18,9 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// shell runs a script. It is often the first process of a container, whose end kills all others. So
-// it passes a signal on to its children, also those in the background, and waits for them.
+// shell runs a script. It is often the first process of a container, and its exit then kills all
+// other processes. So it forwards a signal to its children, also to those in the background, and
+// waits for them.
 func shell(ctx context.Context, args []string) error {
 	script, params, err := readScript(args)
 	if err != nil {
@@ -33,12 +34,14 @@ func shell(ctx context.Context, args []string) error {
 		return err
 	}
 	ctx, stop := context.WithCancel(ctx)
+	// On return, stop signals the children, and Lock then waits until all have exited.
 	defer c.running.Lock()
 	defer stop()
 	return runner.Run(ctx, script)
 }
 
-// readScript returns the script of a command line, and its options and arguments as for set.
+// readScript parses the script that a command line of sh names. params are the script's options and
+// arguments, in the form that the builtin set takes.
 func readScript(args []string) (script *syntax.File, params []string, err error) {
 	flags := pflag.NewFlagSet("sh", pflag.ContinueOnError)
 	flags.SetInterspersed(false)
@@ -61,9 +64,12 @@ func readScript(args []string) (script *syntax.File, params []string, err error)
 		if err != nil {
 			return nil, nil, err
 		}
-		text, name = string(content), text
+		name = text
+		text = string(content)
 	} else if len(rest) > 0 {
-		name, rest = rest[0], rest[1:]
+		// After sh -c SCRIPT, the next argument is $0.
+		name = rest[0]
+		rest = rest[1:]
 	}
 	script, err = syntax.NewParser().Parse(strings.NewReader(text), name)
 	return script, append(append(params, "--"), rest...), err
@@ -71,7 +77,9 @@ func readScript(args []string) (script *syntax.File, params []string, err error)
 
 // children runs the programs of a script.
 type children struct {
-	running sync.RWMutex // each child has a read lock; unlike with a WaitGroup, one may start late
+	// Each running child holds a read lock, and the shell takes the write lock to wait for them. A
+	// WaitGroup would not do, because the script may try to start a child during that wait.
+	running sync.RWMutex
 }
 
 func (c *children) run(ctx context.Context, args []string) error {
@@ -91,7 +99,9 @@ func (c *children) run(ctx context.Context, args []string) error {
 	cmd.Stdout = h.Stdout
 	cmd.Stderr = h.Stderr
 	cmd.Env = []string{}
-	for name := range h.Env.Each { // it also has the values that the script has replaced or unset
+	// Each also yields the values that the script has replaced or unset, so look each name up
+	// again.
+	for name := range h.Env.Each {
 		if v := h.Env.Get(name); v.Exported && v.Kind == expand.String {
 			cmd.Env = append(cmd.Env, name+"="+v.String())
 		}
@@ -99,7 +109,8 @@ func (c *children) run(ctx context.Context, args []string) error {
 	return runChild(cmd)
 }
 
-// open opens a file, or as bash does /dev/tcp/HOST/PORT. Health checks use that in place of curl.
+// open opens a file for a redirection. As in bash, /dev/tcp/HOST/PORT opens a connection. Health
+// checks use that in place of curl.
 func open(ctx context.Context, path string, flag int, mode os.FileMode) (io.ReadWriteCloser, error) {
 	address, ok := strings.CutPrefix(path, "/dev/tcp/")
 	if !ok {
@@ -108,7 +119,8 @@ func open(ctx context.Context, path string, flag int, mode os.FileMode) (io.Read
 	host, port, _ := strings.Cut(address, "/")
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", net.JoinHostPort(host, port))
 	if err != nil {
-		return nil, &os.PathError{Op: "open", Path: path, Err: err} // other errors would end the script
+		// Only a PathError makes just this command fail. Any other error would abort the script.
+		return nil, &os.PathError{Op: "open", Path: path, Err: err}
 	}
 	return conn, nil
 }

@@ -25,7 +25,8 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// tools are the programs by the names of their links, which internal/tools/image makes.
+// tools maps the name of each program to its function. internal/tools/image makes a link to ostor
+// for each name.
 var tools = map[string]func(ctx context.Context, args []string) error{
 	"sh": shell, "bash": shell, "curl": curl, "mc": mc, "mkdir": mkdir, "sleep": sleep, "timeout": timeout,
 	"cat": cat, "tail": tail,
@@ -59,7 +60,8 @@ const (
 	exitSignal   = 128 // plus the number of the signal
 )
 
-// runChild runs a command that has a context. When that ends, the child may stop cleanly.
+// runChild runs a command that has a context. When the context is cancelled, the child gets
+// SIGTERM, so that it can stop cleanly.
 func runChild(cmd *exec.Cmd) error {
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 	if err := cmd.Run(); cmd.ProcessState == nil {
@@ -101,7 +103,7 @@ func sleep(ctx context.Context, args []string) error {
 	return pause.For(ctx, d)
 }
 
-// cat is for the files of secrets.
+// cat prints files. Start scripts use it to read secrets.
 func cat(_ context.Context, args []string) error {
 	if len(args) == 0 {
 		args = []string{"-"}
@@ -118,7 +120,7 @@ func cat(_ context.Context, args []string) error {
 	return nil
 }
 
-// tail keeps a script from ending.
+// tail supports only tail -f /dev/null, with which a script keeps its container running.
 func tail(ctx context.Context, args []string) error {
 	if len(args) != 2 || !strings.EqualFold(args[0], "-f") || args[1] != os.DevNull {
 		return usage("tail -f /dev/null")
@@ -147,7 +149,7 @@ func timeout(ctx context.Context, args []string) error {
 	return err
 }
 
-// seconds reads a time whose unit may be missing.
+// seconds parses a duration. A number without a unit means seconds.
 func seconds(text string) (time.Duration, error) {
 	if text == "infinity" {
 		return math.MaxInt64, nil

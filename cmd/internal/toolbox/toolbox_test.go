@@ -94,7 +94,7 @@ func TestShellStopsItsChildren(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_ = cmd.Wait() // its code may be that of the signal
+	_ = cmd.Wait() // The shell may exit with the code of the signal.
 	if _, err := os.Stat(cmd.Dir + "/stopped"); err != nil {
 		t.Errorf("the shell has ended before its child: %v", err)
 	}
