@@ -18,13 +18,13 @@ var Metrics = slices.Concat(rates.AllMetrics, status.HeldMetrics)
 // Load is a row of a table.
 type Load = rates.Load
 
-// Report is the load of a whole cluster between two looks.
+// Report is the load of a whole cluster between two samples of its metrics.
 type Report struct {
 	rates.Report
-	Held status.Held `json:"held"` // at the second look
+	Held status.Held `json:"held"` // the held requests at the time of the second sample
 }
 
-// ratesBetween compares two looks at a cluster.
+// ratesBetween computes the load from two samples of a cluster's metrics.
 func ratesBetween(before, after []daemon.HostMetrics) *Report {
 	c := &Report{Report: rates.Between(before, after), Held: status.HeldIn(after)}
 	for i := range c.Services {
@@ -36,7 +36,7 @@ func ratesBetween(before, after []daemon.HostMetrics) *Report {
 	return c
 }
 
-// addNames names the accounts and users.
+// addNames adds the names of the accounts and users, which the metrics have only as ids.
 func (c *Report) addNames(ctx context.Context, namesOf NamesOf) {
 	if namesOf == nil {
 		return
@@ -55,7 +55,7 @@ func (c *Report) addNames(ctx context.Context, namesOf NamesOf) {
 	}
 }
 
-// titleOf returns what people call a row.
+// titleOf returns the name under which a row is shown: its account and user, or else its id.
 func titleOf(l *Load) string {
 	return cmp.Or(admin.Who{Account: l.Account, User: l.User}.String(), l.Name)
 }

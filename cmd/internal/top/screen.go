@@ -17,14 +17,14 @@ import (
 type view struct {
 	dir   string
 	every time.Duration
-	table byte // key of tables
+	table byte // the key of the table that is shown; see tables
 	sort  string
 	names NamesOf
-	load  *Report // nil = not known yet
-	err   error   // of the last look
+	load  *Report // nil until the second sample has arrived
+	err   error   // the error of the last poll
 }
 
-// run shows the view until somebody presses q, or ctx ends.
+// run shows the view until somebody presses q, or ctx is cancelled.
 func (v *view) run(ctx context.Context, out io.Writer, look Look, keys <-chan byte, size func() (int, int)) (
 	err error) {
 	if _, err := io.WriteString(out, enterScreen); err != nil {
@@ -32,10 +32,10 @@ func (v *view) run(ctx context.Context, out io.Writer, look Look, keys <-chan by
 	}
 	defer func() { _, _ = io.WriteString(out, leaveScreen) }()
 	type result struct {
-		load *Report // nil after the first look
+		load *Report // nil for the first sample
 		err  error
 	}
-	// A host may answer slowly, and keys must work meanwhile.
+	// Poll in a goroutine, because a host may answer slowly, and keys must work meanwhile.
 	ctx, cancel := context.WithCancel(ctx)
 	looks := make(chan result)
 	done := make(chan struct{})
@@ -63,7 +63,7 @@ func (v *view) run(ctx context.Context, out io.Writer, look Look, keys <-chan by
 		cancel()
 		<-done
 	}()
-	redraw := time.NewTicker(time.Second) // the size of the terminal may change
+	redraw := time.NewTicker(time.Second) // Redraw regularly, because the terminal's size may change.
 	defer redraw.Stop()
 	for {
 		width, height := size()
@@ -87,7 +87,7 @@ func (v *view) run(ctx context.Context, out io.Writer, look Look, keys <-chan by
 	}
 }
 
-// press changes the view. It returns false for the keys that end top.
+// press handles a key. It returns false for the keys that quit top.
 func (v *view) press(key byte) bool {
 	const ctrlC, ctrlD = 3, 4
 	switch key {
@@ -109,10 +109,14 @@ func (v *view) press(key byte) bool {
 
 // Escape sequences of terminals.
 const (
-	bold, reverse, normal = "\x1b[1m", "\x1b[7m", "\x1b[0m"
-	enterScreen           = "\x1b[?1049h\x1b[?25l" // another screen, without a cursor
-	leaveScreen           = "\x1b[?25h\x1b[?1049l"
-	home, endLine, rest   = "\x1b[H", "\x1b[K", "\x1b[J" // go to the start; clear the rest of the line; of the screen
+	bold        = "\x1b[1m"
+	reverse     = "\x1b[7m"
+	normal      = "\x1b[0m"
+	enterScreen = "\x1b[?1049h\x1b[?25l" // switches to the alternate screen, and hides the cursor
+	leaveScreen = "\x1b[?25h\x1b[?1049l"
+	home        = "\x1b[H" // moves the cursor to the top left corner
+	endLine     = "\x1b[K" // clears the rest of the line
+	rest        = "\x1b[J" // clears the rest of the screen
 )
 
 // draw returns the whole screen.

@@ -11,7 +11,7 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// tables are the tables by their key.
+// tables are the tables that top can show, each with the key that selects it.
 var tables = []struct {
 	key   byte
 	title string
@@ -30,7 +30,7 @@ var columns = []struct {
 	name   string // for --sort
 	title  string
 	text   func(*Load) string
-	always bool // also for buckets and users
+	always bool // the tables of buckets, accounts and users have this column too
 }{
 	{'r', "requests", "REQ/S", func(l *Load) string { return rateText(l.Requests) }, true},
 	{'i', "in", "IN/S", func(l *Load) string { return sizeText(l.In) }, true},
@@ -53,11 +53,12 @@ func IsColumn(name string) bool {
 // shownRows is how many buckets and users WriteTables prints.
 const shownRows = 10
 
-// WriteTables prints all tables, sorted by a column. For scripts, the table of accounts has the
-// heading USER and begins with ids, and the addresses are its last column.
+// WriteTables prints all tables, sorted by the column by.
 //
-// Scripts read a table up to the next heading, and USER up to the end of the output. So for
-// scripts, the table of users comes first, where it separates no two tables.
+// With forScripts, it keeps the layout that existing scripts parse. The table of accounts then has
+// the heading USER, begins with ids, and has the e-mail addresses in its last column. Scripts read
+// each table up to the next heading that they know, and USER up to the end of the output. So the
+// table of users, which they do not know, comes first.
 func (c *Report) WriteTables(w io.Writer, by string, forScripts bool) error {
 	var b strings.Builder
 	fmt.Fprintln(&b, strings.Join(c.summary(), "\n"))
@@ -65,7 +66,8 @@ func (c *Report) WriteTables(w io.Writer, by string, forScripts bool) error {
 		escape.Printf(&b, "no answer from %s\n", s)
 	}
 	inOrder := tables
-	if last := len(tables) - 1; forScripts {
+	if forScripts {
+		last := len(tables) - 1
 		inOrder = slices.Concat(tables[last:], tables[:last])
 	}
 	for _, t := range inOrder {
@@ -90,10 +92,11 @@ func (c *Report) summary() []string {
 	return lines
 }
 
-// tableLines returns a table with its heads, sorted by a column.
+// tableLines returns the lines of a table, beginning with its headings. It sorts rows by the column
+// by.
 func tableLines(title string, rows []Load, by string, forScripts bool) []string {
 	rates.Sort(rows, by)
-	traffic := title != "services" && title != "hosts"
+	traffic := title != "services" && title != "hosts" // Such a table has only the columns of traffic.
 	heads := map[string]string{"services": "SERVICE", "hosts": "HOST", "buckets": "BUCKET", "accounts": "ACCOUNT",
 		"users": "SENT BY"}
 	nameOf := titleOf
@@ -106,10 +109,13 @@ func tableLines(title string, rows []Load, by string, forScripts bool) []string 
 	if title == "users" {
 		widest = 80
 	}
+	// The first column is as wide as the longest name, between 20 and widest.
 	name := 20
 	for i := range rows {
 		name = min(max(name, len(nameOf(&rows[i]))), widest)
 	}
+
+	// line appends the columns with numbers to first, the columns that describe a row.
 	line := func(first string, column func(i int) string) string {
 		for i, c := range columns {
 			if c.always || !traffic {
@@ -159,7 +165,8 @@ func rateText(v float64) string {
 	return fmt.Sprintf("%.0f", v)
 }
 
-// cpuText returns the share of a processor. It is not known for services that share a process.
+// cpuText formats a share of a processor. It is 0, and shown as "-", for services that share a
+// process.
 func cpuText(v float64) string {
 	if v == 0 {
 		return "-"

@@ -1,8 +1,8 @@
-// Package top computes the load of a cluster from two looks at its metrics, and shows it as tables:
-// by service, host, bucket, account and user.
+// Package top computes the load of a cluster from two samples of its metrics, and shows it as
+// tables: by service, host, bucket, account and user.
 //
-// [Show] runs one goroutine that looks at the cluster, so that keys work while a host answers
-// slowly. Show waits for that goroutine before it returns. The package has no locks.
+// [Show] runs one goroutine that polls the cluster, so that keys work while a host answers slowly.
+// Show waits for that goroutine before it returns. The package has no locks.
 package top
 
 import (
@@ -17,7 +17,7 @@ import (
 	"ostor/internal/observe/rates"
 )
 
-// Look returns the present [Metrics] of all hosts.
+// Look takes a sample: it returns the present [Metrics] of all hosts.
 type Look func(context.Context) ([]daemon.HostMetrics, error)
 
 // NamesOf returns the names of accounts and users, as far as it can get them.
@@ -26,13 +26,13 @@ type NamesOf func(ctx context.Context, ids ...string) admin.Names
 // Options are for Measure and Show.
 type Options struct {
 	Look  Look
-	Names NamesOf       // nil = none
-	Every time.Duration // between two looks
+	Names NamesOf       // nil = show only ids
+	Every time.Duration // the time between two samples
 	Sort  string        // name of a column: see IsColumn
 	Dir   string        // the ostor directory, for the title of the screen
 }
 
-// Measure looks twice, and returns the load between the two looks.
+// Measure takes two samples, and returns the load between them.
 func Measure(ctx context.Context, o Options) (*Report, error) {
 	before, err := o.Look(ctx)
 	if err != nil {
@@ -63,7 +63,7 @@ type Terminal struct {
 	Size func() (width, height int)
 }
 
-// Show draws the load after each look, until the user presses q or ctx ends.
+// Show draws the load after each sample, until the user presses q or ctx is cancelled.
 func Show(ctx context.Context, o Options, t Terminal) error {
 	v := &view{dir: o.Dir, every: o.Every, table: 's', sort: o.Sort, names: o.Names}
 	return v.run(ctx, t.Out, o.Look, t.Keys, t.Size)

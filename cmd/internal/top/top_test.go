@@ -16,7 +16,7 @@ import (
 	"ostor/internal/text/escape"
 )
 
-// hostMetrics returns the metrics of a host at a second.
+// hostMetrics returns the metrics in text as a sample of a host, taken at the Unix time second.
 func hostMetrics(t *testing.T, host cluster.HostID, second int64, text string) daemon.HostMetrics {
 	t.Helper()
 	p := expfmt.NewTextParser(model.UTF8Validation)
@@ -54,8 +54,8 @@ ostor_s3gw_req_latency_ms_sum{operation="GetObject",service="8000000000000100"} 
 ostor_s3gw_req_latency_ms_count{operation="GetObject",service="8000000000000100"} 120
 `
 
-// TestTopRates compares two looks at two hosts. The gateway of the second host has restarted
-// between them, and a third host does not answer.
+// TestTopRates checks the rates between two samples of two hosts. The gateway of the second host
+// has restarted between the samples, and a third host does not answer.
 func TestTopRates(t *testing.T) {
 	t.Parallel()
 	restarted := `# TYPE ostor_s3gw_out_bytes_total counter
@@ -78,14 +78,15 @@ ostor_s3gw_out_bytes_total{service="8000000000000200"} `
 	}
 }
 
-// TestTopScreen presses keys. The table must change, and nothing may leave the screen or reach the
-// terminal as a command.
+// TestTopScreen checks that keys change the table, that the output fits the screen, and that a
+// host's name cannot send escape sequences to the terminal.
 func TestTopScreen(t *testing.T) {
 	t.Parallel()
 	looks := 0
 	look := func(ctx context.Context) ([]daemon.HostMetrics, error) {
 		looks++
-		if looks > 2 { // another result could arrive before the key, and empty the tables
+		// Block after the second sample. A third could arrive before the key, and empty the tables.
+		if looks > 2 {
 			<-ctx.Done()
 			return nil, ctx.Err()
 		}
@@ -103,7 +104,7 @@ func TestTopScreen(t *testing.T) {
 	size := func() (int, int) {
 		if v.load != nil {
 			select {
-			case keys <- 'q': // the load is drawn before the key is read
+			case keys <- 'q': // run draws the load before it reads this key.
 			default:
 			}
 		}
@@ -116,7 +117,8 @@ func TestTopScreen(t *testing.T) {
 	if s := out.String(); !strings.HasSuffix(s, leaveScreen) || strings.Contains(s, "evil\x1b") {
 		t.Errorf("wrote %q", s)
 	}
-	for _, key := range "\x1b[Abo" { // an arrow key, then buckets by their output
+	// Press an arrow key, then b for buckets, and o to sort by output.
+	for _, key := range "\x1b[Abo" {
 		if !v.press(byte(key)) {
 			t.Errorf("key %q ends top", key)
 		}
@@ -131,7 +133,8 @@ func TestTopScreen(t *testing.T) {
 	}
 }
 
-// TestForeignText prints a name that others have chosen. It stays in its line.
+// TestForeignText checks that a name with control characters is escaped, and cannot forge another
+// line.
 func TestForeignText(t *testing.T) {
 	t.Parallel()
 	const evil = "a\x1b[31m\nforged\u009b\u202e"
@@ -141,8 +144,8 @@ func TestForeignText(t *testing.T) {
 	}
 }
 
-// TestNames shows accounts and users by name. For scripts, the released columns stay where they
-// are.
+// TestNames checks that accounts and users are shown by name, and that the output for scripts keeps
+// the released columns where they are.
 func TestNames(t *testing.T) {
 	t.Parallel()
 	const account, user = "00000000000000aa", "00000000000000bb"
