@@ -12,7 +12,8 @@ import (
 )
 
 // lookBack prints past requests. It fails if a gateway has not answered, or if the request with the
-// id of the query is not found. A missing log is only remarked, because it may be meant.
+// id of the query is not found. A missing access log only causes a remark, because the operator may
+// have turned it off.
 func (t *tracer) lookBack(ctx context.Context) error {
 	q := t.Query
 	limit := cmp.Or(t.Query.Limit, requests.DefaultLimit)
@@ -54,8 +55,8 @@ func (t *tracer) lookBack(ctx context.Context) error {
 	return nil
 }
 
-// newest returns the newest requests of a search, the oldest first, and how many older ones it has
-// seen. It does not read the logs further than it needs to.
+// newest returns the newest requests of a search, at most limit, with the oldest first. It also
+// returns how many older requests it has seen. It reads no more of the logs than it needs.
 func (t *tracer) newest(ctx context.Context, s *requests.Search, limit int) ([]requests.Request, int64, error) {
 	bar := progress.Start(t.Err, "searching the access logs, requests found", progress.Items)
 	defer bar.Finish()
@@ -93,7 +94,8 @@ func (t *tracer) explainLogs(s *requests.Search, found int, omitted int64) {
 	t.remarkAll(s.Caveats())
 }
 
-// explainMemory is explainLogs for a store whose gateways have only their memory.
+// explainMemory is like explainLogs, for a store without access logs. Its gateways only remember
+// some recent requests.
 func (t *tracer) explainMemory(s *requests.Search, found int, omitted int64) {
 	var started time.Time
 	for _, g := range s.Gateways {

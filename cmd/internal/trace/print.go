@@ -16,7 +16,8 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// The columns have fixed widths, because the later lines are not known yet.
+// row is the format of a line. Its columns have fixed widths, because lines are printed before the
+// later ones are known.
 const row = "%-15s  %-6s  %8s  %-15s  %-26s  %s\n"
 
 func (t *tracer) print(list []requests.Request) error {
@@ -49,10 +50,13 @@ func writeRow(b *bytes.Buffer, r *requests.Request, withTimes bool) {
 	fmt.Fprintf(b, row, r.Time.Local().Format("Jan _2 15:04:05"), strconv.Itoa(r.Status),
 		requests.FormatTime(r.Duration), escape.Line(r.Operation), escape.Line(r.Sender.String()),
 		escape.Line(subjectOf(r)))
-	if r.Failed() && (r.Status != http.StatusNotFound || r.Code != s3.ErrNoSuchKey.Code) {
+	isMissingKey := r.Status == http.StatusNotFound && r.Code == s3.ErrNoSuchKey.Code
+	if r.Failed() && !isMissingKey {
 		fmt.Fprintf(b, "    %s\n", escape.Line(r.Failure()))
 	}
-	if (r.IsSlow() || withTimes) && r.Times() != "" { // a log does not have the parts of the time
+	// Times is empty for a request from an access log, which does not record where the time went.
+	wantsTimes := r.IsSlow() || withTimes
+	if wantsTimes && r.Times() != "" {
 		fmt.Fprintf(b, "    %s\n", escape.Line(r.Times()))
 	}
 }
@@ -60,6 +64,7 @@ func writeRow(b *bytes.Buffer, r *requests.Request, withTimes bool) {
 // subjectOf returns the bucket and the key of a request, or else what it asked of another API.
 func subjectOf(r *requests.Request) string { return cmp.Or(r.Path(), r.Call) }
 
+// writeAll writes all fields of a request, each on its own line.
 func writeAll(b *bytes.Buffer, r *requests.Request) {
 	field := func(name, value string) {
 		if value != "" {

@@ -1,5 +1,5 @@
-// Package trace is the work of ostor trace: it asks for requests, and prints them. It has no
-// goroutines or locks.
+// Package trace implements ostor trace: it asks the gateways for requests, and prints them. It has
+// no goroutines or locks.
 package trace
 
 import (
@@ -18,18 +18,20 @@ import (
 
 // Options of Run.
 type Options struct {
-	Ask   requests.Ask
-	Query requests.Query // with Since or an id, Run looks back; its limit may be any number
-	// Follow goes on with new requests after looking back.
+	Ask requests.Ask
+	// Query selects the requests. With Since or an id, Run prints past requests. Its limit may
+	// exceed requests.MaxLimit.
+	Query requests.Query
+	// Follow makes Run go on with new requests after it has printed the past ones.
 	Follow        bool
 	JSON, Verbose bool
-	// Unknown says that nobody has the name in the filter. It may be of a deleted user or key, so
-	// looking back fails with this error only if no request fits.
+	// Unknown is the error for a name in the filter that no user or key has. The user or key may
+	// have been deleted, so a search of past requests returns this error only if it finds nothing.
 	Unknown  error
-	Out, Err io.Writer // for requests, and for remarks
+	Out, Err io.Writer // Out gets the requests, and Err the remarks
 }
 
-// Run prints requests. When it follows them, it returns nil when ctx ends.
+// Run prints requests. If it follows new requests, it returns nil when ctx is cancelled.
 func Run(ctx context.Context, o Options) error {
 	o.Verbose = o.Verbose || o.Query.ID != ""
 	t := &tracer{Options: o}
@@ -43,7 +45,8 @@ func Run(ctx context.Context, o Options) error {
 	live := requests.Query{Filter: o.Query.Filter, Watch: rand.Text(), Limit: requests.MaxLimit}
 	defer requests.EndWatch(ctx, live.Watch, o.Ask)
 	err := t.poll(ctx, &live)
-	if err == nil && looksBack { // after the watch has begun, so that no request falls in between
+	// Search the past only after the watch has begun, so that no request is missed in between.
+	if err == nil && looksBack {
 		err = t.lookBack(ctx)
 	}
 	if err == nil {
@@ -62,11 +65,11 @@ func Run(ctx context.Context, o Options) error {
 	return err
 }
 
-// tracer is one run.
+// tracer is the state of one call of Run.
 type tracer struct {
 	Options
 	gaps       requests.Gaps
-	shown      map[string]bool // ids that lookBack has printed, and that the watch may have too
+	shown      map[string]bool // ids that lookBack has printed, so that poll does not repeat them
 	hasHeading bool
 }
 
@@ -79,7 +82,8 @@ func (t *tracer) poll(ctx context.Context, q *requests.Query) error {
 	return t.print(slices.DeleteFunc(a.Requests, func(r requests.Request) bool { return t.shown[r.ID] }))
 }
 
-// warn reports each gap once, until it ends.
+// warn reports the gateways that do not answer. It reports each of them only once, until it has
+// answered again.
 func (t *tracer) warn(silent []string) { t.remarkAll(t.gaps.Silent(silent)) }
 
 func (t *tracer) remarkAll(notes []string) {
