@@ -11,8 +11,8 @@
 // which stops a backup unit.
 //
 // A server must start all the same, unless it makes backups. So its unit names FALLBACK, a second
-// file of variables. Then the guard does not fail, but writes an empty passphrase there, with which
-// the server refuses backup-every.
+// file of variables. The guard then does not fail, but writes an empty passphrase to FALLBACK. With
+// that, the server refuses the setting backup-every.
 package unitguard
 
 import (
@@ -55,8 +55,8 @@ func Run(args []string, stderr io.Writer) int {
 	return 0
 }
 
-// check warns if the passphrase in a file has not arrived as it is written. It reports whether the
-// passphrase has not arrived at all.
+// check warns if the passphrase in our environment differs from what file has. It reports whether
+// systemd has ignored the passphrase entirely.
 func check(file string, stderr io.Writer) (ignored bool, err error) {
 	text, err := parse.ReadFile(file, parse.SettingsLimit)
 	if err != nil {

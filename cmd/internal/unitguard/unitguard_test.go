@@ -37,9 +37,15 @@ func TestGuard(t *testing.T) {
 			run := func(want int, args ...string) {
 				var out strings.Builder
 				code := Run(args, &out)
-				if said := out.String(); code != want || !strings.Contains(said, tc.warning) ||
-					tc.warning == "" && said != "" || strings.Contains(said, "secret") {
+				said := out.String()
+				if code != want || !strings.Contains(said, tc.warning) {
 					t.Errorf("%v: exit code %d, want %d; it says %q, want %q", args, code, want, said, tc.warning)
+				}
+				if tc.warning == "" && said != "" {
+					t.Errorf("%v: it says %q, want no warning", args, said)
+				}
+				if strings.Contains(said, "secret") {
+					t.Errorf("%v: it shows the passphrase: %q", args, said)
 				}
 			}
 			backupCode := 0
