@@ -13,8 +13,8 @@ import (
 	"ostor/migrate/iam"
 )
 
-// OfDrive returns the users of a drive as an export, or nil if it has none. It takes the variables
-// of this process for those of MinIO.
+// OfDrive returns the users of a drive as an export, or nil if it has none. It assumes that MinIO
+// ran with the same environment as this process.
 func OfDrive(ctx context.Context, d *miniodrive.Drive) (*iam.Export, error) {
 	users, err := d.UsersWith(ctx, os.Environ())
 	if err != nil || users == nil {
@@ -23,8 +23,9 @@ func OfDrive(ctx context.Context, d *miniodrive.Drive) (*iam.Export, error) {
 	return iam.Of(users)
 }
 
-// CopyQuotas gives the copied buckets of a drive their quotas, unless they have one. It follows the
-// copy, because a bucket may be above its quota. send needs the keys of a system account.
+// CopyQuotas gives each copied bucket of a drive its quota from MinIO, unless it already has one.
+// Call it after the copy, because a bucket may be above its quota. send needs the keys of a system
+// account.
 func CopyQuotas(ctx context.Context, m *migrate.Migration, d *miniodrive.Drive, send admin.Sender) error {
 	names, err := m.BucketNames(ctx)
 	if err != nil {
@@ -32,7 +33,8 @@ func CopyQuotas(ctx context.Context, m *migrate.Migration, d *miniodrive.Drive, 
 	}
 	for _, name := range names {
 		b, err := d.Bucket(name)
-		if err != nil && !miniodrive.IsUnreadable(err) { // the copy has reported it
+		// The copy has already reported a bucket whose settings are unreadable.
+		if err != nil && !miniodrive.IsUnreadable(err) {
 			return err
 		}
 		if b.Quota <= 0 {

@@ -30,11 +30,11 @@ type Endpoint interface {
 // Options are for Run.
 type Options struct {
 	Ostor  Endpoint
-	Keys   aws.Credentials // of a system account of ostor
+	Keys   aws.Credentials // the keys of a system account of ostor
 	Export *iam.Export     // nil = import no users
 	Update bool            // change users that were imported earlier
 	DryRun bool            // change nothing
-	Note   func(string)    // is told when the owner is not the user of Keys
+	Note   func(string)    // gets remarks, such as that another account owns the buckets
 }
 
 // Result says what was imported.
@@ -53,7 +53,9 @@ func Run(ctx context.Context, m *migrate.Migration, o Options) (r Result, err er
 	owner, err := u.ownerOf(ctx, o.Keys.AccessKeyID)
 	switch {
 	case owner == nil && o.Export == nil:
-		return r, nil // the copy needs no management API, and says what is wrong with its keys
+		// Without users to import, ignore errors of the management API. The copy does not need that
+		// API, and reports any problem with its keys itself.
+		return r, nil
 	case err != nil:
 		return r, err
 	case owner == nil || m.To == nil:
@@ -88,10 +90,13 @@ type userMove struct {
 	send   admin.Sender // with the keys of the owner
 }
 
-// chooseOwner returns who owns the buckets. That is self, unless another system account has the key
-// of the source, as when ostor runs with the root key of MinIO. This key cannot become a user of
-// self, so with --iam its account takes the place of self, also for buckets that self has copied
-// already. Later runs find that user by the buckets, with or without --iam.
+// chooseOwner returns the account that owns the buckets. Normally that is self, the account with
+// whose keys the migration runs.
+//
+// But another system account may have the source's access key, as when ostor runs with MinIO's root
+// key. That key cannot be imported as a user of self. So with --iam, the other account becomes the
+// owner, also of the buckets that self has already copied. Later runs, with or without --iam,
+// choose that account because it owns the buckets.
 func (u *userMove) chooseOwner(ctx context.Context, self *admin.User) (*admin.User, error) {
 	root, err := u.ownerOf(ctx, u.source.AccessKey)
 	if err != nil || root == nil || root.ID == self.ID || !u.mayOwn(root) {
@@ -105,8 +110,10 @@ func (u *userMove) chooseOwner(ctx context.Context, self *admin.User) (*admin.Us
 	if err != nil {
 		return nil, err
 	}
-	takesOver := u.Export != nil && !u.m.CompareOnly && user == nil // users of self would lose the buckets
-	if !takesOver && (len(owned[root.ID]) == 0 || len(owned[self.ID]) > 0) {
+	// If self has IAM users, it keeps its buckets, because these users would lose their access.
+	takesOver := u.Export != nil && !u.m.CompareOnly && user == nil
+	hasTakenOver := len(owned[root.ID]) > 0 && len(owned[self.ID]) == 0
+	if !takesOver && !hasTakenOver {
 		return self, nil
 	}
 	if ok, err := u.Ostor.Accepts(ctx, u.source.AccessKey, u.source.SecretKey); !ok {
@@ -129,14 +136,16 @@ func (u *userMove) chooseOwner(ctx context.Context, self *admin.User) (*admin.Us
 	return root, nil
 }
 
-// mayOwn reports whether the key of the source can import into buckets of its user.
+// mayOwn reports whether user can own the buckets and be used for the copy: it must be an enabled
+// system account, with the source's access key as one of its own keys.
 func (u *userMove) mayOwn(user *admin.User) bool {
 	return user.System && !user.Disabled && user.Owner == "" &&
 		slices.ContainsFunc(user.Keys, func(k admin.Key) bool { return k.AccessKey == u.source.AccessKey })
 }
 
-// bucketsByOwner returns the buckets of the source that ostor has, by the id of their owner. It
-// looks beyond --bucket, because the users are imported for all buckets.
+// bucketsByOwner returns the buckets of the source that ostor already has, by the id of their
+// owner. It includes buckets that --bucket does not name, because the imported users are meant for
+// all buckets.
 func (u *userMove) bucketsByOwner(ctx context.Context) (map[string][]string, error) {
 	names, err := (&migrate.Migration{From: u.m.From}).BucketNames(ctx)
 	if err != nil && len(u.m.Buckets) == 0 {
@@ -155,7 +164,7 @@ func (u *userMove) bucketsByOwner(ctx context.Context) (map[string][]string, err
 	return owned, nil
 }
 
-// ownerOf returns the user of ostor who has an access key, nil if nobody has.
+// ownerOf returns the user of ostor who has an access key, or nil if nobody has it.
 func (u *userMove) ownerOf(ctx context.Context, accessKey string) (*admin.User, error) {
 	return u.firstUser(ctx, "key", accessKey)
 }
@@ -185,14 +194,16 @@ func (u *userMove) importUsers(ctx context.Context, owner *admin.User) (Result, 
 			"source is another one. If applications use it, see import-minio-users --root"})
 	}
 	failed := r.Failed()
-	if u.m.CompareOnly { // what an import would add is missing
+	// In a comparison, whatever an import would add counts as missing.
+	if u.m.CompareOnly {
 		failed += r.Groups.New + r.Users.New + r.Accounts.New
 	}
 	return Result{Report: r, Failed: failed}, nil
 }
 
-// withRoot returns options with MinIO's root key. A permanent key of the source that is not in the
-// export belongs to the root user, unless an ostor has made it.
+// withRoot returns the options of an import, with MinIO's root key if the source's key is that key.
+// It takes a permanent key that is not in the export for the root key, unless an ostor has
+// generated it.
 func withRoot(e *iam.Export, source migrate.Keys) iam.Options {
 	if source.SecretKey != "" {
 		e.Accepted(source.AccessKey, source.SecretKey)
