@@ -12,7 +12,7 @@ import (
 	"ostor/internal/cli"
 )
 
-// This keeps main on the main thread for certain, which cli.MainOf needs for signals.
+// init pins main to the main thread, which cli.MainOf needs for its handling of signals.
 func init() { runtime.LockOSThread() }
 
 func main() {
