@@ -171,7 +171,7 @@ func (r *reloader) adjust(c *daemon.Config) error {
 // the output of the process went to that terminal, watch calls stop, because nobody could see or
 // stop the process there any more.
 func (r *reloader) watch(ctx context.Context, hangups <-chan os.Signal, terminal *os.File, stop func()) {
-	var lookAgain <-chan time.Time
+	var checkAgain <-chan time.Time
 	for {
 		signalled := false
 		select {
@@ -179,7 +179,7 @@ func (r *reloader) watch(ctx context.Context, hangups <-chan os.Signal, terminal
 			return
 		case <-hangups:
 			signalled = true
-		case <-lookAgain:
+		case <-checkAgain:
 		}
 		if terminal != nil && !isTerminal(terminal) {
 			r.log.Info("stopping because the terminal has closed")
@@ -190,7 +190,7 @@ func (r *reloader) watch(ctx context.Context, hangups <-chan os.Signal, terminal
 			r.reload()
 			// A shell can forward the signal before its terminal closes, so check the terminal
 			// again a moment later.
-			lookAgain = time.After(time.Second)
+			checkAgain = time.After(time.Second)
 		}
 	}
 }

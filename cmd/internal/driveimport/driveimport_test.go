@@ -255,7 +255,7 @@ func TestClosedMeanwhile(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	must.Succeed(t, errors.Join(err, l.Close()))
 	var got []int
-	look := func() {
+	probe := func() {
 		for _, path := range []string{"/minio/health/live", "/-/healthy", "/minio/health/ready", "/-/ready", "/box"} {
 			reply, err := http.Get("http://" + l.Addr().String() + path)
 			must.Succeed(t, err)
@@ -265,12 +265,12 @@ func TestClosedMeanwhile(t *testing.T) {
 	}
 	server, err := ostor.Start(t.Context(), ostor.Options{Dir: s.dir, Config: &s.config, Listen: l.Addr().String(),
 		Fill: func(context.Context, *ostor.Server, http.Handler) error {
-			look()
+			probe()
 			return nil
 		}})
 	must.Succeed(t, err)
 	defer server.Close()
-	look()
+	probe()
 	if fmt.Sprint(got) != "[200 200 503 503 503 200 200 200 200 404]" {
 		t.Error(got)
 	}

@@ -36,7 +36,7 @@ type NewStore struct {
 // Create plans a cluster with this host, on a new store or on one that exists. With
 // Settings.Takeover, it replaces a cluster whose hosts are all gone.
 func Create(ctx context.Context, o Options, w Wishes, n NewStore) (*Setup, error) {
-	found, err := look(o)
+	found, err := readSite(o)
 	if err != nil {
 		return nil, err
 	}

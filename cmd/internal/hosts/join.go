@@ -40,7 +40,7 @@ type Setup struct {
 
 // Join plans how this host joins the cluster of a store.
 func Join(ctx context.Context, o Options, w Wishes) (*Setup, error) {
-	found, err := look(o)
+	found, err := readSite(o)
 	if err != nil {
 		return nil, err
 	}

@@ -20,7 +20,7 @@ import (
 
 // Leave plans how this host hands its work to the others, and leaves the cluster of a store.
 func Leave(ctx context.Context, o Options) (*Plan, error) {
-	s, err := lookAtStore(o)
+	s, err := readSiteOfStore(o)
 	if err != nil {
 		return nil, daemon.AddSentence(err, "If the store is lost, add --lost")
 	}
@@ -57,7 +57,7 @@ func LeaveLost(o Options) (*Plan, error) {
 	// Inspect the local directory instead of the store. It has no configuration, and unlike a lost
 	// mount, it cannot hang.
 	o.Dir = o.Settings.Local
-	s, err := look(o)
+	s, err := readSite(o)
 	if err != nil {
 		return nil, err
 	}
@@ -77,7 +77,7 @@ func (s *site) planHandover(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if !s.hasHeir(&view, s.id) {
+	if !s.hasSuccessor(&view, s.id) {
 		return refuse("no other host can take over, so S3 would stop: start or join one first. To end the cluster " +
 			"and keep its store, add --lost")
 	}

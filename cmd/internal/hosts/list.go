@@ -48,7 +48,7 @@ type Host struct {
 // List returns the hosts of a store, sorted by name. It contacts each host, but needs no
 // configuration service.
 func List(ctx context.Context, o Options) ([]Host, error) {
-	s, err := lookAtStore(o)
+	s, err := readSiteOfStore(o)
 	if err != nil {
 		return nil, err
 	}
@@ -73,12 +73,12 @@ func List(ctx context.Context, o Options) ([]Host, error) {
 	return list, nil
 }
 
-// lookAtStore is like readSite, but fails if the directory is not a store.
-func lookAtStore(o Options) (*site, error) {
+// readSiteOfStore is like readSite, but fails if the directory is not a store.
+func readSiteOfStore(o Options) (*site, error) {
 	if err := daemon.IsStore(o.Dir); err != nil {
 		return nil, err
 	}
-	return look(o)
+	return readSite(o)
 }
 
 func (s *site) describe(row agent.HostRow, view *agent.Overview) Host {

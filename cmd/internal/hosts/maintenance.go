@@ -17,7 +17,7 @@ func CheckMaintenance(d time.Duration) error { return maintenance.Check(d) }
 // maintenance. host is the host's name, address or id. Maintain needs only the mount, and writes to
 // the audit log.
 func Maintain(ctx context.Context, o Options, host string, d time.Duration) (admin.Maintenance, error) {
-	s, err := lookAtStore(o)
+	s, err := readSiteOfStore(o)
 	if err != nil {
 		return admin.Maintenance{}, err
 	}

@@ -63,7 +63,7 @@ type Relocation struct {
 
 // Move plans the move of this host's store to another directory.
 func Move(ctx context.Context, o Options, w MoveWishes) (*Relocation, error) {
-	found, err := look(o)
+	found, err := readSite(o)
 	if err != nil {
 		return nil, err
 	}
@@ -118,7 +118,7 @@ func (r *Relocation) checkDestination(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	there, err := look(Options{Dir: r.To, Settings: r.Settings})
+	there, err := readSite(Options{Dir: r.To, Settings: r.Settings})
 	if err != nil {
 		return err
 	}
@@ -433,7 +433,7 @@ func (r *Relocation) complete(ctx context.Context) error {
 
 // CancelMove plans to delete the unfinished copy of a store. The store stays where it is.
 func CancelMove(o Options) (*Plan, error) {
-	s, err := look(o)
+	s, err := readSite(o)
 	if err != nil {
 		return nil, err
 	}

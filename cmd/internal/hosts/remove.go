@@ -20,7 +20,7 @@ import (
 
 // Remove plans to take a dead host out of the cluster of a store. host is its name, address or id.
 func Remove(ctx context.Context, o Options, host string) (*Plan, error) {
-	s, err := lookAtStore(o)
+	s, err := readSiteOfStore(o)
 	if err != nil {
 		return nil, err
 	}
@@ -48,7 +48,7 @@ func Remove(ctx context.Context, o Options, host string) (*Plan, error) {
 	}
 	// The host stays in the configuration until the waits are over, so that a repeated command
 	// still finds it.
-	if s.hasHeir(&view, row.Host) {
+	if s.hasSuccessor(&view, row.Host) {
 		s.add("wait until other hosts run its servers", func(ctx context.Context) error {
 			return s.awaitTakeover(ctx, row.Host)
 		})
@@ -127,8 +127,8 @@ func (s *site) isPlanned(id cluster.HostID) bool {
 	return isHost || isReplica
 }
 
-// hasHeir reports whether another host can run the servers of a host.
-func (s *site) hasHeir(view *agent.Overview, id cluster.HostID) bool {
+// hasSuccessor reports whether another host can run the servers of a host.
+func (s *site) hasSuccessor(view *agent.Overview, id cluster.HostID) bool {
 	return slices.ContainsFunc(view.HostRows, func(h agent.HostRow) bool {
 		if h.Host == id || h.Status != agent.StatusActive {
 			return false

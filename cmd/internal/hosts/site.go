@@ -40,7 +40,7 @@ type site struct {
 }
 
 // readSite reads the state of this host and of the store. It changes nothing.
-func look(o Options) (s *site, err error) {
+func readSite(o Options) (s *site, err error) {
 	s = &site{Options: o}
 	s.Dir, err = filepath.Abs(o.Dir)
 	if err != nil {

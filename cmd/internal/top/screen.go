@@ -25,7 +25,7 @@ type view struct {
 }
 
 // run shows the view until somebody presses q, or ctx is cancelled.
-func (v *view) run(ctx context.Context, out io.Writer, look Look, keys <-chan byte, size func() (int, int)) (
+func (v *view) run(ctx context.Context, out io.Writer, poll Look, keys <-chan byte, size func() (int, int)) (
 	err error) {
 	if _, err := io.WriteString(out, enterScreen); err != nil {
 		return err
@@ -37,13 +37,13 @@ func (v *view) run(ctx context.Context, out io.Writer, look Look, keys <-chan by
 	}
 	// Poll in a goroutine, because a host may answer slowly, and keys must work meanwhile.
 	ctx, cancel := context.WithCancel(ctx)
-	looks := make(chan result)
+	results := make(chan result)
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		var last []daemon.HostMetrics
 		for ctx.Err() == nil {
-			hosts, err := look(ctx)
+			hosts, err := poll(ctx)
 			r := result{err: err}
 			if err == nil && last != nil {
 				r.load = ratesBetween(last, hosts)
@@ -53,7 +53,7 @@ func (v *view) run(ctx context.Context, out io.Writer, look Look, keys <-chan by
 				last = hosts
 			}
 			select {
-			case looks <- r:
+			case results <- r:
 			case <-ctx.Done():
 			}
 			_ = pause.For(ctx, v.every)
@@ -77,7 +77,7 @@ func (v *view) run(ctx context.Context, out io.Writer, look Look, keys <-chan by
 			if !ok || !v.press(key) {
 				return nil
 			}
-		case r := <-looks:
+		case r := <-results:
 			v.err = r.err
 			if r.load != nil {
 				v.load = r.load

@@ -82,15 +82,15 @@ ostor_s3gw_out_bytes_total{service="8000000000000200"} `
 // host's name cannot send escape sequences to the terminal.
 func TestTopScreen(t *testing.T) {
 	t.Parallel()
-	looks := 0
-	look := func(ctx context.Context) ([]daemon.HostMetrics, error) {
-		looks++
+	polls := 0
+	poll := func(ctx context.Context) ([]daemon.HostMetrics, error) {
+		polls++
 		// Block after the second sample. A third could arrive before the key, and empty the tables.
-		if looks > 2 {
+		if polls > 2 {
 			<-ctx.Done()
 			return nil, ctx.Err()
 		}
-		if looks == 1 {
+		if polls == 1 {
 			return []daemon.HostMetrics{hostMetrics(t, 1, 10, topBefore)}, nil
 		}
 		after := hostMetrics(t, 1, 12, topAfter)
@@ -110,7 +110,7 @@ func TestTopScreen(t *testing.T) {
 		}
 		return 60, 8
 	}
-	go func() { ended <- v.run(t.Context(), out, look, keys, size) }()
+	go func() { ended <- v.run(t.Context(), out, poll, keys, size) }()
 	if err := <-ended; err != nil {
 		t.Fatal(err)
 	}
