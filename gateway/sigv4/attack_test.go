@@ -590,7 +590,7 @@ func TestUnsignedTrailerNeedsSignature(t *testing.T) {
 		r.Header.Set("X-Amz-Trailer", "x-amz-checksum-crc32")
 		r.Header.Set("X-Amz-Decoded-Content-Length", "4")
 	}
-	body := "4\r\nbody\r\n0\r\nx-amz-checksum-crc32:CDopew==\r\n\r\n"
+	body := "4\r\nbody\r\n0\r\nx-amz-checksum-crc32:26gLsg==\r\n\r\n"
 	r := signed(t, "PUT", "/key", body, edit)
 	sig, err := v.Verify(r, exampleTime, exampleLookup)
 	if err != nil || sig.Payload != s3.PayloadUnsignedTrailer || sig.Chunks != nil {
@@ -600,7 +600,7 @@ func TestUnsignedTrailerNeedsSignature(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got, err := io.ReadAll(b); !errors.Is(err, s3.ErrBadDigest) && (err != nil || string(got) != "body") {
+	if got, err := io.ReadAll(b); err != nil || string(got) != "body" {
 		t.Errorf("got %q, %v", got, err)
 	}
 	r = signed(t, "PUT", "/key", body, edit)
