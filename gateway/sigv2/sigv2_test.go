@@ -535,6 +535,7 @@ func FuzzVerify(f *testing.F) {
 // FuzzTamper changes a request that is signed in its query. If it is still accepted, everything
 // that the signature covers must be unchanged.
 func FuzzTamper(f *testing.F) {
+	f.Add("GET", "/b/k", "acl&versionId=1", "", "") // as it was signed
 	f.Add("GET", "/b/k", "acl&versionId=1", "X-Amz-Acl", "private")
 	f.Add("PUT", "/b/k%2Fl", "versionId=1&acl=", "X-Amz-Copy-Source", "/box/secret")
 	f.Fuzz(func(t *testing.T, method, path, query, name, value string) {
@@ -547,7 +548,12 @@ func FuzzTamper(f *testing.F) {
 		if name != "" {
 			r.Header.Set(name, value)
 		}
-		if _, err := Verify(r, now, "", exampleLookup); err != nil {
+		beforeExpiry := time.Unix(1175139700-60, 0)
+		if _, err := Verify(r, beforeExpiry, "", exampleLookup); err != nil {
+			isUnchanged := method == "GET" && path == "/b/k" && query == "acl&versionId=1" && name == ""
+			if isUnchanged {
+				t.Fatalf("as signed: %v", err)
+			}
 			return
 		}
 		if method != "GET" || path != "/b/k" {
