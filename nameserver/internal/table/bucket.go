@@ -87,7 +87,7 @@ func (v Seal) Sealed() bool { return v.State <= SealedForced }
 func (v Seal) Encode() []byte {
 	format := byte(formatSeal)
 	if v.State == Closed {
-		format = formatClosed
+		format = formatHold
 	}
 	return binary.LittleEndian.AppendUint64([]byte{format, byte(v.State)}, uint64(v.Epoch))
 }
@@ -100,10 +100,10 @@ func DecodeSeal(b []byte) (Seal, error) {
 	if len(b) == 10 {
 		state := SealState(b[1])
 		isSeal := b[0] == formatSeal && state <= Unsealed
-		isClosed := b[0] == formatClosed && state == Closed
+		isClosed := b[0] == formatHold && state == Closed
 		if isSeal || isClosed {
 			return Seal{state, cluster.Epoch(binary.LittleEndian.Uint64(b[2:]))}, nil
 		}
 	}
-	return Seal{}, fault.Undecodable("the seal", b, formatClosed)
+	return Seal{}, fault.Undecodable("the seal", b, formatHold)
 }

@@ -29,7 +29,7 @@ const (
 	FormatOwned        = 2 // format 1 had no fields
 	formatGuard        = 1
 	formatSeal         = 2 // format 1 had no epoch
-	formatClosed       = 3 // a seal in the state Closed
+	formatHold         = 3 // a seal in the state Closed; the records in integration/compat know it by this name
 	formatGarbage      = 1
 	formatRecord       = 1
 	formatReceipt      = 1
