@@ -726,7 +726,8 @@ func TestWildcardsAreBounded(t *testing.T) {
 	if _, err := Parse([]byte(doc(strings.Repeat("?", maxQuestionMarks))), "box"); err != nil {
 		t.Error(err)
 	}
-	for _, marks := range []string{strings.Repeat("?", maxQuestionMarks+1), strings.Repeat(`\u003f`, maxQuestionMarks+1)} {
+	for _, mark := range []string{"?", `\u003f`} {
+		marks := strings.Repeat(mark, maxQuestionMarks+1)
 		if _, err := Parse([]byte(doc(marks)), "box"); err == nil || !strings.Contains(err.Error(), "question marks") {
 			t.Errorf("%d question marks: %v", maxQuestionMarks+1, err)
 		}
