@@ -200,7 +200,7 @@ func (e *Env) Own(ctx context.Context, id cluster.ServiceID) (*lease.Lease, erro
 
 // check verifies that a service may start, and returns its past: its volume, and the last
 // generation that has served.
-func (e *Env) check(id cluster.ServiceID) (discovery.Past, error) {
+func (e *Env) check(id cluster.ServiceID) (discovery.ServiceHistory, error) {
 	if e.Restores {
 		return discovery.CheckFiles(e.FS, id)
 	}
@@ -208,7 +208,7 @@ func (e *Env) check(id cluster.ServiceID) (discovery.Past, error) {
 }
 
 // own is Own for a caller that has read the service's past.
-func (e *Env) own(ctx context.Context, id cluster.ServiceID, past discovery.Past) (*lease.Lease, error) {
+func (e *Env) own(ctx context.Context, id cluster.ServiceID, past discovery.ServiceHistory) (*lease.Lease, error) {
 	if l := e.owned[id]; l != nil {
 		delete(e.owned, id)
 		return l, nil
@@ -258,7 +258,7 @@ func (e *Env) DropOwned(ctx context.Context) (err error) {
 
 // acquire returns a lease for the present files of a service. On a full disk, it resumes the last
 // generation if it can, because a new generation needs new files.
-func (e *Env) acquire(ctx context.Context, id cluster.ServiceID, past discovery.Past) (*lease.Lease, error) {
+func (e *Env) acquire(ctx context.Context, id cluster.ServiceID, past discovery.ServiceHistory) (*lease.Lease, error) {
 	if dir := discovery.ServiceDir(id); e.onFullDisk(dir) {
 		e.makeRoomToResume(dir)
 		l, err := e.acquireBy(ctx, id, past, func() uint64 { return store.Resumable(e.FS, dir) })
@@ -271,7 +271,7 @@ func (e *Env) acquire(ctx context.Context, id cluster.ServiceID, past discovery.
 
 // claim claims a new generation of a service and returns its lease. It first makes sure that the
 // storage has room for the claim.
-func (e *Env) claim(ctx context.Context, id cluster.ServiceID, past discovery.Past) (*lease.Lease, error) {
+func (e *Env) claim(ctx context.Context, id cluster.ServiceID, past discovery.ServiceHistory) (*lease.Lease, error) {
 	if space, ok := fsbackend.SpaceOf(e.FS); ok && space.FreeBytes < startBytes {
 		e.borrow(discovery.ServiceDir(id))
 	}
@@ -283,8 +283,8 @@ func (e *Env) claim(ctx context.Context, id cluster.ServiceID, past discovery.Pa
 
 // acquireBy acquires a lease. With a nil resume it claims a new generation, and otherwise it
 // resumes the last one (lease.Options.Resume).
-func (e *Env) acquireBy(ctx context.Context, id cluster.ServiceID, past discovery.Past, resume func() uint64) (
-	*lease.Lease, error) {
+func (e *Env) acquireBy(ctx context.Context, id cluster.ServiceID, past discovery.ServiceHistory,
+	resume func() uint64) (*lease.Lease, error) {
 	profile, err := e.Config.LeaseProfile()
 	if err != nil {
 		return nil, err

@@ -34,7 +34,7 @@ func volumeInMemory(t *testing.T) (*Env, discovery.Volume) {
 func TestOrphansWaitForSearch(t *testing.T) {
 	t.Parallel()
 	e, v := volumeInMemory(t)
-	count := e.countOrphans(&Service{ID: v.Objects()[0], past: discovery.Past{Volume: v.ID}})
+	count := e.countOrphans(&Service{ID: v.Objects()[0], past: discovery.ServiceHistory{Volume: v.ID}})
 	if _, err := count(t.Context(), cluster.OrphanCount{}); err != nil {
 		t.Fatal(err)
 	}

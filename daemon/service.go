@@ -44,7 +44,7 @@ type Service struct {
 	Addr  string               // unix:/path or tcp:host:port
 
 	localAddr string // the unix socket of a server that also has a port; else ""
-	past      discovery.Past
+	past      discovery.ServiceHistory
 	lease     *lease.Lease
 	exporter  exporter.Server
 	collect   func(chan<- prometheus.Metric) // sends the statistics of the server
@@ -109,7 +109,7 @@ func StartName(ctx context.Context, e *Env, id cluster.ServiceID, t *discovery.T
 		s.serverJobs = srv.Jobs
 		s.prepare = srv.PrepareClose
 		s.announce = srv.AnnounceClose
-		s.fileChecks = append(s.fileChecks, engineCheck(id, srv.WatchFiles().Look), e.volumeCheck(s, t))
+		s.fileChecks = append(s.fileChecks, engineCheck(id, srv.WatchFiles().Check), e.volumeCheck(s, t))
 		s.collect = func(ch chan<- prometheus.Metric) { s.exporter.CollectName(ch, new(srv.Stats()), s.backups.Load()) }
 		s.storeStats = func() store.Stats { return srv.Stats().Store }
 		handler := rpc.WithCheck(namerpc.Handler(names), wire.OpCheck, func(ctx context.Context) error {
@@ -168,7 +168,7 @@ func StartObject(ctx context.Context, e *Env, id cluster.ServiceID) (*Service, e
 		s.Bytes = objects
 		s.prepare = srv.PrepareClose
 		s.serverJobs = srv.Jobs
-		s.fileChecks = append(s.fileChecks, engineCheck(id, srv.WatchFiles().Look))
+		s.fileChecks = append(s.fileChecks, engineCheck(id, srv.WatchFiles().Check))
 		s.close = func(ctx context.Context) error {
 			defer damage.Close()
 			return srv.Close(ctx)

@@ -251,7 +251,7 @@ func GiveToServices(path string) error {
 	if user <= 0 || os.Geteuid() != 0 {
 		return nil
 	}
-	return fsbackend.GiveDir(path, []string{"control", "services", "volumes", audit.Dir, traffic.Dir}, user)
+	return fsbackend.ChownDir(path, []string{"control", "services", "volumes", audit.Dir, traffic.Dir}, user)
 }
 
 // InitStorage turns an ostor directory on a mounted file system into a storage of a cluster. The

@@ -76,7 +76,7 @@ const (
 	TaskBackup     = health.TaskBackup
 	TaskNameBackup = health.TaskNameBackup
 	TaskVerify     = health.TaskVerify
-	TaskLook       = health.TaskLook
+	TaskCheck      = health.TaskCheck
 )
 
 // BackupCause is why a task has failed. Each cause has its own advice.

@@ -79,14 +79,14 @@ func TestScheduleMovesToAnotherHost(t *testing.T) {
 	}
 }
 
-// TestLookAfterForget checks that a failed check of a repository is no problem if the repository
+// TestCheckAfterForget checks that a failed check of a repository is no problem if the repository
 // has no catalog. That happens when the check ends after the operator has forgotten the repository.
-func TestLookAfterForget(t *testing.T) {
+func TestCheckAfterForget(t *testing.T) {
 	t.Parallel()
 	fsys := memfs.New()
 	now := time.Now()
 	f := sampleFailure()
-	f.Task = TaskLook
+	f.Task = TaskCheck
 	f.Cause = CauseGone
 	if err := RecordBackupFailure(fsys, f); err != nil {
 		t.Fatal(err)

@@ -176,7 +176,7 @@ func (m *connectivityMonitor) run() {
 // mountReading is what a read of the mount has shown.
 type mountReading struct {
 	err    error
-	signs  map[cluster.HostID]Sign
+	signs  map[cluster.HostID]SignOfLife
 	report Unreachable // the report of this host's agent; empty if there is none
 }
 
@@ -305,7 +305,7 @@ func (m *connectivityMonitor) judgeNetwork(ctx context.Context, s mountReading) 
 // living returns how many of the unreachable hosts are alive, that is, have recently written a new
 // heartbeat. In a store without agents all hosts count as alive, because nothing would take their
 // services over.
-func (m *connectivityMonitor) living(lost []cluster.HostID, signs map[cluster.HostID]Sign) (n int) {
+func (m *connectivityMonitor) living(lost []cluster.HostID, signs map[cluster.HostID]SignOfLife) (n int) {
 	if len(signs) == 0 {
 		return len(lost)
 	}

@@ -71,3 +71,18 @@ func DecodeOrigin(b []byte) (FileIdentity, error) { return DecodeFileIdentity(b)
 //
 // Deprecated: Use [SettingMaxUsers].
 const SettingMaxMembers = SettingMaxUsers
+
+// Sign is the former name of [SignOfLife].
+//
+// Deprecated: Use [SignOfLife].
+type Sign = SignOfLife
+
+// Past is the former name of [ServiceHistory].
+//
+// Deprecated: Use [ServiceHistory].
+type Past = ServiceHistory
+
+// TaskLook is the former name of [TaskCheck].
+//
+// Deprecated: Use [TaskCheck].
+const TaskLook = TaskCheck

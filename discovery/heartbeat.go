@@ -195,8 +195,8 @@ func ForgetHost(fsys fsbackend.FS, h cluster.HostID) error {
 // A host's file may be missing. Then only the host's own directory shows its heartbeats.
 const aliveDir = "control/alive"
 
-// Sign is a host's sign of life: what the file names in control/alive say about the host.
-type Sign struct {
+// SignOfLife is a host's sign of life: what the file names in control/alive say about the host.
+type SignOfLife struct {
 	Seq   uint64 // the number of the host's newest heartbeat
 	Since uint64 // as in Heartbeat.Since
 	// Unreachable is the number of the host's newest report of unreachable hosts, 0 = none.
@@ -206,12 +206,12 @@ type Sign struct {
 }
 
 // Alive returns the signs of life of all hosts. It costs one listing.
-func Alive(fsys fsbackend.FS) (map[cluster.HostID]Sign, error) {
+func Alive(fsys fsbackend.FS) (map[cluster.HostID]SignOfLife, error) {
 	names, err := fsbackend.ListIfExists(fsys, aliveDir)
 	if err != nil {
 		return nil, fmt.Errorf("discovery: living hosts: %w", err)
 	}
-	all := make(map[cluster.HostID]Sign, len(names))
+	all := make(map[cluster.HostID]SignOfLife, len(names))
 	for _, n := range names {
 		if h, s, ok := parseSign(n); ok && s.Seq > all[h].Seq {
 			s.Unreachable = all[h].Unreachable
@@ -266,14 +266,14 @@ func publishUnit(fsys fsbackend.FS, h Heartbeat, names []string) {
 	}
 }
 
-func parseSign(name string) (h cluster.HostID, s Sign, ok bool) {
+func parseSign(name string) (h cluster.HostID, s SignOfLife, ok bool) {
 	at := strings.LastIndexByte(name, '.')
 	if at < 0 {
 		return 0, s, false
 	}
 	id, seq, ok := parseNumbered(name[:at])
 	since, valid := parseNumber(name[at+1:])
-	return cluster.HostID(id), Sign{Seq: seq, Since: since}, ok && valid
+	return cluster.HostID(id), SignOfLife{Seq: seq, Since: since}, ok && valid
 }
 
 // publishSign replaces the sign of life of a host. Errors are ignored, because the heartbeat itself

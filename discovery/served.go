@@ -21,8 +21,8 @@ import (
 // would start without names, and all its objects would look like orphans.
 const servedDir = "served"
 
-// Past is what a volume has recorded about the history of one of its services.
-type Past struct {
+// ServiceHistory is what a volume has recorded about the history of one of its services.
+type ServiceHistory struct {
 	Volume     cluster.ServiceID
 	Generation cluster.Generation // the last generation that has served; 0 if none has
 }
@@ -31,7 +31,7 @@ type Past struct {
 // CheckFiles. While a restore of the volume is unfinished, it returns the past together with
 // fault.Precondition. Call CheckRestored again once the process owns the service, because a restore
 // could have begun in between.
-func CheckService(fsys fsbackend.FS, id cluster.ServiceID) (Past, error) {
+func CheckService(fsys fsbackend.FS, id cluster.ServiceID) (ServiceHistory, error) {
 	p, err := CheckFiles(fsys, id)
 	if p.Volume == 0 {
 		return p, err
@@ -43,14 +43,14 @@ func CheckService(fsys fsbackend.FS, id cluster.ServiceID) (Past, error) {
 // fault.NotFound when no volume has this service. If the directory cannot be the one from which the
 // service has served, CheckFiles returns the past together with fault.Precondition. That error
 // names the remedy.
-func CheckFiles(fsys fsbackend.FS, id cluster.ServiceID) (Past, error) {
+func CheckFiles(fsys fsbackend.FS, id cluster.ServiceID) (ServiceHistory, error) {
 	v, err := VolumeOf(fsys, id)
 	noVolumeFile := errors.Is(err, fault.NotFound)
 	if noVolumeFile {
 		v, err = volumeWith(fsys, id)
 	}
 	if err != nil {
-		return Past{}, err
+		return ServiceHistory{}, err
 	}
 	p, err := readPast(fsys, v, id)
 	if err != nil {
@@ -98,8 +98,8 @@ func lostError(id cluster.ServiceID, what string) error {
 }
 
 // readPast returns the past of a service from the names in the volume's directory.
-func readPast(fsys fsbackend.FS, volume, id cluster.ServiceID) (Past, error) {
-	p := Past{Volume: volume}
+func readPast(fsys fsbackend.FS, volume, id cluster.ServiceID) (ServiceHistory, error) {
+	p := ServiceHistory{Volume: volume}
 	names, err := fsbackend.ListIfExists(fsys, VolumeDir(volume)+"/"+servedDir)
 	if err != nil {
 		return p, fmt.Errorf("discovery: past of service %s: %w", id, err)

@@ -46,7 +46,7 @@ func TestCheckService(t *testing.T) {
 	t.Parallel()
 	fsys := memfs.New()
 	v := mustCreate(t, fsys, 1, 1)
-	check := func(what string, want Past, kind error) {
+	check := func(what string, want ServiceHistory, kind error) {
 		t.Helper()
 		p, err := CheckService(fsys, ns0)
 		if kind == nil {
@@ -60,7 +60,7 @@ func TestCheckService(t *testing.T) {
 			t.Errorf("%s: got %+v, %v; want %v with the remedy", what, p, err, kind)
 		}
 	}
-	check("it never served", Past{Volume: v.ID}, nil)
+	check("it never served", ServiceHistory{Volume: v.ID}, nil)
 	for g := range cluster.Generation(3) {
 		begin(t, fsys, ns0, g+1)
 		if err := errors.Join(PublishServed(fsys, v.ID, ns0, g+1), PublishServed(fsys, v.ID, os0, g+9)); err != nil {
@@ -68,7 +68,7 @@ func TestCheckService(t *testing.T) {
 		}
 	}
 	fsys = fsys.CrashClone(memfs.Nothing)
-	check("it has served", Past{Volume: v.ID, Generation: 3}, nil)
+	check("it has served", ServiceHistory{Volume: v.ID, Generation: 3}, nil)
 	// Only one record for each service stays, plus one whose removal the crash may have undone.
 	if names, err := fsys.List(VolumeDir(v.ID) + "/" + servedDir); err != nil || len(names) > 3 {
 		t.Errorf("of earlier generations: %q, %v", names, err)
@@ -80,8 +80,8 @@ func TestCheckService(t *testing.T) {
 		whole := fsys
 		fsys = fsys.CrashClone(memfs.Everything)
 		clear(t, fsys, ns0, keep...)
-		check(what, Past{}, fault.Precondition)
-		if p, _ := CheckService(fsys, ns0); p != (Past{v.ID, 3}) {
+		check(what, ServiceHistory{}, fault.Precondition)
+		if p, _ := CheckService(fsys, ns0); p != (ServiceHistory{v.ID, 3}) {
 			t.Errorf("%s: %+v is known", what, p)
 		}
 		begin(t, fsys, ns0, 4)
@@ -89,7 +89,7 @@ func TestCheckService(t *testing.T) {
 			t.Error(err)
 		}
 		fsys = fsys.CrashClone(memfs.Nothing)
-		check(what+", restored by a later generation", Past{v.ID, 3}, nil)
+		check(what+", restored by a later generation", ServiceHistory{v.ID, 3}, nil)
 		fsys = whole
 	}
 	if err := RestoreService(fsys, ns0+5); !errors.Is(err, fault.NotFound) {
@@ -107,7 +107,7 @@ func TestCheckServiceOfOldVolume(t *testing.T) {
 	fsys := memfs.New()
 	v := mustCreate(t, fsys, 1, 1)
 	begin(t, fsys, ns0, 7)
-	if p, err := CheckService(fsys, ns0); err != nil || p != (Past{Volume: v.ID}) {
+	if p, err := CheckService(fsys, ns0); err != nil || p != (ServiceHistory{Volume: v.ID}) {
 		t.Errorf("%+v, %v", p, err)
 	}
 	clear(t, fsys, ns0)

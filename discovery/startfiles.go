@@ -32,7 +32,7 @@ func SettingsStartFile(s Settings) StartFile { return StartFile{s.File(), s.Appe
 // ServiceStartFiles reads the start files of a service that has just begun to serve in generation
 // g. If the process has resumed g, some of the files belong to the generation that has served
 // before.
-func ServiceStartFiles(fsys fsbackend.FS, id cluster.ServiceID, past Past, g cluster.Generation) (
+func ServiceStartFiles(fsys fsbackend.FS, id cluster.ServiceID, past ServiceHistory, g cluster.Generation) (
 	files []StartFile, _ error) {
 	genDir := func(g cluster.Generation) string { return fsbackend.GenerationDir(ServiceDir(id), uint64(g)) }
 	served := func(g cluster.Generation) string {

@@ -100,8 +100,8 @@ func PublishUnreachable(fsys fsbackend.FS, u Unreachable) error {
 	return fsys.SyncDir(aliveDir)
 }
 
-// ReadUnreachable reads the report of a host. seq is the Sign.Unreachable that Alive has returned
-// for the host.
+// ReadUnreachable reads the report of a host. seq is the SignOfLife.Unreachable that Alive has
+// returned for the host.
 func ReadUnreachable(fsys fsbackend.FS, host cluster.HostID, seq uint64) (Unreachable, error) {
 	name := unreachableFile(host, seq)
 	b, err := readFile(fsys, name)

@@ -39,9 +39,9 @@ func InheritOwner(path string) error {
 	return giveTree(dir, filepath.Base(path), user, group)
 }
 
-// GiveDir makes user the owner of the directory path, and of the trees with the given names in it.
+// ChownDir makes user the owner of the directory path, and of the trees with the given names in it.
 // The directory itself changes its owner last, so its owner shows whether the work is complete.
-func GiveDir(path string, names []string, user int) error {
+func ChownDir(path string, names []string, user int) error {
 	dir, err := os.OpenRoot(path)
 	if err != nil {
 		return err

@@ -68,10 +68,10 @@ func (o *osFS) Space() (Space, bool) {
 // system, so that logs can still be written.
 const overwriteBytes = 1 << 20
 
-// Lacks reports whether fsys is on a local file system that has no room for this number of new
-// bytes. Call it before a large allocation that is retried often: each failed try takes the last
-// free bytes for a moment, so that smaller writes fail too.
-func Lacks(fsys FS, bytes int64) bool {
+// HasNoRoomFor reports whether fsys is on a local file system that has no room for this number of
+// new bytes. Call it before a large allocation that is retried often: each failed try takes the
+// last free bytes for a moment, so that smaller writes fail too.
+func HasNoRoomFor(fsys FS, bytes int64) bool {
 	s, ok := SpaceOf(fsys)
 	switch {
 	case !ok:

@@ -237,7 +237,7 @@ func (r *run) problem(id cluster.ServiceID, repaired bool, err error) {
 
 // own takes the ownership of a service. If the directory lacks files that the service had, it
 // reports a problem and returns no owner.
-func (r *run) own(ctx context.Context, id cluster.ServiceID) (discovery.Past, Owner, error) {
+func (r *run) own(ctx context.Context, id cluster.ServiceID) (discovery.ServiceHistory, Owner, error) {
 	past, err := discovery.CheckService(r.o.FS, id)
 	if errors.Is(err, fault.Precondition) {
 		r.unopened = true
@@ -301,7 +301,7 @@ func (r *run) openObjects(ctx context.Context) error {
 }
 
 // objectOptions returns the options for an object server that runs no background jobs.
-func (r *run) objectOptions(id cluster.ServiceID, past discovery.Past, owner Owner) objserver.Options {
+func (r *run) objectOptions(id cluster.ServiceID, past discovery.ServiceHistory, owner Owner) objserver.Options {
 	var opts objserver.Options
 	if r.o.Objects != nil {
 		opts = r.o.Objects()

@@ -81,7 +81,8 @@ type oldTree struct {
 // keepObjects adds the present objects of a server to r.wanted, so that the rebuild does not drop
 // objects without a name. It returns what else the rebuild takes over from the old tree, and closes
 // the server.
-func (r *run) keepObjects(ctx context.Context, id cluster.ServiceID, past discovery.Past) (old oldTree, err error) {
+func (r *run) keepObjects(ctx context.Context, id cluster.ServiceID, past discovery.ServiceHistory) (
+	old oldTree, err error) {
 	s := r.objects[id]
 	if s == nil && !slices.Contains(r.o.Only, id) {
 		return old, nil // the server could not be opened, so its objects are unknown

@@ -11,9 +11,9 @@ import (
 	"ostor/pools"
 )
 
-// TestHold checks that a Neighbour renews its pin during a long read, and lets the server send the
+// TestPin checks that a Neighbour renews its pin during a long read, and lets the server send the
 // rest if the pin is lost. It reads a clone, which Locate cannot describe, so that Pin is used.
-func TestHold(t *testing.T) {
+func TestPin(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		fs := newFS(t)

@@ -257,7 +257,7 @@ func (s *Server) isVolatile(key []byte) bool {
 }
 
 func (s *Server) openPools(ctx context.Context) error {
-	if got := s.store.SealedHome(); got != s.home {
+	if got := s.store.Home(); got != s.home {
 		return fault.New(fault.Internal, "objserver: home generation is %d in the store, but %d in the pools",
 			got, s.home)
 	}

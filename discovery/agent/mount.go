@@ -435,7 +435,7 @@ func (p *poller) reportLost(id cluster.ServiceID) {
 // unchanged content, hear reads no file. It lists the host's own directory when the entry is
 // missing, or shows no new heartbeat although one is due. So a missing entry can't make a living
 // host suspected.
-func (a *Agent) hear(h cluster.HostID, sign discovery.Sign) (newest uint64, err error) {
+func (a *Agent) hear(h cluster.HostID, sign discovery.SignOfLife) (newest uint64, err error) {
 	a.mu.Lock()
 	known, late := a.placement.lastOf(a.now(), h)
 	hasSameContent := sign.Since == known.Since

@@ -78,10 +78,10 @@ func TestLostMountIsLogged(t *testing.T) {
 	}
 }
 
-// TestLookCost polls a cluster with 40 services on 2 other hosts, and a cluster with 2,000 services
+// TestPollCost polls a cluster with 40 services on 2 other hosts, and a cluster with 2,000 services
 // on 100 hosts. Both must need the same number of operations on the mount. When the hosts are gone,
 // a poll must read the state of every service before the agent takes one.
-func TestLookCost(t *testing.T) {
+func TestPollCost(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "simulates many hosts for a long time")
 	costOfPolls := func(hosts, services int) (cost int64) {

@@ -595,7 +595,7 @@ func (a *Agent) adoptReport(seq uint64) error {
 
 // hearUnreachable reads another host's report of unreachable hosts, if there is a new report. An
 // unreadable report is ignored.
-func (a *Agent) hearUnreachable(h cluster.HostID, sign discovery.Sign) {
+func (a *Agent) hearUnreachable(h cluster.HostID, sign discovery.SignOfLife) {
 	a.mu.Lock()
 	s := a.placement.hosts[h]
 	known := s == nil || s.reach.Seq == sign.Unreachable

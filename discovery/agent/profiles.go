@@ -92,7 +92,7 @@ func (p *placement) noteClaims(services []serviceState) {
 
 // hearUnit learns the unit of another host from its entry in the list of living hosts. If the entry
 // is missing, the last known unit stays.
-func (a *Agent) hearUnit(h cluster.HostID, sign discovery.Sign) {
+func (a *Agent) hearUnit(h cluster.HostID, sign discovery.SignOfLife) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if s := a.placement.hosts[h]; s != nil && sign.Seq != 0 {

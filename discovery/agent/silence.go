@@ -41,7 +41,7 @@ type silence struct {
 // skips reports whether this poll can leave out a host, because the host has been silent for long
 // and its entry in the list of living hosts shows nothing new. The host's directory is still listed
 // now and then, because that entry can be missing.
-func (p *poller) skips(begin, unit time.Duration, h cluster.HostID, sign discovery.Sign) bool {
+func (p *poller) skips(begin, unit time.Duration, h cluster.HostID, sign discovery.SignOfLife) bool {
 	s, known := p.silent[h]
 	if !known || sign.Seq > s.seq {
 		return false
@@ -156,7 +156,7 @@ func Forget(ctx context.Context, fsys fsbackend.FS, host string, wait time.Durat
 			wait = max(wait, untilDropped(&h.Heartbeat))
 		}
 	}
-	if err := survey.LookTwice(ctx, fsys, hosts, time.Now(), wait); err != nil {
+	if err := survey.ConfirmSilence(ctx, fsys, hosts, time.Now(), wait); err != nil {
 		return nil, err
 	}
 

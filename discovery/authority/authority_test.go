@@ -53,8 +53,9 @@ func TestIssue(t *testing.T) {
 	}
 }
 
-// TestSealedWithMark opens a key that was sealed with the byte order mark of a password file.
-func TestSealedWithMark(t *testing.T) {
+// TestSealedWithByteOrderMark opens a key that was sealed with the byte order mark of a password
+// file.
+func TestSealedWithByteOrderMark(t *testing.T) {
 	t.Parallel()
 	sealed, err := seal("\ufeffcorrect horse", "key")
 	if err != nil {

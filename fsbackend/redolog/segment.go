@@ -332,7 +332,7 @@ const zeroPieceBytes = 256 << 10
 // reserving the space, so that the fdatasync of a record has no metadata to write.
 func (l *Log) newSegment(ctx context.Context, number uint64, size int64) (s *segment, err error) {
 	name := l.opts.Dir + "/" + SegmentName(number)
-	if fsbackend.Lacks(l.opts.FS, size) {
+	if fsbackend.HasNoRoomFor(l.opts.FS, size) {
 		return nil, fault.New(fault.NoSpace, "redolog: create %s: no space left on device", name)
 	}
 	f, err := l.opts.FS.Create(name)

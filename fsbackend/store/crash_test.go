@@ -299,8 +299,8 @@ func TestCrashAtEverySync(t *testing.T) {
 		}
 		next := &fake.Owner{Gen: own.Gen + 1}
 		s, n := verifyRecovered(t, c.fsys, c.earlier, next, h, c.acked, c.what)
-		if s.SealedHome() != next.Gen {
-			t.Fatalf("%s: home is %d after a kill, want %d", c.what, s.SealedHome(), next.Gen)
+		if s.Home() != next.Gen {
+			t.Fatalf("%s: home is %d after a kill, want %d", c.what, s.Home(), next.Gen)
 		}
 		if i%3 != 0 {
 			s.abandon()

@@ -6,3 +6,8 @@ package store
 //
 // Deprecated: Use [Store.RetainedBytes].
 func (s *Store) HeldBytes() int64 { return s.RetainedBytes() }
+
+// SealedHome is the former name of [Store.Home].
+//
+// Deprecated: Use [Store.Home].
+func (s *Store) SealedHome() uint64 { return s.Home() }

@@ -40,7 +40,7 @@ const (
 	maxWatchedTree = 256 << 20
 )
 
-// FileWatch checks the files of an open store for damage, each time that Look is called. It does
+// FileWatch checks the files of an open store for damage, each time that Check is called. It does
 // not check the manifest, which is the caller's task. It must be used by one goroutine.
 type FileWatch struct {
 	s         *Store
@@ -61,11 +61,11 @@ func (s *Store) WatchFiles() *FileWatch {
 	return &FileWatch{s: s, log: pacedRead{last: now}, tree: pacedRead{last: now}}
 }
 
-// Look checks the files once. It returns fault.Corrupt if a file is damaged or missing. Other calls
-// of the store may run at the same time.
-func (w *FileWatch) Look(ctx context.Context) error { return w.checkAt(ctx, time.Now()) }
+// Check checks the files once. It returns fault.Corrupt if a file is damaged or missing. Other
+// calls of the store may run at the same time.
+func (w *FileWatch) Check(ctx context.Context) error { return w.checkAt(ctx, time.Now()) }
 
-// checkAt is Look at a given time, which decides whether the full reads are due.
+// checkAt is Check at a given time, which decides whether the full reads are due.
 func (w *FileWatch) checkAt(ctx context.Context, now time.Time) error {
 	s := w.s
 	if err := s.awaitCheckpoint(ctx); err != nil {

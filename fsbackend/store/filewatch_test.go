@@ -141,7 +141,7 @@ func TestFileWatchBesideWrites(t *testing.T) {
 	checking.Wait()
 }
 
-// TestFileWatchWaitsForWrites lets the sync of a file hang. FileWatch.Look must not open that file
+// TestFileWatchWaitsForWrites lets the sync of a file hang. FileWatch.Check must not open that file
 // during the hang, but must open it afterwards.
 func TestFileWatchWaitsForWrites(t *testing.T) {
 	t.Parallel()
@@ -168,7 +168,7 @@ func TestFileWatchWaitsForWrites(t *testing.T) {
 				var opens atomic.Int64
 				fsys.Add(faultfs.Rule{Ops: faultfs.OpOpen, Name: files, Delay: 1, Then: func() { opens.Add(1) }})
 				work.Go(func() {
-					if err := s.WatchFiles().Look(t.Context()); err != nil {
+					if err := s.WatchFiles().Check(t.Context()); err != nil {
 						t.Error(err)
 					}
 				})
@@ -183,7 +183,7 @@ func TestFileWatchWaitsForWrites(t *testing.T) {
 	}
 }
 
-// TestFileWatchOnAFullDisk checks that FileWatch.Look does not wait for writes that are blocked by
+// TestFileWatchOnAFullDisk checks that FileWatch.Check does not wait for writes that are blocked by
 // a full disk.
 func TestFileWatchOnAFullDisk(t *testing.T) {
 	t.Parallel()
@@ -201,7 +201,7 @@ func TestFileWatchOnAFullDisk(t *testing.T) {
 				}
 				checking, stop := context.WithTimeout(t.Context(), time.Second)
 				defer stop()
-				if err := s.WatchFiles().Look(checking); err != nil {
+				if err := s.WatchFiles().Check(checking); err != nil {
 					t.Error(err)
 				}
 			})

@@ -38,8 +38,8 @@ func TestWithLease(t *testing.T) {
 		t.Helper()
 		o := smallOptions(fsys, l)
 		s := mustOpen(t, o)
-		if s.SealedHome() != wantHome {
-			t.Errorf("generation %d: home %d, want %d", l.Generation(), s.SealedHome(), wantHome)
+		if s.Home() != wantHome {
+			t.Errorf("generation %d: home %d, want %d", l.Generation(), s.Home(), wantHome)
 		}
 		wantContents(t, s, want)
 		k := fmt.Sprintf("written by %d", l.Generation())

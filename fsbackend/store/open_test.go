@@ -142,14 +142,14 @@ func TestInheritOnlyTheLast(t *testing.T) {
 	t.Parallel()
 	killed, _ := killedOwners(t, 1)
 	next := mustOpen(t, openOptions(killed, killedBefore{&fake.Owner{Gen: 2}}))
-	if next.SealedHome() != 2 {
-		t.Errorf("after a kill: home %d, want 2", next.SealedHome())
+	if next.Home() != 2 {
+		t.Errorf("after a kill: home %d, want 2", next.Home())
 	}
 	next.abandon()
 	fsys, n := killedOwners(t, 2)
 	s := mustOpen(t, openOptions(fsys, &fake.Owner{Gen: 3, Prior: 1}))
-	if s.SealedHome() != 3 {
-		t.Errorf("home %d, want 3", s.SealedHome())
+	if s.Home() != 3 {
+		t.Errorf("home %d, want 3", s.Home())
 	}
 	wantUpdates(t, s, n, "generation 3")
 	s.abandon()

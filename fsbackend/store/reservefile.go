@@ -147,7 +147,7 @@ func (r *reserveFile) lacks(bytes int64) bool {
 	if r.copyOnWrite {
 		bytes += retryBytes
 	}
-	return fsbackend.Lacks(r.fs, bytes)
+	return fsbackend.HasNoRoomFor(r.fs, bytes)
 }
 
 // emptyIfUseless empties a file that takes too little space, or whose end cannot be freed. Such a

@@ -207,9 +207,9 @@ type Store struct {
 // volatile reports whether key exists in the log and in memory only.
 func (s *Store) volatile(key []byte) bool { return s.opts.Volatile != nil && s.opts.Volatile(key) }
 
-// SealedHome returns the generation to whose directory this store writes: the owner's own, or an
+// Home returns the generation to whose directory this store writes: the owner's own, or an
 // inherited one. Other packages that keep files for the service write to the same directory.
-func (s *Store) SealedHome() uint64 { return s.home }
+func (s *Store) Home() uint64 { return s.home }
 
 // FS returns the mount as the store uses it. Packages that create files in the home must use it,
 // too. Otherwise the store could miss a failed sync of the directory, or a failed call that may

@@ -176,8 +176,8 @@ func TestUpdateAndView(t *testing.T) {
 	}
 	s = mustOpen(t, smallOptions(fsys, &fake.Owner{Gen: 2, Prior: 1}))
 	wantContents(t, s, want)
-	if s.SealedHome() != 1 {
-		t.Errorf("home: got %d, want 1", s.SealedHome())
+	if s.Home() != 1 {
+		t.Errorf("home: got %d, want 1", s.Home())
 	}
 	mustClose(t, s)
 }

@@ -175,9 +175,9 @@ func TestRules(t *testing.T) {
 	}
 }
 
-// TestMembers checks that an IAM user needs an Allow in their own policies, or in a bucket policy
+// TestIAMUsers checks that an IAM user needs an Allow in their own policies, or in a bucket policy
 // of their account that names them.
-func TestMembers(t *testing.T) {
+func TestIAMUsers(t *testing.T) {
 	t.Parallel()
 	const member cluster.UserID = 7
 	layer := func(statement string) *policy.Identity {

@@ -173,9 +173,9 @@ func TestEndedKeysStayEnded(t *testing.T) {
 	}
 }
 
-// TestMarksEndTokensOfReleases checks that cutoffs end the tokens of earlier releases, which lack
+// TestCutoffsEndTokensOfReleases checks that cutoffs end the tokens of earlier releases, which lack
 // the field After.
-func TestMarksEndTokensOfReleases(t *testing.T) {
+func TestCutoffsEndTokensOfReleases(t *testing.T) {
 	t.Parallel()
 	const second = int64(time.Second)
 	for _, s := range []session{{Issued: 100}, {Expires: 100 + int64(MaxSession)/second}} {

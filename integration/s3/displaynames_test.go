@@ -107,9 +107,9 @@ func TestGrantToAddress(t *testing.T) {
 	wantCode(t, "a deleted user", grant(friend.Email), "UnresolvableGrantByEmailAddress")
 }
 
-// TestGranteeAddressForMembers checks that an IAM user sees the email address in a grant only if
+// TestGranteeAddressForUsers checks that an IAM user sees the email address in a grant only if
 // they may revoke the grant.
-func TestGranteeAddressForMembers(t *testing.T) {
+func TestGranteeAddressForUsers(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
 	grant := []string{"X-Amz-Grant-Read: emailAddress=" + s.bob.Email,

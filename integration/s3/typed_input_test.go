@@ -7,8 +7,8 @@ import (
 	"ostor/gateway/admin"
 )
 
-// TestPolicyWithMark stores a policy that an editor has saved with a byte order mark.
-func TestPolicyWithMark(t *testing.T) {
+// TestPolicyWithByteOrderMark stores a policy that an editor has saved with a byte order mark.
+func TestPolicyWithByteOrderMark(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
 	s.bucket("box")

@@ -75,7 +75,7 @@ type run struct {
 
 	found       *repository.Findings // the damage that the last repair has left; nil if there was no repair
 	read        atomic.Int64         // counts the bytes read from the store
-	mustReadAll bool                 // AskToRead has asked this backup to read the whole repository
+	mustReadAll bool                 // RequestFullCheck has asked this backup to read the whole repository
 	sawKMS      bool
 	report      Report
 }
@@ -278,7 +278,7 @@ func (r *run) begin(ctx context.Context, lock *repository.Lock) (err error) {
 	unread, err := records(r.Env.FS, unreadPrefix)
 	r.mustReadAll = slices.ContainsFunc(r.repo.IDs(), func(id string) bool { return slices.Contains(unread, id) })
 	if r.mustReadAll {
-		r.writer.Distrust()
+		r.writer.ForceFullCheck()
 	}
 	return err
 }

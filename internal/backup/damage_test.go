@@ -264,8 +264,8 @@ func TestFullRepositoryKeepsTheLastWholeBackup(t *testing.T) {
 }
 
 // TestRotOnAFullRepository flips a bit that no listing shows, in a repository that is too full for
-// a note of damage. The prune must keep the old snapshot, and AskToRead must make the next backup
-// heal the damage.
+// a note of damage. The prune must keep the old snapshot, and RequestFullCheck must make the next
+// backup heal the damage.
 func TestRotOnAFullRepository(t *testing.T) {
 	s, w := inWorld(t)
 	s.do("PUT bucket/a", padded(1))
@@ -276,7 +276,7 @@ func TestRotOnAFullRepository(t *testing.T) {
 	if r, err := s.backupWith(w, faults{room: 1}, time.Now()); r.Removed > 0 || fault.KindOf(err) != fault.NoSpace {
 		t.Errorf("%d backups are removed: %v", r.Removed, err)
 	}
-	must.Do(AskToRead(s.Env.FS, s.repo))
+	must.Do(RequestFullCheck(s.Env.FS, s.repo))
 	if r := s.backup(); r.Healed != 1 || len(must.Get(records(s.Env.FS, unreadPrefix))) > 0 {
 		t.Errorf("the next backup: %+v", r)
 	}

@@ -79,10 +79,13 @@ func (d digest) confirms(data []byte) bool {
 func (d digest) allows(data []byte) bool { return d.value == nil || d.confirms(data) }
 
 func setJudge(repo *repository.Repository) {
-	repo.Judge = func(ctx context.Context, e *repository.Entry) ([]repository.Ref, error) { return judge(ctx, repo, e) }
+	repo.CheckDoubtful = func(ctx context.Context, e *repository.Entry) ([]repository.Ref, error) {
+		return judge(ctx, repo, e)
+	}
 }
 
-// judge implements repository.Repository.Judge. It compares each part with its checksum or ETag.
+// judge implements repository.Repository.CheckDoubtful. It compares each part with its checksum or
+// ETag.
 func judge(ctx context.Context, repo *repository.Repository, e *repository.Entry) (wrong []repository.Ref, err error) {
 	it, objects, err := decode(e)
 	if err != nil {

@@ -47,7 +47,7 @@ const identityPrefix = "store."
 // These prefixes begin the names of the store's other records. An id follows each prefix.
 const (
 	backendPrefix = "place."  // the store has, or had, a repository in this backend
-	unreadPrefix  = "unread." // the next backup must read all of this repository (AskToRead)
+	unreadPrefix  = "unread." // the next backup must read all of this repository (RequestFullCheck)
 	begunPrefix   = "begun."  // a Scheduled backup has begun this repository
 	afreshPrefix  = "afresh." // the store has forgotten the repository at this location: Recorder.Forget
 
@@ -93,9 +93,9 @@ func RecordDamage(fsys fsbackend.FS, repo *repository.Repository, damaged bool) 
 	return nil
 }
 
-// AskToRead makes the next backup read all files of a repository. It is for a verification that has
-// found damage, and cannot leave its note in the repository.
-func AskToRead(fsys fsbackend.FS, repo *repository.Repository) error {
+// RequestFullCheck makes the next backup read all files of a repository. It is for a verification
+// that has found damage, and cannot leave its note in the repository.
+func RequestFullCheck(fsys fsbackend.FS, repo *repository.Repository) error {
 	return record(fsys, unreadPrefix, repo.ID())
 }
 

@@ -85,9 +85,9 @@ var (
 	cronPod        = regexp.MustCompile(`^(.+)-\d{8,}-[a-z0-9]{5}$`)
 )
 
-// OfCommand notes what has started this command, and how to repeat it. flags are those that a shell
-// needs after DIR and REPOSITORY.
-func (rec *Recorder) OfCommand(every time.Duration, flags ...string) *Recorder {
+// ForCommand notes what has started this command, and how to repeat it. flags are those that a
+// shell needs after DIR and REPOSITORY.
+func (rec *Recorder) ForCommand(every time.Duration, flags ...string) *Recorder {
 	m := &rec.Runner
 	m.Every = int64(every / time.Second)
 	cgroup, _ := os.ReadFile("/proc/self/cgroup") // a system without this file has no systemd
@@ -239,7 +239,7 @@ func (rec *Recorder) succeed(id string, task discovery.BackupTask) error {
 		case task == discovery.TaskNameBackup:
 			return false // the record of the name backup is replaced below
 		}
-		return f.Task == task || f.Task == discovery.TaskLook
+		return f.Task == task || f.Task == discovery.TaskCheck
 	})
 	if err != nil || task != discovery.TaskNameBackup {
 		return err

@@ -49,7 +49,7 @@ func (v *Verification) Run(ctx context.Context, repo *repository.Repository) (*r
 	v.Bar.Title("finding the affected objects")
 	var n namer
 	return found, repo.Walk(ctx, func(snap *repository.Snapshot, volume cluster.ServiceID, e *repository.Entry) error {
-		lost := found.Harms(e)
+		lost := found.Affects(e)
 		n.volume = volume
 		if volume == 0 {
 			if lost {

@@ -54,7 +54,7 @@ const (
 	TaskBackup     BackupTask = "backup"
 	TaskNameBackup BackupTask = "name-backup"
 	TaskVerify     BackupTask = "verification"
-	TaskLook       BackupTask = "look" // checks whether the repository is still there
+	TaskCheck      BackupTask = "look" // checks whether the repository is still there
 )
 
 // BackupCause is why a task has failed. Each cause has its own advice.
@@ -111,7 +111,7 @@ func isOverdue(last time.Time, maxAge time.Duration, now time.Time) bool {
 // failing returns at most one failure for each repository. It prefers the failure of a backup to
 // that of a mere check, because a backup says more about the repository.
 func (b *Backups) failing() (failures []BackupFailure) {
-	for _, task := range []BackupTask{TaskBackup, TaskNameBackup, TaskVerify, TaskLook} {
+	for _, task := range []BackupTask{TaskBackup, TaskNameBackup, TaskVerify, TaskCheck} {
 		for _, f := range b.Failures {
 			if f.Task != task || f.Cause == CauseOnlyNames || hasLocation(failures, f.Location) {
 				continue
@@ -120,7 +120,7 @@ func (b *Backups) failing() (failures []BackupFailure) {
 			// Nobody checks that repository again, so the failure would stay in the status for
 			// ever.
 			isKnown := slices.ContainsFunc(b.Repositories, func(r Repository) bool { return r.Location == f.Location })
-			if task != TaskLook || isKnown {
+			if task != TaskCheck || isKnown {
 				failures = append(failures, f)
 			}
 		}

@@ -94,7 +94,7 @@ func (f *BackupFailure) summary() string {
 		return "the backups in " + f.Location + " are gone"
 	case f.Cause == CauseHangs:
 		return "the backup repository " + f.Location + " hangs"
-	case f.Task == TaskLook:
+	case f.Task == TaskCheck:
 		return "the backup repository " + f.Location + " cannot be read"
 	case f.Task == TaskVerify:
 		return "the last verification of " + f.Location + " has failed"

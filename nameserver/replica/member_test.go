@@ -671,8 +671,8 @@ func TestTermOfFormerProcess(t *testing.T) {
 	}
 }
 
-// TestSlowLook checks that a term goes on while the mount is slow.
-func TestSlowLook(t *testing.T) {
+// TestSlowMount checks that a term goes on while the mount is slow.
+func TestSlowMount(t *testing.T) {
 	inBubble(t, func(t *testing.T, p *pair) {
 		p.add()
 		p.settle()

@@ -32,7 +32,7 @@ func recorderOf(out result, fsys fsbackend.FS, dir string, c daemon.Config, ever
 		flags = append(flags, "--every", parse.FormatDuration(every))
 	}
 	log := slog.New(slog.NewTextHandler(escape.Writer(out.cmd.ErrOrStderr()), nil))
-	return backup.NewRecorder(fsys, dir, c.BackupDir, c.BackupProfile, log).OfCommand(every, flags...)
+	return backup.NewRecorder(fsys, dir, c.BackupDir, c.BackupProfile, log).ForCommand(every, flags...)
 }
 
 // notRepeated are the flags that flagsToRepeat leaves out. They choose the store, the repository,
@@ -123,5 +123,5 @@ func checkRepositories(ctx context.Context, fsys fsbackend.FS, dir string) {
 	const limit = 5 * time.Second
 	// Ignore the error. A user who may not write to the store still sees what a server has
 	// recorded.
-	_ = backup.NewRecorder(fsys, dir, "", "", slog.New(slog.DiscardHandler)).Glance(ctx, limit)
+	_ = backup.NewRecorder(fsys, dir, "", "", slog.New(slog.DiscardHandler)).CheckBriefly(ctx, limit)
 }

@@ -116,7 +116,7 @@ func verifyRepository(args []string, c daemon.Config, out result, share float64)
 		next = "try an earlier --repository-at"
 	} else if err := repo.Note(ctx, found); err != nil {
 		// The note of damage could not be written to the repository. Try to leave it in the store.
-		askedInStore := store != nil && backup.AskToRead(store, repo) == nil
+		askedInStore := store != nil && backup.RequestFullCheck(store, repo) == nil
 		if !askedInStore {
 			next = fmt.Sprintf("verify again with the right to write there, so that the next backup heals them (%v)",
 				err)

@@ -39,7 +39,7 @@ The guide is docs/move.md.
 	settings := config.Add(cmd, "local-dir", "new")
 	cmd.Flag("new").Usage = "use NEW-DIR although its mount seems to be missing"
 	out := addPlanOutput(cmd)
-	var w hosts.MoveWishes
+	var w hosts.MoveOptions
 	flags := cmd.Flags()
 	flags.BoolVar(&w.Finish, "finish", false, "stop the cluster after the copy, and start it in NEW-DIR")
 	flags.BoolVar(&w.DefaultRedundancy, "default-redundancy", false,

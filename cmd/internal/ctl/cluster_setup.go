@@ -42,7 +42,8 @@ If DIR already holds a store from ostor serve or ostor restore, the cluster keep
 	cmd.Flag("takeover").Usage = "take the store over from former hosts that will never return"
 	var store hosts.NewStore
 	cmd.Flags().StringVar(&store.Attributes, "vstorage-attr", "", "`ATTRIBUTES` for the redundancy of a new store")
-	return withSetup(cmd, settings, func(ctx context.Context, o hosts.Options, w hosts.Wishes) (*hosts.Setup, error) {
+	return withSetup(cmd, settings, func(ctx context.Context, o hosts.Options, w hosts.HostOptions) (
+		*hosts.Setup, error) {
 		if cmd.Flags().Changed("ns") || o.Settings.Names > 1 {
 			store.Names = o.Settings.Names
 		}
@@ -80,8 +81,8 @@ to the store. If several hosts have new addresses, run it on one after the other
 
 // withSetup gives a command the flags and the output that create and join share.
 func withSetup(cmd *cobra.Command, settings func() (daemon.Config, error),
-	plan func(context.Context, hosts.Options, hosts.Wishes) (*hosts.Setup, error)) *cobra.Command {
-	var w hosts.Wishes
+	plan func(context.Context, hosts.Options, hosts.HostOptions) (*hosts.Setup, error)) *cobra.Command {
+	var w hosts.HostOptions
 	flags := cmd.Flags()
 	out := addPlanOutput(cmd)
 	flags.StringVar(&w.Name, "hostname", "", "`NAME` of this host (default: the system's)")

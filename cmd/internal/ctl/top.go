@@ -68,7 +68,7 @@ and exits.
 			return hosts, withHeldHere(ctx, err, settings)
 		}
 		names := &nameBook{settings: settings, dir: e.Path}
-		o := top.Options{Look: readMetrics, Names: names.namesOf, Dir: e.Path, Every: every, Sort: by}
+		o := top.Options{Sample: readMetrics, Names: names.namesOf, Dir: e.Path, Every: every, Sort: by}
 		in := int(os.Stdin.Fd())
 		out := int(os.Stdout.Fd())
 		if once || asJSON || !term.IsTerminal(in) || !term.IsTerminal(out) {

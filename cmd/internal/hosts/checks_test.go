@@ -96,26 +96,27 @@ func TestEndpoints(t *testing.T) {
 	everywhere := defaults{Gateway: "0.0.0.0:9000", Console: "0.0.0.0:9001"}
 	typed := map[string]string{"gateway": "s3.yaml", "console": "web.yaml"}
 	for _, c := range []struct {
-		flags     Wishes
+		flags     HostOptions
 		set, old  defaults // the effective settings, and those of an earlier run
 		overrides map[string]string
 		want      string
 	}{
 		{want: "[fd00::1]:9000 [fd00::1]:9001"},
-		{flags: Wishes{Listen: ":443"}, want: ":443 :9001"},
-		{flags: Wishes{Listen: "7000", Console: "none"}, want: "[fd00::1]:7000 none"},
-		{flags: Wishes{Listen: "10.0.0.1"}, want: "want ADDRESS:PORT"},
-		{flags: Wishes{Listen: "http://host:9000"}, want: "want ADDRESS:PORT"},
+		{flags: HostOptions{Listen: ":443"}, want: ":443 :9001"},
+		{flags: HostOptions{Listen: "7000", Console: "none"}, want: "[fd00::1]:7000 none"},
+		{flags: HostOptions{Listen: "10.0.0.1"}, want: "want ADDRESS:PORT"},
+		{flags: HostOptions{Listen: "http://host:9000"}, want: "want ADDRESS:PORT"},
 		{set: everywhere, overrides: typed, want: "0.0.0.0:9000 0.0.0.0:9001"},
-		{flags: Wishes{Listen: "7000"}, set: everywhere, old: everywhere, want: "[fd00::1]:7000 [fd00::1]:7001"},
-		{flags: Wishes{Listen: "7000"}, set: everywhere, overrides: typed, want: "the setting gateway wins"},
-		{flags: Wishes{Console: "7001"}, set: everywhere, overrides: typed, want: "the setting console wins"},
-		{flags: Wishes{Listen: "7000"}, set: everywhere, old: everywhere, overrides: typed, want: "it in s3.yaml"},
-		{flags: Wishes{Console: "7001"}, set: everywhere, old: everywhere, overrides: typed, want: "it in web.yaml"},
-		{flags: Wishes{Listen: ":7000"}, overrides: typed, want: "the setting gateway wins"}, // an empty gateway
+		{flags: HostOptions{Listen: "7000"}, set: everywhere, old: everywhere, want: "[fd00::1]:7000 [fd00::1]:7001"},
+		{flags: HostOptions{Listen: "7000"}, set: everywhere, overrides: typed, want: "the setting gateway wins"},
+		{flags: HostOptions{Console: "7001"}, set: everywhere, overrides: typed, want: "the setting console wins"},
+		{flags: HostOptions{Listen: "7000"}, set: everywhere, old: everywhere, overrides: typed, want: "it in s3.yaml"},
+		{flags: HostOptions{Console: "7001"}, set: everywhere, old: everywhere, overrides: typed,
+			want: "it in web.yaml"},
+		{flags: HostOptions{Listen: ":7000"}, overrides: typed, want: "the setting gateway wins"}, // an empty gateway
 		{overrides: typed, want: "[fd00::1]:9000 none"},
 	} {
-		s := &Setup{site: &site{Settings: daemon.Defaults()}, Wishes: c.flags}
+		s := &Setup{site: &site{Settings: daemon.Defaults()}, HostOptions: c.flags}
 		s.Address = "fd00::1"
 		s.Settings.Gateways = strings.Fields(c.set.Gateway)
 		s.Settings.Console = c.set.Console

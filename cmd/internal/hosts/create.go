@@ -35,12 +35,12 @@ type NewStore struct {
 
 // Create plans a cluster with this host, on a new store or on one that exists. With
 // Settings.Takeover, it replaces a cluster whose hosts are all gone.
-func Create(ctx context.Context, o Options, w Wishes, n NewStore) (*Setup, error) {
+func Create(ctx context.Context, o Options, w HostOptions, n NewStore) (*Setup, error) {
 	found, err := readSite(o)
 	if err != nil {
 		return nil, err
 	}
-	s := &Setup{site: found, Wishes: w}
+	s := &Setup{site: found, HostOptions: w}
 	if err := s.checkDirectory(); err != nil {
 		return nil, err
 	}

@@ -15,9 +15,9 @@ import (
 	"ostor/internal/mounts"
 )
 
-// Wishes are what the operator has chosen for this host. Setup chooses a value for each empty
+// HostOptions are what the operator has chosen for this host. Setup chooses a value for each empty
 // field.
-type Wishes struct {
+type HostOptions struct {
 	Name    string
 	Address string // the IP address for other hosts
 	Listen  string // host:port of S3
@@ -29,7 +29,7 @@ type Wishes struct {
 // Setup is the plan of create or join, and its result.
 type Setup struct {
 	*site
-	Wishes
+	HostOptions
 	Operator *Operator // set when the plan of create has run
 
 	old, chosen defaults          // the content of config.ClusterFile before and after the plan
@@ -39,12 +39,12 @@ type Setup struct {
 }
 
 // Join plans how this host joins the cluster of a store.
-func Join(ctx context.Context, o Options, w Wishes) (*Setup, error) {
+func Join(ctx context.Context, o Options, w HostOptions) (*Setup, error) {
 	found, err := readSite(o)
 	if err != nil {
 		return nil, err
 	}
-	s := &Setup{site: found, Wishes: w}
+	s := &Setup{site: found, HostOptions: w}
 	if err := daemon.CheckNotMoved(s.Dir); err != nil {
 		return nil, err
 	}

@@ -38,8 +38,8 @@ const (
 // to stop.
 const callLimit = 3 * time.Minute
 
-// MoveWishes are what the operator has chosen for a move.
-type MoveWishes struct {
+// MoveOptions are what the operator has chosen for a move.
+type MoveOptions struct {
 	To                string // the new directory
 	Finish            bool   // also stop the cluster, and switch to the new directory
 	DefaultRedundancy bool   // leave out the attributes of the servers' directories
@@ -49,7 +49,7 @@ type MoveWishes struct {
 // Relocation is the plan of ostor cluster move, and its result.
 type Relocation struct {
 	*site
-	MoveWishes
+	MoveOptions
 	Online   move.Copied // copied while clients worked
 	Offline  move.Copied // copied while the cluster was stopped
 	Downtime time.Duration
@@ -62,12 +62,12 @@ type Relocation struct {
 }
 
 // Move plans the move of this host's store to another directory.
-func Move(ctx context.Context, o Options, w MoveWishes) (*Relocation, error) {
+func Move(ctx context.Context, o Options, w MoveOptions) (*Relocation, error) {
 	found, err := readSite(o)
 	if err != nil {
 		return nil, err
 	}
-	r := &Relocation{site: found, MoveWishes: w}
+	r := &Relocation{site: found, MoveOptions: w}
 	r.To, err = filepath.Abs(w.To)
 	if err != nil {
 		return nil, err

@@ -88,9 +88,9 @@ func TestTypedValues(t *testing.T) {
 	}
 }
 
-// TestSecretsWithMarks checks that secrets are read correctly with the byte order marks and the
-// encodings with which Notepad and PowerShell save them.
-func TestSecretsWithMarks(t *testing.T) {
+// TestSecretsWithByteOrderMarks checks that secrets are read correctly with the byte order marks
+// and the encodings with which Notepad and PowerShell save them.
+func TestSecretsWithByteOrderMarks(t *testing.T) {
 	t.Parallel()
 	for _, text := range []string{"\ufeffsecret\r\n", "\xff\xfes\x00e\x00c\x00r\x00e\x00t\x00\r\x00\n\x00"} {
 		s := &subcommand{Command: rootCommand(nil)}

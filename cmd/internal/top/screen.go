@@ -25,7 +25,7 @@ type view struct {
 }
 
 // run shows the view until somebody presses q, or ctx is cancelled.
-func (v *view) run(ctx context.Context, out io.Writer, poll Look, keys <-chan byte, size func() (int, int)) (
+func (v *view) run(ctx context.Context, out io.Writer, poll Sampler, keys <-chan byte, size func() (int, int)) (
 	err error) {
 	if _, err := io.WriteString(out, enterScreen); err != nil {
 		return err

@@ -17,24 +17,24 @@ import (
 	"ostor/internal/observe/rates"
 )
 
-// Look takes a sample: it returns the present [Metrics] of all hosts.
-type Look func(context.Context) ([]daemon.HostMetrics, error)
+// Sampler takes a sample: it returns the present [Metrics] of all hosts.
+type Sampler func(context.Context) ([]daemon.HostMetrics, error)
 
 // NamesOf returns the names of accounts and users, as far as it can get them.
 type NamesOf func(ctx context.Context, ids ...string) admin.Names
 
 // Options are for Measure and Show.
 type Options struct {
-	Look  Look
-	Names NamesOf       // nil = show only ids
-	Every time.Duration // the time between two samples
-	Sort  string        // name of a column: see IsColumn
-	Dir   string        // the ostor directory, for the title of the screen
+	Sample Sampler
+	Names  NamesOf       // nil = show only ids
+	Every  time.Duration // the time between two samples
+	Sort   string        // name of a column: see IsColumn
+	Dir    string        // the ostor directory, for the title of the screen
 }
 
 // Measure takes two samples, and returns the load between them.
 func Measure(ctx context.Context, o Options) (*Report, error) {
-	before, err := o.Look(ctx)
+	before, err := o.Sample(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -44,7 +44,7 @@ func Measure(ctx context.Context, o Options) (*Report, error) {
 	if err := pause.For(ctx, o.Every); err != nil {
 		return nil, err
 	}
-	after, err := o.Look(ctx)
+	after, err := o.Sample(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -66,5 +66,5 @@ type Terminal struct {
 // Show draws the load after each sample, until the user presses q or ctx is cancelled.
 func Show(ctx context.Context, o Options, t Terminal) error {
 	v := &view{dir: o.Dir, every: o.Every, table: 's', sort: o.Sort, names: o.Names}
-	return v.run(ctx, t.Out, o.Look, t.Keys, t.Size)
+	return v.run(ctx, t.Out, o.Sample, t.Keys, t.Size)
 }

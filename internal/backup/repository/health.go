@@ -141,8 +141,8 @@ func (h *health) readNotes(ctx context.Context, repo *Repository) error {
 	return nil
 }
 
-// Distrust makes the next Repair or Prune read all files.
-func (w *Writer) Distrust() {
+// ForceFullCheck makes the next Repair or Prune read all files.
+func (w *Writer) ForceFullCheck() {
 	w.health.since = 0
 	w.health.mustVerify = true
 }
@@ -274,7 +274,7 @@ func (w *Writer) writeInventory(ctx context.Context) error {
 // object from the store again.
 func (w *Writer) CanKeep(e *Entry) bool {
 	doubtful := func(b Blob) bool { return b.Sum == 0 && w.health.doubtful.Has(b.Ref) }
-	return !e.Lacks() && !w.health.found.Harms(e) && !slices.ContainsFunc(e.Blobs, doubtful)
+	return !e.Lacks() && !w.health.found.Affects(e) && !slices.ContainsFunc(e.Blobs, doubtful)
 }
 
 // CanKeepAll reports whether CanKeep is true for each entry of the newest snapshot, apart from
@@ -299,7 +299,7 @@ func (w *Writer) CanRestore(ctx context.Context, snap *Snapshot) (bool, error) {
 		return true, nil
 	}
 	err := w.repo.walkSnapshot(ctx, snap, "", func(_ *Snapshot, _ cluster.ServiceID, e *Entry) error {
-		if f.Harms(e) {
+		if f.Affects(e) {
 			return damaged(snap.Name.files[0])
 		}
 		return nil

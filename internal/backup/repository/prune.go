@@ -100,7 +100,7 @@ func (w *Writer) Prune(ctx context.Context, limit time.Time) (removed int, err e
 	// Without a new snapshot, nothing else has the contents of the store. So read all files, and
 	// choose again (rule 3 above).
 	if err == nil && len(old) > 0 && !w.committed {
-		w.Distrust()
+		w.ForceFullCheck()
 		snapshots, old, err = w.chooseExpired(ctx, limit)
 	}
 	if err != nil {

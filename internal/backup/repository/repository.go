@@ -25,10 +25,10 @@ type Repository struct {
 	// packs are verified or rewritten, and before names are stored.
 	Pace func(ctx context.Context, bytes int) error
 
-	// Judge checks the blobs of an entry that are [Blob.Doubtful], and returns those with wrong
-	// bytes. It is a callback because only the package that wrote the entries knows which other
-	// digests their values contain.
-	Judge func(ctx context.Context, e *Entry) ([]Ref, error)
+	// CheckDoubtful checks the blobs of an entry that are [Blob.Doubtful], and returns those with
+	// wrong bytes. It is a callback because only the package that wrote the entries knows which
+	// other digests their values contain.
+	CheckDoubtful func(ctx context.Context, e *Entry) ([]Ref, error)
 	// StorePins is a directory of the store, for the pins of readers that may not write to the
 	// repository. May be nil.
 	StorePins backend.Backend
@@ -92,10 +92,10 @@ func newRepository(be backend.Backend) *Repository {
 	r := &Repository{backend: be, Local: &spill.Dir{}, listing: make(chan struct{}, 1),
 		// The cache of tables keeps errors, so that a damaged table is not read again for each
 		// blob. The cache of blocks does not, because the missing pack of a block may come back.
-		tables: cache.Cache[string, []slot]{Limit: 128, Lasts: isDamage},
-		blocks: cache.Cache[Ref, []Entry]{Limit: sparseBlocks},
-		Pace:   func(context.Context, int) error { return nil },
-		Judge:  func(context.Context, *Entry) ([]Ref, error) { return nil, nil }}
+		tables:        cache.Cache[string, []slot]{Limit: 128, Lasts: isDamage},
+		blocks:        cache.Cache[Ref, []Entry]{Limit: sparseBlocks},
+		Pace:          func(context.Context, int) error { return nil },
+		CheckDoubtful: func(context.Context, *Entry) ([]Ref, error) { return nil, nil }}
 	r.packs.Store(newPackList(r.Local, 0))
 	return r
 }

@@ -33,9 +33,9 @@ type Blob struct {
 	Sum uint32
 }
 
-// Doubtful reports whether data may be wrong although its seal is good, so that [Repository.Judge]
-// must decide. When release 0.3.0 healed a blob, it could write a buffer that it had not filled.
-// The only sign is that the blob has no checksum and ends in zeros.
+// Doubtful reports whether data may be wrong although its seal is good, so that
+// [Repository.CheckDoubtful] must decide. When release 0.3.0 healed a blob, it could write a buffer
+// that it had not filled. The only sign is that the blob has no checksum and ends in zeros.
 func (b Blob) Doubtful(data []byte) bool { return b.Sum == 0 && endsInZeros(data) }
 
 func endsInZeros(data []byte) bool {

@@ -32,8 +32,8 @@ type Findings struct {
 	wrong map[string]bool
 }
 
-// Harms reports whether a content of an entry is lost or wrong.
-func (f *Findings) Harms(e *Entry) bool {
+// Affects reports whether a content of an entry is lost or wrong.
+func (f *Findings) Affects(e *Entry) bool {
 	if slices.ContainsFunc(e.Blobs, func(b Blob) bool { return f.Lost.Has(b.Ref) }) {
 		return true
 	}

@@ -90,7 +90,7 @@ func (c *sumCheck) group(at Ref) *[sumGroup]uint32 {
 	return sums
 }
 
-// check compares an entry with the blobs that were read. For a doubtful blob it asks Judge.
+// check compares an entry with the blobs that were read. For a doubtful blob it asks CheckDoubtful.
 func (c *sumCheck) check(ctx context.Context, e *Entry) error {
 	var wrong []Ref
 	doubt := false
@@ -112,7 +112,7 @@ func (c *sumCheck) check(ctx context.Context, e *Entry) error {
 		}
 	}
 	if doubt {
-		judged, err := c.repo.Judge(ctx, e)
+		judged, err := c.repo.CheckDoubtful(ctx, e)
 		if err != nil {
 			return err
 		}

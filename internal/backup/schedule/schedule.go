@@ -189,7 +189,7 @@ func (s *schedule) watch(ctx context.Context) {
 	}
 	var woken time.Time
 	for pause.For(ctx, pollEvery) == nil {
-		if err := s.recorder.Look(ctx, pollTimeout); err != nil && ctx.Err() == nil {
+		if err := s.recorder.Check(ctx, pollTimeout); err != nil && ctx.Err() == nil {
 			// Log only at debug level, because a failing mount causes its own warnings.
 			s.log.Debug("cannot look at the repositories", logkey.Error, err)
 		}

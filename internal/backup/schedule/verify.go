@@ -79,7 +79,7 @@ func (s *schedule) verify(ctx context.Context, repo *repository.Repository) erro
 		return err
 	}
 	if !found.Clean() && repo.Note(ctx, found) != nil {
-		if err := backup.AskToRead(store, repo); err != nil {
+		if err := backup.RequestFullCheck(store, repo); err != nil {
 			return err
 		}
 	}

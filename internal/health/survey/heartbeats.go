@@ -100,10 +100,10 @@ func IsReplaced(last *discovery.Heartbeat, others []discovery.Heartbeat) bool {
 	})
 }
 
-// LookTwice corrects Host.Silent for hosts whose clocks differ from ours. If the newest heartbeat
-// of a host is old or from the future, it waits up to wait for the next heartbeat. The host is
-// silent if none arrives.
-func LookTwice(ctx context.Context, fsys fsbackend.FS, hosts []*Host, now time.Time, wait time.Duration) error {
+// ConfirmSilence corrects Host.Silent for hosts whose clocks differ from ours. If the newest
+// heartbeat of a host is old or from the future, it waits up to wait for the next heartbeat. The
+// host is silent if none arrives.
+func ConfirmSilence(ctx context.Context, fsys fsbackend.FS, hosts []*Host, now time.Time, wait time.Duration) error {
 	doubtful := slices.DeleteFunc(slices.Clone(hosts), func(h *Host) bool {
 		return !h.Silent && now.Sub(h.Wall) > -time.Second
 	})
@@ -133,8 +133,8 @@ func LookTwice(ctx context.Context, fsys fsbackend.FS, hosts []*Host, now time.T
 	return nil
 }
 
-// recall copies the results of LookTwice from the hosts of an earlier survey, so that the second
-// survey need not wait for heartbeats again.
+// recall copies the results of ConfirmSilence from the hosts of an earlier survey, so that the
+// second survey need not wait for heartbeats again.
 func recall(hosts, earlier []*Host) {
 	for _, h := range hosts {
 		for _, was := range earlier {

@@ -39,7 +39,7 @@ func surveyLostHost(t *testing.T, fsys fsbackend.FS) *Host {
 	if len(hosts) != 1 {
 		t.Fatalf("found %d hosts, want 1", len(hosts))
 	}
-	must.Succeed(t, LookTwice(t.Context(), fsys, hosts, time.Now(), 10*time.Second))
+	must.Succeed(t, ConfirmSilence(t.Context(), fsys, hosts, time.Now(), 10*time.Second))
 	return hosts[0]
 }
 

@@ -99,7 +99,7 @@ func (s *survey) run(ctx context.Context, now time.Time, earlier *survey) (Healt
 	replicas.Go(func() { s.askReplicas(ctx) })
 	if earlier != nil {
 		recall(s.Hosts, earlier.Hosts)
-	} else if err := LookTwice(ctx, s.fs, s.Hosts, now, s.Wait); err != nil {
+	} else if err := ConfirmSilence(ctx, s.fs, s.Hosts, now, s.Wait); err != nil {
 		return Health{}, err
 	}
 	findApart(s.Hosts)

@@ -12,9 +12,9 @@ import (
 	"ostor/internal/ops/loss"
 )
 
-// TestAdviceFitsThePlace has a store with lost contents, first with nothing that runs, and then
-// with a silent host. The advice must name the tools of its environment, and no others.
-func TestAdviceFitsThePlace(t *testing.T) {
+// TestAdviceFitsTheEnvironment has a store with lost contents, first with nothing that runs, and
+// then with a silent host. The advice must name the tools of its environment, and no others.
+func TestAdviceFitsTheEnvironment(t *testing.T) {
 	t.Parallel()
 	for s, tc := range map[health.Supervisor]struct{ want, not []string }{
 		health.Shell: {[]string{"ostor serve DIR", "ostor cluster remove DIR 0"},

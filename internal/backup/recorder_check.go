@@ -16,21 +16,21 @@ import (
 	"ostor/internal/observe/logkey"
 )
 
-// Look checks whether the repositories are still there and records the result, so that a loss shows
-// before the next backup. It needs no passphrase. It checks rec.Location unless that is "", and
-// each directory to which a process with the same mounts has written. limit is how long a
+// Check checks whether the repositories are still there and records the result, so that a loss
+// shows before the next backup. It needs no passphrase. It checks rec.Location unless that is "",
+// and each directory to which a process with the same mounts has written. limit is how long a
 // repository may take to answer.
 //
 // A disk for backups by hand may be unplugged on purpose. So it is checked only while it has the
 // newest backup.
-func (rec *Recorder) Look(ctx context.Context, limit time.Duration) error {
+func (rec *Recorder) Check(ctx context.Context, limit time.Duration) error {
 	return rec.checkAll(ctx, limit, func(discovery.Catalog) bool { return false })
 }
 
-// Glance is like [Recorder.Look], but for a command that must be able to exit. It leaves out the
-// repositories of continuous backups, and the ones that are known to hang. A process that waits
+// CheckBriefly is like [Recorder.Check], but for a command that must be able to exit. It leaves out
+// the repositories of continuous backups, and the ones that are known to hang. A process that waits
 // behind another process's hanging lookup cannot exit, so each call would leave a process behind.
-func (rec *Recorder) Glance(ctx context.Context, limit time.Duration) error {
+func (rec *Recorder) CheckBriefly(ctx context.Context, limit time.Duration) error {
 	failures, err := discovery.ReadBackupFailures(rec.FS)
 	if err != nil {
 		return err
@@ -111,7 +111,7 @@ func seesHost() bool { return os.Getenv("INVOCATION_ID") == "" && !inPod() }
 // repository is gone or hangs.
 func (rec *Recorder) recordCheck(problem error, makesBackups bool) error {
 	id := rec.backendID()
-	isOwn := func(f discovery.BackupFailure) bool { return f.Backend == id && f.Task == discovery.TaskLook }
+	isOwn := func(f discovery.BackupFailure) bool { return f.Backend == id && f.Task == discovery.TaskCheck }
 	if problem == nil {
 		return rec.clearFailures(isOwn)
 	}
@@ -125,7 +125,7 @@ func (rec *Recorder) recordCheck(problem error, makesBackups bool) error {
 	if !slices.ContainsFunc(failures, isOwn) {
 		rec.Log.Warn("the backup repository cannot be used", "repository", rec.Location, logkey.Error, problem)
 	}
-	return rec.recordFailure(id, discovery.TaskLook, problem)
+	return rec.recordFailure(id, discovery.TaskCheck, problem)
 }
 
 // NeedsBackup reports whether the next backup should run at once, because its success would clear a

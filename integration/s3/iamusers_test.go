@@ -35,9 +35,9 @@ func (s *site) allow(path, actions, resource string) {
 		`{"policy":{"Statement":[{"Sid":"Own","Effect":"Allow","Action":%s,"Resource":%q}]}}`, actions, resource))
 }
 
-// TestMembers lets an IAM user work in the buckets of their account, with rights from policies and
+// TestIAMUsers lets an IAM user work in the buckets of their account, with rights from policies and
 // groups.
-func TestMembers(t *testing.T) {
+func TestIAMUsers(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 2, 1)
 	s.bucket("box")
@@ -116,9 +116,9 @@ func TestMembers(t *testing.T) {
 	s.want(403, "InvalidAccessKeyId", get)
 }
 
-// TestMembersSeeTheirBuckets lists buckets as an IAM user who lacks s3:ListAllMyBuckets. The list
+// TestUsersSeeTheirBuckets lists buckets as an IAM user who lacks s3:ListAllMyBuckets. The list
 // must have only the buckets that the user may list or locate.
-func TestMembersSeeTheirBuckets(t *testing.T) {
+func TestUsersSeeTheirBuckets(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 2, 1)
 	for _, name := range []string{"box", "logs", "secret", "team"} {
@@ -172,9 +172,9 @@ func TestMembersSeeTheirBuckets(t *testing.T) {
 	s.want(403, "AccessDenied", ask{method: "GET", target: "/", who: m})
 }
 
-// TestMembersAreLimited checks that the management API refuses invalid IAM users, policies, trusts
+// TestUsersAreLimited checks that the management API refuses invalid IAM users, policies, trusts
 // and groups.
-func TestMembersAreLimited(t *testing.T) {
+func TestUsersAreLimited(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "waits for the caches of gateways")
 	s := newSite(t, 1, 1)
@@ -213,8 +213,8 @@ func TestMembersAreLimited(t *testing.T) {
 	manage[any](s, 204, "DELETE", "/users/"+s.alice.ID.String(), "")
 }
 
-// TestConditionsOfMembers tests variables and conditions in the policy of an IAM user.
-func TestConditionsOfMembers(t *testing.T) {
+// TestConditionsOfUsers tests variables and conditions in the policy of an IAM user.
+func TestConditionsOfUsers(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
 	s.bucket("box")
