@@ -12,9 +12,11 @@ import (
 	"ostor/gateway/s3"
 )
 
-// These tests follow a fact from the step that finds it to a distant step that needs it.
+// The tests in this file check that what an early step of a request finds out reaches the later
+// steps that need it.
 
-// sendDirectly answers a signed GET without a connection. The request is recorded when it returns.
+// sendDirectly lets the gateway answer a signed GET without a connection. When it returns, the
+// request is in the metrics and the log.
 func sendDirectly(t *testing.T, g *Gateway, target string) *httptest.ResponseRecorder {
 	t.Helper()
 	cred, err := g.lookup(t.Context(), alice)
@@ -29,8 +31,8 @@ func sendDirectly(t *testing.T, g *Gateway, target string) *httptest.ResponseRec
 	return w
 }
 
-// TestLimitIsNoFailureOfTheServer: the client gets 503, but the metrics count an error of the
-// client, and the log has no warning.
+// TestLimitIsNoFailureOfTheServer exceeds a rate limit. The client gets 503, but the metrics count
+// that as the client's error, and the log has no warning.
 func TestLimitIsNoFailureOfTheServer(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)
@@ -55,7 +57,8 @@ func TestLimitIsNoFailureOfTheServer(t *testing.T) {
 	}
 }
 
-// TestWatcherKeepsItsSeat: a request counts as a watcher once it has a seat, which leave frees.
+// TestWatcherKeepsItsSeat checks that a request counts as a watcher from the time when it gets one
+// of the limited seats for watchers, until leave frees that seat.
 func TestWatcherKeepsItsSeat(t *testing.T) {
 	t.Parallel()
 	c := callFor(t, newSite(t, 1).gateway, "ListenNotification", principal{user: 1}, "")
@@ -72,7 +75,8 @@ func TestWatcherKeepsItsSeat(t *testing.T) {
 	}
 }
 
-// TestPollOfTraceIsWatcher: of the management API, only the question for requests is a watcher.
+// TestPollOfTraceIsWatcher checks that the poll for traced requests is the only call of the
+// management API that counts as a watcher.
 func TestPollOfTraceIsWatcher(t *testing.T) {
 	t.Parallel()
 	for path, want := range map[string]bool{admin.RequestsPath: true, "/users": false} {
@@ -83,7 +87,8 @@ func TestPollOfTraceIsWatcher(t *testing.T) {
 	}
 }
 
-// TestErrorVariesByOrigin: Vary outlasts the removal of the headers before an error document.
+// TestErrorVariesByOrigin checks that an error keeps the header Vary, although the gateway removes
+// the other headers of the reply before it sends an error document.
 func TestErrorVariesByOrigin(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)

@@ -10,8 +10,8 @@ import (
 	"testing"
 )
 
-// TestContinueWithoutBody: a client that expects 100 Continue gets it also when it has no body to
-// send. Otherwise botocore hangs later.
+// TestContinueWithoutBody checks that a client which expects 100 Continue gets it even if it has no
+// body to send. Otherwise botocore hangs in a later request.
 func TestContinueWithoutBody(t *testing.T) {
 	t.Parallel()
 	srv := httptest.NewServer(newSite(t, 1).gateway)

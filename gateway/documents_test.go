@@ -17,12 +17,13 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// TestDocumentsOfSDK reads each request document as the AWS SDK writes it with every member of its
-// model. Each element and each value of an enumeration must reach the handler, unless a table here
-// says that it is refused. Each element is then misspelled, repeated and given stray content.
+// TestDocumentsOfSDK parses each request document as the AWS SDK writes it, with every member of
+// the SDK's model. Each element and each value of an enumeration must reach the handler, unless
+// refusedOfSDK lists it. The test then misspells each element, repeats it, and gives it stray
+// content.
 //
-// TestRecordedDocuments in integration/s3 records the documents. In them, lists have two items, and
-// enumerations all their values with "|" between.
+// TestRecordedDocuments in integration/s3 records the documents. In these records each list has two
+// items, and each enumeration has all its values, joined by "|".
 func TestDocumentsOfSDK(t *testing.T) {
 	t.Parallel()
 	text, err := os.ReadFile("testdata/sdk-documents.txt")
@@ -76,19 +77,31 @@ var documentsOfSDK = map[string]sdkDocument{
 	"UpdateObjectEncryption":                   documentOf[objectEncryption](),
 }
 
-// Where ostor differs from the model. The names are the ends of paths, with "=" and a value.
+// These lists say where ostor differs from the SDK's model. Each item is the end of an element's
+// path, and may be followed by "=" and a value.
 var (
+	// refusedOfSDK has the elements and values that the parser refuses. The last two describe
+	// objects of other Amazon services.
 	refusedOfSDK = []string{"/AccessPointArn", "/DefaultEventHold", "/EventHold", "/EventHoldDuration",
 		"RestoreRequest/Type", "/SelectParameters", "/OutputLocation", "/Not", "/UseSourceMultiRegionKey",
-		"/SSEAlgorithm=aws:fsx", "/SSEAlgorithm=aws:backup"} // these two describe objects of other services
+		"/SSEAlgorithm=aws:fsx", "/SSEAlgorithm=aws:backup"}
+
+	// unreadOfSDK has the elements whose values need not reach the handler. The handler of
+	// CreateBucket refuses the last two.
 	unreadOfSDK = []string{"/DisplayName", "RestoreRequest", "AccessControlPolicy",
-		"CreateBucketConfiguration/Location", "CreateBucketConfiguration/Bucket"} // the handler refuses these two
-	// These do no harm when they are empty, and these when they have unknown elements.
+		"CreateBucketConfiguration/Location", "CreateBucketConfiguration/Bucket"}
+
+	// emptyOfSDK has the elements that may be empty.
 	emptyOfSDK = []string{"/Quiet", "/MaxAgeSeconds", "/Priority", "/BucketKeyEnabled", "/ExpiredObjectDeleteMarker",
 		"PublicAcls", "/BlockPublicPolicy", "/RestrictPublicBuckets"}
+
+	// lenientOfSDK has the elements that may contain unknown elements.
 	lenientOfSDK = []string{"/Part", "AccessControlPolicy/Owner", "/Grantee"}
-	singleOfSDK  = []string{"OwnershipControls/Rule", "ServerSideEncryptionConfiguration/Rule"}
-	// The model does not say which members exclude each other. The API reference does.
+
+	// singleOfSDK has the lists that may have only one item.
+	singleOfSDK = []string{"OwnershipControls/Rule", "ServerSideEncryptionConfiguration/Rule"}
+	// exclusiveOfSDK has the members that exclude each other. The SDK's model does not say that, so
+	// they come from Amazon's API reference.
 	exclusiveOfSDK = map[string][]string{
 		"Filter":                        {"Prefix", "Tag", "ObjectSizeGreaterThan", "ObjectSizeLessThan", "And"},
 		"ReplicationConfiguration/Rule": {"Filter", "Prefix"},
@@ -112,7 +125,7 @@ func documentOf[Doc any]() sdkDocument {
 	return sdkDocument{empty: func() s3.Document { return any(new(Doc)).(s3.Document) }}
 }
 
-// check tries the last element of a path.
+// check tests how the parser treats right and wrong forms of the last element of a path.
 func (d sdkDocument) check(t *testing.T, path []*node) {
 	n := path[len(path)-1]
 	name := n.XMLName.Local
@@ -156,14 +169,15 @@ func (d sdkDocument) check(t *testing.T, path []*node) {
 		wrong[`text "stray"`] = tag(name, "stray"+content)
 	}
 	if slices.Contains([]string{"7", "true"}, n.Text) && !endsWith(pathName(path), []string{"KMS/BucketKeyEnabled"}) {
-		wrong[name+` is ""`], wrong[name+` is "7d"`] = tag(name, ""), tag(name, "7d")
+		wrong[name+` is ""`] = tag(name, "")
+		wrong[name+` is "7d"`] = tag(name, "7d")
 	}
 	if len(path) == 1 || path[len(path)-2].count(name) == 1 || endsWith(pathName(path), singleOfSDK) {
 		wrong[name] = tag(name, flat) + tag(name, flat)
 	}
 	harmless := map[string]bool{name + ` is ""`: endsWith(pathName(path), emptyOfSDK),
 		"Stray": endsWith(pathName(path), lenientOfSDK)}
-	if len(path) == 1 { // TestNamesOfRoots has these
+	if len(path) == 1 { // TestNamesOfRoots tests the root elements.
 		delete(wrong, strings.ToLower(name))
 	}
 	for cause, element := range wrong {
@@ -188,7 +202,7 @@ func hasValue(t *testing.T, doc s3.Document, path []*node, value string) (found 
 		t.Fatal(err)
 	}
 	parseNode(t, []byte(b.String())).walk(nil, func(p []*node) {
-		found = found || pathName(p) == pathName(path) && p[len(p)-1].Text == value
+		found = found || (pathName(p) == pathName(path) && p[len(p)-1].Text == value)
 	})
 	return found
 }
@@ -208,7 +222,8 @@ func parseNode(t *testing.T, doc []byte) *node {
 	return n
 }
 
-// walk visits the paths to n and to all elements in it, of lists only the first item.
+// walk calls visit with the path to n, and with the path to each element below n. In a list, it
+// visits only the first item.
 func (n *node) walk(above []*node, visit func(path []*node)) {
 	path := append(slices.Clip(above), n)
 	visit(path)
@@ -228,7 +243,8 @@ func (n *node) count(name string) (count int) {
 	return count
 }
 
-// render writes the last element of path, with a NUL in place of the last element of target.
+// render returns the XML of the last element of path. The last element of target appears in it as a
+// NUL, so that the caller can put its own text there.
 func render(path, target []*node) string {
 	n := path[len(path)-1]
 	if len(target) > 0 && n == target[len(target)-1] {
@@ -237,8 +253,8 @@ func render(path, target []*node) string {
 	return "<" + n.XMLName.Local + ">" + n.content(path, target) + "</" + n.XMLName.Local + ">"
 }
 
-// content writes what is valid of the content of n, each element in a line. It keeps the elements
-// of target.
+// content returns the XML of the children of n, each on a line. It leaves out the children that
+// would make the document invalid, unless they are on the path target.
 func (n *node) content(path, target []*node) string {
 	text, _, _ := strings.Cut(n.Text, "|")
 	var exclusive []string
@@ -252,9 +268,12 @@ func (n *node) content(path, target []*node) string {
 	for i, c := range n.Children {
 		below := append(slices.Clip(path), c)
 		second := i > 0 && n.Children[i-1].XMLName == c.XMLName
-		if slices.Contains(target, c) || !(taken && excludes(c)) && !endsWith(pathName(below), refusedOfSDK) &&
-			!(second && endsWith(pathName(below), singleOfSDK)) {
-			text = text + "\n" + render(below, target)
+		excluded := taken && excludes(c)
+		refused := endsWith(pathName(below), refusedOfSDK)
+		oneTooMany := second && endsWith(pathName(below), singleOfSDK)
+		valid := !excluded && !refused && !oneTooMany
+		if valid || slices.Contains(target, c) {
+			text += "\n" + render(below, target)
 			taken = taken || excludes(c)
 		}
 	}
@@ -274,5 +293,8 @@ func endsWith(name string, ends []string) bool {
 
 // within reports whether an element of a path has one of the names.
 func within(path []*node, names []string) bool {
-	return len(path) > 0 && (endsWith(pathName(path), names) || within(path[:len(path)-1], names))
+	if len(path) == 0 {
+		return false
+	}
+	return endsWith(pathName(path), names) || within(path[:len(path)-1], names)
 }

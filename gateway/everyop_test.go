@@ -22,7 +22,7 @@ func operationNamed(t *testing.T, name string) *operation {
 	return nil
 }
 
-// everyOperation returns a request for each operation that is signed in a header or the query.
+// everyOperation returns a request for each operation whose signature is in a header or the query.
 func everyOperation() map[*operation]ask {
 	all := map[*operation]ask{}
 	for i := range operations {
@@ -38,7 +38,7 @@ func everyOperation() map[*operation]ask {
 			a.header = []string{accountHeader}
 		case op.given == "?list-type":
 			a.target += "?list-type=2"
-		case op.given == "?events": // without any, so that the reply ends
+		case op.given == "?events": // The request names no events, so its reply ends at once.
 			a.target += op.given
 		case strings.HasPrefix(op.given, "?"):
 			a.target += "&" + op.given[1:] + "=one"
@@ -70,11 +70,11 @@ func TestActions(t *testing.T) {
 		a.header = append(a.header, "X-Amz-Object-Attributes: ETag")
 		for _, member := range []string{"NotAction", "Action"} {
 			if member == "NotAction" && (op.keysInBody || op.needs.Initiator) {
-				continue // decided by the body or the upload, which these requests do not have
+				continue // The body or the upload decides, and these requests have neither.
 			}
 			s.want(200, "", ask{method: "PUT", target: "/box/key", body: "x"})
 			actions := op.needs.Name
-			if member == "Action" && op.name == "GetObjectAttributes" { // the only one that needs two
+			if member == "Action" && op.name == "GetObjectAttributes" { // Only this operation needs two actions.
 				actions += `","` + readObject.Name
 			}
 			doc := `{"Statement":{"Effect":"Allow","Principal":"*","` + member + `":["` + actions +
@@ -106,14 +106,15 @@ func TestUnsupportedHeaders(t *testing.T) {
 		for _, name := range refusedHeaders {
 			a.header = append(slices.Clone(given), name+": x")
 			got := s.do(a)
-			if got.status != 501 || a.method != "HEAD" &&
-				(got.code() != "NotImplemented" || !strings.Contains(got.body, strings.ToLower(name))) {
+			namesHeader := got.code() == "NotImplemented" && strings.Contains(got.body, strings.ToLower(name))
+			if got.status != 501 || (a.method != "HEAD" && !namesHeader) {
 				t.Errorf("%s with %s: %d %s", op, name, got.status, got.body)
 			}
 			tried++
 		}
 		a.key = "-"
-		// It is 501 when the ACL of the object decides, because that has not been read yet.
+		// The status is 501 if the object's ACL would decide, because the gateway refuses the
+		// header before it reads that ACL.
 		if got := s.do(a); got.status != 403 && got.status != 501 {
 			t.Errorf("%s with an unsupported header, anonymous: %d %s", op, got.status, got.body)
 		}
@@ -132,7 +133,7 @@ func TestExpectedBucketOwner(t *testing.T) {
 			continue
 		}
 		a.header = append(a.header, "X-Amz-Expected-Bucket-Owner: 0000000000000b0b", "X-Amz-Request-Payer: requester")
-		if got := s.do(a); got.status != 403 || a.method != "HEAD" && got.code() != "AccessDenied" {
+		if got := s.do(a); got.status != 403 || (a.method != "HEAD" && got.code() != "AccessDenied") {
 			t.Errorf("%s: %d %s", op, got.status, got.body)
 		}
 	}
@@ -169,8 +170,8 @@ func TestInvalidSignatures(t *testing.T) {
 	}
 }
 
-// TestHandlersRunAuthorized reads the source code. Only Gateway.serve may call the handlers of
-// operations, and only after authenticate and enterBucket.
+// TestHandlersRunAuthorized reads the source code. Only serveSigned may call the handlers of
+// operations, and only after authenticate and enterBucket, unless the operation is open to all.
 func TestHandlersRunAuthorized(t *testing.T) {
 	t.Parallel()
 	files := token.NewFileSet()
@@ -192,7 +193,9 @@ func TestHandlersRunAuthorized(t *testing.T) {
 			ast.Inspect(f, func(n ast.Node) bool {
 				switch n := n.(type) {
 				case *ast.Ident:
-					openToAll = n.Name == "openToAll" || openToAll && !authenticated
+					// The branch for open operations lasts from the mention of openToAll to the
+					// authentication.
+					openToAll = n.Name == "openToAll" || (openToAll && !authenticated)
 				case *ast.CallExpr:
 					sel, ok := n.Fun.(*ast.SelectorExpr)
 					if !ok {
@@ -204,7 +207,8 @@ func TestHandlersRunAuthorized(t *testing.T) {
 						return true
 					}
 					calls++
-					if f.Name.Name != "serveSigned" || !openToAll && (!authenticated || !entered) {
+					mayRun := openToAll || (authenticated && entered)
+					if f.Name.Name != "serveSigned" || !mayRun {
 						t.Errorf("%s: %s calls a handler", files.Position(n.Pos()), f.Name.Name)
 					}
 				}
@@ -212,7 +216,9 @@ func TestHandlersRunAuthorized(t *testing.T) {
 			})
 		}
 	}
-	if calls != 3 { // of operations open to all, and two attempts of the others
+	// One call is for the operations that are open to all. The other two are the first and the
+	// second attempt of the remaining operations.
+	if calls != 3 {
 		t.Errorf("%d calls of handlers, want 3", calls)
 	}
 }

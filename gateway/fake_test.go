@@ -23,16 +23,16 @@ type fakeCluster struct {
 	names   []*fakeNames
 	bytes   map[cluster.Link][]byte
 	guards  map[cluster.Link]bool
-	dropped int // guards dropped
+	dropped int // how many guards were dropped
 	buckets map[string]cluster.Bucket
 	sealed  map[cluster.BucketID]bool
 	seq     uint64
 
-	onRead   func(cluster.Link) error   // before a read
-	onGuard  func() error               // before a guard
-	onCreate func() error               // before CreateEntry
-	refuse   map[cluster.ServiceID]bool // object servers that are away
-	next     uint64                     // places objects in turn
+	onRead   func(cluster.Link) error   // runs before each read of an object
+	onGuard  func() error               // runs before each Guard
+	onCreate func() error               // runs before each CreateEntry
+	refuse   map[cluster.ServiceID]bool // the object servers that are unavailable
+	next     uint64                     // counts the objects, which go to the servers round-robin
 }
 
 // fakeNames is a name server of a fakeCluster.
@@ -40,7 +40,7 @@ type fakeNames struct {
 	cluster.NameServer // methods that the tests do not use panic
 	c                  *fakeCluster
 	entries            map[cluster.BucketID]map[string]cluster.Entry
-	parts              func() []cluster.Part // of any table
+	parts              func() []cluster.Part // returns the parts, whichever part table is asked for
 }
 
 // Usage counts nothing.
@@ -146,7 +146,7 @@ func (n *fakeNames) GetBucketSince(
 	ctx context.Context, name string, id cluster.BucketID, epoch cluster.Epoch,
 ) (cluster.Bucket, bool, error) {
 	b, err := n.GetBucket(ctx, name)
-	if err != nil || b.ID == id && b.Epoch == epoch {
+	if err != nil || (b.ID == id && b.Epoch == epoch) {
 		return cluster.Bucket{}, err == nil, err
 	}
 	return b, false, nil
@@ -330,7 +330,7 @@ func (n *fakeNames) DeleteEntry(_ context.Context, r cluster.DeleteEntryRequest)
 	return cluster.Deleted{Found: ok}, nil
 }
 
-// List follows the contract of cluster.NameServer, but looks at every key.
+// List follows the contract of cluster.NameServer in the simplest way: it scans all keys.
 func (n *fakeNames) List(_ context.Context, r cluster.ListRequest) (cluster.ListPage, error) {
 	n.c.mu.Lock()
 	defer n.c.mu.Unlock()
@@ -349,7 +349,7 @@ func (n *fakeNames) List(_ context.Context, r cluster.ListRequest) (cluster.List
 			name = key[:len(r.Prefix)+i+len(r.Delimiter)]
 			prefix = true
 		}
-		if name == last || prefix && strings.HasPrefix(r.After, name) {
+		if name == last || (prefix && strings.HasPrefix(r.After, name)) {
 			continue
 		}
 		if len(p.Entries)+len(p.Prefixes) == r.Limit {
@@ -438,7 +438,7 @@ func (f *fakeBytes) ReadObject(_ context.Context, id cluster.ObjectID, offset, l
 }
 
 func (f *fakeBytes) StatObject(context.Context, cluster.ObjectID) (cluster.ObjectInfo, error) {
-	return cluster.ObjectInfo{}, fault.NotFound // only health checks call it
+	return cluster.ObjectInfo{}, fault.NotFound // Only health checks call this method.
 }
 
 func (f *fakeBytes) DeleteObjects(_ context.Context, ids []cluster.ObjectID) error {

@@ -9,8 +9,8 @@ import (
 	"ostor/gateway/proxies"
 )
 
-// TestBehindProxy: policies, the access log and locations show the client of a trusted proxy. A
-// stranger with the same headers gets nothing.
+// TestBehindProxy checks that policies, the access log and locations use the client that a trusted
+// proxy names in its headers. The same headers from another address have no effect.
 func TestBehindProxy(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)

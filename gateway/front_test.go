@@ -32,8 +32,8 @@ func TestUnsentBody(t *testing.T) {
 	}
 }
 
-// TestOneFront: the domains may change between two calls of Options.Front. A request must not have
-// a bucket in its host for one step, and none for the next.
+// TestOneFront changes the domains between two calls of Options.Front. All steps of a request must
+// still agree about whether its host name contains a bucket.
 func TestOneFront(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)

@@ -70,8 +70,8 @@ func TestObjectRoundTrip(t *testing.T) {
 }
 
 // TestEverySubresource sends every method to every sub-resource. A combination without an operation
-// is MethodNotAllowed, and one without a handler is NotImplemented. None is taken for a request
-// without the sub-resource.
+// is MethodNotAllowed, and an operation without a handler is NotImplemented. The gateway never
+// treats such a request as if it had no sub-resource.
 func TestEverySubresource(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)
@@ -94,8 +94,7 @@ func TestEverySubresource(t *testing.T) {
 			}
 		}
 	}
-	// A sub-resource of objects is not an option of an operation on buckets, and the other way
-	// round.
+	// A sub-resource of buckets is refused on an object, and a sub-resource of objects on a bucket.
 	s.want(405, "MethodNotAllowed", ask{method: "PUT", target: "/box/key?policy", body: "{}"})
 	s.want(405, "MethodNotAllowed", ask{method: "DELETE", target: "/box?uploadId=1"})
 	s.want(400, "InvalidArgument", ask{method: "GET", target: "/box?acl&policy"})
@@ -142,7 +141,8 @@ func TestOwnersOnly(t *testing.T) {
 	})
 	s.want(403, "AccessDenied", ask{method: "GET", target: "/", key: "-"})
 	s.want(409, "BucketAlreadyExists", ask{method: "PUT", target: "/box", key: bob})
-	s.want(200, "", ask{method: "PUT", target: "/box"}) // us-east-1: one's own again
+	// As in Amazon's region us-east-1, an owner may create their own bucket again.
+	s.want(200, "", ask{method: "PUT", target: "/box"})
 	s.want(403, "AccessDenied", ask{
 		method: "GET", target: "/box/key", header: []string{"X-Amz-Expected-Bucket-Owner: 1"},
 	})
@@ -182,7 +182,7 @@ func TestReplacedWhileRead(t *testing.T) {
 	s.want(200, "", ask{method: "PUT", target: "/box/key", body: "old"})
 	var reads atomic.Int32
 	s.cluster.onRead = func(cluster.Link) error {
-		if reads.Add(1) == 1 { // between the lookup and the read
+		if reads.Add(1) == 1 { // The object is replaced between the lookup and the read.
 			s.want(200, "", ask{method: "PUT", target: "/box/key", body: "newer"})
 		}
 		return nil
@@ -199,8 +199,8 @@ func TestReplacedWhileRead(t *testing.T) {
 		t.Errorf("got %s", copied.body)
 	}
 	s.cluster.onRead = nil
-	// Content that cannot be found again is lost. The error must not be NoSuchKey, and must not ask
-	// the client to try again.
+	// If a second lookup finds the same content missing, that content is lost. The error must not
+	// be NoSuchKey, and must not ask the client to try again.
 	clear(s.cluster.bytes)
 	s.want(410, "ContentLost", ask{method: "GET", target: "/box/key"})
 	s.want(410, "ContentLost", ask{method: "PUT", target: "/box/copy", header: []string{"X-Amz-Copy-Source: box/key"}})
@@ -299,7 +299,7 @@ func TestBucketMadeAnew(t *testing.T) {
 		{method: "PUT", target: "/box/new", body: "x"}, {method: "GET", target: "/box/new"},
 		{method: "GET", target: "/box"}, {method: "DELETE", target: "/box/new"},
 	} {
-		if i > 0 { // make s's cache stale again
+		if i > 0 { // Make the gateway's cached record stale again.
 			b := s.cluster.buckets["box"]
 			b.ID = 999
 			s.cluster.sealed[999] = true
@@ -354,8 +354,8 @@ func TestFailedWritesLeaveNothing(t *testing.T) {
 			t.Errorf("%d objects and %d guards are left", len(s.cluster.bytes), len(s.cluster.guards))
 		}
 	}
-	// When one object server is unavailable, writes go to another one. Long bodies too, because
-	// nothing was read of them.
+	// When one object server is unavailable, writes go to another one. That also works for long
+	// bodies, because the unavailable server has read none of their bytes.
 	s.cluster.refuse[cluster.NewServiceID(cluster.TypeObject, 0)] = true
 	stored := 0
 	for i := range 8 {
@@ -368,8 +368,8 @@ func TestFailedWritesLeaveNothing(t *testing.T) {
 	}
 }
 
-// TestFullStorageLogsLittle: on a full file system every write fails, and clients repeat them. The
-// log must not fill up with it.
+// TestFullStorageLogsLittle checks that the log stays small while the file system is full, although
+// every write fails then and clients repeat their writes.
 func TestFullStorageLogsLittle(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)
@@ -400,7 +400,8 @@ func TestShed(t *testing.T) {
 	}
 }
 
-// TestShedLogsLittle: overload is neither damage nor a bug, and it refuses many requests.
+// TestShedLogsLittle checks that the log stays small under overload, which refuses many requests
+// but is neither damage nor a bug.
 func TestShedLogsLittle(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)
@@ -470,7 +471,7 @@ func TestListMerge(t *testing.T) {
 						}
 						names = append(names, page.Prefixes...)
 						slices.Sort(names)
-						if len(names) > limit || page.More && len(names) != limit {
+						if len(names) > limit || (page.More && len(names) != limit) {
 							t.Fatalf(
 								"seed %d round %d: a page of %d names for a limit of %d, more %v", seed, round,
 								len(names), limit, page.More)

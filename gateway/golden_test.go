@@ -24,7 +24,7 @@ import (
 type storedAttribute struct {
 	id     uint16
 	value  []byte
-	decode func([]byte) error // nil if its readers return no errors
+	decode func([]byte) error // nil if the readers of the attribute cannot fail
 }
 
 // storedAttributes returns all attributes of FORMAT.md, by the names of their golden files.

@@ -59,16 +59,16 @@ func newSite(t *testing.T, names int) *site {
 	return s
 }
 
-// ask is a request of a test. target is the escaped path and query.
+// ask describes a request that a test sends. target is the escaped path and query.
 type ask struct {
 	method, target string
-	host           string // "" = the server's
+	host           string // the Host header; "" for the address of the test's server
 	key            string // access key; "" = alice, "-" = anonymous
 	header         []string
 	body           string
 }
 
-// answer is the reply.
+// answer is the reply to an ask.
 type answer struct {
 	status int
 	header http.Header
@@ -78,9 +78,9 @@ type answer struct {
 func (a answer) code() string {
 	var e struct {
 		Code    string
-		Wrapped string `xml:"Error>Code"` // of S3 Control
+		Wrapped string `xml:"Error>Code"` // S3 Control puts its code one level deeper.
 	}
-	_ = xml.Unmarshal([]byte(a.body), &e) // "" when it is no error document
+	_ = xml.Unmarshal([]byte(a.body), &e) // The code stays "" if the body is no error document.
 	if strings.Contains(a.body, "<ErrorResponse>") {
 		return e.Wrapped
 	}
@@ -95,7 +95,7 @@ func (s *site) do(a ask) answer {
 		s.t.Fatal(err)
 	}
 	path, query, _ := strings.Cut(a.target, "?")
-	req.URL.Opaque = path // sent as it is
+	req.URL.Opaque = path // net/http sends Opaque without escaping it again.
 	req.URL.RawQuery = query
 	if a.host != "" {
 		req.Host = a.host
@@ -116,7 +116,7 @@ func (s *site) do(a ask) answer {
 		s.t.Fatalf("%s %s: %v", a.method, a.target, err)
 	}
 	b, err := io.ReadAll(resp.Body)
-	_ = resp.Body.Close() // read to its end or to its error
+	_ = resp.Body.Close() // The body was read, so an error of Close says nothing.
 	if err != nil {
 		return answer{resp.StatusCode, resp.Header, "cut off: " + err.Error()}
 	}
@@ -194,8 +194,10 @@ func escapeSigned(s string, slash bool) string {
 	var b strings.Builder
 	for i := range len(s) {
 		c := s[i]
-		if c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' || strings.IndexByte("-_.~", c) >= 0 ||
-			slash && c == '/' {
+		isLetter := (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z')
+		isDigit := c >= '0' && c <= '9'
+		isUnreserved := isLetter || isDigit || strings.IndexByte("-_.~", c) >= 0
+		if isUnreserved || (slash && c == '/') {
 			b.WriteByte(c)
 		} else {
 			b.WriteString("%" + strings.ToUpper(hex.EncodeToString([]byte{c})))

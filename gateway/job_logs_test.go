@@ -12,8 +12,8 @@ import (
 	"ostor/internal/cluster"
 )
 
-// TestLogOperations checks the names that Amazon's documentation and logs show. Other operations
-// get a name of the same form.
+// TestLogOperations checks that operations have the names in a bucket's access log that Amazon's
+// documentation and logs show. The remaining operations must have a name of the same form.
 func TestLogOperations(t *testing.T) {
 	t.Parallel()
 	known := map[string]string{
@@ -32,11 +32,11 @@ func TestLogOperations(t *testing.T) {
 	form := regexp.MustCompile(`^REST\.[A-Z]+\.[A-Z_]+$`)
 	for i := range operations {
 		op := &operations[i]
-		if strings.HasSuffix(op.request, " /") { // no bucket
+		if strings.HasSuffix(op.request, " /") { // An operation without a bucket is in no bucket's log.
 			continue
 		}
 		got := op.logName()
-		if want, ok := known[op.name]; ok && got != want || !form.MatchString(got) {
+		if want, ok := known[op.name]; (ok && got != want) || !form.MatchString(got) {
 			t.Errorf("%s is %s, want %s", op.name, got, want)
 		}
 		delete(known, op.name)
@@ -89,8 +89,8 @@ func loggedBucket(t *testing.T) (_ *Gateway, _ *cluster.Bucket, closeLog func() 
 	}
 }
 
-// TestLogExpiry reports changes by lifecycle rules twice, because a target for events was away. The
-// access log has each of them once.
+// TestLogExpiry delivers the changes of lifecycle rules twice, as happens when a target for events
+// is unreachable. The access log must have each change once.
 func TestLogExpiry(t *testing.T) {
 	t.Parallel()
 	g, b, closeLog := loggedBucket(t)
@@ -120,7 +120,8 @@ func TestLogExpiry(t *testing.T) {
 	}
 }
 
-// TestExpiryLoggedOnce fails to send the events of an expiry, so the change comes again as it was.
+// TestExpiryLoggedOnce fails to send the events of an expiry, so the same change is delivered
+// again. The access log must still have it once.
 func TestExpiryLoggedOnce(t *testing.T) {
 	t.Parallel()
 	g, b, closeLog := loggedBucket(t)

@@ -10,7 +10,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// TestNewerAttributes gives each attribute the next version.
+// TestNewerAttributes raises the version of each stored attribute, and expects that its reader
+// takes it for data of a newer ostor.
 func TestNewerAttributes(t *testing.T) {
 	t.Parallel()
 	for name, a := range storedAttributes(t) {
@@ -18,7 +19,8 @@ func TestNewerAttributes(t *testing.T) {
 			continue
 		}
 		next := a.value[0] + 1
-		if name == "envelope" { // restored objects have the version after that of the example
+		// The envelope has one more known version than its example, which restored objects use.
+		if name == "envelope" {
 			next++
 		}
 		err := a.decode([]byte{next})

@@ -6,9 +6,9 @@ import (
 	"testing"
 )
 
-// TestEncryptAll: with this option, objects are encrypted without being asked for it. The servers
-// never see their content. When stored bytes are changed, the client gets an error, and none of the
-// changed content.
+// TestEncryptAll checks that the option to encrypt everything encrypts objects whose clients have
+// not asked for it. The servers never see their content. When stored bytes are changed, the client
+// gets an error, and none of the changed content.
 func TestEncryptAll(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)
@@ -17,7 +17,7 @@ func TestEncryptAll(t *testing.T) {
 	if got := s.want(200, "", ask{method: "GET", target: "/box?encryption"}); !strings.Contains(got.body, "AES256") {
 		t.Errorf("the default of the bucket is %s", got.body)
 	}
-	text := strings.Repeat("secret ", 30_000) // 4 chunks
+	text := strings.Repeat("secret ", 30_000) // The text fills four chunks of the cipher.
 	got := s.want(200, "", ask{method: "PUT", target: "/box/key", body: text})
 	if got.header.Get("X-Amz-Server-Side-Encryption") != "AES256" {
 		t.Errorf("the reply has the headers %v", got.header)

@@ -23,8 +23,8 @@ func (c *classes) PlaceObject(class uint8, seed uint64) (cluster.ServiceID, erro
 	return c.fakeCluster.PlaceObject(class, seed)
 }
 
-// TestStorageClass stores objects in a class with servers of its own, in PUTs and copies.
-// integration/guide has a multipart upload.
+// TestStorageClass stores objects by PUT and by copy in a class that has its own servers. A test in
+// integration/guide does so with a multipart upload.
 func TestStorageClass(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 2)
@@ -40,7 +40,8 @@ func TestStorageClass(t *testing.T) {
 	}
 	s.want(200, "", ask{method: "PUT", target: "/box/plain", body: "x"})
 	placed("a plain object", 0)
-	s.use(c, cluster.MaxEmbeddedBytes) // but not of this class
+	// Small objects are embedded in their names from here on, but not those of this storage class.
+	s.use(c, cluster.MaxEmbeddedBytes)
 	s.want(200, "", ask{method: "PUT", target: "/box/cheap", body: "tiny", header: cheap})
 	s.use(c, -1)
 	placed("a tiny object", 1)

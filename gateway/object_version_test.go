@@ -8,8 +8,8 @@ import (
 	"ostor/internal/cluster"
 )
 
-// TestUploadFollowsTheOwner: an upload during which its bucket is given away is stored as the new
-// owner's. Nothing that moves its content later can return it to the former one.
+// TestUploadFollowsTheOwner gives a bucket to another account during an upload. The object must
+// belong to the new owner, and no later move of its content may return it to the former owner.
 func TestUploadFollowsTheOwner(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)

@@ -7,8 +7,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// TestBucketLocks: a change of a bucket waits for another one, and gives up when that takes too
-// long.
+// TestBucketLocks checks that a change of a bucket waits for a running change of the same bucket,
+// and gives up if that takes too long.
 func TestBucketLocks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		locks := newBucketLocks()

@@ -31,7 +31,7 @@ func TestFindPart(t *testing.T) {
 		name         string
 		n            int
 		number, size func(i int) int64
-		most         int // questions
+		most         int // the most calls to the name server that one lookup may make
 	}{
 		{"equal parts", cluster.MaxParts, next, even, 3},
 		{"equal parts and a rest", 500, next, func(i int) int64 { return []int64{5 << 20, 7}[i/499] }, 3},
@@ -63,8 +63,11 @@ func TestFindPart(t *testing.T) {
 			asked = 0
 			got, err := findPart(size, n, get)
 			want, ok := have[n]
-			if ok && (err != nil || got.Number != want.Number || got.Offset != want.Offset || got.Size != want.Size) ||
-				!ok && !errors.Is(err, errNoSuchPart) {
+			isRight := errors.Is(err, errNoSuchPart)
+			if ok {
+				isRight = err == nil && got.Number == want.Number && got.Offset == want.Offset && got.Size == want.Size
+			}
+			if !isRight {
 				t.Fatalf("seed %d, %s, part %d: got %+v, %v; want %+v", seed, tc.name, n, got, err, want)
 			}
 			if asked > tc.most+2 {

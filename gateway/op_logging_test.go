@@ -8,8 +8,9 @@ import (
 	"ostor/gateway/bucketlog"
 )
 
-// TestLogsNeedConsentOfTarget: logging may be set first, but only a target that admits the service
-// gets logs. The error of a delivery says what is missing.
+// TestLogsNeedConsentOfTarget checks that logs reach only a target bucket that admits the logging
+// service, although logging can be turned on before that. The error of a refused delivery says what
+// the target lacks.
 func TestLogsNeedConsentOfTarget(t *testing.T) {
 	t.Parallel()
 	policy := func(effect, service, keys, source string) ask {
@@ -51,7 +52,8 @@ func TestLogsNeedConsentOfTarget(t *testing.T) {
 			t.Fatal(err)
 		}
 		err = s.gateway.deliverLog(t.Context(), bucketlog.Batch{Source: source, Day: time.Now(), Lines: []byte("x\n")})
-		if (err == nil) != tc.admits || err != nil && !strings.Contains(err.Error(), "logging.s3.amazonaws.com") {
+		namesService := err == nil || strings.Contains(err.Error(), "logging.s3.amazonaws.com")
+		if (err == nil) != tc.admits || !namesService {
 			t.Errorf("%s: got %v", tc.name, err)
 		}
 		s.want(200, "", ask{method: "PUT", target: "/logs?acl", header: []string{"X-Amz-Acl: private"}})

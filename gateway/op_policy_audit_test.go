@@ -23,7 +23,8 @@ func TestFullAuditQueueBlamesNoUser(t *testing.T) {
 	}
 }
 
-// TestSettingsLeaveRoomForRevocations uses up an account's allowance for the settings of buckets.
+// TestSettingsLeaveRoomForRevocations changes the settings of buckets until the account has used up
+// its share of the audit log for them. Changes that take rights away must still be possible.
 func TestSettingsLeaveRoomForRevocations(t *testing.T) {
 	t.Parallel()
 	now := time.Now()

@@ -27,7 +27,7 @@ func formSite(t *testing.T) *site {
 	return s
 }
 
-// postForm sends a form that claims a length, or none if that is -1.
+// postForm sends a form with length as its Content-Length, or without that header if length is -1.
 func (s *site) postForm(body io.Reader, length int) answer {
 	r := httptest.NewRequest(http.MethodPost, "/box", body)
 	r.Header.Set("Content-Type", "multipart/form-data; boundary=b")
@@ -50,7 +50,7 @@ func (s *site) wantStored(name string, objects int) {
 	}
 }
 
-// numberedFile returns a text in which no piece is like another one.
+// numberedFile returns a text whose pieces all differ, so that a misplaced piece is noticed.
 func numberedFile(size int) string {
 	var b strings.Builder
 	for b.Len() < size {
@@ -70,7 +70,7 @@ func TestFormsOfEverySize(t *testing.T) {
 		ends []string
 	}{
 		{1000, all}, {content.SmallBytes, all[1:2]}, {content.SmallBytes + 1, all[:2]}, {content.SmallBytes + 4, all},
-		{8*content.SmallBytes + 20, usual}, // without a length it fills more than one segment
+		{8*content.SmallBytes + 20, usual}, // Without a length, this file fills more than one segment.
 	} {
 		file := numberedFile(tc.size)
 		sum := md5.Sum([]byte(file))
@@ -83,7 +83,7 @@ func TestFormsOfEverySize(t *testing.T) {
 					name := fmt.Sprintf("%d bytes, end %q, length %d, encrypted %v", tc.size, end, length, more != "")
 					got := s.postForm(strings.NewReader(form), length)
 					etag := got.header["ETag"] //nolint:staticcheck // the gateway spells it so
-					if got.status != 204 || more == "" && etag[0] != fmt.Sprintf(`"%x"`, sum) {
+					if got.status != 204 || (more == "" && etag[0] != fmt.Sprintf(`"%x"`, sum)) {
 						t.Fatalf("%s: %+v", name, got)
 					}
 					if read := s.do(ask{method: "GET", target: "/box/k", key: "-"}); read.body != file {
@@ -138,7 +138,8 @@ func TestBadFormsStoreNothing(t *testing.T) {
 		}
 	}
 
-	// The second attempt of a request must not take the rest of the file for the file.
+	// If the gateway repeats a request, it must not store the unread rest of the file as the whole
+	// file.
 	form := formField("key", "k") + formField("file", numberedFile(2*content.SmallBytes)) + "--b--"
 	s.cluster.onCreate = func() error {
 		s.cluster.onCreate = nil
@@ -151,8 +152,8 @@ func TestBadFormsStoreNothing(t *testing.T) {
 	s.want(404, "NoSuchKey", ask{method: "GET", target: "/box/k"})
 }
 
-// TestRefusedFormEndsConnection: only then does the connection linger, so that a browser that still
-// sends the file can read the reason.
+// TestRefusedFormEndsConnection checks that the reply to a refused form closes the connection. Only
+// a closing connection lingers, which lets a browser read the reason while it still sends the file.
 func TestRefusedFormEndsConnection(t *testing.T) {
 	t.Parallel()
 	form := formField("key", "k") + formField("x-amz-storage-class", "WRONG") +

@@ -58,7 +58,7 @@ func (a ask) signedBy(key string) ask {
 	return a
 }
 
-// wantBoxTags compares the reply of ListTagsForResource.
+// wantBoxTags requires that ListTagsForResource returns these tags for the bucket box.
 func (s *site) wantBoxTags(tags ...string) {
 	s.t.Helper()
 	want := xml.Header + `<ListTagsForResourceResult xmlns="http://awss3control.amazonaws.com/doc/2018-08-20/">` +
@@ -68,7 +68,8 @@ func (s *site) wantBoxTags(tags ...string) {
 	}
 }
 
-// TestResourceTags: S3 Control changes single tags, and S3 shows the same ones.
+// TestResourceTags changes single tags of a bucket through S3 Control, and checks that the S3 API
+// shows the same tags.
 func TestResourceTags(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)
@@ -97,7 +98,8 @@ func TestResourceTags(t *testing.T) {
 	s.want(400, "InvalidArgument", controlAsk("DELETE", tagsOfBox+"?tagKeys=team&tag%4Beys=a-b"))
 	s.wantBoxTags("a-b=2", "a:b=1", "team=blue")
 
-	// The SDK for Go sorts the values of a parameter before it escapes them, and others afterwards.
+	// The SDK for Go sorts the values of a repeated parameter before it escapes them. Other signers
+	// sort them afterwards. The two keys here have a different order each way.
 	req, err := http.NewRequestWithContext(t.Context(), "DELETE", s.url+untagBox("a%3Ab", "a-b").target, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -130,8 +132,8 @@ func TestResourceTags(t *testing.T) {
 	s.wantBoxTags(tags...)
 }
 
-// TestControlAddresses: the header of the account tells S3 Control from a bucket or a key that has
-// the same path.
+// TestControlAddresses checks that only a request with the account header goes to S3 Control.
+// Without that header, the same path names a bucket or a key.
 func TestControlAddresses(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)
@@ -139,7 +141,7 @@ func TestControlAddresses(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.gateway.settings.front = func() *Front { return front } // takes unknown host names for websites
+	s.gateway.settings.front = func() *Front { return front } // This front treats unknown host names as websites.
 	host := s.bucketHost("box")
 	s.want(200, "", ask{method: "PUT", target: "/v20180820"})
 	for _, host := range []string{"", host} {
@@ -183,7 +185,7 @@ func TestResourceTagsAccess(t *testing.T) {
 		s.want(204, "", ask{method: "PUT", target: "/box?policy",
 			body: `{"Statement":[` + strings.Join(statements, ",") + `]}`})
 	}
-	// With these words, Terraform tries the operations of S3.
+	// Terraform looks for these words in the refusal, and then falls back to the operations of S3.
 	for action, a := range map[string]ask{"TagResource": tagBox("a=b"), "UntagResource": untagBox("a"),
 		"ListTagsForResource": controlAsk("GET", tagsOfBox)} {
 		got := s.want(403, "AccessDenied", a.signedBy(bob))
@@ -208,7 +210,7 @@ func TestResourceTagsAccess(t *testing.T) {
 	s.want(200, "", ask{method: "PUT", target: "/box?abac", body: "<AbacStatus><Status>Enabled</Status></AbacStatus>"})
 	s.want(204, "", tagBox("a=b").signedBy(bob))
 
-	// A policy that guards the tags against S3 guards them against S3 Control.
+	// A policy that denies S3's action for changing tags also denies the change through S3 Control.
 	setPolicy(statement("Allow", "s3:*", isRed), statement("Deny", "s3:PutBucketTagging", isRed))
 	s.want(403, "AccessDenied", tagBox("team=blue").signedBy(bob))
 	s.want(403, "AccessDenied", untagBox("team").signedBy(bob))
@@ -218,7 +220,7 @@ func TestResourceTagsAccess(t *testing.T) {
 	s.want(200, "", controlAsk("GET", tagsOfBox).signedBy(bob))
 	s.want(403, "AccessDenied", untagBox("team").signedBy(bob))
 
-	// Signature version 2 does not cover the keys.
+	// Signature version 2 does not cover the tag keys in the query.
 	date := time.Now().UTC().Format(http.TimeFormat)
 	mac := hmac.New(sha1.New, []byte("alice's secret"))
 	mac.Write([]byte("DELETE\n\n\n" + date + "\nx-amz-account-id:00000000000a11ce\n" + tagsOfBox))
@@ -253,7 +255,7 @@ func TestTagsOfNewBucket(t *testing.T) {
 	s := newSite(t, 1)
 	for i, tc := range []struct {
 		statements, tag string
-		refusal         string // "" = allowed
+		refusal         string // "" if the request is allowed
 	}{
 		{red, "team=red", ""},
 		{red, "team=blue", "is not authorized to perform: s3:CreateBucket"},

@@ -7,7 +7,8 @@ import (
 	"ostor/internal/cluster"
 )
 
-// TestVersionIDWithOldRecord: a gateway that has not yet heard of the versioning finds the version.
+// TestVersionIDWithOldRecord checks that a gateway finds a version even if its cached record of the
+// bucket is from before versioning was turned on.
 func TestVersionIDWithOldRecord(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)

@@ -36,7 +36,8 @@ func TestHosts(t *testing.T) {
 		{both, "localhost", "", false},
 		{both, "host1:9000", "", false},
 		{both, "", "", false},
-		// Without a domain for the S3 API, nobody knows whether a name belongs to the endpoint.
+		// Without a domain for the S3 API, any host name could be the endpoint's own, so none
+		// selects a website.
 		{front(nil, web), "www.customer.test", "", false},
 		{front(nil, web), "box.pages.example.com", "box", true},
 		{front(s3, nil), "www.customer.test", "", false},

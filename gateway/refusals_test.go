@@ -20,7 +20,7 @@ func TestRefusedUploadIsRead(t *testing.T) {
 	head := fmt.Sprintf("PUT /box/k HTTP/1.1\r\nHost: h\r\nAuthorization: wrong\r\nContent-Length: %d\r\n\r\n", size)
 	for _, tc := range []struct {
 		name     string
-		pause    time.Duration // before each piece
+		pause    time.Duration // how long the client waits before each piece of its body
 		shutdown bool
 		sent     bool
 	}{
@@ -32,7 +32,8 @@ func TestRefusedUploadIsRead(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			g, l, server := slowSite(t, 10)
 			conn, _ := l.dial()
-			if status := askOver(t, conn, head); status != http.StatusBadRequest { // pipes have no buffer
+			// A pipe has no buffer, so the client must read this reply before it can send the body.
+			if status := askOver(t, conn, head); status != http.StatusBadRequest {
 				t.Fatalf("%s: got %d", tc.name, status)
 			}
 			synctest.Wait()
@@ -61,8 +62,8 @@ func TestRefusedUploadIsRead(t *testing.T) {
 	}
 }
 
-// TestCORSOfBusyGateway: a gateway that sheds a request lets pages read that, and asks no name
-// server for it.
+// TestCORSOfBusyGateway checks that the refusal of an overloaded gateway has the CORS headers with
+// which a web page can read it. The gateway must not call a name server to find them.
 func TestCORSOfBusyGateway(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)

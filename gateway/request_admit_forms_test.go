@@ -87,7 +87,7 @@ func TestIdleFormsTakeNoSlots(t *testing.T) {
 			t.Errorf("others waited %v", waited)
 		}
 
-		// The first complete form took the slot of an idle one.
+		// The first complete form has taken the slot of an idle form.
 		for i, conn := range conns {
 			want := 503
 			cause := "Too many forms"
@@ -110,9 +110,9 @@ func TestIdleFormsTakeNoSlots(t *testing.T) {
 	})
 }
 
-// TestStrangersTakeNoSlots: when a policy has conditions on keys or tags in the body, the gateway
-// does not wait for the body of a caller that the policy cannot allow anything. (net/http waits for
-// it before it replies.)
+// TestStrangersTakeNoSlots uses a policy with conditions on keys or tags that are in the body. If
+// the policy can allow a caller nothing, the gateway must not wait for that caller's body.
+// (net/http still waits for the body before it sends the reply.)
 func TestStrangersTakeNoSlots(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -142,8 +142,8 @@ func TestStrangersTakeNoSlots(t *testing.T) {
 	})
 }
 
-// TestFormsAreBounded: the gateway reads only 20 KB and one buffer of an endless form without a
-// file.
+// TestFormsAreBounded sends an endless form without a file. The gateway must stop reading after 20
+// KB and one buffer.
 func TestFormsAreBounded(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)

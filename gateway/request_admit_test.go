@@ -18,8 +18,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// TestSlowClientsDelayNobody: many more clients than requests may run send a body or read a reply
-// slowly. Others are answered at once.
+// TestSlowClientsDelayNobody lets many clients send a body or read a reply slowly. They are far
+// more than the requests that may run at once, and other clients must still be answered at once.
 func TestSlowClientsDelayNobody(t *testing.T) {
 	t.Parallel()
 	const running, slow = 4, 30
@@ -76,8 +76,8 @@ func publish(g *Gateway) {
 	c.names[0].entries[8] = c.names[0].entries[7]
 }
 
-// TestSender: requests count for the user who signed them, and anonymous ones for the owner of the
-// bucket. Behind a trusted proxy, RemoteAddr is the client's address: TestBehindProxy.
+// TestSender checks whose share of the gateway a request uses: the signer's, or the bucket owner's
+// for an anonymous request. TestBehindProxy covers the client's address behind a trusted proxy.
 func TestSender(t *testing.T) {
 	t.Parallel()
 	addr := netip.MustParseAddr

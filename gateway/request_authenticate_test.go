@@ -14,8 +14,8 @@ import (
 	"ostor/gateway/s3"
 )
 
-// TestAuthenticate has a request for each way to sign one with version 2, and for each way to sign
-// none. Other tests sign with version 4.
+// TestAuthenticate has a request for each way to sign with version 2, and for each way to send no
+// signature. Other tests sign with version 4.
 func TestAuthenticate(t *testing.T) {
 	t.Parallel()
 	g := newSite(t, 1).gateway
@@ -27,7 +27,8 @@ func TestAuthenticate(t *testing.T) {
 	}
 	const date = "Thu, 29 Mar 2007 03:30:00 +0000"
 	header := "AWS " + alice + ":" + sign("GET\n\n\n"+date+"\n/box/key")
-	// presigned returns the query of a signed URL. The lines are the parameters.
+	// presigned returns the query of a signed URL. lines are the x-amz- headers that the signature
+	// covers, and params are the parameters to append to the query.
 	presigned := func(lines, params string) string {
 		return "AWSAccessKeyId=" + alice + "&Expires=1175139620&Signature=" +
 			url.QueryEscape(sign("GET\n\n\n1175139620\n"+lines+"/box/key")) + params
@@ -39,11 +40,11 @@ func TestAuthenticate(t *testing.T) {
 	for _, tc := range []struct {
 		name, query   string
 		authorization []string
-		op            *operation // nil = GetObject
+		op            *operation // nil for GetObject
 		sender        *service
 		want          error
 		who           principal
-		acl           string // in the header afterwards
+		acl           string // the header X-Amz-Acl after the authentication
 	}{
 		{name: "nothing", who: anonymous},
 		{name: "header", authorization: []string{header}, who: signed},
@@ -52,7 +53,7 @@ func TestAuthenticate(t *testing.T) {
 		{name: "URL with an ACL", query: presigned("x-amz-acl:private\n", "&x-amz-acl=private"), who: signed,
 			acl: "private"},
 		{name: "header, and an ACL in the query", query: "x-amz-acl=private", authorization: []string{header},
-			who: signed}, // the signature does not cover it
+			who: signed}, // The signature does not cover the ACL, so it does not become a header.
 		{name: "management", query: presigned("x-amz-acl:private\n", "&x-amz-acl=private"), op: management,
 			who: signed},
 		{name: "another scheme", authorization: []string{"Bearer x"}, want: s3.ErrInvalidArgument},
@@ -88,13 +89,14 @@ func TestAuthenticate(t *testing.T) {
 	}
 }
 
-// TestTakeQueryHeaders: parameters of a presigned URL are headers of the request.
+// TestTakeQueryHeaders checks that the x-amz- parameters of a presigned URL become headers of the
+// request.
 func TestTakeQueryHeaders(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		name, query string
-		sent        []string // X-Amz-Acl
-		acl         string   // afterwards; "" = none
+		sent        []string // the values of the header X-Amz-Acl that the client sends
+		acl         string   // that header after the parameters were taken; "" if it is absent
 		op          string
 		want        error
 	}{
@@ -118,8 +120,11 @@ func TestTakeQueryHeaders(t *testing.T) {
 		if !errors.Is(err, tc.want) {
 			t.Errorf("%s: got %v", tc.name, err)
 		}
-		if err == nil && (c.op.name != tc.op || c.header("X-Amz-Acl") != tc.acl ||
-			c.r.Header["Prefix"] != nil || c.r.Header["X-Amz-Date"] != nil) {
+		if err != nil {
+			continue
+		}
+		tookOthers := c.r.Header["Prefix"] != nil || c.r.Header["X-Amz-Date"] != nil
+		if c.op.name != tc.op || c.header("X-Amz-Acl") != tc.acl || tookOthers {
 			t.Errorf("%s: %s with the headers %v", tc.name, c.op, c.r.Header)
 		}
 	}

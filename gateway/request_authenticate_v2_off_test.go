@@ -2,8 +2,8 @@ package gateway
 
 import "testing"
 
-// TestNoSigV2: when signature version 2 is off, the gateway refuses it in every place of a request,
-// before it looks up a key.
+// TestNoSigV2 turns signature version 2 off. The gateway must refuse such a signature wherever a
+// request has it, before it looks up the access key.
 func TestNoSigV2(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)
@@ -28,7 +28,7 @@ func TestNoSigV2(t *testing.T) {
 		},
 	}
 	for _, a := range asks {
-		if got := s.do(a); got.status != 403 && got.status != 400 || got.code() == "InvalidRequest" {
+		if got := s.do(a); (got.status != 403 && got.status != 400) || got.code() == "InvalidRequest" {
 			t.Errorf("switched on, %s %s: %d %s %s", a.method, a.target, got.status, got.code(), got.body)
 		}
 	}
@@ -37,5 +37,5 @@ func TestNoSigV2(t *testing.T) {
 		s.want(400, "InvalidRequest", a)
 	}
 	s.want(200, "", ask{method: "PUT", target: "/box/key", body: "version 4 goes on"})
-	s.want(403, "AccessDenied", ask{method: "GET", target: "/box/key", key: "-"}) // without any signature
+	s.want(403, "AccessDenied", ask{method: "GET", target: "/box/key", key: "-"}) // no signature at all
 }

@@ -14,8 +14,9 @@ import (
 	"ostor/gateway/sigv2"
 )
 
-// TestVersion2SignsSubresources: version 2 signs only parameters on a list. Every sub-resource must
-// be on it. Otherwise somebody with the URL of a download could turn it into the URL of the policy.
+// TestVersion2SignsSubresources checks that every sub-resource is on the list of parameters that
+// signature version 2 covers. Otherwise somebody with the URL of a download could turn it into the
+// URL of the policy.
 func TestVersion2SignsSubresources(t *testing.T) {
 	t.Parallel()
 	now := time.Unix(1175139000, 0)

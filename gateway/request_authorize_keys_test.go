@@ -14,8 +14,9 @@ import (
 	"ostor/internal/testkit/longtest"
 )
 
-// feeds has the header or parameter that gives a value to each key that only some actions have.
-// The keys without one come from the object, the operation or its document.
+// feeds has the condition keys that only some actions have, each with the header or parameter that
+// gives it a value. A key without either gets its value from the object, the operation or the
+// request's document.
 var feeds = map[string]string{
 	"s3:prefix":    "?prefix=a",
 	"s3:delimiter": "?delimiter=-",
@@ -51,7 +52,7 @@ var feeds = map[string]string{
 	"s3:InventoryAccessibleOptionalFields": "", "aws:RequestTag/a": "",
 }
 
-// documents are the bodies that give values to keys.
+// documents has the request bodies that give values to condition keys.
 var documents = map[string]string{
 	"CreateBucket":       "<CreateBucketConfiguration>" + tagList("a=b") + "</CreateBucketConfiguration>",
 	"TagResource":        tagBox("a=b").body,
@@ -66,7 +67,8 @@ var documents = map[string]string{
 		"<Bucket>arn:aws:s3:::box</Bucket></S3BucketDestination></Destination></InventoryConfiguration>",
 }
 
-// keysOfOperation returns the keys of feeds that an operation must have. A star ends a beginning.
+// keysOfOperation returns the keys of feeds that an operation must have. A name that ends in a star
+// stands for all keys with that prefix.
 func keysOfOperation(name string) string {
 	const (
 		grants = "s3:x-amz-acl s3:x-amz-grant-* "
@@ -107,13 +109,15 @@ func keysOfOperation(name string) string {
 		return "s3:if-match"
 	case "PutObject", "PostObject", "CopyObject", "CreateMultipartUpload":
 		return part + keyEncryption + "*"
-	case "UploadPart", "UploadPartCopy", "CompleteMultipartUpload": // the upload has the two other keys
+		// Two more keys are not in these requests, because the upload got them when it began.
+	case "UploadPart", "UploadPartCopy", "CompleteMultipartUpload":
 		return part + keyCustomer
 	}
 	return ""
 }
 
-// TestKeysOfOperations sends every operation with everything that feeds a condition key.
+// TestKeysOfOperations checks which condition keys each operation has. It sends the operation with
+// each header and parameter that can give a value to a key.
 func TestKeysOfOperations(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)
@@ -130,7 +134,7 @@ func TestKeysOfOperations(t *testing.T) {
 		listed := strings.Fields(keysOfOperation(op.name))
 		for _, key := range slices.Sorted(maps.Keys(feeds)) {
 			want := slices.ContainsFunc(listed, func(k string) bool {
-				return k == key || strings.HasSuffix(k, "*") && strings.HasPrefix(key, k[:len(k)-1])
+				return k == key || (strings.HasSuffix(k, "*") && strings.HasPrefix(key, k[:len(k)-1]))
 			})
 			if got := s.hasKey(op, key, feeds[key]); got != want {
 				t.Errorf("%s has %s: %t, want %t", op.name, key, got, want)
@@ -148,22 +152,26 @@ func TestKeysOfOperations(t *testing.T) {
 	}
 }
 
-// hasKey reports whether a Deny that asks for a key refuses an operation on box or box/key.
+// hasKey reports whether an operation on box or box/key has a condition key. It finds that out with
+// a Deny that applies only if the key has a value.
 func (s *site) hasKey(op *operation, key, feed string) bool {
 	const all = `{"Effect":"Allow","Action":"*","Resource":"*"}`
 	s.setIdentity(alice, all)
 	s.want(200, "", ask{method: "PUT", target: "/box/key", header: []string{"X-Amz-Tagging: a=b"}})
-	actions := op.needs.Name + "*" // not spelled out: policy.UploadsPrefix
+	// The action has a wildcard, because a policy that spells it out is treated specially: see
+	// policy.UploadsPrefix.
+	actions := op.needs.Name + "*"
 	if key == "s3:versionid" && op.needs.VersionName != "" {
 		actions = op.needs.VersionName
 	}
 	s.setIdentity(alice, all+`,{"Effect":"Deny","Action":"`+actions+`","Resource":"*",`+
 		`"Condition":{"Null":{"`+key+`":false}}}`)
 	if op.keysInBody && key == "s3:if-match" {
-		feed = "" // the header is refused before the keys are read
+		feed = "" // The gateway would refuse this header before it reads the keys in the body.
 	}
 	got := s.do(askFor(op, feed))
-	return got.status == 403 || strings.Contains(got.body, "AccessDenied") // of one key in DeleteObjects
+	// DeleteObjects reports the refusal of a key in its body, with the status 200.
+	return got.status == 403 || strings.Contains(got.body, "AccessDenied")
 }
 
 // askFor returns a request for an operation, with one more header or parameter.
@@ -172,7 +180,7 @@ func askFor(op *operation, feed string) ask {
 	target = strings.NewReplacer("bucket", "box", "/v20180820/tags/arn", tagsOfBox).Replace(target)
 	a := ask{method: method, target: target, header: []string{accountHeader}, body: documents[op.name]}
 	given := strings.NewReplacer("X-Amz-Copy-Source", feeds["s3:x-amz-copy-source"], "list-type", "list-type=2",
-		eventsParam, eventsParam+"=wrong").Replace(op.given) // so that no watch begins
+		eventsParam, eventsParam+"=wrong").Replace(op.given) // A wrong value keeps a watch from beginning.
 	for _, more := range slices.Compact([]string{given, feed}) {
 		switch {
 		case more == "":
@@ -192,14 +200,15 @@ func askFor(op *operation, feed string) ask {
 	return a
 }
 
-// asForm returns a form that alice has signed. It has the headers of Amazon as fields.
+// asForm turns a request into a form that alice has signed. Its x-amz- headers become fields.
 func asForm(a ask) ask {
 	fields := formField("key", "key")
 	rules := `{"bucket":"box"},{"key":"key"}`
 	for _, h := range a.header[1:] {
 		name, value, _ := strings.Cut(strings.Replace(h, "X-Amz-Acl", "acl", 1), ": ")
 		if name == "X-Amz-Tagging" {
-			name, value = "tagging", documents["PutObjectTagging"]
+			name = "tagging"
+			value = documents["PutObjectTagging"]
 		}
 		fields = fields + formField(name, value)
 		rules = rules + fmt.Sprintf(",{%q:%q}", name, value)
@@ -215,7 +224,8 @@ func asForm(a ask) ask {
 	return a
 }
 
-// TestPrefixOfUploads: a key that is limited to a folder finds the uploads in it.
+// TestPrefixOfUploads checks that an access key which is limited to a folder can list the uploads
+// in that folder.
 func TestPrefixOfUploads(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)
@@ -229,7 +239,8 @@ func TestPrefixOfUploads(t *testing.T) {
 	s.want(403, "AccessDenied", ask{method: "GET", target: "/box?uploads&prefix=al/x"})
 }
 
-// TestTagInTwoSpellings: one spelling of a tag does not hide the other, in any order.
+// TestTagInTwoSpellings sends a tag key in two spellings. Conditions must see both, whichever comes
+// first.
 func TestTagInTwoSpellings(t *testing.T) {
 	t.Parallel()
 	const all = `{"Effect":"Allow","Action":"s3:*","Resource":"*"},`
@@ -265,7 +276,8 @@ func TestTagInTwoSpellings(t *testing.T) {
 	}
 }
 
-// TestTagsOfCopy: the tags that a copy takes from its source count as those of its request.
+// TestTagsOfCopy checks that conditions on a request's tags also apply to the tags that a copy
+// takes from its source.
 func TestTagsOfCopy(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)

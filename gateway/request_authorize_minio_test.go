@@ -7,7 +7,8 @@ import (
 	"ostor/gateway/s3"
 )
 
-// TestUploadOfMinIOStaysPrivate sends the ACL in each way that clients have.
+// TestUploadOfMinIOStaysPrivate checks that an upload stays private if its user has a policy that
+// was translated from MinIO, in whichever way the client sends a public ACL.
 func TestUploadOfMinIOStaysPrivate(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)

@@ -54,7 +54,7 @@ func policyOf(statements string) cluster.Attribute {
 	return cluster.Attribute{ID: cluster.AttrPolicy, Value: []byte(`{"Statement":[` + statements + `]}`)}
 }
 
-// identityOf returns the policy of a member.
+// identityOf returns the policies of an IAM user who has these statements.
 func identityOf(t *testing.T, statements string) *policy.Identity {
 	t.Helper()
 	p, err := policy.ParseIdentity([]byte(`{"Statement":[` + statements + `]}`))
@@ -69,7 +69,7 @@ func TestAuthorize(t *testing.T) {
 	t.Parallel()
 	const owner, friend = 1, 2
 	s := newSite(t, 1)
-	s.cluster.sealed[7] = true // conditions on objects fail
+	s.cluster.sealed[7] = true // The sealed bucket makes each condition fail that needs to read an object.
 	g := s.gateway
 	const everybody = `"Principal":"*",`
 	statement := func(action, condition string) string {
@@ -97,11 +97,11 @@ func TestAuthorize(t *testing.T) {
 		name, operation string
 		who             principal
 		attrs           []cluster.Attribute
-		headers         string // name: value; ...
-		work            int64  // of earlier decisions
-		noCORS          bool   // buckets have no CORS by default
+		headers         string // in the form "name: value; ..."
+		work            int64  // the work that earlier decisions of the request have already cost
+		noCORS          bool   // turns off the default CORS rule of buckets
 		charged         bool   // the reply says that the requester pays
-		asks            bool   // the object must decide
+		asks            bool   // the decision is left open until the object has been read
 		want            error
 	}{
 		{name: "owner", operation: "GetObject", who: principal{user: owner}, asks: true},
@@ -185,7 +185,8 @@ func TestAuthorize(t *testing.T) {
 		{name: "too much work", operation: "GetObject", who: principal{user: friend}, attrs: []cluster.Attribute{all},
 			work: maxPolicyWork + 1, want: s3.ErrSlowDown},
 
-		// The address of a visitor does not open a bucket for a website that they look at.
+		// A bucket that is open to some addresses is not open to each web page that somebody at
+		// such an address loads.
 		{name: "anonymous from home", operation: "GetObject", who: anonymous, attrs: []cluster.Attribute{fromHome}},
 		{name: "sent by a page", operation: "GetObject", who: anonymous,
 			attrs: []cluster.Attribute{fromHome, noACLs}, headers: "Origin: http://evil.example",
@@ -287,8 +288,8 @@ func TestAuthorizeKey(t *testing.T) {
 	}
 }
 
-// TestAuthorizeSource: the conditions of a request on the owner and the payer also hold for the
-// source of a copy.
+// TestAuthorizeSource checks that what a request says about the expected owner and the payer also
+// applies to the source of a copy.
 func TestAuthorizeSource(t *testing.T) {
 	t.Parallel()
 	g := newSite(t, 1).gateway
@@ -321,7 +322,7 @@ func TestAuthorizeSource(t *testing.T) {
 			attrs: []cluster.Attribute{{ID: cluster.AttrACL, Value: []byte{0}}}},
 		{name: "too much work", key: "public/a", who: friend, work: maxPolicyWork + 1, want: s3.ErrSlowDown},
 		{name: "from home", key: "a", who: principal{anonymous: true}, attrs: []cluster.Attribute{fromHome}},
-		// CORS says which pages may read the bucket, and not which may copy from it.
+		// CORS rules say which web pages may read the bucket. They do not let a page copy from it.
 		{name: "copied by a page", key: "a", who: principal{anonymous: true}, headers: "Origin: http://good.example",
 			attrs: []cluster.Attribute{fromHome, cors}, want: s3.ErrAccessDenied},
 	} {
@@ -389,7 +390,7 @@ func TestTagsInBody(t *testing.T) {
 		{"malformed", "PutObjectTagging", "<Tagging>", friend, []cluster.Attribute{allowRed}, s3.ErrMalformedXML},
 		{"anonymous red", "PutObjectTagging", tag("red"), anonymous, []cluster.Attribute{allowRed}, nil},
 		{"anonymous, allowed nothing", "PutObjectTagging", "<Tagging>", anonymous, []cluster.Attribute{denyRed},
-			s3.ErrAccessDenied}, // without a look at the body
+			s3.ErrAccessDenied}, // The gateway decides this without reading the body.
 		{"owner, allowed nothing", "PutObjectTagging", tag("red"), owner, []cluster.Attribute{denyRed},
 			s3.ErrAccessDenied},
 		{"member red", "PutObjectTagging", tag("red"), member, nil, nil},
@@ -405,8 +406,9 @@ func TestTagsInBody(t *testing.T) {
 	}
 }
 
-// TestEnterBucket: an operation uses the cached record of its bucket, unless the record must be
-// fresh or a long body makes a second attempt impossible.
+// TestEnterBucket checks that an operation uses the cached record of its bucket, with two
+// exceptions. Some operations need a fresh record. And a request with a long body could not be
+// repeated if the cached record turned out to be stale.
 func TestEnterBucket(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)
@@ -457,7 +459,7 @@ func TestEnterAccount(t *testing.T) {
 	}
 }
 
-// uploadOf answers GetUpload with an upload of a user, or with an error.
+// uploadOf is a name server that answers GetUpload with an upload of a user, or with an error.
 type uploadOf struct {
 	cluster.Keys
 	user cluster.UserID
@@ -468,8 +470,8 @@ func (u uploadOf) GetUpload(context.Context, cluster.BucketID, string, cluster.U
 	return cluster.Upload{Owner: u.user}, u.err
 }
 
-// TestLateDecisions: some decisions need the object or the upload. Only allowed requests count for
-// the limits of the bucket, which are used up here.
+// TestLateDecisions tests the decisions that need the object or the upload. The bucket's rate limit
+// is used up, which shows that only allowed requests count against that limit.
 func TestLateDecisions(t *testing.T) {
 	t.Parallel()
 	g := newSite(t, 1).gateway
@@ -509,8 +511,8 @@ func TestLateDecisions(t *testing.T) {
 	}
 }
 
-// TestHideMissing: only users that may list a bucket hear that a key, a version or a delete marker
-// does not exist or exists.
+// TestHideMissing checks that only users who may list a bucket can learn whether a key, a version
+// or a delete marker exists.
 func TestHideMissing(t *testing.T) {
 	t.Parallel()
 	g := newSite(t, 1).gateway

@@ -23,11 +23,11 @@ import (
 func TestEveryOperationIsGuarded(t *testing.T) {
 	t.Parallel()
 	guards := map[string]bool{
-		"s3:BypassGovernanceRetention": true, // a header asks for it
+		"s3:BypassGovernanceRetention": true, // A header needs this action, not an operation.
 		replicateObject.Name:           true,
 		replicateDelete.Name:           true,
 		overrideOwner.Name:             true,
-		// Policies for replication at Amazon have these, too. They have no effect here.
+		// Policies for replication at Amazon also name these actions. They have no effect in ostor.
 		"s3:GetObjectVersionForReplication": true, "s3:InitiateReplication": true, "s3:ReplicateTags": true,
 	}
 	for i := range operations {
@@ -61,7 +61,7 @@ func condition(t *testing.T, c *call, operator, key, value string) bool {
 	}
 	target := c.target()
 	f := c.conditionsOf(&target, writeObject)
-	for i := 0; !policy.ActionHasKey(f.action, strings.ToLower(key)); i++ { // an action with the key
+	for i := 0; !policy.ActionHasKey(f.action, strings.ToLower(key)); i++ { // Find an action that has the key.
 		f.action = cmp.Or(operations[i].needs.VersionName, operations[i].needs.Name)
 		c.op = &operation{class: classList, needs: only(f.action)}
 	}
@@ -98,7 +98,7 @@ func TestConditionKeys(t *testing.T) {
 	for _, tc := range []struct {
 		key, operator, value string
 		yes, no              build
-		always               bool // every request has it
+		always               bool // every request has this key
 	}{
 		{
 			"s3:x-amz-storage-class", "StringEquals", "STANDARD", header("X-Amz-Storage-Class", "STANDARD"),
@@ -311,7 +311,8 @@ func TestConditionsOfCopySource(t *testing.T) {
 	}
 }
 
-// TestDamagedACL: nobody has access by a damaged ACL of an object, but the owner can replace it.
+// TestDamagedACL checks that a damaged ACL of an object gives nobody access, and that the owner can
+// replace it.
 func TestDamagedACL(t *testing.T) {
 	t.Parallel()
 	e := &cluster.Entry{Owner: 7, Attrs: []cluster.Attribute{{ID: cluster.AttrACL, Value: []byte{0}}}}

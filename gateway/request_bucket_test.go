@@ -12,7 +12,8 @@ import (
 	"ostor/internal/cluster"
 )
 
-// events returns how often the cache used a record, had it confirmed, read it and evicted one.
+// events returns how often the cache of buckets has used a record, had the name server confirm one,
+// read a new one, and evicted one.
 func (s *site) events() (hits, same, reads, evicted float64) {
 	s.t.Helper()
 	c := s.gateway.buckets.counts
@@ -55,7 +56,8 @@ func TestBucketCacheRevalidates(t *testing.T) {
 	if got, _ := s.gateway.bucket(context.Background(), "box"); got.Versioning != cluster.VersioningEnabled {
 		t.Errorf("got %+v", got)
 	}
-	// A new bucket with the same name is not the same, even with the same epoch.
+	// A new bucket with the same name must replace the cached record, even if its epoch is the
+	// same.
 	b.ID = 8
 	b.Versioning = cluster.Unversioned
 	s.cluster.buckets["box"] = b
@@ -120,7 +122,8 @@ func TestBucketCacheIsBounded(t *testing.T) {
 	}
 }
 
-// The cache is bounded by its estimates, so a customer must not find a policy that is far larger.
+// TestSizeOfDensePolicies checks that no parsed policy takes far more memory than the cache
+// estimates. The cache is bounded only by these estimates.
 func TestSizeOfDensePolicies(t *testing.T) {
 	const start = `{"Version":"2012-10-17","Statement":{"Effect":"Deny","Principal":"*","Action":"s3:GetObject",` +
 		`"Resource":"arn:aws:s3:::box/*","Condition":`

@@ -14,15 +14,16 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// modelled is an operation as the SDK for Go sends it.
+// modelled is a request of an operation as the SDK for Go sends it.
 type modelled struct {
 	name, method, path string
 	query              query
 	headers            []string
 }
 
-// operationsOfTheSDK reads the SDK's snapshots of requests, which have every member of Amazon's
-// model of the API. So a newer SDK in go.mod shows what S3 has got since.
+// operationsOfTheSDK reads the example requests that the SDK keeps for its own tests. They have
+// every member of Amazon's model of the API. So a newer SDK in go.mod reveals what Amazon has added
+// to S3.
 func operationsOfTheSDK(t *testing.T) (all []modelled) {
 	t.Helper()
 	const sdk = "github.com/aws/aws-sdk-go-v2/service/s3"
@@ -32,7 +33,8 @@ func operationsOfTheSDK(t *testing.T) (all []modelled) {
 	must.Succeed(t, err)
 	for _, file := range files {
 		op := readSnapshot(t, file)
-		if op.name != "WriteGetObjectResponse" && op.name != "ListDirectoryBuckets" { // of other hosts
+		// These two operations go to other endpoints than S3's.
+		if op.name != "WriteGetObjectResponse" && op.name != "ListDirectoryBuckets" {
 			all = append(all, op)
 		}
 	}
@@ -82,13 +84,14 @@ func (m *modelled) call() (*call, error) {
 	return c, err
 }
 
-// TestOperationsOfTheSDK: no operation of S3 reaches the handler of another one. Without a row, it
-// is taken for the operation without its sub-resource, such as DeleteObject.
+// TestOperationsOfTheSDK checks that no operation of S3 reaches the handler of another one. That
+// would happen to an operation without a row in operations: a DELETE of an unknown sub-resource
+// could be routed to DeleteObject.
 func TestOperationsOfTheSDK(t *testing.T) {
 	t.Parallel()
 	for _, m := range operationsOfTheSDK(t) {
 		c, err := m.call()
-		if err != nil || c.op.name != m.name && c.op.handle != nil {
+		if err != nil || (c.op.name != m.name && c.op.handle != nil) {
 			t.Errorf("%s is taken for %s, %v: add a row to operations", m.name, c.op, err)
 		} else if err := c.checkRequest(); err != nil && c.op.handle != nil {
 			t.Errorf("%s with its parameters: %v", m.name, err)
@@ -117,7 +120,8 @@ func TestHeadersOfTheSDK(t *testing.T) {
 			_, checksum := s3.ChecksumOfHeader(strings.ToLower(name))
 			known := ofReads[name]
 			if c.writes() {
-				known = listed && rule.in(m.name) || checksum || ofContent[name]
+				isAllowedHere := listed && rule.in(m.name)
+				known = isAllowedHere || checksum || ofContent[name]
 			}
 			if known == slices.Contains(refusedHeaders, name) {
 				t.Errorf("%s of %s: carry it out and add it to writeHeaders, or add it to refusedHeaders", name, m.name)

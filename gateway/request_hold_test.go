@@ -24,12 +24,13 @@ import (
 	"ostor/internal/fault"
 )
 
-// outage is a cluster in which one kind of call waits, as it does in package discovery.
+// outage is a cluster in which one kind of call waits for its service, as package discovery lets
+// calls wait while a service moves.
 type outage struct {
 	*fakeCluster
-	call atomic.Value  // string: the method that waits
-	over chan struct{} // closed at the end
-	sent bool          // the call is under way to a silent server, so only its context ends it
+	call atomic.Value  // the name of the method that waits, as a string
+	over chan struct{} // closed when the outage ends
+	sent bool          // the call was sent to a silent server, so only its context can end it
 }
 
 const awayService = 0x0800000000000007
@@ -84,7 +85,7 @@ func (n awayNames) UpdateBucket(ctx context.Context, b cluster.Bucket) (cluster.
 	if err := n.wait(ctx, "UpdateBucket"); err != nil {
 		return b, err
 	}
-	time.Sleep(time.Millisecond) // so that changes overlap
+	time.Sleep(time.Millisecond) // The pause lets concurrent changes overlap.
 	return n.fakeNames.UpdateBucket(ctx, b)
 }
 
@@ -109,7 +110,8 @@ func (n awayNames) CreateEntry(ctx context.Context, r cluster.CreateEntryRequest
 	return n.fakeNames.CreateEntry(ctx, r)
 }
 
-// holding returns a gateway with the bucket "box", whose calls of one kind wait.
+// holding returns a gateway with the bucket "box". Its calls of the named method wait until the
+// outage ends.
 func holding(t *testing.T, call string, o Options) (*Gateway, *outage) {
 	t.Helper()
 	away := &outage{fakeCluster: newFake(1), over: make(chan struct{})}
@@ -125,21 +127,21 @@ func holding(t *testing.T, call string, o Options) (*Gateway, *outage) {
 	return g, away
 }
 
-// signedBytes returns a request of alice as it is sent.
+// signedBytes returns the bytes of a request that alice has signed.
 func signedBytes(g *Gateway, method, target, body string) []byte {
 	r := httptest.NewRequest(method, "http://h"+target, strings.NewReader(body))
 	cred, _ := g.lookup(context.Background(), alice)
 	sign(r, r.URL.Path, r.URL.RawQuery, alice, cred, body)
 	var b bytes.Buffer
-	_ = r.Write(&b) // to memory
+	_ = r.Write(&b) // Writing to memory cannot fail.
 	return b.Bytes()
 }
 
-// overPipe sends a request, and returns the status of its reply, or 0.
+// overPipe sends a request, and returns the status of its reply. It returns 0 if there is no reply.
 func overPipe(l *pipes, request []byte) int {
 	conn, _ := l.dial()
 	defer func() { _ = conn.Close() }()
-	go func() { _, _ = conn.Write(request) }() // the reply tells the outcome
+	go func() { _, _ = conn.Write(request) }() // A failed write shows as a missing reply.
 	reply, err := http.ReadResponse(bufio.NewReader(conn), nil)
 	if err != nil {
 		return 0
@@ -181,8 +183,8 @@ func TestHeldBucketOfDeletedAccount(t *testing.T) {
 	}
 }
 
-// TestHeldRequests lets a service be away for longer than all deadlines of connections, bodies and
-// commits. The gateway has places for two running requests.
+// TestHeldRequests keeps a service unavailable for longer than all deadlines of connections, bodies
+// and commits. The gateway may run only two requests at once.
 func TestHeldRequests(t *testing.T) {
 	t.Parallel()
 	const versioning = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
@@ -235,7 +237,8 @@ func TestHeldRequests(t *testing.T) {
 	}
 }
 
-// TestShutdownWithHeldRequests: they get the time of the others, and then a reply.
+// TestShutdownWithHeldRequests checks that a shutdown gives held requests as much time as running
+// ones, and then sends them a reply.
 func TestShutdownWithHeldRequests(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -259,8 +262,8 @@ func TestShutdownWithHeldRequests(t *testing.T) {
 	})
 }
 
-// TestHeldClientLeaves closes connections of each kind while net/http does not read them, and
-// during a commit.
+// TestHeldClientLeaves checks that a held request ends when its client leaves. It closes
+// connections of each kind at times when net/http does not read them, and during a commit.
 func TestHeldClientLeaves(t *testing.T) {
 	t.Parallel()
 	certificates := httptest.NewTLSServer(nil)
@@ -339,7 +342,8 @@ func fastCGIPut(path, body string) (b []byte) {
 	return b
 }
 
-// TestHoldingIsFree: a request without a fault allocates no more because it could be held.
+// TestHoldingIsFree checks that the ability to hold requests costs no allocation while all services
+// answer.
 func TestHoldingIsFree(t *testing.T) {
 	var allocations [2]float64
 	for i, limit := range []time.Duration{0, time.Minute} {
@@ -348,7 +352,8 @@ func TestHoldingIsFree(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		// The cheapest request counts, because the race detector empties pools at random.
+		// Take the request with the fewest allocations, because the race detector empties pools at
+		// random.
 		allocations[i] = math.Inf(1)
 		for range 200 {
 			n := testing.AllocsPerRun(1, func() { g.ServeHTTP(httptest.NewRecorder(), r) })

@@ -48,7 +48,8 @@ func TestAccessLogHoldsNoSecret(t *testing.T) {
 		}
 	}
 	s.want(200, "", ask{method: "PUT", target: "/box/key", body: leak, header: []string{"X-Amz-Meta-Secret: " + leak}})
-	// random: it may hold the same six digits
+	// Remove the request ids. They are random, so they can contain the digits of a secret by
+	// chance.
 	text := regexp.MustCompile(`"request_id":"[0-9a-f]{32}"`).ReplaceAllString(logged.String(), `"request_id":""`)
 	for _, secret := range []string{
 		leak, base64.StdEncoding.EncodeToString([]byte(leak + leak + leak))[:20], "alice's secret", "Signature=",

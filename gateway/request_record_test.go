@@ -106,8 +106,10 @@ func TestUsageIsBounded(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	if b, u := len(m.usage.buckets.m), len(m.usage.users.m); b > maxUsage || u > maxUsage {
-		t.Errorf("%d buckets and %d users are kept", b, u)
+	buckets := len(m.usage.buckets.m)
+	users := len(m.usage.users.m)
+	if buckets > maxUsage || users > maxUsage {
+		t.Errorf("%d buckets and %d users are kept", buckets, users)
 	}
 	for _, name := range []string{"bucket", "user"} {
 		got := usageOf(t, reg, "ostor_s3gw_"+name+"_req_total")

@@ -29,7 +29,7 @@ const (
 // explainingSite is a site with alice's bucket "box" and its object "k", and bob's bucket "bobs".
 type explainingSite struct {
 	*site
-	proxy func(*http.Request) // changes requests on their way; nil = none
+	proxy func(*http.Request) // changes each request on its way to the gateway; may be nil
 	last  chan explained
 }
 
@@ -91,7 +91,7 @@ func bucketRule(sid, effect, action, resource string) string {
 
 func (a answer) message() string {
 	var e struct{ Message string }
-	_ = xml.Unmarshal([]byte(a.body), &e) // "" when it is no error document
+	_ = xml.Unmarshal([]byte(a.body), &e) // The fields stay empty if the body is no error document.
 	return e.Message
 }
 
@@ -106,7 +106,8 @@ func TestRefusalTellsOwnAccountWhy(t *testing.T) {
 	own := func(statements ...string) []policy.Layer {
 		return []policy.Layer{s.layer(policy.IdentityBased, statements...)}
 	}
-	all, writes := ownRule("Allow", "s3:*"), ownRule("Allow", "s3:PutObject")
+	all := ownRule("Allow", "s3:*")
+	writes := ownRule("Allow", "s3:PutObject")
 	get := ask{method: "GET", target: "/box/k"}
 	put := func(header string) ask { return ask{method: "PUT", target: "/box/new", header: []string{header}} }
 	const object, written = ` on resource: "arn:aws:s3:::box/k" `, ` on resource: "arn:aws:s3:::box/new" `
@@ -181,7 +182,8 @@ func TestRefusalTellsStrangersNothing(t *testing.T) {
 		{ask{method: "PUT", target: "/box/n", key: bob, header: []string{"X-Amz-Tagging: a=b"}}, "s3:PutObject",
 			"s3:PutObjectTagging is refused"},
 		{ask{method: "PUT", target: "/box/n", header: copyOf}, "s3:PutObject", "s3:GetObject on arn:aws:s3:::bobs/k"},
-		// The source is bob's own, but its refusal would show that he may write into the box.
+		// The source belongs to bob. But a refusal that named the source would reveal that he may
+		// write into the box.
 		{ask{method: "PUT", target: "/box/n", key: bob, header: copyOf}, "s3:PutObject", "(NoReads)"},
 		{ask{method: "GET", target: "/box/k", key: bob, header: []string{"X-Amz-Expected-Bucket-Owner: 1"}},
 			"s3:GetObject", "does not name the owner"},
@@ -230,7 +232,8 @@ func TestRefusalHidesWhetherKeyExists(t *testing.T) {
 func TestRefusedKeysOfDeleteObjects(t *testing.T) {
 	t.Parallel()
 	s := newExplainingSite(t)
-	// The first statement is left out when the policy is narrowed, and still counts for the number.
+	// Narrowing the policy removes its first statement. The number in the refusal must still count
+	// that statement.
 	s.setPolicy("box", alice, `{"Effect":"Deny","Principal":"*","Action":"s3:*","Resource":"arn:aws:s3:::box/*",`+
 		`"Condition":{"StringEquals":{"aws:Referer":"x"}}}`, bucketRule("Keep", "Deny", "s3:DeleteObject", "box/keep*"))
 	const body = "<Delete><Object><Key>k</Key></Object><Object><Key>keep1</Key></Object>" +
@@ -247,7 +250,8 @@ func TestRefusedKeysOfDeleteObjects(t *testing.T) {
 	}
 }
 
-// TestStatementsOfOperatorArePrivate also holds for DeleteObjects, which narrows the policies.
+// TestStatementsOfOperatorArePrivate checks that a refusal does not reveal the operator's
+// statements, also in DeleteObjects, which narrows the policies.
 func TestStatementsOfOperatorArePrivate(t *testing.T) {
 	t.Parallel()
 	s := newExplainingSite(t)

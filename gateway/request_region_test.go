@@ -62,7 +62,7 @@ func TestRegions(t *testing.T) {
 		w := httptest.NewRecorder()
 		g.ServeHTTP(w, r)
 		header := ""
-		for name, values := range w.Header() { // in the case in which they are sent
+		for name, values := range w.Header() { // The map has the names as they are sent, without canonical case.
 			if strings.EqualFold(name, "x-amz-bucket-region") {
 				header = values[0]
 			}

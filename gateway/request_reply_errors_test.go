@@ -201,9 +201,10 @@ func TestErrorDetails(t *testing.T) {
 		if err := xml.Unmarshal([]byte(got.body), new(struct{})); err != nil {
 			t.Errorf("%s %.80s: %v", tc.ask.method, tc.ask.target, err)
 		}
-		// whose message speaks of the secret access key
-		if strings.Contains(got.body, "hidden") || strings.Contains(got.body, "secret") &&
-			tc.code != "SignatureDoesNotMatch" {
+		// The message of SignatureDoesNotMatch speaks of the "secret access key" without showing
+		// it.
+		showsSecret := strings.Contains(got.body, "secret") && tc.code != "SignatureDoesNotMatch"
+		if showsSecret || strings.Contains(got.body, "hidden") {
 			t.Errorf("%s %.80s: a secret in %s", tc.ask.method, tc.ask.target, got.body)
 		}
 	}

@@ -28,7 +28,7 @@ func TestBucketInUnknownHost(t *testing.T) {
 		{method: "PUT", target: "/album?acl", header: []string{"X-Amz-Acl: public-read"}},
 		{method: "DELETE", target: "/album?tagging"},
 	}
-	// These need a host name that looks like a bucket before a server.
+	// These requests need a host name whose first label looks like a bucket.
 	more := []ask{
 		{method: "PUT", target: "/new", header: []string{"Content-Type: text/plain"}},
 		{method: "GET", target: "/photo.jpg", key: "-"},

@@ -43,7 +43,7 @@ func TestWelcomePage(t *testing.T) {
 		}
 	}
 
-	// S3 clients and requests for buckets do not get the page.
+	// S3 clients and requests for buckets do not get the welcome page.
 	s.want(403, "AccessDenied", ask{method: "GET", target: "/", key: "-"})
 	s.want(403, "AccessDenied", ask{method: "GET", target: "/", key: "-", header: []string{"Accept: */*"}})
 	s.want(403, "AccessDenied", ask{
@@ -93,13 +93,14 @@ func TestHealth(t *testing.T) {
 	s.want(200, "", ask{method: "GET", target: "/-/ready", key: "-", host: "s3.example.com"})
 	s.want(400, "InvalidBucketName", ask{method: "GET", target: "/-/health"})
 	for _, key := range []string{"/-/ready", "/-/healthy"} {
-		s.want(404, "NoSuchKey", ask{method: "GET", target: key, host: s.bucketHost("box")}) // a customer's
+		s.want(404, "NoSuchKey", ask{method: "GET", target: key, host: s.bucketHost("box")}) // a customer's key
 	}
 	lost.Store(true)
 	s.want(503, "", checks[0])
 	lost.Store(false)
 	s.want(200, "", checks[0])
-	// One type of servers is away. Another server of a type is enough.
+	// The gateway is not ready if all servers of one type are unavailable. One server of each type
+	// is enough.
 	for _, tc := range []struct {
 		servers *countedServers
 		ready   int
@@ -114,7 +115,7 @@ func TestHealth(t *testing.T) {
 	}
 }
 
-// countedServers counts the calls for name servers. The first ones may get no reply.
+// countedServers counts the calls to name servers. It can leave the first calls without a reply.
 type countedServers struct {
 	cluster.Topology
 	names       atomic.Int64
@@ -159,8 +160,8 @@ func BenchmarkRouting(b *testing.B) {
 	m := mux.NewRouter().SkipClean(true).UseEncodedPath()
 	var all []*http.Request
 	var getObject *http.Request
-	// A route with a sub-resource must stand before the one without. Rows without come first in the
-	// table.
+	// In mux, a route with a sub-resource must stand before the route without one. Our table has
+	// them the other way round, so add them in two passes.
 	for _, subresource := range []bool{true, false} {
 		for _, variant := range []bool{true, false} {
 			for i := range operations {

@@ -53,7 +53,7 @@ func TestServeAndShutdown(t *testing.T) {
 	<-reading
 	stopped := make(chan error)
 	go func() { stopped <- server.Shutdown(context.Background()) }()
-	for { // until the listener is closed
+	for { // Try until the listener refuses connections.
 		conn, err := net.Dial("tcp", l.Addr().String())
 		if err != nil {
 			break
@@ -105,7 +105,7 @@ func TestHeaderLimits(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		_ = conn.SetDeadline(time.Now().Add(time.Minute)) // cannot fail on an open connection
+		_ = conn.SetDeadline(time.Now().Add(time.Minute)) // This cannot fail on an open connection.
 		head := "GET / HTTP/1.1\r\nHost: h\r\nX-A: " + strings.Repeat("a", tc.bytes) + "\r\n\r\n"
 		if status := askOver(t, conn, head); status != tc.status {
 			t.Errorf("%d bytes of headers: got %d, want %d", tc.bytes, status, tc.status)
@@ -182,11 +182,11 @@ func TestPipelinedBodyIsNeverHead(t *testing.T) {
 	}
 }
 
-// counting accepts connections and counts what the server could send to each.
+// counting is a listener that counts the bytes that the server has written to each connection.
 type counting struct {
 	net.Listener
-	conns []*countingConn // of one goroutine, until the server has ended
-	sent  atomic.Int64    // to all
+	conns []*countingConn // only the accepting goroutine uses it while the server runs
+	sent  atomic.Int64    // the bytes written to all connections together
 }
 
 func (l *counting) Accept() (net.Conn, error) {
@@ -220,9 +220,9 @@ func (c *countingConn) ReadFrom(r io.Reader) (int64, error) {
 	return io.Copy(struct{ io.Writer }{c}, r)
 }
 
-// TestStuckClients asks for many large objects and does not read them. The kernel must not take
-// much of them, because hundreds of such clients would keep the servers busy. Only the first ones
-// have no bound.
+// TestStuckClients asks for many large objects and does not read them. The kernel must buffer only
+// a small part of each reply, because hundreds of such clients would keep the servers busy. Only
+// the first conn.FewReplies replies have no such bound.
 func TestStuckClients(t *testing.T) {
 	t.Parallel()
 	g := slowGateway(t, 64<<20)
@@ -240,7 +240,7 @@ func TestStuckClients(t *testing.T) {
 		}
 		clients = append(clients, conn)
 		sendSlowly(t, g, conn, "GET", "/box/large", nil, "", false, 0, true)
-		readSome(conn, 1) // so that the server has begun with this one before the next
+		readSome(conn, 1) // Wait until this reply has begun, before the next client connects.
 	}
 	for last := int64(-1); last != l.sent.Load(); time.Sleep(100 * time.Millisecond) {
 		last = l.sent.Load()
@@ -258,7 +258,8 @@ func TestStuckClients(t *testing.T) {
 	}
 }
 
-// TestDrain checks that no client finds its connection closed without a reply that says so.
+// TestDrain checks that a draining gateway closes a connection only after a reply that has
+// announced the closing.
 func TestDrain(t *testing.T) {
 	t.Parallel()
 	g, err := New(Options{Topology: newFake(1), Accounts: fakeAccounts{}})
@@ -286,7 +287,7 @@ func TestDrain(t *testing.T) {
 	server.Drain()
 	expect("/-/healthy", 200, true)
 	expect("/-/ready", 503, true)
-	expect("/box/key", 404, true) // an error replaces the headers
+	expect("/box/key", 404, true) // The announcement must survive although an error replaces the headers.
 	if err := server.Shutdown(t.Context()); err != nil {
 		t.Error(err)
 	}

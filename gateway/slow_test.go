@@ -40,8 +40,8 @@ func (p *pipes) Close() error {
 
 func (p *pipes) Addr() net.Addr { return &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)} }
 
-// dial returns the client's end of a new connection, and a channel that is closed with the server's
-// end.
+// dial returns the client's end of a new connection, and a channel that is closed when the server
+// closes its end.
 func (p *pipes) dial() (net.Conn, <-chan time.Time) {
 	ours, theirs := net.Pipe()
 	c := &closing{Conn: theirs, at: make(chan time.Time, 1)}
@@ -67,9 +67,10 @@ func (c *closing) Close() error {
 func TestSlowClients(t *testing.T) {
 	t.Parallel()
 	const large = 1 << 20
-	// Not the constants of the gateway, because this test must find mistakes in them.
+	// The test repeats the limits instead of using the gateway's constants, so that it notices a
+	// mistake in those.
 	const headers, stall, idle = 15 * time.Second, time.Minute, 2 * time.Minute
-	// net/http waits so long before it closes a connection with an unread body.
+	// linger is how long net/http waits before it closes a connection with an unread body.
 	const linger = 500 * time.Millisecond
 	form := "--b\r\nContent-Disposition: form-data; name=\"key\"\r\n\r\nk\r\n--b\r\nContent-Disposition: " +
 		"form-data; name=\"file\"; filename=\"f\"\r\n\r\n" + strings.Repeat("x", large) + "\r\n--b--\r\n"
@@ -184,7 +185,7 @@ func TestSlowClients(t *testing.T) {
 	}
 }
 
-// slowSite serves slowGateway.
+// slowSite serves a slowGateway on connections in memory.
 func slowSite(t *testing.T, large int) (*Gateway, *pipes, *Server) {
 	t.Helper()
 	g := slowGateway(t, large)
@@ -192,7 +193,7 @@ func slowSite(t *testing.T, large int) (*Gateway, *pipes, *Server) {
 	return g, l, Serve(l, g)
 }
 
-// slowGateway has a public bucket with a large object and many small ones.
+// slowGateway returns a gateway that has a public bucket with a large object and many small ones.
 func slowGateway(t *testing.T, large int) *Gateway {
 	t.Helper()
 	c := newFake(1)
@@ -248,7 +249,7 @@ func sendSlowly(
 	}
 	var head bytes.Buffer
 	fmt.Fprintf(&head, "%s %s HTTP/1.1\r\nHost: h\r\nContent-Length: %d\r\n", method, target, len(body))
-	_ = req.Header.Write(&head) // to memory
+	_ = req.Header.Write(&head) // Writing to memory cannot fail.
 	head.WriteString("\r\n" + body[:min(send, len(body))])
 	if _, err := conn.Write(head.Bytes()); err != nil {
 		return

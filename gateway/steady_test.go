@@ -23,7 +23,7 @@ import (
 	"ostor/internal/rpc/rpctest"
 )
 
-// records passes on the lines of a log.
+// records is a writer that sends each line of a log to the channel.
 type records chan string
 
 func (r records) Write(p []byte) (int, error) {
@@ -37,11 +37,13 @@ func headOfRequest(g *Gateway, method, path string, header http.Header) (*http.R
 	cred, _ := g.lookup(context.Background(), alice)
 	sign(req, path, "", alice, cred, "")
 	head := bytes.NewBufferString(method + " " + path + " HTTP/1.1\r\nHost: h\r\nConnection: close\r\n")
-	_, _ = req.Header.Write(head), header.Write(head) // to memory
+	_ = req.Header.Write(head) // Writing to memory cannot fail.
+	_ = header.Write(head)
 	return req, append(head.Bytes(), "\r\n"...)
 }
 
-// asFastCGI returns the records of a request without a body. Its values are shorter than 64 KiB.
+// asFastCGI returns the FastCGI records of a request without a body. The request's values must be
+// shorter than 64 KiB.
 func asFastCGI(r *http.Request) []byte {
 	values := map[string]string{"REQUEST_METHOD": r.Method, "REQUEST_URI": r.URL.Path, "HTTP_HOST": "h",
 		"CONTENT_LENGTH": "0"}
@@ -52,9 +54,10 @@ func asFastCGI(r *http.Request) []byte {
 	for name, value := range values {
 		p = append(append(p, byte(len(name)), 0x80, 0, byte(len(value)>>8), byte(len(value))), name+value...)
 	}
-	b := []byte{1, 1, 0, 1, 0, 8, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0} // the request begins
+	b := []byte{1, 1, 0, 1, 0, 8, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0} // FCGI_BEGIN_REQUEST
 	b = append(append(b, 1, 4, 0, 1, byte(len(p)>>8), byte(len(p)), 0, 0), p...)
-	return append(b, 1, 4, 0, 1, 0, 0, 0, 0, 1, 5, 0, 1, 0, 0, 0, 0) // the parameters and the body end
+	// Two empty records end the parameters and the body.
+	return append(b, 1, 4, 0, 1, 0, 0, 0, 0, 1, 5, 0, 1, 0, 0, 0, 0)
 }
 
 // readSteadily reads 1 MiB a second for some time, then the rest at once. It catches up when the
@@ -69,7 +72,8 @@ func readSteadily(r io.Reader, slowFor time.Duration) (n int64, err error) {
 	return n + rest, err
 }
 
-// errNotSteady means that a busy machine has held a client up, so the server was right to drop it.
+// errNotSteady means that a busy machine has delayed a client so much that the server was right to
+// drop it.
 var errNotSteady = errors.New("the client was dropped after a long gap between two reads")
 
 // timedReader notes the longest time from the end of one read to the end of the next.
@@ -86,12 +90,12 @@ func (r *timedReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// TestReadersOfRealSockets has clients that need longer to wake a blocked writer than any client
-// may stall. They get everything. Clients that read nothing are dropped, and clients that leave are
-// no errors of the server.
+// TestReadersOfRealSockets has clients that read steadily, but so slowly that the kernel blocks the
+// server's write for longer than a client may stall. They must get everything. Clients that read
+// nothing are dropped, and a client that leaves does not count as an error of the server.
 func TestReadersOfRealSockets(t *testing.T) {
 	t.Parallel()
-	const large = 12 << 20 // more than the kernel takes
+	const large = 12 << 20 // more than the kernel's socket buffers hold
 	limits := slowreader.Limits{Bytes: 16 << 10, Time: 300 * time.Millisecond, Most: 900 * time.Millisecond}
 	check := func(way, client string) error {
 		g := slowGateway(t, large)
@@ -110,7 +114,7 @@ func TestReadersOfRealSockets(t *testing.T) {
 			return err
 		}
 		var h http.Handler = g
-		if way == "another handler" { // as the console, which sets no deadlines
+		if way == "another handler" { // This handler sets no deadlines, like the console.
 			h = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 				_, err := w.Write(make([]byte, large))
 				log <- map[bool]string{true: `status=200 code="" `, false: `status=499 code="" `}[err == nil]
@@ -122,7 +126,8 @@ func TestReadersOfRealSockets(t *testing.T) {
 			return err
 		}
 		defer func() { _ = conn.Close() }()
-		_ = conn.(*net.TCPConn).SetReadBuffer(128 << 10) // a larger one reports progress in larger steps
+		// With a larger buffer, the kernel would report the client's progress in larger steps.
+		_ = conn.(*net.TCPConn).SetReadBuffer(128 << 10)
 		req, head := headOfRequest(g, http.MethodGet, "/box/large", nil)
 		switch way {
 		case "TLS":
@@ -158,7 +163,7 @@ func TestReadersOfRealSockets(t *testing.T) {
 	for _, way := range []string{"HTTP", "TLS", "FastCGI", "another handler"} {
 		for _, client := range []string{"is steady", "reads nothing", "leaves"} {
 			started++
-			go func() { // all at once, because they only wait
+			go func() { // All cases run at once, because they mostly wait.
 				err := check(way, client)
 				for end := time.Now().Add(time.Minute); errors.Is(err, errNotSteady) && time.Now().Before(end); {
 					err = check(way, client)
@@ -185,7 +190,7 @@ func TestSlowestClients(t *testing.T) {
 	t.Run("download", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			g, l, server := slowSite(t, large)
-			server.jobs.inventories.Close() // the fake cluster has no records
+			server.jobs.inventories.Close() // This job needs records, which the fake cluster lacks.
 			defer func() { _ = server.Shutdown(context.Background()) }()
 			conn, _ := l.dial()
 			defer func() { _ = conn.Close() }()
@@ -193,7 +198,7 @@ func TestSlowestClients(t *testing.T) {
 			if _, err := conn.Write(head); err != nil {
 				t.Fatal(err)
 			}
-			const step = 128 << 10 // in which a kernel reports progress
+			const step = 128 << 10 // the bytes after which a kernel reports a reader's progress
 			got := 0
 			for n := step; n == step; time.Sleep(step / perSecond * time.Second) {
 				n = len(readSome(conn, step))
@@ -204,7 +209,7 @@ func TestSlowestClients(t *testing.T) {
 			}
 		})
 	})
-	// As the SDKs of Amazon send it: aws-chunked within one chunk of HTTP.
+	// Frame the body as Amazon's SDKs do: aws-chunked within one chunk of HTTP.
 	sum := binary.BigEndian.AppendUint32(nil, crc32.ChecksumIEEE(make([]byte, large)))
 	before := fmt.Sprintf("%x\r\n", large)
 	after := "\r\n0\r\nx-amz-checksum-crc32:" + base64.StdEncoding.EncodeToString(sum) + "\r\n\r\n"
@@ -218,7 +223,7 @@ func TestSlowestClients(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				_, l, server := slowSite(t, large)
-				server.jobs.inventories.Close() // the fake cluster has no records
+				server.jobs.inventories.Close() // This job needs records, which the fake cluster lacks.
 				defer func() { _ = server.Shutdown(context.Background()) }()
 				conn, _ := l.dial()
 				sent := make(chan struct{})
@@ -229,7 +234,7 @@ func TestSlowestClients(t *testing.T) {
 						time.Sleep(time.Second)
 						_, err = conn.Write(make([]byte, perSecond))
 					}
-					_, _ = io.WriteString(conn, frame[1]) // the reply shows a failure
+					_, _ = io.WriteString(conn, frame[1]) // A failed write shows in the reply.
 				}()
 				defer func() {
 					_ = conn.Close()
