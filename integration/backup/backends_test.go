@@ -85,7 +85,8 @@ func TestBackupToEncryptedDirectory(t *testing.T) {
 
 const passphrase = "correct horse battery staple"
 
-// TestBackupToLockedBucket uses a second ostor, whose versions show that no file is written twice.
+// TestBackupToLockedBucket backs up to a versioned bucket of a second ostor. The bucket's versions
+// show that no file is written twice.
 func TestBackupToLockedBucket(t *testing.T) {
 	begin(t)
 	vault := newHost(t).serve()
@@ -135,7 +136,8 @@ func TestBackupToOtherStores(t *testing.T) {
 	})
 }
 
-// byProfile returns a repository on the server of the client, with its keys in a profile.
+// byProfile returns a repository on the client's server. Commands get the keys for it from an AWS
+// profile.
 func (c client) byProfile(name string) repository {
 	file := filepath.Join(c.TempDir(), "config")
 	const profile = "[profile vault]\nendpoint_url = %s\nregion = %s\n" +
@@ -150,7 +152,8 @@ func (c client) byVariables(name string) repository {
 		"AWS_SECRET_ACCESS_KEY="+c.s3.Keys.SecretKey)
 }
 
-// repository has a proxy that refuses all, so a command that ignores the endpoint cannot reach AWS.
+// repository returns a repository on the client's server. Its environment names a proxy that
+// refuses everything, so a command that ignores the endpoint cannot reach AWS.
 func (c client) repository(name string) repository {
 	proxy := httptest.NewServer(http.NotFoundHandler())
 	c.Cleanup(proxy.Close)

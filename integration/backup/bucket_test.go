@@ -14,7 +14,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// backedUp returns a running store with one backup, and what that backup has.
+// backedUp returns a running store that has one backup, its repository, and the objects in that
+// backup.
 func backedUp(t *testing.T) (*host, repository, facts) {
 	begin(t)
 	h := newHost(t).serve("--ns", "2", "--os", "2")
@@ -101,7 +102,8 @@ func TestRestoreUnderAnotherName(t *testing.T) {
 	}
 	same(t, h.view().without("new-").without("photos/restored/"), want)
 
-	// The new objects are complete without the old ones, also as the source of another restore.
+	// The restored objects must not depend on the original ones, also when they are backed up and
+	// restored again.
 	h.deleteBucket("photos")
 	h.put("new-prefix/copy", "", "X-Amz-Copy-Source: new-photos/holiday/sse-kms", sse+": aws:kms")
 	h.wantContent("new-prefix/copy", content("kms", 150_000))
@@ -120,7 +122,7 @@ func (h *host) deleteBucket(name string) {
 	h.delete(name)
 }
 
-// TestDeletedBucketReturns has a newest snapshot that lacks the bucket.
+// TestDeletedBucketReturns restores a bucket that was deleted before the newest snapshot.
 func TestDeletedBucketReturns(t *testing.T) {
 	h, repo, want := backedUp(t)
 	h.deleteBucket("photos")
@@ -130,7 +132,7 @@ func TestDeletedBucketReturns(t *testing.T) {
 	h.shows(want)
 
 	h.deleteBucket("photos")
-	h.put("photos", "") // an application has made it again
+	h.put("photos", "") // An application has created the bucket again.
 	h.run(h.bucketCommand(repo, "photos"))
 	same(t, h.view().below("photos/"), want.below("photos/"))
 	h.stopAndCheck()
@@ -144,7 +146,7 @@ func TestLostContentsReturn(t *testing.T) {
 		h.ctl("accept-loss", "--service", server)
 	}
 	h.serve().await(410, "GET", "photos/holiday/large")
-	h.backUp(repo) // the timer runs before the administrator notices
+	h.backUp(repo) // A scheduled backup runs before the administrator notices the loss.
 	h.run(h.bucketCommand(repo, "photos"))
 	h.run(h.bucketCommand(repo, "ledger"))
 	h.shows(want)

@@ -42,7 +42,8 @@ func (c client) try(status int, method, target, body string, header ...string) (
 
 const sse = "X-Amz-Server-Side-Encryption"
 
-// customerKey returns the headers for objects with the name sse-c, from a proxy that has ended TLS.
+// customerKey returns the headers of SSE-C for the objects that are named sse-c. They include the
+// header with which a proxy says that the client has used TLS.
 func customerKey() []string {
 	key := content("customer", 32)
 	return []string{sse + "-Customer-Algorithm: AES256", "X-Forwarded-For: 127.0.0.1", "X-Forwarded-Proto: https",
@@ -57,7 +58,7 @@ func (c client) do(status int, method, target, body string, header ...string) ha
 	return r
 }
 
-// await repeats a request without a body until it has a status.
+// await repeats a request without a body until it gets the given status.
 func (c client) await(status int, method, target string) {
 	c.Helper()
 	rig.Wait.For(c.T, "an answer", func() error {
@@ -91,7 +92,8 @@ func (c client) putMany(prefix string, n, size int) {
 	}
 }
 
-// upload begins an upload with one part, and returns how a client completes it.
+// upload begins a multipart upload and sends one part. It returns a function that completes the
+// upload.
 func (c client) upload(target, body string, header ...string) (complete func(client)) {
 	c.Helper()
 	var begun struct {
@@ -123,7 +125,8 @@ func (c client) copyRange(from, to string, offset, size int) {
 		"</ETag></Part></CompleteMultipartUpload>")
 }
 
-// fill makes the bucket "photos" with each way to store bytes, and "ledger" with locked versions.
+// fill creates two buckets. "photos" has an object for each way in which ostor stores bytes, and
+// "ledger" has locked versions.
 func (c client) fill() {
 	c.Helper()
 	c.put("photos", "")
@@ -188,7 +191,7 @@ func (c client) view() facts {
 	return seen
 }
 
-// shows compares the view of the client.
+// shows requires that the client sees exactly these objects.
 func (c client) shows(want facts) {
 	c.Helper()
 	same(c.T, c.view(), want)

@@ -63,7 +63,8 @@ func TestDamagedContentHeals(t *testing.T) {
 	h.restores(want, repo, "--at", first)
 }
 
-// TestAnyFileHeals damages the largest file of each kind, in each way.
+// TestAnyFileHeals damages the largest file of each kind in a repository, in several ways, and
+// expects the repository to recover.
 func TestAnyFileHeals(t *testing.T) {
 	h, original, want := backedUp(t)
 	first := h.snapshots(original)[0]
@@ -83,11 +84,14 @@ func TestAnyFileHeals(t *testing.T) {
 			name := slices.MaxFunc(slices.Sorted(maps.Keys(files)),
 				func(a, b string) int { return len(files[a]) - len(files[b]) })
 			damage(name, files[name])
-			if kind != "contents" && way == "flipped" { // the second copy is enough
+			// Everything but contents has a second copy, which is enough for a restore.
+			if kind != "contents" && way == "flipped" {
 				h.restores(want, repo)
 			}
 			const incomplete = "lack their second copy"
-			if kind != "contents" && way == "removed" { // a killed backup can leave this too
+			// A missing second copy is no failure, because a killed backup can leave the same
+			// state.
+			if kind != "contents" && way == "removed" {
 				h.exits(0, incomplete, h.verifyCommand(repo))
 			} else {
 				h.exits(1, "damaged", h.verifyCommand(repo))

@@ -19,7 +19,8 @@ import (
 	"ostor/internal/testkit/testseed"
 )
 
-// TestFsckBesideEverything checks a running store again and again, while all else changes it.
+// TestFsckBesideEverything checks a running store again and again, while clients, moves of slots
+// and backups change it.
 func TestFsckBesideEverything(t *testing.T) {
 	begin(t)
 	flags := []string{"--ns", "2", "--os", "2", "--memtable", "1"}
@@ -28,7 +29,8 @@ func TestFsckBesideEverything(t *testing.T) {
 	seed := testseed.New(t)
 	h.fill()
 	h.putMany("photos/old/", 200, 70_000)
-	h.Kill() // so that the janitor has files of an old generation to empty
+	// After the kill, the janitor has files of an old generation to empty.
+	h.Kill()
 	h.serve(flags...)
 
 	var others sync.WaitGroup
@@ -54,10 +56,11 @@ func TestFsckBesideEverything(t *testing.T) {
 			h.ctl("slots move", "--service", "0800000000000000", "--to", "0800000000000001", "--count", "64")
 		} else {
 			h.ctl("slots list")
-			time.Sleep(time.Second) // this leaves the processors to the check
+			time.Sleep(time.Second) // The pause leaves the processors to the check.
 		}
 	})
-	for n := 0; !t.Failed() && (n < 40 || moves.Load() < 10 || backups.Load() < 3); n++ {
+	isEnough := func(checks int) bool { return checks >= 40 && moves.Load() >= 10 && backups.Load() >= 3 }
+	for n := 0; !t.Failed() && !isEnough(n); n++ {
 		h.ctl("fsck", "--share", "50", "--orphan-age", "10s", fmt.Sprint("--payloads=", n%2 == 0))
 	}
 }
@@ -101,7 +104,8 @@ func (c client) deleteMovingBucket(name string) {
 	})
 }
 
-// TestFsckContinues ends a slow check with signals, and kills the server under it.
+// TestFsckContinues interrupts a slow check with signals, and kills the server during a check. The
+// check must be able to continue.
 func TestFsckContinues(t *testing.T) {
 	begin(t)
 	h := newHost(t).serve()
@@ -124,7 +128,8 @@ func TestFsckContinues(t *testing.T) {
 	}
 }
 
-// strandedFsck returns a check that waits for the server, which was killed in the middle of it.
+// strandedFsck starts a check and kills the server during it. It returns the check's process, which
+// waits for the server.
 func (h *host) strandedFsck() (p *harness.Process) {
 	rig.Wait.Until(h.T, "a check that is slower than the kill", func() bool {
 		p = harness.Start(h.T, h.Command("ostor-ctl", "fsck", h.Dir, "--share", "1"), syscall.SIGKILL)
@@ -143,7 +148,8 @@ func (h *host) strandedFsck() (p *harness.Process) {
 	return p
 }
 
-// TestFsckOfACopy must not reach the servers of the original, whose addresses the copy has.
+// TestFsckOfACopy checks a copy of a store. The copy has the addresses of the original's servers,
+// but fsck must not call them.
 func TestFsckOfACopy(t *testing.T) {
 	begin(t)
 	h := newHost(t).serve()

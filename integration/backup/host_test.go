@@ -47,7 +47,7 @@ func (h *host) serve(flags ...string) *host {
 	return h
 }
 
-// lose ends the store, and deletes all files of the host.
+// lose stops the store, and deletes all files of the host.
 func (h *host) lose() {
 	h.Kill()
 	must.Succeed(h.T, os.RemoveAll(h.Home))
@@ -99,7 +99,7 @@ func (h *host) shell(repo repository, script string) *exec.Cmd {
 	return cmd
 }
 
-// at returns a command of ostor-ctl that uses a repository.
+// at returns a command of ostor-ctl with the flags and variables of a repository.
 func (h *host) at(repo repository, args ...string) *exec.Cmd {
 	cmd := h.Command("ostor-ctl", slices.Concat(args, []string{"--backup-dir", repo.name}, repo.flags)...)
 	cmd.Env = append(cmd.Env, repo.env...)
@@ -122,7 +122,7 @@ func (h *host) verifyCommand(repo repository, flags ...string) *exec.Cmd {
 	return h.at(repo.withFlags(flags...), "backup", "--verify")
 }
 
-// snapshot is what a backup prints.
+// snapshot is the JSON that a backup prints about its result.
 type snapshot struct {
 	Time                           string
 	Changed, Removed, Healed, Lost int
@@ -145,7 +145,8 @@ func (h *host) snapshots(repo repository) (times []string) {
 	return times
 }
 
-// restores checks that a new host which restores a backup shows some facts. Then that host goes.
+// restores restores a backup on a new host, and checks that the host has the wanted objects. It
+// then removes that host.
 func (h *host) restores(want facts, repo repository, flags ...string) {
 	h.Helper()
 	next := h.restored(repo, flags...)

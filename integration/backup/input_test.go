@@ -14,11 +14,13 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// refusedEverywhere requires that each command names the cause, and restores nothing.
+// refusedEverywhere requires that each command refuses the repository with a message that matches
+// cause, and that nothing is restored.
 func (h *host) refusedEverywhere(repo repository, cause string) {
 	h.Helper()
 	next := newHost(h.T)
-	var running sync.WaitGroup // a command tries for a while to reach a server
+	// The commands run at once, because each tries for a while to reach a server.
+	var running sync.WaitGroup
 	for _, cmd := range []*exec.Cmd{h.backupCommand(repo), h.verifyCommand(repo),
 		h.bucketCommand(repo, "photos", "--as", "other"), next.restoreCommand(repo)} {
 		running.Go(func() { h.exits(1, cause, cmd) })
@@ -82,7 +84,8 @@ func TestFullDirectory(t *testing.T) {
 	})
 }
 
-// outgrow makes backups to a repository of 4 MiB, which is full until it is enlarged.
+// outgrow makes backups until a repository of 4 MiB is full, and goes on after it has called
+// enlarge.
 func outgrow(t *testing.T, repo repository, enlarge func()) *host {
 	h := newHost(t).serve()
 	h.fill()

@@ -23,8 +23,9 @@ func recipe(t *testing.T) []string {
 	return regexp.MustCompile(`(?m)(^    .*\n)+`).FindAllString(section, -1)
 }
 
-// TestRansomware plays the accident with the manual's commands. The attacker destroys the store,
-// and does all to the repository that its keys allow under a COMPLIANCE retention.
+// TestRansomware plays an attack and the recovery, with the manual's commands. The attacker
+// destroys the store, and does everything to the repository that the store's keys allow under a
+// COMPLIANCE retention.
 func TestRansomware(t *testing.T) {
 	begin(t)
 	if _, err := os.Stat("/usr/bin/aws"); err != nil {
@@ -44,10 +45,10 @@ func TestRansomware(t *testing.T) {
 	h.run(h.shell(repo, backUp))
 	want := h.view()
 	before := time.Now().Add(time.Second).UTC().Truncate(time.Second)
-	time.Sleep(time.Until(before) + time.Second) // some servers keep only seconds
+	time.Sleep(time.Until(before) + time.Second) // Some servers keep times only to the second.
 
 	h.put("photos/later", "pay")
-	h.backUp(repo) // the schedule saves the damage too
+	h.backUp(repo) // A scheduled backup saves the damaged state too.
 	h.lose()
 	listing, err := harness.ListAll(t.Context(), vault.SDK(), "vault", 1000)
 	must.Succeed(t, err)
@@ -74,12 +75,12 @@ func TestRansomware(t *testing.T) {
 	next.run(next.shell(repo, exports+"\n"+goOn))
 	next.run(next.verifyCommand(vault.byProfile("s3://vault/ostor-2").withPassphrase(passphrase)))
 
-	// --at finds the earlier state by itself.
+	// With --at alone, the restore finds the earlier state of the repository.
 	next.restores(want, repo, "--at", before.Format(time.RFC3339))
 }
 
-// TestRepositoryBehindDeleteMarkers is for a store that has no record of its repository, as after
-// an upgrade.
+// TestRepositoryBehindDeleteMarkers hides all files of a repository behind delete markers. The
+// store has no record of that repository, as after an upgrade.
 func TestRepositoryBehindDeleteMarkers(t *testing.T) {
 	begin(t)
 	vault := newHost(t).serve()
@@ -113,7 +114,8 @@ func TestRepositoryBehindDeleteMarkers(t *testing.T) {
 		}
 	}
 	h.exits(1, "(?s)behind delete markers.*--new-repository", h.backupCommand(repo))
-	// At its own time that backup was not complete, and the one before is not what was asked for.
+	// The command must fail. The snapshot of that time was not yet completely stored then, and an
+	// earlier snapshot is not what the operator has asked for.
 	h.exits(1, "--repository-at", h.bucketCommand(repo, "photos", "--at", newest.Time))
 	h.backUp(repo, "--new-repository")
 	h.run(h.verifyCommand(repo))

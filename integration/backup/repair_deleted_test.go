@@ -16,8 +16,9 @@ import (
 
 var film = content("film", 4<<20)
 
-// repairDeletedFilm deletes the source of a range copy, damages it outside of the range, and
-// repairs it for the copy alone. Then it restores its name. Only the repository has its bytes.
+// repairDeletedFilm deletes the source of a range copy, and damages that source outside of the
+// copied range. The repair then mends only what the copy needs. At last the source's name is
+// restored, whose bytes only the repository still has.
 func (h *host) repairDeletedFilm() repository {
 	h.Helper()
 	repo := newDirectory(h.T)
@@ -40,7 +41,8 @@ func (h *host) repairDeletedFilm() repository {
 	return repo
 }
 
-// TestDeletedSourceOfACopyComesBack: not by a rebuild, but from the repository. Its id is taken.
+// TestDeletedSourceOfACopyComesBack checks that the deleted source comes back from the repository,
+// although its object id is still in use. A rebuild must not bring it back.
 func TestDeletedSourceOfACopyComesBack(t *testing.T) {
 	begin(t)
 	repairers := []string{"today"}
@@ -69,7 +71,8 @@ func TestDeletedSourceOfACopyComesBack(t *testing.T) {
 	}
 }
 
-// TestManualFindsWhat040HasHarmed runs the commands of docs/reference/upgrades.md.
+// TestManualFindsWhat040HasHarmed runs the commands with which docs/reference/upgrades.md finds
+// objects that a repair of 0.4.0 has harmed.
 func TestManualFindsWhat040HasHarmed(t *testing.T) {
 	begin(t)
 	h := newHost(t)

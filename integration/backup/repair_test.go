@@ -27,7 +27,7 @@ import (
 	"ostor/pools"
 )
 
-// serveWith starts the store, which knows a repository.
+// serveWith starts the store with the settings of a repository.
 func (h *host) serveWith(repo repository, flags ...string) *host {
 	h.Helper()
 	server := h.For(h.T) // other commands must not get the variables of the repository
@@ -44,7 +44,8 @@ func (h *host) poolFiles() []string {
 	return names
 }
 
-// rotAll flips a bit in each page of the pool files that has data, also in the headers.
+// rotAll flips a bit in each page of the pool files that has data, including the pages with block
+// headers.
 func (h *host) rotAll() {
 	for _, name := range h.poolFiles() {
 		b, err := os.ReadFile(name)
@@ -121,7 +122,7 @@ func TestEachKindIsRepaired(t *testing.T) {
 			want := h.view()
 			h.Stop()
 			for _, repair := range []func(){
-				func() { // by reads
+				func() { // Reads cause the repairs.
 					h.serveWith(repo)
 					large := content("large", 1500_000)
 					got := h.do(206, "GET", "photos/copy", "", "Range: bytes=1048570-1048580")
@@ -133,7 +134,9 @@ func TestEachKindIsRepaired(t *testing.T) {
 					h.delete("photos/encrypted")
 					h.shows(want)
 					h.Stop()
-					h.run(h.at(repo, "fsck", h.Dir, "--payloads", "--repair")) // the upload, and the block of the clone
+					// Clients have not read the unfinished upload and the whole block of the clone,
+					// so fsck repairs those.
+					h.run(h.at(repo, "fsck", h.Dir, "--payloads", "--repair"))
 				},
 				func() {
 					h.exits(0, "repaired.*ledger/year .version", h.at(repo, "fsck", h.Dir, "--payloads", "--repair"))
@@ -145,7 +148,8 @@ func TestEachKindIsRepaired(t *testing.T) {
 				h.ctl("fsck", "--payloads")
 			}
 			h.serve().shows(want)
-			if made := h.backUp(repo); made.Changed > 2 { // a name server keeps the changes of photos/encrypted
+			// The repairs change no names. Up to two changes are left from photos/encrypted.
+			if made := h.backUp(repo); made.Changed > 2 {
 				t.Errorf("the repairs have changed names: %+v", made)
 			}
 			complete(h.client)
@@ -153,7 +157,8 @@ func TestEachKindIsRepaired(t *testing.T) {
 	}
 }
 
-// TestRepairIsNoChange reads one damaged object, and replicates another one.
+// TestRepairIsNoChange lets a read repair one damaged object, and a replication another one.
+// Neither repair may look like a change of its object.
 func TestRepairIsNoChange(t *testing.T) {
 	begin(t)
 	events := make(chan string, 100)
@@ -248,7 +253,8 @@ func (h *host) statusJSON() string {
 	return string(out)
 }
 
-// TestKnownDamageIsRepairedAtTheStart: the operator names the backups after status has complained.
+// TestKnownDamageIsRepairedAtTheStart gives the store its repository only after the status has
+// reported damage. The next start must repair that damage.
 func TestKnownDamageIsRepairedAtTheStart(t *testing.T) {
 	begin(t)
 	h := newHost(t).serve()
@@ -264,7 +270,8 @@ func TestKnownDamageIsRepairedAtTheStart(t *testing.T) {
 	h.serveWith(repo).awaitOutput("(?s)All is well.*Repaired: 1", "status")
 }
 
-// TestFsckFetchesLostObjects loses all pool files, with garbage in them, and then the whole server.
+// TestFsckFetchesLostObjects lets fsck fetch all objects from a backup: first after the loss of all
+// pool files, which also had garbage in them, and then after the loss of the whole server.
 func TestFsckFetchesLostObjects(t *testing.T) {
 	begin(t)
 	repo := newDirectory(t)
@@ -290,7 +297,7 @@ func TestFsckFetchesLostObjects(t *testing.T) {
 	h.ctl("status")
 }
 
-// startAgent runs the store on another host of this machine.
+// startAgent starts an agent for the store, which acts as another host on this machine.
 func (h *host) startAgent(name string, repo repository, flags ...string) *harness.Process {
 	args := []string{h.Dir, "--local-dir", h.Path(name), "--backup-dir", repo.name}
 	cmd := h.Command("ostor-agentd", slices.Concat(args, repo.flags, flags)...)
@@ -298,8 +305,9 @@ func (h *host) startAgent(name string, repo repository, flags ...string) *harnes
 	return harness.Start(h.T, cmd, syscall.SIGTERM)
 }
 
-// TestSlowRepositoryDelaysOnlyDamagedReads has the servers in processes of their own, whose calls
-// have short time limits. Their keys may only read the repository.
+// TestSlowRepositoryDelaysOnlyDamagedReads runs the servers in processes of their own, because
+// calls between processes have short time limits. The servers' access keys may only read the
+// repository.
 func TestSlowRepositoryDelaysOnlyDamagedReads(t *testing.T) {
 	begin(t)
 	vault := newHost(t).serve()
@@ -378,7 +386,8 @@ func TestServeMakesItsBackups(t *testing.T) {
 	h.restores(want, repo)
 }
 
-// TestSnapshotsOfOthersStay: only a repository that the server has begun is pruned unasked.
+// TestSnapshotsOfOthersStay checks that a server without backup-keep prunes only a repository that
+// it has created itself.
 func TestSnapshotsOfOthersStay(t *testing.T) {
 	begin(t)
 	const stay = "all snapshots stay"
@@ -397,7 +406,8 @@ func TestSnapshotsOfOthersStay(t *testing.T) {
 	}
 }
 
-// TestOneHostMakesTheBackups: the other one takes over when it has stopped.
+// TestOneHostMakesTheBackups checks that only one of two hosts makes the scheduled backups, and
+// that the other host takes over when the first one stops.
 func TestOneHostMakesTheBackups(t *testing.T) {
 	begin(t)
 	h := newHost(t).serve("--ns", "2", "--os", "2")

@@ -61,7 +61,7 @@ func TestRottingStore(t *testing.T) {
 			r.flip(rnd)
 			time.Sleep(20 * time.Millisecond)
 		}
-		if kill == 1 { // while it is open
+		if kill == 1 { // Delete a pool file while the server has it open.
 			r.deleteFile(rnd)
 			time.Sleep(time.Second)
 		}
@@ -86,9 +86,9 @@ type rotting struct {
 	seed uint64
 
 	objects []*savedObject
-	films   []string     // that are not deleted yet
+	films   []string     // the films that are not deleted yet
 	named   facts        // the contents at the time of the name backup
-	life    atomic.Int64 // odd while the server is down
+	life    atomic.Int64 // counts the kills and starts, so it is odd while the server is down
 	reads   atomic.Int64
 }
 
@@ -96,7 +96,7 @@ type savedObject struct {
 	mu      sync.RWMutex
 	target  string
 	body    string
-	renames bool // its copies store the same bytes
+	renames bool // the object may be renamed, because its copies store the same bytes
 }
 
 // save writes the objects that must survive, and waits for their backup.
@@ -132,7 +132,8 @@ func (r *rotting) save() {
 	must.Succeed(r.T, os.Mkdir(r.Path("names"), 0o700))
 	r.ctl("backup", "--all", "--contents=false", "--backup-dir", r.Path("names"))
 	written := time.Now().UTC().Add(time.Second).Format(time.RFC3339)
-	for range 2 { // the first one may have begun too early
+	// Wait for two snapshots, because the first one may have begun before the last write.
+	for range 2 {
 		written = r.awaitSnapshot(r.repo, written)
 	}
 }
@@ -153,7 +154,7 @@ func (r *rotting) saveFilms() {
 	}
 }
 
-// send repeats a request only if a kill can have caused its failure.
+// send sends a request. It repeats a failed request only if a kill can have caused the failure.
 func (r *rotting) send(status int, method, target, body string, header ...string) harness.Reply {
 	for {
 		life := r.life.Load()
@@ -203,8 +204,8 @@ func (r *rotting) rename(rnd *rand.Rand) {
 	o.target = to
 }
 
-// dropFilm deletes a film while it reads it slowly. Without a garbage-delay that can end the
-// download, but its bytes must be right.
+// dropFilm deletes a film during a slow download of it. The store has no garbage-delay, so the
+// download may break off. But the bytes that arrive must be right.
 func (r *rotting) dropFilm(*rand.Rand) {
 	time.Sleep(300 * time.Millisecond)
 	if len(r.films) == 0 {
@@ -229,7 +230,8 @@ func (r *rotting) dropFilm(*rand.Rand) {
 	}
 }
 
-// smallWindow keeps a download in the server, which the kernel would otherwise take at once.
+// smallWindow is a transport with a small receive buffer. With the usual one, the kernel would take
+// a whole download from the server at once.
 var smallWindow = &http.Transport{DisableKeepAlives: true, DialContext: (&net.Dialer{
 	Control: func(_, _ string, c syscall.RawConn) error {
 		return c.Control(func(fd uintptr) {
@@ -247,19 +249,21 @@ func (r *rotting) presign(target string) string {
 
 const hotKeys = 20
 
-// overwrite changes objects that a flip may hit before their backup.
+// overwrite writes new versions of objects. A flipped bit may hit those before a backup has saved
+// them.
 func (r *rotting) overwrite(rnd *rand.Rand) {
 	body := content(fmt.Sprint(rnd.Uint64()), 3000+rnd.IntN(200_000))
 	r.send(200, "PUT", fmt.Sprint("photos/hot-", rnd.IntN(hotKeys)), body)
 	time.Sleep(10 * time.Millisecond)
 }
 
-// flip changes a bit of a byte that is not zero: of a payload, a header or a system block.
+// flip changes one bit in a pool file. It chooses a byte that is not zero, so that it hits a
+// payload, a header or a system block.
 func (r *rotting) flip(rnd *rand.Rand) {
 	for done := false; !done; {
 		names := r.poolFiles()
 		f, err := os.OpenFile(names[rnd.IntN(len(names))], os.O_RDWR, 0)
-		if err != nil { // the server has just emptied it
+		if err != nil { // The server has just emptied the file.
 			continue
 		}
 		if info, err := f.Stat(); err == nil {
@@ -299,7 +303,7 @@ func (r *rotting) finish() {
 		return strings.Count(r.Server.Log(), "scrub finished") >= 2
 	})
 	r.Log(r.reads.Load(), "reads;", regexp.MustCompile(`Repaired: \d+ damaged objects`).FindString(r.ctl("status")))
-	time.Sleep(3 * time.Second) // the scrub may have found a damaged file
+	time.Sleep(3 * time.Second) // Give the server time for a damaged file that the scrub may have found.
 	r.Stop()
 	// A kill can leave an object that has never had a name, and so no backup.
 	for line := range strings.Lines(r.ctl("fsck", "--payloads", "--repair")) {
@@ -316,8 +320,8 @@ func (r *rotting) finish() {
 	}
 }
 
-// goBack restores the names of the beginning, and rebuilds the objects from what is left of their
-// blocks. Those that were never renamed or deleted must be there.
+// goBack restores the name backup from the start of the test, and rebuilds the objects from what is
+// left of their blocks. Each object that was never renamed or deleted must be readable.
 func (r *rotting) goBack() {
 	r.Stop()
 	for _, args := range [][]string{{"restore", "--all", "--backup-dir", r.Path("names")}, {"fsck", "--rebuild"}} {
@@ -335,7 +339,7 @@ func (r *rotting) goBack() {
 		switch {
 		case err == nil && got.Body != want:
 			r.Errorf("%s has come back with other bytes", target)
-		case err != nil && (stayed || got.Status != 410):
+		case err != nil && stayed, err != nil && got.Status != 410:
 			r.Error(err)
 		case err != nil:
 			lost++

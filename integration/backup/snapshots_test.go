@@ -56,7 +56,7 @@ func TestLaterBackupsCostTheChanges(t *testing.T) {
 		made := h.backUp(repo)
 		after := filesOf(t, repo.name)
 		grown := after.bytes() - before.bytes()
-		if max(grown, made.Written) > little || !step.reads && made.Read > little {
+		if max(grown, made.Written) > little || (!step.reads && made.Read > little) {
 			t.Errorf("after %s the repository grows by %d bytes: %+v", step.name, grown, made)
 		}
 		for name, text := range after {
@@ -79,7 +79,8 @@ func TestLaterBackupsCostTheChanges(t *testing.T) {
 	h.restores(h.view(), repo)
 }
 
-// TestChangesSurviveKills has more names than a backup may read.
+// TestChangesSurviveKills checks that a backup reads only the changed names, also after a kill of
+// the server. The store has more names than the backup is allowed to read.
 func TestChangesSurviveKills(t *testing.T) {
 	begin(t)
 	h := newHost(t).serve("--ns", "2")
@@ -112,7 +113,7 @@ func (h *host) moveSlots() {
 	h.ctl("slots move", "--service", "0800000000000000", "--to", "0800000000000001", "--count", "1500")
 }
 
-// startSlowBackup returns when a first backup has stored some of its contents.
+// startSlowBackup starts a slow first backup, and returns when it has stored some contents.
 func (h *host) startSlowBackup(repo repository) *harness.Process {
 	h.Helper()
 	backup := harness.Start(h.T, h.backupCommand(repo, "--backup-rate", "8MiB"), syscall.SIGKILL)
@@ -141,10 +142,11 @@ func (h *host) fillForSlowBackup() (bytes int) {
 	return 56 << 20
 }
 
-// TestBackupDuringMaintenance takes contents and names away from under a backup.
+// TestBackupDuringMaintenance moves names and contents to other servers while a backup reads them.
 func TestBackupDuringMaintenance(t *testing.T) {
 	begin(t)
-	for _, chore := range []string{"move-slots", "remove-service"} { // after a move, a removal waits for 20 minutes
+	// Each chore gets its own store, because a removal waits for 20 minutes after a move.
+	for _, chore := range []string{"move-slots", "remove-service"} {
 		t.Run(chore, func(t *testing.T) {
 			t.Parallel()
 			h := newHost(t).serve("--ns", "2", "--os", "2")
@@ -189,7 +191,7 @@ func TestKilledCommandsContinue(t *testing.T) {
 		return poolBytes(next.Dir) > 1<<20 || !restore.Running()
 	})
 	restore.Kill()
-	if restore.Wait() != nil { // on a busy machine the kill can be too late
+	if restore.Wait() != nil { // On a busy machine, the restore can end before the kill.
 		server := harness.Start(t, next.ServeCommand(), syscall.SIGKILL)
 		if _, err := server.WaitServed(rig.Timeout); err == nil || !strings.Contains(server.Log(), "restore") {
 			t.Fatalf("serve after a killed restore: %v", err)
@@ -221,13 +223,14 @@ func poolBytes(dir string) (n int64) {
 		if err == nil && strings.HasPrefix(info.Name(), "pool-") {
 			n += info.Sys().(*syscall.Stat_t).Blocks * 512
 		}
-		return nil // files come and go
+		return nil // A file may vanish during the walk.
 	})
 	return n
 }
 
-// TestEvery writes rising numbers to keys on several name servers, in turns. So each real state has
-// consecutive numbers.
+// TestEvery checks that each snapshot of --every is a state that the store has really had. It
+// writes rising numbers round-robin to keys on several name servers, so the keys of each real state
+// have consecutive numbers.
 func TestEvery(t *testing.T) {
 	begin(t)
 	h := newHost(t).serve("--ns", "3")
@@ -244,12 +247,15 @@ func TestEvery(t *testing.T) {
 	}
 	backup := harness.Start(t, h.backupCommand(repo, "--every", "1s", "--running"), syscall.SIGKILL)
 	printed := func() int { return strings.Count(backup.Printed(), "\n") }
-	least := map[int]int{} // writes that were acknowledged before a snapshot began
+	// least has, for each snapshot, the number of writes that were acknowledged before it began.
+	least := map[int]int{}
 	writeForSnapshots := func(n int) {
 		n += printed()
 		rig.Wait.Every(time.Millisecond).Until(t, "more snapshots", func() bool {
 			write()
-			least[printed()+2] = written // one snapshot may be in the pipe, and the next may have begun
+			// The next snapshot may be done but not printed yet, and the one after it may have
+			// begun.
+			least[printed()+2] = written
 			return printed() >= n || !backup.Running()
 		})
 	}
