@@ -21,14 +21,14 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// broker is a running broker with a target.
+// broker is a running message broker, with the URLs of an event target in it.
 type broker struct {
-	url   string // of the target; it uses TLS
-	plain string // the same without TLS; "" = the broker cannot do both
+	url   string // the target's URL with TLS
+	plain string // the target's URL without TLS; "" if the broker cannot serve both
 	start func() error
 	stop  func()
-	read  func(n int) []stored // returns the messages that it has kept; at least n are expected
-	more  func(t *testing.T)   // tests what only this broker does; nil = nothing
+	read  func(n int) []stored // returns the broker's messages, of which at least n are expected
+	more  func(t *testing.T)   // tests what only this broker does; may be nil
 }
 
 // stored is a message in a broker.
@@ -37,9 +37,9 @@ type stored struct {
 	body []byte
 }
 
-// TestBrokers sends events to each broker, and stops it meanwhile. No event may be lost, and the
-// events of a key must arrive in their order. Then the broker refuses events in each way that it
-// has.
+// TestBrokers sends events to each broker, and stops the broker meanwhile. No event may be lost,
+// and the events of a key must arrive in their order. Then the test makes the broker refuse events,
+// in each way that this broker can.
 func TestBrokers(t *testing.T) {
 	t.Parallel()
 	if os.Getenv("OSTOR_BROKERS") == "" {
@@ -69,7 +69,7 @@ func TestBrokers(t *testing.T) {
 					})
 				}
 				if round == events/atOnce-1 {
-					<-stopped // a slow stop must not miss all events
+					<-stopped // Wait for the stop, so that some events meet a stopped broker.
 				}
 				now := pending[:min(atOnce, len(pending))]
 				left, err := sender.Deliver(t.Context(), bucket, now)
@@ -83,7 +83,7 @@ func TestBrokers(t *testing.T) {
 				pending = append(again, pending[len(now):]...)
 				if len(again) > 0 {
 					failures++
-					time.Sleep(100 * time.Millisecond) // as the reader of a change log would
+					time.Sleep(100 * time.Millisecond) // Pause before the retry, as the reader of changes would.
 				}
 			}
 			must.Succeed(t, restart.Wait())
@@ -108,7 +108,8 @@ func TestBrokers(t *testing.T) {
 func newSender(t *testing.T, target account.Target) (*notify.Sender, *cluster.Bucket) {
 	t.Helper()
 	begun := time.Now()
-	fast := func() time.Time { return begun.Add(100 * time.Since(begun)) } // for the pauses after failures
+	// A fast clock shortens the sender's pauses after failures.
+	fast := func() time.Time { return begun.Add(100 * time.Since(begun)) }
 	return senderWith(t, target, notify.Options{Now: fast, Logger: slog.New(slog.DiscardHandler)})
 }
 
@@ -129,8 +130,9 @@ func senderWith(t *testing.T, target account.Target, o notify.Options) (*notify.
 	return s, &cluster.Bucket{Name: "box", Attrs: cluster.SetAttribute(nil, cluster.AttrNotification, v)}
 }
 
-// check compares messages with the events that were sent. A message can come twice, but none of its
-// key before it can follow. Each event has one id, and no other event has it.
+// check compares a broker's messages with the events that were sent. A message may arrive twice,
+// but never after a later event of the same key. Each event must have its own id, which is the same
+// in each repetition.
 func check(t *testing.T, messages []stored, events, keys int) {
 	t.Helper()
 	ids := map[string]bool{}
@@ -151,7 +153,7 @@ func check(t *testing.T, messages []stored, events, keys int) {
 		}
 		o := doc.Records[0].S3.Object
 		n, err := strconv.ParseInt(o.Sequencer, 16, 64)
-		if err != nil || n != last[o.Key] && n != last[o.Key]+int64(keys) {
+		if err != nil || (n != last[o.Key] && n != last[o.Key]+int64(keys)) {
 			t.Fatalf("event %d of %s follows event %d", n, o.Key, last[o.Key])
 		}
 		if repeated := n == last[o.Key]; m.id == "" || ids[m.id] != repeated {

@@ -16,7 +16,7 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// kafka is no real Kafka, but speaks its protocol and keeps its data on disk.
+// kafka starts a stand-in for Kafka, which speaks Kafka's protocol and keeps its data on disk.
 func kafka(t *testing.T) *broker {
 	dir := t.TempDir()
 	port := harness.FreePort(t)

@@ -30,7 +30,7 @@ func startMosquitto(t *testing.T, setting string) *process {
 func mosquitto(t *testing.T) *broker {
 	p := startMosquitto(t, "")
 	got := make(chan *paho.Publish, 4096)
-	// The session of this subscriber stays while it is away.
+	// The broker keeps this subscriber's session while the subscriber is disconnected.
 	connect := func() *paho.Client {
 		socket, err := net.Dial("tcp", p.address())
 		must.Succeed(t, err)

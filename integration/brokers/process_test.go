@@ -28,15 +28,15 @@ const timeout = 10 * time.Minute
 // process is a broker that can be stopped and started again, on the same port and with its data.
 type process struct {
 	t       *testing.T
-	dir     string // its own
+	dir     string // the broker's own directory
 	port    int
-	tls     int // another port
+	tls     int // the port for TLS
 	env     []string
 	args    []string
-	running *harness.Process // nil = it does not run
+	running *harness.Process // nil while the broker is stopped
 }
 
-// newProcess returns a broker that args start. It does not run yet.
+// newProcess returns a broker that does not run yet. The caller sets its args, and starts it.
 func newProcess(t *testing.T) *process {
 	t.Helper()
 	p := &process{t: t, dir: t.TempDir(), port: harness.FreePort(t), tls: harness.FreePort(t)}

@@ -22,23 +22,26 @@ import (
 // rabbit is a RabbitMQ that also speaks MQTT, but only 3.1.1.
 type rabbit struct {
 	*process
-	mqtt, erlang int // ports
+	mqtt, erlang int // the ports of MQTT and of Erlang's distribution
 }
 
 const cookie = "test"
 
 func rabbitMQ(t *testing.T) *broker {
 	need(t, "rabbitmq-server")
-	names := newProcess(t) // the name service of Erlang, which would otherwise stay
+	// Start Erlang's name service ourselves. If RabbitMQ started it, it would outlive the test.
+	names := newProcess(t)
 	names.args = []string{"epmd", "-address", "127.0.0.1", "-port", strconv.Itoa(names.port)}
 	must.Succeed(t, names.start())
 	p := &rabbit{newProcess(t), harness.FreePort(t), harness.FreePort(t)}
-	// RabbitMQ needs seconds to translate its newer format into this one.
+	// Use RabbitMQ's old format of configuration, because it needs seconds to translate the new
+	// one.
 	conf := p.file("rabbitmq.config", `[{rabbit, [{tcp_listeners, [{"127.0.0.1", %d}]},
 		{ssl_listeners, [{"127.0.0.1", %d}]}, {ssl_options, [{certfile, %[3]q}, {keyfile, %[3]q}, {cacertfile, %[3]q}]},
 		{default_user, <<%q>>}, {default_pass, <<%q>>}]},
 		{rabbitmq_mqtt, [{tcp_listeners, [{"127.0.0.1", %d}]}]}].`, p.port, p.tls, certificate, user, secret, p.mqtt)
-	// The program in the path begins with a script that changes to another user.
+	// Call the server directly, because the program in PATH is a script that changes to another
+	// user.
 	p.args = []string{"/usr/lib/rabbitmq/bin/rabbitmq-server"}
 	p.env = []string{"HOME=" + p.dir, "ERL_EPMD_PORT=" + strconv.Itoa(names.port), "RABBITMQ_NODENAME=test@localhost",
 		"RABBITMQ_DIST_PORT=" + strconv.Itoa(p.erlang), "RABBITMQ_MNESIA_BASE=" + p.dir, "RABBITMQ_LOG_BASE=" + p.dir,
@@ -46,14 +49,15 @@ func rabbitMQ(t *testing.T) *broker {
 		"RABBITMQ_CONF_ENV_FILE=/dev/null", "RABBITMQ_PID_FILE=" + p.dir + "/pid",
 		"RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS=+S 1 -kernel inet_dist_use_interface {127,0,0,1} -setcookie " + cookie}
 	must.Succeed(t, p.start())
-	// It listens before its boot ends. After a stop in between, the boot waits for ever, and
-	// rabbit:start answers ok and does nothing.
+	// Wait for the end of the boot, because RabbitMQ listens earlier. If the test stopped it in
+	// between, the boot would hang, and rabbit:start would answer ok without doing anything.
 	harness.Within(timeout).For(t, "the end of the boot", func() error {
 		return p.call("undefined = whereis(rabbit_boot), ok")
 	})
 	_, err := p.channel("/").QueueDeclare("events", true, false, false, false, nil)
 	must.Succeed(t, err)
-	// As rabbitmqctl's stop_app and start_app: Erlang would need seconds to load it all again.
+	// Stop and start only the application, as rabbitmqctl's stop_app and start_app do. A new Erlang
+	// process would need seconds to load.
 	return &broker{url: url("amqps", p.tls, "?key=events"), plain: url("amqp", p.port, "?key=events"),
 		start: func() error { return p.call("ok = rabbit:start(), true = rabbit:is_running(), ok") },
 		stop:  func() { _ = p.call("rabbit:stop()") },
@@ -115,7 +119,7 @@ func (p *rabbit) test(t *testing.T) {
 	must.Succeed(t, p.call(`rabbit_auth_backend_internal:set_permissions(<<"`+user+
 		`">>, <<"/">>, <<".*">>, <<"^amq.default$">>, <<".*">>, <<"test">>)`))
 	refuses(t, url("amqp", p.port, "?exchange=amq.topic&key=events.s3"), "ACCESS_REFUSED")
-	if try(t, url("mqtt", p.mqtt, "events/s3"), time.Second) == nil { // the broker stays silent
+	if try(t, url("mqtt", p.mqtt, "events/s3"), time.Second) == nil { // The broker does not answer at all.
 		t.Error("a denied message of MQTT 3.1.1 counts as delivered")
 	}
 	takes(t, url("amqp", p.port, "%2F?key=events"), "k")
@@ -132,7 +136,7 @@ func (p *rabbit) test(t *testing.T) {
 	}
 }
 
-// try sends a test event, and does not wait for the time-out of a sender.
+// try sends a test event, and gives up after timeout, which is shorter than a sender's own.
 func try(t *testing.T, url string, timeout time.Duration) error {
 	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	defer cancel()

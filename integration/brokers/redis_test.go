@@ -41,7 +41,7 @@ func redisList(t *testing.T) *broker {
 		list, err := redis.ByteSlices(do("LRANGE", "events", 0, -1))
 		must.Succeed(t, err)
 		for _, body := range list {
-			all = append(all, stored{string(body), body}) // a list has no place for ids
+			all = append(all, stored{string(body), body}) // A list stores no ids, so the body stands in.
 		}
 		return all
 	}
@@ -66,7 +66,7 @@ func redisStream(t *testing.T) *broker {
 		start: p.start, stop: p.stop, read: func(int) (all []stored) {
 			list, err := redis.Values(do("XRANGE", "events", "-", "+"))
 			must.Succeed(t, err)
-			for _, entry := range list { // its id, and its fields with their values
+			for _, entry := range list { // Each entry has an id, and then its fields and values.
 				fields, err := redis.StringMap(entry.([]any)[1], nil)
 				must.Succeed(t, err)
 				all = append(all, stored{fields["message-id"], []byte(fields["event"])})

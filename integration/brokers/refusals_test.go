@@ -24,7 +24,7 @@ import (
 type outcome struct {
 	left   []bool
 	log    string
-	failed float64 // the metric
+	failed float64 // the value of the metric for failed events
 }
 
 // deliver gives one event for each key to a new sender.
@@ -70,7 +70,8 @@ func takes(t *testing.T, url string, keys ...string) {
 	}
 }
 
-// refuses checks that an event is kept, that the metric counts it, and that the log has a reason.
+// refuses checks that a target refuses an event. The event must be kept for a retry, the metric
+// must count the failure, and the log must have the reason.
 func refuses(t *testing.T, url, reason string) {
 	t.Helper()
 	deliver(t, url, secret, "refused").want(t, url, reason, true)
@@ -87,13 +88,14 @@ func (o outcome) want(t *testing.T, url, reason string, left ...bool) {
 const sizeLimit = 1200
 
 var largeKey = func() (key string) {
-	for i := 0; len(key) < 1000; i++ { // hard to compress
+	for i := 0; len(key) < 1000; i++ { // Make a key that is hard to compress.
 		key += fmt.Sprintf("%x", uint32(i+1)*2654435761)
 	}
 	return key
 }()
 
-// limitsSize checks that an event above sizeLimit is kept, and that others pass it.
+// limitsSize checks that an event above sizeLimit is kept for a retry, and does not block smaller
+// events.
 func limitsSize(t *testing.T, url string) {
 	t.Helper()
 	keys := []string{largeKey}
@@ -105,7 +107,7 @@ func limitsSize(t *testing.T, url string) {
 	deliver(t, url, secret, keys...).want(t, url, "too large", left...)
 }
 
-// testLogin uses a wrong password.
+// testLogin checks that the broker's refusal of a wrong password is reported.
 func testLogin(t *testing.T, url string) {
 	t.Helper()
 	deliver(t, url, "hunter2", "k").want(t, url, "(?i)password|authoriz|authentic|EOF|closed the connection", true)
