@@ -44,7 +44,7 @@ func (a answer) String() string {
 	return fmt.Sprintf("%d %s", a.status, b)
 }
 
-// do sends one request. headers are names and values in turn.
+// do sends one request. In headers, each name is followed by its value.
 func (c *client) do(method, target string, body []byte, headers ...string) answer {
 	sum := sha256.Sum256(body)
 	return c.send(c.request(method, target, bytes.NewReader(body), int64(len(body)), hex.EncodeToString(sum[:]),
@@ -63,9 +63,9 @@ func (c *client) request(method, target string, body io.Reader, length int64, ha
 	r.Header.Set("X-Amz-Content-Sha256", hash)
 	key := aws.Credentials{AccessKeyID: c.user.Keys[0].AccessKey, SecretAccessKey: c.user.Keys[0].Secret}
 	if err := signer.SignHTTP(context.Background(), key, r, hash, "s3", "us-east-1", time.Now()); err != nil {
-		panic(err) // the request cannot be signed: the test is wrong
+		panic(err) // Only a mistake in the test can make a request unfit for signing.
 	}
-	r.Header.Set("Content-Length", strconv.FormatInt(length, 10)) // as net/http does, also for 0
+	r.Header.Set("Content-Length", strconv.FormatInt(length, 10)) // net/http sets it too, even to 0.
 	return r
 }
 
@@ -75,7 +75,7 @@ const statusCut = 599
 func (c *client) send(r *http.Request) (a answer) {
 	w := httptest.NewRecorder()
 	w.Body.Grow(1 << 10)
-	defer func() { // as net/http does
+	defer func() { // Treat an aborted handler as net/http does.
 		if p := recover(); p == http.ErrAbortHandler { //nolint:errorlint // the sentinel itself
 			a = answer{status: statusCut}
 		} else if p != nil {
@@ -84,7 +84,8 @@ func (c *client) send(r *http.Request) (a answer) {
 	}()
 	c.gateway.ServeHTTP(w, r)
 	header := http.Header{}
-	for name, v := range w.Header() { // clients see canonical names; S3's spelling of ETag is not Go's
+	// Make the names canonical, as a client would see them. S3 spells ETag differently from Go.
+	for name, v := range w.Header() {
 		header[http.CanonicalHeaderKey(name)] = v
 	}
 	return answer{w.Code, header, w.Body.Bytes()}
@@ -126,7 +127,7 @@ func (c *client) list(bucket string, n int) (all []listed, err error) {
 	}
 }
 
-// upload is one of ListMultipartUploads.
+// upload is an item in the reply of ListMultipartUploads.
 type upload struct{ Key, UploadId string }
 
 func (c *client) uploads(bucket string) ([]upload, error) {

@@ -19,7 +19,9 @@ import (
 // workload is the load before and during the power cuts.
 type workload struct {
 	workers, steps, huge int
-	sample               int // on average one of this number of sync points is tried; 1 = all, with each way to keep
+	// On average, the test cuts the power at one of this many sync points. With 1 it cuts at each
+	// sync point, and tries each way in which unsynced writes can survive.
+	sample int
 }
 
 // TestPowerCut cuts the power at sync points of a cluster under load, and again at sync points of
@@ -44,29 +46,33 @@ func TestPowerCut(t *testing.T) {
 	}
 }
 
-// sampler collects points at sync points of a file system.
+// sampler watches the syncs of a file system, and records at some of them what a power cut would
+// leave.
 type sampler struct {
 	fs     *memfs.FS
 	local  *memfs.FS
-	boot   uint64 // of the recoveries
+	boot   uint64 // the boot number that the recoveries get
 	every  int
 	told   *history
 	out    func(point)
 	seed   uint64
 	prefix string
 
-	mu    sync.Mutex
-	rng   *rand.Rand
-	seen  int
-	early *memfs.FS // earlier states of the mount, which another host may have in its cache when it recovers
+	mu   sync.Mutex
+	rng  *rand.Rand
+	seen int
+	// early has earlier states of the mount. Another host may have one of them in its cache when it
+	// recovers.
+	early *memfs.FS
 }
 
-// hook is called at each sync point.
+// hook returns the function that the file system calls at each sync point.
 func (s *sampler) hook(when string) func(op, file string) {
 	return func(op, file string) {
 		s.mu.Lock()
 		s.seen++
-		n, chosen := s.seen, s.every == 1 || s.rng.IntN(s.every) == 0
+		n := s.seen
+		chosen := s.every == 1 || s.rng.IntN(s.every) == 0
 		first := s.rng.IntN(3)
 		count := 1
 		s.mu.Unlock()
@@ -77,13 +83,17 @@ func (s *sampler) hook(when string) func(op, file string) {
 			count = 3
 		}
 		var points []point
-		s.told.frozen(func(told *history) { // so that the history and the files are of the same moment
+		// Freeze the history, so that it and the files are of the same moment.
+		s.told.frozen(func(told *history) {
 			for k := range count {
 				keep := []memfs.Keep{memfs.Nothing, memfs.Everything, memfs.Some(s.seed + uint64(n))}[(first+k)%3]
 				p := point{fs: s.fs.CrashClone(keep), boot: s.boot, told: told, seed: s.seed + uint64(3*n+k),
 					what: fmt.Sprintf("%spoint %d, %s %s of %s, keep %s", s.prefix, n, when, op, file,
 						[]string{"nothing", "everything", "some"}[(first+k)%3])}
-				if n%2 == 0 { // a kill or a reboot of the same host; otherwise only the later boot shows it
+				// In every second case the local files survive, as after a kill or a reboot of the
+				// same host. In the others, only the higher boot number shows that the old owner
+				// has ended.
+				if n%2 == 0 {
 					p.local = s.local.CrashClone(memfs.Everything)
 				} else {
 					p.cache = s.earlier()
@@ -97,7 +107,7 @@ func (s *sampler) hook(when string) func(op, file string) {
 	}
 }
 
-// earlier returns the state of the mount at a random earlier call, or now.
+// earlier returns the state of the mount at a random earlier sync point, or its present state.
 func (s *sampler) earlier() *memfs.FS {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -123,7 +133,8 @@ func cutPower(t *testing.T, seed uint64, l workload) {
 	points := make(chan point, 8)
 	var tried, again atomic.Int64
 	var crews sync.WaitGroup
-	for range min(4*runtime.GOMAXPROCS(0), 16) { // a recovery may wait for a lease
+	// Use more goroutines than processors, because a recovery may wait for a lease.
+	for range min(4*runtime.GOMAXPROCS(0), 16) {
 		crews.Go(func() {
 			for p := range points {
 				if t.Failed() {
@@ -150,14 +161,16 @@ func cutPower(t *testing.T, seed uint64, l workload) {
 	t.Logf("seed %d: %d acknowledged operations, %d sync points before and after, %d crashes tried, %d second "+
 		"crashes; orphans in %d recoveries of all so far", seed, acked, s.seen, tried.Load(), again.Load(),
 		orphans.Load())
-	if !t.Failed() && (tried.Load() == 0 || again.Load() == 0 && longtest.On(t)) {
+	lacksSecondCrash := again.Load() == 0 && longtest.On(t)
+	if !t.Failed() && (tried.Load() == 0 || lacksSecondCrash) {
 		t.Error("no crash was tried")
 	}
 }
 
 // runLoad runs a cluster and its clients to the end.
 func runLoad(ctx context.Context, m machine, h *history, seed uint64, l workload) (acked int, err error) {
-	// a long lease; but the next owner waits by this unit after an unreadable claim
+	// The lease must be long enough for a busy machine. But it cannot be much longer, because the
+	// next owner waits by this unit after an unreadable claim.
 	w, err := start(ctx, m, worldOptions{unit: 2 * time.Second})
 	if err != nil {
 		return 0, err
@@ -206,8 +219,8 @@ func recoverTwice(ctx context.Context, p point, again *atomic.Int64) error {
 		_, err := p.recover(ctx)
 		return err
 	}
-	// The second crash happens on an equal clone. Its clients send no requests, so their history
-	// stays the same.
+	// The second crash happens on a clone of the first crash's files. No client sends requests to
+	// that clone, so the history stays the same.
 	local := p.local
 	if local == nil {
 		local = memfs.New()
@@ -245,7 +258,7 @@ func recoverTwice(ctx context.Context, p point, again *atomic.Int64) error {
 	// Cut the power once more after the new work.
 	again.Add(1)
 	q := point{fs: p.fs.CrashClone(memfs.Some(p.seed)), boot: p.boot + 2, told: h, seed: p.seed + 1}
-	maps.Copy(h.flying, p.told.flying) // orphans stay
+	maps.Copy(h.flying, p.told.flying) // The orphans of the first crash are still there.
 	if _, err := q.recover(ctx); err != nil {
 		return fmt.Errorf("power cut after recovery: %w", err)
 	}

@@ -17,7 +17,7 @@ import (
 	"ostor/internal/testkit/testseed"
 )
 
-// ways are the kinds of operations that fail.
+// ways are the kinds of file operations that the test lets fail.
 var ways = []struct {
 	name string
 	ops  faultfs.Op
@@ -46,7 +46,8 @@ func TestNthOperationFails(t *testing.T) {
 	}
 }
 
-// faultSteps is small, because the run is repeated for each n.
+// faultSteps is the number of requests in a run. It is small, because the run is repeated for each
+// operation that fails.
 const faultSteps = 30
 
 func failNth(t *testing.T, seed uint64, ops faultfs.Op) {
@@ -117,9 +118,9 @@ func failOne(ctx context.Context, t *testing.T, seed uint64, ops faultfs.Op, n i
 	return refused, broken.Fired() > 0, err
 }
 
-// faultRun runs a cluster and one client on m to the end, or until the cluster is down because of
-// failed requests. It returns an error only if something happened that must not, even when
-// operations fail.
+// faultRun runs a cluster and one client on m, until the client is done or failed requests have
+// brought the cluster down. It returns an error only for something that even a failed operation
+// does not excuse.
 func faultRun(ctx context.Context, m machine, seed uint64) (h *history, refused int, err error) {
 	h = newHistory()
 	w, err := start(ctx, m, worldOptions{unit: time.Minute})
@@ -127,7 +128,7 @@ func faultRun(ctx context.Context, m machine, seed uint64) (h *history, refused 
 		return h, 1, nil // a refused start loses nothing
 	}
 	defer func() {
-		_ = w.Close() // errors of a failed service at its end do not matter
+		_ = w.Close() // A service that has failed may also fail to close.
 		if e := w.log.problem(); e != nil && err == nil {
 			err = e
 		}

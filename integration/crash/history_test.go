@@ -14,7 +14,7 @@ import (
 
 func queryEscape(s string) string { return url.QueryEscape(s) }
 
-// value is the value of a key, or nil for an absent key.
+// value is the content of an object. A nil *value stands for an absent key.
 type value struct{ data []byte }
 
 func (v *value) String() string {
@@ -52,10 +52,10 @@ type part struct {
 	data []byte
 }
 
-// multipart is an upload that was created and not ended. It is immutable.
+// multipart is an upload that was created, and neither completed nor aborted. It is immutable.
 type multipart struct {
 	id    string
-	parts []part // acknowledged, numbered from 1
+	parts []part // the acknowledged parts, numbered from 1
 	open  bool   // no request to end it was sent, and no part is being sent
 }
 
@@ -70,11 +70,11 @@ func (n name) target() string {
 type history struct {
 	mu      sync.Mutex
 	user    account.User
-	buckets map[string]bool // true: acknowledged; false: requested
+	buckets map[string]bool // true if the creation was acknowledged, false if it was only sent
 	keys    map[name]state
 	uploads map[name]multipart
-	flying  map[string]int64 // by worker: bytes of its unanswered request
-	acked   int              // operations
+	flying  map[string]int64 // the bytes of each worker's unanswered request
+	acked   int              // the number of acknowledged operations
 }
 
 func newHistory() *history {

@@ -11,8 +11,9 @@ import (
 	"ostor/internal/testkit/longtest"
 )
 
-// TestFailedCallsLandLate lets each kind of call on each kind of file fail, and happen later. Here
-// real leases decide who inherits the files, and the control files take part.
+// TestFailedCallsLandLate lets each kind of call on each kind of file report a failure, and take
+// effect later. Unlike in the tests of single servers, real leases decide here who inherits the
+// files, and calls on the control files fail too.
 func TestFailedCallsLandLate(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "runs a cluster for each failing operation")
@@ -32,7 +33,7 @@ func TestFailedCallsLandLate(t *testing.T) {
 	})
 }
 
-// lateCluster is a latetest.Service.
+// lateCluster adapts a whole cluster to latetest.Service.
 type lateCluster struct {
 	t    *testing.T
 	m    machine
@@ -41,7 +42,8 @@ type lateCluster struct {
 	w    *world
 }
 
-// Start also settles the requests that the last process has not answered.
+// Start starts the cluster, and finds out what has become of the requests that the last process has
+// not answered.
 func (l *lateCluster) Start(mount fsbackend.FS) (err error) {
 	l.m.mount = mount
 	l.m.boot++
@@ -62,7 +64,7 @@ func (l *lateCluster) Work(round int) error {
 	k.faulty = true
 	for range 6 {
 		if err := k.step(); err != nil {
-			l.t.Fatal(err) // no failure of a call excuses a wrong reply
+			l.t.Fatal(err) // A failed call of the file system never excuses a wrong reply.
 		}
 		if k.failed > 0 {
 			return fmt.Errorf("a request has failed\nlog:\n%s", l.w.log.tail())

@@ -35,12 +35,13 @@ func (b shutBody) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// yard is a running cluster with some objects. Its used space must not change.
+// yard is a running cluster with some objects. The tests send it requests that fail, and check that
+// its used space does not change.
 type yard struct {
 	t      *testing.T
 	w      *world
 	c      *client
-	clock  *fake.Clock // of the name servers
+	clock  *fake.Clock // the clock of the name servers
 	before usage
 }
 
@@ -78,10 +79,10 @@ func (y *yard) want(status int, a answer) answer {
 	return a
 }
 
-// clean checks that there are no leftovers and no new names.
+// clean checks that a failed request has left neither bytes nor a name behind.
 func (y *yard) clean(what string) {
 	y.t.Helper()
-	// A server that has just replied can still hold blocks.
+	// Wait for the space, because a server may free its blocks only just after its reply.
 	harness.Within(time.Minute).Every(10 * time.Millisecond).Reached(func() bool {
 		must.Succeed(y.t, y.w.collect(y.t.Context()))
 		return y.w.usage() == y.before
@@ -101,8 +102,8 @@ func (y *yard) clean(what string) {
 	}
 }
 
-// bodySizes are for a name server, for an object server's log, for one block, and for several
-// blocks.
+// bodySizes has a size for each way to store a body: in a name server, in an object server's log,
+// in one block, and in several blocks.
 var bodySizes = []int{2048, 2049, 60 << 10, 200 << 10, hugeBytes}
 
 // TestBadBodies sends wrong bodies to a new key, to an existing key, and as a part. The old object
@@ -161,7 +162,7 @@ func TestBadBodies(t *testing.T) {
 	for _, bad := range bads {
 		for _, size := range bodySizes {
 			targets := []string{"/box/new", "/box/kept-1", "/box/parted?partNumber=1&uploadId=" + uploadID}
-			if size == hugeBytes { // slow
+			if size == hugeBytes { // Each further case would take long with this size.
 				targets = targets[:1]
 			}
 			for _, target := range targets {
@@ -176,7 +177,7 @@ func TestBadBodies(t *testing.T) {
 	if a := y.c.do("GET", "/box/kept-1", nil); !content(1, 60<<10).is(a) {
 		t.Errorf("the old object has become %d with %d bytes", a.status, len(a.body))
 	}
-	// The same requests with right bodies succeed, so it was the body that was refused.
+	// The same requests succeed with right bodies. That shows that only the bodies were refused.
 	b := content(98, 200<<10)
 	chunked, r := y.c.chunked("/box/new", b.data)
 	r.Body = io.NopCloser(bytes.NewReader(chunked))
@@ -245,7 +246,7 @@ func TestAbortedUploads(t *testing.T) {
 	y.clean("a completed upload that was deleted")
 }
 
-// gatedBody waits at one byte until the test goes on.
+// gatedBody is a body that blocks before a certain byte, until the test lets it go on.
 type gatedBody struct {
 	r             io.Reader
 	at, n         int
@@ -263,8 +264,8 @@ func (g *gatedBody) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// TestExpiredGuards leaves bytes without a name, as a gateway does that dies. It also tries to name
-// bytes whose guard has expired.
+// TestExpiredGuards leaves bytes without a name, as a gateway does when it dies during an upload.
+// It also tries to give a name to bytes whose guard has expired.
 func TestExpiredGuards(t *testing.T) {
 	t.Parallel()
 	y := newYard(t)
@@ -347,7 +348,8 @@ func (c *client) chunked(target string, b []byte) ([]byte, *http.Request) {
 	}
 }
 
-// spoilt returns a request in which the first or the last chunk has a wrong signature.
+// spoilt returns a copy of a chunked request in which the first or the last chunk has a wrong
+// signature.
 func (c *client) spoilt(r *http.Request, chunked []byte, last bool) *http.Request {
 	const mark = "chunk-signature="
 	at := bytes.Index(chunked, []byte(mark))
@@ -364,7 +366,8 @@ func (c *client) spoilt(r *http.Request, chunked []byte, last bool) *http.Reques
 	return r
 }
 
-// trailing is a PUT in one unsigned chunk. off is added to the CRC32 in the trailer.
+// trailing returns a PUT with one unsigned chunk and a CRC32 in its trailer. off is added to that
+// CRC32, to make it wrong.
 func (c *client) trailing(target string, b []byte, off uint32) *http.Request {
 	sum := crc32.ChecksumIEEE(b) + off
 	var out bytes.Buffer

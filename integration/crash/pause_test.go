@@ -16,13 +16,13 @@ import (
 	"ostor/internal/testkit/testseed"
 )
 
-// pausedRun is a cluster under load whose machine and mount can stand still.
+// pausedRun is a cluster under load whose machine and mount the test can pause.
 type pausedRun struct {
 	*world
 	fs      *memfs.FS
 	local   *memfs.FS
 	mount   *faultfs.FS
-	clock   *fake.Clock // of the leases
+	clock   *fake.Clock // the clock of the leases
 	told    *history
 	steps   atomic.Int64
 	ending  atomic.Bool
@@ -80,8 +80,8 @@ func (r *pausedRun) endLoad() {
 	r.running.Wait()
 }
 
-// pause holds back the results of all operations of the mount until end is called, and lets a time
-// pass for the leases.
+// pause blocks the results of all operations of the mount until end is called. It also advances the
+// clock of the leases by d.
 func (r *pausedRun) pause(d time.Duration) (end func()) {
 	thaw := make(chan struct{})
 	r.mount.Add(faultfs.Rule{Delay: 1, Then: func() { <-thaw }})
@@ -103,7 +103,8 @@ func (r *pausedRun) cut(seed uint64) (p point) {
 
 var pauseProfile = lease.Test
 
-// pauses are shorter than a renewal, around the deadline, around a successor's wait, and very long.
+// pauses has the lengths that matter for a lease: shorter than a renewal, around the lease's
+// deadline, around the time that a successor waits, and very long.
 var pauses = []time.Duration{pauseProfile.N, pauseProfile.Validity() - pauseProfile.N, pauseProfile.Validity(),
 	pauseProfile.Wait(), 2 * pauseProfile.Wait(), 72 * time.Hour}
 
@@ -134,8 +135,9 @@ func TestPauses(t *testing.T) {
 	}
 }
 
-// TestSuccessorDuringAPause lets another host take the services over. It has all that the first
-// host has acknowledged before and after its pause, and so has a recovery from a power cut.
+// TestSuccessorDuringAPause lets another host take the services over while the first host pauses.
+// The successor must have every write that the first host has acknowledged, before or after its
+// pause. So must a recovery from a power cut.
 func TestSuccessorDuringAPause(t *testing.T) {
 	t.Parallel()
 	seed := testseed.New(t)
@@ -155,7 +157,7 @@ func TestSuccessorDuringAPause(t *testing.T) {
 			}
 			defer func() { _ = next.Close() }()
 			end()
-			r.running.Wait() // until each client has got an error
+			r.running.Wait() // The clients end when each has got an error.
 			for _, id := range r.services() {
 				if l := r.Owner(id); l.Check() == nil {
 					t.Errorf("generation %d goes on", l.Generation())
@@ -165,8 +167,8 @@ func TestSuccessorDuringAPause(t *testing.T) {
 			if err != nil {
 				t.Fatalf("the successor: %v", err)
 			}
-			// A stop waits for a renewal only while the lease is valid. These leases are so short
-			// that a busy machine can take longer.
+			// Tolerate a stop that has timed out. A stop waits for a renewal only while the lease
+			// is valid, and these leases are so short that a busy machine can take longer.
 			if err := next.end(); err != nil && !strings.Contains(err.Error(), "still waits for the mount") {
 				t.Fatalf("the stop of the successor: %v", err)
 			}

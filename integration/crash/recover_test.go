@@ -13,19 +13,20 @@ import (
 	"ostor/internal/cluster"
 )
 
-// point is the state at a power cut.
+// point is what a power cut leaves: the files, and what the clients were told.
 type point struct {
 	fs    *memfs.FS
-	local *memfs.FS // host-local files after it; nil: none, as on a new disk
-	cache *memfs.FS // page cache of another host that recovers with a new disk; nil: empty
+	local *memfs.FS // the host's local files; nil for a new disk
+	cache *memfs.FS // the page cache of another host that recovers; nil if it is empty
 	boot  uint64
-	told  *history // replies of the clients until then
+	told  *history // the replies that clients have got until the cut
 	what  string
 	seed  uint64
 	loose bool // requests failed, and may have left bytes behind
 }
 
-// later is the clock of recovered name servers. All earlier guards have expired by then.
+// later is the clock of the name servers after a recovery. It is so far ahead that all earlier
+// guards have expired.
 func later() time.Time { return time.Now().Add(8 * 24 * time.Hour) }
 
 func (p point) machine() machine {
@@ -41,7 +42,7 @@ func (p point) machine() machine {
 var recovered = worldOptions{clock: later, unit: 2 * time.Second}
 
 // recover starts a cluster after a crash, compares it with the history, and goes on working. It
-// returns the settled history.
+// returns a history in which the outcome of each request is known.
 func (p point) recover(ctx context.Context) (*history, error) {
 	w, err := start(ctx, p.machine(), recovered)
 	if err != nil {
@@ -58,7 +59,7 @@ func (p point) recover(ctx context.Context) (*history, error) {
 		_ = w.Close()
 		return nil, fmt.Errorf("%w\nlog:\n%s", err, w.log.tail())
 	}
-	if p.seed%3 == 0 { // a clean end, so that the next owner inherits the files
+	if p.seed%3 == 0 { // Stop cleanly, so that the next owner inherits the files.
 		if err := w.end(); err != nil {
 			return nil, fmt.Errorf("stop: %w", err)
 		}
@@ -80,7 +81,8 @@ func (p point) recover(ctx context.Context) (*history, error) {
 	return h, w.log.problem()
 }
 
-// verify compares a cluster with the history, and returns the settled history.
+// verify compares a cluster with the history. It returns a history in which the outcome of each
+// request is known.
 func (w *world) verify(ctx context.Context, told *history) (*history, error) {
 	h := told.copy()
 	return h, w.settle(ctx, h)
@@ -196,15 +198,14 @@ func (h *history) settleUploads(c *client) error {
 // orphans counts the recoveries that found bytes without a name and without a guard.
 var orphans atomic.Int64
 
-// tidy collects all garbage and compares the objects of the object servers, and their used space,
-// with the sizes of all objects that the name servers refer to. Copies may share space. Only
-// unanswered requests may leave more: a power cut can keep the bytes and lose their guard
-// (docs/design/objects.md).
+// tidy collects all garbage. Then it checks that the object servers store as many bytes as the
+// names refer to, although copies may share their space. Only unanswered requests may leave more
+// bytes, because a power cut can keep their bytes and lose their guard (docs/design/objects.md).
 func (w *world) tidy(ctx context.Context, h *history, p point) error {
 	if err := w.collect(ctx); err != nil {
 		return fmt.Errorf("collect: %w", err)
 	}
-	var sizes atomic.Int64 // of all names
+	var sizes atomic.Int64 // the sum of the sizes of all named objects
 	for _, n := range w.Names {
 		err := n.EachLink(ctx, func(_ cluster.ServiceID, _ cluster.Referrer, size int64) error {
 			sizes.Add(size)
@@ -230,8 +231,10 @@ func (w *world) tidy(ctx context.Context, h *history, p point) error {
 		flying += n
 	}
 	got := w.usage()
-	got.live = max(stored.Load(), got.live-48*got.objects) // a copy that shares space has 48 bytes of its own
-	if stored.Load() < want || got.live > want+flying && !p.loose {
+	// Leave out the 48 bytes that each copy takes although it shares the space of its source.
+	got.live = max(stored.Load(), got.live-48*got.objects)
+	hasLeftovers := got.live > want+flying && !p.loose
+	if stored.Load() < want || hasLeftovers {
 		return fmt.Errorf("%d objects with %d bytes are left, the names have %d bytes and %d bytes were on their way",
 			got.objects, got.live, want, flying)
 	} else if got.live > want {
@@ -240,7 +243,7 @@ func (w *world) tidy(ctx context.Context, h *history, p point) error {
 	return w.check(ctx)
 }
 
-// workOn writes, reads and deletes.
+// workOn checks that a recovered cluster can still write, read and delete.
 func (w *world) workOn(ctx context.Context, h *history, seed uint64) error {
 	k := newWorker(&client{w.gateway, h.user}, h, seed, 200)
 	k.keys = 4

@@ -29,9 +29,9 @@ type worker struct {
 	rng     *rand.Rand
 	prefix  string
 	keys    int
-	huge    int  // number of bodies above 1 MiB that it may still send
+	huge    int  // how many bodies above 1 MiB the worker may still send
 	faulty  bool // requests may fail with 5xx
-	failed  int  // number of requests that did
+	failed  int  // how many requests have failed with 5xx
 	counter uint64
 	tag     uint64
 }
@@ -178,7 +178,7 @@ func (w *worker) copy(from, to name) error {
 	a := w.client.do("PUT", to.target(), nil, "X-Amz-Copy-Source", from.target())
 	if !a.ok() || strings.Contains(string(a.body), "<Error>") {
 		if a.ok() {
-			a.status = 500 // the error came after the reply had begun
+			a.status = 500 // The error is in the body of a reply that had already begun.
 		}
 		return w.failure(fmt.Sprintf("copy %v to %v", from, to), a)
 	}
@@ -191,7 +191,7 @@ func (w *worker) multipart(n name) error {
 	if _, busy := w.h.copy().uploads[n]; busy {
 		return nil
 	}
-	w.h.setUpload(n, &multipart{}) // an upload whose id is unknown
+	w.h.setUpload(n, &multipart{}) // Until the reply arrives, there may be an upload with an unknown id.
 	a := w.client.do("POST", n.target()+"?uploads=", nil)
 	var made struct{ UploadId string }
 	if !a.ok() || xml.Unmarshal(a.body, &made) != nil {
@@ -218,7 +218,7 @@ func (w *worker) multipart(n name) error {
 		w.h.setUpload(n, &m)
 	}
 	switch w.rng.IntN(5) {
-	case 0: // left open
+	case 0: // Leave the upload open.
 		return nil
 	case 1:
 		m.open = false

@@ -37,7 +37,8 @@ const (
 // long reports whether the test tries all cases.
 func long() bool { return os.Getenv("OSTOR_CRASH") == "long" }
 
-// machine is the mount, the host-local directory, and the number of the boot.
+// machine is what a cluster runs on: the mount, the host's local directory, and the number of the
+// boot.
 type machine struct {
 	mount fsbackend.FS
 	local fsbackend.FS
@@ -47,11 +48,11 @@ type machine struct {
 // worldOptions are options of a cluster.
 type worldOptions struct {
 	clock func() time.Time // clock of the name servers; nil = time.Now
-	unit  time.Duration    // of the leases
-	lazy  bool             // no background janitors: tests call collect
+	unit  time.Duration    // the unit of time of the leases
+	lazy  bool             // turns the janitors off, so that tests must call collect
 
-	leaseClock lease.Clock // with one, leases may lapse
-	otherHost  bool        // takes the services over from the usual host
+	leaseClock lease.Clock // if it is set, leases may lapse
+	otherHost  bool        // runs as a second host, which takes the services over
 }
 
 // world is a running cluster.
@@ -73,7 +74,8 @@ func newMachine(t testing.TB) (machine, *memfs.FS) {
 	return machine{fs, memfs.New(), 1}, fs
 }
 
-// tiny makes files small, so that they are created and removed all the time.
+// tiny returns a geometry with small pool files, so that files are created and removed all the
+// time.
 func tiny(pools.Pool) pools.Geometry { return pools.Geometry{BlocksPerRegion: 8, Regions: 4} }
 
 // start runs the cluster on m. After an error it stops everything that it has started.
@@ -91,7 +93,8 @@ func start(ctx context.Context, m machine, o worldOptions) (*world, error) {
 	return w, nil
 }
 
-// cluster describes servers with real leases, whose logs and memtables are full all the time.
+// cluster returns the options of the servers. They have real leases, and their logs and memtables
+// are so small that they are full all the time.
 func (o worldOptions) cluster(m machine, logger *slog.Logger) testcluster.Options {
 	host := uint64(hostID)
 	if o.otherHost {
@@ -171,7 +174,7 @@ func (w *world) check(ctx context.Context) error { return errors.Join(w.Check(ct
 // the janitors.
 func (w *world) collect(ctx context.Context) error {
 	var err error
-	for range 2 { // the second round deletes the links that the first one adds
+	for range 2 { // The second round deletes the garbage that the first round queues.
 		for _, n := range w.Names {
 			err = errors.Join(err, n.CollectNow(ctx))
 		}
@@ -182,7 +185,7 @@ func (w *world) collect(ctx context.Context) error {
 	return err
 }
 
-// usage returns the used space of the object servers.
+// usage is the used space of the object servers.
 type usage struct{ objects, live, allocated int64 }
 
 func (w *world) usage() (u usage) {
@@ -195,10 +198,10 @@ func (w *world) usage() (u usage) {
 	return u
 }
 
-// end stops the cluster and releases the leases, so that the next owners inherit.
+// end stops the cluster and releases the leases, so that the next owners inherit the files.
 func (w *world) end() error { return errors.Join(w.Stop(), w.Close()) }
 
-// logSink keeps panics, for which a test must fail.
+// logSink is a log that remembers panics and the last warnings. A logged panic must fail the test.
 type logSink struct {
 	mu   sync.Mutex
 	last []string
