@@ -22,11 +22,13 @@ import (
 
 func TestMain(m *testing.M) { rig.Main(m, 0) }
 
-// clusters is how many clusters share the rows. They run at the same time, and mostly wait.
+// clusters is the number of clusters among which the rows of faults are divided. They run at the
+// same time, because they mostly wait.
 const clusters = 3
 
-// TestFaults has a subtest for each row. The variable FAULTS can name some rows, and PROFILE other
-// leases than auto. Every second cluster has a weak mount, and the seed says which.
+// TestFaults has a subtest for each row of the table of faults. The variable FAULTS chooses rows,
+// and PROFILE chooses a lease profile other than auto. Every second cluster has a weak mount, and
+// the seed decides which ones.
 func TestFaults(t *testing.T) {
 	longtest.Only(t, "waits for leases")
 	rig.NeedFUSE(t)
@@ -50,7 +52,9 @@ func TestFaults(t *testing.T) {
 				if !slices.ContainsFunc(chosen, func(r faults.Row) bool { return r.Name == row.Name }) {
 					continue
 				}
-				row.Final = row.Final || i+clusters >= len(rows) // an idle cluster would cost processor time
+				// End a cluster with its last row, because an idle cluster would cost processor
+				// time.
+				row.Final = row.Final || i+clusters >= len(rows)
 				t.Run(row.Name, func(t *testing.T) { reports[i] = shared.try(t, row) })
 			}
 		})

@@ -40,7 +40,7 @@ func (s *sharedSite) try(t *testing.T, row faults.Row) []workload.Report {
 	s.site.Load.Reports = nil
 	s.site.Try(row)
 	if row.Final && !t.Failed() {
-		for _, h := range s.site.Hosts { // SIGTERM must still end each agent after all its faults
+		for _, h := range s.site.Hosts { // SIGTERM must still end each agent after all its faults.
 			h.StopAgent()
 		}
 	}
@@ -54,7 +54,7 @@ func (s *sharedSite) start() {
 	}
 	cluster := rig.IsolatedCluster(s, rig.Simulate(s, 4, flags...), 3)
 	s.site = faults.Start(s, cluster, s.options)
-	cluster.Hosts[0].Await("ostor status | grep ' on all 3 hosts'") // they have one version
+	cluster.Hosts[0].Await("ostor status | grep ' on all 3 hosts'") // Wait until all hosts report the same version.
 	cluster.Hosts[0].Run("ostor ctl agent-status --wide")
 }
 
@@ -63,7 +63,8 @@ func (s *sharedSite) close(t *testing.T) {
 	s.T = t
 	s.site = nil
 	for _, f := range s.cleanups {
-		defer f() // the last one runs first, and all run even if one ends the test
+		// With defer, the last cleanup runs first, and all of them run even if one ends the test.
+		defer f()
 	}
 	s.cleanups = nil
 }
