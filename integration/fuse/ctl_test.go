@@ -16,7 +16,7 @@ import (
 	"ostor/internal/cli"
 )
 
-// TestCtl uses ostor-fuse as an administrator does: mounts, faults and exit codes.
+// TestCtl checks the mounts, faults and exit codes of ostor-fuse, through its command line.
 func TestCtl(t *testing.T) {
 	long(t)
 	simulator := rig.Simulate(t, 2, "--no-punch-hole")

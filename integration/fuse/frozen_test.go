@@ -24,7 +24,7 @@ import (
 // waits says how long clients waited for replies while a service was frozen.
 type waits struct {
 	longest time.Duration
-	later   []time.Duration // of requests for a service that the gateway knew to be frozen
+	later   []time.Duration // the waits after the gateway had found out that the service is frozen
 }
 
 // timedStore is a store that notes how long its requests take.
@@ -59,7 +59,7 @@ func BenchmarkBoundFrozen(b *testing.B) {
 func newProcesses(t testing.TB) *timedStore {
 	t.Helper()
 	longtest.Only(t, "builds the programs, and waits for timeouts")
-	store := rig.NewStore(t, "OSTOR_PROFILE=safe") // leases are longer than the pauses of the test
+	store := rig.NewStore(t, "OSTOR_PROFILE=safe") // These leases outlast the pauses of the test.
 	store.Init("--ns", "1", "--os", "2")
 	store.StartServers()
 	gateway := store.StartGateway("--hold-for", "0")
@@ -81,8 +81,9 @@ func (s *timedStore) timed(what string, request func(ctx context.Context) error)
 	s.waits.longest = max(s.waits.longest, took)
 	s.mu.Unlock()
 	var re *smithyhttp.ResponseError
-	if err != nil && (!errors.As(err, &re) || re.HTTPStatusCode() != http.StatusServiceUnavailable ||
-		re.Response.Header.Get("Retry-After") == "") {
+	asksForRetry := errors.As(err, &re) && re.HTTPStatusCode() == http.StatusServiceUnavailable &&
+		re.Response.Header.Get("Retry-After") != ""
+	if err != nil && !asksForRetry {
 		s.t.Errorf("%s: %v, want 503 with Retry-After", what, err)
 	}
 	return took, err == nil
@@ -145,7 +146,7 @@ func frozenObjectServer(t testing.TB) waits {
 	}
 	written := 0
 	for i := range 40 {
-		// small bodies are written to the log, large ones to blocks
+		// Mix small bodies, which go to the log, with large ones, which go to blocks.
 		if _, ok := s.timedPut(fmt.Sprint("during/", i), 100+i%4*100_000); ok {
 			written++
 		}

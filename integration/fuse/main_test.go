@@ -20,7 +20,7 @@ const hang = time.Minute
 
 var bucket = "hosts"
 
-// long begins a test of this package.
+// long marks a test of this package as a long test. Call it first.
 func long(t *testing.T) {
 	t.Helper()
 	longtest.Only(t, "builds the programs, and waits for leases")
@@ -34,11 +34,11 @@ func launch(t rig.T, s *rig.Store, program string, args ...string) *harness.Proc
 }
 
 // stopAtEnd checks that SIGTERM still ends some services after all faults of the test. Call it
-// after their last start, because each start adds a cleanup that kills.
+// after their last start, because each start adds a cleanup that would kill the service first.
 func stopAtEnd(t rig.T, services ...*rig.Service) {
 	for _, service := range services {
 		t.Cleanup(func() {
-			if t.Failed() { // the service may be frozen
+			if t.Failed() { // After a failure, the service may still be frozen.
 				return
 			}
 			err := service.Process.Stop(syscall.SIGTERM, rig.Timeout)

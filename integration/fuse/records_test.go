@@ -26,26 +26,28 @@ import (
 	"ostor/nameserver/replica"
 )
 
-// oneAway is a volume of three name servers. The test loses one after the other.
+// oneAway is a volume with three name servers, of which the test loses one at a time.
 type oneAway struct {
 	*rig.Store
 	t       *testing.T
 	s3      *awss3.Client
 	volume  discovery.Volume
-	buckets []string // that were acknowledged
+	buckets []string // the buckets whose creation was acknowledged
 	users   []string
 }
 
 // TestOneNameServerAway creates, changes, lists and uses users and buckets while their name server
-// is killed, frozen or destroyed. All of them must be there when it is back. The commands are from
-// docs/reference/repair.md.
+// is killed, frozen or destroyed. All users and buckets must be there when that server is back. The
+// commands are from docs/reference/repair.md.
 func TestOneNameServerAway(t *testing.T) {
 	long(t)
 	a := newOneAway(t)
 	users := a.volume.Names[a.volume.Slots[discovery.SlotOfRecord("/u/")]]
 	backup := a.Path("backup")
 	a.Run("ostor-ctl", "backup", a.Dir, "--service", users.String(), "--output", backup)
-	a.work("before") // the keys of a bucket are on one name server: with 12 buckets, no name server has nearly all
+	// All keys of such a bucket are on one name server. With 12 buckets, each name server is likely
+	// to get some.
+	a.work("before")
 	for _, how := range []string{"killed", "frozen", "destroyed"} {
 		a.settle()
 		p := a.nameServer(users)
@@ -70,7 +72,7 @@ func TestOneNameServerAway(t *testing.T) {
 		}
 		a.work("after it was " + how)
 	}
-	for _, id := range a.volume.Names { // and the other services
+	for _, id := range a.volume.Names {
 		if id != users {
 			a.settle()
 			p := a.nameServer(id)
@@ -88,7 +90,7 @@ func newOneAway(t *testing.T) *oneAway {
 	t.Helper()
 	store := rig.NewStore(t, "OSTOR_PROFILE=fast")
 	store.Init("--ns", "3", "--os", "1")
-	store.StartServers("--takeover", "--profile", "safe") // a lease must outlast a freeze
+	store.StartServers("--takeover", "--profile", "safe") // A lease must outlast a freeze.
 	gateway := store.StartGateway("--hold-for", "0")
 	stopAtEnd(t, gateway.Service)
 	mount, err := fsbackend.NewOS(store.Dir)
@@ -98,9 +100,9 @@ func newOneAway(t *testing.T) *oneAway {
 	return &oneAway{Store: store, t: t, s3: store.SDK(harness.NoRetries), volume: volume}
 }
 
-// settle waits until all records are on two name servers: the newest term of each has begun and not
-// ended. The file of a term is there a moment before the backup follows, so it must be some seconds
-// old.
+// settle waits until each record is on two name servers. That is so when the newest term of each
+// pair has begun and not ended. The term's file must be some seconds old, because it appears a
+// moment before the second server has caught up.
 func (a *oneAway) settle() {
 	a.t.Helper()
 	harness.Within(time.Minute).Until(a.t, "all records on two name servers", func() bool {
@@ -149,7 +151,8 @@ func (a *oneAway) insist(what string, request func(ctx context.Context) error) {
 	})
 }
 
-// work creates and uses a user and some buckets. It checks that all others are still there.
+// work creates and uses a user and some buckets. It also checks that all earlier users and buckets
+// are still there.
 func (a *oneAway) work(when string) {
 	a.t.Helper()
 	email := strings.ReplaceAll(when, " ", "-") + "@example.com"
@@ -167,7 +170,7 @@ func (a *oneAway) work(when string) {
 	if out := a.Run("ostor-ctl", "get-settings", a.Dir); !strings.Contains(out, setting) {
 		a.t.Errorf("%s: the settings are %q, want %s", when, out, setting)
 	}
-	for range 6 { // some on each name server
+	for range 6 { // Six buckets are likely to reach each name server.
 		name := fmt.Sprintf("bucket-%d", len(a.buckets))
 		a.insist(when+": create "+name, func(ctx context.Context) error {
 			_, err := a.s3.CreateBucket(ctx, &awss3.CreateBucketInput{Bucket: &name})

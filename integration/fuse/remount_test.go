@@ -41,9 +41,9 @@ func TestMountComesBack(t *testing.T) {
 	}
 
 	simulator.Process.Kill()
-	time.Sleep(lease.Fast.N) // the mount returns ENOTCONN
+	time.Sleep(lease.Fast.N) // Meanwhile each call on the mount returns ENOTCONN.
 	must.Succeed(t, syscall.Unmount(mount, syscall.MNT_DETACH))
-	time.Sleep(6 * lease.Fast.N) // no process may take the empty mount point for the new mount
+	time.Sleep(6 * lease.Fast.N) // No process may mistake the empty mount point for the new mount.
 	if !h.Plain.Agent.Running() {
 		t.Error("the agent ended before there was a new mount")
 	}
@@ -51,7 +51,7 @@ func TestMountComesBack(t *testing.T) {
 		t.Error("the gateway ended before there was a new mount")
 	}
 	rig.MountSimulator(t, options)
-	t.Cleanup(h.Kill) // before this mount ends
+	t.Cleanup(h.Kill) // Kill the processes before this mount ends.
 	for _, p := range []*harness.Process{h.Plain.Agent, gateway.Process, alone.Server.Process} {
 		rig.AwaitExit(t, p, daemon.ExitLost)
 	}

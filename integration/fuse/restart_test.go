@@ -50,7 +50,8 @@ func TestClusterRestart(t *testing.T) {
 }
 
 // TestLossOfAHostWithoutNameServer kills a host that has only object servers, in a cluster without
-// the configuration service. In the table of faults, a lost host always has a name server.
+// the configuration service. The table of faults lacks this case, because its lost host always has
+// a name server.
 func TestLossOfAHostWithoutNameServer(t *testing.T) {
 	long(t)
 	c := rig.PlainCluster(t, rig.SharedDirectory(t, 3))
@@ -82,7 +83,7 @@ func TestLossOfAHostWithoutNameServer(t *testing.T) {
 		c.AwaitServing()
 	})
 	load.Verify()
-	for _, h := range c.Hosts { // SIGTERM must still end each agent
+	for _, h := range c.Hosts { // SIGTERM must still end each agent.
 		h.StopAgent()
 	}
 }

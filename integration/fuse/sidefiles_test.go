@@ -26,14 +26,14 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// nas is a store on a plain directory. A mount of the simulator has every file that a
-// setting names and serving does not need.
+// nas is a store on a plain directory, whose side files are on a mount of the simulator. Side files
+// are the files that a setting names, but that ostor does not need to serve requests.
 type nas struct {
 	*rig.Store
 	t         *testing.T
 	simulator *rig.Simulator
-	settings  string // the configuration file
-	metrics   string // address
+	settings  string // the path of the configuration file
+	metrics   string // the address of the metrics
 }
 
 const signOnFile = `name: Example Corp
@@ -72,7 +72,8 @@ sign-on: NAS/sign-on.yaml
 	return n
 }
 
-// A side file has two paths. Only the path on the mount hangs.
+// source returns the path of a side file in the simulator's source directory. Unlike the path on
+// the mount, this one never hangs.
 func (n *nas) source(name string) string  { return filepath.Join(n.simulator.Options.Source, name) }
 func (n *nas) mounted(name string) string { return filepath.Join(n.simulator.Mounts()[0], name) }
 
@@ -104,7 +105,7 @@ func unreleased(t testing.TB, store string) (dirs []string) {
 	return dirs
 }
 
-// ends expects a clean stop.
+// ends requires that the processes stop cleanly.
 func (n *nas) ends(all ...*harness.Process) {
 	n.t.Helper()
 	for _, p := range all {
@@ -132,8 +133,8 @@ func (n *nas) fetch(url string) harness.Reply {
 	return reply
 }
 
-// TestServeWhileSideFilesHang starts, serves, reloads and stops while the files hang. What needs
-// them fails meanwhile, and works when they are back.
+// TestServeWhileSideFilesHang starts, serves, reloads and stops while the side files hang. The
+// features that need these files fail meanwhile, and work again when the files are back.
 func TestServeWhileSideFilesHang(t *testing.T) {
 	n := newNAS(t)
 	n.freeze()
@@ -154,7 +155,7 @@ func TestServeWhileSideFilesHang(t *testing.T) {
 		if r := n.fetch(served.Console + "/login"); r.Status != http.StatusOK {
 			t.Errorf("the console: %d", r.Status)
 		}
-		for _, verb := range []string{"status", "jobs"} { // they may report the trouble
+		for _, verb := range []string{"status", "jobs"} { // These commands must end, but may report the trouble.
 			harness.Within(hang).Until(t, "the end of "+verb, ended(launch(t, n.Store, "ostor-ctl", verb, n.Dir,
 				"--config", n.settings)))
 		}
@@ -196,7 +197,7 @@ func TestClusterWhileSideFilesHang(t *testing.T) {
 		launch(t, n.Store, "ostor-ns", n.args("--service", n.Volume.NameServers[0], "--metrics", socket("ns"))...),
 		launch(t, n.Store, "ostor-os", n.args("--service", n.Volume.ObjectServers[0], "--metrics", socket("os"))...),
 		launch(t, n.Store, "ostor-s3gw", n.args("--listen", "127.0.0.1:0")...)}
-	for _, p := range all { // the last one is the gateway
+	for _, p := range all { // The last process is the gateway.
 		n.Endpoint = strings.TrimPrefix(p.Ready(t, harness.AnyLine, hang)[0], "ready ")
 	}
 	n.Keys = n.CreateUser("nas@example.com").Keys
@@ -231,7 +232,7 @@ func TestAgentStartsServicesWhileItsBackupHangs(t *testing.T) {
 			return false
 		}
 		n.simulator.Process.Freeze(t)
-		time.Sleep(100 * time.Millisecond) // the file must stay open
+		time.Sleep(100 * time.Millisecond) // Check that the file stays open.
 		if hasOpenFile() {
 			return true
 		}

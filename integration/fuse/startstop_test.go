@@ -35,7 +35,8 @@ func TestSignalDuringAStart(t *testing.T) {
 		{"ostor", "backup", s.Dir, t.TempDir()},
 	} {
 		for delay := time.Duration(0); delay < 300*time.Millisecond; delay += delay + time.Millisecond {
-			// A new owner removes older claims, so a count of the claims can miss a new one.
+			// Compare the names of the claims, and not their number, because a new owner removes
+			// older claims.
 			before := claims()
 			isNew := func(claim string) bool { return !slices.Contains(before, claim) }
 			p := launch(t, s, command[0], command[1:]...)

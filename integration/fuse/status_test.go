@@ -16,9 +16,9 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// TestStatusEndsWhileADiskHangs freezes a mount on which another process waits for a name. The
-// kernel lets a second lookup of that name wait for the first one, and no signal ends that wait.
-// Status must end all the same, and must close the pipes of its output.
+// TestStatusEndsWhileADiskHangs freezes a mount while another process looks up a file name on it.
+// The kernel lets a second lookup of that name wait for the first one, and no signal ends that
+// wait. ostor status must end all the same, and must close the pipes of its output.
 func TestStatusEndsWhileADiskHangs(t *testing.T) {
 	long(t)
 	for name, test := range map[string]struct {

@@ -14,27 +14,30 @@ import (
 	"ostor/internal/testkit/testseed"
 )
 
-// TestTakeoverByHand kills a server that has no agent or takes its mount, and starts the server on
-// another host with --takeover. A former owner that lives must end by itself, with the exit code
-// that tells a supervisor why.
+// TestTakeoverByHand runs a server without an agent, and either kills it or cuts off its mount. It
+// then starts the server on another host with --takeover. If the former owner is still alive, it
+// must end by itself, with the exit code that tells a supervisor why.
 func TestTakeoverByHand(t *testing.T) {
 	long(t)
 	for _, loss := range losses(t) {
 		t.Run(loss.name, func(t *testing.T) {
 			t.Parallel()
-			if longest, least := takeOver(t, loss), 4*lease.Fast.N; longest < least {
+			longest := takeOver(t, loss)
+			if least := 4 * lease.Fast.N; longest < least {
 				t.Errorf("the longest wait is %v, want at least %v for the lease of the former owner", longest, least)
 			}
 		})
 	}
 }
 
-// BenchmarkBoundLossOfAHost fails if a client waits much longer than the 9.4N of the successor.
+// BenchmarkBoundLossOfAHost fails if a client waits much longer than the 9.4N for which a successor
+// must wait.
 func BenchmarkBoundLossOfAHost(b *testing.B) {
 	longtest.Only(b, "waits for leases")
 	for b.Loop() {
 		for _, loss := range losses(b) {
-			if longest, most := takeOver(b, loss), 15*lease.Fast.N; longest > most {
+			longest := takeOver(b, loss)
+			if most := 15 * lease.Fast.N; longest > most {
 				b.Errorf("%s: a client waited %v for a reply, want at most %v", loss.name, longest, most)
 			}
 		}
@@ -44,8 +47,8 @@ func BenchmarkBoundLossOfAHost(b *testing.B) {
 // serverLoss is a fault of the first host, which runs one server.
 type serverLoss struct {
 	name    string
-	request string // to the simulator; "" = the server is killed
-	program string // of the server
+	request string // the fault that the simulator causes; "" to kill the server instead
+	program string // the server's program, ostor-ns or ostor-os
 }
 
 // losses returns all faults. Half of them hit the name server, and half the object server. The seed
@@ -68,8 +71,9 @@ func losses(t testing.TB) []serverLoss {
 // takeOver loses one server, while the other server and the gateway go on. It returns the longest
 // time that a client has waited.
 func takeOver(t testing.TB, loss serverLoss) time.Duration {
-	// The new owner must see the overwrites of the old one before its wait of 9.4 s ends.
-	// Otherwise it loses acknowledged writes.
+	// The mount shows stale data only for a time that is shorter than the new owner's wait of 9.4
+	// s. With a longer time, the new owner would miss overwrites of the old one, and lose
+	// acknowledged writes.
 	simulator := rig.Simulate(t, 2, append([]string{"--stale-overwrite", "5s"}, rig.WeakMount...)...)
 	c := rig.PlainCluster(t, simulator)
 	c.Set("profile", "fast")
@@ -112,6 +116,6 @@ func takeOver(t testing.TB, loss serverLoss) time.Duration {
 	simulator.Ctl("boot --host 0")
 	lost.MendMount()
 	rig.AwaitExit(t, old.Process, daemon.ExitLost)
-	load.Verify() // the late writes have arrived
+	load.Verify() // By now the old owner's late writes have arrived.
 	return report.Longest
 }

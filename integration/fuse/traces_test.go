@@ -20,7 +20,8 @@ import (
 	"ostor/internal/observe/trace/tracetest"
 )
 
-// Steps of requests in several processes. Each line has the way from the request to a step.
+// These are the spans that requests must have, across all processes. Each line is the path from the
+// request's span to one of its steps.
 const (
 	putSteps = `
 s3gw PutObject > s3gw CREATE_OBJECT > os CREATE_OBJECT > os write pool files
@@ -30,27 +31,28 @@ s3gw PutObject > s3gw CREATE > ns CREATE > ns group commit > ns write and fdatas
 	getSmallSteps = `
 s3gw GetObject > s3gw READ_ENTRY > ns READ_ENTRY
 s3gw GetObject > s3gw READ > os READ > os read pool files`
-	// The gateway asks where the bytes are, and reads them itself.
+	// For a large GET, the gateway asks the object server where the bytes are, and reads them
+	// itself.
 	getLargeSteps = `
 s3gw GetObject > s3gw LOCATE > os LOCATE
 s3gw GetObject > s3gw read pool files`
 )
 
-// TestTraces uploads and downloads objects through real processes, which an agent runs. The id of
-// each answer must lead to a trace with the steps from the gateway to the files. The agent hands
-// its setting on.
+// TestTraces uploads and downloads objects through real processes that an agent runs. The request
+// id in each reply must lead to a trace that has the steps from the gateway down to the files. Only
+// the agent has the setting for traces, and must pass it to its services.
 func TestTraces(t *testing.T) {
 	long(t)
 	collector := tracetest.New(t)
 	hosts := rig.PlainCluster(t, rig.SharedDirectory(t, 1))
 	h := hosts.Hosts[0]
 	accessLog := h.Plain.Path("access.log")
-	h.Plain.Env = append(h.Plain.Env, "OTEL_BSP_SCHEDULE_DELAY=50") // milliseconds
+	h.Plain.Env = append(h.Plain.Env, "OTEL_BSP_SCHEDULE_DELAY=50") // in milliseconds
 	h.Plain.AgentFlags = []string{"--traces", collector.URL, "--access-log", accessLog}
 	hosts.Start(1, 1)
 	h.Client().Put("/"+bucket, "")
 	c := h.Client().SDK(harness.NoRetries)
-	want := map[string]string{} // steps by id of the request
+	want := map[string]string{} // the expected steps, by request id
 	note := func(m middleware.Metadata, steps string) {
 		id, _ := awsmiddleware.GetRequestIDMetadata(m)
 		want[id] = steps
@@ -67,7 +69,7 @@ func TestTraces(t *testing.T) {
 		}
 		note(put.ResultMetadata, steps)
 	}
-	h.StopAgent() // the next processes have nothing in memory
+	h.StopAgent() // The next processes begin with empty caches.
 	h.StartAgent()
 	hosts.AwaitServing()
 	c = h.Client().SDK(harness.NoRetries)
@@ -116,7 +118,7 @@ func TestTraces(t *testing.T) {
 	}
 }
 
-// waysTo returns the ways to all steps of a request. id is that in the answer of S3.
+// waysTo returns the path to each span of the request that has an S3 request id.
 func waysTo(all []tracetest.Span, id string) (ways []string) {
 	var walk func(s tracetest.Span, way string)
 	walk = func(s tracetest.Span, way string) {

@@ -23,7 +23,8 @@ func TestHostThatCannotStart(t *testing.T) {
 	able.StartAgent()
 	able.AwaitActive(5)
 
-	// An agent starts the programs in its own directory.
+	// An agent starts the programs that lie beside its own. So give this agent a directory of its
+	// own.
 	own := rig.Programs(t.TempDir())
 	unable.Plain.Programs = own
 	unable.Run(rig.Quote("cp", c.Programs.Path("ostor-agentd"), string(own)))
@@ -39,7 +40,7 @@ func TestHostThatCannotStart(t *testing.T) {
 	unable.StartAgent()
 
 	able.Await(`ostor ctl agent-status | grep -F 'ostor-ns: ostor.yaml: unknown key "colour"'`)
-	time.Sleep(25 * lease.Fast.N) // balancing would have begun by now
+	time.Sleep(25 * lease.Fast.N) // Wait until the agents would have begun to balance.
 	if all := able.Services(); len(all.Servers().On(able).Active()) != 4 {
 		t.Errorf("want all four servers untouched on %s, got:\n%s", able.ID(), all)
 	}
