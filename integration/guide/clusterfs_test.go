@@ -16,8 +16,8 @@ import (
 // then this test. The commands of the manual are the same, with one exception: MooseFS has no
 // tiers. So a storage class of MooseFS replaces the attributes of class 1, as the manual says.
 
-// realFS returns the script of integration/clusterfs that has started MooseFS. "" = the test
-// simulates a file system.
+// realFS returns the script with which integration/clusterfs has started MooseFS, or "" if the test
+// simulates its file system.
 func realFS() string { return os.Getenv("OSTOR_MOOSEFS") }
 
 // newSiteOnMooseFS connects the network of the hosts with this process's network, where the servers
@@ -33,13 +33,13 @@ func newSiteOnMooseFS(t *testing.T, hosts int) *site {
 	for _, h := range s.Hosts {
 		h.Isolated.IP("route add default via 10.0.0.254")
 		h.Run("bash " + realFS() + " mount_host /mnt/cluster")
-		h.Isolated.Env = []string{"OSTOR_ACCEPT_UNSAFE_MOUNT=true"} // MooseFS is not safe in a power cut
+		h.Isolated.Env = []string{"OSTOR_ACCEPT_UNSAFE_MOUNT=true"} // MooseFS is not safe in a power cut.
 	}
 	return s
 }
 
-// forMooseFS returns a command of the manual as MooseFS needs it. It makes the storage class that
-// the command then names.
+// forMooseFS adapts a command of the manual to MooseFS. It first creates the storage class of
+// MooseFS that the adapted command names.
 func (s *site) forMooseFS(command string) string {
 	s.t.Helper()
 	const attributes = "replicas=2:1 tier=1"

@@ -37,7 +37,7 @@ var pages = []string{
 	"reference/upgrades.md",
 }
 
-// notRun has the commands and sections that no test names, with the reason.
+// notRun has the commands and sections that no test runs, each with the reason.
 var notRun = map[string]string{
 	"CephFS":                                "a line of /etc/fstab, which needs that file system",
 	"NFS":                                   "a line of /etc/fstab, which needs that file system",
@@ -106,8 +106,8 @@ func readPage(t *testing.T, page string) string {
 	return string(text)
 }
 
-// do runs commands of the manual, compares their output, and returns it. Use s.reader to say what
-// may vary, or to wait for an output.
+// do runs commands of the manual, compares their output with the manual, and returns it. Use
+// s.reader to say which parts of an output may vary, or to wait for an output.
 func (s *site) do(all ...transcript.Step) string {
 	s.t.Helper()
 	return s.reader.Type(all...)
@@ -121,7 +121,8 @@ var (
 	server = regexp.MustCompile(`^ostor-(os|ns|s3gw|agentd) `)
 )
 
-// byLinks spells commands as all releases know them. 0.2.0 lacks ostor ctl and ostor admin.
+// byLinks rewrites commands in the spelling that all releases know, because 0.2.0 lacks ostor ctl
+// and ostor admin.
 var byLinks = strings.NewReplacer("ostor ctl ", "ostor-ctl ", "ostor admin ", "ostor-s3-admin ",
 	"ostor account create ", "ostor-s3-admin create-user -e ")
 
@@ -134,7 +135,9 @@ func (s *site) typeStep(st transcript.Step) (out string, err error) {
 		script = "exec 2>&1\n" + script
 	}
 	for _, h := range s.Hosts {
-		if st.Prompt != "each#" && st.Prompt != h.Name+"#" && (h.Number != 1 || len(st.Prompt) != 1) {
+		isForFirstHost := len(st.Prompt) == 1
+		runsHere := st.Prompt == "each#" || st.Prompt == h.Name+"#" || (isForFirstHost && h.Number == 1)
+		if !runsHere {
 			continue
 		}
 		if server.MatchString(st.Command) {
@@ -155,9 +158,10 @@ func (s *site) typeStep(st transcript.Step) (out string, err error) {
 func (s *site) adapt(command string) string {
 	s.t.Helper()
 	if m := installation.FindStringSubmatch(command); m != nil {
-		return "dpkg -s dpkg " + m[1] + " >/dev/null" // the hosts have the packages of this machine
+		// The hosts share the packages of this machine, so only check that they are installed.
+		return "dpkg -s dpkg " + m[1] + " >/dev/null"
 	}
-	if !s.copies { // the file system knows no attributes
+	if !s.copies { // This file system has no attributes for copies.
 		command = attributes.ReplaceAllString(command, "")
 	}
 	if s.released {
@@ -166,8 +170,8 @@ func (s *site) adapt(command string) string {
 	return s.forMooseFS(command)
 }
 
-// TestEveryCommandIsRun fails when the manual has a section with commands that no test runs. A test
-// names a page and a section to run its commands, or follows the whole page.
+// TestEveryCommandIsRun fails when the manual has a section with commands that no test runs. A
+// section counts as run if a test names its page and title, or follows its whole page.
 func TestEveryCommandIsRun(t *testing.T) {
 	t.Parallel()
 	var tests strings.Builder

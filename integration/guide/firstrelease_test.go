@@ -10,11 +10,14 @@ import (
 	"ostor/integration/internal/releases"
 )
 
-// TestUpgradeOfFirstRelease begins with three hosts of 0.1.0, whose agents run as root and have no
-// configuration service. A host that starts the present programs too early says what to do. All
-// stop, and the present programs start with the unit and the settings of 0.1.0. A host that comes
-// back with 0.1.0 gets nothing. Then the services get a user of their own. Clients store and read
-// objects all the time.
+// TestUpgradeOfFirstRelease upgrades three hosts of 0.1.0, whose agents run as root and have no
+// configuration service. Clients store and read objects all the time. The test checks these steps:
+//
+//  1. A host that starts the present programs too early says what to do.
+//  2. After all hosts have stopped, the present programs start with the unit and the settings of
+//     0.1.0.
+//  3. A host that comes back with 0.1.0 gets no service.
+//  4. The services move to a user of their own.
 func TestUpgradeOfFirstRelease(t *testing.T) {
 	slow(t)
 	t.Parallel()
@@ -29,7 +32,7 @@ func TestUpgradeOfFirstRelease(t *testing.T) {
 			t.Fatalf("host %d does not run the programs of %s", h.Number, r.Version)
 		}
 		h.Run("systemctl stop ostor-agentd.service")
-		if h.Number == 1 { // too early
+		if h.Number == 1 { // The other hosts still run 0.1.0, so this start is too early.
 			s.installPrograms(h)
 			h.Run("systemctl start ostor-agentd.service")
 			h.Await("ostor-s3-admin query-users 2>&1 | grep 'ostor 0.1.0.* stop '")
@@ -44,7 +47,8 @@ func TestUpgradeOfFirstRelease(t *testing.T) {
 	s.Hosts[0].AwaitActive(11)
 	l.Work()
 
-	// The agent of 0.1.0 cannot read the heartbeats of the others, and wants all their services.
+	// An agent of 0.1.0 cannot read the heartbeats of upgraded hosts, so it tries to take all their
+	// services.
 	forgotten := s.Hosts[2]
 	const log = " /var/lib/ostor/ostor-agentd.service.log"
 	forgotten.Run("systemctl start ostor-agentd.service")
@@ -67,7 +71,8 @@ func TestUpgradeOfFirstRelease(t *testing.T) {
 		t.Logf("host %d runs without root, longest wait %.1f s", h.Number, l.LongestWait().Seconds())
 	}
 	for _, h := range s.Hosts {
-		out := h.Run("for p in $(pgrep -u root ^ostor-); do readlink /proc/$p/exe || true; done") // no zombies
+		// readlink prints nothing for a zombie, so only living processes count.
+		out := h.Run("for p in $(pgrep -u root ^ostor-); do readlink /proc/$p/exe || true; done")
 		if out != "" {
 			t.Errorf("processes of root on host %d:\n%s", h.Number, out)
 		}

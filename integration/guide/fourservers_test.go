@@ -36,7 +36,7 @@ func TestFourServers(t *testing.T) {
 	s := newPlainServers(t, 4)
 	for _, h := range s.Hosts {
 		h.Run(mooseFiles)
-		h.Run("echo 'profile: fast' >/etc/ostor/ostor.yaml") // takeovers take 15 s instead of 35
+		h.Run("echo 'profile: fast' >/etc/ostor/ostor.yaml") // Takeovers then take 15 s instead of 35.
 	}
 	s.do(steps(t, "moosefs.md", "Start the metadata server")...)
 	s.do(steps(t, "moosefs.md", "Start the other services")...)
@@ -45,14 +45,15 @@ func TestFourServers(t *testing.T) {
 	s.do(steps(t, "proxy.md", "Prepare the gateways")...)
 	s.Hosts[0].AwaitActive(12)
 	const lastServer = "  server host3 10.0.0.3:9000\n"
-	for _, st := range steps(t, "proxy.md", "Set up HAProxy") { // on each host, and with a fourth gateway
+	// Set up HAProxy on each host, with a fourth gateway that the guide does not have.
+	for _, st := range steps(t, "proxy.md", "Set up HAProxy") {
 		st.Prompt = "each#"
 		st.Command = strings.Replace(st.Command, lastServer, lastServer+"  server host4 10.0.0.4:9000\n", 1)
 		s.do(st)
 	}
 	s.Keys = s.CreateUser("user@example.com").Keys
 	s.Hosts[0].Await("ostor-ctl status")
-	c := s.Hosts[1].Client().SDK(func(o *awss3.Options) { // through HAProxy on host2
+	c := s.Hosts[1].Client().SDK(func(o *awss3.Options) { // This client goes through HAProxy on host2.
 		o.BaseEndpoint = aws.String("http://10.0.0.2")
 		o.HTTPClient = &http.Client{Transport: &http.Transport{DialContext: s.Hosts[1].Dial}, Timeout: 10 * time.Second}
 		o.RetryMaxAttempts = 1
@@ -64,7 +65,7 @@ func TestFourServers(t *testing.T) {
 	lost.Isolated.Disconnect()
 	lost.Signal(syscall.SIGKILL)
 	d.use("host4 is lost")
-	// Clients can succeed before the host has been silent for long enough.
+	// Wait for the status, because clients can succeed again before the host counts as lost.
 	harness.Within(2*time.Minute).Every(time.Second).For(t, "the status to miss a host", func() error {
 		out := s.Hosts[0].Run("ostor-ctl status || true")
 		if strings.Contains(out, "3 of 4 work") {
@@ -73,14 +74,15 @@ func TestFourServers(t *testing.T) {
 		return errors.New(out)
 	})
 
-	// The disks of host1 stay, because the copies that host4 had are not made again so soon.
+	// Keep the data disks of host1, because MooseFS has not yet replaced the copies that were on
+	// host4.
 	s.Hosts[0].Run("kill -9 $(cat /run/moosefs-master.pid); rm -r /var/lib/mfs/*; " +
 		"ip address delete 10.0.0.10/24 dev eth0")
 	s.do(steps(t, "moosefs.md", "Fail over the metadata server")...)
 	d.use("host2 has the metadata server")
 }
 
-// diner stores objects and reads all that it has stored.
+// diner is a client that stores objects, and reads back all that it has stored.
 type diner struct {
 	*site
 	c      *awss3.Client

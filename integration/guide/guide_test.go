@@ -71,7 +71,8 @@ func TestGuide(t *testing.T) {
 	services := 13
 	s.Hosts[0].AwaitActive(services)
 	s.checkClass(one, two, bucket)
-	if os.Getenv("OSTOR_E2E") != "" { // takes more than a minute, and 20 minutes after names have moved
+	// This step takes more than a minute, and it would take 20 minutes after names have moved.
+	if os.Getenv("OSTOR_E2E") != "" {
 		s.removeServer(two, bucket)
 		services--
 	}
@@ -90,8 +91,8 @@ func TestGuide(t *testing.T) {
 }
 
 // checkClass stores an object in class 1 through one gateway, and reads it through another one.
-// Only object servers of this class may have its bytes. It also checks how many copies all files
-// have.
+// Only object servers of this class may have its bytes. checkClass also checks how many copies the
+// file system keeps of each file.
 func (s *site) checkClass(one, two *awss3.Client, bucket string) {
 	s.t.Helper()
 	key := "cheap"
@@ -125,7 +126,8 @@ func (s *site) checkClass(one, two *awss3.Client, bucket string) {
 	}
 }
 
-// loseReplicas stops two of the three replicas of the configuration, and makes the service again.
+// loseReplicas stops two of the three replicas of the configuration service, and creates that
+// service anew.
 func (s *site) loseReplicas() {
 	s.t.Helper()
 	for _, h := range s.Hosts[1:] {
@@ -179,8 +181,8 @@ func (s *site) uploadParts(c *awss3.Client, bucket, key string) {
 	}
 }
 
-// checkStartLog checks that a start writes few lines with the default level, and that each line
-// names its writer.
+// checkStartLog checks that a start writes only a few lines at the default log level, and that each
+// line names the service that has written it.
 func (s *site) checkStartLog(h *rig.Host) {
 	s.t.Helper()
 	log := h.Run("grep time= /var/lib/ostor/ostor-agentd.service.log")

@@ -58,8 +58,8 @@ func TestLeakedKey(t *testing.T) {
 	s.checkObjectOfRole(fresh)
 }
 
-// checkSharedObject shares an object through the third host. The first host finds it, and the
-// command that it prints puts it right.
+// checkSharedObject lets the thief share an object through the third host. A search on the first
+// host must find that, and print a command that undoes it.
 func (s *site) checkSharedObject(k harness.Keys) {
 	s.t.Helper()
 	s.Hosts[2].Client().As(k).Put("/invoices/-an%20offer", "", "X-Amz-Acl: public-read")
@@ -76,12 +76,13 @@ func (s *site) checkSharedObject(k harness.Keys) {
 	}
 }
 
-// checkObjectOfRole makes a role for another account, which then shares an object. No request of
-// that account names the key that has made the role.
+// checkObjectOfRole lets the thief create a role for another account, which then shares an object.
+// That object must be found too, although no request of the other account names the leaked key.
 func (s *site) checkObjectOfRole(k harness.Keys) {
 	s.t.Helper()
-	h, thief := s.Hosts[1], s.CreateUser("thief@example.com").Keys
-	const idDigits = 16 // a generated key begins with the id of its user
+	h := s.Hosts[1]
+	thief := s.CreateUser("thief@example.com").Keys
+	const idDigits = 16 // A generated key begins with the id of its user.
 	role := h.Run(awsOf(h, k) + ` iam create-role --role-name door --output text --query Role.Arn ` +
 		`--assume-role-policy-document '{"Statement":{"Effect":"Allow","Action":"sts:AssumeRole",` +
 		`"Principal":{"AWS":"arn:aws:iam::` + thief.AccessKey[:idDigits] + `:root"}}}'`)

@@ -26,7 +26,7 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// What TestUpgrade does while the hosts run two versions.
+// This file has what TestUpgrade does while the hosts run two versions.
 
 // volume returns the newest descriptor of the only volume.
 func (s *site) volume() discovery.Volume {
@@ -38,8 +38,9 @@ func (s *site) volume() discovery.Volume {
 	return v
 }
 
-// pinNameServers binds one name server to each host, so that it has the host's version. It
-// returns their ids in the order of the hosts. The second one has the names of the first client.
+// pinNameServers binds one name server to each host, so that each runs its host's version. It
+// returns their ids in the order of the hosts. The second name server has the names of the first
+// client.
 func (s *site) pinNameServers() []cluster.ServiceID {
 	s.t.Helper()
 	printed := s.Hosts[0].Run("ostor-s3-admin query-bucket-info --json -b " + bucket)
@@ -76,9 +77,9 @@ func (s *site) moveAll(from, to cluster.ServiceID) string {
 	return fmt.Sprintf("ostor-ctl slots move --service %s --to %s --count %d", from, to, slots.Len())
 }
 
-// moveUnpublished moves all slots of an old name server to the new one on the first host, which
-// cannot write the descriptor of the volume for a while. The new gateway must find the names all
-// the same, by asking name servers of both versions.
+// moveUnpublished moves all slots from a name server of the old version to the upgraded one on the
+// first host. For a while, that host cannot publish the move in the volume's descriptor. The
+// upgraded gateway must find the names all the same, by asking name servers of both versions.
 func (s *site) moveUnpublished(l *rig.RetryingLoad, from, to cluster.ServiceID) {
 	s.t.Helper()
 	s.Simulator().Ctl("fail --host 0 --ops create --name ostor/volumes/*/[0-9]*")
@@ -94,8 +95,9 @@ func (s *site) moveUnpublished(l *rig.RetryingLoad, from, to cluster.ServiceID) 
 // withRetries lets a request outlast a service that moves to another host.
 func withRetries(o *awss3.Options) { o.RetryMaxAttempts = 8 }
 
-// deleteBuckets deletes buckets through each gateway, while the other one stores an object there.
-// Only one of the two may succeed, and a bucket that stays must be open on all name servers.
+// deleteBuckets deletes a bucket through one gateway while the other gateway stores an object in
+// it, and then the other way round. Only one of the two requests may succeed, and a bucket that
+// stays must be open on all name servers.
 func (s *site) deleteBuckets(l *rig.RetryingLoad, prefix string) {
 	s.t.Helper()
 	for i := range 8 {
@@ -168,8 +170,8 @@ func (s *site) administer(a, b *rig.Host) {
 	}
 }
 
-// manageIAMUsers uses the IAM API of both gateways in turn. Each must see what the other one has
-// stored, and change it.
+// manageIAMUsers alternates between the IAM APIs of both gateways. Each gateway must be able to see
+// and change what the other one has stored.
 func (s *site) manageIAMUsers(l *rig.RetryingLoad) {
 	s.t.Helper()
 	policy := url.QueryEscape(`{"Statement":[{"Effect":"Allow","Action":"s3:GetObject","Resource":"*"}]}`)
@@ -185,7 +187,7 @@ func (s *site) manageIAMUsers(l *rig.RetryingLoad) {
 	}
 }
 
-// iam sends an action to a gateway, with the keys of its client. The reply must have a text.
+// iam sends an IAM action through a client of a gateway. The reply must contain text.
 func (s *site) iam(gateway *awss3.Client, action, text string) {
 	s.t.Helper()
 	o := gateway.Options()
@@ -207,14 +209,15 @@ type roundTripper func(*http.Request) (*http.Response, error)
 
 func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
 
-// backUpTogether makes backups with contents with the command of each of two hosts. It has to hold
-// servers of both versions at one moment.
+// backUpTogether lets each of two hosts make backups with contents. Each backup must make a cut
+// across name servers of both versions.
 //
-// From 0.4.0 on, any host may make the next backup. So the hosts continue one repository in turn,
-// and each verifies what the other one has written. 0.3.0 needs a repository of its own.
+// From 0.4.0 on, any host may make the next backup. So the hosts alternate in one repository, and
+// each verifies what the other one has written. 0.3.0 needs a repository of its own.
 func (s *site) backUpTogether(r releases.Release, upgraded, old *rig.Host) {
 	s.t.Helper()
-	dir, rounds := "/run/backups", []*rig.Host{upgraded, old} // each host has its own /run
+	dir := "/run/backups" // Each host has its own /run.
+	rounds := []*rig.Host{upgraded, old}
 	if r.AtLeast(s.t, "0.4.0") {
 		dir = "/mnt/cluster/backups"
 		rounds = []*rig.Host{old, upgraded, old}
@@ -229,5 +232,6 @@ func (s *site) backUpTogether(r releases.Release, upgraded, old *rig.Host) {
 	for _, h := range rounds {
 		h.Run("rm -rf " + dir)
 	}
-	upgraded.Run("ostor ctl backup --forget" + place) // otherwise the status reports the loss
+	// Forget the repository, or the status would report it as lost.
+	upgraded.Run("ostor ctl backup --forget" + place)
 }

@@ -19,7 +19,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// has reports whether a program of a package of Debian is installed. In CI it must be.
+// has reports whether a program from the Debian package pkg is installed. In CI, a missing program
+// fails the test.
 func has(t *testing.T, program, pkg string) bool {
 	t.Helper()
 	_, err := exec.LookPath(program)
@@ -47,7 +48,8 @@ func (s *site) readThroughNginx(bucket, key, content string) {
 		`"Resource":"arn:aws:s3:::` + bucket + `/*","Condition":{"IpAddress":{"aws:SourceIp":"10.0.0.3"}}}]}`
 	_, err := c.PutBucketPolicy(s.t.Context(), &awss3.PutBucketPolicyInput{Bucket: &bucket, Policy: &policy})
 	must.Succeed(s.t, err)
-	time.Sleep(1100 * time.Millisecond) // gateways look for ostor-configure-nginx once a second
+	// Gateways check once a second whether ostor-configure-nginx has run.
+	time.Sleep(1100 * time.Millisecond)
 	resp, err := (&http.Client{Transport: transport}).Get("http://" + bucket + ".s3.example.com/" + key)
 	must.Succeed(s.t, err)
 	b, err := io.ReadAll(resp.Body)

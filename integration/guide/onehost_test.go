@@ -40,12 +40,13 @@ func TestOneHost(t *testing.T) {
 		}
 	}
 	s.do(steps(t, "reference/cluster.md", "Balance name servers")...)
-	h.Run("ostor init /mnt/cluster/ostor --add") // new gateways must go on to use the first volume
+	// With a second volume, new gateways must still use the first one.
+	h.Run("ostor init /mnt/cluster/ostor --add")
 	serve(h, dir, "ostor-s3gw /mnt/cluster/ostor --listen 127.0.0.1:9003")
 
 	s = newSite(t, 1)
 	h = s.Hosts[0]
-	s.home = dir // with the certificates of the first one
+	s.home = dir // This directory has the certificates that were made above.
 	h.Run("echo 'profile: fast' >/etc/ostor/ostor.yaml")
 	s.do(steps(t, "reference/proxies.md", "The client address")...)
 	s.do(steps(t, "reference/metrics.md", "The metrics endpoint")...)
@@ -69,7 +70,7 @@ func documentedSettings(t *testing.T) (text string) {
 	return text
 }
 
-// serve runs a command in a directory, in the background, until it is ready.
+// serve starts a command in the background in a directory, and waits until it is ready.
 func serve(h *rig.Host, dir, command string) {
 	h.Run(fmt.Sprintf(`cd %s; log=$(mktemp -p .)
 		bash -c '%s' >$log 2>&1 </dev/null &

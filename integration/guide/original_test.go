@@ -13,9 +13,9 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// original has the commands of the manual that administrators of the original product follow, as
-// they stand there. The steps 1 and 8 plan the network and the DNS, and have no commands. Hosts 1
-// to 3 run the services. Host 4 joins in the last step, and is the client afterwards.
+// original has the commands from the manual of the product whose interfaces ostor keeps, as they
+// stand there. Steps 1 and 8 of that manual plan the network and the DNS, and have no commands.
+// Hosts 1 to 3 run the services. Host 4 joins in the last step, and is the client afterwards.
 var original = []struct {
 	step     int
 	hosts    []int
@@ -68,8 +68,8 @@ var original = []struct {
 	}},
 }
 
-// replacements are all differences between that manual and what the test types. $address is the
-// address of the host, $name its name, and $port a port that no other gateway has.
+// replacements are all differences between the commands in original and what the test types.
+// $address is the address of the host, $name its name, and $port a port that no other gateway has.
 var replacements = []struct{ old, new, reason string }{
 	{"shaman join", "true", "the agents of ostor find out which hosts live"},
 	{"yum install vstorage-ostor", "true", "the test has built the programs"},
@@ -120,7 +120,7 @@ func TestOriginal(t *testing.T) {
 	t.Logf("all is done after %.0f s", time.Since(begin).Seconds())
 }
 
-// certificate makes a certificate for a domain and its subdomains.
+// certificate is a script that makes a certificate for a domain and its subdomains.
 const certificate = `cd /var/lib/ostor
 openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2 -subj /CN=%[1]s \
 	-addext subjectAltName=DNS:%[1]s,DNS:*.%[1]s -keyout %[2]s.key -out %[2]s.cert 2>&1`
@@ -133,7 +133,8 @@ func (s *site) useClients() {
 	server.Run(fmt.Sprintf(certificate, "s3.example.com", "wildcard") + `
 		ostor-configure-nginx create -D s3.example.com -p 443 --ssl --ssl-cert wildcard.cert --ssl-key wildcard.key
 		nginx -s reload`)
-	server.Run("ostor-ctl add-acc -V 0100000000000001 -s /mnt/cluster") // before quotas, in the original product
+	// The original product needs this command before quotas can be set.
+	server.Run("ostor-ctl add-acc -V 0100000000000001 -s /mnt/cluster")
 	user := server.Run("ostor-s3-admin create-user -e user@example.com -V 0100000000000001")
 	keys := harness.UserIn(s.t, user)
 	config := ""
@@ -149,7 +150,8 @@ func (s *site) useClients() {
 		{"path", "s3.example.com"},
 		{"virtual", "objects-virtual.s3.example.com"},
 	} {
-		// The client finds no other name, so this also checks which style it uses.
+		// The client can resolve no other host name, so this also checks which style of address it
+		// uses.
 		must.Succeed(s.t, os.WriteFile(s.path("hosts"), []byte("10.0.0.1 "+c.name+"\n"), 0o600))
 		out := client.Run(fmt.Sprintf("export AWS_CONFIG_FILE=%s AWS_CA_BUNDLE=%s style=%s\n%s",
 			s.path("aws"), s.path("ca"), c.style, clients))
@@ -160,8 +162,8 @@ func (s *site) useClients() {
 	}
 }
 
-// clients makes a bucket and an object with aws-cli, and another object with boto3. Each reads
-// both.
+// clients is a script that makes a bucket and an object with aws-cli, and another object with
+// boto3. Each client then reads both objects.
 const clients = `
 cd /var/lib/ostor
 aws() { /usr/bin/aws --profile $style --endpoint-url https://s3.example.com s3 "$@"; }

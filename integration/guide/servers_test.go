@@ -16,7 +16,7 @@ import (
 func newPlainServers(t *testing.T, hostCount int) *site {
 	t.Helper()
 	longtest.Only(t, "builds the programs, and starts several hosts")
-	disks := t.TempDir() // it must outlive the hosts
+	disks := t.TempDir() // Create it first, so that it is removed after the hosts.
 	s := siteOn(t, nil, hostCount)
 	s.copies = true
 	for _, h := range s.Hosts {
@@ -28,15 +28,16 @@ func newPlainServers(t *testing.T, hostCount int) *site {
 	return s
 }
 
-// ownFiles gives a host the files that belong to it and not to this machine.
+// ownFiles is a script that gives a host its own version of the files that it must not share with
+// this machine.
 const ownFiles = `
 mount -t tmpfs none /etc/systemd/system
 mount --bind %s /srv
 touch /run/fstab && mount --bind /run/fstab /etc/fstab
 cat >/run/system-units`
 
-// systemUnits starts and stops the daemons of Debian's packages as their units say, with the
-// changes in /etc/systemd/system. The systemctl of the tests calls it.
+// systemUnits is a script that starts and stops the daemons of Debian's packages as their units
+// say, including the changes in /etc/systemd/system. The tests' stand-in for systemctl calls it.
 const systemUnits = `set -e
 action=$1 name=${2%.service}
 case $name in

@@ -17,14 +17,14 @@ func TestMain(m *testing.M) { rig.Main(m, 3) }
 // bucket has the objects of the load.
 const bucket = "load"
 
-// site is isolated hosts, and a person who follows the manual there.
+// site is a set of isolated hosts on which a test follows the manual.
 type site struct {
 	*rig.Cluster
 	t      *testing.T
 	reader *transcript.Reader // types the commands of the manual
 	home   string             // the directory in which the reader's shells begin
 
-	copies   bool // the file system keeps copies of files, as attributes say
+	copies   bool // the file system keeps as many copies of a file as its attributes say
 	released bool // the hosts began with the programs of a release
 }
 
@@ -66,9 +66,9 @@ func slow(t *testing.T) {
 // path returns the path of a file that all hosts see.
 func (s *site) path(name string) string { return filepath.Join(s.home, name) }
 
-// checkOwners fails unless the services' user owns the files that some arguments of find choose. It
-// may need several looks: running services remove files, and the simulator makes each file as root
-// before it gives it away.
+// checkOwners fails unless the services' user owns some files. files has the arguments of find that
+// choose them. The check may need several tries, because running services remove files, and the
+// simulator creates each file as root before it changes the owner.
 func checkOwners(h *rig.Host, files string) {
 	h.Await("! find " + files + " -ignore_readdir_race ! -user ostor 2>&1 | grep .")
 }

@@ -43,10 +43,11 @@ func TestTwoStorages(t *testing.T) {
 	key := "key"
 	for _, h := range []*rig.Host{first, third} {
 		h.AwaitActive(3)
-		h.Await("ostor-ctl status") // fails when anything is wrong
+		h.Await("ostor-ctl status") // The status fails while anything is wrong.
 		user := harness.UserIn(t, h.Run("ostor-s3-admin create-user -e user@example.com"))
 		c := h.Client().As(user.Keys).SDK()
-		_, err := c.CreateBucket(t.Context(), &awss3.CreateBucketInput{Bucket: &bucket}) // one in each volume
+		// Each volume gets a bucket of the same name.
+		_, err := c.CreateBucket(t.Context(), &awss3.CreateBucketInput{Bucket: &bucket})
 		must.Succeed(t, err)
 		content := strings.Repeat(fmt.Sprint("host", h.Number), 1000)
 		_, err = c.PutObject(t.Context(), &awss3.PutObjectInput{Bucket: &bucket, Key: &key,

@@ -20,7 +20,7 @@ import (
 // diskImage is the file that stands for the disk of a host. mount(8) puts it on a loop device.
 const diskImage = "/srv/disk.img"
 
-// glusterFiles gives a host its own files of GlusterFS, and an empty disk.
+// glusterFiles is a script that gives a host its own files of GlusterFS, and an empty disk.
 const glusterFiles = `
 for d in /var/lib/glusterd /var/log/glusterfs; do mkdir -p $d /srv/own$d; mount --bind /srv/own$d $d; done
 truncate -s 4G ` + diskImage
@@ -58,7 +58,8 @@ func TestThreeServers(t *testing.T) {
 	// Until the bricks are healed, some files may not be readable without host3.
 	s.reader.Await(steps(t, "glusterfs.md", "When a server fails")...)
 
-	// A gateway asks the servers of other hosts whether the file system stalls there too.
+	// Spread the servers over all hosts, because a gateway asks the servers of other hosts whether
+	// the file system stalls there too.
 	s.AwaitBalance()
 	load.Under("host3 loses its power", three, func() {
 		s.cutPower(three)
@@ -84,8 +85,8 @@ var healEntry = regexp.MustCompile(`(?m)^[/<]\S*`)
 // directories in which a brick keeps a link to the file.
 var entryWithoutPath = regexp.MustCompile(`^<gfid:((\w\w)(\w\w)[\w-]+)>$`)
 
-// checkHealed returns nil if all bricks are connected, and no file of the hosts that have stayed
-// waits for healing. The brick that has returned may go on listing files that only it has.
+// checkHealed returns nil if all bricks are connected, and the hosts that stayed up list no file as
+// waiting to be healed. The brick that has returned may go on listing files that only it has.
 func checkHealed(stayed []*rig.Host) error {
 	info, err := stayed[0].Try("gluster volume heal gv0 info")
 	if err != nil {
@@ -124,7 +125,8 @@ func (s *site) cutPower(hosts ...*rig.Host) {
 	s.Network.Isolate(hosts...)
 	for _, h := range hosts {
 		h.Signal(syscall.SIGSTOP)
-		// Without a mount on /srv/disk, xfs_io would shut a file system of this machine down.
+		// Check the mount point first. Without a mount there, xfs_io would shut down a file system
+		// of this machine.
 		h.Run("mountpoint -q /srv/disk && xfs_io -x -c shutdown /srv/disk")
 	}
 	for _, h := range hosts {
@@ -135,8 +137,9 @@ func (s *site) cutPower(hosts ...*rig.Host) {
 	}
 }
 
-// startOstor starts the units of ostor as systemd does at a boot. The agent's unit has
-// Restart=always, so the command that the guide has added to it is repeated until it succeeds.
+// startOstor is a script that starts ostor's units as systemd does at a boot. The agent's unit has
+// Restart=always, so the script repeats the command that the guide has added to that unit until it
+// succeeds.
 const startOstor = `
 until sed -n 's/^ExecStartPre=+//p' /etc/systemd/system/ostor-agentd.service.d/*.conf | bash -e; do
 	[ $SECONDS -lt 180 ]

@@ -12,8 +12,8 @@ import (
 	"ostor/integration/internal/rig"
 )
 
-// checkTrace lets a request fail at the gateways of the first two hosts. The third host has no
-// gateway, and must find both.
+// checkTrace lets a request fail at each of the gateways of the first two hosts. ostor trace on the
+// third host, which has no gateway, must find both requests.
 func (s *site) checkTrace(one, two *awss3.Client, bucket string) {
 	s.t.Helper()
 	for i, c := range []*awss3.Client{one, two} {

@@ -58,14 +58,14 @@ func upgradeHosts(t *testing.T, r releases.Release) {
 		t.Logf("host %d is upgraded and has services after %.0f s, longest wait %.1f s", h.Number,
 			time.Since(begin).Seconds(), l.LongestWait().Seconds())
 		switch h.Number {
-		case 1: // one gateway and one name server are new
+		case 1: // One gateway and one name server are upgraded.
 			s.deleteBuckets(l, "one")
 			if r.AtLeast(t, "0.3.0") {
 				s.manageIAMUsers(l)
 				s.backUpTogether(r, h, s.Hosts[2])
 			}
 			s.moveUnpublished(l, names[1], names[0])
-		case 2: // one name server is old
+		case 2: // Only one name server is still old.
 			s.deleteBuckets(l, "two")
 			s.Hosts[0].Run(s.moveAll(names[0], names[2]))
 		default:
@@ -107,6 +107,6 @@ func (s *site) restart(h *rig.Host, units ...string) {
 		h.Run(fmt.Sprintf("systemctl stop %s.service; systemctl start %[1]s.service", unit))
 	}
 	h.AwaitActive(11)
-	// At first the other hosts may have all of them.
+	// Wait, because at first the other hosts may have all services.
 	h.Await(`ostor-ctl agent-status | grep -E "^[NO]S .* ACTIVE .* $(head -c 16 /var/lib/ostor/local/host-id)"`)
 }
