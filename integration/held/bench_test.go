@@ -17,9 +17,9 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// BenchmarkBoundHeld holds 5,000 requests of one user in a gateway, half of them writes. It fails
-// if any request fails, if those to a healthy server lose more than a tenth of their rate, or if
-// the gateway exceeds its memory. A second gateway, which holds nothing, gives the usual rate.
+// BenchmarkBoundHeld makes a gateway hold 5,000 requests of one user, half of them writes. It fails
+// if any request fails, if requests for a healthy server lose more than a tenth of their rate, or
+// if the gateway exceeds its memory. A second gateway, which holds nothing, shows the usual rate.
 func BenchmarkBoundHeld(b *testing.B) {
 	for _, outage := range outages {
 		b.Run(outage.name, func(b *testing.B) {
@@ -31,7 +31,8 @@ func BenchmarkBoundHeld(b *testing.B) {
 }
 
 func holdThousands(b *testing.B, outage outage) {
-	const crowd, atOnce = 5000, 1000 // more at once are too many for a healthy server too
+	// The requests are sent in batches, because more at once would overload even a healthy server.
+	const crowd, atOnce = 5000, 1000
 	s := rig.NewStore(b, "OSTOR_PROFILE=safe")
 	gateway := start(s, 2)
 	other := s.StartGateway(gatewayFlags...)
@@ -40,7 +41,7 @@ func holdThousands(b *testing.B, outage outage) {
 	s.Put(away+"key", "x")
 	s.Put(healthy, "x")
 	outage.begin(s.NameServers[0])
-	for range 3 { // the partner takes the records over
+	for range 3 { // Meanwhile the partner takes the records over.
 		rate(b, gateway, healthy, time.Second)
 		rate(b, other, healthy, time.Second)
 	}
@@ -101,7 +102,8 @@ func rate(b *testing.B, gateway *rig.Gateway, path string, d time.Duration) floa
 	return float64(n.Load()) / time.Since(begun).Seconds()
 }
 
-// bucketOn makes a bucket whose keys without a slash are on a name server, and returns its path.
+// bucketOn creates a bucket whose top-level keys are on the given name server, and returns its
+// path.
 func bucketOn(t testing.TB, s *rig.Store, server int) string {
 	t.Helper()
 	c := daemon.Defaults()

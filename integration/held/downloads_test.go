@@ -22,8 +22,9 @@ import (
 // objectBytes is much more than the buffers between an object server and a client can take.
 const objectBytes = 80 << 20
 
-// TestDownloadOfReplacedObject replaces an object while a client has read only its beginning. The
-// garbage delay passes, and servers end. The client must get the old bytes, and then they must go.
+// TestDownloadOfReplacedObject replaces an object while a client has read only its beginning. Then
+// the garbage delay passes, and servers are restarted. The client must still get the old bytes, and
+// these bytes must be freed after the download.
 func TestDownloadOfReplacedObject(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "waits for garbage collection")
@@ -42,7 +43,7 @@ func TestDownloadOfReplacedObject(t *testing.T) {
 		"the gateway pauses": {objectBytes + 1, func(s *rig.Store, gateway *rig.Gateway) {
 			gateway.Freeze()
 			crash(s.ObjectServers[0])
-			time.Sleep(10 * time.Second) // for two passes of the collector
+			time.Sleep(10 * time.Second) // Let the garbage collector make two passes.
 			gateway.Thaw()
 		}},
 	} {
@@ -62,8 +63,9 @@ func TestDownloadOfReplacedObject(t *testing.T) {
 	}
 }
 
-// TestFreedDownloadIsNoLoss has no garbage delay, so the object is freed before the gateway can ask
-// to keep it.
+// TestFreedDownloadIsNoLoss checks that a download whose object was freed does not count as lost
+// data. The store has no garbage delay, so it frees the object before the gateway can ask to keep
+// it.
 func TestFreedDownloadIsNoLoss(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "builds the programs")
@@ -71,7 +73,8 @@ func TestFreedDownloadIsNoLoss(t *testing.T) {
 	gateway := start(s, 1)
 	body, _ := beginDownload(t, s, 8<<20)
 	gateway.Freeze()
-	crash(s.NameServers[0]) // it may have the gateway's list already
+	// Restart the name server, because it may already have the gateway's list of running downloads.
+	crash(s.NameServers[0])
 	awaitStored(t, s, 0)
 	gateway.Thaw()
 	if _, err := io.Copy(io.Discard, body); err == nil {
@@ -109,8 +112,8 @@ func crash(server *rig.Service) {
 	server.Start()
 }
 
-// awaitCollector makes new garbage and waits until only the wanted bytes are left. So the collector
-// has passed all older garbage.
+// awaitCollector waits until the garbage collector has processed all present garbage. To see that,
+// it makes newer garbage, and waits until only the wanted bytes are left.
 func awaitCollector(t *testing.T, s *rig.Store, wanted int64) {
 	t.Helper()
 	s.Put("/box/marker", strings.Repeat("m", 10000))
@@ -118,7 +121,7 @@ func awaitCollector(t *testing.T, s *rig.Store, wanted int64) {
 	awaitStored(t, s, wanted)
 }
 
-// awaitStored waits until the object server has freed all but so many bytes.
+// awaitStored waits until the object server stores only the wanted number of bytes.
 func awaitStored(t *testing.T, s *rig.Store, wanted int64) {
 	t.Helper()
 	var stored int64

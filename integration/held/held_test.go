@@ -18,8 +18,8 @@ import (
 	"ostor/internal/testkit/longtest"
 )
 
-// TestEveryKindIsHeld sends requests of each kind while the only name server is away for longer
-// than the time limits of lookups and deletions.
+// TestEveryKindIsHeld sends requests of each kind while the only name server is down. All must
+// succeed, although the outage outlasts the time limits of lookups and deletions.
 func TestEveryKindIsHeld(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "waits for half a minute")
@@ -30,7 +30,7 @@ func TestEveryKindIsHeld(t *testing.T) {
 			gateway := start(s, 1)
 			all := everyKind(s)
 			outage.begin(s.NameServers[0])
-			time.Sleep(account.MaxTTL) // the gateway's answers about keys and buckets become old
+			time.Sleep(account.MaxTTL) // Let the gateway's cached keys and buckets expire.
 			var clients sync.WaitGroup
 			for _, c := range all {
 				clients.Go(func() {
@@ -56,11 +56,11 @@ func TestEveryKindIsHeld(t *testing.T) {
 	}
 }
 
-// kind is a request, and the status of its success.
+// kind is one kind of request, with the status that it gets when it succeeds.
 type kind struct {
 	harness.Request
 	status  int
-	service string // "" = S3
+	service string // the service that the signature names; "" for S3
 }
 
 // everyKind returns requests that do not depend on each other, and makes what they need.
@@ -95,7 +95,8 @@ func everyKind(s *rig.Store) (all []kind) {
 		"</ETag></Part></CompleteMultipartUpload>")
 	const form = "Content-Type: application/x-www-form-urlencoded"
 	add(200, "POST", "/", "Action=GetSessionToken&Version=2011-06-15", form).service = "sts"
-	for i := range 8 { // more than may wait for the audit log
+	// These are more requests than may wait for the audit log at once.
+	for i := range 8 {
 		add(200, "POST", "/", fmt.Sprint("Action=CreateUser&Version=2010-05-08&UserName=u", i), form).service = "iam"
 		add(204, "PUT", "/box?policy", `{"Statement":[{"Effect":"Deny","Principal":"*",`+
 			`"Action":"s3:PutObject","Resource":"arn:aws:s3:::box/never"}]}`)

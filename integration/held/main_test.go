@@ -1,7 +1,8 @@
 //go:build linux
 
-// Package held kills and freezes servers under a gateway, each in a process of its own.
-// Clients that never retry must get their replies, and others must not feel that thousands wait.
+// Package held kills and freezes servers while a gateway uses them. Each service is a process of
+// its own. Clients that never retry must still get their replies, and thousands of held requests
+// must not slow the others down.
 package held
 
 import (
@@ -40,7 +41,7 @@ var outages = []outage{
 	{"frozen", (*rig.Service).Freeze, (*rig.Service).Thaw},
 }
 
-// expect is Client.Want for other goroutines than that of the test.
+// expect is like Client.Want, but may be called outside of the test's goroutine.
 func expect(t testing.TB, c rig.Client, status int, q harness.Request) {
 	t.Helper()
 	if _, err := c.Try(status, q); err != nil {
