@@ -11,7 +11,8 @@ import (
 	"ostor/internal/testkit/manualtest"
 )
 
-// actions has each action at least once, without a caller. It leaves the account as it was.
+// actions is the file that has each IAM action at least once, without a caller. Running all its
+// lines leaves the account as it was.
 const actions = "testdata/actions.list"
 
 var (
@@ -20,8 +21,9 @@ var (
 	isRead      = regexp.MustCompile(`^(Get|List|DeleteLoginProfile)`)
 )
 
-// TestEveryAction: each action works for a member who is allowed this action alone, and is then in
-// the audit log. It works for no member who lacks it, and shows other customers nothing.
+// TestEveryAction checks that each action works for an IAM user who is allowed only this action,
+// and then appears in the audit log. The action must fail for a user who lacks it, and must reveal
+// nothing to other customers.
 func TestEveryAction(t *testing.T) {
 	t.Parallel()
 	s := newStore(t)

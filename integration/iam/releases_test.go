@@ -12,8 +12,9 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// isOutdated reports whether a line of 0.3.0 expects the refusal of a policy whose translation was
-// too long. It fits since translations leave out the actions that MinIO lacks.
+// isOutdated reports whether a line in a script of 0.3.0 expects that a policy is refused because
+// its translation is too long. Today's translation of that policy fits, because it leaves out the
+// actions that MinIO lacks.
 func isOutdated(line string) bool {
 	return strings.HasSuffix(line, "Allow !s3:ListBucket *>> -> MalformedPolicyDocument = translation")
 }
@@ -22,9 +23,9 @@ func isOutdated(line string) bool {
 var operatorOfRelease = regexp.MustCompile(`^(soon )?provider `)
 
 // TestScriptsOfReleases runs the scripts of each release, and its list of all actions, on today's
-// gateway. So a change of an answer cannot pass by changing today's script with it.
+// gateway. So nobody can change a reply unnoticed by changing today's script along with it.
 //
-// It leaves out a script that a later release or TestScripts has too.
+// The test skips a script if a later release or TestScripts runs the same lines.
 func TestScriptsOfReleases(t *testing.T) {
 	longtest.Only(t, "needs the source of each release")
 	t.Parallel()
@@ -54,7 +55,7 @@ func TestScriptsOfReleases(t *testing.T) {
 			t.Parallel()
 			s := newStore(t)
 			s.values["owner"] = s.values["alice"]
-			s.run("alice CreateUser UserName=clerk") // the list expects this user
+			s.run("alice CreateUser UserName=clerk") // The list of actions expects this user.
 			for _, line := range list {
 				if line[0] != '[' {
 					s.run("alice " + line)

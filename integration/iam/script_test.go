@@ -100,7 +100,8 @@ func (s *store) startIssuer() {
 		fmt.Fprintf(w, `{"issuer":%q,"jwks_uri":%q,"keys":[%s]}`, issuer, issuer, key)
 	}))
 	s.t.Cleanup(server.Close)
-	s.values["issuer"], s.values["host"] = server.URL, server.Listener.Addr().String()
+	s.values["issuer"] = server.URL
+	s.values["host"] = server.Listener.Addr().String()
 }
 
 func (s *store) run(lines ...string) {
@@ -214,7 +215,8 @@ func (s *store) makeToken(name, given string) (err error) {
 	return err
 }
 
-// policyOf writes out the short form of a policy. "!" before actions or resources is "Not".
+// policyOf turns the short form of a policy into JSON. A "!" before actions or resources makes them
+// NotAction or NotResource.
 func policyOf(short string) string {
 	field := func(name, list string) string {
 		if rest, not := strings.CutPrefix(list, "!"); not {
