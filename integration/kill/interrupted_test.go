@@ -24,8 +24,8 @@ import (
 )
 
 // TestKilledWhileDeletingBuckets kills the server in the middle of deletions of buckets, and starts
-// it again. Within 30 s each bucket must be gone, or accept writes on all name servers. The test
-// takes as long, so it runs only with OSTOR_CRASH=long. integration/s3 tests each step of a
+// it again. Within 30 s each bucket must be gone, or accept writes on all name servers. Because of
+// that wait, the test runs only with OSTOR_CRASH=long. integration/s3 tests each step of a
 // deletion.
 func TestKilledWhileDeletingBuckets(t *testing.T) {
 	if os.Getenv("OSTOR_CRASH") != "long" {
@@ -53,7 +53,7 @@ func TestKilledWhileDeletingBuckets(t *testing.T) {
 				for i := w; i < buckets; i += workers {
 					if _, err := client.DeleteBucket(t.Context(),
 						&awss3.DeleteBucketInput{Bucket: aws.String(name(i))}); err != nil {
-						return // killed
+						return // The server was killed.
 					}
 					gone[i].Store(true)
 					if acked.Add(1) == stopAt {
@@ -69,7 +69,7 @@ func TestKilledWhileDeletingBuckets(t *testing.T) {
 		s.Serve()
 		begun := time.Now()
 		pass := 0
-		wait := harness.Within(4 * intent.Bound).Every(time.Second) // the machine may be slow
+		wait := harness.Within(4 * intent.Bound).Every(time.Second) // Allow for a slow machine.
 		wait.For(t, fmt.Sprintf("the deletions of seed %d, round %d", seed, round), func() error {
 			closed := 0
 			for i := range buckets {
@@ -97,7 +97,8 @@ func TestKilledWhileDeletingBuckets(t *testing.T) {
 	t.Logf("%d deletions were interrupted between their steps", interrupted)
 }
 
-// bucketState returns "gone", "usable" or "closed" (on some name server).
+// bucketState returns "gone", "usable", or "closed" if some name server refuses the bucket's
+// requests.
 func bucketState(t *testing.T, client *awss3.Client, bucket string) (string, error) {
 	for i := range 6 {
 		_, err := client.PutObject(t.Context(), &awss3.PutObjectInput{Bucket: &bucket,

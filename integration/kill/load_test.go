@@ -19,10 +19,11 @@ import (
 	"ostor/internal/testkit/testseed"
 )
 
-// buckets are used by half of the workers each.
+// buckets are the buckets of the load. Half of the workers use each.
 var buckets = [...]string{"kill", "versions"}
 
-// load is workers that send requests until each has had an error. They never repeat a request.
+// load is a set of workers, each of which sends requests until its first error. They never repeat a
+// request.
 type load struct {
 	t       testing.TB
 	client  *awss3.Client
@@ -45,7 +46,7 @@ func newLoad(t testing.TB, s *rig.Store) *load {
 		rng := rand.New(rand.NewPCG(seed, uint64(i)+2))
 		l.workers = append(l.workers, &worker{id: i, bucket: &buckets[i%2], rng: rng, state: map[string]*value{}})
 	}
-	t.Cleanup(l.running.Wait) // the end of the test cancels their requests
+	t.Cleanup(l.running.Wait) // The end of the test cancels the workers' requests.
 	return l
 }
 
@@ -94,8 +95,8 @@ func (l *load) end() (errs []error) {
 	return errs
 }
 
-// endAfterFault is end for a server that has gone. Requests may have failed, but no read may have
-// returned a wrong value.
+// endAfterFault is like end, but for a server that was killed. Requests may have failed, but no
+// read may have returned a wrong value.
 func (l *load) endAfterFault() {
 	l.t.Helper()
 	for _, err := range l.end() {

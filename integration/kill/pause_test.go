@@ -25,8 +25,8 @@ import (
 // shortLeases gives a server the profile lease.Test.
 const shortLeases = "--profile=test"
 
-// TestPausesUnderLoad stops the process for times around those of its leases. No request may fail,
-// although the clients do not retry.
+// TestPausesUnderLoad stops the process with SIGSTOP, for times that lie around the deadlines of
+// its leases. No request may fail, although the clients do not retry.
 func TestPausesUnderLoad(t *testing.T) {
 	t.Parallel()
 	p := lease.Test
@@ -55,8 +55,8 @@ func TestPausesUnderLoad(t *testing.T) {
 	checkFiles(t, s)
 }
 
-// TestTakeoverDuringAPause starts a server of another host. The first one must acknowledge no
-// write that the second one lacks, and answer no new request.
+// TestTakeoverDuringAPause pauses a server, and starts a second one as another host. When the first
+// server wakes, it must acknowledge no write that the second one lacks, and answer no new request.
 func TestTakeoverDuringAPause(t *testing.T) {
 	t.Parallel()
 	first := newStore(t).Serve(shortLeases)
@@ -69,7 +69,7 @@ func TestTakeoverDuringAPause(t *testing.T) {
 		_, err := first.Try(http.StatusOK, harness.Request{Method: http.MethodGet, URL: "/" + buckets[0]})
 		late <- err
 	}()
-	time.Sleep(lease.Test.Renewal()) // the request waits in the kernel
+	time.Sleep(lease.Test.Renewal()) // Meanwhile the request waits in the kernel's buffer.
 	first.Server.Thaw()
 	rig.AwaitExit(t, first.Server.Process, daemon.ExitLost)
 	if <-late == nil {
@@ -79,8 +79,9 @@ func TestTakeoverDuringAPause(t *testing.T) {
 	l.verify(second)
 }
 
-// TestCopyDuringAPause puts a copy of the services in their place. The paused server must not go on
-// with files that have lost their names.
+// TestCopyDuringAPause replaces the directories of the services by a copy while the server is
+// paused. When the server wakes, it must not go on writing the replaced files that it still has
+// open.
 func TestCopyDuringAPause(t *testing.T) {
 	t.Parallel()
 	s := newStore(t).Serve(shortLeases)
@@ -89,7 +90,7 @@ func TestCopyDuringAPause(t *testing.T) {
 	services := filepath.Join(s.Dir, "services")
 	old := s.Path("old")
 	must.Succeed(t, os.Rename(services, old))
-	harness.Run(t, exec.Command("cp", "-a", old, services)) // keeps the holes
+	harness.Run(t, exec.Command("cp", "-a", old, services)) // cp keeps the holes of the files.
 	s.Server.Thaw()
 	_, err := s.SDK(harness.NoRetries).CreateBucket(t.Context(), &awss3.CreateBucketInput{Bucket: &buckets[0]})
 	if err == nil {

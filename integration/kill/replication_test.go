@@ -24,8 +24,8 @@ import (
 )
 
 // TestKilledWhileReplicating kills the server while it replicates a bucket, and starts it again.
-// The copy must get the newest version of each key that was acknowledged. A new server finds what
-// the old one has left after a minute or two, so this runs only with OSTOR_CRASH=long.
+// The destination must get the newest acknowledged version of each key. A restarted server needs a
+// minute or two to find the unfinished work, so the test runs only with OSTOR_CRASH=long.
 func TestKilledWhileReplicating(t *testing.T) {
 	if os.Getenv("OSTOR_CRASH") != "long" {
 		t.Skip("waits for some minutes: OSTOR_CRASH=long")
@@ -36,7 +36,8 @@ func TestKilledWhileReplicating(t *testing.T) {
 	from, to := aws.String("source"), aws.String("copies")
 	const workers, rounds = 8, 4
 	const absent = "no object" // the content of a key before its first write
-	// The newest content of each key. Further elements come from writes that got no answer.
+	// contents has the possible contents of each key: first the last acknowledged one, then those
+	// of unanswered writes.
 	contents := make([]map[string][]string, workers)
 	s := newStore(t).Serve()
 	client := s.SDK(harness.NoRetries)
@@ -60,7 +61,7 @@ func TestKilledWhileReplicating(t *testing.T) {
 					_, err := client.PutObject(ctx, &awss3.PutObjectInput{Bucket: from, Key: &key,
 						Body: strings.NewReader(body)})
 					if err != nil {
-						return // killed
+						return // The server was killed.
 					}
 					contents[w][key] = []string{body}
 				}

@@ -28,11 +28,12 @@ import (
 )
 
 // TestTwoStoresAgree has two stores that replicate a bucket to each other, while clients on both
-// sides write, delete and tag the same keys. In each round, a sender is killed when the other store
-// has executed one of its requests, before it has the reply. The receiver is often killed too.
+// sides write, delete and tag the same keys. In each round one store is killed at a bad moment: the
+// other store has executed one of its requests, but the reply has not arrived. The other store is
+// often killed too.
 //
 // In the end both stores must have each version once, with the same tags, and the same current
-// version. No write may have lost to one that had ended before it began.
+// version. A write must never lose to a write that had ended before it began.
 func TestTwoStoresAgree(t *testing.T) {
 	longtest.Only(t, "waits a minute until the gateways find the changes that were left behind")
 	t.Parallel()
@@ -53,13 +54,15 @@ func TestTwoStoresAgree(t *testing.T) {
 			rng := rand.New(rand.NewPCG(rng.Uint64(), 0))
 			clients.Go(func() {
 				for n := 0; n < 300 && !stop.Load(); n++ {
-					// A restarted store holds the changes of its old keys back for a while.
+					// Use new keys in each round, because a restarted store delays the changes of
+					// its old keys for a while.
 					s.act(h, rng, fmt.Sprintf("k%d-%d", round, rng.IntN(4)))
 				}
 			})
 		}
 		rig.Wait.Every(time.Millisecond).Until(t, "replicas", killed.Load)
-		time.Sleep(time.Duration(rng.IntN(30)) * time.Millisecond) // the receiver's client goes on alone
+		// Let the receiver's client work alone for a moment.
+		time.Sleep(time.Duration(rng.IntN(30)) * time.Millisecond)
 		both := rng.IntN(2) == 0
 		if both {
 			receiver.Kill()
@@ -67,7 +70,8 @@ func TestTwoStoresAgree(t *testing.T) {
 		stop.Store(true)
 		clients.Wait()
 		sender.Server.Start()
-		if both { // otherwise the receiver sends nothing for a while, as if its link were down
+		// If the receiver is not killed, it sends nothing for a while, as if its link were down.
+		if both {
 			receiver.Server.Start()
 			first = 1 - first
 		}
@@ -83,7 +87,7 @@ func TestTwoStoresAgree(t *testing.T) {
 	t.Logf("%d writes to %d keys in %d rounds", h.count.Load(), len(h.writes), rounds)
 }
 
-// side is one of two stores. The other one reaches it through a link that sees each request.
+// side is one of the two stores. The other store reaches it through a proxy that sees each request.
 type side struct {
 	*rig.Store
 	link *httptest.Server
@@ -97,7 +101,7 @@ func newSide(t *testing.T) *side {
 	s.Run("ostor-ctl", "put-settings", discovery.SettingLocalTargets+"=1")
 	s.Serve()
 	s.link = httptest.NewServer(&httputil.ReverseProxy{
-		Rewrite: func(r *httputil.ProxyRequest) { // the signature covers the host, so that stays
+		Rewrite: func(r *httputil.ProxyRequest) { // Keep the Host header, because the signature covers it.
 			r.Out.URL.Scheme = "http"
 			r.Out.URL.Host = strings.TrimPrefix(s.Endpoint, "http://")
 		},
@@ -127,7 +131,7 @@ func (s *side) replicateTo(other *side) {
 		"X-Amz-Geo-Access-Secret: "+keys.SecretKey)
 }
 
-// killAfter kills the other store when this one has executed a number of its requests.
+// killAfter kills the other store as soon as this store has executed a number of requests from it.
 func (s *side) killAfter(requests int, other *harness.Process) (killed *atomic.Bool) {
 	var seen atomic.Int64
 	killed = new(atomic.Bool)
@@ -157,7 +161,7 @@ func (s *side) act(h *history, rng *rand.Rand, key string) {
 	var err error
 	switch rng.IntN(8) {
 	case 0, 1:
-		_, _ = s.send("PUT", key+"?tagging", // the key may have no object
+		_, _ = s.send("PUT", key+"?tagging", // This fails if the key has no object.
 			"<Tagging><TagSet><Tag><Key>n</Key><Value>"+w.name+"</Value></Tag></TagSet></Tagging>")
 		return
 	case 2:
@@ -194,16 +198,17 @@ func (s *side) upload(key, body string) error {
 	return err
 }
 
-// deleteMarker is the name of all writes that add a delete marker. Other writes have their name as
-// their content.
+// deleteMarker is the name that the history gives to each write that adds a delete marker. Any
+// other write is named by its content.
 const deleteMarker = "marker"
 
-// storedVersion is all that two stores must agree on.
+// storedVersion has the properties of a version on which the two stores must agree.
 type storedVersion struct{ name, modified, tags string }
 
 var listedVersion = regexp.MustCompile(`<(Version|DeleteMarker)>.*?<VersionId>(\w+)<.*?<LastModified>(.*?)<`)
 
-// versions returns the versions of a key, the current one first. It fails if one still waits.
+// versions returns the versions of a key, the current one first. It returns an error if a version
+// still waits for replication.
 func (s *side) versions(key string) (all []storedVersion, err error) {
 	list, err := s.send("GET", "?versions&prefix="+url.QueryEscape(key), "")
 	if err != nil {
@@ -241,7 +246,7 @@ type history struct {
 
 type write struct {
 	name                string
-	begun, acknowledged time.Time // a write without an answer has no second time
+	begun, acknowledged time.Time // acknowledged is zero for an unanswered write
 }
 
 func (h *history) add(key string, w write) {
@@ -261,7 +266,7 @@ func (h *history) compare(a, b *side) error {
 		if err := errors.Join(errHere, errThere); err != nil {
 			return err
 		}
-		if !maps.Equal(counted(here), counted(there)) || len(here) > 0 && here[0] != there[0] {
+		if !maps.Equal(counted(here), counted(there)) || (len(here) > 0 && here[0] != there[0]) {
 			return fmt.Errorf("%s has the versions %v in one store, and %v in the other", key, here, there)
 		}
 		if err := checkWrites(h.writes[key], here); err != nil {
@@ -306,7 +311,8 @@ func checkWrites(writes []write, versions []storedVersion) error {
 	if len(versions) == 0 {
 		return nil
 	}
-	// Writes of one millisecond get positions that are a little ahead of the clock.
+	// Allow for some drift. Writes within one millisecond get distinct positions, which so run a
+	// little ahead of the clock.
 	const drift = 20 * time.Millisecond
 	mayWin := func(w write) bool {
 		return w.name == versions[0].name && (w.acknowledged.IsZero() || w.acknowledged.Add(drift).After(last))

@@ -23,12 +23,12 @@ type worker struct {
 	bucket *string
 	rng    *rand.Rand
 	state  map[string]*value
-	acked  int          // writes
-	steps  atomic.Int64 // that have succeeded
+	acked  int          // the number of acknowledged writes
+	steps  atomic.Int64 // the number of successful steps
 }
 
-// value is the acknowledged state of a key. If the last request got no answer, pending is its
-// result.
+// value is the acknowledged state of a key. If the last request got no answer, pending is the state
+// that this request would have left.
 type value struct {
 	acked   []byte // nil = absent
 	pending *[]byte
@@ -105,7 +105,8 @@ func (w *worker) multipart(ctx context.Context, c *awss3.Client, key string, v *
 	}
 	whole := append(bytes.Repeat([]byte{byte(w.rng.Uint32())}, 5<<20), w.body()...)
 	var parts []types.CompletedPart
-	if n := len(v.acked); n > 5<<20 && v.pending == nil { // the first part is a copy of the old object's end
+	// If the old object is large enough, copy its end as the first part.
+	if n := len(v.acked); n > 5<<20 && v.pending == nil {
 		copy(whole, v.acked[n-5<<20:])
 		out, err := c.UploadPartCopy(ctx, &awss3.UploadPartCopyInput{Bucket: w.bucket, Key: &key, UploadId: up.UploadId,
 			PartNumber: aws.Int32(1), CopySource: aws.String(*w.bucket + "/" + key),
