@@ -24,13 +24,14 @@ import (
 	"golang.org/x/term"
 )
 
-// part is code to mutate, and directories with tests of it. Tests beside the code always run.
+// part is some code to mutate, with the directories whose tests should notice that. The tests
+// beside the code always run too.
 type part struct {
 	files []string // files and directories
 	tests []string
 }
 
-// parts has authorisation, signatures, leases and the store.
+// parts is the code that is mutated by default: authorisation, signatures, leases and the store.
 var parts = []part{
 	{[]string{"gateway/request_authorize.go", "gateway/request_authenticate.go"}, nil},
 	{[]string{"gateway/access", "gateway/acl", "gateway/policy"}, []string{"integration/iam"}},
@@ -64,7 +65,8 @@ func main() {
 	}
 }
 
-// choose returns what to mutate, and adds a directory of tests.
+// choose returns the parts that the flag -only names, with the directory tests added to their
+// tests.
 func choose(only, tests string) []part {
 	more := part{tests: strings.Fields(tests)}
 	if only == "" {
@@ -81,7 +83,7 @@ func choose(only, tests string) []part {
 	return []part{chosen}
 }
 
-// within reports whether a file is the other one, or in that directory.
+// within reports whether file is dir itself, or lies below dir.
 func within(file, dir string) bool { return file == dir || strings.HasPrefix(file, dir+"/") }
 
 // mutate writes a list of the mutations that survive. known has mutations to leave out.
@@ -156,7 +158,8 @@ func prepare(ctx context.Context, root, work string, parts []part) (*rewriter, [
 	return r, tests, err
 }
 
-// progress returns a function that counts on a terminal.
+// progress returns a function that counts one finished item, and shows the count if the output is a
+// terminal.
 func progress(what string, all int) func() {
 	if !term.IsTerminal(int(os.Stderr.Fd())) {
 		return func() {}

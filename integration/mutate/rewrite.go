@@ -23,7 +23,7 @@ type mutation struct {
 	id   int
 	file string // relative to the module
 	line int
-	name string // of the function
+	name string // the name of the mutated function
 	text string // what changes
 }
 
@@ -35,7 +35,8 @@ type goPackage struct {
 	GoFiles                 []string
 }
 
-// listPackages returns packages and their dependencies, which it compiles.
+// listPackages returns the packages in some directories, and their dependencies. It compiles them
+// for their type information.
 func listPackages(root string, dirs []string) ([]*goPackage, error) {
 	args := []string{"list", "-export", "-deps", "-json=ImportPath,Dir,Export,GoFiles"}
 	cmd := exec.Command("go", append(args, dirs...)...)
@@ -56,23 +57,24 @@ func listPackages(root string, dirs []string) ([]*goPackage, error) {
 	return all, nil
 }
 
-// runtimePackage is what the new code imports.
+// runtimePackage is the package that the mutated code imports.
 const runtimePackage = "ostor/integration/mutate/mutant"
 
-// rewriter writes a second version of source files. It contains all mutations, and package mutant
-// switches one of them on. The tests are so compiled once, and not for each mutation.
+// rewriter writes a second version of source files. That version contains all mutations, and
+// package mutant switches one of them on at run time. So the tests are compiled once, and not for
+// each mutation.
 type rewriter struct {
 	root      string                 // the directory of the module
 	wanted    func(file string) bool // whether to mutate a file
 	mutations []*mutation
 
-	// of the current file
+	// The following fields describe the file that is being rewritten.
 	fset  *token.FileSet
 	info  *types.Info
 	file  string
-	name  string // of the last function
+	name  string // the name of the function that is being visited
 	src   []byte
-	names map[string]string // import path to name
+	names map[string]string // the names of the file's imports, by their paths
 	edits []edit
 }
 
@@ -80,7 +82,7 @@ type rewriter struct {
 type edit struct {
 	at      int
 	text    string
-	closing bool // ends what an earlier edit began
+	closing bool // the edit closes a bracket that an earlier edit has opened
 }
 
 // wrap puts text before and after a node.
@@ -135,7 +137,7 @@ func (r *rewriter) rewrite(p *goPackage, all []*goPackage) (map[string][]byte, e
 	return result, nil
 }
 
-// rewriteFile returns nil if there is nothing to mutate.
+// rewriteFile returns the mutated text of a file, or nil if the file has nothing to mutate.
 func (r *rewriter) rewriteFile(f *ast.File) []byte {
 	r.names = map[string]string{}
 	for _, spec := range f.Imports {
@@ -150,14 +152,14 @@ func (r *rewriter) rewriteFile(f *ast.File) []byte {
 	if r.edits == nil {
 		return nil
 	}
-	// On the line of the package clause, so that the numbers of the lines stay.
+	// Put the import on the line of the package clause, so that all line numbers stay the same.
 	r.edits = append(r.edits, edit{at: r.offset(f.Name.End()), text: `; import mutant_ "` + runtimePackage + `"`})
 	return applyEdits(r.src, r.edits)
 }
 
 func applyEdits(src []byte, edits []edit) []byte {
-	// The visitor sees the outer expression first. So the edit that closes it is the last one at an
-	// offset.
+	// An outer expression is visited before the inner ones. If several closing edits have the same
+	// offset, that of the outer expression must therefore come last.
 	n := len(edits)
 	order := make([]int, n)
 	for i := range order {

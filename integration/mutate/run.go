@@ -26,14 +26,14 @@ import (
 // test is one test function. It runs alone or with others of its package.
 type test struct {
 	binary, dir, name string
-	cost              time.Duration // of the processor
-	took              time.Duration // longer than cost if the test waits, or the machine is busy
+	cost              time.Duration // the CPU time of one run
+	took              time.Duration // the clock time; more than cost if the test waits or the machine is busy
 	reaches           []int         // the mutations that it can notice
-	killed            int           // how many it has noticed
+	killed            int           // how many mutations the test has noticed
 }
 
-// compile builds the tests of packages with the new sources, and returns all that pass without a
-// mutation. work is a directory for files.
+// compile builds the tests of some packages with the mutated sources. It returns the tests that
+// pass while no mutation is on. work is a directory for temporary files.
 func compile(ctx context.Context, work string, sources map[string][]byte, pkgs []*goPackage) ([]*test, error) {
 	overlay := struct{ Replace map[string]string }{map[string]string{}}
 	for name, text := range sources {
@@ -59,7 +59,7 @@ func compile(ctx context.Context, work string, sources map[string][]byte, pkgs [
 			return nil, fmt.Errorf("compile the tests of %s: %w\n%s", p.ImportPath, err, out)
 		}
 		if _, err := os.Stat(binary); os.IsNotExist(err) {
-			continue // no tests
+			continue // The package has no tests.
 		}
 		cmd := exec.CommandContext(ctx, binary, "-test.list", "^(Test|Fuzz|Example)")
 		cmd.Dir = p.Dir
@@ -114,7 +114,7 @@ func lastLine(out []byte) []byte {
 }
 
 // run runs tests of one package, and reports whether one fails or takes longer than the timeout.
-// cost is the time of the processor.
+// cost is the CPU time of the run.
 func run(ctx context.Context, tests []*test, timeout time.Duration, env string) (
 	failed bool, out []byte, cost time.Duration,
 ) {
@@ -128,7 +128,8 @@ func run(ctx context.Context, tests []*test, timeout time.Duration, env string) 
 		"-test.run", "^("+strings.Join(names, "|")+")$")
 	cmd.Dir = tests[0].dir
 	cmd.Env = append(os.Environ(), env)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // tests may have started processes
+	// Use a process group, so that a kill also ends the processes that the tests have started.
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	cmd.WaitDelay = time.Second
 	out, err := cmd.CombinedOutput()
@@ -140,7 +141,7 @@ func run(ctx context.Context, tests []*test, timeout time.Duration, env string) 
 
 // hunter looks for tests that fail when a mutation is on.
 type hunter struct {
-	budget time.Duration // the tests of one mutation may cost as much
+	budget time.Duration // the most CPU time that the tests of one mutation may take
 
 	mu    sync.Mutex
 	tests []*test
@@ -197,7 +198,7 @@ func (h *hunter) survives(ctx context.Context, m *mutation) bool {
 		h.mu.Lock()
 		defer h.mu.Unlock()
 		for _, t := range tests {
-			if found := failure.FindSubmatch(out); len(tests) == 1 || found != nil && string(found[1]) == t.name {
+			if found := failure.FindSubmatch(out); len(tests) == 1 || (found != nil && string(found[1]) == t.name) {
 				t.killed++
 			}
 		}
@@ -220,7 +221,7 @@ func (h *hunter) choose(id int) [][]*test {
 	cost := func(t *test) time.Duration { return t.cost / time.Duration(1+t.killed) }
 	slices.SortStableFunc(tests, func(a, b *test) int { return cmp.Compare(cost(a), cost(b)) })
 	var groups [][]*test
-	shared := map[string]int{} // the group of a binary
+	shared := map[string]int{} // the index of each test binary's shared group
 	left := h.budget
 	for i, t := range tests {
 		left -= t.cost

@@ -14,7 +14,7 @@ import (
 func (r *rewriter) visit(n ast.Node, stack []ast.Node) bool {
 	switch n := n.(type) {
 	case *ast.GenDecl:
-		return n.Tok == token.VAR // the compiler needs the values of constants
+		return n.Tok == token.VAR // Constants cannot be mutated at run time.
 	case *ast.ArrayType:
 		return false
 	case *ast.FuncDecl:
@@ -67,12 +67,13 @@ func (r *rewriter) deleteStatement(n ast.Stmt, stack []ast.Node) {
 	r.wrap(n, fmt.Sprintf("if !mutant_.On(%d) { ", r.add(n, "deleted: %s", r.text(n))), " }")
 }
 
-// untested are packages whose calls may be wrong or missing without an effect that tests see.
+// untested are the packages whose calls are not mutated, because no test could see the effect.
 var untested = []string{
 	"log/slog", "github.com/prometheus/", "ostor/internal/base/invariant", "ostor/internal/observe/logkey", "sync",
 }
 
-// isUntested reports calls that log, count, assert, lock, panic, or get and free resources.
+// isUntested reports whether e is a call that logs, counts, asserts, locks, panics, or gets or
+// frees a resource.
 func (r *rewriter) isUntested(e ast.Expr) bool {
 	call, ok := e.(*ast.CallExpr)
 	if !ok {
@@ -95,9 +96,9 @@ func (r *rewriter) isUntested(e ast.Expr) bool {
 		slices.ContainsFunc(untested, func(path string) bool { return strings.HasPrefix(f.Pkg().Path(), path) })
 }
 
-// returnNil adds a mutation that returns nil instead of an error. Errors that a function passes on,
-// and the ones in the body of an if, need none: the mutations of the condition have the same
-// effect.
+// returnNil adds a mutation that returns nil instead of an error. It skips errors that a function
+// only passes on, and returns in the body of an if. Mutating the condition has the same effect
+// there.
 func (r *rewriter) returnNil(n *ast.ReturnStmt, stack []ast.Node) {
 	var results *ast.FieldList
 	for _, outer := range stack {
@@ -132,7 +133,7 @@ func (r *rewriter) visitExpression(n ast.Expr, stack []ast.Node) bool {
 	}
 	parent := stack[len(stack)-1]
 	if pair, ok := parent.(*ast.KeyValueExpr); ok && pair.Key == n {
-		return false // the key of an array must be constant
+		return false // The index in an array literal must stay a constant.
 	}
 	if r.info.Types[n].IsType() {
 		return false
@@ -151,7 +152,8 @@ func (r *rewriter) visitExpression(n ast.Expr, stack []ast.Node) bool {
 	return !ok || !r.formats(call)
 }
 
-// formats reports whether a function takes any values. Then it writes them into a text.
+// formats reports whether the called function takes values of any type. Such a function only
+// formats them as text.
 func (r *rewriter) formats(call *ast.CallExpr) bool {
 	f, ok := r.info.TypeOf(call.Fun).(*types.Signature)
 	return ok && f.Variadic() && f.Params().At(f.Params().Len()-1).Type().String() == "[]any"
@@ -162,7 +164,7 @@ func (r *rewriter) changeConstant(n ast.Expr, parent ast.Node) {
 	t := r.info.Types[n]
 	if ret, ok := parent.(*ast.ReturnStmt); ok && types.Identical(t.Type, types.Typ[types.Bool]) {
 		if last := ret.Results[len(ret.Results)-1]; last != n && r.text(last) != "nil" {
-			return // nobody looks at a result beside an error
+			return // Nobody uses a result that is returned together with an error.
 		}
 		opposite := !constant.BoolVal(t.Value)
 		id := r.add(n, "returns %t instead of %s", opposite, r.text(n))
@@ -176,7 +178,8 @@ func (r *rewriter) changeConstant(n ast.Expr, parent ast.Node) {
 	basic, ok := t.Type.(*types.Basic)
 	isDuration := t.Type.String() == "time.Duration" && r.names["time"] != ""
 	isNumber := ok && basic.Info()&types.IsInteger != 0 && basic.Info()&types.IsUntyped == 0
-	if !exact || !isNumber && !isDuration || value < 2 || value < 16 && !hasName(n) {
+	isWorthChanging := value >= 16 || (value >= 2 && hasName(n))
+	if !exact || (!isNumber && !isDuration) || !isWorthChanging {
 		return
 	}
 	name := r.names["time"] + ".Duration"
@@ -198,8 +201,9 @@ func hasName(n ast.Node) bool {
 	return found
 }
 
-// decideOtherwise makes a condition always true or always false. In a && b it makes each half true,
-// and the whole false. In a || b it makes each half false, and the whole true.
+// decideOtherwise adds mutations that make a condition always true or always false. For a && b,
+// they make each half true, and the whole false. For a || b, they make each half false, and the
+// whole true.
 func (r *rewriter) decideOtherwise(n ast.Expr, stack []ast.Node) {
 	if t := r.info.TypeOf(n); t == nil || !types.Identical(types.Default(t), types.Typ[types.Bool]) {
 		return
@@ -221,7 +225,7 @@ func (r *rewriter) decideOtherwise(n ast.Expr, stack []ast.Node) {
 		isTrue = isTrue && p.Op == token.LAND
 		isFalse = isFalse && p.Op == token.LOR
 	case *ast.ForStmt:
-		isTrue = false // an endless loop proves nothing
+		isTrue = false // An always true loop condition would only hang the tests.
 	case *ast.IfStmt, *ast.CaseClause, *ast.ReturnStmt:
 	case *ast.AssignStmt, *ast.KeyValueExpr, *ast.CallExpr:
 		if !isBinary {
@@ -258,7 +262,7 @@ func (r *rewriter) moveBoundary(n *ast.BinaryExpr) {
 	}
 }
 
-// isPure reports whether an expression can be evaluated twice.
+// isPure reports whether an expression has no side effects, so that it can be evaluated twice.
 func isPure(e ast.Expr) bool {
 	pure := true
 	ast.Inspect(e, func(n ast.Node) bool {

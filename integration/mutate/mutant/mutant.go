@@ -11,12 +11,13 @@ import (
 )
 
 const (
-	// Active is the variable with the number of the mutation that is switched on.
+	// Active is the environment variable that has the number of the mutation to switch on.
 	Active = "MUTANT"
-	// Reached is the variable with the name of a file. The process appends to it the number of each
-	// mutation that would have made a difference, once.
+	// Reached is the environment variable that names a file. The process appends to that file the
+	// number of each mutation that would have made a difference, once.
 	Reached = "MUTANT_REACHED"
-	// maxMemory ends a process whose endless loop allocates memory.
+	// maxMemory is the memory at which the process exits, in case a mutation causes an endless loop
+	// that allocates.
 	maxMemory = 4 << 30
 )
 
@@ -54,8 +55,8 @@ func On(id int) bool {
 	return id == active
 }
 
-// Bool returns x, or the opposite when a mutation is on: isTrue makes it always true, and isFalse
-// always false. There is no such mutation when the number is 0.
+// Bool returns x, unless one of two mutations is on. The mutation with the number isTrue makes the
+// result true, and isFalse makes it false. The number 0 stands for no mutation.
 func Bool(isTrue, isFalse int, x bool) bool {
 	id := isTrue
 	if x {
