@@ -16,8 +16,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// BenchmarkNginx compares HTTP and FastCGI between nginx and a gateway. ms-nginx is the CPU time of
-// nginx for each request, which a busy machine changes less than the time.
+// BenchmarkNginx compares HTTP and FastCGI between nginx and a gateway. The metric ms-nginx is
+// nginx's CPU time for each request. A busy machine distorts it less than the clock time.
 func BenchmarkNginx(b *testing.B) {
 	for _, way := range []struct {
 		name  string
@@ -72,7 +72,7 @@ func (p *proxy) nginxCPU() (ticks int) {
 		stat, err := os.ReadFile("/proc/" + child + "/stat")
 		must.Succeed(p.t, err)
 		f := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:]))
-		for _, text := range f[11:13] { // user and system time
+		for _, text := range f[11:13] { // These fields are the user and the system time.
 			n, err := strconv.Atoi(text)
 			must.Succeed(p.t, err)
 			ticks += n

@@ -17,8 +17,9 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// TestConsole signs in through nginx. The session needs HTTPS, a download comes from the console,
-// and a share link leads to the domain of S3 without a warning.
+// TestConsole uses the console through nginx. The session's cookie must require HTTPS, and
+// downloads must come from the console. A share link must lead to the domain of S3, without a
+// warning.
 func TestConsole(t *testing.T) {
 	t.Parallel()
 	p := startProxy(t, true, []string{"--console-domain", consoleDomain})

@@ -28,7 +28,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// ways are the protocols to nginx and to the gateways.
+// ways are the combinations of the protocol from clients to nginx and the protocol from nginx to
+// the gateways.
 var ways = []struct {
 	name   string
 	secure bool
@@ -53,7 +54,8 @@ func TestClients(t *testing.T) {
 			p.addresses()
 			p.customerKey()
 			p.abort()
-			// nginx removes the names of such files at once, so only its log shows them.
+			// nginx must not have buffered a body in a temporary file. It unlinks such files at
+			// once, so only its log shows them.
 			if log, err := os.ReadFile(p.store.Path("error.log")); err != nil ||
 				bytes.Contains(log, []byte("buffered to a temporary file")) {
 				t.Errorf("nginx has stored bodies in files: %s, %v", log, err)
@@ -82,7 +84,8 @@ func (p *proxy) objects(c *s3.Client, bucket string) {
 	}
 	for i, key := range keys {
 		body := bytes.Repeat([]byte(key), 1+i*30_000)
-		// A reader that cannot seek is sent in aws-chunked encoding with a trailer, over HTTPS.
+		// Over HTTPS, the SDK sends a reader that cannot seek in aws-chunked encoding with a
+		// trailer.
 		var src io.Reader = bytes.NewReader(body)
 		if p.secure {
 			src = io.MultiReader(src)
@@ -178,7 +181,7 @@ func (p *proxy) customerKey() {
 		Key: aws.String("secret"), Body: strings.NewReader("x"), SSECustomerAlgorithm: aws.String("AES256"),
 		SSECustomerKey:    aws.String(base64.StdEncoding.EncodeToString(key)),
 		SSECustomerKeyMD5: aws.String(base64.StdEncoding.EncodeToString(sum[:]))})
-	if (err == nil) != p.secure || !p.secure && !strings.Contains(err.Error(), "secure connection") {
+	if (err == nil) != p.secure || (!p.secure && !strings.Contains(err.Error(), "secure connection")) {
 		p.t.Errorf("SSE-C: %v", err)
 	}
 }
@@ -192,10 +195,10 @@ func (p *proxy) abort() {
 	ctx, cancel := context.WithCancel(p.t.Context())
 	body, sent := io.Pipe()
 	go func() {
-		_, _ = sent.Write(make([]byte, 1<<20)) // fails when the request has ended
-		time.Sleep(500 * time.Millisecond)     // until nginx has passed it on
+		_, _ = sent.Write(make([]byte, 1<<20)) // This fails if the request has ended already.
+		time.Sleep(500 * time.Millisecond)     // Give nginx time to pass the bytes on.
 		cancel()
-		_ = sent.CloseWithError(context.Canceled) // the transport may wait for the body
+		_ = sent.CloseWithError(context.Canceled) // Unblock the transport, which may wait for more of the body.
 	}()
 	req, err := http.NewRequestWithContext(ctx, http.MethodPut, url.URL, body)
 	must.Succeed(p.t, err)
@@ -203,7 +206,8 @@ func (p *proxy) abort() {
 	if _, err := p.transport().RoundTrip(req); !errors.Is(err, context.Canceled) {
 		p.t.Errorf("an aborted upload: %v", err)
 	}
-	// After a minute the gateway would give the stalled upload up anyway.
+	// Wait for less than a minute, because then the gateway would give up the stalled upload
+	// anyway.
 	harness.Within(45*time.Second).For(p.t, "the gateway to notice an aborted upload", func() error {
 		if log, _ := os.ReadFile(p.store.Path("access.log")); !strings.Contains(string(log), "key=aborted status=4") {
 			return fmt.Errorf("its log has %s", harness.Tail(string(log), 600))
@@ -212,7 +216,8 @@ func (p *proxy) abort() {
 	})
 }
 
-// brokenGateway closes each connection after the first byte. It counts them.
+// brokenGateway starts a server that closes each connection after its first byte. It counts these
+// connections.
 func brokenGateway(t *testing.T) (address string, requests *atomic.Int64) {
 	t.Helper()
 	l := harness.Listen(t, "127.0.0.1")
@@ -231,7 +236,8 @@ func brokenGateway(t *testing.T) (address string, requests *atomic.Int64) {
 	return l.Addr().String(), requests
 }
 
-// TestReadsGoOn: when a gateway fails, nginx sends reads to another one. It also listens on IPv6.
+// TestReadsGoOn checks that nginx sends a read to another gateway when the first one fails. It also
+// checks that nginx listens on IPv6.
 func TestReadsGoOn(t *testing.T) {
 	t.Parallel()
 	for _, flags := range [][]string{nil, {"--fastcgi"}} {
@@ -261,7 +267,7 @@ func TestCutRead(t *testing.T) {
 		l := harness.Listen(t, "127.0.0.1")
 		dying := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("X-Dying", "1")
-			if r.URL.Path == "/box/k" { // the other path has a reply without a length
+			if r.URL.Path == "/box/k" { // The reply for the other path has no Content-Length.
 				w.Header().Set("Content-Length", "1000000")
 			}
 			_, _ = w.Write(make([]byte, 100_000))
@@ -271,7 +277,7 @@ func TestCutRead(t *testing.T) {
 		go func() { _ = dying.Serve(fastcgi.Listener{Listener: l}) }()
 		t.Cleanup(func() { _ = dying.Close() })
 		p := startProxy(t, false, flags, l.Addr().String())
-		// After 75 s nginx would close the idle connection anyway.
+		// The timeout is below 75 s, after which nginx would close the idle connection anyway.
 		client := &http.Client{Transport: p.transport(), Timeout: time.Minute}
 		cut := 0
 		for _, path := range []string{"/box/k", "/box/k", "/box", "/box"} {
@@ -280,7 +286,7 @@ func TestCutRead(t *testing.T) {
 			n, err := io.Copy(io.Discard, resp.Body)
 			_ = resp.Body.Close()
 			if resp.Header.Get("X-Dying") == "" {
-				continue // another gateway has answered
+				continue // The healthy gateway has answered.
 			}
 			cut++
 			if !errors.Is(err, io.ErrUnexpectedEOF) {
@@ -293,8 +299,9 @@ func TestCutRead(t *testing.T) {
 	}
 }
 
-// lateListener accepts connections whose end comes as late as possible: when nginx has closed them,
-// or has sent another request that nobody reads.
+// lateListener accepts connections that delay their own closing as long as possible. Such a
+// connection closes only when nginx has closed its end, or has sent another request, which nobody
+// reads.
 type lateListener struct{ net.Listener }
 
 func (l lateListener) Accept() (net.Conn, error) {
@@ -323,7 +330,7 @@ func TestEndOfConnection(t *testing.T) {
 	p := startProxy(t, false, []string{"--fastcgi"}, l.Addr().String())
 	client := &http.Client{Transport: p.transport(), Timeout: rig.Timeout}
 	closed := 0
-	for range 6 { // half of them go to the other gateway
+	for range 6 { // Half of the requests go to the other gateway.
 		req, err := http.NewRequestWithContext(t.Context(), http.MethodPut, p.endpoint()+"/box/k", nil)
 		must.Succeed(t, err)
 		resp, err := client.Do(req)
@@ -331,7 +338,7 @@ func TestEndOfConnection(t *testing.T) {
 		_ = resp.Body.Close()
 		if resp.Header.Get("X-Closing") != "" {
 			closed++
-		} else if resp.StatusCode != http.StatusNotFound { // there is no bucket
+		} else if resp.StatusCode != http.StatusNotFound { // 404 is right, because the bucket does not exist.
 			t.Errorf("got %s", resp.Status)
 		}
 	}
@@ -340,7 +347,8 @@ func TestEndOfConnection(t *testing.T) {
 	}
 }
 
-// TestNoRepetition: when a gateway fails during a write, nginx must not send it to another gateway.
+// TestNoRepetition checks that nginx does not repeat a write at another gateway when the first
+// gateway fails during it.
 func TestNoRepetition(t *testing.T) {
 	t.Parallel()
 	for _, flags := range [][]string{nil, {"--fastcgi"}} {
@@ -371,7 +379,8 @@ func TestNoRepetition(t *testing.T) {
 	}
 }
 
-// TestUpdate adds a gateway to the configuration. It keeps what an administrator has changed.
+// TestUpdate lets ostor-configure-nginx add a gateway to an existing configuration. The command
+// must keep what an administrator has changed there.
 func TestUpdate(t *testing.T) {
 	t.Parallel()
 	p := startProxy(t, false, nil)
@@ -386,7 +395,8 @@ func TestUpdate(t *testing.T) {
 	if got := read(); got != want || !strings.Contains(out, "nginx accepts the file") {
 		t.Errorf("%s\ngot %s\nwant %s", out, got, want)
 	}
-	// A file of 0.3.0 has no timeout for sending. Distributions give nginx few connections.
+	// Make the file look like one of 0.3.0, which has no timeout for sending. The command must also warn
+	// that nginx has only the few connections that distributions give it.
 	old := strings.Replace(want, "    proxy_send_timeout 300s;\n", "", 1)
 	harness.WriteFile(t, p.store.Path("ostor-s3.conf"), old)
 	out = p.configure([]string{"update", "--hold-for", "2m"}, "127.0.0.1:9")

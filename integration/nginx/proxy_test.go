@@ -43,14 +43,14 @@ func TestMain(m *testing.M) { rig.Main(m, 6) }
 type proxy struct {
 	t      testing.TB
 	store  *rig.Store
-	port   int // of nginx
+	port   int // the port on which nginx listens
 	pool   *x509.CertPool
 	secure bool
-	nginx  int // pid of its master
+	nginx  int // the pid of nginx's master process
 }
 
-// startProxy starts a store, and nginx with the configuration for these flags. other are more
-// addresses of gateways.
+// startProxy starts a store, and an nginx that ostor-configure-nginx has configured with flags.
+// other has the addresses of further gateways.
 func startProxy(t testing.TB, secure bool, flags []string, other ...string) *proxy {
 	t.Helper()
 	if _, isTest := t.(*testing.T); isTest {
@@ -63,7 +63,7 @@ func startProxy(t testing.TB, secure bool, flags []string, other ...string) *pro
 	harness.WriteFile(t, store.Path("kms.keys"), conform.KMSKeys)
 	store.Serve("--access-log", store.Path("access.log"), "--kms", store.Path("kms.keys"),
 		"--console", harness.FreeAddress(t))
-	t.Cleanup(store.Stop) // it must still stop after all that nginx has sent
+	t.Cleanup(store.Stop) // The store must still stop cleanly after all that nginx has sent.
 
 	p := &proxy{t: t, store: store, port: harness.FreePort(t), secure: secure}
 	if secure {
@@ -75,8 +75,8 @@ func startProxy(t testing.TB, secure bool, flags []string, other ...string) *pro
 	return p
 }
 
-// configure runs ostor-configure-nginx for the gateway of the store and others. The nginx that it
-// finds tests the configuration of this proxy.
+// configure runs ostor-configure-nginx for the store's gateway and the other addresses. When that
+// command calls nginx to test the result, nginx reads this proxy's configuration.
 func (p *proxy) configure(args []string, other ...string) string {
 	p.t.Helper()
 	if _, err := os.Stat(p.store.Path("bin")); err != nil {
@@ -95,8 +95,7 @@ func (p *proxy) configure(args []string, other ...string) string {
 	return harness.RunCombined(p.t, cmd)
 }
 
-// nginxConf is like the configuration of distributions, with a default server that has the same
-// settings as theirs.
+// nginxConf imitates the main configuration file of distributions, including their default server.
 const nginxConf = `pid %[1]s/nginx.pid;
 error_log %[1]s/error.log warn;
 events { worker_connections 768; }
@@ -129,7 +128,8 @@ func (p *proxy) startNginx() {
 		}
 	})
 	p.waitFor(p.address())
-	time.Sleep(1100 * time.Millisecond) // gateways look for ostor-configure-nginx once a second
+	// Gateways check once a second whether ostor-configure-nginx has run.
+	time.Sleep(1100 * time.Millisecond)
 }
 
 // waitFor waits until nginx listens on an address.
