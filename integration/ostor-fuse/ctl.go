@@ -14,7 +14,7 @@ import (
 	"ostor/internal/fault"
 )
 
-// ctlCommand causes faults in a running simulator.
+// ctlCommand returns the command that causes faults in a running simulator.
 func ctlCommand() *cobra.Command {
 	var socket string
 	cmd := &cobra.Command{

@@ -98,7 +98,7 @@ func serve(cmd *cobra.Command, o fusesim.Options, control string) (err error) {
 	}()
 	defer func() {
 		select {
-		case <-ended: // unmounted from outside
+		case <-ended: // Somebody else has unmounted the file system.
 		default:
 			err = errors.Join(err, c.Unmount())
 		}
