@@ -15,14 +15,17 @@ import (
 	"sync"
 	"testing"
 
-	_ "ostor/internal/testkit/longtest" // keeps the programs from warning of the variables of tests
+	// This import keeps the programs from warning about the variables that only tests use.
+	_ "ostor/internal/testkit/longtest"
 )
 
 var (
-	dir string // has the programs that this process has built
+	dir string // the directory with the programs that this process has built
 
 	building sync.Mutex
-	built    []string // packages. None is built twice, because a test may be running its program
+	// built has the packages that were built. None is built twice, because a test may be running
+	// its program.
+	built []string
 )
 
 // Main runs the tests of a package that calls Build, and removes the programs afterwards. Call it
@@ -94,8 +97,8 @@ func Build(packages ...string) (string, error) {
 	return dir, nil
 }
 
-// inheritedFlags returns the flags -race and -tags with which the test was built. So its programs
-// also look for races, and check their invariants.
+// inheritedFlags returns the flags -race and -tags with which the test was built. With the same
+// flags, the programs under test also look for races, and check their invariants.
 func inheritedFlags() []string {
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
