@@ -7,15 +7,15 @@ import (
 	"strings"
 )
 
-// describeFailures names the failed tests of each package. After the cases of each top-level test
-// it gives the command that repeats that test, because a case may need the ones before it.
-// .ci/steps.sh looks for the first words of these lines.
+// describeFailures lists the failed tests of each package. After the failed subtests of a top-level
+// test, it gives the command that repeats that whole test, because a subtest may need the ones
+// before it. .ci/steps.sh searches for the first words of these lines.
 func describeFailures(failed map[string][]string, repeat string) string {
 	var lines []string
 	add := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
 	for _, pkg := range slices.Sorted(maps.Keys(failed)) {
 		cases := innermost(failed[pkg])
-		if len(cases) == 0 { // it did not compile, or failed outside of its tests
+		if len(cases) == 0 { // The package did not compile, or failed outside of its tests.
 			add("FAILED: %s", pkg)
 			add("  repeat: %s PACKAGES=%s", repeat, pkg)
 		}
@@ -29,7 +29,7 @@ func describeFailures(failed map[string][]string, repeat string) string {
 	return strings.Join(lines, "\n")
 }
 
-// innermost returns the tests that are no parents of others, by their top-level tests.
+// innermost returns the tests that have no subtest in the list, grouped by their top-level tests.
 func innermost(tests []string) map[string][]string {
 	byTop := map[string][]string{}
 	for _, test := range slices.Compact(slices.Sorted(slices.Values(tests))) {

@@ -12,8 +12,8 @@ import (
 // heartbeatInterval is the time between two checks for silence.
 const heartbeatInterval = 15 * time.Second
 
-// startHeartbeat says what is running after each interval in which no package has ended, unless it
-// has just said the same. The returned function stops it.
+// startHeartbeat prints which tests are running, after each interval in which no package has ended.
+// It does not print the same line twice in a row. The returned function stops the heartbeat.
 func (p *progress) startHeartbeat() (stop func()) {
 	stopped := make(chan struct{})
 	var beating sync.WaitGroup

@@ -17,8 +17,8 @@ import (
 // event is a line of go test -json. See go doc cmd/test2json.
 type event struct {
 	Action, Package, Test, Output string
-	Key                           string  // of an attribute
-	Elapsed                       float64 // seconds
+	Key                           string  // the name of a test's attribute
+	Elapsed                       float64 // in seconds
 }
 
 // line is output of a test, or of the package if test is empty.
@@ -28,20 +28,20 @@ type line struct{ test, text string }
 type progress struct {
 	out      io.Writer
 	verbose  bool
-	repeat   string // see the flag
-	packages int    // see the flag
+	repeat   string // the value of -repeat
+	packages int    // the value of -packages
 
 	mu       sync.Mutex          // guards out and the fields below while the heartbeat runs
-	output   map[string][]line   // by package: what tests have printed that have not ended
-	running  map[string][]string // by package: the tests that have begun or continued, and not ended
-	failed   map[string][]string // by package: its failed tests, which may be none
+	output   map[string][]line   // the output of unfinished tests, by package
+	running  map[string][]string // the tests that are running, by package
+	failed   map[string][]string // the failed tests of each failed package; may be empty
 	sampled  map[string]bool     // tests that have tried only some of their cases
 	inReport map[string]bool     // packages in which the runtime is printing a report
 	results  []result
 
 	ended        int       // the number of packages that have passed or failed
-	lastEnd      time.Time // when the last of them did
-	lastActivity string    // what the heartbeat has said since then
+	lastEnd      time.Time // when the last package has ended
+	lastActivity string    // what the heartbeat has printed since lastEnd
 }
 
 func newProgress(out io.Writer, verbose bool) *progress {
@@ -49,13 +49,14 @@ func newProgress(out io.Writer, verbose bool) *progress {
 		failed: map[string][]string{}, sampled: map[string]bool{}, inReport: map[string]bool{}}
 }
 
-// follow reads events to their end. It fails if a test failed, or if there was none.
+// follow reads the events of go test to their end. It returns an error if a test has failed, or if
+// no test has run.
 func (p *progress) follow(events io.Reader) error {
 	begin := time.Now()
 	if err := p.read(events); err != nil {
 		return fmt.Errorf("read the output of go test: %w", err)
 	}
-	for pkg := range p.output { // go test was killed
+	for pkg := range p.output { // Output is left only if go test was killed.
 		p.endPackage(event{Action: "fail", Package: pkg})
 	}
 	if len(p.failed) > 0 {
@@ -113,15 +114,15 @@ func (p *progress) handle(e event) {
 	}
 }
 
-// isFromRuntime reports whether a line belongs to the report of a data race, a crash or a time-out.
-// go test ascribes it to the test that printed last, which may have passed.
+// isFromRuntime reports whether a line belongs to the runtime's report of a data race, a crash or a
+// time-out. go test ascribes such a line to the test that printed last, which may have passed.
 func (p *progress) isFromRuntime(e event) bool {
 	for _, first := range []string{"WARNING: DATA RACE", "panic: ", "fatal error: "} {
 		if strings.HasPrefix(e.Output, first) {
 			p.inReport[e.Package] = true
 		}
 	}
-	if e.Output == "==================\n" { // the tests go on after a data race
+	if e.Output == "==================\n" { // This line ends the report of a data race.
 		delete(p.inReport, e.Package)
 	}
 	return p.inReport[e.Package]
@@ -139,7 +140,8 @@ func (p *progress) endTest(e event) {
 	}
 	if e.Action == "fail" {
 		p.failed[e.Package] = append(p.failed[e.Package], e.Test)
-		p.flush(e.Package, func(l line) bool { return l.test == e.Test }) // the package may run for long
+		// Print the failure at once, because the rest of the package may run for long.
+		p.flush(e.Package, func(l line) bool { return l.test == e.Test })
 		return
 	}
 	r := result{Test: name, Skipped: e.Action == "skip", Sampled: p.sampled[name]}

@@ -36,7 +36,7 @@ func TestProgress(t *testing.T) {
 		func TestC(t *testing.T) { t.Log("last words"); go panic("boom"); select {} }`)
 	cmd := exec.Command("go", "test", "-json", "-vet=off", "./...")
 	cmd.Dir = dir
-	events, _ := cmd.Output() // it fails
+	events, _ := cmd.Output() // The module's tests fail on purpose.
 
 	var out strings.Builder
 	p := newProgress(&out, false)
@@ -144,7 +144,8 @@ func TestIncompleteRunsFail(t *testing.T) {
 	}
 }
 
-// The events are in the order in which go test prints them when one of two parallel tests hangs.
+// TestTimeOutShowsWhatHangs checks that a time-out names the test that hangs. Its events are in the
+// order in which go test prints them when one of two parallel tests hangs.
 func TestTimeOutShowsWhatHangs(t *testing.T) {
 	t.Parallel()
 	const events = `{"Action":"output","Package":"m","Test":"TestQuick","Output":"chatter\n"}
@@ -159,7 +160,8 @@ func TestTimeOutShowsWhatHangs(t *testing.T) {
 	}
 }
 
-// One of two parallel tests has a data race or crashes, and the other one gets the report.
+// TestReportsOfRuntimeShow checks that the report of a data race or a crash is printed, even if go
+// test ascribes it to a parallel test that passes.
 func TestReportsOfRuntimeShow(t *testing.T) {
 	t.Parallel()
 	for report, after := range map[string]string{
@@ -198,7 +200,7 @@ func TestSkips(t *testing.T) {
 		"m TestRoot/a: no root\nm TestLong: slow": "m TestLong was not skipped",
 	} {
 		err := checkSkips(&strings.Builder{}, dir, write(t, dir, "list", list))
-		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+		if (err == nil) != (want == "") || (err != nil && !strings.Contains(err.Error(), want)) {
 			t.Errorf("list %q: %v, want %q", list, err, want)
 		}
 	}

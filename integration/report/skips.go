@@ -11,8 +11,8 @@ import (
 	"strings"
 )
 
-// checkSkips fails for each test that never ran and is not in the list. It also fails for a line of
-// the list that excuses no test, so that the list stays short.
+// checkSkips returns an error if a test never ran, unless the file list excuses that test. A line
+// of that file which excuses no test is an error too, so that the list stays short.
 func checkSkips(out io.Writer, dir, list string) error {
 	skipped, err := neverRun(dir)
 	if err != nil {
@@ -35,7 +35,9 @@ func checkSkips(out io.Writer, dir, list string) error {
 		}
 		before := len(skipped)
 		maps.DeleteFunc(skipped, func(test, _ string) bool {
-			matches, _ := path.Match(pattern, test) // a bad pattern matches nothing, which is reported
+			// A malformed pattern matches nothing, and is then reported as a line that excuses no
+			// test.
+			matches, _ := path.Match(pattern, test)
 			return matches
 		})
 		if len(skipped) == before {
