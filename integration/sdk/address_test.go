@@ -18,8 +18,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// TestAddresses compares the addresses of buckets in each of Amazon's partitions, and at other
-// servers.
+// TestAddresses checks that our client and the SDK find the same address for a bucket, in each of
+// Amazon's partitions and at other servers.
 func TestAddresses(t *testing.T) {
 	regions := []string{"us-east-1", "eu-central-1", "ap-new-9", "cn-north-1", "us-gov-west-1", "eusc-de-east-1",
 		"us-iso-east-1", "us-isob-east-1", "eu-isoe-west-1", "us-isof-south-1", "aws-cn-global", "auto", "EU"}
@@ -32,13 +32,15 @@ func TestAddresses(t *testing.T) {
 				settings = append(settings, "endpoint_url = "+endpoint)
 			}
 			compareAddresses(t, settings, regions, buckets)
-			// We refuse these for each bucket at Amazon, the SDK only for a bucket in the host.
+			// Our client refuses these settings for every bucket at Amazon. The SDK does so only if
+			// the bucket is in the host name, so compare only such a bucket.
 			compareAddresses(t, settings, invalid, []string{"box"})
 		})
 	}
 }
 
-// TestOrderOfSettings compares which of several variables and lines of a profile wins.
+// TestOrderOfSettings checks that our client and the SDK agree on which of several variables and
+// profile lines wins.
 func TestOrderOfSettings(t *testing.T) {
 	for _, all := range [][]string{
 		{"AWS_ENDPOINT_URL=http://a.example", "AWS_ENDPOINT_URL_S3=http://b.example", "endpoint_url = http://c.example",
@@ -102,7 +104,7 @@ func outcome(u url.URL, err error) string {
 func configure(t *testing.T, settings []string) {
 	for _, variable := range os.Environ() {
 		if name, _, _ := strings.Cut(variable, "="); strings.HasPrefix(name, "AWS_") {
-			t.Setenv(name, "") // restores it after the test
+			t.Setenv(name, "") // Setenv restores the variable after the test.
 			must.Succeed(t, os.Unsetenv(name))
 		}
 	}

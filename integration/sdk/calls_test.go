@@ -24,7 +24,8 @@ import (
 var oddKeys = []string{"plain", "/first", "a//b/", "../up", "./.", "..", "a b+c%41&d=e?f#g", `<"ä'>\*~:@$,;(!)`,
 	"line\r\n\tend ", "\u0085\u2028\ue000😀"}
 
-// TestCalls compares the calls of both clients on a real store.
+// TestCalls makes each call with our client and with the SDK against a real store, and compares
+// their requests and results.
 func TestCalls(t *testing.T) {
 	t.Parallel()
 	c := storetest.Config(t)
@@ -196,7 +197,8 @@ func compareBuckets(t *testing.T, p *pair, bucket string) {
 	same(t, "owner", acl.Owner.ID, *like(t, err, p.sdk.GetBucketAcl, &s3.GetBucketAclInput{Bucket: &bucket}).Owner.ID)
 }
 
-// compareRefusals also checks that an empty or odd name does not turn a call into another one.
+// compareRefusals checks that both clients report the same refusals, and that an empty or odd name
+// does not turn a call into another one.
 func compareRefusals(t *testing.T, p *pair, bucket string) {
 	ctx := t.Context()
 	o := p.put(bucket, "a", "text")
@@ -232,7 +234,8 @@ func answering(documents ...string) s3api.Client {
 		}}
 }
 
-// TestFailureAfterStatus200 matters for moves, which delete an object once its copy has succeeded.
+// TestFailureAfterStatus200 checks that our client notices an error in the body of a reply with the
+// status 200. That matters for a move, which deletes an object once its copy has succeeded.
 func TestFailureAfterStatus200(t *testing.T) {
 	t.Parallel()
 	const begun = `<?xml version="1.0" encoding="UTF-8"?>` + "\n   "

@@ -87,7 +87,7 @@ func (e exchange) reply() *http.Response {
 		Body: io.NopCloser(bytes.NewReader(e.body))}
 }
 
-// describe returns all of a request that has a meaning for the server.
+// describe returns a text with all parts of a request that mean something to the server.
 func describe(t *testing.T, r *http.Request) string {
 	var body []byte
 	if r.ContentLength > 0 {
@@ -105,12 +105,13 @@ func describe(t *testing.T, r *http.Request) string {
 		var root element
 		must.Succeed(t, xml.Unmarshal(body, &root))
 		body = []byte(root.String())
-		// Digests depend on the order of the elements. The server verifies them.
+		// Digests depend on the order of the XML elements, which differs between the clients. The
+		// server verifies them anyway.
 		for _, name := range []string{"X-Amz-Content-Sha256", "X-Amz-Checksum-Crc32"} {
 			h.Set(name, fmt.Sprint(len(h.Get(name)), " characters"))
 		}
 	}
-	if r.URL.Query().Has("notification") { // the checksum is optional, and only we send it
+	if r.URL.Query().Has("notification") { // The checksum is optional here, and only our client sends it.
 		h.Del("X-Amz-Checksum-Crc32")
 	}
 	var lines []string
@@ -143,7 +144,8 @@ func (e element) String() string {
 // operation is a method of the SDK's client.
 type operation[In, Out any] func(context.Context, *In, ...func(*s3.Options)) (*Out, error)
 
-// like repeats with the SDK a call of our client, which has returned ours. Both must succeed.
+// like repeats a call of our client with the SDK. ours is the error that our client has returned.
+// Both calls must succeed.
 func like[In, Out any](t *testing.T, ours error, call operation[In, Out], in *In, options ...func(*s3.Options)) *Out {
 	t.Helper()
 	must.Succeed(t, ours)
@@ -152,7 +154,7 @@ func like[In, Out any](t *testing.T, ours error, call operation[In, Out], in *In
 	return out
 }
 
-// failsLike repeats with the SDK a call of our client. Both must report the same refusal.
+// failsLike repeats a failed call of our client with the SDK. Both must report the same refusal.
 func failsLike[In, Out any](t *testing.T, ours error, call operation[In, Out], in *In) {
 	t.Helper()
 	_, theirs := call(t.Context(), in)
@@ -166,7 +168,7 @@ func failsLike[In, Out any](t *testing.T, ours error, call operation[In, Out], i
 	same(t, "operation", got.Operation, op.OperationName)
 	same(t, "status", got.Status, reply.HTTPStatusCode())
 	same(t, "code", got.Code, want.ErrorCode())
-	if got.Code != "NotFound" { // the SDK has no message for it
+	if got.Code != "NotFound" { // The SDK has no message for NotFound.
 		same(t, "message", got.Message, want.ErrorMessage())
 	}
 }

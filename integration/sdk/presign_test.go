@@ -13,7 +13,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// TestPresignedURLs wants the same bytes from both clients. The clock stands still for it.
+// TestPresignedURLs checks that both clients make exactly the same URLs, with a clock that does not
+// advance.
 func TestPresignedURLs(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

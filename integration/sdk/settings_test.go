@@ -46,7 +46,8 @@ func compareSettings(t *testing.T, p *pair, bucket string) {
 	like(t, err, p.sdk.PutBucketTagging, &s3.PutBucketTaggingInput{Bucket: &bucket,
 		Tagging: &types.Tagging{TagSet: []types.Tag{{Key: new("a"), Value: new("b")}}}})
 
-	// The console names a missing permission after the operation in the error.
+	// The errors must name their operation, because the console derives the missing permission from
+	// it.
 	none := "missing"
 	_, err = p.ours.Versioning(none).Get(ctx)
 	failsLike(t, err, p.sdk.GetBucketVersioning, &s3.GetBucketVersioningInput{Bucket: &none})
