@@ -13,7 +13,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// accident ends a round. The repairs follow docs/reference/repair.md.
+// accident is damage that ends a round, together with its repair. The repairs follow
+// docs/reference/repair.md.
 type accident struct {
 	name   string
 	happen func(u *run, t *testing.T)
@@ -21,7 +22,7 @@ type accident struct {
 
 var noAccident = accident{"no-accident", func(*run, *testing.T) {}}
 
-// loseTree kills the store under load. After a check, an object server loses its tree.
+// loseTree kills the store under load, and checks it. Then an object server loses its B+tree.
 var loseTree = accident{"lose-tree", func(u *run, t *testing.T) {
 	u.underLoad(t, func() {
 		u.awaitWrites(t, 60)
@@ -57,8 +58,8 @@ var returnToBackup = accident{"return-to-backup", func(u *run, t *testing.T) {
 
 func (u *run) restore(t *testing.T, which extent, args ...string) {
 	must.Succeed(t, u.ctl(t.Context(), append([]string{"restore", "--backup-dir", u.path("backups")}, args...)...))
-	// It ends with 1 if objects that clients have deleted since the backup are back without their
-	// bytes.
+	// The rebuild may exit with 1, because the restore has brought back names whose bytes were
+	// deleted since the backup.
 	var exit *exec.ExitError
 	if err := u.ctl(t.Context(), "fsck", "--rebuild"); err != nil && (!errors.As(err, &exit) || exit.ExitCode() != 1) {
 		t.Fatal(err)
@@ -76,7 +77,7 @@ func (u *run) makeBackup(t *testing.T) {
 	wait.For(t, "a backup", func() error { return u.backUp(t) })
 }
 
-// tryBackup is makeBackup at a moment when it may fail.
+// tryBackup is like makeBackup, but for a moment at which the backup is allowed to fail.
 func (u *run) tryBackup(t *testing.T) {
 	if err := u.backUp(t); err != nil {
 		t.Logf("no backup: %v", err)

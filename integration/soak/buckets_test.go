@@ -15,9 +15,9 @@ import (
 type bucket struct {
 	name      string
 	versioned bool
-	copies    string // the bucket that gets its replicas
-	// expires says that a lifecycle rule deletes everything after a second. The replicas are in the
-	// second store.
+	copies    string // the bucket to which this one replicates
+	// expires says that a lifecycle rule deletes each object after a second. The replicas of such a
+	// bucket are in the second store.
 	expires bool
 }
 

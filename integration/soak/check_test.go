@@ -19,8 +19,9 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// check compares the store with what the clients remember, and ends their doubts. No client works
-// meanwhile. A key that is wrong is reported once, and then forgotten.
+// check compares the store with what the clients remember, and so learns the outcome of their
+// unanswered requests. No client may work meanwhile. A wrong key is reported once, and then
+// forgotten.
 func (u *run) check(t *testing.T) {
 	t.Helper()
 	u.checkBuckets(t)
@@ -91,7 +92,8 @@ func (c *client) checkKey(ctx context.Context, k *key, e *harness.Entry) error {
 	for i, v := range e.Versions {
 		read[i].err = persist(ctx, func() (err error) {
 			read[i].object, err = get(ctx, c.s3, k.bucket.name, k.name, v.VersionId, k.cipher)
-			if k.safe != nil && err != nil && read[i].etag != "" { // a later part is missing
+			if k.safe != nil && err != nil && read[i].etag != "" {
+				// The GET has begun, but a later part of the object is missing.
 				return harness.Final(err)
 			}
 			return err
@@ -112,7 +114,8 @@ func (c *client) checkKey(ctx context.Context, k *key, e *harness.Entry) error {
 	return errors.Join(differences...)
 }
 
-// match compares a state with what the store has. It returns the state with all ids.
+// match compares a possible state of a key with what the store has. It returns that state with the
+// ids and ETags that the store has listed.
 func (k *key) match(s state, e *harness.Entry, read []reading) (state, error) {
 	if n := len(e.Versions) + len(e.Markers); n != len(s.versions) {
 		return s, fmt.Errorf("it has %d versions, want %d", n, len(s.versions))
@@ -140,7 +143,7 @@ func (k *key) match(s state, e *harness.Entry, read []reading) (state, error) {
 		default:
 			return s, errors.New("it has other delete markers")
 		}
-		if v.id != "" && v.id != id || latest != (i == 0) {
+		if (v.id != "" && v.id != id) || latest != (i == 0) {
 			return s, fmt.Errorf("version %d is %s (latest: %t), want %s", i, id, latest, v.id)
 		}
 		v.id = id
@@ -151,7 +154,7 @@ func (k *key) match(s state, e *harness.Entry, read []reading) (state, error) {
 }
 
 func (k *key) matchVersion(v *version, listed types.ObjectVersion, got reading) error {
-	if *listed.Size != v.body.size() || v.etag != "" && v.etag != *listed.ETag {
+	if *listed.Size != v.body.size() || (v.etag != "" && v.etag != *listed.ETag) {
 		return fmt.Errorf("it is listed with %d bytes and ETag %s, want %d and %s", *listed.Size, *listed.ETag,
 			v.body.size(), v.etag)
 	}
@@ -187,13 +190,13 @@ func matchUpload(want *upload, listed []harness.Upload) (*upload, error) {
 		return nil, fmt.Errorf("it has %d running uploads (want one: %t)", len(listed), want != nil)
 	}
 	got := listed[0]
-	if want.id != "" && want.id != got.ID || len(want.parts) != len(got.Parts) {
+	if (want.id != "" && want.id != got.ID) || len(want.parts) != len(got.Parts) {
 		return nil, fmt.Errorf("it has upload %s with %d parts, want %s with %d", got.ID, len(got.Parts), want.id,
 			len(want.parts))
 	}
 	found := &upload{got.ID, want.serial, slices.Clone(want.parts)}
 	for i, p := range got.Parts {
-		if w := want.parts[i]; *p.Size != w.body.size() || w.etag != "" && w.etag != *p.ETag {
+		if w := want.parts[i]; *p.Size != w.body.size() || (w.etag != "" && w.etag != *p.ETag) {
 			return nil, fmt.Errorf("part %d of its upload is another one", i+1)
 		}
 		found.parts[i].etag = *p.ETag
@@ -201,7 +204,8 @@ func matchUpload(want *upload, listed []harness.Upload) (*upload, error) {
 	return found, nil
 }
 
-// tidy deletes what a restore has brought back without its bytes, as its owner would.
+// tidy deletes the versions that a restore has brought back without their bytes, as their owner
+// would.
 func (c *client) tidy(ctx context.Context, k *key, e *harness.Entry, read []reading) error {
 	if k.safe == nil {
 		return nil
@@ -234,7 +238,7 @@ func (c *client) tidy(ctx context.Context, k *key, e *harness.Entry, read []read
 	return nil
 }
 
-// checkExpiring is checkKey for a key that was written once, and may have expired at any time.
+// checkExpiring is like checkKey, for a key that was written once and may have expired at any time.
 func (c *client) checkExpiring(ctx context.Context, k *key, e *harness.Entry, read []reading) error {
 	for _, got := range read {
 		if got.err != nil && (k.safe != nil || harness.Status(got.err) == http.StatusNotFound) {

@@ -42,8 +42,9 @@ func (u *run) ctlStep(args ...string) step {
 
 var rotateKey = chore{"rotate-key", false, func(u *run) []step { return []step{u.ctlStep("rotate-cluster-key")} }}
 
-// moveSlots calls the name server itself. So the move begins at once, as one does that a large name
-// server begins by itself, also on a disk where ostor-ctl would stop.
+// moveSlots starts a move by calling the name server directly. Such a move begins at once, like one
+// that a large name server starts by itself. It even begins on a full disk, where ostor-ctl would
+// stop.
 var moveSlots = chore{"move-slots", true, func(u *run) []step {
 	v := u.descriptor()
 	slots := func(id cluster.ServiceID) int {
@@ -54,8 +55,8 @@ var moveSlots = chore{"move-slots", true, func(u *run) []step {
 	return []step{u.moveStep(names[0], pick(u.r, names[1:]...), func(int) bool { return u.r.IntN(2) == 0 })}
 }}
 
-// moveStep moves some slots of a name server. It leaves out slots that the receiver has had,
-// because they cannot return for 20 minutes.
+// moveStep returns a step that moves some slots of a name server. It leaves out slots that the
+// receiver has had before, because a slot cannot return for 20 minutes.
 func (s *stores) moveStep(from, to cluster.ServiceID, chosen func(slot int) bool) step {
 	s.noteSlots()
 	move := discovery.SlotMove{From: from, To: to}
@@ -68,7 +69,7 @@ func (s *stores) moveStep(from, to cluster.ServiceID, chosen func(slot int) bool
 	}
 	return func(ctx context.Context) error {
 		if there := s.descriptor().KeySlotsOf(to); move.Slots.Empty() || there.Overlaps(&move.Slots) {
-			return nil // an earlier attempt has succeeded
+			return nil // An earlier attempt has succeeded.
 		}
 		_, err := s.env.MoveSlots(ctx, s.volume, move, func(string) {})
 		return err
@@ -107,11 +108,13 @@ var removeServer = chore{"remove-server", false, func(u *run) (steps []step) {
 	}
 	id := pick(u.r, servers...)
 	// A removal waits for 20 minutes after a move of slots, and for an hour after a gateway was
-	// killed in a write. Then the administrator gives up, when it has moved the objects.
+	// killed in a write. In these cases the test gives up on the removal, once the objects have
+	// moved.
 	return append(steps, func(ctx context.Context) error {
 		short, cancel := context.WithTimeout(ctx, 45*time.Second)
 		defer cancel()
-		err := u.ctl(short, "remove-service", id.String(), "--delete-orphans") // kills and restores leave some
+		// Kills and restores leave orphans, which would stop the removal.
+		err := u.ctl(short, "remove-service", id.String(), "--delete-orphans")
 		if short.Err() == nil || !slices.Contains(u.descriptor().Objects(), id) {
 			return err
 		}

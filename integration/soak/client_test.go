@@ -29,13 +29,13 @@ type client struct {
 	keys  []*key
 	owed  []*replica
 	round int // the index of the first key of this round
-	made  int // keys
-	// drafts has one object and many running uploads. The client tries to delete it again and
-	// again.
+	made  int // how many keys the client has made
+	// drafts is a bucket with one object and many running uploads. The client tries to delete that
+	// bucket again and again.
 	drafts *bucket
-	keeper *key // that object
+	keeper *key // the one object in drafts
 
-	writes atomic.Int64 // acknowledged
+	writes atomic.Int64 // the number of acknowledged writes
 }
 
 func newClient(t *testing.T, u *run, i int, r *rand.Rand) *client {
@@ -88,7 +88,7 @@ func (u *run) awaitWrites(t *testing.T, n int64) {
 	})
 }
 
-// readSettled reads an object of each client, which has not changed since the test began.
+// readSettled reads, for each client, an object that has not changed since the test began.
 func (u *run) readSettled(t *testing.T) error {
 	for _, c := range u.clients {
 		if err := persist(t.Context(), func() error { return c.read(t.Context(), c.keeper) }); err != nil {
@@ -114,13 +114,14 @@ func (c *client) step(ctx context.Context) error {
 	if refused(err) || harness.IsFinal(err) {
 		return fmt.Errorf("%s/%s: %w", k.bucket.name, k.name, err)
 	}
-	if err != nil { // back off, as real clients do
+	if err != nil { // Back off, as real clients do.
 		time.Sleep(300 * time.Millisecond)
 	}
 	return nil
 }
 
-// chooseKey leaves most keys of earlier rounds alone, so that a backup has many that do not change.
+// chooseKey returns the key for the next request. It rarely chooses a key of an earlier round, so
+// that many keys stay unchanged between backups.
 func (c *client) chooseKey() *key {
 	from := c.keys[max(c.round, len(c.keys)-8):]
 	if c.r.IntN(20) == 0 {
@@ -139,7 +140,7 @@ func (c *client) newKey(b *bucket) *key {
 	c.made++
 	k := &key{bucket: b, name: fmt.Sprintf("dir %d/%s+ü%%2F%d", c.r.IntN(16), c.name, c.made),
 		cipher: pick(c.r, noCipher, noCipher, noCipher, sseS3, sseS3, sseKMS, sseC)}
-	if k.cipher == sseC && (b.copies != "" || b == c.drafts) { // ostor does not replicate these
+	if k.cipher == sseC && (b.copies != "" || b == c.drafts) { // ostor does not replicate SSE-C.
 		k.cipher = sseS3
 	}
 	k.mayBecome(state{}, 0)
@@ -147,7 +148,8 @@ func (c *client) newKey(b *bucket) *key {
 	return k
 }
 
-// change is a write. It has the state that the write leaves. send adds the ids of the reply to it.
+// change is a write that a client is about to send, with the state that it leaves. Its function
+// send adds the ids from the reply to that state.
 type change struct {
 	next state
 	send func(next *state) error
@@ -170,7 +172,8 @@ func (c *client) write(k *key, s state, ch change) error {
 	return err
 }
 
-// read returns a final error if the newest version is not the one that was written.
+// read reads a key. If the newest version is not the one that was written, the error is marked as
+// final.
 func (c *client) read(ctx context.Context, k *key) error {
 	s, _ := k.certain()
 	want, _ := s.current()
@@ -193,7 +196,7 @@ func (c *client) deleteDrafts(ctx context.Context) error {
 	return nil
 }
 
-// returnTo notes a restore.
+// returnTo notes that a restore has returned the client's keys to the time of a backup.
 func (c *client) returnTo(backup period, which extent) {
 	for _, k := range c.keys {
 		k.returnTo(backup, which)

@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 )
 
-// tick orders what happens in the test.
+// tick is a moment of the test's logical clock, which orders all that happens.
 type tick int64
 
 const forEver tick = math.MaxInt64
@@ -28,14 +28,16 @@ type key struct {
 	bucket *bucket
 	name   string
 	cipher cipher
-	only   version // in a bucket that expires, the one write of the key
-	// past has the states that the key has had. States that last for ever are the ones that it may
-	// have now: more than one after a request without an answer, or after a restore.
+	only   version // the only write of the key, if its bucket expires objects
+	// past has all states that the key has had, each with its period. The key may be in any state
+	// whose period has not ended. There are several of those after an unanswered request, or after
+	// a restore.
 	past []spell
-	// safe is nil except after a restore. Then only these versions must have their bytes: the
-	// others were deleted since the backup.
-	safe    map[serial]bool
-	touched bool // since the backup, so parts of its upload may be lost
+	// safe is nil except after a restore. It then has the versions that must still have their
+	// bytes. The other versions were deleted since the backup.
+	safe map[serial]bool
+	// touched says that the key has changed since the backup, so parts of its upload may be lost.
+	touched bool
 }
 
 type spell struct {
@@ -43,18 +45,18 @@ type spell struct {
 	period
 }
 
-// state is never changed: its methods return a new one.
+// state is the versions and the upload of a key. It is immutable: its methods return a new state.
 type state struct {
 	versions []version // the newest first
 	upload   *upload
 }
 
-// serial numbers all writes. The metadata of an object has it.
+// serial is the unique number of a write. It is stored in the metadata of the object.
 type serial = tick
 
 type version struct {
 	id     string // empty if the reply was lost
-	etag   string // the same
+	etag   string // empty if the reply was lost
 	marker bool
 	serial serial
 	body   content
@@ -88,7 +90,7 @@ func (k *key) certain() (state, bool) {
 	return states[0], len(states) == 1
 }
 
-// become notes that a request, which began at a time, has left the key in a state.
+// become notes that a request has left the key in the state s. from is when that request began.
 func (k *key) become(s state, from, now tick) {
 	for i := range k.past {
 		k.past[i].until = min(k.past[i].until, now)
@@ -96,7 +98,8 @@ func (k *key) become(s state, from, now tick) {
 	k.mayBecome(s, from)
 }
 
-// settle ends the doubts: a check has found the key in the possible state i. found has all its ids.
+// settle notes that a check has found the key in its possible state number i, and drops the other
+// possible states. found is that state with all its ids.
 func (k *key) settle(i int, found state, now tick) {
 	for j := range k.past {
 		if s := &k.past[j]; s.until == forEver {
@@ -110,7 +113,7 @@ func (k *key) settle(i int, found state, now tick) {
 	}
 }
 
-// mayBecome is become for a request without an answer.
+// mayBecome notes that an unanswered request may have left the key in the state s.
 func (k *key) mayBecome(s state, from tick) { k.past = append(k.past, spell{s, period{from, forEver}}) }
 
 // extent says which keys a restore concerns.
@@ -123,14 +126,15 @@ const (
 
 // returnTo notes that the key may be as it was at any moment of a backup.
 func (k *key) returnTo(backup period, which extent) {
-	now, _ := k.certain() // a check has ended all doubts
+	now, _ := k.certain() // A check has run before, so the state is certain.
 	k.safe = map[serial]bool{}
 	for _, v := range now.versions {
 		k.safe[v.serial] = true
 	}
 	k.touched = k.past[len(k.past)-1].from > backup.from
 	for _, s := range k.past {
-		k.touched = k.touched || s.until != forEver && s.until > backup.from
+		endedSinceBackup := s.until != forEver && s.until > backup.from
+		k.touched = k.touched || endedSinceBackup
 	}
 	k.past = slices.DeleteFunc(k.past, func(s spell) bool {
 		return !s.overlaps(backup) && (which == allKeys || s.until != forEver)
@@ -140,7 +144,8 @@ func (k *key) returnTo(backup period, which extent) {
 	}
 }
 
-// during returns a key that may be in each state that k has had in a period, with all its bytes.
+// during returns a copy of k whose possible states are those that k has had in a period. All their
+// versions must have their bytes.
 func (k *key) during(p period) *key {
 	then := &key{bucket: k.bucket, name: k.name, cipher: k.cipher, only: k.only}
 	for _, s := range k.past {
@@ -181,10 +186,11 @@ func (s state) withUpload(up *upload) state {
 	return s
 }
 
-// content is the bytes of an object, as pieces of public and secret. So it costs no memory.
+// content describes the bytes of an object as ranges of the shared buffers public and secret, so
+// that it takes hardly any memory.
 type content struct {
 	pieces [][]byte
-	secret bool // it must never be stored without encryption
+	secret bool // the content must never be stored without encryption
 }
 
 const (
@@ -194,7 +200,7 @@ const (
 
 var public, secret = noise(""), noise(secretText)
 
-// noise returns random bytes, with a mark in every 256 of them.
+// noise returns random bytes that contain the text mark once in every 256 bytes.
 func noise(mark string) []byte {
 	b := make([]byte, minPart+1<<20)
 	rand.NewChaCha8([32]byte{byte(len(mark))}).Read(b)

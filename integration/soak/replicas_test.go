@@ -20,7 +20,7 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// replica is a copy that an acknowledged write has earned.
+// replica is a copy that replication must make, because its original was acknowledged.
 type replica struct {
 	key     *key
 	version version
@@ -28,15 +28,16 @@ type replica struct {
 	seen    tick // when a check first found it, or 0
 }
 
-// owe notes the replica of a write, if it has made a version in a replicated bucket.
+// owe notes that a write needs a replica, if it has made a version in a replicated bucket.
 func (c *client) owe(k *key, before, after state) {
 	if v, exists := after.current(); k.bucket.copies != "" && exists && len(after.versions) > len(before.versions) {
 		c.owed = append(c.owed, &replica{key: k, version: v, acked: c.u.clock.now()})
 	}
 }
 
-// survives reports whether a replica is still owed after a restore. The second store is not
-// restored. In the same store, the backups of two name servers are of different moments.
+// survives reports whether a replica must still exist after a restore. A replica in the second
+// store is not affected, because that store is not restored. Within the first store, original and
+// replica may be on two name servers, whose backups are of different moments.
 func (r *replica) survives(backup period) bool {
 	if r.key.bucket.expires {
 		return r.seen != 0 || r.acked < backup.from
@@ -95,7 +96,7 @@ func (r *replica) check(got object, arrived bool, now tick) error {
 	case r.seen == 0:
 		r.seen = now
 	}
-	if strings.HasPrefix(got.tag, laterTag) { // a change of the tags has followed
+	if strings.HasPrefix(got.tag, laterTag) { // The original's tags were changed after its write.
 		got.tag = r.version.tag
 	}
 	return r.version.compare(got, r.key.cipher)
@@ -126,7 +127,7 @@ func (u *run) awaitReplicas(t *testing.T) {
 	report(t, "replicas that never arrived", u.checkReplicas(t))
 }
 
-// replicated returns nil if nothing more has to happen to a version.
+// replicated returns nil if replication and lifecycle rules have nothing left to do for a version.
 func (u *run) replicated(t *testing.T, b *bucket, name string, id *string) error {
 	out, err := u.s3.HeadObject(t.Context(), &awss3.HeadObjectInput{Bucket: &b.name, Key: &name, VersionId: id})
 	switch {
@@ -159,8 +160,8 @@ func (u *run) findPlainText(t *testing.T) {
 	report(t, "files", wrong)
 }
 
-// contains skips the holes of a file. It can miss a text on the border of two reads, but secrets
-// have it many times.
+// contains reports whether a file has a text, and skips the file's holes. It can miss a text that
+// lies across two reads. That is good enough, because secret content has its text many times.
 func contains(path, text string) (bool, error) {
 	f, err := os.Open(path)
 	if err != nil {

@@ -37,8 +37,8 @@ func (p tlsProxy) Do(r *http.Request) (*http.Response, error) {
 	return p.Client.Do(r)
 }
 
-// refused reports whether an error is the answer to a request. After others, the outcome is
-// unknown.
+// refused reports whether the server has refused a request with a status 4xx. After any other
+// error, the outcome of the request is unknown.
 func refused(err error) bool { return harness.Status(err)/100 == 4 }
 
 // persist repeats a request until it has an answer.
@@ -62,7 +62,8 @@ const (
 	sseC     cipher = "customer"
 )
 
-// headers returns the headers of SSE-C, with a prefix.
+// headers returns an option that adds the headers of SSE-C to a request. Their names begin with
+// prefix.
 func (c cipher) headers(prefix string) func(*awss3.Options) {
 	return func(o *awss3.Options) {
 		if c != sseC {

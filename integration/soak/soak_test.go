@@ -23,7 +23,7 @@ import (
 
 func TestMain(m *testing.M) { rig.Main(m, 0) }
 
-// round is a chore during some trouble, and then an accident.
+// round is one part of a run: a chore during some trouble, and then an accident.
 type round struct {
 	chore    chore
 	trouble  trouble
@@ -70,7 +70,9 @@ func plan(t *testing.T, r *rand.Rand) []round {
 			pick(r, noAccident, loseTree, loseNameServer, returnToBackup),
 		}
 		if next.chore.movesNames && next.accident.name == loseNameServer.name {
-			next.backup = afterChore // the backup of one server does not have names that it received later
+			// Back up after the chore, because an earlier backup of one server lacks the names that
+			// have moved to it.
+			next.backup = afterChore
 		}
 		rounds[i] = next
 	}
@@ -85,7 +87,7 @@ type run struct {
 	r       *rand.Rand
 	clients []*client
 	clock   clock
-	backup  period // of the last backup of names
+	backup  period // when the last name backup was made
 	whole   *wholeBackups
 
 	changingBuckets sync.RWMutex // clients hold it for reading while they change a bucket
@@ -113,7 +115,7 @@ func TestEverything(t *testing.T) {
 			u.play(t, r)
 			interrupted = false
 		})
-		if interrupted { // the cluster is in an unknown state
+		if interrupted { // The cluster is in an unknown state.
 			return
 		}
 	}

@@ -27,9 +27,9 @@ import (
 
 var wait = rig.Wait.Every(500 * time.Millisecond)
 
-const diskSize = "size=4g,nr_inodes=1m" // a tmpfs takes only what is written
+const diskSize = "size=4g,nr_inodes=1m" // A tmpfs takes memory only for what is written.
 
-// The names of the supervised processes are these, and the ids of the servers.
+// These are the names of supervised processes. Servers have their ids as names.
 const (
 	gateway = "gateway"
 	archive = "archive" // the second store
@@ -37,11 +37,11 @@ const (
 
 const archiveUser, archivePassword = "archivist", "archive-password"
 
-// stores is a store whose services are separate processes, and a second store that gets replicas.
-// All files of both are below the home of the first.
+// stores has the two stores of the test. The services of the first are separate processes, and the
+// second gets replicas. All files of both are below the home directory of the first store.
 type stores struct {
 	first, second *rig.Store
-	s3, archive   *awss3.Client // their clients
+	s3, archive   *awss3.Client // the clients of the first and the second store
 	processes     *rig.Supervisor
 
 	// These fields are about the first store.
@@ -72,7 +72,8 @@ func startStores(t *testing.T) *stores {
 	s.s3 = dial(s.first.Endpoint, s.first.Keys)
 	s.archive = dial(s.second.Endpoint, harness.Keys{AccessKey: archiveUser, SecretKey: archivePassword})
 	s.interleaveSlots(t)
-	s.processes.Restart(gateway, syscall.SIGTERM) // it would avoid object servers that were slow to start
+	// Restart the gateway, because it would go on avoiding object servers that were slow to start.
+	s.processes.Restart(gateway, syscall.SIGTERM)
 	return s
 }
 
@@ -103,7 +104,8 @@ func (s *stores) createFirst(t *testing.T) {
 
 func (s *stores) path(name string) string { return s.first.Path(name) }
 
-// commands returns all that should run. The volume says which servers there are.
+// commands returns the command of each process that should run. The volume's descriptor says which
+// servers there are.
 func (s *stores) commands() map[string]*exec.Cmd {
 	listen := func(store *rig.Store) string { return "--listen=" + strings.TrimPrefix(store.Endpoint, "http://") }
 	all := map[string]*exec.Cmd{
@@ -120,7 +122,7 @@ func (s *stores) commands() map[string]*exec.Cmd {
 	return all
 }
 
-// descriptor returns the volume as it is. It has no servers if it cannot be read.
+// descriptor reads the volume's descriptor. If that fails, it returns a volume without servers.
 func (s *stores) descriptor() *discovery.Volume {
 	v, _ := discovery.LoadVolume(s.env.FS, s.volume)
 	return &v
@@ -130,7 +132,8 @@ func (s *stores) config() daemon.Config {
 	return daemon.Config{Local: s.first.LocalDir, Run: s.first.RunDir, Profile: "safe", RPC: "unix", Log: "error"}
 }
 
-// interleaveSlots gives the name servers every second slot, so that each bucket is on both.
+// interleaveSlots gives the two name servers alternate slots, so that each bucket has names on
+// both.
 func (s *stores) interleaveSlots(t *testing.T) {
 	names := s.descriptor().Names
 	for i, from := range names {

@@ -15,9 +15,9 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// trouble is what goes wrong in a round. cause calls begin when the trouble has begun, and worst at
-// its worst moment. The trouble is over when cause returns. The pauses are how long it lasts: no
-// check depends on them.
+// trouble is what goes wrong in a round. Its function cause must call begin() when the trouble has
+// begun, and worst() at its worst moment. The trouble is over when cause returns. Sleeps in cause
+// only set how long the trouble lasts: no check depends on them.
 type trouble struct {
 	name  string
 	cause func(u *run, t *testing.T, begin, worst func())
@@ -49,7 +49,8 @@ var outage = trouble{"outage", func(u *run, _ *testing.T, begin, worst func()) {
 	time.Sleep(2 * time.Second)
 }}
 
-// archiveAway stops the second store until lifecycle rules would have deleted what waits for it.
+// archiveAway stops the second store for so long that lifecycle rules would delete the objects that
+// wait for their replicas.
 var archiveAway = trouble{"archive-away", func(u *run, _ *testing.T, begin, worst func()) {
 	u.processes.End(archive, syscall.SIGTERM)
 	defer u.processes.Start(archive)
@@ -68,8 +69,8 @@ var noInodes = exhaustion("no-inodes", func(st *syscall.Statfs_t) string {
 	return fmt.Sprint("nr_inodes=", st.Files-st.Ffree+16)
 }, nil)
 
-// exhaustion shrinks the disk with a mount option, and keeps it full with files of some content.
-// Then it kills the whole store, which must start and serve reads.
+// exhaustion returns a trouble that shrinks the disk with a mount option, and keeps it full with
+// files. The trouble then kills the whole store, which must start again and serve reads.
 func exhaustion(name string, option func(*syscall.Statfs_t) string, content []byte) trouble {
 	return trouble{name, func(u *run, t *testing.T, begin, worst func()) {
 		filler := filepath.Join(u.disk, "filler")
@@ -87,13 +88,13 @@ func exhaustion(name string, option func(*syscall.Statfs_t) string, content []by
 			}
 		}
 		fill()
-		defer pause.Every(2*time.Millisecond, fill)() // also what the store frees meanwhile
+		defer pause.Every(2*time.Millisecond, fill)() // Also take the space that the store frees meanwhile.
 		begin()
 		time.Sleep(3 * time.Second)
 		worst()
 		if len(content) > 0 {
 			u.processes.EndAll(syscall.SIGKILL)
-		} else { // a kill in a change of a bucket costs an inode: see docs/design/storage.md
+		} else { // A kill during a change of a bucket costs an inode: see docs/design/storage.md.
 			u.changingBuckets.Lock()
 			u.processes.EndAll(syscall.SIGKILL)
 			u.changingBuckets.Unlock()

@@ -23,19 +23,20 @@ import (
 type wholeBackups struct {
 	u      *run
 	r      *rand.Rand
-	points []*point // that are listed, the oldest first
+	points []*point // the snapshots that the repository lists, the oldest first
 	rounds int
 	pruned int
 }
 
-// point is a backup that is complete, even if its command has failed afterwards.
+// point is a complete snapshot. It counts even if its command has failed after completing it.
 type point struct {
 	time    time.Time
 	command period
-	keys    [][]*key // of each client; nil until remember
+	keys    [][]*key // the keys of each client; nil until remember has run
 }
 
-// newWholeBackups begins with two points, so that the short run prunes none of a round.
+// newWholeBackups makes two snapshots at once. A short run then prunes only these, and keeps the
+// snapshots of all rounds.
 func newWholeBackups(t *testing.T, u *run, r *rand.Rand) *wholeBackups {
 	w := &wholeBackups{u: u, r: r}
 	must.Succeed(t, os.Mkdir(u.path("whole"), 0o700))
@@ -49,8 +50,9 @@ func newWholeBackups(t *testing.T, u *run, r *rand.Rand) *wholeBackups {
 	return w
 }
 
-// takeUnderKills kills two backups at random moments, and then repeats one until it succeeds. It
-// spares the first round: a killed backup holds garbage for so long that its removal would give up.
+// takeUnderKills kills two backups at random moments, and then repeats a backup until it succeeds.
+// It kills none in the first round. A killed backup retains garbage for so long that the removal of
+// a server in that round would give up.
 func (w *wholeBackups) takeUnderKills(t *testing.T) {
 	var keep time.Time
 	w.rounds++
@@ -72,7 +74,8 @@ func (w *wholeBackups) takeUnderKills(t *testing.T) {
 	t.Logf("a backup with contents after %d attempts", attempts)
 }
 
-// take runs a backup that is killed after its life. It may remove the points before keep.
+// take runs a backup, and kills it when it has run for the time life. The backup may prune the
+// snapshots that are older than keep.
 func (w *wholeBackups) take(ctx context.Context, life time.Duration, keep time.Time, flags ...string) error {
 	args := append([]string{"backup", "--all", "--contents", "--backup-dir", w.u.path("whole")}, flags...)
 	if !keep.IsZero() {
@@ -86,13 +89,13 @@ func (w *wholeBackups) take(ctx context.Context, life time.Duration, keep time.T
 	switch {
 	case err != nil:
 		return harness.Final(err)
-	case added > 1 || added == 0 && failure == nil:
+	case added > 1, added == 0 && failure == nil:
 		return harness.Final(fmt.Errorf("one backup has added %d points", added))
 	}
 	return failure
 }
 
-// update lists the points after a command.
+// update lists the repository's snapshots after a command, and notes which are new or gone.
 func (w *wholeBackups) update(ctx context.Context, command period, keep time.Time) (added int, err error) {
 	out, err := w.u.output(ctx, "ostor-ctl", "backup", "--list", "--json", "--backup-dir", w.u.path("whole"))
 	if err != nil {
@@ -124,7 +127,8 @@ func (w *wholeBackups) update(ctx context.Context, command period, keep time.Tim
 	return added, nil
 }
 
-// remember notes the keys of new points, before an accident rewrites their past. No client works.
+// remember notes which states the keys may have in each new snapshot. It must run before an
+// accident rewrites the history of the keys, and while no client works.
 func (w *wholeBackups) remember() {
 	for _, p := range w.points {
 		if p.keys != nil {
@@ -139,7 +143,8 @@ func (w *wholeBackups) remember() {
 	}
 }
 
-// restoreEach adds a point of the stopped store, and then restores all points.
+// restoreEach makes one more snapshot of the stopped store, and then restores and checks every
+// snapshot.
 func (w *wholeBackups) restoreEach(t *testing.T) {
 	w.u.processes.EndAll(syscall.SIGTERM)
 	must.Succeed(t, w.take(t.Context(), rig.Timeout, time.Time{}))

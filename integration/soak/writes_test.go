@@ -20,7 +20,7 @@ import (
 	"ostor/integration/internal/harness"
 )
 
-// chooseWrite returns a random write that must succeed in a state.
+// chooseWrite returns a random write that must succeed if the key is in the state s.
 func (c *client) chooseWrite(ctx context.Context, k *key, s state) change {
 	_, exists := s.current()
 	source, original := c.chooseSource(k)
@@ -43,7 +43,8 @@ func (c *client) chooseWrite(ctx context.Context, k *key, s state) change {
 	return c.putOf(ctx, k, s, c.size())
 }
 
-// size returns a size of each way to store bytes: with the name, in the log, in blocks.
+// size returns a random size. It covers each way to store bytes: with the name, in the log, and in
+// blocks.
 func (c *client) size() int { return c.r.IntN(pick(c.r, 1, 2<<10, 8<<10, 40<<10, 150<<10, 700<<10)) }
 
 func (c *client) content(k *key, size int) content {
@@ -134,7 +135,8 @@ func (c *client) chooseSource(k *key) (*key, version) {
 	source := pick(c.r, c.keys...)
 	s, ok := source.certain()
 	v, exists := s.current()
-	if !ok || !exists || source.bucket.expires || v.body.secret && k.cipher == noCipher {
+	losesEncryption := v.body.secret && k.cipher == noCipher
+	if !ok || !exists || source.bucket.expires || losesEncryption {
 		return nil, version{}
 	}
 	return source, v
@@ -157,7 +159,7 @@ func (c *client) copyOf(ctx context.Context, k *key, s state, source *key, origi
 	}}
 }
 
-// laterTag begins each tag that a version gets after its write.
+// laterTag is the prefix of each tag that is set on a version after its write.
 const laterTag = "later "
 
 func (c *client) retag(ctx context.Context, k *key, s state) change {
@@ -205,7 +207,8 @@ func (c *client) beginUpload(ctx context.Context, k *key, s state) change {
 	}}
 }
 
-// continueUpload adds or replaces a part, or ends the upload. Uploads of drafts never end.
+// continueUpload returns a write that adds or replaces a part, or ends the upload. The uploads in
+// the bucket drafts never end.
 func (c *client) continueUpload(ctx context.Context, k *key, s state) change {
 	parts := s.upload.parts
 	switch n := c.r.IntN(6); {
