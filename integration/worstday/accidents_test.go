@@ -43,7 +43,7 @@ var accidents = map[string]func(s *store, commands []string){
 
 	wholeStore: func(s *store, commands []string) {
 		s.filled()
-		for range 2 { // the key must stay
+		for range 2 { // The second run must not change the key.
 			s.run(commands[0]+commands[1], 0)
 		}
 		if said := s.run(`ostor-ctl backup --list --backup-dir "$BACKUP"`, 1); !strings.Contains(said, "encrypted") {
@@ -99,12 +99,12 @@ var accidents = map[string]func(s *store, commands []string){
 	"The store is empty": func(s *store, _ []string) {
 		s.filled()
 		s.down()
-		must.Succeed(s, os.Rename(s.Dir, s.Dir+".away")) // as an unmount does
+		must.Succeed(s, os.Rename(s.Dir, s.Dir+".away")) // The store vanishes, as in an unmount.
 		must.Succeed(s, os.Mkdir(s.Dir, 0o700))
 		if said := s.refusal(serve); !strings.Contains(said, "there is no store in "+s.Dir+" any more") {
 			s.Errorf("started on an empty mount point: %s", said)
 		}
-		must.Succeed(s, os.Remove(s.Dir)) // it is still empty
+		must.Succeed(s, os.Remove(s.Dir)) // This fails unless the mount point is still empty.
 		must.Succeed(s, os.Rename(s.Dir+".away", s.Dir))
 		s.up()
 		s.all(objects)
@@ -120,7 +120,7 @@ var accidents = map[string]func(s *store, commands []string){
 		}
 		begin := time.Now()
 		s.upAs("exec " + commands[0])
-		const wait = 9400 * time.Millisecond // of one takeover, with the profile of this test
+		const wait = 9400 * time.Millisecond // how long one takeover waits with the profile of this test
 		if took := time.Since(begin); took < wait {
 			s.Errorf("the takeover took %v, want a wait of %v", took, wait)
 		}
@@ -169,7 +169,7 @@ var accidents = map[string]func(s *store, commands []string){
 		s.down()
 		listed(s, s.run(commands[1], 1), lost)
 		s.up()
-		s.put("a", objects) // again
+		s.put("a", objects) // Upload the objects again.
 		s.all(objects)
 		s.down()
 		s.run(commands[1], 0)
@@ -177,7 +177,7 @@ var accidents = map[string]func(s *store, commands []string){
 
 	restore: func(s *store, commands []string) {
 		s.up()
-		// Let the damaged one have all names.
+		// Move all names to the name server that will be damaged.
 		s.run("ostor-ctl slots move --service 0800000000000000 --to 0800000000000001 --count 2048", 0)
 		s.put("a", objects)
 		s.run(s.block(namesAndKey, 0), 0)
@@ -214,7 +214,9 @@ var accidents = map[string]func(s *store, commands []string){
 	},
 
 	"Roll back to a name backup": func(s *store, commands []string) {
-		up := func() { s.upWith("--garbage-delay 336h") } // the other commands of the test have 10 ms
+		// The test's other commands use a garbage-delay of 10 ms, which would free the deleted
+		// contents.
+		up := func() { s.upWith("--garbage-delay 336h") }
 		backup := s.block(namesAndKey, 0)
 		up()
 		s.put("a", objects)
@@ -230,10 +232,10 @@ var accidents = map[string]func(s *store, commands []string){
 		s.remove(deleted...)
 		s.run(backup, 0)
 		s.down()
-		s.run(backup, 0) // it opens the stopped name servers
+		s.run(backup, 0) // The backup opens the stopped name servers itself.
 		up()
 		s.run("ostor-ctl slots move --service 0800000000000000 --to 0800000000000001 --count 2048", 0)
-		s.put("b", objects) // these could use the blocks of the deleted ones
+		s.put("b", objects) // These would reuse the blocks of the deleted objects, if those were free.
 		s.run(backup, 0)
 		s.down()
 		times := regexp.MustCompile(`(?m)^\S+Z`).FindAllString(s.run(commands[0], 0), -1)
@@ -297,7 +299,7 @@ var accidents = map[string]func(s *store, commands []string){
 			if i == 1 && !strings.Contains(said, "user admin@ostor.local has a new key pair: access key ") {
 				s.Errorf("no new access key: %s", said)
 			}
-			s.Keys = harness.Keys{} // so that the start asks for the present ones
+			s.Keys = harness.Keys{} // Forget the keys, so that the start finds out the store's present ones.
 			s.up()
 			s.all(objects)
 			s.down()
@@ -307,7 +309,7 @@ var accidents = map[string]func(s *store, commands []string){
 	"You only have a copy of a running store": func(s *store, commands []string) {
 		s.filled()
 		s.copyRunning("services/10*")
-		s.put("b", objects) // the copy gets their names, but not their bytes
+		s.put("b", objects) // The copy of the store gets the names of these objects, but not their bytes.
 		s.copyRunning("services/08* control volumes")
 		s.kill()
 		must.Succeed(s, os.RemoveAll(s.Dir))
@@ -367,7 +369,8 @@ var accidents = map[string]func(s *store, commands []string){
 		listed(s, said, lost)
 		s.remove(lost...)
 		if said, _ := s.Shell(commands[1]).CombinedOutput(); bytes.Contains(said, []byte("is lost")) {
-			s.Errorf("status still reports the loss:\n%s", said) // its exit code depends on the free space
+			// The test ignores the exit code of the status, which depends on the free space.
+			s.Errorf("status still reports the loss:\n%s", said)
 		}
 	},
 
@@ -401,11 +404,11 @@ var accidents = map[string]func(s *store, commands []string){
 		s.all(objects)
 	},
 
-	// This section has no commands. Its messages need separate processes:
-	// fuse.TestOneNameServerAway.
+	// This section has no commands. fuse.TestOneNameServerAway tests its messages, which need
+	// separate processes.
 	"A name server is down": testedElsewhere,
 
-	// This section needs systemd: packages.TestRecovery.
+	// This section needs systemd, so packages.TestRecovery tests it.
 	"Stop and start ostor": testedElsewhere,
 
 	"A version number is damaged": func(s *store, commands []string) {
@@ -427,7 +430,7 @@ var accidents = map[string]func(s *store, commands []string){
 
 	"Check a store": func(s *store, commands []string) {
 		s.filled()
-		s.run(commands[0], 1) // the services run
+		s.run(commands[0], 1) // The command fails while the services run.
 		s.run(commands[1], 0)
 		s.down()
 		s.run(commands[0], 0)
@@ -437,7 +440,7 @@ var accidents = map[string]func(s *store, commands []string){
 		s.up()
 		s.run("ostor-ctl slots move --service 0800000000000000 --to 0800000000000001 --count 2048", 0)
 		s.run(s.block(namesAndKey, 0), 0)
-		s.put("a", objects) // the restore makes them orphans
+		s.put("a", objects) // The restore will turn these objects into orphans.
 		s.down()
 		s.run(s.block(restore, 0)+s.block(restore, 1), 0)
 		s.run("ostor-ctl fsck --repair --believe-orphans --orphan-age 1ms", 0)
@@ -478,7 +481,8 @@ func testedElsewhere(s *store, commands []string) {
 	}
 }
 
-// status returns what ostor-ctl status prints. Its exit code depends on the free space.
+// status returns what ostor-ctl status prints. It ignores the exit code, which depends on the free
+// space.
 func (s *store) status() string {
 	said, _ := s.Shell("ostor-ctl status").CombinedOutput()
 	return string(said)

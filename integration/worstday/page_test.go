@@ -30,9 +30,9 @@ func readPage(t *testing.T) []section {
 	return append(readSections(t, "reference/repair.md"), backups...)
 }
 
-// readSections reads a page in docs. Lines with four spaces in front are commands. The commands
-// before the first section set variables, which the tests set themselves. integration/packages
-// runs the commands of the repair reference too, and also the blocks between fences.
+// readSections returns the sections of a page in docs. Lines that are indented by four spaces are
+// commands. It skips the commands before the first section, which only set variables that the tests
+// set themselves. It also skips fenced blocks, which integration/packages runs.
 func readSections(t *testing.T, name string) []section {
 	t.Helper()
 	page, err := os.ReadFile("../../docs/" + name)

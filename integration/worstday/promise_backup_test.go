@@ -120,7 +120,7 @@ var backupFaults = []fault{
 		Row:     failing("a backup disk hangs", "hangs", time.Minute),
 		prepare: func(s *store) { s.scheduled(`--backup-dir "$BACKUP"`) },
 		cause: func(s *store) {
-			device, err := os.OpenFile("/dev/fuse", os.O_RDWR, 0) // nobody answers it
+			device, err := os.OpenFile("/dev/fuse", os.O_RDWR, 0) // Nobody serves this mount, so each call on it hangs.
 			if err != nil {
 				s.Skip("needs FUSE:", err)
 			}
@@ -148,7 +148,7 @@ var backupFaults = []fault{
 		Row: failing("one of two repositories fails, and is given up", "are gone", 10*time.Second),
 		prepare: func(s *store) {
 			backedUp(s)
-			s.run(`ostor backup "$OSTOR_MOUNT" "$BACKUP/mis/typed"`, 1) // it must leave the store well
+			s.run(`ostor backup "$OSTOR_MOUNT" "$BACKUP/mis/typed"`, 1) // A typo must not degrade the status.
 		},
 		cause: func(s *store) {
 			s.run(`rm -r "$BACKUP"/*; `+backUp, 1)
@@ -170,7 +170,7 @@ var backupFaults = []fault{
 		Row: promise.Row{Fault: "the last backup is overdue", State: promise.Degraded, Says: "is older than",
 			Check: "backup-overdue", Within: 10 * time.Second, Alert: "OstorBackupOverdue"},
 		prepare: backedUp,
-		cause: func(s *store) { // nobody waits two days
+		cause: func(s *store) { // Pretend that two days have passed.
 			good, err := filepath.Glob(filepath.Join(s.Dir, "control/backups/good.*"))
 			must.Succeed(s, err)
 			must.Succeed(s, os.Rename(good[0], filepath.Join(s.Dir, "control/backups/good.1700000000.0000000000")))
@@ -185,7 +185,8 @@ var backupFaults = []fault{
 	},
 }
 
-// TestBackupAdvice follows the advice in a shell that lacks the flags and variables of the backup.
+// TestBackupAdvice follows the advice of ostor status in a shell that lacks the flags and variables
+// with which the backup was made.
 func TestBackupAdvice(t *testing.T) {
 	t.Parallel()
 	const (
@@ -247,7 +248,8 @@ func TestBackupAdvice(t *testing.T) {
 	}
 }
 
-// bucketFault has backup-every write to another store, through a proxy that can fail.
+// bucketFault returns a fault in which backup-every writes to another store, through a proxy that
+// answers with fail.
 func bucketFault(name, says, advice string, fail func(http.ResponseWriter)) fault {
 	var broken atomic.Bool
 	return fault{
@@ -292,7 +294,7 @@ func (s *store) scheduled(flags string, variables ...string) {
 
 func (s *store) awaitBackup() {
 	rig.Wait.Every(time.Second).Until(s, "a verified backup", func() bool {
-		out, _ := s.Shell("ostor status").CombinedOutput() // it may be degraded
+		out, _ := s.Shell("ostor status").CombinedOutput() // The exit code may say that the store is degraded.
 		_, verified, _ := strings.Cut(string(out), "last verified")
 		return strings.Contains(verified, " ago (")
 	})

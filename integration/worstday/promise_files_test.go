@@ -27,7 +27,8 @@ var fileFaults = []fault{
 			Check: "store-damaged", Within: soon, Alert: "OstorStoreDamaged"},
 		prepare: func(s *store) {
 			s.up()
-			s.run("ostor ctl slots move --service 0800000000000000 --to "+nameServer+" --count 2048", 0) // all names
+			// Move all names to this name server.
+			s.run("ostor ctl slots move --service 0800000000000000 --to "+nameServer+" --count 2048", 0)
 			s.put(longName, objects)
 			s.run(s.block(namesAndKey, 0), 0)
 			s.copied()
@@ -127,7 +128,8 @@ var fileFaults = []fault{
 			"servers-unavailable", "unavailable: requests"),
 		prepare: (*store).filled,
 		cause: func(s *store) {
-			// The records of a log begin at this offset.
+			// Limit the size of files to the offset at which a log's records begin, so that each
+			// write of a record fails.
 			must.Succeed(s, unix.Prlimit(s.Server.Pid(), unix.RLIMIT_FSIZE, &unix.Rlimit{Cur: 4096, Max: 4096}, nil))
 			if _, err := s.SDK().PutObject(s.Context(), &awss3.PutObjectInput{Bucket: aws.String(bucket),
 				Key: aws.String("new"), Body: bytes.NewReader(content("new"))}, harness.NoRetries); err == nil {
@@ -172,10 +174,11 @@ var fileFaults = []fault{
 	},
 }
 
-// longName makes names of which a few fill a page.
+// longName is so long that a few names with it fill a page of the tree.
 var longName = strings.Repeat("n", 900)
 
-// refuses starts the store as the advice says. The start must fail, and name the next step.
+// refuses runs the advice's command that starts the store. The start must fail, with a message that
+// names the next step.
 func (s *store) refuses(a promise.Advice, words string) {
 	s.Helper()
 	if refused := s.refusal("unset OSTOR_MOUNT; exec " + a.Command("serve")); !strings.Contains(refused, words) {

@@ -29,18 +29,18 @@ const (
 	objServer  = "1000000000000001"
 )
 
-// ended is the row of a fault after which ostor serve does not run.
+// ended returns the row for a fault after which ostor serve does not run.
 func ended(fault, check, says string) promise.Row {
 	return promise.Row{Fault: fault, Check: check, State: promise.Down, Says: says, Within: soon,
 		Alert: "OstorHostDown", NoConsole: true}
 }
 
-// degraded is the row of a fault that leaves clients all their data.
+// degraded returns the row for a fault during which clients still have all their data.
 func degraded(fault, check, says, alert string) promise.Row {
 	return promise.Row{Fault: fault, Check: check, State: promise.Degraded, Says: says, Within: soon, Alert: alert}
 }
 
-// down is the row of a fault that clients feel while ostor serve runs.
+// down returns the row for a fault that clients notice although ostor serve runs.
 func down(fault, check, says string) promise.Row {
 	return promise.Row{Fault: fault, Check: check, State: promise.Down, Says: says, Within: soon, Alert: "OstorDown"}
 }
@@ -292,7 +292,7 @@ var storeFaults = []fault{
 			"access-log-fails", "the access log loses lines", "OstorDegraded"),
 		prepare: func(s *store) { s.upWith("--access-log $PWD/access.log") },
 		cause: func(s *store) {
-			s.run("rm access.log; mkfifo access.log; sleep 1", 0) // ostor looks at the name once a second
+			s.run("rm access.log; mkfifo access.log; sleep 1", 0) // ostor checks the log's path once a second.
 			s.put("a", 1)
 		},
 		follow: func(s *store, a promise.Advice) {
@@ -330,10 +330,12 @@ func (s *store) withNameBackup() {
 	s.copied()
 }
 
-// copied says that the contents are copied elsewhere, because name backups alone are a fault.
+// copied tells the store that its contents are copied elsewhere. Otherwise the status would report
+// name backups alone as a problem.
 func (s *store) copied() { s.run(`touch "$OSTOR_MOUNT"/control/backups/copied-elsewhere`, 0) }
 
-// configure sets a configuration of the bucket, as soon as the gateway knows its target.
+// configure stores a configuration of the bucket. It retries until the gateway knows the target
+// that the configuration names.
 func (s *store) configure(name, document string) {
 	s.Helper()
 	rig.Wait.Every(time.Second).For(s, "the "+name+" of the bucket", func() error {
@@ -373,9 +375,9 @@ func (s *store) onOwnDisk() {
 	s.filled()
 }
 
-// resize gives the disk a size in per cent of what is used.
+// resize sets the size of the disk to a percentage of its used space.
 func (s *store) resize(percent uint64) {
-	rig.Wait.For(s, "the new size", func() error { // the store may grow meanwhile
+	rig.Wait.For(s, "the new size", func() error { // Retry, because the store may grow meanwhile.
 		var st syscall.Statfs_t
 		must.Succeed(s, syscall.Statfs(s.Dir, &st))
 		return syscall.Mount("none", s.Dir, "tmpfs", syscall.MS_REMOUNT,
@@ -409,14 +411,14 @@ func startPeer(t *testing.T) *peer {
 
 const versioningEnabled = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
 
-// TestCustomerCannotDegrade lets a bucket refuse its own access logs. The operator could not mend
-// that, so the store stays well.
+// TestCustomerCannotDegrade lets a customer's bucket refuse its own access logs. The status must
+// stay healthy, because the operator could not mend that.
 func TestCustomerCannotDegrade(t *testing.T) {
 	t.Parallel()
 	s := newStore(t, readPage(t))
 	s.filled()
 	s.run("ostor ctl put-settings ostor.bucket_logs.seconds=1", 0)
-	s.down() // so that the first delivery has the new interval
+	s.down() // Restart, so that the first delivery already has the new interval.
 	s.up()
 	s.configure("logging", `<BucketLoggingStatus><LoggingEnabled><TargetBucket>`+bucket+
 		`</TargetBucket><TargetPrefix>logs/</TargetPrefix></LoggingEnabled></BucketLoggingStatus>`)

@@ -18,7 +18,7 @@ import (
 // fault is a row of a table in docs/reference/status.md, with the way to cause it and to end it.
 type fault struct {
 	promise.Row
-	// prepare starts the store; nil = store.up. The store must be well afterwards.
+	// prepare starts the store, which must be healthy afterwards. If it is nil, store.up does that.
 	prepare func(s *store)
 	cause   func(s *store)
 	// follow does what the advice says. It runs printed commands with store.obey.
@@ -26,7 +26,7 @@ type fault struct {
 }
 
 // TestPromise causes each fault on a store of its own. ostor status, the console and an alert must
-// report it in time, and the printed advice must make all well again.
+// report the fault in time, and the printed advice must make the store healthy again.
 func TestPromise(t *testing.T) {
 	t.Parallel()
 	page := readPage(t)
@@ -46,7 +46,7 @@ func TestPromise(t *testing.T) {
 			w.Well()
 			f.cause(s)
 			f.follow(s, w.Notice(f.Row))
-			if f.State == promise.Well { // its alert only informs, and lasts
+			if f.State == promise.Well { // The alert of such a row only informs, and does not clear.
 				w.Well()
 			} else {
 				w.Well(f.Alert)
@@ -79,7 +79,7 @@ func (s *store) watch() *promise.Watch {
 			return string(out), harness.ExitCode(err)
 		},
 		JSON: func() string {
-			out, _ := s.Shell(`ostor status "$OSTOR_MOUNT" --json`).Output() // the exit code is that of Status
+			out, _ := s.Shell(`ostor status "$OSTOR_MOUNT" --json`).Output() // Status checks the exit code.
 			return string(out)
 		},
 		Console: func() (string, harness.Keys) {
@@ -89,14 +89,15 @@ func (s *store) watch() *promise.Watch {
 			"store": func() (string, error) { return harness.Metrics(s.Path("metrics")) }}}
 }
 
-// obey runs the printed command that contains some words, in a shell that does not know the store.
+// obey runs the command in the advice that contains some words. Its shell has no variable that
+// names the store.
 func (s *store) obey(a promise.Advice, words string, wantCode int) string {
 	s.Helper()
 	return s.run("unset OSTOR_MOUNT; "+a.Command(words), wantCode)
 }
 
-// TestBusyStoreStaysWell asks for the status while a client works. The store is ./ostor-data, so
-// commands that only look need no argument.
+// TestBusyStoreStaysWell checks that the status stays healthy while a client works. The store is in
+// ./ostor-data, where commands that change nothing find it without an argument.
 func TestBusyStoreStaysWell(t *testing.T) {
 	t.Parallel()
 	s := newStore(t, nil)

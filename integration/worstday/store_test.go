@@ -32,8 +32,8 @@ func TestMain(m *testing.M) { rig.Main(m, 12) }
 
 const bucket = "photos"
 
-// store has two name servers and three object servers. Its operator types all commands into a
-// shell, also `ostor serve`, as the manual and the advice of ostor status have them.
+// store is a store with two name servers and three object servers. The test runs all its commands
+// in a shell, even `ostor serve`, just as the manual and the advice of ostor status print them.
 type store struct {
 	*testing.T
 	*rig.Store
@@ -58,7 +58,8 @@ func newStore(t *testing.T, page []section) *store {
 	return s
 }
 
-// run runs commands of the page and returns their output. Another exit code ends the test.
+// run runs commands in a shell, and returns their output. It ends the test unless their exit code
+// is want.
 func (s *store) run(script string, want int) string {
 	s.Helper()
 	out := rig.Exits(s, want, "", s.Shell(script))
@@ -91,7 +92,8 @@ func (s *store) upWith(flags string) {
 	s.upAs(serve + " " + flags)
 }
 
-// upAs starts the store with a command, and gives the client what the server has printed.
+// upAs starts the store with a shell command. The client gets the endpoint and the keys that the
+// server prints.
 func (s *store) upAs(script string) {
 	s.Helper()
 	s.Server = rig.StartService(s, func() *exec.Cmd { return s.Shell(script) })
@@ -108,13 +110,13 @@ func (s *store) upAs(script string) {
 	if s.Keys != (harness.Keys{}) {
 		return
 	}
-	if !strings.Contains(said, "Try it:") { // the store is not new
+	if !strings.Contains(said, "Try it:") { // Only the start of a new store prints this line.
 		said += s.run(`ostor-s3-admin query-user-info -e admin@ostor.local --mount "$OSTOR_MOUNT"`, 0)
 	}
 	s.Keys = harness.Keys{AccessKey: find("access key"), SecretKey: find("secret (?:access )?key")}
 }
 
-// serving is in the last line that `ostor serve` prints at its start.
+// serving is a part of the last line that `ostor serve` prints at its start.
 const serving = "Stop with Ctrl-C"
 
 // refusal runs a command that must fail to start the store, and returns its log.
@@ -150,8 +152,8 @@ func (s *store) filled() {
 	s.put("a", objects)
 }
 
-// key returns names on both name servers. All names in a directory are on one name server, so each
-// name has its own directory.
+// key returns the key of the object i. Each key has its own directory, so that the keys spread over
+// both name servers.
 func key(prefix string, i int) string { return fmt.Sprintf("%02d/%s", i, prefix) }
 
 // content returns the content of an object. It has more than 3 KB, so it is on an object server.
@@ -185,8 +187,8 @@ func (s *store) remove(keys ...string) {
 	}
 }
 
-// read reads every listed object. It returns the keys that are intact, and the keys that fail with
-// the code after one request.
+// read reads every listed object. It returns the keys that are intact, and the keys whose first
+// request fails with the given error code.
 func (s *store) read(code string) (whole, lost []string) {
 	s.Helper()
 	counter := &countingTransport{next: s.Transport}
@@ -258,7 +260,7 @@ func (s *store) files(id, pattern string) []string {
 	return files
 }
 
-// block returns the commands of another section.
+// block returns the block of commands number n in the section with a title.
 func (s *store) block(title string, n int) string {
 	s.Helper()
 	for _, x := range s.page {
