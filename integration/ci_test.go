@@ -38,7 +38,7 @@ func TestDownloadIsTriedAgain(t *testing.T) {
 		name   string
 		fault  http.HandlerFunc
 		faults int32
-		limit  string // of a try, in seconds
+		limit  string // the time limit of one try, in seconds
 		want   string
 		exit   int
 	}{
@@ -69,7 +69,8 @@ func TestDownloadIsTriedAgain(t *testing.T) {
 	}
 }
 
-// TestStepsOfTiers checks that a tier cannot pass without doing what was asked.
+// TestStepsOfTiers checks that the scripts of the long suites cannot report success without running
+// the steps that were asked for.
 func TestStepsOfTiers(t *testing.T) {
 	t.Parallel()
 	for _, tier := range []string{"full", "nightly"} {

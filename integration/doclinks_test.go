@@ -23,7 +23,7 @@ func TestDocLinks(t *testing.T) {
 		}
 		p := &comment.Parser{
 			LookupPackage: func(name string) (string, bool) { return pkg.imported(name, packages) },
-			LookupSym:     func(_, _ string) bool { return true }, // so that unknown names become links too
+			LookupSym:     func(_, _ string) bool { return true }, // Treat unknown names as links too.
 		}
 		for _, link := range docLinks(p.Parse(pkg.comment)) {
 			target := pkg
@@ -57,8 +57,8 @@ type packageNames struct {
 	imports map[string]bool
 }
 
-// imported returns the import path of a package by its name, as Go does: the package must be
-// imported, or the link names its path.
+// imported returns the import path of the package that a link names. As in Go's doc comments, the
+// link must name an imported package or a whole path.
 func (p *packageNames) imported(name string, all map[string]*packageNames) (string, bool) {
 	for importPath := range p.imports {
 		if path.Base(importPath) == name {
@@ -80,7 +80,8 @@ func parsePackages(t *testing.T) map[string]*packageNames {
 		if err != nil {
 			return err
 		}
-		if d.IsDir() && (d.Name() == "testdata" || strings.HasPrefix(d.Name(), ".") && d.Name() != "..") {
+		isHidden := strings.HasPrefix(d.Name(), ".") && d.Name() != ".."
+		if d.IsDir() && (d.Name() == "testdata" || isHidden) {
 			return filepath.SkipDir
 		}
 		if !strings.HasSuffix(file, ".go") || strings.HasSuffix(file, "_test.go") {

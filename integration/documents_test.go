@@ -33,9 +33,9 @@ func block(t *testing.T, document, start string) string {
 	return ""
 }
 
-// TestPackagePicture checks the picture of the packages in ARCHITECTURE.md: it shows every package
-// of the product, and each of them imports only packages on lower lines, or to its right. The
-// longest name that fits a package gives its place.
+// TestPackagePicture checks the picture of the packages in ARCHITECTURE.md. It must show every
+// package of the product, and each package may import only packages on lower lines, or to its
+// right. If several names in the picture cover a package, the longest one counts.
 func TestPackagePicture(t *testing.T) {
 	t.Parallel()
 	type position struct {
@@ -50,7 +50,7 @@ func TestPackagePicture(t *testing.T) {
 	for i, line := range strings.Split(drawn, "\n") {
 		names := strings.Fields(line)
 		if !strings.HasPrefix(line, " ") {
-			names = names[1:] // without the label
+			names = names[1:] // The first word is the label of the line.
 		}
 		for j, name := range names {
 			picture = append(picture, position{name, i, j})
@@ -72,7 +72,7 @@ func TestPackagePicture(t *testing.T) {
 			name = "ostor"
 		}
 		if strings.HasPrefix(name, "integration") || strings.Contains(name, "test") {
-			continue // only tests use it
+			continue // Only tests use this package.
 		}
 		from, ok := find(name)
 		if !ok {
@@ -81,7 +81,7 @@ func TestPackagePicture(t *testing.T) {
 		}
 		for _, imp := range imports {
 			to, ok := find(imp)
-			below := to.line > from.line || to.line == from.line && to.column > from.column
+			below := to.line > from.line || (to.line == from.line && to.column > from.column)
 			if ok && !below && to.pattern != from.pattern {
 				t.Errorf("%s imports %s, which is above it in the picture in ARCHITECTURE.md", name, imp)
 			}
@@ -139,7 +139,7 @@ func TestReadmeProgram(t *testing.T) {
 	for name, text := range map[string]string{
 		"main.go": block(t, readme, "package main"),
 		"go.mod":  "module example.com/program\n\ngo 1.27\n",
-		"go.sum":  readDocument(t, "go.sum"), // so that nothing asks the checksum database
+		"go.sum":  readDocument(t, "go.sum"), // With it, go need not ask the checksum database.
 	} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
@@ -153,7 +153,8 @@ func TestReadmeProgram(t *testing.T) {
 	for _, c := range commands {
 		args := strings.Fields(strings.ReplaceAll(c[1], "../ostor", source))
 		cmd := exec.Command(args[0], args[1:]...)
-		// With the GOFLAGS of this test, Go's cache has the dependencies.
+		// The command inherits the GOFLAGS of this test, so it finds the dependencies in Go's
+		// cache.
 		cmd.Dir = dir
 		cmd.Env = append(os.Environ(), "GOWORK=off")
 		if out, err := cmd.CombinedOutput(); err != nil {
@@ -162,8 +163,8 @@ func TestReadmeProgram(t *testing.T) {
 	}
 }
 
-// TestSite makes the documentation site. That fails when a link is dead, and when a page is not in
-// the navigation. The second site has such mistakes.
+// TestSite builds the documentation site, which fails if a link is dead or a page is missing from
+// the navigation. It then builds a second site with such mistakes, to show that they are noticed.
 func TestSite(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "builds a program")

@@ -10,14 +10,14 @@ import (
 	"ostor/integration/internal/transcript"
 )
 
-// maxGuideWords can be read in about two hours.
+// maxGuideWords limits all guides together to what can be read in about two hours.
 const maxGuideWords = 22000
 
 // notFollowed has the sections of guides whose commands no test can run, with the reason.
 var notFollowed = map[string]string{}
 
-// TestGuides checks that the guides stay short, and that tests follow their transcripts. Such a
-// test names the page and the title of the section, or follows the whole page.
+// TestGuides checks that the guides stay short, and that some test runs the commands of each
+// section. Such a test either names the page and the title of the section, or runs the whole page.
 func TestGuides(t *testing.T) {
 	t.Parallel()
 	words := 0

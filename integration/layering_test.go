@@ -12,8 +12,9 @@ import (
 )
 
 // arrows says what the packages of this module may import. A name that ends in /... stands for a
-// folder and all below it, and "base" for the groups in base. The longest name that fits a package
-// has its rule. So a new package in a group needs no row, unless it must know less than the group.
+// folder and all packages below it, and "base" stands for the packages that the constant base
+// lists. If several rows cover a package, the row with the longest name applies. So a new package
+// in a group needs no row of its own, unless it may import less than the rest of the group.
 var arrows = map[string]string{
 	// The ground: no package here knows S3, a server or a store.
 	"internal/fault":           "",
@@ -21,7 +22,7 @@ var arrows = map[string]string{
 	"internal/text/...":        "internal/text/parse internal/fault",
 	"internal/observe/...":     "internal/observe/... internal/text/... internal/fault",
 	"internal/base/...":        "base",
-	"internal/base/atomicfile": "fsbackend", // for the owner of a file, and the sync of a directory
+	"internal/base/atomicfile": "fsbackend", // to set a file's owner, and to sync a directory
 	"internal/cli/...":         "base",
 	"internal/mounts":          "base",
 	"internal/settings":        "base",
@@ -33,13 +34,14 @@ var arrows = map[string]string{
 	// Vocabulary, formats and calls.
 	"internal/cluster/...":  "internal/cluster internal/cluster/overflow internal/testkit/longtest base",
 	"internal/control/...":  "internal/control base",
-	"internal/rpc/...":      "internal/rpc/role internal/rpc/unauthenticated base", // carries bytes
-	"internal/rpc/wire":     "internal/cluster internal/cluster/overflow base",     // gives them a meaning
+	"internal/rpc/...":      "internal/rpc/role internal/rpc/unauthenticated base", // transports bytes
+	"internal/rpc/wire":     "internal/cluster internal/cluster/overflow base",     // encodes the calls
 	"internal/s3client/...": "internal/s3client gateway/s3 gateway/sigv4 base",
 	"internal/s3client/s3api": "internal/s3client gateway/s3 gateway/sigv4 gateway/replication " +
 		"internal/cluster/lifecycle base",
 
-	// The checks are pure functions, so that discovery can forward its released names to them.
+	// The checks import no store. So discovery can import them, and keep its released names as
+	// aliases of theirs.
 	"internal/health":             "internal/cluster internal/mounts internal/settings base",
 	"internal/health/maintenance": "fsbackend internal/cluster base",
 	"internal/health/survey": "internal/ops/move " +
@@ -61,7 +63,7 @@ var arrows = map[string]string{
 	"objserver/objrpc": "internal/cluster internal/rpc internal/rpc/wire base",
 	"nameserver": "nameserver/internal/... nameserver/replica fsbackend fsbackend/store discovery " +
 		"internal/ops/relocate internal/space/... internal/cluster/... base",
-	"nameserver/internal/...": "internal/cluster base", // keys, values and files; they read no store
+	"nameserver/internal/...": "internal/cluster base", // encodings only, without access to a store
 	"nameserver/replica":      "fsbackend fsbackend/store internal/cluster base",
 	"nameserver/namerpc":      "internal/cluster internal/rpc internal/rpc/wire base",
 
@@ -73,7 +75,7 @@ var arrows = map[string]string{
 	"discovery/configuration":  "internal/control internal/cluster base",
 	"discovery/authority":      "discovery/configuration internal/rpc/role base",
 	"internal/settings/stored": "internal/settings discovery fsbackend internal/control internal/cluster base",
-	// It keeps the configuration on disks of some hosts, without the mount.
+	// The configuration service keeps its data on local disks, so it needs nothing of the mount.
 	"discovery/cfgd/...": "discovery/cfgd/raftlog discovery/authority discovery/configuration internal/control " +
 		"internal/rpc/role internal/rpc/unauthenticated internal/cluster base",
 
@@ -116,14 +118,15 @@ var arrows = map[string]string{
 	"internal/ops/trade":   "internal/cluster",
 	"internal/ops/fence":   "internal/ops/contact internal/cluster base",
 	"internal/ops/move":    "discovery fsbackend/... internal/control internal/cluster base",
-	// Of its group, only this package opens servers.
+	// This is the only package in internal/ops that may open servers.
 	"internal/ops/repair": "daemon fsck discovery fsbackend nameserver objserver internal/cli/progress internal/rpc " +
 		"internal/rpc/wire internal/cluster base",
 	"backups": "nameserver discovery fsbackend internal/cluster base",
-	// It verifies checksums and opens encrypted objects, to identify those that have moved.
+	// fsck needs parts of the gateway to verify checksums and to open encrypted objects. That is
+	// how it identifies objects that have moved.
 	"fsck": "nameserver objserver discovery fsbackend fsbackend/store internal/ops/loss internal/ops/relocate " +
 		"gateway/s3 gateway/sse internal/cluster base",
-	// They show the inside of running servers, so they stand above them.
+	// These packages report on running servers, so they may import the servers.
 	"internal/observe/exporter": "nameserver objserver pools discovery discovery/agent fsbackend/... " +
 		"internal/observe/metrics internal/ops/loss internal/cluster base",
 	"internal/observe/live": "discovery discovery/agent fsbackend internal/observe/metrics internal/rpc " +
@@ -244,12 +247,19 @@ func covers(name, pkg string) bool {
 		return strings.HasPrefix(pkg, dir+"/")
 	}
 	dir, ok := strings.CutSuffix(name, "/...")
-	return pkg == dir || ok && strings.HasPrefix(pkg, dir+"/")
+	return pkg == dir || (ok && strings.HasPrefix(pkg, dir+"/"))
 }
 
+// permits reports whether one of the names in a row of arrows stands for the package to.
 func permits(allowed, to string) bool {
 	return slices.ContainsFunc(strings.Fields(allowed), func(name string) bool {
-		return name == "all" || name == "base" && permits(base, to) || covers(name, to)
+		switch name {
+		case "all":
+			return true
+		case "base":
+			return permits(base, to)
+		}
+		return covers(name, to)
 	})
 }
 

@@ -14,9 +14,10 @@ func stepAfterFailure(m dsl.Matcher) {
 		Report(`cmp.Or evaluates all arguments, also after an error: check each step with if`)
 }
 
-// decisionByWording finds code that searches the text of an error. A better sentence would change
-// what that code does, and so would a key or a file name that the text quotes. Line breaks are no
-// wording. Where another program, or a release of ostor, offers only a text, say so with nolint.
+// decisionByWording finds code that searches the text of an error. Such code changes its behaviour
+// when somebody improves the sentence, or when the text quotes a key or a file name that happens to
+// match. Searching for line breaks is allowed. Where another program or a release of ostor offers
+// only a text, say so with nolint.
 func decisionByWording(m dsl.Matcher) {
 	isProduct := func(text dsl.Var) bool {
 		return !m.File().Name.Matches(`_test\.go$`) &&

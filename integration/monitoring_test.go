@@ -68,8 +68,8 @@ const repairsTest = `tests:
     promql_expr_test:
 `
 
-// TestPanelsOfRepairs gives these panels the metrics that exist only after damage.
-// e2e.TestMonitoring asks them about a real store, which has none.
+// TestPanelsOfRepairs tests the dashboard's panels for repairs with invented metrics. These metrics
+// exist only after damage, so the healthy store of e2e.TestMonitoring cannot test them.
 func TestPanelsOfRepairs(t *testing.T) {
 	t.Parallel()
 	if _, err := exec.LookPath("promtool"); err != nil {
@@ -109,7 +109,8 @@ func TestPanelsOfRepairs(t *testing.T) {
 		test += fmt.Sprintf("      - {expr: %q, exp_samples: [%s]}\n",
 			strings.ReplaceAll(queries[tc.panel], "$volume", tc.volume), tc.want)
 	}
-	manual := readDocument(t, "docs/reference/metrics.md") // its table is generated from the real metrics
+	// The page's table of metrics is generated from the real ones.
+	manual := readDocument(t, "docs/reference/metrics.md")
 	for _, name := range regexp.MustCompile(`ostor_\w+`).FindAllString(test, -1) {
 		if !strings.Contains(manual, "| `"+name+"`") && !strings.Contains(manual, "| `"+name+"{") {
 			t.Errorf("there is no metric %s", name)
@@ -126,7 +127,7 @@ func TestPanelsOfRepairs(t *testing.T) {
 
 var notInAnchors = regexp.MustCompile(`[^a-z0-9 -]`)
 
-// hasSection reports whether a document has a heading with an anchor, as web sites make them.
+// hasSection reports whether a document has a heading from which a web site would make this anchor.
 func hasSection(document, anchor string) bool {
 	for _, h := range regexp.MustCompile(`(?m)^#+ (.*)$`).FindAllStringSubmatch(document, -1) {
 		if strings.ReplaceAll(notInAnchors.ReplaceAllString(strings.ToLower(h[1]), ""), " ", "-") == anchor {

@@ -13,8 +13,9 @@ import (
 
 const viperModule = "github.com/spf13/viper"
 
-// TestPrescribedModules checks that the libraries which ostor is required to use are in use: go.mod
-// requires each directly, and our code in the program or the simulator imports it for its names.
+// TestPrescribedModules checks that ostor really uses the libraries that it is required to use.
+// go.mod must require each directly, and code of the program or the simulator must import it by
+// name, not just for its side effects.
 func TestPrescribedModules(t *testing.T) {
 	t.Parallel()
 	list := exec.Command("go", "list", "-deps", "-f",

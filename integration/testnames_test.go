@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -38,7 +39,7 @@ func declaredTests(t *testing.T) map[string]bool {
 		switch {
 		case err != nil:
 			return err
-		case entry.IsDir() && (name == ".git" || name == "bin" || name == "dist" || name == "ostor-data"):
+		case entry.IsDir() && slices.Contains([]string{".git", "bin", "dist", "ostor-data"}, name):
 			return fs.SkipDir
 		case !strings.HasSuffix(name, "_test.go"):
 			return nil

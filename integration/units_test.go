@@ -10,7 +10,8 @@ import (
 	"testing"
 )
 
-// TestUnits lets systemd check the units in contrib. Their exposure must stay below 2 of 10 points.
+// TestUnits lets systemd-analyze check the units in contrib. Its security exposure of each unit
+// must stay below 2 of 10 points.
 func TestUnits(t *testing.T) {
 	t.Parallel()
 	if _, err := exec.LookPath("systemd-analyze"); err != nil {
@@ -30,7 +31,7 @@ func TestUnits(t *testing.T) {
 		if !program.Match(unit) {
 			t.Errorf("%s starts another program", name)
 		}
-		// SIGHUP would end a backup.
+		// Each unit can be reloaded, except that of the backup, because SIGHUP would end a backup.
 		if reloads := bytes.Contains(unit, []byte("\nExecReload=")); reloads == strings.Contains(name, "backup") {
 			t.Errorf("%s has ExecReload: %t", name, reloads)
 		}

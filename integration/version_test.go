@@ -109,7 +109,7 @@ func TestVersionOfBuilds(t *testing.T) {
 	shell("touch new")
 	expect(want+"+dirty", "ostor", append(commit, debug.BuildSetting{Key: "vcs.modified", Value: "true"})...)
 
-	// The source lies in the repository of a program that embeds ostor.
+	// Next, the source is a copy in the git repository of a program that embeds ostor.
 	shell("mkdir copy && cp -r internal copy")
 	dir = filepath.Join(dir, "copy")
 	expect(version.Number, "example.com/app", commit...)

@@ -12,10 +12,10 @@ import (
 	"unicode/utf8"
 )
 
-// The widest lines, with a tab as four columns.
+// These are the limits for the width of a line, with a tab as four columns.
 const (
 	maxCode = 120
-	maxText = 100 // of comments and documents
+	maxText = 100 // for comments and documents
 )
 
 // TestWidths checks that code wraps at 120 columns, and comments and documents at 100. Lines that
@@ -31,7 +31,7 @@ func TestWidths(t *testing.T) {
 		name = strings.TrimSpace(name)
 		b, err := os.ReadFile(filepath.Join("..", name))
 		if os.IsNotExist(err) {
-			continue // removed, and not committed yet
+			continue // The file was deleted, but git still lists it.
 		}
 		if err != nil {
 			t.Fatal(err)
