@@ -395,8 +395,8 @@ func TestUpdate(t *testing.T) {
 	if got := read(); got != want || !strings.Contains(out, "nginx accepts the file") {
 		t.Errorf("%s\ngot %s\nwant %s", out, got, want)
 	}
-	// Make the file look like one of 0.3.0, which has no timeout for sending. The command must also warn
-	// that nginx has only the few connections that distributions give it.
+	// Make the file look like one of 0.3.0, which has no timeout for sending. The command must also
+	// warn that nginx has only the few connections that distributions give it.
 	old := strings.Replace(want, "    proxy_send_timeout 300s;\n", "", 1)
 	harness.WriteFile(t, p.store.Path("ostor-s3.conf"), old)
 	out = p.configure([]string{"update", "--hold-for", "2m"}, "127.0.0.1:9")
