@@ -37,7 +37,7 @@ func restic(t *testing.T, s *remote) {
 	run("backup", "--tag", "first", tree)
 	before := filepath.Join(t.TempDir(), "before")
 	s.tool(t, "cp", "-r", tree, before)
-	for i := range 40 { // remove a fortieth of the tree, and add other files
+	for i := range 40 { // Remove a fortieth of the tree, and add other files.
 		if err := os.RemoveAll(filepath.Join(tree, fmt.Sprintf("pkg%02d", i), "sub 1")); err != nil {
 			t.Fatal(err)
 		}
@@ -68,7 +68,7 @@ func restic(t *testing.T, s *remote) {
 }
 
 // lockedRestic makes a backup in a bucket whose objects nobody can delete for a day. Somebody who
-// has the keys removes it, and it can still be restored.
+// has the keys then deletes the backup, which must still be restorable.
 func lockedRestic(t *testing.T, s *remote) {
 	const bucket = "restic-locked"
 	tree, cache := t.TempDir(), t.TempDir()

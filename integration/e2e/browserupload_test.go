@@ -21,8 +21,9 @@ import (
 	"ostor/integration/internal/harness"
 )
 
-// TestClientInBrowser runs both examples of the manual in which Chromium uploads files from a page
-// of another origin, to links of the SDK for JavaScript.
+// TestClientInBrowser runs the manual's two examples of uploads from a browser. In both, Chromium
+// has a page of another origin open, and uploads files to URLs that the SDK for JavaScript has
+// presigned.
 func TestClientInBrowser(t *testing.T) {
 	t.Parallel()
 	const small, valid = "a small+file ü.txt", "expiresIn: 600"
@@ -31,7 +32,7 @@ func TestClientInBrowser(t *testing.T) {
 			t.Errorf("the browser has logged %q", problems)
 		}
 	})
-	// Every other link has expired, so the page must read a refusal before each upload.
+	// Every second URL has expired, so the page must be able to read a refusal before each upload.
 	t.Run("reference", func(t *testing.T) {
 		problems := uploadInBrowser(t, "../reference/clients",
 			valid+", signingDate: new Date(Date.now() - 3600e3 * (globalThis.late = !globalThis.late))",
@@ -42,8 +43,8 @@ func TestClientInBrowser(t *testing.T) {
 	})
 }
 
-// uploadInBrowser follows a page of the manual, with these options for its links. It uploads files
-// of some sizes, and returns the problems that the browser has logged.
+// uploadInBrowser follows a page of the manual, and presigns its URLs with the given options. It
+// uploads files of some sizes, and returns the problems that the browser has logged.
 func uploadInBrowser(t *testing.T, manual, options string, sizes map[string]int) []string {
 	t.Helper()
 	home := t.TempDir()

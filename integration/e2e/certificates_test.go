@@ -45,5 +45,5 @@ func TestCertificates(t *testing.T) {
 	stopAtEnd(t, store.Start("ostor-ns", slices.Concat(names, secure)...))
 	store.Keys = store.CreateUser("e2e@example.com", secure...).Keys
 	startGateway(t, store, secure...)
-	store.Want(http.StatusNotFound, harness.Request{Method: "GET", URL: "/none"}) // this needs the name server
+	store.Want(http.StatusNotFound, harness.Request{Method: "GET", URL: "/none"}) // This reply needs the name server.
 }

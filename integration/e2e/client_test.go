@@ -21,12 +21,12 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// client has the functions that each S3 client must do. The files are in one directory.
+// client is what the tests need from each S3 client. All files of one call are in one directory.
 type client interface {
 	makeBucket(t *testing.T, bucket string)
 	uploadAll(t *testing.T, files []file, bucket string)
 	downloadAll(t *testing.T, bucket string, files []file, dir string)
-	count(t *testing.T, bucket, prefix string) int // returns the keys with a prefix
+	count(t *testing.T, bucket, prefix string) int // returns the number of keys with a prefix
 	removeAll(t *testing.T, bucket string, files []file)
 }
 
@@ -39,8 +39,8 @@ type objectClient interface {
 	remove(t *testing.T, bucket, key string)
 }
 
-// oneByOne makes a client of it. Clients in Python take all files at once, because they start
-// slowly.
+// oneByOne adapts an objectClient to client, by calling it for each file. Clients in Python do not
+// use it, because they start too slowly to be run once for each file.
 type oneByOne struct{ objectClient }
 
 func (c oneByOne) uploadAll(t *testing.T, files []file, bucket string) {
@@ -170,7 +170,8 @@ func (c rclone) count(t *testing.T, b, prefix string) int {
 	return len(strings.Fields(c.run(t, "lsf", "-R", "--files-only", "o:"+b+"/"+prefix)))
 }
 
-// sdk is aws-sdk-go-v2 with its defaults: checksums in trailers, multipart by the manager.
+// sdk is aws-sdk-go-v2 with its defaults: it sends checksums in trailers, and its upload manager
+// splits large files.
 type sdk struct{ c *awss3.Client }
 
 func newSDK(s *remote) sdk { return sdk{harness.SDK(s.endpoint, s.keys())} }

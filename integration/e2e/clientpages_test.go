@@ -19,8 +19,8 @@ import (
 	"ostor/integration/internal/transcript"
 )
 
-// large are the pages whose clients only `make clients` installs. Each function returns the
-// variables that its client needs in the directory home.
+// large has the pages in docs/clients whose clients only `make clients` installs. Each page's
+// function returns the environment variables that its client needs with the directory home.
 var large = map[string]func(t *testing.T, home string) []string{
 	"terraform": withTofu, "terraform-buckets": withTofu, "javascript": withNPM, "deltalake": withArrow,
 }
@@ -35,7 +35,8 @@ func TestClientPages(t *testing.T) {
 	}
 	for _, file := range pages {
 		name := strings.TrimSuffix(filepath.Base(file), ".md")
-		// The first has no commands. The others have TestClientInBrowser and TestCyberduckPage.
+		// README has no commands. TestClientInBrowser and TestCyberduckPage test the other two
+		// pages.
 		if name == "README" || name == "browser" || name == "cyberduck" {
 			continue
 		}
@@ -63,16 +64,16 @@ func (s *remote) clientPage(t *testing.T, name string) string {
 		"YOUR_SECRET_KEY", s.secret).Replace(string(b))
 }
 
-// fences finds the code of a page, with its language.
+// fences matches a fenced code block of a page, and its language.
 var fences = regexp.MustCompile("(?ms)^```(\\w+)\n(.*?)^```$")
 
-// fileName finds the name of a file in the sentence in front of its text.
+// fileName matches the end of a sentence that names the file into which the next block belongs.
 var fileName = regexp.MustCompile("into `([^`]+)`:\n\n$")
 
 // pageCommands are the blocks of commands on a page.
 type pageCommands struct {
 	commands []string
-	shown    map[int]string // what the page shows below a block
+	shown    map[int]string // the output that the page shows, by the number of the block
 }
 
 // readPage writes the files of a page into dir, and returns its commands.
@@ -82,7 +83,7 @@ func readPage(t *testing.T, page, dir string) pageCommands {
 		t.Helper()
 		writeClientFile(t, filepath.Join(dir, name), text)
 	}
-	// The page calls these files yours.
+	// Create the files that the pages assume their reader to have.
 	write("photo.jpg", strings.Repeat("p", 1234))
 	write("photos/beach.jpg", strings.Repeat("b", 1234))
 
@@ -93,7 +94,9 @@ func readPage(t *testing.T, page, dir string) pageCommands {
 		t.Errorf("%d blocks of code have a language, and others have none", len(found))
 	}
 	for _, m := range found {
-		before, language, text := page[:m[0]], page[m[2]:m[3]], page[m[4]:m[5]]
+		before := page[:m[0]]
+		language := page[m[2]:m[3]]
+		text := page[m[4]:m[5]]
 		switch name := fileName.FindStringSubmatch(before); {
 		case language == "sh":
 			commands = append(commands, text)
@@ -116,8 +119,9 @@ func writeClientFile(t *testing.T, name, text string) {
 	}
 }
 
-// shell returns a shell for all commands. It prints a record separator after each block. env
-// replaces variables of clientEnvironment. The shell and its children end with the test.
+// shell returns a shell that runs all commands of the page, and prints a record separator after
+// each block. env overrides variables of clientEnvironment. The shell and its children end with the
+// test.
 func (p pageCommands) shell(t *testing.T, home string, env []string) *exec.Cmd {
 	t.Helper()
 	const end = "printf '\\036'\n"
@@ -150,8 +154,8 @@ func (p pageCommands) run(t *testing.T, home string, env []string) {
 	}
 }
 
-// clientEnvironment is the environment of a user without any settings. Go gets its modules as from
-// the internet, but in the versions that ostor itself uses.
+// clientEnvironment returns the environment of a user who has no settings. Go downloads its modules
+// from a local proxy, which has the versions that ostor itself uses.
 func clientEnvironment(t *testing.T, home string) []string {
 	t.Helper()
 	out, err := exec.Command("go", "env", "GOROOT", "GOMODCACHE", "GOCACHE", "GOPROXY").Output()
@@ -167,7 +171,8 @@ func clientEnvironment(t *testing.T, home string) []string {
 		"GOPROXY=" + proxy.URL + "," + env[3], "GOSUMDB=off", "GOTOOLCHAIN=local"}
 }
 
-// modules serves the modules in the cache of Go. It knows only the versions that go.mod names.
+// modules returns a Go module proxy that serves Go's module cache. It knows only the versions that
+// go.mod names.
 func modules(t *testing.T, cache string) http.Handler {
 	t.Helper()
 	mod, err := os.ReadFile("../../go.mod")

@@ -20,9 +20,9 @@ import (
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 )
 
-// sizes are at the limits: nothing, a byte, a block, one byte more, a part in two blocks, a
-// multipart upload, many blocks. Only one client uses the largest size, because it takes as long as
-// all others together.
+// sizes are the sizes of the test files. They lie at the borders between the ways to store an
+// object: empty, one byte, around one block, two blocks, a multipart upload, and many blocks. Only
+// one client uses the largest size, because it takes as long as all others together.
 var sizes = []int64{0, 1, 4095, 4096, 4097, 128<<10 + 1, 5 << 20, 100 << 20, largest}
 
 const largest = 1 << 30
@@ -40,7 +40,8 @@ func clients(t *testing.T, start func(*testing.T) *remote) {
 	t.Parallel()
 	s := start(t)
 	used := sizes
-	if s.store.Server != nil { // TestMemory sends `ostor serve` a larger object
+	// Leave out the largest size for `ostor serve`, because TestMemory sends it a larger object.
+	if s.store.Server != nil {
 		used = slices.DeleteFunc(slices.Clone(sizes), func(n int64) bool { return n == largest })
 	}
 	files := makeFiles(t, used)
@@ -250,7 +251,7 @@ func ranges(t *testing.T, s *remote) {
 	n := int64(len(body))
 	for _, r := range []struct {
 		header     string
-		begin, end int64 // half open
+		begin, end int64 // end is not included
 	}{
 		{"bytes=0-0", 0, 1}, {"bytes=4095-4096", 4095, 4097}, {"bytes=8388600-8388700", 8388600, 8388701},
 		{"bytes=16777215-16777216", 16777215, 16777217},

@@ -19,8 +19,9 @@ import (
 	"github.com/chromedp/chromedp/kb"
 )
 
-// customerTab signs in as a customer who has the buckets photos and reports. It stays on the
-// loopback address, because aws and rclone must reach the endpoint that the pages show.
+// customerTab returns a tab in which a customer with the buckets photos and reports is signed in.
+// The tab uses the loopback address, because aws and rclone must reach the endpoint that the pages
+// show.
 func customerTab(t *testing.T) (*tab, *remote) {
 	t.Helper()
 	s := onServe(t).customer(t, "ada@example.com")
@@ -45,15 +46,16 @@ func (c *tab) valueOf(selector string) string {
 	return c.await(fmt.Sprintf("document.querySelector(%q)?.value", selector)).(string)
 }
 
-// pastedClients is a home directory with nothing but the settings that the console has shown.
+// pastedClients is a home directory for aws and rclone. It has no settings but those that the test
+// has copied from the console.
 type pastedClients struct {
 	t                 *testing.T
 	home              string
-	tryAWS, tryRclone string // the commands of the page
-	aws, remote       string // their parts that choose the key
+	tryAWS, tryRclone string // the example commands that the page shows
+	aws, remote       string // the parts of these commands that choose the access key
 }
 
-// paste adds the settings on the open page to the files that it names.
+// paste copies the settings that the open page shows into the files that the page names.
 func (p *pastedClients) paste(c *tab) {
 	p.t.Helper()
 	for _, card := range []string{"[data-client=aws-cli]", "[data-client=rclone]"} {
@@ -112,7 +114,8 @@ func TestConsoleKeyInThreeClicks(t *testing.T) {
 	}
 
 	p := &pastedClients{t: t, home: t.TempDir()}
-	if err := os.WriteFile(filepath.Join(p.home, "large"), make([]byte, 9<<20), 0o600); err != nil { // two parts
+	// This file is large enough for an upload in two parts.
+	if err := os.WriteFile(filepath.Join(p.home, "large"), make([]byte, 9<<20), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	p.paste(c)
@@ -137,7 +140,7 @@ func TestConsoleKeyInThreeClicks(t *testing.T) {
 	p.run(false, denied, p.aws+" s3api delete-bucket-policy --bucket photos")
 
 	c.press("Create bucket", ".brand")
-	c.await("history.back() || true") // to the address of the page with the secret
+	c.await("history.back() || true") // Go back to the page that has shown the secret.
 	c.press("Your keys")
 	c.usable("keys")
 	c.confirmed("Key revoked", "[value=revoke]")
@@ -152,7 +155,8 @@ func TestConsoleKeyInThreeClicks(t *testing.T) {
 	c.check("the keys")
 }
 
-// confirmed clicks a button twice. It answers the first question with no, and the second with yes.
+// confirmed clicks a button that asks for a confirmation. It declines the first time, and accepts
+// the second time.
 func (c *tab) confirmed(want, button string) {
 	c.t.Helper()
 	c.await(`(window.asked = window.sent = 0, window.confirm = () => ++asked > 1,

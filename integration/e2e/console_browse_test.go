@@ -17,8 +17,8 @@ import (
 	"github.com/chromedp/chromedp/kb"
 )
 
-// TestConsoleFileBrowser reads labels, sorts, searches, renames and moves. Then it goes back to the
-// time before these changes.
+// TestConsoleFileBrowser uses the browser of a bucket: it reads labels, sorts, searches, renames
+// and moves. Then it views the bucket as it was before these changes.
 func TestConsoleFileBrowser(t *testing.T) {
 	t.Parallel()
 	s := onServe(t)
@@ -39,7 +39,7 @@ func TestConsoleFileBrowser(t *testing.T) {
 	c.do("largest first", chromedp.Click(css("#sort-Size")))
 	c.awaitNames("docs photos backup.tar.gz Übersicht.md config.json")
 	c.usable("sorted")
-	c.do("smallest first", chromedp.KeyEvent(kb.Enter)) // the heading keeps the focus
+	c.do("smallest first", chromedp.KeyEvent(kb.Enter)) // The column's heading still has the focus.
 	c.awaitNames("docs photos config.json Übersicht.md backup.tar.gz")
 	c.do("search", chromedp.SendKeys(css("[name=find]"), "BERS"))
 	c.awaitNames("docs/Members.txt Übersicht.md")
@@ -47,7 +47,7 @@ func TestConsoleFileBrowser(t *testing.T) {
 	c.awaitNames("Übersicht.md docs/Members.txt")
 	c.usable("search")
 
-	time.Sleep(time.Until(before.Add(time.Second))) // the dialog has whole seconds
+	time.Sleep(time.Until(before.Add(time.Second))) // The dialog takes only whole seconds.
 	c.do("rename", chromedp.Click(css("[data-move='docs/Members.txt']")), chromedp.KeyEvent("Guide"+kb.Enter))
 	c.awaitText("#move [role=alert]", "already has an object")
 	c.usable("rename")

@@ -9,8 +9,8 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-// cutOff returns the placeholders, choices and hints that do not fit their boxes. It opens each
-// dialog and each fold of the page for that, and leaves them as they were.
+// cutOff is a script that returns the placeholders, choices and hints that do not fit their boxes.
+// It opens each dialog and each collapsed section of the page for that, and closes them again.
 const cutOff = `(() => {
 	const found = [], pen = document.createElement('canvas').getContext('2d');
 	const texts = '[placeholder], select, small, label, legend, summary, button, p, nav a';

@@ -42,15 +42,16 @@ var crowded = scene{hosts: 40, hostName: strings.Repeat("storage", 8) + "%02d.ex
 		Advice: "on that host, run: ostor cluster join /mnt/" + longFolder}}, 5),
 	notes: []admin.Note{{ID: "host-maintenance", What: "host " + longName + " is in maintenance: " + longFolder}}}
 
-// view is a way to a page of the console.
+// view says how to reach one page of the console.
 type view struct {
 	page string   // the name of its template
-	path string   // "" = only a single sign-on leads there
-	form []string // names and values to post; nil = get the page
-	user string   // "" = the operator
+	path string   // "" for a page that only a single sign-on leads to
+	form []string // the names and values to post; nil for a GET
+	user string   // who signs in; "" for the operator
 }
 
-// views leads to each page. ACCOUNT is the id of a customer's account.
+// views has a view for each page of the console. In a path, ACCOUNT stands for the id of a
+// customer's account.
 var views = func() []view {
 	bucket := "/buckets/" + longBucket
 	lifecycle := []string{"do", "add-lifecycle", "days", "30"}
@@ -108,7 +109,8 @@ var views = func() []view {
 	}
 }()
 
-// TestConsoleViewsCoverAllPages needs no browser, so a new page fails the quick tests.
+// TestConsoleViewsCoverAllPages checks that views has each page. It needs no browser, so the quick
+// tests already notice a missing page.
 func TestConsoleViewsCoverAllPages(t *testing.T) {
 	t.Parallel()
 	files, err := filepath.Glob(consolePages + "/*.html")
@@ -131,7 +133,7 @@ func TestConsoleOverflow(t *testing.T) {
 	s := onStage(t, crowded)
 	c := openTab(t)
 	users := c.crowd(s)
-	account := users["customer"].access[:16] // a personal key begins with the id of its user
+	account := users["customer"].access[:16] // A personal key begins with the id of its user.
 	signedIn := "nobody"
 	for i, v := range views {
 		t.Run(v.page, func(t *testing.T) {
@@ -209,7 +211,8 @@ func (c *tab) crowd(s *remote) map[string]*remote {
 	must.Succeed(c.t, err)
 	object.Key = longFolder + "s/beside"
 	must.Succeed(c.t, client.PutObject(ctx, object, nil, nil))
-	for i := range 1300 { // a move and a deletion each need more than one step
+	// With so many objects, a move and a deletion each need more than one request.
+	for i := range 1300 {
 		object.Key = fmt.Sprint("many/", i)
 		must.Succeed(c.t, client.PutObject(ctx, object, nil, nil))
 	}
@@ -225,7 +228,7 @@ func (s *remote) pageClient() *s3api.Client {
 		Keys: s3client.Keys{AccessKey: s.access, SecretKey: s.secret}}
 }
 
-// post is submit for a form that must succeed.
+// post is like submit, but fails the test if the console refuses the form.
 func (c *tab) post(path string, pairs ...string) {
 	c.t.Helper()
 	if refusal := c.submit(path, pairs...); refusal != "" {
@@ -233,8 +236,8 @@ func (c *tab) post(path string, pairs ...string) {
 	}
 }
 
-// submit sends a form, and shows the reply. Its triggers do not run, so a page that would go on
-// with its work stays. submit returns the text of a refusal.
+// submit sends a form, and shows the reply. It does not run the reply's automatic requests, so a
+// page that shows the progress of long work stays as it is. submit returns the text of a refusal.
 func (c *tab) submit(path string, pairs ...string) string {
 	c.t.Helper()
 	form := url.Values{}
@@ -264,8 +267,8 @@ func (c *tab) showTemplate(s *remote, page string) {
 	c.await(fmt.Sprintf("Object.assign(document.querySelector('main'), {innerHTML: %s}).dataset.page = %q", text, page))
 }
 
-// overflowing returns the elements and texts that leave the box which people see around them: a
-// cell, a card, a dialog or the window. It opens each fold and each dialog for that.
+// overflowing is a script that returns the elements and texts that stick out of their visible box:
+// a cell, a card, a dialog or the window. It opens each collapsed section and each dialog for that.
 const overflowing = `(() => {
 	const found = new Set(), range = document.createRange();
 	const boxes = 'td, th, button, .tag, .card, .chart, .problem, .notice, .health, .login, .figures div, dialog, main';

@@ -26,7 +26,7 @@ func TestConsoleOverviewAboveTheFold(t *testing.T) {
 	planned := admin.Note{ID: "host-maintenance", What: "host node2 is in maintenance for another hour"}
 	for name, test := range map[string]struct {
 		scene
-		hosts int // that must be in view
+		hosts int // how many hosts must be visible without scrolling
 	}{
 		"healthy":  {scene{hosts: 4, hostName: "node%d", scale: 1}, 4},
 		"degraded": {scene{hosts: 5, hostName: "node%d", scale: 1, problems: []admin.Problem{overdue}}, 5},
@@ -67,15 +67,15 @@ func (c *tab) awaitStagedLoad() {
 	c.await("document.querySelector('[data-label=Memory]') && document.querySelector('.chart')")
 }
 
-// TestConsoleOverviewRenews leaves the overview open while a client works, and while the server
-// restarts.
+// TestConsoleOverviewRenews checks that an open overview updates itself while a client works, and
+// while the server restarts.
 func TestConsoleOverviewRenews(t *testing.T) {
 	t.Parallel()
 	s := serve(t)
 	c := openTab(t)
 	c.signIn(s.console, s)
 	const requests = "parseFloat(document.querySelector('.glance .big').innerText)"
-	c.await(requests + " === 0") // the page's own questions are no load
+	c.await(requests + " === 0") // The page's own requests do not count as load.
 	c.awaitText(".hosts", "1 gateway")
 	c.screenshot("overview-serve")
 	keepBusy(t, s.store.Client)
@@ -94,13 +94,13 @@ func keepBusy(t *testing.T, client rig.Client) {
 	t.Cleanup(sending.Wait)
 	sending.Go(func() {
 		for pause.For(t.Context(), 200*time.Millisecond) == nil {
-			_, _ = client.Send(harness.Request{Method: "GET", URL: "/"}) // the tests also kill the server
+			_, _ = client.Send(harness.Request{Method: "GET", URL: "/"}) // Tests may kill the server.
 		}
 	})
 }
 
-// TestConsoleOverviewOfCluster looks at three hosts with agents, of which one has clients. Then
-// that host dies, and the operator announces its maintenance.
+// TestConsoleOverviewOfCluster opens the overview of three hosts with agents, of which one has
+// clients. Then that host dies, and the operator announces its maintenance.
 func TestConsoleOverviewOfCluster(t *testing.T) {
 	t.Parallel()
 	needClients(t)
@@ -127,8 +127,8 @@ func TestConsoleOverviewOfCluster(t *testing.T) {
 	c.screenshot("overview-cluster-maintenance")
 }
 
-// TestLoadOfGatewayWithoutAgent runs each service as a process of its own. No other process knows
-// that gateway, so it must count itself.
+// TestLoadOfGatewayWithoutAgent runs each service as a process of its own, without agents. No other
+// process knows the gateway then, so the gateway must report its own load.
 func TestLoadOfGatewayWithoutAgent(t *testing.T) {
 	t.Parallel()
 	store := programs(t).NewStore(t)

@@ -8,7 +8,8 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-// TestConsoleParts uses what console/static/hx.js does, and never loads another document.
+// TestConsoleParts checks that console/static/hx.js replaces parts of the page, without ever
+// loading another document.
 func TestConsoleParts(t *testing.T) {
 	t.Parallel()
 	s := onServe(t)

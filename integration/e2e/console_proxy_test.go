@@ -85,7 +85,8 @@ func startProxy(t *testing.T, s3, console string) (plain, secure string) {
 	t.Helper()
 	dir := t.TempDir()
 	cmd := exec.Command("nginx", "-p", dir, "-c", "nginx.conf", "-e", "stderr")
-	if os.Getuid() == 0 { // its workers would be another user, who cannot write to dir
+	// As root, nginx would run its workers as another user, who cannot write to dir.
+	if os.Getuid() == 0 {
 		cmd.Args = append(cmd.Args, "-g", "user root;")
 	}
 	// nginx inherits the listeners, so no other test can take their ports, and they accept
@@ -125,7 +126,7 @@ func forwardPort(t *testing.T, host, to string) string {
 		for {
 			outer, err := l.Accept()
 			if err != nil {
-				return // the test has ended
+				return // The test has ended.
 			}
 			inner, err := net.Dial("tcp", strings.TrimPrefix(to, "http://"))
 			if err != nil {
@@ -134,7 +135,7 @@ func forwardPort(t *testing.T, host, to string) string {
 			}
 			for _, pair := range [][2]net.Conn{{inner, outer}, {outer, inner}} {
 				go func() {
-					_, _ = io.Copy(pair[0], pair[1]) // the browser sees an error as the end of the connection
+					_, _ = io.Copy(pair[0], pair[1]) // After an error, the browser sees a closed connection.
 					_ = pair[0].Close()
 				}()
 			}

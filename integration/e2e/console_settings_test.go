@@ -29,7 +29,7 @@ func clusterConsole(t *testing.T, cluster *rig.Cluster) (c *tab, home string) {
 	first.Set("console", address)
 	cluster.Start(2, len(cluster.Hosts))
 	keys := cluster.CreateUser("operator@example.com", "-S").Keys
-	// The browser cannot reach the network of isolated hosts.
+	// Use a proxy, because the browser cannot reach the network of isolated hosts.
 	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: address})
 	proxy.Transport = &http.Transport{DialContext: cluster.Dial, DisableKeepAlives: true}
 	front := httptest.NewServer(proxy)

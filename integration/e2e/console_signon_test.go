@@ -26,8 +26,8 @@ import (
 	"ostor/internal/testkit/testhttp"
 )
 
-// startProvider runs testdata/provider.mjs in a directory, into which it writes cert.pem and
-// client-secret. The claims of a person are in SUBJECT.json.
+// startProvider runs the OpenID provider testdata/provider.mjs in a directory. The provider writes
+// cert.pem and client-secret there, and reads the claims of a person from SUBJECT.json.
 func startProvider(t *testing.T, dir, callback string) (issuer string) {
 	t.Helper()
 	cert, key, err := harness.LoopbackCertificate()
@@ -49,8 +49,9 @@ func startProvider(t *testing.T, dir, callback string) (issuer string) {
 	return issuer
 }
 
-// TestConsoleSignOn signs in at a real provider, with the file of docs/sign-on.md. The provider is
-// another site than the console, which is below a path of nginx.
+// TestConsoleSignOn signs in at a real OpenID provider, with the configuration file of
+// docs/sign-on.md. For the browser, the provider and the console are different sites. The console
+// is below a path of nginx.
 func TestConsoleSignOn(t *testing.T) {
 	t.Parallel()
 	_, config, _ := strings.Cut(transcript.Read(t, "sign-on.md", "Set it up")[2][0].Command, "\n")
@@ -141,7 +142,7 @@ func signOnJourney(c *tab, home, dir string) {
 	}
 }
 
-// markup is a name that must stay text.
+// markup is a name with HTML in it, which the console must show as text.
 const markup = `<img src=x>"'&amp;`
 
 // workAsIAMUser renames a.svg in the open folder, finds it under both names, and makes a key.

@@ -27,9 +27,10 @@ import (
 	"ostor/internal/testkit/storetest"
 )
 
-// stage is a real gateway that reports a larger and older cluster than a test could build. The
-// gateway still answers each request, and so decides who may see what. The stage then replaces the
-// replies about hosts and history, and enlarges the sizes in the other replies.
+// stage is a proxy in front of a real gateway, which makes the cluster look larger and older than a
+// test could build it. The gateway still answers each request, and so decides who may see what. The
+// stage then replaces the replies about hosts and history, and enlarges the sizes in the other
+// replies.
 type stage struct {
 	*gateway.Gateway
 	scene
@@ -38,11 +39,11 @@ type stage struct {
 // scene describes the cluster of a stage.
 type scene struct {
 	hosts    int
-	hostName string  // a format for the number of the host
-	scale    float64 // of the load, the space and the history. 1 is a small company
-	digits   string  // are appended to each real size and count
+	hostName string  // the format of a host's name, with a verb for its number
+	scale    float64 // multiplies load, space and history; 1 is a small company
+	digits   string  // appended to each real size and count, to enlarge it
 	problems []admin.Problem
-	notes    []admin.Note // with notes, the second host is in maintenance
+	notes    []admin.Note // if there are any, the second host is in maintenance
 }
 
 // onStage starts a store, and returns it with a console that shows a scene.
@@ -82,17 +83,17 @@ func (s stage) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s.Gateway.ServeHTTP(actual, r)
 	body := sizeInReply.ReplaceAll(actual.Body.Bytes(), []byte("${0}"+s.digits))
 	if staged := s.reply(r, body); staged != nil && actual.Code == http.StatusOK {
-		body, _ = json.Marshal(staged) // these types always have a JSON form
+		body, _ = json.Marshal(staged) // These types can always be encoded.
 	}
 	maps.Copy(w.Header(), actual.Header())
 	if r.Method != http.MethodHead {
 		w.Header().Set("Content-Length", strconv.Itoa(len(body)))
 	}
 	w.WriteHeader(actual.Code)
-	_, _ = w.Write(body) // the console may have stopped waiting
+	_, _ = w.Write(body) // The console may have stopped waiting.
 }
 
-// reply returns nil for a request whose real reply is good enough.
+// reply returns the invented reply to a request, or nil if the real reply is good enough.
 func (s scene) reply(r *http.Request, actual []byte) any {
 	switch strings.TrimPrefix(r.URL.Path, admin.Prefix) {
 	case "/cluster":
@@ -117,7 +118,8 @@ func (s scene) host(i int) (id, name string) {
 	return fmt.Sprintf("%016x", i+1), fmt.Sprintf(s.hostName, i+1)
 }
 
-// isDown is true if clients are affected. Then the last host is silent, and the disks have damage.
+// isDown reports whether the scene has a problem that clients notice. In such a scene the last host
+// is silent, and the disks have damage.
 func (s scene) isDown() bool { return len(s.problems) > 0 && s.problems[0].Down }
 
 func (s scene) cluster() *admin.Cluster {
@@ -183,9 +185,10 @@ func (s scene) load() *admin.ClusterLoad {
 	return all
 }
 
-// history has a point for each day or hour that the request asks for.
+// history returns an invented history of usage, with a point for each day or hour that the request
+// asks for.
 func (s scene) history(r *http.Request) *admin.UsageHistory {
-	from, _ := time.Parse(time.RFC3339, r.URL.Query().Get("from")) // the gateway has checked it
+	from, _ := time.Parse(time.RFC3339, r.URL.Query().Get("from")) // The gateway has checked the time.
 	h := &admin.UsageHistory{Step: "day"}
 	step := 24 * time.Hour
 	if time.Since(from) < 8*step {
@@ -216,10 +219,11 @@ func (s scene) backups() *admin.BackupList {
 		Time: last, Verified: last.Add(-5 * time.Hour), Overdue: s.isDown(), Damaged: s.isDown(), Failing: s.isDown()}}
 }
 
-// config lets each setting have a long value, and hosts that differ or wait for a restart.
+// config returns the real configuration with a long value for each setting, and with hosts that
+// differ or wait for a restart.
 func (s scene) config(actual []byte) *admin.Config {
 	config := &admin.Config{}
-	_ = json.Unmarshal(actual, config) // the text of a refusal is not replaced
+	_ = json.Unmarshal(actual, config) // This fails for a refusal, whose text is not replaced.
 	for i := range s.hosts {
 		_, name := s.host(i)
 		config.Restart = append(config.Restart, name)

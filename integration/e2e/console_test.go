@@ -38,16 +38,18 @@ type tab struct {
 	t   *testing.T
 	ctx context.Context
 
-	mu       sync.Mutex
-	problems []string // that the browser has logged: errors of scripts, and content that a policy blocked
+	mu sync.Mutex
+	// problems has what the browser has logged: errors of scripts, and content that a security
+	// policy has blocked.
+	problems []string
 }
 
 // openConsole signs in to the console of a store, and opens the list of buckets.
 func openConsole(t *testing.T, s *remote) *tab {
 	t.Helper()
 	c := openTab(t)
-	// Browsers trust loopback addresses as they trust HTTPS. Under a name they behave as they do on
-	// another machine.
+	// Use a host name, because browsers trust loopback addresses as they trust HTTPS. With a name,
+	// they treat the console as one on another machine.
 	s.console = strings.Replace(s.console, "127.0.0.1", "nas.test", 1)
 	c.signIn(s.console+"/buckets", s)
 	return c
@@ -65,9 +67,9 @@ func openTab(t *testing.T) *tab {
 	t.Helper()
 	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath("/usr/bin/chromium"),
 		chromedp.WindowSize(1280, 900), chromedp.UserDataDir(t.TempDir()),
-		chromedp.Flag("disable-gpu", true), // an emulated GPU costs much processor time
+		chromedp.Flag("disable-gpu", true), // An emulated GPU costs much processor time.
 		chromedp.Flag("host-resolver-rules", "MAP *.test 127.0.0.1"), chromedp.IgnoreCertErrors)
-	if os.Getuid() == 0 { // Chromium has no sandbox for root, and would not start
+	if os.Getuid() == 0 { // As root, Chromium starts only without its sandbox.
 		options = append(options, chromedp.NoSandbox)
 	}
 	ctx, cancel := chromedp.NewExecAllocator(t.Context(), options...)
@@ -82,14 +84,14 @@ func openTab(t *testing.T) *tab {
 		case *runtime.EventExceptionThrown:
 			c.problems = append(c.problems, fmt.Sprintf("%+v", e.ExceptionDetails))
 		case *log.EventEntryAdded:
-			// Over plain HTTP, Chromium logs that it ignores this header.
+			// Over plain HTTP, Chromium logs that it ignores this header, which is no problem.
 			if e.Entry.Level == log.EntryLevelError && !strings.Contains(e.Entry.Text, "Cross-Origin-Opener-Policy") {
 				c.problems = append(c.problems, fmt.Sprintf("%+v", e.Entry))
 			}
-		case *page.EventJavascriptDialogOpening: // "Leave site?" while an upload runs
+		case *page.EventJavascriptDialogOpening: // The browser asks "Leave site?" while an upload runs.
 			go func() {
 				_, _ = cdp.Call(ctx, chromedp.FromContext(ctx).Target, page.HandleJavaScriptDialog,
-					page.HandleJavaScriptDialogParams{Accept: true}) // do waits for the next page
+					page.HandleJavaScriptDialogParams{Accept: true})
 			}()
 		}
 	}); err != nil {
@@ -231,7 +233,7 @@ func TestConsoleLargeUpload(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = f.Close() }()
-	for at := int64(0); at < size; at += 50e6 { // the rest is a hole
+	for at := int64(0); at < size; at += 50e6 { // The rest of the file is a hole.
 		if _, err := fmt.Fprintf(io.NewOffsetWriter(f, at), "bytes from %d", at); err != nil {
 			t.Fatal(err)
 		}
@@ -245,9 +247,10 @@ func TestConsoleLargeUpload(t *testing.T) {
 		chromedp.SetUploadFiles(css("[data-files]"), []string{name}))
 	c.do("begin", choose)
 	c.await("+(document.querySelector('#uploads progress') || {}).value > 200e6")
-	c.do("reload", choose) // it goes on where it was: the first part that it sends is not part 1
+	// The upload must resume where it was, so the first part that it sends is not part 1.
+	c.do("reload", choose)
 	const listed = "[...document.querySelectorAll('#rows .name')].some((e) => e.textContent.includes('large.img'))"
-	for sent := 400e6; sent < size; sent += 200e6 { // each step has its own timeout
+	for sent := 400e6; sent < size; sent += 200e6 { // Wait in steps, each with its own timeout.
 		c.await(fmt.Sprintf("%s || +(document.querySelector('#uploads progress') || {}).value > %.0f", listed, sent))
 	}
 	c.await(listed)
@@ -335,7 +338,8 @@ func TestConsoleLargeFolder(t *testing.T) {
 	}
 }
 
-// TestConsoleBack goes back to an object that was deleted.
+// TestConsoleBack uses the browser's back button to return to the page of an object that was
+// deleted.
 func TestConsoleBack(t *testing.T) {
 	t.Parallel()
 	s := onServe(t)
@@ -377,7 +381,7 @@ func TestConsoleForms(t *testing.T) {
 	create("There is already a bucket taken")
 	c.await("document.querySelector('[data-visitor]').dataset.visitor = 'another'")
 	create("You are now signed in as admin@ostor.local")
-	c.await("fetch('/logout', {method: 'POST'}).then(() => true)") // as another tab would do
+	c.await("fetch('/logout', {method: 'POST'}).then(() => true)") // Sign out, as another tab would.
 	create("You are signed out")
 
 	c.do("close with the keyboard", chromedp.KeyEvent(kb.Escape))

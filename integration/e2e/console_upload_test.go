@@ -42,7 +42,8 @@ func (c *tab) upload(size int64, names ...string) {
 	c.do("upload", chromedp.SetUploadFiles(css("[data-files]"), files))
 }
 
-// pauseUploads keeps the bytes of uploads in the browser, until the script calls release.
+// pauseUploads keeps the bytes of uploads from leaving the browser, until the test calls the page's
+// function release.
 func (c *tab) pauseUploads() {
 	c.t.Helper()
 	c.await(`(() => {
@@ -105,7 +106,8 @@ func TestConsoleUploadQuestions(t *testing.T) {
 	c.awaitText("#uploads", "0 uploaded, 2 skipped")
 	stored("a 1 b 3 c 3 d 3")
 
-	// Somebody else takes the name while the parts are on their way, and the user looks around.
+	// Somebody else creates an object with the same key while the parts are being sent, and the
+	// user opens other pages meanwhile.
 	for _, answer := range []struct{ button, key, result string }{
 		{"Skip", "e", "1 skipped"}, {"Replace", "f", "f uploaded"},
 	} {

@@ -19,12 +19,13 @@ import (
 	"ostor/integration/internal/rig"
 )
 
-// drawing is an image that leaves a mark if its script runs.
+// drawing is an SVG image with a script. If that script runs, it leaves a trace that the test can
+// see.
 const drawing = `<svg xmlns="http://www.w3.org/2000/svg" width="64" height="48">` +
 	`<script>localStorage.stolen = 1</script></svg>`
 
-// TestConsoleWays makes the same journey in each way in which a browser can reach the console.
-// ostor has no setting for any of them.
+// TestConsoleWays uses the console in the same way over each route by which a browser can reach it,
+// such as proxies and forwarded ports. No route may need a setting of ostor.
 func TestConsoleWays(t *testing.T) {
 	t.Parallel()
 	s := serve(t)
@@ -37,7 +38,7 @@ func TestConsoleWays(t *testing.T) {
 	c := openTab(t)
 	for _, way := range []struct {
 		name, home string
-		warns      bool // that share links need --public-url
+		warns      bool // the console warns that share links need --public-url
 	}{
 		{"another name", "http://nas.test:" + portOf(s.console) + "/", false},
 		{"mapped port", "http://mapped.test:" + forwardPort(t, "127.0.0.1", s.console) + "/", true},
@@ -93,7 +94,8 @@ func TestConsoleWays(t *testing.T) {
 		chromedp.WaitVisible(css("[data-shared-origin]")), chromedp.WaitReady(css(".login button:disabled")))
 }
 
-// click clicks an element once the scripts run. Earlier, a link would load a whole page.
+// click waits until the page's scripts run, and then clicks an element. Before that, a link would
+// load a whole new page.
 func (c *tab) click(selector string) {
 	c.t.Helper()
 	c.await(fmt.Sprintf("document.readyState == 'complete' && !!document.querySelector(%q)", selector))
@@ -120,8 +122,8 @@ func (c *tab) awaitFile(url, want string) {
 	}
 }
 
-// TestConsoleHostileFiles opens the addresses of the previews of a page and an image with scripts.
-// The browser must save them, and run nothing.
+// TestConsoleHostileFiles stores an HTML page and an image that contain scripts, and opens their
+// preview URLs directly. The browser must save both files, and run no script.
 func TestConsoleHostileFiles(t *testing.T) {
 	t.Parallel()
 	s := onServe(t)
@@ -175,8 +177,8 @@ func (c *tab) awaitSaved(expression string) {
 	}
 }
 
-// TestConsoleFailedUpload uploads through an nginx that takes 1 MB for each request, which is its
-// default. The page must say what is wrong, and abort the upload.
+// TestConsoleFailedUpload uploads through an nginx with its default limit of 1 MB for each request.
+// The page must say what is wrong, and abort the upload.
 func TestConsoleFailedUpload(t *testing.T) {
 	t.Parallel()
 	s := onServe(t)

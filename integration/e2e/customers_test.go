@@ -25,8 +25,8 @@ func TestCustomersPage(t *testing.T) {
 	r.FollowPage("reference/iam.md")
 }
 
-// TestUsageForABill follows the one section of docs/administration.md that needs an hour to end.
-// integration/packages follows the others.
+// TestUsageForABill follows the section of docs/administration.md about bills, whose commands print
+// something only after an hour has ended. integration/packages follows the other sections.
 func TestUsageForABill(t *testing.T) {
 	t.Parallel()
 	s := serve(t)
@@ -52,7 +52,8 @@ func TestUsageForABill(t *testing.T) {
 	}
 }
 
-// accountReader returns a reader whose server and own computer are both the host of the store.
+// accountReader returns a reader of the manual that runs all commands on the store's host,
+// including those that the manual runs on a customer's computer.
 func accountReader(t *testing.T, s *remote) *transcript.Reader {
 	home := t.TempDir()
 	env := append(clientEnvironment(t, home), "OSTOR_MOUNT="+s.store.Dir, "OSTOR_LOCAL_DIR="+s.store.LocalDir,
@@ -66,8 +67,9 @@ func accountReader(t *testing.T, s *remote) *transcript.Reader {
 	}).Fill("127.0.0.1:9000", s.host(t))
 }
 
-// TestClientTerraformIAM: the AWS provider makes, changes and destroys the resources of
-// testdata/terraform-iam. A plan has no changes, and the new key has the rights that it was given.
+// TestClientTerraformIAM lets Terraform's AWS provider create, change and destroy the resources of
+// testdata/terraform-iam. A plan afterwards must have no changes, and the new access key must have
+// the rights that it was given.
 func TestClientTerraformIAM(t *testing.T) {
 	t.Parallel()
 	home := t.TempDir()

@@ -18,9 +18,9 @@ import (
 	"ostor/internal/testkit/testhttp"
 )
 
-// TestCyberduckPage stands in for Cyberduck, which our package sources lack. It connects as the
-// profile in docs/clients/cyberduck.md says, and sends the kinds of requests that Cyberduck's
-// source has for browsing, uploading and renaming. Their bucket names end in a slash.
+// TestCyberduckPage imitates Cyberduck, which our package sources lack. It connects as the profile
+// in docs/clients/cyberduck.md says. It then sends the requests with which Cyberduck's source
+// browses, uploads and renames. In these requests, a slash follows the name of the bucket.
 func TestCyberduckPage(t *testing.T) {
 	t.Parallel()
 	profile := cyberduckProfile(t)
@@ -47,7 +47,7 @@ func TestCyberduckPage(t *testing.T) {
 		return reply.Header, found
 	}
 
-	// A bucket with versions, and a folder.
+	// Create a bucket with versions, and a folder in it.
 	send("PUT /duck/", "", "^$", "X-Amz-Acl: private")
 	send("GET /", "", "<Name>duck</Name>")
 	send("GET /duck/?location", "", "<LocationConstraint")
@@ -57,7 +57,8 @@ func TestCyberduckPage(t *testing.T) {
 	send("PUT /duck/dir/", "", "^$", "Content-Type: application/x-directory")
 	send("GET /duck/?encoding-type=url&max-keys=1000&prefix&delimiter=%2F", "", "<CommonPrefixes><Prefix>dir/<")
 
-	// An upload in parts. Cyberduck looks for one to resume, and computes the ETag itself.
+	// Upload in parts. Cyberduck first searches for an upload to resume, and computes the ETag
+	// itself.
 	_, id := send("POST /duck/dir/a?uploads", "", "<UploadId>(.*?)<")
 	upload := "/duck/dir/a?uploadId=" + id[1]
 	part, _ := send("PUT "+upload+"&partNumber=1", "quack", "^$", "Expect: 100-continue")

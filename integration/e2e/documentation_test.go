@@ -19,8 +19,8 @@ import (
 	"ostor/integration/conform"
 )
 
-// questions are what people search for, and the page that has the answer. It must be among the
-// first five sections.
+// questions has what people search for, each with the page that has the answer. That page must be
+// among the first five results.
 var questions = map[string]string{
 	"how do I delete a user":         "administration.html",
 	"make an access key":             "administration.html",
@@ -57,7 +57,7 @@ func TestDocumentation(t *testing.T) {
 			IndexDocument: &types.IndexDocument{Suffix: ptr("index.html")}}}); err != nil {
 		t.Fatal(err)
 	}
-	files := os.DirFS("../../dist/site") // made by `make site`
+	files := os.DirFS("../../dist/site") // `make site` builds it.
 	if err := fs.WalkDir(files, ".", func(name string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
 			return err

@@ -91,8 +91,8 @@ func startGateway(t *testing.T, store *rig.Store, flags ...string) *rig.Gateway 
 	return gateway
 }
 
-// stopAtEnd checks that the services can still stop after all that clients have done. The last one
-// stops first.
+// stopAtEnd checks at the end of the test that the services can still stop after all that clients
+// have done. They stop in reverse order.
 func stopAtEnd(t *testing.T, services ...*rig.Service) {
 	for _, service := range services {
 		t.Cleanup(func() {

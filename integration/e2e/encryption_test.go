@@ -23,8 +23,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// encryptionFlags returns the flags of a gateway for HTTPS and keys of SSE-KMS, and the file of its
-// certificate.
+// encryptionFlags returns the flags that give a gateway HTTPS and keys for SSE-KMS. It also returns
+// the file of the gateway's certificate.
 func encryptionFlags(t *testing.T) (flags []string, cert string) {
 	t.Helper()
 	dir := t.TempDir()
@@ -38,8 +38,8 @@ func encryptionFlags(t *testing.T) (flags []string, cert string) {
 	return []string{"--https-cert", cert, "--https-key", key, "--kms", keys}, cert
 }
 
-// TestEncryption encrypts and reads objects with the options that clients have for it: small ones,
-// and large ones in parts. The files of the store must not contain their content.
+// TestEncryption stores and reads small and multipart objects with each client's options for
+// encryption. The files of the store must not contain the objects' plain text.
 func TestEncryption(t *testing.T) {
 	t.Parallel()
 	flags, cert := encryptionFlags(t)
@@ -101,7 +101,8 @@ func TestEncryption(t *testing.T) {
 				same(name, filepath.Join(back, name))
 			}
 		}
-		// A copy of a large object has parts, and reads the source with its own key.
+		// A large object is copied in parts, and each part must read the source with the source's
+		// key.
 		sure(cli("s3", "cp", "--only-show-errors", "s3://box/customer/large", "s3://box/copy", "--sse", "AES256",
 			"--sse-c-copy-source", "AES256", "--sse-c-copy-source-key", "fileb://"+keyFile))
 		back := filepath.Join(t.TempDir(), "copy")
@@ -165,7 +166,8 @@ func TestEncryption(t *testing.T) {
 	}
 	sure(cli("s3", "cp", "--only-show-errors", plain, "s3://box/plain"))
 	for text, found := range map[string]bool{marker: false, open: true} {
-		out, _ := exec.Command("grep", "-rslF", text, s.store.Dir).Output() // it also fails when a file has just gone
+		// Ignore the exit code, because grep also fails when a file vanishes during the search.
+		out, _ := exec.Command("grep", "-rslF", text, s.store.Dir).Output()
 		if (len(out) > 0) != found {
 			t.Errorf("%q is in these files: %q, want some: %v", text, out, found)
 		}

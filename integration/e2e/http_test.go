@@ -24,8 +24,8 @@ import (
 	"ostor/integration/internal/rig"
 )
 
-// These tests need no S3 client, only curl: forms and URLs that another program has signed, and
-// public buckets.
+// The tests in this file need no S3 client, only curl. They use public buckets, and forms and URLs
+// that another program has signed.
 
 // curl returns the status and the body. args end with the URL.
 func (s *remote) curl(t *testing.T, args ...string) (status, body string) {
@@ -190,7 +190,8 @@ func signedURLs(t *testing.T, s *remote) {
 		}
 		u.Path += "x"
 		u.RawPath = ""
-		s.want(t, "403", "<Code>SignatureDoesNotMatch</Code>", u.String()) // the reply does not say whether it exists
+		// The reply does not reveal whether the object exists.
+		s.want(t, "403", "<Code>SignatureDoesNotMatch</Code>", u.String())
 		s.want(t, "403", "<Code>SignatureDoesNotMatch</Code>", "-X", "DELETE", get)
 		s.want(t, "403", "<Code>SignatureDoesNotMatch</Code>", "-T", src, get)
 	}
@@ -231,12 +232,13 @@ func openBucket(t *testing.T, s *remote) {
 		status, _ := s.curl(t, base+"/")
 		return status == "200"
 	})
-	get("200", `href="/open/index.html"`, base+"/") // a page for people, at both addresses of the bucket
+	// A browser gets a web page, at both addresses of the bucket.
+	get("200", `href="/open/index.html"`, base+"/")
 	get("200", `href="/open/index.html"`, base)
-	s.want(t, "200", "<Key>index.html</Key>", base+"/") // XML for programs
+	s.want(t, "200", "<Key>index.html</Key>", base+"/") // Programs get XML.
 	get("200", "<h1>hello</h1>", base+"/index.html")
 	get("200", "<svg/>", base+"/img/%C3%BC%201.svg")
-	// the address of a page may have any parameters
+	// The URL of a page may have any parameters.
 	get("200", "<h1>hello</h1>", base+"/index.html?utm_source=elsewhere")
 	get("403", "AccessDenied", base+"/closed.txt")
 	get("403", "AccessDenied", base+"/none.txt", "-X", "PUT", "-d", "x")

@@ -52,7 +52,8 @@ func sendOK(t *testing.T, q harness.Request) string {
 }
 
 // TestFailingJob lets the webhook of the audit log fail and recover. ostor-ctl jobs, the management
-// API and the metrics of ostor serve tell the same, and none of them shows the secret in its URL.
+// API and the metrics of ostor serve must agree about that. None of them may show the secret in the
+// webhook's URL.
 func TestFailingJob(t *testing.T) {
 	t.Parallel()
 	var works atomic.Bool
@@ -96,8 +97,8 @@ func TestFailingJob(t *testing.T) {
 	}
 }
 
-// TestFailingTargets takes away the targets of events and of replication. Their jobs do not end
-// with an error, because the changes wait, but they report the trouble.
+// TestFailingTargets makes the targets of events and of replication unreachable. The rounds of
+// their jobs still succeed, because the changes just wait. But the jobs must report the trouble.
 func TestFailingTargets(t *testing.T) {
 	t.Parallel()
 	hook := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))

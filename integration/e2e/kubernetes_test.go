@@ -32,7 +32,7 @@ type kubernetes struct {
 }
 
 const (
-	kubernetesIssuer = "https://kubernetes.invalid" // like a cluster's issuer, seen from outside
+	kubernetesIssuer = "https://kubernetes.invalid" // Clients outside of a cluster cannot reach its issuer.
 	kubernetesAdmin  = "token-of-the-administrator"
 )
 
@@ -59,7 +59,8 @@ func startKubernetes(t *testing.T) *kubernetes {
 	startProgram(t, bin+"/etcd", "--data-dir", filepath.Join(dir, "etcd"), "--listen-client-urls", etcd,
 		"--advertise-client-urls", etcd, "--listen-peer-urls", peers, "--initial-advertise-peer-urls", peers,
 		"--initial-cluster", "default="+peers)
-	// Its jwks_uri has the external name, which is neither the issuer nor the address for ostor.
+	// The API server's jwks_uri has its external name, which is neither the issuer nor the address
+	// that ostor uses.
 	startProgram(t, bin+"/kube-apiserver", "--etcd-servers", etcd, "--bind-address", "127.0.0.1", "--secure-port", port,
 		"--advertise-address", "127.0.0.1", "--external-hostname", "localhost", "--endpoint-reconciler-type", "none",
 		"--service-cluster-ip-range", "127.1.0.0/24", "--cert-dir", dir, "--authorization-mode", "RBAC",
@@ -77,7 +78,7 @@ func startKubernetes(t *testing.T) *kubernetes {
 // ask sends a request of the administrator. It returns the reply or the error.
 func (k *kubernetes) ask(method, path, body string) (reply string, ok bool) {
 	roots := x509.NewCertPool()
-	certificates, _ := os.ReadFile(k.ca) // the server writes it at its start
+	certificates, _ := os.ReadFile(k.ca) // The API server writes this file when it starts.
 	roots.AppendCertsFromPEM(certificates)
 	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true,
 		TLSClientConfig: &tls.Config{RootCAs: roots}}}
@@ -95,7 +96,8 @@ func (k *kubernetes) ask(method, path, body string) (reply string, ok bool) {
 	return string(b), err == nil && resp.StatusCode < 300
 }
 
-// token makes a service account if it is missing, and returns a token of it. audiences is JSON.
+// token creates a service account if it is missing, and returns a token for it. audiences is a JSON
+// list.
 func (k *kubernetes) token(account, audiences string) string {
 	k.t.Helper()
 	const accounts = "/api/v1/namespaces/kube-public/serviceaccounts"
@@ -130,14 +132,15 @@ func TestKubernetes(t *testing.T) {
 		{s.endpoint, "shop", `["ostor"]`, ""},
 		{s.endpoint, "shop", `[]`, "InvalidIdentityToken"},
 		{s.endpoint, "blog", `["ostor"]`, "AccessDenied"},
-		{startGateway(t, s.store, flags...).Endpoint, "shop", `["ostor"]`, "IDPCommunicationError"}, // it has no token
+		// This gateway has no token with which it could fetch the API server's keys.
+		{startGateway(t, s.store, flags...).Endpoint, "shop", `["ostor"]`, "IDPCommunicationError"},
 	} {
 		token := k.token(tc.account, tc.audiences)
 		client := sts.New(sts.Options{BaseEndpoint: &tc.endpoint, Region: "us-east-1", RetryMaxAttempts: 1})
 		out, err := client.AssumeRoleWithWebIdentity(t.Context(), &sts.AssumeRoleWithWebIdentityInput{
 			RoleArn: &role, RoleSessionName: &tc.account, WebIdentityToken: &token})
 		switch {
-		case (err == nil) != (tc.want == "") || err != nil && !strings.Contains(err.Error(), tc.want):
+		case (err == nil) != (tc.want == ""), err != nil && !strings.Contains(err.Error(), tc.want):
 			t.Errorf("%+v: %v", tc, err)
 		case err == nil && *out.SubjectFromWebIdentityToken != "system:serviceaccount:kube-public:shop":
 			t.Errorf("the keys are for %s", *out.SubjectFromWebIdentityToken)

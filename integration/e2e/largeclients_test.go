@@ -22,8 +22,8 @@ func installed(t *testing.T, variable string) string {
 	return dir
 }
 
-// offline returns variables that send all requests to a proxy, except requests to this host. The
-// proxy fails the test.
+// offline returns environment variables that send all requests for other hosts to a proxy. Each
+// request that reaches this proxy fails the test.
 func offline(t *testing.T) []string {
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		t.Errorf("a client wants to leave this host: %s %s", r.Method, r.Host)
@@ -34,7 +34,8 @@ func offline(t *testing.T) []string {
 		"http_proxy=" + proxy.URL, "https_proxy=" + proxy.URL, "no_proxy=127.0.0.1"}
 }
 
-// withTofu gives OpenTofu the AWS provider that lies beside it, as conda-forge installs both.
+// withTofu returns the environment with which OpenTofu uses the AWS provider that conda-forge has
+// installed beside it.
 func withTofu(t *testing.T, home string) []string {
 	t.Helper()
 	bin := installed(t, "OSTOR_CLIENTS")
@@ -49,17 +50,19 @@ func withTofu(t *testing.T, home string) []string {
 	if err := errors.Join(os.MkdirAll(version, 0o700), os.Symlink(provider, platform)); err != nil {
 		t.Fatal(err)
 	}
-	// The mirror is for `tofu init`. Without the override, each other command would first compute
-	// the hash of more than a gigabyte.
+	// `tofu init` needs the mirror. The override is for all other commands, which would otherwise
+	// first hash more than a gigabyte.
 	writeClientFile(t, filepath.Join(home, ".tofurc"), fmt.Sprintf(`provider_installation {
   dev_overrides { "hashicorp/aws" = %q }
   filesystem_mirror { path = %q }
 }`, provider, mirror))
-	// Both programs build large schemas at each start, and would mostly collect garbage.
+	// Both programs build large schemas at each start. With Go's default settings, they would
+	// mostly collect garbage.
 	return append(offline(t), "PATH=/usr/bin:/bin:"+bin, "CHECKPOINT_DISABLE=1", "GOGC=400")
 }
 
-// withNPM lets npm install the versions of the Makefile, from its cache.
+// withNPM returns the environment with which npm installs from its cache the versions that the
+// Makefile names.
 func withNPM(t *testing.T, home string) []string {
 	t.Helper()
 	dir := installed(t, "OSTOR_NPM")

@@ -25,8 +25,8 @@ import (
 	"ostor/internal/testkit/testhttp"
 )
 
-// TestMemory streams objects that are larger than the allowed memory. The server must stay small.
-// The peak is VmHWM of a new server process for each case.
+// TestMemory streams objects that are larger than the memory that the server may use. Each case
+// starts a new server, and checks its peak memory (VmHWM).
 func TestMemory(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {

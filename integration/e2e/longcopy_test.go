@@ -18,8 +18,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// TestLongCopies lets the file system hang for longer than the clients wait in silence. Each client
-// must learn how its copy has ended.
+// TestLongCopies lets the file system hang during copies, for longer than the clients would wait
+// for a silent server. Each client must still learn how its copy has ended.
 func TestLongCopies(t *testing.T) {
 	t.Parallel()
 	for name, full := range map[string]bool{"success": false, "full disk": true} {
@@ -36,7 +36,7 @@ func TestLongCopies(t *testing.T) {
 				Bucket:               aws.String("box"),
 				Key:                  aws.String("source"),
 				Body:                 bytes.NewReader(make([]byte, 2<<20)),
-				ServerSideEncryption: "AES256", // so copies write it again
+				ServerSideEncryption: "AES256", // A copy of an encrypted object must write all bytes again.
 			})
 			must.Succeed(t, err)
 			copiers := shortTimeoutCopiers(t, s)

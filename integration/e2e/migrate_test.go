@@ -39,7 +39,8 @@ func TestMigrate(t *testing.T) {
 	}
 }
 
-// migration returns `ostor migrate` with the keys of both stores in its variables.
+// migration returns the command `ostor migrate`, with the access keys of both stores in its
+// environment.
 func migration(from, to *remote, flags ...string) *exec.Cmd {
 	cmd := to.store.Programs.Command("ostor", append([]string{"migrate", from.endpoint}, flags...)...)
 	cmd.Env = append(cmd.Env, "HOME="+to.store.Home, "XDG_STATE_HOME=", "AWS_DEFAULT_REGION=us-east-1",

@@ -29,25 +29,27 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// sourceKind says how a store starts, and what it can hold.
+// sourceKind describes a product from which ostor migrates: how it starts, and what it can store.
 type sourceKind struct {
 	start    func(*otherStore)
-	many     int      // keys in the bucket "many"; a page of a listing has 1000
-	oddKeys  []string // that it stores as they are, and that rclone cannot name
-	settings string   // names in bucketSettings
-	versions bool     // with tags
-	noMD5    bool     // its ETags are random
+	many     int      // the number of keys in the bucket "many"; a page of a listing has 1000
+	oddKeys  []string // keys that the source stores unchanged, but that rclone cannot name
+	settings string   // the names of the bucketSettings that the source supports
+	versions bool     // the source supports versions and tags
+	noMD5    bool     // the source's ETags are random
 
-	sharesByPolicy bool // its reader needs a policy of the bucket
+	sharesByPolicy bool // another account can read a bucket only by a bucket policy
 }
 
-// awkwardKeys are stored by all stores, and rclone can name them.
+// awkwardKeys are keys with special characters that all sources can store, and that rclone can
+// name.
 var awkwardKeys = []string{"a b", "a+b", "a%b", "a%20b", "a%2Fb", "q?x=1&y#z", `<&>"'`, ";:@=,$*", " space ",
 	"control\x01", "tab\t.", "line\n.", "return\r.", "delete\x7f", "ü/日本/😀", "u\u0308", "\uff5e", "😀", "...",
 	".hidden", "dot.", "dir/x", "dir/sub/x", "dir/sub.x", "dir.x", "dir-x/y", "dir0", strings.Repeat("L", 255),
 	strings.Repeat(strings.Repeat("l", 200)+"/", 4) + "long"}
 
-// bucketSettings has documents, and a text that their copies must have. They are set in this order.
+// bucketSettings has the documents that configure a bucket, in the order in which they are set.
+// want is a text that the migrated document must contain.
 var bucketSettings = []struct{ name, doc, want string }{
 	{"tagging", someTags, "<Key>a</Key>"},
 	{"cors", "<CORSConfiguration><CORSRule><AllowedMethod>GET</AllowedMethod><AllowedOrigin>https://example.com" +
@@ -134,8 +136,8 @@ func (m *move) ask(method, path, query, body string, headers ...string) (etag, t
 	return h.Get("Etag"), text
 }
 
-// insist repeats a request after errors of the server. SeaweedFS has them until it has made the
-// volumes of a bucket.
+// insist repeats a request while the server answers with 5xx. SeaweedFS does so until it has
+// created the volumes of a bucket.
 func (m *move) insist(method, path, query, body string, headers ...string) (h http.Header, text string, err error) {
 	rig.Wait.Every(200 * time.Millisecond).Reached(func() bool {
 		h, text, err = m.request(m.t, m.region, method, path, query, body, headers...)
@@ -144,7 +146,8 @@ func (m *move) insist(method, path, query, body string, headers ...string) (h ht
 	return h, text, err
 }
 
-// store makes a bucket whose objects contain their keys. Folders are empty.
+// store creates a bucket with objects whose content is their own key. Keys that name folders get no
+// content.
 func (m *move) store(bucket string, keys ...string) {
 	m.t.Helper()
 	m.ask("PUT", bucket, "", "")
@@ -187,7 +190,8 @@ func (m *move) fill() {
 		m.t.Errorf("the source gives the ETag %s", etag)
 	}
 	m.ask("PUT", "kinds/empty", "", "")
-	m.objects["kinds"]["headers"], m.objects["kinds"]["empty"] = "text", ""
+	m.objects["kinds"]["headers"] = "text"
+	m.objects["kinds"]["empty"] = ""
 	m.upload("parts", 1, 2)
 	m.upload("parts with gaps", 2, 7)
 	m.upload("one part", 3)
@@ -206,7 +210,8 @@ func (m *move) fill() {
 	}
 	m.ask("PUT", "settings", "", "",
 		fmt.Sprint("X-Amz-Bucket-Object-Lock-Enabled: ", strings.Contains(m.settings, "object-lock")))
-	// SeaweedFS now and then loses a setting when the next one follows at once.
+	// Check that the setting is kept. SeaweedFS sometimes loses a setting when the next one follows
+	// at once.
 	kept := harness.Within(time.Minute).Every(200 * time.Millisecond).Reached(func() bool {
 		all := true
 		for _, s := range bucketSettings {
@@ -247,7 +252,7 @@ func (m *move) upload(key string, numbers ...int) {
 	m.ask("POST", "kinds/"+key, query, "<CompleteMultipartUpload>"+parts+"</CompleteMultipartUpload>")
 }
 
-// copy runs the command in several ways. It is not told the region of the source.
+// copy runs `ostor migrate` in several ways, and never tells it the region of the source.
 func (m *move) copy() {
 	migrate := func(from *remote, want string, args ...string) {
 		m.t.Helper()
@@ -268,8 +273,8 @@ func (m *move) copy() {
 	migrate(&m.remote, "both stores have the same\ncopied 0 versions")
 }
 
-// withSmallPages returns a proxy that asks the source for two keys at a time. So pages end at
-// awkward keys, and between the versions of a key.
+// withSmallPages returns a proxy for the source that limits each listing to two keys. Pages then
+// end at awkward keys, and between the versions of one key.
 func (m *move) withSmallPages() *remote {
 	proxy := httptest.NewServer(&httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
 		r.SetURL(&url.URL{Scheme: "http", Host: m.host(m.t)})
@@ -280,7 +285,7 @@ func (m *move) withSmallPages() *remote {
 		if err := m.sign(r.Out, m.region); err != nil {
 			m.t.Error(err)
 		}
-	}, ErrorLog: log.New(io.Discard, "", 0)}) // the command cancels listings that it does not need
+	}, ErrorLog: log.New(io.Discard, "", 0)}) // The command cancels listings, which the proxy would log.
 	m.t.Cleanup(proxy.Close)
 	return &remote{endpoint: proxy.URL, access: m.access, secret: m.secret}
 }
@@ -302,7 +307,7 @@ func (m *move) compareObjects() {
 				keys[:min(len(keys), 40)], want[:min(len(want), 40)])
 		}
 		if bucket == "many" {
-			continue // rclone reads them
+			continue // rclone compares these objects.
 		}
 		for key, body := range objects {
 			want, _, err := m.request(t, m.region, "HEAD", bucket+"/"+key, "", "")
@@ -326,7 +331,8 @@ func (m *move) compareObjects() {
 	}
 	want := seenOf(t, newSDK(&m.remote), "versions")
 	got := seenOf(t, newSDK(m.to), "versions")
-	for i := range want { // SeaweedFS calls a null version the latest, also below newer ones
+	// SeaweedFS marks a null version as the latest even if there are newer versions.
+	for i := range want {
 		want[i] = strings.Replace(want[i], " null true ", " null false ", 1)
 	}
 	if len(want) != 8 || !slices.Equal(got, want) {
@@ -355,7 +361,8 @@ func (m *move) compareWithRclone() {
 		fmt.Sprintf(remote, "to", m.to.endpoint, "us-east-1", m.to.access, m.to.secret))
 	out := m.run("/usr/bin/rclone", "--config", "rclone.conf", "check", "--download", "--fast-list", "--combined", "-",
 		"--exclude", "/odd/**", "from:", "to:")
-	want := len(awkwardKeys) + m.many + len(m.objects["kinds"]) // with the key of "shared", without the folder
+	// The count includes the one key in the bucket "shared", and leaves out the folder.
+	want := len(awkwardKeys) + m.many + len(m.objects["kinds"])
 	if m.versions {
 		want += 2
 	}

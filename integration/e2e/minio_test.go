@@ -55,8 +55,8 @@ func runMC(t *testing.T, args ...string) {
 	harness.Run(t, exec.Command(minioProgram(t, "mc"), args...))
 }
 
-// TestMinIO moves the buckets of a real MinIO to ostor with the command, and compares what clients
-// see at both.
+// TestMinIO moves the buckets of a real MinIO to ostor with `ostor migrate`, and compares what
+// clients see in both stores.
 func TestMinIO(t *testing.T) {
 	old, now := startMove(t)
 	from := newSDK(old)
@@ -83,7 +83,8 @@ func TestMinIO(t *testing.T) {
 		t.Errorf("the second run copied something: %s", again)
 	}
 
-	// The command follows the changes. ^C makes it compare everything a last time.
+	// This run of the command follows the source's changes. After Ctrl-C, it compares everything a
+	// last time.
 	follower := harness.Start(t, migration(old, now, "--to", now.endpoint, "--follow"), syscall.SIGTERM)
 	follower.Ready(t, "ostor has everything", rig.Timeout)
 	for _, key := range []string{"dir0/000", "new"} {
@@ -109,8 +110,8 @@ func TestMinIO(t *testing.T) {
 	}
 }
 
-// TestMinIOExtras moves what ostor cannot keep as it is. The command must say so, and objects must
-// stay encrypted.
+// TestMinIOExtras migrates features that ostor cannot keep unchanged. The command must report each
+// of them, and encrypted objects must stay encrypted.
 func TestMinIOExtras(t *testing.T) {
 	old, now := startMove(t)
 	mc := func(args string) {
@@ -135,7 +136,9 @@ func TestMinIOExtras(t *testing.T) {
 		t.Fatal(err)
 	}
 	withKey := serve(t, "--kms", keys)
-	withKey.access, withKey.secret = old.access, old.secret // ostor reads MINIO_ROOT_USER too
+	// ostor reads MINIO_ROOT_USER too, so it has the same keys as MinIO.
+	withKey.access = old.access
+	withKey.secret = old.secret
 	for to, want := range map[*remote]types.ServerSideEncryption{now: "AES256", withKey: "aws:kms"} {
 		out := harness.Run(t, migration(old, to, "--to", to.endpoint, "--read-back"))
 		for text, isWanted := range map[string]bool{"ExpiredObjectAllVersions": true, "excludes prefixes": true,
@@ -210,7 +213,7 @@ func fillMinIO(t *testing.T, s sdk) {
 		in.ObjectLockLegalHoldStatus = types.ObjectLockLegalHoldStatusOn
 	})
 
-	// Parts of different sizes, as some backup tools make them.
+	// Upload parts of different sizes, as some backup tools do.
 	box, key := aws.String("box"), aws.String("parts")
 	up, err := s.c.CreateMultipartUpload(ctx, &awss3.CreateMultipartUploadInput{Bucket: box, Key: key})
 	sure(up, err)
@@ -227,7 +230,7 @@ func fillMinIO(t *testing.T, s sdk) {
 		UploadId:        up.UploadId,
 		MultipartUpload: &types.CompletedMultipartUpload{Parts: parts}}))
 
-	withMD5 := awss3.WithAPIOptions(smithyhttp.AddContentChecksumMiddleware) // older releases need it
+	withMD5 := awss3.WithAPIOptions(smithyhttp.AddContentChecksumMiddleware) // Older releases of MinIO require it.
 	sure(s.c.PutBucketLifecycleConfiguration(ctx, &awss3.PutBucketLifecycleConfigurationInput{Bucket: box,
 		LifecycleConfiguration: &types.BucketLifecycleConfiguration{Rules: []types.LifecycleRule{{
 			ID: aws.String("old"), Status: types.ExpirationStatusEnabled,

@@ -19,7 +19,7 @@ import (
 	"ostor/internal/testkit/testhttp"
 )
 
-// mcStep is a line of a script for mc. testdata/mc-admin.txt explains the signs.
+// mcStep is a line of a script for mc. The head of testdata/mc-admin.txt explains what sign can be.
 type mcStep struct{ line, sign, text string }
 
 var stepForm = regexp.MustCompile(`(?m)^([a-z].*?)(?: (.>) (.*))?$`)
@@ -46,7 +46,7 @@ var scriptKeys = strings.Fields("app home readonly writeonly deputy usual athome
 type scripted struct {
 	*twin
 	remote  *remote
-	version string // of box/key
+	version string // the version id of box/key
 	keys    map[string]harness.Keys
 }
 
@@ -66,8 +66,8 @@ func newScripted(t *testing.T, program string) *scripted {
 	return s
 }
 
-// TestMinIOAdmin manages users with mc in a real MinIO and in ostor. No key may do more in ostor,
-// and only where the manual says so may one do less.
+// TestMinIOAdmin manages users with mc, both in a real MinIO and in ostor. No access key may have
+// more rights in ostor. It may have fewer only where the manual says so.
 func TestMinIOAdmin(t *testing.T) {
 	t.Parallel()
 	theirs, ours := newScripted(t, "minio"), newScripted(t, "ostor")
@@ -109,7 +109,7 @@ func (s *scripted) run(step mcStep) string {
 	return s.essence(queryTime.ReplaceAllString(string(out), ""))
 }
 
-// assumeAsAtMinIO gets temporary keys with the RoleArn of MinIO's manual.
+// assumeAsAtMinIO gets temporary keys with the RoleArn that the examples in MinIO's manual use.
 func assumeAsAtMinIO(t *testing.T, s *remote, user harness.Keys, more string) harness.Keys {
 	t.Helper()
 	r, err := harness.Request{Method: "POST", URL: s.endpoint + "/", Keys: user,
@@ -153,7 +153,8 @@ func compareKeys(t *testing.T, round int, theirs, ours *scripted) {
 	}
 }
 
-// testedElsewhere has the commands that do not end by themselves, and so are in no script.
+// testedElsewhere has the tests of the mc commands that never end by themselves, and so cannot be
+// in a script.
 var testedElsewhere = map[string]func(*testing.T){"watch": TestMinIOWatch, "mirror --watch": TestMinIOMirror,
 	"admin trace": TestMinIOTrace}
 
@@ -189,11 +190,12 @@ func TestManualOfMC(t *testing.T) {
 
 var (
 	familyForm = regexp.MustCompile(`^mc( admin( (user svcacct|user|group|policy|accesskey))?)?`)
-	// operandForm matches from the first file or alias on.
+	// operandForm matches a command line from its first file or alias to its end.
 	operandForm = regexp.MustCompile(` (s|src|` + strings.Join(scriptKeys, "|") + `)\b.*`)
 )
 
-// command splits a line into its row of the table, the rest of its command, and its first flags.
+// command splits a line into three parts: the words that name its row in the manual's table, the
+// remaining words of the command, and its first flags.
 func (s mcStep) command() (family, command, flags string) {
 	line := "mc " + operandForm.ReplaceAllString(s.line, "")
 	family = familyForm.FindString(line)

@@ -29,7 +29,8 @@ import (
 	"ostor/internal/testkit/testhttp"
 )
 
-// twin is a MinIO or an ostor that was started with MinIO's command line. It is mc's alias s.
+// twin is either a MinIO or an ostor, started with the same command line of MinIO. mc knows it by
+// the alias s.
 type twin struct {
 	stores.Site
 	t       *testing.T
@@ -116,7 +117,8 @@ func (w *twin) anonymous(method, path string) (status int, body string) {
 	return reply.StatusCode, string(b)
 }
 
-// incidental matches times, version ids, the table with the speed, and ostor's checksum.
+// incidental matches the parts of mc's output that may differ between the twins: times, version
+// ids, the table with the speed, and ostor's checksum.
 var incidental = regexp.MustCompile(
 	`(?m)\d{4}-\d\d-\d\d \d\d:\d\d:\d\d \S+|[0-9a-f-]{32,36}|^[┌│├└].*[┐│┤┘]$|^Checksum.*`)
 
@@ -139,7 +141,8 @@ func TestMinIOCommands(t *testing.T) {
 		want := theirs.essence(harness.RunCombined(t, theirs.mc(line)))
 		out, err := ours.mc(line).CombinedOutput()
 		got := ours.essence(string(out))
-		if refused != (err != nil) || !refused && got != want || !strings.Contains(got, cmp.Or(shows, refusal)) {
+		differs := !refused && got != want
+		if refused != (err != nil) || differs || !strings.Contains(got, cmp.Or(shows, refusal)) {
 			t.Errorf("mc %s: %v\nostor:\n%s\nMinIO:\n%s", line, err, got, want)
 		}
 	}
@@ -205,7 +208,8 @@ func TestMinIOVariables(t *testing.T) {
 		t.Errorf("a deleted bucket is back: %d", status)
 	}
 
-	// For serve, the older variables belong to some application.
+	// `ostor serve` ignores MinIO's older variables, because there they may be meant for some
+	// application.
 	must.Succeed(t, w.server.Stop(syscall.SIGTERM, rig.Timeout))
 	serve := w.command("ostor", "MINIO_ROOT_USER=", "MINIO_ROOT_PASSWORD=", "MINIO_ACCESS_KEY=of-an-app",
 		"MINIO_SECRET_KEY=is-not-root")

@@ -35,8 +35,8 @@ var driveVariables = []string{"MINIO_KMS_SECRET_KEY=finance:" + base64.StdEncodi
 	"MINIO_COMPRESSION_ENABLE=on", "MINIO_COMPRESSION_ALLOW_ENCRYPTION=on", "MINIO_COMPRESSION_EXTENSIONS=.txt",
 	"MINIO_COMPRESSION_MIME_TYPES=text/plain"}
 
-// TestMinIODrive fills each release of MinIO, and starts ostor on its drive. Clients must get the
-// same answers from both, and from MinIO again afterwards.
+// TestMinIODrive fills a drive with each release of MinIO, and then starts ostor on that drive.
+// Clients must get the same answers from MinIO, from ostor, and from MinIO again afterwards.
 func TestMinIODrive(t *testing.T) {
 	t.Parallel()
 	for _, program := range append(strings.Fields(os.Getenv("OSTOR_OLDER_MINIO")), minioProgram(t, "minio")) {
@@ -64,7 +64,7 @@ func TestMinIODrive(t *testing.T) {
 				driveVariables...)
 			w.start("ostor", with...)
 			if log := w.server.Log(); strings.Count(log, "different from MinIO") != 1 ||
-				!strings.Contains(log, "unfinished uploads") { // answers has begun them
+				!strings.Contains(log, "unfinished uploads") { // The method answers has begun these uploads.
 				t.Errorf("the import has other findings:\n%s", log)
 			}
 			got := w.answers(keys)
@@ -107,7 +107,8 @@ func (w *twin) stop() {
 	must.Succeed(w.t, w.server.Stop(syscall.SIGTERM, rig.Timeout))
 }
 
-// refuses checks that ostor ends at its start, and leaves no store.
+// refuses checks that ostor refuses to start with a message that contains text, and leaves no store
+// behind.
 func (w *twin) refuses(text string, flags ...string) {
 	w.t.Helper()
 	cmd := w.command("ostor")
@@ -138,7 +139,8 @@ func sameAnswers(t *testing.T, got, want []string) {
 
 // fillDrive gives a MinIO every feature that is imported, and returns the keys of its users.
 func (w *twin) fillDrive() (keys []string) {
-	t, c := w.t, harness.SDK("http://"+w.Address, w.Keys)
+	t := w.t
+	c := harness.SDK("http://"+w.Address, w.Keys)
 	s := sdk{c: c}
 	fillMinIO(t, s)
 	random := make([]byte, 3<<20+5)
@@ -198,7 +200,9 @@ func (w *twin) fillDrive() (keys []string) {
 
 // answers returns all that a client learns about the buckets, and what each key may do.
 func (w *twin) answers(keys []string) (all []string) {
-	t, ctx, c := w.t, w.t.Context(), harness.SDK("http://"+w.Address, w.Keys)
+	t := w.t
+	ctx := t.Context()
+	c := harness.SDK("http://"+w.Address, w.Keys)
 	buckets, err := c.ListBuckets(ctx, &awss3.ListBucketsInput{})
 	must.Succeed(t, err)
 	at := &remote{endpoint: "http://" + w.Address}
@@ -207,7 +211,8 @@ func (w *twin) answers(keys []string) (all []string) {
 		all = append(all, fmt.Sprint(*b.Name, " ", b.CreationDate.UnixMilli()))
 		for _, name := range []string{"versioning", "object-lock", "tagging", "encryption"} {
 			if reply := sendShort(t, at, w.Keys, "GET /"+*b.Name+"?"+name); reply.Status == 200 {
-				body := strings.NewReplacer(">false<", "><", ">NONE<", "><").Replace(reply.Body) // ostor's defaults
+				// ostor writes out default values that MinIO leaves empty.
+				body := strings.NewReplacer(">false<", "><", ">NONE<", "><").Replace(reply.Body)
 				all = append(all, fmt.Sprint(name, texts.FindAllString(body, -1)))
 			}
 		}
@@ -256,8 +261,8 @@ func describeVersion(t *testing.T, c *awss3.Client, bucket *string, v *types.Obj
 		aws.ToTime(o.ObjectLockRetainUntilDate).Unix())
 }
 
-// TestMinIODriveKilled kills imports at random moments, with and without moving. No request gets a
-// part of the store, and in the end it has everything.
+// TestMinIODriveKilled kills imports at random moments, both imports that copy and imports that
+// move. No request may see an incomplete store, and in the end the store must have everything.
 func TestMinIODriveKilled(t *testing.T) {
 	t.Parallel()
 	for _, move := range []string{"false", "true"} {
@@ -271,7 +276,8 @@ func TestMinIODriveKilled(t *testing.T) {
 			}
 			w.stop()
 			want := map[string]int{"small": 6000, "file": 300, "parts": 10}
-			for name, copies := range want { // no file of an object has its key
+			// No file of an object contains its key, so a copy of its directory is a new object.
+			for name, copies := range want {
 				for i := 1; i < copies; i++ {
 					must.Succeed(t, os.CopyFS(fmt.Sprintf("%s/data/many/%d/%s-%d", w.Dir, i%7, name, i),
 						os.DirFS(w.Dir+"/data/many/"+name)))
@@ -311,7 +317,8 @@ func TestMinIODriveKilled(t *testing.T) {
 	}
 }
 
-// TestMinIOObjectsElsewhere has drives whose bytes are in a tier, and on other drives.
+// TestMinIOObjectsElsewhere imports drives that lack the bytes of some objects, because MinIO keeps
+// those in a remote tier or on other drives.
 func TestMinIOObjectsElsewhere(t *testing.T) {
 	t.Parallel()
 	tier := newTwin(t).start("minio")
@@ -324,7 +331,7 @@ func TestMinIOObjectsElsewhere(t *testing.T) {
 	rig.Wait.Until(t, "the transitions", func() bool {
 		return strings.Count(harness.Run(t, w.mc("ls s/box")), "COLD") == 2
 	})
-	tier.stop() // so the deleted version stays in xl.meta
+	tier.stop() // Without its tier, MinIO keeps the deleted version in xl.meta.
 	w.do("rm s/box/old-and-deleted")
 	w.stop()
 	w.refuses(`box/old: not copied: its bytes are in the tier \"COLD\"`)
@@ -345,7 +352,7 @@ func TestMinIOObjectsElsewhere(t *testing.T) {
 	set.refuses("one of the 4 drives of an erasure set", "--import-skip")
 }
 
-// TestMinIOEvents sets a rule with mc, and looks at what a webhook gets.
+// TestMinIOEvents sets a rule for events with mc, and checks what a webhook receives.
 func TestMinIOEvents(t *testing.T) {
 	t.Parallel()
 	bodies := make(chan string, 100)

@@ -37,8 +37,9 @@ import (
 	"ostor/internal/testkit/testhttp"
 )
 
-// TestMinIOLibraries calls every method of minio-go and minio-js at MinIO and at ostor. The results
-// may differ only as testdata/minio-libraries.txt says, the source of docs/reference/minio.md.
+// TestMinIOLibraries calls every method of minio-go and minio-js, both at MinIO and at ostor. The
+// results may differ only as testdata/minio-libraries.txt says. The table in
+// docs/reference/minio.md is made from that file.
 func TestMinIOLibraries(t *testing.T) {
 	t.Parallel()
 	const kms = "MINIO_KMS_SECRET_KEY=key:AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA="
@@ -76,7 +77,8 @@ type sdkResult struct {
 	Result any // as package json decodes it
 }
 
-// ofOneServer matches the fields that name a server, a user or a moment.
+// ofOneServer matches the fields that must differ between two servers, because they name a server,
+// a user or a time.
 var ofOneServer = regexp.MustCompile(`(?i)\.(owner|initiator|grant|location|bucketarn|bucketregion|date|` +
 	`last-?modified|modtime|creationdate|initiated|headers|server|vary|x-amz-(request-id|id-2)|` +
 	`x-(ratelimit|xss|content-type)[^.]*|strict-transport-security|eventtime|sequencer|responseelements|` +
@@ -84,8 +86,8 @@ var ofOneServer = regexp.MustCompile(`(?i)\.(owner|initiator|grant|location|buck
 
 var position = regexp.MustCompile(`\.\d+\b`)
 
-// difference names what MinIO's result has and ostor's lacks. ostor's may have more, such as
-// checksums.
+// difference describes what MinIO's result has and ostor's result lacks. ostor's result may have
+// more, such as checksums.
 func difference(theirs, ours any) string {
 	a, b := map[string]string{}, map[string]string{}
 	flatten(a, "", theirs)
@@ -103,7 +105,8 @@ func difference(theirs, ours any) string {
 	return strings.Join(slices.Compact(fields), " ")
 }
 
-// flatten notes each value that is not empty by its path. Of ids it notes only that they exist.
+// flatten stores each non-empty value in v under its path. Ids of versions and uploads differ
+// between servers, so it stores only that they exist.
 func flatten(to map[string]string, path string, v any) {
 	switch v := v.(type) {
 	case map[string]any:
@@ -117,7 +120,8 @@ func flatten(to map[string]string, path string, v any) {
 	default:
 		text := fmt.Sprint(v)
 		name := strings.ToLower(strings.ReplaceAll(path, "-", ""))
-		if text != "null" && (strings.Contains(name, "versionid") || strings.Contains(name, "uploadid")) && text != "" {
+		isID := strings.Contains(name, "versionid") || strings.Contains(name, "uploadid")
+		if isID && text != "null" && text != "" {
 			text = "an id"
 		}
 		if v != nil && text != "" && !ofOneServer.MatchString(path) {
@@ -159,7 +163,7 @@ func (g *goCalls) call(label string, args ...any) any {
 		args = append([]any{ctx}, args...)
 	}
 	var in []reflect.Value
-	for i := range m.Type().NumIn() { // what is left out is zero
+	for i := range m.Type().NumIn() { // Arguments that the caller has left out get their zero value.
 		if kind := m.Type().In(i); i < len(args) && args[i] != nil {
 			in = append(in, reflect.ValueOf(args[i]).Convert(kind))
 		} else if !m.Type().IsVariadic() || i < m.Type().NumIn()-1 {
@@ -247,7 +251,7 @@ func (g *goCalls) fetch(label, method string, u *url.URL, h http.Header, body io
 	g.note(label, reply.StatusCode, reply.Body)
 }
 
-// onlyInClient are the methods that send nothing.
+// onlyInClient lists the methods of minio-go that send no request.
 const onlyInClient = `CredContext EndpointURL GetCreds HealthCheck IsOffline IsOnline SetAppInfo SetS3EnableDualstack
 	SetS3TransferAccelerate TraceErrorsOnlyOff TraceErrorsOnlyOn TraceOff TraceOn UploadLimits`
 
@@ -400,8 +404,9 @@ func (g *goCalls) objects(dir string) {
 	})
 }
 
-// listen notes the event of an object that is written once: a replaced one has no metadata to show.
-// The library does not say when it is connected, so a probe is written until an event arrives.
+// listen records the event of a new object. The object is written only once, because the event of a
+// replaced object shows no metadata. The library does not say when it is connected, so listen first
+// writes a probe object until an event arrives.
 func (g *goCalls) listen(name string, begin func(ctx context.Context, prefix string) <-chan notification.Info) {
 	ctx, cancel := context.WithTimeout(g.t.Context(), rig.Timeout)
 	defer cancel()
@@ -531,7 +536,8 @@ func (g *goCalls) extensions() {
 	g.call("SetBucketQOS", "lock", &minio.QOSConfig{Version: "v1"})
 	g.call("ListDirectoryBuckets")
 
-	// MinIO of 2025 takes some of these for a plain read, write or delete, so they have a bucket.
+	// These calls get a bucket of their own, because MinIO of 2025 mistakes some of them for a
+	// plain read, write or delete.
 	g.call("MakeBucket spare", "spare")
 	g.call("PutObject spare", "spare", "key", text(), 4)
 	g.call("RestoreObject", "spare", "key", "", minio.RestoreRequest{Days: new(1)})

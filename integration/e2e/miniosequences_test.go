@@ -36,10 +36,12 @@ const (
 		`"Action":["s3:GetObject"],"Resource":["arn:aws:s3:::box/*"]}]}`
 )
 
-// minioSequences have a request of a user, one of a stranger, and one with which the owner undoes
-// the first. They are written like minioRequests. FORM and PARTS are uploads with public-read.
+// minioSequences has triples of requests. With the first, a user tries to open a bucket. The second
+// comes from a stranger. With the third, the owner undoes the first. They are written like
+// minioRequests. FORM and PARTS stand for uploads with the ACL public-read.
 var minioSequences = [][3]string{
-	{"PUT /box?policy" + publicPolicy, "GET /box/key", "DELETE /box?policy"}, // this one does open the bucket
+	// This first sequence really opens the bucket.
+	{"PUT /box?policy" + publicPolicy, "GET /box/key", "DELETE /box?policy"},
 	{"PUT /box?acl X-Amz-Acl:public-read-write", "PUT /box/new", "PUT /box?acl X-Amz-Acl:private"},
 	{"PUT /box?acl" + readForAll, "GET /box", "PUT /box?acl X-Amz-Acl:private"},
 	{"PUT /box?acl" + publicGrants, "GET /box", "PUT /box?acl X-Amz-Acl:private"},
@@ -63,14 +65,15 @@ var sharingPolicies = map[string][]string{
 	"excepted":  {`{"Effect":"Allow","NotAction":["s3:PutBucketPolicy"],"Resource":["arn:aws:s3:::*"]}`},
 }
 
-// TestMinIOSequences lets users try to open a bucket, and then asks as a stranger. Both requests
-// must end as in a real MinIO, on each way by which a policy gets translated.
+// TestMinIOSequences lets users try to open a bucket, and then sends a request as a stranger. Both
+// requests must have the same outcome as in a real MinIO, in whichever way the user's policy was
+// translated.
 func TestMinIOSequences(t *testing.T) {
 	old, now := startMove(t)
 	t.Setenv("MC_HOST_now", strings.Replace(now.endpoint, "//", "//"+now.access+":"+url.QueryEscape(now.secret)+"@", 1))
 	fillForUsers(t, newSDK(old))
 	imported := maps.Clone(sharingPolicies)
-	delete(imported, "excepted") // MinIO cannot export NotAction
+	delete(imported, "excepted") // MinIO cannot export a policy with NotAction.
 	users := addUserForEachPolicy(t, old, imported)
 	export := filepath.Join(t.TempDir(), "old-iam-info.zip")
 	runMC(t, "admin", "cluster", "iam", "export", "old", "--output", export)
@@ -91,7 +94,8 @@ func TestMinIOSequences(t *testing.T) {
 				return [2]bool{succeeds(t, s, keys[s][name], q[0]), succeeds(t, s, harness.Keys{}, q[1])}
 			}
 			want, got := play(old), play(now)
-			if strings.Contains(q[0], "?acl") && !got[0] { // MinIO reports success for some ACLs that it ignores
+			// MinIO reports success for some ACLs that it ignores.
+			if strings.Contains(q[0], "?acl") && !got[0] {
 				want[0] = false
 			}
 			if got != want {
@@ -130,7 +134,7 @@ func addSharingKeys(t *testing.T, alias string, s *remote) map[string]harness.Ke
 		must.Succeed(t, os.WriteFile(file, policyOf(statements...), 0o600))
 		admin("policy create " + alias + " mc-" + name + " " + file)
 		user("mc-"+name, "mc-"+name)
-		if name == "excepted" { // MinIO cannot store NotAction in a key
+		if name == "excepted" { // MinIO cannot store NotAction in the policy of a key.
 			continue
 		}
 		key := "key-" + name
@@ -189,12 +193,13 @@ func postPublicForm(t *testing.T, s *remote, keys harness.Keys, path string) boo
 	return reply.Status < 300
 }
 
-// TestMinIOBucketPolicies moves buckets with policies. A stranger may do no more than in MinIO,
-// and still has the right that the policy was made for.
+// TestMinIOBucketPolicies migrates buckets with policies. A stranger may do no more in ostor than
+// in MinIO, but must keep the right for which the policy was written.
 func TestMinIOBucketPolicies(t *testing.T) {
 	old, now := startMove(t)
 	const download, upload = "GET /B/key", "PUT /B/new"
-	buckets := map[string][]string{ // a request that must work, and statements
+	// Each list begins with a request that must work, followed by the statements of the policy.
+	buckets := map[string][]string{
 		"downloads":  {download, statement("Allow", "GetObject", "B/*")},
 		"all-reads":  {download, statement("Allow", "Get*", "B B/*")},
 		"all-writes": {upload + publicRead, statement("Allow", "Put*", "B/*")},
@@ -226,7 +231,9 @@ func TestMinIOBucketPolicies(t *testing.T) {
 			r = strings.NewReplacer("/B", "/"+name, "$V", versions[name]).Replace(r)
 			want := succeeds(t, old, harness.Keys{}, r)
 			got := succeeds(t, now, harness.Keys{}, r)
-			if got && !want || i == 0 && !got {
+			gainsRight := got && !want
+			losesPurpose := i == 0 && !got
+			if gainsRight || losesPurpose {
 				t.Errorf("%.70s: success in MinIO: %v, in ostor: %v", r, want, got)
 			}
 		}

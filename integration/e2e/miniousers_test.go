@@ -42,7 +42,8 @@ func policyOf(statements ...string) json.RawMessage {
 
 var everything = statement("Allow", "*", "*")
 
-// minioPolicies has the statements of policies. Each gets a user of the same name.
+// minioPolicies has the statements of some policies, by name. The test creates a user of the same
+// name for each policy.
 var minioPolicies = map[string][]string{
 	"in-bucket":    {statement("Allow", "*", "box/*")},
 	"only-bucket":  {statement("Allow", "*", "box")},
@@ -94,7 +95,8 @@ func denyIf(actions, condition string) []string {
 	return []string{everything, statement("Deny", actions, "*", condition)}
 }
 
-// minioActions each get two users: one may do only this, and one may do everything else.
+// minioActions are actions for each of which the test creates two users. One user may do only that
+// action, and the other may do everything else.
 var minioActions = strings.Fields(`GetObject GetObjectVersion PutObject DeleteObject DeleteObjectVersion
 	GetObjectTagging GetObjectVersionTagging PutObjectTagging PutObjectVersionTagging DeleteObjectTagging
 	DeleteObjectVersionTagging GetObjectAttributes GetObjectVersionAttributes GetObjectRetention PutObjectRetention
@@ -109,8 +111,8 @@ const (
 	noVersion = "00000000-0000-4000-8000-000000000001"
 )
 
-// minioRequests have a method, a path, and maybe a header or a body. $V is the version of the
-// object. No request changes the answer to another one.
+// minioRequests are requests in short form: a method, a path, and maybe a header or a body. $V is
+// the version id of the object. No request changes the reply to another one.
 var minioRequests = []string{
 	"GET /", "HEAD /box", "GET /box?list-type=2", "GET /box?list-type=2&prefix=home%2F", "GET /box?versions",
 	"GET /other?list-type=2", "GET /box?uploads", "GET /box?location", "GET /box?policy", "DELETE /box?policy",
@@ -141,16 +143,16 @@ var minioRequests = []string{
 	"POST /box?delete <Delete><Object><Key>new</Key><VersionId>" + noVersion + "</VersionId></Object></Delete>",
 }
 
-// stricter has the requests that only MinIO allows, and a pattern of the keys for which that is so.
-// docs/reference/migration.md lists these differences.
+// stricter has the requests that MinIO allows and ostor refuses, each with a pattern of the access
+// keys for which that is so. docs/reference/migration.md lists these differences.
 var stricter = [][2]string{
-	// A Deny counts, also where MinIO does not check its action.
+	// In ostor a Deny applies even to requests for which MinIO does not check that action.
 	{"GET /", "not-ListAllMyBuckets"},
 	{"GET /box?versions", "not-ListBucketVersions"},
 	{"GET /box/key?tagging&versionId=$V", "not-GetObjectVersionTagging"},
 	{"PUT /box/key?tagging&versionId=$V " + someTags, "not-PutObjectVersionTagging"},
 	{"GET /box/key?attributes&versionId=$V X-Amz-Object-Attributes:ETag", "not-GetObject"},
-	// A condition also holds where MinIO does not look at its key.
+	// In ostor a condition applies even to requests for which MinIO ignores its key.
 	{"POST /box?delete <Delete><Object><Key>new</Key><VersionId>" + noVersion + "</VersionId></Object></Delete>",
 		"if-no-version|unless-version"},
 	{"GET /box/key?attributes X-Amz-Object-Attributes:ETag", "unless-(new-)?tag"},
@@ -158,7 +160,7 @@ var stricter = [][2]string{
 	{"GET /box/key?acl", "unless-(new-)?tag"},
 	{"PUT /box/key?acl X-Amz-Acl:private", "unless-(new-)?tag"},
 	{"PUT /box/new X-Amz-Copy-Source:/box/key?versionId=$V", "unless-(new-)?tag"},
-	// One action sets and deletes CORS.
+	// In ostor one action both sets and deletes CORS.
 	{"DELETE /box?cors", "delete-all"},
 	// A caller must be allowed to list a bucket to learn that an object is missing.
 	{"GET /box/missing", "get-all|no-box|not-ListBucket|only-GetObject.*|readonly.*"},
@@ -173,9 +175,9 @@ func isStricter(request, key string) bool {
 	})
 }
 
-// TestMinIOUsers makes users in a real MinIO, and moves them with a real export. Then each sends
-// the same requests to both stores. Nobody may gain a right, and only the users in stricter may
-// lose one.
+// TestMinIOUsers creates users in a real MinIO, and moves them to ostor with MinIO's export. Then
+// each user sends the same requests to both stores. Nobody may gain a right, and only the users in
+// stricter may lose one.
 func TestMinIOUsers(t *testing.T) {
 	old, now := startMove(t)
 	version := fillForUsers(t, newSDK(old))
@@ -189,7 +191,8 @@ func TestMinIOUsers(t *testing.T) {
 		for _, r := range minioRequests {
 			request := strings.ReplaceAll(r, "$V", version)
 			before, after := mayDo(t, old, key, request), mayDo(t, now, key, request)
-			if key == "put-all" && r == "DELETE /box?cors" { // the one gain: who may replace CORS may delete it
+			// This is the only right that is gained: whoever may replace CORS may also delete it.
+			if key == "put-all" && r == "DELETE /box?cors" {
 				before = true
 			}
 			if before != after && (after || !isStricter(r, key)) {
@@ -350,15 +353,15 @@ func sendShort(t *testing.T, s *remote, keys harness.Keys, request string) harne
 	q := harness.Request{Method: method, URL: s.endpoint + path, Header: append(header, harness.ContentMD5(body)),
 		Body: body, SignBody: true, Keys: keys}
 	reply, err := q.Send(t.Context(), testhttp.Transport)
-	if err != nil { // MinIO closes some connections without notice
+	if err != nil { // MinIO closes some connections without notice.
 		reply, err = q.Send(t.Context(), testhttp.Transport)
 	}
-	if err != nil || reply.Status >= 500 && reply.Status != http.StatusNotImplemented ||
-		strings.Contains(reply.Body, "SignatureDoesNotMatch") {
+	isServerError := reply.Status >= 500 && reply.Status != http.StatusNotImplemented
+	if err != nil || isServerError || strings.Contains(reply.Body, "SignatureDoesNotMatch") {
 		t.Fatalf("%s: %s at %s: %d %s, %v", keys.AccessKey, request, s.endpoint, reply.Status, reply.Body, err)
 	}
 	return reply
 }
 
-// refusedKey is in the reply of DeleteObjects, which has an answer for each key.
+// refusedKey matches the refusal of one key in the reply of DeleteObjects.
 var refusedKey = regexp.MustCompile(`<Code>(AccessDenied|InvalidAccessKeyId)<`)

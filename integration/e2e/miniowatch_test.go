@@ -65,8 +65,8 @@ func TestMinIOWatch(t *testing.T) {
 	}
 }
 
-// TestMinIOMirror mirrors all buckets of an ostor to a MinIO. It watches at a gateway in another
-// process than the one that takes the writes.
+// TestMinIOMirror lets mc mirror all buckets of an ostor to a MinIO. mc watches for changes at one
+// gateway, while another gateway process takes the writes.
 func TestMinIOMirror(t *testing.T) {
 	t.Parallel()
 	w, to := newTwin(t).start("ostor"), newTwin(t).start("minio")
@@ -96,7 +96,8 @@ func TestMinIOMirror(t *testing.T) {
 	awaitCopy()
 	to.wants("stat s/new/a", "red")
 
-	// A restart of the name server loses its feed. mc must hear of that.
+	// A name server loses its feed of events when it restarts. mc must be told that it may have
+	// missed some.
 	own := w.background("watch s/box")
 	w.writeSentinel(own, "own")
 	must.Succeed(t, w.server.Stop(syscall.SIGTERM, rig.Timeout))

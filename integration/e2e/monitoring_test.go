@@ -48,7 +48,7 @@ func TestMonitoring(t *testing.T) {
 			if _, err := c.c.PutObject(t.Context(), in); err != nil {
 				t.Fatal(err)
 			}
-			httpStatus(t, s.endpoint+"/watched/"+key) // 403
+			httpStatus(t, s.endpoint+"/watched/"+key) // This unsigned request gets 403.
 			out, err := c.c.GetObject(t.Context(), &awss3.GetObjectInput{Bucket: ptr("watched"), Key: &key})
 			if err != nil {
 				t.Fatal(err)
@@ -207,7 +207,7 @@ func (p *prometheus) get(path string, data any) bool {
 	return true
 }
 
-// query must return data, with the given labels.
+// query is a query for Prometheus that must return data with the given labels.
 type query struct {
 	from, text string
 	labels     []string
@@ -219,7 +219,7 @@ func (p *prometheus) hasData(q query) bool {
 	var data struct {
 		Result []struct {
 			Metric map[string]string
-			Value  [2]any // time, and the number as text
+			Value  [2]any // the time, and the number as text
 		}
 	}
 	if !p.get("/api/v1/query?query="+url.QueryEscape(q.text), &data) {
@@ -229,7 +229,7 @@ func (p *prometheus) hasData(q query) bool {
 	number := false
 	for _, r := range data.Result {
 		v, err := strconv.ParseFloat(fmt.Sprint(r.Value[1]), 64)
-		number = number || err == nil && !math.IsNaN(v)
+		number = number || (err == nil && !math.IsNaN(v))
 		missing = slices.DeleteFunc(missing, func(l string) bool { return r.Metric[l] != "" })
 	}
 	return number && len(missing) == 0
@@ -250,14 +250,14 @@ func (p *prometheus) recordedNames() (all []query) {
 	return all
 }
 
-// unknown are metrics of alerts that the host of this test does not have.
+// unknown are the metrics that alerts use, but that the host of this test does not have.
 var unknown = []string{
-	"ostor_certificate_end_seconds", // it has no certificates
+	"ostor_certificate_end_seconds", // The host has no certificates.
 	"ostor_certificate_lifetime_seconds",
-	"ostor_s3gw_events_total",   // it has no targets; integration/brokers reads this metric
-	"ostor_repair_time_seconds", // it has no damage; integration/backup reads these two
+	"ostor_s3gw_events_total",   // It has no event targets. integration/brokers reads this metric.
+	"ostor_repair_time_seconds", // It has no damage. integration/backup reads this and the next one.
 	"ostor_unrepairable_objects",
-	"ostor_host_excused", // it is not in maintenance; integration/faults has a host that is
+	"ostor_host_excused", // It is not in maintenance. integration/faults reads this metric.
 	"instance:ostor_host_excused:max",
 }
 
@@ -292,8 +292,8 @@ func (p *prometheus) checkAlerts() {
 	}
 }
 
-// dashboardQueries returns the queries of a dashboard for a host, and checks its panels: each needs
-// a description, and none may hide another.
+// dashboardQueries returns the queries of a dashboard for a host. It also checks that each panel
+// has a description, and that no two panels overlap.
 func dashboardQueries(t *testing.T, name, instance string) (all []query) {
 	t.Helper()
 	b, err := os.ReadFile(monitoring + "dashboards/" + name + ".json")

@@ -30,7 +30,7 @@ func s3fs(t *testing.T, s *remote) {
 			t.Fatal(err)
 		}
 	}
-	// s3fs uploads it in parts
+	// This file is so large that s3fs uploads it in parts.
 	if err := os.WriteFile(filepath.Join(tree, "big"), bytes.Repeat([]byte("0123456789abcde\n"), 30<<20/16),
 		0o644); err != nil {
 		t.Fatal(err)
@@ -69,7 +69,8 @@ func s3fs(t *testing.T, s *remote) {
 			t.Errorf("%s: %d bytes, want %d, %v", name, len(got), len(want), err)
 		}
 	}
-	if n := c.count(t, "s3fs", "tree/"); n != files+1+6+1 { // and an object for each directory
+	// s3fs also stores an object for each directory.
+	if n := c.count(t, "s3fs", "tree/"); n != files+1+6+1 {
 		t.Errorf("%d objects below tree/, want %d files and 7 directories", n, files+1)
 	}
 }

@@ -18,10 +18,10 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// registry sends the requests of a container registry with S3 storage when images are pushed. A
-// blob arrives in pieces of a resumable upload, and each request finds the upload by listing. A
-// complete blob moves from the name of its upload to its digest, with UploadPartCopy or CopyObject.
-// Manifests are small objects, which are listed.
+// registry imitates a container registry with S3 storage while images are pushed to it. Each blob
+// arrives in pieces, which are appended to a multipart upload. The registry finds that upload by a
+// listing for each piece. It then moves the complete blob to a key named after its digest, with
+// UploadPartCopy or CopyObject. Manifests are small objects, which the registry lists.
 func registry(t *testing.T, s *remote) {
 	r := registryStore{t, newSDK(s), "registry"}
 	r.c.makeBucket(t, r.bucket)
@@ -32,7 +32,7 @@ func registry(t *testing.T, s *remote) {
 		body := make([]byte, size)
 		_, _ = rng.Read(body)
 		from := fmt.Sprintf("%srepositories/app/_uploads/upload-%d/data", root, i)
-		for at := 0; at < size; at += 6 << 20 { // size of a PATCH request
+		for at := 0; at < size; at += 6 << 20 { // Each piece stands for one PATCH request.
 			r.append(from, body[at:min(at+6<<20, size)])
 		}
 		r.commit(from)
@@ -73,7 +73,7 @@ type registryStore struct {
 	bucket string
 }
 
-// running finds the upload of a name and its parts. The id is empty if there is none.
+// running finds the unfinished upload of a key, and its parts. The id is empty if there is none.
 func (r registryStore) running(name string) (id string, parts []types.CompletedPart, lastSize int64) {
 	r.t.Helper()
 	out, err := r.c.c.ListMultipartUploads(r.t.Context(), &awss3.ListMultipartUploadsInput{Bucket: &r.bucket,

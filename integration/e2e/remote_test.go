@@ -57,7 +57,7 @@ func (s *remote) try(t *testing.T, name string, args ...string) (string, error) 
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 	defer cancel()
 	var out, errOut bytes.Buffer
-	cmd := exec.CommandContext(ctx, filepath.Join("/usr/bin", name), args...) // Debian's
+	cmd := exec.CommandContext(ctx, filepath.Join("/usr/bin", name), args...) // Always run Debian's build.
 	// Use a clean environment, without the proxies, CA bundles and profiles of this machine.
 	cmd.Env = []string{"PATH=/usr/bin:/bin", "LANG=C.UTF-8", "HOME=" + t.TempDir(), "TMPDIR=" + t.TempDir(),
 		"AWS_ACCESS_KEY_ID=" + s.access, "AWS_SECRET_ACCESS_KEY=" + s.secret,

@@ -16,10 +16,12 @@ import (
 )
 
 // replication replicates a bucket with the AWS CLI, first to a bucket of the same cluster. Then the
-// administrator sets another server as the destination, which is the same one here.
+// administrator names a remote server as the destination, which in this test is again the same
+// cluster.
 func replication(t *testing.T, s *remote) {
 	const from, near, far = "repl-from", "repl-near", "repl-far"
-	c := newSDK(s) // for the other buckets and for waiting, because each start of the AWS CLI takes a second
+	// Use the SDK for setting up and for waiting, because each start of the AWS CLI takes a second.
+	c := newSDK(s)
 	c.makeBucket(t, from)
 	s.aws(t, "s3api", "put-bucket-versioning", "--bucket", from, "--versioning-configuration", "Status=Enabled")
 	for _, b := range []string{near, far} {

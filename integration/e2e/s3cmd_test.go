@@ -12,7 +12,8 @@ import (
 
 // s3cmdAll uses all functions of s3cmd with one of its two signature versions.
 func s3cmdAll(t *testing.T, s *remote, version string) {
-	// "s3cmd la" reads all buckets of the account, and fails if another test deletes one meanwhile.
+	// Use an account of its own. "s3cmd la" reads all buckets of the account, and would fail if
+	// another test deleted one meanwhile.
 	s = s.customer(t, "s3cmd-v"+version+"@example.com")
 	c := newS3cmd(t, s)
 	if version == "2" {

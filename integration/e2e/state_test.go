@@ -17,10 +17,10 @@ import (
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 )
 
-// state keeps a document as Terraform's S3 backend does. A lock is an object that a writer creates
-// with If-None-Match: * and deletes afterwards. Writers compete for many rounds. Each round must
-// have exactly one winner, which adds one to the document. Then they compete without a lock, with
-// If-Match on the ETag of the document.
+// state lets writers compete for a document, as users of Terraform's S3 backend do. Their lock is
+// an object that a writer creates with If-None-Match: * and deletes afterwards. Each round must
+// have exactly one winner, which increments a number in the document. Then the writers compete
+// without a lock, with If-Match on the document's ETag.
 func state(t *testing.T, s *remote) {
 	const writers, rounds, increments = 2, 60, 25
 	c := newSDK(s)
@@ -125,6 +125,11 @@ func preconditionFailed(err error) bool {
 	if !errors.As(err, &api) || !errors.As(err, &resp) {
 		return false
 	}
-	return resp.HTTPStatusCode() == http.StatusPreconditionFailed && api.ErrorCode() == "PreconditionFailed" ||
-		resp.HTTPStatusCode() == http.StatusConflict && api.ErrorCode() == "ConditionalRequestConflict"
+	switch resp.HTTPStatusCode() {
+	case http.StatusPreconditionFailed:
+		return api.ErrorCode() == "PreconditionFailed"
+	case http.StatusConflict:
+		return api.ErrorCode() == "ConditionalRequestConflict"
+	}
+	return false
 }

@@ -30,11 +30,12 @@ type otherStore struct {
 	dir     string
 	t       *testing.T
 	region  string
-	reader  *remote // the keys of a user who may only read the bucket "shared"; nil = none
+	reader  *remote // a user who may only read the bucket "shared"; may be nil
 	servers []*harness.Process
 }
 
-// newOtherStore chooses the address of a store, and a directory, in memory if possible.
+// newOtherStore chooses an address and a directory for a store. The directory is in memory if
+// possible.
 func newOtherStore(t *testing.T) *otherStore {
 	t.Helper()
 	dir, err := os.MkdirTemp("/dev/shm", "store")
@@ -111,7 +112,7 @@ func (s *remote) sign(r *http.Request, region string) error {
 	return s3client.Sign(r, s.keys(), "UNSIGNED-PAYLOAD", region, time.Now())
 }
 
-// escapePath escapes a path as signatures have it.
+// escapePath escapes a path in the way that signatures require.
 func escapePath(path string) string {
 	return strings.NewReplacer("+", "%20", "%2F", "/").Replace(url.QueryEscape(path))
 }
@@ -222,7 +223,7 @@ debug rgw = 0
 	run("monmaptool --create --addv a " + monitor + " --fsid " + cluster + " monmap")
 	run("ceph-mon -c ceph.conf -i a --mkfs --monmap monmap --keyring keyring")
 	s.serve(s.command("/usr/bin/ceph-mon", "-c", "ceph.conf", "-i", "a", "-f"))
-	run("ceph -c ceph.conf osd new " + osd) // it waits for the monitor
+	run("ceph -c ceph.conf osd new " + osd) // This command waits for the monitor.
 	run("ceph-osd -c ceph.conf -i 0 --mkfs --osd-uuid " + osd)
 	s.serve(s.command("/usr/bin/ceph-osd", "-c", "ceph.conf", "-i", "0", "-f"))
 	for _, u := range []*remote{&s.remote, s.reader} {

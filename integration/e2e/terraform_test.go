@@ -13,8 +13,9 @@ import (
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 )
 
-// TestClientTerraform: the AWS provider makes, changes, imports and destroys the resources of
-// testdata/terraform. What it reads back is what it has written: a plan has no changes.
+// TestClientTerraform lets Terraform's AWS provider create, change, import and destroy the
+// resources of testdata/terraform. The provider must read back what it has written, so that a plan
+// has no changes.
 func TestClientTerraform(t *testing.T) {
 	t.Parallel()
 	home := t.TempDir()
@@ -25,7 +26,8 @@ func TestClientTerraform(t *testing.T) {
 	s.store.Run("ostor-s3-admin", "add-target", "-n", "hooks", "--url", hooks.URL)
 	older := "older"
 	newSDK(s).makeBucket(t, older)
-	for _, key := range []string{"a//b", "<&> +%41", "line\nbreak", "bell\a"} { // for force_destroy
+	// force_destroy must be able to delete these awkward keys.
+	for _, key := range []string{"a//b", "<&> +%41", "line\nbreak", "bell\a"} {
 		if _, err := newSDK(s).c.PutObject(t.Context(), &awss3.PutObjectInput{Bucket: &older, Key: &key}); err != nil {
 			t.Fatal(err)
 		}
@@ -37,7 +39,8 @@ func TestClientTerraform(t *testing.T) {
 	}
 	writeClientFile(t, filepath.Join(home, "main.tf"), string(config))
 
-	// The provider waits for seconds after most writes, because Amazon S3 needs them.
+	// Work on many resources at once, because the provider sleeps for seconds after most writes, as
+	// Amazon S3 needs it.
 	const flags = " -no-color -input=false -parallelism=40"
 	const apply, plan = "tofu apply -auto-approve" + flags, "tofu plan -detailed-exitcode" + flags
 	pageCommands{

@@ -12,8 +12,9 @@ import (
 	"time"
 )
 
-// These tests use S3 as people do every day. Each creates its own buckets, so that all run in
-// parallel on one store. One that reads all buckets of its account needs its own account.
+// tools are the tests that use S3 as people do every day. Each creates its own buckets, so that all
+// can run in parallel on one store. A test that reads all buckets of its account needs its own
+// account.
 var tools = []struct {
 	name string
 	run  func(t *testing.T, s *remote)
@@ -58,15 +59,15 @@ func boto3(t *testing.T, s *remote, signature string, atLeast int) {
 	t.Logf("%d checks", n)
 }
 
-// lifecycle sets a rule with the AWS CLI, and waits until it has deleted an object, and until a
-// webhook has heard of that. A day lasts a second.
+// lifecycle sets a lifecycle rule with the AWS CLI. It waits until the rule has deleted an object,
+// and a webhook has got the event. In this store, a day lasts a second.
 func lifecycle(t *testing.T, s *remote) {
 	s.store.For(t).Run("ostor-ctl", "put-settings", s.store.Dir, "ostor.lifecycle.day_seconds=1")
 	const bucket = "lifecycle"
 	newSDK(s).makeBucket(t, bucket)
 	heard := make(chan string, 100)
 	hook := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-		body, _ := io.ReadAll(r.Body) // a part of it is a wrong event
+		body, _ := io.ReadAll(r.Body) // An incomplete body fails the comparison.
 		heard <- string(body)
 	}))
 	t.Cleanup(hook.Close)

@@ -45,7 +45,8 @@ func (s *remote) trace(t *testing.T, want string, flags ...string) (out string) 
 	return out
 }
 
-// TestTraceOfSlowRequests causes each kind of wait, with two gateways that were started by hand.
+// TestTraceOfSlowRequests makes requests wait for each possible reason, and checks that the trace
+// names it. The store has two gateways that run without an agent.
 func TestTraceOfSlowRequests(t *testing.T) {
 	t.Parallel()
 	store, simulator := newStoreOnFUSE(t)
@@ -103,7 +104,7 @@ func TestTraceOfSlowRequests(t *testing.T) {
 	replies := make(chan harness.Reply)
 	go func() {
 		reply, _ := harness.Request{Method: "GET", URL: s.endpoint + "/box/live-1", Keys: s.keys()}.Send(t.Context(),
-			testhttp.Transport) // without a reply, spent fails
+			testhttp.Transport) // If the request fails, the check with spent fails too.
 		replies <- reply
 	}()
 	rig.Wait.Until(t, "a held request", func() bool {
@@ -123,7 +124,7 @@ func TestTraceOfSlowRequests(t *testing.T) {
 	})
 }
 
-// sleeper is a reader without bytes that takes some time.
+// sleeper is an empty reader whose Read takes some time.
 type sleeper time.Duration
 
 func (s sleeper) Read([]byte) (int, error) {
@@ -157,7 +158,9 @@ func TestTraceRights(t *testing.T) {
 	wrong := *web
 	swapped := *ada
 	stranger := *ada
-	wrong.secret, swapped.access, swapped.secret, stranger.access = "wrong", ada.secret, ada.access, ""
+	wrong.secret = "wrong"
+	swapped.access, swapped.secret = ada.secret, ada.access
+	stranger.access = ""
 	senders := map[string]*remote{"ada": ada, "bob": bob, "web": web, "deputy": deputy, "wrong": &wrong,
 		"swapped": &swapped, "stranger": &stranger}
 	for name, who := range senders {
@@ -223,7 +226,8 @@ func TestMinIOTrace(t *testing.T) {
 	rig.Wait.Until(t, "the end of a disabled user's trace", func() bool { return !app.Running() })
 }
 
-// TestOneWatcherTooMany uses up the operator's places with mc.
+// TestOneWatcherTooMany starts as many `mc admin trace` as the operator may have, and checks what
+// happens to one more.
 func TestOneWatcherTooMany(t *testing.T) {
 	t.Parallel()
 	w := newTwin(t).start("ostor")

@@ -25,13 +25,14 @@ func TestTutorial(t *testing.T) {
 	address := harness.FreeAddress(t)
 	page := readPage(t, strings.NewReplacer(
 		"127.0.0.1:9000", address,
-		// A server that has ended is a failure, where a reader would press Ctrl-C.
+		// The page's loop waits for the server for ever, where a reader would press Ctrl-C. Let it
+		// fail if the server has ended.
 		"do sleep 1;", "do kill -0 $! || { cat ostor.log; exit 1; }; sleep 1;",
-		// On a nearly full disk the store is degraded.
+		// Accept a degraded status, because the test's disk may be nearly full.
 		"ostor status data\n", "ostor status data || [ $? = 1 ]\n",
 		"All is well.\n", "...\n",
 	).Replace(string(b)), home)
-	// A terminal shows errors too. The server must not outlive a failed command.
+	// Mix errors into the output, as a terminal does. Also kill the server if a command fails.
 	page.commands[0] = "exec 2>&1; trap 'jobs -p | xargs -r kill' EXIT\n" + page.commands[0]
 	page.run(t, home, []string{"OSTOR_LISTEN=" + address, "OSTOR_CONSOLE=127.0.0.1:0", "OSTOR_LOCAL_DIR=" + local,
 		"OSTOR_RUN_DIR=" + filepath.Join(local, "run")})

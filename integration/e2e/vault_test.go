@@ -37,7 +37,7 @@ type vaultAnswer struct {
 		Token string `json:"client_token"`
 	}
 	Data struct {
-		Left int64 `json:"ttl"` // seconds
+		Left int64 `json:"ttl"` // in seconds
 	}
 }
 
@@ -97,7 +97,8 @@ func (v *vault) newToken(options string) string {
 	return v.ask("auth/token/create", `{"policies":["ostor"],`+options+`}`).Auth.Token
 }
 
-// use puts a token into the file. It returns the body of requests about the token.
+// use writes a token into the gateway's token file. It returns the JSON body for requests to Vault
+// about that token.
 func (v *vault) use(token string) string {
 	v.t.Helper()
 	if err := os.WriteFile(v.tokenFile+".new", []byte(token+"\n"), 0o600); err != nil {
@@ -123,7 +124,7 @@ func (s vaultUser) put(key, kmsKey, wantError string) {
 		in.SSEKMSKeyId = &kmsKey
 	}
 	_, err := newSDK(s.remote).c.PutObject(s.t.Context(), in, func(o *awss3.Options) { o.Retryer = aws.NopRetryer{} })
-	if (err == nil) != (wantError == "") || err != nil && !strings.Contains(err.Error(), wantError) {
+	if (err == nil) != (wantError == "") || (err != nil && !strings.Contains(err.Error(), wantError)) {
 		s.t.Fatalf("upload of %s: %v, want %q", key, err, wantError)
 	}
 }
@@ -140,7 +141,8 @@ func (s vaultUser) read(key string) {
 	}
 }
 
-// awaitStatus waits until ostor-ctl status has a text. With "" it waits until Vault is not named.
+// awaitStatus waits until ostor-ctl status prints a text. If want is "", it waits until the status
+// no longer mentions Vault.
 func (s vaultUser) awaitStatus(want string) {
 	s.t.Helper()
 	rig.Wait.For(s.t, "the status", func() error {
@@ -175,7 +177,7 @@ func TestVault(t *testing.T) {
 		t.Errorf("the log must name the file of the token, and not the token:\n%s", log)
 	}
 
-	// This token has lost more than a third of its time, so the gateway renews it at once.
+	// More than a third of this token's lifetime has passed, so the gateway renews it at once.
 	token = v.newToken(`"ttl":"1h"`)
 	v.ask("auth/token/renew", `{"token":"`+token+`","increment":"10m"}`)
 	token = v.use(token)
@@ -189,12 +191,14 @@ func TestVault(t *testing.T) {
 	s.awaitStatus("Vault does not work for host")
 	v.ask("sys/unseal", v.unseal)
 
-	// Without the policy "default" a token works, and a denied key does not count as an outage.
+	// A token works without Vault's policy "default". If Vault denies it a key, that does not count
+	// as an outage.
 	v.use(v.newToken(`"no_default_policy":true`))
 	s.put("none", "forbidden", "AccessDenied")
 	s.awaitStatus("")
 
-	s.endpoint = startGateway(t, s.store, flags...).Endpoint // it remembers no keys, so it asks Vault for both
+	// A new gateway has no keys in its cache, so it must ask Vault for both.
+	s.endpoint = startGateway(t, s.store, flags...).Endpoint
 	s.read("first")
 	s.read("second")
 }

@@ -12,8 +12,8 @@ import (
 	"ostor/integration/conform"
 )
 
-// TestWebsite uploads a website with the AWS CLI, and opens it in Chromium. Its first page has a
-// script that reads the other ones, and writes what it got.
+// TestWebsite uploads a website with the AWS CLI, and opens it in Chromium. The first page has a
+// script that fetches the other pages, and shows what it got.
 func TestWebsite(t *testing.T) {
 	t.Parallel()
 	s := onServe(t)
@@ -40,7 +40,8 @@ func TestWebsite(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	s.aws(t, "s3api", "create-bucket", "--bucket", "site", "--acl", "public-read") // so that missing pages are 404
+	// The bucket must be public, or missing pages would get 403 instead of 404.
+	s.aws(t, "s3api", "create-bucket", "--bucket", "site", "--acl", "public-read")
 	s.aws(t, "s3", "sync", "--only-show-errors", dir, "s3://site", "--acl", "public-read")
 	s.aws(t, "s3", "cp", "--only-show-errors", filepath.Join(dir, "error.html"), "s3://site/moved", "--acl",
 		"public-read", "--website-redirect", "/docs/")
@@ -60,7 +61,7 @@ func (s *remote) chromium(t *testing.T, url string) string {
 	args := []string{"--headless", "--disable-gpu", "--disable-quic", "--no-first-run",
 		"--disable-background-networking", "--disable-component-update", "--disable-sync",
 		"--user-data-dir=" + t.TempDir(), "--virtual-time-budget=10000", "--dump-dom", url}
-	if os.Getuid() == 0 { // Chromium has no sandbox for root, and would not start
+	if os.Getuid() == 0 { // As root, Chromium starts only without its sandbox.
 		args = append([]string{"--no-sandbox"}, args...)
 	}
 	return s.tool(t, "chromium", args...)
