@@ -44,9 +44,11 @@ func TestAccountGuides(t *testing.T) {
 	r.Fill("https://console.example.com", "http://127.0.0.1:9001").FollowPage("sign-on.md")
 }
 
-// followAdministration leaves out the usage for a bill, which integration/e2e follows.
+// followAdministration follows docs/administration.md. It leaves out the section about bills, which
+// integration/e2e follows.
 func followAdministration(m *machine) {
-	r := m.reader().MayFail("aws s3", "monitor bucket") // their output says whether they have failed
+	// Ignore the exit codes of these commands, because their output shows whether they have failed.
+	r := m.reader().MayFail("aws s3", "monitor bucket")
 	for _, section := range [][][]transcript.Step{
 		transcript.Read(m.t, "administration.md", "Create an account for a customer"),
 		transcript.Read(m.t, "administration.md", "Add a user for one bucket"),
@@ -61,8 +63,8 @@ func followAdministration(m *machine) {
 	}
 }
 
-// typeAndCheck runs transcripts, and waits as the manual says between a change and a client's
-// check.
+// typeAndCheck runs transcripts. Between a change and a client's check of it, it waits for as long
+// as the manual says.
 func typeAndCheck(r *transcript.Reader, transcripts [][]transcript.Step) {
 	changed := false
 	for _, step := range slices.Concat(transcripts...) {
@@ -82,7 +84,8 @@ func (m *machine) newBucketOwner(address, bucket string) (k harness.Keys) {
 	return k
 }
 
-// followReplication lets the machine be its own other server.
+// followReplication follows the guide to replication. The same machine also plays the remote
+// server.
 func followReplication(m *machine, r *transcript.Reader) {
 	other := m.newBucketOwner("other@example.com", "photos-copy")
 	r.Type(transcript.Step{Prompt: "$", Command: "echo old | aws s3 cp - s3://photos/old.txt"})
@@ -106,7 +109,7 @@ func followEvents(m *machine, r *transcript.Reader) {
 	var last string
 	hook := &httptest.Server{Config: &http.Server{ReadHeaderTimeout: rig.Timeout,
 		Handler: http.HandlerFunc(func(_ http.ResponseWriter, request *http.Request) {
-			body, _ := io.ReadAll(request.Body) // a part of an event does not match
+			body, _ := io.ReadAll(request.Body) // An incomplete body fails the comparison.
 			mu.Lock()
 			defer mu.Unlock()
 			last = string(body)

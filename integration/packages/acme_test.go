@@ -26,7 +26,7 @@ const (
 	dnsServer = "192.0.2.53"
 )
 
-// beginHTTPS is the first line of the tests that need the larger Debian of `make https`.
+// beginHTTPS must be called first by each test that needs the larger Debian of `make https`.
 func beginHTTPS(t *testing.T) {
 	t.Helper()
 	if os.Getenv("OSTOR_PROXIES") == "" {
@@ -35,18 +35,20 @@ func beginHTTPS(t *testing.T) {
 	t.Parallel()
 }
 
-// internet is what a host needs from others to get a certificate. BIND serves example.com, and
-// Pebble takes the place of Let's Encrypt. Pebble looks each challenge up in BIND.
+// internet has the public services that a host needs to get a certificate. BIND serves example.com,
+// and Pebble takes the place of Let's Encrypt. Pebble looks each challenge up in BIND.
 type internet struct {
-	secret string // of updates of the zone
-	roots  string // PEM: of Pebble's own port, and of what it issues
+	secret string // authorises updates of the DNS zone
+	roots  string // the CAs of Pebble's own port and of its certificates, as PEM
 }
 
-// Certificates last 20 days, so certbot's service finds that they are due.
+// pebbleSettings makes certificates last only 20 days, so that certbot finds each of them due for
+// renewal.
 const pebbleSettings = `{"pebble": {"listenAddress": ":14000", "managementListenAddress": ":15000",
 	"certificate": "/srv/pebble.crt", "privateKey": "/srv/pebble.key", "certificateValidityPeriod": 1728000}}`
 
-// startInternet runs both servers on a machine, which also gets the public address.
+// startInternet runs BIND and Pebble on a machine, and gives that machine the manual's public
+// address.
 func startInternet(m *machine) internet {
 	m.t.Helper()
 	i := internet{secret: base64.StdEncoding.EncodeToString([]byte(rand.Text()))}
@@ -75,7 +77,8 @@ func startInternet(m *machine) internet {
 // connect makes a machine use these servers, so that the commands of the manual need no change.
 func (i internet) connect(m *machine) {
 	m.t.Helper()
-	m.Run("rm -f /etc/resolv.conf", "systemctl stop certbot.timer") // tests choose the time of a renewal
+	// Stop certbot's timer, because the tests choose when a certificate is renewed.
+	m.Run("rm -f /etc/resolv.conf", "systemctl stop certbot.timer")
 	m.Append("/etc/resolv.conf", "nameserver "+dnsServer)
 	m.Append("/etc/ssl/certs/ca-certificates.crt", i.roots)
 	m.Append("/etc/letsencrypt/cli.ini", "", "server = https://"+dnsServer+":14000/dir",
@@ -89,8 +92,8 @@ func (i internet) certify(m *machine) {
 	m.reader().Fill("SECRET", i.secret).Follow("https.md", "Get a certificate")
 }
 
-// client returns a transport that checks certificates, and finds every name at an address in the
-// network of a machine. Each request has a new connection.
+// client returns a transport that verifies certificates. It connects to ip in the network of a
+// machine, whatever the host name is. Each request gets a new connection.
 func (i internet) client(m *machine, ip string) *http.Transport {
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM([]byte(i.roots))

@@ -29,7 +29,8 @@ func TestWholeBackup(t *testing.T) {
 	m.Append(variables, "OSTOR_BACKUP_PASSPHRASE='four words are enough'", "BACKUP_EVERY=2s",
 		"AWS_EC2_METADATA_DISABLED=true")
 	m.Run("chmod 600 " + variables)
-	status := func() string { return m.Run("ostor-ctl status || true") } // the disk may be nearly full
+	// Ignore the exit code, because the test's disk may be nearly full.
+	status := func() string { return m.Run("ostor-ctl status || true") }
 	contains(t, status(), "none of the whole store")
 
 	m.Run("systemctl start ostor-backup", "systemctl start ostor-backup-verify")
@@ -45,7 +46,8 @@ func TestWholeBackup(t *testing.T) {
 	m.AwaitJournal("ostor-backup", "is ostor running?")
 	m.Run("systemctl stop ostor-backup", "systemctl start ostor-backup-verify ostor", "systemctl start ostor-backup")
 
-	// The continuous backup replaces the timer, and outlasts a store that is stopped.
+	// The unit for continuous backups replaces the timer. It must keep running while the store is
+	// stopped.
 	m.Override(continuous+".service", "[Service]", "RestartSec=1")
 	m.Run("systemctl enable --now ostor-backup.timer ostor-backup-verify.timer", "systemctl stop ostor",
 		"systemctl enable --now "+continuous)
@@ -94,8 +96,8 @@ func TestServiceMakesItsBackups(t *testing.T) {
 	m.awaitBackup()
 }
 
-// TestStartWhileTheBackupsHang mounts a FUSE file system that never answers. systemd itself would
-// wait for it if a unit named its path.
+// TestStartWhileTheBackupsHang starts ostor while its backups are on a FUSE mount that never
+// answers. If a unit named that mount's path, systemd itself would hang on it.
 func TestStartWhileTheBackupsHang(t *testing.T) {
 	begin(t)
 	m := newMachine(t, built(t, debFile))

@@ -16,8 +16,8 @@ import (
 
 var printed = regexp.MustCompile(`(?s)endpoint +http://(\S+)\s+console +(\S+)\s+access key +(\S+)\s+secret key +(\S+)`)
 
-// TestClone runs the first commands of README.md on a terminal. The Go toolchain and the modules
-// are there, and so is what `make packages-test` has compiled.
+// TestClone runs the first commands of README.md on a terminal. It reuses this machine's Go
+// toolchain and modules, and what `make packages-test` has compiled.
 func TestClone(t *testing.T) {
 	begin(t)
 	page, err := os.ReadFile("../../README.md")
@@ -37,8 +37,8 @@ func TestClone(t *testing.T) {
 		"git clone --quiet "+repository+" "+first[1]+" && "+first[2], screen)
 	run.Dir = t.TempDir()
 	run.Env = append(os.Environ(), "OSTOR_LISTEN="+harness.FreeAddress(t), "OSTOR_LOCAL_DIR="+t.TempDir())
-	// With the compiler flags of the packages, Go's cache has the program. A first build beside the
-	// clusters of the other tests would take minutes, and could make them miss their leases.
+	// Use the compiler flags of the packages, with which Go's cache already has the program. A full
+	// build would take minutes, and could make the clusters of other tests miss their leases.
 	run.Env = append(run.Env, "MAKEFLAGS=SHORTCUTS=")
 	harness.EndWithParent(run, syscall.SIGTERM)
 	harness.Start(t, run, syscall.SIGTERM)

@@ -32,7 +32,8 @@ func TestClusterChecks(t *testing.T) {
 	if after := one.Run(traces + "; ls -A /mnt/cluster"); after != before {
 		t.Fatalf("refusals and a dry run have left files:\n%s", after)
 	}
-	// A kill has torn the first configuration, and the cluster key is off the mount.
+	// Pretend that a kill has torn the first configuration file, and that the cluster key is not on
+	// the mount.
 	one.Append(sharedStore+"/control/configuration/0000000001", "ostor configu")
 	const makeKey = "head -c 32 /dev/urandom | install -o ostor -m 600 /dev/stdin /etc/ostor/key; " +
 		"echo 'cluster-key: /etc/ostor/key' >>" + settings
@@ -45,7 +46,8 @@ func TestClusterChecks(t *testing.T) {
 	two.Run(makeKey, "rm -r /var/lib/ostor")
 
 	before = two.Run(traces)
-	two.Link.IP("address add 172.16.0.2/24 dev eth0") // join knows which network is the cluster's
+	// With a second address, join must still find out which network is the cluster's.
+	two.Link.IP("address add 172.16.0.2/24 dev eth0")
 	two.Refuses(createCommand, "run: "+joinCommand)
 	two.Refuses("ostor cluster join /mnt/cluster", "Did you mean "+sharedStore)
 	two.Refuses(joinCommand+" --hostname host1", "has a host host1 at 10.0.0.1 already")
@@ -130,7 +132,8 @@ func TestClusterCommandsAreKilled(t *testing.T) {
 	one.Run("! grep -rl 'PRIVATE KEY' /var/lib/ostor")
 }
 
-// killInEachStep kills a command as each step begins, and a moment later. Then it lets it finish.
+// killInEachStep runs a command again and again. It kills the command when each of its steps
+// begins, and also a moment later. At last it lets the command finish.
 func (m *machine) killInEachStep(command string) string {
 	m.t.Helper()
 	const kill = `rm -f /out; mkfifo /out; %s >/out 2>&1 &

@@ -21,7 +21,7 @@ const (
 	createCommand = "ostor cluster create " + sharedStore
 	joinCommand   = "ostor cluster join " + sharedStore
 
-	// fileSystemType matches where these commands name the file system.
+	// fileSystemType matches the type of the file system in the output of a command.
 	fileSystemType = `\(on \S+\)`
 )
 
@@ -44,7 +44,7 @@ func TestThreeHosts(t *testing.T) {
 	r.Await(transcript.Read(t, "cluster.md", "See that it works")[0]...)
 	r.Follow("cluster.md", "Store an object")
 
-	// A repetition changes and restarts nothing.
+	// Repeating the command must neither change nor restart anything.
 	const state = "ls " + sharedStore + "/control/configuration; systemctl show -p InvocationID ostor-agentd ostor-cfgd"
 	before := one.Run(state)
 	if again := parseKeys(t, one.Run(joinCommand, createCommand)); again != k || one.Run(state) != before {
@@ -102,7 +102,7 @@ func TestThreeHosts(t *testing.T) {
 		t.Errorf("the purge on a cluster's host says:\n%s", purge)
 	}
 
-	// So does the last one.
+	// The last replica dies too.
 	three.CutPower()
 	five := s.addHost()
 	five.Refuses(createCommand, "add --takeover")
@@ -128,7 +128,8 @@ func (s *fleet) storeFirstObject(r *transcript.Reader) keys {
 
 // TestOnClusterFileSystem sets up three hosts on mounts of a real CephFS or MooseFS.
 func TestOnClusterFileSystem(t *testing.T) {
-	script, base := os.Getenv("OSTOR_FS_SCRIPT"), os.Getenv("BASE") // of integration/clusterfs
+	// integration/clusterfs sets these variables.
+	script, base := os.Getenv("OSTOR_FS_SCRIPT"), os.Getenv("BASE")
 	if script == "" {
 		t.Skip("needs a cluster file system: run `make deb-on-ceph`")
 	}
@@ -150,7 +151,7 @@ func TestOnClusterFileSystem(t *testing.T) {
 		h.s3(k).check("first", "one")
 		h.Run("ostor config | grep 'hold-for.*3m.*cluster-defaults'")
 	}
-	if filepath.Base(script) == "ceph.sh" { // DIR is a mount with the default options
+	if filepath.Base(script) == "ceph.sh" { // Here DIR is a mount with ceph-fuse's default options.
 		s.rack.Mounts = []string{filepath.Join(os.Getenv("DIR"), filepath.Base(s.rack.Mounts[0]))}
 		if out := s.addHost().Run(joinCommand + " --dry-run 2>&1"); !strings.Contains(out, "fuse_disable_pagecache") {
 			t.Errorf("no advice about the page cache:\n%s", out)
@@ -163,7 +164,8 @@ func TestOnClusterFileSystem(t *testing.T) {
 	}
 }
 
-// TestSingleHostBecomesCluster also lets the first host leave, and the store move to a deeper path.
+// TestSingleHostBecomesCluster turns a store on one host into a cluster. Then the first host
+// leaves, and the store moves to a deeper path.
 func TestSingleHostBecomesCluster(t *testing.T) {
 	begin(t)
 	s := newFleet(t, 2)
@@ -194,7 +196,8 @@ func TestSingleHostBecomesCluster(t *testing.T) {
 	two.awaitHosts("host1 up replica, host2 up replica")
 }
 
-// TestBothWays makes a cluster by hand and one by ostor cluster. Each gets a host in the other way.
+// TestBothWays makes one cluster by hand, and one with ostor cluster. Then it adds a host to each
+// cluster in the respective other way.
 func TestBothWays(t *testing.T) {
 	begin(t)
 	long := newFleet(t, 4)
@@ -213,7 +216,7 @@ func TestBothWays(t *testing.T) {
 	short := newFleet(t, 4)
 	short.hosts[0].Run(createCommand)
 	failed := make(chan error, 1)
-	go func() { // at the same time, as a tool for many hosts would
+	go func() { // Run them at once, as a tool for many hosts would.
 		out, err := short.hosts[1].Try(joinCommand)
 		t.Log(out)
 		failed <- err
@@ -235,7 +238,8 @@ func TestBothWays(t *testing.T) {
 	four.awaitHosts("host2 up replica, host3 up replica, host4 up replica")
 }
 
-// TestHostsWithoutConfiguration has three agents on one machine that no unit of ours has started.
+// TestHostsWithoutConfiguration has three agents on one machine, which were started without ostor's
+// units.
 func TestHostsWithoutConfiguration(t *testing.T) {
 	begin(t)
 	h := newFleet(t, 1).hosts[0]
@@ -283,7 +287,8 @@ func (m *machine) awaitHosts(want string) {
 	})
 }
 
-// layout returns the configuration without what is random, or depends on the order of commands.
+// layout returns the cluster's configuration, without the parts that are random or depend on the
+// order of commands.
 func (m *machine) layout() string {
 	m.t.Helper()
 	s, err := configuration.Decode([]byte(m.Run("cd " + sharedStore + "/control/configuration; cat $(ls | tail -n 1)")))

@@ -8,7 +8,8 @@ import "testing"
 
 const smallCluster = createCommand + " --ns 1 --os 1"
 
-// TestReplicaStaysWhileNeeded asks for a new cluster while the former one may still be in use.
+// TestReplicaStaysWhileNeeded tries to create a new cluster on a host whose replica the former
+// cluster may still need.
 func TestReplicaStaysWhileNeeded(t *testing.T) {
 	begin(t)
 	const files = "find /var/lib/ostor/configuration -printf '%p %u %s %T@\\n' | sort"
@@ -23,8 +24,8 @@ func TestReplicaStaysWhileNeeded(t *testing.T) {
 		h.Run("ostor cluster leave --lost", "ostor cluster create /mnt/cluster/other")
 		h.awaitHosts("host1 up replica")
 
-		// A stopped replica that is only for the lost store is no obstacle. The copy of it that a
-		// killed command has left is deleted with it.
+		// A stopped replica that served only the lost store does not prevent a new cluster. The
+		// command deletes that replica, and also a copy of it that a killed command has left.
 		h.Run("mkdir /var/lib/.ostor-replica-1")
 		h.Run(stop, "rm -r /mnt/cluster/other/control/configuration", "ostor cluster create /mnt/cluster/other")
 		h.awaitHosts("host1 up replica")
@@ -54,7 +55,8 @@ func TestJoinAgain(t *testing.T) {
 	begin(t)
 	s := newFleet(t, 2)
 	one, two := s.hosts[0], s.hosts[1]
-	for _, h := range s.hosts { // a rotation has retired the first key
+	// Pretend that a rotation has retired the first cluster key.
+	for _, h := range s.hosts {
 		h.Run("printf 0123456789abcdefghijklmnopqrstuv | install -o ostor -m 600 /dev/stdin /etc/ostor/key-2")
 		h.Append("/etc/ostor/conf.d/own.yaml",
 			"gateway: 0.0.0.0:7000\nconsole: 0.0.0.0:7001\ncluster-key: /etc/ostor/key\n")

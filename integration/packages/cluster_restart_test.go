@@ -31,7 +31,8 @@ func TestChangesUnderLoad(t *testing.T) {
 	one.s3(k).makeBucket("first")
 	one.s3(k).put("first", "one")
 
-	// The clients and Prometheus have a machine of their own, which comes after the fourth host.
+	// The clients and Prometheus run on a machine of their own. Add the fourth host first, so that
+	// it gets the number 4.
 	four := s.addHost()
 	outside := &machine{s.rack.AddMachine(s.deb, "/usr/bin/prometheus", "/usr/bin/promtool"), t}
 	o := workload.Options{Keys: harness.Keys{AccessKey: k.access, SecretKey: k.secret}, Dial: rig.DialerOf(outside.Pid),
@@ -42,7 +43,8 @@ func TestChangesUnderLoad(t *testing.T) {
 	load, err := workload.New(t.Context(), o)
 	must.Succeed(t, err)
 
-	// Only the gateway of a host that reboots may fail requests. Another host asks for the status.
+	// under makes a change under load. Only the gateway of a rebooted host may fail requests.
+	// Another host watches the status meanwhile.
 	under := func(what string, rebooted *machine, change func()) {
 		victim := slices.Index(s.hosts[:3], rebooted)
 		ctx, cancel := context.WithCancel(t.Context())
@@ -99,7 +101,7 @@ func (m *machine) watchStatus(ctx context.Context, during string) {
 	}
 }
 
-// awaitTargets waits until Prometheus knows so many hosts, and reaches some of them.
+// awaitTargets waits until Prometheus knows all hosts, and reaches up of them.
 func (m *machine) awaitTargets(up, all int) {
 	m.t.Helper()
 	await(m.t, "the targets of Prometheus", func() (string, bool) {
@@ -108,7 +110,7 @@ func (m *machine) awaitTargets(up, all int) {
 	})
 }
 
-// TestFailedRestarts has a host that cannot start, in several ways.
+// TestFailedRestarts restarts a host that cannot start again, for several reasons.
 func TestFailedRestarts(t *testing.T) {
 	begin(t)
 	s := newFleet(t, 2)
@@ -126,14 +128,16 @@ func TestFailedRestarts(t *testing.T) {
 	one.Refuses("ostor cluster restart", `host2: cache in `+settings)
 	one.WantUnit("ostor-agentd", "NRestarts=0")
 
-	// Without the check, the command has the error of the next agent, and goes no further.
+	// Without the check, the command reports why the new agent has failed, and restarts no further
+	// host.
 	one.Refuses("ostor cluster restart --skip-check host2 host1", `cannot start: cache in `+settings)
 	one.Refuses("ostor cluster restart", "host2 does not serve")
 	one.WantUnit("ostor-agentd", "NRestarts=0")
 	two.Run("sed -i /much/d "+settings, "systemctl restart ostor-agentd")
 	two.WantUnit("ostor-agentd", "StatusText=serving")
 
-	// The console's port is that of another program. systemctl fails, but the agent stays.
+	// Another program has the console's port. systemctl reports a failure, but the agent keeps
+	// running.
 	const inUse = "address already in use"
 	two.Append(settings, "console: 10.0.0.2:2531")
 	one.Refuses("ostor cluster restart", inUse)
@@ -144,7 +148,7 @@ func TestFailedRestarts(t *testing.T) {
 	two.Run("sed -i /2531/d " + settings)
 	contains(t, one.Run("ostor cluster restart"), "[1/2] host2: serves again")
 
-	// A host starts while the other one is down with all servers.
+	// One host starts while the other host, which had all servers, is down.
 	one.Run("systemctl stop ostor-agentd")
 	two.Run("systemctl restart ostor-agentd")
 	two.CutPower()

@@ -27,7 +27,7 @@ func TestSettingsOfNewHost(t *testing.T) {
 	one.awaitStatus("waits for a restart of host host1")
 	one.Run("ostor config unset audit-webhook", "ostor cluster restart", set)
 
-	// One attempt names all that is missing, and changes nothing.
+	// A single attempt to join must name everything that is missing, and change nothing.
 	refusal, _ := two.Try(joinCommand)
 	contains(t, refusal, "this host lacks /etc/ostor/backup.key")
 	contains(t, refusal, "the secret audit-token")
@@ -40,7 +40,7 @@ func TestSettingsOfNewHost(t *testing.T) {
 	two.Run("ostor config set website-domain=web.example.com", "ostor cluster restart")
 	two.awaitStatus("All is well.")
 
-	// Commands and running servers follow the cluster too.
+	// Commands and running servers also use the cluster's settings.
 	two.Run("ostor config set log=debug", "ostor backup --list")
 	await(t, "the log level", func() (string, bool) {
 		out, _ := one.Try("journalctl -u ostor-agentd --since -15s")

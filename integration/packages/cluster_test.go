@@ -39,7 +39,7 @@ func TestCluster(t *testing.T) {
 	r.Type(referenceSteps(t, "reference/cluster.md", "Most replicas are lost")...)
 	contains(t, m.Run("ostor-ctl get-config"), gateway)
 
-	// A package restarts both services, as in an upgrade.
+	// Installing the package again restarts both services, as an upgrade does.
 	units := []string{"ostor-cfgd", "ostor-agentd"}
 	before := map[string]string{}
 	for _, unit := range units {
@@ -61,7 +61,8 @@ func TestCluster(t *testing.T) {
 	}
 }
 
-// copies is the flag that the manual leaves out on file systems without such attributes.
+// copies matches the flag that the manual says to leave out on file systems without attributes for
+// copies.
 var copies = regexp.MustCompile(` --vstorage-attr \S+`)
 
 // stepsByHand returns the commands that set up a cluster by hand, up to nginx.
@@ -74,7 +75,8 @@ func stepsByHand(t *testing.T) []transcript.Step {
 	return slices.DeleteFunc(all, func(s transcript.Step) bool { return strings.Contains(s.Command, "nginx") })
 }
 
-// referenceSteps returns the commands of a section that leaves their output out.
+// referenceSteps returns the commands of a section in the reference, which does not show their
+// output.
 func referenceSteps(t *testing.T, page, title string) []transcript.Step {
 	t.Helper()
 	all := slices.Concat(transcript.Read(t, page, title)...)

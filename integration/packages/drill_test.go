@@ -25,11 +25,11 @@ const (
 type drill struct {
 	*testing.T
 	fleet   *fleet
-	hosts   []*machine // that serve the store; root works on the first
+	hosts   []*machine // the hosts that serve the store; root works on the first
 	dir     string
 	keys    keys
 	objects []string // in the bucket photos
-	// own has pairs of a word of the page and what the reader puts in its place.
+	// own has pairs of an example value on the page and the real value that replaces it.
 	own []string
 }
 
@@ -40,7 +40,7 @@ func newDrill(t *testing.T, hosts int) *drill {
 	d := &drill{T: t, fleet: s, hosts: slices.Clone(s.hosts), dir: clusterStore}
 	if hosts == 1 {
 		d.dir = packagedStore
-		d.hosts[0].Append(settings, "ns: 2", "os: 2") // the page names the second ones
+		d.hosts[0].Append(settings, "ns: 2", "os: 2") // The page's examples name the second servers.
 		d.keys = parseKeys(t, d.hosts[0].Run(installDeb(t)[1:]...))
 	} else {
 		d.keys = parseKeys(t, d.hosts[0].Run("ostor cluster create "+d.dir))
@@ -49,7 +49,7 @@ func newDrill(t *testing.T, hosts int) *drill {
 		}
 	}
 	d.user(d.hosts[0]).makeBucket(photos)
-	for _, dir := range "abcdefghijklmnopqrstuvwx" { // so that all servers get some
+	for _, dir := range "abcdefghijklmnopqrstuvwx" { // Many directories spread the objects over all servers.
 		d.put(string(dir) + "/1")
 	}
 	return d
@@ -112,7 +112,7 @@ func (d *drill) follow(title string, numbers ...int) (out string) {
 
 func (d *drill) checkOwners() {
 	d.Helper()
-	// Its errors are about files that a running store has removed meanwhile.
+	// Ignore the errors of find, which are about files that a running store has removed meanwhile.
 	found := d.hosts[0].Run("test -d " + d.dir + "; find " + d.dir + " /backup/ostor " +
 		"$(find /var/lib/ostor -maxdepth 0 -user ostor 2>/dev/null) ! -user ostor 2>/dev/null || true")
 	if found != "" {
@@ -120,7 +120,8 @@ func (d *drill) checkOwners() {
 	}
 }
 
-// switchAll runs the line that stops (0) or starts (1) ostor, on one host after the other.
+// switchAll runs one of the manual's commands on one host after the other: line 0 stops ostor, and
+// line 1 starts it.
 func (d *drill) switchAll(line int) {
 	d.Helper()
 	for _, h := range d.hosts {

@@ -29,10 +29,10 @@ type recipe struct {
 	name       string
 	proxy      conform.Proxy
 	setUp      func(*transcript.Reader)
-	program    string  // where its program from OSTOR_PROXIES goes; "" = it is Debian's
-	mtime      string  // how boto3 sees the metadata mtime
+	program    string  // where to install the proxy from OSTOR_PROXIES; "" for Debian's own
+	mtime      string  // how boto3 sees the metadata named mtime behind this proxy
 	tlsVersion bool    // policies see s3:TlsVersion
-	renewal    renewal // while all gateways are up
+	renewal    renewal // what clients notice of a renewal while all gateways are up
 }
 
 const olderCaddy = "Caddy of Debian"
@@ -52,15 +52,16 @@ func setUpHAProxy(r *transcript.Reader) {
 func setUpCaddy(r *transcript.Reader)   { r.Follow("reference/proxies.md", "Caddy") }
 func setUpTraefik(r *transcript.Reader) { r.Follow("reference/proxies.md", "Traefik") }
 
-// TestHTTPSByProxy follows each recipe. Of its three gateways, the first is real, and the others
-// refuse connections.
+// TestHTTPSByProxy follows the manual's recipe for each proxy. A recipe names three gateways. Only
+// the first is real here, and the other two refuse connections.
 func TestHTTPSByProxy(t *testing.T) {
 	beginHTTPS(t)
 	for _, r := range recipes {
 		t.Run(r.name, func(t *testing.T) {
 			t.Parallel()
 			p := startProxy(t, r)
-			slow, cancel := context.WithTimeout(t.Context(), 65*time.Second) // a usual limit is 60 s
+			// The upload lasts longer than the 60 s that many proxies allow by default.
+			slow, cancel := context.WithTimeout(t.Context(), 65*time.Second)
 			defer cancel()
 			var upload errgroup.Group
 			upload.Go(func() error { return p.uploadUntil(slow, "slow") })
@@ -70,7 +71,9 @@ func TestHTTPSByProxy(t *testing.T) {
 			p.step("compression", proxied.checkCompression)
 			p.step("client address", proxied.checkClientAddress)
 			p.step("boto3", proxied.checkBoto3)
-			if r.name != olderCaddy { // the newer Caddy runs the tables with the same recipe
+			// Skip the conformance tables for the older Caddy, because the newer one runs them with
+			// the same recipe.
+			if r.name != olderCaddy {
 				p.step("conformance", proxied.checkConformance)
 			}
 			p.step("broken gateway", proxied.checkBrokenGateway)
@@ -134,7 +137,8 @@ func (p proxied) step(name string, check func(proxied)) {
 	})
 }
 
-// checkMuchMetadata sends nearly as many entries as a signature may cover, with nearly 2 KiB.
+// checkMuchMetadata stores an object with nearly 2 KiB of metadata, in nearly as many headers as a
+// signature may cover.
 func (p proxied) checkMuchMetadata() {
 	var header []string
 	for n := range 120 {
@@ -150,7 +154,7 @@ func (p proxied) checkMuchMetadata() {
 	}
 }
 
-// checkCompression checks that the proxy neither packs nor unpacks objects.
+// checkCompression checks that the proxy neither compresses nor decompresses objects.
 func (p proxied) checkCompression() {
 	text := content("text")
 	var packed bytes.Buffer
@@ -171,7 +175,8 @@ func (p proxied) checkCompression() {
 	}
 }
 
-// checkClientAddress checks that policies see the client's connection, and not its claims.
+// checkClientAddress checks that policies see the address from which the client connects, and not
+// one that it claims in a header.
 func (p proxied) checkClientAddress() {
 	const bucket = "://office." + s3Domain + "/"
 	p.send("PUT", "https"+bucket, "")
@@ -219,8 +224,8 @@ for mistake in {"Bucket": "missing"}, {"ContentMD5": "A" * 22 + "=="}:
         print(e.response["Error"]["Code"])
 END`
 
-// checkBoto3 uploads in parts, and uses a presigned URL with a raw semicolon. It must learn of
-// uploads that fail, both before and after "100 Continue".
+// checkBoto3 lets boto3 upload in parts, and use a presigned URL with a raw semicolon. boto3 must
+// get the error of a failed upload, whether it fails before or after "100 Continue".
 func (p proxied) checkBoto3() {
 	contains(p.T, p.m.Run(boto3Client),
 		fmt.Sprintf("{'%s': '1'}\nattachment;filename=a\nNoSuchBucket\nBadDigest\n", p.mtime))
@@ -237,7 +242,8 @@ func (p proxied) checkConformance() {
 		Other: account("other@example.com")}).Run(p.T)
 }
 
-// brokenGateway is ready until /srv/unready exists. It notes each write, and hangs up.
+// brokenGateway is a Python server that claims to be ready until /srv/unready exists. It records
+// each write, and then closes the connection.
 const brokenGateway = `import http.server, os
 class Gateway(http.server.BaseHTTPRequestHandler):
     def do_GET(self):
@@ -247,8 +253,8 @@ class Gateway(http.server.BaseHTTPRequestHandler):
         open("/srv/written", "w").close()
 http.server.ThreadingHTTPServer(("10.0.0.2", 9000), Gateway).serve_forever()`
 
-// checkBrokenGateway checks that the proxy finds a second gateway, repeats no write that this may
-// have done, and leaves it out when it is not ready.
+// checkBrokenGateway starts brokenGateway as the second gateway. The proxy must find it, must not
+// repeat a write that it may have executed, and must stop using it when it is not ready.
 func (p proxied) checkBrokenGateway() {
 	p.m.Append("/srv/broken.py", brokenGateway)
 	p.m.Run("systemd-run --unit broken python3 /srv/broken.py")
@@ -274,7 +280,8 @@ func (p proxied) checkBrokenGateway() {
 
 // checkRenewal renews the certificate while two gateways are down. Short requests may fail then,
 // because a proxy that reloads forgets which gateways are down. If the recipe promises a seamless
-// renewal, it is checked too, after the two addresses have begun to forward to the real gateway.
+// renewal, checkRenewal then forwards the two dead addresses to the real gateway, and checks that
+// promise.
 func (p proxied) checkRenewal() {
 	p.duringRenewal(p.m, p.m.renewByTimer, needsRetries)
 	if p.renewal != seamless {

@@ -80,7 +80,8 @@ func TestHTTPSInCluster(t *testing.T) {
 	})
 }
 
-// tryHTTPS makes the bucket photos with a real client, and leaves the keys to later clients.
+// tryHTTPS creates the bucket photos with a real client, and stores the access keys where later
+// clients find them.
 func (m *machine) tryHTTPS(k keys) {
 	m.t.Helper()
 	m.Env = append(m.Env, "AWS_ACCESS_KEY_ID="+k.access, "AWS_SECRET_ACCESS_KEY="+k.secret,
@@ -128,8 +129,9 @@ const (
 	needsRetries         // for a moment, new requests may be cut off, or get 502 or 503
 )
 
-// duringRenewal checks that renew brings a new certificate into use, while one upload lasts from
-// before until afterwards. In a seamless renewal, no short request on a new connection fails.
+// duringRenewal checks that renew brings a new certificate into use, without breaking an upload
+// that runs all the time. If the renewal is seamless, short requests on new connections must not
+// fail either.
 func (u user) duringRenewal(m *machine, renew func(), kind renewal) {
 	u.Helper()
 	old := m.certificate()
@@ -174,7 +176,7 @@ func (u user) uploadUntil(slow context.Context, key string) error {
 	return wantOK(harness.Exchange(u.network, r))
 }
 
-// trickle reads 80 KiB a second until hurry is closed.
+// trickle is a reader that yields 80 KiB a second, until hurry is closed.
 type trickle struct {
 	io.ReadCloser
 	hurry <-chan struct{}
@@ -188,7 +190,8 @@ func (t trickle) Read(b []byte) (int, error) {
 	return t.ReadCloser.Read(b[:min(len(b), 8<<10)])
 }
 
-// checkOddKeys uses keys that look like paths to clean, with the bucket in host and path.
+// checkOddKeys uses keys that a proxy might normalise like paths, with the bucket both in the host
+// name and in the path.
 func (u user) checkOddKeys() {
 	u.Helper()
 	keys := []string{"a//b", "/a", "a/./b", "a/../b", "../../b", "a%252Fb", "a%3Bb%20%2B%3F%23", "-/ready"}

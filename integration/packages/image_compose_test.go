@@ -21,8 +21,8 @@ import (
 // belongs to root. Afterwards, the bucket "box" exists.
 type composeStyle struct {
 	like, run, health string
-	setUp             string // runs in a second container, in the place of the image of mc
-	public            bool   // everybody may then read the bucket
+	setUp             string // a script for a second container, which would use the image of mc
+	public            bool   // everybody may read the bucket after setUp
 }
 
 // composeStyles are the styles of public compose files.
@@ -53,7 +53,7 @@ var composeStyles = []composeStyle{
 	{like: "MLflow", health: `bash -c ':> /dev/tcp/127.0.0.1/9000'`, setUp: makeBox,
 		run: `-e MINIO_CONFIG_ENV_FILE=/etc/config.env -v $DIR.env:/etc/config.env -v $DIR:/data $IMAGE server /data`},
 	{like: "Iceberg", public: true,
-		health: "curl -f http://box.minio:9000/one", // the bucket is in the host name
+		health: "curl -f http://box.minio:9000/one", // The bucket is in the host name.
 		run:    minioRoot + `-e MINIO_DOMAIN=minio -v $DIR:/data $IMAGE server /data --console-address :9001`,
 		setUp: "until (/usr/bin/mc alias set s http://127.0.0.1:9000 minio minio123) do sleep 1; done; " +
 			"/usr/bin/mc mb s/box; /usr/bin/mc anonymous set public s/box"},
@@ -63,7 +63,8 @@ var composeStyles = []composeStyle{
 
 const makeBox = "mc alias set s http://127.0.0.1:9000 minio minio123 && mc mb --ignore-existing s/box"
 
-// styleOfGuide returns the compose file of docs/minio.md, with the keys of the other styles.
+// styleOfGuide returns the style of the compose file in docs/minio.md, but with the access keys
+// that the other styles use.
 func styleOfGuide(t *testing.T) composeStyle {
 	t.Helper()
 	var file struct {
@@ -109,7 +110,7 @@ func TestImageForMinIO(t *testing.T) {
 				[]byte("MINIO_ROOT_USER=minio\nMINIO_ROOT_PASSWORD=minio123\n"), 0o600))
 			if i == 1 {
 				must.Succeed(t, os.CopyFS(dir, drive))
-				must.Succeed(t, os.RemoveAll(dir+"/.minio.sys/tmp")) // MinIO has stopped long ago
+				must.Succeed(t, os.RemoveAll(dir+"/.minio.sys/tmp")) // Pretend that MinIO has stopped long ago.
 			}
 			e.run(sandboxed + names + key + "-d " +
 				strings.NewReplacer("$DIR", dir, "$IMAGE", "ostor:minio").Replace(c.run))

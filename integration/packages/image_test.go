@@ -18,8 +18,8 @@ import (
 	"ostor/integration/internal/transcript"
 )
 
-// TestImage runs the commands of docs/install.md, and then starts the image on its volume after
-// what people do to volumes.
+// TestImage runs the commands of docs/install.md. It then changes the volume in ways in which
+// people do, and starts the image on it after each change.
 func TestImage(t *testing.T) {
 	begin(t)
 	e := newEngine(t)
@@ -63,7 +63,8 @@ func TestImageWithAnyUser(t *testing.T) {
 	u.check("pictures", "one")
 }
 
-// TestImageRepairsItself has the two variables of contrib/compose.yaml, and loses all pool files.
+// TestImageRepairsItself starts the image with the two variables for backups from
+// contrib/compose.yaml. After the loss of all pool files, the store must repair itself.
 func TestImageRepairsItself(t *testing.T) {
 	begin(t)
 	const options = "-v ostor-backup:/backup -e OSTOR_BACKUP_DIR=/backup -e OSTOR_BACKUP_EVERY=1s"
@@ -79,8 +80,8 @@ func TestImageRepairsItself(t *testing.T) {
 	e.start(options).check("pictures", "one")
 }
 
-// TestImageUpgrade starts the image on the volume of each release's image. That was killed, and
-// 0.2.0 then leaves its sockets on the volume.
+// TestImageUpgrade starts today's image on a volume that each release's image has written. The old
+// container is killed, so that 0.2.0 leaves its sockets on the volume.
 func TestImageUpgrade(t *testing.T) {
 	begin(t)
 	fromEachRelease(t, upgradeImage)
@@ -98,17 +99,17 @@ func upgradeImage(t *testing.T, r releases.Release) {
 	contains(t, e.run("docker exec ostor ostor-s3-admin query-users"), "app@example.com")
 }
 
-// engine is a Podman with images, volumes and containers in a directory. It runs commands for
-// Docker.
+// engine is a Podman that keeps its images, volumes and containers in a directory of the test. It
+// runs commands that are written for Docker.
 type engine struct {
 	*testing.T
 	dir   string
-	lines []string // of docs/install.md: load, run, status, account create
+	lines []string // the commands of docs/install.md: load, run, status, account create
 }
 
 func newEngine(t *testing.T) *engine {
 	t.Helper()
-	dir, err := os.MkdirTemp("/var/tmp", "ostor") // Podman needs a short path
+	dir, err := os.MkdirTemp("/var/tmp", "ostor") // Podman needs a short path.
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -194,8 +195,8 @@ func (e *engine) volume() string {
 	return strings.TrimSpace(e.run("docker volume inspect --format '{{.Mountpoint}}' ostor-data"))
 }
 
-// try runs a command that may fail. Debian's crun refuses to work when both versions of control
-// groups are mounted, so it does not see the second one.
+// try runs a command that may fail. It hides version 2 of the control groups from the command,
+// because Debian's crun refuses to work when both versions are mounted.
 func (e *engine) try(line string) (string, error) {
 	options := "--root " + e.dir + "/root --runroot " + e.dir + "/run --storage-driver vfs --cgroup-manager cgroupfs " +
 		"--events-backend none --log-level error "

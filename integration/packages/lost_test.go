@@ -21,9 +21,9 @@ const (
 	onS3   = "s3://backups/ostor"
 )
 
-// TestLostStore follows docs/backup.md and docs/recovery.md on one host. The store loses objects,
-// then its files, then its disk, then its host, and then both. At last it returns from an S3
-// server.
+// TestLostStore follows docs/backup.md and docs/recovery.md on one host. In turn, the store loses
+// some objects, all its files, its disk, its host, and then disk and host together. At last it is
+// restored from an S3 server.
 func TestLostStore(t *testing.T) {
 	begin(t)
 	d := newGuidedDrill(t, 1)
@@ -34,7 +34,8 @@ func TestLostStore(t *testing.T) {
 	d.sh(0, "touch /run/ostor/command.sock")
 	d.empty()
 	d.restoreOneHost()
-	d.sh(0, "rm /run/ostor/command.sock") // the failing unit has left the sockets of commands alone
+	// This fails if the failing unit has removed the socket of a command.
+	d.sh(0, "rm /run/ostor/command.sock")
 
 	const mountDisk = "mkdir -p /mnt/cluster/disk $OSTOR_MOUNT; mount --bind /mnt/cluster/disk $OSTOR_MOUNT"
 	d.stop()
@@ -64,8 +65,8 @@ func TestLostStore(t *testing.T) {
 	d.restoreOneHost()
 }
 
-// TestLostCluster restores a cluster on its own hosts, on a mix, and from an S3 server on new
-// hosts. Nobody stops the units of a surviving host.
+// TestLostCluster restores a cluster three times: on its own hosts, on a mix of old and new hosts,
+// and from an S3 server on new hosts. Nobody stops the units of a surviving host.
 func TestLostCluster(t *testing.T) {
 	begin(t)
 	d := newGuidedDrill(t, 3)
@@ -73,7 +74,8 @@ func TestLostCluster(t *testing.T) {
 	const remove = "until rm -rf $OSTOR_MOUNT; do :; done"
 
 	d.empty()
-	d.sh(0, "until test -d $OSTOR_MOUNT/control/hosts; do sleep 0.2; done") // the agents write on
+	// The agents keep running, and create their directory again.
+	d.sh(0, "until test -d $OSTOR_MOUNT/control/hosts; do sleep 0.2; done")
 	d.sh(0, "ostor restore $BACKUP $OSTOR_MOUNT --key-file $KEY &",
 		"until test -e $OSTOR_MOUNT/unfinished-restore; do kill -0 $!; sleep 0.1; done", "kill -9 $!")
 	contains(t, d.sh(1, "ostor cluster create $OSTOR_MOUNT"), "is not finished")
@@ -81,7 +83,7 @@ func TestLostCluster(t *testing.T) {
 	d.put("after")
 	d.backUpNow()
 
-	d.replaceHost(0) // the two others still have a quorum of the lost cluster
+	d.replaceHost(0) // The two other hosts still have a quorum of the lost cluster.
 	d.sh(0, remove)
 	d.putSettingsBack(0)
 	d.restoreCluster("to make it a cluster")
@@ -100,7 +102,8 @@ func TestLostCluster(t *testing.T) {
 // empty deletes all files of the running store, but not its directory.
 func (d *drill) empty() { d.sh(0, "until rm -rf $OSTOR_MOUNT/*; do :; done") }
 
-// newReader returns a reader for whom host1 is the first host that serves the store at the moment.
+// newReader returns a reader of the manual. Its prompt host1 means whichever host is the first that
+// serves the store at that moment.
 func (d *drill) newReader() *transcript.Reader {
 	return newReader(d.T, func() []*machine { return d.hosts }).
 		Vary(`\S+ ago`, `(?:\S+Z \S+ \S+ the whole store, with contents\n)+`, `[\d.]+ [kKM]i?B`,
@@ -135,7 +138,8 @@ func newGuidedDrill(t *testing.T, hosts int) *guidedDrill {
 	return d
 }
 
-// typeOn types steps of root on one host, with the changes that the guides name for a cluster.
+// typeOn runs steps of the manual as root on one host, with the changes that the guides prescribe
+// for a cluster.
 func (d *guidedDrill) typeOn(i int, steps []transcript.Step) {
 	d.Helper()
 	for _, s := range steps {
@@ -152,7 +156,7 @@ func (d *guidedDrill) typeOnEach(steps []transcript.Step) {
 	}
 }
 
-// inRepository returns steps whose output names the repository that is in use.
+// inRepository returns the steps with the repository that is in use in their expected output.
 func (d *guidedDrill) inRepository(blocks [][]transcript.Step) []transcript.Step {
 	steps := slices.Concat(blocks...)
 	for i := range steps {
@@ -191,7 +195,7 @@ func (d *guidedDrill) startVault() {
 		Fill("YOUR-ACCESS-KEY", "vault").Fill("YOUR-SECRET-KEY", "vault-secret")
 }
 
-// backUpNow waits if the server is making a backup.
+// backUpNow makes a backup by hand. If the server is making one, it waits for that first.
 func (d *guidedDrill) backUpNow() {
 	d.Helper()
 	d.reader.Await(d.inRepository(transcript.Read(d.T, "backup.md", "Make a backup now"))...)
@@ -218,8 +222,8 @@ func (d *guidedDrill) restoreCluster(advice string) {
 	contains(d.T, d.sh(0, "ostor status"), "3 of 3 work")
 }
 
-// restore types the steps of a restore, and then those that check it. The server must go on to make
-// backups.
+// restore runs the manual's steps for a restore, and then its steps for checking the result. The
+// restored server must go on making backups.
 func (d *guidedDrill) restore(blocks [][]transcript.Step) (out string) {
 	d.Helper()
 	begun := time.Now()
@@ -256,7 +260,7 @@ func (d *guidedDrill) loseInvoices() {
 		&s3.PutObjectInput{Bucket: new(bucket), Key: new(second), Body: strings.NewReader("other")})
 	must.Succeed(d, err)
 	d.backUpNow()
-	const added, replaced = "add invoices/" + first + "\n", "replace invoices/" + second + "\n" // in any order
+	const added, replaced = "add invoices/" + first + "\n", "replace invoices/" + second + "\n" // in either order
 	d.newReader().Fill("2026-12-22T10:00:00.412Z", before).Vary(added+replaced+"|"+replaced+added).
 		Follow("recovery.md", "Objects were deleted or overwritten")
 	u.check(bucket, first)
@@ -267,7 +271,8 @@ func (d *guidedDrill) loseInvoices() {
 func (d *guidedDrill) damageTwoObjects() {
 	const newer = "new.jpg"
 	d.put(newer)
-	d.stop() // a start makes no backup while the last one is fresh
+	// The restart makes no new backup, because the last one is still fresh.
+	d.stop()
 	for _, key := range []string{d.objects[0], newer} {
 		at := d.find(d.poolOf(key), `(.*):(\d+)`)
 		d.sh(0, "printf X | dd bs=1 conv=notrunc of="+at[1]+" seek="+at[2])
@@ -276,7 +281,7 @@ func (d *guidedDrill) damageTwoObjects() {
 	u := d.user(d.hosts[0])
 	u.check(photos, d.objects[0])
 	got, err := u.client().GetObject(d.Context(), &s3.GetObjectInput{Bucket: new(photos), Key: new(newer)})
-	if err == nil { // the headers can leave before the damage is found
+	if err == nil { // The status may be sent before the damage is found.
 		_, err = io.Copy(io.Discard, got.Body)
 		_ = got.Body.Close()
 	}

@@ -33,7 +33,8 @@ func newServer(t *testing.T) *machine {
 	return m
 }
 
-// user returns a user on this machine. They stay connected to it until it is turned off.
+// user returns a user whose client runs in the network of this machine, until the machine is turned
+// off.
 func (m *machine) user(address string, k keys) user {
 	return user{m.t, rig.TransportOf(m.Pid), address, k}
 }

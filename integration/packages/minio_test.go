@@ -12,8 +12,8 @@ import (
 	"ostor/integration/internal/transcript"
 )
 
-// TestMinIOGuides leaves a real MinIO under systemd in both ways: it imports the drive, goes back,
-// and then copies from the running server.
+// TestMinIOGuides follows both guides for leaving MinIO, with a real MinIO under systemd. It
+// imports the drive, goes back to MinIO, and then copies from the running server.
 func TestMinIOGuides(t *testing.T) {
 	begin(t)
 	m := newMachine(t, built(t, debFile))
@@ -44,7 +44,7 @@ func TestMinIOGuides(t *testing.T) {
 	}
 	u.put("photos", "only-in-ostor")
 	contains(t, m.Run("MC_HOST_s=http://admin:minio-password@"+localS3+" mc admin user list s"), "web")
-	// The backup units name no directory either.
+	// The backup units find the store by themselves too.
 	m.Run("install -d -o ostor -g ostor -m 700 /backup/ostor")
 	m.Append(settings, "backup-dir: /backup/ostor", "backup-contents: true")
 	m.Run("systemctl start ostor-backup")
@@ -53,7 +53,7 @@ func TestMinIOGuides(t *testing.T) {
 	m.Run("MC_HOST_s=http://" + localS3 + " mc ready s")
 	checkAll(localS3)
 
-	// From here on, the machine plays MinIO's host and a new one.
+	// From here on, the one machine is both MinIO's host and the new host of ostor.
 	const old = "127.0.0.1:9100"
 	m.Run("umount /var/lib/ostor/data; rm -r /var/lib/ostor /etc/systemd/system/ostor.service.d; : >"+settings,
 		"sed -i /ostor/d /etc/fstab; sed -i 's/:9001/:9101 --address :9100/' /etc/default/minio",

@@ -25,9 +25,10 @@ import (
 
 const (
 	newStore = "/mnt/new/ostor"
-	// mountNew gives a host the second file system that the hosts of a rack share.
+	// mountNew is a command that gives a host a second file system, which the hosts of a rack
+	// share.
 	mountNew = "mkdir -p /mnt/new; mount --bind /backup /mnt/new"
-	// maxLogBytes is the default of log-size, and two more segments.
+	// maxLogBytes is the default of log-size, plus two segments.
 	maxLogBytes = (64 + 2*16) << 20
 	// shownSize matches the sizes that ostor cluster move prints.
 	shownSize = `\d+(?:\.\d+)? (?:[KMGT]iB|B|bytes)`
@@ -78,7 +79,8 @@ func TestMove(t *testing.T) {
 	r.Follow("move.md", "Use another path")
 	one.awaitHosts(allUp)
 
-	// The same few writes come before the last step of a small and of a large store.
+	// Compare the last step of a small store with that of a large store. The same few writes come
+	// before each.
 	var stored, offline [2]int64
 	for i, dir := range []string{"/mnt/cluster/small", "/mnt/cluster/large"} {
 		w.fill(i * 400)
@@ -99,8 +101,9 @@ func TestMove(t *testing.T) {
 	}
 }
 
-// finishMove takes the last step of a move, and returns the bytes that it copies in its downtime.
-// It leaves out the logs of the four servers, whose length varies within its bound.
+// finishMove runs the last step of a move, and returns the bytes that it copies while the store is
+// down. The count leaves out the redo logs of the four servers, whose length varies up to
+// maxLogBytes.
 func (m *machine) finishMove(dir string) int64 {
 	m.t.Helper()
 	var result struct {
@@ -115,7 +118,7 @@ func (m *machine) finishMove(dir string) int64 {
 	return result.Offline.Bytes - result.Offline.LogBytes
 }
 
-// moveAwayAndBack moves the store of the first three hosts from its file system and then onto it,
+// moveAwayAndBack moves the store of the first three hosts to another file system and back again,
 // while a client writes.
 func (s *fleet) moveAwayAndBack(k keys) {
 	for _, h := range s.hosts {
@@ -133,9 +136,9 @@ func (s *fleet) moveAwayAndBack(k keys) {
 	s.hosts[2].Run("ostor fsck --running --payloads --share 100")
 }
 
-// moveWithRedundancy gives new servers a data pool of CephFS. They keep it in a move within that
-// file system. A file system without pools is refused, unless the operator accepts its redundancy.
-// mount is a mount of the file system outside of the machines.
+// moveWithRedundancy gives new servers a data pool of CephFS, which they must keep when the store
+// moves within that file system. A move to a file system without pools must be refused, unless the
+// operator accepts its redundancy. mount is a mount of CephFS outside of the machines.
 func (s *fleet) moveWithRedundancy(mount string) {
 	one := s.hosts[0]
 	one.Run("ostor ctl set-storage-class -s /mnt/cluster/moved -V 0100000000000001 -C 1 -O 1 " +
@@ -158,7 +161,8 @@ func (s *fleet) moveWithRedundancy(mount string) {
 	one.awaitStatus("All is well.")
 }
 
-// TestMoveIsInterrupted cancels a move, and kills one in each step. A host is off meanwhile.
+// TestMoveIsInterrupted cancels one move, and kills another one in each of its steps. One host is
+// turned off meanwhile.
 func TestMoveIsInterrupted(t *testing.T) {
 	begin(t)
 	s := newFleet(t, 2)

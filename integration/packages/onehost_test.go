@@ -29,7 +29,8 @@ func commandsOf(steps []transcript.Step) (lines []string) {
 	return lines
 }
 
-// byLinks spells commands as all releases know them. 0.2.0 lacks ostor admin.
+// byLinks rewrites commands in the spelling that all releases know, because 0.2.0 lacks ostor
+// admin.
 func byLinks(lines []string) (spelt []string) {
 	for _, line := range lines {
 		spelt = append(spelt, strings.NewReplacer("ostor admin ", "ostor-s3-admin ",
@@ -39,7 +40,8 @@ func byLinks(lines []string) (spelt []string) {
 	return spelt
 }
 
-// firstObject runs commands that end with the keys of the first user, who then stores an object.
+// firstObject runs commands, of which the last prints the access keys of the first user. It stores
+// an object as that user.
 func (m *machine) firstObject(lines ...string) user {
 	m.t.Helper()
 	u := m.user(localS3, parseKeys(m.t, m.Run(lines...)))
@@ -49,8 +51,8 @@ func (m *machine) firstObject(lines ...string) user {
 	return u
 }
 
-// wantManual checks that the help leads to the manual below a prefix, and that the links and
-// pictures of the manual lead to files.
+// wantManual checks that --help names the manual that is installed below prefix, and that the
+// manual's links and pictures lead to existing files.
 func (m *machine) wantManual(prefix string) {
 	m.t.Helper()
 	dir := prefix + "/share/doc/ostor"
@@ -77,7 +79,8 @@ func TestDeb(t *testing.T) {
 	m := newMachine(t, built(t, debFile))
 	install := installDeb(t)
 	r := m.reader().Fill("amd64", runtime.GOARCH)
-	m.Append("/etc/dpkg/dpkg.cfg.d/zz-manual", "path-include=/usr/share/doc/ostor*") // the test's Debian is slim
+	// The test's slim Debian would otherwise not install documentation.
+	m.Append("/etc/dpkg/dpkg.cfg.d/zz-manual", "path-include=/usr/share/doc/ostor*")
 	r.Follow("install.md", "Install the package")
 	for _, unit := range []string{"ostor", "ostor-cfgd", "ostor-agentd", "ostor-backup.timer"} {
 		m.WantUnit(unit, "ActiveState=inactive", "UnitFileState=disabled")
@@ -88,7 +91,7 @@ func TestDeb(t *testing.T) {
 	if strings.Contains(m.AwaitJournal("ostor", "access key"), u.secret) {
 		t.Error("the journal has the secret key")
 	}
-	// The sandbox is in force: systemd leaves out silently what a machine cannot do.
+	// Check that the sandbox is in force, because systemd silently skips what a machine cannot do.
 	process := "/proc/" + m.Property("ostor", "MainPID")
 	for _, want := range []string{"Uid:\t791\t", "CapBnd:\t0000000000000000", "NoNewPrivs:\t1", "Seccomp:\t2"} {
 		contains(t, m.Run("cat "+process+"/status"), want)
@@ -99,10 +102,11 @@ func TestDeb(t *testing.T) {
 
 	m.KillUnit("ostor", "KILL")
 	u.check("first", "one")
-	m.KillUnit("ostor", "QUIT") // the Go runtime ends the program as it does after a panic
+	m.KillUnit("ostor", "QUIT") // The Go runtime then ends the program as it does after a panic.
 	u.put("first", "two")
 
-	contains(t, m.Run("ostor trace --since 1h --operation PutObject"), "first/two") // without any setting
+	// The access log works without any setting.
+	contains(t, m.Run("ostor trace --since 1h --operation PutObject"), "first/two")
 
 	m.AddAddress(publicIP)
 	r.Follow("install.md", "Serve other computers")
@@ -159,7 +163,7 @@ func TestFailingStart(t *testing.T) {
 	m.AwaitUnit("ostor", "SubState=running")
 }
 
-// TestUpgrade begins with the package of each release.
+// TestUpgrade installs the package of each release, and upgrades it to today's package.
 func TestUpgrade(t *testing.T) {
 	begin(t)
 	fromEachRelease(t, upgradePackage)
@@ -189,7 +193,8 @@ func upgradePackage(t *testing.T, r releases.Release) {
 			m.Run(install[0], install[1]+" --no-block")
 			m.AwaitJournal("ostor", "needs Linux 5.6")
 			upgrade(m)
-			// If the old program failed once more under the new unit, the service is in its pause.
+			// Wait, because systemd may be pausing after one more failure of the old program under
+			// the new unit.
 			m.AwaitUnit("ostor", "SubState=running")
 			expectUpgraded(m)
 			m.firstObject(install[2]).put("after", "two")
@@ -230,13 +235,14 @@ func TestBackup(t *testing.T) {
 	for _, line := range commands(t, repairReference, lostNames) {
 		m.Run(strings.Replace(line, "0800000000000001", filepath.Base(names), 1))
 	}
-	m.Run("systemctl start ostor") // it can use the files that root has made
+	m.Run("systemctl start ostor") // The service must be able to use the files that root has made.
 	u.check("first", "one")
 	u.put("first", "two")
 }
 
-// backUpByTimer turns the timer on, on a machine that has missed its last backup. Only the random
-// delay of up to an hour is taken from the timer. Without contents it makes a name backup.
+// backUpByTimer turns the backup timer on, on a machine that has missed its last backup. It only
+// removes the timer's random delay of up to an hour. If contents is false, the timer makes a name
+// backup.
 func (m *machine) backUpByTimer(contents bool) {
 	m.t.Helper()
 	everyDay := blocks(m.t, backupReference, "Daily backups")
@@ -251,7 +257,8 @@ func (m *machine) backUpByTimer(contents bool) {
 	m.Run("mkdir -p /var/lib/systemd/timers",
 		"touch --date '2 days ago' /var/lib/systemd/timers/stamp-ostor-backup.timer")
 	lines := everyDay[1]
-	m.Run(lines[:len(lines)-1]...) // the last one starts the service by hand
+	// Leave out the last line, which would start the service by hand.
+	m.Run(lines[:len(lines)-1]...)
 	m.AwaitJournal("ostor-backup", done)
 	m.AwaitUnit("ostor-backup", "ActiveState=inactive", "Result=success")
 	if m.Run("find /backup/ostor -type f -size +0 -user ostor") == "" {

@@ -18,7 +18,7 @@ import (
 	"ostor/integration/internal/transcript"
 )
 
-// Patterns for the files of this architecture.
+// These patterns match the built files for this machine's architecture.
 var (
 	debFile        = "ostor_*_" + runtime.GOARCH + ".deb"
 	rpmFile        = "ostor-*." + rpmArch + ".rpm"
@@ -29,7 +29,7 @@ var (
 	rpmArch = map[string]string{"amd64": "x86_64", "arm64": "aarch64"}[runtime.GOARCH]
 )
 
-// begin is the first line of each test. In `make packages-test` no test is skipped.
+// begin must be called first by each test. It skips the test, except under `make packages-test`.
 func begin(t *testing.T) {
 	t.Helper()
 	if os.Getenv("OSTOR_PACKAGES") == "" {
@@ -109,7 +109,8 @@ func onHost(t *testing.T, command ...string) string {
 	return harness.RunCombined(t, exec.Command(command[0], command[1:]...))
 }
 
-// await looks until the condition holds. look also returns what it has seen.
+// await calls look until it returns true. look also returns what it has seen, for the message of a
+// failure.
 func await(t *testing.T, what string, look func() (seen string, ok bool)) {
 	t.Helper()
 	rig.Wait.Every(time.Second).For(t, what, func() error {

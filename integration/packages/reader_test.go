@@ -22,13 +22,15 @@ func (m *machine) reader() *transcript.Reader {
 	return newReader(m.t, func() []*machine { return []*machine{m} })
 }
 
-// reader returns somebody who follows the manual on the hosts of the fleet, also on later ones.
+// reader returns somebody who follows the manual on the hosts of the fleet, including hosts that
+// are added later.
 func (s *fleet) reader() *transcript.Reader {
 	return newReader(s.T, func() []*machine { return s.hosts })
 }
 
-// newReader returns a reader who has a shell of root on each machine, and one on their own
-// computer. The prompt "#" means the first machine that runs. "each#" has the output of the last.
+// newReader returns a reader who has a shell of root on each machine, and a shell on their own
+// computer. The prompt "#" means the first machine that runs. The prompt "each#" means all
+// machines, and yields the output of the last one.
 func newReader(t *testing.T, machines func() []*machine) *transcript.Reader {
 	home := t.TempDir()
 	state := "/root/.session-" + strconv.FormatInt(time.Now().UnixNano(), 36)
@@ -58,8 +60,8 @@ func newReader(t *testing.T, machines func() []*machine) *transcript.Reader {
 	})
 }
 
-// onClient runs a command on a user's computer. That has the network of the machine, the clients
-// of the test's own system, and the programs in bin.
+// onClient runs a command as on a user's computer. The command uses the machine's network, the
+// clients of the system that runs the test, and the programs in bin.
 func (m *machine) onClient(home, command string) (string, error) {
 	bin, err := filepath.Abs("../../bin")
 	must.Succeed(m.t, err)

@@ -48,9 +48,11 @@ func TestRecovery(t *testing.T) {
 	}
 }
 
-// deleteFirst deletes an object, and makes the page's time one before that.
+// deleteFirst deletes an object. It replaces the page's example time with a time just before that
+// deletion.
 func (d *drill) deleteFirst() {
-	d.own = []string{exampleTime, time.Now().Add(time.Second).Format(time.RFC3339Nano)} // backups round up
+	// Add a second, because the times of backups are rounded up.
+	d.own = []string{exampleTime, time.Now().Add(time.Second).Format(time.RFC3339Nano)}
 	_, err := d.user(d.hosts[0]).client().DeleteObject(d.Context(),
 		&s3.DeleteObjectInput{Bucket: aws.String(photos), Key: &d.objects[0]})
 	must.Succeed(d, err)
@@ -158,7 +160,8 @@ func (d *drill) loseNameServer() {
 	d.start()
 }
 
-// rollBack also finds an object in the trash that has lost its name by it.
+// rollBack follows the section about going back to an earlier time. An object loses its name by
+// that, and must then be in the trash.
 func (d *drill) rollBack() {
 	d.follow(nameBackup, 0)
 	d.deleteFirst()
@@ -192,7 +195,7 @@ func (d *drill) copyWhileRunning() {
 			h.Run("systemctl kill --signal " + name + " " + d.unit())
 		}
 	}
-	signal("STOP") // cp fails if a file goes away
+	signal("STOP") // Freeze the store, because cp fails if a file goes away.
 	d.sh(0, "cp -a $OSTOR_MOUNT /backup/running")
 	signal("CONT")
 	d.stop()

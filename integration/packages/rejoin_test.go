@@ -67,7 +67,8 @@ func TestNewAddresses(t *testing.T) {
 		h.s3(k).check("first", "one")
 	}
 	one.Run(`! ostor ctl get-config | grep -E '10\.0\.0\.(1|2|12):'`)
-	one.Run(`grep -E '^10\.0\.0\.(3|22|23)\b' ` + sharedStore + "/control/name") // any replica will do
+	// The file must have the address of at least one replica.
+	one.Run(`grep -E '^10\.0\.0\.(3|22|23)\b' ` + sharedStore + "/control/name")
 }
 
 // TestOneHostIsRenumbered kills the join of a cluster's only host in each of its steps.
@@ -96,7 +97,7 @@ func TestJoinNamesTheCause(t *testing.T) {
 	for _, c := range []struct{ settings, cause string }{
 		{"metrics: 10.0.0.1:9110", "this host does not have that address"},
 		{`access-log: /srv/none/access.log\naccess-log-size: 0`, "/srv/none/access.log: no such file"},
-		// Only the processes themselves find these.
+		// Only the started processes can find the following mistakes.
 		{"metrics: 10.0.0.2:2531", "the agent cannot start: listen for metrics"},
 		{`access-log: /srv/logs/access.log\naccess-log-size: 0`, "cannot start: open the access log"},
 	} {

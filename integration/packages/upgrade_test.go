@@ -29,7 +29,8 @@ func TestUpgradeGuide(t *testing.T) {
 		r.Follow("upgrade.md", "Upgrade one host")
 		m.Run("cmp /usr/bin/ostor /proc/" + m.Property("ostor", "MainPID") + "/exe")
 		u.check("first", "one")
-		m.Run("test ! -e /var/log/ostor/access.log") // only a new installation has it
+		// Only a new installation has an access log.
+		m.Run("test ! -e /var/log/ostor/access.log")
 		r.Follow("reference/configuration.md", "Change a setting")
 		u.put("first", "two")
 
@@ -69,7 +70,7 @@ func TestUpgradeGuide(t *testing.T) {
 		back[0][len(back[0])-1].Shown += "...\n"
 		follow(back)
 
-		// The commands that need all agents name the one that is too old for them.
+		// Commands that need all agents must name the agent that is too old for them.
 		s.hosts[1].Refuses("ostor cluster restart", "cannot restart hosts of 0.5.0 and older: host1.")
 		for _, h := range s.hosts {
 			h.Run(mountNew)
@@ -79,8 +80,8 @@ func TestUpgradeGuide(t *testing.T) {
 	})
 }
 
-// upgradeReader lets a reader use the packages of this machine. The new one has a suffix such as
-// ~dev until it is released.
+// upgradeReader lets a reader use the packages that were built for this machine. The new package
+// has a suffix such as ~dev until it is released.
 func upgradeReader(t *testing.T, r *transcript.Reader) *transcript.Reader {
 	t.Helper()
 	file := filepath.Base(built(t, debFile))

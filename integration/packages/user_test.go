@@ -17,7 +17,7 @@ import (
 	"ostor/integration/internal/rig"
 )
 
-// Where the documents say that a store on one host is.
+// The documents give these values for a store on one host.
 const (
 	localS3      = "127.0.0.1:9000"
 	localConsole = "http://127.0.0.1:9001"
@@ -27,7 +27,7 @@ const (
 type user struct {
 	*testing.T
 	network http.RoundTripper
-	address string // of S3
+	address string // the address of the S3 endpoint
 	keys
 }
 
@@ -59,7 +59,8 @@ func (u user) makeBucket(bucket string) {
 	}
 }
 
-// content is too large for a name server, so an object server stores it.
+// content returns the content of an object. It is too large for a name server, so an object server
+// stores it.
 func content(key string) string { return strings.Repeat(key, 100_000) }
 
 // put stores an object.
