@@ -16,7 +16,7 @@ import (
 )
 
 // BenchmarkBoundAccessLog compares the CPU time of two servers, with and without an access log, for
-// objects of 4 KiB. They take turns, so that the noise of the machine meets both.
+// objects of 4 KiB. It alternates between them, so that the noise of the machine affects both.
 func BenchmarkBoundAccessLog(b *testing.B) {
 	body := strings.Repeat("x", 4096)
 	without := rig.Today(b).NewStore(b).Serve()
@@ -36,7 +36,7 @@ func BenchmarkBoundAccessLog(b *testing.B) {
 					load(b, without, q)
 					load(b, with, q)
 				}
-				time.Sleep(time.Second) // the write of the last lines counts too
+				time.Sleep(time.Second) // Include the delayed write of the last lines.
 				plain = cpuTimeOf(b, without) - plain
 				logged = cpuTimeOf(b, with) - logged
 			}

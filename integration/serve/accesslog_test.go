@@ -80,7 +80,8 @@ func temporaryKeys(t *testing.T, s *rig.Store, keys harness.Keys) harness.Keys {
 		SessionToken: doc.Keys.SessionToken}
 }
 
-// TestWhatAKeyDid uses a key in every way, deletes it, kills the server, and finds all of that.
+// TestWhatAKeyDid uses an access key in every way, deletes the key, and kills the server. The
+// access log must still show all its requests.
 func TestWhatAKeyDid(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "builds the program")
@@ -132,7 +133,8 @@ func TestWhatAKeyDid(t *testing.T) {
 	}
 }
 
-// asMC makes a request one of MinIO's admin API, and not one for a bucket with the name minio.
+// asMC is the header by which a request goes to MinIO's admin API, and not to a bucket with the
+// name minio.
 const asMC = "User-Agent: MinIO (linux; amd64) madmin-go/3.0.0"
 
 // useKey sends a request of each kind, and returns what the trace must show.

@@ -20,8 +20,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// A store without its cluster key does not start, and the error names the remedy. With a new key it
-// serves the same users, with new secrets.
+// TestReplaceClusterKey checks that a store without its cluster key does not start, and that the
+// error names the remedy. With a new key, the store serves the same users, who get new secrets.
 func TestReplaceClusterKey(t *testing.T) {
 	t.Parallel()
 	for _, outside := range []bool{false, true} {
@@ -47,7 +47,7 @@ func TestReplaceClusterKey(t *testing.T) {
 		} else if err := os.Remove(key); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := serve(); err == nil || !outside && !strings.Contains(err.Error(), "new-cluster-key") {
+		if _, err := serve(); err == nil || (!outside && !strings.Contains(err.Error(), "new-cluster-key")) {
 			t.Errorf("without the key: %v", err)
 		}
 		if n, err := replaceKey(t, c, dir); err != nil || n != 1 {
@@ -70,8 +70,8 @@ func replaceKey(t *testing.T, c daemon.Config, dir string) (int, error) {
 	return len(changed), err
 }
 
-// TestLostObjectKey: objects that a lost cluster key has encrypted cannot be read, until the key is
-// found. Then it gets a new number.
+// TestLostObjectKey checks that objects cannot be read while the cluster key that has encrypted
+// them is lost. When that key is found, it can be added again under a new number.
 func TestLostObjectKey(t *testing.T) {
 	t.Parallel()
 	c, dir := smallStore(t)

@@ -14,8 +14,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// TestConfigAgreesWithTheFirstStart has no store yet. The user has no privileges, in a network of
-// its own.
+// TestConfigAgreesWithTheFirstStart checks that ostor config accepts just the settings with which a
+// first start succeeds. The programs run without privileges, in a network of their own.
 func TestConfigAgreesWithTheFirstStart(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "builds the program, and starts it many times")
@@ -35,7 +35,7 @@ func TestConfigAgreesWithTheFirstStart(t *testing.T) {
 		t.Run(args, func(t *testing.T) {
 			t.Parallel()
 			s := rig.NewSmallStore(t)
-			s.Dir = "" // without an argument, the store is ./ostor-data
+			s.Dir = "" // Without an argument, the store is ./ostor-data.
 			dir := s.Home
 			must.Succeed(t, os.Mkdir(dir+"/foreign", 0o700))
 			must.Succeed(t, os.WriteFile(dir+"/foreign/file", nil, 0o600))
@@ -53,7 +53,11 @@ func TestConfigAgreesWithTheFirstStart(t *testing.T) {
 			if config.ProcessState == nil {
 				t.Skipf("needs user namespaces: %v", err)
 			}
-			if code := harness.ExitCode(err); want && code != 0 || !want && code != 2 {
+			wantCode := 2
+			if want {
+				wantCode = 0
+			}
+			if code := harness.ExitCode(err); code != wantCode {
 				t.Errorf("config exits with %d: %.300s", code, said)
 			}
 			if after := allPaths(t, dir); !slices.Equal(before, after) {
@@ -63,7 +67,7 @@ func TestConfigAgreesWithTheFirstStart(t *testing.T) {
 			if _, err := p.WaitLine(`Stop with Ctrl-C`, rig.Timeout); (err == nil) != want {
 				t.Errorf("serve has started: %t, want %t: %s", err == nil, want, p.Log())
 			}
-			_ = p.Stop(syscall.SIGTERM, rig.Timeout) // it may have ended
+			_ = p.Stop(syscall.SIGTERM, rig.Timeout) // The process may have ended already.
 		})
 	}
 }

@@ -54,8 +54,9 @@ var configCases = map[string]string{
 	"tls-cert: $D/junk\ntls-key: $D/junk\ntls-ca: $D/junk": "serve server s3gw agentd",
 }
 
-// TestConfigAgreesWithTheStart gives each file to ostor config and to each server. The agent has no
-// gateway, because it would outlive one that refuses its settings.
+// TestConfigAgreesWithTheStart checks that ostor config refuses just the files that each server
+// refuses at its start. The agent runs no gateway, because an agent keeps running when its gateway
+// refuses the settings.
 func TestConfigAgreesWithTheStart(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "builds the program, and starts it many times")
@@ -85,7 +86,11 @@ func TestConfigAgreesWithTheStart(t *testing.T) {
 				want := !slices.Contains(strings.Fields(refusing), server)
 				before := allPaths(t, dir)
 				said, err := ostor("case.yaml", "config", "--for", server).CombinedOutput()
-				if code := harness.ExitCode(err); want && code != 0 || !want && code != 2 {
+				wantCode := 2
+				if want {
+					wantCode = 0
+				}
+				if code := harness.ExitCode(err); code != wantCode {
 					t.Errorf("config --for %s exits with %d: %.300s", server, code, said)
 				}
 				if after := allPaths(t, dir); !slices.Equal(before, after) {
@@ -99,7 +104,7 @@ func TestConfigAgreesWithTheStart(t *testing.T) {
 				if _, err := p.WaitLine(`^ready|Stop with Ctrl-C`, rig.Timeout); (err == nil) != want {
 					t.Errorf("%s has started: %t, want %t: %s", server, err == nil, want, p.Log())
 				}
-				_ = p.Stop(syscall.SIGTERM, rig.Timeout) // it may have ended
+				_ = p.Stop(syscall.SIGTERM, rig.Timeout) // The process may have ended already.
 			}
 		})
 	}

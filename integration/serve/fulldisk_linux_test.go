@@ -21,9 +21,10 @@ import (
 	"ostor/internal/testkit/shortdir"
 )
 
-// TestFullDisk kills and stops a server on real file systems that also have its local directory and
-// its sockets. Before each start, other files take every byte and every inode. Each process must
-// read and delete, and in the end the deletions must make room for new objects.
+// TestFullDisk kills and stops a server on real file systems, which also hold its local directory
+// and its sockets. Before each start, other files take every free byte and inode. Each started
+// server must be able to read and delete, and in the end the deletions must make room for new
+// objects.
 func TestFullDisk(t *testing.T) {
 	t.Parallel()
 	needMounts(t)
@@ -69,7 +70,7 @@ func restartOnFullDisk(t *testing.T, disk string) {
 		}
 		s.Delete("/bucket/key?versionId=" + version)
 
-		// Processes of one generation must not give out the same version ids.
+		// Two processes that run under the same generation must not give out the same version ids.
 		s.Delete("/bucket/key")
 		listing, err := harness.ListAll(t.Context(), s.SDK(harness.NoRetries), "bucket", 1000)
 		must.Succeed(t, err)
@@ -81,7 +82,8 @@ func restartOnFullDisk(t *testing.T, disk string) {
 	}
 	pingNameServer(t, disk)
 
-	// Deleted objects make room for new ones. Only the inodes of others must go.
+	// Deleted objects make room for new ones. The test only has to free the inodes that its filler
+	// files take.
 	must.Succeed(t, os.RemoveAll(filepath.Join(disk, "empty")))
 	for _, version := range versions[starts:] {
 		s.Delete("/bucket/key?versionId=" + version)
@@ -111,7 +113,8 @@ func fillDisk(t *testing.T, disk string) {
 	f, err := os.OpenFile(filepath.Join(disk, "other"), os.O_WRONLY, 0)
 	must.Succeed(t, err)
 	defer f.Close()
-	settledUse(t, disk) // otherwise btrfs has free space again a moment later
+	// Let btrfs finish its delayed work, or it would have free space again a moment later.
+	settledUse(t, disk)
 	for n := int64(8 << 20); n >= 4096; {
 		if end, _ := f.Seek(0, io.SeekEnd); syscall.Fallocate(int(f.Fd()), 0, end, n) != nil {
 			n /= 2

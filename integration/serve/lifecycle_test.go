@@ -25,15 +25,15 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// TestLifecycle applies lifecycle rules to a store with two storage classes, where a day lasts a
-// second. Expired objects go, others move to the second class, and clients can read them all the
-// time.
+// TestLifecycle applies lifecycle rules to a store with two storage classes, in which a day lasts a
+// second. Expired objects must be deleted. Other objects must move to the second class, and stay
+// readable all the time.
 func TestLifecycle(t *testing.T) {
 	t.Parallel()
 	c, dir := smallStore(t)
 	c.Names = 2
 	c.Garbage = 0
-	first, err := ostor.Start(t.Context(), ostor.Options{Dir: dir, Config: &c}) // makes the volume
+	first, err := ostor.Start(t.Context(), ostor.Options{Dir: dir, Config: &c}) // This start creates the volume.
 	if err == nil {
 		err = first.Close()
 	}
@@ -92,7 +92,7 @@ func TestLifecycle(t *testing.T) {
 		etags = append(etags, p.ETag)
 	}
 	complete("move/parts", id, etags...)
-	contents["move/pieces"] = data // one part with two pieces
+	contents["move/pieces"] = data // This object has one part, which is stored in two pieces.
 	id = upload("move/pieces")
 	copied, err := client.UploadPartCopy(ctx, &s3.UploadPartCopyInput{Bucket: box, Key: aws.String("move/pieces"),
 		UploadId: id, PartNumber: aws.Int32(1), CopySource: aws.String("box/move/parts")})

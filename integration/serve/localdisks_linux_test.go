@@ -22,7 +22,7 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// loopDisks has commands for mountDisk.
+// loopDisks has the commands with which mountDisk makes each kind of file system on a loop device.
 var loopDisks = map[string]string{
 	"ext4":            "truncate -s 250M img && mkfs.ext4 -q -m 0 -b 4096 img && mount -o loop img disk",
 	"xfs":             "truncate -s 300M img && mkfs.xfs -q img && mount -o loop img disk",
@@ -37,8 +37,9 @@ func needMounts(t *testing.T) {
 	}
 }
 
-// TestStoreFillsItsDisk uploads small objects until the disk is full, with a sweep that finds no
-// room. The deletion of every second object must work, and must make room for new ones.
+// TestStoreFillsItsDisk uploads small objects until the disk is so full that the sweep has no room
+// to write them to their blocks. Deleting every second object must still work, and must make room
+// for new ones.
 func TestStoreFillsItsDisk(t *testing.T) {
 	t.Parallel()
 	needMounts(t)
@@ -60,8 +61,8 @@ func TestStoreFillsItsDisk(t *testing.T) {
 	}
 }
 
-// TestSpaceComesBack deletes every second of many small objects. Their space must come back to df,
-// and the status must not claim more than that.
+// TestSpaceComesBack deletes every second of many small objects. df must then show their space as
+// free, and the status must not report more freed space than df.
 func TestSpaceComesBack(t *testing.T) {
 	t.Parallel()
 	needMounts(t)
@@ -97,8 +98,8 @@ func TestSpaceComesBack(t *testing.T) {
 	}
 }
 
-// TestReserveOfOneExtent starts a store on a full btrfs with reserves as ostor 0.5.0 has left them:
-// cut to 1 MiB, but with all 16 MiB of their extent.
+// TestReserveOfOneExtent starts a store on a full btrfs, with reserve files in the state in which
+// 0.5.0 has left them. Each is truncated to 1 MiB, but still occupies its whole extent of 16 MiB.
 func TestReserveOfOneExtent(t *testing.T) {
 	t.Parallel()
 	needMounts(t)
@@ -133,7 +134,7 @@ const loopObjectBytes = 64 << 10
 // loopStore is a store on a disk of mountDisk, with one bucket.
 type loopStore struct {
 	*rig.Store
-	body string // of each object
+	body string // the content of each object
 }
 
 func startLoopStore(t *testing.T, disk string) *loopStore {
@@ -143,7 +144,7 @@ func startLoopStore(t *testing.T, disk string) *loopStore {
 	return &loopStore{Store: s, body: string(randomBytes(loopObjectBytes))}
 }
 
-// each sends a request for the objects from first to end-1, in steps.
+// each sends a request for every step-th object from first to end-1.
 func (s *loopStore) each(method string, first, end, step int) error {
 	var all errgroup.Group
 	all.SetLimit(16)
@@ -186,14 +187,15 @@ func (s *loopStore) total(ctx context.Context) (int64, error) {
 	return *space.Total, nil
 }
 
-// settledUse returns the bytes that df does not show as available, once the file system has done
-// the work that it had put off.
+// settledUse waits until the file system has done its delayed work. It then returns the bytes that
+// df does not show as available.
 func settledUse(t *testing.T, disk string) int64 {
 	dir, err := os.Open(disk)
 	must.Succeed(t, err)
 	defer dir.Close()
 	for range 2 {
-		_ = unix.Syncfs(int(dir.Fd())) // also returns the refusals that other programs have had
+		// Ignore the result, which also reports the failed writes of other programs.
+		_ = unix.Syncfs(int(dir.Fd()))
 	}
 	figures, err := hostdisk.Of(disk)
 	must.Succeed(t, err)

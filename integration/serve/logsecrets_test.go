@@ -20,12 +20,14 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// misplaced is the secret of TestNoOutputHasSecrets. Its first four characters may be shown.
+// misplaced is the secret that TestNoOutputHasSecrets sends in wrong places. ostor may show its
+// first four characters.
 const misplaced = "head" + hiddenPart
 
 const hiddenPart = "Zz9s3cr3tZz9s3cr3t"
 
-// lastKey is the object of the last request. An output is complete when it names it.
+// lastKey is the key in the test's last request. An output is complete as soon as it contains that
+// key.
 const lastKey = "the-last-one"
 
 // output collects what a connection or a webhook gets.
@@ -46,20 +48,21 @@ func (o *output) String() string {
 	return o.text.String()
 }
 
-// TestNoOutputHasSecrets sends a secret in every wrong place, and looks for it in all that ostor
-// tells about requests.
+// TestNoOutputHasSecrets sends a secret in every wrong place of a request, and searches for it in
+// each log, trace and event that ostor writes.
 func TestNoOutputHasSecrets(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "builds the program")
 	var events, minIO output
 	hook := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-		_, _ = io.Copy(&events, r.Body) // the test waits for what is missing
+		_, _ = io.Copy(&events, r.Body) // If an event is incomplete, the test waits in vain.
 	}))
 	t.Cleanup(hook.Close)
 	collector := tracetest.New(t)
 	s := rig.NewSmallStore(t, "OTEL_BSP_SCHEDULE_DELAY=50")
 	s.Serve().Stop()
-	s.Run("ostor-ctl", "put-settings", s.Dir, "ostor.bucket_logs.seconds=1") // a running server sees it later
+	// Set this before the start, because a running server would see it only later.
+	s.Run("ostor-ctl", "put-settings", s.Dir, "ostor.bucket_logs.seconds=1")
 	s.Serve("--log", "debug", "--access-log", s.Path("access.log"), "--traces", collector.URL, "--console",
 		harness.FreeAddress(t))
 	s.Run("ostor-s3-admin", "add-target", "-n", "hooks", "--url", hook.URL)
@@ -83,7 +86,8 @@ func TestNoOutputHasSecrets(t *testing.T) {
 		"the events":     events.String,
 		"the spans":      func() string { return fmt.Sprint(collector.Spans()) },
 		"the bucket log": func() string { return bucketLogs(t, s) },
-		"the server log": func() string { return s.Server.Log() + lastKey }, // it is written before each reply
+		// The server logs before each reply, so its log is always complete.
+		"the server log": func() string { return s.Server.Log() + lastKey },
 	} {
 		var text string
 		rig.Wait.Until(t, name, func() bool {
@@ -108,7 +112,7 @@ func watchAsMinIO(t *testing.T, s *rig.Store, to io.Writer) {
 	must.Succeed(t, err)
 	var copying sync.WaitGroup
 	copying.Go(func() {
-		_, _ = io.Copy(to, reply.Body) // until the context of the test ends
+		_, _ = io.Copy(to, reply.Body) // The copy ends with the test's context.
 		_ = reply.Body.Close()
 	})
 	t.Cleanup(copying.Wait)
@@ -124,7 +128,8 @@ func bucketLogs(t *testing.T, s *rig.Store) (text string) {
 	return text
 }
 
-// sendSecrets returns the real signature and token that it has sent besides misplaced.
+// sendSecrets sends misplaced in each wrong place. It returns the real signature and token that it
+// has sent too.
 func sendSecrets(t *testing.T, s *rig.Store) []string {
 	t.Helper()
 	temporary := temporaryKeys(t, s, s.Keys)

@@ -37,7 +37,7 @@ func (st *linkedStore) serve() (*ostor.Server, error) {
 		ostor.Options{Dir: st.dir, Config: &st.config, OnLost: func(err error) { st.Error(err) }})
 }
 
-// with serves while fn runs.
+// with runs the store's servers for the duration of fn.
 func (st *linkedStore) with(fn func(ns cluster.NameServer, os cluster.ObjectServer)) {
 	st.Helper()
 	s3, err := st.serve()
@@ -72,7 +72,7 @@ func (st *linkedStore) fill(ns cluster.NameServer, os cluster.ObjectServer) {
 	}
 }
 
-// read reads all of them.
+// read reads all objects that fill has stored.
 func (st *linkedStore) read(ns cluster.NameServer, os cluster.ObjectServer) {
 	st.Helper()
 	for key, l := range st.links {
@@ -88,10 +88,10 @@ func (st *linkedStore) read(ns cluster.NameServer, os cluster.ObjectServer) {
 }
 
 // TestStartWithLostDirectory removes the directory of a service, or a part of it, as a missing
-// mount or an incomplete restore does. The store does not start, and the error names the service.
-// Once the directory is back, everything is there. The store also starts without the directory
-// after an administrator accepts the loss. If the directory turns up later, its content counts
-// again.
+// mount or an incomplete restore does. The store must not start, and the error must name the
+// service. Once the directory is back, everything is there. After an administrator has accepted the
+// loss, the store starts without the directory. If the directory turns up even later, its content
+// is used again.
 func TestStartWithLostDirectory(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "starts a store for each directory")

@@ -48,8 +48,8 @@ func allPaths(t *testing.T, dir string) (paths []string) {
 	return paths
 }
 
-// TestStartAfterModesWereLost checks that the store starts, and that sockets and secrets are
-// private again.
+// TestStartAfterModesWereLost opens up the file modes of a store. The store must start, and make
+// its sockets and secrets private again.
 func TestStartAfterModesWereLost(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -59,7 +59,8 @@ func TestStartAfterModesWereLost(t *testing.T) {
 	must.Succeed(t, errors.Join(os.Mkdir(c.Local, 0o700), os.WriteFile(c.MetricsToken, []byte("t"), 0o600)))
 	first, err := startOnce(t, c, dir)
 	must.Succeed(t, err)
-	for _, modes := range []string{"g+rwX", "777", "u=rwX,go=rX"} { // the last as after a copy
+	// The last modes are those that a copy usually has.
+	for _, modes := range []string{"g+rwX", "777", "u=rwX,go=rX"} {
 		harness.Run(t, exec.Command("chmod", "-R", modes, dir))
 		again, err := startOnce(t, c, dir)
 		if err != nil {
@@ -78,14 +79,15 @@ func TestStartAfterModesWereLost(t *testing.T) {
 	}
 }
 
-// TestStartInClutter makes a store beside what a NAS and a desktop leave, and starts it again when
-// they have visited all its directories.
+// TestStartInClutter creates a store in a directory that has the hidden files of a NAS and a
+// desktop. It starts the store again after such files have appeared in all its directories.
 func TestStartInClutter(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	c := oneVolume(t, dir)
 	c.Local = filepath.Join(dir, "state", "host")
-	if err := os.MkdirAll(c.Local, 0o700); err != nil { // as a first start that failed leaves it
+	// A failed first start leaves this directory behind.
+	if err := os.MkdirAll(c.Local, 0o700); err != nil {
 		t.Fatal(err)
 	}
 	for _, name := range []string{"#recycle", ".snapshot", ".gitkeep", "._.DS_Store", "$RECYCLE.BIN", ".Trash-1000"} {
@@ -106,7 +108,8 @@ func TestStartInClutter(t *testing.T) {
 	}
 }
 
-// TestMinIOStaysUntouched tries the ways in which the directory of a MinIO gets to ostor.
+// TestMinIOStaysUntouched gives ostor the directory of a MinIO in each possible way, and checks
+// that ostor does not change it.
 func TestMinIOStaysUntouched(t *testing.T) {
 	t.Parallel()
 	top := t.TempDir()
@@ -140,7 +143,8 @@ func TestMinIOStaysUntouched(t *testing.T) {
 }
 
 // TestVolumeOfAnotherOwner starts a store as a user who may not write to its volume. Only root can
-// give a directory away, so others try one that is root's already.
+// give a directory to another owner. So when somebody else runs the test, it uses a directory that
+// belongs to root.
 func TestVolumeOfAnotherOwner(t *testing.T) {
 	const nobody, variable = 65534, "OSTOR_TEST_VOLUME"
 	t.Parallel()
@@ -163,7 +167,8 @@ func TestVolumeOfAnotherOwner(t *testing.T) {
 	dir := t.TempDir()
 	for _, mode := range []fs.FileMode{0o755, 0o700} {
 		must.Succeed(t, errors.Join(os.Chmod(filepath.Dir(dir), 0o755), os.Chmod(dir, mode)))
-		// The path of the test program leads through directories that only root can enter.
+		// Use /proc/self/exe, because the test program's real path leads through directories that
+		// only root can enter.
 		cmd := exec.CommandContext(t.Context(), "/proc/self/exe", "-test.run=^TestVolumeOfAnotherOwner$")
 		cmd.Dir = "/"
 		cmd.Env = []string{variable + "=" + dir}

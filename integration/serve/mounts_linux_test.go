@@ -20,8 +20,8 @@ import (
 
 const (
 	acceptUnsafe = "--accept-unsafe-mount"
-	// unknownType makes sshfs stand for a file system that caches listings, and that ostor
-	// does not know.
+	// unknownType is a mount option that hides the type of sshfs. ostor then sees an unknown file
+	// system that caches listings.
 	unknownType = "subtype=unheardof"
 )
 
@@ -68,7 +68,8 @@ func awaitStatus(t *testing.T, h *rig.Store, code int, words ...string) {
 	})
 }
 
-// missingIn returns the first of some phrases that a text lacks, however its lines are wrapped.
+// missingIn returns the first phrase that a text lacks. It ignores how the text's lines are
+// wrapped.
 func missingIn(text string, phrases []string) string {
 	text = strings.Join(strings.Fields(text), " ")
 	for _, p := range phrases {
@@ -130,8 +131,9 @@ func TestUnsafeMountUntilAccepted(t *testing.T) {
 	wantLogged(t, server.Process, "the mount is not safe", "two owners")
 }
 
-// TestTakeoverOnCachedListings takes a store from a server that runs. The new server must have each
-// object that the old one has acknowledged, and the old one must end.
+// TestTakeoverOnCachedListings takes a store over from a running server, on mounts that cache
+// listings. The new server must have each object that the old one has acknowledged, and the old one
+// must end.
 func TestTakeoverOnCachedListings(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
@@ -159,7 +161,8 @@ func TestTakeoverOnCachedListings(t *testing.T) {
 	}
 }
 
-// TestAgentsFindCachedListings checks that no setting hides what the agents have seen themselves.
+// TestAgentsFindCachedListings checks that the status reports cached listings once the agents have
+// observed them, whatever the settings say.
 func TestAgentsFindCachedListings(t *testing.T) {
 	t.Parallel()
 	first, second := twoHostsOnSSHFS(t, unknownType)

@@ -31,7 +31,8 @@ func storeWithFile(t *testing.T) *rig.Store {
 
 const settingsFile = "ostor.yaml"
 
-// reload changes the file, sends SIGHUP, and returns what the process logs up to a text.
+// reload changes the configuration file, and sends SIGHUP. It returns what the process logs from
+// then until a given text.
 func reload(t *testing.T, s *rig.Store, p *harness.Process, settings, text string) string {
 	t.Helper()
 	harness.WriteFile(t, s.Path(settingsFile), settings)
@@ -59,7 +60,8 @@ func TestHangupReloadsServe(t *testing.T) {
 	}
 }
 
-// TestHangupAtStart sends the signal while the program waits for its settings in a named pipe.
+// TestHangupAtStart sends SIGHUP during the start, while the program waits to read its settings
+// from a named pipe.
 func TestHangupAtStart(t *testing.T) {
 	t.Parallel()
 	s := storeWithFile(t)
@@ -76,8 +78,8 @@ func TestHangupAtStart(t *testing.T) {
 	rig.AwaitLog(t, p, "cannot be read again")
 }
 
-// TestHangupReloadsAgent checks that running services get the level, and also those that start
-// later.
+// TestHangupReloadsAgent checks that SIGHUP to an agent gives a new log level to its running
+// services, and to those that start later.
 func TestHangupReloadsAgent(t *testing.T) {
 	t.Parallel()
 	s := storeWithFile(t)
@@ -100,8 +102,8 @@ func TestHangupReloadsAgent(t *testing.T) {
 	}
 }
 
-// awaitChild returns the id of a child of an agent that runs a program, and is not the process
-// former.
+// awaitChild waits until an agent has a child process that runs program, and returns its pid. It
+// ignores the process with the pid former.
 func awaitChild(t *testing.T, agent *rig.Service, program string, former int) (pid int) {
 	t.Helper()
 	rig.Wait.Until(t, program, func() bool {
@@ -109,7 +111,7 @@ func awaitChild(t *testing.T, agent *rig.Service, program string, former int) (p
 			t.Fatal("the agent has ended")
 		}
 		for _, child := range harness.Children(agent.Pid()) {
-			line, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", child)) // the process may have ended
+			line, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", child)) // The process may have ended.
 			serves := bytes.Contains(line, []byte(program+"\x00")) && !bytes.Contains(line, []byte("dry-run"))
 			if serves && child != former {
 				pid = child
@@ -120,8 +122,8 @@ func awaitChild(t *testing.T, agent *rig.Service, program string, former int) (p
 	return pid
 }
 
-// TestHangupOfTerminal checks that SIGHUP reloads a program on a terminal, until the terminal
-// closes.
+// TestHangupOfTerminal checks that a program on a terminal reloads its settings at SIGHUP, but
+// stops when the terminal closes.
 func TestHangupOfTerminal(t *testing.T) {
 	t.Parallel()
 	s := storeWithFile(t)
@@ -140,7 +142,7 @@ func TestHangupOfTerminal(t *testing.T) {
 	cmd.Stdout = terminal
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true, Ctty: 1}
 	p := harness.Start(t, cmd, syscall.SIGKILL)
-	must.Succeed(t, terminal.Close()) // so that the read ends with the program
+	must.Succeed(t, terminal.Close()) // Close our copy, so that the read ends when the program does.
 	_, err = io.ReadFull(window, make([]byte, 1))
 	must.Succeed(t, err)
 	reload(t, s, p, "", "reloaded the settings")

@@ -154,7 +154,7 @@ func TestRemoveObjectServer(t *testing.T) {
 					t.Error(err)
 					return
 				}
-				time.Sleep(10 * time.Millisecond) // this paces the load
+				time.Sleep(10 * time.Millisecond) // The pause paces the load.
 			}
 		})
 	}
@@ -164,7 +164,7 @@ func TestRemoveObjectServer(t *testing.T) {
 	v := topology.Volume()
 	for _, id := range v.Objects()[:2] {
 		p, err := removal.Server(t.Context(), removal.Options{FS: fsys, Topology: topology, Server: id,
-			Pause: 200 * time.Millisecond, Notice: 3 * time.Second}) // the gateway reads the volume each second
+			Pause: 200 * time.Millisecond, Notice: 3 * time.Second}) // The gateway rereads the volume each second.
 		if err != nil {
 			t.Fatalf("%+v, %v", p, err)
 		}
@@ -194,7 +194,7 @@ func TestRemoveObjectServer(t *testing.T) {
 		t.Errorf("the volume has %v, leaving %v", left, last.Leaving)
 	}
 	_, err = removal.Server(t.Context(),
-		removal.Options{FS: fsys, Topology: topology, Server: last.Objects()[0]}) // it has to stay
+		removal.Options{FS: fsys, Topology: topology, Server: last.Objects()[0]}) // The last server must stay.
 	if !errors.Is(err, fault.Precondition) {
 		t.Errorf("the last object server: %v", err)
 	}

@@ -20,8 +20,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// TestRemovedFilesComeBack does what GlusterFS can do when a server returns: the files that were
-// removed while it was away are there again. No old object may return with them, and their space
+// TestRemovedFilesComeBack brings back files that ostor has removed, as GlusterFS can when one of
+// its servers returns from an outage. No old object may return with these files, and their space
 // must become free a second time.
 func TestRemovedFilesComeBack(t *testing.T) {
 	t.Parallel()

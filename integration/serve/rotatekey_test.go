@@ -30,9 +30,9 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// TestRotateClusterKey replaces the cluster key while clients send requests. None may fail, also
-// not with temporary keys. Then no secret needs the old key any more. Encrypted objects can still
-// be read, and new ones use the new key.
+// TestRotateClusterKey replaces the cluster key while clients send requests. No request may fail,
+// not even one with temporary keys. Afterwards no secret needs the old key. Encrypted objects can
+// still be read, and new ones use the new key.
 func TestRotateClusterKey(t *testing.T) {
 	t.Parallel()
 	c, dir := smallStore(t)
@@ -74,7 +74,7 @@ func TestRotateClusterKey(t *testing.T) {
 					return
 				}
 				requests.Add(1)
-				time.Sleep(5 * time.Millisecond) // this paces the load
+				time.Sleep(5 * time.Millisecond) // The pause paces the load.
 			}
 		})
 	}
@@ -89,7 +89,7 @@ func TestRotateClusterKey(t *testing.T) {
 	}
 	rotate(false)
 	rotate(false)
-	time.Sleep(account.MaxTTL + time.Second) // until the gateway has read the users again
+	time.Sleep(account.MaxTTL + time.Second) // Wait until the gateway has read the users again.
 	stop()
 	clients.Wait()
 	if keyOf(t, running, "first") == keyOf(t, running, "permanent") {
@@ -109,7 +109,7 @@ func TestRotateClusterKey(t *testing.T) {
 	if err != nil || len(files) != 1+3*2 {
 		t.Errorf("the key files are %v, %v", files, err)
 	}
-	// With the old key alone, no secret opens.
+	// The old key alone must not decrypt any secret.
 	before, err := account.New(account.Options{Topology: running, Keys: account.OneKey(old)})
 	must.Succeed(t, err)
 	if _, err := before.Get(ctx, first.ID); !errors.Is(err, fault.Corrupt) {
@@ -195,8 +195,8 @@ func TestRotateLocalKey(t *testing.T) {
 	}
 }
 
-// TestLostNewestKey deletes the file of a key that has replaced another one. The old key must stay,
-// for backups.
+// TestLostNewestKey deletes the file of a cluster key that has replaced an older key. The older key
+// must be kept, because backups need it.
 func TestLostNewestKey(t *testing.T) {
 	t.Parallel()
 	c, dir := smallStore(t)

@@ -11,10 +11,10 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// TestTraceOfFailure looks for an object that does not exist. The trace must show which step found
-// that out, also when all services are in one process.
+// TestTraceOfFailure asks for an object that does not exist. The trace must show which step has
+// found that out, even though all services are in one process.
 func TestTraceOfFailure(t *testing.T) {
-	t.Setenv("OTEL_BSP_SCHEDULE_DELAY", "50") // milliseconds
+	t.Setenv("OTEL_BSP_SCHEDULE_DELAY", "50") // in milliseconds
 	collector := tracetest.New(t)
 	c, dir := smallStore(t)
 	c.Traces = collector.URL
