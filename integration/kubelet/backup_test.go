@@ -10,7 +10,7 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// backUpToS3 prepares the page's backups. Another ostor is the S3 server.
+// backUpToS3 prepares the backups that the page describes. Another ostor is their S3 server.
 func (s *operator) backUpToS3() {
 	server := newOperator(s.T, s.manual, "for-"+s.namespace)
 	server.sh(`kubectl create secret generic keys --from-literal={root-user=backup,root-password=its-secret-key}
@@ -37,7 +37,7 @@ func (s *operator) awaitBackup() {
 	s.Helper()
 	now := time.Now()
 	wait.For(s, "a backup", func() error {
-		out, _ := s.try(status + " --json") // it may report a problem until then
+		out, _ := s.try(status + " --json") // The status may report a problem until the backup is done.
 		var state struct{ Backup struct{ Time time.Time } }
 		if json.NewDecoder(strings.NewReader(out)).Decode(&state) != nil || !state.Backup.Time.After(now) {
 			return fmt.Errorf("the status is %s", out)
@@ -54,7 +54,8 @@ func (s *operator) restoreBucket(pod string) {
 	s.run("kubernetes.md", "Make backups", "last backup")
 	s.reader.Fill("--at 2h", "--at "+time.Now().UTC().Format(time.RFC3339Nano))
 	s.reader.Fill("ostor-0 -c backup", pod+" -c backup")
-	time.Sleep(time.Second) // a snapshot that has just begun must still find the object
+	// Wait, so that a snapshot that has just begun still contains the object.
+	time.Sleep(time.Second)
 	must.Succeed(s, s.client().do(http.MethodDelete, "photos", s.stored[0]))
 	s.run("kubernetes.md", "Restore a bucket", "restore")
 	s.checkObjects()
@@ -64,10 +65,11 @@ func (s *operator) restore() {
 	s.run("reference/helm.md", "Restore the store", "helm install")
 	s.run("reference/helm.md", "Restore the store", "helm upgrade")
 	s.checkObjects()
-	s.awaitBackup() // the restored store goes on with the same repository
+	s.awaitBackup() // The restored store must go on using the same repository.
 }
 
-// failToRestore lacks the passphrase. The commands must end, show the reason, and start no pod.
+// failToRestore tries a restore without the passphrase. The commands must end, show the reason, and
+// start no pod.
 func (s *operator) failToRestore() {
 	s.set("backup: {existingSecret: ''}")
 	var out string

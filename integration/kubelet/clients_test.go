@@ -19,15 +19,17 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// client is the user web of the page. It calls the service, and never repeats a request.
+// client acts as the page's user "web". It calls the Kubernetes service, and never repeats a
+// request.
 type client struct {
 	url       string
 	keys      harness.Keys
 	transport http.RoundTripper
 }
 
-// keptAlive uses one connection until a reply says that it ends. Unlike http.Transport, it neither
-// repeats a request nor notices a close between two requests, so it loses every race with one.
+// keptAlive is a transport that uses one connection until a reply announces its end. Unlike
+// http.Transport, it neither repeats a request nor notices that the server has closed an idle
+// connection. So each unannounced close fails a request.
 type keptAlive struct{ conn net.Conn }
 
 func (k *keptAlive) RoundTrip(r *http.Request) (reply *http.Response, err error) {
@@ -60,7 +62,7 @@ func (k *keptAlive) RoundTrip(r *http.Request) (reply *http.Response, err error)
 
 func (k *keptAlive) close() {
 	if k.conn != nil {
-		_ = k.conn.Close() // it has nothing to flush
+		_ = k.conn.Close() // There is nothing to flush.
 		k.conn = nil
 	}
 }
@@ -87,7 +89,8 @@ func (c client) do(method, bucket, key string) error {
 		q.Body = content
 	}
 	reply, err := q.Send(ctx, c.transport)
-	if err == nil && (reply.Status/100 != 2 || method == http.MethodGet && reply.Body != content) {
+	hasWrongBody := method == http.MethodGet && reply.Body != content
+	if err == nil && (reply.Status/100 != 2 || hasWrongBody) {
 		err = fmt.Errorf("%w to %s %s: %d %.300s", errReply, method, key, reply.Status, reply.Body)
 	}
 	return err

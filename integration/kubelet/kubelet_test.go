@@ -10,8 +10,8 @@ import (
 	"ostor/integration/internal/releases"
 )
 
-// TestPage plays the guide and the reference in several namespaces at once, because each mostly
-// waits.
+// TestPage follows the guide and the reference for Kubernetes. Its scenarios run at once in several
+// namespaces, because each mostly waits.
 func TestPage(t *testing.T) {
 	if os.Getenv("OSTOR_KUBELET") == "" {
 		t.Skip("needs a kubelet: run `make kubelet`")
@@ -43,7 +43,7 @@ func TestPage(t *testing.T) {
 	}
 }
 
-// firstRelease is the first one whose chart has all values of the page.
+// firstRelease returns the oldest release whose chart has all the values that the page uses.
 func firstRelease(t *testing.T) releases.Release { return releases.Since(t, "0.4.0")[0] }
 
 func lastRelease(t *testing.T) releases.Release {
@@ -51,7 +51,8 @@ func lastRelease(t *testing.T) releases.Release {
 	return all[len(all)-1]
 }
 
-// newPod takes one pod through the page, and at last restores its backup as a cluster.
+// newPod follows the page with a store of one pod, and at last restores that store's backup as a
+// cluster.
 func newPod(s *operator) {
 	s.install()
 	s.awaitWell()
@@ -121,7 +122,8 @@ func oldPod(s *operator) {
 	s.uninstall()
 }
 
-// newCluster takes a cluster through all that is planned, which no client may notice.
+// newCluster installs a cluster and makes each planned change to it. No client may notice any of
+// them.
 func newCluster(s *operator) {
 	s.add("kubernetes.md", "Install", "cluster:")
 	s.add("reference/helm.md", "Keys for pods", "issuer:")
@@ -161,7 +163,8 @@ func oldCluster(s *operator) {
 	s.refuse("--set image.tag=next", "a cluster into one pod")
 	s.backUpToVolume()
 	s.set("backup: {schedule: '@yearly'}")
-	if errors.Is(s.underLoad(s.upgrade), errReply) { // old pods may close connections without notice
+	// Only wrong replies count, because old pods may close connections without notice.
+	if errors.Is(s.underLoad(s.upgrade), errReply) {
 		s.Error("clients have got wrong replies")
 	}
 	s.redeclare()
@@ -178,7 +181,7 @@ func oldCluster(s *operator) {
 	s.uninstall()
 }
 
-// accidents kills the pods of a cluster that has its own CA and claim.
+// accidents kills the pods of a cluster that uses the operator's own CA and volume claim.
 func accidents(s *operator) {
 	s.add("kubernetes.md", "Install", "cluster:")
 	s.run("reference/helm.md", "Argo CD and other tools that only render", "openssl")
@@ -193,7 +196,7 @@ func accidents(s *operator) {
 	s.crash()
 	s.loseNode()
 
-	// One pod dies and is replaced, and another one dies while both are scaled away.
+	// One pod dies and is replaced. Another pod dies while a scale-down removes both.
 	s.signaller("ostor-1")("SIGSTOP")
 	s.sh("kubectl delete pod ostor-1 --force && kubectl rollout status statefulset/ostor")
 	s.awaitWell()
@@ -206,7 +209,7 @@ func accidents(s *operator) {
 	s.removeLostHost()
 	s.unnoticed(func() { s.scale(3) })
 
-	// The job of an earlier revision must not hold the claim either.
+	// A job from an earlier revision of the chart must not keep the volume claim in use.
 	s.set("declared: {buckets: [], users: []}")
 	s.upgrade()
 	s.sh("helm uninstall ostor && kubectl delete pvc own")

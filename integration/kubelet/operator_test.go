@@ -21,7 +21,8 @@ import (
 
 var wait = rig.Wait.Every(2 * time.Second)
 
-// operator follows the page, with a directory and a namespace at the security level restricted.
+// operator runs the page's commands. It has a working directory, and a namespace with the security
+// level "restricted".
 type operator struct {
 	*testing.T
 	manual    manual
@@ -29,14 +30,15 @@ type operator struct {
 	namespace string
 	dir       string
 	env       []string
-	values    map[string]map[string]any // values.yaml
-	stored    []string                  // keys in the bucket photos
+	values    map[string]map[string]any // the content of values.yaml
+	stored    []string                  // the keys that were stored in the bucket photos
 }
 
 func newOperator(t *testing.T, m manual, namespace string) *operator {
 	t.Helper()
 	s := &operator{T: t, manual: m, namespace: namespace, dir: t.TempDir(), values: map[string]map[string]any{}}
-	// The same commands run for one pod and for clusters of several sizes.
+	// Let the output vary, because the same commands run for one pod and for clusters of several
+	// sizes.
 	s.reader = transcript.NewReader(t, s.typeStep).MayFail("ostor status", "--set image.tag").
 		Vary(`\d+ (?:new pods|of \d+ work|objects)`, `added(?:, \d+ unchanged)?`, `\([\d.]+ \w*B\)`)
 	s.env = append(os.Environ(), "KUBECONFIG="+s.dir+"/kubeconfig")
@@ -44,7 +46,8 @@ func newOperator(t *testing.T, m manual, namespace string) *operator {
 	s.sh(`kubectl create namespace %s && kubectl config set-context --current --namespace %[1]s
 		kubectl label namespace %[1]s pod-security.kubernetes.io/enforce=restricted`, namespace)
 	s.add("kubernetes.md", "Install", "image:")
-	s.set("resources: {requests: {cpu: 100m, memory: 128Mi}}") // all namespaces share one small node
+	// Ask for few resources, because all namespaces share one small node.
+	s.set("resources: {requests: {cpu: 100m, memory: 128Mi}}")
 	t.Cleanup(func() {
 		if t.Failed() {
 			out, err := s.try(`kubectl get pods,jobs,pvc; kubectl events --types Warning | tail -n 15
@@ -78,20 +81,21 @@ func (s *operator) sh(format string, args ...any) string {
 	return out
 }
 
-// typeStep runs a command of the manual, whose namespace is default.
+// typeStep runs a command of the manual, in the operator's namespace instead of the namespace
+// default.
 func (s *operator) typeStep(step transcript.Step) (string, error) {
 	out, err := s.try(step.Command)
 	s.Logf("%s $ %s\n%s", time.Now().Format(time.TimeOnly), step.Command, out)
 	return strings.ReplaceAll(out, s.namespace, "default"), err
 }
 
-// steps returns the commands of the first block below a heading that has some words.
+// steps returns the commands of the first block below a heading that contains the given words.
 func (s *operator) steps(page, heading, words string) []transcript.Step {
 	s.Helper()
 	return transcript.Parse(s.manual.find(s.T, page, heading, words).text)
 }
 
-// run runs such a block once, and compares its output with the page's.
+// run runs the block that steps finds, and compares its output with the page's.
 func (s *operator) run(page, heading, words string) string {
 	s.Helper()
 	return s.reader.Type(s.steps(page, heading, words)...)
@@ -116,7 +120,7 @@ func (s *operator) add(page, heading, words string) {
 	s.set(s.manual.find(s.T, page, heading, words).text)
 }
 
-// set changes values.yaml at its second level.
+// set merges some YAML into values.yaml. It replaces values at the second level of keys.
 func (s *operator) set(text string) {
 	s.Helper()
 	var changes map[string]map[string]any

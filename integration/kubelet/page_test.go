@@ -42,8 +42,9 @@ func (m manual) find(t *testing.T, page, heading, words string) *block {
 	return m[i]
 }
 
-// checkAllRan reports transcripts that no test has run. The package chart checks the YAML. Rook's
-// command is no transcript, because it would need Rook's images.
+// checkAllRan fails for each transcript of the pages that no test has run. Package chart checks
+// their YAML. The command for Rook is not written as a transcript, because running it would need
+// Rook's images.
 func (m manual) checkAllRan(t *testing.T) {
 	t.Helper()
 	for _, b := range m {

@@ -70,7 +70,8 @@ func (s *operator) awaitWell() {
 	s.run("kubernetes.md", "Install", "ostor status")
 }
 
-// checkNoLeaseExpired checks that ostor-0 has got only services that their last owner had released.
+// checkNoLeaseExpired checks that ostor-0 has got each service by a handover, and never by waiting
+// for a lease to expire.
 func (s *operator) checkNoLeaseExpired() {
 	starts := s.sh("kubectl logs ostor-0 | grep 'starting a service'")
 	if strings.Contains(starts, "released=false") || !strings.Contains(starts, "released=true") {
@@ -87,7 +88,8 @@ func (s *operator) crash() {
 	s.checkObjects()
 }
 
-// loseNode replaces a pod that does nothing any more. The new one has none of its local files.
+// loseNode imitates the loss of a node: a pod stops responding, and is replaced by one without its
+// local files.
 func (s *operator) loseNode() {
 	s.signaller("ostor-0")("SIGSTOP")
 	s.run("reference/helm.md", "When a pod dies", "--force")
@@ -95,7 +97,8 @@ func (s *operator) loseNode() {
 	s.awaitWell()
 }
 
-// removeLostHost follows the advice of the status for ostor-2, which must be the page's command.
+// removeLostHost removes ostor-2 with the command that the status advises. That must be the command
+// that the page shows.
 func (s *operator) removeLostHost() {
 	s.await(status, "ostor-2 sends no heartbeats")
 	s.await(status, "6 of 6 work")
@@ -141,7 +144,8 @@ func (s *operator) redeclare() {
 	s.upgrade()
 	c := s.client()
 	for address := range strings.FieldsSeq(s.pods("status.podIP")) {
-		c.url = "http://" + address + ":9000" // each gateway remembers keys for a moment
+		// Ask each gateway by its own address, because each caches access keys for a moment.
+		c.url = "http://" + address + ":9000"
 		c.upload(s, "photos")
 	}
 	c.keys.AccessKey = "acme"
