@@ -34,7 +34,7 @@ func TestAccessLog(t *testing.T) {
 		decode(t, out)
 		_, size, _ := strings.Cut(out, "{name: OSTOR_ACCESS_LOG_SIZE, value: ")
 		size, _, _ = strings.Cut(size, "}")
-		if size != tc.size || size != "" && !strings.Contains(out, "/data/logs/$(POD_NAME)") {
+		if size != tc.size || (size != "" && !strings.Contains(out, "/data/logs/$(POD_NAME)")) {
 			t.Errorf("%+v: the size is %q", tc, size)
 		}
 	}

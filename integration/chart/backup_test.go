@@ -32,7 +32,8 @@ func workloads(objects []runtime.Object) map[string]*corev1.PodTemplateSpec {
 	return all
 }
 
-// TestBackupModes checks what runs where, and that only the pods of the store get requests.
+// TestBackupModes checks which pods make the backups in each mode, and that only the pods of the
+// store get S3 requests.
 func TestBackupModes(t *testing.T) {
 	t.Parallel()
 	const (

@@ -27,8 +27,8 @@ import (
 
 const chartDir = "../../contrib/helm/ostor"
 
-// kinds are all kinds of objects in the manifests. They come from k8s.io/api and from the
-// Prometheus operator.
+// kinds returns a decoder for all kinds of objects in the manifests. Their types come from
+// k8s.io/api and from the Prometheus operator.
 func kinds(t *testing.T) runtime.Decoder {
 	t.Helper()
 	all := runtime.NewScheme()
@@ -44,7 +44,8 @@ func kinds(t *testing.T) runtime.Decoder {
 func manifests(text string) (all []string) {
 	for part := range strings.SplitSeq("\n"+text, "\n---") {
 		var content any
-		if yaml.Unmarshal([]byte(part), &content) != nil || content != nil { // malformed ones fail later
+		// Keep a malformed document, so that decoding it fails later.
+		if yaml.Unmarshal([]byte(part), &content) != nil || content != nil {
 			all = append(all, part)
 		}
 	}
@@ -152,7 +153,7 @@ func TestGuide(t *testing.T) {
 	}
 }
 
-// TestSchema has values that helm must refuse.
+// TestSchema checks that helm refuses wrong values.
 func TestSchema(t *testing.T) {
 	t.Parallel()
 	for _, text := range []string{"cluster: {enable: true}", "cluster: {hosts: 0}", "storage: {size: 100}",
@@ -181,7 +182,8 @@ func TestImageTag(t *testing.T) {
 	}
 }
 
-// TestValuesExist checks the names that templates read. helm takes a misspelt one for empty.
+// TestValuesExist checks that each value that a template reads exists. helm would treat a misspelt
+// name as an empty value.
 func TestValuesExist(t *testing.T) {
 	t.Parallel()
 	var values map[string]any

@@ -8,7 +8,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// TestDeclaredModes checks where apply runs, and with which secrets.
+// TestDeclaredModes checks in which pod `ostor apply` runs in each mode, and which secrets it gets.
 func TestDeclaredModes(t *testing.T) {
 	t.Parallel()
 	const backup = "backup: {enabled: true, existingClaim: safe}\n"

@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// TestOldMetricNames checks that a switch which is off reaches the configuration file.
+// TestOldMetricNames checks that turning the old metric names off reaches the configuration file,
+// although the value is false.
 func TestOldMetricNames(t *testing.T) {
 	t.Parallel()
 	const want = " old-metric-names: false\n"
