@@ -29,7 +29,8 @@ func script(t *testing.T, env []string, name string, args ...string) (string, in
 	return string(out), cmd.ProcessState.ExitCode()
 }
 
-// TestDownloadIsTriedAgain lets the real go command ask a module proxy that stalls or fails.
+// TestDownloadIsTriedAgain checks that contrib/retry.sh retries a download. The real go command
+// asks a local module proxy that stalls or fails.
 func TestDownloadIsTriedAgain(t *testing.T) {
 	t.Parallel()
 	stall := func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }
@@ -37,8 +38,8 @@ func TestDownloadIsTriedAgain(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		fault  http.HandlerFunc
-		faults int32
-		limit  string // the time limit of one try, in seconds
+		faults int32  // how many requests get the fault
+		limit  string // the timeout of each try, in seconds
 		want   string
 		exit   int
 	}{
@@ -69,8 +70,8 @@ func TestDownloadIsTriedAgain(t *testing.T) {
 	}
 }
 
-// TestStepsOfTiers checks that the scripts of the long suites cannot report success without running
-// the steps that were asked for.
+// TestStepsOfTiers checks that the scripts .ci/full and .ci/nightly cannot pass without running the
+// steps that were asked for.
 func TestStepsOfTiers(t *testing.T) {
 	t.Parallel()
 	for _, tier := range []string{"full", "nightly"} {
@@ -78,7 +79,7 @@ func TestStepsOfTiers(t *testing.T) {
 	}
 }
 
-// stepsOf returns the steps that the help of a tier lists, in the order of the alphabet.
+// stepsOf returns the steps that the --help of a CI script lists, sorted by name.
 func stepsOf(t *testing.T, tier string) []string {
 	t.Helper()
 	help, exit := script(t, nil, tier, "--help")
@@ -89,6 +90,8 @@ func stepsOf(t *testing.T, tier string) []string {
 	return slices.Sorted(strings.FieldsSeq(listed[1]))
 }
 
+// checkSteps checks that a CI script runs the steps that its help lists, that the manual names
+// them, and that the script refuses an unknown step.
 func checkSteps(t *testing.T, tier string) {
 	var suites []string
 	calls := regexp.MustCompile(`\bsuite ([a-z0-9]+) (?:make|run|faults) `)
@@ -113,8 +116,9 @@ func checkSteps(t *testing.T, tier string) {
 	}
 }
 
-// TestConcernedSteps checks which steps of the second tier a change runs. Each step must have
-// paths, and each path must exist, so that a moved folder does not lose its step.
+// TestConcernedSteps checks which steps of .ci/nightly the script .ci/concerned selects for a list
+// of changed files. Each step must have paths in the table of that script, and each path must
+// exist. Otherwise a change in a folder that was moved would not run its step.
 func TestConcernedSteps(t *testing.T) {
 	t.Parallel()
 	_, table, _ := strings.Cut(readDocument(t, ".ci/concerned"), "table='\n")

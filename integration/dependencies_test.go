@@ -7,8 +7,9 @@ import (
 	"testing"
 )
 
-// TestS3SDKStaysInIntegration keeps Amazon's S3 SDK out of a newcomer's first build and first
-// tests. It takes longer to compile than any other package.
+// TestS3SDKStaysInIntegration checks that only the packages below integration depend on Amazon's S3
+// SDK. The SDK takes longer to compile than any other package, so it would slow a newcomer's first
+// build and first tests.
 func TestS3SDKStaysInIntegration(t *testing.T) {
 	t.Parallel()
 	const sdk = "github.com/aws/aws-sdk-go-v2/service/s3"

@@ -23,7 +23,8 @@ func TestDocLinks(t *testing.T) {
 		}
 		p := &comment.Parser{
 			LookupPackage: func(name string) (string, bool) { return pkg.imported(name, packages) },
-			LookupSym:     func(_, _ string) bool { return true }, // Treat unknown names as links too.
+			// Accept every name, so that the parser also makes links of names that do not exist.
+			LookupSym: func(_, _ string) bool { return true },
 		}
 		for _, link := range docLinks(p.Parse(pkg.comment)) {
 			target := pkg
@@ -49,16 +50,16 @@ func TestDocLinks(t *testing.T) {
 	}
 }
 
-// packageNames has the exported names of a package, as in doc links: "Name" or "Type.Method".
+// packageNames is what TestDocLinks knows about one package.
 type packageNames struct {
-	comment string
-	names   map[string]bool
-	embeds  map[string][]string // types of the package that an interface or struct embeds
+	comment string              // the package comment
+	names   map[string]bool     // what the package declares, as doc links spell it: "Name" or "Type.Method"
+	embeds  map[string][]string // for each interface or struct, the types of this package that it embeds
 	imports map[string]bool
 }
 
-// imported returns the import path of the package that a link names. As in Go's doc comments, the
-// link must name an imported package or a whole path.
+// imported resolves the package name in a doc link to an import path, as Go does: either p imports
+// a package of that name, or the name is an import path itself.
 func (p *packageNames) imported(name string, all map[string]*packageNames) (string, bool) {
 	for importPath := range p.imports {
 		if path.Base(importPath) == name {
@@ -80,8 +81,8 @@ func parsePackages(t *testing.T) map[string]*packageNames {
 		if err != nil {
 			return err
 		}
-		isHidden := strings.HasPrefix(d.Name(), ".") && d.Name() != ".."
-		if d.IsDir() && (d.Name() == "testdata" || isHidden) {
+		hidden := strings.HasPrefix(d.Name(), ".") && d.Name() != ".."
+		if d.IsDir() && (hidden || d.Name() == "testdata") {
 			return filepath.SkipDir
 		}
 		if !strings.HasSuffix(file, ".go") || strings.HasSuffix(file, "_test.go") {
@@ -111,6 +112,7 @@ func parsePackages(t *testing.T) map[string]*packageNames {
 	return all
 }
 
+// add records the package comment, the imports and the declarations of one file.
 func (p *packageNames) add(f *ast.File) {
 	if f.Doc != nil {
 		p.comment += f.Doc.Text()
@@ -163,8 +165,8 @@ func (p *packageNames) addType(s *ast.TypeSpec) {
 	}
 }
 
-// addEmbedded gives types the members of the types that they embed. One level is enough for our
-// links.
+// addEmbedded gives each type the fields and methods of the types that it embeds. It follows only
+// one level of embedding, which is enough for our links.
 func (p *packageNames) addEmbedded() {
 	for outer, embedded := range p.embeds {
 		for _, inner := range embedded {
@@ -177,7 +179,8 @@ func (p *packageNames) addEmbedded() {
 	}
 }
 
-// typeName returns the name of a type of the same package, or "".
+// typeName returns the name of the type e without pointer and type parameters. It returns "" unless
+// e is a named type of the same package.
 func typeName(e ast.Expr) string {
 	switch e := e.(type) {
 	case *ast.Ident:
@@ -192,6 +195,7 @@ func typeName(e ast.Expr) string {
 	return ""
 }
 
+// docLinks returns all doc links in a parsed comment.
 func docLinks(d *comment.Doc) (links []*comment.DocLink) {
 	var inBlocks func([]comment.Block)
 	inText := func(text []comment.Text) {

@@ -33,9 +33,10 @@ func block(t *testing.T, document, start string) string {
 	return ""
 }
 
-// TestPackagePicture checks the picture of the packages in ARCHITECTURE.md. It must show every
-// package of the product, and each package may import only packages on lower lines, or to its
-// right. If several names in the picture cover a package, the longest one counts.
+// TestPackagePicture checks the picture of the packages in ARCHITECTURE.md: it shows every package
+// of the product, and each of them imports only packages on lower lines, or to its right. A name in
+// the picture also stands for the packages below its folder. If several names cover a package, the
+// longest one counts.
 func TestPackagePicture(t *testing.T) {
 	t.Parallel()
 	type position struct {
@@ -50,7 +51,7 @@ func TestPackagePicture(t *testing.T) {
 	for i, line := range strings.Split(drawn, "\n") {
 		names := strings.Fields(line)
 		if !strings.HasPrefix(line, " ") {
-			names = names[1:] // The first word is the label of the line.
+			names = names[1:] // The first word is the label of the layer.
 		}
 		for j, name := range names {
 			picture = append(picture, position{name, i, j})
@@ -81,8 +82,9 @@ func TestPackagePicture(t *testing.T) {
 		}
 		for _, imp := range imports {
 			to, ok := find(imp)
-			below := to.line > from.line || (to.line == from.line && to.column > from.column)
-			if ok && !below && to.pattern != from.pattern {
+			sameLine := to.line == from.line
+			allowed := to.line > from.line || (sameLine && to.column > from.column)
+			if ok && !allowed && to.pattern != from.pattern {
 				t.Errorf("%s imports %s, which is above it in the picture in ARCHITECTURE.md", name, imp)
 			}
 		}
@@ -139,7 +141,7 @@ func TestReadmeProgram(t *testing.T) {
 	for name, text := range map[string]string{
 		"main.go": block(t, readme, "package main"),
 		"go.mod":  "module example.com/program\n\ngo 1.27\n",
-		"go.sum":  readDocument(t, "go.sum"), // With it, go need not ask the checksum database.
+		"go.sum":  readDocument(t, "go.sum"), // With these sums, go need not ask the checksum database.
 	} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
@@ -153,9 +155,8 @@ func TestReadmeProgram(t *testing.T) {
 	for _, c := range commands {
 		args := strings.Fields(strings.ReplaceAll(c[1], "../ostor", source))
 		cmd := exec.Command(args[0], args[1:]...)
-		// The command inherits the GOFLAGS of this test, so it finds the dependencies in Go's
-		// cache.
 		cmd.Dir = dir
+		// Inherit the GOFLAGS of this test, so that the build finds the dependencies in Go's cache.
 		cmd.Env = append(os.Environ(), "GOWORK=off")
 		if out, err := cmd.CombinedOutput(); err != nil {
 			t.Fatalf("%s: %v\n%s", c[1], err, out)
@@ -163,8 +164,8 @@ func TestReadmeProgram(t *testing.T) {
 	}
 }
 
-// TestSite builds the documentation site, which fails if a link is dead or a page is missing from
-// the navigation. It then builds a second site with such mistakes, to show that they are noticed.
+// TestSite checks that the documentation site builds. It then checks with a few faulty pages that
+// the build reports dead links, and pages that are not in the navigation.
 func TestSite(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "builds a program")

@@ -10,14 +10,15 @@ import (
 	"ostor/integration/internal/transcript"
 )
 
-// maxGuideWords limits all guides together to what can be read in about two hours.
+// maxGuideWords limits the total length of the guides to what one can read in about two hours.
 const maxGuideWords = 22000
 
 // notFollowed has the sections of guides whose commands no test can run, with the reason.
 var notFollowed = map[string]string{}
 
 // TestGuides checks that the guides stay short, and that some test runs the commands of each
-// section. Such a test either names the page and the title of the section, or runs the whole page.
+// section. A test counts if its source names the page and the title of the section, or calls
+// FollowPage for the whole page.
 func TestGuides(t *testing.T) {
 	t.Parallel()
 	words := 0
@@ -38,8 +39,10 @@ func TestGuides(t *testing.T) {
 			continue
 		}
 		for _, s := range transcript.Sections(t, page) {
-			if s.Transcripts() != nil && notFollowed[page+": "+s.Title] == "" &&
-				!strings.Contains(tests, fmt.Sprintf("%q, %q", page, s.Title)) {
+			if s.Transcripts() == nil || notFollowed[page+": "+s.Title] != "" {
+				continue
+			}
+			if !strings.Contains(tests, fmt.Sprintf("%q, %q", page, s.Title)) {
 				t.Errorf("no test follows the section %q of docs/%s", s.Title, page)
 			}
 		}

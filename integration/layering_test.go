@@ -12,17 +12,17 @@ import (
 )
 
 // arrows says what the packages of this module may import. A name that ends in /... stands for a
-// folder and all packages below it, and "base" stands for the packages that the constant base
-// lists. If several rows cover a package, the row with the longest name applies. So a new package
-// in a group needs no row of its own, unless it may import less than the rest of the group.
+// folder and all packages below it, and "base" stands for the names in the constant base. If
+// several rows cover a package, the row with the longest name counts. So a new package in a folder
+// with a /... row needs its own row only if it must have other imports than its neighbours.
 var arrows = map[string]string{
-	// The ground: no package here knows S3, a server or a store.
+	// The lowest layer. No package here knows S3, a server or a store.
 	"internal/fault":           "",
 	"internal/version":         "",
 	"internal/text/...":        "internal/text/parse internal/fault",
 	"internal/observe/...":     "internal/observe/... internal/text/... internal/fault",
 	"internal/base/...":        "base",
-	"internal/base/atomicfile": "fsbackend", // to set a file's owner, and to sync a directory
+	"internal/base/atomicfile": "fsbackend", // It sets the owners of files, and syncs directories.
 	"internal/cli/...":         "base",
 	"internal/mounts":          "base",
 	"internal/settings":        "base",
@@ -34,14 +34,14 @@ var arrows = map[string]string{
 	// Vocabulary, formats and calls.
 	"internal/cluster/...":  "internal/cluster internal/cluster/overflow internal/testkit/longtest base",
 	"internal/control/...":  "internal/control base",
-	"internal/rpc/...":      "internal/rpc/role internal/rpc/unauthenticated base", // transports bytes
-	"internal/rpc/wire":     "internal/cluster internal/cluster/overflow base",     // encodes the calls
+	"internal/rpc/...":      "internal/rpc/role internal/rpc/unauthenticated base", // It only carries bytes.
+	"internal/rpc/wire":     "internal/cluster internal/cluster/overflow base",     // It encodes the messages.
 	"internal/s3client/...": "internal/s3client gateway/s3 gateway/sigv4 base",
 	"internal/s3client/s3api": "internal/s3client gateway/s3 gateway/sigv4 gateway/replication " +
 		"internal/cluster/lifecycle base",
 
-	// The checks import no store. So discovery can import them, and keep its released names as
-	// aliases of theirs.
+	// Package health has only pure functions and does not import discovery. That lets discovery
+	// import health, and forward its released names to it.
 	"internal/health":             "internal/cluster internal/mounts internal/settings base",
 	"internal/health/maintenance": "fsbackend internal/cluster base",
 	"internal/health/survey": "internal/ops/move " +
@@ -63,7 +63,7 @@ var arrows = map[string]string{
 	"objserver/objrpc": "internal/cluster internal/rpc internal/rpc/wire base",
 	"nameserver": "nameserver/internal/... nameserver/replica fsbackend fsbackend/store discovery " +
 		"internal/ops/relocate internal/space/... internal/cluster/... base",
-	"nameserver/internal/...": "internal/cluster base", // encodings only, without access to a store
+	"nameserver/internal/...": "internal/cluster base", // These define formats, and read no store.
 	"nameserver/replica":      "fsbackend fsbackend/store internal/cluster base",
 	"nameserver/namerpc":      "internal/cluster internal/rpc internal/rpc/wire base",
 
@@ -75,7 +75,7 @@ var arrows = map[string]string{
 	"discovery/configuration":  "internal/control internal/cluster base",
 	"discovery/authority":      "discovery/configuration internal/rpc/role base",
 	"internal/settings/stored": "internal/settings discovery fsbackend internal/control internal/cluster base",
-	// The configuration service keeps its data on local disks, so it needs nothing of the mount.
+	// cfgd keeps the configuration on the local disks of some hosts, and does not use the mount.
 	"discovery/cfgd/...": "discovery/cfgd/raftlog discovery/authority discovery/configuration internal/control " +
 		"internal/rpc/role internal/rpc/unauthenticated internal/cluster base",
 
@@ -99,7 +99,7 @@ var arrows = map[string]string{
 		"internal/health internal/health/maintenance internal/cluster/... base",
 	"gateway/internal/controlplane": "gateway/*/... internal/iam/... internal/cluster base",
 
-	// Features. The protocols of IAM translate, and package iam decides.
+	// Features. The packages for IAM's protocols only translate requests, and package iam decides.
 	"internal/iam/...": "internal/iam/... gateway/*/... internal/control/... internal/cluster base",
 	"internal/iam": "internal/iam/entity internal/iam/miniopolicy gateway/access gateway/account gateway/audit " +
 		"internal/iam/adminpolicy gateway/policy gateway/s3 discovery internal/cluster base",
@@ -118,15 +118,14 @@ var arrows = map[string]string{
 	"internal/ops/trade":   "internal/cluster",
 	"internal/ops/fence":   "internal/ops/contact internal/cluster base",
 	"internal/ops/move":    "discovery fsbackend/... internal/control internal/cluster base",
-	// This is the only package in internal/ops that may open servers.
+	// Of the packages in internal/ops, only repair opens servers.
 	"internal/ops/repair": "daemon fsck discovery fsbackend nameserver objserver internal/cli/progress internal/rpc " +
 		"internal/rpc/wire internal/cluster base",
 	"backups": "nameserver discovery fsbackend internal/cluster base",
-	// fsck needs parts of the gateway to verify checksums and to open encrypted objects. That is
-	// how it identifies objects that have moved.
+	// fsck verifies S3 checksums and decrypts objects, to identify objects that have moved.
 	"fsck": "nameserver objserver discovery fsbackend fsbackend/store internal/ops/loss internal/ops/relocate " +
 		"gateway/s3 gateway/sse internal/cluster base",
-	// These packages report on running servers, so they may import the servers.
+	// The following packages report the state of running servers, so they may import the servers.
 	"internal/observe/exporter": "nameserver objserver pools discovery discovery/agent fsbackend/... " +
 		"internal/observe/metrics internal/ops/loss internal/cluster base",
 	"internal/observe/live": "discovery discovery/agent fsbackend internal/observe/metrics internal/rpc " +
@@ -144,7 +143,7 @@ var arrows = map[string]string{
 	"internal/ops/keyservice": "discovery gateway/kms gateway/sse internal/observe/metrics base",
 	"internal/miniodrive/...": "internal/miniodrive/... discovery fsbackend gateway/audit gateway/s3 gateway/traffic " +
 		"internal/cli base",
-	// These two are clients of the gateway.
+	// The console and migrate are clients of the gateway.
 	"console": "gateway/*/... internal/iam/... internal/s3client internal/s3client/s3api " +
 		"internal/cluster/lifecycle base",
 	"console/internal/pagetest": "", // has only tests
@@ -152,6 +151,7 @@ var arrows = map[string]string{
 		"internal/miniodrive internal/cluster internal/cluster/lifecycle base",
 	"internal/miniodrive": "gateway/s3 fsbackend internal/iam/miniopolicy internal/iam/minioapi/envelope base",
 
+	// The empty name is the root package of the module.
 	"": "daemon discovery fsbackend gateway/account internal/backup/... " +
 		"internal/cluster base",
 	"daemon":                     "all", // starts the servers of one process
@@ -172,10 +172,12 @@ var arrows = map[string]string{
 	"internal/testkit/testgateway": "gateway gateway/account internal/cluster internal/testkit/...",
 }
 
+// base names the packages of the lowest layer, which nearly every package may import.
 const base = "internal/fault internal/version internal/text/... internal/base/... internal/observe/accesslog " +
 	"internal/observe/logkey internal/observe/loglevel internal/observe/redact internal/observe/requests " +
 	"internal/observe/trace/..."
 
+// TestArrows checks that each package imports only what its row in the table arrows allows.
 func TestArrows(t *testing.T) {
 	t.Parallel()
 	for from, imports := range packages(t) {
@@ -185,9 +187,10 @@ func TestArrows(t *testing.T) {
 			continue
 		}
 		for _, to := range imports {
+			importsCommand := strings.HasPrefix(to, "cmd/") && !strings.HasPrefix(from, "cmd/")
+			importsTests := strings.HasPrefix(to, "integration") && !strings.HasPrefix(from, "integration")
 			switch {
-			case strings.HasPrefix(to, "cmd/") && !strings.HasPrefix(from, "cmd/"),
-				strings.HasPrefix(to, "integration") && !strings.HasPrefix(from, "integration"):
+			case importsCommand || importsTests:
 				t.Errorf("%s imports %s: nothing imports a command or the integration tests", from, to)
 			case !permits(allowed, to):
 				t.Errorf("%s imports %s: the arrows allow %q", from, to, allowed)
@@ -229,7 +232,8 @@ func packages(t *testing.T) map[string][]string {
 	return all
 }
 
-// rule returns the row of arrows for a package.
+// rule returns the imports that the table arrows allows a package, and whether the table has a row
+// for it.
 func rule(from string) (allowed string, listed bool) {
 	allowed, listed = arrows[from]
 	if listed {
@@ -241,16 +245,17 @@ func rule(from string) (allowed string, listed bool) {
 	return allowed, listed
 }
 
-// covers reports whether a name stands for a package. "a/*/..." is "a/..." without a itself.
+// covers reports whether a name from the table arrows includes pkg. "a/..." is the package a and
+// all below it, and "a/*/..." is only the packages below a.
 func covers(name, pkg string) bool {
 	if dir, ok := strings.CutSuffix(name, "/*/..."); ok {
 		return strings.HasPrefix(pkg, dir+"/")
 	}
-	dir, ok := strings.CutSuffix(name, "/...")
-	return pkg == dir || (ok && strings.HasPrefix(pkg, dir+"/"))
+	dir, recursive := strings.CutSuffix(name, "/...")
+	return pkg == dir || (recursive && strings.HasPrefix(pkg, dir+"/"))
 }
 
-// permits reports whether one of the names in a row of arrows stands for the package to.
+// permits reports whether a row of the table arrows allows the import of the package to.
 func permits(allowed, to string) bool {
 	return slices.ContainsFunc(strings.Fields(allowed), func(name string) bool {
 		switch name {
@@ -258,8 +263,9 @@ func permits(allowed, to string) bool {
 			return true
 		case "base":
 			return permits(base, to)
+		default:
+			return covers(name, to)
 		}
-		return covers(name, to)
 	})
 }
 

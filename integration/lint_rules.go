@@ -6,18 +6,19 @@ package gorules
 
 import "github.com/quasilyte/go-ruleguard/dsl"
 
-// stepAfterFailure finds cmp.Or on errors with a call in an argument after the first. Go evaluates
-// all arguments, so the call runs although the step before it has failed.
+// stepAfterFailure finds calls of cmp.Or on errors in which an argument after the first one calls a
+// function. Go evaluates all arguments, so that function runs although the step before it has
+// failed.
 func stepAfterFailure(m dsl.Matcher) {
 	m.Match(`cmp.Or($_, $*later)`, `cmp.Or[$_]($_, $*later)`).
 		Where(m["$$"].Type.Implements("error") && m["later"].Contains(`$_($*_)`)).
 		Report(`cmp.Or evaluates all arguments, also after an error: check each step with if`)
 }
 
-// decisionByWording finds code that searches the text of an error. Such code changes its behaviour
-// when somebody improves the sentence, or when the text quotes a key or a file name that happens to
-// match. Searching for line breaks is allowed. Where another program or a release of ostor offers
-// only a text, say so with nolint.
+// decisionByWording finds product code that searches the text of an error. Such code changes its
+// behaviour when somebody rewords the error, or when the error quotes a key or a file name with the
+// same words. A search for a line break is allowed. Where another program, or a release of ostor,
+// offers nothing but a text, say so with nolint.
 func decisionByWording(m dsl.Matcher) {
 	isProduct := func(text dsl.Var) bool {
 		return !m.File().Name.Matches(`_test\.go$`) &&
@@ -38,6 +39,8 @@ func decisionByWording(m dsl.Matcher) {
 	m.Match(`switch $err.Error() { $*_ }`).
 		Where(m["err"].Type.Implements("error") && isProduct(m["err"])).
 		Report(advice)
+
+	// The text of the error is first put into a variable, and searched afterwards.
 	m.Match(`$text := $err.Error(); $*later`, `switch $text := $err.Error(); { $*later }`,
 		`if $text := $err.Error(); $later { $*_ }`).
 		Where(m["err"].Type.Implements("error") && isProduct(m["text"]) &&
@@ -48,8 +51,9 @@ func decisionByWording(m dsl.Matcher) {
 		Report(advice)
 }
 
-// stepInCondition finds a statement in the head of an if or a switch that changes something which
-// outlives it. Such a step looks like a part of the condition. A declaration may stand there.
+// stepInCondition finds an assignment, a send or a bare call in the head of an if or a switch. Such
+// a step has a lasting effect, but looks like a part of the condition. A declaration with := is
+// allowed there.
 func stepInCondition(m dsl.Matcher) {
 	const advice = `this step hides in a condition: give it a line of its own`
 

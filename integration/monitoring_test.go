@@ -68,8 +68,9 @@ const repairsTest = `tests:
     promql_expr_test:
 `
 
-// TestPanelsOfRepairs tests the dashboard's panels for repairs with invented metrics. These metrics
-// exist only after damage, so the healthy store of e2e.TestMonitoring cannot test them.
+// TestPanelsOfRepairs checks the dashboard's panels about repairs with made-up metrics, because
+// these metrics exist only after damage. e2e.TestMonitoring queries the same panels on a real
+// store, which has no damage.
 func TestPanelsOfRepairs(t *testing.T) {
 	t.Parallel()
 	if _, err := exec.LookPath("promtool"); err != nil {
@@ -109,7 +110,9 @@ func TestPanelsOfRepairs(t *testing.T) {
 		test += fmt.Sprintf("      - {expr: %q, exp_samples: [%s]}\n",
 			strings.ReplaceAll(queries[tc.panel], "$volume", tc.volume), tc.want)
 	}
-	// The page's table of metrics is generated from the real ones.
+
+	// The table in the manual is generated from the real metrics, so it shows whether a name
+	// exists.
 	manual := readDocument(t, "docs/reference/metrics.md")
 	for _, name := range regexp.MustCompile(`ostor_\w+`).FindAllString(test, -1) {
 		if !strings.Contains(manual, "| `"+name+"`") && !strings.Contains(manual, "| `"+name+"{") {
@@ -127,7 +130,9 @@ func TestPanelsOfRepairs(t *testing.T) {
 
 var notInAnchors = regexp.MustCompile(`[^a-z0-9 -]`)
 
-// hasSection reports whether a document has a heading from which a web site would make this anchor.
+// hasSection reports whether a Markdown document has a heading that yields the given anchor. As on
+// web sites, the anchor is the heading in lower case, without punctuation and with hyphens for
+// spaces.
 func hasSection(document, anchor string) bool {
 	for _, h := range regexp.MustCompile(`(?m)^#+ (.*)$`).FindAllStringSubmatch(document, -1) {
 		if strings.ReplaceAll(notInAnchors.ReplaceAllString(strings.ToLower(h[1]), ""), " ", "-") == anchor {

@@ -13,9 +13,9 @@ import (
 
 const viperModule = "github.com/spf13/viper"
 
-// TestPrescribedModules checks that ostor really uses the libraries that it is required to use.
-// go.mod must require each directly, and code of the program or the simulator must import it by
-// name, not just for its side effects.
+// TestPrescribedModules checks that ostor uses the libraries that it is required to use. go.mod
+// must require each of them directly, and our code in the program or the simulator must import it.
+// A blank import does not count.
 func TestPrescribedModules(t *testing.T) {
 	t.Parallel()
 	list := exec.Command("go", "list", "-deps", "-f",

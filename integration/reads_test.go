@@ -8,14 +8,14 @@ import (
 	"testing"
 )
 
-// ownFiles has the source files that may read a whole file without a limit. What they read either
-// belongs to the system, or is named and written by ostor alone.
+// ownFiles lists the source files that may read a file without a size limit. They read only files
+// of the operating system, or files that ostor alone names and writes.
 var ownFiles = []string{"cmd/internal/serve/health.go", "daemon/boot.go", "daemon/host.go", "daemon/membership.go",
 	"daemon/missingmount.go", "daemon/remount.go", "discovery/cfgd/files.go", "internal/iam/sso/withdraw_files.go",
 	"internal/base/mountinfo/mountinfo.go", "internal/mounts/client.go"}
 
-// TestReadsHaveLimits refuses the calls that read a file of any size into memory, outside of
-// ownFiles.
+// TestReadsHaveLimits checks that the product has no calls that read a file of any size into
+// memory.
 func TestReadsHaveLimits(t *testing.T) {
 	t.Parallel()
 	const unlimited = `os\.ReadFile\(|LoadX509KeyPair\(|(Read|Merge)InConfig\(|LoadDefaultConfig\(|` +

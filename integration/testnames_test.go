@@ -29,17 +29,19 @@ func TestNamedTests(t *testing.T) {
 	}
 }
 
-// declaredTests returns the tests of the source tree as "folder.TestName". The root is "ostor".
+// declaredTests returns the tests of the source tree as "folder.TestName". The top folder of the
+// module is called "ostor".
 func declaredTests(t *testing.T) map[string]bool {
 	t.Helper()
 	tree := os.DirFS("..")
 	declaration := regexp.MustCompile(`(?m)^func (Test\w+)\(`)
+	skipped := map[string]bool{".git": true, "bin": true, "dist": true, "ostor-data": true}
 	tests := map[string]bool{}
 	err := fs.WalkDir(tree, ".", func(name string, entry fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
 			return err
-		case entry.IsDir() && slices.Contains([]string{".git", "bin", "dist", "ostor-data"}, name):
+		case entry.IsDir() && skipped[name]:
 			return fs.SkipDir
 		case !strings.HasSuffix(name, "_test.go"):
 			return nil

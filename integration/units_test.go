@@ -10,8 +10,8 @@ import (
 	"testing"
 )
 
-// TestUnits lets systemd-analyze check the units in contrib. Its security exposure of each unit
-// must stay below 2 of 10 points.
+// TestUnits lets systemd-analyze check the systemd units in contrib. The exposure score that its
+// security check gives each unit must stay below 2 of 10.
 func TestUnits(t *testing.T) {
 	t.Parallel()
 	if _, err := exec.LookPath("systemd-analyze"); err != nil {
@@ -31,8 +31,11 @@ func TestUnits(t *testing.T) {
 		if !program.Match(unit) {
 			t.Errorf("%s starts another program", name)
 		}
-		// Each unit can be reloaded, except that of the backup, because SIGHUP would end a backup.
-		if reloads := bytes.Contains(unit, []byte("\nExecReload=")); reloads == strings.Contains(name, "backup") {
+		// The units for backups have no ExecReload, because SIGHUP would stop a backup. All other
+		// units have one.
+		reloads := bytes.Contains(unit, []byte("\nExecReload="))
+		wantReload := !strings.Contains(name, "backup")
+		if reloads != wantReload {
 			t.Errorf("%s has ExecReload: %t", name, reloads)
 		}
 		const guard = "+/usr/local/bin/ostor --guard-passphrase /etc/ostor/backup.env"
@@ -40,7 +43,9 @@ func TestUnits(t *testing.T) {
 		if guarded := bytes.Contains(unit, []byte(guard)); guarded != backsUp {
 			t.Errorf("%s guards the passphrase: %t", name, guarded)
 		}
-		// systemd-analyze wants a program that exists.
+
+		// systemd-analyze refuses a unit whose program is not installed, so give it a copy that
+		// runs /bin/true.
 		file := filepath.Join(t.TempDir(), filepath.Base(name))
 		unit = program.ReplaceAll(unit, []byte("ExecStart=/bin/true"))
 		unit = bytes.ReplaceAll(unit, []byte(guard), []byte("+/bin/true"))

@@ -15,10 +15,11 @@ import (
 	"ostor/internal/version"
 )
 
-// TestVersionNumber compares the number in internal/version with the other files that have one.
+// TestVersionNumber checks that RELEASES, the changelog and the Helm chart agree with the version
+// number in internal/version.
 func TestVersionNumber(t *testing.T) {
 	t.Parallel()
-	next, between := strings.CutSuffix(version.Number, "-dev")
+	next, unreleased := strings.CutSuffix(version.Number, "-dev")
 	var numbers []string
 	for _, r := range releases.All(t) {
 		numbers = append(numbers, r.Version)
@@ -31,7 +32,7 @@ func TestVersionNumber(t *testing.T) {
 		}
 	}
 
-	if between {
+	if unreleased {
 		numbers[len(numbers)-1] += " (not released yet)"
 	}
 	slices.Reverse(numbers)
@@ -68,7 +69,8 @@ func versionParts(t *testing.T, number string) (parts []int) {
 	return parts
 }
 
-// TestVersionOfBuilds checks that make and a plain go build give one source the same version.
+// TestVersionOfBuilds checks that make and a plain go build stamp the same version on the same
+// source: without git, in a clean checkout, in a changed checkout, and inside another repository.
 func TestVersionOfBuilds(t *testing.T) {
 	t.Parallel()
 	if _, err := exec.LookPath("git"); err != nil {

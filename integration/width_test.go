@@ -12,7 +12,7 @@ import (
 	"unicode/utf8"
 )
 
-// These are the limits for the width of a line, with a tab as four columns.
+// The maximum widths of lines, in columns. A tab counts as four columns.
 const (
 	maxCode = 120
 	maxText = 100 // for comments and documents
@@ -53,7 +53,7 @@ func columns(line string) int {
 	return utf8.RuneCountInString(strings.ReplaceAll(line, "\t", "    "))
 }
 
-// textLimits returns the limit of each line of a document. Zero is no limit.
+// textLimits returns the maximum width of each line of a Markdown document. Zero means no limit.
 func textLimits(lines []string) []int {
 	limits := make([]int, len(lines))
 	code := false
@@ -68,7 +68,7 @@ func textLimits(lines []string) []int {
 	return limits
 }
 
-// codeLimits returns the limit of each line of a Go file. Zero is no limit.
+// codeLimits returns the maximum width of each line of a Go file. Zero means no limit.
 func codeLimits(src []byte, lines int, test bool) []int {
 	limits := make([]int, lines)
 	for i := range limits {
@@ -89,7 +89,8 @@ func codeLimits(src []byte, lines int, test bool) []int {
 		case tok == token.COMMENT && strings.HasPrefix(text, "//go:"):
 			limits[first] = 0
 		case tok == token.COMMENT:
-			// A comment behind code belongs to a line of code.
+			// A comment on its own line has the limit for text. Behind code, it has the limit for
+			// code.
 			start := bytes.LastIndexByte(src[:file.Offset(pos)], '\n') + 1
 			if len(bytes.TrimSpace(src[start:file.Offset(pos)])) == 0 {
 				for i := first; i <= last; i++ {
