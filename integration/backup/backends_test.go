@@ -22,8 +22,9 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// roundTrip makes two snapshots, loses the host, and restores both. Then it backs up the new store
-// to the same repository, and prunes. It returns the host that has restored this last snapshot.
+// roundTrip makes two snapshots of a new store, destroys its host, and restores each snapshot on a
+// new host. Then it backs up the restored store to the same repository, prunes, and restores once
+// more. It returns the host of that last restore.
 func roundTrip(t *testing.T, repo repository) *host {
 	h := newHost(t).serve("--ns", "2", "--os", "2")
 	h.fill()
@@ -85,8 +86,8 @@ func TestBackupToEncryptedDirectory(t *testing.T) {
 
 const passphrase = "correct horse battery staple"
 
-// TestBackupToLockedBucket backs up to a versioned bucket of a second ostor. The bucket's versions
-// show that no file is written twice.
+// TestBackupToLockedBucket backs up to a bucket with object lock in a second ostor. The versions in
+// that bucket must show that no file of the repository was written twice.
 func TestBackupToLockedBucket(t *testing.T) {
 	begin(t)
 	vault := newHost(t).serve()
@@ -136,8 +137,8 @@ func TestBackupToOtherStores(t *testing.T) {
 	})
 }
 
-// byProfile returns a repository on the client's server. Commands get the keys for it from an AWS
-// profile.
+// byProfile returns a repository on the client's server. Commands get the endpoint and the keys
+// from an AWS profile.
 func (c client) byProfile(name string) repository {
 	file := filepath.Join(c.TempDir(), "config")
 	const profile = "[profile vault]\nendpoint_url = %s\nregion = %s\n" +
@@ -147,13 +148,15 @@ func (c client) byProfile(name string) repository {
 	return c.repository(name).withFlags("--backup-profile", "vault").withEnv("AWS_CONFIG_FILE=" + file)
 }
 
+// byVariables returns a repository on the client's server. Commands get the endpoint and the keys
+// from the AWS environment variables.
 func (c client) byVariables(name string) repository {
 	return c.repository(name).withEnv("AWS_ENDPOINT_URL="+c.s3.Endpoint, "AWS_ACCESS_KEY_ID="+c.s3.Keys.AccessKey,
 		"AWS_SECRET_ACCESS_KEY="+c.s3.Keys.SecretKey)
 }
 
-// repository returns a repository on the client's server. Its environment names a proxy that
-// refuses everything, so a command that ignores the endpoint cannot reach AWS.
+// repository returns a repository whose commands use a local HTTPS proxy that refuses every
+// request. So a command that ignores its endpoint cannot reach the real AWS.
 func (c client) repository(name string) repository {
 	proxy := httptest.NewServer(http.NotFoundHandler())
 	c.Cleanup(proxy.Close)

@@ -14,8 +14,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// backedUp returns a running store that has one backup, its repository, and the objects in that
-// backup.
+// backedUp returns a running store, a repository with one backup of it, and what clients saw in the
+// store at that backup.
 func backedUp(t *testing.T) (*host, repository, facts) {
 	begin(t)
 	h := newHost(t).serve("--ns", "2", "--os", "2")
@@ -122,7 +122,8 @@ func (h *host) deleteBucket(name string) {
 	h.delete(name)
 }
 
-// TestDeletedBucketReturns restores a bucket that was deleted before the newest snapshot.
+// TestDeletedBucketReturns checks that a deleted bucket can be restored although the newest
+// snapshot lacks it, and also after somebody has created an empty bucket of that name.
 func TestDeletedBucketReturns(t *testing.T) {
 	h, repo, want := backedUp(t)
 	h.deleteBucket("photos")

@@ -21,13 +21,16 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// client sends S3 requests. A target is a path without its first slash, and may have a query.
+// client sends S3 requests. Its methods take a target: a path without the first slash, such as
+// "bucket/key", which may have a query.
 type client struct {
 	*testing.T
 	s3     *rig.Client
 	region string
 }
 
+// try sends a request, and returns an error unless the reply has the given status. It adds the
+// SSE-C headers if the target has a path element that starts with "sse-c".
 func (c client) try(status int, method, target, body string, header ...string) (harness.Reply, error) {
 	header = slices.Clone(header)
 	if body != "" {
@@ -42,8 +45,8 @@ func (c client) try(status int, method, target, body string, header ...string) (
 
 const sse = "X-Amz-Server-Side-Encryption"
 
-// customerKey returns the headers of SSE-C for the objects that are named sse-c. They include the
-// header with which a proxy says that the client has used TLS.
+// customerKey returns the SSE-C headers. SSE-C needs HTTPS, so the headers also claim that the
+// request has come through a proxy that terminates TLS.
 func customerKey() []string {
 	key := content("customer", 32)
 	return []string{sse + "-Customer-Algorithm: AES256", "X-Forwarded-For: 127.0.0.1", "X-Forwarded-Proto: https",
@@ -51,6 +54,7 @@ func customerKey() []string {
 		sse + "-Customer-Key" + strings.TrimPrefix(harness.ContentMD5(key), "Content")}
 }
 
+// do is like try, but fails the test on an error.
 func (c client) do(status int, method, target, body string, header ...string) harness.Reply {
 	c.Helper()
 	r, err := c.try(status, method, target, body, header...)
@@ -58,7 +62,7 @@ func (c client) do(status int, method, target, body string, header ...string) ha
 	return r
 }
 
-// await repeats a request without a body until it gets the given status.
+// await repeats a request without a body until the reply has the given status.
 func (c client) await(status int, method, target string) {
 	c.Helper()
 	rig.Wait.For(c.T, "an answer", func() error {
@@ -84,7 +88,7 @@ func (c client) wantContent(target, want string) {
 	}
 }
 
-// putMany writes n objects, whose contents follow from their names.
+// putMany writes n objects, each with random bytes that are seeded by its name.
 func (c client) putMany(prefix string, n, size int) {
 	c.Helper()
 	for i := range n {
@@ -92,8 +96,8 @@ func (c client) putMany(prefix string, n, size int) {
 	}
 }
 
-// upload begins a multipart upload and sends one part. It returns a function that completes the
-// upload.
+// upload starts a multipart upload and sends one part. It returns a function that completes the
+// upload through any client, and checks the object's content.
 func (c client) upload(target, body string, header ...string) (complete func(client)) {
 	c.Helper()
 	var begun struct {
@@ -110,7 +114,8 @@ func (c client) upload(target, body string, header ...string) (complete func(cli
 	}
 }
 
-// copyRange makes an object of one part from a range of another one.
+// copyRange creates the object to with a multipart upload, whose only part is a copied range of the
+// object from.
 func (c client) copyRange(from, to string, offset, size int) {
 	c.Helper()
 	var reply struct {
@@ -125,8 +130,8 @@ func (c client) copyRange(from, to string, offset, size int) {
 		"</ETag></Part></CompleteMultipartUpload>")
 }
 
-// fill creates two buckets. "photos" has an object for each way in which ostor stores bytes, and
-// "ledger" has locked versions.
+// fill creates two buckets. "photos" gets objects of all kinds: small, large, copied, multipart and
+// encrypted. "ledger" has object lock, and gets versions and a delete marker.
 func (c client) fill() {
 	c.Helper()
 	c.put("photos", "")
@@ -155,10 +160,12 @@ func content(seed string, size int) string {
 	return string(b)
 }
 
-// facts describe objects or files, by their names.
+// facts maps the names of objects or files to texts that describe them, so that tests can compare
+// two states.
 type facts map[string]string
 
-// view returns all versions, markers and uploads in all buckets, with headers and checksums.
+// view returns what the client sees in all buckets: each version with its headers and the checksum
+// of its content, each delete marker, and each unfinished upload.
 func (c client) view() facts {
 	c.Helper()
 	sdk := c.s3.SDK()
@@ -167,7 +174,7 @@ func (c client) view() facts {
 	must.Succeed(c.T, err)
 	for _, b := range all.Buckets {
 		seen[*b.Name] = b.CreationDate.String()
-		c.await(200, "HEAD", *b.Name) // the gateway may have cached that it is missing
+		c.await(200, "HEAD", *b.Name) // The gateway may have cached that the bucket is missing.
 		listing, err := harness.ListAll(c.Context(), sdk, *b.Name, 1000)
 		must.Succeed(c.T, err)
 		for key, e := range listing {
@@ -191,13 +198,13 @@ func (c client) view() facts {
 	return seen
 }
 
-// shows requires that the client sees exactly these objects.
+// shows checks that the client's view of the store equals want.
 func (c client) shows(want facts) {
 	c.Helper()
 	same(c.T, c.view(), want)
 }
 
-// below returns the facts with a prefix, and removes it from their names.
+// below returns the facts whose names start with prefix, with the prefix cut off.
 func (f facts) below(prefix string) facts {
 	some := facts{}
 	for name, value := range f {
@@ -221,6 +228,7 @@ func (f facts) bytes() (n int) {
 	return n
 }
 
+// same fails the test if got differs from want, and shows the first few differences.
 func same(t *testing.T, got, want facts) {
 	t.Helper()
 	var wrong []string

@@ -19,7 +19,7 @@ func flip(t *testing.T, name string, at int) {
 	b, err := os.ReadFile(name)
 	must.Succeed(t, err)
 	b[at] ^= 1
-	must.Succeed(t, os.Remove(name)) // it may be read-only
+	must.Succeed(t, os.Remove(name)) // The file may be read-only, so replace it.
 	harness.WriteFile(t, name, string(b))
 }
 
@@ -63,8 +63,8 @@ func TestDamagedContentHeals(t *testing.T) {
 	h.restores(want, repo, "--at", first)
 }
 
-// TestAnyFileHeals damages the largest file of each kind in a repository, in several ways, and
-// expects the repository to recover.
+// TestAnyFileHeals checks that verification notices a damaged file in the repository, and that the
+// next backup repairs it. It flips a bit in, removes and truncates the largest file of each kind.
 func TestAnyFileHeals(t *testing.T) {
 	h, original, want := backedUp(t)
 	first := h.snapshots(original)[0]
@@ -84,14 +84,12 @@ func TestAnyFileHeals(t *testing.T) {
 			name := slices.MaxFunc(slices.Sorted(maps.Keys(files)),
 				func(a, b string) int { return len(files[a]) - len(files[b]) })
 			damage(name, files[name])
-			// Everything but contents has a second copy, which is enough for a restore.
-			if kind != "contents" && way == "flipped" {
+			hasSecondCopy := kind != "contents"
+			if hasSecondCopy && way == "flipped" { // A restore can use the second copy.
 				h.restores(want, repo)
 			}
 			const incomplete = "lack their second copy"
-			// A missing second copy is no failure, because a killed backup can leave the same
-			// state.
-			if kind != "contents" && way == "removed" {
+			if hasSecondCopy && way == "removed" { // This is no damage: a killed backup can also leave one copy.
 				h.exits(0, incomplete, h.verifyCommand(repo))
 			} else {
 				h.exits(1, "damaged", h.verifyCommand(repo))

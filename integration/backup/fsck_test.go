@@ -19,8 +19,8 @@ import (
 	"ostor/internal/testkit/testseed"
 )
 
-// TestFsckBesideEverything checks a running store again and again, while clients, moves of slots
-// and backups change it.
+// TestFsckBesideEverything runs fsck on a running store again and again, while clients write,
+// backups run and slots move. No run may report a problem.
 func TestFsckBesideEverything(t *testing.T) {
 	begin(t)
 	flags := []string{"--ns", "2", "--os", "2", "--memtable", "1"}
@@ -29,8 +29,7 @@ func TestFsckBesideEverything(t *testing.T) {
 	seed := testseed.New(t)
 	h.fill()
 	h.putMany("photos/old/", 200, 70_000)
-	// After the kill, the janitor has files of an old generation to empty.
-	h.Kill()
+	h.Kill() // After a kill, the janitor has the files of an old generation to empty.
 	h.serve(flags...)
 
 	var others sync.WaitGroup
@@ -56,11 +55,11 @@ func TestFsckBesideEverything(t *testing.T) {
 			h.ctl("slots move", "--service", "0800000000000000", "--to", "0800000000000001", "--count", "64")
 		} else {
 			h.ctl("slots list")
-			time.Sleep(time.Second) // The pause leaves the processors to the check.
+			time.Sleep(time.Second) // Leave the processors to fsck.
 		}
 	})
-	isEnough := func(checks int) bool { return checks >= 40 && moves.Load() >= 10 && backups.Load() >= 3 }
-	for n := 0; !t.Failed() && !isEnough(n); n++ {
+	enough := func(checks int) bool { return checks >= 40 && moves.Load() >= 10 && backups.Load() >= 3 }
+	for n := 0; !t.Failed() && !enough(n); n++ {
 		h.ctl("fsck", "--share", "50", "--orphan-age", "10s", fmt.Sprint("--payloads=", n%2 == 0))
 	}
 }
@@ -91,8 +90,9 @@ func (c client) changeSomething(r *rand.Rand, name string) {
 	}
 }
 
-// deleteMovingBucket repeats the deletion of a bucket while its uploads move to another name
-// server, as S3 clients do. Any other refusal fails the test.
+// deleteMovingBucket deletes a bucket. Like an S3 client, it retries after SlowDown, which the
+// gateway answers while the bucket's uploads move to another name server. Any other error fails the
+// test.
 func (c client) deleteMovingBucket(name string) {
 	rig.Wait.Until(c.T, "the end of a move", func() bool {
 		r, err := c.try(204, "DELETE", name, "")
@@ -104,8 +104,8 @@ func (c client) deleteMovingBucket(name string) {
 	})
 }
 
-// TestFsckContinues interrupts a slow check with signals, and kills the server during a check. The
-// check must be able to continue.
+// TestFsckContinues checks that an online fsck resumes where it was after SIGINT and SIGKILL, and
+// that it waits for a killed server to come back.
 func TestFsckContinues(t *testing.T) {
 	begin(t)
 	h := newHost(t).serve()
@@ -128,8 +128,8 @@ func TestFsckContinues(t *testing.T) {
 	}
 }
 
-// strandedFsck starts a check and kills the server during it. It returns the check's process, which
-// waits for the server.
+// strandedFsck starts a slow fsck, kills the server in the middle of it, and returns the fsck
+// process once it waits for the server. It starts over if fsck finishes before the kill.
 func (h *host) strandedFsck() (p *harness.Process) {
 	rig.Wait.Until(h.T, "a check that is slower than the kill", func() bool {
 		p = harness.Start(h.T, h.Command("ostor-ctl", "fsck", h.Dir, "--share", "1"), syscall.SIGKILL)
@@ -148,8 +148,8 @@ func (h *host) strandedFsck() (p *harness.Process) {
 	return p
 }
 
-// TestFsckOfACopy checks a copy of a store. The copy has the addresses of the original's servers,
-// but fsck must not call them.
+// TestFsckOfACopy checks that fsck on a copy of a running store does not ask the servers of the
+// original, although the copy contains their addresses.
 func TestFsckOfACopy(t *testing.T) {
 	begin(t)
 	h := newHost(t).serve()

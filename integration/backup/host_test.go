@@ -22,6 +22,7 @@ import (
 
 func TestMain(m *testing.M) { rig.Main(m, 10) }
 
+// begin marks a test as long and parallel.
 func begin(t *testing.T) {
 	longtest.Only(t, "runs the programs")
 	t.Parallel()
@@ -47,7 +48,7 @@ func (h *host) serve(flags ...string) *host {
 	return h
 }
 
-// lose stops the store, and deletes all files of the host.
+// lose simulates the loss of the host: it kills the store, and deletes all files of the host.
 func (h *host) lose() {
 	h.Kill()
 	must.Succeed(h.T, os.RemoveAll(h.Home))
@@ -64,13 +65,15 @@ func (h *host) ctl(verb string, args ...string) string {
 	return h.Run("ostor-ctl", slices.Concat(strings.Fields(verb), []string{h.Dir}, args)...)
 }
 
-// exits runs a command that must end with an exit code, and with a message that matches cause.
+// exits runs a command, and returns its output. The command must exit with the given code, and its
+// message must match the regular expression cause.
 func (h *host) exits(code int, cause string, cmd *exec.Cmd) string {
 	h.Helper()
 	return rig.Exits(h.T, code, cause, cmd)
 }
 
-// repository is where backups are, with all that a command needs to use them.
+// repository is a backup repository: its directory or S3 URL, and the flags and environment
+// variables that a command needs to use it.
 type repository struct {
 	name       string
 	flags, env []string
@@ -92,7 +95,8 @@ func (r repository) withPassphrase(text string) repository {
 	return r.withEnv("OSTOR_BACKUP_PASSPHRASE=" + text)
 }
 
-// shell returns a shell that has the variables of a repository, and finds Debian's programs.
+// shell returns a command that runs script with the environment variables of repo. Its PATH has
+// ostor's programs and Debian's.
 func (h *host) shell(repo repository, script string) *exec.Cmd {
 	cmd := h.Shell(script)
 	cmd.Env = slices.Concat(cmd.Env, repo.env, []string{"PATH=" + string(h.Programs) + ":/usr/bin:/bin"})
@@ -122,7 +126,7 @@ func (h *host) verifyCommand(repo repository, flags ...string) *exec.Cmd {
 	return h.at(repo.withFlags(flags...), "backup", "--verify")
 }
 
-// snapshot is the JSON that a backup prints about its result.
+// snapshot is the JSON result that a backup command prints.
 type snapshot struct {
 	Time                           string
 	Changed, Removed, Healed, Lost int
@@ -135,7 +139,7 @@ func (h *host) backUp(repo repository, flags ...string) snapshot {
 	return harness.Decode[snapshot](h.T, h.run(h.backupCommand(repo, flags...)))
 }
 
-// snapshots returns the times of the listed snapshots.
+// snapshots returns the times of the snapshots that `backup --list` shows for repo.
 func (h *host) snapshots(repo repository) (times []string) {
 	h.Helper()
 	listed := h.run(h.at(repo, "backup", "--list", "--json"))
@@ -145,8 +149,8 @@ func (h *host) snapshots(repo repository) (times []string) {
 	return times
 }
 
-// restores restores a backup on a new host, and checks that the host has the wanted objects. It
-// then removes that host.
+// restores checks that a restore of repo yields a store whose view equals want. It uses a new host,
+// which it deletes afterwards.
 func (h *host) restores(want facts, repo repository, flags ...string) {
 	h.Helper()
 	next := h.restored(repo, flags...)
@@ -154,7 +158,8 @@ func (h *host) restores(want facts, repo repository, flags ...string) {
 	next.lose()
 }
 
-// restored returns a new host that serves a backup, with a client that has the keys of h.
+// restored restores repo on a new host, runs fsck there, and starts the store. It returns the new
+// host, whose client has the access keys of h.
 func (h *host) restored(repo repository, flags ...string) *host {
 	h.Helper()
 	next := newHost(h.T)

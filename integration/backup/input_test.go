@@ -14,12 +14,13 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// refusedEverywhere requires that each command refuses the repository with a message that matches
-// cause, and that nothing is restored.
+// refusedEverywhere checks that backup, verification and both kinds of restore refuse repo with a
+// message that matches cause, and that the full restore leaves no files.
 func (h *host) refusedEverywhere(repo repository, cause string) {
 	h.Helper()
 	next := newHost(h.T)
-	// The commands run at once, because each tries for a while to reach a server.
+
+	// Run the commands in parallel, because each retries for a while if its server is unreachable.
 	var running sync.WaitGroup
 	for _, cmd := range []*exec.Cmd{h.backupCommand(repo), h.verifyCommand(repo),
 		h.bucketCommand(repo, "photos", "--as", "other"), next.restoreCommand(repo)} {
@@ -84,8 +85,9 @@ func TestFullDirectory(t *testing.T) {
 	})
 }
 
-// outgrow makes backups until a repository of 4 MiB is full, and goes on after it has called
-// enlarge.
+// outgrow lets a new store outgrow a repository with room for 4 MiB. The backup that does not fit
+// must fail and leave the older snapshot intact. After enlarge has made room, a backup must
+// succeed.
 func outgrow(t *testing.T, repo repository, enlarge func()) *host {
 	h := newHost(t).serve()
 	h.fill()

@@ -14,7 +14,7 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// recipe returns the blocks of commands in the manual's section against ransomware.
+// recipe returns the blocks of commands in the section "Against ransomware" of the manual.
 func recipe(t *testing.T) []string {
 	page, err := os.ReadFile("../../docs/reference/backups.md")
 	must.Succeed(t, err)
@@ -23,9 +23,9 @@ func recipe(t *testing.T) []string {
 	return regexp.MustCompile(`(?m)(^    .*\n)+`).FindAllString(section, -1)
 }
 
-// TestRansomware plays an attack and the recovery, with the manual's commands. The attacker
-// destroys the store, and does everything to the repository that the store's keys allow under a
-// COMPLIANCE retention.
+// TestRansomware checks that the manual's commands recover a store after a ransomware attack. The
+// simulated attacker destroys the store, and overwrites and deletes in the repository whatever the
+// store's keys can under a COMPLIANCE retention.
 func TestRansomware(t *testing.T) {
 	begin(t)
 	if _, err := os.Stat("/usr/bin/aws"); err != nil {
@@ -35,7 +35,10 @@ func TestRansomware(t *testing.T) {
 	if len(blocks) != 4 {
 		t.Fatalf("the section has %d blocks of commands, and this test knows 4", len(blocks))
 	}
-	setUp, backUp, restore, goOn := blocks[0], blocks[1], blocks[2], blocks[3]
+	setUp := blocks[0]
+	backUp := blocks[1]
+	restore := blocks[2]
+	goOn := blocks[3]
 	vault := newHost(t).serve()
 	repo := vault.byProfile("s3://vault/ostor").withPassphrase(passphrase).withEnv("VAULT=" + vault.Endpoint)
 	h := newHost(t).serve()
@@ -45,10 +48,11 @@ func TestRansomware(t *testing.T) {
 	h.run(h.shell(repo, backUp))
 	want := h.view()
 	before := time.Now().Add(time.Second).UTC().Truncate(time.Second)
-	time.Sleep(time.Until(before) + time.Second) // Some servers keep times only to the second.
+	time.Sleep(time.Until(before) + time.Second) // Some S3 servers keep times only to the second.
 
+	// The attack begins.
 	h.put("photos/later", "pay")
-	h.backUp(repo) // A scheduled backup saves the damaged state too.
+	h.backUp(repo) // A scheduled backup saves the damaged object too.
 	h.lose()
 	listing, err := harness.ListAll(t.Context(), vault.SDK(), "vault", 1000)
 	must.Succeed(t, err)
@@ -64,6 +68,7 @@ func TestRansomware(t *testing.T) {
 	}
 	vault.put("vault/ostor/header/0123456789abcdef.7fffffffffff0123456789abcdef", "pay")
 
+	// The operator recovers on a new host.
 	next := newHost(t)
 	next.Keys = h.Keys
 	next.exits(1, "--repository-at", next.restoreCommand(repo))
@@ -75,12 +80,13 @@ func TestRansomware(t *testing.T) {
 	next.run(next.shell(repo, exports+"\n"+goOn))
 	next.run(next.verifyCommand(vault.byProfile("s3://vault/ostor-2").withPassphrase(passphrase)))
 
-	// With --at alone, the restore finds the earlier state of the repository.
+	// With --at, a restore finds the earlier state of the repository without --repository-at.
 	next.restores(want, repo, "--at", before.Format(time.RFC3339))
 }
 
-// TestRepositoryBehindDeleteMarkers hides all files of a repository behind delete markers. The
-// store has no record of that repository, as after an upgrade.
+// TestRepositoryBehindDeleteMarkers checks that commands refuse a repository whose files are hidden
+// by delete markers. This also holds if the store has no record of its repository, as after an
+// upgrade.
 func TestRepositoryBehindDeleteMarkers(t *testing.T) {
 	begin(t)
 	vault := newHost(t).serve()
@@ -114,8 +120,8 @@ func TestRepositoryBehindDeleteMarkers(t *testing.T) {
 		}
 	}
 	h.exits(1, "(?s)behind delete markers.*--new-repository", h.backupCommand(repo))
-	// The command must fail. The snapshot of that time was not yet completely stored then, and an
-	// earlier snapshot is not what the operator has asked for.
+	// At the time of the newest snapshot, the repository did not have all of that backup yet. The
+	// restore must fail, and not fall back to the snapshot before it.
 	h.exits(1, "--repository-at", h.bucketCommand(repo, "photos", "--at", newest.Time))
 	h.backUp(repo, "--new-repository")
 	h.run(h.verifyCommand(repo))

@@ -16,9 +16,10 @@ import (
 
 var film = content("film", 4<<20)
 
-// repairDeletedFilm deletes the source of a range copy, and damages that source outside of the
-// copied range. The repair then mends only what the copy needs. At last the source's name is
-// restored, whose bytes only the repository still has.
+// repairDeletedFilm sets up an object that has a name again, but has lost its bytes. It deletes
+// photos/film, of which photos/clip is a range copy, and damages the film outside of that range. A
+// repair then keeps only the bytes that the clip needs, and a name backup brings back the film's
+// name. It returns a repository that has the film's bytes.
 func (h *host) repairDeletedFilm() repository {
 	h.Helper()
 	repo := newDirectory(h.T)
@@ -41,8 +42,10 @@ func (h *host) repairDeletedFilm() repository {
 	return repo
 }
 
-// TestDeletedSourceOfACopyComesBack checks that the deleted source comes back from the repository,
-// although its object id is still in use. A rebuild must not bring it back.
+// TestDeletedSourceOfACopyComesBack checks that the film which repairDeletedFilm leaves without its
+// bytes can be repaired from the repository, although its object id is still in use. A rebuild must
+// refuse to bring it back. The first repair is made by today's programs and by each release since
+// 0.4.0.
 func TestDeletedSourceOfACopyComesBack(t *testing.T) {
 	begin(t)
 	repairers := []string{"today"}
@@ -71,8 +74,8 @@ func TestDeletedSourceOfACopyComesBack(t *testing.T) {
 	}
 }
 
-// TestManualFindsWhat040HasHarmed runs the commands with which docs/reference/upgrades.md finds
-// objects that a repair of 0.4.0 has harmed.
+// TestManualFindsWhat040HasHarmed checks that the commands in docs/reference/upgrades.md find an
+// object that a repair and a rebuild by release 0.4.0 have left with wrong bytes.
 func TestManualFindsWhat040HasHarmed(t *testing.T) {
 	begin(t)
 	h := newHost(t)

@@ -27,10 +27,12 @@ import (
 	"ostor/pools"
 )
 
-// serveWith starts the store with the settings of a repository.
+// serveWith starts the store with repo as its backup repository.
 func (h *host) serveWith(repo repository, flags ...string) *host {
 	h.Helper()
-	server := h.For(h.T) // other commands must not get the variables of the repository
+	// Use a copy of the store's settings, so that later commands do not inherit the variables of
+	// repo.
+	server := h.For(h.T)
 	server.Env = append(server.Env, repo.env...)
 	server.Serve(slices.Concat([]string{"--backup-dir", repo.name}, repo.flags, flags)...)
 	h.Server = server.Server
@@ -44,8 +46,8 @@ func (h *host) poolFiles() []string {
 	return names
 }
 
-// rotAll flips a bit in each page of the pool files that has data, including the pages with block
-// headers.
+// rotAll flips a bit in each page of the pool files that starts with data. This hits the headers of
+// blocks too.
 func (h *host) rotAll() {
 	for _, name := range h.poolFiles() {
 		b, err := os.ReadFile(name)
@@ -59,7 +61,8 @@ func (h *host) rotAll() {
 	}
 }
 
-// rot flips a bit in the object that begins with some bytes, and returns its file.
+// rot flips a bit in the stored object whose content starts with data. It returns the name of the
+// damaged pool file, relative to the store.
 func (h *host) rot(data string) (file string) {
 	h.Helper()
 	for _, name := range h.poolFiles() {
@@ -77,7 +80,8 @@ func (h *host) rot(data string) (file string) {
 	return file
 }
 
-// awaitOutput runs a command of ostor-ctl until it prints a match, whatever its exit code.
+// awaitOutput repeats a command of ostor-ctl until its output matches pattern, and returns that
+// output. It ignores the exit code.
 func (h *host) awaitOutput(pattern string, args ...string) (out string) {
 	h.Helper()
 	rig.Wait.Every(time.Second).For(h.T, pattern, func() error {
@@ -91,7 +95,7 @@ func (h *host) awaitOutput(pattern string, args ...string) (out string) {
 	return out
 }
 
-// awaitSnapshot waits for a snapshot that is newer than a time, and returns its time.
+// awaitSnapshot waits until repo has a snapshot that is newer than after, and returns its time.
 func (h *host) awaitSnapshot(repo repository, after string) (newest string) {
 	h.Helper()
 	rig.Wait.Every(time.Second).Until(h.T, "a new snapshot", func() bool {
@@ -101,7 +105,8 @@ func (h *host) awaitSnapshot(repo repository, after string) (newest string) {
 	return newest
 }
 
-// TestEachKindIsRepaired damages all objects. Nobody but the operator may notice their repair.
+// TestEachKindIsRepaired damages all objects, and checks that both reads and fsck repair them from
+// the backup. Clients must notice nothing.
 func TestEachKindIsRepaired(t *testing.T) {
 	begin(t)
 	for name, newRepository := range map[string]func(t *testing.T) repository{
@@ -122,7 +127,7 @@ func TestEachKindIsRepaired(t *testing.T) {
 			want := h.view()
 			h.Stop()
 			for _, repair := range []func(){
-				func() { // Reads cause the repairs.
+				func() { // Let reads repair the objects.
 					h.serveWith(repo)
 					large := content("large", 1500_000)
 					got := h.do(206, "GET", "photos/copy", "", "Range: bytes=1048570-1048580")
@@ -134,11 +139,11 @@ func TestEachKindIsRepaired(t *testing.T) {
 					h.delete("photos/encrypted")
 					h.shows(want)
 					h.Stop()
-					// Clients have not read the unfinished upload and the whole block of the clone,
-					// so fsck repairs those.
+					// No read has reached the unfinished upload or the clone's block, so fsck
+					// repairs these.
 					h.run(h.at(repo, "fsck", h.Dir, "--payloads", "--repair"))
 				},
-				func() {
+				func() { // Let fsck repair everything.
 					h.exits(0, "repaired.*ledger/year .version", h.at(repo, "fsck", h.Dir, "--payloads", "--repair"))
 				},
 			} {
@@ -148,7 +153,8 @@ func TestEachKindIsRepaired(t *testing.T) {
 				h.ctl("fsck", "--payloads")
 			}
 			h.serve().shows(want)
-			// The repairs change no names. Up to two changes are left from photos/encrypted.
+			// A repair changes no name. The backup may count two changes, because this test has
+			// written and deleted photos/encrypted.
 			if made := h.backUp(repo); made.Changed > 2 {
 				t.Errorf("the repairs have changed names: %+v", made)
 			}
@@ -157,8 +163,8 @@ func TestEachKindIsRepaired(t *testing.T) {
 	}
 }
 
-// TestRepairIsNoChange lets a read repair one damaged object, and a replication another one.
-// Neither repair may look like a change of its object.
+// TestRepairIsNoChange checks that a repair does not count as a write: it sends no event and starts
+// no replication. It also checks that replication repairs a damaged source object.
 func TestRepairIsNoChange(t *testing.T) {
 	begin(t)
 	events := make(chan string, 100)
@@ -253,8 +259,9 @@ func (h *host) statusJSON() string {
 	return string(out)
 }
 
-// TestKnownDamageIsRepairedAtTheStart gives the store its repository only after the status has
-// reported damage. The next start must repair that damage.
+// TestKnownDamageIsRepairedAtTheStart checks that a server repairs known damage as soon as it
+// starts with a repository. Here the operator sets --backup-dir only after the status has reported
+// the damage.
 func TestKnownDamageIsRepairedAtTheStart(t *testing.T) {
 	begin(t)
 	h := newHost(t).serve()
@@ -270,8 +277,9 @@ func TestKnownDamageIsRepairedAtTheStart(t *testing.T) {
 	h.serveWith(repo).awaitOutput("(?s)All is well.*Repaired: 1", "status")
 }
 
-// TestFsckFetchesLostObjects lets fsck fetch all objects from a backup: first after the loss of all
-// pool files, which also had garbage in them, and then after the loss of the whole server.
+// TestFsckFetchesLostObjects checks that fsck --repair fetches lost objects from the backup. First
+// all pool files are lost, while they still contain a deleted object. Then the whole object server
+// is lost.
 func TestFsckFetchesLostObjects(t *testing.T) {
 	begin(t)
 	repo := newDirectory(t)
@@ -297,7 +305,7 @@ func TestFsckFetchesLostObjects(t *testing.T) {
 	h.ctl("status")
 }
 
-// startAgent starts an agent for the store, which acts as another host on this machine.
+// startAgent starts an agent for the store. Agents with different names act as different hosts.
 func (h *host) startAgent(name string, repo repository, flags ...string) *harness.Process {
 	args := []string{h.Dir, "--local-dir", h.Path(name), "--backup-dir", repo.name}
 	cmd := h.Command("ostor-agentd", slices.Concat(args, repo.flags, flags)...)
@@ -305,9 +313,10 @@ func (h *host) startAgent(name string, repo repository, flags ...string) *harnes
 	return harness.Start(h.T, cmd, syscall.SIGTERM)
 }
 
-// TestSlowRepositoryDelaysOnlyDamagedReads runs the servers in processes of their own, because
-// calls between processes have short time limits. The servers' access keys may only read the
-// repository.
+// TestSlowRepositoryDelaysOnlyDamagedReads checks that reads of damaged objects wait for a
+// repository that does not answer, while other requests go on. The servers run in their own
+// processes, because calls between processes have short timeouts. A repair may send the repository
+// only GET requests.
 func TestSlowRepositoryDelaysOnlyDamagedReads(t *testing.T) {
 	begin(t)
 	vault := newHost(t).serve()
@@ -351,7 +360,8 @@ func TestSlowRepositoryDelaysOnlyDamagedReads(t *testing.T) {
 		})
 	}
 	h.awaitOutput("held requests.* for OS", "status")
-	// The repository is silent for longer than a call may take, and for less than a read waits.
+	// Keep the repository silent for longer than the timeout of a call between processes, but not
+	// for as long as the gateway holds a request.
 	for end := time.Now().Add(8 * time.Second); time.Now().Before(end); {
 		h.putMany("photos/intact", 20, 100_000)
 		h.wantContent("photos/intact7", content("photos/intact7", 100_000))
@@ -386,8 +396,8 @@ func TestServeMakesItsBackups(t *testing.T) {
 	h.restores(want, repo)
 }
 
-// TestSnapshotsOfOthersStay checks that a server without backup-keep prunes only a repository that
-// it has created itself.
+// TestSnapshotsOfOthersStay checks that a server without --backup-keep prunes only a repository
+// that it has created itself. For an existing repository, it must log that all snapshots stay.
 func TestSnapshotsOfOthersStay(t *testing.T) {
 	begin(t)
 	const stay = "all snapshots stay"
@@ -406,8 +416,8 @@ func TestSnapshotsOfOthersStay(t *testing.T) {
 	}
 }
 
-// TestOneHostMakesTheBackups checks that only one of two hosts makes the scheduled backups, and
-// that the other host takes over when the first one stops.
+// TestOneHostMakesTheBackups checks that one of two hosts makes the scheduled backups, and that the
+// other host takes over when the first one stops.
 func TestOneHostMakesTheBackups(t *testing.T) {
 	begin(t)
 	h := newHost(t).serve("--ns", "2", "--os", "2")

@@ -28,12 +28,14 @@ import (
 	"ostor/internal/testkit/testseed"
 )
 
-// TestRottingStore flips 1,000 random bits of the pool files, and deletes two of the files. The
-// server makes and prunes its backups meanwhile, is killed now and then, and has clients that read,
-// rename, overwrite, and delete the sources of range copies during slow downloads. No GET of a
-// saved object may fail or differ. In the end the reads and the scrub must have repaired everything
-// that has a name. Then old names are restored, and a rebuild must give them the right bytes or
-// none.
+// TestRottingStore checks that a store with backups repairs heavy damage under load. It flips 1,000
+// random bits of the pool files, and deletes two of the files. Meanwhile the server makes and
+// prunes backups, and is killed now and then. Clients read, rename and overwrite objects, and
+// delete the sources of range copies during slow downloads.
+//
+// No GET of an object that is in a backup may fail or return wrong bytes. In the end, the reads and
+// the scrub must have repaired every object that has a name. Then the test restores an old name
+// backup, and a rebuild must give each name its right bytes or none.
 //
 // STORE_DIR names a directory for the store, such as one on a cluster file system.
 func TestRottingStore(t *testing.T) {
@@ -61,13 +63,13 @@ func TestRottingStore(t *testing.T) {
 			r.flip(rnd)
 			time.Sleep(20 * time.Millisecond)
 		}
-		if kill == 1 { // Delete a pool file while the server has it open.
+		if kill == 1 { // Delete a file while the server has it open.
 			r.deleteFile(rnd)
 			time.Sleep(time.Second)
 		}
 		r.life.Add(1)
 		r.Kill()
-		if kill == 3 {
+		if kill == 3 { // Delete a file while the server is down.
 			r.deleteFile(rnd)
 		}
 		r.Server.Start()
@@ -80,23 +82,25 @@ func TestRottingStore(t *testing.T) {
 	r.goBack()
 }
 
+// rotting is the state of TestRottingStore.
 type rotting struct {
 	*host
 	repo repository
 	seed uint64
 
 	objects []*savedObject
-	films   []string     // the films that are not deleted yet
-	named   facts        // the contents at the time of the name backup
-	life    atomic.Int64 // counts the kills and starts, so it is odd while the server is down
+	films   []string     // the sources of range copies that dropFilm has not deleted yet
+	named   facts        // the content of each object at the time of the name backup
+	life    atomic.Int64 // counts kills and restarts, so it is odd while the server is down
 	reads   atomic.Int64
 }
 
+// savedObject is an object that is in a backup, so that no read of it may fail.
 type savedObject struct {
 	mu      sync.RWMutex
 	target  string
 	body    string
-	renames bool // the object may be renamed, because its copies store the same bytes
+	renames bool // rename may pick the object, because a copy of it stores the same bytes
 }
 
 // save writes the objects that must survive, and waits for their backup.
@@ -132,14 +136,13 @@ func (r *rotting) save() {
 	must.Succeed(r.T, os.Mkdir(r.Path("names"), 0o700))
 	r.ctl("backup", "--all", "--contents=false", "--backup-dir", r.Path("names"))
 	written := time.Now().UTC().Add(time.Second).Format(time.RFC3339)
-	// Wait for two snapshots, because the first one may have begun before the last write.
-	for range 2 {
+	for range 2 { // The first backup may have started before the last write.
 		written = r.awaitSnapshot(r.repo, written)
 	}
 }
 
-// saveFilms writes objects of one block, and copies a range of each. A copy keeps the whole block
-// when its film is deleted.
+// saveFilms writes objects of one block each ("films"), and copies a range of each film to a
+// "clip". When a film is deleted, its clip keeps the whole block alive.
 func (r *rotting) saveFilms() {
 	for i := range 24 {
 		film := fmt.Sprint("photos/film-", i)
@@ -154,12 +157,14 @@ func (r *rotting) saveFilms() {
 	}
 }
 
-// send sends a request. It repeats a failed request only if a kill can have caused the failure.
+// send sends a request, and retries it if a kill of the server can have caused its failure. Any
+// other failure fails the test.
 func (r *rotting) send(status int, method, target, body string, header ...string) harness.Reply {
 	for {
 		life := r.life.Load()
 		reply, err := r.try(status, method, target, body, header...)
-		if err != nil && life%2 == 0 && life == r.life.Load() {
+		serverWasUp := life%2 == 0 && life == r.life.Load()
+		if err != nil && serverWasUp {
 			r.Error(err)
 		}
 		if err == nil || r.Failed() {
@@ -169,6 +174,7 @@ func (r *rotting) send(status int, method, target, body string, header ...string
 	}
 }
 
+// read checks the content of a random saved object, or of a random range of it.
 func (r *rotting) read(rnd *rand.Rand) {
 	o := r.objects[rnd.IntN(len(r.objects))]
 	o.mu.RLock()
@@ -176,7 +182,7 @@ func (r *rotting) read(rnd *rand.Rand) {
 	status := 200
 	from := 0
 	to := len(o.body)
-	header := []string(nil)
+	var header []string
 	if rnd.IntN(2) == 0 {
 		status = 206
 		from = rnd.IntN(to)
@@ -190,6 +196,7 @@ func (r *rotting) read(rnd *rand.Rand) {
 	time.Sleep(5 * time.Millisecond)
 }
 
+// rename moves a random saved object to a new key, with a copy and a delete.
 func (r *rotting) rename(rnd *rand.Rand) {
 	o := r.objects[rnd.IntN(len(r.objects))]
 	time.Sleep(30 * time.Millisecond)
@@ -204,8 +211,8 @@ func (r *rotting) rename(rnd *rand.Rand) {
 	o.target = to
 }
 
-// dropFilm deletes a film during a slow download of it. The store has no garbage-delay, so the
-// download may break off. But the bytes that arrive must be right.
+// dropFilm deletes the next film while it slowly downloads that film. The store has no
+// garbage-delay, so the download may break off, but the bytes that arrive must be right.
 func (r *rotting) dropFilm(*rand.Rand) {
 	time.Sleep(300 * time.Millisecond)
 	if len(r.films) == 0 {
@@ -230,8 +237,8 @@ func (r *rotting) dropFilm(*rand.Rand) {
 	}
 }
 
-// smallWindow is a transport with a small receive buffer. With the usual one, the kernel would take
-// a whole download from the server at once.
+// smallWindow is a transport with a small receive buffer. With a normal buffer the kernel would
+// accept a whole download at once, and the server would be done before a slow client reads it.
 var smallWindow = &http.Transport{DisableKeepAlives: true, DialContext: (&net.Dialer{
 	Control: func(_, _ string, c syscall.RawConn) error {
 		return c.Control(func(fd uintptr) {
@@ -249,7 +256,7 @@ func (r *rotting) presign(target string) string {
 
 const hotKeys = 20
 
-// overwrite writes new versions of objects. A flipped bit may hit those before a backup has saved
+// overwrite writes one of the hot keys again. These objects may be damaged before a backup has
 // them.
 func (r *rotting) overwrite(rnd *rand.Rand) {
 	body := content(fmt.Sprint(rnd.Uint64()), 3000+rnd.IntN(200_000))
@@ -257,13 +264,13 @@ func (r *rotting) overwrite(rnd *rand.Rand) {
 	time.Sleep(10 * time.Millisecond)
 }
 
-// flip changes one bit in a pool file. It chooses a byte that is not zero, so that it hits a
-// payload, a header or a system block.
+// flip flips one bit in a random non-zero byte of a pool file. The byte can be in a payload, a
+// header or a system block.
 func (r *rotting) flip(rnd *rand.Rand) {
 	for done := false; !done; {
 		names := r.poolFiles()
 		f, err := os.OpenFile(names[rnd.IntN(len(names))], os.O_RDWR, 0)
-		if err != nil { // The server has just emptied the file.
+		if err != nil { // The server has just emptied and removed the file.
 			continue
 		}
 		if info, err := f.Stat(); err == nil {
@@ -292,6 +299,8 @@ func (r *rotting) deleteFile(rnd *rand.Rand) {
 	must.Succeed(r.T, os.Remove(names[rnd.IntN(len(names)/3)]))
 }
 
+// finish checks that the reads and the scrub have left no damage for fsck, and that all saved
+// objects are intact.
 func (r *rotting) finish() {
 	if r.Failed() {
 		r.Fatal(harness.Tail(r.Server.Log(), 6000))
@@ -303,9 +312,10 @@ func (r *rotting) finish() {
 		return strings.Count(r.Server.Log(), "scrub finished") >= 2
 	})
 	r.Log(r.reads.Load(), "reads;", regexp.MustCompile(`Repaired: \d+ damaged objects`).FindString(r.ctl("status")))
-	time.Sleep(3 * time.Second) // Give the server time for a damaged file that the scrub may have found.
+	time.Sleep(3 * time.Second) // Leave time for repairs: the scrub may have found a damaged file.
 	r.Stop()
-	// A kill can leave an object that has never had a name, and so no backup.
+	// fsck may report only unfinished uploads. A kill can leave such an object, and no backup has
+	// it, because it has never had a name.
 	for line := range strings.Lines(r.ctl("fsck", "--payloads", "--repair")) {
 		if !strings.HasPrefix(line, "volume") && !strings.Contains(line, "has not finished its upload") {
 			r.Errorf("the server has left this to fsck: %s", line)
@@ -321,7 +331,8 @@ func (r *rotting) finish() {
 }
 
 // goBack restores the name backup from the start of the test, and rebuilds the objects from what is
-// left of their blocks. Each object that was never renamed or deleted must be readable.
+// left of their blocks. Each object that was never renamed or deleted must be readable. The others
+// may answer 410, but no object may have wrong bytes.
 func (r *rotting) goBack() {
 	r.Stop()
 	for _, args := range [][]string{{"restore", "--all", "--backup-dir", r.Path("names")}, {"fsck", "--rebuild"}} {
@@ -336,10 +347,11 @@ func (r *rotting) goBack() {
 	for target, want := range r.named {
 		stayed := slices.ContainsFunc(r.objects, func(o *savedObject) bool { return o.target == target })
 		got, err := r.try(200, "GET", target, "")
+		mayBeLost := !stayed && got.Status == 410
 		switch {
 		case err == nil && got.Body != want:
 			r.Errorf("%s has come back with other bytes", target)
-		case err != nil && stayed, err != nil && got.Status != 410:
+		case err != nil && !mayBeLost:
 			r.Error(err)
 		case err != nil:
 			lost++

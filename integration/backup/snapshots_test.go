@@ -56,7 +56,9 @@ func TestLaterBackupsCostTheChanges(t *testing.T) {
 		made := h.backUp(repo)
 		after := filesOf(t, repo.name)
 		grown := after.bytes() - before.bytes()
-		if max(grown, made.Written) > little || (!step.reads && made.Read > little) {
+		writesTooMuch := max(grown, made.Written) > little
+		readsTooMuch := !step.reads && made.Read > little
+		if writesTooMuch || readsTooMuch {
 			t.Errorf("after %s the repository grows by %d bytes: %+v", step.name, grown, made)
 		}
 		for name, text := range after {
@@ -79,8 +81,8 @@ func TestLaterBackupsCostTheChanges(t *testing.T) {
 	h.restores(h.view(), repo)
 }
 
-// TestChangesSurviveKills checks that a backup reads only the changed names, also after a kill of
-// the server. The store has more names than the backup is allowed to read.
+// TestChangesSurviveKills checks that a backup stays incremental after kills and restarts of the
+// server: it may read only a fifth of what the first backup has read.
 func TestChangesSurviveKills(t *testing.T) {
 	begin(t)
 	h := newHost(t).serve("--ns", "2")
@@ -90,6 +92,7 @@ func TestChangesSurviveKills(t *testing.T) {
 	first := h.backUp(repo)
 	for i := range 4 {
 		h.delete(fmt.Sprint("photos/", i))
+		// The four rounds try each combination of two kills or clean stops.
 		for _, kill := range []bool{i&1 == 0, i&2 == 0} {
 			h.put(fmt.Sprint("photos/new", i, kill), content(fmt.Sprint(i, kill), 600))
 			if kill {
@@ -113,7 +116,8 @@ func (h *host) moveSlots() {
 	h.ctl("slots move", "--service", "0800000000000000", "--to", "0800000000000001", "--count", "1500")
 }
 
-// startSlowBackup starts a slow first backup, and returns when it has stored some contents.
+// startSlowBackup starts a rate-limited first backup, and returns its process once it has stored a
+// pack of contents.
 func (h *host) startSlowBackup(repo repository) *harness.Process {
 	h.Helper()
 	backup := harness.Start(h.T, h.backupCommand(repo, "--backup-rate", "8MiB"), syscall.SIGKILL)
@@ -126,7 +130,7 @@ func (h *host) startSlowBackup(repo repository) *harness.Process {
 	return backup
 }
 
-// packsOf returns the finished files with contents.
+// packsOf returns the names of the finished packs of contents in a repository.
 func packsOf(t *testing.T, repo repository) []string {
 	names, err := filepath.Glob(repo.name + "/contents/*/*")
 	must.Succeed(t, err)
@@ -142,10 +146,11 @@ func (h *host) fillForSlowBackup() (bytes int) {
 	return 56 << 20
 }
 
-// TestBackupDuringMaintenance moves names and contents to other servers while a backup reads them.
+// TestBackupDuringMaintenance checks that a running backup still saves the state at its start,
+// although objects are deleted and overwritten, and slots move or an object server is removed.
 func TestBackupDuringMaintenance(t *testing.T) {
 	begin(t)
-	// Each chore gets its own store, because a removal waits for 20 minutes after a move.
+	// Each chore gets its own store, because a removal after a move would wait for 20 minutes.
 	for _, chore := range []string{"move-slots", "remove-service"} {
 		t.Run(chore, func(t *testing.T) {
 			t.Parallel()
@@ -191,7 +196,7 @@ func TestKilledCommandsContinue(t *testing.T) {
 		return poolBytes(next.Dir) > 1<<20 || !restore.Running()
 	})
 	restore.Kill()
-	if restore.Wait() != nil { // On a busy machine, the restore can end before the kill.
+	if restore.Wait() != nil { // On a busy machine, the restore can finish before the kill.
 		server := harness.Start(t, next.ServeCommand(), syscall.SIGKILL)
 		if _, err := server.WaitServed(rig.Timeout); err == nil || !strings.Contains(server.Log(), "restore") {
 			t.Fatalf("serve after a killed restore: %v", err)
@@ -217,19 +222,19 @@ func TestKilledBackupReleasesGarbage(t *testing.T) {
 	rig.Wait.Until(t, "free space", func() bool { return poolBytes(h.Dir) < full-int64(size)/4 })
 }
 
-// poolBytes returns the space that the contents of a store take.
+// poolBytes returns the disk space that the pool files below dir take.
 func poolBytes(dir string) (n int64) {
 	filepath.Walk(dir, func(_ string, info fs.FileInfo, err error) error {
 		if err == nil && strings.HasPrefix(info.Name(), "pool-") {
 			n += info.Sys().(*syscall.Stat_t).Blocks * 512
 		}
-		return nil // A file may vanish during the walk.
+		return nil // Ignore errors, because the running server creates and removes files.
 	})
 	return n
 }
 
-// TestEvery checks that each snapshot of --every is a state that the store has really had. It
-// writes rising numbers round-robin to keys on several name servers, so the keys of each real state
+// TestEvery checks that each snapshot of `backup --every` is a state that the store really had. It
+// writes rising numbers round-robin to keys on several name servers, so in each real state the keys
 // have consecutive numbers.
 func TestEvery(t *testing.T) {
 	begin(t)
@@ -247,14 +252,15 @@ func TestEvery(t *testing.T) {
 	}
 	backup := harness.Start(t, h.backupCommand(repo, "--every", "1s", "--running"), syscall.SIGKILL)
 	printed := func() int { return strings.Count(backup.Printed(), "\n") }
-	// least has, for each snapshot, the number of writes that were acknowledged before it began.
+
+	// least[i] is a number of writes that were acknowledged before snapshot i began.
 	least := map[int]int{}
 	writeForSnapshots := func(n int) {
 		n += printed()
 		rig.Wait.Every(time.Millisecond).Until(t, "more snapshots", func() bool {
 			write()
-			// The next snapshot may be done but not printed yet, and the one after it may have
-			// begun.
+			// One more snapshot may be finished but not printed yet, and the next may have begun.
+			// So only the snapshot after these two is sure to have this write.
 			least[printed()+2] = written
 			return printed() >= n || !backup.Running()
 		})
@@ -272,7 +278,9 @@ func TestEvery(t *testing.T) {
 		for k := range numbers {
 			numbers[k] = harness.Decode[int](t, then.do(200, "GET", fmt.Sprint("bucket", k, "/key"), "").Body)
 		}
-		if newest := slices.Max(numbers); newest-slices.Min(numbers) != keys-1 || newest+1 < least[i] {
+		newest := slices.Max(numbers)
+		consecutive := newest-slices.Min(numbers) == keys-1
+		if !consecutive || newest+1 < least[i] {
 			t.Errorf("snapshot %d has the writes %v, and began after %d writes", i, numbers, least[i])
 		}
 		then.lose()
