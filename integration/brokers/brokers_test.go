@@ -21,25 +21,25 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// broker is a running message broker, with the URLs of an event target in it.
+// broker is a running message broker to which the gateway can send events.
 type broker struct {
-	url   string // the target's URL with TLS
-	plain string // the target's URL without TLS; "" if the broker cannot serve both
+	url   string // the URL of an event target on the broker, with TLS
+	plain string // the URL of a target without TLS, or "" if the broker cannot serve both
 	start func() error
 	stop  func()
-	read  func(n int) []stored // returns the broker's messages, of which at least n are expected
-	more  func(t *testing.T)   // tests what only this broker does; may be nil
+	read  func(n int) []stored // returns the messages that the broker has kept; at least n are expected
+	more  func(t *testing.T)   // runs the tests that are special to this broker; may be nil
 }
 
-// stored is a message in a broker.
+// stored is a message that a broker has kept.
 type stored struct {
 	id   string
 	body []byte
 }
 
-// TestBrokers sends events to each broker, and stops the broker meanwhile. No event may be lost,
-// and the events of a key must arrive in their order. Then the test makes the broker refuse events,
-// in each way that this broker can.
+// TestBrokers sends events to each broker, and restarts the broker meanwhile. No event may be lost,
+// and the events of a key must arrive in order. Then it checks that the sender reports each way in
+// which the broker can refuse an event.
 func TestBrokers(t *testing.T) {
 	t.Parallel()
 	if os.Getenv("OSTOR_BROKERS") == "" {
@@ -69,7 +69,7 @@ func TestBrokers(t *testing.T) {
 					})
 				}
 				if round == events/atOnce-1 {
-					<-stopped // Wait for the stop, so that some events meet a stopped broker.
+					<-stopped // However slowly the broker stops, the last round must come after the stop.
 				}
 				now := pending[:min(atOnce, len(pending))]
 				left, err := sender.Deliver(t.Context(), bucket, now)
@@ -83,7 +83,7 @@ func TestBrokers(t *testing.T) {
 				pending = append(again, pending[len(now):]...)
 				if len(again) > 0 {
 					failures++
-					time.Sleep(100 * time.Millisecond) // Pause before the retry, as the reader of changes would.
+					time.Sleep(100 * time.Millisecond) // Pause before the retry, as the reader of a change log would.
 				}
 			}
 			must.Succeed(t, restart.Wait())
@@ -108,7 +108,7 @@ func TestBrokers(t *testing.T) {
 func newSender(t *testing.T, target account.Target) (*notify.Sender, *cluster.Bucket) {
 	t.Helper()
 	begun := time.Now()
-	// A fast clock shortens the sender's pauses after failures.
+	// The sender's clock runs 100 times as fast, which shortens its pauses after failures.
 	fast := func() time.Time { return begun.Add(100 * time.Since(begun)) }
 	return senderWith(t, target, notify.Options{Now: fast, Logger: slog.New(slog.DiscardHandler)})
 }
@@ -130,9 +130,9 @@ func senderWith(t *testing.T, target account.Target, o notify.Options) (*notify.
 	return s, &cluster.Bucket{Name: "box", Attrs: cluster.SetAttribute(nil, cluster.AttrNotification, v)}
 }
 
-// check compares a broker's messages with the events that were sent. A message may arrive twice,
-// but never after a later event of the same key. Each event must have its own id, which is the same
-// in each repetition.
+// check checks that messages has all events that were sent, in order for each key. An event may be
+// repeated, but only before the next event of its key. A repeated event keeps its id, and no two
+// events share an id.
 func check(t *testing.T, messages []stored, events, keys int) {
 	t.Helper()
 	ids := map[string]bool{}
@@ -153,10 +153,12 @@ func check(t *testing.T, messages []stored, events, keys int) {
 		}
 		o := doc.Records[0].S3.Object
 		n, err := strconv.ParseInt(o.Sequencer, 16, 64)
-		if err != nil || (n != last[o.Key] && n != last[o.Key]+int64(keys)) {
+		repeated := n == last[o.Key]
+		isNext := n == last[o.Key]+int64(keys)
+		if err != nil || (!repeated && !isNext) {
 			t.Fatalf("event %d of %s follows event %d", n, o.Key, last[o.Key])
 		}
-		if repeated := n == last[o.Key]; m.id == "" || ids[m.id] != repeated {
+		if m.id == "" || ids[m.id] != repeated {
 			t.Fatalf("event %d has the id %q; repeated: %t", n, m.id, repeated)
 		}
 		last[o.Key] = n

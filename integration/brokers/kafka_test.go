@@ -16,7 +16,7 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// kafka starts a stand-in for Kafka, which speaks Kafka's protocol and keeps its data on disk.
+// kafka starts a fake Kafka broker, which speaks Kafka's protocol and keeps its data on disk.
 func kafka(t *testing.T) *broker {
 	dir := t.TempDir()
 	port := harness.FreePort(t)

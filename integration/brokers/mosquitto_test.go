@@ -13,7 +13,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// startMosquitto returns a running Mosquitto whose user may only use topics below events.
+// startMosquitto starts a Mosquitto with one extra line of configuration. Its user may use only the
+// topics below "events".
 func startMosquitto(t *testing.T, setting string) *process {
 	p := newProcess(t)
 	passwords := p.file("passwords", "%s:%s\n", user, secret)
@@ -30,7 +31,8 @@ func startMosquitto(t *testing.T, setting string) *process {
 func mosquitto(t *testing.T) *broker {
 	p := startMosquitto(t, "")
 	got := make(chan *paho.Publish, 4096)
-	// The broker keeps this subscriber's session while the subscriber is disconnected.
+	// This subscriber has a persistent session, so the broker keeps its messages while it is
+	// disconnected.
 	connect := func() *paho.Client {
 		socket, err := net.Dial("tcp", p.address())
 		must.Succeed(t, err)

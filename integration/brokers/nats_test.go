@@ -53,8 +53,8 @@ func jetStream(t *testing.T) *broker {
 		add(nats.StreamConfig{Name: "tiny", MaxMsgSize: 100})
 		refuses(t, to("tiny?jetstream=1"), "too large")
 
-		// A stream drops repetitions of an event. But it must accept the retry of an event that it
-		// has refused.
+		// A stream drops a repeated event. But it must not take the retry of an event that it has
+		// refused for such a duplicate.
 		add(nats.StreamConfig{Name: "one", MaxMsgs: 1, Discard: nats.DiscardNew})
 		takes(t, to("one?jetstream=1"), "k")
 		takes(t, to("one?jetstream=1"), "k")

@@ -28,7 +28,7 @@ const timeout = 10 * time.Minute
 // process is a broker that can be stopped and started again, on the same port and with its data.
 type process struct {
 	t       *testing.T
-	dir     string // the broker's own directory
+	dir     string // the directory for the broker's files
 	port    int
 	tls     int // the port for TLS
 	env     []string
@@ -36,7 +36,8 @@ type process struct {
 	running *harness.Process // nil while the broker is stopped
 }
 
-// newProcess returns a broker that does not run yet. The caller sets its args, and starts it.
+// newProcess returns a process with a directory and two free ports. The caller sets its args, and
+// starts it.
 func newProcess(t *testing.T) *process {
 	t.Helper()
 	p := &process{t: t, dir: t.TempDir(), port: harness.FreePort(t), tls: harness.FreePort(t)}
@@ -66,7 +67,7 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// need returns the path of a program.
+// need returns the path of a program, and fails the test if the program is not installed.
 func need(t *testing.T, program string) string {
 	t.Helper()
 	path, err := exec.LookPath(program)
@@ -76,7 +77,7 @@ func need(t *testing.T, program string) string {
 	return path
 }
 
-// file writes a file into the directory of the process and returns its name.
+// file writes a file into the directory of the process and returns its path.
 func (p *process) file(name, format string, args ...any) string {
 	p.t.Helper()
 	path := filepath.Join(p.dir, name)
@@ -121,7 +122,7 @@ func (p *process) stop() {
 
 func (p *process) address() string { return harness.Loopback(p.port) }
 
-// url returns the URL of a target.
+// url returns the URL of an event target on a local broker.
 func url(scheme string, port int, path string) string {
 	return fmt.Sprintf("%s://%s@127.0.0.1:%d/%s", scheme, user, port, path)
 }

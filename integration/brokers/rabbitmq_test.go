@@ -22,26 +22,27 @@ import (
 // rabbit is a RabbitMQ that also speaks MQTT, but only 3.1.1.
 type rabbit struct {
 	*process
-	mqtt, erlang int // the ports of MQTT and of Erlang's distribution
+	mqtt   int // the port for MQTT
+	erlang int // the port for Erlang's remote calls
 }
 
 const cookie = "test"
 
 func rabbitMQ(t *testing.T) *broker {
 	need(t, "rabbitmq-server")
-	// Start Erlang's name service ourselves. If RabbitMQ started it, it would outlive the test.
+
+	// Run Erlang's name service ourselves. If RabbitMQ started it, it would outlive the test.
 	names := newProcess(t)
 	names.args = []string{"epmd", "-address", "127.0.0.1", "-port", strconv.Itoa(names.port)}
 	must.Succeed(t, names.start())
 	p := &rabbit{newProcess(t), harness.FreePort(t), harness.FreePort(t)}
-	// Use RabbitMQ's old format of configuration, because it needs seconds to translate the new
-	// one.
+	// Use RabbitMQ's classic configuration format, because translating the newer one takes it
+	// seconds.
 	conf := p.file("rabbitmq.config", `[{rabbit, [{tcp_listeners, [{"127.0.0.1", %d}]},
 		{ssl_listeners, [{"127.0.0.1", %d}]}, {ssl_options, [{certfile, %[3]q}, {keyfile, %[3]q}, {cacertfile, %[3]q}]},
 		{default_user, <<%q>>}, {default_pass, <<%q>>}]},
 		{rabbitmq_mqtt, [{tcp_listeners, [{"127.0.0.1", %d}]}]}].`, p.port, p.tls, certificate, user, secret, p.mqtt)
-	// Call the server directly, because the program in PATH is a script that changes to another
-	// user.
+	// Call the real program. The rabbitmq-server in PATH is a script that switches to another user.
 	p.args = []string{"/usr/lib/rabbitmq/bin/rabbitmq-server"}
 	p.env = []string{"HOME=" + p.dir, "ERL_EPMD_PORT=" + strconv.Itoa(names.port), "RABBITMQ_NODENAME=test@localhost",
 		"RABBITMQ_DIST_PORT=" + strconv.Itoa(p.erlang), "RABBITMQ_MNESIA_BASE=" + p.dir, "RABBITMQ_LOG_BASE=" + p.dir,
@@ -49,22 +50,23 @@ func rabbitMQ(t *testing.T) *broker {
 		"RABBITMQ_CONF_ENV_FILE=/dev/null", "RABBITMQ_PID_FILE=" + p.dir + "/pid",
 		"RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS=+S 1 -kernel inet_dist_use_interface {127,0,0,1} -setcookie " + cookie}
 	must.Succeed(t, p.start())
-	// Wait for the end of the boot, because RabbitMQ listens earlier. If the test stopped it in
-	// between, the boot would hang, and rabbit:start would answer ok without doing anything.
+	// Wait for the end of the boot, which comes after RabbitMQ has begun to listen. If it is
+	// stopped in between, the boot hangs for ever, and rabbit:start answers ok but does nothing.
 	harness.Within(timeout).For(t, "the end of the boot", func() error {
 		return p.call("undefined = whereis(rabbit_boot), ok")
 	})
 	_, err := p.channel("/").QueueDeclare("events", true, false, false, false, nil)
 	must.Succeed(t, err)
 	// Stop and start only the application, as rabbitmqctl's stop_app and start_app do. A new Erlang
-	// process would need seconds to load.
+	// process would need seconds to load everything again.
 	return &broker{url: url("amqps", p.tls, "?key=events"), plain: url("amqp", p.port, "?key=events"),
 		start: func() error { return p.call("ok = rabbit:start(), true = rabbit:is_running(), ok") },
 		stop:  func() { _ = p.call("rabbit:stop()") },
 		read:  func(int) []stored { return p.drain("/", "events") }, more: p.test}
 }
 
-// call evaluates an expression of Erlang in the broker. rabbitmqctl would need a second for each.
+// call evaluates an Erlang expression in the broker. It avoids rabbitmqctl, which needs a second
+// for each call.
 func (p *rabbit) call(expression string) error {
 	cmd := exec.Command("erl_call", "-address", fmt.Sprint("127.0.0.1:", p.erlang), "-R", "-c", cookie, "-e")
 	cmd.Stdin = strings.NewReader(expression + ".\n")
@@ -85,6 +87,7 @@ func (p *rabbit) channel(vhost string) *amqp.Channel {
 	return channel
 }
 
+// drain takes all messages out of a queue.
 func (p *rabbit) drain(vhost, queue string) (all []stored) {
 	channel := p.channel(vhost)
 	for {
@@ -97,6 +100,7 @@ func (p *rabbit) drain(vhost, queue string) (all []stored) {
 	}
 }
 
+// test checks the ways in which RabbitMQ can refuse an event, over AMQP and over MQTT 3.1.1.
 func (p *rabbit) test(t *testing.T) {
 	channel := p.channel("/")
 	_, err := channel.QueueDeclare("full", true, false, false, false,
@@ -119,7 +123,7 @@ func (p *rabbit) test(t *testing.T) {
 	must.Succeed(t, p.call(`rabbit_auth_backend_internal:set_permissions(<<"`+user+
 		`">>, <<"/">>, <<".*">>, <<"^amq.default$">>, <<".*">>, <<"test">>)`))
 	refuses(t, url("amqp", p.port, "?exchange=amq.topic&key=events.s3"), "ACCESS_REFUSED")
-	if try(t, url("mqtt", p.mqtt, "events/s3"), time.Second) == nil { // The broker does not answer at all.
+	if try(t, url("mqtt", p.mqtt, "events/s3"), time.Second) == nil { // The broker denies it without a reply.
 		t.Error("a denied message of MQTT 3.1.1 counts as delivered")
 	}
 	takes(t, url("amqp", p.port, "%2F?key=events"), "k")
@@ -136,7 +140,8 @@ func (p *rabbit) test(t *testing.T) {
 	}
 }
 
-// try sends a test event, and gives up after timeout, which is shorter than a sender's own.
+// try sends a test event to url. It gives up after timeout, instead of waiting for the sender's own
+// timeout.
 func try(t *testing.T, url string, timeout time.Duration) error {
 	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	defer cancel()

@@ -13,7 +13,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// startRedis returns a running Redis that logs each write, and a function that sends a command.
+// startRedis starts a Redis that appends each write to its log file. It also returns a function
+// that sends Redis a command.
 func startRedis(t *testing.T, args ...string) (p *process, do func(command string, args ...any) (any, error)) {
 	p = newProcess(t)
 	p.args = append([]string{need(t, "redis-server"), "--bind", "127.0.0.1", "--port", strconv.Itoa(p.port),
@@ -41,7 +42,7 @@ func redisList(t *testing.T) *broker {
 		list, err := redis.ByteSlices(do("LRANGE", "events", 0, -1))
 		must.Succeed(t, err)
 		for _, body := range list {
-			all = append(all, stored{string(body), body}) // A list stores no ids, so the body stands in.
+			all = append(all, stored{string(body), body}) // A list element has no id, so the body serves as one.
 		}
 		return all
 	}
@@ -66,7 +67,7 @@ func redisStream(t *testing.T) *broker {
 		start: p.start, stop: p.stop, read: func(int) (all []stored) {
 			list, err := redis.Values(do("XRANGE", "events", "-", "+"))
 			must.Succeed(t, err)
-			for _, entry := range list { // Each entry has an id, and then its fields and values.
+			for _, entry := range list { // Each entry is a pair of its id and its fields.
 				fields, err := redis.StringMap(entry.([]any)[1], nil)
 				must.Succeed(t, err)
 				all = append(all, stored{fields["message-id"], []byte(fields["event"])})

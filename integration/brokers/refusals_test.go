@@ -20,14 +20,14 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// outcome is what became of some events.
+// outcome is the result of a delivery of some events.
 type outcome struct {
-	left   []bool
-	log    string
-	failed float64 // the value of the metric for failed events
+	left   []bool  // for each event, whether it was not delivered
+	log    string  // what the sender has logged
+	failed float64 // the count of failures in the sender's metrics
 }
 
-// deliver gives one event for each key to a new sender.
+// deliver lets a new sender deliver one event for each key to url.
 func deliver(t *testing.T, url, secret string, keys ...string) outcome {
 	t.Helper()
 	var log bytes.Buffer
@@ -70,13 +70,15 @@ func takes(t *testing.T, url string, keys ...string) {
 	}
 }
 
-// refuses checks that a target refuses an event. The event must be kept for a retry, the metric
-// must count the failure, and the log must have the reason.
+// refuses checks that a target refuses an event: the sender keeps the event for a retry, counts a
+// failure, and logs a message that matches reason.
 func refuses(t *testing.T, url, reason string) {
 	t.Helper()
 	deliver(t, url, secret, "refused").want(t, url, reason, true)
 }
 
+// want checks that the delivery has left the given events undelivered, has counted one failure, and
+// has logged a message that matches reason.
 func (o outcome) want(t *testing.T, url, reason string, left ...bool) {
 	t.Helper()
 	if !slices.Equal(o.left, left) || o.failed != 1 || !regexp.MustCompile(reason).MatchString(o.log) {
@@ -84,18 +86,20 @@ func (o outcome) want(t *testing.T, url, reason string, left ...bool) {
 	}
 }
 
-// sizeLimit is a limit of brokers that only the event of largeKey exceeds.
+// sizeLimit is the largest message, in bytes, that the tests let a broker accept. Only the event
+// for largeKey is larger.
 const sizeLimit = 1200
 
+// largeKey is a key of 1,000 bytes that is hard to compress.
 var largeKey = func() (key string) {
-	for i := 0; len(key) < 1000; i++ { // Make a key that is hard to compress.
+	for i := 0; len(key) < 1000; i++ {
 		key += fmt.Sprintf("%x", uint32(i+1)*2654435761)
 	}
 	return key
 }()
 
-// limitsSize checks that an event above sizeLimit is kept for a retry, and does not block smaller
-// events.
+// limitsSize checks that a broker refuses an event above sizeLimit, and that the small events
+// behind it are delivered all the same.
 func limitsSize(t *testing.T, url string) {
 	t.Helper()
 	keys := []string{largeKey}
@@ -107,14 +111,14 @@ func limitsSize(t *testing.T, url string) {
 	deliver(t, url, secret, keys...).want(t, url, "too large", left...)
 }
 
-// testLogin checks that the broker's refusal of a wrong password is reported.
+// testLogin checks that a delivery with a wrong password fails, and that the log says why.
 func testLogin(t *testing.T, url string) {
 	t.Helper()
 	deliver(t, url, "hunter2", "k").want(t, url, "(?i)password|authoriz|authentic|EOF|closed the connection", true)
 }
 
-// testHosts checks that each host of a URL with TLS must show a certificate for its own name. The
-// certificate does not name localhost.
+// testHosts checks TLS for a URL that names several hosts: each host must show a certificate for
+// its own name. The broker's certificate is valid for 127.0.0.1, but not for localhost.
 func testHosts(t *testing.T, url string) {
 	t.Helper()
 	broken := harness.Listen(t, "127.0.0.1")
