@@ -27,7 +27,7 @@ type client struct {
 	user    account.User
 }
 
-// answer is a reply.
+// answer is the gateway's reply to a request.
 type answer struct {
 	status int
 	header http.Header
@@ -44,7 +44,7 @@ func (a answer) String() string {
 	return fmt.Sprintf("%d %s", a.status, b)
 }
 
-// do sends one request. In headers, each name is followed by its value.
+// do signs and sends one request. headers is a list of pairs: name, value, name, value.
 func (c *client) do(method, target string, body []byte, headers ...string) answer {
 	sum := sha256.Sum256(body)
 	return c.send(c.request(method, target, bytes.NewReader(body), int64(len(body)), hex.EncodeToString(sum[:]),
@@ -63,9 +63,9 @@ func (c *client) request(method, target string, body io.Reader, length int64, ha
 	r.Header.Set("X-Amz-Content-Sha256", hash)
 	key := aws.Credentials{AccessKeyID: c.user.Keys[0].AccessKey, SecretAccessKey: c.user.Keys[0].Secret}
 	if err := signer.SignHTTP(context.Background(), key, r, hash, "s3", "us-east-1", time.Now()); err != nil {
-		panic(err) // Only a mistake in the test can make a request unfit for signing.
+		panic(err) // Only a mistake in the test can get here.
 	}
-	r.Header.Set("Content-Length", strconv.FormatInt(length, 10)) // net/http sets it too, even to 0.
+	r.Header.Set("Content-Length", strconv.FormatInt(length, 10)) // net/http sets this header too, even for 0.
 	return r
 }
 
@@ -75,7 +75,8 @@ const statusCut = 599
 func (c *client) send(r *http.Request) (a answer) {
 	w := httptest.NewRecorder()
 	w.Body.Grow(1 << 10)
-	defer func() { // Treat an aborted handler as net/http does.
+	// A handler aborts its reply with a panic. Recover from that, as net/http does.
+	defer func() {
 		if p := recover(); p == http.ErrAbortHandler { //nolint:errorlint // the sentinel itself
 			a = answer{status: statusCut}
 		} else if p != nil {
@@ -84,7 +85,8 @@ func (c *client) send(r *http.Request) (a answer) {
 	}()
 	c.gateway.ServeHTTP(w, r)
 	header := http.Header{}
-	// Make the names canonical, as a client would see them. S3 spells ETag differently from Go.
+	// Make the header names canonical, as a real client does. S3 writes "ETag", and Go looks for
+	// "Etag".
 	for name, v := range w.Header() {
 		header[http.CanonicalHeaderKey(name)] = v
 	}
@@ -127,7 +129,7 @@ func (c *client) list(bucket string, n int) (all []listed, err error) {
 	}
 }
 
-// upload is an item in the reply of ListMultipartUploads.
+// upload is one entry in the reply to ListMultipartUploads.
 type upload struct{ Key, UploadId string }
 
 func (c *client) uploads(bucket string) ([]upload, error) {

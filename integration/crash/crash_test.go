@@ -18,9 +18,12 @@ import (
 
 // workload is the load before and during the power cuts.
 type workload struct {
-	workers, steps, huge int
-	// On average, the test cuts the power at one of this many sync points. With 1 it cuts at each
-	// sync point, and tries each way in which unsynced writes can survive.
+	workers int
+	steps   int // operations for each worker
+	huge    int // how many bodies above 1 MiB each worker may send
+
+	// On average, the power is cut at one in sample sync points. With 1, it is cut at every sync
+	// point, three times: keeping none, all and some of the unsynced changes.
 	sample int
 }
 
@@ -46,27 +49,26 @@ func TestPowerCut(t *testing.T) {
 	}
 }
 
-// sampler watches the syncs of a file system, and records at some of them what a power cut would
-// leave.
+// sampler simulates power cuts at a sample of the sync points of a file system. It clones the state
+// that each cut would leave, while the cluster runs on.
 type sampler struct {
 	fs     *memfs.FS
 	local  *memfs.FS
-	boot   uint64 // the boot number that the recoveries get
-	every  int
+	boot   uint64 // the boot number with which a cluster recovers from the cuts
+	every  int    // one in this many sync points is chosen, on average
 	told   *history
-	out    func(point)
+	out    func(point) // receives each crash point
 	seed   uint64
-	prefix string
+	prefix string // starts the description of each crash point
 
-	mu   sync.Mutex
-	rng  *rand.Rand
-	seen int
-	// early has earlier states of the mount. Another host may have one of them in its cache when it
-	// recovers.
-	early *memfs.FS
+	mu    sync.Mutex
+	rng   *rand.Rand
+	seen  int       // the number of sync points so far
+	early *memfs.FS // an earlier state of the mount, which another host may have in its cache when it recovers
 }
 
-// hook returns the function that the file system calls at each sync point.
+// hook returns the function that the file system calls at each sync point. when is "before" or
+// "after" the sync.
 func (s *sampler) hook(when string) func(op, file string) {
 	return func(op, file string) {
 		s.mu.Lock()
@@ -74,25 +76,27 @@ func (s *sampler) hook(when string) func(op, file string) {
 		n := s.seen
 		chosen := s.every == 1 || s.rng.IntN(s.every) == 0
 		first := s.rng.IntN(3)
-		count := 1
 		s.mu.Unlock()
 		if !chosen {
 			return
 		}
+
+		// A cut keeps none, all or some of the unsynced changes. A full run tries all three, and a
+		// sample tries a random one.
+		count := 1
 		if s.every == 1 {
 			count = 3
 		}
 		var points []point
-		// Freeze the history, so that it and the files are of the same moment.
+		// Lock the history while the files are cloned, so that both are from the same moment.
 		s.told.frozen(func(told *history) {
 			for k := range count {
 				keep := []memfs.Keep{memfs.Nothing, memfs.Everything, memfs.Some(s.seed + uint64(n))}[(first+k)%3]
 				p := point{fs: s.fs.CrashClone(keep), boot: s.boot, told: told, seed: s.seed + uint64(3*n+k),
 					what: fmt.Sprintf("%spoint %d, %s %s of %s, keep %s", s.prefix, n, when, op, file,
 						[]string{"nothing", "everything", "some"}[(first+k)%3])}
-				// In every second case the local files survive, as after a kill or a reboot of the
-				// same host. In the others, only the higher boot number shows that the old owner
-				// has ended.
+				// Half of the recoveries have the host-local files, as after a reboot. The others
+				// have lost them, and see a stale cache of the mount.
 				if n%2 == 0 {
 					p.local = s.local.CrashClone(memfs.Everything)
 				} else {
@@ -107,7 +111,8 @@ func (s *sampler) hook(when string) func(op, file string) {
 	}
 }
 
-// earlier returns the state of the mount at a random earlier sync point, or its present state.
+// earlier returns a past state of the mount. It replaces that state by the present one in about
+// every fourth call.
 func (s *sampler) earlier() *memfs.FS {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -117,6 +122,7 @@ func (s *sampler) earlier() *memfs.FS {
 	return s.early
 }
 
+// watch starts or stops the sampling.
 func (s *sampler) watch(on bool) {
 	if !on {
 		s.fs.OnSync(nil)
@@ -127,13 +133,15 @@ func (s *sampler) watch(on bool) {
 	s.fs.BeforeSync(s.hook("before"))
 }
 
+// cutPower runs a workload, and meanwhile checks the recovery from each crash point that the
+// sampler chooses.
 func cutPower(t *testing.T, seed uint64, l workload) {
 	ctx := t.Context()
 	m, fs := newMachine(t)
 	points := make(chan point, 8)
 	var tried, again atomic.Int64
 	var crews sync.WaitGroup
-	// Use more goroutines than processors, because a recovery may wait for a lease.
+	// Start more goroutines than there are processors, because a recovery may wait for a lease.
 	for range min(4*runtime.GOMAXPROCS(0), 16) {
 		crews.Go(func() {
 			for p := range points {
@@ -167,10 +175,11 @@ func cutPower(t *testing.T, seed uint64, l workload) {
 	}
 }
 
-// runLoad runs a cluster and its clients to the end.
+// runLoad starts a cluster, runs the workload on it, and stops it. It returns the number of
+// acknowledged operations.
 func runLoad(ctx context.Context, m machine, h *history, seed uint64, l workload) (acked int, err error) {
-	// The lease must be long enough for a busy machine. But it cannot be much longer, because the
-	// next owner waits by this unit after an unreadable claim.
+	// The lease must be long enough not to lapse during the run. But a new owner that finds an
+	// unreadable claim waits for a multiple of this unit, so it must not be very long.
 	w, err := start(ctx, m, worldOptions{unit: 2 * time.Second})
 	if err != nil {
 		return 0, err
@@ -212,15 +221,16 @@ func runLoad(ctx context.Context, m machine, h *history, seed uint64, l workload
 	return h.copy().acked, err
 }
 
-// recoverTwice recovers from a crash. Every fourth time it cuts the power again at some sync points
-// of the recovery, and after some more work.
+// recoverTwice checks the recovery from a crash point. For every fourth point, it also cuts the
+// power again: at some sync points of the recovery, and after some more work. It counts these
+// second crashes in again.
 func recoverTwice(ctx context.Context, p point, again *atomic.Int64) error {
 	if p.seed%4 != 0 {
 		_, err := p.recover(ctx)
 		return err
 	}
-	// The second crash happens on a clone of the first crash's files. No client sends requests to
-	// that clone, so the history stays the same.
+	// Collect the second crash points during a recovery on a clone of the files. No client sends
+	// requests to that cluster, so the history stays the same.
 	local := p.local
 	if local == nil {
 		local = memfs.New()

@@ -17,7 +17,7 @@ import (
 	"ostor/internal/testkit/testseed"
 )
 
-// ways are the kinds of file operations that the test lets fail.
+// failingOps lists the kinds of file operations that TestNthOperationFails lets fail.
 var ways = []struct {
 	name string
 	ops  faultfs.Op
@@ -46,10 +46,12 @@ func TestNthOperationFails(t *testing.T) {
 	}
 }
 
-// faultSteps is the number of requests in a run. It is small, because the run is repeated for each
-// operation that fails.
+// faultSteps is the number of client operations in one run. It is small, because the run is
+// repeated for each file operation that is made to fail.
 const faultSteps = 30
 
+// failNth counts the file operations of the kinds ops in a run without faults. Then it repeats the
+// run for each of them, or for a sample, and lets that operation fail.
 func failNth(t *testing.T, seed uint64, ops faultfs.Op) {
 	ctx := t.Context()
 	m, fs := newMachine(t)
@@ -100,6 +102,8 @@ func failNth(t *testing.T, seed uint64, ops faultfs.Op) {
 		refused.Load())
 }
 
+// failOne does a run in which the n-th file operation of the kinds ops fails, and checks the
+// recovery. It returns how many requests failed, and whether the run reached that operation.
 func failOne(ctx context.Context, t *testing.T, seed uint64, ops faultfs.Op, n int) (refused int, fired bool,
 	err error) {
 	m, fs := newMachine(t)
@@ -110,7 +114,8 @@ func failOne(ctx context.Context, t *testing.T, seed uint64, ops faultfs.Op, n i
 	if err != nil {
 		return refused, true, err
 	}
-	// The process ends, as after the failure of a service. Sometimes the machine crashes too.
+	// The process exits, as it does after a service has failed. In two of three runs the machine
+	// crashes too, and loses unsynced changes.
 	keep := []memfs.Keep{memfs.Everything, memfs.Nothing, memfs.Some(seed + uint64(n))}[n%3]
 	p := point{fs: fs.CrashClone(keep), local: local.CrashClone(memfs.Everything), boot: 2, told: h,
 		seed: seed + uint64(n), loose: true}
@@ -118,14 +123,14 @@ func failOne(ctx context.Context, t *testing.T, seed uint64, ops faultfs.Op, n i
 	return refused, broken.Fired() > 0, err
 }
 
-// faultRun runs a cluster and one client on m, until the client is done or failed requests have
-// brought the cluster down. It returns an error only for something that even a failed operation
-// does not excuse.
+// faultRun runs a cluster and one client on m. It stops early if the cluster does not start, or if
+// many requests fail. Such failures are expected, and refused counts them. It returns an error only
+// for what no I/O error excuses, such as a wrong reply or a panic.
 func faultRun(ctx context.Context, m machine, seed uint64) (h *history, refused int, err error) {
 	h = newHistory()
 	w, err := start(ctx, m, worldOptions{unit: time.Minute})
 	if err != nil {
-		return h, 1, nil // a refused start loses nothing
+		return h, 1, nil // A cluster that refuses to start loses no data.
 	}
 	defer func() {
 		_ = w.Close() // A service that has failed may also fail to close.
@@ -161,8 +166,8 @@ func faultRun(ctx context.Context, m machine, seed uint64) (h *history, refused 
 	return h, k.failed, nil
 }
 
-// TestHarnessSees runs the cluster on a disk that ignores syncs. The comparison with the history
-// must notice it.
+// TestHarnessSees checks that these tests can notice a loss of data. It runs the cluster on a disk
+// that ignores syncs, and the comparison with the history must fail.
 func TestHarnessSees(t *testing.T) {
 	t.Parallel()
 	ctx := t.Context()

@@ -24,6 +24,7 @@ func (v *value) String() string {
 	return fmt.Sprintf("%d bytes %x", len(v.data), v.data[:min(len(v.data), 8)])
 }
 
+// is reports whether the reply to a GET shows this value.
 func (v *value) is(a answer) bool {
 	if v == nil {
 		return a.status == 404
@@ -33,10 +34,12 @@ func (v *value) is(a answer) bool {
 
 // state is the state of one key as clients know it. It is immutable.
 type state struct {
-	acked *value
-	maybe []*value // results of unanswered requests: each may have happened or not
+	acked *value   // what the last acknowledged request has written
+	maybe []*value // what later, unanswered requests write; each may have taken effect or not
 }
 
+// allows reports whether the reply to a GET shows a value that the key may have, and returns that
+// value.
 func (s state) allows(a answer) (*value, bool) {
 	for _, v := range append([]*value{s.acked}, s.maybe...) {
 		if v.is(a) {
@@ -52,11 +55,11 @@ type part struct {
 	data []byte
 }
 
-// multipart is an upload that was created, and neither completed nor aborted. It is immutable.
+// multipart is a multipart upload that has not been completed or aborted. It is immutable.
 type multipart struct {
 	id    string
-	parts []part // the acknowledged parts, numbered from 1
-	open  bool   // no request to end it was sent, and no part is being sent
+	parts []part // the acknowledged parts; parts[0] has the number 1
+	open  bool   // no part is in flight, and nobody has asked to complete or abort the upload
 }
 
 // name is a key in a bucket.
@@ -66,14 +69,15 @@ func (n name) target() string {
 	return "/" + n.bucket + "/" + (&url.URL{Path: n.key}).EscapedPath()
 }
 
-// history has the replies of all clients. It is safe for concurrent use.
+// history records what the clients have sent, and which requests were acknowledged. It is safe for
+// concurrent use.
 type history struct {
 	mu      sync.Mutex
 	user    account.User
-	buckets map[string]bool // true if the creation was acknowledged, false if it was only sent
+	buckets map[string]bool // true if the creation was acknowledged, false if it was only requested
 	keys    map[name]state
 	uploads map[name]multipart
-	flying  map[string]int64 // the bytes of each worker's unanswered request
+	flying  map[string]int64 // for each worker, the bytes of its unanswered request
 	acked   int              // the number of acknowledged operations
 }
 
@@ -82,7 +86,7 @@ func newHistory() *history {
 		flying: map[string]int64{}}
 }
 
-// frozen calls fn with a copy of the history, while no operation can begin or end.
+// whileLocked calls fn with a copy of the history. No request can begin or end until fn returns.
 func (h *history) frozen(fn func(*history)) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -117,7 +121,7 @@ func (h *history) get(n name) state {
 	return h.keys[n]
 }
 
-// begin notes a request that gives the key a value.
+// begin records that a request which sets the key n to v is about to be sent.
 func (h *history) begin(n name, v *value) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -125,7 +129,7 @@ func (h *history) begin(n name, v *value) {
 	h.keys[n] = state{s.acked, append(slices.Clone(s.maybe), v)}
 }
 
-// done notes that the last request was acknowledged.
+// done records that the request which sets the key n to v was acknowledged.
 func (h *history) done(n name, v *value) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -144,7 +148,8 @@ func (h *history) setUpload(n name, m *multipart) {
 	h.acked++
 }
 
-// fly notes that a worker sends a request with this many bytes. 0 means that it was answered.
+// setInFlight records the size of the request that a worker is sending. 0 means that the request
+// was answered.
 func (h *history) fly(worker string, bytes int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -159,13 +164,12 @@ func (h *history) names() []name {
 }
 
 func sorted[V any](m map[name]V) []name {
-	return slices.SortedFunc(maps.Keys(m), func(a,
-		b name) int {
+	return slices.SortedFunc(maps.Keys(m), func(a, b name) int {
 		return bytes.Compare([]byte(a.bucket+"/"+a.key), []byte(b.bucket+"/"+b.key))
 	})
 }
 
-// content returns bytes that depend on the seed.
+// content returns random bytes that depend only on the seed.
 func content(seed uint64, size int) *value {
 	b := make([]byte, size)
 	var s [32]byte

@@ -11,9 +11,9 @@ import (
 	"ostor/internal/testkit/longtest"
 )
 
-// TestFailedCallsLandLate lets each kind of call on each kind of file report a failure, and take
-// effect later. Unlike in the tests of single servers, real leases decide here who inherits the
-// files, and calls on the control files fail too.
+// TestFailedCallsLandLate lets each kind of call on each kind of file fail, but take effect later.
+// No acknowledged request may be lost. Unlike the tests of single servers, it has real leases,
+// which decide who inherits the files, and it also hits the control files.
 func TestFailedCallsLandLate(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "runs a cluster for each failing operation")
@@ -33,7 +33,7 @@ func TestFailedCallsLandLate(t *testing.T) {
 	})
 }
 
-// lateCluster adapts a whole cluster to latetest.Service.
+// lateCluster is a whole cluster in the form of a latetest.Service.
 type lateCluster struct {
 	t    *testing.T
 	m    machine
@@ -42,8 +42,8 @@ type lateCluster struct {
 	w    *world
 }
 
-// Start starts the cluster, and finds out what has become of the requests that the last process has
-// not answered.
+// Start starts the cluster on mount. It then finds out, for the history, which of the previous
+// process's unanswered requests have taken effect.
 func (l *lateCluster) Start(mount fsbackend.FS) (err error) {
 	l.m.mount = mount
 	l.m.boot++
@@ -64,7 +64,7 @@ func (l *lateCluster) Work(round int) error {
 	k.faulty = true
 	for range 6 {
 		if err := k.step(); err != nil {
-			l.t.Fatal(err) // A failed call of the file system never excuses a wrong reply.
+			l.t.Fatal(err) // A failed call may cause a 5xx, but never a wrong reply.
 		}
 		if k.failed > 0 {
 			return fmt.Errorf("a request has failed\nlog:\n%s", l.w.log.tail())

@@ -24,7 +24,7 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// shutBody ends after some bytes, like a connection that is cut.
+// cutBody is a request body that ends with io.ErrUnexpectedEOF, as if its connection were cut.
 type shutBody struct{ r io.Reader }
 
 func (b shutBody) Read(p []byte) (int, error) {
@@ -35,14 +35,14 @@ func (b shutBody) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// yard is a running cluster with some objects. The tests send it requests that fail, and check that
-// its used space does not change.
+// yard is a running cluster with four objects. Tests use it to check that requests leave no bytes
+// behind.
 type yard struct {
 	t      *testing.T
 	w      *world
 	c      *client
 	clock  *fake.Clock // the clock of the name servers
-	before usage
+	before usage       // the space that the four objects use
 }
 
 func newYard(t *testing.T) *yard {
@@ -79,10 +79,11 @@ func (y *yard) want(status int, a answer) answer {
 	return a
 }
 
-// clean checks that a failed request has left neither bytes nor a name behind.
+// clean checks that, after garbage collection, the cluster has only its four objects: no other
+// bytes, no other names, and no guards.
 func (y *yard) clean(what string) {
 	y.t.Helper()
-	// Wait for the space, because a server may free its blocks only just after its reply.
+	// Retry, because a server can keep blocks for a moment after it has replied.
 	harness.Within(time.Minute).Every(10 * time.Millisecond).Reached(func() bool {
 		must.Succeed(y.t, y.w.collect(y.t.Context()))
 		return y.w.usage() == y.before
@@ -102,12 +103,12 @@ func (y *yard) clean(what string) {
 	}
 }
 
-// bodySizes has a size for each way to store a body: in a name server, in an object server's log,
+// bodySizes has sizes for each way to store a body: in the name server, in an object server's log,
 // in one block, and in several blocks.
 var bodySizes = []int{2048, 2049, 60 << 10, 200 << 10, hugeBytes}
 
-// TestBadBodies sends wrong bodies to a new key, to an existing key, and as a part. The old object
-// must stay, and no byte of the new one.
+// TestBadBodies sends truncated and wrongly signed bodies to a new key, to an existing key, and as
+// a part. The old object must stay, and no byte of the refused body may remain.
 func TestBadBodies(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "runs a cluster for each kind of body")
@@ -162,7 +163,7 @@ func TestBadBodies(t *testing.T) {
 	for _, bad := range bads {
 		for _, size := range bodySizes {
 			targets := []string{"/box/new", "/box/kept-1", "/box/parted?partNumber=1&uploadId=" + uploadID}
-			if size == hugeBytes { // Each further case would take long with this size.
+			if size == hugeBytes { // Huge bodies are slow, so try only one target.
 				targets = targets[:1]
 			}
 			for _, target := range targets {
@@ -177,7 +178,8 @@ func TestBadBodies(t *testing.T) {
 	if a := y.c.do("GET", "/box/kept-1", nil); !content(1, 60<<10).is(a) {
 		t.Errorf("the old object has become %d with %d bytes", a.status, len(a.body))
 	}
-	// The same requests succeed with right bodies. That shows that only the bodies were refused.
+	// The same requests succeed with correct bodies. This proves that the gateway refused them
+	// because of their bodies.
 	b := content(98, 200<<10)
 	chunked, r := y.c.chunked("/box/new", b.data)
 	r.Body = io.NopCloser(bytes.NewReader(chunked))
@@ -191,6 +193,7 @@ func TestBadBodies(t *testing.T) {
 	y.clean("in the end")
 }
 
+// begin starts a multipart upload, and returns its id.
 func (c *client) begin(y *yard, target string) string {
 	y.t.Helper()
 	a := y.want(200, c.do("POST", target+"?uploads=", nil))
@@ -199,8 +202,9 @@ func (c *client) begin(y *yard, target string) string {
 	return id
 }
 
-// TestAbortedUploads aborts uploads with parts, with repeated parts, and with a part that is still
-// being sent. It also completes an upload without all of its parts.
+// TestAbortedUploads checks that aborted uploads leave no bytes behind, also with repeated parts,
+// and with a part that is still being sent. It also checks that a completion frees the parts that
+// it leaves out.
 func TestAbortedUploads(t *testing.T) {
 	t.Parallel()
 	y := newYard(t)
@@ -246,11 +250,13 @@ func TestAbortedUploads(t *testing.T) {
 	y.clean("a completed upload that was deleted")
 }
 
-// gatedBody is a body that blocks before a certain byte, until the test lets it go on.
+// gatedBody is a request body that blocks in the middle until the test lets it go on.
 type gatedBody struct {
-	r             io.Reader
-	at, n         int
-	reached, open chan struct{}
+	r       io.Reader
+	at      int           // the offset at which it blocks
+	n       int           // the bytes read so far
+	reached chan struct{} // is closed when the body blocks
+	open    chan struct{} // the test closes it to let the body go on
 }
 
 func (g *gatedBody) Read(p []byte) (int, error) {
@@ -264,8 +270,9 @@ func (g *gatedBody) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// TestExpiredGuards leaves bytes without a name, as a gateway does when it dies during an upload.
-// It also tries to give a name to bytes whose guard has expired.
+// TestExpiredGuards writes bytes and gives them no name, as a gateway does that dies during a PUT.
+// The bytes must stay until their guard expires, and be freed afterwards. A late attempt to give
+// them a name must fail.
 func TestExpiredGuards(t *testing.T) {
 	t.Parallel()
 	y := newYard(t)
@@ -348,8 +355,8 @@ func (c *client) chunked(target string, b []byte) ([]byte, *http.Request) {
 	}
 }
 
-// spoilt returns a copy of a chunked request in which the first or the last chunk has a wrong
-// signature.
+// withBadSignature sets the body of r to chunked, with a wrong signature in the first or the last
+// chunk.
 func (c *client) spoilt(r *http.Request, chunked []byte, last bool) *http.Request {
 	const mark = "chunk-signature="
 	at := bytes.Index(chunked, []byte(mark))
@@ -366,8 +373,8 @@ func (c *client) spoilt(r *http.Request, chunked []byte, last bool) *http.Reques
 	return r
 }
 
-// trailing returns a PUT with one unsigned chunk and a CRC32 in its trailer. off is added to that
-// CRC32, to make it wrong.
+// trailing returns a PUT whose body is one unsigned chunk with a CRC32 in the trailer. It adds off
+// to the checksum, so any value but 0 makes the checksum wrong.
 func (c *client) trailing(target string, b []byte, off uint32) *http.Request {
 	sum := crc32.ChecksumIEEE(b) + off
 	var out bytes.Buffer

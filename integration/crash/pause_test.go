@@ -80,8 +80,8 @@ func (r *pausedRun) endLoad() {
 	r.running.Wait()
 }
 
-// pause blocks the results of all operations of the mount until end is called. It also advances the
-// clock of the leases by d.
+// pause simulates a machine that hangs for the time d. It advances the clock of the leases by d,
+// and delays the results of all operations on the mount until end is called.
 func (r *pausedRun) pause(d time.Duration) (end func()) {
 	thaw := make(chan struct{})
 	r.mount.Add(faultfs.Rule{Delay: 1, Then: func() { <-thaw }})
@@ -103,8 +103,8 @@ func (r *pausedRun) cut(seed uint64) (p point) {
 
 var pauseProfile = lease.Test
 
-// pauses has the lengths that matter for a lease: shorter than a renewal, around the lease's
-// deadline, around the time that a successor waits, and very long.
+// pauses has the lengths of the pauses: less than a renewal interval, just below and at the lease's
+// validity, once and twice the time that a new owner waits, and days.
 var pauses = []time.Duration{pauseProfile.N, pauseProfile.Validity() - pauseProfile.N, pauseProfile.Validity(),
 	pauseProfile.Wait(), 2 * pauseProfile.Wait(), 72 * time.Hour}
 
@@ -135,9 +135,9 @@ func TestPauses(t *testing.T) {
 	}
 }
 
-// TestSuccessorDuringAPause lets another host take the services over while the first host pauses.
-// The successor must have every write that the first host has acknowledged, before or after its
-// pause. So must a recovery from a power cut.
+// TestSuccessorDuringAPause lets another host take over the services while the first host is
+// paused. The new host must have everything that the first host has acknowledged, before or after
+// its pause. The same must hold after a power cut.
 func TestSuccessorDuringAPause(t *testing.T) {
 	t.Parallel()
 	seed := testseed.New(t)
@@ -157,7 +157,7 @@ func TestSuccessorDuringAPause(t *testing.T) {
 			}
 			defer func() { _ = next.Close() }()
 			end()
-			r.running.Wait() // The clients end when each has got an error.
+			r.running.Wait() // Each client stops at its first error.
 			for _, id := range r.services() {
 				if l := r.Owner(id); l.Check() == nil {
 					t.Errorf("generation %d goes on", l.Generation())
@@ -167,8 +167,9 @@ func TestSuccessorDuringAPause(t *testing.T) {
 			if err != nil {
 				t.Fatalf("the successor: %v", err)
 			}
-			// Tolerate a stop that has timed out. A stop waits for a renewal only while the lease
-			// is valid, and these leases are so short that a busy machine can take longer.
+			// Tolerate a stop that gives up on the mount. A stop waits for a running renewal only
+			// while the lease is valid, and these leases are so short that a busy machine can take
+			// longer.
 			if err := next.end(); err != nil && !strings.Contains(err.Error(), "still waits for the mount") {
 				t.Fatalf("the stop of the successor: %v", err)
 			}

@@ -13,20 +13,20 @@ import (
 	"ostor/internal/cluster"
 )
 
-// point is what a power cut leaves: the files, and what the clients were told.
+// crashPoint is what a power cut leaves behind: the files, and what the clients know.
 type point struct {
-	fs    *memfs.FS
-	local *memfs.FS // the host's local files; nil for a new disk
-	cache *memfs.FS // the page cache of another host that recovers; nil if it is empty
-	boot  uint64
-	told  *history // the replies that clients have got until the cut
-	what  string
+	fs    *memfs.FS // the mount
+	local *memfs.FS // the host-local files, or nil if they are lost, as with a new disk
+	cache *memfs.FS // if local is nil: a stale state of the mount in the recovering host's page cache, or nil
+	boot  uint64    // the boot number of the recovering host
+	told  *history  // the replies that the clients had got before the cut
+	what  string    // describes the point in messages
 	seed  uint64
-	loose bool // requests failed, and may have left bytes behind
+	loose bool // requests have failed before the cut, and may have left bytes behind
 }
 
-// later is the clock of the name servers after a recovery. It is so far ahead that all earlier
-// guards have expired.
+// later is the clock of the name servers after a recovery. It runs eight days ahead, so that all
+// guards from before the crash have expired.
 func later() time.Time { return time.Now().Add(8 * 24 * time.Hour) }
 
 func (p point) machine() machine {
@@ -41,8 +41,9 @@ func (p point) machine() machine {
 
 var recovered = worldOptions{clock: later, unit: 2 * time.Second}
 
-// recover starts a cluster after a crash, compares it with the history, and goes on working. It
-// returns a history in which the outcome of each request is known.
+// recover starts a cluster on the crashed files, compares it with the history, checks its used
+// space, and sends it some more requests. It returns the new history, which has no unanswered
+// requests.
 func (p point) recover(ctx context.Context) (*history, error) {
 	w, err := start(ctx, p.machine(), recovered)
 	if err != nil {
@@ -59,7 +60,9 @@ func (p point) recover(ctx context.Context) (*history, error) {
 		_ = w.Close()
 		return nil, fmt.Errorf("%w\nlog:\n%s", err, w.log.tail())
 	}
-	if p.seed%3 == 0 { // Stop cleanly, so that the next owner inherits the files.
+	// In a third of the cases, also stop cleanly and start again, so that a new owner inherits the
+	// files.
+	if p.seed%3 == 0 {
 		if err := w.end(); err != nil {
 			return nil, fmt.Errorf("stop: %w", err)
 		}
@@ -81,25 +84,29 @@ func (p point) recover(ctx context.Context) (*history, error) {
 	return h, w.log.problem()
 }
 
-// verify compares a cluster with the history. It returns a history in which the outcome of each
-// request is known.
+// verify is like settle, but works on a copy of the history, and returns that copy.
 func (w *world) verify(ctx context.Context, told *history) (*history, error) {
 	h := told.copy()
 	return h, w.settle(ctx, h)
 }
 
-// settle compares a cluster with the history, and notes there what has become of each unanswered
-// request. It notes its own requests too, so the history is still true after an error.
+// settle compares a cluster with the history h, and records in h whether each unanswered request
+// has taken effect. It records its own requests too, so h is still true after an error.
 func (w *world) settle(ctx context.Context, h *history) error {
 	u, err := w.user(ctx)
 	if err != nil {
 		return fmt.Errorf("the user: %w", err)
 	}
-	if len(h.user.Keys) > 0 && (u.ID != h.user.ID || u.Keys[0].Secret != h.user.Keys[0].Secret) {
-		return fmt.Errorf("user %v has become %v", h.user.ID, u.ID)
+	if len(h.user.Keys) > 0 { // The creation of the user was acknowledged.
+		if u.ID != h.user.ID || u.Keys[0].Secret != h.user.Keys[0].Secret {
+			return fmt.Errorf("user %v has become %v", h.user.ID, u.ID)
+		}
 	}
 	h.user = u
 	c := &client{w.gateway, u}
+
+	// A bucket may exist only if it was requested, and may be missing only if it was not
+	// acknowledged.
 	for _, b := range buckets {
 		acked, known := h.buckets[b]
 		switch a := c.do("HEAD", "/"+b, nil); {
@@ -114,6 +121,8 @@ func (w *world) settle(ctx context.Context, h *history) error {
 		}
 		h.buckets[b] = true
 	}
+
+	// Each key must have its acknowledged value, or the value of an unanswered request.
 	for _, n := range h.names() {
 		s := h.keys[n]
 		a := c.do("GET", n.target(), nil)
@@ -141,7 +150,8 @@ func (w *world) settle(ctx context.Context, h *history) error {
 	return w.check(ctx)
 }
 
-// matchesLists compares listings with the settled history.
+// matchesLists checks that the listing of each bucket shows exactly the acknowledged keys and sizes
+// of the history.
 func (h *history) matchesLists(c *client) error {
 	for i, b := range buckets {
 		got, err := c.list(b, []int{1000, 3}[i%2])
@@ -198,14 +208,15 @@ func (h *history) settleUploads(c *client) error {
 // orphans counts the recoveries that found bytes without a name and without a guard.
 var orphans atomic.Int64
 
-// tidy collects all garbage. Then it checks that the object servers store as many bytes as the
-// names refer to, although copies may share their space. Only unanswered requests may leave more
-// bytes, because a power cut can keep their bytes and lose their guard (docs/design/objects.md).
+// checkSpace collects all garbage, and then compares the bytes on the object servers with the sizes
+// of all objects that have a name. No bytes may be missing. Extra bytes are allowed only for
+// requests that were unanswered at the crash, because a power cut can keep an object's bytes and
+// lose their guard (docs/design/objects.md). The check allows for copies that share space.
 func (w *world) tidy(ctx context.Context, h *history, p point) error {
 	if err := w.collect(ctx); err != nil {
 		return fmt.Errorf("collect: %w", err)
 	}
-	var sizes atomic.Int64 // the sum of the sizes of all named objects
+	var sizes atomic.Int64 // the total size of all objects that have a name
 	for _, n := range w.Names {
 		err := n.EachLink(ctx, func(_ cluster.ServiceID, _ cluster.Referrer, size int64) error {
 			sizes.Add(size)
@@ -231,19 +242,22 @@ func (w *world) tidy(ctx context.Context, h *history, p point) error {
 		flying += n
 	}
 	got := w.usage()
-	// Leave out the 48 bytes that each copy takes although it shares the space of its source.
-	got.live = max(stored.Load(), got.live-48*got.objects)
-	hasLeftovers := got.live > want+flying && !p.loose
-	if stored.Load() < want || hasLeftovers {
+	const bytesPerClone = 48 // what a copy that shares the blocks of its source needs for itself
+	got.live = max(stored.Load(), got.live-bytesPerClone*got.objects)
+	missing := stored.Load() < want
+	leaked := got.live > want+flying && !p.loose
+	if missing || leaked {
 		return fmt.Errorf("%d objects with %d bytes are left, the names have %d bytes and %d bytes were on their way",
 			got.objects, got.live, want, flying)
-	} else if got.live > want {
+	}
+	if got.live > want {
 		orphans.Add(1)
 	}
 	return w.check(ctx)
 }
 
-// workOn checks that a recovered cluster can still write, read and delete.
+// workOn checks that a recovered cluster still works: it does a few random operations, and reads
+// their keys back.
 func (w *world) workOn(ctx context.Context, h *history, seed uint64) error {
 	k := newWorker(&client{w.gateway, h.user}, h, seed, 200)
 	k.keys = 4

@@ -12,8 +12,8 @@ import (
 
 var buckets = []string{"first", "second"}
 
-// These are the sizes of bodies: none, small enough for a name server, one block,
-// the largest in an object server's log, and several blocks.
+// sizes has the sizes of bodies: empty, small enough for a name server, one block, the largest that
+// goes to an object server's log, and several blocks.
 var sizes = []int{0, 1, 2048, 4096, 60 << 10, 200 << 10}
 
 const (
@@ -21,19 +21,19 @@ const (
 	partBytes = 5 << 20 // the smallest size of a part that is not the last
 )
 
-// worker sends random requests for its own keys and notes the replies in the history. It is one
-// goroutine.
+// worker sends random requests for its own keys, and records them in the history. Only one
+// goroutine may use it.
 type worker struct {
 	client  *client
 	h       *history
 	rng     *rand.Rand
 	prefix  string
-	keys    int
-	huge    int  // how many bodies above 1 MiB the worker may still send
-	faulty  bool // requests may fail with 5xx
-	failed  int  // how many requests have failed with 5xx
-	counter uint64
-	tag     uint64
+	keys    int    // how many different keys it uses in each bucket
+	huge    int    // how many bodies above 1 MiB it may still send
+	faulty  bool   // requests may fail with 5xx
+	failed  int    // how many requests have failed with 5xx
+	counter uint64 // counts the bodies that it has made
+	tag     uint64 // is added to counter, to give each body of each worker its own seed
 }
 
 func newWorker(c *client, h *history, seed uint64, id int) *worker {
@@ -41,7 +41,7 @@ func newWorker(c *client, h *history, seed uint64, id int) *worker {
 		keys: 10, tag: seed ^ uint64(id)<<56}
 }
 
-// fresh returns new content.
+// fresh returns a body that differs from all earlier ones.
 func (w *worker) fresh(size int) *value {
 	w.counter++
 	return content(w.tag+w.counter, size)
@@ -59,7 +59,8 @@ func (w *worker) body() *value {
 	return w.fresh(sizes[w.rng.IntN(len(sizes))])
 }
 
-// failure returns an error for an unexpected reply.
+// failure returns an error for an unexpected reply. If the worker expects faults, it only counts a
+// 5xx, and returns nil.
 func (w *worker) failure(what string, a answer) error {
 	if w.faulty && a.status/100 == 5 {
 		w.failed++
@@ -178,7 +179,7 @@ func (w *worker) copy(from, to name) error {
 	a := w.client.do("PUT", to.target(), nil, "X-Amz-Copy-Source", from.target())
 	if !a.ok() || strings.Contains(string(a.body), "<Error>") {
 		if a.ok() {
-			a.status = 500 // The error is in the body of a reply that had already begun.
+			a.status = 500 // S3 reports a late error in the body of a 200.
 		}
 		return w.failure(fmt.Sprintf("copy %v to %v", from, to), a)
 	}
@@ -186,12 +187,13 @@ func (w *worker) copy(from, to name) error {
 	return nil
 }
 
-// multipart begins an upload, sends parts, and completes it, aborts it or leaves it.
+// multipart creates an upload and sends its parts. At random, it then completes the upload, aborts
+// it, or leaves it open.
 func (w *worker) multipart(n name) error {
 	if _, busy := w.h.copy().uploads[n]; busy {
 		return nil
 	}
-	w.h.setUpload(n, &multipart{}) // Until the reply arrives, there may be an upload with an unknown id.
+	w.h.setUpload(n, &multipart{}) // Until the reply comes, the upload may exist with an unknown id.
 	a := w.client.do("POST", n.target()+"?uploads=", nil)
 	var made struct{ UploadId string }
 	if !a.ok() || xml.Unmarshal(a.body, &made) != nil {
@@ -220,7 +222,7 @@ func (w *worker) multipart(n name) error {
 	switch w.rng.IntN(5) {
 	case 0: // Leave the upload open.
 		return nil
-	case 1:
+	case 1: // Abort the upload.
 		m.open = false
 		w.h.setUpload(n, &m)
 		if a := w.client.do("DELETE", n.target()+"?uploadId="+m.id, nil); !a.ok() {
@@ -267,7 +269,8 @@ func (w *worker) complete(n name, m multipart) error {
 	return nil
 }
 
-// read checks the value of a key while no other request changes it.
+// read checks that a GET of the key shows a value that the history allows. No other request may
+// change the key meanwhile.
 func (w *worker) read(n name) error {
 	s := w.h.get(n)
 	a := w.client.do("GET", n.target(), nil)

@@ -34,25 +34,25 @@ const (
 	userEmail = "alice@example.com"
 )
 
-// long reports whether the test tries all cases.
+// long reports whether OSTOR_CRASH=long asks for all cases instead of a sample.
 func long() bool { return os.Getenv("OSTOR_CRASH") == "long" }
 
-// machine is what a cluster runs on: the mount, the host's local directory, and the number of the
-// boot.
+// machine is what a cluster runs on: the mount, the host-local directory, and the number of the
+// host's boot.
 type machine struct {
 	mount fsbackend.FS
 	local fsbackend.FS
 	boot  uint64
 }
 
-// worldOptions are options of a cluster.
+// worldOptions configures a cluster.
 type worldOptions struct {
-	clock func() time.Time // clock of the name servers; nil = time.Now
-	unit  time.Duration    // the unit of time of the leases
-	lazy  bool             // turns the janitors off, so that tests must call collect
+	clock func() time.Time // the clock of the name servers; nil means time.Now
+	unit  time.Duration    // N, the unit of time of the leases
+	lazy  bool             // run no janitors in the background; the test calls collect
 
-	leaseClock lease.Clock // if it is set, leases may lapse
-	otherHost  bool        // runs as a second host, which takes the services over
+	leaseClock lease.Clock // if set, the leases use this clock and may lapse
+	otherHost  bool        // run as a second host, which takes over the services of the first
 }
 
 // world is a running cluster.
@@ -74,8 +74,7 @@ func newMachine(t testing.TB) (machine, *memfs.FS) {
 	return machine{fs, memfs.New(), 1}, fs
 }
 
-// tiny returns a geometry with small pool files, so that files are created and removed all the
-// time.
+// tiny is a pool geometry with small files, so that files are created and removed all the time.
 func tiny(pools.Pool) pools.Geometry { return pools.Geometry{BlocksPerRegion: 8, Regions: 4} }
 
 // start runs the cluster on m. After an error it stops everything that it has started.
@@ -93,8 +92,8 @@ func start(ctx context.Context, m machine, o worldOptions) (*world, error) {
 	return w, nil
 }
 
-// cluster returns the options of the servers. They have real leases, and their logs and memtables
-// are so small that they are full all the time.
+// cluster returns the options for servers with real leases. Their logs and memtables are so small
+// that they fill up all the time.
 func (o worldOptions) cluster(m machine, logger *slog.Logger) testcluster.Options {
 	host := uint64(hostID)
 	if o.otherHost {
@@ -174,7 +173,7 @@ func (w *world) check(ctx context.Context) error { return errors.Join(w.Check(ct
 // the janitors.
 func (w *world) collect(ctx context.Context) error {
 	var err error
-	for range 2 { // The second round deletes the garbage that the first round queues.
+	for range 2 { // The first round can add links to the garbage queues, and the second frees them.
 		for _, n := range w.Names {
 			err = errors.Join(err, n.CollectNow(ctx))
 		}
@@ -185,7 +184,7 @@ func (w *world) collect(ctx context.Context) error {
 	return err
 }
 
-// usage is the used space of the object servers.
+// usage is the used space of all object servers. live and allocated are in bytes.
 type usage struct{ objects, live, allocated int64 }
 
 func (w *world) usage() (u usage) {
@@ -198,10 +197,11 @@ func (w *world) usage() (u usage) {
 	return u
 }
 
-// end stops the cluster and releases the leases, so that the next owners inherit the files.
+// end stops the cluster cleanly and releases the leases, so that the next owners inherit the files.
 func (w *world) end() error { return errors.Join(w.Stop(), w.Close()) }
 
-// logSink is a log that remembers panics and the last warnings. A logged panic must fail the test.
+// logSink is a slog.Handler that keeps the last warnings, and each message about a panic. A logged
+// panic fails the test.
 type logSink struct {
 	mu   sync.Mutex
 	last []string
