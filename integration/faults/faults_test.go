@@ -1,6 +1,7 @@
 //go:build linux
 
-// Package faults_test runs the table of integration/internal/faults on the simulator.
+// Package faults_test runs the table of faults from integration/internal/faults on the file system
+// simulator.
 package faults_test
 
 import (
@@ -22,13 +23,13 @@ import (
 
 func TestMain(m *testing.M) { rig.Main(m, 0) }
 
-// clusters is the number of clusters among which the rows of faults are divided. They run at the
-// same time, because they mostly wait.
+// clusters is the number of clusters among which the rows of the table are divided. The clusters
+// run in parallel, because they mostly wait.
 const clusters = 3
 
-// TestFaults has a subtest for each row of the table of faults. The variable FAULTS chooses rows,
-// and PROFILE chooses a lease profile other than auto. Every second cluster has a weak mount, and
-// the seed decides which ones.
+// TestFaults runs each row of the table of faults as a subtest. The environment variable FAULTS
+// selects rows, and PROFILE selects a lease profile other than auto. Every second cluster has a
+// mount with the weaknesses of real file systems, and the seed decides which clusters these are.
 func TestFaults(t *testing.T) {
 	longtest.Only(t, "waits for leases")
 	rig.NeedFUSE(t)
@@ -52,7 +53,7 @@ func TestFaults(t *testing.T) {
 				if !slices.ContainsFunc(chosen, func(r faults.Row) bool { return r.Name == row.Name }) {
 					continue
 				}
-				// End a cluster with its last row, because an idle cluster would cost processor
+				// Stop the cluster after its last row, because an idle cluster would cost processor
 				// time.
 				row.Final = row.Final || i+clusters >= len(rows)
 				t.Run(row.Name, func(t *testing.T) { reports[i] = shared.try(t, row) })

@@ -11,8 +11,9 @@ import (
 	"ostor/internal/testkit/shortdir"
 )
 
-// sharedSite is a site that several subtests use, one after the other. It is the [rig.T] of its
-// cluster: failures go to the present subtest, but processes and directories outlive that subtest.
+// sharedSite is a cluster that several subtests use, one after the other. It implements [rig.T] for
+// that cluster: failures go to the running subtest, but processes and directories outlive that
+// subtest.
 type sharedSite struct {
 	*testing.T
 	options faults.Options
@@ -40,7 +41,7 @@ func (s *sharedSite) try(t *testing.T, row faults.Row) []workload.Report {
 	s.site.Load.Reports = nil
 	s.site.Try(row)
 	if row.Final && !t.Failed() {
-		for _, h := range s.site.Hosts { // SIGTERM must still end each agent after all its faults.
+		for _, h := range s.site.Hosts { // Check that SIGTERM still stops each agent after all faults.
 			h.StopAgent()
 		}
 	}
@@ -54,17 +55,16 @@ func (s *sharedSite) start() {
 	}
 	cluster := rig.IsolatedCluster(s, rig.Simulate(s, 4, flags...), 3)
 	s.site = faults.Start(s, cluster, s.options)
-	cluster.Hosts[0].Await("ostor status | grep ' on all 3 hosts'") // Wait until all hosts report the same version.
+	cluster.Hosts[0].Await("ostor status | grep ' on all 3 hosts'") // Wait until all hosts report one version.
 	cluster.Hosts[0].Run("ostor ctl agent-status --wide")
 }
 
-// close ends the cluster, if there is one.
+// close stops the cluster, if there is one.
 func (s *sharedSite) close(t *testing.T) {
 	s.T = t
 	s.site = nil
 	for _, f := range s.cleanups {
-		// With defer, the last cleanup runs first, and all of them run even if one ends the test.
-		defer f()
+		defer f() // With defer, the cleanups run in reverse order, and all run even if one fails the test.
 	}
 	s.cleanups = nil
 }
