@@ -31,7 +31,7 @@ func TestAgentd(t *testing.T) {
 		t.Fatalf("the agent has the children %v, want 3", before)
 	}
 	h.SignalPids(syscall.SIGKILL, before[0], before[1])
-	h.SignalPids(syscall.SIGSTOP, before[2]) // The agent kills a silent service after 4N.
+	h.SignalPids(syscall.SIGSTOP, before[2]) // The agent kills a service that does not answer for 4N.
 	h.AwaitEnd(before...)
 	h.AwaitServices("three services that were restarted once", func(all rig.ServiceTable) bool {
 		notOnce := func(r rig.ServiceRow) bool { return r.Restarts != 1 }

@@ -20,7 +20,8 @@ import (
 func TestCtl(t *testing.T) {
 	long(t)
 	simulator := rig.Simulate(t, 2, "--no-punch-hole")
-	if got, want := simulator.Process.Printed(), "ready "+strings.Join(simulator.Mounts(), " ")+"\n"; got != want {
+	want := "ready " + strings.Join(simulator.Mounts(), " ") + "\n"
+	if got := simulator.Process.Printed(); got != want {
 		t.Errorf("it says %q, want %q", got, want)
 	}
 	name := filepath.Join(simulator.Mounts()[0], "f")

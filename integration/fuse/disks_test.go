@@ -28,8 +28,9 @@ func TestInitSurvivesPowerCut(t *testing.T) {
 	}
 }
 
-// TestThreeCopies runs the store on three copies (user.vstorage.replicas=3) and loses the disks of
-// two hosts. All objects must be readable, and writes must go on.
+// TestThreeCopies runs the store on a file system that keeps three copies of each file
+// (user.vstorage.replicas=3), and loses the disks of two hosts. All objects must be readable, and
+// writes must go on.
 func TestThreeCopies(t *testing.T) {
 	long(t)
 	simulator := rig.Simulate(t, 3, rig.Copies(t, 3)...)
@@ -55,7 +56,8 @@ func TestThreeCopies(t *testing.T) {
 		gateway.Put(path(i), strings.Repeat(path(i), 3000))
 	}
 	for i := range 40 {
-		if got, want := gateway.Get(path(i)), strings.Repeat(path(i), 3000); got != want {
+		want := strings.Repeat(path(i), 3000)
+		if got := gateway.Get(path(i)); got != want {
 			t.Errorf("%s: got %d bytes, %.30q, want %d bytes, %.30q", path(i), len(got), got, len(want), want)
 		}
 	}

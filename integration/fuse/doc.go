@@ -4,8 +4,8 @@
 // TestRestartOfAnAgent is the shortest test of a cluster under load. In TestTakeoverByHand there
 // are no agents, and the test itself starts a lost server on another host.
 //
-// In the tests of frozen processes and in TestOneNameServerAway, nobody takes a service over. So
-// the gateways of these tests do not hold requests, but answer 503.
+// In the tests of frozen processes and in TestOneNameServerAway, nobody takes over the lost
+// service. So their gateways run with --hold-for 0, and answer 503 instead of waiting.
 //
 // TestMountComesBack kills the client of the file system and mounts it again. TestThreeCopies loses
 // the disks of two hosts. Further tests let the mounts of backups, keys and logs hang.

@@ -24,10 +24,10 @@ import (
 // waits says how long clients waited for replies while a service was frozen.
 type waits struct {
 	longest time.Duration
-	later   []time.Duration // the waits after the gateway had found out that the service is frozen
+	later   []time.Duration // the durations of requests after the gateway had noticed the frozen service
 }
 
-// timedStore is a store that notes how long its requests take.
+// timedStore is a store whose client measures how long its requests take.
 type timedStore struct {
 	*rig.Store
 	t  testing.TB
@@ -59,7 +59,7 @@ func BenchmarkBoundFrozen(b *testing.B) {
 func newProcesses(t testing.TB) *timedStore {
 	t.Helper()
 	longtest.Only(t, "builds the programs, and waits for timeouts")
-	store := rig.NewStore(t, "OSTOR_PROFILE=safe") // These leases outlast the pauses of the test.
+	store := rig.NewStore(t, "OSTOR_PROFILE=safe") // With this profile, the leases outlast the freezes.
 	store.Init("--ns", "1", "--os", "2")
 	store.StartServers()
 	gateway := store.StartGateway("--hold-for", "0")
@@ -69,8 +69,8 @@ func newProcesses(t testing.TB) *timedStore {
 	return &timedStore{Store: store, t: t, s3: store.SDK(harness.NoRetries)}
 }
 
-// timed sends a request and returns the time until the reply. An error must be a 503 with
-// Retry-After.
+// timed sends a request, and returns how long it took and whether it succeeded. Any error but a 503
+// with Retry-After fails the test.
 func (s *timedStore) timed(what string, request func(ctx context.Context) error) (took time.Duration, ok bool) {
 	ctx, cancel := context.WithTimeout(s.t.Context(), hang)
 	defer cancel()
@@ -80,13 +80,19 @@ func (s *timedStore) timed(what string, request func(ctx context.Context) error)
 	s.mu.Lock()
 	s.waits.longest = max(s.waits.longest, took)
 	s.mu.Unlock()
-	var re *smithyhttp.ResponseError
-	asksForRetry := errors.As(err, &re) && re.HTTPStatusCode() == http.StatusServiceUnavailable &&
-		re.Response.Header.Get("Retry-After") != ""
-	if err != nil && !asksForRetry {
+	if err != nil && !asksForRetry(err) {
 		s.t.Errorf("%s: %v, want 503 with Retry-After", what, err)
 	}
 	return took, err == nil
+}
+
+// asksForRetry reports whether err is a reply with the status 503 and a Retry-After header.
+func asksForRetry(err error) bool {
+	var re *smithyhttp.ResponseError
+	if !errors.As(err, &re) {
+		return false
+	}
+	return re.HTTPStatusCode() == http.StatusServiceUnavailable && re.Response.Header.Get("Retry-After") != ""
 }
 
 func (s *timedStore) timedPut(key string, size int) (time.Duration, bool) {
@@ -111,6 +117,7 @@ func TestFrozenObjectServer(t *testing.T) {
 	t.Parallel()
 	frozenObjectServer(t)
 }
+
 func TestFrozenNameServer(t *testing.T) {
 	t.Parallel()
 	frozenNameServer(t)
@@ -146,7 +153,8 @@ func frozenObjectServer(t testing.TB) waits {
 	}
 	written := 0
 	for i := range 40 {
-		// Mix small bodies, which go to the log, with large ones, which go to blocks.
+		// Vary the size, because small bodies go to the redo log, and large ones straight to
+		// blocks.
 		if _, ok := s.timedPut(fmt.Sprint("during/", i), 100+i%4*100_000); ok {
 			written++
 		}
@@ -166,7 +174,7 @@ func frozenObjectServer(t testing.TB) waits {
 	return s.waits
 }
 
-// again waits until all keys can be read.
+// awaitReadable waits until all keys can be read again.
 func (s *timedStore) again(keys []string) {
 	s.t.Helper()
 	begin := time.Now()
@@ -179,7 +187,8 @@ func (s *timedStore) again(keys []string) {
 	s.t.Logf("all read again after %v", time.Since(begin))
 }
 
-// frozenNameServer stops the name server. All requests must fail until it wakes up.
+// frozenNameServer stops the only name server with SIGSTOP. All requests must fail until it
+// continues.
 func frozenNameServer(t testing.TB) waits {
 	s := newProcesses(t)
 	if _, ok := s.timedPut("k", 100); !ok {

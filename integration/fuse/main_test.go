@@ -20,7 +20,7 @@ const hang = time.Minute
 
 var bucket = "hosts"
 
-// long marks a test of this package as a long test. Call it first.
+// long marks a test as long and parallel.
 func long(t *testing.T) {
 	t.Helper()
 	longtest.Only(t, "builds the programs, and waits for leases")
@@ -33,12 +33,13 @@ func launch(t rig.T, s *rig.Store, program string, args ...string) *harness.Proc
 	return harness.Start(t, s.Command(program, args...), syscall.SIGTERM)
 }
 
-// stopAtEnd checks that SIGTERM still ends some services after all faults of the test. Call it
-// after their last start, because each start adds a cleanup that would kill the service first.
+// stopAtEnd checks at the end of the test that SIGTERM still stops the services, after all faults.
+// Call it after their last start: each start registers a cleanup that kills the service, and
+// cleanups run in reverse order.
 func stopAtEnd(t rig.T, services ...*rig.Service) {
 	for _, service := range services {
 		t.Cleanup(func() {
-			if t.Failed() { // After a failure, the service may still be frozen.
+			if t.Failed() { // A failed test may have left the service frozen.
 				return
 			}
 			err := service.Process.Stop(syscall.SIGTERM, rig.Timeout)

@@ -26,14 +26,14 @@ import (
 	"ostor/nameserver/replica"
 )
 
-// oneAway is a volume with three name servers, of which the test loses one at a time.
+// oneAway is a store with three name servers, of which the test loses one at a time.
 type oneAway struct {
 	*rig.Store
 	t       *testing.T
 	s3      *awss3.Client
 	volume  discovery.Volume
 	buckets []string // the buckets whose creation was acknowledged
-	users   []string
+	users   []string // the email addresses of the created users
 }
 
 // TestOneNameServerAway creates, changes, lists and uses users and buckets while their name server
@@ -45,8 +45,9 @@ func TestOneNameServerAway(t *testing.T) {
 	users := a.volume.Names[a.volume.Slots[discovery.SlotOfRecord("/u/")]]
 	backup := a.Path("backup")
 	a.Run("ostor-ctl", "backup", a.Dir, "--service", users.String(), "--output", backup)
-	// All keys of such a bucket are on one name server. With 12 buckets, each name server is likely
-	// to get some.
+
+	// All keys of a bucket are on one name server. These six buckets and the next six make it
+	// unlikely that one name server has nearly all keys.
 	a.work("before")
 	for _, how := range []string{"killed", "frozen", "destroyed"} {
 		a.settle()
@@ -72,6 +73,8 @@ func TestOneNameServerAway(t *testing.T) {
 		}
 		a.work("after it was " + how)
 	}
+
+	// Kill each of the other name servers too.
 	for _, id := range a.volume.Names {
 		if id != users {
 			a.settle()
@@ -100,9 +103,9 @@ func newOneAway(t *testing.T) *oneAway {
 	return &oneAway{Store: store, t: t, s3: store.SDK(harness.NoRetries), volume: volume}
 }
 
-// settle waits until each record is on two name servers. That is so when the newest term of each
-// pair has begun and not ended. The term's file must be some seconds old, because it appears a
-// moment before the second server has caught up.
+// settle waits until each name server's partner has a full copy of its records. That is so when the
+// newest file about the server's terms ends in ".begun". The file appears a moment before the
+// partner follows, so it must also be some seconds old.
 func (a *oneAway) settle() {
 	a.t.Helper()
 	harness.Within(time.Minute).Until(a.t, "all records on two name servers", func() bool {
@@ -137,7 +140,7 @@ func (a *oneAway) destroy(id cluster.ServiceID) {
 	}
 }
 
-// insist repeats a request that gets 503, as clients do.
+// retry repeats a request while it gets 503, as S3 clients do. Any other error fails the test.
 func (a *oneAway) insist(what string, request func(ctx context.Context) error) {
 	a.t.Helper()
 	harness.Within(time.Minute).Every(200*time.Millisecond).For(a.t, what, func() error {
@@ -151,8 +154,8 @@ func (a *oneAway) insist(what string, request func(ctx context.Context) error) {
 	})
 }
 
-// work creates and uses a user and some buckets. It also checks that all earlier users and buckets
-// are still there.
+// work creates and uses a user and six buckets, and checks that all earlier users and buckets are
+// still there. when names the phase of the test.
 func (a *oneAway) work(when string) {
 	a.t.Helper()
 	email := strings.ReplaceAll(when, " ", "-") + "@example.com"
@@ -197,7 +200,7 @@ func (a *oneAway) work(when string) {
 	if want := slices.Sorted(slices.Values(a.buckets)); !slices.Equal(found, want) {
 		a.t.Errorf("%s: the buckets are %v, want %v", when, found, want)
 	}
-	// Write objects. Writes to buckets on other name servers must work.
+	// Some objects must be writable, because their buckets are on the name servers that still run.
 	written := 0
 	for i := range 24 {
 		key := fmt.Sprintf("dir%d/key", i)

@@ -15,9 +15,9 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// TestMountComesBack kills the client of the file system, and mounts the file system again. An
-// agent, a gateway and `ostor serve` run on it. Each must end with exit code 3, and find everything
-// after a restart.
+// TestMountComesBack kills the FUSE process of a mount, and mounts the file system again. An agent,
+// a gateway and `ostor serve` run on that mount. Each must exit with code 3 once the new mount is
+// there, and must find all objects after a restart.
 func TestMountComesBack(t *testing.T) {
 	long(t)
 	rig.NeedFUSE(t)
@@ -41,7 +41,7 @@ func TestMountComesBack(t *testing.T) {
 	}
 
 	simulator.Process.Kill()
-	time.Sleep(lease.Fast.N) // Meanwhile each call on the mount returns ENOTCONN.
+	time.Sleep(lease.Fast.N) // Meanwhile, the mount returns ENOTCONN.
 	must.Succeed(t, syscall.Unmount(mount, syscall.MNT_DETACH))
 	time.Sleep(6 * lease.Fast.N) // No process may mistake the empty mount point for the new mount.
 	if !h.Plain.Agent.Running() {
@@ -51,7 +51,7 @@ func TestMountComesBack(t *testing.T) {
 		t.Error("the gateway ended before there was a new mount")
 	}
 	rig.MountSimulator(t, options)
-	t.Cleanup(h.Kill) // Kill the processes before this mount ends.
+	t.Cleanup(h.Kill) // Cleanups run in reverse order, so this runs before the new mount goes.
 	for _, p := range []*harness.Process{h.Plain.Agent, gateway.Process, alone.Server.Process} {
 		rig.AwaitExit(t, p, daemon.ExitLost)
 	}

@@ -31,14 +31,16 @@ func TestRestartOfAnAgent(t *testing.T) {
 	load.Verify()
 }
 
-// TestClusterRestart restarts agents that have no supervisor. No request to any host fails.
+// TestClusterRestart checks that `ostor cluster restart` restarts agents that have no supervisor,
+// and that no request to any host fails meanwhile.
 func TestClusterRestart(t *testing.T) {
 	longtest.Only(t, "starts two hosts")
 	t.Parallel()
 	c := rig.PlainCluster(t, rig.SharedDirectory(t, 2))
 	c.Start(1, 2)
 	load := c.Load(testseed.New(t))
-	one, two := c.Hosts[0], c.Hosts[1]
+	one := c.Hosts[0]
+	two := c.Hosts[1]
 	agents := two.Pids("ostor-agentd")
 	services := two.ServicePids()
 	load.Under("all agents restart", nil, func() { one.Run("ostor cluster restart " + rig.Quote(one.Dir())) })
@@ -50,8 +52,8 @@ func TestClusterRestart(t *testing.T) {
 }
 
 // TestLossOfAHostWithoutNameServer kills a host that has only object servers, in a cluster without
-// the configuration service. The table of faults lacks this case, because its lost host always has
-// a name server.
+// the configuration service. The table of faults does not cover this, because there a lost host
+// always has a name server.
 func TestLossOfAHostWithoutNameServer(t *testing.T) {
 	long(t)
 	c := rig.PlainCluster(t, rig.SharedDirectory(t, 3))
@@ -83,7 +85,7 @@ func TestLossOfAHostWithoutNameServer(t *testing.T) {
 		c.AwaitServing()
 	})
 	load.Verify()
-	for _, h := range c.Hosts { // SIGTERM must still end each agent.
+	for _, h := range c.Hosts { // Check that SIGTERM still stops each agent.
 		h.StopAgent()
 	}
 }

@@ -26,14 +26,15 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// nas is a store on a plain directory, whose side files are on a mount of the simulator. Side files
-// are the files that a setting names, but that ostor does not need to serve requests.
+// nas is a store on a plain directory, whose side files are on a mount of the simulator, as if on a
+// NAS that can hang. Side files are the files that a setting names, but that plain S3 requests do
+// not need: backups, keys, tokens and logs.
 type nas struct {
 	*rig.Store
 	t         *testing.T
 	simulator *rig.Simulator
 	settings  string // the path of the configuration file
-	metrics   string // the address of the metrics
+	metrics   string // the address on which the server offers its metrics
 }
 
 const signOnFile = `name: Example Corp
@@ -72,9 +73,10 @@ sign-on: NAS/sign-on.yaml
 	return n
 }
 
-// source returns the path of a side file in the simulator's source directory. Unlike the path on
-// the mount, this one never hangs.
-func (n *nas) source(name string) string  { return filepath.Join(n.simulator.Options.Source, name) }
+// source returns the path of a side file in the simulator's backing directory, which never hangs.
+func (n *nas) source(name string) string { return filepath.Join(n.simulator.Options.Source, name) }
+
+// mounted returns the path of a side file on the mount, which hangs after freeze.
 func (n *nas) mounted(name string) string { return filepath.Join(n.simulator.Mounts()[0], name) }
 
 func (n *nas) args(more ...string) []string {
@@ -105,7 +107,8 @@ func unreleased(t testing.TB, store string) (dirs []string) {
 	return dirs
 }
 
-// ends requires that the processes stop cleanly.
+// stopCleanly sends SIGTERM to the processes, and checks that they exit without an error and
+// release all their leases.
 func (n *nas) ends(all ...*harness.Process) {
 	n.t.Helper()
 	for _, p := range all {
@@ -133,8 +136,9 @@ func (n *nas) fetch(url string) harness.Reply {
 	return reply
 }
 
-// TestServeWhileSideFilesHang starts, serves, reloads and stops while the side files hang. The
-// features that need these files fail meanwhile, and work again when the files are back.
+// TestServeWhileSideFilesHang checks that `ostor serve` starts, serves, reloads and stops while its
+// side files hang. The features that need these files fail meanwhile, and work once the files are
+// back.
 func TestServeWhileSideFilesHang(t *testing.T) {
 	n := newNAS(t)
 	n.freeze()
@@ -155,7 +159,7 @@ func TestServeWhileSideFilesHang(t *testing.T) {
 		if r := n.fetch(served.Console + "/login"); r.Status != http.StatusOK {
 			t.Errorf("the console: %d", r.Status)
 		}
-		for _, verb := range []string{"status", "jobs"} { // These commands must end, but may report the trouble.
+		for _, verb := range []string{"status", "jobs"} { // They must not hang, but may report a problem.
 			harness.Within(hang).Until(t, "the end of "+verb, ended(launch(t, n.Store, "ostor-ctl", verb, n.Dir,
 				"--config", n.settings)))
 		}
@@ -197,7 +201,7 @@ func TestClusterWhileSideFilesHang(t *testing.T) {
 		launch(t, n.Store, "ostor-ns", n.args("--service", n.Volume.NameServers[0], "--metrics", socket("ns"))...),
 		launch(t, n.Store, "ostor-os", n.args("--service", n.Volume.ObjectServers[0], "--metrics", socket("os"))...),
 		launch(t, n.Store, "ostor-s3gw", n.args("--listen", "127.0.0.1:0")...)}
-	for _, p := range all { // The last process is the gateway.
+	for _, p := range all { // The gateway comes last, so its address stays in Endpoint.
 		n.Endpoint = strings.TrimPrefix(p.Ready(t, harness.AnyLine, hang)[0], "ready ")
 	}
 	n.Keys = n.CreateUser("nas@example.com").Keys
@@ -211,8 +215,9 @@ func TestClusterWhileSideFilesHang(t *testing.T) {
 	n.ends(agent)
 }
 
-// TestAgentStartsServicesWhileItsBackupHangs stops the server of the mount while the agent has a
-// file open there. Then even a close of that file hangs.
+// TestAgentStartsServicesWhileItsBackupHangs checks that an agent can restart a service while its
+// backup directory hangs. The test freezes the mount's FUSE process while the agent has a file open
+// there, so that even closing that file hangs.
 func TestAgentStartsServicesWhileItsBackupHangs(t *testing.T) {
 	n := newNAS(t)
 	must.Succeed(t, os.WriteFile(n.settings, nil, 0o600))
@@ -232,7 +237,7 @@ func TestAgentStartsServicesWhileItsBackupHangs(t *testing.T) {
 			return false
 		}
 		n.simulator.Process.Freeze(t)
-		time.Sleep(100 * time.Millisecond) // Check that the file stays open.
+		time.Sleep(100 * time.Millisecond) // Wait to see whether the file stays open.
 		if hasOpenFile() {
 			return true
 		}

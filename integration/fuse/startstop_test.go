@@ -16,7 +16,7 @@ import (
 )
 
 // TestSignalDuringAStart sends SIGTERM to each program that takes leases, at many moments after its
-// first claim.
+// first claim. The program must stop, and release all leases that it has taken.
 func TestSignalDuringAStart(t *testing.T) {
 	long(t)
 	s := rig.NewStore(t, "OSTOR_PROFILE=safe")
@@ -34,9 +34,9 @@ func TestSignalDuringAStart(t *testing.T) {
 		{"ostor-ctl", "trash", "list", s.Dir},
 		{"ostor", "backup", s.Dir, t.TempDir()},
 	} {
-		for delay := time.Duration(0); delay < 300*time.Millisecond; delay += delay + time.Millisecond {
-			// Compare the names of the claims, and not their number, because a new owner removes
-			// older claims.
+		for delay := time.Duration(0); delay < 300*time.Millisecond; delay = 2*delay + time.Millisecond {
+			// Compare the names of the claims, not their number, because a new owner removes older
+			// claims.
 			before := claims()
 			isNew := func(claim string) bool { return !slices.Contains(before, claim) }
 			p := launch(t, s, command[0], command[1:]...)

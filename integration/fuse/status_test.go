@@ -16,9 +16,10 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// TestStatusEndsWhileADiskHangs freezes a mount while another process looks up a file name on it.
-// The kernel lets a second lookup of that name wait for the first one, and no signal ends that
-// wait. ostor status must end all the same, and must close the pipes of its output.
+// TestStatusEndsWhileADiskHangs checks that `ostor status` exits, and closes its output, although
+// it cannot be killed out of a lookup on a frozen mount. Another process looks up the same file
+// name first. The kernel makes a second lookup wait for the first one, and no signal interrupts
+// that wait.
 func TestStatusEndsWhileADiskHangs(t *testing.T) {
 	long(t)
 	for name, test := range map[string]struct {
@@ -43,7 +44,7 @@ func TestStatusEndsWhileADiskHangs(t *testing.T) {
 				return harness.Decode[fusesim.Status](t, simulator.Ctl("status")).Hosts[0].Waiting > 0
 			})
 
-			// The shell ends only when status has ended, and cat has seen the end of the pipe.
+			// The shell exits only when status has exited, and cat has seen the end of the pipe.
 			status := harness.Start(t, s.Shell("ostor status $OSTOR_MOUNT 2>&1 | cat"), syscall.SIGKILL)
 			t.Cleanup(func() { simulator.Ctl("heal --host 0") })
 			harness.Within(2*hang).Until(t, "the end of status", ended(status))

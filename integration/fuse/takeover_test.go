@@ -14,30 +14,30 @@ import (
 	"ostor/internal/testkit/testseed"
 )
 
-// TestTakeoverByHand runs a server without an agent, and either kills it or cuts off its mount. It
-// then starts the server on another host with --takeover. If the former owner is still alive, it
-// must end by itself, with the exit code that tells a supervisor why.
+// TestTakeoverByHand kills a server that has no agent, or takes its mount away, and starts the
+// server on another host with --takeover. The new owner must wait for the old lease. If the old
+// process is still alive, it must exit by itself with daemon.ExitLost.
 func TestTakeoverByHand(t *testing.T) {
 	long(t)
 	for _, loss := range losses(t) {
 		t.Run(loss.name, func(t *testing.T) {
 			t.Parallel()
-			longest := takeOver(t, loss)
-			if least := 4 * lease.Fast.N; longest < least {
+			least := 4 * lease.Fast.N
+			if longest := takeOver(t, loss); longest < least {
 				t.Errorf("the longest wait is %v, want at least %v for the lease of the former owner", longest, least)
 			}
 		})
 	}
 }
 
-// BenchmarkBoundLossOfAHost fails if a client waits much longer than the 9.4N for which a successor
-// must wait.
+// BenchmarkBoundLossOfAHost fails if a client waits much longer than the 9.4N for which a new owner
+// must wait. N is the unit of the lease profile.
 func BenchmarkBoundLossOfAHost(b *testing.B) {
 	longtest.Only(b, "waits for leases")
 	for b.Loop() {
 		for _, loss := range losses(b) {
-			longest := takeOver(b, loss)
-			if most := 15 * lease.Fast.N; longest > most {
+			most := 15 * lease.Fast.N
+			if longest := takeOver(b, loss); longest > most {
 				b.Errorf("%s: a client waited %v for a reply, want at most %v", loss.name, longest, most)
 			}
 		}
@@ -47,12 +47,12 @@ func BenchmarkBoundLossOfAHost(b *testing.B) {
 // serverLoss is a fault of the first host, which runs one server.
 type serverLoss struct {
 	name    string
-	request string // the fault that the simulator causes; "" to kill the server instead
-	program string // the server's program, ostor-ns or ostor-os
+	request string // the simulator's command that causes the fault, or "" to kill the server
+	program string // the server's program: ostor-ns or ostor-os
 }
 
-// losses returns all faults. Half of them hit the name server, and half the object server. The seed
-// says which.
+// losses returns one serverLoss of each kind. Half of them hit the name server, and half the object
+// server. The seed decides which half hits which server.
 func losses(t testing.TB) []serverLoss {
 	seed := testseed.New(t)
 	one := "ostor-ns"
@@ -71,14 +71,14 @@ func losses(t testing.TB) []serverLoss {
 // takeOver loses one server, while the other server and the gateway go on. It returns the longest
 // time that a client has waited.
 func takeOver(t testing.TB, loss serverLoss) time.Duration {
-	// The mount shows stale data only for a time that is shorter than the new owner's wait of 9.4
-	// s. With a longer time, the new owner would miss overwrites of the old one, and lose
-	// acknowledged writes.
+	// Let hosts see stale data for 5 s, which is less than the 9.4 s that a new owner waits. A new
+	// owner that had not seen the old owner's overwrites by then would lose acknowledged writes.
 	simulator := rig.Simulate(t, 2, append([]string{"--stale-overwrite", "5s"}, rig.WeakMount...)...)
 	c := rig.PlainCluster(t, simulator)
 	c.Set("profile", "fast")
 	c.Set("hold-for", "3m")
-	lost, other := c.Hosts[0], c.Hosts[1]
+	lost := c.Hosts[0]
+	other := c.Hosts[1]
 	lost.Plain.Init()
 	volume := lost.Plain.Volume
 	ids := map[string]string{"ostor-ns": volume.NameServers[0], "ostor-os": volume.ObjectServers[0]}
@@ -116,6 +116,6 @@ func takeOver(t testing.TB, loss serverLoss) time.Duration {
 	simulator.Ctl("boot --host 0")
 	lost.MendMount()
 	rig.AwaitExit(t, old.Process, daemon.ExitLost)
-	load.Verify() // By now the old owner's late writes have arrived.
+	load.Verify() // Verify again, because the old owner's late writes have landed.
 	return report.Longest
 }

@@ -20,8 +20,8 @@ import (
 	"ostor/internal/observe/trace/tracetest"
 )
 
-// These are the spans that requests must have, across all processes. Each line is the path from the
-// request's span to one of its steps.
+// These are the spans that the traces of requests must contain. Each line is a path from the root
+// span to one span, and each element names a process and a span.
 const (
 	putSteps = `
 s3gw PutObject > s3gw CREATE_OBJECT > os CREATE_OBJECT > os write pool files
@@ -31,16 +31,16 @@ s3gw PutObject > s3gw CREATE > ns CREATE > ns group commit > ns write and fdatas
 	getSmallSteps = `
 s3gw GetObject > s3gw READ_ENTRY > ns READ_ENTRY
 s3gw GetObject > s3gw READ > os READ > os read pool files`
-	// For a large GET, the gateway asks the object server where the bytes are, and reads them
-	// itself.
+	// For a large object, the gateway asks the object server where the bytes are, and reads the
+	// pool files itself.
 	getLargeSteps = `
 s3gw GetObject > s3gw LOCATE > os LOCATE
 s3gw GetObject > s3gw read pool files`
 )
 
-// TestTraces uploads and downloads objects through real processes that an agent runs. The request
-// id in each reply must lead to a trace that has the steps from the gateway down to the files. Only
-// the agent has the setting for traces, and must pass it to its services.
+// TestTraces uploads and downloads objects through real processes, which an agent runs. The request
+// id of each reply must lead to a trace with all spans from the gateway down to the files. This
+// also shows that the agent passes --traces on to its services.
 func TestTraces(t *testing.T) {
 	long(t)
 	collector := tracetest.New(t)
@@ -52,7 +52,7 @@ func TestTraces(t *testing.T) {
 	hosts.Start(1, 1)
 	h.Client().Put("/"+bucket, "")
 	c := h.Client().SDK(harness.NoRetries)
-	want := map[string]string{} // the expected steps, by request id
+	want := map[string]string{} // the expected spans, by request id
 	note := func(m middleware.Metadata, steps string) {
 		id, _ := awsmiddleware.GetRequestIDMetadata(m)
 		want[id] = steps
@@ -69,7 +69,7 @@ func TestTraces(t *testing.T) {
 		}
 		note(put.ResultMetadata, steps)
 	}
-	h.StopAgent() // The next processes begin with empty caches.
+	h.StopAgent() // Restart the services, so that the reads cannot come from a cache.
 	h.StartAgent()
 	hosts.AwaitServing()
 	c = h.Client().SDK(harness.NoRetries)
@@ -118,7 +118,8 @@ func TestTraces(t *testing.T) {
 	}
 }
 
-// waysTo returns the path to each span of the request that has an S3 request id.
+// spanPaths returns the path from the root span to each span of a request. id is the request id in
+// the S3 reply.
 func waysTo(all []tracetest.Span, id string) (ways []string) {
 	var walk func(s tracetest.Span, way string)
 	walk = func(s tracetest.Span, way string) {

@@ -11,20 +11,22 @@ import (
 	"ostor/integration/internal/rig"
 )
 
-// TestHostThatCannotStart has two hosts. On the second one ostor-ns and ostor-os refuse their
-// configuration. The first host must keep all services, and ostor-ctl must show the reason. After
-// the repair the second host gets its share without a restart of its agent.
+// TestHostThatCannotStart checks a cluster of two hosts, on the second of which ostor-ns and
+// ostor-os refuse their configuration. The first host must keep all services, and ostor-ctl must
+// show the reason. Once the programs work, the second host must get its share without a restart of
+// its agent.
 func TestHostThatCannotStart(t *testing.T) {
 	long(t)
 	c := rig.PlainCluster(t, rig.SharedDirectory(t, 2))
 	c.Set("profile", "fast")
-	able, unable := c.Hosts[0], c.Hosts[1]
+	able := c.Hosts[0]
+	unable := c.Hosts[1]
 	able.Plain.Init("--ns", "2", "--os", "2")
 	able.StartAgent()
 	able.AwaitActive(5)
 
-	// An agent starts the programs that lie beside its own. So give this agent a directory of its
-	// own.
+	// An agent starts the programs that lie beside its own binary. So give this agent a directory
+	// in which scripts stand in for them.
 	own := rig.Programs(t.TempDir())
 	unable.Plain.Programs = own
 	unable.Run(rig.Quote("cp", c.Programs.Path("ostor-agentd"), string(own)))
@@ -40,7 +42,7 @@ func TestHostThatCannotStart(t *testing.T) {
 	unable.StartAgent()
 
 	able.Await(`ostor ctl agent-status | grep -F 'ostor-ns: ostor.yaml: unknown key "colour"'`)
-	time.Sleep(25 * lease.Fast.N) // Wait until the agents would have begun to balance.
+	time.Sleep(25 * lease.Fast.N) // This is long enough for a rebalancing to begin.
 	if all := able.Services(); len(all.Servers().On(able).Active()) != 4 {
 		t.Errorf("want all four servers untouched on %s, got:\n%s", able.ID(), all)
 	}
