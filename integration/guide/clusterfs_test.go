@@ -13,11 +13,12 @@ import (
 )
 
 // "make guide" runs TestGuide on a real MooseFS. integration/clusterfs starts the file system, and
-// then this test. The commands of the manual are the same, with one exception: MooseFS has no
-// tiers. So a storage class of MooseFS replaces the attributes of class 1, as the manual says.
+// then this test. The commands of the manual are the same, with one exception. MooseFS has no
+// tiers, so storage class 1 gets a storage class of MooseFS instead of attributes, as the manual
+// says.
 
-// realFS returns the script with which integration/clusterfs has started MooseFS, or "" if the test
-// simulates its file system.
+// realFS returns the path of the script in integration/clusterfs that has started MooseFS. It
+// returns "" if the test runs on the simulator.
 func realFS() string { return os.Getenv("OSTOR_MOOSEFS") }
 
 // newSiteOnMooseFS connects the network of the hosts with this process's network, where the servers
@@ -33,13 +34,14 @@ func newSiteOnMooseFS(t *testing.T, hosts int) *site {
 	for _, h := range s.Hosts {
 		h.Isolated.IP("route add default via 10.0.0.254")
 		h.Run("bash " + realFS() + " mount_host /mnt/cluster")
-		h.Isolated.Env = []string{"OSTOR_ACCEPT_UNSAFE_MOUNT=true"} // MooseFS is not safe in a power cut.
+		// By default ostor refuses MooseFS, because it is not safe in a power cut.
+		h.Isolated.Env = []string{"OSTOR_ACCEPT_UNSAFE_MOUNT=true"}
 	}
 	return s
 }
 
-// forMooseFS adapts a command of the manual to MooseFS. It first creates the storage class of
-// MooseFS that the adapted command names.
+// forMooseFS adapts a command of the manual to MooseFS. If the command sets the attributes of a
+// tier, forMooseFS creates a storage class of MooseFS, and names that class instead.
 func (s *site) forMooseFS(command string) string {
 	s.t.Helper()
 	const attributes = "replicas=2:1 tier=1"
@@ -50,7 +52,8 @@ func (s *site) forMooseFS(command string) string {
 	return strings.Replace(command, attributes, "policy=cheap", 1)
 }
 
-// copiesOf returns what the file system says about the copies of the files of some services.
+// copiesOf returns the distinct replication settings of the files of some services, one in each
+// line. services is a shell pattern for their ids.
 func (s *site) copiesOf(services string) string {
 	s.t.Helper()
 	files := "find /mnt/cluster/ostor/services/" + services + " -type f -exec "

@@ -37,7 +37,8 @@ var pages = []string{
 	"reference/upgrades.md",
 }
 
-// notRun has the commands and sections that no test runs, each with the reason.
+// notRun has the commands and the titles of sections that TestEveryCommandIsRun exempts, each with
+// the reason.
 var notRun = map[string]string{
 	"CephFS":                                "a line of /etc/fstab, which needs that file system",
 	"NFS":                                   "a line of /etc/fstab, which needs that file system",
@@ -49,7 +50,8 @@ var notRun = map[string]string{
 
 // steps returns the commands of a section of the manual, for site.do.
 //
-// A guide shows all that its commands print. A reference page may leave the output out.
+// A guide must show all output of its commands. A page of the reference may leave the output out,
+// and then any output matches.
 func steps(t *testing.T, page, title string) (all []transcript.Step) {
 	t.Helper()
 	for _, section := range transcript.Sections(t, page) {
@@ -83,8 +85,9 @@ var (
 	commandLine = regexp.MustCompile(`(?m)^(?:.*\\\n)*.+$`)
 )
 
-// commandsOf returns the commands of a block. A block that is no transcript is either a part of the
-// configuration file, or has one command in each line.
+// commandsOf returns the commands of a code block of the manual. The block is a transcript with
+// prompts, or has one command in each line, or has settings. For settings, it returns a command
+// that appends them to the configuration file.
 func commandsOf(block string) (all []transcript.Step) {
 	all = transcript.Parse(block)
 	if all != nil {
@@ -106,8 +109,8 @@ func readPage(t *testing.T, page string) string {
 	return string(text)
 }
 
-// do runs commands of the manual, compares their output with the manual, and returns it. Use
-// s.reader to say which parts of an output may vary, or to wait for an output.
+// do runs commands of the manual, compares their output with what the manual shows, and returns the
+// output. Use s.reader to say which parts may vary, or to wait for an output.
 func (s *site) do(all ...transcript.Step) string {
 	s.t.Helper()
 	return s.reader.Type(all...)
@@ -115,14 +118,14 @@ func (s *site) do(all ...transcript.Step) string {
 
 var (
 	attributes = regexp.MustCompile(` --vstorage-attr "[^"]*"`)
-	// installation matches a command of apt, and the names of Debian's packages in it.
+	// installation matches `apt install`, and captures the names of the Debian packages.
 	installation = regexp.MustCompile(`^apt(?:-get)? install(?: [-.]\S+)*(.*)`)
-	// server matches the commands that run until somebody ends them.
+	// server matches the commands that start a server, and so do not exit by themselves.
 	server = regexp.MustCompile(`^ostor-(os|ns|s3gw|agentd) `)
 )
 
-// byLinks rewrites commands in the spelling that all releases know, because 0.2.0 lacks ostor ctl
-// and ostor admin.
+// byLinks rewrites commands to use the links ostor-ctl and ostor-s3-admin, which all releases have.
+// 0.2.0 lacks `ostor ctl` and `ostor admin`.
 var byLinks = strings.NewReplacer("ostor ctl ", "ostor-ctl ", "ostor admin ", "ostor-s3-admin ",
 	"ostor account create ", "ostor-s3-admin create-user -e ")
 
@@ -135,9 +138,9 @@ func (s *site) typeStep(st transcript.Step) (out string, err error) {
 		script = "exec 2>&1\n" + script
 	}
 	for _, h := range s.Hosts {
-		isForFirstHost := len(st.Prompt) == 1
-		runsHere := st.Prompt == "each#" || st.Prompt == h.Name+"#" || (isForFirstHost && h.Number == 1)
-		if !runsHere {
+		named := st.Prompt == "each#" || st.Prompt == h.Name+"#"
+		byDefault := len(st.Prompt) == 1 && h.Number == 1
+		if !named && !byDefault {
 			continue
 		}
 		if server.MatchString(st.Command) {
@@ -154,14 +157,14 @@ func (s *site) typeStep(st transcript.Step) (out string, err error) {
 	return out, err
 }
 
-// adapt returns a command of the manual as the simulated hosts need it.
+// adapt rewrites a command of the manual so that it works on the simulated hosts.
 func (s *site) adapt(command string) string {
 	s.t.Helper()
 	if m := installation.FindStringSubmatch(command); m != nil {
-		// The hosts share the packages of this machine, so only check that they are installed.
+		// The hosts share the packages of this machine, so only check that these are installed.
 		return "dpkg -s dpkg " + m[1] + " >/dev/null"
 	}
-	if !s.copies { // This file system has no attributes for copies.
+	if !s.copies { // This file system does not support the attributes for copies.
 		command = attributes.ReplaceAllString(command, "")
 	}
 	if s.released {
@@ -170,8 +173,9 @@ func (s *site) adapt(command string) string {
 	return s.forMooseFS(command)
 }
 
-// TestEveryCommandIsRun fails when the manual has a section with commands that no test runs. A
-// section counts as run if a test names its page and title, or follows its whole page.
+// TestEveryCommandIsRun fails if the manual has a section with commands that no test runs. A
+// section counts as run if the source of a test names its page and its title, or calls FollowPage
+// for the page.
 func TestEveryCommandIsRun(t *testing.T) {
 	t.Parallel()
 	var tests strings.Builder

@@ -10,14 +10,13 @@ import (
 	"ostor/integration/internal/releases"
 )
 
-// TestUpgradeOfFirstRelease upgrades three hosts of 0.1.0, whose agents run as root and have no
-// configuration service. Clients store and read objects all the time. The test checks these steps:
+// TestUpgradeOfFirstRelease upgrades three hosts from 0.1.0, whose agents run as root and have no
+// configuration service. Clients store and read objects in each phase:
 //
-//  1. A host that starts the present programs too early says what to do.
-//  2. After all hosts have stopped, the present programs start with the unit and the settings of
-//     0.1.0.
-//  3. A host that comes back with 0.1.0 gets no service.
-//  4. The services move to a user of their own.
+//  1. One host starts today's programs while the others still run 0.1.0. It must say what to do.
+//  2. All hosts stop, and two start today's programs with the unit and the settings of 0.1.0.
+//  3. The third host comes back with 0.1.0. It must get no service.
+//  4. The services change from root to a user of their own.
 func TestUpgradeOfFirstRelease(t *testing.T) {
 	slow(t)
 	t.Parallel()
@@ -32,7 +31,7 @@ func TestUpgradeOfFirstRelease(t *testing.T) {
 			t.Fatalf("host %d does not run the programs of %s", h.Number, r.Version)
 		}
 		h.Run("systemctl stop ostor-agentd.service")
-		if h.Number == 1 { // The other hosts still run 0.1.0, so this start is too early.
+		if h.Number == 1 { // Upgrade this host too early, while the others still run.
 			s.installPrograms(h)
 			h.Run("systemctl start ostor-agentd.service")
 			h.Await("ostor-s3-admin query-users 2>&1 | grep 'ostor 0.1.0.* stop '")
@@ -47,8 +46,8 @@ func TestUpgradeOfFirstRelease(t *testing.T) {
 	s.Hosts[0].AwaitActive(11)
 	l.Work()
 
-	// An agent of 0.1.0 cannot read the heartbeats of upgraded hosts, so it tries to take all their
-	// services.
+	// An agent of 0.1.0 cannot read the heartbeats of the upgraded hosts, so it tries to take over
+	// all their services.
 	forgotten := s.Hosts[2]
 	const log = " /var/lib/ostor/ostor-agentd.service.log"
 	forgotten.Run("systemctl start ostor-agentd.service")

@@ -19,7 +19,8 @@ import (
 	"ostor/integration/internal/harness"
 )
 
-// mooseFiles gives a host its own files of MooseFS and HAProxy, and a directory for its disk.
+// mooseFiles is a script that gives a host its own configuration and state of MooseFS and HAProxy,
+// and a directory that serves as its disk.
 const mooseFiles = `
 for d in /etc/mfs /etc/haproxy; do mount -t tmpfs none $d; done
 mkdir /srv/disk
@@ -36,7 +37,7 @@ func TestFourServers(t *testing.T) {
 	s := newPlainServers(t, 4)
 	for _, h := range s.Hosts {
 		h.Run(mooseFiles)
-		h.Run("echo 'profile: fast' >/etc/ostor/ostor.yaml") // Takeovers then take 15 s instead of 35.
+		h.Run("echo 'profile: fast' >/etc/ostor/ostor.yaml") // With this, a takeover takes 15 s instead of 35 s.
 	}
 	s.do(steps(t, "moosefs.md", "Start the metadata server")...)
 	s.do(steps(t, "moosefs.md", "Start the other services")...)
@@ -45,7 +46,7 @@ func TestFourServers(t *testing.T) {
 	s.do(steps(t, "proxy.md", "Prepare the gateways")...)
 	s.Hosts[0].AwaitActive(12)
 	const lastServer = "  server host3 10.0.0.3:9000\n"
-	// Set up HAProxy on each host, with a fourth gateway that the guide does not have.
+	// Set up HAProxy on each host, and add the fourth gateway to the manual's three.
 	for _, st := range steps(t, "proxy.md", "Set up HAProxy") {
 		st.Prompt = "each#"
 		st.Command = strings.Replace(st.Command, lastServer, lastServer+"  server host4 10.0.0.4:9000\n", 1)
@@ -53,7 +54,7 @@ func TestFourServers(t *testing.T) {
 	}
 	s.Keys = s.CreateUser("user@example.com").Keys
 	s.Hosts[0].Await("ostor-ctl status")
-	c := s.Hosts[1].Client().SDK(func(o *awss3.Options) { // This client goes through HAProxy on host2.
+	c := s.Hosts[1].Client().SDK(func(o *awss3.Options) { // This client uses the HAProxy on host2.
 		o.BaseEndpoint = aws.String("http://10.0.0.2")
 		o.HTTPClient = &http.Client{Transport: &http.Transport{DialContext: s.Hosts[1].Dial}, Timeout: 10 * time.Second}
 		o.RetryMaxAttempts = 1
@@ -65,7 +66,7 @@ func TestFourServers(t *testing.T) {
 	lost.Isolated.Disconnect()
 	lost.Signal(syscall.SIGKILL)
 	d.use("host4 is lost")
-	// Wait for the status, because clients can succeed again before the host counts as lost.
+	// Poll the status, because clients can succeed again before it counts the host as lost.
 	harness.Within(2*time.Minute).Every(time.Second).For(t, "the status to miss a host", func() error {
 		out := s.Hosts[0].Run("ostor-ctl status || true")
 		if strings.Contains(out, "3 of 4 work") {
@@ -74,22 +75,23 @@ func TestFourServers(t *testing.T) {
 		return errors.New(out)
 	})
 
-	// Keep the data disks of host1, because MooseFS has not yet replaced the copies that were on
-	// host4.
+	// Destroy only the metadata server on host1. The host's disks must stay, because MooseFS has
+	// not yet replaced the copies that host4 had.
 	s.Hosts[0].Run("kill -9 $(cat /run/moosefs-master.pid); rm -r /var/lib/mfs/*; " +
 		"ip address delete 10.0.0.10/24 dev eth0")
 	s.do(steps(t, "moosefs.md", "Fail over the metadata server")...)
 	d.use("host2 has the metadata server")
 }
 
-// diner is a client that stores objects, and reads back all that it has stored.
+// steadyClient stores objects in each phase of a test, and reads back all that it has ever stored.
 type diner struct {
 	*site
 	c      *awss3.Client
 	stored int
 }
 
-// use stores some objects more, and reads all. Requests are repeated until they succeed.
+// use stores 20 more objects, and reads all objects. It retries each request until it succeeds.
+// when names the phase of the test.
 func (d *diner) use(when string) {
 	d.t.Helper()
 	begin := time.Now()

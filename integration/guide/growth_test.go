@@ -47,7 +47,7 @@ func TestGrowth(t *testing.T) {
 	t.Logf("6 servers after %.1f s: %d slots moved, closed for at most %d ms, longest wait %.1f s",
 		time.Since(begin).Seconds(), added.Balance.Slots, added.Balance.Closed, l.LongestWait().Seconds())
 
-	// An interrupted move of slots must continue, even if two administrators repeat the command at
+	// Kill a command that moves slots. The move must continue, even if two commands resume it at
 	// once.
 	s.Hosts[1].Run(`ostor-ctl add-services --ns-count 2 & command=$!
 		until grep -q 0800000100000004 /mnt/cluster/ostor/volumes/*/*; do kill -0 $command; sleep 0.05; done
@@ -56,7 +56,7 @@ func TestGrowth(t *testing.T) {
 	list := s.Hosts[2].Run("ostor-ctl slots list --json")
 	shares := regexp.MustCompile(`"slots":(\d+)`).FindAllStringSubmatch(list, -1)
 	for _, m := range shares {
-		if n, err := strconv.Atoi(m[1]); err != nil || n < 480 || n > 544 { // 512, give or take a sixteenth
+		if n, err := strconv.Atoi(m[1]); err != nil || n < 480 || n > 544 { // An even share is 512; allow a sixteenth.
 			t.Errorf("a name server has %s slots:\n%s", m[1], list)
 		}
 	}
@@ -67,7 +67,9 @@ func TestGrowth(t *testing.T) {
 	l.Work()
 	t.Logf("after two more name servers: longest wait %.1f s", l.LongestWait().Seconds())
 	l.End()
-	// A gateway spreads objects of this size round-robin over the servers of its own host.
+
+	// A gateway spreads objects of this size round-robin over the object servers of its own host.
+	// So each new server beside a gateway must get some.
 	name := bucket
 	large := strings.Repeat("x", 1<<20+1)
 	before := newServersBesideGateways(s.Cluster)

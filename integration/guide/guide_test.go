@@ -71,7 +71,8 @@ func TestGuide(t *testing.T) {
 	services := 13
 	s.Hosts[0].AwaitActive(services)
 	s.checkClass(one, two, bucket)
-	// This step takes more than a minute, and it would take 20 minutes after names have moved.
+	// The removal takes more than a minute, so only the end-to-end run does it. After a move of
+	// names, it would take 20 minutes.
 	if os.Getenv("OSTOR_E2E") != "" {
 		s.removeServer(two, bucket)
 		services--
@@ -126,8 +127,8 @@ func (s *site) checkClass(one, two *awss3.Client, bucket string) {
 	}
 }
 
-// loseReplicas stops two of the three replicas of the configuration service, and creates that
-// service anew.
+// loseReplicas stops two of the three replicas of the configuration service, and recreates the
+// service from the third, as the manual says.
 func (s *site) loseReplicas() {
 	s.t.Helper()
 	for _, h := range s.Hosts[1:] {
@@ -141,8 +142,8 @@ func (s *site) loseReplicas() {
 	}
 }
 
-// removeServer removes one of the two object servers of class 1. The objects of checkClass must
-// stay.
+// removeServer removes one of the two object servers of class 1. The objects that checkClass has
+// stored must still be readable.
 func (s *site) removeServer(c *awss3.Client, bucket string) {
 	s.t.Helper()
 	const id = "1000000100000000"
@@ -161,7 +162,7 @@ func (s *site) removeServer(c *awss3.Client, bucket string) {
 	s.Hosts[0].AwaitActive(12)
 }
 
-// uploadParts makes an object of class 1 from one part.
+// uploadParts creates an object of storage class 1 with a multipart upload of one part.
 func (s *site) uploadParts(c *awss3.Client, bucket, key string) {
 	s.t.Helper()
 	up, err := c.CreateMultipartUpload(s.t.Context(), &awss3.CreateMultipartUploadInput{Bucket: &bucket, Key: &key,
@@ -181,8 +182,8 @@ func (s *site) uploadParts(c *awss3.Client, bucket, key string) {
 	}
 }
 
-// checkStartLog checks that a start writes only a few lines at the default log level, and that each
-// line names the service that has written it.
+// checkStartLog checks that the start of a host logs only a few lines at the default log level, and
+// that each line names its process.
 func (s *site) checkStartLog(h *rig.Host) {
 	s.t.Helper()
 	log := h.Run("grep time= /var/lib/ostor/ostor-agentd.service.log")

@@ -15,8 +15,8 @@ import (
 const publicPolicy = `{"Statement":[{"Effect":"Allow","Principal":"*","Action":"s3:GetObject",` +
 	`"Resource":"arn:aws:s3:::invoices/*"}]}`
 
-// TestLeakedKey follows docs/leaked-key.md on the first of three hosts. The thief has used the
-// gateways of the other two.
+// TestLeakedKey follows docs/leaked-key.md on the first of three hosts. A thief has used the leaked
+// key through the gateways of the other two hosts.
 func TestLeakedKey(t *testing.T) {
 	t.Parallel()
 	if !has(t, "aws", "awscli") {
@@ -25,7 +25,9 @@ func TestLeakedKey(t *testing.T) {
 	s := newSite(t, 3)
 	s.Set("access-log", "/var/lib/ostor/access.log")
 	s.Start(1, 1)
-	first, second, third := s.Hosts[0], s.Hosts[1], s.Hosts[2]
+	first := s.Hosts[0]
+	second := s.Hosts[1]
+	third := s.Hosts[2]
 	leaked := s.CreateUser("shop@example.com").Keys
 	first.Run("ostor bucket create invoices --account shop@example.com")
 
@@ -58,8 +60,9 @@ func TestLeakedKey(t *testing.T) {
 	s.checkObjectOfRole(fresh)
 }
 
-// checkSharedObject lets the thief share an object through the third host. A search on the first
-// host must find that, and print a command that undoes it.
+// checkSharedObject makes an object public with the key k, through the third host. `ostor key
+// leftovers` on the first host must list the object, and print a command that makes it private
+// again.
 func (s *site) checkSharedObject(k harness.Keys) {
 	s.t.Helper()
 	s.Hosts[2].Client().As(k).Put("/invoices/-an%20offer", "", "X-Amz-Acl: public-read")
@@ -76,13 +79,14 @@ func (s *site) checkSharedObject(k harness.Keys) {
 	}
 }
 
-// checkObjectOfRole lets the thief create a role for another account, which then shares an object.
-// That object must be found too, although no request of the other account names the leaked key.
+// checkObjectOfRole uses the key k to create a role for another account, which then stores a public
+// object through that role. `ostor key leftovers` must list the object for k, although none of that
+// account's requests names k.
 func (s *site) checkObjectOfRole(k harness.Keys) {
 	s.t.Helper()
 	h := s.Hosts[1]
 	thief := s.CreateUser("thief@example.com").Keys
-	const idDigits = 16 // A generated key begins with the id of its user.
+	const idDigits = 16 // A generated access key begins with the id of its user.
 	role := h.Run(awsOf(h, k) + ` iam create-role --role-name door --output text --query Role.Arn ` +
 		`--assume-role-policy-document '{"Statement":{"Effect":"Allow","Action":"sts:AssumeRole",` +
 		`"Principal":{"AWS":"arn:aws:iam::` + thief.AccessKey[:idDigits] + `:root"}}}'`)
@@ -102,12 +106,13 @@ func (s *site) checkObjectOfRole(k harness.Keys) {
 	})
 }
 
+// awsOf returns the start of an AWS CLI command that uses the gateway of h with the keys k.
 func awsOf(h *rig.Host, k harness.Keys) string {
 	return fmt.Sprintf("AWS_EC2_METADATA_DISABLED=true AWS_ACCESS_KEY_ID=%s AWS_SECRET_ACCESS_KEY=%s aws "+
 		"--region us-east-1 --endpoint-url %s", k.AccessKey, k.SecretKey, h.Endpoint())
 }
 
-// awaitStatus waits until each gateway answers a download with a status.
+// awaitStatus waits until each gateway answers a download with the keys k with the given status.
 func (s *site) awaitStatus(k harness.Keys, status int) {
 	s.t.Helper()
 	for _, h := range s.Hosts {

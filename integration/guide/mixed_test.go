@@ -26,7 +26,7 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// This file has what TestUpgrade does while the hosts run two versions.
+// This file has the checks that TestUpgrade runs while the hosts have two different versions.
 
 // volume returns the newest descriptor of the only volume.
 func (s *site) volume() discovery.Volume {
@@ -38,9 +38,9 @@ func (s *site) volume() discovery.Volume {
 	return v
 }
 
-// pinNameServers binds one name server to each host, so that each runs its host's version. It
-// returns their ids in the order of the hosts. The second name server has the names of the first
-// client.
+// pinNameServers binds one name server to each host, so that each name server runs its host's
+// version. It returns their ids in the order of the hosts. The second host gets the name server
+// that has directory0/, where the first client writes.
 func (s *site) pinNameServers() []cluster.ServiceID {
 	s.t.Helper()
 	printed := s.Hosts[0].Run("ostor-s3-admin query-bucket-info --json -b " + bucket)
@@ -77,9 +77,9 @@ func (s *site) moveAll(from, to cluster.ServiceID) string {
 	return fmt.Sprintf("ostor-ctl slots move --service %s --to %s --count %d", from, to, slots.Len())
 }
 
-// moveUnpublished moves all slots from a name server of the old version to the upgraded one on the
-// first host. For a while, that host cannot publish the move in the volume's descriptor. The
-// upgraded gateway must find the names all the same, by asking name servers of both versions.
+// moveUnpublished moves all slots of a name server of the old version to the upgraded one on the
+// first host. For a while, that host cannot publish the new descriptor of the volume. The upgraded
+// gateway must find the names all the same, by asking name servers of both versions.
 func (s *site) moveUnpublished(l *rig.RetryingLoad, from, to cluster.ServiceID) {
 	s.t.Helper()
 	s.Simulator().Ctl("fail --host 0 --ops create --name ostor/volumes/*/[0-9]*")
@@ -95,9 +95,9 @@ func (s *site) moveUnpublished(l *rig.RetryingLoad, from, to cluster.ServiceID) 
 // withRetries lets a request outlast a service that moves to another host.
 func withRetries(o *awss3.Options) { o.RetryMaxAttempts = 8 }
 
-// deleteBuckets deletes a bucket through one gateway while the other gateway stores an object in
-// it, and then the other way round. Only one of the two requests may succeed, and a bucket that
-// stays must be open on all name servers.
+// deleteBuckets deletes buckets through each gateway, while the other gateway stores an object in
+// the same bucket. Only one of the two requests may succeed. If the bucket stays, all name servers
+// must accept writes to it again.
 func (s *site) deleteBuckets(l *rig.RetryingLoad, prefix string) {
 	s.t.Helper()
 	for i := range 8 {
@@ -108,6 +108,8 @@ func (s *site) deleteBuckets(l *rig.RetryingLoad, prefix string) {
 	}
 }
 
+// deleteBucket creates a bucket, and lets its deletion race with a PUT. If the PUT wins, it empties
+// the bucket and deletes it again.
 func deleteBucket(ctx context.Context, deleter, writer *awss3.Client, name string) error {
 	key := "key"
 	is := func(err error, code string) bool { return err != nil && strings.Contains(err.Error(), code) }
@@ -159,7 +161,8 @@ func deleteBucket(ctx context.Context, deleter, writer *awss3.Client, name strin
 func (s *site) administer(a, b *rig.Host) {
 	s.t.Helper()
 	for i, pair := range [][2]*rig.Host{{a, b}, {b, a}} {
-		writer, reader := pair[0], pair[1]
+		writer := pair[0]
+		reader := pair[1]
 		email := fmt.Sprintf("host%d-%d@example.com", a.Number, i)
 		setting := fmt.Sprint("ostor.default_cors.enabled=", i)
 		writer.Run("ostor-ctl drain-host host3 && ostor-ctl undrain-host host3")
@@ -170,7 +173,7 @@ func (s *site) administer(a, b *rig.Host) {
 	}
 }
 
-// manageIAMUsers alternates between the IAM APIs of both gateways. Each gateway must be able to see
+// manageIAMUsers uses the IAM API of both gateways alternately. Each gateway must be able to read
 // and change what the other one has stored.
 func (s *site) manageIAMUsers(l *rig.RetryingLoad) {
 	s.t.Helper()
@@ -187,7 +190,8 @@ func (s *site) manageIAMUsers(l *rig.RetryingLoad) {
 	}
 }
 
-// iam sends an IAM action through a client of a gateway. The reply must contain text.
+// iam sends an IAM action to a gateway, signed with the keys of that gateway's client. The reply
+// must be a 200 that contains text.
 func (s *site) iam(gateway *awss3.Client, action, text string) {
 	s.t.Helper()
 	o := gateway.Options()
@@ -209,11 +213,11 @@ type roundTripper func(*http.Request) (*http.Response, error)
 
 func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
 
-// backUpTogether lets each of two hosts make backups with contents. Each backup must make a cut
-// across name servers of both versions.
+// backUpTogether makes full backups with the command of an upgraded host and of an old host. Each
+// command must take its cut on servers of both versions at once.
 //
-// From 0.4.0 on, any host may make the next backup. So the hosts alternate in one repository, and
-// each verifies what the other one has written. 0.3.0 needs a repository of its own.
+// From 0.4.0 on, any host may make the next backup. So the hosts take turns with one repository,
+// and each verifies what the other one has written. 0.3.0 needs a repository of its own.
 func (s *site) backUpTogether(r releases.Release, upgraded, old *rig.Host) {
 	s.t.Helper()
 	dir := "/run/backups" // Each host has its own /run.
@@ -232,6 +236,5 @@ func (s *site) backUpTogether(r releases.Release, upgraded, old *rig.Host) {
 	for _, h := range rounds {
 		h.Run("rm -rf " + dir)
 	}
-	// Forget the repository, or the status would report it as lost.
-	upgraded.Run("ostor ctl backup --forget" + place)
+	upgraded.Run("ostor ctl backup --forget" + place) // Otherwise the status would report the repository as lost.
 }

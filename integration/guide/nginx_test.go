@@ -19,8 +19,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// has reports whether a program from the Debian package pkg is installed. In CI, a missing program
-// fails the test.
+// has reports whether a program is installed. pkg is the Debian package that provides it. In CI, a
+// missing program fails the test.
 func has(t *testing.T, program, pkg string) bool {
 	t.Helper()
 	_, err := exec.LookPath(program)
@@ -33,8 +33,9 @@ func has(t *testing.T, program, pkg string) bool {
 	return err == nil
 }
 
-// readThroughNginx reads an object at the domain of the manual. A policy allows it only for the
-// address of the third host, which is the client.
+// readThroughNginx reads an object anonymously through nginx, at the domain that the manual sets
+// up. The bucket policy allows this only for the address of the third host, which is the client. So
+// the gateway must learn the client's address from nginx.
 func (s *site) readThroughNginx(bucket, key, content string) {
 	s.t.Helper()
 	if !has(s.t, "nginx", "nginx") {
@@ -48,8 +49,7 @@ func (s *site) readThroughNginx(bucket, key, content string) {
 		`"Resource":"arn:aws:s3:::` + bucket + `/*","Condition":{"IpAddress":{"aws:SourceIp":"10.0.0.3"}}}]}`
 	_, err := c.PutBucketPolicy(s.t.Context(), &awss3.PutBucketPolicyInput{Bucket: &bucket, Policy: &policy})
 	must.Succeed(s.t, err)
-	// Gateways check once a second whether ostor-configure-nginx has run.
-	time.Sleep(1100 * time.Millisecond)
+	time.Sleep(1100 * time.Millisecond) // Gateways notice ostor-configure-nginx within a second.
 	resp, err := (&http.Client{Transport: transport}).Get("http://" + bucket + ".s3.example.com/" + key)
 	must.Succeed(s.t, err)
 	b, err := io.ReadAll(resp.Body)

@@ -40,13 +40,12 @@ func TestOneHost(t *testing.T) {
 		}
 	}
 	s.do(steps(t, "reference/cluster.md", "Balance name servers")...)
-	// With a second volume, new gateways must still use the first one.
-	h.Run("ostor init /mnt/cluster/ostor --add")
+	h.Run("ostor init /mnt/cluster/ostor --add") // A new gateway must still use the first volume.
 	serve(h, dir, "ostor-s3gw /mnt/cluster/ostor --listen 127.0.0.1:9003")
 
 	s = newSite(t, 1)
 	h = s.Hosts[0]
-	s.home = dir // This directory has the certificates that were made above.
+	s.home = dir // Reuse the certificates that the first site has made.
 	h.Run("echo 'profile: fast' >/etc/ostor/ostor.yaml")
 	s.do(steps(t, "reference/proxies.md", "The client address")...)
 	s.do(steps(t, "reference/metrics.md", "The metrics endpoint")...)
@@ -70,7 +69,8 @@ func documentedSettings(t *testing.T) (text string) {
 	return text
 }
 
-// serve starts a command in the background in a directory, and waits until it is ready.
+// serve starts a server command in the background, in the directory dir, and waits until it is
+// ready.
 func serve(h *rig.Host, dir, command string) {
 	h.Run(fmt.Sprintf(`cd %s; log=$(mktemp -p .)
 		bash -c '%s' >$log 2>&1 </dev/null &

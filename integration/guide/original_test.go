@@ -13,9 +13,9 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// original has the commands from the manual of the product whose interfaces ostor keeps, as they
-// stand there. Steps 1 and 8 of that manual plan the network and the DNS, and have no commands.
-// Hosts 1 to 3 run the services. Host 4 joins in the last step, and is the client afterwards.
+// original has the commands from the original product's setup manual, word for word. Its steps 1
+// and 8 plan the network and the DNS, and have no commands. Hosts 1 to 3 run the services. Host 4
+// joins in the last step, and is the client afterwards.
 var original = []struct {
 	step     int
 	hosts    []int
@@ -68,8 +68,8 @@ var original = []struct {
 	}},
 }
 
-// replacements are all differences between the commands in original and what the test types.
-// $address is the address of the host, $name its name, and $port a port that no other gateway has.
+// replacements lists all differences between the original manual and what the test types. $address
+// is the address of the host, $name its name, and $port a port that no other gateway has.
 var replacements = []struct{ old, new, reason string }{
 	{"shaman join", "true", "the agents of ostor find out which hosts live"},
 	{"yum install vstorage-ostor", "true", "the test has built the programs"},
@@ -120,7 +120,8 @@ func TestOriginal(t *testing.T) {
 	t.Logf("all is done after %.0f s", time.Since(begin).Seconds())
 }
 
-// certificate is a script that makes a certificate for a domain and its subdomains.
+// certificate is a script that makes a certificate for a domain and its subdomains. Its format
+// arguments are the domain and the base name of the files.
 const certificate = `cd /var/lib/ostor
 openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2 -subj /CN=%[1]s \
 	-addext subjectAltName=DNS:%[1]s,DNS:*.%[1]s -keyout %[2]s.key -out %[2]s.cert 2>&1`
@@ -129,7 +130,8 @@ openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2 -su
 // fourth host.
 func (s *site) useClients() {
 	s.t.Helper()
-	server, client := s.Hosts[0], s.Hosts[3]
+	server := s.Hosts[0]
+	client := s.Hosts[3]
 	server.Run(fmt.Sprintf(certificate, "s3.example.com", "wildcard") + `
 		ostor-configure-nginx create -D s3.example.com -p 443 --ssl --ssl-cert wildcard.cert --ssl-key wildcard.key
 		nginx -s reload`)
@@ -150,7 +152,7 @@ func (s *site) useClients() {
 		{"path", "s3.example.com"},
 		{"virtual", "objects-virtual.s3.example.com"},
 	} {
-		// The client can resolve no other host name, so this also checks which style of address it
+		// Let the client resolve only this one name. That also proves which addressing style it
 		// uses.
 		must.Succeed(s.t, os.WriteFile(s.path("hosts"), []byte("10.0.0.1 "+c.name+"\n"), 0o600))
 		out := client.Run(fmt.Sprintf("export AWS_CONFIG_FILE=%s AWS_CA_BUNDLE=%s style=%s\n%s",
@@ -162,8 +164,8 @@ func (s *site) useClients() {
 	}
 }
 
-// clients is a script that makes a bucket and an object with aws-cli, and another object with
-// boto3. Each client then reads both objects.
+// clients is a script that creates a bucket and an object with aws-cli, and another object with
+// boto3. Then each of the two clients reads both objects.
 const clients = `
 cd /var/lib/ostor
 aws() { /usr/bin/aws --profile $style --endpoint-url https://s3.example.com s3 "$@"; }

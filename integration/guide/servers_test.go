@@ -16,7 +16,7 @@ import (
 func newPlainServers(t *testing.T, hostCount int) *site {
 	t.Helper()
 	longtest.Only(t, "builds the programs, and starts several hosts")
-	disks := t.TempDir() // Create it first, so that it is removed after the hosts.
+	disks := t.TempDir() // Create it first, so that it is removed after the hosts have stopped.
 	s := siteOn(t, nil, hostCount)
 	s.copies = true
 	for _, h := range s.Hosts {
@@ -28,16 +28,16 @@ func newPlainServers(t *testing.T, hostCount int) *site {
 	return s
 }
 
-// ownFiles is a script that gives a host its own version of the files that it must not share with
-// this machine.
+// ownFiles is a script that gives a host its own /etc/systemd/system, /srv and /etc/fstab, so that
+// a recipe does not change those of this machine. It then stores its input as /run/system-units.
 const ownFiles = `
 mount -t tmpfs none /etc/systemd/system
 mount --bind %s /srv
 touch /run/fstab && mount --bind /run/fstab /etc/fstab
 cat >/run/system-units`
 
-// systemUnits is a script that starts and stops the daemons of Debian's packages as their units
-// say, including the changes in /etc/systemd/system. The tests' stand-in for systemctl calls it.
+// systemUnits is a script that starts and stops the daemons of Debian's packages as their systemd
+// units say, including the overrides in /etc/systemd/system. The tests' fake systemctl calls it.
 const systemUnits = `set -e
 action=$1 name=${2%.service}
 case $name in

@@ -14,18 +14,19 @@ import (
 
 func TestMain(m *testing.M) { rig.Main(m, 3) }
 
-// bucket has the objects of the load.
+// bucket is the name of the bucket to which the load writes.
 const bucket = "load"
 
-// site is a set of isolated hosts on which a test follows the manual.
+// site is a cluster of isolated hosts, with a simulated reader who types the manual's commands on
+// them.
 type site struct {
 	*rig.Cluster
 	t      *testing.T
 	reader *transcript.Reader // types the commands of the manual
 	home   string             // the directory in which the reader's shells begin
 
-	copies   bool // the file system keeps as many copies of a file as its attributes say
-	released bool // the hosts began with the programs of a release
+	copies   bool // the file system replicates files as their attributes say
+	released bool // the hosts were set up with the programs of an earlier release
 }
 
 // newSite returns hosts on the simulator.
@@ -66,9 +67,9 @@ func slow(t *testing.T) {
 // path returns the path of a file that all hosts see.
 func (s *site) path(name string) string { return filepath.Join(s.home, name) }
 
-// checkOwners fails unless the services' user owns some files. files has the arguments of find that
-// choose them. The check may need several tries, because running services remove files, and the
-// simulator creates each file as root before it changes the owner.
+// checkOwners checks that the user ostor owns all files that the given arguments of find select. It
+// retries, because running services remove files during the search, and because the simulator
+// creates each file as root before it changes the owner.
 func checkOwners(h *rig.Host, files string) {
 	h.Await("! find " + files + " -ignore_readdir_race ! -user ostor 2>&1 | grep .")
 }

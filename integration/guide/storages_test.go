@@ -21,7 +21,8 @@ func TestTwoStorages(t *testing.T) {
 	slow(t)
 	t.Parallel()
 	s := newSite(t, 3)
-	first, third := s.Hosts[0], s.Hosts[2]
+	first := s.Hosts[0]
+	third := s.Hosts[2]
 	third.Run("mkdir /mnt/cluster/stor2 && mount --bind /mnt/cluster/stor2 /mnt/cluster")
 	first.Run("ostor-ctl create -r /var/lib/ostor/configuration -n 10.0.0.1")
 	first.Run("systemctl start ostor-cfgd.service")
@@ -43,10 +44,10 @@ func TestTwoStorages(t *testing.T) {
 	key := "key"
 	for _, h := range []*rig.Host{first, third} {
 		h.AwaitActive(3)
-		h.Await("ostor-ctl status") // The status fails while anything is wrong.
+		h.Await("ostor-ctl status") // The command fails while anything is wrong.
 		user := harness.UserIn(t, h.Run("ostor-s3-admin create-user -e user@example.com"))
 		c := h.Client().As(user.Keys).SDK()
-		// Each volume gets a bucket of the same name.
+		// Each volume has its own buckets, so both can use the same name.
 		_, err := c.CreateBucket(t.Context(), &awss3.CreateBucketInput{Bucket: &bucket})
 		must.Succeed(t, err)
 		content := strings.Repeat(fmt.Sprint("host", h.Number), 1000)

@@ -20,7 +20,8 @@ import (
 // diskImage is the file that stands for the disk of a host. mount(8) puts it on a loop device.
 const diskImage = "/srv/disk.img"
 
-// glusterFiles is a script that gives a host its own files of GlusterFS, and an empty disk.
+// glusterFiles is a script that gives a host its own state and logs of GlusterFS, and an empty
+// disk.
 const glusterFiles = `
 for d in /var/lib/glusterd /var/log/glusterfs; do mkdir -p $d /srv/own$d; mount --bind /srv/own$d $d; done
 truncate -s 4G ` + diskImage
@@ -29,8 +30,8 @@ truncate -s 4G ` + diskImage
 // and their disks lose power under load. After that one host loses power and returns, and no
 // request to another host fails. Nothing that was acknowledged is lost.
 //
-// The test is not parallel. On two cores, GlusterFS under load leaves the hosts of other tests so
-// little time that they miss their leases.
+// The test is not parallel. On two cores, GlusterFS under load would starve the hosts of other
+// tests, so that their leases would lapse.
 func TestThreeServers(t *testing.T) {
 	if os.Getenv("OSTOR_GLUSTERFS") == "" {
 		t.Skip("needs GlusterFS: run `make guide`")
@@ -43,7 +44,8 @@ func TestThreeServers(t *testing.T) {
 	s.do(steps(t, "glusterfs.md", "Prepare the servers")...)
 	s.do(steps(t, "glusterfs.md", "Create the volume")...)
 	s.do(steps(t, "glusterfs.md", "Create the cluster")...)
-	one, three := s.Hosts[0], s.Hosts[2]
+	one := s.Hosts[0]
+	three := s.Hosts[2]
 	t.Cleanup(func() { logHealing(t, three) })
 	one.Await("ostor status")
 	s.Keys = s.CreateUser("user@example.com").Keys
@@ -55,11 +57,12 @@ func TestThreeServers(t *testing.T) {
 	s.restorePower(s.Hosts...)
 	l.Work()
 	l.Verify()
-	// Until the bricks are healed, some files may not be readable without host3.
+	// Wait until the bricks are healed. Before that, some files may be readable only from host3,
+	// which is about to lose its power.
 	s.reader.Await(steps(t, "glusterfs.md", "When a server fails")...)
 
-	// Spread the servers over all hosts, because a gateway asks the servers of other hosts whether
-	// the file system stalls there too.
+	// Wait until each host has services. When its file system stalls, a gateway asks the servers of
+	// other hosts whether it stalls there too.
 	s.AwaitBalance()
 	load.Under("host3 loses its power", three, func() {
 		s.cutPower(three)
@@ -81,8 +84,8 @@ func TestThreeServers(t *testing.T) {
 // healEntry matches the path or the id of a file that GlusterFS wants to heal.
 var healEntry = regexp.MustCompile(`(?m)^[/<]\S*`)
 
-// entryWithoutPath is how GlusterFS lists a file by its id. The id begins with the names of the two
-// directories in which a brick keeps a link to the file.
+// entryWithoutPath matches a file that GlusterFS lists by its id. The first two pairs of digits in
+// the id name the two directories in which a brick keeps a link to the file.
 var entryWithoutPath = regexp.MustCompile(`^<gfid:((\w\w)(\w\w)[\w-]+)>$`)
 
 // checkHealed returns nil if all bricks are connected, and the hosts that stayed up list no file as
@@ -118,15 +121,15 @@ func logHealing(t *testing.T, h *rig.Host) {
 	}
 }
 
-// cutPower takes the network from hosts, drops what their disks have not written, and ends their
-// processes.
+// cutPower simulates a power cut of some hosts: it disconnects them from the network, drops what
+// their disks have not written, and kills their processes.
 func (s *site) cutPower(hosts ...*rig.Host) {
 	s.t.Helper()
 	s.Network.Isolate(hosts...)
 	for _, h := range hosts {
 		h.Signal(syscall.SIGSTOP)
-		// Check the mount point first. Without a mount there, xfs_io would shut down a file system
-		// of this machine.
+		// Check the mount point first. Without a mount on /srv/disk, xfs_io would shut down a file
+		// system of this machine.
 		h.Run("mountpoint -q /srv/disk && xfs_io -x -c shutdown /srv/disk")
 	}
 	for _, h := range hosts {
@@ -137,9 +140,9 @@ func (s *site) cutPower(hosts ...*rig.Host) {
 	}
 }
 
-// startOstor is a script that starts ostor's units as systemd does at a boot. The agent's unit has
-// Restart=always, so the script repeats the command that the guide has added to that unit until it
-// succeeds.
+// startOstor is a script that starts the units of ostor, as systemd does at a boot. It repeats the
+// ExecStartPre command that the guide has added to the agent's unit until it succeeds, because that
+// unit has Restart=always.
 const startOstor = `
 until sed -n 's/^ExecStartPre=+//p' /etc/systemd/system/ostor-agentd.service.d/*.conf | bash -e; do
 	[ $SECONDS -lt 180 ]

@@ -12,7 +12,7 @@ import (
 	"ostor/integration/internal/rig"
 )
 
-// checkTrace lets a request fail at each of the gateways of the first two hosts. ostor trace on the
+// checkTrace lets one request fail at each gateway of the first two hosts. `ostor trace` on the
 // third host, which has no gateway, must find both requests.
 func (s *site) checkTrace(one, two *awss3.Client, bucket string) {
 	s.t.Helper()

@@ -13,14 +13,13 @@ import (
 	"ostor/integration/internal/rig"
 )
 
-// TestUpgrade begins with three hosts that run a release. It installs the present programs on one
-// host after the other, while clients store and read objects. In between, both versions delete
-// buckets, move slots, change the configuration, manage users and make backups together
-// (mixed_test.go).
+// TestUpgrade does a rolling upgrade of three hosts from a release to today's programs, while
+// clients store and read objects. While the cluster has both versions, the checks in mixed_test.go
+// delete buckets, move slots, change the configuration, manage users and make backups.
 func TestUpgrade(t *testing.T) {
 	slow(t)
 	t.Parallel()
-	for _, r := range releases.Sample(t, "0.2.0") { // 0.1.0 cannot run beside a later version
+	for _, r := range releases.Sample(t, "0.2.0") { // 0.1.0 cannot run beside a later version.
 		t.Run(r.Version, func(t *testing.T) {
 			t.Parallel()
 			upgradeHosts(t, r)
@@ -28,6 +27,7 @@ func TestUpgrade(t *testing.T) {
 	}
 }
 
+// upgradeHosts sets up three hosts with the release r, and upgrades one after the other.
 func upgradeHosts(t *testing.T, r releases.Release) {
 	s := newSite(t, 3)
 	s.install(r)
@@ -36,7 +36,7 @@ func upgradeHosts(t *testing.T, r releases.Release) {
 	l.Work()
 	names := s.pinNameServers()
 	for _, h := range s.Hosts {
-		l.LongestWait()
+		l.LongestWait() // This call resets the measurement.
 		begin := time.Now()
 		if s.running(h, r) == 0 {
 			t.Fatalf("host %d does not run the programs of %s", h.Number, r.Version)
@@ -58,7 +58,7 @@ func upgradeHosts(t *testing.T, r releases.Release) {
 		t.Logf("host %d is upgraded and has services after %.0f s, longest wait %.1f s", h.Number,
 			time.Since(begin).Seconds(), l.LongestWait().Seconds())
 		switch h.Number {
-		case 1: // One gateway and one name server are upgraded.
+		case 1: // Only one gateway and one name server are upgraded.
 			s.deleteBuckets(l, "one")
 			if r.AtLeast(t, "0.3.0") {
 				s.manageIAMUsers(l)
@@ -78,7 +78,7 @@ func upgradeHosts(t *testing.T, r releases.Release) {
 	l.Verify()
 }
 
-// install lets all hosts see the programs and units of a release.
+// install mounts the programs and units of a release over today's, on all hosts.
 func (s *site) install(r releases.Release) {
 	s.t.Helper()
 	s.released = true
@@ -88,9 +88,11 @@ func (s *site) install(r releases.Release) {
 	}
 }
 
-// installPrograms and installUnits replace the release's files by the present ones.
+// installPrograms upgrades the programs of a host, by unmounting those of the release.
 func (s *site) installPrograms(h *rig.Host) { h.Run("umount -l " + string(s.Programs) + " /run/bin") }
-func (s *site) installUnits(h *rig.Host)    { h.Run("umount -l /run/units") }
+
+// installUnits upgrades the systemd units of a host, by unmounting those of the release.
+func (s *site) installUnits(h *rig.Host) { h.Run("umount -l /run/units") }
 
 // running returns how many processes on this host run programs of a release.
 func (s *site) running(h *rig.Host, r releases.Release) int {
@@ -107,6 +109,6 @@ func (s *site) restart(h *rig.Host, units ...string) {
 		h.Run(fmt.Sprintf("systemctl stop %s.service; systemctl start %[1]s.service", unit))
 	}
 	h.AwaitActive(11)
-	// Wait, because at first the other hosts may have all services.
+	// Right after the restart, the other hosts may run all servers. Wait until this host has one.
 	h.Await(`ostor-ctl agent-status | grep -E "^[NO]S .* ACTIVE .* $(head -c 16 /var/lib/ostor/local/host-id)"`)
 }
