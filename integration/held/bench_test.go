@@ -17,9 +17,10 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// BenchmarkBoundHeld makes a gateway hold 5,000 requests of one user, half of them writes. It fails
-// if any request fails, if requests for a healthy server lose more than a tenth of their rate, or
-// if the gateway exceeds its memory. A second gateway, which holds nothing, shows the usual rate.
+// BenchmarkBoundHeld lets a gateway hold 5,000 requests of one user, half of them writes, while
+// their name server is unreachable. It fails if any request fails, if requests to a healthy server
+// lose more than a tenth of their rate, or if the gateway exceeds its memory limit. A second
+// gateway, which holds no requests, provides the normal rate for comparison.
 func BenchmarkBoundHeld(b *testing.B) {
 	for _, outage := range outages {
 		b.Run(outage.name, func(b *testing.B) {
@@ -31,8 +32,8 @@ func BenchmarkBoundHeld(b *testing.B) {
 }
 
 func holdThousands(b *testing.B, outage outage) {
-	// The requests are sent in batches, because more at once would overload even a healthy server.
-	const crowd, atOnce = 5000, 1000
+	const crowd = 5000
+	const atOnce = 1000 // A larger burst would overload even a healthy server.
 	s := rig.NewStore(b, "OSTOR_PROFILE=safe")
 	gateway := start(s, 2)
 	other := s.StartGateway(gatewayFlags...)
@@ -41,11 +42,12 @@ func holdThousands(b *testing.B, outage outage) {
 	s.Put(away+"key", "x")
 	s.Put(healthy, "x")
 	outage.begin(s.NameServers[0])
-	for range 3 { // Meanwhile the partner takes the records over.
+	for range 3 { // Warm up, while the partner takes over the lost name server's records.
 		rate(b, gateway, healthy, time.Second)
 		rate(b, other, healthy, time.Second)
 	}
 
+	// Send the requests that the gateway must hold.
 	var clients sync.WaitGroup
 	for sent := 1; sent <= crowd; sent++ {
 		q := harness.Request{Method: "GET", URL: away + "key"}
@@ -57,6 +59,8 @@ func holdThousands(b *testing.B, outage outage) {
 			awaitHeld(b, gateway, sent)
 		}
 	}
+
+	// Compare the rates of the two gateways in short, alternating rounds.
 	var beside, alone float64
 	const rounds = 30
 	for range rounds {
@@ -69,6 +73,7 @@ func holdThousands(b *testing.B, outage outage) {
 	b.ReportMetric(perRequest("ostor_s3gw_held_bytes"), "KiB-counted/request")
 	b.ReportMetric(perRequest("go_memstats_stack_inuse_bytes"), "KiB-stack/request")
 
+	// Bring the name server back, and measure how long the held requests take to finish.
 	var others sync.WaitGroup
 	others.Go(func() { rate(b, gateway, healthy, 5*time.Second) })
 	outage.end(s.NameServers[0])
@@ -86,7 +91,7 @@ func holdThousands(b *testing.B, outage outage) {
 	}
 }
 
-// rate reads an object with 16 clients for a time, and returns the requests a second.
+// rate lets 16 clients read one object for the time d, and returns the requests per second.
 func rate(b *testing.B, gateway *rig.Gateway, path string, d time.Duration) float64 {
 	var clients sync.WaitGroup
 	var n atomic.Int64
@@ -102,8 +107,8 @@ func rate(b *testing.B, gateway *rig.Gateway, path string, d time.Duration) floa
 	return float64(n.Load()) / time.Since(begun).Seconds()
 }
 
-// bucketOn creates a bucket whose top-level keys are on the given name server, and returns its
-// path.
+// bucketOn creates a bucket whose top-level keys are on the name server with the given index, and
+// returns the bucket's path.
 func bucketOn(t testing.TB, s *rig.Store, server int) string {
 	t.Helper()
 	c := daemon.Defaults()

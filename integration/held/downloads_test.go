@@ -19,12 +19,13 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// objectBytes is much more than the buffers between an object server and a client can take.
+// objectBytes is the size of the downloaded object. It is much more than fits in the buffers
+// between an object server and a client.
 const objectBytes = 80 << 20
 
 // TestDownloadOfReplacedObject replaces an object while a client has read only its beginning. Then
-// the garbage delay passes, and servers are restarted. The client must still get the old bytes, and
-// these bytes must be freed after the download.
+// the garbage delay passes, and servers crash. The client must still get all old bytes, and
+// afterwards garbage collection must free them.
 func TestDownloadOfReplacedObject(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "waits for garbage collection")
@@ -43,7 +44,7 @@ func TestDownloadOfReplacedObject(t *testing.T) {
 		"the gateway pauses": {objectBytes + 1, func(s *rig.Store, gateway *rig.Gateway) {
 			gateway.Freeze()
 			crash(s.ObjectServers[0])
-			time.Sleep(10 * time.Second) // Let the garbage collector make two passes.
+			time.Sleep(10 * time.Second) // This is long enough for two passes of garbage collection.
 			gateway.Thaw()
 		}},
 	} {
@@ -63,9 +64,9 @@ func TestDownloadOfReplacedObject(t *testing.T) {
 	}
 }
 
-// TestFreedDownloadIsNoLoss checks that a download whose object was freed does not count as lost
-// data. The store has no garbage delay, so it frees the object before the gateway can ask to keep
-// it.
+// TestFreedDownloadIsNoLoss checks that the gateway does not log a loss of data when a replaced
+// object is freed during its download. The store has no garbage delay, so the object is freed
+// before the gateway can ask to keep it.
 func TestFreedDownloadIsNoLoss(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "builds the programs")
@@ -73,8 +74,7 @@ func TestFreedDownloadIsNoLoss(t *testing.T) {
 	gateway := start(s, 1)
 	body, _ := beginDownload(t, s, 8<<20)
 	gateway.Freeze()
-	// Restart the name server, because it may already have the gateway's list of running downloads.
-	crash(s.NameServers[0])
+	crash(s.NameServers[0]) // Make the name server forget the download, if the gateway has reported it.
 	awaitStored(t, s, 0)
 	gateway.Thaw()
 	if _, err := io.Copy(io.Discard, body); err == nil {
@@ -112,8 +112,8 @@ func crash(server *rig.Service) {
 	server.Start()
 }
 
-// awaitCollector waits until the garbage collector has processed all present garbage. To see that,
-// it makes newer garbage, and waits until only the wanted bytes are left.
+// awaitCollector waits for a full pass of garbage collection. It creates new garbage, and waits
+// until only the wanted bytes are stored. By then the collector has also seen all older garbage.
 func awaitCollector(t *testing.T, s *rig.Store, wanted int64) {
 	t.Helper()
 	s.Put("/box/marker", strings.Repeat("m", 10000))
@@ -121,7 +121,8 @@ func awaitCollector(t *testing.T, s *rig.Store, wanted int64) {
 	awaitStored(t, s, wanted)
 }
 
-// awaitStored waits until the object server stores only the wanted number of bytes.
+// awaitStored waits until the object server stores exactly the wanted number of bytes. It fails the
+// test if the server has freed more.
 func awaitStored(t *testing.T, s *rig.Store, wanted int64) {
 	t.Helper()
 	var stored int64

@@ -18,8 +18,9 @@ import (
 	"ostor/internal/testkit/longtest"
 )
 
-// TestEveryKindIsHeld sends requests of each kind while the only name server is down. All must
-// succeed, although the outage outlasts the time limits of lookups and deletions.
+// TestEveryKindIsHeld checks that the gateway holds each kind of request while the only name server
+// is unreachable, and that all succeed afterwards. The outage lasts longer than the timeouts of
+// lookups and of bucket deletions.
 func TestEveryKindIsHeld(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "waits for half a minute")
@@ -30,7 +31,7 @@ func TestEveryKindIsHeld(t *testing.T) {
 			gateway := start(s, 1)
 			all := everyKind(s)
 			outage.begin(s.NameServers[0])
-			time.Sleep(account.MaxTTL) // Let the gateway's cached keys and buckets expire.
+			time.Sleep(account.MaxTTL) // Let the gateway's cache of keys and buckets expire.
 			var clients sync.WaitGroup
 			for _, c := range all {
 				clients.Go(func() {
@@ -43,7 +44,9 @@ func TestEveryKindIsHeld(t *testing.T) {
 					r, err := c.SignedFor(t.Context(), c.service)
 					if err != nil {
 						t.Error(err)
-					} else if reply, err := harness.Exchange(s.Transport, r); err != nil || reply.Status != c.status {
+						return
+					}
+					if reply, err := harness.Exchange(s.Transport, r); err != nil || reply.Status != c.status {
 						t.Errorf("%s: got %d: %v %s", c.Body, reply.Status, err, reply.Body)
 					}
 				})
@@ -60,10 +63,11 @@ func TestEveryKindIsHeld(t *testing.T) {
 type kind struct {
 	harness.Request
 	status  int
-	service string // the service that the signature names; "" for S3
+	service string // "iam" or "sts", or "" for S3
 }
 
-// everyKind returns requests that do not depend on each other, and makes what they need.
+// everyKind returns one request of each kind, and creates the buckets and objects that they need.
+// The requests do not depend on each other.
 func everyKind(s *rig.Store) (all []kind) {
 	add := func(status int, method, path, body string, header ...string) *kind {
 		all = append(all, kind{Request: harness.Request{Method: method, URL: path, Body: body, Header: header},
@@ -95,8 +99,7 @@ func everyKind(s *rig.Store) (all []kind) {
 		"</ETag></Part></CompleteMultipartUpload>")
 	const form = "Content-Type: application/x-www-form-urlencoded"
 	add(200, "POST", "/", "Action=GetSessionToken&Version=2011-06-15", form).service = "sts"
-	// These are more requests than may wait for the audit log at once.
-	for i := range 8 {
+	for i := range 8 { // Send more audited changes than may wait for the audit log at one time.
 		add(200, "POST", "/", fmt.Sprint("Action=CreateUser&Version=2010-05-08&UserName=u", i), form).service = "iam"
 		add(204, "PUT", "/box?policy", `{"Statement":[{"Effect":"Deny","Principal":"*",`+
 			`"Action":"s3:PutObject","Resource":"arn:aws:s3:::box/never"}]}`)

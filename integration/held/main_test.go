@@ -1,8 +1,8 @@
 //go:build linux
 
-// Package held kills and freezes servers while a gateway uses them. Each service is a process of
-// its own. Clients that never retry must still get their replies, and thousands of held requests
-// must not slow the others down.
+// Package held tests a gateway whose servers are killed or frozen, with each service in its own
+// process. Clients that never retry must get their replies. Thousands of waiting requests must not
+// slow down the requests to other servers.
 package held
 
 import (
@@ -30,7 +30,7 @@ func start(s *rig.Store, nameServers int) *rig.Gateway {
 	return gateway
 }
 
-// outage takes a server away, and brings it back.
+// outage is a way to make a server unreachable, and to bring it back.
 type outage struct {
 	name       string
 	begin, end func(*rig.Service)
@@ -41,7 +41,7 @@ var outages = []outage{
 	{"frozen", (*rig.Service).Freeze, (*rig.Service).Thaw},
 }
 
-// expect is like Client.Want, but may be called outside of the test's goroutine.
+// expect checks the status of a request. Unlike Client.Want, it may be called from any goroutine.
 func expect(t testing.TB, c rig.Client, status int, q harness.Request) {
 	t.Helper()
 	if _, err := c.Try(status, q); err != nil {
