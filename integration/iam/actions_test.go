@@ -11,8 +11,8 @@ import (
 	"ostor/internal/testkit/manualtest"
 )
 
-// actions is the file that has each IAM action at least once, without a caller. Running all its
-// lines leaves the account as it was.
+// actions is the file that lists each IAM action at least once, as script lines without a caller. A
+// run of all its lines leaves the account as it was.
 const actions = "testdata/actions.list"
 
 var (
@@ -21,9 +21,9 @@ var (
 	isRead      = regexp.MustCompile(`^(Get|List|DeleteLoginProfile)`)
 )
 
-// TestEveryAction checks that each action works for an IAM user who is allowed only this action,
-// and then appears in the audit log. The action must fail for a user who lacks it, and must reveal
-// nothing to other customers.
+// TestEveryAction checks the rights for each IAM action. A user who is allowed only that action
+// succeeds, and a change appears in the audit log. A user who is allowed all other actions is
+// refused. Other accounts learn nothing about the entities.
 func TestEveryAction(t *testing.T) {
 	t.Parallel()
 	s := newStore(t)
@@ -60,7 +60,8 @@ func TestEveryAction(t *testing.T) {
 	}
 }
 
-// TestManualActions makes the table of the actions that TestEveryAction runs.
+// TestManualActions checks that the list which TestEveryAction runs has all actions that ostor
+// serves, and that the table in the manual lists the same actions.
 func TestManualActions(t *testing.T) {
 	t.Parallel()
 	var topics, all []string

@@ -12,9 +12,9 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// isOutdated reports whether a line in a script of 0.3.0 expects that a policy is refused because
-// its translation is too long. Today's translation of that policy fits, because it leaves out the
-// actions that MinIO lacks.
+// isOutdated reports whether a script line of 0.3.0 expects a policy to be refused because its
+// translation for MinIO is too long. Today's gateway accepts that policy, because its translations
+// leave out the actions that MinIO lacks.
 func isOutdated(line string) bool {
 	return strings.HasSuffix(line, "Allow !s3:ListBucket *>> -> MalformedPolicyDocument = translation")
 }
@@ -23,9 +23,9 @@ func isOutdated(line string) bool {
 var operatorOfRelease = regexp.MustCompile(`^(soon )?provider `)
 
 // TestScriptsOfReleases runs the scripts of each release, and its list of all actions, on today's
-// gateway. So nobody can change a reply unnoticed by changing today's script along with it.
+// gateway. This catches a changed reply even if today's script was changed to match.
 //
-// The test skips a script if a later release or TestScripts runs the same lines.
+// It skips a script that a later release or today's source also has.
 func TestScriptsOfReleases(t *testing.T) {
 	longtest.Only(t, "needs the source of each release")
 	t.Parallel()
@@ -55,7 +55,7 @@ func TestScriptsOfReleases(t *testing.T) {
 			t.Parallel()
 			s := newStore(t)
 			s.values["owner"] = s.values["alice"]
-			s.run("alice CreateUser UserName=clerk") // The list of actions expects this user.
+			s.run("alice CreateUser UserName=clerk") // The list expects this user to exist.
 			for _, line := range list {
 				if line[0] != '[' {
 					s.run("alice " + line)
@@ -65,12 +65,12 @@ func TestScriptsOfReleases(t *testing.T) {
 	}
 }
 
-// scriptSet has the lines of some scripts.
+// scriptSet is a set of scripts. Each script is a list of lines.
 type scriptSet [][]string
 
 func (s *scriptSet) add(script []string) { *s = append(*s, script) }
 
-// has reports whether a script of the set begins with all lines of another script.
+// has reports whether the set has a script that starts with all lines of the given script.
 func (s *scriptSet) has(script []string) bool {
 	return slices.ContainsFunc(*s, func(known []string) bool {
 		return len(known) >= len(script) && slices.Equal(known[:len(script)], script)
@@ -87,7 +87,7 @@ func scriptsIn(t *testing.T, dir string) []string {
 	return files
 }
 
-// scriptOf returns the lines of a release's script, in the words of today's scripts.
+// scriptOf returns the lines of a release's script, adapted to the syntax of today's scripts.
 func scriptOf(t *testing.T, r releases.Release, file string) []string {
 	lines := linesOf(t, file)
 	if r.AtLeast(t, "0.4.0") {

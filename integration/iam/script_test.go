@@ -8,11 +8,12 @@
 //
 //	-> CODE         the error
 //	= TEXT !TEXT    what the reply has, and has not
-//	> NAME          NAME gets the reply's keys. Sets $NAME (id or marker), $NAME_arn, $NAME_key
+//	> NAME          the caller NAME gets the keys in the reply; also sets $NAME (the id or
+//	                marker), $NAME_arn and $NAME_key
 //
-// "soon" before a line repeats it until it holds. <<Allow ACTION,... RESOURCE,... CONDITION; ...>>
-// is a policy, in which AWS=... and Federated=... are principals. alice, bob and carol are the
-// root users of three accounts.
+// "soon" before a line repeats the line until it passes. A policy has the short form
+// <<Allow ACTION,... RESOURCE,... CONDITION; ...>>, in which AWS=... and Federated=... are
+// principals. alice, bob and carol are the root users of three accounts.
 package iam
 
 import (
@@ -54,6 +55,7 @@ func TestScripts(t *testing.T) {
 	}
 }
 
+// linesOf returns the lines of a script without blank lines and comments.
 func linesOf(t *testing.T, file string) []string {
 	t.Helper()
 	b, err := os.ReadFile(file)
@@ -88,6 +90,8 @@ func newStore(t *testing.T) *store {
 	return s
 }
 
+// startIssuer starts a fake OpenID Connect provider, and sets $issuer and $host. One document
+// serves as both its discovery document and its key set.
 func (s *store) startIssuer() {
 	public, private, err := ed25519.GenerateKey(nil)
 	must.Succeed(s.t, err)
@@ -104,6 +108,7 @@ func (s *store) startIssuer() {
 	s.values["host"] = server.Listener.Addr().String()
 }
 
+// run runs script lines, and fails the test for each line that does not pass.
 func (s *store) run(lines ...string) {
 	s.t.Helper()
 	for _, line := range lines {
@@ -120,7 +125,7 @@ var (
 	shorthand = regexp.MustCompile(`<<.*?>>`)
 )
 
-// These are the fields of replies that scripts use.
+// These patterns find the fields of replies that scripts use, in XML and in JSON.
 var (
 	errorCodeField    = fieldAfter("<Code>")
 	accessKeyField    = fieldAfter(`<AccessKeyId>|"accessKey":"`)
@@ -132,13 +137,18 @@ var (
 
 func fieldAfter(start string) *regexp.Regexp { return regexp.MustCompile(`(?:` + start + `)([^<"]*)`) }
 
+// try runs one script line, and returns an error if the reply is not what the line expects.
 func (s *store) try(line string) error {
-	line = shorthand.ReplaceAllStringFunc(variable.ReplaceAllStringFunc(line, func(name string) string {
+	// Expand variables and the short forms of policies.
+	expanded := variable.ReplaceAllStringFunc(line, func(name string) string {
 		if s.values[name[1:]] == "" {
 			s.t.Fatalf("%s: %s is not set", line, name)
 		}
 		return s.values[name[1:]]
-	}), policyOf)
+	})
+	line = shorthand.ReplaceAllStringFunc(expanded, policyOf)
+
+	// Cut the optional parts off the end of the line.
 	line, name, _ := strings.Cut(line, " > ")
 	line, texts, _ := strings.Cut(line, " = ")
 	line, code, _ := strings.Cut(line, " -> ")
@@ -146,8 +156,14 @@ func (s *store) try(line string) error {
 	if words[0] == "token" {
 		return s.makeToken(words[1], words[2])
 	}
+
 	reply := s.send(words)
-	first := func(field *regexp.Regexp) string { return append(field.FindStringSubmatch(reply.Body), "", "")[1] }
+	first := func(field *regexp.Regexp) string {
+		if match := field.FindStringSubmatch(reply.Body); match != nil {
+			return match[1]
+		}
+		return ""
+	}
 	got := first(errorCodeField)
 	if reply.Status >= http.StatusMultipleChoices {
 		got = cmp.Or(got, fmt.Sprint(reply.Status))
@@ -156,10 +172,13 @@ func (s *store) try(line string) error {
 		return fmt.Errorf("status %d: %s", reply.Status, reply.Body)
 	}
 	for text := range strings.FieldsSeq(texts) {
-		if text, absent := strings.CutPrefix(text, "!"); strings.Contains(reply.Body, text) == absent {
+		text, wantAbsent := strings.CutPrefix(text, "!")
+		if present := strings.Contains(reply.Body, text); present == wantAbsent {
 			return fmt.Errorf("wrong about %s: %s", text, reply.Body)
 		}
 	}
+
+	// Remember the keys and ids in the reply for later lines.
 	if key := first(accessKeyField); key != "" {
 		s.values[name+"_key"] = key
 		s.keys[name] = harness.Keys{AccessKey: key, SecretKey: first(secretKeyField),
@@ -170,6 +189,8 @@ func (s *store) try(line string) error {
 	return nil
 }
 
+// send sends the request of a script line. words is the caller, the action or method, and the
+// arguments.
 func (s *store) send(words []string) harness.Reply {
 	keys, known := s.keys[words[0]]
 	if !known {
@@ -178,7 +199,7 @@ func (s *store) send(words []string) harness.Reply {
 	q := harness.Request{Method: http.MethodPost, URL: s.endpoint + "/", Keys: keys}
 	service := "iam"
 	switch verb := words[1]; {
-	case verb == strings.ToUpper(verb):
+	case verb == strings.ToUpper(verb): // An HTTP method is in upper case, unlike an action.
 		service = "s3"
 		q.Method = verb
 		q.URL = s.endpoint + words[2]
@@ -215,8 +236,8 @@ func (s *store) makeToken(name, given string) (err error) {
 	return err
 }
 
-// policyOf turns the short form of a policy into JSON. A "!" before actions or resources makes them
-// NotAction or NotResource.
+// policyOf expands the short form of a policy to JSON. A "!" before a list of actions or resources
+// makes it NotAction or NotResource.
 func policyOf(short string) string {
 	field := func(name, list string) string {
 		if rest, not := strings.CutPrefix(list, "!"); not {
