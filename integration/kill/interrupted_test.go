@@ -23,10 +23,10 @@ import (
 	"ostor/internal/testkit/testseed"
 )
 
-// TestKilledWhileDeletingBuckets kills the server in the middle of deletions of buckets, and starts
-// it again. Within 30 s each bucket must be gone, or accept writes on all name servers. Because of
-// that wait, the test runs only with OSTOR_CRASH=long. integration/s3 tests each step of a
-// deletion.
+// TestKilledWhileDeletingBuckets kills the server while it deletes buckets, and starts it again.
+// Within 30 s each bucket must be gone, or accept writes on all name servers. Each round waits that
+// long, so the test runs only with OSTOR_CRASH=long. integration/s3 tests an interruption at each
+// step of a deletion.
 func TestKilledWhileDeletingBuckets(t *testing.T) {
 	if os.Getenv("OSTOR_CRASH") != "long" {
 		t.Skip("waits for half a minute in each round: OSTOR_CRASH=long")
@@ -97,8 +97,8 @@ func TestKilledWhileDeletingBuckets(t *testing.T) {
 	t.Logf("%d deletions were interrupted between their steps", interrupted)
 }
 
-// bucketState returns "gone", "usable", or "closed" if some name server refuses the bucket's
-// requests.
+// bucketState writes keys in several directories of a bucket, and returns the bucket's state:
+// "gone", "usable", or "closed" if some name server refuses writes to it.
 func bucketState(t *testing.T, client *awss3.Client, bucket string) (string, error) {
 	for i := range 6 {
 		_, err := client.PutObject(t.Context(), &awss3.PutObjectInput{Bucket: &bucket,

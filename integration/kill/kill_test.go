@@ -1,8 +1,8 @@
 //go:build linux
 
-// Package kill ends `ostor serve` with SIGKILL under load, again and again. All that was
-// acknowledged must be there, deleted objects must stay deleted, a restart must serve within two
-// seconds, and fsck must find no problem. It also pauses the server with SIGSTOP.
+// Package kill kills `ostor serve` with SIGKILL under load, again and again. Every acknowledged
+// write must be there afterwards, deleted objects must stay deleted, a restart must serve within
+// two seconds, and fsck must find no problem. Other tests pause the server with SIGSTOP.
 package kill
 
 import (
@@ -23,8 +23,8 @@ import (
 
 func TestMain(m *testing.M) { rig.Main(m, 8) }
 
-// newStore returns a store with two servers of each kind. They soon write checkpoints and free the
-// blocks of deleted objects, so that a kill can interrupt that work.
+// newStore returns a store with two servers of each kind. Its settings make the servers write
+// checkpoints and free deleted blocks often, so that a kill is likely to interrupt that work.
 func newStore(t testing.TB) *rig.Store {
 	t.Helper()
 	return rig.NewSmallStore(t, "OSTOR_NS=2", "OSTOR_OS=2", "OSTOR_GARBAGE_DELAY=50ms", "OSTOR_CACHE=4",
@@ -44,8 +44,8 @@ func TestKillUnderLoad(t *testing.T) {
 	killUnderLoad(t, rounds)
 }
 
-// BenchmarkBoundRestart fails if a restart after kill -9 takes more than 2 s. A wait for the lease
-// of the dead process takes much longer.
+// BenchmarkBoundRestart fails if a restart after kill -9 takes more than 2 s. A restart that waited
+// for the lease of the dead process would take much longer.
 func BenchmarkBoundRestart(b *testing.B) {
 	for b.Loop() {
 		slowest := killUnderLoad(b, 6)
@@ -92,7 +92,8 @@ func killUnderLoad(t testing.TB, rounds int) (slowest time.Duration) {
 	return slowest
 }
 
-// checkUsage compares the counters of a bucket with a count of all its versions and uploads.
+// checkUsage checks that the usage counters of a bucket agree with a listing of all its versions
+// and uploads.
 func checkUsage(t testing.TB, s *rig.Store, bucket string) {
 	t.Helper()
 	got := harness.Decode[admin.Bucket](t, s.Get("/-/admin/v1/buckets/"+bucket)).Usage
@@ -103,7 +104,7 @@ func checkUsage(t testing.TB, s *rig.Store, bucket string) {
 	}
 }
 
-// checkFiles runs fsck on a store that does not run. It must print nothing but its summary.
+// checkFiles runs fsck on a stopped store. fsck must print nothing but its summary.
 func checkFiles(t testing.TB, s *rig.Store) {
 	t.Helper()
 	for line := range strings.Lines(s.Run("ostor-ctl", "fsck")) {
@@ -113,8 +114,8 @@ func checkFiles(t testing.TB, s *rig.Store) {
 	}
 }
 
-// TestSecondServer starts a second process on a served directory. It must name the first one and
-// exit with 1.
+// TestSecondServer starts a second server on a directory that is already served. The second server
+// must name the pid of the first, and exit with code 1.
 func TestSecondServer(t *testing.T) {
 	t.Parallel()
 	s := newStore(t).Serve()

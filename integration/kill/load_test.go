@@ -19,11 +19,11 @@ import (
 	"ostor/internal/testkit/testseed"
 )
 
-// buckets are the buckets of the load. Half of the workers use each.
+// buckets names the two buckets of the load. Half of the workers use each.
 var buckets = [...]string{"kill", "versions"}
 
-// load is a set of workers, each of which sends requests until its first error. They never repeat a
-// request.
+// load is a group of workers that send requests. A worker never retries, and stops at its first
+// error.
 type load struct {
 	t       testing.TB
 	client  *awss3.Client
@@ -46,7 +46,7 @@ func newLoad(t testing.TB, s *rig.Store) *load {
 		rng := rand.New(rand.NewPCG(seed, uint64(i)+2))
 		l.workers = append(l.workers, &worker{id: i, bucket: &buckets[i%2], rng: rng, state: map[string]*value{}})
 	}
-	t.Cleanup(l.running.Wait) // The end of the test cancels the workers' requests.
+	t.Cleanup(l.running.Wait) // This wait is short, because the end of the test cancels the requests.
 	return l
 }
 
@@ -68,7 +68,7 @@ func (l *load) start() {
 	l.awaitProgress()
 }
 
-// awaitProgress returns when every worker has begun and finished a request.
+// awaitProgress waits until every worker has finished a request that it began after this call.
 func (l *load) awaitProgress() {
 	l.t.Helper()
 	var before []int64
@@ -85,7 +85,7 @@ func (l *load) awaitProgress() {
 	}
 }
 
-// end waits for the running requests, and returns the errors of the workers.
+// end stops the workers, waits for their running requests, and returns their errors.
 func (l *load) end() (errs []error) {
 	l.ended.Store(true)
 	l.running.Wait()
@@ -95,8 +95,8 @@ func (l *load) end() (errs []error) {
 	return errs
 }
 
-// endAfterFault is like end, but for a server that was killed. Requests may have failed, but no
-// read may have returned a wrong value.
+// endAfterFault stops the workers after the server was killed or has exited. Requests may have
+// failed, but no read may have returned a wrong value.
 func (l *load) endAfterFault() {
 	l.t.Helper()
 	for _, err := range l.end() {

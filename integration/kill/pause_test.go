@@ -22,17 +22,17 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// shortLeases gives a server the profile lease.Test.
+// shortLeases is the flag that gives a server the lease profile lease.Test.
 const shortLeases = "--profile=test"
 
-// TestPausesUnderLoad stops the process with SIGSTOP, for times that lie around the deadlines of
-// its leases. No request may fail, although the clients do not retry.
+// TestPausesUnderLoad freezes the server for times just below and above the deadlines of its
+// leases. No request may fail, although the clients do not retry.
 func TestPausesUnderLoad(t *testing.T) {
 	t.Parallel()
 	p := lease.Test
 	pauses := []time.Duration{p.N, p.Validity() - p.N, p.Validity(), p.Wait(), 3 * p.Wait()}
 	if longtest.On(t) {
-		pauses = append(pauses, 70*time.Second) // longer than a client may stall
+		pauses = append(pauses, 70*time.Second) // This exceeds the time for which a client may stall.
 	}
 	s := newStore(t).Serve(shortLeases)
 	l := newLoad(t, s)
@@ -55,8 +55,9 @@ func TestPausesUnderLoad(t *testing.T) {
 	checkFiles(t, s)
 }
 
-// TestTakeoverDuringAPause pauses a server, and starts a second one as another host. When the first
-// server wakes, it must acknowledge no write that the second one lacks, and answer no new request.
+// TestTakeoverDuringAPause lets a server on another host take over while the first server is
+// frozen. After its thaw, the first server must not acknowledge a write that the second one lacks,
+// nor answer a new request.
 func TestTakeoverDuringAPause(t *testing.T) {
 	t.Parallel()
 	first := newStore(t).Serve(shortLeases)
@@ -69,7 +70,7 @@ func TestTakeoverDuringAPause(t *testing.T) {
 		_, err := first.Try(http.StatusOK, harness.Request{Method: http.MethodGet, URL: "/" + buckets[0]})
 		late <- err
 	}()
-	time.Sleep(lease.Test.Renewal()) // Meanwhile the request waits in the kernel's buffer.
+	time.Sleep(lease.Test.Renewal()) // Give the request time to reach the frozen server's socket.
 	first.Server.Thaw()
 	rig.AwaitExit(t, first.Server.Process, daemon.ExitLost)
 	if <-late == nil {
@@ -79,9 +80,9 @@ func TestTakeoverDuringAPause(t *testing.T) {
 	l.verify(second)
 }
 
-// TestCopyDuringAPause replaces the directories of the services by a copy while the server is
-// paused. When the server wakes, it must not go on writing the replaced files that it still has
-// open.
+// TestCopyDuringAPause replaces the directories of the services by copies while the server is
+// frozen. The server must then exit, instead of writing to open files that are no longer in the
+// store.
 func TestCopyDuringAPause(t *testing.T) {
 	t.Parallel()
 	s := newStore(t).Serve(shortLeases)
@@ -90,7 +91,7 @@ func TestCopyDuringAPause(t *testing.T) {
 	services := filepath.Join(s.Dir, "services")
 	old := s.Path("old")
 	must.Succeed(t, os.Rename(services, old))
-	harness.Run(t, exec.Command("cp", "-a", old, services)) // cp keeps the holes of the files.
+	harness.Run(t, exec.Command("cp", "-a", old, services)) // Unlike os.CopyFS, cp keeps files sparse.
 	s.Server.Thaw()
 	_, err := s.SDK(harness.NoRetries).CreateBucket(t.Context(), &awss3.CreateBucketInput{Bucket: &buckets[0]})
 	if err == nil {

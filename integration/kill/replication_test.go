@@ -24,8 +24,9 @@ import (
 )
 
 // TestKilledWhileReplicating kills the server while it replicates a bucket, and starts it again.
-// The destination must get the newest acknowledged version of each key. A restarted server needs a
-// minute or two to find the unfinished work, so the test runs only with OSTOR_CRASH=long.
+// The destination must get the newest acknowledged version of each key. A new server needs a minute
+// or two to find the changes that the old one has not replicated, so the test runs only with
+// OSTOR_CRASH=long.
 func TestKilledWhileReplicating(t *testing.T) {
 	if os.Getenv("OSTOR_CRASH") != "long" {
 		t.Skip("waits for some minutes: OSTOR_CRASH=long")
@@ -36,8 +37,9 @@ func TestKilledWhileReplicating(t *testing.T) {
 	from, to := aws.String("source"), aws.String("copies")
 	const workers, rounds = 8, 4
 	const absent = "no object" // the content of a key before its first write
-	// contents has the possible contents of each key: first the last acknowledged one, then those
-	// of unanswered writes.
+
+	// For each worker and key, contents has the values that the key may have: first the last
+	// acknowledged one, and then those of later writes that got no answer.
 	contents := make([]map[string][]string, workers)
 	s := newStore(t).Serve()
 	client := s.SDK(harness.NoRetries)
@@ -57,7 +59,7 @@ func TestKilledWhileReplicating(t *testing.T) {
 					if !known {
 						before = []string{absent}
 					}
-					contents[w][key] = append(before[:len(before):len(before)], body)
+					contents[w][key] = append(slices.Clip(before), body)
 					_, err := client.PutObject(ctx, &awss3.PutObjectInput{Bucket: from, Key: &key,
 						Body: strings.NewReader(body)})
 					if err != nil {
@@ -92,16 +94,18 @@ func TestKilledWhileReplicating(t *testing.T) {
 			keys++
 			harness.Within(5*time.Minute-time.Since(begun)).For(t, "a copy", func() error {
 				original, status := read(from, key)
-				copied, mark := read(to, key)
-				replicated := status == types.ReplicationStatusCompleted && mark == types.ReplicationStatusReplica
-				if copied == original && (replicated || original == absent) {
-					if !slices.Contains(possible, original) {
-						t.Errorf("seed %d: %s has %q, want one of %q", seed, key, original, possible)
-					}
-					return nil
+				copied, copyStatus := read(to, key)
+				replicated := status == types.ReplicationStatusCompleted &&
+					copyStatus == types.ReplicationStatusReplica
+				settled := replicated || original == absent
+				if copied != original || !settled {
+					return fmt.Errorf("seed %d: %s has %q (%s), and its copy %q (%s)", seed, key, original, status,
+						copied, copyStatus)
 				}
-				return fmt.Errorf("seed %d: %s has %q (%s), and its copy %q (%s)", seed, key, original, status, copied,
-					mark)
+				if !slices.Contains(possible, original) {
+					t.Errorf("seed %d: %s has %q, want one of %q", seed, key, original, possible)
+				}
+				return nil
 			})
 		}
 	}

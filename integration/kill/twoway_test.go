@@ -27,13 +27,14 @@ import (
 	"ostor/internal/testkit/testseed"
 )
 
-// TestTwoStoresAgree has two stores that replicate a bucket to each other, while clients on both
-// sides write, delete and tag the same keys. In each round one store is killed at a bad moment: the
-// other store has executed one of its requests, but the reply has not arrived. The other store is
-// often killed too.
+// TestTwoStoresAgree checks two stores that replicate a bucket to each other, while clients on both
+// sides write, delete and tag the same keys. In each round, the sending store is killed just after
+// the other store has executed one of its requests, before the reply arrives. In half of the
+// rounds, the receiving store is killed too.
 //
-// In the end both stores must have each version once, with the same tags, and the same current
-// version. A write must never lose to a write that had ended before it began.
+// In the end both stores must have each version once, with the same tags, and must agree on the
+// current version. The current version must not be a write that had finished before another
+// acknowledged write began.
 func TestTwoStoresAgree(t *testing.T) {
 	longtest.Only(t, "waits a minute until the gateways find the changes that were left behind")
 	t.Parallel()
@@ -46,7 +47,8 @@ func TestTwoStoresAgree(t *testing.T) {
 	h := &history{}
 	first := 0
 	for round := range rounds {
-		sender, receiver := sides[first], sides[1-first]
+		sender := sides[first]
+		receiver := sides[1-first]
 		killed := receiver.killAfter(5+rng.IntN(30), sender.Server.Process)
 		var clients sync.WaitGroup
 		var stop atomic.Bool
@@ -54,14 +56,14 @@ func TestTwoStoresAgree(t *testing.T) {
 			rng := rand.New(rand.NewPCG(rng.Uint64(), 0))
 			clients.Go(func() {
 				for n := 0; n < 300 && !stop.Load(); n++ {
-					// Use new keys in each round, because a restarted store delays the changes of
-					// its old keys for a while.
+					// Use new keys in each round, because a restarted store delays the replication
+					// of its old keys for a while.
 					s.act(h, rng, fmt.Sprintf("k%d-%d", round, rng.IntN(4)))
 				}
 			})
 		}
 		rig.Wait.Every(time.Millisecond).Until(t, "replicas", killed.Load)
-		// Let the receiver's client work alone for a moment.
+		// Let the receiver's client write alone for a moment.
 		time.Sleep(time.Duration(rng.IntN(30)) * time.Millisecond)
 		both := rng.IntN(2) == 0
 		if both {
@@ -70,7 +72,8 @@ func TestTwoStoresAgree(t *testing.T) {
 		stop.Store(true)
 		clients.Wait()
 		sender.Server.Start()
-		// If the receiver is not killed, it sends nothing for a while, as if its link were down.
+		// Swap the roles only if the receiver is restarted too. A receiver that has kept running
+		// sends nothing for a while, as if its link were down.
 		if both {
 			receiver.Server.Start()
 			first = 1 - first
@@ -87,11 +90,13 @@ func TestTwoStoresAgree(t *testing.T) {
 	t.Logf("%d writes to %d keys in %d rounds", h.count.Load(), len(h.writes), rounds)
 }
 
-// side is one of the two stores. The other store reaches it through a proxy that sees each request.
+// side is one of the two stores. The other store reaches it through link, a proxy that lets the
+// test see each request.
 type side struct {
 	*rig.Store
 	link *httptest.Server
-	// executed is called when the store has answered a request that makes or changes a replica.
+	// executed is called when this store has executed a request that creates or changes a replica,
+	// before the proxy forwards the reply.
 	executed atomic.Pointer[func()]
 }
 
@@ -131,7 +136,8 @@ func (s *side) replicateTo(other *side) {
 		"X-Amz-Geo-Access-Secret: "+keys.SecretKey)
 }
 
-// killAfter kills the other store as soon as this store has executed a number of requests from it.
+// killAfter arranges for the other store to be killed once this store has executed the given number
+// of its replication requests. The result turns true after the kill.
 func (s *side) killAfter(requests int, other *harness.Process) (killed *atomic.Bool) {
 	var seen atomic.Int64
 	killed = new(atomic.Bool)
@@ -145,7 +151,7 @@ func (s *side) killAfter(requests int, other *harness.Process) (killed *atomic.B
 	return killed
 }
 
-// send sends a request for the bucket. A reply with the status of an error is an error.
+// send sends a request for the bucket "box". It returns an error for a status of 300 or more.
 func (s *side) send(method, target, body string) (harness.Reply, error) {
 	reply, err := s.Send(harness.Request{Method: method, URL: "/box/" + target, Body: body,
 		Header: []string{harness.ContentMD5(body)}})
@@ -155,7 +161,8 @@ func (s *side) send(method, target, body string) (harness.Reply, error) {
 	return reply, err
 }
 
-// act makes one random change of a key. It may fail, because the store can be killed at any time.
+// act makes one random change of a key, and records a write in h. The request may fail, because the
+// store can be killed at any time.
 func (s *side) act(h *history, rng *rand.Rand, key string) {
 	w := write{name: fmt.Sprint(h.count.Add(1)), begun: time.Now()}
 	var err error
@@ -178,7 +185,7 @@ func (s *side) act(h *history, rng *rand.Rand, key string) {
 		w.acknowledged = time.Now()
 	}
 	h.add(key, w)
-	time.Sleep(time.Duration(rng.IntN(5)) * time.Millisecond) // this paces the load
+	time.Sleep(time.Duration(rng.IntN(5)) * time.Millisecond) // Pace the load.
 }
 
 var uploadID = regexp.MustCompile(`<UploadId>(\w+)`)
@@ -198,17 +205,17 @@ func (s *side) upload(key, body string) error {
 	return err
 }
 
-// deleteMarker is the name that the history gives to each write that adds a delete marker. Any
-// other write is named by its content.
+// deleteMarker is the name that all deletions share. Each other write has a unique name, which is
+// also the content that it stores.
 const deleteMarker = "marker"
 
-// storedVersion has the properties of a version on which the two stores must agree.
+// storedVersion is what the two stores must agree on about one version.
 type storedVersion struct{ name, modified, tags string }
 
 var listedVersion = regexp.MustCompile(`<(Version|DeleteMarker)>.*?<VersionId>(\w+)<.*?<LastModified>(.*?)<`)
 
 // versions returns the versions of a key, the current one first. It returns an error if a version
-// still waits for replication.
+// has not been replicated yet.
 func (s *side) versions(key string) (all []storedVersion, err error) {
 	list, err := s.send("GET", "?versions&prefix="+url.QueryEscape(key), "")
 	if err != nil {
@@ -244,9 +251,11 @@ type history struct {
 	writes map[string][]write // by key
 }
 
+// write is one PUT, multipart upload or DELETE of a key.
 type write struct {
-	name                string
-	begun, acknowledged time.Time // acknowledged is zero for an unanswered write
+	name         string
+	begun        time.Time
+	acknowledged time.Time // zero if the write got no answer
 }
 
 func (h *history) add(key string, w write) {
@@ -266,7 +275,8 @@ func (h *history) compare(a, b *side) error {
 		if err := errors.Join(errHere, errThere); err != nil {
 			return err
 		}
-		if !maps.Equal(counted(here), counted(there)) || (len(here) > 0 && here[0] != there[0]) {
+		sameVersions := maps.Equal(counted(here), counted(there))
+		if !sameVersions || (len(here) > 0 && here[0] != there[0]) {
 			return fmt.Errorf("%s has the versions %v in one store, and %v in the other", key, here, there)
 		}
 		if err := checkWrites(h.writes[key], here); err != nil {
@@ -284,7 +294,8 @@ func counted(versions []storedVersion) map[storedVersion]int {
 	return counts
 }
 
-// checkWrites compares the versions of a key with its writes.
+// checkWrites checks that each acknowledged write of a key is among its versions, that no write is
+// stored twice, and that the current version does not hide a later write.
 func checkWrites(writes []write, versions []storedVersion) error {
 	stored := map[string]int{}
 	acknowledged := map[string]int{}
@@ -311,11 +322,14 @@ func checkWrites(writes []write, versions []storedVersion) error {
 	if len(versions) == 0 {
 		return nil
 	}
-	// Allow for some drift. Writes within one millisecond get distinct positions, which so run a
-	// little ahead of the clock.
+	// Allow for some drift: when several writes fall into one millisecond, the store orders them
+	// with times that are slightly ahead of the clock.
 	const drift = 20 * time.Millisecond
 	mayWin := func(w write) bool {
-		return w.name == versions[0].name && (w.acknowledged.IsZero() || w.acknowledged.Add(drift).After(last))
+		if w.name != versions[0].name {
+			return false
+		}
+		return w.acknowledged.IsZero() || w.acknowledged.Add(drift).After(last)
 	}
 	if !slices.ContainsFunc(writes, mayWin) {
 		return errors.New("the current version hides a write that began later")

@@ -17,23 +17,24 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 )
 
-// worker owns some keys. Only it writes them, so it knows their values.
+// worker sends random requests for its own keys. No other worker writes these keys, so it knows
+// what each key must contain.
 type worker struct {
 	id     int
 	bucket *string
 	rng    *rand.Rand
 	state  map[string]*value
 	acked  int          // the number of acknowledged writes
-	steps  atomic.Int64 // the number of successful steps
+	steps  atomic.Int64 // the number of successful requests, including reads
 }
 
-// value is the acknowledged state of a key. If the last request got no answer, pending is the state
-// that this request would have left.
+// value is what a worker knows about the content of a key. A nil slice stands for an absent key.
 type value struct {
-	acked   []byte // nil = absent
-	pending *[]byte
+	acked   []byte  // what the last acknowledged request has written
+	pending *[]byte // what a later, unanswered request has tried to write; nil if there is no such request
 }
 
+// body returns random bytes. Most bodies are small, and a few are empty or have some MiB.
 func (w *worker) body() []byte {
 	var n int
 	switch w.rng.IntN(20) {
@@ -55,8 +56,8 @@ func (w *worker) body() []byte {
 	return b
 }
 
-// step sends one request and notes the result. After an error the result is unknown, and the worker
-// stops, because the server was killed.
+// step does one random operation, and records its result. After an error, nobody knows whether the
+// operation has taken effect, and the caller stops the worker.
 func (w *worker) step(ctx context.Context, c *awss3.Client) error {
 	key := fmt.Sprintf("w%d/k%d", w.id, w.rng.IntN(12))
 	v := w.state[key]
@@ -98,6 +99,7 @@ func (w *worker) step(ctx context.Context, c *awss3.Client) error {
 	return nil
 }
 
+// multipart overwrites a key with an upload of two parts, and returns the new content.
 func (w *worker) multipart(ctx context.Context, c *awss3.Client, key string, v *value) ([]byte, error) {
 	up, err := c.CreateMultipartUpload(ctx, &awss3.CreateMultipartUploadInput{Bucket: w.bucket, Key: &key})
 	if err != nil {
@@ -105,7 +107,7 @@ func (w *worker) multipart(ctx context.Context, c *awss3.Client, key string, v *
 	}
 	whole := append(bytes.Repeat([]byte{byte(w.rng.Uint32())}, 5<<20), w.body()...)
 	var parts []types.CompletedPart
-	// If the old object is large enough, copy its end as the first part.
+	// If the old object is large enough, make the first part a copy of its last 5 MiB.
 	if n := len(v.acked); n > 5<<20 && v.pending == nil {
 		copy(whole, v.acked[n-5<<20:])
 		out, err := c.UploadPartCopy(ctx, &awss3.UploadPartCopyInput{Bucket: w.bucket, Key: &key, UploadId: up.UploadId,
@@ -133,7 +135,8 @@ func (w *worker) multipart(ctx context.Context, c *awss3.Client, key string, v *
 	return whole, err
 }
 
-// read compares a key with its expected value.
+// read checks that a key has its acknowledged or its pending value, and records which of them it
+// has.
 func (w *worker) read(ctx context.Context, c *awss3.Client, key string) error {
 	v := w.state[key]
 	got, err := get(ctx, c, w.bucket, key)
@@ -153,6 +156,7 @@ func (w *worker) read(ctx context.Context, c *awss3.Client, key string) error {
 		v.pending != nil)}
 }
 
+// lost is the error for a key that has a wrong content.
 type lost struct{ what string }
 
 func (l *lost) Error() string { return l.what }
@@ -167,6 +171,7 @@ func describe(b []byte) string {
 	return fmt.Sprintf("%d bytes with MD5 %x", len(b), md5.Sum(b))
 }
 
+// get returns the content of an object, or nil if the key is absent.
 func get(ctx context.Context, c *awss3.Client, bucket *string, key string) ([]byte, error) {
 	out, err := c.GetObject(ctx, &awss3.GetObjectInput{Bucket: bucket, Key: &key})
 	var missing *types.NoSuchKey
