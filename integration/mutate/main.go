@@ -1,6 +1,7 @@
-// Mutate finds code that no test checks. It makes small changes of the code, such as a condition
-// that is always true or a statement less. It runs the tests with one change at a time. If they all
-// pass, the change survives. Then a test is missing, or nobody needs the code.
+// Mutate finds code that no test checks. It makes small changes to the code, such as forcing a
+// condition to true or dropping a statement, and runs the tests with one such mutation at a time.
+// If all tests pass, the mutation survives. Then either a test is missing, or nobody needs the
+// code.
 //
 //	make mutate                        # authorisation, signatures, leases and the store
 //	make mutate ONLY=gateway/policy    # a file or directory of any part of ostor
@@ -24,14 +25,13 @@ import (
 	"golang.org/x/term"
 )
 
-// part is some code to mutate, with the directories whose tests should notice that. The tests
-// beside the code always run too.
+// part is some code to mutate, with the tests that cover it.
 type part struct {
-	files []string // files and directories
-	tests []string
+	files []string // the files and directories to mutate
+	tests []string // further directories with tests; the tests beside the code always run
 }
 
-// parts is the code that is mutated by default: authorisation, signatures, leases and the store.
+// parts is what is mutated by default: authorisation, signatures, leases and the store.
 var parts = []part{
 	{[]string{"gateway/request_authorize.go", "gateway/request_authenticate.go"}, nil},
 	{[]string{"gateway/access", "gateway/acl", "gateway/policy"}, []string{"integration/iam"}},
@@ -43,7 +43,7 @@ var parts = []part{
 	{[]string{"fsbackend/lease", "fsbackend/store"}, nil},
 }
 
-// equivalent has mutations that no test can notice, each with its reason.
+// equivalent lists the mutations that no test can notice, each with its reason.
 //
 //go:embed equivalent.txt
 var equivalent string
@@ -65,8 +65,7 @@ func main() {
 	}
 }
 
-// choose returns the parts that the flag -only names, with the directory tests added to their
-// tests.
+// choose returns the parts to mutate for the flags -only and -tests.
 func choose(only, tests string) []part {
 	more := part{tests: strings.Fields(tests)}
 	if only == "" {
@@ -83,10 +82,11 @@ func choose(only, tests string) []part {
 	return []part{chosen}
 }
 
-// within reports whether file is dir itself, or lies below dir.
+// within reports whether the path file is dir itself, or lies below dir.
 func within(file, dir string) bool { return file == dir || strings.HasPrefix(file, dir+"/") }
 
-// mutate writes a list of the mutations that survive. known has mutations to leave out.
+// mutate tries all mutations of parts, and writes those that survive to w. It skips the mutations
+// in known, which has the format of equivalent.txt.
 func mutate(ctx context.Context, root string, parts []part, budget time.Duration, known string, w io.Writer) error {
 	work, err := os.MkdirTemp("", "mutate")
 	if err != nil {
@@ -99,10 +99,11 @@ func mutate(ctx context.Context, root string, parts []part, budget time.Duration
 	}
 	for line := range strings.Lines(known) {
 		line = strings.TrimSuffix(line, "\n")
-		n := len(r.mutations)
+		before := len(r.mutations)
 		r.mutations = slices.DeleteFunc(r.mutations,
 			func(m *mutation) bool { return m.file+" "+m.name+": "+m.text == line })
-		if file, _, ok := strings.Cut(line, " "); ok && r.wanted(file) && n == len(r.mutations) {
+		matched := len(r.mutations) < before
+		if file, _, ok := strings.Cut(line, " "); ok && r.wanted(file) && !matched {
 			fmt.Fprintln(w, "No mutation is like this line of equivalent.txt:", line)
 		}
 	}
@@ -158,8 +159,8 @@ func prepare(ctx context.Context, root, work string, parts []part) (*rewriter, [
 	return r, tests, err
 }
 
-// progress returns a function that counts one finished item, and shows the count if the output is a
-// terminal.
+// progress returns a function that counts one finished item of all, and shows the count if stderr
+// is a terminal.
 func progress(what string, all int) func() {
 	if !term.IsTerminal(int(os.Stderr.Fd())) {
 		return func() {}

@@ -23,20 +23,20 @@ type mutation struct {
 	id   int
 	file string // relative to the module
 	line int
-	name string // the name of the mutated function
-	text string // what changes
+	name string // the name of the enclosing function
+	text string // describes the change
 }
 
 func (m *mutation) String() string { return fmt.Sprintf("%s:%d: %s", m.file, m.line, m.text) }
 
-// goPackage is what go list says of a package.
+// goPackage is a package in the JSON output of go list.
 type goPackage struct {
 	ImportPath, Dir, Export string
 	GoFiles                 []string
 }
 
-// listPackages returns the packages in some directories, and their dependencies. It compiles them
-// for their type information.
+// listPackages returns the packages in dirs and all their dependencies. It also compiles them, so
+// that their export data exists.
 func listPackages(root string, dirs []string) ([]*goPackage, error) {
 	args := []string{"list", "-export", "-deps", "-json=ImportPath,Dir,Export,GoFiles"}
 	cmd := exec.Command("go", append(args, dirs...)...)
@@ -57,24 +57,24 @@ func listPackages(root string, dirs []string) ([]*goPackage, error) {
 	return all, nil
 }
 
-// runtimePackage is the package that the mutated code imports.
+// runtimePackage is the package that the rewritten code imports to switch mutations on.
 const runtimePackage = "ostor/integration/mutate/mutant"
 
-// rewriter writes a second version of source files. That version contains all mutations, and
-// package mutant switches one of them on at run time. So the tests are compiled once, and not for
-// each mutation.
+// rewriter rewrites source files so that they contain all mutations at once. At run time, package
+// mutant switches one mutation on. That way the tests are compiled only once, and not for each
+// mutation.
 type rewriter struct {
 	root      string                 // the directory of the module
 	wanted    func(file string) bool // whether to mutate a file
 	mutations []*mutation
 
-	// The following fields describe the file that is being rewritten.
+	// The remaining fields describe the file that is being rewritten.
 	fset  *token.FileSet
 	info  *types.Info
 	file  string
-	name  string // the name of the function that is being visited
+	name  string // the name of the function that was visited last
 	src   []byte
-	names map[string]string // the names of the file's imports, by their paths
+	names map[string]string // the name of each imported package, by import path
 	edits []edit
 }
 
@@ -82,7 +82,7 @@ type rewriter struct {
 type edit struct {
 	at      int
 	text    string
-	closing bool // the edit closes a bracket that an earlier edit has opened
+	closing bool // the text closes what an earlier edit has opened
 }
 
 // wrap puts text before and after a node.
@@ -93,7 +93,7 @@ func (r *rewriter) wrap(n ast.Node, before, after string) {
 
 func (r *rewriter) offset(p token.Pos) int { return r.fset.Position(p).Offset }
 
-// rewrite returns the new text of the wanted files of a package, by absolute name.
+// rewrite rewrites the wanted files of a package, and returns their new texts by absolute path.
 func (r *rewriter) rewrite(p *goPackage, all []*goPackage) (map[string][]byte, error) {
 	r.fset = token.NewFileSet()
 	var files []*ast.File
@@ -137,7 +137,8 @@ func (r *rewriter) rewrite(p *goPackage, all []*goPackage) (map[string][]byte, e
 	return result, nil
 }
 
-// rewriteFile returns the mutated text of a file, or nil if the file has nothing to mutate.
+// rewriteFile returns the text of a file with all its mutations, or nil if it has nothing to
+// mutate.
 func (r *rewriter) rewriteFile(f *ast.File) []byte {
 	r.names = map[string]string{}
 	for _, spec := range f.Imports {
@@ -157,27 +158,29 @@ func (r *rewriter) rewriteFile(f *ast.File) []byte {
 	return applyEdits(r.src, r.edits)
 }
 
+// applyEdits returns src with the texts of all edits inserted.
 func applyEdits(src []byte, edits []edit) []byte {
-	// An outer expression is visited before the inner ones. If several closing edits have the same
-	// offset, that of the outer expression must therefore come last.
+	// Sort the edits by offset. At one offset, closing edits come first, and in reverse order: the
+	// visitor sees an outer expression first, but it must be closed last.
 	n := len(edits)
 	order := make([]int, n)
 	for i := range order {
 		order[i] = i
 	}
-	place := func(i int) int {
+	rank := func(i int) int {
 		if edits[i].closing {
 			return -i
 		}
 		return i
 	}
 	slices.SortFunc(order, func(i, j int) int {
-		return cmp.Or(cmp.Compare(edits[i].at, edits[j].at), cmp.Compare(place(i), place(j)))
+		return cmp.Or(cmp.Compare(edits[i].at, edits[j].at), cmp.Compare(rank(i), rank(j)))
 	})
 	var out []byte
 	done := 0
 	for _, i := range order {
-		out = append(append(out, src[done:edits[i].at]...), edits[i].text...)
+		out = append(out, src[done:edits[i].at]...)
+		out = append(out, edits[i].text...)
 		done = edits[i].at
 	}
 	return append(out, src[done:]...)

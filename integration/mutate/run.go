@@ -26,14 +26,14 @@ import (
 // test is one test function. It runs alone or with others of its package.
 type test struct {
 	binary, dir, name string
-	cost              time.Duration // the CPU time of one run
-	took              time.Duration // the clock time; more than cost if the test waits or the machine is busy
-	reaches           []int         // the mutations that it can notice
-	killed            int           // how many mutations the test has noticed
+	cost              time.Duration // processor time
+	took              time.Duration // wall-clock time; more than cost if the test waits, or the machine is busy
+	reaches           []int         // the ids of the mutations that the test can notice
+	killed            int           // how many mutations the test has noticed so far
 }
 
-// compile builds the tests of some packages with the mutated sources. It returns the tests that
-// pass while no mutation is on. work is a directory for temporary files.
+// compile builds the test binaries of pkgs with the rewritten sources, and returns all their tests.
+// It writes its files to the directory work.
 func compile(ctx context.Context, work string, sources map[string][]byte, pkgs []*goPackage) ([]*test, error) {
 	overlay := struct{ Replace map[string]string }{map[string]string{}}
 	for name, text := range sources {
@@ -113,8 +113,8 @@ func lastLine(out []byte) []byte {
 	return out[bytes.LastIndexByte(out, '\n')+1:]
 }
 
-// run runs tests of one package, and reports whether one fails or takes longer than the timeout.
-// cost is the CPU time of the run.
+// run runs some tests of one package in one process, and reports whether a test has failed or timed
+// out. cost is the processor time that the process has used.
 func run(ctx context.Context, tests []*test, timeout time.Duration, env string) (
 	failed bool, out []byte, cost time.Duration,
 ) {
@@ -128,8 +128,7 @@ func run(ctx context.Context, tests []*test, timeout time.Duration, env string) 
 		"-test.run", "^("+strings.Join(names, "|")+")$")
 	cmd.Dir = tests[0].dir
 	cmd.Env = append(os.Environ(), env)
-	// Use a process group, so that a kill also ends the processes that the tests have started.
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // Let Cancel also kill the processes that the tests start.
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	cmd.WaitDelay = time.Second
 	out, err := cmd.CombinedOutput()
@@ -141,7 +140,7 @@ func run(ctx context.Context, tests []*test, timeout time.Duration, env string) 
 
 // hunter looks for tests that fail when a mutation is on.
 type hunter struct {
-	budget time.Duration // the most CPU time that the tests of one mutation may take
+	budget time.Duration // the processor time that the tests of one mutation may use
 
 	mu    sync.Mutex
 	tests []*test
@@ -151,7 +150,7 @@ var failure = regexp.MustCompile(`(?m)^--- FAIL: (\w+)`)
 
 // hunt returns the mutations that survive all tests, and how many it tried before ctx ended.
 func (h *hunter) hunt(ctx context.Context, mutations []*mutation, progress func()) (survivors []*mutation, tried int) {
-	const killed, alive = 1, 2
+	const untried, killed, alive = 0, 1, 2
 	results := make([]int, len(mutations))
 	group := errgroup.Group{}
 	group.SetLimit(runtime.NumCPU())
@@ -173,7 +172,7 @@ func (h *hunter) hunt(ctx context.Context, mutations []*mutation, progress func(
 		if results[i] == alive {
 			survivors = append(survivors, m)
 		}
-		if results[i] != 0 {
+		if results[i] != untried {
 			tried++
 		}
 	}
@@ -197,8 +196,12 @@ func (h *hunter) survives(ctx context.Context, m *mutation) bool {
 		}
 		h.mu.Lock()
 		defer h.mu.Unlock()
+
+		// Credit the test that has failed, so that it runs earlier for the next mutations.
+		found := failure.FindSubmatch(out)
 		for _, t := range tests {
-			if found := failure.FindSubmatch(out); len(tests) == 1 || (found != nil && string(found[1]) == t.name) {
+			named := found != nil && string(found[1]) == t.name
+			if named || len(tests) == 1 {
 				t.killed++
 			}
 		}
@@ -207,8 +210,9 @@ func (h *hunter) survives(ctx context.Context, m *mutation) bool {
 	return true
 }
 
-// choose returns the tests that can notice a mutation, in groups that share a process. The tests
-// that are fast and have noticed many mutations come first, and run alone.
+// choose returns the tests that can notice a mutation, as many as fit in the budget. Each group of
+// tests shares a process. The tests that are fast and have noticed many mutations come first, and
+// the first four run alone.
 func (h *hunter) choose(id int) [][]*test {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -221,7 +225,7 @@ func (h *hunter) choose(id int) [][]*test {
 	cost := func(t *test) time.Duration { return t.cost / time.Duration(1+t.killed) }
 	slices.SortStableFunc(tests, func(a, b *test) int { return cmp.Compare(cost(a), cost(b)) })
 	var groups [][]*test
-	shared := map[string]int{} // the index of each test binary's shared group
+	shared := map[string]int{} // for each binary, the index of the group that its remaining tests share
 	left := h.budget
 	for i, t := range tests {
 		left -= t.cost

@@ -10,11 +10,12 @@ import (
 	"strings"
 )
 
-// visit adds the mutations of one node. stack has the nodes around it.
+// visit adds the mutations of one node, and reports whether its children are to be visited too.
+// stack has the enclosing nodes.
 func (r *rewriter) visit(n ast.Node, stack []ast.Node) bool {
 	switch n := n.(type) {
 	case *ast.GenDecl:
-		return n.Tok == token.VAR // Constants cannot be mutated at run time.
+		return n.Tok == token.VAR // Skip constants: their values must be known at compile time.
 	case *ast.ArrayType:
 		return false
 	case *ast.FuncDecl:
@@ -53,7 +54,8 @@ func (r *rewriter) visitStatement(n ast.Stmt, stack []ast.Node) bool {
 	return true
 }
 
-// deleteStatement adds a mutation that leaves out a statement of a block.
+// deleteStatement adds a mutation that skips a statement. It does nothing for a statement in the
+// head of an if, a for or a case, which cannot be wrapped.
 func (r *rewriter) deleteStatement(n ast.Stmt, stack []ast.Node) {
 	switch parent := stack[len(stack)-1].(type) {
 	case *ast.BlockStmt, *ast.CaseClause:
@@ -67,13 +69,14 @@ func (r *rewriter) deleteStatement(n ast.Stmt, stack []ast.Node) {
 	r.wrap(n, fmt.Sprintf("if !mutant_.On(%d) { ", r.add(n, "deleted: %s", r.text(n))), " }")
 }
 
-// untested are the packages whose calls are not mutated, because no test could see the effect.
+// untested lists the packages whose calls are not mutated, because tests cannot see whether such a
+// call is wrong or missing.
 var untested = []string{
 	"log/slog", "github.com/prometheus/", "ostor/internal/base/invariant", "ostor/internal/observe/logkey", "sync",
 }
 
-// isUntested reports whether e is a call that logs, counts, asserts, locks, panics, or gets or
-// frees a resource.
+// isUntested reports whether e is a call that only logs, counts, asserts, locks, panics, or gets or
+// frees a resource. Such calls are not mutated.
 func (r *rewriter) isUntested(e ast.Expr) bool {
 	call, ok := e.(*ast.CallExpr)
 	if !ok {
@@ -96,9 +99,9 @@ func (r *rewriter) isUntested(e ast.Expr) bool {
 		slices.ContainsFunc(untested, func(path string) bool { return strings.HasPrefix(f.Pkg().Path(), path) })
 }
 
-// returnNil adds a mutation that returns nil instead of an error. It skips errors that a function
-// only passes on, and returns in the body of an if. Mutating the condition has the same effect
-// there.
+// returnNil adds a mutation that returns nil instead of an error. It skips a plain `return err`,
+// and a return directly in the body of an if, because the mutations of the condition have the same
+// effect.
 func (r *rewriter) returnNil(n *ast.ReturnStmt, stack []ast.Node) {
 	var results *ast.FieldList
 	for _, outer := range stack {
@@ -118,11 +121,11 @@ func (r *rewriter) returnNil(n *ast.ReturnStmt, stack []ast.Node) {
 		}
 	}
 	last := n.Results[len(n.Results)-1]
-	isLast := results.List[len(results.List)-1].Type
-	if id, ok := last.(*ast.Ident); ok && (id.Name == "nil" || id.Name == "err") {
+	lastType := results.List[len(results.List)-1].Type
+	if id, ok := last.(*ast.Ident); ok && slices.Contains([]string{"nil", "err"}, id.Name) {
 		return
 	}
-	if types.Identical(r.info.TypeOf(isLast), types.Universe.Lookup("error").Type()) {
+	if types.Identical(r.info.TypeOf(lastType), types.Universe.Lookup("error").Type()) {
 		r.wrap(last, fmt.Sprintf("mutant_.Err(%d, ", r.add(last, "returns nil instead of %s", r.text(last))), ")")
 	}
 }
@@ -133,7 +136,7 @@ func (r *rewriter) visitExpression(n ast.Expr, stack []ast.Node) bool {
 	}
 	parent := stack[len(stack)-1]
 	if pair, ok := parent.(*ast.KeyValueExpr); ok && pair.Key == n {
-		return false // The index in an array literal must stay a constant.
+		return false // The index in an array literal must stay constant.
 	}
 	if r.info.Types[n].IsType() {
 		return false
@@ -152,19 +155,21 @@ func (r *rewriter) visitExpression(n ast.Expr, stack []ast.Node) bool {
 	return !ok || !r.formats(call)
 }
 
-// formats reports whether the called function takes values of any type. Such a function only
-// formats them as text.
+// formats reports whether the called function ends in ...any, as fmt.Errorf does. Such a function
+// is assumed to only format its arguments, so they are not mutated.
 func (r *rewriter) formats(call *ast.CallExpr) bool {
 	f, ok := r.info.TypeOf(call.Fun).(*types.Signature)
 	return ok && f.Variadic() && f.Params().At(f.Params().Len()-1).Type().String() == "[]any"
 }
 
-// changeConstant changes numbers that have a name or are at least 16: limits, sizes, and times.
+// changeConstant adds the mutations of a constant. A returned bool is inverted. A number becomes
+// ten times as large, or a tenth, if it is likely to be a limit, a size or a time: it is at least
+// 16, or it has a name and is at least 2.
 func (r *rewriter) changeConstant(n ast.Expr, parent ast.Node) {
 	t := r.info.Types[n]
 	if ret, ok := parent.(*ast.ReturnStmt); ok && types.Identical(t.Type, types.Typ[types.Bool]) {
 		if last := ret.Results[len(ret.Results)-1]; last != n && r.text(last) != "nil" {
-			return // Nobody uses a result that is returned together with an error.
+			return // Callers ignore the other results when there is an error.
 		}
 		opposite := !constant.BoolVal(t.Value)
 		id := r.add(n, "returns %t instead of %s", opposite, r.text(n))
@@ -178,8 +183,13 @@ func (r *rewriter) changeConstant(n ast.Expr, parent ast.Node) {
 	basic, ok := t.Type.(*types.Basic)
 	isDuration := t.Type.String() == "time.Duration" && r.names["time"] != ""
 	isNumber := ok && basic.Info()&types.IsInteger != 0 && basic.Info()&types.IsUntyped == 0
-	isWorthChanging := value >= 16 || (value >= 2 && hasName(n))
-	if !exact || (!isNumber && !isDuration) || !isWorthChanging {
+	if !exact || value < 2 {
+		return
+	}
+	if !isNumber && !isDuration {
+		return
+	}
+	if value < 16 && !hasName(n) {
 		return
 	}
 	name := r.names["time"] + ".Duration"
@@ -191,6 +201,7 @@ func (r *rewriter) changeConstant(n ast.Expr, parent ast.Node) {
 	r.wrap(n, fmt.Sprintf("mutant_.Number[%s](%d, %d, ", name, larger, smaller), ")")
 }
 
+// hasName reports whether an expression contains an identifier.
 func hasName(n ast.Node) bool {
 	found := false
 	ast.Inspect(n, func(n ast.Node) bool {
@@ -201,13 +212,15 @@ func hasName(n ast.Node) bool {
 	return found
 }
 
-// decideOtherwise adds mutations that make a condition always true or always false. For a && b,
-// they make each half true, and the whole false. For a || b, they make each half false, and the
+// decideOtherwise adds the mutations that make a condition always true or always false. For a && b,
+// it makes each operand true, and the whole false. For a || b, it makes each operand false, and the
 // whole true.
 func (r *rewriter) decideOtherwise(n ast.Expr, stack []ast.Node) {
 	if t := r.info.TypeOf(n); t == nil || !types.Identical(types.Default(t), types.Typ[types.Bool]) {
 		return
 	}
+
+	// Find the nearest enclosing node that is not a pair of parentheses.
 	var inner ast.Node = n
 	var parent ast.Node
 	for i := len(stack) - 1; ; i-- {
@@ -217,6 +230,8 @@ func (r *rewriter) decideOtherwise(n ast.Expr, stack []ast.Node) {
 		}
 		inner = parent
 	}
+
+	// isTrue and isFalse say which of the two mutations are wanted.
 	whole, isBinary := n.(*ast.BinaryExpr)
 	isTrue := !isBinary || whole.Op != token.LAND
 	isFalse := !isBinary || whole.Op != token.LOR
@@ -225,7 +240,7 @@ func (r *rewriter) decideOtherwise(n ast.Expr, stack []ast.Node) {
 		isTrue = isTrue && p.Op == token.LAND
 		isFalse = isFalse && p.Op == token.LOR
 	case *ast.ForStmt:
-		isTrue = false // An always true loop condition would only hang the tests.
+		isTrue = false // An endless loop would prove nothing about the tests.
 	case *ast.IfStmt, *ast.CaseClause, *ast.ReturnStmt:
 	case *ast.AssignStmt, *ast.KeyValueExpr, *ast.CallExpr:
 		if !isBinary {
@@ -245,7 +260,8 @@ func (r *rewriter) decideOtherwise(n ast.Expr, stack []ast.Node) {
 	}
 }
 
-// moveBoundary changes what a comparison says when both sides are equal.
+// moveBoundary adds a mutation that changes the result of a comparison when both sides are equal: <
+// becomes <=, <= becomes <, and the same for > and >=.
 func (r *rewriter) moveBoundary(n *ast.BinaryExpr) {
 	other := map[token.Token]token.Token{
 		token.LSS: token.LEQ, token.LEQ: token.LSS, token.GTR: token.GEQ, token.GEQ: token.GTR,
@@ -275,7 +291,7 @@ func isPure(e ast.Expr) bool {
 	return pure
 }
 
-// add returns the number of a new mutation.
+// add registers a new mutation at the node n, and returns its id.
 func (r *rewriter) add(n ast.Node, format string, args ...any) int {
 	m := &mutation{id: len(r.mutations) + 1, file: r.file, line: r.fset.Position(n.Pos()).Line, name: r.name}
 	m.text = fmt.Sprintf(format, args...)
@@ -287,7 +303,7 @@ func (r *rewriter) source(n ast.Node) string {
 	return string(r.src[r.offset(n.Pos()):r.offset(n.End())])
 }
 
-// text returns the source of a node in one line, and shortens it.
+// text returns the source of a node on one line, cut to 70 characters.
 func (r *rewriter) text(n ast.Node) string {
 	text := []rune(strings.Join(strings.Fields(r.source(n)), " "))
 	if len(text) > 70 {
