@@ -1,5 +1,5 @@
-// Package mutant switches mutations on. The program in the folder above compiles calls of it into
-// the code under test. Nothing else imports it.
+// Package mutant switches mutations on at run time. The program integration/mutate inserts calls of
+// this package into the code under test. No product code imports it.
 package mutant
 
 import (
@@ -11,12 +11,12 @@ import (
 )
 
 const (
-	// Active is the environment variable that has the number of the mutation to switch on.
+	// Active names the environment variable with the id of the mutation that is switched on.
 	Active = "MUTANT"
-	// Reached is the environment variable that names a file. The process appends to that file the
-	// number of each mutation that would have made a difference, once.
+	// Reached names the environment variable with the path of a file. The process appends to that
+	// file, once, the id of each mutation that would have made a difference.
 	Reached = "MUTANT_REACHED"
-	// maxMemory is the memory at which the process exits, in case a mutation causes an endless loop
+	// maxMemory limits the memory of a mutated process, in case a mutation causes an endless loop
 	// that allocates.
 	maxMemory = 4 << 30
 )
@@ -46,8 +46,8 @@ func openReached() *os.File {
 	return f
 }
 
-// On reports whether a mutation is switched on. Callers ask it only where the mutation makes a
-// difference.
+// On reports whether the mutation id is switched on, and records that the test has reached it. Call
+// it only where the mutation would make a difference.
 func On(id int) bool {
 	if reached != nil && !seen[id].Swap(true) {
 		fmt.Fprintln(reached, id)
@@ -55,14 +55,18 @@ func On(id int) bool {
 	return id == active
 }
 
-// Bool returns x, unless one of two mutations is on. The mutation with the number isTrue makes the
-// result true, and isFalse makes it false. The number 0 stands for no mutation.
+// Bool returns x unless a mutation is on. isTrue is the id of the mutation that makes the result
+// always true, and isFalse the id of the mutation that makes it always false. An id of 0 means that
+// there is no such mutation.
 func Bool(isTrue, isFalse int, x bool) bool {
 	id := isTrue
 	if x {
 		id = isFalse
 	}
-	return x != (id != 0 && On(id))
+	if id != 0 && On(id) {
+		return !x
+	}
+	return x
 }
 
 // Err returns err, or nil when the mutation is on.
