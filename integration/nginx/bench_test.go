@@ -16,8 +16,9 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// BenchmarkNginx compares HTTP and FastCGI between nginx and a gateway. The metric ms-nginx is
-// nginx's CPU time for each request. A busy machine distorts it less than the clock time.
+// BenchmarkNginx compares HTTP and FastCGI between nginx and a gateway. The metric ms-nginx/op is
+// the CPU time of nginx for each request. On a busy machine it varies less than the wall-clock
+// time.
 func BenchmarkNginx(b *testing.B) {
 	for _, way := range []struct {
 		name  string
@@ -62,7 +63,7 @@ func BenchmarkNginx(b *testing.B) {
 	}
 }
 
-// nginxCPU returns the CPU time of nginx and its workers, in units of 10 ms.
+// nginxCPU returns the CPU time of nginx's worker processes, in units of 10 ms.
 func (p *proxy) nginxCPU() (ticks int) {
 	p.t.Helper()
 	pid := strconv.Itoa(p.nginx)
@@ -72,7 +73,7 @@ func (p *proxy) nginxCPU() (ticks int) {
 		stat, err := os.ReadFile("/proc/" + child + "/stat")
 		must.Succeed(p.t, err)
 		f := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:]))
-		for _, text := range f[11:13] { // These fields are the user and the system time.
+		for _, text := range f[11:13] { // These two fields are the user time and the system time.
 			n, err := strconv.Atoi(text)
 			must.Succeed(p.t, err)
 			ticks += n

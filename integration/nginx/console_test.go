@@ -17,9 +17,9 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// TestConsole uses the console through nginx. The session's cookie must require HTTPS, and
-// downloads must come from the console. A share link must lead to the domain of S3, without a
-// warning.
+// TestConsole checks the console behind nginx. The session cookie must be limited to HTTPS, a
+// download must come from the console's domain, and a share link must point to the S3 domain
+// without a warning.
 func TestConsole(t *testing.T) {
 	t.Parallel()
 	p := startProxy(t, true, []string{"--console-domain", consoleDomain})

@@ -28,8 +28,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// ways are the combinations of the protocol from clients to nginx and the protocol from nginx to
-// the gateways.
+// ways lists the combinations of protocols: HTTP or HTTPS from the client to nginx, and HTTP or
+// FastCGI from nginx to the gateway.
 var ways = []struct {
 	name   string
 	secure bool
@@ -38,7 +38,7 @@ var ways = []struct {
 	{"HTTP", false, nil}, {"HTTPS", true, nil}, {"HTTPS and FastCGI", true, []string{"--fastcgi"}},
 }
 
-// TestClients uses the AWS SDK with both styles of addresses.
+// TestClients uses the AWS SDK through nginx, with path-style and with virtual-hosted addresses.
 func TestClients(t *testing.T) {
 	t.Parallel()
 	for _, way := range ways {
@@ -54,8 +54,8 @@ func TestClients(t *testing.T) {
 			p.addresses()
 			p.customerKey()
 			p.abort()
-			// nginx must not have buffered a body in a temporary file. It unlinks such files at
-			// once, so only its log shows them.
+			// nginx must not buffer bodies in temporary files. It unlinks such files at once, so
+			// only its log shows them.
 			if log, err := os.ReadFile(p.store.Path("error.log")); err != nil ||
 				bytes.Contains(log, []byte("buffered to a temporary file")) {
 				t.Errorf("nginx has stored bodies in files: %s, %v", log, err)
@@ -84,8 +84,8 @@ func (p *proxy) objects(c *s3.Client, bucket string) {
 	}
 	for i, key := range keys {
 		body := bytes.Repeat([]byte(key), 1+i*30_000)
-		// Over HTTPS, the SDK sends a reader that cannot seek in aws-chunked encoding with a
-		// trailer.
+		// Over HTTPS, hide that the body can seek. The SDK then sends it in aws-chunked encoding
+		// with a trailer.
 		var src io.Reader = bytes.NewReader(body)
 		if p.secure {
 			src = io.MultiReader(src)
@@ -105,9 +105,9 @@ func (p *proxy) objects(c *s3.Client, bucket string) {
 			p.t.Errorf("get %q: %v", key, err)
 			continue
 		}
-		if b, err := io.ReadAll(got.Body); err != nil || !bytes.Equal(b, body) ||
-			got.Metadata["under_score"] != "1" ||
-			got.Metadata["hy-phen"] != "2" {
+		b, err := io.ReadAll(got.Body)
+		hasMetadata := got.Metadata["under_score"] == "1" && got.Metadata["hy-phen"] == "2"
+		if err != nil || !bytes.Equal(b, body) || !hasMetadata {
 			p.t.Errorf("get %q: %d bytes, %v, %v; want %d", key, len(b), err, got.Metadata, len(body))
 		}
 		part, err := c.GetObject(ctx, &s3.GetObjectInput{Bucket: &bucket, Key: &key, Range: aws.String("bytes=1-")})
@@ -134,7 +134,8 @@ func (p *proxy) objects(c *s3.Client, bucket string) {
 	}
 }
 
-// addresses checks that policies see the address of the client, and no forged one.
+// addresses checks that bucket policies see the client's real address, and not an address that the
+// client claims in a header.
 func (p *proxy) addresses() {
 	p.t.Helper()
 	ctx := p.t.Context()
@@ -181,12 +182,16 @@ func (p *proxy) customerKey() {
 		Key: aws.String("secret"), Body: strings.NewReader("x"), SSECustomerAlgorithm: aws.String("AES256"),
 		SSECustomerKey:    aws.String(base64.StdEncoding.EncodeToString(key)),
 		SSECustomerKeyMD5: aws.String(base64.StdEncoding.EncodeToString(sum[:]))})
-	if (err == nil) != p.secure || (!p.secure && !strings.Contains(err.Error(), "secure connection")) {
+	if p.secure && err != nil {
 		p.t.Errorf("SSE-C: %v", err)
+	}
+	refused := err != nil && strings.Contains(err.Error(), "secure connection")
+	if !p.secure && !refused {
+		p.t.Errorf("SSE-C without TLS: got %v, want a refusal that asks for a secure connection", err)
 	}
 }
 
-// abort cuts off an upload. Its gateway must notice it.
+// abort cancels an upload halfway, and checks that the gateway behind nginx notices it.
 func (p *proxy) abort() {
 	p.t.Helper()
 	url, err := s3.NewPresignClient(p.client()).PresignPutObject(p.t.Context(),
@@ -195,10 +200,10 @@ func (p *proxy) abort() {
 	ctx, cancel := context.WithCancel(p.t.Context())
 	body, sent := io.Pipe()
 	go func() {
-		_, _ = sent.Write(make([]byte, 1<<20)) // This fails if the request has ended already.
+		_, _ = sent.Write(make([]byte, 1<<20)) // The write fails if the request has already ended.
 		time.Sleep(500 * time.Millisecond)     // Give nginx time to pass the bytes on.
 		cancel()
-		_ = sent.CloseWithError(context.Canceled) // Unblock the transport, which may wait for more of the body.
+		_ = sent.CloseWithError(context.Canceled) // The transport may still be waiting for the body.
 	}()
 	req, err := http.NewRequestWithContext(ctx, http.MethodPut, url.URL, body)
 	must.Succeed(p.t, err)
@@ -206,8 +211,8 @@ func (p *proxy) abort() {
 	if _, err := p.transport().RoundTrip(req); !errors.Is(err, context.Canceled) {
 		p.t.Errorf("an aborted upload: %v", err)
 	}
-	// Wait for less than a minute, because then the gateway would give up the stalled upload
-	// anyway.
+	// Wait for less than a minute, because after a minute the gateway would give up on the stalled
+	// upload anyway.
 	harness.Within(45*time.Second).For(p.t, "the gateway to notice an aborted upload", func() error {
 		if log, _ := os.ReadFile(p.store.Path("access.log")); !strings.Contains(string(log), "key=aborted status=4") {
 			return fmt.Errorf("its log has %s", harness.Tail(string(log), 600))
@@ -216,8 +221,8 @@ func (p *proxy) abort() {
 	})
 }
 
-// brokenGateway starts a server that closes each connection after its first byte. It counts these
-// connections.
+// brokenGateway starts a fake gateway that closes each connection after the first byte. It returns
+// its address, and a counter of its connections.
 func brokenGateway(t *testing.T) (address string, requests *atomic.Int64) {
 	t.Helper()
 	l := harness.Listen(t, "127.0.0.1")
@@ -236,7 +241,7 @@ func brokenGateway(t *testing.T) (address string, requests *atomic.Int64) {
 	return l.Addr().String(), requests
 }
 
-// TestReadsGoOn checks that nginx sends a read to another gateway when the first one fails. It also
+// TestReadsGoOn checks that nginx retries a read at another gateway when one gateway fails. It also
 // checks that nginx listens on IPv6.
 func TestReadsGoOn(t *testing.T) {
 	t.Parallel()
@@ -260,7 +265,7 @@ func TestReadsGoOn(t *testing.T) {
 	}
 }
 
-// TestCutRead: a client notices at once that a gateway has died during a read.
+// TestCutRead checks that a client notices at once when a gateway dies in the middle of a reply.
 func TestCutRead(t *testing.T) {
 	t.Parallel()
 	for _, flags := range [][]string{nil, {"--fastcgi"}} {
@@ -277,7 +282,8 @@ func TestCutRead(t *testing.T) {
 		go func() { _ = dying.Serve(fastcgi.Listener{Listener: l}) }()
 		t.Cleanup(func() { _ = dying.Close() })
 		p := startProxy(t, false, flags, l.Addr().String())
-		// The timeout is below 75 s, after which nginx would close the idle connection anyway.
+		// The timeout must be below 75 s, because then nginx would close the idle connection
+		// anyway.
 		client := &http.Client{Transport: p.transport(), Timeout: time.Minute}
 		cut := 0
 		for _, path := range []string{"/box/k", "/box/k", "/box", "/box"} {
@@ -299,9 +305,8 @@ func TestCutRead(t *testing.T) {
 	}
 }
 
-// lateListener accepts connections that delay their own closing as long as possible. Such a
-// connection closes only when nginx has closed its end, or has sent another request, which nobody
-// reads.
+// lateListener accepts connections that close as late as possible. Close waits until nginx has
+// closed its side, or has sent another request, which then gets no answer.
 type lateListener struct{ net.Listener }
 
 func (l lateListener) Accept() (net.Conn, error) {
@@ -316,8 +321,8 @@ func (c lateConn) Close() error {
 	return c.Conn.Close()
 }
 
-// TestEndOfConnection: when a gateway closes a connection after a reply, nginx must not send the
-// next request there. A write would get 502.
+// TestEndOfConnection checks that nginx does not reuse a connection that the gateway closes after
+// its reply. A write that nginx sent on that connection would get 502.
 func TestEndOfConnection(t *testing.T) {
 	t.Parallel()
 	l := harness.Listen(t, "127.0.0.1")
@@ -330,7 +335,7 @@ func TestEndOfConnection(t *testing.T) {
 	p := startProxy(t, false, []string{"--fastcgi"}, l.Addr().String())
 	client := &http.Client{Transport: p.transport(), Timeout: rig.Timeout}
 	closed := 0
-	for range 6 { // Half of the requests go to the other gateway.
+	for range 6 { // nginx sends half of the requests to the real gateway.
 		req, err := http.NewRequestWithContext(t.Context(), http.MethodPut, p.endpoint()+"/box/k", nil)
 		must.Succeed(t, err)
 		resp, err := client.Do(req)
@@ -338,7 +343,7 @@ func TestEndOfConnection(t *testing.T) {
 		_ = resp.Body.Close()
 		if resp.Header.Get("X-Closing") != "" {
 			closed++
-		} else if resp.StatusCode != http.StatusNotFound { // 404 is right, because the bucket does not exist.
+		} else if resp.StatusCode != http.StatusNotFound { // The real gateway has no such bucket.
 			t.Errorf("got %s", resp.Status)
 		}
 	}
@@ -347,8 +352,8 @@ func TestEndOfConnection(t *testing.T) {
 	}
 }
 
-// TestNoRepetition checks that nginx does not repeat a write at another gateway when the first
-// gateway fails during it.
+// TestNoRepetition checks that nginx does not retry a write at another gateway when a gateway fails
+// during that write.
 func TestNoRepetition(t *testing.T) {
 	t.Parallel()
 	for _, flags := range [][]string{nil, {"--fastcgi"}} {
@@ -379,8 +384,8 @@ func TestNoRepetition(t *testing.T) {
 	}
 }
 
-// TestUpdate lets ostor-configure-nginx add a gateway to an existing configuration. The command
-// must keep what an administrator has changed there.
+// TestUpdate checks that `ostor-configure-nginx update` adds a gateway to the configuration, and
+// keeps what an administrator has changed.
 func TestUpdate(t *testing.T) {
 	t.Parallel()
 	p := startProxy(t, false, nil)
@@ -395,8 +400,9 @@ func TestUpdate(t *testing.T) {
 	if got := read(); got != want || !strings.Contains(out, "nginx accepts the file") {
 		t.Errorf("%s\ngot %s\nwant %s", out, got, want)
 	}
-	// Make the file look like one of 0.3.0, which has no timeout for sending. The command must also
-	// warn that nginx has only the few connections that distributions give it.
+
+	// The update must add the timeout for sending, which a file of 0.3.0 lacks. It must also warn
+	// of the few connections that distributions give nginx.
 	old := strings.Replace(want, "    proxy_send_timeout 300s;\n", "", 1)
 	harness.WriteFile(t, p.store.Path("ostor-s3.conf"), old)
 	out = p.configure([]string{"update", "--hold-for", "2m"}, "127.0.0.1:9")

@@ -45,11 +45,11 @@ type proxy struct {
 	store  *rig.Store
 	port   int // the port on which nginx listens
 	pool   *x509.CertPool
-	secure bool
-	nginx  int // the pid of nginx's master process
+	secure bool // nginx serves HTTPS
+	nginx  int  // the pid of nginx's master process
 }
 
-// startProxy starts a store, and an nginx that ostor-configure-nginx has configured with flags.
+// startProxy starts a store, and an nginx in front of it. flags go to ostor-configure-nginx, and
 // other has the addresses of further gateways.
 func startProxy(t testing.TB, secure bool, flags []string, other ...string) *proxy {
 	t.Helper()
@@ -63,7 +63,7 @@ func startProxy(t testing.TB, secure bool, flags []string, other ...string) *pro
 	harness.WriteFile(t, store.Path("kms.keys"), conform.KMSKeys)
 	store.Serve("--access-log", store.Path("access.log"), "--kms", store.Path("kms.keys"),
 		"--console", harness.FreeAddress(t))
-	t.Cleanup(store.Stop) // The store must still stop cleanly after all that nginx has sent.
+	t.Cleanup(store.Stop) // The store must still stop cleanly, whatever nginx has sent it.
 
 	p := &proxy{t: t, store: store, port: harness.FreePort(t), secure: secure}
 	if secure {
@@ -75,8 +75,9 @@ func startProxy(t testing.TB, secure bool, flags []string, other ...string) *pro
 	return p
 }
 
-// configure runs ostor-configure-nginx for the store's gateway and the other addresses. When that
-// command calls nginx to test the result, nginx reads this proxy's configuration.
+// configure runs ostor-configure-nginx for the store's gateway and the other gateways, and returns
+// its output. It puts a wrapper for nginx first in PATH, so that the command's `nginx -t` tests the
+// configuration of this proxy.
 func (p *proxy) configure(args []string, other ...string) string {
 	p.t.Helper()
 	if _, err := os.Stat(p.store.Path("bin")); err != nil {
@@ -95,7 +96,8 @@ func (p *proxy) configure(args []string, other ...string) string {
 	return harness.RunCombined(p.t, cmd)
 }
 
-// nginxConf imitates the main configuration file of distributions, including their default server.
+// nginxConf is the main configuration file of nginx. It has the same settings as the files that
+// distributions ship, but keeps all files in the test's directory.
 const nginxConf = `pid %[1]s/nginx.pid;
 error_log %[1]s/error.log warn;
 events { worker_connections 768; }
@@ -128,8 +130,7 @@ func (p *proxy) startNginx() {
 		}
 	})
 	p.waitFor(p.address())
-	// Gateways check once a second whether ostor-configure-nginx has run.
-	time.Sleep(1100 * time.Millisecond)
+	time.Sleep(1100 * time.Millisecond) // Gateways notice ostor-configure-nginx within a second.
 }
 
 // waitFor waits until nginx listens on an address.
@@ -176,7 +177,7 @@ func (p *proxy) certificate() {
 	}
 }
 
-// transport connects to nginx whatever the name of the host is.
+// transport returns a transport that connects to nginx, whatever host the URL names.
 func (p *proxy) transport() *http.Transport {
 	return &http.Transport{DisableCompression: true, TLSClientConfig: &tls.Config{RootCAs: p.pool},
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
@@ -192,7 +193,8 @@ func (p *proxy) endpoint() string {
 	return fmt.Sprintf("%s://%s:%d", scheme, domain, p.port)
 }
 
-// client returns a client of the first user. It does not repeat requests.
+// client returns an S3 client that goes through nginx, with the keys of the store's first user. It
+// does not retry.
 func (p *proxy) client(options ...func(*s3.Options)) *s3.Client {
 	virtualHosts := func(o *s3.Options) { o.UsePathStyle = false }
 	return harness.SDK(p.endpoint(), p.store.Keys,
