@@ -5,6 +5,7 @@ package main
 import (
 	"encoding/json"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -14,7 +15,7 @@ import (
 	"ostor/internal/fault"
 )
 
-// ctlCommand returns the command that causes faults in a running simulator.
+// ctlCommand returns the command `ostor-fuse ctl`, which causes faults in a running simulator.
 func ctlCommand() *cobra.Command {
 	var socket string
 	cmd := &cobra.Command{
@@ -32,10 +33,13 @@ means every host.
   ostor-fuse ctl fail --host 2 --ops datasync --skip 9 --count 1`,
 	}
 	cmd.PersistentFlags().StringVar(&socket, "control", os.Getenv("OSTOR_FUSE_CONTROL"), "`SOCKET` of the simulator")
+
+	// add adds a subcommand that sends the request q. flags, if not nil, binds further flags to the
+	// fields of q.
 	add := func(use, short string, q fusesim.Request, flags func(*cobra.Command, *fusesim.Request)) {
 		var host string
 		sub := &cobra.Command{Use: use, Short: short, Args: cobra.NoArgs}
-		withHost := q.Do != "status" && q.Do != "flip" && q.Do != "lose" && q.Do != "mend"
+		withHost := !slices.Contains([]string{"status", "flip", "lose", "mend"}, q.Do)
 		if withHost {
 			sub.Flags().StringVar(&host, "host", "", "number of the `HOST`, or all (required)")
 		}
@@ -137,6 +141,7 @@ func parseHost(s string) (int, error) {
 	return n, nil
 }
 
+// send sends one request to the simulator's control socket, and prints the result as JSON.
 func send(cmd *cobra.Command, socket string, q fusesim.Request) error {
 	if socket == "" {
 		return cli.Usage(fault.New(fault.Invalid,

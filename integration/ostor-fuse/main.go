@@ -1,7 +1,7 @@
 //go:build linux
 
 // Command ostor-fuse simulates a cluster file system on one machine. It mounts one directory at
-// several places, which are the hosts. `ostor-fuse ctl` causes faults.
+// several mount points, each of which acts as a host. `ostor-fuse ctl` causes faults.
 package main
 
 import (
@@ -74,8 +74,9 @@ Root can mount without help. Other users need fusermount3 (package fuse3).
 	return cmd
 }
 
-// endWithin is how long the simulator may take to end after a signal. Then it prints its goroutines
-// and exits, and the kernel removes the mounts. So a stuck operation cannot leave mounts behind.
+// endWithin is how long the simulator may take to unmount after a signal. After that it prints its
+// goroutines and exits, and the kernel removes the mounts. So a stuck operation cannot leave mounts
+// behind.
 const endWithin = 30 * time.Second
 
 func endAnyway() {
@@ -85,6 +86,7 @@ func endAnyway() {
 	os.Exit(1)
 }
 
+// serve mounts the simulator, and runs until a signal comes or all mount points are unmounted.
 func serve(cmd *cobra.Command, o fusesim.Options, control string) (err error) {
 	defer context.AfterFunc(cmd.Context(), endAnyway)()
 	c, err := fusesim.Mount(o)
@@ -98,7 +100,7 @@ func serve(cmd *cobra.Command, o fusesim.Options, control string) (err error) {
 	}()
 	defer func() {
 		select {
-		case <-ended: // Somebody else has unmounted the file system.
+		case <-ended: // Somebody else has already unmounted everything.
 		default:
 			err = errors.Join(err, c.Unmount())
 		}
