@@ -15,7 +15,8 @@ import (
 	"sync"
 	"testing"
 
-	// This import keeps the programs from warning about the variables that only tests use.
+	// Imported so that the programs do not warn about the environment variables that only tests
+	// use.
 	_ "ostor/internal/testkit/longtest"
 )
 
@@ -23,9 +24,7 @@ var (
 	dir string // the directory with the programs that this process has built
 
 	building sync.Mutex
-	// built has the packages that were built. None is built twice, because a test may be running
-	// its program.
-	built []string
+	built    []string // the packages that are built; a rebuild could replace a running program
 )
 
 // Main runs the tests of a package that calls Build, and removes the programs afterwards. Call it
@@ -42,8 +41,8 @@ func Main(m *testing.M) {
 	os.Exit(code)
 }
 
-// MainParallel is Main for a package whose tests wait most of the time, for leases and processes.
-// It runs n of them at a time, also with fewer processors.
+// MainParallel is like Main, but runs n parallel tests at a time, however few processors there are.
+// Use it for a package whose tests mostly wait for leases and processes.
 func MainParallel(m *testing.M, n int) {
 	flag.Parse()
 	if err := flag.Set("test.parallel", strconv.Itoa(n)); err != nil {
@@ -81,8 +80,8 @@ func Build(packages ...string) (string, error) {
 	if len(build) == 0 {
 		return dir, nil
 	}
-	// The compiler flags of make have paths that are relative to the top of the module. In another
-	// directory, go would compile the packages again.
+	// Build at the top of the module. The compiler flags that make sets have paths relative to it,
+	// so in another directory go would miss its cache and compile everything again.
 	modFile, err := goCommand("env", []string{"GOMOD"})
 	if err != nil {
 		return "", err
@@ -97,8 +96,8 @@ func Build(packages ...string) (string, error) {
 	return dir, nil
 }
 
-// inheritedFlags returns the flags -race and -tags with which the test was built. With the same
-// flags, the programs under test also look for races, and check their invariants.
+// inheritedFlags returns the flags -race and -tags with which the test binary was built. With them,
+// the programs under test also detect races and check their invariants.
 func inheritedFlags() []string {
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
@@ -113,7 +112,8 @@ func inheritedFlags() []string {
 	return flags
 }
 
-// oneProgram contains all commands, and chooses one by the name of its link.
+// oneProgram is the package of the one binary that contains all commands. The binary chooses a
+// command by the name of the link through which it was started.
 const oneProgram = "ostor/cmd/ostor"
 
 // goCommand runs a command of the go tool, and returns its standard output.
