@@ -7,9 +7,9 @@ import (
 	"strings"
 )
 
-// describeFailures lists the failed tests of each package. After the failed subtests of a top-level
-// test, it gives the command that repeats that whole test, because a subtest may need the ones
-// before it. .ci/steps.sh searches for the first words of these lines.
+// describeFailures returns a line for each failed test of each package. After the subtests of each
+// top-level test, it gives the command that repeats that whole test, because a subtest may depend
+// on the subtests before it. .ci/steps.sh searches for the first words of these lines.
 func describeFailures(failed map[string][]string, repeat string) string {
 	var lines []string
 	add := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
@@ -29,7 +29,8 @@ func describeFailures(failed map[string][]string, repeat string) string {
 	return strings.Join(lines, "\n")
 }
 
-// innermost returns the tests that have no subtest in the list, grouped by their top-level tests.
+// innermost drops each test of which a subtest is in the list too, and groups the rest by their
+// top-level tests.
 func innermost(tests []string) map[string][]string {
 	byTop := map[string][]string{}
 	for _, test := range slices.Compact(slices.Sorted(slices.Values(tests))) {

@@ -9,11 +9,11 @@ import (
 	"time"
 )
 
-// heartbeatInterval is the time between two checks for silence.
+// heartbeatInterval is how often the heartbeat checks whether the output has been silent.
 const heartbeatInterval = 15 * time.Second
 
-// startHeartbeat prints which tests are running, after each interval in which no package has ended.
-// It does not print the same line twice in a row. The returned function stops the heartbeat.
+// startHeartbeat prints what is running after each interval in which no package has finished,
+// unless that would repeat its previous line. The returned function stops the heartbeat.
 func (p *progress) startHeartbeat() (stop func()) {
 	stopped := make(chan struct{})
 	var beating sync.WaitGroup

@@ -4,12 +4,12 @@
 //	report -record DIR -allow FILE
 //
 // The first form prints a line for each package when it is done, and the output of a test as soon
-// as it has failed. Its last lines name each failed test, and the command that repeats it.
-// After a pass they say which tests were skipped, and why.
-// With -record it notes in DIR which tests passed, and which were skipped.
+// as the test has failed. Its last lines name each failed test, and the command that repeats it. If
+// all tests pass, the last lines say which tests were skipped, and why. With -record, it also
+// records in DIR which tests passed, and which were skipped.
 //
-// The second form reads the notes of all runs. It fails if a test was skipped and passed in no run,
-// unless FILE names the test with a reason.
+// The second form reads the records of all runs. It fails if a test was skipped and passed in no
+// run, unless FILE names the test with a reason.
 package main
 
 import (

@@ -12,7 +12,7 @@ import (
 type result struct {
 	Test    string // the package, a space, and the name
 	Skipped bool   `json:",omitempty"`
-	Sampled bool   `json:",omitempty"` // the test has tried only some of its cases
+	Sampled bool   `json:",omitempty"` // the test has tried only a sample of its cases
 	Reason  string `json:",omitempty"` // the last line that a skipped test printed
 }
 
@@ -25,7 +25,8 @@ func record(dir string, results []result) error {
 	if err := errors.Join(json.NewEncoder(f).Encode(results), f.Close()); err != nil {
 		return err
 	}
-	// Rename the finished file, because other runs may read the directory at any time.
+	// Give the file its final name only when it is complete, because other runs may read the
+	// directory at any time.
 	return os.Rename(f.Name(), f.Name()+".json")
 }
 

@@ -17,30 +17,31 @@ import (
 // event is a line of go test -json. See go doc cmd/test2json.
 type event struct {
 	Action, Package, Test, Output string
-	Key                           string  // the name of a test's attribute
+	Key                           string  // the name of the attribute, in an event with the action "attr"
 	Elapsed                       float64 // in seconds
 }
 
-// line is output of a test, or of the package if test is empty.
+// line is one line of a test's output. If test is empty, the line belongs to the package as a
+// whole.
 type line struct{ test, text string }
 
-// progress turns events into lines for people.
+// progress turns the events of go test into lines for people.
 type progress struct {
 	out      io.Writer
 	verbose  bool
-	repeat   string // the value of -repeat
-	packages int    // the value of -packages
+	repeat   string // the command that repeats a run (-repeat)
+	packages int    // the number of packages with tests (-packages), or 0 if unknown
 
 	mu       sync.Mutex          // guards out and the fields below while the heartbeat runs
-	output   map[string][]line   // the output of unfinished tests, by package
-	running  map[string][]string // the tests that are running, by package
-	failed   map[string][]string // the failed tests of each failed package; may be empty
-	sampled  map[string]bool     // tests that have tried only some of their cases
-	inReport map[string]bool     // packages in which the runtime is printing a report
+	output   map[string][]line   // by package: the output of the tests that have not finished
+	running  map[string][]string // by package: the tests that are running, and not paused
+	failed   map[string][]string // by failed package: its failed tests, which may be none
+	sampled  map[string]bool     // the tests that have tried only a sample of their cases
+	inReport map[string]bool     // the packages in which the runtime is reporting a race or a crash
 	results  []result
 
 	ended        int       // the number of packages that have passed or failed
-	lastEnd      time.Time // when the last package has ended
+	lastEnd      time.Time // when the most recent package finished
 	lastActivity string    // what the heartbeat has printed since lastEnd
 }
 
@@ -49,14 +50,14 @@ func newProgress(out io.Writer, verbose bool) *progress {
 		failed: map[string][]string{}, sampled: map[string]bool{}, inReport: map[string]bool{}}
 }
 
-// follow reads the events of go test to their end. It returns an error if a test has failed, or if
-// no test has run.
+// follow reads and prints all events. It returns an error if a test has failed, or if there were no
+// tests.
 func (p *progress) follow(events io.Reader) error {
 	begin := time.Now()
 	if err := p.read(events); err != nil {
 		return fmt.Errorf("read the output of go test: %w", err)
 	}
-	for pkg := range p.output { // Output is left only if go test was killed.
+	for pkg := range p.output { // These packages have no final event, so go test was killed.
 		p.endPackage(event{Action: "fail", Package: pkg})
 	}
 	if len(p.failed) > 0 {
@@ -115,14 +116,14 @@ func (p *progress) handle(e event) {
 }
 
 // isFromRuntime reports whether a line belongs to the runtime's report of a data race, a crash or a
-// time-out. go test ascribes such a line to the test that printed last, which may have passed.
+// timeout. go test attributes such a report to the test that printed last, which may have passed.
 func (p *progress) isFromRuntime(e event) bool {
 	for _, first := range []string{"WARNING: DATA RACE", "panic: ", "fatal error: "} {
 		if strings.HasPrefix(e.Output, first) {
 			p.inReport[e.Package] = true
 		}
 	}
-	if e.Output == "==================\n" { // This line ends the report of a data race.
+	if e.Output == "==================\n" { // This line ends the report of a data race, and the tests go on.
 		delete(p.inReport, e.Package)
 	}
 	return p.inReport[e.Package]
@@ -132,6 +133,8 @@ func (p *progress) stopped(e event) {
 	p.running[e.Package] = slices.DeleteFunc(p.running[e.Package], func(test string) bool { return test == e.Test })
 }
 
+// endTest records the result of a test. It prints the output of a failed test, and drops the output
+// of any other.
 func (p *progress) endTest(e event) {
 	p.stopped(e)
 	name := e.Package + " " + e.Test
@@ -140,13 +143,14 @@ func (p *progress) endTest(e event) {
 	}
 	if e.Action == "fail" {
 		p.failed[e.Package] = append(p.failed[e.Package], e.Test)
-		// Print the failure at once, because the rest of the package may run for long.
+		// Print the failure at once, because the package may still run for a long time.
 		p.flush(e.Package, func(l line) bool { return l.test == e.Test })
 		return
 	}
 	r := result{Test: name, Skipped: e.Action == "skip", Sampled: p.sampled[name]}
 	p.output[e.Package] = slices.DeleteFunc(p.output[e.Package], func(l line) bool {
-		if text := strings.TrimSpace(l.text); r.Skipped && l.test == e.Test && !strings.HasPrefix(text, "--- ") {
+		text := strings.TrimSpace(l.text)
+		if r.Skipped && l.test == e.Test && !strings.HasPrefix(text, "--- ") {
 			r.Reason = text
 		}
 		return l.test == e.Test

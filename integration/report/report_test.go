@@ -16,7 +16,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// TestProgress reads what the real go test says about a small module.
+// TestProgress runs the real go test on a small module with passing, skipped and failing tests, and
+// checks what report prints about it.
 func TestProgress(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -36,7 +37,7 @@ func TestProgress(t *testing.T) {
 		func TestC(t *testing.T) { t.Log("last words"); go panic("boom"); select {} }`)
 	cmd := exec.Command("go", "test", "-json", "-vet=off", "./...")
 	cmd.Dir = dir
-	events, _ := cmd.Output() // The module's tests fail on purpose.
+	events, _ := cmd.Output() // Some tests fail on purpose.
 
 	var out strings.Builder
 	p := newProgress(&out, false)
@@ -144,8 +145,8 @@ func TestIncompleteRunsFail(t *testing.T) {
 	}
 }
 
-// TestTimeOutShowsWhatHangs checks that a time-out names the test that hangs. Its events are in the
-// order in which go test prints them when one of two parallel tests hangs.
+// TestTimeOutShowsWhatHangs checks that the stack of a hanging test is printed. The events are
+// those that go test emits when one of two parallel tests hangs.
 func TestTimeOutShowsWhatHangs(t *testing.T) {
 	t.Parallel()
 	const events = `{"Action":"output","Package":"m","Test":"TestQuick","Output":"chatter\n"}
@@ -160,8 +161,8 @@ func TestTimeOutShowsWhatHangs(t *testing.T) {
 	}
 }
 
-// TestReportsOfRuntimeShow checks that the report of a data race or a crash is printed, even if go
-// test ascribes it to a parallel test that passes.
+// TestReportsOfRuntimeShow checks that the report of a data race or a crash is printed, although go
+// test attributes it to another parallel test, which passes.
 func TestReportsOfRuntimeShow(t *testing.T) {
 	t.Parallel()
 	for report, after := range map[string]string{
@@ -200,7 +201,12 @@ func TestSkips(t *testing.T) {
 		"m TestRoot/a: no root\nm TestLong: slow": "m TestLong was not skipped",
 	} {
 		err := checkSkips(&strings.Builder{}, dir, write(t, dir, "list", list))
-		if (err == nil) != (want == "") || (err != nil && !strings.Contains(err.Error(), want)) {
+		switch {
+		case want == "" && err != nil:
+			t.Errorf("list %q: %v, want no error", list, err)
+		case want != "" && err == nil:
+			t.Errorf("list %q: no error, want %q", list, want)
+		case want != "" && !strings.Contains(err.Error(), want):
 			t.Errorf("list %q: %v, want %q", list, err, want)
 		}
 	}

@@ -11,8 +11,9 @@ import (
 	"strings"
 )
 
-// checkSkips returns an error if a test never ran, unless the file list excuses that test. A line
-// of that file which excuses no test is an error too, so that the list stays short.
+// checkSkips returns an error for each test that never ran and that the file list does not excuse.
+// It also returns an error for each line of that file that excuses no test, so that the file stays
+// short.
 func checkSkips(out io.Writer, dir, list string) error {
 	skipped, err := neverRun(dir)
 	if err != nil {
@@ -35,9 +36,7 @@ func checkSkips(out io.Writer, dir, list string) error {
 		}
 		before := len(skipped)
 		maps.DeleteFunc(skipped, func(test, _ string) bool {
-			// A malformed pattern matches nothing, and is then reported as a line that excuses no
-			// test.
-			matches, _ := path.Match(pattern, test)
+			matches, _ := path.Match(pattern, test) // A malformed pattern matches nothing, which is reported below.
 			return matches
 		})
 		if len(skipped) == before {

@@ -12,7 +12,7 @@ import (
 	"ostor/internal/testkit/longtest"
 )
 
-// position matches the file and line that go test prints before each message of a test.
+// position matches the file name and line number that go test prints before each message of a test.
 var position = regexp.MustCompile(`^\S+\.go:\d+: ?`)
 
 // summarize says how many tests have passed, which were skipped, and why. Tests with the same
