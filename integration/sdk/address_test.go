@@ -18,8 +18,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// TestAddresses checks that our client and the SDK find the same address for a bucket, in each of
-// Amazon's partitions and at other servers.
+// TestAddresses checks that our client and the SDK compute the same URL for a bucket, in each of
+// Amazon's partitions and at other endpoints.
 func TestAddresses(t *testing.T) {
 	regions := []string{"us-east-1", "eu-central-1", "ap-new-9", "cn-north-1", "us-gov-west-1", "eusc-de-east-1",
 		"us-iso-east-1", "us-isob-east-1", "eu-isoe-west-1", "us-isof-south-1", "aws-cn-global", "auto", "EU"}
@@ -32,15 +32,15 @@ func TestAddresses(t *testing.T) {
 				settings = append(settings, "endpoint_url = "+endpoint)
 			}
 			compareAddresses(t, settings, regions, buckets)
-			// Our client refuses these settings for every bucket at Amazon. The SDK does so only if
-			// the bucket is in the host name, so compare only such a bucket.
+			// Try invalid regions with only one bucket. At Amazon we refuse them for every bucket,
+			// but the SDK refuses them only if the bucket's name goes into the host name.
 			compareAddresses(t, settings, invalid, []string{"box"})
 		})
 	}
 }
 
-// TestOrderOfSettings checks that our client and the SDK agree on which of several variables and
-// profile lines wins.
+// TestOrderOfSettings checks that our client and the SDK give the same precedence to environment
+// variables and to the settings of a profile.
 func TestOrderOfSettings(t *testing.T) {
 	for _, all := range [][]string{
 		{"AWS_ENDPOINT_URL=http://a.example", "AWS_ENDPOINT_URL_S3=http://b.example", "endpoint_url = http://c.example",
@@ -69,6 +69,8 @@ func combine(all []string, f func([]string)) {
 	}
 }
 
+// compareAddresses checks that, with the given settings, our client and the SDK return the same URL
+// or the same error for each bucket in each region.
 func compareAddresses(t *testing.T, settings, regions, buckets []string) {
 	ctx := t.Context()
 	configure(t, settings)
@@ -99,12 +101,12 @@ func outcome(u url.URL, err error) string {
 	return u.Scheme + "://" + u.Host + u.Path
 }
 
-// configure replaces all settings of the AWS tools. A setting is a variable, or a line of the
-// default profile.
+// configure replaces all AWS settings of this process. Each setting is either an environment
+// variable, such as "AWS_X=y", or a line of the default profile.
 func configure(t *testing.T, settings []string) {
 	for _, variable := range os.Environ() {
 		if name, _, _ := strings.Cut(variable, "="); strings.HasPrefix(name, "AWS_") {
-			t.Setenv(name, "") // Setenv restores the variable after the test.
+			t.Setenv(name, "") // This makes the test restore the variable at its end.
 			must.Succeed(t, os.Unsetenv(name))
 		}
 	}

@@ -24,7 +24,7 @@ import (
 var oddKeys = []string{"plain", "/first", "a//b/", "../up", "./.", "..", "a b+c%41&d=e?f#g", `<"ä'>\*~:@$,;(!)`,
 	"line\r\n\tend ", "\u0085\u2028\ue000😀"}
 
-// TestCalls makes each call with our client and with the SDK against a real store, and compares
+// TestCalls makes the same calls on a real store with our client and with the SDK, and compares
 // their requests and results.
 func TestCalls(t *testing.T) {
 	t.Parallel()
@@ -146,7 +146,8 @@ func compareUploads(t *testing.T, p *pair, bucket string) {
 		like(t, err, p.sdk.CreateMultipartUpload, &s3.CreateMultipartUploadInput{Bucket: &bucket, Key: &o.Key})
 		return u
 	}
-	u, other := begin(), begin()
+	u := begin()
+	other := begin()
 	page, err := p.ours.ListMultipartUploads(ctx, s3api.Upload{Bucket: bucket, Key: "0"}, 1)
 	want := like(t, err, p.sdk.ListMultipartUploads, &s3.ListMultipartUploadsInput{Bucket: &bucket,
 		KeyMarker: new("0"), MaxUploads: aws.Int32(1), EncodingType: "url"})
@@ -197,8 +198,8 @@ func compareBuckets(t *testing.T, p *pair, bucket string) {
 	same(t, "owner", acl.Owner.ID, *like(t, err, p.sdk.GetBucketAcl, &s3.GetBucketAclInput{Bucket: &bucket}).Owner.ID)
 }
 
-// compareRefusals checks that both clients report the same refusals, and that an empty or odd name
-// does not turn a call into another one.
+// compareRefusals checks that both clients report the same errors. It also checks that an empty or
+// odd name does not turn a call into another operation.
 func compareRefusals(t *testing.T, p *pair, bucket string) {
 	ctx := t.Context()
 	o := p.put(bucket, "a", "text")
@@ -219,8 +220,8 @@ func compareRefusals(t *testing.T, p *pair, bucket string) {
 	failsLike(t, err, p.sdk.GetObject, &s3.GetObjectInput{Bucket: &bucket, Key: &o.Key})
 }
 
-// answering returns a client whose requests get these documents with the status 200, one after the
-// other. Later requests get an empty reply.
+// answering returns a client without a server. Each of its requests gets the status 200 and the
+// next of the documents. Once they are used up, the replies are empty.
 func answering(documents ...string) s3api.Client {
 	return s3api.Client{Endpoint: "http://localhost", Region: "eu-1",
 		Keys: s3client.Keys{AccessKey: "id", SecretKey: "secret", SessionToken: "to+ken/="},
@@ -235,7 +236,7 @@ func answering(documents ...string) s3api.Client {
 }
 
 // TestFailureAfterStatus200 checks that our client notices an error in the body of a reply with the
-// status 200. That matters for a move, which deletes an object once its copy has succeeded.
+// status 200. This matters for moves, which delete an object once its copy has succeeded.
 func TestFailureAfterStatus200(t *testing.T) {
 	t.Parallel()
 	const begun = `<?xml version="1.0" encoding="UTF-8"?>` + "\n   "

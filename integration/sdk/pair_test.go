@@ -23,9 +23,9 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// pair is our client and the SDK. A test makes each call with our client first, which reaches the
-// server. Then it makes the call with the SDK, which must send the same request, and gets the
-// recorded reply.
+// pair holds our client and the SDK. A test makes each call twice. First it uses our client, whose
+// request reaches the server and is recorded. Then it uses the SDK, which must send the same
+// request, and gets the recorded reply.
 type pair struct {
 	t    *testing.T
 	ours *s3api.Client
@@ -87,7 +87,7 @@ func (e exchange) reply() *http.Response {
 		Body: io.NopCloser(bytes.NewReader(e.body))}
 }
 
-// describe returns a text with all parts of a request that mean something to the server.
+// describe returns a canonical text with everything in a request that matters to the server.
 func describe(t *testing.T, r *http.Request) string {
 	var body []byte
 	if r.ContentLength > 0 {
@@ -105,13 +105,13 @@ func describe(t *testing.T, r *http.Request) string {
 		var root element
 		must.Succeed(t, xml.Unmarshal(body, &root))
 		body = []byte(root.String())
-		// Digests depend on the order of the XML elements, which differs between the clients. The
-		// server verifies them anyway.
+		// Compare only the lengths of the digests, because they depend on the order of the
+		// elements. The server verifies their values.
 		for _, name := range []string{"X-Amz-Content-Sha256", "X-Amz-Checksum-Crc32"} {
 			h.Set(name, fmt.Sprint(len(h.Get(name)), " characters"))
 		}
 	}
-	if r.URL.Query().Has("notification") { // The checksum is optional here, and only our client sends it.
+	if r.URL.Query().Has("notification") { // Here the checksum is optional, and only our client sends it.
 		h.Del("X-Amz-Checksum-Crc32")
 	}
 	var lines []string
@@ -128,11 +128,12 @@ type element struct {
 	Children []element `xml:",any"`
 }
 
-// String sorts the children by name, and spells times in one way. It leaves out two elements that
-// mean the same whether they are empty or missing.
+// String returns a canonical form of an XML element: it sorts the children by name, and normalises
+// times. It leaves out an empty ID or MfaDelete, which means the same as a missing one.
 func (e element) String() string {
 	children := slices.DeleteFunc(e.Children, func(c element) bool {
-		return c.Text == "" && (c.XMLName.Local == "ID" || c.XMLName.Local == "MfaDelete")
+		optional := c.XMLName.Local == "ID" || c.XMLName.Local == "MfaDelete"
+		return optional && c.Text == ""
 	})
 	slices.SortStableFunc(children, func(a, b element) int { return strings.Compare(a.XMLName.Local, b.XMLName.Local) })
 	if t, err := time.Parse(time.RFC3339, e.Text); err == nil {
@@ -144,8 +145,8 @@ func (e element) String() string {
 // operation is a method of the SDK's client.
 type operation[In, Out any] func(context.Context, *In, ...func(*s3.Options)) (*Out, error)
 
-// like repeats a call of our client with the SDK. ours is the error that our client has returned.
-// Both calls must succeed.
+// like repeats a call of our client with the SDK, and returns the SDK's result. ours is the error
+// that our client has returned. Both calls must succeed.
 func like[In, Out any](t *testing.T, ours error, call operation[In, Out], in *In, options ...func(*s3.Options)) *Out {
 	t.Helper()
 	must.Succeed(t, ours)
@@ -154,7 +155,8 @@ func like[In, Out any](t *testing.T, ours error, call operation[In, Out], in *In
 	return out
 }
 
-// failsLike repeats a failed call of our client with the SDK. Both must report the same refusal.
+// failsLike repeats a failed call of our client with the SDK. ours is the error that our client has
+// returned, and the SDK must report the same error.
 func failsLike[In, Out any](t *testing.T, ours error, call operation[In, Out], in *In) {
 	t.Helper()
 	_, theirs := call(t.Context(), in)

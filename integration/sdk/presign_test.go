@@ -13,8 +13,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// TestPresignedURLs checks that both clients make exactly the same URLs, with a clock that does not
-// advance.
+// TestPresignedURLs checks that both clients produce identical presigned URLs. It uses synctest's
+// fake clock, so that both sign at the same time.
 func TestPresignedURLs(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -46,8 +46,8 @@ func compareSettings(t *testing.T, p *pair, bucket string) {
 	like(t, err, p.sdk.PutBucketTagging, &s3.PutBucketTaggingInput{Bucket: &bucket,
 		Tagging: &types.Tagging{TagSet: []types.Tag{{Key: new("a"), Value: new("b")}}}})
 
-	// The errors must name their operation, because the console derives the missing permission from
-	// it.
+	// The errors must name the same operations as the SDK's, because the console derives the name
+	// of a missing permission from the operation.
 	none := "missing"
 	_, err = p.ours.Versioning(none).Get(ctx)
 	failsLike(t, err, p.sdk.GetBucketVersioning, &s3.GetBucketVersioningInput{Bucket: &none})
@@ -70,8 +70,9 @@ func compareSettings(t *testing.T, p *pair, bucket string) {
 	failsLike(t, err, p.sdk.DeleteBucketReplication, &s3.DeleteBucketReplicationInput{Bucket: &none})
 }
 
-// TestRulesStayWhole reads documents with all their elements, and writes them back, as the console
-// does when it adds or removes a rule. A lifecycle rule that lost its filter would delete too much.
+// TestRulesStayWhole checks that our client loses no element when it reads a bucket's configuration
+// and writes it back, as the console does to add or remove a rule. A lifecycle rule that lost its
+// filter would delete too much.
 func TestRulesStayWhole(t *testing.T) {
 	t.Parallel()
 	ctx := t.Context()
