@@ -13,7 +13,7 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// accident is damage that ends a round, together with its repair. The repairs follow
+// accident is the loss with which a round ends, together with its repair. The repairs follow
 // docs/reference/repair.md.
 type accident struct {
 	name   string
@@ -22,7 +22,8 @@ type accident struct {
 
 var noAccident = accident{"no-accident", func(*run, *testing.T) {}}
 
-// loseTree kills the store under load, and checks it. Then an object server loses its B+tree.
+// loseTree kills the store under load, and runs fsck. Then it deletes the tree files of an object
+// server, and rebuilds them.
 var loseTree = accident{"lose-tree", func(u *run, t *testing.T) {
 	u.underLoad(t, func() {
 		u.awaitWrites(t, 60)
@@ -44,6 +45,8 @@ var loseTree = accident{"lose-tree", func(u *run, t *testing.T) {
 	u.check(t)
 }}
 
+// loseNameServer deletes the directory of a name server, and restores that server from the last
+// name backup.
 var loseNameServer = accident{"lose-name-server", func(u *run, t *testing.T) {
 	u.processes.EndAll(syscall.SIGKILL)
 	server := pick(u.r, u.descriptor().Names...).String()
@@ -51,17 +54,23 @@ var loseNameServer = accident{"lose-name-server", func(u *run, t *testing.T) {
 	u.restore(t, someKeys, "--service", server)
 }}
 
+// returnToBackup rolls all name servers back to the last name backup.
 var returnToBackup = accident{"return-to-backup", func(u *run, t *testing.T) {
 	u.processes.EndAll(syscall.SIGTERM)
 	u.restore(t, allKeys, "--all")
 }}
 
+// restore restores names from the last name backup, starts the store, and checks it. args choose
+// the name servers, and which says whether these have all keys.
 func (u *run) restore(t *testing.T, which extent, args ...string) {
 	must.Succeed(t, u.ctl(t.Context(), append([]string{"restore", "--backup-dir", u.path("backups")}, args...)...))
-	// The rebuild may exit with 1, because the restore has brought back names whose bytes were
-	// deleted since the backup.
-	var exit *exec.ExitError
-	if err := u.ctl(t.Context(), "fsck", "--rebuild"); err != nil && (!errors.As(err, &exit) || exit.ExitCode() != 1) {
+
+	// Accept the exit code 1. fsck exits with it if the restore has brought back the names of
+	// objects that clients have deleted since the backup, and whose bytes are gone.
+	err := u.ctl(t.Context(), "fsck", "--rebuild")
+	exit, exited := errors.AsType[*exec.ExitError](err)
+	foundLosses := exited && exit.ExitCode() == 1
+	if err != nil && !foundLosses {
 		t.Fatal(err)
 	}
 	must.Succeed(t, u.ctl(t.Context(), "confirm-names"))
@@ -72,12 +81,12 @@ func (u *run) restore(t *testing.T, which extent, args ...string) {
 	u.check(t)
 }
 
-// makeBackup backs up all name servers, as a timer would.
+// makeBackup makes a name backup of all name servers, and retries until it succeeds.
 func (u *run) makeBackup(t *testing.T) {
 	wait.For(t, "a backup", func() error { return u.backUp(t) })
 }
 
-// tryBackup is like makeBackup, but for a moment at which the backup is allowed to fail.
+// tryBackup tries once to make a name backup, and only logs a failure.
 func (u *run) tryBackup(t *testing.T) {
 	if err := u.backUp(t); err != nil {
 		t.Logf("no backup: %v", err)

@@ -15,7 +15,7 @@ import (
 type bucket struct {
 	name      string
 	versioned bool
-	copies    string // the bucket to which this one replicates
+	copies    string // the name of the bucket to which this bucket is replicated, or ""
 	// expires says that a lifecycle rule deletes each object after a second. The replicas of such a
 	// bucket are in the second store.
 	expires bool
@@ -28,7 +28,7 @@ var (
 	archived  = &bucket{name: "archived", versioned: true, copies: "archive", expires: true}
 )
 
-// destination returns the store that has the replicas of a bucket.
+// destination returns a client of the store that has the replicas of b.
 func (u *run) destination(b *bucket) *awss3.Client {
 	if b.expires {
 		return u.archive

@@ -19,8 +19,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// check compares the store with what the clients remember, and so learns the outcome of their
-// unanswered requests. No client may work meanwhile. A wrong key is reported once, and then
+// check compares the store with what the clients remember, and finds out which of their unanswered
+// requests have taken effect. No client may work meanwhile. A wrong key is reported once, and then
 // forgotten.
 func (u *run) check(t *testing.T) {
 	t.Helper()
@@ -65,6 +65,7 @@ func (u *run) checkBuckets(t *testing.T) {
 	t.Logf("checked %d keys", keys)
 }
 
+// report fails the test if wrong has any errors, and shows the first two.
 func report(t *testing.T, what string, wrong []error) {
 	t.Helper()
 	if len(wrong) > 0 {
@@ -87,13 +88,16 @@ type reading struct {
 	err error
 }
 
+// checkKey reads all listed versions of a key, and checks that they match one of the states that
+// the key may have. From then on, the client knows that state for certain.
 func (c *client) checkKey(ctx context.Context, k *key, e *harness.Entry) error {
 	read := make([]reading, len(e.Versions))
 	for i, v := range e.Versions {
 		read[i].err = persist(ctx, func() (err error) {
 			read[i].object, err = get(ctx, c.s3, k.bucket.name, k.name, v.VersionId, k.cipher)
+			// After a restore, a download can break off because a later part is lost. A retry would
+			// not help.
 			if k.safe != nil && err != nil && read[i].etag != "" {
-				// The GET has begun, but a later part of the object is missing.
 				return harness.Final(err)
 			}
 			return err
@@ -114,8 +118,8 @@ func (c *client) checkKey(ctx context.Context, k *key, e *harness.Entry) error {
 	return errors.Join(differences...)
 }
 
-// match compares a possible state of a key with what the store has. It returns that state with the
-// ids and ETags that the store has listed.
+// match checks that the state s agrees with the listing e of a key, and with the versions that were
+// read. It returns s with all version ids and ETags filled in.
 func (k *key) match(s state, e *harness.Entry, read []reading) (state, error) {
 	if n := len(e.Versions) + len(e.Markers); n != len(s.versions) {
 		return s, fmt.Errorf("it has %d versions, want %d", n, len(s.versions))
@@ -143,7 +147,9 @@ func (k *key) match(s state, e *harness.Entry, read []reading) (state, error) {
 		default:
 			return s, errors.New("it has other delete markers")
 		}
-		if (v.id != "" && v.id != id) || latest != (i == 0) {
+		wrongID := v.id != "" && v.id != id
+		wantLatest := i == 0
+		if wrongID || latest != wantLatest {
 			return s, fmt.Errorf("version %d is %s (latest: %t), want %s", i, id, latest, v.id)
 		}
 		v.id = id
@@ -153,14 +159,17 @@ func (k *key) match(s state, e *harness.Entry, read []reading) (state, error) {
 	return s, err
 }
 
+// matchVersion checks a listed version and its download against v, and fills in the ETag of v.
 func (k *key) matchVersion(v *version, listed types.ObjectVersion, got reading) error {
-	if *listed.Size != v.body.size() || (v.etag != "" && v.etag != *listed.ETag) {
+	wrongETag := v.etag != "" && v.etag != *listed.ETag
+	if *listed.Size != v.body.size() || wrongETag {
 		return fmt.Errorf("it is listed with %d bytes and ETag %s, want %d and %s", *listed.Size, *listed.ETag,
 			v.body.size(), v.etag)
 	}
 	v.etag = *listed.ETag
+	mayBeLost := k.safe != nil && !k.safe[v.serial]
 	switch {
-	case got.err != nil && k.safe != nil && !k.safe[v.serial]:
+	case got.err != nil && mayBeLost:
 		return nil
 	case got.err != nil:
 		return got.err
@@ -182,6 +191,8 @@ func (v version) compare(got object, c cipher) error {
 	return nil
 }
 
+// matchUpload checks that the listed uploads of a key are exactly want, which may be nil. It
+// returns want with its id and the ETags of its parts filled in.
 func matchUpload(want *upload, listed []harness.Upload) (*upload, error) {
 	switch {
 	case want == nil && len(listed) == 0:
@@ -190,13 +201,16 @@ func matchUpload(want *upload, listed []harness.Upload) (*upload, error) {
 		return nil, fmt.Errorf("it has %d running uploads (want one: %t)", len(listed), want != nil)
 	}
 	got := listed[0]
-	if (want.id != "" && want.id != got.ID) || len(want.parts) != len(got.Parts) {
+	wrongID := want.id != "" && want.id != got.ID
+	if wrongID || len(want.parts) != len(got.Parts) {
 		return nil, fmt.Errorf("it has upload %s with %d parts, want %s with %d", got.ID, len(got.Parts), want.id,
 			len(want.parts))
 	}
 	found := &upload{got.ID, want.serial, slices.Clone(want.parts)}
 	for i, p := range got.Parts {
-		if w := want.parts[i]; *p.Size != w.body.size() || (w.etag != "" && w.etag != *p.ETag) {
+		w := want.parts[i]
+		wrongETag := w.etag != "" && w.etag != *p.ETag
+		if *p.Size != w.body.size() || wrongETag {
 			return nil, fmt.Errorf("part %d of its upload is another one", i+1)
 		}
 		found.parts[i].etag = *p.ETag
@@ -204,8 +218,8 @@ func matchUpload(want *upload, listed []harness.Upload) (*upload, error) {
 	return found, nil
 }
 
-// tidy deletes the versions that a restore has brought back without their bytes, as their owner
-// would.
+// dropLost cleans up a key after a restore, as its owner would. It deletes the versions that have
+// come back without their bytes, and aborts an upload whose parts may be lost.
 func (c *client) tidy(ctx context.Context, k *key, e *harness.Entry, read []reading) error {
 	if k.safe == nil {
 		return nil
@@ -238,13 +252,15 @@ func (c *client) tidy(ctx context.Context, k *key, e *harness.Entry, read []read
 	return nil
 }
 
-// checkExpiring is like checkKey, for a key that was written once and may have expired at any time.
+// checkExpiring does the work of checkKey for a key in a bucket that expires. Such a key was
+// written once, and may have expired at any time.
 func (c *client) checkExpiring(ctx context.Context, k *key, e *harness.Entry, read []reading) error {
 	for _, got := range read {
-		if got.err != nil && (k.safe != nil || harness.Status(got.err) == http.StatusNotFound) {
-			continue
-		}
 		if got.err != nil {
+			afterRestore := k.safe != nil
+			if afterRestore || harness.Status(got.err) == http.StatusNotFound {
+				continue
+			}
 			return got.err
 		}
 		if err := k.only.compare(got.object, k.cipher); err != nil {
@@ -255,8 +271,9 @@ func (c *client) checkExpiring(ctx context.Context, k *key, e *harness.Entry, re
 	return c.tidy(ctx, k, e, read)
 }
 
-// checkSummaries compares the list of current objects and the usage of a bucket with its versions.
-// Replication and lifecycle rules can change the bucket meanwhile, so it tries again.
+// checkSummaries checks that the listing of current objects and the usage counters of a bucket
+// agree with its versions. It retries, because replication and lifecycle rules can change the
+// bucket meanwhile.
 func (u *run) checkSummaries(t *testing.T, bucket string) {
 	t.Helper()
 	running, err := daemon.FindRunning(u.config(), u.first.Dir)

@@ -17,7 +17,7 @@ import (
 	"ostor/internal/cluster"
 )
 
-// chore is what an administrator does in a round.
+// chore is the maintenance that an administrator does in a round, such as moving slots.
 type chore struct {
 	name       string
 	movesNames bool
@@ -42,9 +42,9 @@ func (u *run) ctlStep(args ...string) step {
 
 var rotateKey = chore{"rotate-key", false, func(u *run) []step { return []step{u.ctlStep("rotate-cluster-key")} }}
 
-// moveSlots starts a move by calling the name server directly. Such a move begins at once, like one
-// that a large name server starts by itself. It even begins on a full disk, where ostor-ctl would
-// stop.
+// moveSlots moves about half of the slots of the name server that has the most. It calls the name
+// server directly, because ostor-ctl would refuse on a full disk. So the move begins at once, like
+// a move that a large name server starts by itself.
 var moveSlots = chore{"move-slots", true, func(u *run) []step {
 	v := u.descriptor()
 	slots := func(id cluster.ServiceID) int {
@@ -55,8 +55,9 @@ var moveSlots = chore{"move-slots", true, func(u *run) []step {
 	return []step{u.moveStep(names[0], pick(u.r, names[1:]...), func(int) bool { return u.r.IntN(2) == 0 })}
 }}
 
-// moveStep returns a step that moves some slots of a name server. It leaves out slots that the
-// receiver has had before, because a slot cannot return for 20 minutes.
+// moveStep returns a step that moves the chosen slots from one name server to another. It leaves
+// out the slots that the receiver has had before, because a slot cannot return to a server for 20
+// minutes.
 func (s *stores) moveStep(from, to cluster.ServiceID, chosen func(slot int) bool) step {
 	s.noteSlots()
 	move := discovery.SlotMove{From: from, To: to}
@@ -69,14 +70,14 @@ func (s *stores) moveStep(from, to cluster.ServiceID, chosen func(slot int) bool
 	}
 	return func(ctx context.Context) error {
 		if there := s.descriptor().KeySlotsOf(to); move.Slots.Empty() || there.Overlaps(&move.Slots) {
-			return nil // An earlier attempt has succeeded.
+			return nil // Nothing is to be moved, or an earlier attempt has succeeded.
 		}
 		_, err := s.env.MoveSlots(ctx, s.volume, move, func(string) {})
 		return err
 	}
 }
 
-// noteSlots notes which slots the name servers have now.
+// noteSlots adds the slots that each name server has at present to slotsOnce.
 func (s *stores) noteSlots() {
 	v := s.descriptor()
 	for _, id := range v.Names {
@@ -88,6 +89,7 @@ func (s *stores) noteSlots() {
 	}
 }
 
+// grow adds an object server and a name server, and moves slots and objects to them.
 var grow = chore{"grow", true, func(u *run) []step {
 	from := pick(u.r, u.descriptor().Names...)
 	var move step
@@ -101,19 +103,19 @@ var grow = chore{"grow", true, func(u *run) []step {
 		u.ctlStep("balance-objects")}
 }}
 
+// removeServer removes an object server. It first adds one if there are fewer than three.
 var removeServer = chore{"remove-server", false, func(u *run) (steps []step) {
 	servers := u.descriptor().Class(0)
 	if len(servers) < 3 {
 		steps = append(steps, u.ctlStep("add-services", "--os-count", "1"))
 	}
 	id := pick(u.r, servers...)
-	// A removal waits for 20 minutes after a move of slots, and for an hour after a gateway was
-	// killed in a write. In these cases the test gives up on the removal, once the objects have
-	// moved.
+	// Cancel a removal that takes more than 45 s. By then it has moved the objects, but it waits
+	// for 20 minutes after a move of slots, and for an hour after a gateway was killed in a write.
 	return append(steps, func(ctx context.Context) error {
 		short, cancel := context.WithTimeout(ctx, 45*time.Second)
 		defer cancel()
-		// Kills and restores leave orphans, which would stop the removal.
+		// Kills and restores leave orphans on the server.
 		err := u.ctl(short, "remove-service", id.String(), "--delete-orphans")
 		if short.Err() == nil || !slices.Contains(u.descriptor().Objects(), id) {
 			return err

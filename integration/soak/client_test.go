@@ -18,20 +18,21 @@ import (
 	"ostor/internal/base/pause"
 )
 
-// client makes random requests, one at a time, for keys that only it uses. After a request without
-// an answer it leaves the key alone until the next check, because the request may still take
-// effect.
+// client makes random requests, one at a time, for keys that no other client uses. After a request
+// without an answer, it leaves that key alone until the next check, because the request may still
+// take effect.
 type client struct {
 	u     *run
 	s3    *awss3.Client
 	r     *rand.Rand
 	name  string
 	keys  []*key
-	owed  []*replica
-	round int // the index of the first key of this round
-	made  int // how many keys the client has made
-	// drafts is a bucket with one object and many running uploads. The client tries to delete that
-	// bucket again and again.
+	owed  []*replica // the replicas that the client's acknowledged writes must get
+	round int        // the index in keys of the first key of this round
+	made  int        // how many keys the client has created
+
+	// drafts is a bucket with one object and many unfinished uploads. The client tries again and
+	// again to delete this bucket, which must always fail.
 	drafts *bucket
 	keeper *key // the one object in drafts
 
@@ -59,7 +60,8 @@ func (u *run) underLoad(t *testing.T, f func()) {
 		wg.Go(func() {
 			var wrong []error
 			defer func() { report(t, "answers to "+c.name, wrong) }()
-			// The pauses grow, so that a long round does not cost much more than a short one.
+			// Pause longer and longer between requests, so that a long round does not write much
+			// more than a short one.
 			for rest := 5 * time.Millisecond; pause.For(working, rest) == nil; {
 				if err := c.step(t.Context()); err != nil {
 					wrong = append(wrong, err)
@@ -88,7 +90,7 @@ func (u *run) awaitWrites(t *testing.T, n int64) {
 	})
 }
 
-// readSettled reads, for each client, an object that has not changed since the test began.
+// readSettled reads the keeper of each client, an object that has not changed since the test began.
 func (u *run) readSettled(t *testing.T) error {
 	for _, c := range u.clients {
 		if err := persist(t.Context(), func() error { return c.read(t.Context(), c.keeper) }); err != nil {
@@ -120,8 +122,8 @@ func (c *client) step(ctx context.Context) error {
 	return nil
 }
 
-// chooseKey returns the key for the next request. It rarely chooses a key of an earlier round, so
-// that many keys stay unchanged between backups.
+// chooseKey returns the key for the next request: mostly a recent key, and otherwise a new one. It
+// rarely picks a key of an earlier round, so that many keys in a backup stay unchanged.
 func (c *client) chooseKey() *key {
 	from := c.keys[max(c.round, len(c.keys)-8):]
 	if c.r.IntN(20) == 0 {
@@ -140,7 +142,11 @@ func (c *client) newKey(b *bucket) *key {
 	c.made++
 	k := &key{bucket: b, name: fmt.Sprintf("dir %d/%s+ü%%2F%d", c.r.IntN(16), c.name, c.made),
 		cipher: pick(c.r, noCipher, noCipher, noCipher, sseS3, sseS3, sseKMS, sseC)}
-	if k.cipher == sseC && (b.copies != "" || b == c.drafts) { // ostor does not replicate SSE-C.
+
+	// Avoid SSE-C in drafts, and in replicated buckets, because ostor does not replicate such
+	// objects.
+	allowsSSEC := b.copies == "" && b != c.drafts
+	if k.cipher == sseC && !allowsSSEC {
 		k.cipher = sseS3
 	}
 	k.mayBecome(state{}, 0)
@@ -148,13 +154,14 @@ func (c *client) newKey(b *bucket) *key {
 	return k
 }
 
-// change is a write that a client is about to send, with the state that it leaves. Its function
-// send adds the ids from the reply to that state.
+// change is a write that is ready to be sent.
 type change struct {
-	next state
-	send func(next *state) error
+	next state                   // the state of the key after the write
+	send func(next *state) error // sends the write, and adds the ids in the reply to next
 }
 
+// write sends a change of the key k, which is in the state s, and records the outcome. After an
+// error that is no refusal, the key may be in either state.
 func (c *client) write(k *key, s state, ch change) error {
 	from := c.u.clock.now()
 	err := ch.send(&ch.next)
@@ -172,8 +179,8 @@ func (c *client) write(k *key, s state, ch change) error {
 	return err
 }
 
-// read reads a key. If the newest version is not the one that was written, the error is marked as
-// final.
+// read downloads the newest version of a key. If that is not what the client has written, the error
+// is marked with harness.Final.
 func (c *client) read(ctx context.Context, k *key) error {
 	s, _ := k.certain()
 	want, _ := s.current()
@@ -196,7 +203,8 @@ func (c *client) deleteDrafts(ctx context.Context) error {
 	return nil
 }
 
-// returnTo notes that a restore has returned the client's keys to the time of a backup.
+// returnTo updates what the client remembers after the names were restored from a backup. backup is
+// the period in which that backup ran.
 func (c *client) returnTo(backup period, which extent) {
 	for _, k := range c.keys {
 		k.returnTo(backup, which)

@@ -7,8 +7,9 @@
 // round the test compares bytes, listings, uploads, replicas and usage with what the clients
 // remember. fsck checks the running volume all the time.
 //
-// During the troubles, backups with contents are killed and repeated. At the end the test
-// deletes the store and the state of the host, and restores and compares each point.
+// During the troubles, backups with contents are killed and repeated. At the end the test deletes
+// the store and the state of the host. It then restores each snapshot, and compares it with what
+// the clients had written at its time.
 //
 // The test needs root, because the store is on a tmpfs of its own. OSTOR_BIN can name the programs
 // of another version. With SOAK_ROUNDS=N the seed chooses N rounds; otherwise they are a fixed list

@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 )
 
-// tick is a moment of the test's logical clock, which orders all that happens.
+// tick is a logical time. It orders the events of the test.
 type tick int64
 
 const forEver tick = math.MaxInt64
@@ -23,35 +23,43 @@ type period struct{ from, until tick }
 
 func (p period) overlaps(q period) bool { return p.from <= q.until && p.until >= q.from }
 
-// key is what a client remembers of one key.
+// key is what a client remembers about one key.
 type key struct {
 	bucket *bucket
 	name   string
 	cipher cipher
-	only   version // the only write of the key, if its bucket expires objects
-	// past has all states that the key has had, each with its period. The key may be in any state
-	// whose period has not ended. There are several of those after an unanswered request, or after
-	// a restore.
+	only   version // in a bucket that expires: the only version that was ever written to the key
+
+	// past has each state that the key has had, with its period. The states whose periods end at
+	// forEver are those that the key may have at present. There are several of these after a
+	// request without an answer, and after a restore.
 	past []spell
-	// safe is nil except after a restore. It then has the versions that must still have their
-	// bytes. The other versions were deleted since the backup.
+
+	// safe is nil, except between a restore and the next check. Then it has the versions that must
+	// still have their bytes. All other versions were deleted after the backup, so their bytes may
+	// be gone.
 	safe map[serial]bool
-	// touched says that the key has changed since the backup, so parts of its upload may be lost.
+
+	// touched says, after a restore, that the key has changed since the backup began. Parts of its
+	// upload may then be lost.
 	touched bool
 }
 
+// timedState is a state of a key, with the period in which the key may have had it.
 type spell struct {
 	state
 	period
 }
 
-// state is the versions and the upload of a key. It is immutable: its methods return a new state.
+// state is the versions and the unfinished upload of a key. It is immutable: its methods return a
+// new state.
 type state struct {
 	versions []version // the newest first
 	upload   *upload
 }
 
-// serial is the unique number of a write. It is stored in the metadata of the object.
+// serial is a unique number for each write. Each object has the serial of its write in its
+// metadata.
 type serial = tick
 
 type version struct {
@@ -84,13 +92,15 @@ func (k *key) possible() (states []state) {
 	return states
 }
 
-// certain returns the state of the key, if there is no doubt about it.
+// certain returns a state that the key may have at present, and reports whether that is the only
+// possible one.
 func (k *key) certain() (state, bool) {
 	states := k.possible()
 	return states[0], len(states) == 1
 }
 
-// become notes that a request has left the key in the state s. from is when that request began.
+// become records that an acknowledged request has left the key in the state s. The request began at
+// from, and was answered by now.
 func (k *key) become(s state, from, now tick) {
 	for i := range k.past {
 		k.past[i].until = min(k.past[i].until, now)
@@ -98,22 +108,26 @@ func (k *key) become(s state, from, now tick) {
 	k.mayBecome(s, from)
 }
 
-// settle notes that a check has found the key in its possible state number i, and drops the other
-// possible states. found is that state with all its ids.
+// settle records that a check has found the key in state i of those that possible returns, and
+// drops the other possibilities. found is that state with all its ids filled in.
 func (k *key) settle(i int, found state, now tick) {
+	n := 0 // counts the possible states
 	for j := range k.past {
-		if s := &k.past[j]; s.until == forEver {
-			i--
-			if i == -1 {
-				s.state = found
-			} else {
-				s.until = now
-			}
+		s := &k.past[j]
+		if s.until != forEver {
+			continue
 		}
+		if n == i {
+			s.state = found
+		} else {
+			s.until = now
+		}
+		n++
 	}
 }
 
-// mayBecome notes that an unanswered request may have left the key in the state s.
+// mayBecome records that a request without an answer, which began at from, may have left the key in
+// the state s.
 func (k *key) mayBecome(s state, from tick) { k.past = append(k.past, spell{s, period{from, forEver}}) }
 
 // extent says which keys a restore concerns.
@@ -124,28 +138,30 @@ const (
 	someKeys extent = false // the keys of one name server
 )
 
-// returnTo notes that the key may be as it was at any moment of a backup.
+// returnTo records a restore: the key may again be in any state that it had while the backup ran.
+// If the restore concerns only some keys, the key may also have kept its present state.
 func (k *key) returnTo(backup period, which extent) {
-	now, _ := k.certain() // A check has run before, so the state is certain.
+	now, _ := k.certain() // The check before the restore has left only one possible state.
 	k.safe = map[serial]bool{}
 	for _, v := range now.versions {
 		k.safe[v.serial] = true
 	}
 	k.touched = k.past[len(k.past)-1].from > backup.from
 	for _, s := range k.past {
-		endedSinceBackup := s.until != forEver && s.until > backup.from
-		k.touched = k.touched || endedSinceBackup
+		replacedSinceBackup := s.until != forEver && s.until > backup.from
+		k.touched = k.touched || replacedSinceBackup
 	}
 	k.past = slices.DeleteFunc(k.past, func(s spell) bool {
-		return !s.overlaps(backup) && (which == allKeys || s.until != forEver)
+		mayStay := which == someKeys && s.until == forEver
+		return !s.overlaps(backup) && !mayStay
 	})
 	for i := range k.past {
 		k.past[i].until = forEver
 	}
 }
 
-// during returns a copy of k whose possible states are those that k has had in a period. All their
-// versions must have their bytes.
+// during returns a copy of k whose possible states are those that k had in the period p. This is
+// what a restore of a full backup from that period may bring back.
 func (k *key) during(p period) *key {
 	then := &key{bucket: k.bucket, name: k.name, cipher: k.cipher, only: k.only}
 	for _, s := range k.past {
@@ -156,6 +172,7 @@ func (k *key) during(p period) *key {
 	return then
 }
 
+// current returns the newest version, unless the key has none, or has a delete marker on top.
 func (s state) current() (version, bool) {
 	if len(s.versions) == 0 || s.versions[0].marker {
 		return version{}, false
@@ -186,8 +203,8 @@ func (s state) withUpload(up *upload) state {
 	return s
 }
 
-// content describes the bytes of an object as ranges of the shared buffers public and secret, so
-// that it takes hardly any memory.
+// content is the bytes of an object. Its pieces are slices of the two shared buffers public and
+// secret, so it needs almost no memory.
 type content struct {
 	pieces [][]byte
 	secret bool // the content must never be stored without encryption
@@ -198,14 +215,18 @@ const (
 	secretText = "<<nobody may read this>>"
 )
 
-var public, secret = noise(""), noise(secretText)
+// All contents are cut from these two buffers. Only secret contains secretText.
+var (
+	public = noise("")
+	secret = noise(secretText)
+)
 
-// noise returns random bytes that contain the text mark once in every 256 bytes.
-func noise(mark string) []byte {
+// noise returns random bytes in which text appears once in every 256 bytes.
+func noise(text string) []byte {
 	b := make([]byte, minPart+1<<20)
-	rand.NewChaCha8([32]byte{byte(len(mark))}).Read(b)
+	rand.NewChaCha8([32]byte{byte(len(text))}).Read(b)
 	for i := 0; i < len(b); i += 256 {
-		copy(b[i:], mark)
+		copy(b[i:], text)
 	}
 	return b
 }
@@ -215,7 +236,8 @@ func newContent(r *rand.Rand, size int, isSecret bool) content {
 	if isSecret {
 		pool = secret
 	}
-	return content{[][]byte{pool[r.IntN(len(pool)-size):][:size]}, isSecret}
+	offset := r.IntN(len(pool) - size)
+	return content{pieces: [][]byte{pool[offset : offset+size]}, secret: isSecret}
 }
 
 func join(parts []part) (c content) {

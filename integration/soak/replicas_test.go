@@ -20,24 +20,30 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// replica is a copy that replication must make, because its original was acknowledged.
+// replica is a copy of a version that replication must make, because the write of that version was
+// acknowledged.
 type replica struct {
 	key     *key
 	version version
 	acked   tick
-	seen    tick // when a check first found it, or 0
+	seen    tick // when a check first found the replica, or 0
 }
 
-// owe notes that a write needs a replica, if it has made a version in a replicated bucket.
+// expectReplica records that a write must be replicated, if it has added a version to a replicated
+// bucket.
 func (c *client) owe(k *key, before, after state) {
-	if v, exists := after.current(); k.bucket.copies != "" && exists && len(after.versions) > len(before.versions) {
+	v, exists := after.current()
+	addsVersion := exists && len(after.versions) > len(before.versions)
+	if k.bucket.copies != "" && addsVersion {
 		c.owed = append(c.owed, &replica{key: k, version: v, acked: c.u.clock.now()})
 	}
 }
 
-// survives reports whether a replica must still exist after a restore. A replica in the second
-// store is not affected, because that store is not restored. Within the first store, original and
-// replica may be on two name servers, whose backups are of different moments.
+// survives reports whether a replica is still expected after a restore of the given backup.
+//
+// The second store is not restored. So a replica there is expected if it has arrived, or if the
+// backup has its source. A replica in the first store is expected only if it had arrived before the
+// backup, because the backups of two name servers are from different moments.
 func (r *replica) survives(backup period) bool {
 	if r.key.bucket.expires {
 		return r.seen != 0 || r.acked < backup.from
@@ -87,6 +93,8 @@ func (u *run) checkReplicas(t *testing.T) (missing []error) {
 	return missing
 }
 
+// check returns an error if the replica differs from its source, or has disappeared. A replica that
+// has not arrived yet is no error.
 func (r *replica) check(got object, arrived bool, now tick) error {
 	switch {
 	case !arrived && r.seen != 0:
@@ -96,7 +104,7 @@ func (r *replica) check(got object, arrived bool, now tick) error {
 	case r.seen == 0:
 		r.seen = now
 	}
-	if strings.HasPrefix(got.tag, laterTag) { // The original's tags were changed after its write.
+	if strings.HasPrefix(got.tag, laterTag) { // A later change of the tags was replicated too.
 		got.tag = r.version.tag
 	}
 	return r.version.compare(got, r.key.cipher)
@@ -127,7 +135,8 @@ func (u *run) awaitReplicas(t *testing.T) {
 	report(t, "replicas that never arrived", u.checkReplicas(t))
 }
 
-// replicated returns nil if replication and lifecycle rules have nothing left to do for a version.
+// replicated returns nil once a version needs no more waiting for. It returns an error while the
+// version waits for replication, or waits for its lifecycle rule to delete it.
 func (u *run) replicated(t *testing.T, b *bucket, name string, id *string) error {
 	out, err := u.s3.HeadObject(t.Context(), &awss3.HeadObjectInput{Bucket: &b.name, Key: &name, VersionId: id})
 	switch {
@@ -160,8 +169,9 @@ func (u *run) findPlainText(t *testing.T) {
 	report(t, "files", wrong)
 }
 
-// contains reports whether a file has a text, and skips the file's holes. It can miss a text that
-// lies across two reads. That is good enough, because secret content has its text many times.
+// contains reports whether a file contains text. It skips the holes of the file. It can miss an
+// occurrence that spans two reads, which does no harm, because a secret content has the text many
+// times.
 func contains(path, text string) (bool, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -173,7 +183,8 @@ func contains(path, text string) (bool, error) {
 		at, err = f.Seek(at, unix.SEEK_DATA)
 		if errors.Is(err, unix.ENXIO) {
 			return false, nil
-		} else if err != nil {
+		}
+		if err != nil {
 			return false, err
 		}
 		n, err := f.Read(b)

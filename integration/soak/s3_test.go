@@ -20,7 +20,7 @@ import (
 	"ostor/integration/internal/rig"
 )
 
-// dial returns a client that never repeats a request, so that each has one outcome.
+// dial returns a client that never retries, so that each request has exactly one outcome.
 func dial(endpoint string, keys harness.Keys) *awss3.Client {
 	return harness.SDK(endpoint, keys, harness.NoRetries, func(o *awss3.Options) {
 		o.Logger = logging.Nop{}
@@ -28,7 +28,7 @@ func dial(endpoint string, keys harness.Keys) *awss3.Client {
 	})
 }
 
-// tlsProxy sends requests like a proxy that has ended TLS, which SSE-C needs.
+// tlsProxy sends requests as a proxy does that terminates TLS. SSE-C works only over TLS.
 type tlsProxy struct{ *http.Client }
 
 func (p tlsProxy) Do(r *http.Request) (*http.Response, error) {
@@ -37,11 +37,11 @@ func (p tlsProxy) Do(r *http.Request) (*http.Response, error) {
 	return p.Client.Do(r)
 }
 
-// refused reports whether the server has refused a request with a status 4xx. After any other
-// error, the outcome of the request is unknown.
+// refused reports whether err is a 4xx reply, after which the request has certainly had no effect.
+// After any other error, the outcome is unknown.
 func refused(err error) bool { return harness.Status(err)/100 == 4 }
 
-// persist repeats a request until it has an answer.
+// untilAnswered retries a request until it succeeds or is refused.
 func persist(ctx context.Context, request func() error) error {
 	return wait.Retry(ctx, func() error {
 		err := request()
@@ -62,8 +62,8 @@ const (
 	sseC     cipher = "customer"
 )
 
-// headers returns an option that adds the headers of SSE-C to a request. Their names begin with
-// prefix.
+// headers returns an option that adds the SSE-C headers, whose names start with prefix. For any
+// other cipher, the option does nothing.
 func (c cipher) headers(prefix string) func(*awss3.Options) {
 	return func(o *awss3.Options) {
 		if c != sseC {
@@ -81,6 +81,7 @@ func (c cipher) headers(prefix string) func(*awss3.Options) {
 func (c cipher) ofObject() func(*awss3.Options) { return c.headers("x-amz-") }
 func (c cipher) ofSource() func(*awss3.Options) { return c.headers("x-amz-copy-source-") }
 
+// byServer returns the value of the header x-amz-server-side-encryption for the cipher.
 func (c cipher) byServer() types.ServerSideEncryption {
 	if c == sseC {
 		return ""
@@ -96,6 +97,7 @@ type object struct {
 	cipher    types.ServerSideEncryption
 }
 
+// get downloads a version with its tag. A nil id means the current version.
 func get(ctx context.Context, s3 *awss3.Client, bucket, key string, id *string, c cipher) (o object, err error) {
 	out, err := s3.GetObject(ctx, &awss3.GetObjectInput{Bucket: &bucket, Key: &key, VersionId: id}, c.ofObject())
 	if err != nil {

@@ -23,7 +23,8 @@ import (
 
 func TestMain(m *testing.M) { rig.Main(m, 0) }
 
-// round is one part of a run: a chore during some trouble, and then an accident.
+// round is one part of the test: an administrator does a chore while there is some trouble, and
+// then an accident happens.
 type round struct {
 	chore    chore
 	trouble  trouble
@@ -52,6 +53,7 @@ var shortRun = []round{
 	{grow, fullDisk, afterChore, loseNameServer},
 }
 
+// plan returns the rounds of a run: shortRun, or SOAK_ROUNDS random ones.
 func plan(t *testing.T, r *rand.Rand) []round {
 	text := os.Getenv("SOAK_ROUNDS")
 	if text == "" {
@@ -70,8 +72,8 @@ func plan(t *testing.T, r *rand.Rand) []round {
 			pick(r, noAccident, loseTree, loseNameServer, returnToBackup),
 		}
 		if next.chore.movesNames && next.accident.name == loseNameServer.name {
-			// Back up after the chore, because an earlier backup of one server lacks the names that
-			// have moved to it.
+			// Back up after the move. The backup of one name server lacks the names that the server
+			// has received later.
 			next.backup = afterChore
 		}
 		rounds[i] = next
@@ -87,7 +89,7 @@ type run struct {
 	r       *rand.Rand
 	clients []*client
 	clock   clock
-	backup  period // when the last name backup was made
+	backup  period // when the last name backup ran
 	whole   *wholeBackups
 
 	changingBuckets sync.RWMutex // clients hold it for reading while they change a bucket
@@ -115,7 +117,7 @@ func TestEverything(t *testing.T) {
 			u.play(t, r)
 			interrupted = false
 		})
-		if interrupted { // The cluster is in an unknown state.
+		if interrupted { // After t.Fatal, the cluster is in an unknown state.
 			return
 		}
 	}
@@ -130,6 +132,7 @@ func TestEverything(t *testing.T) {
 	t.Run("disaster", u.whole.restoreEach)
 }
 
+// play runs one round under load, checks the store, and then lets the round's accident happen.
 func (u *run) play(t *testing.T, r round) {
 	backupAt := func(m moment) {
 		if r.backup == m {
@@ -147,15 +150,17 @@ func (u *run) play(t *testing.T, r round) {
 		var working sync.WaitGroup
 		defer working.Wait()
 		u.backupFailed = false
-		r.trouble.cause(u, t, func() {
+		beginWork := func() {
 			steps := r.chore.steps(u)
 			working.Go(func() { u.work(t, steps) })
 			working.Go(func() { u.whole.takeUnderKills(t) })
-		}, func() {
+		}
+		atWorst := func() {
 			if r.backup == inTrouble {
 				u.tryBackup(t)
 			}
-		})
+		}
+		r.trouble.cause(u, t, beginWork, atWorst)
 		working.Wait()
 		u.noteSlots()
 		if u.backupFailed {
@@ -169,7 +174,8 @@ func (u *run) play(t *testing.T, r round) {
 	r.accident.happen(u, t)
 }
 
-// checkRunning runs fsck again and again. Trouble may end a check, but none may find a problem.
+// checkRunning runs fsck on the running store again and again, until ctx is cancelled. The trouble
+// may make a run fail, but no run may find a problem in the store.
 func (u *run) checkRunning(ctx context.Context, t *testing.T) {
 	finished := 0
 	for ctx.Err() == nil {

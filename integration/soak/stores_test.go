@@ -27,9 +27,10 @@ import (
 
 var wait = rig.Wait.Every(500 * time.Millisecond)
 
-const diskSize = "size=4g,nr_inodes=1m" // A tmpfs takes memory only for what is written.
+const diskSize = "size=4g,nr_inodes=1m" // A tmpfs uses memory only for what is written.
 
-// These are the names of supervised processes. Servers have their ids as names.
+// These are the names of two supervised processes. Each name server and object server has its id as
+// its name.
 const (
 	gateway = "gateway"
 	archive = "archive" // the second store
@@ -37,8 +38,8 @@ const (
 
 const archiveUser, archivePassword = "archivist", "archive-password"
 
-// stores has the two stores of the test. The services of the first are separate processes, and the
-// second gets replicas. All files of both are below the home directory of the first store.
+// stores holds the two stores of the test. The services of the first are separate processes, and
+// the second receives replicas. All files of both are below the home directory of the first.
 type stores struct {
 	first, second *rig.Store
 	s3, archive   *awss3.Client // the clients of the first and the second store
@@ -72,7 +73,8 @@ func startStores(t *testing.T) *stores {
 	s.s3 = dial(s.first.Endpoint, s.first.Keys)
 	s.archive = dial(s.second.Endpoint, harness.Keys{AccessKey: archiveUser, SecretKey: archivePassword})
 	s.interleaveSlots(t)
-	// Restart the gateway, because it would go on avoiding object servers that were slow to start.
+
+	// Restart the gateway, which would otherwise avoid the object servers that were slow to start.
 	s.processes.Restart(gateway, syscall.SIGTERM)
 	return s
 }
@@ -104,8 +106,8 @@ func (s *stores) createFirst(t *testing.T) {
 
 func (s *stores) path(name string) string { return s.first.Path(name) }
 
-// commands returns the command of each process that should run. The volume's descriptor says which
-// servers there are.
+// commands returns the command of each process that should be running, by its name. It reads the
+// list of servers from the volume, because chores add and remove servers.
 func (s *stores) commands() map[string]*exec.Cmd {
 	listen := func(store *rig.Store) string { return "--listen=" + strings.TrimPrefix(store.Endpoint, "http://") }
 	all := map[string]*exec.Cmd{
@@ -122,7 +124,8 @@ func (s *stores) commands() map[string]*exec.Cmd {
 	return all
 }
 
-// descriptor reads the volume's descriptor. If that fails, it returns a volume without servers.
+// descriptor returns the present descriptor of the volume. If that cannot be read, the result has
+// no servers.
 func (s *stores) descriptor() *discovery.Volume {
 	v, _ := discovery.LoadVolume(s.env.FS, s.volume)
 	return &v
@@ -132,8 +135,8 @@ func (s *stores) config() daemon.Config {
 	return daemon.Config{Local: s.first.LocalDir, Run: s.first.RunDir, Profile: "safe", RPC: "unix", Log: "error"}
 }
 
-// interleaveSlots gives the two name servers alternate slots, so that each bucket has names on
-// both.
+// interleaveSlots deals the slots alternately to the two name servers, so that each bucket has keys
+// on both.
 func (s *stores) interleaveSlots(t *testing.T) {
 	names := s.descriptor().Names
 	for i, from := range names {
@@ -142,7 +145,8 @@ func (s *stores) interleaveSlots(t *testing.T) {
 	}
 }
 
-// output runs a command. An error has all that the command has printed.
+// output runs a program on the first store, and returns its output. An error includes everything
+// that the program has printed.
 func (s *stores) output(ctx context.Context, program string, args ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, rig.Timeout)
 	defer cancel()

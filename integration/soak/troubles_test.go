@@ -15,15 +15,15 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// trouble is what goes wrong in a round. Its function cause must call begin() when the trouble has
-// begun, and worst() at its worst moment. The trouble is over when cause returns. Sleeps in cause
-// only set how long the trouble lasts: no check depends on them.
+// trouble is what goes wrong during a round. cause calls begin once the trouble has begun, and
+// worst at its worst moment. The trouble is over when cause returns. The sleeps in cause only set
+// how long the trouble lasts, and no check depends on them.
 type trouble struct {
 	name  string
 	cause func(u *run, t *testing.T, begin, worst func())
 }
 
-// kills ends random processes with kill -9. They start again at once.
+// kills kills random processes with SIGKILL. The supervisor restarts each at once.
 var kills = trouble{"kills", func(u *run, _ *testing.T, begin, worst func()) {
 	begin()
 	for i := range 6 {
@@ -49,8 +49,8 @@ var outage = trouble{"outage", func(u *run, _ *testing.T, begin, worst func()) {
 	time.Sleep(2 * time.Second)
 }}
 
-// archiveAway stops the second store for so long that lifecycle rules would delete the objects that
-// wait for their replicas.
+// archiveAway stops the second store for so long that the lifecycle rule becomes due for objects
+// that still wait to be replicated there.
 var archiveAway = trouble{"archive-away", func(u *run, _ *testing.T, begin, worst func()) {
 	u.processes.End(archive, syscall.SIGTERM)
 	defer u.processes.Start(archive)
@@ -59,18 +59,20 @@ var archiveAway = trouble{"archive-away", func(u *run, _ *testing.T, begin, wors
 	worst()
 }}
 
-// fullDisk takes all free bytes.
+// fullDisk uses up all free bytes of the disk.
 var fullDisk = exhaustion("full-disk", func(st *syscall.Statfs_t) string {
 	return fmt.Sprint("nr_blocks=", st.Blocks-st.Bfree+256)
 }, public[:4096])
 
-// noInodes takes all free inodes. Logs go on, but nothing can be published as a new file.
+// noInodes uses up all free inodes of the disk. The servers can still append to their logs, but
+// cannot create files.
 var noInodes = exhaustion("no-inodes", func(st *syscall.Statfs_t) string {
 	return fmt.Sprint("nr_inodes=", st.Files-st.Ffree+16)
 }, nil)
 
 // exhaustion returns a trouble that shrinks the disk with a mount option, and keeps it full with
-// files. The trouble then kills the whole store, which must start again and serve reads.
+// files that have the given content. Then it kills the whole store, which must start again and
+// serve reads.
 func exhaustion(name string, option func(*syscall.Statfs_t) string, content []byte) trouble {
 	return trouble{name, func(u *run, t *testing.T, begin, worst func()) {
 		filler := filepath.Join(u.disk, "filler")
@@ -88,13 +90,15 @@ func exhaustion(name string, option func(*syscall.Statfs_t) string, content []by
 			}
 		}
 		fill()
-		defer pause.Every(2*time.Millisecond, fill)() // Also take the space that the store frees meanwhile.
+		defer pause.Every(2*time.Millisecond, fill)() // Also fill the space that the store frees meanwhile.
 		begin()
 		time.Sleep(3 * time.Second)
 		worst()
 		if len(content) > 0 {
 			u.processes.EndAll(syscall.SIGKILL)
-		} else { // A kill during a change of a bucket costs an inode: see docs/design/storage.md.
+		} else {
+			// Do not kill the store while a bucket changes. After such a kill, buckets can get 503
+			// until an inode is free (docs/design/storage.md).
 			u.changingBuckets.Lock()
 			u.processes.EndAll(syscall.SIGKILL)
 			u.changingBuckets.Unlock()

@@ -18,25 +18,25 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// wholeBackups makes the backups with contents, and remembers what each of them may hold. They are
-// not encrypted, so that the search for plain text covers them.
+// wholeBackups makes the backups with contents, and remembers what each snapshot may contain. The
+// backups are not encrypted, so that findPlainText can search them too.
 type wholeBackups struct {
 	u      *run
 	r      *rand.Rand
 	points []*point // the snapshots that the repository lists, the oldest first
-	rounds int
-	pruned int
+	rounds int      // how many rounds have begun a backup
+	pruned int      // how many snapshots were pruned
 }
 
-// point is a complete snapshot. It counts even if its command has failed after completing it.
+// snapshot is a complete backup in the repository. Its command may have failed after completing it.
 type point struct {
 	time    time.Time
-	command period
-	keys    [][]*key // the keys of each client; nil until remember has run
+	command period   // when the backup command ran
+	keys    [][]*key // for each client, its keys as the snapshot may have them; remember sets this
 }
 
-// newWholeBackups makes two snapshots at once. A short run then prunes only these, and keeps the
-// snapshots of all rounds.
+// newWholeBackups starts the repository with two snapshots. The short run prunes exactly two, so
+// the snapshots of all its rounds are left to be restored.
 func newWholeBackups(t *testing.T, u *run, r *rand.Rand) *wholeBackups {
 	w := &wholeBackups{u: u, r: r}
 	must.Succeed(t, os.Mkdir(u.path("whole"), 0o700))
@@ -50,9 +50,11 @@ func newWholeBackups(t *testing.T, u *run, r *rand.Rand) *wholeBackups {
 	return w
 }
 
-// takeUnderKills kills two backups at random moments, and then repeats a backup until it succeeds.
-// It kills none in the first round. A killed backup retains garbage for so long that the removal of
-// a server in that round would give up.
+// takeUnderKills kills two backups at random moments, and then retries until a backup succeeds. In
+// every second round, the backup also prunes the oldest snapshot.
+//
+// It kills no backup in the first round, which removes a server. A killed backup keeps garbage for
+// so long that the removal would give up.
 func (w *wholeBackups) takeUnderKills(t *testing.T) {
 	var keep time.Time
 	w.rounds++
@@ -66,7 +68,7 @@ func (w *wholeBackups) takeUnderKills(t *testing.T) {
 		if attempts <= 2 && w.rounds > 1 {
 			life = time.Duration(w.r.IntN(attempts*500)) * time.Millisecond
 		}
-		// The limit makes a backup last long enough to meet the trouble.
+		// The rate limit makes the backup last long enough to overlap with the trouble.
 		return w.take(t.Context(), life, keep, "--running", "--backup-rate", "8MiB")
 	}); err != nil {
 		t.Errorf("no backup with contents: %v", err)
@@ -74,8 +76,8 @@ func (w *wholeBackups) takeUnderKills(t *testing.T) {
 	t.Logf("a backup with contents after %d attempts", attempts)
 }
 
-// take runs a backup, and kills it when it has run for the time life. The backup may prune the
-// snapshots that are older than keep.
+// take runs a backup, and kills it if it takes longer than life. Unless keep is zero, the backup
+// may prune the snapshots that are older than keep.
 func (w *wholeBackups) take(ctx context.Context, life time.Duration, keep time.Time, flags ...string) error {
 	args := append([]string{"backup", "--all", "--contents", "--backup-dir", w.u.path("whole")}, flags...)
 	if !keep.IsZero() {
@@ -89,13 +91,14 @@ func (w *wholeBackups) take(ctx context.Context, life time.Duration, keep time.T
 	switch {
 	case err != nil:
 		return harness.Final(err)
-	case added > 1, added == 0 && failure == nil:
+	case added > 1 || (added == 0 && failure == nil):
 		return harness.Final(fmt.Errorf("one backup has added %d points", added))
 	}
 	return failure
 }
 
-// update lists the repository's snapshots after a command, and notes which are new or gone.
+// update lists the repository after a backup command, and returns how many snapshots are new. It
+// returns an error if a snapshot is gone that is not older than keep.
 func (w *wholeBackups) update(ctx context.Context, command period, keep time.Time) (added int, err error) {
 	out, err := w.u.output(ctx, "ostor-ctl", "backup", "--list", "--json", "--backup-dir", w.u.path("whole"))
 	if err != nil {
@@ -127,8 +130,8 @@ func (w *wholeBackups) update(ctx context.Context, command period, keep time.Tim
 	return added, nil
 }
 
-// remember notes which states the keys may have in each new snapshot. It must run before an
-// accident rewrites the history of the keys, and while no client works.
+// remember records what each new snapshot may contain. Call it while no client works, and before an
+// accident, which rewrites the past of the keys.
 func (w *wholeBackups) remember() {
 	for _, p := range w.points {
 		if p.keys != nil {
@@ -143,8 +146,7 @@ func (w *wholeBackups) remember() {
 	}
 }
 
-// restoreEach makes one more snapshot of the stopped store, and then restores and checks every
-// snapshot.
+// restoreEach stops the store and makes a last snapshot. Then it restores and checks each snapshot.
 func (w *wholeBackups) restoreEach(t *testing.T) {
 	w.u.processes.EndAll(syscall.SIGTERM)
 	must.Succeed(t, w.take(t.Context(), rig.Timeout, time.Time{}))
@@ -158,6 +160,8 @@ func (w *wholeBackups) restoreEach(t *testing.T) {
 	}
 }
 
+// restore deletes the store and the state of its host, restores the snapshot p with a random number
+// of servers, and compares it with what the clients remember.
 func (w *wholeBackups) restore(t *testing.T, p *point) {
 	u := w.u
 	store := u.first.For(t)

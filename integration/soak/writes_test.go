@@ -20,14 +20,16 @@ import (
 	"ostor/integration/internal/harness"
 )
 
-// chooseWrite returns a random write that must succeed if the key is in the state s.
+// chooseWrite returns a random write that is valid for the key k in the state s.
 func (c *client) chooseWrite(ctx context.Context, k *key, s state) change {
 	_, exists := s.current()
 	source, original := c.chooseSource(k)
+	hasUpload := s.upload != nil
+	isDraft := k.bucket == c.drafts // Drafts get nothing but multipart uploads.
 	switch n := c.r.IntN(20); {
-	case s.upload != nil && (n < 14 || k.bucket == c.drafts):
+	case isDraft && hasUpload, n < 14 && hasUpload:
 		return c.continueUpload(ctx, k, s)
-	case k.bucket == c.drafts, n < 3 && s.upload == nil && !k.bucket.expires:
+	case isDraft, n < 3 && !hasUpload && !k.bucket.expires:
 		return c.beginUpload(ctx, k, s)
 	case n < 6 && source != nil:
 		return c.copyOf(ctx, k, s, source, original)
@@ -43,8 +45,8 @@ func (c *client) chooseWrite(ctx context.Context, k *key, s state) change {
 	return c.putOf(ctx, k, s, c.size())
 }
 
-// size returns a random size. It covers each way to store bytes: with the name, in the log, and in
-// blocks.
+// size returns a random size for a body. The sizes cover each way to store bytes: in the name
+// server, in the redo log, and in blocks.
 func (c *client) size() int { return c.r.IntN(pick(c.r, 1, 2<<10, 8<<10, 40<<10, 150<<10, 700<<10)) }
 
 func (c *client) content(k *key, size int) content {
@@ -66,12 +68,14 @@ func (v version) tagging() *string {
 
 func escape(s string) string { return strings.ReplaceAll(url.QueryEscape(s), "+", "%20") }
 
-// note adds the ids of a reply to the newest version.
+// note sets the version id and the ETag of the newest version to those of a reply.
 func (s *state) note(id, etag *string) {
 	s.versions[0].id = aws.ToString(id)
 	s.versions[0].etag = aws.ToString(etag)
 }
 
+// putOf returns a PUT of size random bytes. A third of the PUTs are conditional, with a condition
+// that holds.
 func (c *client) putOf(ctx context.Context, k *key, s state, size int) change {
 	v := c.newVersion(c.content(k, size))
 	in := &awss3.PutObjectInput{Bucket: &k.bucket.name, Key: &k.name, Body: bytes.NewReader(v.body.bytes()),
@@ -93,7 +97,7 @@ func (c *client) putOf(ctx context.Context, k *key, s state, size int) change {
 	}}
 }
 
-// post uploads with a form, as a browser does.
+// post returns an upload with an HTML form, as a browser sends it.
 func (c *client) post(ctx context.Context, k *key, s state) change {
 	v := version{serial: c.u.clock.now(), body: c.content(k, c.size())}
 	const field = "x-amz-meta-serial"
@@ -130,13 +134,16 @@ func (c *client) post(ctx context.Context, k *key, s state) change {
 	}}
 }
 
-// chooseSource returns a key whose newest version may be copied to k, or nil. It can be k itself.
+// chooseSource picks a random key, which can be k itself. It returns that key and its newest
+// version if this version may be copied to k, and otherwise nil.
 func (c *client) chooseSource(k *key) (*key, version) {
 	source := pick(c.r, c.keys...)
 	s, ok := source.certain()
 	v, exists := s.current()
-	losesEncryption := v.body.secret && k.cipher == noCipher
-	if !ok || !exists || source.bucket.expires || losesEncryption {
+	if !ok || !exists || source.bucket.expires {
+		return nil, version{}
+	}
+	if v.body.secret && k.cipher == noCipher { // The copy would store a secret without encryption.
 		return nil, version{}
 	}
 	return source, v
@@ -159,7 +166,7 @@ func (c *client) copyOf(ctx context.Context, k *key, s state, source *key, origi
 	}}
 }
 
-// laterTag is the prefix of each tag that is set on a version after its write.
+// laterTag is the prefix of each tag that retag gives to an existing version.
 const laterTag = "later "
 
 func (c *client) retag(ctx context.Context, k *key, s state) change {
@@ -207,8 +214,8 @@ func (c *client) beginUpload(ctx context.Context, k *key, s state) change {
 	}}
 }
 
-// continueUpload returns a write that adds or replaces a part, or ends the upload. The uploads in
-// the bucket drafts never end.
+// continueUpload returns a write that adds or replaces a part, or aborts or completes the upload.
+// Uploads in drafts only ever get parts.
 func (c *client) continueUpload(ctx context.Context, k *key, s state) change {
 	parts := s.upload.parts
 	switch n := c.r.IntN(6); {
@@ -222,6 +229,8 @@ func (c *client) continueUpload(ctx context.Context, k *key, s state) change {
 	return c.complete(ctx, k, s)
 }
 
+// putPart returns a write of the part with the index i. It copies another object if it finds a
+// source, and otherwise uploads new bytes.
 func (c *client) putPart(ctx context.Context, k *key, s state, i int) change {
 	size := c.size()
 	if i == 0 && c.r.IntN(15) == 0 {
