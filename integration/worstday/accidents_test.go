@@ -16,6 +16,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
+// Most of these constants are titles of sections in the manual. copyWarning and copyProblem are
+// what ostor says about a copied store, and objects is the number of objects in a filled store.
 const (
 	namesAndKey   = "Make a name backup"
 	wholeStore    = "Back up by hand or from cron"
@@ -27,8 +29,8 @@ const (
 	objects       = 60
 )
 
-// accidents has a function for each section of the page. It causes the accident, runs the commands
-// of the section, and checks their effect.
+// accidents has a function for each section of docs/reference/repair.md, by its title. The function
+// causes the accident, runs the commands of the section, and checks their effect.
 var accidents = map[string]func(s *store, commands []string){
 	namesAndKey: func(s *store, commands []string) {
 		s.filled()
@@ -43,7 +45,7 @@ var accidents = map[string]func(s *store, commands []string){
 
 	wholeStore: func(s *store, commands []string) {
 		s.filled()
-		for range 2 { // The second run must not change the key.
+		for range 2 { // The second run must keep the key that the first run has made.
 			s.run(commands[0]+commands[1], 0)
 		}
 		if said := s.run(`ostor-ctl backup --list --backup-dir "$BACKUP"`, 1); !strings.Contains(said, "encrypted") {
@@ -99,12 +101,12 @@ var accidents = map[string]func(s *store, commands []string){
 	"The store is empty": func(s *store, _ []string) {
 		s.filled()
 		s.down()
-		must.Succeed(s, os.Rename(s.Dir, s.Dir+".away")) // The store vanishes, as in an unmount.
+		must.Succeed(s, os.Rename(s.Dir, s.Dir+".away")) // Simulate an unmounted file system.
 		must.Succeed(s, os.Mkdir(s.Dir, 0o700))
 		if said := s.refusal(serve); !strings.Contains(said, "there is no store in "+s.Dir+" any more") {
 			s.Errorf("started on an empty mount point: %s", said)
 		}
-		must.Succeed(s, os.Remove(s.Dir)) // This fails unless the mount point is still empty.
+		must.Succeed(s, os.Remove(s.Dir)) // This fails unless the refused start has left the directory empty.
 		must.Succeed(s, os.Rename(s.Dir+".away", s.Dir))
 		s.up()
 		s.all(objects)
@@ -120,7 +122,7 @@ var accidents = map[string]func(s *store, commands []string){
 		}
 		begin := time.Now()
 		s.upAs("exec " + commands[0])
-		const wait = 9400 * time.Millisecond // how long one takeover waits with the profile of this test
+		const wait = 9400 * time.Millisecond // The wait of one takeover with the profile "fast".
 		if took := time.Since(begin); took < wait {
 			s.Errorf("the takeover took %v, want a wait of %v", took, wait)
 		}
@@ -169,7 +171,7 @@ var accidents = map[string]func(s *store, commands []string){
 		s.down()
 		listed(s, s.run(commands[1], 1), lost)
 		s.up()
-		s.put("a", objects) // Upload the objects again.
+		s.put("a", objects) // Upload all objects again.
 		s.all(objects)
 		s.down()
 		s.run(commands[1], 0)
@@ -177,7 +179,7 @@ var accidents = map[string]func(s *store, commands []string){
 
 	restore: func(s *store, commands []string) {
 		s.up()
-		// Move all names to the name server that will be damaged.
+		// Move all names to the name server that will be lost.
 		s.run("ostor-ctl slots move --service 0800000000000000 --to 0800000000000001 --count 2048", 0)
 		s.put("a", objects)
 		s.run(s.block(namesAndKey, 0), 0)
@@ -191,8 +193,9 @@ var accidents = map[string]func(s *store, commands []string){
 		s.remove(deleted...)
 		s.freed(len(deleted))
 		s.down()
-		// Within seconds, the janitor gives freed blocks back to the file system. This accident
-		// happens before that, so undo what the janitor has done while the test was slow.
+		// Put the old pool files back. The accident is meant to happen before the janitor returns
+		// the freed blocks to the file system, but a slow test gives it the few seconds that it
+		// needs.
 		s.run(`cp -a "$BACKUP/services" "$OSTOR_MOUNT"`, 0)
 		must.Succeed(s, os.RemoveAll(s.service("0800000000000001")))
 		s.run(commands[0], 0)
@@ -214,8 +217,8 @@ var accidents = map[string]func(s *store, commands []string){
 	},
 
 	"Roll back to a name backup": func(s *store, commands []string) {
-		// The test's other commands use a garbage-delay of 10 ms, which would free the deleted
-		// contents.
+		// The server keeps garbage for two weeks. All other commands of the test have a delay of 10
+		// ms.
 		up := func() { s.upWith("--garbage-delay 336h") }
 		backup := s.block(namesAndKey, 0)
 		up()
@@ -232,10 +235,10 @@ var accidents = map[string]func(s *store, commands []string){
 		s.remove(deleted...)
 		s.run(backup, 0)
 		s.down()
-		s.run(backup, 0) // The backup opens the stopped name servers itself.
+		s.run(backup, 0) // This backup opens the stopped name servers itself.
 		up()
 		s.run("ostor-ctl slots move --service 0800000000000000 --to 0800000000000001 --count 2048", 0)
-		s.put("b", objects) // These would reuse the blocks of the deleted objects, if those were free.
+		s.put("b", objects) // New objects would reuse the deleted objects' blocks, if these were free.
 		s.run(backup, 0)
 		s.down()
 		times := regexp.MustCompile(`(?m)^\S+Z`).FindAllString(s.run(commands[0], 0), -1)
@@ -299,7 +302,7 @@ var accidents = map[string]func(s *store, commands []string){
 			if i == 1 && !strings.Contains(said, "user admin@ostor.local has a new key pair: access key ") {
 				s.Errorf("no new access key: %s", said)
 			}
-			s.Keys = harness.Keys{} // Forget the keys, so that the start finds out the store's present ones.
+			s.Keys = harness.Keys{} // Forget the keys, so that up asks for the present ones.
 			s.up()
 			s.all(objects)
 			s.down()
@@ -309,7 +312,7 @@ var accidents = map[string]func(s *store, commands []string){
 	"You only have a copy of a running store": func(s *store, commands []string) {
 		s.filled()
 		s.copyRunning("services/10*")
-		s.put("b", objects) // The copy of the store gets the names of these objects, but not their bytes.
+		s.put("b", objects) // The copy gets the names of these objects, but not their bytes.
 		s.copyRunning("services/08* control volumes")
 		s.kill()
 		must.Succeed(s, os.RemoveAll(s.Dir))
@@ -368,8 +371,8 @@ var accidents = map[string]func(s *store, commands []string){
 		_, lost := s.read("ContentLost")
 		listed(s, said, lost)
 		s.remove(lost...)
+		// Ignore the exit code of status, which depends on the free space.
 		if said, _ := s.Shell(commands[1]).CombinedOutput(); bytes.Contains(said, []byte("is lost")) {
-			// The test ignores the exit code of the status, which depends on the free space.
 			s.Errorf("status still reports the loss:\n%s", said)
 		}
 	},
@@ -404,8 +407,8 @@ var accidents = map[string]func(s *store, commands []string){
 		s.all(objects)
 	},
 
-	// This section has no commands. fuse.TestOneNameServerAway tests its messages, which need
-	// separate processes.
+	// This section has no commands. Its messages need separate processes, so
+	// fuse.TestOneNameServerAway tests them.
 	"A name server is down": testedElsewhere,
 
 	// This section needs systemd, so packages.TestRecovery tests it.
@@ -430,7 +433,7 @@ var accidents = map[string]func(s *store, commands []string){
 
 	"Check a store": func(s *store, commands []string) {
 		s.filled()
-		s.run(commands[0], 1) // The command fails while the services run.
+		s.run(commands[0], 1) // The offline check must fail while the services run.
 		s.run(commands[1], 0)
 		s.down()
 		s.run(commands[0], 0)
@@ -440,7 +443,7 @@ var accidents = map[string]func(s *store, commands []string){
 		s.up()
 		s.run("ostor-ctl slots move --service 0800000000000000 --to 0800000000000001 --count 2048", 0)
 		s.run(s.block(namesAndKey, 0), 0)
-		s.put("a", objects) // The restore will turn these objects into orphans.
+		s.put("a", objects) // The restore turns these objects into orphans.
 		s.down()
 		s.run(s.block(restore, 0)+s.block(restore, 1), 0)
 		s.run("ostor-ctl fsck --repair --believe-orphans --orphan-age 1ms", 0)
@@ -481,14 +484,14 @@ func testedElsewhere(s *store, commands []string) {
 	}
 }
 
-// status returns what ostor-ctl status prints. It ignores the exit code, which depends on the free
-// space.
+// status returns what `ostor-ctl status` prints. It ignores the exit code, which depends on the
+// free space.
 func (s *store) status() string {
 	said, _ := s.Shell("ostor-ctl status").CombinedOutput()
 	return string(said)
 }
 
-// listed checks that the output of a command names the objects, one in a line.
+// listed checks that the output of a command names each of the keys exactly once.
 func listed(s *store, said string, keys []string) {
 	s.Helper()
 	for _, k := range keys {
@@ -499,7 +502,7 @@ func listed(s *store, said string, keys []string) {
 	}
 }
 
-// damage changes a byte of an object in the pool files.
+// damage flips a bit of the object with the given content, in its pool file.
 func damage(s *store, content []byte) {
 	s.Helper()
 	for _, id := range []string{"1000000000000000", "1000000000000001", "1000000000000002"} {

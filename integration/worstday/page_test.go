@@ -17,11 +17,11 @@ import (
 // section is a section of the page.
 type section struct {
 	title    string
-	commands []string // each block of commands
+	commands []string // one element for each block of commands
 }
 
-// readPage returns the sections of the page, and the sections of the backup reference that back up
-// and restore a store without the packages.
+// readPage returns the sections of docs/reference/repair.md, and the three sections of
+// docs/reference/backups.md that back up and restore a store without the packages.
 func readPage(t *testing.T) []section {
 	t.Helper()
 	backups := slices.DeleteFunc(readSections(t, "reference/backups.md"), func(s section) bool {
@@ -31,8 +31,9 @@ func readPage(t *testing.T) []section {
 }
 
 // readSections returns the sections of a page in docs. Lines that are indented by four spaces are
-// commands. It skips the commands before the first section, which only set variables that the tests
-// set themselves. It also skips fenced blocks, which integration/packages runs.
+// commands. It ignores the commands before the first section, which only set variables that the
+// tests set themselves. It also ignores fenced blocks: integration/packages runs those, together
+// with the other commands of the repair reference.
 func readSections(t *testing.T, name string) []section {
 	t.Helper()
 	page, err := os.ReadFile("../../docs/" + name)

@@ -26,12 +26,14 @@ const (
 	verify = backUp + " --verify"
 )
 
+// failing returns the row for a fault that makes backups fail: within the given time, the status
+// must be degraded, and must contain says.
 func failing(name, says string, within time.Duration) promise.Row {
 	return promise.Row{Fault: name, State: promise.Degraded, Says: says, Within: within, Alert: "OstorBackupFailing",
 		Check: "backup-fails"}
 }
 
-// backupFaults are the troubles of backups, for TestPromise.
+// backupFaults lists the faults of backups that TestPromise causes.
 var backupFaults = []fault{
 	{
 		Row: failing("a repository is emptied", "are gone", 10*time.Second), prepare: backedUp,
@@ -120,7 +122,7 @@ var backupFaults = []fault{
 		Row:     failing("a backup disk hangs", "hangs", time.Minute),
 		prepare: func(s *store) { s.scheduled(`--backup-dir "$BACKUP"`) },
 		cause: func(s *store) {
-			device, err := os.OpenFile("/dev/fuse", os.O_RDWR, 0) // Nobody serves this mount, so each call on it hangs.
+			device, err := os.OpenFile("/dev/fuse", os.O_RDWR, 0) // A FUSE mount whose device nobody reads hangs.
 			if err != nil {
 				s.Skip("needs FUSE:", err)
 			}
@@ -170,7 +172,7 @@ var backupFaults = []fault{
 		Row: promise.Row{Fault: "the last backup is overdue", State: promise.Degraded, Says: "is older than",
 			Check: "backup-overdue", Within: 10 * time.Second, Alert: "OstorBackupOverdue"},
 		prepare: backedUp,
-		cause: func(s *store) { // Pretend that two days have passed.
+		cause: func(s *store) { // Backdate the record of the last good backup, instead of waiting two days.
 			good, err := filepath.Glob(filepath.Join(s.Dir, "control/backups/good.*"))
 			must.Succeed(s, err)
 			must.Succeed(s, os.Rename(good[0], filepath.Join(s.Dir, "control/backups/good.1700000000.0000000000")))
@@ -185,8 +187,8 @@ var backupFaults = []fault{
 	},
 }
 
-// TestBackupAdvice follows the advice of ostor status in a shell that lacks the flags and variables
-// with which the backup was made.
+// TestBackupAdvice checks that the advice of `ostor status` about a lost repository works in a
+// shell that lacks the flags and variables with which the backup was made.
 func TestBackupAdvice(t *testing.T) {
 	t.Parallel()
 	const (
@@ -248,8 +250,8 @@ func TestBackupAdvice(t *testing.T) {
 	}
 }
 
-// bucketFault returns a fault in which backup-every writes to another store, through a proxy that
-// answers with fail.
+// bucketFault returns a fault of a repository in an S3 bucket. Scheduled backups go to a second
+// store through a proxy, which answers with fail while the fault lasts.
 func bucketFault(name, says, advice string, fail func(http.ResponseWriter)) fault {
 	var broken atomic.Bool
 	return fault{
@@ -294,7 +296,7 @@ func (s *store) scheduled(flags string, variables ...string) {
 
 func (s *store) awaitBackup() {
 	rig.Wait.Every(time.Second).Until(s, "a verified backup", func() bool {
-		out, _ := s.Shell("ostor status").CombinedOutput() // The exit code may say that the store is degraded.
+		out, _ := s.Shell("ostor status").CombinedOutput() // Ignore the exit code: the store may be degraded.
 		_, verified, _ := strings.Cut(string(out), "last verified")
 		return strings.Contains(verified, " ago (")
 	})

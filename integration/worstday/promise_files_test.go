@@ -20,14 +20,14 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// fileFaults are the faults of the files of a service, for TestPromise.
+// fileFaults lists the faults of a service's files that TestPromise causes.
 var fileFaults = []fault{
 	{
 		Row: promise.Row{Fault: "a tree page is damaged", State: promise.Down, Says: "has a damaged page",
 			Check: "store-damaged", Within: soon, Alert: "OstorStoreDamaged"},
 		prepare: func(s *store) {
 			s.up()
-			// Move all names to this name server.
+			// Move all names to the name server that will be damaged.
 			s.run("ostor ctl slots move --service 0800000000000000 --to "+nameServer+" --count 2048", 0)
 			s.put(longName, objects)
 			s.run(s.block(namesAndKey, 0), 0)
@@ -61,7 +61,8 @@ var fileFaults = []fault{
 		},
 		follow: func(s *store, a promise.Advice) {
 			s.refuses(a, "fsck --rebuild")
-			// The record may have had the only copy of a small object. Then fsck names it.
+			// The damaged record may have had the only copy of a small object. If so, fsck names
+			// the object, and the test uploads it again.
 			lost := lostKey.FindAllStringSubmatch(s.run("ostor fsck --rebuild || test $? = 1", 0), -1)
 			s.up()
 			if len(lost) == 1 {
@@ -128,8 +129,8 @@ var fileFaults = []fault{
 			"servers-unavailable", "unavailable: requests"),
 		prepare: (*store).filled,
 		cause: func(s *store) {
-			// Limit the size of files to the offset at which a log's records begin, so that each
-			// write of a record fails.
+			// Limit the size of files to 4096 bytes. The records of a log begin at that offset, so
+			// each write to a log fails.
 			must.Succeed(s, unix.Prlimit(s.Server.Pid(), unix.RLIMIT_FSIZE, &unix.Rlimit{Cur: 4096, Max: 4096}, nil))
 			if _, err := s.SDK().PutObject(s.Context(), &awss3.PutObjectInput{Bucket: aws.String(bucket),
 				Key: aws.String("new"), Body: bytes.NewReader(content("new"))}, harness.NoRetries); err == nil {
@@ -174,11 +175,11 @@ var fileFaults = []fault{
 	},
 }
 
-// longName is so long that a few names with it fill a page of the tree.
+// longName is a prefix that makes keys so long that a few of them fill a tree page.
 var longName = strings.Repeat("n", 900)
 
-// refuses runs the advice's command that starts the store. The start must fail, with a message that
-// names the next step.
+// refuses starts the store as the advice says. The start must fail with a message that contains
+// words, which name the next step.
 func (s *store) refuses(a promise.Advice, words string) {
 	s.Helper()
 	if refused := s.refusal("unset OSTOR_MOUNT; exec " + a.Command("serve")); !strings.Contains(refused, words) {
@@ -195,10 +196,11 @@ func (s *store) flip(file string, at int) {
 	must.Succeed(s, os.WriteFile(file, b, 0o600))
 }
 
-// damageLeaf damages a page that has only long names, so that the name server does not need it to
-// start.
+// damageLeaf damages a leaf page in the name server's tree. It picks a page in the middle of the
+// long names, which the name server does not need for its start.
 func (s *store) damageLeaf() {
-	const kindAt, leaf = 24, 1
+	const kindAt = 24 // the offset of the byte that says which kind of page this is
+	const leaf = 1
 	file := s.files(nameServer, "tree-*")[0]
 	b, err := os.ReadFile(file)
 	must.Succeed(s, err)

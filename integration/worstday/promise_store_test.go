@@ -29,23 +29,26 @@ const (
 	objServer  = "1000000000000001"
 )
 
-// ended returns the row for a fault after which ostor serve does not run.
+// exitedRow returns the row for a fault after which `ostor serve` is not running. check is the id
+// of the problem, and says a text that the status must contain.
 func ended(fault, check, says string) promise.Row {
 	return promise.Row{Fault: fault, Check: check, State: promise.Down, Says: says, Within: soon,
 		Alert: "OstorHostDown", NoConsole: true}
 }
 
-// degraded returns the row for a fault during which clients still have all their data.
+// degradedRow returns the row for a fault that degrades the store, while clients can still use all
+// their data.
 func degraded(fault, check, says, alert string) promise.Row {
 	return promise.Row{Fault: fault, Check: check, State: promise.Degraded, Says: says, Within: soon, Alert: alert}
 }
 
-// down returns the row for a fault that clients notice although ostor serve runs.
+// downRow returns the row for a fault that makes requests fail, although `ostor serve` runs.
 func down(fault, check, says string) promise.Row {
 	return promise.Row{Fault: fault, Check: check, State: promise.Down, Says: says, Within: soon, Alert: "OstorDown"}
 }
 
-// storeFaults are the faults of a store on one host, for TestPromise. The slowest come first.
+// storeFaults lists the faults of a store on one host that TestPromise causes. The slowest come
+// first.
 var storeFaults = []fault{
 	{
 		Row: degraded("the destination of a replication fails",
@@ -292,7 +295,9 @@ var storeFaults = []fault{
 			"access-log-fails", "the access log loses lines", "OstorDegraded"),
 		prepare: func(s *store) { s.upWith("--access-log $PWD/access.log") },
 		cause: func(s *store) {
-			s.run("rm access.log; mkfifo access.log; sleep 1", 0) // ostor checks the log's path once a second.
+			// Replace the log by a pipe without a reader. ostor checks once a second whether the
+			// file was replaced.
+			s.run("rm access.log; mkfifo access.log; sleep 1", 0)
 			s.put("a", 1)
 		},
 		follow: func(s *store, a promise.Advice) {
@@ -330,12 +335,12 @@ func (s *store) withNameBackup() {
 	s.copied()
 }
 
-// copied tells the store that its contents are copied elsewhere. Otherwise the status would report
-// name backups alone as a problem.
+// declareCopied tells ostor that the contents are copied elsewhere. Otherwise the status would
+// report a store that has only name backups.
 func (s *store) copied() { s.run(`touch "$OSTOR_MOUNT"/control/backups/copied-elsewhere`, 0) }
 
-// configure stores a configuration of the bucket. It retries until the gateway knows the target
-// that the configuration names.
+// configure sets a configuration of the bucket, such as "replication". It retries, because the
+// gateway may not know a new target yet.
 func (s *store) configure(name, document string) {
 	s.Helper()
 	rig.Wait.Every(time.Second).For(s, "the "+name+" of the bucket", func() error {
@@ -345,14 +350,14 @@ func (s *store) configure(name, document string) {
 	})
 }
 
-// certificate replaces the certificate of the S3 endpoint.
+// certificate gives the S3 endpoint a new certificate, which is valid for the given days.
 func (s *store) certificate(days int) {
 	s.run(fmt.Sprintf(`[ -e key.pem ] || openssl ecparam -genkey -name prime256v1 -noout -out key.pem
 		openssl req -x509 -key key.pem -subj /CN=ostor -addext subjectAltName=IP:127.0.0.1 -days %d -out new.pem
 		mv new.pem cert.pem`, days), 0)
 }
 
-// ageCertificate makes the certificate some days older.
+// ageCertificate moves the validity of the certificate the given days into the past.
 func (s *store) ageCertificate(days int) {
 	pair, err := tls.LoadX509KeyPair(s.Path("cert.pem"), s.Path("key.pem"))
 	must.Succeed(s, err)
@@ -375,9 +380,10 @@ func (s *store) onOwnDisk() {
 	s.filled()
 }
 
-// resize sets the size of the disk to a percentage of its used space.
+// resize sets the size of the disk to a percentage of its used space. 100 makes it full.
 func (s *store) resize(percent uint64) {
-	rig.Wait.For(s, "the new size", func() error { // Retry, because the store may grow meanwhile.
+	// Retry, because the remount fails if the store has meanwhile outgrown the new size.
+	rig.Wait.For(s, "the new size", func() error {
 		var st syscall.Statfs_t
 		must.Succeed(s, syscall.Statfs(s.Dir, &st))
 		return syscall.Mount("none", s.Dir, "tmpfs", syscall.MS_REMOUNT,
@@ -390,7 +396,8 @@ func addDisks(s *store, a promise.Advice) {
 	s.resize(1000)
 }
 
-// peer is a server that accepts every request of a store, unless it fails.
+// peer is a fake server for replication, events and webhooks. It accepts every request, or answers
+// 503 while fails is set.
 type peer struct {
 	*httptest.Server
 	fails atomic.Bool
@@ -411,14 +418,14 @@ func startPeer(t *testing.T) *peer {
 
 const versioningEnabled = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
 
-// TestCustomerCannotDegrade lets a customer's bucket refuse its own access logs. The status must
-// stay healthy, because the operator could not mend that.
+// TestCustomerCannotDegrade checks that the status stays well when a bucket refuses the delivery of
+// its own access logs. Only the customer can fix that, so it must not alarm the operator.
 func TestCustomerCannotDegrade(t *testing.T) {
 	t.Parallel()
 	s := newStore(t, readPage(t))
 	s.filled()
 	s.run("ostor ctl put-settings ostor.bucket_logs.seconds=1", 0)
-	s.down() // Restart, so that the first delivery already has the new interval.
+	s.down() // Restart, so that even the first delivery uses the new interval.
 	s.up()
 	s.configure("logging", `<BucketLoggingStatus><LoggingEnabled><TargetBucket>`+bucket+
 		`</TargetBucket><TargetPrefix>logs/</TargetPrefix></LoggingEnabled></BucketLoggingStatus>`)

@@ -15,18 +15,20 @@ import (
 	"ostor/integration/internal/promise"
 )
 
-// fault is a row of a table in docs/reference/status.md, with the way to cause it and to end it.
+// fault is a row of a table in docs/reference/status.md, with the functions that cause the fault
+// and repair it.
 type fault struct {
 	promise.Row
-	// prepare starts the store, which must be healthy afterwards. If it is nil, store.up does that.
+	// prepare starts the store, which must be well afterwards. If it is nil, store.up is used.
 	prepare func(s *store)
 	cause   func(s *store)
-	// follow does what the advice says. It runs printed commands with store.obey.
+	// follow does what the advice of the status says. It runs printed commands with
+	// store.runAdvice.
 	follow func(s *store, a promise.Advice)
 }
 
-// TestPromise causes each fault on a store of its own. ostor status, the console and an alert must
-// report the fault in time, and the printed advice must make the store healthy again.
+// TestPromise causes each fault on its own store. `ostor status`, the console and an alert must
+// report the fault in time, and following the printed advice must make the store well again.
 func TestPromise(t *testing.T) {
 	t.Parallel()
 	page := readPage(t)
@@ -46,7 +48,9 @@ func TestPromise(t *testing.T) {
 			w.Well()
 			f.cause(s)
 			f.follow(s, w.Notice(f.Row))
-			if f.State == promise.Well { // The alert of such a row only informs, and does not clear.
+			// The alert for a fault that ostor has repaired by itself only informs, and keeps
+			// firing. Any other alert must stop.
+			if f.State == promise.Well {
 				w.Well()
 			} else {
 				w.Well(f.Alert)
@@ -71,6 +75,7 @@ func TestManualFaults(t *testing.T) {
 
 var consoleAddress = regexp.MustCompile(`console +(http\S+)`)
 
+// watch returns a promise.Watch that observes the store through its status, console and metrics.
 func (s *store) watch() *promise.Watch {
 	return &promise.Watch{T: s.T, Transport: &http.Transport{DisableKeepAlives: true,
 		TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}, //nolint:gosec // the test has made the certificate
@@ -79,7 +84,8 @@ func (s *store) watch() *promise.Watch {
 			return string(out), harness.ExitCode(err)
 		},
 		JSON: func() string {
-			out, _ := s.Shell(`ostor status "$OSTOR_MOUNT" --json`).Output() // Status checks the exit code.
+			// Ignore the exit code, which is the same as that of Status.
+			out, _ := s.Shell(`ostor status "$OSTOR_MOUNT" --json`).Output()
 			return string(out)
 		},
 		Console: func() (string, harness.Keys) {
@@ -89,15 +95,15 @@ func (s *store) watch() *promise.Watch {
 			"store": func() (string, error) { return harness.Metrics(s.Path("metrics")) }}}
 }
 
-// obey runs the command in the advice that contains some words. Its shell has no variable that
-// names the store.
+// runAdvice runs the command from the advice that contains words. It unsets OSTOR_MOUNT, so the
+// command must name the store itself.
 func (s *store) obey(a promise.Advice, words string, wantCode int) string {
 	s.Helper()
 	return s.run("unset OSTOR_MOUNT; "+a.Command(words), wantCode)
 }
 
-// TestBusyStoreStaysWell checks that the status stays healthy while a client works. The store is in
-// ./ostor-data, where commands that change nothing find it without an argument.
+// TestBusyStoreStaysWell checks that `ostor status` reports no problem while a client writes. The
+// store is in ./ostor-data, which read-only commands find without an argument.
 func TestBusyStoreStaysWell(t *testing.T) {
 	t.Parallel()
 	s := newStore(t, nil)

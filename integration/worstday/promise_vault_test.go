@@ -17,7 +17,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// vaultFaults are the faults of Vault, for TestPromise. Package e2e tests the real one.
+// vaultFaults lists the faults of Vault that TestPromise causes with a mock. Package e2e tests the
+// real Vault.
 var vaultFaults = []fault{
 	vaultFault("Vault is sealed", "Vault does not work", "is unsealed", func(w http.ResponseWriter) {
 		http.Error(w, `{"errors":["Vault is sealed"]}`, http.StatusServiceUnavailable)

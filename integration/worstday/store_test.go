@@ -33,13 +33,13 @@ func TestMain(m *testing.M) { rig.Main(m, 12) }
 const bucket = "photos"
 
 // store is a store with two name servers and three object servers. The test runs all its commands
-// in a shell, even `ostor serve`, just as the manual and the advice of ostor status print them.
+// in a shell, even `ostor serve`, exactly as the manual and the advice of `ostor status` give them.
 type store struct {
 	*testing.T
 	*rig.Store
 	page   []section
-	backup string // $BACKUP
-	names  string // $NAMES
+	backup string // the directory for full backups, $BACKUP in the shell
+	names  string // the directory for name backups, $NAMES in the shell
 	peer   *peer
 }
 
@@ -58,8 +58,7 @@ func newStore(t *testing.T, page []section) *store {
 	return s
 }
 
-// run runs commands in a shell, and returns their output. It ends the test unless their exit code
-// is want.
+// run runs a shell script, and returns its output. It stops the test if the exit code is not want.
 func (s *store) run(script string, want int) string {
 	s.Helper()
 	out := rig.Exits(s, want, "", s.Shell(script))
@@ -69,8 +68,8 @@ func (s *store) run(script string, want int) string {
 	return out
 }
 
-// copyRunning copies some directories of the running store to $BACKUP/store. The server is frozen
-// meanwhile, because cp fails if a file goes away.
+// copyRunning copies some directories of the running store to $BACKUP/store. It freezes the server
+// meanwhile, because cp fails if a file disappears.
 func (s *store) copyRunning(patterns string) {
 	s.Helper()
 	s.Server.Freeze()
@@ -92,8 +91,8 @@ func (s *store) upWith(flags string) {
 	s.upAs(serve + " " + flags)
 }
 
-// upAs starts the store with a shell command. The client gets the endpoint and the keys that the
-// server prints.
+// upAs starts the store with a shell script. It sets the client's endpoint, and its keys if it has
+// none, from what the server prints.
 func (s *store) upAs(script string) {
 	s.Helper()
 	s.Server = rig.StartService(s, func() *exec.Cmd { return s.Shell(script) })
@@ -110,13 +109,13 @@ func (s *store) upAs(script string) {
 	if s.Keys != (harness.Keys{}) {
 		return
 	}
-	if !strings.Contains(said, "Try it:") { // Only the start of a new store prints this line.
+	if !strings.Contains(said, "Try it:") { // Only a new store prints its keys.
 		said += s.run(`ostor-s3-admin query-user-info -e admin@ostor.local --mount "$OSTOR_MOUNT"`, 0)
 	}
 	s.Keys = harness.Keys{AccessKey: find("access key"), SecretKey: find("secret (?:access )?key")}
 }
 
-// serving is a part of the last line that `ostor serve` prints at its start.
+// serving is a text in the last line that `ostor serve` prints at its start.
 const serving = "Stop with Ctrl-C"
 
 // refusal runs a command that must fail to start the store, and returns its log.
@@ -136,7 +135,7 @@ func (s *store) down() string {
 	return s.Server.Log()
 }
 
-// kill kills the server, which must have run until now.
+// kill kills the server. It fails the test if the server has already exited.
 func (s *store) kill() {
 	s.Helper()
 	if !s.Server.Running() {
@@ -145,24 +144,25 @@ func (s *store) kill() {
 	s.Kill()
 }
 
-// filled starts the store, and uploads the usual objects.
+// upFilled starts the store, and uploads the standard set of objects.
 func (s *store) filled() {
 	s.Helper()
 	s.up()
 	s.put("a", objects)
 }
 
-// key returns the key of the object i. Each key has its own directory, so that the keys spread over
-// both name servers.
+// key returns the key of the i-th object with a prefix. Each i has its own directory, so that the
+// keys spread over both name servers: all keys in one directory would be on one server.
 func key(prefix string, i int) string { return fmt.Sprintf("%02d/%s", i, prefix) }
 
-// content returns the content of an object. It has more than 3 KB, so it is on an object server.
+// content returns the content of the object with a key. It has more than 3 KB, so an object server
+// stores it, and not the name server.
 func content(key string) []byte {
 	sum := sha256.Sum256([]byte(key))
 	return bytes.Repeat(sum[:], []int{100, 500, 6400}[sum[0]%3])
 }
 
-// put uploads n objects.
+// put creates the bucket if necessary, and uploads n objects.
 func (s *store) put(prefix string, n int) {
 	s.Helper()
 	_, err := s.SDK().CreateBucket(s.Context(), &awss3.CreateBucketInput{Bucket: aws.String(bucket)})
@@ -187,8 +187,8 @@ func (s *store) remove(keys ...string) {
 	}
 }
 
-// read reads every listed object. It returns the keys that are intact, and the keys whose first
-// request fails with the given error code.
+// read reads every listed object. It returns the keys that are intact, and the keys that fail with
+// the given error code. For ContentLost it also checks that the SDK does not retry.
 func (s *store) read(code string) (whole, lost []string) {
 	s.Helper()
 	counter := &countingTransport{next: s.Transport}
@@ -230,7 +230,7 @@ func (c *countingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	return c.next.RoundTrip(r)
 }
 
-// all checks that there are exactly n objects, with the right bytes.
+// checkObjects checks that there are exactly n objects, each with the right bytes.
 func (s *store) all(n int) {
 	s.Helper()
 	if whole, lost := s.read(""); len(whole) != n || len(lost) > 0 {
@@ -238,7 +238,7 @@ func (s *store) all(n int) {
 	}
 }
 
-// freed waits until the bytes of n deleted objects are freed.
+// awaitFreed waits until garbage collection has freed n deleted objects.
 func (s *store) freed(n int) {
 	s.Helper()
 	rig.Wait.Every(time.Second).Until(s, fmt.Sprintf("the collection of %d deleted objects", n), func() bool {
@@ -260,7 +260,8 @@ func (s *store) files(id, pattern string) []string {
 	return files
 }
 
-// block returns the block of commands number n in the section with a title.
+// block returns the n-th block of commands, counted from 0, in the section of the manual with the
+// given title.
 func (s *store) block(title string, n int) string {
 	s.Helper()
 	for _, x := range s.page {
