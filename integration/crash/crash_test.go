@@ -52,14 +52,14 @@ func TestPowerCut(t *testing.T) {
 // sampler simulates power cuts at a sample of the sync points of a file system. It clones the state
 // that each cut would leave, while the cluster runs on.
 type sampler struct {
-	fs     *memfs.FS
-	local  *memfs.FS
-	boot   uint64 // the boot number with which a cluster recovers from the cuts
-	every  int    // one in this many sync points is chosen, on average
-	told   *history
-	out    func(point) // receives each crash point
-	seed   uint64
-	prefix string // starts the description of each crash point
+	fs      *memfs.FS
+	local   *memfs.FS
+	boot    uint64 // the boot number with which a cluster recovers from the cuts
+	every   int    // one in this many sync points is chosen, on average
+	replies *history
+	out     func(crashPoint) // receives each crash point
+	seed    uint64
+	prefix  string // starts the description of each crash point
 
 	mu    sync.Mutex
 	rng   *rand.Rand
@@ -87,12 +87,12 @@ func (s *sampler) hook(when string) func(op, file string) {
 		if s.every == 1 {
 			count = 3
 		}
-		var points []point
+		var points []crashPoint
 		// Lock the history while the files are cloned, so that both are from the same moment.
-		s.told.frozen(func(told *history) {
+		s.replies.whileLocked(func(told *history) {
 			for k := range count {
 				keep := []memfs.Keep{memfs.Nothing, memfs.Everything, memfs.Some(s.seed + uint64(n))}[(first+k)%3]
-				p := point{fs: s.fs.CrashClone(keep), boot: s.boot, told: told, seed: s.seed + uint64(3*n+k),
+				p := crashPoint{fs: s.fs.CrashClone(keep), boot: s.boot, replies: told, seed: s.seed + uint64(3*n+k),
 					what: fmt.Sprintf("%spoint %d, %s %s of %s, keep %s", s.prefix, n, when, op, file,
 						[]string{"nothing", "everything", "some"}[(first+k)%3])}
 				// Half of the recoveries have the host-local files, as after a reboot. The others
@@ -138,12 +138,12 @@ func (s *sampler) watch(on bool) {
 func cutPower(t *testing.T, seed uint64, l workload) {
 	ctx := t.Context()
 	m, fs := newMachine(t)
-	points := make(chan point, 8)
+	points := make(chan crashPoint, 8)
 	var tried, again atomic.Int64
-	var crews sync.WaitGroup
+	var checkers sync.WaitGroup
 	// Start more goroutines than there are processors, because a recovery may wait for a lease.
 	for range min(4*runtime.GOMAXPROCS(0), 16) {
-		crews.Go(func() {
+		checkers.Go(func() {
 			for p := range points {
 				if t.Failed() {
 					continue
@@ -156,13 +156,13 @@ func cutPower(t *testing.T, seed uint64, l workload) {
 		})
 	}
 	h := newHistory()
-	s := &sampler{fs: fs, local: m.local.(*memfs.FS), boot: 2, every: l.sample, told: h,
-		out: func(p point) { points <- p }, seed: seed, rng: rand.New(rand.NewPCG(seed, 1))}
+	s := &sampler{fs: fs, local: m.local.(*memfs.FS), boot: 2, every: l.sample, replies: h,
+		out: func(p crashPoint) { points <- p }, seed: seed, rng: rand.New(rand.NewPCG(seed, 1))}
 	s.watch(true)
 	acked, err := runLoad(ctx, m, h, seed, l)
 	s.watch(false)
 	close(points)
-	crews.Wait()
+	checkers.Wait()
 	if err != nil {
 		t.Errorf("the run itself: %v", err)
 	}
@@ -224,7 +224,7 @@ func runLoad(ctx context.Context, m machine, h *history, seed uint64, l workload
 // recoverTwice checks the recovery from a crash point. For every fourth point, it also cuts the
 // power again: at some sync points of the recovery, and after some more work. It counts these
 // second crashes in again.
-func recoverTwice(ctx context.Context, p point, again *atomic.Int64) error {
+func recoverTwice(ctx context.Context, p crashPoint, again *atomic.Int64) error {
 	if p.seed%4 != 0 {
 		_, err := p.recover(ctx)
 		return err
@@ -237,10 +237,10 @@ func recoverTwice(ctx context.Context, p point, again *atomic.Int64) error {
 	}
 	fs := p.fs.CrashClone(memfs.Everything)
 	var mu sync.Mutex
-	var second []point
-	s := &sampler{fs: fs, local: local, boot: p.boot + 1, every: 8, told: p.told, seed: p.seed,
+	var second []crashPoint
+	s := &sampler{fs: fs, local: local, boot: p.boot + 1, every: 8, replies: p.replies, seed: p.seed,
 		prefix: p.what + "; again at ", rng: rand.New(rand.NewPCG(p.seed, 2)),
-		out: func(q point) {
+		out: func(q crashPoint) {
 			mu.Lock()
 			defer mu.Unlock()
 			second = append(second, q)
@@ -267,8 +267,8 @@ func recoverTwice(ctx context.Context, p point, again *atomic.Int64) error {
 	}
 	// Cut the power once more after the new work.
 	again.Add(1)
-	q := point{fs: p.fs.CrashClone(memfs.Some(p.seed)), boot: p.boot + 2, told: h, seed: p.seed + 1}
-	maps.Copy(h.flying, p.told.flying) // The orphans of the first crash are still there.
+	q := crashPoint{fs: p.fs.CrashClone(memfs.Some(p.seed)), boot: p.boot + 2, replies: h, seed: p.seed + 1}
+	maps.Copy(h.inFlight, p.replies.inFlight) // The orphans of the first crash are still there.
 	if _, err := q.recover(ctx); err != nil {
 		return fmt.Errorf("power cut after recovery: %w", err)
 	}

@@ -18,7 +18,7 @@ import (
 )
 
 // failingOps lists the kinds of file operations that TestNthOperationFails lets fail.
-var ways = []struct {
+var failingOps = []struct {
 	name string
 	ops  faultfs.Op
 }{
@@ -38,7 +38,7 @@ func TestNthOperationFails(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "runs a cluster for each failing operation")
 	seed := testseed.New(t)
-	for i, way := range ways {
+	for i, way := range failingOps {
 		t.Run(way.name, func(t *testing.T) {
 			t.Parallel()
 			failNth(t, seed+uint64(i)<<32, way.ops)
@@ -74,10 +74,10 @@ func failNth(t *testing.T, seed uint64, ops faultfs.Op) {
 		}
 	}
 	var fired, refused atomic.Int64
-	var crews sync.WaitGroup
+	var checkers sync.WaitGroup
 	next := make(chan int)
 	for range runtime.GOMAXPROCS(0) {
-		crews.Go(func() {
+		checkers.Go(func() {
 			for n := range next {
 				if t.Failed() {
 					continue
@@ -97,7 +97,7 @@ func failNth(t *testing.T, seed uint64, ops faultfs.Op) {
 		next <- n
 	}
 	close(next)
-	crews.Wait()
+	checkers.Wait()
 	t.Logf("seed %d: %d operations in a run, %d made to fail, %d requests refused", seed, total, fired.Load(),
 		refused.Load())
 }
@@ -117,8 +117,8 @@ func failOne(ctx context.Context, t *testing.T, seed uint64, ops faultfs.Op, n i
 	// The process exits, as it does after a service has failed. In two of three runs the machine
 	// crashes too, and loses unsynced changes.
 	keep := []memfs.Keep{memfs.Everything, memfs.Nothing, memfs.Some(seed + uint64(n))}[n%3]
-	p := point{fs: fs.CrashClone(keep), local: local.CrashClone(memfs.Everything), boot: 2, told: h,
-		seed: seed + uint64(n), loose: true}
+	p := crashPoint{fs: fs.CrashClone(keep), local: local.CrashClone(memfs.Everything), boot: 2, replies: h,
+		seed: seed + uint64(n), mayLeak: true}
 	_, err = p.recover(ctx)
 	return refused, broken.Fired() > 0, err
 }
@@ -181,7 +181,7 @@ func TestHarnessSees(t *testing.T) {
 	if lying.Fired() == 0 {
 		t.Fatal("no sync was skipped")
 	}
-	p := point{fs: fs.CrashClone(memfs.Nothing), boot: 2, told: h}
+	p := crashPoint{fs: fs.CrashClone(memfs.Nothing), boot: 2, replies: h}
 	if _, err := p.recover(ctx); err == nil {
 		t.Fatal("the loss of acknowledged requests went unseen")
 	}

@@ -72,35 +72,35 @@ func (n name) target() string {
 // history records what the clients have sent, and which requests were acknowledged. It is safe for
 // concurrent use.
 type history struct {
-	mu      sync.Mutex
-	user    account.User
-	buckets map[string]bool // true if the creation was acknowledged, false if it was only requested
-	keys    map[name]state
-	uploads map[name]multipart
-	flying  map[string]int64 // for each worker, the bytes of its unanswered request
-	acked   int              // the number of acknowledged operations
+	mu       sync.Mutex
+	user     account.User
+	buckets  map[string]bool // true if the creation was acknowledged, false if it was only requested
+	keys     map[name]state
+	uploads  map[name]multipart
+	inFlight map[string]int64 // for each worker, the bytes of its unanswered request
+	acked    int              // the number of acknowledged operations
 }
 
 func newHistory() *history {
 	return &history{buckets: map[string]bool{}, keys: map[name]state{}, uploads: map[name]multipart{},
-		flying: map[string]int64{}}
+		inFlight: map[string]int64{}}
 }
 
 // whileLocked calls fn with a copy of the history. No request can begin or end until fn returns.
-func (h *history) frozen(fn func(*history)) {
+func (h *history) whileLocked(fn func(*history)) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	fn(h.copyLocked())
 }
 
 func (h *history) copy() (c *history) {
-	h.frozen(func(now *history) { c = now })
+	h.whileLocked(func(now *history) { c = now })
 	return c
 }
 
 func (h *history) copyLocked() *history {
 	return &history{user: h.user, buckets: maps.Clone(h.buckets), keys: maps.Clone(h.keys),
-		uploads: maps.Clone(h.uploads), flying: maps.Clone(h.flying), acked: h.acked}
+		uploads: maps.Clone(h.uploads), inFlight: maps.Clone(h.inFlight), acked: h.acked}
 }
 
 func (h *history) setUser(u account.User) {
@@ -150,10 +150,10 @@ func (h *history) setUpload(n name, m *multipart) {
 
 // setInFlight records the size of the request that a worker is sending. 0 means that the request
 // was answered.
-func (h *history) fly(worker string, bytes int) {
+func (h *history) setInFlight(worker string, bytes int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.flying[worker] = int64(bytes)
+	h.inFlight[worker] = int64(bytes)
 }
 
 // names returns all known keys, sorted.

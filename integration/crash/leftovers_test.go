@@ -25,9 +25,9 @@ import (
 )
 
 // cutBody is a request body that ends with io.ErrUnexpectedEOF, as if its connection were cut.
-type shutBody struct{ r io.Reader }
+type cutBody struct{ r io.Reader }
 
-func (b shutBody) Read(p []byte) (int, error) {
+func (b cutBody) Read(p []byte) (int, error) {
 	n, err := b.r.Read(p)
 	if errors.Is(err, io.EOF) {
 		err = io.ErrUnexpectedEOF
@@ -35,9 +35,9 @@ func (b shutBody) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// yard is a running cluster with four objects. Tests use it to check that requests leave no bytes
-// behind.
-type yard struct {
+// leakCheck is a running cluster with four objects. Tests use it to check that requests leave no
+// bytes behind.
+type leakCheck struct {
 	t      *testing.T
 	w      *world
 	c      *client
@@ -45,9 +45,9 @@ type yard struct {
 	before usage       // the space that the four objects use
 }
 
-func newYard(t *testing.T) *yard {
+func newLeakCheck(t *testing.T) *leakCheck {
 	t.Helper()
-	y := &yard{t: t, clock: fake.RunningClock()}
+	y := &leakCheck{t: t, clock: fake.RunningClock()}
 	m, _ := newMachine(t)
 	w, err := start(t.Context(), m, worldOptions{unit: time.Minute, lazy: true, clock: y.clock.Now})
 	must.Succeed(t, err)
@@ -71,7 +71,7 @@ func newYard(t *testing.T) *yard {
 	return y
 }
 
-func (y *yard) want(status int, a answer) answer {
+func (y *leakCheck) want(status int, a answer) answer {
 	y.t.Helper()
 	if a.status != status {
 		y.t.Errorf("got %v, want %d", a, status)
@@ -81,7 +81,7 @@ func (y *yard) want(status int, a answer) answer {
 
 // clean checks that, after garbage collection, the cluster has only its four objects: no other
 // bytes, no other names, and no guards.
-func (y *yard) clean(what string) {
+func (y *leakCheck) clean(what string) {
 	y.t.Helper()
 	// Retry, because a server can keep blocks for a moment after it has replied.
 	harness.Within(time.Minute).Every(10 * time.Millisecond).Reached(func() bool {
@@ -112,7 +112,7 @@ var bodySizes = []int{2048, 2049, 60 << 10, 200 << 10, hugeBytes}
 func TestBadBodies(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "runs a cluster for each kind of body")
-	y := newYard(t)
+	y := newLeakCheck(t)
 	sha := func(b []byte) string {
 		s := sha256.Sum256(b)
 		return hex.EncodeToString(s[:])
@@ -123,10 +123,10 @@ func TestBadBodies(t *testing.T) {
 		send   func(target string, b []byte) answer
 	}{
 		{"connection cut", 400, func(target string, b []byte) answer {
-			return y.c.send(y.c.request("PUT", target, shutBody{bytes.NewReader(b[:len(b)/2])}, int64(len(b)), sha(b)))
+			return y.c.send(y.c.request("PUT", target, cutBody{bytes.NewReader(b[:len(b)/2])}, int64(len(b)), sha(b)))
 		}},
 		{"connection cut, payload unsigned", 400, func(target string, b []byte) answer {
-			return y.c.send(y.c.request("PUT", target, shutBody{bytes.NewReader(b[:len(b)-1])}, int64(len(b)),
+			return y.c.send(y.c.request("PUT", target, cutBody{bytes.NewReader(b[:len(b)-1])}, int64(len(b)),
 				"UNSIGNED-PAYLOAD"))
 		}},
 		{"too short", 400, func(target string, b []byte) answer {
@@ -147,15 +147,15 @@ func TestBadBodies(t *testing.T) {
 			func(target string, b []byte) answer { return y.c.send(y.c.trailing(target, b, 1)) }},
 		{"signature of the last chunk", 403, func(target string, b []byte) answer {
 			chunked, r := y.c.chunked(target, b)
-			return y.c.send(y.c.spoilt(r, chunked, true))
+			return y.c.send(y.c.withBadSignature(r, chunked, true))
 		}},
 		{"signature of the first chunk", 403, func(target string, b []byte) answer {
 			chunked, r := y.c.chunked(target, b)
-			return y.c.send(y.c.spoilt(r, chunked, false))
+			return y.c.send(y.c.withBadSignature(r, chunked, false))
 		}},
 		{"chunks cut off", 400, func(target string, b []byte) answer {
 			chunked, r := y.c.chunked(target, b)
-			r.Body = io.NopCloser(shutBody{bytes.NewReader(chunked[:len(chunked)-90])})
+			r.Body = io.NopCloser(cutBody{bytes.NewReader(chunked[:len(chunked)-90])})
 			return y.c.send(r)
 		}},
 	}
@@ -194,7 +194,7 @@ func TestBadBodies(t *testing.T) {
 }
 
 // begin starts a multipart upload, and returns its id.
-func (c *client) begin(y *yard, target string) string {
+func (c *client) begin(y *leakCheck, target string) string {
 	y.t.Helper()
 	a := y.want(200, c.do("POST", target+"?uploads=", nil))
 	_, rest, _ := strings.Cut(string(a.body), "<UploadId>")
@@ -207,7 +207,7 @@ func (c *client) begin(y *yard, target string) string {
 // it leaves out.
 func TestAbortedUploads(t *testing.T) {
 	t.Parallel()
-	y := newYard(t)
+	y := newLeakCheck(t)
 	target := "/box/upload"
 	for _, size := range bodySizes {
 		id := y.c.begin(y, target)
@@ -275,7 +275,7 @@ func (g *gatedBody) Read(p []byte) (int, error) {
 // them a name must fail.
 func TestExpiredGuards(t *testing.T) {
 	t.Parallel()
-	y := newYard(t)
+	y := newLeakCheck(t)
 	ctx := t.Context()
 	for i, size := range bodySizes {
 		key := fmt.Sprintf("dead-%d", i)
@@ -298,7 +298,7 @@ func TestExpiredGuards(t *testing.T) {
 }
 
 // abandon creates bytes under a guard, as a gateway does before it dies.
-func (y *yard) abandon(key string, size int) (cluster.BucketID, cluster.Link) {
+func (y *leakCheck) abandon(key string, size int) (cluster.BucketID, cluster.Link) {
 	y.t.Helper()
 	ctx := y.t.Context()
 	bns, err := y.w.Topology.NameServerOfBucket("box")
@@ -357,7 +357,7 @@ func (c *client) chunked(target string, b []byte) ([]byte, *http.Request) {
 
 // withBadSignature sets the body of r to chunked, with a wrong signature in the first or the last
 // chunk.
-func (c *client) spoilt(r *http.Request, chunked []byte, last bool) *http.Request {
+func (c *client) withBadSignature(r *http.Request, chunked []byte, last bool) *http.Request {
 	const mark = "chunk-signature="
 	at := bytes.Index(chunked, []byte(mark))
 	if last {

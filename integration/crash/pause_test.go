@@ -23,7 +23,7 @@ type pausedRun struct {
 	local   *memfs.FS
 	mount   *faultfs.FS
 	clock   *fake.Clock // the clock of the leases
-	told    *history
+	replies *history
 	steps   atomic.Int64
 	ending  atomic.Bool
 	running sync.WaitGroup
@@ -33,7 +33,7 @@ type pausedRun struct {
 func startPausedRun(t *testing.T, seed uint64, faulty bool) *pausedRun {
 	m, fs := newMachine(t)
 	r := &pausedRun{fs: fs, local: m.local.(*memfs.FS), mount: faultfs.New(fs, seed),
-		clock: fake.RunningClock(), told: newHistory()}
+		clock: fake.RunningClock(), replies: newHistory()}
 	m.mount = r.mount
 	var err error
 	r.world, err = start(t.Context(), m, worldOptions{unit: pauseProfile.N, leaseClock: r.clock.Uptime()})
@@ -46,13 +46,13 @@ func startPausedRun(t *testing.T, seed uint64, faulty bool) *pausedRun {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r.told.setUser(u)
+	r.replies.setUser(u)
 	c := &client{r.gateway, u}
-	if err := newWorker(c, r.told, seed, 100).setUp(); err != nil {
+	if err := newWorker(c, r.replies, seed, 100).setUp(); err != nil {
 		t.Fatal(err)
 	}
 	for i := range 3 {
-		k := newWorker(c, r.told, seed, i)
+		k := newWorker(c, r.replies, seed, i)
 		k.faulty = faulty
 		r.running.Go(func() {
 			for !r.ending.Load() && k.failed == 0 {
@@ -93,10 +93,10 @@ func (r *pausedRun) pause(d time.Duration) (end func()) {
 }
 
 // cut returns what a power cut would leave now.
-func (r *pausedRun) cut(seed uint64) (p point) {
-	r.told.frozen(func(told *history) {
-		p = point{fs: r.fs.CrashClone(memfs.Some(seed)), local: r.local.CrashClone(memfs.Everything), boot: 2,
-			told: told, seed: seed}
+func (r *pausedRun) cut(seed uint64) (p crashPoint) {
+	r.replies.whileLocked(func(told *history) {
+		p = crashPoint{fs: r.fs.CrashClone(memfs.Some(seed)), local: r.local.CrashClone(memfs.Everything), boot: 2,
+			replies: told, seed: seed}
 	})
 	return p
 }
@@ -114,7 +114,7 @@ func TestPauses(t *testing.T) {
 	t.Parallel()
 	seed := testseed.New(t)
 	r := startPausedRun(t, seed, false)
-	var points []point
+	var points []crashPoint
 	for i, d := range pauses {
 		end := r.pause(d)
 		if i%2 == 1 {
@@ -125,7 +125,7 @@ func TestPauses(t *testing.T) {
 		r.work(t)
 	}
 	r.endLoad()
-	if _, err := r.verify(t.Context(), r.told); err != nil {
+	if _, err := r.verify(t.Context(), r.replies); err != nil {
 		t.Errorf("after the pauses: %v", err)
 	}
 	for i, p := range points {
@@ -163,7 +163,7 @@ func TestSuccessorDuringAPause(t *testing.T) {
 					t.Errorf("generation %d goes on", l.Generation())
 				}
 			}
-			told, err := next.verify(ctx, r.told)
+			replies, err := next.verify(ctx, r.replies)
 			if err != nil {
 				t.Fatalf("the successor: %v", err)
 			}
@@ -173,7 +173,7 @@ func TestSuccessorDuringAPause(t *testing.T) {
 			if err := next.end(); err != nil && !strings.Contains(err.Error(), "still waits for the mount") {
 				t.Fatalf("the stop of the successor: %v", err)
 			}
-			p := point{fs: r.fs.CrashClone(memfs.Some(seed)), boot: 2, told: told, seed: seed, loose: true}
+			p := crashPoint{fs: r.fs.CrashClone(memfs.Some(seed)), boot: 2, replies: replies, seed: seed, mayLeak: true}
 			if _, err := p.recover(ctx); err != nil {
 				t.Errorf("after a power cut: %v", err)
 			}

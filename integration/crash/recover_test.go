@@ -14,22 +14,22 @@ import (
 )
 
 // crashPoint is what a power cut leaves behind: the files, and what the clients know.
-type point struct {
-	fs    *memfs.FS // the mount
-	local *memfs.FS // the host-local files, or nil if they are lost, as with a new disk
-	cache *memfs.FS // if local is nil: a stale state of the mount in the recovering host's page cache, or nil
-	boot  uint64    // the boot number of the recovering host
-	told  *history  // the replies that the clients had got before the cut
-	what  string    // describes the point in messages
-	seed  uint64
-	loose bool // requests have failed before the cut, and may have left bytes behind
+type crashPoint struct {
+	fs      *memfs.FS // the mount
+	local   *memfs.FS // the host-local files, or nil if they are lost, as with a new disk
+	cache   *memfs.FS // if local is nil: a stale state of the mount in the recovering host's page cache, or nil
+	boot    uint64    // the boot number of the recovering host
+	replies *history  // the replies that the clients had got before the cut
+	what    string    // describes the point in messages
+	seed    uint64
+	mayLeak bool // requests have failed before the cut, and may have left bytes behind
 }
 
 // later is the clock of the name servers after a recovery. It runs eight days ahead, so that all
 // guards from before the crash have expired.
 func later() time.Time { return time.Now().Add(8 * 24 * time.Hour) }
 
-func (p point) machine() machine {
+func (p crashPoint) machine() machine {
 	switch {
 	case p.local != nil:
 		return machine{p.fs, p.local, p.boot}
@@ -44,14 +44,14 @@ var recovered = worldOptions{clock: later, unit: 2 * time.Second}
 // recover starts a cluster on the crashed files, compares it with the history, checks its used
 // space, and sends it some more requests. It returns the new history, which has no unanswered
 // requests.
-func (p point) recover(ctx context.Context) (*history, error) {
+func (p crashPoint) recover(ctx context.Context) (*history, error) {
 	w, err := start(ctx, p.machine(), recovered)
 	if err != nil {
 		return nil, fmt.Errorf("recover: %w", err)
 	}
-	h, err := w.verify(ctx, p.told)
+	h, err := w.verify(ctx, p.replies)
 	if err == nil {
-		err = w.tidy(ctx, h, p)
+		err = w.checkSpace(ctx, h, p)
 	}
 	if err == nil {
 		err = w.workOn(ctx, h, p.seed)
@@ -85,8 +85,8 @@ func (p point) recover(ctx context.Context) (*history, error) {
 }
 
 // verify is like settle, but works on a copy of the history, and returns that copy.
-func (w *world) verify(ctx context.Context, told *history) (*history, error) {
-	h := told.copy()
+func (w *world) verify(ctx context.Context, replies *history) (*history, error) {
+	h := replies.copy()
 	return h, w.settle(ctx, h)
 }
 
@@ -146,7 +146,7 @@ func (w *world) settle(ctx context.Context, h *history) error {
 	if err := h.settleUploads(c); err != nil {
 		return err
 	}
-	clear(h.flying)
+	clear(h.inFlight)
 	return w.check(ctx)
 }
 
@@ -212,7 +212,7 @@ var orphans atomic.Int64
 // of all objects that have a name. No bytes may be missing. Extra bytes are allowed only for
 // requests that were unanswered at the crash, because a power cut can keep an object's bytes and
 // lose their guard (docs/design/objects.md). The check allows for copies that share space.
-func (w *world) tidy(ctx context.Context, h *history, p point) error {
+func (w *world) checkSpace(ctx context.Context, h *history, p crashPoint) error {
 	if err := w.collect(ctx); err != nil {
 		return fmt.Errorf("collect: %w", err)
 	}
@@ -237,18 +237,18 @@ func (w *world) tidy(ctx context.Context, h *history, p point) error {
 		}
 	}
 	want := sizes.Load()
-	flying := int64(0)
-	for _, n := range p.told.flying {
-		flying += n
+	inFlight := int64(0)
+	for _, n := range p.replies.inFlight {
+		inFlight += n
 	}
 	got := w.usage()
 	const bytesPerClone = 48 // what a copy that shares the blocks of its source needs for itself
 	got.live = max(stored.Load(), got.live-bytesPerClone*got.objects)
 	missing := stored.Load() < want
-	leaked := got.live > want+flying && !p.loose
+	leaked := got.live > want+inFlight && !p.mayLeak
 	if missing || leaked {
 		return fmt.Errorf("%d objects with %d bytes are left, the names have %d bytes and %d bytes were on their way",
-			got.objects, got.live, want, flying)
+			got.objects, got.live, want, inFlight)
 	}
 	if got.live > want {
 		orphans.Add(1)

@@ -116,9 +116,9 @@ func (w *worker) put(n name, v *value) error {
 		headers = []string{"X-Amz-Checksum-Algorithm", "CRC64NVME"}
 	}
 	w.h.begin(n, v)
-	w.h.fly(w.prefix, len(v.data))
+	w.h.setInFlight(w.prefix, len(v.data))
 	a := w.client.do("PUT", n.target(), v.data, headers...)
-	w.h.fly(w.prefix, 0)
+	w.h.setInFlight(w.prefix, 0)
 	if !a.ok() {
 		return w.failure(fmt.Sprintf("put %d bytes to %v", len(v.data), n), a)
 	}
@@ -174,8 +174,8 @@ func (w *worker) copy(from, to name) error {
 		return nil
 	}
 	w.h.begin(to, s.acked)
-	w.h.fly(w.prefix, len(s.acked.data))
-	defer w.h.fly(w.prefix, 0)
+	w.h.setInFlight(w.prefix, len(s.acked.data))
+	defer w.h.setInFlight(w.prefix, 0)
 	a := w.client.do("PUT", to.target(), nil, "X-Amz-Copy-Source", from.target())
 	if !a.ok() || strings.Contains(string(a.body), "<Error>") {
 		if a.ok() {
@@ -210,9 +210,9 @@ func (w *worker) multipart(n name) error {
 		busy := m
 		busy.open = false
 		w.h.setUpload(n, &busy)
-		w.h.fly(w.prefix, len(v.data))
+		w.h.setInFlight(w.prefix, len(v.data))
 		a := w.client.do("PUT", fmt.Sprintf("%s?partNumber=%d&uploadId=%s", n.target(), i+1, m.id), v.data)
-		w.h.fly(w.prefix, 0)
+		w.h.setInFlight(w.prefix, 0)
 		if !a.ok() {
 			return w.failure("upload part", a)
 		}
