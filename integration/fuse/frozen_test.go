@@ -170,12 +170,12 @@ func frozenObjectServer(t testing.TB) waits {
 		t.Errorf("%d of 40 writes succeeded, want nearly all", written)
 	}
 	s.ObjectServers[0].Thaw()
-	s.again(lost)
+	s.awaitReadable(lost)
 	return s.waits
 }
 
 // awaitReadable waits until all keys can be read again.
-func (s *timedStore) again(keys []string) {
+func (s *timedStore) awaitReadable(keys []string) {
 	s.t.Helper()
 	begin := time.Now()
 	for _, key := range keys {

@@ -141,7 +141,7 @@ func (a *oneAway) destroy(id cluster.ServiceID) {
 }
 
 // retry repeats a request while it gets 503, as S3 clients do. Any other error fails the test.
-func (a *oneAway) insist(what string, request func(ctx context.Context) error) {
+func (a *oneAway) retry(what string, request func(ctx context.Context) error) {
 	a.t.Helper()
 	harness.Within(time.Minute).Every(200*time.Millisecond).For(a.t, what, func() error {
 		ctx, cancel := context.WithTimeout(a.t.Context(), hang)
@@ -175,18 +175,18 @@ func (a *oneAway) work(when string) {
 	}
 	for range 6 { // Six buckets are likely to reach each name server.
 		name := fmt.Sprintf("bucket-%d", len(a.buckets))
-		a.insist(when+": create "+name, func(ctx context.Context) error {
+		a.retry(when+": create "+name, func(ctx context.Context) error {
 			_, err := a.s3.CreateBucket(ctx, &awss3.CreateBucketInput{Bucket: &name})
 			return err
 		})
 		a.buckets = append(a.buckets, name)
-		a.insist(when+": change "+name, func(ctx context.Context) error {
+		a.retry(when+": change "+name, func(ctx context.Context) error {
 			_, err := a.s3.DeleteBucketTagging(ctx, &awss3.DeleteBucketTaggingInput{Bucket: &name})
 			return err
 		})
 	}
 	var found []string
-	a.insist(when+": list buckets", func(ctx context.Context) error {
+	a.retry(when+": list buckets", func(ctx context.Context) error {
 		out, err := a.s3.ListBuckets(ctx, &awss3.ListBucketsInput{})
 		if err == nil {
 			found = found[:0]

@@ -109,7 +109,7 @@ func unreleased(t testing.TB, store string) (dirs []string) {
 
 // stopCleanly sends SIGTERM to the processes, and checks that they exit without an error and
 // release all their leases.
-func (n *nas) ends(all ...*harness.Process) {
+func (n *nas) stopCleanly(all ...*harness.Process) {
 	n.t.Helper()
 	for _, p := range all {
 		p.Signal(syscall.SIGTERM)
@@ -189,7 +189,7 @@ func TestServeWhileSideFilesHang(t *testing.T) {
 
 	n.freeze()
 	whileFrozen(2)
-	n.ends(p)
+	n.stopCleanly(p)
 }
 
 func TestClusterWhileSideFilesHang(t *testing.T) {
@@ -206,13 +206,13 @@ func TestClusterWhileSideFilesHang(t *testing.T) {
 	}
 	n.Keys = n.CreateUser("nas@example.com").Keys
 	n.Put("/"+bucket, "")
-	n.ends(all...)
+	n.stopCleanly(all...)
 
 	address := harness.FreeAddress(t)
 	agent := launch(t, n.Store, "ostor-agentd", n.args("--gateway", address)...)
 	n.Endpoint = "http://" + address
 	harness.Within(hang).For(t, "the services of the agent", func() error { return n.put("") })
-	n.ends(agent)
+	n.stopCleanly(agent)
 }
 
 // TestAgentStartsServicesWhileItsBackupHangs checks that an agent can restart a service while its

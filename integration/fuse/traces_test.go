@@ -94,7 +94,7 @@ func TestTraces(t *testing.T) {
 	all := collector.Wait("all steps", func(all []tracetest.Span) bool {
 		missing = ""
 		for id, steps := range want {
-			have := waysTo(all, id)
+			have := spanPaths(all, id)
 			for step := range strings.Lines(strings.TrimSpace(steps)) {
 				step = strings.TrimSpace(step)
 				if !slices.Contains(have, step) {
@@ -120,14 +120,14 @@ func TestTraces(t *testing.T) {
 
 // spanPaths returns the path from the root span to each span of a request. id is the request id in
 // the S3 reply.
-func waysTo(all []tracetest.Span, id string) (ways []string) {
+func spanPaths(all []tracetest.Span, id string) (paths []string) {
 	var walk func(s tracetest.Span, way string)
-	walk = func(s tracetest.Span, way string) {
-		way += strings.TrimPrefix(s.Service, "ostor-") + " " + s.Name
-		ways = append(ways, way)
+	walk = func(s tracetest.Span, path string) {
+		path += strings.TrimPrefix(s.Service, "ostor-") + " " + s.Name
+		paths = append(paths, path)
 		for _, child := range all {
 			if bytes.Equal(child.ParentSpanId, s.SpanId) && bytes.Equal(child.TraceId, s.TraceId) {
-				walk(child, way+" > ")
+				walk(child, path+" > ")
 			}
 		}
 	}
@@ -136,5 +136,5 @@ func waysTo(all []tracetest.Span, id string) (ways []string) {
 			walk(s, "")
 		}
 	}
-	return ways
+	return paths
 }
