@@ -59,7 +59,7 @@ func TestFourServers(t *testing.T) {
 		o.HTTPClient = &http.Client{Transport: &http.Transport{DialContext: s.Hosts[1].Dial}, Timeout: 10 * time.Second}
 		o.RetryMaxAttempts = 1
 	})
-	d := &diner{site: s, c: c}
+	d := &steadyClient{site: s, c: c}
 	d.use("everything works")
 
 	lost := s.Hosts[3]
@@ -84,7 +84,7 @@ func TestFourServers(t *testing.T) {
 }
 
 // steadyClient stores objects in each phase of a test, and reads back all that it has ever stored.
-type diner struct {
+type steadyClient struct {
 	*site
 	c      *awss3.Client
 	stored int
@@ -92,7 +92,7 @@ type diner struct {
 
 // use stores 20 more objects, and reads all objects. It retries each request until it succeeds.
 // when names the phase of the test.
-func (d *diner) use(when string) {
+func (d *steadyClient) use(when string) {
 	d.t.Helper()
 	begin := time.Now()
 	bucket := "recipe"
