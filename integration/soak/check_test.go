@@ -93,7 +93,7 @@ type reading struct {
 func (c *client) checkKey(ctx context.Context, k *key, e *harness.Entry) error {
 	read := make([]reading, len(e.Versions))
 	for i, v := range e.Versions {
-		read[i].err = persist(ctx, func() (err error) {
+		read[i].err = untilAnswered(ctx, func() (err error) {
 			read[i].object, err = get(ctx, c.s3, k.bucket.name, k.name, v.VersionId, k.cipher)
 			// After a restore, a download can break off because a later part is lost. A retry would
 			// not help.
@@ -111,7 +111,7 @@ func (c *client) checkKey(ctx context.Context, k *key, e *harness.Entry) error {
 		found, err := k.match(s, e, read)
 		if err == nil {
 			k.settle(i, found, c.u.clock.now())
-			return c.tidy(ctx, k, e, read)
+			return c.dropLost(ctx, k, e, read)
 		}
 		differences = append(differences, err)
 	}
@@ -220,7 +220,7 @@ func matchUpload(want *upload, listed []harness.Upload) (*upload, error) {
 
 // dropLost cleans up a key after a restore, as its owner would. It deletes the versions that have
 // come back without their bytes, and aborts an upload whose parts may be lost.
-func (c *client) tidy(ctx context.Context, k *key, e *harness.Entry, read []reading) error {
+func (c *client) dropLost(ctx context.Context, k *key, e *harness.Entry, read []reading) error {
 	if k.safe == nil {
 		return nil
 	}
@@ -229,7 +229,7 @@ func (c *client) tidy(ctx context.Context, k *key, e *harness.Entry, read []read
 		if read[i].err == nil {
 			continue
 		}
-		if err := persist(ctx, func() error {
+		if err := untilAnswered(ctx, func() error {
 			_, err := c.s3.DeleteObject(ctx, &awss3.DeleteObjectInput{Bucket: &k.bucket.name, Key: &k.name,
 				VersionId: v.VersionId})
 			return err
@@ -242,12 +242,12 @@ func (c *client) tidy(ctx context.Context, k *key, e *harness.Entry, read []read
 	}
 	if s.upload != nil && k.touched {
 		ch := c.abort(ctx, k, s)
-		if err := persist(ctx, func() error { return ch.send(&ch.next) }); err != nil {
+		if err := untilAnswered(ctx, func() error { return ch.send(&ch.next) }); err != nil {
 			return err
 		}
 		s = ch.next
 	}
-	k.past = []spell{{s, period{0, forEver}}}
+	k.past = []timedState{{s, period{0, forEver}}}
 	k.safe = nil
 	return nil
 }
@@ -267,8 +267,8 @@ func (c *client) checkExpiring(ctx context.Context, k *key, e *harness.Entry, re
 			return err
 		}
 	}
-	k.past = []spell{{state{}, period{0, forEver}}}
-	return c.tidy(ctx, k, e, read)
+	k.past = []timedState{{state{}, period{0, forEver}}}
+	return c.dropLost(ctx, k, e, read)
 }
 
 // checkSummaries checks that the listing of current objects and the usage counters of a bucket

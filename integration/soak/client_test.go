@@ -22,14 +22,14 @@ import (
 // without an answer, it leaves that key alone until the next check, because the request may still
 // take effect.
 type client struct {
-	u     *run
-	s3    *awss3.Client
-	r     *rand.Rand
-	name  string
-	keys  []*key
-	owed  []*replica // the replicas that the client's acknowledged writes must get
-	round int        // the index in keys of the first key of this round
-	made  int        // how many keys the client has created
+	u        *run
+	s3       *awss3.Client
+	r        *rand.Rand
+	name     string
+	keys     []*key
+	replicas []*replica // the replicas that the client's acknowledged writes must get
+	round    int        // the index in keys of the first key of this round
+	made     int        // how many keys the client has created
 
 	// drafts is a bucket with one object and many unfinished uploads. The client tries again and
 	// again to delete this bucket, which must always fail.
@@ -93,7 +93,7 @@ func (u *run) awaitWrites(t *testing.T, n int64) {
 // readSettled reads the keeper of each client, an object that has not changed since the test began.
 func (u *run) readSettled(t *testing.T) error {
 	for _, c := range u.clients {
-		if err := persist(t.Context(), func() error { return c.read(t.Context(), c.keeper) }); err != nil {
+		if err := untilAnswered(t.Context(), func() error { return c.read(t.Context(), c.keeper) }); err != nil {
 			return err
 		}
 	}
@@ -172,7 +172,7 @@ func (c *client) write(k *key, s state, ch change) error {
 	case err == nil:
 		k.become(ch.next, from, c.u.clock.now())
 		c.writes.Add(1)
-		c.owe(k, s, ch.next)
+		c.expectReplica(k, s, ch.next)
 	case !refused(err):
 		k.mayBecome(ch.next, from)
 	}
@@ -209,5 +209,5 @@ func (c *client) returnTo(backup period, which extent) {
 	for _, k := range c.keys {
 		k.returnTo(backup, which)
 	}
-	c.owed = slices.DeleteFunc(c.owed, func(r *replica) bool { return !r.survives(backup) })
+	c.replicas = slices.DeleteFunc(c.replicas, func(r *replica) bool { return !r.survives(backup) })
 }

@@ -33,7 +33,7 @@ type key struct {
 	// past has each state that the key has had, with its period. The states whose periods end at
 	// forEver are those that the key may have at present. There are several of these after a
 	// request without an answer, and after a restore.
-	past []spell
+	past []timedState
 
 	// safe is nil, except between a restore and the next check. Then it has the versions that must
 	// still have their bytes. All other versions were deleted after the backup, so their bytes may
@@ -46,7 +46,7 @@ type key struct {
 }
 
 // timedState is a state of a key, with the period in which the key may have had it.
-type spell struct {
+type timedState struct {
 	state
 	period
 }
@@ -128,7 +128,9 @@ func (k *key) settle(i int, found state, now tick) {
 
 // mayBecome records that a request without an answer, which began at from, may have left the key in
 // the state s.
-func (k *key) mayBecome(s state, from tick) { k.past = append(k.past, spell{s, period{from, forEver}}) }
+func (k *key) mayBecome(s state, from tick) {
+	k.past = append(k.past, timedState{s, period{from, forEver}})
+}
 
 // extent says which keys a restore concerns.
 type extent bool
@@ -151,7 +153,7 @@ func (k *key) returnTo(backup period, which extent) {
 		replacedSinceBackup := s.until != forEver && s.until > backup.from
 		k.touched = k.touched || replacedSinceBackup
 	}
-	k.past = slices.DeleteFunc(k.past, func(s spell) bool {
+	k.past = slices.DeleteFunc(k.past, func(s timedState) bool {
 		mayStay := which == someKeys && s.until == forEver
 		return !s.overlaps(backup) && !mayStay
 	})

@@ -31,11 +31,11 @@ type replica struct {
 
 // expectReplica records that a write must be replicated, if it has added a version to a replicated
 // bucket.
-func (c *client) owe(k *key, before, after state) {
+func (c *client) expectReplica(k *key, before, after state) {
 	v, exists := after.current()
 	addsVersion := exists && len(after.versions) > len(before.versions)
 	if k.bucket.copies != "" && addsVersion {
-		c.owed = append(c.owed, &replica{key: k, version: v, acked: c.u.clock.now()})
+		c.replicas = append(c.replicas, &replica{key: k, version: v, acked: c.u.clock.now()})
 	}
 }
 
@@ -61,7 +61,7 @@ func (u *run) checkReplicas(t *testing.T) (missing []error) {
 		copies := map[serial]object{}
 		for name, e := range l {
 			for _, v := range e.Versions {
-				if err := persist(t.Context(), func() error {
+				if err := untilAnswered(t.Context(), func() error {
 					o, err := get(t.Context(), u.destination(b), b.copies, name, v.VersionId, noCipher)
 					if err == nil {
 						copies[o.serial] = o
@@ -74,7 +74,7 @@ func (u *run) checkReplicas(t *testing.T) (missing []error) {
 			}
 		}
 		for _, c := range u.clients {
-			c.owed = slices.DeleteFunc(c.owed, func(r *replica) bool {
+			c.replicas = slices.DeleteFunc(c.replicas, func(r *replica) bool {
 				if r.key.bucket != b {
 					return false
 				}

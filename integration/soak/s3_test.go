@@ -42,7 +42,7 @@ func (p tlsProxy) Do(r *http.Request) (*http.Response, error) {
 func refused(err error) bool { return harness.Status(err)/100 == 4 }
 
 // untilAnswered retries a request until it succeeds or is refused.
-func persist(ctx context.Context, request func() error) error {
+func untilAnswered(ctx context.Context, request func() error) error {
 	return wait.Retry(ctx, func() error {
 		err := request()
 		if refused(err) {

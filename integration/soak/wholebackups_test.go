@@ -21,15 +21,15 @@ import (
 // wholeBackups makes the backups with contents, and remembers what each snapshot may contain. The
 // backups are not encrypted, so that findPlainText can search them too.
 type wholeBackups struct {
-	u      *run
-	r      *rand.Rand
-	points []*point // the snapshots that the repository lists, the oldest first
-	rounds int      // how many rounds have begun a backup
-	pruned int      // how many snapshots were pruned
+	u         *run
+	r         *rand.Rand
+	snapshots []*snapshot // the snapshots that the repository lists, the oldest first
+	rounds    int         // how many rounds have begun a backup
+	pruned    int         // how many snapshots were pruned
 }
 
 // snapshot is a complete backup in the repository. Its command may have failed after completing it.
-type point struct {
+type snapshot struct {
 	time    time.Time
 	command period   // when the backup command ran
 	keys    [][]*key // for each client, its keys as the snapshot may have them; remember sets this
@@ -58,8 +58,8 @@ func newWholeBackups(t *testing.T, u *run, r *rand.Rand) *wholeBackups {
 func (w *wholeBackups) takeUnderKills(t *testing.T) {
 	var keep time.Time
 	w.rounds++
-	if w.rounds%2 == 0 && len(w.points) > 1 {
-		keep = w.points[1].time.Add(-time.Millisecond)
+	if w.rounds%2 == 0 && len(w.snapshots) > 1 {
+		keep = w.snapshots[1].time.Add(-time.Millisecond)
 	}
 	attempts := 0
 	if err := wait.Retry(t.Context(), func() error {
@@ -108,16 +108,16 @@ func (w *wholeBackups) update(ctx context.Context, command period, keep time.Tim
 	if err := json.Unmarshal([]byte(out), &list); err != nil {
 		return 0, err
 	}
-	var listed []*point
+	var listed []*snapshot
 	for _, b := range list.Backups {
-		if i := slices.IndexFunc(w.points, func(p *point) bool { return p.time.Equal(b.Time) }); i >= 0 {
-			listed = append(listed, w.points[i])
+		if i := slices.IndexFunc(w.snapshots, func(p *snapshot) bool { return p.time.Equal(b.Time) }); i >= 0 {
+			listed = append(listed, w.snapshots[i])
 		} else {
-			listed = append(listed, &point{time: b.Time, command: command})
+			listed = append(listed, &snapshot{time: b.Time, command: command})
 			added++
 		}
 	}
-	for _, p := range w.points {
+	for _, p := range w.snapshots {
 		if !slices.Contains(listed, p) {
 			w.pruned++
 			if !p.time.Before(keep) {
@@ -125,15 +125,15 @@ func (w *wholeBackups) update(ctx context.Context, command period, keep time.Tim
 			}
 		}
 	}
-	slices.SortFunc(listed, func(a, b *point) int { return a.time.Compare(b.time) })
-	w.points = listed
+	slices.SortFunc(listed, func(a, b *snapshot) int { return a.time.Compare(b.time) })
+	w.snapshots = listed
 	return added, nil
 }
 
 // remember records what each new snapshot may contain. Call it while no client works, and before an
 // accident, which rewrites the past of the keys.
 func (w *wholeBackups) remember() {
-	for _, p := range w.points {
+	for _, p := range w.snapshots {
 		if p.keys != nil {
 			continue
 		}
@@ -155,14 +155,14 @@ func (w *wholeBackups) restoreEach(t *testing.T) {
 		t.Error("--backup-keep has removed no point")
 	}
 	must.Succeed(t, w.u.ctl(t.Context(), "backup", "--verify", "--backup-dir", w.u.path("whole")))
-	for i, p := range w.points {
+	for i, p := range w.snapshots {
 		t.Run(fmt.Sprint("point-", i), func(t *testing.T) { w.restore(t, p) })
 	}
 }
 
 // restore deletes the store and the state of its host, restores the snapshot p with a random number
 // of servers, and compares it with what the clients remember.
-func (w *wholeBackups) restore(t *testing.T, p *point) {
+func (w *wholeBackups) restore(t *testing.T, p *snapshot) {
 	u := w.u
 	store := u.first.For(t)
 	for _, dir := range []string{store.Dir, store.LocalDir, store.RunDir, u.path("backups"), u.path(".cache")} {
