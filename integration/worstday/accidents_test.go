@@ -33,7 +33,7 @@ const (
 // causes the accident, runs the commands of the section, and checks their effect.
 var accidents = map[string]func(s *store, commands []string){
 	namesAndKey: func(s *store, commands []string) {
-		s.filled()
+		s.upFilled()
 		s.run(commands[0], 0)
 		backups, err := filepath.Glob(filepath.Join(s.names, "*", "08*.all"))
 		must.Succeed(s, err)
@@ -44,7 +44,7 @@ var accidents = map[string]func(s *store, commands []string){
 	},
 
 	wholeStore: func(s *store, commands []string) {
-		s.filled()
+		s.upFilled()
 		for range 2 { // The second run must keep the key that the first run has made.
 			s.run(commands[0]+commands[1], 0)
 		}
@@ -54,28 +54,28 @@ var accidents = map[string]func(s *store, commands []string){
 	},
 
 	restoreStore: func(s *store, commands []string) {
-		s.filled()
+		s.upFilled()
 		s.run(s.block(wholeStore, 0)+s.block(wholeStore, 1), 0)
 		s.down()
 		must.Succeed(s, os.RemoveAll(s.Dir))
 		s.run(commands[0], 0)
 		s.up()
-		s.all(objects)
+		s.checkObjects(objects)
 	},
 
 	restoreBucket: func(s *store, commands []string) {
-		s.filled()
+		s.upFilled()
 		s.run(s.block(wholeStore, 0)+s.block(wholeStore, 1), 0)
 		asTyped := strings.NewReplacer("photos", bucket, "2026-12-22T10:00:00Z", time.Now().Format(time.RFC3339Nano))
 		s.remove(key("a", 1))
 		s.upload(key("a", 2), "other bytes")
 		s.put("newer", 3)
 		s.run(s.block(wholeStore, 0)+s.block(wholeStore, 1)+asTyped.Replace(commands[0]), 0)
-		s.all(objects + 3)
+		s.checkObjects(objects + 3)
 	},
 
 	"Copy a stopped store": func(s *store, commands []string) {
-		s.filled()
+		s.upFilled()
 		s.down()
 		s.run(commands[0], 0)
 		must.Succeed(s, os.RemoveAll(s.Dir))
@@ -83,7 +83,7 @@ var accidents = map[string]func(s *store, commands []string){
 		s.Store = s.OnAnotherHost()
 		s.Dir = filepath.Join(s.backup, "store")
 		s.up()
-		s.all(objects)
+		s.checkObjects(objects)
 		if said := s.down(); strings.Contains(said, copyWarning) {
 			s.Errorf("a copy of the stopped store is suspected:\n%s", said)
 		}
@@ -92,14 +92,14 @@ var accidents = map[string]func(s *store, commands []string){
 		s.Store = s.OnAnotherHost()
 		s.run(commands[1], 0)
 		s.up()
-		s.all(objects)
+		s.checkObjects(objects)
 		if said := s.down(); strings.Contains(said, copyWarning) {
 			s.Errorf("a store that was checked is suspected:\n%s", said)
 		}
 	},
 
 	"The store is empty": func(s *store, _ []string) {
-		s.filled()
+		s.upFilled()
 		s.down()
 		must.Succeed(s, os.Rename(s.Dir, s.Dir+".away")) // Simulate an unmounted file system.
 		must.Succeed(s, os.Mkdir(s.Dir, 0o700))
@@ -109,12 +109,12 @@ var accidents = map[string]func(s *store, commands []string){
 		must.Succeed(s, os.Remove(s.Dir)) // This fails unless the refused start has left the directory empty.
 		must.Succeed(s, os.Rename(s.Dir+".away", s.Dir))
 		s.up()
-		s.all(objects)
+		s.checkObjects(objects)
 	},
 
 	"Serve a store on another host": func(s *store, commands []string) {
 		s.Env = append(s.Env, "OSTOR_PROFILE=fast")
-		s.filled()
+		s.upFilled()
 		s.kill()
 		s.Store = s.OnAnotherHost()
 		if said := s.refusal(serve); !strings.Contains(said, "takeover") {
@@ -126,7 +126,7 @@ var accidents = map[string]func(s *store, commands []string){
 		if took := time.Since(begin); took < wait {
 			s.Errorf("the takeover took %v, want a wait of %v", took, wait)
 		}
-		s.all(objects)
+		s.checkObjects(objects)
 		log := s.down()
 		if before, _, _ := strings.Cut(log, "ownership acquired"); strings.Count(before, "waiting until a former") < 5 {
 			s.Errorf("the five services did not wait at the same time:\n%s", log)
@@ -134,7 +134,7 @@ var accidents = map[string]func(s *store, commands []string){
 	},
 
 	"Files of an object server are damaged": func(s *store, commands []string) {
-		s.filled()
+		s.upFilled()
 		s.down()
 		for id, pattern := range map[string]string{
 			"1000000000000000": "tree-*", "1000000000000001": "log-*", "1000000000000002": "manifest",
@@ -152,11 +152,11 @@ var accidents = map[string]func(s *store, commands []string){
 			s.Errorf("after a complete rebuild accept-loss says: %s", said)
 		}
 		s.up()
-		s.all(objects)
+		s.checkObjects(objects)
 	},
 
 	"The directory of an object server is gone": func(s *store, commands []string) {
-		s.filled()
+		s.upFilled()
 		s.down()
 		must.Succeed(s, os.RemoveAll(s.service("1000000000000001")))
 		if said := s.refusal(serve); !strings.Contains(said, "accept-loss") {
@@ -169,10 +169,10 @@ var accidents = map[string]func(s *store, commands []string){
 			s.Errorf("%d objects are whole and %d lost, of %d", len(whole), len(lost), objects)
 		}
 		s.down()
-		listed(s, s.run(commands[1], 1), lost)
+		checkListed(s, s.run(commands[1], 1), lost)
 		s.up()
 		s.put("a", objects) // Upload all objects again.
-		s.all(objects)
+		s.checkObjects(objects)
 		s.down()
 		s.run(commands[1], 0)
 	},
@@ -191,7 +191,7 @@ var accidents = map[string]func(s *store, commands []string){
 			deleted = append(deleted, key("a", i))
 		}
 		s.remove(deleted...)
-		s.freed(len(deleted))
+		s.awaitFreed(len(deleted))
 		s.down()
 		// Put the old pool files back. The accident is meant to happen before the janitor returns
 		// the freed blocks to the file system, but a slow test gives it the few seconds that it
@@ -247,15 +247,15 @@ var accidents = map[string]func(s *store, commands []string){
 		}
 		s.run(strings.Replace(commands[1], "2026-12-22T10:00:00Z", times[0], 1), 0)
 		up()
-		s.all(objects)
+		s.checkObjects(objects)
 		s.down()
 		s.run(commands[2], 0)
 		up()
-		s.all(objects)
+		s.checkObjects(objects)
 	},
 
 	"A restore was interrupted": func(s *store, commands []string) {
-		s.filled()
+		s.upFilled()
 		s.run(s.block(namesAndKey, 0), 0)
 		s.down()
 		for _, command := range commands {
@@ -267,13 +267,13 @@ var accidents = map[string]func(s *store, commands []string){
 			}
 			s.run(command, 0)
 			s.up()
-			s.all(objects)
+			s.checkObjects(objects)
 			s.down()
 		}
 	},
 
 	"A file of the next start is damaged": func(s *store, commands []string) {
-		s.filled()
+		s.upFilled()
 		s.flip(filepath.Join(s.Dir, "control", "cluster.key"), 0)
 		rig.Wait.Every(time.Second).Until(s, "the advice", func() bool {
 			return strings.Contains(s.status(), "restore-files")
@@ -282,14 +282,14 @@ var accidents = map[string]func(s *store, commands []string){
 		s.refusal(serve)
 		s.run(commands[0], 0)
 		s.up()
-		s.all(objects)
+		s.checkObjects(objects)
 		if said := s.status(); strings.Contains(said, "cluster.key") {
 			s.Errorf("the status still reports the key:\n%s", said)
 		}
 	},
 
 	"The cluster key is gone": func(s *store, commands []string) {
-		s.filled()
+		s.upFilled()
 		s.run(s.block(namesAndKey, 0), 0)
 		s.down()
 		key := filepath.Join(s.Dir, "control", "cluster.key")
@@ -304,13 +304,13 @@ var accidents = map[string]func(s *store, commands []string){
 			}
 			s.Keys = harness.Keys{} // Forget the keys, so that up asks for the present ones.
 			s.up()
-			s.all(objects)
+			s.checkObjects(objects)
 			s.down()
 		}
 	},
 
 	"You only have a copy of a running store": func(s *store, commands []string) {
-		s.filled()
+		s.upFilled()
 		s.copyRunning("services/10*")
 		s.put("b", objects) // The copy gets the names of these objects, but not their bytes.
 		s.copyRunning("services/08* control volumes")
@@ -330,19 +330,19 @@ var accidents = map[string]func(s *store, commands []string){
 		if len(whole) < objects || len(lost) == 0 {
 			s.Errorf("%d objects are whole and %d lost", len(whole), len(lost))
 		}
-		listed(s, said, lost)
+		checkListed(s, said, lost)
 		s.remove(lost...)
 		s.down()
 		s.run(commands[0], 0)
 		s.up()
-		s.all(len(whole))
+		s.checkObjects(len(whole))
 		if said := s.status() + s.down(); strings.Contains(said, copyWarning) || strings.Contains(said, copyProblem) {
 			s.Errorf("a store that was checked is suspected:\n%s", said)
 		}
 	},
 
 	"The end of a log is missing": func(s *store, commands []string) {
-		s.filled()
+		s.upFilled()
 		s.down()
 		roots := s.files("0800000000000000", "roots")
 		harness.WriteFile(s, filepath.Join(filepath.Dir(roots[len(roots)-1]), "durable-00000000000000999999"), "")
@@ -352,11 +352,11 @@ var accidents = map[string]func(s *store, commands []string){
 		}
 		s.run(commands[0], 0)
 		s.up()
-		s.all(objects)
+		s.checkObjects(objects)
 	},
 
 	"Contents are lost": func(s *store, commands []string) {
-		s.filled()
+		s.upFilled()
 		s.down()
 		for _, id := range []string{"1000000000000000", "1000000000000001", "1000000000000002"} {
 			for _, f := range slices.Concat(s.files(id, "pool-*"), s.files(id, "tree-*"), s.files(id, "log-*")) {
@@ -369,7 +369,7 @@ var accidents = map[string]func(s *store, commands []string){
 			s.Errorf("status does not report the loss:\n%s", said)
 		}
 		_, lost := s.read("ContentLost")
-		listed(s, said, lost)
+		checkListed(s, said, lost)
 		s.remove(lost...)
 		// Ignore the exit code of status, which depends on the free space.
 		if said, _ := s.Shell(commands[1]).CombinedOutput(); bytes.Contains(said, []byte("is lost")) {
@@ -378,22 +378,22 @@ var accidents = map[string]func(s *store, commands []string){
 	},
 
 	"Find all damaged objects": func(s *store, commands []string) {
-		s.filled()
+		s.upFilled()
 		s.down()
 		victim := key("a", 7)
 		damage(s, content(victim))
 		said := s.run(commands[0], 1)
-		listed(s, said, []string{victim})
+		checkListed(s, said, []string{victim})
 		s.up()
 		if whole, lost := s.read("InternalError"); len(whole) != objects-1 || !slices.Equal(lost, []string{victim}) {
 			s.Errorf("%d objects are whole, damaged are %q", len(whole), lost)
 		}
 		s.put("a", objects)
-		s.all(objects)
+		s.checkObjects(objects)
 	},
 
 	"A service does not start": func(s *store, _ []string) {
-		s.filled()
+		s.upFilled()
 		s.down()
 		dir := s.service("1000000000000001")
 		away := filepath.Join(s.backup, "away")
@@ -404,7 +404,7 @@ var accidents = map[string]func(s *store, commands []string){
 		must.Succeed(s, os.RemoveAll(dir))
 		must.Succeed(s, os.Rename(away, dir))
 		s.up()
-		s.all(objects)
+		s.checkObjects(objects)
 	},
 
 	// This section has no commands. Its messages need separate processes, so
@@ -415,7 +415,7 @@ var accidents = map[string]func(s *store, commands []string){
 	"Stop and start ostor": testedElsewhere,
 
 	"A version number is damaged": func(s *store, commands []string) {
-		s.filled()
+		s.upFilled()
 		s.down()
 		manifest := s.files("0800000000000000", "manifest")[0]
 		b, err := os.ReadFile(manifest)
@@ -428,11 +428,11 @@ var accidents = map[string]func(s *store, commands []string){
 		}
 		s.run(strings.Replace(commands[0], "FILE", manifest, 1), 0)
 		s.up()
-		s.all(objects)
+		s.checkObjects(objects)
 	},
 
 	"Check a store": func(s *store, commands []string) {
-		s.filled()
+		s.upFilled()
 		s.run(commands[0], 1) // The offline check must fail while the services run.
 		s.run(commands[1], 0)
 		s.down()
@@ -466,7 +466,7 @@ var accidents = map[string]func(s *store, commands []string){
 	},
 
 	"Inspect files": func(s *store, commands []string) {
-		s.filled()
+		s.upFilled()
 		s.down()
 		if said := s.run(commands[0], 0); !strings.Contains(said, "damages=0") {
 			s.Errorf("no summary:\n%s", said)
@@ -491,8 +491,8 @@ func (s *store) status() string {
 	return string(said)
 }
 
-// listed checks that the output of a command names each of the keys exactly once.
-func listed(s *store, said string, keys []string) {
+// checkListed checks that the output of a command names each of the keys exactly once.
+func checkListed(s *store, said string, keys []string) {
 	s.Helper()
 	for _, k := range keys {
 		if n := strings.Count(said, "bucket "+bucket+`, key "`+k+`"`); n != 1 {

@@ -39,8 +39,8 @@ var backupFaults = []fault{
 		Row: failing("a repository is emptied", "are gone", 10*time.Second), prepare: backedUp,
 		cause: func(s *store) { s.run(`rm -r "$BACKUP"/*`, 0) },
 		follow: func(s *store, a promise.Advice) {
-			s.obey(a, "--forget", 0)
-			s.obeyLast(a)
+			s.runAdvice(a, "--forget", 0)
+			s.runLastAdvice(a)
 		},
 	},
 	{
@@ -48,7 +48,7 @@ var backupFaults = []fault{
 		prepare: func(s *store) { s.scheduled(`--backup-dir "$BACKUP"`) },
 		cause:   func(s *store) { s.run(`mv "$BACKUP" "$BACKUP.gone"`, 0) },
 		follow: func(s *store, a promise.Advice) {
-			s.obey(a, "--forget", 0)
+			s.runAdvice(a, "--forget", 0)
 			s.awaitBackup()
 		},
 	},
@@ -62,7 +62,7 @@ var backupFaults = []fault{
 		follow: func(s *store, a promise.Advice) {
 			a.Says("mount its disk")
 			s.mountBackup(s.names, "", syscall.MS_BIND, "")
-			s.obeyLast(a)
+			s.runLastAdvice(a)
 		},
 	},
 	{
@@ -74,7 +74,7 @@ var backupFaults = []fault{
 		follow: func(s *store, a promise.Advice) {
 			a.Says("put its files back")
 			s.run(`rm -r "$BACKUP"; mv "$BACKUP.own" "$BACKUP"`, 0)
-			s.obeyLast(a)
+			s.runLastAdvice(a)
 		},
 	},
 	{
@@ -87,7 +87,7 @@ var backupFaults = []fault{
 			s.run(`echo wrong-horse-battery-staple >wrong; `+backUp+` --key-file wrong`, 1)
 			s.run(backUp, 1)
 		},
-		follow: func(s *store, a promise.Advice) { s.obey(a, "--key-file", 0) },
+		follow: func(s *store, a promise.Advice) { s.runAdvice(a, "--key-file", 0) },
 	},
 	{
 		Row: failing("a backup has no right to write", "has failed", 10*time.Second),
@@ -102,7 +102,7 @@ var backupFaults = []fault{
 		follow: func(s *store, a promise.Advice) {
 			a.Says("the right to read and write")
 			s.mountBackup("", "", syscall.MS_REMOUNT, "")
-			s.obey(a, "backup", 0)
+			s.runAdvice(a, "backup", 0)
 		},
 	},
 	{
@@ -115,7 +115,7 @@ var backupFaults = []fault{
 		follow: func(s *store, a promise.Advice) {
 			a.Says("make room")
 			s.run(`rm "$BACKUP/filler"`, 0)
-			s.obey(a, "backup", 0)
+			s.runAdvice(a, "backup", 0)
 		},
 	},
 	{
@@ -144,7 +144,7 @@ var backupFaults = []fault{
 	{
 		Row: failing("a verification fails", "the last verification", 10*time.Second), prepare: backedUp,
 		cause:  func(s *store) { s.run(`OSTOR_BACKUP_PASSPHRASE=a-needless-passphrase `+verify, 1) },
-		follow: func(s *store, a promise.Advice) { s.obey(a, "backup", 0) },
+		follow: func(s *store, a promise.Advice) { s.runAdvice(a, "backup", 0) },
 	},
 	{
 		Row: failing("one of two repositories fails, and is given up", "are gone", 10*time.Second),
@@ -156,7 +156,7 @@ var backupFaults = []fault{
 			s.run(`rm -r "$BACKUP"/*; `+backUp, 1)
 			s.run(`ostor backup "$OSTOR_MOUNT" "$NAMES"`, 0)
 		},
-		follow: func(s *store, a promise.Advice) { s.obey(a, "--forget", 0) },
+		follow: func(s *store, a promise.Advice) { s.runAdvice(a, "--forget", 0) },
 	},
 	{
 		Row: promise.Row{Fault: "a verification finds damage", State: promise.Degraded, Says: "is damaged",
@@ -166,7 +166,7 @@ var backupFaults = []fault{
 			s.run(`file=$(find "$BACKUP" -type f -printf '%s %p\n' | sort -n | tail -1 | cut -d' ' -f2)
 				printf damage | dd of="$file" bs=1 seek=5000 conv=notrunc; `+verify, 1)
 		},
-		follow: func(s *store, a promise.Advice) { s.obey(a, "backup", 0) },
+		follow: func(s *store, a promise.Advice) { s.runAdvice(a, "backup", 0) },
 	},
 	{
 		Row: promise.Row{Fault: "the last backup is overdue", State: promise.Degraded, Says: "is older than",
@@ -177,13 +177,13 @@ var backupFaults = []fault{
 			must.Succeed(s, err)
 			must.Succeed(s, os.Rename(good[0], filepath.Join(s.Dir, "control/backups/good.1700000000.0000000000")))
 		},
-		follow: func(s *store, a promise.Advice) { s.obey(a, "backup", 0) },
+		follow: func(s *store, a promise.Advice) { s.runAdvice(a, "backup", 0) },
 	},
 	{
 		Row: promise.Row{Fault: "there are only name backups", State: promise.Degraded, Says: "the only backups are",
 			Check: "backup-only-names", Within: 10 * time.Second, Alert: "OstorOnlyNameBackups"},
 		cause:  func(s *store) { s.run(`ostor ctl backup --all --backup-dir "$NAMES"`, 0) },
-		follow: func(s *store, a promise.Advice) { s.obey(a, "backup", 0) },
+		follow: func(s *store, a promise.Advice) { s.runAdvice(a, "backup", 0) },
 	},
 }
 
@@ -302,8 +302,8 @@ func (s *store) awaitBackup() {
 	})
 }
 
-// obeyLast runs the command with which the advice ends.
-func (s *store) obeyLast(a promise.Advice) {
+// runLastAdvice runs the command with which the advice ends.
+func (s *store) runLastAdvice(a promise.Advice) {
 	_, command, _ := strings.Cut(a.Text, "Then run ")
 	a.Says("Then run ")
 	s.run("unset OSTOR_MOUNT; "+command, 0)

@@ -31,7 +31,7 @@ var fileFaults = []fault{
 			s.run("ostor ctl slots move --service 0800000000000000 --to "+nameServer+" --count 2048", 0)
 			s.put(longName, objects)
 			s.run(s.block(namesAndKey, 0), 0)
-			s.copied()
+			s.declareCopied()
 		},
 		cause: func(s *store) {
 			s.down()
@@ -47,14 +47,14 @@ var fileFaults = []fault{
 			s.down()
 			s.run(s.block(restore, 0), 0)
 			s.up()
-			s.all(objects)
-			s.obey(s.watch().Notice(unconfirmed), "confirm-names", 0)
+			s.checkObjects(objects)
+			s.runAdvice(s.watch().Notice(unconfirmed), "confirm-names", 0)
 		},
 	},
 	{
-		Row: ended("a log record is damaged",
+		Row: exitedRow("a log record is damaged",
 			"servers-unavailable", "unavailable: requests"),
-		prepare: (*store).filled,
+		prepare: (*store).upFilled,
 		cause: func(s *store) {
 			s.kill()
 			s.damageRecord()
@@ -68,13 +68,13 @@ var fileFaults = []fault{
 			if len(lost) == 1 {
 				s.upload(lost[0][1], string(content(lost[0][1])))
 			}
-			s.all(objects)
+			s.checkObjects(objects)
 		},
 	},
 	{
-		Row: ended("the end of a log is missing",
+		Row: exitedRow("the end of a log is missing",
 			"servers-unavailable", "unavailable: requests"),
-		prepare: (*store).filled,
+		prepare: (*store).upFilled,
 		cause: func(s *store) {
 			s.down()
 			home := filepath.Dir(s.files("0800000000000000", "roots")[0])
@@ -84,14 +84,14 @@ var fileFaults = []fault{
 			s.refuses(a, "accept-loss")
 			s.run(s.block("The end of a log is missing", 0), 0)
 			s.up()
-			s.all(objects)
-			s.obey(s.watch().Notice(unconfirmed), "confirm-names", 0)
+			s.checkObjects(objects)
+			s.runAdvice(s.watch().Notice(unconfirmed), "confirm-names", 0)
 		},
 	},
 	{
-		Row: ended("a file has a newer version number",
+		Row: exitedRow("a file has a newer version number",
 			"servers-unavailable", "unavailable: requests"),
-		prepare: (*store).filled,
+		prepare: (*store).upFilled,
 		cause: func(s *store) {
 			s.down()
 			s.flip(s.files(nameServer, "manifest")[0], 8)
@@ -101,17 +101,17 @@ var fileFaults = []fault{
 			reset := s.block("A version number is damaged", 0)
 			s.run(strings.Replace(reset, "FILE", s.files(nameServer, "manifest")[0], 1), 0)
 			s.up()
-			s.all(objects)
+			s.checkObjects(objects)
 		},
 	},
 	{
-		Row: ended("the directory of a service is an older copy",
+		Row: exitedRow("the directory of a service is an older copy",
 			"files-lost", "the files of service "+objServer+" are lost"),
 		prepare: func(s *store) {
 			s.up()
 			s.down()
 			s.run("cp -a "+s.service(objServer)+" older", 0)
-			s.filled()
+			s.upFilled()
 		},
 		cause: func(s *store) {
 			s.down()
@@ -121,13 +121,13 @@ var fileFaults = []fault{
 			a.Says("put a complete copy back")
 			s.run("d="+s.service(objServer)+"; rm -r $d; mv whole $d", 0)
 			s.up()
-			s.all(objects)
+			s.checkObjects(objects)
 		},
 	},
 	{
-		Row: ended("writes to files fail",
+		Row: exitedRow("writes to files fail",
 			"servers-unavailable", "unavailable: requests"),
-		prepare: (*store).filled,
+		prepare: (*store).upFilled,
 		cause: func(s *store) {
 			// Limit the size of files to 4096 bytes. The records of a log begin at that offset, so
 			// each write to a log fails.
@@ -140,12 +140,12 @@ var fileFaults = []fault{
 		},
 		follow: func(s *store, a promise.Advice) {
 			s.upAs("unset OSTOR_MOUNT; exec " + a.Command("serve"))
-			s.all(objects)
+			s.checkObjects(objects)
 		},
 	},
 	{
 		Row:     promise.Mended("one of the two copies of a tree's root is damaged", ""),
-		prepare: (*store).filled,
+		prepare: (*store).upFilled,
 		cause: func(s *store) {
 			s.down()
 			for slot := range btree.RingSlots {
@@ -153,19 +153,19 @@ var fileFaults = []fault{
 			}
 			s.up()
 		},
-		follow: func(s *store, _ promise.Advice) { s.all(objects) },
+		follow: func(s *store, _ promise.Advice) { s.checkObjects(objects) },
 	},
 	{
 		Row: promise.Mended("an object is damaged, and a backup has it", "OstorDamageRepaired"),
 		prepare: func(s *store) {
-			s.filled()
+			s.upFilled()
 			s.run(`ostor backup "$OSTOR_MOUNT" "$BACKUP"`, 0)
 		},
 		cause: func(s *store) {
 			s.down()
 			damage(s, content(key("a", 7)))
 			s.upWith(`--backup-dir "$BACKUP"`)
-			s.all(objects)
+			s.checkObjects(objects)
 		},
 		follow: func(s *store, _ promise.Advice) {
 			s.down()

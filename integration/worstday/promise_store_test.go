@@ -31,19 +31,19 @@ const (
 
 // exitedRow returns the row for a fault after which `ostor serve` is not running. check is the id
 // of the problem, and says a text that the status must contain.
-func ended(fault, check, says string) promise.Row {
+func exitedRow(fault, check, says string) promise.Row {
 	return promise.Row{Fault: fault, Check: check, State: promise.Down, Says: says, Within: soon,
 		Alert: "OstorHostDown", NoConsole: true}
 }
 
 // degradedRow returns the row for a fault that degrades the store, while clients can still use all
 // their data.
-func degraded(fault, check, says, alert string) promise.Row {
+func degradedRow(fault, check, says, alert string) promise.Row {
 	return promise.Row{Fault: fault, Check: check, State: promise.Degraded, Says: says, Within: soon, Alert: alert}
 }
 
 // downRow returns the row for a fault that makes requests fail, although `ostor serve` runs.
-func down(fault, check, says string) promise.Row {
+func downRow(fault, check, says string) promise.Row {
 	return promise.Row{Fault: fault, Check: check, State: promise.Down, Says: says, Within: soon, Alert: "OstorDown"}
 }
 
@@ -51,10 +51,10 @@ func down(fault, check, says string) promise.Row {
 // first.
 var storeFaults = []fault{
 	{
-		Row: degraded("the destination of a replication fails",
+		Row: degradedRow("the destination of a replication fails",
 			"replication-fails", "replication fails", "OstorDegraded"),
 		prepare: func(s *store) {
-			s.filled()
+			s.upFilled()
 			s.run("ostor ctl put-settings "+localTargets+"; echo secret | ostor admin set-replication-target "+
 				"-b photos --to copy --access-key key --secret-file - --endpoint "+s.peer.URL, 0)
 			s.configure("versioning", versioningEnabled)
@@ -72,10 +72,10 @@ var storeFaults = []fault{
 		},
 	},
 	{
-		Row: degraded("an event target fails",
+		Row: degradedRow("an event target fails",
 			"event-target-fails", "events", "OstorDegraded"),
 		prepare: func(s *store) {
-			s.filled()
+			s.upFilled()
 			s.run("ostor admin add-target -n hooks --url "+s.peer.URL, 0)
 			s.configure("notification", `<NotificationConfiguration><QueueConfiguration>
 				<Event>s3:ObjectCreated:*</Event><Queue>arn:aws:sqs:::hooks</Queue>
@@ -104,7 +104,7 @@ var storeFaults = []fault{
 		},
 	},
 	{
-		Row: degraded("the mount has an option that is not safe",
+		Row: degradedRow("the mount has an option that is not safe",
 			"mount-unsafe", "is not safe", "OstorDegraded"),
 		prepare: func(s *store) {
 			if os.Geteuid() != 0 {
@@ -112,7 +112,7 @@ var storeFaults = []fault{
 			}
 			s.run(`truncate -s 2G disk && mkfs.ext4 -q disk && mount -o loop disk "$OSTOR_MOUNT"`, 0)
 			s.Cleanup(func() { must.Succeed(s, syscall.Unmount(s.Dir, syscall.MNT_DETACH)) })
-			s.filled()
+			s.upFilled()
 		},
 		cause: func(s *store) { s.run(`mount -o remount,nobarrier "$OSTOR_MOUNT"`, 0) },
 		follow: func(s *store, a promise.Advice) {
@@ -121,7 +121,7 @@ var storeFaults = []fault{
 		},
 	},
 	{
-		Row: ended("`ostor serve` is killed, or its host reboots",
+		Row: exitedRow("`ostor serve` is killed, or its host reboots",
 			"servers-unavailable", "unavailable: requests"),
 		cause:  func(s *store) { s.kill() },
 		follow: func(s *store, a promise.Advice) { s.upAs("unset OSTOR_MOUNT; exec " + a.Command("serve")) },
@@ -150,23 +150,23 @@ var storeFaults = []fault{
 		},
 	},
 	{
-		Row: degraded("the disk is nearly full",
+		Row: degradedRow("the disk is nearly full",
 			"storage-low", "of the storage is free", "OstorSpaceLow"),
 		prepare: (*store).onOwnDisk,
 		cause:   func(s *store) { s.resize(106) },
 		follow:  addDisks,
 	},
 	{
-		Row: down("the disk is full",
+		Row: downRow("the disk is full",
 			"storage-full", "the storage is full"),
 		prepare: (*store).onOwnDisk,
 		cause:   func(s *store) { s.resize(100) },
 		follow:  addDisks,
 	},
 	{
-		Row: ended("files of an object server are lost",
+		Row: exitedRow("files of an object server are lost",
 			"servers-unavailable", "unavailable: requests"),
-		prepare: (*store).filled,
+		prepare: (*store).upFilled,
 		cause: func(s *store) {
 			s.down()
 			must.Succeed(s, os.Remove(s.files(objServer, "manifest")[0]))
@@ -175,27 +175,27 @@ var storeFaults = []fault{
 			s.refuses(a, "fsck --rebuild")
 			s.run("ostor fsck --rebuild", 0)
 			s.up()
-			s.all(objects)
+			s.checkObjects(objects)
 		},
 	},
 	{
-		Row: ended("the directory of an object server is gone",
+		Row: exitedRow("the directory of an object server is gone",
 			"files-lost", "the files of service "+objServer+" are lost"),
-		prepare: (*store).filled,
+		prepare: (*store).upFilled,
 		cause: func(s *store) {
 			s.down()
 			must.Succeed(s, os.RemoveAll(s.service(objServer)))
 		},
 		follow: func(s *store, a promise.Advice) {
-			s.obey(a, "accept-loss", 0)
+			s.runAdvice(a, "accept-loss", 0)
 			s.up()
 			s.put("a", objects)
 		},
 	},
 	{
-		Row: down("contents are lost",
+		Row: downRow("contents are lost",
 			"contents-lost", "reads get 410"),
-		prepare: (*store).filled,
+		prepare: (*store).upFilled,
 		cause: func(s *store) {
 			s.down()
 			must.Succeed(s, os.RemoveAll(s.service(objServer)))
@@ -205,16 +205,16 @@ var storeFaults = []fault{
 		},
 		follow: func(s *store, a promise.Advice) {
 			s.down()
-			s.obey(a, "fsck --rebuild", 1)
+			s.runAdvice(a, "fsck --rebuild", 1)
 			s.up()
 			a.Says("Upload these objects again")
 			s.put("a", objects)
 		},
 	},
 	{
-		Row: down("an object is damaged, and no backup has it",
+		Row: downRow("an object is damaged, and no backup has it",
 			"contents-damaged", "is damaged: reads fail"),
-		prepare: (*store).filled,
+		prepare: (*store).upFilled,
 		cause: func(s *store) {
 			s.down()
 			damage(s, content(key("a", 7)))
@@ -227,7 +227,7 @@ var storeFaults = []fault{
 		},
 	},
 	{
-		Row: ended("a name server is gone",
+		Row: exitedRow("a name server is gone",
 			"files-lost", "the files of service "+nameServer+" are lost"),
 		prepare: (*store).withNameBackup,
 		cause: func(s *store) {
@@ -236,10 +236,10 @@ var storeFaults = []fault{
 		},
 		follow: func(s *store, a promise.Advice) {
 			s.run("unset OSTOR_MOUNT; "+strings.Replace(a.Command("restore"), "NAMES", s.names, 1), 0)
-			s.obey(a, "fsck --rebuild", 0)
+			s.runAdvice(a, "fsck --rebuild", 0)
 			s.up()
-			s.all(objects)
-			s.obey(s.watch().Notice(unconfirmed), "confirm-names", 0)
+			s.checkObjects(objects)
+			s.runAdvice(s.watch().Notice(unconfirmed), "confirm-names", 0)
 		},
 	},
 	{
@@ -250,10 +250,10 @@ var storeFaults = []fault{
 			s.run(s.block(restore, 0), 0)
 			s.up()
 		},
-		follow: func(s *store, a promise.Advice) { s.obey(a, "confirm-names", 0) },
+		follow: func(s *store, a promise.Advice) { s.runAdvice(a, "confirm-names", 0) },
 	},
 	{
-		Row: ended("a restore of names was interrupted",
+		Row: exitedRow("a restore of names was interrupted",
 			"restore-unfinished", "is not finished"),
 		prepare: (*store).withNameBackup,
 		cause: func(s *store) {
@@ -264,12 +264,12 @@ var storeFaults = []fault{
 			a.Says("with the same --backup-dir")
 			s.run("unset OSTOR_MOUNT; "+a.Command("restore")+` --backup-dir "$NAMES"`, 0)
 			s.up()
-			s.all(objects)
-			s.obey(s.watch().Notice(unconfirmed), "confirm-names", 0)
+			s.checkObjects(objects)
+			s.runAdvice(s.watch().Notice(unconfirmed), "confirm-names", 0)
 		},
 	},
 	{
-		Row: degraded("the cluster key is gone",
+		Row: degradedRow("the cluster key is gone",
 			"cluster-key-missing", "the cluster key", "OstorDegraded"),
 		cause: func(s *store) { s.run(`mv "$OSTOR_MOUNT"/control/cluster.key "$NAMES"`, 0) },
 		follow: func(s *store, a promise.Advice) {
@@ -278,7 +278,7 @@ var storeFaults = []fault{
 		},
 	},
 	{
-		Row: degraded("a certificate ends within 14 days, and within a third of its lifetime",
+		Row: degradedRow("a certificate ends within 14 days, and within a third of its lifetime",
 			"certificate-ends", "is valid only until", "OstorDegraded"),
 		prepare: func(s *store) {
 			s.certificate(90)
@@ -291,7 +291,7 @@ var storeFaults = []fault{
 		},
 	},
 	{
-		Row: degraded("the access log hangs",
+		Row: degradedRow("the access log hangs",
 			"access-log-fails", "the access log loses lines", "OstorDegraded"),
 		prepare: func(s *store) { s.upWith("--access-log $PWD/access.log") },
 		cause: func(s *store) {
@@ -309,7 +309,7 @@ var storeFaults = []fault{
 		},
 	},
 	{
-		Row: degraded("a job fails, such as the audit webhook",
+		Row: degradedRow("a job fails, such as the audit webhook",
 			"audit-webhook-fails", "the audit webhook fails", "OstorDegraded"),
 		prepare: func(s *store) { s.upWith("--audit-webhook " + s.peer.URL) },
 		cause: func(s *store) {
@@ -326,18 +326,18 @@ var storeFaults = []fault{
 
 const localTargets = "ostor.local_replication.enabled=1"
 
-var unconfirmed = degraded("names were restored, and are not confirmed",
+var unconfirmed = degradedRow("names were restored, and are not confirmed",
 	"names-unconfirmed", "are not confirmed", "OstorDegraded")
 
 func (s *store) withNameBackup() {
-	s.filled()
+	s.upFilled()
 	s.run(s.block(namesAndKey, 0), 0)
-	s.copied()
+	s.declareCopied()
 }
 
 // declareCopied tells ostor that the contents are copied elsewhere. Otherwise the status would
 // report a store that has only name backups.
-func (s *store) copied() { s.run(`touch "$OSTOR_MOUNT"/control/backups/copied-elsewhere`, 0) }
+func (s *store) declareCopied() { s.run(`touch "$OSTOR_MOUNT"/control/backups/copied-elsewhere`, 0) }
 
 // configure sets a configuration of the bucket, such as "replication". It retries, because the
 // gateway may not know a new target yet.
@@ -377,7 +377,7 @@ func (s *store) onOwnDisk() {
 		s.Skipf("needs the right to mount: %v", err)
 	}
 	s.Cleanup(func() { must.Succeed(s, syscall.Unmount(s.Dir, syscall.MNT_DETACH)) })
-	s.filled()
+	s.upFilled()
 }
 
 // resize sets the size of the disk to a percentage of its used space. 100 makes it full.
@@ -423,7 +423,7 @@ const versioningEnabled = "<VersioningConfiguration><Status>Enabled</Status></Ve
 func TestCustomerCannotDegrade(t *testing.T) {
 	t.Parallel()
 	s := newStore(t, readPage(t))
-	s.filled()
+	s.upFilled()
 	s.run("ostor ctl put-settings ostor.bucket_logs.seconds=1", 0)
 	s.down() // Restart, so that even the first delivery uses the new interval.
 	s.up()

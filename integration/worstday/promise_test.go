@@ -97,7 +97,7 @@ func (s *store) watch() *promise.Watch {
 
 // runAdvice runs the command from the advice that contains words. It unsets OSTOR_MOUNT, so the
 // command must name the store itself.
-func (s *store) obey(a promise.Advice, words string, wantCode int) string {
+func (s *store) runAdvice(a promise.Advice, words string, wantCode int) string {
 	s.Helper()
 	return s.run("unset OSTOR_MOUNT; "+a.Command(words), wantCode)
 }

@@ -145,7 +145,7 @@ func (s *store) kill() {
 }
 
 // upFilled starts the store, and uploads the standard set of objects.
-func (s *store) filled() {
+func (s *store) upFilled() {
 	s.Helper()
 	s.up()
 	s.put("a", objects)
@@ -231,7 +231,7 @@ func (c *countingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 // checkObjects checks that there are exactly n objects, each with the right bytes.
-func (s *store) all(n int) {
+func (s *store) checkObjects(n int) {
 	s.Helper()
 	if whole, lost := s.read(""); len(whole) != n || len(lost) > 0 {
 		s.Errorf("%d objects are whole and %d lost, want %d and none", len(whole), len(lost), n)
@@ -239,7 +239,7 @@ func (s *store) all(n int) {
 }
 
 // awaitFreed waits until garbage collection has freed n deleted objects.
-func (s *store) freed(n int) {
+func (s *store) awaitFreed(n int) {
 	s.Helper()
 	rig.Wait.Every(time.Second).Until(s, fmt.Sprintf("the collection of %d deleted objects", n), func() bool {
 		return rig.MetricsAt(s, s.Path("metrics")).Sum("ostor_ns_garbage_collected_total") >= float64(n)
