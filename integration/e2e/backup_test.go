@@ -13,8 +13,8 @@ import (
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 )
 
-// restic makes two backups of a tree, checks all data, restores both, forgets the first one and
-// prunes its data.
+// restic makes two backups of a tree with restic, checks all data, and restores both backups. Then
+// it forgets the first backup and prunes its data.
 func restic(t *testing.T, s *remote) {
 	tree := makeTree(t)
 	cache := t.TempDir()
@@ -37,7 +37,8 @@ func restic(t *testing.T, s *remote) {
 	run("backup", "--tag", "first", tree)
 	before := filepath.Join(t.TempDir(), "before")
 	s.tool(t, "cp", "-r", tree, before)
-	for i := range 40 { // Remove a fortieth of the tree, and add other files.
+	// Change the tree: remove a third of each package, and add other files.
+	for i := range 40 {
 		if err := os.RemoveAll(filepath.Join(tree, fmt.Sprintf("pkg%02d", i), "sub 1")); err != nil {
 			t.Fatal(err)
 		}
@@ -67,11 +68,13 @@ func restic(t *testing.T, s *remote) {
 	}
 }
 
-// lockedRestic makes a backup in a bucket whose objects nobody can delete for a day. Somebody who
-// has the keys then deletes the backup, which must still be restorable.
+// lockedRestic makes a backup in a bucket whose objects nobody can delete for a day. Then somebody
+// who has the keys removes all files of the backup. It must still be possible to restore the
+// backup.
 func lockedRestic(t *testing.T, s *remote) {
 	const bucket = "restic-locked"
-	tree, cache := t.TempDir(), t.TempDir()
+	tree := t.TempDir()
+	cache := t.TempDir()
 	secret := filepath.Join(t.TempDir(), "password")
 	for name, text := range map[string]string{secret: "not a secret\n", filepath.Join(tree, "file"): "kept"} {
 		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
@@ -99,11 +102,15 @@ func lockedRestic(t *testing.T, s *remote) {
 			VersionId: version, BypassGovernanceRetention: ptr(true)})
 		return err
 	}
+
+	// The removal has only added delete markers. The versions behind them must be locked.
 	for _, v := range listed.Versions {
 		if err := remove(v.Key, v.VersionId); err == nil || !strings.Contains(err.Error(), "AccessDenied") {
 			t.Errorf("version %s of %s can be deleted: %v", *v.VersionId, *v.Key, err)
 		}
 	}
+
+	// Without the delete markers, the backup is whole again.
 	for _, m := range listed.DeleteMarkers {
 		if err := remove(m.Key, m.VersionId); err != nil {
 			t.Fatal(err)

@@ -22,8 +22,8 @@ import (
 )
 
 // TestClientInBrowser runs the manual's two examples of uploads from a browser. In both, Chromium
-// has a page of another origin open, and uploads files to URLs that the SDK for JavaScript has
-// presigned.
+// uploads files from a page of another origin to presigned URLs, which the SDK for JavaScript
+// makes.
 func TestClientInBrowser(t *testing.T) {
 	t.Parallel()
 	const small, valid = "a small+file ü.txt", "expiresIn: 600"
@@ -32,7 +32,8 @@ func TestClientInBrowser(t *testing.T) {
 			t.Errorf("the browser has logged %q", problems)
 		}
 	})
-	// Every second URL has expired, so the page must be able to read a refusal before each upload.
+	// Every second presigned URL has expired when the page gets it. The page must be able to read
+	// the refusal, and then retry with a new URL.
 	t.Run("reference", func(t *testing.T) {
 		problems := uploadInBrowser(t, "../reference/clients",
 			valid+", signingDate: new Date(Date.now() - 3600e3 * (globalThis.late = !globalThis.late))",
@@ -43,8 +44,9 @@ func TestClientInBrowser(t *testing.T) {
 	})
 }
 
-// uploadInBrowser follows a page of the manual, and presigns its URLs with the given options. It
-// uploads files of some sizes, and returns the problems that the browser has logged.
+// uploadInBrowser starts the example on a page of the manual, and lets it presign its URLs with the
+// given options. It uploads a file for each name in sizes, and returns the errors that the browser
+// has logged.
 func uploadInBrowser(t *testing.T, manual, options string, sizes map[string]int) []string {
 	t.Helper()
 	home := t.TempDir()
@@ -72,8 +74,11 @@ func uploadInBrowser(t *testing.T, manual, options string, sizes map[string]int)
 		}
 		got, err := io.ReadAll(stored.Body)
 		stored.Body.Close()
-		if err != nil || string(got) != string(content) || shown != name+" has the ETag "+*stored.ETag {
-			t.Errorf("the page shows %q, the object has %s and %d bytes, %v", shown, *stored.ETag, len(got), err)
+		if err != nil || string(got) != string(content) {
+			t.Errorf("the object has %d bytes, which differ from the file (%v)", len(got), err)
+		}
+		if shown != name+" has the ETag "+*stored.ETag {
+			t.Errorf("the page shows %q, but the object has the ETag %s", shown, *stored.ETag)
 		}
 	}
 	c.mu.Lock()

@@ -14,8 +14,9 @@ import (
 	"ostor/integration/internal/transcript"
 )
 
-// TestCertificates makes certificates with the commands of docs/reference/cluster.md, and runs
-// the services of a volume on TCP with them. Without certificates they must refuse to start there.
+// TestCertificates makes certificates with the commands of docs/reference/cluster.md, and uses them
+// to run the services of a volume on TCP. Without certificates, a service must refuse to listen on
+// TCP.
 func TestCertificates(t *testing.T) {
 	store := programs(t).NewStore(t, "OSTOR_PROFILE=safe")
 	certs := t.TempDir()
@@ -45,5 +46,6 @@ func TestCertificates(t *testing.T) {
 	stopAtEnd(t, store.Start("ostor-ns", slices.Concat(names, secure)...))
 	store.Keys = store.CreateUser("e2e@example.com", secure...).Keys
 	startGateway(t, store, secure...)
-	store.Want(http.StatusNotFound, harness.Request{Method: "GET", URL: "/none"}) // This reply needs the name server.
+	// The gateway can only give this answer if it reaches the name server.
+	store.Want(http.StatusNotFound, harness.Request{Method: "GET", URL: "/none"})
 }

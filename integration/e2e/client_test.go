@@ -21,12 +21,13 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// client is what the tests need from each S3 client. All files of one call are in one directory.
+// client is what the tests ask of each S3 client. All files of one call are in the same directory.
 type client interface {
 	makeBucket(t *testing.T, bucket string)
 	uploadAll(t *testing.T, files []file, bucket string)
 	downloadAll(t *testing.T, bucket string, files []file, dir string)
-	count(t *testing.T, bucket, prefix string) int // returns the number of keys with a prefix
+	// count returns the number of keys that have the prefix.
+	count(t *testing.T, bucket, prefix string) int
 	removeAll(t *testing.T, bucket string, files []file)
 }
 
@@ -39,8 +40,8 @@ type objectClient interface {
 	remove(t *testing.T, bucket, key string)
 }
 
-// oneByOne adapts an objectClient to client, by calling it for each file. Clients in Python do not
-// use it, because they start too slowly to be run once for each file.
+// oneByOne turns an objectClient into a client, with one call for each file. The clients that are
+// written in Python start slowly, so they implement client themselves and take all files at once.
 type oneByOne struct{ objectClient }
 
 func (c oneByOne) uploadAll(t *testing.T, files []file, bucket string) {
@@ -61,9 +62,10 @@ func (c oneByOne) removeAll(t *testing.T, bucket string, files []file) {
 	}
 }
 
-// awscli is Debian's aws.
+// awscli is the command aws from Debian's package.
 type awscli struct{ s *remote }
 
+// aws runs the AWS CLI against the store, and returns its output.
 func (s *remote) aws(t *testing.T, args ...string) string {
 	t.Helper()
 	return s.tool(t, "aws", append([]string{"--endpoint-url", s.endpoint}, args...)...)
@@ -94,7 +96,7 @@ func (c awscli) count(t *testing.T, b, prefix string) int {
 	return n
 }
 
-// s3cmd is Debian's s3cmd.
+// s3cmd is the command s3cmd from Debian's package.
 type s3cmd struct {
 	s    *remote
 	conf string
@@ -138,7 +140,7 @@ func (c s3cmd) count(t *testing.T, b, prefix string) int {
 	return strings.Count(c.run(t, "ls", "--recursive", "s3://"+b+"/"+prefix), "s3://")
 }
 
-// rclone is Debian's rclone.
+// rclone is the command rclone from Debian's package.
 type rclone struct {
 	s    *remote
 	conf string
@@ -170,8 +172,8 @@ func (c rclone) count(t *testing.T, b, prefix string) int {
 	return len(strings.Fields(c.run(t, "lsf", "-R", "--files-only", "o:"+b+"/"+prefix)))
 }
 
-// sdk is aws-sdk-go-v2 with its defaults: it sends checksums in trailers, and its upload manager
-// splits large files.
+// sdk is the client aws-sdk-go-v2 with its defaults. It sends checksums in trailers, and its upload
+// manager sends large files in parts.
 type sdk struct{ c *awss3.Client }
 
 func newSDK(s *remote) sdk { return sdk{harness.SDK(s.endpoint, s.keys())} }
@@ -215,7 +217,8 @@ func (c sdk) count(t *testing.T, b, prefix string) int {
 	return len(all)
 }
 
-// mc is minio-go with its defaults: streaming signatures, multipart above 16 MiB.
+// mc is the client minio-go with its defaults. It uses streaming signatures, and sends files of
+// more than 16 MiB in parts.
 type mc struct{ c *minio.Client }
 
 func newMinio(t *testing.T, s *remote) mc {
@@ -262,6 +265,7 @@ func (c mc) count(t *testing.T, b, prefix string) (n int) {
 	return n
 }
 
+// save writes all that r returns to a new file.
 func save(t *testing.T, name string, r io.Reader) {
 	t.Helper()
 	f, err := os.Create(name)

@@ -19,8 +19,9 @@ import (
 	"ostor/integration/internal/transcript"
 )
 
-// large has the pages in docs/clients whose clients only `make clients` installs. Each page's
-// function returns the environment variables that its client needs with the directory home.
+// large lists the pages of docs/clients whose clients are so large that only `make clients`
+// installs them. Each function prepares its client in the directory home, and returns the
+// environment variables that the client needs.
 var large = map[string]func(t *testing.T, home string) []string{
 	"terraform": withTofu, "terraform-buckets": withTofu, "javascript": withNPM, "deltalake": withArrow,
 }
@@ -35,7 +36,7 @@ func TestClientPages(t *testing.T) {
 	}
 	for _, file := range pages {
 		name := strings.TrimSuffix(filepath.Base(file), ".md")
-		// README has no commands. TestClientInBrowser and TestCyberduckPage test the other two
+		// The README has no commands. TestClientInBrowser and TestCyberduckPage test the other two
 		// pages.
 		if name == "README" || name == "browser" || name == "cyberduck" {
 			continue
@@ -53,7 +54,8 @@ func TestClientPages(t *testing.T) {
 	}
 }
 
-// clientPage returns a page as a reader uses it: with the address and the keys of the store.
+// clientPage returns the text of a page in docs/clients. The address and the keys of the store are
+// filled in, as a reader would do it.
 func (s *remote) clientPage(t *testing.T, name string) string {
 	t.Helper()
 	b, err := os.ReadFile("../../docs/clients/" + name + ".md")
@@ -64,16 +66,19 @@ func (s *remote) clientPage(t *testing.T, name string) string {
 		"YOUR_SECRET_KEY", s.secret).Replace(string(b))
 }
 
-// fences matches a fenced code block of a page, and its language.
+// fences matches a fenced code block in Markdown. Its groups are the language and the code.
 var fences = regexp.MustCompile("(?ms)^```(\\w+)\n(.*?)^```$")
 
-// fileName matches the end of a sentence that names the file into which the next block belongs.
+// fileName matches the end of a sentence that tells the reader to write the next code block into a
+// file. Its group is the name of the file.
 var fileName = regexp.MustCompile("into `([^`]+)`:\n\n$")
 
-// pageCommands are the blocks of commands on a page.
+// pageCommands has the blocks of shell commands on a page of the manual.
 type pageCommands struct {
 	commands []string
-	shown    map[int]string // the output that the page shows, by the number of the block
+
+	// shown has the output that the page shows below a block, by the index of the block.
+	shown map[int]string
 }
 
 // readPage writes the files of a page into dir, and returns its commands.
@@ -83,7 +88,7 @@ func readPage(t *testing.T, page, dir string) pageCommands {
 		t.Helper()
 		writeClientFile(t, filepath.Join(dir, name), text)
 	}
-	// Create the files that the pages assume their reader to have.
+	// The page assumes that the reader already has these files.
 	write("photo.jpg", strings.Repeat("p", 1234))
 	write("photos/beach.jpg", strings.Repeat("b", 1234))
 
@@ -111,7 +116,7 @@ func readPage(t *testing.T, page, dir string) pageCommands {
 	return pageCommands{commands, shown}
 }
 
-// writeClientFile writes a file and its directories.
+// writeClientFile writes a file, and creates its parent directories if they are missing.
 func writeClientFile(t *testing.T, name, text string) {
 	t.Helper()
 	if err := errors.Join(os.MkdirAll(filepath.Dir(name), 0o700), os.WriteFile(name, []byte(text), 0o600)); err != nil {
@@ -119,9 +124,9 @@ func writeClientFile(t *testing.T, name, text string) {
 	}
 }
 
-// shell returns a shell that runs all commands of the page, and prints a record separator after
-// each block. env overrides variables of clientEnvironment. The shell and its children end with the
-// test.
+// shell returns a shell that runs all blocks of commands, and prints an ASCII record separator
+// after each block. The variables in env override those of clientEnvironment. The shell and its
+// children are killed when the test ends.
 func (p pageCommands) shell(t *testing.T, home string, env []string) *exec.Cmd {
 	t.Helper()
 	const end = "printf '\\036'\n"
@@ -133,11 +138,9 @@ func (p pageCommands) shell(t *testing.T, home string, env []string) *exec.Cmd {
 	return cmd
 }
 
-// run runs the commands, and compares what they print.
+// run runs the commands, and checks that they print what the page shows.
 func (p pageCommands) run(t *testing.T, home string, env []string) {
 	t.Helper()
-	commands := p.commands
-	shown := p.shown
 	cmd := p.shell(t, home, env)
 	var out, errOut bytes.Buffer
 	cmd.Stdout = &out
@@ -145,34 +148,40 @@ func (p pageCommands) run(t *testing.T, home string, env []string) {
 	err := cmd.Run()
 	printed := strings.Split(out.String(), "\036")
 	if err != nil {
-		t.Fatalf("%v\n%s\n%s%s", err, commands[min(len(printed), len(commands))-1], printed[len(printed)-1], &errOut)
+		failed := p.commands[min(len(printed), len(p.commands))-1]
+		t.Fatalf("%v\n%s\n%s%s", err, failed, printed[len(printed)-1], &errOut)
 	}
-	for i, want := range shown {
+	for i, want := range p.shown {
 		if _, ok := transcript.Match(want, printed[i]); !ok {
-			t.Errorf("%s\nprinted\n%s\nThe page shows\n%s", commands[i], printed[i], want)
+			t.Errorf("%s\nprinted\n%s\nThe page shows\n%s", p.commands[i], printed[i], want)
 		}
 	}
 }
 
-// clientEnvironment returns the environment of a user who has no settings. Go downloads its modules
-// from a local proxy, which has the versions that ostor itself uses.
+// clientEnvironment returns the environment of a user without any settings. The go command gets its
+// modules from a local proxy first, which offers the versions that ostor itself uses.
 func clientEnvironment(t *testing.T, home string) []string {
 	t.Helper()
 	out, err := exec.Command("go", "env", "GOROOT", "GOMODCACHE", "GOCACHE", "GOPROXY").Output()
 	if err != nil {
 		t.Fatal(err)
 	}
-	env := strings.Split(string(out), "\n")
-	proxy := httptest.NewServer(modules(t, env[1]))
+	values := strings.Split(string(out), "\n")
+	goRoot := values[0]
+	moduleCache := values[1]
+	buildCache := values[2]
+	usualProxy := values[3]
+
+	proxy := httptest.NewServer(modules(t, moduleCache))
 	t.Cleanup(proxy.Close)
-	path := "/usr/bin:/bin:" + env[0] + "/bin:" + string(programs(t))
+	path := "/usr/bin:/bin:" + goRoot + "/bin:" + string(programs(t))
 	return []string{"PATH=" + path, "LANG=C.UTF-8", "HOME=" + home,
-		"TMPDIR=" + t.TempDir(), "AWS_EC2_METADATA_DISABLED=true", "GOMODCACHE=" + env[1], "GOCACHE=" + env[2],
-		"GOPROXY=" + proxy.URL + "," + env[3], "GOSUMDB=off", "GOTOOLCHAIN=local"}
+		"TMPDIR=" + t.TempDir(), "AWS_EC2_METADATA_DISABLED=true", "GOMODCACHE=" + moduleCache, "GOCACHE=" + buildCache,
+		"GOPROXY=" + proxy.URL + "," + usualProxy, "GOSUMDB=off", "GOTOOLCHAIN=local"}
 }
 
-// modules returns a Go module proxy that serves Go's module cache. It knows only the versions that
-// go.mod names.
+// modules returns a Go module proxy that serves the files in Go's module cache. It lists only the
+// versions that ostor's go.mod names.
 func modules(t *testing.T, cache string) http.Handler {
 	t.Helper()
 	mod, err := os.ReadFile("../../go.mod")

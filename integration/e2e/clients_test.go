@@ -20,27 +20,34 @@ import (
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 )
 
-// sizes are the sizes of the test files. They lie at the borders between the ways to store an
-// object: empty, one byte, around one block, two blocks, a multipart upload, and many blocks. Only
-// one client uses the largest size, because it takes as long as all others together.
+// sizes are the sizes of the files that each client uploads. They cover the edge cases: an empty
+// file, one byte, sizes around one block, a file of two blocks, a multipart upload, and many
+// blocks. Only one client uses the largest size, because that file takes as long as all others
+// together.
 var sizes = []int64{0, 1, 4095, 4096, 4097, 128<<10 + 1, 5 << 20, 100 << 20, largest}
 
 const largest = 1 << 30
 
 const (
-	listed    = 10000 // keys that every client lists
-	treeFiles = 2000  // small files that are synced: more than a page of a listing
+	// listed is the number of keys in the bucket that every client lists.
+	listed = 10000
+
+	// treeFiles is the number of small files in the tree that clients sync. They need more than one
+	// page of a listing.
+	treeFiles = 2000
 )
 
 func TestClientsOnServe(t *testing.T) { clients(t, onServe) }
 func TestClientsOnFUSE(t *testing.T)  { clients(t, onFUSE) }
 
-// clients runs all clients in parallel, with as many tests at a time as there are cores.
+// clients starts a store, and lets each S3 client upload, download, list and delete files. As many
+// clients run in parallel as there are cores.
 func clients(t *testing.T, start func(*testing.T) *remote) {
 	t.Parallel()
 	s := start(t)
 	used := sizes
-	// Leave out the largest size for `ostor serve`, because TestMemory sends it a larger object.
+	// `ostor serve` does not need the largest size, because TestMemory sends it an even larger
+	// object.
 	if s.store.Server != nil {
 		used = slices.DeleteFunc(slices.Clone(sizes), func(n int64) bool { return n == largest })
 	}
@@ -96,10 +103,11 @@ func clients(t *testing.T, start func(*testing.T) *remote) {
 	})
 }
 
+// file is a local file that clients upload.
 type file struct {
 	path   string
 	size   int64
-	digest string
+	digest string // the SHA-256 of the content, in hex
 }
 
 func (f file) name() string { return filepath.Base(f.path) }
@@ -146,6 +154,7 @@ func makeTree(t *testing.T) string {
 	return root
 }
 
+// digest returns the SHA-256 of a file, in hex.
 func digest(t *testing.T, name string) string {
 	t.Helper()
 	f, err := os.Open(name)
@@ -160,16 +169,17 @@ func digest(t *testing.T, name string) string {
 	return hex.EncodeToString(h.Sum(nil))
 }
 
-// fill puts n very small objects with 32 writers.
+// fill creates a bucket, and puts n objects of one byte into it.
 func fill(t *testing.T, s *remote, bucket string, n int) {
 	t.Helper()
 	c := newSDK(s).c
 	if _, err := c.CreateBucket(t.Context(), &awss3.CreateBucketInput{Bucket: &bucket}); err != nil {
 		t.Fatal(err)
 	}
+	const writers = 32
 	work := make(chan int)
-	errs := make(chan error, 32)
-	for range 32 {
+	errs := make(chan error, writers)
+	for range writers {
 		go func() {
 			var err error
 			for i := range work {
@@ -185,14 +195,14 @@ func fill(t *testing.T, s *remote, bucket string, n int) {
 		work <- i
 	}
 	close(work)
-	for range 32 {
+	for range writers {
 		if err := <-errs; err != nil {
 			t.Fatal(err)
 		}
 	}
 }
 
-// syncTree uploads and downloads a tree with three clients, and compares.
+// syncTree lets three clients upload a tree and download it again. Each copy must equal the tree.
 func syncTree(t *testing.T, s *remote, tree string) {
 	s3cmd := newS3cmd(t, s)
 	rclone := newRclone(t, s)
@@ -234,7 +244,8 @@ func syncTree(t *testing.T, s *remote, tree string) {
 	}
 }
 
-// ranges reads parts of a large object across the borders of blocks, with a client and with curl.
+// ranges reads byte ranges of a large object, also across the borders of blocks. It uses the SDK
+// for Go and the AWS CLI.
 func ranges(t *testing.T, s *remote) {
 	c := newSDK(s).c
 	body := make([]byte, 20<<20+12345)
@@ -251,7 +262,7 @@ func ranges(t *testing.T, s *remote) {
 	n := int64(len(body))
 	for _, r := range []struct {
 		header     string
-		begin, end int64 // end is not included
+		begin, end int64 // the bytes that must come back; end is exclusive
 	}{
 		{"bytes=0-0", 0, 1}, {"bytes=4095-4096", 4095, 4097}, {"bytes=8388600-8388700", 8388600, 8388701},
 		{"bytes=16777215-16777216", 16777215, 16777217},

@@ -8,8 +8,9 @@ import (
 	"ostor/integration/conform"
 )
 
-// TestConformance runs the tables of package conform against separate processes. The packages s3
-// and nginx run the same tables against one process, as in ostor serve.
+// TestConformance runs the tables of package conform against separate processes. The test packages
+// s3 and nginx run the same tables with the gateway and the servers in one process, as in ostor
+// serve.
 func TestConformance(t *testing.T) {
 	t.Parallel()
 	s := onFUSE(t)

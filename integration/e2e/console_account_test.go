@@ -19,9 +19,9 @@ import (
 	"github.com/chromedp/chromedp/kb"
 )
 
-// customerTab returns a tab in which a customer with the buckets photos and reports is signed in.
-// The tab uses the loopback address, because aws and rclone must reach the endpoint that the pages
-// show.
+// customerTab opens a tab, and signs in as a customer who has the buckets photos and reports.
+// Unlike openConsole, it uses the loopback address, because aws and rclone must reach the endpoint
+// that the pages show.
 func customerTab(t *testing.T) (*tab, *remote) {
 	t.Helper()
 	s := onServe(t).customer(t, "ada@example.com")
@@ -32,7 +32,7 @@ func customerTab(t *testing.T) (*tab, *remote) {
 	return c, s
 }
 
-// press clicks on elements, one after the other, and waits for a text.
+// press clicks on elements, one after the other, and waits until the page shows the text want.
 func (c *tab) press(want string, selectors ...string) {
 	c.t.Helper()
 	for _, selector := range selectors {
@@ -41,26 +41,33 @@ func (c *tab) press(want string, selectors ...string) {
 	c.await(fmt.Sprintf("document.querySelector('main').innerText.includes(%q)", want))
 }
 
+// valueOf waits until a form field has a value, and returns the value.
 func (c *tab) valueOf(selector string) string {
 	c.t.Helper()
 	return c.await(fmt.Sprintf("document.querySelector(%q)?.value", selector)).(string)
 }
 
-// pastedClients is a home directory for aws and rclone. It has no settings but those that the test
-// has copied from the console.
+// pastedClients runs aws and rclone in a home directory that has only the settings which the
+// console has shown for a new key.
 type pastedClients struct {
-	t                 *testing.T
-	home              string
-	tryAWS, tryRclone string // the example commands that the page shows
-	aws, remote       string // the parts of these commands that choose the access key
+	t    *testing.T
+	home string
+
+	// tryAWS and tryRclone are the commands that the page suggests for trying the key.
+	tryAWS, tryRclone string
+
+	// aws is the start of tryAWS, with the options that select the key. remote is the name of
+	// rclone's remote for the key, with its colon.
+	aws, remote string
 }
 
-// paste copies the settings that the open page shows into the files that the page names.
+// paste copies the settings for aws and rclone from the open page into the configuration files that
+// the page names.
 func (p *pastedClients) paste(c *tab) {
 	p.t.Helper()
 	for _, card := range []string{"[data-client=aws-cli]", "[data-client=rclone]"} {
 		file := c.await("document.querySelector('" + card + " code').textContent")
-		p.run(true, "", fmt.Sprintf("mkdir -p $(dirname %s) && cat >>%[1]s <<'END'\n%sEND", file,
+		p.succeeds("", fmt.Sprintf("mkdir -p $(dirname %s) && cat >>%[1]s <<'END'\n%sEND", file,
 			c.valueOf(card+" textarea")))
 	}
 	p.tryAWS = c.valueOf("[data-client=aws-cli] input")
@@ -69,19 +76,34 @@ func (p *pastedClients) paste(c *tab) {
 	p.remote = regexp.MustCompile(`ostor-\w+:`).FindString(p.tryRclone)
 }
 
-func (p *pastedClients) run(succeeds bool, want, script string) {
+// succeeds runs a shell script, which must succeed and print want.
+func (p *pastedClients) succeeds(want, script string) {
 	p.t.Helper()
+	if out, err := p.run(script); err != nil || !strings.Contains(out, want) {
+		p.t.Errorf("%s: %v, want success with %q:\n%s", script, err, want, out)
+	}
+}
+
+// fails runs a shell script, which must fail and print want.
+func (p *pastedClients) fails(want, script string) {
+	p.t.Helper()
+	if out, err := p.run(script); err == nil || !strings.Contains(out, want) {
+		p.t.Errorf("%s: %v, want a failure with %q:\n%s", script, err, want, out)
+	}
+}
+
+func (p *pastedClients) run(script string) (string, error) {
 	cmd := exec.CommandContext(p.t.Context(), "sh")
 	cmd.Dir = p.home
 	cmd.Stdin = strings.NewReader(script + "\n")
 	cmd.Env = []string{"PATH=/usr/bin:/bin", "LANG=C.UTF-8", "HOME=" + p.home, "AWS_EC2_METADATA_DISABLED=true",
 		"AWS_PAGER=", "RCLONE_RETRIES=1"}
-	if out, err := cmd.CombinedOutput(); (err == nil) != succeeds || !strings.Contains(string(out), want) {
-		p.t.Errorf("%s: %v, want success %v with %q:\n%s", script, err, succeeds, want, out)
-	}
+	out, err := cmd.CombinedOutput()
+	return string(out), err
 }
 
-// TestConsoleKeyInThreeClicks makes restricted keys, and uses them with aws and rclone.
+// TestConsoleKeyInThreeClicks makes restricted keys in the console, and checks with aws and rclone
+// what each key may do. The first key must take only three clicks.
 func TestConsoleKeyInThreeClicks(t *testing.T) {
 	t.Parallel()
 	c, s := customerTab(t)
@@ -93,6 +115,8 @@ func TestConsoleKeyInThreeClicks(t *testing.T) {
 		}
 	}
 	const shown, denied = "Copy the secret key now", "AccessDenied"
+
+	// Make a key that may read one folder, and count the clicks.
 	c.await("(window.clicks = 0, addEventListener('mousedown', () => clicks++, true), true)")
 	earliest := time.Now().Truncate(time.Minute)
 	c.press("Your keys", "nav [href$=keys]", "[value=reports]")
@@ -103,7 +127,8 @@ func TestConsoleKeyInThreeClicks(t *testing.T) {
 	}
 	text := c.await("document.querySelector('.meaning').textContent").(string)
 	until, err := time.Parse("2 Jan 2006, 15:04 UTC.", strings.TrimPrefix(text, "Read reports/"+folder+"/, until "))
-	if made := until.AddDate(0, 0, -30); err != nil || made.Before(earliest) || made.After(time.Now()) {
+	made := until.AddDate(0, 0, -30) // By default, a key expires after 30 days.
+	if err != nil || made.Before(earliest) || made.After(time.Now()) {
 		t.Errorf("the page says %q (%v)", text, err)
 	}
 	c.usable("new key")
@@ -114,49 +139,52 @@ func TestConsoleKeyInThreeClicks(t *testing.T) {
 	}
 
 	p := &pastedClients{t: t, home: t.TempDir()}
-	// This file is large enough for an upload in two parts.
+	// The clients upload a file of this size in two parts.
 	if err := os.WriteFile(filepath.Join(p.home, "large"), make([]byte, 9<<20), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	p.paste(c)
 	const quoted = `"reports/Ada's \$HOME*"`
-	p.run(true, "q1.txt", p.tryAWS)
-	p.run(true, "q1.txt", p.tryRclone)
-	p.run(true, "figures", "rclone cat "+p.remote+quoted+"/q1.txt")
-	p.run(false, denied, p.aws+" s3 rm s3://"+quoted+"/q1.txt")
-	p.run(false, denied, "rclone copy large "+p.remote+quoted)
-	p.run(false, denied, "rclone cat "+p.remote+quoted+"-secret/pay.txt")
-	p.run(false, denied, "rclone lsf "+p.remote+"photos")
+	p.succeeds("q1.txt", p.tryAWS)
+	p.succeeds("q1.txt", p.tryRclone)
+	p.succeeds("figures", "rclone cat "+p.remote+quoted+"/q1.txt")
+	p.fails(denied, p.aws+" s3 rm s3://"+quoted+"/q1.txt")
+	p.fails(denied, "rclone copy large "+p.remote+quoted)
+	p.fails(denied, "rclone cat "+p.remote+quoted+"-secret/pay.txt")
+	p.fails(denied, "rclone lsf "+p.remote+"photos")
 
+	// Make a key that may write to one folder. It must not be able to change who has access.
 	c.press("Your keys", "a.primary", "[value=photos]", "[value=write]", "[value=never]")
 	c.do("type", chromedp.SendKeys(css("[name=folder]"), "phone"), chromedp.SendKeys(css("[name=label]"), "Camera"))
 	c.press(shown, "button[value=key]")
 	p.paste(c)
-	p.run(true, "upload:", p.aws+" s3 cp large s3://photos/phone/first")
-	p.run(true, "", "rclone copy large "+p.remote+"photos/phone")
-	p.run(true, "", "rclone moveto "+p.remote+"photos/phone/first "+p.remote+"photos/phone/moved")
-	p.run(true, "large\nmoved\n", p.tryRclone)
-	p.run(false, denied, p.aws+" s3api put-object-acl --bucket photos --key phone/large --acl public-read")
-	p.run(false, denied, p.aws+" s3api delete-bucket-policy --bucket photos")
+	p.succeeds("upload:", p.aws+" s3 cp large s3://photos/phone/first")
+	p.succeeds("", "rclone copy large "+p.remote+"photos/phone")
+	p.succeeds("", "rclone moveto "+p.remote+"photos/phone/first "+p.remote+"photos/phone/moved")
+	p.succeeds("large\nmoved\n", p.tryRclone)
+	p.fails(denied, p.aws+" s3api put-object-acl --bucket photos --key phone/large --acl public-read")
+	p.fails(denied, p.aws+" s3api delete-bucket-policy --bucket photos")
 
+	// Revoke that key, and make a personal key with an id and a secret of the user's choice.
 	c.press("Create bucket", ".brand")
-	c.await("history.back() || true") // Go back to the page that has shown the secret.
+	// Go back to the address of the page that has shown the secret key.
+	c.await("history.back() || true")
 	c.press("Your keys")
 	c.usable("keys")
 	c.confirmed("Key revoked", "[value=revoke]")
-	p.run(false, "InvalidAccessKeyId", p.tryRclone)
+	p.fails("InvalidAccessKeyId", p.tryRclone)
 	c.press("does not expire", "[data-open=new-personal-key]", "#new-personal-key summary")
 	c.do("choose a key", chromedp.SendKeys(css("#new-personal-key [name=access-key]"), "ada:laptop"),
 		chromedp.SendKeys(css("#new-personal-key [name=secret-key]"), "correct horse"))
 	c.press(shown, "[value=personal-key]")
 	p.paste(c)
-	p.run(true, "photos", p.tryAWS)
-	p.run(true, "photos", p.tryRclone)
+	p.succeeds("photos", p.tryAWS)
+	p.succeeds("photos", p.tryRclone)
 	c.check("the keys")
 }
 
-// confirmed clicks a button that asks for a confirmation. It declines the first time, and accepts
-// the second time.
+// confirmed tests a button that asks for confirmation. It clicks the button and answers no, which
+// must send no request. Then it clicks again, answers yes, and waits for the text want.
 func (c *tab) confirmed(want, button string) {
 	c.t.Helper()
 	c.await(`(window.asked = window.sent = 0, window.confirm = () => ++asked > 1,
@@ -168,7 +196,7 @@ func (c *tab) confirmed(want, button string) {
 	c.press(want, button)
 }
 
-// TestConsoleUsers makes a policy, a group and a user, and removes them.
+// TestConsoleUsers makes a policy, a group and a user in the console, and removes them again.
 func TestConsoleUsers(t *testing.T) {
 	t.Parallel()
 	c, _ := customerTab(t)
@@ -176,6 +204,8 @@ func TestConsoleUsers(t *testing.T) {
 		t.Helper()
 		c.do("type "+text, chromedp.SendKeys(css(selector), text))
 	}
+
+	// Make a policy. The editor must refuse invalid text, and keep it.
 	c.press("What does the policy allow", "nav [href$=policies]", "[data-open=new-policy]", "[value=photos]")
 	c.usable("policies")
 	c.press("New policy", "[value=draft]")
@@ -198,12 +228,14 @@ func TestConsoleUsers(t *testing.T) {
 	c.usable("policy")
 	c.confirmed("Version deleted", "[value=delete-version]")
 
+	// Make a group, and attach the policy.
 	c.press("Create a group", "nav [href$=groups]", "[data-open=new-group]")
 	write("[name=name]", "designers"+kb.Enter)
 	c.press("Group designers created")
 	write("select[name=attached]", "read")
 	c.press("Policy attached", "[value=attach]")
 
+	// Make a user with a group, an inline policy and a key. Then take these away again.
 	c.press("Create a user", "nav [href$=users]", "[data-open=new-user]")
 	c.usable("users")
 	write("[name=name]", "bob"+kb.Enter)
@@ -228,6 +260,7 @@ func TestConsoleUsers(t *testing.T) {
 	c.confirmed("Policy detached", "[value=detach]")
 	c.confirmed("Group designers deleted", "[value=delete]")
 
+	// Search for the user, and delete the user and the policy.
 	c.press("The account has 1 of", "nav [href$=users]")
 	write("[name=find]", "OBx")
 	c.press("No name matches")

@@ -17,8 +17,9 @@ import (
 	"github.com/chromedp/chromedp/kb"
 )
 
-// TestConsoleFileBrowser uses the browser of a bucket: it reads labels, sorts, searches, renames
-// and moves. Then it views the bucket as it was before these changes.
+// TestConsoleFileBrowser uses the console's file browser: it reads the access labels of buckets,
+// and sorts, searches, renames and moves objects. Then it views the bucket as it was before these
+// changes.
 func TestConsoleFileBrowser(t *testing.T) {
 	t.Parallel()
 	s := onServe(t)
@@ -35,11 +36,13 @@ func TestConsoleFileBrowser(t *testing.T) {
 	c.awaitText("#rows tr:last-child .access", "public")
 	c.usable("labels")
 
+	// Sort and search.
 	c.open(s.console + "/buckets/website")
 	c.do("largest first", chromedp.Click(css("#sort-Size")))
 	c.awaitNames("docs photos backup.tar.gz Übersicht.md config.json")
 	c.usable("sorted")
-	c.do("smallest first", chromedp.KeyEvent(kb.Enter)) // The column's heading still has the focus.
+	// The column heading keeps the focus, so Enter reverses the order.
+	c.do("smallest first", chromedp.KeyEvent(kb.Enter))
 	c.awaitNames("docs photos config.json Übersicht.md backup.tar.gz")
 	c.do("search", chromedp.SendKeys(css("[name=find]"), "BERS"))
 	c.awaitNames("docs/Members.txt Übersicht.md")
@@ -47,7 +50,9 @@ func TestConsoleFileBrowser(t *testing.T) {
 	c.awaitNames("Übersicht.md docs/Members.txt")
 	c.usable("search")
 
-	time.Sleep(time.Until(before.Add(time.Second))) // The dialog takes only whole seconds.
+	// Rename an object. Wait for the next second first, because the dialog for viewing an earlier
+	// time takes only whole seconds.
+	time.Sleep(time.Until(before.Add(time.Second)))
 	c.do("rename", chromedp.Click(css("[data-move='docs/Members.txt']")), chromedp.KeyEvent("Guide"+kb.Enter))
 	c.awaitText("#move [role=alert]", "already has an object")
 	c.usable("rename")
@@ -61,12 +66,15 @@ func TestConsoleFileBrowser(t *testing.T) {
 	c.do("rename it there", chromedp.Click(css(".tools [data-move]")), chromedp.KeyEvent("Manual"+kb.Enter))
 	c.awaitNames("Guide2.txt Manual.txt")
 
+	// Move a folder and an object to another bucket, which already has an object of that name.
 	c.open(s.console + "/buckets/website")
 	c.do("select", chromedp.Click(css("[value='photos/']")), chromedp.Click(css("[value='config.json']")))
 	c.usable("selection")
 	c.do("move", chromedp.Click(css(".bulk [data-move]")), chromedp.WaitReady(css("option[value=archive-00]")),
 		chromedp.SetValue(css("#move [name=bucket]"), "archive-00"))
 	c.usable("move")
+	// Delay the later requests of the move until release is called, so that its progress stays on
+	// the page.
 	c.await(`(window.send = fetch, window.held = new Promise((go) => { window.release = go }),
 		window.fetch = (url, o) => o?.body?.has('state') ? held.then(() => send(url, o)) : send(url, o), true)`)
 	c.do("begin", chromedp.Click(css("#move .primary")))
@@ -81,7 +89,8 @@ func TestConsoleFileBrowser(t *testing.T) {
 	c.do("back", chromedp.Click(css(".tools a:first-child")))
 	c.awaitNames("docs backup.tar.gz config.json Übersicht.md")
 
-	local := before.In(time.FixedZone("", 330*60))
+	// View the bucket as it was before the changes. The browser's time zone is UTC+05:30.
+	local := before.In(time.FixedZone("", (5*60+30)*60))
 	c.do("an earlier time", chromedp.Click(css("[data-open=past]")))
 	c.await(fmt.Sprintf("document.querySelector('[name=at]').value = %q", local.Format("2006-01-02T15:04:05")))
 	c.usable("time")
@@ -98,6 +107,7 @@ func TestConsoleFileBrowser(t *testing.T) {
 	c.check("the file browser")
 }
 
+// fillForBrowsing makes the buckets and objects that TestConsoleFileBrowser works on.
 func fillForBrowsing(t *testing.T, store sdk) {
 	t.Helper()
 	sure := func(_ any, err error) {
@@ -126,17 +136,20 @@ func fillForBrowsing(t *testing.T, store sdk) {
 	}
 }
 
+// awaitText waits until the first element that matches the selector contains the text.
 func (c *tab) awaitText(selector, text string) {
 	c.t.Helper()
 	c.await(fmt.Sprintf("document.querySelector(%q)?.textContent.includes(%q)", selector, text))
 }
 
+// awaitNames waits until the listing shows exactly these names, which are separated by spaces.
 func (c *tab) awaitNames(names string) {
 	c.t.Helper()
 	c.await(fmt.Sprintf("[...document.querySelectorAll('#rows bdi')].map((e) => e.textContent).join(' ') == %q", names))
 }
 
-// usable checks that the open page is accessible, and fits a phone.
+// usable checks that the open page is accessible, that it fits a phone, and that no text is cut
+// off.
 func (c *tab) usable(where string) {
 	c.t.Helper()
 	c.accessible(where)

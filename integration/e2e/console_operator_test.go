@@ -9,8 +9,8 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-// cutOff is a script that returns the placeholders, choices and hints that do not fit their boxes.
-// It opens each dialog and each collapsed section of the page for that, and closes them again.
+// cutOff is a script that returns the placeholders, options and hints that do not fit into their
+// boxes. It opens each dialog and each <details> element to measure them, and closes them again.
 const cutOff = `(() => {
 	const found = [], pen = document.createElement('canvas').getContext('2d');
 	const texts = '[placeholder], select, small, label, legend, summary, button, p, nav a';
@@ -54,8 +54,8 @@ func (c *tab) legible(where string) {
 	}
 }
 
-// TestConsoleOperator follows the operator into an account, and to a bucket's rules and the
-// backups.
+// TestConsoleOperator opens the operator's pages of the console: the users, groups and roles of a
+// customer's account, the rules of a bucket, and the backups.
 func TestConsoleOperator(t *testing.T) {
 	t.Parallel()
 	s := onServe(t)

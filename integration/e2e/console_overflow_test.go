@@ -24,7 +24,8 @@ import (
 	"ostor/internal/testkit/testhttp"
 )
 
-// These names are about as long as ostor allows. A browser finds no place to break them.
+// These names are about as long as ostor allows. They have no spaces or hyphens, at which a browser
+// could wrap them.
 var (
 	longBucket = strings.Repeat("bucket", 10)
 	longFolder = strings.Repeat("folder", 30)
@@ -35,23 +36,30 @@ var (
 
 const consolePages = "../../console/pages"
 
-// crowded is a cluster in trouble, with many hosts, long names, and petabytes.
+// crowded describes a cluster in trouble, with many hosts, long names, and petabytes of data.
 var crowded = scene{hosts: 40, hostName: strings.Repeat("storage", 8) + "%02d.example.com", scale: 2000,
 	digits: "000000000", problems: slices.Repeat([]admin.Problem{{Down: true, ID: "host-silent",
 		What:   "host " + longName + " has been silent for 3 hours, so clients can't use a part of their data",
 		Advice: "on that host, run: ostor cluster join /mnt/" + longFolder}}, 5),
 	notes: []admin.Note{{ID: "host-maintenance", What: "host " + longName + " is in maintenance: " + longFolder}}}
 
-// view says how to reach one page of the console.
+// view says how a test reaches one page of the console.
 type view struct {
-	page string   // the name of its template
-	path string   // "" for a page that only a single sign-on leads to
-	form []string // the names and values to post; nil for a GET
-	user string   // who signs in; "" for the operator
+	// page is the name of the page's template.
+	page string
+
+	// path is the URL path of the page. It is empty for a page that only single sign-on leads to.
+	path string
+
+	// form has pairs of a name and a value to post. If it is nil, the test sends a GET.
+	form []string
+
+	// user says who signs in. It is empty for the operator.
+	user string
 }
 
-// views has a view for each page of the console. In a path, ACCOUNT stands for the id of a
-// customer's account.
+// views has at least one entry for each page of the console. In a path, ACCOUNT stands for the id
+// of a customer's account.
 var views = func() []view {
 	bucket := "/buckets/" + longBucket
 	lifecycle := []string{"do", "add-lifecycle", "days", "30"}
@@ -109,8 +117,8 @@ var views = func() []view {
 	}
 }()
 
-// TestConsoleViewsCoverAllPages checks that views has each page. It needs no browser, so the quick
-// tests already notice a missing page.
+// TestConsoleViewsCoverAllPages checks that the table views has an entry for each page of the
+// console. It needs no browser, so the quick tests already fail if a new page is missing.
 func TestConsoleViewsCoverAllPages(t *testing.T) {
 	t.Parallel()
 	files, err := filepath.Glob(consolePages + "/*.html")
@@ -126,14 +134,15 @@ func TestConsoleViewsCoverAllPages(t *testing.T) {
 	}
 }
 
-// TestConsoleOverflow opens each page of a crowded store in windows of all sizes. With
-// OSTOR_SCREENSHOTS=DIR it also saves pictures of them.
+// TestConsoleOverflow checks that nothing overflows on any page of a crowded store, in windows of
+// all sizes. With OSTOR_SCREENSHOTS=DIR it also saves pictures of the pages.
 func TestConsoleOverflow(t *testing.T) {
 	t.Parallel()
 	s := onStage(t, crowded)
 	c := openTab(t)
 	users := c.crowd(s)
-	account := users["customer"].access[:16] // A personal key begins with the id of its user.
+	// A personal access key begins with the id of its user.
+	account := users["customer"].access[:16]
 	signedIn := "nobody"
 	for i, v := range views {
 		t.Run(v.page, func(t *testing.T) {
@@ -160,7 +169,8 @@ func TestConsoleOverflow(t *testing.T) {
 	}
 }
 
-// crowd fills a store, and returns the keys of its users.
+// crowd fills a store with accounts, buckets, rules and objects that have very long names. It
+// returns the keys of each user that the table views names.
 func (c *tab) crowd(s *remote) map[string]*remote {
 	c.t.Helper()
 	newKey := func(path string, form ...string) *remote {
@@ -170,6 +180,8 @@ func (c *tab) crowd(s *remote) map[string]*remote {
 	}
 	policy := fmt.Sprintf(`{"Statement":{"Effect":"Allow","Action":"s3:PutObject","Resource":"arn:aws:s3:::%s/%s/*"}}`,
 		longBucket, longFolder)
+
+	// The operator makes accounts, an operator group and an event target.
 	c.signIn(s.console, s)
 	customer := newKey("/admin/accounts", "email", longEmail)
 	users := map[string]*remote{"": s, "customer": customer}
@@ -183,6 +195,7 @@ func (c *tab) crowd(s *remote) map[string]*remote {
 	c.post("/admin/accounts/"+users["read-only"].access[:16], "do", "groups", "group", longName)
 	c.post("/admin/events", "do", "add", "name", longName, "url", "http://127.0.0.1:1/"+longFolder, "users", longEmail)
 
+	// The customer makes buckets, IAM entities, a key and the rules of a bucket.
 	c.signIn(s.console+"/login", customer)
 	c.post("/buckets", "name", longBucket, "versions", "1")
 	c.post("/buckets", "name", longBucket+"-2")
@@ -201,6 +214,7 @@ func (c *tab) crowd(s *remote) map[string]*remote {
 	c.post(settings, "do", "add-cors", "origins", "https://"+longName+".example.com", "method", "GET")
 	c.post(settings, "do", "tags", "name", longName, "value", longFolder)
 
+	// The customer uploads objects, and leaves one multipart upload unfinished.
 	client := customer.pageClient()
 	ctx := c.t.Context()
 	object := s3api.Object{Bucket: longBucket, Key: longKey}
@@ -211,7 +225,7 @@ func (c *tab) crowd(s *remote) map[string]*remote {
 	must.Succeed(c.t, err)
 	object.Key = longFolder + "s/beside"
 	must.Succeed(c.t, client.PutObject(ctx, object, nil, nil))
-	// With so many objects, a move and a deletion each need more than one request.
+	// With this many objects, the console needs more than one request to move or delete the folder.
 	for i := range 1300 {
 		object.Key = fmt.Sprint("many/", i)
 		must.Succeed(c.t, client.PutObject(ctx, object, nil, nil))
@@ -223,12 +237,13 @@ func (c *tab) crowd(s *remote) map[string]*remote {
 	return users
 }
 
+// pageClient returns a client of the kind that the console's pages use, with the keys of s.
 func (s *remote) pageClient() *s3api.Client {
 	return &s3api.Client{Endpoint: s.endpoint, Send: testhttp.Client.Do,
 		Keys: s3client.Keys{AccessKey: s.access, SecretKey: s.secret}}
 }
 
-// post is like submit, but fails the test if the console refuses the form.
+// post submits a form, and fails the test if the console refuses it.
 func (c *tab) post(path string, pairs ...string) {
 	c.t.Helper()
 	if refusal := c.submit(path, pairs...); refusal != "" {
@@ -236,8 +251,9 @@ func (c *tab) post(path string, pairs ...string) {
 	}
 }
 
-// submit sends a form, and shows the reply. It does not run the reply's automatic requests, so a
-// page that shows the progress of long work stays as it is. submit returns the text of a refusal.
+// submit posts a form with the given names and values, and shows the reply in the tab. The hx
+// triggers of the reply do not run, so a progress page stays as it is and does not continue its
+// work. submit returns the text of the page if the console has refused the form, and otherwise "".
 func (c *tab) submit(path string, pairs ...string) string {
 	c.t.Helper()
 	form := url.Values{}
@@ -253,7 +269,8 @@ func (c *tab) submit(path string, pairs ...string) string {
 	return refusal
 }
 
-// showTemplate shows a page without data in the frame of the login page.
+// showTemplate renders the template of a page that needs no data, and shows the result inside of
+// the login page's layout.
 func (c *tab) showTemplate(s *remote, page string) {
 	c.t.Helper()
 	functions := template.FuncMap{"icon": func(string) string { return "" }}
@@ -267,8 +284,9 @@ func (c *tab) showTemplate(s *remote, page string) {
 	c.await(fmt.Sprintf("Object.assign(document.querySelector('main'), {innerHTML: %s}).dataset.page = %q", text, page))
 }
 
-// overflowing is a script that returns the elements and texts that stick out of their visible box:
-// a cell, a card, a dialog or the window. It opens each collapsed section and each dialog for that.
+// overflowing is a script that returns the elements and texts which stick out of the visible box
+// around them: a cell, a card, a dialog or the window. It also opens each <details> element and
+// each dialog to check their content.
 const overflowing = `(() => {
 	const found = new Set(), range = document.createRange();
 	const boxes = 'td, th, button, .tag, .card, .chart, .problem, .notice, .health, .login, .figures div, dialog, main';
@@ -309,8 +327,8 @@ const overflowing = `(() => {
 	return [...found].slice(0, 3);
 })()`
 
-// windowWidths has a phone, a laptop and a wide screen. The others are just above the widths at
-// which the layout changes, where it has the least room.
+// windowWidths has the widths of a phone, a laptop and a wide screen, in pixels. The other widths
+// are just above the breakpoints of the layout, where the layout has the least room.
 var windowWidths = []int64{360, 740, 970, 1160, 1280, 2560}
 
 // fits fails the test if something overflows on the open page.
@@ -341,7 +359,7 @@ func (c *tab) screenshot(name string) {
 	}
 }
 
-// colours makes the browser prefer a scheme, dark or light.
+// colours makes the browser prefer a colour scheme: "dark" or "light".
 func (c *tab) colours(scheme string) {
 	c.t.Helper()
 	_, err := cdp.Call(c.ctx, chromedp.FromContext(c.ctx).Target, emulation.SetEmulatedMedia,

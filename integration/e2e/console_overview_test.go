@@ -26,7 +26,7 @@ func TestConsoleOverviewAboveTheFold(t *testing.T) {
 	planned := admin.Note{ID: "host-maintenance", What: "host node2 is in maintenance for another hour"}
 	for name, test := range map[string]struct {
 		scene
-		hosts int // how many hosts must be visible without scrolling
+		hosts int // the number of hosts that must be visible without scrolling
 	}{
 		"healthy":  {scene{hosts: 4, hostName: "node%d", scale: 1}, 4},
 		"degraded": {scene{hosts: 5, hostName: "node%d", scale: 1, problems: []admin.Problem{overdue}}, 5},
@@ -60,22 +60,23 @@ func TestConsoleOverviewAboveTheFold(t *testing.T) {
 	}
 }
 
-// awaitStagedLoad waits until the overview has all its parts. On a busy machine the first reply may
-// lack some.
+// awaitStagedLoad waits until the overview shows the load of the hosts and its chart. On a busy
+// machine, the first version of the page may lack them.
 func (c *tab) awaitStagedLoad() {
 	c.t.Helper()
 	c.await("document.querySelector('[data-label=Memory]') && document.querySelector('.chart')")
 }
 
-// TestConsoleOverviewRenews checks that an open overview updates itself while a client works, and
-// while the server restarts.
+// TestConsoleOverviewRenews checks that the open overview refreshes itself: while a client sends
+// requests, and while the server restarts.
 func TestConsoleOverviewRenews(t *testing.T) {
 	t.Parallel()
 	s := serve(t)
 	c := openTab(t)
 	c.signIn(s.console, s)
 	const requests = "parseFloat(document.querySelector('.glance .big').innerText)"
-	c.await(requests + " === 0") // The page's own requests do not count as load.
+	// The requests with which the page refreshes itself must not count as load.
+	c.await(requests + " === 0")
 	c.awaitText(".hosts", "1 gateway")
 	c.screenshot("overview-serve")
 	keepBusy(t, s.store.Client)
@@ -88,19 +89,20 @@ func TestConsoleOverviewRenews(t *testing.T) {
 	c.await("!document.querySelector('#alerts .problem') && document.querySelector('.health.well')")
 }
 
-// keepBusy sends requests until the test ends, so that each measurement of the load has some.
+// keepBusy sends requests until the test ends, so that no measurement of the load is zero.
 func keepBusy(t *testing.T, client rig.Client) {
 	var sending sync.WaitGroup
 	t.Cleanup(sending.Wait)
 	sending.Go(func() {
 		for pause.For(t.Context(), 200*time.Millisecond) == nil {
-			_, _ = client.Send(harness.Request{Method: "GET", URL: "/"}) // Tests may kill the server.
+			// Errors are expected, because the tests also kill the server.
+			_, _ = client.Send(harness.Request{Method: "GET", URL: "/"})
 		}
 	})
 }
 
-// TestConsoleOverviewOfCluster opens the overview of three hosts with agents, of which one has
-// clients. Then that host dies, and the operator announces its maintenance.
+// TestConsoleOverviewOfCluster checks the overview of three hosts with agents. Only one host gets
+// requests. Then that host dies, and the operator announces its maintenance.
 func TestConsoleOverviewOfCluster(t *testing.T) {
 	t.Parallel()
 	needClients(t)
@@ -127,8 +129,8 @@ func TestConsoleOverviewOfCluster(t *testing.T) {
 	c.screenshot("overview-cluster-maintenance")
 }
 
-// TestLoadOfGatewayWithoutAgent runs each service as a process of its own, without agents. No other
-// process knows the gateway then, so the gateway must report its own load.
+// TestLoadOfGatewayWithoutAgent checks that a gateway which runs without an agent reports its own
+// load. Each service is a separate process here, so no other process knows of the gateway.
 func TestLoadOfGatewayWithoutAgent(t *testing.T) {
 	t.Parallel()
 	store := programs(t).NewStore(t)

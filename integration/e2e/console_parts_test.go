@@ -8,8 +8,8 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-// TestConsoleParts checks that console/static/hx.js replaces parts of the page, without ever
-// loading another document.
+// TestConsoleParts checks how console/static/hx.js replaces parts of a page: in searches, links,
+// forms and the history. The browser must never load a whole new document.
 func TestConsoleParts(t *testing.T) {
 	t.Parallel()
 	s := onServe(t)
@@ -40,7 +40,8 @@ func TestConsoleParts(t *testing.T) {
 		t.Errorf("a broken policy is explained as %q", text)
 	}
 
-	// A double click sends one request, with the value of its button.
+	// A double click must send only one request, and that request must carry the value of the
+	// button.
 	c.click("[hx-get$='example=https']")
 	c.await("document.querySelector('#policy').value.includes('SecureTransport')")
 	if sent := c.await(`(() => {

@@ -16,8 +16,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// proxyConf has a server for each way in which people put nginx in front of the console. Everything
-// outside of a location that leads to ostor is another program, which answers 204.
+// proxyConf configures nginx with a server for each way in which people put it in front of the
+// console. A location that answers 204 stands for another program on the same site.
 const proxyConf = `daemon off;
 pid nginx.pid;
 error_log stderr crit;
@@ -79,18 +79,18 @@ http {
 }
 `
 
-// startProxy runs nginx with proxyConf in front of these URLs. It returns its ports for HTTP and
-// HTTPS.
+// startProxy runs nginx with proxyConf in front of the given URLs of S3 and the console. It returns
+// the ports on which nginx listens for HTTP and for HTTPS.
 func startProxy(t *testing.T, s3, console string) (plain, secure string) {
 	t.Helper()
 	dir := t.TempDir()
 	cmd := exec.Command("nginx", "-p", dir, "-c", "nginx.conf", "-e", "stderr")
-	// As root, nginx would run its workers as another user, who cannot write to dir.
+	// Under root, the workers of nginx would run as another user, who cannot write to dir.
 	if os.Getuid() == 0 {
 		cmd.Args = append(cmd.Args, "-g", "user root;")
 	}
-	// nginx inherits the listeners, so no other test can take their ports, and they accept
-	// connections before it has started.
+	// nginx inherits its listening sockets from the test. This way no other test can take their
+	// ports, and the sockets accept connections even before nginx has started.
 	cmd.Env = append(os.Environ(), "NGINX=3;4;")
 	var ports []string
 	for range 2 {
@@ -117,8 +117,8 @@ func startProxy(t *testing.T, s3, console string) (plain, secure string) {
 	return ports[0], ports[1]
 }
 
-// forwardPort passes the connections of a new port to the server at a URL, as ssh -L and docker -p
-// do. It returns the port.
+// forwardPort listens on a new port of host, and forwards all connections to the server at the URL
+// to, as ssh -L and docker -p do. It returns the new port.
 func forwardPort(t *testing.T, host, to string) string {
 	t.Helper()
 	l := harness.Listen(t, host)
@@ -126,7 +126,7 @@ func forwardPort(t *testing.T, host, to string) string {
 		for {
 			outer, err := l.Accept()
 			if err != nil {
-				return // The test has ended.
+				return // The test has ended, and has closed the listener.
 			}
 			inner, err := net.Dial("tcp", strings.TrimPrefix(to, "http://"))
 			if err != nil {
@@ -135,7 +135,8 @@ func forwardPort(t *testing.T, host, to string) string {
 			}
 			for _, pair := range [][2]net.Conn{{inner, outer}, {outer, inner}} {
 				go func() {
-					_, _ = io.Copy(pair[0], pair[1]) // After an error, the browser sees a closed connection.
+					// An error needs no handling: the browser sees that the connection is closed.
+					_, _ = io.Copy(pair[0], pair[1])
 					_ = pair[0].Close()
 				}()
 			}

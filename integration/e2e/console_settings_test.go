@@ -17,7 +17,8 @@ import (
 	"ostor/integration/internal/rig"
 )
 
-// clusterConsole starts hosts with agents, and signs in to the console of the first one.
+// clusterConsole starts the hosts of a cluster with their agents, and signs in to the console of
+// the first host. It returns the tab and the URL of the console.
 func clusterConsole(t *testing.T, cluster *rig.Cluster) (c *tab, home string) {
 	t.Helper()
 	first := cluster.Hosts[0]
@@ -29,7 +30,8 @@ func clusterConsole(t *testing.T, cluster *rig.Cluster) (c *tab, home string) {
 	first.Set("console", address)
 	cluster.Start(2, len(cluster.Hosts))
 	keys := cluster.CreateUser("operator@example.com", "-S").Keys
-	// Use a proxy, because the browser cannot reach the network of isolated hosts.
+	// The browser cannot reach the network of isolated hosts, so it goes through a proxy in this
+	// process.
 	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: address})
 	proxy.Transport = &http.Transport{DialContext: cluster.Dial, DisableKeepAlives: true}
 	front := httptest.NewServer(proxy)
@@ -39,7 +41,8 @@ func clusterConsole(t *testing.T, cluster *rig.Cluster) (c *tab, home string) {
 	return c, front.URL
 }
 
-// TestConsoleClusterSettings changes a setting for two hosts, of which one has its own value.
+// TestConsoleClusterSettings changes a cluster-wide setting in the console. One of the two hosts
+// overrides that setting with its own value.
 func TestConsoleClusterSettings(t *testing.T) {
 	t.Parallel()
 	needClients(t)

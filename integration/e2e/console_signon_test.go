@@ -26,8 +26,9 @@ import (
 	"ostor/internal/testkit/testhttp"
 )
 
-// startProvider runs the OpenID provider testdata/provider.mjs in a directory. The provider writes
-// cert.pem and client-secret there, and reads the claims of a person from SUBJECT.json.
+// startProvider runs the OpenID Connect provider testdata/provider.mjs in dir, and writes the files
+// cert.pem and client-secret there. The provider reads the claims of a person from the file
+// SUBJECT.json in dir.
 func startProvider(t *testing.T, dir, callback string) (issuer string) {
 	t.Helper()
 	cert, key, err := harness.LoopbackCertificate()
@@ -49,9 +50,9 @@ func startProvider(t *testing.T, dir, callback string) (issuer string) {
 	return issuer
 }
 
-// TestConsoleSignOn signs in at a real OpenID provider, with the configuration file of
-// docs/sign-on.md. For the browser, the provider and the console are different sites. The console
-// is below a path of nginx.
+// TestConsoleSignOn signs in to the console through a real OpenID Connect provider, with the
+// configuration file of docs/sign-on.md. The provider and the console are different sites, and
+// nginx serves the console below a path.
 func TestConsoleSignOn(t *testing.T) {
 	t.Parallel()
 	_, config, _ := strings.Cut(transcript.Read(t, "sign-on.md", "Set it up")[2][0].Command, "\n")
@@ -81,6 +82,8 @@ func TestConsoleSignOn(t *testing.T) {
 	}
 }
 
+// signOnJourney signs on to the console at the URL home three times, with different claims. dir is
+// the directory of the provider.
 func signOnJourney(c *tab, home, dir string) {
 	t := c.t
 	signOn := func(claims, then string) {
@@ -90,6 +93,8 @@ func signOnJourney(c *tab, home, dir string) {
 			chromedp.Click(css("#go")), chromedp.WaitVisible(css(then)))
 	}
 	says := c.awaitText
+
+	// As a member of the group storage-admins, alice may upload, rename and make keys.
 	folder := home + "/buckets/team?prefix=a%3Bb%20%27c%2F"
 	c.open(folder)
 	c.accessible("the login page")
@@ -107,6 +112,8 @@ func signOnJourney(c *tab, home, dir string) {
 	c.click("#rows .name a")
 	c.await("document.querySelector('.preview img')?.naturalWidth == 64")
 	c.awaitFile("document.querySelector('.tools a.primary').href", drawing)
+
+	// A share link must work during the session, and stop working when alice signs out.
 	c.click("[data-open=share]")
 	c.click("#share .primary")
 	says("#link", "ends when you sign out")
@@ -122,14 +129,18 @@ func signOnJourney(c *tab, home, dir string) {
 		body, err := io.ReadAll(reply.Body)
 		return err == nil && string(body) == drawing
 	}
-	before := works()
+	workedInSession := works()
 	c.click("#share [data-close]")
 	c.do("sign out", chromedp.Click(css(".who button")), chromedp.WaitVisible(css("[data-sign-on]")))
-	if after := works(); !before || after {
-		t.Errorf("the link works in the session: %v, and after it: %v", before, after)
+	if !workedInSession {
+		t.Error("the link does not work during the session")
+	}
+	if works() {
+		t.Error("the link still works after the session")
 	}
 	c.check("the session")
 
+	// Without the group, alice needs a verified email address, and may only read.
 	signOn(`"email": "alice@example.com", "email_verified": false`, ".problem:not([hidden])")
 	says(".problem", "no rule gives you access")
 	signOn(`"email": "alice@example.com", "email_verified": true`, ".who")
@@ -142,10 +153,11 @@ func signOnJourney(c *tab, home, dir string) {
 	}
 }
 
-// markup is a name with HTML in it, which the console must show as text.
+// markup is a name that looks like HTML. The console must show it as plain text.
 const markup = `<img src=x>"'&amp;`
 
-// workAsIAMUser renames a.svg in the open folder, finds it under both names, and makes a key.
+// workAsIAMUser renames a.svg in the open folder. It searches for the new name, and for the old
+// name at an earlier time. Then it makes a key and revokes it.
 func workAsIAMUser(c *tab) {
 	c.awaitNames("a.svg")
 	before := time.Now().UTC().Format(time.RFC3339Nano)

@@ -27,26 +27,34 @@ import (
 	"ostor/internal/testkit/storetest"
 )
 
-// stage is a proxy in front of a real gateway, which makes the cluster look larger and older than a
-// test could build it. The gateway still answers each request, and so decides who may see what. The
-// stage then replaces the replies about hosts and history, and enlarges the sizes in the other
-// replies.
+// stage wraps a real gateway, and pretends that the cluster is larger and older than a test could
+// build. The gateway still answers each request, so it decides who may see what. The stage then
+// replaces the replies about hosts and history, and enlarges the sizes in the other replies.
 type stage struct {
 	*gateway.Gateway
 	scene
 }
 
-// scene describes the cluster of a stage.
+// scene describes the made-up cluster that a stage reports.
 type scene struct {
-	hosts    int
-	hostName string  // the format of a host's name, with a verb for its number
-	scale    float64 // multiplies load, space and history; 1 is a small company
-	digits   string  // appended to each real size and count, to enlarge it
+	hosts int
+
+	// hostName is a format string that makes the name of a host from its number.
+	hostName string
+
+	// scale multiplies the load, the space and the history. 1 gives the figures of a small company.
+	scale float64
+
+	// digits are appended to each real size and count in a reply, to make it larger.
+	digits string
+
 	problems []admin.Problem
-	notes    []admin.Note // if there are any, the second host is in maintenance
+
+	// If there are notes, the second host is in maintenance.
+	notes []admin.Note
 }
 
-// onStage starts a store, and returns it with a console that shows a scene.
+// onStage starts a store, and a console that shows the made-up cluster of a scene.
 func onStage(t *testing.T, s scene) *remote {
 	t.Helper()
 	needClients(t)
@@ -83,17 +91,20 @@ func (s stage) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s.Gateway.ServeHTTP(actual, r)
 	body := sizeInReply.ReplaceAll(actual.Body.Bytes(), []byte("${0}"+s.digits))
 	if staged := s.reply(r, body); staged != nil && actual.Code == http.StatusOK {
-		body, _ = json.Marshal(staged) // These types can always be encoded.
+		// Marshal cannot fail for the types of the management API.
+		body, _ = json.Marshal(staged)
 	}
 	maps.Copy(w.Header(), actual.Header())
 	if r.Method != http.MethodHead {
 		w.Header().Set("Content-Length", strconv.Itoa(len(body)))
 	}
 	w.WriteHeader(actual.Code)
-	_, _ = w.Write(body) // The console may have stopped waiting.
+	// The write fails if the console has stopped waiting for the reply.
+	_, _ = w.Write(body)
 }
 
-// reply returns the invented reply to a request, or nil if the real reply is good enough.
+// reply returns the made-up reply to a request of the management API. It returns nil if the real
+// reply is good enough.
 func (s scene) reply(r *http.Request, actual []byte) any {
 	switch strings.TrimPrefix(r.URL.Path, admin.Prefix) {
 	case "/cluster":
@@ -118,8 +129,8 @@ func (s scene) host(i int) (id, name string) {
 	return fmt.Sprintf("%016x", i+1), fmt.Sprintf(s.hostName, i+1)
 }
 
-// isDown reports whether the scene has a problem that clients notice. In such a scene the last host
-// is silent, and the disks have damage.
+// isDown reports whether the scene has a problem that affects clients. In such a scene the last
+// host is silent, and the disks have damage.
 func (s scene) isDown() bool { return len(s.problems) > 0 && s.problems[0].Down }
 
 func (s scene) cluster() *admin.Cluster {
@@ -185,10 +196,10 @@ func (s scene) load() *admin.ClusterLoad {
 	return all
 }
 
-// history returns an invented history of usage, with a point for each day or hour that the request
-// asks for.
+// history makes up a usage history with a point for each day or hour that the request asks for.
 func (s scene) history(r *http.Request) *admin.UsageHistory {
-	from, _ := time.Parse(time.RFC3339, r.URL.Query().Get("from")) // The gateway has checked the time.
+	// The gateway has already checked the format of this parameter.
+	from, _ := time.Parse(time.RFC3339, r.URL.Query().Get("from"))
 	h := &admin.UsageHistory{Step: "day"}
 	step := 24 * time.Hour
 	if time.Since(from) < 8*step {
@@ -219,11 +230,13 @@ func (s scene) backups() *admin.BackupList {
 		Time: last, Verified: last.Add(-5 * time.Hour), Overdue: s.isDown(), Damaged: s.isDown(), Failing: s.isDown()}}
 }
 
-// config returns the real configuration with a long value for each setting, and with hosts that
-// differ or wait for a restart.
+// config changes the real reply about the settings so that it needs much room. Each setting gets a
+// long value, a host that overrides it, and a host that waits for a restart.
 func (s scene) config(actual []byte) *admin.Config {
 	config := &admin.Config{}
-	_ = json.Unmarshal(actual, config) // This fails for a refusal, whose text is not replaced.
+	// If actual is a refusal, it cannot be decoded. That does no harm, because ServeHTTP replaces
+	// only successful replies.
+	_ = json.Unmarshal(actual, config)
 	for i := range s.hosts {
 		_, name := s.host(i)
 		config.Restart = append(config.Restart, name)

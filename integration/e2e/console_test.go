@@ -39,8 +39,9 @@ type tab struct {
 	ctx context.Context
 
 	mu sync.Mutex
-	// problems has what the browser has logged: errors of scripts, and content that a security
-	// policy has blocked.
+
+	// problems are the errors that the browser has logged, such as exceptions in scripts and
+	// content that a security policy has blocked.
 	problems []string
 }
 
@@ -48,8 +49,8 @@ type tab struct {
 func openConsole(t *testing.T, s *remote) *tab {
 	t.Helper()
 	c := openTab(t)
-	// Use a host name, because browsers trust loopback addresses as they trust HTTPS. With a name,
-	// they treat the console as one on another machine.
+	// Browsers trust loopback addresses as they trust HTTPS. Use a host name instead, so that the
+	// browser behaves as it would on another machine.
 	s.console = strings.Replace(s.console, "127.0.0.1", "nas.test", 1)
 	c.signIn(s.console+"/buckets", s)
 	return c
@@ -63,13 +64,17 @@ func (c *tab) signIn(url string, s *remote) {
 		chromedp.WaitVisible(css(".who")))
 }
 
+// openTab starts Chromium with an empty tab, and records the errors that it logs. All host names
+// that end in .test lead to 127.0.0.1.
 func openTab(t *testing.T) *tab {
 	t.Helper()
 	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath("/usr/bin/chromium"),
 		chromedp.WindowSize(1280, 900), chromedp.UserDataDir(t.TempDir()),
 		chromedp.Flag("disable-gpu", true), // An emulated GPU costs much processor time.
 		chromedp.Flag("host-resolver-rules", "MAP *.test 127.0.0.1"), chromedp.IgnoreCertErrors)
-	if os.Getuid() == 0 { // As root, Chromium starts only without its sandbox.
+	// Chromium cannot use its sandbox as root, and refuses to start unless the sandbox is turned
+	// off.
+	if os.Getuid() == 0 {
 		options = append(options, chromedp.NoSandbox)
 	}
 	ctx, cancel := chromedp.NewExecAllocator(t.Context(), options...)
@@ -84,11 +89,14 @@ func openTab(t *testing.T) *tab {
 		case *runtime.EventExceptionThrown:
 			c.problems = append(c.problems, fmt.Sprintf("%+v", e.ExceptionDetails))
 		case *log.EventEntryAdded:
-			// Over plain HTTP, Chromium logs that it ignores this header, which is no problem.
+			// Skip one harmless error: over plain HTTP, Chromium logs that it ignores the header
+			// Cross-Origin-Opener-Policy.
 			if e.Entry.Level == log.EntryLevelError && !strings.Contains(e.Entry.Text, "Cross-Origin-Opener-Policy") {
 				c.problems = append(c.problems, fmt.Sprintf("%+v", e.Entry))
 			}
-		case *page.EventJavascriptDialogOpening: // The browser asks "Leave site?" while an upload runs.
+		case *page.EventJavascriptDialogOpening:
+			// Accept the question "Leave site?", which comes while an upload runs. If this call
+			// fails, the test times out while it waits for the next page.
 			go func() {
 				_, _ = cdp.Call(ctx, chromedp.FromContext(ctx).Target, page.HandleJavaScriptDialog,
 					page.HandleJavaScriptDialogParams{Accept: true})
@@ -102,6 +110,8 @@ func openTab(t *testing.T) *tab {
 
 type css = chromedp.CSS
 
+// do runs steps in the browser. If one fails, it ends the test with a message that begins with
+// what, and that has the text of the page.
 func (c *tab) do(what string, steps ...chromedp.Action[chromedp.Void]) {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(c.ctx, rig.Timeout)
@@ -123,7 +133,7 @@ func (c *tab) open(url string) string {
 	return text
 }
 
-// await waits until a JavaScript expression has a value that counts as true, and returns that.
+// await waits until a JavaScript expression has a truthy value, and returns the value.
 func (c *tab) await(expression string) any {
 	c.t.Helper()
 	value, err := chromedp.Run(c.ctx, chromedp.Poll[any](expression, chromedp.WithPollingTimeout(rig.Timeout)))
@@ -145,8 +155,8 @@ func (c *tab) check(where string) {
 	c.problems = nil
 }
 
-// accessible fails the test if the open page lacks something for screen readers and keyboards, by
-// the rules of axe-core.
+// accessible fails the test if the open page breaks one of axe-core's accessibility rules, such as
+// those for screen readers and keyboards.
 func (c *tab) accessible(where string) {
 	c.t.Helper()
 	axe, err := os.ReadFile(filepath.Join(installed(c.t, "OSTOR_WEB"), "axe-core/axe.min.js"))
@@ -198,6 +208,8 @@ func TestConsolePages(t *testing.T) {
 		c.legible(path)
 		c.check(path)
 	}
+
+	// The preview of an SVG image must show the image, and must not run its script.
 	c.open(s.console + object + "b.svg")
 	if width := c.await("document.querySelector('.preview img').naturalWidth"); width != 64.0 {
 		t.Errorf("the image has a width of %v", width)
@@ -207,7 +219,7 @@ func TestConsolePages(t *testing.T) {
 	}
 	c.check("an image")
 
-	// A lifecycle rule for the whole bucket is saved only after a question.
+	// The console must ask for confirmation before it saves a lifecycle rule for the whole bucket.
 	const form = "details:has([value=add-lifecycle]) "
 	ask := chromedp.Steps(chromedp.Click(css(form+"summary")), chromedp.SendKeys(css(form+"[name=days]"), "30"),
 		chromedp.Click(css(form+"button")), chromedp.WaitVisible(css(".empty button.danger")))
@@ -222,7 +234,8 @@ func TestConsolePages(t *testing.T) {
 	c.check("the question")
 }
 
-// TestConsoleLargeUpload uploads 2 GiB through the page, and reloads it in the middle.
+// TestConsoleLargeUpload uploads 2 GiB through the console, and reloads the page in the middle of
+// the upload.
 func TestConsoleLargeUpload(t *testing.T) {
 	t.Parallel()
 	s := onServe(t)
@@ -233,7 +246,8 @@ func TestConsoleLargeUpload(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = f.Close() }()
-	for at := int64(0); at < size; at += 50e6 { // The rest of the file is a hole.
+	// Make a sparse file, with a few bytes every 50 MB.
+	for at := int64(0); at < size; at += 50e6 {
 		if _, err := fmt.Fprintf(io.NewOffsetWriter(f, at), "bytes from %d", at); err != nil {
 			t.Fatal(err)
 		}
@@ -247,16 +261,18 @@ func TestConsoleLargeUpload(t *testing.T) {
 		chromedp.SetUploadFiles(css("[data-files]"), []string{name}))
 	c.do("begin", choose)
 	c.await("+(document.querySelector('#uploads progress') || {}).value > 200e6")
-	// The upload must resume where it was, so the first part that it sends is not part 1.
+	// After the reload, the upload resumes where it was, and does not begin with part 1 again.
 	c.do("reload", choose)
 	const listed = "[...document.querySelectorAll('#rows .name')].some((e) => e.textContent.includes('large.img'))"
-	for sent := 400e6; sent < size; sent += 200e6 { // Wait in steps, each with its own timeout.
+	// Wait in steps of 200 MB, so that each step has its own timeout.
+	for sent := 400e6; sent < size; sent += 200e6 {
 		c.await(fmt.Sprintf("%s || +(document.querySelector('#uploads progress') || {}).value > %.0f", listed, sent))
 	}
 	c.await(listed)
 	c.check("the upload")
 
-	want, got := sha256.New(), sha256.New()
+	want := sha256.New()
+	got := sha256.New()
 	if _, err := io.Copy(want, io.NewSectionReader(f, 0, size)); err != nil {
 		t.Fatal(err)
 	}
@@ -270,7 +286,8 @@ func TestConsoleLargeUpload(t *testing.T) {
 	}
 }
 
-// TestConsoleLargeFolder looks at a folder with 100,000 objects.
+// TestConsoleLargeFolder checks that the console copes with a folder of 100,000 objects: it
+// scrolls, searches and sorts, and interrupts a move and a deletion.
 func TestConsoleLargeFolder(t *testing.T) {
 	t.Parallel()
 	const number = 100_000
@@ -313,7 +330,8 @@ func TestConsoleLargeFolder(t *testing.T) {
 	c.do("find", chromedp.SendKeys(css("[name=find]"), "19999"))
 	c.await(rows + " == 10")
 	c.do("search the rest", chromedp.Click(css("#rows .more button")))
-	c.await("document.querySelector('#rows .none') && " + rows + " == 11") // and 119999
+	// The search in the rest of the folder finds one more name: 119999.
+	c.await("document.querySelector('#rows .none') && " + rows + " == 11")
 	c.open(s.console + "/buckets/many?prefix=logs/&sort=-time")
 	c.awaitText("#listing .problem", "only the first batch")
 	c.usable("a batch")
@@ -329,7 +347,8 @@ func TestConsoleLargeFolder(t *testing.T) {
 	c.do("delete it", chromedp.Click(css("#rows input")), chromedp.Click(css(".bulk button")))
 	c.awaitText("h1", "Delete ")
 	c.click(".empty button.danger")
-	// Each batch replaces the page, so one script must find the link and click it.
+	// The page is replaced after each batch of deletions, so the same script must find the link and
+	// click it.
 	c.await("document.querySelector('[data-work]') && " +
 		"(document.querySelector('.side [href$=buckets]').click() || true)")
 	c.await("document.querySelector('h1').textContent == 'Buckets' && window.stopped")
@@ -338,8 +357,8 @@ func TestConsoleLargeFolder(t *testing.T) {
 	}
 }
 
-// TestConsoleBack uses the browser's back button to return to the page of an object that was
-// deleted.
+// TestConsoleBack deletes an object and presses the browser's Back button. The console must say
+// that the object does not exist.
 func TestConsoleBack(t *testing.T) {
 	t.Parallel()
 	s := onServe(t)
@@ -381,7 +400,8 @@ func TestConsoleForms(t *testing.T) {
 	create("There is already a bucket taken")
 	c.await("document.querySelector('[data-visitor]').dataset.visitor = 'another'")
 	create("You are now signed in as admin@ostor.local")
-	c.await("fetch('/logout', {method: 'POST'}).then(() => true)") // Sign out, as another tab would.
+	// Sign out behind the page's back, as another tab would do.
+	c.await("fetch('/logout', {method: 'POST'}).then(() => true)")
 	create("You are signed out")
 
 	c.do("close with the keyboard", chromedp.KeyEvent(kb.Escape))
@@ -423,7 +443,8 @@ func TestConsoleOnPhone(t *testing.T) {
 	}
 }
 
-// TestConsoleUploadOverRestart restarts the server in the middle of an upload.
+// TestConsoleUploadOverRestart checks that an upload in the console survives a restart of the
+// server.
 func TestConsoleUploadOverRestart(t *testing.T) {
 	t.Parallel()
 	s := serve(t)

@@ -12,7 +12,7 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-// choose clicks a button in the list of uploads.
+// choose clicks the button with the given text in the list of uploads.
 func (c *tab) choose(text string) {
 	c.t.Helper()
 	c.await(fmt.Sprintf(`(() => {
@@ -23,7 +23,7 @@ func (c *tab) choose(text string) {
 	c.do(text, chromedp.Click(css("#chosen")))
 }
 
-// upload chooses new files of one size.
+// upload creates files with the given names and size, and chooses them for upload on the open page.
 func (c *tab) upload(size int64, names ...string) {
 	c.t.Helper()
 	dir := c.t.TempDir()
@@ -42,8 +42,8 @@ func (c *tab) upload(size int64, names ...string) {
 	c.do("upload", chromedp.SetUploadFiles(css("[data-files]"), files))
 }
 
-// pauseUploads keeps the bytes of uploads from leaving the browser, until the test calls the page's
-// function release.
+// pauseUploads makes the browser delay the requests of uploads, until the test calls the JavaScript
+// function release. The JavaScript map held has the delayed requests.
 func (c *tab) pauseUploads() {
 	c.t.Helper()
 	c.await(`(() => {
@@ -60,7 +60,8 @@ func (c *tab) pauseUploads() {
 	})()`)
 }
 
-// TestConsoleUploadQuestions uploads as a user who may only write to one folder.
+// TestConsoleUploadQuestions checks the questions that the console asks when an upload would
+// replace an object, and the buttons that cancel uploads. The user may only write to one folder.
 func TestConsoleUploadQuestions(t *testing.T) {
 	t.Parallel()
 	const large = 17 << 20
@@ -90,6 +91,7 @@ func TestConsoleUploadQuestions(t *testing.T) {
 	c.click("#rows .name a")
 	c.awaitText("main", "You may upload to it")
 
+	// Upload files whose names are already taken, and give each possible answer.
 	c.upload(1, "a", "b", "c")
 	c.awaitText("#uploads", "3 files uploaded")
 	c.upload(2, "a")
@@ -106,8 +108,8 @@ func TestConsoleUploadQuestions(t *testing.T) {
 	c.awaitText("#uploads", "0 uploaded, 2 skipped")
 	stored("a 1 b 3 c 3 d 3")
 
-	// Somebody else creates an object with the same key while the parts are being sent, and the
-	// user opens other pages meanwhile.
+	// Somebody else creates an object of the same name while the parts are being uploaded.
+	// Meanwhile the user has gone to another page. The console must still ask.
 	for _, answer := range []struct{ button, key, result string }{
 		{"Skip", "e", "1 skipped"}, {"Replace", "f", "f uploaded"},
 	} {
@@ -124,6 +126,7 @@ func TestConsoleUploadQuestions(t *testing.T) {
 		c.awaitText("main", "You may upload to it")
 	}
 
+	// Cancel one running upload, and then all others. No unfinished upload may be left.
 	c.pauseUploads()
 	c.upload(large, "g", "h", "i", "j", "k", "l")
 	c.await("held.size == 4")

@@ -19,13 +19,12 @@ import (
 	"ostor/integration/internal/rig"
 )
 
-// drawing is an SVG image with a script. If that script runs, it leaves a trace that the test can
-// see.
+// drawing is an SVG image with a script. If the script runs, it sets localStorage.stolen.
 const drawing = `<svg xmlns="http://www.w3.org/2000/svg" width="64" height="48">` +
 	`<script>localStorage.stolen = 1</script></svg>`
 
-// TestConsoleWays uses the console in the same way over each route by which a browser can reach it,
-// such as proxies and forwarded ports. No route may need a setting of ostor.
+// TestConsoleWays does the same steps in the console for each way in which a browser can reach it,
+// such as tunnels, proxies and paths. All of these must work without a setting in ostor.
 func TestConsoleWays(t *testing.T) {
 	t.Parallel()
 	s := serve(t)
@@ -38,7 +37,7 @@ func TestConsoleWays(t *testing.T) {
 	c := openTab(t)
 	for _, way := range []struct {
 		name, home string
-		warns      bool // the console warns that share links need --public-url
+		warns      bool // whether the console warns that share links need --public-url
 	}{
 		{"another name", "http://nas.test:" + portOf(s.console) + "/", false},
 		{"mapped port", "http://mapped.test:" + forwardPort(t, "127.0.0.1", s.console) + "/", true},
@@ -94,15 +93,16 @@ func TestConsoleWays(t *testing.T) {
 		chromedp.WaitVisible(css("[data-shared-origin]")), chromedp.WaitReady(css(".login button:disabled")))
 }
 
-// click waits until the page's scripts run, and then clicks an element. Before that, a link would
-// load a whole new page.
+// click waits until the scripts of the page have loaded, and then clicks an element. Without the
+// scripts, a click on a link would load a whole page.
 func (c *tab) click(selector string) {
 	c.t.Helper()
 	c.await(fmt.Sprintf("document.readyState == 'complete' && !!document.querySelector(%q)", selector))
 	c.do(selector, chromedp.Click(css(selector)))
 }
 
-// newTab opens another tab of the same browser. Its problems are not recorded.
+// newTab opens another tab of the same browser. The errors that the browser logs in the new tab are
+// not recorded.
 func (c *tab) newTab() *tab {
 	ctx, cancel := chromedp.NewContext(c.ctx)
 	c.t.Cleanup(cancel)
@@ -112,7 +112,8 @@ func (c *tab) newTab() *tab {
 	return &tab{t: c.t, ctx: ctx}
 }
 
-// awaitFile downloads the URL that an expression returns, and compares it with a text.
+// awaitFile downloads a file in the browser, and checks that its content is want. url is a
+// JavaScript expression that gives the address.
 func (c *tab) awaitFile(url, want string) {
 	c.t.Helper()
 	got, err := chromedp.Run(c.ctx, chromedp.Evaluate[string](fmt.Sprintf("fetch(%s).then((r) => r.text())", url),
@@ -122,8 +123,8 @@ func (c *tab) awaitFile(url, want string) {
 	}
 }
 
-// TestConsoleHostileFiles stores an HTML page and an image that contain scripts, and opens their
-// preview URLs directly. The browser must save both files, and run no script.
+// TestConsoleHostileFiles uploads an HTML page and an SVG image that have scripts, and opens the
+// URLs of their previews directly. The browser must save the files, and must not run the scripts.
 func TestConsoleHostileFiles(t *testing.T) {
 	t.Parallel()
 	s := onServe(t)
@@ -150,6 +151,7 @@ func TestConsoleHostileFiles(t *testing.T) {
 	}
 }
 
+// saveFilesIn makes the browser save downloads in dir without asking.
 func (c *tab) saveFilesIn(dir string) {
 	c.t.Helper()
 	if _, err := cdp.Call(c.ctx, chromedp.FromContext(c.ctx).Target, browser.SetDownloadBehavior,
@@ -177,8 +179,8 @@ func (c *tab) awaitSaved(expression string) {
 	}
 }
 
-// TestConsoleFailedUpload uploads through an nginx with its default limit of 1 MB for each request.
-// The page must say what is wrong, and abort the upload.
+// TestConsoleFailedUpload uploads through an nginx that limits each request to 1 MB, as nginx does
+// by default. The page must say what is wrong, and must let the user abort the upload.
 func TestConsoleFailedUpload(t *testing.T) {
 	t.Parallel()
 	s := onServe(t)

@@ -15,7 +15,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// TestCustomersPage follows docs/customers.md, and then the examples of its reference.
+// TestCustomersPage runs the commands of docs/customers.md, and then those of
+// docs/reference/iam.md.
 func TestCustomersPage(t *testing.T) {
 	t.Parallel()
 	s := onServe(t).customer(t, "customer@example.com")
@@ -25,8 +26,9 @@ func TestCustomersPage(t *testing.T) {
 	r.FollowPage("reference/iam.md")
 }
 
-// TestUsageForABill follows the section of docs/administration.md about bills, whose commands print
-// something only after an hour has ended. integration/packages follows the other sections.
+// TestUsageForABill follows the section of docs/administration.md about usage for a bill. That
+// section shows figures only after a full hour has passed, so the test records the usage itself,
+// with a clock that is ahead. integration/packages follows the other sections.
 func TestUsageForABill(t *testing.T) {
 	t.Parallel()
 	s := serve(t)
@@ -52,8 +54,8 @@ func TestUsageForABill(t *testing.T) {
 	}
 }
 
-// accountReader returns a reader of the manual that runs all commands on the store's host,
-// including those that the manual runs on a customer's computer.
+// accountReader returns a reader that follows pages of the manual. It runs all commands on this
+// machine, whether a page means them for the server or for the user's own computer.
 func accountReader(t *testing.T, s *remote) *transcript.Reader {
 	home := t.TempDir()
 	env := append(clientEnvironment(t, home), "OSTOR_MOUNT="+s.store.Dir, "OSTOR_LOCAL_DIR="+s.store.LocalDir,
@@ -67,9 +69,9 @@ func accountReader(t *testing.T, s *remote) *transcript.Reader {
 	}).Fill("127.0.0.1:9000", s.host(t))
 }
 
-// TestClientTerraformIAM lets Terraform's AWS provider create, change and destroy the resources of
-// testdata/terraform-iam. A plan afterwards must have no changes, and the new access key must have
-// the rights that it was given.
+// TestClientTerraformIAM checks that Terraform's AWS provider can create, change and destroy the
+// resources of testdata/terraform-iam. After each apply, a plan must show no changes. The new
+// access key must have the rights that it was given.
 func TestClientTerraformIAM(t *testing.T) {
 	t.Parallel()
 	home := t.TempDir()

@@ -18,21 +18,28 @@ import (
 	"ostor/internal/testkit/testhttp"
 )
 
-// TestCyberduckPage imitates Cyberduck, which our package sources lack. It connects as the profile
-// in docs/clients/cyberduck.md says. It then sends the requests with which Cyberduck's source
-// browses, uploads and renames. In these requests, a slash follows the name of the bucket.
+// TestCyberduckPage stands in for Cyberduck, which our package sources lack. It connects as the
+// profile in docs/clients/cyberduck.md says, and sends the kinds of requests that Cyberduck's
+// source has for browsing, uploading and renaming. In these requests, a slash follows the name of
+// the bucket.
 func TestCyberduckPage(t *testing.T) {
 	t.Parallel()
 	profile := cyberduckProfile(t)
-	if profile["Protocol"] != "s3" || profile["Vendor"] == "" || profile["Description"] == "" ||
-		profile["s3.bucket.virtualhost.disable"] != "true" {
-		t.Fatalf("the profile lacks a required key, or path style: %v", profile)
+	for _, key := range []string{"Vendor", "Description"} {
+		if profile[key] == "" {
+			t.Fatalf("the profile lacks the required key %s: %v", key, profile)
+		}
+	}
+	if profile["Protocol"] != "s3" || profile["s3.bucket.virtualhost.disable"] != "true" {
+		t.Fatalf("the profile does not select S3 with path style: %v", profile)
 	}
 	s := serve(t, "--region", "us-east-1")
 	endpoint := profile["Scheme"] + "://" + strings.Replace(
 		net.JoinHostPort(profile["Default Hostname"], profile["Default Port"]), "127.0.0.1:9000", s.host(t), 1)
 
-	// send returns the reply to "METHOD TARGET", which must be a success that matches want.
+	// send sends a request of the form "METHOD TARGET". The reply must be a success, and its body
+	// must match the regular expression want. send returns the reply's header, and the match with
+	// its groups.
 	send := func(request, body, want string, header ...string) (http.Header, []string) {
 		t.Helper()
 		method, target, _ := strings.Cut(request, " ")
@@ -47,7 +54,7 @@ func TestCyberduckPage(t *testing.T) {
 		return reply.Header, found
 	}
 
-	// Create a bucket with versions, and a folder in it.
+	// Create a bucket with versioning, and a folder in it.
 	send("PUT /duck/", "", "^$", "X-Amz-Acl: private")
 	send("GET /", "", "<Name>duck</Name>")
 	send("GET /duck/?location", "", "<LocationConstraint")
@@ -57,8 +64,8 @@ func TestCyberduckPage(t *testing.T) {
 	send("PUT /duck/dir/", "", "^$", "Content-Type: application/x-directory")
 	send("GET /duck/?encoding-type=url&max-keys=1000&prefix&delimiter=%2F", "", "<CommonPrefixes><Prefix>dir/<")
 
-	// Upload in parts. Cyberduck first searches for an upload to resume, and computes the ETag
-	// itself.
+	// Upload a file in parts. Cyberduck looks for an unfinished upload to resume, and computes the
+	// ETag itself.
 	_, id := send("POST /duck/dir/a?uploads", "", "<UploadId>(.*?)<")
 	upload := "/duck/dir/a?uploadId=" + id[1]
 	part, _ := send("PUT "+upload+"&partNumber=1", "quack", "^$", "Expect: 100-continue")
@@ -80,7 +87,8 @@ func TestCyberduckPage(t *testing.T) {
 	send("GET /duck/dir/a?versionId="+old[1], "", "^quack$")
 }
 
-// cyberduckProfile returns the keys and the properties of the profile on the page.
+// cyberduckProfile returns the keys and the properties of the connection profile in
+// docs/clients/cyberduck.md.
 func cyberduckProfile(t *testing.T) map[string]string {
 	t.Helper()
 	page, err := os.ReadFile("../../docs/clients/cyberduck.md")

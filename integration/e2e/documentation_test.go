@@ -19,8 +19,8 @@ import (
 	"ostor/integration/conform"
 )
 
-// questions has what people search for, each with the page that has the answer. That page must be
-// among the first five results.
+// questions maps what people search for to the page that has the answer. That page must be among
+// the first five results of the search.
 var questions = map[string]string{
 	"how do I delete a user":         "administration.html",
 	"make an access key":             "administration.html",
@@ -57,7 +57,7 @@ func TestDocumentation(t *testing.T) {
 			IndexDocument: &types.IndexDocument{Suffix: ptr("index.html")}}}); err != nil {
 		t.Fatal(err)
 	}
-	files := os.DirFS("../../dist/site") // `make site` builds it.
+	files := os.DirFS("../../dist/site") // `make site` builds this directory.
 	if err := fs.WalkDir(files, ".", func(name string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
 			return err
@@ -99,7 +99,8 @@ func TestDocumentation(t *testing.T) {
 	b.check("local files")
 }
 
-// search returns the pages of the sections that the search of the documentation finds.
+// search types a question into the search field of the documentation, and returns the page of each
+// result.
 func (c *tab) search(question string) (pages []string) {
 	c.t.Helper()
 	found := c.await(fmt.Sprintf(`(() => {

@@ -39,14 +39,14 @@ func programs(t *testing.T) rig.Programs {
 // domains are the domains of the gateways. Clients can also use the address.
 var domains = []string{"--domain", "s3.localhost", "--website-domain", conform.WebsiteDomain}
 
-// onServe is the first wiring: `ostor serve` on a local directory.
+// onServe starts a store in the simplest wiring: `ostor serve` on a local directory.
 func onServe(t *testing.T) *remote {
 	t.Helper()
 	return serve(t, domains...)
 }
 
-// onFUSE is the second wiring: two name servers, three object servers and a gateway are separate
-// processes on a FUSE mount.
+// onFUSE starts a store on a FUSE mount. Its two name servers, three object servers and its gateway
+// are separate processes.
 func onFUSE(t *testing.T) *remote {
 	t.Helper()
 	store, _ := newStoreOnFUSE(t)
@@ -66,7 +66,8 @@ func serve(t *testing.T, flags ...string) *remote {
 	return remoteOf(store)
 }
 
-// newStoreOnFUSE mounts the simulator, and chooses a directory on it. It starts no service.
+// newStoreOnFUSE mounts the file system simulator, and returns a store whose directory is on that
+// mount. It starts no service.
 func newStoreOnFUSE(t *testing.T) (*rig.Store, *rig.Simulator) {
 	t.Helper()
 	store := programs(t).NewStore(t, "OSTOR_PROFILE=safe")
@@ -76,14 +77,15 @@ func newStoreOnFUSE(t *testing.T) (*rig.Store, *rig.Simulator) {
 	return store, simulator
 }
 
-// startServers starts the servers of a store, which must stop at the end of the test.
+// startServers starts the name servers and object servers of a store, and checks that they can stop
+// at the end of the test.
 func startServers(t *testing.T, store *rig.Store) {
 	t.Helper()
 	store.StartServers()
 	stopAtEnd(t, slices.Concat(store.ObjectServers, store.NameServers)...)
 }
 
-// startGateway starts one more gateway, which must stop at the end of the test.
+// startGateway starts one more gateway, and checks that it can stop at the end of the test.
 func startGateway(t *testing.T, store *rig.Store, flags ...string) *rig.Gateway {
 	t.Helper()
 	gateway := store.StartGateway(flags...)
@@ -91,8 +93,8 @@ func startGateway(t *testing.T, store *rig.Store, flags ...string) *rig.Gateway 
 	return gateway
 }
 
-// stopAtEnd checks at the end of the test that the services can still stop after all that clients
-// have done. They stop in reverse order.
+// stopAtEnd stops the services in reverse order when the test ends. The test fails if a service
+// hangs, for example because of something that a client has done.
 func stopAtEnd(t *testing.T, services ...*rig.Service) {
 	for _, service := range services {
 		t.Cleanup(func() {

@@ -24,7 +24,7 @@ import (
 )
 
 // encryptionFlags returns the flags that give a gateway HTTPS and keys for SSE-KMS. It also returns
-// the file of the gateway's certificate.
+// the path of the gateway's certificate.
 func encryptionFlags(t *testing.T) (flags []string, cert string) {
 	t.Helper()
 	dir := t.TempDir()
@@ -38,8 +38,9 @@ func encryptionFlags(t *testing.T) (flags []string, cert string) {
 	return []string{"--https-cert", cert, "--https-key", key, "--kms", keys}, cert
 }
 
-// TestEncryption stores and reads small and multipart objects with each client's options for
-// encryption. The files of the store must not contain the objects' plain text.
+// TestEncryption writes and reads encrypted objects with the options that clients have for
+// server-side encryption. It uses small objects, and large ones in parts. The files of the store
+// must not contain the plain text.
 func TestEncryption(t *testing.T) {
 	t.Parallel()
 	flags, cert := encryptionFlags(t)
@@ -101,8 +102,8 @@ func TestEncryption(t *testing.T) {
 				same(name, filepath.Join(back, name))
 			}
 		}
-		// A large object is copied in parts, and each part must read the source with the source's
-		// key.
+		// The CLI copies a large object in parts, and sends the customer key of the source with
+		// each part.
 		sure(cli("s3", "cp", "--only-show-errors", "s3://box/customer/large", "s3://box/copy", "--sse", "AES256",
 			"--sse-c-copy-source", "AES256", "--sse-c-copy-source-key", "fileb://"+keyFile))
 		back := filepath.Join(t.TempDir(), "copy")
@@ -142,7 +143,8 @@ func TestEncryption(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer func() { _ = f.Close() }()
-		box, at := aws.String("box"), aws.String("sdk")
+		box := aws.String("box")
+		at := aws.String("sdk")
 		if _, err := manager.NewUploader(client).Upload(t.Context(), &awss3.PutObjectInput{Bucket: box, Key: at,
 			Body: f, SSECustomerAlgorithm: &algorithm, SSECustomerKey: &key, SSECustomerKeyMD5: &keyMD5}); err != nil {
 			t.Fatal(err)
@@ -159,6 +161,8 @@ func TestEncryption(t *testing.T) {
 		same("large", back.Name())
 	})
 
+	// Search the files of the store for the plain text. The search must find an unencrypted object,
+	// which proves that it works.
 	const open = "content that everybody may see"
 	plain := filepath.Join(t.TempDir(), "plain")
 	if err := os.WriteFile(plain, []byte(open), 0o600); err != nil {
@@ -166,7 +170,7 @@ func TestEncryption(t *testing.T) {
 	}
 	sure(cli("s3", "cp", "--only-show-errors", plain, "s3://box/plain"))
 	for text, found := range map[string]bool{marker: false, open: true} {
-		// Ignore the exit code, because grep also fails when a file vanishes during the search.
+		// Ignore the status of grep, which also fails if a file is deleted during the search.
 		out, _ := exec.Command("grep", "-rslF", text, s.store.Dir).Output()
 		if (len(out) > 0) != found {
 			t.Errorf("%q is in these files: %q, want some: %v", text, out, found)

@@ -24,10 +24,10 @@ import (
 	"ostor/integration/internal/rig"
 )
 
-// The tests in this file need no S3 client, only curl. They use public buckets, and forms and URLs
-// that another program has signed.
+// The tests in this file send their requests with curl, and not with an S3 client. They cover forms
+// and URLs that another program has signed, and public buckets.
 
-// curl returns the status and the body. args end with the URL.
+// curl runs curl, and returns the status and the body of the reply. The last argument is the URL.
 func (s *remote) curl(t *testing.T, args ...string) (status, body string) {
 	t.Helper()
 	out := s.tool(t, "curl", append([]string{"-sS", "-w", "\n%{http_code}"}, args...)...)
@@ -35,6 +35,7 @@ func (s *remote) curl(t *testing.T, args ...string) (status, body string) {
 	return out[i+1:], out[:i]
 }
 
+// want runs curl, and checks that the reply has the status wantStatus and contains wantBody.
 func (s *remote) want(t *testing.T, wantStatus, wantBody string, args ...string) {
 	t.Helper()
 	if status, body := s.curl(t, args...); status != wantStatus || !strings.Contains(body, wantBody) {
@@ -43,25 +44,30 @@ func (s *remote) want(t *testing.T, wantStatus, wantBody string, args ...string)
 	}
 }
 
-// forms uploads files with HTML forms (POST Object), whose policies have both signature versions.
+// forms uploads files with HTML forms (POST Object). It signs their policies with signature
+// versions 2 and 4.
 func forms(t *testing.T, s *remote) {
 	c := newSDK(s)
 	c.makeBucket(t, "forms")
 	dir := t.TempDir()
-	file, long := filepath.Join(dir, "holiday.txt"), filepath.Join(dir, "long.txt")
+	file := filepath.Join(dir, "holiday.txt")
+	long := filepath.Join(dir, "long.txt")
 	for name, text := range map[string]string{file: "sun and sea", long: strings.Repeat("rain ", 100)} {
 		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
 	now := time.Now().UTC()
-	day, stamp := now.Format("20060102"), now.Format("20060102T150405Z")
+	day := now.Format("20060102")
+	stamp := now.Format("20060102T150405Z")
 	credential := s.access + "/" + day + "/us-east-1/s3/aws4_request"
 	policy := func(expires time.Duration, conditions string) string {
 		return base64.StdEncoding.EncodeToString([]byte(fmt.Sprintf(`{"expiration":%q,"conditions":[`+
 			`{"bucket":"forms"},["starts-with","$key","up/"],["content-length-range",1,100]%s]}`,
 			now.Add(expires).Format("2006-01-02T15:04:05.000Z"), conditions)))
 	}
+
+	// v4 and v2 return the form fields with which each signature version signs the policy p.
 	v4 := func(p string) []string {
 		key := []byte("AWS4" + s.secret)
 		for _, part := range []string{day, "us-east-1", "s3", "aws4_request"} {
@@ -86,6 +92,8 @@ func forms(t *testing.T, s *remote) {
 		}
 		s.want(t, status, body, append(args, "-F", "file=@"+file+";type=text/plain", s.endpoint+"/forms")...)
 	}
+
+	// These forms must be accepted.
 	good := policy(time.Hour, v4Conditions)
 	post("204", "", file, append(v4(good), "key=up/${filename}")...)
 	post("204", "", file, append(v2(policy(time.Hour, "")), "key=up/v2")...)
@@ -98,13 +106,18 @@ func forms(t *testing.T, s *remote) {
 	post("204", "", file, append(v4(policy(time.Hour,
 		v4Conditions+`,{"x-amz-meta-place":"sea"},["starts-with","$Content-Type","text/"]`)), "key=up/meta",
 		"x-amz-meta-place=sea", "Content-Type=text/x-sea")...)
+
+	// These forms must be refused.
 	post("400", "<Code>EntityTooLarge</Code>", long, append(v4(good), "key=up/long")...)
 	post("403", "<Code>AccessDenied</Code>", file, append(v4(good), "key=down/x")...)
 	post("403", "<Code>AccessDenied</Code>", file, append(v4(good), "key=up/x", "x-amz-meta-extra=1")...)
 	post("403", "<Code>AccessDenied</Code>", file, append(v4(policy(-time.Hour, v4Conditions)), "key=up/x")...)
+	unsigned := v4(good)[:4] // all fields but the signature
 	post("403", "<Code>SignatureDoesNotMatch</Code>", file,
-		append(v4(good + "")[:4], "x-amz-signature="+strings.Repeat("0", 64), "key=up/x")...)
+		append(unsigned, "x-amz-signature="+strings.Repeat("0", 64), "key=up/x")...)
 	post("403", "<Code>AccessDenied</Code>", file, "key=up/anonymous")
+
+	// The bucket must have the files of the accepted forms, and no others.
 	for _, key := range []string{"up/holiday.txt", "up/v2", "up/created", "up/redirected", "up/meta"} {
 		back := filepath.Join(t.TempDir(), "back")
 		c.download(t, "forms", key, back)
@@ -121,13 +134,14 @@ func forms(t *testing.T, s *remote) {
 	}
 }
 
+// sum256 returns the HMAC-SHA256 of a text.
 func sum256(key []byte, text string) []byte {
 	h := hmac.New(sha256.New, key)
 	h.Write([]byte(text))
 	return h.Sum(nil)
 }
 
-// signedURLs uses the presigned URLs of each SDK and tool with curl.
+// signedURLs lets each SDK and tool presign URLs, and uses these URLs with curl.
 func signedURLs(t *testing.T, s *remote) {
 	c := newSDK(s)
 	const bucket, key, text = "signed-urls", "a b/ü+%41", "through a presigned URL"
@@ -190,7 +204,8 @@ func signedURLs(t *testing.T, s *remote) {
 		}
 		u.Path += "x"
 		u.RawPath = ""
-		// The reply does not reveal whether the object exists.
+		// The signature is valid for only one key and one method. The reply must not reveal whether
+		// the other key exists.
 		s.want(t, "403", "<Code>SignatureDoesNotMatch</Code>", u.String())
 		s.want(t, "403", "<Code>SignatureDoesNotMatch</Code>", "-X", "DELETE", get)
 		s.want(t, "403", "<Code>SignatureDoesNotMatch</Code>", "-T", src, get)
@@ -232,16 +247,18 @@ func openBucket(t *testing.T, s *remote) {
 		status, _ := s.curl(t, base+"/")
 		return status == "200"
 	})
-	// A browser gets a web page, at both addresses of the bucket.
+	// A browser gets an HTML listing, with or without the slash. Other programs get XML.
 	get("200", `href="/open/index.html"`, base+"/")
 	get("200", `href="/open/index.html"`, base)
-	s.want(t, "200", "<Key>index.html</Key>", base+"/") // Programs get XML.
+	s.want(t, "200", "<Key>index.html</Key>", base+"/")
 	get("200", "<h1>hello</h1>", base+"/index.html")
 	get("200", "<svg/>", base+"/img/%C3%BC%201.svg")
-	// The URL of a page may have any parameters.
+	// The address of a page may have unknown query parameters.
 	get("200", "<h1>hello</h1>", base+"/index.html?utm_source=elsewhere")
 	get("403", "AccessDenied", base+"/closed.txt")
 	get("403", "AccessDenied", base+"/none.txt", "-X", "PUT", "-d", "x")
+
+	// Check the headers that browsers and caches use, and the conditional requests that use them.
 	status, head := s.curl(t, "-I", base+"/index.html")
 	if status != "200" {
 		t.Fatalf("HEAD: status %s", status)
@@ -251,14 +268,21 @@ func openBucket(t *testing.T, s *remote) {
 		name, value, _ := strings.Cut(line, ":")
 		headers[strings.ToLower(name)] = strings.TrimSpace(value)
 	}
-	if headers["content-type"] != "text/html; charset=utf-8" || headers["cache-control"] != "max-age=60" ||
-		headers["content-length"] != "14" || headers["accept-ranges"] != "bytes" {
-		t.Errorf("HEAD: %q", headers)
+	for name, want := range map[string]string{
+		"content-type":   "text/html; charset=utf-8",
+		"cache-control":  "max-age=60",
+		"content-length": "14",
+		"accept-ranges":  "bytes",
+	} {
+		if headers[name] != want {
+			t.Errorf("HEAD: %s is %q, want %q", name, headers[name], want)
+		}
 	}
 	get("304", "", base+"/index.html", "-H", "If-None-Match: "+headers["etag"])
 	get("304", "", base+"/index.html", "-H", "If-Modified-Since: "+headers["last-modified"])
 	get("206", "hello", base+"/index.html", "-H", "Range: bytes=4-8", "-H", "If-Range: "+headers["etag"])
-	// The default CORS rule lets a page of another origin read it.
+
+	// The default CORS rule lets a page of another origin read the object.
 	if _, head := s.curl(t, "-I", "-H", "Origin: https://app.example.com",
 		base+"/index.html"); !strings.Contains(strings.ToLower(head), "access-control-allow-origin: ") {
 		t.Errorf("no Access-Control-Allow-Origin in\n%s", head)

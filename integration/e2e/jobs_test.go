@@ -41,7 +41,7 @@ func (s *remote) awaitJobs(t *testing.T, code int, flags ...string) (list daemon
 	return list
 }
 
-// sendOK returns the body of a successful reply.
+// sendOK sends a request that must succeed, and returns the body of the reply.
 func sendOK(t *testing.T, q harness.Request) string {
 	t.Helper()
 	reply, err := q.Send(t.Context(), testhttp.Transport)
@@ -52,8 +52,8 @@ func sendOK(t *testing.T, q harness.Request) string {
 }
 
 // TestFailingJob lets the webhook of the audit log fail and recover. ostor-ctl jobs, the management
-// API and the metrics of ostor serve must agree about that. None of them may show the secret in the
-// webhook's URL.
+// API and the metrics of ostor serve must all report the failure, and none of them may show the
+// secret in the webhook's URL.
 func TestFailingJob(t *testing.T) {
 	t.Parallel()
 	var works atomic.Bool
@@ -91,14 +91,17 @@ func TestFailingJob(t *testing.T) {
 	works.Store(true)
 	all := s.awaitJobs(t, 0).Jobs
 	j := all[slices.IndexFunc(all, func(j daemon.Job) bool { return j.Name == "audit-webhook" })]
-	if j.State == worker.StateFailing || j.Failures == 0 || j.Progress.Done == 0 ||
-		!strings.Contains(j.LastError, "503") {
-		t.Errorf("after the recovery: %+v", j)
+	if j.State == worker.StateFailing || j.Progress.Done == 0 {
+		t.Errorf("the job has not recovered: %+v", j)
+	}
+	if j.Failures == 0 || !strings.Contains(j.LastError, "503") {
+		t.Errorf("after the recovery, the job has forgotten its failure: %+v", j)
 	}
 }
 
-// TestFailingTargets makes the targets of events and of replication unreachable. The rounds of
-// their jobs still succeed, because the changes just wait. But the jobs must report the trouble.
+// TestFailingTargets removes the targets of event notifications and of replication. The jobs for
+// these do not return an error then, because the changes just wait in their queues. The jobs must
+// still be reported as failing.
 func TestFailingTargets(t *testing.T) {
 	t.Parallel()
 	hook := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
@@ -130,7 +133,8 @@ func TestFailingTargets(t *testing.T) {
 	})
 }
 
-// TestJobsOfAgent finds the jobs of an agent, and of each process that it runs.
+// TestJobsOfAgent checks that ostor-ctl jobs lists the jobs of an agent, and of each process that
+// the agent runs.
 func TestJobsOfAgent(t *testing.T) {
 	t.Parallel()
 	s, address, _ := onAgent(t)

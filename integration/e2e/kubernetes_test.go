@@ -25,14 +25,16 @@ import (
 	"ostor/integration/internal/rig"
 )
 
-// kubernetes is a real API server with its etcd.
+// kubernetes is a real API server of Kubernetes, with its etcd.
 type kubernetes struct {
 	t       *testing.T
 	url, ca string
 }
 
 const (
-	kubernetesIssuer = "https://kubernetes.invalid" // Clients outside of a cluster cannot reach its issuer.
+	// Nobody can reach this address, just as the issuer of a real cluster cannot be reached from
+	// outside.
+	kubernetesIssuer = "https://kubernetes.invalid"
 	kubernetesAdmin  = "token-of-the-administrator"
 )
 
@@ -59,8 +61,8 @@ func startKubernetes(t *testing.T) *kubernetes {
 	startProgram(t, bin+"/etcd", "--data-dir", filepath.Join(dir, "etcd"), "--listen-client-urls", etcd,
 		"--advertise-client-urls", etcd, "--listen-peer-urls", peers, "--initial-advertise-peer-urls", peers,
 		"--initial-cluster", "default="+peers)
-	// The API server's jwks_uri has its external name, which is neither the issuer nor the address
-	// that ostor uses.
+	// The jwks_uri that the API server announces has the external host name. That name is neither
+	// the issuer nor the address at which ostor reaches the server.
 	startProgram(t, bin+"/kube-apiserver", "--etcd-servers", etcd, "--bind-address", "127.0.0.1", "--secure-port", port,
 		"--advertise-address", "127.0.0.1", "--external-hostname", "localhost", "--endpoint-reconciler-type", "none",
 		"--service-cluster-ip-range", "127.1.0.0/24", "--cert-dir", dir, "--authorization-mode", "RBAC",
@@ -75,10 +77,13 @@ func startKubernetes(t *testing.T) *kubernetes {
 	return k
 }
 
-// ask sends a request of the administrator. It returns the reply or the error.
+// ask sends a request to the API server as its administrator. It returns the body of the reply or
+// the text of the error, and reports whether the request has succeeded.
 func (k *kubernetes) ask(method, path, body string) (reply string, ok bool) {
 	roots := x509.NewCertPool()
-	certificates, _ := os.ReadFile(k.ca) // The API server writes this file when it starts.
+	// The server writes this file when it starts. Until then the request fails, and the caller
+	// retries.
+	certificates, _ := os.ReadFile(k.ca)
 	roots.AppendCertsFromPEM(certificates)
 	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true,
 		TLSClientConfig: &tls.Config{RootCAs: roots}}}
@@ -96,8 +101,8 @@ func (k *kubernetes) ask(method, path, body string) (reply string, ok bool) {
 	return string(b), err == nil && resp.StatusCode < 300
 }
 
-// token creates a service account if it is missing, and returns a token for it. audiences is a JSON
-// list.
+// token creates a service account unless it exists, and returns a token for the account. audiences
+// is a JSON array.
 func (k *kubernetes) token(account, audiences string) string {
 	k.t.Helper()
 	const accounts = "/api/v1/namespaces/kube-public/serviceaccounts"
@@ -110,6 +115,7 @@ func (k *kubernetes) token(account, audiences string) string {
 	return made.Status.Token
 }
 
+// secretFile writes a file that only its owner can read, and returns its path.
 func secretFile(t *testing.T, content string) string {
 	t.Helper()
 	name := filepath.Join(t.TempDir(), "secret")
@@ -119,7 +125,7 @@ func secretFile(t *testing.T, content string) string {
 	return name
 }
 
-// TestKubernetes gets temporary keys with the tokens of service accounts.
+// TestKubernetes exchanges the tokens of Kubernetes service accounts for temporary keys.
 func TestKubernetes(t *testing.T) {
 	k := startKubernetes(t)
 	flags := []string{"--oidc-issuer", kubernetesIssuer, "--oidc-url", k.url, "--oidc-ca", k.ca}
@@ -132,7 +138,7 @@ func TestKubernetes(t *testing.T) {
 		{s.endpoint, "shop", `["ostor"]`, ""},
 		{s.endpoint, "shop", `[]`, "InvalidIdentityToken"},
 		{s.endpoint, "blog", `["ostor"]`, "AccessDenied"},
-		// This gateway has no token with which it could fetch the API server's keys.
+		// This second gateway has no token of its own, so the API server does not answer it.
 		{startGateway(t, s.store, flags...).Endpoint, "shop", `["ostor"]`, "IDPCommunicationError"},
 	} {
 		token := k.token(tc.account, tc.audiences)
@@ -140,9 +146,13 @@ func TestKubernetes(t *testing.T) {
 		out, err := client.AssumeRoleWithWebIdentity(t.Context(), &sts.AssumeRoleWithWebIdentityInput{
 			RoleArn: &role, RoleSessionName: &tc.account, WebIdentityToken: &token})
 		switch {
-		case (err == nil) != (tc.want == ""), err != nil && !strings.Contains(err.Error(), tc.want):
+		case tc.want != "":
+			if err == nil || !strings.Contains(err.Error(), tc.want) {
+				t.Errorf("%+v: %v", tc, err)
+			}
+		case err != nil:
 			t.Errorf("%+v: %v", tc, err)
-		case err == nil && *out.SubjectFromWebIdentityToken != "system:serviceaccount:kube-public:shop":
+		case *out.SubjectFromWebIdentityToken != "system:serviceaccount:kube-public:shop":
 			t.Errorf("the keys are for %s", *out.SubjectFromWebIdentityToken)
 		}
 	}

@@ -12,7 +12,8 @@ import (
 	"testing"
 )
 
-// installed returns the directory of a client that `make clients` has installed.
+// installed returns the directory of a client that `make clients` has installed, from an
+// environment variable. It skips the test if the variable is not set.
 func installed(t *testing.T, variable string) string {
 	t.Helper()
 	dir := os.Getenv(variable)
@@ -22,8 +23,8 @@ func installed(t *testing.T, variable string) string {
 	return dir
 }
 
-// offline returns environment variables that send all requests for other hosts to a proxy. Each
-// request that reaches this proxy fails the test.
+// offline returns environment variables that make sure that a client stays on this host. They send
+// all other requests to a proxy, which fails the test.
 func offline(t *testing.T) []string {
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		t.Errorf("a client wants to leave this host: %s %s", r.Method, r.Host)
@@ -34,8 +35,8 @@ func offline(t *testing.T) []string {
 		"http_proxy=" + proxy.URL, "https_proxy=" + proxy.URL, "no_proxy=127.0.0.1"}
 }
 
-// withTofu returns the environment with which OpenTofu uses the AWS provider that conda-forge has
-// installed beside it.
+// withTofu configures OpenTofu to use the AWS provider that conda-forge installs beside it. It
+// returns the environment variables for OpenTofu.
 func withTofu(t *testing.T, home string) []string {
 	t.Helper()
 	bin := installed(t, "OSTOR_CLIENTS")
@@ -50,19 +51,19 @@ func withTofu(t *testing.T, home string) []string {
 	if err := errors.Join(os.MkdirAll(version, 0o700), os.Symlink(provider, platform)); err != nil {
 		t.Fatal(err)
 	}
-	// `tofu init` needs the mirror. The override is for all other commands, which would otherwise
-	// first hash more than a gigabyte.
+	// `tofu init` needs the mirror. The override saves time: without it, every other command would
+	// first hash the provider, which has more than a gigabyte.
 	writeClientFile(t, filepath.Join(home, ".tofurc"), fmt.Sprintf(`provider_installation {
   dev_overrides { "hashicorp/aws" = %q }
   filesystem_mirror { path = %q }
 }`, provider, mirror))
-	// Both programs build large schemas at each start. With Go's default settings, they would
-	// mostly collect garbage.
+	// OpenTofu and its provider build large schemas at each start. With the default GOGC they would
+	// spend most of their time collecting garbage.
 	return append(offline(t), "PATH=/usr/bin:/bin:"+bin, "CHECKPOINT_DISABLE=1", "GOGC=400")
 }
 
-// withNPM returns the environment with which npm installs from its cache the versions that the
-// Makefile names.
+// withNPM lets npm install the package versions that the Makefile has chosen, offline from npm's
+// cache.
 func withNPM(t *testing.T, home string) []string {
 	t.Helper()
 	dir := installed(t, "OSTOR_NPM")

@@ -25,8 +25,8 @@ import (
 	"ostor/internal/testkit/testhttp"
 )
 
-// TestMemory streams objects that are larger than the memory that the server may use. Each case
-// starts a new server, and checks its peak memory (VmHWM).
+// TestMemory streams objects that are larger than the memory which the server may use. Each case
+// starts a new server process, and checks its peak memory (VmHWM).
 func TestMemory(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
@@ -58,15 +58,18 @@ func TestMemory(t *testing.T) {
 				defer out.Body.Close()
 				h := crc32.New(crc32.MakeTable(crc32.Castagnoli))
 				n, err := io.CopyBuffer(struct{ io.Writer }{h}, out.Body, make([]byte, 1<<20))
-				if err == nil && (n != tc.size || h.Sum32() != sums[i]) {
-					err = fmt.Errorf("object %d: %d bytes came back with CRC32C %08x, want %d with %08x", i, n,
+				if err != nil {
+					return err
+				}
+				if n != tc.size || h.Sum32() != sums[i] {
+					return fmt.Errorf("object %d: %d bytes came back with CRC32C %08x, want %d with %08x", i, n,
 						h.Sum32(), tc.size, sums[i])
 				}
-				return err
+				return nil
 			})
 			peak, err := s.store.Server.PeakMemory()
 			must.Succeed(t, err)
-			peak >>= 20
+			peak >>= 20 // from bytes to MiB
 			t.Logf("%d uploads of %d MiB in %v, downloads in %v; peak memory of the whole process %d MiB", tc.uploads,
 				tc.size>>20, up.Round(time.Second),
 				(time.Since(begin) - up).Round(time.Second), peak)
@@ -79,6 +82,7 @@ func TestMemory(t *testing.T) {
 
 func ptr[T any](v T) *T { return &v }
 
+// parallel calls f(0) to f(n-1) concurrently, and ends the test if it has failed afterwards.
 func parallel(t *testing.T, n int, f func(i int) error) {
 	t.Helper()
 	var wg sync.WaitGroup
@@ -95,8 +99,8 @@ func parallel(t *testing.T, n int, f func(i int) error) {
 	}
 }
 
-// putStream uploads size pseudo-random bytes through a presigned URL without keeping them, and
-// returns their CRC32C.
+// putStream uploads size pseudo-random bytes through a presigned URL, without keeping them in
+// memory. It returns their CRC32C.
 func putStream(t *testing.T, c sdk, key string, seed uint64, size int64) (uint32, error) {
 	url, err := awss3.NewPresignClient(c.c).PresignPutObject(t.Context(),
 		&awss3.PutObjectInput{Bucket: ptr("big"), Key: &key})
@@ -122,8 +126,9 @@ func putStream(t *testing.T, c sdk, key string, seed uint64, size int64) (uint32
 	return h.Sum32(), nil
 }
 
-// TestFullDisk fills a small file system. Writes must get 507, while reads and deletes go on and
-// nothing acknowledged is lost. When there is space again, writes must work without a restart.
+// TestFullDisk fills a small file system. Writes must then get status 507, while reads and deletes
+// still work and no acknowledged object is lost. When there is space again, writes must work
+// without a restart.
 func TestFullDisk(t *testing.T) {
 	t.Parallel()
 	store := programs(t).NewStore(t)
@@ -139,6 +144,9 @@ func TestFullDisk(t *testing.T) {
 	s := remoteOf(store)
 	c := newSDK(s)
 	c.makeBucket(t, "full")
+
+	// put uploads n copies of the key's first letter, and returns the status. A proper reply with
+	// status 507 is not an error.
 	put := func(key string, n int) (int, error) {
 		url, err := awss3.NewPresignClient(c.c).PresignPutObject(t.Context(),
 			&awss3.PutObjectInput{Bucket: ptr("full"), Key: &key})
@@ -165,6 +173,8 @@ func TestFullDisk(t *testing.T) {
 		}
 		return resp.StatusCode, nil
 	}
+
+	// Fill the file system with large objects, and the rest of it with small ones.
 	var stored []string
 	fill := func(prefix string, size int) {
 		t.Helper()
@@ -186,6 +196,8 @@ func TestFullDisk(t *testing.T) {
 	fill("big", 4<<20)
 	fill("small", 16<<10)
 	t.Logf("%d objects until the file system of 320 MiB was full", len(stored))
+
+	// All stored objects must still be readable.
 	read := func(key string) {
 		t.Helper()
 		out, err := c.c.GetObject(t.Context(), &awss3.GetObjectInput{Bucket: ptr("full"), Key: &key})
@@ -201,6 +213,8 @@ func TestFullDisk(t *testing.T) {
 	for _, k := range stored {
 		read(k)
 	}
+
+	// Delete some objects. Their space must become available again.
 	deadline := time.Now().Add(3 * time.Minute)
 	for _, k := range stored[:10] {
 		c.remove(t, "full", k)

@@ -18,8 +18,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// TestLongCopies lets the file system hang during copies, for longer than the clients would wait
-// for a silent server. Each client must still learn how its copy has ended.
+// TestLongCopies lets the file system hang during a copy, for longer than the clients' read
+// timeout. Each client must still learn whether its copy has succeeded or failed.
 func TestLongCopies(t *testing.T) {
 	t.Parallel()
 	for name, full := range map[string]bool{"success": false, "full disk": true} {
@@ -33,10 +33,11 @@ func TestLongCopies(t *testing.T) {
 			client := harness.SDK(s.endpoint, s.keys())
 			newSDK(s).makeBucket(t, "box")
 			_, err := client.PutObject(t.Context(), &s3.PutObjectInput{
-				Bucket:               aws.String("box"),
-				Key:                  aws.String("source"),
-				Body:                 bytes.NewReader(make([]byte, 2<<20)),
-				ServerSideEncryption: "AES256", // A copy of an encrypted object must write all bytes again.
+				Bucket: aws.String("box"),
+				Key:    aws.String("source"),
+				Body:   bytes.NewReader(make([]byte, 2<<20)),
+				// Encrypt the source, so that a copy must write the bytes again.
+				ServerSideEncryption: "AES256",
 			})
 			must.Succeed(t, err)
 			copiers := shortTimeoutCopiers(t, s)
@@ -65,11 +66,11 @@ func TestLongCopies(t *testing.T) {
 	}
 }
 
-// silenceLimit is how long the clients with a timeout wait for the next byte.
+// silenceLimit is the read timeout of the clients: how long they wait for the next byte.
 const silenceLimit = 20 * time.Second
 
-// shortTimeoutCopiers returns real clients that copy box/source to a key. The AWS CLI makes one
-// attempt.
+// shortTimeoutCopiers returns a function for each real client, which copies box/source to a key.
+// The command-line clients get silenceLimit as their timeout. The AWS CLI does not retry.
 func shortTimeoutCopiers(t *testing.T, s *remote) map[string]func(key string) error {
 	limit := strings.TrimSuffix(silenceLimit.String(), "s")
 	run := func(name string, args ...string) error {

@@ -15,8 +15,8 @@ import (
 	"ostor/integration/internal/harness"
 )
 
-// TestMigrate moves a store with `ostor migrate`, together with the users of a MinIO. An
-// application goes on with the key that it had there.
+// TestMigrate copies a store with `ostor migrate`, and imports the users from an export of MinIO.
+// An application must be able to go on with the key that it had in MinIO.
 func TestMigrate(t *testing.T) {
 	t.Parallel()
 	old := onServe(t)
@@ -39,8 +39,7 @@ func TestMigrate(t *testing.T) {
 	}
 }
 
-// migration returns the command `ostor migrate`, with the access keys of both stores in its
-// environment.
+// migration returns the command `ostor migrate`, with the keys of both stores in its environment.
 func migration(from, to *remote, flags ...string) *exec.Cmd {
 	cmd := to.store.Programs.Command("ostor", append([]string{"migrate", from.endpoint}, flags...)...)
 	cmd.Env = append(cmd.Env, "HOME="+to.store.Home, "XDG_STATE_HOME=", "AWS_DEFAULT_REGION=us-east-1",
@@ -49,7 +48,7 @@ func migration(from, to *remote, flags ...string) *exec.Cmd {
 	return cmd
 }
 
-// zipOf returns the name of a zip file with these files.
+// zipOf writes files into a zip file, and returns its path.
 func zipOf(t *testing.T, files fs.FS) string {
 	t.Helper()
 	name := filepath.Join(t.TempDir(), "myminio-iam-info.zip")

@@ -29,27 +29,38 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// sourceKind describes a product from which ostor migrates: how it starts, and what it can store.
+// sourceKind describes another vendor's store as the source of a migration: how it starts, and what
+// it supports.
 type sourceKind struct {
-	start    func(*otherStore)
-	many     int      // the number of keys in the bucket "many"; a page of a listing has 1000
-	oddKeys  []string // keys that the source stores unchanged, but that rclone cannot name
-	settings string   // the names of the bucketSettings that the source supports
-	versions bool     // the source supports versions and tags
-	noMD5    bool     // the source's ETags are random
+	start func(*otherStore)
 
-	sharesByPolicy bool // another account can read a bucket only by a bucket policy
+	// many is the number of keys in the bucket "many". A page of a listing has 1000 keys.
+	many int
+
+	// oddKeys are keys that this store keeps unchanged, but that rclone cannot address.
+	oddKeys []string
+
+	// settings has the names of the bucketSettings that the store supports, separated by spaces.
+	settings string
+
+	// versions is true if the store supports versions with tags.
+	versions bool
+
+	// noMD5 is true if the ETags of the store are random.
+	noMD5 bool
+
+	// sharesByPolicy is true if a second user needs a bucket policy to read the bucket "shared".
+	sharesByPolicy bool
 }
 
-// awkwardKeys are keys with special characters that all sources can store, and that rclone can
-// name.
+// awkwardKeys are unusual keys that all stores accept, and that rclone can address.
 var awkwardKeys = []string{"a b", "a+b", "a%b", "a%20b", "a%2Fb", "q?x=1&y#z", `<&>"'`, ";:@=,$*", " space ",
 	"control\x01", "tab\t.", "line\n.", "return\r.", "delete\x7f", "ü/日本/😀", "u\u0308", "\uff5e", "😀", "...",
 	".hidden", "dot.", "dir/x", "dir/sub/x", "dir/sub.x", "dir.x", "dir-x/y", "dir0", strings.Repeat("L", 255),
 	strings.Repeat(strings.Repeat("l", 200)+"/", 4) + "long"}
 
-// bucketSettings has the documents that configure a bucket, in the order in which they are set.
-// want is a text that the migrated document must contain.
+// bucketSettings has a document for each kind of bucket configuration, and a text that the migrated
+// document must contain. The test sets the documents in this order.
 var bucketSettings = []struct{ name, doc, want string }{
 	{"tagging", someTags, "<Key>a</Key>"},
 	{"cors", "<CORSConfiguration><CORSRule><AllowedMethod>GET</AllowedMethod><AllowedOrigin>https://example.com" +
@@ -77,10 +88,12 @@ func readableByAll(bucket string) string {
 		`["s3:GetObject","s3:ListBucket"],"Resource":["arn:aws:s3:::%s","arn:aws:s3:::%[1]s/*"]}]}`, bucket)
 }
 
-// TestMigrationFrom moves real stores to ostor. rclone compares the bytes.
+// TestMigrationFrom migrates real stores of other vendors to ostor, and compares objects and
+// settings. rclone compares the bytes again, as an independent check.
 func TestMigrationFrom(t *testing.T) {
 	t.Parallel()
-	minio, stores := os.Getenv("OSTOR_MINIO"), os.Getenv("OSTOR_STORES")
+	minio := os.Getenv("OSTOR_MINIO")
+	stores := os.Getenv("OSTOR_STORES")
 	if minio == "" || stores == "" {
 		t.Skip("needs other stores: run `make migration`")
 	}
@@ -118,15 +131,17 @@ func TestMigrationFrom(t *testing.T) {
 	}
 }
 
-// move is the migration of one store.
+// move is one migration from another vendor's store to ostor.
 type move struct {
 	*otherStore
 	sourceKind
-	to      *remote
-	objects map[string]map[string]string // what was written, by bucket and key
+	to *remote
+	// objects has the content of each object that the test has written, by bucket and key.
+	objects map[string]map[string]string
 }
 
-// ask sends a request to the source, and returns the ETag and the body of the reply.
+// ask sends a request to the source, which must succeed. It returns the ETag and the body of the
+// reply.
 func (m *move) ask(method, path, query, body string, headers ...string) (etag, text string) {
 	m.t.Helper()
 	h, text, err := m.insist(method, path, query, body, headers...)
@@ -136,8 +151,8 @@ func (m *move) ask(method, path, query, body string, headers ...string) (etag, t
 	return h.Get("Etag"), text
 }
 
-// insist repeats a request while the server answers with 5xx. SeaweedFS does so until it has
-// created the volumes of a bucket.
+// insist sends a request to the source, and retries it after server errors (5xx). SeaweedFS answers
+// with such errors until it has made the volumes of a bucket.
 func (m *move) insist(method, path, query, body string, headers ...string) (h http.Header, text string, err error) {
 	rig.Wait.Every(200 * time.Millisecond).Reached(func() bool {
 		h, text, err = m.request(m.t, m.region, method, path, query, body, headers...)
@@ -146,8 +161,8 @@ func (m *move) insist(method, path, query, body string, headers ...string) (h ht
 	return h, text, err
 }
 
-// store creates a bucket with objects whose content is their own key. Keys that name folders get no
-// content.
+// store makes a bucket in the source with an object for each key. The content of an object is made
+// from its key, except that folder objects are empty.
 func (m *move) store(bucket string, keys ...string) {
 	m.t.Helper()
 	m.ask("PUT", bucket, "", "")
@@ -170,6 +185,8 @@ func (m *move) store(bucket string, keys ...string) {
 	}
 }
 
+// fill makes the buckets, objects, versions and settings in the source, as far as the source
+// supports them.
 func (m *move) fill() {
 	m.store("shared", "key")
 	if m.sharesByPolicy {
@@ -186,7 +203,8 @@ func (m *move) fill() {
 	m.store("kinds", "nothing/")
 	etag, _ := m.ask("PUT", "kinds/headers", "", "text", "X-Amz-Meta-Colour: dark red", "Cache-Control: no-store",
 		"Content-Type: text/x-test", `Content-Disposition: attachment; filename="a b"`, "Content-Language: de")
-	if isMD5 := etag == fmt.Sprintf(`"%x"`, md5.Sum([]byte("text"))); isMD5 == m.noMD5 {
+	isMD5 := etag == fmt.Sprintf(`"%x"`, md5.Sum([]byte("text")))
+	if wantMD5 := !m.noMD5; isMD5 != wantMD5 {
 		m.t.Errorf("the source gives the ETag %s", etag)
 	}
 	m.ask("PUT", "kinds/empty", "", "")
@@ -210,8 +228,8 @@ func (m *move) fill() {
 	}
 	m.ask("PUT", "settings", "", "",
 		fmt.Sprint("X-Amz-Bucket-Object-Lock-Enabled: ", strings.Contains(m.settings, "object-lock")))
-	// Check that the setting is kept. SeaweedFS sometimes loses a setting when the next one follows
-	// at once.
+	// SeaweedFS sometimes loses a setting if the next one follows at once. So put the missing
+	// settings again until all are there.
 	kept := harness.Within(time.Minute).Every(200 * time.Millisecond).Reached(func() bool {
 		all := true
 		for _, s := range bucketSettings {
@@ -230,7 +248,7 @@ func (m *move) fill() {
 	}
 }
 
-// upload writes an object in parts with these numbers.
+// upload writes an object to the source in a multipart upload whose parts have the given numbers.
 func (m *move) upload(key string, numbers ...int) {
 	m.t.Helper()
 	var upload struct{ UploadId string }
@@ -252,7 +270,8 @@ func (m *move) upload(key string, numbers ...int) {
 	m.ask("POST", "kinds/"+key, query, "<CompleteMultipartUpload>"+parts+"</CompleteMultipartUpload>")
 }
 
-// copy runs `ostor migrate` in several ways, and never tells it the region of the source.
+// copy runs `ostor migrate` in several ways. The command is not told the region of the source, and
+// must find it out.
 func (m *move) copy() {
 	migrate := func(from *remote, want string, args ...string) {
 		m.t.Helper()
@@ -273,8 +292,8 @@ func (m *move) copy() {
 	migrate(&m.remote, "both stores have the same\ncopied 0 versions")
 }
 
-// withSmallPages returns a proxy for the source that limits each listing to two keys. Pages then
-// end at awkward keys, and between the versions of one key.
+// withSmallPages returns a proxy for the source that limits each page of a listing to two keys.
+// This makes pages end at awkward keys, and between the versions of a key.
 func (m *move) withSmallPages() *remote {
 	proxy := httptest.NewServer(&httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
 		r.SetURL(&url.URL{Scheme: "http", Host: m.host(m.t)})
@@ -285,7 +304,8 @@ func (m *move) withSmallPages() *remote {
 		if err := m.sign(r.Out, m.region); err != nil {
 			m.t.Error(err)
 		}
-	}, ErrorLog: log.New(io.Discard, "", 0)}) // The command cancels listings, which the proxy would log.
+		// Discard the proxy's errors, because the command cancels listings that it does not need.
+	}, ErrorLog: log.New(io.Discard, "", 0)})
 	m.t.Cleanup(proxy.Close)
 	return &remote{endpoint: proxy.URL, access: m.access, secret: m.secret}
 }
@@ -307,7 +327,7 @@ func (m *move) compareObjects() {
 				keys[:min(len(keys), 40)], want[:min(len(want), 40)])
 		}
 		if bucket == "many" {
-			continue // rclone compares these objects.
+			continue // compareWithRclone reads these objects.
 		}
 		for key, body := range objects {
 			want, _, err := m.request(t, m.region, "HEAD", bucket+"/"+key, "", "")
@@ -331,7 +351,7 @@ func (m *move) compareObjects() {
 	}
 	want := seenOf(t, newSDK(&m.remote), "versions")
 	got := seenOf(t, newSDK(m.to), "versions")
-	// SeaweedFS marks a null version as the latest even if there are newer versions.
+	// SeaweedFS marks a null version as the latest even if there are newer versions. Correct that.
 	for i := range want {
 		want[i] = strings.Replace(want[i], " null true ", " null false ", 1)
 	}
@@ -340,7 +360,8 @@ func (m *move) compareObjects() {
 	}
 }
 
-// compareSettings checks that one bucket has the settings of the source, and another one has none.
+// compareSettings checks that the migrated bucket "settings" has the settings of the source, and
+// that the bucket "awkward" has got none.
 func (m *move) compareSettings() {
 	for _, s := range bucketSettings {
 		_, text, err := m.to.request(m.t, "us-east-1", "GET", "settings", s.name, "")
@@ -354,6 +375,7 @@ func (m *move) compareSettings() {
 	}
 }
 
+// compareWithRclone lets rclone download and compare the objects of both stores.
 func (m *move) compareWithRclone() {
 	const remote = "[%s]\ntype = s3\nprovider = Other\nlist_version = 2\nlist_url_encode = true\nendpoint = %s\n" +
 		"region = %s\naccess_key_id = %s\nsecret_access_key = %s\n"
@@ -361,10 +383,10 @@ func (m *move) compareWithRclone() {
 		fmt.Sprintf(remote, "to", m.to.endpoint, "us-east-1", m.to.access, m.to.secret))
 	out := m.run("/usr/bin/rclone", "--config", "rclone.conf", "check", "--download", "--fast-list", "--combined", "-",
 		"--exclude", "/odd/**", "from:", "to:")
-	// The count includes the one key in the bucket "shared", and leaves out the folder.
+	// rclone does not count the folder object in "kinds". The one key of "shared" makes up for it.
 	want := len(awkwardKeys) + m.many + len(m.objects["kinds"])
 	if m.versions {
-		want += 2
+		want += 2 // the keys whose latest version is not a delete marker
 	}
 	if got := strings.Count("\n"+out, "\n= "); got != want {
 		m.t.Errorf("rclone finds %d equal objects, want %d", got, want)

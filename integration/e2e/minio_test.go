@@ -28,7 +28,8 @@ import (
 	"ostor/internal/testkit/testhttp"
 )
 
-// startMove starts a real MinIO and an ostor. mc knows the MinIO as "old".
+// startMove starts the two stores of a migration: a real MinIO and an ostor. mc knows the MinIO
+// under the alias "old".
 func startMove(t *testing.T) (old, now *remote) {
 	t.Helper()
 	program := minioProgram(t, "minio")
@@ -55,7 +56,7 @@ func runMC(t *testing.T, args ...string) {
 	harness.Run(t, exec.Command(minioProgram(t, "mc"), args...))
 }
 
-// TestMinIO moves the buckets of a real MinIO to ostor with `ostor migrate`, and compares what
+// TestMinIO copies the buckets of a real MinIO to ostor with `ostor migrate`, and compares what
 // clients see in both stores.
 func TestMinIO(t *testing.T) {
 	old, now := startMove(t)
@@ -73,7 +74,8 @@ func TestMinIO(t *testing.T) {
 	}
 	to := newSDK(now)
 	for _, b := range []string{"plain", "box", "locked"} {
-		want, got := seenOf(t, from, b), seenOf(t, to, b)
+		want := seenOf(t, from, b)
+		got := seenOf(t, to, b)
 		if len(want) == 0 || !slices.Equal(got, want) {
 			t.Errorf("bucket %s: got\n%s\nwant\n%s", b, strings.Join(got, "\n"), strings.Join(want, "\n"))
 		}
@@ -83,8 +85,8 @@ func TestMinIO(t *testing.T) {
 		t.Errorf("the second run copied something: %s", again)
 	}
 
-	// This run of the command follows the source's changes. After Ctrl-C, it compares everything a
-	// last time.
+	// With --follow, the command keeps copying changes. SIGINT makes it compare everything a last
+	// time.
 	follower := harness.Start(t, migration(old, now, "--to", now.endpoint, "--follow"), syscall.SIGTERM)
 	follower.Ready(t, "ostor has everything", rig.Timeout)
 	for _, key := range []string{"dir0/000", "new"} {
@@ -103,15 +105,17 @@ func TestMinIO(t *testing.T) {
 		t.Errorf("after ^C: %v", err)
 	}
 	for _, b := range []string{"plain", "box"} {
-		if want, got := seenOf(t, from, b), seenOf(t, to, b); !slices.Equal(got, want) {
+		want := seenOf(t, from, b)
+		got := seenOf(t, to, b)
+		if !slices.Equal(got, want) {
 			t.Errorf("bucket %s after the last comparison: got\n%s\nwant\n%s", b, strings.Join(got, "\n"),
 				strings.Join(want, "\n"))
 		}
 	}
 }
 
-// TestMinIOExtras migrates features that ostor cannot keep unchanged. The command must report each
-// of them, and encrypted objects must stay encrypted.
+// TestMinIOExtras migrates buckets with features of MinIO that ostor cannot keep unchanged. The
+// command must report each of them, and encrypted objects must stay encrypted.
 func TestMinIOExtras(t *testing.T) {
 	old, now := startMove(t)
 	mc := func(args string) {
@@ -136,14 +140,19 @@ func TestMinIOExtras(t *testing.T) {
 		t.Fatal(err)
 	}
 	withKey := serve(t, "--kms", keys)
-	// ostor reads MINIO_ROOT_USER too, so it has the same keys as MinIO.
+	// startMove has set MINIO_ROOT_USER and its password in the environment, and this ostor has
+	// read them too.
 	withKey.access = old.access
 	withKey.secret = old.secret
 	for to, want := range map[*remote]types.ServerSideEncryption{now: "AES256", withKey: "aws:kms"} {
 		out := harness.Run(t, migration(old, to, "--to", to.endpoint, "--read-back"))
 		for text, isWanted := range map[string]bool{"ExpiredObjectAllVersions": true, "excludes prefixes": true,
 			"excludes folders": true, "both stores have the same": true, "does not have the key finance": to == now} {
-			if n := strings.Count(out, text); n > 1 || (n == 1) != isWanted {
+			wantCount := 0
+			if isWanted {
+				wantCount = 1
+			}
+			if n := strings.Count(out, text); n != wantCount {
 				t.Errorf("the report says %d times %q:\n%s", n, text, out)
 			}
 		}
@@ -169,6 +178,8 @@ func awaitHealth(t *testing.T, url string) {
 	})
 }
 
+// fillMinIO makes the buckets plain, box and locked, with objects, versions, locks and bucket
+// configurations.
 func fillMinIO(t *testing.T, s sdk) {
 	t.Helper()
 	ctx := t.Context()
@@ -213,8 +224,9 @@ func fillMinIO(t *testing.T, s sdk) {
 		in.ObjectLockLegalHoldStatus = types.ObjectLockLegalHoldStatusOn
 	})
 
-	// Upload parts of different sizes, as some backup tools do.
-	box, key := aws.String("box"), aws.String("parts")
+	// Upload an object in parts of different sizes, as some backup tools do.
+	box := aws.String("box")
+	key := aws.String("parts")
 	up, err := s.c.CreateMultipartUpload(ctx, &awss3.CreateMultipartUploadInput{Bucket: box, Key: key})
 	sure(up, err)
 	var parts []types.CompletedPart
@@ -230,7 +242,8 @@ func fillMinIO(t *testing.T, s sdk) {
 		UploadId:        up.UploadId,
 		MultipartUpload: &types.CompletedMultipartUpload{Parts: parts}}))
 
-	withMD5 := awss3.WithAPIOptions(smithyhttp.AddContentChecksumMiddleware) // Older releases of MinIO require it.
+	// Older releases of MinIO need the header Content-MD5 for a lifecycle configuration.
+	withMD5 := awss3.WithAPIOptions(smithyhttp.AddContentChecksumMiddleware)
 	sure(s.c.PutBucketLifecycleConfiguration(ctx, &awss3.PutBucketLifecycleConfigurationInput{Bucket: box,
 		LifecycleConfiguration: &types.BucketLifecycleConfiguration{Rules: []types.LifecycleRule{{
 			ID: aws.String("old"), Status: types.ExpirationStatusEnabled,
@@ -243,7 +256,8 @@ func fillMinIO(t *testing.T, s sdk) {
 		Tagging: &types.Tagging{TagSet: []types.Tag{{Key: aws.String("team"), Value: aws.String("x")}}}}))
 }
 
-// seenOf returns what clients see of all versions in a bucket, and of its configurations.
+// seenOf describes a bucket as clients see it, so that two stores can be compared. It returns a
+// line for each version, delete marker and configuration.
 func seenOf(t *testing.T, s sdk, bucket string) (seen []string) {
 	t.Helper()
 	ctx := t.Context()
@@ -256,6 +270,8 @@ func seenOf(t *testing.T, s sdk, bucket string) (seen []string) {
 	}
 	for _, v := range list.Versions {
 		in := &awss3.GetObjectInput{Bucket: &bucket, Key: v.Key, VersionId: v.VersionId}
+		// Of an object with three parts, read only the second part. That shows whether the parts
+		// have kept their sizes.
 		if strings.HasSuffix(*v.ETag, `-3"`) {
 			in.PartNumber = aws.Int32(2)
 		}

@@ -19,12 +19,17 @@ import (
 	"ostor/internal/testkit/testhttp"
 )
 
-// mcStep is a line of a script for mc. The head of testdata/mc-admin.txt explains what sign can be.
-type mcStep struct{ line, sign, text string }
+// mcStep is one line of a script for mc. The head of testdata/mc-admin.txt explains the format.
+type mcStep struct {
+	line string // the arguments of mc
+	sign string // the kind of check, such as "=>", or ""
+	text string // what the output must contain
+}
 
 var stepForm = regexp.MustCompile(`(?m)^([a-z].*?)(?: (.>) (.*))?$`)
 
-// readScript returns the parts of a script.
+// readScript reads a script for mc from testdata, and returns its parts. A line "--" separates the
+// parts.
 func readScript(t *testing.T, name string) (parts [][]mcStep) {
 	t.Helper()
 	script, err := os.ReadFile("testdata/" + name)
@@ -42,11 +47,11 @@ func readScript(t *testing.T, name string) (parts [][]mcStep) {
 // scriptKeys are the access keys that mc-admin.txt makes.
 var scriptKeys = strings.Fields("app home readonly writeonly deputy usual athome ofapp brief")
 
-// scripted is a store in which mc-admin.txt runs.
+// scripted is a MinIO or an ostor against which the script mc-admin.txt runs.
 type scripted struct {
 	*twin
 	remote  *remote
-	version string // the version id of box/key
+	version string // the version id of the object box/key
 	keys    map[string]harness.Keys
 }
 
@@ -66,23 +71,25 @@ func newScripted(t *testing.T, program string) *scripted {
 	return s
 }
 
-// TestMinIOAdmin manages users with mc, both in a real MinIO and in ostor. No access key may have
-// more rights in ostor. It may have fewer only where the manual says so.
+// TestMinIOAdmin manages users with mc, in a real MinIO and in ostor. No access key may have more
+// rights in ostor. A key may have fewer rights only where the manual says so.
 func TestMinIOAdmin(t *testing.T) {
 	t.Parallel()
-	theirs, ours := newScripted(t, "minio"), newScripted(t, "ostor")
+	theirs := newScripted(t, "minio")
+	ours := newScripted(t, "ostor")
 	parts := readScript(t, "mc-admin.txt")
-	parts[0] = slices.Repeat(parts[0], 2)
+	parts[0] = slices.Repeat(parts[0], 2) // The set-up must be idempotent.
 	for i, part := range parts {
 		for _, step := range part {
 			var want string
 			var wg sync.WaitGroup
-			if step.sign != "+>" && step.sign != "!>" {
+			if onlyForOstor := step.sign == "+>" || step.sign == "!>"; !onlyForOstor {
 				wg.Go(func() { want = theirs.run(step) })
 			}
 			got := ours.run(step)
 			wg.Wait()
-			if (step.sign == "" || step.sign == "=>") && got != want {
+			mustBeEqual := step.sign == "" || step.sign == "=>"
+			if mustBeEqual && got != want {
 				t.Errorf("mc %s\nostor:\n%s\nMinIO:\n%s", step.line, got, want)
 			}
 		}
@@ -97,19 +104,23 @@ func TestMinIOAdmin(t *testing.T) {
 
 var queryTime = regexp.MustCompile(`Query time.*`)
 
+// run runs one step of the script, and checks its exit status and its text. It returns the output
+// in a form that can be compared between servers.
 func (s *scripted) run(step mcStep) string {
 	if step.sign == "?>" {
 		step.line += " --json"
 	}
 	out, err := s.mc(step.line).CombinedOutput()
-	if fails := step.sign == "?>" || step.sign == "!>"; fails != (err != nil) ||
-		!strings.Contains(string(out), step.text) {
+	mustFail := step.sign == "?>" || step.sign == "!>"
+	failed := err != nil
+	if failed != mustFail || !strings.Contains(string(out), step.text) {
 		s.t.Errorf("%s: mc %s: got %v, %s; want %s %s", s.server, step.line, err, out, step.sign, step.text)
 	}
 	return s.essence(queryTime.ReplaceAllString(string(out), ""))
 }
 
-// assumeAsAtMinIO gets temporary keys with the RoleArn that the examples in MinIO's manual use.
+// assumeAsAtMinIO gets temporary keys with AssumeRole, using the dummy RoleArn from MinIO's manual.
+// more is appended to the parameters.
 func assumeAsAtMinIO(t *testing.T, s *remote, user harness.Keys, more string) harness.Keys {
 	t.Helper()
 	r, err := harness.Request{Method: "POST", URL: s.endpoint + "/", Keys: user,
@@ -129,6 +140,8 @@ func assumeAsAtMinIO(t *testing.T, s *remote, user harness.Keys, more string) ha
 	return harness.Keys(keys)
 }
 
+// compareKeys sends each of minioRequests with each key to both stores, and compares which requests
+// they allow.
 func compareKeys(t *testing.T, round int, theirs, ours *scripted) {
 	t.Helper()
 	allowed := 0
@@ -137,8 +150,10 @@ func compareKeys(t *testing.T, round int, theirs, ours *scripted) {
 			may := func(s *scripted) bool {
 				return keysMayDo(t, s.remote, s.keys[key], strings.ReplaceAll(r, "$V", s.version))
 			}
-			want, got := may(theirs), may(ours)
-			if got != want && (got || !isStricter(r, key)) {
+			want := may(theirs)
+			got := may(ours)
+			knownLoss := want && !got && isStricter(r, key)
+			if got != want && !knownLoss {
 				t.Errorf("round %d: %s: %.70s: allowed in MinIO: %v, in ostor: %v", round, key, r, want, got)
 			}
 			if want {
@@ -153,12 +168,13 @@ func compareKeys(t *testing.T, round int, theirs, ours *scripted) {
 	}
 }
 
-// testedElsewhere has the tests of the mc commands that never end by themselves, and so cannot be
-// in a script.
+// testedElsewhere has the commands of mc that run until they are stopped, with their tests. Such
+// commands cannot be in a script.
 var testedElsewhere = map[string]func(*testing.T){"watch": TestMinIOWatch, "mirror --watch": TestMinIOMirror,
 	"admin trace": TestMinIOTrace}
 
-// TestManualOfMC makes the table of mc's commands from the scripts that the tests run.
+// TestManualOfMC checks that the table of mc's commands in docs/reference/minio.md matches the
+// scripts that the tests run.
 func TestManualOfMC(t *testing.T) {
 	t.Parallel()
 	steps := slices.Concat(slices.Concat(readScript(t, "mc-commands.txt"), readScript(t, "mc-admin.txt"))...)
@@ -190,12 +206,13 @@ func TestManualOfMC(t *testing.T) {
 
 var (
 	familyForm = regexp.MustCompile(`^mc( admin( (user svcacct|user|group|policy|accesskey))?)?`)
-	// operandForm matches a command line from its first file or alias to its end.
+	// operandForm matches the rest of a command line, beginning with its first file or alias.
 	operandForm = regexp.MustCompile(` (s|src|` + strings.Join(scriptKeys, "|") + `)\b.*`)
 )
 
-// command splits a line into three parts: the words that name its row in the manual's table, the
-// remaining words of the command, and its first flags.
+// command splits a step's line into three: the words that select its row in the manual's table
+// (such as "mc admin user"), the remaining words of the command, and the flags before its first
+// operand.
 func (s mcStep) command() (family, command, flags string) {
 	line := "mc " + operandForm.ReplaceAllString(s.line, "")
 	family = familyForm.FindString(line)

@@ -29,15 +29,16 @@ import (
 	"ostor/internal/testkit/testhttp"
 )
 
-// twin is either a MinIO or an ostor, started with the same command line of MinIO. mc knows it by
-// the alias s.
+// twin is a server that is started with MinIO's command line. It can be a MinIO or an ostor, so
+// that tests can compare the two. mc knows the server under the alias s.
 type twin struct {
 	stores.Site
 	t       *testing.T
 	server  *harness.Process
-	aliases []string // more variables for mc
+	aliases []string // environment variables that define more aliases for mc
 }
 
+// minioProgram returns the path of "minio" or "mc". It skips the test if they are not installed.
 func minioProgram(t *testing.T, name string) string {
 	t.Helper()
 	if os.Getenv("OSTOR_MINIO") == "" {
@@ -46,7 +47,8 @@ func minioProgram(t *testing.T, name string) string {
 	return filepath.Join(os.Getenv("OSTOR_MINIO"), name)
 }
 
-// newTwin makes a directory with the files src/, src.zip and src.tar.
+// newTwin returns a twin that is not started yet. Its directory has the sample files src/, src.zip
+// and src.tar.
 func newTwin(t *testing.T) *twin {
 	t.Helper()
 	minioProgram(t, "mc")
@@ -73,6 +75,8 @@ func (w *twin) command(name string, env ...string) *exec.Cmd {
 	return cmd
 }
 
+// start starts "minio" or "ostor" with additional environment variables, and waits until the server
+// is healthy.
 func (w *twin) start(name string, env ...string) *twin {
 	w.t.Helper()
 	w.server = harness.Start(w.t, w.command(name, env...), syscall.SIGTERM)
@@ -89,7 +93,7 @@ func (w *twin) mc(line string) *exec.Cmd {
 		strings.Fields("--quiet "+line)...)
 }
 
-// wants runs mc, and checks that its output has a text.
+// wants runs mc, and checks that its output contains a text.
 func (w *twin) wants(line, text string) {
 	w.t.Helper()
 	if out := harness.Run(w.t, w.mc(line)); !strings.Contains(out, text) {
@@ -97,6 +101,7 @@ func (w *twin) wants(line, text string) {
 	}
 }
 
+// do runs a command of mc for each line. All must succeed.
 func (w *twin) do(lines ...string) {
 	w.t.Helper()
 	for _, line := range lines {
@@ -117,19 +122,24 @@ func (w *twin) anonymous(method, path string) (status int, body string) {
 	return reply.StatusCode, string(b)
 }
 
-// incidental matches the parts of mc's output that may differ between the twins: times, version
-// ids, the table with the speed, and ostor's checksum.
+// incidental matches what differs between servers in the output of mc, but does not matter: times,
+// version ids, the table with the speed, and the checksum that ostor adds.
 var incidental = regexp.MustCompile(
 	`(?m)\d{4}-\d\d-\d\d \d\d:\d\d:\d\d \S+|[0-9a-f-]{32,36}|^[┌│├└].*[┐│┤┘]$|^Checksum.*`)
 
+// essence normalises the output of mc, so that it can be compared between servers. It removes what
+// is incidental, and sorts the lines.
 func (w *twin) essence(out string) string {
 	out = strings.NewReplacer(w.Dir, "", w.Address, "").Replace(incidental.ReplaceAllString(out, ""))
 	return strings.TrimSpace(strings.Join(slices.Sorted(strings.SplitSeq(out, "\n")), "\n"))
 }
 
+// TestMinIOCommands runs the commands of testdata/mc-commands.txt with mc against MinIO and ostor,
+// and compares their output. It also compares the health endpoints.
 func TestMinIOCommands(t *testing.T) {
 	t.Parallel()
-	theirs, ours := newTwin(t).start("minio"), newTwin(t).start("ostor")
+	theirs := newTwin(t).start("minio")
+	ours := newTwin(t).start("ostor")
 	script, err := os.ReadFile("testdata/mc-commands.txt")
 	must.Succeed(t, err)
 	for line := range strings.SplitSeq(string(script), "\n") {
@@ -141,8 +151,11 @@ func TestMinIOCommands(t *testing.T) {
 		want := theirs.essence(harness.RunCombined(t, theirs.mc(line)))
 		out, err := ours.mc(line).CombinedOutput()
 		got := ours.essence(string(out))
-		differs := !refused && got != want
-		if refused != (err != nil) || differs || !strings.Contains(got, cmp.Or(shows, refusal)) {
+		asExpected := err == nil && got == want
+		if refused {
+			asExpected = err != nil
+		}
+		if !asExpected || !strings.Contains(got, cmp.Or(shows, refusal)) {
 			t.Errorf("mc %s: %v\nostor:\n%s\nMinIO:\n%s", line, err, got, want)
 		}
 	}
@@ -161,6 +174,9 @@ func TestMinIOCommands(t *testing.T) {
 	}
 }
 
+// TestMinIOAsBucketName checks that a bucket named minio works, although MinIO's health endpoints
+// are below /minio. Only an anonymous request without parameters gets the health check instead of
+// the object.
 func TestMinIOAsBucketName(t *testing.T) {
 	t.Parallel()
 	w := newTwin(t).start("ostor")
@@ -178,6 +194,8 @@ func TestMinIOAsBucketName(t *testing.T) {
 	w.do("rb --force s/minio")
 }
 
+// TestMinIOVariables checks how ostor treats MinIO's environment variables: default buckets, the
+// root user's keys, and settings that ostor does not have.
 func TestMinIOVariables(t *testing.T) {
 	t.Parallel()
 	w := newTwin(t)
@@ -202,14 +220,16 @@ func TestMinIOVariables(t *testing.T) {
 		}
 	}
 
+	// After a restart, the default buckets must keep the user's changes. MINIO_ROOT_USER wins over
+	// MINIO_ACCESS_KEY.
 	w.start("ostor", buckets, "MINIO_ACCESS_KEY=of-an-app", "MINIO_SECRET_KEY=loses-to-root")
 	w.wants("anonymous get s/public", "is `private`")
 	if status, _ := w.anonymous("GET", "/made"); status != 404 {
 		t.Errorf("a deleted bucket is back: %d", status)
 	}
 
-	// `ostor serve` ignores MinIO's older variables, because there they may be meant for some
-	// application.
+	// `ostor serve` must ignore the older variables MINIO_ACCESS_KEY and MINIO_SECRET_KEY, because
+	// there they belong to some application.
 	must.Succeed(t, w.server.Stop(syscall.SIGTERM, rig.Timeout))
 	serve := w.command("ostor", "MINIO_ROOT_USER=", "MINIO_ROOT_PASSWORD=", "MINIO_ACCESS_KEY=of-an-app",
 		"MINIO_SECRET_KEY=is-not-root")
@@ -219,6 +239,8 @@ func TestMinIOVariables(t *testing.T) {
 	w.wants("ls s", "private")
 }
 
+// TestMinIOSeveralDrivesAreRefused checks that ostor refuses a command line of MinIO with several
+// drives or a remote one. It must advise `ostor migrate`, and must change no file.
 func TestMinIOSeveralDrivesAreRefused(t *testing.T) {
 	t.Parallel()
 	w := newTwin(t).start("minio")

@@ -31,12 +31,14 @@ import (
 	"ostor/internal/testkit/must"
 )
 
+// driveVariables make MinIO encrypt and compress objects, so that an import meets these formats.
 var driveVariables = []string{"MINIO_KMS_SECRET_KEY=finance:" + base64.StdEncoding.EncodeToString(make([]byte, 32)),
 	"MINIO_COMPRESSION_ENABLE=on", "MINIO_COMPRESSION_ALLOW_ENCRYPTION=on", "MINIO_COMPRESSION_EXTENSIONS=.txt",
 	"MINIO_COMPRESSION_MIME_TYPES=text/plain"}
 
-// TestMinIODrive fills a drive with each release of MinIO, and then starts ostor on that drive.
-// Clients must get the same answers from MinIO, from ostor, and from MinIO again afterwards.
+// TestMinIODrive fills each release of MinIO, and then starts ostor on MinIO's drive. Clients must
+// get the same answers from both servers. MinIO's files must stay unchanged, so that MinIO still
+// gives the same answers afterwards.
 func TestMinIODrive(t *testing.T) {
 	t.Parallel()
 	for _, program := range append(strings.Fields(os.Getenv("OSTOR_OLDER_MINIO")), minioProgram(t, "minio")) {
@@ -51,6 +53,9 @@ func TestMinIODrive(t *testing.T) {
 				awaitHealth(t, "http://"+w.Address+"/minio/health/cluster")
 				rig.Wait.For(t, "the users", func() error { return w.mc("admin user list s").Run() })
 			}
+
+			// Fill the drive. ostor must refuse to import it while MinIO runs, and without MinIO's
+			// encryption key.
 			startMinIO()
 			keys := w.fillDrive()
 			want := w.answers(keys)
@@ -59,17 +64,19 @@ func TestMinIODrive(t *testing.T) {
 			files := w.filesOfMinIO()
 			w.refuses("set MINIO_KMS_SECRET_KEY")
 
+			// Import the drive.
 			must.Succeed(t, os.WriteFile(w.Dir+"/kms", []byte(conform.KMSKeys), 0o600))
 			with := append([]string{"OSTOR_KMS=" + w.Dir + "/kms", "MINIO_DEFAULT_BUCKETS=services:public"},
 				driveVariables...)
 			w.start("ostor", with...)
 			if log := w.server.Log(); strings.Count(log, "different from MinIO") != 1 ||
-				!strings.Contains(log, "unfinished uploads") { // The method answers has begun these uploads.
+				// The method answers has left some unfinished uploads.
+				!strings.Contains(log, "unfinished uploads") {
 				t.Errorf("the import has other findings:\n%s", log)
 			}
 			got := w.answers(keys)
-			// Until early 2024, MinIO stores the checksum of an upload in parts, but does not show
-			// it.
+			// Releases of MinIO until early 2024 store the checksum of a multipart upload, but do
+			// not show it. ostor shows it, so ignore it for these releases.
 			if !slices.ContainsFunc(want, partsChecksum.MatchString) && program != minioProgram(t, "minio") {
 				for i := range got {
 					got[i] = partsChecksum.ReplaceAllString(got[i], `""`)
@@ -83,6 +90,7 @@ func TestMinIODrive(t *testing.T) {
 				t.Errorf("MinIO's files were\n%s\nand are\n%s", files, after)
 			}
 
+			// A second start must not import again. After MinIO has run once more, ostor must warn.
 			const warning = "MinIO has written to this drive since the import"
 			w.start("ostor", with...)
 			if status, _ := w.anonymous("GET", "/empty"); status != 404 || strings.Contains(w.server.Log(), warning) {
@@ -100,6 +108,7 @@ func TestMinIODrive(t *testing.T) {
 	}
 }
 
+// partsChecksum matches the quoted checksum of an object that has two parts.
 var partsChecksum = regexp.MustCompile(`"\S+==-2"`)
 
 func (w *twin) stop() {
@@ -107,19 +116,22 @@ func (w *twin) stop() {
 	must.Succeed(w.t, w.server.Stop(syscall.SIGTERM, rig.Timeout))
 }
 
-// refuses checks that ostor refuses to start with a message that contains text, and leaves no store
-// behind.
+// refuses starts ostor with additional flags. It checks that ostor fails with a message that
+// contains text, and that it creates no store.
 func (w *twin) refuses(text string, flags ...string) {
 	w.t.Helper()
 	cmd := w.command("ostor")
 	cmd.Args = append(cmd.Args, flags...)
 	out, err := cmd.CombinedOutput()
-	_, noStore := os.Stat(w.Dir + "/data/.ostor.sys")
-	if err == nil || noStore == nil || !bytes.Contains(out, []byte(text)) {
-		w.t.Fatalf("got %v, a store (%v) and\n%s\nwant %q", err, noStore, out, text)
+	_, statErr := os.Stat(w.Dir + "/data/.ostor.sys")
+	hasStore := statErr == nil
+	if err == nil || hasStore || !bytes.Contains(out, []byte(text)) {
+		w.t.Fatalf("got %v, a store (%v) and\n%s\nwant %q", err, statErr, out, text)
 	}
 }
 
+// filesOfMinIO lists the files on the drive with their sizes and change times, without the files of
+// ostor.
 func (w *twin) filesOfMinIO() string {
 	return harness.Run(w.t, exec.Command("find", w.Dir+"/data", "-mindepth", "1", "-name", ".ostor.sys", "-prune", "-o",
 		"-printf", "%p %s %C@\n"))
@@ -137,7 +149,8 @@ func sameAnswers(t *testing.T, got, want []string) {
 	}
 }
 
-// fillDrive gives a MinIO every feature that is imported, and returns the keys of its users.
+// fillDrive makes a MinIO use every feature that ostor imports. It returns the access keys of the
+// new users and service accounts.
 func (w *twin) fillDrive() (keys []string) {
 	t := w.t
 	c := harness.SDK("http://"+w.Address, w.Keys)
@@ -159,6 +172,8 @@ func (w *twin) fillDrive() (keys []string) {
 		"quota set s/audit --size 1GiB", "retention set --default compliance 1d s/locked", "cp random s/locked/default",
 		"version enable s/local", "cp random s/local/k", "version suspend s/local", "cp short.txt s/local/k",
 		"cp random s/local/gone", "rm s/local/gone")
+
+	// Make multipart uploads whose part numbers have gaps.
 	for _, up := range []struct {
 		bucket, key string
 		sum         types.ChecksumAlgorithm
@@ -198,7 +213,8 @@ func (w *twin) fillDrive() (keys []string) {
 	return keys
 }
 
-// answers returns all that a client learns about the buckets, and what each key may do.
+// answers returns all that a client can learn about the buckets, and what each key may do, as lines
+// that can be compared between servers.
 func (w *twin) answers(keys []string) (all []string) {
 	t := w.t
 	ctx := t.Context()
@@ -211,7 +227,7 @@ func (w *twin) answers(keys []string) (all []string) {
 		all = append(all, fmt.Sprint(*b.Name, " ", b.CreationDate.UnixMilli()))
 		for _, name := range []string{"versioning", "object-lock", "tagging", "encryption"} {
 			if reply := sendShort(t, at, w.Keys, "GET /"+*b.Name+"?"+name); reply.Status == 200 {
-				// ostor writes out default values that MinIO leaves empty.
+				// Ignore the default values that ostor shows and MinIO leaves out.
 				body := strings.NewReplacer(">false<", "><", ">NONE<", "><").Replace(reply.Body)
 				all = append(all, fmt.Sprint(name, texts.FindAllString(body, -1)))
 			}
@@ -238,6 +254,7 @@ func (w *twin) answers(keys []string) (all []string) {
 	return all
 }
 
+// describeVersion downloads a version, and returns a line with its hash, metadata and tags.
 func describeVersion(t *testing.T, c *awss3.Client, bucket *string, v *types.ObjectVersion) string {
 	o, err := c.GetObject(t.Context(), &awss3.GetObjectInput{Bucket: bucket, Key: v.Key, VersionId: v.VersionId,
 		ChecksumMode: types.ChecksumModeEnabled})
@@ -261,8 +278,9 @@ func describeVersion(t *testing.T, c *awss3.Client, bucket *string, v *types.Obj
 		aws.ToTime(o.ObjectLockRetainUntilDate).Unix())
 }
 
-// TestMinIODriveKilled kills imports at random moments, both imports that copy and imports that
-// move. No request may see an incomplete store, and in the end the store must have everything.
+// TestMinIODriveKilled kills the import of a MinIO drive at random moments, with and without
+// OSTOR_IMPORT_MOVE. No request may see a partly imported store, and in the end the store must have
+// all objects.
 func TestMinIODriveKilled(t *testing.T) {
 	t.Parallel()
 	for _, move := range []string{"false", "true"} {
@@ -276,13 +294,17 @@ func TestMinIODriveKilled(t *testing.T) {
 			}
 			w.stop()
 			want := map[string]int{"small": 6000, "file": 300, "parts": 10}
-			// No file of an object contains its key, so a copy of its directory is a new object.
+			// Multiply the objects by copying their directories. That works because MinIO does not
+			// store the key in the files of an object.
 			for name, copies := range want {
 				for i := 1; i < copies; i++ {
 					must.Succeed(t, os.CopyFS(fmt.Sprintf("%s/data/many/%d/%s-%d", w.Dir, i%7, name, i),
 						os.DirFS(w.Dir+"/data/many/"+name)))
 				}
 			}
+
+			// Kill the import after ever longer times. ostor answers 503 until the import is
+			// complete.
 			kills := 0
 			for wait := 100 * time.Millisecond; ; wait += rand.N(150 * time.Millisecond) {
 				w.server = harness.Start(t, w.command("ostor", "OSTOR_IMPORT_MOVE="+move), syscall.SIGKILL)
@@ -305,11 +327,21 @@ func TestMinIODriveKilled(t *testing.T) {
 			uploads, err := c.ListMultipartUploads(t.Context(),
 				&awss3.ListMultipartUploadsInput{Bucket: aws.String("many")})
 			must.Succeed(t, err)
-			left := strings.Count(w.filesOfMinIO(), "/data/many/") > 1000
+			filesLeft := strings.Count(w.filesOfMinIO(), "/data/many/") > 1000
 			t.Logf("%d kills", kills)
-			if kills == 0 || want["small"]|want["file"]|want["parts"] != 0 ||
-				len(uploads.Uploads) > 0 || left != (move == "false") {
-				t.Errorf("missing: %v; %d uploads; MinIO's files are left: %t", want, len(uploads.Uploads), left)
+			if kills == 0 {
+				t.Error("the import has ended before the first kill")
+			}
+			for name, missing := range want {
+				if missing != 0 {
+					t.Errorf("%d objects of the kind %s are missing", missing, name)
+				}
+			}
+			if len(uploads.Uploads) > 0 {
+				t.Errorf("%d unfinished uploads are left", len(uploads.Uploads))
+			}
+			if wantLeft := move == "false"; filesLeft != wantLeft {
+				t.Errorf("MinIO's files are left: %t, want %t", filesLeft, wantLeft)
 			}
 			w.do("cp s/many/3/parts-3 got")
 			harness.Run(t, exec.Command("cmp", w.Dir+"/got", w.Dir+"/parts"))
@@ -317,8 +349,9 @@ func TestMinIODriveKilled(t *testing.T) {
 	}
 }
 
-// TestMinIOObjectsElsewhere imports drives that lack the bytes of some objects, because MinIO keeps
-// those in a remote tier or on other drives.
+// TestMinIOObjectsElsewhere checks that ostor refuses to import a drive whose bytes are partly
+// elsewhere: in a remote tier, or on the other drives of an erasure set. Only the objects in a tier
+// can be skipped.
 func TestMinIOObjectsElsewhere(t *testing.T) {
 	t.Parallel()
 	tier := newTwin(t).start("minio")
@@ -331,7 +364,8 @@ func TestMinIOObjectsElsewhere(t *testing.T) {
 	rig.Wait.Until(t, "the transitions", func() bool {
 		return strings.Count(harness.Run(t, w.mc("ls s/box")), "COLD") == 2
 	})
-	tier.stop() // Without its tier, MinIO keeps the deleted version in xl.meta.
+	// Stop the tier before the deletion, so that the deleted version stays in xl.meta.
+	tier.stop()
 	w.do("rm s/box/old-and-deleted")
 	w.stop()
 	w.refuses(`box/old: not copied: its bytes are in the tier \"COLD\"`)
@@ -352,7 +386,8 @@ func TestMinIOObjectsElsewhere(t *testing.T) {
 	set.refuses("one of the 4 drives of an erasure set", "--import-skip")
 }
 
-// TestMinIOEvents sets a rule for events with mc, and checks what a webhook receives.
+// TestMinIOEvents sets a notification rule with mc, and checks that a webhook gets an event of the
+// same form from MinIO and from ostor.
 func TestMinIOEvents(t *testing.T) {
 	t.Parallel()
 	bodies := make(chan string, 100)
@@ -383,7 +418,8 @@ func TestMinIOEvents(t *testing.T) {
 	}
 }
 
-// TestMinIOUnseen runs ostor where it cannot see the process of MinIO, as in another container.
+// TestMinIOUnseen checks that ostor refuses a drive on which MinIO is running, even if it cannot
+// see MinIO's process, as in another container.
 func TestMinIOUnseen(t *testing.T) {
 	t.Parallel()
 	if os.Geteuid() != 0 {
@@ -402,6 +438,8 @@ func TestMinIOUnseen(t *testing.T) {
 	}
 }
 
+// TestMinIOEnvironmentFile checks that ostor reads MINIO_CONFIG_ENV_FILE as MinIO does. The file
+// wins over the environment.
 func TestMinIOEnvironmentFile(t *testing.T) {
 	t.Parallel()
 	for _, name := range []string{"minio", "ostor"} {

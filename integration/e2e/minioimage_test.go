@@ -15,8 +15,9 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// TestMinIOImageCopiesAsMC runs the uploads of start scripts with the real mc and with the image's,
-// and compares what arrives.
+// TestMinIOImageCopiesAsMC runs the upload commands that start scripts use, once with the real mc
+// and once with the mc in ostor's image. The same objects must arrive. In the commands, T stands
+// for the target bucket.
 func TestMinIOImageCopiesAsMC(t *testing.T) {
 	w := newTwin(t).start("ostor")
 	own := filepath.Join(t.TempDir(), "mc")
@@ -31,7 +32,7 @@ func TestMinIOImageCopiesAsMC(t *testing.T) {
 		"cp -r src/a.txt T/new", "cp -r src/dir src/a.txt T/new/", "cp -r src/linked/ T", "cp -r src/nothing-inside T",
 		"cp --attr Cache-Control=max-age=9;room=12;Content-Type=a/b --tags a=b src/a.txt T", "mirror src T/new",
 		"mirror src/dir T/old", "mirror --overwrite src/dir/ T/old", "mirror src/a.txt T"} {
-		var got [2]string
+		var got [2]string // the results of the real mc and of ostor's mc
 		for j := range got {
 			bucket := fmt.Sprintf("s/box-%d-%d", i, j)
 			w.do("mb "+bucket, "cp src/a.txt "+bucket+"/old/b.csv")

@@ -37,9 +37,9 @@ import (
 	"ostor/internal/testkit/testhttp"
 )
 
-// TestMinIOLibraries calls every method of minio-go and minio-js, both at MinIO and at ostor. The
-// results may differ only as testdata/minio-libraries.txt says. The table in
-// docs/reference/minio.md is made from that file.
+// TestMinIOLibraries calls every method of minio-go and minio-js against MinIO and against ostor.
+// The results may differ only as testdata/minio-libraries.txt says. The differences in
+// docs/reference/minio.md are based on that file.
 func TestMinIOLibraries(t *testing.T) {
 	t.Parallel()
 	const kms = "MINIO_KMS_SECRET_KEY=key:AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA="
@@ -72,32 +72,35 @@ func TestMinIOLibraries(t *testing.T) {
 	}
 }
 
+// sdkResult is the result of one call of a MinIO library.
 type sdkResult struct {
 	Call   string
-	Result any // as package json decodes it
+	Result any // maps, slices and values, as encoding/json decodes them
 }
 
-// ofOneServer matches the fields that must differ between two servers, because they name a server,
-// a user or a time.
+// ofOneServer matches the paths of fields that always differ between two servers, because they name
+// a server, a user or a time.
 var ofOneServer = regexp.MustCompile(`(?i)\.(owner|initiator|grant|location|bucketarn|bucketregion|date|` +
 	`last-?modified|modtime|creationdate|initiated|headers|server|vary|x-amz-(request-id|id-2)|` +
 	`x-(ratelimit|xss|content-type)[^.]*|strict-transport-security|eventtime|sequencer|responseelements|` +
 	`requestparameters|useridentity|owneridentity|source)(\.|$)`)
 
+// position matches an array index in the path of a field.
 var position = regexp.MustCompile(`\.\d+\b`)
 
-// difference describes what MinIO's result has and ostor's result lacks. ostor's result may have
-// more, such as checksums.
+// difference names the fields of MinIO's result that are missing or different in ostor's result. It
+// returns "" if there are none. ostor's result may have additional fields, such as checksums.
 func difference(theirs, ours any) string {
-	a, b := map[string]string{}, map[string]string{}
-	flatten(a, "", theirs)
-	flatten(b, "", ours)
-	if a[".error"] != b[".error"] {
-		return fmt.Sprintf("MinIO %q, ostor %q", a[".error"], b[".error"])
+	theirFields := map[string]string{}
+	ourFields := map[string]string{}
+	flatten(theirFields, "", theirs)
+	flatten(ourFields, "", ours)
+	if theirFields[".error"] != ourFields[".error"] {
+		return fmt.Sprintf("MinIO %q, ostor %q", theirFields[".error"], ourFields[".error"])
 	}
 	var fields []string
-	for field := range a {
-		if a[field] != b[field] {
+	for field := range theirFields {
+		if theirFields[field] != ourFields[field] {
 			fields = append(fields, strings.Trim(position.ReplaceAllString(field, ""), "."))
 		}
 	}
@@ -105,8 +108,9 @@ func difference(theirs, ours any) string {
 	return strings.Join(slices.Compact(fields), " ")
 }
 
-// flatten stores each non-empty value in v under its path. Ids of versions and uploads differ
-// between servers, so it stores only that they exist.
+// flatten stores each non-empty value of a decoded JSON document in the map to, under a path such
+// as ".0.Key". Version ids and upload ids differ between servers, so it stores only that they
+// exist.
 func flatten(to map[string]string, path string, v any) {
 	switch v := v.(type) {
 	case map[string]any:
@@ -141,7 +145,7 @@ func runMinIOJS(t *testing.T, w *twin) (results []sdkResult) {
 	return results
 }
 
-// goCalls calls methods of minio-go by their names.
+// goCalls calls methods of minio-go by their names, and records the results.
 type goCalls struct {
 	t       *testing.T
 	core    *minio.Core
@@ -149,7 +153,8 @@ type goCalls struct {
 	results []sdkResult
 }
 
-// call calls the method that the first word of a label names, and returns its first result.
+// call calls the method that the first word of label names, and records the results. It supplies
+// the context, and zero values for missing arguments. It returns the method's first result.
 func (g *goCalls) call(label string, args ...any) any {
 	name, _, _ := strings.Cut(label, " ")
 	g.called[name] = true
@@ -163,10 +168,12 @@ func (g *goCalls) call(label string, args ...any) any {
 		args = append([]any{ctx}, args...)
 	}
 	var in []reflect.Value
-	for i := range m.Type().NumIn() { // Arguments that the caller has left out get their zero value.
-		if kind := m.Type().In(i); i < len(args) && args[i] != nil {
+	for i := range m.Type().NumIn() {
+		kind := m.Type().In(i)
+		isVariadic := m.Type().IsVariadic() && i == m.Type().NumIn()-1
+		if i < len(args) && args[i] != nil {
 			in = append(in, reflect.ValueOf(args[i]).Convert(kind))
-		} else if !m.Type().IsVariadic() || i < m.Type().NumIn()-1 {
+		} else if !isVariadic {
 			in = append(in, reflect.Zero(kind))
 		}
 	}
@@ -182,14 +189,14 @@ func (g *goCalls) call(label string, args ...any) any {
 	return values[0]
 }
 
-// note keeps the results of a call, or only its error.
+// note records the results of a call. If the call has failed, it records only the error code.
 func (g *goCalls) note(label string, values ...any) {
 	name, _, _ := strings.Cut(label, " ")
 	g.called[name] = true
 	var result any
 	if values, err := drain(values); err != nil {
 		code := minio.ToErrorResponse(err).Code
-		result = map[string]any{"error": strings.Fields(code + " failure")[0]}
+		result = map[string]any{"error": strings.Fields(code + " failure")[0]} // "failure" if there is no code
 	} else {
 		b, err := json.Marshal(values)
 		must.Succeed(g.t, err)
@@ -198,7 +205,8 @@ func (g *goCalls) note(label string, values ...any) {
 	g.results = append(g.results, sdkResult{"minio-go " + label, result})
 }
 
-// drain replaces channels, iterators and readers with what they yield. It returns the first error.
+// drain replaces the channels, iterators and readers among values with what they yield. If a value
+// is an error, or yields one, drain returns that error.
 func drain(values []any) (all []any, err error) {
 	for i := len(values) - 1; i >= 0; i-- {
 		if err, ok := values[i].(error); ok {
@@ -240,7 +248,7 @@ func drain(values []any) (all []any, err error) {
 	return all, nil
 }
 
-// fetch notes the answer to a presigned request.
+// fetch sends a presigned request, and records its status and body.
 func (g *goCalls) fetch(label, method string, u *url.URL, h http.Header, body io.Reader) {
 	r, err := http.NewRequestWithContext(g.t.Context(), method, u.String(), body)
 	must.Succeed(g.t, err)
@@ -251,10 +259,13 @@ func (g *goCalls) fetch(label, method string, u *url.URL, h http.Header, body io
 	g.note(label, reply.StatusCode, reply.Body)
 }
 
-// onlyInClient lists the methods of minio-go that send no request.
+// onlyInClient lists the methods of minio-go that send no request, so that the test need not call
+// them.
 const onlyInClient = `CredContext EndpointURL GetCreds HealthCheck IsOffline IsOnline SetAppInfo SetS3EnableDualstack
 	SetS3TransferAccelerate TraceErrorsOnlyOff TraceErrorsOnlyOn TraceOff TraceOn UploadLimits`
 
+// runMinIOGo calls each method of minio-go against a server, and returns the results. The test
+// fails if a method of the library is left out.
 func runMinIOGo(t *testing.T, w *twin) []sdkResult {
 	core, err := minio.NewCore(w.Address, &minio.Options{MaxRetries: 1, TrailingHeaders: true,
 		Creds: credentials.NewStaticV4(w.Keys.AccessKey, w.Keys.SecretKey, "")})
@@ -269,8 +280,8 @@ func runMinIOGo(t *testing.T, w *twin) []sdkResult {
 	g.removals()
 	for _, kind := range []reflect.Type{reflect.TypeFor[*minio.Client](), reflect.TypeFor[*minio.Core]()} {
 		for m := range kind.Methods() {
-			if !g.called[m.Name] && !g.called["Core."+m.Name] &&
-				!slices.Contains(strings.Fields(onlyInClient), m.Name) {
+			called := g.called[m.Name] || g.called["Core."+m.Name]
+			if !called && !slices.Contains(strings.Fields(onlyInClient), m.Name) {
 				t.Errorf("nothing calls %s", m.Name)
 			}
 		}
@@ -299,11 +310,11 @@ func (g *goCalls) buckets() {
 
 	week := ilm.Rule{ID: "week", Status: "Enabled", Expiration: ilm.Expiration{Days: 7}}
 	older := week
-	newest := ilm.Rule{ID: "keep", Status: "Enabled"}
-	all := week
 	older.ID = "older"
 	older.Prefix = "tmp/"
+	newest := ilm.Rule{ID: "keep", Status: "Enabled"}
 	newest.NoncurrentVersionExpiration.NewerNoncurrentVersions = 2
+	all := week
 	all.Expiration.DeleteAll = true
 	for _, c := range []struct {
 		label string
@@ -404,9 +415,10 @@ func (g *goCalls) objects(dir string) {
 	})
 }
 
-// listen records the event of a new object. The object is written only once, because the event of a
-// replaced object shows no metadata. The library does not say when it is connected, so listen first
-// writes a probe object until an event arrives.
+// listen starts to listen for events, writes an object, and records the object's event. It writes
+// that object only once, because the event of a replaced object has no metadata. The library does
+// not say when it is connected, so listen first writes another object again and again until an
+// event arrives.
 func (g *goCalls) listen(name string, begin func(ctx context.Context, prefix string) <-chan notification.Info) {
 	ctx, cancel := context.WithTimeout(g.t.Context(), rig.Timeout)
 	defer cancel()
@@ -536,8 +548,8 @@ func (g *goCalls) extensions() {
 	g.call("SetBucketQOS", "lock", &minio.QOSConfig{Version: "v1"})
 	g.call("ListDirectoryBuckets")
 
-	// These calls get a bucket of their own, because MinIO of 2025 mistakes some of them for a
-	// plain read, write or delete.
+	// MinIO of 2025 mistakes some of the following calls for a plain read, write or delete. They
+	// get their own bucket, where they can do no harm.
 	g.call("MakeBucket spare", "spare")
 	g.call("PutObject spare", "spare", "key", text(), 4)
 	g.call("RestoreObject", "spare", "key", "", minio.RestoreRequest{Days: new(1)})

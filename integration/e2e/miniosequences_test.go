@@ -36,11 +36,12 @@ const (
 		`"Action":["s3:GetObject"],"Resource":["arn:aws:s3:::box/*"]}]}`
 )
 
-// minioSequences has triples of requests. With the first, a user tries to open a bucket. The second
-// comes from a stranger. With the third, the owner undoes the first. They are written like
-// minioRequests. FORM and PARTS stand for uploads with the ACL public-read.
+// minioSequences are attempts to open a bucket to everybody. Each has three requests: the attempt
+// of a user, an anonymous request that shows whether it has worked, and a request with which the
+// owner undoes the attempt. They are written like minioRequests. The methods FORM and PARTS stand
+// for a form upload and a multipart upload with the ACL public-read.
 var minioSequences = [][3]string{
-	// This first sequence really opens the bucket.
+	// The first sequence really opens the bucket, for users who may set its policy.
 	{"PUT /box?policy" + publicPolicy, "GET /box/key", "DELETE /box?policy"},
 	{"PUT /box?acl X-Amz-Acl:public-read-write", "PUT /box/new", "PUT /box?acl X-Amz-Acl:private"},
 	{"PUT /box?acl" + readForAll, "GET /box", "PUT /box?acl X-Amz-Acl:private"},
@@ -56,6 +57,7 @@ var minioSequences = [][3]string{
 	{"PUT /box2 X-Amz-Object-Ownership:ObjectWriter" + readForAll, "GET /box2", "DELETE /box2"},
 }
 
+// sharingPolicies has the statements of the policies under which users try minioSequences.
 var sharingPolicies = map[string][]string{
 	"all":       {everything},
 	"no-policy": {everything, statement("Deny", "PutBucketPolicy", "*"), statement("Deny", "GetObject", "box/dir/*")},
@@ -65,15 +67,15 @@ var sharingPolicies = map[string][]string{
 	"excepted":  {`{"Effect":"Allow","NotAction":["s3:PutBucketPolicy"],"Resource":["arn:aws:s3:::*"]}`},
 }
 
-// TestMinIOSequences lets users try to open a bucket, and then sends a request as a stranger. Both
-// requests must have the same outcome as in a real MinIO, in whichever way the user's policy was
-// translated.
+// TestMinIOSequences lets users try to open a bucket, and then sends an anonymous request. Both
+// requests must have the same outcome in ostor as in a real MinIO. The test covers each way in
+// which ostor translates a policy of MinIO: imports, users, service accounts and sessions.
 func TestMinIOSequences(t *testing.T) {
 	old, now := startMove(t)
 	t.Setenv("MC_HOST_now", strings.Replace(now.endpoint, "//", "//"+now.access+":"+url.QueryEscape(now.secret)+"@", 1))
 	fillForUsers(t, newSDK(old))
 	imported := maps.Clone(sharingPolicies)
-	delete(imported, "excepted") // MinIO cannot export a policy with NotAction.
+	delete(imported, "excepted") // MinIO cannot export NotAction.
 	users := addUserForEachPolicy(t, old, imported)
 	export := filepath.Join(t.TempDir(), "old-iam-info.zip")
 	runMC(t, "admin", "cluster", "iam", "export", "old", "--output", export)
@@ -88,20 +90,27 @@ func TestMinIOSequences(t *testing.T) {
 	}
 	opened := 0
 	for _, name := range slices.Sorted(maps.Keys(keys[old])) {
-		for _, q := range minioSequences {
-			play := func(s *remote) [2]bool {
-				defer succeeds(t, s, harness.Keys{AccessKey: s.access, SecretKey: s.secret}, q[2])
-				return [2]bool{succeeds(t, s, keys[s][name], q[0]), succeeds(t, s, harness.Keys{}, q[1])}
+		for _, sequence := range minioSequences {
+			attempt := sequence[0]
+			anonymous := sequence[1]
+			undo := sequence[2]
+			type outcome struct{ attempt, anonymous bool }
+			play := func(s *remote) (o outcome) {
+				o.attempt = succeeds(t, s, keys[s][name], attempt)
+				o.anonymous = succeeds(t, s, harness.Keys{}, anonymous)
+				succeeds(t, s, s.keys(), undo)
+				return o
 			}
-			want, got := play(old), play(now)
-			// MinIO reports success for some ACLs that it ignores.
-			if strings.Contains(q[0], "?acl") && !got[0] {
-				want[0] = false
+			want := play(old)
+			got := play(now)
+			// MinIO reports success for some ACLs that it ignores. ostor may refuse these.
+			if strings.Contains(attempt, "?acl") && !got.attempt {
+				want.attempt = false
 			}
 			if got != want {
-				t.Errorf("%s: %.60s, then %s: success in MinIO: %v, in ostor: %v", name, q[0], q[1], want, got)
+				t.Errorf("%s: %.60s, then %s: success in MinIO: %v, in ostor: %v", name, attempt, anonymous, want, got)
 			}
-			if want[1] {
+			if want.anonymous {
 				opened++
 			}
 		}
@@ -112,7 +121,8 @@ func TestMinIOSequences(t *testing.T) {
 	}
 }
 
-// addSharingKeys gives each of sharingPolicies to a user, a service account and a session.
+// addSharingKeys gives each of sharingPolicies to a user, a service account and a session. It also
+// makes users with three of MinIO's built-in policies. It returns all their keys.
 func addSharingKeys(t *testing.T, alias string, s *remote) map[string]harness.Keys {
 	t.Helper()
 	all := map[string]harness.Keys{}
@@ -134,7 +144,8 @@ func addSharingKeys(t *testing.T, alias string, s *remote) map[string]harness.Ke
 		must.Succeed(t, os.WriteFile(file, policyOf(statements...), 0o600))
 		admin("policy create " + alias + " mc-" + name + " " + file)
 		user("mc-"+name, "mc-"+name)
-		if name == "excepted" { // MinIO cannot store NotAction in the policy of a key.
+		// MinIO cannot store NotAction in the policy of a service account.
+		if name == "excepted" {
 			continue
 		}
 		key := "key-" + name
@@ -147,7 +158,7 @@ func addSharingKeys(t *testing.T, alias string, s *remote) map[string]harness.Ke
 	return all
 }
 
-// succeeds sends a request of minioSequences.
+// succeeds sends a request in the notation of minioSequences, and reports whether it has succeeded.
 func succeeds(t *testing.T, s *remote, keys harness.Keys, request string) bool {
 	t.Helper()
 	switch method, path, _ := strings.Cut(request, " "); method {
@@ -167,6 +178,8 @@ func succeeds(t *testing.T, s *remote, keys harness.Keys, request string) bool {
 	return sendShort(t, s, keys, request).Status < 300
 }
 
+// postPublicForm uploads an object with an HTML form and the ACL public-read, and reports whether
+// that has succeeded.
 func postPublicForm(t *testing.T, s *remote, keys harness.Keys, path string) bool {
 	t.Helper()
 	bucket, key, _ := strings.Cut(path[1:], "/")
@@ -193,12 +206,13 @@ func postPublicForm(t *testing.T, s *remote, keys harness.Keys, path string) boo
 	return reply.Status < 300
 }
 
-// TestMinIOBucketPolicies migrates buckets with policies. A stranger may do no more in ostor than
-// in MinIO, but must keep the right for which the policy was written.
+// TestMinIOBucketPolicies migrates buckets with policies. An anonymous client may do no more in
+// ostor than in MinIO, and must still have the right that the policy was made for.
 func TestMinIOBucketPolicies(t *testing.T) {
 	old, now := startMove(t)
 	const download, upload = "GET /B/key", "PUT /B/new"
-	// Each list begins with a request that must work, followed by the statements of the policy.
+	// Each bucket has a request that must work, followed by the statements of its policy. B stands
+	// for the name of the bucket.
 	buckets := map[string][]string{
 		"downloads":  {download, statement("Allow", "GetObject", "B/*")},
 		"all-reads":  {download, statement("Allow", "Get*", "B B/*")},
@@ -231,9 +245,9 @@ func TestMinIOBucketPolicies(t *testing.T) {
 			r = strings.NewReplacer("/B", "/"+name, "$V", versions[name]).Replace(r)
 			want := succeeds(t, old, harness.Keys{}, r)
 			got := succeeds(t, now, harness.Keys{}, r)
-			gainsRight := got && !want
-			losesPurpose := i == 0 && !got
-			if gainsRight || losesPurpose {
+			gained := got && !want
+			lostPurpose := i == 0 && !got // The first request is what the policy was made for.
+			if gained || lostPurpose {
 				t.Errorf("%.70s: success in MinIO: %v, in ostor: %v", r, want, got)
 			}
 		}

@@ -42,8 +42,8 @@ func policyOf(statements ...string) json.RawMessage {
 
 var everything = statement("Allow", "*", "*")
 
-// minioPolicies has the statements of some policies, by name. The test creates a user of the same
-// name for each policy.
+// minioPolicies has the statements of each policy that the tests use. The tests make a user of the
+// same name for each policy.
 var minioPolicies = map[string][]string{
 	"in-bucket":    {statement("Allow", "*", "box/*")},
 	"only-bucket":  {statement("Allow", "*", "box")},
@@ -87,16 +87,18 @@ var minioPolicies = map[string][]string{
 	"unless-sse-c":     denyIf("*", `{"Null":{"s3:x-amz-server-side-encryption-customer-algorithm":["false"]}}`),
 }
 
+// allowIf returns a policy that allows some actions under a condition, and nothing else.
 func allowIf(actions, condition string) []string {
 	return []string{statement("Allow", actions, "*", condition)}
 }
 
+// denyIf returns a policy that allows everything, but denies some actions under a condition.
 func denyIf(actions, condition string) []string {
 	return []string{everything, statement("Deny", actions, "*", condition)}
 }
 
-// minioActions are actions for each of which the test creates two users. One user may do only that
-// action, and the other may do everything else.
+// minioActions lists actions of policies. The test makes two users for each action: one who may do
+// only this action, and one who may do everything else.
 var minioActions = strings.Fields(`GetObject GetObjectVersion PutObject DeleteObject DeleteObjectVersion
 	GetObjectTagging GetObjectVersionTagging PutObjectTagging PutObjectVersionTagging DeleteObjectTagging
 	DeleteObjectVersionTagging GetObjectAttributes GetObjectVersionAttributes GetObjectRetention PutObjectRetention
@@ -111,8 +113,9 @@ const (
 	noVersion = "00000000-0000-4000-8000-000000000001"
 )
 
-// minioRequests are requests in short form: a method, a path, and maybe a header or a body. $V is
-// the version id of the object. No request changes the reply to another one.
+// minioRequests are the requests with which the tests compare rights. Each has a method, a path,
+// and optionally a header or a body. $V stands for the version id of box/key. No request changes
+// the answer to another one.
 var minioRequests = []string{
 	"GET /", "HEAD /box", "GET /box?list-type=2", "GET /box?list-type=2&prefix=home%2F", "GET /box?versions",
 	"GET /other?list-type=2", "GET /box?uploads", "GET /box?location", "GET /box?policy", "DELETE /box?policy",
@@ -143,16 +146,17 @@ var minioRequests = []string{
 	"POST /box?delete <Delete><Object><Key>new</Key><VersionId>" + noVersion + "</VersionId></Object></Delete>",
 }
 
-// stricter has the requests that MinIO allows and ostor refuses, each with a pattern of the access
-// keys for which that is so. docs/reference/migration.md lists these differences.
+// stricter lists the requests that MinIO allows and ostor denies. Each request has a regular
+// expression for the access keys to which this applies. docs/reference/migration.md lists these
+// differences.
 var stricter = [][2]string{
-	// In ostor a Deny applies even to requests for which MinIO does not check that action.
+	// ostor applies a Deny even if MinIO does not check the denied action.
 	{"GET /", "not-ListAllMyBuckets"},
 	{"GET /box?versions", "not-ListBucketVersions"},
 	{"GET /box/key?tagging&versionId=$V", "not-GetObjectVersionTagging"},
 	{"PUT /box/key?tagging&versionId=$V " + someTags, "not-PutObjectVersionTagging"},
 	{"GET /box/key?attributes&versionId=$V X-Amz-Object-Attributes:ETag", "not-GetObject"},
-	// In ostor a condition applies even to requests for which MinIO ignores its key.
+	// ostor applies a condition even if MinIO does not evaluate its key for this request.
 	{"POST /box?delete <Delete><Object><Key>new</Key><VersionId>" + noVersion + "</VersionId></Object></Delete>",
 		"if-no-version|unless-version"},
 	{"GET /box/key?attributes X-Amz-Object-Attributes:ETag", "unless-(new-)?tag"},
@@ -160,7 +164,7 @@ var stricter = [][2]string{
 	{"GET /box/key?acl", "unless-(new-)?tag"},
 	{"PUT /box/key?acl X-Amz-Acl:private", "unless-(new-)?tag"},
 	{"PUT /box/new X-Amz-Copy-Source:/box/key?versionId=$V", "unless-(new-)?tag"},
-	// In ostor one action both sets and deletes CORS.
+	// In ostor, the action that sets a CORS configuration is also needed to delete it.
 	{"DELETE /box?cors", "delete-all"},
 	// A caller must be allowed to list a bucket to learn that an object is missing.
 	{"GET /box/missing", "get-all|no-box|not-ListBucket|only-GetObject.*|readonly.*"},
@@ -169,15 +173,16 @@ var stricter = [][2]string{
 	{"PUT /box/new X-Amz-Copy-Source:/box/key?versionId=$V", "not-.*Tagging|.*usual"},
 }
 
+// isStricter reports whether ostor is known to deny a request that MinIO allows for this key.
 func isStricter(request, key string) bool {
 	return slices.ContainsFunc(stricter, func(s [2]string) bool {
 		return s[0] == request && regexp.MustCompile("^("+s[1]+")$").MatchString(key)
 	})
 }
 
-// TestMinIOUsers creates users in a real MinIO, and moves them to ostor with MinIO's export. Then
-// each user sends the same requests to both stores. Nobody may gain a right, and only the users in
-// stricter may lose one.
+// TestMinIOUsers makes users in a real MinIO, and migrates them with a real export. Then each user
+// sends the same requests to both stores. Nobody may gain a right, and only the rights in the table
+// stricter may be lost.
 func TestMinIOUsers(t *testing.T) {
 	old, now := startMove(t)
 	version := fillForUsers(t, newSDK(old))
@@ -190,12 +195,15 @@ func TestMinIOUsers(t *testing.T) {
 	for _, key := range keys {
 		for _, r := range minioRequests {
 			request := strings.ReplaceAll(r, "$V", version)
-			before, after := mayDo(t, old, key, request), mayDo(t, now, key, request)
-			// This is the only right that is gained: whoever may replace CORS may also delete it.
+			before := mayDo(t, old, key, request)
+			after := mayDo(t, now, key, request)
+			// This is the only right that a user may gain: in ostor, whoever may replace a CORS
+			// configuration may also delete it.
 			if key == "put-all" && r == "DELETE /box?cors" {
 				before = true
 			}
-			if before != after && (after || !isStricter(r, key)) {
+			knownLoss := before && !after && isStricter(r, key)
+			if before != after && !knownLoss {
 				t.Errorf("%s: %.70s: allowed in MinIO: %v, in ostor: %v", key, r, before, after)
 			}
 			if before {
@@ -326,19 +334,22 @@ func addUserForEachPolicy(t *testing.T, old *remote, all map[string][]string) (n
 	return slices.Sorted(maps.Keys(users))
 }
 
-// mayDo sends one of minioRequests, and reports whether the store accepts the key for it.
+// mayDo sends one of minioRequests with the access key of a test user, and reports whether the
+// store authorises the request.
 func mayDo(t *testing.T, s *remote, key, request string) bool {
 	t.Helper()
 	return keysMayDo(t, s, harness.Keys{AccessKey: key, SecretKey: secretOf(key)}, request)
 }
 
+// keysMayDo is like mayDo, but takes any keys.
 func keysMayDo(t *testing.T, s *remote, keys harness.Keys, request string) bool {
 	t.Helper()
 	reply := sendShort(t, s, keys, request)
 	return reply.Status != http.StatusForbidden && !refusedKey.MatchString(reply.Body)
 }
 
-// sendShort sends a request that is written like minioRequests.
+// sendShort sends a request in the short notation of minioRequests. It ends the test after a server
+// error or a signature error, because such a reply says nothing about rights.
 func sendShort(t *testing.T, s *remote, keys harness.Keys, request string) harness.Reply {
 	t.Helper()
 	method, rest, _ := strings.Cut(request, " ")
@@ -353,15 +364,17 @@ func sendShort(t *testing.T, s *remote, keys harness.Keys, request string) harne
 	q := harness.Request{Method: method, URL: s.endpoint + path, Header: append(header, harness.ContentMD5(body)),
 		Body: body, SignBody: true, Keys: keys}
 	reply, err := q.Send(t.Context(), testhttp.Transport)
-	if err != nil { // MinIO closes some connections without notice.
+	// Retry once, because MinIO closes some connections without notice.
+	if err != nil {
 		reply, err = q.Send(t.Context(), testhttp.Transport)
 	}
-	isServerError := reply.Status >= 500 && reply.Status != http.StatusNotImplemented
-	if err != nil || isServerError || strings.Contains(reply.Body, "SignatureDoesNotMatch") {
+	serverError := reply.Status >= 500 && reply.Status != http.StatusNotImplemented
+	if err != nil || serverError || strings.Contains(reply.Body, "SignatureDoesNotMatch") {
 		t.Fatalf("%s: %s at %s: %d %s, %v", keys.AccessKey, request, s.endpoint, reply.Status, reply.Body, err)
 	}
 	return reply
 }
 
-// refusedKey matches the refusal of one key in the reply of DeleteObjects.
+// refusedKey matches a refusal in the body of a reply. DeleteObjects answers with status 200, and
+// has a result for each key in its body.
 var refusedKey = regexp.MustCompile(`<Code>(AccessDenied|InvalidAccessKeyId)<`)

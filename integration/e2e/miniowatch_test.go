@@ -15,12 +15,14 @@ import (
 	"ostor/internal/testkit/must"
 )
 
+// background starts a command of mc that runs until it is killed.
 func (w *twin) background(line string) *harness.Process {
 	return harness.Start(w.t, w.mc(line), syscall.SIGKILL)
 }
 
-// writeSentinel writes an object until a watcher has printed its name. mc does not say when it has
-// connected, and some builds of MinIO send events only when others follow.
+// writeSentinel writes an object again and again, until the watching process p has printed its
+// name. This is needed because mc does not say when it has connected, and because some builds of
+// MinIO send an event only when others follow.
 func (w *twin) writeSentinel(p *harness.Process, name string) {
 	w.t.Helper()
 	rig.Wait.Until(w.t, name, func() bool {
@@ -29,6 +31,7 @@ func (w *twin) writeSentinel(p *harness.Process, name string) {
 	})
 }
 
+// TestMinIOWatch checks that `mc watch` prints the same events for ostor as for MinIO.
 func TestMinIOWatch(t *testing.T) {
 	t.Parallel()
 	events := func(w *twin) (all []string) {
@@ -65,11 +68,12 @@ func TestMinIOWatch(t *testing.T) {
 	}
 }
 
-// TestMinIOMirror lets mc mirror all buckets of an ostor to a MinIO. mc watches for changes at one
-// gateway, while another gateway process takes the writes.
+// TestMinIOMirror copies all buckets of an ostor to a MinIO with `mc mirror --watch`. mc watches
+// one gateway, while the writes go to a gateway in another process.
 func TestMinIOMirror(t *testing.T) {
 	t.Parallel()
-	w, to := newTwin(t).start("ostor"), newTwin(t).start("minio")
+	w := newTwin(t).start("ostor")
+	to := newTwin(t).start("minio")
 	store := programs(t).NewStore(t)
 	store.Dir = w.Dir + "/data"
 	store.LocalDir = w.Dir + "/local"
@@ -96,8 +100,8 @@ func TestMinIOMirror(t *testing.T) {
 	awaitCopy()
 	to.wants("stat s/new/a", "red")
 
-	// A name server loses its feed of events when it restarts. mc must be told that it may have
-	// missed some.
+	// When the name server restarts, its feed of events is lost. mc must get an error, so that it
+	// knows that it may have missed events.
 	own := w.background("watch s/box")
 	w.writeSentinel(own, "own")
 	must.Succeed(t, w.server.Stop(syscall.SIGTERM, rig.Timeout))

@@ -48,7 +48,8 @@ func TestMonitoring(t *testing.T) {
 			if _, err := c.c.PutObject(t.Context(), in); err != nil {
 				t.Fatal(err)
 			}
-			httpStatus(t, s.endpoint+"/watched/"+key) // This unsigned request gets 403.
+			// This anonymous request gets status 403, so that the metrics also count errors.
+			httpStatus(t, s.endpoint+"/watched/"+key)
 			out, err := c.c.GetObject(t.Context(), &awss3.GetObjectInput{Bucket: ptr("watched"), Key: &key})
 			if err != nil {
 				t.Fatal(err)
@@ -76,7 +77,8 @@ func TestMonitoring(t *testing.T) {
 	checkTop(t, s, load)
 }
 
-// checkTop runs the commands of docs/reference/status.md with ostor top, while clients work.
+// checkTop runs the examples of ostor top in docs/reference/status.md. It calls work again and
+// again meanwhile, so that there is load to show.
 func checkTop(t *testing.T, s *remote, work func()) {
 	t.Helper()
 	document, err := os.ReadFile("../../docs/reference/status.md")
@@ -117,13 +119,19 @@ func checkTop(t *testing.T, s *remote, work func()) {
 	if err == nil {
 		err = json.Unmarshal(b, &load)
 	}
-	if err != nil || load.Total.Requests <= 0 || len(load.Services) != 3 || len(load.Silent) > 0 {
-		t.Errorf("ostor-ctl top --json: %v\n%s", err, b)
+	if err != nil {
+		t.Fatalf("ostor-ctl top --json: %v\n%s", err, b)
+	}
+	if load.Total.Requests <= 0 {
+		t.Errorf("ostor-ctl top --json shows no requests:\n%s", b)
+	}
+	if len(load.Services) != 3 || len(load.Silent) > 0 {
+		t.Errorf("ostor-ctl top --json does not show all three services:\n%s", b)
 	}
 }
 
-// onAgent starts an agent with its services. It also returns the address of its metrics, and the
-// file with their token.
+// onAgent starts an agent with a gateway, a name server and an object server. It also returns the
+// address of the agent's metrics, and the file with the token that protects them.
 func onAgent(t *testing.T) (s *remote, metrics, token string) {
 	t.Helper()
 	store := programs(t).NewStore(t, "OSTOR_PROFILE=safe")
@@ -150,8 +158,8 @@ type prometheus struct {
 	url string
 }
 
-// startPrometheus starts Prometheus with our configuration, a target, and short intervals.
-// packages.TestMonitoringGuides runs the commands with which the manual installs it.
+// startPrometheus starts Prometheus with our configuration, but with the given target and short
+// intervals. TestMonitoringGuides in integration/packages tests how the manual installs Prometheus.
 func startPrometheus(t *testing.T, target, token string) *prometheus {
 	t.Helper()
 	dir := t.TempDir()
@@ -207,19 +215,20 @@ func (p *prometheus) get(path string, data any) bool {
 	return true
 }
 
-// query is a query for Prometheus that must return data with the given labels.
+// query is a PromQL query that must return data.
 type query struct {
-	from, text string
-	labels     []string
+	from   string // the dashboard panel or file that has the query
+	text   string
+	labels []string // the labels that the result must have
 }
 
-// hasData reports whether a query returns a number, and each of its labels.
+// hasData reports whether a query returns at least one number, and all labels that it must have.
 func (p *prometheus) hasData(q query) bool {
 	p.t.Helper()
 	var data struct {
 		Result []struct {
 			Metric map[string]string
-			Value  [2]any // the time, and the number as text
+			Value  [2]any // the time, and the number as a string
 		}
 	}
 	if !p.get("/api/v1/query?query="+url.QueryEscape(q.text), &data) {
@@ -229,7 +238,9 @@ func (p *prometheus) hasData(q query) bool {
 	number := false
 	for _, r := range data.Result {
 		v, err := strconv.ParseFloat(fmt.Sprint(r.Value[1]), 64)
-		number = number || (err == nil && !math.IsNaN(v))
+		if err == nil && !math.IsNaN(v) {
+			number = true
+		}
 		missing = slices.DeleteFunc(missing, func(l string) bool { return r.Metric[l] != "" })
 	}
 	return number && len(missing) == 0
@@ -250,14 +261,21 @@ func (p *prometheus) recordedNames() (all []query) {
 	return all
 }
 
-// unknown are the metrics that alerts use, but that the host of this test does not have.
+// unknown lists the metrics that alerts use, but that the host of this test does not export.
 var unknown = []string{
-	"ostor_certificate_end_seconds", // The host has no certificates.
+	// The host has no certificates.
+	"ostor_certificate_end_seconds",
 	"ostor_certificate_lifetime_seconds",
-	"ostor_s3gw_events_total",   // It has no event targets. integration/brokers reads this metric.
-	"ostor_repair_time_seconds", // It has no damage. integration/backup reads this and the next one.
+
+	// The host has no event targets. integration/brokers tests this metric.
+	"ostor_s3gw_events_total",
+
+	// The host has no damaged objects. integration/backup tests these metrics.
+	"ostor_repair_time_seconds",
 	"ostor_unrepairable_objects",
-	"ostor_host_excused", // It is not in maintenance. integration/faults reads this metric.
+
+	// The host is not in maintenance. integration/faults has a host that is.
+	"ostor_host_excused",
 	"instance:ostor_host_excused:max",
 }
 
@@ -292,8 +310,8 @@ func (p *prometheus) checkAlerts() {
 	}
 }
 
-// dashboardQueries returns the queries of a dashboard for a host. It also checks that each panel
-// has a description, and that no two panels overlap.
+// dashboardQueries returns the queries of a Grafana dashboard, with its variables filled in for one
+// host. It also checks that each panel has a description and a query, and that no panels overlap.
 func dashboardQueries(t *testing.T, name, instance string) (all []query) {
 	t.Helper()
 	b, err := os.ReadFile(monitoring + "dashboards/" + name + ".json")
@@ -327,14 +345,16 @@ func dashboardQueries(t *testing.T, name, instance string) (all []query) {
 			t.Errorf("%s: the variable %s is %q", name, v.Name, v.Definition)
 		}
 	}
-	taken := map[[2]int]string{}
+	const columns = 24           // of Grafana's grid
+	taken := map[[2]int]string{} // the title of the panel in each cell of the grid
 	for _, p := range d.Panels {
-		if p.Type != "row" && (p.Description == "" || len(p.Targets) == 0) {
+		incomplete := p.Description == "" || len(p.Targets) == 0
+		if p.Type != "row" && incomplete {
 			t.Errorf("%s: the panel %q has no description or no query", name, p.Title)
 		}
 		for x := p.GridPos.X; x < p.GridPos.X+p.GridPos.W; x++ {
 			for y := p.GridPos.Y; y < p.GridPos.Y+p.GridPos.H; y++ {
-				if other := taken[[2]int{x, y}]; other != "" || x >= 24 {
+				if other := taken[[2]int{x, y}]; other != "" || x >= columns {
 					t.Fatalf("%s: the panel %q is over %q, or outside", name, p.Title, other)
 				}
 				taken[[2]int{x, y}] = p.Title

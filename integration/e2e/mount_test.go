@@ -21,7 +21,8 @@ func s3fs(t *testing.T, s *remote) {
 	}
 	c := newSDK(s)
 	c.makeBucket(t, "s3fs")
-	tree, mount := t.TempDir(), t.TempDir()
+	tree := t.TempDir()
+	mount := t.TempDir()
 	const files = 60
 	for i := range files {
 		dir := filepath.Join(tree, fmt.Sprintf("d%d", i%3), "sub dir ü")
@@ -30,7 +31,7 @@ func s3fs(t *testing.T, s *remote) {
 			t.Fatal(err)
 		}
 	}
-	// This file is so large that s3fs uploads it in parts.
+	// s3fs uploads a file of this size in parts.
 	if err := os.WriteFile(filepath.Join(tree, "big"), bytes.Repeat([]byte("0123456789abcde\n"), 30<<20/16),
 		0o644); err != nil {
 		t.Fatal(err)
@@ -59,7 +60,7 @@ func s3fs(t *testing.T, s *remote) {
 	s.tool(t, "diff", "-r", tree, filepath.Join(mount, "tree"))
 	unmount()
 
-	// Read the objects of s3fs without the mount.
+	// Read the objects that s3fs has written with the SDK.
 	back := filepath.Join(t.TempDir(), "back")
 	for _, name := range []string{"big", "d1/sub dir ü/f58", "d0/sub dir ü/f3"} {
 		c.download(t, "s3fs", "tree/"+name, back)
@@ -69,8 +70,9 @@ func s3fs(t *testing.T, s *remote) {
 			t.Errorf("%s: %d bytes, want %d, %v", name, len(got), len(want), err)
 		}
 	}
-	// s3fs also stores an object for each directory.
-	if n := c.count(t, "s3fs", "tree/"); n != files+1+6+1 {
-		t.Errorf("%d objects below tree/, want %d files and 7 directories", n, files+1)
+	const allFiles = files + 1 // with the file "big"
+	const directories = 7      // s3fs makes an object for each directory.
+	if n := c.count(t, "s3fs", "tree/"); n != allFiles+directories {
+		t.Errorf("%d objects below tree/, want %d files and %d directories", n, allFiles, directories)
 	}
 }

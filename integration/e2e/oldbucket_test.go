@@ -19,8 +19,9 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// TestOldBucket has a folder with 200,000 delete markers in front of its only object. Clients must
-// find that object, and the rule that `ostor bucket show` advises must remove the markers.
+// TestOldBucket makes a folder in which 200,000 delete markers sort before the only object. Clients
+// must find that object, and the lifecycle rule that `ostor bucket show` advises must remove the
+// markers.
 func TestOldBucket(t *testing.T) {
 	t.Parallel()
 	s := serve(t)

@@ -18,8 +18,8 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-// TestPagesInBrowser lets a page of another origin use buckets without a CORS configuration.
-// testdata/pages.html has the checks.
+// TestPagesInBrowser checks that a web page of another origin can use buckets that have no CORS
+// configuration. testdata/pages.html has the checks.
 func TestPagesInBrowser(t *testing.T) {
 	t.Parallel()
 	sdk := newSDK(onServe(t))
@@ -41,7 +41,7 @@ func TestPagesInBrowser(t *testing.T) {
 	}
 }
 
-// pageServer serves the page, and signs its requests.
+// pageServer serves testdata/pages.html, and signs the requests that the page wants to send.
 type pageServer struct{ s3 *awss3.Client }
 
 func (s pageServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -58,6 +58,8 @@ func (s pageServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
+// answer signs what the page asks for: the fields of a form at /form, a presigned URL at /sign, and
+// otherwise the headers of a request.
 func (s pageServer) answer(r *http.Request) (any, error) {
 	ctx := r.Context()
 	q := r.URL.Query()

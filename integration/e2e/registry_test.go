@@ -18,10 +18,11 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// registry imitates a container registry with S3 storage while images are pushed to it. Each blob
-// arrives in pieces, which are appended to a multipart upload. The registry finds that upload by a
-// listing for each piece. It then moves the complete blob to a key named after its digest, with
-// UploadPartCopy or CopyObject. Manifests are small objects, which the registry lists.
+// registry sends the requests that a container registry sends to its S3 storage when images are
+// pushed. A blob arrives in pieces, which become the parts of a multipart upload. For each piece,
+// the registry finds the upload again by listing. It then moves the complete blob from a temporary
+// key to a key with its digest, with UploadPartCopy or CopyObject. Manifests are small objects,
+// which are listed.
 func registry(t *testing.T, s *remote) {
 	r := registryStore{t, newSDK(s), "registry"}
 	r.c.makeBucket(t, r.bucket)
@@ -32,8 +33,9 @@ func registry(t *testing.T, s *remote) {
 		body := make([]byte, size)
 		_, _ = rng.Read(body)
 		from := fmt.Sprintf("%srepositories/app/_uploads/upload-%d/data", root, i)
-		for at := 0; at < size; at += 6 << 20 { // Each piece stands for one PATCH request.
-			r.append(from, body[at:min(at+6<<20, size)])
+		const patchSize = 6 << 20 // A client pushes this many bytes in each PATCH request.
+		for at := 0; at < size; at += patchSize {
+			r.append(from, body[at:min(at+patchSize, size)])
 		}
 		r.commit(from)
 		sum := sha256.Sum256(body)
@@ -67,13 +69,15 @@ func registry(t *testing.T, s *remote) {
 	}
 }
 
+// registryStore uses a bucket as the S3 driver of a container registry does.
 type registryStore struct {
 	t      *testing.T
 	c      sdk
 	bucket string
 }
 
-// running finds the unfinished upload of a key, and its parts. The id is empty if there is none.
+// running finds the unfinished multipart upload of a key, and its parts. The id is empty if there
+// is no such upload.
 func (r registryStore) running(name string) (id string, parts []types.CompletedPart, lastSize int64) {
 	r.t.Helper()
 	out, err := r.c.c.ListMultipartUploads(r.t.Context(), &awss3.ListMultipartUploadsInput{Bucket: &r.bucket,
@@ -98,7 +102,7 @@ func (r registryStore) running(name string) (id string, parts []types.CompletedP
 	return "", nil, 0
 }
 
-// append adds bytes to the upload of a name, and begins it if necessary.
+// append adds a part to the multipart upload of a key. It begins the upload if there is none.
 func (r registryStore) append(name string, b []byte) {
 	r.t.Helper()
 	id, parts, _ := r.running(name)
@@ -114,7 +118,7 @@ func (r registryStore) append(name string, b []byte) {
 	must.Succeed(r.t, err)
 }
 
-// commit completes the upload of a name.
+// commit completes the multipart upload of a key.
 func (r registryStore) commit(name string) {
 	r.t.Helper()
 	id, parts, _ := r.running(name)
@@ -123,7 +127,8 @@ func (r registryStore) commit(name string) {
 	must.Succeed(r.t, err)
 }
 
-// move copies and deletes, because S3 cannot rename.
+// move copies an object and deletes the source, because S3 cannot rename. An object larger than
+// threshold is copied in parts of that size.
 func (r registryStore) move(from, to string, threshold int64) {
 	r.t.Helper()
 	head, err := r.c.c.HeadObject(r.t.Context(), &awss3.HeadObjectInput{Bucket: &r.bucket, Key: &from})

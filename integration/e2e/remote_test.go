@@ -29,7 +29,8 @@ func remoteOf(store *rig.Store) *remote {
 		console: store.Console, store: store}
 }
 
-// customer returns the remote with the keys of a new customer, who is no system user.
+// customer creates an ordinary account, which is not a system account. It returns a copy of s with
+// the keys of that account.
 func (s *remote) customer(t *testing.T, email string) *remote {
 	t.Helper()
 	own := *s
@@ -52,12 +53,14 @@ func (s *remote) tool(t *testing.T, name string, args ...string) string {
 	return out
 }
 
+// try runs a client from Debian's packages with the keys of s, and returns its standard output. If
+// the client fails, the output also has its standard error.
 func (s *remote) try(t *testing.T, name string, args ...string) (string, error) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 	defer cancel()
 	var out, errOut bytes.Buffer
-	cmd := exec.CommandContext(ctx, filepath.Join("/usr/bin", name), args...) // Always run Debian's build.
+	cmd := exec.CommandContext(ctx, filepath.Join("/usr/bin", name), args...)
 	// Use a clean environment, without the proxies, CA bundles and profiles of this machine.
 	cmd.Env = []string{"PATH=/usr/bin:/bin", "LANG=C.UTF-8", "HOME=" + t.TempDir(), "TMPDIR=" + t.TempDir(),
 		"AWS_ACCESS_KEY_ID=" + s.access, "AWS_SECRET_ACCESS_KEY=" + s.secret,
@@ -70,6 +73,7 @@ func (s *remote) try(t *testing.T, name string, args ...string) (string, error) 
 	return out.String(), nil
 }
 
+// host returns the host and port of the endpoint.
 func (s *remote) host(t *testing.T) string {
 	t.Helper()
 	h, ok := strings.CutPrefix(s.endpoint, "http://")
@@ -79,6 +83,7 @@ func (s *remote) host(t *testing.T) string {
 	return h
 }
 
+// httpStatus sends an anonymous GET, and returns the status of the reply.
 func httpStatus(t *testing.T, url string) int {
 	t.Helper()
 	resp, err := testhttp.Client.Get(url)

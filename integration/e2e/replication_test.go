@@ -16,11 +16,11 @@ import (
 )
 
 // replication replicates a bucket with the AWS CLI, first to a bucket of the same cluster. Then the
-// administrator names a remote server as the destination, which in this test is again the same
-// cluster.
+// administrator sets a remote endpoint as the destination. In this test, that endpoint is the same
+// server.
 func replication(t *testing.T, s *remote) {
 	const from, near, far = "repl-from", "repl-near", "repl-far"
-	// Use the SDK for setting up and for waiting, because each start of the AWS CLI takes a second.
+	// Use the SDK for the set-up and for polling, because each start of the AWS CLI takes a second.
 	c := newSDK(s)
 	c.makeBucket(t, from)
 	s.aws(t, "s3api", "put-bucket-versioning", "--bucket", from, "--versioning-configuration", "Status=Enabled")

@@ -10,10 +10,10 @@ import (
 	"testing"
 )
 
-// s3cmdAll uses all functions of s3cmd with one of its two signature versions.
+// s3cmdAll uses all functions of s3cmd, with signature version "2" or "4".
 func s3cmdAll(t *testing.T, s *remote, version string) {
-	// Use an account of its own. "s3cmd la" reads all buckets of the account, and would fail if
-	// another test deleted one meanwhile.
+	// Use a new account. "s3cmd la" reads all buckets of the account, and would fail if another
+	// test deleted one of them meanwhile.
 	s = s.customer(t, "s3cmd-v"+version+"@example.com")
 	c := newS3cmd(t, s)
 	if version == "2" {

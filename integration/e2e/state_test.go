@@ -17,10 +17,11 @@ import (
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 )
 
-// state lets writers compete for a document, as users of Terraform's S3 backend do. Their lock is
-// an object that a writer creates with If-None-Match: * and deletes afterwards. Each round must
-// have exactly one winner, which increments a number in the document. Then the writers compete
-// without a lock, with If-Match on the document's ETag.
+// state updates a state file as Terraform's S3 backend does. The lock is an object, which a writer
+// creates with If-None-Match: * and deletes afterwards. Writers compete for the lock in many
+// rounds. Each round must have exactly one winner, which increments the serial number in the state.
+// Then the writers compete without a lock, using If-Match with the ETag of the state. No increment
+// may be lost.
 func state(t *testing.T, s *remote) {
 	const writers, rounds, increments = 2, 60, 25
 	c := newSDK(s)
@@ -48,7 +49,10 @@ func state(t *testing.T, s *remote) {
 			return 0, "", err
 		}
 		var doc struct{ Serial int }
-		return doc.Serial, *out.ETag, errors.Join(json.Unmarshal(b, &doc))
+		if err := json.Unmarshal(b, &doc); err != nil {
+			return 0, "", err
+		}
+		return doc.Serial, *out.ETag, nil
 	}
 	document := func(serial int) string { return fmt.Sprintf(`{"serial":%d}`, serial) }
 	if err := put("env/terraform.tfstate", document(0), "", "*"); err != nil {
@@ -58,6 +62,7 @@ func state(t *testing.T, s *remote) {
 		t.Fatalf("a second first version: %v", err)
 	}
 
+	// The writers compete for the lock.
 	for round := range rounds {
 		var mu sync.Mutex
 		var winners int
@@ -87,6 +92,7 @@ func state(t *testing.T, s *remote) {
 		c.remove(t, "state", "env/terraform.tfstate.tflock")
 	}
 
+	// The writers compete without a lock, and retry when they lose.
 	lost := 0
 	var mu sync.Mutex
 	parallel(t, writers, func(int) error {

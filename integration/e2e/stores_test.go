@@ -24,18 +24,22 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// otherStore is a running S3 store of another vendor. The tests only run these programs.
+// otherStore is a running S3 store of another vendor. The tests only run such a store as a
+// separate program.
 type otherStore struct {
 	remote
 	dir     string
 	t       *testing.T
 	region  string
-	reader  *remote // a user who may only read the bucket "shared"; may be nil
 	servers []*harness.Process
+
+	// reader has the keys of a user who may only read the bucket "shared". It is nil if the store
+	// has no such user.
+	reader *remote
 }
 
-// newOtherStore chooses an address and a directory for a store. The directory is in memory if
-// possible.
+// newOtherStore chooses an address and a directory for a store, but does not start it. The
+// directory is in memory if possible.
 func newOtherStore(t *testing.T) *otherStore {
 	t.Helper()
 	dir, err := os.MkdirTemp("/dev/shm", "store")
@@ -83,7 +87,8 @@ func (s *otherStore) write(name, text string) {
 	}
 }
 
-// await repeats try until it succeeds, or a server ends.
+// await repeats try until it succeeds. It fails the test as soon as one of the store's servers has
+// exited.
 func (s *otherStore) await(try func() error) {
 	s.t.Helper()
 	rig.Wait.Every(200*time.Millisecond).For(s.t, "the store", func() error {
@@ -97,7 +102,7 @@ func (s *otherStore) await(try func() error) {
 	})
 }
 
-// awaitS3 waits until the store answers with its keys.
+// awaitS3 waits until the store answers a request that is signed with its keys.
 func (s *otherStore) awaitS3() {
 	s.t.Helper()
 	s.await(func() error {
@@ -112,17 +117,18 @@ func (s *remote) sign(r *http.Request, region string) error {
 	return s3client.Sign(r, s.keys(), "UNSIGNED-PAYLOAD", region, time.Now())
 }
 
-// escapePath escapes a path in the way that signatures require.
+// escapePath escapes a path as signature version 4 requires.
 func escapePath(path string) string {
 	return strings.NewReplacer("+", "%20", "%2F", "/").Replace(url.QueryEscape(path))
 }
 
 var storeTransport = &http.Transport{MaxIdleConnsPerHost: 8}
 
+// errServer marks the error of a reply with a 5xx status.
 var errServer = errors.New("the server has failed")
 
-// request sends a plain request, which old stores understand too. A header is "Name: value". A
-// reply that is not 2xx is an error.
+// request sends a signed request without the SDK's newer features, so that old stores understand it
+// too. Each header has the form "Name: value". A status other than 2xx is an error.
 func (s *remote) request(t *testing.T, region, method, path, query, body string, headers ...string) (
 	http.Header, string, error) {
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
@@ -173,7 +179,7 @@ func (s *otherStore) startSeaweedFS(bin string) {
 	s.awaitS3()
 }
 
-// startCeph starts a monitor, an OSD that has its data in memory, and radosgw.
+// startCeph starts a Ceph monitor, an OSD that keeps its data in memory, and radosgw.
 func (s *otherStore) startCeph() {
 	const cluster, osd = "00000000-0000-4000-8000-000000000001", "00000000-0000-4000-8000-000000000002"
 	s.reader = &remote{endpoint: s.endpoint, access: "reader", secret: "reader-secret"}
@@ -223,7 +229,7 @@ debug rgw = 0
 	run("monmaptool --create --addv a " + monitor + " --fsid " + cluster + " monmap")
 	run("ceph-mon -c ceph.conf -i a --mkfs --monmap monmap --keyring keyring")
 	s.serve(s.command("/usr/bin/ceph-mon", "-c", "ceph.conf", "-i", "a", "-f"))
-	run("ceph -c ceph.conf osd new " + osd) // This command waits for the monitor.
+	run("ceph -c ceph.conf osd new " + osd) // This command waits until the monitor is up.
 	run("ceph-osd -c ceph.conf -i 0 --mkfs --osd-uuid " + osd)
 	s.serve(s.command("/usr/bin/ceph-osd", "-c", "ceph.conf", "-i", "0", "-f"))
 	for _, u := range []*remote{&s.remote, s.reader} {

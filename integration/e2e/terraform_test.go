@@ -13,9 +13,9 @@ import (
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 )
 
-// TestClientTerraform lets Terraform's AWS provider create, change, import and destroy the
-// resources of testdata/terraform. The provider must read back what it has written, so that a plan
-// has no changes.
+// TestClientTerraform checks that Terraform's AWS provider can create, change, import and destroy
+// the resources of testdata/terraform. The provider must read back what it has written, so that a
+// plan shows no changes.
 func TestClientTerraform(t *testing.T) {
 	t.Parallel()
 	home := t.TempDir()
@@ -26,7 +26,7 @@ func TestClientTerraform(t *testing.T) {
 	s.store.Run("ostor-s3-admin", "add-target", "-n", "hooks", "--url", hooks.URL)
 	older := "older"
 	newSDK(s).makeBucket(t, older)
-	// force_destroy must be able to delete these awkward keys.
+	// force_destroy must be able to delete these unusual keys.
 	for _, key := range []string{"a//b", "<&> +%41", "line\nbreak", "bell\a"} {
 		if _, err := newSDK(s).c.PutObject(t.Context(), &awss3.PutObjectInput{Bucket: &older, Key: &key}); err != nil {
 			t.Fatal(err)
@@ -39,8 +39,8 @@ func TestClientTerraform(t *testing.T) {
 	}
 	writeClientFile(t, filepath.Join(home, "main.tf"), string(config))
 
-	// Work on many resources at once, because the provider sleeps for seconds after most writes, as
-	// Amazon S3 needs it.
+	// Use high parallelism, because the provider waits for seconds after most writes. Amazon S3
+	// needs that time.
 	const flags = " -no-color -input=false -parallelism=40"
 	const apply, plan = "tofu apply -auto-approve" + flags, "tofu plan -detailed-exitcode" + flags
 	pageCommands{

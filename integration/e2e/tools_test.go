@@ -12,9 +12,9 @@ import (
 	"time"
 )
 
-// tools are the tests that use S3 as people do every day. Each creates its own buckets, so that all
-// can run in parallel on one store. A test that reads all buckets of its account needs its own
-// account.
+// tools lists the tests that use S3 as people do every day. They run in parallel on one store, so
+// each test creates its own buckets. A test that reads all buckets of its account also needs its
+// own account.
 var tools = []struct {
 	name string
 	run  func(t *testing.T, s *remote)
@@ -38,6 +38,7 @@ var tools = []struct {
 func TestToolsOnServe(t *testing.T) { runTools(t, onServe) }
 func TestToolsOnFUSE(t *testing.T)  { runTools(t, onFUSE) }
 
+// runTools starts a store, and runs all tests of the table tools against it.
 func runTools(t *testing.T, start func(*testing.T) *remote) {
 	t.Parallel()
 	s := start(t)
@@ -49,7 +50,8 @@ func runTools(t *testing.T, start func(*testing.T) *remote) {
 	}
 }
 
-// boto3 runs testdata/boto3_check.py with Debian's python3-boto3.
+// boto3 runs testdata/boto3_check.py with Debian's python3-boto3. The script prints how many checks
+// it has made, which must be atLeast or more.
 func boto3(t *testing.T, s *remote, signature string, atLeast int) {
 	out := s.tool(t, "python3", "testdata/boto3_check.py", s.endpoint, "boto-"+signature, signature)
 	n, err := strconv.Atoi(strings.TrimSpace(out))
@@ -59,15 +61,16 @@ func boto3(t *testing.T, s *remote, signature string, atLeast int) {
 	t.Logf("%d checks", n)
 }
 
-// lifecycle sets a lifecycle rule with the AWS CLI. It waits until the rule has deleted an object,
-// and a webhook has got the event. In this store, a day lasts a second.
+// lifecycle sets a lifecycle rule with the AWS CLI. It waits until the rule has deleted an object
+// and a webhook has got the event. The test shortens a day to one second.
 func lifecycle(t *testing.T, s *remote) {
 	s.store.For(t).Run("ostor-ctl", "put-settings", s.store.Dir, "ostor.lifecycle.day_seconds=1")
 	const bucket = "lifecycle"
 	newSDK(s).makeBucket(t, bucket)
 	heard := make(chan string, 100)
 	hook := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-		body, _ := io.ReadAll(r.Body) // An incomplete body fails the comparison.
+		// A read error needs no handling, because an incomplete event fails the checks below.
+		body, _ := io.ReadAll(r.Body)
 		heard <- string(body)
 	}))
 	t.Cleanup(hook.Close)

@@ -31,8 +31,8 @@ func (s *remote) send(t *testing.T, method, path, body string) harness.Reply {
 	return reply
 }
 
-// trace runs ostor trace for the store until its output has a text, and returns the output. A
-// gateway records a request a moment after its reply.
+// trace runs ostor trace for the store until its output contains want, and returns the output. It
+// must retry, because a gateway records a request a moment after its reply.
 func (s *remote) trace(t *testing.T, want string, flags ...string) (out string) {
 	t.Helper()
 	rig.Wait.For(t, "ostor trace "+strings.Join(flags, " "), func() (err error) {
@@ -45,8 +45,9 @@ func (s *remote) trace(t *testing.T, want string, flags ...string) (out string) 
 	return out
 }
 
-// TestTraceOfSlowRequests makes requests wait for each possible reason, and checks that the trace
-// names it. The store has two gateways that run without an agent.
+// TestTraceOfSlowRequests checks that ostor trace says where a slow request has spent its time: at
+// the client, in the file system, held for a stopped server, or at a limit. The two gateways run
+// without an agent.
 func TestTraceOfSlowRequests(t *testing.T) {
 	t.Parallel()
 	store, simulator := newStoreOnFUSE(t)
@@ -57,6 +58,8 @@ func TestTraceOfSlowRequests(t *testing.T) {
 	s := remoteOf(store)
 	other := remoteOf(store)
 	other.endpoint = startGateway(t, store).Endpoint
+
+	// A live trace must show the matching requests of both gateways, and no others.
 	watch := store.Command("ostor", "trace", store.Dir, "--user", "ada@example.com", "--bucket", "s3://box/live")
 	live := harness.Start(t, watch, syscall.SIGTERM)
 	rig.Wait.Until(t, "the watch", func() bool { return strings.Contains(live.Log(), "2 gateways") })
@@ -72,6 +75,8 @@ func TestTraceOfSlowRequests(t *testing.T) {
 		t.Errorf("got %v, and\n%s", err, live.Printed())
 	}
 
+	// spent waits until the trace of a request contains text, and returns where the request has
+	// spent its time.
 	spent := func(reply harness.Reply, text string) requests.Spent {
 		t.Helper()
 		id := reply.Header.Get("X-Amz-Request-Id")
@@ -82,6 +87,7 @@ func TestTraceOfSlowRequests(t *testing.T) {
 	}
 	const wait, least = 2 * time.Second, time.Second
 
+	// The client pauses in the middle of its upload.
 	upload := harness.Request{Method: "PUT", URL: s.endpoint + "/box/client", Body: content, Keys: s.keys()}
 	r, err := upload.Signed(t.Context())
 	must.Succeed(t, err)
@@ -92,6 +98,7 @@ func TestTraceOfSlowRequests(t *testing.T) {
 		t.Errorf("a slow client: %+v", got)
 	}
 
+	// The file system is slow to sync the files of the name server.
 	files := "ostor/services/" + store.Volume.NameServers[0] + "/gen/*/*"
 	simulator.Ctl("fail --host 0 --ops syncs --delay-ms 2000 --name " + files)
 	reply = s.send(t, "PUT", "/box/disk", "x")
@@ -100,11 +107,13 @@ func TestTraceOfSlowRequests(t *testing.T) {
 		t.Errorf("a slow file system: %+v", got)
 	}
 
+	// The object server is stopped, so the gateway holds the request.
 	store.ObjectServers[0].Stop()
 	replies := make(chan harness.Reply)
 	go func() {
+		// The error needs no check: without a reply, spent fails the test.
 		reply, _ := harness.Request{Method: "GET", URL: s.endpoint + "/box/live-1", Keys: s.keys()}.Send(t.Context(),
-			testhttp.Transport) // If the request fails, the check with spent fails too.
+			testhttp.Transport)
 		replies <- reply
 	}()
 	rig.Wait.Until(t, "a held request", func() bool {
@@ -117,6 +126,7 @@ func TestTraceOfSlowRequests(t *testing.T) {
 		t.Errorf("a server that is away: %+v", got)
 	}
 
+	// The bucket has a bandwidth limit.
 	store.Run("ostor-s3-admin", "set-limits", s.store.Dir, "-b", "box", "-t", "bandwidth", "-L", "out=1000")
 	rig.Wait.Until(t, "the limit", func() bool {
 		other.send(t, "GET", "/box/live-1", "")
@@ -124,7 +134,7 @@ func TestTraceOfSlowRequests(t *testing.T) {
 	})
 }
 
-// sleeper is an empty reader whose Read takes some time.
+// sleeper is a reader that sleeps for its duration, and then returns EOF.
 type sleeper time.Duration
 
 func (s sleeper) Read([]byte) (int, error) {
@@ -132,11 +142,13 @@ func (s sleeper) Read([]byte) (int, error) {
 	return 0, io.EOF
 }
 
-// TestTraceRights checks who sees which requests through an endpoint.
+// TestTraceRights checks whose requests each kind of caller may see with ostor trace
+// --endpoint-url. Only some callers may also see which policy statement has denied a request.
 func TestTraceRights(t *testing.T) {
 	t.Parallel()
 	s := onServe(t)
-	ada, bob := s.customer(t, "ada@example.com"), s.customer(t, "bob@example.com")
+	ada := s.customer(t, "ada@example.com")
+	bob := s.customer(t, "bob@example.com")
 	member := func(name, statement string) *remote {
 		ada.aws(t, "iam", "create-user", "--user-name", name)
 		ada.aws(t, "iam", "put-user-policy", "--user-name", name, "--policy-name", "rules", "--policy-document",
@@ -155,12 +167,16 @@ func TestTraceRights(t *testing.T) {
 	deputy := member("deputy", `{"Effect":"Allow","Action":"*","Resource":"*"}`)
 	blind := member("blind", `{"Effect":"Deny","NotAction":"s3:*","Resource":"*"}`)
 	ada.send(t, "PUT", "/invoices", "")
+
+	// Make callers whose credentials are wrong in different ways.
 	wrong := *web
-	swapped := *ada
-	stranger := *ada
 	wrong.secret = "wrong"
+	swapped := *ada
 	swapped.access, swapped.secret = ada.secret, ada.access
+	stranger := *ada
 	stranger.access = ""
+
+	// Each caller sends a request whose key has the caller's name and a terminal escape sequence.
 	senders := map[string]*remote{"ada": ada, "bob": bob, "web": web, "deputy": deputy, "wrong": &wrong,
 		"swapped": &swapped, "stranger": &stranger}
 	for name, who := range senders {
@@ -169,8 +185,8 @@ func TestTraceRights(t *testing.T) {
 	}
 	for _, tc := range []struct {
 		who       *remote
-		sees      string
-		statement bool
+		sees      string // the callers whose requests are visible
+		statement bool   // whether the denying statement is visible
 	}{
 		{s, "ada bob web deputy wrong swapped stranger", true},
 		{ada, "ada web deputy wrong", true},
@@ -184,9 +200,14 @@ func TestTraceRights(t *testing.T) {
 		cmd.Env = []string{"HOME=" + t.TempDir(), "AWS_EC2_METADATA_DISABLED=true",
 			"AWS_ACCESS_KEY_ID=" + tc.who.access, "AWS_SECRET_ACCESS_KEY=" + tc.who.secret}
 		out, err := harness.Output(cmd)
-		if (err != nil) != (tc.who == blind) || strings.Contains(out, "NoInvoices") != tc.statement ||
-			strings.Contains(out, ada.secret) || strings.Contains(out, "\x1b") {
+		if mustFail := tc.who == blind; (err != nil) != mustFail {
 			t.Errorf("the caller who sees %q gets %v, and\n%s", tc.sees, err, out)
+		}
+		if strings.Contains(out, "NoInvoices") != tc.statement {
+			t.Errorf("the caller who sees %q should see the statement: %t\n%s", tc.sees, tc.statement, out)
+		}
+		if strings.Contains(out, ada.secret) || strings.Contains(out, "\x1b") {
+			t.Errorf("the caller who sees %q gets a secret key or an escape sequence:\n%s", tc.sees, out)
 		}
 		for name := range senders {
 			if strings.Contains(out, "of-"+name) != strings.Contains(tc.sees, name) {
@@ -202,6 +223,8 @@ func TestTraceRights(t *testing.T) {
 	}
 }
 
+// TestMinIOTrace checks that `mc admin trace` works against ostor, and that a user's trace ends
+// when the user is disabled.
 func TestMinIOTrace(t *testing.T) {
 	t.Parallel()
 	w := newTwin(t).start("ostor")
@@ -226,16 +249,17 @@ func TestMinIOTrace(t *testing.T) {
 	rig.Wait.Until(t, "the end of a disabled user's trace", func() bool { return !app.Running() })
 }
 
-// TestOneWatcherTooMany starts as many `mc admin trace` as the operator may have, and checks what
-// happens to one more.
+// TestOneWatcherTooMany starts as many traces with mc as the operator may have at a time. One more
+// must be refused, and the running traces must go on.
 func TestOneWatcherTooMany(t *testing.T) {
 	t.Parallel()
 	w := newTwin(t).start("ostor")
 	w.do("mb s/box")
 	first := w.background("admin trace s")
 	w.writeSentinel(first, "first")
+	const maxWatchers = 8
 	last := first
-	for i := range 7 {
+	for i := range maxWatchers - 1 {
 		last = w.background("admin trace s")
 		w.writeSentinel(last, fmt.Sprint("next", i))
 	}
@@ -251,6 +275,8 @@ func TestOneWatcherTooMany(t *testing.T) {
 	}
 }
 
+// TestConsoleRequests checks the console's page of requests: the live view, the failed requests and
+// the filter. An account must see only its own requests, and not why they were refused.
 func TestConsoleRequests(t *testing.T) {
 	t.Parallel()
 	s := onServe(t)
@@ -276,8 +302,11 @@ func TestConsoleRequests(t *testing.T) {
 	c.check("the requests")
 
 	own := openConsole(t, ada)
-	if text := own.open(ada.console + "/requests?view=failed"); !strings.Contains(text, "private/<img") ||
-		strings.Contains(text, "of-the-operator") || strings.Contains(text, "is refused") {
+	text := own.open(ada.console + "/requests?view=failed")
+	if !strings.Contains(text, "private/<img") {
+		t.Errorf("an account does not see its own request:\n%s", text)
+	}
+	if strings.Contains(text, "of-the-operator") || strings.Contains(text, "is refused") {
 		t.Errorf("an account sees\n%s", text)
 	}
 }

@@ -25,14 +25,15 @@ func TestTutorial(t *testing.T) {
 	address := harness.FreeAddress(t)
 	page := readPage(t, strings.NewReplacer(
 		"127.0.0.1:9000", address,
-		// The page's loop waits for the server for ever, where a reader would press Ctrl-C. Let it
-		// fail if the server has ended.
+		// Fail if the server has exited. The page's loop would wait for ever, until the reader
+		// presses Ctrl-C.
 		"do sleep 1;", "do kill -0 $! || { cat ostor.log; exit 1; }; sleep 1;",
-		// Accept a degraded status, because the test's disk may be nearly full.
+		// Accept the status "degraded", which the store has if the test's disk is nearly full.
 		"ostor status data\n", "ostor status data || [ $? = 1 ]\n",
 		"All is well.\n", "...\n",
 	).Replace(string(b)), home)
-	// Mix errors into the output, as a terminal does. Also kill the server if a command fails.
+	// Merge standard error into the output, as a terminal does. Kill the server when the shell
+	// exits, also after a failed command.
 	page.commands[0] = "exec 2>&1; trap 'jobs -p | xargs -r kill' EXIT\n" + page.commands[0]
 	page.run(t, home, []string{"OSTOR_LISTEN=" + address, "OSTOR_CONSOLE=127.0.0.1:0", "OSTOR_LOCAL_DIR=" + local,
 		"OSTOR_RUN_DIR=" + filepath.Join(local, "run")})

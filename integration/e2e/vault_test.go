@@ -21,15 +21,17 @@ import (
 	"ostor/internal/testkit/testhttp"
 )
 
-// vault is a real HashiCorp Vault with a transit engine, and the policy that
-// docs/reference/encryption.md gives.
+// vault is a real HashiCorp Vault. It has a transit engine, and the policy for ostor from
+// docs/reference/encryption.md.
 type vault struct {
-	t                 *testing.T
-	url, root, unseal string
-	tokenFile         string
+	t         *testing.T
+	url       string
+	root      string // the root token
+	unseal    string // the body of a request that unseals the Vault
+	tokenFile string // the file from which ostor reads its token
 }
 
-// vaultAnswer has the fields of all answers that the test reads.
+// vaultAnswer has all fields that the test reads from Vault's replies.
 type vaultAnswer struct {
 	Keys []string
 	Root string `json:"root_token"`
@@ -37,7 +39,7 @@ type vaultAnswer struct {
 		Token string `json:"client_token"`
 	}
 	Data struct {
-		Left int64 `json:"ttl"` // in seconds
+		Left int64 `json:"ttl"` // the remaining lifetime of a token, in seconds
 	}
 }
 
@@ -70,6 +72,7 @@ func startVault(t *testing.T) *vault {
 	return v
 }
 
+// ask posts a request to Vault with the root token. The request must succeed.
 func (v *vault) ask(path, body string) (answer vaultAnswer) {
 	v.t.Helper()
 	r, err := http.NewRequestWithContext(v.t.Context(), http.MethodPost, v.url+"/v1/"+path, strings.NewReader(body))
@@ -97,8 +100,8 @@ func (v *vault) newToken(options string) string {
 	return v.ask("auth/token/create", `{"policies":["ostor"],`+options+`}`).Auth.Token
 }
 
-// use writes a token into the gateway's token file. It returns the JSON body for requests to Vault
-// about that token.
+// use gives ostor a token, by replacing its token file. It returns the JSON body with which
+// requests to Vault name that token.
 func (v *vault) use(token string) string {
 	v.t.Helper()
 	if err := os.WriteFile(v.tokenFile+".new", []byte(token+"\n"), 0o600); err != nil {
@@ -110,12 +113,14 @@ func (v *vault) use(token string) string {
 	return `{"token":"` + token + `"}`
 }
 
-// vaultUser is an ostor with keys in a Vault, and the bucket "box".
+// vaultUser is a client of an ostor that keeps its KMS keys in a Vault. It uses the bucket "box".
 type vaultUser struct {
 	*remote
 	t *testing.T
 }
 
+// put uploads an object with SSE-KMS. An empty kmsKey selects the default key. The upload must fail
+// with an error that contains wantError, or succeed if wantError is empty.
 func (s vaultUser) put(key, kmsKey, wantError string) {
 	s.t.Helper()
 	in := &awss3.PutObjectInput{Bucket: aws.String("box"), Key: &key, Body: strings.NewReader("secret " + key),
@@ -124,7 +129,11 @@ func (s vaultUser) put(key, kmsKey, wantError string) {
 		in.SSEKMSKeyId = &kmsKey
 	}
 	_, err := newSDK(s.remote).c.PutObject(s.t.Context(), in, func(o *awss3.Options) { o.Retryer = aws.NopRetryer{} })
-	if (err == nil) != (wantError == "") || (err != nil && !strings.Contains(err.Error(), wantError)) {
+	asExpected := err == nil
+	if wantError != "" {
+		asExpected = err != nil && strings.Contains(err.Error(), wantError)
+	}
+	if !asExpected {
 		s.t.Fatalf("upload of %s: %v, want %q", key, err, wantError)
 	}
 }
@@ -141,20 +150,24 @@ func (s vaultUser) read(key string) {
 	}
 }
 
-// awaitStatus waits until ostor-ctl status prints a text. If want is "", it waits until the status
-// no longer mentions Vault.
+// awaitStatus waits until ostor-ctl status reports a problem with Vault that contains want. If want
+// is empty, it waits until no problem mentions Vault.
 func (s vaultUser) awaitStatus(want string) {
 	s.t.Helper()
 	rig.Wait.For(s.t, "the status", func() error {
 		out, _ := s.store.Command("ostor-ctl", "status", s.store.Dir).Output()
 		head, problems, _ := strings.Cut(string(out), "\n* ")
-		if head != "" && strings.Contains(problems, want) && strings.Contains(problems, "Vault") == (want != "") {
+		mentionsVault := strings.Contains(problems, "Vault")
+		wantProblem := want != ""
+		if head != "" && strings.Contains(problems, want) && mentionsVault == wantProblem {
 			return nil
 		}
 		return fmt.Errorf("it does not say %q:\n%s", want, out)
 	})
 }
 
+// TestVault uses a real Vault as the KMS. It checks missing and forbidden keys, a rotation, revoked
+// and renewed tokens, and a sealed Vault.
 func TestVault(t *testing.T) {
 	v := startVault(t)
 	token := v.use(v.newToken(`"period":"1h"`))
@@ -177,7 +190,8 @@ func TestVault(t *testing.T) {
 		t.Errorf("the log must name the file of the token, and not the token:\n%s", log)
 	}
 
-	// More than a third of this token's lifetime has passed, so the gateway renews it at once.
+	// Shorten a token from an hour to 10 minutes. The gateway must renew it at once, because more
+	// than a third of its lifetime is gone.
 	token = v.newToken(`"ttl":"1h"`)
 	v.ask("auth/token/renew", `{"token":"`+token+`","increment":"10m"}`)
 	token = v.use(token)
@@ -191,13 +205,13 @@ func TestVault(t *testing.T) {
 	s.awaitStatus("Vault does not work for host")
 	v.ask("sys/unseal", v.unseal)
 
-	// A token works without Vault's policy "default". If Vault denies it a key, that does not count
-	// as an outage.
+	// A token must also work without Vault's policy "default". A key that Vault denies must not
+	// count as an outage then.
 	v.use(v.newToken(`"no_default_policy":true`))
 	s.put("none", "forbidden", "AccessDenied")
 	s.awaitStatus("")
 
-	// A new gateway has no keys in its cache, so it must ask Vault for both.
+	// A new gateway has no cached keys, so it must ask Vault to decrypt the keys of both objects.
 	s.endpoint = startGateway(t, s.store, flags...).Endpoint
 	s.read("first")
 	s.read("second")

@@ -12,8 +12,8 @@ import (
 	"ostor/integration/conform"
 )
 
-// TestWebsite uploads a website with the AWS CLI, and opens it in Chromium. The first page has a
-// script that fetches the other pages, and shows what it got.
+// TestWebsite uploads a website with the AWS CLI, and opens it in Chromium. A script on the first
+// page fetches the other pages, and writes the results into the first page.
 func TestWebsite(t *testing.T) {
 	t.Parallel()
 	s := onServe(t)
@@ -40,7 +40,7 @@ func TestWebsite(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	// The bucket must be public, or missing pages would get 403 instead of 404.
+	// The bucket is public, so that missing pages get status 404 instead of 403.
 	s.aws(t, "s3api", "create-bucket", "--bucket", "site", "--acl", "public-read")
 	s.aws(t, "s3", "sync", "--only-show-errors", dir, "s3://site", "--acl", "public-read")
 	s.aws(t, "s3", "cp", "--only-show-errors", filepath.Join(dir, "error.html"), "s3://site/moved", "--acl",
@@ -55,13 +55,15 @@ func TestWebsite(t *testing.T) {
 	}
 }
 
-// chromium opens a URL, and returns the page after its scripts have ended.
+// chromium opens a URL in Chromium, and returns the page's HTML after its scripts have ended.
 func (s *remote) chromium(t *testing.T, url string) string {
 	t.Helper()
 	args := []string{"--headless", "--disable-gpu", "--disable-quic", "--no-first-run",
 		"--disable-background-networking", "--disable-component-update", "--disable-sync",
 		"--user-data-dir=" + t.TempDir(), "--virtual-time-budget=10000", "--dump-dom", url}
-	if os.Getuid() == 0 { // As root, Chromium starts only without its sandbox.
+	// Chromium cannot use its sandbox as root, and refuses to start unless the sandbox is turned
+	// off.
+	if os.Getuid() == 0 {
 		args = append([]string{"--no-sandbox"}, args...)
 	}
 	return s.tool(t, "chromium", args...)
