@@ -44,10 +44,11 @@ func TestAccountGuides(t *testing.T) {
 	r.Fill("https://console.example.com", "http://127.0.0.1:9001").FollowPage("sign-on.md")
 }
 
-// followAdministration follows docs/administration.md. It leaves out the section about bills, which
-// integration/e2e follows.
+// followAdministration follows docs/administration.md. It leaves out the section about usage for a
+// bill, which integration/e2e follows.
 func followAdministration(m *machine) {
-	// Ignore the exit codes of these commands, because their output shows whether they have failed.
+	// These commands may fail, because the comparison of their output shows whether they were meant
+	// to.
 	r := m.reader().MayFail("aws s3", "monitor bucket")
 	for _, section := range [][][]transcript.Step{
 		transcript.Read(m.t, "administration.md", "Create an account for a customer"),
@@ -63,8 +64,8 @@ func followAdministration(m *machine) {
 	}
 }
 
-// typeAndCheck runs transcripts. Between a change and a client's check of it, it waits for as long
-// as the manual says.
+// typeAndCheck runs transcripts. After a command of the operator (prompt "#"), it waits until all
+// gateways have the change before it runs a command of a client (prompt "$").
 func typeAndCheck(r *transcript.Reader, transcripts [][]transcript.Step) {
 	changed := false
 	for _, step := range slices.Concat(transcripts...) {
@@ -84,7 +85,7 @@ func (m *machine) newBucketOwner(address, bucket string) (k harness.Keys) {
 	return k
 }
 
-// followReplication follows the guide to replication. The same machine also plays the remote
+// followReplication follows docs/replication.md. The same machine also plays the remote destination
 // server.
 func followReplication(m *machine, r *transcript.Reader) {
 	other := m.newBucketOwner("other@example.com", "photos-copy")
@@ -103,13 +104,15 @@ func followReplication(m *machine, r *transcript.Reader) {
 		Shown: "...\nstores 10 B in 2 objects\n...\n"})
 }
 
-// followEvents serves a webhook in the machine, and compares its last event with the page's.
+// followEvents follows docs/events.md with a webhook in the machine's network. The last event that
+// the webhook gets must match the event that the page shows.
 func followEvents(m *machine, r *transcript.Reader) {
 	var mu sync.Mutex
 	var last string
 	hook := &httptest.Server{Config: &http.Server{ReadHeaderTimeout: rig.Timeout,
 		Handler: http.HandlerFunc(func(_ http.ResponseWriter, request *http.Request) {
-			body, _ := io.ReadAll(request.Body) // An incomplete body fails the comparison.
+			// A read error needs no handling, because an incomplete event does not match.
+			body, _ := io.ReadAll(request.Body)
 			mu.Lock()
 			defer mu.Unlock()
 			last = string(body)
@@ -131,7 +134,8 @@ func followEvents(m *machine, r *transcript.Reader) {
 	})
 }
 
-// followEncryptionReference moves the cluster key and adds a file with keys. Objects stay readable.
+// followEncryptionReference follows docs/reference/encryption.md: it moves the cluster key out of
+// the store, and adds a file with KMS keys. Encrypted objects must stay readable.
 func followEncryptionReference(m *machine, r *transcript.Reader) {
 	r.Follow("reference/encryption.md", "Keep the cluster key apart from the data")
 	r.Follow("reference/encryption.md", "Keys in a file")

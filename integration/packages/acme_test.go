@@ -26,7 +26,8 @@ const (
 	dnsServer = "192.0.2.53"
 )
 
-// beginHTTPS must be called first by each test that needs the larger Debian of `make https`.
+// beginHTTPS starts a test that needs the larger Debian image of `make https`. It skips the test in
+// other runs, and otherwise marks it as parallel.
 func beginHTTPS(t *testing.T) {
 	t.Helper()
 	if os.Getenv("OSTOR_PROXIES") == "" {
@@ -35,20 +36,21 @@ func beginHTTPS(t *testing.T) {
 	t.Parallel()
 }
 
-// internet has the public services that a host needs to get a certificate. BIND serves example.com,
-// and Pebble takes the place of Let's Encrypt. Pebble looks each challenge up in BIND.
+// internet simulates the services that a host needs to get a certificate. BIND serves the zone
+// example.com, and Pebble takes the place of Let's Encrypt. Pebble looks up each DNS challenge in
+// BIND.
 type internet struct {
-	secret string // authorises updates of the DNS zone
-	roots  string // the CAs of Pebble's own port and of its certificates, as PEM
+	secret string // the TSIG key that allows updates of the zone
+	roots  string // in PEM: the certificate of Pebble's own port, and the root of those that it issues
 }
 
-// pebbleSettings makes certificates last only 20 days, so that certbot finds each of them due for
-// renewal.
+// pebbleSettings lets certificates last only 20 days, so that certbot's service always finds them
+// due for renewal.
 const pebbleSettings = `{"pebble": {"listenAddress": ":14000", "managementListenAddress": ":15000",
 	"certificate": "/srv/pebble.crt", "privateKey": "/srv/pebble.key", "certificateValidityPeriod": 1728000}}`
 
-// startInternet runs BIND and Pebble on a machine, and gives that machine the manual's public
-// address.
+// startInternet runs BIND and Pebble on a machine. The machine also gets the public address of
+// docs/https.md.
 func startInternet(m *machine) internet {
 	m.t.Helper()
 	i := internet{secret: base64.StdEncoding.EncodeToString([]byte(rand.Text()))}
@@ -74,10 +76,11 @@ func startInternet(m *machine) internet {
 	return i
 }
 
-// connect makes a machine use these servers, so that the commands of the manual need no change.
+// connect makes a machine use BIND and Pebble by default, so that the commands of the manual work
+// unchanged.
 func (i internet) connect(m *machine) {
 	m.t.Helper()
-	// Stop certbot's timer, because the tests choose when a certificate is renewed.
+	// Stop certbot's timer, because the tests choose when a renewal happens.
 	m.Run("rm -f /etc/resolv.conf", "systemctl stop certbot.timer")
 	m.Append("/etc/resolv.conf", "nameserver "+dnsServer)
 	m.Append("/etc/ssl/certs/ca-certificates.crt", i.roots)
@@ -92,8 +95,8 @@ func (i internet) certify(m *machine) {
 	m.reader().Fill("SECRET", i.secret).Follow("https.md", "Get a certificate")
 }
 
-// client returns a transport that verifies certificates. It connects to ip in the network of a
-// machine, whatever the host name is. Each request gets a new connection.
+// client returns a transport that trusts Pebble's certificates. It sends the requests for all host
+// names to the address ip in the network of a machine. Each request uses a new connection.
 func (i internet) client(m *machine, ip string) *http.Transport {
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM([]byte(i.roots))

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// TestWholeBackup runs the units of the whole-store backup against a second ostor, and restores a
-// lost store from there.
+// TestWholeBackup runs the systemd units that back up the whole store, with a second ostor as the
+// backend. Then it deletes the store, and restores it from there.
 func TestWholeBackup(t *testing.T) {
 	begin(t)
 	const (
@@ -29,24 +29,26 @@ func TestWholeBackup(t *testing.T) {
 	m.Append(variables, "OSTOR_BACKUP_PASSPHRASE='four words are enough'", "BACKUP_EVERY=2s",
 		"AWS_EC2_METADATA_DISABLED=true")
 	m.Run("chmod 600 " + variables)
-	// Ignore the exit code, because the test's disk may be nearly full.
+	// Ignore the exit code of the status, which is not 0 if the test's disk is nearly full.
 	status := func() string { return m.Run("ostor-ctl status || true") }
 	contains(t, status(), "none of the whole store")
 
 	m.Run("systemctl start ostor-backup", "systemctl start ostor-backup-verify")
 	contains(t, status(), "s ago (")
 
+	// systemd ignores a line that begins with "export". The backup must say so.
 	m.Run("cp -p "+variables+" /root/saved.env", "sed -i 's/^OSTOR_/export &/' "+variables,
 		"! systemctl start ostor-backup")
 	m.AwaitJournal("ostor-backup", "systemd ignores the passphrase")
 	m.Run("systemctl stop ostor-backup", "mv /root/saved.env "+variables)
 
-	// systemd removes the run directory of a store that is stopped.
+	// A backup of a stopped store must fail with advice. systemd has removed the store's run
+	// directory then.
 	m.Run("systemctl stop ostor", "! systemctl start ostor-backup")
 	m.AwaitJournal("ostor-backup", "is ostor running?")
 	m.Run("systemctl stop ostor-backup", "systemctl start ostor-backup-verify ostor", "systemctl start ostor-backup")
 
-	// The unit for continuous backups replaces the timer. It must keep running while the store is
+	// The continuous backup must replace the timer, and must keep running while the store is
 	// stopped.
 	m.Override(continuous+".service", "[Service]", "RestartSec=1")
 	m.Run("systemctl enable --now ostor-backup.timer ostor-backup-verify.timer", "systemctl stop ostor",
@@ -61,6 +63,7 @@ func TestWholeBackup(t *testing.T) {
 	m.Run("systemctl start ostor-backup-verify", "systemctl stop "+continuous)
 	m.WantUnit(continuous, "Result=success", "ExecMainStatus=0")
 
+	// Lose the store, and restore it.
 	m.Run("systemctl stop ostor", "rm -r /var/lib/ostor/*",
 		strings.Join(commands(t, backupReference, "Where the services find secrets"), "\n")+
 			"\nostor-ctl restore /var/lib/ostor/data --all",
@@ -77,7 +80,8 @@ func TestWholeBackup(t *testing.T) {
 	}
 }
 
-// TestServiceMakesItsBackups lets the service back up from within its sandbox.
+// TestServiceMakesItsBackups checks that ostor.service can make scheduled backups from within its
+// systemd sandbox, and that they can be restored.
 func TestServiceMakesItsBackups(t *testing.T) {
 	begin(t)
 	const variables = "/etc/ostor/backup.env"
@@ -96,8 +100,9 @@ func TestServiceMakesItsBackups(t *testing.T) {
 	m.awaitBackup()
 }
 
-// TestStartWhileTheBackupsHang starts ostor while its backups are on a FUSE mount that never
-// answers. If a unit named that mount's path, systemd itself would hang on it.
+// TestStartWhileTheBackupsHang checks that the service starts although its backup directory is on a
+// FUSE mount that never answers. No unit may name that path, because systemd itself would hang on
+// it.
 func TestStartWhileTheBackupsHang(t *testing.T) {
 	begin(t)
 	m := newMachine(t, built(t, debFile))
@@ -122,6 +127,8 @@ func (m *machine) awaitBackup() {
 	})
 }
 
+// hasBackupAfter reports whether the output of ostor status --json shows a backup that is newer
+// than t.
 func hasBackupAfter(statusJSON string, t time.Time) bool {
 	var status struct{ Backup struct{ Time time.Time } }
 	return json.Unmarshal([]byte(statusJSON), &status) == nil && status.Backup.Time.After(t)

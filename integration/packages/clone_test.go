@@ -14,10 +14,13 @@ import (
 	"ostor/integration/internal/harness"
 )
 
+// printed matches what a new store prints on a terminal. Its groups are the S3 address, the
+// console's URL, the access key and the secret key.
 var printed = regexp.MustCompile(`(?s)endpoint +http://(\S+)\s+console +(\S+)\s+access key +(\S+)\s+secret key +(\S+)`)
 
-// TestClone runs the first commands of README.md on a terminal. It reuses this machine's Go
-// toolchain and modules, and what `make packages-test` has compiled.
+// TestClone runs the first commands of README.md on a terminal, and uses the store that they start.
+// The Go toolchain and the modules are already installed, and Go's cache has what `make
+// packages-test` has compiled.
 func TestClone(t *testing.T) {
 	begin(t)
 	page, err := os.ReadFile("../../README.md")
@@ -37,8 +40,9 @@ func TestClone(t *testing.T) {
 		"git clone --quiet "+repository+" "+first[1]+" && "+first[2], screen)
 	run.Dir = t.TempDir()
 	run.Env = append(os.Environ(), "OSTOR_LISTEN="+harness.FreeAddress(t), "OSTOR_LOCAL_DIR="+t.TempDir())
-	// Use the compiler flags of the packages, with which Go's cache already has the program. A full
-	// build would take minutes, and could make the clusters of other tests miss their leases.
+	// Use the same compiler flags as the packages, so that Go's cache already has the program. A
+	// full build would take minutes, and its load could make the clusters of other tests miss their
+	// leases.
 	run.Env = append(run.Env, "MAKEFLAGS=SHORTCUTS=")
 	harness.EndWithParent(run, syscall.SIGTERM)
 	harness.Start(t, run, syscall.SIGTERM)

@@ -9,7 +9,8 @@ import (
 	"testing"
 )
 
-// TestClusterChecks causes each mistake that create and join must find before they change anything.
+// TestClusterChecks makes each mistake that ostor cluster create and join must detect before they
+// change anything.
 func TestClusterChecks(t *testing.T) {
 	begin(t)
 	s := newFleet(t, 2)
@@ -32,8 +33,8 @@ func TestClusterChecks(t *testing.T) {
 	if after := one.Run(traces + "; ls -A /mnt/cluster"); after != before {
 		t.Fatalf("refusals and a dry run have left files:\n%s", after)
 	}
-	// Pretend that a kill has torn the first configuration file, and that the cluster key is not on
-	// the mount.
+	// create must cope with a first configuration file that a kill has left incomplete, and with a
+	// cluster key that is outside of the mount.
 	one.Append(sharedStore+"/control/configuration/0000000001", "ostor configu")
 	const makeKey = "head -c 32 /dev/urandom | install -o ostor -m 600 /dev/stdin /etc/ostor/key; " +
 		"echo 'cluster-key: /etc/ostor/key' >>" + settings
@@ -46,7 +47,7 @@ func TestClusterChecks(t *testing.T) {
 	two.Run(makeKey, "rm -r /var/lib/ostor")
 
 	before = two.Run(traces)
-	// With a second address, join must still find out which network is the cluster's.
+	// A second network must not confuse join, which knows the network of the cluster.
 	two.Link.IP("address add 172.16.0.2/24 dev eth0")
 	two.Refuses(createCommand, "run: "+joinCommand)
 	two.Refuses("ostor cluster join /mnt/cluster", "Did you mean "+sharedStore)
@@ -132,8 +133,8 @@ func TestClusterCommandsAreKilled(t *testing.T) {
 	one.Run("! grep -rl 'PRIVATE KEY' /var/lib/ostor")
 }
 
-// killInEachStep runs a command again and again. It kills the command when each of its steps
-// begins, and also a moment later. At last it lets the command finish.
+// killInEachStep runs a command many times, and kills it as each of its steps begins, and again a
+// moment later. Then it lets the command finish, and returns its output.
 func (m *machine) killInEachStep(command string) string {
 	m.t.Helper()
 	const kill = `rm -f /out; mkfifo /out; %s >/out 2>&1 &
@@ -144,8 +145,12 @@ func (m *machine) killInEachStep(command string) string {
 		wait $! || [ $? = 137 ]`
 	for line := range strings.Lines(m.Run(command + " --dry-run")) {
 		_, step, isStep := strings.Cut(strings.TrimSpace(line), "] ")
+		if !isStep {
+			continue
+		}
 		for _, delay := range []string{"0", "0.05", "0.3"} {
-			if isStep && strings.Contains(m.Run(command+" --dry-run"), step) {
+			// Skip a step that an earlier run has already completed.
+			if strings.Contains(m.Run(command+" --dry-run"), step) {
 				m.Run(fmt.Sprintf(kill, command, step, delay))
 			}
 		}

@@ -21,7 +21,7 @@ const (
 	createCommand = "ostor cluster create " + sharedStore
 	joinCommand   = "ostor cluster join " + sharedStore
 
-	// fileSystemType matches the type of the file system in the output of a command.
+	// fileSystemType matches the type of the file system in the output of create and join.
 	fileSystemType = `\(on \S+\)`
 )
 
@@ -44,7 +44,7 @@ func TestThreeHosts(t *testing.T) {
 	r.Await(transcript.Read(t, "cluster.md", "See that it works")[0]...)
 	r.Follow("cluster.md", "Store an object")
 
-	// Repeating the command must neither change nor restart anything.
+	// Running create and join again must change nothing, and must restart no service.
 	const state = "ls " + sharedStore + "/control/configuration; systemctl show -p InvocationID ostor-agentd ostor-cfgd"
 	before := one.Run(state)
 	if again := parseKeys(t, one.Run(joinCommand, createCommand)); again != k || one.Run(state) != before {
@@ -80,7 +80,7 @@ func TestThreeHosts(t *testing.T) {
 	four.Run("! grep -rl 'PRIVATE KEY' /var/lib/ostor", "test $(ls "+sharedStore+"/control/hosts | wc -l) = 2")
 	two.s3(k).check("first", "two")
 
-	// Both hosts can join again.
+	// The removed hosts 1 and 4 can join again.
 	one.Boot()
 	two.awaitHosts("host1 removed, host2 up replica, host3 up replica")
 	one.Run(joinCommand)
@@ -90,7 +90,7 @@ func TestThreeHosts(t *testing.T) {
 	four.Run("ostor cluster leave")
 	four.CutPower()
 
-	// The majority of the replicas dies.
+	// Two of the three replicas die, and the last host removes them.
 	one.CutPower()
 	two.CutPower()
 	three.Run("ostor cluster remove 10.0.0.1", "ostor cluster remove host2")
@@ -102,7 +102,7 @@ func TestThreeHosts(t *testing.T) {
 		t.Errorf("the purge on a cluster's host says:\n%s", purge)
 	}
 
-	// The last replica dies too.
+	// The last host dies too, and a new host takes over the store.
 	three.CutPower()
 	five := s.addHost()
 	five.Refuses(createCommand, "add --takeover")
@@ -115,7 +115,8 @@ func TestThreeHosts(t *testing.T) {
 	two.s3(k).check("first", "two")
 }
 
-// storeFirstObject sets up the cluster of the manual.
+// storeFirstObject sets up a cluster as docs/cluster.md says, and stores an object in it. It
+// returns the operator's keys.
 func (s *fleet) storeFirstObject(r *transcript.Reader) keys {
 	s.Helper()
 	start := time.Now()
@@ -129,7 +130,8 @@ func (s *fleet) storeFirstObject(r *transcript.Reader) keys {
 // TestOnClusterFileSystem sets up three hosts on mounts of a real CephFS or MooseFS.
 func TestOnClusterFileSystem(t *testing.T) {
 	// integration/clusterfs sets these variables.
-	script, base := os.Getenv("OSTOR_FS_SCRIPT"), os.Getenv("BASE")
+	script := os.Getenv("OSTOR_FS_SCRIPT")
+	base := os.Getenv("BASE")
 	if script == "" {
 		t.Skip("needs a cluster file system: run `make deb-on-ceph`")
 	}
@@ -151,7 +153,9 @@ func TestOnClusterFileSystem(t *testing.T) {
 		h.s3(k).check("first", "one")
 		h.Run("ostor config | grep 'hold-for.*3m.*cluster-defaults'")
 	}
-	if filepath.Base(script) == "ceph.sh" { // Here DIR is a mount with ceph-fuse's default options.
+	// DIR is a mount with the default options. A host that uses it must get advice about the page
+	// cache.
+	if filepath.Base(script) == "ceph.sh" {
 		s.rack.Mounts = []string{filepath.Join(os.Getenv("DIR"), filepath.Base(s.rack.Mounts[0]))}
 		if out := s.addHost().Run(joinCommand + " --dry-run 2>&1"); !strings.Contains(out, "fuse_disable_pagecache") {
 			t.Errorf("no advice about the page cache:\n%s", out)
@@ -164,8 +168,8 @@ func TestOnClusterFileSystem(t *testing.T) {
 	}
 }
 
-// TestSingleHostBecomesCluster turns a store on one host into a cluster. Then the first host
-// leaves, and the store moves to a deeper path.
+// TestSingleHostBecomesCluster turns a single host into a cluster, as docs/cluster.md says. Then
+// the first host leaves, and the store moves to a deeper path.
 func TestSingleHostBecomesCluster(t *testing.T) {
 	begin(t)
 	s := newFleet(t, 2)
@@ -196,8 +200,8 @@ func TestSingleHostBecomesCluster(t *testing.T) {
 	two.awaitHosts("host1 up replica, host2 up replica")
 }
 
-// TestBothWays makes one cluster by hand, and one with ostor cluster. Then it adds a host to each
-// cluster in the respective other way.
+// TestBothWays makes one cluster by hand and one with ostor cluster, and adds a host to each in the
+// other way. Both clusters must end up with the same configuration.
 func TestBothWays(t *testing.T) {
 	begin(t)
 	long := newFleet(t, 4)
@@ -216,7 +220,8 @@ func TestBothWays(t *testing.T) {
 	short := newFleet(t, 4)
 	short.hosts[0].Run(createCommand)
 	failed := make(chan error, 1)
-	go func() { // Run them at once, as a tool for many hosts would.
+	// Two hosts join at the same time, as they would with a configuration management tool.
+	go func() {
 		out, err := short.hosts[1].Try(joinCommand)
 		t.Log(out)
 		failed <- err
@@ -238,8 +243,8 @@ func TestBothWays(t *testing.T) {
 	four.awaitHosts("host2 up replica, host3 up replica, host4 up replica")
 }
 
-// TestHostsWithoutConfiguration has three agents on one machine, which were started without ostor's
-// units.
+// TestHostsWithoutConfiguration checks the cluster commands on a store without a configuration
+// service. Its three agents run on one machine, and are not started by our systemd units.
 func TestHostsWithoutConfiguration(t *testing.T) {
 	begin(t)
 	h := newFleet(t, 1).hosts[0]
@@ -258,10 +263,11 @@ func TestHostsWithoutConfiguration(t *testing.T) {
 	h.Refuses(createCommand, "an agent uses the store on node3")
 }
 
-// s3 returns a user of the host's own gateway.
+// s3 returns an S3 client of the gateway on this host.
 func (m *machine) s3(k keys) user { return m.user(m.Link.Address+":9000", k) }
 
-// awaitHosts waits until the cluster is healthy, and has these hosts.
+// awaitHosts waits until the cluster is healthy, and has exactly the hosts in want, such as "host1
+// up replica, host2 up". Hosts that run another version than this machine are left out.
 func (m *machine) awaitHosts(want string) {
 	m.t.Helper()
 	await(m.t, want, func() (string, bool) {
@@ -287,8 +293,8 @@ func (m *machine) awaitHosts(want string) {
 	})
 }
 
-// layout returns the cluster's configuration, without the parts that are random or depend on the
-// order of commands.
+// layout returns the cluster's configuration in a form that can be compared between clusters. It
+// leaves out what is random, or depends on the order of commands.
 func (m *machine) layout() string {
 	m.t.Helper()
 	s, err := configuration.Decode([]byte(m.Run("cd " + sharedStore + "/control/configuration; cat $(ls | tail -n 1)")))

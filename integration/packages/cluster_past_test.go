@@ -4,12 +4,12 @@ package packages
 
 import "testing"
 
-// These tests run create and join on hosts that have been in a cluster.
+// The tests in this file run create and join on hosts that have been in a cluster before.
 
 const smallCluster = createCommand + " --ns 1 --os 1"
 
-// TestReplicaStaysWhileNeeded tries to create a new cluster on a host whose replica the former
-// cluster may still need.
+// TestReplicaStaysWhileNeeded checks that ostor cluster create does not delete a host's replica of
+// the configuration service while the former cluster may still need it.
 func TestReplicaStaysWhileNeeded(t *testing.T) {
 	begin(t)
 	const files = "find /var/lib/ostor/configuration -printf '%p %u %s %T@\\n' | sort"
@@ -24,8 +24,8 @@ func TestReplicaStaysWhileNeeded(t *testing.T) {
 		h.Run("ostor cluster leave --lost", "ostor cluster create /mnt/cluster/other")
 		h.awaitHosts("host1 up replica")
 
-		// A stopped replica that served only the lost store does not prevent a new cluster. The
-		// command deletes that replica, and also a copy of it that a killed command has left.
+		// A stopped replica that served only the lost store does not prevent a new cluster. create
+		// deletes it, and also the copy of it that a killed command has left.
 		h.Run("mkdir /var/lib/.ostor-replica-1")
 		h.Run(stop, "rm -r /mnt/cluster/other/control/configuration", "ostor cluster create /mnt/cluster/other")
 		h.awaitHosts("host1 up replica")
@@ -55,7 +55,7 @@ func TestJoinAgain(t *testing.T) {
 	begin(t)
 	s := newFleet(t, 2)
 	one, two := s.hosts[0], s.hosts[1]
-	// Pretend that a rotation has retired the first cluster key.
+	// Each host has only the key file key-2, as if a rotation had retired the first cluster key.
 	for _, h := range s.hosts {
 		h.Run("printf 0123456789abcdefghijklmnopqrstuv | install -o ostor -m 600 /dev/stdin /etc/ostor/key-2")
 		h.Append("/etc/ostor/conf.d/own.yaml",

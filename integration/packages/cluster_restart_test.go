@@ -19,7 +19,8 @@ import (
 )
 
 // TestChangesUnderLoad turns on backups and metrics, changes the profile, adds a host and reboots
-// all hosts. No file is edited, no client gets an error, and the status never says DOWN.
+// all hosts, while clients work. The operator must not need to edit a file, no client may get an
+// error, and the status must never say DOWN.
 func TestChangesUnderLoad(t *testing.T) {
 	begin(t)
 	s := newFleet(t, 3)
@@ -31,8 +32,8 @@ func TestChangesUnderLoad(t *testing.T) {
 	one.s3(k).makeBucket("first")
 	one.s3(k).put("first", "one")
 
-	// The clients and Prometheus run on a machine of their own. Add the fourth host first, so that
-	// it gets the number 4.
+	// The clients and Prometheus run on a machine of their own. It is added after the fourth host,
+	// so that the hosts get the first four names and addresses.
 	four := s.addHost()
 	outside := &machine{s.rack.AddMachine(s.deb, "/usr/bin/prometheus", "/usr/bin/promtool"), t}
 	o := workload.Options{Keys: harness.Keys{AccessKey: k.access, SecretKey: k.secret}, Dial: rig.DialerOf(outside.Pid),
@@ -43,8 +44,8 @@ func TestChangesUnderLoad(t *testing.T) {
 	load, err := workload.New(t.Context(), o)
 	must.Succeed(t, err)
 
-	// under makes a change under load. Only the gateway of a rebooted host may fail requests.
-	// Another host watches the status meanwhile.
+	// under makes a change while the clients work, and while another host watches the status. Only
+	// the gateway of the host that is rebooted may fail requests.
 	under := func(what string, rebooted *machine, change func()) {
 		victim := slices.Index(s.hosts[:3], rebooted)
 		ctx, cancel := context.WithCancel(t.Context())
@@ -101,7 +102,7 @@ func (m *machine) watchStatus(ctx context.Context, during string) {
 	}
 }
 
-// awaitTargets waits until Prometheus knows all hosts, and reaches up of them.
+// awaitTargets waits until Prometheus has exactly all targets, and up of them answer.
 func (m *machine) awaitTargets(up, all int) {
 	m.t.Helper()
 	await(m.t, "the targets of Prometheus", func() (string, bool) {
@@ -110,7 +111,8 @@ func (m *machine) awaitTargets(up, all int) {
 	})
 }
 
-// TestFailedRestarts restarts a host that cannot start again, for several reasons.
+// TestFailedRestarts checks what ostor cluster restart and systemctl report when a host cannot
+// start, for several causes.
 func TestFailedRestarts(t *testing.T) {
 	begin(t)
 	s := newFleet(t, 2)
@@ -123,21 +125,21 @@ func TestFailedRestarts(t *testing.T) {
 	one.s3(k).makeBucket("first")
 	one.s3(k).put("first", "one")
 
-	// The check finds a mistake before any host restarts.
+	// The command checks the settings first, and finds a mistake before any host restarts.
 	two.Append(settings, "cache: much")
 	one.Refuses("ostor cluster restart", `host2: cache in `+settings)
 	one.WantUnit("ostor-agentd", "NRestarts=0")
 
-	// Without the check, the command reports why the new agent has failed, and restarts no further
-	// host.
+	// Without that check, the command reports the error of the restarted agent, and leaves the
+	// other hosts alone.
 	one.Refuses("ostor cluster restart --skip-check host2 host1", `cannot start: cache in `+settings)
 	one.Refuses("ostor cluster restart", "host2 does not serve")
 	one.WantUnit("ostor-agentd", "NRestarts=0")
 	two.Run("sed -i /much/d "+settings, "systemctl restart ostor-agentd")
 	two.WantUnit("ostor-agentd", "StatusText=serving")
 
-	// Another program has the console's port. systemctl reports a failure, but the agent keeps
-	// running.
+	// Another program already uses the console's port. systemctl reports a failure, but the agent
+	// keeps running.
 	const inUse = "address already in use"
 	two.Append(settings, "console: 10.0.0.2:2531")
 	one.Refuses("ostor cluster restart", inUse)
@@ -148,7 +150,8 @@ func TestFailedRestarts(t *testing.T) {
 	two.Run("sed -i /2531/d " + settings)
 	contains(t, one.Run("ostor cluster restart"), "[1/2] host2: serves again")
 
-	// One host starts while the other host, which had all servers, is down.
+	// The second host dies while it runs all servers. When the first host starts, systemctl must
+	// wait until it has taken them over.
 	one.Run("systemctl stop ostor-agentd")
 	two.Run("systemctl restart ostor-agentd")
 	two.CutPower()

@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// TestSettingsOfNewHost lets hosts join a cluster whose settings need secrets, and gives one of
-// them a setting of its own.
+// TestSettingsOfNewHost lets a host join a cluster whose settings need secret files. The first host
+// also has a setting of its own, which the status must report as a difference.
 func TestSettingsOfNewHost(t *testing.T) {
 	begin(t)
 	s := newFleet(t, 2)
@@ -27,7 +27,7 @@ func TestSettingsOfNewHost(t *testing.T) {
 	one.awaitStatus("waits for a restart of host host1")
 	one.Run("ostor config unset audit-webhook", "ostor cluster restart", set)
 
-	// A single attempt to join must name everything that is missing, and change nothing.
+	// A single attempt to join must name all that is missing, and must change nothing.
 	refusal, _ := two.Try(joinCommand)
 	contains(t, refusal, "this host lacks /etc/ostor/backup.key")
 	contains(t, refusal, "the secret audit-token")
@@ -40,7 +40,7 @@ func TestSettingsOfNewHost(t *testing.T) {
 	two.Run("ostor config set website-domain=web.example.com", "ostor cluster restart")
 	two.awaitStatus("All is well.")
 
-	// Commands and running servers also use the cluster's settings.
+	// Commands and running servers must use the cluster-wide settings too.
 	two.Run("ostor config set log=debug", "ostor backup --list")
 	await(t, "the log level", func() (string, bool) {
 		out, _ := one.Try("journalctl -u ostor-agentd --since -15s")

@@ -12,7 +12,7 @@ import (
 )
 
 // TestCluster makes a cluster of one host with the commands that the manual has for its first host,
-// up to nginx. A tmpfs stands for the cluster file system.
+// except those for nginx. A tmpfs stands in for the cluster file system.
 func TestCluster(t *testing.T) {
 	begin(t)
 	m := newMachine(t, built(t, debFile))
@@ -39,7 +39,7 @@ func TestCluster(t *testing.T) {
 	r.Type(referenceSteps(t, "reference/cluster.md", "Most replicas are lost")...)
 	contains(t, m.Run("ostor-ctl get-config"), gateway)
 
-	// Installing the package again restarts both services, as an upgrade does.
+	// A reinstallation of the package must restart both services, as an upgrade does.
 	units := []string{"ostor-cfgd", "ostor-agentd"}
 	before := map[string]string{}
 	for _, unit := range units {
@@ -61,11 +61,11 @@ func TestCluster(t *testing.T) {
 	}
 }
 
-// copies matches the flag that the manual says to leave out on file systems without attributes for
-// copies.
+// copies matches the flag --vstorage-attr, which the manual says to leave out on file systems
+// without such attributes.
 var copies = regexp.MustCompile(` --vstorage-attr \S+`)
 
-// stepsByHand returns the commands that set up a cluster by hand, up to nginx.
+// stepsByHand returns the manual's commands that set up a cluster by hand, except those for nginx.
 func stepsByHand(t *testing.T) []transcript.Step {
 	t.Helper()
 	all := referenceSteps(t, "reference/cluster-by-hand.md", "Set up a cluster by hand")
@@ -75,8 +75,8 @@ func stepsByHand(t *testing.T) []transcript.Step {
 	return slices.DeleteFunc(all, func(s transcript.Step) bool { return strings.Contains(s.Command, "nginx") })
 }
 
-// referenceSteps returns the commands of a section in the reference, which does not show their
-// output.
+// referenceSteps returns the commands of a section that does not show their output. The steps
+// accept any output.
 func referenceSteps(t *testing.T, page, title string) []transcript.Step {
 	t.Helper()
 	all := slices.Concat(transcript.Read(t, page, title)...)

@@ -21,26 +21,34 @@ const (
 	repairReference = "reference/repair.md"
 )
 
-// drill is a store on which root follows the manual after an accident.
+// drill is a store for rehearsing accidents. After each accident, root follows the manual to repair
+// the store.
 type drill struct {
 	*testing.T
-	fleet   *fleet
-	hosts   []*machine // the hosts that serve the store; root works on the first
-	dir     string
-	keys    keys
-	objects []string // in the bucket photos
-	// own has pairs of an example value on the page and the real value that replaces it.
+	fleet *fleet
+	dir   string
+	keys  keys
+
+	// hosts are the machines that serve the store. Root works on the first one.
+	hosts []*machine
+
+	// objects has the keys of the objects in the bucket photos.
+	objects []string
+
+	// own has pairs of a placeholder in the manual and the value that replaces it in commands.
 	own []string
 }
 
-// newDrill sets up ostor.service on one host, or a cluster on more, with objects.
+// newDrill sets up a store with some objects. With one host it uses ostor.service, and with more
+// hosts a cluster.
 func newDrill(t *testing.T, hosts int) *drill {
 	t.Helper()
 	s := newFleet(t, hosts)
 	d := &drill{T: t, fleet: s, hosts: slices.Clone(s.hosts), dir: clusterStore}
 	if hosts == 1 {
 		d.dir = packagedStore
-		d.hosts[0].Append(settings, "ns: 2", "os: 2") // The page's examples name the second servers.
+		// The manual's examples name the second name server and the second object server.
+		d.hosts[0].Append(settings, "ns: 2", "os: 2")
 		d.keys = parseKeys(t, d.hosts[0].Run(installDeb(t)[1:]...))
 	} else {
 		d.keys = parseKeys(t, d.hosts[0].Run("ostor cluster create "+d.dir))
@@ -49,7 +57,8 @@ func newDrill(t *testing.T, hosts int) *drill {
 		}
 	}
 	d.user(d.hosts[0]).makeBucket(photos)
-	for _, dir := range "abcdefghijklmnopqrstuvwx" { // Many directories spread the objects over all servers.
+	// Use many directories, so that every server gets some objects.
+	for _, dir := range "abcdefghijklmnopqrstuvwx" {
 		d.put(string(dir) + "/1")
 	}
 	return d
@@ -81,8 +90,8 @@ func (d *drill) put(key string) {
 	d.objects = append(d.objects, key)
 }
 
-// sh runs lines in a new shell that has the variables of the repair reference, and checks its exit
-// code.
+// sh runs lines in a new shell on the first host, with the variables that docs/reference/repair.md
+// defines. The exit code must be want.
 func (d *drill) sh(want int, lines ...string) string {
 	d.Helper()
 	variables := strings.Join(commands(d.T, repairReference, "Repair reference"), "\n")
@@ -95,12 +104,15 @@ func (d *drill) sh(want int, lines ...string) string {
 	return out
 }
 
+// block returns the lines of the code block number n, counted from 0, in a section of
+// docs/reference/repair.md.
 func (d *drill) block(title string, n int) []string {
 	d.Helper()
 	return blocks(d.T, repairReference, title)[n]
 }
 
-// follow runs blocks of a section, and checks after each that the services can use all files.
+// follow runs the code blocks with the given numbers from a section of docs/reference/repair.md.
+// After each block, it checks that all files still belong to the user ostor.
 func (d *drill) follow(title string, numbers ...int) (out string) {
 	d.Helper()
 	for _, n := range numbers {
@@ -110,9 +122,11 @@ func (d *drill) follow(title string, numbers ...int) (out string) {
 	return out
 }
 
+// checkOwners checks that all files of the store and its backups belong to the user ostor, so that
+// the services can use them.
 func (d *drill) checkOwners() {
 	d.Helper()
-	// Ignore the errors of find, which are about files that a running store has removed meanwhile.
+	// Ignore the errors of find. They are about files that the running store has removed meanwhile.
 	found := d.hosts[0].Run("test -d " + d.dir + "; find " + d.dir + " /backup/ostor " +
 		"$(find /var/lib/ostor -maxdepth 0 -user ostor 2>/dev/null) ! -user ostor 2>/dev/null || true")
 	if found != "" {
@@ -120,28 +134,38 @@ func (d *drill) checkOwners() {
 	}
 }
 
-// switchAll runs one of the manual's commands on one host after the other: line 0 stops ostor, and
-// line 1 starts it.
+// The lines of a code block in the section "Stop and start ostor".
+const (
+	stopLine  = 0
+	startLine = 1
+)
+
+// switchAll runs the manual's stopLine or startLine, on one host after the other.
 func (d *drill) switchAll(line int) {
 	d.Helper()
+	block := 0 // for a single host
+	if len(d.hosts) > 1 {
+		block = 1 // for a cluster
+	}
 	for _, h := range d.hosts {
-		h.Run(d.block("Stop and start ostor", min(len(d.hosts)-1, 1))[line])
+		h.Run(d.block("Stop and start ostor", block)[line])
 	}
 }
 
 func (d *drill) stop() {
 	d.Helper()
-	d.switchAll(0)
+	d.switchAll(stopLine)
 }
 
-// start starts ostor, and checks it.
+// start starts ostor on all hosts, and checks that the store works.
 func (d *drill) start() {
 	d.Helper()
-	d.switchAll(1)
+	d.switchAll(startLine)
 	d.check()
 }
 
-// check waits until the store is healthy. Then each host must read all objects, and write.
+// check waits until the store is healthy. Then it reads all objects and writes one through each
+// host.
 func (d *drill) check() {
 	d.Helper()
 	for _, h := range d.hosts {
@@ -155,7 +179,8 @@ func (d *drill) check() {
 	d.checkOwners()
 }
 
-// find returns the submatches of a pattern that a command must have printed.
+// find returns the match of a regular expression in the output of a command, with its groups. It
+// fails the test if nothing matches.
 func (d *drill) find(out, pattern string) []string {
 	d.Helper()
 	found := regexp.MustCompile(pattern).FindStringSubmatch(out)

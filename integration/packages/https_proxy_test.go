@@ -24,15 +24,25 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// recipe is a proxy of the manual, with the limits that docs/reference/proxies.md names.
+// recipe describes one of the manual's set-ups of a proxy, with the limitations that
+// docs/reference/proxies.md names.
 type recipe struct {
-	name       string
-	proxy      conform.Proxy
-	setUp      func(*transcript.Reader)
-	program    string  // where to install the proxy from OSTOR_PROXIES; "" for Debian's own
-	mtime      string  // how boto3 sees the metadata named mtime behind this proxy
-	tlsVersion bool    // policies see s3:TlsVersion
-	renewal    renewal // what clients notice of a renewal while all gateways are up
+	name  string
+	proxy conform.Proxy
+	setUp func(*transcript.Reader)
+
+	// program is the path at which the proxy's program from OSTOR_PROXIES is installed. It is empty
+	// if the test uses Debian's package.
+	program string
+
+	// mtime is the spelling in which boto3 gets the metadata key "mtime" through this proxy.
+	mtime string
+
+	// tlsVersion is true if policies can use the condition key s3:TlsVersion.
+	tlsVersion bool
+
+	// renewal says what clients notice of a certificate renewal while all gateways are up.
+	renewal renewal
 }
 
 const olderCaddy = "Caddy of Debian"
@@ -52,15 +62,15 @@ func setUpHAProxy(r *transcript.Reader) {
 func setUpCaddy(r *transcript.Reader)   { r.Follow("reference/proxies.md", "Caddy") }
 func setUpTraefik(r *transcript.Reader) { r.Follow("reference/proxies.md", "Traefik") }
 
-// TestHTTPSByProxy follows the manual's recipe for each proxy. A recipe names three gateways. Only
-// the first is real here, and the other two refuse connections.
+// TestHTTPSByProxy sets up each proxy as the manual says, and checks S3 and the console through it.
+// The proxy knows three gateways. Only the first is real, and the others refuse connections.
 func TestHTTPSByProxy(t *testing.T) {
 	beginHTTPS(t)
 	for _, r := range recipes {
 		t.Run(r.name, func(t *testing.T) {
 			t.Parallel()
 			p := startProxy(t, r)
-			// The upload lasts longer than the 60 s that many proxies allow by default.
+			// One upload lasts for 65 seconds, because proxies often have a timeout of 60 seconds.
 			slow, cancel := context.WithTimeout(t.Context(), 65*time.Second)
 			defer cancel()
 			var upload errgroup.Group
@@ -71,7 +81,7 @@ func TestHTTPSByProxy(t *testing.T) {
 			p.step("compression", proxied.checkCompression)
 			p.step("client address", proxied.checkClientAddress)
 			p.step("boto3", proxied.checkBoto3)
-			// Skip the conformance tables for the older Caddy, because the newer one runs them with
+			// The older Caddy skips the conformance tables, because the newer one runs them with
 			// the same recipe.
 			if r.name != olderCaddy {
 				p.step("conformance", proxied.checkConformance)
@@ -93,6 +103,8 @@ type proxied struct {
 	internet internet
 }
 
+// startProxy boots a machine with a store and a certificate, and sets up a proxy on it as the
+// recipe says.
 func startProxy(t *testing.T, r recipe) proxied {
 	t.Helper()
 	m := newMachine(t, built(t, debFile))
@@ -137,8 +149,8 @@ func (p proxied) step(name string, check func(proxied)) {
 	})
 }
 
-// checkMuchMetadata stores an object with nearly 2 KiB of metadata, in nearly as many headers as a
-// signature may cover.
+// checkMuchMetadata checks that the proxy passes an object with much user metadata: nearly as many
+// headers as a signature may cover, with nearly 2 KiB in all.
 func (p proxied) checkMuchMetadata() {
 	var header []string
 	for n := range 120 {
@@ -175,8 +187,8 @@ func (p proxied) checkCompression() {
 	}
 }
 
-// checkClientAddress checks that policies see the address from which the client connects, and not
-// one that it claims in a header.
+// checkClientAddress checks that policies see the real address and TLS state of the client, and not
+// what the client claims in X-Forwarded headers.
 func (p proxied) checkClientAddress() {
 	const bucket = "://office." + s3Domain + "/"
 	p.send("PUT", "https"+bucket, "")
@@ -199,7 +211,11 @@ func (p proxied) checkClientAddress() {
 		got, err := harness.Request{Method: "GET", URL: c.scheme + bucket + "k", Header: []string{
 			"X-Forwarded-For: 198.51.100.9", "X-Forwarded-Proto: https", "X-Forwarded-Tls-Version: TLSv1.1",
 		}}.Send(p.Context(), p.network)
-		if want := map[bool]int{true: 200, false: 403}[c.holds]; err != nil || got.Status != want {
+		want := 403
+		if c.holds {
+			want = 200
+		}
+		if err != nil || got.Status != want {
 			p.Errorf("%s with %s: got %d, %v, want %d", c.scheme, c.condition, got.Status, err, want)
 		}
 	}
@@ -224,8 +240,8 @@ for mistake in {"Bucket": "missing"}, {"ContentMD5": "A" * 22 + "=="}:
         print(e.response["Error"]["Code"])
 END`
 
-// checkBoto3 lets boto3 upload in parts, and use a presigned URL with a raw semicolon. boto3 must
-// get the error of a failed upload, whether it fails before or after "100 Continue".
+// checkBoto3 lets boto3 upload in parts, and use a presigned URL with an unescaped semicolon. boto3
+// must also get the errors of uploads that fail before and after "100 Continue".
 func (p proxied) checkBoto3() {
 	contains(p.T, p.m.Run(boto3Client),
 		fmt.Sprintf("{'%s': '1'}\nattachment;filename=a\nNoSuchBucket\nBadDigest\n", p.mtime))
@@ -242,8 +258,9 @@ func (p proxied) checkConformance() {
 		Other: account("other@example.com")}).Run(p.T)
 }
 
-// brokenGateway is a Python server that claims to be ready until /srv/unready exists. It records
-// each write, and then closes the connection.
+// brokenGateway is a Python script that pretends to be a gateway. It reports that it is ready until
+// the file /srv/unready exists. For each PUT it creates /srv/written, and closes the connection
+// without a reply.
 const brokenGateway = `import http.server, os
 class Gateway(http.server.BaseHTTPRequestHandler):
     def do_GET(self):
@@ -253,8 +270,9 @@ class Gateway(http.server.BaseHTTPRequestHandler):
         open("/srv/written", "w").close()
 http.server.ThreadingHTTPServer(("10.0.0.2", 9000), Gateway).serve_forever()`
 
-// checkBrokenGateway starts brokenGateway as the second gateway. The proxy must find it, must not
-// repeat a write that it may have executed, and must stop using it when it is not ready.
+// checkBrokenGateway starts a broken second gateway. The proxy must begin to use it, and must not
+// retry a write that the broken gateway may have done. The proxy must stop using the gateway when
+// it is not ready.
 func (p proxied) checkBrokenGateway() {
 	p.m.Append("/srv/broken.py", brokenGateway)
 	p.m.Run("systemd-run --unit broken python3 /srv/broken.py")
@@ -280,8 +298,8 @@ func (p proxied) checkBrokenGateway() {
 
 // checkRenewal renews the certificate while two gateways are down. Short requests may fail then,
 // because a proxy that reloads forgets which gateways are down. If the recipe promises a seamless
-// renewal, checkRenewal then forwards the two dead addresses to the real gateway, and checks that
-// promise.
+// renewal, checkRenewal also renews with all gateways up. For that, it forwards the two other
+// addresses to the real gateway.
 func (p proxied) checkRenewal() {
 	p.duringRenewal(p.m, p.m.renewByTimer, needsRetries)
 	if p.renewal != seamless {

@@ -80,8 +80,8 @@ func TestHTTPSInCluster(t *testing.T) {
 	})
 }
 
-// tryHTTPS creates the bucket photos with a real client, and stores the access keys where later
-// clients find them.
+// tryHTTPS follows the section "Try it" of docs/https.md, which makes the bucket photos with a real
+// client. The keys stay in the machine's environment for later commands.
 func (m *machine) tryHTTPS(k keys) {
 	m.t.Helper()
 	m.Env = append(m.Env, "AWS_ACCESS_KEY_ID="+k.access, "AWS_SECRET_ACCESS_KEY="+k.secret,
@@ -89,10 +89,10 @@ func (m *machine) tryHTTPS(k keys) {
 	m.reader().Follow("https.md", "Try it")
 }
 
-// photosURL is the bucket of tryHTTPS.
+// photosURL is the address of the bucket that tryHTTPS makes.
 const photosURL = "https://photos." + s3Domain + "/"
 
-// renewByTimer does what certbot's timer does.
+// renewByTimer renews the certificate by starting the service that certbot's timer would start.
 func (m *machine) renewByTimer() { m.Run("systemctl start certbot.service") }
 
 // certificate returns certbot's latest certificate.
@@ -105,7 +105,8 @@ func (m *machine) certificate() []byte {
 	return block.Bytes
 }
 
-// awaitCertificate waits until a server works, and has the latest certificate of a machine.
+// awaitCertificate waits until the server at a URL answers with 200, and presents the latest
+// certificate that certbot has on the machine m.
 func (u user) awaitCertificate(m *machine, server string) {
 	u.Helper()
 	want := m.certificate()
@@ -121,17 +122,20 @@ func (u user) awaitCertificate(m *machine, server string) {
 	})
 }
 
-// renewal is what clients notice when a server loads a certificate.
+// renewal says what clients notice when a server loads a new certificate.
 type renewal int
 
 const (
-	seamless     renewal = iota
-	needsRetries         // for a moment, new requests may be cut off, or get 502 or 503
+	// seamless means that no request fails.
+	seamless renewal = iota
+
+	// needsRetries means that for a moment, new requests may be cut off, or get status 502 or 503.
+	needsRetries
 )
 
-// duringRenewal checks that renew brings a new certificate into use, without breaking an upload
-// that runs all the time. If the renewal is seamless, short requests on new connections must not
-// fail either.
+// duringRenewal checks that renew brings a new certificate into use, and that an upload which runs
+// during the whole renewal survives. If kind is seamless, short requests on new connections must
+// not fail either.
 func (u user) duringRenewal(m *machine, renew func(), kind renewal) {
 	u.Helper()
 	old := m.certificate()
@@ -165,7 +169,8 @@ func (u user) duringRenewal(m *machine, renew func(), kind renewal) {
 	u.awaitCertificate(m, secureS3)
 }
 
-// uploadUntil stores an object in one request, which it sends slowly until slow ends.
+// uploadUntil stores an object in one request. It sends the body slowly until the context slow is
+// done, and then sends the rest at full speed.
 func (u user) uploadUntil(slow context.Context, key string) error {
 	r, err := u.request("PUT", photosURL+key, strings.Repeat("x", 32<<20)).Signed(u.Context())
 	if err != nil {
@@ -176,7 +181,7 @@ func (u user) uploadUntil(slow context.Context, key string) error {
 	return wantOK(harness.Exchange(u.network, r))
 }
 
-// trickle is a reader that yields 80 KiB a second, until hurry is closed.
+// trickle is a reader that delivers only 80 KiB a second, until hurry is closed.
 type trickle struct {
 	io.ReadCloser
 	hurry <-chan struct{}
@@ -190,8 +195,9 @@ func (t trickle) Read(b []byte) (int, error) {
 	return t.ReadCloser.Read(b[:min(len(b), 8<<10)])
 }
 
-// checkOddKeys uses keys that a proxy might normalise like paths, with the bucket both in the host
-// name and in the path.
+// checkOddKeys checks that keys such as "a//b" and "a/../b" arrive unchanged, although a proxy
+// might want to normalise them. It writes with the bucket in the host name, and reads with the
+// bucket in the path.
 func (u user) checkOddKeys() {
 	u.Helper()
 	keys := []string{"a//b", "/a", "a/./b", "a/../b", "../../b", "a%252Fb", "a%3Bb%20%2B%3F%23", "-/ready"}
@@ -208,7 +214,7 @@ func (u user) request(method, url, body string, header ...string) harness.Reques
 		Keys: harness.Keys{AccessKey: u.access, SecretKey: u.secret}}
 }
 
-// send sends a request once, which must succeed.
+// send sends a signed request without retries. The request must succeed.
 func (u user) send(method, url, body string, header ...string) harness.Reply {
 	u.Helper()
 	reply, err := u.request(method, url, body, header...).Send(u.Context(), u.network)
@@ -218,6 +224,7 @@ func (u user) send(method, url, body string, header ...string) harness.Reply {
 	return reply
 }
 
+// wantOK returns err, or an error for a reply whose status is 300 or above.
 func wantOK(reply harness.Reply, err error) error {
 	if err == nil && reply.Status >= http.StatusMultipleChoices {
 		return fmt.Errorf("status %d: %.500s", reply.Status, reply.Body)

@@ -17,15 +17,22 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// composeStyle is a way in which a compose file starts MinIO. $DIR is a directory of the host that
-// belongs to root. Afterwards, the bucket "box" exists.
+// composeStyle is one way in which a compose file starts MinIO. In run, $DIR stands for a directory
+// of the host that belongs to root. After the start and the set-up, the bucket "box" exists.
 type composeStyle struct {
-	like, run, health string
-	setUp             string // a script for a second container, which would use the image of mc
-	public            bool   // everybody may read the bucket after setUp
+	like   string // the project whose compose file has this style
+	run    string // the arguments of docker run
+	health string // the command of the health check
+
+	// setUp is a script that runs in a second container, where the compose file would use the image
+	// of mc.
+	setUp string
+
+	// public is true if everybody may read the bucket after the set-up.
+	public bool
 }
 
-// composeStyles are the styles of public compose files.
+// composeStyles are the ways in which the compose files of well-known projects start MinIO.
 var composeStyles = []composeStyle{
 	{like: "Milvus", health: "curl -f http://localhost:9000/minio/health/live", setUp: makeBox,
 		run: `-e MINIO_ACCESS_KEY=minio -e MINIO_SECRET_KEY=minio123 -v $DIR:/minio_data ` +
@@ -63,7 +70,7 @@ var composeStyles = []composeStyle{
 
 const makeBox = "mc alias set s http://127.0.0.1:9000 minio minio123 && mc mb --ignore-existing s/box"
 
-// styleOfGuide returns the style of the compose file in docs/minio.md, but with the access keys
+// styleOfGuide returns the style of the compose file in docs/minio.md. It changes the keys to those
 // that the other styles use.
 func styleOfGuide(t *testing.T) composeStyle {
 	t.Helper()
@@ -104,31 +111,36 @@ func TestImageForMinIO(t *testing.T) {
 	for _, c := range append(composeStyles, styleOfGuide(t)) {
 		for i, name := range []string{"empty", "drive", "drive"} {
 			t.Logf("like %s, start %d", c.like, i+1)
+			onDrive := name == "drive"
+			isRestart := i == 2
 			dir := e.dir + "/" + strings.ReplaceAll(c.like, " ", "") + name
 			must.Succeed(t, os.MkdirAll(dir, 0o755))
 			must.Succeed(t, os.WriteFile(dir+".env",
 				[]byte("MINIO_ROOT_USER=minio\nMINIO_ROOT_PASSWORD=minio123\n"), 0o600))
-			if i == 1 {
+			if onDrive && !isRestart {
 				must.Succeed(t, os.CopyFS(dir, drive))
-				must.Succeed(t, os.RemoveAll(dir+"/.minio.sys/tmp")) // Pretend that MinIO has stopped long ago.
+				// Without this directory, the drive looks as if MinIO had stopped long ago.
+				must.Succeed(t, os.RemoveAll(dir+"/.minio.sys/tmp"))
 			}
 			e.run(sandboxed + names + key + "-d " +
 				strings.NewReplacer("$DIR", dir, "$IMAGE", "ostor:minio").Replace(c.run))
 			u := e.awaitHealth()
-			u.keys = (keys{"minio", "minio123"})
-			if c.setUp != "" && i < 2 {
+			u.keys = keys{"minio", "minio123"}
+			if c.setUp != "" && !isRestart {
 				beside := strings.NewReplacer("--name ostor", "--rm", "--network none", "--network container:ostor")
 				e.run(beside.Replace(sandboxed) + "--entrypoint /bin/sh ostor:minio -ec '" + c.setUp + "'")
 			}
 			await(t, "the bucket", func() (string, bool) { return "", u.status("HEAD", "/box") != http.StatusNotFound })
-			if i < 2 {
+			if !isRestart {
 				u.put("box", "one")
 			}
 			u.check("box", "one")
 			e.run("docker exec ostor " + c.health)
-			if got := u.status("GET", "/box/one"); (got == http.StatusOK) != c.public ||
-				(u.status("GET", "/audit/dir/blocks") == http.StatusOK) != (i > 0) {
-				t.Errorf("everybody gets %d for the new object, or a wrong answer for that of MinIO", got)
+			if got := u.status("GET", "/box/one"); (got == http.StatusOK) != c.public {
+				t.Errorf("everybody gets %d for the new object, want success: %t", got, c.public)
+			}
+			if got := u.status("GET", "/audit/dir/blocks"); (got == http.StatusOK) != onDrive {
+				t.Errorf("everybody gets %d for the public object of MinIO, want success: %t", got, onDrive)
 			}
 			e.remove()
 		}
@@ -159,6 +171,7 @@ func TestImageForMinIOAsAnyUser(t *testing.T) {
 			"ostor:minio server /data",
 	} {
 		t.Log(run)
+		// The first container stores an object, and a second one must find it.
 		for _, use := range []func(user, string, string){user.put, user.check} {
 			e.run(confined + "-d " + strings.ReplaceAll(run, "$DIR", e.dir))
 			u := e.awaitHealth()
@@ -170,6 +183,7 @@ func TestImageForMinIOAsAnyUser(t *testing.T) {
 		}
 	}
 
+	// The image must not ignore certificates that its user cannot read.
 	certs := e.dir + "/certs"
 	must.Succeed(t, os.Mkdir(certs, 0o700))
 	must.Succeed(t, harness.SelfSigned(certs+"/public.crt", certs+"/private.key", "DNS:localhost"))
@@ -179,7 +193,7 @@ func TestImageForMinIOAsAnyUser(t *testing.T) {
 	}
 }
 
-// status returns the status of a request without a signature.
+// status sends a request without a signature, and returns the status of the reply.
 func (u user) status(method, path string) int {
 	u.Helper()
 	reply, err := harness.Request{Method: method, URL: "http://" + u.address + path}.Send(u.Context(), u.network)

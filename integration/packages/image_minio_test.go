@@ -17,8 +17,8 @@ const (
 	minioRoot = "-e MINIO_ROOT_USER=minio -e MINIO_ROOT_PASSWORD=minio123 "
 )
 
-// TestImageAsMinIO starts ostor's image in the way that compose files start MinIO's image. A second
-// container on the same volume must find the object that the first one has stored.
+// TestImageAsMinIO starts ostor's own image in the ways in which compose files start MinIO's image.
+// A second container on the same volume must find the object that the first one has stored.
 func TestImageAsMinIO(t *testing.T) {
 	begin(t)
 	e := newEngine(t)

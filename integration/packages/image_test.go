@@ -18,8 +18,9 @@ import (
 	"ostor/integration/internal/transcript"
 )
 
-// TestImage runs the commands of docs/install.md. It then changes the volume in ways in which
-// people do, and starts the image on it after each change.
+// TestImage runs the commands of docs/install.md for a container. Then it changes the owners and
+// modes of the volume's files, as people and Kubernetes do. The image must still start on that
+// volume.
 func TestImage(t *testing.T) {
 	begin(t)
 	e := newEngine(t)
@@ -63,8 +64,8 @@ func TestImageWithAnyUser(t *testing.T) {
 	u.check("pictures", "one")
 }
 
-// TestImageRepairsItself starts the image with the two variables for backups from
-// contrib/compose.yaml. After the loss of all pool files, the store must repair itself.
+// TestImageRepairsItself starts the image with the two backup variables of contrib/compose.yaml,
+// and deletes all pool files. The next container must still serve the object, from its backup.
 func TestImageRepairsItself(t *testing.T) {
 	begin(t)
 	const options = "-v ostor-backup:/backup -e OSTOR_BACKUP_DIR=/backup -e OSTOR_BACKUP_EVERY=1s"
@@ -80,8 +81,8 @@ func TestImageRepairsItself(t *testing.T) {
 	e.start(options).check("pictures", "one")
 }
 
-// TestImageUpgrade starts today's image on a volume that each release's image has written. The old
-// container is killed, so that 0.2.0 leaves its sockets on the volume.
+// TestImageUpgrade starts the current image on a volume that the image of each release has written.
+// The old container is killed, so the image of 0.2.0 leaves its sockets on the volume.
 func TestImageUpgrade(t *testing.T) {
 	begin(t)
 	fromEachRelease(t, upgradeImage)
@@ -103,8 +104,10 @@ func upgradeImage(t *testing.T, r releases.Release) {
 // runs commands that are written for Docker.
 type engine struct {
 	*testing.T
-	dir   string
-	lines []string // the commands of docs/install.md: load, run, status, account create
+	dir string
+
+	// lines has the four commands of docs/install.md: load, run, status and account create.
+	lines []string
 }
 
 func newEngine(t *testing.T) *engine {
@@ -141,7 +144,8 @@ func (e *engine) followGuide() (u user) {
 	return u
 }
 
-// install loads and starts any image with the commands of the guide, and creates its account.
+// install loads and starts an image with the commands of docs/install.md, and creates the account
+// of that page. It does not compare the output, so it also works for older images.
 func (e *engine) install(image, options string) user {
 	e.Helper()
 	e.run("cd " + filepath.Dir(image) + " && " + e.lines[0])
@@ -157,9 +161,9 @@ func (e *engine) start(options string) user {
 	return e.awaitHealth()
 }
 
-// inSandbox adds options to a docker run. The container gets no published ports and no control
-// groups, because both may not work in a sandbox. As with Docker, --read-only leaves it no /run and
-// no /tmp.
+// inSandbox adapts a docker run command to the test's sandbox, and adds options to it. The
+// container gets no published ports and no control groups, because these may not work in a sandbox.
+// Podman is also told to behave like Docker, where --read-only leaves no writable /run and /tmp.
 func (e *engine) inSandbox(command, options string) string {
 	e.Helper()
 	const ports = "-p 9000:9000 -p 9001:9001"
@@ -168,7 +172,8 @@ func (e *engine) inSandbox(command, options string) string {
 		"--ulimit nproc=4096:4096 --read-only-tmpfs=false --cap-drop ALL "+options, 1)
 }
 
-// awaitHealth waits until the container can serve, and returns its first user.
+// awaitHealth waits until the container can serve, and returns a client with the keys from
+// docs/install.md.
 func (e *engine) awaitHealth() user {
 	e.Helper()
 	var pid int
@@ -195,8 +200,9 @@ func (e *engine) volume() string {
 	return strings.TrimSpace(e.run("docker volume inspect --format '{{.Mountpoint}}' ostor-data"))
 }
 
-// try runs a command that may fail. It hides version 2 of the control groups from the command,
-// because Debian's crun refuses to work when both versions are mounted.
+// try runs a Docker command with Podman, and returns its output and its error. It hides the mount
+// of cgroup v2, because Debian's crun refuses to work when both versions of control groups are
+// mounted.
 func (e *engine) try(line string) (string, error) {
 	options := "--root " + e.dir + "/root --runroot " + e.dir + "/run --storage-driver vfs --cgroup-manager cgroupfs " +
 		"--events-backend none --log-level error "

@@ -15,14 +15,14 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// The repositories of docs/backup.md.
+// The locations of the two backup repositories in docs/backup.md.
 const (
 	onDisk = "/backup/ostor"
 	onS3   = "s3://backups/ostor"
 )
 
-// TestLostStore follows docs/backup.md and docs/recovery.md on one host. In turn, the store loses
-// some objects, all its files, its disk, its host, and then disk and host together. At last it is
+// TestLostStore follows docs/backup.md and docs/recovery.md on one host. The store loses objects,
+// then all its files, then its disk, then its host, and then disk and host together. Finally it is
 // restored from an S3 server.
 func TestLostStore(t *testing.T) {
 	begin(t)
@@ -31,18 +31,22 @@ func TestLostStore(t *testing.T) {
 	d.loseInvoices()
 	d.damageTwoObjects()
 
+	// The store loses all its files.
 	d.sh(0, "touch /run/ostor/command.sock")
 	d.empty()
 	d.restoreOneHost()
-	// This fails if the failing unit has removed the socket of a command.
+	// rm fails unless the socket is still there: the failing unit must not remove the sockets of
+	// commands.
 	d.sh(0, "rm /run/ostor/command.sock")
 
+	// The store loses its disk.
 	const mountDisk = "mkdir -p /mnt/cluster/disk $OSTOR_MOUNT; mount --bind /mnt/cluster/disk $OSTOR_MOUNT"
 	d.stop()
 	d.sh(0, mountDisk, "! systemctl start ostor")
 	d.hosts[0].AwaitJournal("ostor", "there is no store in "+d.dir+" any more")
 	d.restoreOneHost()
 
+	// The store loses its host, but the disk survives.
 	d.replaceHost(0)
 	d.sh(0, mountDisk)
 	d.reader.Follow("recovery.md", "A single host whose disk has survived")
@@ -51,10 +55,12 @@ func TestLostStore(t *testing.T) {
 	d.sh(0, "systemctl restart ostor")
 	d.backUpNow()
 
+	// The store loses host and disk.
 	d.replaceHost(0)
 	d.putSettingsBack(0)
 	d.restoreOneHost()
 
+	// The store also loses the disk with the backups.
 	d.backUpTo(onS3)
 	d.sh(0, "rm -r "+onDisk+"/*")
 	d.reader.Follow("backup.md", "Keep what a restore needs")
@@ -65,8 +71,8 @@ func TestLostStore(t *testing.T) {
 	d.restoreOneHost()
 }
 
-// TestLostCluster restores a cluster three times: on its own hosts, on a mix of old and new hosts,
-// and from an S3 server on new hosts. Nobody stops the units of a surviving host.
+// TestLostCluster restores a lost cluster three times: on its old hosts, on old and new hosts, and
+// from an S3 server on new hosts only. Nobody stops the units of the surviving hosts first.
 func TestLostCluster(t *testing.T) {
 	begin(t)
 	d := newGuidedDrill(t, 3)
@@ -74,7 +80,7 @@ func TestLostCluster(t *testing.T) {
 	const remove = "until rm -rf $OSTOR_MOUNT; do :; done"
 
 	d.empty()
-	// The agents keep running, and create their directory again.
+	// The agents keep running, and create their directories again.
 	d.sh(0, "until test -d $OSTOR_MOUNT/control/hosts; do sleep 0.2; done")
 	d.sh(0, "ostor restore $BACKUP $OSTOR_MOUNT --key-file $KEY &",
 		"until test -e $OSTOR_MOUNT/unfinished-restore; do kill -0 $!; sleep 0.1; done", "kill -9 $!")
@@ -83,7 +89,8 @@ func TestLostCluster(t *testing.T) {
 	d.put("after")
 	d.backUpNow()
 
-	d.replaceHost(0) // The two other hosts still have a quorum of the lost cluster.
+	// The two other hosts still form a quorum of the lost cluster.
+	d.replaceHost(0)
 	d.sh(0, remove)
 	d.putSettingsBack(0)
 	d.restoreCluster("to make it a cluster")
@@ -99,17 +106,20 @@ func TestLostCluster(t *testing.T) {
 	d.restoreCluster("to make it a cluster")
 }
 
-// empty deletes all files of the running store, but not its directory.
+// empty deletes all files of the running store, but not its directory. It retries, because the
+// store keeps creating files.
 func (d *drill) empty() { d.sh(0, "until rm -rf $OSTOR_MOUNT/*; do :; done") }
 
-// newReader returns a reader of the manual. Its prompt host1 means whichever host is the first that
-// serves the store at that moment.
+// newReader returns a reader of the manual for the drill. The prompt host1 always means the first
+// of the drill's current hosts, also after a host was replaced.
 func (d *drill) newReader() *transcript.Reader {
 	return newReader(d.T, func() []*machine { return d.hosts }).
 		Vary(`\S+ ago`, `(?:\S+Z \S+ \S+ the whole store, with contents\n)+`, `[\d.]+ [kKM]i?B`,
 			`services/\S+`, `\d+ (?:backups?|changes?)`, `\d+ buckets?, \d+ objects`, `none \d+ none`)
 }
 
+// removeDeadHost cuts the power of the third host, and removes it from the cluster as
+// docs/recovery.md says.
 func (d *drill) removeDeadHost() {
 	d.Helper()
 	d.hosts[2].CutPower()
@@ -138,8 +148,8 @@ func newGuidedDrill(t *testing.T, hosts int) *guidedDrill {
 	return d
 }
 
-// typeOn runs steps of the manual as root on one host, with the changes that the guides prescribe
-// for a cluster.
+// typeOn runs steps of root on the host with index i. In a cluster it restarts ostor-agentd instead
+// of ostor, as the guides say.
 func (d *guidedDrill) typeOn(i int, steps []transcript.Step) {
 	d.Helper()
 	for _, s := range steps {
@@ -156,7 +166,8 @@ func (d *guidedDrill) typeOnEach(steps []transcript.Step) {
 	}
 }
 
-// inRepository returns the steps with the repository that is in use in their expected output.
+// inRepository joins the blocks of a section. In their expected output, it replaces the page's
+// repository with the one that the drill uses.
 func (d *guidedDrill) inRepository(blocks [][]transcript.Step) []transcript.Step {
 	steps := slices.Concat(blocks...)
 	for i := range steps {
@@ -165,7 +176,8 @@ func (d *guidedDrill) inRepository(blocks [][]transcript.Step) []transcript.Step
 	return steps
 }
 
-// backUpTo sets the schedule up, and waits for its first backup.
+// backUpTo sets up scheduled backups to a repository as docs/backup.md says, and waits for the
+// first backup.
 func (d *guidedDrill) backUpTo(repository string) {
 	d.Helper()
 	d.repository = repository
@@ -195,12 +207,14 @@ func (d *guidedDrill) startVault() {
 		Fill("YOUR-ACCESS-KEY", "vault").Fill("YOUR-SECRET-KEY", "vault-secret")
 }
 
-// backUpNow makes a backup by hand. If the server is making one, it waits for that first.
+// backUpNow makes a backup by hand. It retries while the server is making a scheduled backup.
 func (d *guidedDrill) backUpNow() {
 	d.Helper()
 	d.reader.Await(d.inRepository(transcript.Read(d.T, "backup.md", "Make a backup now"))...)
 }
 
+// putSettingsBack gives the host with index i the backup key and the backup settings, as
+// docs/recovery.md says.
 func (d *guidedDrill) putSettingsBack(i int) {
 	d.Helper()
 	blocks := transcript.Read(d.T, "recovery.md", "If you have only the backup key")
@@ -222,8 +236,8 @@ func (d *guidedDrill) restoreCluster(advice string) {
 	contains(d.T, d.sh(0, "ostor status"), "3 of 3 work")
 }
 
-// restore runs the manual's steps for a restore, and then its steps for checking the result. The
-// restored server must go on making backups.
+// restore runs the steps of a restore in the first block, and then the checks in the second block.
+// The restored server must make backups again. restore returns the output of the first block.
 func (d *guidedDrill) restore(blocks [][]transcript.Step) (out string) {
 	d.Helper()
 	begun := time.Now()
@@ -240,7 +254,8 @@ func (d *guidedDrill) restore(blocks [][]transcript.Step) (out string) {
 	return out
 }
 
-// loseInvoices deletes a bucket, and then loses its two objects.
+// loseInvoices deletes a bucket, and restores it as docs/recovery.md says. Then it does the same
+// with one deleted and one overwritten object.
 func (d *guidedDrill) loseInvoices() {
 	const bucket, first, second = "invoices", "2026/01.pdf", "2026/02.pdf"
 	u := d.user(d.hosts[0])
@@ -260,28 +275,34 @@ func (d *guidedDrill) loseInvoices() {
 		&s3.PutObjectInput{Bucket: new(bucket), Key: new(second), Body: strings.NewReader("other")})
 	must.Succeed(d, err)
 	d.backUpNow()
-	const added, replaced = "add invoices/" + first + "\n", "replace invoices/" + second + "\n" // in either order
+	// The restore may report its two changes in any order.
+	const added, replaced = "add invoices/" + first + "\n", "replace invoices/" + second + "\n"
 	d.newReader().Fill("2026-12-22T10:00:00.412Z", before).Vary(added+replaced+"|"+replaced+added).
 		Follow("recovery.md", "Objects were deleted or overwritten")
 	u.check(bucket, first)
 	u.check(bucket, second)
 }
 
-// damageTwoObjects damages an object that the backup has, and a newer one.
+// damageTwoObjects damages an object that is in the backup, and a newer one that is not. The store
+// must still serve the first object. It must refuse the second, and report it until a client
+// uploads it again.
 func (d *guidedDrill) damageTwoObjects() {
 	const newer = "new.jpg"
 	d.put(newer)
-	// The restart makes no new backup, because the last one is still fresh.
+	// The newer object stays out of the backup, because a start makes no backup while the last one
+	// is fresh.
 	d.stop()
 	for _, key := range []string{d.objects[0], newer} {
 		at := d.find(d.poolOf(key), `(.*):(\d+)`)
 		d.sh(0, "printf X | dd bs=1 conv=notrunc of="+at[1]+" seek="+at[2])
 	}
-	d.switchAll(1)
+	d.switchAll(startLine)
 	u := d.user(d.hosts[0])
 	u.check(photos, d.objects[0])
 	got, err := u.client().GetObject(d.Context(), &s3.GetObjectInput{Bucket: new(photos), Key: new(newer)})
-	if err == nil { // The status may be sent before the damage is found.
+	// The gateway may send the headers before it finds the damage. Then the error comes with the
+	// body.
+	if err == nil {
 		_, err = io.Copy(io.Discard, got.Body)
 		_ = got.Body.Close()
 	}

@@ -13,13 +13,14 @@ import (
 // settings is the file that the documents tell users to edit.
 const settings = "/etc/ostor/ostor.yaml"
 
-// machine is a machine of the rig. Its methods are the steps that several tests share.
+// machine is a virtual host of the rig, with methods for the steps that several tests share.
 type machine struct {
 	*rig.Machine
 	t *testing.T
 }
 
-// newMachine boots a fresh Debian that has the files in the working directory of its administrator.
+// newMachine boots a fresh Debian, and copies files into the working directory of its
+// administrator.
 func newMachine(t *testing.T, files ...string) *machine {
 	t.Helper()
 	return &machine{rig.NewMachine(t, files...), t}
@@ -33,13 +34,14 @@ func newServer(t *testing.T) *machine {
 	return m
 }
 
-// user returns a user whose client runs in the network of this machine, until the machine is turned
-// off.
+// user returns an S3 client that runs in the network of this machine. The client works until the
+// machine is turned off.
 func (m *machine) user(address string, k keys) user {
 	return user{m.t, rig.TransportOf(m.Pid), address, k}
 }
 
-// fleet is a rack whose machines have installed the deb.
+// fleet is a group of hosts that share a network and a file system. Each host has installed the
+// deb.
 type fleet struct {
 	*testing.T
 	rack  *rig.Rack

@@ -12,8 +12,8 @@ import (
 	"ostor/integration/internal/transcript"
 )
 
-// TestMinIOGuides follows both guides for leaving MinIO, with a real MinIO under systemd. It
-// imports the drive, goes back to MinIO, and then copies from the running server.
+// TestMinIOGuides follows both guides for moving from a real MinIO under systemd to ostor. First it
+// imports MinIO's drive, and goes back to MinIO. Then it copies from the running server.
 func TestMinIOGuides(t *testing.T) {
 	begin(t)
 	m := newMachine(t, built(t, debFile))
@@ -44,7 +44,7 @@ func TestMinIOGuides(t *testing.T) {
 	}
 	u.put("photos", "only-in-ostor")
 	contains(t, m.Run("MC_HOST_s=http://admin:minio-password@"+localS3+" mc admin user list s"), "web")
-	// The backup units find the store by themselves too.
+	// The backup units must find the imported store too, although they do not name its directory.
 	m.Run("install -d -o ostor -g ostor -m 700 /backup/ostor")
 	m.Append(settings, "backup-dir: /backup/ostor", "backup-contents: true")
 	m.Run("systemctl start ostor-backup")
@@ -53,7 +53,7 @@ func TestMinIOGuides(t *testing.T) {
 	m.Run("MC_HOST_s=http://" + localS3 + " mc ready s")
 	checkAll(localS3)
 
-	// From here on, the one machine is both MinIO's host and the new host of ostor.
+	// For the second guide, this machine plays both MinIO's host and the new host of ostor.
 	const old = "127.0.0.1:9100"
 	m.Run("umount /var/lib/ostor/data; rm -r /var/lib/ostor /etc/systemd/system/ostor.service.d; : >"+settings,
 		"sed -i /ostor/d /etc/fstab; sed -i 's/:9001/:9101 --address :9100/' /etc/default/minio",
@@ -63,7 +63,8 @@ func TestMinIOGuides(t *testing.T) {
 	r.Follow("migration.md", "Export MinIO's users")
 	r.Follow("migration.md", "Give the command its keys")
 	r.Follow("migration.md", "See what will be copied")
-	// The copy runs until Ctrl-C, and the next section shows the rest of its output.
+	// The copy runs until Ctrl-C, so run it in the background, upload one more object, and
+	// interrupt it. The page shows the rest of its output in the next section.
 	follow := transcript.Read(t, "migration.md", "Copy")[0][0]
 	follow.Command = "env --default-signal=INT " + follow.Command + ` --every 1h >log 2>&1 &
 		until grep -q 'has everything' log; do kill -0 $!; sleep 0.1; done

@@ -35,8 +35,8 @@ func TestMonitoringGuides(t *testing.T) {
 	followSlow(m, r)
 }
 
-// onPC returns a step that runs a command on the user's computer, although the manual does not show
-// it.
+// onPC returns a step that the manual does not show. It runs on the user's computer, and accepts
+// any output.
 func onPC(command string) transcript.Step {
 	return transcript.Step{Prompt: "$", Command: command, Shown: "...\n"}
 }
@@ -45,14 +45,15 @@ func followMonitoring(m *machine) {
 	r := m.reader().Vary(`[\d.]+ [KMG]iB`, `\d+ %`, `@\[[\d.]+\]`)
 	r.Follow("monitoring.md", "Check the health of the store")
 
+	// Make the disk nearly full, so that the status has a problem to show.
 	m.Run("mount -o remount,size=$(($(df -k --output=used /var/lib/ostor | tail -1) + 100000))k /var/lib/ostor",
 		"fallocate -l 93000K /var/lib/ostor/ballast")
 	r.MayFail("ostor status").Follow("monitoring.md", "Act on a problem")
 	m.Run("ostor status || [ $? = 1 ]", "rm /var/lib/ostor/ballast", "mount -o remount,size=4G /var/lib/ostor",
 		"ostor status")
 
-	// The machine cannot download Prometheus, so it gets the programs and the unit from the system
-	// that runs the test.
+	// The machine cannot download packages, so it gets Prometheus's programs and unit from the
+	// system that runs the test.
 	r.Fill("apt-get install -y prometheus", `mv /prometheus /promtool /usr/bin/
 		mv /prometheus.service /etc/systemd/system/; useradd --system prometheus
 		install -d -o prometheus /var/lib/prometheus; mkdir /etc/prometheus; touch /etc/default/prometheus`)
@@ -66,9 +67,9 @@ func followMonitoring(m *machine) {
 	r.Follow("monitoring.md", "Read the log")
 }
 
-// asOnOldStore makes a reader ignore the remark of ostor trace that the access log does not reach
-// back far enough. The manual lacks that remark, because it shows a store that has run for more
-// than an hour.
+// asOnOldStore makes a reader drop the remark with which the command trace says that the access log
+// does not reach back far enough. The manual has no such remark, because it shows a store that has
+// run for more than an hour.
 func asOnOldStore(r *transcript.Reader, trace string) *transcript.Reader {
 	return r.Fill(trace, trace+" 2>&1 | sed '/^The access log of .* reaches back only to/d'")
 }
@@ -95,15 +96,15 @@ func followDenied(m *machine, r *transcript.Reader) {
 
 func followSlow(m *machine, r *transcript.Reader) {
 	r.Type(onPC(`head -c 5000000 /dev/zero >film.mp4; aws s3 cp film.mp4 s3://photos/`))
-	// Restart ostor, so that the limit applies at once. Also remove its access log, which may have
-	// requests that were slow only because the test's machine is busy.
+	// Restart the store, so that the limit applies at once. Also delete the access log, because on
+	// a busy machine it may already list other slow requests.
 	m.Run("ostor bucket limits photos --download 1MB/s",
 		"systemctl stop ostor", "rm /var/log/ostor/access.log", "systemctl start ostor")
 	const get = `curl -fs -o /dev/null --aws-sigv4 aws:amz:us-east-1:s3 -u web:secret-of-web ` +
 		`-H x-amz-content-sha256:UNSIGNED-PAYLOAD `
 	r.Type(onPC(get + "http://127.0.0.1:9000/photos/film.mp4"))
 	r.Follow("slow.md", "Rule out a fault")
-	// On a busy machine, the trace may list further causes of a request's delay.
+	// On a busy machine, the trace may list further causes of the delay behind the limit.
 	asOnOldStore(m.reader(), "ostor trace --slow --since 1h").Vary(`of 1MB/s(?:, .*)?`).
 		Await(transcript.Read(m.t, "slow.md", "See where the time goes")[0]...)
 	r.Follow("slow.md", "Raise a limit")

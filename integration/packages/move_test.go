@@ -25,10 +25,10 @@ import (
 
 const (
 	newStore = "/mnt/new/ostor"
-	// mountNew is a command that gives a host a second file system, which the hosts of a rack
-	// share.
+	// mountNew is a command that mounts the second shared file system of the test's hosts at
+	// /mnt/new.
 	mountNew = "mkdir -p /mnt/new; mount --bind /backup /mnt/new"
-	// maxLogBytes is the default of log-size, plus two segments.
+	// maxLogBytes bounds the redo log of one server: the default of log-size, plus two segments.
 	maxLogBytes = (64 + 2*16) << 20
 	// shownSize matches the sizes that ostor cluster move prints.
 	shownSize = `\d+(?:\.\d+)? (?:[KMGT]iB|B|bytes)`
@@ -79,8 +79,8 @@ func TestMove(t *testing.T) {
 	r.Follow("move.md", "Use another path")
 	one.awaitHosts(allUp)
 
-	// Compare the last step of a small store with that of a large store. The same few writes come
-	// before each.
+	// The data that is copied during the downtime must not grow with the store. So move a small and
+	// a large store, with the same few writes before the last step.
 	var stored, offline [2]int64
 	for i, dir := range []string{"/mnt/cluster/small", "/mnt/cluster/large"} {
 		w.fill(i * 400)
@@ -101,9 +101,9 @@ func TestMove(t *testing.T) {
 	}
 }
 
-// finishMove runs the last step of a move, and returns the bytes that it copies while the store is
-// down. The count leaves out the redo logs of the four servers, whose length varies up to
-// maxLogBytes.
+// finishMove runs the last step of a move, and returns how many bytes it has copied during the
+// downtime. The result leaves out the redo logs of the four servers, because their length varies.
+// finishMove only checks that they are within their bound.
 func (m *machine) finishMove(dir string) int64 {
 	m.t.Helper()
 	var result struct {
@@ -136,9 +136,9 @@ func (s *fleet) moveAwayAndBack(k keys) {
 	s.hosts[2].Run("ostor fsck --running --payloads --share 100")
 }
 
-// moveWithRedundancy gives new servers a data pool of CephFS, which they must keep when the store
-// moves within that file system. A move to a file system without pools must be refused, unless the
-// operator accepts its redundancy. mount is a mount of CephFS outside of the machines.
+// moveWithRedundancy adds servers that use a CephFS data pool. A move within CephFS must keep that
+// pool. A move to a file system without pools must be refused, unless the operator accepts the
+// default redundancy. mount is a mount of the CephFS outside of the machines.
 func (s *fleet) moveWithRedundancy(mount string) {
 	one := s.hosts[0]
 	one.Run("ostor ctl set-storage-class -s /mnt/cluster/moved -V 0100000000000001 -C 1 -O 1 " +
@@ -150,7 +150,8 @@ func (s *fleet) moveWithRedundancy(mount string) {
 	if err != nil || len(records) != 1 {
 		s.Fatalf("the copy has the records %q of attributes: %v", records, err)
 	}
-	// A directory has this attribute only if it has got a layout of its own.
+	// A directory has the attribute ceph.dir.layout only if a layout was set on the directory
+	// itself.
 	if _, err := unix.Getxattr(filepath.Dir(records[0]), "ceph.dir.layout", nil); err != nil {
 		s.Errorf("the layout of the copied server: %v", err)
 	}
@@ -161,8 +162,8 @@ func (s *fleet) moveWithRedundancy(mount string) {
 	one.awaitStatus("All is well.")
 }
 
-// TestMoveIsInterrupted cancels one move, and kills another one in each of its steps. One host is
-// turned off meanwhile.
+// TestMoveIsInterrupted cancels a move, and kills another move in each of its steps. One host is
+// stopped meanwhile.
 func TestMoveIsInterrupted(t *testing.T) {
 	begin(t)
 	s := newFleet(t, 2)
@@ -224,7 +225,7 @@ type writer struct {
 	failed atomic.Int64
 }
 
-// fill stores n objects of 900 KB.
+// fill stores n objects of 900 kB each.
 func (w *writer) fill(n int) {
 	w.Helper()
 	for range n {
@@ -243,7 +244,8 @@ func (w *writer) putNext(ctx context.Context) error {
 	return err
 }
 
-// start stores objects in the background, and deletes every third one again.
+// start stores objects in the background until stop is called. After every third object it deletes
+// the oldest one.
 func (w *writer) start() (stop func()) {
 	ctx, cancel := context.WithCancel(w.Context())
 	var running sync.WaitGroup
@@ -270,7 +272,7 @@ func (w *writer) start() (stop func()) {
 
 func (w *writer) bytes() int64 { return int64(len(w.stored) * len(content(w.stored[0]))) }
 
-// checkAll reads each object that was acknowledged.
+// checkAll reads each acknowledged object through the client reader, and checks its content.
 func (w *writer) checkAll(reader user) {
 	w.Helper()
 	for _, key := range w.stored {

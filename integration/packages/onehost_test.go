@@ -21,7 +21,8 @@ func installDeb(t *testing.T) []string {
 		transcript.Read(t, "install.md", "Start the store")[0]))
 }
 
-// commandsOf returns the commands of steps, with the names of the files for this machine.
+// commandsOf returns the commands of steps. It changes the names of package files to the
+// architecture of this machine.
 func commandsOf(steps []transcript.Step) (lines []string) {
 	for _, s := range steps {
 		lines = append(lines, strings.ReplaceAll(s.Command, "amd64", runtime.GOARCH))
@@ -29,8 +30,8 @@ func commandsOf(steps []transcript.Step) (lines []string) {
 	return lines
 }
 
-// byLinks rewrites commands in the spelling that all releases know, because 0.2.0 lacks ostor
-// admin.
+// byLinks rewrites commands so that all releases understand them. It uses the program name
+// ostor-s3-admin, because 0.2.0 has neither ostor admin nor ostor account.
 func byLinks(lines []string) (spelt []string) {
 	for _, line := range lines {
 		spelt = append(spelt, strings.NewReplacer("ostor admin ", "ostor-s3-admin ",
@@ -40,8 +41,8 @@ func byLinks(lines []string) (spelt []string) {
 	return spelt
 }
 
-// firstObject runs commands, of which the last prints the access keys of the first user. It stores
-// an object as that user.
+// firstObject runs commands of which the last prints the keys of the first user. With these keys it
+// signs in to the console, and stores the object first/one.
 func (m *machine) firstObject(lines ...string) user {
 	m.t.Helper()
 	u := m.user(localS3, parseKeys(m.t, m.Run(lines...)))
@@ -51,8 +52,8 @@ func (m *machine) firstObject(lines ...string) user {
 	return u
 }
 
-// wantManual checks that --help names the manual that is installed below prefix, and that the
-// manual's links and pictures lead to existing files.
+// wantManual checks the manual that is installed below prefix. ostor --help must name its path, and
+// all its links and pictures must lead to installed files.
 func (m *machine) wantManual(prefix string) {
 	m.t.Helper()
 	dir := prefix + "/share/doc/ostor"
@@ -79,7 +80,7 @@ func TestDeb(t *testing.T) {
 	m := newMachine(t, built(t, debFile))
 	install := installDeb(t)
 	r := m.reader().Fill("amd64", runtime.GOARCH)
-	// The test's slim Debian would otherwise not install documentation.
+	// The test's Debian image tells dpkg to leave out documentation. Make an exception for ostor.
 	m.Append("/etc/dpkg/dpkg.cfg.d/zz-manual", "path-include=/usr/share/doc/ostor*")
 	r.Follow("install.md", "Install the package")
 	for _, unit := range []string{"ostor", "ostor-cfgd", "ostor-agentd", "ostor-backup.timer"} {
@@ -91,7 +92,8 @@ func TestDeb(t *testing.T) {
 	if strings.Contains(m.AwaitJournal("ostor", "access key"), u.secret) {
 		t.Error("the journal has the secret key")
 	}
-	// Check that the sandbox is in force, because systemd silently skips what a machine cannot do.
+	// Check that the sandbox is really in force, because systemd silently leaves out what a machine
+	// does not support.
 	process := "/proc/" + m.Property("ostor", "MainPID")
 	for _, want := range []string{"Uid:\t791\t", "CapBnd:\t0000000000000000", "NoNewPrivs:\t1", "Seccomp:\t2"} {
 		contains(t, m.Run("cat "+process+"/status"), want)
@@ -102,10 +104,11 @@ func TestDeb(t *testing.T) {
 
 	m.KillUnit("ostor", "KILL")
 	u.check("first", "one")
-	m.KillUnit("ostor", "QUIT") // The Go runtime then ends the program as it does after a panic.
+	// After SIGQUIT, the Go runtime ends the program as it does after a panic.
+	m.KillUnit("ostor", "QUIT")
 	u.put("first", "two")
 
-	// The access log works without any setting.
+	// The trace of past requests must work without any setting.
 	contains(t, m.Run("ostor trace --since 1h --operation PutObject"), "first/two")
 
 	m.AddAddress(publicIP)
@@ -147,8 +150,8 @@ func TestFailingStart(t *testing.T) {
 	}
 	m.Run("sed -i '$d' " + settings)
 
-	// Other causes can go away by themselves, so systemd tries again after a pause. Here the host
-	// lacks an address, a configuration and a mount.
+	// Other causes of a failure can go away by themselves, so systemd retries after a pause. Here
+	// each unit lacks one thing: a configuration, a mount or an address.
 	m.Append(settings, "listen: 10.0.0.1:9000")
 	m.Append("/etc/ostor/agentd.env", "OSTOR_MOUNT=/mnt/cluster/ostor")
 	for _, unit := range []string{"ostor-cfgd", "ostor-agentd", "ostor"} {
@@ -163,7 +166,7 @@ func TestFailingStart(t *testing.T) {
 	m.AwaitUnit("ostor", "SubState=running")
 }
 
-// TestUpgrade installs the package of each release, and upgrades it to today's package.
+// TestUpgrade installs the deb of each release, and upgrades it to the current one.
 func TestUpgrade(t *testing.T) {
 	begin(t)
 	fromEachRelease(t, upgradePackage)
@@ -193,8 +196,8 @@ func upgradePackage(t *testing.T, r releases.Release) {
 			m.Run(install[0], install[1]+" --no-block")
 			m.AwaitJournal("ostor", "needs Linux 5.6")
 			upgrade(m)
-			// Wait, because systemd may be pausing after one more failure of the old program under
-			// the new unit.
+			// Wait for the service. It may be in its pause before a retry, if the old program has
+			// failed once more under the new unit.
 			m.AwaitUnit("ostor", "SubState=running")
 			expectUpgraded(m)
 			m.firstObject(install[2]).put("after", "two")
@@ -235,14 +238,15 @@ func TestBackup(t *testing.T) {
 	for _, line := range commands(t, repairReference, lostNames) {
 		m.Run(strings.Replace(line, "0800000000000001", filepath.Base(names), 1))
 	}
-	m.Run("systemctl start ostor") // The service must be able to use the files that root has made.
+	// The service must be able to use the files that root has made.
+	m.Run("systemctl start ostor")
 	u.check("first", "one")
 	u.put("first", "two")
 }
 
-// backUpByTimer turns the backup timer on, on a machine that has missed its last backup. It only
-// removes the timer's random delay of up to an hour. If contents is false, the timer makes a name
-// backup.
+// backUpByTimer enables the backup timer on a machine that has missed its last backup, and waits
+// for the backup. It changes nothing in the timer but its random delay of up to an hour. If
+// contents is false, it makes a name backup.
 func (m *machine) backUpByTimer(contents bool) {
 	m.t.Helper()
 	everyDay := blocks(m.t, backupReference, "Daily backups")
@@ -257,7 +261,7 @@ func (m *machine) backUpByTimer(contents bool) {
 	m.Run("mkdir -p /var/lib/systemd/timers",
 		"touch --date '2 days ago' /var/lib/systemd/timers/stamp-ostor-backup.timer")
 	lines := everyDay[1]
-	// Leave out the last line, which would start the service by hand.
+	// Leave out the page's last command for now, because it starts the backup by hand.
 	m.Run(lines[:len(lines)-1]...)
 	m.AwaitJournal("ostor-backup", done)
 	m.AwaitUnit("ostor-backup", "ActiveState=inactive", "Result=success")
@@ -267,7 +271,8 @@ func (m *machine) backUpByTimer(contents bool) {
 	m.Run(lines[len(lines)-1])
 }
 
-// TestRPM installs the rpm with Debian's rpm, which does not know what apt has installed.
+// TestRPM installs the rpm on Debian. It must skip the check of dependencies, because rpm does not
+// know what apt has installed.
 func TestRPM(t *testing.T) {
 	begin(t)
 	m := newMachine(t, built(t, rpmFile))

@@ -18,7 +18,7 @@ import (
 	"ostor/integration/internal/transcript"
 )
 
-// These patterns match the built files for this machine's architecture.
+// Glob patterns for the files of a release, for the architecture of this machine.
 var (
 	debFile        = "ostor_*_" + runtime.GOARCH + ".deb"
 	rpmFile        = "ostor-*." + rpmArch + ".rpm"
@@ -29,7 +29,8 @@ var (
 	rpmArch = map[string]string{"amd64": "x86_64", "arm64": "aarch64"}[runtime.GOARCH]
 )
 
-// begin must be called first by each test. It skips the test, except under `make packages-test`.
+// begin is the first call in each test. It skips the test unless `make packages-test` runs it, and
+// otherwise marks it as parallel.
 func begin(t *testing.T) {
 	t.Helper()
 	if os.Getenv("OSTOR_PACKAGES") == "" {
@@ -38,7 +39,8 @@ func begin(t *testing.T) {
 	t.Parallel()
 }
 
-// built returns a file that `make release` has built.
+// built returns the path of the file in dist that matches pattern. `make release` builds these
+// files.
 func built(t *testing.T, pattern string) string {
 	t.Helper()
 	return onlyFile(t, "../../dist", pattern)
@@ -55,7 +57,7 @@ func fromEachRelease(t *testing.T, test func(*testing.T, releases.Release)) {
 	}
 }
 
-// released returns a file of a release.
+// released returns the path of the file of an earlier release that matches pattern.
 func released(t *testing.T, r releases.Release, pattern string) string {
 	t.Helper()
 	return onlyFile(t, r.Dist(t), pattern)
@@ -70,8 +72,8 @@ func onlyFile(t *testing.T, dir, pattern string) string {
 	return found[0]
 }
 
-// blocks returns the lines of each code block in a section of a page in docs. The documents name
-// the files for amd64, and the result names the files for this machine.
+// blocks returns the lines of each code block in a section of a page in docs. The pages name the
+// files for amd64, so blocks changes these names to the architecture of this machine.
 func blocks(t *testing.T, page, title string) (all [][]string) {
 	t.Helper()
 	here := strings.NewReplacer("amd64", runtime.GOARCH, "x86_64", rpmArch)
@@ -103,25 +105,26 @@ func commands(t *testing.T, page, title string) []string {
 	return blocks(t, page, title)[0]
 }
 
-// onHost runs a command on the machine of the test, and returns what it prints.
+// onHost runs a command on the system that runs the test, not in a machine, and returns what it
+// prints.
 func onHost(t *testing.T, command ...string) string {
 	t.Helper()
 	return harness.RunCombined(t, exec.Command(command[0], command[1:]...))
 }
 
-// await calls look until it returns true. look also returns what it has seen, for the message of a
-// failure.
-func await(t *testing.T, what string, look func() (seen string, ok bool)) {
+// await calls poll once a second until it reports ok. poll also returns what it has seen, which
+// becomes the message if the test times out.
+func await(t *testing.T, what string, poll func() (seen string, ok bool)) {
 	t.Helper()
 	rig.Wait.Every(time.Second).For(t, what, func() error {
-		if seen, ok := look(); !ok {
+		if seen, ok := poll(); !ok {
 			return errors.New("\n" + seen)
 		}
 		return nil
 	})
 }
 
-// contains checks that the output of something has a text.
+// contains ends the test unless output contains text.
 func contains(t *testing.T, output, text string) {
 	t.Helper()
 	if !strings.Contains(output, text) {

@@ -17,27 +17,32 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// reader returns somebody who follows the manual on this machine.
+// reader returns a reader that follows pages of the manual on this machine.
 func (m *machine) reader() *transcript.Reader {
 	return newReader(m.t, func() []*machine { return []*machine{m} })
 }
 
-// reader returns somebody who follows the manual on the hosts of the fleet, including hosts that
-// are added later.
+// reader returns a reader that follows pages of the manual on the hosts of the fleet, including
+// hosts that are added later.
 func (s *fleet) reader() *transcript.Reader {
 	return newReader(s.T, func() []*machine { return s.hosts })
 }
 
-// newReader returns a reader who has a shell of root on each machine, and a shell on their own
-// computer. The prompt "#" means the first machine that runs. The prompt "each#" means all
-// machines, and yields the output of the last one.
+// newReader returns a reader that runs each command of the manual where its prompt says:
+//   - "$" is the user's own computer.
+//   - "#" is root on the first running machine.
+//   - "hostN#" is root on machine number N.
+//   - "each#" is root on all running machines. The output is that of the last machine.
 func newReader(t *testing.T, machines func() []*machine) *transcript.Reader {
 	home := t.TempDir()
 	state := "/root/.session-" + strconv.FormatInt(time.Now().UnixNano(), 36)
 	return transcript.NewReader(t, func(s transcript.Step) (out string, err error) {
 		var chosen []*machine
 		for i, m := range machines() {
-			if m.Pid != 0 && (!strings.HasPrefix(s.Prompt, "host") || s.Prompt == fmt.Sprintf("host%d#", i+1)) {
+			running := m.Pid != 0
+			namesOneHost := strings.HasPrefix(s.Prompt, "host")
+			addressed := !namesOneHost || s.Prompt == fmt.Sprintf("host%d#", i+1)
+			if running && addressed {
 				chosen = append(chosen, m)
 			}
 		}
@@ -60,8 +65,8 @@ func newReader(t *testing.T, machines func() []*machine) *transcript.Reader {
 	})
 }
 
-// onClient runs a command as on a user's computer. The command uses the machine's network, the
-// clients of the system that runs the test, and the programs in bin.
+// onClient runs a command as on a user's computer. The command uses the network of the machine, but
+// the programs of the system that runs the test, and those in the repository's bin directory.
 func (m *machine) onClient(home, command string) (string, error) {
 	bin, err := filepath.Abs("../../bin")
 	must.Succeed(m.t, err)

@@ -22,9 +22,9 @@ const (
 	services    = "$OSTOR_MOUNT/services/"
 )
 
-// TestRecovery lets one store suffer the accidents of docs/reference/repair.md, one after the
-// other. It is about the units, the owners of files and several hosts. Package worstday checks the
-// details of each repair.
+// TestRecovery causes the accidents of docs/reference/repair.md in one store, one after the other,
+// and repairs each as the page says. It tests what is special to packages: the units, the owners of
+// files, and several hosts. Package worstday checks the details of each repair.
 func TestRecovery(t *testing.T) {
 	begin(t)
 	for _, hosts := range []int{1, 3} {
@@ -48,8 +48,8 @@ func TestRecovery(t *testing.T) {
 	}
 }
 
-// deleteFirst deletes an object. It replaces the page's example time with a time just before that
-// deletion.
+// deleteFirst deletes the first object. It replaces the example time of the manual with a time at
+// which the object still existed.
 func (d *drill) deleteFirst() {
 	// Add a second, because the times of backups are rounded up.
 	d.own = []string{exampleTime, time.Now().Add(time.Second).Format(time.RFC3339Nano)}
@@ -58,6 +58,7 @@ func (d *drill) deleteFirst() {
 	must.Succeed(d, err)
 }
 
+// deleteObject deletes an object by accident, and restores it from the backup.
 func (d *drill) deleteObject() {
 	d.deleteFirst()
 	contains(d.T, d.sh(0, commands(d.T, backupReference, "Restore a bucket or prefix")...), "1 added")
@@ -68,6 +69,7 @@ func (d *drill) deleteObject() {
 	d.check()
 }
 
+// returnToCopy copies the stopped store, deletes the original, and puts the copy in its place.
 func (d *drill) returnToCopy() {
 	d.stop()
 	d.follow("Copy a stopped store", 0)
@@ -90,6 +92,7 @@ func (d *drill) checkInspection(output string) {
 	}
 }
 
+// damageObjectServer deletes the tree files of an object server, and rebuilds them.
 func (d *drill) damageObjectServer() {
 	const title = "Files of an object server are damaged"
 	d.stop()
@@ -101,7 +104,8 @@ func (d *drill) damageObjectServer() {
 	d.start()
 }
 
-// failToStart starts ostor on a damaged store, and waits until the status or a log has some advice.
+// failToStart starts ostor on a damaged store, and waits until the status or the journal contains
+// the text advice.
 func (d *drill) failToStart(advice string) {
 	d.Helper()
 	since := fmt.Sprint(" --since @", time.Now().Unix())
@@ -117,6 +121,8 @@ func (d *drill) failToStart(advice string) {
 	})
 }
 
+// loseObjectServer deletes the directory of an object server, accepts the loss, and restores the
+// lost contents.
 func (d *drill) loseObjectServer() {
 	const title = "The directory of an object server is gone"
 	d.hosts[0].Run("systemctl start ostor-backup")
@@ -134,11 +140,13 @@ func (d *drill) loseObjectServer() {
 	d.follow("Contents are lost", 2)
 }
 
-// poolOf returns FILE:OFFSET of the first bytes of an object.
+// poolOf finds the first bytes of an object in the pool files, and returns their position as
+// FILE:OFFSET.
 func (d *drill) poolOf(key string) string {
 	return d.sh(0, "grep -Habo "+content(key)[:90]+" "+services+"10*/gen/*/pool-* | head -1 | cut -d: -f1,2")
 }
 
+// damageObject overwrites one byte of an object, and finds and repairs the damage.
 func (d *drill) damageObject() {
 	const title = "Find all damaged objects"
 	d.put("victim")
@@ -151,6 +159,8 @@ func (d *drill) damageObject() {
 	d.start()
 }
 
+// loseNameServer deletes the directory of a running name server, and restores it from a name
+// backup.
 func (d *drill) loseNameServer() {
 	d.follow(nameBackup, 0)
 	d.sh(0, "until rm -rf "+services+"0800000000000001; do :; done")
@@ -160,8 +170,8 @@ func (d *drill) loseNameServer() {
 	d.start()
 }
 
-// rollBack follows the section about going back to an earlier time. An object loses its name by
-// that, and must then be in the trash.
+// rollBack rolls the store back to a name backup. An object that was written after the backup loses
+// its name, and must then be found in the trash.
 func (d *drill) rollBack() {
 	d.follow(nameBackup, 0)
 	d.deleteFirst()
@@ -177,6 +187,8 @@ func (d *drill) rollBack() {
 	d.sh(0, "test -s saved")
 }
 
+// interruptRestore leaves the marker file of an unfinished restore, and tries both of the manual's
+// ways to go on.
 func (d *drill) interruptRestore() {
 	d.follow(nameBackup, 0)
 	d.stop()
@@ -189,13 +201,15 @@ func (d *drill) interruptRestore() {
 	d.start()
 }
 
+// copyWhileRunning replaces the store with a copy that was made while the store was running.
 func (d *drill) copyWhileRunning() {
 	signal := func(name string) {
 		for _, h := range d.hosts {
 			h.Run("systemctl kill --signal " + name + " " + d.unit())
 		}
 	}
-	signal("STOP") // Freeze the store, because cp fails if a file goes away.
+	// Pause the processes, because cp fails if a file is deleted during the copy.
+	signal("STOP")
 	d.sh(0, "cp -a $OSTOR_MOUNT /backup/running")
 	signal("CONT")
 	d.stop()
@@ -204,6 +218,7 @@ func (d *drill) copyWhileRunning() {
 	d.start()
 }
 
+// unit returns the name of the systemd unit that serves the store.
 func (d *drill) unit() string {
 	if d.dir == clusterStore {
 		return "ostor-agentd"
@@ -211,6 +226,8 @@ func (d *drill) unit() string {
 	return "ostor"
 }
 
+// damageLogAndVersion damages the format version in a manifest, and then makes the end of a redo
+// log seem missing. It repairs both.
 func (d *drill) damageLogAndVersion() {
 	d.stop()
 	manifest := strings.TrimSpace(d.sh(0, "ls "+services+"0800000000000000/gen/*/manifest | tail -1"))
@@ -226,6 +243,8 @@ func (d *drill) damageLogAndVersion() {
 	d.start()
 }
 
+// loseClusterKey deletes the cluster key, and tries both of the manual's remedies. The second
+// remedy gives the users new keys.
 func (d *drill) loseClusterKey() {
 	for way := range 2 {
 		d.stop()

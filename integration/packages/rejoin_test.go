@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// renumber gives a host the address 10.0.0.n in the place of its own.
+// renumber changes the address of a host to 10.0.0.n.
 func (m *machine) renumber(n int) {
 	m.t.Helper()
 	address := fmt.Sprintf("10.0.0.%d", n)
@@ -16,7 +16,7 @@ func (m *machine) renumber(n int) {
 	m.Link.Address = address
 }
 
-// awaitStatus waits until ostor status has a text.
+// awaitStatus waits until the output of ostor status contains a text.
 func (m *machine) awaitStatus(text string) {
 	m.t.Helper()
 	await(m.t, text, func() (string, bool) {
@@ -54,7 +54,7 @@ func TestNewAddresses(t *testing.T) {
 	one.awaitHosts("host1 up replica, host2 up replica, node3 up replica")
 	one.Run("ostor top --once >/top", "grep node3 /top", "! grep host3 /top")
 
-	// The agents go on running, and host1 gets the former address of host3.
+	// Renumber all hosts while their agents keep running. host1 gets the former address of host3.
 	three.renumber(23)
 	two.renumber(22)
 	one.renumber(3)
@@ -67,11 +67,12 @@ func TestNewAddresses(t *testing.T) {
 		h.s3(k).check("first", "one")
 	}
 	one.Run(`! ostor ctl get-config | grep -E '10\.0\.0\.(1|2|12):'`)
-	// The file must have the address of at least one replica.
+	// The file control/name must have the new address of at least one replica.
 	one.Run(`grep -E '^10\.0\.0\.(3|22|23)\b' ` + sharedStore + "/control/name")
 }
 
-// TestOneHostIsRenumbered kills the join of a cluster's only host in each of its steps.
+// TestOneHostIsRenumbered gives the only host of a cluster a new address. It kills ostor cluster
+// join in each of its steps, and the last run must still succeed.
 func TestOneHostIsRenumbered(t *testing.T) {
 	begin(t)
 	h := newFleet(t, 1).hosts[0]
@@ -88,6 +89,7 @@ func TestOneHostIsRenumbered(t *testing.T) {
 }
 
 // TestJoinNamesTheCause gives a host settings with which its agent or its gateway cannot start.
+// ostor cluster join must report the cause.
 func TestJoinNamesTheCause(t *testing.T) {
 	begin(t)
 	s := newFleet(t, 2)
@@ -97,7 +99,8 @@ func TestJoinNamesTheCause(t *testing.T) {
 	for _, c := range []struct{ settings, cause string }{
 		{"metrics: 10.0.0.1:9110", "this host does not have that address"},
 		{`access-log: /srv/none/access.log\naccess-log-size: 0`, "/srv/none/access.log: no such file"},
-		// Only the started processes can find the following mistakes.
+		// The checks before the start cannot find the following mistakes. Only the started
+		// processes do.
 		{"metrics: 10.0.0.2:2531", "the agent cannot start: listen for metrics"},
 		{`access-log: /srv/logs/access.log\naccess-log-size: 0`, "cannot start: open the access log"},
 	} {
@@ -108,7 +111,8 @@ func TestJoinNamesTheCause(t *testing.T) {
 	one.awaitHosts("host1 up replica, host2 up replica")
 }
 
-// TestCloneOfRunningHost follows the advice for a host that was made from the disk of another one.
+// TestCloneOfRunningHost makes a host from a copy of another host's disk. ostor cluster join must
+// recognise the clone, and its advice must work.
 func TestCloneOfRunningHost(t *testing.T) {
 	begin(t)
 	s := newFleet(t, 3)
@@ -131,7 +135,8 @@ func TestCloneOfRunningHost(t *testing.T) {
 	}
 }
 
-// TestOldCopyStaysQuiet makes a new cluster on a copy of a store, whose original is still mounted.
+// TestOldCopyStaysQuiet makes a new cluster on a copy of a store whose original is still mounted.
+// Neither the command nor the logs may complain about the original.
 func TestOldCopyStaysQuiet(t *testing.T) {
 	begin(t)
 	h := newFleet(t, 1).hosts[0]

@@ -13,7 +13,8 @@ import (
 	"ostor/integration/internal/harness"
 )
 
-// TestSameBytes builds everything again in another directory, and compares the files.
+// TestSameBytes checks that the build is reproducible. It builds all packages again in another
+// directory, and compares their checksums.
 func TestSameBytes(t *testing.T) {
 	begin(t)
 	sums := built(t, "SHA256SUMS")

@@ -29,7 +29,7 @@ func TestUpgradeGuide(t *testing.T) {
 		r.Follow("upgrade.md", "Upgrade one host")
 		m.Run("cmp /usr/bin/ostor /proc/" + m.Property("ostor", "MainPID") + "/exe")
 		u.check("first", "one")
-		// Only a new installation has an access log.
+		// Only a new installation turns the access log on. An upgrade must not.
 		m.Run("test ! -e /var/log/ostor/access.log")
 		r.Follow("reference/configuration.md", "Change a setting")
 		u.put("first", "two")
@@ -47,6 +47,8 @@ func TestUpgradeGuide(t *testing.T) {
 		s.hosts[0].s3(k).makeBucket("first")
 		s.hosts[0].s3(k).put("first", "one")
 		r := upgradeReader(t, s.reader())
+		// follow runs the steps of a section. Wherever the page checks the status, each host must
+		// also serve reads and writes.
 		follow := func(blocks [][]transcript.Step) {
 			for _, block := range blocks {
 				for _, step := range block {
@@ -65,12 +67,13 @@ func TestUpgradeGuide(t *testing.T) {
 		follow(transcript.Read(t, "upgrade.md", "Upgrade a cluster"))
 		s.hosts[0].awaitHosts("host1 up replica, host2 up replica, host3 up replica")
 
-		// The first host goes back. Its status also names the versions of the other hosts.
+		// The first host goes back to the old release. Its status has more lines than the page
+		// shows, because it also names the versions of the other hosts.
 		back := transcript.Read(t, "upgrade.md", "Go back")
 		back[0][len(back[0])-1].Shown += "...\n"
 		follow(back)
 
-		// Commands that need all agents must name the agent that is too old for them.
+		// Commands that need the help of all agents must name the host whose version is too old.
 		s.hosts[1].Refuses("ostor cluster restart", "cannot restart hosts of 0.5.0 and older: host1.")
 		for _, h := range s.hosts {
 			h.Run(mountNew)
@@ -80,8 +83,8 @@ func TestUpgradeGuide(t *testing.T) {
 	})
 }
 
-// upgradeReader lets a reader use the packages that were built for this machine. The new package
-// has a suffix such as ~dev until it is released.
+// upgradeReader adapts a reader of docs/upgrade.md to the package files of this machine. Until it
+// is released, the new package has a suffix such as ~dev, which the page does not show.
 func upgradeReader(t *testing.T, r *transcript.Reader) *transcript.Reader {
 	t.Helper()
 	file := filepath.Base(built(t, debFile))
@@ -91,8 +94,9 @@ func upgradeReader(t *testing.T, r *transcript.Reader) *transcript.Reader {
 		Vary(`\(`+release+`[^)]*\)`, `\d+ changes, .* written`, `line \d+`)
 }
 
-// setUpReleasedCluster boots three hosts, and makes a cluster with commands that 0.4.0 has. Each
-// host also gets the file of today's package. It returns the keys of an account.
+// setUpReleasedCluster boots three hosts, and makes a cluster with commands that release 0.4.0
+// already has. Each host also gets the file of the current package, but does not install it. It
+// returns the keys of an account.
 func (s *fleet) setUpReleasedCluster() keys {
 	s.Helper()
 	for range 3 {

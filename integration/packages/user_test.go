@@ -17,23 +17,24 @@ import (
 	"ostor/integration/internal/rig"
 )
 
-// The documents give these values for a store on one host.
+// The addresses of a store on a single host, as the manual gives them.
 const (
 	localS3      = "127.0.0.1:9000"
 	localConsole = "http://127.0.0.1:9001"
 )
 
-// user uses a store with an S3 client and a browser.
+// user is somebody who uses a store with an S3 client and a browser.
 type user struct {
 	*testing.T
 	network http.RoundTripper
-	address string // the address of the S3 endpoint
+	address string // the host and port of the S3 endpoint
 	keys
 }
 
 type keys struct{ access, secret string }
 
-// printedKeys matches the output of query-user-info, create-user and ostor account.
+// printedKeys matches the access key and the secret key in the output of query-user-info,
+// create-user and ostor account.
 var printedKeys = regexp.MustCompile(
 	`(?s)(?:access key id=|S3AccessKeyId:|access key  +)(\w+).*?` +
 		`(?:secret access key=|S3SecretAccessKey:|secret key  +)(\S+)`)
@@ -59,8 +60,8 @@ func (u user) makeBucket(bucket string) {
 	}
 }
 
-// content returns the content of an object. It is too large for a name server, so an object server
-// stores it.
+// content returns the content that the tests store under a key. It is too large to be embedded in a
+// name server, so an object server stores it.
 func content(key string) string { return strings.Repeat(key, 100_000) }
 
 // put stores an object.
@@ -72,7 +73,7 @@ func (u user) put(bucket, key string) {
 	}
 }
 
-// check reads what put has stored.
+// check reads an object that put has stored, and checks its content.
 func (u user) check(bucket, key string) {
 	u.Helper()
 	got, err := u.client().GetObject(u.Context(), &s3.GetObjectInput{Bucket: &bucket, Key: &key})

@@ -12,12 +12,13 @@ import (
 	"ostor/internal/version"
 )
 
-// TestVersions checks that packages, programs and manual pages have the version of make, and that
-// dpkg and rpm sort it after the last release and not after the next one.
+// TestVersions checks that packages, programs and manual pages have the version that make has
+// built. dpkg and rpm must sort that version after all releases, and a development version before
+// the next release.
 func TestVersions(t *testing.T) {
 	begin(t)
 	want := os.Getenv("VERSION")
-	next, between := strings.CutSuffix(version.Number, "-dev")
+	next, isDevelopment := strings.CutSuffix(version.Number, "-dev")
 	if !strings.HasPrefix(want, version.Number) {
 		t.Skipf("make has VERSION=%s, not the version of the source", want)
 	}
@@ -37,7 +38,7 @@ func TestVersions(t *testing.T) {
 		order = append(order, r.Version)
 	}
 	order = append(order, packaged)
-	if between {
+	if isDevelopment {
 		order = append(order, next)
 	}
 	for i := 1; i < len(order); i++ {
