@@ -15,8 +15,9 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// TestAbandonedUploads leaves uploads on two name servers, waits for the notice of the status, and
-// follows its advice. A day lasts one second.
+// TestAbandonedUploads leaves unfinished multipart uploads on two name servers. It waits until the
+// status reports them, and follows the advice, which must remove them. The test shortens a day to
+// one second.
 func TestAbandonedUploads(t *testing.T) {
 	t.Parallel()
 	c, dir := smallStore(t)
@@ -55,14 +56,18 @@ func TestAbandonedUploads(t *testing.T) {
 		return nil
 	})
 
+	// The last word of the advice is a setting of the form KEY=VALUE.
 	key, value, _ := strings.Cut(advice[strings.LastIndexByte(advice, ' ')+1:], "=")
 	must.Get(discovery.PutSettings(fsys, discovery.Setting{Key: key, Value: value}))
 	rig.Wait.For(t, "the end of the uploads", func() error {
 		space := env.UsedSpace(t.Context())
 		list := send("GET", "/box?uploads", "")
 		isListed := strings.Contains(list, "<UploadId>")
-		if isListed || space.Uploads == nil || *space.Uploads > 0 || len(space.Notices) > 0 {
-			return fmt.Errorf("the space is %+v, and the list %s", space, list)
+		if isListed || len(space.Notices) > 0 {
+			return fmt.Errorf("the notices are %+v, and the list is %s", space.Notices, list)
+		}
+		if space.Uploads == nil || *space.Uploads > 0 {
+			return fmt.Errorf("the space is %+v", space)
 		}
 		return nil
 	})

@@ -16,7 +16,8 @@ import (
 )
 
 // BenchmarkBoundAccessLog compares the CPU time of two servers, with and without an access log, for
-// objects of 4 KiB. It alternates between them, so that the noise of the machine affects both.
+// objects of 4 KiB. The load alternates between the servers, so that noise on the machine affects
+// both alike.
 func BenchmarkBoundAccessLog(b *testing.B) {
 	body := strings.Repeat("x", 4096)
 	without := rig.Today(b).NewStore(b).Serve()
@@ -36,7 +37,9 @@ func BenchmarkBoundAccessLog(b *testing.B) {
 					load(b, without, q)
 					load(b, with, q)
 				}
-				time.Sleep(time.Second) // Include the delayed write of the last lines.
+				// Wait until the last lines of the log are written, because that costs CPU time
+				// too.
+				time.Sleep(time.Second)
 				plain = cpuTimeOf(b, without) - plain
 				logged = cpuTimeOf(b, with) - logged
 			}
@@ -53,7 +56,7 @@ func BenchmarkBoundAccessLog(b *testing.B) {
 
 const loadRounds, loadClients, requestsOfClient = 20, 16, 100
 
-// load sends a request many times.
+// load sends the same request many times, from concurrent clients.
 func load(b *testing.B, s *rig.Store, q harness.Request) {
 	q.URL = s.Endpoint + "/box/photos/2026/beach.jpg"
 	q.Keys = s.Keys
@@ -78,7 +81,8 @@ func load(b *testing.B, s *rig.Store, q harness.Request) {
 	clients.Wait()
 }
 
-// cpuTimeOf returns the CPU time of all threads of a server, in the kernel and outside of it.
+// cpuTimeOf returns the CPU time that all threads of a server have used so far, in user and kernel
+// mode.
 func cpuTimeOf(b *testing.B, s *rig.Store) (all time.Duration) {
 	threads, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", s.Server.Pid()))
 	must.Succeed(b, err)

@@ -20,7 +20,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// pastRequests runs ostor trace, and returns the requests and the remarks.
+// pastRequests runs ostor trace for the last seven days. It returns the requests, and the remarks
+// that the command prints on standard error.
 func pastRequests(t *testing.T, s *rig.Store, flags ...string) (list []requests.Request, remarks string) {
 	t.Helper()
 	cmd := s.Command("ostor", append([]string{"trace", "--json", "--since", "7d"}, flags...)...)
@@ -36,8 +37,9 @@ func pastRequests(t *testing.T, s *rig.Store, flags ...string) (list []requests.
 	return list, errs.String()
 }
 
-// awaitPast waits until ostor trace has exactly these requests, in any order. A gateway records a
-// request a moment after its reply.
+// awaitPast waits until ostor trace lists exactly the requests in want, in any order, and returns
+// the command's remarks. It must retry, because a gateway records a request a moment after its
+// reply.
 func awaitPast(t *testing.T, s *rig.Store, want []string, flags ...string) (remarks string) {
 	t.Helper()
 	rig.Wait.For(t, "ostor trace "+strings.Join(flags, " "), func() error {
@@ -80,8 +82,9 @@ func temporaryKeys(t *testing.T, s *rig.Store, keys harness.Keys) harness.Keys {
 		SessionToken: doc.Keys.SessionToken}
 }
 
-// TestWhatAKeyDid uses an access key in every way, deletes the key, and kills the server. The
-// access log must still show all its requests.
+// TestWhatAKeyDid checks that the operator can find out what a leaked access key has done. It uses
+// the key in every way, deletes the key, and kills the server. ostor trace must then still list all
+// requests of the key.
 func TestWhatAKeyDid(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "builds the program")
@@ -122,6 +125,8 @@ func TestWhatAKeyDid(t *testing.T) {
 				"reaches back only to") {
 				t.Errorf("the remarks are %q", remarks)
 			}
+			// The same search through the endpoint must show each caller only what they may see.
+			// Another account sees nothing.
 			for keys, want := range map[harness.Keys][]string{s.Keys: all, good: append(did, "403 GetObject late"),
 				s.CreateUser("other@example.com").Keys: nil} {
 				remote := s.For(t)
@@ -133,11 +138,12 @@ func TestWhatAKeyDid(t *testing.T) {
 	}
 }
 
-// asMC is the header by which a request goes to MinIO's admin API, and not to a bucket with the
-// name minio.
+// asMC is the User-Agent header of mc. It makes ostor treat a request as a call of MinIO's admin
+// API, and not as a request for a bucket named minio.
 const asMC = "User-Agent: MinIO (linux; amd64) madmin-go/3.0.0"
 
-// useKey sends a request of each kind, and returns what the trace must show.
+// useKey sends a request of each kind with the keys, and returns the lines that awaitPast must find
+// for them.
 func useKey(t *testing.T, s *rig.Store, keys harness.Keys) []string {
 	t.Helper()
 	c := s.As(keys)
@@ -182,7 +188,9 @@ func sendUpload(t *testing.T, s *rig.Store, fields map[string]string) {
 	sendRaw(t, s, "POST", s.Endpoint+"/box", body.String(), "Content-Type: multipart/form-data; boundary=b")
 }
 
-// TestAccessLogsOfHosts has an agent with two gateways that share a log, and a host without a log.
+// TestAccessLogsOfHosts checks that ostor trace collects past requests from several hosts. One host
+// has two gateways that share an access log. The other host has no access log, and remembers only
+// its failed requests.
 func TestAccessLogsOfHosts(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "builds the program, and starts two agents")

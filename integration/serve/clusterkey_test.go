@@ -21,7 +21,7 @@ import (
 )
 
 // TestReplaceClusterKey checks that a store without its cluster key does not start, and that the
-// error names the remedy. With a new key, the store serves the same users, who get new secrets.
+// error names the remedy. With a new key, the store must serve the same users with new credentials.
 func TestReplaceClusterKey(t *testing.T) {
 	t.Parallel()
 	for _, outside := range []bool{false, true} {
@@ -47,7 +47,10 @@ func TestReplaceClusterKey(t *testing.T) {
 		} else if err := os.Remove(key); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := serve(); err == nil || (!outside && !strings.Contains(err.Error(), "new-cluster-key")) {
+		_, err = serve()
+		if err == nil {
+			t.Error("the store starts without its key")
+		} else if !outside && !strings.Contains(err.Error(), "new-cluster-key") {
 			t.Errorf("without the key: %v", err)
 		}
 		if n, err := replaceKey(t, c, dir); err != nil || n != 1 {
@@ -71,7 +74,8 @@ func replaceKey(t *testing.T, c daemon.Config, dir string) (int, error) {
 }
 
 // TestLostObjectKey checks that objects cannot be read while the cluster key that has encrypted
-// them is lost. When that key is found, it can be added again under a new number.
+// them is lost. They must become readable when the operator finds the key, and installs it under a
+// new number.
 func TestLostObjectKey(t *testing.T) {
 	t.Parallel()
 	c, dir := smallStore(t)

@@ -14,8 +14,9 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// TestConfigAgreesWithTheFirstStart checks that ostor config accepts just the settings with which a
-// first start succeeds. The programs run without privileges, in a network of their own.
+// TestConfigAgreesWithTheFirstStart checks that ostor config accepts exactly those arguments with
+// which the first start of a new store succeeds. Both commands run without privileges, in their own
+// network namespace.
 func TestConfigAgreesWithTheFirstStart(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "builds the program, and starts it many times")
@@ -53,11 +54,7 @@ func TestConfigAgreesWithTheFirstStart(t *testing.T) {
 			if config.ProcessState == nil {
 				t.Skipf("needs user namespaces: %v", err)
 			}
-			wantCode := 2
-			if want {
-				wantCode = 0
-			}
-			if code := harness.ExitCode(err); code != wantCode {
+			if code := harness.ExitCode(err); code != configExitCode(want) {
 				t.Errorf("config exits with %d: %.300s", code, said)
 			}
 			if after := allPaths(t, dir); !slices.Equal(before, after) {
@@ -67,7 +64,8 @@ func TestConfigAgreesWithTheFirstStart(t *testing.T) {
 			if _, err := p.WaitLine(`Stop with Ctrl-C`, rig.Timeout); (err == nil) != want {
 				t.Errorf("serve has started: %t, want %t: %s", err == nil, want, p.Log())
 			}
-			_ = p.Stop(syscall.SIGTERM, rig.Timeout) // The process may have ended already.
+			// Stop fails if the server has already exited, which is expected in some cases.
+			_ = p.Stop(syscall.SIGTERM, rig.Timeout)
 		})
 	}
 }

@@ -15,8 +15,8 @@ import (
 	"ostor/internal/testkit/shortdir"
 )
 
-// configCases are lines of a configuration file, with the servers that refuse them. $D is a
-// directory with files.
+// configCases maps lines of a configuration file to the servers that must refuse them. $D stands
+// for a directory with the files cert, key, secret and junk.
 var configCases = map[string]string{
 	"region: eu": "",
 	"backup-every: 1h\nbackup-dir: $D/backup":              "",
@@ -54,9 +54,17 @@ var configCases = map[string]string{
 	"tls-cert: $D/junk\ntls-key: $D/junk\ntls-ca: $D/junk": "serve server s3gw agentd",
 }
 
-// TestConfigAgreesWithTheStart checks that ostor config refuses just the files that each server
-// refuses at its start. The agent runs no gateway, because an agent keeps running when its gateway
-// refuses the settings.
+// configExitCode returns the exit code of ostor config for valid or invalid settings.
+func configExitCode(valid bool) int {
+	if valid {
+		return 0
+	}
+	return 2
+}
+
+// TestConfigAgreesWithTheStart checks that ostor config accepts a configuration file if and only if
+// the server starts with it. The agent runs without a gateway here, because an agent keeps running
+// when its gateway refuses the settings.
 func TestConfigAgreesWithTheStart(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "builds the program, and starts it many times")
@@ -76,6 +84,8 @@ func TestConfigAgreesWithTheStart(t *testing.T) {
 			base := []string{"listen: 127.0.0.1:0", "local-dir: $D/local", "run-dir: $D/run", "profile: fast",
 				"log-size: 16", "memtable: 4"}
 			write("base.yaml", strings.ReplaceAll(strings.Join(base, "\n"), "$D", dir))
+			// The case may replace one of the base settings. The first six letters tell the
+			// settings apart.
 			base = slices.DeleteFunc(base, func(line string) bool { return strings.HasPrefix(lines, line[:6]) })
 			write("case.yaml", strings.ReplaceAll(strings.Join(append(base, lines), "\n"), "$D", dir))
 			ostor := func(file string, args ...string) *exec.Cmd {
@@ -86,11 +96,7 @@ func TestConfigAgreesWithTheStart(t *testing.T) {
 				want := !slices.Contains(strings.Fields(refusing), server)
 				before := allPaths(t, dir)
 				said, err := ostor("case.yaml", "config", "--for", server).CombinedOutput()
-				wantCode := 2
-				if want {
-					wantCode = 0
-				}
-				if code := harness.ExitCode(err); code != wantCode {
+				if code := harness.ExitCode(err); code != configExitCode(want) {
 					t.Errorf("config --for %s exits with %d: %.300s", server, code, said)
 				}
 				if after := allPaths(t, dir); !slices.Equal(before, after) {
@@ -104,7 +110,8 @@ func TestConfigAgreesWithTheStart(t *testing.T) {
 				if _, err := p.WaitLine(`^ready|Stop with Ctrl-C`, rig.Timeout); (err == nil) != want {
 					t.Errorf("%s has started: %t, want %t: %s", server, err == nil, want, p.Log())
 				}
-				_ = p.Stop(syscall.SIGTERM, rig.Timeout) // The process may have ended already.
+				// Stop fails if the server has already exited, which is expected in some cases.
+				_ = p.Stop(syscall.SIGTERM, rig.Timeout)
 			}
 		})
 	}

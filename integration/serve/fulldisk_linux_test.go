@@ -21,10 +21,10 @@ import (
 	"ostor/internal/testkit/shortdir"
 )
 
-// TestFullDisk kills and stops a server on real file systems, which also hold its local directory
-// and its sockets. Before each start, other files take every free byte and inode. Each started
-// server must be able to read and delete, and in the end the deletions must make room for new
-// objects.
+// TestFullDisk restarts a server on full disks with real file systems, which also hold its local
+// directory and its sockets. Before each start, other files take every free byte and inode. Each
+// new process must still read and delete objects, and in the end the deletions must make room for
+// new objects.
 func TestFullDisk(t *testing.T) {
 	t.Parallel()
 	needMounts(t)
@@ -70,7 +70,8 @@ func restartOnFullDisk(t *testing.T, disk string) {
 		}
 		s.Delete("/bucket/key?versionId=" + version)
 
-		// Two processes that run under the same generation must not give out the same version ids.
+		// The restarted processes share one generation, but must not give out the same version id
+		// twice.
 		s.Delete("/bucket/key")
 		listing, err := harness.ListAll(t.Context(), s.SDK(harness.NoRetries), "bucket", 1000)
 		must.Succeed(t, err)
@@ -82,8 +83,8 @@ func restartOnFullDisk(t *testing.T, disk string) {
 	}
 	pingNameServer(t, disk)
 
-	// Deleted objects make room for new ones. The test only has to free the inodes that its filler
-	// files take.
+	// Deleting objects must make room for new ones. The test frees only the inodes that it has
+	// taken, and not the bytes.
 	must.Succeed(t, os.RemoveAll(filepath.Join(disk, "empty")))
 	for _, version := range versions[starts:] {
 		s.Delete("/bucket/key?versionId=" + version)
@@ -95,7 +96,8 @@ func restartOnFullDisk(t *testing.T, disk string) {
 	s.Stop()
 }
 
-// mountDisk runs a command that mounts a file system on the directory disk, and returns its path.
+// mountDisk runs a shell command that mounts a file system on the directory "disk", and returns the
+// path of that directory. It skips the test if the command fails.
 func mountDisk(t *testing.T, command string) string {
 	tmp := shortdir.New(t)
 	disk := filepath.Join(tmp, "disk")
@@ -108,27 +110,32 @@ func mountDisk(t *testing.T, command string) string {
 	return disk
 }
 
-// fillDisk takes all free bytes, and all inodes unless they have no limit.
+// fillDisk uses up all free bytes of a file system. It also uses up all inodes, unless their number
+// is unlimited.
 func fillDisk(t *testing.T, disk string) {
 	f, err := os.OpenFile(filepath.Join(disk, "other"), os.O_WRONLY, 0)
 	must.Succeed(t, err)
 	defer f.Close()
-	// Let btrfs finish its delayed work, or it would have free space again a moment later.
+	// Wait for pending frees first. Otherwise btrfs would have free space again a moment later.
 	settledUse(t, disk)
+	// Append ever smaller pieces, until not even one block fits.
 	for n := int64(8 << 20); n >= 4096; {
-		if end, _ := f.Seek(0, io.SeekEnd); syscall.Fallocate(int(f.Fd()), 0, end, n) != nil {
+		end, _ := f.Seek(0, io.SeekEnd)
+		if syscall.Fallocate(int(f.Fd()), 0, end, n) != nil {
 			n /= 2
 		}
 	}
 	figures, err := hostdisk.Of(disk)
 	must.Succeed(t, err)
-	for figures.FreeFiles != math.MaxUint64 {
+	if figures.FreeFiles == math.MaxUint64 { // The number of inodes is unlimited.
+		return
+	}
+	for {
 		empty, err := os.CreateTemp(filepath.Join(disk, "empty"), "")
 		if errors.Is(err, syscall.ENOSPC) {
 			return
-		} else if err != nil {
-			t.Fatal(err)
 		}
+		must.Succeed(t, err)
 		empty.Close()
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -25,15 +26,18 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// TestLifecycle applies lifecycle rules to a store with two storage classes, in which a day lasts a
-// second. Expired objects must be deleted. Other objects must move to the second class, and stay
-// readable all the time.
+// TestLifecycle applies lifecycle rules to a store with two storage classes, and shortens a day to
+// one second. Expired objects must be deleted. Other objects must move to the second class, and
+// stay readable all the time.
 func TestLifecycle(t *testing.T) {
 	t.Parallel()
 	c, dir := smallStore(t)
 	c.Names = 2
 	c.Garbage = 0
-	first, err := ostor.Start(t.Context(), ostor.Options{Dir: dir, Config: &c}) // This start creates the volume.
+
+	// Create the volume with a first start, and add a second storage class while the store is
+	// stopped.
+	first, err := ostor.Start(t.Context(), ostor.Options{Dir: dir, Config: &c})
 	if err == nil {
 		err = first.Close()
 	}
@@ -60,6 +64,8 @@ func TestLifecycle(t *testing.T) {
 	client := harness.SDK(server.Endpoint, keysOf(server))
 	_, err = client.CreateBucket(ctx, &s3.CreateBucketInput{Bucket: box})
 	must.Succeed(t, err)
+
+	// Store small, large and multipart objects, and leave one upload unfinished.
 	data := make([]byte, 6<<20)
 	_, _ = rand.Read(data)
 	contents := map[string][]byte{"keep/small": data[:100], "move/small": data[:100], "move/block": data[:200_000],
@@ -92,7 +98,8 @@ func TestLifecycle(t *testing.T) {
 		etags = append(etags, p.ETag)
 	}
 	complete("move/parts", id, etags...)
-	contents["move/pieces"] = data // This object has one part, which is stored in two pieces.
+	// A copy of an object with two parts becomes one part with two pieces.
+	contents["move/pieces"] = data
 	id = upload("move/pieces")
 	copied, err := client.UploadPartCopy(ctx, &s3.UploadPartCopyInput{Bucket: box, Key: aws.String("move/pieces"),
 		UploadId: id, PartNumber: aws.Int32(1), CopySource: aws.String("box/move/parts")})
@@ -120,7 +127,9 @@ func TestLifecycle(t *testing.T) {
 		wrong := ""
 		for key, body := range contents {
 			got, err := client.GetObject(ctx, &s3.GetObjectInput{Bucket: box, Key: &key})
-			if _, gone := errors.AsType[*types.NoSuchKey](err); gone && key[:3] == "tmp" {
+			_, gone := errors.AsType[*types.NoSuchKey](err)
+			mustExpire := strings.HasPrefix(key, "tmp/")
+			if gone && mustExpire {
 				continue
 			}
 			must.Succeed(t, err)
@@ -129,8 +138,10 @@ func TestLifecycle(t *testing.T) {
 			if !bytes.Equal(read, body) {
 				t.Fatalf("%s has other bytes", key)
 			}
-			if moved := got.StorageClass == types.StorageClassStandardIa; key[:3] == "tmp" ||
-				moved != (key[:4] == "move" && key != "move/small") {
+			// An object below 128 KiB does not move unless the rule has a condition on the size.
+			mustMove := strings.HasPrefix(key, "move/") && key != "move/small"
+			moved := got.StorageClass == types.StorageClassStandardIa
+			if mustExpire || moved != mustMove {
 				wrong = key
 			}
 		}
@@ -141,6 +152,9 @@ func TestLifecycle(t *testing.T) {
 		}
 		return nil
 	})
+
+	// Check in the name servers that the moved objects really link to the servers of the second
+	// class.
 	must.Succeed(t, stop())
 	links := 0
 	for _, s := range startNameServers(t, c, dir, volume) {

@@ -22,7 +22,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// loopDisks has the commands with which mountDisk makes each kind of file system on a loop device.
+// loopDisks has, for each file system, the command with which mountDisk makes and mounts it on a
+// loop device.
 var loopDisks = map[string]string{
 	"ext4":            "truncate -s 250M img && mkfs.ext4 -q -m 0 -b 4096 img && mount -o loop img disk",
 	"xfs":             "truncate -s 300M img && mkfs.xfs -q img && mount -o loop img disk",
@@ -37,9 +38,9 @@ func needMounts(t *testing.T) {
 	}
 }
 
-// TestStoreFillsItsDisk uploads small objects until the disk is so full that the sweep has no room
-// to write them to their blocks. Deleting every second object must still work, and must make room
-// for new ones.
+// TestStoreFillsItsDisk uploads small objects until the disk is full, so that the sweep finds no
+// room to write them from the redo log to their blocks. Deleting every second object must still
+// work, and must make room for new ones.
 func TestStoreFillsItsDisk(t *testing.T) {
 	t.Parallel()
 	needMounts(t)
@@ -61,8 +62,8 @@ func TestStoreFillsItsDisk(t *testing.T) {
 	}
 }
 
-// TestSpaceComesBack deletes every second of many small objects. df must then show their space as
-// free, and the status must not report more freed space than df.
+// TestSpaceComesBack stores many small objects, and deletes every second one. df must show their
+// space as free again, and the status must not claim that more space was freed than df shows.
 func TestSpaceComesBack(t *testing.T) {
 	t.Parallel()
 	needMounts(t)
@@ -73,7 +74,7 @@ func TestSpaceComesBack(t *testing.T) {
 			disk := mountDisk(t, mount)
 			s := startLoopStore(t, disk)
 			must.Succeed(t, s.each("PUT", 0, count, 1))
-			// Further objects push the first ones out of the log, into their blocks.
+			// Further objects push the first ones out of the redo log, into their blocks.
 			must.Succeed(t, s.each("PUT", count, count+200, 1))
 			var said int64
 			rig.Wait.For(t, "the used space", func() (err error) {
@@ -86,11 +87,16 @@ func TestSpaceComesBack(t *testing.T) {
 				total, err := s.total(t.Context())
 				claimed := said - total
 				freed := used - settledUse(t, disk)
-				if err == nil && (freed < deletedBytes*2/3 || claimed > freed+deletedBytes/5) {
+				if err != nil {
+					return err
+				}
+				tooLittleFreed := freed < deletedBytes*2/3
+				tooMuchClaimed := claimed > freed+deletedBytes/5
+				if tooLittleFreed || tooMuchClaimed {
 					return fmt.Errorf("of %d bytes, df has got %d back, and the status says %d", deletedBytes, freed,
 						claimed)
 				}
-				return err
+				return nil
 			})
 			must.Succeed(t, s.each("GET", 1, count, 2))
 			s.Stop()
@@ -98,8 +104,9 @@ func TestSpaceComesBack(t *testing.T) {
 	}
 }
 
-// TestReserveOfOneExtent starts a store on a full btrfs, with reserve files in the state in which
-// 0.5.0 has left them. Each is truncated to 1 MiB, but still occupies its whole extent of 16 MiB.
+// TestReserveOfOneExtent starts a store on a full btrfs, and checks that it can still delete
+// objects. Its reserve files are as ostor 0.5.0 has left them: truncated to 1 MiB, while their
+// single extent still takes 16 MiB.
 func TestReserveOfOneExtent(t *testing.T) {
 	t.Parallel()
 	needMounts(t)
@@ -131,10 +138,10 @@ func TestReserveOfOneExtent(t *testing.T) {
 
 const loopObjectBytes = 64 << 10
 
-// loopStore is a store on a disk of mountDisk, with one bucket.
+// loopStore is a store with one bucket, on a disk that mountDisk has made.
 type loopStore struct {
 	*rig.Store
-	body string // the content of each object
+	body string // the content of every object
 }
 
 func startLoopStore(t *testing.T, disk string) *loopStore {
@@ -144,7 +151,8 @@ func startLoopStore(t *testing.T, disk string) *loopStore {
 	return &loopStore{Store: s, body: string(randomBytes(loopObjectBytes))}
 }
 
-// each sends a request for every step-th object from first to end-1.
+// each sends a request for each of the objects with the numbers first, first+step and so on, up to
+// but not including end.
 func (s *loopStore) each(method string, first, end, step int) error {
 	var all errgroup.Group
 	all.SetLimit(16)
@@ -187,14 +195,14 @@ func (s *loopStore) total(ctx context.Context) (int64, error) {
 	return *space.Total, nil
 }
 
-// settledUse waits until the file system has done its delayed work. It then returns the bytes that
-// df does not show as available.
+// settledUse returns how many bytes of a file system df does not show as available. It syncs first,
+// so that the file system finishes its deferred work.
 func settledUse(t *testing.T, disk string) int64 {
 	dir, err := os.Open(disk)
 	must.Succeed(t, err)
 	defer dir.Close()
 	for range 2 {
-		// Ignore the result, which also reports the failed writes of other programs.
+		// Ignore the error, because syncfs also reports earlier write errors of other programs.
 		_ = unix.Syncfs(int(dir.Fd()))
 	}
 	figures, err := hostdisk.Of(disk)

@@ -20,17 +20,17 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// misplaced is the secret that TestNoOutputHasSecrets sends in wrong places. ostor may show its
-// first four characters.
+// misplaced is the secret that TestNoOutputHasSecrets sends in the wrong places. ostor may show its
+// first four characters, but never hiddenPart.
 const misplaced = "head" + hiddenPart
 
 const hiddenPart = "Zz9s3cr3tZz9s3cr3t"
 
-// lastKey is the key in the test's last request. An output is complete as soon as it contains that
-// key.
+// lastKey is the name that the test's last requests use. An output that contains this name also has
+// all earlier requests.
 const lastKey = "the-last-one"
 
-// output collects what a connection or a webhook gets.
+// output collects the text that a connection or a webhook receives. It is safe for concurrent use.
 type output struct {
 	mu   sync.Mutex
 	text strings.Builder
@@ -48,20 +48,22 @@ func (o *output) String() string {
 	return o.text.String()
 }
 
-// TestNoOutputHasSecrets sends a secret in every wrong place of a request, and searches for it in
-// each log, trace and event that ostor writes.
+// TestNoOutputHasSecrets sends a secret in every wrong part of a request. The secret must not
+// appear in any output about requests, such as logs, traces and events.
 func TestNoOutputHasSecrets(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "builds the program")
 	var events, minIO output
 	hook := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-		_, _ = io.Copy(&events, r.Body) // If an event is incomplete, the test waits in vain.
+		// An error needs no handling: if an event is missing, the test times out while it waits.
+		_, _ = io.Copy(&events, r.Body)
 	}))
 	t.Cleanup(hook.Close)
 	collector := tracetest.New(t)
 	s := rig.NewSmallStore(t, "OTEL_BSP_SCHEDULE_DELAY=50")
 	s.Serve().Stop()
-	// Set this before the start, because a running server would see it only later.
+	// Change the setting while the server is stopped, because a running server would notice it only
+	// later.
 	s.Run("ostor-ctl", "put-settings", s.Dir, "ostor.bucket_logs.seconds=1")
 	s.Serve("--log", "debug", "--access-log", s.Path("access.log"), "--traces", collector.URL, "--console",
 		harness.FreeAddress(t))
@@ -86,7 +88,7 @@ func TestNoOutputHasSecrets(t *testing.T) {
 		"the events":     events.String,
 		"the spans":      func() string { return fmt.Sprint(collector.Spans()) },
 		"the bucket log": func() string { return bucketLogs(t, s) },
-		// The server logs before each reply, so its log is always complete.
+		// The server writes its log before each reply, so there is no need to wait for lastKey.
 		"the server log": func() string { return s.Server.Log() + lastKey },
 	} {
 		var text string
@@ -102,7 +104,8 @@ func TestNoOutputHasSecrets(t *testing.T) {
 	}
 }
 
-// watchAsMinIO copies what mc admin trace would get, until the test ends.
+// watchAsMinIO opens the stream that mc admin trace reads, and copies it to a writer until the test
+// ends.
 func watchAsMinIO(t *testing.T, s *rig.Store, to io.Writer) {
 	t.Helper()
 	r, err := harness.Request{Method: "GET", URL: s.Endpoint + "/minio/admin/v3/trace?s3=true",
@@ -112,7 +115,7 @@ func watchAsMinIO(t *testing.T, s *rig.Store, to io.Writer) {
 	must.Succeed(t, err)
 	var copying sync.WaitGroup
 	copying.Go(func() {
-		_, _ = io.Copy(to, reply.Body) // The copy ends with the test's context.
+		_, _ = io.Copy(to, reply.Body) // This returns when the test's context is cancelled.
 		_ = reply.Body.Close()
 	})
 	t.Cleanup(copying.Wait)
@@ -128,8 +131,8 @@ func bucketLogs(t *testing.T, s *rig.Store) (text string) {
 	return text
 }
 
-// sendSecrets sends misplaced in each wrong place. It returns the real signature and token that it
-// has sent too.
+// sendSecrets sends the secret misplaced in many wrong parts of requests. It also sends a real
+// presigned URL with temporary keys, and returns the secrets of that URL and those keys.
 func sendSecrets(t *testing.T, s *rig.Store) []string {
 	t.Helper()
 	temporary := temporaryKeys(t, s, s.Keys)
@@ -190,7 +193,8 @@ func sendSecrets(t *testing.T, s *rig.Store) []string {
 	return []string{signed.Query().Get("X-Amz-Signature"), temporary.SessionToken[:30], temporary.SecretKey}
 }
 
-// sendMisplacedToManagement names the secret where an administrator should name an access key.
+// sendMisplacedToManagement sends the secret misplaced in requests and commands that expect the id
+// of an access key.
 func sendMisplacedToManagement(t *testing.T, s *rig.Store) {
 	t.Helper()
 	customer := s.CreateUser("ada@example.com")

@@ -19,7 +19,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// linkedStore is a small store, with the link that each of its names must have.
+// linkedStore is a small store that the test fills directly through its servers. It remembers the
+// link that each key must have.
 type linkedStore struct {
 	*testing.T
 	config daemon.Config
@@ -37,7 +38,7 @@ func (st *linkedStore) serve() (*ostor.Server, error) {
 		ostor.Options{Dir: st.dir, Config: &st.config, OnLost: func(err error) { st.Error(err) }})
 }
 
-// with runs the store's servers for the duration of fn.
+// with starts the store, calls fn with its name server and object server, and stops the store.
 func (st *linkedStore) with(fn func(ns cluster.NameServer, os cluster.ObjectServer)) {
 	st.Helper()
 	s3, err := st.serve()
@@ -72,7 +73,7 @@ func (st *linkedStore) fill(ns cluster.NameServer, os cluster.ObjectServer) {
 	}
 }
 
-// read reads all objects that fill has stored.
+// read reads all objects that fill has stored, and checks their links and contents.
 func (st *linkedStore) read(ns cluster.NameServer, os cluster.ObjectServer) {
 	st.Helper()
 	for key, l := range st.links {
@@ -88,10 +89,10 @@ func (st *linkedStore) read(ns cluster.NameServer, os cluster.ObjectServer) {
 }
 
 // TestStartWithLostDirectory removes the directory of a service, or a part of it, as a missing
-// mount or an incomplete restore does. The store must not start, and the error must name the
-// service. Once the directory is back, everything is there. After an administrator has accepted the
-// loss, the store starts without the directory. If the directory turns up even later, its content
-// is used again.
+// mount or an incomplete restore does. The store must refuse to start, with an error that names the
+// service. Once the directory is back, all objects must be there. The store must also start without
+// the directory after an administrator has accepted the loss. If the directory turns up after that,
+// the administrator can accept it again, and gets its content back.
 func TestStartWithLostDirectory(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "starts a store for each directory")
@@ -127,8 +128,9 @@ func TestStartWithLostDirectory(t *testing.T) {
 		must.Succeed(st, err)
 		must.Succeed(st, e.AcceptLoss(t.Context(), id))
 		st.with(func(ns cluster.NameServer, _ cluster.ObjectServer) {
-			if _, err := ns.Lookup(t.Context(), cluster.LookupRequest{Bucket: 1, Key: "k1"}); errors.Is(err,
-				fault.NotFound) != (id.Type() == cluster.TypeName) {
+			_, err := ns.Lookup(t.Context(), cluster.LookupRequest{Bucket: 1, Key: "k1"})
+			namesAreLost := id.Type() == cluster.TypeName
+			if errors.Is(err, fault.NotFound) != namesAreLost {
 				t.Errorf("without service %s: %v", id, err)
 			}
 		})
@@ -139,18 +141,19 @@ func TestStartWithLostDirectory(t *testing.T) {
 	}
 }
 
-// TestStartOldVolume starts a store whose volume does not list the services that have run.
+// TestStartOldVolume starts a store whose volume lacks the list of the services that have run, as
+// the volumes of old releases do. The start must create that list.
 func TestStartOldVolume(t *testing.T) {
 	t.Parallel()
 	st := newLinkedStore(t)
 	st.with(st.fill)
-	marks, err := filepath.Glob(filepath.Join(st.dir, "volumes", "*", "served"))
-	if err != nil || len(marks) != 1 {
-		t.Fatalf("%q, %v", marks, err)
+	served, err := filepath.Glob(filepath.Join(st.dir, "volumes", "*", "served"))
+	if err != nil || len(served) != 1 {
+		t.Fatalf("%q, %v", served, err)
 	}
-	must.Succeed(st, os.RemoveAll(marks[0]))
+	must.Succeed(st, os.RemoveAll(served[0]))
 	st.with(st.read)
-	if _, err := os.Stat(marks[0]); err != nil {
+	if _, err := os.Stat(served[0]); err != nil {
 		t.Errorf("the volume does not remember: %v", err)
 	}
 }

@@ -18,8 +18,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// oneVolume returns the settings of a container whose only volume has the store and the files of
-// the host.
+// oneVolume returns the settings of a container with a single volume, dir. That volume has both the
+// store and the host's local files.
 func oneVolume(t *testing.T, dir string) daemon.Config {
 	c, _ := smallStore(t)
 	c.Local = filepath.Join(dir, "local")
@@ -48,8 +48,8 @@ func allPaths(t *testing.T, dir string) (paths []string) {
 	return paths
 }
 
-// TestStartAfterModesWereLost opens up the file modes of a store. The store must start, and make
-// its sockets and secrets private again.
+// TestStartAfterModesWereLost opens the modes of all files to other users. The store must still
+// start, and must make its sockets and secrets private again.
 func TestStartAfterModesWereLost(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -59,7 +59,7 @@ func TestStartAfterModesWereLost(t *testing.T) {
 	must.Succeed(t, errors.Join(os.Mkdir(c.Local, 0o700), os.WriteFile(c.MetricsToken, []byte("t"), 0o600)))
 	first, err := startOnce(t, c, dir)
 	must.Succeed(t, err)
-	// The last modes are those that a copy usually has.
+	// The last modes are those that a plain copy leaves.
 	for _, modes := range []string{"g+rwX", "777", "u=rwX,go=rX"} {
 		harness.Run(t, exec.Command("chmod", "-R", modes, dir))
 		again, err := startOnce(t, c, dir)
@@ -79,14 +79,14 @@ func TestStartAfterModesWereLost(t *testing.T) {
 	}
 }
 
-// TestStartInClutter creates a store in a directory that has the hidden files of a NAS and a
-// desktop. It starts the store again after such files have appeared in all its directories.
+// TestStartInClutter creates a store in a directory that has the hidden files of a NAS and of a
+// desktop. Then it adds such files to all directories of the store, which must still start.
 func TestStartInClutter(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	c := oneVolume(t, dir)
 	c.Local = filepath.Join(dir, "state", "host")
-	// A failed first start leaves this directory behind.
+	// Create the local directory, as a failed first start would leave it.
 	if err := os.MkdirAll(c.Local, 0o700); err != nil {
 		t.Fatal(err)
 	}
@@ -108,8 +108,8 @@ func TestStartInClutter(t *testing.T) {
 	}
 }
 
-// TestMinIOStaysUntouched gives ostor the directory of a MinIO in each possible way, and checks
-// that ostor does not change it.
+// TestMinIOStaysUntouched gives ostor the drive of a MinIO in each role that a directory can have.
+// ostor must refuse, advise `ostor migrate`, and change nothing.
 func TestMinIOStaysUntouched(t *testing.T) {
 	t.Parallel()
 	top := t.TempDir()
@@ -142,9 +142,9 @@ func TestMinIOStaysUntouched(t *testing.T) {
 	}
 }
 
-// TestVolumeOfAnotherOwner starts a store as a user who may not write to its volume. Only root can
-// give a directory to another owner. So when somebody else runs the test, it uses a directory that
-// belongs to root.
+// TestVolumeOfAnotherOwner starts a store as a user who may not write to its directory, and checks
+// the advice in the error. Under root, the test runs itself again as the user nobody. Other users
+// cannot give a directory away, so they try to create one in the root directory.
 func TestVolumeOfAnotherOwner(t *testing.T) {
 	const nobody, variable = 65534, "OSTOR_TEST_VOLUME"
 	t.Parallel()
@@ -167,8 +167,8 @@ func TestVolumeOfAnotherOwner(t *testing.T) {
 	dir := t.TempDir()
 	for _, mode := range []fs.FileMode{0o755, 0o700} {
 		must.Succeed(t, errors.Join(os.Chmod(filepath.Dir(dir), 0o755), os.Chmod(dir, mode)))
-		// Use /proc/self/exe, because the test program's real path leads through directories that
-		// only root can enter.
+		// Use /proc/self/exe, because the real path of the test program leads through directories
+		// that only root can enter.
 		cmd := exec.CommandContext(t.Context(), "/proc/self/exe", "-test.run=^TestVolumeOfAnotherOwner$")
 		cmd.Dir = "/"
 		cmd.Env = []string{variable + "=" + dir}

@@ -20,20 +20,21 @@ import (
 
 const (
 	acceptUnsafe = "--accept-unsafe-mount"
-	// unknownType is a mount option that hides the type of sshfs. ostor then sees an unknown file
-	// system that caches listings.
+	// unknownType is an option that gives sshfs another type. sshfs then stands for a file system
+	// that caches listings, and that ostor does not know.
 	unknownType = "subtype=unheardof"
 )
 
-// storeOn returns the store on a host's mount. Its leases are short, because tests take it over.
+// storeOn returns a store on a host's mount. Its leases are short, so that takeovers in the tests
+// are quick.
 func storeOn(t *testing.T, mount string) *rig.Store {
 	s := rig.NewSmallStore(t, "OSTOR_PROFILE=fast")
 	s.Dir = filepath.Join(mount, "store")
 	return s
 }
 
-// twoHostsOnSSHFS returns hosts that mount one directory, and cache its listings for five minutes.
-// sshfs talks to the SFTP server through a pipe.
+// twoHostsOnSSHFS returns the store as two hosts see it. Both mount the same directory with sshfs,
+// and cache its listings for five minutes. sshfs talks to a local SFTP server through a pipe.
 func twoHostsOnSSHFS(t *testing.T, options ...string) (first, second *rig.Store) {
 	longtest.Only(t, "it mounts file systems and waits for leases")
 	if _, err := exec.LookPath("sshfs"); err != nil || os.Geteuid() != 0 {
@@ -56,7 +57,7 @@ func twoHostsOnSSHFS(t *testing.T, options ...string) (first, second *rig.Store)
 	return mount(), mount()
 }
 
-// awaitStatus waits until ostor status has an exit code, and prints some words.
+// awaitStatus waits until ostor status exits with the given code, and prints all the given phrases.
 func awaitStatus(t *testing.T, h *rig.Store, code int, words ...string) {
 	t.Helper()
 	rig.Wait.Every(time.Second).For(t, "the status", func() error {
@@ -68,8 +69,8 @@ func awaitStatus(t *testing.T, h *rig.Store, code int, words ...string) {
 	})
 }
 
-// missingIn returns the first phrase that a text lacks. It ignores how the text's lines are
-// wrapped.
+// missingIn returns the first of the phrases that text does not contain, or "" if it has all. Line
+// breaks in text count as spaces.
 func missingIn(text string, phrases []string) string {
 	text = strings.Join(strings.Fields(text), " ")
 	for _, p := range phrases {
@@ -87,7 +88,8 @@ func wantLogged(t *testing.T, p *harness.Process, phrases ...string) {
 	}
 }
 
-// TestStoreInMemory checks that one process may keep its store in memory, and a cluster may not.
+// TestStoreInMemory puts a store on a file system in memory. ostor serve must only log a remark
+// about that, while an agent must report the mount as unsafe.
 func TestStoreInMemory(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "it starts an agent")
@@ -111,6 +113,9 @@ func TestStoreInMemory(t *testing.T) {
 	}
 }
 
+// TestUnsafeMountUntilAccepted serves a store on a mount that caches listings. The status must
+// report a problem until the operator accepts the mount, and a takeover must be refused. The log
+// warns in both cases.
 func TestUnsafeMountUntilAccepted(t *testing.T) {
 	t.Parallel()
 	first, second := twoHostsOnSSHFS(t)
@@ -131,9 +136,9 @@ func TestUnsafeMountUntilAccepted(t *testing.T) {
 	wantLogged(t, server.Process, "the mount is not safe", "two owners")
 }
 
-// TestTakeoverOnCachedListings takes a store over from a running server, on mounts that cache
-// listings. The new server must have each object that the old one has acknowledged, and the old one
-// must end.
+// TestTakeoverOnCachedListings takes over a store from a running server, on mounts that cache
+// listings. The new server must have each object that the old one has acknowledged, and the old
+// server must exit.
 func TestTakeoverOnCachedListings(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
@@ -161,8 +166,8 @@ func TestTakeoverOnCachedListings(t *testing.T) {
 	}
 }
 
-// TestAgentsFindCachedListings checks that the status reports cached listings once the agents have
-// observed them, whatever the settings say.
+// TestAgentsFindCachedListings checks that the status reports cached listings which the agents have
+// observed themselves, even if the operator has accepted the mount.
 func TestAgentsFindCachedListings(t *testing.T) {
 	t.Parallel()
 	first, second := twoHostsOnSSHFS(t, unknownType)

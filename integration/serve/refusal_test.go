@@ -16,8 +16,9 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// TestKeyOwnersLearnNoReason checks that a refusal names the signer only to the signer. Anybody may
-// hold a presigned URL or form.
+// TestKeyOwnersLearnNoReason checks that the refusal of a request names the signer only if the
+// request is signed in its headers. The refusal of a presigned URL or form must not, because
+// anybody may have these.
 func TestKeyOwnersLearnNoReason(t *testing.T) {
 	t.Parallel()
 	c, dir := smallStore(t)

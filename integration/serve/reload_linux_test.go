@@ -31,8 +31,8 @@ func storeWithFile(t *testing.T) *rig.Store {
 
 const settingsFile = "ostor.yaml"
 
-// reload changes the configuration file, and sends SIGHUP. It returns what the process logs from
-// then until a given text.
+// reload writes new settings to the file, and sends SIGHUP. It waits until the process logs text,
+// and returns all that it has logged since the signal.
 func reload(t *testing.T, s *rig.Store, p *harness.Process, settings, text string) string {
 	t.Helper()
 	harness.WriteFile(t, s.Path(settingsFile), settings)
@@ -42,6 +42,8 @@ func reload(t *testing.T, s *rig.Store, p *harness.Process, settings, text strin
 	return p.Log()[before:]
 }
 
+// TestHangupReloadsServe checks that SIGHUP makes ostor serve reload its settings. A new log level
+// must apply at once, and an invalid file must change nothing.
 func TestHangupReloadsServe(t *testing.T) {
 	t.Parallel()
 	s := storeWithFile(t)
@@ -60,8 +62,8 @@ func TestHangupReloadsServe(t *testing.T) {
 	}
 }
 
-// TestHangupAtStart sends SIGHUP during the start, while the program waits to read its settings
-// from a named pipe.
+// TestHangupAtStart checks that SIGHUP does not kill a program that is still starting. The program
+// is kept waiting with a named pipe as its settings file.
 func TestHangupAtStart(t *testing.T) {
 	t.Parallel()
 	s := storeWithFile(t)
@@ -78,8 +80,8 @@ func TestHangupAtStart(t *testing.T) {
 	rig.AwaitLog(t, p, "cannot be read again")
 }
 
-// TestHangupReloadsAgent checks that SIGHUP to an agent gives a new log level to its running
-// services, and to those that start later.
+// TestHangupReloadsAgent changes the log level of an agent with SIGHUP. Its running services must
+// get the new level, and so must services that start later.
 func TestHangupReloadsAgent(t *testing.T) {
 	t.Parallel()
 	s := storeWithFile(t)
@@ -102,8 +104,8 @@ func TestHangupReloadsAgent(t *testing.T) {
 	}
 }
 
-// awaitChild waits until an agent has a child process that runs program, and returns its pid. It
-// ignores the process with the pid former.
+// awaitChild waits until an agent has a child process that runs program, and returns its process
+// id. It ignores the process with the id former.
 func awaitChild(t *testing.T, agent *rig.Service, program string, former int) (pid int) {
 	t.Helper()
 	rig.Wait.Until(t, program, func() bool {
@@ -111,7 +113,8 @@ func awaitChild(t *testing.T, agent *rig.Service, program string, former int) (p
 			t.Fatal("the agent has ended")
 		}
 		for _, child := range harness.Children(agent.Pid()) {
-			line, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", child)) // The process may have ended.
+			// The read fails if the process has just exited, and line is then empty.
+			line, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", child))
 			serves := bytes.Contains(line, []byte(program+"\x00")) && !bytes.Contains(line, []byte("dry-run"))
 			if serves && child != former {
 				pid = child
@@ -122,11 +125,13 @@ func awaitChild(t *testing.T, agent *rig.Service, program string, former int) (p
 	return pid
 }
 
-// TestHangupOfTerminal checks that a program on a terminal reloads its settings at SIGHUP, but
-// stops when the terminal closes.
+// TestHangupOfTerminal runs a server on a terminal. SIGHUP must reload it while the terminal is
+// open, but closing the terminal must stop it.
 func TestHangupOfTerminal(t *testing.T) {
 	t.Parallel()
 	s := storeWithFile(t)
+
+	// Open a pseudo-terminal. window is the side that a terminal emulator would have.
 	window, err := os.OpenFile("/dev/ptmx", os.O_RDWR|syscall.O_NOCTTY, 0)
 	must.Succeed(t, err)
 	defer window.Close()
@@ -142,7 +147,8 @@ func TestHangupOfTerminal(t *testing.T) {
 	cmd.Stdout = terminal
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true, Ctty: 1}
 	p := harness.Start(t, cmd, syscall.SIGKILL)
-	must.Succeed(t, terminal.Close()) // Close our copy, so that the read ends when the program does.
+	// Close the test's copy of the terminal, so that the read below ends if the program exits.
+	must.Succeed(t, terminal.Close())
 	_, err = io.ReadFull(window, make([]byte, 1))
 	must.Succeed(t, err)
 	reload(t, s, p, "", "reloaded the settings")

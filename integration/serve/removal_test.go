@@ -26,16 +26,18 @@ import (
 	"ostor/internal/testkit/testseed"
 )
 
-// removalClient writes, reads and deletes objects under its own names, and knows what must be
-// there.
+// removalClient writes, reads and deletes objects below its own prefix, and remembers what each
+// object must contain.
 type removalClient struct {
 	s3     *minio.Core
 	bucket string
 	name   string
 	r      *rand.Rand
-	want   map[string][sha256.Size]byte // by key
+	want   map[string][sha256.Size]byte // the hash of each object that must exist, by key
 }
 
+// body returns a content of the given size, and its hash. To be quick, it makes only every 512th
+// byte and the last byte random.
 func (c *removalClient) body(size int) ([]byte, [sha256.Size]byte) {
 	b := make([]byte, size)
 	for i := 0; i+8 <= len(b); i += 512 {
@@ -94,7 +96,7 @@ func (c *removalClient) upload(ctx context.Context, key string) error {
 	return nil
 }
 
-// check reads an object.
+// check reads an object, and compares it with what the client has written last.
 func (c *removalClient) check(ctx context.Context, key string) error {
 	sum, exists := c.want[key]
 	body, _, _, err := c.s3.GetObject(ctx, c.bucket, key, minio.GetObjectOptions{})
@@ -134,12 +136,16 @@ func TestRemoveObjectServer(t *testing.T) {
 	}
 	clients := []*removalClient{client("a"), client("b"), client("c")}
 	must.Succeed(t, clients[0].s3.MakeBucket(t.Context(), "photos", minio.MakeBucketOptions{}))
+
+	// Begin a multipart upload that stays unfinished during the removals.
 	unfinished, err := clients[0].s3.NewMultipartUpload(t.Context(), "photos", "running", minio.PutObjectOptions{})
 	must.Succeed(t, err)
 	part, sum := clients[0].body(300 << 10)
 	done, err := clients[0].s3.PutObjectPart(t.Context(), "photos", "running", unfinished, 1, bytes.NewReader(part),
 		int64(len(part)), minio.PutObjectPartOptions{})
 	must.Succeed(t, err)
+
+	// Store some objects, and keep the clients working in the background.
 	for _, c := range clients {
 		for range 60 {
 			must.Succeed(t, c.step(t.Context()))
@@ -154,7 +160,7 @@ func TestRemoveObjectServer(t *testing.T) {
 					t.Error(err)
 					return
 				}
-				time.Sleep(10 * time.Millisecond) // The pause paces the load.
+				time.Sleep(10 * time.Millisecond) // Limit the load.
 			}
 		})
 	}
@@ -163,8 +169,9 @@ func TestRemoveObjectServer(t *testing.T) {
 	fsys := running.Store.FS
 	v := topology.Volume()
 	for _, id := range v.Objects()[:2] {
+		// A notice of 3 seconds is enough, because the gateway reads the volume each second.
 		p, err := removal.Server(t.Context(), removal.Options{FS: fsys, Topology: topology, Server: id,
-			Pause: 200 * time.Millisecond, Notice: 3 * time.Second}) // The gateway rereads the volume each second.
+			Pause: 200 * time.Millisecond, Notice: 3 * time.Second})
 		if err != nil {
 			t.Fatalf("%+v, %v", p, err)
 		}
@@ -177,6 +184,8 @@ func TestRemoveObjectServer(t *testing.T) {
 	}
 	stop()
 	wg.Wait()
+
+	// All objects must still be there, and so must the part of the unfinished upload.
 	if _, err := clients[0].s3.CompleteMultipartUpload(t.Context(), "photos", "running", unfinished,
 		[]minio.CompletePart{{PartNumber: 1, ETag: done.ETag}}, minio.PutObjectOptions{}); err != nil {
 		t.Error(err)
@@ -193,8 +202,9 @@ func TestRemoveObjectServer(t *testing.T) {
 	if left := last.Objects(); len(left) != 1 || slices.Contains(left, v.Objects()[0]) || len(last.Leaving) != 0 {
 		t.Errorf("the volume has %v, leaving %v", left, last.Leaving)
 	}
-	_, err = removal.Server(t.Context(),
-		removal.Options{FS: fsys, Topology: topology, Server: last.Objects()[0]}) // The last server must stay.
+
+	// The last object server cannot be removed.
+	_, err = removal.Server(t.Context(), removal.Options{FS: fsys, Topology: topology, Server: last.Objects()[0]})
 	if !errors.Is(err, fault.Precondition) {
 		t.Errorf("the last object server: %v", err)
 	}

@@ -20,9 +20,9 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// TestRemovedFilesComeBack brings back files that ostor has removed, as GlusterFS can when one of
-// its servers returns from an outage. No old object may return with these files, and their space
-// must become free a second time.
+// TestRemovedFilesComeBack does what GlusterFS can do when one of its servers returns: files that
+// were deleted during that server's absence appear again. No deleted object may return with these
+// files, and ostor must delete them a second time.
 func TestRemovedFilesComeBack(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "it waits until old generations are removed")

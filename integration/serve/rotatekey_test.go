@@ -30,9 +30,9 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// TestRotateClusterKey replaces the cluster key while clients send requests. No request may fail,
-// not even one with temporary keys. Afterwards no secret needs the old key. Encrypted objects can
-// still be read, and new ones use the new key.
+// TestRotateClusterKey replaces the cluster key while clients send requests with permanent and
+// temporary keys. No request may fail. Afterwards no secret may depend on the old key. Old
+// encrypted objects must stay readable, and new ones must use the new key.
 func TestRotateClusterKey(t *testing.T) {
 	t.Parallel()
 	c, dir := smallStore(t)
@@ -74,7 +74,7 @@ func TestRotateClusterKey(t *testing.T) {
 					return
 				}
 				requests.Add(1)
-				time.Sleep(5 * time.Millisecond) // The pause paces the load.
+				time.Sleep(5 * time.Millisecond) // Limit the load.
 			}
 		})
 	}
@@ -87,15 +87,17 @@ func TestRotateClusterKey(t *testing.T) {
 			return working.Err() != nil || requests.Load() > before
 		})
 	}
-	rotate(false)
-	rotate(false)
-	time.Sleep(account.MaxTTL + time.Second) // Wait until the gateway has read the users again.
+	const keepSessions, endSessions = false, true
+	rotate(keepSessions)
+	rotate(keepSessions)
+	// Wait until the gateway's cache has expired, so that it has read the users again.
+	time.Sleep(account.MaxTTL + time.Second)
 	stop()
 	clients.Wait()
 	if keyOf(t, running, "first") == keyOf(t, running, "permanent") {
 		t.Error("new objects are encrypted with the old key")
 	}
-	rotate(true)
+	rotate(endSessions)
 	rig.Wait.For(t, "the end of the temporary keys", func() error {
 		switch _, err := session.ListBuckets(ctx, nil); {
 		case err == nil:
@@ -106,6 +108,7 @@ func TestRotateClusterKey(t *testing.T) {
 		return nil
 	})
 	files, err := filepath.Glob(filepath.Join(dir, daemon.KeyFile+"*"))
+	// There is the first key, and each of the three rotations has added a key and its .ready file.
 	if err != nil || len(files) != 1+3*2 {
 		t.Errorf("the key files are %v, %v", files, err)
 	}
@@ -128,7 +131,7 @@ func TestRotateClusterKey(t *testing.T) {
 	}
 }
 
-// keyOf returns which cluster key encrypts an object in the bucket "box".
+// keyOf returns the id of the cluster key that encrypts an object in the bucket "box".
 func keyOf(t *testing.T, running *daemon.Running, key string) sse.KeyID {
 	t.Helper()
 	names, err := running.NameServerOfBucket("box")
@@ -195,8 +198,8 @@ func TestRotateLocalKey(t *testing.T) {
 	}
 }
 
-// TestLostNewestKey deletes the file of a cluster key that has replaced an older key. The older key
-// must be kept, because backups need it.
+// TestLostNewestKey rotates the cluster key, and then loses the file of the new key. The store must
+// get another key, and the file of the oldest key must stay unchanged, because backups need it.
 func TestLostNewestKey(t *testing.T) {
 	t.Parallel()
 	c, dir := smallStore(t)

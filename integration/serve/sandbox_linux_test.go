@@ -6,7 +6,8 @@ import (
 	"ostor/internal/testkit/seccomptest"
 )
 
-// TestInOldSandbox makes a store, uses it and starts it again where newer system calls are refused.
+// TestInOldSandbox runs TestStartAfterModesWereLost under a seccomp filter that refuses newer
+// system calls. It checks that a store can be created, used and restarted there.
 func TestInOldSandbox(t *testing.T) {
 	t.Parallel()
 	seccomptest.Run(t, "TestStartAfterModesWereLost")

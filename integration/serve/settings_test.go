@@ -14,14 +14,16 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// TestGatewayFollowsSettings switches signature version 2 off and on for the cluster while a
-// gateway serves.
+// TestGatewayFollowsSettings switches signature version 2 off and on in the cluster's settings. A
+// running gateway must follow each change.
 func TestGatewayFollowsSettings(t *testing.T) {
 	t.Parallel()
 	c, dir := smallStore(t)
 	s3 := startStore(t, c, dir)
 	fsys, err := fsbackend.NewOS(dir)
 	must.Succeed(t, err)
+	// refused reports whether the gateway refuses signature version 2 as such. If it accepts that
+	// version, it only complains about the wrong signature.
 	refused := func() bool {
 		reply, err := harness.Request{Method: http.MethodGet, URL: s3.Endpoint + "/", Header: wrongV2(s3)}.Send(
 			t.Context(), http.DefaultTransport)
@@ -38,12 +40,8 @@ func TestGatewayFollowsSettings(t *testing.T) {
 		t.Fatal("refused before it was switched off")
 	}
 	for _, value := range []string{"0", "1", "0"} {
-		if _, err := discovery.PutSettings(
-			fsys,
-			discovery.Setting{Key: discovery.SettingSigV2, Value: value},
-		); err != nil {
-			t.Fatal(err)
-		}
+		_, err := discovery.PutSettings(fsys, discovery.Setting{Key: discovery.SettingSigV2, Value: value})
+		must.Succeed(t, err)
 		begin := time.Now()
 		rig.Wait.Until(t, "the gateway to follow the value "+value, func() bool {
 			return refused() == (value == "0")
@@ -77,7 +75,7 @@ func TestGatewaySwitches(t *testing.T) {
 	}
 }
 
-// wrongV2 returns the headers of a wrong signature of version 2.
+// wrongV2 returns request headers with a well-formed but wrong signature of version 2.
 func wrongV2(s *ostor.Server) []string {
 	return []string{"Authorization: AWS " + s.AccessKey + ":AAAAAAAAAAAAAAAAAAAAAAAAAAA=",
 		"Date: " + time.Now().UTC().Format(http.TimeFormat)}

@@ -20,8 +20,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// TestUsedSpace stores each kind of content. Each figure must have the bytes that the client sent,
-// and the total must be what du shows.
+// TestUsedSpace stores each kind of content, and checks the figures of the used space. Each figure
+// must match the bytes that the client has sent, and the total must be what du shows.
 func TestUsedSpace(t *testing.T) {
 	t.Parallel()
 	c, dir := smallStore(t)
@@ -53,10 +53,16 @@ func TestUsedSpace(t *testing.T) {
 			got := figures{*u.Current, *u.Old, *u.Uploads, *u.Waiting, *u.Shared}
 			sum := got.current + got.old + got.uploads + *u.Trash + got.waiting + *u.Overhead + *u.Holes - got.shared
 			du, err := diskUsage(dir)
-			if err == nil && (got != want || sum != du || *u.Total != du) {
-				err = fmt.Errorf("got %+v, want %+v; sum %d, total %d, du %d", got, want, sum, *u.Total, du)
+			if err != nil {
+				return err
 			}
-			return err
+			if got != want {
+				return fmt.Errorf("got %+v, want %+v", got, want)
+			}
+			if sum != du || *u.Total != du {
+				return fmt.Errorf("the sum of the figures is %d and the total %d, but du shows %d", sum, *u.Total, du)
+			}
+			return nil
 		})
 	}
 	must.Succeed(t, os.WriteFile(filepath.Join(dir, "notes.txt"), make([]byte, 100_000), 0o600))
@@ -80,16 +86,17 @@ func TestUsedSpace(t *testing.T) {
 	send(request("DELETE", fmt.Sprint("/box/", small), 0))
 	id := regexp.MustCompile("<UploadId>(.*)</UploadId>").FindStringSubmatch(send(request("POST", "/box/u?uploads", 0)))
 	send(request("PUT", "/box/u?partNumber=1&uploadId="+id[1], large))
-	want.current = want.current - small
+	want.current -= small
 	want.old = small
 	want.uploads = large
 	check("an old version and a part")
 
 	send(request("DELETE", "/box/u?uploadId="+id[1], 0))
 	want.uploads = 0
-	want.waiting = want.waiting + large
+	want.waiting += large
 	check("an aborted upload")
 
+	// Pause a PUT in the middle of its body, until opener is closed.
 	const half = 4 << 20
 	slow, err := request("PUT", "/box/slow", 2*half).Signed(t.Context())
 	must.Succeed(t, err)
@@ -106,10 +113,11 @@ func TestUsedSpace(t *testing.T) {
 	must.Succeed(t, opener.Close())
 	must.Succeed(t, <-ended)
 	want.uploads = 0
-	want.current = want.current + 2*half
+	want.current += 2 * half
 	check("the whole PUT")
 }
 
+// diskUsage returns the space that the files below dir take on the disk, as du does.
 func diskUsage(dir string) (bytes int64, err error) {
 	err = filepath.Walk(dir, func(_ string, info fs.FileInfo, err error) error {
 		if err == nil {

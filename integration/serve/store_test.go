@@ -20,7 +20,7 @@ func smallStore(t *testing.T) (c daemon.Config, dir string) {
 	return storetest.Config(t), filepath.Join(t.TempDir(), "s3")
 }
 
-// startStore starts a store for the time of a test.
+// startStore starts a store in this process, and stops it when the test ends.
 func startStore(t *testing.T, c daemon.Config, dir string) *ostor.Server {
 	t.Helper()
 	s3, err := ostor.Start(t.Context(),

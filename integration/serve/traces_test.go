@@ -11,8 +11,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// TestTraceOfFailure asks for an object that does not exist. The trace must show which step has
-// found that out, even though all services are in one process.
+// TestTraceOfFailure requests an object that does not exist. The OpenTelemetry trace must show
+// which step has failed, even though all services are in one process.
 func TestTraceOfFailure(t *testing.T) {
 	t.Setenv("OTEL_BSP_SCHEDULE_DELAY", "50") // in milliseconds
 	collector := tracetest.New(t)
