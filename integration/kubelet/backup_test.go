@@ -10,7 +10,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// backUpToS3 prepares the backups that the page describes. Another ostor is their S3 server.
+// backUpToS3 sets the values for backups to S3, as docs/kubernetes.md shows them. A second ostor in
+// another namespace is the S3 server.
 func (s *operator) backUpToS3() {
 	server := newOperator(s.T, s.manual, "for-"+s.namespace)
 	server.sh(`kubectl create secret generic keys --from-literal={root-user=backup,root-password=its-secret-key}
@@ -32,12 +33,14 @@ func (s *operator) prepareBackups(endpoint string) {
 	s.set("backup: {every: 15s, resources: {requests: {cpu: 50m, memory: 64Mi}}}")
 }
 
-// awaitBackup waits for a backup that has all that is stored now.
+// awaitBackup waits for a backup that is newer than this call, and so has all objects that are
+// stored at this moment.
 func (s *operator) awaitBackup() {
 	s.Helper()
 	now := time.Now()
 	wait.For(s, "a backup", func() error {
-		out, _ := s.try(status + " --json") // The status may report a problem until the backup is done.
+		// Ignore the exit code, because the status may report a problem until the backup exists.
+		out, _ := s.try(status + " --json")
 		var state struct{ Backup struct{ Time time.Time } }
 		if json.NewDecoder(strings.NewReader(out)).Decode(&state) != nil || !state.Backup.Time.After(now) {
 			return fmt.Errorf("the status is %s", out)
@@ -46,30 +49,32 @@ func (s *operator) awaitBackup() {
 	})
 }
 
-// restoreBucket deletes an object, and gets it back with a command in the pod that makes the
-// backups.
+// restoreBucket deletes an object, and restores its bucket with a command in the given pod, which
+// must be the pod that makes the backups.
 func (s *operator) restoreBucket(pod string) {
 	s.checkObjects()
 	s.awaitBackup()
 	s.run("kubernetes.md", "Make backups", "last backup")
 	s.reader.Fill("--at 2h", "--at "+time.Now().UTC().Format(time.RFC3339Nano))
 	s.reader.Fill("ostor-0 -c backup", pod+" -c backup")
-	// Wait, so that a snapshot that has just begun still contains the object.
+	// Wait a moment, so that a backup which has just begun still finds the object.
 	time.Sleep(time.Second)
 	must.Succeed(s, s.client().do(http.MethodDelete, "photos", s.stored[0]))
 	s.run("kubernetes.md", "Restore a bucket", "restore")
 	s.checkObjects()
 }
 
+// restore restores the whole store from its backup, as docs/reference/helm.md says.
 func (s *operator) restore() {
 	s.run("reference/helm.md", "Restore the store", "helm install")
 	s.run("reference/helm.md", "Restore the store", "helm upgrade")
 	s.checkObjects()
-	s.awaitBackup() // The restored store must go on using the same repository.
+	// The restored store must go on making backups, in the same repository.
+	s.awaitBackup()
 }
 
-// failToRestore tries a restore without the passphrase. The commands must end, show the reason, and
-// start no pod.
+// failToRestore tries a restore without the passphrase of the backups. The manual's commands must
+// not hang, must show the reason, and must not start ostor.
 func (s *operator) failToRestore() {
 	s.set("backup: {existingSecret: ''}")
 	var out string

@@ -19,17 +19,17 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// client acts as the page's user "web". It calls the Kubernetes service, and never repeats a
-// request.
+// client is an S3 client with the keys of the user web from docs/kubernetes.md. It calls the
+// Kubernetes service, and never retries a request.
 type client struct {
 	url       string
 	keys      harness.Keys
 	transport http.RoundTripper
 }
 
-// keptAlive is a transport that uses one connection until a reply announces its end. Unlike
-// http.Transport, it neither repeats a request nor notices that the server has closed an idle
-// connection. So each unannounced close fails a request.
+// keptAlive is a transport that uses one connection until a reply says "Connection: close". Unlike
+// http.Transport, it never retries a request, and does not notice if the server closes the idle
+// connection. So a server that closes a connection without notice always causes an error.
 type keptAlive struct{ conn net.Conn }
 
 func (k *keptAlive) RoundTrip(r *http.Request) (reply *http.Response, err error) {
@@ -62,7 +62,7 @@ func (k *keptAlive) RoundTrip(r *http.Request) (reply *http.Response, err error)
 
 func (k *keptAlive) close() {
 	if k.conn != nil {
-		_ = k.conn.Close() // There is nothing to flush.
+		_ = k.conn.Close() // Nothing is buffered, so an error does not matter.
 		k.conn = nil
 	}
 }
@@ -79,7 +79,8 @@ func (s *operator) client() client {
 // errReply marks a wrong reply, as opposed to a connection that has failed.
 var errReply = errors.New("wrong reply")
 
-// do sends a request for an object, whose content follows from its key.
+// do sends a request for an object, and checks the reply. The content of an object is derived from
+// its key.
 func (c client) do(method, bucket, key string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), wait.Timeout/2)
 	defer cancel()
@@ -89,11 +90,14 @@ func (c client) do(method, bucket, key string) error {
 		q.Body = content
 	}
 	reply, err := q.Send(ctx, c.transport)
-	hasWrongBody := method == http.MethodGet && reply.Body != content
-	if err == nil && (reply.Status/100 != 2 || hasWrongBody) {
-		err = fmt.Errorf("%w to %s %s: %d %.300s", errReply, method, key, reply.Status, reply.Body)
+	if err != nil {
+		return err
 	}
-	return err
+	wrongContent := method == http.MethodGet && reply.Body != content
+	if reply.Status/100 != 2 || wrongContent {
+		return fmt.Errorf("%w to %s %s: %d %.300s", errReply, method, key, reply.Status, reply.Body)
+	}
+	return nil
 }
 
 // upload waits until the client can store an object, and returns its key.
@@ -114,8 +118,8 @@ func (s *operator) checkObjects() {
 	}
 }
 
-// underLoad runs a step while clients write and read, and returns their errors. Some keep their
-// connections, and others make one for each request.
+// underLoad runs a step while clients write and read, and returns the clients' errors. Half of the
+// clients keep their connections open, and the others make a new one for each request.
 func (s *operator) underLoad(step func()) (failures error) {
 	s.Helper()
 	s.checkObjects()
@@ -137,6 +141,8 @@ func (s *operator) underLoad(step func()) (failures error) {
 				key := rand.Text()
 				err := c.do(http.MethodPut, "photos", key)
 				stored := err == nil
+				// Read the object ten times. The pause comes first, so that it also follows an
+				// error.
 				for n := 0; pause.For(ctx, 100*time.Millisecond) == nil && err == nil && n < 10; n++ {
 					err = c.do(http.MethodGet, "photos", key)
 				}

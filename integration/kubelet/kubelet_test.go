@@ -10,8 +10,8 @@ import (
 	"ostor/integration/internal/releases"
 )
 
-// TestPage follows the guide and the reference for Kubernetes. Its scenarios run at once in several
-// namespaces, because each mostly waits.
+// TestPage follows docs/kubernetes.md and docs/reference/helm.md in several scenarios. Each
+// scenario has its own namespace, and they run in parallel because they mostly wait.
 func TestPage(t *testing.T) {
 	if os.Getenv("OSTOR_KUBELET") == "" {
 		t.Skip("needs a kubelet: run `make kubelet`")
@@ -43,7 +43,7 @@ func TestPage(t *testing.T) {
 	}
 }
 
-// firstRelease returns the oldest release whose chart has all the values that the page uses.
+// firstRelease returns the oldest release whose chart has all values that the manual uses.
 func firstRelease(t *testing.T) releases.Release { return releases.Since(t, "0.4.0")[0] }
 
 func lastRelease(t *testing.T) releases.Release {
@@ -51,8 +51,8 @@ func lastRelease(t *testing.T) releases.Release {
 	return all[len(all)-1]
 }
 
-// newPod follows the page with a store of one pod, and at last restores that store's backup as a
-// cluster.
+// newPod follows the manual with a new installation of one pod. At the end it restores the pod's
+// backup as a cluster.
 func newPod(s *operator) {
 	s.install()
 	s.awaitWell()
@@ -92,7 +92,8 @@ func newPod(s *operator) {
 	s.uninstall()
 }
 
-// oldPod upgrades one pod of an old release, ends it in each way, and restores it from a volume.
+// oldPod upgrades one pod of an old release. Then it deletes, kills and loses the pod, and restores
+// the store from a backup on a volume.
 func oldPod(s *operator) {
 	s.declare()
 	s.installOld(firstRelease(s.T))
@@ -122,8 +123,8 @@ func oldPod(s *operator) {
 	s.uninstall()
 }
 
-// newCluster installs a cluster and makes each planned change to it. No client may notice any of
-// them.
+// newCluster takes a new cluster through planned changes, such as upgrades and scaling. No client
+// may notice them.
 func newCluster(s *operator) {
 	s.add("kubernetes.md", "Install", "cluster:")
 	s.add("reference/helm.md", "Keys for pods", "issuer:")
@@ -155,7 +156,8 @@ func newCluster(s *operator) {
 	s.uninstall()
 }
 
-// oldCluster upgrades a cluster of the last release, and restores a CronJob's backup as one pod.
+// oldCluster upgrades a cluster of the last release. Then it makes a backup with the CronJob, and
+// restores that backup as a single pod.
 func oldCluster(s *operator) {
 	s.add("kubernetes.md", "Install", "cluster:")
 	s.declare()
@@ -163,7 +165,8 @@ func oldCluster(s *operator) {
 	s.refuse("--set image.tag=next", "a cluster into one pod")
 	s.backUpToVolume()
 	s.set("backup: {schedule: '@yearly'}")
-	// Only wrong replies count, because old pods may close connections without notice.
+	// Only wrong replies count here, because the pods of the old release may close connections
+	// without notice.
 	if errors.Is(s.underLoad(s.upgrade), errReply) {
 		s.Error("clients have got wrong replies")
 	}
@@ -181,7 +184,8 @@ func oldCluster(s *operator) {
 	s.uninstall()
 }
 
-// accidents kills the pods of a cluster that uses the operator's own CA and volume claim.
+// accidents kills the pods of a cluster in several ways. The cluster uses a certificate authority
+// and a PersistentVolumeClaim that the operator has made.
 func accidents(s *operator) {
 	s.add("kubernetes.md", "Install", "cluster:")
 	s.run("reference/helm.md", "Argo CD and other tools that only render", "openssl")
@@ -196,7 +200,8 @@ func accidents(s *operator) {
 	s.crash()
 	s.loseNode()
 
-	// One pod dies and is replaced. Another pod dies while a scale-down removes both.
+	// One pod dies and is replaced. Then another pod dies while the cluster is scaled down to one
+	// host.
 	s.signaller("ostor-1")("SIGSTOP")
 	s.sh("kubectl delete pod ostor-1 --force && kubectl rollout status statefulset/ostor")
 	s.awaitWell()
@@ -209,7 +214,8 @@ func accidents(s *operator) {
 	s.removeLostHost()
 	s.unnoticed(func() { s.scale(3) })
 
-	// A job from an earlier revision of the chart must not keep the volume claim in use.
+	// It must be possible to delete the claim after an uninstall. Not even the job of an earlier
+	// Helm revision may still use it.
 	s.set("declared: {buckets: [], users: []}")
 	s.upgrade()
 	s.sh("helm uninstall ostor && kubectl delete pvc own")

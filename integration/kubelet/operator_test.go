@@ -21,8 +21,8 @@ import (
 
 var wait = rig.Wait.Every(2 * time.Second)
 
-// operator runs the page's commands. It has a working directory, and a namespace with the security
-// level "restricted".
+// operator is somebody who follows the manual. Each operator has a working directory, and a
+// namespace that enforces the Pod Security level "restricted".
 type operator struct {
 	*testing.T
 	manual    manual
@@ -31,14 +31,14 @@ type operator struct {
 	dir       string
 	env       []string
 	values    map[string]map[string]any // the content of values.yaml
-	stored    []string                  // the keys that were stored in the bucket photos
+	stored    []string                  // the keys of the acknowledged objects in photos
 }
 
 func newOperator(t *testing.T, m manual, namespace string) *operator {
 	t.Helper()
 	s := &operator{T: t, manual: m, namespace: namespace, dir: t.TempDir(), values: map[string]map[string]any{}}
-	// Let the output vary, because the same commands run for one pod and for clusters of several
-	// sizes.
+	// Some figures in the output vary, because the same commands run for one pod and for clusters
+	// of several sizes.
 	s.reader = transcript.NewReader(t, s.typeStep).MayFail("ostor status", "--set image.tag").
 		Vary(`\d+ (?:new pods|of \d+ work|objects)`, `added(?:, \d+ unchanged)?`, `\([\d.]+ \w*B\)`)
 	s.env = append(os.Environ(), "KUBECONFIG="+s.dir+"/kubeconfig")
@@ -46,7 +46,7 @@ func newOperator(t *testing.T, m manual, namespace string) *operator {
 	s.sh(`kubectl create namespace %s && kubectl config set-context --current --namespace %[1]s
 		kubectl label namespace %[1]s pod-security.kubernetes.io/enforce=restricted`, namespace)
 	s.add("kubernetes.md", "Install", "image:")
-	// Ask for few resources, because all namespaces share one small node.
+	// Request few resources, because all namespaces share one small node.
 	s.set("resources: {requests: {cpu: 100m, memory: 128Mi}}")
 	t.Cleanup(func() {
 		if t.Failed() {
@@ -81,27 +81,30 @@ func (s *operator) sh(format string, args ...any) string {
 	return out
 }
 
-// typeStep runs a command of the manual, in the operator's namespace instead of the namespace
-// default.
+// typeStep runs a command of the manual. In its output, it replaces the operator's namespace with
+// "default", which the manual shows.
 func (s *operator) typeStep(step transcript.Step) (string, error) {
 	out, err := s.try(step.Command)
 	s.Logf("%s $ %s\n%s", time.Now().Format(time.TimeOnly), step.Command, out)
 	return strings.ReplaceAll(out, s.namespace, "default"), err
 }
 
-// steps returns the commands of the first block below a heading that contains the given words.
+// steps returns the commands of the first code block that stands below a heading and contains
+// words.
 func (s *operator) steps(page, heading, words string) []transcript.Step {
 	s.Helper()
 	return transcript.Parse(s.manual.find(s.T, page, heading, words).text)
 }
 
-// run runs the block that steps finds, and compares its output with the page's.
+// run runs the commands of the first code block that stands below a heading and contains words. It
+// compares their output with the page.
 func (s *operator) run(page, heading, words string) string {
 	s.Helper()
 	return s.reader.Type(s.steps(page, heading, words)...)
 }
 
-// await repeats commands until they print some words, with any exit code.
+// await runs a script again and again until its output contains words. The exit code does not
+// matter.
 func (s *operator) await(script, words string) (out string) {
 	s.Helper()
 	wait.For(s, words, func() error {
@@ -114,13 +117,14 @@ func (s *operator) await(script, words string) (out string) {
 	return out
 }
 
-// add adds values of the page to values.yaml.
+// add merges a YAML block of the manual into values.yaml. It takes the first block that stands
+// below the heading and contains words.
 func (s *operator) add(page, heading, words string) {
 	s.Helper()
 	s.set(s.manual.find(s.T, page, heading, words).text)
 }
 
-// set merges some YAML into values.yaml. It replaces values at the second level of keys.
+// set merges YAML into values.yaml. Keys of the second level replace their old values as a whole.
 func (s *operator) set(text string) {
 	s.Helper()
 	var changes map[string]map[string]any
@@ -141,7 +145,8 @@ func (s *operator) write(name, text string) {
 	must.Succeed(s, os.WriteFile(filepath.Join(s.dir, name), []byte(text), 0o600))
 }
 
-// signaller returns a function that sends a signal to all processes of the store in a pod.
+// signaller returns a function that sends a signal to all processes in a pod's container ostor. The
+// function still works while the pod is being deleted.
 func (s *operator) signaller(pod string) func(signal string) {
 	s.Helper()
 	id := s.sh(`kubectl get pod %s -o jsonpath='{.status.containerStatuses[?(@.name=="ostor")].containerID}'`, pod)

@@ -9,7 +9,7 @@ import (
 	"ostor/integration/internal/transcript"
 )
 
-// manual has the blocks of code of the pages on Kubernetes.
+// manual has the code blocks of the two pages about Kubernetes.
 type manual []*block
 
 type block struct {
@@ -29,7 +29,8 @@ func readManual(t *testing.T) (m manual) {
 	return m
 }
 
-// find returns the first block below a heading that has some words.
+// find returns the first code block that stands below a heading and contains words, and marks it as
+// used.
 func (m manual) find(t *testing.T, page, heading, words string) *block {
 	t.Helper()
 	i := slices.IndexFunc(m, func(b *block) bool {
@@ -42,9 +43,9 @@ func (m manual) find(t *testing.T, page, heading, words string) *block {
 	return m[i]
 }
 
-// checkAllRan fails for each transcript of the pages that no test has run. Package chart checks
-// their YAML. The command for Rook is not written as a transcript, because running it would need
-// Rook's images.
+// checkAllRan fails the test for each transcript in the manual that no scenario has run. It skips
+// YAML blocks, which package chart checks. The manual's command for Rook is not written as a
+// transcript, because the test would need Rook's images.
 func (m manual) checkAllRan(t *testing.T) {
 	t.Helper()
 	for _, b := range m {

@@ -16,7 +16,7 @@ const (
 	applyLog = "kubectl logs ostor-0 -c apply"
 )
 
-// pods returns a field of each pod of the store.
+// pods returns the values of a JSONPath field for all pods of the store, separated by spaces.
 func (s *operator) pods(field string) string {
 	return s.sh("kubectl get pods -l app.kubernetes.io/name=ostor -o jsonpath={.items[*].%s}", field)
 }
@@ -25,7 +25,8 @@ func (s *operator) podIDs() string { return s.pods("metadata.uid") }
 
 func (s *operator) install() { s.run("kubernetes.md", "Install", "helm install") }
 
-// installOld installs the chart and the image of a release. values.yaml gets the new tag.
+// installOld installs the chart and the image of an earlier release. values.yaml keeps the tag of
+// the current image, so the next upgrade switches to that.
 func (s *operator) installOld(r releases.Release) {
 	s.sh(`helm install ostor %[1]q/contrib/helm/ostor -f values.yaml --set image.tag=%[2]s
 		kubectl rollout status statefulset/ostor
@@ -33,7 +34,8 @@ func (s *operator) installOld(r releases.Release) {
 	s.checkObjects()
 }
 
-// upgrade applies values.yaml, and checks that the commands have waited for each pod.
+// upgrade applies values.yaml with the manual's commands. When they return, every pod must already
+// run the new image.
 func (s *operator) upgrade() {
 	s.run("kubernetes.md", "Change values or upgrade", "-f values.yaml")
 	for image := range strings.FieldsSeq(s.pods("spec.containers[0].image")) {
@@ -43,7 +45,8 @@ func (s *operator) upgrade() {
 	}
 }
 
-// refuse checks that an upgrade fails, and changes nothing.
+// refuse checks that helm upgrade with these flags fails with a message that contains why, and that
+// it changes nothing.
 func (s *operator) refuse(flags, why string) {
 	s.Helper()
 	const state = `kubectl get secrets,configmaps,pvc -o jsonpath={.items[*].metadata.resourceVersion}
@@ -70,8 +73,8 @@ func (s *operator) awaitWell() {
 	s.run("kubernetes.md", "Install", "ostor status")
 }
 
-// checkNoLeaseExpired checks that ostor-0 has got each service by a handover, and never by waiting
-// for a lease to expire.
+// checkNoLeaseExpired checks in the log of ostor-0 that it has taken over only services which their
+// last owner had released. Otherwise a pod has not stopped cleanly.
 func (s *operator) checkNoLeaseExpired() {
 	starts := s.sh("kubectl logs ostor-0 | grep 'starting a service'")
 	if strings.Contains(starts, "released=false") || !strings.Contains(starts, "released=true") {
@@ -79,7 +82,7 @@ func (s *operator) checkNoLeaseExpired() {
 	}
 }
 
-// crash kills the processes of a pod, which the kubelet starts again.
+// crash kills the processes of the pod ostor-0, and waits until the kubelet has restarted them.
 func (s *operator) crash() {
 	s.signaller("ostor-0")("SIGKILL")
 	s.await("kubectl get pod ostor-0 -o jsonpath={..lastState.terminated.exitCode}", "137")
@@ -88,8 +91,8 @@ func (s *operator) crash() {
 	s.checkObjects()
 }
 
-// loseNode imitates the loss of a node: a pod stops responding, and is replaced by one without its
-// local files.
+// loseNode simulates a lost node: it freezes the pod ostor-0, and replaces it by force. The new pod
+// has none of the old pod's local files.
 func (s *operator) loseNode() {
 	s.signaller("ostor-0")("SIGSTOP")
 	s.run("reference/helm.md", "When a pod dies", "--force")
@@ -97,8 +100,8 @@ func (s *operator) loseNode() {
 	s.awaitWell()
 }
 
-// removeLostHost removes ostor-2 with the command that the status advises. That must be the command
-// that the page shows.
+// removeLostHost removes the dead host ostor-2 as the status advises. That advice must be the
+// command that the manual shows.
 func (s *operator) removeLostHost() {
 	s.await(status, "ostor-2 sends no heartbeats")
 	s.await(status, "6 of 6 work")
@@ -127,7 +130,8 @@ func (s *operator) createClaim(name, mode string) {
 		"spec": {"accessModes": [%q], "resources": {"requests": {"storage": "1Gi"}}}}'`, name, mode)
 }
 
-// declare prepares the user web and the bucket photos.
+// declare adds the user web and the bucket photos to values.yaml, and creates the Secret with the
+// user's key.
 func (s *operator) declare() {
 	s.run("kubernetes.md", "Give an application a bucket and a key", "create secret")
 	s.add("kubernetes.md", "Give an application a bucket and a key", "declared:")
@@ -144,7 +148,7 @@ func (s *operator) redeclare() {
 	s.upgrade()
 	c := s.client()
 	for address := range strings.FieldsSeq(s.pods("status.podIP")) {
-		// Ask each gateway by its own address, because each caches access keys for a moment.
+		// Ask each pod, because each gateway caches the old key for a moment.
 		c.url = "http://" + address + ":9000"
 		c.upload(s, "photos")
 	}
