@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// TestAccessLog: a new installation keeps an access log, and an upgrade does not begin one.
+// TestAccessLog checks that a new installation keeps an access log by default, and that an upgrade
+// does not turn one on.
 func TestAccessLog(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
@@ -34,8 +35,11 @@ func TestAccessLog(t *testing.T) {
 		decode(t, out)
 		_, size, _ := strings.Cut(out, "{name: OSTOR_ACCESS_LOG_SIZE, value: ")
 		size, _, _ = strings.Cut(size, "}")
-		if size != tc.size || (size != "" && !strings.Contains(out, "/data/logs/$(POD_NAME)")) {
+		if size != tc.size {
 			t.Errorf("%+v: the size is %q", tc, size)
+		}
+		if size != "" && !strings.Contains(out, "/data/logs/$(POD_NAME)") {
+			t.Errorf("%+v: the pods have no directory of their own for the log", tc)
 		}
 	}
 }

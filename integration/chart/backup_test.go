@@ -12,7 +12,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 )
 
-// workloads returns the templates of the pods that run, by kind and name.
+// workloads returns the pod templates among objects, by kind and name. It leaves out StatefulSets
+// without replicas.
 func workloads(objects []runtime.Object) map[string]*corev1.PodTemplateSpec {
 	all := map[string]*corev1.PodTemplateSpec{}
 	for _, o := range objects {
@@ -32,8 +33,8 @@ func workloads(objects []runtime.Object) map[string]*corev1.PodTemplateSpec {
 	return all
 }
 
-// TestBackupModes checks which pods make the backups in each mode, and that only the pods of the
-// store get S3 requests.
+// TestBackupModes checks which workloads run the backup commands, for several values. It also
+// checks that services send requests only to the pods of the store.
 func TestBackupModes(t *testing.T) {
 	t.Parallel()
 	const (
@@ -48,7 +49,8 @@ func TestBackupModes(t *testing.T) {
 		values string
 		want   []string
 	}{
-		{"backup: null\nrestore: null", nil}, // as after helm upgrade --reuse-values
+		// helm upgrade --reuse-values leaves new values null.
+		{"backup: null\nrestore: null", nil},
 		{toClaim + "}", []string{verify + " beside ostor", "statefulset/ostor" + every}},
 		{toS3 + ", verify: {schedule: ''}}", []string{"statefulset/ostor" + every}},
 		{cluster + toS3 + "}", []string{verify, "deployment/ostor-backup" + every}},
@@ -72,6 +74,8 @@ func TestBackupModes(t *testing.T) {
 	}
 }
 
+// beside returns " beside NAME" if a pod must run on the same node as the pod NAME, and otherwise
+// "".
 func beside(p *corev1.PodTemplateSpec) string {
 	if p.Spec.Affinity == nil {
 		return ""
@@ -80,7 +84,8 @@ func beside(p *corev1.PodTemplateSpec) string {
 	return " beside " + term.LabelSelector.MatchLabels["app.kubernetes.io/name"]
 }
 
-// checkWiring checks the volumes of a pod, and which services select it.
+// checkWiring checks that a pod has a volume for each of its mounts, and that services select the
+// pod only if it belongs to the store.
 func checkWiring(t *testing.T, objects []runtime.Object, name string, p *corev1.PodTemplateSpec) {
 	t.Helper()
 	for _, c := range slices.Concat(p.Spec.InitContainers, p.Spec.Containers) {

@@ -27,7 +27,7 @@ import (
 
 const chartDir = "../../contrib/helm/ostor"
 
-// kinds returns a decoder for all kinds of objects in the manifests. Their types come from
+// kinds returns a strict decoder for all kinds of objects in the manifests. Their types come from
 // k8s.io/api and from the Prometheus operator.
 func kinds(t *testing.T) runtime.Decoder {
 	t.Helper()
@@ -40,19 +40,21 @@ func kinds(t *testing.T) runtime.Decoder {
 	return serializer.NewCodecFactory(all, serializer.EnableStrict).UniversalDeserializer()
 }
 
-// manifests splits a file with several YAML documents.
+// manifests splits a text into its YAML documents, and leaves out the empty ones.
 func manifests(text string) (all []string) {
 	for part := range strings.SplitSeq("\n"+text, "\n---") {
 		var content any
-		// Keep a malformed document, so that decoding it fails later.
-		if yaml.Unmarshal([]byte(part), &content) != nil || content != nil {
+		// Keep a malformed document, so that it fails when it is decoded.
+		malformed := yaml.Unmarshal([]byte(part), &content) != nil
+		if malformed || content != nil {
 			all = append(all, part)
 		}
 	}
 	return all
 }
 
-// helm runs a command of helm on the chart, with values in YAML. It has no cluster and no network.
+// helm runs a command of helm on the chart, with values in YAML. helm has no access to a cluster,
+// and needs no network.
 func helm(t *testing.T, values string, command ...string) (string, error) {
 	t.Helper()
 	dir := os.Getenv("OSTOR_HELM")
@@ -82,7 +84,7 @@ func render(t *testing.T, values string) string {
 	return out
 }
 
-// decode returns the objects of manifests.
+// decode decodes all manifests in a text strictly, and returns their objects.
 func decode(t *testing.T, text string) (all []runtime.Object) {
 	t.Helper()
 	decoder := kinds(t)
@@ -129,8 +131,9 @@ func TestChart(t *testing.T) {
 	}
 }
 
-// TestGuide checks the YAML in docs/kubernetes.md and docs/reference/helm.md: manifests, and values
-// for the chart. Only the types of Rook are unknown here.
+// TestGuide checks the YAML blocks in docs/kubernetes.md and docs/reference/helm.md. A block must
+// be either a valid manifest or valid values for the chart. Only the manifests of Rook are not
+// checked, because the test lacks their types.
 func TestGuide(t *testing.T) {
 	t.Parallel()
 	text := read(t, "../../docs/kubernetes.md") + read(t, "../../docs/reference/helm.md")
@@ -153,7 +156,7 @@ func TestGuide(t *testing.T) {
 	}
 }
 
-// TestSchema checks that helm refuses wrong values.
+// TestSchema checks that the chart's schema refuses wrong values.
 func TestSchema(t *testing.T) {
 	t.Parallel()
 	for _, text := range []string{"cluster: {enable: true}", "cluster: {hosts: 0}", "storage: {size: 100}",
@@ -164,8 +167,8 @@ func TestSchema(t *testing.T) {
 	}
 }
 
-// TestImageTag checks that pods run the tag latest and show the version of the chart, unless the
-// values name a tag.
+// TestImageTag checks the image tag and the version label of the pods. By default, the tag is
+// latest and the label has the version of the chart. A tag in the values replaces both.
 func TestImageTag(t *testing.T) {
 	t.Parallel()
 	var chart struct{ Version string }
@@ -182,8 +185,8 @@ func TestImageTag(t *testing.T) {
 	}
 }
 
-// TestValuesExist checks that each value that a template reads exists. helm would treat a misspelt
-// name as an empty value.
+// TestValuesExist checks that values.yaml defines every value that a template reads. helm would
+// silently treat a misspelt name as empty.
 func TestValuesExist(t *testing.T) {
 	t.Parallel()
 	var values map[string]any

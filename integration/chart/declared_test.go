@@ -8,13 +8,15 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// TestDeclaredModes checks in which pod `ostor apply` runs in each mode, and which secrets it gets.
+// TestDeclaredModes checks which workload runs ostor apply for several values, and which Secrets
+// that workload mounts.
 func TestDeclaredModes(t *testing.T) {
 	t.Parallel()
 	const backup = "backup: {enabled: true, existingClaim: safe}\n"
 	declared := read(t, "testdata/declared.yaml")
 	for values, want := range map[string][]string{
-		"declared: null":                               nil, // as after helm upgrade --reuse-values
+		// helm upgrade --reuse-values leaves new values null.
+		"declared: null":                               nil,
 		"declared: {users: []}":                        nil,
 		"declared: {buckets: [photos]}":                {"statefulset/ostor"},
 		declared + backup:                              {"statefulset/ostor", "2027", "web.s3"},

@@ -6,7 +6,8 @@ import (
 	networkingv1 "k8s.io/api/networking/v1"
 )
 
-// TestIngressAllowsForHeldRequests: the timeouts follow hold-for, unless the user has set them.
+// TestIngressAllowsForHeldRequests checks that the timeouts of the Ingress grow with the setting
+// hold-for, unless the user has set them.
 func TestIngressAllowsForHeldRequests(t *testing.T) {
 	t.Parallel()
 	const prefix = "nginx.ingress.kubernetes.io/proxy-"

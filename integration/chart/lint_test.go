@@ -2,4 +2,5 @@
 
 package chart
 
-import _ "github.com/quasilyte/go-ruleguard/dsl" // the linter needs it in each module, for ../lint_rules.go
+// The linter needs this package in each module, to compile the rules in ../lint_rules.go.
+import _ "github.com/quasilyte/go-ruleguard/dsl"

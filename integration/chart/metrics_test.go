@@ -5,8 +5,7 @@ import (
 	"testing"
 )
 
-// TestOldMetricNames checks that turning the old metric names off reaches the configuration file,
-// although the value is false.
+// TestOldMetricNames checks that a setting with the value false reaches the configuration file.
 func TestOldMetricNames(t *testing.T) {
 	t.Parallel()
 	const want = " old-metric-names: false\n"

@@ -9,7 +9,8 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// TestSignOn follows each file name from the settings to the volume that has the file.
+// TestSignOn checks that each file which the sign-on settings name is really mounted at that path,
+// from the right Secret or ConfigMap.
 func TestSignOn(t *testing.T) {
 	t.Parallel()
 	var files map[string]string
