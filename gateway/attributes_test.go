@@ -1,0 +1,49 @@
+package gateway
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+
+	"ostor/gateway/internal/footprint"
+	"ostor/internal/cluster"
+	"ostor/internal/cluster/clustertest"
+)
+
+// TestEveryAttributeHasAnExample checks that TestGoldenAttributes covers each attribute. Without a
+// golden file, nothing would notice a change of the attribute's stored bytes.
+func TestEveryAttributeHasAnExample(t *testing.T) {
+	t.Parallel()
+	examples := slices.Collect(maps.Values(storedAttributes(t)))
+	for name, id := range clustertest.Attributes(t, "..") {
+		if !slices.ContainsFunc(examples, func(a storedAttribute) bool { return a.id == id }) {
+			t.Errorf("cluster.%s has no golden file: add an example to storedAttributes in gateway/golden_test.go",
+				name)
+		}
+	}
+}
+
+// TestEveryBucketAttributeHasAName checks that the audit log has a name for each setting of a
+// bucket. The log stores a number for a setting without a name. That can't be corrected after a
+// release, because later changes are compared with the stored ones.
+func TestEveryBucketAttributeHasAName(t *testing.T) {
+	t.Parallel()
+	// Only objects have these attributes, except AttrAddressees. Audit logs already have that one
+	// under its number.
+	unnamed := []uint16{cluster.AttrRetention, cluster.AttrLegalHold, cluster.AttrSSE, cluster.AttrReplica,
+		cluster.AttrImported, cluster.AttrBegun, cluster.AttrAddressees, cluster.AttrOrder, cluster.AttrACLStamp,
+		cluster.AttrTagsStamp, cluster.AttrRetentionStamp, cluster.AttrLegalHoldStamp}
+	for name, id := range clustertest.Attributes(t, "..") {
+		if slices.Contains(unnamed, id) {
+			continue
+		}
+		bucket := cluster.Bucket{Attrs: []cluster.Attribute{{ID: id, Value: []byte{1}}}}
+		for spot := range footprint.OfBucket(&bucket) {
+			if strings.HasPrefix(spot.Part, "attribute-") {
+				t.Errorf("the audit log calls cluster.%s %q: add it to bucketParts in "+
+					"gateway/internal/footprint/bucket.go, or to this test if no bucket has it", name, spot.Part)
+			}
+		}
+	}
+}
