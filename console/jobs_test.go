@@ -6,7 +6,6 @@ import (
 	"go/token"
 	"go/types"
 	"io/fs"
-	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -51,8 +50,15 @@ func TestEveryJobHasATitle(t *testing.T) {
 
 	slices.Sort(names)
 	names = slices.Compact(names)
-	if titled := slices.Sorted(maps.Keys(jobTitles)); !slices.Equal(names, titled) {
-		t.Errorf("jobTitles has\n%q\nbut the jobs are\n%q", titled, names)
+	for _, name := range names {
+		if jobTitles[name] == "" {
+			t.Errorf("the job %q has no title: add it to jobTitles in console/jobs.go", name)
+		}
+	}
+	for name := range jobTitles {
+		if !slices.Contains(names, name) {
+			t.Errorf("there is no job %q: remove it from jobTitles in console/jobs.go", name)
+		}
 	}
 }
 
