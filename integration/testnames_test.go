@@ -16,7 +16,7 @@ func TestNamedTests(t *testing.T) {
 	t.Parallel()
 	exists := declaredTests(t)
 	reference := regexp.MustCompile("`([a-z0-9]+\\.Test[A-Z]\\w*)`")
-	for _, page := range []string{"docs/reference/testing.md", "docs/reference/benchmarks.md"} {
+	for _, page := range []string{"CONTRIBUTING.md", "docs/reference/testing.md", "docs/reference/benchmarks.md"} {
 		names := reference.FindAllStringSubmatch(readDocument(t, page), -1)
 		if len(names) == 0 {
 			t.Errorf("%s names no test", page)
