@@ -19,10 +19,10 @@ import (
 	"ostor/integration/internal/transcript"
 )
 
-// large lists the pages of docs/clients whose clients are so large that only `make clients`
+// largeClients lists the pages of docs/clients whose clients are so large that only `make clients`
 // installs them. Each function prepares its client in the directory home, and returns the
 // environment variables that the client needs.
-var large = map[string]func(t *testing.T, home string) []string{
+var largeClients = map[string]func(t *testing.T, home string) []string{
 	"terraform": withTofu, "terraform-buckets": withTofu, "javascript": withNPM, "deltalake": withArrow,
 }
 
@@ -45,7 +45,7 @@ func TestClientPages(t *testing.T) {
 			t.Parallel()
 			home := t.TempDir()
 			var env []string
-			if with := large[name]; with != nil {
+			if with := largeClients[name]; with != nil {
 				env = with(t, home)
 			}
 			page := onServe(t).clientPage(t, name)

@@ -29,8 +29,8 @@ var sizes = []int64{0, 1, 4095, 4096, 4097, 128<<10 + 1, 5 << 20, 100 << 20, lar
 const largest = 1 << 30
 
 const (
-	// listed is the number of keys in the bucket that every client lists.
-	listed = 10000
+	// listedKeys is the number of keys in the bucket that every client lists.
+	listedKeys = 10000
 
 	// treeFiles is the number of small files in the tree that clients sync. They need more than one
 	// page of a listing.
@@ -53,7 +53,7 @@ func clients(t *testing.T, start func(*testing.T) *remote) {
 	}
 	files := makeFiles(t, used)
 	tree := makeTree(t)
-	fill(t, s, "listing", listed)
+	fill(t, s, "listing", listedKeys)
 	all := []struct {
 		name string
 		c    client
@@ -88,8 +88,8 @@ func clients(t *testing.T, start func(*testing.T) *remote) {
 			if got := cl.c.count(t, bucket, ""); got != 0 {
 				t.Errorf("after removing all, the listing shows %d keys", got)
 			}
-			if got := cl.c.count(t, "listing", ""); got != listed {
-				t.Errorf("a bucket of %d keys lists %d", listed, got)
+			if got := cl.c.count(t, "listing", ""); got != listedKeys {
+				t.Errorf("a bucket of %d keys lists %d", listedKeys, got)
 			}
 		})
 	}

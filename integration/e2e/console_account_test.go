@@ -131,7 +131,7 @@ func TestConsoleKeyInThreeClicks(t *testing.T) {
 	if err != nil || made.Before(earliest) || made.After(time.Now()) {
 		t.Errorf("the page says %q (%v)", text, err)
 	}
-	c.usable("new key")
+	c.checkUsable("new key")
 	c.await("navigator.clipboard.writeText = (text) => { window.copied = text }, true")
 	c.press(shown, "[data-client=rclone] textarea + button")
 	if copied := c.await("window.copied"); copied != c.valueOf("[data-client=rclone] textarea") {
@@ -170,8 +170,8 @@ func TestConsoleKeyInThreeClicks(t *testing.T) {
 	// Go back to the address of the page that has shown the secret key.
 	c.await("history.back() || true")
 	c.press("Your keys")
-	c.usable("keys")
-	c.confirmed("Key revoked", "[value=revoke]")
+	c.checkUsable("keys")
+	c.pressAndConfirm("Key revoked", "[value=revoke]")
 	p.fails("InvalidAccessKeyId", p.tryRclone)
 	c.press("does not expire", "[data-open=new-personal-key]", "#new-personal-key summary")
 	c.do("choose a key", chromedp.SendKeys(css("#new-personal-key [name=access-key]"), "ada:laptop"),
@@ -180,12 +180,12 @@ func TestConsoleKeyInThreeClicks(t *testing.T) {
 	p.paste(c)
 	p.succeeds("photos", p.tryAWS)
 	p.succeeds("photos", p.tryRclone)
-	c.check("the keys")
+	c.checkNoProblems("the keys")
 }
 
-// confirmed tests a button that asks for confirmation. It clicks the button and answers no, which
-// must send no request. Then it clicks again, answers yes, and waits for the text want.
-func (c *tab) confirmed(want, button string) {
+// pressAndConfirm tests a button that asks for confirmation. It clicks the button and answers no,
+// which must send no request. Then it clicks again, answers yes, and waits for the text want.
+func (c *tab) pressAndConfirm(want, button string) {
 	c.t.Helper()
 	c.await(`(window.asked = window.sent = 0, window.confirm = () => ++asked > 1,
 		document.addEventListener('hx:request', () => sent++, {once: true}), true)`)
@@ -207,10 +207,10 @@ func TestConsoleUsers(t *testing.T) {
 
 	// Make a policy. The editor must refuse invalid text, and keep it.
 	c.press("What does the policy allow", "nav [href$=policies]", "[data-open=new-policy]", "[value=photos]")
-	c.usable("policies")
+	c.checkUsable("policies")
 	c.press("New policy", "[value=draft]")
 	write("[name=name]", "read-photos")
-	c.usable("editor")
+	c.checkUsable("editor")
 	write("#policy", "x")
 	typed := c.valueOf("#policy")
 	c.press("Line ")
@@ -225,8 +225,8 @@ func TestConsoleUsers(t *testing.T) {
 	c.mu.Unlock()
 	c.press("Policy read-photos created", "[value=create]")
 	c.press("Version 2", "[value=save]")
-	c.usable("policy")
-	c.confirmed("Version deleted", "[value=delete-version]")
+	c.checkUsable("policy")
+	c.pressAndConfirm("Version deleted", "[value=delete-version]")
 
 	// Make a group, and attach the policy.
 	c.press("Create a group", "nav [href$=groups]", "[data-open=new-group]")
@@ -237,7 +237,7 @@ func TestConsoleUsers(t *testing.T) {
 
 	// Make a user with a group, an inline policy and a key. Then take these away again.
 	c.press("Create a user", "nav [href$=users]", "[data-open=new-user]")
-	c.usable("users")
+	c.checkUsable("users")
 	write("[name=name]", "bob"+kb.Enter)
 	c.press("New key of bob")
 	c.press("Attached policies", "a.primary")
@@ -247,18 +247,18 @@ func TestConsoleUsers(t *testing.T) {
 	write("[name=name]", "read-all"+kb.Enter)
 	c.press("Policy saved")
 	c.press("Expires after", "[data-open=new-key]")
-	c.usable("key dialog")
+	c.checkUsable("key dialog")
 	c.press("Read all buckets, until", "button[value=key]")
 	c.press("Attached policies", "a.primary")
-	c.confirmed("Key deactivated", "[value=deactivate]")
-	c.usable("user")
-	c.confirmed("Policy deleted", "[value=delete-inline]")
-	c.confirmed("bob is disabled", "[value=disable]")
+	c.pressAndConfirm("Key deactivated", "[value=deactivate]")
+	c.checkUsable("user")
+	c.pressAndConfirm("Policy deleted", "[value=delete-inline]")
+	c.pressAndConfirm("bob is disabled", "[value=disable]")
 	c.press("Add a user", "[href$=designers]")
-	c.usable("group")
-	c.confirmed("bob removed", "[value=leave]")
-	c.confirmed("Policy detached", "[value=detach]")
-	c.confirmed("Group designers deleted", "[value=delete]")
+	c.checkUsable("group")
+	c.pressAndConfirm("bob removed", "[value=leave]")
+	c.pressAndConfirm("Policy detached", "[value=detach]")
+	c.pressAndConfirm("Group designers deleted", "[value=delete]")
 
 	// Search for the user, and delete the user and the policy.
 	c.press("The account has 1 of", "nav [href$=users]")
@@ -266,8 +266,8 @@ func TestConsoleUsers(t *testing.T) {
 	c.press("No name matches")
 	write("[name=find]", kb.Backspace)
 	c.press("Attached policies", "[href$=bob]")
-	c.confirmed("User bob deleted", "[value=delete]")
+	c.pressAndConfirm("User bob deleted", "[value=delete]")
 	c.press("Versions", "nav [href$=policies]", "[href$=read-photos]")
-	c.confirmed("Policy read-photos deleted", "[value=delete]")
-	c.check("the end")
+	c.pressAndConfirm("Policy read-photos deleted", "[value=delete]")
+	c.checkNoProblems("the end")
 }

@@ -34,13 +34,13 @@ func TestConsoleFileBrowser(t *testing.T) {
 	c.awaitText("#rows tr:last-child .access", "…")
 	c.await("scrollTo(0, document.body.scrollHeight) || true")
 	c.awaitText("#rows tr:last-child .access", "public")
-	c.usable("labels")
+	c.checkUsable("labels")
 
 	// Sort and search.
 	c.open(s.console + "/buckets/website")
 	c.do("largest first", chromedp.Click(css("#sort-Size")))
 	c.awaitNames("docs photos backup.tar.gz Übersicht.md config.json")
-	c.usable("sorted")
+	c.checkUsable("sorted")
 	// The column heading keeps the focus, so Enter reverses the order.
 	c.do("smallest first", chromedp.KeyEvent(kb.Enter))
 	c.awaitNames("docs photos config.json Übersicht.md backup.tar.gz")
@@ -48,41 +48,41 @@ func TestConsoleFileBrowser(t *testing.T) {
 	c.awaitNames("docs/Members.txt Übersicht.md")
 	c.do("sort the results", chromedp.Click(css("#sort-Size")))
 	c.awaitNames("Übersicht.md docs/Members.txt")
-	c.usable("search")
+	c.checkUsable("search")
 
 	// Rename an object. Wait for the next second first, because the dialog for viewing an earlier
 	// time takes only whole seconds.
 	time.Sleep(time.Until(before.Add(time.Second)))
 	c.do("rename", chromedp.Click(css("[data-move='docs/Members.txt']")), chromedp.KeyEvent("Guide"+kb.Enter))
 	c.awaitText("#move [role=alert]", "already has an object")
-	c.usable("rename")
+	c.checkUsable("rename")
 	c.mu.Lock()
 	c.problems = slices.DeleteFunc(c.problems, func(p string) bool { return strings.Contains(p, "status of 409") })
 	c.mu.Unlock()
 	c.do("another name", chromedp.KeyEvent("2"+kb.Enter))
 	c.awaitNames("Guide.txt Guide2.txt")
 	c.do("open it", chromedp.Click(css("#rows .name a")), chromedp.WaitVisible(css(".preview")))
-	c.usable("object")
+	c.checkUsable("object")
 	c.do("rename it there", chromedp.Click(css(".tools [data-move]")), chromedp.KeyEvent("Manual"+kb.Enter))
 	c.awaitNames("Guide2.txt Manual.txt")
 
 	// Move a folder and an object to another bucket, which already has an object of that name.
 	c.open(s.console + "/buckets/website")
 	c.do("select", chromedp.Click(css("[value='photos/']")), chromedp.Click(css("[value='config.json']")))
-	c.usable("selection")
+	c.checkUsable("selection")
 	c.do("move", chromedp.Click(css(".bulk [data-move]")), chromedp.WaitReady(css("option[value=archive-00]")),
 		chromedp.SetValue(css("#move [name=bucket]"), "archive-00"))
-	c.usable("move")
+	c.checkUsable("move")
 	// Delay the later requests of the move until release is called, so that its progress stays on
 	// the page.
 	c.await(`(window.send = fetch, window.held = new Promise((go) => { window.release = go }),
 		window.fetch = (url, o) => o?.body?.has('state') ? held.then(() => send(url, o)) : send(url, o), true)`)
 	c.do("begin", chromedp.Click(css("#move .primary")))
 	c.awaitText(".moving", "of 251 objects moved")
-	c.usable("progress")
+	c.checkUsable("progress")
 	c.await("release() || true")
 	c.awaitText("h1", "1 object could not be moved")
-	c.usable("result")
+	c.checkUsable("result")
 	if n := newSDK(s).count(t, "archive-00", "photos/"); n != 250 {
 		t.Errorf("%d photos have arrived", n)
 	}
@@ -93,18 +93,18 @@ func TestConsoleFileBrowser(t *testing.T) {
 	local := before.In(time.FixedZone("", (5*60+30)*60))
 	c.do("an earlier time", chromedp.Click(css("[data-open=past]")))
 	c.await(fmt.Sprintf("document.querySelector('[name=at]').value = %q", local.Format("2006-01-02T15:04:05")))
-	c.usable("time")
+	c.checkUsable("time")
 	c.do("show it", chromedp.Click(css("#past .primary")))
 	c.awaitText(".notice", local.Format("15:04:05")+" UTC+05:30")
 	c.awaitNames("docs photos backup.tar.gz config.json Übersicht.md")
-	c.usable("past")
+	c.checkUsable("past")
 	c.do("a folder", chromedp.Click(css("#rows .name a")))
 	c.awaitNames("Guide.txt Members.txt")
 	c.do("a file", chromedp.Click(css("#rows .name a")))
 	c.awaitText(".preview", "xxxxx")
 	c.do("up", chromedp.Click(css(".crumbs a:last-child")))
 	c.awaitNames("Guide.txt Members.txt")
-	c.check("the file browser")
+	c.checkNoProblems("the file browser")
 }
 
 // fillForBrowsing makes the buckets and objects that TestConsoleFileBrowser works on.
@@ -148,14 +148,14 @@ func (c *tab) awaitNames(names string) {
 	c.await(fmt.Sprintf("[...document.querySelectorAll('#rows bdi')].map((e) => e.textContent).join(' ') == %q", names))
 }
 
-// usable checks that the open page is accessible, that it fits a phone, and that no text is cut
-// off.
-func (c *tab) usable(where string) {
+// checkUsable checks that the open page is accessible, that it fits a phone, and that no text is
+// cut off.
+func (c *tab) checkUsable(where string) {
 	c.t.Helper()
-	c.accessible(where)
+	c.checkAccessible(where)
 	c.do("a small window", chromedp.EmulateViewport(360, 740))
 	if width := c.await("document.documentElement.scrollWidth"); width != 360.0 {
 		c.t.Errorf("%s has a width of %v", where, width)
 	}
-	c.legible(where)
+	c.checkLegible(where)
 }

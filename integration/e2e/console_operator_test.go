@@ -39,12 +39,12 @@ const cutOff = `(() => {
 	return found;
 })()`
 
-// legible fails the test if a text of the open page is cut off, on a phone or in a large window, in
-// dark or light colours.
-func (c *tab) legible(where string) {
+// checkLegible fails the test if a text of the open page is cut off, on a phone or in a large
+// window, in dark or light colours.
+func (c *tab) checkLegible(where string) {
 	c.t.Helper()
 	for _, scheme := range []string{"dark", "light"} {
-		c.colours(scheme)
+		c.preferColours(scheme)
 		for _, width := range []int64{390, 1280} {
 			c.do("another window", chromedp.EmulateViewport(width, 900))
 			if cut, err := chromedp.Run(c.ctx, chromedp.Evaluate[[]string](cutOff)); err != nil || len(cut) > 0 {
@@ -68,7 +68,7 @@ func TestConsoleOperator(t *testing.T) {
 	open := func(want string, selectors ...string) {
 		t.Helper()
 		c.press(want, selectors...)
-		c.usable(want)
+		c.checkUsable(want)
 	}
 	open("ada@example.com", ".side [href$=accounts]")
 	if names := c.await("document.querySelector('#rows').innerText").(string); strings.Contains(names, "app.user") {
@@ -85,7 +85,7 @@ func TestConsoleOperator(t *testing.T) {
 
 	c.open(s.console + "/buckets/site/settings")
 	open("Rule added", "#anonymous summary", "#anonymous .primary")
-	c.check("the account")
+	c.checkNoProblems("the account")
 	c.open(s.console + "/buckets/site/object?key=index.html")
 	open("Public address")
 
@@ -100,5 +100,5 @@ func TestConsoleOperator(t *testing.T) {
 			t.Errorf("the page lacks %q:\n%s", step.want, text)
 		}
 	}
-	c.usable("the backups")
+	c.checkUsable("the backups")
 }

@@ -163,8 +163,8 @@ func TestConsoleOverflow(t *testing.T) {
 			if page := c.await("document.querySelector('main').dataset.page"); page != v.page {
 				t.Fatalf("%s leads to the page %s: %s", v.path, page, c.await("document.title"))
 			}
-			c.fits(fmt.Sprintf("%02d-%s", i, v.page))
-			c.accessible(v.path)
+			c.checkFits(fmt.Sprintf("%02d-%s", i, v.page))
+			c.checkAccessible(v.path)
 		})
 	}
 }
@@ -331,8 +331,8 @@ const overflowing = `(() => {
 // are just above the breakpoints of the layout, where the layout has the least room.
 var windowWidths = []int64{360, 740, 970, 1160, 1280, 2560}
 
-// fits fails the test if something overflows on the open page.
-func (c *tab) fits(name string) {
+// checkFits fails the test if something overflows on the open page.
+func (c *tab) checkFits(name string) {
 	c.t.Helper()
 	for _, width := range windowWidths {
 		c.do("another window", chromedp.EmulateViewport(width, 800))
@@ -352,15 +352,15 @@ func (c *tab) screenshot(name string) {
 		return
 	}
 	for _, scheme := range []string{"dark", "light"} {
-		c.colours(scheme)
+		c.preferColours(scheme)
 		picture, err := chromedp.Run(c.ctx, chromedp.CaptureScreenshot())
 		must.Succeed(c.t, err)
 		must.Succeed(c.t, os.WriteFile(filepath.Join(dir, name+"-"+scheme+".png"), picture, 0o600))
 	}
 }
 
-// colours makes the browser prefer a colour scheme: "dark" or "light".
-func (c *tab) colours(scheme string) {
+// preferColours makes the browser prefer a colour scheme: "dark" or "light".
+func (c *tab) preferColours(scheme string) {
 	c.t.Helper()
 	_, err := cdp.Call(c.ctx, chromedp.FromContext(c.ctx).Target, emulation.SetEmulatedMedia,
 		emulation.SetEmulatedMediaParams{

@@ -52,10 +52,10 @@ func TestConsoleOverviewAboveTheFold(t *testing.T) {
 				t.Errorf("%d hosts are in view, want %d:\n%s", hosts, test.hosts, text)
 			}
 			for _, scheme := range []string{"dark", "light"} {
-				c.colours(scheme)
-				c.accessible(scheme)
+				c.preferColours(scheme)
+				c.checkAccessible(scheme)
 			}
-			c.check(name)
+			c.checkNoProblems(name)
 		})
 	}
 }

@@ -61,5 +61,5 @@ func TestConsoleParts(t *testing.T) {
 	if kept := c.await("String(window.uploadsBefore === document.querySelector('#uploads'))"); kept != "true" {
 		t.Error("the list of uploads did not outlive the pages")
 	}
-	c.check("the parts")
+	c.checkNoProblems("the parts")
 }

@@ -63,7 +63,7 @@ func TestConsoleClusterSettings(t *testing.T) {
 	c.awaitText("#refusal", `"soon"`)
 	c.await("document.activeElement.value == 'soon'")
 	c.screenshot("settings-refused")
-	c.accessible("a refused value")
+	c.checkAccessible("a refused value")
 
 	enter("20s")
 	c.awaitText("#alerts", "run ostor cluster restart")

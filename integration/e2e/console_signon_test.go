@@ -97,7 +97,7 @@ func signOnJourney(c *tab, home, dir string) {
 	// As a member of the group storage-admins, alice may upload, rename and make keys.
 	folder := home + "/buckets/team?prefix=a%3Bb%20%27c%2F"
 	c.open(folder)
-	c.accessible("the login page")
+	c.checkAccessible("the login page")
 	signOn(`"groups": ["staff", "storage-admins"]`, ".who")
 	if at := c.await("document.readyState == 'complete' && location.href"); at != folder {
 		t.Errorf("the sign-in ends at %v", at)
@@ -138,7 +138,7 @@ func signOnJourney(c *tab, home, dir string) {
 	if works() {
 		t.Error("the link still works after the session")
 	}
-	c.check("the session")
+	c.checkNoProblems("the session")
 
 	// Without the group, alice needs a verified email address, and may only read.
 	signOn(`"email": "alice@example.com", "email_verified": false`, ".problem:not([hidden])")
@@ -176,5 +176,5 @@ func workAsIAMUser(c *tab) {
 	c.do("make a key", chromedp.SendKeys(css("[name=label]"), markup+kb.Enter))
 	c.press("Read team/, until")
 	c.press(markup, "a.primary")
-	c.confirmed("Key revoked", "[value=revoke]")
+	c.pressAndConfirm("Key revoked", "[value=revoke]")
 }

@@ -144,8 +144,8 @@ func (c *tab) await(expression string) any {
 	return value
 }
 
-// check fails the test if the browser has logged a problem since the last check.
-func (c *tab) check(where string) {
+// checkNoProblems fails the test if the browser has logged a problem since the last check.
+func (c *tab) checkNoProblems(where string) {
 	c.t.Helper()
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -155,9 +155,9 @@ func (c *tab) check(where string) {
 	c.problems = nil
 }
 
-// accessible fails the test if the open page breaks one of axe-core's accessibility rules, such as
-// those for screen readers and keyboards.
-func (c *tab) accessible(where string) {
+// checkAccessible fails the test if the open page breaks one of axe-core's accessibility rules,
+// such as those for screen readers and keyboards.
+func (c *tab) checkAccessible(where string) {
 	c.t.Helper()
 	axe, err := os.ReadFile(filepath.Join(installed(c.t, "OSTOR_WEB"), "axe-core/axe.min.js"))
 	if err != nil {
@@ -204,9 +204,9 @@ func TestConsolePages(t *testing.T) {
 		if text := c.open(s.console + path); !strings.Contains(text, want) {
 			t.Errorf("%s has no %q:\n%s", path, want, text)
 		}
-		c.accessible(path)
-		c.legible(path)
-		c.check(path)
+		c.checkAccessible(path)
+		c.checkLegible(path)
+		c.checkNoProblems(path)
 	}
 
 	// The preview of an SVG image must show the image, and must not run its script.
@@ -217,7 +217,7 @@ func TestConsolePages(t *testing.T) {
 	if c.await("[window.stolen || 'no']").([]any)[0] != "no" {
 		t.Error("the script of an image has changed the page")
 	}
-	c.check("an image")
+	c.checkNoProblems("an image")
 
 	// The console must ask for confirmation before it saves a lifecycle rule for the whole bucket.
 	const form = "details:has([value=add-lifecycle]) "
@@ -225,13 +225,13 @@ func TestConsolePages(t *testing.T) {
 		chromedp.Click(css(form+"button")), chromedp.WaitVisible(css(".empty button.danger")))
 	c.open(s.console + "/buckets/pages/settings")
 	c.do("add a rule", ask)
-	c.accessible("the question")
+	c.checkAccessible("the question")
 	c.do("cancel", chromedp.Click(css(".empty a.button")))
 	c.await("document.body.textContent.includes('Objects stay until somebody deletes them.')")
 	c.open(s.console + "/buckets/pages/settings")
 	c.do("confirm", ask, chromedp.Click(css(".empty button.danger")))
 	c.await("document.querySelector('.rule')?.textContent.includes('Delete them after 30 days.')")
-	c.check("the question")
+	c.checkNoProblems("the question")
 }
 
 // TestConsoleLargeUpload uploads 2 GiB through the console, and reloads the page in the middle of
@@ -269,7 +269,7 @@ func TestConsoleLargeUpload(t *testing.T) {
 		c.await(fmt.Sprintf("%s || +(document.querySelector('#uploads progress') || {}).value > %.0f", listed, sent))
 	}
 	c.await(listed)
-	c.check("the upload")
+	c.checkNoProblems("the upload")
 
 	want := sha256.New()
 	got := sha256.New()
@@ -334,8 +334,8 @@ func TestConsoleLargeFolder(t *testing.T) {
 	c.await("document.querySelector('#rows .none') && " + rows + " == 11")
 	c.open(s.console + "/buckets/many?prefix=logs/&sort=-time")
 	c.awaitText("#listing .problem", "only the first batch")
-	c.usable("a batch")
-	c.check("the folder")
+	c.checkUsable("a batch")
+	c.checkNoProblems("the folder")
 
 	c.open(s.console + "/buckets/many")
 	c.do("stop a move", chromedp.Click(css("#rows [data-move]")), chromedp.KeyEvent("moved"+kb.Enter))
@@ -376,7 +376,7 @@ func TestConsoleBack(t *testing.T) {
 	c.await("document.querySelector('h1').textContent == 'This object does not exist'")
 	c.await("history.back() || true")
 	c.await("document.querySelector('.drophint')")
-	c.check("the way back")
+	c.checkNoProblems("the way back")
 }
 
 // TestConsoleForms checks that a form keeps its text when the server refuses it, when the session
@@ -394,7 +394,7 @@ func TestConsoleForms(t *testing.T) {
 		if text := c.await("document.querySelector('" + name + "').value"); text != "taken" {
 			t.Errorf("%s: the form has the name %v", message, text)
 		}
-		c.accessible(message)
+		c.checkAccessible(message)
 	}
 	c.do("type a name", chromedp.Click(css("[data-open=new-bucket]")), chromedp.SendKeys(css(name), "taken"))
 	create("There is already a bucket taken")
@@ -435,7 +435,7 @@ func TestConsoleOnPhone(t *testing.T) {
 		if width := c.await("document.documentElement.scrollWidth"); width != 360.0 {
 			t.Errorf("%s has a width of %v", path, width)
 		}
-		c.accessible(path)
+		c.checkAccessible(path)
 	}
 	c.open(s.console + "/buckets/phone")
 	if height := c.await("document.querySelector('#rows tr').offsetHeight").(float64); height > 100 {

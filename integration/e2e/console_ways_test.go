@@ -80,7 +80,7 @@ func TestConsoleWays(t *testing.T) {
 			if at := c.await("location.href"); at != way.home+"login" {
 				t.Errorf("the journey ends at %v", at)
 			}
-			c.check(way.name)
+			c.checkNoProblems(way.name)
 			if !way.warns {
 				other := c.newTab()
 				other.do("follow the link", chromedp.Navigate(link))
@@ -197,7 +197,7 @@ func TestConsoleFailedUpload(t *testing.T) {
 	c.awaitText("#uploads", "client_max_body_size")
 	c.click(".below a[href$=uploads]")
 	c.do("list it", chromedp.WaitVisible(css(".tools .danger")))
-	c.accessible("unfinished uploads")
+	c.checkAccessible("unfinished uploads")
 	c.choose("Abort")
 	c.await("document.querySelector('#uploads').textContent.includes('Aborted')")
 	if text := c.open(bucket + "/uploads"); !strings.Contains(text, "No unfinished uploads") {

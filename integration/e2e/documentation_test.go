@@ -79,14 +79,14 @@ func TestDocumentation(t *testing.T) {
 	b := openTab(t)
 	for _, name := range []string{"", "reference/s3.html", "clients/aws-cli.html"} {
 		b.open(home + name)
-		b.accessible(name)
+		b.checkAccessible(name)
 	}
 	for question, answer := range questions {
 		if found := b.search(question); !slices.Contains(found[:min(5, len(found))], answer) {
 			t.Errorf("%q finds %q, want %s", question, found, answer)
 		}
 	}
-	b.check("the documentation")
+	b.checkNoProblems("the documentation")
 
 	local, err := filepath.Abs("../../dist/site/index.html")
 	if err != nil {
@@ -96,7 +96,7 @@ func TestDocumentation(t *testing.T) {
 	if found := b.search("docker"); len(found) == 0 {
 		t.Error("the search finds nothing without a server")
 	}
-	b.check("local files")
+	b.checkNoProblems("local files")
 }
 
 // search types a question into the search field of the documentation, and returns the page of each

@@ -71,10 +71,10 @@ func forms(t *testing.T, s *remote) {
 	v4 := func(p string) []string {
 		key := []byte("AWS4" + s.secret)
 		for _, part := range []string{day, "us-east-1", "s3", "aws4_request"} {
-			key = sum256(key, part)
+			key = hmacSHA256(key, part)
 		}
 		return []string{"x-amz-algorithm=AWS4-HMAC-SHA256", "x-amz-credential=" + credential, "x-amz-date=" + stamp,
-			"policy=" + p, "x-amz-signature=" + hex.EncodeToString(sum256(key, p))}
+			"policy=" + p, "x-amz-signature=" + hex.EncodeToString(hmacSHA256(key, p))}
 	}
 	const v4Conditions = `,["starts-with","$x-amz-credential",""],` +
 		`["starts-with","$x-amz-date",""],["starts-with","$x-amz-algorithm",""]`
@@ -134,8 +134,8 @@ func forms(t *testing.T, s *remote) {
 	}
 }
 
-// sum256 returns the HMAC-SHA256 of a text.
-func sum256(key []byte, text string) []byte {
+// hmacSHA256 returns the HMAC-SHA256 of a text.
+func hmacSHA256(key []byte, text string) []byte {
 	h := hmac.New(sha256.New, key)
 	h.Write([]byte(text))
 	return h.Sum(nil)
@@ -164,7 +164,7 @@ func signedURLs(t *testing.T, s *remote) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	text4 := func(u *url.URL, err error) (string, error) {
+	urlText := func(u *url.URL, err error) (string, error) {
 		if err != nil {
 			return "", err
 		}
@@ -176,8 +176,8 @@ func signedURLs(t *testing.T, s *remote) {
 	}
 	for name, put := range map[string]string{
 		"aws-sdk-go-v2":  awsPut.URL,
-		"minio-go SigV4": sure(text4(v4.PresignedPutObject(t.Context(), bucket, key, time.Hour))),
-		"minio-go SigV2": sure(text4(v2.PresignedPutObject(t.Context(), bucket, key, time.Hour))),
+		"minio-go SigV4": sure(urlText(v4.PresignedPutObject(t.Context(), bucket, key, time.Hour))),
+		"minio-go SigV2": sure(urlText(v2.PresignedPutObject(t.Context(), bucket, key, time.Hour))),
 	} {
 		t.Log(name)
 		s.want(t, "200", "", "-T", src, put)
@@ -188,8 +188,8 @@ func signedURLs(t *testing.T, s *remote) {
 	}
 	gets := map[string]string{
 		"aws-sdk-go-v2":  awsGet.URL,
-		"minio-go SigV4": sure(text4(v4.PresignedGetObject(t.Context(), bucket, key, time.Hour, nil))),
-		"minio-go SigV2": sure(text4(v2.PresignedGetObject(t.Context(), bucket, key, time.Hour, nil))),
+		"minio-go SigV4": sure(urlText(v4.PresignedGetObject(t.Context(), bucket, key, time.Hour, nil))),
+		"minio-go SigV2": sure(urlText(v2.PresignedGetObject(t.Context(), bucket, key, time.Hour, nil))),
 		"awscli":         sure(s.aws(t, "s3", "presign", "s3://"+bucket+"/"+key), nil),
 		"s3cmd":          sure(newS3cmd(t, s).run(t, "signurl", "s3://"+bucket+"/"+key, "+3600"), nil),
 		"rclone":         sure(newRclone(t, s).run(t, "link", "--expire", "1h", "o:"+bucket+"/"+key), nil),

@@ -20,18 +20,18 @@ import (
 func TestMigrate(t *testing.T) {
 	t.Parallel()
 	old := onServe(t)
-	now := serve(t)
+	target := serve(t)
 	old.aws(t, "s3", "mb", "s3://photos")
 	old.aws(t, "s3", "cp", "--only-show-errors", "e2e_test.go", "s3://photos/2025/a.go")
 
 	export := zipOf(t, os.DirFS("../../migrate/iam/testdata/2025"))
-	out := harness.Run(t, migration(old, now, "--to", now.endpoint, "--iam", export))
+	out := harness.Run(t, migration(old, target, "--to", target.endpoint, "--iam", export))
 	for _, want := range []string{"service accounts", "both stores have the same"} {
 		if !strings.Contains(out, want) {
 			t.Errorf("the report has no %q:\n%s", want, out)
 		}
 	}
-	app := *now
+	app := *target
 	app.access = "alice"
 	app.secret = "alice-secret-1"
 	if got := app.aws(t, "s3", "ls", "s3://photos/2025/"); !strings.Contains(got, "a.go") {

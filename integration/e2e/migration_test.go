@@ -144,16 +144,17 @@ type move struct {
 // reply.
 func (m *move) ask(method, path, query, body string, headers ...string) (etag, text string) {
 	m.t.Helper()
-	h, text, err := m.insist(method, path, query, body, headers...)
+	h, text, err := m.askWithRetries(method, path, query, body, headers...)
 	if err != nil {
 		m.t.Fatal(err)
 	}
 	return h.Get("Etag"), text
 }
 
-// insist sends a request to the source, and retries it after server errors (5xx). SeaweedFS answers
-// with such errors until it has made the volumes of a bucket.
-func (m *move) insist(method, path, query, body string, headers ...string) (h http.Header, text string, err error) {
+// askWithRetries sends a request to the source, and retries it after server errors (5xx). SeaweedFS
+// answers with such errors until it has made the volumes of a bucket.
+func (m *move) askWithRetries(method, path, query, body string, headers ...string) (
+	h http.Header, text string, err error) {
 	rig.Wait.Every(200 * time.Millisecond).Reached(func() bool {
 		h, text, err = m.request(m.t, m.region, method, path, query, body, headers...)
 		return !errors.Is(err, errServer)
@@ -176,7 +177,7 @@ func (m *move) store(bucket string, keys ...string) {
 		}
 		m.objects[bucket][key] = body
 		puts.Go(func() error {
-			_, _, err := m.insist("PUT", bucket+"/"+key, "", body, "Content-Type: text/x-test")
+			_, _, err := m.askWithRetries("PUT", bucket+"/"+key, "", body, "Content-Type: text/x-test")
 			return err
 		})
 	}
@@ -236,7 +237,8 @@ func (m *move) fill() {
 			if !strings.Contains(m.settings, s.name) {
 				continue
 			}
-			if _, text, err := m.insist("GET", "settings", s.name, ""); err != nil || !strings.Contains(text, s.want) {
+			_, text, err := m.askWithRetries("GET", "settings", s.name, "")
+			if err != nil || !strings.Contains(text, s.want) {
 				m.ask("PUT", "settings", s.name, strings.Replace(s.doc, ">", xmlns, 1))
 				all = false
 			}
@@ -349,8 +351,8 @@ func (m *move) compareObjects() {
 	if !m.versions {
 		return
 	}
-	want := seenOf(t, newSDK(&m.remote), "versions")
-	got := seenOf(t, newSDK(m.to), "versions")
+	want := describeBucket(t, newSDK(&m.remote), "versions")
+	got := describeBucket(t, newSDK(m.to), "versions")
 	// SeaweedFS marks a null version as the latest even if there are newer versions. Correct that.
 	for i := range want {
 		want[i] = strings.Replace(want[i], " null true ", " null false ", 1)

@@ -30,10 +30,10 @@ import (
 
 // startMove starts the two stores of a migration: a real MinIO and an ostor. mc knows the MinIO
 // under the alias "old".
-func startMove(t *testing.T) (old, now *remote) {
+func startMove(t *testing.T) (old, target *remote) {
 	t.Helper()
 	program := minioProgram(t, "minio")
-	now = serve(t)
+	target = serve(t)
 
 	address := harness.FreeAddress(t)
 	old = &remote{endpoint: "http://" + address, access: "minio-root", secret: "minio-secret"}
@@ -47,7 +47,7 @@ func startMove(t *testing.T) (old, now *remote) {
 	}
 	startProgram(t, program, "server", "--quiet", "--address", address, t.TempDir())
 	awaitHealth(t, old.endpoint+"/minio/health/cluster")
-	return old, now
+	return old, target
 }
 
 // runMC runs a command of mc that must succeed.
@@ -59,35 +59,35 @@ func runMC(t *testing.T, args ...string) {
 // TestMinIO copies the buckets of a real MinIO to ostor with `ostor migrate`, and compares what
 // clients see in both stores.
 func TestMinIO(t *testing.T) {
-	old, now := startMove(t)
+	old, target := startMove(t)
 	from := newSDK(old)
 	fillMinIO(t, from)
 
-	if plan := harness.Run(t, migration(old, now, "--dry-run")); !strings.HasSuffix(plan,
+	if plan := harness.Run(t, migration(old, target, "--dry-run")); !strings.HasSuffix(plan,
 		"; 0 things need attention\n") {
 		t.Errorf("the dry run finds what MinIO does not have: %s", plan)
 	}
-	out := harness.Run(t, migration(old, now, "--to", now.endpoint, "--read-back"))
+	out := harness.Run(t, migration(old, target, "--to", target.endpoint, "--read-back"))
 	t.Log(out)
 	if !strings.Contains(out, "both stores have the same") {
 		t.Error("the command reports differences")
 	}
-	to := newSDK(now)
+	to := newSDK(target)
 	for _, b := range []string{"plain", "box", "locked"} {
-		want := seenOf(t, from, b)
-		got := seenOf(t, to, b)
+		want := describeBucket(t, from, b)
+		got := describeBucket(t, to, b)
 		if len(want) == 0 || !slices.Equal(got, want) {
 			t.Errorf("bucket %s: got\n%s\nwant\n%s", b, strings.Join(got, "\n"), strings.Join(want, "\n"))
 		}
 	}
-	again := harness.Run(t, migration(old, now, "--to", now.endpoint))
+	again := harness.Run(t, migration(old, target, "--to", target.endpoint))
 	if !strings.Contains(again, "copied 0 versions") {
 		t.Errorf("the second run copied something: %s", again)
 	}
 
 	// With --follow, the command keeps copying changes. SIGINT makes it compare everything a last
 	// time.
-	follower := harness.Start(t, migration(old, now, "--to", now.endpoint, "--follow"), syscall.SIGTERM)
+	follower := harness.Start(t, migration(old, target, "--to", target.endpoint, "--follow"), syscall.SIGTERM)
 	follower.Ready(t, "ostor has everything", rig.Timeout)
 	for _, key := range []string{"dir0/000", "new"} {
 		if _, err := from.c.PutObject(t.Context(), &awss3.PutObjectInput{Bucket: aws.String("plain"), Key: &key,
@@ -105,8 +105,8 @@ func TestMinIO(t *testing.T) {
 		t.Errorf("after ^C: %v", err)
 	}
 	for _, b := range []string{"plain", "box"} {
-		want := seenOf(t, from, b)
-		got := seenOf(t, to, b)
+		want := describeBucket(t, from, b)
+		got := describeBucket(t, to, b)
 		if !slices.Equal(got, want) {
 			t.Errorf("bucket %s after the last comparison: got\n%s\nwant\n%s", b, strings.Join(got, "\n"),
 				strings.Join(want, "\n"))
@@ -117,7 +117,7 @@ func TestMinIO(t *testing.T) {
 // TestMinIOExtras migrates buckets with features of MinIO that ostor cannot keep unchanged. The
 // command must report each of them, and encrypted objects must stay encrypted.
 func TestMinIOExtras(t *testing.T) {
-	old, now := startMove(t)
+	old, target := startMove(t)
 	mc := func(args string) {
 		t.Helper()
 		runMC(t, strings.Fields(args)...)
@@ -144,10 +144,11 @@ func TestMinIOExtras(t *testing.T) {
 	// read them too.
 	withKey.access = old.access
 	withKey.secret = old.secret
-	for to, want := range map[*remote]types.ServerSideEncryption{now: "AES256", withKey: "aws:kms"} {
+	for to, want := range map[*remote]types.ServerSideEncryption{target: "AES256", withKey: "aws:kms"} {
 		out := harness.Run(t, migration(old, to, "--to", to.endpoint, "--read-back"))
 		for text, isWanted := range map[string]bool{"ExpiredObjectAllVersions": true, "excludes prefixes": true,
-			"excludes folders": true, "both stores have the same": true, "does not have the key finance": to == now} {
+			"excludes folders": true, "both stores have the same": true,
+			"does not have the key finance": to == target} {
 			wantCount := 0
 			if isWanted {
 				wantCount = 1
@@ -256,9 +257,9 @@ func fillMinIO(t *testing.T, s sdk) {
 		Tagging: &types.Tagging{TagSet: []types.Tag{{Key: aws.String("team"), Value: aws.String("x")}}}}))
 }
 
-// seenOf describes a bucket as clients see it, so that two stores can be compared. It returns a
-// line for each version, delete marker and configuration.
-func seenOf(t *testing.T, s sdk, bucket string) (seen []string) {
+// describeBucket describes a bucket as clients see it, so that two stores can be compared. It
+// returns a line for each version, delete marker and configuration.
+func describeBucket(t *testing.T, s sdk, bucket string) (seen []string) {
 	t.Helper()
 	ctx := t.Context()
 	list, err := s.c.ListObjectVersions(ctx, &awss3.ListObjectVersionsInput{Bucket: &bucket})

@@ -116,7 +116,7 @@ func (s *scripted) run(step mcStep) string {
 	if failed != mustFail || !strings.Contains(string(out), step.text) {
 		s.t.Errorf("%s: mc %s: got %v, %s; want %s %s", s.server, step.line, err, out, step.sign, step.text)
 	}
-	return s.essence(queryTime.ReplaceAllString(string(out), ""))
+	return s.normalise(queryTime.ReplaceAllString(string(out), ""))
 }
 
 // assumeAsAtMinIO gets temporary keys with AssumeRole, using the dummy RoleArn from MinIO's manual.

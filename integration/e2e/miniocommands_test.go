@@ -127,9 +127,9 @@ func (w *twin) anonymous(method, path string) (status int, body string) {
 var incidental = regexp.MustCompile(
 	`(?m)\d{4}-\d\d-\d\d \d\d:\d\d:\d\d \S+|[0-9a-f-]{32,36}|^[┌│├└].*[┐│┤┘]$|^Checksum.*`)
 
-// essence normalises the output of mc, so that it can be compared between servers. It removes what
-// is incidental, and sorts the lines.
-func (w *twin) essence(out string) string {
+// normalise makes the output of mc comparable between servers. It removes what the pattern
+// incidental matches, and sorts the lines.
+func (w *twin) normalise(out string) string {
 	out = strings.NewReplacer(w.Dir, "", w.Address, "").Replace(incidental.ReplaceAllString(out, ""))
 	return strings.TrimSpace(strings.Join(slices.Sorted(strings.SplitSeq(out, "\n")), "\n"))
 }
@@ -148,9 +148,9 @@ func TestMinIOCommands(t *testing.T) {
 		}
 		line, shows, _ := strings.Cut(line, " => ")
 		line, refusal, refused := strings.Cut(line, " !> ")
-		want := theirs.essence(harness.RunCombined(t, theirs.mc(line)))
+		want := theirs.normalise(harness.RunCombined(t, theirs.mc(line)))
 		out, err := ours.mc(line).CombinedOutput()
-		got := ours.essence(string(out))
+		got := ours.normalise(string(out))
 		asExpected := err == nil && got == want
 		if refused {
 			asExpected = err != nil

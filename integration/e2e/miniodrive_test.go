@@ -238,7 +238,7 @@ func (w *twin) answers(keys []string) (all []string) {
 			all = append(all, describeVersion(t, c, b.Name, &v))
 		}
 		if slices.Contains([]string{"plain", "box", "locked", "local"}, *b.Name) {
-			all = append(all, seenOf(t, sdk{c: c}, *b.Name)...)
+			all = append(all, describeBucket(t, sdk{c: c}, *b.Name)...)
 		}
 	}
 	for _, path := range []string{"/plain/dir0/000", "/plain/dir1/001", "/services"} {

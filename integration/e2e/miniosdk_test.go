@@ -78,9 +78,9 @@ type sdkResult struct {
 	Result any // maps, slices and values, as encoding/json decodes them
 }
 
-// ofOneServer matches the paths of fields that always differ between two servers, because they name
-// a server, a user or a time.
-var ofOneServer = regexp.MustCompile(`(?i)\.(owner|initiator|grant|location|bucketarn|bucketregion|date|` +
+// serverSpecific matches the paths of fields that always differ between two servers, because they
+// name a server, a user or a time.
+var serverSpecific = regexp.MustCompile(`(?i)\.(owner|initiator|grant|location|bucketarn|bucketregion|date|` +
 	`last-?modified|modtime|creationdate|initiated|headers|server|vary|x-amz-(request-id|id-2)|` +
 	`x-(ratelimit|xss|content-type)[^.]*|strict-transport-security|eventtime|sequencer|responseelements|` +
 	`requestparameters|useridentity|owneridentity|source)(\.|$)`)
@@ -128,7 +128,7 @@ func flatten(to map[string]string, path string, v any) {
 		if isID && text != "null" && text != "" {
 			text = "an id"
 		}
-		if v != nil && text != "" && !ofOneServer.MatchString(path) {
+		if v != nil && text != "" && !serverSpecific.MatchString(path) {
 			to[path] = text
 		}
 	}
@@ -178,19 +178,19 @@ func (g *goCalls) call(label string, args ...any) any {
 		}
 	}
 	if m.Type().IsVariadic() && len(args) >= m.Type().NumIn() {
-		panic("pass the last arguments of " + name + " with note")
+		panic("pass the last arguments of " + name + " with record")
 	}
 	out := m.Call(in)
 	values := make([]any, len(out))
 	for i := range out {
 		values[i] = out[i].Interface()
 	}
-	g.note(label, values...)
+	g.record(label, values...)
 	return values[0]
 }
 
-// note records the results of a call. If the call has failed, it records only the error code.
-func (g *goCalls) note(label string, values ...any) {
+// record adds the results of a call to g.results. Of a failed call it keeps only the error code.
+func (g *goCalls) record(label string, values ...any) {
 	name, _, _ := strings.Cut(label, " ")
 	g.called[name] = true
 	var result any
@@ -256,7 +256,7 @@ func (g *goCalls) fetch(label, method string, u *url.URL, h http.Header, body io
 	reply, err := testhttp.Client.Do(r)
 	must.Succeed(g.t, err)
 	defer reply.Body.Close()
-	g.note(label, reply.StatusCode, reply.Body)
+	g.record(label, reply.StatusCode, reply.Body)
 }
 
 // onlyInClient lists the methods of minio-go that send no request, so that the test need not call
@@ -326,7 +326,7 @@ func (g *goCalls) buckets() {
 	g.call("SetBucketLifecycle", "box", &ilm.Configuration{Rules: []ilm.Rule{week}})
 	g.call("GetBucketLifecycle", "box")
 	conf, _, err := g.core.GetBucketLifecycleWithInfo(g.t.Context(), "box")
-	g.note("GetBucketLifecycleWithInfo", conf, err)
+	g.record("GetBucketLifecycleWithInfo", conf, err)
 	g.call("SetBucketLifecycle none", "box", ilm.NewConfiguration())
 
 	queue := notification.NewConfig(notification.NewArn("minio", "sqs", "", "none", "webhook"))
@@ -378,7 +378,7 @@ func (g *goCalls) objects(dir string) {
 	must.Succeed(g.t, part.SetRange(2, 4))
 	g.call("GetObject range", "box", "dir/a.csv", part)
 	body, info, _, err := g.core.GetObject(g.t.Context(), "box", "file", minio.GetObjectOptions{})
-	g.note("Core.GetObject", body, info, err)
+	g.record("Core.GetObject", body, info, err)
 	g.call("StatObject", "box", "dir/a.csv", minio.StatObjectOptions{Checksum: true})
 	g.call("StatObject folder", "box", "dir/")
 	g.call("GetObjectACL", "box", "file")
@@ -391,7 +391,7 @@ func (g *goCalls) objects(dir string) {
 		minio.CopySrcOptions{Bucket: "box", Object: "file"})
 	g.call("Core.CopyObject", "box", "file", "box", "copy")
 	joined, err := g.core.ComposeObject(g.t.Context(), minio.CopyDestOptions{Bucket: "box", Object: "both"}, from, from)
-	g.note("ComposeObject", joined, err)
+	g.record("ComposeObject", joined, err)
 	for _, c := range []struct {
 		label string
 		o     minio.ListObjectsOptions
@@ -440,7 +440,7 @@ func (g *goCalls) listen(name string, begin func(ctx context.Context, prefix str
 	for e := range events {
 		must.Succeed(g.t, e.Err)
 		if e.Records[0].S3.Object.Key == name {
-			g.note(name, e.Records)
+			g.record(name, e.Records)
 			return
 		}
 	}
@@ -484,7 +484,7 @@ func (g *goCalls) links() {
 func (g *goCalls) uploads() {
 	begin := func() string {
 		id, err := g.core.NewMultipartUpload(g.t.Context(), "box", "up", minio.PutObjectOptions{})
-		g.note("Core.NewMultipartUpload", id != "", err)
+		g.record("Core.NewMultipartUpload", id != "", err)
 		return id
 	}
 	id := begin()

@@ -71,18 +71,19 @@ var sharingPolicies = map[string][]string{
 // requests must have the same outcome in ostor as in a real MinIO. The test covers each way in
 // which ostor translates a policy of MinIO: imports, users, service accounts and sessions.
 func TestMinIOSequences(t *testing.T) {
-	old, now := startMove(t)
-	t.Setenv("MC_HOST_now", strings.Replace(now.endpoint, "//", "//"+now.access+":"+url.QueryEscape(now.secret)+"@", 1))
+	old, target := startMove(t)
+	userInfo := target.access + ":" + url.QueryEscape(target.secret)
+	t.Setenv("MC_HOST_target", strings.Replace(target.endpoint, "//", "//"+userInfo+"@", 1))
 	fillForUsers(t, newSDK(old))
 	imported := maps.Clone(sharingPolicies)
 	delete(imported, "excepted") // MinIO cannot export NotAction.
 	users := addUserForEachPolicy(t, old, imported)
 	export := filepath.Join(t.TempDir(), "old-iam-info.zip")
 	runMC(t, "admin", "cluster", "iam", "export", "old", "--output", export)
-	harness.Run(t, migration(old, now, "--to", now.endpoint, "--iam", export))
+	harness.Run(t, migration(old, target, "--to", target.endpoint, "--iam", export))
 
 	keys := map[*remote]map[string]harness.Keys{}
-	for alias, s := range map[string]*remote{"old": old, "now": now} {
+	for alias, s := range map[string]*remote{"old": old, "target": target} {
 		keys[s] = addSharingKeys(t, alias, s)
 		for _, name := range users {
 			keys[s]["imported "+name] = harness.Keys{AccessKey: name, SecretKey: secretOf(name)}
@@ -102,7 +103,7 @@ func TestMinIOSequences(t *testing.T) {
 				return o
 			}
 			want := play(old)
-			got := play(now)
+			got := play(target)
 			// MinIO reports success for some ACLs that it ignores. ostor may refuse these.
 			if strings.Contains(attempt, "?acl") && !got.attempt {
 				want.attempt = false
@@ -209,7 +210,7 @@ func postPublicForm(t *testing.T, s *remote, keys harness.Keys, path string) boo
 // TestMinIOBucketPolicies migrates buckets with policies. An anonymous client may do no more in
 // ostor than in MinIO, and must still have the right that the policy was made for.
 func TestMinIOBucketPolicies(t *testing.T) {
-	old, now := startMove(t)
+	old, target := startMove(t)
 	const download, upload = "GET /B/key", "PUT /B/new"
 	// Each bucket has a request that must work, followed by the statements of its policy. B stands
 	// for the name of the bucket.
@@ -236,7 +237,7 @@ func TestMinIOBucketPolicies(t *testing.T) {
 			}
 		}
 	}
-	harness.Run(t, migration(old, now, "--to", now.endpoint))
+	harness.Run(t, migration(old, target, "--to", target.endpoint))
 	for name, b := range buckets {
 		for i, r := range []string{b[0], upload + publicRead, "GET /B/new", "GET /B", download, "GET /B?acl",
 			download + "?versionId=$V", download + "?acl", "PUT /B/key?acl" + publicRead, download,
@@ -244,7 +245,7 @@ func TestMinIOBucketPolicies(t *testing.T) {
 			"DELETE /B/key?versionId=$V"} {
 			r = strings.NewReplacer("/B", "/"+name, "$V", versions[name]).Replace(r)
 			want := succeeds(t, old, harness.Keys{}, r)
-			got := succeeds(t, now, harness.Keys{}, r)
+			got := succeeds(t, target, harness.Keys{}, r)
 			gained := got && !want
 			lostPurpose := i == 0 && !got // The first request is what the policy was made for.
 			if gained || lostPurpose {

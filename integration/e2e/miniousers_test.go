@@ -184,19 +184,19 @@ func isStricter(request, key string) bool {
 // sends the same requests to both stores. Nobody may gain a right, and only the rights in the table
 // stricter may be lost.
 func TestMinIOUsers(t *testing.T) {
-	old, now := startMove(t)
+	old, target := startMove(t)
 	version := fillForUsers(t, newSDK(old))
 	keys := addMinIOUsers(t, old)
 	export := filepath.Join(t.TempDir(), "old-iam-info.zip")
 	runMC(t, "admin", "cluster", "iam", "export", "old", "--output", export)
-	t.Log(harness.Run(t, migration(old, now, "--to", now.endpoint, "--iam", export)))
+	t.Log(harness.Run(t, migration(old, target, "--to", target.endpoint, "--iam", export)))
 
 	allowed := 0
 	for _, key := range keys {
 		for _, r := range minioRequests {
 			request := strings.ReplaceAll(r, "$V", version)
 			before := mayDo(t, old, key, request)
-			after := mayDo(t, now, key, request)
+			after := mayDo(t, target, key, request)
 			// This is the only right that a user may gain: in ostor, whoever may replace a CORS
 			// configuration may also delete it.
 			if key == "put-all" && r == "DELETE /box?cors" {

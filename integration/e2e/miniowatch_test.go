@@ -55,7 +55,7 @@ func TestMinIOWatch(t *testing.T) {
 				}
 				if !strings.Contains(line, "mark-") && !strings.Contains(line, "ObjectAccessed") {
 					must.Succeed(t, json.Unmarshal([]byte(line), &e))
-					all = append(all, w.essence(fmt.Sprint(e.Events)))
+					all = append(all, w.normalise(fmt.Sprint(e.Events)))
 				}
 			}
 		}
@@ -84,10 +84,10 @@ func TestMinIOMirror(t *testing.T) {
 	w.aliases = []string{"MC_HOST_from=" + gateway.url(), "MC_HOST_to=" + to.url()}
 	awaitCopy := func() {
 		t.Helper()
-		want := w.essence(harness.Run(t, w.mc("ls --recursive s")))
+		want := w.normalise(harness.Run(t, w.mc("ls --recursive s")))
 		rig.Wait.Until(t, "a copy of "+want, func() bool {
 			got, _ := harness.Output(to.mc("ls --recursive s"))
-			return to.essence(got) == want
+			return to.normalise(got) == want
 		})
 	}
 	w.do("mb s/box", "cp src/a.txt s/box/before")

@@ -254,15 +254,15 @@ func (p *prometheus) recordedNames() (all []query) {
 		p.t.Fatal(err)
 	}
 	for _, m := range regexp.MustCompile(`record: (\S+)`).FindAllStringSubmatch(string(b), -1) {
-		if !slices.Contains(unknown, m[1]) {
+		if !slices.Contains(absentMetrics, m[1]) {
 			all = append(all, query{from: "ostor.rules.yml", text: m[1]})
 		}
 	}
 	return all
 }
 
-// unknown lists the metrics that alerts use, but that the host of this test does not export.
-var unknown = []string{
+// absentMetrics lists the metrics that alerts use, but that the host of this test does not export.
+var absentMetrics = []string{
 	// The host has no certificates.
 	"ostor_certificate_end_seconds",
 	"ostor_certificate_lifetime_seconds",
@@ -299,7 +299,7 @@ func (p *prometheus) checkAlerts() {
 				p.t.Errorf("alert %s is %s: %s", r.Name, r.Health, r.LastError)
 			}
 			for _, name := range metric.FindAllString(strings.ReplaceAll(r.Query, "(ns|os)", "ns"), -1) {
-				if !slices.Contains(names, name) && !slices.Contains(unknown, name) {
+				if !slices.Contains(names, name) && !slices.Contains(absentMetrics, name) {
 					p.t.Errorf("alert %s: there is no metric %s", r.Name, name)
 				}
 			}

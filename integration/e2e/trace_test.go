@@ -149,7 +149,7 @@ func TestTraceRights(t *testing.T) {
 	s := onServe(t)
 	ada := s.customer(t, "ada@example.com")
 	bob := s.customer(t, "bob@example.com")
-	member := func(name, statement string) *remote {
+	iamUser := func(name, statement string) *remote {
 		ada.aws(t, "iam", "create-user", "--user-name", name)
 		ada.aws(t, "iam", "put-user-policy", "--user-name", name, "--policy-name", "rules", "--policy-document",
 			`{"Version":"2012-10-17","Statement":[{"Sid":"NoInvoices","Effect":"Deny","Action":"s3:*",`+
@@ -163,9 +163,9 @@ func TestTraceRights(t *testing.T) {
 		own.secret = made.AccessKey.SecretAccessKey
 		return &own
 	}
-	web := member("web", `{"Effect":"Allow","Action":"s3:*","Resource":"*"}`)
-	deputy := member("deputy", `{"Effect":"Allow","Action":"*","Resource":"*"}`)
-	blind := member("blind", `{"Effect":"Deny","NotAction":"s3:*","Resource":"*"}`)
+	web := iamUser("web", `{"Effect":"Allow","Action":"s3:*","Resource":"*"}`)
+	deputy := iamUser("deputy", `{"Effect":"Allow","Action":"*","Resource":"*"}`)
+	blind := iamUser("blind", `{"Effect":"Deny","NotAction":"s3:*","Resource":"*"}`)
 	ada.send(t, "PUT", "/invoices", "")
 
 	// Make callers whose credentials are wrong in different ways.
@@ -293,13 +293,13 @@ func TestConsoleRequests(t *testing.T) {
 		return strings.Contains(text, "photos/beach.jpg") && strings.Contains(text, "median")
 	})
 	c.press("Resume", ".tools a.button")
-	c.usable("the paused requests")
+	c.checkUsable("the paused requests")
 	c.press("is refused, because", ".tabs [href*=failed]")
 	c.do("filter", chromedp.SendKeys(css("[name=id]"), id))
 	c.press(ada.access, ".filters button")
 	c.awaitText("#requests", "private/<img src=x>")
-	c.usable("one request")
-	c.check("the requests")
+	c.checkUsable("one request")
+	c.checkNoProblems("the requests")
 
 	own := openConsole(t, ada)
 	text := own.open(ada.console + "/requests?view=failed")

@@ -165,8 +165,8 @@ func (s *operator) underLoad(step func()) (failures error) {
 	return failures
 }
 
-// unnoticed runs a step during which no client may get any error.
-func (s *operator) unnoticed(step func()) {
+// withoutClientErrors runs a step during which no client may get any error.
+func (s *operator) withoutClientErrors(step func()) {
 	s.Helper()
 	if s.underLoad(step) != nil {
 		s.Error("clients have got errors")

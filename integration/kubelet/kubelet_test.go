@@ -26,15 +26,15 @@ func TestPage(t *testing.T) {
 	s.sh("docker push ostor registry.example.com/ostor:next")
 	s.sh("kubectl create serviceaccount web")
 
-	stories := map[string]func(*operator){"new-pod": newPod, "old-pod": oldPod, "new-cluster": newCluster,
+	scenarios := map[string]func(*operator){"new-pod": newPod, "old-pod": oldPod, "new-cluster": newCluster,
 		"old-cluster": oldCluster, "accidents": accidents}
 	var played atomic.Int64
 	t.Cleanup(func() {
-		if int(played.Load()) == len(stories) {
+		if int(played.Load()) == len(scenarios) {
 			p.checkAllRan(t)
 		}
 	})
-	for name, play := range stories {
+	for name, play := range scenarios {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			play(newOperator(t, p, name))
@@ -141,7 +141,7 @@ func newCluster(s *operator) {
 	s.run("kubernetes.md", "Give an application a bucket and a key", "logs ostor-0")
 	s.exchangeToken()
 	s.restoreBucket("deployment/ostor-backup")
-	s.unnoticed(func() {
+	s.withoutClientErrors(func() {
 		s.run("reference/helm.md", "Upgrades that the chart refuses", "FAILED")
 		s.set("image: {tag: next}")
 		s.upgrade()
@@ -171,7 +171,7 @@ func oldCluster(s *operator) {
 		s.Error("clients have got wrong replies")
 	}
 	s.redeclare()
-	s.unnoticed(func() {
+	s.withoutClientErrors(func() {
 		s.run("reference/helm.md", "Scale a cluster", "delete pod")
 		s.run("reference/helm.md", "Scale a cluster", "add-services")
 		s.await(status, "7 of 7 work")
@@ -212,7 +212,7 @@ func accidents(s *operator) {
 	signal("SIGKILL")
 	s.sh("kubectl wait --for=delete pod/ostor-1 pod/ostor-2 --timeout=4m")
 	s.removeLostHost()
-	s.unnoticed(func() { s.scale(3) })
+	s.withoutClientErrors(func() { s.scale(3) })
 
 	// It must be possible to delete the claim after an uninstall. Not even the job of an earlier
 	// Helm revision may still use it.

@@ -20,8 +20,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// adoption is the time within which the manual promises that all gateways apply a change.
-const adoption = 5 * time.Second
+// propagationTime is the time within which the manual promises that all gateways apply a change.
+const propagationTime = 5 * time.Second
 
 // TestAccountGuides follows the guides for accounts, for the console, and for the features of
 // buckets that need the operator.
@@ -70,7 +70,7 @@ func typeAndCheck(r *transcript.Reader, transcripts [][]transcript.Step) {
 	changed := false
 	for _, step := range slices.Concat(transcripts...) {
 		if changed && step.Prompt == "$" {
-			time.Sleep(adoption)
+			time.Sleep(propagationTime)
 		}
 		r.Type(step)
 		changed = step.Prompt == "#"
@@ -91,7 +91,7 @@ func followReplication(m *machine, r *transcript.Reader) {
 	other := m.newBucketOwner("other@example.com", "photos-copy")
 	r.Type(transcript.Step{Prompt: "$", Command: "echo old | aws s3 cp - s3://photos/old.txt"})
 	m.Run("ostor ctl put-settings ostor.local_replication.enabled=1")
-	time.Sleep(adoption)
+	time.Sleep(propagationTime)
 	r.Fill("https://s3.example.com", "http://127.0.0.1:9000").Fill("OTHER_ACCESS_KEY", other.AccessKey).
 		Fill("OTHER_SECRET_KEY", other.SecretKey)
 	r.Follow("replication.md", "Name the destination")

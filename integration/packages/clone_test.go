@@ -14,9 +14,9 @@ import (
 	"ostor/integration/internal/harness"
 )
 
-// printed matches what a new store prints on a terminal. Its groups are the S3 address, the
+// startBanner matches what a new store prints on a terminal. Its groups are the S3 address, the
 // console's URL, the access key and the secret key.
-var printed = regexp.MustCompile(`(?s)endpoint +http://(\S+)\s+console +(\S+)\s+access key +(\S+)\s+secret key +(\S+)`)
+var startBanner = regexp.MustCompile(`(?s)endpoint +http://(\S+)\s+console +(\S+)\s+access key +(\S+)\s+secret key +(\S+)`)
 
 // TestClone runs the first commands of README.md on a terminal, and uses the store that they start.
 // The Go toolchain and the modules are already installed, and Go's cache has what `make
@@ -49,7 +49,7 @@ func TestClone(t *testing.T) {
 	var m []string
 	await(t, "the keys on the screen", func() (string, bool) {
 		text, _ := os.ReadFile(screen)
-		m = printed.FindStringSubmatch(string(text))
+		m = startBanner.FindStringSubmatch(string(text))
 		return string(text), m != nil
 	})
 	u := user{t, http.DefaultTransport, m[1], keys{m[3], m[4]}}

@@ -15,8 +15,8 @@ func TestClusterChecks(t *testing.T) {
 	begin(t)
 	s := newFleet(t, 2)
 	one, two := s.hosts[0], s.hosts[1]
-	const traces = "find /etc/ostor /etc/systemd/system /var/lib -path '*ostor*' | sort"
-	before := one.Run(traces)
+	const listFiles = "find /etc/ostor /etc/systemd/system /var/lib -path '*ostor*' | sort"
+	before := one.Run(listFiles)
 	one.Refuses("ostor cluster create /mnt/ostor", "is on the root file system")
 	one.Refuses("ostor cluster create /mnt/cluster/typo/ostor", "mount the cluster file system")
 	one.Refuses("ostor cluster create /opt/ostor --new", "ReadWritePaths")
@@ -30,7 +30,7 @@ func TestClusterChecks(t *testing.T) {
 	one.Link.IP("address add 192.168.7.1/24 dev eth0")
 	one.Refuses(createCommand, "several networks: 10.0.0.1 on eth0, 192.168.7.1 on eth0")
 	contains(t, one.Run(`printf 'x\n2\n' | script -qec '`+createCommand+` --dry-run' /dev/null`), "192.168.7.1:9000")
-	if after := one.Run(traces + "; ls -A /mnt/cluster"); after != before {
+	if after := one.Run(listFiles + "; ls -A /mnt/cluster"); after != before {
 		t.Fatalf("refusals and a dry run have left files:\n%s", after)
 	}
 	// create must cope with a first configuration file that a kill has left incomplete, and with a
@@ -46,7 +46,7 @@ func TestClusterChecks(t *testing.T) {
 	two.Refuses(joinCommand, "give this host the setting cluster-key")
 	two.Run(makeKey, "rm -r /var/lib/ostor")
 
-	before = two.Run(traces)
+	before = two.Run(listFiles)
 	// A second network must not confuse join, which knows the network of the cluster.
 	two.Link.IP("address add 172.16.0.2/24 dev eth0")
 	two.Refuses(createCommand, "run: "+joinCommand)
@@ -77,7 +77,7 @@ func TestClusterChecks(t *testing.T) {
 		rules("delete")
 	}
 	contains(t, two.Run(joinCommand+" --dry-run"), "address   10.0.0.2 on eth0")
-	if after := two.Run(traces + "; find /mnt/cluster -maxdepth 3 -name '._*' -o -name 'proof*'"); after != before {
+	if after := two.Run(listFiles + "; find /mnt/cluster -maxdepth 3 -name '._*' -o -name 'proof*'"); after != before {
 		t.Fatalf("refusals and a dry run have left files:\n%s", after)
 	}
 	two.Append("/var/lib/ostor/local/host-id", one.Run("cat /var/lib/ostor/local/host-id"))

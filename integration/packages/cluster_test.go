@@ -61,16 +61,16 @@ func TestCluster(t *testing.T) {
 	}
 }
 
-// copies matches the flag --vstorage-attr, which the manual says to leave out on file systems
-// without such attributes.
-var copies = regexp.MustCompile(` --vstorage-attr \S+`)
+// attributeFlag matches the flag --vstorage-attr, which the manual says to leave out on file
+// systems without such attributes.
+var attributeFlag = regexp.MustCompile(` --vstorage-attr \S+`)
 
 // stepsByHand returns the manual's commands that set up a cluster by hand, except those for nginx.
 func stepsByHand(t *testing.T) []transcript.Step {
 	t.Helper()
 	all := referenceSteps(t, "reference/cluster-by-hand.md", "Set up a cluster by hand")
 	for i := range all {
-		all[i].Command = copies.ReplaceAllString(all[i].Command, "")
+		all[i].Command = attributeFlag.ReplaceAllString(all[i].Command, "")
 	}
 	return slices.DeleteFunc(all, func(s transcript.Step) bool { return strings.Contains(s.Command, "nginx") })
 }

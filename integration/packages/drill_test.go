@@ -35,8 +35,9 @@ type drill struct {
 	// objects has the keys of the objects in the bucket photos.
 	objects []string
 
-	// own has pairs of a placeholder in the manual and the value that replaces it in commands.
-	own []string
+	// replacements has pairs of a placeholder in the manual and the value that replaces it in
+	// commands.
+	replacements []string
 }
 
 // newDrill sets up a store with some objects. With one host it uses ostor.service, and with more
@@ -96,7 +97,7 @@ func (d *drill) sh(want int, lines ...string) string {
 	d.Helper()
 	variables := strings.Join(commands(d.T, repairReference, "Repair reference"), "\n")
 	variables = strings.ReplaceAll(variables, clusterStore, d.dir)
-	script := strings.NewReplacer(d.own...).Replace(strings.Join(lines, "\n"))
+	script := strings.NewReplacer(d.replacements...).Replace(strings.Join(lines, "\n"))
 	out, err := d.hosts[0].Try(variables + "\n" + script)
 	if harness.ExitCode(err) != want {
 		d.Fatalf("%s: %v, want exit code %d\n%s", script, err, want, out)

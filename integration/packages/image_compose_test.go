@@ -187,9 +187,9 @@ func TestImageForMinIOAsAnyUser(t *testing.T) {
 	certs := e.dir + "/certs"
 	must.Succeed(t, os.Mkdir(certs, 0o700))
 	must.Succeed(t, harness.SelfSigned(certs+"/public.crt", certs+"/private.key", "DNS:localhost"))
-	for _, place := range []string{"/root/.minio/certs", "/.minio/certs"} {
-		out, _ := e.try(confined + "--rm --timeout 60 -v " + certs + ":" + place + " ostor:minio server /data")
-		contains(t, out, place+"/public.crt: permission denied")
+	for _, certsDir := range []string{"/root/.minio/certs", "/.minio/certs"} {
+		out, _ := e.try(confined + "--rm --timeout 60 -v " + certs + ":" + certsDir + " ostor:minio server /data")
+		contains(t, out, certsDir+"/public.crt: permission denied")
 	}
 }
 

@@ -90,7 +90,7 @@ func TestImageUpgrade(t *testing.T) {
 
 func upgradeImage(t *testing.T, r releases.Release) {
 	e := newEngine(t)
-	e.lines = byLinks(e.lines)
+	e.lines = forAllReleases(e.lines)
 	e.install(released(t, r, imageFile), "").put("pictures", "one")
 	e.run("docker kill ostor")
 	e.remove()

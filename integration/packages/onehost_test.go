@@ -30,9 +30,9 @@ func commandsOf(steps []transcript.Step) (lines []string) {
 	return lines
 }
 
-// byLinks rewrites commands so that all releases understand them. It uses the program name
+// forAllReleases rewrites commands so that all releases understand them. It uses the program name
 // ostor-s3-admin, because 0.2.0 has neither ostor admin nor ostor account.
-func byLinks(lines []string) (spelt []string) {
+func forAllReleases(lines []string) (spelt []string) {
 	for _, line := range lines {
 		spelt = append(spelt, strings.NewReplacer("ostor admin ", "ostor-s3-admin ",
 			"ostor account show ", "ostor-s3-admin query-user-info -e ", " --secrets", "",
@@ -206,7 +206,7 @@ func upgradePackage(t *testing.T, r releases.Release) {
 	t.Run("of a service with data", func(t *testing.T) {
 		t.Parallel()
 		m := newMachine(t, released(t, r, debFile))
-		install := byLinks(installDeb(t))
+		install := forAllReleases(installDeb(t))
 		m.Run(install[0])
 		if broken {
 			m.Override("ostor.service", "[Service]", "RestrictSUIDSGID=no")

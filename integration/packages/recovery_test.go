@@ -37,7 +37,7 @@ func TestRecovery(t *testing.T) {
 				d.loseNameServer, d.rollBack, d.interruptRestore, d.copyWhileRunning, d.damageLogAndVersion,
 				d.loseClusterKey,
 			} {
-				d.own = nil
+				d.replacements = nil
 				accident()
 			}
 			d.hosts[0].Run("systemctl start ostor-backup", "systemctl start ostor-backup-verify")
@@ -52,7 +52,7 @@ func TestRecovery(t *testing.T) {
 // which the object still existed.
 func (d *drill) deleteFirst() {
 	// Add a second, because the times of backups are rounded up.
-	d.own = []string{exampleTime, time.Now().Add(time.Second).Format(time.RFC3339Nano)}
+	d.replacements = []string{exampleTime, time.Now().Add(time.Second).Format(time.RFC3339Nano)}
 	_, err := d.user(d.hosts[0]).client().DeleteObject(d.Context(),
 		&s3.DeleteObjectInput{Bucket: aws.String(photos), Key: &d.objects[0]})
 	must.Succeed(d, err)
@@ -128,7 +128,7 @@ func (d *drill) loseObjectServer() {
 	d.hosts[0].Run("systemctl start ostor-backup")
 	d.stop()
 	id := d.find(d.poolOf(d.objects[1]), `services/(\w+)`)[1]
-	d.own = []string{"1000000000000001", id}
+	d.replacements = []string{"1000000000000001", id}
 	d.sh(0, "rm -r "+services+id)
 	d.failToStart("accept-loss")
 	d.follow(title, 0)
@@ -182,7 +182,7 @@ func (d *drill) rollBack() {
 	d.sh(0, "ostor fsck --repair --believe-orphans --orphan-age 1ms")
 	d.start()
 	found := d.find(d.follow("The trash", 0), `([0-9a-f]{32})\s+(10[0-9a-f]{14})`)
-	d.own = []string{"OBJECT", found[1], "1000000000000000", found[2]}
+	d.replacements = []string{"OBJECT", found[1], "1000000000000000", found[2]}
 	d.follow("The trash", 1, 2)
 	d.sh(0, "test -s saved")
 }
@@ -233,7 +233,7 @@ func (d *drill) damageLogAndVersion() {
 	manifest := strings.TrimSpace(d.sh(0, "ls "+services+"0800000000000000/gen/*/manifest | tail -1"))
 	d.sh(0, "printf A | dd bs=1 seek=8 conv=notrunc of="+manifest)
 	contains(d.T, d.sh(1, d.block("Inspect files", 0)...), manifest+"+")
-	d.own = []string{"FILE", manifest}
+	d.replacements = []string{"FILE", manifest}
 	d.follow("A version number is damaged", 0)
 
 	d.sh(0, "cd $(dirname $(ls "+services+"0800000000000000/gen/*/roots | tail -1))",

@@ -76,16 +76,16 @@ func TestSpaceComesBack(t *testing.T) {
 			must.Succeed(t, s.each("PUT", 0, count, 1))
 			// Further objects push the first ones out of the redo log, into their blocks.
 			must.Succeed(t, s.each("PUT", count, count+200, 1))
-			var said int64
+			var reported int64
 			rig.Wait.For(t, "the used space", func() (err error) {
-				said, err = s.total(t.Context())
+				reported, err = s.total(t.Context())
 				return err
 			})
 			used := settledUse(t, disk)
 			must.Succeed(t, s.each("DELETE", 0, count, 2))
 			rig.Wait.Every(time.Second).For(t, "the space of deleted objects", func() error {
 				total, err := s.total(t.Context())
-				claimed := said - total
+				claimed := reported - total
 				freed := used - settledUse(t, disk)
 				if err != nil {
 					return err

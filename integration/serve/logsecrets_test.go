@@ -148,13 +148,13 @@ func sendSecrets(t *testing.T, s *rig.Store) []string {
 	queries := []string{"X-Amz-Signature=" + misplaced, "X-Amz-Security-Token=" + misplaced,
 		"X-Amz-Algorithm=AWS4-HMAC-SHA256&X-Amz-Credential=" + misplaced + scope + "&X-Amz-Signature=00",
 		"AWSAccessKeyId=" + misplaced + "&Expires=9999999999&Signature=" + misplaced, "WebIdentityToken=" + misplaced}
-	places := []string{"/box/k?", "/box/k%3F", "/box%3F", "/box/k&", "/box?prefix=", "/-/admin/v1/users?",
+	prefixes := []string{"/box/k?", "/box/k%3F", "/box%3F", "/box/k&", "/box?prefix=", "/-/admin/v1/users?",
 		"/-/admin/v1/users%3F", "/minio/admin/v3/info%3F", "/?ostor-users&", "/?ostor-"}
 	for _, query := range queries {
-		for _, place := range places {
+		for _, prefix := range prefixes {
 			for _, spelling := range []string{query, url.QueryEscape(query), url.QueryEscape(url.QueryEscape(query))} {
-				sendRaw(t, s, "GET", s.Endpoint+place+spelling, "")
-				_, err := s.Send(harness.Request{Method: "GET", URL: place + spelling, Header: []string{asMC}})
+				sendRaw(t, s, "GET", s.Endpoint+prefix+spelling, "")
+				_, err := s.Send(harness.Request{Method: "GET", URL: prefix + spelling, Header: []string{asMC}})
 				must.Succeed(t, err)
 			}
 		}
