@@ -345,7 +345,7 @@ func dashboardQueries(t *testing.T, name, instance string) (all []query) {
 			t.Errorf("%s: the variable %s is %q", name, v.Name, v.Definition)
 		}
 	}
-	const columns = 24           // of Grafana's grid
+	const columns = 24           // Grafana's grid has this many columns.
 	taken := map[[2]int]string{} // the title of the panel in each cell of the grid
 	for _, p := range d.Panels {
 		incomplete := p.Description == "" || len(p.Targets) == 0

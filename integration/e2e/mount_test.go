@@ -70,7 +70,7 @@ func s3fs(t *testing.T, s *remote) {
 			t.Errorf("%s: %d bytes, want %d, %v", name, len(got), len(want), err)
 		}
 	}
-	const allFiles = files + 1 // with the file "big"
+	const allFiles = files + 1 // the small files and the file "big"
 	const directories = 7      // s3fs makes an object for each directory.
 	if n := c.count(t, "s3fs", "tree/"); n != allFiles+directories {
 		t.Errorf("%d objects below tree/, want %d files and %d directories", n, allFiles, directories)

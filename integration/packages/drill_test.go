@@ -144,9 +144,9 @@ const (
 // switchAll runs the manual's stopLine or startLine, on one host after the other.
 func (d *drill) switchAll(line int) {
 	d.Helper()
-	block := 0 // for a single host
+	block := 0 // The section's first block is for a single host.
 	if len(d.hosts) > 1 {
-		block = 1 // for a cluster
+		block = 1 // The section's second block is for a cluster.
 	}
 	for _, h := range d.hosts {
 		h.Run(d.block("Stop and start ostor", block)[line])
