@@ -12,44 +12,32 @@ import (
 	"ostor/internal/cluster"
 )
 
-// nullWriter discards the reply. The benchmarks measure the gateway without net/http and without
-// the other servers.
+// nullWriter is an http.ResponseWriter that discards the reply. It lets benchmarks measure the
+// gateway without the server of net/http.
 type nullWriter struct{ h http.Header }
 
 func (w *nullWriter) Header() http.Header         { return w.h }
 func (w *nullWriter) WriteHeader(int)             {}
 func (w *nullWriter) Write(p []byte) (int, error) { return len(p), nil }
 
-func benchmark(b *testing.B, method, target, body string, ofBucket ...cluster.Attribute) {
-	s := &site{t: &testing.T{}, cluster: newFake(1)}
+// benchmark sends the same signed request again and again to a gateway with a fake cluster. The
+// cluster has the bucket "box" with the given attributes.
+func benchmark(b *testing.B, method, target, body string, bucketAttrs ...cluster.Attribute) {
+	fake := newFake(1)
 	users := fakeAccounts{alice: {AccessKey: alice, Secret: "alice's secret", UserID: 1}}
-	g, err := New(Options{EmbedBytes: -1, Topology: s.cluster, Accounts: users, HoldFor: time.Minute})
+	g, err := New(Options{EmbedBytes: -1, Topology: fake, Accounts: users, HoldFor: time.Minute})
 	if err != nil {
 		b.Fatal(err)
 	}
 	id := cluster.BucketID(7)
-	s.cluster.buckets["box"] = cluster.Bucket{Name: "box", ID: id, Owner: 1, Attrs: ofBucket}
-	do := func(method, target, body string) {
-		r := httptest.NewRequestWithContext(b.Context(), method, "http://localhost"+target, nil)
-		path, query, _ := strings.Cut(target, "?")
-		sign(r, path, query, alice, users[alice], body)
-		r.ContentLength = int64(len(body))
-		src := bytes.NewReader([]byte(body))
-		r.Body = io.NopCloser(src)
-		w := &nullWriter{h: http.Header{}}
-		g.ServeHTTP(w, r)
-		b.ReportAllocs()
-		for b.Loop() {
-			clear(w.h)
-			src.Reset([]byte(body))
-			g.ServeHTTP(w, r)
-		}
-	}
+	fake.buckets["box"] = cluster.Bucket{Name: "box", ID: id, Owner: 1, Attrs: bucketAttrs}
+
+	// All methods but PUT need objects in the bucket: "key", and 93 more for the listing.
 	if method != http.MethodPut {
-		n := s.cluster.names[0]
+		n := fake.names[0]
 		n.entries[id] = map[string]cluster.Entry{}
 		link := cluster.Link{Object: cluster.NewObjectID()}
-		s.cluster.bytes[link] = make([]byte, 4096)
+		fake.bytes[link] = make([]byte, 4096)
 		n.entries[id]["key"] = cluster.Entry{
 			Key: "key", Size: 4096, Content: link, ETag: "d41d8cd98f00b204e9800998ecf8427e",
 		}
@@ -60,7 +48,22 @@ func benchmark(b *testing.B, method, target, body string, ofBucket ...cluster.At
 			}
 		}
 	}
-	do(method, target, body)
+
+	r := httptest.NewRequestWithContext(b.Context(), method, "http://localhost"+target, nil)
+	path, query, _ := strings.Cut(target, "?")
+	sign(r, path, query, alice, users[alice], body)
+	r.ContentLength = int64(len(body))
+	src := bytes.NewReader([]byte(body))
+	r.Body = io.NopCloser(src)
+	w := &nullWriter{h: http.Header{}}
+	g.ServeHTTP(w, r) // This request fills the gateway's caches, and is not measured.
+
+	b.ReportAllocs()
+	for b.Loop() {
+		clear(w.h)
+		src.Reset([]byte(body))
+		g.ServeHTTP(w, r)
+	}
 }
 
 func BenchmarkPut4K(b *testing.B)  { benchmark(b, "PUT", "/box/key", strings.Repeat("x", 4096)) }
@@ -69,7 +72,8 @@ func BenchmarkHead(b *testing.B)   { benchmark(b, "HEAD", "/box/key", "") }
 func BenchmarkDelete(b *testing.B) { benchmark(b, "DELETE", "/box/nokey", "") }
 func BenchmarkList94(b *testing.B) { benchmark(b, "GET", "/box?list-type=2", "") }
 
-// usualPolicy has conditions on a global key, on a header and on a listing.
+// usualPolicy is a typical bucket policy. It has conditions on the client's address, on a header
+// and on the prefix of a listing.
 var usualPolicy = cluster.Attribute{ID: cluster.AttrPolicy, Value: []byte(`{"Statement":[
 	{"Effect":"Deny","Principal":"*","Action":"s3:*","Resource":"*",
 	 "Condition":{"NotIpAddress":{"aws:SourceIp":"192.0.2.0/24"}}},

@@ -31,13 +31,15 @@ func sendDirectly(t *testing.T, g *Gateway, target string) *httptest.ResponseRec
 	return w
 }
 
-// TestLimitIsNoFailureOfTheServer exceeds a rate limit. The client gets 503, but the metrics count
-// that as the client's error, and the log has no warning.
+// TestLimitIsNoFailureOfTheServer exceeds the limit on clients that watch events. The client gets
+// 503, but the metrics count that as the client's error, and the log has no warning.
 func TestLimitIsNoFailureOfTheServer(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)
 	var logged bytes.Buffer
 	s.gateway.log = slog.New(slog.NewTextHandler(&logged, &slog.HandlerOptions{Level: slog.LevelDebug}))
+
+	// Take all seats for watchers that alice's account may have.
 	for {
 		_, leave, err := s.gateway.watchers.Take(t.Context(), 0xa11ce, false)
 		if err != nil {
@@ -57,8 +59,8 @@ func TestLimitIsNoFailureOfTheServer(t *testing.T) {
 	}
 }
 
-// TestWatcherKeepsItsSeat checks that a request counts as a watcher from the time when it gets one
-// of the limited seats for watchers, until leave frees that seat.
+// TestWatcherKeepsItsSeat checks that a request counts as a watcher of events only once it has
+// taken one of the limited seats for watchers, and that call.leave frees that seat.
 func TestWatcherKeepsItsSeat(t *testing.T) {
 	t.Parallel()
 	c := callFor(t, newSite(t, 1).gateway, "ListenNotification", principal{user: 1}, "")
@@ -75,8 +77,8 @@ func TestWatcherKeepsItsSeat(t *testing.T) {
 	}
 }
 
-// TestPollOfTraceIsWatcher checks that the poll for traced requests is the only call of the
-// management API that counts as a watcher.
+// TestPollOfTraceIsWatcher checks that the call with which ostor trace polls for requests counts as
+// a watcher, whereas another call of the management API does not.
 func TestPollOfTraceIsWatcher(t *testing.T) {
 	t.Parallel()
 	for path, want := range map[string]bool{admin.RequestsPath: true, "/users": false} {
@@ -133,9 +135,9 @@ func TestAdministrationHasNoCORS(t *testing.T) {
 func TestBucketScope(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
-		statement     string
-		status        int
-		first, second bool
+		statement             string
+		status                int
+		seesFirst, seesSecond bool
 	}{
 		{`"Action":"s3:ListAllMyBuckets","Resource":"*"`, 200, true, true},
 		{`"Action":"s3:ListBucket","Resource":"arn:aws:s3:::first"`, 200, true, false},
@@ -147,9 +149,9 @@ func TestBucketScope(t *testing.T) {
 		s.gateway.accounts.(fakeAccounts)["AKUSER"] = s3.Credential{AccessKey: "AKUSER", Secret: "secret",
 			UserID: 0xa11ce, Member: 5, Identity: identityOf(t, `{"Effect":"Allow",`+tc.statement+`}`)}
 		got := s.do(ask{method: "GET", target: "/", key: "AKUSER"})
-		first := strings.Contains(got.body, "<Name>first</Name>")
-		second := strings.Contains(got.body, "<Name>second</Name>")
-		if got.status != tc.status || first != tc.first || second != tc.second {
+		seesFirst := strings.Contains(got.body, "<Name>first</Name>")
+		seesSecond := strings.Contains(got.body, "<Name>second</Name>")
+		if got.status != tc.status || seesFirst != tc.seesFirst || seesSecond != tc.seesSecond {
 			t.Errorf("with %s: %d %s", tc.statement, got.status, got.body)
 		}
 	}

@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-// tableRows returns the cells of all tables in a document.
+// tableRows returns the rows of all tables in a Markdown file, each split into its cells.
 func tableRows(t *testing.T, name string) [][]string {
 	t.Helper()
 	b, err := os.ReadFile(name)
@@ -32,8 +32,9 @@ func tableRows(t *testing.T, name string) [][]string {
 	return rows
 }
 
-// TestOperationsAreDocumented: docs/reference/s3.md has a row for each operation that this server
-// has, with "yes" or "partly", and names no other operation there.
+// TestOperationsAreDocumented checks that docs/reference/s3.md has a row for each operation. The
+// row must say "yes" or "partly" if the gateway has a handler for the operation, and "no"
+// otherwise.
 func TestOperationsAreDocumented(t *testing.T) {
 	t.Parallel()
 	const doc = "../docs/reference/s3.md"
@@ -48,11 +49,11 @@ func TestOperationsAreDocumented(t *testing.T) {
 	}
 	for i := range operations {
 		op := &operations[i]
-		have, found := documented[op.name]
+		saysImplemented, found := documented[op.name]
 		switch {
 		case !found:
 			t.Errorf("%s has no row for %s", doc, op.name)
-		case have != (op.handle != nil):
+		case saysImplemented != (op.handle != nil):
 			t.Errorf("%s has a wrong row for %s: the gateway has a handler: %v", doc, op.name, op.handle != nil)
 		}
 	}

@@ -17,13 +17,13 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// TestDocumentsOfSDK parses each request document as the AWS SDK writes it, with every member of
-// the SDK's model. Each element and each value of an enumeration must reach the handler, unless
-// refusedOfSDK lists it. The test then misspells each element, repeats it, and gives it stray
-// content.
+// TestDocumentsOfSDK parses each XML request document as the AWS SDK writes it when all of its
+// fields are set. Each element and each value of an enumeration must reach the handler, unless
+// refusedOfSDK or unreadOfSDK lists it. The test then misspells each element, repeats it, and gives
+// it stray content, which the parser must refuse.
 //
-// TestRecordedDocuments in integration/s3 records the documents. In these records each list has two
-// items, and each enumeration has all its values, joined by "|".
+// TestRecordedDocuments in integration/s3 records the documents. In the recorded documents each
+// list has two items, and each enumeration has all its values, joined by "|".
 func TestDocumentsOfSDK(t *testing.T) {
 	t.Parallel()
 	text, err := os.ReadFile("testdata/sdk-documents.txt")
@@ -47,6 +47,7 @@ func TestDocumentsOfSDK(t *testing.T) {
 	}
 }
 
+// documentsOfSDK has the Go type into which the gateway decodes the document of each operation.
 var documentsOfSDK = map[string]sdkDocument{
 	"CompleteMultipartUpload":                  documentOf[s3.CompleteMultipartUpload](),
 	"CreateBucket":                             documentOf[s3.CreateBucketConfiguration](),
@@ -77,17 +78,17 @@ var documentsOfSDK = map[string]sdkDocument{
 	"UpdateObjectEncryption":                   documentOf[objectEncryption](),
 }
 
-// These lists say where ostor differs from the SDK's model. Each item is the end of an element's
-// path, and may be followed by "=" and a value.
+// These lists say where ostor's parser differs from the SDK's model of the XML documents. Each item
+// matches the end of an element's path. An item of the form PATH=VALUE matches only that value.
 var (
-	// refusedOfSDK has the elements and values that the parser refuses. The last two describe
-	// objects of other Amazon services.
+	// refusedOfSDK has the elements and values that the parser refuses. The algorithms aws:fsx and
+	// aws:backup are for objects of other Amazon services.
 	refusedOfSDK = []string{"/AccessPointArn", "/DefaultEventHold", "/EventHold", "/EventHoldDuration",
 		"RestoreRequest/Type", "/SelectParameters", "/OutputLocation", "/Not", "/UseSourceMultiRegionKey",
 		"/SSEAlgorithm=aws:fsx", "/SSEAlgorithm=aws:backup"}
 
 	// unreadOfSDK has the elements whose values need not reach the handler. The handler of
-	// CreateBucket refuses the last two.
+	// CreateBucket refuses Location and Bucket without reading their values.
 	unreadOfSDK = []string{"/DisplayName", "RestoreRequest", "AccessControlPolicy",
 		"CreateBucketConfiguration/Location", "CreateBucketConfiguration/Bucket"}
 
@@ -100,8 +101,9 @@ var (
 
 	// singleOfSDK has the lists that may have only one item.
 	singleOfSDK = []string{"OwnershipControls/Rule", "ServerSideEncryptionConfiguration/Rule"}
-	// exclusiveOfSDK has the members that exclude each other. The SDK's model does not say that, so
-	// they come from Amazon's API reference.
+
+	// exclusiveOfSDK has, for each parent element, the children that exclude each other. The SDK's
+	// model lacks this information, so it comes from Amazon's API reference.
 	exclusiveOfSDK = map[string][]string{
 		"Filter":                        {"Prefix", "Tag", "ObjectSizeGreaterThan", "ObjectSizeLessThan", "And"},
 		"ReplicationConfiguration/Rule": {"Filter", "Prefix"},
@@ -113,12 +115,13 @@ var (
 	}
 )
 
-// anyACL has the schema of the document that [s3.ParseACL] reads.
+// anyACL stands for the document that [s3.ParseACL] reads. It has no fields, so decoding it only
+// checks the document against the schema.
 type anyACL struct{}
 
 func (*anyACL) XMLRoot() string { return "AccessControlPolicy" }
 
-// sdkDocument is the type into which the gateway reads the document of an operation.
+// sdkDocument creates empty values of the type into which the gateway decodes a document.
 type sdkDocument struct{ empty func() s3.Document }
 
 func documentOf[Doc any]() sdkDocument {
@@ -127,24 +130,34 @@ func documentOf[Doc any]() sdkDocument {
 
 // check tests how the parser treats right and wrong forms of the last element of a path.
 func (d sdkDocument) check(t *testing.T, path []*node) {
-	n := path[len(path)-1]
-	name := n.XMLName.Local
-	decode := func(element string) (doc s3.Document, line string, err error) {
-		before, after, _ := strings.Cut(render(path[:1], path), "\x00")
-		doc = d.empty()
-		return doc, fmt.Sprintf("line %d:", 1+strings.Count(before, "\n")),
-			s3.DecodeXML(strings.NewReader(before+element+after), maxSmallXML, doc)
+	if isLeaf := len(path[len(path)-1].Children) == 0; isLeaf {
+		d.checkValues(t, path)
 	}
-	tag := func(name, content string) string { return "<" + name + ">" + content + "</" + name + ">" }
-	content := n.content(path, nil)
+	if !within(path, refusedOfSDK) {
+		d.checkWrongForms(t, path)
+	}
+}
+
+// decodeWith decodes a valid document in which the text element replaces the last element of path.
+// It also returns the words with which an error should name the line of that element.
+func (d sdkDocument) decodeWith(path []*node, element string) (doc s3.Document, line string, err error) {
+	before, after, _ := strings.Cut(render(path[:1], path), "\x00")
+	line = fmt.Sprintf("line %d:", 1+strings.Count(before, "\n"))
+	doc = d.empty()
+	err = s3.DecodeXML(strings.NewReader(before+element+after), maxSmallXML, doc)
+	return doc, line, err
+}
+
+// checkValues tries each recorded value of the last element of path. The parser must refuse the
+// value if refusedOfSDK says so, and otherwise pass it on to the handler.
+func (d sdkDocument) checkValues(t *testing.T, path []*node) {
+	n := path[len(path)-1]
 	for value := range strings.SplitSeq(n.Text, "|") {
-		if len(n.Children) > 0 {
-			break
-		}
-		doc, _, err := decode(tag(name, value))
+		doc, _, err := d.decodeWith(path, xmlElement(n.XMLName.Local, value))
 		switch at := pathName(path) + "=" + value; {
 		case within(path, refusedOfSDK) || endsWith(at, refusedOfSDK):
-			if err == nil && value != "" && value != "OFF" {
+			asksForNothing := value == "" || value == "OFF"
+			if err == nil && !asksForNothing {
 				t.Errorf("%s is accepted", at)
 			}
 		case err != nil:
@@ -153,35 +166,18 @@ func (d sdkDocument) check(t *testing.T, path []*node) {
 			t.Errorf("%s is accepted, but the handler does not get it", at)
 		}
 	}
-	if within(path, refusedOfSDK) {
-		return
+}
+
+// checkWrongForms tries the wrong forms of the last element of path. Each must cause MalformedXML
+// with the line and the cause, unless emptyOfSDK or lenientOfSDK allows the form.
+func (d sdkDocument) checkWrongForms(t *testing.T, path []*node) {
+	name := path[len(path)-1].XMLName.Local
+	harmless := map[string]bool{
+		name + ` is ""`: endsWith(pathName(path), emptyOfSDK),
+		"Stray":         endsWith(pathName(path), lenientOfSDK),
 	}
-	flat := strings.ReplaceAll(content, "\n", "")
-	wrong := map[string]string{
-		strings.ToLower(name): tag(strings.ToLower(name), content),
-		"Stray":               tag(name, "<Stray/>"+content),
-		"attribute stray":     "<" + name + ` stray="1">` + content + "</" + name + ">",
-	}
-	if name == "Grantee" {
-		delete(wrong, "attribute stray")
-	}
-	if n.Text == "" {
-		wrong[`text "stray"`] = tag(name, "stray"+content)
-	}
-	if slices.Contains([]string{"7", "true"}, n.Text) && !endsWith(pathName(path), []string{"KMS/BucketKeyEnabled"}) {
-		wrong[name+` is ""`] = tag(name, "")
-		wrong[name+` is "7d"`] = tag(name, "7d")
-	}
-	if len(path) == 1 || path[len(path)-2].count(name) == 1 || endsWith(pathName(path), singleOfSDK) {
-		wrong[name] = tag(name, flat) + tag(name, flat)
-	}
-	harmless := map[string]bool{name + ` is ""`: endsWith(pathName(path), emptyOfSDK),
-		"Stray": endsWith(pathName(path), lenientOfSDK)}
-	if len(path) == 1 { // TestNamesOfRoots tests the root elements.
-		delete(wrong, strings.ToLower(name))
-	}
-	for cause, element := range wrong {
-		_, line, err := decode(element)
+	for cause, element := range wrongForms(path) {
+		_, line, err := d.decodeWith(path, element)
 		if harmless[cause] {
 			if err != nil {
 				t.Errorf("%s as %s: %v", pathName(path), element, err)
@@ -195,6 +191,42 @@ func (d sdkDocument) check(t *testing.T, path []*node) {
 	}
 }
 
+// wrongForms returns malformed variants of the last element of path. The key of each variant is a
+// text that the parser's error must contain.
+func wrongForms(path []*node) map[string]string {
+	n := path[len(path)-1]
+	name := n.XMLName.Local
+	content := n.content(path, nil)
+	isRoot := len(path) == 1
+
+	wrong := map[string]string{"Stray": xmlElement(name, "<Stray/>"+content)}
+	if !isRoot { // TestNamesOfRoots in package s3 misspells the root elements.
+		wrong[strings.ToLower(name)] = xmlElement(strings.ToLower(name), content)
+	}
+	if name != "Grantee" { // Only a Grantee may have XML attributes.
+		wrong["attribute stray"] = "<" + name + ` stray="1">` + content + "</" + name + ">"
+	}
+	if n.Text == "" {
+		wrong[`text "stray"`] = xmlElement(name, "stray"+content)
+	}
+
+	// In the recorded documents, every number is 7 and every boolean is true.
+	isNumberOrBool := n.Text == "7" || n.Text == "true"
+	if isNumberOrBool && !strings.HasSuffix(pathName(path), "KMS/BucketKeyEnabled") {
+		wrong[name+` is ""`] = xmlElement(name, "")
+		wrong[name+` is "7d"`] = xmlElement(name, "7d")
+	}
+
+	mayRepeat := !isRoot && path[len(path)-2].count(name) != 1 && !endsWith(pathName(path), singleOfSDK)
+	if !mayRepeat {
+		oneLine := xmlElement(name, strings.ReplaceAll(content, "\n", ""))
+		wrong[name] = oneLine + oneLine
+	}
+	return wrong
+}
+
+func xmlElement(name, content string) string { return "<" + name + ">" + content + "</" + name + ">" }
+
 // hasValue reports whether a decoded document has a value at a path.
 func hasValue(t *testing.T, doc s3.Document, path []*node, value string) (found bool) {
 	var b strings.Builder
@@ -202,12 +234,14 @@ func hasValue(t *testing.T, doc s3.Document, path []*node, value string) (found 
 		t.Fatal(err)
 	}
 	parseNode(t, []byte(b.String())).walk(nil, func(p []*node) {
-		found = found || (pathName(p) == pathName(path) && p[len(p)-1].Text == value)
+		if pathName(p) == pathName(path) && p[len(p)-1].Text == value {
+			found = true
+		}
 	})
 	return found
 }
 
-// node is an element of any document.
+// node is an element of any XML document, with the elements that it contains.
 type node struct {
 	XMLName  xml.Name
 	Text     string  `xml:",chardata"`
@@ -234,6 +268,7 @@ func (n *node) walk(above []*node, visit func(path []*node)) {
 	}
 }
 
+// count returns how many children of n have a name.
 func (n *node) count(name string) (count int) {
 	for _, c := range n.Children {
 		if c.XMLName.Local == name {
@@ -243,8 +278,8 @@ func (n *node) count(name string) (count int) {
 	return count
 }
 
-// render returns the XML of the last element of path. The last element of target appears in it as a
-// NUL, so that the caller can put its own text there.
+// render returns the XML of the last element of path. If that XML contains the last element of
+// target, a NUL byte stands in for that element, so that the caller can put its own text there.
 func render(path, target []*node) string {
 	n := path[len(path)-1]
 	if len(target) > 0 && n == target[len(target)-1] {
@@ -253,8 +288,9 @@ func render(path, target []*node) string {
 	return "<" + n.XMLName.Local + ">" + n.content(path, target) + "</" + n.XMLName.Local + ">"
 }
 
-// content returns the XML of the children of n, each on a line. It leaves out the children that
-// would make the document invalid, unless they are on the path target.
+// content returns the XML inside of n: the first of its recorded values, and its children, each on
+// a line. It leaves out the children that would make the document invalid, unless they are on the
+// path target.
 func (n *node) content(path, target []*node) string {
 	text, _, _ := strings.Cut(n.Text, "|")
 	var exclusive []string
@@ -263,18 +299,23 @@ func (n *node) content(path, target []*node) string {
 			exclusive = names
 		}
 	}
-	excludes := func(c *node) bool { return slices.Contains(exclusive, c.XMLName.Local) }
-	taken := slices.ContainsFunc(n.Children, func(c *node) bool { return excludes(c) && slices.Contains(target, c) })
+	isExclusive := func(c *node) bool { return slices.Contains(exclusive, c.XMLName.Local) }
+
+	// Only one of the children that exclude each other may appear: the child on the path target if
+	// there is such a child, and otherwise the first.
+	exclusiveChosen := slices.ContainsFunc(n.Children, func(c *node) bool {
+		return isExclusive(c) && slices.Contains(target, c)
+	})
 	for i, c := range n.Children {
 		below := append(slices.Clip(path), c)
 		second := i > 0 && n.Children[i-1].XMLName == c.XMLName
-		excluded := taken && excludes(c)
+		excluded := exclusiveChosen && isExclusive(c)
 		refused := endsWith(pathName(below), refusedOfSDK)
 		oneTooMany := second && endsWith(pathName(below), singleOfSDK)
 		valid := !excluded && !refused && !oneTooMany
 		if valid || slices.Contains(target, c) {
 			text += "\n" + render(below, target)
-			taken = taken || excludes(c)
+			exclusiveChosen = exclusiveChosen || isExclusive(c)
 		}
 	}
 	return text
@@ -291,7 +332,7 @@ func endsWith(name string, ends []string) bool {
 	return slices.ContainsFunc(ends, func(end string) bool { return strings.HasSuffix(name, end) })
 }
 
-// within reports whether an element of a path has one of the names.
+// within reports whether the last element of a path, or one of its ancestors, is listed in names.
 func within(path []*node, names []string) bool {
 	if len(path) == 0 {
 		return false

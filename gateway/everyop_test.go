@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// operationNamed returns the row of an operation.
+// operationNamed returns the row of the table of operations that has a name.
 func operationNamed(t *testing.T, name string) *operation {
 	t.Helper()
 	for i := range operations {
@@ -38,7 +38,7 @@ func everyOperation() map[*operation]ask {
 			a.header = []string{accountHeader}
 		case op.given == "?list-type":
 			a.target += "?list-type=2"
-		case op.given == "?events": // The request names no events, so its reply ends at once.
+		case op.given == "?events": // Without a value, the request is refused and starts no endless watch.
 			a.target += op.given
 		case strings.HasPrefix(op.given, "?"):
 			a.target += "&" + op.given[1:] + "=one"
@@ -68,31 +68,36 @@ func TestActions(t *testing.T) {
 		}
 		a.key = bob
 		a.header = append(a.header, "X-Amz-Object-Attributes: ETag")
-		for _, member := range []string{"NotAction", "Action"} {
-			if member == "NotAction" && (op.keysInBody || op.needs.Initiator) {
-				continue // The body or the upload decides, and these requests have neither.
+		// The body or the upload decides about these operations, and the requests here have
+		// neither. So the gateway cannot refuse them for lack of the action.
+		decidedLater := op.keysInBody || op.needs.Initiator
+		for _, element := range []string{"NotAction", "Action"} {
+			wantAllowed := element == "Action"
+			if decidedLater && !wantAllowed {
+				continue
 			}
 			s.want(200, "", ask{method: "PUT", target: "/box/key", body: "x"})
 			actions := op.needs.Name
-			if member == "Action" && op.name == "GetObjectAttributes" { // Only this operation needs two actions.
+			if wantAllowed && op.name == "GetObjectAttributes" { // Only this operation needs two actions.
 				actions += `","` + readObject.Name
 			}
-			doc := `{"Statement":{"Effect":"Allow","Principal":"*","` + member + `":["` + actions +
+			doc := `{"Statement":{"Effect":"Allow","Principal":"*","` + element + `":["` + actions +
 				`"],"Resource":["arn:aws:s3:::box","arn:aws:s3:::box/*"]}}`
 			s.want(204, "", ask{method: "PUT", target: "/box?policy", body: doc})
 			got := s.do(a)
 			s.want(204, "", ask{method: "DELETE", target: "/box?policy"})
 			allowed := got.status != http.StatusForbidden
 			notImplemented := got.status == http.StatusNotImplemented
-			if allowed != (member == "Action") || notImplemented != (allowed && op.handle == nil) {
-				t.Errorf("%s with %s %s: %d %s", op.name, member, op.needs.Name, got.status, got.body)
+			wantNotImplemented := allowed && op.handle == nil
+			if allowed != wantAllowed || notImplemented != wantNotImplemented {
+				t.Errorf("%s with %s %s: %d %s", op.name, element, op.needs.Name, got.status, got.body)
 			}
 		}
 	}
 }
 
-// TestUnsupportedHeaders: a header that asks for something that this server does not have is
-// NotImplemented in every operation.
+// TestUnsupportedHeaders checks that every operation answers NotImplemented to a header that asks
+// for a feature which ostor lacks.
 func TestUnsupportedHeaders(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)
@@ -107,14 +112,16 @@ func TestUnsupportedHeaders(t *testing.T) {
 			a.header = append(slices.Clone(given), name+": x")
 			got := s.do(a)
 			namesHeader := got.code() == "NotImplemented" && strings.Contains(got.body, strings.ToLower(name))
-			if got.status != 501 || (a.method != "HEAD" && !namesHeader) {
+			isExplained := namesHeader || a.method == "HEAD" // The reply to a HEAD has no body.
+			if got.status != 501 || !isExplained {
 				t.Errorf("%s with %s: %d %s", op, name, got.status, got.body)
 			}
 			tried++
 		}
+
+		// An anonymous request usually gets 403. It gets 501 if the object's ACL would decide,
+		// because the gateway refuses the header before it reads that ACL.
 		a.key = "-"
-		// The status is 501 if the object's ACL would decide, because the gateway refuses the
-		// header before it reads that ACL.
 		if got := s.do(a); got.status != 403 && got.status != 501 {
 			t.Errorf("%s with an unsupported header, anonymous: %d %s", op, got.status, got.body)
 		}
@@ -133,7 +140,9 @@ func TestExpectedBucketOwner(t *testing.T) {
 			continue
 		}
 		a.header = append(a.header, "X-Amz-Expected-Bucket-Owner: 0000000000000b0b", "X-Amz-Request-Payer: requester")
-		if got := s.do(a); got.status != 403 || (a.method != "HEAD" && got.code() != "AccessDenied") {
+		got := s.do(a)
+		hasCode := got.code() == "AccessDenied" || a.method == "HEAD" // The reply to a HEAD has no body.
+		if got.status != 403 || !hasCode {
 			t.Errorf("%s: %d %s", op, got.status, got.body)
 		}
 	}
@@ -163,7 +172,9 @@ func TestInvalidSignatures(t *testing.T) {
 			if header != "" {
 				a.header = append(a.header, header, "Date: Tue, 27 Mar 2007 19:36:42 +0000")
 			}
-			if got := s.do(a); got.status/100 != 4 || got.status == 404 || got.status == 405 {
+			got := s.do(a)
+			isRefused := got.status/100 == 4 && got.status != 404 && got.status != 405
+			if !isRefused {
 				t.Errorf("%s with %q: %d %s", op, header, got.status, got.body)
 			}
 		}
@@ -193,9 +204,13 @@ func TestHandlersRunAuthorized(t *testing.T) {
 			ast.Inspect(f, func(n ast.Node) bool {
 				switch n := n.(type) {
 				case *ast.Ident:
-					// The branch for open operations lasts from the mention of openToAll to the
-					// authentication.
-					openToAll = n.Name == "openToAll" || (openToAll && !authenticated)
+					// The branch for operations that are open to all begins where the source
+					// mentions openToAll, and ends at the call of authenticate.
+					if n.Name == "openToAll" {
+						openToAll = true
+					} else if authenticated {
+						openToAll = false
+					}
 				case *ast.CallExpr:
 					sel, ok := n.Fun.(*ast.SelectorExpr)
 					if !ok {
@@ -216,14 +231,15 @@ func TestHandlersRunAuthorized(t *testing.T) {
 			})
 		}
 	}
-	// One call is for the operations that are open to all. The other two are the first and the
-	// second attempt of the remaining operations.
+	// serveSigned calls handlers in three places: once for the operations that are open to all, and
+	// twice for the remaining operations, which may get a second attempt.
 	if calls != 3 {
 		t.Errorf("%d calls of handlers, want 3", calls)
 	}
 }
 
-// TestCreateBucketWithTags: CreateBucket stores the tags in its configuration.
+// TestCreateBucketWithTags checks that a new bucket gets the tags from the
+// CreateBucketConfiguration of its request.
 func TestCreateBucketWithTags(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)

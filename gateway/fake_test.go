@@ -21,40 +21,41 @@ import (
 type fakeCluster struct {
 	mu      sync.Mutex
 	names   []*fakeNames
-	bytes   map[cluster.Link][]byte
+	bytes   map[cluster.Link][]byte // the contents of all object servers
 	guards  map[cluster.Link]bool
 	dropped int // how many guards were dropped
 	buckets map[string]cluster.Bucket
 	sealed  map[cluster.BucketID]bool
-	seq     uint64
+	seq     uint64 // the sequence number of the latest version
 
 	onRead   func(cluster.Link) error   // runs before each read of an object
 	onGuard  func() error               // runs before each Guard
 	onCreate func() error               // runs before each CreateEntry
 	refuse   map[cluster.ServiceID]bool // the object servers that are unavailable
-	next     uint64                     // counts the objects, which go to the servers round-robin
+	next     uint64                     // counts the calls of PlaceObject, which chooses servers round-robin
 }
 
 // fakeNames is a name server of a fakeCluster.
 type fakeNames struct {
-	cluster.NameServer // methods that the tests do not use panic
+	cluster.NameServer // nil, so that the methods which fakeNames lacks panic
 	c                  *fakeCluster
 	entries            map[cluster.BucketID]map[string]cluster.Entry
 	parts              func() []cluster.Part // returns the parts, whichever part table is asked for
 }
 
-// Usage counts nothing.
+// Usage reports zero usage for every bucket.
 func (*fakeNames) Usage(_ context.Context, r cluster.UsageRequest) ([]cluster.Usage, error) {
 	return make([]cluster.Usage, len(r.Buckets)), nil
 }
 
-// ListUploads finds nothing.
+// ListUploads returns an empty page: the fake stores no uploads.
 func (*fakeNames) ListUploads(context.Context, cluster.ListUploadsRequest) (cluster.UploadPage, error) {
 	return cluster.UploadPage{}, nil
 }
 
 const fakeObjectServers = 2
 
+// newFake returns an empty cluster with the given number of name servers.
 func newFake(names int) *fakeCluster {
 	c := &fakeCluster{
 		bytes: map[cluster.Link][]byte{}, guards: map[cluster.Link]bool{}, buckets: map[string]cluster.Bucket{},
@@ -66,6 +67,7 @@ func newFake(names int) *fakeCluster {
 	return c
 }
 
+// KeysFor chooses the name server by a hash of the key's directory.
 func (c *fakeCluster) KeysFor(_ cluster.BucketID, key string) (cluster.Keys, error) {
 	h := fnv.New32a()
 	_, _ = io.WriteString(h, key[:strings.LastIndexByte(key, '/')+1])
@@ -146,8 +148,11 @@ func (n *fakeNames) GetBucketSince(
 	ctx context.Context, name string, id cluster.BucketID, epoch cluster.Epoch,
 ) (cluster.Bucket, bool, error) {
 	b, err := n.GetBucket(ctx, name)
-	if err != nil || (b.ID == id && b.Epoch == epoch) {
-		return cluster.Bucket{}, err == nil, err
+	if err != nil {
+		return cluster.Bucket{}, false, err
+	}
+	if unchanged := b.ID == id && b.Epoch == epoch; unchanged {
+		return cluster.Bucket{}, true, nil
 	}
 	return b, false, nil
 }
@@ -192,7 +197,7 @@ func (n *fakeNames) HoldBucket(ctx context.Context, id cluster.BucketID, epoch c
 	return n.SealBucket(ctx, id, epoch, false)
 }
 
-// ListVersions finds nothing. Tests of versions use real servers.
+// ListVersions returns an empty page. The tests that list versions use real servers.
 func (n *fakeNames) ListVersions(context.Context, cluster.ListVersionsRequest) (cluster.ListPage, error) {
 	return cluster.ListPage{}, nil
 }
@@ -204,7 +209,7 @@ func (n *fakeNames) UnsealBucket(_ context.Context, id cluster.BucketID, _ clust
 	return nil
 }
 
-// ApplyRecords accepts everything. Tests of records use real servers.
+// ApplyRecords discards the changes. The tests that need stored records use real servers.
 func (n *fakeNames) ApplyRecords(context.Context, []cluster.RecordChange) error { return nil }
 
 func (n *fakeNames) GetUpload(
@@ -344,12 +349,13 @@ func (n *fakeNames) List(_ context.Context, r cluster.ListRequest) (cluster.List
 			continue
 		}
 		name := key
-		prefix := false
+		isPrefix := false
 		if i := strings.Index(key[len(r.Prefix):], r.Delimiter); r.Delimiter != "" && i >= 0 {
 			name = key[:len(r.Prefix)+i+len(r.Delimiter)]
-			prefix = true
+			isPrefix = true
 		}
-		if name == last || (prefix && strings.HasPrefix(r.After, name)) {
+		onEarlierPage := isPrefix && strings.HasPrefix(r.After, name)
+		if name == last || onEarlierPage {
 			continue
 		}
 		if len(p.Entries)+len(p.Prefixes) == r.Limit {
@@ -358,7 +364,7 @@ func (n *fakeNames) List(_ context.Context, r cluster.ListRequest) (cluster.List
 			break
 		}
 		last = name
-		if prefix {
+		if isPrefix {
 			p.Prefixes = append(p.Prefixes, name)
 		} else {
 			p.Entries = append(p.Entries, n.entries[r.Bucket][key])

@@ -9,8 +9,9 @@ import (
 	"ostor/gateway/proxies"
 )
 
-// TestBehindProxy checks that policies, the access log and locations use the client that a trusted
-// proxy names in its headers. The same headers from another address have no effect.
+// TestBehindProxy checks that policies and the access log use the client's address and TLS version
+// that a trusted proxy reports in its headers. The same headers from another address have no
+// effect.
 func TestBehindProxy(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)

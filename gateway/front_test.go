@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// readDeadline is a reply that records the deadline for reading from its connection.
+// readDeadline is an http.ResponseWriter that records the read deadline which the handler sets.
 type readDeadline struct {
 	http.ResponseWriter
 	at time.Time
@@ -19,7 +19,8 @@ func (d *readDeadline) SetReadDeadline(t time.Time) error {
 	return nil
 }
 
-// TestUnsentBody: no request may keep its connection for ever by not sending its body.
+// TestUnsentBody checks that every request gets a read deadline, so that a client cannot keep its
+// connection for ever by not sending its body.
 func TestUnsentBody(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)
@@ -32,8 +33,8 @@ func TestUnsentBody(t *testing.T) {
 	}
 }
 
-// TestOneFront changes the domains between two calls of Options.Front. All steps of a request must
-// still agree about whether its host name contains a bucket.
+// TestOneFront checks that a request reads the gateway's domains only once. The domains may change
+// at any time, but all steps of a request must agree about whether its host name contains a bucket.
 func TestOneFront(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)

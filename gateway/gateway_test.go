@@ -54,9 +54,11 @@ func TestObjectRoundTrip(t *testing.T) {
 			t.Errorf(
 				"size %d: HEAD says %q and sends %d bytes", size, head.header.Get("Content-Length"), len(head.body))
 		}
-		if id := got.header.Get("X-Amz-Request-Id"); len(id) != 32 || !strings.HasPrefix(id, "8000000000000001") ||
-			id == put.header.Get("X-Amz-Request-Id") {
-			t.Errorf("request id %q after %q", id, put.header.Get("X-Amz-Request-Id"))
+		// A request id has 32 digits, begins with the gateway's id, and differs for each request.
+		id := got.header.Get("X-Amz-Request-Id")
+		putID := put.header.Get("X-Amz-Request-Id")
+		if len(id) != 32 || !strings.HasPrefix(id, "8000000000000001") || id == putID {
+			t.Errorf("request id %q after %q", id, putID)
 		}
 	}
 	s.want(204, "", ask{method: "DELETE", target: "/box/dir/a"})
@@ -112,6 +114,8 @@ func TestEverySubresource(t *testing.T) {
 	s.want(404, "NoSuchKey", ask{method: "GET", target: "/box/other"})
 }
 
+// TestOwnersOnly checks that other accounts and anonymous clients can do nothing with a private
+// bucket or its objects.
 func TestOwnersOnly(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 2)
@@ -149,8 +153,8 @@ func TestOwnersOnly(t *testing.T) {
 	if got := s.want(200, "", ask{method: "GET", target: "/box/key"}); got.body != "x" {
 		t.Errorf("the object is now %q", got.body)
 	}
-	if got := s.want(200, "", ask{method: "GET", target: "/", key: bob}); strings.Contains(got.body, "box") ||
-		!strings.Contains(got.body, "<Name>bobs</Name>") {
+	got := s.want(200, "", ask{method: "GET", target: "/", key: bob})
+	if strings.Contains(got.body, "box") || !strings.Contains(got.body, "<Name>bobs</Name>") {
 		t.Errorf("bob sees %s", got.body)
 	}
 }
@@ -167,14 +171,16 @@ func TestVirtualHosts(t *testing.T) {
 	if !strings.Contains(buckets.body, "ListAllMyBucketsResult") {
 		t.Errorf("the bare domain shows %s", buckets.body)
 	}
-	// The signature for another host does not give access to a bucket here. X-Forwarded-Host does
-	// not change that, because the signature covers the Host header.
+	// The bucket comes from the Host header, which the signature covers. X-Forwarded-Host must not
+	// send the request to another bucket.
 	s.want(404, "NoSuchKey", ask{
 		method: "GET", target: "/key", host: "my.box.s3.example.com",
 		header: []string{"X-Forwarded-Host: other.s3.example.com"},
 	})
 }
 
+// TestReplacedWhileRead replaces an object between the lookup of its name and the read of its
+// content. A GET and a copy must look the name up again, and use the new object.
 func TestReplacedWhileRead(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)
@@ -187,8 +193,8 @@ func TestReplacedWhileRead(t *testing.T) {
 		}
 		return nil
 	}
-	if got := s.want(200, "", ask{method: "GET", target: "/box/key"}); got.body != "newer" ||
-		got.header.Get("Content-Length") != "5" {
+	got := s.want(200, "", ask{method: "GET", target: "/box/key"})
+	if got.body != "newer" || got.header.Get("Content-Length") != "5" {
 		t.Errorf("got %q", got.body)
 	}
 	reads.Store(0)
@@ -206,7 +212,8 @@ func TestReplacedWhileRead(t *testing.T) {
 	s.want(410, "ContentLost", ask{method: "PUT", target: "/box/copy", header: []string{"X-Amz-Copy-Source: box/key"}})
 }
 
-// TestAlwaysReplacedIsNotLost replaces an object between each lookup and its read.
+// TestAlwaysReplacedIsNotLost replaces an object between each lookup and the following read. The
+// gateway must give up with an error that lets the client retry, and must not report lost content.
 func TestAlwaysReplacedIsNotLost(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)
@@ -222,28 +229,33 @@ func TestAlwaysReplacedIsNotLost(t *testing.T) {
 }
 
 // TestPartsReplacedWhileRead replaces a multipart object twice, each time between the lookup and
-// the read.
+// the read. The GET must succeed in its third attempt.
 func TestPartsReplacedWhileRead(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)
 	s.want(200, "", ask{method: "PUT", target: "/box"})
 	s.want(200, "", ask{method: "PUT", target: "/box/key", body: "abc"})
+
+	// Turn the object into a multipart object with one part.
 	names := s.cluster.names[0]
 	bucket := s.cluster.buckets["box"].ID
 	e := names.entries[bucket]["key"]
-	there := e.Content
+	storedContent := e.Content
 	e.Content = cluster.Link{}
 	e.PartCount = 1
 	names.entries[bucket]["key"] = e
+
+	// Each lookup of the parts creates a new version. The first two lookups return content that the
+	// object server does not have.
+	const replacements = 2
 	lookups := 0
-	replaced := 2
 	names.parts = func() []cluster.Part {
 		p := cluster.Part{
-			Number: 1, Size: 3, Content: cluster.Link{Server: there.Server, Object: cluster.NewObjectID()},
+			Number: 1, Size: 3, Content: cluster.Link{Server: storedContent.Server, Object: cluster.NewObjectID()},
 		}
 		lookups++
-		if lookups > replaced {
-			p.Content = there
+		if lookups > replacements {
+			p.Content = storedContent
 		}
 		e.Version.Sequence++
 		names.entries[bucket]["key"] = e
@@ -254,6 +266,8 @@ func TestPartsReplacedWhileRead(t *testing.T) {
 	}
 }
 
+// TestDamageIsNeverSent lets the read of an object fail with corruption, an unavailable server and
+// a panic. The client must get an error of the server, which names no file.
 func TestDamageIsNeverSent(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)
@@ -280,8 +294,8 @@ func TestDamageIsNeverSent(t *testing.T) {
 	}
 }
 
-// TestBucketMadeAnew deletes and creates a bucket while the gateway has the old record in its
-// cache. The next request uses the new bucket, and sees nothing of the old one.
+// TestBucketMadeAnew lets another gateway delete a bucket and create it again, while the first
+// gateway has the old record in its cache. The next request must use the new bucket.
 func TestBucketMadeAnew(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 2)
@@ -311,6 +325,8 @@ func TestBucketMadeAnew(t *testing.T) {
 	}
 }
 
+// TestFailedWritesLeaveNothing lets small and large PUTs fail in many ways. No name, content or
+// guard may remain.
 func TestFailedWritesLeaveNothing(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)
@@ -323,15 +339,15 @@ func TestFailedWritesLeaveNothing(t *testing.T) {
 		s.want(400, "BadDigest", ask{
 			method: "PUT", target: "/box/key", body: body, header: []string{"X-Amz-Checksum-Crc32: AAAAAA=="},
 		})
-		s.want(412, "PreconditionFailed",
-			ask{method: "PUT", target: "/box/other", body: body, header: []string{"If-None-Match: *"},
-				key: func() string {
-					s.want(200, "", ask{method: "PUT", target: "/box/other"})
-					return alice
-				}()})
+		s.want(200, "", ask{method: "PUT", target: "/box/other"})
+		s.want(412, "PreconditionFailed", ask{
+			method: "PUT", target: "/box/other", body: body, header: []string{"If-None-Match: *"},
+		})
 		s.want(404, "NoSuchKey", ask{
 			method: "PUT", target: "/box/key", body: body, header: []string{"If-Match: \"abc\""},
 		})
+
+		// Let the name server fail, first in CreateEntry and then in Guard.
 		for _, kind := range []fault.Kind{fault.NoSpace, fault.Unavailable, fault.GuardGone, fault.Stale} {
 			status := 503
 			code := "ServiceUnavailable"
@@ -340,8 +356,8 @@ func TestFailedWritesLeaveNothing(t *testing.T) {
 				code = "InsufficientStorage"
 			}
 			s.cluster.onCreate = func() error { return kind }
-			if got := s.want(status, code, ask{method: "PUT", target: "/box/key", body: body}); status == 503 &&
-				got.header.Get("Retry-After") == "" {
+			got := s.want(status, code, ask{method: "PUT", target: "/box/key", body: body})
+			if status == 503 && got.header.Get("Retry-After") == "" {
 				t.Errorf("%v: no Retry-After", kind)
 			}
 			s.cluster.onCreate = nil
@@ -358,8 +374,8 @@ func TestFailedWritesLeaveNothing(t *testing.T) {
 	// bodies, because the unavailable server has read none of their bytes.
 	s.cluster.refuse[cluster.NewServiceID(cluster.TypeObject, 0)] = true
 	stored := 0
-	for i := range 8 {
-		if s.do(ask{method: "PUT", target: "/box/key", body: []string{"x", large}[i%4/2]}).status == 200 {
+	for _, body := range slices.Repeat([]string{"x", "x", large, large}, 2) {
+		if s.do(ask{method: "PUT", target: "/box/key", body: body}).status == 200 {
 			stored++
 		}
 	}
@@ -388,10 +404,12 @@ func TestFullStorageLogsLittle(t *testing.T) {
 	}
 }
 
+// TestShed checks that an overloaded gateway answers SlowDown with Retry-After, and counts the
+// refused request.
 func TestShed(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)
-	s.gateway.admission.queue = fair.New(0, 1<<30)
+	s.gateway.admission.queue = fair.New(0, 1<<30) // This queue lets no request run.
 	if got := s.want(503, "SlowDown", ask{method: "GET", target: "/"}); got.header.Get("Retry-After") == "" {
 		t.Error("no Retry-After")
 	}
@@ -400,8 +418,8 @@ func TestShed(t *testing.T) {
 	}
 }
 
-// TestShedLogsLittle checks that the log stays small under overload, which refuses many requests
-// but is neither damage nor a bug.
+// TestShedLogsLittle checks that an overloaded gateway logs only one warning for several refused
+// requests. Overload refuses many requests, but is neither damage nor a bug.
 func TestShedLogsLittle(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)
@@ -409,7 +427,7 @@ func TestShedLogsLittle(t *testing.T) {
 	s.gateway.log = slog.New(slog.NewTextHandler(&log, nil))
 	now := time.Now()
 	s.gateway.clock = func() time.Time { return now }
-	s.gateway.admission.queue = fair.New(0, 1<<30)
+	s.gateway.admission.queue = fair.New(0, 1<<30) // This queue lets no request run.
 	for range 3 {
 		s.want(503, "SlowDown", ask{method: "GET", target: "/"})
 	}
@@ -418,6 +436,8 @@ func TestShedLogsLittle(t *testing.T) {
 	}
 }
 
+// TestBusyServerBlamesNoClient checks that the SlowDown which a busy name server causes says that
+// the server is busy, and not that the client has exceeded a limit.
 func TestBusyServerBlamesNoClient(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)
@@ -429,8 +449,8 @@ func TestBusyServerBlamesNoClient(t *testing.T) {
 	}
 }
 
-// TestListMerge lists random buckets of several name servers with every page size, and compares the
-// result with a simple computation.
+// TestListMerge spreads random keys over several name servers, and lists them with various
+// prefixes, delimiters and page sizes. The merged pages must equal the result of plainList.
 func TestListMerge(t *testing.T) {
 	t.Parallel()
 	seed := testseed.New(t)
@@ -458,29 +478,10 @@ func TestListMerge(t *testing.T) {
 			for _, delimiter := range []string{"", "/", "0/"} {
 				want := plainList(keys, prefix, delimiter)
 				for limit := 1; limit < 12; limit += 1 + rng.IntN(3) {
-					var got []string
 					r := cluster.ListRequest{Bucket: id, Prefix: prefix, Delimiter: delimiter, Limit: limit}
-					for {
-						page, err := listing.Objects(t.Context(), s.cluster, r, listing.Endless)
-						if err != nil {
-							t.Fatal(err)
-						}
-						var names []string
-						for _, e := range page.Entries {
-							names = append(names, e.Key)
-						}
-						names = append(names, page.Prefixes...)
-						slices.Sort(names)
-						if len(names) > limit || (page.More && len(names) != limit) {
-							t.Fatalf(
-								"seed %d round %d: a page of %d names for a limit of %d, more %v", seed, round,
-								len(names), limit, page.More)
-						}
-						got = append(got, names...)
-						if !page.More {
-							break
-						}
-						r.After = page.Last
+					got, err := listAllPages(t, s.cluster, r)
+					if err != nil {
+						t.Fatalf("seed %d round %d: %v", seed, round, err)
 					}
 					if !slices.Equal(got, want) {
 						t.Fatalf(
@@ -493,6 +494,35 @@ func TestListMerge(t *testing.T) {
 	}
 }
 
+// listAllPages returns the keys and common prefixes of all pages of a listing. It returns an error
+// if a page is too long, or if a page before the last is not full.
+func listAllPages(t *testing.T, c *fakeCluster, r cluster.ListRequest) ([]string, error) {
+	var all []string
+	for {
+		page, err := listing.Objects(t.Context(), c, r, listing.Endless)
+		if err != nil {
+			return nil, err
+		}
+		var names []string
+		for _, e := range page.Entries {
+			names = append(names, e.Key)
+		}
+		names = append(names, page.Prefixes...)
+		slices.Sort(names)
+
+		tooShort := page.More && len(names) < r.Limit
+		if tooShort || len(names) > r.Limit {
+			return nil, fmt.Errorf("a page of %d names for a limit of %d, more %v", len(names), r.Limit, page.More)
+		}
+		all = append(all, names...)
+		if !page.More {
+			return all, nil
+		}
+		r.After = page.Last
+	}
+}
+
+// plainList returns the sorted keys and common prefixes that a listing of keys must show.
 func plainList(keys map[string]bool, prefix, delimiter string) []string {
 	set := map[string]bool{}
 	for k := range keys {
@@ -513,6 +543,7 @@ func plainList(keys map[string]bool, prefix, delimiter string) []string {
 	return out
 }
 
+// TestErrorTable checks that each kind of fault has an S3 error, also when the fault is wrapped.
 func TestErrorTable(t *testing.T) {
 	t.Parallel()
 	for k := fault.NotFound; k <= fault.MethodNotAllowed; k++ {

@@ -20,14 +20,15 @@ import (
 	"ostor/internal/testkit/goldentest"
 )
 
-// storedAttribute is an example of an attribute.
+// storedAttribute is an example of an attribute that is stored with a bucket or an object.
 type storedAttribute struct {
 	id     uint16
 	value  []byte
 	decode func([]byte) error // nil if the readers of the attribute cannot fail
 }
 
-// storedAttributes returns all attributes of FORMAT.md, by the names of their golden files.
+// storedAttributes returns an example of each attribute in FORMAT.md, by the name of its golden
+// file.
 func storedAttributes(t *testing.T) map[string]storedAttribute {
 	must := func(b []byte, err error) []byte {
 		if err != nil {
@@ -117,6 +118,7 @@ func storedAttributes(t *testing.T) map[string]storedAttribute {
 	}
 }
 
+// errorOf turns a decoder into a function that returns only the decoder's error.
 func errorOf[T any](decode func([]byte) (T, error)) func([]byte) error {
 	return func(b []byte) error {
 		_, err := decode(b)
@@ -124,7 +126,8 @@ func errorOf[T any](decode func([]byte) (T, error)) func([]byte) error {
 	}
 }
 
-// TestGoldenAttributes checks the id and the value of each attribute.
+// TestGoldenAttributes compares the id and the encoded value of each attribute with its golden
+// file, and checks that the value can be decoded.
 func TestGoldenAttributes(t *testing.T) {
 	t.Parallel()
 	for name, a := range storedAttributes(t) {
@@ -138,6 +141,8 @@ func TestGoldenAttributes(t *testing.T) {
 	}
 }
 
+// TestGoldenNotes compares the notes that jobs store with a change, in their current and older
+// formats, with the golden files.
 func TestGoldenNotes(t *testing.T) {
 	t.Parallel()
 	goldentest.CheckJSON[changes.Note](t, "note-event")

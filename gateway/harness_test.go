@@ -37,6 +37,8 @@ const (
 	bob   = "AKBOB"
 )
 
+// newSite starts a gateway with the accounts of alice and bob. Its fake cluster has the given
+// number of name servers.
 func newSite(t *testing.T, names int) *site {
 	t.Helper()
 	s := &site{t: t, cluster: newFake(names), metrics: prometheus.NewRegistry()}
@@ -46,7 +48,7 @@ func newSite(t *testing.T, names int) *site {
 	}
 	var err error
 	s.gateway, err = New(Options{
-		EmbedBytes: -1, // so that small objects test the object servers, too
+		EmbedBytes: -1, // Embed nothing, so that small objects reach the object servers too.
 		Topology:   s.cluster, Accounts: users, Domains: []string{"s3.example.com"}, Metrics: s.metrics,
 		ServiceID: cluster.NewServiceID(cluster.TypeGateway, 1),
 	})
@@ -62,9 +64,9 @@ func newSite(t *testing.T, names int) *site {
 // ask describes a request that a test sends. target is the escaped path and query.
 type ask struct {
 	method, target string
-	host           string // the Host header; "" for the address of the test's server
-	key            string // access key; "" = alice, "-" = anonymous
-	header         []string
+	host           string   // the Host header; "" for the address of the test's server
+	key            string   // the access key that signs; "" for alice, "-" for no signature
+	header         []string // lines of the form "Name: value"
 	body           string
 }
 
@@ -75,6 +77,7 @@ type answer struct {
 	body   string
 }
 
+// code returns the error code in the reply's body, or "" if the body is no error document.
 func (a answer) code() string {
 	var e struct {
 		Code    string
@@ -116,7 +119,7 @@ func (s *site) do(a ask) answer {
 		s.t.Fatalf("%s %s: %v", a.method, a.target, err)
 	}
 	b, err := io.ReadAll(resp.Body)
-	_ = resp.Body.Close() // The body was read, so an error of Close says nothing.
+	_ = resp.Body.Close() // The error of ReadAll tells all that matters.
 	if err != nil {
 		return answer{resp.StatusCode, resp.Header, "cut off: " + err.Error()}
 	}
@@ -140,6 +143,8 @@ func sign(r *http.Request, path, query, key string, cred s3.Credential, body str
 	sum := sha256.Sum256([]byte(body))
 	r.Header.Set("X-Amz-Date", now.Format("20060102T150405Z"))
 	r.Header.Set("X-Amz-Content-Sha256", hex.EncodeToString(sum[:]))
+
+	// Build the canonical request, in which all headers are signed.
 	host := r.Host
 	if host == "" {
 		host = r.URL.Host
@@ -161,6 +166,8 @@ func sign(r *http.Request, path, query, key string, cred s3.Credential, body str
 	}
 	signed := strings.Join(names, ";")
 	canonical.WriteString("\n" + signed + "\n" + hex.EncodeToString(sum[:]))
+
+	// Derive the signing key from the parts of the scope. The last round signs the text with it.
 	scope := now.Format("20060102") + "/us-east-1/s3/aws4_request"
 	hashed := sha256.Sum256([]byte(canonical.String()))
 	text := "AWS4-HMAC-SHA256\n" + now.Format("20060102T150405Z") + "\n" + scope + "\n" + hex.EncodeToString(hashed[:])
@@ -175,6 +182,7 @@ func sign(r *http.Request, path, query, key string, cred s3.Credential, body str
 		"AWS4-HMAC-SHA256 Credential="+key+"/"+scope+", SignedHeaders="+signed+", Signature="+hex.EncodeToString(mac))
 }
 
+// canonicalQuery returns a query as SigV4 signs it: escaped, and sorted by parameters.
 func canonicalQuery(query string) string {
 	if query == "" {
 		return ""
@@ -190,14 +198,13 @@ func canonicalQuery(query string) string {
 	return strings.Join(parts, "&")
 }
 
-func escapeSigned(s string, slash bool) string {
+// escapeSigned percent-encodes all bytes but the unreserved characters, as SigV4 requires.
+func escapeSigned(s string, keepSlash bool) string {
+	const unreservedCharacters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_.~"
 	var b strings.Builder
 	for i := range len(s) {
 		c := s[i]
-		isLetter := (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z')
-		isDigit := c >= '0' && c <= '9'
-		isUnreserved := isLetter || isDigit || strings.IndexByte("-_.~", c) >= 0
-		if isUnreserved || (slash && c == '/') {
+		if strings.IndexByte(unreservedCharacters, c) >= 0 || (keepSlash && c == '/') {
 			b.WriteByte(c)
 		} else {
 			b.WriteString("%" + strings.ToUpper(hex.EncodeToString([]byte{c})))
@@ -206,7 +213,7 @@ func escapeSigned(s string, slash bool) string {
 	return b.String()
 }
 
-// use lets the gateway work with another cluster. embedBytes is Options.EmbedBytes.
+// use connects the gateway to another cluster. embedBytes has the meaning of Options.EmbedBytes.
 func (s *site) use(t cluster.Topology, embedBytes int64) {
 	g := s.gateway
 	g.topology = t

@@ -12,8 +12,8 @@ import (
 	"ostor/internal/cluster"
 )
 
-// TestLogOperations checks that operations have the names in a bucket's access log that Amazon's
-// documentation and logs show. The remaining operations must have a name of the same form.
+// TestLogOperations checks the names of operations in a bucket's access log. Where Amazon's
+// documentation or logs show a name, ostor must use it. All other names must have the same form.
 func TestLogOperations(t *testing.T) {
 	t.Parallel()
 	known := map[string]string{
@@ -36,7 +36,9 @@ func TestLogOperations(t *testing.T) {
 			continue
 		}
 		got := op.logName()
-		if want, ok := known[op.name]; (ok && got != want) || !form.MatchString(got) {
+		want, isKnown := known[op.name]
+		differs := isKnown && got != want
+		if differs || !form.MatchString(got) {
 			t.Errorf("%s is %s, want %s", op.name, got, want)
 		}
 		delete(known, op.name)
@@ -65,7 +67,8 @@ func TestCipherNames(t *testing.T) {
 	}
 }
 
-// loggedBucket returns a bucket with access logging. closeLog returns all that was logged.
+// loggedBucket returns a gateway and a bucket that has access logging. closeLog flushes the access
+// log, and returns all of its lines.
 func loggedBucket(t *testing.T) (_ *Gateway, _ *cluster.Bucket, closeLog func() string) {
 	s := newSite(t, 1)
 	s.want(200, "", ask{method: "PUT", target: "/logs", header: []string{"X-Amz-Acl: log-delivery-write"}})
@@ -102,6 +105,7 @@ func TestLogExpiry(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		// The second delivery gets the note that the first one has left on the change.
 		g.logExpiry(b, &c, &n)
 		c.Note = n.Encode()
 		n, err = changes.NoteOf(&c)
@@ -112,16 +116,16 @@ func TestLogExpiry(t *testing.T) {
 	}
 	log := closeLog()
 	for _, operation := range []string{"S3.EXPIRE.OBJECT", "S3.CREATE.DELETEMARKER", "S3.TRANSITION_SIA.OBJECT"} {
-		all := strings.Count(log, " - AmazonS3 ")
-		these := strings.Count(log, operation+" old - - - - 77 ")
-		if all != 3 || these != 1 {
-			t.Errorf("the log has %d changes and %d %s:\n%s", all, these, operation, log)
+		allChanges := strings.Count(log, " - AmazonS3 ")
+		ofOperation := strings.Count(log, operation+" old - - - - 77 ")
+		if allChanges != 3 || ofOperation != 1 {
+			t.Errorf("the log has %d changes and %d %s:\n%s", allChanges, ofOperation, operation, log)
 		}
 	}
 }
 
-// TestExpiryLoggedOnce fails to send the events of an expiry, so the same change is delivered
-// again. The access log must still have it once.
+// TestExpiryLoggedOnce lets the events of an expiry fail, so that the same change is delivered
+// again. The access log must still have the expiry only once.
 func TestExpiryLoggedOnce(t *testing.T) {
 	t.Parallel()
 	g, b, closeLog := loggedBucket(t)
@@ -130,7 +134,8 @@ func TestExpiryLoggedOnce(t *testing.T) {
 	for _, record := range []*cluster.Bucket{&unreadable, b} {
 		_, err := g.jobs.events.handler.Deliver(t.Context(), record,
 			[]cluster.Change{{Kind: cluster.ChangeExpired, Key: "old", Time: time.Now()}})
-		if (err == nil) != (record == b) {
+		wantFailure := record == &unreadable
+		if (err != nil) != wantFailure {
 			t.Fatalf("got %v", err)
 		}
 	}

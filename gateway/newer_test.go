@@ -10,24 +10,27 @@ import (
 	"ostor/internal/fault"
 )
 
-// TestNewerAttributes raises the version of each stored attribute, and expects that its reader
-// takes it for data of a newer ostor.
+// TestNewerAttributes gives each stored attribute a format version that does not exist yet. The
+// attribute's decoder must report data of a newer ostor, and not corruption.
 func TestNewerAttributes(t *testing.T) {
 	t.Parallel()
 	for name, a := range storedAttributes(t) {
 		if a.decode == nil {
 			continue
 		}
-		next := a.value[0] + 1
-		// The envelope has one more known version than its example, which restored objects use.
+		unknownVersion := a.value[0] + 1
+		// The example of the envelope has version 1, but version 2 exists too, for restored
+		// objects.
 		if name == "envelope" {
-			next++
+			unknownVersion++
 		}
-		err := a.decode([]byte{next})
+		err := a.decode([]byte{unknownVersion})
 		if !fault.IsNewer(err) || errors.Is(err, fault.Corrupt) {
 			t.Errorf("%s: %v", name, err)
-		} else if e := errorFor(err); e.Status != http.StatusServiceUnavailable ||
-			!strings.Contains(e.Message, "newer ostor") {
+			continue
+		}
+		e := errorFor(err)
+		if e.Status != http.StatusServiceUnavailable || !strings.Contains(e.Message, "newer ostor") {
 			t.Errorf("%s: the client gets %v", name, e)
 		}
 	}

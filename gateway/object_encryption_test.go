@@ -6,9 +6,9 @@ import (
 	"testing"
 )
 
-// TestEncryptAll checks that the option to encrypt everything encrypts objects whose clients have
-// not asked for it. The servers never see their content. When stored bytes are changed, the client
-// gets an error, and none of the changed content.
+// TestEncryptAll turns on the option to encrypt all objects, and uploads one without asking for
+// encryption. The object server must never see the plaintext. If the stored bytes are tampered
+// with, the client must get an error instead of the changed content.
 func TestEncryptAll(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)

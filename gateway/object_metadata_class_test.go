@@ -23,8 +23,8 @@ func (c *classes) PlaceObject(class uint8, seed uint64) (cluster.ServiceID, erro
 	return c.fakeCluster.PlaceObject(class, seed)
 }
 
-// TestStorageClass stores objects by PUT and by copy in a class that has its own servers. A test in
-// integration/guide does so with a multipart upload.
+// TestStorageClass stores objects by PUT and by copy in a storage class that has its own servers. A
+// test in integration/guide covers multipart uploads.
 func TestStorageClass(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 2)
@@ -32,34 +32,38 @@ func TestStorageClass(t *testing.T) {
 	s.use(c, -1)
 	cheap := []string{"X-Amz-Storage-Class: STANDARD_IA"}
 	s.want(200, "", ask{method: "PUT", target: "/box"})
-	placed := func(what string, want int) {
+	wantPlaced := func(what string, want int) {
 		t.Helper()
 		if c.placed != want {
 			t.Errorf("%s: %d objects are in class 1, want %d", what, c.placed, want)
 		}
 	}
 	s.want(200, "", ask{method: "PUT", target: "/box/plain", body: "x"})
-	placed("a plain object", 0)
-	// Small objects are embedded in their names from here on, but not those of this storage class.
+	wantPlaced("a plain object", 0)
+
+	// Even if the name server may embed small objects, an object of another class than STANDARD
+	// must go to an object server of its class.
 	s.use(c, cluster.MaxEmbeddedBytes)
 	s.want(200, "", ask{method: "PUT", target: "/box/cheap", body: "tiny", header: cheap})
 	s.use(c, -1)
-	placed("a tiny object", 1)
-	if got := s.want(200, "", ask{method: "HEAD", target: "/box/cheap"}); got.header.Get("X-Amz-Storage-Class") !=
-		"STANDARD_IA" {
+	wantPlaced("a tiny object", 1)
+
+	got := s.want(200, "", ask{method: "HEAD", target: "/box/cheap"})
+	if got.header.Get("X-Amz-Storage-Class") != "STANDARD_IA" {
 		t.Errorf("HEAD: %v", got.header)
 	}
-	if got := s.want(200, "", ask{method: "HEAD", target: "/box/plain"}); got.header.Get("X-Amz-Storage-Class") != "" {
+	got = s.want(200, "", ask{method: "HEAD", target: "/box/plain"})
+	if got.header.Get("X-Amz-Storage-Class") != "" {
 		t.Errorf("HEAD of class STANDARD: %v", got.header)
 	}
-	if got := s.want(200, "", ask{method: "GET", target: "/box"}); !strings.Contains(got.body,
-		"<StorageClass>STANDARD_IA</StorageClass>") {
+	got = s.want(200, "", ask{method: "GET", target: "/box"})
+	if !strings.Contains(got.body, "<StorageClass>STANDARD_IA</StorageClass>") {
 		t.Errorf("the listing: %s", got.body)
 	}
 	s.want(200, "", ask{method: "PUT", target: "/box/plain", header: append(cheap, "X-Amz-Copy-Source: /box/plain")})
-	placed("an object copied to itself", 2)
+	wantPlaced("an object copied to itself", 2)
 	s.want(200, "", ask{method: "PUT", target: "/box/back", header: []string{"X-Amz-Copy-Source: /box/cheap"}})
-	placed("a copy without a class", 2)
+	wantPlaced("a copy without a class", 2)
 	s.want(400, "InvalidStorageClass", ask{method: "PUT", target: "/box/x", body: "x",
 		header: []string{"X-Amz-Storage-Class: ONEZONE_IA"}})
 }

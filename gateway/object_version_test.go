@@ -8,8 +8,9 @@ import (
 	"ostor/internal/cluster"
 )
 
-// TestUploadFollowsTheOwner gives a bucket to another account during an upload. The object must
-// belong to the new owner, and no later move of its content may return it to the former owner.
+// TestUploadFollowsTheOwner gives a bucket to another account during an upload. The object's entry
+// must name the new owner, so that no later move of the content can return the object to the former
+// owner.
 func TestUploadFollowsTheOwner(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)

@@ -16,10 +16,10 @@ func TestBucketLocks(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if other, err := locks.lock(t.Context(), 8); err != nil {
+		if unlockOther, err := locks.lock(t.Context(), 8); err != nil {
 			t.Errorf("another bucket waits: %v", err)
 		} else {
-			other()
+			unlockOther()
 		}
 		second := make(chan error, 1)
 		go func() {
@@ -37,6 +37,8 @@ func TestBucketLocks(t *testing.T) {
 		if err := <-second; err != nil {
 			t.Error(err)
 		}
+
+		// The wait for a lock that is never released times out.
 		unlock, err = locks.lock(t.Context(), 7)
 		if err != nil {
 			t.Fatal(err)

@@ -8,9 +8,9 @@ import (
 	"ostor/gateway/bucketlog"
 )
 
-// TestLogsNeedConsentOfTarget checks that logs reach only a target bucket that admits the logging
-// service, although logging can be turned on before that. The error of a refused delivery says what
-// the target lacks.
+// TestLogsNeedConsentOfTarget checks that access logs reach a target bucket only if its ACL or
+// policy admits the logging service. Logging can be turned on without that permission. The error of
+// a refused delivery names the service that the target must admit.
 func TestLogsNeedConsentOfTarget(t *testing.T) {
 	t.Parallel()
 	policy := func(effect, service, keys, source string) ask {

@@ -7,6 +7,8 @@ import (
 	"time"
 )
 
+// TestFullAuditQueueBlamesNoUser checks that a change which is refused because too many changes
+// wait for the audit log counts as a failure of the server, and not as a user's exceeded limit.
 func TestFullAuditQueueBlamesNoUser(t *testing.T) {
 	t.Parallel()
 	l := newPolicyLog(1, policyWait)
@@ -23,8 +25,8 @@ func TestFullAuditQueueBlamesNoUser(t *testing.T) {
 	}
 }
 
-// TestSettingsLeaveRoomForRevocations changes the settings of buckets until the account has used up
-// its share of the audit log for them. Changes that take rights away must still be possible.
+// TestSettingsLeaveRoomForRevocations uses up an account's rate limit for audited changes of bucket
+// settings. The account must still be able to change its keys, so that it can revoke rights.
 func TestSettingsLeaveRoomForRevocations(t *testing.T) {
 	t.Parallel()
 	now := time.Now()

@@ -16,11 +16,12 @@ import (
 	"ostor/internal/fault"
 )
 
+// formField returns one field of a multipart form whose boundary is "b".
 func formField(name, value string) string {
 	return "--b\r\nContent-Disposition: form-data; name=" + name + "\r\n\r\n" + value + "\r\n"
 }
 
-// formSite has the bucket box, in which everybody may write.
+// formSite returns a site with the bucket "box", in which everybody may write.
 func formSite(t *testing.T) *site {
 	s := newSite(t, 1)
 	s.want(200, "", ask{method: "PUT", target: "/box", header: []string{"x-amz-acl: public-read-write"}})
@@ -40,7 +41,8 @@ func (s *site) postForm(body io.Reader, length int) answer {
 	return answer{w.Code, w.Header(), w.Body.String()}
 }
 
-// wantStored checks how many objects the object servers have, and that none has a guard.
+// wantStored checks that the object servers have the given number of objects, and that no guard is
+// left.
 func (s *site) wantStored(name string, objects int) {
 	s.t.Helper()
 	s.cluster.mu.Lock()
@@ -59,31 +61,42 @@ func numberedFile(size int) string {
 	return b.String()[:size-1] + "."
 }
 
+// TestFormsOfEverySize uploads files of several sizes by form, with and without encryption and
+// Content-Length. The gateway cannot know the size of the file before the form ends, so the test
+// also varies what follows the file.
 func TestFormsOfEverySize(t *testing.T) {
 	t.Parallel()
 	s := formSite(t)
-	const encrypted = "x-amz-server-side-encryption"
-	usual := []string{"--b--\r\n"}
-	all := []string{"--b--\r\n", "--b--", "--b--\n", "--b--\r\nepilogue", formField("submit", "Upload") + "--b--\r\n"}
+	const encryptionField = "x-amz-server-side-encryption"
+	usualEnd := "--b--\r\n"
+	allEnds := []string{usualEnd, "--b--", "--b--\n", "--b--\r\nepilogue", formField("submit", "Upload") + usualEnd}
 	for _, tc := range []struct {
 		size int
 		ends []string
 	}{
-		{1000, all}, {content.SmallBytes, all[1:2]}, {content.SmallBytes + 1, all[:2]}, {content.SmallBytes + 4, all},
-		{8*content.SmallBytes + 20, usual}, // Without a length, this file fills more than one segment.
+		{1000, allEnds},
+		{content.SmallBytes, []string{"--b--"}},
+		{content.SmallBytes + 1, []string{usualEnd, "--b--"}},
+		{content.SmallBytes + 4, allEnds},
+		// In a form without Content-Length, this file fills more than one segment.
+		{8*content.SmallBytes + 20, []string{usualEnd}},
 	} {
 		file := numberedFile(tc.size)
 		sum := md5.Sum([]byte(file))
 		fields := formField("key", "k") + formField("acl", "public-read") +
 			formField("Content-MD5", base64.StdEncoding.EncodeToString(sum[:]))
 		for _, end := range tc.ends {
-			for _, more := range []string{"", formField(encrypted, "AES256")} {
-				form := fields + more + formField("file", file) + end
+			for _, encryption := range []string{"", formField(encryptionField, "AES256")} {
+				isEncrypted := encryption != ""
+				form := fields + encryption + formField("file", file) + end
 				for _, length := range []int{len(form), -1} {
-					name := fmt.Sprintf("%d bytes, end %q, length %d, encrypted %v", tc.size, end, length, more != "")
+					name := fmt.Sprintf("%d bytes, end %q, length %d, encrypted %v", tc.size, end, length, isEncrypted)
 					got := s.postForm(strings.NewReader(form), length)
+					if got.status != 204 {
+						t.Fatalf("%s: %+v", name, got)
+					}
 					etag := got.header["ETag"] //nolint:staticcheck // the gateway spells it so
-					if got.status != 204 || (more == "" && etag[0] != fmt.Sprintf(`"%x"`, sum)) {
+					if !isEncrypted && etag[0] != fmt.Sprintf(`"%x"`, sum) {
 						t.Fatalf("%s: %+v", name, got)
 					}
 					if read := s.do(ask{method: "GET", target: "/box/k", key: "-"}); read.body != file {
@@ -94,16 +107,21 @@ func TestFormsOfEverySize(t *testing.T) {
 			}
 		}
 	}
+
+	// A file of unknown size is first stored in temporary segments, whose guards are dropped
+	// afterwards. A form with Content-Length and the usual end must not need segments.
 	if s.cluster.dropped == 0 {
 		t.Error("no form needed segments")
 	}
 	before := s.cluster.dropped
-	form := formField("key", "k") + formField("file", numberedFile(2*content.SmallBytes)) + usual[0]
+	form := formField("key", "k") + formField("file", numberedFile(2*content.SmallBytes)) + usualEnd
 	if got := s.postForm(strings.NewReader(form), len(form)); got.status != 204 || s.cluster.dropped != before {
 		t.Errorf("a form that ends as usual was stored more than once: %+v", got)
 	}
 }
 
+// TestBadFormsStoreNothing sends forms that break off, end wrongly, or have a wrong digest. Each
+// must be refused, and leave no content or guard behind.
 func TestBadFormsStoreNothing(t *testing.T) {
 	t.Parallel()
 	s := formSite(t)
@@ -138,8 +156,8 @@ func TestBadFormsStoreNothing(t *testing.T) {
 		}
 	}
 
-	// If the gateway repeats a request, it must not store the unread rest of the file as the whole
-	// file.
+	// NoBucket makes the gateway run the handler a second time. That attempt must not store the
+	// unread rest of the file as if it were the whole file.
 	form := formField("key", "k") + formField("file", numberedFile(2*content.SmallBytes)) + "--b--"
 	s.cluster.onCreate = func() error {
 		s.cluster.onCreate = nil
@@ -153,7 +171,8 @@ func TestBadFormsStoreNothing(t *testing.T) {
 }
 
 // TestRefusedFormEndsConnection checks that the reply to a refused form closes the connection. Only
-// a closing connection lingers, which lets a browser read the reason while it still sends the file.
+// then does the server keep discarding the rest of the body, so that a browser which is still
+// sending the file can read the error.
 func TestRefusedFormEndsConnection(t *testing.T) {
 	t.Parallel()
 	form := formField("key", "k") + formField("x-amz-storage-class", "WRONG") +

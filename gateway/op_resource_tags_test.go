@@ -28,7 +28,7 @@ const (
 	accountHeader = "X-Amz-Account-Id: 00000000000a11ce"
 )
 
-// tagList returns the element Tags with tags that are written as key=value.
+// tagList returns the XML element Tags. Each argument has the form key=value.
 func tagList(tags ...string) string {
 	list := "<Tags>"
 	for _, t := range tags {
@@ -38,10 +38,12 @@ func tagList(tags ...string) string {
 	return list + "</Tags>"
 }
 
+// controlAsk returns a request for the API S3 Control, which the account header selects.
 func controlAsk(method, target string) ask {
 	return ask{method: method, target: target, header: []string{accountHeader}}
 }
 
+// tagBox returns a TagResource request for the bucket "box". Each tag has the form key=value.
 func tagBox(tags ...string) ask {
 	a := controlAsk("POST", tagsOfBox)
 	a.body = `<TagResourceRequest xmlns="http://awss3control.amazonaws.com/doc/2018-08-20/">` + tagList(tags...) +
@@ -49,6 +51,7 @@ func tagBox(tags ...string) ask {
 	return a
 }
 
+// untagBox returns an UntagResource request for the bucket "box".
 func untagBox(keys ...string) ask {
 	return controlAsk("DELETE", tagsOfBox+"?tagKeys="+strings.Join(keys, "&tagKeys="))
 }
@@ -85,6 +88,8 @@ func TestResourceTags(t *testing.T) {
 		t.Errorf("GetBucketTagging: %s", got.body)
 	}
 
+	// The bucket has three tags, so 48 more exceed the limit of 50. Refused requests must change
+	// nothing.
 	var fifty []string
 	for i := range s3.MaxBucketTags {
 		fifty = append(fifty, fmt.Sprint("k", i))
@@ -98,8 +103,9 @@ func TestResourceTags(t *testing.T) {
 	s.want(400, "InvalidArgument", controlAsk("DELETE", tagsOfBox+"?tagKeys=team&tag%4Beys=a-b"))
 	s.wantBoxTags("a-b=2", "a:b=1", "team=blue")
 
-	// The SDK for Go sorts the values of a repeated parameter before it escapes them. Other signers
-	// sort them afterwards. The two keys here have a different order each way.
+	// The signer of the AWS SDK for Go sorts the values of a repeated parameter before it escapes
+	// them, whereas other signers sort them afterwards. The gateway must accept both. The two tag
+	// keys here sort differently in the two ways.
 	req, err := http.NewRequestWithContext(t.Context(), "DELETE", s.url+untagBox("a%3Ab", "a-b").target, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -123,6 +129,7 @@ func TestResourceTags(t *testing.T) {
 	s.want(204, "", untagBox("a%3Ab", "a-b", "team"))
 	s.want(404, "NoSuchTagSet", ask{method: "GET", target: "/box?tagging"})
 
+	// Concurrent requests must not lose each other's tags.
 	var wg sync.WaitGroup
 	tags := []string{"a=1", "b=2", "c=3", "d=4", "e=5", "f=6", "g=7", "h=8"}
 	for _, tag := range tags {
@@ -141,15 +148,18 @@ func TestControlAddresses(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.gateway.settings.front = func() *Front { return front } // This front treats unknown host names as websites.
-	host := s.bucketHost("box")
+	// With domains for both S3 and websites, the gateway treats unknown host names as websites.
+	s.gateway.settings.front = func() *Front { return front }
+	boxHost := s.bucketHost("box")
 	s.want(200, "", ask{method: "PUT", target: "/v20180820"})
-	for _, host := range []string{"", host} {
+	for _, host := range []string{"", boxHost} {
 		s.want(200, "", ask{method: "PUT", host: host, target: tagsOfBox, body: "an object"})
 		if got := s.want(200, "", ask{method: "GET", host: host, target: tagsOfBox}); got.body != "an object" {
 			t.Errorf("got %s", got.body)
 		}
 	}
+
+	// Clients of S3 Control put the account id in front of the endpoint's host name.
 	for _, host := range []string{"00000000000a11ce.s3.example.com", "00000000000a11ce.127.0.0.1:9000"} {
 		a := tagBox("host=" + host)
 		a.host = host
@@ -164,15 +174,16 @@ func TestControlAddresses(t *testing.T) {
 		controlAsk("GET", "/v20180820/tags/arn:aws:s3:us-east-1:123456789012:accesspoint/box"),
 		controlAsk("DELETE", tagsOfBox+"/key?tagKeys=host"),
 	} {
-		if got := s.want(501, "NotImplemented", a); !strings.Contains(got.body, "<ErrorResponse><Error><Code>") ||
-			!strings.Contains(got.body, "S3 Control") {
+		got := s.want(501, "NotImplemented", a)
+		if !strings.Contains(got.body, "<ErrorResponse><Error><Code>") || !strings.Contains(got.body, "S3 Control") {
 			t.Errorf("%s: %s", a.target, got.body)
 		}
 	}
 	s.want(404, "NoSuchKey", ask{method: "GET", target: "/v20180820/configuration/publicAccessBlock"})
 }
 
-// TestResourceTagsAccess: policies decide by the tags of the request and of the bucket.
+// TestResourceTagsAccess checks that policies decide about the tag operations of S3 Control, also
+// with conditions on the tags in the request and on the tags that the bucket has.
 func TestResourceTagsAccess(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)
@@ -185,7 +196,8 @@ func TestResourceTagsAccess(t *testing.T) {
 		s.want(204, "", ask{method: "PUT", target: "/box?policy",
 			body: `{"Statement":[` + strings.Join(statements, ",") + `]}`})
 	}
-	// Terraform looks for these words in the refusal, and then falls back to the operations of S3.
+	// Terraform looks for the words "is not authorized to perform" in a refusal of S3 Control, and
+	// then falls back to the tag operations of S3.
 	for action, a := range map[string]ask{"TagResource": tagBox("a=b"), "UntagResource": untagBox("a"),
 		"ListTagsForResource": controlAsk("GET", tagsOfBox)} {
 		got := s.want(403, "AccessDenied", a.signedBy(bob))
@@ -210,7 +222,7 @@ func TestResourceTagsAccess(t *testing.T) {
 	s.want(200, "", ask{method: "PUT", target: "/box?abac", body: "<AbacStatus><Status>Enabled</Status></AbacStatus>"})
 	s.want(204, "", tagBox("a=b").signedBy(bob))
 
-	// A policy that denies S3's action for changing tags also denies the change through S3 Control.
+	// A policy that denies s3:PutBucketTagging also denies changes of tags through S3 Control.
 	setPolicy(statement("Allow", "s3:*", isRed), statement("Deny", "s3:PutBucketTagging", isRed))
 	s.want(403, "AccessDenied", tagBox("team=blue").signedBy(bob))
 	s.want(403, "AccessDenied", untagBox("team").signedBy(bob))
@@ -220,7 +232,8 @@ func TestResourceTagsAccess(t *testing.T) {
 	s.want(200, "", controlAsk("GET", tagsOfBox).signedBy(bob))
 	s.want(403, "AccessDenied", untagBox("team").signedBy(bob))
 
-	// Signature version 2 does not cover the tag keys in the query.
+	// UntagResource refuses signature version 2, because that signature does not cover the tag keys
+	// in the query.
 	date := time.Now().UTC().Format(http.TimeFormat)
 	mac := hmac.New(sha1.New, []byte("alice's secret"))
 	mac.Write([]byte("DELETE\n\n\n" + date + "\nx-amz-account-id:00000000000a11ce\n" + tagsOfBox))
@@ -231,7 +244,7 @@ func TestResourceTagsAccess(t *testing.T) {
 	s.wantBoxTags("a=b", "team=red")
 }
 
-// setIdentity gives the user of a key a policy with these statements.
+// setIdentity gives the owner of an access key an identity policy with these statements.
 func (s *site) setIdentity(key, statements string) {
 	s.t.Helper()
 	p, err := policy.ParseIdentity([]byte(`{"Statement":[` + statements + `]}`))
@@ -244,7 +257,8 @@ func (s *site) setIdentity(key, statements string) {
 	accounts[key] = cred
 }
 
-// TestTagsOfNewBucket: the policies of a user decide about the tags in CreateBucket.
+// TestTagsOfNewBucket checks that CreateBucket with tags needs the permission to tag a bucket, and
+// that conditions in the user's policy see those tags.
 func TestTagsOfNewBucket(t *testing.T) {
 	t.Parallel()
 	const red = `{"Effect":"Allow","Action":["s3:CreateBucket","s3:TagResource"],"Resource":"*",` +
@@ -255,7 +269,7 @@ func TestTagsOfNewBucket(t *testing.T) {
 	s := newSite(t, 1)
 	for i, tc := range []struct {
 		statements, tag string
-		refusal         string // "" if the request is allowed
+		refusal         string // a part of the error message; "" if the request is allowed
 	}{
 		{red, "team=red", ""},
 		{red, "team=blue", "is not authorized to perform: s3:CreateBucket"},
@@ -273,8 +287,8 @@ func TestTagsOfNewBucket(t *testing.T) {
 	}
 }
 
-// TestTagsAreDecodedAsTheyArrive: a document of tags is refused at its first fault, before the
-// digest at its end is compared.
+// TestTagsAreDecodedAsTheyArrive sends a malformed document of tags with a wrong digest. The error
+// must be MalformedXML, which shows that the gateway parses the body before it has read all of it.
 func TestTagsAreDecodedAsTheyArrive(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)

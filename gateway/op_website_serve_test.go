@@ -36,8 +36,8 @@ func TestHosts(t *testing.T) {
 		{both, "localhost", "", false},
 		{both, "host1:9000", "", false},
 		{both, "", "", false},
-		// Without a domain for the S3 API, any host name could be the endpoint's own, so none
-		// selects a website.
+		// If the S3 API has no domain, an unknown host name could be the name of the endpoint
+		// itself, so it does not select a website.
 		{front(nil, web), "www.customer.test", "", false},
 		{front(nil, web), "box.pages.example.com", "box", true},
 		{front(s3, nil), "www.customer.test", "", false},
@@ -51,8 +51,12 @@ func TestHosts(t *testing.T) {
 			t.Errorf("%q is accepted", websites)
 		}
 	}
-	if own := front(nil, web); !own.isOwn("any.example.com") || both.isOwn("any.example.com") ||
-		both.isOwn(web[1]) || !both.isOwn(s3[0]) {
-		t.Error("isOwn is wrong")
+	if !front(nil, web).isOwn("any.example.com") {
+		t.Error("without a domain for the S3 API, an unknown host name is not the endpoint's own")
+	}
+	for host, want := range map[string]bool{"any.example.com": false, web[1]: false, s3[0]: true} {
+		if got := both.isOwn(host); got != want {
+			t.Errorf("isOwn(%q) is %t, want %t", host, got, want)
+		}
 	}
 }

@@ -10,8 +10,8 @@ import (
 	"ostor/gateway/s3"
 )
 
-// FuzzRequestLine parses any method, host, path and query. The result is an operation or an S3
-// error, and all parsers agree about it.
+// FuzzRequestLine parses any method, host, path and query. The result must be an operation or an S3
+// error, and the gateway's parsers must agree with those of net/url.
 func FuzzRequestLine(f *testing.F) {
 	f.Add("GET", "localhost", "/box/a%2F..%2Fb", "prefix=a+b&max-keys=10&versionId=")
 	f.Add("PUT", "box.s3.example.com", "/%2e%2e/%00", "uploadId=1&partNumber=1")
@@ -23,6 +23,8 @@ func FuzzRequestLine(f *testing.F) {
 			t.Skip("net/http refuses this input, or it is meant for a proxy")
 		}
 		r := &http.Request{Method: method, Host: host, URL: u, Header: http.Header{}}
+
+		// The bucket and the key together must give the decoded path.
 		bucket, _ := front.hostedBucket(r.Host)
 		a, err := addressOf(r, bucket)
 		if err != nil {
@@ -39,21 +41,25 @@ func FuzzRequestLine(f *testing.F) {
 		if decoded := u.Path; whole != decoded && whole+"/" != decoded {
 			t.Fatalf("%q is %q, %+v", path, decoded, a)
 		}
+
+		// The parameters must be those that net/url finds, except that a semicolon is plain text.
 		q, err := parseQuery(rawQuery)
 		if err != nil {
 			wantS3Error(t, err)
 			return
 		}
-		if want, err := url.ParseQuery(strings.ReplaceAll(rawQuery, ";", "%3B")); err != nil || len(want) != len(q) {
+		want, err := url.ParseQuery(strings.ReplaceAll(rawQuery, ";", "%3B"))
+		if err != nil || len(want) != len(q) {
 			t.Fatalf("%q: %d parameters of %d, %v", rawQuery, len(q), len(want), err)
-		} else {
-			for _, p := range q {
-				if v := want[p.name]; len(v) != 1 || v[0] != p.value {
-					t.Fatalf("%q: %q is %q, not %q", rawQuery, p.name, p.value, v)
-				}
+		}
+		for _, p := range q {
+			if v := want[p.name]; len(v) != 1 || v[0] != p.value {
+				t.Fatalf("%q: %q is %q, not %q", rawQuery, p.name, p.value, v)
 			}
 		}
-		if n, err := q.count("max-keys", 1000, 1000); err == nil && (n < 0 || n > 1000) {
+		n, err := q.count("max-keys", 1000, 1000)
+		inRange := n >= 0 && n <= 1000
+		if err == nil && !inRange {
 			t.Fatalf("max-keys %q is %d", q.get("max-keys"), n)
 		}
 		op, err := routes.find(r, a, q)
@@ -80,18 +86,20 @@ func FuzzCopySource(f *testing.F) {
 		if s3.CheckExistingBucketName(src.bucket) != nil || s3.CheckKey(src.key) != nil || src.request.Key != src.key {
 			t.Fatalf("%q is %+v", header, src)
 		}
-		if src.versioned == (src.request.Version.IsZero() && !src.request.Null) {
+		namesVersion := !src.request.Version.IsZero() || src.request.Null
+		if src.versioned != namesVersion {
 			t.Fatalf("%q is version %+v", header, src.request)
 		}
 		c := &call{r: &http.Request{Header: http.Header{"X-Amz-Copy-Source": {header}}}}
-		if told := c.copySourceNames(); len(told) == 0 || strings.TrimPrefix(told[0], "/") != src.bucket+"/"+src.key {
-			t.Fatalf("%q is %s/%s, and a policy is told %q", header, src.bucket, src.key, told)
+		seen := c.copySourceNames()
+		if len(seen) == 0 || strings.TrimPrefix(seen[0], "/") != src.bucket+"/"+src.key {
+			t.Fatalf("%q is %s/%s, and a policy is told %q", header, src.bucket, src.key, seen)
 		}
 	})
 }
 
-// FuzzTokens: markers, versions and numbers in requests are accepted or refused, and never cause a
-// panic.
+// FuzzTokens parses any text as a continuation token and as a part number. The parsers must return
+// a valid result or an S3 error, and never panic.
 func FuzzTokens(f *testing.F) {
 	f.Add(encodeToken("a key"))
 	f.Add("null")
@@ -110,6 +118,7 @@ func FuzzTokens(f *testing.F) {
 	})
 }
 
+// wantS3Error requires that err is an S3 error, and not InternalError.
 func wantS3Error(t *testing.T, err error) {
 	t.Helper()
 	if e, ok := errors.AsType[*s3.Error](err); !ok || e.Status < 400 || e.Status == 500 {

@@ -13,16 +13,19 @@ import (
 	"ostor/gateway/s3"
 )
 
-// TestRefusedUploadIsRead has clients that read the reply only after they have sent their body.
+// TestRefusedUploadIsRead checks that the gateway discards the body of a refused upload before it
+// closes the connection, because some clients read the reply only after they have sent their body.
+// It stops discarding if the client stalls or takes too long, and at a shutdown.
 func TestRefusedUploadIsRead(t *testing.T) {
 	t.Parallel()
-	const size, piece, lingerStall = 1 << 20, 64 << 10, 5 * time.Second
+	const size, piece = 1 << 20, 64 << 10
+	const lingerStall = 5 * time.Second // how long the gateway waits for each further piece
 	head := fmt.Sprintf("PUT /box/k HTTP/1.1\r\nHost: h\r\nAuthorization: wrong\r\nContent-Length: %d\r\n\r\n", size)
 	for _, tc := range []struct {
 		name     string
 		pause    time.Duration // how long the client waits before each piece of its body
 		shutdown bool
-		sent     bool
+		sent     bool // whether the client can send its whole body
 	}{
 		{name: "steady", pause: time.Second, sent: true},
 		{name: "stalls", pause: 2 * lingerStall},
@@ -62,13 +65,14 @@ func TestRefusedUploadIsRead(t *testing.T) {
 	}
 }
 
-// TestCORSOfBusyGateway checks that the refusal of an overloaded gateway has the CORS headers with
-// which a web page can read it. The gateway must not call a name server to find them.
+// TestCORSOfBusyGateway checks the CORS headers with which a web page can read a refusal. For the
+// refusal SlowDown, the gateway takes the bucket's CORS rules only from its cache, and does not
+// call a name server.
 func TestCORSOfBusyGateway(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)
 	s.want(200, "", ask{method: "PUT", target: "/box"})
-	allowed := func(e *s3.Error) string {
+	allowedOriginOf := func(e *s3.Error) string {
 		w := httptest.NewRecorder()
 		r := httptest.NewRequest("PUT", "/k", nil)
 		r.Header.Set("Origin", "https://app.test")
@@ -78,12 +82,14 @@ func TestCORSOfBusyGateway(t *testing.T) {
 		})
 		return w.Header().Get("Access-Control-Allow-Origin")
 	}
+
+	// The cache is empty for the first refusal. The second refusal fills it for the third.
 	s.gateway.buckets.forget("box")
 	for i, step := range []struct {
 		refusal *s3.Error
 		want    string
 	}{{s3.ErrSlowDown, ""}, {s3.ErrSignatureDoesNotMatch, "*"}, {s3.ErrSlowDown, "*"}} {
-		if got := allowed(step.refusal); got != step.want {
+		if got := allowedOriginOf(step.refusal); got != step.want {
 			t.Errorf("step %d, %s: the allowed origin is %q, want %q", i, step.refusal.Code, got, step.want)
 		}
 	}

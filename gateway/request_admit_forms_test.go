@@ -44,8 +44,9 @@ func replyFrom(t *testing.T, conn net.Conn) (status int, body string) {
 	return resp.StatusCode, string(b)
 }
 
-// TestIdleFormsTakeNoSlots opens more connections than the gateway answers requests, and sends only
-// the headers of a form on each. Other requests are served, also other forms.
+// TestIdleFormsTakeNoSlots opens more connections than the gateway may run requests at once, and
+// sends only the headers of a form on each. Other requests, including complete forms, must still be
+// served without delay.
 func TestIdleFormsTakeNoSlots(t *testing.T) {
 	t.Parallel()
 	const slots, idle, formTimeout = 8, 30, 15 * time.Second
@@ -87,7 +88,9 @@ func TestIdleFormsTakeNoSlots(t *testing.T) {
 			t.Errorf("others waited %v", waited)
 		}
 
-		// The first complete form has taken the slot of an idle form.
+		// Once the limit for forms was reached, each new form pushed out the oldest idle form,
+		// which got 503. The first complete form did so too. The remaining idle forms time out
+		// with 400.
 		for i, conn := range conns {
 			want := 503
 			cause := "Too many forms"
@@ -110,9 +113,10 @@ func TestIdleFormsTakeNoSlots(t *testing.T) {
 	})
 }
 
-// TestStrangersTakeNoSlots uses a policy with conditions on keys or tags that are in the body. If
-// the policy can allow a caller nothing, the gateway must not wait for that caller's body.
-// (net/http still waits for the body before it sends the reply.)
+// TestStrangersTakeNoSlots sends requests whose access depends on keys or tags in the body, and
+// withholds the body. The caller has no rights whatever the body says, so the gateway must refuse
+// the request without waiting for the body. (net/http still waits for it before it sends the
+// reply.)
 func TestStrangersTakeNoSlots(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -142,8 +146,8 @@ func TestStrangersTakeNoSlots(t *testing.T) {
 	})
 }
 
-// TestFormsAreBounded sends an endless form without a file. The gateway must stop reading after 20
-// KB and one buffer.
+// TestFormsAreBounded sends very long forms without a file. The gateway must refuse each form after
+// it has read 20 KB and one buffer.
 func TestFormsAreBounded(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)
@@ -170,6 +174,7 @@ func TestFormsAreBounded(t *testing.T) {
 	}
 }
 
+// countedBody counts the bytes that are read from it.
 type countedBody struct {
 	io.Reader
 	n int
@@ -181,7 +186,7 @@ func (c *countedBody) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// discarded is a reply that is not read.
+// discarded is an http.ResponseWriter that keeps the status and discards the body.
 type discarded struct {
 	header http.Header
 	status int

@@ -18,8 +18,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// TestSlowClientsDelayNobody lets many clients send a body or read a reply slowly. They are far
-// more than the requests that may run at once, and other clients must still be answered at once.
+// TestSlowClientsDelayNobody lets 30 clients send a body or read a reply slowly, while the gateway
+// may run only 4 requests at once. Other clients must still be answered without delay.
 func TestSlowClientsDelayNobody(t *testing.T) {
 	t.Parallel()
 	const running, slow = 4, 30
@@ -66,7 +66,8 @@ func TestSlowClientsDelayNobody(t *testing.T) {
 	}
 }
 
-// publish adds a bucket whose large object everybody may read.
+// publish adds the bucket "public" to a slowGateway. It has the objects of "box", and everybody may
+// read them.
 func publish(g *Gateway) {
 	c := g.topology.(*fakeCluster)
 	policy := `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":"*","Action":"s3:GetObject",
@@ -76,8 +77,9 @@ func publish(g *Gateway) {
 	c.names[0].entries[8] = c.names[0].entries[7]
 }
 
-// TestSender checks whose share of the gateway a request uses: the signer's, or the bucket owner's
-// for an anonymous request. TestBehindProxy covers the client's address behind a trusted proxy.
+// TestSender checks for whom the fair queue counts a request: for the signer, or for the bucket's
+// owner if the request is anonymous. TestBehindProxy covers the client's address behind a trusted
+// proxy.
 func TestSender(t *testing.T) {
 	t.Parallel()
 	addr := netip.MustParseAddr
@@ -108,18 +110,20 @@ func TestMemoryIsBounded(t *testing.T) {
 	s := newSite(t, 1)
 	s.want(200, "", ask{method: "PUT", target: "/box"})
 	s.want(200, "", ask{method: "PUT", target: "/box/k", body: fmt.Sprintf("%01000000d", 1)})
-	const large = 2 * (64<<10 + streamBytes)
+	const enough = 2 * (64<<10 + streamBytes) // the least memory with which the gateway streams an object
 	for _, tc := range []struct {
 		memory int64
 		status int
-	}{{large, 200}, {large - 1, 503}} {
+	}{{enough, 200}, {enough - 1, 503}} {
 		s.gateway.admission.queue = fair.New(10, tc.memory)
 		code := map[int]string{503: "SlowDown"}[tc.status]
 		s.want(tc.status, code, ask{method: "GET", target: "/box/k"})
 		s.want(tc.status, code, ask{method: "PUT", target: "/box/k", body: fmt.Sprintf("%01000000d", 1)})
 		s.want(200, "", ask{method: "PUT", target: "/box/small", body: "x"})
 	}
-	s.gateway.admission.queue = fair.New(10, large)
+
+	// A large document needs more memory than a streamed object.
+	s.gateway.admission.queue = fair.New(10, enough)
 	s.want(503, "SlowDown", ask{method: "POST", target: "/box/k?uploadId=" + cluster.NewUploadID().String(),
 		body: fmt.Sprintf("%0400000d", 1)})
 }
@@ -139,7 +143,8 @@ func TestBulkyDocumentsAreLimited(t *testing.T) {
 			}
 		}
 
-		// begin sends the headers alone. The status 100 shows that the gateway reads the document.
+		// begin sends only the headers of a DeleteObjects. The status 100 Continue shows that the
+		// gateway has admitted the request and begins to read its document.
 		begin := func(bucket string, size, wantStatus int, wantWait time.Duration) net.Conn {
 			t.Helper()
 			head := fmt.Sprintf("POST /%s?delete HTTP/1.1\r\nHost: h\r\nExpect: 100-continue\r\n"+
@@ -162,6 +167,7 @@ func TestBulkyDocumentsAreLimited(t *testing.T) {
 		begin("box", maxDeleteXML+1, 400, 0)
 		begin("box", bulky.Bytes+1, 503, 10*time.Second)
 
+		// A waiting request is admitted as soon as the stalled one ends.
 		time.AfterFunc(time.Second, func() { _ = stalled.Close() })
 		begin("box", bulky.Bytes+1, 100, time.Second)
 	})

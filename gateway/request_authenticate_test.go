@@ -14,8 +14,8 @@ import (
 	"ostor/gateway/s3"
 )
 
-// TestAuthenticate has a request for each way to sign with version 2, and for each way to send no
-// signature. Other tests sign with version 4.
+// TestAuthenticate checks who the caller of a request is, for each way to send a signature of
+// version 2 and for each way to send no signature. Other tests sign with version 4.
 func TestAuthenticate(t *testing.T) {
 	t.Parallel()
 	g := newSite(t, 1).gateway
@@ -53,7 +53,7 @@ func TestAuthenticate(t *testing.T) {
 		{name: "URL with an ACL", query: presigned("x-amz-acl:private\n", "&x-amz-acl=private"), who: signed,
 			acl: "private"},
 		{name: "header, and an ACL in the query", query: "x-amz-acl=private", authorization: []string{header},
-			who: signed}, // The signature does not cover the ACL, so it does not become a header.
+			who: signed}, // The signature does not cover the parameter, so it must not become a header.
 		{name: "management", query: presigned("x-amz-acl:private\n", "&x-amz-acl=private"), op: management,
 			who: signed},
 		{name: "another scheme", authorization: []string{"Bearer x"}, want: s3.ErrInvalidArgument},
@@ -96,8 +96,8 @@ func TestTakeQueryHeaders(t *testing.T) {
 	for _, tc := range []struct {
 		name, query string
 		sent        []string // the values of the header X-Amz-Acl that the client sends
-		acl         string   // that header after the parameters were taken; "" if it is absent
-		op          string
+		acl         string   // the value of X-Amz-Acl after takeQueryHeaders; "" if it is absent
+		op          string   // the operation after takeQueryHeaders
 		want        error
 	}{
 		{"none", "prefix=a", nil, "", "PutObject", nil},
@@ -130,8 +130,8 @@ func TestTakeQueryHeaders(t *testing.T) {
 	}
 }
 
-// TestPayloadHeaderOfURL: policies see the x-amz-content-sha256 of a presigned request only when
-// its signer has listed it.
+// TestPayloadHeaderOfURL checks that policies see the header x-amz-content-sha256 of a presigned
+// request only if it is among the signed headers.
 func TestPayloadHeaderOfURL(t *testing.T) {
 	t.Parallel()
 	for list, want := range map[string]string{"host": "", "host;x-amz-content-sha256": s3.UnsignedPayload} {

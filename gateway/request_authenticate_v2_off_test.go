@@ -2,8 +2,8 @@ package gateway
 
 import "testing"
 
-// TestNoSigV2 turns signature version 2 off. The gateway must refuse such a signature wherever a
-// request has it, before it looks up the access key.
+// TestNoSigV2 turns signature version 2 off. The gateway must then refuse such a signature in a
+// header, a URL and a form, before it looks up the access key.
 func TestNoSigV2(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)
@@ -27,8 +27,12 @@ func TestNoSigV2(t *testing.T) {
 			header: []string{"Content-Type: multipart/form-data; boundary=b"},
 		},
 	}
+
+	// While version 2 is on, these requests fail too, but not because of their version.
 	for _, a := range asks {
-		if got := s.do(a); (got.status != 403 && got.status != 400) || got.code() == "InvalidRequest" {
+		got := s.do(a)
+		isRefused := got.status == 403 || got.status == 400
+		if !isRefused || got.code() == "InvalidRequest" {
 			t.Errorf("switched on, %s %s: %d %s %s", a.method, a.target, got.status, got.code(), got.body)
 		}
 	}
@@ -37,5 +41,6 @@ func TestNoSigV2(t *testing.T) {
 		s.want(400, "InvalidRequest", a)
 	}
 	s.want(200, "", ask{method: "PUT", target: "/box/key", body: "version 4 goes on"})
-	s.want(403, "AccessDenied", ask{method: "GET", target: "/box/key", key: "-"}) // no signature at all
+	// A request without a signature gets its usual refusal.
+	s.want(403, "AccessDenied", ask{method: "GET", target: "/box/key", key: "-"})
 }

@@ -14,13 +14,14 @@ import (
 	"ostor/gateway/sigv2"
 )
 
-// TestVersion2SignsSubresources checks that every sub-resource is on the list of parameters that
-// signature version 2 covers. Otherwise somebody with the URL of a download could turn it into the
-// URL of the policy.
+// TestVersion2SignsSubresources checks that signature version 2, which covers only a fixed list of
+// parameters, covers every sub-resource. Otherwise somebody with a presigned URL for a listing
+// could append "?policy", and read the bucket's policy.
 func TestVersion2SignsSubresources(t *testing.T) {
 	t.Parallel()
 	now := time.Unix(1175139000, 0)
 	lookup := fakeAccounts{alice: {AccessKey: alice, Secret: "alice's secret", UserID: 1}}.Lookup
+	// verify signs a URL for the target, appends query to it, and verifies the signature.
 	verify := func(method, target, query string) error {
 		mac := hmac.New(sha1.New, []byte("alice's secret"))
 		mac.Write([]byte(method + "\n\n\n1175139620\n" + target))

@@ -14,9 +14,9 @@ import (
 	"ostor/internal/testkit/longtest"
 )
 
-// feeds has the condition keys that only some actions have, each with the header or parameter that
-// gives it a value. A key without either gets its value from the object, the operation or the
-// request's document.
+// feeds has the condition keys that only some actions have, each with the header or query parameter
+// that gives it a value. The entry is "" for a key that gets its value from the object, the
+// operation or the request's body.
 var feeds = map[string]string{
 	"s3:prefix":    "?prefix=a",
 	"s3:delimiter": "?delimiter=-",
@@ -52,7 +52,7 @@ var feeds = map[string]string{
 	"s3:InventoryAccessibleOptionalFields": "", "aws:RequestTag/a": "",
 }
 
-// documents has the request bodies that give values to condition keys.
+// documents has, by operation, the request bodies that give values to condition keys.
 var documents = map[string]string{
 	"CreateBucket":       "<CreateBucketConfiguration>" + tagList("a=b") + "</CreateBucketConfiguration>",
 	"TagResource":        tagBox("a=b").body,
@@ -67,8 +67,8 @@ var documents = map[string]string{
 		"<Bucket>arn:aws:s3:::box</Bucket></S3BucketDestination></Destination></InventoryConfiguration>",
 }
 
-// keysOfOperation returns the keys of feeds that an operation must have. A name that ends in a star
-// stands for all keys with that prefix.
+// keysOfOperation returns the condition keys in feeds that an operation must have, separated by
+// spaces. A name that ends in a star stands for all keys with that prefix.
 func keysOfOperation(name string) string {
 	const (
 		grants = "s3:x-amz-acl s3:x-amz-grant-* "
@@ -109,8 +109,9 @@ func keysOfOperation(name string) string {
 		return "s3:if-match"
 	case "PutObject", "PostObject", "CopyObject", "CreateMultipartUpload":
 		return part + keyEncryption + "*"
-		// Two more keys are not in these requests, because the upload got them when it began.
 	case "UploadPart", "UploadPartCopy", "CompleteMultipartUpload":
+		// These requests cannot set the encryption method or the KMS key, which were fixed when the
+		// upload began.
 		return part + keyCustomer
 	}
 	return ""
@@ -122,7 +123,7 @@ func TestKeysOfOperations(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)
 	s.want(200, "", ask{method: "PUT", target: "/box"})
-	try := longtest.Sample(t, 8)
+	try := longtest.Sample(t, 8) // A quick run tests only one operation in eight.
 	for i := range operations {
 		op := &operations[i]
 		if op.handle == nil || op.needs.Name == "" {
@@ -133,13 +134,18 @@ func TestKeysOfOperations(t *testing.T) {
 		}
 		listed := strings.Fields(keysOfOperation(op.name))
 		for _, key := range slices.Sorted(maps.Keys(feeds)) {
-			want := slices.ContainsFunc(listed, func(k string) bool {
-				return k == key || (strings.HasSuffix(k, "*") && strings.HasPrefix(key, k[:len(k)-1]))
+			want := slices.ContainsFunc(listed, func(pattern string) bool {
+				if prefix, isWildcard := strings.CutSuffix(pattern, "*"); isWildcard {
+					return strings.HasPrefix(key, prefix)
+				}
+				return pattern == key
 			})
 			if got := s.hasKey(op, key, feeds[key]); got != want {
 				t.Errorf("%s has %s: %t, want %t", op.name, key, got, want)
 			}
 		}
+
+		// Every operation has the global keys.
 		for key, feed := range map[string]string{
 			"aws:Referer": "Referer: https://shop.example/", "aws:UserAgent": "", "aws:SourceIp": "",
 			"aws:SecureTransport": "", "aws:CurrentTime": "", "aws:userid": "", "aws:PrincipalArn": "",
@@ -152,14 +158,15 @@ func TestKeysOfOperations(t *testing.T) {
 	}
 }
 
-// hasKey reports whether an operation on box or box/key has a condition key. It finds that out with
-// a Deny that applies only if the key has a value.
+// hasKey reports whether a request for an operation has a value for a condition key, if it is sent
+// with the header or parameter feed. To find out, hasKey gives alice a Deny that applies only if
+// the key has a value.
 func (s *site) hasKey(op *operation, key, feed string) bool {
 	const all = `{"Effect":"Allow","Action":"*","Resource":"*"}`
 	s.setIdentity(alice, all)
 	s.want(200, "", ask{method: "PUT", target: "/box/key", header: []string{"X-Amz-Tagging: a=b"}})
-	// The action has a wildcard, because a policy that spells it out is treated specially: see
-	// policy.UploadsPrefix.
+	// Append a wildcard to the action. A statement that names s3:ListBucketMultipartUploads exactly
+	// would see s3:prefix, which that action lacks otherwise: see policy.UploadsPrefix.
 	actions := op.needs.Name + "*"
 	if key == "s3:versionid" && op.needs.VersionName != "" {
 		actions = op.needs.VersionName
@@ -167,20 +174,24 @@ func (s *site) hasKey(op *operation, key, feed string) bool {
 	s.setIdentity(alice, all+`,{"Effect":"Deny","Action":"`+actions+`","Resource":"*",`+
 		`"Condition":{"Null":{"`+key+`":false}}}`)
 	if op.keysInBody && key == "s3:if-match" {
-		feed = "" // The gateway would refuse this header before it reads the keys in the body.
+		feed = "" // DeleteObjects would refuse If-Match before it reads the ETags in its body.
 	}
 	got := s.do(askFor(op, feed))
 	// DeleteObjects reports the refusal of a key in its body, with the status 200.
 	return got.status == 403 || strings.Contains(got.body, "AccessDenied")
 }
 
-// askFor returns a request for an operation, with one more header or parameter.
+// askFor returns a request for an operation, with feed as an additional header. If feed begins with
+// "?", it is a query parameter.
 func askFor(op *operation, feed string) ask {
 	method, target, _ := strings.Cut(op.request, " ")
 	target = strings.NewReplacer("bucket", "box", "/v20180820/tags/arn", tagsOfBox).Replace(target)
 	a := ask{method: method, target: target, header: []string{accountHeader}, body: documents[op.name]}
+
+	// op.given names the header or parameter that selects the operation. Give it a value. The value
+	// for events is wrong on purpose, so that no endless watch begins.
 	given := strings.NewReplacer("X-Amz-Copy-Source", feeds["s3:x-amz-copy-source"], "list-type", "list-type=2",
-		eventsParam, eventsParam+"=wrong").Replace(op.given) // A wrong value keeps a watch from beginning.
+		eventsParam, eventsParam+"=wrong").Replace(op.given)
 	for _, more := range slices.Compact([]string{given, feed}) {
 		switch {
 		case more == "":
@@ -200,7 +211,8 @@ func askFor(op *operation, feed string) ask {
 	return a
 }
 
-// asForm turns a request into a form that alice has signed. Its x-amz- headers become fields.
+// asForm turns a request of askFor into a form that alice has signed with version 2. All headers
+// but the first, which is the account header, become fields.
 func asForm(a ask) ask {
 	fields := formField("key", "key")
 	rules := `{"bucket":"box"},{"key":"key"}`
@@ -210,8 +222,8 @@ func asForm(a ask) ask {
 			name = "tagging"
 			value = documents["PutObjectTagging"]
 		}
-		fields = fields + formField(name, value)
-		rules = rules + fmt.Sprintf(",{%q:%q}", name, value)
+		fields += formField(name, value)
+		rules += fmt.Sprintf(",{%q:%q}", name, value)
 	}
 	rules = `{"expiration":"2099-01-01T00:00:00Z","conditions":[` + rules + "]}"
 	rules = base64.StdEncoding.EncodeToString([]byte(rules))
@@ -239,8 +251,8 @@ func TestPrefixOfUploads(t *testing.T) {
 	s.want(403, "AccessDenied", ask{method: "GET", target: "/box?uploads&prefix=al/x"})
 }
 
-// TestTagInTwoSpellings sends a tag key in two spellings. Conditions must see both, whichever comes
-// first.
+// TestTagInTwoSpellings sends two tags whose keys differ only in case. A policy's condition on that
+// key must see both values, whichever comes first.
 func TestTagInTwoSpellings(t *testing.T) {
 	t.Parallel()
 	const all = `{"Effect":"Allow","Action":"s3:*","Resource":"*"},`

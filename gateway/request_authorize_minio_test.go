@@ -7,8 +7,8 @@ import (
 	"ostor/gateway/s3"
 )
 
-// TestUploadOfMinIOStaysPrivate checks that an upload stays private if its user has a policy that
-// was translated from MinIO, in whichever way the client sends a public ACL.
+// TestUploadOfMinIOStaysPrivate gives a user a policy that was translated from MinIO. The user's
+// uploads must stay private, however the client sends a public ACL.
 func TestUploadOfMinIOStaysPrivate(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)

@@ -20,8 +20,9 @@ import (
 	"ostor/internal/fault"
 )
 
-// callFor returns a call of an operation on box/key, as it is before authorize. The user 1 owns the
-// bucket. The headers have the form "name: value; ...".
+// callFor returns a request for an operation on box/key, in the state that it has just before
+// call.authorize. User 1 owns the bucket, which has the attributes attrs. The headers have the form
+// "name: value; name: value".
 func callFor(t *testing.T, g *Gateway, operation string, who principal, headers string,
 	attrs ...cluster.Attribute) *call {
 	t.Helper()
@@ -64,12 +65,14 @@ func identityOf(t *testing.T, statements string) *policy.Identity {
 	return (*policy.Identity)(nil).With(policy.Layer{Policies: []policy.Named{{Policy: p}}})
 }
 
-// TestAuthorize has a request for each rule that authorize adds to package access.
+// TestAuthorize has a case for each rule that call.authorize applies beyond the decision of package
+// access.
 func TestAuthorize(t *testing.T) {
 	t.Parallel()
 	const owner, friend = 1, 2
 	s := newSite(t, 1)
-	s.cluster.sealed[7] = true // The sealed bucket makes each condition fail that needs to read an object.
+	// Seal the bucket, so that each lookup of an object for a condition fails with NoBucket.
+	s.cluster.sealed[7] = true
 	g := s.gateway
 	const everybody = `"Principal":"*",`
 	statement := func(action, condition string) string {
@@ -81,6 +84,7 @@ func TestAuthorize(t *testing.T) {
 		return identityOf(t, strings.Replace(statement(action, condition), everybody, "", 1))
 	}
 	all := allow(`"s3:*"`, "")
+	// The requests of httptest come from 192.0.2.1, so they meet this condition.
 	const home = `,"Condition":{"IpAddress":{"aws:SourceIp":"192.0.2.0/24"}}`
 	fromHome := allow(`"s3:*"`, home)
 	denied := func(condition string) string {
@@ -98,7 +102,7 @@ func TestAuthorize(t *testing.T) {
 		who             principal
 		attrs           []cluster.Attribute
 		headers         string // in the form "name: value; ..."
-		work            int64  // the work that earlier decisions of the request have already cost
+		work            int64  // the cost of the policies that the request has evaluated before
 		noCORS          bool   // turns off the default CORS rule of buckets
 		charged         bool   // the reply says that the requester pays
 		asks            bool   // the decision is left open until the object has been read
@@ -185,8 +189,8 @@ func TestAuthorize(t *testing.T) {
 		{name: "too much work", operation: "GetObject", who: principal{user: friend}, attrs: []cluster.Attribute{all},
 			work: maxPolicyWork + 1, want: s3.ErrSlowDown},
 
-		// A bucket that is open to some addresses is not open to each web page that somebody at
-		// such an address loads.
+		// A policy that opens a bucket to some addresses must not open it to every web page that a
+		// browser at such an address has loaded.
 		{name: "anonymous from home", operation: "GetObject", who: anonymous, attrs: []cluster.Attribute{fromHome}},
 		{name: "sent by a page", operation: "GetObject", who: anonymous,
 			attrs: []cluster.Attribute{fromHome, noACLs}, headers: "Origin: http://evil.example",
@@ -239,8 +243,8 @@ func TestAuthorize(t *testing.T) {
 	}
 }
 
-// TestAuthorizeKey: DeleteObjects evaluates conditions on headers once, and not again for each of
-// its thousand keys.
+// TestAuthorizeKey checks the decision about each key of a DeleteObjects. Conditions on headers
+// must be evaluated once for the request, and not again for each of up to a thousand keys.
 func TestAuthorizeKey(t *testing.T) {
 	t.Parallel()
 	g := newSite(t, 1).gateway
@@ -265,8 +269,8 @@ func TestAuthorizeKey(t *testing.T) {
 	}{
 		{name: "good agent", agent: "good", who: friend, policy: toAll(good)},
 		{name: "bad agent", agent: "bad", who: friend, policy: toAll(good), want: s3.ErrAccessDenied},
-		{name: "good agent of a member", agent: "good", who: with(principal{user: 1}, good)},
-		{name: "bad agent of a member", agent: "bad", who: with(principal{user: 1}, good), want: s3.ErrAccessDenied},
+		{name: "good agent of an IAM user", agent: "good", who: with(principal{user: 1}, good)},
+		{name: "bad agent of an IAM user", agent: "bad", who: with(principal{user: 1}, good), want: s3.ErrAccessDenied},
 		{name: "a key", who: friend, policy: toAll(allow("s3:DeleteObject", ""))},
 		{name: "not its versions", version: "1", who: friend, policy: toAll(allow("s3:DeleteObject", "")),
 			want: s3.ErrAccessDenied},
@@ -280,6 +284,7 @@ func TestAuthorizeKey(t *testing.T) {
 		if err := c.authorize(); err != nil {
 			t.Fatalf("%s: %v", tc.name, err)
 		}
+		// This change must have no effect, because authorize has already evaluated the header.
 		c.r.Header.Set("User-Agent", "looked at again")
 		c.rights.policyWork.Store(tc.work)
 		if err := c.authorizeKey(&s3.DeleteObject{Key: "key", VersionID: tc.version}); !errors.Is(err, tc.want) {
@@ -288,8 +293,8 @@ func TestAuthorizeKey(t *testing.T) {
 	}
 }
 
-// TestAuthorizeSource checks that what a request says about the expected owner and the payer also
-// applies to the source of a copy.
+// TestAuthorizeSource checks the decision about the source of a copy. The source bucket's policy,
+// its expected owner and its setting "requester pays" must all apply.
 func TestAuthorizeSource(t *testing.T) {
 	t.Parallel()
 	g := newSite(t, 1).gateway
@@ -375,7 +380,7 @@ func TestTagsInBody(t *testing.T) {
 	owner := principal{user: 1}
 	friend := principal{user: 2}
 	anonymous := principal{anonymous: true}
-	member := principal{user: 1, iamUser: 3, identity: identityOf(t, "{"+onlyRed)}
+	iamUser := principal{user: 1, iamUser: 3, identity: identityOf(t, "{"+onlyRed)}
 	tag := func(team string) string {
 		return "<Tagging><TagSet><Tag><Key>team</Key><Value>" + team + "</Value></Tag></TagSet></Tagging>"
 	}
@@ -389,12 +394,13 @@ func TestTagsInBody(t *testing.T) {
 		{"blue", "PutObjectTagging", tag("blue"), friend, []cluster.Attribute{allowRed}, s3.ErrAccessDenied},
 		{"malformed", "PutObjectTagging", "<Tagging>", friend, []cluster.Attribute{allowRed}, s3.ErrMalformedXML},
 		{"anonymous red", "PutObjectTagging", tag("red"), anonymous, []cluster.Attribute{allowRed}, nil},
+		// No statement can allow this caller anything, so the malformed body is never read.
 		{"anonymous, allowed nothing", "PutObjectTagging", "<Tagging>", anonymous, []cluster.Attribute{denyRed},
-			s3.ErrAccessDenied}, // The gateway decides this without reading the body.
+			s3.ErrAccessDenied},
 		{"owner, allowed nothing", "PutObjectTagging", tag("red"), owner, []cluster.Attribute{denyRed},
 			s3.ErrAccessDenied},
-		{"member red", "PutObjectTagging", tag("red"), member, nil, nil},
-		{"member blue", "PutObjectTagging", tag("blue"), member, nil, s3.ErrAccessDenied},
+		{"IAM user red", "PutObjectTagging", tag("red"), iamUser, nil, nil},
+		{"IAM user blue", "PutObjectTagging", tag("blue"), iamUser, nil, s3.ErrAccessDenied},
 		{"operation without tags", "GetBucketTagging", "", owner, []cluster.Attribute{allowRed}, nil},
 	} {
 		c := callFor(t, g, tc.operation, tc.who, "", tc.attrs...)
@@ -406,9 +412,9 @@ func TestTagsInBody(t *testing.T) {
 	}
 }
 
-// TestEnterBucket checks that an operation uses the cached record of its bucket, with two
-// exceptions. Some operations need a fresh record. And a request with a long body could not be
-// repeated if the cached record turned out to be stale.
+// TestEnterBucket checks which requests use the cached record of their bucket. All do, except for
+// operations that need a fresh record, and requests with a long body, which the gateway could not
+// repeat if the cached record turned out to be stale.
 func TestEnterBucket(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)
@@ -426,14 +432,16 @@ func TestEnterBucket(t *testing.T) {
 		c.r.ContentLength = tc.length
 		s.gateway.buckets.forget("box")
 		s.gateway.buckets.put(c.bkt, s.gateway.clock())
-		if err := c.enterBucket(t.Context()); err != nil || c.fresh == tc.cached || (c.bkt.Epoch == 1) != tc.cached {
+		err := c.enterBucket(t.Context())
+		usedCache := c.bkt.Epoch == 1 // The name server's record has epoch 2.
+		if err != nil || usedCache != tc.cached || c.fresh == tc.cached {
 			t.Errorf("%s of %d bytes: fresh %v, epoch %d, %v", tc.operation, tc.length, c.fresh, c.bkt.Epoch, err)
 		}
 	}
 }
 
-// TestEnterAccount: operations on the account need a signature or the token of a form, and the
-// policies of the user must allow them.
+// TestEnterAccount checks the access to operations that need no bucket record. The request must be
+// signed, unless it is a form for STS, and the user's policies must allow the operation.
 func TestEnterAccount(t *testing.T) {
 	t.Parallel()
 	g := newSite(t, 1).gateway
@@ -470,13 +478,14 @@ func (u uploadOf) GetUpload(context.Context, cluster.BucketID, string, cluster.U
 	return cluster.Upload{Owner: u.user}, u.err
 }
 
-// TestLateDecisions tests the decisions that need the object or the upload. The bucket's rate limit
-// is used up, which shows that only allowed requests count against that limit.
+// TestLateDecisions tests the access decisions that must wait until the object or the upload has
+// been read. The bucket's rate limit is used up, so an allowed request gets SlowDown. A denied
+// request must not count against that limit.
 func TestLateDecisions(t *testing.T) {
 	t.Parallel()
 	g := newSite(t, 1).gateway
 	const owner, friend = 1, 2
-	away := fault.New(fault.Unavailable, "away")
+	unavailable := fault.New(fault.Unavailable, "away")
 	object := func(c *call) error { return c.checkEntry(&cluster.Entry{Owner: owner}) }
 	upload := func(u uploadOf) func(c *call) error {
 		return func(c *call) error { return c.checkUpload(t.Context(), u, cluster.UploadID{}) }
@@ -496,8 +505,8 @@ func TestLateDecisions(t *testing.T) {
 		{"own upload", friend, access.AskUpload, upload(uploadOf{user: friend}), s3.ErrSlowDown},
 		{"upload of another user", friend, access.AskUpload, upload(uploadOf{user: owner}), s3.ErrAccessDenied},
 		{"no upload", friend, access.AskUpload, upload(uploadOf{err: fault.NoUpload}), s3.ErrAccessDenied},
-		{"unknown upload", friend, access.AskUpload, upload(uploadOf{err: away}), away},
-		{"upload in one's own bucket", owner, access.Allowed, upload(uploadOf{err: away}), nil},
+		{"unknown upload", friend, access.AskUpload, upload(uploadOf{err: unavailable}), unavailable},
+		{"upload in one's own bucket", owner, access.Allowed, upload(uploadOf{err: unavailable}), nil},
 		{"missing object", owner, access.Allowed, missing(s3.ErrNoSuchKey), s3.ErrSlowDown},
 		{"hidden object", friend, access.Allowed, missing(s3.ErrNoSuchKey), errHidden},
 	} {
@@ -526,11 +535,15 @@ func TestHideMissing(t *testing.T) {
 			c.errorHeader("x-amz-delete-marker", "true")
 			target := c.target()
 			err := c.hideMissing(&target, missing)
-			if !errors.Is(err, want) || (c.headers.onError == nil) != errors.Is(want, errHidden) {
+			wantHidden := errors.Is(want, errHidden)
+			headersRemoved := c.headers.onError == nil
+			if !errors.Is(err, want) || headersRemoved != wantHidden {
 				t.Errorf("user %d: %v becomes %v with the headers %v", user, missing, err, c.headers.onError)
 			}
 		}
 	}
+
+	// If the gateway cannot decide whether the user may list, it must not reveal NoSuchKey either.
 	c := callFor(t, g, "GetObject", principal{user: 1, identity: identityOf(t,
 		`{"Effect":"Allow","Action":"*","Resource":"*"}`)}, "")
 	c.settings = &defaultSettings
@@ -540,6 +553,8 @@ func TestHideMissing(t *testing.T) {
 	}
 }
 
+// TestBegunAt checks when the upload of a version counts as begun: when the id of its content or
+// part table was made, but never later than the version's own time.
 func TestBegunAt(t *testing.T) {
 	t.Parallel()
 	made := func(ms byte) cluster.ObjectID { return cluster.ObjectID{5: ms} }

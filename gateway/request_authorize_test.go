@@ -22,8 +22,9 @@ import (
 // know, and every action of policies belongs to an operation.
 func TestEveryOperationIsGuarded(t *testing.T) {
 	t.Parallel()
-	guards := map[string]bool{
-		"s3:BypassGovernanceRetention": true, // A header needs this action, not an operation.
+	needed := map[string]bool{
+		// No operation always needs these actions. Only requests with certain headers do.
+		"s3:BypassGovernanceRetention": true,
 		replicateObject.Name:           true,
 		replicateDelete.Name:           true,
 		overrideOwner.Name:             true,
@@ -32,25 +33,27 @@ func TestEveryOperationIsGuarded(t *testing.T) {
 	}
 	for i := range operations {
 		op := &operations[i]
-		if op.handle != nil && op.needs.Name == "" && op.auth != signedSTS && op.auth != openToAll {
+		needsAction := op.handle != nil && op.auth != signedSTS && op.auth != openToAll
+		if needsAction && op.needs.Name == "" {
 			t.Errorf("%s has no action: only the bucket's owner may do it, and no policy can allow it", op.name)
 		}
 		for _, n := range []string{op.needs.Name, op.needs.VersionName} {
-			guards[n] = true
-			if n != "" && n != policy.ListBuckets && !slices.Contains(policy.BucketActions, n) &&
-				!slices.Contains(policy.ObjectActions, n) {
+			needed[n] = true
+			isKnown := n == policy.ListBuckets || slices.Contains(policy.BucketActions, n) ||
+				slices.Contains(policy.ObjectActions, n)
+			if n != "" && !isKnown {
 				t.Errorf("%s needs %s, which is no action of policies: add it to gateway/policy/action.go", op.name, n)
 			}
 		}
 	}
 	for _, n := range slices.Concat(policy.BucketActions, policy.ObjectActions) {
-		if !guards[n] {
+		if !needed[n] {
 			t.Errorf("no operation needs %s", n)
 		}
 	}
 }
 
-// condition evaluates one condition of a policy for a call.
+// condition reports whether a request meets a policy's condition with this operator, key and value.
 func condition(t *testing.T, c *call, operator, key, value string) bool {
 	t.Helper()
 	doc := `{"Statement":{"Effect":"Allow","Principal":"*","Action":"*","Resource":"*",` +
@@ -61,7 +64,8 @@ func condition(t *testing.T, c *call, operator, key, value string) bool {
 	}
 	target := c.target()
 	f := c.conditionsOf(&target, writeObject)
-	for i := 0; !policy.ActionHasKey(f.action, strings.ToLower(key)); i++ { // Find an action that has the key.
+	// Not every action has every key. Go through the operations until one has this key.
+	for i := 0; !policy.ActionHasKey(f.action, strings.ToLower(key)); i++ {
 		f.action = cmp.Or(operations[i].needs.VersionName, operations[i].needs.Name)
 		c.op = &operation{class: classList, needs: only(f.action)}
 	}
@@ -97,8 +101,8 @@ func TestConditionKeys(t *testing.T) {
 	nothing := func(*call) {}
 	for _, tc := range []struct {
 		key, operator, value string
-		yes, no              build
-		always               bool // every request has this key
+		yes, no              build // make a request meet the condition, or fail it
+		always               bool  // every request has this key
 	}{
 		{
 			"s3:x-amz-storage-class", "StringEquals", "STANDARD", header("X-Amz-Storage-Class", "STANDARD"),
@@ -271,7 +275,7 @@ func TestConditionKeys(t *testing.T) {
 		},
 		{"aws:PrincipalType", "StringEquals", "Account", signed(s3.Signature{Version: 4}), nothing, true},
 	} {
-		ask := func(b build) bool {
+		isMet := func(b build) bool {
 			c := &call{
 				g: s.gateway, bkt: &cluster.Bucket{Location: "venus"},
 				r: httptest.NewRequest(http.MethodGet, "/box/key", nil), who: principal{anonymous: true},
@@ -281,13 +285,13 @@ func TestConditionKeys(t *testing.T) {
 			b(c)
 			return condition(t, c, tc.operator, tc.key, tc.value)
 		}
-		if !ask(tc.yes) {
+		if !isMet(tc.yes) {
 			t.Errorf("%s %s %q: not true", tc.key, tc.operator, tc.value)
 		}
-		if tc.no != nil && ask(tc.no) {
+		if tc.no != nil && isMet(tc.no) {
 			t.Errorf("%s %s %q: not false", tc.key, tc.operator, tc.value)
 		}
-		if !tc.always && ask(nothing) {
+		if !tc.always && isMet(nothing) {
 			t.Errorf("%s %s %q: true of a request without it", tc.key, tc.operator, tc.value)
 		}
 	}
@@ -316,21 +320,22 @@ func TestConditionsOfCopySource(t *testing.T) {
 func TestDamagedACL(t *testing.T) {
 	t.Parallel()
 	e := &cluster.Entry{Owner: 7, Attrs: []cluster.Attribute{{ID: cluster.AttrACL, Value: []byte{0}}}}
-	ask := decision{Effect: access.AskObject}
+	askObject := decision{Effect: access.AskObject}
 	for _, tc := range []struct {
 		user cluster.UserID
 		p    acl.Permission
 		want fault.Kind
 	}{{8, acl.Read, fault.Corrupt}, {7, acl.Read, fault.Corrupt}, {7, acl.WriteACP, fault.KindOf(nil)}} {
 		c := &call{who: principal{user: tc.user}}
-		err := c.checkObject(&target{settings: &defaultSettings}, access.Action{ObjectACL: tc.p}, ask, e)
+		err := c.checkObject(&target{settings: &defaultSettings}, access.Action{ObjectACL: tc.p}, askObject, e)
 		if fault.KindOf(err) != tc.want {
 			t.Errorf("user %d, permission %s: %v", tc.user, tc.p, err)
 		}
 	}
 }
 
-// TestSettingsCache: settings are decoded once for each state of a bucket record.
+// TestSettingsCache checks that the gateway decodes the settings of a bucket record once, and again
+// only after the record has changed.
 func TestSettingsCache(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)
@@ -360,8 +365,8 @@ func TestSettingsCache(t *testing.T) {
 	}
 }
 
-// TestAbsentOperations: an operation that the server does not have is NotImplemented for callers
-// that may do it, and AccessDenied for others.
+// TestAbsentOperations checks that an operation which ostor lacks is NotImplemented for callers who
+// would be allowed to do it, and AccessDenied for all others.
 func TestAbsentOperations(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)

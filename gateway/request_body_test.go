@@ -7,7 +7,8 @@ import (
 	"ostor/internal/testkit/testhttp"
 )
 
-// TestBodyTakenAway sends a signed CreateBucket without the configuration that was signed.
+// TestBodyTakenAway signs a CreateBucket with a configuration, and then sends it without its body.
+// The gateway must refuse the request and create no bucket.
 func TestBodyTakenAway(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)

@@ -12,47 +12,55 @@ import (
 	"ostor/internal/cluster"
 )
 
-// events returns how often the cache of buckets has used a record, had the name server confirm one,
-// read a new one, and evicted one.
+// events returns the counters of the bucket cache: records used without a call, records that the
+// name server has confirmed as unchanged, records read anew, and records evicted.
 func (s *site) events() (hits, same, reads, evicted float64) {
 	s.t.Helper()
 	c := s.gateway.buckets.counts
 	return valueOf(s.t, c.hits), valueOf(s.t, c.same), valueOf(s.t, c.reads), valueOf(s.t, c.evicted)
 }
 
-// TestBucketCacheRevalidates: the cache uses a record for a second. After that it asks the name
-// server, which only sends the record when it has changed.
+// TestBucketCacheRevalidates checks that the cache uses a bucket's record for one second. After
+// that the cache asks the name server, which sends the record only if it has changed.
 func TestBucketCacheRevalidates(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)
 	now := time.Now()
 	s.gateway.clock = func() time.Time { return now }
 	s.cluster.buckets["box"] = cluster.Bucket{Name: "box", ID: 7, Owner: 0xa11ce, Epoch: 3}
-	look := func(hits, same, reads float64) {
+
+	// wantLookup looks the bucket up, and checks which of the cache's counters has grown by one.
+	type counts struct{ hits, same, reads float64 }
+	hit := counts{hits: 1}
+	confirmed := counts{same: 1}
+	read := counts{reads: 1}
+	wantLookup := func(want counts) {
 		t.Helper()
-		h0, s0, r0, _ := s.events()
+		hitsBefore, sameBefore, readsBefore, _ := s.events()
 		if _, err := s.gateway.bucket(context.Background(), "box"); err != nil {
 			t.Fatal(err)
 		}
-		h, sm, r, _ := s.events()
-		if h-h0 != hits || sm-s0 != same || r-r0 != reads {
-			t.Errorf("got %v hits, %v the same, %v reads; want %v, %v, %v", h-h0, sm-s0, r-r0, hits, same, reads)
+		hits, same, reads, _ := s.events()
+		if got := (counts{hits - hitsBefore, same - sameBefore, reads - readsBefore}); got != want {
+			t.Errorf("got %+v, want %+v", got, want)
 		}
 	}
-	look(0, 0, 1)
-	look(1, 0, 0)
+	wantLookup(read)
+	wantLookup(hit)
 	now = now.Add(bucketTTL - 1)
-	look(1, 0, 0)
+	wantLookup(hit)
 	now = now.Add(1)
-	look(0, 1, 0)
-	look(1, 0, 0)
+	wantLookup(confirmed)
+	wantLookup(hit)
+
+	// The gateway notices a change of the bucket only when the cached record has expired.
 	b := s.cluster.buckets["box"]
 	b.Epoch = 4
 	b.Versioning = cluster.VersioningEnabled
 	s.cluster.buckets["box"] = b
-	look(1, 0, 0)
+	wantLookup(hit)
 	now = now.Add(bucketTTL)
-	look(0, 0, 1)
+	wantLookup(read)
 	if got, _ := s.gateway.bucket(context.Background(), "box"); got.Versioning != cluster.VersioningEnabled {
 		t.Errorf("got %+v", got)
 	}
@@ -62,7 +70,9 @@ func TestBucketCacheRevalidates(t *testing.T) {
 	b.Versioning = cluster.Unversioned
 	s.cluster.buckets["box"] = b
 	now = now.Add(bucketTTL)
-	look(0, 0, 1)
+	wantLookup(read)
+
+	// The record of a deleted bucket leaves the cache.
 	delete(s.cluster.buckets, "box")
 	now = now.Add(bucketTTL)
 	if _, err := s.gateway.bucket(context.Background(), "box"); err == nil {
@@ -81,8 +91,8 @@ func TestBucketCacheRevalidates(t *testing.T) {
 	}
 }
 
-// TestBucketCacheIsBounded: the cache has a limited number of records and bytes. Records that are
-// used often stay.
+// TestBucketCacheIsBounded checks that the bucket cache stays within its limits for records and
+// bytes, and that it does not evict a record which is used often.
 func TestBucketCacheIsBounded(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
@@ -114,16 +124,20 @@ func TestBucketCacheIsBounded(t *testing.T) {
 			sum += e.size
 		}
 		_, _, _, evicted := s.events()
-		if sum != bc.bytes || lost > 0 || int(evicted)+len(bc.m) != tc.count+1 {
-			t.Errorf(
-				"%s: %d bytes counted of %d, the busy one was missed %d times, %v evicted, %d kept of %d", tc.name,
-				bc.bytes, sum, lost, evicted, len(bc.m), tc.count+1)
+		if sum != bc.bytes {
+			t.Errorf("%s: %d bytes counted of %d", tc.name, bc.bytes, sum)
+		}
+		if lost > 0 {
+			t.Errorf("%s: the busy bucket was missed %d times", tc.name, lost)
+		}
+		if added := tc.count + 1; int(evicted)+len(bc.m) != added {
+			t.Errorf("%s: %v evicted, %d kept of %d", tc.name, evicted, len(bc.m), added)
 		}
 	}
 }
 
-// TestSizeOfDensePolicies checks that no parsed policy takes far more memory than the cache
-// estimates. The cache is bounded only by these estimates.
+// TestSizeOfDensePolicies checks that a parsed policy takes no more memory than the bucket cache
+// estimates. Otherwise a customer could defeat the cache's limit with crafted policies.
 func TestSizeOfDensePolicies(t *testing.T) {
 	const start = `{"Version":"2012-10-17","Statement":{"Effect":"Deny","Principal":"*","Action":"s3:GetObject",` +
 		`"Resource":"arn:aws:s3:::box/*","Condition":`

@@ -14,16 +14,16 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// modelled is a request of an operation as the SDK for Go sends it.
+// modelled is an example request of an operation, as the AWS SDK for Go sends it.
 type modelled struct {
 	name, method, path string
 	query              query
 	headers            []string
 }
 
-// operationsOfTheSDK reads the example requests that the SDK keeps for its own tests. They have
-// every member of Amazon's model of the API. So a newer SDK in go.mod reveals what Amazon has added
-// to S3.
+// operationsOfTheSDK reads the example requests that the AWS SDK keeps for its own tests. They have
+// every header and parameter of Amazon's API, so an update of the SDK in go.mod reveals what Amazon
+// has added to S3.
 func operationsOfTheSDK(t *testing.T) (all []modelled) {
 	t.Helper()
 	const sdk = "github.com/aws/aws-sdk-go-v2/service/s3"
@@ -67,7 +67,7 @@ func readSnapshot(t *testing.T, file string) (op modelled) {
 	return op
 }
 
-// call returns a request of the operation with all its parameters.
+// call routes the example request with all its query parameters, and returns the resulting call.
 func (m *modelled) call() (*call, error) {
 	c := &call{r: &http.Request{Method: m.method, Header: http.Header{}}, query: m.query}
 	if m.name != "ListBuckets" {
@@ -91,15 +91,25 @@ func TestOperationsOfTheSDK(t *testing.T) {
 	t.Parallel()
 	for _, m := range operationsOfTheSDK(t) {
 		c, err := m.call()
-		if err != nil || (c.op.name != m.name && c.op.handle != nil) {
+		if err != nil {
 			t.Errorf("%s is taken for %s, %v: add a row to operations", m.name, c.op, err)
-		} else if err := c.checkRequest(); err != nil && c.op.handle != nil {
+			continue
+		}
+		if c.op.handle == nil {
+			continue // The gateway answers NotImplemented, which does no harm.
+		}
+		if c.op.name != m.name {
+			t.Errorf("%s is taken for %s: add a row to operations", m.name, c.op)
+			continue
+		}
+		if err := c.checkRequest(); err != nil {
 			t.Errorf("%s with its parameters: %v", m.name, err)
 		}
 	}
 }
 
-// TestHeadersOfTheSDK: each header of an operation is either carried out there, or refused.
+// TestHeadersOfTheSDK checks that the gateway either supports or refuses each header that the AWS
+// SDK can send with an operation. No header may be ignored silently.
 func TestHeadersOfTheSDK(t *testing.T) {
 	t.Parallel()
 	ofReads := set("If-Match", "If-Modified-Since", "If-None-Match", "If-Unmodified-Since", "Range",
@@ -117,13 +127,14 @@ func TestHeadersOfTheSDK(t *testing.T) {
 		}
 		for _, name := range m.headers {
 			rule, listed := writeHeaders[name]
-			_, checksum := s3.ChecksumOfHeader(strings.ToLower(name))
-			known := ofReads[name]
+			_, isChecksum := s3.ChecksumOfHeader(strings.ToLower(name))
+			isSupported := ofReads[name]
 			if c.writes() {
 				isAllowedHere := listed && rule.in(m.name)
-				known = isAllowedHere || checksum || ofContent[name]
+				isSupported = isAllowedHere || isChecksum || ofContent[name]
 			}
-			if known == slices.Contains(refusedHeaders, name) {
+			isRefused := slices.Contains(refusedHeaders, name)
+			if isSupported == isRefused {
 				t.Errorf("%s of %s: carry it out and add it to writeHeaders, or add it to refusedHeaders", name, m.name)
 			}
 		}

@@ -24,17 +24,25 @@ import (
 	"ostor/internal/fault"
 )
 
-// outage is a cluster in which one kind of call waits for its service, as package discovery lets
-// calls wait while a service moves.
+// outage is a fake cluster in which the calls of one method wait until the outage ends. It imitates
+// package discovery, which lets calls wait while their service moves to another host.
 type outage struct {
 	*fakeCluster
 	call atomic.Value  // the name of the method that waits, as a string
 	over chan struct{} // closed when the outage ends
-	sent bool          // the call was sent to a silent server, so only its context can end it
+
+	// sent imitates a call that has already been sent to a server which does not answer. Such a
+	// call does not watch whether the client is gone, and ends only with its context or the time
+	// limit.
+	sent bool
 }
 
+// awayService is the id of the service for which the calls of an outage wait.
 const awayService = 0x0800000000000007
 
+// wait holds a call of the named method until the outage ends. It returns Unavailable if the
+// request may not be held, reaches its time limit, or is cancelled. Calls of other methods do not
+// wait.
 func (o *outage) wait(ctx context.Context, call string) error {
 	select {
 	case <-o.over:
@@ -69,6 +77,7 @@ func (o *outage) NameServerOfBucket(string) (cluster.NameServer, error)  { retur
 func (o *outage) KeysFor(cluster.BucketID, string) (cluster.Keys, error) { return o.server(), nil }
 func (o *outage) EachNameServer(f func(cluster.NameServer) error) error  { return f(o.server()) }
 
+// awayNames is a name server whose calls wait for the end of an outage.
 type awayNames struct {
 	*fakeNames
 	*outage
@@ -110,8 +119,8 @@ func (n awayNames) CreateEntry(ctx context.Context, r cluster.CreateEntryRequest
 	return n.fakeNames.CreateEntry(ctx, r)
 }
 
-// holding returns a gateway with the bucket "box". Its calls of the named method wait until the
-// outage ends.
+// holding returns a gateway with the bucket "box", and its cluster. The gateway's calls of the
+// named method wait until the outage ends.
 func holding(t *testing.T, call string, o Options) (*Gateway, *outage) {
 	t.Helper()
 	away := &outage{fakeCluster: newFake(1), over: make(chan struct{})}
@@ -151,12 +160,14 @@ func overPipe(l *pipes, request []byte) int {
 	return reply.StatusCode
 }
 
+// servePipes serves a gateway on connections in memory.
 func servePipes(g *Gateway) (*pipes, *Server) {
 	l := &pipes{conns: make(chan net.Conn, 1), done: make(chan struct{})}
 	return l, Serve(l, g)
 }
 
-// TestHeldBucketOfDeletedAccount deletes an account while its CreateBucket is held.
+// TestHeldBucketOfDeletedAccount deletes an account while its CreateBucket waits for a name server.
+// The request must then be refused, and leave no bucket.
 func TestHeldBucketOfDeletedAccount(t *testing.T) {
 	t.Parallel()
 	for deleted, want := range map[bool]int{false: 200, true: 403} {
@@ -183,12 +194,13 @@ func TestHeldBucketOfDeletedAccount(t *testing.T) {
 	}
 }
 
-// TestHeldRequests keeps a service unavailable for longer than all deadlines of connections, bodies
-// and commits. The gateway may run only two requests at once.
+// TestHeldRequests keeps a service unavailable for longer than all timeouts of connections, bodies
+// and commits. Requests must wait until the service is back or Options.HoldFor has passed. They
+// must not block other requests meanwhile, although the gateway may run only two at once.
 func TestHeldRequests(t *testing.T) {
 	t.Parallel()
 	const versioning = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
-	const away = 140 * time.Second
+	const outageTime = 140 * time.Second
 	for _, c := range []struct {
 		name, call, method, target, body string
 		requests                         int
@@ -213,7 +225,7 @@ func TestHeldRequests(t *testing.T) {
 				for range c.requests {
 					clients.Go(func() {
 						status := overPipe(l, signedBytes(g, c.method, c.target, c.body))
-						late := time.Since(begun) - min(c.limit, away)
+						late := time.Since(begun) - min(c.limit, outageTime)
 						if status != c.want || late.Abs() > time.Second {
 							t.Errorf("got %d after %v, want %d", status, time.Since(begun), c.want)
 						}
@@ -226,7 +238,7 @@ func TestHeldRequests(t *testing.T) {
 				if status := overPipe(l, signedBytes(g, "GET", "/", "")); status != 200 {
 					t.Errorf("a request that needs no wait got %d", status)
 				}
-				time.Sleep(away - time.Since(begun))
+				time.Sleep(outageTime - time.Since(begun))
 				close(outage.over)
 				clients.Wait()
 				if err := server.Shutdown(context.Background()); err != nil || g.admission.held.Len() != 0 {
@@ -237,8 +249,8 @@ func TestHeldRequests(t *testing.T) {
 	}
 }
 
-// TestShutdownWithHeldRequests checks that a shutdown gives held requests as much time as running
-// ones, and then sends them a reply.
+// TestShutdownWithHeldRequests checks that a shutdown gives held requests the same grace period as
+// running requests, and then answers them with 503.
 func TestShutdownWithHeldRequests(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -262,8 +274,9 @@ func TestShutdownWithHeldRequests(t *testing.T) {
 	})
 }
 
-// TestHeldClientLeaves checks that a held request ends when its client leaves. It closes
-// connections of each kind at times when net/http does not read them, and during a commit.
+// TestHeldClientLeaves checks that a held request ends when its client closes the connection. That
+// must work for each kind of connection while the body is unread, when net/http itself does not
+// notice the closing, and also during a commit.
 func TestHeldClientLeaves(t *testing.T) {
 	t.Parallel()
 	certificates := httptest.NewTLSServer(nil)
@@ -286,8 +299,8 @@ func TestHeldClientLeaves(t *testing.T) {
 			case "commit":
 				call = "CreateEntry"
 			}
-			g, away := holding(t, call, o)
-			away.sent = kind == "under way"
+			g, outage := holding(t, call, o)
+			outage.sent = kind == "under way"
 			l, err := net.Listen("tcp", "127.0.0.1:0")
 			if err != nil {
 				t.Fatal(err)
@@ -309,15 +322,18 @@ func TestHeldClientLeaves(t *testing.T) {
 			if _, err := conn.Write(request); err != nil {
 				t.Fatal(err)
 			}
-			for _, want := range []int{1, 0} {
+
+			waitUntilHeld := func(want int) {
 				for end := time.Now().Add(time.Minute); g.Held()[awayService] != want; {
 					time.Sleep(10 * time.Millisecond)
 					if time.Now().After(end) {
 						t.Fatalf("held are %v, want %d", g.Held(), want)
 					}
 				}
-				_ = conn.Close()
 			}
+			waitUntilHeld(1)
+			_ = conn.Close()
+			waitUntilHeld(0)
 			if err := server.Shutdown(context.Background()); err != nil || valueOf(t, g.metrics.cancelled) != 1 {
 				t.Errorf("%v requests count as cancelled: %v", valueOf(t, g.metrics.cancelled), err)
 			}
@@ -325,21 +341,35 @@ func TestHeldClientLeaves(t *testing.T) {
 	}
 }
 
-// fastCGIPut returns the records of an anonymous PUT.
-func fastCGIPut(path, body string) (b []byte) {
-	record := func(kind byte, content string) {
-		b = append(append(b, 1, kind, 0, 1, byte(len(content)>>8), byte(len(content)), 0, 0), content...)
-	}
-	const begin, params, stdin = 1, 4, 5
-	record(begin, "\x00\x01\x00\x00\x00\x00\x00\x00")
+// fastCGIPut returns the FastCGI records of an anonymous PUT.
+func fastCGIPut(path, body string) []byte {
+	b := appendFastCGIRecord(nil, fastCGIBegin, fastCGIResponder)
 	for name, value := range map[string]string{"REQUEST_METHOD": "PUT", "REQUEST_URI": path, "HTTP_HOST": "h",
 		"CONTENT_LENGTH": fmt.Sprint(len(body))} {
-		record(params, string([]byte{byte(len(name)), byte(len(value))})+name+value)
+		lengths := string([]byte{byte(len(name)), byte(len(value))})
+		b = appendFastCGIRecord(b, fastCGIParams, lengths+name+value)
 	}
-	record(params, "")
-	record(stdin, body)
-	record(stdin, "")
-	return b
+	b = appendFastCGIRecord(b, fastCGIParams, "")
+	b = appendFastCGIRecord(b, fastCGIStdin, body)
+	return appendFastCGIRecord(b, fastCGIStdin, "")
+}
+
+// These are the types of FastCGI records.
+const (
+	fastCGIBegin  = 1
+	fastCGIParams = 4
+	fastCGIStdin  = 5
+)
+
+// fastCGIResponder is the content of the record that begins an ordinary FastCGI request.
+const fastCGIResponder = "\x00\x01\x00\x00\x00\x00\x00\x00"
+
+// appendFastCGIRecord appends a FastCGI record of request 1. The content must be shorter than
+// 64 KiB.
+func appendFastCGIRecord(b []byte, kind byte, content string) []byte {
+	const version, requestID = 1, 1
+	b = append(b, version, kind, 0, requestID, byte(len(content)>>8), byte(len(content)), 0, 0)
+	return append(b, content...)
 }
 
 // TestHoldingIsFree checks that the ability to hold requests costs no allocation while all services
@@ -352,8 +382,8 @@ func TestHoldingIsFree(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		// Take the request with the fewest allocations, because the race detector empties pools at
-		// random.
+		// Take the lowest count of many requests, because under the race detector a sync.Pool drops
+		// items at random.
 		allocations[i] = math.Inf(1)
 		for range 200 {
 			n := testing.AllocsPerRun(1, func() { g.ServeHTTP(httptest.NewRecorder(), r) })

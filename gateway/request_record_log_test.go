@@ -48,8 +48,8 @@ func TestAccessLogHoldsNoSecret(t *testing.T) {
 		}
 	}
 	s.want(200, "", ask{method: "PUT", target: "/box/key", body: leak, header: []string{"X-Amz-Meta-Secret: " + leak}})
-	// Remove the request ids. They are random, so they can contain the digits of a secret by
-	// chance.
+	// Remove the request ids from the log. They are random hex digits, so they can contain a secret
+	// of this test by chance.
 	text := regexp.MustCompile(`"request_id":"[0-9a-f]{32}"`).ReplaceAllString(logged.String(), `"request_id":""`)
 	for _, secret := range []string{
 		leak, base64.StdEncoding.EncodeToString([]byte(leak + leak + leak))[:20], "alice's secret", "Signature=",
@@ -59,6 +59,8 @@ func TestAccessLogHoldsNoSecret(t *testing.T) {
 			t.Errorf("%q is in the log: ...%s...", secret, text[max(0, i-200):min(len(text), i+100)])
 		}
 	}
+
+	// Each request must have one complete record, with fields of bounded length.
 	records := 0
 	for line := range strings.SplitSeq(strings.TrimSpace(logged.String()), "\n") {
 		var r struct {
@@ -74,12 +76,16 @@ func TestAccessLogHoldsNoSecret(t *testing.T) {
 			continue
 		}
 		records++
-		if len(r.RequestID) != 32 || r.Status == 0 || (r.Status >= 400) != (r.Code != "") ||
-			len(r.UserAgent) > accesslog.MaxAgent || len(r.Key) > accesslog.MaxName {
+		isComplete := len(r.RequestID) == 32 && r.Status != 0
+		codeFitsStatus := (r.Status >= 400) == (r.Code != "")
+		isBounded := len(r.UserAgent) <= accesslog.MaxAgent && len(r.Key) <= accesslog.MaxName
+		if !isComplete || !codeFitsStatus || !isBounded {
 			t.Errorf("record %s", line)
 		}
 	}
-	if records != 1+4*7*2+1 {
-		t.Errorf("%d records of %d requests", records, 1+4*7*2+1)
+	// The loops have sent 4 targets with 7 headers and 2 methods. Two more requests were valid.
+	const requests = 4*7*2 + 2
+	if records != requests {
+		t.Errorf("%d records of %d requests", records, requests)
 	}
 }

@@ -12,7 +12,8 @@ import (
 	"ostor/internal/cluster"
 )
 
-// usageOf returns the samples of a metric by their labels, such as "a,b".
+// usageOf returns the samples of a counter. The key of each sample is its label values, joined by
+// commas.
 func usageOf(t *testing.T, reg *prometheus.Registry, name string) map[string]float64 {
 	t.Helper()
 	all, err := reg.Gather()
@@ -35,7 +36,7 @@ func usageOf(t *testing.T, reg *prometheus.Registry, name string) map[string]flo
 	return out
 }
 
-// TestUsage counts requests and bytes of a few users and buckets.
+// TestUsage checks the metrics that count requests and bytes by bucket and by user.
 func TestUsage(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)
@@ -77,8 +78,8 @@ func TestUsage(t *testing.T) {
 	}
 }
 
-// TestUsageIsBounded: 100,000 buckets and users give at most a thousand series of each. The sums
-// stay right, and busy names keep their series.
+// TestUsageIsBounded sends requests of 100,000 buckets and users. The metrics must keep at most a
+// thousand of each, the sums must stay right, and a busy bucket or user must keep its series.
 func TestUsageIsBounded(t *testing.T) {
 	t.Parallel()
 	reg := prometheus.NewRegistry()
@@ -114,19 +115,25 @@ func TestUsageIsBounded(t *testing.T) {
 	for _, name := range []string{"bucket", "user"} {
 		got := usageOf(t, reg, "ostor_s3gw_"+name+"_req_total")
 		bytes := usageOf(t, reg, "ostor_s3gw_"+name+"_bytes_total")
-		sum := 0.0
-		out := 0.0
+		requests := 0.0
 		for _, v := range got {
-			sum += v
+			requests += v
 		}
+		bytesOut := 0.0
 		for labels, v := range bytes {
 			if strings.Contains(labels, "out") {
-				out += v
+				bytesOut += v
 			}
 		}
-		if want := float64(many + many/100); len(got) > maxUsage+1 || len(bytes) > 2*(maxUsage+1) || sum != want ||
-			out != 2*want {
-			t.Errorf("%s: %d and %d series, %v requests, %v bytes; want %v", name, len(got), len(bytes), sum, out, want)
+
+		// One more series has the sum of all names that were evicted. Bytes have a series for each
+		// direction.
+		const maxSeries = maxUsage + 1
+		if len(got) > maxSeries || len(bytes) > 2*maxSeries {
+			t.Errorf("%s: %d series of requests and %d of bytes", name, len(got), len(bytes))
+		}
+		if want := float64(many + many/100); requests != want || bytesOut != 2*want {
+			t.Errorf("%s: %v requests and %v bytes, want %v and %v", name, requests, bytesOut, want, 2*want)
 		}
 		busy := got["busy,get"] + got["get,0000000000000001"]
 		if busy != many/100 {

@@ -26,7 +26,8 @@ const (
 	carolARN = "arn:aws:iam::00000000000a11ce:user/carol"
 )
 
-// explainingSite is a site with alice's bucket "box" and its object "k", and bob's bucket "bobs".
+// explainingSite is a site that also returns how the gateway explains each refusal to the operator.
+// It has alice's bucket "box" with the object "k", and bob's bucket "bobs".
 type explainingSite struct {
 	*site
 	proxy func(*http.Request) // changes each request on its way to the gateway; may be nil
@@ -41,7 +42,7 @@ func newExplainingSite(t *testing.T) *explainingSite {
 	return s
 }
 
-// ask returns the reply to a request and its explanation.
+// ask sends a request. It returns the reply, and the explanation that the operator would see.
 func (s *explainingSite) ask(a ask) (answer, explained) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if s.proxy != nil {
@@ -60,17 +61,20 @@ func (s *explainingSite) ask(a ask) (answer, explained) {
 	return through.do(a), <-s.last
 }
 
+// setCarol creates or replaces the IAM user carol, with these layers of policies.
 func (s *explainingSite) setCarol(layers ...policy.Layer) {
 	s.gateway.accounts.(fakeAccounts)[carol] = s3.Credential{AccessKey: carol, Secret: "carol's secret",
 		UserID: 0xa11ce, Member: 0xca, Profile: &s3.Profile{ARN: carolARN, Name: "carol"},
 		Identity: &policy.Identity{Layers: layers}}
 }
 
+// setPolicy sets the policy of a bucket, in a request that is signed with the access key.
 func (s *explainingSite) setPolicy(bucket, key string, statements ...string) {
 	s.want(204, "", ask{method: "PUT", target: "/" + bucket + "?policy", key: key,
 		body: `{"Version":"2012-10-17","Statement":[` + strings.Join(statements, ",") + `]}`})
 }
 
+// layer returns a layer of policies for carol. It has one policy, with these statements.
 func (s *explainingSite) layer(kind policy.Kind, statements ...string) policy.Layer {
 	p, err := policy.ParseCustomer([]byte(`{"Statement":[` + strings.Join(statements, ",") + `]}`))
 	if err != nil {
@@ -80,10 +84,12 @@ func (s *explainingSite) layer(kind policy.Kind, statements ...string) policy.La
 		Policies: []policy.Named{{Name: "group staff", Policy: p}}}
 }
 
+// ownRule returns a statement for a user's own policy, which applies to all resources.
 func ownRule(effect, action string) string {
 	return `{"Effect":"` + effect + `","Action":"` + action + `","Resource":"*"}`
 }
 
+// bucketRule returns a statement for a bucket policy, which applies to everybody.
 func bucketRule(sid, effect, action, resource string) string {
 	return `{"Sid":"` + sid + `","Effect":"` + effect + `","Principal":"*","Action":"` + action +
 		`","Resource":"arn:aws:s3:::` + resource + `"}`
@@ -91,10 +97,12 @@ func bucketRule(sid, effect, action, resource string) string {
 
 func (a answer) message() string {
 	var e struct{ Message string }
-	_ = xml.Unmarshal([]byte(a.body), &e) // The fields stay empty if the body is no error document.
+	_ = xml.Unmarshal([]byte(a.body), &e) // Message stays "" if the body is no error document.
 	return e.Message
 }
 
+// TestRefusalTellsOwnAccountWhy checks that a user of the account that owns the bucket learns from
+// the error message which action was refused, and by which kind of policy.
 func TestRefusalTellsOwnAccountWhy(t *testing.T) {
 	t.Parallel()
 	s := newExplainingSite(t)
@@ -156,14 +164,17 @@ func TestRefusalTellsOwnAccountWhy(t *testing.T) {
 		if got.status != 403 || got.code() != "AccessDenied" || got.message() != want {
 			t.Errorf("%v: got %d %s\nwant %s", tc.ask, got.status, got.body, want)
 		}
-		if x.action != tc.action || !strings.Contains(x.reason, tc.reason) || x.private ||
-			x.sender.AccessKey != carol || x.sender.UserID != 0xca ||
-			x.sender.AccountID != 0xa11ce || x.sender.User != "carol" {
+		namesCause := x.action == tc.action && strings.Contains(x.reason, tc.reason)
+		namesCarol := x.sender.AccessKey == carol && x.sender.UserID == 0xca &&
+			x.sender.AccountID == 0xa11ce && x.sender.User == "carol"
+		if !namesCause || !namesCarol || x.private {
 			t.Errorf("%v: explained as %+v, want %q", tc.ask, x, tc.reason)
 		}
 	}
 }
 
+// TestRefusalTellsStrangersNothing checks that a refusal by the rules of another account says only
+// "Access Denied.". The operator still gets the reason, marked as private.
 func TestRefusalTellsStrangersNothing(t *testing.T) {
 	t.Parallel()
 	s := newExplainingSite(t)
@@ -182,8 +193,8 @@ func TestRefusalTellsStrangersNothing(t *testing.T) {
 		{ask{method: "PUT", target: "/box/n", key: bob, header: []string{"X-Amz-Tagging: a=b"}}, "s3:PutObject",
 			"s3:PutObjectTagging is refused"},
 		{ask{method: "PUT", target: "/box/n", header: copyOf}, "s3:PutObject", "s3:GetObject on arn:aws:s3:::bobs/k"},
-		// The source belongs to bob. But a refusal that named the source would reveal that he may
-		// write into the box.
+		// The policy of bob's own bucket denies him the source. Telling him so would reveal that
+		// alice's policy lets him write into her bucket.
 		{ask{method: "PUT", target: "/box/n", key: bob, header: copyOf}, "s3:PutObject", "(NoReads)"},
 		{ask{method: "GET", target: "/box/k", key: bob, header: []string{"X-Amz-Expected-Bucket-Owner: 1"}},
 			"s3:GetObject", "does not name the owner"},
@@ -192,15 +203,16 @@ func TestRefusalTellsStrangersNothing(t *testing.T) {
 		if got.status != 403 || got.message() != "Access Denied." {
 			t.Errorf("%v: got %d %s", tc.ask, got.status, got.body)
 		}
-		if !x.private || x.action != tc.action || x.resource != "arn:aws:s3:::"+tc.ask.target[1:] ||
-			!strings.Contains(x.reason, tc.reason) {
+		namesRequest := x.action == tc.action && x.resource == "arn:aws:s3:::"+tc.ask.target[1:]
+		if !x.private || !namesRequest || !strings.Contains(x.reason, tc.reason) {
 			t.Errorf("%v: explained as %+v, want %q", tc.ask, x, tc.reason)
 		}
 	}
 }
 
-// TestRefusalHidesWhetherKeyExists: a caller who may not list gets one answer for a missing key,
-// for an object of another account, and for an object whose tag a policy denies.
+// TestRefusalHidesWhetherKeyExists checks that a caller who may not list the bucket gets the same
+// error in three cases: a missing key, an object of another account, and an object that a policy
+// denies by its tag.
 func TestRefusalHidesWhetherKeyExists(t *testing.T) {
 	t.Parallel()
 	s := newExplainingSite(t)
@@ -208,7 +220,7 @@ func TestRefusalHidesWhetherKeyExists(t *testing.T) {
 	s.want(200, "", ask{method: "PUT", target: "/box/foreign", key: bob})
 	rules := []string{ownRule("Allow", "s3:GetObject"), `{"Effect":"Deny","Action":"s3:GetObject","Resource":"*",` +
 		`"Condition":{"StringEquals":{"s3:ExistingObjectTag/kind":"secret"}}}`}
-	for key, listed := range map[string]string{"none": "does not exist", "k": "explicit deny in an identity-based",
+	for key, realCause := range map[string]string{"none": "does not exist", "k": "explicit deny in an identity-based",
 		"foreign": "no resource-based policy"} {
 		s.setCarol(s.layer(policy.IdentityBased, rules...))
 		for _, a := range []ask{{method: "GET", target: "/box/" + key, key: carol},
@@ -221,9 +233,11 @@ func TestRefusalHidesWhetherKeyExists(t *testing.T) {
 				t.Errorf("%v: got %s, explained as %+v", a, got.body, x)
 			}
 		}
+
+		// With the permission to list, the caller learns the real cause.
 		s.setCarol(s.layer(policy.IdentityBased, append(rules, ownRule("Allow", "s3:ListBucket"))...))
-		if got, x := s.ask(ask{method: "GET", target: "/box/" + key, key: carol}); x.private ||
-			!strings.Contains(got.message(), listed) {
+		got, x := s.ask(ask{method: "GET", target: "/box/" + key, key: carol})
+		if x.private || !strings.Contains(got.message(), realCause) {
 			t.Errorf("%s with s3:ListBucket: got %s, explained as %+v", key, got.body, x)
 		}
 	}
@@ -232,8 +246,8 @@ func TestRefusalHidesWhetherKeyExists(t *testing.T) {
 func TestRefusedKeysOfDeleteObjects(t *testing.T) {
 	t.Parallel()
 	s := newExplainingSite(t)
-	// Narrowing the policy removes its first statement. The number in the refusal must still count
-	// that statement.
+	// DeleteObjects drops the first statement in advance, because its condition does not hold (see
+	// Policy.Narrow). The refusal must still call the other statement "statement 2".
 	s.setPolicy("box", alice, `{"Effect":"Deny","Principal":"*","Action":"s3:*","Resource":"arn:aws:s3:::box/*",`+
 		`"Condition":{"StringEquals":{"aws:Referer":"x"}}}`, bucketRule("Keep", "Deny", "s3:DeleteObject", "box/keep*"))
 	const body = "<Delete><Object><Key>k</Key></Object><Object><Key>keep1</Key></Object>" +
@@ -250,8 +264,9 @@ func TestRefusedKeysOfDeleteObjects(t *testing.T) {
 	}
 }
 
-// TestStatementsOfOperatorArePrivate checks that a refusal does not reveal the operator's
-// statements, also in DeleteObjects, which narrows the policies.
+// TestStatementsOfOperatorArePrivate checks that a refusal by a policy that the operator has set is
+// marked as private, whereas a refusal by the account's own policy is not. It uses DeleteObjects,
+// which must keep that difference in its reduced copies of the policies.
 func TestStatementsOfOperatorArePrivate(t *testing.T) {
 	t.Parallel()
 	s := newExplainingSite(t)
@@ -281,6 +296,8 @@ func TestRefusalNamesBlockedPublicAccess(t *testing.T) {
 	}
 }
 
+// TestRefusalNamesLock checks that the explanation of a refused deletion names the retention or the
+// legal hold that protects the version.
 func TestRefusalNamesLock(t *testing.T) {
 	t.Parallel()
 	s := newExplainingSite(t)
@@ -305,13 +322,17 @@ func TestRefusalNamesLock(t *testing.T) {
 			t.Errorf("got %v, explained as %+v, want %s", c.result.refused.err, x, want)
 		}
 		c.r.Header.Set("X-Amz-Bypass-Governance-Retention", "true")
-		if got := errorFor(c.explainBypass(locked, "k", "")).Message; !strings.HasPrefix(got, s3.ErrLocked.Message+
-			" User: "+carolARN+" is not authorized to perform: s3:BypassGovernanceRetention") {
+		got := errorFor(c.explainBypass(locked, "k", "")).Message
+		wantPrefix := s3.ErrLocked.Message +
+			" User: " + carolARN + " is not authorized to perform: s3:BypassGovernanceRetention"
+		if !strings.HasPrefix(got, wantPrefix) {
 			t.Errorf("with bypass: %s", got)
 		}
 	}
 }
 
+// TestWrongSignatureIsExplained changes signed requests as a proxy or a wrong clock would. The
+// explanation must name the change, and must not show the values of headers, which may be secret.
 func TestWrongSignatureIsExplained(t *testing.T) {
 	t.Parallel()
 	s := newExplainingSite(t)
@@ -366,13 +387,17 @@ func TestWrongSignatureIsExplained(t *testing.T) {
 		s.gateway.clock = time.Now
 		got, x := s.ask(ask{method: "GET", target: "/box/a//b", host: "store.test:9000",
 			header: []string{"X-Amz-Meta-A: hidden"}})
-		if got.code() != tc.code || !strings.Contains(x.reason, tc.reason) || strings.Contains(x.reason, "hidden") ||
-			x.sender.AccessKey != alice || x.sender.UserID != 0xa11ce {
+		namesCause := got.code() == tc.code && strings.Contains(x.reason, tc.reason)
+		namesAlice := x.sender.AccessKey == alice && x.sender.UserID == 0xa11ce
+		if !namesCause || !namesAlice || strings.Contains(x.reason, "hidden") {
 			t.Errorf("got %s, explained as %+v\nwant %s: %s", got.code(), x, tc.code, tc.reason)
 		}
 	}
 }
 
+// TestOnlyKnownKeysAreShown checks that an explanation shows only the beginning of an unknown
+// access key, because the user may have swapped it with the secret key. A disabled key is shown in
+// full.
 func TestOnlyKnownKeysAreShown(t *testing.T) {
 	t.Parallel()
 	s := newExplainingSite(t)
@@ -396,6 +421,8 @@ func TestOnlyKnownKeysAreShown(t *testing.T) {
 	}
 }
 
+// TestLimitsAndChunksAreExplained checks the explanations of an exceeded quota, a rate limit and a
+// wrongly signed chunk. The limits belong to another account, so their explanations are private.
 func TestLimitsAndChunksAreExplained(t *testing.T) {
 	t.Parallel()
 	c := &call{r: httptest.NewRequest("PUT", "/box/k", nil), who: principal{user: 2}, bkt: &cluster.Bucket{Owner: 1}}
@@ -406,8 +433,9 @@ func TestLimitsAndChunksAreExplained(t *testing.T) {
 	} {
 		c.result.refused.err = err
 		x := c.explanation()
-		if !strings.Contains(x.reason, want) || strings.Contains(err.Error(), want) ||
-			x.private == (want == "a signed chunk") {
+		wantPrivate := want != "a signed chunk"
+		clientLearnsIt := strings.Contains(err.Error(), want)
+		if !strings.Contains(x.reason, want) || clientLearnsIt || x.private != wantPrivate {
 			t.Errorf("%v is explained as %+v, want %q", err, x, want)
 		}
 	}

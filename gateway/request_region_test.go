@@ -9,7 +9,8 @@ import (
 	"ostor/gateway/sigv4"
 )
 
-// TestRegions sends requests to a gateway without a region, and then gives it one.
+// TestRegions checks that a gateway without a region accepts signatures and buckets for any region.
+// A gateway with a region refuses other regions, and tells clients its own.
 func TestRegions(t *testing.T) {
 	t.Parallel()
 	const unsigned, malformed = "-", "AuthorizationHeaderMalformed"
@@ -23,9 +24,11 @@ func TestRegions(t *testing.T) {
 	}
 	g := newSite(t, 1).gateway
 	for _, tc := range []struct {
-		only, signed, request, body string
+		gatewayRegion, signedRegion string
+		request, body               string
 		status                      int
-		header, shows               string
+		header                      string // the reply's x-amz-bucket-region
+		shows                       string // a part of the reply's body
 	}{
 		{"", "auto", "PUT /plain", "", 200, "", ""},
 		{"", "", "PUT /plain", "", 200, "", ""},
@@ -51,18 +54,20 @@ func TestRegions(t *testing.T) {
 		{"eu-1", "eu-1", "PUT /new", in("eu-1"), 200, "", ""},
 		{"eu-1", "eu-1", "PUT /new?notification", topic("us-west-2"), 400, "", "region is not valid"},
 	} {
-		g.regions = newRegions(tc.only)
+		g.regions = newRegions(tc.gatewayRegion)
 		method, target, _ := strings.Cut(tc.request, " ")
 		r := httptest.NewRequest(method, "http://localhost"+target, strings.NewReader(tc.body))
-		if tc.signed != unsigned {
-			if err := sigv4.Sign(r, alice, "alice's secret", tc.signed, time.Now()); err != nil {
+		if tc.signedRegion != unsigned {
+			if err := sigv4.Sign(r, alice, "alice's secret", tc.signedRegion, time.Now()); err != nil {
 				t.Fatal(err)
 			}
 		}
 		w := httptest.NewRecorder()
 		g.ServeHTTP(w, r)
 		header := ""
-		for name, values := range w.Header() { // The map has the names as they are sent, without canonical case.
+		// Header.Get would miss the header, because the gateway does not write its name in
+		// canonical case.
+		for name, values := range w.Header() {
 			if strings.EqualFold(name, "x-amz-bucket-region") {
 				header = values[0]
 			}

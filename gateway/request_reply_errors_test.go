@@ -9,7 +9,8 @@ import (
 	"time"
 )
 
-// TestErrorDetails tests errors whose documents have additional elements.
+// TestErrorDetails checks the elements that error documents have beyond their code and message,
+// such as BucketName and ArgumentValue. No error may show a secret.
 func TestErrorDetails(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)
@@ -19,9 +20,10 @@ func TestErrorDetails(t *testing.T) {
 	zeros := strings.Repeat("0", 64)
 	stamp := now.Format("20060102T150405Z")
 	scope := now.Format("20060102") + "/us-east-1/s3/aws4_request"
-	bent := "Authorization: AWS4-HMAC-SHA256 Credential=" + alice + "/" + scope +
+	// wrongAuth is a header with a wrong signature. Its %s takes further signed headers.
+	wrongAuth := "Authorization: AWS4-HMAC-SHA256 Credential=" + alice + "/" + scope +
 		",SignedHeaders=host;x-amz-content-sha256;x-amz-date%s,Signature=" + zeros
-	own := []string{"X-Amz-Date: " + stamp, "X-Amz-Content-Sha256: UNSIGNED-PAYLOAD"}
+	usual := []string{"X-Amz-Date: " + stamp, "X-Amz-Content-Sha256: UNSIGNED-PAYLOAD"}
 	signed := func(key, at string) []string {
 		return []string{"X-Amz-Date: " + at, "X-Amz-Content-Sha256: UNSIGNED-PAYLOAD", "X-Proxy-Secret: hidden",
 			"Authorization: AWS4-HMAC-SHA256 Credential=" + key + "/" + scope +
@@ -141,8 +143,8 @@ func TestErrorDetails(t *testing.T) {
 			[]string{"<AWSAccessKeyId>AKALICE</AWSAccessKeyId><StringToSign>AWS4-HMAC-SHA256&#xa;" + stamp + "&#xa;" +
 				scope + "&#xa;",
 				"<SignatureProvided>" + zeros + "</SignatureProvided><StringToSignBytes>41 57 53 34 2d "}},
-		{ask{method: "GET", target: "/box/a%2Bb?x=1", key: "-", header: append(own, fmt.Sprintf(bent, ""))}, 403,
-			"SignatureDoesNotMatch", []string{"</StringToSignBytes><CanonicalRequest>GET&#xa;/box/a%2Bb&#xa;" +
+		{ask{method: "GET", target: "/box/a%2Bb?x=1", key: "-", header: append(usual, fmt.Sprintf(wrongAuth, ""))},
+			403, "SignatureDoesNotMatch", []string{"</StringToSignBytes><CanonicalRequest>GET&#xa;/box/a%2Bb&#xa;" +
 				"x=1&#xa;host:",
 				"&#xa;x-amz-content-sha256:UNSIGNED-PAYLOAD&#xa;x-amz-date:" + stamp +
 					"&#xa;&#xa;host;x-amz-content-sha256;x-amz-date&#xa;UNSIGNED-PAYLOAD</CanonicalRequest>" +
@@ -166,7 +168,7 @@ func TestErrorDetails(t *testing.T) {
 		{
 			ask{
 				method: "GET", target: "/box/key?X-Amz-Security-Token=hidden", key: "-",
-				header: append(own, fmt.Sprintf(bent, "")),
+				header: append(usual, fmt.Sprintf(wrongAuth, "")),
 			},
 			400, "InvalidToken", nil,
 		},
@@ -174,8 +176,8 @@ func TestErrorDetails(t *testing.T) {
 			ask{
 				method: "GET", target: "/box/key", key: "-",
 				header: append(
-					own, "X-Amz-Server-Side-Encryption-Customer-Key: hidden",
-					fmt.Sprintf(bent, ";x-amz-server-side-encryption-customer-key")),
+					usual, "X-Amz-Server-Side-Encryption-Customer-Key: hidden",
+					fmt.Sprintf(wrongAuth, ";x-amz-server-side-encryption-customer-key")),
 			},
 			403, "SignatureDoesNotMatch", nil,
 		},
@@ -201,8 +203,8 @@ func TestErrorDetails(t *testing.T) {
 		if err := xml.Unmarshal([]byte(got.body), new(struct{})); err != nil {
 			t.Errorf("%s %.80s: %v", tc.ask.method, tc.ask.target, err)
 		}
-		// The message of SignatureDoesNotMatch speaks of the "secret access key" without showing
-		// it.
+		// Only SignatureDoesNotMatch may have the word "secret", because its message mentions the
+		// secret access key.
 		showsSecret := strings.Contains(got.body, "secret") && tc.code != "SignatureDoesNotMatch"
 		if showsSecret || strings.Contains(got.body, "hidden") {
 			t.Errorf("%s %.80s: a secret in %s", tc.ask.method, tc.ask.target, got.body)

@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// hostSite has alice's buckets "photos" with the key "album", and "album", which is empty.
+// hostSite returns a site on which alice has the bucket "photos" with an object "album", and an
+// empty bucket that is also called "album".
 func hostSite(t *testing.T) *site {
 	s := newSite(t, 1)
 	for _, target := range []string{"/photos", "/photos/album", "/album"} {
@@ -14,6 +15,8 @@ func hostSite(t *testing.T) *site {
 	return s
 }
 
+// TestBucketInUnknownHost sends requests with the bucket in the host name, under domains that the
+// gateway does not know. Each must fail with the advice to use path style, and change nothing.
 func TestBucketInUnknownHost(t *testing.T) {
 	t.Parallel()
 	s := hostSite(t)
@@ -28,7 +31,8 @@ func TestBucketInUnknownHost(t *testing.T) {
 		{method: "PUT", target: "/album?acl", header: []string{"X-Amz-Acl: public-read"}},
 		{method: "DELETE", target: "/album?tagging"},
 	}
-	// These requests need a host name whose first label looks like a bucket.
+	// The gateway recognises these requests as mistakes only if the host name looks like a bucket
+	// followed by the name of a server, such as localhost or s3.example.org.
 	more := []ask{
 		{method: "PUT", target: "/new", header: []string{"Content-Type: text/plain"}},
 		{method: "GET", target: "/photo.jpg", key: "-"},
@@ -48,7 +52,8 @@ func TestBucketInUnknownHost(t *testing.T) {
 	s.want(404, "NoSuchKey", ask{method: "GET", target: "/album/new"})
 }
 
-// TestEndpointNamedLikeBucket: path style works at a host name that begins with a bucket.
+// TestEndpointNamedLikeBucket checks that requests in path style work even if the endpoint's host
+// name begins with the name of a bucket.
 func TestEndpointNamedLikeBucket(t *testing.T) {
 	t.Parallel()
 	for _, host := range []string{"photos.example.org", "photos.localhost", "photos.s3.example.org"} {
@@ -68,6 +73,8 @@ func TestEndpointNamedLikeBucket(t *testing.T) {
 	}
 }
 
+// TestHostRevealsNoBucketOfOthers checks that the replies to bob do not depend on whether the host
+// name begins with one of alice's buckets.
 func TestHostRevealsNoBucketOfOthers(t *testing.T) {
 	t.Parallel()
 	s := hostSite(t)
@@ -81,6 +88,8 @@ func TestHostRevealsNoBucketOfOthers(t *testing.T) {
 	}
 }
 
+// TestHostRevealsNoKey checks that a user who may not list "photos" gets no advice about the host
+// name, because that advice would reveal the key "album".
 func TestHostRevealsNoKey(t *testing.T) {
 	t.Parallel()
 	s := hostSite(t)

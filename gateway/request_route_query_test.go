@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// TestSemicolonInQuery: a raw semicolon is text. It never separates parameters.
+// TestSemicolonInQuery checks that an unescaped semicolon in a query is plain text, and never
+// separates parameters.
 func TestSemicolonInQuery(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)
@@ -16,7 +17,7 @@ func TestSemicolonInQuery(t *testing.T) {
 	if !strings.Contains(list, "<Key>a;b</Key>") || strings.Contains(list, "<Key>a</Key>") {
 		t.Errorf("the prefix a;b lists %s", list)
 	}
-	// These would delete the object if their unknown parameter were ignored.
+	// These two requests would delete the object if the gateway ignored their unknown parameter.
 	s.want(501, "NotImplemented", ask{method: "DELETE", target: "/box/a?tagging;versionId=null"})
 	s.want(501, "NotImplemented", ask{method: "DELETE", target: "/box/a?x-id=DeleteObjectTagging&amp;tagging"})
 	got := s.want(200, "", ask{method: "GET", target: "/box/a?response-content-disposition=inline;filename=a"})

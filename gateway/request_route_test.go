@@ -70,6 +70,8 @@ func TestWelcomePageEscapes(t *testing.T) {
 	}
 }
 
+// TestHealth checks the health checks: when the gateway is ready, and that frequent checks cause
+// only one call to a name server each second.
 func TestHealth(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)
@@ -77,30 +79,35 @@ func TestHealth(t *testing.T) {
 		{method: "GET", target: "/-/ready", key: "-"}, {method: "HEAD", target: "/", key: "-"},
 		{method: "OPTIONS", target: "/", key: "-"},
 	}
-	asks := &countedServers{Topology: s.cluster}
+	servers := &countedServers{Topology: s.cluster}
 	var lost atomic.Bool
-	s.gateway.readiness = readiness.New(readiness.Options{Topology: asks, MountLost: lost.Load})
+	s.gateway.readiness = readiness.New(readiness.Options{Topology: servers, MountLost: lost.Load})
 	begin := time.Now()
 	for range 20 {
 		for _, a := range checks {
 			s.want(200, "", a)
 		}
 	}
-	if n := asks.names.Load(); n < 1 || float64(n) > 3+time.Since(begin).Seconds() {
+	if n := servers.names.Load(); n < 1 || float64(n) > 3+time.Since(begin).Seconds() {
 		t.Errorf("60 health checks asked name servers %d times, want once a second", n)
 	}
 	s.want(200, "", ask{method: "GET", target: "/-/healthy", key: "-"})
 	s.want(200, "", ask{method: "GET", target: "/-/ready", key: "-", host: "s3.example.com"})
 	s.want(400, "InvalidBucketName", ask{method: "GET", target: "/-/health"})
+
+	// At the host name of a bucket, the paths of the health checks are ordinary keys.
 	for _, key := range []string{"/-/ready", "/-/healthy"} {
-		s.want(404, "NoSuchKey", ask{method: "GET", target: key, host: s.bucketHost("box")}) // a customer's key
+		s.want(404, "NoSuchKey", ask{method: "GET", target: key, host: s.bucketHost("box")})
 	}
+
+	// A gateway that has lost its mount is not ready.
 	lost.Store(true)
 	s.want(503, "", checks[0])
 	lost.Store(false)
 	s.want(200, "", checks[0])
-	// The gateway is not ready if all servers of one type are unavailable. One server of each type
-	// is enough.
+
+	// The gateway is ready if at least one name server and one object server answer. It stays
+	// healthy in any case.
 	for _, tc := range []struct {
 		servers *countedServers
 		ready   int
@@ -115,12 +122,13 @@ func TestHealth(t *testing.T) {
 	}
 }
 
-// countedServers counts the calls to name servers. It can leave the first calls without a reply.
+// countedServers is a topology that counts how often it is asked for a name server, and that can
+// simulate unavailable servers.
 type countedServers struct {
 	cluster.Topology
-	names       atomic.Int64
-	silentNames int64
-	noObjects   bool
+	names       atomic.Int64 // counts the calls of NameServerOfBucket
+	silentNames int64        // how many of the first calls get a name server that does not answer
+	noObjects   bool         // no object server is available
 }
 
 func (c *countedServers) NameServerOfBucket(name string) (cluster.NameServer, error) {
@@ -153,21 +161,22 @@ func (s *site) bucketHost(name string) string {
 	return name + ".s3.example.com"
 }
 
-// BenchmarkRouting compares the table of operations with the same routes in gorilla/mux. Each round
-// routes one request of each operation, or only GetObject. The routing table also splits the path
-// and the query here, which mux would leave to the handlers.
+// BenchmarkRouting compares the gateway's routing table with the same routes in gorilla/mux. Each
+// round routes one request of each operation, or only GetObject. The time of the table includes the
+// parsing of path and query, which mux would leave to the handlers.
 func BenchmarkRouting(b *testing.B) {
 	m := mux.NewRouter().SkipClean(true).UseEncodedPath()
 	var all []*http.Request
 	var getObject *http.Request
-	// In mux, a route with a sub-resource must stand before the route without one. Our table has
-	// them the other way round, so add them in two passes.
-	for _, subresource := range []bool{true, false} {
-		for _, variant := range []bool{true, false} {
+	// mux takes the first route that matches. So add the specific routes first: those with a
+	// sub-resource, and those that a header or parameter selects.
+	for _, withSubresource := range []bool{true, false} {
+		for _, withSelector := range []bool{true, false} {
 			for i := range operations {
 				op := &operations[i]
-				if strings.Contains(op.request, "?") != subresource || (op.given != "") != variant ||
-					op.request == http.MethodOptions || strings.Contains(op.request, controlPrefix) {
+				inThisPass := strings.Contains(op.request, "?") == withSubresource && (op.given != "") == withSelector
+				hasS3Path := op.request != http.MethodOptions && !strings.Contains(op.request, controlPrefix)
+				if !inThisPass || !hasS3Path {
 					continue
 				}
 				method, target, _ := strings.Cut(op.request, " ")

@@ -19,8 +19,8 @@ import (
 	"ostor/internal/cluster"
 )
 
-// TestServeAndShutdown stops a server during a request. That request is completed, and new ones are
-// refused.
+// TestServeAndShutdown shuts a server down during a request. The server must refuse new
+// connections, but complete and log that request.
 func TestServeAndShutdown(t *testing.T) {
 	t.Parallel()
 	c := newFake(1)
@@ -68,7 +68,8 @@ func TestServeAndShutdown(t *testing.T) {
 		t.Errorf("shutdown: %v", err)
 	}
 
-	// The access log has one record for the request.
+	// The access log has a record for each request. The last is that of the GET during the
+	// shutdown.
 	lines := strings.Split(strings.TrimSpace(logged.String()), "\n")
 	if len(lines) != 3 {
 		t.Fatalf("%d records for 3 requests:\n%s", len(lines), logged.String())
@@ -87,8 +88,8 @@ func TestServeAndShutdown(t *testing.T) {
 	}
 }
 
-// TestHeaderLimits: the headers that S3 allows are accepted, and much longer ones are refused.
-// TestSlowClients checks the times.
+// TestHeaderLimits checks that the server accepts headers of the size that S3 allows, and refuses
+// much longer ones. TestSlowClients checks the time limit for headers.
 func TestHeaderLimits(t *testing.T) {
 	t.Parallel()
 	g, err := New(Options{EmbedBytes: -1, Topology: newFake(1), Accounts: fakeAccounts{}})
@@ -117,8 +118,9 @@ func TestHeaderLimits(t *testing.T) {
 	}
 }
 
-// TestExpectationOverReusedConnection sends a body that looks like the head of a request, and then
-// another request.
+// TestExpectationOverReusedConnection sends unknown Expect headers, which the server must ignore,
+// over one connection. The bodies contain lines that look like such headers, and must be stored
+// unchanged.
 func TestExpectationOverReusedConnection(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)
@@ -140,8 +142,8 @@ func TestExpectationOverReusedConnection(t *testing.T) {
 	}
 }
 
-// TestPipelinedBodyIsNeverHead sends two requests at once, and the rest of the second body after
-// the first reply. The body must arrive unchanged.
+// TestPipelinedBodyIsNeverHead pipelines two requests, and sends the rest of the second body only
+// after the first reply. That rest looks like a header, and must be stored unchanged.
 func TestPipelinedBodyIsNeverHead(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)
@@ -185,7 +187,7 @@ func TestPipelinedBodyIsNeverHead(t *testing.T) {
 // counting is a listener that counts the bytes that the server has written to each connection.
 type counting struct {
 	net.Listener
-	conns []*countingConn // only the accepting goroutine uses it while the server runs
+	conns []*countingConn // not safe to read before the server has shut down
 	sent  atomic.Int64    // the bytes written to all connections together
 }
 
@@ -205,6 +207,7 @@ type countingConn struct {
 	all  *atomic.Int64
 }
 
+// Write writes in pieces of 64 KiB, so that the count includes the progress of a write that blocks.
 func (c *countingConn) Write(p []byte) (n int, err error) {
 	for n < len(p) && err == nil {
 		var k int
@@ -216,13 +219,14 @@ func (c *countingConn) Write(p []byte) (n int, err error) {
 	return n, err
 }
 
+// ReadFrom hides the method of the TCP connection, which would bypass the counting in Write.
 func (c *countingConn) ReadFrom(r io.Reader) (int64, error) {
 	return io.Copy(struct{ io.Writer }{c}, r)
 }
 
-// TestStuckClients asks for many large objects and does not read them. The kernel must buffer only
-// a small part of each reply, because hundreds of such clients would keep the servers busy. Only
-// the first conn.FewReplies replies have no such bound.
+// TestStuckClients lets many clients ask for a large object and not read it. The server must hand
+// only a small part of each reply to the kernel, because hundreds of such clients would otherwise
+// keep the object servers busy. The first conn.FewReplies replies are exempt from that bound.
 func TestStuckClients(t *testing.T) {
 	t.Parallel()
 	g := slowGateway(t, 64<<20)
@@ -239,9 +243,11 @@ func TestStuckClients(t *testing.T) {
 			t.Fatal(err)
 		}
 		clients = append(clients, conn)
-		sendSlowly(t, g, conn, "GET", "/box/large", nil, "", false, 0, true)
+		sendSlowly(t, g, conn, slowRequest{method: "GET", target: "/box/large"})
 		readSome(conn, 1) // Wait until this reply has begun, before the next client connects.
 	}
+
+	// Wait until the server can write no more.
 	for last := int64(-1); last != l.sent.Load(); time.Sleep(100 * time.Millisecond) {
 		last = l.sent.Load()
 	}
@@ -258,8 +264,8 @@ func TestStuckClients(t *testing.T) {
 	}
 }
 
-// TestDrain checks that a draining gateway closes a connection only after a reply that has
-// announced the closing.
+// TestDrain checks that a draining gateway reports that it is not ready, and that it announces with
+// "Connection: close" in each reply that it will close the connection.
 func TestDrain(t *testing.T) {
 	t.Parallel()
 	g, err := New(Options{Topology: newFake(1), Accounts: fakeAccounts{}})
@@ -287,7 +293,7 @@ func TestDrain(t *testing.T) {
 	server.Drain()
 	expect("/-/healthy", 200, true)
 	expect("/-/ready", 503, true)
-	expect("/box/key", 404, true) // The announcement must survive although an error replaces the headers.
+	expect("/box/key", 404, true) // An error document clears the reply's headers, but must keep this one.
 	if err := server.Shutdown(t.Context()); err != nil {
 		t.Error(err)
 	}

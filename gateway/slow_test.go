@@ -17,8 +17,8 @@ import (
 	"ostor/internal/cluster"
 )
 
-// pipes is a listener with connections in memory that have no buffer. A client that does not read
-// blocks the next write of the server. Deadlines follow the clock of synctest.
+// pipes is a listener whose connections are in memory and have no buffer. So a client that does not
+// read blocks the server's next write. Deadlines follow the fake clock of synctest.
 type pipes struct {
 	conns chan net.Conn
 	done  chan struct{}
@@ -40,8 +40,8 @@ func (p *pipes) Close() error {
 
 func (p *pipes) Addr() net.Addr { return &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)} }
 
-// dial returns the client's end of a new connection, and a channel that is closed when the server
-// closes its end.
+// dial returns the client's end of a new connection, and a channel that receives the time at which
+// the server closes its end.
 func (p *pipes) dial() (net.Conn, <-chan time.Time) {
 	ours, theirs := net.Pipe()
 	c := &closing{Conn: theirs, at: make(chan time.Time, 1)}
@@ -49,7 +49,7 @@ func (p *pipes) dial() (net.Conn, <-chan time.Time) {
 	return ours, c.at
 }
 
-// closing closes a channel when the connection is closed.
+// closing is a connection that reports on a channel when it is first closed.
 type closing struct {
 	net.Conn
 	once sync.Once
@@ -61,14 +61,14 @@ func (c *closing) Close() error {
 	return c.Conn.Close()
 }
 
-// TestSlowClients: the gateway closes the connection of clients that send headers or a body, or
-// read a reply, too slowly. After that it has no request in progress. The clock comes from
-// synctest, so hours take no time.
+// TestSlowClients checks that the gateway closes the connection of a client that is too slow in
+// sending headers, sending a body or reading a reply. No request may be left running afterwards.
+// The test uses the fake clock of synctest, so the waits take no real time.
 func TestSlowClients(t *testing.T) {
 	t.Parallel()
 	const large = 1 << 20
-	// The test repeats the limits instead of using the gateway's constants, so that it notices a
-	// mistake in those.
+	// These timeouts repeat the gateway's values instead of using its constants, so that the test
+	// notices a wrong constant.
 	const headers, stall, idle = 15 * time.Second, time.Minute, 2 * time.Minute
 	// linger is how long net/http waits before it closes a connection with an unread body.
 	const linger = 500 * time.Millisecond
@@ -79,10 +79,10 @@ func TestSlowClients(t *testing.T) {
 		header               []string
 		body                 string
 		anonymous            bool
-		send                 int // bytes of the body that are sent at once; the rest a byte a second, or not at all
-		stop                 bool
-		read                 int // bytes of the reply that are read
-		limit                time.Duration
+		send                 int           // see slowRequest
+		stop                 bool          // see slowRequest
+		read                 int           // how many bytes of the reply the client reads
+		limit                time.Duration // the time within which the gateway must close the connection
 	}{
 		{name: "headers that do not end", method: "", limit: headers},
 		{
@@ -154,7 +154,10 @@ func TestSlowClients(t *testing.T) {
 					})
 				} else {
 					client.Go(func() {
-						sendSlowly(t, g, conn, tc.method, tc.target, tc.header, tc.body, tc.anonymous, tc.send, tc.stop)
+						sendSlowly(t, g, conn, slowRequest{
+							method: tc.method, target: tc.target, header: tc.header, body: tc.body,
+							anonymous: tc.anonymous, send: tc.send, stop: tc.stop,
+						})
 					})
 				}
 				got := readSome(conn, tc.read)
@@ -193,7 +196,8 @@ func slowSite(t *testing.T, large int) (*Gateway, *pipes, *Server) {
 	return g, l, Serve(l, g)
 }
 
-// slowGateway returns a gateway that has a public bucket with a large object and many small ones.
+// slowGateway returns a gateway with the bucket "box", which everybody may list and write to. The
+// bucket has the object "large" with the given size, and 900 small objects.
 func slowGateway(t *testing.T, large int) *Gateway {
 	t.Helper()
 	c := newFake(1)
@@ -224,45 +228,53 @@ func slowGateway(t *testing.T, large int) *Gateway {
 	return g
 }
 
-// sendSlowly sends a part of the body at once, and then one byte per second until the connection is
-// closed.
-func sendSlowly(
-	t *testing.T, g *Gateway, conn net.Conn, method, target string, header []string, body string, anonymous bool,
-	send int, stop bool,
-) {
-	path, query, _ := strings.Cut(target, "?")
-	req, err := http.NewRequest(method, "http://h"+target, nil)
+// slowRequest describes a request whose body is sent slowly.
+type slowRequest struct {
+	method, target string
+	header         []string
+	body           string
+	anonymous      bool // if false, alice signs the request
+	send           int  // how many bytes of the body are sent at once, together with the headers
+	stop           bool // the rest of the body is never sent, instead of one byte each second
+}
+
+// sendSlowly sends a request. It returns when it has nothing more to send, or when the connection
+// is closed.
+func sendSlowly(t *testing.T, g *Gateway, conn net.Conn, r slowRequest) {
+	path, query, _ := strings.Cut(r.target, "?")
+	req, err := http.NewRequest(r.method, "http://h"+r.target, nil)
 	if err != nil {
 		t.Error(err)
 		return
 	}
-	for _, h := range header {
+	for _, h := range r.header {
 		name, value, _ := strings.Cut(h, ": ")
 		req.Header.Set(name, value)
 	}
-	if strings.Contains(target, "delete") {
+	if strings.Contains(r.target, "delete") {
 		req.Header.Set("X-Amz-Sdk-Checksum-Algorithm", "CRC32")
 	}
-	if !anonymous {
+	if !r.anonymous {
 		cred, _ := g.lookup(context.Background(), alice)
-		sign(req, path, query, alice, cred, body)
+		sign(req, path, query, alice, cred, r.body)
 	}
+
 	var head bytes.Buffer
-	fmt.Fprintf(&head, "%s %s HTTP/1.1\r\nHost: h\r\nContent-Length: %d\r\n", method, target, len(body))
+	fmt.Fprintf(&head, "%s %s HTTP/1.1\r\nHost: h\r\nContent-Length: %d\r\n", r.method, r.target, len(r.body))
 	_ = req.Header.Write(&head) // Writing to memory cannot fail.
-	head.WriteString("\r\n" + body[:min(send, len(body))])
+	head.WriteString("\r\n" + r.body[:min(r.send, len(r.body))])
 	if _, err := conn.Write(head.Bytes()); err != nil {
 		return
 	}
-	for i := send; i < len(body) && !stop; i++ {
+	for i := r.send; i < len(r.body) && !r.stop; i++ {
 		time.Sleep(time.Second)
-		if _, err := io.WriteString(conn, body[i:i+1]); err != nil {
+		if _, err := io.WriteString(conn, r.body[i:i+1]); err != nil {
 			return
 		}
 	}
 }
 
-// readSome reads at most n bytes.
+// readSome reads n bytes, or fewer if the connection ends or fails before.
 func readSome(conn net.Conn, n int) []byte {
 	var got []byte
 	buf := make([]byte, 32<<10)

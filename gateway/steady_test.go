@@ -31,9 +31,10 @@ func (r records) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// headOfRequest returns the signed head of a request to the gateway of slowGateway.
+// headOfRequest returns a request without a body that alice has signed, and the bytes of its
+// request line and headers.
 func headOfRequest(g *Gateway, method, path string, header http.Header) (*http.Request, []byte) {
-	req, _ := http.NewRequest(method, "http://h"+path, http.NoBody) // the URL is valid
+	req, _ := http.NewRequest(method, "http://h"+path, http.NoBody) // The URL is always valid.
 	cred, _ := g.lookup(context.Background(), alice)
 	sign(req, path, "", alice, cred, "")
 	head := bytes.NewBufferString(method + " " + path + " HTTP/1.1\r\nHost: h\r\nConnection: close\r\n")
@@ -50,18 +51,23 @@ func asFastCGI(r *http.Request) []byte {
 	for name := range r.Header {
 		values["HTTP_"+strings.ToUpper(strings.ReplaceAll(name, "-", "_"))] = r.Header.Get(name)
 	}
-	var p []byte
+
+	// The length of a name takes one byte. The length of a value takes four, with the top bit set.
+	var pairs []byte
 	for name, value := range values {
-		p = append(append(p, byte(len(name)), 0x80, 0, byte(len(value)>>8), byte(len(value))), name+value...)
+		pairs = append(pairs, byte(len(name)), 0x80, 0, byte(len(value)>>8), byte(len(value)))
+		pairs = append(pairs, name+value...)
 	}
-	b := []byte{1, 1, 0, 1, 0, 8, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0} // FCGI_BEGIN_REQUEST
-	b = append(append(b, 1, 4, 0, 1, byte(len(p)>>8), byte(len(p)), 0, 0), p...)
+
+	b := appendFastCGIRecord(nil, fastCGIBegin, fastCGIResponder)
+	b = appendFastCGIRecord(b, fastCGIParams, string(pairs))
 	// Two empty records end the parameters and the body.
-	return append(b, 1, 4, 0, 1, 0, 0, 0, 0, 1, 5, 0, 1, 0, 0, 0, 0)
+	b = appendFastCGIRecord(b, fastCGIParams, "")
+	return appendFastCGIRecord(b, fastCGIStdin, "")
 }
 
-// readSteadily reads 1 MiB a second for some time, then the rest at once. It catches up when the
-// machine has delayed it.
+// readSteadily reads 1 MiB each second for the time slowFor, and then reads the rest at once. If
+// the machine delays it, it catches up with that rate.
 func readSteadily(r io.Reader, slowFor time.Duration) (n int64, err error) {
 	for began := time.Now(); time.Since(began) < slowFor && err == nil; time.Sleep(10 * time.Millisecond) {
 		var k int64
@@ -76,7 +82,7 @@ func readSteadily(r io.Reader, slowFor time.Duration) (n int64, err error) {
 // drop it.
 var errNotSteady = errors.New("the client was dropped after a long gap between two reads")
 
-// timedReader notes the longest time from the end of one read to the end of the next.
+// timedReader records the longest time from the end of one read to the end of the next.
 type timedReader struct {
 	io.Reader
 	last       time.Time
@@ -90,13 +96,17 @@ func (r *timedReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// TestReadersOfRealSockets has clients that read steadily, but so slowly that the kernel blocks the
-// server's write for longer than a client may stall. They must get everything. Clients that read
-// nothing are dropped, and a client that leaves does not count as an error of the server.
+// TestReadersOfRealSockets checks the timeout for slow readers on real TCP connections. The kernel
+// can block the server's write for longer than that timeout although the client reads steadily, and
+// such a client must still get everything. A client that reads nothing must be dropped. Neither
+// that client nor a client that leaves may be logged as an error of the server.
 func TestReadersOfRealSockets(t *testing.T) {
 	t.Parallel()
 	const large = 12 << 20 // more than the kernel's socket buffers hold
 	limits := slowreader.Limits{Bytes: 16 << 10, Time: 300 * time.Millisecond, Most: 900 * time.Millisecond}
+
+	// check runs one download. way says how the gateway is reached, and client how the client
+	// behaves.
 	check := func(way, client string) error {
 		g := slowGateway(t, large)
 		log := make(records, 1)
@@ -117,7 +127,11 @@ func TestReadersOfRealSockets(t *testing.T) {
 		if way == "another handler" { // This handler sets no deadlines, like the console.
 			h = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 				_, err := w.Write(make([]byte, large))
-				log <- map[bool]string{true: `status=200 code="" `, false: `status=499 code="" `}[err == nil]
+				if err != nil {
+					log <- `status=499 code="" `
+					return
+				}
+				log <- `status=200 code="" `
 			})
 		}
 		server.Also(l, h)
@@ -126,7 +140,8 @@ func TestReadersOfRealSockets(t *testing.T) {
 			return err
 		}
 		defer func() { _ = conn.Close() }()
-		// With a larger buffer, the kernel would report the client's progress in larger steps.
+		// Keep the client's receive buffer small. With a larger one, the server would see the
+		// client's progress only in larger and rarer steps.
 		_ = conn.(*net.TCPConn).SetReadBuffer(128 << 10)
 		req, head := headOfRequest(g, http.MethodGet, "/box/large", nil)
 		switch way {
@@ -165,6 +180,7 @@ func TestReadersOfRealSockets(t *testing.T) {
 			started++
 			go func() { // All cases run at once, because they mostly wait.
 				err := check(way, client)
+				// Repeat a case that has failed only because the machine was too busy.
 				for end := time.Now().Add(time.Minute); errors.Is(err, errNotSteady) && time.Now().Before(end); {
 					err = check(way, client)
 				}
@@ -182,15 +198,15 @@ func TestReadersOfRealSockets(t *testing.T) {
 	}
 }
 
-// TestSlowestClients moves objects at the lowest rate of docs/reference/s3.md, with the real limits
-// and the clock of synctest.
+// TestSlowestClients uploads and downloads objects at the lowest rate that docs/reference/s3.md
+// promises to accept. It uses the gateway's real timeouts, and the fake clock of synctest.
 func TestSlowestClients(t *testing.T) {
 	t.Parallel()
 	const large, perSecond = 1 << 20, 2 << 10
 	t.Run("download", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			g, l, server := slowSite(t, large)
-			server.jobs.inventories.Close() // This job needs records, which the fake cluster lacks.
+			server.jobs.inventories.Close() // The inventory job needs records, which the fake cluster lacks.
 			defer func() { _ = server.Shutdown(context.Background()) }()
 			conn, _ := l.dial()
 			defer func() { _ = conn.Close() }()
@@ -198,7 +214,7 @@ func TestSlowestClients(t *testing.T) {
 			if _, err := conn.Write(head); err != nil {
 				t.Fatal(err)
 			}
-			const step = 128 << 10 // the bytes after which a kernel reports a reader's progress
+			const step = 128 << 10 // A kernel reports a reader's progress in steps of about this size.
 			got := 0
 			for n := step; n == step; time.Sleep(step / perSecond * time.Second) {
 				n = len(readSome(conn, step))
@@ -209,7 +225,9 @@ func TestSlowestClients(t *testing.T) {
 			}
 		})
 	})
-	// Frame the body as Amazon's SDKs do: aws-chunked within one chunk of HTTP.
+
+	// One of the uploads is framed as Amazon's SDKs do it: a body in aws-chunked encoding, inside a
+	// single HTTP chunk. Each frame is the text before and after the object's bytes.
 	sum := binary.BigEndian.AppendUint32(nil, crc32.ChecksumIEEE(make([]byte, large)))
 	before := fmt.Sprintf("%x\r\n", large)
 	after := "\r\n0\r\nx-amz-checksum-crc32:" + base64.StdEncoding.EncodeToString(sum) + "\r\n\r\n"
@@ -223,7 +241,7 @@ func TestSlowestClients(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				_, l, server := slowSite(t, large)
-				server.jobs.inventories.Close() // This job needs records, which the fake cluster lacks.
+				server.jobs.inventories.Close() // The inventory job needs records, which the fake cluster lacks.
 				defer func() { _ = server.Shutdown(context.Background()) }()
 				conn, _ := l.dial()
 				sent := make(chan struct{})
