@@ -50,7 +50,7 @@ func TestLimitIsNoFailureOfTheServer(t *testing.T) {
 	if w := sendDirectly(t, s.gateway, "/?events=s3:ObjectCreated:*"); w.Code != http.StatusServiceUnavailable {
 		t.Fatalf("a watcher without a seat gets %d %s", w.Code, w.Body)
 	}
-	counts := usageOf(t, s.metrics, "ostor_s3gw_req_total")
+	counts := counterSamples(t, s.metrics, "ostor_s3gw_req_total")
 	if got := counts["4xx,ListenNotification"]; got != 1 {
 		t.Errorf("the metrics count %v errors of the client, want 1", got)
 	}
@@ -95,7 +95,7 @@ func TestErrorVariesByOrigin(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)
 	s.want(200, "", ask{method: "PUT", target: "/box"})
-	unsigned := s.want(403, "AccessDenied", ask{method: "GET", target: "/box/key", key: "-"})
+	unsigned := s.want(403, "AccessDenied", ask{method: "GET", target: "/box/key", key: nobody})
 	if got := unsigned.header.Get("Vary"); got != "Origin" {
 		t.Errorf("the reply to an unsigned request has Vary %q, want Origin", got)
 	}

@@ -268,7 +268,7 @@ func (n *node) walk(above []*node, visit func(path []*node)) {
 	}
 }
 
-// count returns how many children of n have a name.
+// count returns how many children of n have the given name.
 func (n *node) count(name string) (count int) {
 	for _, c := range n.Children {
 		if c.XMLName.Local == name {

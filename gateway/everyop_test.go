@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// operationNamed returns the row of the table of operations that has a name.
+// operationNamed returns the named operation from the table of operations.
 func operationNamed(t *testing.T, name string) *operation {
 	t.Helper()
 	for i := range operations {
@@ -68,8 +68,10 @@ func TestActions(t *testing.T) {
 		}
 		a.key = bob
 		a.header = append(a.header, "X-Amz-Object-Attributes: ETag")
-		// The body or the upload decides about these operations, and the requests here have
-		// neither. So the gateway cannot refuse them for lack of the action.
+
+		// For some operations, access depends on the keys in the body or on who began the upload.
+		// The requests here have neither a body nor an upload, so such an operation is not tested
+		// for a refusal.
 		decidedLater := op.keysInBody || op.needs.Initiator
 		for _, element := range []string{"NotAction", "Action"} {
 			wantAllowed := element == "Action"
@@ -121,7 +123,7 @@ func TestUnsupportedHeaders(t *testing.T) {
 
 		// An anonymous request usually gets 403. It gets 501 if the object's ACL would decide,
 		// because the gateway refuses the header before it reads that ACL.
-		a.key = "-"
+		a.key = nobody
 		if got := s.do(a); got.status != 403 && got.status != 501 {
 			t.Errorf("%s with an unsupported header, anonymous: %d %s", op, got.status, got.body)
 		}
@@ -167,7 +169,7 @@ func TestInvalidSignatures(t *testing.T) {
 				strings.Repeat("0", 64),
 			"Authorization: AWS AKNOBODY:c2lnbmF0dXJl", "Authorization: Basic eDp5", "Authorization: ", "",
 		} {
-			a.key = "-"
+			a.key = nobody
 			a.header = slices.Clone(given)
 			if header != "" {
 				a.header = append(a.header, header, "Date: Tue, 27 Mar 2007 19:36:42 +0000")

@@ -34,7 +34,7 @@ func TestBehindProxy(t *testing.T) {
 		"Allow","Principal":"*","Action":"s3:GetObject","Resource":"arn:aws:s3:::box/*","Condition":{
 		"IpAddress":{"aws:SourceIp":"198.51.100.0/24"},"Bool":{"aws:SecureTransport":"true"},
 		"NumericGreaterThanEquals":{"s3:TlsVersion":"1.2"}}}]}`})
-	get := func(header ...string) ask { return ask{method: "GET", target: "/box/k", key: "-", header: header} }
+	get := func(header ...string) ask { return ask{method: "GET", target: "/box/k", key: nobody, header: header} }
 	office := []string{"X-Forwarded-For: 198.51.100.9", "X-Forwarded-Proto: https", "X-Forwarded-Tls-Version: TLSv1.3"}
 	s.want(403, "AccessDenied", get(office...))
 	trust("127.0.0.0/8")

@@ -8,13 +8,13 @@ import (
 	"time"
 )
 
-// readDeadline is an http.ResponseWriter that records the read deadline which the handler sets.
-type readDeadline struct {
+// deadlineRecorder is an http.ResponseWriter that records the read deadline which the handler sets.
+type deadlineRecorder struct {
 	http.ResponseWriter
 	at time.Time
 }
 
-func (d *readDeadline) SetReadDeadline(t time.Time) error {
+func (d *deadlineRecorder) SetReadDeadline(t time.Time) error {
 	d.at = t
 	return nil
 }
@@ -25,7 +25,7 @@ func TestUnsentBody(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)
 	for _, target := range []string{"/-/healthy", "/-/ready", "/-/other", "/"} {
-		d := readDeadline{ResponseWriter: httptest.NewRecorder()}
+		d := deadlineRecorder{ResponseWriter: httptest.NewRecorder()}
 		s.gateway.ServeHTTP(&d, httptest.NewRequest("POST", target, strings.NewReader("body")))
 		if d.at.IsZero() {
 			t.Errorf("POST %s has no deadline", target)

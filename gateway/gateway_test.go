@@ -122,7 +122,7 @@ func TestOwnersOnly(t *testing.T) {
 	s.want(200, "", ask{method: "PUT", target: "/box"})
 	s.want(200, "", ask{method: "PUT", target: "/box/key", body: "x"})
 	s.want(200, "", ask{method: "PUT", target: "/bobs", key: bob})
-	for _, who := range []string{bob, "-"} {
+	for _, who := range []string{bob, nobody} {
 		for _, a := range []ask{
 			{method: "GET", target: "/box"}, {method: "HEAD", target: "/box"}, {method: "GET", target: "/box?location"},
 			{method: "GET", target: "/box?uploads"}, {method: "DELETE", target: "/box"},
@@ -143,7 +143,7 @@ func TestOwnersOnly(t *testing.T) {
 	s.want(403, "AccessDenied", ask{
 		method: "PUT", target: "/bobs/copy", key: bob, header: []string{"X-Amz-Copy-Source: /box/key"},
 	})
-	s.want(403, "AccessDenied", ask{method: "GET", target: "/", key: "-"})
+	s.want(403, "AccessDenied", ask{method: "GET", target: "/", key: nobody})
 	s.want(409, "BucketAlreadyExists", ask{method: "PUT", target: "/box", key: bob})
 	// As in Amazon's region us-east-1, an owner may create their own bucket again.
 	s.want(200, "", ask{method: "PUT", target: "/box"})
@@ -301,7 +301,7 @@ func TestBucketMadeAnew(t *testing.T) {
 	s := newSite(t, 2)
 	other := newSite(t, 2)
 	other.cluster = s.cluster
-	other.use(s.cluster, -1)
+	other.useCluster(s.cluster, -1)
 	other.gateway.intents = intent.New(s.cluster, nil)
 	s.want(200, "", ask{method: "PUT", target: "/box"})
 	s.want(200, "", ask{method: "PUT", target: "/box/old", body: "x"})

@@ -32,9 +32,11 @@ type site struct {
 	metrics *prometheus.Registry
 }
 
+// These are the access keys with which a test can sign its requests.
 const (
-	alice = "AKALICE"
-	bob   = "AKBOB"
+	alice  = "AKALICE"
+	bob    = "AKBOB"
+	nobody = "-" // leaves the request unsigned
 )
 
 // newSite starts a gateway with the accounts of alice and bob. Its fake cluster has the given
@@ -65,7 +67,7 @@ func newSite(t *testing.T, names int) *site {
 type ask struct {
 	method, target string
 	host           string   // the Host header; "" for the address of the test's server
-	key            string   // the access key that signs; "" for alice, "-" for no signature
+	key            string   // the access key that signs the request; "" stands for alice
 	header         []string // lines of the form "Name: value"
 	body           string
 }
@@ -107,7 +109,7 @@ func (s *site) do(a ask) answer {
 		name, value, _ := strings.Cut(h, ": ")
 		req.Header.Add(name, value)
 	}
-	if a.key != "-" {
+	if a.key != nobody {
 		if a.key == "" {
 			a.key = alice
 		}
@@ -119,7 +121,7 @@ func (s *site) do(a ask) answer {
 		s.t.Fatalf("%s %s: %v", a.method, a.target, err)
 	}
 	b, err := io.ReadAll(resp.Body)
-	_ = resp.Body.Close() // The error of ReadAll tells all that matters.
+	_ = resp.Body.Close() // Only the error of reading the body matters.
 	if err != nil {
 		return answer{resp.StatusCode, resp.Header, "cut off: " + err.Error()}
 	}
@@ -213,8 +215,9 @@ func escapeSigned(s string, keepSlash bool) string {
 	return b.String()
 }
 
-// use connects the gateway to another cluster. embedBytes has the meaning of Options.EmbedBytes.
-func (s *site) use(t cluster.Topology, embedBytes int64) {
+// useCluster connects the gateway to another cluster. embedBytes has the meaning of
+// Options.EmbedBytes.
+func (s *site) useCluster(t cluster.Topology, embedBytes int64) {
 	g := s.gateway
 	g.topology = t
 	g.content = content.New(content.Options{Topology: t, Clock: g.clock, Logger: g.log, EmbedBytes: embedBytes})

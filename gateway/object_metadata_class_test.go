@@ -7,16 +7,16 @@ import (
 	"ostor/internal/cluster"
 )
 
-// classes is a cluster with the storage classes 0 and 1. It counts the objects that are placed in
-// class 1.
-type classes struct {
+// twoClasses is a cluster with the storage classes 0 and 1. It counts the objects that are placed
+// in class 1.
+type twoClasses struct {
 	*fakeCluster
 	placed int
 }
 
-func (c *classes) HasClass(class uint8) bool { return class <= 1 }
+func (c *twoClasses) HasClass(class uint8) bool { return class <= 1 }
 
-func (c *classes) PlaceObject(class uint8, seed uint64) (cluster.ServiceID, error) {
+func (c *twoClasses) PlaceObject(class uint8, seed uint64) (cluster.ServiceID, error) {
 	if class == 1 {
 		c.placed++
 	}
@@ -28,8 +28,8 @@ func (c *classes) PlaceObject(class uint8, seed uint64) (cluster.ServiceID, erro
 func TestStorageClass(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 2)
-	c := &classes{fakeCluster: s.cluster}
-	s.use(c, -1)
+	c := &twoClasses{fakeCluster: s.cluster}
+	s.useCluster(c, -1)
 	cheap := []string{"X-Amz-Storage-Class: STANDARD_IA"}
 	s.want(200, "", ask{method: "PUT", target: "/box"})
 	wantPlaced := func(what string, want int) {
@@ -43,9 +43,9 @@ func TestStorageClass(t *testing.T) {
 
 	// Even if the name server may embed small objects, an object of another class than STANDARD
 	// must go to an object server of its class.
-	s.use(c, cluster.MaxEmbeddedBytes)
+	s.useCluster(c, cluster.MaxEmbeddedBytes)
 	s.want(200, "", ask{method: "PUT", target: "/box/cheap", body: "tiny", header: cheap})
-	s.use(c, -1)
+	s.useCluster(c, -1)
 	wantPlaced("a tiny object", 1)
 
 	got := s.want(200, "", ask{method: "HEAD", target: "/box/cheap"})

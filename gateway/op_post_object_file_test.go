@@ -99,7 +99,7 @@ func TestFormsOfEverySize(t *testing.T) {
 					if !isEncrypted && etag[0] != fmt.Sprintf(`"%x"`, sum) {
 						t.Fatalf("%s: %+v", name, got)
 					}
-					if read := s.do(ask{method: "GET", target: "/box/k", key: "-"}); read.body != file {
+					if read := s.do(ask{method: "GET", target: "/box/k", key: nobody}); read.body != file {
 						t.Fatalf("%s: read %d other bytes, status %d", name, len(read.body), read.status)
 					}
 					s.wantStored(name, 1)

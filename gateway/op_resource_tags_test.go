@@ -237,7 +237,7 @@ func TestResourceTagsAccess(t *testing.T) {
 	date := time.Now().UTC().Format(http.TimeFormat)
 	mac := hmac.New(sha1.New, []byte("alice's secret"))
 	mac.Write([]byte("DELETE\n\n\n" + date + "\nx-amz-account-id:00000000000a11ce\n" + tagsOfBox))
-	v2 := untagBox("team").signedBy("-")
+	v2 := untagBox("team").signedBy(nobody)
 	v2.header = append(v2.header, "Date: "+date,
 		"Authorization: AWS "+alice+":"+base64.StdEncoding.EncodeToString(mac.Sum(nil)))
 	s.want(400, "InvalidRequest", v2)

@@ -166,7 +166,7 @@ func TestFormsAreBounded(t *testing.T) {
 		}
 		r.ContentLength = int64(len(body))
 		r.Header.Set("Content-Type", "multipart/form-data; boundary=b")
-		w := new(discarded)
+		w := new(statusRecorder)
 		s.gateway.ServeHTTP(w, r)
 		if w.status != 400 || read.n > 25<<10 {
 			t.Errorf("%s: got %d after %d bytes", name, w.status, read.n)
@@ -186,17 +186,17 @@ func (c *countedBody) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// discarded is an http.ResponseWriter that keeps the status and discards the body.
-type discarded struct {
+// statusRecorder is an http.ResponseWriter that keeps the status and discards the body.
+type statusRecorder struct {
 	header http.Header
 	status int
 }
 
-func (d *discarded) Header() http.Header {
+func (d *statusRecorder) Header() http.Header {
 	if d.header == nil {
 		d.header = http.Header{}
 	}
 	return d.header
 }
-func (d *discarded) Write(p []byte) (int, error) { return len(p), nil }
-func (d *discarded) WriteHeader(status int)      { d.status = status }
+func (d *statusRecorder) Write(p []byte) (int, error) { return len(p), nil }
+func (d *statusRecorder) WriteHeader(status int)      { d.status = status }

@@ -32,7 +32,7 @@ func TestSlowClientsDelayNobody(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				g, l, server := slowSite(t, 1<<20)
-				publish(g)
+				addPublicBucket(g)
 				g.admission.queue = fair.New(running, 1<<30)
 				conns := make([]net.Conn, slow)
 				for i := range conns {
@@ -66,9 +66,9 @@ func TestSlowClientsDelayNobody(t *testing.T) {
 	}
 }
 
-// publish adds the bucket "public" to a slowGateway. It has the objects of "box", and everybody may
-// read them.
-func publish(g *Gateway) {
+// addPublicBucket adds the bucket "public" to a slowGateway. It has the objects of "box", and
+// everybody may read them.
+func addPublicBucket(g *Gateway) {
 	c := g.topology.(*fakeCluster)
 	policy := `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":"*","Action":"s3:GetObject",
 		"Resource":"arn:aws:s3:::public/*"}]}`

@@ -15,15 +15,15 @@ func TestNoSigV2(t *testing.T) {
 		"--b\r\nContent-Disposition: form-data; name=\"file\"; filename=\"f\"\r\n\r\nbody\r\n--b--\r\n"
 	asks := []ask{
 		{
-			method: "GET", target: "/box/key", key: "-",
+			method: "GET", target: "/box/key", key: nobody,
 			header: []string{"Authorization: AWS " + alice + ":c2lnbmF0dXJl", "Date: Tue, 27 Mar 2007 19:36:42 +0000"},
 		},
 		{
 			method: "GET", target: "/box/key?AWSAccessKeyId=" + alice + "&Expires=9999999999&Signature=c2lnbmF0dXJl",
-			key: "-",
+			key: nobody,
 		},
 		{
-			method: "POST", target: "/box", key: "-", body: form,
+			method: "POST", target: "/box", key: nobody, body: form,
 			header: []string{"Content-Type: multipart/form-data; boundary=b"},
 		},
 	}
@@ -42,5 +42,5 @@ func TestNoSigV2(t *testing.T) {
 	}
 	s.want(200, "", ask{method: "PUT", target: "/box/key", body: "version 4 goes on"})
 	// A request without a signature gets its usual refusal.
-	s.want(403, "AccessDenied", ask{method: "GET", target: "/box/key", key: "-"})
+	s.want(403, "AccessDenied", ask{method: "GET", target: "/box/key", key: nobody})
 }

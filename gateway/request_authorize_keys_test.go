@@ -14,10 +14,10 @@ import (
 	"ostor/internal/testkit/longtest"
 )
 
-// feeds has the condition keys that only some actions have, each with the header or query parameter
-// that gives it a value. The entry is "" for a key that gets its value from the object, the
-// operation or the request's body.
-var feeds = map[string]string{
+// keyInputs has the condition keys that only some actions have, each with the header or query
+// parameter that gives it a value. The entry is "" for a key that gets its value from the object,
+// the operation or the request's body.
+var keyInputs = map[string]string{
 	"s3:prefix":    "?prefix=a",
 	"s3:delimiter": "?delimiter=-",
 	"s3:max-keys":  "?max-keys=1",
@@ -67,7 +67,7 @@ var documents = map[string]string{
 		"<Bucket>arn:aws:s3:::box</Bucket></S3BucketDestination></Destination></InventoryConfiguration>",
 }
 
-// keysOfOperation returns the condition keys in feeds that an operation must have, separated by
+// keysOfOperation returns the condition keys in keyInputs that an operation must have, separated by
 // spaces. A name that ends in a star stands for all keys with that prefix.
 func keysOfOperation(name string) string {
 	const (
@@ -133,25 +133,25 @@ func TestKeysOfOperations(t *testing.T) {
 			continue
 		}
 		listed := strings.Fields(keysOfOperation(op.name))
-		for _, key := range slices.Sorted(maps.Keys(feeds)) {
+		for _, key := range slices.Sorted(maps.Keys(keyInputs)) {
 			want := slices.ContainsFunc(listed, func(pattern string) bool {
 				if prefix, isWildcard := strings.CutSuffix(pattern, "*"); isWildcard {
 					return strings.HasPrefix(key, prefix)
 				}
 				return pattern == key
 			})
-			if got := s.hasKey(op, key, feeds[key]); got != want {
+			if got := s.hasKey(op, key, keyInputs[key]); got != want {
 				t.Errorf("%s has %s: %t, want %t", op.name, key, got, want)
 			}
 		}
 
 		// Every operation has the global keys.
-		for key, feed := range map[string]string{
+		for key, input := range map[string]string{
 			"aws:Referer": "Referer: https://shop.example/", "aws:UserAgent": "", "aws:SourceIp": "",
 			"aws:SecureTransport": "", "aws:CurrentTime": "", "aws:userid": "", "aws:PrincipalArn": "",
 			"aws:RequestedRegion": "", "s3:ResourceAccount": "", "s3:authType": "", "s3:signatureversion": "",
 		} {
-			if !s.hasKey(op, key, feed) {
+			if !s.hasKey(op, key, input) {
 				t.Errorf("%s lacks %s", op.name, key)
 			}
 		}
@@ -159,9 +159,9 @@ func TestKeysOfOperations(t *testing.T) {
 }
 
 // hasKey reports whether a request for an operation has a value for a condition key, if it is sent
-// with the header or parameter feed. To find out, hasKey gives alice a Deny that applies only if
+// with the header or parameter input. To find out, hasKey gives alice a Deny that applies only if
 // the key has a value.
-func (s *site) hasKey(op *operation, key, feed string) bool {
+func (s *site) hasKey(op *operation, key, input string) bool {
 	const all = `{"Effect":"Allow","Action":"*","Resource":"*"}`
 	s.setIdentity(alice, all)
 	s.want(200, "", ask{method: "PUT", target: "/box/key", header: []string{"X-Amz-Tagging: a=b"}})
@@ -174,25 +174,25 @@ func (s *site) hasKey(op *operation, key, feed string) bool {
 	s.setIdentity(alice, all+`,{"Effect":"Deny","Action":"`+actions+`","Resource":"*",`+
 		`"Condition":{"Null":{"`+key+`":false}}}`)
 	if op.keysInBody && key == "s3:if-match" {
-		feed = "" // DeleteObjects would refuse If-Match before it reads the ETags in its body.
+		input = "" // DeleteObjects would refuse If-Match before it reads the ETags in its body.
 	}
-	got := s.do(askFor(op, feed))
+	got := s.do(askFor(op, input))
 	// DeleteObjects reports the refusal of a key in its body, with the status 200.
 	return got.status == 403 || strings.Contains(got.body, "AccessDenied")
 }
 
-// askFor returns a request for an operation, with feed as an additional header. If feed begins with
-// "?", it is a query parameter.
-func askFor(op *operation, feed string) ask {
+// askFor returns a request for an operation, with input as an additional header. If input begins
+// with "?", it is a query parameter.
+func askFor(op *operation, input string) ask {
 	method, target, _ := strings.Cut(op.request, " ")
 	target = strings.NewReplacer("bucket", "box", "/v20180820/tags/arn", tagsOfBox).Replace(target)
 	a := ask{method: method, target: target, header: []string{accountHeader}, body: documents[op.name]}
 
 	// op.given names the header or parameter that selects the operation. Give it a value. The value
 	// for events is wrong on purpose, so that no endless watch begins.
-	given := strings.NewReplacer("X-Amz-Copy-Source", feeds["s3:x-amz-copy-source"], "list-type", "list-type=2",
+	given := strings.NewReplacer("X-Amz-Copy-Source", keyInputs["s3:x-amz-copy-source"], "list-type", "list-type=2",
 		eventsParam, eventsParam+"=wrong").Replace(op.given)
-	for _, more := range slices.Compact([]string{given, feed}) {
+	for _, more := range slices.Compact([]string{given, input}) {
 		switch {
 		case more == "":
 		case more[0] != '?':
@@ -231,7 +231,7 @@ func asForm(a ask) ask {
 	mac.Write([]byte(rules))
 	a.body = fields + formField("AWSAccessKeyId", alice) + formField("policy", rules) +
 		formField("signature", base64.StdEncoding.EncodeToString(mac.Sum(nil))) + formField("file", "x") + "--b--\r\n"
-	a.key = "-"
+	a.key = nobody
 	a.header = append(a.header, "Content-Type: multipart/form-data; boundary=b")
 	return a
 }

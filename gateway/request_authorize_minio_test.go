@@ -26,7 +26,7 @@ func TestUploadOfMinIOStaysPrivate(t *testing.T) {
 	const public = "X-Amz-Acl: public-read"
 	for _, target := range []string{"/box/key", "/box/key?x-amz-acl=public-read"} {
 		s.want(200, "", ask{method: "PUT", target: target, header: []string{public}})
-		s.want(403, "AccessDenied", ask{method: "GET", target: "/box/key", key: "-"})
+		s.want(403, "AccessDenied", ask{method: "GET", target: "/box/key", key: nobody})
 	}
 	s.want(403, "AccessDenied",
 		ask{method: "PUT", target: "/box/key", header: []string{public, s3.KeepACLHeader + ": true"}})

@@ -53,8 +53,9 @@ func TestEveryOperationIsGuarded(t *testing.T) {
 	}
 }
 
-// condition reports whether a request meets a policy's condition with this operator, key and value.
-func condition(t *testing.T, c *call, operator, key, value string) bool {
+// meetsCondition reports whether a request meets a policy's condition with this operator, key and
+// value.
+func meetsCondition(t *testing.T, c *call, operator, key, value string) bool {
 	t.Helper()
 	doc := `{"Statement":{"Effect":"Allow","Principal":"*","Action":"*","Resource":"*",` +
 		`"Condition":{"` + operator + `":{"` + key + `":"` + value + `"}}}}`
@@ -283,7 +284,7 @@ func TestConditionKeys(t *testing.T) {
 			c.bucket = "box"
 			c.key = "key"
 			b(c)
-			return condition(t, c, tc.operator, tc.key, tc.value)
+			return meetsCondition(t, c, tc.operator, tc.key, tc.value)
 		}
 		if !isMet(tc.yes) {
 			t.Errorf("%s %s %q: not true", tc.key, tc.operator, tc.value)
@@ -377,7 +378,7 @@ func TestAbsentOperations(t *testing.T) {
 		for _, m := range strings.Fields(methods) {
 			s.want(501, "NotImplemented", ask{method: m, target: target})
 			s.want(403, "AccessDenied", ask{method: m, target: target, key: bob})
-			s.want(403, "AccessDenied", ask{method: m, target: target, key: "-"})
+			s.want(403, "AccessDenied", ask{method: m, target: target, key: nobody})
 		}
 	}
 }

@@ -12,9 +12,9 @@ import (
 	"ostor/internal/cluster"
 )
 
-// events returns the counters of the bucket cache: records used without a call, records that the
-// name server has confirmed as unchanged, records read anew, and records evicted.
-func (s *site) events() (hits, same, reads, evicted float64) {
+// cacheCounts returns the counters of the bucket cache: records used without a call, records that
+// the name server has confirmed as unchanged, records read anew, and records evicted.
+func (s *site) cacheCounts() (hits, same, reads, evicted float64) {
 	s.t.Helper()
 	c := s.gateway.buckets.counts
 	return valueOf(s.t, c.hits), valueOf(s.t, c.same), valueOf(s.t, c.reads), valueOf(s.t, c.evicted)
@@ -36,11 +36,11 @@ func TestBucketCacheRevalidates(t *testing.T) {
 	read := counts{reads: 1}
 	wantLookup := func(want counts) {
 		t.Helper()
-		hitsBefore, sameBefore, readsBefore, _ := s.events()
+		hitsBefore, sameBefore, readsBefore, _ := s.cacheCounts()
 		if _, err := s.gateway.bucket(context.Background(), "box"); err != nil {
 			t.Fatal(err)
 		}
-		hits, same, reads, _ := s.events()
+		hits, same, reads, _ := s.cacheCounts()
 		if got := (counts{hits - hitsBefore, same - sameBefore, reads - readsBefore}); got != want {
 			t.Errorf("got %+v, want %+v", got, want)
 		}
@@ -123,7 +123,7 @@ func TestBucketCacheIsBounded(t *testing.T) {
 		for _, e := range bc.m {
 			sum += e.size
 		}
-		_, _, _, evicted := s.events()
+		_, _, _, evicted := s.cacheCounts()
 		if sum != bc.bytes {
 			t.Errorf("%s: %d bytes counted of %d", tc.name, bc.bytes, sum)
 		}

@@ -14,8 +14,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// modelled is an example request of an operation, as the AWS SDK for Go sends it.
-type modelled struct {
+// sdkRequest is an example request of an operation, as the AWS SDK for Go sends it.
+type sdkRequest struct {
 	name, method, path string
 	query              query
 	headers            []string
@@ -24,7 +24,7 @@ type modelled struct {
 // operationsOfTheSDK reads the example requests that the AWS SDK keeps for its own tests. They have
 // every header and parameter of Amazon's API, so an update of the SDK in go.mod reveals what Amazon
 // has added to S3.
-func operationsOfTheSDK(t *testing.T) (all []modelled) {
+func operationsOfTheSDK(t *testing.T) (all []sdkRequest) {
 	t.Helper()
 	const sdk = "github.com/aws/aws-sdk-go-v2/service/s3"
 	dir, err := exec.Command("go", "list", "-find", "-f", "{{.Dir}}", sdk).Output()
@@ -45,14 +45,14 @@ func operationsOfTheSDK(t *testing.T) (all []modelled) {
 }
 
 // readSnapshot reads a file with the method and the target, an empty line, and the headers.
-func readSnapshot(t *testing.T, file string) (op modelled) {
+func readSnapshot(t *testing.T, file string) (op sdkRequest) {
 	t.Helper()
 	text, err := os.ReadFile(file)
 	must.Succeed(t, err)
 	lines := strings.Split(string(text), "\n")
 	method, target, _ := strings.Cut(lines[0], " ")
 	path, parameters, _ := strings.Cut(target, "?")
-	op = modelled{name: strings.TrimSuffix(filepath.Base(file), ".request.snap"), method: method, path: path}
+	op = sdkRequest{name: strings.TrimSuffix(filepath.Base(file), ".request.snap"), method: method, path: path}
 	op.query, err = parseQuery(parameters)
 	must.Succeed(t, err)
 	for _, line := range lines[2:] {
@@ -68,7 +68,7 @@ func readSnapshot(t *testing.T, file string) (op modelled) {
 }
 
 // call routes the example request with all its query parameters, and returns the resulting call.
-func (m *modelled) call() (*call, error) {
+func (m *sdkRequest) call() (*call, error) {
 	c := &call{r: &http.Request{Method: m.method, Header: http.Header{}}, query: m.query}
 	if m.name != "ListBuckets" {
 		c.bucket = "box"

@@ -37,8 +37,8 @@ type outage struct {
 	sent bool
 }
 
-// awayService is the id of the service for which the calls of an outage wait.
-const awayService = 0x0800000000000007
+// outageService is the id of the service for which the calls of an outage wait.
+const outageService = 0x0800000000000007
 
 // wait holds a call of the named method until the outage ends. It returns Unavailable if the
 // request may not be held, reaches its time limit, or is cancelled. Calls of other methods do not
@@ -53,10 +53,10 @@ func (o *outage) wait(ctx context.Context, call string) error {
 		return nil
 	}
 	r := hold.Of(ctx)
-	if r == nil || !r.Begin(awayService) {
+	if r == nil || !r.Begin(outageService) {
 		return fault.Unavailable
 	}
-	defer r.End(awayService)
+	defer r.End(outageService)
 	gone := r.Gone()
 	if o.sent {
 		gone = nil
@@ -71,26 +71,26 @@ func (o *outage) wait(ctx context.Context, call string) error {
 	return fault.Unavailable
 }
 
-func (o *outage) server() awayNames { return awayNames{o.names[0], o} }
+func (o *outage) server() outageNames { return outageNames{o.names[0], o} }
 
 func (o *outage) NameServerOfBucket(string) (cluster.NameServer, error)  { return o.server(), nil }
 func (o *outage) KeysFor(cluster.BucketID, string) (cluster.Keys, error) { return o.server(), nil }
 func (o *outage) EachNameServer(f func(cluster.NameServer) error) error  { return f(o.server()) }
 
-// awayNames is a name server whose calls wait for the end of an outage.
-type awayNames struct {
+// outageNames is a name server whose calls wait for the end of an outage.
+type outageNames struct {
 	*fakeNames
 	*outage
 }
 
-func (n awayNames) GetBucket(ctx context.Context, name string) (cluster.Bucket, error) {
+func (n outageNames) GetBucket(ctx context.Context, name string) (cluster.Bucket, error) {
 	if err := n.wait(ctx, "GetBucket"); err != nil {
 		return cluster.Bucket{}, err
 	}
 	return n.fakeNames.GetBucket(ctx, name)
 }
 
-func (n awayNames) UpdateBucket(ctx context.Context, b cluster.Bucket) (cluster.Bucket, error) {
+func (n outageNames) UpdateBucket(ctx context.Context, b cluster.Bucket) (cluster.Bucket, error) {
 	if err := n.wait(ctx, "UpdateBucket"); err != nil {
 		return b, err
 	}
@@ -98,42 +98,42 @@ func (n awayNames) UpdateBucket(ctx context.Context, b cluster.Bucket) (cluster.
 	return n.fakeNames.UpdateBucket(ctx, b)
 }
 
-func (n awayNames) CreateBucket(ctx context.Context, b cluster.Bucket) (cluster.Bucket, error) {
+func (n outageNames) CreateBucket(ctx context.Context, b cluster.Bucket) (cluster.Bucket, error) {
 	if err := n.wait(ctx, "CreateBucket"); err != nil {
 		return b, err
 	}
 	return n.fakeNames.CreateBucket(ctx, b)
 }
 
-func (n awayNames) HoldBucket(ctx context.Context, id cluster.BucketID, epoch cluster.Epoch) error {
+func (n outageNames) HoldBucket(ctx context.Context, id cluster.BucketID, epoch cluster.Epoch) error {
 	if err := n.wait(ctx, "HoldBucket"); err != nil {
 		return err
 	}
 	return n.fakeNames.HoldBucket(ctx, id, epoch)
 }
 
-func (n awayNames) CreateEntry(ctx context.Context, r cluster.CreateEntryRequest) (cluster.Entry, error) {
+func (n outageNames) CreateEntry(ctx context.Context, r cluster.CreateEntryRequest) (cluster.Entry, error) {
 	if err := n.wait(ctx, "CreateEntry"); err != nil {
 		return cluster.Entry{}, err
 	}
 	return n.fakeNames.CreateEntry(ctx, r)
 }
 
-// holding returns a gateway with the bucket "box", and its cluster. The gateway's calls of the
-// named method wait until the outage ends.
-func holding(t *testing.T, call string, o Options) (*Gateway, *outage) {
+// gatewayWithOutage returns a gateway with the bucket "box", and its cluster. The gateway's calls
+// of the named method wait until the outage ends.
+func gatewayWithOutage(t *testing.T, call string, o Options) (*Gateway, *outage) {
 	t.Helper()
-	away := &outage{fakeCluster: newFake(1), over: make(chan struct{})}
-	away.call.Store(call)
-	away.buckets["box"] = cluster.Bucket{Name: "box", ID: 7, Owner: 1, Epoch: 1}
-	o.Topology = away
+	fake := &outage{fakeCluster: newFake(1), over: make(chan struct{})}
+	fake.call.Store(call)
+	fake.buckets["box"] = cluster.Bucket{Name: "box", ID: 7, Owner: 1, Epoch: 1}
+	o.Topology = fake
 	o.EmbedBytes = -1
 	o.Accounts = fakeAccounts{alice: {AccessKey: alice, Secret: "alice's secret", UserID: 1}}
 	g, err := New(o)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return g, away
+	return g, fake
 }
 
 // signedBytes returns the bytes of a request that alice has signed.
@@ -172,7 +172,7 @@ func TestHeldBucketOfDeletedAccount(t *testing.T) {
 	t.Parallel()
 	for deleted, want := range map[bool]int{false: 200, true: 403} {
 		synctest.Test(t, func(t *testing.T) {
-			g, outage := holding(t, "CreateBucket", Options{HoldFor: time.Minute})
+			g, outage := gatewayWithOutage(t, "CreateBucket", Options{HoldFor: time.Minute})
 			l, server := servePipes(g)
 			status := make(chan int)
 			request := signedBytes(g, "PUT", "/new", "")
@@ -218,7 +218,7 @@ func TestHeldRequests(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				g, outage := holding(t, c.call, Options{HoldFor: c.limit, Limits: Limits{Requests: 2}})
+				g, outage := gatewayWithOutage(t, c.call, Options{HoldFor: c.limit, Limits: Limits{Requests: 2}})
 				l, server := servePipes(g)
 				var clients sync.WaitGroup
 				begun := time.Now()
@@ -232,7 +232,7 @@ func TestHeldRequests(t *testing.T) {
 					})
 				}
 				time.Sleep(10 * time.Second)
-				if n := g.Held()[awayService]; c.limit > 0 && n != c.requests {
+				if n := g.Held()[outageService]; c.limit > 0 && n != c.requests {
 					t.Errorf("%d requests are held, want %d", n, c.requests)
 				}
 				if status := overPipe(l, signedBytes(g, "GET", "/", "")); status != 200 {
@@ -255,7 +255,7 @@ func TestShutdownWithHeldRequests(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const grace = 20 * time.Second
-		g, _ := holding(t, "CreateEntry", Options{HoldFor: time.Minute})
+		g, _ := gatewayWithOutage(t, "CreateEntry", Options{HoldFor: time.Minute})
 		l, server := servePipes(g)
 		var stopping sync.WaitGroup
 		stopping.Go(func() {
@@ -299,7 +299,7 @@ func TestHeldClientLeaves(t *testing.T) {
 			case "commit":
 				call = "CreateEntry"
 			}
-			g, outage := holding(t, call, o)
+			g, outage := gatewayWithOutage(t, call, o)
 			outage.sent = kind == "under way"
 			l, err := net.Listen("tcp", "127.0.0.1:0")
 			if err != nil {
@@ -324,7 +324,7 @@ func TestHeldClientLeaves(t *testing.T) {
 			}
 
 			waitUntilHeld := func(want int) {
-				for end := time.Now().Add(time.Minute); g.Held()[awayService] != want; {
+				for end := time.Now().Add(time.Minute); g.Held()[outageService] != want; {
 					time.Sleep(10 * time.Millisecond)
 					if time.Now().After(end) {
 						t.Fatalf("held are %v, want %d", g.Held(), want)
@@ -377,7 +377,7 @@ func appendFastCGIRecord(b []byte, kind byte, content string) []byte {
 func TestHoldingIsFree(t *testing.T) {
 	var allocations [2]float64
 	for i, limit := range []time.Duration{0, time.Minute} {
-		g, _ := holding(t, "none", Options{HoldFor: limit})
+		g, _ := gatewayWithOutage(t, "none", Options{HoldFor: limit})
 		r, err := http.ReadRequest(bufio.NewReader(bytes.NewReader(signedBytes(g, "HEAD", "/box/key", ""))))
 		if err != nil {
 			t.Fatal(err)

@@ -43,8 +43,8 @@ func TestAccessLogHoldsNoSecret(t *testing.T) {
 			{"Authorization: AWS4-HMAC-SHA256 Credential=" + alice + ", Signature=" + sig},
 			{"X-Amz-Security-Token: " + leak}, {"Cookie: " + leak}, {"Referer: http://x/?sig=" + leak},
 			{"User-Agent: " + strings.Repeat("agent", 100)}} {
-			s.do(ask{method: "GET", target: target, key: "-", header: header})
-			s.do(ask{method: "PUT", target: target, key: "-", header: header, body: leak})
+			s.do(ask{method: "GET", target: target, key: nobody, header: header})
+			s.do(ask{method: "PUT", target: target, key: nobody, header: header, body: leak})
 		}
 	}
 	s.want(200, "", ask{method: "PUT", target: "/box/key", body: leak, header: []string{"X-Amz-Meta-Secret: " + leak}})

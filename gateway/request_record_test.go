@@ -12,9 +12,9 @@ import (
 	"ostor/internal/cluster"
 )
 
-// usageOf returns the samples of a counter. The key of each sample is its label values, joined by
-// commas.
-func usageOf(t *testing.T, reg *prometheus.Registry, name string) map[string]float64 {
+// counterSamples returns the samples of a counter. The key of each sample is its label values,
+// joined by commas.
+func counterSamples(t *testing.T, reg *prometheus.Registry, name string) map[string]float64 {
 	t.Helper()
 	all, err := reg.Gather()
 	if err != nil {
@@ -46,11 +46,11 @@ func TestUsage(t *testing.T) {
 		s.want(200, "", ask{method: "GET", target: "/box/key"})
 	}
 	s.want(403, "AccessDenied", ask{method: "GET", target: "/box/key", key: bob})
-	s.want(403, "AccessDenied", ask{method: "GET", target: "/box/key", key: "-"})
+	s.want(403, "AccessDenied", ask{method: "GET", target: "/box/key", key: nobody})
 	s.want(200, "", ask{method: "GET", target: "/box?list-type=2"})
 	s.want(204, "", ask{method: "DELETE", target: "/box/key"})
 	s.want(404, "NoSuchBucket", ask{method: "GET", target: "/none/key"})
-	got := usageOf(t, s.metrics, "ostor_s3gw_bucket_req_total")
+	got := counterSamples(t, s.metrics, "ostor_s3gw_bucket_req_total")
 	for labels, want := range map[string]float64{
 		"box,get": 5, "box,put": 1, "box,list": 1, "box,delete": 1, "_other,get": 1, "_other,other": 1,
 	} {
@@ -61,7 +61,7 @@ func TestUsage(t *testing.T) {
 	if len(got) != 6 {
 		t.Errorf("got %v", got)
 	}
-	users := usageOf(t, s.metrics, "ostor_s3gw_user_req_total")
+	users := counterSamples(t, s.metrics, "ostor_s3gw_user_req_total")
 	for labels, want := range map[string]float64{
 		"get,00000000000a11ce": 4, "get,0000000000000b0b": 1, "get,anonymous": 1,
 	} {
@@ -69,10 +69,10 @@ func TestUsage(t *testing.T) {
 			t.Errorf("requests of %s: %v, want %v", labels, users[labels], want)
 		}
 	}
-	if senders := usageOf(t, s.metrics, "ostor_s3gw_sender_req_total"); senders["get,00000000000a11ce"] != 4 {
+	if senders := counterSamples(t, s.metrics, "ostor_s3gw_sender_req_total"); senders["get,00000000000a11ce"] != 4 {
 		t.Errorf("requests by sender: %v", senders)
 	}
-	bytes := usageOf(t, s.metrics, "ostor_s3gw_bucket_bytes_total")
+	bytes := counterSamples(t, s.metrics, "ostor_s3gw_bucket_bytes_total")
 	if bytes["box,in"] != 5 || bytes["box,out"] < 15 {
 		t.Errorf("bytes %v", bytes)
 	}
@@ -113,8 +113,8 @@ func TestUsageIsBounded(t *testing.T) {
 		t.Errorf("%d buckets and %d users are kept", buckets, users)
 	}
 	for _, name := range []string{"bucket", "user"} {
-		got := usageOf(t, reg, "ostor_s3gw_"+name+"_req_total")
-		bytes := usageOf(t, reg, "ostor_s3gw_"+name+"_bytes_total")
+		got := counterSamples(t, reg, "ostor_s3gw_"+name+"_req_total")
+		bytes := counterSamples(t, reg, "ostor_s3gw_"+name+"_bytes_total")
 		requests := 0.0
 		for _, v := range got {
 			requests += v

@@ -187,7 +187,7 @@ func TestRefusalTellsStrangersNothing(t *testing.T) {
 		action, reason string
 	}{
 		{ask{method: "DELETE", target: "/box/k", key: bob}, "s3:DeleteObject", "statement 2 (Keep)"},
-		{ask{method: "DELETE", target: "/box/k", key: "-"}, "s3:DeleteObject", "statement 2 (Keep)"},
+		{ask{method: "DELETE", target: "/box/k", key: nobody}, "s3:DeleteObject", "statement 2 (Keep)"},
 		{ask{method: "GET", target: "/box/k", key: bob}, "s3:GetObject", "nor an ACL allows it"},
 		{ask{method: "GET", target: "/box/none", key: bob}, "s3:GetObject", "does not exist"},
 		{ask{method: "PUT", target: "/box/n", key: bob, header: []string{"X-Amz-Tagging: a=b"}}, "s3:PutObject",
@@ -290,7 +290,7 @@ func TestRefusalNamesBlockedPublicAccess(t *testing.T) {
 	s.want(200, "", ask{method: "PUT", target: "/box/open", header: []string{"X-Amz-Acl: public-read"}})
 	s.gateway.settings.blockPublic = func() bool { return true }
 	for method, want := range map[string]string{"GET": "IgnorePublicAcls", "DELETE": "RestrictPublicBuckets"} {
-		if _, x := s.ask(ask{method: method, target: "/box/open", key: "-"}); !strings.Contains(x.reason, want) {
+		if _, x := s.ask(ask{method: method, target: "/box/open", key: nobody}); !strings.Contains(x.reason, want) {
 			t.Errorf("%s: explained as %+v, want %s", method, x, want)
 		}
 	}

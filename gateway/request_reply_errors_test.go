@@ -136,20 +136,21 @@ func TestErrorDetails(t *testing.T) {
 			[]string{"<Content-MD5>&lt;</Content-MD5>"},
 		},
 		{
-			ask{method: "GET", target: "/box/key", key: "-", header: signed("AKNOBODY", stamp)}, 403,
+			ask{method: "GET", target: "/box/key", key: nobody, header: signed("AKNOBODY", stamp)}, 403,
 			"InvalidAccessKeyId", []string{"<AWSAccessKeyId>AKNOBODY</AWSAccessKeyId>"},
 		},
-		{ask{method: "GET", target: "/box/key", key: "-", header: signed(alice, stamp)}, 403, "SignatureDoesNotMatch",
+		{ask{method: "GET", target: "/box/key", key: nobody, header: signed(alice, stamp)},
+			403, "SignatureDoesNotMatch",
 			[]string{"<AWSAccessKeyId>AKALICE</AWSAccessKeyId><StringToSign>AWS4-HMAC-SHA256&#xa;" + stamp + "&#xa;" +
 				scope + "&#xa;",
 				"<SignatureProvided>" + zeros + "</SignatureProvided><StringToSignBytes>41 57 53 34 2d "}},
-		{ask{method: "GET", target: "/box/a%2Bb?x=1", key: "-", header: append(usual, fmt.Sprintf(wrongAuth, ""))},
+		{ask{method: "GET", target: "/box/a%2Bb?x=1", key: nobody, header: append(usual, fmt.Sprintf(wrongAuth, ""))},
 			403, "SignatureDoesNotMatch", []string{"</StringToSignBytes><CanonicalRequest>GET&#xa;/box/a%2Bb&#xa;" +
 				"x=1&#xa;host:",
 				"&#xa;x-amz-content-sha256:UNSIGNED-PAYLOAD&#xa;x-amz-date:" + stamp +
 					"&#xa;&#xa;host;x-amz-content-sha256;x-amz-date&#xa;UNSIGNED-PAYLOAD</CanonicalRequest>" +
 					"<CanonicalRequestBytes>47 45 54 0a 2f "}},
-		{ask{method: "GET", target: "/box/key", key: "-",
+		{ask{method: "GET", target: "/box/key", key: nobody,
 			header: []string{"Date: " + now.Format(http.TimeFormat),
 				"Authorization: AWS " + alice + ":AAAAAAAAAAAAAAAAAAAAAAAAAAA="}}, 403, "SignatureDoesNotMatch",
 			[]string{"<StringToSign>GET&#xa;&#xa;&#xa;" + now.Format(http.TimeFormat) +
@@ -157,7 +158,7 @@ func TestErrorDetails(t *testing.T) {
 				"<StringToSignBytes>47 45 54 0a "}},
 		{
 			ask{
-				method: "GET", target: "/box/key", key: "-",
+				method: "GET", target: "/box/key", key: nobody,
 				header: []string{
 					"Date: " + now.Format(http.TimeFormat), "X-Amz-Security-Token: hidden",
 					"Authorization: AWS " + alice + ":AAAAAAAAAAAAAAAAAAAAAAAAAAA=",
@@ -167,14 +168,14 @@ func TestErrorDetails(t *testing.T) {
 		},
 		{
 			ask{
-				method: "GET", target: "/box/key?X-Amz-Security-Token=hidden", key: "-",
+				method: "GET", target: "/box/key?X-Amz-Security-Token=hidden", key: nobody,
 				header: append(usual, fmt.Sprintf(wrongAuth, "")),
 			},
 			400, "InvalidToken", nil,
 		},
 		{
 			ask{
-				method: "GET", target: "/box/key", key: "-",
+				method: "GET", target: "/box/key", key: nobody,
 				header: append(
 					usual, "X-Amz-Server-Side-Encryption-Customer-Key: hidden",
 					fmt.Sprintf(wrongAuth, ";x-amz-server-side-encryption-customer-key")),
@@ -182,7 +183,7 @@ func TestErrorDetails(t *testing.T) {
 			403, "SignatureDoesNotMatch", nil,
 		},
 		{
-			ask{method: "GET", target: "/box/key", key: "-", header: signed(alice, "20200102T030405Z")}, 403,
+			ask{method: "GET", target: "/box/key", key: nobody, header: signed(alice, "20200102T030405Z")}, 403,
 			"RequestTimeTooSkewed",
 			[]string{
 				"<RequestTime>20200102T030405Z</RequestTime><ServerTime>20",
@@ -190,7 +191,7 @@ func TestErrorDetails(t *testing.T) {
 			},
 		},
 		{
-			ask{method: "GET", target: "/box/key?" + presigned, key: "-"}, 403, "AccessDenied",
+			ask{method: "GET", target: "/box/key?" + presigned, key: nobody}, 403, "AccessDenied",
 			[]string{"<X-Amz-Expires>60</X-Amz-Expires><Expires>2020-01-02T03:05:05Z</Expires><ServerTime>20"},
 		},
 	} {

@@ -35,7 +35,7 @@ func TestBucketInUnknownHost(t *testing.T) {
 	// followed by the name of a server, such as localhost or s3.example.org.
 	more := []ask{
 		{method: "PUT", target: "/new", header: []string{"Content-Type: text/plain"}},
-		{method: "GET", target: "/photo.jpg", key: "-"},
+		{method: "GET", target: "/photo.jpg", key: nobody},
 	}
 	for host, all := range map[string][]ask{
 		"photos.example.org": asks, "photos.localhost:9000": append(more, asks...),

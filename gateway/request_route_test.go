@@ -24,7 +24,7 @@ func TestWelcomePage(t *testing.T) {
 	s := newSite(t, 1)
 	s.want(200, "", ask{method: "PUT", target: "/private-box"})
 	page := s.want(200, "", ask{
-		method: "GET", target: "/", key: "-", host: "s3.example.com:9000", header: []string{browserAccept},
+		method: "GET", target: "/", key: nobody, host: "s3.example.com:9000", header: []string{browserAccept},
 	})
 	for _, part := range []string{"http://s3.example.com:9000 s3 ls", "us-east-1", "docs/reference/s3.md"} {
 		if !strings.Contains(page.body, part) {
@@ -44,13 +44,13 @@ func TestWelcomePage(t *testing.T) {
 	}
 
 	// S3 clients and requests for buckets do not get the welcome page.
-	s.want(403, "AccessDenied", ask{method: "GET", target: "/", key: "-"})
-	s.want(403, "AccessDenied", ask{method: "GET", target: "/", key: "-", header: []string{"Accept: */*"}})
+	s.want(403, "AccessDenied", ask{method: "GET", target: "/", key: nobody})
+	s.want(403, "AccessDenied", ask{method: "GET", target: "/", key: nobody, header: []string{"Accept: */*"}})
 	s.want(403, "AccessDenied", ask{
-		method: "GET", target: "/?max-buckets=1", key: "-", header: []string{browserAccept},
+		method: "GET", target: "/?max-buckets=1", key: nobody, header: []string{browserAccept},
 	})
 	s.want(403, "AccessDenied", ask{
-		method: "GET", target: "/", key: "-", host: "private-box.s3.example.com", header: []string{browserAccept},
+		method: "GET", target: "/", key: nobody, host: "private-box.s3.example.com", header: []string{browserAccept},
 	})
 	buckets := s.want(200, "", ask{method: "GET", target: "/", header: []string{browserAccept}})
 	if !strings.Contains(buckets.body, "<Name>private-box</Name>") {
@@ -76,8 +76,8 @@ func TestHealth(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)
 	checks := []ask{
-		{method: "GET", target: "/-/ready", key: "-"}, {method: "HEAD", target: "/", key: "-"},
-		{method: "OPTIONS", target: "/", key: "-"},
+		{method: "GET", target: "/-/ready", key: nobody}, {method: "HEAD", target: "/", key: nobody},
+		{method: "OPTIONS", target: "/", key: nobody},
 	}
 	servers := &countedServers{Topology: s.cluster}
 	var lost atomic.Bool
@@ -91,8 +91,8 @@ func TestHealth(t *testing.T) {
 	if n := servers.names.Load(); n < 1 || float64(n) > 3+time.Since(begin).Seconds() {
 		t.Errorf("60 health checks asked name servers %d times, want once a second", n)
 	}
-	s.want(200, "", ask{method: "GET", target: "/-/healthy", key: "-"})
-	s.want(200, "", ask{method: "GET", target: "/-/ready", key: "-", host: "s3.example.com"})
+	s.want(200, "", ask{method: "GET", target: "/-/healthy", key: nobody})
+	s.want(200, "", ask{method: "GET", target: "/-/ready", key: nobody, host: "s3.example.com"})
 	s.want(400, "InvalidBucketName", ask{method: "GET", target: "/-/health"})
 
 	// At the host name of a bucket, the paths of the health checks are ordinary keys.
@@ -118,7 +118,7 @@ func TestHealth(t *testing.T) {
 	} {
 		s.gateway.readiness = readiness.New(readiness.Options{Topology: tc.servers})
 		s.want(tc.ready, "", checks[0])
-		s.want(200, "", ask{method: "GET", target: "/-/healthy", key: "-"})
+		s.want(200, "", ask{method: "GET", target: "/-/healthy", key: nobody})
 	}
 }
 

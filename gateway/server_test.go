@@ -184,14 +184,15 @@ func TestPipelinedBodyIsNeverHead(t *testing.T) {
 	}
 }
 
-// counting is a listener that counts the bytes that the server has written to each connection.
-type counting struct {
+// countingListener is a listener that counts the bytes that the server has written to each
+// connection.
+type countingListener struct {
 	net.Listener
 	conns []*countingConn // not safe to read before the server has shut down
 	sent  atomic.Int64    // the bytes written to all connections together
 }
 
-func (l *counting) Accept() (net.Conn, error) {
+func (l *countingListener) Accept() (net.Conn, error) {
 	c, err := l.Listener.Accept()
 	if err != nil {
 		return nil, err
@@ -234,7 +235,7 @@ func TestStuckClients(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	l := &counting{Listener: inner}
+	l := &countingListener{Listener: inner}
 	server := Serve(l, g)
 	var clients []net.Conn
 	for range 2 * conn.FewReplies {

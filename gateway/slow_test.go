@@ -44,19 +44,19 @@ func (p *pipes) Addr() net.Addr { return &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)
 // the server closes its end.
 func (p *pipes) dial() (net.Conn, <-chan time.Time) {
 	ours, theirs := net.Pipe()
-	c := &closing{Conn: theirs, at: make(chan time.Time, 1)}
+	c := &closeReporter{Conn: theirs, at: make(chan time.Time, 1)}
 	p.conns <- c
 	return ours, c.at
 }
 
-// closing is a connection that reports on a channel when it is first closed.
-type closing struct {
+// closeReporter is a connection that reports on a channel when it is first closed.
+type closeReporter struct {
 	net.Conn
 	once sync.Once
 	at   chan time.Time
 }
 
-func (c *closing) Close() error {
+func (c *closeReporter) Close() error {
 	c.once.Do(func() { c.at <- time.Now() })
 	return c.Conn.Close()
 }

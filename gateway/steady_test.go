@@ -23,10 +23,10 @@ import (
 	"ostor/internal/rpc/rpctest"
 )
 
-// records is a writer that sends each line of a log to the channel.
-type records chan string
+// logLines is a writer that sends each line of a log to the channel.
+type logLines chan string
 
-func (r records) Write(p []byte) (int, error) {
+func (r logLines) Write(p []byte) (int, error) {
 	r <- string(p)
 	return len(p), nil
 }
@@ -109,7 +109,7 @@ func TestReadersOfRealSockets(t *testing.T) {
 	// behaves.
 	check := func(way, client string) error {
 		g := slowGateway(t, large)
-		log := make(records, 1)
+		log := make(logLines, 1)
 		g.conns.Readers = limits
 		g.recorder.accessLog = slog.New(slog.NewTextHandler(log, nil))
 		if way == "TLS" {
