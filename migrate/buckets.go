@@ -50,8 +50,16 @@ func (f Finding) String() string {
 // configurations names the bucket configurations that are copied after the objects. If they came
 // first, a lifecycle rule could delete objects during the copy. The policy and the public access
 // block are not in this list, because configureAccess copies them.
-var configurations = []string{"tagging", "cors", "encryption", "ownershipControls", "website", "notification",
-	"requestPayment", "lifecycle"}
+var configurations = slices.Concat(beforePolicy, afterPolicy)
+
+var (
+	// beforePolicy has the configurations that a policy's conditions read. Without them, a Deny
+	// that depends on the bucket's tags would not apply.
+	beforePolicy = []string{"tagging", "abac"}
+
+	afterPolicy = []string{"cors", "encryption", "ownershipControls", "website", "notification", "requestPayment",
+		"lifecycle"}
+)
 
 // get returns a configuration of a bucket, nil if it has none.
 func (s *Store) get(ctx context.Context, bucket, name string) ([]byte, error) {
@@ -126,6 +134,8 @@ func isEmpty(name string, doc []byte) bool {
 		return !root.hasChildText("Requester")
 	case name == "ownershipControls": // SeaweedFS has a rule without a value
 		return !root.hasText()
+	case name == "abac":
+		return !root.hasChildText("Enabled")
 	case name == "object-lock":
 		return !root.hasChildText("Enabled") && root.child("Rule") == nil
 		// Ceph 16 returns a block for every bucket, also if no flag is set.
@@ -287,10 +297,18 @@ func (s *Store) checkImports(ctx context.Context, bucket string) error {
 // configure copies the configurations that a bucket at the target does not have. It reports
 // configurations that one of the stores refuses.
 func (m *Migration) configure(ctx context.Context, bucket string) error {
+	if err := m.copyConfigurations(ctx, bucket, beforePolicy); err != nil {
+		return err
+	}
 	if err := m.configureAccess(ctx, bucket); err != nil {
 		return err
 	}
-	for _, name := range configurations {
+	return m.copyConfigurations(ctx, bucket, afterPolicy)
+}
+
+// copyConfigurations copies those of the named configurations that the bucket at the target lacks.
+func (m *Migration) copyConfigurations(ctx context.Context, bucket string, names []string) error {
+	for _, name := range names {
 		doc, err := m.From.get(ctx, bucket, name)
 		if s3client.IsForbidden(err) {
 			continue // examine reports that the configuration is unreadable

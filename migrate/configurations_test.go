@@ -16,7 +16,7 @@ func TestMigrationDecidesOnEveryConfiguration(t *testing.T) {
 	t.Parallel()
 	copiedSeparately := []string{"acl", "object-lock", "policy", blockName, "versioning"}
 	onlyReported := []string{"inventory", "logging", "replication"}
-	ignored := []string{"abac", "accelerate", "analytics", "intelligent-tiering", "metrics"}
+	ignored := []string{"accelerate", "analytics", "intelligent-tiering", "metrics"}
 	decided := slices.Concat(configurations, copiedSeparately, onlyReported, ignored)
 
 	// The pattern leaves out the operations that the gateway does not have. Their rows name no

@@ -155,3 +155,37 @@ func TestMigrateFollowsHiddenVersions(t *testing.T) {
 		t.Errorf("the versions are %q, want %q\n%s", got, want, m.findings)
 	}
 }
+
+// TestMigrateKeepsConditionsOnBucketTags copies a bucket whose policy denies reads because of the
+// bucket's tag. That Deny applies only while the bucket has the tag, and ABAC is on.
+func TestMigrateKeepsConditionsOnBucketTags(t *testing.T) {
+	t.Parallel()
+	documents := map[string]string{
+		"abac":    "<AbacStatus><Status>Enabled</Status></AbacStatus>",
+		"tagging": "<Tagging><TagSet><Tag><Key>state</Key><Value>frozen</Value></Tag></TagSet></Tagging>",
+		"policy": `{"Statement":{"Effect":"Deny","Principal":"*","Action":"s3:GetObject",` +
+			`"Resource":"arn:aws:s3:::box/*","Condition":{"StringEquals":{"aws:ResourceTag/state":"frozen"}}}}`,
+	}
+	var asked []string
+	source := &foreignStore{objects: []*foreignObject{foreignPut("a", []byte("x"))},
+		quirk: func(w http.ResponseWriter, r *http.Request) bool {
+			name := strings.TrimSuffix(r.URL.RawQuery, "=")
+			document, ok := documents[name]
+			if !ok || strings.Trim(r.URL.Path, "/") != "box" {
+				return false
+			}
+			asked = append(asked, name)
+			fmt.Fprint(w, document)
+			return true
+		}}
+	m := newForeignMigration(t, newSite(t, 1, 1), source)
+	if r := m.run(false); r.Copied != 1 {
+		t.Fatalf("%+v\n%s", r, m.findings)
+	}
+	m.want(403, "AccessDenied", ask{method: "GET", target: "/box/a", who: &m.root})
+
+	// The policy must not be in force without the tag and ABAC, not even for a moment.
+	if want := []string{"tagging", "abac", "policy"}; len(asked) < 3 || !slices.Equal(asked[:3], want) {
+		t.Errorf("the configurations were copied in the order %q, want %q", asked, want)
+	}
+}
