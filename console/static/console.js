@@ -1,14 +1,15 @@
-// The script of the console: dialogs, selections, and uploads. Everything else is HTML and hx.js.
-// Pages name what their elements do with data attributes, and this file listens on the document. So
-// it also works for parts that hx.js puts in later.
+// The script of the console handles dialogs, selections and uploads. Everything else is HTML and
+// hx.js. Pages say with data attributes what their elements do, and this file listens for events on
+// the document. So it also works for the parts of a page that hx.js inserts later.
 "use strict";
 (() => {
   const $ = (selector, within = document) => within.querySelector(selector);
 
-  // All URLs are relative to <base>, which is relative itself. It must stay when hx.js changes the address.
+  // All URLs are relative to <base>, whose own URL is relative too. Make it absolute, so that it
+  // stays the same when hx.js changes the page's address.
   $("base").href = document.baseURI;
 
-  // ---- Small things
+  // ---- Buttons, dialogs and forms
 
   document.addEventListener("click", (e) => {
     const at = (selector) => e.target.closest(selector);
@@ -23,15 +24,17 @@
     else if ((el = at("[data-choose]"))) chooseFiles(el.dataset.choose);
     else if ((el = at("[data-select]"))) el.select();
     else if (at("[data-skip]")) skip(e);
-    else if (e.target.matches("dialog")) e.target.close(); // outside of its content
+    else if (e.target.matches("dialog")) e.target.close(); // A click on the backdrop closes the dialog.
   });
 
   function skip(e) {
-    e.preventDefault(); // "#main" is relative to <base> too, so it would lead to the first page
+    e.preventDefault(); // The link "#main" is relative to <base>, so it would leave the current page.
     $("main").focus();
   }
 
-  // Only the browser can find out what is at an address.
+  // Two warnings depend on what the browser finds at an address, which the server cannot know.
+  // data-probe shows its warning if the guessed S3 endpoint is unreachable. data-shared-origin
+  // shows its warning, and blocks the sign-in, if S3 answers at the console's own origin.
   document.addEventListener("hx:load", ({ detail: { part } }) => {
     const guess = part.matches("[data-probe]") ? part : $("[data-probe]", part);
     if (guess) {
@@ -51,20 +54,22 @@
 
   function open(id) {
     const dialog = document.getElementById(id);
-    $("[role=alert]", dialog)?.replaceChildren(); // of the last time
+    $("[role=alert]", dialog)?.replaceChildren(); // Remove the error from the dialog's previous use.
     dialog.showModal();
   }
 
-  // The server compares it with the session, which another tab may have changed.
+  // Each request names the user for whom the page was made. The server compares that user with the
+  // session, because somebody may have signed in as another user in a second tab.
   const visitor = () => ({ "X-Visitor": $("[data-visitor]")?.dataset.visitor || "" });
   document.addEventListener("hx:request", (e) => Object.assign(e.detail.headers, visitor()));
 
-  // A message about an error would be behind an open dialog. So it goes into the dialog.
+  // alerts returns the element for error messages. If a dialog is open, that element is inside the
+  // dialog, because the dialog would hide a message on the page.
   function alerts() {
     const dialog = $("dialog[open]");
     if (!dialog) return $("#alerts");
     if (!$("[role=alert]", dialog)) dialog.prepend(Object.assign(make("div"), { role: "alert" }));
-    dialog.scrollTop = 0; // it may be higher than the window
+    dialog.scrollTop = 0; // The message is at the top, and the dialog may be taller than the window.
     return $("[role=alert]", dialog);
   }
   document.addEventListener("hx:swap", (e) => {
@@ -76,19 +81,20 @@
     alerts().replaceChildren(Object.assign(make("p", unreachable), { className: "problem" }));
   });
 
-  // The overview asks again and again. When it gets an answer, the last failure is over.
+  // The overview page polls the server. When a poll succeeds, remove the error of an earlier poll.
   document.addEventListener("hx:load", (e) => {
     if (e.detail.part.id === "overview") $("#alerts .problem")?.remove();
   });
 
-  // A page that deletes or moves objects sends requests until it is done. Leaving the page ends that.
-  // Otherwise the next reply would bring the page back.
+  // A page that deletes or moves objects sends requests until it is done. Abort its request when
+  // the user goes elsewhere. Otherwise the next reply would bring that page back.
   document.addEventListener("hx:request", (e) => {
     const work = $("form[data-work]");
     if (work && e.detail.source !== work) hx.abort(work);
   });
 
-  // After a click, a keyboard and a screen reader go on with the new page.
+  // After hx.js has replaced the page, move the focus to the new content, for users of keyboards
+  // and screen readers.
   let first = true;
   document.addEventListener("hx:load", (e) => {
     if (!first && e.detail.part === document.body && document.activeElement === document.body) $("main")?.focus({ preventScroll: true });
@@ -101,7 +107,7 @@
     try {
       await navigator.clipboard.writeText(input.value);
     } catch {
-      document.execCommand("copy"); // the clipboard needs HTTPS
+      document.execCommand("copy"); // navigator.clipboard works only with HTTPS.
     }
     button.classList.add("primary");
     setTimeout(() => button.classList.remove("primary"), 900);
@@ -115,7 +121,8 @@
     $("input", next).focus();
   }
 
-  // Forms that delete something ask first. The listener runs before the one of hx.js.
+  // Forms that delete something ask for confirmation first. This listener captures the event, so
+  // that it runs before the listener of hx.js.
   document.addEventListener("submit", (e) => {
     const form = e.target;
     if (form.dataset.confirm && !confirm(form.dataset.confirm)) {
@@ -150,7 +157,8 @@
 
   // ---- Moving
 
-  // askWhere opens the dialog for one key, or else for the selection.
+  // askWhere opens the dialog for renaming or moving one key. Without a key, the dialog is for the
+  // selected keys.
   function askWhere(key) {
     const keys = key ? [key] : [...document.querySelectorAll("input[name=key]:checked")].map((box) => box.value);
     const single = keys.length === 1, fields = $("#move form").elements;
@@ -168,12 +176,14 @@
     if (single) fields.name.setSelectionRange(0, name.lastIndexOf(".") > 0 ? name.lastIndexOf(".") : name.length);
   }
 
-  // Each step replaces the page, which would swallow a click between pressing and releasing.
+  // Trigger the Stop button as soon as it is pressed. Each step of the work replaces the page, and
+  // a click would be lost if that happened between pressing and releasing.
   document.addEventListener("pointerdown", (e) => { if (e.button === 0) e.target.closest("#stop")?.click(); });
 
-  // ---- An earlier time
+  // ---- Showing a bucket at an earlier time
   //
-  // The field has the browser's local time. The server gets it with the offset of that day.
+  // The input field has the browser's local time. The server gets that time with the UTC offset
+  // that applied on the chosen day.
 
   const localTime = (date) => new Date(date - date.getTimezoneOffset() * 60000).toISOString().slice(0, 19);
 
@@ -221,7 +231,7 @@
       return;
     }
     const reader = entry.createReader();
-    for (;;) { // each call returns some entries
+    for (;;) { // readEntries returns only a batch of the entries at a time.
       const some = await new Promise((done, failed) => reader.readEntries(done, failed));
       if (some.length === 0) return;
       for (const child of some) await walk(child, path + "/", files);
@@ -230,14 +240,14 @@
 
   // ---- Uploads
   //
-  // Up to `parallel` requests run at once. Each file is a list of them: one for a small file, and one
-  // for each part of a large one.
+  // Up to `parallel` requests run at once. A small file takes one upload request, and a large file
+  // takes one for each part.
 
-  // When the server is away, each request is tried again for about two minutes. After that, the
+  // While the server is unreachable, each request is retried for about two minutes. After that, the
   // user can try again.
   //
-  // A file is "waiting", "running" or "asking" whether it may replace an object. It ends as "done",
-  // "skipped", "cancelled" or "failed".
+  // The state of a file is "waiting", "running", or "asking" the user whether it may replace an
+  // object. Its final state is "done", "skipped", "cancelled" or "failed".
 
   const parallel = 4, tries = 12;
   const uploads = { files: [], waiting: [], running: 0, begun: 0, sent: 0 };
@@ -250,7 +260,8 @@
     enqueue(files.map(({ file, path }) => ({ file, bucket: to.bucket, key: to.prefix + path })));
   }
 
-  // enqueue adds files. The answer of a file is "replace" or "skip", once the user has given one.
+  // enqueue adds files to the queue. A file's field answer is "replace" or "skip" if the user has
+  // already said what to do about an existing object.
   function enqueue(files) {
     if (files.length === 0) return;
     if (!unfinished()) Object.assign(uploads, { files: [], begun: Date.now(), sent: 0 });
@@ -263,6 +274,7 @@
     show();
   }
 
+  // next starts waiting work until `parallel` requests are running.
   function next() {
     while (uploads.running < parallel && uploads.waiting.length > 0) {
       const work = uploads.waiting.shift();
@@ -276,8 +288,9 @@
     }
   }
 
-  // step returns work for the queue. The parts of a stopped file are dropped after its last request,
-  // because only the reply to the first one tells the id of the upload.
+  // step wraps one piece of work on a file as a task for the queue. If the file was stopped, its
+  // parts are discarded only after its last request has ended, because the upload's id may still be
+  // on its way in a reply.
   const step = (f, work) => async () => {
     if (!isOpen(f)) return;
     f.requests++;
@@ -295,7 +308,8 @@
     }
   };
 
-  // resume goes on after "replace". Parts that the server has are not sent again.
+  // resume returns the task that continues a file after the user has chosen "replace". Parts that
+  // the server already has are not sent again.
   function resume(f) {
     f.state = "waiting";
     return step(f, f.uploadId ? complete : begin);
@@ -322,6 +336,8 @@
     else finish();
   }
 
+  // begin sends a small file at once. For a large file it starts a multipart upload, or continues
+  // the one that localStorage remembers, and queues the missing parts.
   async function begin(f) {
     const memory = ["upload", f.bucket, f.key, f.file.size, f.file.lastModified].join("|");
     const keep = f.answer !== "replace";
@@ -341,10 +357,11 @@
     f.left = f.numbers.length;
     f.urls = new Map();
     if (f.left === 0) await complete(f);
-    // Parts of a file that has begun come before new files.
+    // Queue the parts at the front, so that a file which has begun finishes before new files start.
     else uploads.waiting.unshift(...f.numbers.map((n) => step(f, () => sendPart(f, n))));
   }
 
+  // sendPart uploads part n. It fetches the signed URLs for up to 50 parts at a time.
   async function sendPart(f, n) {
     if (!f.urls.has(n)) {
       const from = f.numbers.indexOf(n);
@@ -364,10 +381,10 @@
     Object.assign(f, { state: "done", uploadId: "" });
   }
 
-  // discard drops the parts of an upload.
+  // discard aborts the multipart upload of a file, which deletes its parts.
   async function discard(f) {
     if (!f.uploadId) return;
-    f.stop = new AbortController(); // this request is tried again, although the file has stopped
+    f.stop = new AbortController(); // A fresh signal lets this request be retried, although the file was stopped.
     try {
       await ask(f, "/abort", { uploadId: f.uploadId });
       localStorage.removeItem(f.memory);
@@ -377,9 +394,9 @@
     }
   }
 
-  // wait sleeps before the next attempt. It reports false when there should be none, because the
-  // server has refused the request or has been away for too long, or the file has stopped. Status 0
-  // is a broken connection.
+  // wait sleeps before the next attempt of a request. It returns false if there should be no more
+  // attempts: the server has refused the request, or has been unreachable for too long, or the file
+  // was stopped. Status 0 means a broken connection.
   async function wait(f, attempt, status) {
     const { signal } = f.stop;
     if (attempt >= tries || (status >= 400 && status < 500) || signal.aborted) return false;
@@ -392,7 +409,8 @@
     return !signal.aborted;
   }
 
-  // refusal is the error of a request. kept says that the request was not to replace an object.
+  // refusal returns the error of a failed request. kept is true if the request had the condition
+  // that it must not replace an existing object.
   const refusal = (text, status, kept) => Object.assign(new Error(text || unreachable), { status, kept });
 
   // ask sends a request to the console, which answers with JSON.
@@ -407,7 +425,7 @@
     }
   }
 
-  // The gateway never answers 413.
+  // The gateway never answers 413, so that status must come from a proxy.
   const tooLarge = "A proxy in front of the console refuses requests of this size. In nginx, set client_max_body_size 0.";
 
   // send sends bytes to S3, and returns their ETag. Headers without a value are left out.
@@ -418,7 +436,8 @@
       let sent = 0;
       const now = (n) => { progress(f, n - sent); sent = n; };
       const request = new XMLHttpRequest();
-      // Once a whole file has left, only the reply tells whether the object exists.
+      // Do not abort once the whole file has been sent. Only the reply can tell then whether the
+      // object was stored.
       const abort = () => { if (sent < f.file.size) request.abort(); };
       signal.addEventListener("abort", abort);
       const status = await new Promise((done) => {
@@ -442,6 +461,8 @@
     }
   }
 
+  // progress adds bytes to a file's progress. before is true for parts from an earlier attempt,
+  // which do not count for the transfer rate.
   function progress(f, bytes, before = false) {
     f.sent += bytes;
     if (!before) uploads.sent += bytes;
@@ -451,7 +472,8 @@
 
   // ---- The list of uploads
   //
-  // It is drawn five times a second. Its elements stay, so that they keep the focus and get clicks.
+  // The list is redrawn up to five times a second. Its elements are reused, so that they keep the
+  // focus and do not lose clicks.
 
   const button = (text, onclick) => Object.assign(make("button", text), { onclick });
   const panel = {
@@ -469,7 +491,8 @@
     close: button("Close", () => { panel.box.hidden = true; }),
   };
 
-  // A page without the list, such as an error before the session is known, must not lose it.
+  // Put the list of uploads back if a new page lacks it, as does an error page that is shown before
+  // the session is known.
   document.addEventListener("hx:load", () => {
     if (!panel.box || panel.box.isConnected) return;
     $("#uploads")?.remove();
@@ -495,7 +518,9 @@
     if (uploads.files.length === 0) return;
     const p = panel, going = unfinished(), bad = inState("failed"), asking = inState("asking");
     const several = uploads.files.filter(isOpen).length > 1, kept = !going && bad.some((f) => f.uploadId);
-    if (!asking.includes(p.file)) p.file = asking[0]; // the question does not change under the pointer
+    // Keep asking about the same file until it has an answer, so that the question does not change
+    // just before a click.
+    if (!asking.includes(p.file)) p.file = asking[0];
     if (p.file) write(p.asked, `${p.file.bucket}/${p.file.key} already exists. Replace it?`);
     fill(p.question, p.asked, p.skip, p.replace, several && p.skipAll, several && p.replaceAll);
     fill(p.list, ...[...bad.slice(0, 20), ...inState("running").slice(0, 5)].map(item));
@@ -506,7 +531,7 @@
     p.box.hidden = false;
   }
 
-  // showProgress sets the bar, and says how far the uploads are.
+  // showProgress updates the progress bar, and returns a text that says how far the uploads are.
   function showProgress() {
     const all = inState("waiting", "running", "asking", "done");
     const total = all.reduce((sum, f) => sum + f.file.size, 0), sent = all.reduce((sum, f) => sum + f.sent, 0);
@@ -526,7 +551,7 @@
     return done.length === 1 ? `${done[0].file.name} uploaded` : `${done.length} files uploaded`;
   }
 
-  // item returns the line of a file.
+  // item returns the list item that shows a file's progress or error.
   function item(f) {
     const line = f.line ??= {
       all: make("li"), name: make("span", f.key), note: make("small"),
@@ -542,7 +567,8 @@
     if (el.textContent !== text) el.textContent = text;
   }
 
-  // fill gives an element these children, and leaves those in place that it already has.
+  // fill makes these elements the children of parent, and skips falsy values. Children that are
+  // already there stay in place.
   function fill(parent, ...wanted) {
     const children = wanted.filter(Boolean);
     for (const old of [...parent.children]) if (!children.includes(old)) old.remove();
@@ -555,7 +581,8 @@
     return el;
   }
 
-  // finish shows the new files, if the user still looks at their folder.
+  // finish shows the outcome, and reloads the folder on the page so that the new files appear. If
+  // all uploads have succeeded, it hides the list a few seconds later.
   function finish() {
     show();
     const well = () => uploads.files.every((f) => f.state === "done");
@@ -566,6 +593,7 @@
 
   addEventListener("beforeunload", (e) => { if (unfinished()) e.preventDefault(); });
 
-  // To the browser, a link to a download leaves the page, unless the link says what it is.
+  // The browser treats a click on a download link as leaving the page, and would warn about
+  // unfinished uploads. The attribute download tells it that the page stays.
   document.addEventListener("click", (e) => e.target.closest("a[hx-boost=false]")?.toggleAttribute("download", unfinished()));
 })();

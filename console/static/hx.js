@@ -1,18 +1,20 @@
-// Loads pages and parts of pages without leaving the document, so that uploads go on while the
-// user looks around. Attributes and headers have the names that the library htmx made common.
+// This script loads pages and parts of pages without leaving the document, so that uploads continue
+// while the user navigates. Its attributes and headers have the same names as in the library htmx.
 //
 //   hx-boost         on the body: links and forms replace the body. "false" on one of them opts out
-//   hx-get, hx-post  the URL that an element asks. A POST has the fields of the element's form
-//   hx-trigger       when: "load", "revealed", "every 2s" or "input delay:250ms"; else at a click or a submit
+//   hx-get, hx-post  the URL that an element requests. A POST has the fields of the element's form
+//   hx-trigger       when to send the request: "load", "revealed", "every 2s" or "input delay:250ms".
+//                    Without it, a click or a submit sends the request
 //   hx-target        which element gets the reply; without it, the element itself
 //   hx-swap          "outerHTML" replaces the target; otherwise the reply becomes its content
 //   hx-push-url      "true" puts the URL of the reply into the address bar
 //   hx-vals, hx-headers   more fields and headers, as JSON
-//   hx-preserve      an element with an id that outlives a change of the page
+//   hx-preserve      keeps an element, which needs an id, when the page is replaced
 //
-// Requests have HX-Request, and HX-Boosted or HX-History-Restore-Request if they want a whole page.
-// A reply can change its target with HX-Retarget and HX-Reswap, and keep the address with
-// HX-Push-Url: false. Replies of any status are shown, except for 204.
+// Each request has the header HX-Request. A request for a whole page also has HX-Boosted or
+// HX-History-Restore-Request. A reply can change its target with HX-Retarget and HX-Reswap, and
+// keep the address bar unchanged with HX-Push-Url: false. Replies of any status are shown, except
+// for 204.
 //
 // Events on the document: hx:request {source, headers} before a request, hx:swap {target} before a
 // reply is shown (listeners may change both), hx:load {part} afterwards, hx:error and hx:abort.
@@ -26,7 +28,8 @@ const hx = (() => {
   const running = new WeakMap(); // an AbortController for each element that waits for a reply
   const abort = (source) => running.get(source)?.abort();
 
-  // send shows the reply to a request. It ends the previous request of the same source.
+  // send sends a request and shows its reply. It first aborts the previous request of the same
+  // source.
   async function send({ source, url, body, headers, target, outer, push }) {
     abort(source);
     const control = new AbortController();
@@ -44,16 +47,18 @@ const hx = (() => {
     if (reply.headers.has("HX-Retarget")) target = document.querySelector(reply.headers.get("HX-Retarget"));
     if (reply.headers.has("HX-Reswap")) outer = reply.headers.get("HX-Reswap") === "outerHTML";
     if (reply.status === 204 || !target?.isConnected) return;
-    // Another page begins at its top. A form that leads back to its own page keeps its place.
+    // Scroll to the top of a new page. After a form that leads back to its own page, keep the
+    // scroll position.
     if (push && target === document.body && (!body || reply.url !== location.href)) scrollTo(0, 0);
     if (push && reply.headers.get("HX-Push-Url") !== "false" && reply.url !== location.href) history.pushState(null, "", reply.url);
     const isHTML = reply.headers.get("Content-Type")?.startsWith("text/html");
     show(emit("swap", { target }).target, outer, isHTML ? text : escaped(text));
-    const anchor = push && new URL(url, document.baseURI).hash; // fetch drops it
+    const anchor = push && new URL(url, document.baseURI).hash; // reply.url lacks the fragment.
     if (anchor) document.getElementById(anchor.slice(1))?.scrollIntoView();
   }
 
-  // visit replaces the page. All links have one source, so the last click wins.
+  // visit loads a URL and replaces the page with it. All links share one source, so a click aborts
+  // the request of the previous click.
   function visit(url, { source = document, body, headers = { "HX-Boosted": "true" }, push = true } = {}) {
     send({ source, url, body, headers, target: document.body, push });
   }
@@ -89,12 +94,13 @@ const hx = (() => {
   }
 
   function partOf(html) {
-    const template = document.createElement("template"); // it takes rows without their table
+    const template = document.createElement("template"); // Only a template can parse table rows without their table.
     template.innerHTML = html;
     return [...document.importNode(template.content, true).childNodes];
   }
 
-  // pageOf takes over the title of a page and the attributes of its body, and returns its content.
+  // pageOf parses a whole page. It copies the page's title and the attributes of its body to the
+  // document, and returns the body's content.
   function pageOf(html) {
     const page = new DOMParser().parseFromString(html, "text/html");
     document.title = page.title || document.title;
@@ -114,6 +120,7 @@ const hx = (() => {
     }
   });
 
+  // start announces a newly inserted part of the page, and sets up the triggers of its elements.
   function start(part) {
     emit("load", { part });
     for (const el of [part, ...part.querySelectorAll("[hx-trigger]")]) {
@@ -124,7 +131,8 @@ const hx = (() => {
     }
   }
 
-  // repeat asks until the element has left the page. It rests while nobody looks, or selects text.
+  // repeat polls for an element until it has left the page. It skips a poll while the last one is
+  // running, the tab is hidden, or the user has selected text.
   function repeat(el, delay) {
     const timer = setInterval(() => {
       if (!el.isConnected) clearInterval(timer);
@@ -148,7 +156,7 @@ const hx = (() => {
     const form = e.target;
     if (!form.hasAttribute("hx-post") && !boosted(form)) return;
     e.preventDefault();
-    if (running.has(form)) return; // a double click must not create two keys
+    if (running.has(form)) return; // Ignore a double click, which could create two access keys, for example.
     if (form.hasAttribute("hx-post")) return ask(form, e.submitter);
     const url = new URL(form.getAttribute("action") || location.href, document.baseURI);
     const fields = new URLSearchParams(new FormData(form, e.submitter));

@@ -1,4 +1,4 @@
-// Copy buttons, and a search that needs no server. Pages work without this file.
+// This script adds copy buttons, and a search that needs no server. Pages also work without it.
 (() => {
   "use strict";
   const root = document.documentElement.dataset.root;
@@ -14,13 +14,14 @@
     box.append(pre, button);
   }
 
-  // copy leaves out prompts, and what commands print.
+  // copy puts a code block on the clipboard. If the block has commands, it leaves out their prompts
+  // and their output.
   async function copy(pre, button) {
     const commands = [...pre.querySelectorAll(".command")];
     const text = commands.length ? commands.map(c => c.textContent).join("") : pre.textContent;
     try {
       await navigator.clipboard.writeText(text);
-    } catch { // the clipboard needs HTTPS
+    } catch { // navigator.clipboard works only with HTTPS.
       const area = document.createElement("textarea");
       area.value = text;
       button.after(area);
@@ -32,7 +33,7 @@
     setTimeout(() => button.textContent = "Copy", 1500);
   }
 
-  // The contents stay open beside the text when there is room.
+  // The table of contents stays open beside the text if the window is wide enough.
   const contents = document.querySelector(".contents");
   const wide = matchMedia("(min-width: 87rem)");
   if (contents) {
@@ -58,7 +59,8 @@
   const common = new Set(("a an and are as at be by can do does for from has have how i if in into is it its make me my " +
     "not of on or our should so that the their there this to up was we what when where which who why will with " +
     "you your ostor").split(" "));
-  // stem makes one term of "delete", "deletes" and "deleting".
+  // stem removes a word's ending, so that "delete", "deletes" and "deleting" become the same search
+  // term.
   const stem = word => word.length > 3 ? word.replace(/(ings?|ed|es|e|(?<!s)s)$/, "") : word;
   const term = word => {
     word = word.toLowerCase();
@@ -79,7 +81,7 @@
     return search;
   });
 
-  // find prefers sections that have more of the words.
+  // find searches the manual. Sections that contain more of the question's words come first.
   async function find(question) {
     const search = await ready();
     const found = search.search(question);
@@ -90,7 +92,7 @@
   async function show() {
     const question = input.value.trim();
     const found = question ? await find(question) : [];
-    if (question !== input.value.trim()) return; // somebody typed on
+    if (question !== input.value.trim()) return; // The user has typed on, so this result is stale.
     results.replaceChildren(...found.map(entry));
     if (question && !found.length) {
       const none = document.createElement("li");
