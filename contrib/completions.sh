@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Writes the completions of bash, zsh and fish for the programs in a directory, which are ostor and its
-# links: completions.sh PROGRAMS BASH_DIR ZSH_DIR FISH_DIR. `make install` and packages/build.sh call it.
+# completions.sh PROGRAMS BASH_DIR ZSH_DIR FISH_DIR writes the shell completions for ostor and its
+# links, which are in the directory PROGRAMS. `make install` and packages/build.sh call it.
 set -euo pipefail
 umask 022
 mkdir -p "$2" "$3" "$4"

@@ -15,12 +15,13 @@ services:
       OSTOR_ROOT_USER: admin
       OSTOR_ROOT_PASSWORD: ${OSTOR_ROOT_PASSWORD:?choose one with 8 or more characters}
       OSTOR_DEFAULT_BUCKETS: backup
-      # With these two, ostor backs itself up each minute, and repairs damage from the backups.
+      # With these two variables, ostor makes a backup each minute, and repairs damage from the
+      # backups.
       # OSTOR_BACKUP_DIR: /backup
       # OSTOR_BACKUP_EVERY: 1m
     volumes:
       - ostor-data:/data
-      - ostor-backup:/backup # better a directory on another disk
+      - ostor-backup:/backup # For real use, name a directory on another disk instead.
     healthcheck:
       test: [CMD, ostor, health]
 

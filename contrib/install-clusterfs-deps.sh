@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Installs the cluster file systems that `make clusterfs` starts, from Debian's packages. Run as root.
-# Without an argument: CephFS, GlusterFS, MooseFS, and the local ones of `make power`.
-# With the argument nfs: NFS, on amd64.
+# Without an argument, it installs CephFS, GlusterFS, MooseFS, and the local file systems for `make
+# power`. With the argument nfs, it installs NFS, which works only on amd64.
 set -euo pipefail
 contrib=$(cd "$(dirname "$0")" && pwd)
 

@@ -10,9 +10,11 @@ if states=$(dpkg-query --show --showformat '${db:Status-Status}\n' "$@" 2>/dev/n
   ! grep -qvx installed <<<"$states"; then
   exit 0
 fi
-# Together, because an update that has timed out only warns, and the download fails after it.
+# Retry the update and the download together. An update that times out only warns, and the download
+# then fails.
 "$retry" bash -c 'apt-get update -qq && "$@" --download-only' bash "${install[@]}"
 
+# While this policy file exists, the packages do not start their services.
 policy=/usr/sbin/policy-rc.d
 if [ ! -e $policy ]; then
   trap 'rm -f $policy' EXIT

@@ -2,8 +2,9 @@
 # section of the manual says more (runbook). A "critical" alert needs somebody at once, also at night.
 # A "warning" can wait until morning. Change the limits to suit your store.
 #
-# The label "check" has the id that ostor status --json gives the same problem. Alerts about one host
-# stay quiet while it restarts cleanly or is in maintenance. OstorDown never does.
+# The label "check" has the id under which ostor status --json reports the same problem. Alerts
+# about one host stay quiet while that host restarts cleanly or is in maintenance. OstorDown fires
+# even then.
 groups:
 
   # Hosts and services that do not work.
@@ -150,7 +151,7 @@ groups:
             account, or add processors or a host.
           runbook: docs/reference/proxies.md#overload
 
-  # What clients notice.
+  # Problems that clients notice.
   - name: ostor-gateways
     rules:
       - alert: OstorSlowReads

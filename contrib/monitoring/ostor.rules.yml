@@ -1,6 +1,7 @@
-# Recording rules: rates over five minutes, which the alerts and the dashboards use. Those that
-# begin with instance_vol_svc have the names and the meaning that other object stores of this kind
-# use, so that existing dashboards find them. "service" is the id that ostor ctl agent-status shows.
+# Recording rules for the rates over five minutes that the alerts and the dashboards use. The rules
+# that begin with instance_vol_svc have the same names and meaning as in other object stores of this
+# kind, so that existing dashboards find them. The label "service" has the id that ostor ctl
+# agent-status shows.
 groups:
   - name: ostor-rates
     rules:
@@ -25,8 +26,9 @@ groups:
           sum by (instance) (rate(process_cpu_seconds_total{job="ostor"}[5m]))
           / max by (instance) (go_sched_gomaxprocs_threads{job="ostor"})
 
-      # 1 for a host that may be away, because it restarts cleanly or is in maintenance, and else
-      # no series. The other hosts tell its id, and its own last scrape tells which instance it is.
+      # This is 1 for a host that may be unreachable, because it restarts cleanly or is in
+      # maintenance. Other hosts have no series. The remaining hosts report the id of such a host,
+      # and its own last scrape maps that id to an instance.
       - record: instance:ostor_host_excused:max
         expr: |
           max by (instance) (last_over_time(ostor_host_info[8d]) and on (host_id) ostor_host_excused)

@@ -12,16 +12,18 @@ scrape_configs:
   # One target for each host. Its agent also shows the metrics of all its services.
   - job_name: ostor
     scrape_timeout: 10s
-    # A copy of the file of --metrics-token. Without a token, remove both "authorization" entries.
+    # credentials_file is a copy of the file that ostor's --metrics-token names. If ostor has no
+    # token, remove both "authorization" entries.
     authorization:
       credentials_file: ostor-token
-    # Any host names all hosts, also those that are down. In a cluster, put a host's address here.
-    # Repeat the entry for a second host, so that Prometheus can start while the first one is down.
+    # Prometheus asks one host for the list of all hosts, which includes those that are down. In a
+    # cluster, put a host's address here. Repeat the entry for a second host, so that Prometheus can
+    # start while the first host is down.
     http_sd_configs:
       - url: http://127.0.0.1:9110/targets
         refresh_interval: 15s
         authorization:
-          type: Bearer # Prometheus 2.42 has no default for it here
+          type: Bearer # Prometheus 2.42 has no default type here.
           credentials_file: ostor-token
 
 # Where alerts go. Without an Alertmanager you see them on the page "Alerts" of Prometheus.

@@ -4,19 +4,21 @@
 # Makefile. All files get the time of the commit, so the same commit gives the same bytes.
 set -euo pipefail
 what=$1; shift
-# In an archive of git, each file has the time of the commit.
+# Without .git, use the time of go.mod: in an archive that git has made, each file has the time of
+# the commit.
 commit_time() { if [ -e .git ]; then git log -1 --format=%ct; else date -r go.mod +%s; fi; }
 SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(commit_time)}; export SOURCE_DATE_EPOCH
 
-# 1.2.3-dev becomes 1.2.3~dev, which dpkg and rpm sort before 1.2.3. v1.2.3-4-gabcdef of git describe
-# becomes 1.2.3+4.gabcdef. A VERSION that is no number gets the time, and is older than each release.
+# Turn VERSION into a version for dpkg and rpm. 1.2.3-dev becomes 1.2.3~dev, which they sort before
+# 1.2.3. An output of git describe such as v1.2.3-4-gabcdef becomes 1.2.3+4.gabcdef. A VERSION that
+# is no number gets the prefix 0.0~TIME, so that it sorts before each release.
 PACKAGE_VERSION=${VERSION#v}
 if [[ ! $PACKAGE_VERSION =~ ^[0-9]+\.[0-9] ]]; then
   PACKAGE_VERSION=0.0~$(date -u -d "@$SOURCE_DATE_EPOCH" +%Y%m%d%H%M).$PACKAGE_VERSION
 fi
 PACKAGE_VERSION=$(sed -E 's/-([0-9]+)-g/+\1.g/; s/-dirty$/+dirty/; s/-/~/g' <<<"$PACKAGE_VERSION")
 export PACKAGE_VERSION MAINTAINER="${MAINTAINER:-ostor maintainers <root@localhost>}"
-# The tags of the image, with the characters that they allow.
+# The tags of the image. A tag may not contain + or ~, so they become dashes.
 tags=${PACKAGE_VERSION//[+\~]/-},$(contrib/packages/version.sh number)
 
 # The tools are compiled like the program, so that they share its packages in Go's cache.
@@ -26,7 +28,8 @@ export CGO_ENABLED=0 GOFLAGS
 commands=$(cd cmd && ls -d ostor*)
 work=$BIN/packages
 mkdir -p dist "$work"
-find dist -maxdepth 1 -type f ! -name "ostor[-_]${PACKAGE_VERSION}[-_]*" -delete # of other versions
+# Remove the files of other versions from dist.
+find dist -maxdepth 1 -type f ! -name "ostor[-_]${PACKAGE_VERSION}[-_]*" -delete
 rm -rf "${work:?}"/*
 (cd internal/tools && $GO build -trimpath -o "../../$BIN/" ./components ./image \
   github.com/goreleaser/nfpm/v2/cmd/nfpm)
@@ -40,7 +43,8 @@ compile() {
     -licences "$work/$1/copyright" "$work/$1/ostor"
 }
 
-# texts makes the manual pages and the completion of shells. It runs the program of this machine.
+# texts makes the manual pages and the shell completions. For that it runs the program that was
+# compiled for this machine.
 texts() {
   local c
   mkdir -p "$work"/texts/man "$work/commands"
@@ -89,7 +93,8 @@ packages() {
   mv "$files" "$work/$1/tarball"
   find "$work/$1" "$work/texts" contrib/ostor.yaml contrib/packages/package-defaults.yaml \
     -exec touch -h -d "@$SOURCE_DATE_EPOCH" {} +
-  # Without directories, because tar would change the rights of those in /usr/local.
+  # Archive only files. With entries for directories, unpacking would change the permissions of the
+  # existing directories in /usr/local.
   (cd "$work/$1/tarball" && find . ! -type d -printf '%P\0' | LC_ALL=C sort -z |
     tar -c --null -T - --owner=0 --group=0 --numeric-owner --mode=u+w,go=rX) |
     gzip -n >"dist/ostor-$PACKAGE_VERSION-linux-$1.tar.gz"
@@ -98,7 +103,7 @@ packages() {
   done
 }
 
-# images ARCH makes the image, and the one that takes the place of MinIO's.
+# images ARCH makes ostor's container image, and a second one that can replace MinIO's image.
 images() {
   local same=(-arch "$1" -version "${VERSION#v}" -licences "$work/$1/copyright") name=dist/ostor-$PACKAGE_VERSION
   "$BIN/image" "${same[@]}" -tags "$tags,latest" -o "$name-image-$1.tar" "$work/$1/ostor"

@@ -1,5 +1,5 @@
-# The deb and rpm packages: `make packages`. nfpm replaces the variables. build.sh sets
-# them.
+# This file describes the deb and rpm packages for nfpm, which `make packages` runs. build.sh sets
+# the variables that it uses.
 name: ostor
 arch: ${ARCH}
 platform: linux
@@ -31,8 +31,9 @@ contents:
     expand: true
     type: tree
     packager: rpm
-  # The deb's postinst copies this file to /etc. As a conffile, each change of it would make dpkg ask
-  # those who have edited theirs, which stops an unattended upgrade.
+  # The deb's postinst copies this file to /etc. It is no conffile, because dpkg would then prompt
+  # everybody who has edited their copy whenever we change ours. Such a prompt stops an unattended
+  # upgrade.
   - src: contrib/ostor.yaml
     dst: /usr/share/ostor/ostor.yaml
     packager: deb

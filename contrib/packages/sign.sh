@@ -5,11 +5,11 @@
 set -euo pipefail
 cd dist
 rm -f SHA256SUMS* allowed_signers
-sha256sum -- *.* >SHA256SUMS # not site, which is a directory
+sha256sum -- *.* >SHA256SUMS # The pattern leaves out the directory site.
 key=${SIGNING_KEY:-}
 [[ -z $key || $key = /* ]] || key=../$key
 if [ -z "$key" ] && [ -n "${SIGNING_KEY_TEXT:-}" ]; then
-  key=$(mktemp) # readable only for this user
+  key=$(mktemp) # mktemp makes the file readable only for this user.
   trap 'rm -f "$key"' EXIT
   printf '%s\n' "$SIGNING_KEY_TEXT" >"$key"
 fi

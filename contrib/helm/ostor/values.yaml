@@ -2,19 +2,19 @@
 
 image:
   repository: ostor
-  tag: "" # default: latest. With a version such as 0.3.0, each upgrade pulls its image
+  tag: "" # "" stands for latest. With a version such as 0.3.0, each upgrade pulls that image.
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
-# One pod serves a volume of any kind. With cluster.enabled, several pods share a volume with the
-# access mode ReadWriteMany, and take the work of lost pods over.
+# By default, one pod serves a volume of any kind. With cluster.enabled, several pods share a volume
+# with the access mode ReadWriteMany, and take over the work of lost pods.
 cluster:
   enabled: false
-  hosts: 3 # pods
-  nameServers: 3 # of a new volume
-  objectServers: 6 # of a new volume
-  # The certificate authority of the calls between pods: a secret with tls.crt and tls.key.
-  # Without it, helm makes one. Argo CD and "helm template" need it.
+  hosts: 3 # the number of pods
+  nameServers: 3 # how many name servers a new store gets
+  objectServers: 6 # how many object servers a new store gets
+  # A secret with tls.crt and tls.key of the certificate authority for the calls between pods.
+  # Without it, helm generates an authority. With Argo CD or "helm template" you must provide one.
   existingAuthority: ""
 
 storage:
@@ -24,13 +24,14 @@ storage:
 
 # The first user, who manages all others. In a cluster, run "ostor account create --system".
 rootUser:
-  name: admin # access key
+  name: admin # the user's access key
   # A secret with root-user and root-password. Without it, helm makes a random password.
   existingSecret: ""
-buckets: [] # to make at the start, not in a cluster
+buckets: [] # the buckets that ostor creates when it starts; not available in a cluster
 
 # Buckets, users, policies and keys, as for "ostor-s3-admin apply": docs/reference/management.md#declared-users
-# Files are written SECRET/KEY, and come from secrets that you make.
+# Write the name of a file as SECRET/KEY. The file then comes from that key of a secret that you
+# create.
 declared: {}
 #  buckets: [photos]
 #  users:
@@ -47,14 +48,17 @@ settings: {}
 
 # The access log, which "ostor trace --since" searches. Each pod keeps it on the store's volume.
 accessLog:
-  enabled: auto # true or false; auto is on for a new installation, and an upgrade changes nothing
+  # true, false or auto. auto turns the log on for a new installation, and changes nothing in an
+  # upgrade.
+  enabled: auto
   size: 1GiB # for each pod
 
-# HTTPS at the pods: a secret with tls.crt and tls.key.
+# To serve HTTPS from the pods, name a secret with tls.crt and tls.key.
 httpsSecret: ""
 
-# Pods get temporary keys with the tokens of their service accounts. issuer names this
-# Kubernetes, such as https://kubernetes.default.svc.cluster.local; "" = off.
+# With an issuer, pods can exchange the tokens of their service accounts for temporary keys. The
+# issuer is the URL of this Kubernetes cluster, such as
+# https://kubernetes.default.svc.cluster.local. "" turns the feature off.
 serviceAccountTokens:
   issuer: ""
 
@@ -70,11 +74,13 @@ service:
 
 ingress:
   s3:
-    host: "" # such as s3.example.com; "" = no ingress
-    buckets: false # also BUCKET.s3.example.com
+    host: "" # such as s3.example.com; with "", the chart creates no ingress
+    buckets: false # true also routes the host names of buckets, such as BUCKET.s3.example.com
     className: ""
-    annotations: {} # the chart adds timeouts for ingress-nginx; other controllers need 3 times hold-for
-    tlsSecret: "" # for HTTPS
+    # The chart adds timeouts for ingress-nginx. For another controller, set its timeouts to three
+    # times the setting hold-for.
+    annotations: {}
+    tlsSecret: "" # a secret with the certificate for HTTPS
   console:
     host: ""
     className: ""
@@ -84,9 +90,9 @@ ingress:
 metrics:
   enabled: false
   tokenSecret: "" # a secret with the key "token", which requests for metrics then need
-  serviceMonitor: false # for the Prometheus operator
+  serviceMonitor: false # true creates a ServiceMonitor for the Prometheus operator
   alerts: false # the alerts of docs/monitoring.md, for the Prometheus operator
-  labels: {} # of both, if your Prometheus selects by labels
+  labels: {} # for the ServiceMonitor and the alerts, if your Prometheus selects them by labels
 
 # Backups of the whole store, either to S3 or to a volume.
 backup:
@@ -96,26 +102,29 @@ backup:
   # A secret with variables: OSTOR_BACKUP_PASSPHRASE to encrypt, and for S3 AWS_ACCESS_KEY_ID,
   # AWS_SECRET_ACCESS_KEY, AWS_ENDPOINT_URL and AWS_REGION.
   existingSecret: ""
+  # The time between two backups.
   every: 1m
-  schedule: "" # such as "0 0 * * *", instead of every; only in a cluster
-  keep: "" # such as 30d; "" = for ever
+  schedule: "" # a cron schedule such as "0 0 * * *", which replaces every; only in a cluster
+  keep: "" # how long snapshots are kept, such as 30d; "" keeps them for ever
   verify:
-    schedule: "0 21 * * *" # "" = never
+    schedule: "0 21 * * *" # a cron schedule; "" turns the verification off
     sample: 2%
   resources:
     requests: {cpu: 100m, memory: 512Mi}
     limits: {memory: 1Gi}
 
-# Stops ostor, and restores the backup into the volume, which must be empty.
+# With restore.enabled, the chart stops ostor, and restores the backup into the volume, which must
+# be empty.
 restore:
   enabled: false
-  args: [] # of "ostor-ctl restore --all", such as [--at, "2026-12-22T10:00:00Z"]
+  args: [] # more arguments for "ostor-ctl restore --all", such as [--at, "2026-12-22T10:00:00Z"]
 
 resources:
   requests: {cpu: 250m, memory: 1Gi}
   limits: {memory: 4Gi}
 
-# The user of the image owns the files. On OpenShift, remove the three numbers with null.
+# The files belong to the image's user, who has the id 791. On OpenShift, set runAsUser, runAsGroup
+# and fsGroup to null.
 podSecurityContext:
   runAsNonRoot: true
   runAsUser: 791

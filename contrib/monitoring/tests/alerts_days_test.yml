@@ -1,4 +1,5 @@
-# Like alerts_test.yml, for alerts that need days. They are evaluated each half hour.
+# These tests are like those in alerts_test.yml, but for alerts that take days to fire. So the rules
+# are evaluated only every half hour.
 rule_files: [../ostor.rules.yml, ../ostor.alerts.yml]
 evaluation_interval: 30m
 tests:

@@ -1,5 +1,6 @@
-# When each alert fires: promtool test rules tests/*.yml. Each test has the series that make an
-# alert fire, and the names of all alerts that fire then. The last one is a cluster that is well.
+# These tests check when each alert fires. Run them with: promtool test rules tests/*.yml
+# Each test has the series that make an alert fire, and the names of all alerts that fire then. One
+# test has a healthy cluster instead.
 rule_files: [../ostor.rules.yml, ../ostor.alerts.yml]
 evaluation_interval: 1m
 tests:
@@ -488,7 +489,7 @@ tests:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 90m
         exp_samples: []
-  # What people read.
+  # This test checks the text that people read in an alert.
   - name: the text of an alert
     interval: 1m
     input_series:

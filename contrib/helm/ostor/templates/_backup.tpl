@@ -1,6 +1,7 @@
 {{- /*
-What makes the backups: "sidecar", "deployment", "cronjob", or "" for nothing. The services of one
-pod answer only on sockets in its /dev/shm, so its backup must run in the same pod.
+This template says how the backups run: "sidecar", "deployment", "cronjob", or "" if there are none.
+Without a cluster, the services answer only on sockets in their pod's /dev/shm, so the backup must
+run as a sidecar in that pod.
 */ -}}
 {{- define "ostor.backup.mode" -}}
 {{- if or (not (.Values.backup).enabled) (.Values.restore).enabled }}
@@ -11,7 +12,7 @@ pod answer only on sockets in its /dev/shm, so its backup must run in the same p
 {{- end }}
 {{- end }}
 
-{{- /* Another name keeps these pods out of the services and the disruption budget. */ -}}
+{{- /* The name differs from the store's, so that the services and the disruption budget do not select these pods. */ -}}
 {{- define "ostor.backup.selector" -}}
 app.kubernetes.io/name: ostor-{{ .task }}
 app.kubernetes.io/instance: {{ .Release.Name }}
@@ -57,7 +58,7 @@ app.kubernetes.io/instance: {{ .Release.Name }}
     {{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 4 }}{{ end }}
 {{- end }}
 
-{{- /* The template of a pod that does only .task. .beside selects a pod whose node it needs. */ -}}
+{{- /* The pod that runs only .task. If .beside has the labels of another pod, both run on the same node. */ -}}
 {{- define "ostor.backup.pod" -}}
 metadata:
   labels: {{- include "ostor.backup.selector" . | nindent 4 }}

@@ -1,6 +1,7 @@
 {{- /*
-What applies the value declared: "job", "sidecar", or "" for nothing. The services of one pod answer
-only on sockets in its /dev/shm, so no job can reach them.
+This template says what applies the chart's value "declared": "job", "sidecar", or "" if nothing is
+declared. Without a cluster, the services answer only on sockets in their pod's /dev/shm, which no
+job can reach.
 */ -}}
 {{- define "ostor.declared.mode" -}}
 {{- if and (.Values.declared | default dict | values | compact) (not (.Values.restore).enabled) }}
@@ -17,7 +18,7 @@ only on sockets in its /dev/shm, so no job can reach them.
 {{ regexReplaceAll "(?m)^[ -]*(secretFile|accessKeyFile): " (toYaml .Values.declared) "${0}/secrets/declared/" }}
 {{- end }}
 
-{{- /* The names of the secrets in that file, as JSON. */ -}}
+{{- /* The names of the secrets that the declared file refers to, as a JSON array. */ -}}
 {{- define "ostor.declared.secrets" -}}
 {{- $names := list }}
 {{- range regexFindAll "File: /secrets/declared/[^/]+" (include "ostor.declared.file" .) -1 }}
@@ -48,7 +49,7 @@ only on sockets in its /dev/shm, so no job can reach them.
     {{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 4 }}{{ end }}
 {{- end }}
 
-{{- /* A missing secret must not keep the store from starting: apply reports it. */ -}}
+{{- /* The secrets are optional, so that a missing one does not keep the store from starting. apply reports it. */ -}}
 {{- define "ostor.declared.volumes" -}}
 - name: ostor-declared
   configMap: {name: {{ include "ostor.declared.name" . }}}

@@ -36,7 +36,7 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{- toYaml $c }}
 {{- end }}
 
-{{- /* ingress-nginx gives up after 60 s, but a stall holds requests for three times hold-for. */ -}}
+{{- /* Raise the timeouts of ingress-nginx from 60 s. While the mount stalls, a request can wait three times hold-for. */ -}}
 {{- define "ostor.timeouts" -}}
 {{- $zero := toDate "2006-01-02" "2000-01-01" }}
 {{- $holdFor := sub (unixEpoch (dateModify (get (.Values.settings | default dict) "hold-for" | toString) $zero)) (unixEpoch $zero) }}
@@ -46,8 +46,9 @@ nginx.ingress.kubernetes.io/proxy-send-timeout: {{ $seconds }}
 {{- end }}
 
 {{- /*
-The size of the access log, or nothing. An access log in the settings is left as it is. With auto,
-an upgrade looks whether the installed pods have the log.
+The size of the access log, or nothing if the chart does not turn that log on. With "auto", a new
+installation gets the log, and an upgrade keeps it if the installed pods have it. "auto" does nothing
+if the user's settings already mention access-log.
 */ -}}
 {{- define "ostor.accessLogSize" -}}
 {{- $values := .Values.accessLog | default dict }}
@@ -63,7 +64,7 @@ an upgrade looks whether the installed pods have the log.
 {{- if $on }}{{ $values.size | default "1GiB" }}{{ end }}
 {{- end }}
 
-{{- /* The configuration file. Settings of the user win. */ -}}
+{{- /* The content of ostor.yaml. The user's settings override those that the chart derives. */ -}}
 {{- define "ostor.config" -}}
 {{- $c := dict "console" "0.0.0.0:9001" }}
 {{- if .Values.cluster.enabled }}

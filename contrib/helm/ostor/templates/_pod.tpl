@@ -6,7 +6,7 @@
 
 {{- define "ostor.pod" -}}
 automountServiceAccountToken: false
-enableServiceLinks: false # their variables, such as OSTOR_PORT, look like settings
+enableServiceLinks: false # ostor would take their variables, such as OSTOR_PORT, for settings.
 securityContext: {{- toYaml .Values.podSecurityContext | nindent 2 }}
 {{- with .Values.imagePullSecrets }}
 imagePullSecrets: {{- toYaml . | nindent 2 }}
@@ -19,7 +19,7 @@ tolerations: {{- toYaml . | nindent 2 }}
 {{- end }}
 {{- end }}
 
-{{- /* It ends with env, so that a caller can add variables. */ -}}
+{{- /* The fields that all containers share. env comes last, so that a caller can append variables. */ -}}
 {{- define "ostor.container" -}}
 securityContext:
   allowPrivilegeEscalation: false
@@ -29,7 +29,8 @@ env:
   - name: POD_IP
     valueFrom: {fieldRef: {fieldPath: status.podIP}}
   - {name: OSTOR_LOCAL_DIR, value: /host/local}
-  - {name: OSTOR_RUN_DIR, value: /dev/shm/ostor} # in no volume, where fsGroup would open the sockets to the group
+  # Keep the sockets out of volumes, where fsGroup would open them to the group.
+  - {name: OSTOR_RUN_DIR, value: /dev/shm/ostor}
   {{- if .Values.cluster.enabled }}
   - {name: OSTOR_RPC, value: "[$(POD_IP)]:2530"}
   {{- end }}
@@ -50,8 +51,8 @@ env:
 {{- define "ostor.volumes" -}}
 - name: data
   persistentVolumeClaim: {claimName: {{ .Values.storage.existingClaim | default (include "ostor.name" .) }}}
-# The identity of a host, and locks that prove that its processes have ended. It must not
-# move to another node, so it is no PersistentVolume.
+# This volume has the identity of a host, and the locks that prove that its processes have ended. It
+# must not move to another node, so it is no PersistentVolume.
 - name: host
   emptyDir: {}
 - name: config

@@ -1,4 +1,4 @@
-{{- $name := include "ostor.name" . | trunc 45 | trimSuffix "-" }}{{/* a CronJob's name has up to 52 */}}
+{{- $name := include "ostor.name" . | trunc 45 | trimSuffix "-" }}{{/* A CronJob's name may have only 52 characters. */}}
 {{- $mode := include "ostor.backup.mode" . }}
 {{- $backup := dict "Values" .Values "Release" .Release "task" "backup" }}
 {{- if eq $mode "deployment" }}
@@ -46,7 +46,7 @@ spec:
   concurrencyPolicy: Forbid
   jobTemplate:
     spec:
-      backoffLimit: 0 # another sample could miss the damage
+      backoffLimit: 0 # Do not retry, because another random sample could miss the damage.
       template: {{- include "ostor.backup.pod" $verify | nindent 8 }}
 {{- end }}
 

@@ -1,7 +1,7 @@
 {{- /*
-Refuses values that would take a running store down. helm renders before it changes anything. The
-checks read only what every release of the chart has written. Without a cluster, as in
-"helm template", lookup finds nothing.
+This file refuses values that would take a running store down. helm renders all templates before it
+changes anything, so a refusal does no harm. The checks read only what every release of the chart
+has written. Without access to Kubernetes, as in "helm template", lookup finds nothing.
 */ -}}
 {{- $name := include "ostor.name" . }}
 {{- $advice := printf "Nothing was changed. helm forgets earlier values when it gets new ones, so pass all of them with -f. This shows them: helm get values %s -n %s" .Release.Name .Release.Namespace }}
@@ -11,7 +11,7 @@ checks read only what every release of the chart has written. Without a cluster,
 {{- $claim = lookup "v1" "PersistentVolumeClaim" .Release.Namespace $name }}
 {{- end }}
 
-{{- /* The chart's claim knows best: it outlives an uninstall, and no failed upgrade has changed it. */}}
+{{- /* Prefer the chart's claim to find out whether the store is a cluster. It outlives an uninstall, and no failed upgrade changes it. */}}
 {{- $wasCluster := .Values.cluster.enabled }}
 {{- if $claim }}
 {{- $wasCluster = has "ReadWriteMany" $claim.spec.accessModes }}

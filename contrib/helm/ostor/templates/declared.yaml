@@ -22,10 +22,10 @@ metadata:
     helm.sh/hook-delete-policy: before-hook-creation
 spec:
   backoffLimit: 1
-  ttlSecondsAfterFinished: 86400 # time to read its log
+  ttlSecondsAfterFinished: 86400 # Keep the finished job for a day, so that people can read its log.
   template:
     metadata:
-      labels: # another name keeps the pod out of the services
+      labels: # The name differs from the store's, so that the services do not select this pod.
         app.kubernetes.io/name: ostor-apply
         app.kubernetes.io/instance: {{ .Release.Name }}
       {{- with .Values.podAnnotations }}
@@ -45,10 +45,12 @@ spec:
 {{- end }}
 
 {{- /*
-helm uninstall leaves hooks behind, and the finished pod of that job would keep the claim from being
-deleted. So a job of the same name replaces it, which needs no pod, and is then deleted. Tools that
-only render the chart delete hooks themselves, and must not see one name twice: for them, lookup
-returns not even an empty list.
+helm uninstall leaves hooks behind, and the finished pod of the job above would keep the claim from
+being deleted. So before an uninstall, this job of the same name replaces that job. It needs no pod,
+and is deleted when it has succeeded.
+
+Tools that only render the chart delete hooks themselves, and must not see one name twice. They do
+not get this job, because for them lookup returns nothing, not even an empty list.
 */}}
 {{- $name := include "ostor.declared.name" . }}
 {{- if and .Values.cluster.enabled (lookup "batch/v1" "Job" .Release.Namespace (ternary "" $name (eq $mode "job"))) }}

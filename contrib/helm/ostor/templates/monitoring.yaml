@@ -5,7 +5,7 @@ metadata:
   name: {{ include "ostor.name" . }}
   labels: {{- merge (include "ostor.labels" . | fromYaml) .Values.metrics.labels | toYaml | nindent 4 }}
 spec:
-  jobLabel: app.kubernetes.io/name # the alerts are for the job "ostor"
+  jobLabel: app.kubernetes.io/name # This label gives the job the name "ostor", which the alerts expect.
   selector:
     matchLabels:
       {{- include "ostor.selector" . | nindent 6 }}

@@ -10,13 +10,13 @@ metadata:
 spec:
   serviceName: {{ $name }}-hosts
   {{- if (.Values.restore).enabled }}
-  replicas: 0 # a pod would make a new store on the empty volume
+  replicas: 0 # During a restore, a pod would create a new store on the empty volume.
   {{- else }}
   replicas: {{ ternary .Values.cluster.hosts 1 .Values.cluster.enabled }}
   {{- end }}
   podManagementPolicy: Parallel
   {{- if .Values.cluster.enabled }}
-  minReadySeconds: 30 # an update goes on when a pod has services again
+  minReadySeconds: 30 # A rolling update waits this long, so that the new pod has services again.
   {{- end }}
   selector:
     matchLabels: {{- include "ostor.selector" . | nindent 6 }}
@@ -52,19 +52,24 @@ spec:
           {{- if .Values.cluster.enabled }}
           command: [ostor-agentd, /data]
           {{- else }}
-          # The pod may have been on a node that is lost: then wait until that one can't write.
+          # The previous pod may have been on a node that is lost. --takeover waits until that pod
+          # cannot write any more.
           command: [ostor, serve, /data, --takeover]
           {{- end }}
           {{- include "ostor.container" . | nindent 10 }}
             {{- if .Values.cluster.enabled }}
-            - {name: OSTOR_LISTEN, value: ""} # the image sets it for ostor serve, and an agent would warn
+            # Clear the variable that the image sets for ostor serve. An agent would warn about it.
+            - {name: OSTOR_LISTEN, value: ""}
             {{- end }}
             {{- if and .Values.cluster.enabled (not (hasKey (.Values.settings | default dict) "shutdown-delay")) }}
-            # Proxies still send requests for a moment. As a variable, it does not stop an older image.
+            # Delay the shutdown, because proxies still send requests for a moment. This is a
+            # variable, because an older image ignores an unknown variable, but refuses an unknown
+            # setting in its file.
             - {name: OSTOR_SHUTDOWN_DELAY, value: 10s}
             {{- end }}
             {{- with include "ostor.accessLogSize" . }}
-            # An older image ignores these variables too. A pod that is made again finds its log by its name.
+            # These are variables too, so that an older image ignores them. The log's directory has
+            # the pod's name, so a recreated pod finds its log again.
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - {name: LOGS_DIRECTORY, value: /data/logs/$(POD_NAME)}
@@ -83,7 +88,7 @@ spec:
             timeoutSeconds: 5
             periodSeconds: 5
           {{- if not .Values.cluster.enabled }}
-          # In a cluster, the agent watches the services itself.
+          # Only a single pod has these probes. In a cluster, the agent watches the services itself.
           startupProbe: # after a crash, the start can take minutes
             httpGet: {path: /-/healthy, port: s3{{ if .Values.httpsSecret }}, scheme: HTTPS{{ end }}}
             failureThreshold: 360
@@ -149,7 +154,7 @@ spec:
           secret: {secretName: {{ . }}, defaultMode: 0440}
         {{- end }}
         {{- if (.Values.serviceAccountTokens).issuer }}
-        - name: kubernetes # every service account may read the keys of the issuer
+        - name: kubernetes # Any service account's token is enough to fetch the issuer's public keys.
           projected:
             defaultMode: 0440
             sources:

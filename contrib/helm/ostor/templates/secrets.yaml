@@ -1,4 +1,4 @@
-{{- /* Secrets that exist keep their content, because helm would make new random ones. */ -}}
+{{- /* Reuse the content of existing secrets. Otherwise each upgrade would generate new random ones. */ -}}
 {{- if .Values.cluster.enabled }}
 {{- if not .Values.cluster.existingAuthority }}
 {{- $name := include "ostor.authority" . }}

@@ -17,7 +17,7 @@ spec:
     - {name: s3, port: 9000, targetPort: s3}
     - {name: console, port: 9001, targetPort: console}
 ---
-# It gives the pods names, and Prometheus their addresses.
+# This service gives each pod a DNS name, and tells Prometheus the addresses of the pods.
 apiVersion: v1
 kind: Service
 metadata:
