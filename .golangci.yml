@@ -1,8 +1,10 @@
 # golangci-lint v2, built from internal/tools/lint: `make lint`.
 version: "2"
 run:
-  timeout: 30m # with an empty cache, beside the compilers of CI
-  go: "1.27" # not the toolchain of go.mod, which may be newer than the Go that built the linter
+  timeout: 30m # enough for an empty cache, while CI runs compilers at the same time
+  # Do not use the toolchain version of go.mod, which may be newer than the Go that built the
+  # linter.
+  go: "1.27"
 linters:
   default: none
   enable: [errcheck, govet, ineffassign, staticcheck, unused, misspell, bodyclose, errorlint, nilerr, unconvert, wastedassign, gocritic]
@@ -13,9 +15,9 @@ linters:
       settings:
         ruleguard:
           rules: ${base-path}/integration/lint_rules.go
-          failOn: all # a rule that does not load would find nothing
+          failOn: all # Otherwise a rule that fails to load would silently find nothing.
     misspell:
-      ignore-rules: [mosquitto] # a program
+      ignore-rules: [mosquitto] # the name of an MQTT broker
     errcheck:
       exclude-functions:
         - (io.Closer).Close
@@ -26,7 +28,8 @@ linters:
         - fmt.Fprintf
         - fmt.Fprintln
     errorlint:
-      # Hot paths and io.Reader contracts compare io.EOF itself.
+      # Allow == for errors, because hot paths and the contract of io.Reader compare with io.EOF
+      # directly.
       comparison: false
       asserts: false
     staticcheck:
@@ -36,7 +39,8 @@ linters:
     rules:
       - path: _test\.go
         linters: [errcheck, bodyclose]
-      # The SDK's upload manager is what users run today; its successor is not in their programs yet.
+      # Tests use the SDK's deprecated upload manager, because users' programs use it, and not its
+      # successor.
       - path: _test\.go
         text: "SA1019: .*feature/s3/manager"
 formatters:

@@ -1,29 +1,34 @@
-# make lists the targets. run and test need Go and make only.
+# Plain "make" lists the targets. The targets run and test need only Go and make.
 SHELL   := /bin/bash
 .SHELLFLAGS := -o pipefail -c
 GO      ?= go
-# Packages and images are built with the toolchain that go.mod names. All else takes the installed Go, unless
-# that is too old for go.mod.
+# Packages and images are built with the toolchain that go.mod names. Everything else uses the
+# installed Go, unless that version is too old for go.mod.
 NEWEST_GO := $(shell sed -n 's/^toolchain //p' go.mod)
 ifeq ($(shell GOTOOLCHAIN=local $(GO) list -m 2>/dev/null),)
 export GOTOOLCHAIN := $(NEWEST_GO)
 endif
-# Programs and tests are compiled alike, so that they share Go's cache, also with other checkouts.
+# Compile programs and tests with the same settings, so that they share Go's build cache, also with
+# other checkouts.
 export CGO_ENABLED := 0
-# The compiler takes less time without tables for debuggers, and with fewer collections of its own garbage.
-# The machine code stays the same, and so do stack traces and profiles.
+# Two settings speed the compiler up: it writes no tables for debuggers, and runs its own garbage
+# collector less often. The machine code, stack traces and profiles stay the same.
 COMPILE := -trimpath -gcflags=all=-dwarf=false '-toolexec=env GOGC=400'
 PROCESSORS := $(shell getconf _NPROCESSORS_ONLN)
-# On a small machine each processor has a package to compile, and more threads only add work.
+# On up to four processors, compile each package with one thread. Every processor already has a
+# package to compile, so more threads would only add overhead.
 GCFLAGS := -dwarf=false $(if $(filter 1 2 3 4,$(PROCESSORS)),-c=1)
-# Packages compile faster without inlining. So only the standard library, our own code, compression and ciphers have it.
+# Packages compile faster without inlining. So inlining stays on only for the standard library, our
+# own code, compression and ciphers.
 INLINED := std work github.com/klauspost/... golang.org/x/crypto/...
-# Of our own code, these large parts do little or nothing for an S3 request. Keep the paths relative: for a pattern
-# of import paths, go compiles a regular expression for each package of each test, which costs make test a second.
+# These large parts of our own code are not inlined either, because they do little or nothing for an
+# S3 request. Keep the paths relative. For a pattern of import paths, go would compile a regular
+# expression for each package of each test, which costs make test a second.
 NOT_INLINED := $(patsubst %,./%/...,cmd console daemon fsck migrate discovery/agent discovery/cfgd gateway/admin \
   $(addprefix internal/,backup iam miniodrive ops s3client))
-# The last flag that matches a package wins. What we release or measure is built with "SHORTCUTS=", and has
-# inlining everywhere.
+# SHORTCUTS has the flags that turn inlining off. The last flag that matches a package wins.
+# Whatever we release or measure is built with an empty SHORTCUTS, so that it has inlining
+# everywhere.
 SHORTCUTS = '-gcflags=all=$(GCFLAGS) -l' $(foreach p,$(INLINED),'-gcflags=$(p)=$(GCFLAGS)') \
   $(foreach p,$(NOT_INLINED),'-gcflags=$(p)=$(GCFLAGS) -l')
 OWN_GOFLAGS := $(shell $(GO) env GOFLAGS)
@@ -36,7 +41,8 @@ FUZZTIME ?= 30s
 FUZZCOUNT ?= 2000x
 BENCHTIME ?= 2s
 NAMES ?= 1000000
-# With NAMES on the command line, bench-scale prints only that table unless these are given too.
+# If NAMES is given on the command line, bench-scale prints only the table for names, unless HASHES
+# or BUCKETS is given too.
 HASHES ?= $(if $(filter file 0,$(origin NAMES) $(NAMES)),50000000,0)
 BUCKETS ?= $(if $(filter file 0,$(origin NAMES) $(NAMES)),100000,0)
 DELAYS ?= 0s,5ms,20ms
@@ -54,13 +60,15 @@ TOFU ?= $(BIN)/tofu/bin
 ARROW ?= $(BIN)/arrow/bin
 PROXIES ?= $(BIN)/proxies/bin
 HELM ?= $(BIN)/helm/bin
-# Packages of npm for browsers: the search of the site, and the rules of accessibility for tests.
+# The npm packages that run in browsers: the site's search, and the accessibility rules for tests.
 WEB = $(abspath $(BIN))/web/node_modules
-# The seed of random tests: from the commit, so that one commit always gives one answer.
+# The seed of random tests comes from the commit's hash, so that one commit always gives the same
+# result.
 TEST_SEED = $(or $(SEED),$(shell printf %d 0x$$( (git rev-parse HEAD 2>/dev/null || echo 1) | cut -c1-15)))
-# Tests run as "$(TEST) ARGUMENTS $(call IN,PACKAGES) $(REPORT)", which prints each package when it is done. With
-# TEST_NOTES=DIR it notes there which tests ran, for make skips. The linters include go vet.
-# PACKAGES=PATH and RUN=TEST narrow a target to one test, as in the command that a failure prints.
+# Recipes run tests as "$(TEST) ARGUMENTS $(call IN,PACKAGES) $(REPORT)", which prints a line for
+# each finished package. With TEST_NOTES=DIR, the report records in DIR which tests ran, for make
+# skips. go vet is off here, because the linters run it.
+# PACKAGES=PATH and RUN=TEST narrow a target to one test. A failure prints such a command.
 TEST    = SEED=$(TEST_SEED) $(GO) test -json -vet=off $(FRESH)
 FRESH   = -count=1
 IN      = $(or $(PACKAGES),$(1)) $(if $(RUN),-run '^$(RUN)$$')
@@ -68,9 +76,10 @@ REPORT  = | $(GO) run ostor/integration/report -record "$(TEST_NOTES)" -repeat "
 REPEAT  = $@
 LINT    := $(BIN)/golangci-lint
 MODULES := . internal/tools integration/chart
-# What tests need and no commit changes is built once, for all checkouts.
+# CACHE keeps what tests need and no commit changes, such as the programs of releases. All checkouts
+# share it.
 CACHE   := $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/ostor
-# What --version prints, and the version of packages and images.
+# The version that --version prints, and that packages and images get.
 VERSION ?= $(shell contrib/packages/version.sh)
 # "$(OF_RELEASE) COMMIT PART" prints the directory with the source, programs or packages of a release.
 OF_RELEASE = GO="$(GO)" integration/internal/releases/build.sh
@@ -90,7 +99,7 @@ help: ## this list
 ##@ Run and install
 
 BUILD = $(GO) build -ldflags "-w -X ostor/internal/cli.version=$(VERSION)" -o $(BIN)/
-# "$(call LINK,DIR)" gives the program in DIR the names of the other commands.
+# "$(call LINK,DIR)" creates a symbolic link to DIR/ostor for each of the other commands.
 LINK = for c in $(filter-out ostor,$(CMDS)); do ln -sf ostor $(1)/$$c || exit 1; done
 
 run: program ## serve S3 on http://127.0.0.1:9000 from ./ostor-data (DIR=...)
@@ -129,19 +138,22 @@ ALL    = $(call TESTED,./...)
 # The tests of these packages need Amazon's SDK, real programs, or a whole store.
 INTEGRATION = $(addprefix ostor/,integration integration/% cmd/internal/driveimport cmd/internal/s3admin \
   console/internal/pagetest internal/iam/minioapi internal/iam/sso)
-# These run clusters of real processes, and have the target hosts.
+# The tests of these packages run clusters of real processes. make hosts runs them.
 HOSTS = $(addprefix ostor/integration/,faults soak fuse guide)
-# These test deployments and other people's programs, and each has its own targets.
+# These packages test deployments and other people's programs. Each has its own targets.
 DEPLOYMENTS = $(addprefix ostor/integration/,e2e brokers kubelet packages)
-# These only drive separate programs, in long tests that are too slow for the race detector.
+# These packages only drive separate programs, in long tests that are too slow for the race
+# detector.
 BLACK_BOX = $(HOSTS) $(DEPLOYMENTS) $(addprefix ostor/integration/,backup compat held nginx upgrade worstday)
 # Many tests wait for timers, so more packages run at a time than there are processors.
 JOBS ?= $(shell echo $$(($(PROCESSORS) < 12 ? $(PROCESSORS) + 4 : 16)))
-# "$(call COUNTED,PACKAGES)" is IN and REPORT, with a count of the packages that are done.
+# "$(call COUNTED,PACKAGES)" combines IN and REPORT, and lets the report show how many of the
+# packages are done.
 COUNTED = $(call IN,$(1)) $(REPORT) $(if $(PACKAGES),,-packages $(words $(1)))
 
 .PHONY: test-integration
-# Go's cache of results does not know the programs that a test starts, so only this target uses it.
+# Only this target uses Go's cache of test results. The cache would not notice a change in the
+# programs that the other tests start.
 test: FRESH = $(if $(CI)$(SEED)$(RUN),-count=1)
 test: ## the quick tests of the packages, in a few minutes, as any user; SEED=n replays
 	@echo "Building and running the tests with SEED=$(TEST_SEED). Each package prints a line when it is done."
@@ -162,8 +174,9 @@ static: ## linters, other platforms, the Go API, the Helm chart and the workflow
 
 seeded: test-long race ## the quick tests, the long ones, and the race detector
 
-# Each of these packages runs about ten stores of real programs at once. Several together would starve their servers,
-# whose time limits no test can change. So they run one by one, beside the other packages.
+# Each of these packages runs about ten stores of real programs at once. Several such packages
+# together would starve their servers of CPU time, and tests cannot change the servers' timeouts. So
+# these packages run one at a time, beside the other packages.
 CROWDED = $(addprefix ostor/integration/,backup compat held kill nginx serve upgrade worstday)
 LONG    = OSTOR_LONG=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(TEST) -timeout 45m
 
@@ -180,7 +193,8 @@ long-rest: build
 
 RACE ?= $(filter-out $(BLACK_BOX),$(ALL))
 
-# By default the detector maps new pages for each large buffer, which takes a third of the time, and sleeps at each exit.
+# GORACE turns off two slow defaults of the race detector: it would map new pages for each large
+# buffer, which takes a third of the time, and it would sleep at each exit.
 race: ## the quick tests, and long ones of concurrent code, under the race detector; RACE=./pools/... for some
 	@CGO_ENABLED=1 GORACE="clear_shadow_mmap_threshold=1000000000 atexit_sleep_ms=0" OSTOR_LONG=1 \
 	  $(TEST) -race -short -p 3 -timeout 45m $(call COUNTED,$(call TESTED,$(RACE)))
@@ -193,7 +207,8 @@ workflows: $(BIN)/actionlint/bin/actionlint ## check .github/workflows with acti
 	@PATH=$(abspath $(<D)):$$PATH && actionlint .github/workflows/* && \
 	  shellcheck --external-sources .ci/{run,full,nightly,concerned} contrib/{retry,completions,install-*}.sh integration/kubelet/node.sh
 
-# make upgrades also restores their backups, and opens them after a clean stop.
+# This is the short form of make upgrades, which also restores each release's backups, and opens its
+# stores after a clean stop.
 stores: build ## open the stores that each release writes (needs root and the git history)
 	@OSTOR_UPGRADES=all OSTOR_LONG=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(TEST) -run '^TestServe$$' -skip '^TestServe$$/./^(restore|clean)$$' \
 	  $(call IN,./integration/upgrade) $(REPORT) -v
@@ -201,13 +216,13 @@ stores: build ## open the stores that each release writes (needs root and the gi
 fmt: ## gofmt all files
 	@gofmt -w $$(git ls-files '*.go')
 
-# It checks types and compiles nothing, which costs a small part of two builds.
+# This target only checks types, which is much faster than compiling for two platforms.
 cross: ## check that everything compiles for macOS, and for Linux on ARM
 	@mkdir -p $(BIN) && cd internal/tools && $(GO) build -o $(abspath $(BIN))/typecheck ./typecheck
 	@$(BIN)/typecheck darwin/arm64 linux/arm64 -- ./...
 
-# Both sides are compiled like the packages, so that they have the same standard library, and Go's cache has
-# most of the work.
+# Compile today's code and the releases with the toolchain and flags of the packages. Both then have
+# the same standard library, and most of the work is already in Go's cache.
 api: export GOTOOLCHAIN := $(NEWEST_GO)
 api: SHORTCUTS =
 api: ## compare the Go API with each release, and refuse new public packages
@@ -215,7 +230,7 @@ api: ## compare the Go API with each release, and refuse new public packages
 	@sources=; for r in $(PACKAGED); do sources+=" $${r%=*}=$$($(OF_RELEASE) $${r#*=} src)" || exit 1; done; \
 	  $(BIN)/apicheck $$sources
 
-# A module of its own, because the types of Kubernetes have many dependencies.
+# The chart's tests are a separate module, because the types of Kubernetes have many dependencies.
 chart: $(HELM)/helm ## lint and render contrib/helm with helm, and check each field (needs micromamba, or HELM=DIR with helm)
 	@(cd integration/chart && OSTOR_HELM=$(abspath $(HELM)) $(TEST) $(call IN,.)) $(REPORT)
 
@@ -234,7 +249,8 @@ e2e: build site $(WEB) $(BIN)/oidc/node_modules ## real S3 clients against real 
 one-client: build ## the page of the AWS CLI in docs/clients, with the real one (needs awscli)
 	@OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(TEST) -run '^TestClientPages$$/^aws-cli$$' $(call IN,./integration/e2e) $(REPORT) -v
 
-# With TEST_NOTES it leaves out the pages that make e2e runs.
+# With TEST_NOTES, which a whole run of .ci/nightly sets, this target skips the pages that make e2e
+# tests.
 clients: build $(TOFU)/tofu $(ARROW)/python3 $(BIN)/npm/package-lock.json ## the pages of docs/clients, also Terraform's AWS provider, uploads from Chromium and Delta Lake (needs npm, and micromamba or TOFU=DIR ARROW=DIR)
 	@OSTOR_CLIENTS=$(abspath $(TOFU)) OSTOR_ARROW=$(abspath $(ARROW)) OSTOR_NPM=$(abspath $(BIN)/npm) OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) \
 	  $(TEST) -parallel 3 -timeout 30m -run '^TestClient(Pages|Terraform|TerraformIAM|InBrowser)$$$(if $(TEST_NOTES),/^(terraform|javascript|deltalake|guide|reference))' $(call IN,./integration/e2e) $(REPORT) -v
@@ -248,7 +264,7 @@ vault: build $(VAULT)/vault ## SSE-KMS with a real HashiCorp Vault (needs microm
 kubernetes: build $(KUBERNETES)/kube-apiserver ## temporary keys for service accounts of a real Kubernetes (needs micromamba, or KUBERNETES=DIR with kube-apiserver and etcd)
 	@OSTOR_KUBERNETES=$(abspath $(KUBERNETES)) OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(TEST) -run '^TestKubernetes$$' $(call IN,./integration/e2e) $(REPORT) -v
 
-# The drives of these older releases of MinIO are imported too.
+# The tests also import the drives of these older releases of MinIO.
 OLDER_MINIO = $(addsuffix /bin/minio,$(addprefix $(BIN)/minio-,2023.08.23.10.07.06 2024.02.06.21.36.22 2024.12.18.13.15.44))
 WITH_MINIO = OSTOR_MINIO=$(abspath $(MINIO)) OSTOR_OLDER_MINIO="$(abspath $(OLDER_MINIO))" NODE_PATH=$(abspath $(BIN)/minio-js/node_modules)
 minio: build $(MINIO)/minio $(OLDER_MINIO) $(BIN)/minio-js/node_modules ## imports from real MinIOs, and compares their answers to mc and the SDKs (needs npm and micromamba)
@@ -260,8 +276,9 @@ migration: build $(MINIO)/minio $(OLDER_MINIO) $(BIN)/minio-js/node_modules $(ST
 
 ##@ Test hosts, file systems and packages (as root)
 
-# Each package of HOSTS but the soak test runs three or four clusters at once. Together they would leave a mount without
-# a processor for so long that leases end. So they run one by one, beside the soak test.
+# Except for the soak test, each package in HOSTS runs three or four clusters at once. Together they
+# would starve a mount of CPU time until leases expire. So they run one at a time, beside the soak
+# test.
 SOAK     = ostor/integration/soak
 ON_HOSTS = OSTOR_CRASH=long OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(TEST) -p 1 -timeout 45m
 
@@ -294,8 +311,8 @@ guide: build-clusterfs ## the commands of docs/reference/cluster-by-hand.md and 
 CLUSTERED = $(if $(filter file,$(origin FS)),ceph moosefs gluster nfs,$(FS))
 clusterfs: $(addprefix clusterfs-,$(CLUSTERED)) ## three hosts on each real cluster file system, with faults: FS=ceph|gluster|moosefs|nfs|nfs3, FAULTS=power,fence,..., PROFILE=fast, MOUNT_READS=all-hosts (needs root, and contrib/install-clusterfs-deps.sh without and with nfs)
 
-# A run has its own processes, mounts and network, and mostly waits. So make -j can run several file systems at once.
-# With FS_LOGS=DIR, what ostor's programs log is in DIR/ceph and so on.
+# Each run has its own processes, mounts and network, and mostly waits. So make -j can test several
+# file systems at once. With FS_LOGS=DIR, the logs of ostor's programs go to DIR/ceph and so on.
 clusterfs-%: build-clusterfs
 	@$$([ "$$(id -u)" = 0 ] || echo sudo --preserve-env=NFS_OPTIONS) $(BIN)/test-clusterfs -fs "$*" -faults "$(FAULTS)" -profile "$(or $(PROFILE),auto)" -mount-reads "$(MOUNT_READS)" -seed "$(TEST_SEED)" -bin $(BIN) -log "$(if $(FS_LOGS),$(FS_LOGS)/$*,/dev/null)"
 
@@ -306,14 +323,16 @@ power: $(addprefix power-,$(POWERED)) ## cut the power of the storage under load
 power-%: build-clusterfs
 	@$$([ "$$(id -u)" = 0 ] || echo sudo --preserve-env=DISKS,NFS_OPTIONS) $(BIN)/test-clusterfs -fs "$*" -cuts "$(or $(CUTS),3)" -profile "$(or $(PROFILE),auto)" -seed "$(TEST_SEED)" -bin $(BIN) -log "$(if $(FS_LOGS),$(FS_LOGS)/power-$*,/dev/null)"
 
-# Static, because it also runs in the virtual machines that mount NFS.
+# test-clusterfs must be linked statically, because it also runs in the virtual machines that mount
+# NFS.
 build-clusterfs: build
 	@$(GO) build -o $(BIN)/test-clusterfs ./integration/clusterfs
 
 # A small Debian with systemd for packages-test. It is built once.
 DEBIAN = $(CACHE)/debian-12-systemd.tar
 debian: $(DEBIAN)
-# The same for make https, with a certificate authority, a DNS server, proxies and clients. Tests start what they need.
+# A second small Debian for make https, with a certificate authority, a DNS server, proxies and
+# clients. Its servers are disabled, and each test starts those that it needs.
 DEBIAN_HTTPS = $(CACHE)/debian-12-https.tar
 $(DEBIAN_HTTPS): MORE = --include=pebble,bind9,certbot,python3-certbot-dns-rfc2136,haproxy,caddy,curl,rclone,python3-boto3,iproute2,procps \
   --customize-hook='chroot "$$1" systemctl --quiet disable named haproxy caddy'
@@ -388,7 +407,8 @@ fuzz: ## each fuzz target for FUZZTIME (30s)
 	    echo "== $$p $$f"; $(GO) test -run '^$$' -fuzz "^$$f\$$" -fuzztime $(FUZZTIME) $$p || exit 1; \
 	  done; done
 
-# By count: with a short time on a busy machine, go test fails with "context deadline exceeded" now and then.
+# Limit the fuzzing by a count of inputs. With a short time limit, go test sometimes fails with
+# "context deadline exceeded" on a busy machine.
 fuzz-short: ## about a minute of fuzzing: FUZZCOUNT (2000x) inputs for each target of the gateway
 	@for p in $$($(GO) list ./gateway/...); do \
 	  for f in $$($(GO) test -list '^Fuzz' $$p | grep '^Fuzz'); do \
@@ -478,7 +498,8 @@ recovery: ## how long a killed object server with a million objects and a full l
 
 ##@ Release
 
-# Builds for ARCHES. GO, BIN, WEB and VERSION come from this file.
+# "$(PACKAGE) WHAT ARCH..." runs the script that builds packages and images, with the settings of
+# this file.
 PACKAGE = GOTOOLCHAIN=$(NEWEST_GO) GO="$(GO)" BIN="$(BIN)" WEB="$(WEB)" VERSION="$(VERSION)" contrib/packages/build.sh
 
 packages: ## a deb, an rpm and a tarball into ./dist, for this machine or for ARCHES="amd64 arm64"
@@ -499,7 +520,8 @@ site: $(WEB) ## the documentation as a website into ./dist/site (needs npm)
 	@cd internal/tools && $(GO) test -vet=off ./site && $(GO) run ./site -source ../.. -minisearch $(WEB)/minisearch -o ../../dist/site
 	@echo "The documentation is in dist/site/index.html"
 
-# For CI: these do most of the downloading and compiling before any test has a lease to keep. go test still links.
+# CI runs the next targets first, so that most downloading and compiling is over before any test
+# must renew a lease in time. Only the linking is left to go test.
 
 seed:
 	@echo $(TEST_SEED)
@@ -517,9 +539,10 @@ compile: ## the programs of each release, and all tests without running them
 	@$(GO) list -export -test -deps ./... >/dev/null
 	@$(GO) tool -n test2json >/dev/null
 
-# Tools, which the targets above install when they need them.
+# The remaining targets install tools. The targets above depend on the tools that they need.
 
-# Programs for tests that Debian does not have. MinIO and Garage are under the AGPL: ostor contains nothing of them.
+# These programs for tests come from conda-forge, because Debian lacks them. MinIO and Garage are
+# under the AGPL, and ostor contains none of their code.
 $(BIN)/minio/bin/minio: CONDA = minio-server=2025.01.20.14.49.07 minio-client=2025.08.13.08.35.41
 $(OLDER_MINIO): CONDA = minio-server=$(patsubst $(BIN)/minio-%/bin/minio,%,$@)
 $(BIN)/stores/bin/garage: CONDA = garage=2.2.0 seaweedfs=4.18
@@ -547,7 +570,7 @@ $(WEB):
 $(BIN)/oidc/node_modules:
 	@$(NPM) oidc-provider@9.17.0
 
-# The tests install these again, from the cache beside them.
+# This target fills a local npm cache. The tests install the same packages again from that cache.
 $(BIN)/npm/package-lock.json:
 	@$(NPM) --cache $(@D)/cache --omit-lockfile-registry-resolved=false @aws-sdk/client-s3@3.1203.0 @aws-sdk/s3-request-presigner@3.1203.0
 

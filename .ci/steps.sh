@@ -1,5 +1,6 @@
 # shellcheck shell=bash
-# What .ci/run, .ci/full and .ci/nightly share. They source it at the top of the repository.
+# This file has the setup and the functions that .ci/run, .ci/full and .ci/nightly share. They
+# source it from the top directory of the repository.
 
 [ "$(id -u)" = 0 ] || exec sudo --preserve-env PATH="$PATH" ".ci/${0##*/}" "$@"
 command -v micromamba >/dev/null || { echo "install micromamba: tests need programs of conda-forge" >&2; exit 1; }
@@ -12,8 +13,8 @@ SEED=$(make --no-print-directory seed)
 export CI=true SEED
 echo "Commit $(git describe --always --dirty), SEED=$SEED"
 
-# step NAME COMMAND... prints the output of a command in one piece when it has ended. A failure is
-# noted, and the other steps go on.
+# step NAME COMMAND... runs a command, and prints its output in one piece when it has ended. It
+# records a failure for settle, and lets the other steps go on.
 step() {
   local name=$1 begin=$SECONDS result=ok TIMEFORMAT='processors: %0U s user, %0S s system'
   local log=$work/$name.log
@@ -24,7 +25,8 @@ step() {
   flock "$work" cat "$log.all"
 }
 
-# failures NAME COMMAND... names what has failed in a step, and the commands that repeat it.
+# failures NAME COMMAND... prints what has failed in a step, and the commands that repeat the
+# failure.
 failures() {
   local name=$1 lines
   shift
@@ -38,7 +40,8 @@ failures() {
   esac
 }
 
-# last_words LOG is what a step has printed. The messages of make count only if there is nothing else.
+# last_words LOG prints a step's output without the messages of make, or those messages if the step
+# has printed nothing else.
 last_words() { grep -vE '^(processors: |make(\[[0-9]+\])?: |$)' "$1" || grep -E '^make' "$1" || echo "it printed nothing"; }
 
 has_failed() { [ -n "$(ls "$work/failed")" ]; }
@@ -52,26 +55,28 @@ settle() {
   exit 1
 }
 
-# finish is the last line of a script.
+# finish waits for all steps, and reports the result. Each script calls it last.
 finish() {
   settle
   printf '\nAll steps passed in %d s, with SEED=%s.\n' $SECONDS "$SEED"
 }
 
-# install takes the tools of the tests from Debian, and builds the small Debian that they boot.
+# install installs the tools of the tests from Debian's packages, and builds the small Debian system
+# that some tests boot.
 install() {
   for what in e2e packages clusterfs; do "contrib/install-$what-deps.sh" || return; done
   make debian
 }
 
-# programs builds the programs under test, as the packages are compiled. The tests themselves
-# are built with the installed Go.
+# programs builds the programs under test with the toolchain and flags of the packages. The tests
+# themselves are built with the installed Go.
 programs() { GOTOOLCHAIN=$(sed -n 's/^toolchain //p' go.mod) make build-clusterfs SHORTCUTS=; }
 
-# run TARGET... is make for targets that use these programs.
+# run TARGET... calls make, but keeps it from rebuilding what the function programs has built.
 run() { make --no-print-directory -o program -o build -o build-clusterfs "$@"; }
 
-# faults FS NAMES runs three hosts on a cluster file system, and shows their log after a failure.
+# faults FS NAMES injects the named faults into three hosts on a cluster file system. After a
+# failure it shows the end of their log.
 faults() {
   run "clusterfs-$1" FAULTS="$2" FS_LOGS="$work/logs" && return
   grep -v level=INFO "$work/logs/$1" | tail -n 200 | cut -c1-250

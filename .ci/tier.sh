@@ -1,6 +1,6 @@
 # shellcheck shell=bash
-# What .ci/full and .ci/nightly share. Each sets steps, defines about, and sources this file with the
-# names of the chosen steps as its arguments.
+# This file has what .ci/full and .ci/nightly share. Each of them sets the variable steps, defines
+# the function about, and sources this file with the names of the chosen steps as its arguments.
 
 usage() {
   about
@@ -34,12 +34,15 @@ finish_tier() {
   finish
 }
 
-if is_whole; then # steps leave out what others run, and make skips reads what ran
+# In a whole run, record which tests ran. make skips reads these notes, and steps leave out the
+# tests that other steps run.
+if is_whole; then
   export TEST_NOTES=$work/notes
   mkdir "$TEST_NOTES"
 fi
 
-# Many tests of real programs expect a healthy ostor status, which reports a storage with less than 10 % free.
+# Check the free space first. Many tests expect that ostor status finds no problem, but it reports a
+# file system with less than 10 % free.
 read -r size free < <(df --block-size=1G --output=size,avail "$work" | tail -n 1)
 if ((free < size / 10 + 15)); then
   echo "${work%/*} has $free GiB free, and the tests need $((size / 10 + 15)): free some, or set TMPDIR" >&2

@@ -1,4 +1,5 @@
-# The machine that the scripts in .ci expect: root on Debian 12, with Go and micromamba.
+# This workflow runs a script of .ci on the machine that it expects: as root on Debian 12, with Go
+# and micromamba.
 name: debian
 
 on:
@@ -24,12 +25,13 @@ jobs:
     timeout-minutes: ${{ inputs.minutes }}
     container:
       image: golang:1.27-bookworm
-      # Tests mount FUSE, make namespaces and boot systemd. Their files must not be on an overlay.
+      # Tests mount FUSE, create namespaces and boot systemd, so they need privileges. The volumes
+      # keep their files off the container's overlay file system.
       options: --privileged --init --shm-size 4g --volume /tmp --volume /var/lib/containers
     steps:
       - uses: actions/checkout@v5
         with:
-          fetch-depth: 0 # tests build each release
+          fetch-depth: 0 # Tests need the whole history, because they build each release.
           persist-credentials: false
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - uses: mamba-org/setup-micromamba@v2

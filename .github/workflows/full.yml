@@ -23,4 +23,4 @@ jobs:
     with:
       script: .ci/full
       arguments: ${{ inputs.steps || '' }}
-      minutes: 120 # with empty caches
+      minutes: 120 # enough for a run with empty caches

@@ -17,4 +17,4 @@ jobs:
     uses: ./.github/workflows/debian.yml
     with:
       script: .ci/run
-      minutes: 45 # with empty caches
+      minutes: 45 # enough for a run with empty caches

@@ -31,7 +31,8 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
-      # It installs the toolchain that go.mod names, whose standard library is in the packages.
+      # Install the toolchain that go.mod names, because its standard library is what our packages
+      # contain.
       - uses: actions/setup-go@v6
         with:
           go-version-file: go.mod

@@ -5,7 +5,7 @@ set -euo pipefail
 c="-c $BASE/ceph.conf"
 auth=${CEPH_AUTH:-none}
 
-disks() { printf "%s ${DISKS:-xfs}\n" mon osd0 osd1; } # the manager and the MDS store nothing
+disks() { printf "%s ${DISKS:-xfs}\n" mon osd0 osd1; } # The manager and the MDS store nothing, so they need no disk.
 
 up() {
   mkdir -p "$BASE"/{mon,mgr,mds,log,run}
@@ -43,7 +43,7 @@ mgr data = $BASE/mgr
 mgr initial modules =
 [mds]
 mds data = $BASE/mds
-# After a power cut, the MDS waits so long for the clients that it had.
+# After a power cut, the MDS waits this many seconds for its former clients to reconnect.
 mds reconnect timeout = 2
 [osd]
 osd data = $BASE/osd\$id
@@ -74,7 +74,7 @@ E
   ceph $c osd pool create data 8
   ceph $c fs new cfs meta data
   ceph $c fs set cfs max_file_size 17592186044416
-  ceph $c fs set cfs session_timeout 30 # until the MDS gives up a client that is silent
+  ceph $c fs set cfs session_timeout 30 # the seconds after which the MDS gives up a silent client
   until ceph $c mds stat | grep -q active; do sleep 0.2; done
 }
 
@@ -91,8 +91,9 @@ boot() {
   until ceph --admin-daemon "$BASE/run/mds.m.$(cat "$BASE/run/mds.m.pid").asok" status | grep up:active; do sleep 1; done
 }
 
-# Each client has a pid file of its own, because one that was killed may still hold the lock of its file.
-# ceph-fuse gives up at once while the monitor calls the MDS laggy, as it does on a busy machine.
+# Each client gets its own pid file, because a killed client may still hold the lock on its file.
+# The loop retries the mount, because ceph-fuse gives up at once while the monitor considers the MDS
+# laggy, which happens on a busy machine.
 mount_host() {
   until ceph-fuse $c --id admin --pid-file="$BASE/run/client$$.pid" "$1"; do
     ceph $c mds stat >&2

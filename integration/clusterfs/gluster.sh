@@ -11,7 +11,7 @@ disks() {
 
 up() {
   mkdir -p "$BASE"/{state,log} "$BASE"/brick{1,2,3}
-  mount --bind "$BASE/log" /var/log/glusterfs # bricks log there whatever one says
+  mount --bind "$BASE/log" /var/log/glusterfs # Bricks log to this path, whatever the options say.
   sed "s#/var/lib/glusterd#$BASE/state#" /etc/glusterfs/glusterd.vol >"$BASE/glusterd.vol"
   start_glusterd
   $g volume create gv0 replica 3 "$IP:$BASE"/brick{1,2,3} force
@@ -42,8 +42,9 @@ drop_caches() {
   find "$BASE"/brick? -type f -size +3k -exec dd if={} iflag=nocache count=0 status=none ';'
   mount_host "$1"
 }
-# A brick keeps the locks of a stopped client for as long as that client's kernel answers. So the
-# packets of its connections must vanish too. The rule for local addresses has to come later for that.
+# silence_client PID drops the packets of a stopped client's connections. Otherwise the client's
+# kernel would go on answering, and the bricks would keep its locks. The routing rule for local
+# addresses must move behind the rules that drop the packets.
 silence_client() {
   local port
   if ip rule add pref 100 lookup local 2>/dev/null; then ip rule del pref 0; fi

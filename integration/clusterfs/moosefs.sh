@@ -22,7 +22,8 @@ MATOCL_LISTEN_HOST = $IP
 CHUNKS_LOOP_MIN_TIME = 10
 REPLICATIONS_DELAY_INIT = 0
 E
-  # The recipe syncs each change of the metadata. That matters only on disks that can lose power.
+  # Sync each change of the metadata, as docs/moosefs.md advises, but only if the master is on a
+  # disk that can lose power.
   ! mountpoint -q "$BASE/master" || echo 'CHANGELOG_SAVE_MODE = 2' >>"$BASE/mfsmaster.cfg"
   mfsmaster -c "$BASE/mfsmaster.cfg" start
   local i
@@ -59,7 +60,9 @@ drop_caches() {
 signal_metadata() { kill -"$1" "$(pgrep -f "$BASE/mfsmaster.cfg")"; }
 lose_storage() { kill -9 "$(pgrep -f mfschunkserver2.cfg)"; }
 return_storage() { mfschunkserver -c "$BASE/mfschunkserver2.cfg" start; }
-used() { mfsdirinfo -n -s "$1" | awk '{print $1 + 64 * 2^20}'; } # it refuses writes unless a whole chunk is free
+# Add the size of a chunk, because MooseFS refuses writes unless the quota has room for a whole
+# chunk.
+used() { mfsdirinfo -n -s "$1" | awk '{print $1 + 64 * 2^20}'; }
 quota() { if [ "$2" = 0 ]; then mfsdelquota -S "$1"; else mfssetquota -S "$2" "$1"; fi; }
 
 "$@"

@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# NFS-Ganesha on an ext4 of its own. Each host is a virtual machine with the NFS client of Linux: two mounts of one
-# kernel would share their caches. The machines run User-Mode Linux, which needs no support from the processor, and is
-# faster than an emulator. FS is nfs for version 4.2, or nfs3.
+# NFS-Ganesha on its own ext4. Each host is a virtual machine with the NFS client of Linux, because
+# two mounts in one kernel would share their caches. The machines run User-Mode Linux, which needs
+# no support from the processor, and is faster than an emulator. FS is nfs for version 4.2, or nfs3.
 # doc.go says what each function does and where it runs.
 set -euo pipefail
-kernel=/usr/lib/uml # from contrib/install-clusterfs-deps.sh
+kernel=/usr/lib/uml # contrib/install-clusterfs-deps.sh installs it
 modules="sunrpc grace lockd netfs fscache nfs nfs_acl nfsv3 dns_resolver nfsv4"
 export=$BASE/disk/export
 
@@ -39,7 +39,7 @@ boot() {
   return_storage
 }
 
-# make_images makes what all machines share: a disk with the programs, and the first file system.
+# make_images makes what all virtual machines share: a disk with ostor's programs, and the initrd.
 make_images() {
   local root=$BASE/root module
   mkdir -p "$BASE/programs" "$root"/{bin,dev,etc,modules,proc,run,sys,tmp}
@@ -94,13 +94,14 @@ mount_host() {
 lose_storage() { kill -9 "$(cat "$BASE/ganesha.pid")"; }
 return_storage() { ganesha.nfsd -f "$BASE/ganesha.conf" -L "$BASE/ganesha.log" -p "$BASE/ganesha.pid"; }
 
-# The server has no quotas. Instead a file beside the export takes the space that the limit does not allow.
+# The NFS server has no quotas. Instead, quota creates a ballast file beside the export, which fills
+# all space beyond the limit.
 used() { df -B1 --output=used "$export" | tail -n 1 | tr -d ' '; }
 quota() {
   rm -f "$BASE/disk/ballast"
   [ "$2" != 0 ] || return 0
   local room=$(($2 - $(used)))
-  fallocate -l 8G "$BASE/disk/ballast" || true # it takes all that is free
+  fallocate -l 8G "$BASE/disk/ballast" || true # This fails after it has taken all free space.
   ((room <= 0)) || truncate -s "-$room" "$BASE/disk/ballast"
 }
 

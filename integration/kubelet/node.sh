@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
-# node.sh COMMAND... runs a command as root beside a new Kubernetes of one node, and then ends both.
-# They share namespaces that have no route out. `make kubelet` installs the programs, and sets
-# OSTOR_KUBELET to the directory with the unpacked Debian packages. The others must be in PATH.
+# node.sh COMMAND... starts a new Kubernetes with one node, runs a command as root beside it, and
+# then removes the node. Both share namespaces without a route to the outside. `make kubelet`
+# installs the programs, and sets OSTOR_KUBELET to the directory with the unpacked Debian packages.
+# The programs of Kubernetes and helm must be in PATH.
 #
 # The command finds:
 #   - kubectl and helm with all rights, and the names of services in DNS;
@@ -20,10 +21,12 @@ outside() {
   setpriv --pdeathsig KILL unshare --net --mount --pid --uts --ipc --kill-child "$0" --enter "$@"
 }
 
-# list_cgroups prints the mount point of each hierarchy, and the node's directory in it.
+# list_cgroups prints the mount point of each cgroup hierarchy, and the node's directory in it.
 list_cgroups() {
   local name path top=/sys/fs/cgroup
-  if [ -e $top/cgroup.controllers ]; then # version 2, where a group with processes has no children
+  # In cgroups version 2, a group with processes cannot have children, so the node's group goes to
+  # the top.
+  if [ -e $top/cgroup.controllers ]; then
     echo "$top $top/${state##*/}"
     return
   fi
@@ -39,7 +42,7 @@ enter_cgroups() {
     mkdir "$dir"
     case ${top##*/} in
     cpuset) for file in cpuset.{cpus,mems}; do cat "$dir/../$file" >"$dir/$file"; done ;;
-    cpu | cpu,*) echo 4096 >"$dir/cpu.shares" ;; # by default, all pods together weigh as one thread
+    cpu | cpu,*) echo 4096 >"$dir/cpu.shares" ;; # By default, all pods together would weigh as much as one thread.
     esac
     echo $$ >"$dir/cgroup.procs"
   done <"$state/cgroups"
@@ -66,7 +69,8 @@ await() {
   done
 }
 
-# inside is process 1. The processes and mounts of the node end with it.
+# inside runs as process 1 of the new namespaces. When it exits, the node's processes and mounts go
+# away.
 inside() {
   export PATH=$state/bin:$PATH:$debs/usr/bin:$debs/usr/sbin SSL_CERT_FILE=$state/cert.pem
   export KUBECONFIG=$state/kubeconfig KUBECACHEDIR=$state/cache HELM_CACHE_HOME=$state/cache
@@ -89,7 +93,8 @@ mount_files() {
   local name top dir
   mount -t tmpfs tmpfs /run
   mount -t proc proc /proc
-  # The kubelet writes to settings of the whole machine. It gets plain files for them.
+  # The kubelet writes to kernel settings of the whole machine. Cover these settings with plain
+  # files, so that its writes have no effect.
   mount --bind /proc/sys /proc/sys
   mount --bind /proc/sys/net /proc/sys/net
   mount -o remount,bind,ro /proc/sys
@@ -97,13 +102,14 @@ mount_files() {
     echo 0 >"/run/${name##*/}"
     mount --bind "/run/${name##*/}" "/proc/sys/$name"
   done
-  # It sees only the node's control groups.
+  # Let the kubelet see only the node's control groups.
   while read -r top dir; do mount --mkdir --bind "$dir" "/run$top"; done <cgroups
   umount --lazy /sys
   mount -t sysfs -o ro sysfs /sys
   [ -e /run/sys/fs/cgroup/cgroup.controllers ] || mount -t tmpfs tmpfs /sys/fs/cgroup
   while read -r top _; do mount --mkdir --move "/run$top" "$top"; done <cgroups
-  # All that is no pod gets one group. Otherwise each of its threads would weigh as much as all pods.
+  # Put all processes outside of pods into one group. Otherwise each of their threads would get as
+  # much CPU time as all pods together.
   for top in /sys/fs/cgroup{,/cpu,/cpu\,cpuacct}; do
     [ -e "$top/cgroup.procs" ] || continue
     mkdir "$top/node"
@@ -180,7 +186,7 @@ start_kubernetes() {
   cat >kubelet.yaml <<END
 apiVersion: kubelet.config.k8s.io/v1beta1
 kind: KubeletConfiguration
-featureGates: {KubeletInUserNamespace: true} # it need not raise its limits
+featureGates: {KubeletInUserNamespace: true} # The kubelet then tolerates that it cannot raise its limits.
 authentication: {anonymous: {enabled: true}, webhook: {enabled: false}}
 authorization: {mode: AlwaysAllow}
 clusterDNS: [$address]
@@ -212,7 +218,8 @@ END
   await kubectl get serviceaccount default
 }
 
-# name_services gives dnsmasq a file for each service.
+# name_services watches the services of Kubernetes, and writes a hosts file for each, so that
+# dnsmasq resolves their names.
 name_services() {
   local ip name
   while sleep 1; do
@@ -232,7 +239,7 @@ metadata: {name: local, annotations: {storageclass.kubernetes.io/is-default-clas
 provisioner: kubernetes.io/no-provisioner
 END
   for name in {local,ostor-cephfs}-{1..16}; do
-    mkdir -p "/var/lib/volumes/$name/lost+found" # as on ext4
+    mkdir -p "/var/lib/volumes/$name/lost+found" # A real volume with ext4 has this directory too.
     cat <<END
 ---
 apiVersion: v1

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# build.sh COMMIT PART prints the directory of a part of a release. It makes the part once, in the
-# cache of the user. The parts are src (the source), bin (the programs) and dist (the deb and the
-# image, by the script of that commit). They get the number that RELEASES gives the commit. The
-# programs of 0.1.0 have no --version.
+# build.sh COMMIT PART prints the directory that has a part of a release. It builds the part only
+# once, and keeps it in the user's cache. The parts are src (the source), bin (the programs) and
+# dist (the deb and the image, built by the script of that commit). They get the version number that
+# RELEASES gives the commit. The programs of 0.1.0 have no --version.
 #
 # PART may also be the absolute path of a Go file. The directory then has that file's program under
 # the name main, built with the packages of the release.
@@ -11,7 +11,8 @@ commit=$1 part=$2
 root=$(cd "$(dirname "$0")/../../.." && pwd)
 version=$(awk -v commit="$commit" '/^[0-9]/ && $2 == commit {print $1}' "$root/RELEASES")
 kept=${XDG_CACHE_HOME:-$HOME/.cache}/ostor/release-$commit
-# With these settings, Go's cache has the dependencies from the build of today's programs.
+# Use the toolchain and flags of today's programs, so that the dependencies are already in Go's
+# cache.
 GOTOOLCHAIN=$(sed -n 's/^toolchain //p' "$root/go.mod")
 GOFLAGS="-buildvcs=false $(sed -n 's/^COMPILE := //p' "$root/Makefile")"
 export GOTOOLCHAIN GOFLAGS CGO_ENABLED=0 GO=${GO:-go}
@@ -19,10 +20,11 @@ export GOTOOLCHAIN GOFLAGS CGO_ENABLED=0 GO=${GO:-go}
 src() { git -C "$root" archive "$commit" | tar -x -C "$1"; }
 bin() {
   once src
-  # Up to 0.3.0 the variable is in internal/command. The linker ignores one that does not exist.
+  # Set the version in two packages, because up to 0.3.0 the variable is in internal/command. The
+  # linker ignores a variable that does not exist.
   local stamp="-X ostor/internal/cli.version=$version -X ostor/internal/command.version=$version"
   local mains=./cmd/... command
-  if [[ $version != 0.[12].0 ]]; then # later releases are one program with links, as they are installed
+  if [[ $version != 0.[12].0 ]]; then # From 0.3.0 on, a release is one program, and links for the other commands.
     mains=./cmd/ostor
     for command in "$kept"/src/cmd/ostor-*; do ln -s ostor "$1/${command##*/}"; done
   fi
@@ -31,7 +33,8 @@ bin() {
 dist() {
   mkdir "$1/src" && src "$1/src" && cd "$1/src"
   "$root/contrib/retry.sh" "$GO" -C internal/tools mod download
-  # Leave out the rpm and the website, and do not compress the tarball well.
+  # To save time, leave out the rpm and the website, and use the fastest compression for the
+  # tarball.
   sed -i -e 's/in deb rpm;/in deb;/' -e '/|| site$/d' -e 's/gzip -9\?n >/gzip -1n >/' contrib/packages/build.sh
   SOURCE_DATE_EPOCH=$(git -C "$root" log -1 --format=%ct "$commit") BIN=bin VERSION=$version \
     contrib/packages/build.sh all "$($GO env GOHOSTARCH)"

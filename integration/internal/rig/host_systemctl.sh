@@ -1,13 +1,15 @@
 #!/bin/bash
-# The part of systemctl that the manual needs, for an isolated host. Like systemd, start gives the
-# directories of a service to its user, takes all rights of root from it, and waits until it is
-# ready if its type is notify. It does not wait for the agent. Nothing starts a service again after its end.
+# This script imitates as much of systemctl as the manual's commands need on an isolated test host.
+# Like systemd, start gives the directories of a service to its user, drops all privileges of root,
+# and waits until a service of type notify is ready. It does not wait for the agent, and never
+# restarts a service that has exited.
 #
 # The programs are in /run/bin, and the units in /run/units. A test that needs the daemons of other
 # packages puts a script for them into /run/system-units.
 #
-# A service gets no session of its own. Linux divides the processors evenly among sessions
-# (sched_autogroup_enabled), so each service would get as much as all tests and mounts together.
+# Services do not run in their own sessions (setsid). Linux divides the processors evenly among
+# sessions (sched_autogroup_enabled), so each service would get as much CPU time as all tests and
+# mounts together.
 set -e
 cd /
 if [ "$2" = --now ]; then
@@ -35,7 +37,7 @@ start=/run/bin/$(sed -n 's|^ExecStart=/usr/local/bin/||p' $unit)
 unset OSTOR_MOUNT
 for f in $(sed -n 's/^EnvironmentFile=-\?//p' $unit); do [ ! -e $f ] || { set -a; . $f; set +a; }; done
 if grep -q ^User=ostor $unit; then
-	user=791 # as in the passwd of the host
+	user=791 # the id of the user ostor in the host's /etc/passwd
 	for d in /var/lib/ostor /run/ostor; do
 		[ $(stat -c %u $d) = $user ] || chown -R $user:$user $d
 	done
