@@ -47,10 +47,13 @@ func New(password string, now time.Time) (a configuration.Authority, private str
 	if err != nil {
 		return a, "", err
 	}
+	// "Sealed" means encrypted with the password.
 	sealed, err := seal(password, private)
 	return configuration.Authority{Certificate: encode("CERTIFICATE", der), SealedKey: sealed}, private, err
 }
 
+// template returns the fields that all certificates have: a random serial number of 127 bits, the
+// subject, and the time of validity.
 func template(now time.Time, name pkix.Name) *x509.Certificate {
 	serial, _ := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127)) // crypto/rand does not fail
 	return &x509.Certificate{SerialNumber: serial, Subject: name, NotBefore: now.Add(-allowedSkew),
@@ -71,9 +74,9 @@ func NewKey() (private string, public []byte, err error) {
 	return private, public, err
 }
 
-// Issue returns a certificate in PEM for the owner of a public key. id is the id of the owner's
-// host, and names are the addresses and host names at which others reach that host. s must include
-// its secrets.
+// Issue returns a certificate in PEM with the role r, for the holder of a public key. id is the id
+// of the holder's host, and names are the addresses and host names at which others reach that host.
+// The configuration s must include its secrets.
 func Issue(s *configuration.State, public []byte, r role.Role, id string, names []string, now time.Time) (
 	string, error) {
 	pair, err := tls.X509KeyPair([]byte(s.Authority.Certificate), []byte(s.Secrets.AuthorityKey))
@@ -111,7 +114,8 @@ func RoleOf(s tls.ConnectionState) (r role.Role, id string) {
 	return role.Of(s.PeerCertificates[0]), s.PeerCertificates[0].Subject.CommonName
 }
 
-// Pool returns the certificates that a cluster trusts.
+// Pool returns the pool of certificates that a cluster trusts. certificate is that of its
+// authority, in PEM.
 func Pool(certificate string) (*x509.CertPool, error) {
 	pool := x509.NewCertPool()
 	if !pool.AppendCertsFromPEM([]byte(certificate)) {
@@ -120,11 +124,13 @@ func Pool(certificate string) (*x509.CertPool, error) {
 	return pool, nil
 }
 
+// encodeKey returns a private key in PEM, as PKCS #8.
 func encodeKey(key crypto.PrivateKey) (string, error) {
 	der, err := x509.MarshalPKCS8PrivateKey(key)
 	return encode("PRIVATE KEY", der), err
 }
 
+// encode returns der as a PEM block whose type is kind.
 func encode(kind string, der []byte) string {
 	return string(pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}))
 }

@@ -12,8 +12,8 @@ import (
 	"ostor/internal/rpc/role"
 )
 
-// TestIssue unseals the key of an authority, issues a certificate with it, and checks for which
-// names the certificate is valid.
+// TestIssue decrypts the key of an authority with its password, issues a certificate with the key,
+// and checks for which names the certificate is valid.
 func TestIssue(t *testing.T) {
 	t.Parallel()
 	now := time.Now()
@@ -53,8 +53,8 @@ func TestIssue(t *testing.T) {
 	}
 }
 
-// TestSealedWithByteOrderMark opens a key that was sealed with the byte order mark of a password
-// file.
+// TestSealedWithByteOrderMark encrypts a key with a password that begins with the byte order mark
+// of a password file. The password without the mark must decrypt the key.
 func TestSealedWithByteOrderMark(t *testing.T) {
 	t.Parallel()
 	sealed, err := seal("\ufeffcorrect horse", "key")
