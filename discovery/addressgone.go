@@ -12,8 +12,9 @@ import (
 // says that the host does not have the IP address at which the cluster knows it.
 const AddressGoneName = "address-gone"
 
-// PublishAddressGone tells the cluster whether a host has lost its address. The file is not synced,
-// because an agent checks its address at each start.
+// PublishAddressGone tells the cluster whether a host has lost its IP address, by creating or
+// removing the file [AddressGoneName]. The file is not synced, because an agent checks its address
+// at each start.
 func PublishAddressGone(fsys fsbackend.FS, h cluster.HostID, gone bool) error {
 	name := heartbeatDir(h) + "/" + AddressGoneName
 	if !gone {

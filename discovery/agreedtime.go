@@ -14,8 +14,8 @@ const (
 	// A living host publishes a heartbeat within heartbeatWait.
 	heartbeatWait = 30 * time.Second
 
-	// The clocks of at most askedClocks hosts are compared. More hosts would cost more reads, and
-	// hardly change the result.
+	// AgreedTime compares the clocks of at most askedClocks hosts. More hosts would cost more
+	// reads, and hardly change the result.
 	askedClocks = 15
 )
 
@@ -26,6 +26,8 @@ func (t *Topology) AgreedTime(ctx context.Context, clock func() time.Time) (time
 	return agreedTime(ctx, t.opts.FS, clock)
 }
 
+// agreedTime implements [Topology.AgreedTime]. It takes heartbeatWait, unless the store has no
+// agents. If it learns the time of no host, it returns the time of clock.
 func agreedTime(ctx context.Context, fsys fsbackend.FS, clock func() time.Time) (time.Time, error) {
 	before, err := Alive(fsys)
 	if err != nil || len(before) == 0 {
@@ -41,13 +43,13 @@ func agreedTime(ctx context.Context, fsys fsbackend.FS, clock func() time.Time) 
 		return time.Time{}, err
 	}
 	var living []Heartbeat // only Host and Seq are set
-	for h, s := range after {
-		if s.Seq > before[h].Seq {
-			living = append(living, Heartbeat{Host: h, Seq: s.Seq})
+	for host, sign := range after {
+		if sign.Seq > before[host].Seq {
+			living = append(living, Heartbeat{Host: host, Seq: sign.Seq})
 		}
 	}
 
-	// Take the times from the heartbeats of a random sample of these hosts.
+	// Take the times from the heartbeats of a random sample of the living hosts.
 	rand.Shuffle(len(living), func(i, j int) { living[i], living[j] = living[j], living[i] })
 	var times []time.Time
 	for _, l := range living[:min(len(living), askedClocks)] {

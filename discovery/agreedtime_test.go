@@ -30,6 +30,7 @@ func TestAgreedTime(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				fsys := memfs.New()
+				// beat publishes a heartbeat of the i-th host, with the time of that host's clock.
 				beat := func(i int, seq uint64) {
 					id := cluster.HostID(i + 1)
 					if err := fsys.MkdirAll(heartbeatDir(id)); err != nil {
@@ -43,11 +44,14 @@ func TestAgreedTime(t *testing.T) {
 				for i := range c.hosts {
 					beat(i, 1)
 				}
+				// The living hosts publish their next heartbeat just before agreedTime stops
+				// waiting.
 				time.AfterFunc(heartbeatWait-time.Millisecond, func() {
 					for i := range len(c.hosts) - c.silent {
 						beat(i, 2)
 					}
 				})
+				// The clock of the caller is a year ahead in all cases.
 				got, err := agreedTime(t.Context(), fsys, func() time.Time { return time.Now().Add(year) })
 				if ahead := time.Until(got).Round(time.Second); err != nil || ahead != c.want {
 					t.Errorf("%v ahead, want %v; %v", ahead, c.want, err)

@@ -34,7 +34,8 @@ const (
 
 const targetFails = "target-"
 
-// TargetFails returns the problem that an event target does not take events.
+// TargetFails returns the GatewayProblem which says that the named event target does not accept
+// events.
 func TargetFails(name string) GatewayProblem { return GatewayProblem(targetFails + name) }
 
 // Target returns the name that was given to [TargetFails], "" for other problems.
@@ -55,6 +56,8 @@ type Alarm struct {
 // Current reports whether the alarm has not expired yet.
 func (a Alarm) Current(now time.Time) bool { return now.Sub(a.Time).Abs() < keptAlarm }
 
+// file returns the path of the alarm's file. The file is empty: its name has the host, the time and
+// the problem.
 func (a Alarm) file() string {
 	return alarmsDir + "/" + numberedName(cluster.ServiceID(a.Host), uint64(a.Time.Unix())) + "." + string(a.Problem)
 }
@@ -87,7 +90,8 @@ func Alarms(fsys fsbackend.FS) (alarms []Alarm, err error) {
 		return nil, fmt.Errorf("discovery: list %s: %w", alarmsDir, err)
 	}
 	for _, name := range names {
-		parts := strings.SplitN(name, ".", 3) // the name of a target can have dots
+		// A name is <host>.<seconds>.<problem>. The problem can have dots, in the name of a target.
+		parts := strings.SplitN(name, ".", 3)
 		if len(parts) < 3 {
 			continue
 		}

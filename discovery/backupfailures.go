@@ -28,7 +28,8 @@ type BackupRunner struct {
 	Store string `json:"store"`
 	// Forget is the command that makes the store forget the repository.
 	Forget string `json:"forget"`
-	// Again is the command that repeats the work. It is "" if the process retries by itself.
+	// Again is the command that repeats the runner's work, such as a backup. It is "" if the
+	// process retries by itself.
 	Again string `json:"again,omitempty"`
 }
 
@@ -36,7 +37,8 @@ const runnerPrefix = "maker."
 
 var runnerKind = control.Kind{Name: "backup-maker", Version: 1}
 
-// Append adds the file (internal/control/FORMAT.md, "backup-maker") to b.
+// Append encodes r as a control file (internal/control/FORMAT.md, "backup-maker"), and appends the
+// bytes to b.
 func (r *BackupRunner) Append(b []byte) []byte { return control.Append(b, runnerKind, r) }
 
 func decodeBackupRunner(b []byte) (*BackupRunner, error) {
@@ -51,7 +53,7 @@ func decodeBackupRunner(b []byte) (*BackupRunner, error) {
 // is set.
 const ServerSchedule = health.ServerSchedule
 
-// The schedules of Kubernetes.
+// The values of BackupRunner.Schedule in Kubernetes.
 const (
 	PodSchedule     = "pod"      // a container that makes a backup in each interval
 	CronJobSchedule = "cronjob/" // a prefix, which the name of the CronJob follows
@@ -109,6 +111,7 @@ const failurePrefix = "failed."
 
 var failureKind = control.Kind{Name: "backup-failure", Version: 1}
 
+// name returns the name of the file that records the failure: failed.<backend>.<task>.
 func (f *BackupFailure) name() string { return failurePrefix + f.Backend + "." + string(f.Task) }
 
 // RecordBackupFailure records that a task has failed. It replaces an earlier failure of the same
@@ -136,6 +139,7 @@ func ReadBackupFailures(fsys fsbackend.FS) (all []BackupFailure, _ error) {
 		return nil, fmt.Errorf("discovery: list %s: %w", BackupsDir, err)
 	}
 	for _, name := range slices.Sorted(slices.Values(names)) {
+		// A name with a third dot is a temporary file of replaceFile.
 		if !strings.HasPrefix(name, failurePrefix) || strings.Count(name, ".") != 2 {
 			continue
 		}
@@ -147,6 +151,7 @@ func ReadBackupFailures(fsys fsbackend.FS) (all []BackupFailure, _ error) {
 		if err != nil && !errors.Is(err, fault.NotFound) && !errors.Is(err, fault.Corrupt) {
 			return nil, fmt.Errorf("discovery: %s/%s: %w", BackupsDir, name, err)
 		}
+		// A record that was copied or renamed does not match its file name, and is skipped.
 		if err == nil && f.name() == name {
 			all = append(all, f)
 		}
@@ -154,7 +159,8 @@ func ReadBackupFailures(fsys fsbackend.FS) (all []BackupFailure, _ error) {
 	return all, nil
 }
 
-// Append adds the file (internal/control/FORMAT.md, "backup-failure") to b.
+// Append encodes f as a control file (internal/control/FORMAT.md, "backup-failure"), and appends
+// the bytes to b.
 func (f BackupFailure) Append(b []byte) []byte { return control.Append(b, failureKind, f) }
 
 func decodeBackupFailure(b []byte) (f BackupFailure, err error) {
@@ -200,11 +206,11 @@ func ForgetRepositories(fsys fsbackend.FS, gone func(Catalog) bool) error {
 	remove := slices.DeleteFunc(slices.Clone(names), func(name string) bool {
 		return !strings.HasPrefix(name, goodBackupPrefix)
 	})
-	var last Backups
+	var newest Backups // the newest good backup in the repositories that remain
 	for _, c := range all {
 		if !gone(c) {
-			if b := c.backups(); b.Last.After(last.Last) {
-				last = b
+			if b := c.backups(); b.Last.After(newest.Last) {
+				newest = b
 			}
 			continue
 		}
@@ -221,8 +227,8 @@ func ForgetRepositories(fsys fsbackend.FS, gone func(Catalog) bool) error {
 			return fmt.Errorf("discovery: forget a repository: %w", withKind(err))
 		}
 	}
-	if last.Last.IsZero() {
+	if newest.Last.IsZero() {
 		return nil
 	}
-	return RecordBackup(fsys, last.Last, last.Every)
+	return RecordBackup(fsys, newest.Last, newest.Every)
 }

@@ -32,7 +32,8 @@ func DamagedBackupFile(repo string) string { return BackupsDir + "/" + damagedBa
 type Backups struct {
 	// Last is the time of the newest good snapshot, in whole seconds. It is zero if there is none.
 	Last time.Time
-	// Every is the interval of the continuous backup that has made that snapshot, or else 0.
+	// Every is the interval of the continuous backup that has made the newest good snapshot. It is
+	// 0 if no continuous backup has made it.
 	Every time.Duration
 	// Damaged has the ids of the repositories in which a verification has found damage, ascending.
 	Damaged []string
@@ -87,9 +88,10 @@ func RecordBackup(fsys fsbackend.FS, at time.Time, every time.Duration) error {
 		err = createBackupRecord(fsys, own)
 	}
 	for _, name := range names {
-		other, _, ok := parseGoodBackup(name)
-		newer := other.After(at) && !other.After(time.Now())
-		if err == nil && ok && name != own && !newer {
+		otherTime, _, isGoodBackup := parseGoodBackup(name)
+		// A newer record stays, unless its time is in the future.
+		stays := otherTime.After(at) && !otherTime.After(time.Now())
+		if err == nil && isGoodBackup && name != own && !stays {
 			err = fsbackend.RemoveIfExists(fsys, BackupsDir+"/"+name)
 		}
 	}
@@ -119,10 +121,12 @@ func RecordBackupDamage(fsys fsbackend.FS, repo string, damaged bool) error {
 //
 // Deprecated: Use [RecordVerificationOf]. A server does not count this record for any repository.
 func RecordVerification(fsys fsbackend.FS, at time.Time) error {
-	return recordVerification(fsys, "", at)
+	const noRepository = ""
+	return recordVerification(fsys, noRepository, at)
 }
 
-// RecordVerificationOf records that a server has verified a sample of the repository with an id.
+// RecordVerificationOf records that a server has verified a sample of a repository at the given
+// time. repo is the id of the repository: 16 hex digits in lower case.
 func RecordVerificationOf(fsys fsbackend.FS, repo string, at time.Time) error {
 	if !isRepositoryID(repo) {
 		return fault.New(fault.Invalid, "discovery: the id of a repository has 16 hex digits, not %q", repo)
@@ -142,8 +146,8 @@ func recordVerification(fsys fsbackend.FS, repo string, at time.Time) error {
 		err = createBackupRecord(fsys, own)
 	}
 	for _, name := range names {
-		other, _, ok := parseVerified(name)
-		inScope := other == repo || other == ""
+		otherRepo, _, ok := parseVerified(name)
+		inScope := otherRepo == repo || otherRepo == ""
 		isReplaced := ok && inScope && name != own
 		if err == nil && isReplaced {
 			err = fsbackend.RemoveIfExists(fsys, BackupsDir+"/"+name)
@@ -173,11 +177,13 @@ func LastVerification(fsys fsbackend.FS, repo string) (last time.Time, _ error) 
 func parseVerified(name string) (repo string, at time.Time, ok bool) {
 	text, ok := strings.CutPrefix(name, verifiedPrefix)
 	text, repo, _ = strings.Cut(text, ".")
-	seconds, err := strconv.ParseUint(text, 10, 36)
+	const timeBits = 36 // keeps the year below 10000, which JSON needs
+	seconds, err := strconv.ParseUint(text, 10, timeBits)
 	validRepo := repo == "" || isRepositoryID(repo)
 	return repo, time.Unix(int64(seconds), 0), ok && err == nil && validRepo
 }
 
+// createBackupRecord durably creates an empty file in BackupsDir. The file may exist already.
 func createBackupRecord(fsys fsbackend.FS, name string) error {
 	if err := makeDir(fsys, BackupsDir); err != nil {
 		return err
@@ -190,6 +196,7 @@ func createBackupRecord(fsys fsbackend.FS, name string) error {
 	return err
 }
 
+// removeBackupRecord durably removes a file from BackupsDir, if the file exists.
 func removeBackupRecord(fsys fsbackend.FS, name string) error {
 	switch err := fsys.Remove(BackupsDir + "/" + name); {
 	case errors.Is(err, fs.ErrNotExist):
@@ -206,6 +213,8 @@ func goodBackupName(at time.Time, every time.Duration) string {
 	return fmt.Sprintf("%s%010d.%010d", goodBackupPrefix, at.Unix(), (every+time.Second-1)/time.Second)
 }
 
+// parseGoodBackup is the inverse of goodBackupName. It accepts only the exact names that
+// goodBackupName returns.
 func parseGoodBackup(name string) (at time.Time, every time.Duration, ok bool) {
 	first, second, _ := strings.Cut(strings.TrimPrefix(name, goodBackupPrefix), ".")
 	// 36 bits keep the year below 10000, which JSON needs. 31 bits keep MaxAge from overflowing.
@@ -216,6 +225,8 @@ func parseGoodBackup(name string) (at time.Time, every time.Duration, ok bool) {
 	return at, every, errTime == nil && errEvery == nil && goodBackupName(at, every) == name
 }
 
+// isRepositoryID reports whether s has the form of a repository's id: 16 hex digits in lower case,
+// like the id of a service.
 func isRepositoryID(s string) bool {
 	id, err := cluster.ParseID(s)
 	return err == nil && cluster.ServiceID(id).String() == s

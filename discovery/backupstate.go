@@ -10,12 +10,14 @@ import (
 
 // BackupState is what the backups of a store have recorded, with the verdict of package health.
 type BackupState struct {
-	// Here, Backups.Verified refers only to the repository of the last backup.
+	// Unlike in the result of ReadBackups, Backups.Verified refers only to the repository of the
+	// last backup.
 	Backups
 
 	// Catalogs has the catalogs of all repositories, the newest first.
 	Catalogs []Catalog
-	// Failing counts the repositories that fail or are overdue. Backups.Overdue is not counted.
+	// Failing is the number of repositories whose backups fail or are overdue. The result of
+	// Backups.Overdue, which is about the whole store, does not add to the number.
 	Failing int
 	// OnlyNames says that there are name backups, but no backup that can restore the store.
 	OnlyNames bool
@@ -28,7 +30,8 @@ type BackupState struct {
 // BackupProblem is something that an operator should do about the backups.
 type BackupProblem struct{ What, Advice string }
 
-// ReadBackupState reads the records in the store. It opens no repository.
+// ReadBackupState reads what the backups have recorded in the store, and lets package health find
+// the problems. It opens no repository.
 func ReadBackupState(fsys fsbackend.FS, now time.Time) (s BackupState, err error) {
 	s.Backups, err = ReadBackups(fsys)
 	if err != nil {
@@ -38,6 +41,7 @@ func ReadBackupState(fsys fsbackend.FS, now time.Time) (s BackupState, err error
 	if err != nil {
 		return s, err
 	}
+	// The first catalog is that of the last backup.
 	if len(s.Catalogs) > 0 {
 		s.Verified, err = LastVerification(fsys, s.Catalogs[0].Repository)
 		if err != nil {
@@ -49,13 +53,14 @@ func ReadBackupState(fsys fsbackend.FS, now time.Time) (s BackupState, err error
 		return s, err
 	}
 	s.Facts = s.facts(failures)
+	// The operator creates this file to declare that name backups are enough.
 	_, err = fsys.Stat(health.CopiedElsewhereFile)
 	s.Facts.CopiedElsewhere = err == nil
 
-	v := s.Facts.Judge(now, health.Environment{})
-	s.Failing = v.Failing
-	s.OnlyNames = v.OnlyNames
-	for _, p := range v.Problems {
+	verdict := s.Facts.Judge(now, health.Environment{})
+	s.Failing = verdict.Failing
+	s.OnlyNames = verdict.OnlyNames
+	for _, p := range verdict.Problems {
 		s.Problems = append(s.Problems, BackupProblem{p.What, p.Advice})
 	}
 	return s, nil
@@ -66,9 +71,10 @@ func (s *BackupState) facts(failures []BackupFailure) health.Backups {
 	facts := health.Backups{Last: s.Last, MaxAge: s.MaxAge()}
 	for i, c := range s.Catalogs {
 		b := c.backups()
+		newerCatalogs := s.Catalogs[:i]
 		facts.Repositories = append(facts.Repositories, health.Repository{ID: c.Repository, Location: c.Location,
 			Runner: (*health.BackupRunner)(c.Maker), Last: b.Last, MaxAge: b.MaxAge(),
-			Superseded: slices.ContainsFunc(s.Catalogs[:i], c.IsSupersededBy)})
+			Superseded: slices.ContainsFunc(newerCatalogs, c.IsSupersededBy)})
 	}
 	for _, f := range failures {
 		facts.Failures = append(facts.Failures, health.BackupFailure{Task: f.Task, Cause: f.Cause, Location: f.Location,

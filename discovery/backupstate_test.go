@@ -35,7 +35,8 @@ func TestOlderRepository(t *testing.T) {
 		fsys := memfs.New()
 		now := time.Now()
 		publish := func(id, location string, at time.Time, runner BackupRunner) {
-			err := PublishCatalog(fsys, 1, Catalog{Repository: id, Location: location, Time: at, Maker: &runner,
+			const host = 1
+			err := PublishCatalog(fsys, host, Catalog{Repository: id, Location: location, Time: at, Maker: &runner,
 				Snapshots: []CatalogSnapshot{{Time: at}}})
 			if err == nil {
 				err = RecordBackup(fsys, at, time.Minute)
@@ -57,6 +58,8 @@ func TestOlderRepository(t *testing.T) {
 		if c.overdue && !strings.Contains(s.Problems[0].What, "/old") {
 			t.Errorf("%s: the problem does not name the old repository: %+v", name, s.Problems)
 		}
+
+		// When the newer repository is forgotten, the old one has the store's last backup.
 		if err := ForgetRepositories(fsys, func(c Catalog) bool { return c.Location == "/new" }); err != nil {
 			t.Fatal(err)
 		}
@@ -67,6 +70,8 @@ func TestOlderRepository(t *testing.T) {
 	}
 }
 
+// TestScheduleMovesToAnotherHost checks for which schedules a newer backup from another host
+// supersedes a repository. That is so only in Kubernetes, where each pod has a new host name.
 func TestScheduleMovesToAnotherHost(t *testing.T) {
 	t.Parallel()
 	for schedule, want := range map[string]bool{PodSchedule: true, CronJobSchedule + "ostor-backup": true,
@@ -94,7 +99,8 @@ func TestCheckAfterForget(t *testing.T) {
 	if s, err := ReadBackupState(fsys, now); err != nil || len(s.Problems) > 0 {
 		t.Errorf("without a catalog: %+v, %v", s.Problems, err)
 	}
-	if err := PublishCatalog(fsys, 1, Catalog{Repository: "00000000000000ab", Location: f.Location, Time: now,
+	const host = 1
+	if err := PublishCatalog(fsys, host, Catalog{Repository: "00000000000000ab", Location: f.Location, Time: now,
 		Snapshots: []CatalogSnapshot{{Time: now}}}); err != nil {
 		t.Fatal(err)
 	}

@@ -22,7 +22,7 @@ import (
 type Catalog struct {
 	Repository string    `json:"repository"` // the id of the repository, as in [Backups].Damaged
 	Location   string    `json:"location"`   // an absolute path, or s3://BUCKET/PREFIX
-	Hostname   string    `json:"hostname"`   // where the backup ran; "" = unknown
+	Hostname   string    `json:"hostname"`   // the host on which the backup ran, or "" if that is not known
 	Time       time.Time `json:"time"`       // when the backup ended
 	Count      int       `json:"count"`      // the number of snapshots in the repository
 	Oldest     time.Time `json:"oldest"`     // the time of the oldest snapshot
@@ -59,6 +59,8 @@ func PublishCatalog(fsys fsbackend.FS, host cluster.HostID, c Catalog) error {
 	if err := makeDir(fsys, BackupsDir); err != nil {
 		return fmt.Errorf("discovery: publish the catalog: %w", err)
 	}
+
+	// Write the file of the runner, and then the catalog.
 	if c.Maker != nil {
 		if err := replaceFile(fsys, BackupsDir, runnerPrefix+c.Repository, host, c.Maker.Append(nil)); err != nil {
 			return err
@@ -67,6 +69,8 @@ func PublishCatalog(fsys fsbackend.FS, host cluster.HostID, c Catalog) error {
 	if err := replaceFile(fsys, BackupsDir, catalogPrefix+c.Repository, host, c.Append(nil)); err != nil {
 		return err
 	}
+
+	// Remove the catalogs and runners of the repositories that were in this location before.
 	all, err := ReadCatalogs(fsys)
 	if err != nil {
 		return err
@@ -110,7 +114,8 @@ func ReadCatalogs(fsys fsbackend.FS) (all []Catalog, _ error) {
 		switch c, err := readCatalog(fsys, name); {
 		case err == nil:
 			if b, err := readFile(fsys, BackupsDir+"/"+runnerPrefix+id); err == nil {
-				// If the runner is unreadable, ostor status only gives less specific advice.
+				// The error is ignored: without the runner, ostor status only gives less specific
+				// advice.
 				c.Maker, _ = decodeBackupRunner(b)
 			}
 			all = append(all, c)
@@ -124,6 +129,8 @@ func ReadCatalogs(fsys fsbackend.FS) (all []Catalog, _ error) {
 	return all, nil
 }
 
+// readCatalog reads a catalog in BackupsDir, and checks that it belongs to the repository in its
+// file name.
 func readCatalog(fsys fsbackend.FS, name string) (Catalog, error) {
 	b, err := readFile(fsys, BackupsDir+"/"+name)
 	if err != nil {
@@ -136,7 +143,8 @@ func readCatalog(fsys fsbackend.FS, name string) (Catalog, error) {
 	return c, err
 }
 
-// Append adds the catalog file (internal/control/FORMAT.md, "catalog") to b.
+// Append encodes c as a control file (internal/control/FORMAT.md, "catalog"), and appends the bytes
+// to b.
 func (c Catalog) Append(b []byte) []byte { return control.Append(b, catalogKind, c) }
 
 func decodeCatalog(b []byte) (c Catalog, err error) {

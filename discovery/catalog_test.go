@@ -33,7 +33,8 @@ func TestCatalogs(t *testing.T) {
 		{"e", "s3://safe", "node2", []string{"e", "c", "b"}},
 	} {
 		c := Catalog{Repository: step.id, Location: step.location, Hostname: step.host, Time: time.Unix(int64(i), 0)}
-		if err := PublishCatalog(fsys, 1, c); err != nil {
+		const writer = 1 // the id of the host that writes the file
+		if err := PublishCatalog(fsys, writer, c); err != nil {
 			t.Fatal(err)
 		}
 		all, err := ReadCatalogs(fsys)

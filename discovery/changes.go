@@ -28,10 +28,11 @@ import (
 const changesDir = "control/changes"
 
 const (
-	// keptChanges is the length of the list. A reader that has missed more changes than that reads
-	// all directories again.
+	// keptChanges is the length of the list of changes. A reader that has missed more changes than
+	// that reads all directories again.
 	keptChanges = 32
-	// An entry is removed after only keptOutdated further changes if a newer entry has the same id.
+	// An entry of the list is outdated if a newer entry has the same id. It is then removed earlier
+	// than others: after keptOutdated further changes.
 	keptOutdated = 12
 
 	// settingsID stands for the settings in the list of changes.
@@ -44,22 +45,25 @@ const (
 // configuration have a new epoch.
 type change struct {
 	id     cluster.ServiceID // the id of a service or a volume, or settingsID or configurationID
-	number uint64
+	number uint64            // the new generation or epoch
 }
 
-// announce adds a change to the list and removes the oldest entries. Call it when the change is
-// durable. Errors are ignored, because the list is a hint.
+// announce adds a change to the list of changes, and removes the oldest entries. Call it when the
+// change is durable. Errors are ignored, because the list is a hint.
 //
-// Two writers may choose the same position. Their names differ, so both entries exist.
+// Two writers may choose the same position in the list. The names of their entries still differ, so
+// both entries exist.
 func announce(fsys fsbackend.FS, c change) {
 	names, err := listOrMake(fsys, changesDir)
 	if err != nil {
 		return
 	}
+
+	// The new entry gets the position after the highest one.
 	var last uint64
 	for _, n := range names {
-		if at, _, ok := parseChange(n); ok {
-			last = max(last, at)
+		if position, _, ok := parseChange(n); ok {
+			last = max(last, position)
 		}
 	}
 	f, err := fsys.Create(changesDir + "/" + fsbackend.GenerationName(last+1) + "." + numberedName(c.id, c.number))
@@ -68,17 +72,18 @@ func announce(fsys fsbackend.FS, c change) {
 	}
 	_ = f.Close()
 
+	// Remove the entries that are far enough behind the new one.
 	for _, n := range names {
-		at, old, ok := parseChange(n)
-		outdated := old.id == c.id && old.number < c.number && at+keptOutdated <= last+1
-		tooOld := at+keptChanges <= last+1
+		position, old, ok := parseChange(n)
+		outdated := old.id == c.id && old.number < c.number && position+keptOutdated <= last+1
+		tooOld := position+keptChanges <= last+1
 		if ok && (outdated || tooOld) {
 			_ = fsys.Remove(changesDir + "/" + n)
 		}
 	}
 }
 
-// parseChange returns the position and the change of an entry's name.
+// parseChange parses the name of an entry in the list of changes: <position>.<id>.<number>.
 func parseChange(name string) (position uint64, c change, ok bool) {
 	digits, rest, _ := strings.Cut(name, ".")
 	position, valid := parseNumber(digits)

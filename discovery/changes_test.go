@@ -43,6 +43,8 @@ type peers struct {
 	all []*peer
 }
 
+// options returns the options for a Topology whose connections to name servers are fakes, which p
+// collects.
 func (p *peers) options(fsys fsbackend.FS, volume cluster.ServiceID) Options {
 	return Options{FS: fsys, Volume: volume,
 		DialName: func(_ context.Context, o Owner, _ cluster.ServiceID) (wire.Caller, error) {
@@ -66,6 +68,7 @@ func (p *peers) open() (n int) {
 	return n
 }
 
+// operations returns how many operations on the mount c has counted.
 func operations(c *fsbackend.Counters) int64 {
 	return c.Lists.Load() + c.Stats.Load() + c.Opens.Load() + c.Reads.Load() + c.Writes.Load()
 }
@@ -91,18 +94,21 @@ func TestPollCost(t *testing.T) {
 		connections                        int
 		pings                              int64
 	}
+	// measure returns the cost in a volume with the given number of services, half of them name
+	// servers.
 	measure := func(services int) (c cost) {
 		synctest.Test(t, func(t *testing.T) {
 			fsys, count := fsbackend.Count(memfs.New())
 			v := mustCreate(t, fsys, services/2, services/2)
 			for _, id := range append(v.Objects(), v.Names...) {
-				start(t, fsys, id, 1, "tcp:"+id.String())
+				start(t, fsys, id, 1, "tcp:"+id.String()) // generation 1 answers at this address
 				if err := PublishServed(fsys, v.ID, id, 1); err != nil {
 					t.Fatal(err)
 				}
 			}
 			var p peers
 			tp := open(t, p.options(fsys, v.ID))
+			// during returns the number of operations on the mount in the next d.
 			during := func(d time.Duration) int64 {
 				before := operations(count)
 				time.Sleep(d)
@@ -110,12 +116,14 @@ func TestPollCost(t *testing.T) {
 				return operations(count) - before
 			}
 			time.Sleep(time.Millisecond) // so that no measurement begins at the very moment of a poll
-			during(5 * time.Second)
+			during(5 * time.Second)      // let the first polls, which read more, pass
 			c.idle = during(time.Second)
 			c.idleMinute = during(time.Minute)
 			if len(p.all) != 0 {
 				t.Errorf("%d connections, although no server was called", len(p.all))
 			}
+
+			// Use three servers, and measure again.
 			servers := tp.view.Load().names
 			for _, s := range servers[:3] {
 				askWhere(t, s)
@@ -177,19 +185,23 @@ func TestMoveIsNoticed(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				fsys := memfs.New()
-				v := mustCreate(t, fsys, 1, 1)
+				v := mustCreate(t, fsys, 1, 1) // one name server and one object server
 				id := v.Names[0]
-				start(t, fsys, id, 1, "first")
+				start(t, fsys, id, 1, "first") // generation 1 answers at this address
 				var p peers
 				o := p.options(fsys, v.ID)
 				o.Relaxed = tc.relaxed
 				tp := open(t, o)
 				defer tp.Close()
 				s := tp.view.Load().names[0]
+
+				// Connect to the first owner, just after a poll.
 				time.Sleep(10*time.Second + time.Millisecond)
 				if at := askWhere(t, s); at != "first" {
 					t.Fatalf("got %s", at)
 				}
+
+				// A second owner starts. The first one goes on answering.
 				time.Sleep(time.Second)
 				if err := PublishServed(fsys, v.ID, id, 2); err != nil {
 					t.Fatal(err)
@@ -222,12 +234,14 @@ func TestUnusedConnection(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		fsys := memfs.New()
-		v := mustCreate(t, fsys, 1, 1)
-		start(t, fsys, v.Names[0], 1, "a")
+		v := mustCreate(t, fsys, 1, 1)     // one name server and one object server
+		start(t, fsys, v.Names[0], 1, "a") // generation 1 answers at this address
 		var p peers
 		tp := open(t, p.options(fsys, v.ID))
 		defer tp.Close()
 		s := tp.view.Load().names[0]
+
+		// Calls at intervals just below idleLimit keep the connection open.
 		for range 5 {
 			askWhere(t, s)
 			time.Sleep(idleLimit * time.Second * 9 / 10)
@@ -235,11 +249,15 @@ func TestUnusedConnection(t *testing.T) {
 		if len(p.all) != 1 || p.open() != 1 {
 			t.Errorf("%d connections were made, %d are open, want the first one only", len(p.all), p.open())
 		}
+
+		// A little later, idleLimit has passed since the last call.
 		time.Sleep(idleLimit * time.Second / 5)
 		synctest.Wait()
 		if p.open() != 0 || len(tp.followed) != 0 {
 			t.Errorf("%d connections are open, and %d servers are polled", p.open(), len(tp.followed))
 		}
+
+		// The next call connects again, and the polls follow the service to its next owner.
 		askWhere(t, s)
 		start(t, fsys, v.Names[0], 2, "b")
 		time.Sleep(time.Second + time.Millisecond)
@@ -261,9 +279,10 @@ func TestPings(t *testing.T) {
 		tp := open(t, p.options(fsys, v.ID))
 		defer tp.Close()
 		for i, id := range v.Names {
-			start(t, fsys, id, 1, "tcp:"+id.String())
+			start(t, fsys, id, 1, "tcp:"+id.String()) // generation 1 answers at this address
 			askWhere(t, tp.view.Load().names[i])
 		}
+		// after sleeps for d, and returns the number of pings since its last call.
 		after := func(d time.Duration) (pings int64) {
 			time.Sleep(d + time.Millisecond)
 			synctest.Wait()
@@ -293,6 +312,8 @@ func TestChanges(t *testing.T) {
 	if list, missed, err := r.next(); len(list) != 0 || missed || err != nil {
 		t.Fatalf("no list: got %v, %t, %v", list, missed, err)
 	}
+
+	// The name of an entry is pinned, because other releases read it.
 	announce(fsys, change{ns0, 7})
 	if names, err := fsys.List(changesDir); !slices.Equal(names, []string{"0000000001.0800000000000000.0000000007"}) {
 		t.Errorf("the name of an entry has changed: %q, %v", names, err)
@@ -300,6 +321,8 @@ func TestChanges(t *testing.T) {
 	if list, missed, err := r.next(); !slices.Equal(list, []change{{ns0, 7}}) || missed || err != nil {
 		t.Errorf("got %v, %t, %v", list, missed, err)
 	}
+
+	// In each round, several writers announce a change at once, and the reader must get them all.
 	const writers, rounds = 8, 50
 	for round := range uint64(rounds) {
 		var wg sync.WaitGroup

@@ -65,7 +65,8 @@ func RecordAttributes(fsys fsbackend.FS, id cluster.ServiceID, host cluster.Host
 	return replaceFile(fsys, ServiceDir(id), attributesName, host, []byte(text+"\n"))
 }
 
-// Class returns the object servers of a storage class, nil if the volume does not have it.
+// Class returns the object servers of a storage class, or nil if the volume does not have that
+// class.
 func (v *Volume) Class(class uint8) []cluster.ServiceID {
 	for _, c := range v.Classes {
 		if c.Class == class {
@@ -75,8 +76,8 @@ func (v *Volume) Class(class uint8) []cluster.ServiceID {
 	return nil
 }
 
-// ClassOf returns the storage class of an object server, and the servers of the class that are not
-// leaving.
+// ClassOf returns the storage class of an object server, and those servers of the class that are
+// not being removed from the volume.
 func (v *Volume) ClassOf(id cluster.ServiceID) (class uint8, stay []cluster.ServiceID, found bool) {
 	for _, c := range v.Classes {
 		if slices.Contains(c.Servers, id) {

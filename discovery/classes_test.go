@@ -10,14 +10,15 @@ import (
 	"ostor/internal/fault"
 )
 
-// added0 is the first object server that is added to volume 1 after its creation.
+// added0 is the id of the first object server that is added to volume 1 after its creation: see
+// firstAdded.
 const added0 = os0 + 1<<32
 
 // TestAddClass adds storage classes to a volume, and places objects in them.
 func TestAddClass(t *testing.T) {
 	t.Parallel()
 	fsys := memfs.New()
-	v := mustCreate(t, fsys, 1, 2)
+	v := mustCreate(t, fsys, 1, 2) // one name server and two object servers
 	var dirs []string
 	cheap := Attributes{Text: "replicas=2", Set: func(dir string) error {
 		if files, err := fsys.List(dir); err != nil || len(files) > 0 {
@@ -26,8 +27,11 @@ func TestAddClass(t *testing.T) {
 		dirs = append(dirs, dir)
 		return nil
 	}}
+
+	// Add two classes. Their servers get the next free ids, and the attributes.
+	const serversPerClass = 2
 	for _, class := range []uint8{3, 1} {
-		if _, err := AddClass(fsys, v.ID, class, 2, cheap); err != nil {
+		if _, err := AddClass(fsys, v.ID, class, serversPerClass, cheap); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -45,6 +49,8 @@ func TestAddClass(t *testing.T) {
 			t.Errorf("attributes of %s: %q, %v; want %q", id, got, err, want)
 		}
 	}
+
+	// Class 1 exists already, class 0 is the standard class, and class 4 is too high.
 	if _, err := AddClass(fsys, v.ID, 1, 1, cheap); !errors.Is(err, fault.Exists) || len(dirs) != 4 {
 		t.Errorf("a class that exists: %v, %d directories", err, len(dirs))
 	}
@@ -53,6 +59,8 @@ func TestAddClass(t *testing.T) {
 			t.Errorf("class %d: %v", class, err)
 		}
 	}
+
+	// A gateway places each object on a server of its class. Class 2 does not exist.
 	tp, err := New((&network{}).options(fsys))
 	if err != nil {
 		t.Fatal(err)
@@ -81,12 +89,18 @@ func TestAddClass(t *testing.T) {
 func TestAddClassFails(t *testing.T) {
 	t.Parallel()
 	fsys := memfs.New()
-	v := mustCreate(t, fsys, 1, 1)
+	v := mustCreate(t, fsys, 1, 1) // one name server and one object server
 	before, err := Services(fsys)
 	if err != nil {
 		t.Fatal(err)
 	}
-	n := 0
+
+	// Setting the attributes fails once, at the directory of the third server.
+	const (
+		class   = 1
+		servers = 3
+	)
+	calls := 0
 	refused := errors.New("refused")
 	a := Attributes{Text: "replicas=2", Set: func(string) error {
 		for _, id := range []cluster.ServiceID{added0, added0 + 1, added0 + 2} {
@@ -94,20 +108,22 @@ func TestAddClassFails(t *testing.T) {
 				t.Errorf("service %s belongs to volume %s before all have their attributes: %v", id, of, err)
 			}
 		}
-		n++
-		if n == 3 {
+		calls++
+		if calls == servers {
 			return refused
 		}
 		return nil
 	}}
-	if _, err := AddClass(fsys, v.ID, 1, 3, a); !errors.Is(err, refused) {
+	if _, err := AddClass(fsys, v.ID, class, servers, a); !errors.Is(err, refused) {
 		t.Fatal(err)
 	}
 	if after, err := Services(fsys); err != nil || !slices.Equal(after, before) {
 		t.Errorf("services %v, %v; want %v", after, err, before)
 	}
-	v, err = AddClass(fsys, v.ID, 1, 3, a)
-	if err != nil || v.Class(1)[0] != added0 {
+
+	// The next attempt succeeds, and gets the same ids.
+	v, err = AddClass(fsys, v.ID, class, servers, a)
+	if err != nil || v.Class(class)[0] != added0 {
 		t.Errorf("the next attempt: %v, %v", v.Classes, err)
 	}
 }
@@ -117,8 +133,9 @@ func TestAddClassFails(t *testing.T) {
 func TestAddClassTogether(t *testing.T) {
 	t.Parallel()
 	fsys := memfs.New()
-	v := mustCreate(t, fsys, 1, 1)
-	given := map[string]string{}
+	v := mustCreate(t, fsys, 1, 1) // one name server and one object server
+	given := map[string]string{}   // the attributes that each directory has got
+	// set returns attributes with a text. They call then after each directory that gets them.
 	set := func(text string, then func()) Attributes {
 		return Attributes{Text: text, Set: func(dir string) error {
 			if given[dir] != "" {
@@ -129,13 +146,16 @@ func TestAddClassTogether(t *testing.T) {
 			return nil
 		}}
 	}
+
+	// Class 2 is added in the middle of the addition of class 1, after its first directory.
+	const serversPerClass = 2
 	once := false
-	_, err := AddClass(fsys, v.ID, 1, 2, set("replicas=2", func() {
+	_, err := AddClass(fsys, v.ID, 1, serversPerClass, set("replicas=2", func() {
 		if once {
 			return
 		}
 		once = true
-		if _, err := AddClass(fsys, v.ID, 2, 2, set("replicas=3", func() {})); err != nil {
+		if _, err := AddClass(fsys, v.ID, 2, serversPerClass, set("replicas=3", func() {})); err != nil {
 			t.Error(err)
 		}
 	}))
@@ -160,7 +180,8 @@ func TestAddClassTogether(t *testing.T) {
 func TestAddClassKeepsForeignService(t *testing.T) {
 	t.Parallel()
 	fsys := memfs.New()
-	v := mustCreate(t, fsys, 1, 1)
+	v := mustCreate(t, fsys, 1, 1) // one name server and one object server
+	// The older ostor creates the second service while AddClass sets that directory's attributes.
 	foreign := ServiceDir(added0+1) + "/" + volumeName
 	a := Attributes{Text: "replicas=2", Set: func(dir string) error {
 		if dir != ServiceDir(added0+1) {
@@ -168,7 +189,11 @@ func TestAddClassKeepsForeignService(t *testing.T) {
 		}
 		return createFile(fsys, foreign, []byte(v.ID.String()+"\n"))
 	}}
-	if _, err := AddClass(fsys, v.ID, 1, 2, a); err == nil {
+	const (
+		class   = 1
+		servers = 2
+	)
+	if _, err := AddClass(fsys, v.ID, class, servers, a); err == nil {
 		t.Error("two programs have made the same service")
 	}
 	if of, err := VolumeOf(fsys, added0+1); err != nil || of != v.ID {

@@ -18,27 +18,28 @@ const configurationDir = "control/configuration"
 
 const keptConfigurations = 3 // how many epochs of the configuration are kept
 
-// PublishConfiguration writes the configuration to a storage, without its secrets. It returns the
-// newest configuration on the storage, which is later than s if the caller is behind. It returns
-// fault.Exists when the storage belongs to another cluster.
+// PublishConfiguration writes the configuration s, without its secrets, to the mount fsys. It
+// returns the newest configuration on the mount, which is later than s if the caller is behind. It
+// returns fault.Exists when the mount belongs to another cluster.
 func PublishConfiguration(fsys fsbackend.FS, s *configuration.State) (newest *configuration.State, err error) {
-	there, err := LoadConfiguration(fsys)
+	stored, err := LoadConfiguration(fsys)
 	switch {
 	case errors.Is(err, fault.NotFound), errors.Is(err, fault.Corrupt):
 		// There is no configuration yet, or its writer was interrupted.
 	case err != nil:
 		return nil, err
-	case there.Authority.Certificate != s.Authority.Certificate:
+	case stored.Authority.Certificate != s.Authority.Certificate:
 		return nil, fault.New(fault.Exists, "the storage belongs to another cluster, with the replicas %v: "+
-			"remove %s to take it away from that cluster", there.Replicas, configurationDir)
-	case there.Epoch >= s.Epoch:
-		return there, nil
+			"remove %s to take it away from that cluster", stored.Replicas, configurationDir)
+	case stored.Epoch >= s.Epoch:
+		return stored, nil
 	}
 	if err := makeDir(fsys, configurationDir); err != nil {
 		return nil, fmt.Errorf("discovery: configuration: %w", err)
 	}
 	name := configurationDir + "/" + epochName(s.Epoch)
-	// If this epoch has a file already, that file is damaged.
+	// If this epoch has a file already, that file is damaged, or LoadConfiguration would have
+	// returned it.
 	if err := fsbackend.RemoveIfExists(fsys, name); err != nil {
 		return nil, fmt.Errorf("discovery: configuration: %w", err)
 	}
@@ -68,7 +69,8 @@ func RemoveConfiguration(fsys fsbackend.FS) error {
 	return fsys.SyncDir(configurationDir)
 }
 
-// removeOldConfigurations removes old epochs, so that keptConfigurations remain up to newest.
+// removeOldConfigurations removes the files of old epochs. It keeps keptConfigurations of them,
+// counting back from the epoch newest, and all later ones.
 func removeOldConfigurations(fsys fsbackend.FS, newest cluster.Epoch) error {
 	epochs, err := configurationEpochs(fsys)
 	if err != nil {
@@ -126,12 +128,14 @@ func readConfiguration(fsys fsbackend.FS, epoch uint64) (*configuration.State, e
 	return s, nil
 }
 
+// configurationEpochs returns the epochs that have a file in configurationDir, in ascending order.
 func configurationEpochs(fsys fsbackend.FS) ([]uint64, error) {
 	names, err := fsbackend.ListIfExists(fsys, configurationDir)
 	if err != nil {
 		return nil, fmt.Errorf("discovery: configuration: %w", err)
 	}
-	all, _ := numbers(names, "")
+	const noSuffix = ""
+	all, _ := numbers(names, noSuffix)
 	slices.Sort(all)
 	return all, nil
 }

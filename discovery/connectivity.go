@@ -40,6 +40,7 @@ func (c Connectivity) String() string {
 	case CutOff:
 		return "cut_off"
 	}
+	// Any other value is Connected.
 	return "connected"
 }
 
@@ -53,8 +54,8 @@ type ConnectivityOptions struct {
 	// Dial connects to a name server or object server. The server should answer wire.OpMount with a
 	// MountProbe. If no TCP connection could be made, the error must wrap the *net.OpError.
 	Dial func(ctx context.Context, o Owner) (PeerConn, error)
-	// NoRoute reports that this host has no route to an address of an owner file, or that the
-	// interface of the route has no link.
+	// NoRoute reports whether this host has no route to the address of a server, or the network
+	// interface of that route is down. The address has the form of Owner.Addresses.
 	NoRoute func(address string) bool
 }
 
@@ -76,13 +77,13 @@ func (t *Topology) MonitorConnectivity(opts ConnectivityOptions) {
 
 // connectivityState holds the current Connectivity of a Topology, and the monitor that sets it.
 type connectivityState struct {
-	now     atomic.Uint32
+	now     atomic.Uint32                       // the current Connectivity
 	monitor atomic.Pointer[connectivityMonitor] // nil before MonitorConnectivity
 }
 
 const (
-	// checkEvery is the length of one round of the monitor. The mount counts as hanging if a read
-	// takes longer.
+	// checkEvery is the length of one round of the connectivity monitor. The mount counts as
+	// hanging if a read takes longer.
 	checkEvery = time.Second
 
 	// dialPeerTimeout is long enough for TCP to resend a lost SYN.
@@ -104,14 +105,15 @@ type connectivityMonitor struct {
 	t       *Topology
 	opts    ConnectivityOptions
 	peers   peerList
-	session sharedProbe // asks the metadata server of CephFS
+	session sharedProbe // sends the pings of hasSession to the metadata server of CephFS
 
-	pollFails, callsFail atomic.Bool
-	wake                 chan struct{} // capacity 1
+	pollFails atomic.Bool   // the Topology's poll of the mount hangs or fails
+	callsFail atomic.Bool   // a server does not answer
+	wake      chan struct{} // wakes the goroutine of run; capacity 1
 
 	// Only the goroutine of run uses the following fields.
 	suspected  Connectivity // what the latest finding says
-	rounds     int          // how many findings in a row have said the same
+	rounds     int          // how many findings in a row have said the suspected connectivity
 	stalled    time.Time    // when the connectivity was last found to be Stalled
 	heartbeats map[cluster.HostID]lastHeartbeat
 }
@@ -133,6 +135,8 @@ type finding struct {
 	reason string
 }
 
+// These are the findings with which a round of the connectivity monitor can end. The number is
+// finding.rounds.
 var (
 	allWell           = finding{Connected, 1, ""}
 	hangsEverywhere   = finding{Stalled, 2, "the mount hangs, and no other host does better"}
@@ -145,10 +149,11 @@ var (
 	noneReached       = finding{CutOff, 2, "no other host can be reached"}
 )
 
-// note sets trouble, which is pollFails or callsFail. If there is trouble, it wakes the monitor.
-func (m *connectivityMonitor) note(trouble *atomic.Bool, has bool) {
-	trouble.Store(has)
-	if has {
+// note stores whether there is trouble in flag, which is &m.pollFails or &m.callsFail. If there is
+// trouble, it wakes the monitor.
+func (m *connectivityMonitor) note(flag *atomic.Bool, hasTrouble bool) {
+	flag.Store(hasTrouble)
+	if hasTrouble {
 		pause.Wake(m.wake)
 	}
 }
@@ -168,6 +173,7 @@ func (m *connectivityMonitor) run() {
 				return
 			}
 		}
+		// The next trouble is judged from the beginning.
 		m.rounds = 0
 		m.heartbeats = nil
 	}
@@ -180,33 +186,35 @@ type mountReading struct {
 	report Unreachable // the report of this host's agent; empty if there is none
 }
 
-// check reads the mount once, and updates the connectivity. If the mount answers in time, that is
-// one round. While the read hangs, each checkEvery is another round with its own finding.
+// check reads the mount once, and updates the connectivity. If the mount answers in time, check is
+// one round of the monitor. While the read hangs, each period of checkEvery is another round with
+// its own finding.
 func (m *connectivityMonitor) check(ctx context.Context) {
-	seen := make(chan mountReading, 1)
-	m.t.work.Go(func() { seen <- m.readMount() })
+	answer := make(chan mountReading, 1)
+	m.t.work.Go(func() { answer <- m.readMount() })
 	rounds := time.NewTicker(checkEvery)
 	defer rounds.Stop()
-	holdsCalls := false
+	holdsCalls := false // the calls at all gates were marked as held, because the mount hung
 	for {
 		select {
-		case s := <-seen:
+		case reading := <-answer:
 			if holdsCalls {
 				m.t.releaseTransfers()
 			}
-			if s.err != nil {
+			if reading.err != nil {
 				m.adopt(mountFails)
 			} else {
-				m.adopt(m.judgeNetwork(ctx, s))
+				m.adopt(m.judgeNetwork(ctx, reading))
 			}
 			return
 		case <-rounds.C:
-			if len(seen) > 0 { // the mount has answered during the last round
+			if len(answer) > 0 { // the mount has answered during the last round
 				continue
 			}
 			m.t.holdCalls()
 			holdsCalls = true
-			if f := m.judgeHang(ctx); len(seen) == 0 {
+			// The finding is out of date if the mount answers while the peers are pinged.
+			if f := m.judgeHang(ctx); len(answer) == 0 {
 				m.adopt(f)
 			}
 		case <-ctx.Done():
@@ -226,6 +234,7 @@ func (m *connectivityMonitor) readMount() (s mountReading) {
 	if s.err != nil {
 		return s
 	}
+	// own.Unreachable is the number of the agent's newest report of unreachable hosts, or 0.
 	if own := s.signs[m.opts.Host]; own.Unreachable != 0 {
 		// The agent may be replacing its report at this moment, so an unreadable report is ignored.
 		if u, err := ReadUnreachable(fsys, m.opts.Host, own.Unreachable); err == nil && u.Current(own.Seq) {
@@ -235,17 +244,21 @@ func (m *connectivityMonitor) readMount() (s mountReading) {
 	return s
 }
 
-// judgeHang finds out whether the mount hangs only here.
+// judgeHang is called while the mount hangs. It asks the peers and the metadata server of CephFS,
+// to find out whether the mount hangs only on this host.
 func (m *connectivityMonitor) judgeHang(ctx context.Context) finding {
 	var hasSession bool
 	var asking sync.WaitGroup
 	asking.Go(func() { hasSession = m.hasSession(ctx) })
-	pings := m.pingPeers(ctx, true)
+	const askMount = true
+	pings := m.pingPeers(ctx, askMount)
 	asking.Wait()
 	switch {
 	case pings.noRoute:
 		return noRoute
-	case pings.best == unreached && pings.hosts > 1: // a single silent host may be the one that is lost
+	case pings.best == unreached && pings.hosts > 1:
+		// No other host answers. One silent host would not be enough: that host may be the lost
+		// one.
 		return hangsWithoutPeers
 	case hasSession:
 		// CephFS answers, so the mount only waits for a lost client. Such a client may block a call
@@ -264,6 +277,7 @@ func (m *connectivityMonitor) judgeHang(ctx context.Context) finding {
 		// waiting for that host.
 		return hangsEverywhere
 	}
+	// The only other host is silent, and even reads of the mount hang here.
 	return hangsWithoutPeers
 }
 
@@ -282,11 +296,13 @@ func (m *connectivityMonitor) hasSession(ctx context.Context) bool {
 // judgeNetwork finds out whether this host has lost the network while its mount works. If the other
 // hosts have died instead, this host is not cut off, because their services will move here.
 func (m *connectivityMonitor) judgeNetwork(ctx context.Context, s mountReading) finding {
-	pings := m.pingPeers(ctx, false)
+	const askMount = false
+	pings := m.pingPeers(ctx, askMount)
 	agentIsCutOff := s.report.CutOff || s.report.NoLink
 	if len(pings.lost) > 0 && agentIsCutOff {
 		return agentGaveUp
 	}
+	// The network works if any host has answered. Without other hosts it is not needed.
 	if pings.hosts == 0 || len(pings.lost) < pings.hosts {
 		m.heartbeats = nil
 		return allWell
@@ -294,8 +310,8 @@ func (m *connectivityMonitor) judgeNetwork(ctx context.Context, s mountReading) 
 	if pings.noRoute {
 		return noRoute
 	}
-	// It takes two living hosts that cannot be reached. With only one, either side may be at fault,
-	// and the agents choose which side gives up.
+	// This host is cut off only if it cannot reach two or more living hosts. With only one, either
+	// side may be at fault, and the agents choose which side gives up.
 	if m.living(pings.lost, s.signs) >= 2 {
 		return noneReached
 	}
@@ -314,6 +330,8 @@ func (m *connectivityMonitor) living(lost []cluster.HostID, signs map[cluster.Ho
 		seq := signs[h].Seq
 		last, known := m.heartbeats[h]
 		if !known {
+			// Nobody knows how old this heartbeat is. So last.at stays zero, and the host counts as
+			// alive only after its next heartbeat.
 			last.seq = seq
 		} else if seq > last.seq {
 			last = lastHeartbeat{seq, time.Now()}
@@ -329,6 +347,7 @@ func (m *connectivityMonitor) living(lost []cluster.HostID, signs map[cluster.Ho
 
 // adopt counts a finding, and changes the connectivity when enough findings in a row agree.
 func (m *connectivityMonitor) adopt(f finding) {
+	// Ignore an inconclusive round, and one that Close has interrupted.
 	if f.rounds == 0 || m.t.ctx.Err() != nil {
 		return
 	}
@@ -373,12 +392,12 @@ const (
 	mountWorks
 )
 
-// pingSummary is what the calls of a round have shown.
+// pingSummary is what the pings of one round of the connectivity monitor have shown.
 type pingSummary struct {
 	hosts   int              // the number of hosts that were pinged
 	lost    []cluster.HostID // the hosts that were not reached
-	best    pingResult
-	noRoute bool // hosts were called, and this host has a route to none of them
+	best    pingResult       // the highest result of any host
+	noRoute bool             // hosts were pinged, and this host has a route to none of them
 }
 
 // pingPeers pings some peers in parallel. With askMount, it also asks them to probe their mounts.
@@ -408,7 +427,8 @@ func (m *connectivityMonitor) pingPeers(ctx context.Context, askMount bool) ping
 	return pings
 }
 
-// ping connects to a peer. With askMount, it also asks the peer to probe its mount.
+// ping connects to the peer o, and returns how much of it works. With askMount, it also asks the
+// peer to probe its mount.
 func (m *connectivityMonitor) ping(ctx context.Context, o Owner, askMount bool) pingResult {
 	dialing, cancel := context.WithTimeout(ctx, dialPeerTimeout)
 	defer cancel()
@@ -417,10 +437,11 @@ func (m *connectivityMonitor) ping(ctx context.Context, o Owner, askMount bool) 
 		return unreached
 	}
 	if err != nil && dialing.Err() != nil {
-		// The peer is frozen. That counts as a stall, because CephFS makes the other hosts wait for
-		// the peer's host.
+		// The peer's host has accepted the connection, but the peer is frozen. That counts as a
+		// stall, because CephFS makes the other hosts wait for the peer's host.
 		return mountStalls
 	}
+	// Any other error, such as a refused connection, still shows that the peer's host is there.
 	if err != nil {
 		return reached
 	}
@@ -434,6 +455,7 @@ func (m *connectivityMonitor) ping(ctx context.Context, o Owner, askMount bool) 
 	if err == nil {
 		return mountWorks
 	}
+	// The peer has run its probe, and answers that its mount fails or is slow.
 	probeFailed := fault.KindOf(err) == fault.Unavailable && !NotExecuted(err)
 	if probeFailed || asking.Err() != nil {
 		return mountStalls

@@ -29,7 +29,7 @@ type peerList struct {
 
 	// Only the poller uses the following fields.
 	owners     map[cluster.ServiceID]Owner // includes the servers on this host
-	updatedFor *view                       // the view that the last update used; nil if another update is due
+	updatedFor *view                       // the view for which update last ran; nil if it must run again
 	incomplete bool                        // the last update could not read an owner
 }
 
@@ -39,8 +39,9 @@ func (p *peerList) changed(id cluster.ServiceID) {
 	p.updatedFor = nil
 }
 
-// sweep is called at each sweep of the poller. It makes the next update retry the owners that were
-// unreadable. If changes were missed, any service may have a new owner, so it forgets all owners.
+// sweep is called when the poller looks for changes that are missing in the list of changes. It
+// makes the next update retry the owners that were unreadable. If changes were missed, any service
+// may have a new owner, so it forgets all owners.
 func (p *peerList) sweep(missed bool) {
 	if missed {
 		p.owners = nil
@@ -50,11 +51,15 @@ func (p *peerList) sweep(missed bool) {
 	}
 }
 
-// update reads owner files until the list has servers on enough hosts, and publishes the list.
+// update reads owner files until the list has servers on enough hosts, and publishes the list. self
+// is the id of this host. update does nothing if it has run for the view v, and nothing has changed
+// since.
 func (p *peerList) update(fsys fsbackend.FS, v *view, self cluster.HostID) {
 	if p.updatedFor == v {
 		return
 	}
+
+	// Keep the known owners of the servers that are still in the volume.
 	owners := map[cluster.ServiceID]Owner{}
 	hosts := map[cluster.HostID]bool{self: true}
 	var unknown []cluster.ServiceID
@@ -69,6 +74,9 @@ func (p *peerList) update(fsys fsbackend.FS, v *view, self cluster.HostID) {
 	p.owners = owners
 	p.updatedFor = v
 	p.incomplete = false
+
+	// Read the owners of the other servers in random order, until there are peerHosts hosts besides
+	// this one.
 	for _, i := range rand.Perm(len(unknown)) {
 		if len(hosts) > peerHosts {
 			break
@@ -83,7 +91,7 @@ func (p *peerList) update(fsys fsbackend.FS, v *view, self cluster.HostID) {
 	p.known.Store(new(slices.Collect(maps.Values(owners))))
 }
 
-// choose returns some servers on other hosts.
+// choose returns random servers on other hosts than self, at most peersPerHost for each host.
 func (p *peerList) choose(self cluster.HostID) (chosen []Owner) {
 	known := p.known.Load()
 	if known == nil {

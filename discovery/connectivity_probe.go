@@ -38,7 +38,7 @@ type MountProbe struct {
 }
 
 // Probe returns fault.Unavailable if the mount fails, is slow, or does not answer before ctx ends.
-// Calls share one goroutine, which ends when the mount answers.
+// Concurrent calls share one goroutine, which ends when the mount answers.
 func (m *MountProbe) Probe(ctx context.Context) error {
 	return m.shared.run(ctx, func() error { return probeMount(m.FS) })
 }

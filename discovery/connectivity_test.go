@@ -25,8 +25,8 @@ import (
 type simHost struct {
 	fsbackend.FS
 	probe MountProbe
-	ops   atomic.Int64
-	delay atomic.Int64 // added to each operation on the mount
+	ops   atomic.Int64 // counts the operations on the mount
+	delay atomic.Int64 // nanoseconds that are added to each operation on the mount
 
 	// Faults of the mount.
 	hangs, writesHang, fails atomic.Bool
@@ -38,11 +38,12 @@ type simHost struct {
 	killed    atomic.Bool // the host's servers have exited
 }
 
-// wait counts an operation on the mount, and applies the current faults to it.
-func (h *simHost) wait(write bool) error {
+// wait counts an operation on the mount, and applies the current faults to it. isWrite says whether
+// the operation changes the mount.
+func (h *simHost) wait(isWrite bool) error {
 	h.ops.Add(1)
 	time.Sleep(time.Duration(h.delay.Load()))
-	for h.hangs.Load() || (write && h.writesHang.Load()) {
+	for h.hangs.Load() || (isWrite && h.writesHang.Load()) {
 		time.Sleep(10 * time.Millisecond)
 	}
 	if h.fails.Load() {
@@ -52,19 +53,22 @@ func (h *simHost) wait(write bool) error {
 }
 
 func (h *simHost) List(dir string) ([]string, error) {
-	if err := h.wait(false); err != nil {
+	const isWrite = false
+	if err := h.wait(isWrite); err != nil {
 		return nil, err
 	}
 	return h.FS.List(dir)
 }
 
 func (h *simHost) Create(name string) (fsbackend.File, error) {
-	if err := h.wait(true); err != nil {
+	const isWrite = true
+	if err := h.wait(isWrite); err != nil {
 		return nil, err
 	}
 	return h.FS.Create(name)
 }
 
+// Call answers a gateway's question whether the host's mount works, as a server of the host would.
 func (h *simHost) Call(ctx context.Context, op uint16, _, _ []byte) ([]byte, error) {
 	if op != wire.OpMount || h.old.Load() {
 		return nil, fault.NotSupported
@@ -77,7 +81,11 @@ func (h *simHost) Close() error { return nil }
 // cephClient is a mount of CephFS. Its metadata server still answers if only the writes hang.
 type cephClient struct{ *simHost }
 
-func (c cephClient) ConfirmSession(string) error { return c.wait(false) }
+// ConfirmSession asks the metadata server, which answers whenever reads do.
+func (c cephClient) ConfirmSession(string) error {
+	const isWrite = false
+	return c.wait(isWrite)
+}
 
 // monitoredWorld is a cluster with a gateway on host 1, and a name server on each host.
 type monitoredWorld struct {
@@ -90,22 +98,26 @@ type monitoredWorld struct {
 	noRoute atomic.Bool
 }
 
+// newMonitoredWorld starts a cluster of simulated hosts. With agents, each host that is not dead
+// publishes heartbeats.
 func newMonitoredWorld(t *testing.T, hosts int, agents bool) *monitoredWorld {
 	return newMonitoredWorldOn(t, hosts, agents, func(h *simHost) fsbackend.FS { return h })
 }
 
-// newMonitoredWorldOn is like newMonitoredWorld. mountOf returns the gateway's mount, given its
-// host. With agents, each host that is not dead publishes heartbeats.
+// newMonitoredWorldOn starts a cluster of simulated hosts, with a monitored gateway on host 1.
+// mountOf returns the gateway's mount, given its host. With agents, each host that is not dead
+// publishes heartbeats.
 func newMonitoredWorldOn(t *testing.T, hosts int, agents bool, mountOf func(*simHost) fsbackend.FS) *monitoredWorld {
 	c := &monitoredWorld{t: t, fs: memfs.New(), hosts: make([]*simHost, hosts+1)}
-	c.volume = mustCreate(t, c.fs, hosts, 1)
+	c.volume = mustCreate(t, c.fs, hosts, 1) // a name server for each host, and one object server
 	ctx, cancel := context.WithCancel(t.Context())
 	var beats sync.WaitGroup
+	const firstGeneration = 1
 	for id := 1; id <= hosts; id++ {
 		h := &simHost{FS: c.fs}
 		h.probe.FS = h
 		c.hosts[id] = h
-		c.move(c.volume.Names[id-1], 1, id)
+		c.move(c.volume.Names[id-1], firstGeneration, id)
 		beats.Go(func() {
 			for seq := uint64(1); agents && ctx.Err() == nil; seq++ {
 				if !h.dead.Load() {
@@ -118,6 +130,8 @@ func newMonitoredWorldOn(t *testing.T, hosts int, agents bool, mountOf func(*sim
 	c.gateway = open(t, Options{FS: mountOf(c.hosts[1]), Volume: c.volume.ID})
 	c.gateway.MonitorConnectivity(ConnectivityOptions{Host: 1, Dial: c.dial,
 		NoRoute: func(string) bool { return c.noRoute.Load() }})
+
+	// At the end of the test, let all goroutines that hang in a mount return.
 	t.Cleanup(func() {
 		c.all(func(h *simHost) {
 			h.hangs.Store(false)
@@ -127,6 +141,9 @@ func newMonitoredWorldOn(t *testing.T, hosts int, agents bool, mountOf func(*sim
 		beats.Wait()
 		time.Sleep(time.Second)
 	})
+
+	// Let the gateway learn its peers. The test then begins between two polls, and between two
+	// heartbeats.
 	time.Sleep(7500 * time.Millisecond)
 	return c
 }
@@ -140,12 +157,15 @@ func (c *monitoredWorld) move(id cluster.ServiceID, g uint64, host int) {
 	}
 }
 
+// all calls f for each host.
 func (c *monitoredWorld) all(f func(*simHost)) {
 	for _, h := range c.hosts[1:] {
 		f(h)
 	}
 }
 
+// dial connects the gateway on host 1 to the host of o, or fails as the faults of the two hosts
+// demand.
 func (c *monitoredWorld) dial(ctx context.Context, o Owner) (PeerConn, error) {
 	c.dials.Add(1)
 	switch h := c.hosts[o.Host]; {
@@ -167,14 +187,16 @@ func (c *monitoredWorld) dial(ctx context.Context, o Owner) (PeerConn, error) {
 // failCall makes a call that fails, which wakes the monitor. Every call fails, because the gateway
 // has no DialName.
 func (c *monitoredWorld) failCall() {
+	// Any name server will do.
 	ctx := WithoutRetries(c.t.Context())
 	if _, err := c.gateway.view.Load().names[0].GetBucket(ctx, "b"); !errors.Is(err, fault.Unavailable) {
 		c.t.Fatalf("got %v", err)
 	}
 }
 
-// becomes checks that the connectivity changes to want before the time within is over, with no
-// other state in between. The connectivity must then remain want for the time stays.
+// becomes waits for the durations within and stays together, and watches the gateway's
+// connectivity. The connectivity must change to want before within is over, with no other state in
+// between, and must then remain want.
 func (c *monitoredWorld) becomes(want Connectivity, within, stays time.Duration) {
 	c.t.Helper()
 	begin := time.Now()
@@ -203,7 +225,7 @@ func TestConnectivity(t *testing.T) {
 		idle     bool // the gateway makes no call
 		fault    func(c *monitoredWorld)
 		want     Connectivity
-		seconds  time.Duration
+		seconds  time.Duration // the monitor must find want within so many seconds
 	}{
 		{name: "own mount hangs", hosts: 3, idle: true, want: CutOff, seconds: 5,
 			fault: func(c *monitoredWorld) { stall(c.hosts[1]) }},
@@ -276,6 +298,8 @@ func TestConnectivity(t *testing.T) {
 					c.failCall()
 				}
 				c.becomes(tc.want, tc.seconds*time.Second, time.Minute)
+
+				// Repair the gateway's mount and network. Dead hosts and servers stay as they are.
 				c.noRoute.Store(false)
 				c.all(func(h *simHost) {
 					for _, b := range []*atomic.Bool{&h.hangs, &h.writesHang, &h.fails, &h.unplugged} {
@@ -336,11 +360,15 @@ func TestConnectivityOnCephFS(t *testing.T) {
 func TestConnectivityAtTheEndOfAStall(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		c := newMonitoredWorld(t, 3, true)
+		c := newMonitoredWorld(t, 3, true) // three hosts with agents
 		c.all(func(h *simHost) { h.hangs.Store(true) })
 		c.becomes(Stalled, 5*time.Second, 30*time.Second)
+
+		// The mount of host 2 recovers. The gateway stays Stalled for almost afterStall, and is
+		// then cut off within 4 s.
 		c.hosts[2].hangs.Store(false)
-		c.becomes(Stalled, 0, 13*time.Second)
+		const atOnce = 0
+		c.becomes(Stalled, atOnce, 13*time.Second)
 		c.becomes(CutOff, 4*time.Second, 10*time.Second)
 	})
 }
@@ -351,15 +379,20 @@ func TestConnectivityAtTheEndOfAStall(t *testing.T) {
 func TestConnectivityFollowsTheAgent(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		c := newMonitoredWorld(t, 2, true)
+		c := newMonitoredWorld(t, 2, true) // two hosts with agents
 		c.hosts[1].unplugged.Store(true)
 		c.failCall()
-		c.becomes(Connected, 0, 30*time.Second)
+		const atOnce = 0
+		c.becomes(Connected, atOnce, 30*time.Second)
+
+		// The agent of the gateway's host reports that it is cut off.
 		u := Unreachable{Host: 1, Seq: 7, Hosts: []cluster.HostID{2}, CutOff: true}
 		if err := PublishUnreachable(c.fs, u); err != nil {
 			t.Fatal(err)
 		}
 		c.becomes(CutOff, 4*time.Second, 30*time.Second)
+
+		// The link is repaired, but the report is still there.
 		c.hosts[1].unplugged.Store(false)
 		c.becomes(Connected, 3*time.Second, 10*time.Second)
 	})
@@ -370,13 +403,15 @@ func TestConnectivityFollowsTheAgent(t *testing.T) {
 func TestConnectivityWithShortHangs(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		c := newMonitoredWorld(t, 3, true)
+		c := newMonitoredWorld(t, 3, true) // three hosts with agents
 		c.failCall()
+		// Each hang is just too short for the three rounds that would cut the gateway off.
+		const atOnce = 0
 		for range 20 {
 			c.hosts[1].hangs.Store(true)
-			c.becomes(Connected, 0, 2500*time.Millisecond)
+			c.becomes(Connected, atOnce, 2500*time.Millisecond)
 			c.hosts[1].hangs.Store(false)
-			c.becomes(Connected, 0, 50*time.Millisecond)
+			c.becomes(Connected, atOnce, 50*time.Millisecond)
 		}
 	})
 }
@@ -386,7 +421,7 @@ func TestConnectivityWithShortHangs(t *testing.T) {
 func TestConnectivityOnASlowMount(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		c := newMonitoredWorld(t, 4, true)
+		c := newMonitoredWorld(t, 4, true) // four hosts with agents
 		c.all(func(h *simHost) { h.delay.Store(int64(1500 * time.Millisecond)) })
 		ctx, cancel := context.WithCancel(t.Context())
 		// Other gateways probe the hosts too, at staggered times.
@@ -398,6 +433,8 @@ func TestConnectivityOnASlowMount(t *testing.T) {
 			}()
 			time.Sleep(time.Second)
 		})
+
+		// Watch the gateway for two minutes.
 		cutOff := 0
 		for range 1200 {
 			time.Sleep(100 * time.Millisecond)
@@ -408,10 +445,13 @@ func TestConnectivityOnASlowMount(t *testing.T) {
 		if cutOff > 0 {
 			t.Errorf("the gateway was cut off in %d of 1200 checks", cutOff)
 		}
+
+		// When the mounts are fast again, the gateway is connected.
 		cancel()
 		c.all(func(h *simHost) { h.delay.Store(0) })
 		time.Sleep(5 * time.Second)
-		c.becomes(Connected, 0, 10*time.Second)
+		const atOnce = 0
+		c.becomes(Connected, atOnce, 10*time.Second)
 	})
 }
 
@@ -420,11 +460,14 @@ func TestConnectivityOnASlowMount(t *testing.T) {
 func TestConnectivityAfterAMoveWithoutHint(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		c := newMonitoredWorld(t, 2, true)
+		c := newMonitoredWorld(t, 2, true) // two hosts with agents
 		c.hosts[2].dead.Store(true)
 		c.noRoute.Store(true) // the two hosts share a cable
 		c.failCall()
 		c.becomes(CutOff, time.Second, 10*time.Second)
+
+		// Host 1 takes over the name server of host 2. The gateway notices that only when it next
+		// reads everything, after at most sweepPolls polls.
 		id := c.volume.Names[1]
 		claim(t, c.fs, id, 2)
 		o := Owner{Service: id, Host: 1, Generation: 2, Addresses: []string{"a"}}
@@ -445,16 +488,24 @@ func (f withoutHints) Create(name string) (fsbackend.File, error) {
 	return f.FS.Create(name)
 }
 
+// TestPeersFollowMoves moves the name servers of hosts 2 and 3 to the gateway's host, and starts
+// the object server on host 3. After a poll, that server must be the only peer that the monitor
+// would ping.
 func TestPeersFollowMoves(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		c := newMonitoredWorld(t, 3, true)
-		c.move(c.volume.Names[1], 2, 1)
-		c.move(c.volume.Names[2], 2, 1)
-		c.move(c.volume.Objects()[0], 1, 3)
+		const (
+			ownHost   = 1
+			otherHost = 3
+		)
+		c := newMonitoredWorld(t, 3, true)    // three hosts with agents
+		c.move(c.volume.Names[1], 2, ownHost) // as generation 2
+		c.move(c.volume.Names[2], 2, ownHost)
+		c.move(c.volume.Objects()[0], 1, otherHost) // as generation 1
 		time.Sleep(time.Second)
 		synctest.Wait()
-		if got := c.gateway.connectivity.monitor.Load().peers.choose(1); len(got) != 1 || got[0].Host != 3 {
+		monitor := c.gateway.connectivity.monitor.Load()
+		if got := monitor.peers.choose(ownHost); len(got) != 1 || got[0].Host != otherHost {
 			t.Errorf("got %v, want the object server", got)
 		}
 	})
@@ -465,10 +516,12 @@ func TestPeersFollowMoves(t *testing.T) {
 func TestMonitorIsFreeWhileAllIsWell(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		c := newMonitoredWorld(t, 20, true)
-		c.move(c.volume.Objects()[0], 1, 2)
-		plain := &simHost{FS: c.fs}
+		c := newMonitoredWorld(t, 20, true) // twenty hosts with agents
+		c.move(c.volume.Objects()[0], 1, 2) // generation 1 runs on host 2
+		plain := &simHost{FS: c.fs}         // the mount of a gateway without a monitor
 		open(t, Options{FS: plain, Volume: c.volume.ID})
+
+		// Let both gateways start, and then count their operations for five minutes.
 		time.Sleep(2250 * time.Millisecond)
 		with := c.hosts[1].ops.Load()
 		without := plain.ops.Load()
@@ -478,7 +531,11 @@ func TestMonitorIsFreeWhileAllIsWell(t *testing.T) {
 		if with != without || c.dials.Load() != 0 {
 			t.Errorf("%d listings and %d calls, want %d and none", with, c.dials.Load(), without)
 		}
-		if got := c.gateway.connectivity.monitor.Load().peers.choose(1); len(got) > peerHosts*peersPerHost {
+
+		// Even among 20 hosts, the monitor would ping only a few servers.
+		const ownHost = 1
+		monitor := c.gateway.connectivity.monitor.Load()
+		if got := monitor.peers.choose(ownHost); len(got) > peerHosts*peersPerHost {
 			t.Errorf("%d peers", len(got))
 		}
 	})

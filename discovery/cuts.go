@@ -23,7 +23,8 @@ func (t *Topology) Cutter(id cluster.ServiceID) (cluster.Cutter, error) {
 
 // RestoreItem calls [cluster.ItemRestorer] at the name server that has the item's key.
 func (t *Topology) RestoreItem(ctx context.Context, bucket cluster.BucketID, key string, item cluster.CutItem) error {
-	return t.slots[t.view.Load().volume.BucketSlots.SlotOf(bucket, key)].do(ctx, func(s cluster.Keys) error {
+	slot := t.view.Load().volume.BucketSlots.SlotOf(bucket, key)
+	return t.slots[slot].do(ctx, func(s cluster.Keys) error {
 		if r, ok := s.(cluster.ItemRestorer); ok {
 			return r.RestoreItem(ctx, item)
 		}

@@ -21,14 +21,17 @@ import (
 	"ostor/internal/fault"
 )
 
+// These are the ids of the first volume, name server and object server of a store.
 const (
 	vol1 = cluster.ServiceID(0x0100000000000001)
 	ns0  = cluster.ServiceID(0x0800000000000000)
 	os0  = cluster.ServiceID(0x1000000000000000)
 )
 
+// epochTime returns the fixed time at which the volumes and files of the tests are made.
 func epochTime() time.Time { return time.UnixMilli(1790000000123) }
 
+// mustCreate creates a volume with the given numbers of name servers and object servers.
 func mustCreate(t testing.TB, fsys fsbackend.FS, names, objects int) Volume {
 	t.Helper()
 	v, err := CreateVolume(fsys, VolumeSpec{Names: names, Objects: objects, Now: epochTime})
@@ -38,18 +41,20 @@ func mustCreate(t testing.TB, fsys fsbackend.FS, names, objects int) Volume {
 	return v
 }
 
+// TestCreateVolume checks the ids that two new volumes and their servers get, that the volumes
+// survive a crash, and that invalid numbers of servers are refused.
 func TestCreateVolume(t *testing.T) {
 	t.Parallel()
 	fsys := memfs.New()
 	if ids, err := Volumes(fsys); err != nil || ids != nil {
 		t.Errorf("empty mount: got %v, %v", ids, err)
 	}
-	v := mustCreate(t, fsys, 3, 2)
+	v := mustCreate(t, fsys, 3, 2) // three name servers and two object servers
 	if v.ID != vol1 || !slices.Equal(v.Names, []cluster.ServiceID{ns0, ns0 + 1, ns0 + 2}) ||
 		!slices.Equal(v.Objects(), []cluster.ServiceID{os0, os0 + 1}) {
 		t.Errorf("got %+v", v)
 	}
-	w := mustCreate(t, fsys, 1, 1)
+	w := mustCreate(t, fsys, 1, 1) // one name server and one object server
 	if w.ID != vol1+1 || w.Names[0] != ns0+3 || w.Objects()[0] != os0+2 {
 		t.Errorf("second volume: got %v %v %v", w.ID, w.Names, w.Objects())
 	}
@@ -137,7 +142,7 @@ func TestCreateVolumeOnce(t *testing.T) {
 func TestNewestValidVolume(t *testing.T) {
 	t.Parallel()
 	fsys := memfs.New()
-	v := mustCreate(t, fsys, 2, 1)
+	v := mustCreate(t, fsys, 2, 1) // two name servers and one object server
 	next := v
 	next.Epoch = 2
 	next.Slots = slices.Clone(v.Slots)
@@ -148,6 +153,8 @@ func TestNewestValidVolume(t *testing.T) {
 	if err := PublishVolume(fsys, next); !errors.Is(err, fault.Exists) {
 		t.Errorf("an epoch twice: got %v", err)
 	}
+
+	// Epoch 3 is torn in different ways, so epoch 2 must count.
 	third := next
 	third.Epoch = 3
 	b := third.Append(nil)
@@ -179,7 +186,7 @@ func TestNewestValidVolume(t *testing.T) {
 func TestIncompleteVolume(t *testing.T) {
 	t.Parallel()
 	fsys := memfs.New()
-	v := mustCreate(t, fsys, 1, 1)
+	v := mustCreate(t, fsys, 1, 1) // one name server and one object server
 	name := VolumeDir(v.ID) + "/" + epochName(1)
 	b := v.Append(nil)
 	for what, content := range map[string][]byte{"empty": nil, "half": b[:len(b)/2], "zeros": make([]byte, len(b))} {
@@ -190,6 +197,8 @@ func TestIncompleteVolume(t *testing.T) {
 			t.Errorf("%s: got %v, want NotFound", what, err)
 		}
 	}
+
+	// Once a service has served, the incomplete descriptor counts as damage.
 	if err := PublishServed(fsys, v.ID, ns0, 1); err != nil {
 		t.Fatal(err)
 	}
@@ -198,6 +207,7 @@ func TestIncompleteVolume(t *testing.T) {
 	}
 }
 
+// claim creates the claim of generation g of a service. The file is not synced.
 func claim(t testing.TB, fsys fsbackend.FS, id cluster.ServiceID, g uint64) {
 	t.Helper()
 	dir := ServiceDir(id) + "/" + fsbackend.GenDir
@@ -211,6 +221,8 @@ func claim(t testing.TB, fsys fsbackend.FS, id cluster.ServiceID, g uint64) {
 	_ = f.Close()
 }
 
+// TestOwner checks what ReadOwner returns as a service is claimed and its owner is published. It
+// also checks that invalid owners are refused.
 func TestOwner(t *testing.T) {
 	t.Parallel()
 	fsys := memfs.New()
@@ -218,6 +230,8 @@ func TestOwner(t *testing.T) {
 	if _, err := ReadOwner(fsys, dir); !errors.Is(err, fault.NotFound) {
 		t.Errorf("no service: got %v", err)
 	}
+
+	// Generation 12 claims the service, and then publishes its owner file.
 	want := sampleOwner()
 	claim(t, fsys, ns0, 12)
 	if _, err := ReadOwner(fsys, dir); !errors.Is(err, fault.Unavailable) {
@@ -260,6 +274,8 @@ func TestOwner(t *testing.T) {
 	if _, err := ReadOwner(fsys, ServiceDir(ns0+1)); !errors.Is(err, fault.Corrupt) {
 		t.Errorf("misplaced: got %v", err)
 	}
+
+	// An owner needs a service, a generation, and an address without spaces or line breaks.
 	for _, bad := range []Owner{{}, {Service: 1, Generation: 1}, {Service: 1, Generation: 1,
 		Addresses: []string{"a b"}}, {Service: 1, Generation: 1, Addresses: []string{"a\n"}}} {
 		if err := PublishOwner(fsys, dir, bad); !errors.Is(err, fault.Invalid) {
@@ -268,10 +284,12 @@ func TestOwner(t *testing.T) {
 	}
 }
 
+// TestHost checks that PublishHost writes the file "host" of a service, also if it exists with the
+// same or another content.
 func TestHost(t *testing.T) {
 	t.Parallel()
 	fsys := memfs.New()
-	mustCreate(t, fsys, 1, 1)
+	mustCreate(t, fsys, 1, 1) // one name server and one object server
 	for _, h := range []cluster.HostID{1, 1, 0xabcdef} {
 		if err := PublishHost(fsys, ServiceDir(ns0), h); err != nil {
 			t.Fatal(err)
@@ -293,6 +311,7 @@ func TestPlantedLinks(t *testing.T) {
 			t.Parallel()
 			outside := t.TempDir()
 			root := t.TempDir()
+			// Both directories get a valid owner. Then one path of root becomes a link to outside.
 			for _, r := range []string{outside, root} {
 				fsys, err := fsbackend.NewOS(r)
 				if err != nil {
@@ -323,6 +342,7 @@ func TestPlantedLinks(t *testing.T) {
 // TestPlacementIsFixed compares slots with a golden file, because they must never change.
 func TestPlacementIsFixed(t *testing.T) {
 	t.Parallel()
+	// The slots in volumes whose buckets use all slots.
 	var p strings.Builder
 	for _, key := range []string{"", "a", "a/b", "a/c", "a//b", "a/b/", "\x00\xff/x", strings.Repeat("k", 1024)} {
 		for _, b := range []cluster.BucketID{1, 0xfedcba9876543210} {
@@ -333,6 +353,8 @@ func TestPlacementIsFixed(t *testing.T) {
 		fmt.Fprintf(&p, "bucket %q slot %d, record slot %d\n", n, SlotOfBucket(n), SlotOfRecord(n))
 	}
 	golden(t, "placement.txt", []byte(p.String()))
+
+	// The slots in volumes whose buckets use bucketSlots slots each.
 	p.Reset()
 	for _, key := range []string{"", "a", "a/b", "a/c", "a//b", "a/b/", "\x00\xff/x", strings.Repeat("k", 1024)} {
 		for _, b := range []cluster.BucketID{1, 0xfedcba9876543210} {
@@ -358,7 +380,8 @@ func TestPlacementIsFixed(t *testing.T) {
 // other name servers.
 func TestPartnersStay(t *testing.T) {
 	t.Parallel()
-	before, after := movedVolume(), grownVolume()
+	before := movedVolume()
+	after := grownVolume() // has the additional name server ns0+3
 	for _, id := range before.Names {
 		next, previous, ok := before.Partners(id)
 		newNext, newPrevious, newOK := after.Partners(id)

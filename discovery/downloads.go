@@ -10,10 +10,12 @@ import (
 
 var _ cluster.DownloadKeepers = (*Topology)(nil)
 
-// KeeperOf implements cluster.DownloadKeepers.
+// KeeperOf implements cluster.DownloadKeepers. It returns the name server that has the slot of the
+// key.
 func (t *Topology) KeeperOf(bucket cluster.BucketID, key string) cluster.ServiceID {
 	v := &t.view.Load().volume
-	return v.Names[t.slots[v.BucketSlots.SlotOf(bucket, key)].serverIn(v)]
+	slot := v.BucketSlots.SlotOf(bucket, key)
+	return v.Names[t.slots[slot].serverIn(v)]
 }
 
 // KeepDownloads implements cluster.DownloadKeepers. If the cached descriptor lacks the server,

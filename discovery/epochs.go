@@ -29,14 +29,15 @@ func (e *epochs) list() ([]uint64, error) {
 	if err != nil {
 		return nil, fmt.Errorf("discovery: %s: %w", e.what, withKind(err))
 	}
-	all, _ := numbers(names, "")
+	const noSuffix = ""
+	all, _ := numbers(names, noSuffix)
 	slices.Sort(all)
 	return all, nil
 }
 
 // change publishes the next epoch durably. The function content must read the newest complete
-// epoch, and return the file for the next epoch. If other hosts change the record at the same time,
-// content is called again, so that no change is lost.
+// epoch, and return the bytes of the file for the next epoch. If other hosts change the record at
+// the same time, content is called again, so that no change is lost.
 func (e *epochs) change(content func(next cluster.Epoch) ([]byte, error)) error {
 	for {
 		newer, err := e.tryChange(content)
@@ -52,7 +53,8 @@ func (e *epochs) change(content func(next cluster.Epoch) ([]byte, error)) error 
 // appeared meanwhile. The writer of that epoch may have read the record before our epoch was
 // complete, so the caller must repeat the change.
 func (e *epochs) tryChange(content func(next cluster.Epoch) ([]byte, error)) (newer bool, err error) {
-	// 1. Reserve the epoch after the highest one, even if the writer of that one was interrupted.
+	// 1. Reserve the epoch after the highest one by creating its file. The highest epoch counts
+	//    even if its writer was interrupted.
 	all, err := e.list()
 	if err != nil {
 		return false, err
@@ -65,7 +67,8 @@ func (e *epochs) tryChange(content func(next cluster.Epoch) ([]byte, error)) (ne
 	if err != nil {
 		return false, fmt.Errorf("discovery: %s: %w", e.what, err)
 	}
-	// 2. Read the newest epoch that is complete now, and write it with the change.
+	// 2. Let content read the newest complete epoch and change it. Write the result to the new
+	//    file.
 	b, err := content(cluster.Epoch(next))
 	if err != nil {
 		return false, errors.Join(err, f.Close())

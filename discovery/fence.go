@@ -11,10 +11,11 @@ import (
 	"ostor/internal/fault"
 )
 
-// fence keeps ostor 0.1.0 from starting the services of a volume that 0.1.0 has created, because it
-// would misread what later releases store. fence publishes the same descriptor again as the next
-// epoch, in a version that 0.1.0 refuses (internal/control/format1/FORMAT.md, "Fence"). It does not
-// change volumes that later releases have created.
+// fence keeps ostor 0.1.0 from starting the services of a volume that 0.1.0 has created, because
+// 0.1.0 would misread what later releases store. (This has nothing to do with the fencing of
+// hosts.) fence publishes the same descriptor again as the next epoch, in a version that 0.1.0
+// refuses (internal/control/format1/FORMAT.md, "Fence"). It does not change volumes that later
+// releases have created.
 //
 // The previous descriptor stays, so an interruption loses nothing, and the next call tries again. A
 // full storage is not an error, because it must not keep a service from starting.
@@ -31,6 +32,9 @@ func fence(fsys fsbackend.FS, id cluster.ServiceID) error {
 	}
 }
 
+// tryFence makes one attempt of [fence]: if ostor 0.1.0 can read the newest descriptor of the
+// volume, it publishes one that 0.1.0 refuses. It returns fs.ErrExist if another process has taken
+// the next epoch.
 func tryFence(fsys fsbackend.FS, id cluster.ServiceID) error {
 	_, file, err := newestDescriptor(fsys, id)
 	if errors.Is(err, fault.NotFound) || errors.Is(err, fault.Corrupt) {
@@ -50,7 +54,8 @@ func tryFence(fsys fsbackend.FS, id cluster.ServiceID) error {
 		if b := format1.Fence(file, own); b != nil {
 			return b, nil
 		}
-		// Another host has made the fence meanwhile, and has changed the volume since.
+		// The newest descriptor is in the current format, which 0.1.0 refuses anyway: another host
+		// has changed the volume meanwhile. The reserved epoch still needs a content, so repeat it.
 		v.Epoch = next
 		return v.Append(nil), nil
 	})
@@ -58,14 +63,16 @@ func tryFence(fsys fsbackend.FS, id cluster.ServiceID) error {
 		removeTorn(fsys, id, own)
 		return err
 	}
+	// Clean up after earlier attempts that were interrupted.
 	for epoch := range own {
 		removeTorn(fsys, id, epoch)
 	}
 	return nil
 }
 
-// removeTorn removes the file of an epoch if an interrupted fence has left it incomplete, so that
-// no check reports it as damage. If the removal fails, readers skip the file.
+// removeTorn removes the descriptor of one epoch of a volume if the file is damaged, as an
+// interrupted call of [fence] leaves it. Otherwise a check would report the file. If the removal
+// fails, readers skip the file.
 func removeTorn(fsys fsbackend.FS, id cluster.ServiceID, epoch uint64) {
 	if _, _, err := readDescriptor(fsys, id, epoch); errors.Is(err, fault.Corrupt) {
 		_ = fsys.Remove(descriptorName(id, epoch))

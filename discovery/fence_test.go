@@ -25,6 +25,8 @@ func goldenOfFormat1(t *testing.T, name string) []byte {
 	return b
 }
 
+// TestFilesOfFormat1 checks that the control files that release 0.1.0 has written still decode to
+// the same values.
 func TestFilesOfFormat1(t *testing.T) {
 	t.Parallel()
 	check := func(name string, got any, err error, want any) {
@@ -63,8 +65,8 @@ func volumeOfFormat1(t *testing.T) *memfs.FS {
 	return fsys
 }
 
-// checkVolume checks that the volume still loads as sampleVolume, and reports whether ostor 0.1.0
-// would refuse it. That release uses the newest intact descriptor in its own format.
+// checkVolume checks that the volume still loads as sampleVolume. fenced reports whether ostor
+// 0.1.0 would refuse the volume.
 func checkVolume(t *testing.T, fsys fsbackend.FS) (fenced bool) {
 	t.Helper()
 	got, err := LoadVolume(fsys, vol1)
@@ -75,6 +77,9 @@ func checkVolume(t *testing.T, fsys fsbackend.FS) (fenced bool) {
 	if err != nil || !reflect.DeepEqual(got, want) {
 		t.Fatalf("the volume has changed: %v", err)
 	}
+
+	// ostor 0.1.0 uses the newest intact descriptor in its own format. If there is none, it cannot
+	// open the volume either.
 	epochs, _ := volumeEpochs(fsys, vol1)
 	for _, e := range slices.Backward(epochs) {
 		if _, b, err := readDescriptor(fsys, vol1, e); err == nil && format1.Kind(b) != "" {
@@ -84,11 +89,13 @@ func checkVolume(t *testing.T, fsys fsbackend.FS) (fenced bool) {
 	return true
 }
 
-// checkNextStart checks that the next start of a service leaves a fence, and no torn descriptor.
+// checkNextStart starts a service of the volume. Afterwards ostor 0.1.0 must refuse the volume, and
+// no descriptor may be torn.
 func checkNextStart(t *testing.T, fsys fsbackend.FS) {
 	t.Helper()
 	checkVolume(t, fsys)
-	if err := PublishServed(fsys, vol1, ns0, 9); err != nil {
+	const generation = 9
+	if err := PublishServed(fsys, vol1, ns0, generation); err != nil {
 		t.Fatal(err)
 	}
 	if !checkVolume(t, fsys) {
@@ -102,6 +109,8 @@ func checkNextStart(t *testing.T, fsys fsbackend.FS) {
 	}
 }
 
+// TestFenceIsMadeOnce checks that the first start of a service, and no read, publishes the
+// descriptor that ostor 0.1.0 refuses. Later starts must add no epoch.
 func TestFenceIsMadeOnce(t *testing.T) {
 	t.Parallel()
 	fsys := volumeOfFormat1(t)
@@ -117,13 +126,14 @@ func TestFenceIsMadeOnce(t *testing.T) {
 	}
 }
 
-// TestFenceWithPowerCuts cuts the power before and after each sync of a fence. The next start must
-// find the volume unchanged, and complete the fence.
+// TestFenceWithPowerCuts cuts the power before and after each sync of [fence], which closes a
+// volume to ostor 0.1.0. The next start must find the volume unchanged, and complete that work.
 func TestFenceWithPowerCuts(t *testing.T) {
 	t.Parallel()
 	fsys := volumeOfFormat1(t)
 	var cuts []*memfs.FS
 	var mu sync.Mutex // several goroutines sync directories at the same time
+	// cut saves several states in which a power cut at this moment could leave the file system.
 	cut := func(string, string) {
 		mu.Lock()
 		defer mu.Unlock()
@@ -145,6 +155,8 @@ func TestFenceWithPowerCuts(t *testing.T) {
 	}
 }
 
+// TestFenceWithErrors lets each operation of [fence] fail in turn. Either fence returns an error,
+// or ostor 0.1.0 refuses the volume. The next start must complete the work.
 func TestFenceWithErrors(t *testing.T) {
 	t.Parallel()
 	faultfs.Each(faultfs.All, func() fsbackend.FS { return volumeOfFormat1(t) }, func(f *faultfs.FS, n int) {
@@ -157,6 +169,8 @@ func TestFenceWithErrors(t *testing.T) {
 	})
 }
 
+// TestFenceOnFullStorage checks that [fence] neither fails nor leaves a file on a full storage, and
+// that the first start with free space closes the volume to ostor 0.1.0.
 func TestFenceOnFullStorage(t *testing.T) {
 	t.Parallel()
 	fsys := volumeOfFormat1(t)
@@ -171,14 +185,15 @@ func TestFenceOnFullStorage(t *testing.T) {
 	checkNextStart(t, fsys)
 }
 
-// TestFenceOfSeveralHosts starts services on several hosts while another host changes the volume.
-// Neither the fence nor the change may be lost.
+// TestFenceOfSeveralHosts starts services of a volume of ostor 0.1.0 on several hosts, while
+// another host changes the volume. Afterwards 0.1.0 must refuse the volume, and the change must not
+// be lost.
 func TestFenceOfSeveralHosts(t *testing.T) {
 	t.Parallel()
 	for range 10 {
 		fsys := volumeOfFormat1(t)
 		var hosts sync.WaitGroup
-		errs := make([]error, 4)
+		errs := make([]error, 4) // one for each of the three name servers, and one for the change
 		for i, id := range sampleVolume().Names {
 			hosts.Go(func() { errs[i] = PublishServed(fsys, vol1, id, 1) })
 		}

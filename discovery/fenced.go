@@ -16,6 +16,8 @@ const (
 	touchedPrefix = "touched-by-" // the id of the other host follows
 )
 
+// fencedName returns the path of the file which says that a host was fenced after its heartbeat
+// with the number seq.
 func fencedName(host cluster.HostID, seq uint64) string {
 	return heartbeatDir(host) + "/" + fencedPrefix + fsbackend.GenerationName(seq)
 }

@@ -22,17 +22,18 @@ type FileIdentity struct {
 	Suspect bool `json:"suspect"`
 }
 
-// IsCopyOf reports whether the file of o is a copy of the file of p. Both the inode number and the
-// change time must differ: chown and chmod change only the time, and a mount that renumbers its
-// files changes only the inode number.
-func (o FileIdentity) IsCopyOf(p FileIdentity) bool {
-	return o.Inode != p.Inode && o.Changed != p.Changed
+// IsCopyOf reports whether the file that o describes is a copy of the file that original describes.
+// Both the inode number and the change time must differ: chown and chmod change only the time, and
+// a mount that renumbers its files changes only the inode number.
+func (o FileIdentity) IsCopyOf(original FileIdentity) bool {
+	return o.Inode != original.Inode && o.Changed != original.Changed
 }
 
 // VolumeFile returns the file of a service that a FileIdentity describes.
 func VolumeFile(id cluster.ServiceID) string { return ServiceDir(id) + "/" + volumeName }
 
-// PublishFileIdentity records which files a service has. The caller owns the service.
+// PublishFileIdentity records the file identity of a service. The caller must own the service. host
+// is the id of the calling host.
 func PublishFileIdentity(fsys fsbackend.FS, id cluster.ServiceID, host cluster.HostID, o FileIdentity) error {
 	return replaceFile(fsys, ServiceDir(id), fileIdentityName, host, o.Append(nil))
 }
@@ -52,7 +53,8 @@ func ReadFileIdentity(fsys fsbackend.FS, id cluster.ServiceID) (o FileIdentity, 
 	return o, nil
 }
 
-// Append adds the identity file (internal/control/FORMAT.md, "origin") to b.
+// Append encodes o as a control file (internal/control/FORMAT.md, "origin"), and appends the bytes
+// to b.
 func (o FileIdentity) Append(b []byte) []byte { return control.Append(b, fileIdentityKind, o) }
 
 // DecodeFileIdentity decodes the output of Append. It returns the errors of [control.Decode].

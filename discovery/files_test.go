@@ -111,7 +111,8 @@ func sampleVolume() Volume {
 	return v
 }
 
-// movedVolume returns a volume with a separate slot table for keys.
+// movedVolume returns a volume with a separate slot table for keys, which needs version 2 of the
+// format.
 func movedVolume() Volume {
 	v := sampleVolume()
 	v.BucketSlots = bucketSlots
@@ -136,6 +137,8 @@ func sampleTally() Tally {
 	return Tally{os0 + 1, epochTime().UTC(), cluster.OrphanCount{Examined: 5_000_000, Unknown: 17}}
 }
 
+// TestGoldenFiles checks that each kind of control file is encoded as its golden file has it, and
+// decodes to the same value again.
 func TestGoldenFiles(t *testing.T) {
 	t.Parallel()
 	for _, f := range controlFiles {
@@ -151,7 +154,7 @@ func TestGoldenFiles(t *testing.T) {
 func TestReadersNameTheFile(t *testing.T) {
 	t.Parallel()
 	fsys := memfs.New()
-	v := mustCreate(t, fsys, 1, 1)
+	v := mustCreate(t, fsys, 1, 1) // one name server and one object server
 	claim(t, fsys, ns0, 12)
 	host := sampleHeartbeat().Host
 	for _, tc := range []struct {
@@ -182,6 +185,8 @@ func TestReadersNameTheFile(t *testing.T) {
 		if err := makeDir(fsys, filepath.Dir(tc.name)); err != nil {
 			t.Fatal(err)
 		}
+		// Any kind of file will do, because the checksum is verified first. Flip a bit in its
+		// content.
 		damaged := sampleOwner().Append(nil)
 		damaged[40] ^= 1
 		if err := createFile(fsys, tc.name, damaged); err != nil {

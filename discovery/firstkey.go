@@ -39,6 +39,7 @@ func (u UnannouncedUser) Clear() error {
 	return u.wrap(errors.Join(fsbackend.RemoveIfExists(u.FS, u.name()), u.FS.SyncDir(VolumeDir(u.Volume))))
 }
 
+// wrap says in err which record has failed. It returns nil for nil.
 func (u UnannouncedUser) wrap(err error) error {
 	if err == nil {
 		return nil

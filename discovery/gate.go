@@ -11,8 +11,8 @@ import (
 	"ostor/internal/cluster"
 )
 
-// While calls wait for a service, the gate probes it every quickProbe. After quickFor, which is
-// long enough for a handover, the gate slows down to slowProbe.
+// While calls wait at a gate for a service, the gate probes the service every quickProbe. After
+// quickFor, which is long enough for a handover, the gate slows down to slowProbe.
 const (
 	quickProbe = 50 * time.Millisecond
 	slowProbe  = 250 * time.Millisecond
@@ -45,8 +45,8 @@ type gate struct {
 	free     []int         // the indexes of the unused elements of calls
 	sleepers int           // the number of calls that sleep
 	probing  bool          // the goroutine of probeForSleepers runs
-	opened   chan struct{} // closed to wake all sleepers; nil if there are none
-	trial    chan struct{} // wakes one sleeper
+	opened   chan struct{} // closed to wake all sleeping calls; nil if no call has slept since then
+	trial    chan struct{} // wakes one sleeping call, which then tries the destination
 }
 
 // gateCall is a call of a request that can be held.
@@ -55,7 +55,8 @@ type gateCall struct {
 	held    bool // request.Begin has succeeded, and request.End was not called yet
 }
 
-// enter adds a call, and returns its index for the other methods.
+// enter registers a call of the request r at the gate. It returns the call's index in g.calls, by
+// which the other methods know the call. If the gate is shut, the request counts as held at once.
 func (g *gate) enter(r hold.Request) (n int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -73,6 +74,7 @@ func (g *gate) enter(r hold.Request) (n int) {
 	return n
 }
 
+// leave removes the call with the index n from the gate. If its request counts as held, that ends.
 func (g *gate) leave(n int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -89,6 +91,7 @@ func (g *gate) holdLocked(n int) bool {
 	return c.held
 }
 
+// releaseLocked undoes holdLocked: the request of call n stops counting as held.
 func (g *gate) releaseLocked(n int) {
 	if c := &g.calls[n]; c.held {
 		c.held = false
@@ -115,6 +118,7 @@ func (g *gate) shut() {
 	}
 }
 
+// holdAllLocked marks the requests of all calls at the gate as held.
 func (g *gate) holdAllLocked() {
 	for n := range g.calls {
 		if g.calls[n].request != nil {
@@ -147,7 +151,8 @@ func (t *Topology) holdCalls() {
 }
 
 // releaseTransfers ends the held state of the calls to object servers whose gates are open. It is
-// called when the mount answers again. A transfer can take too long to count as held until it ends.
+// called when the mount answers again. Other calls count as held until they end, but the transfer
+// of an object can take too long for that.
 func (t *Topology) releaseTransfers() {
 	for _, s := range t.view.Load().objects {
 		if r, ok := s.(*remoteObject); ok {
@@ -160,6 +165,7 @@ func (t *Topology) releaseTransfers() {
 	}
 }
 
+// releaseAllLocked ends the held state of all calls at the gate.
 func (g *gate) releaseAllLocked() {
 	for n := range g.calls {
 		g.releaseLocked(n)
@@ -177,7 +183,9 @@ func (g *gate) open() {
 	}
 	transfers := g.carriesTransfers()
 	if transfers {
-		defer g.t.wakeUploads() // runs after mu is unlocked
+		// Uploads that wait for other object servers can go to this one. They are woken after g.mu
+		// is unlocked.
+		defer g.t.wakeUploads()
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -202,8 +210,9 @@ func (g *gate) wakeLocked() {
 	}
 }
 
-// beginSleep registers call n as a sleeper until it calls endSleep, and returns the channels that
-// wake it. ok is false if the call must not wait.
+// beginSleep marks the request of call n as held, and registers the call as a sleeper until it
+// calls endSleep. It returns the channels that wake the call. ok is false if the call must not
+// wait.
 func (g *gate) beginSleep(n int) (opened, trial <-chan struct{}, ok bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -219,13 +228,15 @@ func (g *gate) beginSleep(n int) (opened, trial <-chan struct{}, ok bool) {
 	g.sleepers++
 	if !g.probing {
 		g.probing = true
-		go g.probeForSleepers() // ends with the last sleeper, or with Close
+		// The goroutine ends when no call sleeps any more, or with Topology.Close.
+		go g.probeForSleepers()
 	}
 	return g.opened, g.trial, true
 }
 
-// endSleep ends the sleep of call n. It also releases a transfer if the gate is open. The gate may
-// have opened before the call began to sleep, and then nobody else would release the transfer.
+// endSleep ends the sleep of call n. If the call goes to an object server and the gate is open,
+// endSleep also ends the call's held state. The gate may have opened before the call began to
+// sleep, and then nobody else would do that.
 func (g *gate) endSleep(n int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -235,6 +246,8 @@ func (g *gate) endSleep(n int) {
 	}
 }
 
+// carriesTransfers reports whether the gate is that of an object server, whose calls can be long
+// transfers.
 func (g *gate) carriesTransfers() bool { return g.service.Type() == cluster.TypeObject }
 
 // probeForSleepers probes the destination for as long as calls sleep. It also wakes the sleepers
@@ -243,18 +256,20 @@ func (g *gate) carriesTransfers() bool { return g.service.Type() == cluster.Type
 func (g *gate) probeForSleepers() {
 	begin := time.Now()
 	before := Connected
-	left := false
+	serviceHasLeft := false
 	for g.keepProbing() {
-		now := g.t.noteConnectivity()
-		stallEnded := before == Stalled && now != Stalled
-		if now == CutOff || stallEnded {
+		connectivity := g.t.noteConnectivity()
+		stallEnded := before == Stalled && connectivity != Stalled
+		if connectivity == CutOff || stallEnded {
 			g.wake()
 		}
-		if !left && g.hasLeft() {
-			left = true
+		if !serviceHasLeft && g.hasLeft() {
+			serviceHasLeft = true
 			g.wake()
 		}
-		before = now
+		before = connectivity
+
+		// If the destination asks for a trial, wake one sleeping call, which is then sent.
 		if g.to.probe() {
 			select {
 			case g.trial <- struct{}{}:
@@ -276,6 +291,8 @@ func (g *gate) hasLeft() bool {
 	return v.objects[g.service] == nil && !slices.Contains(v.volume.Names, g.service)
 }
 
+// keepProbing reports whether probeForSleepers must go on. It records the answer in g.probing, so
+// that the next sleeper starts a new goroutine if this one ends.
 func (g *gate) keepProbing() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -288,7 +305,7 @@ func (g *gate) keepProbing() bool {
 const stallPolls = 10
 
 // noteConnectivity returns the connectivity. If the mount has stalled or this process was paused,
-// it also records the time in t.stalled.
+// it also records the time in t.stalled, which lets held calls wait longer.
 func (t *Topology) noteConnectivity() Connectivity {
 	c := t.Connectivity()
 	if c == Stalled || t.MountSilence() > stallPolls*t.opts.PollEvery {

@@ -16,10 +16,16 @@ import (
 func (w *heldWorld) download(from cluster.ObjectServer, request hold.Request) {
 	client, to := io.Pipe()
 	w.t.Cleanup(func() { _ = client.Close() })
-	go func() { _ = from.ReadObject(hold.With(w.t.Context(), request), cluster.ObjectID{1}, 0, 1, to) }()
+	const (
+		offset = 0
+		length = 1
+	)
+	go func() {
+		_ = from.ReadObject(hold.With(w.t.Context(), request), cluster.ObjectID{1}, offset, length, to)
+	}()
 }
 
-// wantHeldAfter checks how many calls are held after some time.
+// wantHeldAfter sleeps for d, and then checks that want calls of w.request are held.
 func (w *heldWorld) wantHeldAfter(d time.Duration, want int64) {
 	w.t.Helper()
 	time.Sleep(d)
@@ -39,7 +45,7 @@ func TestTransferIsNotHeldAfterMountAnswers(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				w := newHeldWorld(t, 1)
+				w := newHeldWorld(t, 1) // with one object server
 				mount := &simHost{FS: w.fs}
 				s, _ := w.withBusyObject(mount)
 				w.tp.MonitorConnectivity(ConnectivityOptions{Host: 1, NoRoute: func(string) bool { return false }})
@@ -63,13 +69,15 @@ func TestTransferIsNotHeldAfterMountAnswers(t *testing.T) {
 func TestTransferIsNotHeldAfterServerAnswers(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		w := newHeldWorld(t, 1)
+		w := newHeldWorld(t, 1) // with one object server
 		s, fake := w.object(0)
-		fake.sendAtMax = 0
+		fake.sendAtMax = 0 // the download fails before its first byte
 		fail(&fake.err, fault.New(fault.Unavailable, "the connection broke"))
+		// After the failure, the download is delayed for a second before it begins to sleep.
 		w.download(s, &slowRequest{Request: w.request, delay: time.Second})
 		w.wantHeldAfter(time.Second/2, 1)
 
+		// Meanwhile another call gets an answer, which opens the gate.
 		fake.err.Store(nil)
 		if err := s.ReadObject(t.Context(), cluster.ObjectID{1}, 0, 1, io.Discard); err != nil {
 			t.Fatal(err)

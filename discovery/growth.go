@@ -24,8 +24,8 @@ type Growth struct {
 }
 
 // firstAdded returns the number of the first server that is added to a volume after its creation.
-// That number contains the number of the volume. So hosts can add servers on several storages of a
-// cluster at the same time, and all ids still differ.
+// The upper 32 bits are the number of the volume. So hosts can add servers to volumes on different
+// mounts of a cluster at the same time, and all ids still differ.
 func firstAdded(volume cluster.ServiceID) uint64 { return uint64(volume) << 32 }
 
 // AddServices adds servers to a volume and returns the new descriptor and their ids. The agents
@@ -41,6 +41,7 @@ func AddServices(fsys fsbackend.FS, volume cluster.ServiceID, g Growth) (
 	if err != nil {
 		return v, nil, err
 	}
+	// refuse returns an error if the servers must not be added to the descriptor v.
 	refuse := func(v *Volume) error {
 		if err := g.check(v); err != nil || g.Allow == nil {
 			return err
@@ -51,10 +52,12 @@ func AddServices(fsys fsbackend.FS, volume cluster.ServiceID, g Growth) (
 	if err := refuse(&v); err != nil {
 		return v, nil, err
 	}
+
+	// Create the directories of the name servers, and then those of the object servers.
 	for _, part := range []struct {
 		n    int
 		t    cluster.ServiceType
-		like []cluster.ServiceID
+		like []cluster.ServiceID // the existing servers, whose attributes the new ones get
 	}{{g.Names, cluster.TypeName, v.Names}, {g.Objects, cluster.TypeObject, v.Class(g.Class)}} {
 		if part.n == 0 {
 			continue
@@ -70,6 +73,8 @@ func AddServices(fsys fsbackend.FS, volume cluster.ServiceID, g Growth) (
 	return v, added, err
 }
 
+// check returns an error if g asks for no servers, for too many, or for a storage class that the
+// volume lacks.
 func (g *Growth) check(v *Volume) error {
 	class := v.Class(g.Class)
 	switch {
@@ -86,7 +91,8 @@ func (g *Growth) check(v *Volume) error {
 	return nil
 }
 
-// reserveLike creates n services, whose directories get the attributes of the service like.
+// reserveLike creates the directories of n services of type t, and returns their ids. The
+// directories get the same attributes as that of the existing service whose id is like.
 func reserveLike(fsys fsbackend.FS, volume cluster.ServiceID, t cluster.ServiceType, n int, like cluster.ServiceID,
 	attributes func(string) (Attributes, error)) ([]cluster.ServiceID, error) {
 	text, err := AttributesOf(fsys, like)
@@ -147,13 +153,15 @@ func publishServers(fsys fsbackend.FS, volume cluster.ServiceID, class uint8, se
 		v.add(class, servers)
 		return nil
 	})
+	// If no descriptor with the servers can exist, their directories are not needed.
 	if err != nil && !written {
 		dropServices(fsys, servers)
 	}
 	return v, err
 }
 
-// add adds servers, unless the volume has them. class is the object servers' storage class.
+// add adds name servers and object servers to the descriptor, unless it has them. class is the
+// storage class of the object servers.
 func (v *Volume) add(class uint8, ids []cluster.ServiceID) {
 	var names, objects []cluster.ServiceID
 	for _, id := range ids {
@@ -164,14 +172,16 @@ func (v *Volume) add(class uint8, ids []cluster.ServiceID) {
 		}
 	}
 	if len(names) > 0 && v.KeySlots == nil {
-		// Without a slot table for keys, listings would also ask the name servers that have no
-		// slots.
+		// The new name servers have no slots yet. Without a slot table for keys, listings would ask
+		// them too.
 		v.KeySlots = slices.Clone(v.Slots)
 	}
 	v.setNames(union(v.Names, names))
 	if len(objects) == 0 {
 		return
 	}
+
+	// Add the object servers to their class, which may be new. The classes are sorted by number.
 	v.Classes = slices.Clone(v.Classes)
 	at, found := slices.BinarySearchFunc(v.Classes, class, func(c ObjectClass, class uint8) int {
 		return cmp.Compare(c.Class, class)
@@ -189,14 +199,16 @@ func union(a, b []cluster.ServiceID) []cluster.ServiceID {
 	return slices.Compact(all)
 }
 
-// setNames replaces the list of name servers. The slot tables have positions in this list, so they
-// change too. Each slot keeps its name server, which must be in the new list.
+// setNames replaces the list of name servers. The slot tables refer to name servers by their
+// indexes in this list, so the tables change too. Each slot keeps its name server, which must be in
+// the new list.
 func (v *Volume) setNames(names []cluster.ServiceID) {
-	position := make([]uint16, len(v.Names))
+	position := make([]uint16, len(v.Names)) // maps the old index of a name server to its new one
 	for i, id := range v.Names {
 		at, found := slices.BinarySearch(names, id)
 		if !found {
-			at = len(names) // validate refuses a slot without a name server
+			// This index is out of range, so Volume.validate refuses a table that uses it.
+			at = len(names)
 		}
 		position[i] = uint16(at)
 	}

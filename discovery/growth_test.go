@@ -14,15 +14,17 @@ import (
 	"ostor/internal/testkit/testseed"
 )
 
+// noAttributes is a Growth.Attributes that gives the new directories no attributes.
 func noAttributes(string) (Attributes, error) { return Attributes{}, nil }
 
 // TestAddServices adds servers to a volume of two name servers and one object server.
 func TestAddServices(t *testing.T) {
 	t.Parallel()
 	fsys := memfs.New()
-	before := mustCreate(t, fsys, 2, 1)
+	before := mustCreate(t, fsys, 2, 1) // two name servers and one object server
 	v, added, err := AddServices(fsys, before.ID, Growth{Names: 1, Objects: 2,
 		Attributes: func(text string) (Attributes, error) { return Attributes{Text: text + "replicas=3"}, nil }})
+	// The ids of added servers have the number of the volume in their upper bits.
 	want := []cluster.ServiceID{ns0 + 1<<32, added0, added0 + 1}
 	if err != nil || !slices.Equal(added, want) || len(v.Names) != 3 || len(v.Class(0)) != 3 {
 		t.Fatalf("added %v to %s, %v; want %v", added, v.ID, err, want)
@@ -41,6 +43,8 @@ func TestAddServices(t *testing.T) {
 			t.Errorf("service %s has attributes %q, %v", id, a, err)
 		}
 	}
+
+	// A refused growth leaves no services behind.
 	all, err := Services(fsys)
 	if err != nil {
 		t.Fatal(err)
@@ -69,14 +73,15 @@ func TestAddServices(t *testing.T) {
 // write.
 func TestAddServicesTogether(t *testing.T) {
 	t.Parallel()
-	for _, at := range []int{1, 2} {
+	// Allow is called first in the check, and a second time in the write.
+	for _, disturbedCall := range []int{1, 2} {
 		fsys := memfs.New()
-		v := mustCreate(t, fsys, 1, 1)
+		v := mustCreate(t, fsys, 1, 1) // one name server and one object server
 		calls := 0
 		_, first, err := AddServices(fsys, v.ID, Growth{Objects: 2, Attributes: noAttributes,
 			Allow: func(*Volume) error {
 				calls++
-				if calls != at {
+				if calls != disturbedCall {
 					return nil
 				}
 				_, second, err := AddServices(fsys, v.ID, Growth{Objects: 1, Names: 1, Attributes: noAttributes})
@@ -89,8 +94,10 @@ func TestAddServicesTogether(t *testing.T) {
 			t.Fatal(err)
 		}
 		v, err = LoadVolume(fsys, v.ID)
+		// The volume has the object servers of its creation (1), of the first host (2) and of the
+		// second host (1).
 		if err != nil || len(v.Class(0)) != 4 || len(v.Names) != 2 || !slices.Contains(v.Class(0), first[1]) {
-			t.Errorf("call %d: %+v, %v", at, v.Classes, err)
+			t.Errorf("call %d: %+v, %v", disturbedCall, v.Classes, err)
 		}
 	}
 }
@@ -100,20 +107,27 @@ func TestAddServicesTogether(t *testing.T) {
 func TestPublishServersAgain(t *testing.T) {
 	t.Parallel()
 	fsys := memfs.New()
-	v := mustCreate(t, fsys, 1, 1)
+	v := mustCreate(t, fsys, 1, 1) // one name server and one object server
+
+	// Right after AddClass has written epoch 2, the other host writes epoch 3, with its own server
+	// in the class but without ours.
+	const (
+		class   = 1
+		servers = 2
+	)
 	late := &lateWriter{FS: fsys}
-	got, err := AddClass(late, v.ID, 1, 2, Attributes{Set: func(string) error {
+	got, err := AddClass(late, v.ID, class, servers, Attributes{Set: func(string) error {
 		late.write = func() {
 			other := v
 			other.Epoch = 3
-			other.add(1, []cluster.ServiceID{os0 + 9})
+			other.add(class, []cluster.ServiceID{os0 + 9})
 			if err := createFile(fsys, VolumeDir(v.ID)+"/"+epochName(3), other.Append(nil)); err != nil {
 				t.Error(err)
 			}
 		}
 		return nil
 	}})
-	if err != nil || !slices.Equal(got.Class(1), []cluster.ServiceID{os0 + 9, added0, added0 + 1}) {
+	if err != nil || !slices.Equal(got.Class(class), []cluster.ServiceID{os0 + 9, added0, added0 + 1}) {
 		t.Errorf("%+v, %v", got.Classes, err)
 	}
 	for _, id := range []cluster.ServiceID{added0, added0 + 1} {
@@ -145,6 +159,7 @@ func TestSetNames(t *testing.T) {
 	r := testseed.Rand(t)
 	for range 200 {
 		v := randomVolume(r, 1+r.IntN(20))
+		// owners returns the name server of each slot of a table.
 		owners := func(table []uint16) (all []cluster.ServiceID) {
 			for _, at := range table {
 				all = append(all, v.Names[at])
@@ -153,6 +168,7 @@ func TestSetNames(t *testing.T) {
 		}
 		records := owners(v.Slots)
 		keys := owners(v.KeySlots)
+		// Remove some of the name servers without slots, and add some others.
 		kept := slices.DeleteFunc(slices.Clone(v.Names), func(id cluster.ServiceID) bool {
 			return !slices.Contains(records, id) && !slices.Contains(keys, id) && r.IntN(2) == 0
 		})
@@ -173,6 +189,9 @@ func randomVolume(r *rand.Rand, n int) *Volume {
 	for len(v.Names) < n {
 		v.Names = union(v.Names, []cluster.ServiceID{ns0 + cluster.ServiceID(r.IntN(100))})
 	}
+
+	// One server has all records. The keys are divided in ranges, and a third of the slots are then
+	// given away at random.
 	some := r.Perm(n)[:1+r.IntN(n)]
 	for i := range v.Slots {
 		v.Slots[i] = uint16(some[0])
@@ -185,12 +204,12 @@ func randomVolume(r *rand.Rand, n int) *Volume {
 }
 
 // TestNewServers adds servers while a gateway runs. The new object server must get no objects
-// before it serves. The new name server must be among those that are asked about seals and orphans,
-// but must not be asked for records.
+// before it serves. The new name server must be visited by EachNameServer and listed by
+// NameServers, but must not be asked for records.
 func TestNewServers(t *testing.T) {
 	t.Parallel()
 	fsys := memfs.New()
-	v := mustCreate(t, fsys, 1, 1)
+	v := mustCreate(t, fsys, 1, 1) // one name server and one object server
 	o := (&network{}).options(fsys)
 	o.PollEvery = time.Millisecond
 	tp, err := New(o)
@@ -198,6 +217,8 @@ func TestNewServers(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer tp.Close()
+
+	// Add the servers while EachNameServer calls the first name server.
 	asked := 0
 	err = tp.EachNameServer(func(cluster.NameServer) error {
 		asked++
@@ -226,7 +247,7 @@ func TestNewServers(t *testing.T) {
 	if err := PublishServed(fsys, v.ID, added0, 1); err != nil {
 		t.Fatal(err)
 	}
-	for !placedOnNew() { // until a sweep finds that the server has served
+	for !placedOnNew() { // until a poll finds that the server has served
 		time.Sleep(time.Millisecond)
 	}
 }
@@ -236,7 +257,8 @@ func TestNewServers(t *testing.T) {
 func TestGrowOldVolume(t *testing.T) {
 	t.Parallel()
 	fsys := memfs.New()
-	v := mustCreate(t, fsys, 2, 1)
+	v := mustCreate(t, fsys, 2, 1) // two name servers and one object server
+	// Release 0.1.0 knows no slot table for keys, and spreads each bucket over all slots.
 	_, err := ChangeVolume(fsys, v.ID, func(v *Volume) error {
 		v.KeySlots = nil
 		v.BucketSlots = 0
@@ -253,7 +275,8 @@ func TestGrowOldVolume(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer tp.Close()
-	if shares, err := tp.Shares(1); err != nil || len(shares) != 2 {
+	const bucket = 1
+	if shares, err := tp.Shares(bucket); err != nil || len(shares) != 2 {
 		t.Errorf("a listing asks %d name servers, %v; want 2", len(shares), err)
 	}
 }
@@ -262,7 +285,7 @@ func TestGrowOldVolume(t *testing.T) {
 func TestSendToNew(t *testing.T) {
 	t.Parallel()
 	fsys := memfs.New()
-	v := mustCreate(t, fsys, 1, 1)
+	v := mustCreate(t, fsys, 1, 1) // one name server and one object server
 	o := (&network{}).options(fsys)
 	o.PollEvery = time.Hour
 	o.RetryFor = time.Millisecond
@@ -290,14 +313,14 @@ func TestSendToNew(t *testing.T) {
 func TestRemoveName(t *testing.T) {
 	t.Parallel()
 	fsys := memfs.New()
-	v := mustCreate(t, fsys, 1, 1)
+	v := mustCreate(t, fsys, 1, 1) // one name server and one object server
 	v, added, err := AddServices(fsys, v.ID, Growth{Names: 2, Attributes: noAttributes})
 	if err != nil {
 		t.Fatal(err)
 	}
 	id := added[0]
-	first := v.Epoch
-	now := func() cluster.Epoch {
+	oldEpoch := v.Epoch
+	newestEpoch := func() cluster.Epoch {
 		v, err := LoadVolume(fsys, v.ID)
 		if err != nil {
 			t.Fatal(err)
@@ -310,15 +333,19 @@ func TestRemoveName(t *testing.T) {
 			t.Errorf("%s: %v, want %v", what, err, want)
 		}
 	}
+
+	// A server can be dropped only while it is marked as leaving, and only with the newest epoch.
 	expect("a name server with records", MarkName(fsys, v.ID, ns0), fault.Precondition)
 	expect("an unknown one", MarkName(fsys, v.ID, ns0+5), fault.NotFound)
-	expect("one that was not marked", DropName(fsys, v.ID, id, now()), fault.Busy)
+	expect("one that was not marked", DropName(fsys, v.ID, id, newestEpoch()), fault.Busy)
 	expect("mark", MarkName(fsys, v.ID, id), nil)
 	expect("mark again", MarkName(fsys, v.ID, id), nil)
-	expect("an old check", DropName(fsys, v.ID, id, first), fault.Busy)
+	expect("an old check", DropName(fsys, v.ID, id, oldEpoch), fault.Busy)
 	expect("cancel", KeepName(fsys, v.ID, id), nil)
-	expect("after the cancellation", DropName(fsys, v.ID, id, now()), fault.Busy)
+	expect("after the cancellation", DropName(fsys, v.ID, id, newestEpoch()), fault.Busy)
 	expect("mark", MarkName(fsys, v.ID, id), nil)
+
+	// Give slot 7 to the leaving server, and slot 8 to the other added one.
 	_, err = ChangeVolume(fsys, v.ID, func(v *Volume) error {
 		v.KeySlots = slices.Clone(v.KeySlots)
 		v.KeySlots[7] = 1
@@ -326,19 +353,23 @@ func TestRemoveName(t *testing.T) {
 		return nil
 	})
 	expect("slots", err, nil)
-	expect("a server with slots", DropName(fsys, v.ID, id, now()), fault.Busy)
+	expect("a server with slots", DropName(fsys, v.ID, id, newestEpoch()), fault.Busy)
+
+	// Without slot 7 the server can be dropped. The other added server keeps slot 8.
 	_, err = ChangeVolume(fsys, v.ID, func(v *Volume) error {
 		v.KeySlots = slices.Clone(v.KeySlots)
 		v.KeySlots[7] = 0
 		return nil
 	})
 	expect("no slots", err, nil)
-	expect("drop", DropName(fsys, v.ID, id, now()), nil)
-	expect("drop again", DropName(fsys, v.ID, id, now()), nil)
+	expect("drop", DropName(fsys, v.ID, id, newestEpoch()), nil)
+	expect("drop again", DropName(fsys, v.ID, id, newestEpoch()), nil)
 	v, err = LoadVolume(fsys, v.ID)
 	if slots := v.KeySlotsOf(added[1]); err != nil || len(v.Names) != 2 || len(v.Leaving) > 0 || !slots.Has(8) {
 		t.Errorf("name servers %v, leaving %v, %v", v.Names, v.Leaving, err)
 	}
+
+	// The id of the dropped server is not used again.
 	_, again, err := AddServices(fsys, v.ID, Growth{Names: 1, Attributes: noAttributes})
 	if err != nil || again[0] <= added[1] {
 		t.Errorf("a new name server got the id %v, %v", again, err)

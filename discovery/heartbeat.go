@@ -16,7 +16,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// HostsDir holds a directory for each host, with its boots (package lease) and its heartbeats.
+// HostsDir holds a directory for each host, with the records of the host's boots (package lease)
+// and its heartbeats.
 const HostsDir = "control/hosts"
 
 // Limits of a heartbeat.
@@ -38,9 +39,14 @@ type Condition string
 
 // The conditions of a service.
 const (
-	Starting Condition = "starting" // the service does not serve yet; its process runs or is about to be restarted
-	Active   Condition = "active"   // the service serves
-	Failed   Condition = "failed"   // the host has given the service up for a while, so another host should take it
+	// Starting says that the service does not serve yet. Its process runs, or is about to be
+	// restarted.
+	Starting Condition = "starting"
+	// Active says that the service serves.
+	Active Condition = "active"
+	// Failed says that the host has given the service up for a while, so another host should take
+	// it.
+	Failed Condition = "failed"
 )
 
 // Heartbeat shows that a host's agent is alive, and reports its services. It is a hint: ownership
@@ -49,7 +55,7 @@ type Heartbeat struct {
 	Host     cluster.HostID `json:"host"`
 	Boot     uint64         `json:"boot"`     // number of the host's boot
 	Seq      uint64         `json:"sequence"` // names the file; counts from 1, and the host never reuses a number
-	Wall     time.Time      `json:"time"`     // by the host's clock, in milliseconds; for people
+	Wall     time.Time      `json:"time"`     // when the heartbeat was written, by the host's clock
 	Leaving  bool           `json:"leaving"`  // the agent has stopped its services and is about to exit
 	Hostname string         `json:"hostname"` // printable ASCII without spaces; "" = unknown
 
@@ -58,7 +64,7 @@ type Heartbeat struct {
 	Addresses []string `json:"addresses,omitempty"`
 	// Trouble says in printable ASCII why the host cannot start services. It is "" if the host can.
 	Trouble string    `json:"trouble,omitempty"`
-	Running []Running `json:"-"` // ascending by Service, unique, up to MaxRunning
+	Running []Running `json:"-"` // the host's services, ascending by id; at most MaxRunning
 
 	// Since is the sequence number of the first heartbeat that said the same as this one, apart
 	// from times and counts, or 0 if that is not known. It is published through [Alive], and not in
@@ -121,7 +127,8 @@ func LastHeartbeat(fsys fsbackend.FS, h cluster.HostID) (uint64, error) {
 	if err != nil {
 		return 0, fmt.Errorf("discovery: heartbeats of host %s: %w", h, err)
 	}
-	_, last := numbers(names, "")
+	const noSuffix = ""
+	_, last := numbers(names, noSuffix)
 	return last, nil
 }
 
@@ -133,7 +140,8 @@ func LastCompleteHeartbeat(fsys fsbackend.FS, h cluster.HostID) (last Heartbeat,
 	if err != nil {
 		return Heartbeat{}, 0, fmt.Errorf("discovery: heartbeats of host %s: %w", h, err)
 	}
-	all, begun := numbers(names, "")
+	const noSuffix = ""
+	all, begun := numbers(names, noSuffix)
 	slices.Sort(all)
 	// If a heartbeat vanishes before it is read, it may have been complete. So that error is
 	// returned if no other heartbeat is complete.
@@ -142,6 +150,7 @@ func LastCompleteHeartbeat(fsys fsbackend.FS, h cluster.HostID) (last Heartbeat,
 		beat, err := ReadHeartbeat(fsys, h, seq)
 		switch {
 		case isIncomplete(err):
+			// Try the heartbeat before this one.
 		case errors.Is(err, fault.NotFound):
 			vanished = err
 		default:
@@ -151,7 +160,8 @@ func LastCompleteHeartbeat(fsys fsbackend.FS, h cluster.HostID) (last Heartbeat,
 	return Heartbeat{}, begun, vanished
 }
 
-// isIncomplete reports whether ReadHeartbeat has found a file that is empty or damaged.
+// isIncomplete reports whether err, an error of ReadHeartbeat, says that the file is empty or
+// damaged. A file that a newer release has written does not count.
 func isIncomplete(err error) bool {
 	if errors.Is(err, fault.Unavailable) {
 		return true
@@ -172,6 +182,7 @@ func ForgetHost(fsys fsbackend.FS, h cluster.HostID) error {
 			return fmt.Errorf("discovery: forget host %s: %w", h, err)
 		}
 		for _, n := range names {
+			// aliveDir also has the entries of other hosts.
 			if dir == aliveDir && !strings.HasPrefix(n, h.String()+".") {
 				continue
 			}
@@ -199,7 +210,8 @@ const aliveDir = "control/alive"
 type SignOfLife struct {
 	Seq   uint64 // the number of the host's newest heartbeat
 	Since uint64 // as in Heartbeat.Since
-	// Unreachable is the number of the host's newest report of unreachable hosts, 0 = none.
+	// Unreachable is the number of the host's newest report of unreachable hosts, or 0 if it has
+	// made none.
 	Unreachable uint64
 	// Unit is Heartbeat.Unit. Agents up to 0.5.0 do not publish it.
 	Unit time.Duration
@@ -212,6 +224,8 @@ func Alive(fsys fsbackend.FS) (map[cluster.HostID]SignOfLife, error) {
 		return nil, fmt.Errorf("discovery: living hosts: %w", err)
 	}
 	all := make(map[cluster.HostID]SignOfLife, len(names))
+	// Find the newest heartbeat of each host, and its newest report of unreachable hosts. The two
+	// have separate names.
 	for _, n := range names {
 		if h, s, ok := parseSign(n); ok && s.Seq > all[h].Seq {
 			s.Unreachable = all[h].Unreachable
@@ -222,21 +236,25 @@ func Alive(fsys fsbackend.FS) (map[cluster.HostID]SignOfLife, error) {
 			all[h] = s
 		}
 	}
+	// Add the time units of the hosts' lease profiles, which have names of their own too.
 	for _, n := range names {
 		h, unit, ok := parseUnit(n)
 		if s, lives := all[h]; ok && lives {
-			s.Unit = max(s.Unit, unit) // there are two names for a moment when the profile changes
+			// A host has two such names for a moment when its profile changes.
+			s.Unit = max(s.Unit, unit)
 			all[h] = s
 		}
 	}
 	return all, nil
 }
 
-// unitSuffix ends the file name in aliveDir that gives the unit of a host's lease profile:
+// unitSuffix ends the file name in aliveDir that gives the time unit N of a host's lease profile:
 // <host>.<microseconds>.unit. The unit is not a field of the heartbeat, because that would need a
 // new version of the heartbeat file, which older agents cannot read.
 const unitSuffix = ".unit"
 
+// parseUnit parses a name in aliveDir that gives the time unit of a host's lease profile:
+// <host>.<microseconds>.unit. A unit of more than an hour is invalid.
 func parseUnit(name string) (h cluster.HostID, unit time.Duration, ok bool) {
 	name, ok = strings.CutSuffix(name, unitSuffix)
 	id, micros, valid := parseNumbered(name)
@@ -246,7 +264,7 @@ func parseUnit(name string) (h cluster.HostID, unit time.Duration, ok bool) {
 	return cluster.HostID(id), time.Duration(micros) * time.Microsecond, true
 }
 
-// publishUnit creates the file that gives the unit of a host's lease profile, and removes the
+// publishUnit creates the file that gives the time unit of a host's lease profile, and removes the
 // host's other such files. names is a listing of aliveDir. An agent that exits publishes no unit,
 // because the host's next agent may be of an older release that knows no units.
 func publishUnit(fsys fsbackend.FS, h Heartbeat, names []string) {
@@ -266,6 +284,7 @@ func publishUnit(fsys fsbackend.FS, h Heartbeat, names []string) {
 	}
 }
 
+// parseSign parses the name of a sign of life in aliveDir: <host>.<sequence>.<since>.
 func parseSign(name string) (h cluster.HostID, s SignOfLife, ok bool) {
 	at := strings.LastIndexByte(name, '.')
 	if at < 0 {
@@ -290,6 +309,7 @@ func publishSign(fsys fsbackend.FS, h Heartbeat) {
 		return
 	}
 	_ = f.Close()
+	// Remove the host's older signs. The listing was made before the new one existed.
 	for _, n := range names {
 		if host, _, ok := parseSign(n); ok && host == h.Host {
 			_ = fsys.Remove(aliveDir + "/" + n)
@@ -314,9 +334,10 @@ func PublishHeartbeat(fsys fsbackend.FS, h Heartbeat) error {
 		return fmt.Errorf("discovery: heartbeat %d of host %s: %w", h.Seq, h.Host, withKind(err))
 	}
 
-	// If the listing fails, the next heartbeat removes the old ones.
+	// Remove the old heartbeats. If the listing fails, the next heartbeat does that.
 	names, _ := fsys.List(dir)
-	all, _ := numbers(names, "")
+	const noSuffix = ""
+	all, _ := numbers(names, noSuffix)
 	for _, n := range all {
 		if n+keptHeartbeats <= h.Seq {
 			_ = fsys.Remove(dir + "/" + fsbackend.GenerationName(n))
@@ -354,12 +375,14 @@ type heartbeatFile struct {
 	Services []runningFile `json:"services"`
 }
 
+// runningFile is a service of a heartbeat, with the field names and units of the heartbeat's file.
 type runningFile struct {
 	Running
 	Seconds int64 `json:"uptime_seconds"`
 }
 
-// Append adds the heartbeat file (internal/control/FORMAT.md, "heartbeat") to b.
+// Append encodes h as a control file (internal/control/FORMAT.md, "heartbeat"), and appends the
+// bytes to b.
 func (h *Heartbeat) Append(b []byte) []byte {
 	f := heartbeatFile{*h, make([]runningFile, len(h.Running))}
 	for i, r := range h.Running {
@@ -371,6 +394,7 @@ func (h *Heartbeat) Append(b []byte) []byte {
 // DecodeHeartbeat decodes the output of Append. It returns the errors of [control.Decode], and
 // fault.Corrupt for impossible values.
 func DecodeHeartbeat(b []byte) (Heartbeat, error) {
+	// A heartbeat of release 0.1.0 is converted to the current format first.
 	b, err := format1.Translate(b)
 	if err != nil {
 		return Heartbeat{}, err
@@ -430,7 +454,8 @@ func isPlain(s string) bool {
 	return !strings.ContainsFunc(s, func(r rune) bool { return r <= ' ' || r > '~' })
 }
 
-// IsHostName reports whether a heartbeat can hold s as the name of its host.
+// IsHostName reports whether a heartbeat can hold s as the name of its host. "-" is refused,
+// because it stands for a missing name in the format of release 0.1.0.
 func IsHostName(s string) bool { return len(s) <= MaxHostBytes && s != "-" && isPlain(s) }
 
 func validAddress(a string) bool { return len(a) > 0 && len(a) <= MaxAddressBytes && isPlain(a) }

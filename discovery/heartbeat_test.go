@@ -32,6 +32,8 @@ func TestPublishInvalidHeartbeat(t *testing.T) {
 	}
 }
 
+// TestPublishHeartbeat publishes nine heartbeats. Only the last three and one sign of life may
+// remain, and the newest heartbeat must survive a crash.
 func TestPublishHeartbeat(t *testing.T) {
 	t.Parallel()
 	fsys := memfs.New()

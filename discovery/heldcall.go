@@ -19,8 +19,8 @@ type heldCall struct {
 	ctx     context.Context
 	request hold.Request
 	gate    *gate
-	index   int // the position of this call in gate.calls
-	since   time.Time
+	index   int       // the position of this call in gate.calls
+	since   time.Time // when the call began
 	retry   worker.Backoff
 	failed  bool // a try has failed
 	upload  bool // the call is an upload, which any server of the storage class can take
@@ -31,7 +31,8 @@ type heldCall struct {
 	triesFirst bool
 }
 
-// heldRequest returns the request of ctx if its calls may wait for a service, and otherwise nil.
+// heldRequest returns the request of ctx if its calls may wait for a service. It returns nil if ctx
+// has no request, or comes from [WithoutRetries], which sets onceKey.
 func heldRequest(ctx context.Context) hold.Request {
 	if r := hold.Of(ctx); r != nil && ctx.Value(onceKey{}) == nil {
 		return r
@@ -78,7 +79,7 @@ func (h *heldCall) await() error {
 	}
 	defer g.endSleep(h.index)
 
-	// After a failure, back off even if the gate is open.
+	// After a failure, back off even if the gate is open. Only the timer ends this sleep.
 	if h.failed {
 		if err := h.sleep(time.After(h.retry.Next()), nil, nil); err != nil {
 			return err
@@ -87,14 +88,16 @@ func (h *heldCall) await() error {
 	if !g.isShut.Load() {
 		return nil
 	}
+	// An upload does not wait at a shut gate if another object server can take it.
 	if h.upload && g.t.hasAlternative(g.service) {
 		return nil
 	}
+	// Sleep without a timer, until the gate opens or lets this call through as a trial.
 	return h.sleep(nil, opened, trial)
 }
 
-// sleep waits until one of the channels is ready. If the call must stop waiting, sleep returns the
-// reason.
+// sleep waits until one of the channels is ready. Any of them may be nil. If the call must stop
+// waiting, sleep returns the reason, even if a channel has woken it.
 func (h *heldCall) sleep(timer <-chan time.Time, opened, trial <-chan struct{}) error {
 	for woken := false; ; {
 		left, err := h.timeLeft()
@@ -131,11 +134,14 @@ func (h *heldCall) timeLeft() (time.Duration, error) {
 	if h.settles {
 		limit = hold.SettleLimit(h.request)
 	}
+	// A request may wait longer if the mount has stalled during its wait, because no other gateway
+	// would have done better. lastStall is a value of Topology.age, or 0 for never.
 	lastStall := t.stalled.Load()
 	stalledWhileWaiting := lastStall != 0 && t.age()-lastStall <= int64(waited)
 	if stalledWhileWaiting {
 		limit *= hold.StallFactor
 	}
+	// A service that was removed from the volume will not come back, so the wait for it is short.
 	if h.gate.hasLeft() {
 		limit = min(limit, t.opts.RetryFor)
 	}
@@ -145,6 +151,8 @@ func (h *heldCall) timeLeft() (time.Duration, error) {
 	return limit - waited, nil
 }
 
+// refusal returns the error with which a call stops waiting for its service. why is the reason, and
+// completes the message.
 func (h *heldCall) refusal(why string) error {
 	return fault.New(fault.Unavailable, "service %s does not answer, and %s", h.gate.service, why)
 }
@@ -158,7 +166,8 @@ func gaveUp(why, last error) error {
 	return fault.Wrap(fault.Unavailable, last, "%v", why)
 }
 
-// route sends calls to a name server, or to whichever server is the primary of its records.
+// route sends calls to a name server, or to whichever of two partners is the primary for the
+// records that they keep.
 type route interface {
 	// send tries a call once. again reports that the call got no answer, and that another try is
 	// safe.
@@ -192,6 +201,8 @@ func (h *heldCall) call(to route, op uint16, request, reply []byte) ([]byte, err
 // try gets no answer, callOnce asks for the ticket's receipt, and tries again only if the change
 // was not executed.
 func (h *heldCall) callOnce(to route, books *ticketBooks, op uint16, request, reply []byte) ([]byte, error) {
+	// Only some operations take a ticket, and none does for a while after the server has shown that
+	// it knows no tickets.
 	if !wire.Ticketed(op) || h.gate.t.age() < books.unusedUntil.Load() {
 		return h.call(to, op, request, reply)
 	}
@@ -203,8 +214,8 @@ func (h *heldCall) callOnce(to route, books *ticketBooks, op uint16, request, re
 		ticketedOp, ticketed := wire.WithTicket(op, request, ticket)
 		reply, err = h.call(to, ticketedOp, ticketed, reply)
 		if wire.RefusesTicket(op, err) {
-			// Send the change without a ticket. If that works and the disk was not full, the server
-			// knows no tickets.
+			// Send the change without a ticket. If that works, and the first refusal was not for
+			// lack of space, the server knows no tickets.
 			refusal := fault.KindOf(err)
 			reply, err = h.call(to, op, request, reply)
 			if err == nil && refusal != fault.NoSpace {
@@ -215,6 +226,9 @@ func (h *heldCall) callOnce(to route, books *ticketBooks, op uint16, request, re
 		if !isUnknown(err) {
 			return reply, err
 		}
+
+		// The try got no answer, so ask for its receipt. wire.Executed is no failure: the wire
+		// client turns the receipt into the call's usual result.
 		receipt, why := settle(*h, to, op, ticket)
 		switch {
 		case why != nil:
@@ -222,11 +236,12 @@ func (h *heldCall) callOnce(to route, books *ticketBooks, op uint16, request, re
 		case receipt.Executed:
 			return reply, wire.Executed{Receipt: receipt}
 		}
+		// The change was not executed. Try again, after a pause.
 		h.failed = true
 	}
 }
 
-// isUnknown reports whether the call that returned err may have been executed or not.
+// isUnknown reports whether err leaves it open whether the call was executed.
 func isUnknown(err error) bool {
 	return fault.KindOf(err) == fault.Unavailable && !NotExecuted(err) && !fault.IsNewer(err)
 }
@@ -237,8 +252,8 @@ func settle(h heldCall, to route, op uint16, t cluster.Ticket) (cluster.Receipt,
 	h.failed = true
 	h.settles = true
 	receipt, err := wire.Settle(h.ctx, heldCaller{&h, to}, op, t)
-	// On a full disk the try is waiting for free space, so ask again. The loop does not spin,
-	// because h.failed makes each call back off first.
+	// On a full disk, the try that got no answer is waiting for free space, so ask again. The loop
+	// does not spin, because h.failed makes each call back off first.
 	for fault.KindOf(err) == fault.NoSpace {
 		receipt, err = wire.Settle(h.ctx, heldCaller{&h, to}, op, t)
 	}
@@ -263,6 +278,8 @@ type ticketBooks struct {
 	free []cluster.Ticket // the last ticket of each book that no call is using
 }
 
+// take removes a book from the pool, or starts a new one, and returns the book's last ticket. The
+// caller must increase the number before it uses the ticket.
 func (b *ticketBooks) take() cluster.Ticket {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -275,6 +292,7 @@ func (b *ticketBooks) take() cluster.Ticket {
 	return t
 }
 
+// giveBack returns a book to the pool. t is the last ticket that was used from it.
 func (b *ticketBooks) giveBack(t cluster.Ticket) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

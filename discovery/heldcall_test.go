@@ -22,6 +22,7 @@ import (
 	"ostor/internal/rpc/wire"
 )
 
+// holdFor is how long the held requests of the tests may wait.
 const holdFor = 50 * time.Second
 
 var errGone = refused{fault.New(fault.Unavailable, "connection refused")}
@@ -39,13 +40,15 @@ type heldWorld struct {
 	ctx     context.Context
 }
 
+// newHeldWorld creates a volume with one name server and the given number of object servers, and
+// connects to the name server. Calls with w.ctx can be held for holdFor.
 func newHeldWorld(t *testing.T, objects int) *heldWorld {
 	w := &heldWorld{t: t, fs: memfs.New(), name: &fakeName{name: "first"},
 		request: &holdtest.Request{For: holdFor, Left: make(chan struct{})}}
 	w.ctx = hold.With(t.Context(), w.request)
 	w.volume = mustCreate(t, w.fs, 1, objects)
 	w.network = &network{names: map[string]*fakeName{"first": w.name}, objs: map[string]*fakeObject{}}
-	start(t, w.fs, w.volume.Names[0], 1, "first")
+	start(t, w.fs, w.volume.Names[0], 1, "first") // generation 1 answers at this address
 	for _, id := range w.volume.Objects() {
 		w.objs[id.String()] = &fakeObject{readBody: true, sendAtMax: 3}
 		start(t, w.fs, id, 1, id.String())
@@ -58,6 +61,7 @@ func newHeldWorld(t *testing.T, objects int) *heldWorld {
 	return w
 }
 
+// killName makes the name server refuse all calls and connections, as after a kill.
 func (w *heldWorld) killName() {
 	fail(&w.name.err, errGone)
 	w.mu.Lock()
@@ -65,13 +69,17 @@ func (w *heldWorld) killName() {
 	delete(w.names, "first")
 }
 
+// startName starts the next generation of the name server, which answers with the location
+// "second".
 func (w *heldWorld) startName() {
 	w.mu.Lock()
 	w.names["second"] = &fakeName{name: "second"}
 	w.mu.Unlock()
-	start(w.t, w.fs, w.volume.Names[0], 2, "second")
+	start(w.t, w.fs, w.volume.Names[0], 2, "second") // generation 2 answers at this address
 }
 
+// object returns the topology's client for the i-th object server, and the fake that answers its
+// calls.
 func (w *heldWorld) object(i int) (cluster.ObjectServer, *fakeObject) {
 	id := w.volume.Objects()[i]
 	s, _ := w.tp.ObjectServer(id)
@@ -82,10 +90,12 @@ func (w *heldWorld) object(i int) (cluster.ObjectServer, *fakeObject) {
 // more often than one call would, and they must continue as soon as a successor starts.
 func TestHeldUntilSuccessor(t *testing.T) {
 	t.Parallel()
-	for _, away := range []time.Duration{time.Second, 34 * time.Second} {
+	// The short outage ends while the gate still probes quickly, the long one after it has slowed
+	// down.
+	for _, outage := range []time.Duration{time.Second, 34 * time.Second} {
 		synctest.Test(t, func(t *testing.T) {
 			const calls = 500
-			w := newHeldWorld(t, 1)
+			w := newHeldWorld(t, 1) // with one object server
 			w.killName()
 			var all sync.WaitGroup
 			for range calls {
@@ -95,23 +105,28 @@ func TestHeldUntilSuccessor(t *testing.T) {
 					}
 				})
 			}
+
+			// Count the dials from the time when all calls wait.
 			time.Sleep(time.Second / 2)
 			before := w.dials.Load()
-			time.Sleep(away - time.Second/2)
+			time.Sleep(outage - time.Second/2)
 			held := w.request.Calls.Load()
 			dials := w.dials.Load() - before
-			if held != calls || dials > 250 {
+			const maxDials = 250 // somewhat more than the gate's probes during the long outage
+			if held != calls || dials > maxDials {
 				t.Errorf("%d calls are held, and have dialled %d times", held, dials)
 			}
+
+			// The next probe finds the successor.
 			w.startName()
 			back := time.Now()
 			all.Wait()
 			probeEvery := slowProbe
-			if away < quickFor {
+			if outage < quickFor {
 				probeEvery = quickProbe
 			}
 			if late := time.Since(back); late > probeEvery {
-				t.Errorf("after %v the calls ended %v after the successor's start", away, late)
+				t.Errorf("after %v the calls ended %v after the successor's start", outage, late)
 			}
 			if n := w.request.Calls.Load(); n != 0 {
 				t.Errorf("%d calls are still held", n)
@@ -126,9 +141,10 @@ func TestRemovedServiceIsNotAwaited(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const removedAfter = 10 * time.Second
-		w := newHeldWorld(t, 2)
+		w := newHeldWorld(t, 2) // with two object servers
 		server, _ := w.object(1)
 		id := w.volume.Objects()[1]
+		// The server refuses connections from the start, and is removed a while later.
 		w.mu.Lock()
 		delete(w.objs, id.String())
 		w.mu.Unlock()
@@ -152,13 +168,14 @@ func TestRemovedServiceIsNotAwaited(t *testing.T) {
 // call waits, and what its error says.
 func TestHoldEnds(t *testing.T) {
 	t.Parallel()
+	// connectivity sets the connectivity of the world to o, after the time at.
 	connectivity := func(w *heldWorld, at time.Duration, o Connectivity) {
 		time.AfterFunc(at, func() { w.tp.connectivity.now.Store(uint32(o)) })
 	}
 	for name, c := range map[string]struct {
 		arrange func(*heldWorld)
-		after   time.Duration
-		says    string
+		after   time.Duration // when the call must give up
+		says    string        // a part of its error
 	}{
 		"limit":      {func(*heldWorld) {}, holdFor, "has waited for 50s"},
 		"too many":   {func(w *heldWorld) { w.request.Full = true }, 0, "too many"},
@@ -171,7 +188,8 @@ func TestHoldEnds(t *testing.T) {
 		"client left": {func(w *heldWorld) {
 			time.AfterFunc(7*time.Second, func() { close(w.request.Left) })
 		}, 7 * time.Second, "nobody waits"},
-		"pause": {func(w *heldWorld) { // after a pause of the process, the last poll is long ago
+		"pause": {func(w *heldWorld) {
+			// After a pause of the process, the last read of the mount is long ago.
 			time.AfterFunc(20500*time.Millisecond, func() { w.tp.lastRead.Store(1) })
 		}, hold.StallFactor * holdFor, "has waited for 2m30s"},
 		"stall": {func(w *heldWorld) {
@@ -180,7 +198,7 @@ func TestHoldEnds(t *testing.T) {
 		}, hold.StallFactor * holdFor, "has waited for 2m30s"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			w := newHeldWorld(t, 1)
+			w := newHeldWorld(t, 1) // with one object server
 			w.killName()
 			c.arrange(w)
 			begin := time.Now()
@@ -200,10 +218,11 @@ func TestHoldEnds(t *testing.T) {
 func TestHeldWhileSlotsMove(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		w := newHeldWorld(t, 1)
+		w := newHeldWorld(t, 1) // with one object server
 		for ctx, want := range map[context.Context]time.Duration{t.Context(): moveTime, w.ctx: holdFor} {
 			begin := time.Now()
 			for attempt := 0; w.tp.RetryMoved(ctx, attempt, fault.Elsewhere); attempt++ {
+				// Each attempt fails. RetryMoved makes the pauses.
 			}
 			if took := time.Since(begin); (took-want).Abs() > time.Second || w.request.Calls.Load() != 0 {
 				t.Errorf("it gave up after %v, want %v; %d calls are held", took, want, w.request.Calls.Load())
@@ -219,6 +238,8 @@ type sleepyName struct {
 	calls           atomic.Int64
 }
 
+// await waits while asleep returns true. After 5 s, or when ctx ends, it returns a timeout, as a
+// remote call would.
 func (s *sleepyName) await(ctx context.Context, asleep func() bool) error {
 	for end := time.Now().Add(5 * time.Second); asleep(); time.Sleep(10 * time.Millisecond) {
 		if ctx.Err() != nil || time.Now().After(end) {
@@ -242,10 +263,11 @@ func (s *sleepyName) Call(ctx context.Context, op uint16, request, reply []byte)
 // often, and must end soon after the server resumes.
 func TestHeldWhileSilent(t *testing.T) {
 	t.Parallel()
+	// Either the whole process is frozen, or only its storage hangs and it still answers pings.
 	for _, frozen := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
 			const calls = 300
-			w := newHeldWorld(t, 1)
+			w := newHeldWorld(t, 1) // with one object server
 			server := new(sleepyName)
 			o := w.options(w.fs)
 			if !frozen {
@@ -265,14 +287,18 @@ func TestHeldWhileSilent(t *testing.T) {
 			for range calls {
 				all.Go(get)
 			}
+			// Slow pings reveal a frozen server before its calls time out.
 			time.Sleep(2 * time.Second)
 			if frozen && w.request.Calls.Load() != calls {
 				t.Errorf("%d calls to a frozen server are held", w.request.Calls.Load())
 			}
+
+			// In 40 s, only a few trials may reach the server in addition to the first tries.
 			time.Sleep(38 * time.Second)
 			held := w.request.Calls.Load()
 			sent := server.calls.Load()
-			if held != calls || sent > calls+100 {
+			const maxTrials = 100
+			if held != calls || sent > calls+maxTrials {
 				t.Errorf("frozen %t: %d calls are held, and %d were sent", frozen, held, sent)
 			}
 			server.frozen.Store(false)
@@ -292,11 +318,14 @@ func TestHeldWhileSilent(t *testing.T) {
 func TestGuardIsSentOnce(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		w := newHeldWorld(t, 1)
+		w := newHeldWorld(t, 1) // with one object server
 		server := new(sleepyName)
 		o := w.options(w.fs)
 		o.DialName = func(context.Context, Owner, cluster.ServiceID) (wire.Caller, error) { return server, nil }
 		ns, _ := open(t, o).NameServerOfBucket("b")
+
+		// A held request takes a guard without an answer for a success. Other callers get the
+		// error.
 		server.stalled.Store(true)
 		if err := ns.Guard(w.ctx, cluster.Guard{}); err != nil || server.calls.Load() != 1 {
 			t.Errorf("without an answer: %v after %d calls", err, server.calls.Load())
@@ -304,6 +333,8 @@ func TestGuardIsSentOnce(t *testing.T) {
 		if err := ns.Guard(t.Context(), cluster.Guard{}); !errors.Is(err, fault.Unavailable) {
 			t.Errorf("not held: got %v, want %v", err, fault.Unavailable)
 		}
+
+		// The server of w.ns refuses the call, so the request waits for as long as it may.
 		w.killName()
 		begin := time.Now()
 		err := w.ns.Guard(w.ctx, cluster.Guard{})
@@ -313,11 +344,11 @@ func TestGuardIsSentOnce(t *testing.T) {
 	})
 }
 
-// fullName is a name server whose storage is full until the time until. It loses the answer to
-// AbortUpload.
+// fullName is a name server whose storage is full for a while. It executes AbortUpload, but loses
+// the answer, and cannot say so before it has room again.
 type fullName struct {
 	fakeName
-	until time.Time
+	until time.Time // when the storage has room again
 }
 
 func (f *fullName) Call(ctx context.Context, op uint16, request, reply []byte) ([]byte, error) {
@@ -328,6 +359,8 @@ func (*fullName) AbortUpload(context.Context, cluster.BucketID, string, cluster.
 	return fault.Unavailable
 }
 
+// CreateUpload refuses the change for lack of space. It returns another error if the call has no
+// ticket.
 func (*fullName) CreateUpload(ctx context.Context, _ cluster.BucketID, _ cluster.Upload) error {
 	if cluster.TicketOf(ctx) == nil {
 		return fault.New(fault.Internal, "the outcome of a change without a ticket cannot be settled")
@@ -344,12 +377,12 @@ func (f *fullName) Settle(context.Context, cluster.Ticket) (cluster.Receipt, err
 	return cluster.Receipt{Executed: true}, nil
 }
 
-// TestJobSettles checks that a background job waits for the outcome of a change that it has sent.
-// It must not wait as long for a service that has not received its call.
+// TestJobSettles checks that a background job waits for minutes to learn the outcome of a change
+// that it has sent. It must not wait as long for a service that has not received its call.
 func TestJobSettles(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		w := newHeldWorld(t, 1)
+		w := newHeldWorld(t, 1) // with one object server
 		begin := time.Now()
 		o := w.options(w.fs)
 		o.DialName = func(context.Context, Owner, cluster.ServiceID) (wire.Caller, error) {
@@ -357,7 +390,8 @@ func TestJobSettles(t *testing.T) {
 		}
 		ns, _ := open(t, o).NameServerOfBucket("b")
 		ctx := hold.With(t.Context(), hold.Settling(t.Context()))
-		if err := ns.AbortUpload(ctx, 1, "k", cluster.UploadID{}); err != nil {
+		const bucket = 1
+		if err := ns.AbortUpload(ctx, bucket, "k", cluster.UploadID{}); err != nil {
 			t.Errorf("a change that was executed: %v", err)
 		}
 		w.killName()
@@ -372,30 +406,35 @@ func TestJobSettles(t *testing.T) {
 // nothing has changed.
 func TestSettleOnFullStorage(t *testing.T) {
 	t.Parallel()
+	// The answer to a change is lost. If the storage has room again within holdFor, the caller
+	// learns that the change was made. Otherwise its outcome stays unknown.
 	for full, want := range map[time.Duration]error{10 * time.Second: nil, time.Hour: fault.Unavailable} {
 		synctest.Test(t, func(t *testing.T) {
-			w := newHeldWorld(t, 1)
+			w := newHeldWorld(t, 1) // with one object server
 			begin := time.Now()
 			o := w.options(w.fs)
 			o.DialName = func(context.Context, Owner, cluster.ServiceID) (wire.Caller, error) {
 				return &fullName{until: begin.Add(full)}, nil
 			}
 			ns, _ := open(t, o).NameServerOfBucket("b")
-			err := ns.AbortUpload(w.ctx, 1, "k", cluster.UploadID{})
+			const bucket = 1
+			err := ns.AbortUpload(w.ctx, bucket, "k", cluster.UploadID{})
 			if took := time.Since(begin); !errors.Is(err, want) || took.Truncate(time.Second) != min(full, holdFor) {
 				t.Errorf("full for %v: got %v after %v, want %v", full, err, took, want)
 			}
-			if err := ns.CreateUpload(w.ctx, 1, cluster.Upload{}); !errors.Is(err, fault.NoSpace) {
+			if err := ns.CreateUpload(w.ctx, bucket, cluster.Upload{}); !errors.Is(err, fault.NoSpace) {
 				t.Errorf("a refused change: got %v, want %v", err, fault.NoSpace)
 			}
 		})
 	}
 }
 
+// TestHeldDownloadContinues lets an object server break each download after a few bytes, for 30 s.
+// The held download must resume each time where it stopped, and deliver every byte once.
 func TestHeldDownloadContinues(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		w := newHeldWorld(t, 1)
+		w := newHeldWorld(t, 1) // with one object server
 		s, fake := w.object(0)
 		fail(&fake.err, fault.New(fault.Unavailable, "the connection broke"))
 		time.AfterFunc(30*time.Second, func() { fake.err.Store(nil) })
@@ -411,6 +450,7 @@ func TestHeldDownloadContinues(t *testing.T) {
 	})
 }
 
+// brokenBody is the body of an upload whose client has gone.
 type brokenBody struct{}
 
 func (brokenBody) Read([]byte) (int, error) {
@@ -421,7 +461,7 @@ func (brokenBody) Read([]byte) (int, error) {
 func TestHeldUpload(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		w := newHeldWorld(t, 2)
+		w := newHeldWorld(t, 2) // with two object servers
 		a, fakeA := w.object(0)
 		b, fakeB := w.object(1)
 		upload := func(s cluster.ObjectServer, body io.Reader) (time.Duration, error) {
@@ -429,10 +469,15 @@ func TestHeldUpload(t *testing.T) {
 			_, err := s.CreateObject(w.ctx, cluster.ObjectID{1}, 1, body)
 			return time.Since(begin).Round(time.Second), err
 		}
+
+		// A client's failure does not count against the server: the first server remains an
+		// alternative to the second.
 		_, err := upload(a, brokenBody{})
 		if err == nil || errors.Is(err, hold.ErrAgain) || !w.tp.hasAlternative(os0+1) {
 			t.Errorf("a client that fails: got %v, or its server is blamed", err)
 		}
+
+		// Nor does a client's failure count as an answer of a silent server.
 		first := w.tp.objects[w.volume.Objects()[0]]
 		first.silent.Store(true)
 		_, _ = upload(a, brokenBody{})
@@ -440,6 +485,9 @@ func TestHeldUpload(t *testing.T) {
 			t.Error("a client that fails passes for an answer of the server")
 		}
 		first.silent.Store(false)
+
+		// Both servers break. Until both are known to be down, an upload is told at once to choose
+		// again.
 		fail(&fakeA.err, fault.New(fault.Unavailable, "the connection broke"))
 		fail(&fakeB.err, fault.New(fault.Unavailable, "the connection broke"))
 		for _, s := range []cluster.ObjectServer{a, a, b} {
@@ -447,6 +495,8 @@ func TestHeldUpload(t *testing.T) {
 				t.Fatalf("got %v after %v, want hold.ErrAgain at once", err, took)
 			}
 		}
+
+		// Now uploads to the first server wait, until the second one is back after 10 s.
 		time.AfterFunc(10*time.Second, func() { fakeB.err.Store(nil) })
 		begin := time.Now()
 		for !w.tp.hasAlternative(w.volume.Objects()[0]) {
@@ -463,7 +513,7 @@ func TestHeldUpload(t *testing.T) {
 // lostClone is an object server whose first reply to a clone is lost.
 type lostClone struct {
 	cluster.ObjectServer
-	made int
+	made int // counts the calls of CloneObject
 }
 
 func (l *lostClone) CloneObject(context.Context, cluster.ObjectID, cluster.ObjectID, int64, int64) (
@@ -486,7 +536,7 @@ func (*lostClone) StatObject(context.Context, cluster.ObjectID) (cluster.ObjectI
 func TestHeldCloneFindsItself(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		w := newHeldWorld(t, 1)
+		w := newHeldWorld(t, 1) // with one object server
 		server := new(lostClone)
 		o := w.options(w.fs)
 		o.DialObject = func(context.Context, Owner, cluster.ServiceID) (cluster.ObjectServer, error) {
@@ -495,10 +545,14 @@ func TestHeldCloneFindsItself(t *testing.T) {
 		s, _ := open(t, o).ObjectServer(w.volume.Objects()[0])
 		id := cluster.ObjectID{1}
 		from := cluster.ObjectID{2}
-		if info, err := s.CloneObject(w.ctx, id, from, 0, 5); err != nil || info.Size != 5 {
+		const (
+			offset = 0
+			length = 5
+		)
+		if info, err := s.CloneObject(w.ctx, id, from, offset, length); err != nil || info.Size != length {
 			t.Errorf("got %+v, %v", info, err)
 		}
-		if _, err := s.CloneObject(w.ctx, id, from, 0, 5); !errors.Is(err, fault.Exists) {
+		if _, err := s.CloneObject(w.ctx, id, from, offset, length); !errors.Is(err, fault.Exists) {
 			t.Errorf("an id that was taken before: got %v", err)
 		}
 	})
@@ -519,8 +573,8 @@ func (b *busyObject) Ping(context.Context) error {
 	return nil
 }
 
-// withBusyObject replaces w.tp by a topology whose last object server is a busyObject. It returns
-// the remote for that server, and the server itself.
+// withBusyObject replaces w.tp by a topology on fsys whose last object server is a busyObject. It
+// returns the topology's client for that server, and the server itself.
 func (w *heldWorld) withBusyObject(fsys fsbackend.FS) (*remoteObject, *busyObject) {
 	o := w.options(fsys)
 	server := new(busyObject)
@@ -534,6 +588,7 @@ func (w *heldWorld) withBusyObject(fsys fsbackend.FS) (*remoteObject, *busyObjec
 	}
 	w.tp = open(w.t, o)
 	s, _ := w.object(last)
+	// Read a byte, so that the client connects, and the polls ping the server.
 	if err := s.ReadObject(w.ctx, cluster.ObjectID{1}, 0, 1, io.Discard); err != nil {
 		w.t.Fatal(err)
 	}
@@ -556,11 +611,14 @@ func (r *slowRequest) Waited(since time.Time) time.Duration {
 // to answer a ping. The upload must move as soon as the other server answers.
 func TestUploadLeavesDeadServer(t *testing.T) {
 	t.Parallel()
+	// With the delay, the other server answers before the upload has begun to sleep.
 	for _, delay := range []time.Duration{0, pingTimeout} {
 		synctest.Test(t, func(t *testing.T) {
-			w := newHeldWorld(t, 2)
+			w := newHeldWorld(t, 2) // with two object servers
 			other, server := w.withBusyObject(w.fs)
 			dead, _ := w.object(0)
+
+			// The first server refuses connections. An upload finds that out, and shuts its gate.
 			w.mu.Lock()
 			delete(w.objs, w.volume.Objects()[0].String())
 			w.mu.Unlock()
@@ -568,6 +626,8 @@ func TestUploadLeavesDeadServer(t *testing.T) {
 			if !errors.Is(err, hold.ErrAgain) {
 				t.Fatal(err)
 			}
+
+			// A slow ping shuts the gate of the other server too, so the next upload has to wait.
 			server.busy.Store(true)
 			for !other.gate.isShut.Load() {
 				time.Sleep(quickProbe)
@@ -583,12 +643,12 @@ func TestUploadLeavesDeadServer(t *testing.T) {
 	}
 }
 
-// TestNoProbeAfterClose checks that a stopped remote starts no ping. Close must not meet a new
-// goroutine while it waits for the running ones.
+// TestNoProbeAfterClose checks that the client of a remote server starts no ping after it was
+// stopped. Topology.Close must not meet a new goroutine while it waits for the running ones.
 func TestNoProbeAfterClose(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		w := newHeldWorld(t, 1)
+		w := newHeldWorld(t, 1) // with one object server
 		s, server := w.withBusyObject(w.fs)
 		s.stop()
 		s.probe()

@@ -21,12 +21,13 @@ func (t *Topology) KeysFor(bucket cluster.BucketID, key string) (cluster.Keys, e
 	return &t.slots[v.volume.BucketSlots.SlotOf(bucket, key)], nil
 }
 
-// Shares implements cluster.Topology.
+// Shares implements cluster.Topology. It returns the name servers that a listing of the bucket must
+// ask, each with the slots for which it answers.
 func (t *Topology) Shares(bucket cluster.BucketID) (shares []cluster.Share, err error) {
 	v := t.view.Load()
 	all := v.volume.BucketSlots.SlotsOf(bucket)
 	// If no slot has ever moved, each name server has only its own names, and needs no filter by
-	// slots.
+	// slots. A move shows as a slot table for keys or, before that is published, as a taken slot.
 	unfiltered := len(v.names) == 1 || (v.volume.KeySlots == nil && !t.anyTaken(&all))
 	if unfiltered {
 		for _, s := range v.names {
@@ -49,6 +50,8 @@ func (t *Topology) Shares(bucket cluster.BucketID) (shares []cluster.Share, err 
 	return shares, nil
 }
 
+// These constants pace the attempts of a call whose slot is moving. The pause between two attempts
+// grows from firstMovePause to lastMovePause. After moveAttempts, only a held request goes on.
 const (
 	firstMovePause = 5 * time.Millisecond
 	lastMovePause  = 200 * time.Millisecond
@@ -56,7 +59,9 @@ const (
 	moveTime       = 7 * time.Second // about how long moveAttempts attempts take together
 )
 
-// RetryMoved implements cluster.Topology.
+// RetryMoved implements cluster.Topology. If err says that a slot has moved to another name server,
+// RetryMoved pauses, reads the volume's descriptor again, and returns true: the call should be
+// repeated. attempt counts from 0.
 func (t *Topology) RetryMoved(ctx context.Context, attempt int, err error) bool {
 	if fault.KindOf(err) != fault.Elsewhere {
 		return false
@@ -69,21 +74,27 @@ func (t *Topology) RetryMoved(ctx context.Context, attempt int, err error) bool 
 			return false
 		}
 		defer request.End(uint64(t.opts.Volume))
+		// The time of the first attempt is not recorded, so estimate it from the number of
+		// attempts.
 		more := time.Duration(attempt-moveAttempts) * lastMovePause
 		if request.Waited(time.Now().Add(-moveTime-more)) >= request.Limit() {
 			return false
 		}
 	}
+	// A name server may have taken the slot without publishing that in the descriptor.
 	if attempt >= askAtAttempt {
 		t.askForTakers()
 	}
 	// In most cases the new descriptor exists already. The first attempts are close together,
 	// because a move leaves the slot without a name server only for a short time.
 	retry := worker.Backoff{First: firstMovePause, Max: lastMovePause}
-	if attempt > 0 && !sleep(ctx, retry.After(attempt+1), time.Now().Add(time.Hour)) {
+	noLimit := time.Now().Add(time.Hour)
+	if attempt > 0 && !sleep(ctx, retry.After(attempt+1), noLimit) {
 		return false
 	}
-	read := t.refresh.DoChan("", func() (any, error) { return nil, t.pollVolume() })
+	// Concurrent callers share one read of the descriptor.
+	const descriptorKey = ""
+	read := t.refresh.DoChan(descriptorKey, func() (any, error) { return nil, t.pollVolume() })
 	select {
 	// An error is ignored, because the next attempt reads the descriptor again.
 	case <-read:
@@ -97,17 +108,19 @@ func (t *Topology) RetryMoved(ctx context.Context, attempt int, err error) bool 
 type slotKeys struct {
 	t     *Topology
 	slot  int
-	taker atomic.Pointer[taker] // see takenslots.go
+	taker atomic.Pointer[taker] // a name server that has the slot, although the descriptor does not say so yet
 }
 
 var _ cluster.Keys = (*slotKeys)(nil)
 
+// server returns the name server that has the slot, as far as this process knows.
 func (k *slotKeys) server() cluster.Keys {
 	v := k.t.view.Load()
 	return v.names[k.serverIn(&v.volume)]
 }
 
-// again reports whether a call must be repeated because the slot has moved.
+// again reports whether a call that has returned err must be repeated because the slot has moved.
+// It pauses before it returns true. It counts the failed attempts in *attempt, which starts at 0.
 func (k *slotKeys) again(ctx context.Context, attempt *int, err error) bool {
 	if err == nil {
 		return false
@@ -116,21 +129,23 @@ func (k *slotKeys) again(ctx context.Context, attempt *int, err error) bool {
 	return k.t.RetryMoved(ctx, *attempt-1, err)
 }
 
-// do calls fn until the right name server has answered.
+// do calls fn with the name server that has the slot. If the slot has moved, it repeats the call
+// with the new name server.
 func (k *slotKeys) do(ctx context.Context, fn func(cluster.Keys) error) error {
-	var n int
+	var attempt int
 	for {
-		if err := fn(k.server()); !k.again(ctx, &n, err) {
+		if err := fn(k.server()); !k.again(ctx, &attempt, err) {
 			return err
 		}
 	}
 }
 
-// get is like slotKeys.do, for a call that returns a result.
+// get calls fn with the name server that has the slot of k, and returns the result. If the slot has
+// moved, it repeats the call with the new name server.
 func get[R any](ctx context.Context, k *slotKeys, fn func(cluster.Keys) (R, error)) (R, error) {
-	var n int
+	var attempt int
 	for {
-		if r, err := fn(k.server()); !k.again(ctx, &n, err) {
+		if r, err := fn(k.server()); !k.again(ctx, &attempt, err) {
 			return r, err
 		}
 	}
@@ -232,7 +247,7 @@ func (k *slotKeys) FinishChanges(ctx context.Context, r cluster.FinishChangesReq
 	return get(ctx, k, func(s cluster.Keys) (bool, error) { return s.FinishChanges(ctx, r) })
 }
 
-// KeySlotsOf returns the slots of keys that a name server has.
+// KeySlotsOf returns the slots whose keys the name server id has.
 func (v *Volume) KeySlotsOf(id cluster.ServiceID) (slots cluster.SlotSet) {
 	for slot, server := range v.keySlots() {
 		if v.Names[server] == id {
@@ -242,7 +257,7 @@ func (v *Volume) KeySlotsOf(id cluster.ServiceID) (slots cluster.SlotSet) {
 	return slots
 }
 
-// SendSlots sends a message about slots to another name server of the volume.
+// SendSlots sends one message of a move of slots to the name server that receives them.
 func (t *Topology) SendSlots(ctx context.Context, to cluster.ServiceID, m cluster.SlotMessage) (
 	cluster.SlotReply, error) {
 	s, err := t.nameServer(to)
@@ -324,8 +339,9 @@ func (t *Topology) nameServer(id cluster.ServiceID) (cluster.NameServer, error) 
 	return v.names[at], nil
 }
 
-// AssignSlots publishes a descriptor that gives the moved slots of keys to a name server. It calls
-// check before it writes, and stops when that returns an error.
+// AssignSlots publishes a descriptor in which the name server id has the keys of the moved slots,
+// and then reads the descriptor back. It calls check before it writes, and stops if check returns
+// an error.
 func (t *Topology) AssignSlots(moved cluster.SlotSet, id cluster.ServiceID, check func() error) error {
 	_, err := ChangeVolume(t.opts.FS, t.opts.Volume, func(v *Volume) error {
 		at, found := slices.BinarySearch(v.Names, id)

@@ -10,7 +10,7 @@ import (
 
 // Keys of settings.
 const (
-	SettingMaxCount     = "OS.max_count"             // a class with so many object servers does not grow by itself
+	SettingMaxCount     = "OS.max_count"             // a storage class grows by itself up to so many object servers
 	SettingMaxSize      = "OS.max_size"              // average size of the object servers of a class, in GB
 	SettingGrow         = "cfg.autosplit.enabled"    // storage classes get new object servers by themselves
 	SettingGrowAtOnce   = "cfg.autosplit.max_active" // how many servers are added at a time
@@ -24,8 +24,8 @@ const (
 	SettingLogEvery     = "ostor.bucket_logs.seconds" // time between two deliveries of the access logs of buckets
 	SettingEncryption   = "ostor.encryption.enabled"  // new objects are encrypted without being asked
 	SettingMaxEvents    = "ostor.events.max_waiting"  // events that a name server queues for unreachable targets
-	// Signature version 2 is accepted for requests with ?ostor-..., although such a signature does
-	// not cover the query parameters.
+	// With SettingUnsigned, signature version 2 is accepted for requests with ?ostor-..., although
+	// such a signature does not cover the query parameters.
 	SettingUnsigned  = "ostor.unsigned_management.enabled"
 	SettingUsage     = "ostor.usage.enabled" // requests and bytes of users and buckets are counted
 	SettingUsageDays = "ostor.usage.days"    // how many days the usage counts are kept
@@ -102,6 +102,8 @@ func (c Setting) stored() (string, error) {
 	if s := settings.Find(c.Key); s != nil && s.Scope == settings.Cluster {
 		return s.Stored(c.Value)
 	}
+
+	// The key is not one of the cluster's settings. Find the most helpful error.
 	if instead, ok := foreignSettings[c.Key]; ok {
 		return "", fault.New(fault.Invalid, "%s has no meaning in ostor: %s", c.Key, instead)
 	}

@@ -12,6 +12,7 @@ import (
 // read.
 func TestSpellingOfSettings(t *testing.T) {
 	t.Parallel()
+	// An empty stored value means that the spelling must be refused.
 	for _, tc := range []struct{ key, typed, stored string }{
 		{SettingSigV2, "off", "0"}, {SettingEncryption, "Yes", "1"}, {SettingEncryption, "2", ""},
 		{SettingMaxCount, "010", "10"}, {SettingMaxEvents, "1_000_000", "1000000"}, {SettingMaxEvents, "1,000", ""},

@@ -23,7 +23,8 @@ func (s staleListing) List(dir string) ([]string, error) {
 	return append(names, s.removed), err
 }
 
-// heartbeatFiles returns a file system in which host 1 has the given heartbeats, by their numbers.
+// heartbeatFiles returns a file system in which host 1 has the given heartbeat files. files maps
+// the number of a heartbeat to the content of its file.
 func heartbeatFiles(t *testing.T, files map[uint64][]byte) fsbackend.FS {
 	t.Helper()
 	fsys := memfs.New()
@@ -34,6 +35,8 @@ func heartbeatFiles(t *testing.T, files map[uint64][]byte) fsbackend.FS {
 	return fsys
 }
 
+// TestUnreadableHeartbeats checks what LastCompleteHeartbeat and ReadMember return if the newest of
+// a host's two heartbeats cannot be read.
 func TestUnreadableHeartbeats(t *testing.T) {
 	t.Parallel()
 	beat := Heartbeat{Host: 1, Boot: 1, Seq: 1, Hostname: "one", Addresses: []string{"tcp:10.0.0.1:2530"}}

@@ -73,8 +73,8 @@ func replaceFile(fsys fsbackend.FS, dir, base string, host cluster.HostID, conte
 		return fmt.Errorf("discovery: publish %s: %w", base, err)
 	}
 	if err := fsys.Rename(tmp, name); err != nil {
-		// On a shared mount a failed rename may still happen later, and replace the next owner's
-		// file. Removing the source prevents that.
+		// On a shared mount a failed rename may still happen later, and then replace a file that
+		// another host has written meanwhile. Removing the source prevents that.
 		_ = fsys.Remove(tmp)
 		return fmt.Errorf("discovery: publish %s: %w", base, err)
 	}
@@ -166,7 +166,8 @@ func numbersOf(names []string, id cluster.ServiceID) (list []uint64, highest uin
 			own = append(own, digits)
 		}
 	}
-	return numbers(own, "")
+	const noSuffix = ""
+	return numbers(own, noSuffix)
 }
 
 // readFile returns the content of a small file. It returns fault.NotFound when the file does not
@@ -187,6 +188,7 @@ func readFile(fsys fsbackend.FS, name string) ([]byte, error) {
 // with access to the mount could have planted the link to make this program read other files or
 // send requests to other addresses.
 func refuseLinks(fsys fsbackend.FS, name string) error {
+	// Visit each prefix name[:i] that ends before a slash, and at last the whole name.
 	for i := range len(name) + 1 {
 		if i < len(name) && name[i] != '/' {
 			continue
@@ -242,14 +244,16 @@ func makeDir(fsys fsbackend.FS, dir string) error {
 
 // syncAbove syncs all parents of a directory, so that the path to the directory is durable.
 func syncAbove(fsys fsbackend.FS, dir string) error {
-	above := []string{""}
+	const root = ""
+	above := []string{root}
 	for d := path.Dir(dir); d != "."; d = path.Dir(d) {
 		above = append(above, d)
 	}
 	return fsbackend.SyncDirs(fsys, above...)
 }
 
-// withKind gives fs.ErrNotExist and fs.ErrExist their fault kinds.
+// withKind gives fs.ErrNotExist and fs.ErrExist their fault kinds, without adding to the message.
+// It returns other errors unchanged.
 func withKind(err error) error {
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -260,8 +264,9 @@ func withKind(err error) error {
 	return err
 }
 
-// misplaced returns the error for a valid file whose content belongs to another path. is describes
-// that content.
-func misplaced(name, is string) error {
-	return fault.New(fault.Corrupt, "discovery: %s is the %s: it was copied or moved here from another place", name, is)
+// misplaced returns the error for a valid file whose content belongs to another path. content says
+// what the file really holds, such as "heartbeat 3 of host 7".
+func misplaced(name, content string) error {
+	return fault.New(fault.Corrupt, "discovery: %s is the %s: it was copied or moved here from another place", name,
+		content)
 }

@@ -42,5 +42,6 @@ func (t *Topology) RecordLoss(l cluster.Link, cause error) {
 			t.log.Warn("cannot record a lost object for ostor status", logkey.Error, err)
 		}
 	}()
+	// Wait until the goroutine has written the record and cancelled ctx, or until lossWait is over.
 	<-ctx.Done()
 }

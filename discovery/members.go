@@ -16,7 +16,8 @@ import (
 	"ostor/internal/text/escape"
 )
 
-// Names in the directory of a host, beside its heartbeats (FORMAT.md, "Notes of a host").
+// These are the names of files in the directory of a host, beside its heartbeats (FORMAT.md, "Notes
+// of a host"), and the greatest size of one of them.
 const (
 	metricsPrefix      = "metrics."
 	startErrorName     = "start-error"
@@ -30,7 +31,7 @@ type Member struct {
 	Address    string    // without a port; "" if the agent has only a unix socket
 	Configured bool      // the host is in the configuration of the cluster
 	Last       Heartbeat // the newest readable heartbeat; Last.Seq is 0 if there is none
-	Metrics    string    // where the last agent served metrics; "" = nowhere, or not known
+	Metrics    string    // the address at which the host's last agent served metrics; "" if none is known
 	StartError string    // why the agent has not come back from ostor cluster restart
 }
 
@@ -38,9 +39,9 @@ type Member struct {
 // by name. It leaves out removed hosts. It also leaves out an unconfigured host if a later host has
 // taken its name, as the next pod of a StatefulSet does.
 func Members(fsys fsbackend.FS) ([]Member, error) {
-	plan, err := LoadConfiguration(fsys)
+	config, err := LoadConfiguration(fsys)
 	if errors.Is(err, fault.NotFound) {
-		plan = &configuration.State{}
+		config = &configuration.State{}
 	} else if err != nil {
 		return nil, err
 	}
@@ -48,23 +49,24 @@ func Members(fsys fsbackend.FS) ([]Member, error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, h := range plan.Hosts {
+	for _, h := range config.Hosts {
 		ids = append(ids, h.ID)
 	}
 	slices.Sort(ids)
+
 	var all []Member
 	for _, id := range slices.Compact(ids) {
 		m, err := ReadMember(fsys, id)
 		if err != nil {
 			return nil, err
 		}
-		if h, found := plan.Host(id); found {
+		if h, found := config.Host(id); found {
 			m.Configured = true
 			m.Name = h.Name
 			m.Address = cmp.Or(m.Address, hostOfAddress(h.Address))
 		}
 		hasHeartbeat := m.Last.Seq != 0
-		wasRemoved := slices.Contains(plan.Removed, id)
+		wasRemoved := slices.Contains(config.Removed, id)
 		if m.Configured || (hasHeartbeat && !wasRemoved) {
 			all = append(all, m)
 		}
@@ -90,7 +92,8 @@ func ReadMember(fsys fsbackend.FS, id cluster.HostID) (Member, error) {
 		return Member{}, fmt.Errorf("discovery: host %s: %w", id, err)
 	}
 	m := Member{ID: id}
-	beats, _ := numbers(names, "")
+	const noSuffix = ""
+	beats, _ := numbers(names, noSuffix)
 	slices.Sort(beats)
 	for _, seq := range slices.Backward(beats) {
 		// Skip an unreadable heartbeat, because older ones have the name and the address too.
@@ -103,24 +106,30 @@ func ReadMember(fsys fsbackend.FS, id cluster.HostID) (Member, error) {
 	if len(m.Last.Addresses) > 0 && strings.HasPrefix(m.Last.Addresses[0], "tcp:") {
 		m.Address = hostOfAddress(strings.TrimPrefix(m.Last.Addresses[0], "tcp:"))
 	}
+
+	// The address of the metrics is in the name of an empty file.
 	for _, name := range names {
 		if escaped, found := strings.CutPrefix(name, metricsPrefix); found {
 			m.Metrics, _ = url.QueryUnescape(escaped) // an invalid escape gives ""
 		}
 	}
 	if slices.Contains(names, startErrorName) {
+		// The error is ignored, because the file may just have been removed. A new file may be
+		// empty.
 		text, _ := fsbackend.ReadFile(fsys, heartbeatDir(id)+"/"+startErrorName, maxStartErrorBytes)
-		m.StartError = strings.TrimSpace(string(text)) // the file may be new and still empty, or just removed
+		m.StartError = strings.TrimSpace(string(text))
 	}
 	return m, nil
 }
 
+// hostOfAddress returns the host of an address host:port, or "" if the address has another form.
 func hostOfAddress(address string) string {
 	host, _, _ := net.SplitHostPort(address)
 	return host
 }
 
-// PublishMetricsAddress says where the agent of a host serves metrics. "" means nowhere.
+// PublishMetricsAddress records the address at which the agent of a host serves metrics, as the
+// name of an empty file. The address "" removes the record.
 func PublishMetricsAddress(fsys fsbackend.FS, id cluster.HostID, address string) error {
 	dir := heartbeatDir(id)
 	names, err := fsbackend.ListIfExists(fsys, dir)

@@ -10,6 +10,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
+// TestMembers checks which hosts Members lists, and that each has its name and address, and the
+// last published metrics address and start error.
 func TestMembers(t *testing.T) {
 	t.Parallel()
 	fsys := memfs.New()
@@ -26,6 +28,7 @@ func TestMembers(t *testing.T) {
 		must.Succeed(t, PublishMetricsAddress(fsys, h.Host, "10.0.0.9:1"))
 		must.Succeed(t, PublishStartError(fsys, h.Host, "bad file"))
 	}
+	// Change the records of hosts 2 and 3. The value "" removes a record.
 	must.Succeed(t, PublishMetricsAddress(fsys, 2, ""))
 	must.Succeed(t, PublishMetricsAddress(fsys, 3, "[fd00::3]:9110"))
 	must.Succeed(t, PublishStartError(fsys, 2, ""))
@@ -43,8 +46,8 @@ func TestMembers(t *testing.T) {
 	}
 }
 
-// TestUnitInAlive checks that Alive returns the unit of a host's lease profile. It also checks the
-// exact name of the file, because other releases read it.
+// TestUnitInAlive checks that Alive returns the time unit of a host's lease profile, and none for
+// an agent that exits. It also checks the exact name of the file, because other releases read it.
 func TestUnitInAlive(t *testing.T) {
 	t.Parallel()
 	fsys := memfs.New()

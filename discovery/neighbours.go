@@ -10,12 +10,13 @@ import (
 // without the network. This file knows which servers are neighbours, and chooses among them.
 
 // When the mount has not answered for silentMountPolls poll intervals, uploads stop preferring the
-// neighbours, because those servers use the same mount.
+// object servers on this host (the neighbours), because those servers use the same mount.
 const silentMountPolls = 3
 
 var _ cluster.NearPlacer = (*Topology)(nil)
 
-// PlaceNear implements cluster.NearPlacer.
+// PlaceNear implements cluster.NearPlacer. It chooses a healthy object server of the class that
+// runs in another process of this host. seed selects the first server that is considered.
 func (t *Topology) PlaceNear(class uint8, seed uint64) (_ cluster.ServiceID, found bool) {
 	neighbours := t.view.Load().neighbours[class]
 	if len(neighbours) == 0 || t.MountSilence() > silentMountPolls*t.opts.PollEvery {
@@ -31,14 +32,15 @@ func (t *Topology) PlaceNear(class uint8, seed uint64) (_ cluster.ServiceID, fou
 	return 0, false
 }
 
-// runsElsewhere reports whether the server is known to be on another host, although
-// Options.Neighbours may list it.
+// runsElsewhere reports whether the present connection to the server leads to another host.
+// Options.Neighbours may still list such a server.
 func (r *remoteObject) runsElsewhere() bool {
-	s := r.current.Load()
-	return s != nil && s.host != r.t.opts.Host
+	session := r.current.Load()
+	return session != nil && session.host != r.t.opts.Host
 }
 
-// pollNeighbours adopts the present list of neighbours.
+// pollNeighbours asks Options.Neighbours which object servers run on this host, and rebuilds the
+// view if that has changed.
 func (t *Topology) pollNeighbours() {
 	if t.opts.Neighbours == nil {
 		return
@@ -52,7 +54,8 @@ func (t *Topology) pollNeighbours() {
 	}
 }
 
-// neighboursAmongLocked returns the neighbours among the servers that take new objects, by class.
+// neighboursAmongLocked returns those of the candidates that run in other processes of this host,
+// by storage class.
 func (t *Topology) neighboursAmongLocked(candidates map[uint8][]candidate) map[uint8][]*remoteObject {
 	neighbours := map[uint8][]*remoteObject{}
 	for class, candidates := range candidates {

@@ -23,20 +23,22 @@ type neighbourhood struct {
 	mount   *faultfs.FS
 	ids     []cluster.ServiceID
 	servers []*fakeObject
-	listed  atomic.Pointer[[]cluster.ServiceID]
+	listed  atomic.Pointer[[]cluster.ServiceID] // what Options.Neighbours returns
 }
 
+// inNeighbourhood calls run in a synctest bubble, with a new neighbourhood: a gateway and two
+// object servers on host 1, and a third object server on host 2.
 func inNeighbourhood(t *testing.T, run func(h *neighbourhood)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		h := &neighbourhood{t: t, mount: faultfs.New(memfs.New(), 1)}
-		h.ids = mustCreate(t, h.mount, 1, 3).Objects()
+		h.ids = mustCreate(t, h.mount, 1, 3).Objects() // one name server and three object servers
 		n := &network{objs: map[string]*fakeObject{}}
 		for i, id := range h.ids {
 			h.servers = append(h.servers, &fakeObject{readBody: true})
 			n.objs[fmt.Sprint(i)] = h.servers[i]
 			claim(t, h.mount, id, 1)
-			host := cluster.HostID(1 + i/2)
+			host := cluster.HostID(1 + i/2) // hosts 1, 1 and 2
 			owner := Owner{Service: id, Host: host, Generation: 1, Addresses: []string{fmt.Sprint(i)}}
 			must.Succeed(t, PublishOwner(h.mount, ServiceDir(id), owner))
 		}
@@ -63,24 +65,33 @@ func (h *neighbourhood) expect(when string, want ...cluster.ServiceID) {
 	}
 }
 
+// upload sends an object of one byte to a server.
 func (h *neighbourhood) upload(to cluster.ServiceID) error {
 	server := must.Get(h.ObjectServer(to))
 	_, err := server.CreateObject(h.t.Context(), cluster.ObjectID{1}, 1, bytes.NewReader([]byte("x")))
 	return err
 }
 
+// TestNeighboursTakeTurns checks that consecutive uploads alternate between the object servers on
+// the gateway's host, and follow a change of that list.
 func TestNeighboursTakeTurns(t *testing.T) {
 	inNeighbourhood(t, func(h *neighbourhood) {
 		h.expect("at the start", h.ids[0], h.ids[1])
-		if id, found := h.PlaceNear(1, 0); found {
+		const (
+			otherClass = 1
+			seed       = 0
+		)
+		if id, found := h.PlaceNear(otherClass, seed); found {
 			t.Errorf("server %s takes another storage class", id)
 		}
 		h.listed.Store(new(h.ids[1:2]))
-		time.Sleep(2 * time.Second)
+		time.Sleep(2 * time.Second) // until a poll has seen the new list
 		h.expect("after one has left", h.ids[1], h.ids[1])
 	})
 }
 
+// TestFailedNeighbourIsAvoided lets the two object servers on the gateway's host fail one after the
+// other. PlaceNear must first choose only the remaining one, and then none.
 func TestFailedNeighbourIsAvoided(t *testing.T) {
 	inNeighbourhood(t, func(h *neighbourhood) {
 		for i, want := range [][]cluster.ServiceID{{h.ids[1], h.ids[1]}, nil} {
@@ -97,16 +108,20 @@ func TestFailedNeighbourIsAvoided(t *testing.T) {
 // PlaceNear must not choose that server.
 func TestSocketOfKilledServer(t *testing.T) {
 	inNeighbourhood(t, func(h *neighbourhood) {
+		// The third server is listed as if it had left its socket here. The upload shows the
+		// gateway that it runs on host 2.
 		h.listed.Store(new(h.ids[1:]))
 		must.Succeed(t, h.upload(h.ids[2]))
-		time.Sleep(2 * time.Second)
+		time.Sleep(2 * time.Second) // until a poll has seen the new list
 		h.expect("with a dead socket", h.ids[1], h.ids[1])
 	})
 }
 
+// TestNoNeighboursWhileMountFails checks that uploads do not prefer the object servers of the
+// gateway's host while that host's mount fails.
 func TestNoNeighboursWhileMountFails(t *testing.T) {
 	inNeighbourhood(t, func(h *neighbourhood) {
-		h.mount.Add(faultfs.Rule{})
+		h.mount.Add(faultfs.Rule{}) // an empty rule lets every operation fail
 		time.Sleep((silentMountPolls + 1) * time.Second)
 		h.expect("without the mount")
 		h.mount.Clear()

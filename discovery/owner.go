@@ -43,6 +43,7 @@ func PublishOwner(fsys fsbackend.FS, dir string, o Owner) error {
 	if err := fsys.MkdirAll(gen); err != nil {
 		return fmt.Errorf("discovery: publish owner: %w", err)
 	}
+	// Make the path to the generation's directory durable while the file is written.
 	err := together.Do(func() error { return syncAbove(fsys, gen) },
 		func() error { return createFile(fsys, gen+"/"+fsbackend.OwnerName, o.Append(nil)) })
 	if err != nil {
@@ -53,9 +54,10 @@ func PublishOwner(fsys fsbackend.FS, dir string, o Owner) error {
 }
 
 // ReplaceOwner is like PublishOwner, but the generation may have an owner file already. That
-// happens if a full storage has refused the file's content, or if the generation was resumed
-// (package lease). ReplaceOwner overwrites the file in place, which needs no free space. A reader
-// that finds the file torn gets an error, and tries again.
+// happens if a full storage has refused the file's content, or if a process on a full disk has
+// resumed the newest generation instead of claiming a new one (package lease). ReplaceOwner
+// overwrites the file in place, which needs no free space. A reader that finds the file torn gets
+// an error, and tries again.
 func ReplaceOwner(fsys fsbackend.FS, dir string, o Owner) error {
 	gen := fsbackend.GenerationDir(dir, uint64(o.Generation))
 	name := gen + "/" + fsbackend.OwnerName
@@ -72,6 +74,7 @@ func ReplaceOwner(fsys fsbackend.FS, dir string, o Owner) error {
 	return nil
 }
 
+// overwriteOwner durably overwrites the existing owner file in gen, the directory of a generation.
 func overwriteOwner(fsys fsbackend.FS, gen string, content []byte) error {
 	f, err := fsys.Open(gen + "/" + fsbackend.OwnerName)
 	if err != nil {
@@ -110,6 +113,8 @@ func highestClaim(fsys fsbackend.FS, dir string) (cluster.Generation, error) {
 	return cluster.Generation(g), nil
 }
 
+// readOwnerOf reads the owner file of generation g of the service in dir. It returns
+// fault.Unavailable if the file is missing or still empty.
 func readOwnerOf(fsys fsbackend.FS, dir string, g cluster.Generation) (Owner, error) {
 	name := fsbackend.GenerationDir(dir, uint64(g)) + "/" + fsbackend.OwnerName
 	b, err := readFile(fsys, name)
@@ -117,7 +122,7 @@ func readOwnerOf(fsys fsbackend.FS, dir string, g cluster.Generation) (Owner, er
 		return Owner{}, fmt.Errorf("discovery: owner of %s: %w", dir, err)
 	}
 	o, err := DecodeOwner(b)
-	if errors.Is(err, control.ErrEmpty) { // the file is empty or missing
+	if errors.Is(err, control.ErrEmpty) { // a missing file counts as empty too, because b is nil then
 		return Owner{}, fault.New(fault.Unavailable, "discovery: generation %s of %s does not answer yet", g, dir)
 	}
 	if err != nil {
@@ -129,12 +134,14 @@ func readOwnerOf(fsys fsbackend.FS, dir string, g cluster.Generation) (Owner, er
 	return o, nil
 }
 
-// Append adds the owner file (internal/control/FORMAT.md, "owner") to b.
+// Append encodes o as a control file (internal/control/FORMAT.md, "owner"), and appends the bytes
+// to b.
 func (o Owner) Append(b []byte) []byte { return control.Append(b, ownerKind, o) }
 
 // DecodeOwner decodes the output of Append. It returns the errors of [control.Decode], and
 // fault.Corrupt for impossible values.
 func DecodeOwner(b []byte) (o Owner, err error) {
+	// An owner file of release 0.1.0 is converted to the current format first.
 	b, err = format1.Translate(b)
 	if err != nil {
 		return Owner{}, err

@@ -21,7 +21,8 @@ func TestReplaceOwnerAfterFailedTruncate(t *testing.T) {
 	if err := PublishOwner(under, dir, o); err != nil {
 		t.Fatal(err)
 	}
-	fsys := faultfs.New(under, 1, faultfs.Rule{Ops: faultfs.OpTruncate})
+	const seed = 1
+	fsys := faultfs.New(under, seed, faultfs.Rule{Ops: faultfs.OpTruncate})
 	o.Addresses = []string{"unix:/s"}
 	if err := ReplaceOwner(fsys, dir, o); !errors.Is(err, syscall.EIO) {
 		t.Errorf("got %v, want %v", err, syscall.EIO)

@@ -22,7 +22,8 @@ func SlotOfKey(bucket cluster.BucketID, key string) int { return slot(uint64(buc
 // Directory returns the directory of a key: the part up to and including its last slash.
 func Directory(key string) string { return key[:strings.LastIndexByte(key, '/')+1] }
 
-// KeyPlacement says which slots the keys of a bucket have. It is Volume.BucketSlots.
+// KeyPlacement is the number of slots that the keys of one bucket use. 0 means that they use all
+// slots. Volume.BucketSlots has the value for a volume.
 type KeyPlacement int
 
 // SlotOf returns the slot of a key. A bucket that uses n slots has n consecutive slots, modulo
@@ -35,10 +36,15 @@ func (p KeyPlacement) SlotOf(bucket cluster.BucketID, key string) int {
 	return (p.first(bucket) + int(hash(uint64(bucket), Directory(key))%uint64(p))) % Slots
 }
 
-func (p KeyPlacement) first(bucket cluster.BucketID) int { return slot(uint64(bucket), "") }
+// first returns the first of the consecutive slots that the keys of a bucket use.
+func (p KeyPlacement) first(bucket cluster.BucketID) int {
+	const rootDirectory = ""
+	return slot(uint64(bucket), rootDirectory)
+}
 
 // SlotsOf returns all slots that keys of a bucket can have.
 func (p KeyPlacement) SlotsOf(bucket cluster.BucketID) (all cluster.SlotSet) {
+	// For p = 0, the keys can have any slot.
 	first := 0
 	n := Slots
 	if p > 0 {
@@ -51,8 +57,8 @@ func (p KeyPlacement) SlotsOf(bucket cluster.BucketID) (all cluster.SlotSet) {
 	return all
 }
 
-// These prefixes separate the hashes of buckets and records from the hashes of keys, because no
-// bucket has these ids.
+// These numbers take the place of the bucket id in the hashes of buckets and records. No bucket has
+// these ids, so those hashes are separate from the hashes of keys.
 const (
 	bucketSpace = 0
 	recordSpace = 1<<64 - 1
@@ -67,8 +73,11 @@ func SlotOfRecord(name string) int {
 	return slot(recordSpace, Directory(name))
 }
 
+// slot returns the top 12 bits of the hash of a name, which select one of the 4096 slots. space is
+// a bucket id, bucketSpace or recordSpace.
 func slot(space uint64, name string) int { return int(hash(space, name) >> (64 - 12)) }
 
+// hash returns XXH64 of space, as 8 bytes in little-endian order, followed by name.
 func hash(space uint64, name string) uint64 {
 	var b [8]byte
 	binary.LittleEndian.PutUint64(b[:], space)
@@ -79,4 +88,5 @@ func hash(space uint64, name string) uint64 {
 	return d.Sum64()
 }
 
-const _ = uint(Slots-1<<12) + uint(1<<12-Slots) // compiles only if Slots is 1<<12, as the function slot assumes
+// This line compiles only if Slots is 1<<12, as the function slot assumes.
+const _ = uint(Slots-1<<12) + uint(1<<12-Slots)

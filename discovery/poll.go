@@ -20,13 +20,14 @@ func (t *Topology) follow(id cluster.ServiceID, r followed) {
 
 const (
 	relaxedPause = 5  // time between two polls with Options.Relaxed, in units of PollEvery
-	sweepPolls   = 60 // every sweepPolls-th poll is a sweep: see poller
+	sweepPolls   = 60 // every sweepPolls-th poll also looks for changes that the list of changes lacks
 	maxPings     = 32 // one poll pings at most this many servers
 )
 
 // pollUntilClose polls the mount and the servers in use.
 func (t *Topology) pollUntilClose() {
 	p := poller{t: t, changes: NewChanges(t.opts.FS)}
+	// pause is the time until the next poll, in units of PollEvery.
 	for pause := int64(1); ; {
 		timer := time.NewTimer(time.Duration(pause) * t.opts.PollEvery)
 		select {
@@ -35,9 +36,9 @@ func (t *Topology) pollUntilClose() {
 			return
 		case <-timer.C:
 		}
-		last := t.polls.Add(pause) - pause
+		previous := t.polls.Add(pause) - pause // the time of the previous poll
 		t.pollNeighbours()
-		moving := p.poll(last)
+		moving := p.poll(previous)
 		pause = 1
 		if t.opts.Relaxed && !moving {
 			pause = relaxedPause
@@ -60,12 +61,14 @@ type poller struct {
 	volume, settings, services bool
 }
 
-// poll reads the mount, and then polls the servers with pollServers. If the mount or a server does
-// not answer, poll wakes the connectivity monitor.
+// poll reads the mount, and then polls the servers in use. If the mount or a server does not
+// answer, poll wakes the connectivity monitor. last is the time of the previous poll, as in
+// Topology.polls. moving reports that a server may have a new owner.
 func (p *poller) poll(last int64) (moving bool) {
 	t := p.t
 	m := t.connectivity.monitor.Load()
 	if m == nil {
+		// Without a monitor, nobody needs the list of peers.
 		p.readMount(new(peerList))
 		return t.pollServers(last)
 	}
@@ -82,7 +85,9 @@ func (p *poller) poll(last int64) (moving bool) {
 	if ok {
 		m.peers.update(t.opts.FS, t.view.Load(), m.opts.Host)
 	}
-	if !hangs.Stop() { // the timer has fired
+	if !hangs.Stop() {
+		// The timer has fired. Wait until it has marked the calls, and then release the transfers
+		// among them.
 		holding.Wait()
 		t.releaseTransfers()
 	}
@@ -92,9 +97,9 @@ func (p *poller) poll(last int64) (moving bool) {
 	return moving
 }
 
-// readMount reads the list of changes, and then the files that have changed. It reports whether it
-// could read the list.
-func (p *poller) readMount(known *peerList) bool {
+// readMount reads the list of changes, and then the files that have changed. It tells peers which
+// services have new owners. It reports whether it could read the list.
+func (p *poller) readMount(peers *peerList) bool {
 	t := p.t
 	list, missed, err := p.changes.next()
 	if err != nil {
@@ -105,13 +110,15 @@ func (p *poller) readMount(known *peerList) bool {
 	t.noteConnectivity()
 	t.lastRead.Store(t.age())
 	p.reads++
+
+	// From time to time, and after a gap in the list, read everything.
 	if missed || p.reads%sweepPolls == 0 {
 		p.volume = true
 		p.settings = true
 		p.services = true
 		// A host that counts as cut off reads all peers again. The list may have lost the move of a
 		// peer, and the stale address would keep the host cut off for ever.
-		known.sweep(missed || t.Connectivity() == CutOff)
+		peers.sweep(missed || t.Connectivity() == CutOff)
 	}
 	for _, c := range list {
 		switch c.id {
@@ -121,9 +128,11 @@ func (p *poller) readMount(known *peerList) bool {
 			p.settings = true
 		default:
 			t.ownerChanged(c.id, cluster.Generation(c.number))
-			known.changed(c.id)
+			peers.changed(c.id)
 		}
 	}
+
+	// Read what has changed. After an error its flag stays set, so the next poll tries again.
 	if p.volume {
 		err = t.pollVolume()
 		if err != nil {
@@ -148,8 +157,8 @@ func (p *poller) readMount(known *peerList) bool {
 	return true
 }
 
-// ownerChanged tells the remote of a service, if that is in use, that generation g owns the
-// service.
+// ownerChanged records that generation g now owns a service, so that this process connects to the
+// new owner. It does nothing if this process does not use the service.
 func (t *Topology) ownerChanged(id cluster.ServiceID, g cluster.Generation) {
 	t.mu.Lock()
 	r := t.followed[id]
@@ -159,7 +168,7 @@ func (t *Topology) ownerChanged(id cluster.ServiceID, g cluster.Generation) {
 	}
 }
 
-// sweepOwners looks for new owners of all servers in use.
+// sweepOwners looks for new owners of all servers in use, without relying on the list of changes.
 func (t *Topology) sweepOwners() error {
 	t.mu.Lock()
 	n := len(t.followed)
@@ -180,7 +189,7 @@ func (t *Topology) pollServers(last int64) (moving bool) {
 	t.mu.Lock()
 	all := maps.Clone(t.followed)
 	t.mu.Unlock()
-	pings := maxPings
+	pings := maxPings        // how many servers this poll may still ping
 	for id, r := range all { // the random order of a map shares the limited pings fairly
 		inUse, moves := r.poll(last, &pings)
 		moving = moving || moves
@@ -197,7 +206,8 @@ func (t *Topology) pollServers(last int64) (moving bool) {
 	return moving
 }
 
-// pollVolume adopts a newer descriptor when there is one.
+// pollVolume adopts a newer descriptor of the volume when there is one. It also notices that the
+// volume was removed.
 func (t *Topology) pollVolume() error {
 	known := t.Volume()
 	names, err := t.opts.FS.List(VolumeDir(known.ID))
@@ -212,7 +222,8 @@ func (t *Topology) pollVolume() error {
 		}
 		return nil
 	}
-	epochs, _ := numbers(names, "")
+	const noSuffix = ""
+	epochs, _ := numbers(names, noSuffix)
 	slices.Sort(epochs)
 	if len(epochs) == 0 || epochs[len(epochs)-1] <= uint64(known.Epoch) {
 		return nil
@@ -233,7 +244,8 @@ func (t *Topology) pollVolume() error {
 	t.mu.Unlock()
 	t.log.Info("volume changed", "epoch", uint64(v.Epoch), logkey.Count, len(v.Names)+len(v.Objects()))
 	if added {
-		// The new servers may be serving already. After an error, the next sweep finds them.
+		// The new object servers may be serving already, so look for their owners now. After an
+		// error, a later poll finds them.
 		_ = t.sweepOwners()
 	}
 	return nil

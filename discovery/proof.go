@@ -11,8 +11,8 @@ import (
 // that it may write to the store. A file that a killed command has left behind admits nobody.
 const proofPrefix = "control/proof."
 
-// CreateProof creates the file by which a joining host proves that it can write to the store. The
-// file need not be durable.
+// CreateProof creates the file by which a joining host proves that it can write to the store, and
+// returns a function that removes the file. The file need not be durable.
 func CreateProof(fsys fsbackend.FS, name string) (remove func(), err error) {
 	f, err := fsys.Create(proofPrefix + name)
 	if err != nil {
@@ -29,6 +29,6 @@ func HasProof(fsys fsbackend.FS, s *configuration.State, name string) bool {
 	if found, err := fsbackend.Exists(fsys, proofPrefix+name); err != nil || !found {
 		return false
 	}
-	there, err := LoadConfiguration(fsys)
-	return err == nil && there.Authority.Certificate == s.Authority.Certificate
+	stored, err := LoadConfiguration(fsys)
+	return err == nil && stored.Authority.Certificate == s.Authority.Certificate
 }

@@ -18,12 +18,14 @@ import (
 // them.
 
 const (
-	// If a read has no answer after this time, it is also sent to the other server.
+	// If a read of records has no answer after this time, it is also sent to the other of the two
+	// name servers that keep them.
 	askSecondAfter = 300 * time.Millisecond
-	// While one server is silent, the other is asked again after this time if it said that it is
-	// not the primary.
+	// While one of the two name servers is silent, and the other says that it is not the primary,
+	// the other is asked again after this time.
 	askAgainAfter = 100 * time.Millisecond
-	// How long calls wait for a new primary, counted from the first call without an answer.
+	// changeOver is how long calls wait for a new primary, counted from the first call without an
+	// answer.
 	changeOver = 10 * time.Second
 )
 
@@ -33,6 +35,8 @@ func (v Volume) Partners(id cluster.ServiceID) (next, previous cluster.ServiceID
 	return partnersIn(v.recordServers(), id)
 }
 
+// partnersIn returns the servers after and before id in the sorted list all, which counts as a
+// ring. ok is false if the list lacks id, or has no other server.
 func partnersIn(all []cluster.ServiceID, id cluster.ServiceID) (next, previous cluster.ServiceID, ok bool) {
 	at, found := slices.BinarySearch(all, id)
 	n := len(all)
@@ -55,8 +59,9 @@ type itself struct{ cluster.NameServer }
 
 var _ cluster.NameServer = replicatedName{}
 
-// withPartnersLocked wraps each of the name servers that has a partner, so that calls about its
-// records go to the primary. t.mu must be held.
+// withPartnersLocked returns a copy of names in which each name server that has a partner is
+// wrapped, so that calls about its records go to the primary. names has the servers of v.Names, in
+// that order. t.mu must be held.
 func (t *Topology) withPartnersLocked(v Volume, names []cluster.NameServer) []cluster.NameServer {
 	all := slices.Clone(names)
 	records := v.recordServers()
@@ -66,6 +71,7 @@ func (t *Topology) withPartnersLocked(v Volume, names []cluster.NameServer) []cl
 			continue
 		}
 		at, _ := slices.BinarySearch(v.Names, next)
+		// A partner that cannot store copies never becomes the primary.
 		if _, ok := names[at].(cluster.Replicator); !ok {
 			continue
 		}
@@ -105,6 +111,8 @@ type primary struct {
 	books ticketBooks
 }
 
+// newPrimary returns the state for the calls about the records that are assigned to the name server
+// home.
 func newPrimary(t *Topology, home cluster.ServiceID) *primary {
 	p := new(primary)
 	p.gate.t = t
@@ -117,11 +125,12 @@ func newPrimary(t *Topology, home cluster.ServiceID) *primary {
 // one of the two servers is the primary.
 func (*primary) probe() (trial bool) { return true }
 
-// primaryCaller sends calls about the records of name server home to their primary.
+// primaryCaller sends calls about the records of one name server to their primary, which is either
+// that server or its partner.
 type primaryCaller struct {
-	home     cluster.ServiceID
-	assigned wire.Caller
-	partner  wire.Caller
+	home     cluster.ServiceID // the name server to which the records are assigned
+	assigned wire.Caller       // leads to the server home
+	partner  wire.Caller       // leads to the copy of the records at the partner
 	primary  *primary
 	local    bool // both servers are in this process, so neither can move
 }
@@ -134,12 +143,14 @@ type answer struct {
 }
 
 // final reports whether the caller should get this answer. If not, the other server should be
-// asked, because it may be the primary.
+// asked, because it may be the primary. idempotent says whether the call may be executed twice.
 func (a *answer) final(idempotent bool) bool {
 	switch fault.KindOf(a.err) {
 	case fault.Elsewhere:
 		return false
-	case fault.Unavailable, fault.Stale: // a server that has lost its service can say either
+	case fault.Unavailable, fault.Stale:
+		// A server that has lost its service can return either. Such an error is final only for a
+		// change that may have been executed.
 		return !idempotent && !NotExecuted(a.err)
 	}
 	return true
@@ -156,6 +167,8 @@ func (c primaryCaller) Call(ctx context.Context, op uint16, request, reply []byt
 		h.triesFirst = wire.Idempotent(op, request)
 		return h.callOnce(c, &c.primary.books, op, request, reply)
 	}
+
+	// A call that cannot be held retries until changeOver has passed since the first failure.
 	retry := worker.Backoff{First: firstBackoff, Max: maxBackoff}
 	for {
 		reply, again, err := c.send(ctx, op, request, reply)
@@ -165,7 +178,8 @@ func (c primaryCaller) Call(ctx context.Context, op uint16, request, reply []byt
 	}
 }
 
-// send implements route.
+// send implements route. It tries the call on one or both servers, and opens or shuts the gate
+// according to the result.
 func (c primaryCaller) send(ctx context.Context, op uint16, request, reply []byte) (_ []byte, again bool, _ error) {
 	idempotent := wire.Idempotent(op, request)
 	var a answer
@@ -177,6 +191,7 @@ func (c primaryCaller) send(ctx context.Context, op uint16, request, reply []byt
 		a = c.askInTurn(ctx, op, request)
 	}
 	if a.final(idempotent) {
+		// Remember the server that has really answered, so that the next call asks it first.
 		if fault.KindOf(a.err) != fault.Unavailable {
 			c.primary.failing.Store(0)
 			c.primary.isPartner.Store(a.fromPartner)
@@ -184,6 +199,8 @@ func (c primaryCaller) send(ctx context.Context, op uint16, request, reply []byt
 		}
 		return append(reply[:0], a.reply...), false, a.err
 	}
+
+	// Neither server has answered as the primary.
 	c.primary.failing.CompareAndSwap(0, time.Now().UnixNano())
 	if ctx.Err() == nil {
 		c.primary.gate.shut()
@@ -207,48 +224,54 @@ func (c primaryCaller) ask(ctx context.Context, partner bool, op uint16, request
 // askInTurn asks the server that answered last, and then the other one if the first did not execute
 // the call.
 func (c primaryCaller) askInTurn(ctx context.Context, op uint16, request []byte) answer {
-	first := c.primary.isPartner.Load()
-	if a := c.ask(ctx, first, op, request); a.final(false) {
+	const idempotent = false
+	partnerFirst := c.primary.isPartner.Load()
+	if a := c.ask(ctx, partnerFirst, op, request); a.final(idempotent) {
 		return a
 	}
-	return c.ask(ctx, !first, op, request)
+	return c.ask(ctx, !partnerFirst, op, request)
 }
 
 // askBoth is like askInTurn, for idempotent calls. It also asks the second server if the first one
 // does not answer soon, because a frozen server returns no error. While one server is silent,
 // askBoth keeps asking the other one, which will soon become the primary.
 func (c primaryCaller) askBoth(ctx context.Context, op uint16, request []byte) answer {
-	first := c.primary.isPartner.Load()
+	const idempotent = true
+	partnerFirst := c.primary.isPartner.Load()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	answers := make(chan answer, 2)
+	answers := make(chan answer, 2) // at most one call to each server runs at a time
 	running := 0
 	begin := func(partner bool) {
 		running++
 		go func() { answers <- c.ask(ctx, partner, op, request) }() // ends at the latest when ctx is cancelled
 	}
-	begin(first)
-	next := !first // the server that is asked when the timer fires
+
+	begin(partnerFirst)
+	partnerNext := !partnerFirst // whether the timer asks the partner, or the assigned server
 	timer := time.NewTimer(askSecondAfter)
 	defer timer.Stop()
 	for askedBoth := false; ; {
 		select {
 		case <-timer.C:
 			askedBoth = true
-			begin(next)
+			begin(partnerNext)
 		case a := <-answers:
 			running--
 			bothFailed := askedBoth && running == 0
-			if a.final(true) || bothFailed {
+			if a.final(idempotent) || bothFailed {
 				return a
 			}
+			// If the second server was not asked yet, ask it at once.
 			timer.Stop()
 			if !askedBoth {
 				askedBoth = true
-				begin(next)
+				begin(partnerNext)
 			}
+			// This server is not the primary, but becomes it if the other one stays silent. So ask
+			// it again soon.
 			if fault.KindOf(a.err) == fault.Elsewhere {
-				next = a.fromPartner
+				partnerNext = a.fromPartner
 				timer.Reset(askAgainAfter)
 			}
 		}

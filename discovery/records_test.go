@@ -16,8 +16,9 @@ func (f callerFunc) Call(ctx context.Context, _ uint16, _, reply []byte) ([]byte
 	return reply, f(ctx)
 }
 
-// TestBackupIsAskedAgain lets the primary be silent, and lets the other server refuse calls for a
-// while. askBoth must keep asking that server, and return its first real answer.
+// TestBackupIsAskedAgain lets the name server that has some records be silent, while its partner
+// (the backup) says for a while that it is not the primary. askBoth must keep asking the partner,
+// and return its first real answer.
 func TestBackupIsAskedAgain(t *testing.T) {
 	t.Parallel()
 	const answersFrom = 1250 * time.Millisecond
@@ -36,7 +37,8 @@ func TestBackupIsAskedAgain(t *testing.T) {
 					return nil
 				})}
 			c.primary.isPartner.Store(backupFirst)
-			a := c.askBoth(t.Context(), 0, nil)
+			const anyOp = 0
+			a := c.askBoth(t.Context(), anyOp, nil)
 			if took := time.Since(begin); a.err != nil || !a.fromPartner || took > answersFrom+askAgainAfter {
 				t.Errorf("got %+v after %v, want the answer of the backup", a, took)
 			}

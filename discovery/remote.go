@@ -25,7 +25,7 @@ const (
 	// the server are held.
 	slowPing = 500 * time.Millisecond
 
-	// Pauses between two attempts of one call.
+	// The pause between two attempts of one call grows from firstBackoff to maxBackoff.
 	firstBackoff = 10 * time.Millisecond
 	maxBackoff   = 250 * time.Millisecond
 
@@ -112,19 +112,20 @@ type remote[S any] struct {
 	pinging    atomic.Bool
 	pingFailed atomic.Bool  // the last ping has failed
 	overdue    atomic.Bool  // a ping has taken longer than slowPing, and none has succeeded since
-	replies    atomic.Int64 // counts the answered pings and the new sessions
+	replies    atomic.Int64 // counts the answered pings and the new connections
 
 	gate      gate         // the calls of held requests wait here
-	lastTrial atomic.Int64 // when a sleeping call was last asked to make a trial
+	lastTrial atomic.Int64 // when a call at the gate was last woken as a trial, as a value of Topology.age
 
 	mu        sync.Mutex
 	highest   cluster.Generation // the newest generation that we were connected to
-	backwards int64              // since when the mount shows an older owner than highest, or 0
+	backwards int64              // the Topology.age since which the mount shows an owner older than highest, or 0
 	pending   *attempt[S]        // the running search for the owner, or nil
 	closed    bool
 }
 
-// init must be called before any other method. The caller holds t.mu.
+// init prepares r for the service id, to which dial connects. It must be called before any other
+// method. The caller holds t.mu.
 func (r *remote[S]) init(t *Topology, id cluster.ServiceID,
 	dial func(context.Context, Owner, cluster.ServiceID) (S, error)) {
 	r.t = t
@@ -167,6 +168,8 @@ func callHeld[S, T any](ctx context.Context, r *remote[S], request hold.Request,
 	f func(S) (T, error)) (v T, err error) {
 	h := r.gate.begin(ctx, request)
 	defer h.end()
+	// try returns a zero retryUntil if the call must not be repeated. An error that says that the
+	// service is of a newer release would only recur.
 	why := h.repeat(func() (again bool) {
 		var retryUntil time.Time
 		v, retryUntil, err = try(ctx, r, idempotent, f)
@@ -183,6 +186,7 @@ func callHeld[S, T any](ctx context.Context, r *remote[S], request hold.Request,
 func callBriefly[S, T any](ctx context.Context, r *remote[S], idempotent bool, f func(S) (T, error)) (T, error) {
 	var zero T
 	retry := worker.Backoff{First: firstBackoff, Max: maxBackoff}
+	// The first retry follows at once, and the later ones back off.
 	for delay := time.Duration(0); ; delay = retry.Next() {
 		end, err := r.admit(ctx)
 		if err != nil {
@@ -193,6 +197,7 @@ func callBriefly[S, T any](ctx context.Context, r *remote[S], idempotent bool, f
 		if err == nil {
 			return v, nil
 		}
+		// WithoutRetries sets onceKey.
 		mayRetry := !retryUntil.IsZero() && ctx.Value(onceKey{}) == nil
 		if !mayRetry || !sleep(ctx, delay, retryUntil) {
 			return v, err
@@ -237,12 +242,15 @@ func try[S, T any](ctx context.Context, r *remote[S], idempotent bool, f func(S)
 		if own, ok := errors.AsType[callerFailed](err); ok {
 			return v, retryUntil, own.error
 		}
+
+		// An error can be the regular answer of the server, such as "not found".
 		refused := NotExecuted(err)
 		mayRetry = idempotent || refused
 		if isAnswer(err, mayRetry) {
 			r.succeeded()
 			return v, retryUntil, err
 		}
+		// Drop the connection if the owner may be gone, so that the next try looks for the new one.
 		ownerMayBeGone := refused || fault.KindOf(err) == fault.Stale
 		if ownerMayBeGone && ctx.Err() == nil {
 			r.drop(s)
@@ -266,9 +274,9 @@ func try[S, T any](ctx context.Context, r *remote[S], idempotent bool, f func(S)
 	if timedOut(err, time.Since(begin)) && r.quietFor() > minSilence {
 		r.silent.Store(true)
 	}
-	end := r.failed()
+	retryLimit := r.failed()
 	if mayRetry {
-		retryUntil = end
+		retryUntil = retryLimit
 	}
 	return v, retryUntil, err
 }
@@ -334,6 +342,7 @@ func (r *remote[S]) admit(ctx context.Context) (end func(), err error) {
 	if !r.silent.Load() {
 		return func() {}, nil
 	}
+	// A trial needs a pause after the last failure. The call that sets r.trial is the trial.
 	if r.t.age()-r.failedLast.Load() >= int64(trialPause) {
 		done := make(chan struct{})
 		if r.trial.CompareAndSwap(nil, &done) {
@@ -342,6 +351,7 @@ func (r *remote[S]) admit(ctx context.Context) (end func(), err error) {
 				close(done)
 			}, nil
 		}
+		// Another call is the trial. Wait a moment for its result.
 		if trial := r.trial.Load(); trial != nil {
 			limit := time.NewTimer(trialWait)
 			defer limit.Stop()
@@ -403,6 +413,8 @@ func (r *remote[S]) resolve() (*attempt[S], error) {
 		// another one.
 		outdated := r.outdated.Swap(false)
 		a.session, a.err = r.find(ctx)
+
+		// Make the new session the current one. After a failure, the old one stays.
 		r.mu.Lock()
 		r.pending = nil
 		old := r.current.Load()
@@ -446,8 +458,9 @@ func (r *remote[S]) find(ctx context.Context) (*session[S], error) {
 	return &session[S]{server: s, generation: o.Generation, host: o.Host}, nil
 }
 
-// plausible reports whether generation g may own the service now. It also returns the highest
-// generation that was seen.
+// plausible reports whether generation g, which the mount shows as the owner, may really own the
+// service. That is so if no higher generation was seen, or if the mount has shown a lower one for
+// backwardsFor. plausible also returns the highest generation that was seen.
 func (r *remote[S]) plausible(g cluster.Generation) (highest cluster.Generation, ok bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -491,7 +504,8 @@ func (r *remote[S]) stop() {
 func (r *remote[S]) close() { closeSession(r.current.Swap(nil)) }
 
 // changed notes that generation g of the service answers now. The old session stays in use until we
-// are connected to the new owner. The replies of the old owner are valid until its lease ends.
+// are connected to the new owner. That is safe, because the replies of the old owner are valid
+// until its lease ends.
 func (r *remote[S]) changed(g cluster.Generation) {
 	r.isNew.Store(false)
 	if s := r.current.Load(); s == nil || g > s.generation {
@@ -506,6 +520,7 @@ func (r *remote[S]) changed(g cluster.Generation) {
 // poll reports whether the service is still in use, and whether it may have a new owner that should
 // be found soon.
 func (r *remote[S]) poll(last int64, pings *int) (inUse, moving bool) {
+	// Close the connection to an unused service, unless a call has just begun to use it.
 	if r.unused(last) {
 		return !r.disconnect(last), false
 	}
@@ -531,7 +546,8 @@ func (r *remote[S]) poll(last int64, pings *int) (inUse, moving bool) {
 }
 
 // unused reports whether the service has had no call for idleLimit, so that its connection can be
-// closed.
+// closed. last is the time of the previous poll. A service with a running download counts as used,
+// and so does a new one that has not served yet.
 func (r *remote[S]) unused(last int64) bool {
 	return !r.isNew.Load() && r.downloads.Load() == 0 && last-r.used.Load() >= idleLimit
 }
@@ -554,7 +570,8 @@ func (r *remote[S]) disconnect(last int64) bool {
 	return gone
 }
 
-// ping starts to ping the server, unless a ping is running.
+// ping starts to ping the server of the session s, unless a ping is running. The ping runs in the
+// background, and its result opens or shuts the gate.
 func (r *remote[S]) ping(s *session[S]) {
 	p, ok := any(s.server).(Pinger)
 	if !ok || !r.pinging.CompareAndSwap(false, true) {
@@ -569,6 +586,8 @@ func (r *remote[S]) ping(s *session[S]) {
 		defer r.pinging.Store(false)
 		ctx, cancel := context.WithTimeout(r.t.ctx, pingTimeout)
 		defer cancel()
+		// If the ping is slow and no call gets an answer either, hold the requests without waiting
+		// for the ping's timeout.
 		late := time.AfterFunc(slowPing, func() {
 			if r.quietFor() > slowPing-answerStep && r.current.Load() == s {
 				r.overdue.Store(true)
@@ -591,6 +610,7 @@ func (r *remote[S]) ping(s *session[S]) {
 				r.succeeded()
 			}
 		case r.t.ctx.Err() == nil:
+			// The ping has failed, and Topology.Close is not the cause.
 			r.pingFailed.Store(true)
 			r.failed()
 			if NotExecuted(err) {
@@ -600,7 +620,8 @@ func (r *remote[S]) ping(s *session[S]) {
 	})
 }
 
-// probe implements destination.
+// probe implements destination. It looks for the owner if there is no connection or the owner has
+// changed, and pings the server. It asks for a trial call at most once in each trialPause.
 func (r *remote[S]) probe() (trial bool) {
 	s := r.current.Load()
 	if s == nil || r.outdated.Load() {
@@ -628,6 +649,7 @@ func (r *remote[S]) failed() time.Time {
 	now := r.t.age()
 	r.failedLast.Store(now)
 	r.failingSince.CompareAndSwap(0, now)
+	// Do not warn about a service that may still be starting, together with this process.
 	mayBeStarting := r.replies.Load() == 0 && now < int64(startGrace)
 	if !mayBeStarting && r.warned.CompareAndSwap(false, true) {
 		r.t.log.Warn("service does not answer", logkey.Service, r.id.String())
@@ -648,7 +670,8 @@ func (r *remote[S]) succeeded() {
 	}
 	if r.failingSince.Load() != 0 {
 		r.failingSince.Store(0)
-		// If the gate is shut, gate.open wakes the uploads.
+		// Uploads that wait for other object servers can go to this one. If the gate is shut,
+		// gate.open wakes them below.
 		if r.id.Type() == cluster.TypeObject && !r.gate.isShut.Load() {
 			r.t.wakeUploads()
 		}

@@ -18,9 +18,9 @@ func TestOutageInTheLog(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		name       string
-		wasReached bool // the service has answered before its outage
-		missedFor  time.Duration
-		want       int // how often each of the two messages is logged
+		wasReached bool          // the service has answered before its outage
+		missedFor  time.Duration // how long the service does not answer
+		want       int           // how often each of the two messages is logged
 	}{
 		{"a server starts a little later", false, startGrace / 2, 0},
 		{"a server starts much later", false, 2 * startGrace, 1},
@@ -30,13 +30,14 @@ func TestOutageInTheLog(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				fsys := memfs.New()
-				v := mustCreate(t, fsys, 1, 1)
+				v := mustCreate(t, fsys, 1, 1) // one name server and one object server
 				server := &fakeName{}
 				var log strings.Builder
 				o := (&network{names: map[string]*fakeName{"a": server}}).options(fsys)
 				o.Logger = slog.New(slog.NewTextHandler(&log, nil))
 				gateway := open(t, o)
 				names, _ := gateway.NameServerOfBucket("b")
+				// call makes a call, which must succeed if wantAnswer is true, and fail otherwise.
 				call := func(wantAnswer bool) {
 					t.Helper()
 					if _, err := names.GetBucket(t.Context(), "b"); (err == nil) != wantAnswer {
@@ -45,7 +46,7 @@ func TestOutageInTheLog(t *testing.T) {
 				}
 
 				if tc.wasReached {
-					start(t, fsys, v.Names[0], 1, "a")
+					start(t, fsys, v.Names[0], 1, "a") // generation 1 answers at this address
 					call(true)
 					fail(&server.err, fault.Unavailable)
 				}

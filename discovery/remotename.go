@@ -21,12 +21,14 @@ func newRemoteName(t *Topology, id cluster.ServiceID) *remoteName {
 	return r
 }
 
-// Call implements wire.Caller.
+// Call implements wire.Caller. A call of a request that can be held waits for the server, and makes
+// a change exactly once. Other calls retry only briefly.
 func (r *remoteName) Call(ctx context.Context, op uint16, request, reply []byte) ([]byte, error) {
 	if held := heldRequest(ctx); held != nil && wire.CanWait(op) {
 		h := r.gate.begin(ctx, held)
 		defer h.end()
 		reply, err := h.callOnce(r, &r.books, op, request, reply)
+		// For some operations, an unknown outcome is as good as a success.
 		mayCountAsSuccess := err != nil && wire.Losable(op) && isUnknown(err)
 		if mayCountAsSuccess && ctx.Err() == nil {
 			return reply[:0], nil
@@ -40,11 +42,12 @@ func (r *remoteName) Call(ctx context.Context, op uint16, request, reply []byte)
 
 // send implements route.
 func (r *remoteName) send(ctx context.Context, op uint16, request, reply []byte) ([]byte, bool, error) {
-	reply, until, err := try(ctx, &r.remote, wire.Idempotent(op, request), func(s wire.Caller) ([]byte, error) {
+	reply, retryUntil, err := try(ctx, &r.remote, wire.Idempotent(op, request), func(s wire.Caller) ([]byte, error) {
 		return s.Call(ctx, op, request, reply)
 	})
 	harmlessRepeat := wire.Repeatable(op) && fault.KindOf(err) == fault.Unavailable
-	again := !until.IsZero() || harmlessRepeat
+	// retryUntil is zero if the call has succeeded, or if try knows no safe way to repeat it.
+	again := !retryUntil.IsZero() || harmlessRepeat
 	return reply, again && !fault.IsNewer(err), err
 }
 

@@ -34,24 +34,27 @@ func (r *remoteObject) CreateObject(ctx context.Context, id cluster.ObjectID, si
 	if request := heldRequest(ctx); request != nil {
 		return r.createHeld(ctx, request, id, size, body)
 	}
-	b := &watchedReader{r: body}
-	var last error
-	info, err := callBriefly(ctx, &r.remote, false, func(s cluster.ObjectServer) (cluster.ObjectInfo, error) {
-		info, err := s.CreateObject(ctx, id, size, b)
-		if err != nil && b.used {
-			last = err
+	const idempotent = false
+	watched := &watchedReader{r: body}
+	var unmarked error // the server's error, without the mark bodyUsed
+	info, err := callBriefly(ctx, &r.remote, idempotent, func(s cluster.ObjectServer) (cluster.ObjectInfo, error) {
+		info, err := s.CreateObject(ctx, id, size, watched)
+		if err != nil && watched.used {
+			// The mark keeps callBriefly from sending the rest of the body again.
+			unmarked = err
 			err = bodyUsed{err}
 		}
 		return info, err
 	})
-	if err != nil && last != nil {
-		err = last
+	if err != nil && unmarked != nil {
+		err = unmarked
 	}
 	return info, err
 }
 
-// createHeld tries once to create an object. It waits for this server only if no other server can
-// take the object.
+// createHeld tries once to create an object for a request that can be held. If this server does not
+// answer, createHeld waits for it only if no other server can take the object. An error that wraps
+// hold.ErrAgain tells the caller to choose a server again.
 func (r *remoteObject) createHeld(ctx context.Context, request hold.Request, id cluster.ObjectID, size int64,
 	body io.Reader) (info cluster.ObjectInfo, err error) {
 	h := r.gate.begin(ctx, request)
@@ -62,6 +65,7 @@ func (r *remoteObject) createHeld(ctx context.Context, request hold.Request, id 
 			return info, notSent{err}
 		}
 	}
+	// Check again, because another server may have come back during the wait.
 	if r.gate.isShut.Load() && r.t.hasAlternative(r.id) {
 		r.failed() // so that PlaceObject goes on avoiding this server
 		err = notSent{fault.New(fault.Unavailable, "service %s does not answer", r.id)}
@@ -72,6 +76,9 @@ func (r *remoteObject) createHeld(ctx context.Context, request hold.Request, id 
 			return info, err
 		}
 	}
+
+	// The upload has failed, and may be repeated. Pause first, unless the request must not wait any
+	// longer.
 	if why := h.sleep(time.After(uploadPause), nil, nil); why != nil {
 		return info, gaveUp(why, err)
 	}
@@ -115,9 +122,12 @@ func (t *Topology) wakeUploads() {
 // have created it.
 func (r *remoteObject) CloneObject(ctx context.Context, id, from cluster.ObjectID, offset, length int64) (
 	cluster.ObjectInfo, error) {
-	tried := false
-	return call(ctx, &r.remote, heldRequest(ctx) != nil, func(s cluster.ObjectServer) (cluster.ObjectInfo, error) {
+	tried := false // an earlier try may have been executed
+	mayRetry := heldRequest(ctx) != nil
+	return call(ctx, &r.remote, mayRetry, func(s cluster.ObjectServer) (cluster.ObjectInfo, error) {
 		info, err := s.CloneObject(ctx, id, from, offset, length)
+		// If an earlier try has made the clone, this one finds that the id exists, or that the
+		// origin was deleted since. StatObject then shows whether the clone is there.
 		kind := fault.KindOf(err)
 		mayBeCloned := kind == fault.Exists || kind == fault.NotFound
 		if tried && mayBeCloned {
@@ -176,8 +186,9 @@ func (w *watchedReader) Delivered(unread int) {
 func (r *remoteObject) ReadObject(ctx context.Context, id cluster.ObjectID, offset, length int64, w io.Writer) error {
 	r.downloads.Add(1)
 	defer r.downloads.Add(-1)
-	c := &cluster.ClientWriter{W: w}
-	_, err := call(ctx, &r.remote, true, func(s cluster.ObjectServer) (struct{}, error) {
+	const idempotent = true
+	c := &cluster.ClientWriter{W: w} // counts the written bytes in c.N
+	_, err := call(ctx, &r.remote, idempotent, func(s cluster.ObjectServer) (struct{}, error) {
 		if c.N == length && length > 0 {
 			return struct{}{}, nil // all bytes were written, only the end of the reply was lost
 		}
@@ -196,21 +207,24 @@ func (r *remoteObject) ReadObject(ctx context.Context, id cluster.ObjectID, offs
 
 // ReadObjects implements cluster.BatchReader.
 func (r *remoteObject) ReadObjects(ctx context.Context, objects []cluster.SizedObject, p []byte) (int, error) {
-	return call(ctx, &r.remote, true, func(s cluster.ObjectServer) (int, error) {
+	const idempotent = true
+	return call(ctx, &r.remote, idempotent, func(s cluster.ObjectServer) (int, error) {
 		return cluster.ReadObjects(ctx, s, objects, p)
 	})
 }
 
 // StatObject implements cluster.ObjectServer.
 func (r *remoteObject) StatObject(ctx context.Context, id cluster.ObjectID) (cluster.ObjectInfo, error) {
-	return call(ctx, &r.remote, true, func(s cluster.ObjectServer) (cluster.ObjectInfo, error) {
+	const idempotent = true
+	return call(ctx, &r.remote, idempotent, func(s cluster.ObjectServer) (cluster.ObjectInfo, error) {
 		return s.StatObject(ctx, id)
 	})
 }
 
 // DeleteObjects implements cluster.ObjectServer.
 func (r *remoteObject) DeleteObjects(ctx context.Context, ids []cluster.ObjectID) error {
-	_, err := call(ctx, &r.remote, true, func(s cluster.ObjectServer) (struct{}, error) {
+	const idempotent = true
+	_, err := call(ctx, &r.remote, idempotent, func(s cluster.ObjectServer) (struct{}, error) {
 		return struct{}{}, s.DeleteObjects(ctx, ids)
 	})
 	return err

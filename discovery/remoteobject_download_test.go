@@ -32,12 +32,14 @@ func (d *longDownload) ReadObject(context.Context, cluster.ObjectID, int64, int6
 	return nil
 }
 
+// TestDownloadKeepsConnection checks that a download that lasts longer than idleLimit keeps its
+// connection open, and that the connection is closed afterwards.
 func TestDownloadKeepsConnection(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		fsys := memfs.New()
-		v := mustCreate(t, fsys, 1, 1)
-		start(t, fsys, v.Objects()[0], 1, "a")
+		v := mustCreate(t, fsys, 1, 1)         // one name server and one object server
+		start(t, fsys, v.Objects()[0], 1, "a") // generation 1 answers at this address
 		var d longDownload
 		o := new(peers).options(fsys, v.ID)
 		o.DialObject = func(context.Context, Owner, cluster.ServiceID) (cluster.ObjectServer, error) { return &d, nil }

@@ -17,8 +17,9 @@ import (
 
 const (
 	uploadWatchEvery = 250 * time.Millisecond
-	// An upload leaves its server after uploadSilentFor checks in a row without any sign of life.
-	// It counts checks and not seconds, because this process may have been paused.
+	// An upload leaves its object server after uploadSilentFor checks in a row in which the server
+	// has neither answered nor taken bytes. The limit counts checks and not seconds, because this
+	// process may have been paused.
 	uploadSilentFor = 5
 )
 
@@ -29,28 +30,32 @@ var errUploadLeft = errors.New("the object server is silent, so the upload goes 
 func (r *remoteObject) tryUpload(ctx context.Context, id cluster.ObjectID, size int64, body io.Reader) (
 	info cluster.ObjectInfo, again bool, err error,
 ) {
+	// The watch cancels ctx with errUploadLeft if the server is silent and another one can take the
+	// bytes.
 	ctx, leave := context.WithCancelCause(ctx)
 	defer leave(nil)
-	b := &watchedReader{r: body}
-	b.canResend.Store(true) // nothing is read yet
-	watch := r.watchUpload(b, leave)
+	watched := &watchedReader{r: body}
+	watched.canResend.Store(true) // nothing is read yet
+	watch := r.watchUpload(watched, leave)
 	defer watch.stop()
 
-	info, until, err := try(ctx, &r.remote, true, func(s cluster.ObjectServer) (cluster.ObjectInfo, error) {
-		info, err := s.CreateObject(ctx, id, size, b)
-		if err != nil && b.failed {
+	// The upload counts as idempotent, because the caller repeats it with a new object id.
+	const idempotent = true
+	info, retryUntil, err := try(ctx, &r.remote, idempotent, func(s cluster.ObjectServer) (cluster.ObjectInfo, error) {
+		info, err := s.CreateObject(ctx, id, size, watched)
+		if err != nil && watched.failed {
 			err = callerFailed{err}
 		}
 		return info, err
 	})
-	if err != nil && !b.failed && errors.Is(context.Cause(ctx), errUploadLeft) {
+	if err != nil && !watched.failed && errors.Is(context.Cause(ctx), errUploadLeft) {
 		r.failed()
 		return info, true, fault.Wrap(fault.Unavailable, errUploadLeft, "service %s", r.id)
 	}
-	return info, !until.IsZero() && !fault.IsNewer(err), err
+	return info, !retryUntil.IsZero() && !fault.IsNewer(err), err
 }
 
-// uploadWatch looks for signs of life of the server of one upload.
+// uploadWatch checks during one upload whether the object server still answers or takes bytes.
 type uploadWatch struct {
 	server *remoteObject
 	body   *watchedReader
@@ -61,12 +66,16 @@ type uploadWatch struct {
 	mu      sync.Mutex
 	timer   *time.Timer // nil after stop
 	last    signsOfLife
-	silence int // how many checks in a row have found the signs in last
+	silence int // how many checks in a row have found the same values as in last
 }
 
-// signsOfLife change while a server answers, or takes the bytes of an upload.
+// signsOfLife are values that change while an object server answers, or takes the bytes of an
+// upload: the time of its last answer, the count of answered pings, and the count of reads of the
+// body. They have nothing to do with the signs of life of hosts.
 type signsOfLife struct{ answered, replies, reads int64 }
 
+// watchUpload starts to watch the upload of body to this server. The watch calls leave if the
+// upload should go to another server. The caller must stop the watch.
 func (r *remoteObject) watchUpload(body *watchedReader, leave context.CancelCauseFunc) *uploadWatch {
 	w := &uploadWatch{server: r, body: body, leave: leave, repliesAtStart: r.replies.Load()}
 	w.mu.Lock()
@@ -87,6 +96,7 @@ func (w *uploadWatch) stop() {
 func (w *uploadWatch) check() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	// The watch was stopped while this call waited for the lock.
 	if w.timer == nil {
 		return
 	}
@@ -107,12 +117,12 @@ func (w *uploadWatch) check() {
 	w.timer.Reset(uploadWatchEvery)
 }
 
-// serverIsSilentLocked reports whether the server has shown no sign of life for so long that the
-// upload should leave it. The caller holds mu.
+// serverIsSilentLocked reports whether the server has neither answered nor taken bytes for so long
+// that the upload should leave it. The caller holds mu.
 //
-// If the server has answered no ping since the upload began, an overdue ping from before the upload
-// is enough. The request may already have waited for a name server on the same host, and sending
-// such a young upload again costs little.
+// If the server has answered no ping since the upload began, two checks without progress and an
+// overdue ping are enough, even if that ping is older than the upload. The request may already have
+// waited for a name server on the same host, and sending such a young upload again costs little.
 func (w *uploadWatch) serverIsSilentLocked() bool {
 	if w.silence >= uploadSilentFor {
 		return true
@@ -121,6 +131,6 @@ func (w *uploadWatch) serverIsSilentLocked() bool {
 	return noPingAnswered && w.nothingMovedLocked() && w.server.overdue.Load()
 }
 
-// nothingMovedLocked reports whether the last two checks have found the same signs of life. The
-// caller holds mu.
+// nothingMovedLocked reports whether the server has neither answered nor taken bytes between the
+// last two checks. The caller holds mu.
 func (w *uploadWatch) nothingMovedLocked() bool { return w.silence > 1 }

@@ -50,6 +50,8 @@ type keptBody struct {
 
 func (b keptBody) HasCopy() bool { return b.hasCopy }
 
+// TestUploadLeavesOnlyASilentServer checks that a slow upload moves to another object server only
+// if its server answers no pings, its bytes can be sent again, and there is another server.
 func TestUploadLeavesOnlyASilentServer(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct {
@@ -67,7 +69,7 @@ func TestUploadLeavesOnlyASilentServer(t *testing.T) {
 			fsys := memfs.New()
 			v := mustCreate(t, fsys, 1, test.servers)
 			id := v.Objects()[0]
-			start(t, fsys, id, 1, "first")
+			start(t, fsys, id, 1, "first") // generation 1 answers at this address
 			var ignoresPings atomic.Bool
 			ignoresPings.Store(test.ignoresPings)
 			topology := open(t, Options{FS: fsys, Volume: v.ID,
@@ -95,13 +97,14 @@ func TestUploadLeavesOnlyASilentServer(t *testing.T) {
 // a lost host, and then begins an upload to the same host. The two waits must not add up.
 func TestUploadCountsTheSilenceBeforeItsStart(t *testing.T) {
 	t.Parallel()
-	const readsWaitFor = 1350 * time.Millisecond
+	const readsWaitFor = 1350 * time.Millisecond // how long the request waits for the name server
+	// Lose the host at different times between two polls, because the polls send the pings.
 	for sincePoll := time.Millisecond; sincePoll < time.Second; sincePoll += 100 * time.Millisecond {
 		synctest.Test(t, func(t *testing.T) {
 			fsys := memfs.New()
-			v := mustCreate(t, fsys, 1, 2)
+			v := mustCreate(t, fsys, 1, 2) // one name server and two object servers
 			id := v.Objects()[0]
-			start(t, fsys, id, 1, "first")
+			start(t, fsys, id, 1, "first") // generation 1 answers at this address
 			var ignoresPings atomic.Bool
 			topology := open(t, Options{FS: fsys, Volume: v.ID,
 				DialObject: func(context.Context, Owner, cluster.ServiceID) (cluster.ObjectServer, error) {

@@ -32,7 +32,8 @@ func MarkRemoved(fsys fsbackend.FS, id cluster.ServiceID) error {
 	if err != nil && !errors.Is(err, fs.ErrExist) {
 		return fmt.Errorf("discovery: remove volume %s: %w", id, withKind(err))
 	}
-	announce(fsys, change{id, 1})
+	const anyEpoch = 1 // readers ignore the epoch in the change of a volume
+	announce(fsys, change{id, anyEpoch})
 	return nil
 }
 
@@ -41,6 +42,7 @@ func MarkRemoved(fsys fsbackend.FS, id cluster.ServiceID) error {
 // may list the service and be damaged.
 const leftDir = "left"
 
+// leftName returns the path of the file which says that the service id was removed from a volume.
 func leftName(volume, id cluster.ServiceID) string {
 	return VolumeDir(volume) + "/" + leftDir + "/" + id.String()
 }
@@ -64,7 +66,8 @@ func MarkLeft(fsys fsbackend.FS, volume, id cluster.ServiceID) error {
 	if err != nil && !errors.Is(err, fs.ErrExist) {
 		return fmt.Errorf("discovery: record that service %s was removed: %w", id, err)
 	}
-	announce(fsys, change{volume, 1})
+	const anyEpoch = 1 // readers ignore the epoch in the change of a volume
+	announce(fsys, change{volume, anyEpoch})
 	return nil
 }
 
@@ -87,6 +90,8 @@ func LeftVolume(fsys fsbackend.FS, id cluster.ServiceID) (cluster.ServiceID, err
 	return 0, fault.New(fault.NotFound, "discovery: service %s was removed from no volume", id)
 }
 
+// wasRemoved reports whether a service was removed from the volume. If the mount returns an error,
+// the result is false.
 func (t *Topology) wasRemoved(id cluster.ServiceID) bool {
 	left, err := HasLeft(t.opts.FS, t.opts.Volume, id)
 	return left && err == nil
@@ -98,6 +103,7 @@ type removedObjects struct{ id cluster.ServiceID }
 
 var _ cluster.ObjectServer = removedObjects{}
 
+// lost returns the error for any access to an object of the removed server.
 func (s removedObjects) lost(id cluster.ObjectID) error {
 	return fault.New(fault.NotFound, "object %s was on object server %s, which was removed", id, s.id)
 }

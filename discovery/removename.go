@@ -8,13 +8,15 @@ import (
 	"ostor/internal/fault"
 )
 
-// MarkName marks a name server as leaving. It returns fault.NotFound if the volume does not have
-// it, and fault.Precondition if it has to stay.
+// MarkName marks a name server as leaving, which begins its removal from the volume. It returns
+// fault.NotFound if the volume does not have the server, and fault.Precondition if the server has
+// records of buckets and users, and so has to stay.
 func MarkName(fsys fsbackend.FS, volume, id cluster.ServiceID) error {
 	v, err := LoadVolume(fsys, volume)
 	if err != nil {
 		return err
 	}
+	// Check in advance, so that a refusal or a repeated call makes no new epoch.
 	if err := v.checkRemovable(id); err != nil || v.IsLeaving(id) {
 		return err
 	}
@@ -25,6 +27,8 @@ func MarkName(fsys fsbackend.FS, volume, id cluster.ServiceID) error {
 	return err
 }
 
+// checkRemovable returns an error unless id is a name server of the volume that has no records of
+// buckets and users.
 func (v *Volume) checkRemovable(id cluster.ServiceID) error {
 	if !slices.Contains(v.Names, id) {
 		return fault.New(fault.NotFound, "volume %s has no name server %s", v.ID, id)
@@ -86,6 +90,7 @@ func (v *Volume) DropObjects(id cluster.ServiceID) {
 	}
 }
 
+// without returns a copy of ids that lacks id.
 func without(ids []cluster.ServiceID, id cluster.ServiceID) []cluster.ServiceID {
 	return slices.DeleteFunc(slices.Clone(ids), func(other cluster.ServiceID) bool { return other == id })
 }

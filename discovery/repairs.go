@@ -28,7 +28,7 @@ const (
 type RepairRecord struct {
 	Service  cluster.ServiceID `json:"service"`
 	Volume   cluster.ServiceID `json:"volume"`
-	Repaired int64             `json:"repaired"` // objects repaired since Files was last empty
+	Repaired int64             `json:"repaired"` // how many objects were repaired since Files was last empty
 
 	Files      []RepairedFile     `json:"files"`      // the newest first
 	Unrepaired []UnrepairedObject `json:"unrepaired"` // the newest first
@@ -63,11 +63,15 @@ type UnrepairedObject struct {
 
 var repairsKind = control.Kind{Name: "repairs", Version: 1}
 
-// AddRepaired counts a repaired object, and records the locations of its damage.
+// AddRepaired counts a repaired object with the given name, and records the locations of its
+// damage. Each damaged file moves to the front of r.Files, which keeps at most maxRepairRows
+// entries.
 func (r *RepairRecord) AddRepaired(name string, locations ...DamageLocation) {
 	r.Repaired++
 	for _, p := range locations {
-		f := RepairedFile{p, 1, name}
+		const oneObject = 1
+		f := RepairedFile{p, oneObject, name}
+		// If the file has an entry already, the new entry replaces it and takes over its count.
 		i := slices.IndexFunc(r.Files, func(f RepairedFile) bool { return f.File == p.File && f.Host == p.Host })
 		if i >= 0 {
 			f.Objects += r.Files[i].Objects
@@ -77,18 +81,20 @@ func (r *RepairRecord) AddRepaired(name string, locations ...DamageLocation) {
 	}
 }
 
-// AddUnrepaired records an object whose repair has failed. It replaces an earlier entry for the
-// same object.
+// AddUnrepaired records an object whose repair has failed, at the front of r.Unrepaired. It
+// replaces an earlier entry for the same object, and drops the oldest entry if the list is full.
 func (r *RepairRecord) AddUnrepaired(o UnrepairedObject) {
 	r.RemoveUnrepaired(o.Object)
 	r.Unrepaired = slices.Insert(r.Unrepaired[:min(len(r.Unrepaired), maxRepairRows-1)], 0, o)
 }
 
-// RemoveUnrepaired removes an object, if the record has it.
+// RemoveUnrepaired removes the object with the given id from the unrepaired ones, if it is there.
 func (r *RepairRecord) RemoveUnrepaired(object string) {
 	r.Unrepaired = slices.DeleteFunc(r.Unrepaired, func(o UnrepairedObject) bool { return o.Object == object })
 }
 
+// expire drops the files whose last damage is older than RepairsShownFor. When none is left, the
+// count of repaired objects starts again.
 func (r *RepairRecord) expire(now time.Time) {
 	r.Files = slices.DeleteFunc(r.Files, func(f RepairedFile) bool { return now.Sub(f.Time) > RepairsShownFor })
 	if len(r.Files) == 0 {
@@ -96,7 +102,8 @@ func (r *RepairRecord) expire(now time.Time) {
 	}
 }
 
-// Append adds the file (internal/control/FORMAT.md, "repairs") to b.
+// Append encodes r as a control file (internal/control/FORMAT.md, "repairs"), and appends the bytes
+// to b.
 func (r RepairRecord) Append(b []byte) []byte { return control.Append(b, repairsKind, r) }
 
 func decodeRepairRecord(b []byte) (r RepairRecord, err error) {
@@ -117,6 +124,7 @@ func ReadRepairRecord(fsys fsbackend.FS, service cluster.ServiceID, now time.Tim
 	if err != nil && !errors.Is(err, fault.NotFound) && !errors.Is(err, fault.Corrupt) {
 		return r, fmt.Errorf("discovery: read the repairs of %s: %w", service, err)
 	}
+	// The file is missing, damaged, or a copy of another server's file.
 	if r.Service != service {
 		r = RepairRecord{Service: service}
 	}
@@ -124,7 +132,8 @@ func ReadRepairRecord(fsys fsbackend.FS, service cluster.ServiceID, now time.Tim
 	return r, nil
 }
 
-// Publish replaces the record of a service.
+// Publish replaces the file of the object server's record with r. host is the id of the calling
+// host.
 func (r RepairRecord) Publish(fsys fsbackend.FS, host cluster.HostID) error {
 	if err := makeDir(fsys, RepairsDir); err != nil {
 		return fmt.Errorf("discovery: publish the repairs: %w", err)
@@ -141,6 +150,7 @@ type Repairs struct {
 
 // ReadRepairs returns the repairs of a volume, or of all volumes if volume is 0.
 func ReadRepairs(fsys fsbackend.FS, volume cluster.ServiceID, now time.Time) (Repairs, error) {
+	// The lists are not nil, so that their JSON is [] and not null.
 	all := Repairs{Files: []RepairedFile{}, Unrepaired: []UnrepairedObject{}}
 	names, err := fsbackend.ListIfExists(fsys, RepairsDir)
 	if err != nil {

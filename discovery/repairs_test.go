@@ -32,6 +32,8 @@ func TestRepairs(t *testing.T) {
 	lossRecord := loss.Record{Kind: loss.Damaged, Service: record.Service, Object: damagedObject}
 	plant(t, fsys, RepairsDir, "1000000000000001", []byte("damaged"))
 	plant(t, fsys, RepairsDir, "1000000000000002", record.Append(nil)) // the record of another service
+	// expect reads the repairs of a volume (0 for all) some time after the damage. want lists the
+	// numbers of repaired objects, of files and of unrepaired objects, and the error.
 	expect := func(volume cluster.ServiceID, after time.Duration, want string) {
 		t.Helper()
 		r, err := ReadRepairs(fsys, volume, location.Time.Add(after))
@@ -39,23 +41,33 @@ func TestRepairs(t *testing.T) {
 			t.Errorf("objects, files, unrepaired objects and error: %s, want %s", got, want)
 		}
 	}
+
+	// A repair with damage in the known file, and in the same file on another host, adds one row.
 	other := location
 	other.Host++
 	record.AddRepaired("photos/dog.jpg", location, other)
 	if f := record.Files[1]; f.Objects != 3 || f.Last != "photos/dog.jpg" {
 		t.Errorf("the row of the first host is %+v", f)
 	}
-	if err := record.Publish(fsys, 7); err != nil {
+	const (
+		host       = 7
+		allVolumes = 0
+		atOnce     = 0
+	)
+	if err := record.Publish(fsys, host); err != nil {
 		t.Fatal(err)
 	}
-	expect(0, 0, "3 2 0 <nil>")
+	expect(allVolumes, atOnce, "3 2 0 <nil>")
+
+	// With its loss record, the unrepaired object counts, and does not expire.
 	if err := lossDir.Add(lossRecord); err != nil {
 		t.Fatal(err)
 	}
-	expect(record.Volume, 0, "3 2 1 <nil>")
-	expect(record.Volume+1, 0, "0 0 0 <nil>")
-	expect(0, RepairsShownFor+time.Second, "0 0 1 <nil>")
+	expect(record.Volume, atOnce, "3 2 1 <nil>")
+	expect(record.Volume+1, atOnce, "0 0 0 <nil>")
+	expect(allVolumes, RepairsShownFor+time.Second, "0 0 1 <nil>")
 
+	// Both lists keep only their newest rows.
 	for i := range 3 * maxRepairRows {
 		other.File = fmt.Sprint(i)
 		record.AddRepaired("", other)

@@ -32,7 +32,7 @@ const rescuedDir = "control/rescued"
 // RestoreFilesCommand puts rescued files back. DIR stands for the ostor directory.
 const RestoreFilesCommand = "ostor ctl restore-files DIR"
 
-// Rescued is a start file of which there is a copy.
+// Rescued is a start file ([StartFile]) whose right content a process has saved in a copy.
 type Rescued struct {
 	StartFile
 	Damage string // the result of StartFile.Damage
@@ -43,6 +43,7 @@ func (r Rescued) String() string {
 	return fmt.Sprintf("the file %s is %s, and the next start needs it", r.Name, r.Damage)
 }
 
+// copyBase returns the name of the file's copy in rescuedDir: its path, with "+" for each slash.
 func (f StartFile) copyBase() string { return strings.ReplaceAll(f.Name, "/", "+") }
 
 // Rescue durably saves a copy of the file's right content. host is the id of the calling host.
@@ -66,8 +67,8 @@ func (f StartFile) Rescue(fsys fsbackend.FS, host cluster.HostID) error {
 	return replaceFile(fsys, rescuedDir, f.copyBase(), host, f.Content)
 }
 
-// RescuedFiles returns the files that are damaged, and of which there is a copy. It costs one
-// listing if there are no copies.
+// RescuedFiles returns the start files ([StartFile]) that are damaged, and of which there is a
+// copy. It costs one listing if there are no copies.
 func RescuedFiles(fsys fsbackend.FS) (damaged []Rescued, _ error) {
 	all, err := readCopies(fsys)
 	for _, r := range all {
@@ -78,7 +79,8 @@ func RescuedFiles(fsys fsbackend.FS) (damaged []Rescued, _ error) {
 	return damaged, err
 }
 
-// RemoveNeedlessCopies removes the copies of files that are intact again, or were replaced.
+// RemoveNeedlessCopies removes the rescued copies of start files ([StartFile]) that are intact
+// again, or have become obsolete.
 func RemoveNeedlessCopies(fsys fsbackend.FS) error {
 	all, err := readCopies(fsys)
 	if err != nil {
@@ -100,6 +102,7 @@ func RemoveNeedlessCopies(fsys fsbackend.FS) error {
 	return nil
 }
 
+// syncIfExists makes the content and the name of a file durable. A missing file is no error.
 func syncIfExists(fsys fsbackend.FS, name string) error {
 	f, err := fsys.OpenRead(name)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -115,6 +118,8 @@ func syncIfExists(fsys fsbackend.FS, name string) error {
 	return fsys.SyncDir(path.Dir(name))
 }
 
+// readCopies returns all copies in rescuedDir, each with the present state of the file that it can
+// restore. Damage is "" if that file needs no restoring.
 func readCopies(fsys fsbackend.FS) (all []Rescued, _ error) {
 	bases, err := fsbackend.ListIfExists(fsys, rescuedDir)
 	if err != nil {
@@ -122,6 +127,7 @@ func readCopies(fsys fsbackend.FS) (all []Rescued, _ error) {
 	}
 	for _, base := range bases {
 		r := Rescued{Name: strings.ReplaceAll(base, "+", "/")}
+		// Skip whatever is not the copy of a start file, such as a temporary file.
 		if _, known := replacementRule(r.Name); !known {
 			continue
 		}
@@ -158,6 +164,8 @@ func (r Rescued) Restore(fsys fsbackend.FS) (replaced string, err error) {
 	if err != nil {
 		return "", err
 	}
+
+	// Save the damaged bytes, and then overwrite them.
 	replaced = fmt.Sprintf("%s/%s.replaced-%016x", rescuedDir, r.copyBase(), cluster.RandomID())
 	if err := createFile(fsys, replaced, old); err != nil {
 		return "", err
@@ -172,8 +180,8 @@ func (r Rescued) Restore(fsys fsbackend.FS) (replaced string, err error) {
 	return replaced, writeNewFile(fsys, f, path.Dir(r.Name), r.Content)
 }
 
-// create writes the missing file. It creates missing directories too, but not those of a service,
-// because a service's directory may only be unmounted.
+// create writes the missing file. It creates missing directories too, but not those of a service: a
+// service's directory may be missing only because it is not mounted.
 func (r Rescued) create(fsys fsbackend.FS) error {
 	if strings.HasPrefix(r.Name, servicesDir+"/") {
 		return createFile(fsys, r.Name, r.Content)

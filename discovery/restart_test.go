@@ -33,8 +33,9 @@ func (p locationServer) CreateBucket(context.Context, cluster.Bucket) (cluster.B
 	return cluster.Bucket{Location: p.name}, nil
 }
 
-// run starts generation g of a service, as its process would: it creates the claim, listens, and
-// publishes the owner. stop ends it like kill -9, without a change on the mount.
+// run starts generation g of a name server, as its process would: it creates the claim, listens at
+// addr, and publishes the owner. The server answers with name as the location of each bucket. stop
+// ends it like kill -9, without a change on the mount.
 func run(t *testing.T, fsys fsbackend.FS, id cluster.ServiceID, g uint64, addr, name string,
 	secure *tls.Config) (stop func()) {
 	t.Helper()
@@ -57,6 +58,7 @@ func run(t *testing.T, fsys fsbackend.FS, id cluster.ServiceID, g uint64, addr, 
 		t.Fatal(err)
 	}
 	go func() { _ = s.Serve(l) }()
+	// A TCP listener has chosen its own port.
 	if addr[:4] == "tcp:" {
 		addr = "tcp:" + l.Addr().String()
 	}
@@ -68,6 +70,7 @@ func run(t *testing.T, fsys fsbackend.FS, id cluster.ServiceID, g uint64, addr, 
 		t.Fatal(err)
 	}
 	return func() {
+		// With a context that has ended, Close does not wait for running calls.
 		ctx, cancel := context.WithCancel(context.Background())
 		cancel()
 		_ = s.Close(ctx)

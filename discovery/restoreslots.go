@@ -13,10 +13,10 @@ func (v *Volume) SameSlots(other *Volume) bool {
 	if v.BucketSlots != other.BucketSlots {
 		return false
 	}
-	now := v.keySlots()
-	then := other.keySlots()
-	for slot := range now {
-		if v.Names[now[slot]] != other.Names[then[slot]] {
+	own := v.keySlots()
+	others := other.keySlots()
+	for slot := range own {
+		if v.Names[own[slot]] != other.Names[others[slot]] {
 			return false
 		}
 	}
@@ -26,6 +26,7 @@ func (v *Volume) SameSlots(other *Volume) bool {
 // CanRestoreSlots returns fault.Precondition when a name server that had names at the time of the
 // descriptor old was removed from the volume since.
 func (v *Volume) CanRestoreSlots(old *Volume) error {
+	// Visit each name server that the old slot table uses, once.
 	for _, server := range slices.Compact(slices.Sorted(slices.Values(old.keySlots()))) {
 		id := old.Names[server]
 		if _, found := slices.BinarySearch(v.Names, id); !found {

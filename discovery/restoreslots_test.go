@@ -14,7 +14,7 @@ import (
 func TestRestoreSlots(t *testing.T) {
 	t.Parallel()
 	fsys := memfs.New()
-	old := mustCreate(t, fsys, 3, 1)
+	old := mustCreate(t, fsys, 3, 1) // three name servers and one object server
 	moved, err := ChangeVolume(fsys, old.ID, func(v *Volume) error {
 		v.KeySlots = slices.Repeat([]uint16{1}, Slots)
 		return nil
@@ -22,6 +22,9 @@ func TestRestoreSlots(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
+	// All slots have moved to the second name server. After each step, the restored servers have
+	// their old slots again, and the other slots are as the move left them.
 	for i, id := range old.Names {
 		if err := RestoreSlots(fsys, &old, id); err != nil {
 			t.Fatal(err)
@@ -40,11 +43,13 @@ func TestRestoreSlots(t *testing.T) {
 			}
 		}
 	}
-	left := Volume{Names: old.Names[:2]}
-	if err := left.CanRestoreSlots(&old); !errors.Is(err, fault.Precondition) {
+
+	// The third name server is removed. It has slots in old, but none in moved.
+	shrunk := Volume{Names: old.Names[:2]}
+	if err := shrunk.CanRestoreSlots(&old); !errors.Is(err, fault.Precondition) {
 		t.Errorf("a name server with names was removed: %v", err)
 	}
-	if err := left.CanRestoreSlots(&moved); err != nil {
+	if err := shrunk.CanRestoreSlots(&moved); err != nil {
 		t.Errorf("a name server without names was removed: %v", err)
 	}
 }

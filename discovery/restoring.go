@@ -44,9 +44,12 @@ func BeginRestore(fsys fsbackend.FS, volume cluster.ServiceID, to time.Time) err
 
 // EndRestore lets the services of a volume start again.
 func EndRestore(fsys fsbackend.FS, volume cluster.ServiceID) error {
-	return removeRestoring(fsys, volume, "")
+	const keepNone = ""
+	return removeRestoring(fsys, volume, keepNone)
 }
 
+// removeRestoring durably removes the files that BeginRestore has made in a volume, apart from the
+// one named except.
 func removeRestoring(fsys fsbackend.FS, volume cluster.ServiceID, except string) error {
 	all, err := restoring(fsys, volume)
 	for _, name := range all {
@@ -76,15 +79,17 @@ func restoring(fsys fsbackend.FS, volume cluster.ServiceID) ([]string, error) {
 // CheckRestoredOf is like CheckRestored, for the volume of a service. The service's own files may
 // be damaged.
 func CheckRestoredOf(fsys fsbackend.FS, service cluster.ServiceID) error {
-	past, err := CheckFiles(fsys, service)
-	if past.Volume == 0 {
+	// The error of CheckFiles matters only if it has not even found the volume.
+	history, err := CheckFiles(fsys, service)
+	if history.Volume == 0 {
 		return err
 	}
-	return CheckRestored(fsys, past.Volume)
+	return CheckRestored(fsys, history.Volume)
 }
 
 // CheckRestored returns fault.Precondition while a restore of all name servers of a volume is not
-// finished. The error says how to finish it.
+// finished, and fault.Unavailable while the whole store is being restored. The error says how to
+// finish the restore.
 func CheckRestored(fsys fsbackend.FS, volume cluster.ServiceID) error {
 	_, err := fsys.Stat(UnfinishedRestore)
 	if err == nil {

@@ -13,6 +13,8 @@ import (
 func TestTryRoom(t *testing.T) {
 	t.Parallel()
 	fsys := memfs.New()
+	const host = 1
+	// A killed process of this host has left its file.
 	if err := errors.Join(fsys.MkdirAll("s"), createFile(fsys, "s/room.0000000000000001", []byte("x"))); err != nil {
 		t.Fatal(err)
 	}
@@ -21,14 +23,14 @@ func TestTryRoom(t *testing.T) {
 		want     error
 	}{{0, nil}, {1, fault.NoSpace}, {0, nil}} {
 		fsys.SetCapacity(tc.capacity)
-		if err := TryRoom(fsys, "s", 1); !errors.Is(err, tc.want) {
+		if err := TryRoom(fsys, "s", host); !errors.Is(err, tc.want) {
 			t.Errorf("with a capacity of %d: got %v, want %v", tc.capacity, err, tc.want)
 		}
 		if names, err := fsys.List("s"); err != nil || len(names) != 0 {
 			t.Errorf("with a capacity of %d: left behind: %q, %v", tc.capacity, names, err)
 		}
 	}
-	if err := TryRoom(fsys, "none", 1); err == nil {
+	if err := TryRoom(fsys, "none", host); err == nil {
 		t.Error("wrote in a directory that does not exist")
 	}
 }

@@ -27,57 +27,63 @@ type ServiceHistory struct {
 	Generation cluster.Generation // the last generation that has served; 0 if none has
 }
 
-// CheckService checks that a service may start, and returns its past. It returns the errors of
-// CheckFiles. While a restore of the volume is unfinished, it returns the past together with
-// fault.Precondition. Call CheckRestored again once the process owns the service, because a restore
-// could have begun in between.
+// CheckService checks that a service may start, and returns its history. It returns the errors of
+// CheckFiles. While a restore of the volume is unfinished, it returns the history together with the
+// error of CheckRestored. Call CheckRestored again once the process owns the service, because a
+// restore could have begun in between.
 func CheckService(fsys fsbackend.FS, id cluster.ServiceID) (ServiceHistory, error) {
-	p, err := CheckFiles(fsys, id)
-	if p.Volume == 0 {
-		return p, err
+	history, err := CheckFiles(fsys, id)
+	if history.Volume == 0 { // CheckFiles has not found the volume
+		return history, err
 	}
-	return p, cmp.Or(CheckRestored(fsys, p.Volume), err)
+	return history, cmp.Or(CheckRestored(fsys, history.Volume), err)
 }
 
-// CheckFiles checks the directory of a service against its past, and returns that past. It returns
-// fault.NotFound when no volume has this service. If the directory cannot be the one from which the
-// service has served, CheckFiles returns the past together with fault.Precondition. That error
-// names the remedy.
+// CheckFiles checks the directory of a service against the history that its volume has recorded,
+// and returns that history. It returns fault.NotFound when no volume has this service. If the
+// directory cannot be the one from which the service has served, CheckFiles returns the history
+// together with fault.Precondition. That error names the remedy.
 func CheckFiles(fsys fsbackend.FS, id cluster.ServiceID) (ServiceHistory, error) {
-	v, err := VolumeOf(fsys, id)
+	// The service's own volume file names the volume. If that file is missing, the descriptors do.
+	volume, err := VolumeOf(fsys, id)
 	noVolumeFile := errors.Is(err, fault.NotFound)
 	if noVolumeFile {
-		v, err = volumeWith(fsys, id)
+		volume, err = volumeWith(fsys, id)
 	}
 	if err != nil {
 		return ServiceHistory{}, err
 	}
-	p, err := readPast(fsys, v, id)
+
+	history, err := readPast(fsys, volume, id)
 	if err != nil {
-		return p, err
+		return history, err
 	}
-	left, err := HasLeft(fsys, v, id)
+	left, err := HasLeft(fsys, volume, id)
 	if err != nil {
-		return p, err
+		return history, err
 	}
 	if left {
-		return p, fault.New(fault.Precondition, "service %s was removed from volume %s", id, v)
+		return history, fault.New(fault.Precondition, "service %s was removed from volume %s", id, volume)
 	}
 	if noVolumeFile {
-		return p, lostError(id, "its file \"volume\" is missing")
+		return history, lostError(id, "its file \"volume\" is missing")
 	}
-	if p.Generation == 0 {
-		return p, nil
+
+	// A service that has served must still have the claim of that generation, or a later one. ostor
+	// never removes the highest claim.
+	if history.Generation == 0 {
+		return history, nil
 	}
 	newest, err := highestClaim(fsys, ServiceDir(id))
 	switch {
 	case errors.Is(err, fault.NotFound):
-		return p, lostError(id, fmt.Sprintf("it has served in generation %d, and no generation is there", p.Generation))
-	case err == nil && newest < p.Generation: // the highest claim is never removed
-		return p, lostError(id, fmt.Sprintf("it has served in generation %d, and the newest one there is %d",
-			p.Generation, newest))
+		return history, lostError(id, fmt.Sprintf("it has served in generation %d, and no generation is there",
+			history.Generation))
+	case err == nil && newest < history.Generation:
+		return history, lostError(id, fmt.Sprintf("it has served in generation %d, and the newest one there is %d",
+			history.Generation, newest))
 	}
-	return p, err
+	return history, err
 }
 
 // LostFilesError says that the directory of a service is not the one that it has served from.
@@ -92,12 +98,14 @@ func (e *LostFilesError) Error() string {
 		"ostor ctl accept-loss DIR --service %s", e.Evidence, e.Service)
 }
 
+// lostError returns a LostFilesError for a service, with the kind fault.Precondition. what says how
+// the loss was noticed.
 func lostError(id cluster.ServiceID, what string) error {
 	evidence := fmt.Sprintf("%s is not the directory that service %s served from: %s", ServiceDir(id), id, what)
 	return fault.Wrap(fault.Precondition, &LostFilesError{Service: id, Evidence: evidence}, "")
 }
 
-// readPast returns the past of a service from the names in the volume's directory.
+// readPast returns the history of a service, from the file names in the volume's servedDir.
 func readPast(fsys fsbackend.FS, volume, id cluster.ServiceID) (ServiceHistory, error) {
 	p := ServiceHistory{Volume: volume}
 	names, err := fsbackend.ListIfExists(fsys, VolumeDir(volume)+"/"+servedDir)
@@ -126,7 +134,7 @@ func newestServed(fsys fsbackend.FS, volume cluster.ServiceID) (map[cluster.Serv
 }
 
 // PublishServed records in the volume that generation g of a service serves. It must return before
-// the service answers a request. From then on, programs of 0.1.0 refuse the volume.
+// the service answers a request. From then on, ostor 0.1.0 refuses the volume.
 func PublishServed(fsys fsbackend.FS, volume, id cluster.ServiceID, g cluster.Generation) error {
 	if err := fence(fsys, volume); err != nil {
 		return err
@@ -161,7 +169,9 @@ func RestoreService(fsys fsbackend.FS, id cluster.ServiceID) error {
 	if err != nil && !errors.Is(err, fs.ErrExist) {
 		return fmt.Errorf("discovery: restore service %s: %w", id, err)
 	}
-	announce(fsys, change{v, 1}) // so that the agents list the services again
+	// Announce a change of the volume, so that the agents list the services again.
+	const anyEpoch = 1
+	announce(fsys, change{v, anyEpoch})
 	return nil
 }
 

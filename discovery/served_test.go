@@ -13,7 +13,7 @@ import (
 	"ostor/internal/fault"
 )
 
-// begin claims a generation durably.
+// begin durably creates the claim of generation g of a service.
 func begin(t *testing.T, fsys fsbackend.FS, id cluster.ServiceID, g cluster.Generation) {
 	t.Helper()
 	claim(t, fsys, id, uint64(g))
@@ -45,7 +45,9 @@ func clear(t *testing.T, fsys fsbackend.FS, id cluster.ServiceID, keep ...string
 func TestCheckService(t *testing.T) {
 	t.Parallel()
 	fsys := memfs.New()
-	v := mustCreate(t, fsys, 1, 1)
+	v := mustCreate(t, fsys, 1, 1) // one name server and one object server
+	// check calls CheckService for the name server. If kind is nil, it must return want. Otherwise
+	// it must return an error of that kind which names the remedy.
 	check := func(what string, want ServiceHistory, kind error) {
 		t.Helper()
 		p, err := CheckService(fsys, ns0)
@@ -61,6 +63,8 @@ func TestCheckService(t *testing.T) {
 		}
 	}
 	check("it never served", ServiceHistory{Volume: v.ID}, nil)
+
+	// The name server serves in generations 1 to 3, and the object server in others.
 	for g := range cluster.Generation(3) {
 		begin(t, fsys, ns0, g+1)
 		if err := errors.Join(PublishServed(fsys, v.ID, ns0, g+1), PublishServed(fsys, v.ID, os0, g+9)); err != nil {
@@ -73,6 +77,9 @@ func TestCheckService(t *testing.T) {
 	if names, err := fsys.List(VolumeDir(v.ID) + "/" + servedDir); err != nil || len(names) > 3 {
 		t.Errorf("of earlier generations: %q, %v", names, err)
 	}
+
+	// Each case keeps only some of the service's files, in a copy of the file system. The service
+	// must be refused, until a later generation has claimed it and RestoreService has run.
 	older := fsbackend.GenerationName(2) + claimSuffix
 	for what, keep := range map[string][]string{"nothing is there": nil, "the generations are gone": {volumeName},
 		"an older copy":           {volumeName, fsbackend.GenDir, older},
@@ -105,7 +112,7 @@ func TestCheckService(t *testing.T) {
 func TestCheckServiceOfOldVolume(t *testing.T) {
 	t.Parallel()
 	fsys := memfs.New()
-	v := mustCreate(t, fsys, 1, 1)
+	v := mustCreate(t, fsys, 1, 1) // one name server and one object server
 	begin(t, fsys, ns0, 7)
 	if p, err := CheckService(fsys, ns0); err != nil || p != (ServiceHistory{Volume: v.ID}) {
 		t.Errorf("%+v, %v", p, err)
@@ -121,8 +128,9 @@ func TestCheckServiceOfOldVolume(t *testing.T) {
 func TestTallyOrphans(t *testing.T) {
 	t.Parallel()
 	fsys := memfs.New()
-	v := mustCreate(t, fsys, 1, 2)
+	v := mustCreate(t, fsys, 1, 2) // one name server and two object servers
 	now := epochTime()
+	// count publishes the count of one server, and returns the sum. Counts are valid for an hour.
 	count := func(id cluster.ServiceID, examined, unknown int64) (cluster.OrphanCount, error) {
 		return TallyOrphans(fsys, v.ID, Tally{id, now, cluster.OrphanCount{Examined: examined, Unknown: unknown}},
 			time.Hour)
@@ -131,6 +139,8 @@ func TestTallyOrphans(t *testing.T) {
 		!errors.Is(err, cluster.ErrNotCounted) || !strings.Contains(err.Error(), (os0+1).String()) {
 		t.Errorf("the other one has not counted: %+v, %v", sum, err)
 	}
+
+	// A new count of a server replaces its former one.
 	for range 3 {
 		if sum, err := count(os0+1, 10, 2); err != nil || sum != (cluster.OrphanCount{Examined: 110, Unknown: 3}) {
 			t.Errorf("%+v, %v", sum, err)
@@ -139,6 +149,7 @@ func TestTallyOrphans(t *testing.T) {
 	if sum, err := count(os0, 200, 5); err != nil || sum != (cluster.OrphanCount{Examined: 210, Unknown: 7}) {
 		t.Errorf("%+v, %v", sum, err)
 	}
+	// Each of the two servers keeps its last two counts.
 	if names, err := fsys.List(VolumeDir(v.ID) + "/" + orphansDir); err != nil || len(names) > 4 {
 		t.Errorf("old counts stay: %q, %v", names, err)
 	}
@@ -146,6 +157,7 @@ func TestTallyOrphans(t *testing.T) {
 	if sum, err := count(os0, 200, 5); !errors.Is(err, fault.Unavailable) {
 		t.Errorf("the other count is old: %+v, %v", sum, err)
 	}
+	// The directory of the counts does not disturb the loading of the volume.
 	if all, err := Volumes(fsys); err != nil || len(all) != 1 {
 		t.Errorf("volumes: %v, %v", all, err)
 	}

@@ -73,6 +73,8 @@ func (s Settings) IsSet(key string) bool {
 	return ok
 }
 
+// value returns the stored value of a setting, or else its default. It returns "" for a setting
+// that is neither stored nor known.
 func (s Settings) value(key string) string {
 	if v, ok := s.values[key]; ok {
 		return v
@@ -143,7 +145,7 @@ func isUnfinished(err error) bool {
 	return errors.Is(err, control.ErrEmpty) || errors.Is(err, control.ErrCut)
 }
 
-// settingsRecord returns the directory of the settings.
+// settingsRecord returns the directory of the settings, in which each epoch has a file.
 func settingsRecord(fsys fsbackend.FS) epochs {
 	return epochs{fs: fsys, id: settingsID, dir: settingsDir, what: "settings", kept: keptSettings}
 }
@@ -181,7 +183,8 @@ type settingsFile struct {
 	Settings map[string]string `json:"settings"`
 }
 
-// Append adds the settings file (internal/control/FORMAT.md, "settings") to b.
+// Append encodes s as a control file (internal/control/FORMAT.md, "settings"), and appends the
+// bytes to b.
 func (s Settings) Append(b []byte) []byte {
 	return control.Append(b, settingsKind, settingsFile{s.Epoch, s.values})
 }
@@ -189,6 +192,7 @@ func (s Settings) Append(b []byte) []byte {
 // DecodeSettings decodes the output of Append. It returns the errors of [control.Decode], and
 // fault.Corrupt for impossible values.
 func DecodeSettings(b []byte) (Settings, error) {
+	// A settings file of release 0.1.0 is converted to the current format first.
 	b, err := format1.Translate(b)
 	if err != nil {
 		return Settings{}, err

@@ -32,6 +32,7 @@ func (s Settings) ForHosts() map[string]string {
 	all := map[string]string{}
 	for key := range s.values {
 		name, ok := strings.CutPrefix(key, hostPrefix)
+		// Begin only at the first piece of a value. The keys of the other pieces have a slash.
 		if !ok || strings.Contains(name, "/") {
 			continue
 		}
@@ -73,6 +74,8 @@ func (c SettingsChange) Publish(fsys fsbackend.FS) (Settings, error) {
 	return s, err
 }
 
+// applyToNewest loads the newest settings, and returns them with the change applied. It stores
+// nothing.
 func (c SettingsChange) applyToNewest(fsys fsbackend.FS) (Settings, error) {
 	before, err := LoadSettings(fsys)
 	if err != nil {
@@ -100,6 +103,7 @@ func (c SettingsChange) Apply(before Settings) Settings {
 	return after
 }
 
+// remove deletes a setting from s, with all pieces of its value if it is a host setting.
 func (s Settings) remove(name string) {
 	delete(s.values, name)
 	for piece := 1; s.IsSet(pieceKey(name, piece)); piece++ {

@@ -14,6 +14,8 @@ import (
 	"ostor/internal/testkit/testseed"
 )
 
+// TestSettings checks the defaults of the settings, that each change makes a new epoch, and that an
+// unknown key or an invalid value makes none.
 func TestSettings(t *testing.T) {
 	t.Parallel()
 	fsys := memfs.New()
@@ -30,6 +32,8 @@ func TestSettings(t *testing.T) {
 			t.Fatalf("after %v: %+v, %v", c, s, err)
 		}
 	}
+
+	// All lists the changed settings together with the defaults of the others.
 	s, err := LoadSettings(fsys)
 	want := []Setting{{SettingMaxCount, "100"}, {SettingMaxSize, "1000"}, {SettingGrow, "0"}, {SettingGrowAtOnce, "1"},
 		{SettingAbandonedUploads, "0"},
@@ -56,6 +60,8 @@ func TestSettings(t *testing.T) {
 	}
 }
 
+// TestUploadExpiry checks how long an abandoned upload stays, for several values of its setting and
+// lengths of the lifecycle day. It also checks which values are refused.
 func TestUploadExpiry(t *testing.T) {
 	t.Parallel()
 	fsys := memfs.New()
@@ -107,6 +113,8 @@ func TestSettingsOfNewerProgram(t *testing.T) {
 func TestDamagedSettings(t *testing.T) {
 	t.Parallel()
 	good := Settings{Epoch: 2, values: map[string]string{SettingSigV2: "0"}}.Append(nil)
+	// write returns a store with valid settings in epoch 1, and the given bytes as the file of
+	// epoch 2.
 	write := func(epoch2 []byte) *memfs.FS {
 		fsys := memfs.New()
 		if _, err := PutSettings(fsys, Setting{SettingDefaultCORS, "0"}); err != nil {
@@ -171,11 +179,13 @@ func TestPutSettingsTogether(t *testing.T) {
 	}
 }
 
+// TestTopologyFollowsSettings checks that a Topology adopts new settings at its next poll, and
+// keeps them if a later epoch is damaged. A new Topology must refuse to start then.
 func TestTopologyFollowsSettings(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		fsys := memfs.New()
-		mustCreate(t, fsys, 1, 1)
+		mustCreate(t, fsys, 1, 1) // one name server and one object server
 		tp, err := New((&network{}).options(fsys))
 		if err != nil {
 			t.Fatal(err)
@@ -184,6 +194,7 @@ func TestTopologyFollowsSettings(t *testing.T) {
 		if !tp.Settings().On(SettingSigV2) {
 			t.Error("off before it was set")
 		}
+		// after waits for the next poll, and checks whether signature version 2 is on.
 		after := func(what string, sigV2 bool) {
 			t.Helper()
 			time.Sleep(1500 * time.Millisecond)
@@ -196,6 +207,8 @@ func TestTopologyFollowsSettings(t *testing.T) {
 			t.Fatal(err)
 		}
 		after("switched off", false)
+
+		// Epoch 2 is complete, but has a wrong checksum.
 		if err := createFile(fsys, settingsDir+"/"+epochName(2),
 			[]byte("ostor settings v1 crc32c 00000000\n{\n}\n")); err != nil {
 			t.Fatal(err)

@@ -30,8 +30,10 @@ type freezable struct {
 	most   atomic.Int64 // the highest number of calls that ran at the same time
 }
 
+// answerWithin is how long a call to a slow or frozen fake server takes.
 const answerWithin = 5 * time.Second
 
+// answer counts a call. If the server is frozen, it waits for answerWithin and returns a timeout.
 func (s *freezable) answer() error {
 	s.calls.Add(1)
 	n := s.now.Add(1)
@@ -79,11 +81,11 @@ func withFreezable(t *testing.T,
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		fsys := memfs.New()
-		v := mustCreate(t, fsys, 1, 3)
+		v := mustCreate(t, fsys, 1, 3) // one name server and three object servers
 		servers := map[cluster.ServiceID]*freezable{}
 		for _, id := range append(v.Objects(), v.Names...) {
 			servers[id] = &freezable{}
-			start(t, fsys, id, 1, "tcp:"+id.String())
+			start(t, fsys, id, 1, "tcp:"+id.String()) // generation 1 answers at this address
 		}
 		tp, err := New(Options{FS: fsys, Volume: v.ID,
 			DialName: func(_ context.Context, _ Owner, id cluster.ServiceID) (wire.Caller, error) {
@@ -116,6 +118,7 @@ func silentServer(t *testing.T, write bool) {
 	withFreezable(t, func(t *testing.T, tp *Topology, fsys fsbackend.FS, servers map[cluster.ServiceID]*freezable) {
 		id := tp.Volume().Names[0]
 		server := servers[id]
+		// ask makes one call, and returns how long it has taken.
 		ask := func() (time.Duration, error) {
 			ns, err := tp.NameServerOfBucket("b")
 			if err != nil {
@@ -193,8 +196,8 @@ func silentServer(t *testing.T, write bool) {
 			t.Fatal("not frozen")
 		}
 		servers[id] = &freezable{}
-		start(t, fsys, id, 2, "tcp:elsewhere")
-		time.Sleep(1100 * time.Millisecond)
+		start(t, fsys, id, 2, "tcp:elsewhere") // generation 2 answers at this address
+		time.Sleep(1100 * time.Millisecond)    // until a poll has found the new owner
 		if took, err := ask(); err != nil || took != 0 {
 			t.Errorf("after the takeover: %v after %v", err, took)
 		}
@@ -216,7 +219,7 @@ func silentServer(t *testing.T, write bool) {
 		synctest.Wait()
 		servers[id] = &freezable{}
 		start(t, fsys, id, 3, "tcp:third")
-		time.Sleep(answerWithin + trialPause/5)
+		time.Sleep(answerWithin + trialPause/5) // until just after the old call has timed out
 		if took, err := ask(); err != nil || took != 0 {
 			t.Errorf("after the old owner's silence: %v after %v", err, took)
 		}
@@ -233,6 +236,8 @@ func TestBusyServer(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
+		// Only the first call finds the server frozen.
 		server.frozen.Store(true)
 		var slow sync.WaitGroup
 		slow.Go(func() {
@@ -247,6 +252,8 @@ func TestBusyServer(t *testing.T) {
 				t.Errorf("another call: %v", err)
 			}
 		}
+
+		// One call succeeds just before the slow call times out, and one must succeed right after.
 		time.Sleep(answerWithin - time.Millisecond)
 		ask()
 		slow.Wait()
@@ -259,8 +266,10 @@ func TestBusyServer(t *testing.T) {
 func TestSilentObjectServer(t *testing.T) {
 	withFreezable(t, func(t *testing.T, tp *Topology, _ fsbackend.FS, servers map[cluster.ServiceID]*freezable) {
 		ids := tp.Volume().Objects()
+		// put uploads an object to the server that PlaceObject chooses. It returns that server, and
+		// how long the upload has taken.
 		put := func(seed int) (cluster.ServiceID, time.Duration, error) {
-			id, err := tp.PlaceObject(0, uint64(seed))
+			id, err := tp.PlaceObject(StandardClass, uint64(seed))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -293,6 +302,8 @@ func TestSilentObjectServer(t *testing.T) {
 				"%d of 600 writes failed, %d of them after a wait: want some that tried the server, and only those",
 				failed, slow)
 		}
+
+		// The server recovers. After Options.SkipFor it gets objects again.
 		servers[ids[1]].frozen.Store(false)
 		time.Sleep(6 * time.Second)
 		used := false
@@ -315,7 +326,7 @@ func TestSilentObjectServer(t *testing.T) {
 func TestServiceMadeAnew(t *testing.T) {
 	withFreezable(t, func(t *testing.T, tp *Topology, fsys fsbackend.FS, servers map[cluster.ServiceID]*freezable) {
 		id := tp.Volume().Objects()[0]
-		start(t, fsys, id, 7, "tcp:newer")
+		start(t, fsys, id, 7, "tcp:newer") // generation 7 answers at this address
 		put := func() error {
 			s, err := tp.ObjectServer(id)
 			if err == nil {
@@ -327,6 +338,8 @@ func TestServiceMadeAnew(t *testing.T) {
 		if err := put(); err != nil {
 			t.Fatal(err)
 		}
+
+		// Remove generation 7, so that the mount shows generation 1 again.
 		gen := ServiceDir(id) + "/" + fsbackend.GenDir
 		newest := fsbackend.GenerationName(7)
 		for _, name := range []string{newest + claimSuffix, newest + "/" + fsbackend.OwnerName} {

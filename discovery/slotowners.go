@@ -36,25 +36,27 @@ func (v *Volume) Owners(reports map[cluster.ServiceID]*cluster.SlotReport) *Slot
 // is complete. listed is the server that the slot table names. ids are the sorted keys of reports.
 func ownerOf(slot int, listed cluster.ServiceID, ids []cluster.ServiceID,
 	reports map[cluster.ServiceID]*cluster.SlotReport) (owner cluster.ServiceID, complete bool) {
-	// A server that has taken the slot, and is about to publish that, comes before the table.
+	// A server that has taken the slot, and is about to publish that, overrules the table.
 	for _, id := range ids {
 		if reports[id].Unpublished.Has(slot) {
 			return id, true
 		}
 	}
-	own := reports[listed]
-	if own == nil || !own.Lacks.Has(slot) {
+	listedReport := reports[listed]
+	if listedReport == nil || !listedReport.Lacks.Has(slot) {
 		return listed, true
 	}
 
-	// The listed server lacks names. Prefer a server that has them all, and then one that has some.
+	// The listed server lacks names. Prefer a server that has them all.
 	for _, id := range ids {
 		if reports[id].Has.Has(slot) {
 			return id, true
 		}
 	}
+	// No server has them all. If the listed one has not even some of them (Rest), take one that
+	// has.
 	for _, id := range ids {
-		if !own.Rest.Has(slot) && reports[id].Rest.Has(slot) {
+		if !listedReport.Rest.Has(slot) && reports[id].Rest.Has(slot) {
 			return id, false
 		}
 	}
@@ -82,6 +84,7 @@ func (v *Volume) SetOwners(o *SlotOwners) error {
 		}
 		table[slot] = uint16(at)
 	}
+	// A volume whose slots never moved goes on without a table for keys.
 	if !slices.Equal(table, v.keySlots()) {
 		v.KeySlots = table
 	}

@@ -28,7 +28,7 @@ func (v *Volume) PlanSlots() (moves []SlotMove) {
 		have, want int
 	}
 	servers := make([]server, len(v.Names))
-	stay := 0
+	stay := 0 // how many servers are not leaving
 	for i, id := range v.Names {
 		servers[i].id = id
 		if !v.IsLeaving(id) {
@@ -46,9 +46,9 @@ func (v *Volume) PlanSlots() (moves []SlotMove) {
 	// servers with the most slots keep one more.
 	slices.SortStableFunc(servers, func(a, b server) int { return cmp.Compare(len(b.slots), len(a.slots)) })
 	share := Slots / stay
-	more := Slots % stay
-	least := Slots
-	most := 0
+	more := Slots % stay // how many servers get one slot more than share
+	least := Slots       // the fewest slots that a staying server has
+	most := 0            // the most slots that a staying server has
 	leaverHasSlots := false
 	for i := range servers {
 		s := &servers[i]

@@ -39,6 +39,8 @@ func TestPlanSlots(t *testing.T) {
 		}
 		before := count()
 		moves := v.PlanSlots()
+
+		// The servers with too few slots must get the missing ones, and no more may move.
 		needed := 0 // the least number of slots that must move
 		for i, have := range before {
 			want := Slots / stay
@@ -47,6 +49,8 @@ func TestPlanSlots(t *testing.T) {
 			}
 			needed += max(0, want-have)
 		}
+
+		// Apply the moves to the slot table.
 		moved := 0
 		for _, m := range moves {
 			from := v.KeySlotsOf(m.From)
@@ -83,7 +87,8 @@ func TestPlanSlots(t *testing.T) {
 	}
 }
 
-// TestPlanSlotsInOrder checks that a new name server gets slots next to each other.
+// TestPlanSlotsInOrder checks that a new name server gets slots next to each other: the upper half
+// of those of the only other server.
 func TestPlanSlotsInOrder(t *testing.T) {
 	t.Parallel()
 	v := &Volume{Names: []cluster.ServiceID{ns0, ns0 + 1}, Slots: make([]uint16, Slots)}

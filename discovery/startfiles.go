@@ -29,9 +29,10 @@ func VolumeStartFile(v Volume) StartFile {
 // SettingsStartFile returns the file that holds s. The epoch of s must not be 0.
 func SettingsStartFile(s Settings) StartFile { return StartFile{s.File(), s.Append(nil)} }
 
-// ServiceStartFiles reads the start files of a service that has just begun to serve in generation
-// g. If the process has resumed g, some of the files belong to the generation that has served
-// before.
+// ServiceStartFiles reads the start files ([StartFile]) of a service that has just begun to serve
+// in generation g. past is its history from before this start. If the process has resumed g on a
+// full disk instead of claiming a new generation, some of the files belong to the generation that
+// has served before.
 func ServiceStartFiles(fsys fsbackend.FS, id cluster.ServiceID, past ServiceHistory, g cluster.Generation) (
 	files []StartFile, _ error) {
 	genDir := func(g cluster.Generation) string { return fsbackend.GenerationDir(ServiceDir(id), uint64(g)) }
@@ -119,14 +120,14 @@ func replacementRule(name string) (isReplaced func(fsbackend.FS) (bool, error), 
 	return nil, false
 }
 
-// idOf converts a submatch of startFileKinds to an id.
+// idOf parses the id of a service or volume that a pattern of startFileKinds has matched.
 func idOf(group string) cluster.ServiceID {
 	id, _ := cluster.ParseID(group)
 	return cluster.ServiceID(id)
 }
 
-// numberOf converts a submatch of startFileKinds to a number. A number that overflows becomes the
-// largest uint64.
+// numberOf parses the epoch or generation that a pattern of startFileKinds has matched. A number
+// that overflows becomes the largest uint64.
 func numberOf(group string) uint64 {
 	n, _ := strconv.ParseUint(group, 10, 64)
 	return n
@@ -140,14 +141,15 @@ func unlessLost(err error) error {
 	return err
 }
 
-// hasSettings reports whether the settings of an epoch, or later ones, can be read.
+// hasSettings reports whether the settings of an epoch, or later ones, can be read. groups, from
+// the name of a settings file, has the epoch.
 func hasSettings(fsys fsbackend.FS, groups []string) (bool, error) {
 	s, err := LoadSettings(fsys)
 	return err == nil && uint64(s.Epoch) >= numberOf(groups[0]), unlessLost(err)
 }
 
 // hasDescriptor reports whether the descriptor of an epoch, or a later one, can be read, or whether
-// the volume was removed.
+// the volume was removed. groups, from the name of a descriptor, has the volume's id and the epoch.
 func hasDescriptor(fsys fsbackend.FS, groups []string) (bool, error) {
 	id := idOf(groups[0])
 	if removed, err := IsRemoved(fsys, id); err != nil || removed {
@@ -157,7 +159,8 @@ func hasDescriptor(fsys fsbackend.FS, groups []string) (bool, error) {
 	return err == nil && uint64(v.Epoch) >= numberOf(groups[1]), unlessLost(err)
 }
 
-// isServiceRemoved reports whether a service was removed, alone or with its volume.
+// isServiceRemoved reports whether a service was removed, alone or with its volume. groups, from
+// the name of one of its files, begins with the service's id.
 func isServiceRemoved(fsys fsbackend.FS, groups []string) (bool, error) {
 	volumes, err := listIDs(fsys, volumesDir)
 	if err != nil {
@@ -175,6 +178,7 @@ func isServiceRemoved(fsys fsbackend.FS, groups []string) (bool, error) {
 		if !removed {
 			continue
 		}
+		// The volume was removed. Find out whether the service was one of its servers.
 		v, err := LastDescriptor(fsys, volume)
 		if unlessLost(err) != nil {
 			return false, err
@@ -186,8 +190,8 @@ func isServiceRemoved(fsys fsbackend.FS, groups []string) (bool, error) {
 	return false, nil
 }
 
-// hasSuccessor reports whether a later generation of a service has served, or whether the service
-// was removed.
+// hasSuccessor reports whether a service has served in a generation after a given one, or was
+// removed. groups, from the name of one of its files, has the service's id and the generation.
 func hasSuccessor(fsys fsbackend.FS, groups []string) (bool, error) {
 	volumes, err := listIDs(fsys, volumesDir)
 	if err != nil {
@@ -205,8 +209,9 @@ func hasSuccessor(fsys fsbackend.FS, groups []string) (bool, error) {
 	return isServiceRemoved(fsys, groups)
 }
 
-// hasOwner is like hasSuccessor, for an owner file. Any valid content is good enough, because a
-// process that resumes the generation overwrites that file.
+// hasOwner reports whether the owner file of a generation is valid, or is not needed any more (see
+// hasSuccessor). groups has the service's id and the generation. Any valid content is good enough,
+// because a process that resumes the generation overwrites that file.
 func hasOwner(fsys fsbackend.FS, groups []string) (bool, error) {
 	_, err := readOwnerOf(fsys, ServiceDir(idOf(groups[0])), cluster.Generation(numberOf(groups[1])))
 	if err == nil {

@@ -12,7 +12,8 @@ import (
 // calls for these slots. Callers then ask all name servers which of them has the slots.
 
 const (
-	// RetryMoved asks the name servers from this attempt on. Most moves are published earlier.
+	// From this attempt on, RetryMoved asks the name servers which of them has taken a slot. Most
+	// moves are published in the descriptor earlier.
 	askAtAttempt = 4
 	askTimeout   = 2 * time.Second
 
@@ -24,10 +25,11 @@ const (
 type taker struct {
 	epoch  cluster.Epoch // the epoch of the descriptor that lacks the move
 	server uint16        // the server's index in Volume.Names of that descriptor
-	until  time.Time
+	until  time.Time     // when this cached answer expires
 }
 
-// serverIn returns the index of the name server that has the slot.
+// serverIn returns the index in v.Names of the name server that has the slot. A server that has
+// recently said that it took the slot overrules the slot table of v.
 func (k *slotKeys) serverIn(v *Volume) uint16 {
 	if t := k.taker.Load(); t != nil && t.epoch == v.Epoch && time.Now().Before(t.until) {
 		return t.server

@@ -23,8 +23,8 @@ type Tally struct {
 	Server cluster.ServiceID
 	Wall   time.Time // when the server counted, by its host's clock, in milliseconds
 
-	// OrphanCount says about how many objects the server asked the name servers, and how many of
-	// these objects no name server knew.
+	// OrphanCount has the number of objects that the server has looked up at the name servers, and
+	// the number of these that no name server knew.
 	cluster.OrphanCount
 }
 
@@ -64,6 +64,8 @@ func TallyOrphans(fsys fsbackend.FS, volume cluster.ServiceID, own Tally,
 	return sum, nil
 }
 
+// notCounted returns the error for an object server without a recent count of its orphans. when
+// ends the message.
 func notCounted(id cluster.ServiceID, when string) error {
 	return fault.Wrap(fault.Unavailable, cluster.ErrNotCounted, "object server %s has not counted its orphans %s",
 		id, when)
@@ -89,7 +91,8 @@ func publishTally(fsys fsbackend.FS, volume cluster.ServiceID, t Tally) error {
 	return nil
 }
 
-// readTally returns the newest count of an object server. names are the files of its counts.
+// readTally returns the newest count of orphans of an object server. names are the names of that
+// server's files in orphansDir.
 func readTally(fsys fsbackend.FS, volume, id cluster.ServiceID, names []string) (Tally, error) {
 	_, n := numbersOf(names, id)
 	if n == 0 {
@@ -110,7 +113,7 @@ func readTally(fsys fsbackend.FS, volume, id cluster.ServiceID, names []string) 
 	return t, nil
 }
 
-// orphansFile is the content of the file of a count.
+// orphansFile is the content of the file of a Tally.
 type orphansFile struct {
 	Server   cluster.ServiceID `json:"object_server"`
 	Wall     time.Time         `json:"time"`
@@ -118,7 +121,8 @@ type orphansFile struct {
 	Unknown  int64             `json:"unknown"`
 }
 
-// Append adds the file of a count (internal/control/FORMAT.md, "orphans") to b.
+// Append encodes t as a control file (internal/control/FORMAT.md, "orphans"), and appends the bytes
+// to b.
 func (t Tally) Append(b []byte) []byte {
 	return control.Append(b, orphansKind, orphansFile{t.Server, t.Wall, t.Examined, t.Unknown})
 }

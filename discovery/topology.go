@@ -84,14 +84,14 @@ type Topology struct {
 	cancel        context.CancelFunc
 	work          sync.WaitGroup // waits for the poller and the goroutines of remote servers
 	began         time.Time
-	polls         atomic.Int64 // time of the last poll in units of PollEvery; begins with 1
-	lastRead      atomic.Int64 // when the mount was last read, as a value of age
+	polls         atomic.Int64 // the time of the last poll, in units of PollEvery since New; begins with 1
+	lastRead      atomic.Int64 // when the mount was last read, as a value of Topology.age
 	view          atomic.Pointer[view]
 	settings      atomic.Pointer[Settings]
 	removed       atomic.Bool // the volume was removed
 	recordingLoss atomic.Bool // RecordLoss is writing a loss record
 	connectivity  connectivityState
-	stalled       atomic.Int64 // when a stall or a pause was last noticed, as a value of age
+	stalled       atomic.Int64 // the Topology.age at which a stall or a pause was last noticed
 
 	mu           sync.Mutex
 	closed       bool
@@ -125,8 +125,8 @@ var _ cluster.Topology = (*Topology)(nil)
 type view struct {
 	volume      Volume
 	names       []cluster.NameServer // the name servers, in the order of volume.Names
-	records     []cluster.NameServer // like names, but calls about records go to the primary
-	withRecords []cluster.NameServer // the elements of records for the servers that store records
+	records     []cluster.NameServer // the same servers as in names, but calls about records go to the primary
+	withRecords []cluster.NameServer // those elements of records whose servers have records of buckets and users
 	objects     map[cluster.ServiceID]cluster.ObjectServer
 	candidates  map[uint8][]candidate     // object servers by storage class
 	neighbours  map[uint8][]*remoteObject // the candidates that seem to run on this host
@@ -268,31 +268,36 @@ func (t *Topology) SetLocalObject(id cluster.ServiceID, s cluster.ObjectServer) 
 // replaceLocked builds the view of a descriptor, and makes it the current view. It reports whether
 // the view has new object servers in other processes.
 func (t *Topology) replaceLocked(v Volume) (added bool) {
-	n := &view{volume: v, objects: map[cluster.ServiceID]cluster.ObjectServer{}, candidates: map[uint8][]candidate{}}
+	next := &view{volume: v, objects: map[cluster.ServiceID]cluster.ObjectServer{},
+		candidates: map[uint8][]candidate{}}
+
+	// Collect the name servers. Those in other processes keep their connections from view to view.
 	for _, id := range v.Names {
 		if s, ok := t.localNames[id]; ok {
-			n.names = append(n.names, s)
+			next.names = append(next.names, s)
 			continue
 		}
 		if t.names[id] == nil {
 			t.names[id] = newRemoteName(t, id)
 		}
-		n.names = append(n.names, wire.NewNameServer(t.names[id]))
+		next.names = append(next.names, wire.NewNameServer(t.names[id]))
 	}
-	n.records = t.withPartnersLocked(v, n.names)
+	next.records = t.withPartnersLocked(v, next.names)
 	for _, id := range v.recordServers() {
 		at, _ := slices.BinarySearch(v.Names, id)
-		n.withRecords = append(n.withRecords, n.records[at])
+		next.withRecords = append(next.withRecords, next.records[at])
 	}
+
+	// Collect the object servers. The polls watch one that was just added, until it serves.
 	before := t.view.Load()
 	for _, id := range v.Objects() {
 		if s, ok := t.localObjects[id]; ok {
-			n.objects[id] = s
+			next.objects[id] = s
 			continue
 		}
 		isNew := before != nil && before.objects[id] == nil
 		r := t.remoteObjectLocked(id)
-		n.objects[id] = r
+		next.objects[id] = r
 		if isNew {
 			r.isNew.Store(true)
 			t.followed[id] = r
@@ -310,11 +315,13 @@ func (t *Topology) replaceLocked(v Volume) (added bool) {
 			if _, ok := t.localObjects[id]; !ok {
 				c.remote = t.objects[id]
 			}
-			n.candidates[class.Class] = append(n.candidates[class.Class], c)
+			next.candidates[class.Class] = append(next.candidates[class.Class], c)
 		}
 	}
-	n.neighbours = t.neighboursAmongLocked(n.candidates)
-	t.view.Store(n)
+	next.neighbours = t.neighboursAmongLocked(next.candidates)
+
+	// Publish the view, and wake those who wait for a change.
+	t.view.Store(next)
 	close(t.changed)
 	t.changed = make(chan struct{})
 	return added
@@ -336,6 +343,8 @@ func (t *Topology) UntilRemoved(ctx context.Context, id cluster.ServiceID) (cont
 			v := t.Volume()
 			_, isName := slices.BinarySearch(v.Names, id)
 			unlisted := !isName && !slices.Contains(v.Objects(), id)
+			// A descriptor without the server does not prove its removal. The file that proves it
+			// can appear later, so look for it again and again.
 			var again <-chan time.Time
 			if unlisted {
 				again = time.After(leftPause)
@@ -358,6 +367,8 @@ func (t *Topology) UntilRemoved(ctx context.Context, id cluster.ServiceID) (cont
 	return ctx, cancel
 }
 
+// remoteObjectLocked returns the client for an object server in another process, and creates the
+// client at its first use.
 func (t *Topology) remoteObjectLocked(id cluster.ServiceID) *remoteObject {
 	if t.objects[id] == nil {
 		t.objects[id] = newRemoteObject(t, id)
@@ -375,6 +386,7 @@ func (t *Topology) NameServerOfRecord(name string) (cluster.NameServer, error) {
 	return t.view.Load().recordsAt(SlotOfRecord(name)), nil
 }
 
+// recordsAt returns the name server for the records of buckets and users in a slot.
 func (v *view) recordsAt(slot int) cluster.NameServer { return v.records[v.volume.Slots[slot]] }
 
 // RecordServers implements cluster.Topology. The slice must not be modified.
@@ -451,6 +463,7 @@ func (t *Topology) ObjectServer(id cluster.ServiceID) (cluster.ObjectServer, err
 	if s != nil {
 		return s, nil
 	}
+	// A known server that answers cannot have been removed. For any other, ask the mount.
 	if r != nil && r.failingSince.Load() == 0 {
 		return r, nil
 	}
@@ -467,7 +480,9 @@ func (t *Topology) ObjectServer(id cluster.ServiceID) (cluster.ObjectServer, err
 
 // Refresh adopts the newest descriptor of the volume at once.
 func (t *Topology) Refresh() error {
-	_, err, _ := t.refresh.Do("", func() (any, error) { return nil, t.pollVolume() })
+	// Concurrent callers share one read of the descriptor.
+	const descriptorKey = ""
+	_, err, _ := t.refresh.Do(descriptorKey, func() (any, error) { return nil, t.pollVolume() })
 	return err
 }
 
@@ -506,6 +521,7 @@ func (t *Topology) PlaceObject(class uint8, seed uint64) (cluster.ServiceID, err
 			return c.id, nil
 		}
 	}
+	// No server is healthy, so any of them is as good as another.
 	return candidates[random.Uint64()%n].id, nil
 }
 

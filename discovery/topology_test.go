@@ -34,6 +34,8 @@ type network struct {
 	dials atomic.Int64
 }
 
+// options returns the options for a Topology of the first volume that dials the fake servers of n.
+// An address without a server refuses the connection.
 func (n *network) options(fsys fsbackend.FS) Options {
 	return Options{FS: fsys, Volume: vol1,
 		DialName: func(_ context.Context, o Owner, _ cluster.ServiceID) (wire.Caller, error) {
@@ -56,7 +58,8 @@ func (n *network) options(fsys fsbackend.FS) Options {
 		}}
 }
 
-// fakeName is a name server that returns its name as the location of each bucket, or err.
+// fakeName is a name server that returns its own name as the location of each bucket. While err is
+// set, it returns that error instead.
 type fakeName struct {
 	cluster.NameServer
 	name  string
@@ -128,6 +131,7 @@ func (f *fakeObject) ReadObject(_ context.Context, _ cluster.ObjectID, offset, l
 	return nil
 }
 
+// fail sets the error that a fake server returns from now on. p is the server's field err.
 func fail(p *atomic.Pointer[error], err error) { p.Store(&err) }
 
 // start claims generation g of a service, and publishes addr as the address of its owner.
@@ -140,6 +144,7 @@ func start(t *testing.T, fsys fsbackend.FS, id cluster.ServiceID, g uint64, addr
 	}
 }
 
+// open returns a new Topology, which is closed at the end of the test.
 func open(t *testing.T, o Options) *Topology {
 	t.Helper()
 	tp, err := New(o)
@@ -154,7 +159,7 @@ func open(t *testing.T, o Options) *Topology {
 // parallel, because it counts allocations.
 func TestLocalServers(t *testing.T) {
 	fsys := memfs.New()
-	v := mustCreate(t, fsys, 2, 2)
+	v := mustCreate(t, fsys, 2, 2) // two name servers and two object servers
 	local := map[cluster.ServiceID]cluster.NameServer{v.Names[0]: &fakeName{name: "a"},
 		v.Names[1]: &fakeName{name: "b"}}
 	obj := &fakeObject{}
@@ -164,8 +169,10 @@ func TestLocalServers(t *testing.T) {
 	if err != nil || len(all) != 2 || all[0] != local[v.Names[0]] || all[1] != local[v.Names[1]] {
 		t.Errorf("got %v, %v", all, err)
 	}
+
+	// New buckets are spread evenly over the two name servers, and nearly all have only one.
 	seen := map[cluster.Keys]int{}
-	shared := 0
+	shared := 0 // how many buckets have slots on both servers
 	for i := range 1000 {
 		bucket := cluster.BucketID(i + 1)
 		s, err := tp.KeysFor(bucket, "dir/key")
@@ -185,6 +192,8 @@ func TestLocalServers(t *testing.T) {
 	if shared > 60 {
 		t.Errorf("%d of 1000 new buckets are on two servers", shared)
 	}
+
+	// A local object server is returned as it is. Other ids name no object server of the volume.
 	if s, err := tp.ObjectServer(v.Objects()[0]); err != nil || s != cluster.ObjectServer(obj) {
 		t.Errorf("got %v, %v, want the server itself", s, err)
 	}
@@ -198,9 +207,15 @@ func TestLocalServers(t *testing.T) {
 	if all, _ := tp.NameServers(); all[0] != cluster.NameServer(late) {
 		t.Error("SetLocalName has no effect")
 	}
+
+	// The lookups that each request makes must not allocate.
+	const (
+		bucket = 9
+		seed   = 9
+	)
 	allocs := testing.AllocsPerRun(100, func() {
-		_, _ = tp.KeysFor(9, "some/directory/key")
-		_, _ = tp.PlaceObject(0, 9)
+		_, _ = tp.KeysFor(bucket, "some/directory/key")
+		_, _ = tp.PlaceObject(StandardClass, seed)
 	})
 	if allocs != 0 {
 		t.Errorf("resolving allocates %v times", allocs)
@@ -213,7 +228,7 @@ func TestRestart(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		fsys := memfs.New()
-		v := mustCreate(t, fsys, 1, 1)
+		v := mustCreate(t, fsys, 1, 1) // one name server and one object server
 		first := &fakeName{name: "first"}
 		second := &fakeName{name: "second"}
 		n := &network{names: map[string]*fakeName{"a1": first, "a2": second}}
@@ -224,7 +239,7 @@ func TestRestart(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer tp.Close()
-		start(t, fsys, v.Names[0], 1, "a1")
+		start(t, fsys, v.Names[0], 1, "a1") // generation 1 answers at this address
 		s, _ := tp.NameServerOfBucket("b")
 		if b, err := s.GetBucket(t.Context(), "b"); err != nil || b.Location != "first" {
 			t.Fatalf("got %+v, %v", b, err)
@@ -270,7 +285,7 @@ func TestRepetition(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		fsys := memfs.New()
-		v := mustCreate(t, fsys, 1, 1)
+		v := mustCreate(t, fsys, 1, 1) // one name server and one object server
 		srv := &fakeName{name: "x"}
 		o := (&network{names: map[string]*fakeName{"a": srv}}).options(fsys)
 		o.PollEvery = time.Hour
@@ -279,7 +294,7 @@ func TestRepetition(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer tp.Close()
-		start(t, fsys, v.Names[0], 1, "a")
+		start(t, fsys, v.Names[0], 1, "a") // generation 1 answers at this address
 		s, _ := tp.NameServerOfBucket("b")
 		lost := fault.New(fault.Unavailable, "connection reset")
 		fail(&srv.err, lost)
@@ -330,14 +345,14 @@ func TestPoll(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		fsys := memfs.New()
-		v := mustCreate(t, fsys, 1, 1)
+		v := mustCreate(t, fsys, 1, 1) // one name server and one object server
 		n := &network{names: map[string]*fakeName{"a1": {name: "first"}, "a2": {name: "second"}, "b": {name: "other"}}}
 		tp, err := New(n.options(fsys))
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer tp.Close()
-		start(t, fsys, v.Names[0], 1, "a1")
+		start(t, fsys, v.Names[0], 1, "a1") // generation 1 answers at this address
 		s, _ := tp.NameServerOfBucket("b")
 		if b, err := s.GetBucket(t.Context(), ""); err != nil || b.Location != "first" {
 			t.Fatalf("got %+v, %v", b, err)
@@ -374,13 +389,14 @@ func TestPoll(t *testing.T) {
 // returning errors.
 func TestMountSilence(t *testing.T) {
 	t.Parallel()
+	// Each fault lasts for 30 s: one listing hangs so long, or those of 30 polls fail.
 	for name, fault := range map[string]faultfs.Rule{
 		"hangs": {Ops: faultfs.OpList, Delay: 30 * time.Second, Count: 1},
 		"fails": {Ops: faultfs.OpList, Count: 30},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			fsys := faultfs.New(memfs.New(), 1)
-			mustCreate(t, fsys, 1, 1)
+			mustCreate(t, fsys, 1, 1) // one name server and one object server
 			tp, err := New((&network{}).options(fsys))
 			if err != nil {
 				t.Fatal(err)
@@ -391,6 +407,8 @@ func TestMountSilence(t *testing.T) {
 			if d := tp.MountSilence(); d > poll {
 				t.Errorf("%s: silent for %v before the fault", name, d)
 			}
+
+			// After 25 s the fault still lasts. Another 10 s later it is over.
 			fsys.Add(fault)
 			time.Sleep(25 * time.Second)
 			if d := tp.MountSilence(); d < 24*time.Second || d > 26*time.Second {
@@ -409,11 +427,12 @@ func TestCloseOnHangingMount(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		fsys := faultfs.New(memfs.New(), 1)
-		mustCreate(t, fsys, 1, 1)
+		mustCreate(t, fsys, 1, 1) // one name server and one object server
 		tp, err := New((&network{}).options(fsys))
 		if err != nil {
 			t.Fatal(err)
 		}
+		// The next poll hangs for an hour.
 		fsys.Add(faultfs.Rule{Ops: faultfs.OpList, Delay: time.Hour, Count: 1})
 		time.Sleep(time.Minute)
 		begin := time.Now()
@@ -440,21 +459,22 @@ func TestPlacement(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		fsys := memfs.New()
-		v := mustCreate(t, fsys, 1, 3)
+		v := mustCreate(t, fsys, 1, 3) // one name server and three object servers
 		n := &network{objs: map[string]*fakeObject{}}
 		for i, id := range v.Objects() {
 			n.objs[fmt.Sprint(i)] = &fakeObject{}
-			start(t, fsys, id, 1, fmt.Sprint(i))
+			start(t, fsys, id, 1, fmt.Sprint(i)) // generation 1 answers at this address
 		}
 		tp, err := New(n.options(fsys))
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer tp.Close()
+		// count places 3000 objects, and returns how many each server gets.
 		count := func() map[cluster.ServiceID]int {
 			m := map[cluster.ServiceID]int{}
 			for i := range 3000 {
-				id, err := tp.PlaceObject(0, uint64(i))
+				id, err := tp.PlaceObject(StandardClass, uint64(i))
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -468,6 +488,8 @@ func TestPlacement(t *testing.T) {
 				t.Errorf("server %v gets %d of 3000", id, before[id])
 			}
 		}
+
+		// An upload to the second server succeeds, and the next one fails.
 		down := n.objs["1"]
 		s, _ := tp.ObjectServer(v.Objects()[1])
 		if _, err := s.CreateObject(t.Context(), cluster.ObjectID{1}, 1, bytes.NewReader([]byte("x"))); err != nil {
@@ -494,8 +516,8 @@ func TestPlacement(t *testing.T) {
 		if m := count(); m[v.Objects()[1]] != before[v.Objects()[1]] {
 			t.Errorf("up again: %v, before %v", m, before)
 		}
-		// When all servers are down, one of them is chosen anyway.
-		// Use each server first, because only servers in use are pinged.
+		// When all servers are down, objects are placed on all of them anyway. Use each server
+		// first, because only servers in use are pinged.
 		for _, id := range v.Objects() {
 			s, _ := tp.ObjectServer(id)
 			if _, err := s.CreateObject(t.Context(), cluster.ObjectID{2}, 1, bytes.NewReader([]byte("x"))); err != nil {
@@ -518,7 +540,7 @@ func TestObjectRepetition(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		fsys := memfs.New()
-		v := mustCreate(t, fsys, 1, 1)
+		v := mustCreate(t, fsys, 1, 1) // one name server and one object server
 		id := v.Objects()[0]
 		first := &fakeObject{sendAtMax: 10}
 		n := &network{objs: map[string]*fakeObject{"1": first, "2": {}}}
@@ -529,7 +551,7 @@ func TestObjectRepetition(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer tp.Close()
-		start(t, fsys, id, 1, "1")
+		start(t, fsys, id, 1, "1") // generation 1 answers at this address
 		s, _ := tp.ObjectServer(id)
 		if err := s.ReadObject(t.Context(), cluster.ObjectID{1}, 0, 1, io.Discard); err != nil {
 			t.Fatal(err)
@@ -537,16 +559,21 @@ func TestObjectRepetition(t *testing.T) {
 		// A read continues at the offset where the server was lost.
 		fail(&first.err, fault.New(fault.Stale, "lost the lease"))
 		start(t, fsys, id, 2, "2")
+		const (
+			offset = 5
+			length = 100
+		)
 		var w bytes.Buffer
-		if err := s.ReadObject(t.Context(), cluster.ObjectID{1}, 5, 100, &w); err != nil {
+		if err := s.ReadObject(t.Context(), cluster.ObjectID{1}, offset, length, &w); err != nil {
 			t.Fatal(err)
 		}
+		// Each byte of a fake object has the value of its offset.
 		for i, b := range w.Bytes() {
-			if int(b) != 5+i {
+			if int(b) != offset+i {
 				t.Fatalf("byte %d is %d", i, b)
 			}
 		}
-		if w.Len() != 100 {
+		if w.Len() != length {
 			t.Errorf("%d bytes", w.Len())
 		}
 		// An error of the writer ends the read, even if it has a kind that would be retried.

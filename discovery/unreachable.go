@@ -12,15 +12,15 @@ import (
 	"ostor/internal/fault"
 )
 
-// MaxUnreachable is how many hosts an Unreachable can have.
+// MaxUnreachable is the greatest number of hosts in each list of an [Unreachable] report.
 const MaxUnreachable = 4096
 
-// unreachableSuffix ends the name of the file of an Unreachable. These files are in aliveDir,
+// unreachableSuffix ends the file name of an [Unreachable] report. These files are in aliveDir,
 // beside the signs of life, so that readers need no second listing.
 const unreachableSuffix = ".unreachable"
 
-// A host writes its Unreachable again after renewUnreachable heartbeats. The report expires after
-// keptUnreachable heartbeats, so that a file that was left behind loses its effect.
+// A host writes its report of unreachable hosts again after renewUnreachable heartbeats. The report
+// expires after keptUnreachable heartbeats, so that a file that was left behind loses its effect.
 const (
 	renewUnreachable = 16
 	keptUnreachable  = 48
@@ -56,6 +56,7 @@ func (u *Unreachable) Current(seq uint64) bool { return u.Seq != 0 && seq < u.Se
 // Renew reports whether it is time to write u again when seq is the newest heartbeat of its host.
 func (u *Unreachable) Renew(seq uint64) bool { return seq >= u.Seq+renewUnreachable }
 
+// unreachableFile returns the path of a host's report of unreachable hosts. seq is Unreachable.Seq.
 func unreachableFile(host cluster.HostID, seq uint64) string {
 	return aliveDir + "/" + numberedName(cluster.ServiceID(host), seq) + unreachableSuffix
 }
@@ -67,7 +68,8 @@ func parseUnreachable(name string) (host cluster.HostID, seq uint64, ok bool) {
 	return cluster.HostID(id), seq, ok && valid
 }
 
-// PublishUnreachable replaces the report of a host. If u is empty, it only removes the old report.
+// PublishUnreachable replaces a host's report of unreachable hosts. If u is empty, it only removes
+// the old report.
 func PublishUnreachable(fsys fsbackend.FS, u Unreachable) error {
 	if err := u.validate(); err != nil {
 		return err
@@ -79,12 +81,15 @@ func PublishUnreachable(fsys fsbackend.FS, u Unreachable) error {
 	if !u.IsEmpty() {
 		name := unreachableFile(u.Host, u.Seq)
 		if err := createFile(fsys, name, u.Append(nil)); err != nil {
+			// Remove the incomplete file, unless another call has created it.
 			if !errors.Is(err, fs.ErrExist) {
 				_ = fsys.Remove(name)
 			}
 			return fmt.Errorf("discovery: unreachable hosts: %w", withKind(err))
 		}
 	}
+
+	// Remove the host's older reports. The listing was made before the new one existed.
 	hadFile := false
 	for _, n := range names {
 		if host, _, ok := parseUnreachable(n); ok && host == u.Host {
@@ -118,7 +123,8 @@ func ReadUnreachable(fsys fsbackend.FS, host cluster.HostID, seq uint64) (Unreac
 	return u, nil
 }
 
-// Append adds the file (internal/control/FORMAT.md, "unreachable") to b.
+// Append encodes u as a control file (internal/control/FORMAT.md, "unreachable"), and appends the
+// bytes to b.
 func (u Unreachable) Append(b []byte) []byte {
 	if u.Hosts == nil {
 		u.Hosts = []cluster.HostID{} // so that the JSON has [] and not null

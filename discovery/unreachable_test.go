@@ -14,7 +14,7 @@ func TestWithdrawnReportStaysAway(t *testing.T) {
 	t.Parallel()
 	fsys := memfs.New()
 	must.Succeed(t, PublishUnreachable(fsys, Unreachable{Host: 1, Seq: 7, Hosts: []cluster.HostID{2}}))
-	must.Succeed(t, PublishUnreachable(fsys, Unreachable{Host: 1, Seq: 8}))
+	must.Succeed(t, PublishUnreachable(fsys, Unreachable{Host: 1, Seq: 8})) // an empty report withdraws the last one
 
 	signs, err := Alive(fsys.CrashClone(memfs.Nothing))
 	must.Succeed(t, err)

@@ -19,7 +19,7 @@ import (
 // Limits of a volume.
 const (
 	Slots             = cluster.Slots
-	MaxServers        = 1024 // name servers of a volume; object servers of one class
+	MaxServers        = 1024 // the most name servers in a volume, and object servers in a class
 	MaxStorageClasses = 16
 	StandardClass     = cluster.StandardClass
 )
@@ -106,7 +106,7 @@ func (v Volume) Objects() []cluster.ServiceID {
 type VolumeSpec struct {
 	Names   int                 // name servers: 1 to MaxServers
 	Objects int                 // object servers of class STANDARD: 1 to MaxServers
-	Taken   []cluster.ServiceID // ids that other volumes of the cluster have, also on other storages
+	Taken   []cluster.ServiceID // ids that must not be used, because other volumes of the cluster have them
 	// With Once, CreateVolume makes no second volume. If a volume exists, or another host is
 	// creating one, it returns that volume.
 	Once bool
@@ -134,7 +134,10 @@ func CreateVolume(fsys fsbackend.FS, spec VolumeSpec) (Volume, error) {
 	if spec.Now == nil {
 		spec.Now = time.Now
 	}
+	// Try the volume numbers in ascending order, until one is free.
 	for n := uint64(1); ; n++ {
+		// The previous number was in use. With Once, its volume is the result, unless it was
+		// removed.
 		if spec.Once && n > 1 {
 			if v, err := volumeMade(fsys, n-1); !errors.Is(err, fault.NotFound) {
 				return v, err
@@ -142,24 +145,29 @@ func CreateVolume(fsys fsbackend.FS, spec VolumeSpec) (Volume, error) {
 		}
 		v := Volume{ID: cluster.NewServiceID(cluster.TypeVolume, n), Epoch: 1,
 			Created: spec.Now().UTC().Truncate(time.Millisecond)}
-		taken, err := fsbackend.ListIfExists(fsys, VolumeDir(v.ID))
+		files, err := fsbackend.ListIfExists(fsys, VolumeDir(v.ID))
 		if err != nil {
 			return Volume{}, fmt.Errorf("discovery: create volume: %w", err)
 		}
-		if len(taken) > 0 || slices.Contains(spec.Taken, v.ID) {
+		if len(files) > 0 || slices.Contains(spec.Taken, v.ID) {
 			continue
 		}
-		v.Names, err = reserveServices(fsys, v.ID, cluster.TypeName, 0, spec.Names, spec.Taken,
+
+		// Create the directories of the servers.
+		const firstNumber = 0
+		v.Names, err = reserveServices(fsys, v.ID, cluster.TypeName, firstNumber, spec.Names, spec.Taken,
 			spec.Attributes)
 		if err != nil {
 			return Volume{}, fmt.Errorf("discovery: create volume: %w", err)
 		}
-		objects, err := reserveServices(fsys, v.ID, cluster.TypeObject, 0, spec.Objects, spec.Taken,
+		objects, err := reserveServices(fsys, v.ID, cluster.TypeObject, firstNumber, spec.Objects, spec.Taken,
 			spec.Attributes)
 		if err != nil {
 			dropServices(fsys, v.Names)
 			return Volume{}, fmt.Errorf("discovery: create volume: %w", err)
 		}
+
+		// Divide the slots among the name servers, and publish the descriptor.
 		v.Classes = []ObjectClass{{Class: StandardClass, Servers: objects}}
 		v.Slots = make([]uint16, Slots)
 		v.KeySlots = make([]uint16, Slots)
@@ -197,8 +205,9 @@ func volumeMade(fsys fsbackend.FS, n uint64) (Volume, error) {
 	return v, err
 }
 
-// reserveServices creates the directories of n new services of a type, and returns their ids. These
-// are the lowest free ids whose number is at least first. An error leaves no services behind.
+// reserveServices creates the directories of n new services of type t, with the attributes a, and
+// returns their ids. These are the lowest free ids whose number is at least first, and that are not
+// in taken. An error leaves no services behind.
 //
 // Agents start a service as soon as its file "volume" exists. So all directories get their
 // attributes before the first such file is created.
@@ -222,6 +231,8 @@ func reserveServices(fsys fsbackend.FS, volume cluster.ServiceID, t cluster.Serv
 			ids = nil
 		}
 	}()
+
+	// Reserve the ids, and create the directories with their attributes.
 	for next := first; len(ids) < n; next++ {
 		id := cluster.NewServiceID(t, next)
 		if _, found := slices.BinarySearch(used, id); found {
@@ -242,6 +253,8 @@ func reserveServices(fsys fsbackend.FS, volume cluster.ServiceID, t cluster.Serv
 			return ids, err
 		}
 	}
+
+	// Create the files "volume", which let the agents start the services.
 	for _, id := range ids {
 		dir := ServiceDir(id)
 		if err := a.record(fsys, dir); err != nil {
@@ -332,7 +345,7 @@ func PublishVolume(fsys fsbackend.FS, v Volume) error {
 // keptDescriptors is how many epochs of a volume are kept.
 const keptDescriptors = 16
 
-// volumeRecord returns the directory of a volume.
+// volumeRecord returns the directory of a volume, in which each epoch has a descriptor.
 func volumeRecord(fsys fsbackend.FS, id cluster.ServiceID) epochs {
 	return epochs{fs: fsys, id: id, dir: VolumeDir(id), what: "volume " + id.String(), kept: keptDescriptors}
 }
@@ -346,7 +359,8 @@ func ChangeVolume(fsys fsbackend.FS, id cluster.ServiceID, edit func(*Volume) er
 	if err != nil {
 		return v, err
 	}
-	// Without the fence, ostor 0.1.0 would skip the new epoch, and use the previous one.
+	// Make ostor 0.1.0 refuse the volume first. Otherwise it would skip the new epoch, and use the
+	// previous one.
 	if err := fence(fsys, id); err != nil {
 		return v, err
 	}
@@ -417,19 +431,21 @@ func LoadVolume(fsys fsbackend.FS, id cluster.ServiceID) (Volume, error) {
 	return LastDescriptor(fsys, id)
 }
 
-// LastDescriptor is like LoadVolume, but also returns the descriptor of a volume that is being
-// removed.
+// LastDescriptor returns the newest valid descriptor of a volume, as LoadVolume does, but even if
+// the volume was removed.
 func LastDescriptor(fsys fsbackend.FS, id cluster.ServiceID) (Volume, error) {
 	v, _, err := newestDescriptor(fsys, id)
 	return v, err
 }
 
-// newestDescriptor is like LastDescriptor, but also returns the bytes of the file.
+// newestDescriptor returns the newest valid descriptor of a volume, and the bytes of its file. It
+// also does so for a removed volume. Its errors are those of LoadVolume.
 func newestDescriptor(fsys fsbackend.FS, id cluster.ServiceID) (Volume, []byte, error) {
 	epochs, err := volumeEpochs(fsys, id)
 	if err != nil {
 		return Volume{}, nil, err
 	}
+	// Go back from the newest epoch until one is valid, and remember why the others were not.
 	var damaged, unfinished error
 	for _, e := range slices.Backward(epochs) {
 		v, file, err := readDescriptor(fsys, id, e)
@@ -437,6 +453,7 @@ func newestDescriptor(fsys fsbackend.FS, id cluster.ServiceID) (Volume, []byte, 
 		case err == nil:
 			return v, file, nil
 		case errors.Is(err, fault.NotFound):
+			// The file was removed after the listing.
 		case isUnfinished(err):
 			unfinished = err
 		case errors.Is(err, fault.Corrupt):
@@ -463,12 +480,13 @@ func newestDescriptor(fsys fsbackend.FS, id cluster.ServiceID) (Volume, []byte, 
 	return Volume{}, nil, fault.New(fault.NotFound, "discovery: there is no volume %s", id)
 }
 
+// volumeEpochs returns the epochs of a volume that have a file, in ascending order.
 func volumeEpochs(fsys fsbackend.FS, id cluster.ServiceID) ([]uint64, error) {
 	r := volumeRecord(fsys, id)
 	return r.list()
 }
 
-// readDescriptor returns an epoch of a volume, and the bytes of its file.
+// readDescriptor returns the descriptor of one epoch of a volume, and the bytes of its file.
 func readDescriptor(fsys fsbackend.FS, id cluster.ServiceID, epoch uint64) (Volume, []byte, error) {
 	name := descriptorName(id, epoch)
 	b, err := readFile(fsys, name)
@@ -501,16 +519,17 @@ type volumeFile struct {
 
 const slotsPerRow = 64
 
-// Append adds the volume descriptor (internal/control/FORMAT.md, "volume") to b. The volume must be
-// valid.
+// Append encodes v as a control file (internal/control/FORMAT.md, "volume"), and appends the bytes
+// to b. The volume must be valid.
 func (v Volume) Append(b []byte) []byte {
 	return control.Append(b, volumeKinds[v.version()-1],
 		&volumeFile{v, encodeSlots(v.Slots), encodeSlots(v.KeySlots)})
 }
 
-// version returns the lowest format version that can express the descriptor. A volume with added
-// name servers needs version 3: those servers have no records, and programs that know only version
-// 2 would look for records on them.
+// version returns the lowest format version that can express the descriptor. Version 2 adds
+// KeySlots and BucketSlots, and version 3 adds Leaving. A volume with added name servers needs
+// version 3 too: those servers have no records, and programs that know only version 2 would look
+// for records on them.
 func (v *Volume) version() int {
 	switch {
 	case len(v.Leaving) > 0 || v.HasAddedNames():
@@ -521,6 +540,8 @@ func (v *Volume) version() int {
 	return 1
 }
 
+// encodeSlots formats a slot table for the descriptor's file: rows of slotsPerRow decimal numbers,
+// separated by spaces.
 func encodeSlots(slots []uint16) (rows []string) {
 	for row := range slices.Chunk(slots, slotsPerRow) {
 		var text []byte
@@ -535,6 +556,7 @@ func encodeSlots(slots []uint16) (rows []string) {
 	return rows
 }
 
+// decodeSlots is the inverse of encodeSlots. It does not check the length of the table.
 func decodeSlots(rows []string) (slots []uint16, err error) {
 	for _, row := range rows {
 		for text := range strings.SplitSeq(row, " ") {
@@ -551,10 +573,12 @@ func decodeSlots(rows []string) (slots []uint16, err error) {
 // DecodeVolume decodes the output of Append. It returns the errors of [control.Decode], and
 // fault.Corrupt for impossible values.
 func DecodeVolume(b []byte) (Volume, error) {
+	// A descriptor of release 0.1.0 is converted to the current format first.
 	b, err := format1.Translate(b)
 	if err != nil {
 		return Volume{}, err
 	}
+	// Try each version of the format, the newest first, until one matches the file's header.
 	var f volumeFile
 	for _, kind := range slices.Backward(volumeKinds[:]) {
 		err = control.Decode(b, kind, &f)
