@@ -74,16 +74,19 @@ type Seal struct {
 type SealState uint8
 
 const (
-	SealedEmpty  SealState = 0 // the bucket was empty
-	SealedForced SealState = 1 // the content of the bucket is garbage
-	Unsealed     SealState = 2 // the seal was taken back
-	Closed       SealState = 3 // requests are refused until the deletion is decided, but nothing is removed
-	NeverSealed  SealState = 255
+	SealedEmpty  SealState = 0   // the bucket is being deleted, and was empty when it was sealed
+	SealedForced SealState = 1   // the bucket is being deleted, and its content is garbage
+	Unsealed     SealState = 2   // the seal was taken back
+	Closed       SealState = 3   // requests are refused until the deletion is decided, but nothing is removed
+	NeverSealed  SealState = 255 // the bucket has no entry in TagSeal; this state is never stored
 )
 
-// Sealed reports whether the content of the bucket is garbage.
+// Sealed reports whether the bucket will be deleted for certain: its state is SealedEmpty or
+// SealedForced.
 func (v Seal) Sealed() bool { return v.State <= SealedForced }
 
+// Encode returns the value of TagSeal. The state Closed has a format of its own, because older
+// releases do not know it.
 func (v Seal) Encode() []byte {
 	format := byte(formatSeal)
 	if v.State == Closed {
@@ -97,6 +100,7 @@ func DecodeSeal(b []byte) (Seal, error) {
 	if len(b) == 2 && b[0] == 1 && b[1] <= byte(SealedForced) { // format 1 has no epoch, which counts as 0
 		return Seal{State: SealState(b[1])}, nil
 	}
+	// The later formats have the format, the state, and the epoch in 8 bytes.
 	if len(b) == 10 {
 		state := SealState(b[1])
 		isSeal := b[0] == formatSeal && state <= Unsealed

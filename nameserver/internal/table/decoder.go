@@ -12,8 +12,10 @@ import (
 // Decoder reads fields one after the other. After the first malformed field all fields are zero,
 // and End returns an error.
 type Decoder struct {
-	b   []byte
-	s   string // if set, the bytes of b as one string; decoded strings are parts of it
+	b []byte
+	// s is empty, or a copy of b as one string. Decoded strings are then parts of s, and need no
+	// allocations of their own.
+	s   string
 	off int
 	bad bool
 }
@@ -30,9 +32,11 @@ func (d *Decoder) Failed() bool { return d.bad }
 // Rest returns the bytes that were not read yet, without copying them.
 func (d *Decoder) Rest() []byte { return d.b[d.off:] }
 
-// intern lets all strings that are decoded from now on share one allocation.
+// intern copies the remaining bytes into one string, so that all strings that are decoded from now
+// on share that allocation.
 func (d *Decoder) intern() {
-	const emptyLists = 3 // bytes that remain of an entry without headers, user metadata and attributes
+	// Three bytes are only the counts of empty headers, user metadata and attributes.
+	const emptyLists = 3
 	if !d.bad && len(d.b)-d.off > emptyLists {
 		d.b = d.b[d.off:]
 		d.s = string(d.b)
@@ -87,6 +91,7 @@ func (d *Decoder) U64() uint64 {
 	return 0
 }
 
+// ID reads the 16 bytes of an id.
 func (d *Decoder) ID() (id [16]byte) {
 	copy(id[:], d.take(16))
 	return id
@@ -122,6 +127,7 @@ func (d *Decoder) Number() uint64 {
 	return v
 }
 
+// Text reads a string that AppendString has written.
 func (d *Decoder) Text() string {
 	n := d.uvarint()
 	at := d.off
@@ -132,6 +138,7 @@ func (d *Decoder) Text() string {
 	return string(p)
 }
 
+// bytes reads a length and that many bytes, and returns a copy of them.
 func (d *Decoder) bytes() []byte {
 	p := d.take(d.uvarint())
 	if d.bad {
@@ -158,6 +165,8 @@ func (d *Decoder) etag(form byte) string {
 	return string(strconv.AppendUint(out[:33], uint64(d.U16()), 10))
 }
 
+// checksum reads a checksum: its algorithm and, unless that is none, a flag for composite
+// checksums, a length and the value. The value is kept only with DetailAll.
 func (d *Decoder) checksum(detail Detail) (c cluster.Checksum) {
 	c.Algorithm = cluster.ChecksumAlgorithm(d.U8())
 	if c.Algorithm == cluster.ChecksumNone {
@@ -192,6 +201,7 @@ func (d *Decoder) headers() []cluster.Header {
 	return hs
 }
 
+// skipHeaders reads past a list of headers, each of which has two strings: a name and a value.
 func (d *Decoder) skipHeaders() {
 	for n := 2 * d.uvarint(); n > 0 && !d.bad; n-- {
 		d.take(d.uvarint())
@@ -211,6 +221,7 @@ func (d *Decoder) attrs(detail Detail) []cluster.Attribute {
 		return nil
 	}
 	var as []cluster.Attribute
+	// last is the previous id. It begins below the lowest possible one.
 	for last := -1; n > 0 && !d.bad; n-- {
 		id := d.U16()
 		if int(id) <= last {

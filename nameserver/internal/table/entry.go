@@ -24,8 +24,8 @@ const (
 	entryObjectOffset   = 56
 	entryFixedBytes     = 72
 
-	// HeadPrefixBytes is the length of what a head has before its entry: the format, and the id of
-	// the noncurrent null version.
+	// HeadPrefixBytes is the length of the fields that come before the entry in a head: the format,
+	// and the id of the noncurrent null version.
 	HeadPrefixBytes = 1 + 16
 )
 
@@ -62,6 +62,7 @@ func AppendEntry(b []byte, e *cluster.Entry) []byte {
 	if e.DeleteMarker {
 		flags |= flagDeleteMarker
 	}
+	// For a multipart object, the field of the object id holds the id of the part table.
 	if e.PartCount > 0 {
 		flags |= flagParts
 		object = e.Table
@@ -73,6 +74,8 @@ func AppendEntry(b []byte, e *cluster.Entry) []byte {
 	if e.Encrypted {
 		flags |= flagEncrypted
 	}
+
+	// The fixed part comes first, and then the fields of variable length.
 	md5, suffix, form := packETag(e.ETag)
 	b = append(b, formatEntry, flags, e.StorageClass, form)
 	b = binary.LittleEndian.AppendUint32(b, uint32(e.PartCount))
@@ -92,6 +95,7 @@ func AppendEntry(b []byte, e *cluster.Entry) []byte {
 
 // EntryBytes returns an upper bound of the encoded size of e. It is close enough to allocate once.
 func EntryBytes(e *cluster.Entry) int {
+	// The added numbers are upper bounds for lengths, counts, ids and flags.
 	n := entryFixedBytes + 3 + len(e.ETag) + 3 + len(e.Checksum.Value) + 30
 	for i := range e.Headers {
 		n += len(e.Headers[i].Name) + len(e.Headers[i].Value) + 6
@@ -226,11 +230,13 @@ func DecodeEntry(b []byte, key string, detail Detail) (e cluster.Entry, err erro
 	e.Size = r.Size()
 	e.Content = r.Content()
 	e.Table = r.Table()
-	e.Encrypted = r.Encrypted() && detail == DetailAll
+	e.Encrypted = r.Encrypted() && detail == DetailAll // a listing leaves this flag out
 	partsMatch := e.PartCount >= 0 && r.HasParts() == (e.PartCount > 0)
 	if e.Size < 0 || !partsMatch || e.Content.Embedded() != r.Embedded() {
 		return cluster.Entry{}, fault.New(fault.Corrupt, "the size, part count and flags of an entry do not match")
 	}
+
+	// Decode the fields of variable length. A listing skips both headers and user metadata.
 	d := Decoder{b: b[entryFixedBytes:]}
 	e.ETag = d.etag(r[entryFormOffset])
 	e.Checksum = d.checksum(detail)
@@ -249,7 +255,8 @@ func DecodeEntry(b []byte, key string, detail Detail) (e cluster.Entry, err erro
 	return e, nil
 }
 
-// packETag returns the shortest form in which an ETag can be stored and reproduced exactly.
+// packETag finds the shortest form in which an ETag can be stored and reproduced exactly. For the
+// short forms it also returns the MD5, and the number after the "-" as suffix.
 func packETag(s string) (md5 [16]byte, suffix uint16, form byte) {
 	// The short forms have 32 hex digits, optionally followed by "-" and 1 to 5 decimal digits.
 	if len(s) < 32 || len(s) > 38 || len(s) == 33 {
@@ -257,7 +264,7 @@ func packETag(s string) (md5 [16]byte, suffix uint16, form byte) {
 	}
 	for i := range 16 {
 		hi, lo := unhex(s[2*i]), unhex(s[2*i+1])
-		if hi|lo > 15 {
+		if hi|lo > 15 { // unhex has refused a character
 			return md5, 0, etagRaw
 		}
 		md5[i] = hi<<4 | lo
@@ -266,6 +273,7 @@ func packETag(s string) (md5 [16]byte, suffix uint16, form byte) {
 		return md5, 0, etagMD5
 	}
 	n, err := strconv.ParseUint(s[33:], 10, 16)
+	// A leading zero or a sign would be lost when the number is printed again.
 	if s[32] != '-' || s[33] == '0' || s[33] == '+' || err != nil {
 		return md5, 0, etagRaw
 	}
@@ -283,6 +291,8 @@ func unhex(c byte) byte {
 	return 255
 }
 
+// appendETag appends an ETag in the form that packETag has chosen. md5 and suffix are the other
+// results of packETag.
 func appendETag(b []byte, s string, form byte, md5 [16]byte, suffix uint16) []byte {
 	switch form {
 	case etagMD5:

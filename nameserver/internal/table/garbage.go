@@ -14,6 +14,8 @@ type Guard struct {
 	Key      string
 }
 
+// Encode returns the value of TagGuard: the format, the deadline and the bucket in 17 bytes, and
+// then the key.
 func (g Guard) Encode() []byte {
 	b := append(make([]byte, 0, 17+len(g.Key)), formatGuard)
 	b = binary.LittleEndian.AppendUint64(b, uint64(g.Deadline))
@@ -23,6 +25,7 @@ func (g Guard) Encode() []byte {
 
 // DecodeGuard decodes a value of TagGuard.
 func DecodeGuard(b []byte) (Guard, error) {
+	// The fixed fields take 17 bytes, and the key has at least one.
 	if len(b) < 18 || b[0] != formatGuard || len(b) > 17+cluster.MaxKeyBytes {
 		return Guard{}, fault.Undecodable("the guard", b, formatGuard)
 	}
@@ -51,8 +54,9 @@ type GarbageSource uint8
 
 const (
 	FromVersion GarbageSource = 1 // a version of the key
-	// FromGuard is a guard that has ended. A repeated Guard call may arrive after the write that
-	// ended the first guard. So any version or part of the key may refer to the link.
+	// FromGuard says that the link had a guard, which has expired or was dropped. That guard may
+	// have come from a repeated Guard call that arrived after the write was committed. So any
+	// version or part of the key may refer to the link.
 	FromGuard GarbageSource = 2
 	FromPart  GarbageSource = 3 // a part of an upload of the key
 )

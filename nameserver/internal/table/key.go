@@ -12,18 +12,18 @@ import (
 // form "rest of the key -> value".
 const (
 	TagUsage        = 'a' // bucket, slot -> what the names in this slot use
-	TagUsageState   = 'A' // nothing -> how much of TagUsage exists
+	TagUsageState   = 'A' // nothing -> whether the counters in TagUsage are complete
 	TagBucket       = 'b' // name -> bucket
 	TagOwner        = 'B' // owner, name -> what listings of buckets show: index of TagBucket
-	TagCopy         = 'c' // home, key of a record -> its value: the copy of another name server's records
-	TagReplica      = 'C' // nothing, or home -> role for the own records, or for the copy of home's; see replica
+	TagCopy         = 'c' // id of the partner, key of a record -> the copy of that partner's record
+	TagReplica      = 'C' // nothing, or id of the partner -> replica state of the own records, or of the copy
 	TagData         = 'd' // object id -> bytes of an embedded object
 	TagGuard        = 'g' // link -> guard
 	TagBackups      = 'K' // nothing -> backups that others can continue
 	TagCompleteness = 'k' // nothing -> whether names may be missing
 	TagChange       = 'h' // bucket, key, queue, id -> change that waits for event targets or replication
 	TagWaiting      = 'H' // queue -> number of its entries in TagChange
-	TagReceipt      = 'j' // book of tickets -> receipt for its last ticket
+	TagReceipt      = 'j' // id of a gateway's book of tickets -> receipt for the book's last ticket
 	TagLink         = 'l' // link -> name: the link index
 	TagIndexState   = 'L' // nothing -> state of the link index
 	TagLifecycle    = 'e' // nothing -> progress of the daily lifecycle pass
@@ -33,10 +33,10 @@ const (
 	TagGarbage      = 'q' // server, generation, sequence -> garbage entry
 	TagRecord       = 'r' // name -> record of the service bucket
 	TagRestore      = 'R' // nothing -> flag that release 0.1.0 has left a restore unfinished
-	TagSeal         = 's' // bucket -> seal
-	TagTable        = 't' // bucket, key, table, end, index -> chunk of the parts of a completed object
+	TagSeal         = 's' // bucket -> whether it is closed or sealed for its deletion
+	TagTable        = 't' // bucket, key, table id, end offset, index -> chunk of a completed object's parts
 	TagUpload       = 'u' // bucket, key, upload -> running upload
-	TagVersion      = 'v' // bucket, key, ^version -> noncurrent version, newest first
+	TagVersion      = 'v' // bucket, key, inverted version id -> noncurrent version, newest first
 	TagRefused      = 'x' // object server -> whether guards for it are refused
 )
 
@@ -66,6 +66,7 @@ func AppendBucketPrefix(b []byte, tag byte, bucket cluster.BucketID) []byte {
 	return binary.BigEndian.AppendUint64(append(b, tag), uint64(bucket))
 }
 
+// appendEscaped appends an object key with its zero bytes escaped, but without the end mark.
 func appendEscaped(b []byte, key string) []byte {
 	for {
 		i := strings.IndexByte(key, escapeByte)
@@ -126,7 +127,8 @@ func ChunkKey(bucket cluster.BucketID, key string, table cluster.ObjectID, end i
 	return binary.BigEndian.AppendUint32(b, index)
 }
 
-// ChunkRestBytes is the length of the store key of a chunk after the object key: table, end, index.
+// ChunkRestBytes is the length of what follows the object key in the store key of a chunk: the id
+// of the part table, the chunk's end offset, and its index.
 const ChunkRestBytes = 16 + 8 + 4
 
 // TablePrefix returns the common prefix of the store keys of a part table's chunks.
@@ -134,13 +136,15 @@ func TablePrefix(bucket cluster.BucketID, key string, table cluster.ObjectID) []
 	return append(NameKey(TagTable, bucket, key, 16), table[:]...)
 }
 
-// IsFirstOfGroup takes a store key of TagTable or TagPart. It reports whether that names the first
-// chunk of a part table, or any part of an upload.
+// IsFirstOfGroup takes a store key of TagTable or TagPart. For a part table, it reports whether the
+// key is that of the first chunk, whose index in the last 4 bytes is 0. For a part of an upload it
+// is always true, because any part may be the first that still exists.
 func IsFirstOfGroup(k []byte) bool {
 	return k[0] == TagPart || binary.BigEndian.Uint32(k[len(k)-4:]) == 0
 }
 
-// ChangeRestBytes is the length of the store key of a change after the object key: queue, id.
+// ChangeRestBytes is the length of what follows the object key in the store key of a change: the
+// number of the queue, and the id of the change.
 const ChangeRestBytes = 1 + 16
 
 // ChangePrefix returns the common prefix of the store keys of a key's changes in a queue.
@@ -154,6 +158,7 @@ func ChangeKey(bucket cluster.BucketID, key string, q cluster.Queue, id cluster.
 	return binary.BigEndian.AppendUint64(b, id.Sequence)
 }
 
+// WaitingKey returns the store key of the number of changes that wait in a queue.
 func WaitingKey(q cluster.Queue) []byte { return []byte{TagWaiting, byte(q)} }
 
 const LinkKeyBytes = 1 + 8 + 16 // length of the keys of TagGuard and TagLink
@@ -180,7 +185,8 @@ func GuardKey(l cluster.Link) []byte {
 	return AppendLinkKey(make([]byte, 0, LinkKeyBytes), TagGuard, l)
 }
 
-// LinkKey returns the key of l in TagLink. It has room for one more byte.
+// LinkKey returns the key of l in TagLink. The slice has room for one more byte, so that callers
+// can append a zero byte to get the next possible key.
 func LinkKey(l cluster.Link) []byte {
 	return AppendLinkKey(make([]byte, 0, LinkKeyBytes+1), TagLink, l)
 }
@@ -228,6 +234,8 @@ func GarbagePrefix(server cluster.ServiceID) []byte {
 	return binary.BigEndian.AppendUint64([]byte{TagGarbage}, uint64(server))
 }
 
+// RefusedKey returns the store key of the entry that says whether guards for an object server are
+// refused.
 func RefusedKey(server cluster.ServiceID) []byte {
 	return binary.BigEndian.AppendUint64([]byte{TagRefused}, uint64(server))
 }
@@ -265,12 +273,14 @@ func SlotOfUsageKey(k []byte) (slot int, ok bool) {
 	return slot, slot < cluster.Slots
 }
 
-// CopyReplicaKey is the store key of the replica state for the copy of another server's records.
+// CopyReplicaKey returns the store key of the replica state that belongs to the copy of another
+// name server's records. home is that server.
 func CopyReplicaKey(home cluster.ServiceID) []byte {
 	return binary.BigEndian.AppendUint64([]byte{TagReplica}, uint64(home))
 }
 
-// CopyPrefix is the prefix of all store keys in the copy of another server's records.
+// CopyPrefix returns the prefix of all store keys in the copy of another name server's records.
+// home is that server.
 func CopyPrefix(home cluster.ServiceID) []byte {
 	return binary.BigEndian.AppendUint64([]byte{TagCopy}, uint64(home))
 }
@@ -303,6 +313,8 @@ func unescape(b []byte) (key string, rest []byte, ok bool) {
 	if b[i+1] == escapedEnd { // most keys contain no zero byte
 		return string(b[:i]), b[i+2:], true
 	}
+
+	// The key has escaped zero bytes, so copy it piece by piece.
 	var out []byte
 	for {
 		i := bytes.IndexByte(b, escapeByte)
@@ -325,6 +337,7 @@ func unescape(b []byte) (key string, rest []byte, ok bool) {
 // Successor returns the smallest string that is greater than all strings with the prefix b. Such a
 // string always exists, because every store key begins with a tag below 0xff.
 func Successor(b []byte) []byte {
+	// Drop the trailing bytes that cannot be incremented, and increment the last remaining one.
 	n := len(b)
 	for n > 0 && b[n-1] == 0xff {
 		n--

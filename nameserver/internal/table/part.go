@@ -7,8 +7,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// hasPieces is a flag in the byte of a part that has the form of its ETag. It says that a list of
-// pieces follows the part.
+// hasPieces is a flag in an encoded part. It shares a byte with the form of the ETag, and says that
+// a list of pieces follows the part. A piece is a range of the part whose bytes are in one object.
 const hasPieces = 0x80
 
 // appendPart encodes the body of a part, which is the same in TagPart and in the chunks of
@@ -40,6 +40,7 @@ func appendPart(b []byte, p *cluster.Part) []byte {
 	return b
 }
 
+// part is the inverse of appendPart.
 func (d *Decoder) part() (p cluster.Part) {
 	p.Number = int32(d.U32())
 	form := d.U8()
@@ -53,7 +54,7 @@ func (d *Decoder) part() (p cluster.Part) {
 	if form > etagMD5Parts || p.Number < 1 || p.Number > cluster.MaxParts {
 		d.bad = true
 	}
-	if p.Offset < 0 || p.Size < 0 || p.Offset+p.Size < 0 {
+	if p.Offset < 0 || p.Size < 0 || p.Offset+p.Size < 0 { // the last comparison catches an overflow
 		d.bad = true
 	}
 	p.ETag = d.etag(form)
@@ -64,7 +65,8 @@ func (d *Decoder) part() (p cluster.Part) {
 	return p
 }
 
-// pieces decodes the pieces of a part of size bytes.
+// pieces decodes the pieces of a part, which are the ranges whose bytes are in separate objects.
+// size is the size of the whole part. A divided part has at least two pieces.
 func (d *Decoder) pieces(size int64) []cluster.Piece {
 	n := int(d.U16())
 	if d.bad || n < 2 || n > cluster.MaxPieces {
@@ -137,6 +139,7 @@ func ChunkLen(ps []cluster.Part) int {
 // EncodeChunk encodes a chunk of parts. If the parts are encrypted, call SetEncrypted on the
 // result.
 func EncodeChunk(ps []cluster.Part) []byte {
+	// The capacity is an estimate: 3 bytes for the format and the count, and 96 for each part.
 	b := append(make([]byte, 0, 3+96*len(ps)), formatChunk)
 	b = binary.LittleEndian.AppendUint16(b, uint16(len(ps)))
 	for i := range ps {

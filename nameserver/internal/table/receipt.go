@@ -37,6 +37,7 @@ func ReceiptRecordKey(book uint64) []byte {
 // EncodeReceipt encodes the receipt for the ticket with the given number.
 func EncodeReceipt(number uint64, r *cluster.Receipt) []byte {
 	var flags byte
+	// The order of these fields is that of the flags receiptExecuted to receiptNull.
 	for i, set := range [...]bool{r.Executed, r.Found, r.DeleteMarker, r.Null} {
 		if set {
 			flags |= 1 << i
@@ -55,6 +56,7 @@ func EncodeReceipt(number uint64, r *cluster.Receipt) []byte {
 // NumberOfReceipt returns the number of the ticket that an encoded receipt is for.
 func NumberOfReceipt(b []byte) (uint64, error) {
 	const knownFlags = receiptExecuted | receiptFound | receiptDeleteMarker | receiptNull
+	// A receipt begins with its format, its flags and the number.
 	if len(b) < receiptBytes || b[0] != formatReceipt || b[1]&^knownFlags != 0 {
 		return 0, fault.Undecodable("a receipt", b, formatReceipt)
 	}
@@ -73,6 +75,7 @@ func DecodeReceipt(b []byte) (number uint64, r cluster.Receipt, err error) {
 	r.Null = b[1]&receiptNull != 0
 	r.Version.Generation = binary.LittleEndian.Uint64(b[10:])
 	r.Version.Sequence = binary.LittleEndian.Uint64(b[18:])
+	// Any further bytes are a whole entry.
 	if len(b) > receiptBytes {
 		r.Entry = new(cluster.Entry)
 		*r.Entry, err = DecodeEntry(b[receiptBytes:], "", DetailAll)

@@ -17,6 +17,7 @@ func EncodeRecord(epoch cluster.Epoch, value []byte) []byte {
 
 // DecodeRecord decodes a record. The result shares no memory with b.
 func DecodeRecord(b []byte, name string) (cluster.Record, error) {
+	// The format and the epoch take 9 bytes, and the value follows.
 	if len(b) < 9 || b[0] != formatRecord {
 		return cluster.Record{}, fault.Undecodable(fmt.Sprintf("record %q", name), b, formatRecord)
 	}

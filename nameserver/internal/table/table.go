@@ -20,16 +20,18 @@ import (
 
 // Format versions: the first byte of every value (FORMAT.md, "History").
 const (
-	formatEntry        = 1
-	FormatHead         = 1
-	formatPart         = 1
-	formatChunk        = 1
-	formatUpload       = 1
-	formatBucket       = 1
-	FormatOwned        = 2 // format 1 had no fields
-	formatGuard        = 1
-	formatSeal         = 2 // format 1 had no epoch
-	formatHold         = 3 // a seal in the state Closed; the records in integration/compat know it by this name
+	formatEntry  = 1
+	FormatHead   = 1
+	formatPart   = 1
+	formatChunk  = 1
+	formatUpload = 1
+	formatBucket = 1
+	FormatOwned  = 2 // format 1 had no fields
+	formatGuard  = 1
+	formatSeal   = 2 // format 1 had no epoch
+	// formatHold is the format of a Seal in the state Closed. It keeps this name because the
+	// recorded interfaces in integration/compat use it.
+	formatHold         = 3
 	formatGarbage      = 1
 	formatRecord       = 1
 	formatReceipt      = 1

@@ -15,7 +15,8 @@ func EncodeUpload(u *cluster.Upload) []byte {
 	return AppendEntry(b, &u.Template)
 }
 
-// uploadTemplateOffset is where the template of an upload begins.
+// uploadTemplateOffset is where the template, the entry that the completed object will get, begins
+// in an encoded upload: after the format, the time and the owner.
 const uploadTemplateOffset = 1 + 8 + 8
 
 // ClassOfUpload returns the storage class of an encoded upload.
