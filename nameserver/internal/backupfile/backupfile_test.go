@@ -65,6 +65,9 @@ func TestEveryDamageIsFound(t *testing.T) {
 	if got, err := ReadHeader(bytes.NewReader(good)); err != nil || got != h {
 		t.Errorf("the header is %+v, %v", got, err)
 	}
+
+	// Make the damaged files: one with an extra byte, and for each offset one with a flipped bit
+	// and one that is cut off there.
 	damaged := [][]byte{append(bytes.Clone(good), 0)}
 	for i := range good {
 		changed := bytes.Clone(good)
@@ -86,6 +89,8 @@ func TestEveryDamageIsFound(t *testing.T) {
 func TestMerge(t *testing.T) {
 	t.Parallel()
 	base := write(t, Header{ID: ID{1}}, "a=1", "b=2", "c=3", "d=4")
+	// merge applies an incremental backup with these items to base. An item "b-c" keeps the base's
+	// entries from b to c.
 	merge := func(h Header, items ...string) ([]string, error) {
 		var b bytes.Buffer
 		if err := Merge(&b, []io.Reader{bytes.NewReader(base), bytes.NewReader(write(t, h, items...))}); err != nil {
@@ -94,6 +99,7 @@ func TestMerge(t *testing.T) {
 		return read(b.Bytes())
 	}
 	next := Header{ID: ID{2}, Base: ID{1}}
+	// The backup changes a, keeps b and c, drops d by not naming it, and adds e.
 	if got, err := merge(next, "a=5", "b-c", "e=6"); err != nil || strings.Join(got, " ") != "a=5 b=2 c=3 e=6" {
 		t.Errorf("got %q, %v", got, err)
 	}

@@ -22,7 +22,7 @@ import (
 // Header says which name server a backup is from.
 type Header struct {
 	Service    cluster.ServiceID
-	Generation uint64 // of the owner that wrote the backup
+	Generation uint64 // the generation of the owner that wrote the backup
 	CreatedMs  int64  // Unix time in milliseconds
 	ID         ID     // zero: no backup can continue this one
 	Base       ID     // the backup that this one continues; zero for a full backup
@@ -43,7 +43,7 @@ const (
 	maxFrame        = flushBytes + 128<<10
 )
 
-// lastFrame is a bit in the length of the last frame.
+// lastFrame is a flag in the length field of a frame. It marks the last frame of a backup.
 const lastFrame = 1 << 31
 
 // endMagic has the last bytes of every complete backup.
@@ -57,6 +57,8 @@ func ReadHeader(r io.Reader) (Header, error) {
 	return h, err
 }
 
+// encode returns the bytes of the header (nameserver/FORMAT.md, "Backup"). Version 1 has the magic,
+// the version at offset 8, the fields from offset 16, and a checksum at offset 44.
 func (h Header) encode() []byte {
 	b := make([]byte, HeaderBytes, HeaderBytes+partHeaderBytes)
 	le := binary.LittleEndian
@@ -69,6 +71,8 @@ func (h Header) encode() []byte {
 	le.PutUint64(b[24:], h.Generation)
 	le.PutUint64(b[32:], uint64(h.CreatedMs))
 	le.PutUint32(b[44:], checksum.CRC32C(b[:44]))
+
+	// Version 2 adds the id, the base, four reserved bytes and another checksum.
 	if h.ID != (ID{}) {
 		b = append(append(b, h.ID[:]...), h.Base[:]...)
 		b = append(b, 0, 0, 0, 0)

@@ -18,6 +18,7 @@ func Merge(w io.Writer, chain []io.Reader) error {
 			return err
 		}
 		fits := d.Header.Base == ID{} // the chain begins with a full backup
+		// Each later backup must continue the one before it.
 		if i > 0 {
 			fits = d.Header.continues(h)
 		}
@@ -25,12 +26,15 @@ func Merge(w io.Writer, chain []io.Reader) error {
 			return fault.New(fault.Corrupt, "a part of the backup does not continue the one before it")
 		}
 		h = d.Header
+		// Stack the iterators: each backup applies its changes to the entries of all earlier ones.
 		if i == 0 {
 			all = d.entry
 		} else {
 			all = d.over(all)
 		}
 	}
+
+	// Write the merged entries as a full backup that nothing can continue.
 	h.ID = ID{}
 	h.Base = ID{}
 	bw, err := NewWriter(w, h)
@@ -70,8 +74,9 @@ func (d *Reader) entry() (k, v []byte, err error) {
 	return d.Key, d.Value, nil
 }
 
-// over applies the incremental backup that d reads to the entries of its base. The result yields
-// d's own entries, and the base's entries in the ranges that d keeps.
+// over applies the incremental backup that d reads to the entries of its base. The resulting
+// iterator yields d's own entries. For each kept range, which d marks as unchanged, it yields the
+// base's entries.
 func (d *Reader) over(base entries) entries {
 	var k, v []byte // the base's current entry; nil before its first entry
 	inside := false // k is in a range that d keeps, and has been returned
@@ -88,6 +93,7 @@ func (d *Reader) over(base entries) entries {
 			return k, v, nil
 		}
 
+		// Outside of a range, go on with d's next entry.
 		inside = false
 		more, err := d.Next()
 		if err != nil || !more {

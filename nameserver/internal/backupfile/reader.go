@@ -20,9 +20,9 @@ type Reader struct {
 
 	Header Header
 
-	// Key and Value are the current entry, valid until the next call of Next. If Kept is set, they
-	// are no entry but a range, which stands for all entries of the base from Key to Last.
-	// Otherwise Last equals Key.
+	// Key and Value are the current entry, valid until the next call of Next. If Kept is set, the
+	// reader is at a range and not at an entry: all entries of the base from Key to Last are
+	// unchanged. Otherwise Last equals Key.
 	Key, Value []byte
 	Kept       bool
 	Last       []byte
@@ -114,6 +114,9 @@ func (d *Reader) readFrame() error {
 	if _, err := io.ReadFull(d.r, head); err != nil {
 		return torn(d.at, err)
 	}
+
+	// The head has the length, with the flag for the last frame, and then the checksum. The
+	// checksum continues that of the previous frame, and covers the length and the payload.
 	n := binary.LittleEndian.Uint32(head)
 	want := binary.LittleEndian.Uint32(head[4:])
 	last := n&lastFrame != 0
@@ -147,6 +150,7 @@ func (d *Reader) readFrame() error {
 // checkEnd compares the last frame with the entries before it, and makes sure that nothing follows
 // it.
 func (d *Reader) checkEnd(b []byte) error {
+	// The last frame has the number of entries, their total size, and the end mark.
 	entries := binary.LittleEndian.Uint64(b)
 	bytes := binary.LittleEndian.Uint64(b[8:])
 	if entries != d.Entries || bytes != d.Bytes || string(b[16:]) != endMagic {

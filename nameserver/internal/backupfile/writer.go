@@ -12,10 +12,10 @@ import (
 type Writer struct {
 	w       io.Writer
 	frame   []byte // the frame that is being filled: room for its head, and then entries
-	sum     uint32
+	sum     uint32 // running checksum of the header and the frames that were written
 	Entries uint64 // number of entries and ranges that were written
 	Bytes   uint64 // total size of their keys and values
-	last    []byte // the last key, with which Keep shares a prefix
+	last    []byte // the last key that was written; Keep leaves out the prefix that it shares
 }
 
 // NewWriter writes the header of a backup, and returns a writer for its entries. The backup is
@@ -40,6 +40,8 @@ func (w *Writer) Add(k, v []byte) error {
 // as in the base.
 func (w *Writer) Keep(first, last []byte) error {
 	w.frame = append(w.frame, 0) // a key of length 0 introduces a range, because no entry has an empty key
+	// Each key is stored as the length of the prefix that it shares with the key before it, and the
+	// remaining bytes.
 	for _, k := range [...][]byte{first, last} {
 		shared := 0
 		for shared < min(len(k), len(w.last)) && k[shared] == w.last[shared] {
@@ -52,6 +54,7 @@ func (w *Writer) Keep(first, last []byte) error {
 	return w.added(len(first) + len(last))
 }
 
+// added counts an entry or a range with the given size, and writes the frame once it is full.
 func (w *Writer) added(bytes int) error {
 	w.Entries++
 	w.Bytes += uint64(bytes)
@@ -64,12 +67,15 @@ func (w *Writer) added(bytes int) error {
 // Flush ends the frame, unless it is empty.
 func (w *Writer) Flush() error { return w.flush(0) }
 
-// flush writes the frame unless it is empty. last is lastFrame for the last frame, otherwise 0.
+// flush writes the frame unless it is empty. last is the flag lastFrame if this frame ends the
+// backup, and otherwise 0.
 func (w *Writer) flush(last uint32) error {
 	n := len(w.frame) - frameHeadBytes
 	if n == 0 {
 		return nil
 	}
+
+	// Fill in the head: the length in 4 bytes, and a checksum over that length and the entries.
 	binary.LittleEndian.PutUint32(w.frame, uint32(n)|last)
 	w.sum = checksum.Update(checksum.Update(w.sum, w.frame[:4]), w.frame[frameHeadBytes:])
 	binary.LittleEndian.PutUint32(w.frame[4:], w.sum)
