@@ -41,13 +41,14 @@ const (
 // abandonedSchedule says when the next search for abandoned uploads is due.
 type abandonedSchedule struct {
 	started time.Time     // when the server started
-	last    time.Time     // when the last complete round began
-	expiry  time.Duration // the setting that the last round has applied
+	last    time.Time     // when the last complete search began
+	expiry  time.Duration // the upload expiry that the last search used
 }
 
 // wait returns the time until the next round. If the expiry differs from the last round's, the next
 // round is due as soon as the grace period after the server's start is over.
 func (a *abandonedSchedule) wait(expiry time.Duration, now time.Time) time.Duration {
+	// Searches repeat abandonedRounds times per expiry period, but with a minimum pause.
 	every := max(expiry/abandonedRounds, abandonedPause)
 	if expiry != a.expiry {
 		return a.started.Add(min(every, abandonedGrace)).Sub(now)
@@ -59,6 +60,8 @@ func (a *abandonedSchedule) wait(expiry time.Duration, now time.Time) time.Durat
 func (s *Server) abandonedJob() worker.Job {
 	var aborted atomic.Int64
 	schedule := abandonedSchedule{started: time.Now()}
+	// roundIfDue returns the pause until its next call. The pause is at most lifecyclePoll while
+	// nothing is due, so that a change of the expiry is noticed soon.
 	roundIfDue := func(ctx context.Context) (time.Duration, error) {
 		expiry := s.uploadExpiry()
 		now := time.Now()
@@ -92,6 +95,7 @@ func (s *Server) uploadExpiry() time.Duration {
 // aborted. It reads the upload expiry before each step, so that an operator can stop a round by
 // turning the setting off.
 func (s *Server) abortAbandoned(ctx context.Context, aborted *atomic.Int64) error {
+	// Without uploads there is nothing to do, and no need to ask for the time.
 	noUploads := false
 	err := s.view(func(snap *store.Snapshot) (err error) {
 		noUploads, err = isEmpty(snap, []byte{table.TagUpload})
@@ -107,6 +111,7 @@ func (s *Server) abortAbandoned(ctx context.Context, aborted *atomic.Int64) erro
 	clock := lifecycleClock{start: start, begun: time.Now()}
 	search := s.searchAbandoned()
 	for !search.done() {
+		// Find the next idle uploads, except the ones that may be receiving a part right now.
 		begun := time.Now()
 		expiry := s.uploadExpiry()
 		if expiry == 0 {
@@ -120,6 +125,8 @@ func (s *Server) abortAbandoned(ctx context.Context, aborted *atomic.Int64) erro
 		if err != nil {
 			return err
 		}
+
+		// Abort them in parallel.
 		var removals errgroup.Group
 		removals.SetLimit(lifecycleWorkers)
 		for _, u := range found {
@@ -134,6 +141,8 @@ func (s *Server) abortAbandoned(ctx context.Context, aborted *atomic.Int64) erro
 		if err := removals.Wait(); err != nil {
 			return err
 		}
+
+		// Rest in proportion to the work done, to leave room for the requests of clients.
 		if err := pause.For(ctx, lifecycleRest*time.Since(begun)); err != nil {
 			return err
 		}
@@ -141,7 +150,8 @@ func (s *Server) abortAbandoned(ctx context.Context, aborted *atomic.Int64) erro
 	return nil
 }
 
-// abortIfIdle aborts an upload, unless it has received a part since the search found it.
+// abortIfIdle aborts an upload, unless it has received a part since the search found it. notes name
+// the queues, such as that of event notifications, in which the abort is recorded.
 func (s *Server) abortIfIdle(ctx context.Context, u idleUpload, notes []cluster.Note) (ended bool, err error) {
 	err = s.store.Update(ctx, func(tx *store.Tx) error {
 		parts, err := readActivity(tx, u.bucket, u.key, u.id)
@@ -162,9 +172,12 @@ var _ cluster.AbandonedCounter = (*Server)(nil)
 // CountAbandoned implements [cluster.AbandonedCounter]. The count is only reported, and nothing is
 // deleted because of it, so this host's own clock is good enough.
 func (s *Server) CountAbandoned(ctx context.Context) (n cluster.AbandonedUploads, err error) {
+	// With an upload expiry, the server aborts abandoned uploads itself, so none are reported.
 	if s.opts.Lifecycle == nil || s.uploadExpiry() > 0 {
 		return n, nil
 	}
+
+	// Count the uploads that have been idle for a day, within limits on time and rows.
 	search := s.searchAbandoned()
 	deadline := time.Now().Add(cluster.SpaceWait)
 	for !search.done() && search.rows < cluster.MaxAbandonedRows && time.Now().Before(deadline) {

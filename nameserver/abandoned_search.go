@@ -19,12 +19,15 @@ const abandonedRecordsAge = 10 * time.Second
 // abandonedSearch reads the uploads of a server in steps, and finds the abandoned ones. It leaves
 // out damaged uploads, which Check reports.
 type abandonedSearch struct {
-	s    *Server
-	next []byte // store key with which the next step begins; nil: the search has ended
-	rows int    // number of uploads and parts that all steps have read
+	s *Server
+	// next is the store key with which the next step begins, or nil when the search has ended.
+	next []byte
+	rows int // number of uploads and parts that all steps have read
 
-	buckets map[cluster.BucketID]uploadBucket // filled when the first idle upload is found
-	readAt  time.Time                         // when buckets was read
+	// buckets caches the settings of the buckets that have uploads. It is filled when the first
+	// idle upload is found.
+	buckets map[cluster.BucketID]uploadBucket
+	readAt  time.Time // when the cache of buckets was filled
 }
 
 // idleUpload is an upload that has received no part for some time.
@@ -45,10 +48,11 @@ type activity struct {
 
 // uploadBucket has the settings of a bucket that the search for abandoned uploads needs.
 type uploadBucket struct {
-	rules *lifecycle.Configuration
-	notes []cluster.Note
+	rules *lifecycle.Configuration // only the rules that abort uploads
+	notes []cluster.Note           // the queues in which an abort is recorded, as for event notifications
 }
 
+// searchAbandoned returns a search that begins at the first upload of this server.
 func (s *Server) searchAbandoned() *abandonedSearch {
 	return &abandonedSearch{s: s, next: []byte{table.TagUpload}}
 }
@@ -66,6 +70,8 @@ func (a *abandonedSearch) step(ctx context.Context, now time.Time, expiry time.D
 	if err != nil || len(found) == 0 {
 		return nil, err
 	}
+
+	// The lifecycle rules of the buckets are cached. Read them if the cache is empty or old.
 	if a.buckets == nil || time.Since(a.readAt) > abandonedRecordsAge {
 		if err := a.readBuckets(ctx); err != nil {
 			return nil, err
@@ -78,11 +84,14 @@ func (a *abandonedSearch) step(ctx context.Context, now time.Time, expiry time.D
 func (a *abandonedSearch) readIdle(snap *store.Snapshot, since time.Time) (found []idleUpload, err error) {
 	it := snap.Iter(a.next, []byte{table.TagUpload + 1})
 	defer it.Close()
+	// One step ends after lifecycleRows uploads and parts, or when it has found enough.
 	for limit := a.rows + lifecycleRows; it.Next(); a.rows++ {
 		if a.rows >= limit || len(found) >= lifecycleFound {
 			a.next = bytes.Clone(it.Key())
 			return found, nil
 		}
+
+		// Skip uploads that are damaged, belong to another name server, or began after since.
 		bucket, key, id, ok := table.SplitName(it.Key())
 		if !ok || len(id) != len(cluster.UploadID{}) || a.s.isAway(bucket, key) {
 			continue
@@ -91,6 +100,8 @@ func (a *abandonedSearch) readIdle(snap *store.Snapshot, since time.Time) (found
 		if err != nil || u.Initiated.After(since) {
 			continue
 		}
+
+		// The last activity is the newest part, or the start of an upload without parts.
 		got, err := readActivity(snap, bucket, key, u.ID)
 		if err != nil {
 			return nil, err
@@ -140,13 +151,15 @@ func (s *Server) withoutArriving(ctx context.Context, uploads []idleUpload, expi
 	if err != nil {
 		return nil, err
 	}
+	// Drop an upload if a write to its key began before the upload expired, and is still running.
 	return slices.DeleteFunc(uploads, func(u idleUpload) bool {
 		begun, ok := oldest[linkName{u.bucket, u.key}]
 		return ok && !begun.After(u.last.Add(expiry))
 	}), nil
 }
 
-// oldestWrites returns when the oldest running write of each key began.
+// oldestWrites returns when the oldest running write of each key began. Each running write has a
+// guard, and the id of the guarded object contains the time at which the write began.
 func oldestWrites(r reader) (map[linkName]time.Time, error) {
 	oldest := map[linkName]time.Time{}
 	err := scan(r, []byte{table.TagGuard}, func(k, v []byte) error {

@@ -21,9 +21,10 @@ type BackupReport struct {
 	Bytes   int64 // total size of the keys and values
 }
 
-// Backup writes all tables to w, except the link index and the counters of usage.go, as of one
-// durable state. Other requests may run at the same time. service is the id of this server. The
-// backup is complete when Backup has returned nil and the caller has made the bytes durable.
+// Backup writes one durable state of all tables to w, except the derived tables such as the link
+// index and the usage counters. Other requests may run at the same time. service is the id of this
+// server. The backup is complete when Backup has returned nil and the caller has made the bytes
+// durable.
 func (s *Server) Backup(ctx context.Context, service cluster.ServiceID, w io.Writer) (r BackupReport, err error) {
 	r.BackupHeader = BackupHeader{Service: service, Generation: s.generation, CreatedMs: s.now()}
 	slots := s.assignment(service)
@@ -32,6 +33,9 @@ func (s *Server) Backup(ctx context.Context, service cluster.ServiceID, w io.Wri
 		if err != nil {
 			return err
 		}
+
+		// Entries must be written in key order: first the tables before the slot state, then the
+		// slot state, which addSlots completes from the slot table, and then the tables after it.
 		stored, _, err := snap.Get(table.SlotsKey)
 		if err == nil {
 			err = addTables(ctx, bw, snap.Iter([]byte{0}, table.SlotsKey))
@@ -103,8 +107,8 @@ func Restore(ctx context.Context, opts Options, service cluster.ServiceID, open 
 // RestoreReport describes a restored name server.
 type RestoreReport struct {
 	BackupReport
-	// Lacks has the slots of which the restored server has no names, or not all of them. If the
-	// slot table gives it one of these slots, names are missing.
+	// Lacks has the slots whose names the restore could not bring back completely. If the slot
+	// table gives one of these slots to the restored server, that server is missing names.
 	Lacks cluster.SlotSet
 }
 
@@ -121,6 +125,7 @@ func RestoreWith(ctx context.Context, opts Options, service cluster.ServiceID, o
 	return r, nil
 }
 
+// restore does the work of RestoreWith, and fills in the report r.
 func restore(ctx context.Context, opts *Options, service cluster.ServiceID, open func() (io.ReadCloser, error),
 	moved *MovedSlots, r *RestoreReport) (err error) {
 	// 1. Verify the backup.
@@ -149,7 +154,8 @@ func restore(ctx context.Context, opts *Options, service cluster.ServiceID, open
 	if err := store.FindNewer(ctx, opts.FS, opts.Dir, Verify); err != nil {
 		return err
 	}
-	// 2. Write it to a new store.
+	// 2. Write the backup to a new, empty store beside the old one. Its names count as unconfirmed,
+	//    so that nothing is freed until an administrator confirms them.
 	o := opts.storeOptions()
 	o.Anew = true
 	st, err := store.Open(ctx, o)
@@ -186,6 +192,7 @@ const (
 // applyBackup calls fn for each entry of a backup, in batches of the store.
 func applyBackup(ctx context.Context, st *store.Store, open func() (io.ReadCloser, error),
 	fn func(tx *store.Tx, k, v []byte) error) error {
+	// Entries collect in keys and values until commit applies them in one batch.
 	var keys, values [][]byte
 	size := 0
 	commit := func() error {
@@ -218,15 +225,16 @@ func applyBackup(ctx context.Context, st *store.Store, open func() (io.ReadClose
 	return commit()
 }
 
-// putAll writes a backup to an empty store, and returns the slots that the store lacks. The store
-// gets the completeness c in place of the one in the backup.
+// putAll writes a backup to an empty store, and returns the slots whose names the store lacks. The
+// completeness c, which says whether names may be missing, replaces the one in the backup.
 func putAll(ctx context.Context, st *store.Store, open func() (io.ReadCloser, error), moved *MovedSlots,
 	c completeness) (lacks cluster.SlotSet, err error) {
-	var stored []byte // value of table.TagSlots
+	// stored will hold the backup's slot state, the value of table.TagSlots.
+	var stored []byte
 	borrowed := moved.borrowed()
 	err = applyBackup(ctx, st, open, func(tx *store.Tx, k, v []byte) error {
-		// The names of borrowed slots come from other backups. What this backup has of them is left
-		// over from a move that had not ended.
+		// Borrowed slots are those whose names come from the backups of other servers. Any entries
+		// of them in this backup are left over from an unfinished move, so leave them out.
 		if _, ok := isInSlots(moved.Placement, &borrowed, k, v); ok {
 			return dropEntry(tx, k, v)
 		}
@@ -240,15 +248,20 @@ func putAll(ctx context.Context, st *store.Store, open func() (io.ReadCloser, er
 	if err != nil {
 		return lacks, err
 	}
+
+	// Add the names of the borrowed slots from the other backups.
 	slots := restoredSlots(stored, moved)
 	for i := range moved.From {
 		newest, err := putSlots(ctx, st, moved.Placement, &moved.From[i])
 		if err != nil {
 			return lacks, err
 		}
-		// New versions must sort after all borrowed ones (invariant 3 of slots.go).
+		// slots.versions raises the generation in the ids of new versions. They must sort after all
+		// versions from the other backup (invariant 3 of slots.go).
 		slots.versions = max(slots.versions, newest)
 	}
+
+	// Finally, store the states that do not come from the backup unchanged.
 	return slots.away, st.Update(ctx, func(tx *store.Tx) error {
 		tx.Put(table.CompletenessKey, c.encode())
 		tx.Put(table.SlotsKey, slots.encode())
@@ -260,11 +273,11 @@ func putAll(ctx context.Context, st *store.Store, open func() (io.ReadCloser, er
 // isRestored reports whether a restore copies an entry of the backup into the new store.
 func isRestored(k, v []byte) bool {
 	switch k[0] {
-	case table.TagCopy, table.TagReplica: // the state that was shared with the partner is out of date
+	case table.TagCopy, table.TagReplica: // the copy of the partner's records and the replica states are out of date
 		return false
-	case table.TagRefused: // whoever removes an object server sends the order to refuse guards again
+	case table.TagRefused: // whoever is removing an object server will ask again to refuse its guards
 		return false
-	case table.TagSeal: // a closed bucket opens again, because the attempt to delete it may have ended since
+	case table.TagSeal: // leave out the state Closed, because the attempt to delete the bucket may have ended
 		seal, err := table.DecodeSeal(v)
 		return err != nil || seal.State != table.Closed
 	}

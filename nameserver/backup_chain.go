@@ -52,6 +52,7 @@ const (
 // Backup, whose result no backup can continue.
 func (s *Server) BackupSince(ctx context.Context, service cluster.ServiceID, base BackupID, w io.Writer) (
 	r BackupReport, err error) {
+	// An incremental backup is the difference between two checkpoints, so write one first.
 	slots := s.assignment(service)
 	err = s.store.Checkpoint(ctx)
 	if err == nil {
@@ -67,8 +68,9 @@ func (s *Server) BackupSince(ctx context.Context, service cluster.ServiceID, bas
 	return r, nil
 }
 
-// AnswerBackup returns the function that answers requests for backups: Backup without a base, and
-// BackupSince with one. The base may be zero.
+// AnswerBackup returns the function that answers requests for backups. With a nil base it calls
+// Backup, and otherwise BackupSince. A base of all zeros yields a full backup that later ones can
+// continue.
 func (s *Server) AnswerBackup(service cluster.ServiceID) func(context.Context, *[16]byte, io.Writer) error {
 	return func(ctx context.Context, base *[16]byte, w io.Writer) (err error) {
 		if base == nil {
@@ -80,11 +82,13 @@ func (s *Server) AnswerBackup(service cluster.ServiceID) func(context.Context, *
 	}
 }
 
-// backupSince writes the backup, after BackupSince has made the checkpoint. If it returns a header
-// without an id, it has written nothing.
+// backupSince writes the backup, after BackupSince has made the checkpoint. If the ID in the
+// returned report is zero, nothing has been written to w.
 func (s *Server) backupSince(ctx context.Context, service cluster.ServiceID, base BackupID, slots *assignment,
 	w io.Writer) (r BackupReport, err error) {
 	err = s.view(func(snap *store.Snapshot) error {
+		// Give the backup a random id, and record its checkpoint for later backups. since is the
+		// checkpoint of the base, or 0 if this must be a full backup.
 		n := backupNote{base: base, checkpoint: snap.Checkpointed()}
 		_, _ = rand.Read(n.id[:]) // never fails
 		since, err := s.noteBackup(ctx, n)
@@ -100,7 +104,9 @@ func (s *Server) backupSince(ctx context.Context, service cluster.ServiceID, bas
 			return err
 		}
 
-		// Write the changes in the ranges of keys between the derived tables and the slot state.
+		// Write the changes one key range at a time. Each range ends before a table that needs
+		// other treatment: a derived table, which is skipped, or the slot state. The tag 0xff ends
+		// the last range.
 		from := []byte{0}
 		for _, tag := range append(derivedTables[:], table.TagSlots, 0xff) {
 			if err := snap.Diff(ctx, since, from, []byte{tag}, store.Diff{Put: bw.Add, Keep: bw.Keep}); err != nil {
@@ -131,8 +137,8 @@ func (s *Server) backupSince(ctx context.Context, service cluster.ServiceID, bas
 	return r, err
 }
 
-// noteBackup stores the note of a new backup. It returns the checkpoint of the backup's base, or 0
-// if the base is not known.
+// noteBackup records the id and the checkpoint of a new backup in the store. It returns the
+// checkpoint of the backup's base, or 0 if the base is not known.
 func (s *Server) noteBackup(ctx context.Context, n backupNote) (since uint64, err error) {
 	err = s.store.Update(ctx, func(tx *store.Tx) error {
 		b, found, err := tx.Get(table.BackupsKey)
@@ -149,10 +155,11 @@ func (s *Server) noteBackup(ctx context.Context, n backupNote) (since uint64, er
 				since = old.checkpoint
 			}
 		}
-		// Forget the earlier backups with the same base. A caller that names this base again has
-		// not received them.
+		// Forget the earlier backups that continue the same base. The caller would not ask for this
+		// base again if it had received one of them.
 		notes = slices.DeleteFunc(notes, func(old backupNote) bool { return since > 0 && old.base == n.base })
 		notes = append(notes, n)
+		// Keep only the newest maxBackupNotes backups.
 		tx.Put(table.BackupsKey, encodeBackupNotes(notes[max(0, len(notes)-maxBackupNotes):]))
 		return nil
 	})
@@ -169,6 +176,8 @@ func encodeBackupNotes(notes []backupNote) []byte {
 	return b
 }
 
+// decodeBackupNotes is the inverse of encodeBackupNotes. After the format byte come one or more
+// records of backupNoteBytes: the id (16 bytes), the base (16) and the checkpoint (8).
 func decodeBackupNotes(b []byte) (notes []backupNote, err error) {
 	if len(b) <= 1 || b[0] != formatBackups || len(b)%backupNoteBytes != 1 {
 		return nil, fault.Undecodable("the list of backups", b, formatBackups)

@@ -11,8 +11,10 @@ import (
 
 // BackupHeader says which name server a backup is from.
 type BackupHeader struct {
-	Service    cluster.ServiceID
-	Generation uint64   // of the owner that wrote the backup; no version in the backup has a later generation
+	Service cluster.ServiceID
+	// Generation is that of the owner that wrote the backup. No version in the backup has a later
+	// one.
+	Generation uint64
 	CreatedMs  int64    // Unix time in milliseconds; only for display
 	ID         BackupID // zero: no backup can continue this one
 	Base       BackupID // the backup that this one continues; zero for a full backup
@@ -74,6 +76,7 @@ func HasBackupEnd(r io.ReaderAt, size int64) bool { return backupfile.HasEnd(r, 
 // VerifyBackup reads and verifies a whole backup, which may also be an incremental one.
 func VerifyBackup(r io.Reader) (report BackupReport, err error) {
 	d, err := backupfile.NewReader(r)
+	// The reader verifies each entry that it passes, so it is enough to read to the end.
 	for more := err == nil; more; {
 		more, err = d.Next()
 	}

@@ -15,6 +15,7 @@ func (r *records) CreateBucket(ctx context.Context, b cluster.Bucket) (cluster.B
 	if err := checkBucket(&b); err != nil {
 		return cluster.Bucket{}, err
 	}
+	// The layout says which large attributes are stored in pieces outside the record.
 	l, err := layOut(&b)
 	if err != nil {
 		return cluster.Bucket{}, err
@@ -38,14 +39,18 @@ func (r *records) CreateBucket(ctx context.Context, b cluster.Bucket) (cluster.B
 		existing = old
 		return cluster.Bucket{}, fault.New(fault.Exists, "bucket %q exists", b.Name)
 	}
+
+	// Write the pieces of large attributes first, because they may not fit into one batch.
 	if err := r.stage(ctx, b.Name, l, absent); err != nil {
 		return existing, err
 	}
+
+	// Store the record, and its entry in the index by owner.
 	err = r.change(ctx, func(tx replica.Editor) error {
 		if _, err := absent(tx); err != nil {
 			return err
 		}
-		if err := l.commit(tx, b.Name, nil); err != nil {
+		if err := l.commit(tx, b.Name, nil); err != nil { // nil: a new bucket has no old attributes
 			return err
 		}
 		putBucket(tx, &b)
@@ -55,6 +60,7 @@ func (r *records) CreateBucket(ctx context.Context, b cluster.Bucket) (cluster.B
 	if err != nil {
 		return existing, err
 	}
+	// The reply has the values of large attributes where the record has references.
 	b.Attrs = l.shown()
 	return b, nil
 }
@@ -87,7 +93,9 @@ func putBucket(tx replica.Editor, b *cluster.Bucket) {
 
 // GetBucket implements [cluster.NameServer].
 func (r *records) GetBucket(ctx context.Context, name string) (cluster.Bucket, error) {
-	b, _, err := r.GetBucketSince(ctx, name, 0, 0) // no bucket has the id 0, so the record is always returned
+	// Pass the id 0 and the epoch 0 as the known version. No bucket has the id 0, so the record
+	// never counts as unchanged, and is always returned.
+	b, _, err := r.GetBucketSince(ctx, name, 0, 0)
 	return b, err
 }
 
@@ -117,6 +125,7 @@ func (r *records) GetBucketSince(ctx context.Context, name string, id cluster.Bu
 		if err != nil {
 			return err
 		}
+		// If the caller has this very record already, it gets only the flag same.
 		same = b.ID == id && b.Epoch == epoch
 		if same {
 			return nil
@@ -137,6 +146,8 @@ func (r *records) UpdateBucket(ctx context.Context, b cluster.Bucket) (out clust
 	if err := checkBucket(&b); err != nil {
 		return out, err
 	}
+
+	// Write the pieces of large attributes first, because they may not fit into one batch.
 	l, err := layOut(&b)
 	if err != nil {
 		return out, err
@@ -145,6 +156,8 @@ func (r *records) UpdateBucket(ctx context.Context, b cluster.Bucket) (out clust
 	if err := r.stage(ctx, b.Name, l, current); err != nil {
 		return out, err
 	}
+
+	// Replace the record. Only its owner, versioning and attributes can change.
 	err = r.change(ctx, func(tx replica.Editor) error {
 		old, err := current(tx)
 		if err != nil {
@@ -170,6 +183,7 @@ func (r *records) UpdateBucket(ctx context.Context, b cluster.Bucket) (out clust
 	if err != nil {
 		return cluster.Bucket{}, err
 	}
+	// The reply has the values of large attributes where the record has references.
 	out.Attrs = l.shown()
 	return out, nil
 }
@@ -208,6 +222,7 @@ func (r *records) DeleteBucket(ctx context.Context, name string, id cluster.Buck
 		}
 		tx.Delete(table.StringKey(table.TagBucket, name))
 		tx.Delete(table.OwnerKey(old.Owner, name))
+		// Keeping no values removes the pieces of all large attributes of the bucket.
 		return keepOnly(tx, name, nil)
 	})
 }
@@ -216,6 +231,7 @@ func (r *records) DeleteBucket(ctx context.Context, name string, id cluster.Buck
 func (r *records) ListBuckets(ctx context.Context, q cluster.ListBucketsRequest) (page cluster.BucketPage, err error) {
 	page.Buckets, page.More, err = listBuckets(ctx, r, q,
 		func(v replica.View, name string, value []byte) (b cluster.Bucket, size int, err error) {
+			// With an owner, value is only an entry of the index by owner, so look up the record.
 			if q.Owner != 0 {
 				b, err = indexedBucket(v, name)
 			} else {
@@ -224,6 +240,7 @@ func (r *records) ListBuckets(ctx context.Context, q cluster.ListBucketsRequest)
 			if err != nil {
 				return b, 0, err
 			}
+			// Resolve large attributes, and count their bytes towards the size of the page.
 			err = showBucket(v, &b)
 			for i := range b.Attrs {
 				size += len(b.Attrs[i].Value)
@@ -240,6 +257,7 @@ func (r *records) ListOwned(ctx context.Context, q cluster.ListBucketsRequest) (
 	}
 	page.Buckets, page.More, err = listBuckets(ctx, r, q,
 		func(v replica.View, name string, value []byte) (cluster.OwnedBucket, int, error) {
+			// An index entry with details is longer than its format byte.
 			if len(value) > 1 {
 				b, err := table.DecodeOwned(value, name)
 				return b, 0, err
@@ -263,6 +281,8 @@ func listBuckets[T any](ctx context.Context, r *records, q cluster.ListBucketsRe
 	if err := checkNames(q.Prefix, q.After); err != nil {
 		return nil, false, err
 	}
+
+	// Find the range of store keys whose names have the prefix and come after q.After.
 	base := []byte{table.TagBucket}
 	if q.Owner != 0 {
 		base = table.OwnerPrefix(q.Owner) // list the index by owner in place of the records
@@ -279,6 +299,8 @@ func listBuckets[T any](ctx context.Context, r *records, q cluster.ListBucketsRe
 	if bytes.Compare(lo, hi) >= 0 {
 		return nil, false, nil
 	}
+
+	// Read buckets until the page is full by number or by bytes.
 	err = r.member.View(ctx, func(v replica.View) error {
 		it := v.Iter(lo, hi)
 		defer it.Close()

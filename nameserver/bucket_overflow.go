@@ -27,19 +27,23 @@ import (
 
 // layout says which attributes of a bucket will be stored in its record, and which in pieces.
 type layout struct {
-	attrs []cluster.Attribute     // as they will be in the record, with references for large values
-	moved map[overflow.Ref][]byte // the values that the caller has sent, and that need pieces
+	// attrs are the attributes as the record will have them, with references for large values.
+	attrs []cluster.Attribute
+	// moved has the large values of the request that go into pieces outside the record.
+	moved map[overflow.Ref][]byte
 }
 
 // layOut moves the largest attributes out of the record of a bucket until the rest fits. It returns
 // fault.TooLarge for a bucket that exceeds a limit of package overflow.
 func layOut(b *cluster.Bucket) (layout, error) {
-	// What the record needs besides the location and the values (FORMAT.md, "Large attributes").
+	// These are the bytes that a record needs besides its location and the values of its attributes
+	// (FORMAT.md, "Large attributes").
 	const recordOverhead, attributeOverhead = 64, 5
 	size := recordOverhead + len(b.Location)
-	shown := 0
+	shown := 0 // bytes of the values that come with each read of the bucket
 	for _, a := range b.Attrs {
 		size += attributeOverhead + len(a.Value)
+		// A deferred value is so large that callers get only a reference, and read it on demand.
 		if !overflow.IsDeferred(a.ID, len(a.Value)) {
 			shown += len(a.Value)
 		} else if len(a.Value) > overflow.MaxDeferredBytes {
@@ -55,6 +59,8 @@ func layOut(b *cluster.Bucket) (layout, error) {
 	if size <= overflow.RecordBytes {
 		return l, nil
 	}
+
+	// Replace values by references, the largest first, until the record is small enough.
 	l.moved = map[overflow.Ref][]byte{}
 	largestFirst := slices.Clone(b.Attrs)
 	slices.SortStableFunc(largestFirst, func(a, b cluster.Attribute) int {
@@ -86,16 +92,20 @@ func refsIn(attrs []cluster.Attribute) (refs []overflow.Ref) {
 	return refs
 }
 
-// stagedPieces is how many pieces one batch writes. Other changes can run between two batches.
+// stagedPieces is how many pieces of a large attribute one batch writes. Other changes can run
+// between two batches.
 const stagedPieces = 8
 
-// stage writes the pieces that a layout needs and that are not stored yet. current returns the
-// stored record, or an error if the change cannot succeed any more.
+// stage writes the pieces of the large attributes in a layout, before the record of the bucket
+// changes. It skips the values that the record refers to already. current returns the stored
+// record, or an error if the change cannot succeed any more.
 func (r *records) stage(ctx context.Context, name string, l layout,
 	current func(getter) (cluster.Bucket, error)) error {
 	if len(l.moved) == 0 {
 		return nil
 	}
+
+	// used has the values that the stored record refers to, and fresh the new ones to write.
 	var used []overflow.Ref
 	err := r.member.View(ctx, func(v replica.View) error {
 		old, err := current(v)
@@ -112,13 +122,17 @@ func (r *records) stage(ctx context.Context, name string, l layout,
 		return nil
 	}
 
-	// Stage one change at a time. Two stagings for one bucket would remove each other's pieces.
+	// r.staging is a lock. Stage one change at a time, because two stagings for one bucket would
+	// remove each other's pieces.
 	select {
 	case r.staging <- struct{}{}:
 		defer func() { <-r.staging }()
 	case <-ctx.Done():
 		return fault.Wrap(fault.Unavailable, context.Cause(ctx), "wait for other changes of large settings")
 	}
+
+	// Write the pieces in small batches. Each batch checks that the change can still succeed, and
+	// removes the leftovers of interrupted changes.
 	listed := slices.Concat(used, fresh)
 	for _, ref := range fresh {
 		for first := 0; first < ref.Pieces(); first += stagedPieces {
@@ -130,7 +144,8 @@ func (r *records) stage(ctx context.Context, name string, l layout,
 					return err
 				}
 				for i := first; i < min(first+stagedPieces, ref.Pieces()); i++ {
-					tx.Put(pieceKey(name, ref, i), table.EncodeRecord(1, overflow.Piece(l.moved[ref], i)))
+					const epoch = 1 // a piece is stored as a service record that never changes
+					tx.Put(pieceKey(name, ref, i), table.EncodeRecord(epoch, overflow.Piece(l.moved[ref], i)))
 				}
 				return nil
 			})
@@ -169,8 +184,8 @@ func (l layout) commit(tx replica.Editor, name string, old []cluster.Attribute) 
 	return keepOnly(tx, name, refs)
 }
 
-// keepOnly stores refs as the overflow list of a bucket, and removes the pieces of all other
-// values.
+// keepOnly removes the pieces of all large attribute values of a bucket, except those in refs. It
+// stores refs as the bucket's overflow list, which names the values that may have pieces.
 func keepOnly(tx replica.Editor, name string, refs []overflow.Ref) error {
 	listed, err := listedRefs(tx, name)
 	if err != nil || slices.Equal(listed, refs) {
@@ -188,7 +203,8 @@ func keepOnly(tx replica.Editor, name string, refs []overflow.Ref) error {
 		tx.Delete(refListKey(name))
 		return nil
 	}
-	tx.Put(refListKey(name), table.EncodeRecord(1, encodeRefList(refs)))
+	const epoch = 1 // the list is stored as a service record, whose epoch is not used
+	tx.Put(refListKey(name), table.EncodeRecord(epoch, encodeRefList(refs)))
 	return nil
 }
 
@@ -231,14 +247,17 @@ func decodeRefList(b []byte) (refs []overflow.Ref, err error) {
 	return refs, nil
 }
 
+// refListKey returns the store key of the list of a bucket's large attribute values.
 func refListKey(name string) []byte { return table.StringKey(table.TagRecord, overflow.Directory+name) }
 
+// pieceKey returns the store key of piece i of a large attribute value of the bucket name.
 func pieceKey(name string, ref overflow.Ref, i int) []byte {
 	return table.StringKey(table.TagRecord, ref.PieceName(name, i))
 }
 
-// showBucket turns a stored record into the bucket that callers see. It replaces references by
-// their values, except for deferred values, which callers read on demand.
+// showBucket turns a stored record into the bucket that callers see. It replaces the references to
+// large attributes by their values. Only deferred values stay references: they are so large that
+// callers read them on demand.
 func showBucket(r getter, b *cluster.Bucket) error {
 	for i, a := range b.Attrs {
 		ref, ok := overflow.RefIn(a)
@@ -254,7 +273,9 @@ func showBucket(r getter, b *cluster.Bucket) error {
 	return nil
 }
 
-// shown returns the attributes that callers see once the layout is stored.
+// shown returns the attributes that callers see once the layout is stored. The values that were
+// moved into pieces are back in place of their references, except the deferred values, which
+// callers read on demand.
 func (l layout) shown() []cluster.Attribute {
 	attrs := l.attrs
 	for _, a := range l.attrs {

@@ -31,6 +31,7 @@ func (s *Server) closeBucket(ctx context.Context, id cluster.BucketID, want tabl
 	if err := checkBucketID(id); err != nil {
 		return err
 	}
+	// The index in memory must know the bucket before any reader can see the stored state.
 	s.seals.add(id)
 	return s.store.Update(ctx, func(tx *store.Tx) error {
 		old, err := getSeal(tx, id)
@@ -39,11 +40,13 @@ func (s *Server) closeBucket(ctx context.Context, id cluster.BucketID, want tabl
 		}
 		next := table.Seal{State: want.State, Epoch: max(want.Epoch, old.Epoch)}
 		switch {
+		// This request is late: the deletion that it belongs to was given up.
 		case old.State == table.Unsealed && want.Epoch <= old.Epoch:
 			return fault.New(fault.Stale, "bucket %s was unsealed for epoch %d, so it cannot be sealed for epoch %d",
 				id, old.Epoch, want.Epoch)
 		case old.Sealed():
 			next.State = old.State
+		// The bucket is still open, so check whether its content allows the deletion.
 		case old.State != table.Closed:
 			if err := s.checkContent(tx, id, want.State == table.SealedForced); err != nil {
 				return err
@@ -52,8 +55,10 @@ func (s *Server) closeBucket(ctx context.Context, id cluster.BucketID, want tabl
 		if next == old {
 			return nil
 		}
-		tx.Frees()
+		tx.Frees() // accept the batch even on a full disk
 		tx.Put(table.SealKey(id), next.Encode())
+
+		// Once the deletion is certain, the content is garbage and no longer counts as usage.
 		newlySealed := next.Sealed() && !old.Sealed()
 		if !newlySealed {
 			return nil
@@ -77,7 +82,8 @@ func (s *Server) enqueueBucket(tx *store.Tx, id cluster.BucketID) error {
 	if !empty {
 		g.Due += s.delayMs()
 	}
-	s.enqueue(tx, 0, g)
+	const manyLinks = 0 // in place of an object server, for an entry that stands for many links
+	s.enqueue(tx, manyLinks, g)
 	return nil
 }
 
@@ -85,7 +91,7 @@ func (s *Server) enqueueBucket(tx *store.Tx, id cluster.BucketID) error {
 // the bucket has objects here, unless force is set. It ignores what has moved to another name
 // server. It returns fault.Busy while objects or uploads of the bucket are moving.
 func (s *Server) checkContent(tx *store.Tx, bucket cluster.BucketID, force bool) error {
-	st := s.slots.state.Load()
+	st := s.slots.state.Load() // nil if no slot has ever moved to or from this server
 	moving := false
 	if st != nil {
 		all := st.placement.SlotsOf(bucket)
@@ -103,6 +109,8 @@ func (s *Server) checkContent(tx *store.Tx, bucket cluster.BucketID, force bool)
 		prefix := table.AppendBucketPrefix(nil, tag, bucket)
 		it := tx.Iter(prefix, table.Successor(prefix))
 		defer it.Close()
+		// Skip the entries of slots that have moved away, but only up to skipLimit. st.closed has
+		// the slots for which this server refuses requests.
 		for skipped := 0; it.Next(); skipped++ {
 			if st == nil {
 				return errNotEmpty(bucket)
@@ -139,10 +147,11 @@ func isEmpty(r reader, prefix []byte) (bool, error) {
 	return !found, it.Err()
 }
 
-// UnsealBucket implements [cluster.NameServer]. First it removes the remaining content of a sealed
-// bucket, such as aborted uploads, which would otherwise appear again. Then it stores that seals
-// for epoch and for earlier epochs are refused. Without that, a delayed SealBucket of a deletion
-// that was given up would close the bucket for good.
+// UnsealBucket implements [cluster.NameServer]. It opens a bucket again whose deletion was given
+// up. First it removes the remaining content of a sealed bucket, such as aborted uploads, which
+// would otherwise appear again. Then it stores that requests to close or seal the bucket are
+// refused for epoch and earlier epochs. Without that, a delayed SealBucket would close the bucket
+// for good.
 func (s *Server) UnsealBucket(ctx context.Context, id cluster.BucketID, epoch cluster.Epoch) error {
 	if err := checkBucketID(id); err != nil {
 		return err
@@ -153,8 +162,9 @@ func (s *Server) UnsealBucket(ctx context.Context, id cluster.BucketID, epoch cl
 			return at, false, err
 		}
 		if old.State != table.NeverSealed && old.Epoch > epoch {
-			return at, true, nil // a seal of a later epoch stays in force
+			return at, true, nil // a later attempt to delete the bucket stays in force, so this call is done
 		}
+		// Remove one batch of the content. repeat calls this function again until none is left.
 		if old.Sealed() {
 			if next, done, err := s.wipeBucket(tx, id, unsealWipes, at); err != nil || !done {
 				return next, false, err
@@ -178,8 +188,8 @@ func (s *Server) checkNotSealed(r reader, id cluster.BucketID) error {
 	return nil
 }
 
-// sealOf returns the seal of a bucket, like getSeal. It asks the index in memory first, so for most
-// buckets it reads nothing from the store.
+// sealOf returns whether a bucket is closed or sealed for its deletion, like getSeal. It asks the
+// index in memory first, so for most buckets it reads nothing from the store.
 func (s *Server) sealOf(r reader, id cluster.BucketID) (table.Seal, error) {
 	if !s.seals.mayHave(id) {
 		return table.Seal{State: table.NeverSealed}, nil
@@ -217,7 +227,8 @@ func (x *growingSet[ID]) mayHave(id ID) bool {
 	return ok
 }
 
-// getSeal returns the seal of a bucket. Its state is table.NeverSealed when there is none.
+// getSeal reads the record that says whether a bucket is closed or sealed for its deletion. The
+// state is table.NeverSealed when there is no such record.
 func getSeal(r reader, id cluster.BucketID) (table.Seal, error) {
 	b, ok, err := r.Get(table.SealKey(id))
 	if err != nil || !ok {

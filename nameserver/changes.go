@@ -20,10 +20,11 @@ import (
 // cluster.Changes. A change is queued in the batch that changes the name. The queued changes of a
 // key move to another name server together with the key.
 //
-// A reader takes a key, and then has its changes to itself. The server remembers that only in
-// memory. After a restart or a move, the readers get time to claim their keys again (inheritance).
-// If a reader is too late, the changes of its key are delivered twice. They are still in order,
-// because every reader begins with the oldest change.
+// A reader, which is a gateway that delivers changes, takes a key and then has its changes to
+// itself. The server remembers that only in memory. After a restart or a move, the readers get time
+// to take their keys again: see the type inheritance. If a reader is too late, the changes of its
+// key are delivered twice. They are still in order, because every reader begins with the oldest
+// change.
 
 // defaultMaxChanges is how many changes can wait in a queue. They need about 400 MB.
 const defaultMaxChanges = 1_000_000
@@ -39,8 +40,10 @@ type changeLog struct {
 	dropped atomic.Uint64
 	logged  time.Time // when a dropped change was logged last; guarded by the store's write lock
 
-	walking chan struct{} // lock, capacity 1: held while a round looks for its next key
-	// rounds is guarded by walking.
+	// walking is a lock of capacity 1. It is held while a walk over a queue looks for the next key
+	// with changes.
+	walking chan struct{}
+	// rounds has the state of the walk over each queue. It is guarded by walking.
 	rounds map[cluster.Queue]*changeRound
 
 	mu        sync.Mutex
@@ -48,7 +51,8 @@ type changeLog struct {
 	inherited []inheritance
 }
 
-// inheritance describes the changes that an earlier owner may have given to a reader.
+// inheritance describes the queued changes that this server has taken over from an earlier owner,
+// or from another name server. A reader may still be working on them.
 type inheritance struct {
 	slots *cluster.SlotSet  // the slots of these changes; nil for all slots
 	below cluster.VersionID // id of the first change that this server makes itself
@@ -61,7 +65,8 @@ func (h *inheritance) isOver(now int64) bool {
 	return now < h.since || now-h.since >= cluster.ReclaimFor.Milliseconds()
 }
 
-// inherit withholds the changes of an earlier owner from new readers for cluster.ReclaimFor.
+// inherit keeps new readers from getting the queued changes that h describes, for
+// cluster.ReclaimFor. The readers that had them before a restart or a move can come back meanwhile.
 func (c *changeLog) inherit(h inheritance) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -77,11 +82,12 @@ func (s *Server) mayBeTaken(c *cluster.Change) bool {
 	s.changes.mu.Lock()
 	defer s.changes.mu.Unlock()
 	return slices.ContainsFunc(s.changes.inherited, func(h inheritance) bool {
+		// A change with an id from h.below on was made by this server, so no earlier reader has it.
 		if h.isOver(now) || c.ID.Compare(h.below) >= 0 {
 			return false
 		}
 		if h.slots == nil {
-			return true
+			return true // the server has taken over the changes of all slots
 		}
 		return st != nil && h.slots.Has(st.slotOf(c.Bucket, c.Key))
 	})
@@ -105,7 +111,9 @@ type takenKey struct {
 // takenChanges is the state of a key that a reader has taken.
 type takenChanges struct {
 	since int64 // when the reader took or last renewed the key, in milliseconds since 1970
-	more  bool  // more changes may wait: another reader has asked for the key, or the reply was full
+	// more says that the key may have changes that its reader has not got: another reader has asked
+	// for the key, or the reply was full.
+	more bool
 }
 
 func (c *changeLog) init() {
@@ -125,14 +133,14 @@ func (c *changeLog) take(k takenKey, now int64) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if t := c.taken[k]; t != nil && isStillTaken(t.since, now) {
-		t.more = true
+		t.more = true // the caller may have come for a new change, so the key's reader must look again
 		return false
 	}
 	c.taken[k] = &takenChanges{since: now}
 	return true
 }
 
-// setMore notes that a reader did not get all changes of a key.
+// setMore records that the reader of a key did not get all its changes.
 func (c *changeLog) setMore(k takenKey) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -173,8 +181,9 @@ func (c *changeLog) releaseExpired(now int64) {
 	}
 }
 
-// queueChange queues a change once for each of the notes, in the queue that the note names. e is
-// the version that was added, changed or removed.
+// queueChange records a change of a version for event notifications or replication. Each of the
+// request's notes names a queue that gets the change. e is the version that was added, changed or
+// removed.
 func (s *Server) queueChange(tx *store.Tx, notes []cluster.Note, kind cluster.ChangeKind, bucket cluster.BucketID,
 	e *cluster.Entry) error {
 	for i := range notes {
@@ -221,7 +230,7 @@ func (s *Server) dropChange(n *cluster.Note, waiting int) {
 	}
 }
 
-// checkNotes validates the notes of a request.
+// checkNotes validates the notes of a request, which ask to record its change in a queue.
 func checkNotes(notes []cluster.Note) error {
 	if len(notes) > maxNotes {
 		return fault.New(fault.Invalid, "%d notes: at most %d are allowed", len(notes), maxNotes)
@@ -249,7 +258,7 @@ func waitingChanges(r getter, q cluster.Queue) (int, error) {
 	return int(binary.LittleEndian.Uint64(b)), nil
 }
 
-// putWaiting stores the number of changes in a queue.
+// putWaiting stores n as the number of changes that wait in a queue.
 func putWaiting(tx *store.Tx, q cluster.Queue, n int) {
 	// A negative number can only come from a bug. It is stored as 0, and Check reports a wrong
 	// number.
@@ -261,6 +270,7 @@ func countChange(tx *store.Tx, k []byte, n int) error {
 	if len(k) < table.ChangeRestBytes {
 		return table.ErrMalformed
 	}
+	// The key ends with the number of the queue (1 byte) and the id of the change.
 	q := cluster.Queue(k[len(k)-table.ChangeRestBytes])
 	waiting, err := waitingChanges(tx, q)
 	if err == nil {
@@ -286,12 +296,16 @@ func (s *Server) TakeChanges(ctx context.Context, r cluster.TakeChangesRequest) 
 	if r.Queue == 0 {
 		return nil, fault.New(fault.Invalid, "queue is missing")
 	}
+
+	// The reader may ask for the changes of one certain key.
 	if r.Key != "" {
 		if err := checkName(r.Bucket, r.Key); err != nil {
 			return nil, err
 		}
 		return s.takeChanges(takenKey{r.Queue, linkName{r.Bucket, r.Key}})
 	}
+
+	// Otherwise, try the keys with changes until one is free for this reader.
 	for {
 		k, ok, err := s.nextChanged(ctx, r.Queue)
 		if err != nil || !ok {
@@ -299,7 +313,9 @@ func (s *Server) TakeChanges(ctx context.Context, r cluster.TakeChangesRequest) 
 		}
 		changes, err := s.takeChanges(k)
 		if kind := fault.KindOf(err); kind == fault.Elsewhere || kind == fault.NoBucket || kind == fault.Busy {
-			continue // the key has just moved, its bucket was just closed, or its last reader may come back
+			// Go on with the next key. This one has just moved, its bucket was just closed, or its
+			// last reader may come back.
+			continue
 		}
 		if err != nil || len(changes) > 0 {
 			return changes, err
@@ -310,8 +326,8 @@ func (s *Server) TakeChanges(ctx context.Context, r cluster.TakeChangesRequest) 
 // takeChanges returns the changes of a key, unless another reader has them.
 func (s *Server) takeChanges(k takenKey) (changes []cluster.Change, err error) {
 	for s.changes.take(k, s.now()) {
-		// Take the snapshot only after the key. An older snapshot could still have changes that the
-		// previous reader has finished.
+		// Take the snapshot only after taking the key. An older snapshot could still have changes
+		// that the previous reader has finished.
 		err = s.view(func(snap *store.Snapshot) error {
 			if err := s.checkKey(snap, k.bucket, k.key); err != nil {
 				return err
@@ -325,6 +341,9 @@ func (s *Server) takeChanges(k takenKey) (changes []cluster.Change, err error) {
 			}
 			err = errMayBeTaken
 		}
+
+		// There is nothing to hand out, so give the key back. If another reader has asked for it
+		// meanwhile, a new change may have arrived: then look again.
 		if more := s.changes.release(k); err != nil || !more {
 			return nil, err
 		}
@@ -352,18 +371,22 @@ func (s *Server) oldestChanges(r reader, k takenKey) (changes []cluster.Change, 
 	return changes, it.Err()
 }
 
-// nextChanged returns the next key that has changes in a queue. ok is false if the current round
-// has ended, and the next round is not due yet.
+// nextChanged returns the next key that has changes in a queue. All readers share one walk over the
+// queue, called a round. ok is false if the current round has ended, and the next is not due yet.
 func (s *Server) nextChanged(ctx context.Context, q cluster.Queue) (k takenKey, ok bool, err error) {
 	if err := ctx.Err(); err != nil {
 		return k, false, err
 	}
+	// Lock s.changes.walking, unless ctx ends first.
 	select {
 	case s.changes.walking <- struct{}{}:
 		defer func() { <-s.changes.walking }()
 	case <-ctx.Done():
 		return k, false, ctx.Err()
 	}
+
+	// Begin a new round if the last has ended, and began at least cluster.TakenFor ago. The first
+	// round is dated back, so that it is due at once.
 	round := s.changes.rounds[q]
 	now := s.now()
 	if round == nil {
@@ -382,7 +405,7 @@ func (s *Server) nextChanged(ctx context.Context, q cluster.Queue) (k takenKey, 
 	// The changes are sorted by key, and then by queue. Seek to the next key with a change in q.
 	err = s.view(func(snap *store.Snapshot) error {
 		from := round.next
-		round.next = nil
+		round.next = nil // the round ends unless a key is found below
 		if waiting, err := waitingChanges(snap, q); err != nil || waiting == 0 {
 			return err
 		}
@@ -393,6 +416,7 @@ func (s *Server) nextChanged(ctx context.Context, q cluster.Queue) (k takenKey, 
 			if !valid || len(rest) != table.ChangeRestBytes {
 				return table.ErrMalformed
 			}
+			// end is the first store key after all changes of this object key.
 			end := table.Successor(table.NameKey(table.TagChange, bucket, key, 0))
 			switch found := cluster.Queue(rest[0]); {
 			case found < q:
@@ -431,6 +455,9 @@ func (s *Server) FinishChanges(ctx context.Context, r cluster.FinishChangesReque
 	if err != nil {
 		return false, err
 	}
+
+	// A request without changes renews the reader's time with the key. Any other gives the key
+	// back.
 	k := takenKey{r.Queue, linkName{r.Bucket, r.Key}}
 	if len(r.Changes) == 0 {
 		s.changes.keep(k, s.now())
@@ -454,7 +481,8 @@ func checkFinish(r *cluster.FinishChangesRequest) error {
 	return nil
 }
 
-// finishChange removes a change or replaces its note, unless another reader has removed it.
+// finishChange removes a delivered change from its queue. If f has a note, the change stays for
+// another try, with that text as its new note. A change that is gone already is ignored.
 func finishChange(tx *store.Tx, r *cluster.FinishChangesRequest, f *cluster.FinishedChange) error {
 	k := table.ChangeKey(r.Bucket, r.Key, r.Queue, f.ID)
 	v, ok, err := tx.Get(k)
@@ -500,6 +528,7 @@ func decodeChange(k, v []byte) (c cluster.Change, err error) {
 	}
 	c.Bucket = bucket
 	c.Key = key
+	// rest has the queue (1 byte), and the generation and sequence of the id (8 bytes each).
 	c.ID = cluster.VersionID{Generation: binary.BigEndian.Uint64(rest[1:]), Sequence: binary.BigEndian.Uint64(rest[9:])}
 	c.Kind = cluster.ChangeKind(d.U8())
 	null := d.U8()

@@ -58,6 +58,8 @@ func (s *Server) Check(ctx context.Context) error {
 	return cmp.Or(<-storeErr, err) // prefer the store's error, because a damaged page also breaks the tables
 }
 
+// checkTables verifies the invariants of the tables. Values that a newer ostor has written look
+// like corruption, so it reports such a value in place of a violation.
 func (s *Server) checkTables(ctx context.Context) error {
 	err := s.view(func(snap *store.Snapshot) error {
 		err := newChecker(ctx, s, snap).run()
@@ -87,7 +89,8 @@ type checker struct {
 	ctx  context.Context
 	snap *store.Snapshot
 
-	// links compares the references in versions, parts and the garbage queue with the link index.
+	// links compares two sets of links: those in versions, parts and the garbage queue, and those
+	// in the link index.
 	links *setsum.Sums
 	// groups compares the groups that exist with the groups that a version or an entry of the
 	// garbage queue refers to. A group is a part table, or the parts of an ended upload.
@@ -97,21 +100,27 @@ type checker struct {
 	// used compares what the names use with the counters of their buckets.
 	used *setsum.Sums
 
-	indexed   bool         // the link index is complete
-	counted   bool         // the usage counters are complete
-	malformed atomic.Value // holds the error about a row of counters that cannot be decoded
-	slots     *slotState   // nil if all entries belong to this server
+	indexed bool // the link index is complete
+	counted bool // the usage counters are complete
+	// malformed holds the error about a row of usage counters that cannot be decoded, if any.
+	malformed atomic.Value
+	slots     *slotState // nil if all entries belong to this server
 
-	// next has the first cell that no exact pass has examined yet, in links, groups and embedded.
+	// next has, for each of the sums links, groups and embedded, the first cell that no exact pass
+	// has examined yet.
 	next [3]int
 
-	*exact // nil in the first pass
+	// exact has what an exact pass collects. It is nil during the first pass, which only adds sums.
+	*exact
 }
 
 const (
+	// A cell is one sum of hashes, over the elements whose keys hash to it (package setsum).
 	minCheckCells = 1 << 10
 	maxCheckCells = 1 << 20 // at 8 bytes per cell, that is 8 MiB
-	exactLinks    = 1 << 17 // how many links, and how many groups, one exact pass collects
+	// exactLinks is how many links, and how many part tables or ended uploads, one exact pass
+	// collects.
+	exactLinks = 1 << 17
 
 	// maxUnindexed is how many links can be checked without a complete link index. Exact passes
 	// must then collect all links, and more links would take too many passes.
@@ -124,12 +133,13 @@ const (
 // exact is the state of an exact pass, which collects the elements of the cells whose sums differ.
 // Each step of the pass uses what the earlier steps have collected.
 type exact struct {
-	// The cells that this pass examines.
+	// These are the cells of checker.links, checker.groups and checker.embedded that this pass
+	// examines.
 	linkCells, groupCells, embeddedCells map[int]bool
 
 	mu sync.Mutex
-	// known has the key prefixes of the groups that a version or the garbage queue refers to. The
-	// value is true if a version does.
+	// known has the key prefixes of the part tables and ended uploads that a version or the garbage
+	// queue refers to. The value is true if a version does.
 	known     map[string]bool
 	data      map[cluster.ObjectID]bool // embedded objects that a version has
 	queued    map[cluster.Link]bool     // links in the garbage queue, except the links of guards
@@ -144,13 +154,16 @@ type exact struct {
 }
 
 func newChecker(ctx context.Context, s *Server, snap *store.Snapshot) *checker {
+	// Use one cell for every 8 entries to compare links. The other sets are much smaller.
 	cells := min(max(snap.Entries()/8, minCheckCells), maxCheckCells)
 	return &checker{s: s, ctx: ctx, snap: snap, links: setsum.New(cells), groups: setsum.New(cells / 8),
 		embedded: setsum.New(cells / 8), used: setsum.New(cells / 8)}
 }
 
-// run makes the first pass, and then as many exact passes as the differing sums need.
+// run makes the first pass, which compares tables by sums of hashes. Where sums differ, it makes
+// exact passes, which compare the elements themselves.
 func (c *checker) run() error {
+	// Find out whether the link index and the counters are complete, and which slots have moved.
 	st, err := getIndexState(c.snap)
 	if err != nil {
 		return err
@@ -180,6 +193,8 @@ func (c *checker) run() error {
 		}
 	}
 
+	// Without a complete link index, the exact passes must collect every link. Give up if there are
+	// too many for that.
 	if _, err := requireCompleteIndex(c.snap); err != nil && c.links.Added() > maxUnindexed {
 		return err
 	}
@@ -198,10 +213,13 @@ func (c *checker) comparing() []func() error {
 }
 
 // examine makes an exact pass. It reads the tables again, and collects the elements of the next
-// cells that differ, up to limit for each comparison. It returns false when no cells are left.
+// cells whose sums of hashes differ, up to limit elements for each comparison. It returns false
+// when no such cells are left.
 func (c *checker) examine(limit int) (more bool, err error) {
 	x := &exact{known: map[string]bool{}, data: map[cluster.ObjectID]bool{}, queued: map[cluster.Link]bool{},
 		referrers: map[cluster.Link]string{}, removing: map[cluster.Link]bool{}}
+	// The last argument asks also for the cells whose sums agree. That is needed only for links,
+	// and only while there is no complete index to compare them with.
 	x.linkCells, c.next[0] = c.links.Suspects(c.next[0], limit, !c.indexed)
 	x.groupCells, c.next[1] = c.groups.Suspects(c.next[1], limit, false)
 	x.embeddedCells, c.next[2] = c.embedded.Suspects(c.next[2], limit, false)
@@ -225,6 +243,7 @@ func violated(invariant int, format string, args ...any) error {
 // scan calls fn for every entry whose key begins with prefix, in order. It is for small tables.
 func (c *checker) scan(prefix []byte, fn func(k, v []byte) error) error {
 	return scan(c.snap, prefix, func(k, v []byte) error {
+		// Count one unit of work, and pause if the check has used up its time slice.
 		if err := timeslice.Wait(c.ctx, 1); err != nil {
 			return err
 		}
@@ -250,6 +269,7 @@ func (c *checker) each(tag byte, fn func(k, v []byte) error) error {
 func (c *checker) eachRange(tag byte, fn func(it *store.Iter, next func() bool) error) error {
 	each := func(ctx context.Context, it *store.Iter) error {
 		canceled := cancelCheck{ctx: ctx}
+		// next also pauses when the time slice is used up, and skips the entries of moved slots.
 		next := func() bool {
 			for canceled.err() == nil && it.Next() && timeslice.Wait(ctx, 1) == nil {
 				if !c.isAway(it.Key(), it.Value()) {

@@ -10,7 +10,8 @@ import (
 	"ostor/nameserver/internal/table"
 )
 
-// queue checks the entries of the garbage queue, and records the links and groups that they name.
+// queue checks the entries of the garbage queue, and records the links, part tables and ended
+// uploads that they name.
 func (c *checker) queue() error {
 	return c.each(table.TagGarbage, func(k, v []byte) error {
 		server, ok := table.ServerOfGarbageKey(k)
@@ -35,9 +36,10 @@ func (c *checker) queue() error {
 // queuedLink records that the garbage queue has an entry for a link.
 func (c *checker) queuedLink(l cluster.Link, source table.GarbageSource) {
 	switch {
-	case c.exact == nil:
+	case c.exact == nil: // the first pass only adds to the sums
 		c.links.Add(table.LinkKey(l), 0)
-	case !c.examinesLink(l):
+	case !c.examinesLink(l): // this exact pass ignores the link
+	// A guard that arrived late can queue a link that a version has, so that is no violation.
 	case source == table.FromGuard:
 		c.allowInIndex(l)
 	default:
@@ -52,6 +54,9 @@ func (c *checker) queuedGroup(bucket cluster.BucketID, prefix []byte) error {
 	if wiped, err := c.isWiped(bucket); err != nil || wiped {
 		return err
 	}
+
+	// In the first pass, the queue's entry cancels out the sum that the table or the upload adds.
+	// Nothing is added once the collector has removed a table's first chunk, or all parts.
 	if c.exact == nil {
 		it := c.snap.Iter(prefix, table.Successor(prefix))
 		defer it.Close()
@@ -60,6 +65,8 @@ func (c *checker) queuedGroup(bucket cluster.BucketID, prefix []byte) error {
 		}
 		return it.Err()
 	}
+
+	// An exact pass records the prefix. The value false says that no version is known to use it.
 	if c.examinesGroup(prefix) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
@@ -70,7 +77,8 @@ func (c *checker) queuedGroup(bucket cluster.BucketID, prefix []byte) error {
 	return nil
 }
 
-// addReferrer notes that a version, or a part of a running upload, refers to a link.
+// addReferrer records that a version, or a part of a running upload, refers to a link. The first
+// pass only adds the link to the sums. An exact pass checks that nothing else has the link.
 func (c *checker) addReferrer(bucket cluster.BucketID, l cluster.Link, referrer fmt.Stringer) error {
 	if l.IsZero() {
 		return nil
@@ -82,6 +90,8 @@ func (c *checker) addReferrer(bucket cluster.BucketID, l cluster.Link, referrer 
 	if !c.examinesLink(l) {
 		return nil
 	}
+
+	// The content of a sealed bucket is garbage, so its links are exempt.
 	wiped, err := c.isWiped(bucket)
 	if err != nil {
 		return err
@@ -98,6 +108,8 @@ func (c *checker) addReferrer(bucket cluster.BucketID, l cluster.Link, referrer 
 	if c.queued[l] {
 		return violated(6, "%s refers to object %s, which is in the garbage queue", referrer, l.Object)
 	}
+
+	// Keep a description for later error messages, as long as the memory for these lasts.
 	text := "another name"
 	if c.textBytes < exactTextBytes {
 		text = referrer.String()
@@ -125,6 +137,9 @@ func (c *checker) linkIndex() error {
 	differs := func(format string, args ...any) error {
 		return fault.Wrap(fault.Corrupt, ErrLinkIndex, "nameserver: invariant 11: %s", fmt.Sprintf(format, args...))
 	}
+
+	// The first pass subtracts each entry of the index from the sums. In an exact pass, an entry
+	// needs a link that an earlier step has found, or a guard.
 	err := c.each(table.TagLink, func(k, v []byte) error {
 		l, ok := table.LinkOfKey(k)
 		n, err := decodeLinkName(v)
@@ -148,7 +163,8 @@ func (c *checker) linkIndex() error {
 		return err
 	}
 
-	// The links that c.found has not removed have no entry in the index. Report any one of them.
+	// c.found has removed each link of the index from these two maps. So any link that remains
+	// lacks its entry in the index. Report one of them.
 	for l, referrer := range c.referrers {
 		return differs("object %s of %s has no entry", l.Object, referrer)
 	}
@@ -158,8 +174,9 @@ func (c *checker) linkIndex() error {
 	return nil
 }
 
-// found reports whether an earlier step has found a link. It removes the link from referrers and
-// queued, so that the links without an entry in the link index remain.
+// found reports whether an earlier step of the exact pass has seen a link. It also removes the link
+// from c.referrers and c.queued, so that in the end these have only the links that the link index
+// lacks.
 func (c *checker) found(l cluster.Link) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -170,10 +187,13 @@ func (c *checker) found(l cluster.Link) bool {
 	return found
 }
 
+// examinesLink reports whether the running exact pass examines the cell of a link.
 func (c *checker) examinesLink(l cluster.Link) bool {
 	return c.linkCells[c.links.Cell(table.LinkKey(l))]
 }
 
+// examinesGroup reports whether the running exact pass examines the cell of a part table or an
+// ended upload, which is given by the prefix of its store keys.
 func (c *checker) examinesGroup(prefix []byte) bool { return c.groupCells[c.groups.Cell(prefix)] }
 
 // checkGuards verifies that each guard is in the index of deadlines. It reads in a transaction,

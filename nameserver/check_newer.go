@@ -12,6 +12,7 @@ import (
 // findNewer returns an error for the first value that a newer ostor has written, or nil if there is
 // none. Such a value seems to break invariants, because this program cannot tell what it refers to.
 func findNewer(ctx context.Context, snap *store.Snapshot) error {
+	// This range has all tables, because every tag is below 0xff.
 	it := snap.Iter([]byte{0}, []byte{0xff})
 	defer it.Close()
 	for timeslice.Wait(ctx, 1) == nil && it.Next() {

@@ -29,12 +29,14 @@ func (s *Server) WatchFiles() *store.FileWatch { return s.store.WatchFiles() }
 
 // CheckPart implements [cluster.Checker].
 func (s *Server) CheckPart(ctx context.Context, r cluster.CheckPartRequest) (cluster.CheckPartReply, error) {
+	// Give starts the check or continues it, and lets it run for one time slice.
 	entries, problems, err := s.checks.Give(ctx, r, cluster.CheckTimeSlice, func(ctx context.Context) ([]error, error) {
 		return s.checkPart(ctx, r.Part)
 	})
 	return cluster.NewCheckPartReply(entries, problems), err
 }
 
+// checkPart runs one part of a check: that of the files, or that of the tables.
 func (s *Server) checkPart(ctx context.Context, part cluster.CheckedPart) (problems []error, err error) {
 	ctx, cancel := s.untilClose(ctx)
 	defer cancel()
@@ -64,6 +66,7 @@ func (s *Server) CutLinks(ctx context.Context, r cluster.ReadCutRequest) (p clus
 	if err != nil {
 		return p, err
 	}
+	// The data comes from the cut's own snapshot. The view only makes Close wait for this call.
 	err = s.view(func(*store.Snapshot) error {
 		c.mu.RLock()
 		defer c.mu.RUnlock()
@@ -91,6 +94,9 @@ func (s *Server) addCutLinks(ctx context.Context, snap *store.Snapshot, tag byte
 	it.Seek(r.After)
 	begun := time.Now()
 	placement := s.newSlotState().placement
+
+	// next advances the iterator, and ends the page when it has enough links or its time slice is
+	// used up.
 	next := func() bool {
 		if !it.Next() {
 			return false
@@ -104,6 +110,8 @@ func (s *Server) addCutLinks(ctx context.Context, snap *store.Snapshot, tag byte
 		p.Rows++
 		return true
 	}
+
+	// Add the links of the keys in the requested slots.
 	err := s.linksOf(ctx, snap, it, next, func(server cluster.ServiceID, h cluster.Referrer, size int64) error {
 		if r.Slots.Has(placement.SlotOf(h.Bucket, h.Key)) {
 			p.Links = append(p.Links, cluster.NamedLink{LinkHolder: h, Server: server, Size: size})

@@ -29,6 +29,9 @@ func (c *checker) partTables() error {
 			return err
 		}
 		prefix := k[:len(k)-table.ChunkRestBytes+len(cluster.ObjectID{})] // up to the id of the table
+
+		// The first pass counts each table once, at its first chunk. An exact pass requires that an
+		// earlier step has found the table's version or garbage entry.
 		if c.exact == nil {
 			if table.IsFirstOfGroup(k) {
 				c.groups.Add(prefix, 0)
@@ -42,7 +45,8 @@ func (c *checker) partTables() error {
 	})
 }
 
-// isKnown reports whether an earlier step has found the version or the queue entry of a group.
+// isKnown reports whether an earlier step has found a version or a garbage entry that refers to a
+// part table or an ended upload. prefix is the prefix of its store keys.
 func (c *checker) isKnown(prefix []byte) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -54,7 +58,7 @@ func (c *checker) isKnown(prefix []byte) bool {
 func (c *checker) uploads() error {
 	return c.each(table.TagUpload, func(k, v []byte) error {
 		bucket, key, rest, ok := table.SplitName(k)
-		if !ok || len(rest) != 16 {
+		if !ok || len(rest) != len(cluster.UploadID{}) {
 			return violated(10, "upload %x", k)
 		}
 		u, err := table.DecodeUpload(v, key, cluster.UploadID(rest), table.DetailAll)
@@ -77,6 +81,7 @@ func (c *checker) parts() error {
 			if !ok || len(rest) != 20 || err != nil || p.Number != int32(binary.BigEndian.Uint32(rest[16:])) {
 				return violated(10, "part %x", k)
 			}
+			// Look up the upload only when its id differs from that of the previous part.
 			if prefix := k[:len(k)-4]; !bytes.Equal(prefix, u.prefix) {
 				u, err = c.partsOf(bucket, key, cluster.UploadID(rest[:16]), k)
 				if err != nil {
@@ -95,21 +100,26 @@ func (c *checker) parts() error {
 type partsOf struct {
 	name    nameOf
 	id      cluster.UploadID
-	prefix  []byte                // shared by the store keys of the upload's parts
-	running bool                  // the upload has not ended
-	kept    map[cluster.Link]bool // links of an ended upload that its completed object has
+	prefix  []byte // shared by the store keys of the upload's parts
+	running bool   // the upload has not ended
+	// kept has, for an upload that was completed, the links that the resulting object uses.
+	kept map[cluster.Link]bool
 }
 
 func (u *partsOf) String() string { return fmt.Sprintf("upload %s of %s", u.id, u.name) }
 
-// partsOf looks up an upload. k is the store key of the first of its parts that the caller has
-// found.
+// partsOf looks up an upload, and checks that it is running or in the garbage queue. k is the store
+// key of the first of its parts that the caller has found.
 func (c *checker) partsOf(bucket cluster.BucketID, key string, id cluster.UploadID, k []byte) (u partsOf, err error) {
-	u = partsOf{name: nameOf{bucket, key}, id: id, prefix: bytes.Clone(k[:len(k)-4])}
+	const numberBytes = 4 // the store key of a part ends with the part's number
+	u = partsOf{name: nameOf{bucket, key}, id: id, prefix: bytes.Clone(k[:len(k)-numberBytes])}
 	_, u.running, err = c.snap.Get(table.UploadKey(bucket, key, id))
 	if err != nil || u.running {
 		return u, err
 	}
+
+	// The upload has ended. An exact pass requires its entry in the garbage queue, unless the whole
+	// bucket is being removed.
 	wiped, err := c.isWiped(bucket)
 	if err != nil {
 		return u, err
@@ -121,13 +131,15 @@ func (c *checker) partsOf(bucket cluster.BucketID, key string, id cluster.Upload
 		return u, err
 	}
 
-	// The first pass counts each group once. If the upload has earlier parts than k, the goroutine
-	// that reads their range counts it.
+	// The first pass adds each ended upload to the sums once. If the upload has parts before k,
+	// they are in the range of another goroutine, which adds it.
 	it := c.snap.Iter(u.prefix, k)
 	defer it.Close()
 	if !it.Next() && !wiped {
 		c.groups.Add(u.prefix, 0)
 	}
+
+	// If the upload was completed, a part table has its id. Collect the links that the table uses.
 	parts, err := tableParts(c.snap, bucket, key, cluster.ObjectID(id))
 	u.kept = make(map[cluster.Link]bool, len(parts))
 	for i := range parts {
@@ -143,6 +155,7 @@ func (c *checker) part(u *partsOf, p *cluster.Part) error {
 	if u.running {
 		return c.addPartReferrer(u.name.bucket, p, u)
 	}
+	// The upload has ended. Its kept links are counted with the completed object's part table.
 	for l := range p.Objects {
 		if !u.kept[l] {
 			c.addStoredPartLink(l)

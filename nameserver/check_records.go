@@ -10,6 +10,7 @@ import (
 	"ostor/nameserver/replica"
 )
 
+// buckets checks the records of buckets, both the server's own and its copy of the partner's.
 func (c *checker) buckets() error { return c.eachRecordSet(c.bucketsOf) }
 
 // eachRecordSet calls fn for the server's own records, and for its copy of the partner's records.
@@ -17,12 +18,14 @@ func (c *checker) buckets() error { return c.eachRecordSet(c.bucketsOf) }
 func (c *checker) eachRecordSet(fn func(prefix []byte) error) error {
 	ownComplete := true
 	var prefixes [][]byte
+	// Each set of records has a replica state. The role "none" says that the set may be incomplete.
 	err := c.scan([]byte{table.TagReplica}, func(k, v []byte) error {
 		role, err := replica.DescribeState(v)
 		if err != nil {
 			return violated(10, "replica state %x", k)
 		}
 		complete := role != "none"
+		// The key of the own state is only the tag. That of a copy also has the partner's id.
 		if len(k) == len(table.OwnReplicaKey) {
 			ownComplete = complete
 		} else if complete {
@@ -34,7 +37,7 @@ func (c *checker) eachRecordSet(fn func(prefix []byte) error) error {
 		return err
 	}
 	if ownComplete {
-		prefixes = append(prefixes, nil)
+		prefixes = append(prefixes, nil) // the server's own records have no prefix
 	}
 	for _, prefix := range prefixes {
 		if err := fn(prefix); err != nil {
@@ -49,6 +52,8 @@ func (c *checker) bucketsOf(prefix []byte) error {
 	withPrefix := func(k []byte) []byte { return append(bytes.Clone(prefix), k...) }
 	buckets := 0
 	indexed := 0
+
+	// Each bucket must have an entry in the index by owner.
 	err := c.scan(withPrefix([]byte{table.TagBucket}), func(k, v []byte) error {
 		name := string(k[len(prefix)+1:])
 		b, err := table.DecodeBucket(v, name)
@@ -68,6 +73,8 @@ func (c *checker) bucketsOf(prefix []byte) error {
 	if err != nil {
 		return err
 	}
+
+	// If the index has as many entries as there are buckets, it has no others.
 	err = c.scan(withPrefix([]byte{table.TagOwner}), func(_, _ []byte) error {
 		indexed++
 		return nil
@@ -111,9 +118,13 @@ func checkOverflow(r getter, b *cluster.Bucket) error {
 
 // seals checks that the removal of the content of each sealed bucket is queued.
 func (c *checker) seals() error {
-	const most = 1 << 16 // buckets that are compared with the queue at a time
-	// wiped has the sealed buckets that still have content, each with the tag of such a table.
+	// To bound the memory, at most this many buckets are compared with the queue at a time.
+	const most = 1 << 16
+	// wiped has the sealed buckets that still have content. The value is the tag of one table in
+	// which a bucket has content.
 	wiped := map[cluster.BucketID]byte{}
+	// compare removes from wiped the buckets that the garbage queue has, and fails if any remains.
+	// Entries for whole buckets are queued under server 0.
 	compare := func() error {
 		if len(wiped) == 0 {
 			return nil
@@ -132,6 +143,8 @@ func (c *checker) seals() error {
 		}
 		return nil
 	}
+
+	// Collect the sealed buckets that still have content.
 	err := c.scan([]byte{table.TagSeal}, func(k, value []byte) error {
 		id, rest, ok := table.SplitBucketKey(k)
 		if !ok || len(rest) != 0 {
@@ -163,6 +176,7 @@ func (c *checker) seals() error {
 	return compare()
 }
 
+// serviceRecords checks that each record of the service bucket decodes, and has an epoch.
 func (c *checker) serviceRecords() error {
 	return c.eachRecordSet(func(prefix []byte) error {
 		return c.scan(append(bytes.Clone(prefix), table.TagRecord), func(k, v []byte) error {
@@ -183,12 +197,15 @@ func (c *checker) changes() error {
 		if _, err := decodeChange(k, v); err != nil {
 			return violated(10, "%v", err)
 		}
+		// The key ends with the number of the queue (1 byte) and the id of the change.
 		waiting[cluster.Queue(k[len(k)-table.ChangeRestBytes])]++
 		return nil
 	})
 	if err != nil {
 		return err
 	}
+
+	// Compare with the stored numbers. Their keys consist of the tag and the queue.
 	err = c.scan([]byte{table.TagWaiting}, func(k, _ []byte) error {
 		if len(k) != 2 {
 			return violated(10, "number of changes %x", k)
@@ -204,6 +221,7 @@ func (c *checker) changes() error {
 	if err != nil {
 		return err
 	}
+	// A queue that is still in the map has changes, but no stored number.
 	for q, n := range waiting {
 		return violated(14, "queue %d has %d changes, and no number is stored", q, n)
 	}

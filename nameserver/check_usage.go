@@ -14,14 +14,15 @@ import (
 // adds what it uses, and each counter subtracts its value. All slots of a bucket are in one cell.
 // If a cell differs, compareUsage counts the buckets of that cell again, one after the other.
 
-// countVersion adds a version to the sums.
+// countVersion adds what one version uses to the sums that are compared with the usage counters.
 func (c *checker) countVersion(bucket cluster.BucketID, key string, e table.RawEntry, current bool) error {
 	var row usageRow
 	row.addVersion(e, current, 1)
 	return c.countUsage(bucket, c.s.usage.placement.SlotOf(bucket, key), &row, 1)
 }
 
-// countUpload adds a running upload to the sums.
+// countUpload adds what one running upload uses to the sums that are compared with the usage
+// counters.
 func (c *checker) countUpload(bucket cluster.BucketID, key string, id cluster.UploadID, class uint8) error {
 	size, _, err := sizeOfParts(c.snap, bucket, key, id)
 	if err != nil {
@@ -32,8 +33,9 @@ func (c *checker) countUpload(bucket cluster.BucketID, key string, id cluster.Up
 	return c.countUsage(bucket, c.s.usage.placement.SlotOf(bucket, key), &row, 1)
 }
 
-// countUsage adds a row n times to the sums. It does nothing in an exact pass, and nothing for a
-// deleted bucket, which has no counters.
+// countUsage adds a row of usage n times to the checker's sums: n is 1 for what names use, and -1
+// for stored counters. It does nothing after the first pass, while the counters are incomplete, or
+// for a deleted bucket, which has no counters.
 func (c *checker) countUsage(bucket cluster.BucketID, slot int, row *usageRow, n int64) error {
 	if c.exact != nil || !c.counted {
 		return nil
@@ -41,6 +43,8 @@ func (c *checker) countUsage(bucket cluster.BucketID, slot int, row *usageRow, n
 	if wiped, err := c.isWiped(bucket); err != nil || wiped {
 		return err
 	}
+
+	// The bucket's id chooses the cell. Within the cell, slot, class and field identify a counter.
 	var cell [8]byte
 	binary.BigEndian.PutUint64(cell[:], uint64(bucket))
 	for class := range row.classes {
@@ -65,7 +69,7 @@ func (c *checker) counters() error {
 		slot, ok := table.SlotOfUsageKey(k)
 		if err := row.decode(v); !ok || err != nil {
 			c.malformed.Store(fault.Wrap(fault.Corrupt, ErrUsage, "nameserver: invariant 13: malformed counters %x", k))
-			return nil //nolint:nilerr // compareCounters returns it
+			return nil //nolint:nilerr // compareCounters returns the stored error
 		}
 		return c.countUsage(bucket, slot, &row, -1)
 	})
@@ -79,6 +83,9 @@ func (c *checker) compareCounters() error {
 	if !c.counted || c.used.Same() {
 		return nil
 	}
+
+	// Some sum differs. Visit the buckets in the order of their ids, and count the names again of
+	// each bucket whose cell differs.
 	var cell [8]byte
 	for id := cluster.BucketID(0); ; id++ {
 		var err error
@@ -118,12 +125,16 @@ func (c *checker) compareUsage(id cluster.BucketID) error {
 	if wiped, err := c.isWiped(id); err != nil || wiped {
 		return err
 	}
+
+	// Count the names into step.rows, as a recount would.
 	step := countStep{s: c.s, r: c.snap, rows: map[string]*usageRow{}}
 	for _, tag := range countedTables {
 		err := c.scan(table.AppendBucketPrefix(nil, tag, id), func(k, v []byte) error {
 			if c.isAway(k, v) {
 				return nil
 			}
+			// Begin with an empty row for each stored one, so that counters without names are
+			// compared too.
 			if tag == table.TagUsage {
 				step.rows[string(k)] = &usageRow{}
 				return nil
@@ -135,6 +146,8 @@ func (c *checker) compareUsage(id cluster.BucketID) error {
 			return err
 		}
 	}
+
+	// Compare each counted row with the stored one.
 	for k, want := range step.rows {
 		got, err := getUsage(c.snap, []byte(k))
 		if err != nil {

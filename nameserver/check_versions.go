@@ -24,6 +24,9 @@ func (c *checker) heads() error {
 			if !ok || len(rest) != 0 || err != nil {
 				return violated(10, "head %x", it.Key())
 			}
+
+			// Move the second iterator to this key's noncurrent versions, if it is still before
+			// them.
 			prefix := table.NameKey(table.TagVersion, bucket, key, 0)
 			if first || (more && bytes.Compare(versions.Key(), prefix) < 0) {
 				more = seekNext(versions, prefix)
@@ -50,6 +53,7 @@ func (c *checker) heads() error {
 func (c *checker) head(bucket cluster.BucketID, key string, h table.Head, peek func() (k, v []byte, ok bool),
 	advance func()) error {
 	name := nameOf{bucket, key}
+	// h.Null is set only if the key has a noncurrent null version.
 	if h.Entry.Null() && !h.Null.IsZero() {
 		return violated(2, "%s: both the current version and %s are the null version", name, h.Null)
 	}
@@ -60,6 +64,7 @@ func (c *checker) head(bucket cluster.BucketID, key string, h table.Head, peek f
 		return err
 	}
 
+	// The noncurrent versions must get older and older, and h.Null must name the null version.
 	last := h.Entry.Version()
 	foundNull := false
 	for k, v, ok := peek(); ok; k, v, ok = peek() {
@@ -85,6 +90,8 @@ func (c *checker) head(bucket cluster.BucketID, key string, h table.Head, peek f
 		}
 		advance()
 	}
+
+	// A null version that the head names may be missing only while the bucket is being emptied.
 	if h.Null.IsZero() || foundNull {
 		return nil
 	}
@@ -149,7 +156,8 @@ func (c *checker) version(name nameOf, raw table.RawEntry) error {
 		return violated(4, "%s has %d bytes, its parts have %d", name, e.Size, size)
 	}
 
-	// Record that the part table has a version.
+	// Record that the part table has a version. The first pass cancels out the sum that the table
+	// adds. An exact pass also checks that no other version has the table.
 	prefix := table.TablePrefix(name.bucket, name.key, e.Table)
 	if c.exact == nil {
 		c.groups.Remove(prefix, 0)
@@ -176,13 +184,15 @@ func (p partOf) String() string { return fmt.Sprintf("part %d of %s", p.number, 
 func (c *checker) versionsHaveHeads() error {
 	return c.each(table.TagVersion, func(k, _ []byte) error {
 		bucket, key, rest, ok := table.SplitName(k)
-		if !ok || len(rest) != 16 {
+		const versionIDBytes = 16
+		if !ok || len(rest) != versionIDBytes {
 			return violated(10, "version %x", k)
 		}
 		_, ok, err := c.snap.Get(table.NameKey(table.TagHead, bucket, key, 0))
 		if err != nil || ok {
 			return err
 		}
+		// The head may be missing only while the content of a deleted bucket is being removed.
 		wiped, err := c.isWiped(bucket)
 		if err == nil && !wiped {
 			err = violated(1, "version %x has no current version", k)
@@ -194,8 +204,9 @@ func (c *checker) versionsHaveHeads() error {
 // embeddedObject records that a version has an embedded object.
 func (c *checker) embeddedObject(name nameOf, raw table.RawEntry) error {
 	id := raw.Content().Object
-	// If the table also has objects of other servers' slots, the sums would differ. Then look up
-	// each object instead.
+	// The first pass normally only adds the object to the sums. But if the table of embedded
+	// objects also has objects of moved slots, the sums would always differ. Then look up the
+	// object instead.
 	if c.exact == nil && c.hasOthersData() {
 		if _, err := embeddedData(c.snap, raw); err != nil {
 			return violated(12, "%s: %v", name, err)
@@ -206,6 +217,9 @@ func (c *checker) embeddedObject(name nameOf, raw table.RawEntry) error {
 		c.embedded.Add(id[:], uint64(raw.StoredSize()))
 		return nil
 	}
+
+	// If this exact pass examines the object's cell, the object must exist and have only one
+	// version.
 	if !c.embeddedCells[c.embedded.Cell(id[:])] {
 		return nil
 	}
@@ -227,10 +241,13 @@ func (c *checker) embeddedObjects() error {
 		return nil
 	}
 	return c.each(table.TagData, func(k, v []byte) error {
-		if len(k) != 17 {
+		const keyBytes = 1 + 16 // the tag and the object's id
+		if len(k) != keyBytes {
 			return violated(10, "embedded object %x", k)
 		}
 		id := cluster.ObjectID(k[1:])
+		// The first pass subtracts the object from the sums. An exact pass that examines its cell
+		// requires that a version has it.
 		if c.exact == nil {
 			c.embedded.Remove(id[:], uint64(len(v)))
 			return nil
@@ -253,5 +270,6 @@ func (c *checker) hasOthersData() bool {
 	if c.slots == nil {
 		return false
 	}
+	// slots.entries has the slots that are away, and whose entries are not removed yet.
 	return !c.slots.entries.Empty() || !c.slots.moving.Empty()
 }

@@ -21,17 +21,20 @@ import (
 //     object that a snapshot still refers to joins the queue later, and so is kept.
 //  3. Pauses and cuts time out, so a backup that dies blocks nothing for long.
 type cut struct {
-	life *time.Timer // ends the cut when its caller has been silent for cluster.CutLife
+	// life ends the cut when the backup has not used it for cluster.CutLife.
+	life *time.Timer
 
 	// forCheck marks a cut that serves a check. No later cut continues it, so it does not use the
 	// journal.
 	forCheck bool
 
-	mu      sync.RWMutex // held for reading while the snapshot is used
-	ended   bool
-	resume  func() (inTime bool) // ends the pause of updates; nil before the pause
-	snap    *store.Snapshot      // nil before the cut is taken
-	changed []string             // keys of the items that changed since the earlier cut, ascending
+	mu    sync.RWMutex // held for reading while the snapshot is used
+	ended bool
+	// resume lets the store's updates continue. It returns false if the pause has timed out before.
+	// It is nil until the pause begins.
+	resume  func() (inTime bool)
+	snap    *store.Snapshot // nil before the cut is taken
+	changed []string        // keys of the items that changed since the earlier cut, ascending
 }
 
 // cutTable has the open cuts.
@@ -53,7 +56,8 @@ var (
 // Cut implements [cluster.Cutter].
 func (s *Server) Cut(ctx context.Context, r cluster.CutRequest) (reply cluster.CutReply, err error) {
 	reply.Requests = s.counters.keyRequests.Load()
-	err = s.view(func(*store.Snapshot) error { // the view makes Close wait, and checks the lease
+	// The snapshot is not used. The view only makes Close wait for this call, and checks the lease.
+	err = s.view(func(*store.Snapshot) error {
 		if r.Step == cluster.CutOpenForCheck {
 			return s.cuts.add(r)
 		}
@@ -63,6 +67,8 @@ func (s *Server) Cut(ctx context.Context, r cluster.CutRequest) (reply cluster.C
 			}
 			return s.cuts.add(r)
 		}
+
+		// All other steps concern a cut that is open already.
 		c, err := s.cuts.use(r.ID)
 		if err != nil {
 			return err
@@ -73,11 +79,12 @@ func (s *Server) Cut(ctx context.Context, r cluster.CutRequest) (reply cluster.C
 		case cluster.CutTake:
 			reply.Taken, err = s.takeCut(c, r.Since)
 			if err == nil && !c.forCheck {
+				// Log this process's id, so that later processes trust the cut's position.
 				s.journal.anchor(ctx, s.store)
 			}
 		case cluster.CutClose:
 			s.cuts.end(r.ID)
-		case cluster.CutRenew:
+		case cluster.CutRenew: // cuts.use has restarted the timeout already
 		default:
 			err = fault.New(fault.Invalid, "a cut has no step %d", r.Step)
 		}
@@ -90,6 +97,7 @@ func (s *Server) Cut(ctx context.Context, r cluster.CutRequest) (reply cluster.C
 func (c *cut) pause(ctx context.Context, st *store.Store, limit time.Duration) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	// A cut can be paused only once, and only before its snapshot is taken.
 	if c.ended || c.resume != nil || c.snap != nil {
 		return errCutEnded
 	}
@@ -99,6 +107,7 @@ func (c *cut) pause(ctx context.Context, st *store.Store, limit time.Duration) e
 	if err != nil {
 		return errCutLate
 	}
+	// Either the timer or c.resume ends the pause, whichever comes first.
 	timer := time.AfterFunc(limit, resume)
 	c.resume = func() bool {
 		inTime := timer.Stop()
@@ -123,6 +132,9 @@ func (s *Server) takeCut(c *cut, since cluster.CutPosition) (t *cluster.TakenCut
 	if !c.resume() {
 		return nil, errCutLate
 	}
+
+	// Describe the snapshot: its position in the journal, which sets of bucket and service records
+	// this server answers for, and which slots it has.
 	t = &cluster.TakenCut{}
 	if !c.forCheck {
 		t.Mark, c.changed, t.Continues = s.journal.between(since, c.snap.LSN())
@@ -149,6 +161,7 @@ func (s *Server) takeCut(c *cut, since cluster.CutPosition) (t *cluster.TakenCut
 	return t, nil
 }
 
+// add opens a new cut, which ends by itself if it is not used for cluster.CutLife.
 func (t *cutTable) add(r cluster.CutRequest) error {
 	id := r.ID
 	t.mu.Lock()
@@ -169,12 +182,14 @@ func (t *cutTable) use(id cluster.CutID) (*cut, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	c := t.open[id]
+	// Reset returns false if the timer has fired, so the cut is about to end.
 	if c == nil || !c.life.Reset(cluster.CutLife) {
 		return nil, errCutEnded
 	}
 	return c, nil
 }
 
+// end ends a cut, and removes it from the table.
 func (t *cutTable) end(id cluster.CutID) {
 	t.mu.Lock()
 	c := t.open[id]
@@ -196,6 +211,7 @@ func (t *cutTable) all() []*cut {
 	return slices.Collect(maps.Values(t.open))
 }
 
+// end lets paused updates continue, and closes the cut's snapshot.
 func (c *cut) end() {
 	c.life.Stop()
 	c.mu.Lock()

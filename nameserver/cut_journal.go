@@ -42,27 +42,33 @@ import (
 //
 //     Why: it does not reach back to any cut, and the store may never be backed up again.
 //
-// The order of locks is starting, the store's write lock, filing, mu.
+// Locks are taken in this order: journal.starting, the store's write lock, journal.filing,
+// journal.mu.
 type journal struct {
 	id  uint64 // random id of this process
 	log *slog.Logger
 
 	starting sync.Mutex // serializes calls of start
 
-	filing sync.Mutex // guards files and unread, and is held during I/O
+	// filing guards the fields files and unread, and is held during their I/O.
+	filing sync.Mutex
 	files  journalFiles
 	unread int // bytes of changes that were written to files since the last cut
 
 	mu   sync.Mutex
 	on   bool
-	base store.Position // tail has all changes after this position
-	tail journalChanges // never longer than the log; it is only appended to, so readers can share it
+	base store.Position // the position after which tail has all changes
+	// tail has the changes that are in no journal file yet. It is never longer than the log. It is
+	// only appended to, so readers can share it.
+	tail journalChanges
 }
 
 const (
 	journalBytes = 32 << 20
-	tagAnchor    = 0 // no table has this tag
-	anchorTime   = time.Second
+	// tagAnchor begins the key of an anchor, the log record with a process's id. No table has this
+	// tag.
+	tagAnchor  = 0
+	anchorTime = time.Second
 )
 
 // openStore opens the store, and continues the journal if an earlier owner had one.
@@ -75,6 +81,9 @@ func (j *journal) openStore(ctx context.Context, o store.Options) (*store.Store,
 	if exists, _ := fsbackend.Exists(o.FS, j.files.dir); !exists {
 		return store.Open(ctx, o)
 	}
+
+	// A journal exists. Record the keys that the replay of the log changes, and then all later
+	// ones.
 	o.Replay = func(root store.Position) func(uint64, []byte) {
 		j.reset(true, root)
 		return j.note
@@ -87,6 +96,8 @@ func (j *journal) openStore(ctx context.Context, o store.Options) (*store.Store,
 	return st, nil
 }
 
+// reset turns the journal on or off, and empties its memory. base is the position after which the
+// memory will have all changes.
 func (j *journal) reset(on bool, base store.Position) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -116,6 +127,8 @@ func (j *journal) start(ctx context.Context, st *store.Store) error {
 		j.reset(false, store.Position{})
 		return err
 	}
+
+	// The journal has all changes after the log record last, so that is its real base.
 	j.filing.Lock()
 	j.warn(j.files.makeDir())
 	j.mu.Lock()
@@ -123,7 +136,8 @@ func (j *journal) start(ctx context.Context, st *store.Store) error {
 	j.unread = 0
 	j.mu.Unlock()
 	j.filing.Unlock()
-	// An empty update waits until the record last is durable, so that all later snapshots have it.
+	// An empty update waits until all earlier log records are durable. So every later snapshot
+	// includes the journal's base.
 	_ = st.Update(ctx, func(*store.Tx) error { return nil })
 	return nil
 }
@@ -151,9 +165,11 @@ func (j *journal) note(lsn uint64, key []byte) {
 func anchorKey(id uint64) []byte { return binary.BigEndian.AppendUint64([]byte{tagAnchor}, id) }
 
 // anchor writes a log record with the id of this process. Later processes then trust the cut
-// positions that this process has given out (rule 2 of journal).
+// positions that this process has given out (rule 2 of journal). The record deletes a key that
+// never exists, so it changes no table.
 func (j *journal) anchor(ctx context.Context, st *store.Store) {
-	if st.Room() != nil { // on a full disk, the last room in the log is reserved for deletions
+	// Room returns an error on a full disk. The rest of the log is then reserved for deletions.
+	if st.Room() != nil {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, anchorTime)
@@ -173,6 +189,7 @@ func (j *journal) file(upTo store.Position) {
 	if !on || upTo.LSN <= base.LSN {
 		return
 	}
+	// The first n bytes of the tail are the changes that the checkpoint includes.
 	n := len(tail) - len(tail.after(upTo.LSN))
 	j.unread += n
 	if j.unread > j.files.limit { // the journal has filled up since the last cut (rule 4 of journal)
@@ -197,7 +214,9 @@ func (j *journal) between(since cluster.CutPosition, lsn uint64) (
 	if parts == nil || since.LSN > lsn {
 		return position, nil, false
 	}
-	anchored := since.Journal == j.id // this process needs no anchor for its own positions
+	// The position since is trusted only if this process gave it out, or if the journal has an
+	// anchor: a later log record with the id of the process that did (rule 2 of journal).
+	anchored := since.Journal == j.id
 	anchor := anchorKey(since.Journal)
 	for _, changes := range parts {
 		for at, key := range changes.after(since.LSN).all {
@@ -205,7 +224,7 @@ func (j *journal) between(since cluster.CutPosition, lsn uint64) (
 			case at > lsn: // the change came after the cut
 			case key[0] == tagAnchor:
 				anchored = anchored || bytes.Equal(key, anchor)
-			case key[0] == table.TagSlots: // slots have moved, so names have come or gone without a trace here
+			case key[0] == table.TagSlots: // slots have moved, and the journal does not list their names
 				return position, nil, false
 			default:
 				item, err := itemKeyOf(key)
@@ -228,12 +247,12 @@ func (j *journal) between(since cluster.CutPosition, lsn uint64) (
 func (j *journal) changesSince(since cluster.CutPosition) []journalChanges {
 	j.filing.Lock()
 	defer j.filing.Unlock()
-	j.unread = 0
+	j.unread = 0 // a cut is using the journal, so it has not filled up in vain
 	on, base, tail := j.state()
 	switch {
 	case !on || since == cluster.CutPosition{}:
 		return nil
-	case base.LSN <= since.LSN:
+	case base.LSN <= since.LSN: // the changes in memory reach back far enough
 		return []journalChanges{tail}
 	}
 	filed, err := j.files.between(since.LSN, base)

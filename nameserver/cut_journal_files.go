@@ -26,8 +26,8 @@ type journalFiles struct {
 	limit int // approximate bound on the total size of the files, in bytes
 }
 
-// journalSpan has the two checkpoints between which a file records the changes. They make up the
-// file's name.
+// journalSpan identifies a journal file by two checkpoints. The file has the changes between them,
+// and is named after them.
 type journalSpan struct{ from, to store.Position }
 
 const (
@@ -64,6 +64,7 @@ func (d journalFiles) list(end store.Position) (chain, others []journalSpan, _ e
 	if err != nil {
 		return nil, nil, err
 	}
+	// Parse the names, and ignore files whose names are not exactly those of journal files.
 	for _, name := range names {
 		var s journalSpan
 		_, err := fmt.Sscanf(name, journalName, &s.from.Home, &s.from.LSN, &s.to.Home, &s.to.LSN)
@@ -71,6 +72,8 @@ func (d journalFiles) list(end store.Position) (chain, others []journalSpan, _ e
 			others = append(others, s)
 		}
 	}
+
+	// Build the chain backwards: each file ends where the newer one begins.
 	for {
 		i := slices.IndexFunc(others, func(s journalSpan) bool { return s.to == end })
 		if i < 0 {
@@ -89,6 +92,8 @@ func (d journalFiles) between(lsn uint64, end store.Position) (all []journalChan
 	if err != nil {
 		return nil, err
 	}
+	// The chain has the newest file first. If no file reaches back to lsn, oldest is -1, and the
+	// loop reads nothing.
 	oldest := slices.IndexFunc(chain, func(s journalSpan) bool { return s.from.LSN <= lsn })
 	for _, s := range chain[:oldest+1] {
 		changes, err := d.read(s)
@@ -111,6 +116,8 @@ func (d journalFiles) add(s journalSpan, changes journalChanges) error {
 	if err != nil {
 		return err
 	}
+
+	// Go from the newest file to the oldest. Once the limit is reached, the rest is needless.
 	size := len(changes)
 	for i, old := range chain {
 		info, err := d.fs.Stat(d.path(old))
@@ -119,6 +126,7 @@ func (d journalFiles) add(s journalSpan, changes journalChanges) error {
 			break
 		}
 		size += int(info.Size)
+		// Merge the newest file into the new one if it is small.
 		if i == 0 && int(info.Size) < d.limit/journalParts {
 			if before, err := d.read(old); err == nil {
 				s.from = old.from
@@ -132,7 +140,8 @@ func (d journalFiles) add(s journalSpan, changes journalChanges) error {
 	return d.write(s, changes)
 }
 
-// remove removes files, except the ones that a later generation than home has written.
+// remove removes journal files. home is the caller's home generation: files that a later generation
+// has written are kept.
 func (d journalFiles) remove(files []journalSpan, home uint64) error {
 	for _, s := range files {
 		if s.to.Home > home {
@@ -145,7 +154,10 @@ func (d journalFiles) remove(files []journalSpan, home uint64) error {
 	return nil
 }
 
+// removeAll removes the journal's files and its directory. It keeps the files that a later
+// generation than home has written.
 func (d journalFiles) removeAll(home uint64) error {
+	// No file ends at the zero position, so the chain is empty, and all files count as others.
 	_, files, err := d.list(store.Position{})
 	if err != nil {
 		return err
@@ -188,6 +200,8 @@ func encodeJournal(s journalSpan, changes journalChanges) []byte {
 	return binary.LittleEndian.AppendUint32(b, checksum.CRC32C(b))
 }
 
+// decodeJournal returns the changes in the file of a span. It checks the CRC in the last 4 bytes,
+// the header, and that no change lies beyond the end of the span.
 func decodeJournal(s journalSpan, b []byte) (journalChanges, error) {
 	if end := len(b) - 4; end > 0 && checksum.CRC32C(b[:end]) == binary.LittleEndian.Uint32(b[end:]) {
 		changes, ok := bytes.CutPrefix(b[:end], journalHeader(s))
@@ -224,6 +238,7 @@ func (c journalChanges) after(lsn uint64) journalChanges {
 	return c
 }
 
+// all yields each change: the number of its log record, and its store key.
 func (c journalChanges) all(yield func(lsn uint64, key []byte) bool) {
 	for at, key, rest := c.first(); len(key) > 0 && yield(at, key); {
 		at, key, rest = rest.first()

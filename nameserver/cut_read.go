@@ -24,6 +24,7 @@ func (s *Server) ReadCut(_ context.Context, r cluster.ReadCutRequest) (cluster.C
 		return cluster.CutPage{}, err
 	}
 	p := cutPager{begun: time.Now(), filter: keyFilter{slots: &r.Slots, placement: s.newSlotState().placement}}
+	// The data comes from the cut's own snapshot. The view only makes Close wait for this call.
 	err = s.view(func(*store.Snapshot) error {
 		c.mu.RLock()
 		defer c.mu.RUnlock()
@@ -50,6 +51,7 @@ type cutPager struct {
 
 // addChanged fills the page with the changed items whose keys are greater than after.
 func (p *cutPager) addChanged(changed []string, after []byte) error {
+	// Appending a zero byte gives the first possible key after the given one.
 	first, _ := slices.BinarySearch(changed, string(after)+"\x00")
 	for _, text := range changed[first:] {
 		key := []byte(text)
@@ -62,7 +64,7 @@ func (p *cutPager) addChanged(changed []string, after []byte) error {
 			return err
 		}
 		if !found {
-			v = nil
+			v = nil // the item was removed
 		}
 		if err := p.add(key, k, v); err != nil || p.page.Next != nil {
 			return err
@@ -77,6 +79,7 @@ type tableCursor struct {
 	item []byte // key of the item at this position; nil at the end of the table
 }
 
+// advance moves to the next entry, and sets c.item to the key of its item.
 func (c *tableCursor) advance() (err error) {
 	c.item = nil
 	if !c.Next() {
@@ -89,6 +92,7 @@ func (c *tableCursor) advance() (err error) {
 // addAll fills the page with all items whose keys are greater than after. It merges the tables, so
 // that the items of one object key follow each other.
 func (p *cutPager) addAll(after []byte) error {
+	// Open one cursor in each table.
 	var cursors [len(itemTables)]tableCursor
 	for i, tag := range itemTables {
 		from, err := firstStoreKey(tag, after)
@@ -101,6 +105,8 @@ func (p *cutPager) addAll(after []byte) error {
 			return err
 		}
 	}
+
+	// Always take the item with the least key among the cursors.
 	for p.page.Next == nil {
 		var least *tableCursor
 		for i := range cursors {
@@ -133,9 +139,13 @@ func (p *cutPager) add(itemKey, k, v []byte) (err error) {
 			p.page.Next = itemKey
 		}
 	}()
+
+	// Receipts are stored as service records, but do not belong in a backup.
 	if bytes.HasPrefix(k, table.ReceiptRecords) {
 		return nil
 	}
+	// An item of an object key is added only if the key is in a wanted slot. The filter caches its
+	// last result, which is void for another bucket.
 	if itemKey[0] == sectionKeys {
 		bucket, key, _, _ := table.SplitName(k)
 		if bucket != p.filter.bucket {
@@ -177,6 +187,7 @@ func readItem(r reader, k, v []byte) (value, data []byte, err error) {
 			parts, err = tableParts(r, bucket, key, c.version.Table())
 		}
 	case table.TagUpload:
+		// The store keys of the parts begin like that of their upload, but with another tag.
 		err = scan(r, append([]byte{table.TagPart}, k[1:]...), func(_, v []byte) error {
 			part, err := table.DecodePart(v)
 			parts = append(parts, part)

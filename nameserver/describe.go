@@ -21,6 +21,7 @@ func Describe(key, value []byte) (string, error) {
 	tag := key[0]
 	switch tag {
 	case table.TagCopy:
+		// After the tag and a server's id (9 bytes) comes the key of an ordinary record.
 		if len(key) <= 9 {
 			return "", table.ErrMalformed
 		}
@@ -40,6 +41,7 @@ func Describe(key, value []byte) (string, error) {
 		}
 		return fmt.Sprintf("names complete since %s", table.FromMillis(c.sinceMs)), err
 	case table.TagOwner:
+		// The key has the tag, the owner's id (8 bytes) and a name of at least one byte.
 		if len(key) < 10 {
 			return "", table.ErrMalformed
 		}
@@ -174,6 +176,7 @@ func Verify(key, value []byte) error {
 		if !ok {
 			return table.ErrMalformed
 		}
+		// A head has a prefix before its entry. A noncurrent version is only the entry.
 		raw := table.RawEntry(value)
 		if tag == table.TagHead {
 			h, err := table.DecodeHead(value)

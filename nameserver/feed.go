@@ -26,10 +26,11 @@ const (
 type feed struct {
 	id atomic.Uint64 // random id of the feed, or 0 while it is off; written under mu
 
+	// settled says that all writes which the feed has missed, because it was off, are durable.
 	mu      sync.Mutex
 	settled bool       // all writes that were made while the feed was off are durable
 	read    time.Time  // when a reader has last asked for changes
-	first   uint64     // number of changes that came before items[0]
+	first   uint64     // number of changes that were dropped from the front of items
 	items   []feedItem // an element never changes, so readers use a copy of the slice without mu
 	bytes   int
 }
@@ -39,13 +40,15 @@ type feedItem struct {
 	cluster.FeedChange
 }
 
-// size estimates the memory that an item takes.
+// size estimates the memory that an item takes: 160 bytes for the struct, and its strings.
 func (i *feedItem) size() int { return 160 + len(i.Key) + len(i.ETag) + len(i.Imported) }
 
 var _ cluster.Feed = (*Server)(nil)
 
 // FeedEnd implements [cluster.Feed].
 func (s *Server) FeedEnd(ctx context.Context) (end cluster.FeedPosition, err error) {
+	// Turn the feed on. The writes that it has missed must be durable before it gives out a
+	// position, so that the reader sees them in the tables.
 	if settled := s.feed.start(s.opts.Clock()); !settled {
 		// An update without changes waits until all earlier ones are durable.
 		if err := s.store.Update(ctx, func(*store.Tx) error { return nil }); err != nil {
@@ -66,7 +69,7 @@ func (f *feed) start(now time.Time) (settled bool) {
 	defer f.mu.Unlock()
 	f.read = now
 	if !f.isOn() {
-		f.id.Store(cluster.RandomID() | 1)
+		f.id.Store(cluster.RandomID() | 1) // the low bit keeps the id from being 0, which means off
 		f.settled = false
 	}
 	return f.settled
@@ -74,8 +77,9 @@ func (f *feed) start(now time.Time) (settled bool) {
 
 func (f *feed) isOn() bool { return f.id.Load() != 0 }
 
-// settle marks the feed as settled. It returns the position in the feed after the changes of the
-// log record durable.
+// settle records that all writes which the feed has missed are durable. durable is the number of
+// the last durable log record. settle returns the position in the feed just after that record's
+// changes.
 func (f *feed) settle(durable uint64) cluster.FeedPosition {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -93,11 +97,13 @@ func (s *Server) ReadFeed(_ context.Context, r cluster.ReadFeedRequest) (cluster
 		if _, wanted := slices.BinarySearch(r.Buckets, c.Bucket); wanted && strings.HasPrefix(c.Key, r.Prefix) {
 			page.Changes = append(page.Changes, *c)
 		}
-		page.Next.Count++
+		page.Next.Count++ // the position also passes the changes that the reader does not want
 	}
 	return page, err
 }
 
+// between returns the changes from the position from up to the count until, and records that the
+// feed has a reader. It returns fault.NotFound if the feed has dropped them, or has been restarted.
 func (f *feed) between(from cluster.FeedPosition, until uint64, now time.Time) ([]feedItem, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -111,12 +117,14 @@ func (f *feed) between(from cluster.FeedPosition, until uint64, now time.Time) (
 	return f.items[from.Count-f.first : until-f.first], nil
 }
 
-// publish adds a change to the feed if its batch gets into the log.
+// publish adds a change to the feed of recent changes, as soon as tx is appended to the log.
 func (s *Server) publish(tx *store.Tx, kind cluster.FeedKind, bucket cluster.BucketID, e *cluster.Entry) {
 	if !s.feed.isOn() {
 		return
 	}
-	if kind == cluster.FeedCreated && e.DeleteMarker { // the delete marker was imported or restored
+	// A delete marker is created like a version when it comes from another store or a backup. It
+	// hides the object, but only if it is the current version.
+	if kind == cluster.FeedCreated && e.DeleteMarker {
 		kind = cluster.FeedHidden
 		if !e.Latest {
 			return
@@ -158,6 +166,8 @@ func (s *Server) publishAttributes(tx *store.Tx, set []cluster.Attribute, bucket
 	}
 }
 
+// add appends a change, and drops the oldest ones beyond feedBytes. If nobody has read the feed for
+// feedIdle, add turns the feed off instead.
 func (f *feed) add(item *feedItem) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

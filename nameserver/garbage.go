@@ -47,8 +47,8 @@ type collector struct {
 	pass chan struct{} // lock, capacity 1: held by the running pass; taken before all other locks
 
 	mu sync.Mutex
-	// abandoned has the links whose guards have ended in this generation without a name, until
-	// their objects are deleted. A guard that arrives late must not revive them.
+	// abandoned has the objects whose guards have ended in this generation before the object got a
+	// name. A link stays here until its object is deleted, so that a late guard for it is refused.
 	abandoned map[cluster.Link]struct{}
 	failing   map[cluster.ServiceID]*failure // the object servers whose last deletion has failed
 }
@@ -102,8 +102,8 @@ func (c *collector) trouble(now time.Time) (err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, id := range slices.Sorted(maps.Keys(c.failing)) {
-		// Leave out a failure that was not retried for a long time. That server has no garbage any
-		// more.
+		// Leave out a server whose backoff ended long ago without another attempt. The collector
+		// has no garbage for it any more.
 		if f := c.failing[id]; now.Sub(f.until) < maxBackoff {
 			err = errors.Join(err, fmt.Errorf("garbage of %s: %w", id, f.err))
 		}

@@ -29,7 +29,7 @@ const (
 // they were added.
 func (s *Server) garbageJob() worker.Job {
 	busy := time.Second // the pause after a pass that has found garbage
-	idle := idlePoll
+	idle := idlePoll    // the pause after a pass that has found none
 	if s.collectsAtOnce() {
 		busy = 20 * time.Millisecond
 		idle = 20 * time.Millisecond
@@ -37,7 +37,8 @@ func (s *Server) garbageJob() worker.Job {
 	return worker.Job{Name: "garbage", First: busy, Log: s.log, Warning: "cannot delete garbage, will retry",
 		Run: func(ctx context.Context) (time.Duration, error) {
 			s.downloads.dropExpired()
-			n, err := s.collectDue(ctx, false)
+			const manual = false // respect backoffs and running downloads
+			n, err := s.collectDue(ctx, manual)
 			if n > 0 {
 				return busy, err
 			}
@@ -66,7 +67,7 @@ func (s *Server) CollectNow(ctx context.Context) error {
 
 // collectDue makes one pass over the garbage queue, and returns how many entries it has removed. If
 // an object server fails, its entries stay in the queue, and the other servers are still processed.
-// manual ignores backoffs and downloads.
+// If manual is set, the pass does not wait for the backoff of failed servers, or for downloads.
 func (s *Server) collectDue(ctx context.Context, manual bool) (int, error) {
 	if s.Unconfirmed() != nil {
 		return 0, nil // delete nothing: a lost name may be found again, and may need a queued object
@@ -76,29 +77,35 @@ func (s *Server) collectDue(ctx context.Context, manual bool) (int, error) {
 		// would then take their entries for the result of a wrong clock, and delete too early.
 		return 0, nil
 	}
+
+	// s.gc.pass is a lock: only one pass runs at a time.
 	s.gc.pass <- struct{}{}
 	defer func() { <-s.gc.pass }()
+
+	// First replace the entries that stand for many links by entries for single objects.
 	n, err := s.expandDue(ctx, manual)
 	if err != nil {
 		return n, err
 	}
+
+	// Then delete the objects, on up to collectServers object servers at a time.
 	servers, err := s.garbageServers()
 	if err != nil {
 		return n, err
 	}
 	var (
-		wg    sync.WaitGroup
-		mu    sync.Mutex // guards n and errs
-		errs  []error
-		slots = make(chan struct{}, collectServers)
+		wg      sync.WaitGroup
+		mu      sync.Mutex // guards n and errs
+		errs    []error
+		running = make(chan struct{}, collectServers) // a semaphore that limits the goroutines
 	)
 	for _, id := range servers {
 		if !manual && s.gc.isPaused(id, time.Now()) {
 			continue
 		}
-		slots <- struct{}{}
+		running <- struct{}{}
 		wg.Go(func() {
-			defer func() { <-slots }()
+			defer func() { <-running }()
 			done, err := s.collectServer(ctx, id, manual)
 			mu.Lock()
 			defer mu.Unlock()
@@ -116,6 +123,7 @@ func (s *Server) collectDue(ctx context.Context, manual bool) (int, error) {
 // each server.
 func (s *Server) garbageServers() (ids []cluster.ServiceID, err error) {
 	err = s.view(func(snap *store.Snapshot) error {
+		// Begin at server 1, because 0 is no object server: it has the entries for many links.
 		it := snap.Iter(table.GarbagePrefix(1), []byte{table.TagGarbage + 1})
 		defer it.Close()
 		for ok := it.Next(); ok; {
@@ -142,14 +150,19 @@ func (q *queueEntry) link(server cluster.ServiceID) cluster.Link {
 	return cluster.Link{Server: server, Object: q.ID}
 }
 
-// dueEntries returns up to limit entries of an object server that are due, the oldest first.
+// dueEntries returns up to limit garbage entries of an object server that are due, the oldest
+// first. It leaves out the entries that a backup's cut still needs. Unless manual is set, it also
+// leaves out those that running downloads need.
 func (s *Server) dueEntries(r reader, server cluster.ServiceID, limit int, manual bool) (due []queueEntry, err error) {
 	downloads := func() downloadSet { return nil }
+	// downloads returns the running downloads that keep garbage. By default there are none.
 	if !manual {
+		// Delete nothing while some gateways may not have reported their downloads yet.
 		if s.awaitsLists() {
 			return nil, nil
 		}
-		// Downloads do not keep garbage on an object server that is being removed.
+		// checkRefused fails for an object server that is being removed. There, downloads do not
+		// keep garbage.
 		if s.checkRefused(r, server) == nil {
 			downloads = sync.OnceValue(s.downloads.running) // built lazily, because mostly nothing is due
 		}
@@ -184,6 +197,7 @@ func (s *Server) staysQueued(g *table.Garbage) bool {
 	if g.Kind != table.GarbageBucket {
 		return s.isAway(g.Bucket, g.Key)
 	}
+	// A deleted bucket waits while any of its slots is being handed to another name server.
 	st := s.slots.state.Load()
 	if st == nil || st.out.phase != moveClosed {
 		return false
@@ -209,7 +223,7 @@ func (s *Server) collectServer(ctx context.Context, server cluster.ServiceID, ma
 		if err != nil || len(due) == 0 {
 			return n, err
 		}
-		// 2. Delete them.
+		// 2. Delete these objects on the object server.
 		if err := s.deleteObjects(ctx, server, due); err != nil {
 			s.counters.refused.Add(1)
 			s.gc.failed(server, time.Now(), err)
@@ -300,6 +314,8 @@ func markInUse(r reader, server cluster.ServiceID, due []queueEntry) error {
 			q.inUse = true
 			continue
 		}
+
+		// The object of a version can only be in that version, or in the current one.
 		if q.Source == table.FromVersion {
 			q.inUse, err = versionHas(r, &q.Garbage, func(e table.RawEntry) bool { return e.Content() == l })
 			if err != nil {
@@ -313,6 +329,8 @@ func markInUse(r reader, server cluster.ServiceID, due []queueEntry) error {
 		}
 		byKey[k][q.ID] = append(byKey[k][q.ID], q)
 	}
+
+	// Search all versions and parts of each collected key.
 	for k, byID := range byKey {
 		err := eachReferenceOfKey(r, k.bucket, k.key, func(ref reference) {
 			if ref.link.Server == server {

@@ -45,6 +45,7 @@ func (c completeness) encode() []byte {
 	return binary.LittleEndian.AppendUint64([]byte{table.FormatCompleteness, c.state}, uint64(c.sinceMs))
 }
 
+// decodeCompleteness is the inverse of encode. The bytes are the format, the state, and sinceMs.
 func decodeCompleteness(b []byte) (c completeness, err error) {
 	if len(b) != completenessBytes || b[0] != table.FormatCompleteness || b[1] < namesComplete ||
 		b[1] > namesUnconfirmed {
@@ -53,8 +54,9 @@ func decodeCompleteness(b []byte) (c completeness, err error) {
 	return completeness{b[1], int64(binary.LittleEndian.Uint64(b[2:]))}, nil
 }
 
-// loadCompleteness reads the stored completeness. If there is none, the directory is new or release
-// 0.1.0 wrote it. loadCompleteness then stores that the names are complete from now on.
+// loadCompleteness reads the stored state that says whether names may be missing. If there is none,
+// the directory is new or release 0.1.0 wrote it. loadCompleteness then stores that the names are
+// complete from now on.
 func (s *Server) loadCompleteness(ctx context.Context) error {
 	var c completeness
 	found := false
@@ -77,6 +79,8 @@ func (s *Server) loadCompleteness(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
+	// If an administrator has given up lost names, nothing is freed until they are confirmed.
 	alreadyUnconfirmed := found && c.state == namesUnconfirmed
 	if s.opts.NamesLost && !alreadyUnconfirmed {
 		return s.setCompleteness(ctx, completeness{state: namesUnconfirmed, sinceMs: s.now()})
@@ -84,7 +88,7 @@ func (s *Server) loadCompleteness(ctx context.Context) error {
 	if !found {
 		c = completeness{state: namesComplete, sinceMs: s.now() + clockSkew.Milliseconds()}
 		if s.isAdded() {
-			c.sinceMs = 0
+			c.sinceMs = 0 // a new server has lost nothing, so its names are complete for all time
 		}
 		return s.setCompleteness(ctx, c)
 	}
@@ -102,6 +106,7 @@ func (s *Server) isAdded() bool {
 	return here.Empty()
 }
 
+// setCompleteness stores whether names may be missing: first durably, and then in memory.
 func (s *Server) setCompleteness(ctx context.Context, c completeness) error {
 	err := s.store.Update(ctx, func(tx *store.Tx) error {
 		tx.Frees() // so that a server can start when the file system is full
@@ -131,7 +136,8 @@ func (s *Server) Unconfirmed() error {
 // again.
 func (s *Server) ConfirmNames(ctx context.Context) error {
 	c := completeness{state: namesComplete}
-	// The link index may have objects whose names were lost, or lack some whose names were found.
+	// Rebuild the link index and the usage counters. They may have objects whose names were lost,
+	// or lack some whose names were found.
 	var usageErr error
 	err := s.resetIndex(ctx, func(tx *store.Tx) {
 		tx.Put(table.CompletenessKey, c.encode())
@@ -151,8 +157,9 @@ func (s *Server) ConfirmNames(ctx context.Context) error {
 	return nil
 }
 
-// covered returns the elements of ids that were created since the names are complete. Only these
-// objects can be orphans. The result reuses the memory of ids.
+// covered returns the ids of the objects that were created at or after c.sinceMs, the time from
+// which no name can be missing. Only these objects can be orphans. The result reuses the memory of
+// ids.
 func (c *completeness) covered(ids []cluster.ObjectID) []cluster.ObjectID {
 	return slices.DeleteFunc(ids, func(id cluster.ObjectID) bool { return id.Made().UnixMilli() < c.sinceMs })
 }

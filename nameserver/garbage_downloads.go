@@ -27,8 +27,8 @@ const (
 	minListWait = 10 * time.Second
 	maxListWait = 30 * time.Second
 
-	maxKeep   = 24 * time.Hour // for which a download can keep garbage
-	maxListed = 1 << 20        // downloads in the lists of all gateways together
+	maxKeep   = 24 * time.Hour // how long a download can keep garbage from being deleted
+	maxListed = 1 << 20        // limit on the downloads in the lists of all gateways together
 )
 
 // downloadTable has the lists of running downloads that the gateways have sent. It uses the
@@ -40,6 +40,7 @@ type downloadTable struct {
 	since time.Time               // lists that were sent before this time may be missing
 }
 
+// downloadList has the running downloads of one gateway, and the time at which the list expires.
 type downloadList struct {
 	downloads []cluster.Download
 	until     time.Time
@@ -57,6 +58,7 @@ func (s *Server) KeepDownloads(_ context.Context, l cluster.DownloadList) error 
 	t := &s.downloads
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	// The new list replaces the gateway's previous one, so count the total without that.
 	count := t.count - len(t.lists[l.Gateway].downloads) + len(l.Downloads)
 	if count > maxListed {
 		return fault.New(fault.Busy, "gateways list more than %d downloads", maxListed)
@@ -89,6 +91,7 @@ func (s *Server) awaitsLists() bool {
 		return false
 	}
 	wait := min(max(s.opts.GarbageDelay, minListWait), maxListWait)
+	// During a lapse of the lease, the server may have missed lists. Only some owners can tell.
 	if lease, ok := s.opts.Owner.(interface{ LapsedWithin(time.Duration) bool }); ok && lease.LapsedWithin(wait) {
 		return true
 	}
@@ -112,10 +115,11 @@ func (t *downloadTable) dropExpired() {
 	})
 }
 
-// downloadSet has the versions that are being read. For each of their buckets it also has a
-// Download without a version, which keeps the content of a deleted bucket.
+// downloadSet has the versions that clients are downloading. For each of their buckets it also has
+// a Download without a version, which keeps the bucket's content if the bucket is deleted.
 type downloadSet map[cluster.Download]bool
 
+// running returns the downloads in the lists of all gateways.
 func (t *downloadTable) running() downloadSet {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -135,7 +139,8 @@ func (running downloadSet) needs(g *table.Garbage, now int64) bool {
 	if g.Source != table.FromVersion {
 		return false
 	}
-	// A download without a version stands for a whole bucket, and keeps only that bucket's entry.
+	// In the set, a Download without a version stands for a whole bucket. It must match only the
+	// garbage entry of a deleted bucket, and not other entries that happen to have no version.
 	if g.Version.IsZero() && g.Kind != table.GarbageBucket {
 		return false
 	}

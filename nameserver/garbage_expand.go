@@ -26,7 +26,8 @@ func (s *Server) expandDue(ctx context.Context, manual bool) (n int, err error) 
 	for {
 		var due []queueEntry
 		err := s.view(func(snap *store.Snapshot) (err error) {
-			due, err = s.dueEntries(snap, 0, expandPage, manual)
+			const manyLinks = 0 // the pseudo server under which these entries are queued
+			due, err = s.dueEntries(snap, manyLinks, expandPage, manual)
 			return err
 		})
 		if err != nil || len(due) == 0 {
@@ -71,13 +72,15 @@ func repeat[Position any](ctx context.Context, s *Server, at Position,
 	return nil
 }
 
-// expandTable removes a part table and queues all its parts.
+// expandTable removes a part table in steps, and queues the objects of all its parts. The last step
+// also removes the table's own entry q from the garbage queue.
 func (s *Server) expandTable(ctx context.Context, q *queueEntry) error {
 	prefix := table.TablePrefix(q.Bucket, q.Key, q.ID)
 	return repeat(ctx, s, prefix, func(tx *store.Tx, at []byte) (next []byte, done bool, err error) {
 		if s.staysQueued(&q.Garbage) {
 			return nil, true, nil
 		}
+		// As a safety check, make sure that no version uses the table.
 		inUse, err := versionHas(tx, &q.Garbage, func(e table.RawEntry) bool { return e.Table() == q.ID })
 		if err != nil {
 			return nil, false, err
@@ -104,6 +107,7 @@ func (s *Server) expandUpload(ctx context.Context, q *queueEntry) error {
 		if s.staysQueued(&q.Garbage) {
 			return nil, true, nil
 		}
+		// As a safety check, make sure that the upload has really ended.
 		_, running, err := tx.Get(table.UploadKey(q.Bucket, q.Key, id))
 		if err != nil {
 			return nil, false, err
@@ -112,7 +116,8 @@ func (s *Server) expandUpload(ctx context.Context, q *queueEntry) error {
 			s.keepInUse(tx, q)
 			return nil, true, nil
 		}
-		// Each step reads the table again, because ReplaceLink may have changed links since.
+		// If the upload was completed, the part table with its id has the objects to keep. Each
+		// step reads that table again, because ReplaceLink may have changed links since.
 		parts, err := tableParts(tx, q.Bucket, q.Key, q.ID)
 		if err != nil {
 			return nil, false, err
@@ -150,7 +155,9 @@ func (s *Server) expandBucket(ctx context.Context, q *queueEntry) error {
 		if err != nil {
 			return at, false, err
 		}
-		if v.Sealed() { // otherwise UnsealBucket has removed the content already
+		// Remove one batch of the content. If the bucket is not sealed any more, UnsealBucket has
+		// removed the content already.
+		if v.Sealed() {
 			if next, done, err := s.wipeBucket(tx, q.Bucket, len(wipeOrder), at); err != nil || !done {
 				return next, false, err
 			}
@@ -190,6 +197,8 @@ func (s *Server) wipeBucket(tx *store.Tx, bucket cluster.BucketID, tables int, p
 	if tag == table.TagTable {
 		limit = expandChunks
 	}
+
+	// When the table has nothing more of the bucket, the next batch begins with the next table.
 	next = p
 	var empty bool
 	next.next, empty, err = s.removeRange(tx, tag, lo, table.Successor(prefix), limit, nil)
@@ -206,9 +215,9 @@ func (s *Server) removeRange(tx *store.Tx, tag byte, lo, hi []byte, limit int, k
 	it := tx.Iter(lo, hi)
 	defer it.Close()
 	now := s.now()
-	var keys [][]byte
-	skipped := 0 // entries of moved slots
-	queued := 0  // objects
+	var keys [][]byte // the store keys to delete after the walk
+	skipped := 0      // number of entries that were skipped because their slots have moved
+	queued := 0       // number of objects that were queued
 	for it.Next() {
 		if len(keys) >= limit || skipped >= skipLimit || queued >= expandObjects {
 			next = bytes.Clone(it.Key())
@@ -222,6 +231,8 @@ func (s *Server) removeRange(tx *store.Tx, tag byte, lo, hi []byte, limit int, k
 			skipped++
 			continue
 		}
+
+		// Queue the objects that the entry refers to.
 		g := table.Garbage{Kind: table.GarbageLink, Source: table.FromPart, Due: now, Bucket: bucket, Key: key}
 		if tag == table.TagHead || tag == table.TagVersion {
 			g.Source = table.FromVersion
@@ -237,6 +248,8 @@ func (s *Server) removeRange(tx *store.Tx, tag byte, lo, hi []byte, limit int, k
 				queued++
 			}
 		})
+
+		// An embedded object goes with its version. A queued change must leave its queue's count.
 		if c.version != nil && c.version.Embedded() {
 			keys = append(keys, table.DataKey(c.version.Content().Object))
 		}

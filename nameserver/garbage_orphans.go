@@ -23,12 +23,15 @@ func (s *Server) UnknownLinks(ctx context.Context, server cluster.ServiceID, ids
 	if err != nil {
 		return nil, err
 	}
+	// Older objects are never reported, because their names may have been lost.
 	ids = s.completeness.Load().covered(ids)
 	if len(ids) == 0 {
 		return nil, nil
 	}
 	ctx, cancel := s.untilClose(ctx)
 	defer cancel()
+
+	// Refuse guards for the objects while they are examined, so that an orphan stays an orphan.
 	finish := s.suspects.start(server, ids)
 	orphans, err := s.findOrphans(ctx, server, ids)
 	if err != nil {
@@ -41,8 +44,9 @@ func (s *Server) UnknownLinks(ctx context.Context, server cluster.ServiceID, ids
 	return orphans, nil
 }
 
-// Unnamed returns the elements of ids to which nothing refers, for reports. It ignores that names
-// may be missing, and it does not refuse guards. So its result must not be used to delete anything.
+// Unnamed returns the elements of ids to which nothing refers, for reports. Unlike UnknownLinks, it
+// ignores that names may be missing, and it does not block new guards for these objects. So its
+// result must not be used to delete anything.
 func (s *Server) Unnamed(ctx context.Context, server cluster.ServiceID, ids []cluster.ObjectID) (
 	[]cluster.ObjectID, error) {
 	ids, err := sortedObjectsOf(server, ids)
@@ -69,8 +73,8 @@ func compareIDs(a, b cluster.ObjectID) int { return bytes.Compare(a[:], b[:]) }
 // findOrphans returns the elements of ids, which are sorted, to which nothing refers.
 func (s *Server) findOrphans(ctx context.Context, server cluster.ServiceID, ids []cluster.ObjectID) (
 	orphans []cluster.ObjectID, err error) {
-	// Guard returns before its change is durable, but a view shows only durable changes. This empty
-	// update waits for all guards that were accepted before the objects became suspects.
+	// A view shows only durable changes, but Guard returns before its change is durable. This empty
+	// update waits until all guards that were accepted so far are durable.
 	if err := s.store.Update(ctx, func(*store.Tx) error { return nil }); err != nil {
 		return nil, err
 	}
@@ -101,12 +105,14 @@ func (s *Server) untilClose(ctx context.Context) (context.Context, context.Cance
 // a link that is missing in one state of the store is missing in all later states. Every link that
 // is not a guard is in the link index.
 type suspectedOrphans struct {
-	busy atomic.Int32 // number of batches; while it is 0, a new guard is checked without mu
+	// busy is the number of batches. While it is 0, a new guard is checked without locking mu.
+	busy atomic.Int32
 
 	mu      sync.Mutex
 	batches map[cluster.ServiceID]*suspectedBatch
 }
 
+// suspectedBatch has the suspected orphans of one object server.
 type suspectedBatch struct {
 	ids   []cluster.ObjectID // ascending
 	until time.Time          // when the batch expires; zero while UnknownLinks is still running
@@ -149,7 +155,7 @@ func (x *suspectedOrphans) start(server cluster.ServiceID, ids []cluster.ObjectI
 	}
 }
 
-// has reports whether an object is suspected.
+// has reports whether an object is suspected to be an orphan, so that a guard for it is refused.
 func (x *suspectedOrphans) has(l cluster.Link) bool {
 	if x.busy.Load() == 0 {
 		return false

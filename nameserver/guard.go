@@ -34,6 +34,8 @@ func (s *Server) Guard(ctx context.Context, r cluster.Guard) error {
 	if s.guards.len() >= maxGuards {
 		return fault.New(fault.Unavailable, "too many running writes, the limit is %d: try again later", maxGuards)
 	}
+
+	// Store the guard, unless the object server is being removed or the object is being deleted.
 	g := table.Guard{Deadline: s.now() + max(1, r.Timeout.Milliseconds()), Bucket: r.Bucket, Key: r.Key}
 	key := table.GuardKey(r.Content)
 	value := g.Encode()
@@ -80,10 +82,10 @@ func checkGuard(r *cluster.Guard) error {
 	return nil
 }
 
-// consumeGuard ends the guard of an object that tx makes a version or a part refer to, and adds the
-// object to the link index. It returns the guard's entry in the index of deadlines, which the
-// caller removes after the commit. It returns fault.GuardGone if the object has no guard for this
-// key.
+// consumeGuard ends the guard of an object, because tx gives the object to a version or a part. It
+// also adds the object to the link index. It returns the guard's entry in the index of deadlines,
+// which the caller removes after the commit. It returns fault.GuardGone if the object has no guard
+// for this key.
 func (s *Server) consumeGuard(tx *store.Tx, l cluster.Link, bucket cluster.BucketID, key string) (*guardItem, error) {
 	k := table.GuardKey(l)
 	v, ok, err := tx.Get(k)
@@ -134,19 +136,20 @@ func (s *Server) DropGuard(ctx context.Context, links []cluster.Link) error {
 	return nil
 }
 
-// These values for the argument latest of endGuards end guards whatever their deadline.
+// Pass one of these as the argument latest of endGuards, to end guards whatever their deadlines
+// are. They differ in how a guard is treated whose key has moved to another name server.
 const (
 	allGuards     = math.MaxInt64     // a guard whose key has moved causes errElsewhere
 	allGuardsHere = math.MaxInt64 - 1 // a guard whose key has moved is skipped
 )
 
 // endGuards ends the guards of links and adds the links to the garbage queue. It skips the guards
-// whose deadline is after latest.
+// whose deadline is after latest, which is a time in milliseconds, allGuards or allGuardsHere.
 func (s *Server) endGuards(ctx context.Context, links []cluster.Link, latest int64) error {
-	var ended []*guardItem
+	var ended []*guardItem // entries to remove from the index of deadlines after the commit
 	err := s.store.Update(ctx, func(tx *store.Tx) error {
 		tx.Frees()
-		ended = ended[:0]
+		ended = ended[:0] // the transaction may run several times
 		for _, l := range links {
 			k := table.GuardKey(l)
 			v, ok, err := tx.Get(k)
@@ -168,10 +171,13 @@ func (s *Server) endGuards(ctx context.Context, links []cluster.Link, latest int
 				ended = append(ended, s.guards.get(l)) // the guard has moved too, so only forget its deadline
 				continue
 			}
+			// The guard has not expired. Make sure that the index has its real deadline.
 			if g.Deadline > latest {
 				s.guards.set(l, g.Deadline)
 				continue
 			}
+
+			// End the guard, refuse later guards for its object, and queue the object.
 			tx.Delete(k)
 			s.gc.addAbandoned(l)
 			s.enqueue(tx, l.Server, table.Garbage{Kind: table.GarbageLink, Source: table.FromGuard,

@@ -19,10 +19,11 @@ import (
 type guardIndex struct {
 	wake chan struct{} // wakes the job that ends expired guards
 
-	mu      sync.Mutex
-	heap    guardHeap
-	at      map[cluster.Link]*guardItem
-	planned int64 // time of the job's next round, in milliseconds since 1970
+	mu   sync.Mutex
+	heap guardHeap
+	at   map[cluster.Link]*guardItem
+	// planned is when the job that ends expired guards runs next, in milliseconds since 1970.
+	planned int64
 }
 
 // guardItem is an entry of guardIndex. Its link and deadline never change.
@@ -63,7 +64,8 @@ func (x *guardIndex) get(l cluster.Link) *guardItem {
 	return x.at[l]
 }
 
-// remove removes entries that get returned, unless they were replaced since. Items may be nil.
+// remove removes entries that were obtained from the method get. It skips nil, and any entry that
+// has been replaced by a newer one for the same link.
 func (x *guardIndex) remove(items ...*guardItem) {
 	x.mu.Lock()
 	defer x.mu.Unlock()

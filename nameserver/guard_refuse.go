@@ -18,6 +18,7 @@ import (
 // no link to the object server, then no later state has such a link.
 func (s *Server) RefuseGuards(ctx context.Context, server cluster.ServiceID, epoch cluster.Epoch,
 	order cluster.GuardOrder) (use cluster.ServerUse, err error) {
+	// With no ids and the limit 0, this checks only that server is an object server.
 	if err := checkObjectsOf(server, nil, 0); err != nil {
 		return use, err
 	}
@@ -90,15 +91,15 @@ func (s *Server) endGuardsOf(ctx context.Context, server cluster.ServiceID) erro
 }
 
 // guardOrder is the value of table.TagRefused. It says whether guards for an object server are
-// allowed, and on which epoch of the volume's descriptor that is based.
+// allowed. epoch is the epoch of the volume's descriptor from which this instruction comes.
 type guardOrder struct {
 	epoch cluster.Epoch
 	order cluster.GuardOrder
 }
 
 const (
-	refusedKeyBytes = 1 + 8
-	guardOrderBytes = 1 + 1 + 8
+	refusedKeyBytes = 1 + 8     // the tag, and the id of the object server
+	guardOrderBytes = 1 + 1 + 8 // the format, the order, and the epoch
 )
 
 func (o guardOrder) encode() []byte {
@@ -133,7 +134,7 @@ func (s *Server) orderGuards(ctx context.Context, server cluster.ServiceID, o gu
 		}
 		tx.Frees()
 		tx.Put(key, o.encode())
-		s.refused.add(server)
+		s.refused.add(server) // tell the index in memory that this server has an entry
 		return nil
 	})
 }

@@ -18,7 +18,8 @@ type Item struct {
 	Bucket *cluster.Bucket // only for ItemBucket
 	Record *cluster.Record // only for ItemRecord
 
-	// Items of all other kinds belong to an object key: Entry.Key in the bucket In.
+	// The remaining fields are for the items that belong to an object key: all kinds but ItemBucket
+	// and ItemRecord. The key is Entry.Key, and In is the id of its bucket.
 	In     cluster.BucketID
 	Entry  cluster.Entry   // the version, or the template of the upload
 	Upload *cluster.Upload // only for ItemUpload
@@ -84,7 +85,9 @@ func DecodeItem(key, value []byte) (*Item, error) {
 	}
 }
 
-// decodeParts sets Parts and Data, and returns the value of the store entry.
+// decodeParts splits the encoded value of an item. It returns the value of the store entry, which
+// comes first. It sets Parts from the parts that follow. An empty string ends them, and the
+// remaining bytes become Data.
 func (it *Item) decodeParts(b []byte) (v []byte, err error) {
 	v, b, ok := backupfile.CutBytes(b)
 	for ok {
@@ -131,6 +134,7 @@ func (it *Item) decodeName(k, v []byte) (err error) {
 
 // Version encodes an item that is a version, for RestoreItem.
 func (it *Item) Version() cluster.CutItem {
+	// The key is that of a current version: the object key, with room for the 1 byte of the tag.
 	return cluster.CutItem{Key: append(table.NameKey(sectionKeys, it.In, it.Entry.Key, 1), table.TagHead),
 		Value: encodeItem(table.AppendEntry(nil, &it.Entry), it.Parts), Data: it.Data}
 }
@@ -138,6 +142,7 @@ func (it *Item) Version() cluster.CutItem {
 // Objects yields the links of an item with their stored sizes, in the order of its bytes. The
 // caller may change the links. An embedded object has a link too.
 func (it *Item) Objects(yield func(l *cluster.Link, size int64) bool) {
+	// object yields one link unless it is zero, and reports whether to go on.
 	object := func(l *cluster.Link, size int64) bool {
 		if it.Entry.Encrypted {
 			size = cluster.StoredBytes(size)
@@ -154,6 +159,8 @@ func (it *Item) Objects(yield func(l *cluster.Link, size int64) bool) {
 	}
 }
 
+// encodeItem encodes the value of an item: the value v of its store entry, then its parts, each
+// with its length, and an empty string as the end mark.
 func encodeItem(v []byte, parts []cluster.Part) []byte {
 	b := table.AppendString(make([]byte, 0, len(v)+4), v)
 	for i := range parts {
@@ -172,6 +179,8 @@ func itemKeyOf(k []byte) ([]byte, error) {
 	if !ok {
 		return nil, table.ErrMalformed
 	}
+
+	// Move the tag behind the bucket and the object key, so that all items of a key are adjacent.
 	tag := k[0]
 	name := k[1 : len(k)-len(rest)]
 	if tag == table.TagPart {
@@ -194,6 +203,8 @@ func storeKeyOf(item []byte) ([]byte, error) {
 	return slices.Concat([]byte{tag}, name, rest), err
 }
 
+// splitItemKey splits the key of an item that belongs to an object key. name is the encoded bucket
+// and object key, tag names the table, and rest is the remainder of the store key.
 func splitItemKey(item []byte) (name []byte, tag byte, rest []byte, err error) {
 	_, _, rest, ok := table.SplitName(item)
 	if !ok || item[0] != sectionKeys || len(rest) == 0 {
@@ -205,21 +216,24 @@ func splitItemKey(item []byte) (name []byte, tag byte, rest []byte, err error) {
 // firstStoreKey returns the store key at which to begin reading a table, in order to get the items
 // whose keys are greater than after.
 func firstStoreKey(tag byte, after []byte) ([]byte, error) {
+	// A section is the first byte of an item's key. Buckets and records have one section each, and
+	// all other tables share one.
 	section := byte(sectionKeys)
 	if isRecordTag(tag) {
 		section = tag
 	}
 	switch {
-	case len(after) == 0 || after[0] < section:
+	case len(after) == 0 || after[0] < section: // the whole table is still to come
 		return []byte{tag}, nil
-	case after[0] > section:
+	case after[0] > section: // the whole table was read, so begin at its end
 		return []byte{tag + 1}, nil
-	case section != sectionKeys:
+	case section != sectionKeys: // after is a store key of this table, so begin just behind it
 		return append(slices.Clone(after), 0), nil
 	}
 
-	// The items of one object key are ordered by tag. So the table's entries for the key of after
-	// were all read, were read in part, or are still to come.
+	// after belongs to an object key, whose items are ordered by tag. With a lower tag, this
+	// table's entries of that object key were all read. With the same tag they were read in part,
+	// and with a higher tag they are still to come.
 	name, afterTag, rest, err := splitItemKey(after)
 	k := append([]byte{tag}, name...)
 	if tag < afterTag {

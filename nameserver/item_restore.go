@@ -23,12 +23,15 @@ func (s *Server) RestoreItem(ctx context.Context, item cluster.CutItem) error {
 	if err != nil {
 		return fault.Wrap(fault.Invalid, err, "restore an item")
 	}
+
+	// The item keeps its id, so the ids of future versions must be higher.
 	if err := s.raiseAbove(ctx, it.Entry.Version); err != nil {
 		return err
 	}
 	if it.Kind == ItemChange {
 		return s.restoreChange(ctx, it, item)
 	}
+	// An imported version has a second id, from its original store. Keep that one free too.
 	if err := s.raiseVersions(ctx, &it.Entry); err != nil {
 		return err
 	}
@@ -40,6 +43,8 @@ func (s *Server) RestoreItem(ctx context.Context, item cluster.CutItem) error {
 	}
 	encoded := table.EncodeHead(e)
 	var used []*guardItem
+
+	// Store the content, and insert the version among the others by its id.
 	err = s.store.Update(ctx, func(tx *store.Tx) error {
 		k, err := s.editKey(tx, it.In, e.Key)
 		if err != nil {
@@ -69,6 +74,8 @@ func checkItem(it *Item) (err error) {
 	if err := checkName(it.In, e.Key); err != nil {
 		return err
 	}
+	// Imports raise generations up to just above cluster.MaxVersionGeneration, so the bound for a
+	// restored id is higher. Running uploads cannot be restored.
 	if e.Version.IsZero() || e.Version.Generation > 2*cluster.MaxVersionGeneration || it.Kind == ItemUpload {
 		return fault.New(fault.Invalid, "%q has no valid version id", e.Key)
 	}
@@ -106,6 +113,7 @@ func contentFitsEntry(it *Item) bool {
 // checkFree returns fault.Exists if the key has a version that clients know by the id of e, or a
 // part table with the id of e's table.
 func (k *keyEditor) checkFree(e *cluster.Entry) error {
+	// Look for a version with the same id and, if e is the null version, for another null version.
 	found, _, err := k.find(e.Version, false)
 	if err == nil && found == nil && e.Null {
 		found, _, err = k.find(cluster.VersionID{}, true)
@@ -125,6 +133,7 @@ func (k *keyEditor) checkFree(e *cluster.Entry) error {
 			return fault.New(fault.Exists, "%q has a table of parts with this id", k.key)
 		}
 	}
+	// Clients know an imported version by the id that it had in its original store.
 	if from, _ := cluster.ImportOf(e.Attrs); from.ID != "" {
 		return k.checkNewImport(from.ID)
 	}
@@ -137,6 +146,7 @@ func (s *Server) restoreChange(ctx context.Context, it *Item, item cluster.CutIt
 	if err != nil {
 		return err
 	}
+	// The item's value begins with the value of the store entry.
 	v, _, _ := backupfile.CutBytes(bytes.Clone(item.Value))
 	return s.store.Update(ctx, func(tx *store.Tx) error {
 		if err := s.checkKey(tx, it.In, it.Entry.Key); err != nil {

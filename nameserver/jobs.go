@@ -16,7 +16,8 @@ func (s *Server) startJobs() {
 	// any slot (invariant 6 of slots.go).
 	if m := s.opts.Moves; m != nil {
 		jobs = append(jobs, s.moveJob(), s.sweepJob())
-		// A volume of release 0.1.0 needs no balancing, because its buckets use all slots.
+		// Placement is 0 in a volume of release 0.1.0. That needs no balancing, because each of its
+		// buckets uses all slots.
 		if m.Placement != 0 {
 			jobs = append(jobs, s.balanceJob())
 		}

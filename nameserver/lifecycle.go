@@ -81,6 +81,8 @@ func (st *lifecycleState) encode() []byte {
 	return append(binary.LittleEndian.AppendUint64([]byte{table.FormatLifecycle}, uint64(st.day)), st.next...)
 }
 
+// decodeLifecycleState is the inverse of encode. The bytes are the format, the day (8 bytes), and
+// the store key to continue with.
 func decodeLifecycleState(b []byte) (st lifecycleState, err error) {
 	if len(b) < 9 || b[0] != table.FormatLifecycle {
 		return st, fault.Undecodable("the state of the lifecycle pass", b, table.FormatLifecycle)
@@ -90,11 +92,14 @@ func decodeLifecycleState(b []byte) (st lifecycleState, err error) {
 
 // lifecycleJob applies the lifecycle rules in one pass each day.
 func (s *Server) lifecycleJob() worker.Job {
+	// This server's day begins late by a random fraction, so that the servers' passes are spread.
 	spread := rand.Float64() / lifecycleSpread
 	st, err := s.loadLifecycle()
 	if err != nil {
 		s.log.Warn("the pass for lifecycle rules begins again", logkey.Error, err)
 	}
+	// passIfDue returns the pause until its next call. Pauses are at most a tenth of a day, for the
+	// case that a setting has made days very short.
 	passIfDue := func(ctx context.Context) (time.Duration, error) {
 		day := s.opts.Lifecycle.Day()
 		now := s.opts.Clock().Add(-time.Duration(spread * float64(day)))
@@ -136,6 +141,8 @@ func (s *Server) lifecyclePass(ctx context.Context, st *lifecycleState) error {
 		clock.begun = time.Now()
 	}
 	for _, b := range buckets {
+		// st.next says in which bucket the pass has stopped. A later bucket starts at its
+		// beginning.
 		switch id, _, ok := table.SplitBucketKey(st.next); {
 		case ok && b.ID < id:
 			continue // this bucket was finished before the pass was interrupted
@@ -153,7 +160,8 @@ func (s *Server) lifecyclePass(ctx context.Context, st *lifecycleState) error {
 	return s.saveLifecycle(ctx, st)
 }
 
-// lifecycleClock is the clock of a pass. It runs on evenly if somebody sets the host's clock.
+// lifecycleClock gives the current time during a pass. It counts on from the pass's start with the
+// monotonic clock, so it does not jump if somebody sets the host's clock.
 type lifecycleClock struct {
 	start time.Time // the time of day when the pass began
 	begun time.Time // the same moment, by the clock of the host
@@ -233,19 +241,23 @@ func (s *Server) lifecycleBucket(ctx context.Context, b cluster.Bucket, clock li
 		if err := w.readRules(ctx, b); err != nil || w.rules == nil {
 			return err // without rules, the bucket is done
 		}
+
+		// Find the next names that are due, and change them.
 		err := w.step()
 		if err == nil {
 			err = w.apply(ctx)
 		}
 		if fault.KindOf(err) == fault.NoBucket {
-			return nil
+			return nil // the bucket has been deleted
 		}
 		if err != nil {
 			return err
 		}
 		if w.next == nil {
-			return nil
+			return nil // all names of the bucket were read
 		}
+
+		// Save the progress from time to time, and rest in proportion to the work done.
 		st.next = w.next
 		if time.Since(saved) >= lifecycleSave {
 			if err := s.saveLifecycle(ctx, st); err != nil {

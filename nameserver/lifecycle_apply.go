@@ -29,6 +29,8 @@ func (w *lifecycleWalk) apply(ctx context.Context) error {
 	var removals, copies errgroup.Group
 	removals.SetLimit(lifecycleWorkers)
 	copies.SetLimit(lifecycleCopies)
+
+	// Do the removals first, and then the moves to other storage classes, which copy bytes.
 	for i := range w.found {
 		f := &w.found[i]
 		if f.kind != dueClass {
@@ -95,6 +97,7 @@ func (w *lifecycleWalk) remove(ctx context.Context, f *dueName) error {
 // expire deletes the current version of a key, as a DELETE by the bucket's owner would. If that
 // version is a delete marker, and the key has no other version, expire removes the marker.
 func (w *lifecycleWalk) expire(k *keyEditor, f *dueName) (removed int, err error) {
+	// Decide again in the transaction: the version must still be current, and still be expired.
 	raw := k.head.Entry
 	if raw.Version() != f.version {
 		return 0, nil
@@ -110,16 +113,21 @@ func (w *lifecycleWalk) expire(k *keyEditor, f *dueName) (removed int, err error
 	if expired, _ := w.current(&e, older != nil); !expired {
 		return 0, nil
 	}
+
+	// In a bucket with versioning, a delete marker hides the object.
 	r := cluster.DeleteEntryRequest{Versioning: w.bucket.Versioning, Owner: w.bucket.Owner, Modified: w.clock.now(),
 		Notes: w.notes()}
 	if !e.DeleteMarker && addsDeleteMarker(&r, raw) {
 		_, err = k.addDeleteMarker(&r, cluster.ChangeExpiredHidden)
 		return 1, err
 	}
-	if err := k.checkRemoval(raw, false); err != nil {
+
+	// Otherwise remove the version for good, unless object lock protects it.
+	const bypassGovernance, isCurrent = false, true
+	if err := k.checkRemoval(raw, bypassGovernance); err != nil {
 		return 0, err
 	}
-	if err := k.remove(raw, true); err != nil {
+	if err := k.remove(raw, isCurrent); err != nil {
 		return 0, err
 	}
 	if err := k.publish(cluster.FeedRemoved, raw); err != nil {
@@ -130,8 +138,8 @@ func (w *lifecycleWalk) expire(k *keyEditor, f *dueName) (removed int, err error
 
 func (w *lifecycleWalk) notes() []cluster.Note { return notesFor(&w.bucket) }
 
-// notesFor returns the notes for a change in a bucket. There are none unless the bucket has event
-// notifications or an access log.
+// notesFor returns the notes that ask to queue an event for a change in a bucket. There are none
+// unless the bucket has event notifications or an access log.
 func notesFor(b *cluster.Bucket) []cluster.Note {
 	if cluster.GetAttribute(b.Attrs, cluster.AttrNotification) == nil &&
 		cluster.GetAttribute(b.Attrs, cluster.AttrLogging) == nil {
@@ -149,7 +157,8 @@ func (w *lifecycleWalk) expireNoncurrent(k *keyEditor, f *dueName) (removed int,
 		return 0, err
 	}
 
-	// Of the newer versions that the search has counted, only the ones that still exist count.
+	// A rule may keep a number of newer versions. Of those that the search has counted, count only
+	// the ones that still exist.
 	at.newer = nil
 	for _, v := range f.before.newer {
 		e, _, err := k.find(v, false)
@@ -161,7 +170,8 @@ func (w *lifecycleWalk) expireNoncurrent(k *keyEditor, f *dueName) (removed int,
 		}
 	}
 
-	// Apply the rules again to each version in the range.
+	// Apply the rules again to each version in the range. The appended 0 makes the range include
+	// f.version.
 	var expired []table.RawEntry
 	it := k.tx.Iter(table.VersionKey(k.bucket, k.key, f.first), append(table.VersionKey(k.bucket, k.key, f.version), 0))
 	defer it.Close()
@@ -186,7 +196,8 @@ func (w *lifecycleWalk) expireNoncurrent(k *keyEditor, f *dueName) (removed int,
 
 	// Remove the expired versions.
 	for _, e := range expired {
-		if err := k.remove(e, false); err != nil {
+		const isCurrent = false
+		if err := k.remove(e, isCurrent); err != nil {
 			return 0, err
 		}
 		if err := k.queueRawChange(w.notes(), cluster.ChangeExpired, e); err != nil {
@@ -205,18 +216,21 @@ func (w *lifecycleWalk) transition(ctx context.Context, f *dueName) error {
 	if err != nil {
 		return err
 	}
+
+	// Copy the version's single object, or else the objects of all its parts, page by page.
 	if e.Content.Server != 0 {
 		if err := w.relocate(ctx, f, f.version, e.Content); err != nil {
 			return err
 		}
 	}
 	for offset := int64(0); e.PartCount > 0 && offset < e.Size; {
-		parts, err := s.Parts(ctx, w.bucket.ID, f.key, e.Table, offset, 0)
+		parts, err := s.Parts(ctx, w.bucket.ID, f.key, e.Table, offset, 0) // 0 selects the default limit
 		if err != nil {
 			return err
 		}
 		for _, p := range parts {
 			for l := range p.Objects {
+				// The zero version id says that the link is in a part.
 				if err := w.relocate(ctx, f, cluster.VersionID{}, l); err != nil {
 					return err
 				}
@@ -225,6 +239,8 @@ func (w *lifecycleWalk) transition(ctx context.Context, f *dueName) error {
 		last := parts[len(parts)-1]
 		offset = last.Offset + last.Size
 	}
+
+	// All bytes are in place, so record the new class.
 	if err := s.setClass(ctx, w.bucket.ID, f, w.notes()); err != nil {
 		return err
 	}
@@ -232,7 +248,8 @@ func (w *lifecycleWalk) transition(ctx context.Context, f *dueName) error {
 	return nil
 }
 
-// relocate copies an object to a server of the storage class, unless it is on one already.
+// relocate copies an object to a server of the storage class f.class, and replaces its link. It
+// does nothing if the object is on such a server already. version is zero for the object of a part.
 func (w *lifecycleWalk) relocate(ctx context.Context, f *dueName, version cluster.VersionID, l cluster.Link) error {
 	t := w.s.opts.Lifecycle
 	if t.ClassOf(l.Server) == f.class {
@@ -261,6 +278,8 @@ func (s *Server) setClass(ctx context.Context, bucket cluster.BucketID, f *dueNa
 		if err != nil || e == nil {
 			return err
 		}
+
+		// Move the version's usage from the counters of the old class to those of the new one.
 		k.usage.version(e, current, -1)
 		e = e.WithClass(f.class)
 		k.usage.version(e, current, 1)

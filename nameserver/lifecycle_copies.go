@@ -24,7 +24,9 @@ func (w *lifecycleWalk) lacksCopy(e *cluster.Entry) bool {
 // of a version is not enough: it shows neither a waiting delete marker, nor new tags and locks of a
 // version that was copied already.
 type unsentChanges struct {
-	from   reader // nil if there are no changes to read, or if they have been read
+	// from is where the changes will be read. It is nil once they have been read, and for a bucket
+	// without replication.
+	from   reader
 	prefix []byte
 	of     map[cluster.VersionID]bool // the versions that have a change
 	all    bool                       // the changes are too many or damaged, so every version may have one
@@ -39,6 +41,8 @@ func (w *lifecycleWalk) unsent(r reader, key string) unsentChanges {
 	return unsentChanges{from: r, prefix: table.ChangePrefix(w.bucket.ID, key, cluster.QueueReplication)}
 }
 
+// has reports whether a version may have a change that waits for replication. The first call reads
+// the queue.
 func (u *unsentChanges) has(v cluster.VersionID) bool {
 	if u.from != nil {
 		u.all = !u.read()

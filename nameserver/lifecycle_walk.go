@@ -20,8 +20,9 @@ const (
 	lifecycleFound = 512  // names that one step changes
 )
 
-// lifecycleTables are the tables that a pass reads, ascending. It reads the noncurrent versions of
-// a key together with the current one.
+// lifecycleTables are the tables that a lifecycle pass walks over, ascending. The table of
+// noncurrent versions is not listed, because the pass reads these together with the current
+// version.
 var lifecycleTables = [...]byte{table.TagHead, table.TagUpload}
 
 // dueName is an upload, a version or a range of versions to which a lifecycle rule applies.
@@ -52,9 +53,10 @@ type lifecycleWalk struct {
 	bucket   cluster.Bucket
 	rules    *lifecycle.Configuration // nil if the bucket has no rules any more
 	prefixes []string                 // the key prefixes to which the rules apply
-	keep     int                      // the most newer versions that any rule asks for
-	now      time.Time
-	day      time.Duration
+	// keep is the largest number of newer noncurrent versions that any rule wants to keep.
+	keep int
+	now  time.Time     // the time at which this step began
+	day  time.Duration // how long a day of the rules lasts
 
 	next     []byte           // store key with which the next step begins; nil: the walk has ended
 	versions noncurrentCursor // where the last step stopped between the versions of a key
@@ -69,15 +71,17 @@ type noncurrentCursor struct {
 	current cluster.VersionID // the current version
 	last    cluster.VersionID // the noncurrent version that was passed last; zero at the beginning
 
-	// since is when the version that was passed last was created, or at the beginning the current
-	// version. The next version has been noncurrent since then.
+	// since is the time from which the next version in the walk has been noncurrent. That is when
+	// its successor was created: the version passed last, or at first the current version.
 	since time.Time
 
-	// newer has the last passed versions that have not expired, but at most lifecycleWalk.keep.
+	// newer has the most recently passed versions that have not expired, but at most
+	// lifecycleWalk.keep of them.
 	newer []cluster.VersionID
 }
 
-// pass advances the position past the version e. stays says that e has not expired.
+// pass advances the position past the version e. If stays is set, e has not expired, and is added
+// to at.newer, which keeps only the last keep versions.
 func (at *noncurrentCursor) pass(e *cluster.Entry, stays bool, keep int) {
 	at.last = e.Version
 	at.since = e.Modified
@@ -100,6 +104,8 @@ func (w *lifecycleWalk) readRules(ctx context.Context, b cluster.Bucket) error {
 	if err == nil && same {
 		return nil
 	}
+
+	// The record has changed. A different id means that the bucket was deleted and created again.
 	w.rules = nil
 	if fault.KindOf(err) == fault.NoBucket {
 		return nil
@@ -132,6 +138,8 @@ func (w *lifecycleWalk) step() error {
 		if err := w.s.checkNotSealed(snap, w.bucket.ID); err != nil {
 			return err
 		}
+		// Walk over the key ranges to which the rules apply, and continue where the last step
+		// stopped.
 		at := w.next
 		for _, tag := range lifecycleTables {
 			for _, prefix := range w.prefixes {
@@ -161,6 +169,7 @@ func (w *lifecycleWalk) full() bool { return w.rows >= lifecycleRows || len(w.fo
 func (w *lifecycleWalk) walk(snap *store.Snapshot, tag byte, lo, hi []byte) (next []byte, err error) {
 	it := snap.Iter(lo, hi)
 	defer it.Close()
+	// A second iterator follows over the noncurrent versions. more says that it is at an entry.
 	versions := snap.Iter(tableKey(table.TagVersion, lo), tableKey(table.TagVersion, hi))
 	defer versions.Close()
 	more := tag == table.TagHead && versions.Next()
@@ -184,8 +193,8 @@ func (w *lifecycleWalk) walk(snap *store.Snapshot, tag byte, lo, hi []byte) (nex
 		if more && bytes.Compare(versions.Key(), name) < 0 { // skip the versions of keys that were left out
 			more = seekNext(versions, name)
 		}
-		// Use up the position of the last step even if this key is damaged. A position that stayed
-		// would end each later step at this key.
+		// w.versions says where the last step stopped inside this key. Clear it even if the key is
+		// damaged, or the check below would end every later step at this key.
 		at := w.versions
 		w.versions = noncurrentCursor{}
 		if h, err := table.DecodeHead(it.Value()); err == nil {
@@ -201,7 +210,7 @@ func (w *lifecycleWalk) walk(snap *store.Snapshot, tag byte, lo, hi []byte) (nex
 	return nil, versions.Err()
 }
 
-// tableKey returns the store key of a name in another table.
+// tableKey returns a copy of the store key k with the tag of another table.
 func tableKey(tag byte, k []byte) []byte {
 	k = bytes.Clone(k)
 	k[0] = tag
@@ -223,9 +232,13 @@ func (w *lifecycleWalk) upload(key string, id, value []byte) {
 	}
 }
 
-// key finds the versions of a key to which a rule applies. The iterator versions is at the key's
-// first noncurrent version if there is one, and name is the prefix of their store keys. more and
-// the result say whether that iterator is at an entry. at is where the last step has stopped.
+// key finds the versions of one object key to which a rule applies, and adds them to w.found.
+//
+//   - current is the key's current version.
+//   - at is where the last step has stopped. It counts only if it is inside this key.
+//   - versions is an iterator that stands at the key's first noncurrent version, if there is one.
+//   - name is the prefix of the store keys of these versions.
+//   - more says whether the iterator is at an entry, and the result says the same after the call.
 //
 // If the step gets full, key sets w.versions to the position with which the next step continues. It
 // skips a damaged version and all older ones.
@@ -237,6 +250,7 @@ func (w *lifecycleWalk) key(
 	if err != nil {
 		return more
 	}
+	// has reports whether the iterator is at a noncurrent version of this key.
 	has := func() bool { return more && bytes.HasPrefix(versions.Key(), name) }
 	unsent := w.unsent(snap, key)
 
@@ -246,13 +260,14 @@ func (w *lifecycleWalk) key(
 		expired, class := w.current(&e, has())
 		switch {
 		case !expired && class == 0: // no rule applies
-		case unsent.has(e.Version): // replication comes first
+		case unsent.has(e.Version): // the version must be replicated first
 		case expired:
 			w.found = append(w.found, dueName{kind: dueCurrent, key: key, version: e.Version})
 		default:
 			w.found = append(w.found, dueName{kind: dueClass, key: key, version: e.Version, class: class})
 		}
 	} else if more && !at.last.IsZero() {
+		// Skip the versions that the last step has passed.
 		more = seekNext(versions, append(table.VersionKey(w.bucket.ID, key, at.last), 0))
 	}
 
@@ -276,12 +291,12 @@ func (w *lifecycleWalk) key(
 			// includes the version.
 			expired = false
 			expiring = -1
-		case expired && expiring < 0:
+		case expired && expiring < 0: // begin a new range
 			expiring = len(w.found)
 			f := dueName{kind: dueNoncurrent, key: key, first: e.Version, version: e.Version, before: at}
 			f.before.newer = slices.Clone(at.newer)
 			w.found = append(w.found, f)
-		case expired:
+		case expired: // extend the open range
 			w.found[expiring].version = e.Version
 		case class > 0:
 			w.found = append(w.found, dueName{kind: dueClass, key: key, version: e.Version, class: class})
@@ -291,13 +306,17 @@ func (w *lifecycleWalk) key(
 	return more
 }
 
-// current applies the rules to the current version of a key. It returns whether the version has
-// expired, and otherwise to which storage class it moves. The class is 0 if it does not move.
+// current applies the rules to the current version of a key. hasOthers says that the key also has
+// noncurrent versions. It returns whether the version has expired, and otherwise to which storage
+// class it moves. The class is 0 if it does not move.
 func (w *lifecycleWalk) current(e *cluster.Entry, hasOthers bool) (expired bool, class uint8) {
+	// No rule applies until replication has copied the version.
 	if w.lacksCopy(e) {
 		return false, 0
 	}
-	v := versionOf(e, e.Modified, 0)
+	const newerVersions = 0
+	v := versionOf(e, e.Modified, newerVersions)
+	// A delete marker expires only when it hides nothing any more.
 	if e.DeleteMarker {
 		return !hasOthers && w.rules.RemovesMarker(&v, w.now, w.day), 0
 	}
@@ -317,8 +336,8 @@ func (w *lifecycleWalk) noncurrent(e *cluster.Entry, at *noncurrentCursor) (expi
 		return false, 0
 	}
 	since := at.since
-	// A replica that arrived late is stored behind older versions, so the time of its neighbour may
-	// be too early. Count from the time of the version that was current when it arrived.
+	// A replica that arrived late is stored behind older versions, so at.since may be too early for
+	// it. Count from r.Hidden, the time of the version that was current when the replica arrived.
 	if r, _ := replicaorder.RecordOf(e.Attrs); r.Hidden.After(since) {
 		since = r.Hidden
 	}
@@ -329,7 +348,8 @@ func (w *lifecycleWalk) noncurrent(e *cluster.Entry, at *noncurrentCursor) (expi
 	return false, higherClass(e, w.rules.NoncurrentClass(&v, w.now, w.day))
 }
 
-// higherClass returns class if a version can move there, otherwise 0.
+// higherClass returns class if a version can move there, otherwise 0. Versions move only to classes
+// with higher numbers, and delete markers never move.
 func higherClass(e *cluster.Entry, class uint8) uint8 {
 	if e.DeleteMarker || class <= e.StorageClass {
 		return 0
@@ -337,6 +357,8 @@ func higherClass(e *cluster.Entry, class uint8) uint8 {
 	return class
 }
 
+// versionOf describes a version for the lifecycle rules. Its age counts from since, and newer is
+// the number of newer noncurrent versions.
 func versionOf(e *cluster.Entry, since time.Time, newer int) lifecycle.Version {
 	return lifecycle.Version{Key: e.Key, Size: e.Size, Tags: cluster.GetAttribute(e.Attrs, cluster.AttrTags),
 		Since: since, Newer: newer}
@@ -344,5 +366,6 @@ func versionOf(e *cluster.Entry, since time.Time, newer int) lifecycle.Version {
 
 // removable reports whether no retention or legal hold protects a version.
 func removable(e *cluster.Entry, now time.Time) bool {
-	return cluster.CheckRemoval(e.Attrs, now, false) == nil
+	const bypassGovernance = false
+	return cluster.CheckRemoval(e.Attrs, now, bypassGovernance) == nil
 }

@@ -11,7 +11,7 @@ import (
 	"ostor/nameserver/internal/table"
 )
 
-// reference is a link to an object of an object server, as a version or a part has it.
+// reference describes how a version or a part refers to one object on an object server.
 type reference struct {
 	link    cluster.Link
 	size    int64             // stored size of the object; for a part of an upload, its unencrypted size
@@ -22,8 +22,8 @@ type reference struct {
 // referenceTables are the tags of the tables whose values eachReference decodes.
 var referenceTables = [...]byte{table.TagHead, table.TagVersion, table.TagTable, table.TagPart}
 
-// eachReference calls fn for every reference in one value of a table. Values of tables without
-// references have none.
+// eachReference calls fn for every reference in one value of the table tag. For a table that is not
+// among referenceTables, it does nothing.
 func eachReference(tag byte, value []byte, fn func(reference)) error {
 	c, err := decodeContent(tag, value)
 	if err == nil {
@@ -40,6 +40,8 @@ type content struct {
 	encrypted bool // the parts are encrypted
 }
 
+// decodeContent decodes the version or the parts in a value of the table tag. For tables that have
+// neither, the result is empty.
 func decodeContent(tag byte, value []byte) (c content, err error) {
 	switch tag {
 	case table.TagHead:
@@ -58,6 +60,8 @@ func decodeContent(tag byte, value []byte) (c content, err error) {
 	return c, err
 }
 
+// eachReference calls fn for each object that the content has on an object server. An embedded
+// object has the server 0, and is left out.
 func (c *content) eachReference(fn func(reference)) {
 	if c.version != nil {
 		if l := c.version.Content(); l.Server != 0 {
@@ -148,12 +152,13 @@ func (s *Server) FindLinks(_ context.Context, server cluster.ServiceID, ids []cl
 	return found, nil
 }
 
-// referrer describes a reference that belongs to a key.
+// referrer returns the version or part that has this reference, as a cluster.Referrer of the given
+// key.
 func (ref *reference) referrer(bucket cluster.BucketID, key string) cluster.Referrer {
 	return cluster.Referrer{Object: ref.link.Object, Bucket: bucket, Key: key, Version: ref.version, Part: ref.part}
 }
 
-// checkObjectsOf checks a request about objects of an object server.
+// checkObjectsOf checks that server is an object server, and that ids has at most limit elements.
 func checkObjectsOf(server cluster.ServiceID, ids []cluster.ObjectID, limit int) error {
 	if server.Type() != cluster.TypeObject {
 		return fault.New(fault.Invalid, "service %s is not an object server", server)
@@ -172,7 +177,8 @@ func (s *Server) EachLink(ctx context.Context,
 	return s.view(func(snap *store.Snapshot) error {
 		for _, tag := range referenceTables {
 			links := func(ctx context.Context, it *store.Iter) error { return s.linksOf(ctx, snap, it, it.Next, fn) }
-			err := snap.EachRange(ctx, []byte{tag}, []byte{tag + 1}, 0, links)
+			const allProcessors = 0
+			err := snap.EachRange(ctx, []byte{tag}, []byte{tag + 1}, allProcessors, links)
 			if err != nil {
 				return err
 			}
@@ -185,8 +191,8 @@ func (s *Server) EachLink(ctx context.Context,
 func (s *Server) linksOf(ctx context.Context, snap *store.Snapshot, it *store.Iter, next func() bool,
 	fn func(server cluster.ServiceID, h cluster.Referrer, size int64) error) error {
 	canceled := cancelCheck{ctx: ctx}
-	// What is known about the upload to which the last part belonged.
-	var upload []byte // its store key
+	// These three variables cache what is known about the upload of the last part.
+	var upload []byte // the store key of that upload
 	running := false
 	encrypted := false
 
@@ -209,6 +215,8 @@ func (s *Server) linksOf(ctx context.Context, snap *store.Snapshot, it *store.It
 		if seal.Sealed() {
 			continue
 		}
+		// In both tables, rest begins with a 16-byte id: that of the part table, or of the upload.
+		// For a part, its number follows in 4 bytes.
 		if tag == table.TagTable && len(rest) >= 16 &&
 			tables.isGarbage(snap, bucket, key, cluster.ObjectID(rest[:16])) {
 			continue
@@ -229,6 +237,8 @@ func (s *Server) linksOf(ctx context.Context, snap *store.Snapshot, it *store.It
 			}
 		}
 
+		// Report the links. A value that does not decode is skipped. A part does not say whether it
+		// is encrypted, so its stored size depends on its upload.
 		var fnErr error
 		_ = eachReference(tag, it.Value(), func(ref reference) {
 			if tag == table.TagPart && encrypted {

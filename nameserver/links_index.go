@@ -56,7 +56,7 @@ type linkName struct {
 	key    string
 }
 
-const linkNameFixedBytes = 1 + 8
+const linkNameFixedBytes = 1 + 8 // the format, and the bucket's id
 
 // putLink adds an object to the link index. Each PUT does this, so key and value share one
 // allocation.
@@ -80,8 +80,8 @@ func decodeLinkName(b []byte) (linkName, error) {
 
 // indexState is the value of table.TagIndexState.
 type indexState struct {
-	// generation is the newest owner that has kept the index up to date. If a later owner has
-	// served, it ran release 0.1.0, and the index is incomplete.
+	// generation is that of the newest owner that has kept the index up to date. If a later owner
+	// has served, it ran release 0.1.0, and the index is incomplete.
 	generation uint64
 	number     uint64 // identifies the index: it changes whenever the index is built anew
 	next       []byte // store key with which buildLinks continues; empty = the index is complete
@@ -97,7 +97,7 @@ var (
 	indexEnd   = []byte{table.TagVersion + 1} // buildLinks ends behind the last table with references
 )
 
-const indexStateFixedBytes = 1 + 8 + 8
+const indexStateFixedBytes = 1 + 8 + 8 // the format, the generation, and the number
 
 func (st indexState) complete() bool { return len(st.next) == 0 }
 
@@ -152,8 +152,10 @@ func requireCompleteIndex(r getter) (number uint64, err error) {
 
 // indexer is the state of building the link index.
 type indexer struct {
-	pass chan struct{} // lock, capacity 1: held during a step, and during a reset
-	rows int           // rows per step: indexRows, or less in tests. Guarded by pass
+	// pass is a lock of capacity 1. It is held during each step of building, and during a reset.
+	pass chan struct{}
+	// rows is how many rows a step reads: indexRows, or fewer in tests. It is guarded by pass.
+	rows int
 	wake chan struct{} // wakes indexJob after a reset; capacity 1
 
 	// active is set whenever the index may be incomplete. A request that moves a reference must
@@ -168,6 +170,7 @@ func (x *indexer) init() {
 	x.rows = indexRows
 }
 
+// lock acquires the channel x.pass as a lock, unless ctx ends first.
 func (x *indexer) lock(ctx context.Context) error {
 	select {
 	case x.pass <- struct{}{}:
@@ -195,6 +198,9 @@ func (s *Server) openIndex(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+
+		// Build the index anew if there is none, or if an owner has served without keeping it up to
+		// date.
 		sameIndex := st.generation == s.generation && st.number != 0
 		if s.opts.Served > st.generation || st.number == 0 {
 			st = s.newIndex()
@@ -218,8 +224,8 @@ func (s *Server) openIndex(ctx context.Context) error {
 	return nil
 }
 
-// resetIndex makes indexJob rebuild the link index, for when it may not match the names. other can
-// make further changes in the same batch.
+// resetIndex makes indexJob rebuild the link index. Call it when the index may not match the names.
+// The function other runs in the same batch, and can make further changes.
 func (s *Server) resetIndex(ctx context.Context, other func(*store.Tx)) error {
 	if err := s.indexer.lock(ctx); err != nil {
 		return err
@@ -243,6 +249,7 @@ func (s *Server) indexJob() worker.Job {
 	var begun, logged time.Time // when the running build began, and when it last logged; zero without a build
 	var before int64            // entries that earlier builds have added
 	added := func() int64 { return int64(s.indexer.added.Load()) }
+	// step builds a part of the index, and returns the pause until the next step.
 	step := func(ctx context.Context) (time.Duration, error) {
 		now := time.Now()
 		if begun.IsZero() {
@@ -269,8 +276,10 @@ func (s *Server) indexJob() worker.Job {
 		}
 		return indexRest * time.Since(now), nil
 	}
+
+	// Start at once if the index is incomplete. Otherwise sleep until resetIndex wakes the job.
 	first := worker.Idle
-	if s.indexer.active.Load() { // otherwise openIndex has completed the index already
+	if s.indexer.active.Load() {
 		first = 0
 	}
 	return worker.Job{Name: "link-index", First: first, Wake: s.indexer.wake, Run: step,
@@ -309,6 +318,9 @@ func (s *Server) buildLinks(ctx context.Context) (done bool, err error) {
 		if err != nil || done {
 			return err
 		}
+
+		// Read the next rows. Remove the entries of the old index among them, add entries for the
+		// links of the others, and store where the next step begins.
 		step, err = readIndexStep(tx, st.next, s.indexer.rows)
 		if err != nil {
 			return err
@@ -397,6 +409,7 @@ func (s *Server) ListLinks(ctx context.Context, server cluster.ServiceID, after,
 // ListNamed is ListLinks for reports. It also answers while names may be missing.
 func (s *Server) ListNamed(ctx context.Context, server cluster.ServiceID, after, last cluster.ObjectID) (
 	p cluster.LinkPage, err error) {
+	// With no ids and the limit 0, this checks only that server is an object server.
 	if err := checkObjectsOf(server, nil, 0); err != nil {
 		return p, err
 	}
@@ -406,6 +419,7 @@ func (s *Server) ListNamed(ctx context.Context, server cluster.ServiceID, after,
 		if err != nil || compareIDs(after, last) >= 0 {
 			return err
 		}
+		// Appending a zero byte to both bounds excludes after, and includes last.
 		it := snap.Iter(append(table.LinkKey(cluster.Link{Server: server, Object: after}), 0),
 			append(table.LinkKey(cluster.Link{Server: server, Object: last}), 0))
 		defer it.Close()
@@ -456,6 +470,8 @@ func unreferenced(ctx context.Context, snap *store.Snapshot, server cluster.Serv
 		if err := errors.Join(it.Err(), canceled.err()); err != nil {
 			return nil, err
 		}
+
+		// An object is an orphan if it is neither in the link index nor guarded.
 		if more && bytes.Equal(it.Key(), key) {
 			continue
 		}

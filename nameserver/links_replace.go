@@ -50,6 +50,8 @@ func (s *Server) replaceLink(ctx context.Context, r *cluster.ReplaceLinkRequest,
 		if err := l.find(tx, r, keys); err != nil {
 			return err
 		}
+
+		// No value has the old link.
 		if len(l.changed) == 0 {
 			if l.done { // an earlier call has replaced the link
 				return nil
@@ -60,6 +62,8 @@ func (s *Server) replaceLink(ctx context.Context, r *cluster.ReplaceLinkRequest,
 			}
 			return fault.New(fault.NotFound, "%q does not refer to object %s any more", r.Key, r.Old.Object)
 		}
+
+		// The new object gives up its guard and takes the old one's place. The old one is queued.
 		used, err = s.consumeGuard(tx, r.New, r.Bucket, r.Key)
 		if err != nil {
 			return err
@@ -129,9 +133,10 @@ type linkReplacer struct {
 
 type changedValue struct{ key, value []byte }
 
-// find collects in l.changed the values that have the old link, with the new link in its place. It
-// looks at the version that r names, or else at the values under keys.
+// find looks for the old link in the version that r names, or else in the values under keys. It
+// adds each value that has the link to l.changed, with the new link in its place.
 func (l *linkReplacer) find(tx *store.Tx, r *cluster.ReplaceLinkRequest, keys [][]byte) error {
+	// Without a version, the link is in parts or in chunks of part tables.
 	if r.Version.IsZero() {
 		for _, k := range keys {
 			v, ok, err := tx.Get(k)
@@ -145,9 +150,9 @@ func (l *linkReplacer) find(tx *store.Tx, r *cluster.ReplaceLinkRequest, keys []
 				return err
 			}
 			if k[0] == table.TagPart {
-				// The store key of a part ends with the upload's id (16 bytes) and a number (4
-				// bytes).
-				upload := cluster.UploadID(k[len(k)-20:])
+				// The store key of a part ends with the upload's id and the part's number.
+				const idBytes, numberBytes = 16, 4
+				upload := cluster.UploadID(k[len(k)-(idBytes+numberBytes):])
 				if err := l.completed(tx, r, upload); err != nil {
 					return err
 				}
@@ -155,6 +160,8 @@ func (l *linkReplacer) find(tx *store.Tx, r *cluster.ReplaceLinkRequest, keys []
 		}
 		return nil
 	}
+
+	// Otherwise it is the link of the named version, which may be current or noncurrent.
 	headKey := table.NameKey(table.TagHead, r.Bucket, r.Key, 0)
 	h, err := getHead(tx, headKey)
 	if err != nil {
@@ -180,8 +187,8 @@ func (l *linkReplacer) find(tx *store.Tx, r *cluster.ReplaceLinkRequest, keys []
 	return nil
 }
 
-// completed replaces the link in the part table of an upload, if the upload has been completed.
-// That may have happened after keysWithLink ran, which then has missed the table.
+// completed replaces the link in the part table of an upload, if the upload has been completed. The
+// search of keysWithLink misses a table that was created after it ran.
 func (l *linkReplacer) completed(tx *store.Tx, r *cluster.ReplaceLinkRequest, id cluster.UploadID) error {
 	if _, running, err := tx.Get(table.UploadKey(r.Bucket, r.Key, id)); running || err != nil {
 		return err
@@ -194,7 +201,8 @@ func (l *linkReplacer) completed(tx *store.Tx, r *cluster.ReplaceLinkRequest, id
 	})
 }
 
-// part replaces the link in a part, or in a chunk of parts.
+// part replaces the link in the value v, which is a part or a chunk of a part table, as tag says.
+// If v has the old link, part adds the changed value to l.changed.
 func (l *linkReplacer) part(tag byte, k, v []byte) error {
 	c, err := decodeContent(tag, v)
 	if err != nil {
@@ -220,6 +228,8 @@ func (l *linkReplacer) part(tag byte, k, v []byte) error {
 	if !found {
 		return nil
 	}
+
+	// Encode the changed value. A chunk keeps its mark for encrypted parts.
 	if tag == table.TagPart {
 		v = table.EncodePart(&c.parts[0])
 	} else {

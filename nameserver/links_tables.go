@@ -10,15 +10,18 @@ import (
 // usedTables caches which part tables the versions of one key use. The key can have other part
 // tables too, because the table of a deleted version stays until its garbage is due.
 type usedTables struct {
-	head  []byte // store key of the head of the cached key
-	ids   map[cluster.ObjectID]bool
-	known bool // ids is complete; false if a version cannot be read, or if there are too many
+	head []byte // store key of the head of the cached key
+	ids  map[cluster.ObjectID]bool
+	// known says that ids is complete. It is false if a version cannot be read, or if the key has
+	// too many versions.
+	known bool
 }
 
 const maxUsedTables = 10_000
 
 // isGarbage reports whether it is certain that no version of a key uses the part table id.
 func (u *usedTables) isGarbage(r reader, bucket cluster.BucketID, key string, id cluster.ObjectID) bool {
+	// Read the key's versions only when the key differs from that of the last call.
 	if head := table.NameKey(table.TagHead, bucket, key, 0); !bytes.Equal(head, u.head) {
 		u.head = head
 		u.ids = map[cluster.ObjectID]bool{}
@@ -27,6 +30,8 @@ func (u *usedTables) isGarbage(r reader, bucket cluster.BucketID, key string, id
 	return u.known && !u.ids[id]
 }
 
+// read fills u.ids with the part tables that the versions of a key use. It reports whether it could
+// read all versions.
 func (u *usedTables) read(r reader, bucket cluster.BucketID, key string) (complete bool) {
 	h, err := getHead(r, u.head)
 	if err != nil {

@@ -19,6 +19,7 @@ func (s *Server) List(ctx context.Context, r cluster.ListRequest) (page cluster.
 		return page, err
 	}
 	err = s.viewFor(ctx, func(snap *store.Snapshot) error {
+		// here filters out the keys of slots that this server is not to list.
 		here, err := s.listedKeys(snap, r.Bucket, r.Slots)
 		if err != nil {
 			return err
@@ -50,6 +51,9 @@ func (s *Server) List(ctx context.Context, r cluster.ListRequest) (page cluster.
 			if !valid {
 				return table.ErrMalformed
 			}
+
+			// Skip hidden keys, but end the page after too many, so that a request takes limited
+			// time.
 			if deleted || !here.shows(key) {
 				l.skipped++
 				if l.skipped >= maxSkipped {
@@ -64,6 +68,8 @@ func (s *Server) List(ctx context.Context, r cluster.ListRequest) (page cluster.
 				page.More = true
 				return nil
 			}
+
+			// A common prefix is one item. Seek past all keys that begin with it.
 			if cp := l.commonPrefix(key); cp != "" {
 				cp = strings.Clone(cp) // do not keep the whole key in memory, which may be much longer
 				page.Prefixes = append(page.Prefixes, cp)
@@ -111,6 +117,8 @@ type listing struct {
 	skipped int // keys that the page does not show
 }
 
+// newListing validates the arguments of a listing. The marker may end with cluster.StillOpen, which
+// does not count towards its length.
 func newListing(bucket cluster.BucketID, prefix, delimiter, marker string, limit int) (*listing, error) {
 	if err := checkBucketID(bucket); err != nil {
 		return nil, err
@@ -127,9 +135,11 @@ func (l *listing) commonPrefix(key string) string {
 }
 
 // bounds returns the range [lo, hi) of store keys in a table that the page may show: the keys that
-// begin with the prefix and come after the marker. If the marker is in a common prefix, the range
-// begins after that prefix, unless the marker ends with cluster.StillOpen. The range is empty when
-// lo >= hi.
+// begin with the prefix and come after the marker. The range is empty when lo >= hi.
+//
+// If the marker is in a common prefix, that prefix has been listed, and the range begins after all
+// its keys. The exception is a marker that ends with cluster.StillOpen: its common prefix has not
+// been listed yet.
 func (l *listing) bounds(tag byte, marker string) (lo, hi []byte) {
 	lo = table.AppendNamePrefix(make([]byte, 0, table.BucketPrefixBytes+len(l.prefix)+8), tag, l.bucket, l.prefix)
 	hi = table.Successor(lo)
@@ -149,7 +159,9 @@ func (l *listing) bounds(tag byte, marker string) (lo, hi []byte) {
 	return lo, hi
 }
 
-// markerAt returns the marker of a page that stops at a key which it does not show.
+// markerAt returns the marker of a page that stops at a key which it does not show. If the key is
+// in a common prefix, the suffix cluster.StillOpen tells the next page that the prefix has not been
+// listed yet.
 func (l *listing) markerAt(key string) string {
 	if l.commonPrefix(key) != "" {
 		return key + cluster.StillOpen

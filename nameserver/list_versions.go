@@ -21,6 +21,9 @@ func (s *Server) ListVersions(ctx context.Context, r cluster.ListVersionsRequest
 		if err != nil {
 			return err
 		}
+
+		// Two iterators run together: one over the current versions, and one over the noncurrent
+		// ones.
 		headLo, headHi := l.bounds(table.TagHead, r.KeyMarker)
 		oldLo, oldHi := l.bounds(table.TagVersion, r.KeyMarker)
 		// The page may continue between two versions of a key.
@@ -61,7 +64,8 @@ func (s *Server) ListVersions(ctx context.Context, r cluster.ListVersionsRequest
 			if err != nil {
 				return err
 			}
-			// The last page has shown the current version if it ended at or behind that version.
+			// List the current version, unless the previous page has shown it already. That is so
+			// if the page ended at this version, or at an older one of the same key.
 			listed := insideKey && key == r.KeyMarker && h.Entry.Version().Compare(r.VersionMarker) >= 0
 			if !listed {
 				if full, err := w.addVersion(h.Entry, key, true); full || err != nil {
@@ -130,12 +134,14 @@ func (w *versionWalk) addVersion(raw table.RawEntry, key string, current bool) (
 
 // addOldVersions adds the noncurrent versions of the key at which the iterator w.heads stands.
 func (w *versionWalk) addOldVersions(key string) (full bool, err error) {
+	// Compare the store keys without their tags, because they are from different tables.
 	name := w.heads.Key()[1:]
 	for w.oldOK {
 		if err := w.canceled.err(); err != nil {
 			return false, err
 		}
 		k := w.olds.Key()[1:]
+		// Stop at the versions of a later key, and skip those of an earlier key.
 		if !bytes.HasPrefix(k, name) {
 			if bytes.Compare(k, name) > 0 {
 				return false, nil

@@ -17,7 +17,7 @@ func (s *Server) CreateEntry(ctx context.Context, r cluster.CreateEntryRequest) 
 	if err := checkContent(r.Entry.Size, r.Entry.Content, cluster.MaxPutBytes); err != nil {
 		return cluster.Entry{}, err
 	}
-	return s.create(ctx, &r, nil, nil)
+	return s.create(ctx, &r, nil, nil) // there are no embedded bytes, and no parts
 }
 
 // CreateEmbedded implements [cluster.NameServer].
@@ -52,7 +52,7 @@ func placeParts(e *cluster.Entry, parts []cluster.Part) ([]cluster.Part, error) 
 	}
 	parts = slices.Clone(parts)
 	offset := int64(0)
-	number := int32(0)
+	number := int32(0) // of the previous part
 	for i := range parts {
 		p := &parts[i]
 		if err := checkPart(p); err != nil {
@@ -84,11 +84,15 @@ func (s *Server) create(ctx context.Context, r *cluster.CreateEntryRequest, data
 		e.PartCount = int32(len(parts))
 		e.Table = cluster.NewObjectID()
 	}
-	e.Modified = table.FromMillis(table.Millis(e.Modified))
+	e.Modified = table.FromMillis(table.Millis(e.Modified)) // rounded as it will be stored
 	encoded := table.EncodeHead(&e)
+	// If the version is imported, no future version of this server may get its original id.
 	if err := s.raiseVersions(ctx, &e); err != nil {
 		return cluster.Entry{}, err
 	}
+
+	// Store the version in one transaction. The second function returns the details for the
+	// receipt.
 	var used []*guardItem
 	requested := e
 	err := s.change(ctx, func(tx *store.Tx) error {
@@ -107,6 +111,8 @@ func (s *Server) create(ctx context.Context, r *cluster.CreateEntryRequest, data
 		if e.DeleteMarker && replicaorder.IsOrdered(&e) {
 			tx.Frees() // a replicated delete marker works on a full disk, like any other deletion
 		}
+
+		// added is false for a replica that the key has already. That causes no event.
 		k.reserved = r.Reserved
 		added, err := k.put(&e, encoded, r.Versioning, r.Notes)
 		if err != nil || !added {
@@ -114,7 +120,9 @@ func (s *Server) create(ctx context.Context, r *cluster.CreateEntryRequest, data
 		}
 		return k.announce(&e, r.Notes)
 	}, func() cluster.Receipt {
-		if cluster.IsReplica(e.Attrs) { // the stored version can differ from the request, so keep all of it
+		// The stored version of a replica can differ from the request, so the receipt has all of
+		// it.
+		if cluster.IsReplica(e.Attrs) {
 			return receiptWith(&e)
 		}
 		return cluster.Receipt{Found: e.Latest, Version: e.Version, Null: e.Null}
@@ -185,13 +193,15 @@ func isCopiedMarker(r *cluster.CreateEntryRequest) bool {
 
 // Lookup implements [cluster.NameServer].
 func (s *Server) Lookup(ctx context.Context, r cluster.LookupRequest) (cluster.Entry, error) {
-	e, _, err := s.read(ctx, &r, false)
+	const withData = false
+	e, _, err := s.read(ctx, &r, withData)
 	return e, err
 }
 
 // ReadEntry implements [cluster.NameServer].
 func (s *Server) ReadEntry(ctx context.Context, r cluster.LookupRequest) (cluster.Entry, []byte, error) {
-	return s.read(ctx, &r, true)
+	const withData = true
+	return s.read(ctx, &r, withData)
 }
 
 // read returns a version of a key. With withData it also returns the bytes of an embedded object.
@@ -252,6 +262,7 @@ func checkLookup(r *cluster.LookupRequest) error {
 	if r.Null && !r.Version.IsZero() {
 		return fault.New(fault.Invalid, "request names both a version and the null version")
 	}
+	// A request for an imported version has the placeholder cluster.NoVersion as its Version.
 	if r.Imported != "" && r.Version != cluster.NoVersion {
 		return fault.New(fault.Invalid, "request names both a version and an imported one")
 	}
@@ -283,7 +294,8 @@ func (s *Server) UpdateEntry(ctx context.Context, r cluster.UpdateEntryRequest) 
 		if err != nil {
 			return err
 		}
-		// A request that only queues notes is also allowed for a delete marker.
+		// A request that sets nothing, and only asks to queue a change, is also allowed for a
+		// delete marker.
 		onlyNotes := len(set) == 0 && len(r.Notes) > 0
 		if raw == nil || !onlyNotes {
 			if err := checkHasAttributes(raw, &r.LookupRequest); err != nil {
@@ -295,11 +307,16 @@ func (s *Server) UpdateEntry(ctx context.Context, r cluster.UpdateEntryRequest) 
 			return err
 		}
 		e.Latest = current
+
+		// In a replicated bucket, changes carry time stamps. Ignore one that a later change has
+		// overtaken.
 		now := table.FromMillis(s.now())
 		stamped, outdated := stampUpdate(&e, set, now)
 		if outdated {
 			return nil
 		}
+
+		// Apply the change, if object lock allows it.
 		if err := cluster.CheckUpdate(e.Attrs, set, now, r.Bypass); err != nil {
 			return err
 		}
@@ -308,6 +325,7 @@ func (s *Server) UpdateEntry(ctx context.Context, r cluster.UpdateEntryRequest) 
 			return err
 		}
 		encoded := table.EncodeHead(&e)
+		// A noncurrent version is stored without the prefix that a head has.
 		if current {
 			table.SetHeadNull(encoded, k.head.Null)
 			tx.Put(k.headKey, encoded)
@@ -352,6 +370,7 @@ func mergeAttrs(old, set []cluster.Attribute) (out []cluster.Attribute) {
 			old = old[1:]
 			continue
 		}
+		// The next attribute comes from set. It replaces an old one with the same id.
 		if len(old) > 0 && old[0].ID == set[0].ID {
 			old = old[1:]
 		}
@@ -382,11 +401,13 @@ func (s *Server) DeleteEntry(ctx context.Context, r cluster.DeleteEntryRequest) 
 		if err := checkConditions(&r.Condition, raw); err != nil {
 			return err
 		}
-		tx.Frees()
+		tx.Frees() // a deletion works even on a full disk
 		if addsDeleteMarker(&r, raw) {
 			d, err = k.addDeleteMarker(&r, cluster.ChangeHidden)
 			return err
 		}
+
+		// Otherwise remove the version for good. A missing version is no error.
 		if raw == nil {
 			return nil
 		}
@@ -433,9 +454,9 @@ func addsDeleteMarker(r *cluster.DeleteEntryRequest, found table.RawEntry) bool 
 	if r.Versioning != cluster.Unversioned {
 		return true
 	}
-	// The caller believes that the bucket is unversioned. If the version is not the null version,
-	// versioning was enabled when it was written, so the caller's record of the bucket is stale.
-	// The version must then stay.
+	// The caller believes that the bucket is unversioned. But only a bucket with versioning has
+	// other versions than the null version. If found is such a version, the caller's record of the
+	// bucket is stale, and the version must be hidden and not removed.
 	return found != nil && !found.Null()
 }
 
@@ -448,6 +469,8 @@ func (k *keyEditor) addDeleteMarker(r *cluster.DeleteEntryRequest, kind cluster.
 	d.DeleteMarker = true
 	d.Null = r.Versioning != cluster.VersioningEnabled
 	marker := cluster.Entry{DeleteMarker: true, Modified: r.Modified, Owner: r.Owner}
+
+	// Give the marker its position in the order that replicating stores agree on.
 	if kind == cluster.ChangeExpiredHidden {
 		err = k.orderLikeCurrent(&marker)
 	} else {
@@ -461,6 +484,7 @@ func (k *keyEditor) addDeleteMarker(r *cluster.DeleteEntryRequest, kind cluster.
 	if err != nil {
 		return d, err
 	}
+	// The feed reports only that a visible object has disappeared.
 	if !alreadyHidden {
 		k.s.publish(k.tx, cluster.FeedHidden, k.bucket, &cluster.Entry{Key: k.key, Version: d.Version, Null: d.Null})
 	}

@@ -23,6 +23,7 @@ func checkConditions(c *cluster.Condition, cur table.RawEntry) error {
 		}
 		return nil
 	}
+	// The object key is not needed for the comparison, so it is left empty.
 	e, err := table.DecodeEntry(cur, "", table.DetailListing)
 	if err != nil {
 		return err

@@ -16,6 +16,8 @@ func (s *Server) ContentsOf(bucket cluster.BucketID, key string) (all []relocate
 		if err := s.checkKey(snap, bucket, key); err != nil {
 			return err
 		}
+
+		// addVersion describes the object of a version, or each of its parts.
 		addVersion := func(raw []byte) error {
 			e, err := table.DecodeEntry(raw, key, table.DetailAll)
 			if err != nil {
@@ -37,7 +39,7 @@ func (s *Server) ContentsOf(bucket cluster.BucketID, key string) (all []relocate
 			})
 		}
 
-		// The current version, and then the noncurrent ones.
+		// Add the current version, and then the noncurrent ones.
 		h, err := getHead(snap, table.NameKey(table.TagHead, bucket, key, 0))
 		if err == nil && h.Entry != nil {
 			err = addVersion(h.Entry)
@@ -50,7 +52,7 @@ func (s *Server) ContentsOf(bucket cluster.BucketID, key string) (all []relocate
 			return err
 		}
 
-		// The parts of the running uploads.
+		// Add the parts of the running uploads.
 		return scan(snap, table.NameKey(table.TagUpload, bucket, key, 0), func(k, v []byte) error {
 			id := cluster.UploadID(k[len(k)-len(cluster.UploadID{}):])
 			u, err := table.DecodeUpload(v, key, id, table.DetailAll)
@@ -71,7 +73,8 @@ func (s *Server) ContentsOf(bucket cluster.BucketID, key string) (all []relocate
 	return all, nil
 }
 
-// describeContent describes a part of a version, or of the template of an upload.
+// describeContent describes the bytes of the part p for a repair. e is the version that has the
+// part, or the template of the part's upload.
 func describeContent(e *cluster.Entry, p *cluster.Part) relocate.Content {
 	c := relocate.Content{Version: e.Version, Class: e.StorageClass, Part: p.Number, Size: p.Size, ETag: p.ETag,
 		Checksum: p.Checksum}
@@ -91,5 +94,6 @@ func describeContent(e *cluster.Entry, p *cluster.Part) relocate.Content {
 // already. It is for repairs, and causes no event.
 func (s *Server) CorrectClass(ctx context.Context, bucket cluster.BucketID, key string, version cluster.VersionID,
 	class uint8) error {
+	// The last argument asks for no change to be queued, so there is no event.
 	return s.setClass(ctx, bucket, &dueName{key: key, version: version, class: class}, nil)
 }

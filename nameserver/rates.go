@@ -11,7 +11,7 @@ import (
 )
 
 // rateTable has the token buckets of the rate limits that all gateways share. They are only in
-// memory. After a restart each one is full, which is one second's worth.
+// memory. After a restart each bucket is full: it has the tokens of one second.
 type rateTable struct {
 	mu sync.Mutex
 	m  map[string]*budget
@@ -24,15 +24,15 @@ type budget struct {
 	at   time.Time // when left was last updated
 }
 
-// maxBudgets bounds the size of a rateTable. At the bound, the full budgets are dropped, or all
-// budgets if none is full.
+// maxBudgets bounds the number of token buckets in a rateTable. At the bound, the full ones are
+// dropped, or all of them if none is full.
 const maxBudgets = 1 << 20
 
 // maxWait is the longest wait that TakeRates asks of a caller.
 const maxWait = time.Hour
 
-// advance adds the tokens that have accrued since the last call. A budget holds at most one
-// second's worth, or one token if that is more.
+// advance adds the tokens that have accrued since the last call. The token bucket holds at most the
+// tokens of one second, or one token if that is more.
 func (b *budget) advance(now time.Time) {
 	if since := now.Sub(b.at).Seconds(); since > 0 {
 		b.left = min(b.left+since*b.rate, max(b.rate, 1))
@@ -48,7 +48,7 @@ func (s *Server) TakeRates(_ context.Context, claims []cluster.RateClaim) ([]clu
 	for i := range claims {
 		c := &claims[i]
 		validName := len(c.Of) > 0 && len(c.Of) <= cluster.MaxKeyBytes
-		// Each comparison is false for NaN.
+		// A NaN is refused too, because every comparison with it is false.
 		validNumbers := c.Rate > 0 && c.Least >= 0 && c.Want >= c.Least && !math.IsInf(c.Rate+c.Want, 0)
 		if !validName || !validNumbers {
 			return nil, fault.New(fault.Invalid, "a claim of %g from a budget of %g a second", c.Want, c.Rate)
@@ -57,8 +57,9 @@ func (s *Server) TakeRates(_ context.Context, claims []cluster.RateClaim) ([]clu
 	return s.rates.take(claims, s.opts.Clock()), nil
 }
 
-// take grants each claim as many tokens as its budget has, up to Want, or none if that would be
-// less than Least. It also tells how long to wait for the missing tokens.
+// take grants each claim as many tokens as its token bucket has, up to the claim's Want. It grants
+// none if that would be less than the claim's Least. It also tells how long to wait for the missing
+// tokens.
 func (t *rateTable) take(claims []cluster.RateClaim, now time.Time) []cluster.RateGrant {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -79,6 +80,9 @@ func (t *rateTable) take(claims []cluster.RateClaim, now time.Time) []cluster.Ra
 		}
 		b.left -= got
 		grants[i].Got = got
+
+		// The wait is the time in which the missing tokens accrue, but at most until the bucket is
+		// full.
 		if missing > 0 {
 			wait := min(missing, max(b.rate, 1)) / b.rate
 			grants[i].Wait = time.Duration(min(wait, maxWait.Seconds()) * float64(time.Second))
@@ -87,7 +91,8 @@ func (t *rateTable) take(claims []cluster.RateClaim, now time.Time) []cluster.Ra
 	return grants
 }
 
-// add creates a full budget for a claim, and makes room for it in the table.
+// add creates a full token bucket for a claim. If the table is at its bound, add first drops the
+// full buckets, which are as good as new ones. If that frees nothing, it drops all.
 func (t *rateTable) add(c cluster.RateClaim, now time.Time) *budget {
 	if len(t.m) >= maxBudgets {
 		for of, b := range t.m {

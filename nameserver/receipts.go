@@ -46,6 +46,7 @@ func (s *Server) change(ctx context.Context, fn func(*store.Tx) error, result fu
 	}
 	key := table.ReceiptKey(t.Book)
 	return s.store.Update(ctx, func(tx *store.Tx) error {
+		// Refuse a try that the gateway has given up, or has already repeated.
 		if err := admit(tx, key, t); err != nil {
 			return err
 		}
@@ -62,7 +63,7 @@ func (s *Server) change(ctx context.Context, fn func(*store.Tx) error, result fu
 	})
 }
 
-// receiptWith returns a receipt that has a whole entry.
+// receiptWith returns a receipt that includes a copy of the entry e.
 func receiptWith(e *cluster.Entry) cluster.Receipt {
 	entry := *e
 	return cluster.Receipt{Found: e.Latest, Entry: &entry}
@@ -89,8 +90,8 @@ func (r *records) change(ctx context.Context, fn func(replica.Editor) error) err
 	})
 }
 
-// admit returns errSettled for a try that comes too late, because its book has a receipt with the
-// same or a higher number.
+// admit returns errSettled if a try of a change comes too late. That is so if the receipt under
+// key, the last one of the ticket's book, has the ticket's number or a higher one.
 func admit(receipts getter, key []byte, t *cluster.Ticket) error {
 	v, ok, err := receipts.Get(key)
 	if err != nil || !ok {
@@ -110,6 +111,7 @@ func (s *Server) Lost() bool { return s.store.Err() != nil || s.opts.Owner.Check
 // record.
 type receiptRecords struct{ replica.Editor }
 
+// Get returns the receipt that the record under key holds.
 func (r receiptRecords) Get(key []byte) (value []byte, ok bool, err error) {
 	value, ok, err = r.Editor.Get(key)
 	if err != nil || !ok {
@@ -119,6 +121,7 @@ func (r receiptRecords) Get(key []byte) (value []byte, ok bool, err error) {
 	return record.Value, true, err
 }
 
+// Put stores a receipt as the value of a record. The record's epoch is not used, and is always 1.
 func (r receiptRecords) Put(key, value []byte) { r.Editor.Put(key, table.EncodeRecord(1, value)) }
 
 // Settle implements [cluster.Settler].
@@ -140,14 +143,15 @@ func (r *records) SettleRecords(ctx context.Context, t cluster.Ticket) (receipt 
 	return receipt, err
 }
 
-// settle returns the receipt of a ticket. If there is none, it stores that the try was not
-// executed.
+// settle returns the receipt of the ticket with the given number. If there is none, it stores a
+// receipt that says that the try was not executed, so that a delayed try is refused.
 func settle(receipts replica.Editor, key []byte, number uint64) (cluster.Receipt, error) {
 	v, ok, err := receipts.Get(key)
 	if err != nil {
 		return cluster.Receipt{}, err
 	}
 	if ok {
+		// key has only the last receipt of the ticket's book, which may be for an earlier ticket.
 		switch last, r, err := table.DecodeReceipt(v); {
 		case err != nil || last == number:
 			return r, err
@@ -162,6 +166,8 @@ func settle(receipts replica.Editor, key []byte, number uint64) (cluster.Receipt
 // receiptJob removes the receipts that have not changed since its last round. It compares no
 // timestamps, so a wrong clock cannot remove a receipt too early.
 func (s *Server) receiptJob() worker.Job {
+	// Receipts are in their own table, among the server's records, and in the copy of the
+	// partner's.
 	ranges := []*receiptRange{s.ownReceipts(), s.records.receipts()}
 	if s.copy != nil {
 		ranges = append(ranges, s.copy.receipts())
@@ -182,13 +188,16 @@ func (s *Server) receiptJob() worker.Job {
 // receiptRange is a range of store keys with receipts, together with what receiptJob remembers
 // about them.
 type receiptRange struct {
+	// each calls fn for every receipt in the range, and update runs fn in a transaction on it.
 	each   func(ctx context.Context, fn func(key, value []byte) error) error
 	update func(ctx context.Context, fn func(replica.Editor) error) error
-	seen   map[string][]byte // the first bytes of each receipt in the last round, by key
-	seenAt time.Time
-	old    []string // keys of seen that wait for their removal
+
+	seen   map[string][]byte // the first bytes of each receipt when they were last read, by key
+	seenAt time.Time         // when the receipts were last read
+	old    []string          // keys of the receipts that were found unchanged, and are to be removed
 }
 
+// ownReceipts returns the range of the receipts for changes of objects and uploads.
 func (s *Server) ownReceipts() *receiptRange {
 	return &receiptRange{
 		each: func(_ context.Context, fn func(key, value []byte) error) error {
@@ -199,6 +208,7 @@ func (s *Server) ownReceipts() *receiptRange {
 		}}
 }
 
+// receipts returns the range of the receipts for changes of bucket and service records.
 func (r *records) receipts() *receiptRange {
 	return &receiptRange{update: r.member.Update,
 		each: func(ctx context.Context, fn func(key, value []byte) error) error {
@@ -222,13 +232,14 @@ const (
 	receiptHead = 32
 )
 
+// unchanged reports whether a receipt is the same as when the receipts were last read.
 func (r *receiptRange) unchanged(key string, value []byte) bool {
 	return r.seen[key] != nil && bytes.HasPrefix(value, r.seen[key])
 }
 
 // findOld collects in r.old the receipts that have not changed for cluster.ReceiptsLast.
 func (r *receiptRange) findOld(ctx context.Context) error {
-	// The retry of a failed round comes too early for a new comparison. It keeps the old result.
+	// If the last read was too recent, this call retries a failed removal. Then keep r.old.
 	if time.Since(r.seenAt) < cluster.ReceiptsLast {
 		return nil
 	}

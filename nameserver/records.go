@@ -58,6 +58,7 @@ func (s *Server) openRecords() (err error) {
 	o.Patience = p.Patience
 	o.FreshNames = p.FreshNames
 
+	// This server's own records are shared with the next server.
 	o.Home = p.Self
 	o.State = table.OwnReplicaKey
 	o.Partner = p.sendTo(p.Next)
@@ -66,6 +67,7 @@ func (s *Server) openRecords() (err error) {
 		return err
 	}
 
+	// The copy of the previous server's records is shared with that server.
 	o.Home = p.Previous
 	o.State = table.CopyReplicaKey(p.Previous)
 	o.Partner = p.sendTo(p.Previous)
@@ -77,6 +79,7 @@ func (s *Server) openRecords() (err error) {
 	return err
 }
 
+// openMember opens one set of records, as a member of the pair of name servers that keep it.
 func openMember(o replica.Options) (*records, error) {
 	m, err := replica.Open(o)
 	if err != nil {
@@ -114,6 +117,8 @@ func (s *Server) closeRecords() {
 // RecordsOf implements [cluster.Replicator].
 func (s *Server) RecordsOf(home cluster.ServiceID) (cluster.Records, error) { return s.recordsOf(home) }
 
+// recordsOf returns the records that belong to the name server home: this server's own, or the copy
+// of its partner's.
 func (s *Server) recordsOf(home cluster.ServiceID) (*records, error) {
 	switch p := s.opts.Partners; {
 	case p != nil && home == p.Self:

@@ -45,6 +45,8 @@ func (r *records) ListRecords(ctx context.Context, prefix, after string, limit i
 	if err := checkNames(prefix, after); err != nil {
 		return nil, false, err
 	}
+
+	// Find the range of names that have the prefix and are greater than after.
 	lo := table.StringKey(table.TagRecord, prefix)
 	hi := table.Successor(lo)
 	if after >= prefix && after != "" {
@@ -146,6 +148,7 @@ func applyRecord(tx replica.Editor, c *cluster.RecordChange) error {
 	if c.Expect != cluster.AnyEpoch && c.Expect != epoch {
 		return fault.New(fault.Precondition, "record %q has epoch %d, not %d", c.Name, epoch, c.Expect)
 	}
+	// A nil value deletes the record.
 	if c.Value != nil {
 		tx.Put(key, table.EncodeRecord(epoch+1, c.Value))
 	} else if exists {

@@ -30,10 +30,11 @@ type Server struct {
 	opts  Options
 	log   *slog.Logger
 
-	generation uint64 // of the owner of this service
+	generation uint64 // the generation of this service's owner
 
-	// versions is the generation in the ids of new versions. It is higher than the owner's after
-	// versions with higher ids have come from elsewhere, as with received slots.
+	// versions is the generation that the ids of new versions get. It is usually the owner's
+	// generation. It is higher once versions with higher ids have come from elsewhere, as with
+	// received slots.
 	versions atomic.Uint64
 	sequence atomic.Uint64 // the last sequence number that was assigned to an id
 
@@ -64,6 +65,7 @@ type Server struct {
 
 	counters counters
 
+	// checks has the online checks that are running, or waiting for their next time slice.
 	checks timeslice.Table[cluster.CheckPartRequest, []error]
 }
 
@@ -87,12 +89,12 @@ type Options struct {
 
 	// Served is the newest generation that is known to have served from Dir: see store.Options.
 	Served uint64
-	// Tool says that a command opens the server. A command does not know how the volume divides
-	// names into slots, so it can keep usage counters only if they exist already. It collects no
-	// garbage.
+	// Tool says that a command-line tool opens the server, and not the service. A tool does not
+	// know how the volume divides names into slots, so it can keep usage counters only if they
+	// exist already. It collects no garbage.
 	Tool bool
-	// KeepGarbage turns garbage collection off. It is for a server that a command runs for a while,
-	// without the settings of the store.
+	// KeepGarbage turns garbage collection off. Set it when a command-line tool runs the server for
+	// a while without knowing the store's settings, such as the garbage delay.
 	KeepGarbage bool
 	// NamesLost says that names from Dir may be missing, and that an administrator gave them up.
 	// Then nothing is freed until ConfirmNames is called.
@@ -101,7 +103,8 @@ type Options struct {
 	// GarbageDelay is the time between the removal of a name and the deletion of its bytes, so that
 	// running reads can finish, or ask for more time (KeepDownloads). 0 = 60 s, negative = none.
 	GarbageDelay time.Duration
-	// Clock is used for deadlines and delays, never for order. nil = time.Now
+	// Clock is used for deadlines and delays, never to order versions. If it is nil, time.Now is
+	// used.
 	Clock func() time.Time
 
 	// Sizes of the store: see store.Options. Zero selects the store's default, except that a
@@ -128,7 +131,8 @@ func (o *Options) EnsureDefaults() {
 	if o.GarbageDelay == 0 {
 		o.GarbageDelay = time.Minute
 	}
-	o.GarbageDelay = max(o.GarbageDelay, 0)
+	o.GarbageDelay = max(o.GarbageDelay, 0) // a negative delay means none
+	// Divide the log into 8 segments, but keep each large enough for any batch, and within 16 MiB.
 	if o.SegmentBytes == 0 && o.LogBytes > 0 {
 		o.SegmentBytes = min(max(o.LogBytes/8, largestBatchBytes), 16<<20)
 	}
@@ -165,6 +169,8 @@ func Open(ctx context.Context, opts Options) (*Server, error) {
 	if err := opts.Validate(); err != nil {
 		return nil, err
 	}
+
+	// The journal opens the store, because it must see the changes that the log replays.
 	o := opts.storeOptions()
 	o.Served = opts.Served
 	changed := &journal{}
@@ -182,7 +188,8 @@ func Open(ctx context.Context, opts Options) (*Server, error) {
 	s.changes.init()
 	s.usage.wake = make(chan struct{}, 1)
 	s.versions.Store(s.generation)
-	// Earlier processes may have had the same generation. Begin above all ids that they assigned.
+	// Earlier processes may have had the same generation. Each has its own range of 2^32 sequence
+	// numbers, so begin above all their ranges.
 	s.sequence.Store(uint64(store.Resumed(opts.Owner)) << 32)
 	if err := s.start(ctx); err != nil {
 		_ = st.Close(context.WithoutCancel(ctx)) // report the error of start, which is the cause
@@ -192,6 +199,8 @@ func Open(ctx context.Context, opts Options) (*Server, error) {
 		s.log.Warn("garbage collection is paused", logkey.Error, err)
 	}
 	s.downloads.init()
+	// Readers may still work on changes that the previous owner gave them. Let them come back
+	// first.
 	firstOwn := cluster.VersionID{Generation: s.versions.Load(), Sequence: s.sequence.Load() + 1}
 	s.changes.inherit(inheritance{below: firstOwn, since: s.now()})
 	s.run, s.stop = context.WithCancel(context.Background())
@@ -272,7 +281,8 @@ func (s *Server) Close(ctx context.Context) error {
 	s.store.StopWaiting()
 	s.closeRecords()
 	s.jobs.Stop()
-	_ = s.readers.Acquire(context.Background(), maxReaders) // never fails without a deadline
+	// Acquiring all units waits until no view is running. It cannot fail without a deadline.
+	_ = s.readers.Acquire(context.Background(), maxReaders)
 	defer s.readers.Release(maxReaders)
 	for _, c := range s.cuts.all() {
 		c.end()
@@ -344,12 +354,13 @@ func (s *Server) Stats() Stats {
 	return st
 }
 
-// view calls fn with the newest durable state: see store.View.
+// view calls fn with a snapshot of the newest durable state: see store.View.
 func (s *Server) view(fn func(*store.Snapshot) error) error {
 	return s.viewFor(context.Background(), fn)
 }
 
-// viewFor calls fn with the newest durable state, on behalf of a request: see store.ViewFor.
+// viewFor is like view, but for a client's request with the context ctx: see store.ViewFor. It
+// returns fault.Unavailable once Close has begun.
 func (s *Server) viewFor(ctx context.Context, fn func(*store.Snapshot) error) error {
 	if !s.readers.TryAcquire(1) { // Close has begun
 		return fault.New(fault.Unavailable, "nameserver: closed")
@@ -364,6 +375,7 @@ func (s *Server) nextVersion() cluster.VersionID {
 	return cluster.VersionID{Generation: s.versions.Load(), Sequence: s.sequence.Add(1)}
 }
 
+// now returns the time of the server's clock, in milliseconds since 1970.
 func (s *Server) now() int64 { return table.Millis(s.opts.Clock()) }
 
 // getter reads single values. Transactions, snapshots and views of records implement it.

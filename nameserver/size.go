@@ -20,6 +20,7 @@ func (s *Server) CountNames(ctx context.Context) (int64, error) {
 // The counters are read only at the first call, after slots have moved, and after the names were
 // counted again.
 func (s *Server) totalUsage(ctx context.Context) (cluster.ClassUsage, error) {
+	// The cached total is valid as long as this value stays the same.
 	type epoch struct {
 		slots  *slotState
 		resets uint64
@@ -33,8 +34,8 @@ func (s *Server) sumUsage(snap *store.Snapshot) (sum cluster.ClassUsage, err err
 	return sum, err
 }
 
-// eachCounters calls fn with the counters of all slots for which this server answers. fn must not
-// keep the row.
+// eachCounters calls fn with each row of usage counters, except those of slots whose requests this
+// server refuses. fn must not keep the row.
 func (s *Server) eachCounters(ctx context.Context, snap *store.Snapshot, fn func(slot int, row *usageRow)) error {
 	st, err := getUsageState(snap)
 	if err != nil {
@@ -63,6 +64,7 @@ func (s *Server) eachCounters(ctx context.Context, snap *store.Snapshot, fn func
 	})
 }
 
+// names returns the number of versions and delete markers in all storage classes.
 func (u *usageRow) names() (n int64) {
 	for i := range u.classes {
 		c := &u.classes[i]

@@ -51,25 +51,26 @@ import (
 // is immutable once it is in use: changeSlots replaces it by a copy.
 type slotState struct {
 	placement discovery.KeyPlacement
-	versions  uint64 // is added to the owner's generation in the ids of new versions
+	// versions is added to the owner's generation to get the generation in the ids of new versions.
+	versions uint64
 
 	away        cluster.SlotSet // slots that another name server has, or that are still being received
-	entries     cluster.SlotSet // the slots in away whose entries must be removed
-	links       cluster.SlotSet // the slots in away whose link index is kept for a while
+	entries     cluster.SlotSet // slots that are away, but whose entries are still to be removed here
+	links       cluster.SlotSet // slots that are away, but whose link index is kept here for a while
 	received    cluster.SlotSet // slots that came from another name server, and are served here
-	unpublished cluster.SlotSet // the slots in received that the slot table still gives to another server
+	unpublished cluster.SlotSet // received slots that the slot table still gives to another server
 
 	out outgoingMove
-	in  []incomingMove // the last move of each source, ascending by source
+	in  []incomingMove // the last move from each other server, sorted by that server's id
 
 	// restored says that the names come from a backup. The other fields then describe what the
 	// backup had, until the next start computes them again from the slot table.
 	restored bool
 
 	// The remaining fields are not stored. The method update derives them from the others.
-	closed cluster.SlotSet // slots whose requests are refused: away, and out.slots in phase moveClosed
-	moving cluster.SlotSet // the slots in closed whose move has not ended, so they may still open here
-	gone   cluster.SlotSet // the slots in closed whose keys this server used to serve
+	closed cluster.SlotSet // slots whose requests are refused: those away, and those being handed over
+	moving cluster.SlotSet // closed slots whose move has not ended, so they may still open here
+	gone   cluster.SlotSet // closed slots whose keys this server used to serve
 }
 
 // outgoingMove is the move of which this server is the source.
@@ -114,13 +115,14 @@ type slotTable struct {
 	sweep  chan struct{}             // wakes sweepJob; capacity 1
 	moved  changedKeys
 
-	// sweeping is held while the entries of moved slots are removed. Lock it before change.
+	// sweeping is held while the entries of moved slots are removed. Take it before the lock
+	// change.
 	sweeping sync.Mutex
 
-	// The remaining fields are guarded by change.
-	move     cluster.SlotStatus
-	offering bool           // MoveSlots waits for the answer to its offer
-	accepted cluster.MoveID // the offer that the receiver has just accepted
+	// The remaining fields are guarded by the lock change.
+	move     cluster.SlotStatus // progress and last error of the outgoing move
+	offering bool               // MoveSlots waits for the answer to its offer
+	accepted cluster.MoveID     // the offer that the receiver has just accepted
 	lastFill lastFill
 }
 
@@ -143,7 +145,9 @@ func (st *slotState) update() {
 		st.closed.AddAll(&st.out.slots)
 		st.moving.AddAll(&st.out.slots)
 	}
-	// This server has never served the slots of cancelled or running moves towards it.
+	// A closed slot counts as gone unless this server has never served it. That is so for slots
+	// that are being received, and for those of a cancelled incoming move: they have entries to
+	// remove, but no link index to keep.
 	never := st.entries
 	never.RemoveAll(&st.links)
 	for i := range st.in {
@@ -201,12 +205,14 @@ type keyFilter struct {
 func (s *Server) listedKeys(r reader, bucket cluster.BucketID, slots *cluster.SlotSet) (f keyFilter, err error) {
 	s.counters.keyRequests.Add(1)
 	st := s.slots.state.Load()
+	// st is nil if no slot has ever moved. Then the empty filter f shows all keys.
 	if err := s.checkNotSealed(r, bucket); err != nil || st == nil {
 		return f, err
 	}
 	if slots != nil && slots.Overlaps(&st.closed) {
 		return f, errElsewhere
 	}
+	// No filter is needed either if none of the bucket's slots has left or arrived.
 	all := st.placement.SlotsOf(bucket)
 	if !all.Overlaps(&st.closed) && !all.Overlaps(&st.received) {
 		return f, nil
@@ -280,7 +286,7 @@ func (s *Server) newSlotState() *slotState {
 	return st
 }
 
-// lockAndChangeSlots locks slots.change, and calls changeSlots.
+// lockAndChangeSlots is changeSlots for a caller that does not hold the lock on the slots yet.
 func (s *Server) lockAndChangeSlots(ctx context.Context, fn func(tx *store.Tx, st *slotState) error) error {
 	if err := s.lockSlots(ctx); err != nil {
 		return err
@@ -289,7 +295,7 @@ func (s *Server) lockAndChangeSlots(ctx context.Context, fn func(tx *store.Tx, s
 	return s.changeSlots(ctx, fn)
 }
 
-// lockSlots locks slots.change.
+// lockSlots acquires the channel s.slots.change as a lock, unless ctx ends first.
 func (s *Server) lockSlots(ctx context.Context) error {
 	select {
 	case s.slots.change <- struct{}{}:
@@ -325,6 +331,7 @@ func (s *Server) loadSlots(ctx context.Context) error {
 	// entries of all other slots.
 	if st.restored && s.opts.Moves != nil {
 		here := s.opts.Moves.Assigned()
+		// The backup lacks the slots in st.away. Report those that this server must serve.
 		missing := st.away
 		missing.KeepAll(&here)
 		if !missing.Empty() {
@@ -337,6 +344,8 @@ func (s *Server) loadSlots(ctx context.Context) error {
 			return nil
 		})
 	}
+
+	// Cancel any move that was being received when the server stopped.
 	if slices.ContainsFunc(st.in, func(m incomingMove) bool { return m.state == receiving }) {
 		return s.changeSlots(ctx, func(_ *store.Tx, st *slotState) error {
 			for i := range st.in {
@@ -369,6 +378,7 @@ const (
 	maxSlotSources = discovery.MaxServers
 )
 
+// encode returns the stored form of the state (FORMAT.md). Its second byte is the flag restored.
 func (st *slotState) encode() []byte {
 	b := []byte{formatSlots, 0}
 	if st.restored {
@@ -411,6 +421,7 @@ func appendMove(b []byte, other cluster.ServiceID, id cluster.MoveID) []byte {
 	return binary.LittleEndian.AppendUint64(b, id.Number)
 }
 
+// decodeSlotState is the inverse of slotState.encode.
 func decodeSlotState(b []byte) (*slotState, error) {
 	d := table.NewDecoder(b)
 	st := &slotState{}
@@ -427,6 +438,8 @@ func decodeSlotState(b []byte) (*slotState, error) {
 	st.out.phase = movePhase(d.U8())
 	st.out.to, st.out.id = readMove(&d)
 	readSlotSet(&d, &st.out.slots)
+
+	// The incoming moves follow, in ascending order of their sources.
 	n := int(d.U16())
 	if restored > 1 || st.placement > cluster.Slots || st.out.phase > moveClosed || n > maxSlotSources {
 		d.Fail()

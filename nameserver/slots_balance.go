@@ -20,7 +20,8 @@ const (
 	// object needs two entries.
 	splitEntries = 4_000_000
 	balanceEvery = 10 * time.Minute
-	// A move is worth its cost if this server has imbalance times as many entries as the receiver.
+	// imbalance is how many times as many entries as the receiver this server must have, so that a
+	// move is worth its cost.
 	imbalance = 2
 	// balancePause is how long the server waits after it has found no slots whose move would help.
 	// That happens when most keys are in one directory, which cannot be divided.
@@ -37,7 +38,7 @@ func (s *Server) balanceJob() worker.Job {
 				return balanceEvery, nil
 			}
 			switch possible, err := s.balance(ctx, splitEntries); {
-			case fault.KindOf(err) == fault.Busy:
+			case fault.KindOf(err) == fault.Busy: // as when another move is running
 				return balanceEvery, nil
 			case err == nil && !possible:
 				return balancePause, nil
@@ -48,13 +49,15 @@ func (s *Server) balanceJob() worker.Job {
 }
 
 // balance begins to move slots to the smallest name server. It does nothing unless this server has
-// at least large entries, and imbalance times as many as the smallest one. possible is false if a
-// move is needed, but no choice of slots would help.
-func (s *Server) balance(ctx context.Context, large int64) (possible bool, err error) {
+// at least minEntries entries, and imbalance times as many as the smallest one. possible is false
+// if a move is needed, but no choice of slots would help.
+func (s *Server) balance(ctx context.Context, minEntries int64) (possible bool, err error) {
 	own := int64(s.store.Stats().Tree.Entries)
-	if own < large {
+	if own < minEntries {
 		return true, nil
 	}
+
+	// Find the name server with the fewest entries.
 	var to cluster.ServiceID
 	least := own
 	for _, id := range s.opts.Moves.Others() {
@@ -80,8 +83,9 @@ func (s *Server) balance(ctx context.Context, large int64) (possible bool, err e
 	return true, s.MoveSlots(ctx, slots, to)
 }
 
-// chooseSlots returns slots that have about the given share of the keys. It begins with the last
-// slot. The slots of a bucket are next to each other, so most buckets stay together.
+// chooseSlots returns slots that together have about the given fraction of this server's names. It
+// takes them from the last slot downwards. The slots of a bucket are adjacent, so most buckets stay
+// together.
 func (s *Server) chooseSlots(ctx context.Context, share float64) (slots cluster.SlotSet, err error) {
 	keys, total, err := s.countKeys(ctx)
 	if err != nil {

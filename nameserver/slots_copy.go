@@ -18,22 +18,26 @@ import (
 	"ostor/nameserver/internal/table"
 )
 
-// slotCopier sends the entries of the slots of a move.
+// slotCopier sends the entries of the moving slots to the name server that receives them.
 type slotCopier struct {
 	s *Server
 	m *outgoingMove
 
-	table   int                 // index in sentTables, or copiedTables once all tables were copied
+	// table is the index in sentTables of the table that is being copied. It is copiedTables once
+	// all tables were copied.
+	table   int
 	next    []byte              // store key in that table with which to continue; nil for its beginning
 	changed map[string]struct{} // store keys that have changed since they were read
-	rounds  int                 // number of pages since all tables were copied
+	rounds  int                 // number of pages that were sent after all tables had been copied
 	seq     uint64              // number of the last message
 
 	// counted says that the usage counters are complete, so the receiver gets them. Otherwise the
 	// receiver counts the names itself.
 	counted bool
-	resets  uint64    // usageCounter.resets when the copy began
-	busy    time.Time // since when the receiver has been refusing the page; zero if it is not
+	// resets is how often the usage counters had been reset when the copy began.
+	resets uint64
+	// busy is the time since which the receiver has been refusing the current page, or zero.
+	busy time.Time
 }
 
 // maxBusy is how long a receiver may refuse a page, because a bucket is being deleted there.
@@ -51,9 +55,11 @@ func (c *slotCopier) nearEnd() bool {
 	return len(c.changed) < limit
 }
 
-// sendSeals sends the seals of buckets that have some of the slots (invariant 4 of slots.go).
+// sendSeals tells the receiver which buckets are deleted: it sends the seal records of all buckets
+// that use some of the moving slots (invariant 4 of slots.go).
 func (c *slotCopier) sendSeals(ctx context.Context) error {
 	placement := c.s.slots.state.Load().placement
+	// Send one page of the seal table at a time. next is nil after the last page.
 	for next := []byte{table.TagSeal}; next != nil; {
 		var seals []cluster.ReplicaEntry
 		err := c.s.view(func(snap *store.Snapshot) error {
@@ -109,6 +115,8 @@ func (c *slotCopier) page(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
+	// The receiver has stored the page, so advance. Keep only the changes made since it was read.
 	c.busy = time.Time{}
 	c.changed = c.s.slots.moved.take()
 	c.table = tableIndex
@@ -135,8 +143,8 @@ func (c *slotCopier) waitForReceiver(ctx context.Context, busy error) error {
 	return pause.For(ctx, firstMoveWait)
 }
 
-// removesBucket reports whether this server is still removing the content of a deleted bucket from
-// the moving slots. The receiver refuses that content.
+// removesBucket reports whether this server is still removing the content of a deleted bucket that
+// uses some of the moving slots. The receiver refuses such content.
 func (c *slotCopier) removesBucket() (yes bool, err error) {
 	err = c.s.view(func(snap *store.Snapshot) error {
 		yes, err = removesBucket(snap, c.s.slots.state.Load().placement, &c.m.slots)
@@ -147,6 +155,7 @@ func (c *slotCopier) removesBucket() (yes bool, err error) {
 
 // removesBucket reports whether the garbage queue has a deleted bucket that uses one of slots.
 func removesBucket(r reader, placement discovery.KeyPlacement, slots *cluster.SlotSet) (yes bool, err error) {
+	// Entries for whole buckets are queued under server 0.
 	err = scan(r, table.GarbagePrefix(0), func(_, v []byte) error {
 		if g, err := table.DecodeGarbage(v); err == nil && g.Kind == table.GarbageBucket {
 			all := placement.SlotsOf(g.Bucket)
@@ -169,11 +178,12 @@ func (c *slotCopier) takeChanges(ctx context.Context) error {
 	if len(c.changed) > maxChanges {
 		return fault.New(fault.Busy, "keys change faster than they can be sent")
 	}
+	// An empty update returns when all earlier updates are durable.
 	return c.s.store.Update(ctx, func(*store.Tx) error { return nil })
 }
 
 // read returns the entries of the next page: the changed entries, and the next entries of the
-// tables. table and next say where the page after it begins.
+// tables. The following page begins in the table with the index table, at the store key next.
 func (c *slotCopier) read(ctx context.Context) (entries []cluster.ReplicaEntry, table int, next []byte, err error) {
 	err = c.s.view(func(snap *store.Snapshot) error {
 		p := slotPage{c: c, snap: snap}
@@ -204,6 +214,7 @@ func (c *slotCopier) passed(k []byte) bool {
 // send sends entries in messages of a limited size.
 func (c *slotCopier) send(ctx context.Context, entries []cluster.ReplicaEntry) error {
 	for len(entries) > 0 {
+		// Take entries until the message has pageBytes.
 		n := 0
 		size := 0
 		for ; n < len(entries) && size < pageBytes; n++ {
@@ -221,17 +232,18 @@ func (c *slotCopier) send(ctx context.Context, entries []cluster.ReplicaEntry) e
 	return nil
 }
 
-// handOver sends the last changes of the closed slots, and asks the receiver to take the slots. If
-// that takes too long, the slots open here again, and the move starts over. Each new attempt gets
-// more time.
+// handOver ends a move whose slots this server has closed. It sends the last changes, and asks the
+// receiver to take the slots. If that takes too long, the slots open here again, and the move
+// starts over. Each new attempt gets more time.
 func (c *slotCopier) handOver(ctx context.Context) error {
 	s := c.s
 	begun := time.Now()
+	// Each attempt has a higher move number, from which its time limit follows.
 	limit := worker.Backoff{First: firstPause, Max: lastPause}.After(int(c.m.id.Number))
-	last, cancel := context.WithTimeout(ctx, limit)
+	limited, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	taken, err := c.sendLast(last)
-	pause := time.Since(begun)
+	taken, err := c.sendLast(limited)
+	pause := time.Since(begun) // how long clients had to wait for the slots
 	s.updateMoveStatus(func(m *cluster.SlotStatus) { m.Pause = pause })
 	if taken {
 		s.log.Info("moved slots to another name server", "to", c.m.to.String(), logkey.Count, c.m.slots.Len(),
@@ -239,7 +251,8 @@ func (c *slotCopier) handOver(ctx context.Context) error {
 		return s.endMove(ctx, true)
 	}
 
-	// The receiver may have taken the slots although no answer came.
+	// The receiver may have taken the slots although no answer came, so ask it. askTaken also
+	// stores the outcome.
 	taken, askErr := s.askTaken(ctx, c.m)
 	if taken {
 		return askErr
@@ -272,9 +285,13 @@ func (c *slotCopier) sendLast(ctx context.Context) (taken bool, err error) {
 	if err := c.send(ctx, entries); err != nil {
 		return false, err
 	}
+
+	// Ask the receiver to take the slots. It learns the generation of this server's version ids,
+	// and since when this server's names are complete.
 	take := cluster.SlotMessage{Step: cluster.SlotsTake, Versions: c.s.versions.Load(),
 		Since: c.s.completeness.Load().sinceMs}
-	// Seq 1 tells the receiver that the counters were complete during the whole copy.
+	// In this message, Seq is a flag: 1 says that the usage counters were complete during the whole
+	// copy.
 	if c.counted && c.resets == c.s.usage.resets.Load() {
 		take.Seq = 1
 	}
@@ -290,6 +307,8 @@ type slotPage struct {
 	size    int
 }
 
+// add adds an entry to the page, or its removal if v is nil. It leaves out incomplete usage
+// counters, because the receiver then counts the names itself.
 func (p *slotPage) add(k, v []byte) {
 	if k[0] == table.TagUsage && !p.c.counted {
 		return
@@ -317,6 +336,7 @@ func (p *slotPage) addEntry(k, v []byte) error {
 	if err != nil || !ok || !p.c.m.slots.Has(n.slot) {
 		return err
 	}
+	// The bytes of an embedded object are sent just before its version.
 	if id, ok := embeddedObject(k[0], v); ok {
 		data, ok, err := p.snap.Get(table.DataKey(id))
 		if err != nil {
@@ -353,6 +373,7 @@ func (p *slotPage) addNext(ctx context.Context) (table int, next []byte, err err
 			if err := canceled.err(); err != nil {
 				return table, next, err
 			}
+			// Seek past a whole bucket if it has none of the moving slots.
 			if end := wanted.skip(k); end != nil {
 				ok = seekNext(it, end)
 				continue
@@ -369,7 +390,7 @@ func (p *slotPage) addNext(ctx context.Context) (table int, next []byte, err err
 	return table, nil, nil
 }
 
-// bucketFilter finds the buckets that have some of the slots.
+// bucketFilter lets a walk over a table skip the buckets that use none of the given slots.
 type bucketFilter struct {
 	placement discovery.KeyPlacement
 	slots     *cluster.SlotSet
@@ -381,6 +402,7 @@ type bucketFilter struct {
 func (f *bucketFilter) skip(k []byte) (end []byte) {
 	id, _, ok := table.SplitBucketKey(k)
 	sortedByBucket := ok && (hasBucketKeys(k[0]) || k[0] == table.TagUsage)
+	// The check is needless if the table has another order, or if this bucket has just passed it.
 	if !sortedByBucket || id == f.bucket {
 		return nil
 	}
@@ -410,7 +432,7 @@ func (c *slotCopier) keyAtReceiver(k []byte) []byte {
 	return k
 }
 
-// entrySlot is the slot that an entry belongs to, and the object key.
+// entrySlot has the slot and the object key to which an entry belongs.
 type entrySlot struct {
 	linkName // its key is empty for an entry of table.TagUsage
 	slot     int
@@ -450,6 +472,7 @@ func nameOfEntry(k, v []byte) (n linkName, ok bool, err error) {
 	case tag == table.TagGuard:
 		g, err := table.DecodeGuard(v)
 		return linkName{g.Bucket, g.Key}, err == nil, err
+	// The garbage entry of a whole bucket has no key, and stays on its server.
 	case tag == table.TagGarbage:
 		g, err := table.DecodeGarbage(v)
 		return linkName{g.Bucket, g.Key}, err == nil && g.Kind != table.GarbageBucket, err
@@ -505,9 +528,11 @@ func (c *changedKeys) note(k []byte) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.slots == nil || len(c.keys) > maxChanges { // with too many keys, takeChanges fails the attempt
+	if c.slots == nil || len(c.keys) > maxChanges { // beyond maxChanges, takeChanges gives up this attempt
 		return
 	}
+	// In these tables the store key tells the slot. In the others only the value does, so all their
+	// changes are recorded.
 	if hasBucketKeys(tag) || tag == table.TagUsage {
 		if p, ok, _ := slotOfEntry(c.placement, k, nil); !ok || !c.slots.Has(p.slot) {
 			return

@@ -9,9 +9,9 @@ import (
 	"ostor/nameserver/internal/table"
 )
 
-// Leftovers implements [cluster.SlotMover]. While this server is being removed, it refuses offers
-// of slots. Leftovers takes the lock on the slots, so that it also counts an offer that was
-// accepted just before.
+// Leftovers implements [cluster.SlotMover]. It counts what a name server that is being removed
+// still has. Such a server refuses offers of slots. Leftovers takes the lock on the slots, so that
+// it also counts an offer that was accepted just before the removal began.
 func (s *Server) Leftovers(ctx context.Context) (l cluster.Leftovers, err error) {
 	if s.opts.Moves == nil {
 		return l, fault.New(fault.NotSupported, "this name server cannot move slots")
@@ -27,12 +27,16 @@ func (s *Server) Leftovers(ctx context.Context) (l cluster.Leftovers, err error)
 		return l, err
 	}
 	defer s.unlockSlots()
+
+	// Count the slots that are on their way out or in.
 	if st := s.slots.state.Load(); st != nil {
 		l.Moving = st.out.slots.Len() + st.unpublished.Len()
 		for i := range st.in {
 			l.Moving += st.in[i].slots.Len()
 		}
 	}
+
+	// Count the entries of all tables that move with slots.
 	err = s.view(func(snap *store.Snapshot) error {
 		for _, tag := range sentTables {
 			n, err := countEntries(snap, tag)
@@ -44,7 +48,7 @@ func (s *Server) Leftovers(ctx context.Context) (l cluster.Leftovers, err error)
 				l.Links += n
 			case table.TagGarbage:
 				l.Garbage += n
-			case table.TagUsage: // the counters go when the names go
+			case table.TagUsage: // not counted, because usage counters are removed with their names
 			default:
 				l.Entries = min(l.Entries+n, cluster.MaxLeftovers)
 			}

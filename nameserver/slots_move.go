@@ -83,8 +83,8 @@ const (
 
 	sendTimeout = 10 * time.Second
 
-	// The timeout for the handover of closed slots grows from firstPause to lastPause, with the
-	// number of the move.
+	// Clients must wait while the last changes of a move are sent. The time limit for that grows
+	// from firstPause to lastPause, with each attempt.
 	firstPause = 700 * time.Millisecond
 	lastPause  = 10 * time.Second
 )
@@ -115,6 +115,8 @@ func (s *Server) MoveSlots(ctx context.Context, slots cluster.SlotSet, to cluste
 	if err := s.readyToMove(); err != nil {
 		return err
 	}
+
+	// Store the move, and make the first offer. fault.Unavailable means that no answer came.
 	m, err := s.beginMove(ctx, slots, to)
 	if err != nil {
 		return err
@@ -139,6 +141,8 @@ func (s *Server) beginMove(ctx context.Context, slots cluster.SlotSet, to cluste
 		return m, err
 	}
 	defer s.unlockSlots()
+
+	// Only one move can run, and only with slots that are served here and listed in the slot table.
 	here := s.openSlots()
 	if st := s.slots.state.Load(); st != nil {
 		if st.out.phase != noMove {
@@ -166,7 +170,8 @@ func (s *Server) beginMove(ctx context.Context, slots cluster.SlotSet, to cluste
 	return m, err
 }
 
-// nextMove returns the id of the move after the last one.
+// nextMove returns the id of the move after the last one. The numbers begin anew in each generation
+// of the owner.
 func (s *Server) nextMove(last cluster.MoveID) cluster.MoveID {
 	if last.Generation != s.generation {
 		last = cluster.MoveID{Generation: s.generation}
@@ -178,6 +183,7 @@ func (s *Server) nextMove(last cluster.MoveID) cluster.MoveID {
 // offered records the receiver's answer to the first offer of a move, and ends a refused move. If
 // no answer came, accepted and refused are both false.
 func (s *Server) offered(m *outgoingMove, accepted, refused bool) error {
+	// Take the lock on the slots. This must not be given up when a context ends.
 	s.slots.change <- struct{}{}
 	defer s.unlockSlots()
 	s.slots.offering = false
@@ -189,7 +195,7 @@ func (s *Server) offered(m *outgoingMove, accepted, refused bool) error {
 		return nil
 	}
 	return s.changeSlots(context.Background(), func(_ *store.Tx, st *slotState) error {
-		st.out = outgoingMove{id: m.id}
+		st.out = outgoingMove{id: m.id} // no move is running, but later ids must count on from this one
 		return nil
 	})
 }
@@ -257,6 +263,7 @@ func (s *Server) continueMove(ctx context.Context) error {
 	}
 	taken := false
 	var err error
+	// An earlier attempt may have stopped after it closed the slots. Find out how it has ended.
 	if st.out.phase == moveClosed {
 		taken, err = s.askTaken(ctx, &st.out)
 	}
@@ -274,7 +281,7 @@ func (s *Server) continueMove(ctx context.Context) error {
 
 // updateMoveStatus lets fn change the status that SlotStatus reports.
 func (s *Server) updateMoveStatus(fn func(*cluster.SlotStatus)) {
-	s.slots.change <- struct{}{}
+	s.slots.change <- struct{}{} // takes the lock on the slots
 	defer s.unlockSlots()
 	fn(&s.slots.move)
 }
@@ -310,7 +317,8 @@ func (s *Server) ResolveMove(ctx context.Context, service cluster.ServiceID,
 	return s.endMove(ctx, r.Taken)
 }
 
-// endMove stores the result of a move whose slots are closed.
+// endMove stores the result of a move whose slots this server has closed. If the receiver has taken
+// them, they are marked for removal here. Otherwise they open again, and the copy starts over.
 func (s *Server) endMove(ctx context.Context, taken bool) error {
 	if err := s.lockSlots(ctx); err != nil {
 		return err
@@ -330,11 +338,13 @@ func (s *Server) endMove(ctx context.Context, taken bool) error {
 	})
 	pause.Wake(s.slots.sweep)
 	if err == nil && !taken {
-		err = s.loadGuards() // guards may have been dropped from the index while their slots were closed
+		// Guards may have been dropped from the index of deadlines while their slots were closed.
+		err = s.loadGuards()
 	}
 	return err
 }
 
+// sendSlots sends one message of the move m to its receiver.
 func (s *Server) sendSlots(ctx context.Context, m *outgoingMove, msg cluster.SlotMessage) (cluster.SlotReply, error) {
 	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
 	defer cancel()
@@ -350,10 +360,15 @@ func (s *Server) copySlots(ctx context.Context) error {
 	if err != nil || m.phase == noMove {
 		return err
 	}
+
+	// Record the keys of the slots that change during the copy, until this function returns.
 	s.slots.moved.follow(&m.slots, s.slots.state.Load().placement)
 	s.store.Watch(s.slots.moved.note)
 	defer s.slots.moved.follow(nil, 0)
 	defer s.store.Watch(nil)
+
+	// Offer the slots, unless the receiver has just accepted them. Give up if the receiver is being
+	// removed.
 	if !accepted {
 		if !slices.Contains(s.opts.Moves.Others(), m.to) {
 			return s.giveUpMove(ctx, &m)
@@ -385,6 +400,7 @@ func (s *Server) copySlots(ctx context.Context) error {
 			return err
 		}
 		if c.nearEnd() {
+			// After fault.Busy the slots are still open, so go on sending changes.
 			err := s.closeSlots(ctx)
 			if err != nil && fault.KindOf(err) != fault.Busy {
 				return err
@@ -410,8 +426,9 @@ func (s *Server) giveUpMove(ctx context.Context, m *outgoingMove) error {
 	})
 }
 
-// beginCopy returns the outgoing move, and whether the receiver has just accepted it. If not, the
-// move gets a new id, so that the receiver forgets what earlier attempts have sent.
+// beginCopy returns the outgoing move, and whether the receiver has just accepted its offer. If
+// not, the move gets a new id, so that the receiver forgets what earlier attempts have sent. The
+// phase of m is noMove if there is nothing to copy now.
 func (s *Server) beginCopy(ctx context.Context) (m outgoingMove, accepted bool, err error) {
 	if err := s.readyToMove(); err != nil {
 		return m, false, err
@@ -425,7 +442,7 @@ func (s *Server) beginCopy(ctx context.Context) (m outgoingMove, accepted bool, 
 	}
 	m = s.slots.state.Load().out
 	accepted = m.id == s.slots.accepted
-	s.slots.accepted = cluster.MoveID{}
+	s.slots.accepted = cluster.MoveID{} // an acceptance is good for one attempt only
 	if accepted || m.phase == noMove {
 		return m, accepted, nil
 	}

@@ -20,6 +20,8 @@ var _ cluster.SlotReceiver = (*Server)(nil)
 // cancelled. It returns fault.Busy if the source should read the same entries again later, and send
 // them once more.
 func (s *Server) ReceiveSlots(ctx context.Context, m cluster.SlotMessage) (r cluster.SlotReply, err error) {
+	// A cancellation is answered even without Moves, so that a tool can resolve an interrupted
+	// move.
 	if s.opts.Moves == nil && m.Step != cluster.SlotsCancel {
 		return r, fault.New(fault.NotSupported, "this name server cannot receive slots")
 	}
@@ -35,6 +37,8 @@ func (s *Server) ReceiveSlots(ctx context.Context, m cluster.SlotMessage) (r clu
 	if st == nil {
 		st = s.newSlotState()
 	}
+
+	// What a message does depends on the state of the last move from its source.
 	last := incomingMove{from: m.From}
 	if at, known := st.incoming(m.From); known {
 		last = st.in[at]
@@ -43,6 +47,7 @@ func (s *Server) ReceiveSlots(ctx context.Context, m cluster.SlotMessage) (r clu
 	case cluster.SlotsOffer:
 		return r, s.acceptOffer(ctx, &m, st, &last)
 	case cluster.SlotsCancel:
+		// It is too late to cancel a move whose slots were taken. Tell the source so.
 		if last.id == m.Move && last.state == taken {
 			return cluster.SlotReply{Taken: true}, nil
 		}
@@ -62,11 +67,13 @@ func (s *Server) ReceiveSlots(ctx context.Context, m cluster.SlotMessage) (r clu
 	return r, fault.New(fault.Invalid, "step %d of a move is not known", m.Step)
 }
 
-// lastFill is the last SlotsFill message that was processed, and its result. A message can arrive
-// twice, because the source sends it again after a lost reply. The duplicate may even arrive after
-// later messages, and its entries are then stale.
+// lastFill identifies the last SlotsFill message, a page of entries, that this server has
+// processed, and has its result. A message can arrive twice, because the source sends it again
+// after a lost reply. The duplicate may even arrive after later messages, and its entries are then
+// stale.
 type lastFill struct {
-	from cluster.ServiceID // is compared too, because two sources can use the same id for their moves
+	// from is the source. It is needed because two sources can use the same id for their moves.
+	from cluster.ServiceID
 	move cluster.MoveID
 	seq  uint64
 	err  error // fault.Busy or nil
@@ -79,7 +86,7 @@ func (s *Server) fillSlots(ctx context.Context, m *cluster.SlotMessage, move *in
 		if m.Seq < f.seq {
 			return fault.New(fault.Precondition, "message %d of a move came after message %d", m.Seq, f.seq)
 		}
-		return f.err
+		return f.err // answer a duplicate as the original was answered
 	}
 	err := s.store.Update(ctx, func(tx *store.Tx) error { return s.applyEntries(tx, m, move) })
 	if err == nil || fault.KindOf(err) == fault.Busy {
@@ -116,6 +123,8 @@ func (s *Server) acceptOffer(ctx context.Context, m *cluster.SlotMessage, st *sl
 		}
 		st = s.slots.state.Load()
 	}
+
+	// Only one move can be received at a time, and only into slots of which nothing is here.
 	for i := range st.in {
 		if st.in[i].state == receiving {
 			return fault.New(fault.Busy, "name server %s is receiving slots from %s", s.opts.Moves.Self, st.in[i].from)
@@ -128,6 +137,8 @@ func (s *Server) acceptOffer(ctx context.Context, m *cluster.SlotMessage, st *sl
 	if here := s.openSlots(); here.Overlaps(&m.Slots) {
 		return fault.New(fault.Invalid, "name server %s has some of these slots already", s.opts.Moves.Self)
 	}
+
+	// The slots count as away until they are taken, so that their entries are not used yet.
 	return s.changeSlots(ctx, func(_ *store.Tx, st *slotState) error {
 		st.away.AddAll(&m.Slots)
 		st.setIncoming(incomingMove{from: m.From, id: m.Move, state: receiving, slots: m.Slots})
@@ -153,6 +164,7 @@ func (s *Server) readyToMove() error {
 	})
 }
 
+// setIncoming records m as the last move from its source, in place of any earlier one.
 func (st *slotState) setIncoming(m incomingMove) {
 	at, known := st.incoming(m.from)
 	if !known {
@@ -183,6 +195,8 @@ func (s *Server) cancelMove(ctx context.Context, m *cluster.SlotMessage, last *i
 		return fault.New(fault.Precondition, "name server %s has begun a later move", m.From)
 	}
 	err := s.changeSlots(ctx, func(_ *store.Tx, st *slotState) error {
+		// End the last move from this source, and record the id of the message as cancelled. That
+		// also refuses the move if its offer is still on its way.
 		next := *last
 		st.cancel(&next)
 		next.id = m.Move
@@ -199,12 +213,13 @@ func (s *Server) cancelMove(ctx context.Context, m *cluster.SlotMessage, last *i
 // removed entry, so a message may have removals for other slots. These are ignored.
 func (s *Server) applyEntries(tx *store.Tx, m *cluster.SlotMessage, move *incomingMove) error {
 	placement := s.slots.state.Load().placement
+	// moves reports whether an entry belongs to one of the slots that are being received.
 	moves := func(k, v []byte) (n entrySlot, ok bool, err error) {
 		n, ok, err = slotOfEntry(placement, k, v)
 		return n, ok && move.slots.Has(n.slot), err
 	}
-	var replaced []replacedVersion
-	var checked cluster.BucketID // the last bucket that was found to be open
+	var replaced []replacedVersion // versions whose embedded objects may have to be removed
+	var checked cluster.BucketID   // the last bucket that was found to be neither closed nor sealed
 	for i := range m.Entries {
 		e := &m.Entries[i]
 
@@ -263,8 +278,8 @@ func (s *Server) applyEntries(tx *store.Tx, m *cluster.SlotMessage, move *incomi
 			return fault.New(fault.Invalid, "an entry of a slot that does not move")
 		}
 		if n.bucket != checked {
-			// If the bucket is being deleted, let the source retry. It will delete its content of
-			// the bucket too, and then has nothing to send.
+			// If the bucket is being deleted, let the source retry later. By then the source will
+			// have removed its own content of the bucket, and has nothing more to send for it.
 			err := s.checkNotSealed(tx, n.bucket)
 			if fault.KindOf(err) == fault.NoBucket {
 				return fault.Wrap(fault.Busy, err, "name server %s", s.opts.Moves.Self)
@@ -279,9 +294,10 @@ func (s *Server) applyEntries(tx *store.Tx, m *cluster.SlotMessage, move *incomi
 	return removeReplaced(tx, replaced)
 }
 
-// takeSeal stores a seal that the source has sent, unless this server has a seal for that bucket.
-// It also ignores the seal if the bucket has content here. The deletion is then still running, and
-// the gateway will ask this server itself.
+// takeSeal stores a seal, the record of a bucket's deletion, that the source of a move has sent. It
+// ignores the seal if this server has one for that bucket. It also ignores the seal if the bucket
+// has content here: the deletion is then still running, and its gateway will ask this server
+// itself.
 func (s *Server) takeSeal(tx *store.Tx, e *cluster.ReplicaEntry) error {
 	id, rest, ok := table.SplitBucketKey(e.Key)
 	if !ok || len(rest) != 0 {
@@ -352,6 +368,10 @@ func (s *Server) takeSlots(ctx context.Context, m *cluster.SlotMessage, move *in
 	if err := s.readyToMove(); err != nil {
 		return err
 	}
+
+	// Take over the source's restrictions. Its names may be complete only since a later time, and
+	// gateways may have downloads and queued changes of its keys that this server does not know
+	// yet.
 	names := *s.completeness.Load()
 	names.sinceMs = max(names.sinceMs, m.Since)
 	s.downloads.expectLists()
@@ -370,10 +390,11 @@ func (s *Server) takeSlots(ctx context.Context, m *cluster.SlotMessage, move *in
 		if m.Versions >= s.generation+st.versions {
 			st.versions = m.Versions + 1 - s.generation
 		}
-		if m.Seq == 0 { // the source had no complete counters
+		if m.Seq == 0 { // the source's usage counters were incomplete, so count all names here
 			return s.resetUsage(tx)
 		}
-		// Refuse the slots while a count is running, because it would count their names twice.
+		// Refuse the slots while this server is recounting, because it would count their names
+		// twice.
 		if used, err := getUsageState(tx); err != nil || !used.complete() {
 			return cmp.Or(err, errCounting)
 		}
@@ -393,7 +414,8 @@ func (s *Server) takeSlots(ctx context.Context, m *cluster.SlotMessage, move *in
 	return nil
 }
 
-// openSlots returns the slots for which this server answers requests.
+// openSlots returns the slots for which this server answers requests: those that the slot table
+// gives it or that it has received, except the ones that it has closed.
 func (s *Server) openSlots() cluster.SlotSet {
 	here := s.opts.Moves.Assigned()
 	if st := s.slots.state.Load(); st != nil {
@@ -415,6 +437,8 @@ func (s *Server) publishSlots(ctx context.Context) error {
 		s.updateMoveStatus(func(m *cluster.SlotStatus) { m.Error = err.Error() })
 		return err
 	}
+
+	// The slot table shows the slots, so they need not be published again.
 	if err := s.lockSlots(ctx); err != nil {
 		return err
 	}

@@ -23,7 +23,8 @@ var _ cluster.SlotTaker = (*Server)(nil)
 func (s *Server) TakenSlots(context.Context) (slots cluster.SlotSet, err error) {
 	if st := s.slots.state.Load(); st != nil {
 		slots = st.unpublished
-		slots.RemoveAll(&st.closed) // slots that are just being taken open only when that is durable
+		// Slots that are just being taken stay closed until that is durable. Leave them out.
+		slots.RemoveAll(&st.closed)
 	}
 	return slots, nil
 }
@@ -36,6 +37,8 @@ func (s *Server) SlotReport() *cluster.SlotReport {
 	return &cluster.SlotReport{}
 }
 
+// report describes which slots the server has completely, and which it lacks. Slots that are being
+// given away still count as present.
 func (st *slotState) report() *cluster.SlotReport {
 	r := &cluster.SlotReport{Has: st.received, Unpublished: st.unpublished, Outgoing: st.out.slots, Lacks: st.away,
 		Rest: st.entries, Restored: st.restored}
@@ -89,7 +92,10 @@ func (s *Server) assignment(service cluster.ServiceID) *assignment {
 	if !s.opts.Tool {
 		return nil
 	}
-	past, _ := discovery.CheckFiles(s.opts.FS, service) // after an error the volume is unknown, and LoadVolume fails
+
+	// A tool has no topology, so read the slot table from the mount. After an error of CheckFiles
+	// the volume is unknown, and LoadVolume fails.
+	past, _ := discovery.CheckFiles(s.opts.FS, service)
 	v, err := discovery.LoadVolume(s.opts.FS, past.Volume)
 	if err != nil {
 		return nil // a backup without the assignment is better than none
@@ -106,6 +112,8 @@ func (a *assignment) addSlots(w *backupfile.Writer, stored []byte) error {
 	if stored != nil {
 		st, err = decodeSlotState(stored)
 	}
+	// Write the stored value unchanged if there is no slot table, if the value does not decode, or
+	// if it comes from a restore and does not depend on a slot table anyway.
 	if a != nil && err == nil && !st.restored {
 		st.placement = a.placement
 		st.received.AddAll(&a.slots)
@@ -119,6 +127,7 @@ func (a *assignment) addSlots(w *backupfile.Writer, stored []byte) error {
 	return w.Add(table.SlotsKey, stored)
 }
 
+// allSlotsBut returns the complement of a set of slots.
 func allSlotsBut(slots *cluster.SlotSet) (others cluster.SlotSet) {
 	for i := range slots {
 		others[i] = ^slots[i]
@@ -138,11 +147,11 @@ func ReadBackupSlots(r io.Reader) (*cluster.SlotReport, error) {
 		switch {
 		case err != nil:
 			return nil, err
-		case !more || bytes.Compare(d.Key, table.SlotsKey) > 0:
+		case !more || bytes.Compare(d.Key, table.SlotsKey) > 0: // the backup has no slot state
 			return &cluster.SlotReport{}, nil
-		case bytes.Compare(d.Last, table.SlotsKey) < 0:
+		case bytes.Compare(d.Last, table.SlotsKey) < 0: // the slot state is still to come
 			continue
-		case d.Kept:
+		case d.Kept: // the slot state is in a range that has not changed since the base
 			return nil, nil //nolint:nilnil // see above
 		}
 		st, err := decodeSlotState(d.Value)

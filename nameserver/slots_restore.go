@@ -14,9 +14,9 @@ import (
 
 // MovedSlots are slots that a name server must have after a restore, and that its own backup lacks.
 type MovedSlots struct {
-	// From has the backups from which the names of these slots are taken.
 	Placement discovery.KeyPlacement
-	From      []SlotSource
+	// From has the backups from which the names of these slots are taken.
+	From []SlotSource
 	// Incomplete has the slots for which no backup is known to have all names.
 	Incomplete cluster.SlotSet
 }
@@ -27,7 +27,7 @@ type SlotSource struct {
 	Open  func() (io.ReadCloser, error) // returns a full backup, from its beginning
 }
 
-// borrowed returns the slots of all sources.
+// borrowed returns all slots whose names a restore takes from the backups of other servers.
 func (m *MovedSlots) borrowed() (slots cluster.SlotSet) {
 	for i := range m.From {
 		slots.AddAll(&m.From[i].Slots)
@@ -39,6 +39,7 @@ func (m *MovedSlots) borrowed() (slots cluster.SlotSet) {
 // state describes what the backups had, until the next start computes it again from the slot table.
 func restoredSlots(old []byte, moved *MovedSlots) *slotState {
 	st := &slotState{restored: true}
+	// Begin with what the server's own backup had.
 	if before, err := decodeSlotState(old); err == nil {
 		r := before.report()
 		st.placement = before.placement
@@ -51,6 +52,9 @@ func restoredSlots(old []byte, moved *MovedSlots) *slotState {
 	if borrowed.Empty() && moved.Incomplete.Empty() {
 		return st
 	}
+
+	// Slots from other backups count as present, unless they are known to be incomplete. Entries of
+	// slots that are not present stay marked for removal.
 	st.placement = moved.Placement
 	st.received.AddAll(&borrowed)
 	st.received.RemoveAll(&moved.Incomplete)
@@ -88,7 +92,8 @@ func dropEntry(tx *store.Tx, k, v []byte) error {
 func putSlots(ctx context.Context, st *store.Store, p discovery.KeyPlacement, from *SlotSource) (uint64, error) {
 	// 1. Find the deleted buckets. Their content is left out, as in a move.
 	deleted := map[cluster.BucketID]bool{}
-	added := uint64(0) // slotState.versions of the other server
+	// added is what the other server added to its owner's generation in the ids of new versions.
+	added := uint64(0)
 	h, err := openBackup(from.Open, func(k, v []byte) error {
 		if id, _, ok := table.SplitBucketKey(k); ok && k[0] == table.TagSeal {
 			seal, err := table.DecodeSeal(v)
@@ -107,6 +112,7 @@ func putSlots(ctx context.Context, st *store.Store, p discovery.KeyPlacement, fr
 		if !ok || isDerived(k[0]) || deleted[n.bucket] {
 			return nil
 		}
+		// Also leave out the buckets that the restored server knows as deleted.
 		if seal, err := getSeal(tx, n.bucket); err != nil || seal.Sealed() {
 			return err
 		}

@@ -26,7 +26,8 @@ const (
 	sweepPoll  = 200 * time.Millisecond // how often the job checks whether the slot table shows a move yet
 )
 
-// sweepJob removes what is left of moved slots: first their entries, and later their links.
+// sweepJob removes what this server still has of slots that have moved away: first their entries,
+// and keepLinks later their part of the link index.
 func (s *Server) sweepJob() worker.Job {
 	var swept time.Time // when the entries of the last moved slots were removed
 	sweep := func(ctx context.Context) (time.Duration, error) {
@@ -43,7 +44,7 @@ func (s *Server) sweepJob() worker.Job {
 		}
 		st = s.slots.state.Load()
 		switch {
-		case !st.entries.Empty():
+		case !st.entries.Empty(): // the slot table still gives some of the slots to this server
 			return sweepPoll, nil
 		case st.links.Empty():
 			return worker.Idle, nil
@@ -70,17 +71,19 @@ func (s *Server) SweepSlots(ctx context.Context) error {
 	if st == nil || (st.entries.Empty() && st.links.Empty()) {
 		return nil
 	}
-	if err := s.sweepEntries(ctx, 0); err != nil {
+	const noRest = 0
+	if err := s.sweepEntries(ctx, noRest); err != nil {
 		return err
 	}
-	return s.sweepLinks(ctx, 0)
+	return s.sweepLinks(ctx, noRest)
 }
 
 // sweepEntries removes the entries of moved slots. It keeps the link index of the slots in
-// slotState.links, because a search for orphans may still need it. After each step it rests for
-// resting times the step's duration.
+// slotState.links, because a search for orphans may still need it. resting is a factor: after each
+// step, sweepEntries rests that many times as long as the step took.
 func (s *Server) sweepEntries(ctx context.Context, resting time.Duration) error {
-	// Run one sweep at a time. A second sweep would not know which slots the first has finished.
+	// Only one removal may run at a time. A second would not know which slots the first has
+	// finished.
 	s.slots.sweeping.Lock()
 	defer s.slots.sweeping.Unlock()
 	before := s.slots.state.Load()
@@ -104,7 +107,8 @@ func (s *Server) sweepEntries(ctx context.Context, resting time.Duration) error 
 		}
 	}
 	return s.lockAndChangeSlots(ctx, func(_ *store.Tx, st *slotState) error {
-		// The slots of a cancelled move were never served here, so they need not be marked as away.
+		// Slots without a kept link index are from a cancelled incoming move. They were never
+		// served here, so they need not stay marked as away.
 		never := slots
 		never.RemoveAll(&links)
 		st.away.RemoveAll(&never)
@@ -119,7 +123,8 @@ func (s *Server) sweepLinks(ctx context.Context, resting time.Duration) error {
 	defer s.slots.sweeping.Unlock()
 	st := s.slots.state.Load()
 	slots := st.links
-	slots.RemoveAll(&st.entries) // skip the slots of a move that has just ended: sweepEntries comes first
+	// Skip the slots that still have entries, because sweepEntries must remove these first.
+	slots.RemoveAll(&st.entries)
 	if err := s.sweepTable(ctx, table.TagLink, &slots, resting); err != nil {
 		return err
 	}
@@ -129,7 +134,8 @@ func (s *Server) sweepLinks(ctx context.Context, resting time.Duration) error {
 	})
 }
 
-// sweepTable removes the entries of slots from one table.
+// sweepTable removes the entries of slots from one table, in small transactions. After each one it
+// rests for resting times its duration.
 func (s *Server) sweepTable(ctx context.Context, tag byte, slots *cluster.SlotSet, resting time.Duration) error {
 	if slots.Empty() {
 		return nil
@@ -155,15 +161,18 @@ func (s *Server) sweepTable(ctx context.Context, tag byte, slots *cluster.SlotSe
 	return nil
 }
 
-// sweepStep removes some entries of the slots old from a table, beginning at the store key at. It
-// returns the store key with which the next step begins, or nil.
+// sweepStep removes one batch of entries from the table tag, beginning at the store key at. old has
+// the slots whose entries are to go. It returns the store key with which the next step begins, or
+// nil.
 func (s *Server) sweepStep(tx *store.Tx, tag byte, at []byte, old *cluster.SlotSet) (next []byte, err error) {
 	st := s.slots.state.Load()
-	// Use only the slots that are still to be swept. Another sweep may have finished meanwhile, and
-	// its slots may have come back to this server.
+	// Use only the slots that are still marked for removal. Another removal may have finished
+	// meanwhile, and its slots may have come back to this server.
 	slots := st.entries
 	slots.AddAll(&st.links)
 	slots.KeepAll(old)
+
+	// Collect the store keys to remove, and skip whole buckets that have none of the slots.
 	it := tx.Iter(at, []byte{tag + 1})
 	defer it.Close()
 	var remove [][]byte

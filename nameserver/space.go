@@ -22,7 +22,7 @@ var _ cluster.NameSpacer = (*Server)(nil)
 type space struct {
 	usage tally.Tally[cluster.ClassUsage] // the sum over all slots for which the server answers
 
-	// own measures the server's directory, and common the store's files that belong to no server.
+	// own measures the server's directory. common measures the files that belong to no server.
 	own, common du.Meter
 }
 
@@ -50,12 +50,14 @@ func (s *Server) serverDirs() (map[string]bool, error) {
 
 // NameSpace implements [cluster.NameSpacer].
 func (s *Server) NameSpace(ctx context.Context, r cluster.NameSpaceRequest) (cluster.NameSpace, error) {
-	// During a handover, it is not known which server counts the moving slots.
+	// While a move is being completed, it is not known which server counts the moving slots.
 	if st := s.slots.state.Load(); st != nil && st.out.phase == moveClosed {
 		return cluster.NameSpace{}, fault.New(fault.Busy, "slots are moving to another name server: try again later")
 	}
 	ctx, cancel := context.WithTimeout(ctx, cluster.SpaceWait)
 	defer cancel()
+
+	// Read the garbage queue, the usage counters and the sizes of the files in parallel.
 	var (
 		usage       cluster.ClassUsage
 		own, common du.Reading
@@ -86,7 +88,7 @@ func (s *Server) NameSpace(ctx context.Context, r cluster.NameSpaceRequest) (clu
 // not sizes, because the garbage queue does not know the sizes.
 type garbageList struct {
 	s     *Server
-	left  int // entries and links that may still be read
+	left  int // how many more entries and links may be read
 	links []cluster.Link
 	more  bool // the list is incomplete
 }
@@ -116,7 +118,8 @@ func (l *garbageList) read(ctx context.Context, r reader) error {
 	return err
 }
 
-// addEntry adds the links that an entry of the queue stands for, as expandDue will find them.
+// addEntry adds the links of the objects that the collector will delete for one entry of the
+// garbage queue. It follows the same rules as expandDue.
 func (l *garbageList) addEntry(ctx context.Context, r reader, server cluster.ServiceID, g *table.Garbage) error {
 	keep := map[cluster.Link]bool{}
 	add := func(link cluster.Link) {
@@ -130,12 +133,14 @@ func (l *garbageList) addEntry(ctx context.Context, r reader, server cluster.Ser
 	case table.GarbageTable:
 		return l.eachLink(ctx, r, table.TablePrefix(g.Bucket, g.Key, g.ID), add)
 	case table.GarbageUpload:
+		// If the upload was completed, the objects in the part table with its id are not garbage.
 		completed := table.TablePrefix(g.Bucket, g.Key, g.ID)
 		if err := l.eachLink(ctx, r, completed, func(link cluster.Link) { keep[link] = true }); err != nil {
 			return err
 		}
 		return l.eachLink(ctx, r, table.PartsPrefix(g.Bucket, g.Key, cluster.UploadID(g.ID)), add)
 	case table.GarbageBucket:
+		// A bucket that is not sealed any more has no garbage content.
 		if seal, err := getSeal(r, g.Bucket); err != nil || !seal.Sealed() {
 			return err
 		}
@@ -159,7 +164,7 @@ func (l *garbageList) eachLink(ctx context.Context, r reader, prefix []byte, fn 
 			links++
 			fn(ref.link)
 		})
-		l.left -= max(1, links)
+		l.left -= max(1, links) // an entry without links costs one read too
 		return err
 	})
 }

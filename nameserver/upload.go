@@ -46,9 +46,10 @@ func (s *Server) CreateUpload(ctx context.Context, bucket cluster.BucketID, u cl
 		}
 		tx.Put(key, value)
 		usage := s.editUsage(tx, bucket, u.Key)
-		usage.upload(u.ID, u.Template.StorageClass, 1, 0)
+		const uploads, bytes = 1, 0
+		usage.upload(u.ID, u.Template.StorageClass, uploads, bytes)
 		return usage.store()
-	}, nil)
+	}, nil) // nil: the receipt needs no details
 }
 
 // checkCreateUpload validates an upload, and clears the fields of its template that are set when
@@ -96,6 +97,7 @@ func (s *Server) GetUpload(_ context.Context, bucket cluster.BucketID, key strin
 	return u, err
 }
 
+// checkUpload validates the name and the id of an upload. The zero id counts as an unknown upload.
 func checkUpload(bucket cluster.BucketID, key string, id cluster.UploadID) error {
 	if err := checkName(bucket, key); err != nil {
 		return err
@@ -141,7 +143,7 @@ func (s *Server) PutPart(ctx context.Context, bucket cluster.BucketID, key strin
 	if err := checkPart(&p); err != nil {
 		return err
 	}
-	p.Offset = 0
+	p.Offset = 0 // a part gets its offset only when the upload is completed
 	pkey := table.PartKey(bucket, key, id, p.Number)
 	value := table.EncodePart(&p)
 	var used []*guardItem
@@ -160,6 +162,8 @@ func (s *Server) PutPart(ctx context.Context, bucket cluster.BucketID, key strin
 		if err != nil {
 			return err
 		}
+
+		// The part replaces any earlier one with the same number, whose bytes become garbage.
 		added := p.Size
 		v, replaces, err := tx.Get(pkey)
 		if err != nil {
@@ -175,9 +179,10 @@ func (s *Server) PutPart(ctx context.Context, bucket cluster.BucketID, key strin
 		}
 		tx.Put(pkey, value)
 		usage := s.editUsage(tx, bucket, key)
-		usage.upload(id, class, 0, added)
+		const newUploads = 0
+		usage.upload(id, class, newUploads, added)
 		return usage.store()
-	}, nil)
+	}, nil) // nil: the receipt needs no details
 	if err == nil {
 		s.guards.remove(used...)
 	}
@@ -185,7 +190,8 @@ func (s *Server) PutPart(ctx context.Context, bucket cluster.BucketID, key strin
 }
 
 const (
-	// fewPieces is how many pieces a part may always have.
+	// fewPieces is how many pieces a part may always have. A piece is a range of a part whose bytes
+	// are in one object.
 	fewPieces = 4
 	// maxPartsBytes limits the total size of an upload's part records when a part with more than
 	// fewPieces is added. All records must fit into the batch that completes the upload, even if
@@ -195,6 +201,8 @@ const (
 	pageObjects = 20_000
 )
 
+// numberOfObjects returns how many objects the parts refer to: one for each piece, or one for a
+// part that is not divided into pieces.
 func numberOfObjects(parts []cluster.Part) (n int) {
 	for i := range parts {
 		n += max(1, len(parts[i].Pieces))
@@ -202,8 +210,8 @@ func numberOfObjects(parts []cluster.Part) (n int) {
 	return n
 }
 
-// checkPieces returns fault.NotSupported if adding p would give an upload too many pieces. key and
-// value are the store entry of p.
+// checkPieces returns fault.NotSupported if p has many pieces, and the stored parts of its upload
+// would then take more than maxPartsBytes. key and value are the store entry of p.
 func checkPieces(r reader, p *cluster.Part, key, value []byte) error {
 	if len(p.Pieces) <= fewPieces {
 		return nil
@@ -235,7 +243,8 @@ func checkPart(p *cluster.Part) error {
 	return checkDigest(p.ETag, p.Checksum)
 }
 
-// checkContents checks the objects of a part.
+// checkContents checks the objects of a part. A part is either one object, or at least two pieces
+// that add up to its size.
 func checkContents(p *cluster.Part) error {
 	if len(p.Pieces) == 0 {
 		return checkContent(p.Size, p.Content, cluster.MaxPutBytes)
@@ -291,6 +300,7 @@ func (s *Server) ListParts(ctx context.Context, bucket cluster.BucketID, key str
 		it := snap.Iter(table.PartKey(bucket, key, id, after+1), table.PartKey(bucket, key, id, cluster.MaxParts+1))
 		defer it.Close()
 		for it.Next() {
+			// The page is full by the number of parts, or by the number of their pieces.
 			if len(parts) == limit || objects >= pageObjects {
 				more = true
 				return nil
@@ -315,8 +325,8 @@ func (s *Server) AbortUpload(ctx context.Context, bucket cluster.BucketID, key s
 	return s.abortUpload(ctx, bucket, key, id, nil)
 }
 
-// abortUpload aborts an upload for a client or for a lifecycle rule. Only lifecycle rules pass
-// notes, so only their aborts are queued as changes.
+// abortUpload aborts an upload for a client or for a lifecycle rule. notes ask to queue an event
+// for the abort. Only lifecycle rules pass any.
 func (s *Server) abortUpload(ctx context.Context, bucket cluster.BucketID, key string, id cluster.UploadID,
 	notes []cluster.Note) error {
 	if err := checkUpload(bucket, key, id); err != nil {
@@ -335,7 +345,7 @@ func (s *Server) abortIn(tx *store.Tx, bucket cluster.BucketID, key string, id c
 	if err != nil {
 		return err
 	}
-	tx.Frees()
+	tx.Frees() // an abort works even on a full disk
 	usage := s.editUsage(tx, bucket, key)
 	if err := s.endUpload(tx, &usage, id, class); err != nil {
 		return err
@@ -346,9 +356,9 @@ func (s *Server) abortIn(tx *store.Tx, bucket cluster.BucketID, key string, id c
 	return usage.store()
 }
 
-// endUpload removes a completed or aborted upload. It may have 10,000 parts, so the collector
-// removes these later. The collector keeps the objects that are in the part table with the upload's
-// id, and frees the others.
+// endUpload removes a completed or aborted upload, and subtracts it from the usage counters. The
+// upload may have 10,000 parts, so these are left to the collector. The collector keeps the objects
+// that are in the part table with the upload's id, and frees the others.
 func (s *Server) endUpload(tx *store.Tx, usage *usageEditor, id cluster.UploadID, class uint8) error {
 	size, _, err := sizeOfParts(tx, usage.bucket, usage.key, id)
 	if err != nil {
@@ -356,8 +366,9 @@ func (s *Server) endUpload(tx *store.Tx, usage *usageEditor, id cluster.UploadID
 	}
 	usage.upload(id, class, -1, -size)
 	tx.Delete(table.UploadKey(usage.bucket, usage.key, id))
-	s.enqueue(tx, 0, table.Garbage{Kind: table.GarbageUpload, Source: table.FromPart, Due: s.now() + s.delayMs(),
-		Bucket: usage.bucket, ID: id, Key: usage.key})
+	const manyLinks = 0 // in place of an object server, for an entry that stands for many links
+	s.enqueue(tx, manyLinks, table.Garbage{Kind: table.GarbageUpload, Source: table.FromPart,
+		Due: s.now() + s.delayMs(), Bucket: usage.bucket, ID: id, Key: usage.key})
 	return nil
 }
 
@@ -374,6 +385,7 @@ func (s *Server) ListUploads(ctx context.Context, r cluster.ListUploadsRequest) 
 			return err
 		}
 		lo, hi := l.bounds(table.TagUpload, r.KeyMarker)
+		// The page may continue between two uploads of a key: just after the one in the marker.
 		if !r.UploadMarker.IsZero() && l.listsAlone(r.KeyMarker) {
 			lo = append(table.UploadKey(r.Bucket, r.KeyMarker, r.UploadMarker), 0)
 		}
@@ -388,7 +400,7 @@ func (s *Server) ListUploads(ctx context.Context, r cluster.ListUploadsRequest) 
 				return err
 			}
 			_, key, rest, valid := table.SplitName(it.Key())
-			if !valid || len(rest) != 16 {
+			if !valid || len(rest) != len(cluster.UploadID{}) {
 				return table.ErrMalformed
 			}
 			if !here.shows(key) {
@@ -399,6 +411,8 @@ func (s *Server) ListUploads(ctx context.Context, r cluster.ListUploadsRequest) 
 				page.More = true
 				return nil
 			}
+
+			// A common prefix is one item. Seek past all keys that begin with it.
 			if cp := l.commonPrefix(key); cp != "" {
 				cp = strings.Clone(cp) // do not keep the whole key in memory, which may be much longer
 				page.Prefixes = append(page.Prefixes, cp)
@@ -408,6 +422,8 @@ func (s *Server) ListUploads(ctx context.Context, r cluster.ListUploadsRequest) 
 				ok = seekNext(it, l.afterPrefix(table.TagUpload, cp))
 				continue
 			}
+
+			// A listing shows only a few fields of the upload's template.
 			id := cluster.UploadID(rest)
 			u, err := table.DecodeUpload(it.Value(), key, id, table.DetailListing)
 			if err != nil {

@@ -22,6 +22,7 @@ func (s *Server) CompleteUpload(ctx context.Context, r cluster.CompleteUploadReq
 			return err
 		}
 		u, err := getUpload(tx, r.Bucket, r.Key, r.ID)
+		// If the upload is gone, this may be a repeat of the request that has completed it.
 		if fault.KindOf(err) == fault.NoUpload {
 			e, err = k.completedBy(&r)
 			return err
@@ -37,6 +38,7 @@ func (s *Server) CompleteUpload(ctx context.Context, r cluster.CompleteUploadReq
 			return err
 		}
 
+		// Build the object's entry from the upload's template.
 		e = u.Template
 		e.Key = r.Key
 		e.Modified = table.FromMillis(table.Millis(r.Modified))
@@ -50,6 +52,7 @@ func (s *Server) CompleteUpload(ctx context.Context, r cluster.CompleteUploadReq
 			return err
 		}
 
+		// Store the part table, end the upload, and add the version.
 		putTable(tx, r.Bucket, &e, parts)
 		if err := s.endUpload(tx, &k.usage, r.ID, u.Template.StorageClass); err != nil {
 			return err
@@ -118,6 +121,7 @@ func chooseParts(tx *store.Tx, r *cluster.CompleteUploadRequest) ([]cluster.Part
 		if !matches(want, &p) {
 			return nil, fault.New(fault.InvalidPart, "part %d has a different ETag or checksum", want.Number)
 		}
+		// Each part begins where the previous one ends. Only the last may be small.
 		if i > 0 {
 			last := &parts[i-1]
 			if last.Size < cluster.MinPartBytes {
@@ -240,6 +244,8 @@ func (s *Server) Parts(ctx context.Context, bucket cluster.BucketID, key string,
 		if err != nil {
 			return err
 		}
+
+		// Find out whether the collector has removed the wanted part.
 		var gone bool
 		if len(parts) > 0 {
 			// The collector removes a table in steps, from its beginning. So the part at offset may
@@ -251,6 +257,7 @@ func (s *Server) Parts(ctx context.Context, bucket cluster.BucketID, key string,
 		if err != nil || !gone {
 			return err
 		}
+		// If the part is gone with its bucket, report that as the cause.
 		if err := s.checkNotSealed(snap, bucket); err != nil {
 			return err
 		}
@@ -268,6 +275,8 @@ func partsFrom(r reader, bucket cluster.BucketID, key string, tableID cluster.Ob
 	lo := table.TablePrefix(bucket, key, tableID)
 	hi := table.Successor(lo)
 	if offset > 0 {
+		// A chunk's key has its end offset, so this seeks to the first chunk that ends after
+		// offset.
 		lo = table.ChunkKey(bucket, key, tableID, offset+1, 0)
 	}
 	it := r.Iter(lo, hi)
@@ -283,7 +292,7 @@ func partsFrom(r reader, bucket cluster.BucketID, key string, tableID cluster.Ob
 		for offset > 0 && len(parts) > 0 && parts[0].Offset+parts[0].Size <= offset {
 			parts = parts[1:]
 		}
-		offset = 0
+		offset = 0 // keep all parts of the later chunks
 	}
 	return parts[:min(limit, len(parts))], it.Err()
 }

@@ -28,8 +28,9 @@ import (
 
 // usageRow is the value of table.TagUsage: what the names in one slot of a bucket use.
 type usageRow struct {
-	changed    int64   // time of the last change, in milliseconds since 1970
-	hour, last hourUse // the hour of the last change, and the hour before it
+	changed int64 // time of the last change, in milliseconds since 1970
+	// hour is the use during the hour of the last change, and last the use during the hour before.
+	hour, last hourUse
 	classes    [cluster.MaxStorageClass + 1]cluster.ClassUsage
 }
 
@@ -44,6 +45,7 @@ const hourMs = 3_600_000
 // areaOf returns the byte-hours that result from using bytes for ms milliseconds.
 func areaOf(bytes uint64, ms int64) float64 { return float64(bytes) * float64(ms) / hourMs }
 
+// bytes returns the bytes that are used in all storage classes.
 func (u *usageRow) bytes() (n uint64) {
 	for i := range u.classes {
 		n += uint64(max(0, u.classes[i].TotalBytes()))
@@ -81,8 +83,9 @@ func (u *usageRow) advance(now int64) {
 		return
 	}
 
-	// If a new hour has begun, finish the previous hour. Unless the last change was in that hour,
-	// the usage was constant throughout it.
+	// If a new hour has begun, fill in u.last for the hour before it. If the last change was
+	// earlier than that hour, the usage was constant throughout it. Otherwise, continue that hour's
+	// figures up to its end.
 	if hour := now / hourMs; hour > u.changed/hourMs {
 		begin := hour * hourMs
 		u.last = hourUse{bytes, float64(bytes)}
@@ -113,6 +116,7 @@ func (u *usageRow) addCounted(names *usageRow, now int64) {
 // usageFields is the number of fields of a storage class in a usageRow.
 const usageFields = 7
 
+// usageFieldsOf returns pointers to the counters of a storage class, in their stored order.
 func usageFieldsOf(c *cluster.ClassUsage) [usageFields]*int64 {
 	return [...]*int64{&c.Objects, &c.Bytes, &c.OldVersions, &c.OldBytes, &c.DeleteMarkers, &c.Uploads, &c.UploadBytes}
 }
@@ -124,6 +128,8 @@ func (u *usageRow) encode() []byte {
 		b = binary.AppendUvarint(b, h.peak)
 		b = binary.LittleEndian.AppendUint64(b, math.Float64bits(h.area))
 	}
+
+	// Only the classes that are in use are stored, each with its number.
 	for i := range u.classes {
 		c := &u.classes[i]
 		if *c == (cluster.ClassUsage{}) {
@@ -141,6 +147,8 @@ func (u *usageRow) encode() []byte {
 // errCounters says that a row cannot be read. Then all names must be counted again.
 var errCounters = fault.New(fault.Corrupt, "counters of a bucket are malformed")
 
+// decode adds the counters in an encoded row to u, and sets its hourly statistics. For a malformed
+// row it clears u, and returns errCounters.
 func (u *usageRow) decode(b []byte) error {
 	if err := fault.CheckValue("a row of counters", b, table.FormatUsage); err != nil {
 		return err
@@ -184,15 +192,16 @@ func getUsage(r getter, key []byte) (u usageRow, err error) {
 type usageCounter struct {
 	placement discovery.KeyPlacement
 
-	// counting is 0 while the counters are complete. During a recount it is the number of the last
-	// reset, and requests update the counters only for the names that countNames has passed.
+	// counting is 0 while the counters are complete. During a recount it has the value of resets at
+	// which that recount began. Requests then update the counters only for the names that the
+	// recount has passed.
 	counting atomic.Uint64
 	resets   atomic.Uint64 // how often the counters were reset
 
 	// unknown is set if a tool has opened a store that never had counters. Nothing is counted then.
 	unknown  bool
 	wake     chan struct{} // wakes usageJob; capacity 1
-	closings closings
+	closings closings      // what rows of counters had at the end of the last hours
 }
 
 // usageEditor changes the counters of one key's slot in a transaction. Call store after the last
@@ -213,7 +222,8 @@ func (s *Server) editUsage(tx *store.Tx, bucket cluster.BucketID, key string) us
 	return usageEditor{s: s, tx: tx, bucket: bucket, key: key}
 }
 
-// open reads the row of counters, unless it has been read already. An error is kept for store.
+// open reads the row of counters, unless it has been read already. It keeps an error in u.err,
+// which the method store returns later.
 func (u *usageEditor) open() {
 	if u.rowKey != nil || u.err != nil {
 		return
@@ -228,9 +238,9 @@ func (u *usageEditor) open() {
 	now := u.s.now()
 	switch {
 	case u.err != nil:
-	case u.s.usage.counting.Load() != 0:
+	case u.s.usage.counting.Load() != 0: // a recount is running, so find out how far it has got
 		u.passed, u.err = getUsageState(u.tx)
-	default:
+	default: // before its first change in an hour, remember what the row had at the end of the last
 		u.s.usage.closings.note(u.rowKey, &u.row, now)
 	}
 	u.row.advance(now)
@@ -269,6 +279,8 @@ func (u *usageEditor) store() error {
 	}
 	u.row.hour.peak = max(u.row.hour.peak, u.row.bytes())
 	u.tx.Put(u.rowKey, u.row.encode())
+
+	// Keep the server's total in memory up to date.
 	total := u.row.total()
 	u.s.space.usage.Change(u.tx, usageChange(u.stored, total))
 	u.stored = total
@@ -281,6 +293,7 @@ func (u *usageRow) class(class uint8) *cluster.ClassUsage {
 	return &u.classes[min(class, cluster.MaxStorageClass)]
 }
 
+// addVersion adds a version to the row if n is 1, and removes it if n is -1.
 func (u *usageRow) addVersion(e table.RawEntry, current bool, n int64) {
 	c := u.class(e.Class())
 	switch {
@@ -309,7 +322,7 @@ func (s *Server) dropUsage(tx *store.Tx, bucket cluster.BucketID) error {
 		var row usageRow
 		slot, ok := table.SlotOfUsageKey(k)
 		served := ok && (slots == nil || !slots.closed.Has(slot))
-		if served && row.decode(v) == nil { // only such rows are in the server's total
+		if served && row.decode(v) == nil { // the server's total in memory includes only such rows
 			s.space.usage.Change(tx, usageChange(row.total(), cluster.ClassUsage{}))
 		}
 		tx.Delete(append([]byte(nil), k...))
@@ -333,6 +346,7 @@ func (s *Server) Usage(ctx context.Context, r cluster.UsageRequest) ([]cluster.U
 		if !counters.complete() && !r.Counted {
 			return errCounting
 		}
+		// Refuse the request if the caller expects slots here that this server does not serve.
 		st := s.slots.state.Load()
 		if st != nil && r.Slots != nil && r.Slots.Overlaps(&st.closed) {
 			return errElsewhere
@@ -345,6 +359,7 @@ func (s *Server) Usage(ctx context.Context, r cluster.UsageRequest) ([]cluster.U
 			if err != nil {
 				return err
 			}
+			// A deleted bucket uses nothing.
 			if seal.Sealed() {
 				continue
 			}
@@ -354,7 +369,7 @@ func (s *Server) Usage(ctx context.Context, r cluster.UsageRequest) ([]cluster.U
 				}
 			}
 
-			// Add up the rows of the bucket's slots.
+			// Add up the rows of the bucket's slots. The hourly figures are for the last full hour.
 			all[i].Hour = now/hourMs - 1
 			err = scan(snap, table.AppendBucketPrefix(nil, table.TagUsage, id), func(k, v []byte) error {
 				slot, ok := table.SlotOfUsageKey(k)
@@ -385,6 +400,8 @@ func (s *Server) Usage(ctx context.Context, r cluster.UsageRequest) ([]cluster.U
 		}
 		return nil
 	})
+
+	// If a row is damaged, start a recount, and let the caller try again later.
 	if errors.Is(err, errCounters) {
 		return nil, cmp.Or(s.countAgain(ctx), errCounting)
 	}

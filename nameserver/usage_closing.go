@@ -47,13 +47,16 @@ func (c *closings) note(key []byte, row *usageRow, now int64) {
 	}
 }
 
-// at returns what a row had at the end of an hour. If that is not remembered, it returns an
-// estimate from the current value.
+// at returns what a row of counters had at the end of an hour. If that is not remembered, it
+// returns an estimate from the current value. hour counts from 1970, and now is in milliseconds.
 func (c *closings) at(key []byte, row *usageRow, hour, now int64) cluster.Closing {
 	present := row.closing()
+	// A row that has not changed since that hour still has the value.
 	if present.Changed <= hour {
 		return present
 	}
+	// For a recent hour, the value may be remembered. If not, and if the row last changed in the
+	// following hour, the peak of the wanted hour bounds the estimate.
 	if now/hourMs <= hour+closedHours {
 		if noted, ok := c.find(key, hour); ok {
 			return noted
@@ -72,6 +75,7 @@ func (c *closings) find(key []byte, hour int64) (cluster.Closing, bool) {
 	defer c.mu.Unlock()
 	for i := range c.hours {
 		h := &c.hours[i]
+		// The remembered value was valid from the hour noted.Changed until the hour h.before began.
 		if noted, ok := h.rows[string(key)]; ok && noted.Changed <= hour && hour < h.before {
 			return noted, true
 		}

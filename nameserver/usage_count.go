@@ -23,8 +23,8 @@ import (
 
 // usageState is the value of table.TagUsageState.
 type usageState struct {
-	// generation is the newest owner that has kept the counters up to date. If a later owner has
-	// served, it ran release 0.1.0, and the counters are out of date.
+	// generation is that of the newest owner that has kept the counters up to date. If a later
+	// owner has served, it ran release 0.1.0, and the counters are out of date.
 	generation uint64
 	placement  discovery.KeyPlacement // how the names were divided into slots, and so into rows
 	next       []byte                 // store key with which countNames continues; empty: all is counted
@@ -33,10 +33,11 @@ type usageState struct {
 // countedTables are the tables that countNames walks over, ascending.
 var countedTables = [...]byte{table.TagUsage, table.TagHead, table.TagUpload, table.TagVersion}
 
-// countStart is the store key at which a recount begins. So it removes the old counters first.
+// countStart is the store key at which a recount begins. It is the start of the table of counters,
+// so that a recount first removes the old ones.
 var countStart = []byte{table.TagUsage}
 
-const usageStateFixedBytes = 1 + 8 + 2
+const usageStateFixedBytes = 1 + 8 + 2 // the format, the generation, and the placement
 
 func (st *usageState) complete() bool { return len(st.next) == 0 }
 
@@ -69,15 +70,20 @@ func getUsageState(r getter) (usageState, error) {
 // openUsage stores that this owner keeps the counters up to date, and starts a recount if they are
 // not up to date yet. tx must be durable before the server answers a request.
 func (s *Server) openUsage(tx *store.Tx) error {
+	// Assume a recount. Its first step ends it at once if the stored counters are complete.
 	s.usage.counting.Store(s.usage.resets.Add(1))
 	st, err := getUsageState(tx)
 	if err != nil {
 		return err
 	}
+	// Generation 0 means that there never were counters. A tool cannot create them, because it does
+	// not know how names are divided into slots.
 	if s.opts.Tool && st.generation == 0 {
 		s.usage.unknown = true
 		return nil
 	}
+
+	// Count again if an owner has served without keeping the counters, or if the slots differ.
 	placementChanged := s.opts.Moves != nil && st.placement != s.opts.Moves.Placement
 	if s.opts.Served > st.generation || st.generation == 0 || placementChanged {
 		st.next = countStart
@@ -113,7 +119,8 @@ func (s *Server) countAgain(ctx context.Context) error {
 // usageJob counts all names whenever the counters are incomplete, one step in each round.
 func (s *Server) usageJob() worker.Job {
 	var begun, logged time.Time // when the running count began, and when it last logged; zero without a count
-	rows := indexRows
+	rows := indexRows           // size of the next step
+	// step counts some names, and returns the pause until the next step.
 	step := func(ctx context.Context) (time.Duration, error) {
 		if s.usage.counting.Load() == 0 {
 			begun = time.Time{}
@@ -188,7 +195,7 @@ func (s *Server) countSome(ctx context.Context, rows int) (done bool, err error)
 	if s.usage.unknown {
 		return true, nil
 	}
-	reset := s.usage.counting.Load()
+	reset := s.usage.counting.Load() // identifies the recount that this step belongs to
 	err = s.store.Update(ctx, func(tx *store.Tx) error {
 		tx.Frees()
 		st, err := getUsageState(tx)
@@ -196,6 +203,9 @@ func (s *Server) countSome(ctx context.Context, rows int) (done bool, err error)
 		if err != nil || done {
 			return err
 		}
+
+		// Read the next entries. Remove the old counters among them, add the names to the new
+		// counters, and store where the next step begins.
 		step := countStep{s: s, r: tx, rows: map[string]*usageRow{}}
 		st.next, err = step.run(st.next, rows)
 		if err != nil {
@@ -236,6 +246,7 @@ type countStep struct {
 // run reads up to limit entries, and returns the store key with which the next step begins, or nil.
 func (c *countStep) run(from []byte, limit int) (next []byte, err error) {
 	for _, tag := range countedTables {
+		// Skip the tables that earlier steps have finished, and begin later ones at their start.
 		if tag < from[0] {
 			continue
 		}
@@ -253,7 +264,7 @@ func (c *countStep) run(from []byte, limit int) (next []byte, err error) {
 			if err != nil {
 				return nil, err
 			}
-			limit -= parts
+			limit -= parts // the parts of an upload count as entries that were read
 			if skip != nil {
 				ok = seekNext(it, skip)
 			} else {
@@ -271,6 +282,7 @@ func (c *countStep) run(from []byte, limit int) (next []byte, err error) {
 // skip is not nil, the walk can continue at that store key.
 func (c *countStep) entry(k, v []byte) (skip []byte, parts int, err error) {
 	st := c.s.slots.state.Load()
+	// An old row of counters is to be removed.
 	if k[0] == table.TagUsage {
 		slot, ok := table.SlotOfUsageKey(k)
 		// Keep the counters of a slot that is being received. They come from the source.
@@ -288,14 +300,17 @@ func (c *countStep) entry(k, v []byte) (skip []byte, parts int, err error) {
 	if err != nil {
 		return nil, 0, err
 	}
+	// A deleted bucket has no counters, so skip all its entries.
 	if seal.Sealed() {
 		return table.Successor(k[:table.BucketPrefixBytes]), 0, nil
 	}
-	// Skip the slots that are away. The closed slots of an outgoing move still count, because they
-	// may open here again.
+	// Skip the slots that are away. Slots that this server has only closed for an outgoing move
+	// still count, because they may open here again.
 	if st != nil && st.away.Has(st.slotOf(bucket, key)) {
 		return nil, 0, nil
 	}
+
+	// The entry is a version or an upload.
 	row := c.row(bucket, key)
 	if k[0] != table.TagUpload {
 		if e, err := rawVersion(k[0], v); err == nil {
@@ -304,7 +319,7 @@ func (c *countStep) entry(k, v []byte) (skip []byte, parts int, err error) {
 		return nil, 0, nil
 	}
 	class, err := table.ClassOfUpload(v)
-	if err != nil || len(rest) != 16 {
+	if err != nil || len(rest) != len(cluster.UploadID{}) {
 		return nil, 0, nil //nolint:nilerr // damaged
 	}
 	size, parts, err := sizeOfParts(c.r, bucket, key, cluster.UploadID(rest))
@@ -312,6 +327,7 @@ func (c *countStep) entry(k, v []byte) (skip []byte, parts int, err error) {
 	return nil, parts, err
 }
 
+// row returns the row in which the step counts the names of a key's slot. It creates a missing one.
 func (c *countStep) row(bucket cluster.BucketID, key string) *usageRow {
 	k := string(table.UsageKey(bucket, c.s.usage.placement.SlotOf(bucket, key)))
 	if c.rows[k] == nil {

@@ -19,7 +19,9 @@ const (
 	defaultLimit = 1000
 	maxLimit     = 10000   // a request with a larger limit gets this one
 	maxPageBytes = 2 << 20 // a page ends after the entry that exceeds it
-	maxSkipped   = 50_000  // hidden keys after which a page ends; skipping so many takes 10 ms
+	// maxSkipped is after how many hidden keys, such as delete markers, a page ends. Skipping so
+	// many takes 10 ms.
+	maxSkipped   = 50_000
 	maxGuardTime = 7 * 24 * time.Hour
 )
 
@@ -82,8 +84,8 @@ func checkVersioning(v cluster.Versioning) error {
 	return nil
 }
 
-// checkContent checks that the size is allowed, and that there is a link exactly when there are
-// bytes.
+// checkContent checks that an object's size is within maxBytes. An object with bytes must have a
+// link, and an empty one must not.
 func checkContent(size int64, l cluster.Link, maxBytes int64) error {
 	switch {
 	case size < 0:
@@ -98,6 +100,8 @@ func checkContent(size int64, l cluster.Link, maxBytes int64) error {
 	return nil
 }
 
+// checkDigest checks that an ETag and a checksum are not too long, and that a checksum with a value
+// has an algorithm.
 func checkDigest(etag string, c cluster.Checksum) error {
 	if len(etag) > table.MaxETagBytes {
 		return fault.New(fault.Invalid, "ETag has %d bytes", len(etag))
@@ -140,7 +144,8 @@ func checkMetadata(e *cluster.Entry) (err error) {
 	if err != nil {
 		return err
 	}
-	// Without old attributes to compare with, CheckRetention checks only that the new ones decode.
+	// Check that the attributes of object lock can be decoded. CheckRetention does only that when
+	// it gets no old attributes, so the time and the bypass do not matter.
 	return cluster.CheckRetention(nil, e.Attrs, time.Time{}, false)
 }
 

@@ -44,7 +44,8 @@ func getHead(r reader, headKey []byte) (table.Head, error) {
 
 // put adds an entry among the versions of the key, and sets its Version, Null and Latest. It
 // usually becomes the current version, but an import or a late replica may not. encoded is the
-// result of table.EncodeHead, and notes are the request's notes.
+// result of table.EncodeHead. notes are the request's notes, which tell whether the write will be
+// replicated.
 //
 // added is false for a replica that the key has already. Then e is set to the stored version.
 func (k *keyEditor) put(e *cluster.Entry, encoded []byte, versioning cluster.Versioning, notes []cluster.Note) (
@@ -52,12 +53,13 @@ func (k *keyEditor) put(e *cluster.Entry, encoded []byte, versioning cluster.Ver
 	if from, imported := cluster.ImportOf(e.Attrs); imported {
 		return true, k.putImported(e, encoded, from)
 	}
-	null := versioning != cluster.VersioningEnabled
+	null := versioning != cluster.VersioningEnabled // whether e becomes the null version
 	switch {
-	case versioning == cluster.Unversioned: // replication needs versioning, so its rules of order do not apply
-	case replicaorder.IsOrdered(e):
+	case versioning == cluster.Unversioned:
+		// Replication needs versioning, so its rules of order do not apply.
+	case replicaorder.IsOrdered(e): // a replica that brings its position among the versions
 		return k.putReplica(e, null)
-	case !cluster.IsReplica(e.Attrs):
+	case !cluster.IsReplica(e.Attrs): // a client's write
 		changed, err := k.orderAfterCurrent(e, notes)
 		if err != nil {
 			return false, err
@@ -80,7 +82,8 @@ func (k *keyEditor) putCurrent(e *cluster.Entry, encoded []byte, null bool) (err
 	return err
 }
 
-// announce publishes a version that put has added to the feed, and queues a change for each note.
+// announce reports a version that put has added. It publishes the version in the feed of recent
+// changes, and queues a change for each note, as for event notifications or replication.
 func (k *keyEditor) announce(e *cluster.Entry, notes []cluster.Note) error {
 	k.s.publish(k.tx, cluster.FeedCreated, k.bucket, e)
 	if !e.DeleteMarker {
@@ -108,6 +111,7 @@ func (k *keyEditor) addCurrent(encoded []byte, v cluster.VersionID, null bool) e
 	}
 	table.SetHeadNull(encoded, noncurrentNull)
 	k.tx.Put(k.headKey, encoded)
+	// Add one current version to the usage counters.
 	k.usage.version(encoded[table.HeadPrefixBytes:], true, 1)
 	return k.usage.store()
 }
@@ -120,7 +124,9 @@ func (k *keyEditor) displaceCurrent(newIsNull bool) (noncurrentNull cluster.Vers
 	if cur == nil {
 		return cluster.VersionID{}, nil
 	}
-	k.usage.version(cur, true, -1)
+	k.usage.version(cur, true, -1) // one current version less
+
+	// A new null version replaces a current one for good, unless object lock protects that.
 	if newIsNull && cur.Null() {
 		if err := k.checkRemoval(cur, false); err != nil {
 			return cluster.VersionID{}, err
@@ -128,8 +134,10 @@ func (k *keyEditor) displaceCurrent(newIsNull bool) (noncurrentNull cluster.Vers
 		k.discard(cur)
 		return cluster.VersionID{}, nil
 	}
+
+	// Otherwise the current version moves to the table of noncurrent versions.
 	k.tx.Put(table.VersionKey(k.bucket, k.key, cur.Version()), cur)
-	k.usage.version(cur, false, 1)
+	k.usage.version(cur, false, 1) // one noncurrent version more
 	switch {
 	case newIsNull:
 		return cluster.VersionID{}, k.removeNoncurrentNull()
@@ -196,11 +204,14 @@ func findVersion(r reader, bucket cluster.BucketID, key string, h table.Head, v 
 func (k *keyEditor) remove(e table.RawEntry, current bool) error {
 	if !current {
 		k.removeNoncurrent(e)
+		// If this was the null version, the head must not name it any more.
 		if e.Version() == k.head.Null {
 			k.tx.Put(k.headKey, table.HeadOf(k.head.Entry, cluster.VersionID{}))
 		}
 		return k.usage.store()
 	}
+
+	// Remove the current version. If it was the only one, the key disappears.
 	k.discard(e)
 	k.usage.version(e, true, -1)
 	next, err := k.newestBefore(e.Version())
@@ -217,12 +228,14 @@ func (k *keyEditor) remove(e table.RawEntry, current bool) error {
 	if next.Null() {
 		noncurrentNull = cluster.VersionID{}
 	}
-	// The builder of the link index may have passed the heads, and would then miss this object.
+	// While the link index is being built, the builder may have passed the table of heads, and
+	// would miss an object that moves there. So add the object to the index here.
 	if l := next.Content(); l.Server != 0 && k.s.indexer.active.Load() {
 		putLink(k.tx, l, linkName{k.bucket, k.key})
 	}
 	k.tx.Delete(table.VersionKey(k.bucket, k.key, next.Version()))
 	k.tx.Put(k.headKey, table.HeadOf(next, noncurrentNull))
+	// In the usage counters, next changes from a noncurrent version to a current one.
 	k.usage.version(next, false, -1)
 	k.usage.version(next, true, 1)
 	return k.usage.store()
@@ -244,13 +257,15 @@ func (k *keyEditor) newestBefore(v cluster.VersionID) (table.RawEntry, error) {
 	return table.RawEntryOf(append([]byte(nil), it.Value()...))
 }
 
+// removeNoncurrent removes a noncurrent version, frees its bytes, and subtracts it from the usage.
 func (k *keyEditor) removeNoncurrent(e table.RawEntry) {
 	k.discard(e)
 	k.usage.version(e, false, -1)
 	k.tx.Delete(table.VersionKey(k.bucket, k.key, e.Version()))
 }
 
-// checkRemoval returns fault.Denied when object lock protects a version.
+// checkRemoval returns fault.Denied when object lock protects a version. bypass says that the
+// caller may override a retention in governance mode.
 func (k *keyEditor) checkRemoval(e table.RawEntry, bypass bool) error {
 	if e.DeleteMarker() {
 		return nil
@@ -269,7 +284,8 @@ func (k *keyEditor) discard(e table.RawEntry) {
 	if e.HasParts() {
 		g.Kind = table.GarbageTable
 		g.ID = e.Table()
-		k.s.enqueue(k.tx, 0, g)
+		const manyLinks = 0 // in place of an object server, for an entry that stands for many links
+		k.s.enqueue(k.tx, manyLinks, g)
 		return
 	}
 	if e.Embedded() {

@@ -27,7 +27,7 @@ const (
 
 // putImported adds an imported version, and sets its Version, Null and Latest.
 func (k *keyEditor) putImported(e *cluster.Entry, encoded []byte, from cluster.Imported) (err error) {
-	e.Null = from.ID == ""
+	e.Null = from.ID == "" // an import without an id is the null version
 	if e.Null {
 		err = k.replaceImportedNull(e, from.Order)
 	} else {
@@ -54,15 +54,19 @@ func (k *keyEditor) insert(e *cluster.Entry, encoded []byte) error {
 	raw.SetVersion(e.Version, e.Null)
 	k.tx.Put(table.VersionKey(k.bucket, k.key, e.Version), raw)
 	k.usage.version(raw, false, 1)
+	// The head names the null version if that is noncurrent.
 	if e.Null {
 		k.tx.Put(k.headKey, table.HeadOf(k.head.Entry, e.Version))
 	}
 	return k.usage.store()
 }
 
-// checkNewImport returns fault.Exists when the key has a version with this id already.
+// checkNewImport returns fault.Exists if the key already has a version that clients know by id,
+// which is the id of an imported version in its original store.
 func (k *keyEditor) checkNewImport(id string) error {
 	q := cluster.LookupRequest{Bucket: k.bucket, Key: k.key, Version: cluster.NoVersion, Imported: id}
+	// An id in ostor's own format could also be that of a version written here. A lookup by Version
+	// searches both kinds.
 	if v, err := cluster.ParseVersionID(id); err == nil {
 		q.Version = v
 		q.Imported = ""
@@ -74,10 +78,12 @@ func (k *keyEditor) checkNewImport(id string) error {
 	return err
 }
 
-// replaceImportedNull makes room for an imported null version. It returns fault.Exists if the key
-// has a null version that was written here, that is newer, or that is the same.
+// replaceImportedNull makes room for e, an imported null version that is ordered by the time order.
+// It returns fault.Exists if the key's present null version was written here, is newer than e, or
+// is the same as e.
 func (k *keyEditor) replaceImportedNull(e *cluster.Entry, order time.Time) error {
-	old, current, err := k.find(cluster.VersionID{}, true)
+	const nullVersion = true
+	old, current, err := k.find(cluster.VersionID{}, nullVersion)
 	if err != nil || old == nil {
 		return err
 	}
@@ -85,6 +91,7 @@ func (k *keyEditor) replaceImportedNull(e *cluster.Entry, order time.Time) error
 	if err != nil {
 		return err
 	}
+	// Imported versions have the generation 0, and their time in the high bits of the sequence.
 	wasMs := int64(was.Version.Sequence >> importNumberBits)
 	newMs := table.Millis(order)
 	writtenHere := was.Version.Generation != 0
@@ -103,8 +110,8 @@ func (k *keyEditor) replaceImportedNull(e *cluster.Entry, order time.Time) error
 	return nil
 }
 
-// importedVersion returns the next free internal id for an imported version whose order is the time
-// ms.
+// importedVersion returns an internal id for an imported version that is ordered by the time ms.
+// The id is the next free one within that millisecond.
 func (k *keyEditor) importedVersion(ms int64) (cluster.VersionID, error) {
 	if ms < 0 || ms >= 1<<(64-importNumberBits) {
 		return cluster.VersionID{}, fault.New(fault.Invalid, "an imported version cannot be of %s",
@@ -161,6 +168,7 @@ func findImported(r reader, bucket cluster.BucketID, key string, h table.Head, i
 		return nil, false, nil
 	}
 	text := []byte(id)
+	// matches reports whether an encoded version was imported with this id.
 	matches := func(b []byte) (bool, error) {
 		if !bytes.Contains(b, text) {
 			return false, nil
@@ -169,11 +177,14 @@ func findImported(r reader, bucket cluster.BucketID, key string, h table.Head, i
 		from, _ := cluster.ImportOf(e.Attrs)
 		return from.ID == id, err
 	}
+
+	// Imported versions have the generation 0. The current version may be one.
 	if h.Entry.Version().Generation == 0 {
 		if ok, err := matches(h.Entry); ok || err != nil {
 			return h.Entry, true, err
 		}
 	}
+	// The noncurrent versions are sorted newest first, so begin at the highest id of generation 0.
 	it := r.Iter(table.VersionKey(bucket, key, cluster.VersionID{Sequence: 1<<64 - 1}),
 		table.Successor(table.NameKey(table.TagVersion, bucket, key, 0)))
 	defer it.Close()
@@ -205,6 +216,7 @@ func (s *Server) raiseVersions(ctx context.Context, e *cluster.Entry) error {
 	if v == cluster.NoVersion {
 		return fault.New(fault.Invalid, "the version id %s cannot be imported: it stands for no version", from.ID)
 	}
+	// No name server reaches such a generation, so the id cannot collide with a future one.
 	if v.Generation > cluster.MaxVersionGeneration {
 		return nil
 	}
@@ -220,10 +232,12 @@ func (s *Server) raiseAbove(ctx context.Context, v cluster.VersionID) error {
 		return err
 	}
 	defer s.unlockSlots()
+	// Check again, because another call may have raised the generation while this one waited.
 	if v.Generation < s.versions.Load() {
 		return nil
 	}
 	return s.changeSlots(ctx, func(_ *store.Tx, st *slotState) error {
+		// The slot state stores the amount by which version ids exceed the owner's generation.
 		st.versions = v.Generation + 1 - s.generation
 		return nil
 	})

@@ -28,9 +28,10 @@ const (
 	searchedForNew = 16
 )
 
-// putReplica adds a replica that has a position, as the current version or behind it. If the key
-// has this replica already, putReplica frees the content of e, sets e to the first copy, and
-// returns false.
+// putReplica adds a version that replication has copied from another bucket. Its position in the
+// order of package replicaorder decides whether it becomes the current version or a noncurrent one.
+// If the key has this replica already, putReplica frees the content of e, sets e to the first copy,
+// and returns false.
 func (k *keyEditor) putReplica(e *cluster.Entry, null bool) (added bool, err error) {
 	if k.head.Entry == nil {
 		return true, k.putCurrent(e, table.EncodeHead(e), null)
@@ -53,8 +54,9 @@ func (k *keyEditor) putReplica(e *cluster.Entry, null bool) (added bool, err err
 	if err != nil {
 		return false, err
 	}
-	// A release before 0.6.0 may have put an older replica in front of the first copy. The sender
-	// then repeats the newer replica on purpose, to make it the current version again.
+	// A replica that the key has already is dropped, with one exception. A release before 0.6.0 may
+	// have made an older replica current, and so covered the first copy. The sender then repeats
+	// the newer replica on purpose, to make it the current version again.
 	covered := first != nil && !first.Latest && order > 0 && cluster.IsReplica(current.Attrs)
 	if first != nil && !covered {
 		k.discardRepeat(e)
@@ -65,6 +67,8 @@ func (k *keyEditor) putReplica(e *cluster.Entry, null bool) (added bool, err err
 	if order < 0 {
 		return true, k.putBehind(e, &current)
 	}
+	// The replica becomes current. Its time in the order must not be before that of the old
+	// version.
 	if r, _ := replicaorder.RecordOf(e.Attrs); trusted && r.Time.Before(last) {
 		r.Time = last.Add(time.Millisecond)
 		e.Attrs = cluster.SetAttribute(e.Attrs, cluster.AttrOrder, r.Encode())
@@ -103,7 +107,8 @@ func (k *keyEditor) findFirstCopy(replica *cluster.Entry, seemsNew bool) (*clust
 	return nil, it.Err()
 }
 
-// asFirstCopy returns a stored version if a replica repeats it, and otherwise nil.
+// asFirstCopy returns the decoded version stored, if replica is a second copy of it. Otherwise it
+// returns nil.
 func (k *keyEditor) asFirstCopy(stored table.RawEntry, replica *cluster.Entry) (*cluster.Entry, error) {
 	if !stored.Modified().Equal(replica.Modified) { // most versions differ in their time, and need not be decoded
 		return nil, nil
@@ -123,16 +128,20 @@ func (k *keyEditor) discardRepeat(e *cluster.Entry) {
 	k.discard(raw)
 }
 
-// putBehind adds a replica as a noncurrent version.
+// putBehind adds a replica that is older than the current version, as a noncurrent version. No
+// ordinary id sorts there, so the replica is stored like an imported version, with an internal id
+// of generation 0.
 func (k *keyEditor) putBehind(e, current *cluster.Entry) (err error) {
 	r, _ := replicaorder.RecordOf(e.Attrs)
-	r.Hidden = current.Modified
+	r.Hidden = current.Modified // lifecycle rules count the time as a noncurrent version from here
 	ms := table.Millis(r.Time)
 	// If the current version has an id of generation 0 too, the replica's id must be lower.
 	if current.Version.Generation == 0 {
 		ms = min(ms, int64(current.Version.Sequence>>importNumberBits)-1)
 	}
 	ms = max(ms, 0)
+
+	// Clients know the replica by an ordinary id, which is stored as if it were its imported id.
 	alias := cluster.Imported{ID: k.s.nextVersion().String(), Order: table.FromMillis(ms)}.Attribute()
 	e.Attrs = cluster.SetAttribute(e.Attrs, alias.ID, alias.Value)
 	e.Attrs = cluster.SetAttribute(e.Attrs, cluster.AttrOrder, r.Encode())
@@ -146,14 +155,17 @@ func (k *keyEditor) putBehind(e, current *cluster.Entry) (err error) {
 	return k.insert(e, table.EncodeHead(e))
 }
 
-// orderAfterCurrent gives a client's write a position after the current version, if either of the
-// two takes part in replication. It reports whether it has changed the attributes of e.
+// orderAfterCurrent makes sure that a client's write e comes after the current version in the order
+// that replicating stores agree on (package replicaorder). That matters only if either version
+// takes part in replication. It reports whether it has changed the attributes of e.
 func (k *keyEditor) orderAfterCurrent(e *cluster.Entry, notes []cluster.Note) (changed bool, err error) {
 	// Drop a position that e has brought along, as when a restore copies an old version.
 	if cluster.GetAttribute(e.Attrs, cluster.AttrOrder) != nil {
 		e.Attrs = cluster.SetAttribute(e.Attrs, cluster.AttrOrder, nil)
 		changed = true
 	}
+
+	// If the clock does not put e after the current version, give e a time just after it.
 	last, ok, err := k.timeOfCurrent(isReplicated(notes))
 	if err != nil || !ok || table.Millis(e.Modified) > table.Millis(last) {
 		return changed, err
@@ -165,15 +177,17 @@ func (k *keyEditor) orderAfterCurrent(e *cluster.Entry, notes []cluster.Note) (c
 // orderLikeCurrent gives the delete marker of a lifecycle rule the time of the version that it
 // hides. Such a marker is not replicated, so it must not hide a newer replica that is on its way.
 func (k *keyEditor) orderLikeCurrent(marker *cluster.Entry) error {
-	last, ok, err := k.timeOfCurrent(false)
+	const markerIsReplicated = false
+	last, ok, err := k.timeOfCurrent(markerIsReplicated)
 	if ok {
 		setOrder(marker, last)
 	}
 	return err
 }
 
-// timeOfCurrent returns the time in the position of the current version. ok is false if that time
-// is not plausible, or if neither the current version nor the new one takes part in replication.
+// timeOfCurrent returns the time by which replication orders the current version. ok is false if
+// there is no such version, if the time lies too far in the future, or if neither the current
+// version nor the new one takes part in replication.
 func (k *keyEditor) timeOfCurrent(newIsReplicated bool) (t time.Time, ok bool, err error) {
 	if k.head.Entry == nil {
 		return t, false, nil
@@ -189,6 +203,7 @@ func (k *keyEditor) timeOfCurrent(newIsReplicated bool) (t time.Time, ok bool, e
 	return t, replicaorder.IsPlausible(t, table.FromMillis(k.s.now())), nil
 }
 
+// setOrder sets the time by which replication orders a version.
 func setOrder(e *cluster.Entry, t time.Time) {
 	r := replicaorder.Record{Time: t}
 	e.Attrs = cluster.SetAttribute(e.Attrs, cluster.AttrOrder, r.Encode())
@@ -204,9 +219,12 @@ func isReplicated(notes []cluster.Note) bool {
 	return slices.ContainsFunc(notes, func(n cluster.Note) bool { return n.Queue == cluster.QueueReplication })
 }
 
-// stampUpdate orders a change of the tags, a lock or the ACL of a version. set has the new
-// attributes, sorted. A change from another store brings its stamp among these attributes, and is
-// outdated if the version has a later stamp. For a client's change, stampUpdate adds a new stamp.
+// stampUpdate orders a change of the tags, a lock or the ACL of a replicated version e. Each such
+// change has a stamp, a time by which all stores agree on the last change. set has the new
+// attributes, sorted.
+//
+// A change from another store brings its stamp among these attributes, and is outdated if the
+// version has a later stamp. For a client's change, stampUpdate returns set with a new stamp added.
 func stampUpdate(e *cluster.Entry, set []cluster.Attribute, now time.Time) (
 	stamped []cluster.Attribute, outdated bool) {
 	i := slices.IndexFunc(set, func(a cluster.Attribute) bool { return replicaorder.IsStamped(a.ID) })
@@ -214,6 +232,8 @@ func stampUpdate(e *cluster.Entry, set []cluster.Attribute, now time.Time) (
 		return set, false
 	}
 	changed := set[i]
+
+	// last is the stamp of the previous change. One that lies too far in the future is ignored.
 	last, ok := replicaorder.StampOf(e.Attrs, changed.ID)
 	if !ok || !replicaorder.IsPlausible(last.Time, now) {
 		last = replicaorder.Stamp{}
@@ -221,6 +241,8 @@ func stampUpdate(e *cluster.Entry, set []cluster.Attribute, now time.Time) (
 	if given, ok := replicaorder.StampOf(set, changed.ID); ok {
 		return set, given.Before(last) && !strengthensCompliance(e, changed, now)
 	}
+
+	// A client's change must come after the previous one, even if the clock says otherwise.
 	next := replicaorder.Stamp{Time: now, Random: cluster.RandomID()}
 	if !now.After(last.Time) {
 		next.Time = last.Time.Add(time.Millisecond)
@@ -240,12 +262,14 @@ func strengthensCompliance(e *cluster.Entry, changed cluster.Attribute, now time
 	if err != nil || !r.Compliance || !now.Before(r.Until) {
 		return false
 	}
-	return cluster.CheckRetention(e.Attrs, []cluster.Attribute{changed}, now, false) == nil
+	const bypassGovernance = false
+	return cluster.CheckRetention(e.Attrs, []cluster.Attribute{changed}, now, bypassGovernance) == nil
 }
 
 // versionInEvents returns the id that the events of a version show. For a late replica, which is
 // stored under an internal id, that is the id by which clients know it.
 func versionInEvents(e *cluster.Entry) cluster.VersionID {
+	// Only a replica that arrived late has both generation 0 and a position for replication.
 	if e.Version.Generation != 0 || !replicaorder.IsOrdered(e) {
 		return e.Version
 	}

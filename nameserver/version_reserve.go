@@ -39,6 +39,7 @@ func (k *keyEditor) canUseReserved() bool {
 	if k.head.Entry != nil && k.head.Entry.Version().Compare(k.reserved) >= 0 {
 		return false
 	}
+	// A newly drawn id shows where the future ids begin. It is not used otherwise.
 	return k.reserved.Compare(k.s.nextVersion()) < 0
 }
 
