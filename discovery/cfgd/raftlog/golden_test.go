@@ -8,6 +8,7 @@ import (
 	"ostor/internal/testkit/goldentest"
 )
 
+// TestGolden checks that the key and the value of a log entry have not changed their format.
 func TestGolden(t *testing.T) {
 	t.Parallel()
 	l := goldentest.Full[raft.Log]()

@@ -11,6 +11,8 @@ import (
 	"ostor/internal/fault"
 )
 
+// TestNewerEntry raises the format version, which is the first byte of an entry. That counts as
+// damage while the checksum is wrong, and as the entry of a newer release once the checksum fits.
 func TestNewerEntry(t *testing.T) {
 	t.Parallel()
 	b := encodeEntry(&raft.Log{Index: 1})

@@ -47,6 +47,7 @@ func Open(dir string, create bool) (*Store, error) {
 	if err != nil && !willCreate {
 		return nil, fault.Wrap(fault.NotFound, err, "raftlog")
 	}
+	// Sync every write, and use little memory and disk.
 	o := badger.DefaultOptions(dir).WithSyncWrites(true).WithLogger(nil).WithMetricsEnabled(false).
 		WithNumVersionsToKeep(1).WithMemTableSize(memtableBytes).WithBaseTableSize(memtableBytes / 2).
 		WithValueLogFileSize(4 * memtableBytes).
@@ -78,16 +79,24 @@ const (
 func entryKey(index uint64) []byte { return binary.BigEndian.AppendUint64([]byte{tagEntry}, index) }
 
 // FirstIndex implements raft.LogStore.
-func (s *Store) FirstIndex() (uint64, error) { return s.edge(false) }
+func (s *Store) FirstIndex() (uint64, error) {
+	const last = false
+	return s.edge(last)
+}
 
 // LastIndex implements raft.LogStore.
-func (s *Store) LastIndex() (uint64, error) { return s.edge(true) }
+func (s *Store) LastIndex() (uint64, error) {
+	const last = true
+	return s.edge(last)
+}
 
-// edge returns the lowest or the highest index, 0 for an empty log.
+// edge returns the highest index of the log if last is true, and otherwise the lowest. It returns 0
+// for an empty log.
 func (s *Store) edge(last bool) (index uint64, err error) {
 	err = s.db.View(func(tx *badger.Txn) error {
 		it := tx.NewIterator(badger.IteratorOptions{Reverse: last})
 		defer it.Close()
+		// Seek forwards from before the keys of all entries, or backwards from behind them.
 		from := []byte{tagEntry}
 		if last {
 			from = []byte{tagEntry + 1}
@@ -144,9 +153,9 @@ func (s *Store) StoreLogs(list []*raft.Log) error {
 // has.
 const commitName = "commit"
 
-// NoteCommitted records that a majority has the entries up to n. The commit index is stored with
-// the next entries, and by Close. With it, a replica knows the configuration after a start, even if
-// there is no majority then.
+// NoteCommitted records that a majority has the entries up to n. It never lowers the commit index.
+// That index is stored with the next entries, and by Close. With it, a replica knows the
+// configuration after a start, even if there is no majority then.
 func (s *Store) NoteCommitted(n uint64) {
 	for {
 		old := s.commit.Load()
@@ -218,7 +227,8 @@ const (
 	sumBytes    = 4
 )
 
-// encodeEntry returns the value of an entry.
+// encodeEntry returns the stored form of a log entry: a header of headBytes, the extensions, the
+// data, and a CRC-32C of all that.
 func encodeEntry(l *raft.Log) []byte {
 	b := make([]byte, 0, headBytes+len(l.Extensions)+len(l.Data)+sumBytes)
 	b = append(b, entryFormat, byte(l.Type))
@@ -235,6 +245,7 @@ func encodeEntry(l *raft.Log) []byte {
 	return binary.BigEndian.AppendUint32(b, checksum.CRC32C(b))
 }
 
+// decodeEntry is the inverse of encodeEntry. The result l refers to the bytes of b.
 func decodeEntry(b []byte, l *raft.Log) error {
 	if len(b) < headBytes+sumBytes {
 		return fault.New(fault.Corrupt, "it has only %d bytes", len(b))
@@ -247,15 +258,26 @@ func decodeEntry(b []byte, l *raft.Log) error {
 	if b[0] != entryFormat {
 		return fault.UnknownVersion("it", b[0])
 	}
+
+	// These are the offsets of the header's fields, which follow the byte with the format.
+	const (
+		typeAt             = 1
+		indexAt            = 2
+		termAt             = 10
+		timeAt             = 18
+		extensionsLengthAt = 26
+	)
 	*l = raft.Log{
-		Type:  raft.LogType(b[1]),
-		Index: binary.BigEndian.Uint64(b[2:]),
-		Term:  binary.BigEndian.Uint64(b[10:]),
+		Type:  raft.LogType(b[typeAt]),
+		Index: binary.BigEndian.Uint64(b[indexAt:]),
+		Term:  binary.BigEndian.Uint64(b[termAt:]),
 	}
-	if at := int64(binary.BigEndian.Uint64(b[18:])); at != 0 {
+	if at := int64(binary.BigEndian.Uint64(b[timeAt:])); at != 0 {
 		l.AppendedAt = time.Unix(0, at)
 	}
-	n := int(binary.BigEndian.Uint32(b[26:]))
+
+	// The extensions follow the header, and the data is the rest.
+	n := int(binary.BigEndian.Uint32(b[extensionsLengthAt:]))
 	body = body[headBytes:]
 	if n > len(body) {
 		return fault.New(fault.Corrupt, "its extensions are longer than the entry")

@@ -22,6 +22,7 @@ func open(t *testing.T, dir string, create bool) *Store {
 	return s
 }
 
+// entry returns a log entry whose data depends on its index.
 func entry(index uint64) *raft.Log {
 	return &raft.Log{Index: index, Term: 3, Type: raft.LogCommand, Data: bytes.Repeat([]byte{byte(index)}, int(index)),
 		Extensions: []byte("x"), AppendedAt: time.Unix(0, 1790000000123456789)}
@@ -30,11 +31,15 @@ func entry(index uint64) *raft.Log {
 // TestLog stores entries, removes some at both ends, and reads them after a restart.
 func TestLog(t *testing.T) {
 	t.Parallel()
+	const (
+		create    = true
+		mustExist = false
+	)
 	dir := filepath.Join(t.TempDir(), "log")
-	if _, err := Open(dir, false); !errors.Is(err, fault.NotFound) {
+	if _, err := Open(dir, mustExist); !errors.Is(err, fault.NotFound) {
 		t.Errorf("open a missing log: %v", err)
 	}
-	s := open(t, dir, true)
+	s := open(t, dir, create)
 	if first, err := s.FirstIndex(); first != 0 || err != nil {
 		t.Errorf("an empty log begins with %d, %v", first, err)
 	}
@@ -48,9 +53,11 @@ func TestLog(t *testing.T) {
 		s.DeleteRange(1, 4), s.DeleteRange(302, 302), s.Close()); err != nil {
 		t.Fatal(err)
 	}
-	s = open(t, dir, false)
+
+	// After the restart, the entries 5 to 301 remain.
+	s = open(t, dir, mustExist)
 	defer func() { _ = s.Close() }()
-	if _, err := Open(dir, false); err == nil {
+	if _, err := Open(dir, mustExist); err == nil {
 		t.Error("two processes can open the log")
 	}
 	first, err := s.FirstIndex()
@@ -68,9 +75,12 @@ func TestLog(t *testing.T) {
 	}
 }
 
+// TestStable checks the stable store, in which Raft keeps its term and its vote. An unknown key
+// reads as empty, and a value of the wrong length is no number.
 func TestStable(t *testing.T) {
 	t.Parallel()
-	s := open(t, t.TempDir(), true)
+	const create = true
+	s := open(t, t.TempDir(), create)
 	defer func() { _ = s.Close() }()
 	if v, err := s.GetUint64([]byte("term")); v != 0 || err != nil {
 		t.Errorf("got %d, %v", v, err)
@@ -106,6 +116,7 @@ func TestDamagedEntry(t *testing.T) {
 	}
 }
 
+// FuzzEntry checks that any bytes that decode as a log entry survive encoding and decoding again.
 func FuzzEntry(f *testing.F) {
 	f.Add(encodeEntry(entry(5)))
 	f.Fuzz(func(t *testing.T, b []byte) {
