@@ -42,9 +42,11 @@ func ownLoopback() string {
 	}
 	b := make([]byte, 3)
 	rand.Read(b)
+	// The address is in 127.128.0.0/9, and ends neither in 0 nor in 255.
 	return net.IPv4(127, 128|b[0], b[1], 1+b[2]%254).String()
 }
 
+// newGroup starts a configuration service with n replicas, and waits until all have a vote.
 func newGroup(t *testing.T, n int) *group {
 	t.Helper()
 	mount, err := fsbackend.NewOS(t.TempDir())
@@ -68,6 +70,8 @@ func newGroup(t *testing.T, n int) *group {
 	for _, l := range ports {
 		_ = l.Close()
 	}
+
+	// The first replica creates the service, and the others join it one by one.
 	if err := Create(g.dirs[0], g.replicas[0], password); err != nil {
 		t.Fatal(err)
 	}
@@ -88,7 +92,7 @@ func newGroup(t *testing.T, n int) *group {
 	return g
 }
 
-// start runs a replica.
+// start runs replica i, and waits until it knows the configuration.
 func (g *group) start(i int) {
 	g.t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
@@ -108,6 +112,7 @@ func (g *group) start(i int) {
 	}
 }
 
+// options returns the options of replica i, which publishes to the group's mount.
 func (g *group) options(i int, ready func(string)) Options {
 	return Options{Dir: g.dirs[i], Logger: slog.New(slog.DiscardHandler), Ready: ready,
 		HasProof: func(_ context.Context, s *configuration.State, name string) bool {
@@ -118,6 +123,7 @@ func (g *group) options(i int, ready func(string)) Options {
 		}}
 }
 
+// kill stops replica i, if it runs.
 func (g *group) kill(i int) {
 	g.t.Helper()
 	if g.stop[i] != nil {
@@ -130,6 +136,7 @@ func (g *group) kill(i int) {
 
 func pointer[T any](v T) *T { return &v }
 
+// client returns a client that knows all replicas, and logs in with the password.
 func (g *group) client() *Client {
 	c := &Client{Password: func() (string, error) { return password, nil }}
 	for _, r := range g.replicas {
@@ -152,7 +159,7 @@ func (g *group) change(change configuration.Change) *configuration.State {
 	}
 }
 
-// awaitVoters waits until n replicas have a vote.
+// awaitVoters waits for up to a minute until the running replicas report n replicas with a vote.
 func (g *group) awaitVoters(n int) {
 	g.t.Helper()
 	for range 600 {
@@ -188,6 +195,7 @@ func readVoters(ctx context.Context, dir, address string) (int, error) {
 	return a.Voters, err
 }
 
+// storage returns a change that adds the storage with a name.
 func storage(name string) configuration.Change {
 	return configuration.Change{AddStorage: &configuration.Storage{URI: "test://" + name + "/ostor"}}
 }
@@ -197,7 +205,7 @@ func storage(name string) configuration.Change {
 func TestOneReplicaDown(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "waits for elections")
-	g := newGroup(t, 3)
+	g := newGroup(t, 3) // three replicas
 	for i := range 3 {
 		g.kill(i)
 		name := string(rune('a' + i))
@@ -211,7 +219,7 @@ func TestOneReplicaDown(t *testing.T) {
 	}
 }
 
-// awaitStorages waits until a replica knows n storages.
+// awaitStorages waits until replica i knows n storages.
 func (g *group) awaitStorages(i, n int) {
 	g.t.Helper()
 	c := g.client()
@@ -247,12 +255,16 @@ func (g *group) awaitPublished(n int) *configuration.State {
 func TestMajorityLost(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "waits for elections")
-	g := newGroup(t, 3)
+	g := newGroup(t, 3) // three replicas
+
+	// Replica 2 learns of storage a, and misses storage b.
 	g.change(storage("a"))
 	g.awaitStorages(2, 1)
 	g.kill(2)
 	g.change(storage("b"))
 	published := g.awaitPublished(2)
+
+	// The other two are lost. Replica 2 alone cannot make a change.
 	g.kill(0)
 	g.kill(1)
 	g.start(2)
@@ -261,13 +273,15 @@ func TestMajorityLost(t *testing.T) {
 	if _, err := g.client().Change(t.Context(), &change); fault.KindOf(err) != fault.Unavailable {
 		t.Fatalf("a change without a majority: %v", err)
 	}
+
+	// The rebuild is refused while the storages were not read, unless the operator insists.
 	g.kill(2)
-	there := Published{State: published}
-	if _, err := Rebuild(g.dirs[2], configuration.Replica{}, there, nil); !errors.Is(err, fault.Precondition) {
+	found := Published{State: published}
+	if _, err := Rebuild(g.dirs[2], configuration.Replica{}, found, nil); !errors.Is(err, fault.Precondition) {
 		t.Errorf("without the storages: %v", err)
 	}
-	there.Incomplete = true
-	if _, err := Rebuild(g.dirs[2], configuration.Replica{}, there, nil); err != nil {
+	found.Incomplete = true
+	if _, err := Rebuild(g.dirs[2], configuration.Replica{}, found, nil); err != nil {
 		t.Fatal(err)
 	}
 	g.start(2)
@@ -275,6 +289,8 @@ func TestMajorityLost(t *testing.T) {
 		t.Errorf("after the rebuild there are the storages %v and the replicas %v", s.Storages, s.Replicas)
 	}
 	g.awaitPublished(3)
+
+	// The lost replicas return. They must stop, and must not overwrite what is published.
 	for i := range 2 {
 		if err := Run(t.Context(), g.options(i, nil)); !errors.Is(err, fault.Precondition) {
 			t.Errorf("lost replica %d has ended with %v", i, err)
@@ -288,19 +304,20 @@ func TestMajorityLost(t *testing.T) {
 func TestRestore(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "waits for elections")
-	g := newGroup(t, 1)
+	g := newGroup(t, 1) // one replica
 	s := g.change(storage("a"))
 	published := g.awaitPublished(1)
 	g.kill(0)
 	if err := os.RemoveAll(g.dirs[0]); err != nil {
 		t.Fatal(err)
 	}
+	// enter returns a function that answers the question for the password with text.
 	enter := func(text string) func() (string, error) { return func() (string, error) { return text, nil } }
-	there := Published{State: published, Storages: []string{"test://a/ostor"}}
-	if _, err := Rebuild(g.dirs[0], g.replicas[0], there, enter("wrong horse")); !errors.Is(err, fault.Denied) {
+	found := Published{State: published, Storages: []string{"test://a/ostor"}}
+	if _, err := Rebuild(g.dirs[0], g.replicas[0], found, enter("wrong horse")); !errors.Is(err, fault.Denied) {
 		t.Errorf("with a wrong password: %v", err)
 	}
-	if _, err := Rebuild(g.dirs[0], g.replicas[0], there, enter(password)); err != nil {
+	if _, err := Rebuild(g.dirs[0], g.replicas[0], found, enter(password)); err != nil {
 		t.Fatal(err)
 	}
 	g.start(0)
@@ -315,7 +332,7 @@ func TestRestore(t *testing.T) {
 func TestDiskLost(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "waits for elections")
-	g := newGroup(t, 3)
+	g := newGroup(t, 3) // three replicas
 	g.kill(2)
 	if err := os.RemoveAll(g.dirs[2]); err != nil {
 		t.Fatal(err)
@@ -334,7 +351,7 @@ func TestDiskLost(t *testing.T) {
 // address.
 func TestSameAddress(t *testing.T) {
 	t.Parallel()
-	g := newGroup(t, 1)
+	g := newGroup(t, 1) // one replica
 	other := configuration.Replica{Host: 9, Address: g.replicas[0].Address}
 	if _, err := g.client().Join(t.Context(), t.TempDir()+"/conf", other); !errors.Is(err, fault.Exists) {
 		t.Errorf("got %v", err)
@@ -346,15 +363,15 @@ func TestSameAddress(t *testing.T) {
 func TestLeave(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "waits for elections")
-	g := newGroup(t, 3)
+	g := newGroup(t, 3) // three replicas
 	g.kill(2)
-	one := g.replicas[0].Host
-	three := g.replicas[2].Host
-	_, err := g.client().Change(t.Context(), &configuration.Change{RemoveReplica: &one})
+	healthy := g.replicas[0].Host
+	down := g.replicas[2].Host
+	_, err := g.client().Change(t.Context(), &configuration.Change{RemoveReplica: &healthy})
 	if !errors.Is(err, fault.Precondition) {
 		t.Errorf("a healthy replica leaves: %v", err)
 	}
-	if s := g.change(configuration.Change{RemoveReplica: &three}); len(s.Replicas) != 2 {
+	if s := g.change(configuration.Change{RemoveReplica: &down}); len(s.Replicas) != 2 {
 		t.Errorf("the replicas are %v", s.Replicas)
 	}
 	g.awaitVoters(2)
@@ -364,7 +381,7 @@ func TestLeave(t *testing.T) {
 // there are more than maxUnauthenticated of them.
 func TestStrangers(t *testing.T) {
 	t.Parallel()
-	g := newGroup(t, 1)
+	g := newGroup(t, 1) // one replica
 	for range maxUnauthenticated + 5 {
 		c, err := dial(t.Context(), g.replicas[0].Address, nil)
 		if err != nil {
@@ -377,9 +394,11 @@ func TestStrangers(t *testing.T) {
 	}
 }
 
+// TestPassword checks that a wrong password and a request without a login are denied, and that a
+// short password is refused.
 func TestPassword(t *testing.T) {
 	t.Parallel()
-	g := newGroup(t, 1)
+	g := newGroup(t, 1) // one replica
 	c := g.client()
 	c.Password = func() (string, error) { return "wrong horse", nil }
 	if _, err := c.State(t.Context()); !errors.Is(err, fault.Denied) {
@@ -422,7 +441,7 @@ func addHost(t *testing.T, g *group) (configuration.Host, *Client) {
 func TestSlowTyping(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "waits for elections")
-	g := newGroup(t, 1)
+	g := newGroup(t, 1) // one replica
 	h, c := addHost(t, g)
 	asked := 0
 	c.Password = func() (string, error) {
@@ -431,6 +450,7 @@ func TestSlowTyping(t *testing.T) {
 		g.start(0)
 		return password, nil
 	}
+	// Adding a second host needs the password.
 	h.ID = 8
 	h.Name = "host8"
 	h.Address = "10.0.0.8:2530"
@@ -443,7 +463,9 @@ func TestSlowTyping(t *testing.T) {
 // another.
 func TestManInTheMiddle(t *testing.T) {
 	t.Parallel()
-	g := newGroup(t, 1)
+	g := newGroup(t, 1) // one replica
+
+	// The proxy has a certificate of its own, and copies the bytes between client and replica.
 	other, key, err := authority.New(password, time.Now())
 	if err != nil {
 		t.Fatal(err)
@@ -483,7 +505,7 @@ func TestManInTheMiddle(t *testing.T) {
 func TestHostCertificate(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "waits for elections")
-	g := newGroup(t, 1)
+	g := newGroup(t, 1) // one replica
 	h, c := addHost(t, g)
 	drain := &configuration.Change{Drain: &configuration.Drain{Host: h.ID, Drained: true}}
 	s, err := c.Change(t.Context(), drain)

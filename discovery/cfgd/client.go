@@ -55,13 +55,16 @@ func (c *Client) Voters(ctx context.Context) (int, error) {
 // leader.
 func Ping(ctx context.Context, address string, security *tls.Config) error {
 	c := Client{Security: security}
-	if _, err := c.send(ctx, address, &request{Op: opState}, false); !errors.Is(err, fault.Elsewhere) {
+	// fault.Elsewhere, "ask the leader", is an answer too.
+	const withLogin = false
+	if _, err := c.send(ctx, address, &request{Op: opState}, withLogin); !errors.Is(err, fault.Elsewhere) {
 		return err
 	}
 	return nil
 }
 
-// Change makes a change, and returns the configuration after it.
+// Change makes a change, and returns the configuration after it. It sets the change's Version, and
+// gives it a random ID if it has none.
 func (c *Client) Change(ctx context.Context, change *configuration.Change) (*configuration.State, error) {
 	change.Version = configuration.ChangeVersion
 	if change.ID == "" {
@@ -80,6 +83,8 @@ func (c *Client) Join(ctx context.Context, dir string, self configuration.Replic
 	if err := prepareDir(dir, member{}); err != nil {
 		return nil, err
 	}
+
+	// Join the cluster, which issues a certificate for a new key.
 	private, public, err := authority.NewKey()
 	if err != nil {
 		return nil, err
@@ -88,6 +93,8 @@ func (c *Client) Join(ctx context.Context, dir string, self configuration.Replic
 	if err != nil {
 		return nil, err
 	}
+
+	// Write the replica's files. Its log starts empty, and the leader fills it.
 	m := member{self, a.State.Rebuilds()}
 	if err := prepareDir(dir, m); err != nil {
 		return nil, err
@@ -101,7 +108,7 @@ func (c *Client) Join(ctx context.Context, dir string, self configuration.Replic
 	return a.State, writeReplica(dir, m, a.Certificate+private, a.State.Authority.Certificate)
 }
 
-// HostKey is the identity of a host, in PEM.
+// HostKey is what a host needs for TLS within the cluster, in PEM.
 type HostKey struct {
 	Identity  string // certificate and private key
 	Authority string // the certificate authority of the cluster
@@ -152,7 +159,8 @@ func (c *Client) do(ctx context.Context, q *request) (*answer, error) {
 			return a, fault.New(fault.Unavailable, "the replicas of the configuration service have no leader: is a "+
 				"majority of them running? Their answers:\n%v", err)
 		}
-		if err := pause.For(ctx, leaderWait/40); err != nil {
+		const retryPause = leaderWait / 40
+		if err := pause.For(ctx, retryPause); err != nil {
 			return a, fault.Wrap(fault.Unavailable, err, "the replicas of the configuration service have no leader")
 		}
 	}
@@ -161,11 +169,11 @@ func (c *Client) do(ctx context.Context, q *request) (*answer, error) {
 // try sends a request at most once to each replica, until one accepts it. It follows redirects to
 // the leader. It returns fault.Elsewhere if replicas answer, but no leader was reached.
 func (c *Client) try(ctx context.Context, q *request) (*answer, error) {
-	ask := slices.Clone(c.Addresses)
+	queue := slices.Clone(c.Addresses)
 	var errs []error
-	for tried := map[string]bool{}; len(ask) > 0; {
-		address := ask[0]
-		ask = ask[1:]
+	for tried := map[string]bool{}; len(queue) > 0; {
+		address := queue[0]
+		queue = queue[1:]
 		if address == "" || tried[address] {
 			continue
 		}
@@ -175,7 +183,8 @@ func (c *Client) try(ctx context.Context, q *request) (*answer, error) {
 		case err == nil:
 			return a, nil
 		case kind == fault.Elsewhere:
-			ask = append([]string{a.Leader}, ask...)
+			// Ask the leader next. Its address is "" if the replica knows no leader.
+			queue = append([]string{a.Leader}, queue...)
 		case kind != fault.Unavailable:
 			return &answer{}, err
 		}
@@ -193,8 +202,13 @@ func (c *Client) try(ctx context.Context, q *request) (*answer, error) {
 
 // ask sends a request to one replica. It logs in if the certificate is not enough.
 func (c *Client) ask(ctx context.Context, address string, q *request) (*answer, error) {
+	const (
+		withoutLogin = false
+		withLogin    = true
+	)
+	// Try the certificate alone, unless an earlier request has needed the password.
 	if c.Security != nil && c.password == "" {
-		a, err := c.send(ctx, address, q, false)
+		a, err := c.send(ctx, address, q, withoutLogin)
 		canLogIn := c.Password != nil || c.Prove != nil
 		if !errors.Is(err, fault.Denied) || !canLogIn {
 			return a, err
@@ -203,7 +217,7 @@ func (c *Client) ask(ctx context.Context, address string, q *request) (*answer, 
 	if err := c.readPassword(); err != nil {
 		return &answer{}, err
 	}
-	return c.send(ctx, address, q, true)
+	return c.send(ctx, address, q, withLogin)
 }
 
 // readPassword asks for the password, unless it is cached or not needed. The caller must have no
@@ -215,7 +229,8 @@ func (c *Client) readPassword() (err error) {
 	return err
 }
 
-// send sends a request on a new connection.
+// send sends a request on a new connection, and returns the answer. With withLogin, it logs in
+// first.
 func (c *Client) send(ctx context.Context, address string, q *request, withLogin bool) (*answer, error) {
 	conn, err := dial(ctx, address, c.Security)
 	if err != nil {
@@ -231,7 +246,7 @@ func (c *Client) send(ctx context.Context, address string, q *request, withLogin
 }
 
 // logIn proves to the replica that the user knows the password, and lets the replica prove the
-// same.
+// same. If c.Prove is set, logIn proves write access to the store instead.
 func (c *Client) logIn(ctx context.Context, conn *clientConn) error {
 	if c.Prove != nil {
 		return c.prove(ctx, conn)
@@ -243,7 +258,10 @@ func (c *Client) logIn(ctx context.Context, conn *clientConn) error {
 	if err != nil {
 		return err
 	}
-	text, err := login.Step("")
+
+	// Exchange the messages of SCRAM until the conversation is done. The client begins it.
+	const noChallenge = ""
+	text, err := login.Step(noChallenge)
 	for err == nil {
 		var a *answer
 		a, err = conn.call(ctx, &request{Op: opLogin, Login: text})
@@ -258,9 +276,11 @@ func (c *Client) logIn(ctx context.Context, conn *clientConn) error {
 	if err == nil && !login.Valid() {
 		err = fault.New(fault.Denied, "the server does not know the password")
 	}
+	// After a failure, forget the password, so that the next request asks for it again.
 	if err != nil {
 		c.password = ""
 	}
+	// fault.Wrap returns nil if err is nil.
 	return fault.Wrap(fault.KindOf(err), err, "log in to %s", conn.link.conn.RemoteAddr())
 }
 

@@ -15,7 +15,7 @@
 //	data-N/snapshots/
 //
 // The log and the snapshots contain the secrets of the cluster. The published configuration
-// contains no readable secret: there, the key of the certificate authority is sealed with the
+// contains no readable secret: there, the key of the certificate authority is encrypted with the
 // password.
 //
 // # Connections

@@ -45,20 +45,22 @@ const (
 	keptSnapshots = 2
 )
 
-// member is the content of replicaFile.
+// member says which replica a directory holds. It is the content of replicaFile.
 type member struct {
 	configuration.Replica
 	Rebuilds uint32 `json:"rebuilds"` // see configuration.State.Rebuilds
 }
 
-// data returns the directory with the log and the snapshots.
+// data returns the subdirectory of dir, the replica's directory, that has the log and the
+// snapshots.
 func (m member) data(dir string) string {
 	return filepath.Join(dir, dataPrefix+strconv.Itoa(int(m.Rebuilds)))
 }
 
 // Create makes the configuration of a new cluster, and its first replica in dir. Run serves it.
 func Create(dir string, self configuration.Replica, password string) error {
-	return create(dir, self, password, "")
+	const savesNoPassword = ""
+	return create(dir, self, password, savesNoPassword)
 }
 
 // create implements Create. saved is the password that the replica keeps for SavedPassword, or "".
@@ -119,6 +121,8 @@ type Published struct {
 func Rebuild(dir string, self configuration.Replica, p Published, password func() (string, error)) (
 	*configuration.State, error,
 ) {
+	// Read the configuration of the replica in dir, if there is one. That replica is also the new
+	// one, unless self gives its host a new address.
 	var own *configuration.State
 	m, err := readMember(dir)
 	if err == nil {
@@ -131,7 +135,7 @@ func Rebuild(dir string, self configuration.Replica, p Published, password func(
 		own, err = lastState(m.data(dir))
 	}
 
-	// Choose the newest configuration. err says that dir has no readable replica.
+	// Choose the newest configuration. Here, err != nil means that dir has no readable replica.
 	var newest *configuration.State
 	switch {
 	case err != nil && p.State == nil:
@@ -142,11 +146,14 @@ func Rebuild(dir string, self configuration.Replica, p Published, password func(
 			return nil, err
 		}
 	case p.State != nil && p.State.Epoch > own.Epoch:
+		// The published configuration is newer, but lacks the secrets.
 		newest = p.State.Public()
 		newest.Secrets = own.Secrets
 	default:
 		newest = own
 	}
+
+	// A storage that was not read could have an even newer configuration.
 	for _, t := range newest.Storages {
 		if !p.Incomplete && !slices.Contains(p.Storages, t.URI) {
 			return nil, fault.New(
@@ -157,6 +164,8 @@ func Rebuild(dir string, self configuration.Replica, p Published, password func(
 			)
 		}
 	}
+
+	// The new service begins with one change, which restores that configuration.
 	c := &configuration.Change{Restore: &configuration.Restore{State: *newest, Replica: self}}
 	if err := makeFirst(dir, self, c); err != nil {
 		return nil, err
@@ -210,7 +219,8 @@ func ReadState(dir, scratch string) (*configuration.State, error) {
 // lastState returns the newest state of a replica that is not running. That includes changes that a
 // majority may not have accepted.
 func lastState(data string) (*configuration.State, error) {
-	store, err := raftlog.Open(filepath.Join(data, logDir), false)
+	const createLog = false
+	store, err := raftlog.Open(filepath.Join(data, logDir), createLog)
 	if err != nil {
 		return nil, fault.Wrap(fault.KindOf(err), err, "the replica cannot be read")
 	}
@@ -218,7 +228,7 @@ func lastState(data string) (*configuration.State, error) {
 	if err != nil {
 		return nil, errors.Join(err, store.Close())
 	}
-	var failed error
+	var failed error // set if an entry of the log cannot be decoded
 	m := newMachine(store, func(err error) { failed = err })
 	last, err := store.LastIndex()
 	if err == nil {
@@ -241,6 +251,8 @@ func makeFirst(dir string, self configuration.Replica, c *configuration.Change) 
 	if err != nil {
 		return err
 	}
+
+	// Issue the replica's certificate with the authority of the new configuration.
 	private, public, err := authority.NewKey()
 	if err != nil {
 		return err
@@ -249,11 +261,14 @@ func makeFirst(dir string, self configuration.Replica, c *configuration.Change) 
 	if err != nil {
 		return err
 	}
+
+	// Write the log, and then the files that identify the replica.
 	m := member{self, s.Rebuilds()}
 	if err := prepareDir(dir, m); err != nil {
 		return err
 	}
-	store, err := raftlog.Open(filepath.Join(m.data(dir), logDir), true)
+	const createLog = true
+	store, err := raftlog.Open(filepath.Join(m.data(dir), logDir), createLog)
 	if err != nil {
 		return err
 	}
@@ -263,7 +278,8 @@ func makeFirst(dir string, self configuration.Replica, c *configuration.Change) 
 	return writeReplica(dir, m, cert+private, s.Authority.Certificate)
 }
 
-// prepareDir makes the directories of a replica. It removes what an interrupted attempt has left.
+// prepareDir makes dir, the directory of a replica, and an empty data directory for m in it. It
+// removes what an interrupted attempt has left in that data directory.
 func prepareDir(dir string, m member) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return fault.Wrap(fault.Invalid, err, "make the directory of the configuration")
@@ -284,11 +300,14 @@ func firstEntries(dir string, store *raftlog.Store, self configuration.Replica, 
 	if err != nil {
 		return err
 	}
-	_, none := raft.NewInmemTransport("")
+	// BootstrapCluster wants a transport, but sends nothing.
+	_, unusedTransport := raft.NewInmemTransport("")
 	conf := raftConfig(self, nil)
-	if err := raft.BootstrapCluster(conf, store, store, snapshots, none, onlyVoter(self)); err != nil {
+	if err := raft.BootstrapCluster(conf, store, store, snapshots, unusedTransport, onlyVoter(self)); err != nil {
 		return err
 	}
+
+	// Append the change behind the entry with the members.
 	b, err := c.Encode()
 	if err != nil {
 		return err
@@ -304,17 +323,21 @@ func firstEntries(dir string, store *raftlog.Store, self configuration.Replica, 
 // emptyLog creates an empty log for a joining replica, which gets all entries from the other
 // replicas.
 func emptyLog(data string) error {
-	store, err := raftlog.Open(filepath.Join(data, logDir), true)
+	const createLog = true
+	store, err := raftlog.Open(filepath.Join(data, logDir), createLog)
 	if err != nil {
 		return err
 	}
 	return store.Close()
 }
 
+// onlyVoter returns the members of a Raft group that consists of self alone.
 func onlyVoter(self configuration.Replica) raft.Configuration {
 	return raft.Configuration{Servers: []raft.Server{serverOf(self, raft.Voter)}}
 }
 
+// serverOf returns a replica as a member of Raft, with or without a vote. Its id is that of its
+// host.
 func serverOf(r configuration.Replica, s raft.ServerSuffrage) raft.Server {
 	return raft.Server{Suffrage: s, ID: raft.ServerID(r.Host.String()), Address: raft.ServerAddress(r.Address)}
 }
@@ -336,6 +359,7 @@ func ReadReplica(dir string) (configuration.Replica, error) {
 	return m.Replica, err
 }
 
+// readMember reads which replica is in dir. It returns fault.NotFound if there is none.
 func readMember(dir string) (m member, err error) {
 	b, err := os.ReadFile(filepath.Join(dir, replicaFile))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -343,13 +367,15 @@ func readMember(dir string) (m member, err error) {
 			"%s has no configuration: make one with ostor ctl create, or join a cluster", dir)
 	}
 	if err == nil {
+		// fault.Wrap returns nil if the JSON is valid.
 		err = fault.Wrap(fault.Corrupt, json.Unmarshal(b, &m), "%s", filepath.Join(dir, replicaFile))
 	}
 	return m, err
 }
 
 // writeReplica writes the files that identify a replica. identity is its certificate and private
-// key, in PEM. Then it removes the data of former services.
+// key, and authority the certificate of the cluster's authority, both in PEM. Then writeReplica
+// removes the data directories from before a rebuild of the service.
 func writeReplica(dir string, m member, identity, authority string) error {
 	b, err := json.MarshalIndent(m, "", "  ")
 	if err != nil {

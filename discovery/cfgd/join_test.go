@@ -15,7 +15,8 @@ import (
 func TestJoinBeforeElection(t *testing.T) {
 	t.Parallel()
 	self := configuration.Replica{Host: 1, Address: "127.0.0.1:1"}
-	store := raft.NewInmemStore() // without members, so there is no election
+	// The store has no members, so the replica starts no election and stays a follower.
+	store := raft.NewInmemStore()
 	_, transport := raft.NewInmemTransport("")
 	follower, err := raft.NewRaft(raftConfig(self, nil), &raft.MockFSM{}, store, store,
 		raft.NewInmemSnapshotStore(), transport)

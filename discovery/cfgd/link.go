@@ -48,19 +48,19 @@ type answer struct {
 	State       *configuration.State `json:"state,omitempty"`
 	Voters      int                  `json:"voters,omitempty"` // the number of replicas with a vote
 	Certificate string               `json:"certificate,omitempty"`
-	Password    string               `json:"password,omitempty"` // the SavedPassword, sent to a new replica
+	Password    string               `json:"password,omitempty"` // the saved password, for a new replica
 	Unreachable []string             `json:"unreachable,omitempty"`
 	Time        time.Time            `json:"time,omitzero"`
 }
 
 const (
-	maxLogin    = 4 << 10
+	maxLogin    = 4 << 10 // the size limit for the messages of a client that is not authenticated yet
 	maxMessage  = control.MaxBytes + 64<<10
 	idleTimeout = time.Minute
 )
 
-// link is a connection that carries messages. Each message is its length in 4 big-endian bytes,
-// followed by JSON.
+// link is a connection between a client and a replica that carries messages. Each message is its
+// length in 4 big-endian bytes, followed by JSON.
 type link struct {
 	conn  *tls.Conn
 	login *scram.ServerConversation // the server's side of a login; nil if none has begun
@@ -68,6 +68,7 @@ type link struct {
 
 func newLink(c *tls.Conn) *link { return &link{conn: c} }
 
+// send writes v as one message.
 func (l *link) send(v any) error {
 	b, err := json.Marshal(v)
 	if err != nil {
@@ -81,6 +82,7 @@ func (l *link) send(v any) error {
 	return err
 }
 
+// receive reads one message into v. It refuses a message of more than limit bytes.
 func (l *link) receive(v any, limit int) error {
 	_ = l.conn.SetReadDeadline(time.Now().Add(idleTimeout))
 	var head [4]byte
@@ -95,6 +97,7 @@ func (l *link) receive(v any, limit int) error {
 	if _, err := io.ReadFull(l.conn, b); err != nil {
 		return err
 	}
+	// fault.Wrap returns nil if the JSON is valid.
 	return fault.Wrap(fault.Invalid, json.Unmarshal(b, v), "a malformed message")
 }
 

@@ -22,7 +22,8 @@ func newPassword(password string) (p configuration.Password, err error) {
 	if len(password) < minPassword {
 		return p, fault.New(fault.Invalid, "the password is too short: want %d characters or more", minPassword)
 	}
-	client, err := scram.SHA256.NewClient(user, password, "")
+	const noAuthorizationID = ""
+	client, err := scram.SHA256.NewClient(user, password, noAuthorizationID)
 	if err != nil {
 		return p, fault.Wrap(fault.Invalid, err, "the password")
 	}
@@ -34,9 +35,11 @@ func newPassword(password string) (p configuration.Password, err error) {
 		ServerKey: stored.ServerKey}, err
 }
 
-// clientLogin returns the client's side of a login on a connection.
+// clientLogin returns the client's side of a SCRAM login. The login is bound to the TLS connection
+// c, so that nobody can relay it.
 func clientLogin(password string, c tls.ConnectionState) (*scram.ClientConversation, error) {
-	client, err := scram.SHA256.NewClient(user, password, "")
+	const noAuthorizationID = ""
+	client, err := scram.SHA256.NewClient(user, password, noAuthorizationID)
 	if err != nil {
 		return nil, fault.Wrap(fault.Invalid, err, "the password")
 	}
@@ -47,7 +50,8 @@ func clientLogin(password string, c tls.ConnectionState) (*scram.ClientConversat
 	return client.WithMinIterations(passwordcost.Least).NewConversationWithChannelBinding(binding), nil
 }
 
-// serverLogin returns the server's side of a login on a connection.
+// serverLogin returns the server's side of a SCRAM login. It demands that the login is bound to the
+// TLS connection c, so that nobody can relay it.
 func serverLogin(p configuration.Password, c tls.ConnectionState) (*scram.ServerConversation, error) {
 	server, err := scram.SHA256.NewServer(func(name string) (s scram.StoredCredentials, err error) {
 		if name != user {

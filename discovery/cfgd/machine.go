@@ -14,13 +14,13 @@ import (
 	"ostor/internal/fault"
 )
 
-// machine applies the changes that the replicas have agreed on.
+// machine is the state machine of Raft: it applies the changes that the replicas have agreed on.
 type machine struct {
 	store *raftlog.Store
 	fail  func(error) // called when this replica cannot follow the others
 
-	// changed signals a new state, with one channel for maintain and one for publishAlways. Each
-	// has the capacity 1.
+	// changed signals a new state. Element 0 wakes Replica.maintain, and element 1 wakes
+	// Replica.publishAlways. Each has the capacity 1.
 	changed [2]chan struct{}
 
 	mu    sync.Mutex
@@ -36,7 +36,8 @@ func newMachine(store *raftlog.Store, fail func(error)) *machine {
 	return &machine{store: store, changed: [2]chan struct{}{make(chan struct{}, 1), make(chan struct{}, 1)}, fail: fail}
 }
 
-// State returns the newest known state, nil when there is none.
+// State returns the newest known state, or nil if there is none. Until Raft has replayed the log
+// after a start, that is the state from before the last stop.
 func (m *machine) State() *configuration.State {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -49,10 +50,11 @@ func (m *machine) State() *configuration.State {
 	return m.state
 }
 
-// loadLast sets m.last to the state from before the last stop: the newest snapshot, and all later
-// changes up to the index last. Raft's option RestoreCommittedLogs is meant for this, but in
-// version 1.8.0 it makes a restarted replica forget the other replicas.
+// loadLast sets m.last to the state from before the replica's last stop: the newest snapshot, and
+// all later changes up to the index last. Raft's option RestoreCommittedLogs is meant for this, but
+// in version 1.8.0 it makes a restarted replica forget the other replicas.
 func (m *machine) loadLast(snapshots raft.SnapshotStore, last uint64) error {
+	// Replay the changes in a separate machine, because Raft will apply them to m itself.
 	past := newMachine(m.store, m.fail)
 	at, err := past.readSnapshot(snapshots)
 	if err != nil {
@@ -62,6 +64,7 @@ func (m *machine) loadLast(snapshots raft.SnapshotStore, last uint64) error {
 	if err != nil {
 		return err
 	}
+	// Continue behind the snapshot. Index 0 is no entry.
 	for at = max(at+1, first); at > 0 && at <= last; at++ {
 		var l raft.Log
 		err := m.store.GetLog(at, &l)
@@ -79,7 +82,8 @@ func (m *machine) loadLast(snapshots raft.SnapshotStore, last uint64) error {
 	return nil
 }
 
-// readSnapshot reads the newest snapshot, and returns the index of its last entry.
+// readSnapshot loads the newest snapshot into m, and returns the index of its last entry. The index
+// is 0 if there is no snapshot.
 func (m *machine) readSnapshot(snapshots raft.SnapshotStore) (index uint64, err error) {
 	list, err := snapshots.List()
 	if err != nil || len(list) == 0 {
@@ -92,6 +96,7 @@ func (m *machine) readSnapshot(snapshots raft.SnapshotStore) (index uint64, err 
 	return meta.Index, m.Restore(r)
 }
 
+// set replaces the state, and wakes the goroutines that wait for a change.
 func (m *machine) set(s *configuration.State) {
 	m.mu.Lock()
 	m.state = s
@@ -117,8 +122,8 @@ func (m *machine) Apply(l *raft.Log) any {
 func (m *machine) adopt(l *raft.Log) outcome {
 	c, err := configuration.DecodeChange(l.Data)
 	if err != nil {
-		// Stop this replica. Other replicas can apply the change, so its state would diverge from
-		// theirs.
+		// Stop this replica. Other replicas may be able to decode the change, and then the state of
+		// this one would diverge from theirs.
 		m.fail(err)
 		return outcome{err: err}
 	}
@@ -154,7 +159,7 @@ func (m *machine) Restore(r io.ReadCloser) error {
 	return nil
 }
 
-// snapshot is a state as a configuration file.
+// snapshot is a snapshot of Raft. It is stored in the format of a configuration file.
 type snapshot struct{ *configuration.State }
 
 func (s snapshot) Persist(sink raft.SnapshotSink) error {

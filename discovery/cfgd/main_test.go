@@ -9,6 +9,7 @@ import (
 	"ostor/internal/base/passwordcost"
 )
 
+// TestMain makes the hashing of passwords cheap, and lets more tests run in parallel.
 func TestMain(m *testing.M) {
 	passwordcost.Iterations = 1000
 	passwordcost.Least = 1000

@@ -34,7 +34,8 @@ func SavedPassword(dir string) (string, error) {
 	return strings.TrimSpace(string(b)), err
 }
 
-// savePassword sets the result of SavedPassword.
+// savePassword stores the password that SavedPassword returns for dir. The password "" removes the
+// file.
 func savePassword(dir, password string) error {
 	name := filepath.Join(dir, passwordFile)
 	if password == "" { // an interrupted attempt may have left a file

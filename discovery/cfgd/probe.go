@@ -26,9 +26,12 @@ func (c *Client) Probe(ctx context.Context, replica string, addresses []string) 
 	if err != nil {
 		return Probe{}, err
 	}
+	// The replica has read its clock between begin and now. Any time outside of that range is skew.
 	return Probe{a.Unreachable, max(begin.Sub(a.Time), time.Until(a.Time), 0)}, nil
 }
 
+// probe answers Client.Probe: it tries to connect to the addresses of the request, and reports this
+// host's time.
 func (s *session) probe(ctx context.Context, q *request) (*answer, error) {
 	if len(q.Addresses) > maxProbed {
 		return nil, fault.New(fault.TooLarge, "a probe has at most %d addresses", maxProbed)
@@ -38,6 +41,7 @@ func (s *session) probe(ctx context.Context, q *request) (*answer, error) {
 
 // Unreachable returns the addresses that accept no TCP connection within some seconds.
 func Unreachable(ctx context.Context, addresses []string) []string {
+	// Each successful dial clears its own element.
 	failed := slices.Clone(addresses)
 	var dials sync.WaitGroup
 	for i, address := range addresses {

@@ -13,15 +13,16 @@ import (
 // who can only read the store sees the name, but cannot use it, because each connection has another
 // name.
 
-// proofName returns the name of the proof for this connection.
+// proofName returns the name of the file by which the client of this connection proves that it can
+// write to the store. Both ends derive the same name from their TLS keys.
 func (l *link) proofName() (string, error) {
 	state := l.conn.ConnectionState()
 	b, err := state.ExportKeyingMaterial("EXPORTER-ostor-write-proof", nil, 32)
 	return hex.EncodeToString(b), err
 }
 
-// prove logs in with a proof of write access. It needs Client.Security, because the proof does not
-// authenticate the replica.
+// prove logs in by creating a file in the store, which proves write access. It needs
+// Client.Security, because the file does not authenticate the replica.
 func (c *Client) prove(ctx context.Context, conn *clientConn) error {
 	if c.Security == nil {
 		return fault.New(fault.Invalid, "a proof needs the certificate authority of the cluster")
@@ -45,8 +46,9 @@ func (c *Client) prove(ctx context.Context, conn *clientConn) error {
 	return err
 }
 
-// checkProof logs the client in if its proof is in the store. Otherwise it returns
-// fault.Unavailable, so that the client asks another replica: this replica may have lost its mount.
+// checkProof logs the client in if it has created the file in the store that proves its write
+// access. Otherwise it returns fault.Unavailable, so that the client asks another replica: this
+// replica may have lost its mount.
 func (s *session) checkProof(ctx context.Context) (*answer, error) {
 	name, err := s.link.proofName()
 	if err != nil {

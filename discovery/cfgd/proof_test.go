@@ -17,11 +17,13 @@ import (
 // only read it is not.
 func TestProof(t *testing.T) {
 	t.Parallel()
-	g := newGroup(t, 1)
+	g := newGroup(t, 1) // one replica
 	s, err := discovery.LoadConfiguration(g.mount)
 	if err != nil {
 		t.Fatal(err)
 	}
+	// clientWith returns a client without a certificate, which trusts the authority ca, and calls
+	// prove to create the file that proves its write access.
 	clientWith := func(ca string, prove func(name string) (func(), error)) *Client {
 		trusted, err := authority.Pool(ca)
 		if err != nil {
@@ -30,10 +32,14 @@ func TestProof(t *testing.T) {
 		return &Client{Addresses: []string{g.replicas[0].Address}, Prove: prove,
 			Security: &tls.Config{RootCAs: trusted, MinVersion: tls.VersionTLS13}}
 	}
+	// leaveProof creates that file, and never removes it, so that later clients can see it.
 	leaveProof := func(name string) (func(), error) {
 		_, err := discovery.CreateProof(g.mount, name)
 		return func() {}, err
 	}
+
+	// A host that can write is added, and can let the replica probe addresses. Port 0 is never
+	// open.
 	writer := clientWith(s.Authority.Certificate, leaveProof)
 	host := configuration.Host{ID: 7, Name: "writer", Address: "127.0.0.1:1"}
 	if key, _, err := writer.AddHost(t.Context(), host); err != nil || key.Identity == "" {
@@ -44,6 +50,7 @@ func TestProof(t *testing.T) {
 		t.Errorf("a probe: %+v, %v", p, err)
 	}
 
+	// No other client may do any of this.
 	other, _, err := authority.New(password, time.Now())
 	if err != nil {
 		t.Fatal(err)
@@ -64,6 +71,8 @@ func TestProof(t *testing.T) {
 			t.Errorf("a host that %s: %v, %v, %v", who, addErr, joinErr, probeErr)
 		}
 	}
+
+	// The writer is still subject to the limits, and the refused requests have changed nothing.
 	writer.MaxReplicas = 1
 	_, err = writer.Join(t.Context(), t.TempDir(), configuration.Replica{Host: 7, Address: host.Address})
 	if !errors.Is(err, fault.TooLarge) {

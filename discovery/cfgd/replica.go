@@ -54,8 +54,8 @@ type Replica struct {
 	// members is held during a change of membership, while Raft's members may differ from the
 	// replicas in the configuration.
 	members sync.Mutex
-	// readTerm is the last term in which this replica, as the leader, has applied all earlier
-	// changes. It is guarded by members.
+	// readTerm is the last term of Raft in which this replica, as the leader, has applied all
+	// earlier changes. It is guarded by members.
 	readTerm uint64
 }
 
@@ -64,15 +64,15 @@ const (
 	clientProtocol = "ostor-configuration/1"
 
 	handshakeTimeout = 10 * time.Second
-	raftTimeout      = 10 * time.Second // for a message between replicas
-	changeTimeout    = 10 * time.Second // until a change has a majority
+	raftTimeout      = 10 * time.Second // limits the time for a message between replicas
+	changeTimeout    = 10 * time.Second // limits how long Raft may take to accept a change
 	reconcileEvery   = 5 * time.Second
-	publishEvery     = time.Minute // even without a change, because a storage may be mounted later
+	publishEvery     = time.Minute // a replica publishes even without a change, because a storage may be mounted later
 	publishTimeout   = 20 * time.Second
 	followerDelay    = 10 * time.Second // followers wait this long, so that the leader publishes first
 
 	maxUnauthenticated = 32
-	loginTime          = 30 * time.Second // for the handshake and the login together
+	loginTime          = 30 * time.Second // limits the time for the handshake and the login together
 )
 
 // Run serves the replica in Options.Dir until ctx ends, or until it cannot continue.
@@ -87,12 +87,15 @@ func Run(ctx context.Context, o Options) (err error) {
 	if err != nil {
 		return err
 	}
+
+	// Open the port and the log, and start Raft.
 	r.security.NextProtos = []string{r.self.protocol(), clientProtocol}
 	listener, err := (&net.ListenConfig{}).Listen(ctx, "tcp", r.self.Address)
 	if err != nil {
 		return fault.Wrap(fault.Invalid, err, "listen for the configuration service")
 	}
-	store, err := raftlog.Open(filepath.Join(r.self.data(o.Dir), logDir), false)
+	const createLog = false
+	store, err := raftlog.Open(filepath.Join(r.self.data(o.Dir), logDir), createLog)
 	if err != nil {
 		return errors.Join(err, listener.Close())
 	}
@@ -102,6 +105,8 @@ func Run(ctx context.Context, o Options) (err error) {
 	if err := r.startRaft(store); err != nil {
 		return errors.Join(err, listener.Close())
 	}
+
+	// Serve until ctx ends or the replica fails. Then stop the goroutines, and Raft last.
 	running, stop := context.WithCancel(ctx)
 	defer stop()
 	r.work.Go(func() { r.accept(running, listener) })
@@ -121,7 +126,7 @@ func Run(ctx context.Context, o Options) (err error) {
 // rebuilds, so that replicas from before a rebuild cannot connect.
 func (m member) protocol() string { return raftProtocol + strconv.Itoa(int(m.Rebuilds)) }
 
-// fail ends Run with an error.
+// fail ends Run with an error. Only the first error counts.
 func (r *Replica) fail(err error) {
 	select {
 	case r.broken <- err:
@@ -129,6 +134,8 @@ func (r *Replica) fail(err error) {
 	}
 }
 
+// startRaft loads the last committed configuration, checks that the service was not rebuilt without
+// this replica, and starts Raft.
 func (r *Replica) startRaft(store *raftlog.Store) error {
 	logger := hclog.New(&hclog.LoggerOptions{Output: &logWriter{Logger: r.log}, Level: hclog.Error, DisableTime: true})
 	snapshots, err := raft.NewFileSnapshotStoreWithLogger(r.self.data(r.opts.Dir), keptSnapshots, logger)
@@ -145,7 +152,8 @@ func (r *Replica) startRaft(store *raftlog.Store) error {
 	if err := r.checkLost(); err != nil {
 		return err
 	}
-	transport := raft.NewNetworkTransportWithLogger(r.layer, 3, raftTimeout, logger)
+	const connectionsPerReplica = 3
+	transport := raft.NewNetworkTransportWithLogger(r.layer, connectionsPerReplica, raftTimeout, logger)
 	r.raft, err = raft.NewRaft(raftConfig(r.self.Replica, logger), r.machine, store, store, snapshots, transport)
 	if err != nil {
 		return errors.Join(fault.Wrap(fault.Corrupt, err, "start the replica"), transport.Close())
@@ -154,7 +162,7 @@ func (r *Replica) startRaft(store *raftlog.Store) error {
 }
 
 // raftConfig returns the Raft settings of a replica. The timeouts are long, so that busy hosts and
-// slow disks cause no elections.
+// slow disks cause no elections. With a nil logger, Raft logs nothing.
 func raftConfig(self configuration.Replica, logger hclog.Logger) *raft.Config {
 	c := raft.DefaultConfig()
 	c.LocalID = raft.ServerID(self.Host.String())
@@ -183,6 +191,7 @@ func (w *logWriter) Write(line []byte) (int, error) {
 	text := strings.TrimSpace(string(line))
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	// Forget the seen lines after a minute, or when they are too many.
 	if len(w.seen) > 100 || time.Since(w.since) > time.Minute {
 		w.seen = map[string]bool{}
 		w.since = time.Now()
@@ -224,8 +233,8 @@ func (l *raftLayer) Close() error {
 
 func (l *raftLayer) Addr() net.Addr { return l.address }
 
-// maintain calls Options.Ready once the replica knows the configuration. From then on it reconciles
-// the members after each change, and every reconcileEvery.
+// maintain calls Options.Ready once the replica knows the configuration. From then on it brings
+// Raft's members in line with the configuration, after each change and every reconcileEvery.
 func (r *Replica) maintain(ctx context.Context) {
 	tick := time.NewTicker(reconcileEvery)
 	defer tick.Stop()
@@ -248,7 +257,8 @@ func (r *Replica) maintain(ctx context.Context) {
 	}
 }
 
-// publishAlways publishes the configuration when it has changed, and from time to time.
+// publishAlways writes the configuration to the mounts when it has changed, and from time to time,
+// until ctx ends.
 func (r *Replica) publishAlways(ctx context.Context) {
 	if r.opts.Publish == nil {
 		return
@@ -265,9 +275,11 @@ func (r *Replica) publishAlways(ctx context.Context) {
 		if s == nil {
 			continue
 		}
+		// A follower waits, so that the leader publishes first.
 		if r.raft.State() != raft.Leader && pause.For(ctx, followerDelay) != nil {
 			return
 		}
+		// After a failure, try again sooner.
 		delay = publishEvery
 		if !r.publish(ctx, s) {
 			delay = reconcileEvery
@@ -285,12 +297,14 @@ func (r *Replica) checkLost() error {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), handshakeTimeout)
 	defer cancel()
+	// Publish returns the newest configuration on the mounts. If it fails, a later attempt makes
+	// the check.
 	newest, _ := r.opts.Publish(ctx, s)
 	return r.lostTo(newest)
 }
 
-// lostTo returns an error if the published configuration newest comes from a later rebuild of the
-// service.
+// lostTo returns an error if the service was rebuilt without this replica. That is so if newest,
+// the published configuration, counts more rebuilds than this replica does.
 func (r *Replica) lostTo(newest *configuration.State) error {
 	if newest == nil || newest.Rebuilds() <= r.self.Rebuilds {
 		return nil
@@ -322,7 +336,7 @@ func (r *Replica) publish(ctx context.Context, s *configuration.State) (done boo
 }
 
 // reconcileMembers brings Raft's members in line with the replicas in the configuration. A follower
-// without a vote asks for one. The leader removes at most one surplus replica or member for each
+// without a vote asks for one. The leader removes at most one surplus replica or member in each
 // call.
 func (r *Replica) reconcileMembers(ctx context.Context) error {
 	r.members.Lock()
@@ -355,17 +369,17 @@ func (r *Replica) reconcileMembers(ctx context.Context) error {
 	for _, other := range s.Replicas {
 		id := raft.ServerID(other.Host.String())
 		if _, found := members[id]; !found {
-			// Raft was told to continue without that replica, so drop it from the configuration
-			// too.
+			// The replica is no member of Raft any more, so drop it from the configuration too.
 			_, err := r.change(&configuration.Change{RemoveReplica: &other.Host})
 			return err
 		}
 		delete(members, id)
 	}
 	// The remaining members are not in the configuration, because an administrator has removed
-	// them.
+	// them. Remove one of them from Raft; later calls remove the others.
+	const anyIndex = 0 // the removal does not depend on the index of the last change of members
 	for id := range members {
-		return r.withKind(r.raft.RemoveServer(id, 0, changeTimeout).Error())
+		return r.withKind(r.raft.RemoveServer(id, anyIndex, changeTimeout).Error())
 	}
 	return nil
 }

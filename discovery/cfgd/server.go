@@ -27,7 +27,8 @@ func (r *Replica) accept(ctx context.Context, l net.Listener) {
 		case err == nil:
 		case ctx.Err() != nil:
 			return
-		case errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE): // too many open files
+		case errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE):
+			// Too many files are open. Close a connection that has not logged in, or else wait.
 			if !r.unauthenticated.CloseOne() {
 				time.Sleep(100 * time.Millisecond)
 			}
@@ -54,9 +55,10 @@ func (r *Replica) serve(ctx context.Context, c *tls.Conn, leave func()) {
 		return
 	}
 	state := c.ConnectionState()
-	who, host := authority.RoleOf(state)
+	peerRole, host := authority.RoleOf(state)
 	switch {
-	case state.NegotiatedProtocol == r.self.protocol() && who == role.Replica:
+	case state.NegotiatedProtocol == r.self.protocol() && peerRole == role.Replica:
+		// Another replica has connected. Hand the connection over to Raft, which then closes it.
 		leave()
 		stop()
 		_ = c.SetDeadline(time.Time{})
@@ -67,8 +69,8 @@ func (r *Replica) serve(ctx context.Context, c *tls.Conn, leave func()) {
 		}
 		return
 	case state.NegotiatedProtocol == clientProtocol:
-		s := &session{replica: r, link: newLink(c), role: who, host: host}
-		if who != "" {
+		s := &session{replica: r, link: newLink(c), role: peerRole, host: host}
+		if peerRole != "" { // the client has a certificate of the cluster
 			leave()
 		}
 		if err := s.serve(ctx, leave); err != nil {
@@ -78,7 +80,8 @@ func (r *Replica) serve(ctx context.Context, c *tls.Conn, leave func()) {
 	_ = c.Close()
 }
 
-// isKnownHost reports whether the owner of a certificate still belongs to the cluster.
+// isKnownHost reports whether the holder of a certificate still belongs to the cluster. r and host
+// are the role and the host id in the certificate.
 func isKnownHost(s *configuration.State, r role.Role, host string) bool {
 	id, err := cluster.ParseID(host)
 	if err != nil {
@@ -107,6 +110,7 @@ type session struct {
 func (s *session) serve(ctx context.Context, onLogin func()) error {
 	for {
 		q := &request{}
+		// A client without a certificate may send only small messages until it has logged in.
 		limit := maxMessage
 		if s.role == "" && !s.loggedIn {
 			limit = maxLogin
@@ -153,6 +157,7 @@ func (s *session) answer(ctx context.Context, q *request) (*answer, error) {
 		return nil, fault.New(fault.Unavailable,
 			"this replica has no configuration yet: try again soon, or ask another one")
 	case s.loggedIn || isKnownHost(state, s.role, s.host):
+		// The client is admitted.
 	case r.raft.State() != raft.Leader: // a follower may not know a new host yet
 		return nil, fault.New(fault.Elsewhere, "this replica does not know host %s", s.host)
 	default:
@@ -205,7 +210,8 @@ func (r *Replica) voters() (n int) {
 	return n
 }
 
-// login makes one of the two steps of a login.
+// login answers one of the two messages that a client sends in a SCRAM login. The second one logs
+// the client in.
 func (s *session) login(q *request) (*answer, error) {
 	state := s.replica.machine.State()
 	if state == nil {
@@ -290,6 +296,7 @@ func (s *session) join(q *request) (*answer, error) {
 	r := s.replica
 	r.members.Lock()
 	defer r.members.Unlock()
+	// The new replica gets no vote until it runs.
 	server := serverOf(*q.Replica, raft.Nonvoter)
 	// Refuse to replace this replica, even if it is a follower. It can become the leader at any
 	// moment, and would then remove itself.
@@ -305,6 +312,7 @@ func (s *session) join(q *request) (*answer, error) {
 	// Remove a former member with the same id or address. A replica that has lost its disk must not
 	// keep its vote, because it has forgotten what it agreed to. Its host may have got a new id
 	// since.
+	const anyIndex = 0 // the changes do not depend on the index of the last change of members
 	members := r.raft.GetConfiguration()
 	if err := r.withKind(members.Error()); err != nil {
 		return nil, err
@@ -313,11 +321,13 @@ func (s *session) join(q *request) (*answer, error) {
 		if m.ID != server.ID && m.Address != server.Address {
 			continue
 		}
-		if err := r.withKind(r.raft.RemoveServer(m.ID, 0, changeTimeout).Error()); err != nil {
+		if err := r.withKind(r.raft.RemoveServer(m.ID, anyIndex, changeTimeout).Error()); err != nil {
 			return nil, err
 		}
 	}
-	if err := r.withKind(r.raft.AddNonvoter(server.ID, server.Address, 0, changeTimeout).Error()); err != nil {
+
+	// Add the replica to Raft and to the configuration, and issue its certificate.
+	if err := r.withKind(r.raft.AddNonvoter(server.ID, server.Address, anyIndex, changeTimeout).Error()); err != nil {
 		return nil, err
 	}
 	state, err := r.change(&configuration.Change{AddReplica: q.Replica})
@@ -333,8 +343,9 @@ func (s *session) join(q *request) (*answer, error) {
 	return &answer{State: state.Public(), Certificate: cert, Password: password}, err
 }
 
-// hasEnough reports whether a new replica on a host would exceed a limit. Only the leader knows the
-// current number, so a follower always reports false.
+// hasEnough reports whether a new replica on a host would make more than limit replicas. One that
+// replaces the host's former replica never does. Only the leader knows the current number, so a
+// follower always reports false.
 func (r *Replica) hasEnough(host cluster.HostID, limit int) bool {
 	s := r.machine.State()
 	_, replaces := s.Replica(host)
@@ -365,10 +376,12 @@ func (s *session) vote(state *configuration.State) (*answer, error) {
 	if err != nil || s.role != role.Replica {
 		return nil, fault.New(fault.Denied, "only replicas vote")
 	}
+	const anyIndex = 0 // the change does not depend on the index of the last change of members
 	for _, other := range state.Replicas {
 		if other.Host == cluster.HostID(id) {
 			m := serverOf(other, raft.Voter)
-			return &answer{}, s.replica.withKind(s.replica.raft.AddVoter(m.ID, m.Address, 0, changeTimeout).Error())
+			r := s.replica
+			return &answer{}, r.withKind(r.raft.AddVoter(m.ID, m.Address, anyIndex, changeTimeout).Error())
 		}
 	}
 	return nil, fault.New(fault.NotFound, "host %s has no replica", s.host)
