@@ -26,7 +26,7 @@ type Change struct {
 	AddReplica    *Replica           `json:"add_replica,omitempty"` // adds a replica, or changes its address
 	RemoveReplica *cluster.HostID    `json:"remove_replica,omitempty"`
 	AddStorage    *Storage           `json:"add_storage,omitempty"`
-	AddHost       *Host              `json:"add_host,omitempty"` // adds or updates a host, but keeps its Drained
+	AddHost       *Host              `json:"add_host,omitempty"` // adds or updates a host; Host.Drained is ignored
 	Drain         *Drain             `json:"drain,omitempty"`
 	RemoveHost    *cluster.HostID    `json:"remove_host,omitempty"`   // also removes the host's gateways and bindings
 	AddVolume     *Volume            `json:"add_volume,omitempty"`    // adds a volume, or updates it on its storage
@@ -67,7 +67,7 @@ type Drain struct {
 	Drained bool           `json:"drained"`
 }
 
-// Bind binds services to a host. If Host is 0, it removes the bindings of the services.
+// Bind says that a host should run some services. If Host is 0, the services lose their bindings.
 type Bind struct {
 	Host     cluster.HostID      `json:"host"`
 	Services []cluster.ServiceID `json:"services"`
@@ -103,6 +103,7 @@ func Apply(before *State, c *Change) (*State, error) {
 	case first:
 		return nil, fault.New(fault.Exists, "the cluster has a configuration already")
 	}
+	// A client resends a change whose answer was lost. Such a change must not be applied twice.
 	if before.Secrets != nil && c.ID != "" && slices.Contains(before.Secrets.Recent, c.ID) {
 		return before, nil
 	}
@@ -139,6 +140,7 @@ func (s *State) apply(c *Change) error {
 		s.Replicas = []Replica{c.Create.Replica}
 	case c.Restore != nil:
 		*s = c.Restore.State
+		// The upper half of the epoch counts the rebuilds: see State.Rebuilds.
 		s.Epoch = cluster.Epoch(s.Rebuilds()+1) << 32
 		s.Replicas = []Replica{c.Restore.Replica}
 	case c.AddReplica != nil:
@@ -179,6 +181,7 @@ func (s *State) apply(c *Change) error {
 	return nil
 }
 
+// removeReplica removes the replica on a host, unless it is the only one.
 func (s *State) removeReplica(id cluster.HostID) error {
 	if _, found := s.Replica(id); !found {
 		return fault.New(fault.NotFound, "host %s has no replica of the configuration", id)
@@ -191,6 +194,8 @@ func (s *State) removeReplica(id cluster.HostID) error {
 	return nil
 }
 
+// addHost adds a host, or updates it. A drained host stays drained. A host that was removed earlier
+// is taken off s.Removed.
 func (s *State) addHost(h Host) {
 	before, _ := s.Host(h.ID)
 	h.Drained = before.Drained
@@ -224,6 +229,7 @@ func (s *State) addVolume(v Volume) error {
 	return nil
 }
 
+// extendVolume adds services to an existing volume, and replaces its attributes if x has any.
 func (s *State) extendVolume(x *Extension) error {
 	v, found := s.Volume(x.Volume)
 	if !found {
@@ -236,6 +242,8 @@ func (s *State) extendVolume(x *Extension) error {
 	return s.addVolume(v)
 }
 
+// removeHost removes a host with its gateways and bindings. It appends the host to s.Removed, which
+// keeps only the last MaxRemoved hosts.
 func (s *State) removeHost(id cluster.HostID) error {
 	if _, found := s.Host(id); !found {
 		return fault.New(fault.NotFound, "there is no host %s", id)
@@ -247,6 +255,8 @@ func (s *State) removeHost(id cluster.HostID) error {
 	return nil
 }
 
+// removeVolume removes a volume and the bindings of its services. It refuses a volume that a
+// gateway serves.
 func (s *State) removeVolume(id cluster.ServiceID) error {
 	if _, found := s.Volume(id); !found {
 		return fault.New(fault.NotFound, "there is no volume %s", id)
@@ -269,6 +279,7 @@ func (s *State) dropBindings() {
 	})
 }
 
+// addGateway adds a gateway, and gives it the next id. Ids ascend, so the list stays sorted.
 func (s *State) addGateway(g Gateway) error {
 	for _, other := range s.Gateways {
 		if other.Host == g.Host && other.Address == g.Address {
@@ -281,6 +292,8 @@ func (s *State) addGateway(g Gateway) error {
 	return nil
 }
 
+// bind records that a host should run some services. If b.Host is 0, it removes the bindings of the
+// services instead.
 func (s *State) bind(b *Bind) error {
 	if b.Host != 0 {
 		if _, found := s.Host(b.Host); !found {
@@ -312,6 +325,8 @@ func (s *State) validate() error {
 	return nil
 }
 
+// checkSizes checks the limits of a configuration, and that it has an epoch and a certificate
+// authority. If it has secrets, they must be complete.
 func (s *State) checkSizes() error {
 	switch {
 	case s.Epoch == 0:
@@ -333,6 +348,8 @@ func (s *State) checkSizes() error {
 	return s.Secrets.validate()
 }
 
+// validate returns fault.Invalid if secrets are incomplete, or if the hash of the password is too
+// weak. nil is valid, because a published configuration has no secrets.
 func (x *Secrets) validate() error {
 	if x == nil {
 		return nil
@@ -350,6 +367,8 @@ func (x *Secrets) validate() error {
 // count would make guessing the password too cheap.
 const MinIterations = passwordcost.DefaultLeast
 
+// checkReplicas checks the order and the addresses of the replicas, and also the order and the URIs
+// of the storages.
 func (s *State) checkReplicas() error {
 	if !ascending(s.Replicas, func(r Replica) cluster.HostID { return r.Host }) || len(s.Replicas) == 0 {
 		return fault.New(fault.Invalid, "the configuration needs one replica or more, each on its own host")
@@ -363,6 +382,7 @@ func (s *State) checkReplicas() error {
 		return fault.New(fault.Invalid, "the storages are not in order")
 	}
 	for _, t := range s.Storages {
+		// A URI has the form scheme://name/path.
 		if _, path, ok := strings.Cut(t.URI, "://"); !ok || !printable(t.URI) || !strings.Contains(path, "/") {
 			return fault.New(fault.Invalid, "%.50q is no URI of a storage", t.URI)
 		}
@@ -370,6 +390,8 @@ func (s *State) checkReplicas() error {
 	return nil
 }
 
+// checkHosts checks that the hosts are in order, and that each has a valid address, a unique name,
+// a known storage and known roles.
 func (s *State) checkHosts() error {
 	if !ascending(s.Hosts, func(h Host) cluster.HostID { return h.ID }) {
 		return fault.New(fault.Invalid, "the hosts are not in order")
@@ -412,6 +434,7 @@ func (s *State) hasStorage(uri string) bool {
 	return found
 }
 
+// checkVolumes checks that the volumes are in order and well formed, and that their storages exist.
 func (s *State) checkVolumes() error {
 	if !ascending(s.Volumes, func(v Volume) cluster.ServiceID { return v.ID }) {
 		return fault.New(fault.Invalid, "the volumes are not in order")
@@ -428,6 +451,8 @@ func (s *State) checkVolumes() error {
 	return nil
 }
 
+// checkGateways checks that the gateways are in order, and that each runs on a known host that
+// mounts the storage of the gateway's volume.
 func (s *State) checkGateways() error {
 	if !ascending(s.Gateways, func(g Gateway) cluster.ServiceID { return g.ID }) {
 		return fault.New(fault.Invalid, "the gateways are not in order")
@@ -457,6 +482,8 @@ func (s *State) checkGateways() error {
 	return nil
 }
 
+// checkBindings checks that the bindings are in order, and that each names a host that can run the
+// service: the host must mount the service's storage, and have the role for servers.
 func (s *State) checkBindings() error {
 	if !ascending(s.Bindings, func(b Binding) cluster.ServiceID { return b.Service }) {
 		return fault.New(fault.Invalid, "the bindings are not in order")
@@ -475,6 +502,7 @@ func (s *State) checkBindings() error {
 	return nil
 }
 
+// ascending reports whether the keys of a list are ascending and unique.
 func ascending[E any, K interface{ ~uint64 | ~string }](list []E, keyOf func(E) K) bool {
 	for i := 1; i < len(list); i++ {
 		if keyOf(list[i-1]) >= keyOf(list[i]) {

@@ -26,11 +26,13 @@ const (
 
 func pointer[T any](v T) *T { return &v }
 
+// host returns a host that mounts a storage, and runs name servers and object servers.
 func host(id cluster.HostID, name, storage string) *Host {
 	return &Host{ID: id, Name: name, Address: "10.0.0.1:2530", Storage: storage, Roles: []string{RoleObject}}
 }
 
-// apply makes changes, which must all be possible.
+// apply encodes, decodes and applies changes, as a replica would, and returns the last state. All
+// changes must be possible.
 func apply(t *testing.T, s *State, changes ...Change) *State {
 	t.Helper()
 	for i := range changes {
@@ -85,6 +87,8 @@ func sample(t *testing.T) *State {
 	)
 }
 
+// TestGolden checks that a published configuration is encoded as its golden file has it, and
+// decodes to the same state again.
 func TestGolden(t *testing.T) {
 	t.Parallel()
 	s := sample(t).Public()
@@ -110,9 +114,12 @@ func TestApply(t *testing.T) {
 	t.Parallel()
 	s := sample(t)
 	before := s.Append(nil)
+	// The sample is made of ten changes. Its second gateway has the second id of a gateway.
 	if s.Epoch != 10 || s.BoundTo(ns0) != 2 || s.Gateways[1].ID != 0x8000000000000001 {
 		t.Errorf("epoch %d, bound to %s, gateways %v", s.Epoch, s.BoundTo(ns0), s.Gateways)
 	}
+
+	// Host 2 goes with its gateway and its bindings. A new gateway gets an id that was never used.
 	after := apply(t, s, Change{RemoveHost: pointer(cluster.HostID(2))})
 	if len(after.Gateways) != 1 || len(after.Bindings) != 0 || len(after.Hosts) != 2 {
 		t.Errorf("after a host was removed: %+v", after)
@@ -121,19 +128,26 @@ func TestApply(t *testing.T) {
 	if g := after.Gateways[1]; g.ID != 0x8000000000000002 {
 		t.Errorf("the id of a removed gateway is used again: %s", g.ID)
 	}
+	// Host 77 was never added, and so counts as wanted.
 	if after.Wants(2) || !after.Wants(1) || !after.Wants(77) {
 		t.Error("only the removed host should have no services")
 	}
+
+	// Drain host 1, and then add both hosts again.
 	after = apply(t, after, Change{Drain: &Drain{1, true}}, Change{AddHost: host(1, "host510", stor1)},
 		Change{AddHost: host(2, "host511", stor1)})
 	if after.Wants(1) || !after.Wants(2) {
 		t.Error("host 1 is still drained when it is added again, and host 2 is not removed any more")
 	}
+
+	// A change that repeats the id of a recent one does nothing.
 	again := Change{ID: "x", AddGateway: &Gateway{Host: 1, Address: "10.0.0.1:9002", Volume: volume1}}
 	after = apply(t, after, again, again)
 	if len(after.Gateways) != 3 {
 		t.Errorf("the same change twice: %v", after.Gateways)
 	}
+
+	// Each rebuild raises the upper half of the epoch, and leaves only the new replica.
 	for _, epoch := range []cluster.Epoch{1<<32 + 1, 2<<32 + 1} {
 		after = apply(t, nil, Change{Restore: &Restore{*after, Replica{9, "10.0.0.9:2531"}}})
 		if len(after.Replicas) != 1 || after.Replicas[0].Host != 9 || after.Epoch != epoch {
@@ -145,6 +159,7 @@ func TestApply(t *testing.T) {
 	}
 }
 
+// manyServices returns n ids of object servers that the sample configuration does not use.
 func manyServices(n int) (all []cluster.ServiceID) {
 	for i := range n {
 		all = append(all, cluster.NewServiceID(cluster.TypeObject, uint64(i+100)))
@@ -196,6 +211,8 @@ func TestRefused(t *testing.T) {
 	}
 }
 
+// FuzzDecode checks that any bytes that decode as a configuration survive encoding and decoding
+// again.
 func FuzzDecode(f *testing.F) {
 	b, err := os.ReadFile("testdata/golden/v1/configuration")
 	if err != nil {

@@ -13,9 +13,9 @@ import (
 // State is the configuration of a cluster. A State is immutable: [Apply] returns a new one. All
 // lists except Removed are sorted by their first field, which is unique.
 type State struct {
-	Epoch     cluster.Epoch `json:"epoch"`             // counts from 1; each change adds one, see Rebuilds
+	Epoch     cluster.Epoch `json:"epoch"`             // counts from 1; a change adds one, a rebuild more: see Rebuilds
 	Changed   time.Time     `json:"changed"`           // UTC, in milliseconds; for people
-	Secrets   *Secrets      `json:"secrets,omitempty"` // nil except in the replicas
+	Secrets   *Secrets      `json:"secrets,omitempty"` // nil except in the replicas of the service
 	Authority Authority     `json:"authority"`
 	Replicas  []Replica     `json:"replicas"`
 	Storages  []Storage     `json:"storages"`
@@ -133,12 +133,12 @@ const (
 	maxTextBytes = 255
 )
 
-// Host returns the host with an id.
+// Host returns the host whose id is id, and whether there is one.
 func (s *State) Host(id cluster.HostID) (Host, bool) {
 	return find(s.Hosts, id, func(h Host) cluster.HostID { return h.ID })
 }
 
-// Replica returns the replica on a host.
+// Replica returns the replica on the host id, and whether there is one.
 func (s *State) Replica(id cluster.HostID) (Replica, bool) {
 	return find(s.Replicas, id, func(r Replica) cluster.HostID { return r.Host })
 }
@@ -153,12 +153,12 @@ func (s *State) Wants(id cluster.HostID) bool {
 	return !slices.Contains(s.Removed, id)
 }
 
-// Volume returns the volume with an id.
+// Volume returns the volume whose id is id, and whether there is one.
 func (s *State) Volume(id cluster.ServiceID) (Volume, bool) {
 	return find(s.Volumes, id, func(v Volume) cluster.ServiceID { return v.ID })
 }
 
-// Gateway returns the gateway with an id.
+// Gateway returns the gateway whose id is id, and whether there is one.
 func (s *State) Gateway(id cluster.ServiceID) (Gateway, bool) {
 	return find(s.Gateways, id, func(g Gateway) cluster.ServiceID { return g.ID })
 }
@@ -173,13 +173,13 @@ func (s *State) VolumeOf(service cluster.ServiceID) (Volume, bool) {
 	return Volume{}, false
 }
 
-// BoundTo returns the host to which a service is bound, 0 for none.
+// BoundTo returns the host that a binding names for a service, or 0 if the service has no binding.
 func (s *State) BoundTo(service cluster.ServiceID) cluster.HostID {
 	b, _ := find(s.Bindings, service, func(b Binding) cluster.ServiceID { return b.Service })
 	return b.Host
 }
 
-// find returns the entry with a key from a list that is sorted by keys.
+// find searches a list that is sorted by keyOf, and returns the entry whose key is key.
 func find[E any, K cmp.Ordered](list []E, key K, keyOf func(E) K) (e E, found bool) {
 	at, found := slices.BinarySearchFunc(list, key, func(e E, k K) int { return cmp.Compare(keyOf(e), k) })
 	if !found {
@@ -207,7 +207,8 @@ func without[E any](list []E, remove func(E) bool) []E {
 
 var kind = control.Kind{Name: "configuration", Version: 1}
 
-// Append adds the configuration file (internal/control/FORMAT.md, "configuration") to b.
+// Append encodes s as a control file (internal/control/FORMAT.md, "configuration"), and appends the
+// bytes to b.
 func (s *State) Append(b []byte) []byte { return control.Append(b, kind, s) }
 
 // Decode decodes the output of Append. It returns the errors of [control.Decode], and fault.Corrupt
