@@ -30,13 +30,15 @@ type volume struct {
 	sockets string
 }
 
+// newVolume starts a test volume, and puts its servers behind sockets. It leaves the object server
+// alone if that is a fake.
 func newVolume(t *testing.T, o testcluster.Options) *volume {
 	t.Helper()
 	o.Routing = dialSockets
 	v := &volume{Cluster: testcluster.Start(t, o), t: t, sockets: t.TempDir()}
 	for i, id := range v.Volume.Names {
 		v.serve(id, namerpc.Handler(v.Names[i]))
-		v.Topology.SetLocalName(id, nil)
+		v.Topology.SetLocalName(id, nil) // so that the topology dials the socket
 	}
 	if o.FakeObjects == nil {
 		id := v.Volume.Objects()[0]
@@ -77,6 +79,8 @@ func (v *volume) serve(id cluster.ServiceID, h rpc.Handler) {
 		defer cancel()
 		_ = s.Close(ctx)
 	})
+
+	// Claim the service, and publish the address of its owner.
 	dir := discovery.ServiceDir(id)
 	f, err := v.FS.Create(dir + "/" + fsbackend.GenDir + "/" + fsbackend.GenerationName(1) + ".claim")
 	if err != nil {
@@ -113,6 +117,7 @@ func TestObjectServerContract(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "runs many cases")
 	clustertest.RunObjectServer(t, func(t *testing.T) cluster.ObjectServer {
+		// A negative interval switches the janitor off.
 		v := newVolume(t, testcluster.Options{Object: func(o *objserver.Options) { o.JanitorEvery = -1 }})
 		server, err := v.Topology.ObjectServer(v.Volume.Objects()[0])
 		must.Succeed(t, err)
