@@ -47,30 +47,33 @@ func Balance(ctx context.Context, o BalanceOptions) (p Progress, err error) {
 		}
 	}
 	s := newShares(sizes)
-	var mu sync.Mutex
 
-	// The progress is the sum of the finished movers and the current one. mu guards both variables.
-	var before Progress
-	now := &mover{}
+	// Each full server gets its own mover. The progress is the sum of the finished movers and the
+	// current one. mu guards both variables.
+	var mu sync.Mutex
+	var finished Progress
+	current := &mover{}
 	progress := func() Progress {
 		mu.Lock()
 		defer mu.Unlock()
-		return before.add(now.progress())
+		return finished.add(current.progress())
 	}
 	if o.Report != nil {
 		stopReports := pause.Every(o.Pause, func() { o.Report(progress()) })
 		defer stopReports()
 	}
+
 	for _, from := range s.givers() {
 		m := &mover{topology: o.Topology, server: from, workers: o.Workers,
 			place: func(size int64) (cluster.ServiceID, error) { return s.place(from, size) }}
 		mu.Lock()
-		before = before.add(now.progress())
-		now = m
+		finished = finished.add(current.progress())
+		current = m
 		mu.Unlock()
 		if err := m.moveUntil(ctx, func() bool { return s.isDone(from) }); err != nil {
 			return progress(), err
 		}
+		// Objects that could not be moved make the result an error, but the other servers go on.
 		if m.lastErr != nil {
 			err = fault.Wrap(fault.Unavailable, m.lastErr, "%d objects could not be moved: try again later", m.busy)
 		}
@@ -78,7 +81,7 @@ func Balance(ctx context.Context, o BalanceOptions) (p Progress, err error) {
 	return progress(), err
 }
 
-// add returns the sum of two results.
+// add returns p with the moved and the damaged objects of q added.
 func (p Progress) add(q Progress) Progress {
 	p.Moved += q.Moved
 	p.Bytes += q.Bytes
@@ -87,7 +90,8 @@ func (p Progress) add(q Progress) Progress {
 	return p
 }
 
-// moveUntil moves objects until enough returns true.
+// moveUntil moves objects away from the mover's server, in batches, until enough returns true or no
+// objects are left.
 func (m *mover) moveUntil(ctx context.Context, enough func() bool) error {
 	done := errors.New("enough objects have moved")
 	all, err := m.topology.NameServers()
@@ -122,6 +126,8 @@ type shares struct {
 // average.
 const balanceTolerance = 20
 
+// newShares returns how far each object server is from the average of sizes, which has the bytes of
+// each server.
 func newShares(sizes map[cluster.ServiceID]int64) *shares {
 	s := &shares{surplus: map[cluster.ServiceID]int64{}}
 	total := int64(0)
@@ -149,15 +155,17 @@ func (s *shares) givers() (all []cluster.ServiceID) {
 	return all
 }
 
+// isDone reports whether a server is so close to the average, or below it, that it need not give
+// objects away.
 func (s *shares) isDone(id cluster.ServiceID) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.surplus[id] <= s.tolerance
 }
 
-// place returns the emptiest server, and counts size bytes as moved there from the given server. If
-// the move would not make the two servers more equal, place returns a goneError, so that the mover
-// skips the object.
+// place chooses the emptiest server for an object of size bytes that is on the server from, and
+// counts the object as moved. If from has given enough away, or if the move would not make the two
+// servers more equal, place returns a goneError, so that the mover skips the object.
 func (s *shares) place(from cluster.ServiceID, size int64) (cluster.ServiceID, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -29,14 +29,15 @@ type Stopping struct {
 	Profile lease.Profile
 }
 
-// deadAfter returns Dead, extended in proportion if the owner of the claim has a slower lease
-// profile.
+// deadAfter returns for how long the owner of a claim must be silent until its lease has certainly
+// expired. That is o.Dead, extended in proportion if the owner has a slower lease profile than
+// o.Profile.
 func (o Stopping) deadAfter(claim lease.Status) time.Duration {
 	if o.Profile.N == 0 {
 		return o.Dead
 	}
 	unit := claim.Profile.N
-	if unit == 0 && claim.Generation != 0 { // the claim is unreadable
+	if unit == 0 && claim.Generation != 0 { // the claim is unreadable, so assume the worst
 		unit = o.Profile.Slowest().N
 	}
 	return time.Duration(float64(o.Dead) * max(1, float64(unit)/float64(o.Profile.N)))
@@ -70,8 +71,9 @@ func DeleteFiles(ctx context.Context, fsys fsbackend.FS, volume, id cluster.Serv
 			return fmt.Errorf("delete the files of service %s: %w", id, err)
 		}
 	}
-	for _, notes := range [...]string{"served", "orphans"} {
-		if err := removeNotes(fsys, discovery.VolumeDir(volume)+"/"+notes, id); err != nil {
+	// The volume has records about the service too: its last generation, and its count of orphans.
+	for _, subdir := range [...]string{"served", "orphans"} {
+		if err := removeNotes(fsys, discovery.VolumeDir(volume)+"/"+subdir, id); err != nil {
 			return err
 		}
 	}
@@ -111,24 +113,25 @@ func (o *Stopping) Await(ctx context.Context, fsys fsbackend.FS, id cluster.Serv
 	var last lease.Status
 	since := time.Now()
 	for {
-		s, err := lease.ReadStatus(fsys, discovery.ServiceDir(id), last)
+		status, err := lease.ReadStatus(fsys, discovery.ServiceDir(id), last)
 		if errors.Is(err, fault.NotFound) {
 			return nil
 		}
 		if err != nil {
 			return err
 		}
-		if s.Generation == 0 || s.Released {
+		// Generation 0 means that nobody has ever claimed the service.
+		if status.Generation == 0 || status.Released {
 			return nil
 		}
 
-		// Each sign of life restarts the wait.
-		hasNewOwner := s.Generation != last.Generation
+		// The wait begins again whenever there is a new owner, or the server answers.
+		hasNewOwner := status.Generation != last.Generation
 		if hasNewOwner || (o.Answers != nil && o.Answers(ctx)) {
 			since = time.Now()
 		}
-		last = s
-		if time.Since(since) >= o.deadAfter(s) {
+		last = status
+		if time.Since(since) >= o.deadAfter(status) {
 			return nil
 		}
 		if err := pause.For(ctx, stopPoll); err != nil {
@@ -137,7 +140,8 @@ func (o *Stopping) Await(ctx context.Context, fsys fsbackend.FS, id cluster.Serv
 	}
 }
 
-// removeNotes removes the files of a service from a directory of its volume.
+// removeNotes removes the files of one service from dir, a directory in which a volume keeps
+// records of all its services. Their names begin with the service's id and a dot.
 func removeNotes(fsys fsbackend.FS, dir string, id cluster.ServiceID) error {
 	names, err := fsbackend.ListIfExists(fsys, dir)
 	if err != nil {

@@ -7,6 +7,8 @@ import (
 	"ostor/fsbackend/lease"
 )
 
+// TestDeadFollowsTheClaim checks that the wait for a silent server is never shorter than
+// Stopping.Dead, and is longer if its claim has a slower lease profile, or an unknown one.
 func TestDeadFollowsTheClaim(t *testing.T) {
 	t.Parallel()
 	s := Stopping{Dead: time.Minute, Profile: lease.Default}

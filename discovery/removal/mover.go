@@ -33,7 +33,7 @@ type mover struct {
 
 	mu      sync.Mutex
 	done    Progress // the sum of all passes, but Lost and Examples describe the last pass
-	lastErr error    // why the last object that may move later could not be moved
+	lastErr error    // the latest error of an object that could not be moved yet
 	fatal   error    // an error that a retry cannot fix
 	busy    int64    // objects of this pass that could not be moved yet
 }
@@ -82,15 +82,17 @@ func (m *mover) pass(ctx context.Context) (busy int64, err error) {
 	return m.busy, nil
 }
 
+// setLeft records for the progress report how many objects this pass has not examined yet.
 func (m *mover) setLeft(n int64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.done.Left = max(0, n)
 }
 
-// eachPage calls fn, in batches, with all objects of the server that a name server's link index
-// lists.
+// eachPage calls fn, in batches, with all objects of the mover's server that the link index of a
+// name server lists.
 func (m *mover) eachPage(ctx context.Context, ns cluster.NameServer, fn func([]cluster.ObjectID) error) error {
+	// List the whole range of ids, from all zeros to all ones.
 	var after, last cluster.ObjectID
 	for i := range last {
 		last[i] = 0xff
@@ -112,7 +114,8 @@ func (m *mover) eachPage(ctx context.Context, ns cluster.NameServer, fn func([]c
 	}
 }
 
-// moveAll moves those of the objects that have a name, with several workers.
+// moveAll moves those of the objects ids that a name on ns refers to, with several workers. It
+// counts the result of each object, and returns only errors that end the pass.
 func (m *mover) moveAll(ctx context.Context, ns cluster.NameServer, ids []cluster.ObjectID) error {
 	referrers, err := ns.FindLinks(ctx, m.server, ids)
 	if err != nil {
@@ -159,13 +162,15 @@ func (m *mover) count(referrer cluster.Referrer, size int64, err error) {
 	case err == nil:
 		m.done.Moved++
 		m.done.Bytes += size
-	case errors.As(err, &gone): // the object was replaced or deleted meanwhile, or should stay
+	case errors.As(err, &gone):
+		// The object was replaced or deleted meanwhile, or should stay. It is not counted.
 	case isLoss(err):
 		m.done.Lost++
 		if len(m.done.Examples) < maxExamples {
 			m.done.Examples = append(m.done.Examples, Damaged{referrer, err.Error()})
 		}
 	default:
+		// The object could not be moved now. The next pass tries again.
 		m.busy++
 		m.lastErr = fmt.Errorf("%q in bucket %s: %w", referrer.Key, referrer.Bucket, err)
 		switch fault.KindOf(err) {
@@ -188,13 +193,14 @@ func (m *mover) confirm(ctx context.Context, ns cluster.NameServer, referrer clu
 	return cause
 }
 
+// isLoss reports whether err says that the bytes of an object are damaged or missing.
 func isLoss(err error) bool {
 	_, ok := errors.AsType[*relocate.LossError](err)
 	return ok
 }
 
 // placeIn returns a function that chooses a server in a storage class, in the same way as for a new
-// object.
+// object. The function fails instead of choosing leaving, the server that is being removed.
 func placeIn(t *discovery.Topology, class uint8, leaving cluster.ServiceID) func(int64) (cluster.ServiceID, error) {
 	return func(int64) (cluster.ServiceID, error) {
 		to, err := t.PlaceObject(class, rand.Uint64())
@@ -213,7 +219,7 @@ func (e *goneError) Unwrap() error { return e.error }
 
 // move copies an object to another server, and points the object's name at the copy.
 func (m *mover) move(ctx context.Context, referrer cluster.Referrer) (size int64, err error) {
-	ns, err := m.topology.KeysFor(referrer.Bucket, referrer.Key)
+	keys, err := m.topology.KeysFor(referrer.Bucket, referrer.Key)
 	if err != nil {
 		return 0, err
 	}
@@ -228,16 +234,19 @@ func (m *mover) move(ctx context.Context, referrer cluster.Referrer) (size int64
 	}
 	r := cluster.ReplaceLinkRequest{Bucket: referrer.Bucket, Key: referrer.Key, Version: referrer.Version,
 		Old: old, New: cluster.Link{Server: to, Object: relocate.Successor(referrer.Object)}}
-	err = relocate.Move(ctx, ns, m.topology, r, info)
+	err = relocate.Move(ctx, keys, m.topology, r, info)
 	if err == nil {
 		return info.Size, nil
 	}
+
+	// Decide whether the object is lost, has lost its name meanwhile, or may be moved later.
 	kind := fault.KindOf(err)
 	// FindLinks returns a referrer without version and part when it cannot read the version or the
 	// parts.
 	unreadableReferrer := referrer.Version.IsZero() && referrer.Part == 0
 	switch {
 	case isLoss(err):
+		// err says so already.
 	case unreadableReferrer && (kind == fault.NotFound || kind == fault.Corrupt):
 		err = &relocate.LossError{Err: fault.Wrap(fault.Corrupt, err, "the name server cannot read its entry")}
 	case kind == fault.NotFound || kind == fault.NoBucket:

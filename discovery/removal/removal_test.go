@@ -45,6 +45,7 @@ func newSite(t *testing.T) *site {
 	c := testcluster.Start(t, testcluster.Options{Names: 2, Objects: 3, FS: fs, Standalone: true,
 		Routing: func(o *discovery.Options) { o.PollEvery = hour },
 		Object: func(o *objserver.Options) {
+			// Switch the background tasks off, and keep the files small.
 			o.JanitorEvery = -1
 			o.ScrubEvery = -1
 			o.MemtableBytes = 256 << 10
@@ -70,7 +71,8 @@ func (s *site) stop(t *testing.T) {
 // body returns the content of test object n. Its length and its bytes depend on n.
 func body(n int) []byte { return bytes.Repeat([]byte{byte(n), byte(n >> 8), 3}, 1+n*n*7%60_000) }
 
-// write stores an object on a server, under a guard.
+// write stores the bytes of test object n on a server, under a guard for key. The object has no
+// name until site.name gives it one.
 func (s *site) write(t *testing.T, key string, n int, server cluster.ServiceID) cluster.Link {
 	t.Helper()
 	l := cluster.Link{Server: server, Object: cluster.NewObjectID()}
@@ -84,7 +86,7 @@ func (s *site) write(t *testing.T, key string, n int, server cluster.ServiceID) 
 	return l
 }
 
-// name creates the entry that gives test object n, which is stored at l, a key.
+// name creates an entry with a key for test object n, whose bytes are at the link l.
 func (s *site) name(ctx context.Context, key string, n int, l cluster.Link) error {
 	ns, _ := s.KeysFor(bucket, key)
 	_, err := ns.CreateEntry(ctx, cluster.CreateEntryRequest{Bucket: bucket, Versioning: cluster.VersioningEnabled,
@@ -115,6 +117,7 @@ func (s *site) check(t *testing.T, n int) {
 	}
 }
 
+// read returns an error unless the object with a key has the bytes of test object n.
 func (s *site) read(ctx context.Context, key string, n int) error {
 	ns, _ := s.KeysFor(bucket, key)
 	e, err := ns.Lookup(ctx, cluster.LookupRequest{Bucket: bucket, Key: key})
@@ -135,6 +138,8 @@ func (s *site) read(ctx context.Context, key string, n int) error {
 	return nil
 }
 
+// options returns the options for a quick removal of the object server id. Negative durations mean
+// no wait.
 func (s *site) options(id cluster.ServiceID) removal.Options {
 	return removal.Options{FS: s.fs, Topology: s.Topology, Server: id, Pause: 10 * time.Millisecond, Notice: -1,
 		LostAfter: -1}
@@ -149,10 +154,13 @@ func TestCrash(t *testing.T) {
 	s := newSite(t)
 	s.fill(t, objects)
 	id := s.Volume().Objects()[1]
+
+	// Save up to six states that a power cut could leave, at syncs that lie further and further
+	// apart.
 	var mu sync.Mutex
 	var crashed []*memfs.FS
 	syncs := 0
-	next := 1
+	next := 1 // the number of the sync at which the next state is saved
 	s.fs.OnSync(func(_, _ string) {
 		mu.Lock()
 		defer mu.Unlock()
@@ -168,6 +176,8 @@ func TestCrash(t *testing.T) {
 	s.fs.OnSync(nil)
 	s.check(t, objects)
 	s.stop(t)
+
+	// Start the servers on each saved state, and repeat the removal.
 	for i, fs := range crashed {
 		after := s.recover(t, fs)
 		after.check(t, objects)
@@ -193,10 +203,14 @@ func TestFrozenGateway(t *testing.T) {
 	s := newSite(t)
 	s.fill(t, 6)
 	id := s.Volume().Objects()[0]
+
+	// Both writes have stored their bytes, but only the first has a guard. Neither has a name yet.
 	guarded := s.write(t, "guarded", 1, id)
 	late := cluster.Link{Server: id, Object: cluster.NewObjectID()}
 	_, err := s.servers.Object(id).CreateObject(t.Context(), late.Object, 3, strings.NewReader("abc"))
 	must.Succeed(t, err)
+
+	// Start the removal, and wait until it reports that it waits for running writes.
 	o := s.options(id)
 	waits := make(chan struct{}, 1000)
 	o.Report = func(p removal.Progress) {
@@ -220,6 +234,8 @@ func TestFrozenGateway(t *testing.T) {
 	if err := s.read(t.Context(), "guarded", 1); err != nil {
 		t.Error(err)
 	}
+
+	// The second write comes too late.
 	ns, _ := s.KeysFor(bucket, "late")
 	g := cluster.Guard{Bucket: bucket, Key: "late", Content: late, Timeout: hour}
 	if err := ns.Guard(t.Context(), g); !errors.Is(err, fault.GuardGone) {
@@ -248,6 +264,8 @@ func TestDamaged(t *testing.T) {
 	s.fill(t, 30)
 	v := s.Volume()
 	id := v.Objects()[2]
+
+	// Give an object a name, and then delete its bytes.
 	lost := s.write(t, "lost", 1, id)
 	if err := s.name(t.Context(), "lost", 1, lost); err != nil {
 		t.Fatal(err)
@@ -259,6 +277,7 @@ func TestDamaged(t *testing.T) {
 	if !errors.Is(err, fault.Precondition) || p.Lost != 1 || len(p.Examples) != 1 || p.Examples[0].Key != "lost" {
 		t.Errorf("got %+v, %v", p, err)
 	}
+	// The server's third of the 30 intact objects has moved nevertheless.
 	if p.Moved != 10 {
 		t.Errorf("moved %d objects, want 10", p.Moved)
 	}
@@ -272,6 +291,8 @@ func TestDamaged(t *testing.T) {
 	if err := s.name(t.Context(), "again", 2, s.write(t, "again", 2, id)); err != nil {
 		t.Fatal(err)
 	}
+
+	// With AcceptLoss, the removal moves the one new object, and gives up the lost one.
 	o := s.options(id)
 	o.AcceptLoss = true
 	o.MaxLoss = 1
@@ -299,6 +320,9 @@ func TestChanges(t *testing.T) {
 		_, err := removal.Server(t.Context(), o)
 		removed <- err
 	}
+
+	// Cancel the removal at a random moment. Repeat that until it ends, because the first
+	// cancellation may come before the removal has begun.
 	go remove(hour)
 	rng := rand.New(rand.NewPCG(testseed.New(t), 1))
 	time.Sleep(time.Duration(rng.IntN(30)) * time.Millisecond)
@@ -317,8 +341,11 @@ func TestChanges(t *testing.T) {
 		}
 		break
 	}
-	go remove(-1)
-	go remove(-1)
+
+	// One of two concurrent removals may find that the other has removed the server.
+	const noWait = -1
+	go remove(noWait)
+	go remove(noWait)
 	for range 2 {
 		if err := <-removed; err != nil && !errors.Is(err, fault.Exists) && !errors.Is(err, fault.NotFound) {
 			t.Error(err)
@@ -330,7 +357,8 @@ func TestChanges(t *testing.T) {
 	s.check(t, 30)
 }
 
-// TestDeleteFiles deletes the files of a removed server, also when they are partly deleted.
+// TestDeleteFiles checks that the files of an object server can be deleted only after its removal,
+// that the deletion can be repeated, and that the server's id is not used again.
 func TestDeleteFiles(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
@@ -367,6 +395,8 @@ func TestVolume(t *testing.T) {
 	s := newSite(t)
 	s.fill(t, 10)
 	v := s.Volume()
+
+	// The servers learn that their volume is removed, and stop.
 	stopping, stopped := s.UntilRemoved(t.Context(), v.Names[0])
 	defer stopped()
 	if err := discovery.MarkRemoved(s.fs, v.ID); err != nil {
@@ -377,6 +407,8 @@ func TestVolume(t *testing.T) {
 	}
 	<-stopping.Done()
 	s.stop(t)
+
+	// Save a state that a power cut could leave at each sync of the deletion.
 	var mu sync.Mutex // services are deleted at the same time
 	var crashed []*memfs.FS
 	s.fs.OnSync(func(_, _ string) {
@@ -384,6 +416,7 @@ func TestVolume(t *testing.T) {
 		defer mu.Unlock()
 		crashed = append(crashed, s.fs.CrashClone(memfs.Some(uint64(len(crashed)))))
 	})
+	// remove deletes the volume in a file system. Only the mark of its removal may remain.
 	remove := func(fs *memfs.FS) {
 		t.Helper()
 		err := removal.Volume(t.Context(), fs, v.ID,
@@ -404,6 +437,8 @@ func TestVolume(t *testing.T) {
 	for _, fs := range crashed {
 		remove(fs)
 	}
+
+	// The ids of the volume and of its servers are not used again.
 	next, err := discovery.CreateVolume(s.fs, discovery.VolumeSpec{Names: 1, Objects: 1})
 	if err != nil || next.ID == v.ID || slices.Contains(v.Names, next.Names[0]) {
 		t.Errorf("the next volume is %v, %v", next.ID, err)
@@ -436,11 +471,15 @@ func TestAway(t *testing.T) {
 	server := &unreachable{ObjectServer: s.servers.Object(id)}
 	s.SetLocalObject(id, server)
 	o := s.options(id)
+
+	// While all calls fail, the removal refuses, and reports the server's 10 objects.
 	server.calls.Store(1000)
 	if p, err := removal.Server(t.Context(), o); fault.KindOf(err) != fault.Unavailable || p.Lost != 10 {
 		t.Errorf("a server that does not answer: %+v, %v", p, err)
 	}
-	for _, calls := range []int32{1, 5} { // first only the initial check fails, then calls during a pass fail too
+	// Then only the first call fails, and the removal is interrupted once objects have moved. At
+	// last five calls fail, so that the failures reach into a pass.
+	for _, calls := range []int32{1, 5} {
 		server.calls.Store(calls)
 		o.AcceptLoss = true
 		o.MaxLoss = 1000
@@ -498,6 +537,7 @@ func TestMissingInDescriptor(t *testing.T) {
 	serving, cancel := s.UntilRemoved(t.Context(), id)
 	defer cancel()
 	before := v.Classes
+	// change publishes a descriptor with other object servers.
 	change := func(classes []discovery.ObjectClass) {
 		t.Helper()
 		_, err := discovery.ChangeVolume(s.fs, v.ID, func(v *discovery.Volume) error {
@@ -508,6 +548,8 @@ func TestMissingInDescriptor(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
+	// The third server vanishes from the descriptor, although names refer to it.
 	change([]discovery.ObjectClass{{Servers: v.Objects()[:2]}})
 	for _, acceptLoss := range []bool{false, true} {
 		o := s.options(id)
@@ -532,6 +574,7 @@ func TestMissingInDescriptor(t *testing.T) {
 	if _, err := removal.Server(t.Context(), s.options(id)); err != nil {
 		t.Fatal(err)
 	}
+	// Without the record that the server has left, the removal looks interrupted.
 	if err := s.fs.Remove(discovery.VolumeDir(v.ID) + "/left/" + id.String()); err != nil {
 		t.Fatal(err)
 	}

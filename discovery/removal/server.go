@@ -76,12 +76,17 @@ func Server(ctx context.Context, o Options) (Progress, error) {
 	if o.Report == nil {
 		o.Report = func(Progress) {}
 	}
+
+	// If the descriptor lacks the server, an earlier call may have been interrupted just before its
+	// end.
 	if err := o.Topology.Refresh(); err != nil {
 		return Progress{}, err
 	}
 	if v := o.Topology.Volume(); !slices.Contains(v.Objects(), o.Server) {
 		return Progress{}, o.confirmLeft(ctx)
 	}
+
+	// Mark the server as leaving, so that it gets no new objects.
 	class, err := Mark(o.FS, o.Topology.Volume().ID, o.Server)
 	if err != nil {
 		return Progress{}, err
@@ -92,6 +97,9 @@ func Server(ctx context.Context, o Options) (Progress, error) {
 	m := &mover{topology: o.Topology, server: o.Server, place: placeIn(o.Topology, class, o.Server), workers: o.Workers}
 	stop := pause.Every(o.Pause, func() { o.Report(m.progress()) })
 	defer stop()
+
+	// If the server does not answer, all its objects count as lost. Unless that is accepted, one
+	// pass only counts them for the error message.
 	if err := o.reach(ctx); err != nil {
 		m.lost = true
 		if !o.AcceptLoss {
@@ -122,7 +130,7 @@ func (o *Options) reach(ctx context.Context) error {
 
 // run makes passes over the server's objects until the server is removed from the descriptor.
 func (o *Options) run(ctx context.Context, m *mover) error {
-	p := proof{o: o}
+	proven := proof{o: o} // how far it is proved that nothing refers to the server
 	begun := time.Now()
 	movedBefore := int64(0)
 	backoff := worker.Backoff{First: o.Pause, Max: 6 * o.Pause}
@@ -133,7 +141,7 @@ func (o *Options) run(ctx context.Context, m *mover) error {
 		}
 		if m.lost && o.reach(ctx) == nil { // the server has come back
 			m.lost = false
-			p = proof{o: o}
+			proven = proof{o: o}
 		}
 		busy, err := m.pass(ctx)
 		if err != nil && !isTransient(err) {
@@ -161,7 +169,7 @@ func (o *Options) run(ctx context.Context, m *mover) error {
 			waiting = "gateways must notice that the server is leaving"
 		default:
 			var done bool
-			done, waiting, err = p.finish(ctx, lost > 0 || m.lost)
+			done, waiting, err = proven.finish(ctx, lost > 0 || m.lost)
 			if err != nil || done {
 				return err
 			}
@@ -203,13 +211,15 @@ func isTransient(err error) bool {
 	return kind == fault.Unavailable || kind == fault.Busy || kind == fault.Elsewhere
 }
 
-// proof establishes that nothing refers to the server any more (invariant 2 in doc.go).
+// proof is the state of the check that nothing refers to a leaving object server any more
+// (invariant 2 in doc.go).
 type proof struct {
 	o        *Options
 	refusing time.Time // since when guards are refused
 
-	// These two fields matter only when objects are given up: see finish. unguarded is the epoch in
-	// which no name server had a guard for the server. passes counts the passes since then.
+	// These two fields matter only when unreadable objects are given up: see finish. unguarded is
+	// the epoch in which no name server had a guard for the server. passes counts the passes since
+	// then.
 	unguarded cluster.Epoch
 	passes    int
 }
@@ -231,6 +241,9 @@ func (p *proof) finish(ctx context.Context, lost bool) (done bool, waiting strin
 	if len(names) != len(v.Names) {
 		return false, "the volume is changing", nil
 	}
+
+	// Refuse new guards on all name servers. After WritesFor, or if objects are lost, end the
+	// existing guards too. Each name server answers with what still uses the server.
 	if p.refusing.IsZero() {
 		p.refusing = time.Now()
 	}
@@ -240,14 +253,14 @@ func (p *proof) finish(ctx context.Context, lost bool) (done bool, waiting strin
 	}
 	var use cluster.ServerUse
 	for i, ns := range names {
-		here, err := ns.RefuseGuards(ctx, o.Server, v.Epoch, order)
+		useHere, err := ns.RefuseGuards(ctx, o.Server, v.Epoch, order)
 		if errors.Is(err, fault.Stale) || isTransient(err) {
 			return false, fmt.Sprintf("name server %s: %v", v.Names[i], err), nil
 		}
 		if err != nil {
 			return false, "", fmt.Errorf("name server %s: %w", v.Names[i], err)
 		}
-		use |= here
+		use |= useHere
 	}
 	switch {
 	case use&cluster.UsedByGuards != 0:
@@ -256,6 +269,7 @@ func (p *proof) finish(ctx context.Context, lost bool) (done bool, waiting strin
 		return false, "the name servers must delete garbage, which takes some minutes, " +
 			"or 20 if names have just moved between them", nil
 	case lost && p.unguarded != v.Epoch:
+		// No guards are left in this epoch. The two further passes count from here.
 		p.unguarded = v.Epoch
 		p.passes = 0
 	}
@@ -263,20 +277,25 @@ func (p *proof) finish(ctx context.Context, lost bool) (done bool, waiting strin
 	if lost && p.passes <= 2 {
 		return false, "looking for the last new names", nil
 	}
+
+	// Record for ostor status that names have lost their objects.
 	if lost {
 		lossDir := loss.In(o.FS, discovery.VolumeDir(v.ID))
 		if err := lossDir.Add(loss.Record{Kind: loss.Incomplete, Service: o.Server}); err != nil {
 			return false, "", err
 		}
 	}
+
+	// Drop the server from the descriptor, unless the volume has changed since the name servers
+	// were asked.
 	changed := fault.New(fault.Busy, "the volume has changed meanwhile")
-	_, err = discovery.ChangeVolume(o.FS, v.ID, func(now *discovery.Volume) error {
+	_, err = discovery.ChangeVolume(o.FS, v.ID, func(newest *discovery.Volume) error {
 		// ChangeVolume repeats an edit that a concurrent change may have missed. If the server is
 		// gone already, the new epoch is no obstacle, and the server must stay removed.
-		if now.Epoch != v.Epoch && slices.Contains(now.Objects(), o.Server) {
+		if newest.Epoch != v.Epoch && slices.Contains(newest.Objects(), o.Server) {
 			return changed
 		}
-		now.DropObjects(o.Server)
+		newest.DropObjects(o.Server)
 		return nil
 	})
 	if errors.Is(err, changed) {
@@ -299,6 +318,8 @@ func (o *Options) confirmLeft(ctx context.Context) error {
 	if left, err := discovery.HasLeft(o.FS, v.ID, o.Server); left || err != nil {
 		return err
 	}
+
+	// Refuse guards for the server on all name servers, and learn what still uses it.
 	var use cluster.ServerUse
 	err := o.Topology.EachNameServer(func(ns cluster.NameServer) error {
 		here, err := ns.RefuseGuards(ctx, o.Server, v.Epoch, cluster.GuardsRefused)
@@ -320,6 +341,7 @@ func (o *Options) confirmLeft(ctx context.Context) error {
 		}
 		inUse = m.progress().Lost > o.MaxLoss
 	}
+	// A server that is in use stays, so take the refusal of guards back.
 	if inUse {
 		if err := allowGuards(ctx, o.Topology, o.Server, v.Epoch); err != nil {
 			return err
@@ -340,10 +362,12 @@ func Mark(fsys fsbackend.FS, volume, server cluster.ServiceID) (class uint8, err
 		return 0, err
 	}
 	class, err = classOf(&v, server)
+	// A server that is marked already needs no new epoch.
 	if err != nil || v.IsLeaving(server) {
 		return class, err
 	}
 	_, err = discovery.ChangeVolume(fsys, volume, func(v *discovery.Volume) error {
+		// Check again in the newest descriptor.
 		if _, err := classOf(v, server); err != nil {
 			return err
 		}
@@ -396,6 +420,8 @@ func Cancel(ctx context.Context, fsys fsbackend.FS, t *discovery.Topology, serve
 	return nil
 }
 
+// allowGuards tells all name servers to accept guards for an object server again, so that it can
+// get new objects. epoch is that of the descriptor on which the order is based.
 func allowGuards(ctx context.Context, t *discovery.Topology, server cluster.ServiceID, epoch cluster.Epoch) error {
 	err := t.EachNameServer(func(ns cluster.NameServer) error {
 		_, err := ns.RefuseGuards(ctx, server, epoch, cluster.GuardsAllowed)
@@ -410,6 +436,7 @@ func allowGuards(ctx context.Context, t *discovery.Topology, server cluster.Serv
 	return nil
 }
 
+// progress returns a copy of what the mover has done so far.
 func (m *mover) progress() Progress {
 	m.mu.Lock()
 	defer m.mu.Unlock()

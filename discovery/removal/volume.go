@@ -37,6 +37,8 @@ func Volume(ctx context.Context, fsys fsbackend.FS, id cluster.ServiceID,
 	if err := discovery.MarkRemoved(fsys, id); err != nil {
 		return err
 	}
+
+	// Delete the files of the services. The first error cancels ctx.
 	all, ctx := errgroup.WithContext(ctx)
 	all.SetLimit(parallelDeletes)
 	for _, s := range services {
@@ -45,6 +47,9 @@ func Volume(ctx context.Context, fsys fsbackend.FS, id cluster.ServiceID,
 	if err := all.Wait(); err != nil {
 		return err
 	}
+
+	// Delete the volume's own files, except the one that marks it as removed. Wait has cancelled
+	// ctx, so this needs a context without the cancellation.
 	dir := discovery.VolumeDir(id)
 	names, err := fsys.List(dir)
 	if err != nil {
