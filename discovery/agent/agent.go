@@ -22,14 +22,15 @@ import (
 
 // Options of New. FS, Host, Boot, Unit and Runner are required.
 type Options struct {
-	FS        fsbackend.FS // the mount; control/hosts/<Host> must exist
-	Host      cluster.HostID
-	Boot      uint64
-	Unit      time.Duration // N of the lease's profile, the unit of all times here
-	Runner    Runner
-	Gateways  []configuration.Gateway // gateways that this host runs besides the configured ones
-	Hostname  string                  // only for display
-	Addresses []string                // where other agents can call this agent
+	FS     fsbackend.FS // the mount; control/hosts/<Host> must exist
+	Host   cluster.HostID
+	Boot   uint64
+	Unit   time.Duration // N of the lease's profile, the unit of all times here
+	Runner Runner
+	// Gateways are run in addition to the gateways in the configuration of the cluster.
+	Gateways  []configuration.Gateway
+	Hostname  string   // the name of this host, which is only displayed
+	Addresses []string // where other agents can call this agent
 	// Ping asks another host's agent for its last heartbeat. When it is nil, heartbeats come from
 	// the mount only.
 	Ping func(ctx context.Context, last discovery.Heartbeat) (discovery.Heartbeat, error)
@@ -60,14 +61,14 @@ type Options struct {
 	Trader Trader
 }
 
-// Stats has the counters of an agent since New, and some gauges of its present state.
+// Stats has the counters of an agent since its creation, and some gauges of its present state.
 type Stats struct {
 	Heartbeats        int64 // heartbeats that were published
 	HeartbeatFailures int64 // heartbeats that could not be published
 	LookFailures      int64 // failed reads of the states of hosts and services
-	LateNames         int64 // new names of other hosts that the mount did not show
-	NamesAreLate      int64 // 1 while the mount is known to show new names late, which is not safe
-	Suspicions        int64 // suspected hosts
+	LateNames         int64 // new files of other hosts that the mount did not list at once
+	NamesAreLate      int64 // 1 while the mount is known to list new files late, which is not safe
+	Suspicions        int64 // how often another host was suspected of being gone
 	Starts            int64 // processes that were started
 	FailedStarts      int64 // processes that ended before they served, or could not be started
 	Restarts          int64 // starts of a service whose previous process had ended
@@ -92,24 +93,24 @@ type Stats struct {
 type Agent struct {
 	opts    Options
 	log     *slog.Logger
-	epoch   time.Time
-	wake    chan struct{} // capacity 1; wakes the loop that calls step
-	beat    chan struct{} // capacity 1; asks for a heartbeat soon
-	beatNow chan struct{} // capacity 1; asks for a heartbeat at once
-	pollNow chan struct{} // capacity 1; asks for a poll of heartbeats and claims at once
-	work    sync.WaitGroup
+	epoch   time.Time      // when the agent was created; the method now counts from here
+	wake    chan struct{}  // capacity 1; wakes the loop that calls step
+	beat    chan struct{}  // capacity 1; asks for a heartbeat soon
+	beatNow chan struct{}  // capacity 1; asks for a heartbeat at once
+	pollNow chan struct{}  // capacity 1; asks for a poll of heartbeats and claims at once
+	work    sync.WaitGroup // the goroutines that supervise processes
 
 	mu        sync.Mutex
 	placement *placement
 	jobs      map[cluster.ServiceID]*job
 	ended     map[cluster.ServiceID]time.Duration // when the last process of each service ended
-	accepted  map[cluster.ServiceID]serviceState  // offered services that the next step will start
-	stepAt    time.Duration                       // when the last step began
+	accepted  map[cluster.ServiceID]serviceState  // services that other hosts have offered, to be started
+	stepAt    time.Duration                       // when the last pass of the main loop began
 	wokeAt    time.Duration                       // when the agent last resumed after a pause
 	leaving   bool                                // Run is stopping all processes
 	last      discovery.Heartbeat                 // the newest durable heartbeat
-	lastAt    time.Duration                       // when the write of that heartbeat began
-	services  []serviceState                      // result of the last poll; nil before the first poll
+	lastAt    time.Duration                       // when the write of the newest durable heartbeat began
+	services  []serviceState                      // the services as the last poll found them; nil before the first poll
 	polledAt  time.Duration                       // when the last successful poll began
 	mountLost bool                                // no poll has succeeded for 4N: the mount hangs or fails
 	trials    startTrials
@@ -121,21 +122,21 @@ type Agent struct {
 	// reported says that this agent has replaced the report of unreachable hosts that a former
 	// agent of this host may have left. Only publishUnreachable uses it.
 	reported bool
-	// lastPace is the unit from which the current wait for the next heartbeat was computed
+	// lastPace is the unit of time from which the current wait for the next heartbeat was computed
 	// (profiles.go).
 	lastPace time.Duration
 
 	contacts  *contact.Tracker
 	begun     uint64 // the number of the newest heartbeat whose writing has begun
-	proofUpTo uint64 // heartbeats up to this number follow each other without a pause
+	proofUpTo uint64 // up to this number, heartbeats are written without a pause, as a proof of life
 	fencing   fencing
 
-	gatewaysLast bool // see StopGatewaysLast
+	gatewaysLast bool // at shutdown, the servers stop before the gateways (StopGatewaysLast)
 
 	// overwritten has the open files with which other hosts test their mounts (overwrites.go).
 	overwritten struct {
-		sync.Mutex                                   // never held together with mu
-		files      map[cluster.HostID]fsbackend.File // by the host that reads the file
+		sync.Mutex                                   // never held together with Agent.mu
+		files      map[cluster.HostID]fsbackend.File // keyed by the host that reads the file
 	}
 }
 
@@ -169,8 +170,8 @@ func New(o Options) (*Agent, error) {
 	return a, nil
 }
 
-// setPlanLocked adopts the configuration of the cluster, unless it has the same epoch as the last
-// one. plan is nil if the cluster has no configuration.
+// setPlanLocked adopts plan, the configuration of the cluster, unless the agent has a configuration
+// with the same epoch. plan is nil if the cluster has no configuration.
 func (a *Agent) setPlanLocked(plan *configuration.State) {
 	if plan == nil {
 		return
@@ -196,6 +197,8 @@ func (a *Agent) setGatewaysLocked(planned []configuration.Gateway) {
 			a.jobs[g.ID] = &job{id: g.ID, gateway: &g}
 		}
 	}
+
+	// Stop the gateways that are not wanted any more.
 	for id, j := range a.jobs {
 		switch {
 		case j.gateway == nil || wanted[id]:
@@ -217,7 +220,7 @@ func (a *Agent) actSoon() {
 	}
 }
 
-// count changes the counters under the lock.
+// count calls f under the agent's lock, so that f can change the counters.
 func (a *Agent) count(f func(*Stats)) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -235,8 +238,8 @@ func (a *Agent) Stats() Stats {
 	if a.names.late {
 		s.NamesAreLate = 1
 	}
-	lost, never := a.network.unreachable()
-	s.Unreachable = int64(len(lost) + len(never))
+	stoppedAnswering, neverAnswered := a.network.unreachable()
+	s.Unreachable = int64(len(stoppedAnswering) + len(neverAnswered))
 	for _, h := range a.placement.hosts {
 		if h.cutOff {
 			s.CutOff++
@@ -274,6 +277,8 @@ func (a *Agent) Run(ctx context.Context) error {
 	// services stop.
 	background, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
+
+	// Each of these channels is closed when its goroutine has ended.
 	beats := make(chan struct{})
 	polls := make(chan struct{})
 	trials := make(chan struct{})
@@ -331,7 +336,8 @@ func (a *Agent) Run(ctx context.Context) error {
 		a.waitFor(trades, "trade of object servers"))
 }
 
-// waitFor waits for a goroutine, for at most 2N because the mount may hang.
+// waitFor waits until a goroutine closes done, but for at most 2N, because the mount may hang. what
+// names the work of the goroutine in the error.
 func (a *Agent) waitFor(done chan struct{}, what string) error {
 	select {
 	case <-done:
@@ -341,13 +347,14 @@ func (a *Agent) waitFor(done chan struct{}, what string) error {
 	}
 }
 
-// step decides which services to start and to stop, and begins to start and stop them.
+// step is one pass of the main loop. It decides which services to start and to stop, and begins to
+// start and stop them.
 func (a *Agent) step() {
 	type launch struct {
 		j *job
 		s Start
 	}
-	var begin []launch
+	var begin []launch // the processes to start once the lock is released
 	a.mu.Lock()
 	now := a.now()
 
@@ -359,6 +366,7 @@ func (a *Agent) step() {
 	}
 	a.stepAt = now
 
+	// Take the services that other hosts have offered to this one.
 	take := func(s serviceState) {
 		j := &job{id: s.id, retry: forever}
 		a.jobs[s.id] = j
@@ -371,6 +379,7 @@ func (a *Agent) step() {
 	}
 	clear(a.accepted)
 
+	// Once the first poll has succeeded, let the placement decide, and carry out its decision.
 	if a.services != nil {
 		a.logMountLocked(now)
 		d := a.placement.decide(now, a.polledAt, a.services, a.conditionOfLocked)
@@ -391,7 +400,7 @@ func (a *Agent) step() {
 			if a.ended[s.id] >= a.polledAt {
 				continue
 			}
-			// While the dry runs fail on this host, a real start would fail too.
+			// While the dry runs of a service fail on this host, a real start would fail too.
 			if a.trials.cause != "" {
 				continue
 			}
@@ -401,6 +410,8 @@ func (a *Agent) step() {
 					s.id.String(), logkey.Duration, a.placement.returned[s.id].until-now)
 			}
 		}
+
+		// Stop the services that this host gives up because it has lost its network.
 		for _, id := range d.leave {
 			switch j := a.jobs[id]; {
 			case j == nil || j.stopping != 0:
@@ -411,6 +422,8 @@ func (a *Agent) step() {
 				a.stopLocked(j)
 			}
 		}
+
+		// Stop the one service, if any, that is to be handed over to another host.
 		if j := a.jobs[d.give]; j != nil && j.proc != nil {
 			a.log.Info("handing over a service to a host with fewer services", logkey.Service, d.give.String())
 			a.stats.Handovers++
@@ -418,14 +431,17 @@ func (a *Agent) step() {
 		}
 	}
 
-	// Ask for a heartbeat if other hosts need news from this host, or if a suspicion waits for one.
+	// Ask for a heartbeat if the other hosts do not know yet whether this host is cut off.
 	if a.placement.own.cutOff != a.placement.published() {
 		pause.Wake(a.beat)
 	}
+	// A heartbeat is due at once if this host must publish one before it may suspect another host,
+	// or if the interval between heartbeats has become shorter.
 	if a.placement.needsHeartbeat(now) || a.placement.pace() < a.lastPace {
 		pause.Wake(a.beatNow)
 	}
 
+	// Start the processes whose pause before a restart is over, and those of new gateways.
 	for _, j := range a.jobs {
 		a.forgetGivenUpLocked(now, j)
 		if s, again := a.restartLocked(now, j); again {
@@ -460,11 +476,12 @@ func (a *Agent) logMountLocked(now time.Duration) {
 	a.mountLost = mountLost
 }
 
-// forever is the retry time of a job whose process is being started.
+// forever is the value of job.retry while the job's process is being started, so that no second
+// start becomes due.
 const forever = time.Duration(math.MaxInt64)
 
-// conditionOfLocked returns the condition of a service on this host, or "" if the agent has no job
-// for the service.
+// conditionOfLocked returns whether a service is starting, active or failed on this host. It
+// returns "" if the agent neither runs the service nor tries to.
 func (a *Agent) conditionOfLocked(id cluster.ServiceID) discovery.Condition {
 	if j := a.jobs[id]; j != nil {
 		return a.conditionLocked(j)
@@ -496,6 +513,8 @@ func (a *Agent) restartLocked(now time.Duration, j *job) (Start, bool) {
 	if j.proc != nil || j.retry == forever || now < j.retry {
 		return Start{}, false
 	}
+
+	// A gateway never moves to another host, so its claims need no check.
 	if j.gateway != nil {
 		if a.ended[j.id] != 0 {
 			j.restarts++
@@ -503,12 +522,15 @@ func (a *Agent) restartLocked(now time.Duration, j *job) (Start, bool) {
 		}
 		return Start{Service: j.id, Gateway: *j.gateway}, true
 	}
+
+	// A server that this host has given up is left to other hosts until the time j.failed.
 	if j.failed != 0 {
 		if now >= j.failed {
 			delete(a.jobs, j.id)
 		}
 		return Start{}, false
 	}
+	// No server starts while the dry runs fail on this host.
 	if a.trials.cause != "" {
 		return Start{}, false
 	}
@@ -517,6 +539,8 @@ func (a *Agent) restartLocked(now time.Duration, j *job) (Start, bool) {
 	if a.polledAt <= a.ended[j.id] {
 		return Start{}, false
 	}
+
+	// j.after is the generation of the newest claim before the last start.
 	s, found := a.serviceLocked(j.id)
 	claimedElsewhere := s.host != a.opts.Host && s.generation != j.after
 	if !found || claimedElsewhere {
@@ -540,12 +564,12 @@ func (a *Agent) serviceLocked(id cluster.ServiceID) (_ serviceState, found bool)
 	return a.services[at], true
 }
 
-// stopAll stops every process. Gateways come first, because they need the servers to finish their
-// requests. The servers stop together, so that no request waits for several of them in a row.
-// StopGatewaysLast reverses the order.
+// stopAll stops every process. The gateways stop first, because they need the servers to finish
+// their requests, unless StopGatewaysLast has reversed the order. The servers stop together, so
+// that no request waits for several of them in a row.
 func (a *Agent) stopAll() (err error) {
 	a.mu.Lock()
-	before := a.stats.Kills
+	killsBefore := a.stats.Kills
 	a.leaving = true
 	order := []bool{!a.gatewaysLast, a.gatewaysLast} // true for the gateways, false for the servers
 	a.mu.Unlock()
@@ -555,7 +579,7 @@ func (a *Agent) stopAll() (err error) {
 		a.mu.Lock()
 		for id, j := range a.jobs {
 			switch {
-			case (j.gateway != nil) != gateways:
+			case (j.gateway != nil) != gateways: // This job stops in the other phase.
 			case j.proc == nil:
 				delete(a.jobs, id)
 			default:
@@ -570,13 +594,14 @@ func (a *Agent) stopAll() (err error) {
 		}
 	}
 
+	// Wait for the goroutines that supervise the processes.
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
 		a.work.Wait()
 	}()
 	err = a.waitFor(ended, "end of a killed service")
-	if killed := a.Stats().Kills - before; killed != 0 {
+	if killed := a.Stats().Kills - killsBefore; killed != 0 {
 		err = errors.Join(err, fault.New(fault.Unavailable, "agent: %d services did not stop and were killed", killed))
 	}
 	return err
@@ -585,8 +610,8 @@ func (a *Agent) stopAll() (err error) {
 // anyRuns reports whether one of the jobs has a process that was not killed. Killed processes do
 // not count, because they can't end while the mount hangs, and can do no harm.
 //
-// anyRuns also updates which hosts live. The stopped services are offered to these hosts, and step
-// does not run while the agent stops.
+// anyRuns also updates which hosts live, because the main loop does not do so while the agent
+// stops, and the stopped services are offered to living hosts.
 func (a *Agent) anyRuns(jobs []*job) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()

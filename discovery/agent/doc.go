@@ -108,10 +108,10 @@
 //
 // # Goroutines
 //
-// Agent.Run starts one goroutine each for heartbeats, for polls, for trials, for testing the mount
-// with another host, for calls to other hosts, for trades, and for the rounds of lost.go. There is
-// also a goroutine for each process, and for each running ping, call and fence. Run waits for all
-// of them, but at most 2N for a goroutine that may hang in the mount.
+// Agent.Run starts one goroutine each for heartbeats, for polls, for dry runs, for testing the
+// mount with another host, for calls to other hosts, for trades, and for the fast detection of lost
+// hosts (lost.go). There is also a goroutine for each process, and for each running ping, call and
+// fence. Run waits for all of them, but at most 2N for a goroutine that may hang in the mount.
 //
 // Agent.mu guards the state. The test files of overwrites.go have a lock of their own, which is
 // never held together with mu.

@@ -15,8 +15,9 @@ func (a *Agent) Facts() health.Agent {
 	facts := health.Agent{Uptime: now, Leaving: a.leaving, Stopping: map[cluster.ServiceID]time.Duration{},
 		LateNames: a.names.late, HidesOverwrites: a.view == ViewOld}
 	for id, j := range a.jobs {
-		if j.stopping != 0 {
-			facts.Stopping[id] = max(now-j.stopping, 1)
+		if stopAskedAt := j.stopping; stopAskedAt != 0 {
+			// The duration is at least 1 ns, so that it differs from that of a missing entry.
+			facts.Stopping[id] = max(now-stopAskedAt, 1)
 		}
 	}
 	return facts

@@ -50,11 +50,12 @@ type Fencer interface {
 	Fence(ctx context.Context, t fence.Target) error
 }
 
-// Times of a fence, in rounds of package contact.
+// Timeouts and pauses of fencing. Their unit is contact.Round, the interval of the calls with which
+// agents look for lost hosts.
 const (
 	blockedAfter    = 4   // a call on the mount that takes this long counts as hanging
-	askMountWithin  = 8   // if askMount takes longer, this host leaves the fence to others
-	askAgainAfter   = 4   // the pause before the mount is asked again
+	askMountWithin  = 8   // if the check of the mount takes longer, other hosts may fence instead
+	askAgainAfter   = 4   // the pause after a check of the mount that gave no verdict
 	fenceLimit      = 120 // the timeout of Fencer.Fence
 	fenceAgainAfter = 20  // after a failed fence, other hosts get this long to try
 )
@@ -62,7 +63,7 @@ const (
 // fencing is the state of this host's fences. Agent.mu guards it.
 type fencing struct {
 	runs       bool          // a fence is under way
-	stuckAt    time.Duration // deadline for askMount in the running fence; 0 = no deadline
+	stuckAt    time.Duration // when the running check of the mount counts as stuck; 0 = none runs
 	unableTill time.Duration // until this time, this host leaves fences to other hosts
 }
 
@@ -87,6 +88,8 @@ func (a *Agent) fence(ctx context.Context, loss contact.Loss) {
 		f.runs = false
 		f.stuckAt = 0
 	})
+
+	// Go on only if the mount confirms the loss, and the host is still lost afterwards.
 	switch a.askMount(ctx, loss) {
 	case mountUnsure:
 		a.leaveFencesToOthers(askAgainAfter)
@@ -103,6 +106,7 @@ func (a *Agent) fence(ctx context.Context, loss contact.Loss) {
 		return
 	}
 
+	// The check of the mount is over, so clear its deadline. The fence has a timeout of its own.
 	a.changeFencing(func(f *fencing) { f.stuckAt = 0 })
 	limited, cancel := context.WithTimeout(ctx, a.rounds(fenceLimit))
 	defer cancel()
@@ -122,12 +126,14 @@ func (a *Agent) fence(ctx context.Context, loss contact.Loss) {
 	}
 }
 
+// changeFencing calls change with the state of this host's fences, under the agent's lock.
 func (a *Agent) changeFencing(change func(*fencing)) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	change(&a.fencing)
 }
 
+// leaveFencesToOthers makes this host report for some rounds of calls that it cannot fence.
 func (a *Agent) leaveFencesToOthers(rounds time.Duration) {
 	a.changeFencing(func(f *fencing) { f.unableTill = a.now() + a.rounds(rounds) })
 }
@@ -142,6 +148,7 @@ func (a *Agent) settleFence(loss contact.Loss) {
 	}
 }
 
+// rounds converts n rounds of package contact into a duration.
 func (a *Agent) rounds(n time.Duration) time.Duration { return n * contact.Round(a.opts.Unit) }
 
 // askMount checks whether the mount confirms the loss of a host, by rules 1 to 3 at the top of this
@@ -150,6 +157,8 @@ func (a *Agent) askMount(ctx context.Context, loss contact.Loss) mountVerdict {
 	if !a.mountAnswers(ctx) {
 		return mountUnsure
 	}
+
+	// Change the directories of the lost host, and read the number of its newest heartbeat.
 	var newest uint64
 	hangs, err := a.tryMount(ctx, func() (err error) {
 		if err := a.touchDirectoriesOf(loss.Host); err != nil {
@@ -158,6 +167,9 @@ func (a *Agent) askMount(ctx context.Context, loss contact.Loss) mountVerdict {
 		newest, err = discovery.LastHeartbeat(a.opts.FS, loss.Host)
 		return err
 	})
+
+	// A hang confirms the loss only if this host's mount still answers. Without a hang, the host is
+	// spared if it has published a proof of life, and always on CephFS.
 	switch {
 	case err != nil, !a.mountAnswers(ctx):
 		return mountUnsure
@@ -197,6 +209,7 @@ func (a *Agent) lastRunning(host cluster.HostID) []discovery.Running {
 // mountAnswers reports whether the file system answers a call that no other host can block. It
 // returns only when that call has returned, so that calls do not pile up in a stall.
 func (a *Agent) mountAnswers(ctx context.Context) bool {
+	limit := a.rounds(blockedAfter) / 2
 	begin := a.now()
 	var err error
 	if fsbackend.OnCephFS(a.opts.FS) {
@@ -204,7 +217,7 @@ func (a *Agent) mountAnswers(ctx context.Context) bool {
 	} else {
 		err = discovery.TouchHost(a.opts.FS, a.opts.Host, a.opts.Host)
 	}
-	return err == nil && ctx.Err() == nil && a.now()-begin < a.rounds(blockedAfter)/2
+	return err == nil && ctx.Err() == nil && a.now()-begin < limit
 }
 
 // tryMount calls do in a goroutine, and reports whether the call hangs. After a hang, the goroutine
@@ -227,7 +240,7 @@ func (a *Agent) tryMount(ctx context.Context, do func() error) (hangs bool, err 
 }
 
 // fenceTarget describes a lost host for the Fencer. isDue says whether the host is still lost, and
-// this host should still fence it (rule 4).
+// this host should still fence it (rule 4 at the top of this file).
 func (a *Agent) fenceTarget(loss contact.Loss) (t fence.Target, isDue bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

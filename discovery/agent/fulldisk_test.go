@@ -18,23 +18,25 @@ import (
 // is full, it starts the services that its host ran last, and no others.
 func TestOwnServicesOnFullStorage(t *testing.T) {
 	t.Parallel()
+	const self, otherHost = 7, 8
 	services := []serviceState{
-		{id: 1, generation: 3, host: 7},
-		{id: 2, generation: 3, host: 7, released: true},
-		{id: 3, generation: 3, host: 8, released: true},
+		{id: 1, generation: 3, host: self},
+		{id: 2, generation: 3, host: self, released: true},
+		{id: 3, generation: 3, host: otherHost, released: true},
 		{id: 4},
 	}
 	for full, want := range map[bool][]serviceState{false: nil, true: services[:2]} {
-		p := newPlacement(7, unit, 1)
+		const began, now, polledAt = 1, 2, 2
+		p := newPlacement(self, unit, began)
 		p.full = full
-		d := p.decide(2, 2, services, func(cluster.ServiceID) discovery.Condition { return "" })
+		d := p.decide(now, polledAt, services, func(cluster.ServiceID) discovery.Condition { return "" })
 		if !slices.Equal(d.take, want) {
 			t.Errorf("full storage %v: takes %v, want %v", full, d.take, want)
 		}
 	}
 }
 
-// TestNoHandoverOnFullStorage has a storage that refuses every other heartbeat. No service may be
+// TestNoHandoverOnFullStorage has a storage that refuses every second heartbeat. No service may be
 // handed over until the storage has had room for a while. A running service still serves reads and
 // deletes on a full storage, but might not start again.
 func TestNoHandoverOnFullStorage(t *testing.T) {
@@ -48,6 +50,9 @@ func TestNoHandoverOnFullStorage(t *testing.T) {
 			plan.Hosts[0].Drained = true
 		}
 		b.setActive(os0, os0+1)
+
+		// The last heartbeat fails at the time lastRefusal, in N. The first handover must come
+		// exactly roomFor later.
 		const lastRefusal = 2 * balanceAfter
 		for n := range lastRefusal + roomFor {
 			var err error
@@ -67,10 +72,11 @@ func TestNoHandoverOnFullStorage(t *testing.T) {
 // TestRefusedHeartbeat lets the mount refuse a heartbeat of one host, as a full storage does until
 // services give up their reserves. The other hosts must not take its services.
 func TestRefusedHeartbeat(t *testing.T) {
-	inCluster(t, 3, 2, 1, func(s *simulation) {
+	const hostCount, nameServers, objectServers = 3, 2, 1
+	inCluster(t, hostCount, nameServers, objectServers, func(s *simulation) {
 		s.await("begin", anywhere)
 		time.Sleep(10 * unit)
-		beats := discovery.HostsDir + "/" + cluster.HostID(1).String() + "/[0-9]*"
+		beats := discovery.HostsDir + "/" + cluster.HostID(1).String() + "/[0-9]*" // host 1's heartbeat files
 		// In each round, the delay shifts the heartbeats against the polls of the other hosts.
 		const rounds = 20
 		for n := range rounds {
@@ -89,13 +95,15 @@ func TestRefusedHeartbeat(t *testing.T) {
 	})
 }
 
-// TestBriefRoom has a full storage that takes every other heartbeat of this host, and no heartbeat
-// of host 2. The silence of host 2 must count only once the storage has room for good.
+// TestBriefRoom has a full storage that accepts every second heartbeat of this host, and no
+// heartbeat of host 2. The silence of host 2 must count only once the storage has room for good.
 func TestBriefRoom(t *testing.T) {
 	t.Parallel()
 	b := newBench()
 	s := serviceState{id: ns0, generation: 4, host: 2}
 	b.advance(3, running{1: nil, 2: {ns0}}, s)
+
+	// In turn, one heartbeat of this host fails and one succeeds.
 	for range 10 {
 		b.noteHeartbeat(b.now, fault.NoSpace)
 		b.advance(1, nil, s)
@@ -104,6 +112,8 @@ func TestBriefRoom(t *testing.T) {
 			t.Fatalf("takes %v between two refused heartbeats", d.taken())
 		}
 	}
+
+	// From here on all heartbeats of this host succeed.
 	if d := b.advance(suspectAfter, running{1: nil}, s); len(d.take) != 1 {
 		t.Errorf("takes %v with lasting room, want the service of host 2", d.taken())
 	}
@@ -113,7 +123,8 @@ func TestBriefRoom(t *testing.T) {
 // one after another, and the first host must not suspect the others.
 func TestShortOutage(t *testing.T) {
 	outages := int64(longtest.Size(t, 30, 120))
-	inCluster(t, 3, 2, 1, func(s *simulation) {
+	const hostCount, nameServers, objectServers = 3, 2, 1
+	inCluster(t, hostCount, nameServers, objectServers, func(s *simulation) {
 		s.await("begin", anywhere)
 		for n := range time.Duration(outages) {
 			for id, h := range s.hosts {
@@ -121,6 +132,7 @@ func TestShortOutage(t *testing.T) {
 				h.fs.Add(faultfs.Rule{Ops: faultfs.OpWrite, Name: discovery.HostsDir + "/*/[0-9]*", Err: syscall.EIO,
 					Delay: time.Duration(id) * unit / 50})
 			}
+			// The length of the outage steps from 2.1N to 5N.
 			time.Sleep(2*unit + (n%30+1)*unit/10)
 			for _, h := range s.hosts {
 				h.fs.Clear()

@@ -32,7 +32,7 @@ const (
 // this, because the other agents would take over the services that are still stopping.
 const stoppingTrouble = survey.StoppingTrouble
 
-// offer is a service that this host has offered to another one.
+// offer records to which host this host has offered a service, and when.
 type offer struct {
 	to cluster.HostID
 	at time.Duration
@@ -67,27 +67,30 @@ func (a *Agent) Accept(ctx context.Context, id cluster.ServiceID) error {
 // canAcceptLocked reports whether this host is in a state to start an offered service.
 func (a *Agent) canAcceptLocked(id cluster.ServiceID) bool {
 	_, known := a.serviceLocked(id)
+	// Refuse a service that no poll has found yet, or that has failed on this host.
 	if !known || a.conditionOfLocked(id) == discovery.Failed {
 		return false
 	}
+	// Refuse while the agent stops, its dry runs fail, or the host has lost its network.
 	if a.leaving || a.trials.cause != "" || a.placement.own.cutOff {
 		return false
 	}
+	// Accept only if this host's own heartbeats reach the mount.
 	return a.placement.hosts[a.opts.Host].alive(a.now(), suspectAfter*a.opts.Unit)
 }
 
-// offerService offers a service that has stopped cleanly to its successor. promised is the partner
-// of a trade, or 0.
+// offerService offers a service that has stopped cleanly to the host that should run it next.
+// promised is the host that is to get the service in a trade, or 0.
 //
-// If the successor refuses, a host that gives up all its services tries the next best host. Any
-// other host does not, because a service that ends up on the wrong host would be handed over again
-// and again.
+// If that host refuses, and this host gives up all its services, the next best host gets the offer.
+// Otherwise there is no second offer, because a service that ends up on the wrong host would be
+// handed over again and again.
 func (a *Agent) offerService(id cluster.ServiceID, promised cluster.HostID) {
 	var refused []cluster.HostID
 	for a.opts.Offer != nil && len(refused) < maxOffers {
 		a.mu.Lock()
 		to, found := a.placement.successor(a.now(), id, a.services, a.conditionOfLocked, promised, refused)
-		anyHost := a.leaving || !a.placement.isWanted(a.opts.Host)
+		anyHostWillDo := a.leaving || !a.placement.isWanted(a.opts.Host)
 		a.mu.Unlock()
 		if !found {
 			return
@@ -101,7 +104,7 @@ func (a *Agent) offerService(id cluster.ServiceID, promised cluster.HostID) {
 		}
 		a.log.Debug("another host did not accept a service", logkey.Service, id.String(),
 			logkey.Host, to.Host.String(), logkey.Error, err)
-		if !anyHost {
+		if !anyHostWillDo {
 			return
 		}
 		refused = append(refused, to.Host)
@@ -115,6 +118,9 @@ func (p *placement) successor(now time.Duration, id cluster.ServiceID, services 
 	conditionOf func(cluster.ServiceID) discovery.Condition, promised cluster.HostID, refused []cluster.HostID,
 ) (_ discovery.Heartbeat, found bool) {
 	delete(p.offers, id)
+
+	// The candidates are the other usable hosts that can be called, and that have neither refused
+	// the service nor failed to run it.
 	others := slices.DeleteFunc(p.living(), func(h cluster.HostID) bool { return h == p.self })
 	hosts := slices.DeleteFunc(p.fittest(others), func(h cluster.HostID) bool {
 		b := &p.hosts[h].beat
@@ -124,25 +130,28 @@ func (p *placement) successor(now time.Duration, id cluster.ServiceID, services 
 		return discovery.Heartbeat{}, false
 	}
 
-	l := p.countServices(services, conditionOf)
+	// Count the services of each host, including those that are on their way to it.
+	counts := p.countServices(services, conditionOf)
 	recent := p.commonUnits(suspectAfter)
 	for _, s := range services {
 		if o, offered := p.offers[s.id]; offered && now-o.at < recent && p.hostOf(s, conditionOf) == 0 {
-			l.add(o.to, s.id.Type(), 1)
+			counts.add(o.to, s.id.Type(), 1)
 		}
 	}
 
+	// Prefer the host to which the service is bound, or else the partner of a trade.
 	to := cmp.Or(p.boundTo(id), promised)
 	if !slices.Contains(hosts, to) {
-		to = l.best(id, hosts, p.isFit(p.self))
+		movesForBalance := p.isFit(p.self)
+		to = counts.best(id, hosts, movesForBalance)
 	}
 	p.offers[id] = offer{to, now}
 	return p.hosts[to].beat, true
 }
 
-// awaitsSuccessor reports whether a service that this host has offered does not serve yet. The next
-// handover waits until it serves, but for at most 8N. Otherwise a request could wait for both
-// services, and both name servers of a record could be down at once.
+// awaitsSuccessor reports whether a service that this host has offered does not serve on another
+// host yet. The next handover waits until it serves, but for at most 8N. Otherwise a request could
+// wait for two services in a row, and a name server and its partner could be down at once.
 func (p *placement) awaitsSuccessor(now time.Duration) bool {
 	for id, o := range p.offers {
 		if now-o.at >= p.commonUnits(nextAfter) {
@@ -163,7 +172,8 @@ func (p *placement) awaitsSuccessor(now time.Duration) bool {
 // then, but must wait for its share like any host that returns. isOutdated notices such a restart
 // before the first heartbeat of the new agent, and hasRestarted notices it afterwards.
 
-// isOutdated reports whether the heartbeat of a living host lists a server that another host runs.
+// isOutdated reports whether the last heartbeat of some living host is out of date, because it
+// lists a server that is also active on another host.
 func (p *placement) isOutdated(conditionOf func(cluster.ServiceID) discovery.Condition) bool {
 	seen := map[cluster.ServiceID]bool{}
 	for id, s := range p.hosts {
@@ -180,12 +190,14 @@ func (p *placement) isOutdated(conditionOf func(cluster.ServiceID) discovery.Con
 	return false
 }
 
-// hasRestarted reports whether a host has given up all its servers between two heartbeats.
+// hasRestarted reports whether the agent of a host seems to have restarted between two heartbeats:
+// the first one has active servers, and the second one lists none of them.
 func hasRestarted(before, after *discovery.Heartbeat) bool {
 	had := activeServers(before)
 	return len(had) > 0 && !slices.ContainsFunc(had, after.Lists)
 }
 
+// activeServers returns the name servers and object servers that are active in a heartbeat.
 func activeServers(b *discovery.Heartbeat) (ids []cluster.ServiceID) {
 	for _, r := range b.Running {
 		if r.Condition == discovery.Active && r.Service.Type() != cluster.TypeGateway {

@@ -14,7 +14,7 @@ import (
 type (
 	// Count says how many things of one kind work, and how many there are.
 	Count = health.Count
-	// Problem is something that an administrator should do.
+	// Problem is a fault of the store that an administrator should act on.
 	Problem = health.Problem
 	// Supervisor says what starts the processes of ostor, so that advice fits the environment.
 	Supervisor = health.Supervisor
@@ -48,7 +48,7 @@ const (
 // only an inquiry that asks the processes too can promise that all is well.
 type Inquiry survey.Inquiry
 
-// Health is like ReadHealth, but it also uses the answers of the processes.
+// Health is like ReadHealth, but it also asks the running processes about their state.
 func (q Inquiry) Health(ctx context.Context, fsys fsbackend.FS, now time.Time) (Health, error) {
 	h, _, err := survey.Inquiry(q).Read(ctx, fsys, now)
 	return h, err

@@ -33,13 +33,16 @@ func (c *countingFS) List(dir string) ([]string, error) {
 // services as for 20, on 10 hosts.
 func TestHealthOfLargeCluster(t *testing.T) {
 	t.Parallel()
-	cost := map[int]int{}
+	cost := map[int]int{} // the number of reads, by the number of services
 	for _, n := range []int{20, 2000} {
 		fsys := &countingFS{FS: memfs.New()}
 		v, err := discovery.CreateVolume(fsys, discovery.VolumeSpec{Names: n / 2, Objects: n / 2})
 		if err != nil {
 			t.Fatal(err)
 		}
+
+		// Each of 10 hosts reports a tenth of the servers, and a gateway.
+		const firstGateway = 0x8000000000000000
 		for i := range 10 {
 			b := discovery.Heartbeat{Host: cluster.HostID(i + 1), Boot: 1, Seq: 1, Wall: time.Now()}
 			for _, ids := range [][]cluster.ServiceID{v.Names, v.Objects()} {
@@ -47,7 +50,7 @@ func TestHealthOfLargeCluster(t *testing.T) {
 					b.Running = append(b.Running, discovery.Running{Service: id, Condition: discovery.Active})
 				}
 			}
-			b.Running = append(b.Running, discovery.Running{Service: 0x8000000000000000 + cluster.ServiceID(i),
+			b.Running = append(b.Running, discovery.Running{Service: firstGateway + cluster.ServiceID(i),
 				Condition: discovery.Active})
 			if err := fsys.MkdirAll(discovery.HostsDir + "/" + b.Host.String()); err != nil {
 				t.Fatal(err)
@@ -56,6 +59,8 @@ func TestHealthOfLargeCluster(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+
+		// Count only the reads of ReadOverview.
 		fsys.n = 0
 		h, err := ReadOverview(t.Context(), fsys, time.Now(), time.Second)
 		if err != nil || h.Names.Well+h.Objects.Well != n || len(h.Problems) > 0 {
@@ -81,8 +86,11 @@ func TestHealthOfNewServers(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
+	// The only host runs everything except the second object server.
+	const gateway = 0x8000000000000000
 	b := discovery.Heartbeat{Host: 1, Boot: 1, Seq: 1, Wall: time.Now()}
-	for _, id := range []cluster.ServiceID{v.Names[0], v.Objects()[0], 0x8000000000000000} {
+	for _, id := range []cluster.ServiceID{v.Names[0], v.Objects()[0], gateway} {
 		b.Running = append(b.Running, discovery.Running{Service: id, Condition: discovery.Active})
 	}
 	if err := fsys.MkdirAll(discovery.HostsDir + "/" + b.Host.String()); err != nil {
@@ -109,9 +117,9 @@ func TestHealthOfReplacedHost(t *testing.T) {
 		{Hostname: "ostor-0", Wall: time.Now().Add(-time.Hour)},
 		{Hostname: "ostor-0", Wall: time.Now()},
 		{Hostname: "ostor-1", Wall: time.Now().Add(-time.Hour)},
-		{Hostname: "ostor-1", Wall: time.Now().Add(-2 * time.Hour), Leaving: true}, // an earlier pod with that name
+		{Hostname: "ostor-1", Wall: time.Now().Add(-2 * time.Hour), Leaving: true}, // an earlier pod named ostor-1
 		{Hostname: "ostor-2", Wall: time.Now().Add(-time.Hour)},
-		{Hostname: "ostor-2", Wall: time.Now(), Leaving: true}, // has left in a scale-down
+		{Hostname: "ostor-2", Wall: time.Now(), Leaving: true}, // the replacement has left cleanly in a scale-down
 	} {
 		b.Host = cluster.HostID(i + 1)
 		b.Boot = 1
@@ -123,6 +131,8 @@ func TestHealthOfReplacedHost(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
+	// Only two hosts count: the new ostor-0, which is well, and ostor-1, which nobody has replaced.
 	h, err := ReadHealth(t.Context(), fsys, time.Now(), time.Millisecond)
 	if err != nil || h.Hosts != (Count{Well: 1, All: 2}) {
 		t.Errorf("%+v, %v", h, err)
@@ -139,7 +149,7 @@ func TestHealthOfWrongClock(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		first, next time.Duration // how far the times in the two heartbeats are ahead
-		wrong       bool
+		wrong       bool          // whether the clock must be reported as wrong
 	}{
 		{time.Hour, time.Hour, true},
 		{-time.Hour, -time.Hour, true},
@@ -175,14 +185,17 @@ func TestHealthOfWrongClock(t *testing.T) {
 func TestOverviewOfRenamedHost(t *testing.T) {
 	t.Parallel()
 	fsys := memfs.New()
+	const gateway = 0x8000000000000000
 	b := discovery.Heartbeat{Host: 1, Boot: 1, Seq: 1, Hostname: "localhost", Wall: time.Now(),
-		Running: []discovery.Running{{Service: 0x8000000000000000, Condition: discovery.Active}}}
+		Running: []discovery.Running{{Service: gateway, Condition: discovery.Active}}}
 	if err := fsys.MkdirAll(discovery.HostsDir + "/" + b.Host.String()); err != nil {
 		t.Fatal(err)
 	}
 	if err := discovery.PublishHeartbeat(fsys, b); err != nil {
 		t.Fatal(err)
 	}
+
+	// The configuration calls the host rack7. Its other fields only make it valid.
 	plan := &configuration.State{Epoch: 1,
 		Authority: configuration.Authority{Certificate: "ca", SealedKey: []byte("key")},
 		Replicas:  []configuration.Replica{{Host: 1, Address: "10.0.0.1:2531"}},

@@ -9,7 +9,8 @@ import (
 	"ostor/internal/health/survey"
 )
 
-// Living returns the newest heartbeat of each host that has sent one recently, ascending by host.
+// Living returns the newest heartbeat of each host that has sent one recently and has an address to
+// call, ascending by host.
 func Living(fsys fsbackend.FS, now time.Time) (beats []discovery.Heartbeat, err error) {
 	hosts, err := survey.ReadHosts(fsys, now)
 	for _, h := range hosts {

@@ -16,8 +16,8 @@ import (
 
 // Heartbeats need 4N to show that a host is gone. The network shows it in 1.2N (package contact),
 // but it cannot tell a dead host from one that has only lost its network. So a loss on the network
-// only brings forward the deadline at which the host is suspected. The mount then decides, as it
-// does at any deadline:
+// only brings forward the deadline at which the host is suspected. The heartbeats on the mount then
+// decide, as they do at any deadline:
 //
 //  1. This agent must publish a heartbeat that begins after the deadline (stall.go, rule 1), and
 //     must also read the other hosts' heartbeats after the deadline.
@@ -25,8 +25,8 @@ import (
 //     usual deadline back.
 //  3. A stall of this host's mount gives the lost host no more time.
 //
-//     Why: on CephFS the loss itself causes such a stall. And a stall of the file system silences
-//     no host on the network.
+//     Why: on CephFS the loss itself causes such a stall. And a stall of the file system cannot
+//     explain why a host is silent on the network.
 
 // lostHost records that a majority of the hosts cannot reach a host over the network.
 type lostHost struct {
@@ -38,7 +38,8 @@ type lostHost struct {
 // mount since then.
 func (s *hostState) isLost() bool { return s.lost.since != 0 && s.beat.Seq < s.lost.proofFrom }
 
-// keepContact calls other hosts in rounds, and acts on their silence.
+// keepContact calls other hosts at short intervals, until ctx ends. When a majority does not hear a
+// host, it marks that host as lost, and fences it if that falls to this host.
 func (a *Agent) keepContact(ctx context.Context) {
 	if a.opts.Contact == nil {
 		return
@@ -60,7 +61,7 @@ func (a *Agent) keepContact(ctx context.Context) {
 func (a *Agent) beginRound() (due []discovery.Heartbeat) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	hosts := map[cluster.HostID]bool{}
+	hosts := map[cluster.HostID]bool{} // whether each host lives according to its heartbeats
 	for id, s := range a.placement.hosts {
 		if id != a.opts.Host && !s.beat.Leaving && len(s.beat.Addresses) > 0 {
 			hosts[id] = s.live
@@ -70,6 +71,9 @@ func (a *Agent) beginRound() (due []discovery.Heartbeat) {
 	for _, id := range a.contacts.BeginRound(now, hosts) {
 		due = append(due, a.placement.hosts[id].beat)
 	}
+
+	// If another host is silent, this host may be the one that nobody hears. So it publishes extra
+	// heartbeats, which prove on the mount that it lives.
 	if a.contacts.NeedsProof(now) {
 		a.proofUpTo = a.begun + contact.ProofHeartbeats
 		pause.Wake(a.beatNow)
@@ -77,7 +81,8 @@ func (a *Agent) beginRound() (due []discovery.Heartbeat) {
 	return due
 }
 
-// call exchanges reports with another host.
+// call exchanges reports with another host, and records whether that host has answered. last is the
+// last heartbeat of that host, and limit is the timeout.
 func (a *Agent) call(ctx context.Context, last discovery.Heartbeat, limit time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
@@ -89,7 +94,8 @@ func (a *Agent) call(ctx context.Context, last discovery.Heartbeat, limit time.D
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if err != nil {
-		a.contacts.Failed(last.Host, errors.Is(err, syscall.ECONNREFUSED))
+		refused := errors.Is(err, syscall.ECONNREFUSED)
+		a.contacts.Failed(last.Host, refused)
 		return
 	}
 	a.contacts.Answered(last.Host)
@@ -98,7 +104,8 @@ func (a *Agent) call(ctx context.Context, last discovery.Heartbeat, limit time.D
 	}
 }
 
-// Contact answers the call of Options.Contact from another host. It does not touch the mount.
+// Contact takes the report of another host's agent, and replies with the report of this one. Each
+// report says which hosts its sender does not hear. Contact does not touch the mount.
 func (a *Agent) Contact(from contact.Report) contact.Report {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -116,6 +123,8 @@ func (a *Agent) hearReportLocked(r contact.Report) {
 	}
 }
 
+// contactReportLocked returns what this agent tells other agents in a call: which hosts it does not
+// hear, and whether it can fence.
 func (a *Agent) contactReportLocked() contact.Report {
 	now := a.now()
 	r := contact.Report{Host: a.opts.Host, Quick: a.opts.Quick, Heartbeat: a.begun, Silent: a.contacts.Silences(now)}
@@ -140,9 +149,11 @@ func (a *Agent) noteLosses() (toFence contact.Loss, isDue bool) {
 	}
 	for _, loss := range a.contacts.Losses(now, a.contactReportLocked()) {
 		s := a.placement.hosts[loss.Host]
+		// Skip a host that is unknown, or that has proved by new heartbeats that it lives.
 		if s == nil || s.beat.Seq >= loss.ProofFrom {
 			continue
 		}
+		// When a loss is new, hurry the heartbeat and the poll that a suspicion needs.
 		if s.lost.since == 0 {
 			s.lost = lostHost{since: now, proofFrom: loss.ProofFrom}
 			a.log.Warn("another host is lost: a majority does not hear it", logkey.Host, loss.Host.String(),
@@ -150,6 +161,7 @@ func (a *Agent) noteLosses() (toFence contact.Loss, isDue bool) {
 			pause.Wake(a.beatNow)
 			pause.Wake(a.pollNow)
 		}
+		// Begin a fence if this host is the chosen one, and has no other fence under way.
 		if loss.Fencer == a.opts.Host && !s.fenceSettled && !a.fencing.runs {
 			a.fencing.runs = true
 			a.fencing.stuckAt = now + a.rounds(askMountWithin)

@@ -16,7 +16,8 @@ import (
 	"ostor/internal/ops/fence"
 )
 
-// shortWait is how long a takeover waits for a short lease, which quick clusters use.
+// shortWait is how long a takeover waits for a short lease. Agents with Options.Quick use such
+// leases.
 var shortWait = lease.Profile{N: unit}.Short().Wait()
 
 // contact implements Options.Contact. A call to an unreachable host times out, and is not refused.
@@ -37,6 +38,8 @@ func (h *simHost) contact(ctx context.Context, last discovery.Heartbeat, own con
 func (h *simHost) IsReady() bool              { return h.s.setup.fences }
 func (h *simHost) Client() contact.CephClient { return contact.CephClient{ID: uint64(h.id)} }
 
+// Fence implements Fencer. It records the attempt, and evicts the simulated CephFS client of the
+// target.
 func (h *simHost) Fence(_ context.Context, t fence.Target) error {
 	h.s.mu.Lock()
 	defer h.s.mu.Unlock()
@@ -64,6 +67,7 @@ func (f sessionFS) ConfirmSession(dir string) error {
 	return f.host.client.ConfirmSession(dir)
 }
 
+// withSession makes mount look like CephFS if the host has a simulated CephFS client.
 func (h *simHost) withSession(mount fsbackend.FS) fsbackend.FS {
 	if h.client == nil {
 		return mount
@@ -82,13 +86,16 @@ func (h *simHost) cutPower() {
 	h.freeze()
 }
 
-// settle waits until the hosts have their shares, and returns the number of moves so far.
+// settle waits until the services are spread evenly over the hosts, and returns the number of
+// handovers and takeovers so far.
 func (s *simulation) settle() int64 {
 	s.await("the start", anywhere)
 	time.Sleep(30 * unit)
 	return s.moves()
 }
 
+// wantFenced checks the targets of all attempts to fence so far, in order. Without arguments, it
+// checks that there was no attempt.
 func (s *simulation) wantFenced(want ...cluster.HostID) {
 	s.t.Helper()
 	s.mu.Lock()
@@ -98,6 +105,8 @@ func (s *simulation) wantFenced(want ...cluster.HostID) {
 	}
 }
 
+// wantTakeoverWithin waits until all services run on other hosts than from, and checks that this
+// took at most limit.
 func (s *simulation) wantTakeoverWithin(from *simHost, limit time.Duration) {
 	s.t.Helper()
 	if took := s.await("the takeover", notOn(from)); took > limit {
@@ -106,8 +115,12 @@ func (s *simulation) wantTakeoverWithin(from *simHost, limit time.Duration) {
 	}
 }
 
+// TestLostHostIsReplacedQuickly cuts the power of a host. The others must notice that over the
+// network within 2N, and take over without a fence.
 func TestLostHostIsReplacedQuickly(t *testing.T) {
-	setup{quick: true}.inCluster(t, 3, 3, 6, func(s *simulation) {
+	const hostCount, nameServers, objectServers = 3, 3, 6
+	kind := setup{quick: true}
+	kind.inCluster(t, hostCount, nameServers, objectServers, func(s *simulation) {
 		s.settle()
 		s.hosts[2].cutPower()
 		s.wantTakeoverWithin(s.hosts[2], 2*unit+shortWait)
@@ -115,8 +128,12 @@ func TestLostHostIsReplacedQuickly(t *testing.T) {
 	})
 }
 
+// TestTakeoverFollowsTheBlockOfCephFS loses a host that nobody can fence, so that its client blocks
+// CephFS. The takeover must begin as soon as CephFS evicts that client.
 func TestTakeoverFollowsTheBlockOfCephFS(t *testing.T) {
-	setup{quick: true, onCephFS: true}.inCluster(t, 3, 3, 6, func(s *simulation) {
+	const hostCount, nameServers, objectServers = 3, 3, 6
+	kind := setup{quick: true, onCephFS: true}
+	kind.inCluster(t, hostCount, nameServers, objectServers, func(s *simulation) {
 		s.settle()
 		s.hosts[2].cutPower()
 		time.Sleep(14 * unit)
@@ -125,8 +142,12 @@ func TestTakeoverFollowsTheBlockOfCephFS(t *testing.T) {
 	})
 }
 
+// TestBlockingHostIsFencedOnce loses a host whose client blocks CephFS. The host must be fenced
+// exactly once, and the mount must have a record of that.
 func TestBlockingHostIsFencedOnce(t *testing.T) {
-	setup{quick: true, onCephFS: true, fences: true}.inCluster(t, 3, 3, 6, func(s *simulation) {
+	const hostCount, nameServers, objectServers = 3, 3, 6
+	kind := setup{quick: true, onCephFS: true, fences: true}
+	kind.inCluster(t, hostCount, nameServers, objectServers, func(s *simulation) {
 		s.settle()
 		lost := s.hosts[2]
 		lost.cutPower()
@@ -146,9 +167,12 @@ func TestBlockingHostIsFencedOnce(t *testing.T) {
 // TestHostIsFencedWithoutAHoldOnItsDirectory loses a host while it has no capability on its own
 // directory, as between a heartbeat and its next poll. The host must be fenced all the same.
 func TestHostIsFencedWithoutAHoldOnItsDirectory(t *testing.T) {
-	setup{quick: true, onCephFS: true, fences: true}.inCluster(t, 3, 3, 6, func(s *simulation) {
+	const hostCount, nameServers, objectServers = 3, 3, 6
+	kind := setup{quick: true, onCephFS: true, fences: true}
+	kind.inCluster(t, hostCount, nameServers, objectServers, func(s *simulation) {
 		s.settle()
 		lost := s.hosts[2]
+		// By changing its own directory, the host gives up its capability on it.
 		if err := discovery.TouchHost(lost.client, lost.id, lost.id); err != nil {
 			t.Fatal(err)
 		}
@@ -158,8 +182,12 @@ func TestHostIsFencedWithoutAHoldOnItsDirectory(t *testing.T) {
 	})
 }
 
+// TestNextHostFencesAfterAFailure lets host 1 fail to fence the lost host 2. Host 3 must then fence
+// it, so that there are two attempts.
 func TestNextHostFencesAfterAFailure(t *testing.T) {
-	setup{quick: true, onCephFS: true, fences: true}.inCluster(t, 3, 1, 2, func(s *simulation) {
+	const hostCount, nameServers, objectServers = 3, 1, 2
+	kind := setup{quick: true, onCephFS: true, fences: true}
+	kind.inCluster(t, hostCount, nameServers, objectServers, func(s *simulation) {
 		s.settle()
 		s.hosts[1].fencesFail.Store(true)
 		s.hosts[2].cutPower()
@@ -171,8 +199,12 @@ func TestNextHostFencesAfterAFailure(t *testing.T) {
 	})
 }
 
+// TestCommandFencesOnAnyFileSystem checks that a lost host is also fenced when the mount is not
+// CephFS, as with a fence command.
 func TestCommandFencesOnAnyFileSystem(t *testing.T) {
-	setup{quick: true, fences: true}.inCluster(t, 3, 1, 2, func(s *simulation) {
+	const hostCount, nameServers, objectServers = 3, 1, 2
+	kind := setup{quick: true, fences: true}
+	kind.inCluster(t, hostCount, nameServers, objectServers, func(s *simulation) {
 		s.settle()
 		s.hosts[2].cutPower()
 		time.Sleep(10 * unit)
@@ -180,10 +212,11 @@ func TestCommandFencesOnAnyFileSystem(t *testing.T) {
 	})
 }
 
-// TestQuickClusterIsNotNervous checks that passing faults of the network or the file system neither
-// move a service nor fence a host.
+// TestQuickClusterIsNotNervous checks that the fast detection of lost hosts neither moves a service
+// nor fences a host after a temporary fault of the network or the file system.
 func TestQuickClusterIsNotNervous(t *testing.T) {
 	t.Parallel()
+	// stall makes the mounts of all hosts hang while meanwhile runs. Then they return one by one.
 	stall := func(s *simulation, meanwhile func()) {
 		for _, h := range s.hosts {
 			h.freeze()
@@ -222,7 +255,9 @@ func TestQuickClusterIsNotNervous(t *testing.T) {
 	} {
 		for fs, onCephFS := range map[string]bool{"CephFS": true, "another file system": false} {
 			t.Run(name+" on "+fs, func(t *testing.T) {
-				setup{quick: true, onCephFS: onCephFS, fences: true}.inCluster(t, 3, 1, 2, func(s *simulation) {
+				const hostCount, nameServers, objectServers = 3, 1, 2
+				kind := setup{quick: true, onCephFS: onCephFS, fences: true}
+				kind.inCluster(t, hostCount, nameServers, objectServers, func(s *simulation) {
 					before := s.settle()
 					fault(s)
 					time.Sleep(10 * unit)
@@ -239,8 +274,12 @@ func TestQuickClusterIsNotNervous(t *testing.T) {
 // TestStallFencesNobody loses a host while the file system hangs, as when that host ran the
 // metadata server. The host must be fenced only after the file system answers again.
 func TestStallFencesNobody(t *testing.T) {
-	setup{quick: true, onCephFS: true, fences: true}.inCluster(t, 3, 1, 2, func(s *simulation) {
+	const hostCount, nameServers, objectServers = 3, 1, 2
+	kind := setup{quick: true, onCephFS: true, fences: true}
+	kind.inCluster(t, hostCount, nameServers, objectServers, func(s *simulation) {
 		s.settle()
+
+		// The mounts of hosts 1 and 3 hang, and host 2 is lost.
 		s.hosts[1].freeze()
 		s.hosts[3].freeze()
 		s.hosts[2].cutPower()
@@ -256,7 +295,9 @@ func TestStallFencesNobody(t *testing.T) {
 // TestFrozenProcessesAreNotFenced freezes the processes of a host whose CephFS client still
 // answers. Its services are taken over without a fence.
 func TestFrozenProcessesAreNotFenced(t *testing.T) {
-	setup{quick: true, onCephFS: true, fences: true}.inCluster(t, 3, 1, 2, func(s *simulation) {
+	const hostCount, nameServers, objectServers = 3, 1, 2
+	kind := setup{quick: true, onCephFS: true, fences: true}
+	kind.inCluster(t, hostCount, nameServers, objectServers, func(s *simulation) {
 		s.settle()
 		s.setNetwork(s.hosts[2])
 		s.hosts[2].freeze()
@@ -265,8 +306,13 @@ func TestFrozenProcessesAreNotFenced(t *testing.T) {
 	})
 }
 
+// TestHostWithoutItsMountLeavesTheFenceToOthers loses host 2 while the mount of host 1 hangs. Host
+// 1 has the lowest id and would fence, but host 3 must do it instead. Host 1 must not repeat the
+// fence when its mount is back.
 func TestHostWithoutItsMountLeavesTheFenceToOthers(t *testing.T) {
-	setup{quick: true, onCephFS: true, fences: true}.inCluster(t, 3, 1, 2, func(s *simulation) {
+	const hostCount, nameServers, objectServers = 3, 1, 2
+	kind := setup{quick: true, onCephFS: true, fences: true}
+	kind.inCluster(t, hostCount, nameServers, objectServers, func(s *simulation) {
 		s.settle()
 		s.hosts[2].cutPower()
 		s.hosts[1].freeze()
@@ -281,7 +327,9 @@ func TestHostWithoutItsMountLeavesTheFenceToOthers(t *testing.T) {
 // TestOlderAgentKeepsItsTimes loses a host with an agent of an older release. The takeover must
 // wait for its long leases, and nobody may fence it.
 func TestOlderAgentKeepsItsTimes(t *testing.T) {
-	setup{quick: true, fences: true}.inCluster(t, 3, 1, 2, func(s *simulation) {
+	const hostCount, nameServers, objectServers = 3, 1, 2
+	kind := setup{quick: true, fences: true}
+	kind.inCluster(t, hostCount, nameServers, objectServers, func(s *simulation) {
 		older := s.hosts[2]
 		older.down()
 		older.old.Store(true)

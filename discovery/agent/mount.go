@@ -19,17 +19,17 @@ import (
 )
 
 // quickRetries is the number of times that a failed heartbeat is retried after only N/2. After the
-// usual 2N, the retry would arrive just when the other hosts suspect this host. Four retries cover
-// those 2N.
+// usual interval of 2N, the retry would arrive just when the other hosts suspect this host. Four
+// quick retries fill one usual interval.
 const quickRetries = 4
 
-// publishHeartbeats publishes a heartbeat every 2N and soon after each change. The last one says
-// that the host leaves.
+// publishHeartbeats publishes a heartbeat every 2N and soon after each change. When ctx ends, it
+// publishes a last heartbeat, which says that the host leaves.
 func (a *Agent) publishHeartbeats(ctx context.Context) {
 	var seq uint64
 	failures := 0 // consecutive failures
 	for leaving := false; ; {
-		pace := a.pace()
+		pace := a.pace() // N, or less if another host may need more frequent heartbeats
 		wait := 2 * pace
 		begin := a.now()
 		if err := a.publish(&seq, leaving); err == nil {
@@ -50,6 +50,8 @@ func (a *Agent) publishHeartbeats(ctx context.Context) {
 		if leaving {
 			return
 		}
+
+		// Wait until the next heartbeat is due, or until somebody asks for one.
 		timer := time.NewTimer(wait)
 		select {
 		case <-ctx.Done():
@@ -66,7 +68,8 @@ func (a *Agent) publishHeartbeats(ctx context.Context) {
 	}
 }
 
-// owesProof reports whether other hosts may be waiting for the next heartbeat as a sign of life.
+// owesProof reports whether this host must publish further heartbeats at once, to prove that it
+// lives to hosts that may not hear it over the network.
 func (a *Agent) owesProof() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -96,12 +99,14 @@ func (a *Agent) publish(seq *uint64, leaving bool) error {
 	h.Leaving = leaving
 	a.mu.Lock()
 	a.begun = h.Seq
+	// Since is the number of the first heartbeat that had the same content as this one.
 	h.Since = h.Seq
 	if h.SameAs(&a.last) {
 		h.Since = a.last.Since
 	}
 	a.mu.Unlock()
 
+	// A write that fails or is slow hints at a stall, in which the other hosts get more time.
 	begin := a.now()
 	err := discovery.PublishHeartbeat(a.opts.FS, h)
 	a.mu.Lock()
@@ -109,7 +114,8 @@ func (a *Agent) publish(seq *uint64, leaving bool) error {
 	a.placement.noteSlowHeartbeat(a.now(), a.now()-begin)
 	a.mu.Unlock()
 	if err != nil {
-		if errors.Is(err, fault.Exists) { // another agent runs on this host
+		// If the file exists, another agent runs on this host, so read the last number anew.
+		if errors.Is(err, fault.Exists) {
 			*seq = 0
 		}
 		return err
@@ -128,7 +134,7 @@ func (a *Agent) publish(seq *uint64, leaving bool) error {
 	return a.publishUnreachable(h.Seq)
 }
 
-// report returns a heartbeat with the services of this host.
+// report returns the content of this host's next heartbeat, still without a sequence number.
 func (a *Agent) report() discovery.Heartbeat {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -204,12 +210,13 @@ func (a *Agent) ping(ctx context.Context, hosts []discovery.Heartbeat) {
 			if err != nil || h.Host != last.Host {
 				return
 			}
-			shows, err := discovery.LastHeartbeat(a.opts.FS, h.Host)
+			// Compare the answer with the newest heartbeat that the mount shows of that host.
+			seqOnMount, err := discovery.LastHeartbeat(a.opts.FS, h.Host)
 			a.mu.Lock()
 			defer a.mu.Unlock()
 			a.placement.hear(a.now(), h)
 			a.placement.hosts[h.Host].asked = true
-			if err == nil && shows < h.Seq {
+			if err == nil && seqOnMount < h.Seq {
 				a.noteLateNameLocked(h.Host, fmt.Sprintf("heartbeat %d", h.Seq))
 			}
 		}()
@@ -233,14 +240,14 @@ type poller struct {
 	fs       fsbackend.FS
 	changes  *discovery.Changes
 	polls    int
-	listed   bool                                    // ids and volumeOf are up to date
+	listed   bool                                    // the fields ids and volumeOf are up to date
 	plan     *configuration.State                    // the cluster's configuration; nil if it has none
 	ids      []cluster.ServiceID                     // the services of all volumes, ascending
 	volumeOf map[cluster.ServiceID]cluster.ServiceID // the volume of each service, which never changes
-	known    map[cluster.ServiceID]lease.Status
-	silent   map[cluster.HostID]silence            // since when other hosts have no new heartbeat
-	reported map[cluster.ServiceID]bool            // services whose lost directory was reported
-	lost     func(id cluster.ServiceID, err error) // called once for each lost directory; may be nil
+	known    map[cluster.ServiceID]lease.Status      // the result of the last read of each service's claims
+	silent   map[cluster.HostID]silence              // since when each other host has had no new heartbeat
+	reported map[cluster.ServiceID]bool              // services whose lost directory was reported
+	lost     func(id cluster.ServiceID, err error)   // called once for each lost directory; may be nil
 	// runs reports whether a living host runs a service, according to the heartbeats and to the
 	// last known state of its claims. If runs is nil, every poll reads the states of all services.
 	runs func(id cluster.ServiceID, known lease.Status) bool
@@ -252,8 +259,8 @@ func newPoller(fs fsbackend.FS) poller {
 		reported: map[cluster.ServiceID]bool{}}
 }
 
-// poll passes the new heartbeats of other hosts to an agent, and returns the states of all
-// services. begin is the current time.
+// poll reads the new heartbeats of other hosts into the agent a, and returns the states of all
+// services. begin is when this poll began.
 func (p *poller) poll(a *Agent, begin time.Duration) ([]serviceState, error) {
 	hosts, err := discovery.Hosts(p.fs)
 	if err != nil {
@@ -264,6 +271,8 @@ func (p *poller) poll(a *Agent, begin time.Duration) ([]serviceState, error) {
 		return nil, err
 	}
 	p.dropRemoved(a, begin, hosts)
+
+	// Read the heartbeat, the unit of time and the report of unreachable hosts of each other host.
 	for _, h := range hosts {
 		if h == a.opts.Host || p.skips(begin, a.opts.Unit, h, alive[h]) {
 			continue
@@ -276,6 +285,8 @@ func (p *poller) poll(a *Agent, begin time.Duration) ([]serviceState, error) {
 		a.hearUnit(h, alive[h])
 		a.hearUnreachable(h, alive[h])
 	}
+
+	// Read the claims, except those of the services that a living host runs.
 	p.runs = func(id cluster.ServiceID, known lease.Status) bool { return a.isRunning(begin, id, known) }
 	services, err := p.services()
 	if err == nil {
@@ -306,6 +317,7 @@ func (p *poller) services() ([]serviceState, error) {
 	for i, id := range p.ids {
 		s, known := p.known[id]
 		running := known && p.runs != nil && p.runs(id, s)
+		// Each poll also rereads the claims of one running service, in rotation.
 		isSpotCheck := i == p.polls%len(p.ids)
 		if !running || isSpotCheck {
 			var err error
@@ -351,6 +363,7 @@ func (p *poller) list() error {
 		return nil
 	}
 
+	// Keep the name servers and object servers that still belong to an existing volume.
 	volumes, err := discovery.Volumes(p.fs)
 	if err != nil {
 		return err
@@ -414,8 +427,8 @@ func (p *poller) readPlan() error {
 	return nil
 }
 
-// reportLost reports that the directory of a service is lost, unless the service is just being
-// created.
+// reportLost calls p.lost if the directory of a service has lost its files. It does so once for
+// each service, and not for a service that is just being created.
 func (p *poller) reportLost(id cluster.ServiceID) {
 	if p.lost == nil || p.reported[id] {
 		return
@@ -431,13 +444,13 @@ func (p *poller) reportLost(id cluster.ServiceID) {
 // life, unless a newer ostor wrote it. An error means that this host cannot read the mount, and
 // says nothing about the other host.
 //
-// sign is the host's entry in the list of living hosts. When the entry shows a new heartbeat with
-// unchanged content, hear reads no file. It lists the host's own directory when the entry is
-// missing, or shows no new heartbeat although one is due. So a missing entry can't make a living
-// host suspected.
+// sign is the host's sign of life. When it shows a new heartbeat with unchanged content, hear reads
+// no file. hear lists the host's own directory when the sign is missing, or shows no new heartbeat
+// although one is due. So a missing sign can't make a living host suspected.
 func (a *Agent) hear(h cluster.HostID, sign discovery.SignOfLife) (newest uint64, err error) {
 	a.mu.Lock()
 	known, late := a.placement.lastOf(a.now(), h)
+	// A new heartbeat with the known content differs only in its number, so it need not be read.
 	hasSameContent := sign.Since == known.Since
 	if sign.Seq > known.Seq && hasSameContent {
 		known.Seq = sign.Seq
@@ -446,6 +459,7 @@ func (a *Agent) hear(h cluster.HostID, sign discovery.SignOfLife) (newest uint64
 	}
 	a.mu.Unlock()
 
+	// Find the number of the newest heartbeat.
 	seq := sign.Seq
 	signIsMissing := seq == 0
 	signIsStale := seq <= known.Seq && late
@@ -474,6 +488,7 @@ func (a *Agent) hear(h cluster.HostID, sign discovery.SignOfLife) (newest uint64
 		a.log.Debug("cannot read a heartbeat", logkey.Host, h.String(), logkey.Error, err)
 		return known.Seq, nil
 	}
+	// The field Since is not in the heartbeat's file, but only in the sign of life.
 	if seq == sign.Seq {
 		b.Since = sign.Since
 	}

@@ -25,6 +25,7 @@ type other struct {
 	beat discovery.Heartbeat
 }
 
+// claim makes the host the last owner of a service, without a release.
 func (o *other) claim(id cluster.ServiceID) {
 	o.t.Helper()
 	l, err := lease.Acquire(o.t.Context(), lease.Options{FS: o.fs, Dir: discovery.ServiceDir(id),
@@ -37,6 +38,7 @@ func (o *other) claim(id cluster.ServiceID) {
 	}
 }
 
+// publish writes the host's next heartbeat.
 func (o *other) publish() {
 	o.t.Helper()
 	o.beat.Seq++
@@ -70,6 +72,8 @@ func TestLostMountIsLogged(t *testing.T) {
 			t.Errorf("%d messages after %d units, want %d", got, n, want)
 		}
 	}
+
+	// Now a poll succeeds.
 	a.polledAt = 7 * unit
 	a.logMountLocked(8 * unit)
 	a.logMountLocked(9 * unit)
@@ -84,6 +88,7 @@ func TestLostMountIsLogged(t *testing.T) {
 func TestPollCost(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "simulates many hosts for a long time")
+	// costOfPolls returns the number of operations on the mount for a series of polls.
 	costOfPolls := func(hosts, services int) (cost int64) {
 		synctest.Test(t, func(t *testing.T) {
 			counted, c := fsbackend.Count(memfs.New())
@@ -91,6 +96,8 @@ func TestPollCost(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
+			// The agent is on host 1. The other hosts claim the services in turn.
 			others := make([]other, hosts)
 			for i := range others {
 				others[i] = other{t, counted, discovery.Heartbeat{Host: cluster.HostID(i + 2), Boot: 1}}
@@ -122,6 +129,8 @@ func TestPollCost(t *testing.T) {
 				}
 				return countOperations() - before, all
 			}
+
+			// The first poll does not count, because it reads everything.
 			for i := range listEvery {
 				for o := range others {
 					others[o].publish()
@@ -133,7 +142,8 @@ func TestPollCost(t *testing.T) {
 			}
 			// The other hosts are silent from now on. The heartbeats of this host reach the mount.
 			time.Sleep(suspectAfter * unit)
-			if err := a.publish(&seq, false); err != nil {
+			const leaving = false
+			if err := a.publish(&seq, leaving); err != nil {
 				t.Fatal(err)
 			}
 			if n, all := poll(); n < int64(2*services) || all[0].running {
@@ -150,11 +160,13 @@ func TestPollCost(t *testing.T) {
 	}
 }
 
-// TestSignIsLost checks that a host counts as living when its entry in the list of living hosts is
-// missing or old.
+// TestSignIsLost checks that a host with new heartbeats counts as living even when its sign of life
+// is missing or old.
 func TestSignIsLost(t *testing.T) {
 	t.Parallel()
 	const alive = "control/alive"
+	// After each heartbeat, the test removes the host's sign of life and calls one of these
+	// functions. before has the name of the host's first sign.
 	for name, lose := range map[string]func(fsys fsbackend.FS, before []string) error{
 		"missing": func(fsys fsbackend.FS, _ []string) error { return nil },
 		"old": func(fsys fsbackend.FS, before []string) error {
@@ -229,12 +241,14 @@ func TestStopWithStuckProcess(t *testing.T) {
 		j := &job{id: cluster.NewServiceID(cluster.TypeObject, 1), proc: p, serving: true}
 		a.jobs[j.id] = j
 		a.work.Go(func() { a.supervise(j, p) })
-		time.Sleep(10 * unit)
+		time.Sleep(10 * unit) // Meanwhile the pings fail, and the agent kills the process in vain.
 		begin := time.Now()
 		err = a.stopAll()
 		if took := time.Since(begin); took > 2*unit || !errors.Is(err, fault.Unavailable) || a.Stats().Kills != 1 {
 			t.Errorf("stopped after %v with %d kills: %v", took, a.Stats().Kills, err)
 		}
+
+		// Let the process end, so that its goroutine ends too.
 		close(p.r.stopped)
 		a.work.Wait()
 	})

@@ -10,8 +10,8 @@ import (
 
 // This file has the steps that the command `ostor cluster move` asks the agents for.
 
-// HandOver stops a server of this host cleanly, so that it starts again here or on another host.
-// It does not wait, and does nothing unless the server serves here.
+// HandOver stops a server of this host cleanly, so that it starts again here or on another host. It
+// does not wait for the stop. It does nothing unless the server is active on this host.
 func (a *Agent) HandOver(id cluster.ServiceID) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -28,8 +28,9 @@ func (a *Agent) HandOver(id cluster.ServiceID) {
 // ended. The servers keep running, because the gateways of other hosts may need them. The caller
 // must end Run afterwards.
 func (a *Agent) StopGateways(ctx context.Context) error {
+	checkEvery := a.opts.Unit / 50
 	for !a.stopGateways() {
-		if err := pause.For(ctx, a.opts.Unit/50); err != nil {
+		if err := pause.For(ctx, checkEvery); err != nil {
 			return err
 		}
 	}

@@ -40,7 +40,7 @@ const (
 	cutOffAfter     = 3  // a host must be without network for this long before it is cut off
 	leaveAfter      = 1  // a cut-off host waits this long to stop its services, so that others know first
 	returnAfter     = 8  // a cut-off host must answer for this long before it gets services again
-	returnDoublings = 5  // returnAfter doubles with each further cut, at most this many times
+	returnDoublings = 5  // returnAfter doubles each time a host is cut off again, at most this often
 	parallelCalls   = 32 // the most calls that run at the same time
 )
 
@@ -52,7 +52,7 @@ var ErrNotCalled = errors.New("agent: the other host was not called")
 // clock.
 type network struct {
 	unit       time.Duration // N
-	noLink     bool
+	noLink     bool          // the network interface of this host has no link
 	peers      map[cluster.HostID]*peer
 	last       cluster.HostID // the last host that was called in the rotation
 	cannotCall bool           // the last call failed with ErrNotCalled
@@ -91,7 +91,7 @@ func (n *network) toCall(hosts []cluster.HostID) []cluster.HostID {
 	}
 
 	// Add the next hosts of the rotation.
-	at, _ := slices.BinarySearch(hosts, n.last+1)
+	at, _ := slices.BinarySearch(hosts, n.last+1) // the first host after the one that was called last
 	for i := range min(callsPerRound, len(hosts)) {
 		n.last = hosts[(at+i)%len(hosts)]
 		if !slices.Contains(again, n.last) {
@@ -101,9 +101,9 @@ func (n *network) toCall(hosts []cluster.HostID) []cluster.HostID {
 	return again
 }
 
-// note stores the result of a call to host h that began at now. heard is when the last heartbeat of
-// h arrived. h counts as unreachable only if it has sent a heartbeat since the first failed call,
-// because otherwise it may be dead.
+// note stores the result of a call to host h. now is when the call began, and heard is when the
+// last heartbeat of h arrived. h counts as unreachable only if it has sent a heartbeat since the
+// first failed call, because otherwise it may be dead.
 func (n *network) note(now, heard time.Duration, h cluster.HostID, answered bool) {
 	p := n.peers[h]
 	if p == nil {
@@ -142,10 +142,10 @@ func (n *network) unreachable() (lost, never []cluster.HostID) {
 
 // liveHost is what a living host reports about its network and its services.
 type liveHost struct {
-	unreachable []cluster.HostID // hosts that answered this host before, and do not now
+	unreachable []cluster.HostID // the hosts that have stopped answering this host
 	never       []cluster.HostID // hosts that have never answered this host
 	cutOff      bool             // the host has published that it is cut off
-	noLink      bool
+	noLink      bool             // the host's network interface has no link
 	gateways    int
 	services    int
 }
@@ -153,19 +153,19 @@ type liveHost struct {
 // liveHostOf summarizes the last heartbeat of a host and its report of unreachable hosts. An
 // outdated report is ignored.
 func liveHostOf(b *discovery.Heartbeat, u *discovery.Unreachable) liveHost {
-	var m liveHost
+	var host liveHost
 	if u.Current(b.Seq) {
-		m = liveHost{unreachable: u.Hosts, never: u.Never, cutOff: u.CutOff, noLink: u.NoLink}
+		host = liveHost{unreachable: u.Hosts, never: u.Never, cutOff: u.CutOff, noLink: u.NoLink}
 	}
 	for _, r := range b.Running {
 		switch {
 		case r.Service.Type() == cluster.TypeGateway:
-			m.gateways++
+			host.gateways++
 		case r.Condition != discovery.Failed:
-			m.services++
+			host.services++
 		}
 	}
-	return m
+	return host
 }
 
 type hostSet = map[cluster.HostID]bool
@@ -178,6 +178,7 @@ func separations(members map[cluster.HostID]liveHost) map[cluster.HostID]hostSet
 			if _, lives := members[b]; !lives {
 				continue
 			}
+			// A separation counts in both directions.
 			for _, pair := range [][2]cluster.HostID{{a, b}, {b, a}} {
 				if separated[pair[0]] == nil {
 					separated[pair[0]] = hostSet{}
@@ -189,17 +190,19 @@ func separations(members map[cluster.HostID]liveHost) map[cluster.HostID]hostSet
 	return separated
 }
 
-// side sums up one side of a network split: a host, and the serving hosts that it is not separated
-// from.
+// side sums up one side of a network split. A side consists of a host, and of all hosts that are
+// not cut off and that still have a working connection with it.
 type side struct {
-	linked   int // hosts whose network interface has a link
+	linked   int // the number of hosts whose network interface has a link
 	gateways int
 	services int
 	first    cluster.HostID // the lowest id of a host on this side
 }
 
-// isBetter reports whether the services should run on side s rather than on side o. If both sides
-// are single hosts and equal, neither is better, because nobody knows which of them clients reach.
+// isBetter reports whether the services should run on side s of a network split rather than on side
+// o. The side with more hosts wins, then the one with more gateways, with more services, and with
+// the lowest host id. If both sides are single hosts and equal, neither is better, because nobody
+// knows which of them clients reach.
 func (s side) isBetter(o side) bool {
 	c := cmp.Or(cmp.Compare(s.linked, o.linked), cmp.Compare(s.gateways, o.gateways),
 		cmp.Compare(s.services, o.services))
@@ -209,8 +212,8 @@ func (s side) isBetter(o side) bool {
 	return c > 0 && s.linked > 0
 }
 
-// cutOffHosts returns which hosts should be cut off now. Two hosts are separated when one of them
-// answered the other before, and does not now.
+// cutOffHosts returns which hosts should be cut off now. A host that is not cut off is called
+// serving. Two hosts are separated when one of them answered the other before, and does not now.
 //
 //  1. A host that is cut off stays so while it is separated from half of the serving hosts or more.
 //  2. A serving host becomes cut off when it is separated from more than half of the other serving
@@ -221,7 +224,7 @@ func (s side) isBetter(o side) bool {
 func cutOffHosts(members map[cluster.HostID]liveHost) hostSet {
 	separated := separations(members)
 	var serving []cluster.HostID
-	var all side
+	var all side // the sum of all serving hosts
 	for h, m := range members {
 		if !m.cutOff {
 			serving = append(serving, h)
@@ -240,18 +243,19 @@ func cutOffHosts(members map[cluster.HostID]liveHost) hostSet {
 		if m.cutOff {
 			others = len(serving)
 		}
-		s := all
+		// The side of h has all serving hosts, except those from which h is separated.
+		ownSide := all
 		for o := range separated[h] {
 			if !members[o].cutOff {
 				missed++
-				s = s.plus(members[o], -1)
+				ownSide = ownSide.plus(members[o], -1)
 			}
 		}
 		switch {
 		case !m.cutOff:
 			at := slices.IndexFunc(serving, func(o cluster.HostID) bool { return !separated[h][o] })
-			s.first = serving[at]
-			sides[h] = s
+			ownSide.first = serving[at]
+			sides[h] = ownSide
 		case others == 0: // No host serves, so the cut-off hosts count instead.
 			missed = len(separated[h])
 			others = len(members) - 1
@@ -263,8 +267,8 @@ func cutOffHosts(members map[cluster.HostID]liveHost) hostSet {
 		}
 	}
 
-	// A serving host gives way only to a better side (the second half of rule 2).
-	lost := len(members) - len(serving)
+	// A serving host is cut off only if another side is better (the second half of rule 2).
+	cutOffCount := len(members) - len(serving)
 	for _, h := range serving {
 		if !out[h] {
 			continue
@@ -276,20 +280,20 @@ func cutOffHosts(members map[cluster.HostID]liveHost) hostSet {
 			}
 		}
 		if hasBetterSide {
-			lost++
+			cutOffCount++
 		} else {
 			delete(out, h)
 		}
 	}
 
 	// If more than half of all hosts would be cut off, cut off no further host (rule 3).
-	if 2*lost > len(members) {
+	if 2*cutOffCount > len(members) {
 		maps.DeleteFunc(out, func(h cluster.HostID, _ bool) bool { return !members[h].cutOff })
 	}
 	return out
 }
 
-// plus adds a host to a side, or removes it when n is -1.
+// plus returns the side with the host m added if n is 1, or with m removed if n is -1.
 func (s side) plus(m liveHost, n int) side {
 	if !m.noLink {
 		s.linked += n
@@ -299,8 +303,9 @@ func (s side) plus(m liveHost, n int) side {
 	return s
 }
 
-// strangers returns the hosts that get no further services, because the main host has never reached
-// them, or they have never reached the main host. They keep the services that they have.
+// strangers returns the hosts that the main host (see mainHost) has never reached over the network,
+// or that have never reached the main host. They get no further services, but keep those that they
+// have.
 func strangers(members map[cluster.HostID]liveHost) hostSet {
 	main := mainHost(members)
 	out := hostSet{}
@@ -335,13 +340,13 @@ func mainHost(members map[cluster.HostID]liveHost) (main cluster.HostID) {
 // ownNetwork records whether this host is cut off, as its own agent has decided.
 type ownNetwork struct {
 	cutOff bool
-	since  time.Duration // since when cutOffHosts has disagreed with cutOff; 0 = they agree
+	since  time.Duration // since when cutOffHosts has disagreed with the field cutOff; 0 = it agrees
 	times  int           // how often the host became cut off
 	backAt time.Duration // when the host last stopped being cut off
 }
 
-// update adopts the verdict of cutOffHosts about this host, once that verdict has lasted long
-// enough.
+// update takes cutOff, the latest verdict on whether this host should be cut off. It adopts a
+// changed verdict only after that verdict has lasted long enough.
 func (o *ownNetwork) update(now, unit time.Duration, cutOff bool) {
 	if cutOff == o.cutOff {
 		o.since = 0
@@ -350,6 +355,8 @@ func (o *ownNetwork) update(now, unit time.Duration, cutOff bool) {
 	if o.since == 0 {
 		o.since = now
 	}
+
+	// The wait for a return doubles each time the host is cut off again.
 	wait := cutOffAfter * unit
 	if o.cutOff {
 		wait = doubled(returnAfter*unit, o.times-1, returnDoublings)
@@ -372,8 +379,9 @@ func (o *ownNetwork) update(now, unit time.Duration, cutOff bool) {
 	o.times++
 }
 
-// answers reports whether this host has its network again, after it has published that it is cut
-// off. Either it is waiting out returnAfter, or it has returned and not published that yet.
+// answers reports whether this host has its network again. Call it only after the host has
+// published that it is cut off. Then either the wait of returnAfter has begun (o.since is set), or
+// that wait is over and the host has not published its return yet.
 func (o *ownNetwork) answers() bool { return o.since != 0 || !o.cutOff }
 
 // updateCutOff decides whether this host is cut off, and reads from the reports of all hosts which
@@ -390,16 +398,18 @@ func (p *placement) updateCutOff(now time.Duration) (changed []cluster.HostID) {
 			members[id] = m
 		}
 	}
-	var out, strange hostSet
+	var shouldBeCutOff, strange hostSet
 	if anyTrouble {
-		out = cutOffHosts(members)
+		shouldBeCutOff = cutOffHosts(members)
 		strange = strangers(members)
 	}
 
 	// This host changes its decision only after its previous decision has been published.
 	if own, lives := members[p.self]; lives && own.cutOff == p.own.cutOff {
-		p.own.update(now, p.unit, out[p.self])
+		p.own.update(now, p.unit, shouldBeCutOff[p.self])
 	}
+
+	// Update the state of each host. Any change restarts the wait before services are balanced.
 	for id, s := range p.hosts {
 		if s.isStranger != strange[id] {
 			s.isStranger = strange[id]
@@ -430,8 +440,8 @@ func (p *placement) shouldGiveUpServices() bool {
 }
 
 // servicesToLeave returns the services that this host must stop because it is cut off. The host
-// stops them all at once, since nobody can use them. The list is empty if the other hosts answer
-// again.
+// stops them all at once, since nobody can use them. The list is empty in the first moments, so
+// that the other hosts learn of the cut first, and also when the other hosts answer again.
 func (p *placement) servicesToLeave(now time.Duration, services []serviceState,
 	conditionOf func(cluster.ServiceID) discovery.Condition,
 ) (leave []cluster.ServiceID) {
@@ -456,6 +466,7 @@ func (a *Agent) callOthers(ctx context.Context) {
 				ids = append(ids, h)
 			}
 		}
+		// Besides the usual calls, call the silent hosts whose suspicion has been postponed.
 		due := slices.Concat(a.network.toCall(ids), a.placement.awaited(a.now()))
 		var hosts []discovery.Heartbeat
 		for _, h := range ids {
@@ -466,6 +477,8 @@ func (a *Agent) callOthers(ctx context.Context) {
 		a.mu.Unlock()
 		a.callHosts(ctx, hosts)
 		noLink := len(hosts) > 0 && a.opts.NoLink != nil && a.opts.NoLink()
+
+		// If the results change this host's report of unreachable hosts, publish it soon.
 		a.mu.Lock()
 		a.network.noLink = noLink
 		changed := a.reportChangedLocked()
@@ -479,16 +492,19 @@ func (a *Agent) callOthers(ctx context.Context) {
 // callHosts calls some hosts in parallel, each with a timeout of N, and records the results.
 func (a *Agent) callHosts(ctx context.Context, hosts []discovery.Heartbeat) {
 	var calls sync.WaitGroup
-	slots := make(chan struct{}, parallelCalls)
+	semaphore := make(chan struct{}, parallelCalls) // limits the calls that run at the same time
 	for _, h := range hosts {
-		slots <- struct{}{}
+		semaphore <- struct{}{}
 		calls.Go(func() {
-			defer func() { <-slots }()
+			defer func() { <-semaphore }()
 			begin := a.now()
 			limit := a.unitOf(h.Host)
 			limited, cancel := context.WithTimeout(ctx, limit)
 			defer cancel()
 			err := a.opts.Reach(limited, h)
+
+			// A failure says nothing about the other host if this agent is stopping, has paused, or
+			// could not even begin the call.
 			if ctx.Err() != nil {
 				return
 			}
@@ -505,6 +521,8 @@ func (a *Agent) callHosts(ctx context.Context, hosts []discovery.Heartbeat) {
 			if cannotCall {
 				return
 			}
+
+			// Record the result, and log when the host becomes unreachable or reachable.
 			a.stats.Calls++
 			a.placement.hosts[h.Host].answers = err == nil
 			before := a.network.isUnreachable(h.Host)
@@ -525,7 +543,8 @@ func (n *network) isUnreachable(h cluster.HostID) bool {
 	return n.peers[h] != nil && n.peers[h].unreachable
 }
 
-// reportLocked returns this host's current report of unreachable hosts.
+// reportLocked returns this host's current report of unreachable hosts. seq is the number of the
+// newest heartbeat.
 func (a *Agent) reportLocked(seq uint64) discovery.Unreachable {
 	u := discovery.Unreachable{Host: a.opts.Host, Seq: seq, CutOff: a.placement.own.cutOff}
 	u.Hosts, u.Never = a.network.unreachable()
@@ -533,15 +552,18 @@ func (a *Agent) reportLocked(seq uint64) discovery.Unreachable {
 	return u
 }
 
-// reportChangedLocked reports whether this host's report differs from the published one.
+// reportChangedLocked reports whether this host's report of unreachable hosts differs from the one
+// that it has published.
 func (a *Agent) reportChangedLocked() bool {
 	s := a.placement.hosts[a.opts.Host]
 	if s == nil {
 		return false
 	}
-	u := a.reportLocked(0)
-	return !slices.Equal(u.Hosts, s.reach.Hosts) || !slices.Equal(u.Never, s.reach.Never) ||
-		u.NoLink != s.reach.NoLink || u.CutOff != s.reach.CutOff
+	const anySeq = 0 // The number of the report is not compared.
+	current := a.reportLocked(anySeq)
+	published := s.reach
+	return !slices.Equal(current.Hosts, published.Hosts) || !slices.Equal(current.Never, published.Never) ||
+		current.NoLink != published.NoLink || current.CutOff != published.CutOff
 }
 
 // publishUnreachable publishes this host's report of unreachable hosts, if the report has changed
@@ -575,14 +597,16 @@ func (a *Agent) publishUnreachable(seq uint64) error {
 	return nil
 }
 
-// adoptReport marks this host as cut off if the report of its former agent says so.
+// adoptReport marks this host as cut off if its former agent has left a report of unreachable hosts
+// that says so. seq is the number of the newest heartbeat, which shows whether that report is
+// outdated.
 func (a *Agent) adoptReport(seq uint64) error {
 	signs, err := discovery.Alive(a.opts.FS)
-	last := signs[a.opts.Host].Unreachable
-	if err != nil || last == 0 {
+	reportSeq := signs[a.opts.Host].Unreachable // 0 = there is no report
+	if err != nil || reportSeq == 0 {
 		return err
 	}
-	u, err := discovery.ReadUnreachable(a.opts.FS, a.opts.Host, last)
+	u, err := discovery.ReadUnreachable(a.opts.FS, a.opts.Host, reportSeq)
 	if err != nil || !u.CutOff || !u.Current(seq) {
 		return nil //nolint:nilerr // an unreadable report has no effect
 	}
@@ -598,6 +622,7 @@ func (a *Agent) adoptReport(seq uint64) error {
 func (a *Agent) hearUnreachable(h cluster.HostID, sign discovery.SignOfLife) {
 	a.mu.Lock()
 	s := a.placement.hosts[h]
+	// sign.Unreachable is the number of the host's newest report, or 0 if the host has none.
 	known := s == nil || s.reach.Seq == sign.Unreachable
 	a.mu.Unlock()
 	if known {

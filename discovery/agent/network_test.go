@@ -21,9 +21,11 @@ func hostsUpTo(n int) (hosts []cluster.HostID) {
 	return hosts
 }
 
+// reports has what each living host reports about its network.
 type reports map[cluster.HostID]liveHost
 
-// parts returns the reports of hosts that reach each other only within each part.
+// parts returns the reports of a split network, in which each host reaches only the hosts of its
+// own group.
 func parts(groups ...[]cluster.HostID) reports {
 	members := reports{}
 	for i, g := range groups {
@@ -48,6 +50,8 @@ func (r reports) with(h cluster.HostID, change func(m *liveHost)) reports {
 // cut off in the reports of the next step.
 type steps []reports
 
+// TestCutOffHosts checks which hosts are cut off after various splits of the network, and after
+// sequences of splits.
 func TestCutOffHosts(t *testing.T) {
 	t.Parallel()
 	type ids = []cluster.HostID
@@ -55,6 +59,7 @@ func TestCutOffHosts(t *testing.T) {
 	noLink := func(m *liveHost) { m.noLink = true }
 	busy := func(m *liveHost) { m.services = 4 }
 	one := func(r reports) steps { return steps{r} }
+	// Of 100 hosts, the first 80 form pairs that cannot reach each other.
 	pairs := parts(hostsUpTo(100))
 	for h := cluster.HostID(1); h <= 80; h += 2 {
 		pairs[h] = liveHost{unreachable: ids{h + 1}}
@@ -131,14 +136,15 @@ func TestCutOffAtRandom(t *testing.T) {
 	t.Parallel()
 	r := rand.New(rand.NewPCG(1, 2))
 	cut := 0
+	// The counter cut shows at the end that enough of the random cases were of interest.
 	for range 20000 {
 		all := hostsUpTo(2 + r.IntN(7))
 		members := reports{}
-		bad := r.Float64()
+		failureRate := r.Float64()
 		for _, h := range all {
 			m := liveHost{gateways: r.IntN(2), services: r.IntN(4), cutOff: r.IntN(5) == 0, noLink: r.IntN(9) == 0}
 			for _, o := range all {
-				if o != h && r.Float64() < bad {
+				if o != h && r.Float64() < failureRate {
 					m.unreachable = append(m.unreachable, o)
 				}
 			}
@@ -148,13 +154,15 @@ func TestCutOffAtRandom(t *testing.T) {
 		out := cutOffHosts(members)
 		fresh := 0 // serving hosts that become cut off
 		serving := 0
-		others := -1 // serving hosts, less the one that is checked
+		others := -1 // the number of serving hosts besides any one of them
 		for _, m := range members {
 			if !m.cutOff {
 				others++
 			}
 		}
 		separated := separations(members)
+
+		// Each host that becomes cut off must reach fewer than half of the other serving hosts.
 		for h, m := range members {
 			if m.cutOff {
 				continue
@@ -174,6 +182,8 @@ func TestCutOffAtRandom(t *testing.T) {
 				t.Fatalf("host %s reaches %d of %d others and is cut off: %+v", h, reached, others, members)
 			}
 		}
+
+		// Some host must still serve, and at most half of all hosts may be cut off.
 		cut += fresh
 		allCutOff := len(members) - serving + fresh
 		isTooMany := fresh == serving || 2*allCutOff > len(members)
@@ -192,8 +202,8 @@ func TestCallsOfLargeCluster(t *testing.T) {
 	t.Parallel()
 	n := network{unit: unit, peers: map[cluster.HostID]*peer{}}
 	others := hostsUpTo(100)[1:]
-	calls := map[string]int{}
-	noticed := 0
+	calls := map[string]int{} // the number of calls in each phase
+	noticed := 0              // how many N after the cut the host was found unreachable
 	seen := map[cluster.HostID]bool{}
 	for i := range 300 {
 		now := time.Duration(i+1) * unit
@@ -207,7 +217,8 @@ func TestCallsOfLargeCluster(t *testing.T) {
 		for _, h := range n.toCall(others) {
 			calls[phase]++
 			seen[h] = true
-			n.note(now, now, h, i < 100 || h != 50)
+			answered := i < 100 || h != 50 // Host 50 loses its network after 100N.
+			n.note(now, now, h, answered)
 		}
 		if lost, _ := n.unreachable(); noticed == 0 && len(lost) > 0 {
 			noticed = i - 100
@@ -217,6 +228,8 @@ func TestCallsOfLargeCluster(t *testing.T) {
 	if calls["well"] != 300 || len(seen) != 99 {
 		t.Errorf("%d calls to %d hosts in 100N, want 3 every N, to all 99", calls["well"], len(seen))
 	}
+	// The rotation needs 33N to reach each host, and then 3 calls must fail. A failing host adds a
+	// fourth call to the 3 in each N.
 	if noticed == 0 || noticed > 36 || calls["cut"] > 36*4 {
 		t.Errorf("noticed after %dN and %d calls", noticed, calls["cut"])
 	}
@@ -231,8 +244,8 @@ func TestServicesReturn(t *testing.T) {
 	t.Parallel()
 	var o ownNetwork
 	now := time.Duration(1)
-	// until repeats a verdict once in each N until the host adopts it, and returns how many N that
-	// took.
+	// until gives update the verdict cutOff once in each N, until the host adopts it. It returns
+	// how many N have passed since the first time.
 	until := func(cutOff bool) (n int) {
 		for ; o.cutOff != cutOff; n++ {
 			now += unit
@@ -261,6 +274,8 @@ func TestReturningHostKeepsServices(t *testing.T) {
 	service := serviceState{id: ns0, generation: 1, host: 1}
 	b.conditions[ns0] = discovery.Active
 	b.advance(1, all, service)
+
+	// Host 1 is cut off, but no host reports another one as unreachable any more.
 	b.own = ownNetwork{cutOff: true, times: 1}
 	for i := range 2 * returnAfter {
 		b.hosts[1].reach = discovery.Unreachable{Host: 1, Seq: b.seq, CutOff: true}
@@ -277,8 +292,10 @@ func TestReturningHostKeepsServices(t *testing.T) {
 func TestDeadHostIsNotUnreachable(t *testing.T) {
 	t.Parallel()
 	n := network{unit: unit, peers: map[cluster.HostID]*peer{}}
+	// The calls to the host begin to fail at the time of its last heartbeat.
+	const host, lastHeartbeat, answered = 2, 10 * unit, false
 	for i := range 10 {
-		n.note(time.Duration(i+10)*unit, 10*unit, 2, false)
+		n.note(time.Duration(i+10)*unit, lastHeartbeat, host, answered)
 	}
 	if lost, never := n.unreachable(); len(lost)+len(never) > 0 {
 		t.Errorf("unreachable: %v, %v", lost, never)
@@ -312,6 +329,9 @@ func TestNetworkIsLost(t *testing.T) {
 				if n := s.spread()[2]; n != 0 {
 					t.Errorf("a host without network has %d services", n)
 				}
+
+				// Repair the network. No host may have been suspected, and each must have its two
+				// services again.
 				h.noLink.Store(false)
 				s.setNetwork()
 				time.Sleep(100 * unit)
@@ -331,7 +351,8 @@ func TestNetworkIsLost(t *testing.T) {
 // network returns.
 func TestWholeNetworkIsLost(t *testing.T) {
 	rounds := longtest.Size(t, 1, 3)
-	inCluster(t, 3, 2, 2, func(s *simulation) {
+	const hostCount, nameServers, objectServers = 3, 2, 2
+	inCluster(t, hostCount, nameServers, objectServers, func(s *simulation) {
 		s.await("begin", anywhere)
 		// Let the hosts balance first. They start at the same time, and can take services from each
 		// other. A host that is left without a service gets one after the hosts have been unchanged
@@ -366,6 +387,7 @@ func TestWholeNetworkIsLost(t *testing.T) {
 func TestFaultsInARow(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "simulates many hosts for a long time")
+	// off returns a fault that cuts these hosts off from all others, and repairs all other links.
 	off := func(ids ...cluster.HostID) func(*simulation) {
 		return func(s *simulation) {
 			var hosts []*simHost
@@ -404,6 +426,7 @@ func TestFaultsInARow(t *testing.T) {
 				for i, fault := range tc.faults {
 					fault(s)
 					time.Sleep(20 * unit)
+					// For 80N, the hosts without a network must stay without services.
 					for range 400 {
 						time.Sleep(unit / 5)
 						spread := s.spread()
@@ -416,6 +439,8 @@ func TestFaultsInARow(t *testing.T) {
 					}
 					s.await("after the fault", anywhere)
 				}
+
+				// When the network is repaired, every running agent must get services again.
 				s.setNetwork()
 				time.Sleep(300 * unit)
 				s.await("the network is back", anywhere)
@@ -452,11 +477,13 @@ func TestHealthyHostsKeepServices(t *testing.T) {
 			continue
 		}
 		t.Run(tc.name, func(t *testing.T) {
-			inCluster(t, 4, 4, 4, func(s *simulation) {
+			const hostCount, nameServers, objectServers = 4, 4, 4
+			inCluster(t, hostCount, nameServers, objectServers, func(s *simulation) {
 				s.await("begin", anywhere)
 				time.Sleep(40 * unit)
 				before := s.moves()
 				tc.run(s)
+				// Watch for 100N.
 				for range 500 {
 					time.Sleep(unit / 5)
 					if n := s.moves() - before; n != 0 {
@@ -472,7 +499,8 @@ func TestHealthyHostsKeepServices(t *testing.T) {
 // TestHostThatNeverAnswered adds a host that the working host has never reached. No service may
 // move to the new host.
 func TestHostThatNeverAnswered(t *testing.T) {
-	inCluster(t, 2, 4, 4, func(s *simulation) {
+	const hostCount, nameServers, objectServers = 2, 4, 4
+	inCluster(t, hostCount, nameServers, objectServers, func(s *simulation) {
 		s.hosts[2].down()
 		s.await("begin", notOn(s.hosts[2]))
 		s.hosts[1].down() // The next agent will not know that host 2 has ever answered.
@@ -488,22 +516,23 @@ func TestHostThatNeverAnswered(t *testing.T) {
 }
 
 // TestNetworkFlaps cuts a host off and connects it for 30N, again and again. Its two services must
-// not follow each change: they leave three times and return twice. Then the host must answer for
-// more than 30N.
+// not follow each change: they leave three times and return twice. After that, the wait for a
+// return has grown beyond 30N, so they stay away.
 func TestNetworkFlaps(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "simulates many hosts for a long time")
-	const most = 2 * (3 + 2)
+	const most = 2 * (3 + 2) // two services, each with three departures and two returns
 	for _, tc := range []struct {
 		name  string
 		cut   time.Duration
-		least int64
+		least int64 // the fewest handovers that must happen
 	}{
 		{"cuts that end when the host notices them", 6 * unit, 0},
 		{"longer cuts", 12 * unit, most},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			inCluster(t, 3, 3, 3, func(s *simulation) {
+			const hostCount, nameServers, objectServers = 3, 3, 3
+			inCluster(t, hostCount, nameServers, objectServers, func(s *simulation) {
 				handovers := func() (n int64) {
 					for _, h := range s.hosts {
 						n += h.agent.Load().Stats().Handovers

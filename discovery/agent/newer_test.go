@@ -14,11 +14,13 @@ import (
 // TestNewerHeartbeats checks that a host is not suspected because it writes heartbeats in a newer
 // format, as after an upgrade.
 func TestNewerHeartbeats(t *testing.T) {
-	inCluster(t, 2, 1, 1, func(s *simulation) {
+	const hostCount, nameServers, objectServers = 2, 1, 1
+	inCluster(t, hostCount, nameServers, objectServers, func(s *simulation) {
 		s.await("begin", anywhere)
 		// Host 2 answers no pings from here on, and the test writes its heartbeats.
 		s.hosts[2].kill()
 		seq, err := discovery.LastHeartbeat(s.fs, 2)
+		// For 20N, write heartbeats in version 2 of the format, which this ostor does not know.
 		for range 40 {
 			seq++
 			var f fsbackend.File

@@ -11,10 +11,10 @@ import (
 	"ostor/internal/observe/logkey"
 )
 
-// Ownership needs a mount that shows the new names of other hosts at once. One host cannot test
+// Ownership needs a mount that lists the new files of other hosts at once. One host cannot test
 // that, but two can: an agent asks another agent to create a file, and then lists its directory. It
-// does so once after its start. It also notices a late name when a ping returns a heartbeat that
-// the mount does not show.
+// does so once after its start. It also notices a late file name when a ping returns a heartbeat
+// that the mount does not show.
 //
 // Once it has seen a late name, the agent reports that its mount is not safe, and repeats the test.
 // It withdraws the report when the mount has passed several tests in a row.
@@ -25,11 +25,12 @@ const passesAfterLateName = 3
 
 // newNames records whether the mount shows the new file names of other hosts at once.
 type newNames struct {
-	testsDue int // how many tests the mount still has to pass
-	late     bool
+	testsDue int  // how many tests the mount still has to pass
+	late     bool // the mount has listed a file late, and has not passed enough tests since
 }
 
-// noteLateNameLocked records that the mount has not shown a name that another host had made.
+// noteLateNameLocked records that the mount has not listed a file that another host had created.
+// That makes further tests of the mount due.
 func (a *Agent) noteLateNameLocked(creator cluster.HostID, name string) {
 	a.stats.LateNames++
 	if !a.names.late {
@@ -39,8 +40,8 @@ func (a *Agent) noteLateNameLocked(creator cluster.HostID, name string) {
 	a.names = newNames{testsDue: passesAfterLateName, late: true}
 }
 
-// testNewNames tests whether the mount shows new names at once, if a test is due. It uses the first
-// other host that answers.
+// testNewNames tests whether the mount lists the new files of other hosts at once, if a test is
+// due. It works with the first other host that answers.
 func (a *Agent) testNewNames(ctx context.Context) {
 	a.mu.Lock()
 	isDue := a.names.testsDue > 0
@@ -76,12 +77,15 @@ func (a *Agent) noteTest(other cluster.HostID, shown bool) {
 // showsNewName reports whether a listing shows a file that another host has just created. last is a
 // heartbeat of that host.
 func (a *Agent) showsNewName(ctx context.Context, last discovery.Heartbeat) (bool, error) {
+	// The other agent removes its file when it is asked to write 0. Any other number creates the
+	// file.
+	const remove, create = 0, 1
 	file := overwrittenName(last.Host, a.opts.Host)
 	isListed := func() (bool, error) {
 		names, err := a.opts.FS.List(path.Dir(file))
 		return slices.Contains(names, path.Base(file)), err
 	}
-	defer func() { _ = a.opts.Overwrite(ctx, last, 0) }()
+	defer func() { _ = a.opts.Overwrite(ctx, last, remove) }()
 
 	// This listing fills the cache, if the mount has one.
 	listed, err := isListed()
@@ -91,13 +95,13 @@ func (a *Agent) showsNewName(ctx context.Context, last discovery.Heartbeat) (boo
 	if listed {
 		// An agent removes only files that it has open. So make the other agent open the file, and
 		// the deferred call will remove it.
-		_ = a.opts.Overwrite(ctx, last, 1)
+		_ = a.opts.Overwrite(ctx, last, create)
 		return false, fault.New(fault.Exists, "%s is still listed from an earlier test", file)
 	}
 	// Try twice. If the other agent is stopping, it removes the file by itself, so a single listing
 	// without the file proves nothing.
 	for range 2 {
-		if err := a.opts.Overwrite(ctx, last, 1); err != nil {
+		if err := a.opts.Overwrite(ctx, last, create); err != nil {
 			return false, err
 		}
 		listed, err := isListed()

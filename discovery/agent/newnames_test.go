@@ -40,6 +40,8 @@ func TestNewNames(t *testing.T) {
 	if err := shared.MkdirAll(writersDir); err != nil {
 		t.Fatal(err)
 	}
+
+	// The reader has a mount that caches listings, and calls the writer directly.
 	mount := &listingCache{FS: shared, listings: map[string][]string{}}
 	calls := 0
 	reader, err := New(Options{FS: mount, Host: 2, Boot: 1, Unit: unit, Runner: noRunner{},
@@ -52,6 +54,9 @@ func TestNewNames(t *testing.T) {
 	}
 	reader.placement.hear(reader.now(), discovery.Heartbeat{Host: 1, Seq: 1, Addresses: []string{"tcp:host1:2530"}})
 	reader.placement.hosts[1].live = true
+
+	// test lets the reader test its mount, if a test is due. want is 1 if the mount must count as
+	// late.
 	test := func(when string, want int64) {
 		t.Helper()
 		reader.testNewNames(t.Context())
@@ -62,7 +67,7 @@ func TestNewNames(t *testing.T) {
 
 	test("with a cache", 1)
 	test("with a cache, again", 1)
-	mount.listings = nil
+	mount.listings = nil // This turns the cache off.
 	for range passesAfterLateName - 1 {
 		test("soon after the cache is gone", 1)
 	}

@@ -18,8 +18,8 @@ import (
 // Overview is the health of a cluster, with each host and each service.
 type Overview struct {
 	Health
-	HostRows []HostRow // by name
-	Services []Row     // highest id first
+	HostRows []HostRow // sorted by the name of the host
+	Services []Row     // sorted by id, the highest first
 }
 
 // HostRow describes a host.
@@ -42,7 +42,7 @@ func ReadOverview(ctx context.Context, fsys fsbackend.FS, now time.Time, wait ti
 	return Inquiry{Wait: wait}.Overview(ctx, fsys, now)
 }
 
-// Overview is like ReadOverview, but it also uses the answers of the processes.
+// Overview is like ReadOverview, but it also asks the running processes about their state.
 func (q Inquiry) Overview(ctx context.Context, fsys fsbackend.FS, now time.Time) (Overview, error) {
 	h, files, err := survey.Inquiry(q).Read(ctx, fsys, now)
 	o := Overview{Health: h}
@@ -77,6 +77,7 @@ func (q Inquiry) Overview(ctx context.Context, fsys fsbackend.FS, now time.Time)
 		}
 	}
 
+	// Complete the rows. The configured name of a host wins over the name in its heartbeat.
 	for id, r := range rows {
 		planned, _ := files.Plan.Host(r.Host)
 		r.Service = id
@@ -88,11 +89,11 @@ func (q Inquiry) Overview(ctx context.Context, fsys fsbackend.FS, now time.Time)
 }
 
 // hostRows describes the hosts that have an agent, and the configured hosts that have none.
-func hostRows(c *survey.Files) (rows []HostRow) {
+func hostRows(files *survey.Files) (rows []HostRow) {
 	known := map[cluster.HostID]bool{}
-	for _, h := range c.Hosts {
+	for _, h := range files.Hosts {
 		known[h.Host] = true
-		planned, _ := c.Plan.Host(h.Host)
+		planned, _ := files.Plan.Host(h.Host)
 		r := HostRow{Host: h.Host, Name: cmp.Or(planned.Name, h.Hostname), Status: StatusActive, Heartbeat: h.Wall,
 			Addresses: h.Addresses, Trouble: h.Trouble, Drained: planned.Drained}
 		switch {
@@ -106,7 +107,7 @@ func hostRows(c *survey.Files) (rows []HostRow) {
 		}
 		rows = append(rows, r)
 	}
-	for _, p := range c.Plan.Hosts {
+	for _, p := range files.Plan.Hosts {
 		if !known[p.ID] {
 			rows = append(rows, HostRow{Host: p.ID, Name: p.Name, Status: StatusStopped,
 				Addresses: []string{"tcp:" + p.Address}, Drained: p.Drained})
@@ -120,9 +121,9 @@ func hostRows(c *survey.Files) (rows []HostRow) {
 
 // reported returns a row for each service that a heartbeat reports. If two hosts report the same
 // service, the host where it serves wins.
-func reported(c *survey.Files, now time.Time) map[cluster.ServiceID]Row {
+func reported(files *survey.Files, now time.Time) map[cluster.ServiceID]Row {
 	rows := map[cluster.ServiceID]Row{}
-	for _, h := range c.Hosts {
+	for _, h := range files.Hosts {
 		for _, r := range h.Running {
 			if known, found := rows[r.Service]; !found || known.Status != StatusActive {
 				rows[r.Service] = rowOf(&h.Heartbeat, r, now, h.Silent)

@@ -31,12 +31,15 @@ const OverwrittenPrefix = "overwritten."
 // maxOverwritten limits the files that an agent keeps open for other hosts.
 const maxOverwritten = 16
 
+// overwrittenName returns the path of the file that the host writer writes, so that the host reader
+// can test its mount.
 func overwrittenName(writer, reader cluster.HostID) string {
 	return discovery.HostsDir + "/" + writer.String() + "/" + OverwrittenPrefix + reader.String()
 }
 
-// Overwrite durably writes n to this host's file for a reader, and keeps the file open. With n = 0
-// it closes and removes the file. Agents of other hosts call it over RPC.
+// Overwrite helps the host reader to test its mount. It durably writes n to a file that this host
+// keeps for that reader, and leaves the file open. With n = 0 it closes and removes the file
+// instead. Agents of other hosts call it over RPC.
 func (a *Agent) Overwrite(reader cluster.HostID, n uint64) error {
 	a.overwritten.Lock()
 	defer a.overwritten.Unlock()
@@ -49,6 +52,8 @@ func (a *Agent) Overwrite(reader cluster.HostID, n uint64) error {
 		delete(a.overwritten.files, reader)
 		return errors.Join(f.Close(), a.opts.FS.Remove(name))
 	}
+
+	// The first write creates the file. A former agent may have left one with the same name.
 	if f == nil {
 		if len(a.overwritten.files) >= maxOverwritten {
 			return fault.New(fault.Unavailable, "agent: %d hosts try their mounts with this one: try again later",
@@ -94,7 +99,8 @@ const (
 // heartbeat of that host.
 func (a *Agent) tryOverwrites(ctx context.Context, last discovery.Heartbeat) (View, error) {
 	write := func(n uint64) error { return a.opts.Overwrite(ctx, last, n) }
-	defer func() { _ = write(0) }()
+	const removeFile = 0 // Asked to write this number, the other host removes the file.
+	defer func() { _ = write(removeFile) }()
 	view := ViewOld
 	// The first round fills the cache with the number 1. The second round overwrites it with 2, and
 	// finds the first way of reading that sees the new number.
@@ -106,6 +112,7 @@ func (a *Agent) tryOverwrites(ctx context.Context, last discovery.Heartbeat) (Vi
 		if err != nil {
 			return ViewUnknown, err
 		}
+		// Try a read through the cache, and then an uncached read.
 		for _, way := range []struct {
 			view   View
 			readAt fsbackend.ReadFunc
@@ -128,9 +135,9 @@ func (a *Agent) tryOverwrites(ctx context.Context, last discovery.Heartbeat) (Vi
 	return view, nil
 }
 
-// tryMountWithOthers tests the mount with the help of other hosts, until ctx ends. It tests new
-// names whenever such a test is due. It tests overwrites until one test has completed, and logs the
-// result.
+// tryMountWithOthers tests the mount with the help of other hosts, until ctx ends. Whenever such a
+// test is due, it tests that the mount lists their new files at once. It also tests that the mount
+// shows their overwrites, until one test has completed, and logs the result.
 func (a *Agent) tryMountWithOthers(ctx context.Context) {
 	triedOverwrites := false
 	for a.opts.Overwrite != nil && pause.For(ctx, 2*a.opts.Unit) == nil {
@@ -153,7 +160,8 @@ func (a *Agent) tryMountWithOthers(ctx context.Context) {
 	}
 }
 
-// withAnyOther calls try for one other living host after the other, until try returns nil.
+// withAnyOther calls try with the last heartbeat of one other living host after the other, until
+// try returns nil. Each call has a timeout of 4N.
 func (a *Agent) withAnyOther(ctx context.Context, try func(context.Context, discovery.Heartbeat) error) {
 	for _, last := range a.others() {
 		limited, cancel := context.WithTimeout(ctx, 4*a.opts.Unit)
@@ -166,6 +174,7 @@ func (a *Agent) withAnyOther(ctx context.Context, try func(context.Context, disc
 	}
 }
 
+// logView logs whether this host has seen the overwrites of the host other.
 func (a *Agent) logView(v View, other cluster.HostID) {
 	switch v {
 	case ViewFresh:

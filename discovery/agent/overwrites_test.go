@@ -77,8 +77,11 @@ func TestOverwriteLimit(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// Only the one reader beyond the limit must be refused.
 	for i := range cluster.HostID(maxOverwritten + 1) {
-		if err := a.Overwrite(i+2, 1); (err != nil) != (i == maxOverwritten) {
+		const anyNumber = 1
+		reader := i + 2
+		if err := a.Overwrite(reader, anyNumber); (err != nil) != (i == maxOverwritten) {
 			t.Errorf("reader %d: %v", i+1, err)
 		}
 	}

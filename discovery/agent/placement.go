@@ -21,10 +21,10 @@ const (
 	firstWait         = 2  // a new agent waits this long before it takes services that nobody has
 	nextAfter         = 8  // a host has this long to take a free service; then the next host may take it
 	balanceAfter      = 16 // the set of hosts must be unchanged for this long before a handover
-	roomFor           = 16 // the storage must have had room for this long before a handover
+	roomFor           = 16 // the storage must have had free space for this long before a handover
 	handoverPause     = 8  // the pause between two handovers; it doubles after each failed handover
 	requestedPause    = 1  // replaces handoverPause for handovers that the administrator wants
-	maxPauseDoublings = 6
+	maxPauseDoublings = 6  // how often these pauses double at most (a count, not a time)
 )
 
 // serviceState is the state of a service according to the claims on the mount.
@@ -49,10 +49,10 @@ type serviceState struct {
 type placement struct {
 	self           cluster.HostID
 	unit           time.Duration // N
-	began          time.Duration
+	began          time.Duration // when the agent started
 	hosts          map[cluster.HostID]*hostState
-	free           map[cluster.ServiceID]*vacancy
-	unchangedSince time.Duration // last change of the set of usable hosts
+	free           map[cluster.ServiceID]*vacancy // the services that no living host seems to run
+	unchangedSince time.Duration                  // last change of the set of usable hosts
 
 	handingOver     bool          // a service is being stopped for another host
 	handedOverAt    time.Duration // when the last handover ended
@@ -61,16 +61,16 @@ type placement struct {
 	offers map[cluster.ServiceID]offer // this host's last offer of each service
 
 	trading          bool          // this host has asked another host for a server (trade.go)
-	awaitsTradeUntil time.Duration // after ceding a server, this host expects one in return until this time
+	awaitsTradeUntil time.Duration // until then, this host expects a server for the one that it gave away
 
 	suspicions  uint64
 	failed      bool          // the last heartbeat of this host failed
-	full        bool          // that heartbeat failed because the storage is full
+	full        bool          // the last heartbeat failed because the storage is full
 	noRoomUntil time.Duration // no handovers before this time, because the next start may find no room
 
-	plan     *configuration.State // the configuration of the cluster; nil if it has none
-	returned map[cluster.ServiceID]returned
-	own      ownNetwork
+	plan     *configuration.State           // the configuration of the cluster; nil if it has none
+	returned map[cluster.ServiceID]returned // services that stay here because another host failed them
+	own      ownNetwork                     // whether this host has lost its network
 }
 
 // hostState is the state of a host as this host knows it.
@@ -79,21 +79,21 @@ type hostState struct {
 	heard  time.Duration       // when the newest heartbeat arrived
 	back   time.Duration       // when the host last returned from a silence of 4N or more
 	live   bool                // the host counted as living at the last decision
-	unable bool                // the host was living, but could not start services
+	unable bool                // the host lives, but cannot start services
 	asked  bool                // the host has answered a ping at least once
 
 	profile hostProfile
 	grace   grace
-	answers bool // the host's agent answered the last call of network.go
+	answers bool // the host's agent has answered the last test of reachability (network.go)
 
-	silent       bool // the host does not answer the calls of lost.go
+	silent       bool // the host does not answer the calls that detect lost hosts (lost.go)
 	lost         lostHost
 	fenceSettled bool // the lost host has been fenced, or needs no fence
 
 	reach      discovery.Unreachable // the host's report of the hosts that it cannot reach
 	cutOff     bool                  // the host gives up its services, because it has no network (network.go)
-	cutOffAt   time.Duration         // when cutOff last changed
-	isStranger bool                  // the host gets no further services; see strangers
+	cutOffAt   time.Duration         // when the field cutOff last changed
+	isStranger bool                  // the host gets no further services; see the function strangers
 }
 
 // vacancy is a service that no living host seems to run.
@@ -116,6 +116,7 @@ func newPlacement(self cluster.HostID, unit, now time.Duration) *placement {
 	}
 }
 
+// units returns n times N, the unit of time of this host.
 func (p *placement) units(n int) time.Duration { return time.Duration(n) * p.unit }
 
 // hear stores a heartbeat of any host, unless a newer heartbeat of that host is known.
@@ -128,12 +129,15 @@ func (p *placement) hear(now time.Duration, b discovery.Heartbeat) {
 	if b.Seq <= s.beat.Seq {
 		return
 	}
+	// The heartbeat may end a long silence. If it is this host's own, the mount may have stalled
+	// for all hosts, so the others get more time.
 	if now-s.heard >= p.unitsOf(s, suspectAfter) {
 		s.back = now
 		if b.Host == p.self {
 			p.resume(now)
 		}
 	}
+	// A restart counts as a change of the hosts, which delays the balancing of services.
 	if hasRestarted(&s.beat, &b) {
 		p.unchangedSince = now
 	}
@@ -141,7 +145,8 @@ func (p *placement) hear(now time.Duration, b discovery.Heartbeat) {
 	s.heard = now
 }
 
-// due returns when the next heartbeat of a host should have arrived.
+// due returns when the next heartbeat of a host should have arrived: 2N after the last one, plus
+// N/2 for the poll that finds it.
 func (p *placement) due(s *hostState) time.Duration { return s.heard + p.unitsOf(s, 2) + p.unit/2 }
 
 // lastOf returns the newest known heartbeat of a host. late reports that the next one is due.
@@ -153,8 +158,9 @@ func (p *placement) lastOf(now time.Duration, h cluster.HostID) (b discovery.Hea
 	return s.beat, now > p.due(s)
 }
 
-// hostsToPing returns the hosts whose heartbeat is late, and the hosts that have never answered a
-// ping. Pings to a silent host end 4N after its deadline.
+// hostsToPing returns the last heartbeats of the hosts whose next heartbeat is late, and of the
+// hosts that have never answered a ping. Pings to a silent host end 4N after it is due to be
+// suspected.
 func (p *placement) hostsToPing(now time.Duration) (list []discovery.Heartbeat) {
 	for id, s := range p.hosts {
 		if id == p.self || s.beat.Leaving || len(s.beat.Addresses) == 0 || s.silent {
@@ -215,6 +221,7 @@ func (p *placement) decide(now, polledAt time.Duration, services []serviceState,
 			delete(p.free, s.id)
 			continue
 		}
+		// After a restart of the agent, this host takes its former services back at once.
 		ranUnderFormerAgent := s.host == p.self && !s.released && conditionOf(s.id) == ""
 		if ranUnderFormerAgent && !givesUpServices {
 			d.take = append(d.take, s)
@@ -251,7 +258,9 @@ func (p *placement) decide(now, polledAt time.Duration, services []serviceState,
 	return d
 }
 
-// mayHandOver reports whether this host may begin a handover now.
+// mayHandOver reports whether this host may begin a handover now. It may not while it is cut off,
+// while its last handover is unfinished, soon after the storage was full, or while a silent host is
+// not suspected yet.
 func (p *placement) mayHandOver(now time.Duration) bool {
 	if p.hosts[p.self].cutOff || p.handingOver {
 		return false
@@ -262,10 +271,10 @@ func (p *placement) mayHandOver(now time.Duration) bool {
 	return len(p.awaited(now)) == 0 && !p.awaitsSuccessor(now)
 }
 
-// noteHeartbeat records whether a heartbeat of this host has succeeded. After a failure, the first
-// success gives the other hosts more time, because they may not have retried yet. After a full
-// storage, handovers wait, because such a storage has room for a moment when services give up their
-// reserves.
+// noteHeartbeat records whether the write of a heartbeat of this host has succeeded. The first
+// success after a failure gives the other hosts more time, because their writes may have failed
+// too, and they may not have retried yet. If the storage is full, handovers wait for a while. Free
+// space may then appear for only a moment, when services give up their reserves.
 func (p *placement) noteHeartbeat(now time.Duration, err error) {
 	if p.failed && err == nil {
 		p.resume(now)
@@ -309,14 +318,15 @@ func (p *placement) isLiving(id cluster.HostID, polledAt time.Duration) bool {
 	return false
 }
 
-// runsElsewhere reports whether another host h lives and lists a service. It reports false a little
-// before h is suspected. So the poll reads the claims of the service in time, and the takeover
-// needs no further poll.
+// runsElsewhere reports whether h is another host that lives and lists a service in its heartbeat.
+// It reports false a little before h is suspected. So the poll reads the claims of the service in
+// time, and the takeover needs no further poll.
 func (p *placement) runsElsewhere(polledAt time.Duration, h cluster.HostID, id cluster.ServiceID) bool {
 	s := p.hosts[h]
 	if s == nil || h == p.self || !p.isLiving(h, polledAt) || !s.beat.Lists(id) {
 		return false
 	}
+	// While this host's own heartbeats fail, it suspects nobody, even after the deadline.
 	ownHeartbeatsFail := p.failed || !p.hosts[p.self].alive(polledAt, p.units(suspectAfter))
 	return polledAt < p.deadline(s) || ownHeartbeatsFail
 }
@@ -347,6 +357,7 @@ func (p *placement) updateHosts(polledAt time.Duration) (suspected []cluster.Hos
 	return suspected, changed
 }
 
+// living returns the hosts that counted as living at the last update, ascending.
 func (p *placement) living() (hosts []cluster.HostID) {
 	for id, s := range p.hosts {
 		if s.live {
@@ -363,7 +374,9 @@ func (p *placement) living() (hosts []cluster.HostID) {
 // condition is ignored.
 func (p *placement) usable() []cluster.HostID { return p.fittest(p.living()) }
 
-// fittest applies the conditions of usable to some living hosts, and returns those that remain.
+// fittest narrows some living hosts down to those that should get services. It drops in turn the
+// hosts that cannot start services, that the configuration does not want, that are cut off, and
+// that have never had contact with the main host. It skips a step that would leave no host.
 func (p *placement) fittest(hosts []cluster.HostID) []cluster.HostID {
 	for _, unfit := range []func(cluster.HostID) bool{
 		func(h cluster.HostID) bool { return p.hosts[h].unable },
@@ -432,35 +445,39 @@ func (p *placement) isFree(now time.Duration, s serviceState) bool {
 		p.free[s.id] = v
 	}
 
+	// Find out how long to wait. If no case applies, the host with the claim is gone, and the
+	// service is free at once.
 	var from time.Duration // when the service becomes free
 	switch {
 	case s.released && s.host == p.self:
 		// The service is free at once. This may be the only host, and requests wait for the
 		// service.
 	case s.generation == 0 || s.released:
+		// A service without an owner waits only for a new agent to learn about the other hosts.
 		from = p.began + p.units(firstWait)
 	case h == nil:
+		// The host with the claim has sent no heartbeat that this agent knows of.
 		from = v.since + suspectAfter*max(p.unit, s.unit)
 	case h.live && h.heard < v.since+p.unitsOf(h, 1):
 		// The host with the claim has had no chance yet to list the service in a heartbeat.
 		return false
 	case h.live:
-		// After a stall the wait starts again, because the host's first heartbeat may be older than
-		// its claim.
+		// The host lives, but does not list the service. After a stall the wait starts again,
+		// because the host's first heartbeat may be older than its claim.
 		from = max(v.since, h.back) + p.unitsOf(h, suspectAfter)
 	}
 	if now < from {
 		return false
 	}
 	if v.open == 0 {
-		v.open = max(now, 1)
+		v.open = max(now, 1) // 0 would mean "not free yet".
 	}
 	return true
 }
 
 // isBeingTaken reports whether another living host has claimed a service, but lists it in no
-// heartbeat yet. The service must count for that host. Otherwise this agent would expect that host
-// to take further services, which that host has left to this one.
+// heartbeat yet. Such a service must count towards the load of the claiming host. Otherwise the two
+// agents would count differently, and each could leave the next free service to the other.
 func (p *placement) isBeingTaken(s serviceState) bool {
 	h := p.hosts[s.host]
 	return s.host != p.self && !s.released && h != nil && h.live && h.beat.Condition(s.id) == ""
@@ -469,20 +486,25 @@ func (p *placement) isBeingTaken(s serviceState) bool {
 // loads has the number of services of each host, by type. The type 0 stands for all types.
 type loads map[hostType]int
 
+// hostType is the key of loads: a host and a type of service.
 type hostType struct {
 	host cluster.HostID
 	of   cluster.ServiceType
 }
 
+// add adds n services of type t to the counts of host h.
 func (l loads) add(h cluster.HostID, t cluster.ServiceType, n int) {
+	const allTypes = 0
 	l[hostType{h, t}] += n
-	l[hostType{h, 0}] += n
+	l[hostType{h, allTypes}] += n
 }
 
-// compare says which of two hosts has more services of a type. If they have equally many, all
-// services count.
+// compare orders two hosts by their numbers of services of type t, as cmp.Compare does. Their total
+// numbers of services break a tie.
 func (l loads) compare(t cluster.ServiceType, a, b cluster.HostID) int {
-	return cmp.Or(cmp.Compare(l[hostType{a, t}], l[hostType{b, t}]), cmp.Compare(l[hostType{a, 0}], l[hostType{b, 0}]))
+	const allTypes = 0
+	return cmp.Or(cmp.Compare(l[hostType{a, t}], l[hostType{b, t}]),
+		cmp.Compare(l[hostType{a, allTypes}], l[hostType{b, allTypes}]))
 }
 
 // hostOf returns the living host that runs a service, 0 for none.
@@ -513,8 +535,8 @@ func (p *placement) countServices(services []serviceState,
 // example a drained one.
 //
 // The candidate with the fewest services of this type wins, and among equal candidates the one with
-// the highest rank. Each time 8N pass without a start, the choice moves on to the next usable host
-// by rank.
+// the highest rank (see hostRank). Each time 8N pass without a start, the choice moves on to the
+// next usable host by rank.
 func (p *placement) chooseHost(now time.Duration, s serviceState, l loads,
 	conditionOf func(cluster.ServiceID) discovery.Condition,
 ) cluster.HostID {
@@ -525,6 +547,8 @@ func (p *placement) chooseHost(now time.Duration, s serviceState, l loads,
 		return p.hosts[h].beat.Condition(s.id) == discovery.Failed
 	}
 	missedTurns := int((now - p.free[s.id].open) / p.commonUnits(nextAfter))
+
+	// The host to which the administrator has bound the service has the first turn.
 	if h := p.boundTo(s.id); h != 0 && missedTurns == 0 && !gaveUp(h) {
 		return h
 	}
@@ -553,15 +577,16 @@ func (p *placement) chooseHost(now time.Duration, s serviceState, l loads,
 	}
 
 	// A host's total number of services breaks a tie only for a new service, and for a service that
-	// was handed over to balance the hosts. When a host stops or is lost, all agents must make the
-	// same choice, also agents of the newest release. Otherwise the service waits for 8N.
+	// was handed over to balance the hosts. When a host stops or is lost, the totals are ignored,
+	// because all agents must then make the same choice, even agents of different releases.
+	// Otherwise the service waits for 8N.
 	isNew := s.generation == 0
 	movesForBalance := s.released && p.isFit(s.host)
 	return l.best(s.id, candidates, isNew || movesForBalance)
 }
 
-// best returns the host with the fewest services of the type of id. If balance is set, the total
-// number of services breaks a tie. After that, the highest rank breaks a tie.
+// best returns the host that has the fewest services of the same type as the service id. If balance
+// is set, the total number of services breaks a tie. After that, the highest hostRank breaks a tie.
 func (l loads) best(id cluster.ServiceID, hosts []cluster.HostID, balance bool) cluster.HostID {
 	return slices.MinFunc(hosts, func(a, b cluster.HostID) int {
 		t := id.Type()
@@ -573,7 +598,8 @@ func (l loads) best(id cluster.ServiceID, hosts []cluster.HostID, balance bool) 
 	})
 }
 
-// byRank orders hosts for a service, the highest rank first.
+// byRank returns a comparison that sorts hosts by their rendezvous hash for a service, the highest
+// first.
 func byRank(id cluster.ServiceID) func(a, b cluster.HostID) int {
 	return func(a, b cluster.HostID) int { return cmp.Compare(hostRank(id, b), hostRank(id, a)) }
 }
@@ -587,9 +613,9 @@ func hostRank(s cluster.ServiceID, h cluster.HostID) uint64 {
 	return xxhash.Sum64(b[:])
 }
 
-// handedOver is called when a service that was handed over has stopped. After an unclean stop there
-// is no release, so this host starts the service again. The pauses double then, because each
-// attempt interrupts the service.
+// handedOver records that a service has stopped for a handover, and whether it stopped cleanly.
+// After an unclean stop the service is not released, so this host starts it again. The pause before
+// the next handover doubles then, because each attempt interrupts the service.
 func (p *placement) handedOver(now time.Duration, clean bool) {
 	p.handingOver = false
 	p.handedOverAt = now
@@ -621,8 +647,8 @@ func (p *placement) serviceToHandOver(now time.Duration, services []serviceState
 		return 0
 	}
 
-	// Count the services that can move. Of each type, this host would give away the service for
-	// which it has the lowest rank.
+	// Count the services that can move. Of each type, this host would give away the service whose
+	// rendezvous hash with this host is lowest.
 	movable := loads{}
 	own := map[cluster.ServiceType]cluster.ServiceID{}
 	for _, s := range services {
@@ -654,9 +680,10 @@ func (p *placement) serviceToHandOver(now time.Duration, services []serviceState
 	for {
 		t, from, to := l.nextHandover(movable, givers, receivers)
 		switch from {
-		case 0:
+		case 0: // No further handover helps.
 			return 0
 		case p.self:
+			// Do not act on counts that come from an outdated heartbeat.
 			if p.isOutdated(conditionOf) {
 				return 0
 			}
@@ -681,7 +708,8 @@ func (l loads) least(t cluster.ServiceType, hosts []cluster.HostID) cluster.Host
 func (l loads) nextHandover(movable loads, givers, receivers []cluster.HostID) (
 	of cluster.ServiceType, from, to cluster.HostID,
 ) {
-	most := 0
+	const allTypes = 0
+	most := 0 // the largest difference between a giver and a receiver so far
 	for _, t := range []cluster.ServiceType{cluster.TypeName, cluster.TypeObject} {
 		able := slices.DeleteFunc(slices.Clone(givers),
 			func(h cluster.HostID) bool { return movable[hostType{h, t}] == 0 })
@@ -691,7 +719,7 @@ func (l loads) nextHandover(movable loads, givers, receivers []cluster.HostID) (
 		giver := slices.MaxFunc(able, func(a, b cluster.HostID) int { return l.compare(t, a, b) })
 		receiver := l.least(t, receivers)
 		more := l[hostType{giver, t}] - l[hostType{receiver, t}]
-		moreInAll := l[hostType{giver, 0}] - l[hostType{receiver, 0}]
+		moreInAll := l[hostType{giver, allTypes}] - l[hostType{receiver, allTypes}]
 		helps := more > 1 || moreInAll > 1
 		if more > most && helps {
 			most = more
@@ -704,8 +732,8 @@ func (l loads) nextHandover(movable loads, givers, receivers []cluster.HostID) (
 }
 
 // misplacedService returns a service of this host that the administrator wants elsewhere, or 0 if
-// there is none. If this host is drained or removed, and a fit host lives, all its services are
-// misplaced.
+// there is none. If this host is drained or removed, and another host can take services, all
+// services of this host are misplaced.
 func (p *placement) misplacedService(now time.Duration, services []serviceState,
 	conditionOf func(cluster.ServiceID) discovery.Condition,
 ) cluster.ServiceID {

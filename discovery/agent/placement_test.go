@@ -15,9 +15,9 @@ import (
 )
 
 const (
-	unit = 100 * time.Millisecond
-	ns0  = cluster.ServiceID(0x0800000000000000)
-	os0  = cluster.ServiceID(0x1000000000000000)
+	unit = 100 * time.Millisecond                // N in the tests
+	ns0  = cluster.ServiceID(0x0800000000000000) // the first name server
+	os0  = cluster.ServiceID(0x1000000000000000) // the first object server
 )
 
 // bench is a test bench for the placement of host 1, with a simulated clock.
@@ -29,7 +29,9 @@ type bench struct {
 }
 
 func newBench() *bench {
-	return &bench{placement: newPlacement(1, unit, 1), now: 1, conditions: map[cluster.ServiceID]discovery.Condition{}}
+	const self, start = 1, 1
+	return &bench{placement: newPlacement(self, unit, start), now: start,
+		conditions: map[cluster.ServiceID]discovery.Condition{}}
 }
 
 // setActive lets some services serve on this host.
@@ -67,6 +69,7 @@ func (b *bench) ask(services ...serviceState) decision {
 	return b.decide(b.now, b.now, services, func(id cluster.ServiceID) discovery.Condition { return b.conditions[id] })
 }
 
+// taken returns the ids of the services that the decision starts.
 func (d decision) taken() (ids []cluster.ServiceID) {
 	for _, s := range d.take {
 		ids = append(ids, s.id)
@@ -74,9 +77,9 @@ func (d decision) taken() (ids []cluster.ServiceID) {
 	return ids
 }
 
-// ranked searches the service ids upwards, beginning with from. If mine is true, it returns the
-// first id for which host 1 has a higher rank than all the given hosts. Otherwise it returns the
-// first id for which host 1 has not.
+// ranked returns the first service id, counting up from from, that has the wanted rendezvous hash.
+// If mine is true, the hash must prefer host 1 to all the given hosts. Otherwise it must prefer one
+// of those hosts.
 func ranked(from cluster.ServiceID, mine bool, hosts ...cluster.HostID) cluster.ServiceID {
 	for id := from; ; id++ {
 		first := true
@@ -89,13 +92,16 @@ func ranked(from cluster.ServiceID, mine bool, hosts ...cluster.HostID) cluster.
 	}
 }
 
+// noCondition stands for an agent that runs no service.
 func noCondition(cluster.ServiceID) discovery.Condition { return "" }
 
+// running lists the hosts that publish heartbeats, each with the services that it runs.
 type running = map[cluster.HostID][]cluster.ServiceID
 
 // TestDecide checks in which situations host 1 takes a service.
 func TestDecide(t *testing.T) {
 	t.Parallel()
+	// The rendezvous hash gives the service mine to host 1, and the service other to host 2 or 3.
 	mine := ranked(ns0, true, 2, 3)
 	other := ranked(ns0, false, 2, 3)
 	all := running{1: nil, 2: nil, 3: nil}
@@ -199,7 +205,7 @@ func TestDecide(t *testing.T) {
 }
 
 // TestFullMount lets no heartbeat reach the mount for 60N. Afterwards, this host is the first to
-// publish one. This host may take the service of host 2 only if host 2 was silent before the gap,
+// publish one. This host may take the service of host 2 only if host 2 was silent before this gap,
 // or stays silent after it.
 func TestFullMount(t *testing.T) {
 	t.Parallel()
@@ -220,6 +226,8 @@ func TestFullMount(t *testing.T) {
 			b.advance(3, running{1: nil, 2: {ns0}}, s)
 			b.advance(tc.earlier, running{1: nil}, s)
 			before := b.suspicions
+
+			// During the gap, this host must not begin to suspect host 2.
 			for n := range 60 {
 				d := b.advance(1, nil, s)
 				takesUnsuspected := before == 0 && len(d.take) > 0
@@ -227,6 +235,8 @@ func TestFullMount(t *testing.T) {
 					t.Fatalf("after %dN without heartbeats: %+v", n+1, d)
 				}
 			}
+
+			// After the gap, count the units until this host takes the service.
 			taken := 0
 			hosts := running{1: nil}
 			for ; taken < never; taken++ {
@@ -315,6 +325,8 @@ func TestBalance(t *testing.T) {
 	hosts := running{1: {os0, os0 + 1}, 2: {os0 + 2}, 3: nil}
 	b := newBench()
 	b.setActive(os0, os0+1)
+
+	// Host 1 has two services and host 3 has none. After balanceAfter, host 1 hands one over.
 	given := cluster.ServiceID(0)
 	for n := range 40 {
 		if d := b.advance(1, hosts, three...); d.give != 0 {
@@ -332,7 +344,7 @@ func TestBalance(t *testing.T) {
 		t.Errorf("gave %v", given)
 	}
 
-	// A host that comes and goes gets no services.
+	// A host that comes and goes gets no services. Host 3 lives for 6N, and is silent for 6N.
 	b = newBench()
 	b.setActive(os0, os0+1)
 	for range 20 {
@@ -420,6 +432,7 @@ func TestBalanceEnds(t *testing.T) {
 				t.Errorf("service %s moved %d times, released %v", s.id, moves, s.released)
 			}
 		}
+		// The type 0 stands for the services of all types.
 		for _, of := range []cluster.ServiceType{0, cluster.TypeName, cluster.TypeObject} {
 			var numbers []int
 			for h := range hosts {

@@ -14,7 +14,7 @@ import (
 	"ostor/internal/testkit/longtest"
 )
 
-// planOf returns a configuration with some hosts, which all run services.
+// planOf returns a configuration of the cluster in which all the given hosts may run services.
 func planOf(hosts ...cluster.HostID) *configuration.State {
 	s := &configuration.State{}
 	for _, h := range hosts {
@@ -36,6 +36,8 @@ func TestDrainedHost(t *testing.T) {
 	if d := b.advance(4, running{1: {ns0, os0}, 2: nil}, services...); d.give != 0 {
 		t.Fatalf("host 1 hands over %s, although nobody wants that", d.give)
 	}
+
+	// Drain host 1, and move each service that it hands over to host 2.
 	b.plan = planOf(1, 2)
 	b.plan.Hosts[0].Drained = true
 	var given []cluster.ServiceID // the services that have moved to host 2
@@ -81,12 +83,15 @@ func TestBinding(t *testing.T) {
 	for _, to := range []cluster.HostID{1, 2} {
 		b := newBench()
 		b.plan = planOf(1, 2)
-		id := ranked(ns0, to != 1, 2) // the rank prefers the other host
+		// Choose a service for which the rendezvous hash prefers the host to which it is not bound.
+		id := ranked(ns0, to != 1, 2)
 		b.plan.Bindings = []configuration.Binding{{Service: id, Host: to}}
 		d := b.advance(4, running{1: nil, 2: nil}, serviceState{id: id})
 		if taken := len(d.take) == 1; taken != (to == 1) {
 			t.Errorf("bound to host %d: host 1 takes %v", to, d.taken())
 		}
+
+		// Now let host 1 run the service. It must hand it over only if it is bound to host 2.
 		b.conditions[id] = discovery.Active
 		d = b.advance(1, running{1: {id}, 2: nil}, serviceState{id: id, generation: 1, host: 1})
 		if gives := d.give == id; gives != (to == 2) {
@@ -132,7 +137,8 @@ func TestUnwantedHost(t *testing.T) {
 		b := newBench()
 		b.plan = planOf(2)
 		c.change(b.plan)
-		d := b.advance(4, running{1: nil, 2: nil}, serviceState{id: ranked(ns0, true, 2)})
+		preferredHere := ranked(ns0, true, 2) // The rendezvous hash prefers host 1 to host 2.
+		d := b.advance(4, running{1: nil, 2: nil}, serviceState{id: preferredHere})
 		if takes := len(d.take) > 0; takes != c.takes {
 			t.Errorf("%s: takes the service = %v, want %v", c.name, takes, c.takes)
 		}
@@ -144,6 +150,8 @@ func TestUnwantedHost(t *testing.T) {
 func TestFirstAddedHost(t *testing.T) {
 	t.Parallel()
 	b := newBench()
+
+	// Each of three hosts runs a name server and an object server.
 	r := running{}
 	services := []serviceState{}
 	for h := range cluster.HostID(3) {
@@ -154,6 +162,8 @@ func TestFirstAddedHost(t *testing.T) {
 	}
 	b.setActive(ns0, os0)
 	b.advance(4, r, services...)
+
+	// The first configuration has only host 2.
 	b.plan = planOf(2)
 	for range 40 {
 		if d := b.advance(1, r, services...); d.give != 0 {
@@ -174,9 +184,9 @@ func TestHandOverOnlyToFitHosts(t *testing.T) {
 	)
 	for _, c := range []struct {
 		name  string
-		hosts [3]int // conditions of hosts 1 to 3
-		bound cluster.HostID
-		gives bool
+		hosts [3]int         // the conditions of hosts 1 to 3, as sets of the flags above; 0 = well
+		bound cluster.HostID // the host to which the service is bound; 0 = none
+		gives bool           // whether host 1 must hand a service over
 	}{
 		{"all is well, and host 2 has its share", [3]int{0, 0, unusable}, 0, false},
 		{"drained", [3]int{drained, 0, 0}, 0, true},
@@ -193,7 +203,8 @@ func TestHandOverOnlyToFitHosts(t *testing.T) {
 	} {
 		b := newBench()
 		b.plan = planOf(1, 2, 3)
-		// Host 1 has one service, so balancing moves nothing. If it is unable, it has two.
+		// Host 1 has one service, so balancing moves nothing. If host 1 cannot start services, it
+		// gets two, so that balancing would move one.
 		ids := []cluster.ServiceID{ns0}
 		if c.hosts[0]&unable != 0 {
 			ids = append(ids, ns0+1)
@@ -206,6 +217,8 @@ func TestHandOverOnlyToFitHosts(t *testing.T) {
 		if c.bound != 0 {
 			b.plan.Bindings = []configuration.Binding{{Service: ns0, Host: c.bound}}
 		}
+
+		// For 40N, all hosts publish their conditions, and host 1 decides.
 		gives := false
 		for range 40 {
 			b.now += unit
@@ -217,7 +230,7 @@ func TestHandOverOnlyToFitHosts(t *testing.T) {
 					beat.Trouble = "no memory"
 				}
 				b.hear(b.now, beat)
-				if condition&cutOff != 0 { // no host can reach it
+				if condition&cutOff != 0 { // The host reports that it is cut off.
 					b.hosts[beat.Host].reach = discovery.Unreachable{Host: beat.Host, Seq: b.seq, CutOff: true,
 						Hosts: []cluster.HostID{1}}
 				}
@@ -237,6 +250,8 @@ func TestReturned(t *testing.T) {
 	b := newBench()
 	b.plan = planOf(1, 2)
 	b.plan.Bindings = []configuration.Binding{{Service: ns0, Host: 2}}
+	// beat lets N pass, with a heartbeat of each host. c is the condition of the service on host 2,
+	// or "" if host 2 does not list it.
 	beat := func(c discovery.Condition) {
 		b.now += unit
 		b.beats(running{1: nil})
@@ -326,7 +341,7 @@ func TestBalanceKeepsReturned(t *testing.T) {
 	}
 }
 
-// follow lets all agents use a configuration.
+// follow gives all agents a new configuration of the cluster, without the mount.
 func (s *simulation) follow(plan *configuration.State) {
 	for _, h := range s.hosts {
 		a := h.agent.Load()
@@ -340,7 +355,8 @@ func (s *simulation) follow(plan *configuration.State) {
 // must grow with the logarithm of the time.
 func TestBoundHostFails(t *testing.T) {
 	longtest.OrRace(t, "simulates many hosts for a long time")
-	inCluster(t, 2, 2, 1, func(s *simulation) {
+	const hostCount, nameServers, objectServers = 2, 2, 1
+	inCluster(t, hostCount, nameServers, objectServers, func(s *simulation) {
 		s.await("begin", anywhere)
 		time.Sleep(10 * unit)
 		id := s.ids[0]
@@ -348,6 +364,8 @@ func TestBoundHostFails(t *testing.T) {
 		if s.owner(id).host == bad {
 			bad = s.hosts[1]
 		}
+
+		// Bind the service to the host that does not run it, and make all its starts fail there.
 		const many = 1 << 30
 		bad.mu.Lock()
 		bad.fails[id] = many
@@ -371,13 +389,15 @@ func TestBoundHostFails(t *testing.T) {
 // TestDrainedHostHelps drains a host while the only other one cannot run a service. The drained
 // host must take it back.
 func TestDrainedHostHelps(t *testing.T) {
-	inCluster(t, 2, 1, 1, func(s *simulation) {
+	const hostCount, nameServers, objectServers = 2, 1, 1
+	inCluster(t, hostCount, nameServers, objectServers, func(s *simulation) {
 		s.await("begin", anywhere)
 		id := s.ids[0]
 		drained := s.owner(id).host
-		other := s.hosts[3-drained.id]
+		other := s.hosts[3-drained.id] // The ids of the two hosts are 1 and 2.
+		const always = 1 << 30
 		other.mu.Lock()
-		other.fails[id] = 1 << 30
+		other.fails[id] = always
 		other.mu.Unlock()
 		plan := planOf(1, 2)
 		plan.Hosts[drained.id-1].Drained = true
@@ -390,7 +410,8 @@ func TestDrainedHostHelps(t *testing.T) {
 	})
 }
 
-// slowRunner starts processes only after release is closed.
+// slowRunner is a Runner for a single process, whose start blocks until the channel release is
+// closed.
 type slowRunner struct {
 	began, release chan struct{}
 	stopped        chan struct{}
@@ -421,7 +442,8 @@ func (p *slowProcess) Kill()                      { p.Stop() }
 // TestGatewayRemovedDuringStart removes a gateway while its process is being started. The process
 // must be stopped.
 func TestGatewayRemovedDuringStart(t *testing.T) {
-	inCluster(t, 1, 1, 1, func(s *simulation) {
+	const hostCount, nameServers, objectServers = 1, 1, 1
+	inCluster(t, hostCount, nameServers, objectServers, func(s *simulation) {
 		r := &slowRunner{make(chan struct{}), make(chan struct{}), make(chan struct{})}
 		a, err := New(Options{FS: s.fs, Host: 9, Boot: 1, Unit: unit, Runner: r})
 		if err != nil {
@@ -432,6 +454,8 @@ func TestGatewayRemovedDuringStart(t *testing.T) {
 			defer a.mu.Unlock()
 			a.setPlanLocked(plan)
 		}
+
+		// Configure a gateway, and remove it while Runner.Start is still blocked.
 		id := cluster.NewServiceID(cluster.TypeGateway, 0)
 		change(&configuration.State{Epoch: 1, Gateways: []configuration.Gateway{{ID: id, Host: 9}}})
 		go a.step()

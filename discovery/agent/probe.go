@@ -36,23 +36,27 @@ func Probe(fsys fsbackend.FS, dir, name string) []Finding {
 		return []Finding{{"file creation", true, err, "ostor cannot store anything here"}}
 	}
 	defer func() { _ = f.Close() }()
+
+	const required, optional = true, false
 	return []Finding{
-		{"exclusive creation (O_EXCL)", true, probeExclusive(fsys, file),
+		{"exclusive creation (O_EXCL)", required, probeExclusive(fsys, file),
 			"a service could get two owners"},
-		{"visible new names", true, probeNewName(fsys, dir, name), "owners of a service would not notice each other"},
-		{"fdatasync and fsync of directories", true, errors.Join(probeSync(f), fsys.SyncDir(dir)),
+		{"visible new names", required, probeNewName(fsys, dir, name),
+			"owners of a service would not notice each other"},
+		{"fdatasync and fsync of directories", required, errors.Join(probeSync(f), fsys.SyncDir(dir)),
 			"acknowledged writes could be lost"},
-		{"renames", true, errors.Join(fsys.Rename(file, file+".2"), fsys.Rename(file+".2", file)),
+		{"renames", required, errors.Join(fsys.Rename(file, file+".2"), fsys.Rename(file+".2", file)),
 			"ostor cannot show the host of a service"},
-		{"file locks", false, probeLocks(fsys, f, file), "an additional protection of ownership is missing"},
-		{"preallocation (fallocate)", false, f.Allocate(0, 1<<20), "ostor writes zeros instead"},
-		{"a cache that shows direct writes", false, probeDirect(fsys, f),
+		{"file locks", optional, probeLocks(fsys, f, file), "an additional protection of ownership is missing"},
+		{"preallocation (fallocate)", optional, f.Allocate(0, 1<<20), "ostor writes zeros instead"},
+		{"a cache that shows direct writes", optional, probeDirect(fsys, f),
 			"ostor writes large objects through the cache"},
-		{"punching holes", false, f.PunchHole(0, 1<<16),
+		{"punching holes", optional, f.PunchHole(0, 1<<16),
 			"ostor frees space by moving blocks and shortening files"},
 	}
 }
 
+// probeExclusive checks that a file that exists cannot be created again.
 func probeExclusive(fsys fsbackend.FS, file string) error {
 	f, err := fsys.Create(file)
 	if errors.Is(err, fs.ErrExist) {
@@ -64,6 +68,7 @@ func probeExclusive(fsys fsbackend.FS, file string) error {
 	return err
 }
 
+// probeNewName checks that a listing of dir shows the file name, which was just created.
 func probeNewName(fsys fsbackend.FS, dir, name string) error {
 	names, err := fsys.List(dir)
 	if err == nil && !slices.Contains(names, name) {
@@ -72,23 +77,26 @@ func probeNewName(fsys fsbackend.FS, dir, name string) error {
 	return err
 }
 
+// probeSync checks that a file can be written, synced and read back.
 func probeSync(f fsbackend.File) error {
+	const offset = 4096
 	want := []byte("ostor")
 	got := make([]byte, len(want))
-	if _, err := f.WriteAt(want, 4096); err != nil {
+	if _, err := f.WriteAt(want, offset); err != nil {
 		return err
 	}
 	if err := errors.Join(f.Datasync(), f.Sync()); err != nil {
 		return err
 	}
-	if _, err := f.ReadAt(got, 4096); err != nil || !bytes.Equal(got, want) {
+	if _, err := f.ReadAt(got, offset); err != nil || !bytes.Equal(got, want) {
 		return fmt.Errorf("read %q back, want %q: %w", got, want, err)
 	}
 	return nil
 }
 
-// probeDirect checks that the cache shows direct writes, which bypass it. fsbackend notices a
-// stale cache when a write replaces other bytes, so probeDirect writes two different patterns.
+// probeDirect checks that reads through the cache see the bytes of direct writes, which bypass the
+// cache. fsbackend can notice a stale cache only when a write changes the bytes, so probeDirect
+// writes two different patterns.
 func probeDirect(fsys fsbackend.FS, f fsbackend.File) error {
 	b := fsbackend.AlignedBuffer(1 << 17)
 	for _, c := range []byte{1, 2} {
@@ -105,6 +113,7 @@ func probeDirect(fsys fsbackend.FS, f fsbackend.File) error {
 	return nil
 }
 
+// probeLocks locks f, and checks that a second open handle of the same file cannot be locked too.
 func probeLocks(fsys fsbackend.FS, f fsbackend.File, file string) error {
 	if err := f.Lock(); err != nil {
 		return err

@@ -32,17 +32,19 @@ import (
 //
 //     Why: all agents must agree whose turn it is, and a slow host needs longer to act.
 
-// hostProfile is what this agent knows about the unit of another host.
+// hostProfile is what this agent knows about another host's unit of time, N.
 type hostProfile struct {
 	published time.Duration // the unit that the host has published; 0 = none
 	claimed   time.Duration // the largest unit in the host's unreleased claims; 0 = none
-	withheld  bool          // the host is in the list of living hosts, but without a unit
+	withheld  bool          // the host has a sign of life, but no unit in it
 }
 
+// known returns the largest unit of time that the host has published or claimed with, or 0.
 func (h hostProfile) known() time.Duration { return max(h.published, h.claimed) }
 
-// unitsOf returns n times the unit in which this agent measures the silence of a host (rules 1 and
-// 2 above).
+// unitsOf returns n times the unit in which this agent measures the silence of a host. That is the
+// larger N of the two hosts, or the N of the slowest profile if the other host does not tell its
+// own (rules 1 and 2 above).
 func (p *placement) unitsOf(s *hostState, n int) time.Duration {
 	unit := max(p.unit, s.profile.known())
 	if s.profile.withheld && s.profile.claimed == 0 {
@@ -78,7 +80,7 @@ func (p *placement) pace() time.Duration {
 	return pace
 }
 
-// noteClaims learns the units of other hosts from their unreleased claims.
+// noteClaims learns each other host's unit of time, N, from its unreleased claims.
 func (p *placement) noteClaims(services []serviceState) {
 	for _, h := range p.hosts {
 		h.profile.claimed = 0
@@ -90,8 +92,8 @@ func (p *placement) noteClaims(services []serviceState) {
 	}
 }
 
-// hearUnit learns the unit of another host from its entry in the list of living hosts. If the entry
-// is missing, the last known unit stays.
+// hearUnit learns another host's unit of time, N, from its sign of life. If the sign is missing,
+// the last known unit stays.
 func (a *Agent) hearUnit(h cluster.HostID, sign discovery.SignOfLife) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -111,8 +113,8 @@ func (a *Agent) unitOf(h cluster.HostID) time.Duration {
 	return a.opts.Unit
 }
 
-// pace returns the unit for the pause after the next heartbeat. It remembers the result, so that
-// step can end a pause that has become too long.
+// pace returns the unit of time for the pause after the next heartbeat. It remembers the result, so
+// that the main loop can cut the pause short when the unit shrinks.
 func (a *Agent) pace() time.Duration {
 	a.mu.Lock()
 	defer a.mu.Unlock()

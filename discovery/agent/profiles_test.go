@@ -10,7 +10,7 @@ import (
 	"ostor/internal/testkit/longtest"
 )
 
-// forPairs runs a test for each ordered pair of different profiles.
+// forPairs runs a test for each ordered pair of different lease profiles. run gets their units N.
 func forPairs(t *testing.T, run func(t *testing.T, first, second time.Duration)) {
 	t.Parallel()
 	profiles := []lease.Profile{lease.Fast, lease.Default, lease.Safe}
@@ -23,7 +23,7 @@ func forPairs(t *testing.T, run func(t *testing.T, first, second time.Duration))
 	}
 }
 
-// upWith adds a host with a unit, and starts its agent.
+// upWith adds a host whose lease profile has the given unit N, and starts its agent.
 func (s *simulation) upWith(unit time.Duration) *simHost {
 	h := s.addHost()
 	h.unit = unit
@@ -49,7 +49,8 @@ func (s *simulation) checkNoHarm(when string) {
 func TestProfileChanges(t *testing.T) {
 	longtest.Only(t, "simulates minutes of two agents for six pairs of profiles")
 	forPairs(t, func(t *testing.T, before, after time.Duration) {
-		inCluster(t, 0, 2, 2, func(s *simulation) {
+		const hostCount, nameServers, objectServers = 0, 2, 2 // The test adds its hosts itself.
+		inCluster(t, hostCount, nameServers, objectServers, func(s *simulation) {
 			settle := 40 * max(before, after)
 			hosts := []*simHost{s.upWith(before), s.upWith(before)}
 			time.Sleep(settle)
@@ -63,6 +64,8 @@ func TestProfileChanges(t *testing.T) {
 					t.Errorf("the restarted host has %d of 4 services", n)
 				}
 			}
+
+			// With the new profile, 15N are enough for a suspicion and the wait for the leases.
 			hosts[0].kill()
 			time.Sleep(15 * after)
 			s.await("the former profile counts no more", notOn(hosts[0]))
@@ -75,13 +78,16 @@ func TestProfileChanges(t *testing.T) {
 // overlap.
 func TestOtherProfile(t *testing.T) {
 	forPairs(t, func(t *testing.T, first, second time.Duration) {
-		inCluster(t, 0, 1, 1, func(s *simulation) {
+		const hostCount, nameServers, objectServers = 0, 1, 1 // The test adds its hosts itself.
+		inCluster(t, hostCount, nameServers, objectServers, func(s *simulation) {
 			slower := max(first, second)
 			old := s.upWith(first)
 			time.Sleep(5 * first)
 			s.upWith(second)
 			time.Sleep(12 * slower)
 			s.checkNoHarm("with both hosts")
+
+			// 16N of the slower profile are enough for a suspicion and the wait for the leases.
 			old.freeze()
 			time.Sleep(16 * slower)
 			s.await("after the freeze", notOn(old))
@@ -89,16 +95,19 @@ func TestOtherProfile(t *testing.T) {
 	})
 }
 
-// TestHostWithoutUnit imitates an agent of 0.5.0, which publishes no unit and measures every
-// silence in its own unit. Neither agent may suspect the other.
+// TestHostWithoutUnit imitates an agent of release 0.5.0, which does not publish its unit of time
+// N, and measures every silence in its own unit. Neither agent may suspect the other.
 func TestHostWithoutUnit(t *testing.T) {
 	forPairs(t, func(t *testing.T, own, other time.Duration) {
-		inCluster(t, 0, 1, 1, func(s *simulation) {
+		const hostCount, nameServers, objectServers = 0, 1, 1 // The test adds its hosts itself.
+		inCluster(t, hostCount, nameServers, objectServers, func(s *simulation) {
 			h := s.upWith(own)
 			time.Sleep(5 * own)
 			old := discovery.Heartbeat{Host: 9, Boot: 1, Trouble: "it takes no services"}
 			var seen uint64
 			var heard time.Time
+
+			// The older agent polls every N/2 of its own unit, and publishes a heartbeat every 2N.
 			for poll := range 100 {
 				if poll%4 == 0 {
 					old.Seq++
@@ -120,14 +129,16 @@ func TestHostWithoutUnit(t *testing.T) {
 	})
 }
 
-// TestUnitFromClaim checks that the silence of a host that publishes no unit is measured in the
-// unit of its claims.
+// TestUnitFromClaim checks that the silence of a host that does not publish its unit of time N is
+// measured in the unit that its claims name.
 func TestUnitFromClaim(t *testing.T) {
 	t.Parallel()
 	b := newBench()
 	slow := serviceState{id: ns0, generation: 4, host: 2, unit: 5 * unit}
 	b.advance(1, running{1: nil, 2: {ns0}}, slow)
 	b.hosts[2].profile.withheld = true
+
+	// The unit of the claim is five times as long, so its 4N are 20 units of this host.
 	if d := b.advance(19, running{1: nil}, slow); len(d.take) != 0 {
 		t.Errorf("the service is taken before 4N of its claim")
 	}

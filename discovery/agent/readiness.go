@@ -34,7 +34,8 @@ func (a *Agent) Readiness() Readiness {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	r := Readiness{Unit: a.placement.commonUnits(1), Unpublished: a.hasUnpublishedStartLocked()}
-	// A full mount takes no heartbeat, but the agent has reached it all the same.
+	// No heartbeat can be written to a full mount, but the agent has reached the mount all the
+	// same.
 	awaitsFirstHeartbeat := a.last.Seq == 0 && !a.placement.full
 	switch {
 	case a.services == nil, awaitsFirstHeartbeat:
@@ -44,6 +45,8 @@ func (a *Agent) Readiness() Readiness {
 	case !a.trials.finished && len(a.services) > 0:
 		r.Waiting = "the agent checks that this host can start servers"
 	}
+
+	// Add the state of each gateway. The first failure and the first reason to wait win.
 	for _, id := range slices.Sorted(maps.Keys(a.jobs)) {
 		switch j := a.jobs[id]; {
 		case j.gateway == nil || j.stopping != 0:
@@ -63,8 +66,9 @@ func (a *Agent) Readiness() Readiness {
 	return r
 }
 
-// hasUnpublishedStartLocked computes Readiness.Unpublished. It reports false on a full mount,
-// because no heartbeat can be written there, so nobody should wait for one.
+// hasUnpublishedStartLocked reports whether a service is active on this host, although the last
+// heartbeat does not say so. It reports false on a full mount, because no heartbeat can be written
+// there, so nobody should wait for one.
 func (a *Agent) hasUnpublishedStartLocked() bool {
 	if a.placement.full {
 		return false
@@ -90,9 +94,9 @@ func (a *Agent) servesLocked(id cluster.ServiceID) bool {
 	return false
 }
 
-// StopGatewaysLast changes the order in which Run stops the processes. It is meant for a host that
-// restarts at once, and whose clients wait for it. If another host can take the servers, the
-// servers stop first, and the gateways serve meanwhile.
+// StopGatewaysLast makes Run stop the servers before the gateways, if another host can take the
+// servers. The gateways then serve while the servers move. It is meant for a host that restarts at
+// once, and whose clients wait for it.
 func (a *Agent) StopGatewaysLast() {
 	a.mu.Lock()
 	defer a.mu.Unlock()

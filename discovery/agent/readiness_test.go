@@ -10,7 +10,8 @@ import (
 // TestReadyHostShowsItsServers checks that the heartbeat of a starting host shows all its servers
 // as active at the first moment at which systemd would be told that the host serves.
 func TestReadyHostShowsItsServers(t *testing.T) {
-	inCluster(t, 1, 2, 2, func(s *simulation) {
+	const hostCount, nameServers, objectServers = 1, 2, 2
+	inCluster(t, hostCount, nameServers, objectServers, func(s *simulation) {
 		a := s.hosts[1].agent.Load()
 		isReady := func() bool {
 			r := a.Readiness()

@@ -15,13 +15,13 @@ import (
 // So the host that takes such a service keeps it for 40N, and for twice as long after each further
 // failure, up to about a day. This time ends early when the administrator changes the binding.
 
-// maxKeepDoublings limits how long a host keeps a returned service. 40N << 10 is 28 hours if N is
-// 2.5 s.
+// maxKeepDoublings limits how long a host keeps a service that another host could not run. That
+// time is at most 40N << 10, which is 28 hours if N is 2.5 s.
 const maxKeepDoublings = 10
 
 // returned is a service that this host took because another living host could not run it.
 type returned struct {
-	bound cluster.HostID // the host to which the service was bound when it returned; 0 = none
+	bound cluster.HostID // how often the service has come to this host in this way
 	times int            // how often the service has returned
 	until time.Duration  // this host keeps the service until this time
 }
@@ -50,6 +50,7 @@ func (p *placement) noteTaken(now time.Duration, id cluster.ServiceID) {
 		// started.
 		return
 	case !found || r.bound != bound || now-r.until >= longest:
+		// Count anew, because the binding has changed, or there was no recent failure.
 		r = returned{bound: bound}
 	}
 	r.until = now + doubled(p.units(givenUpFor), r.times, maxKeepDoublings)
@@ -57,7 +58,8 @@ func (p *placement) noteTaken(now time.Duration, id cluster.ServiceID) {
 	p.returned[id] = r
 }
 
-// keeps reports whether a service has returned to this host and should stay for now.
+// keeps reports whether a service should stay on this host for now, because another host could not
+// run it. A change of the service's binding ends the stay.
 func (p *placement) keeps(now time.Duration, id cluster.ServiceID) bool {
 	r, found := p.returned[id]
 	if found && r.bound != p.binding(id) {

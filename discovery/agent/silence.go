@@ -26,7 +26,7 @@ const (
 	// prime number, so that these listings do not coincide with other periodic work of a poll.
 	quietPolls = 61
 	// forgetAfter is how long an agent must have seen no heartbeat of a host before it removes the
-	// host's directory. It does not depend on clocks.
+	// host's directory. The agent measures this time itself, so the clocks of the hosts may differ.
 	forgetAfter = time.Hour
 	// forgetAtOnce is the most hosts whose directories one poll removes.
 	forgetAtOnce = 16
@@ -39,14 +39,15 @@ type silence struct {
 }
 
 // skips reports whether this poll can leave out a host, because the host has been silent for long
-// and its entry in the list of living hosts shows nothing new. The host's directory is still listed
-// now and then, because that entry can be missing.
+// and its sign of life shows nothing new. The host's directory is still listed now and then,
+// because the sign can be missing. begin is when the poll began.
 func (p *poller) skips(begin, unit time.Duration, h cluster.HostID, sign discovery.SignOfLife) bool {
 	s, known := p.silent[h]
 	if !known || sign.Seq > s.seq {
 		return false
 	}
 	isLongSilent := begin-s.since >= 2*suspectAfter*unit
+	// Adding the host's id spreads the listings of different hosts over different polls.
 	isListingDue := (uint64(p.polls)+uint64(h))%quietPolls == 0
 	return isLongSilent && !isListingDue
 }
@@ -58,8 +59,9 @@ func (p *poller) heard(begin time.Duration, h cluster.HostID, seq uint64) {
 	}
 }
 
-// dropRemoved forgets what this agent knows about hosts whose directories were removed. When such a
-// host comes back, the numbers of its heartbeats can be lower.
+// dropRemoved forgets what this agent knows about long-silent hosts whose directories were removed.
+// That is necessary because such a host can come back with lower heartbeat numbers. hosts has the
+// hosts that still have a directory, ascending.
 func (p *poller) dropRemoved(a *Agent, begin time.Duration, hosts []cluster.HostID) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -92,6 +94,7 @@ func (p *poller) forgetHosts(a *Agent, begin time.Duration, services []serviceSt
 		}
 	}
 
+	// Find the hosts that are gone. The heartbeats of all hosts show which ones were replaced.
 	a.mu.Lock()
 	living := a.placement.living()
 	beats := []discovery.Heartbeat{a.last}
@@ -119,6 +122,7 @@ func (p *poller) forgetHosts(a *Agent, begin time.Duration, services []serviceSt
 	}
 	a.mu.Unlock()
 
+	// Only the living host with the lowest id removes the directories.
 	if len(living) == 0 || living[0] != a.opts.Host {
 		return
 	}
@@ -151,6 +155,8 @@ func Forget(ctx context.Context, fsys fsbackend.FS, host string, wait time.Durat
 	if len(hosts) == 0 {
 		return nil, fault.New(fault.NotFound, "there is no host %s, or it has left: see ostor status", host)
 	}
+
+	// Wait for new heartbeats, and until all agents would drop what they know of the silent hosts.
 	for _, h := range hosts {
 		if h.Silent {
 			wait = max(wait, untilDropped(&h.Heartbeat))
@@ -204,16 +210,18 @@ func ForgetGone(ctx context.Context, fsys fsbackend.FS, host cluster.HostID) err
 	if err != nil {
 		return err
 	}
+
+	// Wait until the agents would drop the host, and check that it has stayed silent meanwhile.
 	if err := pause.For(ctx, untilDropped(&last)); err != nil {
 		return err
 	}
-	now, _, err := discovery.LastCompleteHeartbeat(fsys, host)
+	newest, _, err := discovery.LastCompleteHeartbeat(fsys, host)
 	if err != nil {
 		return err
 	}
-	if now.Seq > last.Seq {
+	if newest.Seq > last.Seq {
 		return fault.New(fault.Precondition, "host %s sends heartbeats again: run ostor cluster join or ostor cluster "+
-			"leave there", now.Hostname)
+			"leave there", newest.Hostname)
 	}
 	return discovery.ForgetHost(fsys, host)
 }
@@ -222,6 +230,8 @@ func ForgetGone(ctx context.Context, fsys fsbackend.FS, host cluster.HostID) err
 // the host has been silent for so long that every agent, with any profile, drops its state
 // (dropRemoved) as soon as the directory is gone. This must happen before the host can come back.
 func untilDropped(last *discovery.Heartbeat) time.Duration {
+	// dropRemoved needs a silence of 2*suspectAfter units. Add one unit, and assume the slow
+	// profile.
 	needed := (2*suspectAfter + 1) * lease.Safe.N
 	silentFor := max(time.Since(last.Wall), 0)
 	return max(needed-silentFor, 0)

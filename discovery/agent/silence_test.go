@@ -28,7 +28,7 @@ func TestForgetHosts(t *testing.T) {
 		noAgent
 		crashedLongAgo
 		crashed
-		replaced // the host left has replaced this host
+		replaced // was replaced by the host called left, which has the same hostname
 		owner    // owns a service that nobody has taken since
 		planned  // is in the configuration
 		first    // the first of the pods that were deleted
@@ -40,6 +40,8 @@ func TestForgetHosts(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
+		// Each host leaves cleanly, except for the three that have crashed.
 		hosts := map[cluster.HostID]*other{}
 		for h := self; h < first+pods; h++ {
 			if err := fsys.MkdirAll(discovery.HostsDir + "/" + h.String()); err != nil {
@@ -71,11 +73,14 @@ func TestForgetHosts(t *testing.T) {
 		}
 		p := newPoller(fsys)
 		p.plan = &configuration.State{Hosts: []configuration.Host{{ID: planned}}}
+
+		// poll makes n polls at the given interval, each after a heartbeat of this host.
 		var seq uint64
 		poll := func(n int, every time.Duration) {
 			t.Helper()
 			for range n {
-				if err := a.publish(&seq, false); err != nil {
+				const leaving = false
+				if err := a.publish(&seq, leaving); err != nil {
 					t.Fatal(err)
 				}
 				a.placement.updateHosts(a.now())
@@ -132,6 +137,9 @@ func TestForget(t *testing.T) {
 			t.Fatal(err)
 		}
 		hosts := map[string]*other{}
+
+		// All heartbeats but one are an hour old. The host slow-clock lives all the same, and shows
+		// that by a new heartbeat during the wait.
 		for i, name := range []string{"living", "slow-clock", "owner", "pod", "pod", "by-id"} {
 			b := discovery.Heartbeat{Host: cluster.HostID(i + 1), Boot: 1, Hostname: name, Wall: time.Now()}
 			if name != "living" {
@@ -142,6 +150,8 @@ func TestForget(t *testing.T) {
 		}
 		hosts["owner"].claim(v.Names[0])
 		time.AfterFunc(time.Second, hosts["slow-clock"].publish)
+
+		// Both hosts called pod are removed at once, and the last host is removed by its id.
 		for _, tc := range []struct {
 			host string
 			want error

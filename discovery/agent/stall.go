@@ -34,16 +34,19 @@ import (
 
 // Times in units of N.
 const (
-	shortGap = 1 // a heartbeat that takes this long, or a step that is this late, shows a short gap
-	longGap  = 2 // this gap plus the 2N between heartbeats would make other hosts suspect this host
-	skewFor  = 8 // after a gap, other hosts may return this much later than this host
+	shortGap = 1 // a heartbeat that takes this long, or a main loop that is this late, shows a gap
+	// A gap of this length is long: with the 2N between heartbeats, it would make other hosts
+	// suspect this host.
+	longGap = 2
+	skewFor = 8 // after a gap, other hosts may return this much later than this host
 )
 
-// grace is the extra time that a silent host gets, because this host has had a gap itself.
+// grace is the extra time that a silent host gets before it is suspected, because this host has
+// itself paused, or its mount has stalled. Such a pause or stall is called a gap.
 type grace struct {
 	gap       time.Duration // the end of the last gap that counted
 	until     time.Duration // the silent host is not suspected before this time
-	answering time.Duration // replaces until while the host's agent answers calls
+	answering time.Duration // a later limit than the field until, if the host's agent answers calls
 }
 
 // noteSlowHeartbeat is called after each heartbeat of this host, with the time that its write took.
@@ -53,33 +56,40 @@ func (p *placement) noteSlowHeartbeat(now, took time.Duration) {
 	case took >= p.units(longGap):
 		p.resume(now)
 	case took >= p.units(shortGap):
-		p.grantGrace(now, 0, false)
+		// After a short stall, a host whose agent answers no calls gets no extra time.
+		const extraUnits, isLong = 0, false
+		p.grantGrace(now, extraUnits, isLong)
 	}
 }
 
-// notePause gives the other hosts more time when a step of the agent is late by a short gap or
-// more.
+// notePause gives the other hosts more time before they are suspected, after this agent has paused.
+// late says by how much the pause has delayed the main loop.
 func (p *placement) notePause(now, late time.Duration) {
-	p.grantGrace(now, skewFor, late >= p.units(longGap))
+	isLong := late >= p.units(longGap)
+	p.grantGrace(now, skewFor, isLong)
 }
 
-// resume is called when heartbeats of this host reach the mount after a long gap. It restarts the
-// timeouts of the hosts that lived before the gap, and of the services that no host listed.
+// resume is called when heartbeats of this host reach the mount again after a long interruption. It
+// restarts the timeouts of the hosts that lived before it, and of the services that no host listed.
 func (p *placement) resume(now time.Duration) {
-	p.grantGrace(now, suspectAfter, true)
+	const isLong = true
+	p.grantGrace(now, suspectAfter, isLong)
 	clear(p.free)
 }
 
-// grantGrace extends the deadlines of the living hosts after a gap. unanswering is the extension
-// for hosts that answer no calls, in their own units. long says that the gap was a long one. Only
-// long gaps extend the same silence more than once (rule 4).
+// grantGrace extends the deadlines of the living hosts after a gap, in which this agent has paused
+// or its mount has stalled. A host whose agent answers calls gets 8N. Any other host gets
+// unanswering times N. long says that the gap was a long one. Only long gaps extend the same
+// silence of a host more than once (rule 4 above).
 func (p *placement) grantGrace(now time.Duration, unanswering int, long bool) {
 	for _, s := range p.hosts {
 		g := &s.grace
+		// A short gap counts only if the host has been heard since the last gap that counted.
 		if long || s.heard > g.gap {
 			g.gap = now
 		}
-		// Allow some slack, because a heartbeat and a step may both report the same gap.
+		// Extend the deadlines if this gap counts. The comparison has some slack, because a
+		// heartbeat and the main loop may both report the same gap.
 		if s.live && now-g.gap < p.units(shortGap) {
 			g.until = max(g.until, now+p.unitsOf(s, unanswering))
 			g.answering = now + p.unitsOf(s, skewFor)
@@ -87,7 +97,9 @@ func (p *placement) grantGrace(now time.Duration, unanswering int, long bool) {
 	}
 }
 
-// deadline returns when the silence of another host makes it a suspect.
+// deadline returns when the silence of another host makes it a suspect. That is 4N after its last
+// heartbeat. It is later after a stall or pause of this host, and earlier if the other host is lost
+// on the network.
 func (p *placement) deadline(s *hostState) time.Duration {
 	end := max(s.heard+p.unitsOf(s, suspectAfter), s.grace.until)
 	if s.answers {
@@ -100,7 +112,7 @@ func (p *placement) deadline(s *hostState) time.Duration {
 }
 
 // needsHeartbeat reports whether the deadline of another host has passed, and this host must
-// publish a heartbeat before it may suspect that host (rule 1).
+// publish a heartbeat before it may suspect that host (rule 1 at the top of this file).
 func (p *placement) needsHeartbeat(now time.Duration) bool {
 	own := p.hosts[p.self]
 	if own == nil || p.failed {

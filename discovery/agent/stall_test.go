@@ -28,8 +28,8 @@ func (h *simHost) pause() {
 	h.mute.Store(true)
 }
 
-// wake ends a pause that began at the time paused. The host's agent finds that it has made no step
-// since then.
+// wake ends a pause that began at the time paused. It makes the host's agent believe that its main
+// loop has not run since then.
 func (h *simHost) wake(paused time.Time) {
 	a := h.agent.Load()
 	a.mu.Lock()
@@ -73,16 +73,19 @@ func TestStall(t *testing.T) {
 	} {
 		for _, length := range []time.Duration{4, 10, 24, 240} {
 			t.Run(fmt.Sprintf("%s for %dN", name, length), func(t *testing.T) {
-				isInQuickRun := length == 24 && (ops == faultfs.All || ops == faultfs.Changes)
+				stallsWrites := ops == faultfs.All || ops == faultfs.Changes
+				isInQuickRun := length == 24 && stallsWrites
 				if !isInQuickRun {
 					longtest.OrRace(t, "simulates many hosts for a long time")
 				}
 				rounds := time.Duration(longtest.Size(t, 4, 12))
-				inCluster(t, 3, 2, 1, func(s *simulation) {
+				const hostCount, nameServers, objectServers = 3, 2, 1
+				inCluster(t, hostCount, nameServers, objectServers, func(s *simulation) {
 					s.await("begin", anywhere)
 					time.Sleep(10 * unit)
 					before := s.owners()
 					// Each round has another order of the hosts, and other delays between them.
+					// Long stalls get fewer rounds, so that they add up to at most 720N.
 					for round := range min(rounds, 720/length) {
 						for n := range time.Duration(3) {
 							time.Sleep(round % 4 * unit * 3 / 10)
@@ -102,13 +105,14 @@ func TestStall(t *testing.T) {
 	}
 }
 
-// TestHostIsLostInStall has a host that does not return from a stall. The others wait for it only
-// if its agent answers.
+// TestHostIsLostInStall has a host whose mount does not return from a stall of all hosts. The
+// others wait the usual 4N before they suspect it, or 8N if its agent still answers calls.
 func TestHostIsLostInStall(t *testing.T) {
 	t.Parallel()
 	for answers, wait := range map[bool]float64{false: suspectAfter, true: skewFor} {
 		t.Run(fmt.Sprint("its agent answers: ", answers), func(t *testing.T) {
-			inCluster(t, 3, 3, 3, func(s *simulation) {
+			const hostCount, nameServers, objectServers = 3, 3, 3
+			inCluster(t, hostCount, nameServers, objectServers, func(s *simulation) {
 				s.await("begin", anywhere)
 				time.Sleep(10 * unit)
 				for _, h := range s.hosts {
@@ -131,7 +135,8 @@ func TestHostIsLostInStall(t *testing.T) {
 // TestHostStallsAlone lets the mount of one host hang until its services are taken over. Its
 // processes must wait for the mount, end when the mount returns, and not be started again.
 func TestHostStallsAlone(t *testing.T) {
-	inCluster(t, 3, 3, 3, func(s *simulation) {
+	const hostCount, nameServers, objectServers = 3, 3, 3
+	inCluster(t, hostCount, nameServers, objectServers, func(s *simulation) {
 		s.await("begin", anywhere)
 		time.Sleep(10 * unit)
 		h := s.hosts[2]
@@ -141,6 +146,8 @@ func TestHostStallsAlone(t *testing.T) {
 		if n := len(h.processes()); n != 2 {
 			t.Errorf("%d processes wait for the mount, want 2", n)
 		}
+
+		// When the mount returns, both processes must find that they have lost their services.
 		before := s.owners()
 		h.heal()
 		time.Sleep(4 * unit)
@@ -157,10 +164,11 @@ func TestHostStallsAlone(t *testing.T) {
 	})
 }
 
-// TestTakeoverOnSlowMount checks that a host takes over even if each of its heartbeats is so slow
-// that it counts as a short gap (stall.go, rule 4).
+// TestTakeoverOnSlowMount checks that a host takes over even if each of its heartbeats takes longer
+// than N. Such a heartbeat gives a silent host more time, but only once (stall.go, rule 4).
 func TestTakeoverOnSlowMount(t *testing.T) {
-	inCluster(t, 2, 1, 1, func(s *simulation) {
+	const hostCount, nameServers, objectServers = 2, 1, 1
+	inCluster(t, hostCount, nameServers, objectServers, func(s *simulation) {
 		s.await("begin", anywhere)
 		s.hosts[1].fs.Add(faultfs.Rule{Ops: faultfs.OpCreate, Name: discovery.HostsDir + "/*/*", Delay: unit * 6 / 5})
 		time.Sleep(10 * unit)
@@ -180,6 +188,9 @@ func TestClaimBeforeStall(t *testing.T) {
 	s := serviceState{id: ranked(ns0, true, 2), generation: 4, host: 2}
 	b.advance(3, running{1: nil, 2: nil}, s)
 	b.hosts[2].answers = true
+
+	// No heartbeat arrives for 24N. Then host 2 returns 6N after this host, and only its second
+	// heartbeat lists the service.
 	b.advance(24, nil, s)
 	for n, hosts := range []running{{1: nil}, {1: nil}, {1: nil}, {1: nil}, {1: nil}, {1: nil}, {1: nil, 2: nil},
 		{1: nil, 2: {s.id}}} {
@@ -197,7 +208,7 @@ func TestNoHandoverToAwaitedHost(t *testing.T) {
 	s := serviceState{id: ns0, generation: 4, host: 1}
 	b.conditions[ns0] = discovery.Active
 	b.advance(3, running{1: {ns0}, 2: nil}, s)
-	b.advance(24, nil, s)
+	b.advance(24, nil, s) // The stall: no heartbeats arrive for 24N.
 	b.plan = planOf(1, 2)
 	b.plan.Hosts[0].Drained = true
 	if d := b.advance(1, running{1: {ns0}}, s); d.give != 0 {
@@ -218,7 +229,8 @@ func TestPause(t *testing.T) {
 			continue
 		}
 		t.Run(fmt.Sprintf("%dN", length), func(t *testing.T) {
-			inCluster(t, 3, 3, 3, func(s *simulation) {
+			const hostCount, nameServers, objectServers = 3, 3, 3
+			inCluster(t, hostCount, nameServers, objectServers, func(s *simulation) {
 				s.await("begin", anywhere)
 				time.Sleep(10 * unit)
 				before := s.owners()
@@ -227,6 +239,9 @@ func TestPause(t *testing.T) {
 					h.pause()
 				}
 				time.Sleep(length * unit)
+
+				// Wake one host after the other. Meanwhile host 1, which wakes first, must not
+				// blame the network for the silence of the others.
 				for id := range cluster.HostID(3) {
 					s.hosts[id+1].wake(paused)
 					for range 3 {
@@ -248,8 +263,8 @@ func TestPauseIsLogged(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		a, log := newLogged(t)
-		a.services = []serviceState{}
-		time.Sleep(24 * unit)
+		a.services = []serviceState{} // This stands for a successful poll.
+		time.Sleep(24 * unit)         // The agent makes no step for this long.
 		a.step()
 		if !strings.Contains(log.String(), "has paused") || strings.Contains(log.String(), "mount") {
 			t.Errorf("the log has:\n%s", log)
@@ -272,7 +287,7 @@ func TestPingsDuringPauses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, _ := newLogged(t)
 		j := &job{proc: &latePing{}}
-		misses := suspectAfter - 1
+		misses := suspectAfter - 1 // One more failed ping would kill the process.
 		for range 2 * suspectAfter {
 			misses = a.pingService(j, j.proc, misses)
 		}
@@ -285,9 +300,12 @@ func TestPingsDuringPauses(t *testing.T) {
 // TestStallDuringHandover lets the mount stall while a service stops. It cannot release its lease,
 // so it starts again on its host, and moves later.
 func TestStallDuringHandover(t *testing.T) {
-	inCluster(t, 1, 1, 1, func(s *simulation) {
+	const hostCount, nameServers, objectServers = 1, 1, 1
+	inCluster(t, hostCount, nameServers, objectServers, func(s *simulation) {
 		s.await("begin", anywhere)
 		from := s.hosts[1]
+
+		// A second host joins. Wait until the first host begins to hand a service over.
 		to := s.addHost()
 		to.up()
 		for s.moves() == 0 {

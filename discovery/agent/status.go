@@ -41,6 +41,8 @@ func Status(fsys fsbackend.FS, now time.Time) ([]Row, error) {
 	if err != nil {
 		return nil, err
 	}
+
+	// The heartbeats show the gateways, and the hosts that get no services.
 	rows := map[cluster.ServiceID]Row{}
 	var unable []Row
 	beats := map[cluster.HostID]discovery.Heartbeat{}
@@ -48,6 +50,7 @@ func Status(fsys fsbackend.FS, now time.Time) ([]Row, error) {
 		b := h.Heartbeat
 		beats[h.Host] = b
 		trouble := b.Trouble
+		// A host that is silent or stopping gets no row of its own.
 		switch {
 		case h.Silent, trouble == stoppingTrouble:
 			trouble = ""
@@ -63,6 +66,8 @@ func Status(fsys fsbackend.FS, now time.Time) ([]Row, error) {
 			}
 		}
 	}
+
+	// The claims show the name servers and object servers.
 	p := newPoller(fsys)
 	services, err := p.services()
 	if err != nil {
@@ -82,12 +87,14 @@ func Status(fsys fsbackend.FS, now time.Time) ([]Row, error) {
 // serviceRow describes a service by its newest claim, and by the heartbeat of the host that made
 // it.
 func serviceRow(fsys fsbackend.FS, s serviceState, beats map[cluster.HostID]discovery.Heartbeat, now time.Time) Row {
+	// A claimed service counts as moving, unless the heartbeats tell more.
 	row := Row{Service: s.id, Status: StatusMoving, Host: s.host}
 	if s.generation == 0 || s.released {
 		row.Status = StatusStopped
 	}
-	b, ok := beats[s.host]
-	if !ok {
+	b, hasAgent := beats[s.host]
+	if !hasAgent {
+		// If a host without an agent owns the service, somebody has started it by hand.
 		if row.Status == StatusMoving {
 			row.Status = StatusManual
 			// If the owner has not published its address yet, it is still starting.
@@ -124,6 +131,7 @@ func rowOf(b *discovery.Heartbeat, r discovery.Running, now time.Time, silent bo
 		row.Status = StatusSilent
 	case r.Condition == discovery.Active:
 		row.Status = StatusActive
+		// Add the age of the heartbeat to the uptime that it reports.
 		row.Uptime += max(now.Sub(b.Wall), 0).Truncate(time.Second)
 	case r.Condition == discovery.Failed:
 		row.Status = StatusFailed

@@ -18,7 +18,7 @@ import (
 )
 
 // A host whose object servers fill faster than the others exchanges them for emptier ones. Package
-// trade decides that, and this file carries it out with two handovers. The emptier server comes
+// trade decides that, and this file carries it out with two handovers. The emptier server moves
 // first, so that the gateway of this host always has an object server on its own host.
 //
 // If a step fails, the hosts may have unequal numbers of servers. The usual balancing corrects
@@ -72,6 +72,8 @@ func (a *Agent) askSizes(ctx context.Context, servers map[cluster.ServiceID]clus
 	return sizes
 }
 
+// tradableServers returns the object servers of this host that it could give away, and that can
+// tell their size.
 func (a *Agent) tradableServers() map[cluster.ServiceID]cluster.Sizer {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -84,8 +86,9 @@ func (a *Agent) tradableServers() map[cluster.ServiceID]cluster.Sizer {
 	return servers
 }
 
-// isTradableLocked reports whether a service is an object server that serves on this host, and that
-// nothing ties to a host.
+// isTradableLocked reports whether a service is an object server that serves on this host and is
+// free to move. It is not free if the administrator has bound it to a host, or if it stays here
+// because another host could not run it.
 func (a *Agent) isTradableLocked(id cluster.ServiceID) bool {
 	j := a.jobs[id]
 	p := a.placement
@@ -103,6 +106,7 @@ func (a *Agent) Cede(id cluster.ServiceID, to cluster.HostID) error {
 	if p.trading || !a.isCalmLocked() || !a.handOverToLocked(id, to) {
 		return fault.New(fault.Unavailable, "agent: this host cannot give server %s away now", id)
 	}
+	// Do not balance the hosts while the other server of the trade is still to come.
 	p.awaitsTradeUntil = a.now() + p.units(arrivalFor)
 	return nil
 }
@@ -123,7 +127,9 @@ func (a *Agent) handOverToLocked(id cluster.ServiceID, to cluster.HostID) bool {
 	return true
 }
 
-// isCalmLocked reports whether all servers run, and nothing else has moved them lately.
+// isCalmLocked reports whether the cluster is quiet enough for a trade. All servers must run, and
+// neither a handover, a change of the hosts nor a full storage may be recent. This host must also
+// be fit to get services.
 func (a *Agent) isCalmLocked() bool {
 	p := a.placement
 	now := a.now()
@@ -147,6 +153,8 @@ func (a *Agent) tradeServers(ctx context.Context) {
 		if len(partners) == 0 {
 			continue
 		}
+		// Ask the other hosts for their sizes only if the planner finds from this host's sizes that
+		// a trade may be due.
 		servers := a.tradableServers()
 		planner.Retain(slices.Collect(maps.Keys(servers)))
 		own := a.askSizes(ctx, servers)
@@ -193,6 +201,8 @@ func (a *Agent) tradeOnce(ctx context.Context, planner *trade.Planner, own trade
 	if !found {
 		return nil
 	}
+
+	// Find the partner that runs the server which this host wants to take.
 	partner := slices.IndexFunc(byPartner, func(sizes trade.Sizes) bool {
 		_, runs := sizes[t.Take]
 		return runs
@@ -244,6 +254,8 @@ func (a *Agent) carryOut(ctx context.Context, t trade.Trade, partner discovery.H
 		return fault.New(fault.Unavailable, "agent: other servers are moving")
 	}
 	defer a.endTrade()
+
+	// Get the emptier server from the partner, and wait until it serves here.
 	call, cancel := context.WithTimeout(ctx, a.opts.Unit)
 	defer cancel()
 	if err := a.opts.Trader.Cede(call, partner, t.Take); err != nil {
@@ -252,6 +264,8 @@ func (a *Agent) carryOut(ctx context.Context, t trade.Trade, partner discovery.H
 	if err := a.awaitArrival(ctx, t.Take); err != nil {
 		return err
 	}
+
+	// Give the fuller server in return.
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if !a.handOverToLocked(t.Give, partner.Host) {
@@ -287,6 +301,7 @@ func (a *Agent) awaitArrival(ctx context.Context, id cluster.ServiceID) error {
 	return nil
 }
 
+// hasServedFor reports whether a service has been serving on this host for at least d.
 func (a *Agent) hasServedFor(id cluster.ServiceID, d time.Duration) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -48,7 +48,8 @@ func (h *simHost) Cede(_ context.Context, last discovery.Heartbeat, id cluster.S
 	return other.Cede(id, h.id)
 }
 
-// trader returns the agent of another host, if that answers the calls of a trade.
+// trader returns the agent of another host. It fails if that host cannot be reached, or if its
+// agent is too old to know trades.
 func (h *simHost) trader(id cluster.HostID) (*Agent, error) {
 	if err := h.s.reach(h.id, id); err != nil {
 		return nil, err
@@ -69,11 +70,12 @@ func (s *simulation) objectServersOn(h *simHost) []cluster.ServiceID {
 	})
 }
 
-// uploadPerUnit is about 10 MB/s if N is 2.5 s.
+// uploadPerUnit is the number of bytes that a gateway uploads in each N. That is about 10 MB/s if N
+// is 2.5 s.
 const uploadPerUnit = 24 << 20
 
-// upload lets the gateways of some hosts fill the object servers of their own host, for the given
-// number of units.
+// upload lets the gateways of some hosts fill the object servers of their own host. It goes on for
+// units times N.
 func (s *simulation) upload(units int, gateways ...*simHost) {
 	s.t.Helper()
 	for range units {
@@ -92,6 +94,7 @@ func (s *simulation) upload(units int, gateways ...*simHost) {
 	}
 }
 
+// sortedSizes returns the sizes of the object servers that have objects, ascending.
 func (s *simulation) sortedSizes() []int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -101,9 +104,10 @@ func (s *simulation) sortedSizes() []int64 {
 // TestOneGatewayFillsAllServers uploads 9 GiB through one host. The hosts trade servers, and have
 // their shares of them in the end.
 func TestOneGatewayFillsAllServers(t *testing.T) {
-	inCluster(t, 3, 3, 6, func(s *simulation) {
+	const hostCount, nameServers, objectServers = 3, 3, 6
+	inCluster(t, hostCount, nameServers, objectServers, func(s *simulation) {
 		s.await("begin", anywhere)
-		s.upload(400, s.hosts[1])
+		s.upload(400, s.hosts[1]) // 400 times 24 MiB are about 9 GiB.
 		time.Sleep(40 * unit)
 
 		sizes := s.sortedSizes()
@@ -124,9 +128,11 @@ func TestOneGatewayFillsAllServers(t *testing.T) {
 }
 
 // TestBusyServersAreTraded checks that servers are traded although they often fail to report their
-// size. Between two such failures they grow by much less than the lead that a trade needs.
+// size. Between two such failures they grow by much less than trade.LeastLead, the difference in
+// size that a trade needs.
 func TestBusyServersAreTraded(t *testing.T) {
-	inCluster(t, 3, 3, 6, func(s *simulation) {
+	const hostCount, nameServers, objectServers = 3, 3, 6
+	inCluster(t, hostCount, nameServers, objectServers, func(s *simulation) {
 		s.await("begin", anywhere)
 		for round := range 20 {
 			s.mu.Lock()
@@ -143,7 +149,8 @@ func TestBusyServersAreTraded(t *testing.T) {
 // TestSilentServerStopsNoOtherTrade has a busy host with a server that never reports its size. The
 // host must still trade its other server.
 func TestSilentServerStopsNoOtherTrade(t *testing.T) {
-	inCluster(t, 3, 3, 6, func(s *simulation) {
+	const hostCount, nameServers, objectServers = 3, 3, 6
+	inCluster(t, hostCount, nameServers, objectServers, func(s *simulation) {
 		s.await("begin", anywhere)
 		busy := s.hosts[1]
 		servers := s.objectServersOn(busy)
@@ -153,7 +160,7 @@ func TestSilentServerStopsNoOtherTrade(t *testing.T) {
 		s.hangsOnSizeCall = silent
 		s.mu.Unlock()
 
-		s.upload(170, busy)
+		s.upload(170, busy) // This is enough data for a trade.
 
 		if now := s.objectServersOn(busy); slices.Contains(now, other) {
 			t.Errorf("the busy host has the servers %v, and has not traded %s", now, other)
@@ -164,7 +171,8 @@ func TestSilentServerStopsNoOtherTrade(t *testing.T) {
 // TestEvenLoadNeedsNoTrade uploads evenly through all hosts. No server may move, although one host
 // has much fuller servers.
 func TestEvenLoadNeedsNoTrade(t *testing.T) {
-	inCluster(t, 3, 3, 6, func(s *simulation) {
+	const hostCount, nameServers, objectServers = 3, 3, 6
+	inCluster(t, hostCount, nameServers, objectServers, func(s *simulation) {
 		s.await("begin", anywhere)
 		for _, id := range s.objectServersOn(s.hosts[1]) {
 			s.mu.Lock()
@@ -180,7 +188,8 @@ func TestEvenLoadNeedsNoTrade(t *testing.T) {
 
 // TestNoTradeWithOlderAgent has a host of a release without trades. Its servers stay.
 func TestNoTradeWithOlderAgent(t *testing.T) {
-	inCluster(t, 3, 3, 6, func(s *simulation) {
+	const hostCount, nameServers, objectServers = 3, 3, 6
+	inCluster(t, hostCount, nameServers, objectServers, func(s *simulation) {
 		s.await("begin", anywhere)
 		old := s.hosts[3]
 		old.old.Store(true)
@@ -198,8 +207,11 @@ func TestNoTradeWithOlderAgent(t *testing.T) {
 // TestPartnerIsLostDuringTrade kills the host that has just ceded a server. The two remaining hosts
 // must end up with equal shares.
 func TestPartnerIsLostDuringTrade(t *testing.T) {
-	inCluster(t, 3, 3, 6, func(s *simulation) {
+	const hostCount, nameServers, objectServers = 3, 3, 6
+	inCluster(t, hostCount, nameServers, objectServers, func(s *simulation) {
 		s.await("begin", anywhere)
+
+		// Upload through host 1 until another host begins to give it a server.
 		var partner *simHost
 		for partner == nil {
 			s.upload(1, s.hosts[1])

@@ -29,10 +29,11 @@ import (
 // Limits of trials.
 const (
 	trialLimit   = 16 // longest duration of a trial, in units of N
-	maxDoublings = 5  // how often the time doubles in which other hosts are preferred
+	maxDoublings = 5  // how often the period doubles at most for which other hosts are preferred
 )
 
-// startTrials records whether the agent can start services. Agent.mu guards it.
+// startTrials records whether the agent can start services, as far as its trials (dry runs of a
+// service) and its failed starts show. Agent.mu guards it.
 type startTrials struct {
 	cause string            // why the last trial failed; "" if it succeeded. No server starts while it is set
 	next  cluster.ServiceID // make the next trial with this service; 0 = no trial is due
@@ -41,14 +42,17 @@ type startTrials struct {
 
 	finished bool // the first trial has ended
 
-	gaveUp      cluster.ServiceID // the last service that was given up; reset once a later start has proved stable
+	// gaveUp is the last service that this host has given up. It is reset to 0 when a service that
+	// started later has served for a while.
+	gaveUp      cluster.ServiceID
 	gaveUpAt    time.Duration
 	avoidReason string // why other hosts are preferred
 	avoidUntil  time.Duration
 	avoided     int // how many times in a row other hosts were preferred
 }
 
-// troubleLocked returns why agents should choose other hosts than this one, "" when they need not.
+// troubleLocked returns the reason why agents should give services to other hosts than this one. It
+// returns "" if there is no such reason.
 func (a *Agent) troubleLocked() string {
 	switch {
 	case a.leaving:
@@ -59,7 +63,8 @@ func (a *Agent) troubleLocked() string {
 	return a.trials.cause
 }
 
-// makeTrials makes the trials that are due.
+// makeTrials makes dry runs of services whenever they are due, until ctx ends. They show whether
+// this host can start services.
 func (a *Agent) makeTrials(ctx context.Context) {
 	for failures := 0; pause.For(ctx, a.opts.Unit/4) == nil; {
 		id := a.trialDue()
@@ -84,10 +89,11 @@ func (a *Agent) makeTrials(ctx context.Context) {
 	}
 }
 
-// trialDue returns the service for a trial that is due now, 0 for none.
+// trialDue returns the service with which a dry run is due now, or 0 if none is due.
 func (a *Agent) trialDue() cluster.ServiceID {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	// The first dry run is due as soon as a poll has found any service.
 	if !a.trials.tried && len(a.services) > 0 {
 		a.trials.tried = true
 		a.trials.next = a.services[0].id
@@ -108,8 +114,8 @@ func (a *Agent) trialDue() cluster.ServiceID {
 	return id
 }
 
-// noteTrial stores the result of a trial. After a failure, again is the pause before the next
-// trial.
+// noteTrial stores the result of a dry run of the service id. After a failure, again is the pause
+// before the next dry run.
 func (a *Agent) noteTrial(id cluster.ServiceID, err error, again time.Duration) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -124,6 +130,7 @@ func (a *Agent) noteTrial(id cluster.ServiceID, err error, again time.Duration) 
 	} else if before != "" {
 		a.log.Info("this host can start services again")
 	}
+	// Tell the other hosts soon if this host's ability to start services has changed.
 	if a.trials.cause != before {
 		a.actSoon()
 	}
@@ -155,7 +162,8 @@ func (a *Agent) forgetGivenUpLocked(now time.Duration, j *job) {
 	}
 }
 
-// logAbility logs that another host cannot start services, or that it can again.
+// logAbility logs that another host is stopping, that it cannot start services, or that it can
+// again. h is its heartbeat.
 func (a *Agent) logAbility(h discovery.Heartbeat) {
 	if h.Trouble == stoppingTrouble {
 		a.log.Info("another host is stopping", logkey.Host, h.Host.String(), "hostname", h.Hostname)

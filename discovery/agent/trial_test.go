@@ -10,8 +10,8 @@ import (
 	"ostor/internal/testkit/longtest"
 )
 
-// handovers returns how many services all hosts have handed over, and how many starts have failed
-// on h.
+// handovers returns how many services all hosts have handed over. useless is the number of starts
+// that have failed on h because h is broken.
 func (s *simulation) handovers(h *simHost) (handovers, useless int64) {
 	for _, other := range s.hosts {
 		handovers += other.agent.Load().Stats().Handovers
@@ -33,7 +33,8 @@ func (s *simulation) comeBackBroken(h *simHost) {
 // TestBrokenHost has a host that comes back and cannot start services. It gets none, and the other
 // hosts know why. After the repair it gets its share without a restart of its agent.
 func TestBrokenHost(t *testing.T) {
-	inCluster(t, 3, 3, 3, func(s *simulation) {
+	const hostCount, nameServers, objectServers = 3, 3, 3
+	inCluster(t, hostCount, nameServers, objectServers, func(s *simulation) {
 		h := s.hosts[2]
 		s.comeBackBroken(h)
 		time.Sleep(300 * unit)
@@ -55,7 +56,8 @@ func TestBrokenHost(t *testing.T) {
 // TestHostBreaksLater breaks a host while its services run. They continue. When one of them ends,
 // another host takes it.
 func TestHostBreaksLater(t *testing.T) {
-	inCluster(t, 3, 3, 3, func(s *simulation) {
+	const hostCount, nameServers, objectServers = 3, 3, 3
+	inCluster(t, hostCount, nameServers, objectServers, func(s *simulation) {
 		s.await("begin", anywhere)
 		h := s.owner(s.ids[0]).host
 		h.broken.Store(true)
@@ -75,7 +77,8 @@ func TestHostBreaksLater(t *testing.T) {
 // must get services less and less often.
 func TestHiddenFault(t *testing.T) {
 	longtest.OrRace(t, "simulates many hosts for a long time")
-	inCluster(t, 3, 3, 3, func(s *simulation) {
+	const hostCount, nameServers, objectServers = 3, 3, 3
+	inCluster(t, hostCount, nameServers, objectServers, func(s *simulation) {
 		h := s.hosts[2]
 		h.passesTrials.Store(true)
 		s.comeBackBroken(h)
@@ -96,7 +99,8 @@ func TestHiddenFault(t *testing.T) {
 // TestBrokenEverywhere breaks all hosts, like a wrong configuration file that all of them use. A
 // service that ends must not be restarted over and over, and must run again soon after the repair.
 func TestBrokenEverywhere(t *testing.T) {
-	inCluster(t, 3, 2, 2, func(s *simulation) {
+	const hostCount, nameServers, objectServers = 3, 2, 2
+	inCluster(t, hostCount, nameServers, objectServers, func(s *simulation) {
 		s.await("begin", anywhere)
 		for _, h := range s.hosts {
 			h.broken.Store(true)
@@ -114,10 +118,11 @@ func TestBrokenEverywhere(t *testing.T) {
 	})
 }
 
-// TestSlowTrial has trials that do not end, like on a mount that hangs for a while. The hosts do
+// TestSlowTrial has dry runs that do not end, like on a mount that hangs for a while. The hosts do
 // not count as unable to start services.
 func TestSlowTrial(t *testing.T) {
-	inCluster(t, 2, 1, 1, func(s *simulation) {
+	const hostCount, nameServers, objectServers = 2, 1, 1
+	inCluster(t, hostCount, nameServers, objectServers, func(s *simulation) {
 		for _, h := range s.hosts {
 			h.trialsHang.Store(true)
 		}
@@ -132,15 +137,19 @@ func TestSlowTrial(t *testing.T) {
 // TestDamagedService has one service that fails on every host. No host may count as unable to start
 // services because of it.
 func TestDamagedService(t *testing.T) {
-	inCluster(t, 3, 2, 2, func(s *simulation) {
+	const hostCount, nameServers, objectServers = 3, 2, 2
+	inCluster(t, hostCount, nameServers, objectServers, func(s *simulation) {
 		s.await("begin", anywhere)
 		damaged := s.ids[1]
+		const always = 1 << 30
 		for _, h := range s.hosts {
 			h.mu.Lock()
-			h.fails[damaged] = 1 << 30
+			h.fails[damaged] = always
 			h.mu.Unlock()
 		}
 		s.owner(damaged).Kill()
+
+		// For 100N, no agent may blame a host. The other services must keep running.
 		for range 50 {
 			time.Sleep(2 * unit)
 			for id, h := range s.hosts {
@@ -154,6 +163,8 @@ func TestDamagedService(t *testing.T) {
 				t.Errorf("service %s has ended too", id)
 			}
 		}
+
+		// Repair the service.
 		for _, h := range s.hosts {
 			h.mu.Lock()
 			h.fails[damaged] = 0
@@ -174,16 +185,23 @@ func TestTrialOfRemovedService(t *testing.T) {
 	removed := cluster.NewServiceID(cluster.TypeObject, 1)
 	stays := cluster.NewServiceID(cluster.TypeObject, 2)
 	a.services = []serviceState{{id: removed}, {id: stays}}
-	a.noteTrial(removed, fault.New(fault.Invalid, "no certificate"), 0)
+
+	// A failed dry run is repeated with the same service.
+	const noPause = 0
+	a.noteTrial(removed, fault.New(fault.Invalid, "no certificate"), noPause)
 	if id := a.trialDue(); id != removed {
 		t.Errorf("trial of %s, want %s", id, removed)
 	}
-	a.noteTrial(removed, fault.New(fault.Invalid, "no certificate"), 0)
+
+	// Once that service is removed, the other one is used.
+	a.noteTrial(removed, fault.New(fault.Invalid, "no certificate"), noPause)
 	a.services = a.services[1:]
 	if id := a.trialDue(); id != stays {
 		t.Errorf("trial of %s, want %s", id, stays)
 	}
-	a.noteTrial(stays, fault.New(fault.Invalid, "no certificate"), 0)
+
+	// When no service is left, the failure is forgotten.
+	a.noteTrial(stays, fault.New(fault.Invalid, "no certificate"), noPause)
 	a.services = a.services[:0]
 	if id := a.trialDue(); id != 0 || a.trials.cause != "" {
 		t.Errorf("without services: trial of %s, and the host is unable: %q", id, a.trials.cause)
