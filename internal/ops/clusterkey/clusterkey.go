@@ -57,7 +57,8 @@ func (s Store) Load() ([][]byte, error) {
 	return keys, nil
 }
 
-// Files returns the files of all cluster keys by their names, for backups.
+// Files returns the contents of the files of all cluster keys, by their base names, for backups. On
+// a mount, that includes the empty files that mark later keys as durable.
 func (s Store) Files() (map[string][]byte, error) {
 	files := make(map[string][]byte)
 	if s.Local != "" {
@@ -85,20 +86,20 @@ func (s Store) Files() (map[string][]byte, error) {
 	return files, err
 }
 
-// FilesOf returns the files, by their names, that put some keys on a mount. keys has the oldest key
-// first.
+// FilesOf returns the files that a mount needs to have the given cluster keys, as a map from path
+// to content. keys has the oldest key first.
 func FilesOf(keys [][]byte) map[string][]byte {
 	files := map[string][]byte{FirstFile: keys[0]}
 	for i, key := range keys[1:] {
-		name := fmt.Sprintf("%s-%d", FirstFile, i+2)
+		name := fmt.Sprintf("%s-%d", FirstFile, i+2) // The later keys have the numbers 2, 3 and so on.
 		files[name] = key
 		files[name+readySuffix] = nil
 	}
 	return files
 }
 
-// Init creates the cluster key when there is none. shared says that other hosts may call Init at
-// the same time.
+// Init creates the cluster key on the mount when there is none. For local keys it only checks that
+// they can be loaded. shared says that other hosts may call Init at the same time.
 func (s Store) Init(shared bool) error {
 	if s.Local != "" {
 		_, err := s.Load()
@@ -149,6 +150,8 @@ func (s Store) ReplaceLost(adopt func(keys [][]byte) error) error {
 		return fault.New(fault.Exists, "there is a cluster key in control/cluster.key*, so nothing was changed: "+
 			"if it is the wrong one, move it away first")
 	}
+
+	// The new key stays under a temporary name until adopt has succeeded.
 	key, err := account.LoadOrCreateKey(s.FS, unfinishedFile)
 	if err != nil {
 		return err

@@ -10,10 +10,12 @@ import (
 	"ostor/internal/fault"
 )
 
+// newStore returns a store in memory that has its first cluster key.
 func newStore(t *testing.T) Store {
 	t.Helper()
 	s := Store{FS: memfs.New()}
-	if err := errors.Join(s.FS.MkdirAll("control"), s.Init(false)); err != nil {
+	const shared = false
+	if err := errors.Join(s.FS.MkdirAll("control"), s.Init(shared)); err != nil {
 		t.Fatal(err)
 	}
 	return s
@@ -44,6 +46,8 @@ func TestReplaceLost(t *testing.T) {
 	if err := s.ReplaceLost(nil); !errors.Is(err, fault.Exists) {
 		t.Errorf("with a key: %v, want fault.Exists", err)
 	}
+
+	// Lose the key. The first attempt to replace it is interrupted, and the second one succeeds.
 	if err := s.FS.Remove(FirstFile); err != nil {
 		t.Fatal(err)
 	}
@@ -60,6 +64,8 @@ func TestReplaceLost(t *testing.T) {
 			t.Fatalf("got %v, want %v", err, result)
 		}
 	}
+
+	// Each of the two attempts must have been offered the key that is in use at the end.
 	keys, err := s.Load()
 	if err != nil || !slices.EqualFunc(offered, slices.Concat(keys, keys), bytes.Equal) {
 		t.Errorf("the attempts did not both use the final key: %v", err)

@@ -12,6 +12,8 @@ import (
 	"ostor/internal/text/parse"
 )
 
+// localKeys reads the cluster keys from files on this host, the oldest first. name is the file of
+// the first key.
 func localKeys(name string) (keys [][]byte, err error) {
 	files, err := localKeyFiles(name)
 	if err != nil {
@@ -31,8 +33,8 @@ func localKeys(name string) (keys [][]byte, err error) {
 	return keys, nil
 }
 
-// localKeyFiles returns the file of --cluster-key, and the later key files beside it, the oldest
-// first.
+// localKeyFiles returns the paths of the key files on this host, the oldest first. name is the path
+// of the first key, as given by --cluster-key. Later keys are in the same directory.
 func localKeyFiles(name string) (files []string, err error) {
 	dir, err := os.ReadDir(filepath.Dir(name))
 	if err != nil {
@@ -52,8 +54,8 @@ func localKeyFiles(name string) (files []string, err error) {
 	return files, nil
 }
 
-// syncNewestKey makes the newest local key file durable, which the administrator has just copied to
-// this host. name is the file of --cluster-key.
+// syncNewestKey makes the newest local key file durable, because the administrator has just copied
+// it to this host. name is the path of the first key, as given by --cluster-key.
 func syncNewestKey(name string) error {
 	files, err := localKeyFiles(name)
 	if err != nil {

@@ -21,6 +21,7 @@ func keysOnMount(m fsbackend.FS) (keys [][]byte, lost, err error) {
 	if err != nil {
 		return nil, nil, err
 	}
+	// Each file overwrites lost, so that in the end it has the result for the newest key.
 	lost = fmt.Errorf("%s: %w", FirstFile, fs.ErrNotExist)
 	for _, name := range files {
 		var key []byte
@@ -43,6 +44,7 @@ func clusterKeyFiles(m fsbackend.FS) (ready, all []string, err error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, nil, err
 	}
+	// The first key needs no marker. Each later key is ready if its marker file exists.
 	for _, name := range names {
 		if name == path.Base(FirstFile) || strings.HasSuffix(name, readySuffix) {
 			ready = append(ready, strings.TrimSuffix(name, readySuffix))
@@ -59,13 +61,15 @@ func keyNumber(name, base string) int {
 	}
 	text, ok := strings.CutPrefix(name, base+"-")
 	n, err := strconv.Atoi(text)
+	// Accept only the usual spelling of the number, without a sign or leading zeros.
 	if !ok || err != nil || n < 2 || text != strconv.Itoa(n) {
 		return 0
 	}
 	return n
 }
 
-// keyFiles returns the names that are files of a cluster key, the oldest first.
+// keyFiles picks the files of cluster keys from names, and sorts them, the oldest first. base is
+// the name of the first key's file.
 func keyFiles(names []string, base string) (files []string) {
 	for _, name := range names {
 		if keyNumber(name, base) > 0 {
@@ -83,6 +87,8 @@ func makeSharedKey(m fsbackend.FS) error {
 	if !errors.Is(err, fs.ErrExist) {
 		return err
 	}
+	// Another host has created the file. If the key seems corrupt, that host has not finished
+	// writing it.
 	_, err = account.LoadKey(m, FirstFile)
 	if errors.Is(err, fault.Corrupt) {
 		return fault.New(fault.Unavailable, "another host is making the cluster key: try again. If no other host is "+
@@ -103,7 +109,8 @@ func addClusterKey(m fsbackend.FS) error {
 	return markReady(m, next)
 }
 
-// nextKeyFile returns the file for a new key.
+// nextKeyFile returns the path for a new key. Its number is higher than that of any key file or
+// marker on the mount.
 func nextKeyFile(m fsbackend.FS) (string, error) {
 	ready, files, err := clusterKeyFiles(m)
 	number := 0

@@ -41,8 +41,8 @@
 //  7. An agent that finds a host silent publishes two heartbeats at once ([Tracker.NeedsProof]).
 //
 //     Why: this agent may be the one that the others cannot hear, and must then show on the mount
-//     that it lives.
-//     A lost host may have begun one more heartbeat after its last report, but not two.
+//     that it lives. Why two: a lost host may have begun one more heartbeat after its last report,
+//     but not two.
 //
 // The package does no I/O, reads no clock, and has no goroutines and no locks.
 package contact

@@ -9,16 +9,17 @@ import (
 	"ostor/internal/cluster"
 )
 
-// Loss is a host that a majority has not heard for long enough.
+// Loss describes a host that a majority of the hosts have not heard over the network for long
+// enough.
 type Loss struct {
 	Host cluster.HostID
 	// ProofFrom is the number of the first heartbeat that would prove that the host lives after
 	// all.
 	ProofFrom uint64
 	Client    CephClient // the CephFS client of the lost host's mount
-	// Fencer is the host that should fence the lost host. Among the hosts of the majority that can
-	// fence, it has the lowest id. It is 0 if no host can fence, or if the lost host must not be
-	// fenced.
+	// Fencer is the host that should fence the lost host. It has the lowest id of the hosts that
+	// have reported the silence and can fence. It is 0 if no host can fence, or if the lost host
+	// must not be fenced.
 	Fencer cluster.HostID
 }
 
@@ -43,6 +44,8 @@ func (t *Tracker) judge(now time.Duration, own Report, id cluster.HostID) (_ Los
 	if !p.report.Quick || p.silentFor(now) < t.rounds(lostAfter) || now < p.excusedUntil {
 		return Loss{}, false
 	}
+
+	// The voters are this host and all hosts with a recent report. They must be a majority.
 	voters := []*Report{&own}
 	for otherID, other := range t.peers {
 		if otherID != id && t.isFresh(now, other) {
@@ -53,6 +56,7 @@ func (t *Tracker) judge(now time.Duration, own Report, id cluster.HostID) (_ Los
 		return Loss{}, false
 	}
 
+	// Every voter must have found the host silent for long enough.
 	loss := Loss{Host: id, Client: p.report.Client}
 	mayFence := true
 	for _, voter := range voters {

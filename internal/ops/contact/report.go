@@ -19,17 +19,18 @@ type Report struct {
 	// CanFence says that the host is willing and able to fence others.
 	CanFence bool       `json:"can_fence,omitempty"`
 	Client   CephClient `json:"ceph_client,omitzero"` // the CephFS client of the host's mount
-	Silent   []Silence  `json:"silent,omitempty"`     // the hosts that this host does not hear, ascending
+	Silent   []Silence  `json:"silent,omitempty"`     // the hosts that the sender does not hear, ascending
 }
 
 // CephClient is the client of a mount of CephFS. The zero value stands for any other mount.
 type CephClient struct {
 	Cluster string `json:"cluster"`           // the fsid of Ceph
-	ID      uint64 `json:"id"`                // as in ceph tell mds.0 client ls
+	ID      uint64 `json:"id"`                // the id that "ceph tell mds.0 client ls" shows
 	Address string `json:"address,omitempty"` // IP:PORT/NONCE, for the blocklist; "" = not known
 }
 
-// Is reports whether two hosts share the same client, as two containers on one machine can.
+// Is reports whether c and other are the same CephFS client, as they can be for two containers on
+// one machine. It reports false for mounts that are not CephFS.
 func (c CephClient) Is(other CephClient) bool {
 	return c.ID != 0 && c.ID == other.ID && c.Cluster == other.Cluster
 }
@@ -39,7 +40,7 @@ type Silence struct {
 	Host cluster.HostID `json:"host"`
 	// Heartbeat is Report.Heartbeat of the last report that the sender got from the silent host.
 	Heartbeat uint64 `json:"heartbeat"`
-	// Rounds is how many rounds the silence has lasted.
+	// Rounds is for how many rounds of calls the silence has lasted.
 	Rounds int `json:"rounds"`
 	// Quick is Report.Quick of the silent host's last report. If it is false, the sender must not
 	// fence that host.
@@ -48,7 +49,7 @@ type Silence struct {
 	Refused bool `json:"refused,omitempty"`
 }
 
-// silenceOf returns what the report says about a host.
+// silenceOf returns the report's entry about a silent host. isSilent is false if it has none.
 func (r *Report) silenceOf(host cluster.HostID) (_ Silence, isSilent bool) {
 	at := slices.IndexFunc(r.Silent, func(s Silence) bool { return s.Host == host })
 	if at < 0 {

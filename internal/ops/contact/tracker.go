@@ -11,7 +11,7 @@ import (
 // Round returns the time between two rounds of calls, for the unit N of a lease profile.
 func Round(unit time.Duration) time.Duration { return unit / 5 }
 
-// Times in rounds.
+// Timeouts and thresholds. Their unit is the round, the interval between an agent's calls.
 const (
 	// CallLimit is the timeout of a call on an existing connection. It is short, because after a
 	// brief outage a new connection is quicker than the retransmissions of TCP.
@@ -20,14 +20,14 @@ const (
 	// very busy host would do nothing but handshakes that finish too late.
 	ConnectLimit = 8
 
-	namedAfter    = 1   // a host that is silent for this long appears in reports
-	proofAfter    = 2   // a silence of this length makes this host publish its proof of life (rule 7)
+	namedAfter    = 1   // a host that is silent for this long appears in this host's reports
+	proofAfter    = 2   // after this silence of another host, this host publishes extra heartbeats (rule 7)
 	freshFor      = 3   // the report of another host counts for this long
-	minorityAfter = 4   // a host that is silent for this long does not count for this host's majority (rule 6)
+	minorityAfter = 4   // a host that is silent for this long is not part of this host's majority (rule 6)
 	voteAfter     = 4   // a reported silence of this length is a vote for the loss (rule 2)
-	lostAfter     = 6   // a host must be silent for this long at this host to be lost (rule 2)
+	lostAfter     = 6   // this host must itself have missed a host for this long to call it lost (rule 2)
 	excusedFor    = 40  // silent hosts get this much more time when the majority returns (rule 6)
-	forgetAfter   = 360 // a longer silence causes no more calls than usual
+	forgetAfter   = 360 // a silence that is older than this no longer makes agents call all hosts
 )
 
 // callsPerRound is the number of hosts that an agent calls in a round without silent hosts.
@@ -42,17 +42,17 @@ type Tracker struct {
 	roundAt time.Duration  // when the last round began
 }
 
-// peer is another host.
+// peer is what a Tracker knows about another host.
 type peer struct {
 	living     bool          // the host lives according to its heartbeats
 	report     Report        // the host's last report; zero if it has sent none
 	reportedAt time.Duration // when the last report arrived
 	calling    bool          // a call is under way
 
-	// Each sign of life resets these fields.
-	silentSince  time.Duration // 0 = the host is not silent
+	// These fields are reset whenever the host answers or calls.
+	silentSince  time.Duration // when the first unanswered call began; 0 = the host is not silent
 	refused      bool          // the host has refused a connection in this silence
-	proven       bool          // NeedsProof has reported this silence
+	proven       bool          // NeedsProof has returned true for this silence already
 	excusedUntil time.Duration // the host does not count as lost before this time (rule 6)
 }
 
@@ -63,6 +63,7 @@ func NewTracker(self cluster.HostID, round time.Duration) *Tracker {
 	return &Tracker{last: self, round: round, peers: map[cluster.HostID]*peer{}}
 }
 
+// rounds converts n rounds of calls into a duration.
 func (t *Tracker) rounds(n int) time.Duration { return time.Duration(n) * t.round }
 
 // silentFor returns how long a host has been silent, 0 if it is not.
@@ -89,8 +90,8 @@ func (t *Tracker) isFresh(now time.Duration, p *peer) bool {
 }
 
 // BeginRound returns the hosts to call now. The caller must report the end of each call with
-// Answered or Failed. hosts has the other hosts that have not left in order, and says whether each
-// of them lives according to the heartbeats.
+// Answered or Failed. hosts has all other hosts, except those that have stopped cleanly. Its values
+// say whether each host lives according to the heartbeats.
 func (t *Tracker) BeginRound(now time.Duration, hosts map[cluster.HostID]bool) (call []cluster.HostID) {
 	t.setHosts(now, hosts)
 	hasPaused := t.roundAt != 0 && now-t.roundAt > 2*t.round
@@ -101,6 +102,9 @@ func (t *Tracker) BeginRound(now time.Duration, hosts map[cluster.HostID]bool) (
 	if !t.hasMajority(now) {
 		t.excuseSilences(now)
 	}
+
+	// Skip the hosts whose last call has not ended. A called host counts as silent until it
+	// answers.
 	for _, id := range t.due(now) {
 		p := t.peers[id]
 		if p.calling {
@@ -115,8 +119,9 @@ func (t *Tracker) BeginRound(now time.Duration, hosts map[cluster.HostID]bool) (
 	return call
 }
 
-// setHosts updates the set of peers. It keeps the living hosts, and also the hosts that have fallen
-// silent a short time ago, because slower agents still need this host's votes about them.
+// setHosts updates the set of peers. It keeps the living hosts. It also keeps the hosts that have
+// fallen silent a short time ago, because slower agents still need this host's report of that
+// silence to reach a majority.
 func (t *Tracker) setHosts(now time.Duration, hosts map[cluster.HostID]bool) {
 	for id, living := range hosts {
 		if living && t.peers[id] == nil {
@@ -146,6 +151,7 @@ func (t *Tracker) restartSilences(now time.Duration) {
 // hosts. Hosts that have just been suspected still count in the total. Otherwise a minority would
 // become a majority by suspecting the rest.
 func (t *Tracker) hasMajority(now time.Duration) bool {
+	// Both counts begin with this host itself.
 	all := 1
 	heard := 1
 	for _, p := range t.peers {
@@ -173,7 +179,7 @@ func (t *Tracker) due(now time.Duration) []cluster.HostID {
 	if len(all) <= callsPerRound || t.knowsOfSilence(now) {
 		return all
 	}
-	at, _ := slices.BinarySearch(all, t.last+1)
+	at, _ := slices.BinarySearch(all, t.last+1) // the first host after the one that was called last
 	var due []cluster.HostID
 	for i := range callsPerRound {
 		t.last = all[(at+i)%len(all)]
@@ -207,8 +213,8 @@ func (t *Tracker) Answered(host cluster.HostID) {
 }
 
 // Failed records that a call has ended without an answer. refused says that the host has refused
-// the connection. The refusal is remembered until the host answers again, because a starting agent
-// neither refuses nor answers.
+// the connection, which shows that its machine runs. The refusal is remembered until the host
+// answers again, because an agent that is starting there neither refuses nor answers.
 func (t *Tracker) Failed(host cluster.HostID, refused bool) {
 	if p := t.peers[host]; p != nil {
 		p.calling = false
@@ -238,7 +244,7 @@ func (t *Tracker) IsSilent(now time.Duration, host cluster.HostID) bool {
 	return p != nil && p.silentFor(now) >= t.rounds(namedAfter)
 }
 
-// Silences returns Report.Silent for this host.
+// Silences lists the hosts that this host does not hear, for the field Silent of its Report.
 func (t *Tracker) Silences(now time.Duration) (all []Silence) {
 	for _, id := range slices.Sorted(maps.Keys(t.peers)) {
 		if p := t.peers[id]; t.isNamed(now, p) {
@@ -252,8 +258,9 @@ func (t *Tracker) Silences(now time.Duration) (all []Silence) {
 // ProofHeartbeats is the number of heartbeats that prove that a silent host lives (rule 7).
 const ProofHeartbeats = 2
 
-// NeedsProof reports whether this host must now publish ProofHeartbeats heartbeats. It is true once
-// for each silence.
+// NeedsProof reports whether this host must now publish ProofHeartbeats heartbeats, to show on the
+// mount that it lives. That is needed when another host has fallen silent, because the fault may be
+// in this host's network. It reports true once for each silence.
 func (t *Tracker) NeedsProof(now time.Duration) (needed bool) {
 	for _, p := range t.peers {
 		if p.reportedAt != 0 && !p.proven && p.silentFor(now) >= t.rounds(proofAfter) {

@@ -24,6 +24,8 @@ type network struct {
 	calls     int
 }
 
+// newNetwork returns a working network of the given number of hosts, in which all hosts have heard
+// each other.
 func newNetwork(hosts cluster.HostID) *network {
 	n := &network{now: round, trackers: map[cluster.HostID]*Tracker{}, reports: map[cluster.HostID]*Report{}}
 	for id := cluster.HostID(1); id <= hosts; id++ {
@@ -35,17 +37,20 @@ func newNetwork(hosts cluster.HostID) *network {
 	return n
 }
 
-// isolate cuts some hosts off from all others.
+// isolate cuts some hosts off from all others, and repairs all other links. Without arguments it
+// repairs the whole network.
 func (n *network) isolate(off ...cluster.HostID) {
 	n.reaches = func(from, to cluster.HostID) bool { return !slices.Contains(off, from) && !slices.Contains(off, to) }
 }
 
+// report returns the report that a host would send now.
 func (n *network) report(id cluster.HostID) Report {
 	r := *n.reports[id]
 	r.Silent = n.trackers[id].Silences(n.now)
 	return r
 }
 
+// run lets some rounds pass, in each of which all hosts make their calls.
 func (n *network) run(rounds int) {
 	for range rounds {
 		n.now += round
@@ -75,6 +80,7 @@ func (n *network) callFrom(id cluster.HostID) {
 	}
 }
 
+// losses returns the hosts that are lost in the view of the host at.
 func (n *network) losses(at cluster.HostID) []Loss { return n.trackers[at].Losses(n.now, n.report(at)) }
 
 // wantNoLoss runs some rounds, in which no host may find another one lost.
@@ -90,6 +96,8 @@ func (n *network) wantNoLoss(t *testing.T, rounds int) {
 	}
 }
 
+// TestMajorityFindsALostHost cuts host 1 off. All other hosts must find it lost, not too early, and
+// must agree on who fences it. Host 1 itself must find nobody lost.
 func TestMajorityFindsALostHost(t *testing.T) {
 	t.Parallel()
 	// rounds is the time that the loss may take beyond lostAfter. A large cluster needs longer,
@@ -99,6 +107,7 @@ func TestMajorityFindsALostHost(t *testing.T) {
 		n.isolate(1)
 		n.wantNoLoss(t, lostAfter)
 		n.run(rounds)
+		// The last heartbeat of host 1 has the number 7, so two more would prove that it lives.
 		want := []Loss{{Host: 1, ProofFrom: 9, Fencer: 2}}
 		for id := cluster.HostID(2); id <= hosts; id++ {
 			if got := n.losses(id); !reflect.DeepEqual(got, want) {
@@ -111,6 +120,8 @@ func TestMajorityFindsALostHost(t *testing.T) {
 	}
 }
 
+// TestNobodyIsLost has faults of the network after which no host may count as lost. In the names of
+// the cases, "it" is host 1.
 func TestNobodyIsLost(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct {
@@ -150,6 +161,8 @@ func TestNobodyIsLost(t *testing.T) {
 	}
 }
 
+// TestLastHostAfterAnOutageGetsTime ends an outage of the whole network for all hosts but one. That
+// host counts as lost only after excusedFor more rounds.
 func TestLastHostAfterAnOutageGetsTime(t *testing.T) {
 	t.Parallel()
 	n := newNetwork(3)
@@ -168,8 +181,12 @@ func TestLastHostAfterAnOutageGetsTime(t *testing.T) {
 func TestOldBrokenLink(t *testing.T) {
 	t.Parallel()
 	n := newNetwork(3)
+
+	// Only the link between hosts 1 and 2 is broken.
 	n.reaches = func(from, to cluster.HostID) bool { return from == 3 || to == 3 }
 	n.wantNoLoss(t, forgetAfter+1)
+
+	// Now host 3 loses host 1 too.
 	n.isolate(1)
 	n.wantNoLoss(t, voteAfter)
 	n.run(lostAfter + 1 - voteAfter)
@@ -178,6 +195,8 @@ func TestOldBrokenLink(t *testing.T) {
 	}
 }
 
+// TestOwnPauseIsNoSilence pauses all agents for a minute while host 1 is silent. The pause must not
+// count towards that silence.
 func TestOwnPauseIsNoSilence(t *testing.T) {
 	t.Parallel()
 	n := newNetwork(3)
@@ -187,6 +206,7 @@ func TestOwnPauseIsNoSilence(t *testing.T) {
 	n.wantNoLoss(t, lostAfter)
 }
 
+// TestWhoFences loses host 1, and checks which host is chosen to fence it. 0 means that nobody may.
 func TestWhoFences(t *testing.T) {
 	t.Parallel()
 	client := CephClient{Cluster: "fsid", ID: 4121}
@@ -228,6 +248,8 @@ func TestStartingAgentIsNotFenced(t *testing.T) {
 	n := newNetwork(3)
 	n.run(1)
 	n.isolate(1)
+
+	// First the host refuses connections, and then the calls only time out.
 	n.refuses = true
 	n.run(lostAfter + 1)
 	n.refuses = false
@@ -237,6 +259,8 @@ func TestStartingAgentIsNotFenced(t *testing.T) {
 	}
 }
 
+// TestSilenceNeedsOneProof checks that a host that hears nobody is asked for extra heartbeats only
+// once, after proofAfter rounds.
 func TestSilenceNeedsOneProof(t *testing.T) {
 	t.Parallel()
 	n := newNetwork(3)
@@ -253,6 +277,8 @@ func TestSilenceNeedsOneProof(t *testing.T) {
 	}
 }
 
+// TestCallsDoNotGrowWithTheCluster checks that each host goes back to callsPerRound calls in a
+// round once a silence has ended.
 func TestCallsDoNotGrowWithTheCluster(t *testing.T) {
 	t.Parallel()
 	n := newNetwork(12)
@@ -267,6 +293,8 @@ func TestCallsDoNotGrowWithTheCluster(t *testing.T) {
 	}
 }
 
+// TestReportTravels checks that a report survives encoding and decoding, and that Decode refuses
+// other input.
 func TestReportTravels(t *testing.T) {
 	t.Parallel()
 	want := Report{Host: 1, Quick: true, Heartbeat: 7, CanFence: true, Client: CephClient{"fsid", 4, "10.0.0.1:0/5"},

@@ -28,7 +28,7 @@ type Options struct {
 	Host           cluster.HostID
 	HostName       string // only for display
 	Volume, Server cluster.ServiceID
-	HasBackups     bool // without backups, a failed repair is expected, and not logged as an error
+	HasBackups     bool // if false, a failed repair is expected, and not logged as an error
 	Logger         *slog.Logger
 
 	// OpenAudit returns the audit log, and the function that closes it. Log calls OpenAudit at the
@@ -44,7 +44,8 @@ type Log struct {
 	lossDir loss.Dir
 	log     *slog.Logger
 
-	// ioLock is a lock that is held during I/O. It has the capacity 1, and guards found and begun.
+	// ioLock is a channel of capacity 1 that serves as a mutex, and may be held during I/O. It
+	// guards found and begun.
 	ioLock chan struct{}
 	found  []loss.Record                // the damaged objects that the running scrub has found
 	begun  map[*objserver.Repair]string // the id of the audit entry of each running repair
@@ -70,17 +71,21 @@ func (d *Log) Close() {
 	d.audit = nil
 }
 
+// lock takes ioLock, and returns the function that releases it.
 func (d *Log) lock() (unlock func()) {
 	d.ioLock <- struct{}{}
 	return func() { <-d.ioLock }
 }
 
+// lossOf returns the loss record that says that an object of this server is damaged.
 func (d *Log) lossOf(id cluster.ObjectID) loss.Record {
 	return loss.Record{Kind: loss.Damaged, Service: d.o.Server, Object: id}
 }
 
+// isOwn reports whether a loss record is about a damaged object of this server.
 func (d *Log) isOwn(r loss.Record) bool { return r.Kind == loss.Damaged && r.Service == d.o.Server }
 
+// warn logs a failed write of the files that ostor status reads. It does nothing if err is nil.
 func (d *Log) warn(err error) {
 	if err != nil {
 		d.log.Warn("cannot record damaged objects for ostor status", logkey.Error, err)
@@ -112,7 +117,8 @@ func (d *Log) ScrubEnded(whole bool) {
 	d.found = nil
 }
 
-// Damaged implements objserver.RepairLog.
+// Damaged returns the objects of this server that have a loss record. It implements
+// objserver.RepairLog.
 func (d *Log) Damaged() (ids []cluster.ObjectID) {
 	// Ignore an error. Reads and the scrub will find the damaged objects again.
 	losses, _ := d.lossDir.List()
@@ -124,18 +130,20 @@ func (d *Log) Damaged() (ids []cluster.ObjectID) {
 	return ids
 }
 
-// Begin implements objserver.RepairLog.
+// Begin writes a line to the audit log for each repair that is about to change its object. It
+// implements objserver.RepairLog.
 func (d *Log) Begin(ctx context.Context, repairs []*objserver.Repair) {
 	defer d.lock()()
 	var lines []audit.Entry
 	for _, r := range repairs {
-		d.begun[r] = cluster.NewObjectID().String()
+		d.begun[r] = cluster.NewObjectID().String() // Any unique id will do for the audit entry.
 		lines = append(lines, d.line(r, d.begun[r], audit.Begun))
 	}
 	d.addLines(ctx, lines)
 }
 
-// End implements objserver.RepairLog.
+// End records the outcomes of repairs in the log, in the audit log, and in the files that ostor
+// status reads. It implements objserver.RepairLog.
 func (d *Log) End(ctx context.Context, repairs []*objserver.Repair) {
 	if len(repairs) == 0 {
 		return
@@ -145,8 +153,9 @@ func (d *Log) End(ctx context.Context, repairs []*objserver.Repair) {
 	for _, r := range repairs {
 		id, begun := d.begun[r]
 		delete(d.begun, r)
-		// Without backups, or after the same failure before, a failure is no news.
+		// A failure is not worth a report if there are no backups, or if it repeats an earlier one.
 		isNews := !r.Again && d.o.HasBackups
+		// r.Err is the damage that was found, and r.Failure says why it could not be repaired.
 		switch {
 		case r.Err == nil: // The object was intact.
 		case r.Failure == nil:
@@ -154,7 +163,7 @@ func (d *Log) End(ctx context.Context, repairs []*objserver.Repair) {
 			d.logOf(r).Warn("repaired a damaged object", "from_backup", r.Bytes)
 		case begun:
 			lines = append(lines, d.line(r, id, audit.Failed))
-		case isNews:
+		case isNews: // The repair failed before Begin, so its audit entry has no id yet.
 			lines = append(lines, d.line(r, cluster.NewObjectID().String(), audit.Failed))
 		}
 		if isLasting(r) && isNews {
@@ -165,8 +174,8 @@ func (d *Log) End(ctx context.Context, repairs []*objserver.Repair) {
 	d.warn(errors.Join(d.updateRecord(repairs), d.updateLosses(repairs)))
 }
 
-// isLasting reports whether a repair has failed in a way that the operator should know of: the
-// object has a name, and the failure is not just a fault.Stale.
+// isLasting reports whether a repair has failed in a way that the operator should know of. The
+// object must have a name, and must not have been moved or deleted meanwhile (fault.Stale).
 func isLasting(r *objserver.Repair) bool {
 	return r.Failure != nil && fault.KindOf(r.Failure) != fault.Stale && len(r.Names) > 0
 }
@@ -179,6 +188,7 @@ func nameOf(r *objserver.Repair) string {
 	return r.Names[0].String()
 }
 
+// logOf returns a logger whose attributes describe the object of a repair and its damage.
 func (d *Log) logOf(r *objserver.Repair) *slog.Logger {
 	return d.log.With(logkey.Object, r.Object.String(), "name", nameOf(r), logkey.File, r.File, logkey.Offset, r.Offset,
 		"damage", r.Err.Error())
@@ -204,6 +214,7 @@ func (d *Log) line(r *objserver.Repair, id string, state audit.State) audit.Entr
 		Action: "repair-object", Subject: r.Object.String()}
 	about := repairLine{Object: r.Object.String(), Service: d.o.Server, Files: r.Files, Damage: r.Err.Error(),
 		Bytes: r.Bytes}
+	// If the object has names, the first one is a better subject than the object's id.
 	for _, name := range r.Names[:min(len(r.Names), maxAuditNames)] {
 		e.Subject = r.Names[0].Path()
 		about.Names = append(about.Names, name.String())
@@ -215,6 +226,8 @@ func (d *Log) line(r *objserver.Repair, id string, state audit.State) audit.Entr
 	return e
 }
 
+// addLines writes entries to the audit log, which it opens at the first use. It only logs a
+// failure.
 func (d *Log) addLines(ctx context.Context, lines []audit.Entry) {
 	if len(lines) == 0 {
 		return
@@ -230,6 +243,7 @@ func (d *Log) addLines(ctx context.Context, lines []audit.Entry) {
 	}
 }
 
+// location describes damage that was found just now in a file, on this host.
 func (d *Log) location(file string) discovery.DamageLocation {
 	return discovery.DamageLocation{File: file, Host: d.o.Host, Hostname: d.o.HostName,
 		Time: time.Now().UTC().Truncate(time.Second)}
@@ -248,7 +262,7 @@ func (d *Log) updateRecord(repairs []*objserver.Repair) error {
 		case isLasting(r):
 			record.AddUnrepaired(discovery.UnrepairedObject{DamagePlace: d.location(r.File), Name: nameOf(r),
 				Object: r.Names[0].Object.String(), Reason: r.Failure.Error()})
-		case r.Failure == nil && r.Err != nil:
+		case r.Failure == nil && r.Err != nil: // There was damage, and it is repaired.
 			var locations []discovery.DamageLocation
 			for _, file := range r.Files {
 				locations = append(locations, d.location(file))
@@ -283,6 +297,9 @@ func (d *Log) updateLosses(repairs []*objserver.Repair) error {
 			}
 		}
 	}
+
+	// Drop the intact objects from the findings of a running scrub too, or its end would record
+	// them again.
 	d.found = slices.DeleteFunc(d.found, func(r loss.Record) bool { return intact[r] })
 	return d.lossDir.Replace(func(r loss.Record) bool { return intact[r] }, damaged)
 }

@@ -43,6 +43,7 @@ func ClientOf(dir string) (contact.CephClient, error) {
 	return contact.CephClient{Cluster: fsid, ID: id}, nil
 }
 
+// readAttribute returns a short extended attribute of a directory, without trailing zero bytes.
 func readAttribute(dir, name string) (string, error) {
 	var value [64]byte
 	n, err := unix.Getxattr(dir, name, value[:])
@@ -96,6 +97,7 @@ type session struct {
 	} `json:"socket_addr"`
 }
 
+// address returns the client's address in the form that the blocklist takes, IP:PORT/NONCE.
 func (s session) address() (string, error) {
 	address := fmt.Sprintf("%s/%d", s.Socket.Addr, s.Socket.Nonce)
 	return address, checkAddress(address)
@@ -113,7 +115,8 @@ func checkAddress(address string) error {
 	return nil
 }
 
-// Fence blocklists the client of a host. own is the client of this host.
+// Fence puts the CephFS client of the target host on the blocklist. own is the client of this host,
+// which must belong to the same Ceph cluster.
 func (c Ceph) Fence(ctx context.Context, own contact.CephClient, t Target) error {
 	if t.Client.Address == "" {
 		return fault.New(fault.Precondition, "the host has not told the address of its client of Ceph")
@@ -143,6 +146,7 @@ func ask[T any](ctx context.Context, c Ceph, answer *T, command ...string) error
 // cephTimeout is the number of seconds that the ceph command waits for a monitor.
 const cephTimeout = "10"
 
+// run runs the ceph command as c.User, and returns its standard output.
 func (c Ceph) run(ctx context.Context, command ...string) ([]byte, error) {
 	options := []string{"--id=" + c.User, "--connect-timeout=" + cephTimeout, "--rados-mon-op-timeout=" + cephTimeout}
 	return run(ctx, nil, "ceph", append(options, command...)...)

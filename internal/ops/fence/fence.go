@@ -20,7 +20,7 @@ import (
 type Target struct {
 	Host    cluster.HostID
 	Name    string // "" if the name is not known
-	Address string // the IP address or name at which its agent has answered
+	Address string // the IP address or DNS name at which the host's agent has answered
 	Client  contact.CephClient
 }
 
@@ -65,6 +65,7 @@ func run(ctx context.Context, variables []string, program string, args ...string
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
 	cmd.WaitDelay = time.Second
+	// Keep the program from inheriting a file of a mount that hangs.
 	stall.BeforeExec()
 	out, err := cmd.Output()
 	if err == nil {

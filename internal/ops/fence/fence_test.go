@@ -24,6 +24,8 @@ func install(t *testing.T, name, script string) (notes func() string) {
 	}
 }
 
+// TestCommandGetsTheTargetAndNoSecrets checks that the fence program gets no arguments, finds the
+// target unchanged in its environment, and inherits no secrets.
 func TestCommandGetsTheTargetAndNoSecrets(t *testing.T) {
 	t.Setenv("OSTOR_ROOT_PASSWORD", "secret")
 	notes := install(t, "power-off",
@@ -32,7 +34,8 @@ func TestCommandGetsTheTargetAndNoSecrets(t *testing.T) {
 	must.Succeed(t, c.Check())
 	target := Target{Host: 0x2a, Name: "$(reboot);", Address: "10.0.0.3", Client: contact.CephClient{ID: 4121}}
 	must.Succeed(t, c.Fence(t.Context(), target))
-	if got, want := notes(), "0|000000000000002a|$(reboot);|10.0.0.3|4121|"; got != want {
+	got := notes()
+	if want := "0|000000000000002a|$(reboot);|10.0.0.3|4121|"; got != want {
 		t.Errorf("the program got %q, want %q", got, want)
 	}
 }
@@ -57,6 +60,8 @@ const cephScript = `case "$*" in
 *) echo "$@" >$notes ;;
 esac`
 
+// TestFindAddress looks up clients in the cluster of cephScript. want is a part of the address or
+// of the error.
 func TestFindAddress(t *testing.T) {
 	install(t, "ceph", cephScript)
 	for client, want := range map[contact.CephClient]string{
@@ -75,8 +80,11 @@ func TestFindAddress(t *testing.T) {
 	}
 }
 
+// TestOnlyOneClientIsBlocklisted checks that Fence runs the ceph command only for the address of a
+// single client, in this host's own Ceph cluster.
 func TestOnlyOneClientIsBlocklisted(t *testing.T) {
 	notes := install(t, "ceph", cephScript)
+	// This host's cluster has the fsid "f".
 	fence := func(cluster, address string) error {
 		target := Target{Client: contact.CephClient{Cluster: cluster, ID: 7, Address: address}}
 		return Ceph{"fencer"}.Fence(t.Context(), contact.CephClient{Cluster: "f"}, target)

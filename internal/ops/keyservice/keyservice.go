@@ -34,7 +34,8 @@ type Options struct {
 	Log       *slog.Logger
 }
 
-// Open checks the settings of a key management service and returns it, or nil for none.
+// Open checks the settings of a key management service, and returns the service. It returns nil if
+// the settings name none.
 func Open(o Options) (kms.Service, error) {
 	name := o.Name
 	token := o.TokenFile
@@ -42,17 +43,22 @@ func Open(o Options) (kms.Service, error) {
 	case name == "":
 		return nil, nil
 	case !strings.HasPrefix(name, "http://") && !strings.HasPrefix(name, "https://"):
+		// A name that is no URL is a file with keys.
 		keys := kms.File{Path: name}
 		// A file on the mount needs no protection against hangs, because requests wait for the
 		// mount in any case.
 		if o.InStore {
 			return keys, fault.Wrap(fault.Invalid, keys.Check(), "--kms")
 		}
+		// If the file system of the file hangs, only log a warning, so that the gateway still
+		// starts.
 		err := stall.Optional(o.Log, "kms", stall.Do(name, keys.Check))
 		return keyFile{keys}, fault.Wrap(fault.Invalid, err, "--kms")
 	case token == "":
 		return nil, fault.New(fault.Invalid, "--kms %s needs --kms-token", name)
 	}
+
+	// The service is Vault. A hang while its token is checked is only logged.
 	err := stall.Optional(o.Log, "kms-token", stall.Do(token, func() error { return checkToken(token) }))
 	return kms.Vault{URL: name, TokenFile: token}, fault.Wrap(fault.Invalid, err, "--kms-token")
 }
@@ -65,7 +71,8 @@ func (f keyFile) NewKey(ctx context.Context, name string) (kms.Outer, error) {
 }
 
 func (f keyFile) Open(ctx context.Context, name string, sealed []byte) (sse.Key, error) {
-	// Copy sealed, because a call that hangs may outlast the request that owns the bytes.
+	// Copy the encrypted key, because a call that hangs may outlast the request that owns the
+	// bytes.
 	sealed = bytes.Clone(sealed)
 	return stall.Call(f.Path, func() (sse.Key, error) { return f.File.Open(ctx, name, sealed) })
 }
@@ -114,8 +121,8 @@ func (m *Monitor) Service() kms.Service {
 	return m.watch
 }
 
-// Start checks the service and renews its token in the background, until Stop. That work does not
-// depend on the mount.
+// Start begins to check the service and to renew its token in the background, until Stop. That work
+// goes on even if the mount hangs.
 func (m *Monitor) Start() {
 	if m.watch == nil {
 		return
@@ -164,7 +171,8 @@ func (m *Monitor) Changed() <-chan struct{} {
 	return m.watch.Changed()
 }
 
-// Describe implements prometheus.Collector. It describes nothing, like metrics.Func.
+// Describe implements prometheus.Collector. It describes no metrics, which makes the monitor an
+// unchecked collector.
 func (*Monitor) Describe(chan<- *prometheus.Desc) {}
 
 // Collect implements prometheus.Collector.

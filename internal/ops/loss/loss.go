@@ -52,9 +52,10 @@ type Record struct {
 	Object  cluster.ObjectID // zero unless the kind is Missing or Damaged
 }
 
-// Of returns the record of an object.
+// Of returns the record of the given kind for the object that a link names.
 func Of(kind Kind, l cluster.Link) Record { return Record{kind, l.Server, l.Object} }
 
+// name returns the name of the record's file: KIND.SERVICE, or KIND.SERVICE.OBJECT.
 func (r Record) name() string {
 	name := string(r.Kind) + "." + r.Service.String()
 	if !r.Object.IsZero() {
@@ -78,6 +79,7 @@ func parse(name string) (r Record, ok bool) {
 	default:
 		return r, false
 	}
+	// Accept only the one spelling that this package writes.
 	return r, err == nil && r.name() == name
 }
 
@@ -90,6 +92,7 @@ func Count(records []Record) (n int) {
 			listed[r.Service] = true
 		}
 	}
+	// An incomplete server lacks at least one object, which may have been counted above.
 	for _, r := range records {
 		if r.Kind == Incomplete && !listed[r.Service] {
 			n++
@@ -104,7 +107,7 @@ type Dir struct {
 	volume, dir string
 }
 
-// In returns the records of the volume whose directory is volumeDir.
+// In returns the directory of loss records for the volume whose directory is volumeDir.
 func In(fsys fsbackend.FS, volumeDir string) Dir {
 	return Dir{fsys, volumeDir, volumeDir + "/lost"}
 }
@@ -155,6 +158,7 @@ func (d Dir) Add(records ...Record) error {
 	return nil
 }
 
+// create durably creates the files of some records. A file that exists already is no error.
 func (d Dir) create(records []Record) error {
 	if len(records) == 0 {
 		return nil
@@ -184,8 +188,9 @@ func (d Dir) Remove(records ...Record) error {
 	return nil
 }
 
-// Replace records the result of a complete check: found replaces the records for which checked
-// returns true.
+// Replace records the result of a complete check. checked says which records the check has covered,
+// and found has the losses that it has found. Replace removes the covered records that are not in
+// found, and adds those in found.
 func (d Dir) Replace(checked func(Record) bool, found []Record) error {
 	old, err := d.List()
 	if err != nil {

@@ -8,8 +8,8 @@ import (
 	"ostor/internal/cluster"
 )
 
-// TestBound adds more records than a volume keeps. The surplus must show as a record of the kind
-// Incomplete.
+// TestBound adds more records of missing objects than a volume keeps. The surplus must show as one
+// record of the kind Incomplete.
 func TestBound(t *testing.T) {
 	t.Parallel()
 	fsys := memfs.New()
@@ -31,12 +31,16 @@ func TestBound(t *testing.T) {
 	if err := d.Add(append(records, restored)...); err != nil {
 		t.Fatal(err)
 	}
+	// Besides the MaxObjects objects, there are the records Incomplete and Restored.
 	if all := list(); len(all) != MaxObjects+2 || !slices.Contains(all, Record{Kind: Incomplete, Service: server}) {
 		t.Errorf("there are %d marks, or none for the server", len(all))
 	}
 	if n := Count(list()); n != MaxObjects {
 		t.Errorf("at least %d objects are lost, want %d", n, MaxObjects)
 	}
+
+	// A complete check finds only one object missing. It must leave alone the record of the other
+	// server, and ignore a foreign file.
 	if f, err := fsys.Create("volume/lost/.DS_Store"); err != nil || f.Close() != nil {
 		t.Fatal(err)
 	}

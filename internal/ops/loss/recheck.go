@@ -31,7 +31,7 @@ func (d Dir) Recheck(ctx context.Context, servers Servers) ([]Record, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, RecheckFor)
 	defer cancel()
-	var over []Record
+	var over []Record // the records that are outdated
 	objects := map[cluster.ServiceID][]Record{}
 	for _, r := range all {
 		switch r.Kind {
@@ -60,8 +60,9 @@ func (d Dir) Recheck(ctx context.Context, servers Servers) ([]Record, error) {
 	return slices.DeleteFunc(all, func(r Record) bool { return ended[r] }), nil
 }
 
-// repaired returns those of an object server's records that are outdated, because their object has
-// no name any more, or was missing and is back.
+// repaired takes loss records of one object server, and returns those that are outdated. A record
+// is outdated if its object has no name any more, or was missing and is back. If a name server does
+// not answer, repaired returns none.
 func repaired(ctx context.Context, servers Servers, server cluster.ServiceID, records []Record) (over []Record) {
 	ids := make([]cluster.ObjectID, len(records))
 	for i, r := range records {
@@ -89,6 +90,7 @@ func repaired(ctx context.Context, servers Servers, server cluster.ServiceID, re
 	return over
 }
 
+// stat returns nil if an object server has an object, and fault.NotFound if it lacks the object.
 func stat(ctx context.Context, servers Servers, server cluster.ServiceID, id cluster.ObjectID) error {
 	s, err := servers.ObjectServer(server)
 	if err == nil {
@@ -100,6 +102,7 @@ func stat(ctx context.Context, servers Servers, server cluster.ServiceID, id clu
 // isComplete reports whether an object server has every object that a name refers to. It reports
 // false at the first missing object, and after any error.
 func isComplete(ctx context.Context, servers Servers, server cluster.ServiceID) bool {
+	// Each name server lists its links to the object server page by page, up to the highest id.
 	last := cluster.ObjectID(bytes.Repeat([]byte{0xff}, len(cluster.ObjectID{})))
 	return servers.EachNameServer(func(ns cluster.NameServer) error {
 		for after := (cluster.ObjectID{}); ; {
@@ -120,7 +123,8 @@ func isComplete(ctx context.Context, servers Servers, server cluster.ServiceID) 
 	}) == nil
 }
 
-// isGarbage reports whether an object is missing, but only the garbage queue refers to it.
+// isGarbage reports whether an object is missing, but only the garbage queue refers to it. statErr
+// is the error of the attempt to find the object on its server.
 func isGarbage(ctx context.Context, ns cluster.NameServer, server cluster.ServiceID, id cluster.ObjectID,
 	statErr error) bool {
 	if !errors.Is(statErr, fault.NotFound) {

@@ -22,7 +22,7 @@ type Cluster struct {
 	Configuration Configuration
 }
 
-// Servers reaches the servers of a cluster. *daemon.Env implements it.
+// Servers makes connections to the servers of a cluster. *daemon.Env implements it.
 type Servers interface {
 	// DialName and DialObject return fault.Unavailable when the server does not run.
 	DialName(context.Context, cluster.ServiceID) (*namerpc.Client, error)
@@ -66,7 +66,7 @@ func (c *Cluster) SlotStatus(ctx context.Context, id cluster.ServiceID) (cluster
 	})
 }
 
-// Leftovers asks a running name server that is being removed what it still has.
+// Leftovers asks a running name server that is being removed how much is still left on it.
 func (c *Cluster) Leftovers(ctx context.Context, id cluster.ServiceID) (cluster.Leftovers, error) {
 	return OnName(ctx, c.Servers, id, func(ctx context.Context, s cluster.SlotMover) (cluster.Leftovers, error) {
 		return s.Leftovers(ctx)

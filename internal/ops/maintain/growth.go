@@ -12,11 +12,12 @@ import (
 	"ostor/internal/fault"
 )
 
-// AddServices adds servers to a volume, and to the configuration of the cluster if there is one. It
-// returns their ids. If an earlier command was interrupted between these two steps, AddServices
-// only completes that command.
+// AddServices adds servers to a volume, and then to the configuration of the cluster if there is
+// one. It returns their ids. If an earlier command was interrupted between these two steps,
+// AddServices only completes that command.
 func (c *Cluster) AddServices(ctx context.Context, volume cluster.ServiceID, g discovery.Growth,
 	progress func(string)) (added []cluster.ServiceID, err error) {
+	// Without a configuration, only the volume changes.
 	_, err = discovery.LoadConfiguration(c.FS)
 	if errors.Is(err, fault.NotFound) {
 		_, added, err = discovery.AddServices(c.FS, volume, g)
@@ -38,6 +39,8 @@ func (c *Cluster) AddServices(ctx context.Context, volume cluster.ServiceID, g d
 		return nil, fault.New(fault.NotFound,
 			"the configuration has no volume %s: ostor ctl get-config -V shows the volumes", volume)
 	}
+
+	// Create the servers, unless an interrupted command has done so.
 	added = interrupted(&v, known.Services, g)
 	if added != nil {
 		progress("completing an add-services that was interrupted; this adds no more servers")

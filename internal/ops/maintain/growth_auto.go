@@ -18,9 +18,9 @@ import (
 const GrowEvery = 10 * time.Minute
 
 // Grower adds object servers to a storage class when the present servers are large. Each object
-// server has a Grower, but only the Grower of the first server of a class acts. A service has one
-// owner, so only one host adds servers. While the first server is small, a step asks no other
-// server: the first is the oldest, so it has at least as many bytes as the others.
+// server has a Grower, but only the Grower of the first server of a class acts. That server has one
+// owner, so only one host adds servers. While the first server is small, its Grower asks no other
+// server for its size: the first is the oldest, so it has at least as many bytes as the others.
 type Grower struct {
 	FS       fsbackend.FS
 	Topology *discovery.Topology
@@ -28,7 +28,8 @@ type Grower struct {
 	Log      *slog.Logger
 	// Size returns how many bytes of objects an object server has.
 	Size func(context.Context, cluster.ServiceID) (int64, error)
-	// Attributes prepares the attributes of the new servers' files.
+	// Attributes prepares the attributes that tell the file system how to store the directories of
+	// the new servers. text is their written form.
 	Attributes func(ctx context.Context, text string) (discovery.Attributes, error)
 	// Client connects to the configuration service. It returns nil if this host has not joined the
 	// cluster.
@@ -61,6 +62,8 @@ func (g *Grower) grow(ctx context.Context) (added []cluster.ServiceID, err error
 	if len(servers) == 0 || servers[0] != g.Self || !settings.On(discovery.SettingGrow) {
 		return nil, nil
 	}
+
+	// Add up the sizes of all servers of the class, unless this one is still below the limit.
 	limit := int64(settings.Number(discovery.SettingMaxSize)) * 1e9 // The setting is in GB.
 	total, err := g.Size(ctx, g.Self)
 	if err != nil || total <= limit {
@@ -77,6 +80,8 @@ func (g *Grower) grow(ctx context.Context) (added []cluster.ServiceID, err error
 		}
 		total += n
 	}
+
+	// Add the servers, unless somebody has changed the class since its sizes were read.
 	n := serversToAdd(total, limit, len(servers), settings.Number(discovery.SettingMaxCount),
 		settings.Number(discovery.SettingGrowAtOnce))
 	if n == 0 {
@@ -119,6 +124,8 @@ func (g *Grower) addToConfiguration(ctx context.Context, volume cluster.ServiceI
 	if err != nil || c == nil {
 		return err
 	}
+
+	// Change the configuration, and publish the result on the mount, where the agents read it.
 	after, err := c.Change(ctx, &configuration.Change{ExtendVolume: &configuration.Extension{Volume: volume,
 		Services: append(v.Objects(), v.Names...)}})
 	if err == nil {

@@ -11,8 +11,11 @@ import (
 	"ostor/internal/fault"
 )
 
+// TestServersToAdd checks how many object servers a storage class gets, if each server should have
+// at most 1000 bytes.
 func TestServersToAdd(t *testing.T) {
 	t.Parallel()
+	const limit = 1000
 	for _, tc := range []struct {
 		total                        int64
 		have, maxCount, atOnce, want int
@@ -20,7 +23,7 @@ func TestServersToAdd(t *testing.T) {
 		{2000, 2, 100, 1, 0}, {2001, 2, 100, 1, 1}, {5000, 2, 100, 1, 1}, {5000, 2, 100, 9, 3}, {5000, 2, 4, 9, 2},
 		{5000, 5, 4, 9, 0}, {5000, 6, 100, 9, 0},
 	} {
-		if got := serversToAdd(tc.total, 1000, tc.have, tc.maxCount, tc.atOnce); got != tc.want {
+		if got := serversToAdd(tc.total, limit, tc.have, tc.maxCount, tc.atOnce); got != tc.want {
 			t.Errorf("%+v: %d", tc, got)
 		}
 	}
@@ -70,20 +73,29 @@ func TestGrowClass(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	const first, second = 0, 1 // the indexes of the servers
+
+	// Both servers are below the default limit of 1000 GB.
 	set(discovery.SettingGrow, "1")
-	grow(0, 0)
+	grow(first, 0)
+
+	// Above the limit, the first server adds one server, and the second adds none.
 	sizes[v.Objects()[0]] = 2000e9
 	sizes[v.Objects()[1]] = 1900e9
-	grow(1, 0)
-	grow(0, 1)
-	grow(0, 0) // the new server does not run yet
+	grow(second, 0)
+	grow(first, 1)
+
+	// The next server is added only once the new one answers.
+	grow(first, 0)
 	sizes[v.Objects()[2]] = 0
-	grow(0, 1)
+	grow(first, 1)
 	sizes[v.Objects()[3]] = 0
-	grow(0, 0) // The average of 975 GB is below the limit.
+	grow(first, 0) // The average of 975 GB is below the limit.
+
+	// With growth turned off, even a much lower limit adds nothing.
 	set(discovery.SettingMaxSize, "100")
 	set(discovery.SettingGrow, "0")
-	grow(0, 0)
+	grow(first, 0)
 }
 
 // TestInterrupted repeats an add-services that was interrupted before the configuration had the new
@@ -92,7 +104,7 @@ func TestInterrupted(t *testing.T) {
 	t.Parallel()
 	v := &discovery.Volume{Names: []cluster.ServiceID{1, 2, 3}, Classes: []discovery.ObjectClass{
 		{Servers: []cluster.ServiceID{11, 12}}, {Class: 1, Servers: []cluster.ServiceID{13}}}}
-	known := []cluster.ServiceID{1, 2, 11, 13}
+	known := []cluster.ServiceID{1, 2, 11, 13} // The configuration lacks the servers 3 and 12.
 	for _, tc := range []struct {
 		g    discovery.Growth
 		want []cluster.ServiceID

@@ -37,7 +37,7 @@ func (k Keys) Rotate(ctx context.Context, with WithAccounts, endSessions bool, p
 	if err != nil {
 		return err
 	}
-	defer func() { end(nil, nil, err) }()
+	defer func() { end(nil, nil, err) }() // The audit entry has no state before or after.
 
 	if err := k.Store.Add(); err != nil {
 		return err
@@ -55,6 +55,8 @@ func (k Keys) Rotate(ctx context.Context, with WithAccounts, endSessions bool, p
 			return fmt.Errorf("volume %s: %w", id, err)
 		}
 	}
+	// With local keys, Add has created nothing. If no user has changed either, the administrator
+	// has not provided a new key.
 	if changed == 0 && k.Store.Local != "" {
 		return fault.New(fault.Invalid, "the newest key is in use already: first copy a new one, 32 random bytes, to "+
 			"%s-N on all hosts, with the next free number N", k.Store.Local)
@@ -63,7 +65,7 @@ func (k Keys) Rotate(ctx context.Context, with WithAccounts, endSessions bool, p
 	return nil
 }
 
-// WithNames starts the stopped name servers of a volume, calls fn, and stops them again.
+// WithNames starts the stopped name servers of a volume, calls fn with them, and stops them again.
 type WithNames func(fn func(cluster.Topology) error) error
 
 // ReplaceLost makes a new cluster key for a volume whose key is lost. Nobody can read the secrets
@@ -96,6 +98,7 @@ func (k Keys) replaceUserKeys(ctx context.Context, t cluster.Topology, keys [][]
 	for i := range changed {
 		users = append(users, changed[i].ID.String())
 	}
+	// The audit entry lists the users who have got new keys.
 	end(nil, map[string]any{"users": users}, err)
 	return changed, err
 }

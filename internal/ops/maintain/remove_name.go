@@ -12,14 +12,15 @@ import (
 )
 
 // RemoveName removes a name server from a volume while clients work. It marks the server as
-// leaving, moves all its slots to others, waits until the server is empty, and changes the
-// descriptor. The server keeps the link index of moved names for 20 minutes, so the removal takes
-// longer than that. RemoveName calls progress with one line for each step.
+// leaving, moves all its slots to others, waits until the server is empty, and drops it from the
+// volume's descriptor. The server keeps the index of the links of moved names for 20 minutes, so
+// the removal takes longer than that. RemoveName calls progress with one line for each step.
 //
 // After an interruption, the next call continues. [discovery.KeepName] cancels a removal, even a
 // running one. RemoveName then returns fault.Precondition.
 func (c *Cluster) RemoveName(ctx context.Context, volume, id cluster.ServiceID, progress func(string)) error {
 	err := discovery.MarkName(c.FS, volume, id)
+	// If the descriptor lacks the server, an earlier call may have got as far as dropping it.
 	if fault.KindOf(err) == fault.NotFound {
 		return c.confirmNameLeft(ctx, volume, id)
 	}
@@ -47,6 +48,7 @@ func (c *Cluster) RemoveName(ctx context.Context, volume, id cluster.ServiceID, 
 		case err != nil:
 			return err
 		case left == cluster.Leftovers{}:
+			// The server is empty. Drop it, unless another server is moving slots to it.
 			status = c.movesTo(ctx, &v, id)
 			if status != "" {
 				break
@@ -103,6 +105,8 @@ func (c *Cluster) movesTo(ctx context.Context, v *discovery.Volume, id cluster.S
 	return ""
 }
 
+// describeLeftovers returns a line of progress that says why a leaving name server is not empty
+// yet.
 func describeLeftovers(id cluster.ServiceID, l cluster.Leftovers) string {
 	switch {
 	case l.Moving > 0:

@@ -17,7 +17,7 @@ import (
 // Removal says which server RemoveService removes, and what may be lost with it.
 type Removal struct {
 	Service       cluster.ServiceID // a name server or an object server
-	MaxLoss       int64             // how many objects may be lost; -1 = none, and the server must answer
+	MaxLoss       int64             // the most objects that may be lost; with -1 none, and the server must answer
 	DeleteOrphans bool              // also delete objects without a name
 	Profile       lease.Profile     // the profile of the server's lease
 
@@ -31,6 +31,8 @@ type Removal struct {
 func (c *Cluster) RemoveService(ctx context.Context, r Removal) (p removal.Progress, err error) {
 	id := r.Service
 	volume, left, err := c.findService(id)
+
+	// Empty the server, unless an earlier call has removed it from its volume already.
 	switch {
 	case err != nil || left:
 	case id.Type() == cluster.TypeName:
@@ -84,6 +86,8 @@ func (c *Cluster) findService(id cluster.ServiceID) (volume cluster.ServiceID, l
 	if fault.KindOf(err) != fault.NotFound {
 		return volume, err == nil, err
 	}
+
+	// Search the descriptors of all volumes.
 	all, err := discovery.Volumes(c.FS)
 	if err != nil {
 		return 0, false, err
@@ -100,6 +104,8 @@ func (c *Cluster) findService(id cluster.ServiceID) (volume cluster.ServiceID, l
 			return of, false, nil
 		}
 	}
+
+	// No descriptor has the service, but its own directory may still name its volume.
 	volume, err = discovery.VolumeOf(c.FS, id)
 	if err == nil {
 		return volume, false, nil
@@ -125,6 +131,7 @@ func (c *Cluster) emptyObjectServer(ctx context.Context, volume cluster.ServiceI
 	return p, err
 }
 
+// topology returns connections to the servers of a volume. The caller closes the result.
 func (c *Cluster) topology(volume cluster.ServiceID) (*discovery.Topology, error) {
 	v, err := discovery.LoadVolume(c.FS, volume)
 	if err != nil {
@@ -159,6 +166,7 @@ func (c *Cluster) leaveConfiguration(ctx context.Context, volume cluster.Service
 		if slices.Equal(known.Services, services) {
 			return nil
 		}
+		// AddVolume also replaces the entry of a volume that the configuration has already.
 		known.Services = services
 		_, err = c.Configuration.Change(ctx, &configuration.Change{AddVolume: &known})
 		if err == nil {
@@ -168,8 +176,9 @@ func (c *Cluster) leaveConfiguration(ctx context.Context, volume cluster.Service
 	return err
 }
 
-// checkOrphans returns an error if a removed object server has objects without a name. It waits
-// until the server has stopped. This is the last check before these objects are deleted.
+// checkOrphans returns an error if a removed object server has objects without a name. It first
+// waits until the server has stopped. This is the last check before these objects are deleted. It
+// checks nothing if the deletion has begun already.
 func (c *Cluster) checkOrphans(ctx context.Context, id cluster.ServiceID, stopping removal.Stopping) error {
 	const limit = 1_000_000
 	if id.Type() == cluster.TypeName || removal.Deleting(c.FS, id) {
@@ -192,13 +201,14 @@ func (c *Cluster) checkOrphans(ctx context.Context, id cluster.ServiceID, stoppi
 	return nil
 }
 
-// stopping says how to find out that a removed service has stopped.
+// stopping returns the settings with which package removal finds out that a removed service has
+// stopped.
 func (c *Cluster) stopping(id cluster.ServiceID, profile lease.Profile) removal.Stopping {
 	return removal.Stopping{Dead: 2 * profile.Wait(), Profile: profile,
 		Answers: func(ctx context.Context) bool { return c.answers(ctx, id) }}
 }
 
-// answers reports whether a service runs.
+// answers reports whether a name server or object server accepts a connection.
 func (c *Cluster) answers(ctx context.Context, id cluster.ServiceID) bool {
 	if id.Type() == cluster.TypeName {
 		server, err := c.Servers.DialName(ctx, id)

@@ -20,6 +20,9 @@ func (c *Cluster) RemoveVolume(ctx context.Context, id cluster.ServiceID, profil
 	if err := c.CheckUnused(ctx, id); err != nil {
 		return err
 	}
+
+	// If the cluster has a configuration, take the volume out of it, so that the agents stop its
+	// services.
 	known, err := discovery.LoadConfiguration(c.FS)
 	if err != nil && !errors.Is(err, fault.NotFound) {
 		return err
@@ -41,7 +44,8 @@ func (c *Cluster) RemoveVolume(ctx context.Context, id cluster.ServiceID, profil
 	return nil
 }
 
-// CheckUnused returns an error while gateways can serve a volume.
+// CheckUnused returns an error while gateways may still serve a volume. It returns nil if the
+// volume is marked as removed already.
 func (c *Cluster) CheckUnused(ctx context.Context, id cluster.ServiceID) error {
 	if removed, err := discovery.IsRemoved(c.FS, id); removed || err != nil {
 		return err

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	movePoll = 250 * time.Millisecond
+	movePoll = 250 * time.Millisecond // the interval between two checks of a running move
 	// nameServerTimeout is how long a name server may be unreachable before an operation gives up.
 	// Another host needs 31 s to take a service over.
 	nameServerTimeout = 90 * time.Second
@@ -46,8 +46,8 @@ func (c *Cluster) MoveSlots(ctx context.Context, volume cluster.ServiceID, m dis
 		if err != nil {
 			break
 		}
-		left := v.KeySlotsOf(m.From)
-		if !left.Overlaps(&m.Slots) {
+		sourceSlots := v.KeySlotsOf(m.From)
+		if !sourceSlots.Overlaps(&m.Slots) {
 			break
 		}
 		waiting := fmt.Sprintf("waiting until %s publishes its new slots", m.To)
@@ -56,6 +56,7 @@ func (c *Cluster) MoveSlots(ctx context.Context, volume cluster.ServiceID, m dis
 		if receiver.Error != "" {
 			waiting += ": " + receiver.Error
 		}
+		// Stop waiting after the timeout, or if the receiver is being removed.
 		switch late := time.Since(ended) > nameServerTimeout; {
 		case late && receiver.Error != "" && !v.IsLeaving(m.To):
 			return st, fault.New(fault.Unavailable, "name server %s has not published its new slots, and goes on "+
@@ -69,7 +70,8 @@ func (c *Cluster) MoveSlots(ctx context.Context, volume cluster.ServiceID, m dis
 	return st, err
 }
 
-// awaitMove waits until a name server moves no slots.
+// awaitMove waits until the name server from has no move of slots under way, and returns its
+// status. It waits even while the server does not answer.
 func (c *Cluster) awaitMove(ctx context.Context, from cluster.ServiceID, progress func(string)) (
 	st cluster.SlotStatus, err error) {
 	report := WithoutRepeats(progress)
@@ -94,7 +96,7 @@ func (c *Cluster) awaitMove(ctx context.Context, from cluster.ServiceID, progres
 // BalanceReport is the result of BalanceSlots.
 type BalanceReport struct {
 	Moves, Slots int
-	Longest      time.Duration // the longest time for which no server answered for moved slots
+	Longest      time.Duration // the longest time for which no server answered for the slots of a move
 }
 
 // BalanceSlots moves slots until all name servers of a volume have about the same number, and
@@ -108,10 +110,11 @@ func (c *Cluster) BalanceSlots(ctx context.Context, volume cluster.ServiceID, on
 	})
 }
 
-// moveAll makes those moves of a volume's plan for which wanted returns true.
+// moveAll moves slots until the plan that balances a volume's name servers has no move left for
+// which wanted returns true.
 func (c *Cluster) moveAll(ctx context.Context, volume cluster.ServiceID, progress func(string),
 	wanted func(discovery.SlotMove) bool) (r BalanceReport, err error) {
-	began := time.Now()
+	began := time.Now() // The timeout counts from here, and later from the last progress.
 	reportWaiting := WithoutRepeats(progress)
 	for {
 		v, err := discovery.LoadVolume(c.FS, volume)
@@ -147,6 +150,8 @@ func (c *Cluster) moveAll(ctx context.Context, volume cluster.ServiceID, progres
 		if err == nil {
 			continue
 		}
+
+		// No move was possible. The first refusal decides whether to wait or to give up.
 		switch fault.KindOf(refused) {
 		case fault.Busy:
 			// Another move runs, or a name server is still deleting moved names. Wait without a

@@ -49,15 +49,15 @@ func PlanMove(v *discovery.Volume, from, to cluster.ServiceID, count int) (m dis
 	if !slices.Contains(v.Names, to) || v.IsLeaving(to) {
 		return m, fault.New(fault.Invalid, "the volume has no name server %s, or it is being removed", to)
 	}
-	here := v.KeySlotsOf(from)
-	count = cmp.Or(count, (here.Len()+1)/2)
-	if count < 1 || count > here.Len() {
-		return m, fault.New(fault.Invalid, "name server %s has %d slots: --count must be 1 to %[2]d", from, here.Len())
+	owned := v.KeySlotsOf(from)
+	count = cmp.Or(count, (owned.Len()+1)/2)
+	if count < 1 || count > owned.Len() {
+		return m, fault.New(fault.Invalid, "name server %s has %d slots: --count must be 1 to %[2]d", from, owned.Len())
 	}
 	// Take the last slots in one piece, because most buckets have their slots next to each other.
 	var moved cluster.SlotSet
-	skip := here.Len() - count
-	for slot := range here.All() {
+	skip := owned.Len() - count
+	for slot := range owned.All() {
 		skip--
 		if skip < 0 {
 			moved.Add(slot)

@@ -34,7 +34,8 @@ type digest struct {
 	sum  uint64
 }
 
-// copyFile copies a file, syncs the copy and reads it back. Only then does the copy get its name.
+// copyFile copies a file under a temporary name, syncs the copy and reads it back. Only then does
+// the copy get the name f.to. copyFile stores the digest of the content in f.read.
 func (p *pass) copyFile(ctx context.Context, f *file) error {
 	partial := f.to + partialSuffix
 	out, err := p.Target.Create(partial)
@@ -54,6 +55,7 @@ func (p *pass) copyFile(ctx context.Context, f *file) error {
 		_, err := out.WriteAt(chunk, offset)
 		return err
 	})
+	// Set the length, because nothing was written for a hole at the end.
 	if err == nil && keepsHoles {
 		err = out.Truncate(f.read.size)
 	}
@@ -90,8 +92,8 @@ func writeWithHoles(out fsbackend.File, chunk []byte, offset int64) error {
 	return err
 }
 
-// verify reads a file past the caches, and returns fault.Corrupt unless it has the wanted content.
-// root is the path of fsys, for the message.
+// verify reads a file without using the caches, and returns fault.Corrupt unless it has the wanted
+// content. root is the path of fsys, for the message.
 func verify(ctx context.Context, fsys fsbackend.FS, root, name string, want digest) error {
 	got, err := readAll(ctx, fsys, name, func([]byte, int64) error { return nil })
 	if err == nil && got != want {
@@ -100,7 +102,8 @@ func verify(ctx context.Context, fsys fsbackend.FS, root, name string, want dige
 	return err
 }
 
-// readAll reads a file to its end, past the caches of this host, and passes each chunk to use.
+// readAll reads a file to its end without using the caches of this host. It passes each chunk and
+// its offset to use, and returns the digest of the file.
 func readAll(ctx context.Context, fsys fsbackend.FS, name string, use func([]byte, int64) error) (digest, error) {
 	in, err := fsys.OpenRead(name)
 	if err != nil {

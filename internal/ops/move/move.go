@@ -19,8 +19,8 @@ import (
 
 // The directories of an unfinished move, in the new store.
 const (
-	workDir       = "unfinished-move"
-	copyDir       = workDir + "/store"
+	workDir       = "unfinished-move"  // holds everything until the move is done
+	copyDir       = workDir + "/store" // the copy of the store
 	identitiesDir = workDir + "/origins"
 )
 
@@ -35,8 +35,8 @@ const (
 // directory a store.
 var storeDirs = []string{"control", servicesDir, auditDir, usageDir, volumesDir}
 
-// retiredNames are the names that get retiredSuffix when the old store is retired. Without these
-// names, a directory counts neither as a store nor as the storage of a cluster.
+// retiredNames are the directories and files that get retiredSuffix when the old store is taken out
+// of use. Without them, a directory counts neither as a store nor as the storage of a cluster.
 var retiredNames = []string{volumesDir, "control/storage"}
 
 const retiredSuffix = ".moved"
@@ -47,8 +47,8 @@ type Options struct {
 	Source, Target fsbackend.FS // the directories at these paths
 
 	// SetAttributes gives a directory of Target the redundancy that its original has. If it is nil,
-	// the copy gets the default redundancy, and the files that record another redundancy are not
-	// copied.
+	// the copy gets the default redundancy, and the files that would record a different redundancy
+	// are not copied.
 	SetAttributes func(dir, attributes string) error
 }
 
@@ -74,6 +74,8 @@ func Open(o Options) (_ *Move, err error) {
 	if err := Check(o); err != nil {
 		return nil, err
 	}
+
+	// A new move leaves a record in the old store.
 	record, stage, err := Read(o.Source)
 	if err != nil {
 		return nil, err
@@ -85,6 +87,8 @@ func Open(o Options) (_ *Move, err error) {
 		}
 	}
 	m.stage = max(stage, Copying)
+
+	// The same record in the new directory marks that directory as the target of this move.
 	if _, err := Arrival(o.Target); errors.Is(err, fs.ErrNotExist) {
 		return m, writeFile(o.Target, arrivalFile, record.Append(nil))
 	}
@@ -105,6 +109,8 @@ func Check(o Options) error {
 		return fault.New(fault.Precondition, "the store is being moved to %s: name that directory, or first run "+
 			"ostor cluster move --cancel", record.To)
 	}
+
+	// Accept a target that has the record of this move.
 	var names []string
 	if o.Target != nil {
 		if arrival, err := Arrival(o.Target); err == nil && arrival == record {
@@ -115,6 +121,8 @@ func Check(o Options) error {
 			return err
 		}
 	}
+
+	// Any other target is acceptable only for an unfinished move, and only if it is empty.
 	if stage == Done {
 		return fault.New(fault.Precondition, "%s lacks the store that has moved there: mount its file system", o.To)
 	}
@@ -153,7 +161,7 @@ func (m *Move) Close() error { return m.lock.Close() }
 func (m *Move) Stage() Stage { return m.stage }
 
 // Stop keeps processes from starting on the old store. The caller then ends those that run. Stop
-// also takes back what an interrupted Finish has done to the old store.
+// also undoes the renames in the old store that an interrupted Finish has made.
 func (m *Move) Stop() error {
 	if m.stage == Done {
 		return errDone
@@ -177,6 +185,8 @@ func (m *Move) Resume() error {
 	return nil
 }
 
+// resume lets the old store serve again. It undoes the renames of Finish, and removes the file that
+// keeps processes from starting.
 func resume(store fsbackend.FS) error {
 	if err := reinstate(store); err != nil {
 		return err
@@ -187,8 +197,8 @@ func resume(store fsbackend.FS) error {
 	return store.SyncDir("")
 }
 
-// reinstate undoes the retirement of the old store, by taking retiredSuffix off its retiredNames.
-// It returns errDone if the move is done.
+// reinstate makes the old store a store again, by undoing the renames with which Finish has taken
+// it out of use. It returns errDone if the move is done.
 func reinstate(store fsbackend.FS) error {
 	done, err := fsbackend.Exists(store, doneFile)
 	if err != nil {
@@ -232,9 +242,9 @@ func (m *Move) releasedGenerations() (map[cluster.ServiceID]uint64, error) {
 	return generations, nil
 }
 
-// Finish copies and verifies all that the copy lacks, and retires the old store. Call it after
-// Stop, when CheckReleased succeeds. After an error, Stage tells whether Resume is possible.
-// progress is called with the size of each copied chunk, from several goroutines.
+// Finish copies and verifies all that the copy lacks, and takes the old store out of use. Call it
+// after Stop, when CheckReleased succeeds. After an error, Resume is possible unless Stage returns
+// Done. progress is called with the size of each copied chunk, from several goroutines.
 func (m *Move) Finish(ctx context.Context, progress func(bytes int64)) (Copied, error) {
 	before, err := m.releasedGenerations()
 	if err != nil {
@@ -279,6 +289,8 @@ func (m *Move) Complete() error {
 	if err := createEmptyFile(m.Source, doneFile); err != nil {
 		return err
 	}
+
+	// Give all files their real names, and move the directories of the copy to the top.
 	if err := m.renameOpenFiles(copyDir); err != nil {
 		return err
 	}
@@ -290,11 +302,12 @@ func (m *Move) Complete() error {
 	if isStore, err := fsbackend.Exists(m.Target, volumesDir); !isStore {
 		return errors.Join(err, fault.New(fault.Corrupt, "the copy in %s has lost its directory %s", m.To, volumesDir))
 	}
-	// Only empty directories and the notes in identitiesDir are left in workDir.
+	// workDir has only empty directories left, and the file identities of the originals.
 	return fsbackend.RemoveAll(context.Background(), m.Target, workDir)
 }
 
-// renameOpenFiles takes openSuffix off the files below a directory of the copy.
+// renameOpenFiles gives the files below a directory of the copy their real names. A file has
+// openSuffix if it was copied while its original could still change.
 func (m *Move) renameOpenFiles(dir string) error {
 	names, err := fsbackend.ListIfExists(m.Target, dir)
 	if err != nil || len(names) == 0 {
@@ -303,6 +316,7 @@ func (m *Move) renameOpenFiles(dir string) error {
 	for _, base := range names {
 		name := path.Join(dir, base)
 		original, isOpen := strings.CutSuffix(name, openSuffix)
+		// Only a file that can be sealed gets the suffix. Any other name may be a directory.
 		switch {
 		case !canBeSealed(strings.TrimPrefix(original, copyDir+"/")):
 			err = m.renameBelow(name)
@@ -340,6 +354,8 @@ func Cancel(ctx context.Context, source, target fsbackend.FS) (deleted bool, err
 	if err := resume(source); err != nil {
 		return false, err
 	}
+
+	// Delete the copy only if the target has the record of this very move.
 	if target != nil {
 		arrival, err := Arrival(target)
 		deleted = err == nil && arrival == record
@@ -358,7 +374,8 @@ func Cancel(ctx context.Context, source, target fsbackend.FS) (deleted bool, err
 	return deleted, source.SyncDir("")
 }
 
-// LeftBehind returns the names in the old store that are no part of it, and so are not copied.
+// LeftBehind returns the names in the top directory of the old store that do not belong to ostor,
+// and so are not copied.
 func LeftBehind(store fsbackend.FS) ([]string, error) {
 	names, err := store.List("")
 	return slices.DeleteFunc(names, func(name string) bool {

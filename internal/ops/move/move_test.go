@@ -18,6 +18,8 @@ import (
 
 var rewrite = flag.Bool("rewrite", false, "write the golden files again")
 
+// TestGoldenRecord checks that the record of a move is still read and written as in the stored
+// file.
 func TestGoldenRecord(t *testing.T) {
 	const file = "testdata/golden/v1/move"
 	want := Record{ID: "K7QXW2M4ZJ5RTB3NHV6YDC2LPG", From: "/mnt/cluster/ostor", To: "/mnt/new/ostor"}
@@ -31,6 +33,8 @@ func TestGoldenRecord(t *testing.T) {
 	}
 }
 
+// FuzzRecord checks that DecodeRecord either refuses its input as corrupt, or returns a valid
+// record that survives encoding and decoding.
 func FuzzRecord(f *testing.F) {
 	f.Add(`{"id": "a", "from": "/a", "to": "/b"}`)
 	f.Add(`{"id": "a", "from": "/a", "to": "b"}`)
@@ -48,6 +52,8 @@ func FuzzRecord(f *testing.F) {
 	})
 }
 
+// TestIsSealed checks which files count as final: pools and trees from before the home generation,
+// sums of usage without a log, and audit logs of earlier months.
 func TestIsSealed(t *testing.T) {
 	const server = "services/1000000000000000/gen/"
 	for _, c := range []struct {

@@ -27,7 +27,8 @@ const openSuffix = ".open"
 const filesAtOnce = 8
 
 // Patterns for files that a copy can do without. A server creates its file identity and its reserve
-// when it starts, and the probe exists only for a moment.
+// when it starts, and the probe file exists only for a moment. The file of attributes is left out
+// only if the copy gets the default attributes.
 const (
 	probeFile      = "control/alive/probe"
 	identityFiles  = servicesDir + "/*/origin"
@@ -37,7 +38,7 @@ const (
 
 const logFiles = servicesDir + "/*/" + fsbackend.GenDir + "/*/log-*"
 
-// Copied counts the work of a pass.
+// Copied counts the files and bytes that one pass over the old store has copied.
 type Copied struct {
 	Files int   `json:"files"`
 	Bytes int64 `json:"bytes"`
@@ -87,7 +88,8 @@ func (p *pass) run(ctx context.Context) (Copied, error) {
 	}
 	p.dirs = []string{"", workDir, copyDir}
 	for _, dir := range storeDirs {
-		if err := p.walk(ctx, dir, 0); err != nil {
+		const noHome = 0 // A top directory belongs to no server, so it has no home generation.
+		if err := p.walk(ctx, dir, noHome); err != nil {
 			return Copied{}, err
 		}
 	}
@@ -99,6 +101,7 @@ func (p *pass) run(ctx context.Context) (Copied, error) {
 		p.total(sum)
 	}
 
+	// Copy the files. A file that a running server has removed meanwhile is no error.
 	var copied Copied
 	var counting sync.Mutex
 	err := inParallel(ctx, p.files, func(ctx context.Context, f *file) error {
@@ -122,6 +125,7 @@ func (p *pass) run(ctx context.Context) (Copied, error) {
 		return copied, err
 	}
 
+	// Make the new names durable. The last pass also checks that the old store has not changed.
 	err = inParallel(ctx, p.dirs, func(_ context.Context, dir string) error { return p.Target.SyncDir(dir) })
 	if err != nil || !p.isLast {
 		return copied, err
@@ -154,7 +158,8 @@ func (p *pass) listSource(dir string) ([]string, error) {
 	return slices.DeleteFunc(names, func(base string) bool { return p.leavesOut(path.Join(dir, base)) }), err
 }
 
-// wasRemoved reports whether a running server has removed a file since the walk.
+// wasRemoved reports whether a file of the old store is gone because a running server has removed
+// it. It always reports false in the last pass, when no server runs.
 func (p *pass) wasRemoved(name string) bool {
 	exists, err := fsbackend.Exists(p.Source, name)
 	return !p.isLast && err == nil && !exists
@@ -169,6 +174,7 @@ func (p *pass) walk(ctx context.Context, dir string, home uint64) error {
 	}
 	names, err := p.listSource(dir)
 	copyOfDir := path.Join(copyDir, dir)
+	// If the directory is gone from the old store, its copy must go too.
 	if errors.Is(err, fs.ErrNotExist) {
 		return fsbackend.RemoveAll(ctx, p.Target, copyOfDir)
 	}
@@ -226,7 +232,7 @@ func (p *pass) leavesOut(name string) bool {
 // existing copy stays.
 func (p *pass) visitSealed(name string, hasCopy bool) (keep bool, err error) {
 	// The last pass is downtime, so it must not cost a Stat for each file. An earlier pass has
-	// compared the lengths. Only audit logs are compared again.
+	// compared the lengths of copy and original. Only those of audit logs are compared again.
 	if hasCopy && p.isLast && !matches(name, auditFiles) {
 		return true, nil
 	}
@@ -261,6 +267,8 @@ func (p *pass) visit(ctx context.Context, name string, home uint64) (keep bool, 
 		}
 		return false, nil
 	}
+
+	// If this is the directory of a server, its files are judged by that server's home generation.
 	if id, err := cluster.ParseID(path.Base(name)); err == nil && path.Dir(name) == servicesDir {
 		home, err = p.enterServer(ctx, cluster.ServiceID(id))
 		if err != nil {
@@ -270,7 +278,8 @@ func (p *pass) visit(ctx context.Context, name string, home uint64) (keep bool, 
 	return true, p.walk(ctx, name, home)
 }
 
-// nameOfUnsealed returns the name for the copy of a file that is not sealed.
+// nameOfUnsealed returns the path for the copy of a file that is not sealed. If the file may be
+// sealed later, the path gets openSuffix, so that this copy cannot pass for a final one.
 func nameOfUnsealed(name string) string {
 	if canBeSealed(name) {
 		name += openSuffix
@@ -293,9 +302,12 @@ func (p *pass) enterServer(ctx context.Context, id cluster.ServiceID) (home uint
 	if err != nil {
 		return 0, err
 	}
+
+	// A file in the new directory records for which original, and with which attributes, the
+	// existing copy was made.
 	identity := append(fileID.Append(nil), attributes...)
-	noteFile := path.Join(identitiesDir, id.String())
-	noted, err := fsbackend.ReadFile(p.Target, noteFile, control.MaxBytes)
+	identityFile := path.Join(identitiesDir, id.String())
+	recorded, err := fsbackend.ReadFile(p.Target, identityFile, control.MaxBytes)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return 0, err
 	}
@@ -304,14 +316,16 @@ func (p *pass) enterServer(ctx context.Context, id cluster.ServiceID) (home uint
 	if err != nil {
 		return 0, err
 	}
-	if !exists || !bytes.Equal(noted, identity) {
-		if err := fsbackend.RemoveIfExists(p.Target, noteFile); err != nil {
+
+	// Begin with an empty directory unless the existing copy matches.
+	if !exists || !bytes.Equal(recorded, identity) {
+		if err := fsbackend.RemoveIfExists(p.Target, identityFile); err != nil {
 			return 0, err
 		}
 		if err := p.makeServerDir(ctx, dir, attributes); err != nil {
 			return 0, err
 		}
-		if err := writeFile(p.Target, noteFile, identity); err != nil {
+		if err := writeFile(p.Target, identityFile, identity); err != nil {
 			return 0, err
 		}
 	}
@@ -326,7 +340,7 @@ func (p *pass) attributesOfCopy(id cluster.ServiceID) (string, error) {
 	return discovery.AttributesOf(p.Source, id)
 }
 
-// makeServerDir makes an empty directory with the attributes of a server.
+// makeServerDir replaces dir in the copy with an empty directory that has the given attributes.
 func (p *pass) makeServerDir(ctx context.Context, dir, attributes string) error {
 	if err := fsbackend.RemoveAll(ctx, p.Target, dir); err != nil {
 		return err
@@ -343,7 +357,8 @@ func (p *pass) makeServerDir(ctx context.Context, dir, attributes string) error 
 	return p.SetAttributes(dir, attributes)
 }
 
-// inParallel calls do for each item, until a call fails.
+// inParallel calls do for each item, with up to filesAtOnce calls at the same time. After a failure
+// it begins no more calls, and returns the first error.
 func inParallel[T any](ctx context.Context, items []T, do func(context.Context, T) error) error {
 	group, running := errgroup.WithContext(ctx)
 	group.SetLimit(filesAtOnce)

@@ -20,7 +20,7 @@ const (
 	doneFile    = "move.done"
 )
 
-// arrivalFile is the name of the record in the new store.
+// arrivalFile is the name of the file in the new store that has the Record of the move.
 const arrivalFile = "moved-from"
 
 // IsOwnFile reports whether a move makes a file with this name at the top of a store.
@@ -32,12 +32,13 @@ var recordKind = control.Kind{Name: "move", Version: 1}
 
 // Record describes a move. The old and the new store have the same record.
 type Record struct {
-	ID   string `json:"id"`   // random
+	ID   string `json:"id"`   // a random text that identifies the move
 	From string `json:"from"` // the absolute path of the old store
 	To   string `json:"to"`   // the absolute path of the new store
 }
 
-// Append adds the file of the record (internal/control/FORMAT.md, "move") to b.
+// Append appends the encoded record to b. internal/control/FORMAT.md describes the format under
+// "move".
 func (r Record) Append(b []byte) []byte { return control.Append(b, recordKind, r) }
 
 // DecodeRecord decodes the output of Append. It returns the errors of [control.Decode].
@@ -63,7 +64,8 @@ const (
 	Done            // the old store never serves again
 )
 
-// Read returns the move that leads away from a store, and its stage.
+// Read returns the record of the move that has store as its source, and the stage of that move. The
+// stage is NotMoving if there is no such move.
 func Read(store fsbackend.FS) (Record, Stage, error) {
 	r, err := readRecord(store, recordFile)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -90,14 +92,16 @@ func IsBegun(store fsbackend.FS) bool {
 	return begun
 }
 
-// Arrival returns the move that leads to a directory. It returns fs.ErrNotExist if there is none.
+// Arrival returns the record of the move that has dir as its target. It returns fs.ErrNotExist if
+// there is none.
 func Arrival(dir fsbackend.FS) (Record, error) { return readRecord(dir, arrivalFile) }
 
-// IsUnfinishedCopy reports whether a move leads to a directory, and has not made it a store yet.
+// IsUnfinishedCopy reports whether dir is the target of a move that has not made it a store yet.
 func IsUnfinishedCopy(dir fsbackend.FS) bool {
 	// Errors count as false, because the caller's next use of the directory will report them.
 	begun, _ := fsbackend.Exists(dir, arrivalFile)
 	isStore, err := fsbackend.Exists(dir, volumesDir)
+	// A store that came here by a move and has moved on lacks its volumes too, but is no copy.
 	isRetired, _ := fsbackend.Exists(dir, recordFile)
 	return begun && err == nil && !isStore && !isRetired
 }

@@ -23,10 +23,13 @@ const (
 	auditFiles = auditDir + "/*/*.jsonl"
 )
 
+// canBeSealed reports whether a file is of a kind that stops changing at some point: a pool, a
+// tree, a file with sums of usage, or an audit log.
 func canBeSealed(name string) bool {
 	return matches(name, poolFiles, treeFiles, usageFiles, auditFiles)
 }
 
+// matches reports whether name matches any of the patterns, as path.Match sees it.
 func matches(name string, patterns ...string) bool {
 	return slices.ContainsFunc(patterns, func(pattern string) bool {
 		found, _ := path.Match(pattern, name) // the patterns are valid
@@ -58,9 +61,9 @@ func isSealed(name string, siblings []string, home uint64) bool {
 	return false
 }
 
-// Home returns the generation whose files a server writes, or 0 if the server has never served. It
-// reads the manifest of the generation that has served last, because no later start falls back to
-// an older generation.
+// Home returns the home generation of a server, which is the generation whose files it writes. It
+// returns 0 if the server has never served. It reads the manifest of the generation that has served
+// last, because no later start falls back to an older generation.
 func Home(fsys fsbackend.FS, id cluster.ServiceID) (uint64, error) {
 	var missing error
 	// Retry, because a new owner can remove the manifest between the two reads.
@@ -90,11 +93,12 @@ func Home(fsys fsbackend.FS, id cluster.ServiceID) (uint64, error) {
 // Server says how much of a server's data is not sealed, and so cannot be copied yet.
 type Server struct {
 	ID       cluster.ServiceID
-	Home     uint64
-	Unsealed int64 // roughly the bytes in its pools and its tree that a restart would seal
+	Home     uint64 // the server's home generation
+	Unsealed int64  // roughly the bytes in its pools and its tree that a restart would seal
 }
 
-// Servers returns all servers of a store that have served.
+// Servers returns each server of a store that has ever served, with the amount of its data that is
+// not sealed.
 func Servers(fsys fsbackend.FS) ([]Server, error) {
 	ids, err := discovery.Services(fsys)
 	if err != nil {

@@ -26,7 +26,8 @@ type LossError struct{ Err error }
 func (e *LossError) Error() string { return e.Err.Error() }
 func (e *LossError) Unwrap() error { return e.Err }
 
-// Stat describes the object l. It returns a LossError if the bytes are lost.
+// Stat returns the size and checksum of the object that the link l names. It returns a LossError if
+// the bytes are lost.
 func Stat(ctx context.Context, objects cluster.ObjectServers, l cluster.Link) (cluster.ObjectInfo, error) {
 	server, err := objects.ObjectServer(l.Server)
 	if err != nil {
@@ -39,8 +40,8 @@ func Stat(ctx context.Context, objects cluster.ObjectServers, l cluster.Link) (c
 	return info, nil
 }
 
-// readError returns the error of reading an object. It is a LossError if the server says that the
-// bytes are not there, or are damaged.
+// readError adds the object's id and server to the error of a read. The result is a LossError if
+// the server says that the bytes are not there, or are damaged.
 func readError(l cluster.Link, err error) error {
 	err = fmt.Errorf("object %s on %s: %w", l.Object, l.Server, err)
 	if kind := fault.KindOf(err); kind == fault.NotFound || kind == fault.Corrupt {
@@ -73,7 +74,8 @@ func Move(ctx context.Context, names cluster.Keys, objects cluster.ObjectServers
 	return err
 }
 
-// copyObject copies the bytes of an object.
+// copyObject copies the bytes of an object from one link to another. It returns a LossError if the
+// original is missing or damaged, or if the copy does not have the size and checksum in want.
 func copyObject(ctx context.Context, objects cluster.ObjectServers, want cluster.ObjectInfo,
 	from, to cluster.Link) error {
 	source, err := objects.ObjectServer(from.Server)
@@ -84,15 +86,19 @@ func copyObject(ctx context.Context, objects cluster.ObjectServers, want cluster
 	if err != nil {
 		return err
 	}
+
+	// Stream the bytes through a pipe from the source to the target.
 	r, w := io.Pipe()
 	read := make(chan error, 1)
 	go func() {
 		err := source.ReadObject(ctx, from.Object, 0, want.Size, w)
-		_ = w.CloseWithError(err) // nil is io.EOF
+		_ = w.CloseWithError(err) // With a nil error, the reader gets io.EOF.
 		read <- err
 	}()
 	got, err := target.CreateObject(ctx, to.Object, want.Size, r)
 	_ = r.CloseWithError(io.ErrClosedPipe) // This ends ReadObject if the target has failed.
+
+	// An error of the source comes first, unless the source has only found the pipe closed.
 	if rerr := <-read; rerr != nil && !errors.Is(rerr, io.ErrClosedPipe) {
 		return readError(from, rerr)
 	}
@@ -102,8 +108,9 @@ func copyObject(ctx context.Context, objects cluster.ObjectServers, want cluster
 		return fault.Wrap(fault.Unavailable, err, "copy object %s to %s", from.Object, to.Server)
 	}
 	if got != want {
-		// Delete the wrong copy at once, and do not leave it to the garbage queue. Its lineage
-		// claims that it has the right bytes, so a restored name could pick it.
+		// Delete the wrong copy at once, and do not leave it to the garbage queue. Its id marks it
+		// as a true copy of the original (see Lineage), so a name from a backup could be pointed at
+		// it.
 		_ = target.DeleteObjects(ctx, []cluster.ObjectID{to.Object})
 		return &LossError{
 			fault.New(fault.Corrupt, "the copy of object %s on %s has %d bytes with checksum %08x, want "+

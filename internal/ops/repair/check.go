@@ -27,13 +27,17 @@ func CheckVolume(ctx context.Context, e *daemon.Env, o fsck.Options, bar *progre
 	counted.FS, read = fsbackend.Count(e.FS)
 	bar.Follow(read.ReadBytes.Load)
 	o.Progress = bar.Title
+	// fsck announces how many bytes it will read next. The bar's total also includes the bytes that
+	// were read before.
 	o.Reading = func(bytes int64) {
 		if bytes > 0 {
 			bytes += read.ReadBytes.Load()
 		}
-		bar.SetTotal(bytes, bytes > 0)
+		isKnown := bytes > 0
+		bar.SetTotal(bytes, isKnown)
 	}
 
+	// Repairs of objects are recorded in the same way as those of a running server.
 	logs := map[cluster.ServiceID]*daemon.DamageLog{}
 	for _, id := range o.Volume.Objects() {
 		logs[id] = e.NewDamageLog(o.Volume.ID, id)
@@ -52,6 +56,7 @@ func CheckVolume(ctx context.Context, e *daemon.Env, o fsck.Options, bar *progre
 		if left := s.Problems - s.Repaired; left > 0 {
 			return fault.New(fault.Corrupt, "%d problems remain", left)
 		}
+		// No problem remains, so clear the warnings about files that were copied.
 		return counted.TrustCopies(o.Volume)
 	})
 	return summary, err
@@ -71,8 +76,8 @@ func FindMoved(ctx context.Context, e *daemon.Env, id cluster.ServiceID, step fu
 		return found, err
 	}
 	noTakeover := *e
-	// The option Takeover was meant only for the restored servers. Do not take over the other
-	// servers, which may still run.
+	// The option Takeover was meant only for the restored servers. Turn it off, because the other
+	// servers may still run, and must not be taken over.
 	noTakeover.Config.Takeover = false
 	err = withVolume(ctx, &noTakeover, fsck.Options{Volume: v, Progress: step}, func(o fsck.Options) (err error) {
 		found, err = fsck.FindMoved(ctx, o)
@@ -110,6 +115,8 @@ func CheckService(ctx context.Context, e *daemon.Env, id cluster.ServiceID) (
 		problems, err = c.Check(ctx)
 		return problems, true, errors.Join(err, c.Close())
 	}
+
+	// Only a failure to check is an error. The problems that the check finds are the result.
 	check := func(s interface {
 		Check(ctx context.Context) error
 	}) error {

@@ -23,7 +23,7 @@ import (
 )
 
 const (
-	saveEvery = time.Second
+	saveEvery = time.Second        // how often a check of a running volume saves its progress
 	stateLife = 7 * 24 * time.Hour // an interrupted check that is older than this begins anew
 )
 
@@ -32,7 +32,8 @@ const (
 func IsRunning(ctx context.Context, e *daemon.Env, v discovery.Volume) (bool, error) {
 	var running atomic.Bool
 	ids := append(v.Objects(), v.Names...)
-	err := together.Each(len(ids), len(ids), func(i int) error {
+	allAtOnce := len(ids)
+	err := together.Each(len(ids), allAtOnce, func(i int) error {
 		// Skip a server whose files are a fresh copy, because the address in them leads to the
 		// original server.
 		if e.IsUnservedCopy(ids[i]) {
@@ -56,12 +57,15 @@ func IsRunning(ctx context.Context, e *daemon.Env, v discovery.Volume) (bool, er
 // messages for the user.
 func CheckRunning(ctx context.Context, e *daemon.Env, o fsck.OnlineOptions, restart bool, note func(string),
 	found func(fsck.Problem)) (*fsck.Summary, error) {
+	// The progress is kept in a local file, whose name depends on the volume and the options.
 	name := filepath.Join(e.Config.Local, statePrefix(e, o.Volume)+hashOf(o.Payloads, o.OrphanAge))
 	file := stateFile{name: name, note: note}
 	st := &fsck.State{}
 	if !restart {
 		st = file.load()
 	}
+
+	// Run the check, and save its state now and then.
 	show := o.Progress
 	o.FS = e.FS
 	o.Servers = &servers{env: e}
@@ -78,9 +82,13 @@ func CheckRunning(ctx context.Context, e *daemon.Env, o fsck.OnlineOptions, rest
 		}
 		return nil, err
 	}
+
+	// The check has ended, so its saved state is no longer needed.
 	if err := os.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		note(err.Error())
 	}
+
+	// Add the damage in the files that a start needs, which the servers do not check themselves.
 	for _, err := range e.CheckStartFiles(ctx, o.Volume) {
 		s.Problems++
 		found(fsck.Problem{Service: o.Volume, Err: err})
@@ -97,9 +105,11 @@ type stateFile struct {
 	name   string
 	note   func(string)
 	tried  time.Time // when save was last called
-	warned bool
+	warned bool      // the user was told that a save has failed
 }
 
+// load returns the saved state of an interrupted check. It returns an empty state if the file is
+// missing, too old or unreadable.
 func (f *stateFile) load() *fsck.State {
 	if info, err := os.Stat(f.name); err != nil || time.Since(info.ModTime()) > stateLife {
 		return &fsck.State{}
@@ -118,6 +128,8 @@ func (f *stateFile) load() *fsck.State {
 	return st
 }
 
+// save writes the state to the file, and reports whether that has worked. It tells the user only
+// about the first failure.
 func (f *stateFile) save(st *fsck.State) (ok bool) {
 	b, err := st.Encode()
 	if err == nil {
@@ -143,12 +155,14 @@ func forgetChecks(e *daemon.Env, volume cluster.ServiceID) {
 	}
 }
 
-// statePrefix returns how the names of the state files for one volume of this store begin.
+// statePrefix returns the common prefix of the files in which checks of one volume of this store
+// save their progress.
 func statePrefix(e *daemon.Env, volume cluster.ServiceID) string {
 	path, _ := filepath.Abs(e.Path) // Abs cannot fail, because the store was opened by this path.
 	return "fsck-" + hashOf(path, volume) + "-"
 }
 
+// hashOf returns a short hash of the printed values, for use in a file name.
 func hashOf(values ...any) string {
 	return fmt.Sprintf("%08x", checksum.CRC32C(fmt.Appendln(nil, values...)))
 }

@@ -20,7 +20,8 @@ import (
 	"ostor/nameserver"
 )
 
-// findTimeout is how long a command waits for a running server.
+// findTimeout is how long a command tries to connect to a server before it takes the server for
+// stopped.
 const findTimeout = 5 * time.Second
 
 // DialRunning connects to a running server. ok is false when no server answers, because it is
@@ -36,7 +37,8 @@ func DialRunning[C any](ctx context.Context, dial func(context.Context, cluster.
 	return c, err == nil, err
 }
 
-// ConfirmNames tells a name server that no newer copy of its names will return.
+// ConfirmNames tells a name server that no newer copy of its names will return, so that it may free
+// objects again. It works whether the server runs or not.
 func ConfirmNames(ctx context.Context, e *daemon.Env, id cluster.ServiceID) error {
 	c, running, err := DialRunning(ctx, e.DialName, id)
 	if err != nil {

@@ -23,11 +23,13 @@ func (s *servers) Object(id cluster.ServiceID) cluster.ObjectChecker {
 	return wire.ObjectChecker{To: s.to(id)}
 }
 
+// to returns the connection to a service, which all callers share.
 func (s *servers) to(id cluster.ServiceID) *connection {
 	c, _ := s.all.LoadOrStore(id, &connection{env: s.env, id: id})
 	return c.(*connection)
 }
 
+// Disconnect closes all connections. Later calls dial again.
 func (s *servers) Disconnect() {
 	for _, v := range s.all.Range {
 		if c := v.(*connection); c.client != nil {
@@ -48,6 +50,7 @@ type connection struct {
 	err    error
 }
 
+// Call implements wire.Caller. If the first call could not connect, all calls return that error.
 func (c *connection) Call(ctx context.Context, op uint16, request, reply []byte) ([]byte, error) {
 	c.once.Do(func() { c.err = c.dial(ctx) })
 	if c.err != nil {
@@ -56,6 +59,7 @@ func (c *connection) Call(ctx context.Context, op uint16, request, reply []byte)
 	return c.caller.Call(ctx, op, request, reply)
 }
 
+// dial connects to the name server or object server, and keeps the client in c.
 func (c *connection) dial(ctx context.Context) error {
 	if c.id.Type() == cluster.TypeName {
 		client, err := c.env.DialName(ctx, c.id)

@@ -14,9 +14,10 @@ import (
 // ListTrash calls fn for each object in the trash of an object server.
 func ListTrash(ctx context.Context, e *daemon.Env, id cluster.ServiceID, fn func(cluster.TrashedObject) error) error {
 	return withTrash(ctx, e, id, func(s objectStore) error {
+		const defaultPageSize = 0
 		var after cluster.ObjectID
 		for {
-			page, err := s.ListTrash(ctx, after, 0)
+			page, err := s.ListTrash(ctx, after, defaultPageSize)
 			if err != nil || len(page) == 0 {
 				return err
 			}
@@ -67,7 +68,8 @@ type objectStore interface {
 	cluster.Trash
 }
 
-// withTrash connects to the running object server, or opens the files of a stopped one.
+// withTrash calls fn with an object server. It connects to the server if that runs, and otherwise
+// opens its files.
 func withTrash(ctx context.Context, e *daemon.Env, id cluster.ServiceID, fn func(s objectStore) error) error {
 	c, running, err := DialRunning(ctx, e.DialObject, id)
 	if err != nil {

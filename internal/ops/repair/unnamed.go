@@ -14,7 +14,8 @@ import (
 // safeguards of the search for orphans, and does not use the trash. So it is only for a volume that
 // has never served a client.
 func DeleteUnnamed(ctx context.Context, e *daemon.Env, v discovery.Volume) error {
-	return withNames(ctx, e, v.Names, nil, func(names []*nameserver.Server) error {
+	var noneOpen []*nameserver.Server
+	return withNames(ctx, e, v.Names, noneOpen, func(names []*nameserver.Server) error {
 		for _, id := range v.Objects() {
 			err := e.WithObject(ctx, id, func(s *objserver.Server) error { return deleteUnnamed(ctx, id, s, names) })
 			if err != nil {
@@ -41,6 +42,7 @@ func withNames(ctx context.Context, e *daemon.Env, ids []cluster.ServiceID, open
 func deleteUnnamed(ctx context.Context, server cluster.ServiceID, s *objserver.Server,
 	names []*nameserver.Server) error {
 	for after := (cluster.ObjectID{}); ; {
+		// Take the next batch of objects.
 		var ids []cluster.ObjectID
 		err := s.Objects(ctx, after, func(id cluster.ObjectID, _, _ int64) bool {
 			ids = append(ids, id)
@@ -50,6 +52,8 @@ func deleteUnnamed(ctx context.Context, server cluster.ServiceID, s *objserver.S
 		if err != nil || len(ids) == 0 {
 			return err
 		}
+
+		// Each name server strikes the objects that it refers to from the batch.
 		for _, n := range names {
 			ids, err = n.Unnamed(ctx, server, ids)
 			if err != nil {

@@ -18,8 +18,8 @@ type answer struct {
 
 var errStopped = errors.New("its agent is stopped")
 
-// ask sends a request to a host. It reads the address from the mount each time, because a restart
-// can change it.
+// ask sends a request to the agent of a host. It reads the agent's address from the mount each
+// time, because a restart can change it.
 func (r *Rollout) ask(ctx context.Context, id cluster.HostID, q Request) answer {
 	var a answer
 	a.member, a.err = discovery.ReadMember(r.FS, id)
@@ -54,7 +54,7 @@ func (a answer) failure() error {
 	return a.err
 }
 
-// trouble says why the host does not serve.
+// trouble returns the reason why the host does not serve, or why its agent gave no report.
 func (a answer) trouble() string {
 	switch {
 	case a.err == nil && a.ReservedBy != "":

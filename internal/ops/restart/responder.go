@@ -9,7 +9,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// reservedFor is how long a reservation lasts after the last request of its rollout.
+// reservedFor is how long an agent stays reserved for a rolling restart after the last request of
+// that restart.
 const reservedFor = 20 * time.Second
 
 // Action is what a request asks for. Every action but Release also reserves the agent.
@@ -28,9 +29,9 @@ const (
 // later releases.
 type Request struct {
 	Action   Action `json:"action"`
-	Rollout  string `json:"rollout"`           // a random id
+	Rollout  string `json:"rollout"`           // a random id that identifies the rollout
 	Operator string `json:"operator"`          // USER@HOST, for messages
-	Process  string `json:"process,omitempty"` // for Restart: Reply.Process of the process to end
+	Process  string `json:"process,omitempty"` // for Restart: the id of the process to end (Reply.Process)
 }
 
 // Phase says whether a host serves.
@@ -54,7 +55,7 @@ type State struct {
 // Reply is the answer of an agent.
 type Reply struct {
 	State          // set only in the reply to Report
-	Process string `json:"process"` // a random id, which changes with each restart
+	Process string `json:"process"` // a random id of the agent's process, new after each restart
 	Version string `json:"version"`
 	// ReservedBy is the operator of another rollout that has reserved the agent. If it is set, the
 	// agent has not performed the request.
@@ -67,7 +68,7 @@ type Reply struct {
 type Host interface {
 	// State returns the current state of the host.
 	State(ctx context.Context) State
-	// Check returns why the next process could not start, or nil.
+	// Check returns why the agent could not start again with its present settings, or nil.
 	Check(ctx context.Context) error
 	// Restart begins the restart and returns. It is called at most once.
 	Restart(operator string)
@@ -80,8 +81,8 @@ type Responder struct {
 	version string
 
 	mu         sync.Mutex
-	reservedBy Request // the last request of the rollout that has the reservation
-	until      time.Time
+	reservedBy Request   // the last request of the rollout that has the reservation
+	until      time.Time // when the reservation expires
 	restarting bool
 }
 
@@ -107,6 +108,7 @@ func (r *Responder) Answer(ctx context.Context, q Request) (Reply, error) {
 			reply.Refusal = err.Error()
 		}
 	case Restart:
+		// Ignore a request that was meant for an earlier process, or that comes twice.
 		if q.Process == r.process && r.beginRestart() {
 			r.host.Restart(q.Operator)
 		}
@@ -116,8 +118,9 @@ func (r *Responder) Answer(ctx context.Context, q Request) (Reply, error) {
 	return reply, nil
 }
 
-// reserve makes, renews or releases the reservation of a request. If another rollout has the
-// reservation, it returns that rollout's operator.
+// reserve reserves the agent for the rollout that has sent q, or renews or releases that
+// reservation. If another rollout has the reservation, reserved is false, and other is the operator
+// of that rollout.
 func (r *Responder) reserve(q Request) (other string, reserved bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -132,6 +135,7 @@ func (r *Responder) reserve(q Request) (other string, reserved bool) {
 	return "", true
 }
 
+// state returns the state of the host, or the phase Restarting once a restart has begun.
 func (r *Responder) state(ctx context.Context) State {
 	r.mu.Lock()
 	restarting := r.restarting
