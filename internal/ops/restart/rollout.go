@@ -22,12 +22,12 @@ import (
 
 // Times of a rollout.
 const (
-	callLimit  = 5 * time.Second
-	checkLimit = time.Minute // the timeout of the action Check, which starts a program
+	callLimit  = 5 * time.Second // the timeout of a request to an agent
+	checkLimit = time.Minute     // the timeout of the action Check, which starts a program
 	pollEvery  = 250 * time.Millisecond
 	renewEvery = reservedFor / 4
-	// settleLimit is how long a rollout waits for a cluster to become healthy. That is enough for
-	// a handover, and for a host that an interrupted rollout has left restarting.
+	// settleLimit is how long a rollout waits for a cluster to become healthy. That is enough for a
+	// handover, and for a restart that an earlier, interrupted rollout has begun.
 	settleLimit = 30 * time.Second
 )
 
@@ -60,8 +60,8 @@ const (
 	Failed     Outcome = "failed"      // the host could not start, or has not come back
 	Unfinished Outcome = "unfinished"  // the rollout was interrupted while this host restarted
 	Pending    Outcome = "pending"     // the rollout has not reached this host
-	TooOld     Outcome = "too-old"     // its agent does not know how to restart
-	NotRunning Outcome = "not-running" // its agent does not answer
+	TooOld     Outcome = "too-old"     // the host's agent is too old to restart on request
+	NotRunning Outcome = "not-running" // the host's agent does not answer
 )
 
 // Result is the outcome for one host.
@@ -74,7 +74,7 @@ type Result struct {
 	Error   string         `json:"error,omitempty"`
 }
 
-// Errors of Run that the operator can override.
+// Errors of Run that the operator can override, with Rollout.Force and Rollout.SkipCheck.
 var (
 	ErrUnhealthy   = errors.New("the cluster is not healthy enough for a restart")
 	ErrCannotStart = errors.New("a host could not start with its settings")
@@ -95,8 +95,10 @@ func (r *Rollout) Run(ctx context.Context) ([]Result, error) {
 	r.id = rand.Text()
 	r.members = slices.DeleteFunc(members, hasLeft)
 	slices.SortFunc(r.members, func(a, b discovery.Member) int { return cmp.Compare(a.ID, b.ID) })
-	defer r.keepReserved(ctx)()
+	release := r.keepReserved(ctx)
+	defer release()
 
+	// Find the hosts that can be restarted, and make all checks before the first restart.
 	r.Progress("Checking " + parse.FormatCount(len(r.members), "host") + ".")
 	found, err := r.settle(ctx)
 	if err != nil {
@@ -142,7 +144,8 @@ func hasLeft(m discovery.Member) bool {
 	return !m.Configured && m.Last.Leaving && m.StartError == "" && time.Since(m.Last.Wall) >= settleLimit
 }
 
-// choose returns the members that r.Hosts names.
+// choose returns the hosts that r.Hosts names, in that order, or all hosts if r.Hosts is empty. It
+// leaves out hosts that have stopped for good.
 func (r *Rollout) choose(members []discovery.Member) ([]discovery.Member, error) {
 	members = slices.DeleteFunc(slices.Clone(members), hasLeft)
 	if len(members) == 0 {
@@ -157,6 +160,7 @@ func (r *Rollout) choose(members []discovery.Member) ([]discovery.Member, error)
 		names = append(names, m.Name)
 	}
 	var chosen []discovery.Member
+	// A word can match several hosts, and a host can be named twice.
 	for _, word := range r.Hosts {
 		isNamed := func(m discovery.Member) bool {
 			return word != "" && slices.Contains([]string{m.Name, m.Address, m.ID.String()}, word)
@@ -222,8 +226,9 @@ func (r *Rollout) checkSettings(ctx context.Context, due []*Result) error {
 	return nil
 }
 
-// settle surveys the hosts until the cluster is healthy, and returns their last answers. It gives
-// up early if a problem cannot pass by itself, and otherwise after settleLimit.
+// settle asks all hosts for their state until the cluster is healthy, and returns their last
+// answers. It returns them at once if Force is set or a problem cannot go away by itself, and at
+// the latest after settleLimit. An unhealthy cluster is no error here.
 func (r *Rollout) settle(ctx context.Context) (map[cluster.HostID]answer, error) {
 	const tellAfter = 2 * time.Second
 	began := time.Now()
@@ -247,8 +252,8 @@ func (r *Rollout) settle(ctx context.Context) (map[cluster.HostID]answer, error)
 	}
 }
 
-// checkHealth returns nil if the host next may be restarted. That needs a healthy cluster, unless
-// that host is failing anyway, or Force is set (rules 2 and 3 in doc.go).
+// checkHealth returns nil if it is safe to restart the host whose id is next. That needs a healthy
+// cluster, unless that host is failing anyway, or Force is set (rules 2 and 3 in doc.go).
 func (r *Rollout) checkHealth(found map[cluster.HostID]answer, next cluster.HostID) error {
 	problems, _ := r.problems(found)
 	if r.Force || found[next].Phase == Failing || len(problems) == 0 {
@@ -257,13 +262,14 @@ func (r *Rollout) checkHealth(found map[cluster.HostID]answer, next cluster.Host
 	return fmt.Errorf("%w:\n  %s", ErrUnhealthy, strings.Join(problems, "\n  "))
 }
 
-// problems returns what is wrong with the cluster, and whether all of it may pass by itself.
+// problems returns what is wrong with the cluster. mayPass says that all of it may go away by
+// itself.
 func (r *Rollout) problems(found map[cluster.HostID]answer) (problems []string, mayPass bool) {
-	away := 0
+	unserved := 0 // the most servers that any agent finds running on no host
 	mayPass = true
 	for _, m := range r.members {
 		a := found[m.ID]
-		away = max(away, a.Away)
+		unserved = max(unserved, a.Away)
 		if a.isTooOld() || a.Phase == Serving || hasLeft(a.member) {
 			continue
 		}
@@ -272,8 +278,8 @@ func (r *Rollout) problems(found map[cluster.HostID]answer) (problems []string, 
 			mayPass = false
 		}
 	}
-	if away > 0 {
-		problems = append(problems, "no host runs "+parse.FormatCount(away, "server"))
+	if unserved > 0 {
+		problems = append(problems, "no host runs "+parse.FormatCount(unserved, "server"))
 	}
 	return problems, mayPass
 }
@@ -287,6 +293,7 @@ func (r *Rollout) restartAudited(ctx context.Context, host *Result, label string
 	if err != nil {
 		return err
 	}
+	// The audit entry has the version of ostor before and after the restart.
 	type content struct {
 		Version string `json:"version"`
 	}
@@ -319,6 +326,7 @@ func (r *Rollout) restartAudited(ctx context.Context, host *Result, label string
 // servers run.
 func (r *Rollout) restart(ctx context.Context, id cluster.HostID, label string) (version string, err error) {
 	const remindEvery = 15 * time.Second
+	// The reply to a reservation has the id of the present process.
 	old := r.ask(ctx, id, Request{Action: Reserve})
 	if err := old.failure(); err != nil {
 		return "", err
@@ -342,6 +350,7 @@ func (r *Rollout) restart(ctx context.Context, id cluster.HostID, label string) 
 		case cannotStart, isNew && a.Phase == Failing:
 			return "", errors.New(waitingFor)
 		case isNew && a.Phase == Serving:
+			// The host is back. Also wait until every server of the cluster runs somewhere.
 			if a.Away == 0 || r.Force {
 				return a.Version, nil
 			}
@@ -360,8 +369,8 @@ func (r *Rollout) restart(ctx context.Context, id cluster.HostID, label string) 
 	}
 }
 
-// survey asks all hosts for their state, and reserves them. It asks in the order of their ids, so
-// that of two rollouts that begin together, one gets all hosts.
+// survey asks all hosts for their state, and reserves them for this rollout. It asks in the order
+// of their ids. So if two rollouts begin together, the one that reserves the first host gets all.
 func (r *Rollout) survey(ctx context.Context) (map[cluster.HostID]answer, error) {
 	found := map[cluster.HostID]answer{}
 	for _, m := range r.members {
@@ -374,7 +383,8 @@ func (r *Rollout) survey(ctx context.Context) (map[cluster.HostID]answer, error)
 	return found, ctx.Err()
 }
 
-// keepReserved renews the reservations until release is called.
+// keepReserved keeps all agents reserved for this rollout, by renewing the reservations in the
+// background. The returned function ends that, and releases the agents.
 func (r *Rollout) keepReserved(ctx context.Context) (release func()) {
 	// The calls ignore the cancellation of ctx and always finish, so that no renewal can arrive
 	// after the release.

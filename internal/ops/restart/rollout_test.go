@@ -22,13 +22,14 @@ import (
 // restartTime is how long the agent of a fakeHost is down during a restart.
 const restartTime = 30 * time.Second
 
+// fakeCluster is a cluster of simulated agents, which records their restarts.
 type fakeCluster struct {
 	t     *testing.T
 	fs    *memfs.FS
 	hosts []*fakeHost
 
 	mu       sync.Mutex
-	restarts []string
+	restarts []string // the names of the restarted hosts, in order
 }
 
 // fakeHost simulates an agent. The lock of its cluster guards it.
@@ -37,8 +38,8 @@ type fakeHost struct {
 	id        cluster.HostID
 	responder *Responder // nil while no agent runs
 	state     State
-	old       bool
-	refusal   error
+	old       bool  // the agent does not know the requests of a rollout
+	refusal   error // what the check of the settings returns
 
 	// These fields describe the process that runs after the next restart.
 	next       State
@@ -47,6 +48,7 @@ type fakeHost struct {
 
 func (h *fakeHost) name() string { return fmt.Sprint("host", uint64(h.id)) }
 
+// beat publishes a heartbeat of the host with the number seq.
 func (h *fakeHost) beat(seq uint64) {
 	beat := discovery.Heartbeat{Host: h.id, Boot: 1, Seq: seq, Hostname: h.name(), Addresses: []string{"unix:agent"}}
 	if err := discovery.PublishHeartbeat(h.c.fs, beat); err != nil {
@@ -62,6 +64,7 @@ func (h *fakeHost) State(context.Context) State {
 
 func (h *fakeHost) Check(context.Context) error { return h.refusal }
 
+// Restart stops the agent at once. After restartTime a new one runs, unless startError is set.
 func (h *fakeHost) Restart(string) {
 	h.c.mu.Lock()
 	defer h.c.mu.Unlock()
@@ -80,6 +83,7 @@ func (h *fakeHost) Restart(string) {
 	})
 }
 
+// inCluster runs a test on a fake clock, with three hosts that serve.
 func inCluster(t *testing.T, run func(t *testing.T, c *fakeCluster)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -91,10 +95,11 @@ func inCluster(t *testing.T, run func(t *testing.T, c *fakeCluster)) {
 			h.beat(1)
 		}
 		run(t, c)
-		time.Sleep(restartTime)
+		time.Sleep(restartTime) // Let an unfinished restart end.
 	})
 }
 
+// call implements Rollout.Call by calling the host's responder directly.
 func (c *fakeCluster) call(ctx context.Context, last discovery.Heartbeat, q Request) (Reply, error) {
 	c.mu.Lock()
 	h := c.hosts[last.Host-1]
@@ -109,11 +114,14 @@ func (c *fakeCluster) call(ctx context.Context, last discovery.Heartbeat, q Requ
 	return responder.Answer(ctx, q)
 }
 
+// rollout returns a rollout of all hosts. operator names the person who runs it.
 func (c *fakeCluster) rollout(operator string) *Rollout {
-	return &Rollout{FS: c.fs, Call: c.call, Audit: audit.New(c.fs, 9, nil, nil), Progress: func(string) {},
+	const operatorsHost = 9
+	return &Rollout{FS: c.fs, Call: c.call, Audit: audit.New(c.fs, operatorsHost, nil, nil), Progress: func(string) {},
 		Operator: audit.Entry{Via: "command", Address: operator}, Timeout: 10 * time.Minute}
 }
 
+// outcomes lists results in one line, as in "host1 restarted, host2 failed".
 func outcomes(results []Result) string {
 	var words []string
 	for _, r := range results {
@@ -122,6 +130,8 @@ func outcomes(results []Result) string {
 	return strings.Join(words, ", ")
 }
 
+// TestRollout runs a rollout in various clusters. Each case gives the hosts that must be restarted,
+// the outcomes, and a part of the error ("" for none).
 func TestRollout(t *testing.T) {
 	t.Parallel()
 	failing := State{Phase: Failing, Reason: "the port is in use"}
@@ -168,6 +178,8 @@ func TestRollout(t *testing.T) {
 				if got := outcomes(results); got != tc.outcomes {
 					t.Errorf("got %q, want %q", got, tc.outcomes)
 				}
+
+				// The audit log must have one finished entry for each restart.
 				var audited []string
 				_, err = audit.Read(c.fs, func(_ string, e *audit.Entry) error {
 					if e.State != audit.Begun {
@@ -193,10 +205,13 @@ func TestTwoOperators(t *testing.T) {
 		var first sync.WaitGroup
 		first.Go(func() {
 			results, _ := c.rollout("ann@host1").Run(ctx)
-			if got, want := outcomes(results), "host1 restarted, host2 unfinished, host3 pending"; got != want {
+			got := outcomes(results)
+			if want := "host1 restarted, host2 unfinished, host3 pending"; got != want {
 				t.Errorf("got %q, want %q", got, want)
 			}
 		})
+
+		// Seven quarters of restartTime lead into the restart of the second host.
 		for range 7 {
 			time.Sleep(restartTime/4 + time.Millisecond)
 			_, err := c.rollout("bob@host2").Run(t.Context())
@@ -220,6 +235,8 @@ func TestTwoOperators(t *testing.T) {
 	})
 }
 
+// TestReservationExpires has an agent that a killed rollout has left reserved. Another rollout is
+// refused at first, and succeeds after reservedFor.
 func TestReservationExpires(t *testing.T) {
 	inCluster(t, func(t *testing.T, c *fakeCluster) {
 		_, err := c.hosts[1].responder.Answer(t.Context(), Request{Action: Reserve, Rollout: "killed", Operator: "ann"})

@@ -20,7 +20,8 @@ import (
 	"ostor/internal/cluster"
 )
 
-// The lead that starts a trade is a share of the server's size, within these bounds. So trades get
+// A trade needs a lead, the number of bytes by which one server is fuller than another. The needed
+// lead is the server's size divided by leadShare, but between LeastLead and mostLead. So trades get
 // rarer as a store grows.
 const (
 	leadShare = 8
@@ -29,10 +30,11 @@ const (
 )
 
 // checksPerLead is how often a host asks the other hosts for their sizes while one of its servers
-// grows by the lead that starts a trade.
+// grows by as many bytes as a trade needs (see leadOf).
 const checksPerLead = 4
 
-// leadOf returns the lead that a server of this size must gain to be traded.
+// leadOf returns how many bytes a server of this size must gain over another server before the two
+// are traded.
 func leadOf(bytes int64) int64 { return min(max(bytes/leadShare, LeastLead), mostLead) }
 
 // Sizes maps object servers to the total bytes of their objects.
@@ -56,11 +58,11 @@ type Planner struct {
 // history is what a host has learnt about one of its servers since the server came to this host.
 type history struct {
 	bytes     int64 // the size at the last Choose, or a smaller size since then
-	leastLead Sizes // the smallest lead that this server has had over each other server
+	leastLead Sizes // for each other server, the least by which this one has been fuller
 }
 
-// Retain forgets all servers except the given ones, which this host could still give away. A
-// forgotten server that returns later begins without a lead.
+// Retain forgets all servers except the given ones, which this host could still give away. If a
+// forgotten server returns later, only its growth from then on counts towards a trade.
 func (p *Planner) Retain(servers []cluster.ServiceID) {
 	maps.DeleteFunc(p.servers, func(id cluster.ServiceID, _ *history) bool {
 		return !slices.Contains(servers, id)
@@ -77,6 +79,7 @@ func (p *Planner) Due(own Sizes) (due bool) {
 			due = true
 			continue
 		}
+		// Measure the growth from the smallest size since the last Choose.
 		h.bytes = min(h.bytes, bytes)
 		hasGrown := bytes-h.bytes >= leadOf(bytes)/checksPerLead
 		if hasGrown || p.unsettled {
@@ -90,6 +93,8 @@ func (p *Planner) Due(own Sizes) (due bool) {
 // the servers that other hosts could give away. Only servers of the same class are traded, because
 // only they take the same uploads.
 func (p *Planner) Choose(own, others Sizes, classes [][]cluster.ServiceID) (best Trade, found bool) {
+	// Record the sizes, and collect the pairs in which this host's server has pulled far enough
+	// ahead.
 	for id, bytes := range own {
 		p.historyOf(id).bytes = bytes
 	}
@@ -105,11 +110,13 @@ func (p *Planner) Choose(own, others Sizes, classes [][]cluster.ServiceID) (best
 	if !p.unsettled {
 		return Trade{}, false
 	}
+	// Choose the pair with the largest difference in size.
 	return slices.MaxFunc(worthwhile, func(a, b Trade) int {
 		return cmp.Compare(own[a.Give]-others[a.Take], own[b.Give]-others[b.Take])
 	}), true
 }
 
+// historyOf returns the history of a server, and creates it at the first use.
 func (p *Planner) historyOf(id cluster.ServiceID) *history {
 	if p.servers == nil {
 		p.servers = map[cluster.ServiceID]*history{}
@@ -120,7 +127,8 @@ func (p *Planner) historyOf(id cluster.ServiceID) *history {
 	return p.servers[id]
 }
 
-// pairs returns all possible trades within a class.
+// pairs returns all possible trades between a server in own and a server in others. class has the
+// object servers of one storage class, and both must be among them.
 func pairs(class []cluster.ServiceID, own, others Sizes) (all []Trade) {
 	for _, give := range class {
 		if _, isOwn := own[give]; !isOwn {
@@ -135,8 +143,8 @@ func pairs(class []cluster.ServiceID, own, others Sizes) (all []Trade) {
 	return all
 }
 
-// hasGainedLead records the size of another server. It reports whether the server of this history
-// is clearly fuller than the other server, and has become so on this host.
+// hasGainedLead compares the server of this history with the server other, whose size is bytes. It
+// reports whether the former is clearly fuller, and has become so on this host.
 func (h *history) hasGainedLead(other cluster.ServiceID, bytes int64) bool {
 	lead := h.bytes - bytes
 	least, known := h.leastLead[other]
@@ -144,7 +152,8 @@ func (h *history) hasGainedLead(other cluster.ServiceID, bytes int64) bool {
 		least = lead
 		h.leastLead[other] = least
 	}
-	// Neither the lead that the server brought along counts, nor catching up from behind.
+	// Do not count the lead that the server brought to this host, nor the bytes with which it has
+	// only caught up from behind.
 	gained := lead - max(least, 0)
 	return gained >= leadOf(h.bytes)
 }

@@ -11,12 +11,13 @@ const (
 	tib = 1 << 40
 )
 
-// The servers 1 and 2 run on this host, and 3 and 4 elsewhere.
+// oneClass is a single storage class. Its servers 1 and 2 run on this host, and 3 and 4 elsewhere.
 var oneClass = [][]cluster.ServiceID{{1, 2, 3, 4}}
 
 // reading has the sizes of the servers at one moment.
 type reading struct{ own, others Sizes }
 
+// TestChoose gives a Planner a series of sizes, and checks which trade it chooses in the end.
 func TestChoose(t *testing.T) {
 	empty := reading{Sizes{1: 0, 2: 0}, Sizes{3: 0, 4: 0}}
 	for _, test := range []struct {
@@ -57,6 +58,8 @@ func TestChoose(t *testing.T) {
 	}
 }
 
+// TestDue checks after which changes of its own sizes a host must ask the other hosts for theirs.
+// The steps build on each other.
 func TestDue(t *testing.T) {
 	var p Planner
 	for _, step := range []struct {
@@ -83,8 +86,8 @@ func TestDue(t *testing.T) {
 	}
 }
 
-// TestLeadOutlastsSilence has a server whose size is missing from one reading. The server must keep
-// its lead if it has stayed on the host, and lose its lead if it has been on another host.
+// TestLeadOutlastsSilence has a server whose size is missing from one reading. Its growth must
+// still count towards a trade if it has stayed on the host, but not if it has been on another host.
 func TestLeadOutlastsSilence(t *testing.T) {
 	for _, hasStayed := range []bool{true, false} {
 		var p Planner
