@@ -29,11 +29,11 @@ type Repository struct {
 	Runner       *BackupRunner // nil if the runner is not known
 	Last         time.Time     // the time of its last good snapshot
 	MaxAge       time.Duration
-	Superseded   bool // its schedule has moved on to another repository
+	Superseded   bool // the schedule that made its backups writes to another repository now
 }
 
-// BackupRunner is the process that has used a repository. It has recorded commands for the advice,
-// which are quoted already.
+// BackupRunner is the process that has used a repository. Its fields Forget and Again are command
+// lines for the advice, whose arguments are quoted already.
 type BackupRunner struct {
 	Schedule string // ServerSchedule, or the unit or CronJob that starts the runner; "" = started by hand
 	Every    int64  // seconds between its backups; 0 = not known
@@ -43,7 +43,8 @@ type BackupRunner struct {
 	Again    string // the command that repeats the work; "" if the runner retries by itself
 }
 
-// ServerSchedule is the BackupRunner.Schedule of the setting backup-every.
+// ServerSchedule is the value of BackupRunner.Schedule for a server that makes backups because of
+// the setting backup-every.
 const ServerSchedule = "backup-every"
 
 // BackupTask is something that is done with a repository.
@@ -92,7 +93,7 @@ type BackupDamage struct {
 // BackupVerdict is the result of the checks of the backups.
 type BackupVerdict struct {
 	Overdue   bool // the last backup of the whole store is too old
-	Failing   int  // the number of repositories that fail or are overdue, not counting Overdue
+	Failing   int  // how many single repositories fail or are overdue
 	OnlyNames bool // there are name backups, but no backup that can restore the store
 	Problems  []Problem
 }
@@ -104,6 +105,8 @@ func (b *Backups) Judge(now time.Time, env Environment) BackupVerdict {
 		Problems: judge(&Facts{Now: now, Env: env, Backups: *b}, backupChecks).Problems}
 }
 
+// isOverdue reports whether the last backup is older than maxAge. If there has never been a backup,
+// none is overdue.
 func isOverdue(last time.Time, maxAge time.Duration, now time.Time) bool {
 	return !last.IsZero() && now.Sub(last) > maxAge
 }
@@ -132,7 +135,8 @@ func hasLocation(failures []BackupFailure, location string) bool {
 	return slices.ContainsFunc(failures, func(f BackupFailure) bool { return f.Location == location })
 }
 
-// onlyNames returns the record of a name backup, if the store has no better backup.
+// onlyNames returns the record of a name backup, if the store has no better backup. The result has
+// at most one element, whose cause is CauseOnlyNames.
 func (b *Backups) onlyNames() []BackupFailure {
 	at := slices.IndexFunc(b.Failures, func(f BackupFailure) bool { return f.Cause == CauseOnlyNames })
 	if at < 0 || !b.Last.IsZero() || b.CopiedElsewhere {

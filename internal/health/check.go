@@ -5,7 +5,8 @@ import "ostor/internal/cluster"
 // ID names a check. It stays the same in all releases, because scripts and alerts select by it.
 type ID string
 
-// Row is a check whose causes have the type C, such as a host or a failed backup.
+// Row is one check in the table Checks. C is the type of the causes that it finds, such as a host
+// or a failed backup.
 type Row[C any] struct {
 	Info
 	// Find returns one cause for each problem. It is nil for the checks in unread.go, which report
@@ -24,8 +25,8 @@ type Info struct {
 
 	// MayBeDown says that a single finding can have the state Down, although State is milder.
 	MayBeDown bool
-	// Fleeting says that a busy moment can look like this problem, so a second survey must confirm
-	// it.
+	// Fleeting says that a busy moment can look like this problem, so the facts must be gathered a
+	// second time to confirm it.
 	Fleeting bool
 	// Symptom says that the check is skipped if an earlier check has found the store down, or its
 	// state unknown.
@@ -40,8 +41,9 @@ const (
 	NoBlame Blame = iota
 	// Impaired means that the hosts do not count as working. No later check blames them again.
 	Impaired
-	// Out is like Impaired, and the finding also covers the services and the replica of each host.
-	// The finding is Down if clients miss one of these services.
+	// Out means that the hosts do not count as working, and that the finding also covers their
+	// services and their replicas of the configuration. The finding is Down if clients miss one of
+	// these services.
 	Out
 )
 
@@ -74,6 +76,7 @@ func (i Info) States() []string {
 	return []string{i.State}
 }
 
+// findings runs the check, and returns a finding for each cause.
 func (r Row[C]) findings(f *Facts) (all []Finding) {
 	if r.Find == nil {
 		return nil
@@ -94,7 +97,8 @@ func where[T any](list []T, holds func(T) bool) (found []T) {
 	return found
 }
 
-// onlyIf returns one cause if a condition holds, and otherwise none.
+// onlyIf returns a list with the one given cause if holds is true, and otherwise an empty list. It
+// suits a Row.Find that can find at most one cause.
 func onlyIf[C any](holds bool, cause C) []C {
 	if !holds {
 		return nil
@@ -102,5 +106,6 @@ func onlyIf[C any](holds bool, cause C) []C {
 	return []C{cause}
 }
 
-// allOf returns a whole list as a single cause, or no cause if the list is empty.
+// allOf wraps a whole list as a single cause, so that a check reports one problem for all its
+// elements. It returns no cause if the list is empty.
 func allOf[T any](list []T) [][]T { return onlyIf(len(list) > 0, list) }

@@ -75,6 +75,7 @@ var eventTargetFails = Row[shared[Alarm]]{
 func alarmsThat(holds func(Alarm) bool) func(*Facts) []shared[Alarm] {
 	return func(f *Facts) (all []shared[Alarm]) {
 		for _, a := range where(f.Alarms, holds) {
+			// Leave the host out of the cause, so that equal alarms of different hosts are merged.
 			all = share(all, Alarm{KMS: a.KMS, Target: a.Target}, a.Host)
 		}
 		return all

@@ -29,6 +29,7 @@ var backupOnlyNames = Row[BackupFailure]{
 	Find: func(f *Facts) []BackupFailure { return f.Backups.onlyNames() },
 	Report: func(f *Facts, names BackupFailure) Finding {
 		advice := "run " + f.Env.recorded(names.Runner.Again)
+		// A schedule that ends in ".service" is a unit of systemd, which reads that file.
 		if strings.HasSuffix(names.Runner.Schedule, ".service") {
 			advice = "set backup-contents: true in /etc/ostor/ostor.yaml. Then " + advice
 		}
@@ -48,6 +49,7 @@ var backupOverdue = Row[Repository]{
 		if !isOverdue(b.Last, b.MaxAge, f.Now) {
 			return b.overdueRepositories(f.Now)
 		}
+		// The advice is for the runner of the most recent backup.
 		whole := Repository{MaxAge: b.MaxAge}
 		if len(b.Repositories) > 0 {
 			whole.Runner = b.Repositories[0].Runner
@@ -72,6 +74,7 @@ var backupDamaged = Row[BackupDamage]{
 		env := f.Env
 		all := f.Backups.Repositories
 		at := slices.IndexFunc(all, func(r Repository) bool { return r.ID == d.Repository && r.Runner != nil })
+		// Without a known runner there are no recorded commands, so the advice must be general.
 		if at < 0 {
 			return Finding{What: what, Advice: "run " + env.OnStore("ostor backup --verify", "REPOSITORY") +
 				" to see the objects. The next backup repairs the damaged objects that the store still has. If you " +
@@ -88,6 +91,7 @@ var backupDamaged = Row[BackupDamage]{
 	},
 }
 
+// summary says in a few words what has failed.
 func (f *BackupFailure) summary() string {
 	switch {
 	case f.Cause == CauseGone:
@@ -115,6 +119,7 @@ var backupRemedies = map[BackupCause]string{
 	CauseFull:        "make room there, or keep fewer snapshots with backup-keep",
 }
 
+// advice says how to remove the cause of the failure, and how to give the repository up instead.
 func (f *BackupFailure) advice(env Environment) string {
 	remedy := cmp.Or(backupRemedies[f.Cause], "remove the cause of this error")
 	forget := env.recorded(f.Runner.Forget)

@@ -58,8 +58,11 @@ var quorumLost = Row[[]Replica]{
 	},
 }
 
+// replicaName returns the name of a replica's host, or the replica's address if the name is not
+// known.
 func (f *Facts) replicaName(r Replica) string { return cmp.Or(f.Names[r.Host], r.Address) }
 
+// muteReplicas returns the replicas of the configuration that have not answered.
 func (f *Facts) muteReplicas() []Replica {
 	return where(f.Replicas, func(r Replica) bool { return r.NoAnswer != nil })
 }
@@ -70,8 +73,8 @@ func (f *Facts) hasLostQuorum() bool {
 	return mute > 0 && 2*mute >= len(f.Replicas)
 }
 
-// isMissedReplica reports whether a replica does not answer, and neither a restart of its host nor
-// a broken link explains that.
+// isMissedReplica reports whether a replica of the configuration does not answer, and neither a
+// restart of its host nor a broken network link explains that.
 func (f *Facts) isMissedReplica(r Replica) bool {
 	if r.NoAnswer == nil {
 		return false

@@ -79,7 +79,7 @@ var clockWrong = Row[*Host]{
 	},
 }
 
-// hostsThat returns a Row.Find for a condition that needs only the host.
+// hostsThat returns a function for Row.Find that finds the hosts for which holds returns true.
 func hostsThat(holds func(*Host) bool) func(*Facts) []*Host {
 	return func(f *Facts) []*Host { return where(f.Hosts, holds) }
 }

@@ -59,7 +59,8 @@ var jobFails = jobRow("job-fails", "Another background job fails. The cause is i
 // failure is not reported, because another problem explains it, or because the operator cannot mend
 // it.
 func (f *Facts) checkOfJob(h *Host, j *worker.Status) ID {
-	if j.Cause == worker.CauseCustomer { // An operator could not mend a customer's mistake.
+	// An operator could not mend a customer's mistake.
+	if j.Cause == worker.CauseCustomer {
 		return ""
 	}
 	switch j.Name {
@@ -83,6 +84,7 @@ func (f *Facts) checkOfJob(h *Host, j *worker.Status) ID {
 	case "backup", "backup-verify", "backup-prune":
 		return unless(f.hasFound(backupChecks...), "job-fails")
 	case "garbage", "orphans":
+		// A recorded loss can forbid freeing space, and then explains a failure of these jobs.
 		if f.keepsGarbage() {
 			return ""
 		}
@@ -95,9 +97,9 @@ func (f *Facts) checkOfJob(h *Host, j *worker.Status) ID {
 	return "job-fails"
 }
 
-// checkOfDelivery is the part of checkOfJob for a job that delivers changes from the name servers
-// to a destination. Such a job runs even on a store without destinations. So the result is
-// ofDestination only if the destination itself has failed.
+// checkOfDelivery returns the id of the check that reports a failing job which delivers changes
+// from the name servers to a destination. Such a job runs even on a store without destinations. So
+// the result is the id ofDestination only if the destination itself has failed.
 func checkOfDelivery(j *worker.Status, ofDestination ID) ID {
 	switch j.Cause {
 	case worker.CauseDestination:
@@ -124,8 +126,9 @@ type failingJob struct {
 	hosts     []cluster.HostID
 }
 
-// jobRow returns the check for the failing jobs that checkOfJob assigns to id. what describes the
-// problem. If it is "", the problem names the job instead.
+// jobRow returns the check for the failing jobs that checkOfJob assigns to id. meaning is its
+// sentence for the manual. what describes the problem. If it is "", the problem names the job
+// instead.
 func jobRow(id ID, meaning, what string, advice func(Environment) string) Row[failingJob] {
 	return Row[failingJob]{
 		Info: Info{ID: id, State: Degraded, Meaning: meaning, Fleeting: true, Symptom: true},
@@ -145,6 +148,8 @@ func jobRow(id ID, meaning, what string, advice func(Environment) string) Row[fa
 // failingJobs returns the failing jobs that the check id reports. The same job on several hosts is
 // one entry.
 func (f *Facts) failingJobs(id ID) (jobs []failingJob) {
+	// Collect the names of the jobs with their hosts, and the first error that was found for each
+	// name.
 	firstErrors := map[string]string{}
 	names := reported(f, func(h *Host, p *Process) (names []string) {
 		for i := range p.FailingJobs {

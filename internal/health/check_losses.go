@@ -82,18 +82,20 @@ var namesUnconfirmed = Row[Losses]{
 	},
 }
 
+// lossesThat returns a function for Row.Find that finds the volumes whose losses meet a condition.
 func lossesThat(holds func(Losses) bool) func(*Facts) []Losses {
 	return func(f *Facts) []Losses { return where(f.Losses, holds) }
 }
 
-// keepsGarbage reports whether a recorded loss stops ostor from freeing space. Losses.Copied alone
-// does not stop it.
+// keepsGarbage reports whether a recorded loss stops ostor from freeing space. A volume that is
+// only known to be a copy does not stop it.
 func (f *Facts) keepsGarbage() bool {
 	return slices.ContainsFunc(f.Losses, func(l Losses) bool {
 		return l.Missing+l.Damaged+len(l.Incomplete)+len(l.Restored)+len(l.Unconfirmed) > 0
 	})
 }
 
+// contentOf returns words such as "the content of at least 3 objects of volume V".
 func contentOf(objects int, volume cluster.ServiceID) string {
 	return fmt.Sprintf("the content of at least %s of volume %s", parse.FormatCount(objects, "object"), volume)
 }

@@ -9,6 +9,7 @@ import (
 var hostMaintenance = Row[*Host]{
 	Info: Info{ID: "host-maintenance", State: Noted, Meaning: "An operator has announced maintenance of a host."},
 	Find: func(f *Facts) []*Host {
+		// Skip a host whose maintenance a note about one of its problems mentions already.
 		return where(f.Hosts, func(h *Host) bool { return f.inMaintenance(h.ID) && !f.found.muted[h.ID] })
 	},
 	Report: func(f *Facts, h *Host) Finding {
@@ -39,21 +40,26 @@ func (f *Facts) isMuted(p Problem, hosts []cluster.HostID) bool {
 	return !slices.ContainsFunc(f.servers(), isThere) && slices.ContainsFunc(f.gateways(), servesElsewhere)
 }
 
-// mute returns the note that stands for a problem of hosts in maintenance.
+// mute turns a problem of hosts in maintenance into a note. It records that the note mentions the
+// maintenance of the first host, so that this host gets no further note about it.
 func (f *Facts) mute(p Problem, hosts []cluster.HostID) Note {
 	host := hosts[0]
 	f.found.muted[host] = true
 	return Note{ID: p.ID, What: f.maintenanceOf(host) + ": " + p.What, Advice: f.endMaintenance(host), Host: p.Host}
 }
 
+// maintenanceOf returns the words that say until when a host is in maintenance.
 func (f *Facts) maintenanceOf(host cluster.HostID) string {
 	return "host " + f.Name(host) + " is in maintenance until " + localTime(f.Maintenance[host])
 }
 
+// endMaintenance returns the advice on how to end the maintenance of a host.
 func (f *Facts) endMaintenance(host cluster.HostID) string {
 	return "when the work is done, run " + f.maintenanceCommand(host, "--end")
 }
 
+// maintenanceCommand returns the command line of ostor cluster maintenance for a host, with some
+// flags.
 func (f *Facts) maintenanceCommand(host cluster.HostID, flags ...string) string {
 	return f.clusterCommand("ostor cluster maintenance", append([]string{f.Name(host)}, flags...)...)
 }

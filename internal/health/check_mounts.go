@@ -18,7 +18,8 @@ var mountUnsafe = Row[shared[string]]{
 			Hosts: id.hosts}
 		host := f.onlyName(id.hosts)
 		hazard, known := mounts.HazardByID(id.cause)
-		// This version does not know the hazard, so the host must run a newer version.
+		// If this version does not know the hazard, the host runs a newer one, and its log explains
+		// it.
 		if !known {
 			finding.Advice = "for the cause, see " + f.Env.Supervisor.Log(host)
 			return finding
@@ -54,8 +55,8 @@ var mountHidesOverwrites = Row[[]cluster.HostID]{
 	},
 }
 
-// agentsThat returns a Row.Find with a single cause: the list of all hosts whose agent meets a
-// condition.
+// agentsThat returns a function for Row.Find. That function finds at most one cause: the list of
+// all hosts whose agent meets a condition.
 func agentsThat(holds func(*Agent) bool) func(*Facts) [][]cluster.HostID {
 	return func(f *Facts) [][]cluster.HostID {
 		return allOf(f.hostsWhere(func(_ *Host, p *Process) bool { return p.Agent != nil && holds(p.Agent) }))

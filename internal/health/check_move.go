@@ -2,7 +2,8 @@ package health
 
 import "net"
 
-// Move is the state of a store that ostor cluster move takes to another directory.
+// Move is the state of a store that the command `ostor cluster move` is taking to another
+// directory.
 type Move struct {
 	To      string
 	Stopped bool // the cluster is stopped for the last step of the move
@@ -24,6 +25,7 @@ var moveUnfinished = Row[Move]{
 		} else {
 			finding.Advice += ", or " + f.Env.Command("ostor cluster move --cancel")
 		}
+		// The finding covers all hosts, so that none of them is reported as stopped.
 		for _, h := range f.Hosts {
 			finding.Hosts = append(finding.Hosts, h.ID)
 		}

@@ -61,7 +61,7 @@ var hostNeverReached = Row[*Host]{
 	},
 }
 
-// link is a pair of hosts, of which the first can't reach the second.
+// link is a broken network connection between two hosts: the first can't reach the second.
 type link struct{ from, to cluster.HostID }
 
 // linkBroken reports two hosts that can't reach each other. It blames neither of them, so that the
@@ -75,10 +75,10 @@ var linkBroken = Row[link]{
 			Advice: "check the network and the firewall between them. Until then, requests at their gateways can " +
 				"wait or fail, so send clients to the other hosts",
 			Hosts: []cluster.HostID{l.from, l.to}}
-		if inWork := where(finding.Hosts, f.inMaintenance); len(inWork) > 0 {
+		if inMaintenance := where(finding.Hosts, f.inMaintenance); len(inMaintenance) > 0 {
 			// Maintenance of one end explains the broken link, so name only that end. The finding
 			// then becomes a note.
-			finding.Hosts = inWork
+			finding.Hosts = inMaintenance
 		}
 		return finding
 	},
@@ -107,13 +107,13 @@ func (f *Facts) shouldAnswer(id cluster.HostID) bool {
 	return h != nil && h.Agent == Running && !h.Apart
 }
 
-// hasBrokenLink reports whether a host is at one end of a broken link.
+// hasBrokenLink reports whether a host is one of two working hosts that can't reach each other.
 func (f *Facts) hasBrokenLink(id cluster.HostID) bool {
 	return slices.ContainsFunc(f.brokenLinks(), func(l link) bool { return l.from == id || l.to == id })
 }
 
-// livesBehindBrokenLink reports whether a broken link explains that a host does not answer. Only
-// the host's own report of the broken link counts, because that report shows that the host was
+// livesBehindBrokenLink reports whether a broken network link explains that a host does not answer.
+// Only the host's own report of the broken link counts, because that report shows that the host was
 // still alive after the link broke.
 func (f *Facts) livesBehindBrokenLink(h *Host) bool {
 	return f.shouldAnswer(h.ID) && slices.ContainsFunc(h.Unreachable, f.shouldAnswer)

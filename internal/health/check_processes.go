@@ -83,7 +83,8 @@ var requestsHeld = Row[[]cluster.HostID]{
 	},
 }
 
-// explainsWait reports whether it is known why a gateway of a host waits for a service.
+// explainsWait reports whether there is a known reason why a gateway on host h waits for the
+// service id: a move of slots, a handover, or a broken network link.
 func (f *Facts) explainsWait(h *Host, id cluster.ServiceID) bool {
 	// A gateway waits for a volume while slots move between name servers, which is routine.
 	if id.Type() == cluster.TypeVolume {
@@ -102,20 +103,23 @@ func (f *Facts) explainsWait(h *Host, id cluster.ServiceID) bool {
 	return f.hasBrokenLink(h.ID) && f.hasBrokenLink(s.Host)
 }
 
+// storesThat returns a function for Row.Find that finds the servers whose storage engine meets a
+// condition.
 func storesThat(holds func(Store) bool) func(*Facts) []shared[Store] {
 	return func(f *Facts) []shared[Store] {
 		return reported(f, func(_ *Host, p *Process) []Store { return where(p.Stores, holds) })
 	}
 }
 
-// gatewaysThat returns a Row.Find with a single cause: the list of all hosts with a gateway that
-// meets a condition.
+// gatewaysThat returns a function for Row.Find. That function finds at most one cause: the list of
+// all hosts with a gateway that meets a condition.
 func gatewaysThat(holds func(*Facts, *Host, *Gateway) bool) func(*Facts) [][]cluster.HostID {
 	return func(f *Facts) [][]cluster.HostID {
 		return allOf(f.hostsWhere(func(h *Host, p *Process) bool { return p.Gateway != nil && holds(f, h, p.Gateway) }))
 	}
 }
 
+// serviceOf names the server of a storage engine, as in "service ID on host host1".
 func (f *Facts) serviceOf(s shared[Store]) string {
 	return fmt.Sprintf("service %s on %s", s.cause.Service, f.SomeHosts(s.hosts))
 }

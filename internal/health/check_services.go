@@ -90,8 +90,9 @@ var serviceNoAnswer = Row[[]*Service]{
 	Report: func(f *Facts, services []*Service) Finding {
 		what := "no answer from " + someServices(services, "service")
 		if !f.hasAgents() {
+			const unnamedHost = ""
 			return Finding{What: what, Advice: "run this command on the host where ostor runs, as the same user " +
-				"and with the same TLS settings. If there is still no answer, " + f.Env.Restart("")}
+				"and with the same TLS settings. If there is still no answer, " + f.Env.Restart(unnamedHost)}
 		}
 		return Finding{What: what + f.onHosts(" on ", services), Hosts: hostsOf(services),
 			Advice: "wait a minute, because the agent restarts a service that hangs. If the problem stays, look " +
@@ -99,6 +100,7 @@ var serviceNoAnswer = Row[[]*Service]{
 	},
 }
 
+// is returns a predicate that accepts the services with the condition c.
 func is(c Condition) func(*Service) bool { return func(s *Service) bool { return s.Condition == c } }
 
 func (f *Facts) anyServes(t cluster.ServiceType) bool {
@@ -117,7 +119,7 @@ func (f *Facts) hasNoGateway() bool {
 }
 
 // isMissedGateway reports whether a gateway does not run, and no other problem or note covers that.
-// If no gateway at all runs, planned work is no excuse.
+// If no gateway at all runs, even a planned restart or start does not cover it.
 func (f *Facts) isMissedGateway(g *Service) bool {
 	switch {
 	case g.Condition != Absent, f.isOutByFault(g.Host):
@@ -142,6 +144,7 @@ func (f *Facts) isUnexplainedMute(s *Service) bool {
 		// A stopping agent explains only the silence of its gateways.
 		return !s.isGateway()
 	}
+	// If the whole host has not answered, the check of the host reports that.
 	return h.NoAnswer == nil
 }
 
@@ -163,8 +166,12 @@ func unavailable(servers []*Service) string {
 	return strings.Join(parts, "; ")
 }
 
+// inspectAgents returns the advice on how to find out why the agents do not run a service.
 func (env Environment) inspectAgents() string {
-	return "run " + env.OnStore("ostor ctl agent-status") + ", and look for the cause in " + env.Supervisor.Log("")
+	const unnamedHost = ""
+	return "run " + env.OnStore("ostor ctl agent-status") + ", and look for the cause in " +
+		env.Supervisor.Log(unnamedHost)
 }
 
+// rebuild returns the command line with which fsck rebuilds the store.
 func (env Environment) rebuild() string { return env.OnStore("ostor fsck --rebuild") }

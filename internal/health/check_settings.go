@@ -39,7 +39,7 @@ var settingsDiffer = Row[[]Difference]{
 	Find: func(f *Facts) [][]Difference { return allOf(f.Settings.Differences) },
 	Report: func(f *Facts, all []Difference) Finding {
 		var described []string
-		var unusual []cluster.HostID
+		var unusual []cluster.HostID // the hosts that differ from the largest group
 		for _, d := range all {
 			described = append(described, f.describeDifference(d))
 			for _, group := range d.Groups[1:] {
@@ -65,13 +65,14 @@ func (f *Facts) describeDifference(d Difference) string {
 	return d.Setting.Name + " is " + strings.Join(parts, ", but ")
 }
 
+// adviseOnDifferences returns the advice on how to make the differing settings equal on all hosts.
 func (f *Facts) adviseOnDifferences(all []Difference) string {
 	if f.Env.Supervisor == Kubernetes {
 		return "wait until the rollout has replaced all pods. If none runs, give all pods the same settings"
 	}
 	// A shared setting can be set for all hosts at once. Any other must be set on each host.
 	var shareable, ofHosts []string
-	var own []cluster.HostID
+	var own []cluster.HostID // the hosts whose local value would override the shared one
 	for _, d := range all {
 		if !d.Setting.IsShared() {
 			ofHosts = append(ofHosts, d.Setting.Name)
@@ -119,6 +120,7 @@ func (f *Facts) clusterCommand(name string, args ...string) string {
 	return f.Env.Command(name, args...)
 }
 
+// distinct returns the hosts sorted and without duplicates.
 func distinct(hosts []cluster.HostID) []cluster.HostID {
 	return slices.Compact(slices.Sorted(slices.Values(hosts)))
 }

@@ -16,6 +16,8 @@ func (s sample) differ(names ...string) {
 	}
 }
 
+// TestWordsOfDifferences checks the exact text of the problem for two differing settings. region
+// can be set for all hosts at once, and audit-token only on each host.
 func TestWordsOfDifferences(t *testing.T) {
 	t.Parallel()
 	s := newSample()

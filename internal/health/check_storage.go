@@ -21,6 +21,7 @@ const (
 // PercentFree returns the free space in percent of the size.
 func (s Space) PercentFree() uint64 { return min(s.Free/max(s.Size/100, 1), 100) }
 
+// isFull reports whether less than noSpace bytes and less than 1 % of the size are free.
 func (s Space) isFull() bool { return s.Free < min(noSpace, s.Size/100) }
 
 // UnfinishedRestore is a restore that has begun and not ended.
@@ -126,13 +127,14 @@ var recordUnreadable = Row[error]{
 	},
 }
 
+// checkFiles returns the advice for files of the store that can't be read.
 func (env Environment) checkFiles() string {
 	return "check that the file system is mounted, and that the files in " + env.store() +
 		" belong to the user of ostor"
 }
 
-// WithSpace adds the problem of a full or nearly full storage, if there is one, to problems that
-// were judged without Facts.Space.
+// WithSpace returns problems, plus the problem of a full or nearly full storage if s shows one. It
+// is for a verdict that was made without knowing the free space.
 func WithSpace(problems []Problem, s Space) []Problem {
 	if slices.ContainsFunc(problems, func(p Problem) bool { return p.ID == storageFull.ID }) {
 		return problems

@@ -39,6 +39,7 @@ func (env Environment) OnStore(name string, args ...string) string {
 // recorded adapts a command line that another process has recorded on the mount. It applies Spell
 // to the name of the command. The arguments are quoted already, and stay as they are.
 func (env Environment) recorded(line string) string {
+	// The first two words, such as "ostor backup", are the name of the command.
 	words := strings.SplitN(line, " ", 3)
 	if len(words) < 3 || words[0] != "ostor" {
 		return line
@@ -71,7 +72,8 @@ func (s Supervisor) Restarts() string {
 	return "if ostor ends, no other host takes over"
 }
 
-// Log returns the words that say how to read the log of a host. host is its name, or "".
+// Log returns the words that say how to read the log of a host. host is its name, or "" if that is
+// not known.
 func (s Supervisor) Log(host string) string {
 	switch s {
 	case SystemdServe:
@@ -85,6 +87,7 @@ func (s Supervisor) Log(host string) string {
 }
 
 // Restart returns the advice on how to restart ostor on a host, whether ostor has ended or hangs.
+// host is its name, or "" if that is not known.
 func (env Environment) Restart(host string) string {
 	switch env.Supervisor {
 	case SystemdServe:
@@ -99,14 +102,15 @@ func (env Environment) Restart(host string) string {
 
 // start returns the advice for a store on which nothing runs.
 func (env Environment) start() string {
+	const unnamedHost = ""
 	switch env.Supervisor {
 	case SystemdServe:
 		return "ostor does not run. Start it with systemctl start ostor. If it stops again, look for the cause " +
-			"in " + env.Supervisor.Log("")
+			"in " + env.Supervisor.Log(unnamedHost)
 	case SystemdAgent:
 		return "no agent runs. On every host, run systemctl start ostor-agentd"
 	case Kubernetes:
-		return "no pod serves yet. Run kubectl get pods, and look for the cause in " + env.Supervisor.Log("")
+		return "no pod serves yet. Run kubectl get pods, and look for the cause in " + env.Supervisor.Log(unnamedHost)
 	}
 	return "nothing serves this store. Run " + env.OnStore("ostor serve") + ", or start the agents if it is a " +
 		"cluster. If the server already runs on another host, ask for the status there"

@@ -8,7 +8,8 @@ import (
 	"ostor/internal/cluster"
 )
 
-// Facts are all that the checks know about a store. They describe, and do not judge.
+// Facts are all that the checks know about a store. They hold observations only, and Judge decides
+// which of them are problems.
 type Facts struct {
 	Now time.Time
 	Env Environment
@@ -16,7 +17,7 @@ type Facts struct {
 	Hosts    []*Host
 	Names    map[cluster.HostID]string // the names of hosts, even of some that are not in Hosts
 	Services []*Service                // the servers of all volumes, and then the gateways
-	Replicas []Replica                 // the replicas of the configuration; empty if not asked
+	Replicas []Replica                 // the replicas of the configuration; empty if nobody has asked them
 	// Configured is the time of the last change of the configuration. It is zero if the cluster has
 	// no configuration.
 	Configured time.Time
@@ -44,7 +45,7 @@ type Host struct {
 	ID            cluster.HostID
 	Agent         AgentState
 	LastHeartbeat time.Time // by the host's own clock; zero if it has sent no heartbeat
-	Hostname      string    // from the last heartbeat; commands know the host by Facts.Name
+	Hostname      string    // from the last heartbeat; advice uses Facts.Name instead
 	Addresses     []string  // from the last heartbeat, such as tcp:10.0.0.1:2530
 
 	// ConfiguredAddress is the host:port of the host in the configuration, or "" if the host is not
@@ -117,7 +118,7 @@ type Replica struct {
 // Name returns the name of a host, or its id if that is all that is known.
 func (f *Facts) Name(id cluster.HostID) string { return cmp.Or(f.Names[id], id.String()) }
 
-// Host returns the host with an id, or nil.
+// Host returns the host whose id is given, or nil if the facts have no such host.
 func (f *Facts) Host(id cluster.HostID) *Host {
 	at := slices.IndexFunc(f.Hosts, func(h *Host) bool { return h.ID == id })
 	if at < 0 {
@@ -126,7 +127,7 @@ func (f *Facts) Host(id cluster.HostID) *Host {
 	return f.Hosts[at]
 }
 
-// hasAgents reports whether an agent runs, or has ended without notice.
+// hasAgents reports whether the agent of any host runs, or has ended without notice.
 func (f *Facts) hasAgents() bool {
 	return slices.ContainsFunc(f.Hosts, func(h *Host) bool { return h.Agent != NoAgent && h.Agent != Stopped })
 }
@@ -144,6 +145,7 @@ func (s *Service) isGateway() bool { return s.ID.Type() == cluster.TypeGateway }
 
 func (f *Facts) gateways() []*Service { return where(f.Services, (*Service).isGateway) }
 
+// servers returns the name servers and object servers.
 func (f *Facts) servers() []*Service {
 	return where(f.Services, func(s *Service) bool { return !s.isGateway() })
 }

@@ -7,6 +7,8 @@ import (
 	"testing"
 )
 
+// TestFencedHostIsToldToMountAgain checks that the advice for a fenced host says to unmount the
+// storage, both in the status of another host and on the fenced host itself.
 func TestFencedHostIsToldToMountAgain(t *testing.T) {
 	t.Parallel()
 	fenced := &Host{ID: 3, Hostname: "host3", Agent: Silent, Fenced: true}

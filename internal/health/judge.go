@@ -22,7 +22,8 @@ type Verdict struct {
 
 	// Excused are the hosts that may be down, because they restart or are in maintenance.
 	Excused []Excuse
-	// Fleeting says that a problem may be gone in a moment, so that a second survey is worthwhile.
+	// Fleeting says that a problem may be gone in a moment, so that it is worthwhile to gather the
+	// facts again.
 	Fleeting bool
 }
 
@@ -43,6 +44,8 @@ type found struct {
 // Judge runs all checks.
 func Judge(facts Facts) Verdict { return judge(&facts, Checks) }
 
+// judge runs some checks in their order. It skips the checks for symptoms once the store is known
+// to be down, or its state is unknown.
 func judge(f *Facts, checks []Check) Verdict {
 	var v Verdict
 	f.found = found{blamed: map[cluster.HostID]Info{}, muted: map[cluster.HostID]bool{}, ids: map[ID]bool{}}
@@ -74,6 +77,7 @@ func (v *Verdict) add(f *Facts, info Info, finding Finding) {
 		}
 	}
 	f.found.ids[info.ID] = true
+	// If the hosts are out of action, say which of their services clients miss.
 	if info.Blame == Out && info.State != Noted {
 		f.addOutage(&finding)
 	}
@@ -94,14 +98,15 @@ func (v *Verdict) add(f *Facts, info Info, finding Finding) {
 	}
 }
 
+// problem turns a finding of the check into a Problem.
 func (i Info) problem(finding Finding) Problem {
 	down := i.State == Down || finding.Down
 	return Problem{ID: i.ID, Cause: finding.Cause, What: finding.What, Advice: finding.Advice, Down: down,
 		Unknown: i.State == Unknown && !down}
 }
 
-// addOutage extends a finding about hosts by the services that clients miss on these hosts. If
-// clients miss any, the finding becomes Down.
+// addOutage adds to a finding about hosts which of their services clients cannot use. If there are
+// any, the finding becomes Down.
 func (f *Facts) addOutage(finding *Finding) {
 	isThere := func(s *Service) bool { return slices.Contains(finding.Hosts, s.Host) }
 	parts := []string{finding.What}
@@ -116,10 +121,11 @@ func (f *Facts) addOutage(finding *Finding) {
 	finding.What = strings.Join(parts, "; ")
 }
 
+// isBlameless reports whether no check so far has found that the host does not work.
 func (f *Facts) isBlameless(host cluster.HostID) bool { return f.found.blamed[host].Blame == NoBlame }
 
-// isOut reports whether an earlier problem or note about a host also covers its gateways and its
-// replica.
+// isOut reports whether an earlier problem or note says that a host is out of action. That finding
+// also covers the host's gateways and its replica of the configuration.
 func (f *Facts) isOut(host cluster.HostID) bool { return f.found.blamed[host].Blame == Out }
 
 // isOutByFault reports whether an earlier problem, and not just a note, already says which services
@@ -133,7 +139,8 @@ func (f *Facts) hasFound(checks ...Check) bool {
 	return slices.ContainsFunc(checks, func(c Check) bool { return f.found.ids[c.About().ID] })
 }
 
-// count counts the working hosts and services, and lists the excused hosts.
+// count counts the working hosts and services. It also lists the hosts that may be down, because
+// they restart or are in maintenance.
 func (v *Verdict) count(f *Facts) {
 	for _, h := range f.Hosts {
 		if h.isCounted() {
@@ -158,6 +165,7 @@ func (v *Verdict) count(f *Facts) {
 	}
 }
 
+// add counts one more thing, and counts it as well if it works.
 func (c *Count) add(works bool) {
 	c.All++
 	if works {

@@ -36,14 +36,16 @@ func newSample() sample {
 	return sample{f}
 }
 
+// service returns the service of type t that was on a host at first.
 func (s sample) service(t cluster.ServiceType, host cluster.HostID) *Service {
 	return where(s.Services, func(x *Service) bool { return x.ID == cluster.NewServiceID(t, uint64(host)) })[0]
 }
 
+// process returns the only process of a host.
 func (s sample) process(host cluster.HostID) *Process { return &s.Host(host).Processes[0] }
 
-// lose takes a host down with all its services and its replica. Its last heartbeat was the time ago
-// before now.
+// lose takes a host down with all its services and its replica. agent is the new state of its
+// agent, and ago is the age of its last heartbeat.
 func (s sample) lose(host cluster.HostID, agent AgentState, ago time.Duration) {
 	h := s.Host(host)
 	h.Agent = agent
@@ -71,7 +73,7 @@ func (s sample) takeOver(host cluster.HostID) {
 	}
 }
 
-// release marks the servers of a host as stopped on purpose, the time ago before now.
+// release marks the servers of a host as stopped on purpose. ago says how long ago that was.
 func (s sample) release(host cluster.HostID, ago time.Duration) {
 	for _, server := range s.servers() {
 		if server.Host == host {
@@ -81,6 +83,7 @@ func (s sample) release(host cluster.HostID, ago time.Duration) {
 	}
 }
 
+// breakLink makes two hosts report that they can't reach each other.
 func (s sample) breakLink(a, b cluster.HostID) {
 	s.Host(a).Unreachable = []cluster.HostID{b}
 	s.Host(b).Unreachable = []cluster.HostID{a}
@@ -90,6 +93,7 @@ func (s sample) failJob(host cluster.HostID, j worker.Status) {
 	s.process(host).FailingJobs = append(s.process(host).FailingJobs, j)
 }
 
+// maintain announces an hour of maintenance for a host.
 func (s sample) maintain(host cluster.HostID) { s.Maintenance[host] = now.Add(time.Hour) }
 
 // TestJudge changes the facts of a healthy cluster, and checks the verdict. want has the state, the
@@ -298,8 +302,8 @@ func TestJudge(t *testing.T) {
 	}
 }
 
-// TestAdviceQuotes checks that advice quotes names that a shell would execute, and leaves names
-// alone that contain words of our own commands.
+// TestAdviceQuotes checks that advice quotes names that a shell would execute. A name that contains
+// the words of an ostor command must not be rewritten like a command.
 func TestAdviceQuotes(t *testing.T) {
 	t.Parallel()
 	s := newSample()
@@ -322,6 +326,8 @@ func TestAdviceQuotes(t *testing.T) {
 	}
 }
 
+// TestExcusedHosts checks that the verdict lists a host in maintenance and a restarting host as
+// excused. Only the latter does not count as working.
 func TestExcusedHosts(t *testing.T) {
 	t.Parallel()
 	s := newSample()
@@ -338,9 +344,12 @@ func TestExcusedHosts(t *testing.T) {
 // become a problem.
 func TestCertificateWarning(t *testing.T) {
 	t.Parallel()
-	after := func(t time.Time, days float64) time.Time { return time.Unix(t.Unix()+int64(days*86400), 0) }
+	const secondsPerDay = 86400
+	after := func(t time.Time, days float64) time.Time { return time.Unix(t.Unix()+int64(days*secondsPerDay), 0) }
 	for _, tc := range []struct {
-		lifetime, left float64 // in days; the lifetime 0 stands for an earlier release, which reports none
+		// These times are in days. The lifetime 0 stands for an earlier release, which reports
+		// none.
+		lifetime, left float64
 		problems       int
 	}{{6, 6, 0}, {6, 2.1, 0}, {6, 1.9, 1}, {6, -1, 1}, {90, 15, 0}, {90, 13, 1}, {3e6, 13, 1}, {0, 15, 0}, {0, 13, 1}} {
 		c := Certificate{End: after(now, tc.left)}

@@ -57,6 +57,7 @@ func TestIDsStay(t *testing.T) {
 	}
 }
 
+// isID reports whether a check in the table Checks has this id.
 func isID(id string) bool {
 	return slices.ContainsFunc(Checks, func(c Check) bool { return c.About().ID == ID(id) })
 }

@@ -60,14 +60,15 @@ var gatewayStarts = Row[[]*Service]{
 	},
 }
 
-// isRecent reports whether t is less than limit away from now. t may come from the clock of another
-// host, so a t far in the future is not recent either. With a clock that is far ahead, planned work
-// then becomes a problem at once, rather than too late.
+// isRecent reports whether t is less than limit before or after the present. t may come from the
+// clock of another host. If that clock is far ahead, t does not count as recent, so that planned
+// work becomes a problem at once rather than too late.
 func (f *Facts) isRecent(t time.Time, limit time.Duration) bool {
 	return !t.IsZero() && f.Now.Sub(t).Abs() < limit
 }
 
-// hasSuccessor reports whether some host can take servers.
+// hasSuccessor reports whether any host could take over servers: its agent runs, and most other
+// hosts can reach it.
 func (f *Facts) hasSuccessor() bool {
 	return slices.ContainsFunc(f.Hosts, func(h *Host) bool { return h.Agent == Running && !h.Apart })
 }
@@ -108,6 +109,7 @@ func (f *Facts) isStarting(g *Service) bool {
 	return h.hasJustStarted() || f.isRecent(f.Configured, HandoverLimit)
 }
 
+// hasJustStarted reports whether the host's agent is known to have run for less than HandoverLimit.
 func (h *Host) hasJustStarted() bool {
 	a := h.AgentFacts()
 	return a != nil && a.Uptime > 0 && a.Uptime < HandoverLimit

@@ -16,7 +16,7 @@ type Process struct {
 	Gateway      *Gateway        `json:"gateway,omitempty"` // nil if the process has no gateway
 	Stores       []Store         `json:"stores,omitempty"`  // one for each server in the process
 	Certificates []Certificate   `json:"certificates,omitempty"`
-	Hazards      []string        `json:"hazards,omitempty"`      // ids of the mount's unaccepted hazards
+	Hazards      []string        `json:"hazards,omitempty"`      // ids of the mount's risks that nobody has accepted
 	FailingJobs  []worker.Status `json:"failing_jobs,omitempty"` // jobs of the process and its services
 }
 
@@ -38,7 +38,7 @@ type Gateway struct {
 	// Awaited are the services for which the gateway holds requests.
 	Awaited     []cluster.ServiceID `json:"awaited,omitempty"`
 	AwaitsMount bool                `json:"awaits_mount,omitempty"`
-	CutOff      bool                `json:"cut_off,omitempty"` // it can't reach the storage or the servers
+	CutOff      bool                `json:"cut_off,omitempty"` // the gateway reaches no storage or no servers
 	KeyMissing  bool                `json:"key_missing,omitempty"`
 }
 
@@ -68,7 +68,7 @@ func (p *Process) Services() (ids []cluster.ServiceID) {
 	return ids
 }
 
-// Await notes that the gateway holds requests for a service. The id 0 means that it waits for the
+// Await records that the gateway holds requests for a service. The id 0 means that it waits for the
 // mount.
 func (g *Gateway) Await(id cluster.ServiceID) {
 	if id == 0 {
@@ -88,7 +88,8 @@ func (h *Host) AgentFacts() *Agent {
 	return nil
 }
 
-// shared is a cause with all hosts that have it. Together they make one problem.
+// shared is the cause of a problem, with all hosts that have it. It is reported as one problem,
+// however many hosts there are.
 type shared[C any] struct {
 	cause C
 	hosts []cluster.HostID

@@ -85,6 +85,7 @@ func (r Row[C]) report(env Environment, cause C) Problem {
 	return r.problem(r.Report(&Facts{Env: env}, cause))
 }
 
+// askElsewhere returns the advice on how to get the status when this host cannot read the store.
 func (env Environment) askElsewhere() string {
 	return "Other hosts may still serve: run " + env.Command("ostor status") + " there, or ask a gateway with " +
 		env.Command("ostor status --endpoint-url URL")

@@ -37,7 +37,8 @@ func (f *Facts) SomeHosts(ids []cluster.HostID) string {
 	return fmt.Sprintf("%d hosts (%s)", len(names), listOf(names))
 }
 
-// onlyName returns the name of the only host in a list, or "".
+// onlyName returns the name of the host if ids has exactly one. Otherwise, or if the name is not
+// known, it returns "".
 func (f *Facts) onlyName(ids []cluster.HostID) string {
 	if len(ids) != 1 {
 		return ""
@@ -54,6 +55,7 @@ func (f *Facts) onHosts(preposition string, services []*Service) string {
 	return preposition + f.SomeHosts(hosts)
 }
 
+// hostsOf returns the known hosts of some services, without duplicates.
 func hostsOf(services []*Service) (hosts []cluster.HostID) {
 	for _, s := range services {
 		if s.Host != 0 && !slices.Contains(hosts, s.Host) {
@@ -76,7 +78,7 @@ func plural(ids []cluster.ServiceID, noun string) string {
 	return fmt.Sprintf("%d %ss (%s)", len(ids), noun, listOf(names))
 }
 
-// someServices is like plural, but it takes services instead of ids.
+// someServices names some services, as in "gateway ID" or "2 gateways (ID, ID)".
 func someServices(services []*Service, noun string) string {
 	var ids []cluster.ServiceID
 	for _, s := range services {
@@ -85,7 +87,8 @@ func someServices(services []*Service, noun string) string {
 	return plural(ids, noun)
 }
 
-// servicesAre returns the result of someServices, followed by "is" or "are".
+// servicesAre begins a sentence about some services, as in "gateway ID is" or "2 gateways (ID, ID)
+// are".
 func servicesAre(services []*Service, noun string) string {
 	if len(services) == 1 {
 		return someServices(services, noun) + " is"

@@ -61,8 +61,13 @@ func Announce(fsys fsbackend.FS, host cluster.HostID, until time.Time) error {
 }
 
 // End durably ends the maintenance of a host, if it has one.
-func End(fsys fsbackend.FS, host cluster.HostID) error { return remove(fsys, host, "") }
+func End(fsys fsbackend.FS, host cluster.HostID) error {
+	const keepNone = ""
+	return remove(fsys, host, keepNone)
+}
 
+// create creates the empty file of an announcement, and its directory if necessary. It syncs only
+// the parent of that directory. The caller must sync the directory itself.
 func create(fsys fsbackend.FS, name string) error {
 	if err := fsys.MkdirAll(Dir); err != nil {
 		return err
@@ -97,6 +102,7 @@ func remove(fsys fsbackend.FS, host cluster.HostID, keep string) error {
 	return fsys.SyncDir(Dir)
 }
 
+// announcement is a file that says until when a host is in maintenance.
 type announcement struct {
 	name  string
 	host  cluster.HostID

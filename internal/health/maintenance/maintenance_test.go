@@ -10,6 +10,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
+// TestAnnouncements announces, replaces and ends the maintenance of two hosts, and checks what Read
+// returns after each step.
 func TestAnnouncements(t *testing.T) {
 	t.Parallel()
 	fsys := memfs.New()

@@ -26,8 +26,9 @@ import (
 // a frozen server.
 const AskFor = 4 * time.Second
 
-// Ask implements survey.Inquiry.Ask. It also returns the replies, which have the metrics about held
-// requests.
+// Ask asks the agents that have published beats for their facts. If beats is empty, it asks the
+// services that run without an agent. It serves as survey.Inquiry.Ask. It also returns the raw
+// replies, which have the metrics about held requests.
 func Ask(ctx context.Context, c live.Cluster, beats []discovery.Heartbeat) ([]survey.Answer, []live.Host) {
 	ctx, cancel := context.WithTimeout(ctx, AskFor)
 	defer cancel()
@@ -45,7 +46,8 @@ func Ask(ctx context.Context, c live.Cluster, beats []discovery.Heartbeat) ([]su
 	return answers, replies
 }
 
-// AskReplicas implements survey.Inquiry.AskReplicas.
+// AskReplicas pings all replicas of the configuration at once, and returns an error or nil for
+// each. It serves as survey.Inquiry.AskReplicas.
 func AskReplicas(ctx context.Context, security *tls.Config, s *configuration.State) []error {
 	ctx, cancel := context.WithTimeout(ctx, AskFor)
 	defer cancel()
@@ -58,7 +60,7 @@ func AskReplicas(ctx context.Context, security *tls.Config, s *configuration.Sta
 	return errs
 }
 
-// answerOf decodes the reply of a host.
+// answerOf decodes the facts of a host's processes from the metrics in its reply.
 func answerOf(reply live.Host) survey.Answer {
 	a := survey.Answer{Host: reply.Host, Name: reply.Name, Err: reply.Err}
 	if reply.Err != nil {
@@ -75,6 +77,7 @@ func answerOf(reply live.Host) survey.Answer {
 			// process.
 			continue
 		}
+		// An agent labels the series of its child processes with their service ids.
 		child := serviceOf(series)
 		if child != 0 && p.Gateway != nil {
 			p.Gateway.ID = child
@@ -106,6 +109,7 @@ func serviceOf(series *dto.Metric) cluster.ServiceID {
 	return cluster.ServiceID(id)
 }
 
+// labelOf returns the value of a label of a series, or "" if the series lacks it.
 func labelOf(series *dto.Metric, name string) string {
 	for _, l := range series.Label {
 		if l.GetName() == name {

@@ -21,6 +21,8 @@ const (
 	gateway    cluster.ServiceID = 0x8000000000000001
 )
 
+// TestFactsArriveAsTheyAre checks that the facts of a process survive their trip as a metric. An
+// agent must get that metric, and Prometheus must not.
 func TestFactsArriveAsTheyAre(t *testing.T) {
 	t.Parallel()
 	want := health.Process{Version: "0.6.0", Stores: []health.Store{{Service: nameServer, Full: true}},
@@ -63,6 +65,7 @@ ostor_process_facts{service="0800000000000001",facts="{\"version\":\"0.6.0\"}"} 
 	families, err := parser.TextToMetricFamilies(strings.NewReader(text))
 	must.Succeed(t, err)
 	a := answerOf(live.Host{Families: families})
+	// The processes are the name server, the agent and the gateway, in this order.
 	want := []health.Process{{Version: "0.6.0"}, {Version: "0.5.0"}, {
 		Gateway: &health.Gateway{ID: gateway, Awaited: []cluster.ServiceID{nameServer}},
 		FailingJobs: []worker.Status{

@@ -22,13 +22,16 @@ import (
 // lastWithoutVersion is the last release that does not report its version.
 const lastWithoutVersion = "0.2.0"
 
+// earlierMetrics are the metrics from which the facts of a process of a release up to 0.5.0 are
+// built.
 var earlierMetrics = []string{"ostor_build_info", "ostor_ns_guards", "ostor_os_objects", "ostor_s3gw_in_flight",
 	"ostor_s3gw_held_requests", "ostor_s3gw_outlook", "ostor_cluster_key_missing", "ostor_certificate_end_seconds",
 	"ostor_ns_store_damaged", "ostor_os_store_damaged", "ostor_ns_store_failed", "ostor_os_store_failed",
 	"ostor_ns_store_full", "ostor_os_store_full", jobs.Details}
 
-// earlierProcesses builds a health.Process from the metrics of each process of a host that has not
-// sent one itself.
+// earlierProcesses describes the processes of a host that are of a release up to 0.5.0, and so send
+// only metrics. described has the services whose processes have sent their facts, which are left
+// out.
 func earlierProcesses(reply live.Host, described map[cluster.ServiceID]bool) (all []health.Process) {
 	processes := map[cluster.ServiceID]*health.Process{}
 	processOf := func(id cluster.ServiceID) *health.Process {
@@ -88,6 +91,7 @@ func addSeries(p *health.Process, name string, series *dto.Metric) {
 	}
 }
 
+// addToGateway records the problem of a gateway that a series with a value other than 0 shows.
 func addToGateway(g *health.Gateway, name string, series *dto.Metric) {
 	switch name {
 	case "ostor_s3gw_held_requests":
@@ -100,6 +104,7 @@ func addToGateway(g *health.Gateway, name string, series *dto.Metric) {
 	}
 }
 
+// addToStore records the problem of a storage engine that the metric with this name stands for.
 func addToStore(s *health.Store, name string) {
 	switch name {
 	case "ostor_ns_store_damaged", "ostor_os_store_damaged":

@@ -14,9 +14,9 @@ import (
 	"ostor/internal/observe/metrics"
 )
 
-// The facts of a process travel in a series with the name envelope. Its label factsLabel has a
-// health.Process as JSON. That label changes all the time, so the endpoint for Prometheus leaves
-// the series out.
+// The facts of a process travel as a metric, whose name is the constant envelope. Its label
+// factsLabel has a health.Process as JSON. That label changes all the time, so the endpoint for
+// Prometheus leaves the metric out.
 const (
 	envelope   = "ostor_process_facts"
 	factsLabel = "facts"
@@ -29,8 +29,8 @@ type Sources struct {
 }
 
 // Add adds a function that writes its facts into the description of the process. The function must
-// not wait for the mount. Add does nothing on a nil Sources, which a process has if nobody can ask
-// it.
+// not wait for the mount. Add does nothing if s is nil, as it is in a process that nobody can ask
+// for its facts.
 func (s *Sources) Add(source func(*health.Process)) {
 	if s == nil {
 		return
@@ -40,15 +40,16 @@ func (s *Sources) Add(source func(*health.Process)) {
 	s.all = append(s.all, source)
 }
 
-// Describe implements prometheus.Collector. It describes nothing, like metrics.Func.
+// Describe implements prometheus.Collector. It describes no metrics, which makes s an unchecked
+// collector.
 func (*Sources) Describe(chan<- *prometheus.Desc) {}
 
 // Collect implements prometheus.Collector.
 func (s *Sources) Collect(ch chan<- prometheus.Metric) { collect(ch, s.describe()) }
 
 // Brief returns a gatherer of only the facts, so that a busy host can answer a survey in time.
-// While the gateway of the process holds requests, the gatherer returns the metrics of all instead,
-// because they have the number of held requests.
+// While the gateway of the process holds requests, the gatherer returns everything from the
+// gatherer all instead, because only the full metrics have the number of held requests.
 func (s *Sources) Brief(all prometheus.Gatherer) prometheus.Gatherer {
 	return prometheus.GathererFunc(func() ([]*dto.MetricFamily, error) {
 		p := s.describe()
@@ -70,9 +71,11 @@ func holdsRequests(g *health.Gateway) bool {
 	return g.CutOff || g.AwaitsMount || len(g.Awaited) > 0
 }
 
-// IsSurvey reports whether a request of the call METRICS comes from [Ask].
+// IsSurvey reports whether a request for metrics comes from [Ask], which names the metric with the
+// facts first.
 func IsSurvey(request string) bool { return strings.HasPrefix(request, envelope+" ") }
 
+// describe calls all sources, and returns the description of the process that they have filled.
 func (s *Sources) describe() (p health.Process) {
 	s.mu.Lock()
 	all := s.all
@@ -83,6 +86,7 @@ func (s *Sources) describe() (p health.Process) {
 	return p
 }
 
+// collect sends the facts of a process as one metric, with the JSON in a label.
 func collect(ch chan<- prometheus.Metric, p health.Process) {
 	// Marshal can fail only for a time after the year 9999.
 	if facts, err := json.Marshal(p); err == nil {
@@ -103,7 +107,8 @@ func Failing(jobs []worker.Status) (failing []worker.Status) {
 	return failing
 }
 
-// WithoutFacts returns the metrics of g that are meant for Prometheus.
+// WithoutFacts returns a gatherer with all metrics of g except the one that carries the facts of a
+// process, which is not meant for Prometheus.
 func WithoutFacts(g prometheus.Gatherer) prometheus.Gatherer {
 	return prometheus.GathererFunc(func() ([]*dto.MetricFamily, error) {
 		all, err := g.Gather()

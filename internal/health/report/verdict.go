@@ -37,6 +37,7 @@ func (w Watcher) Collector() prometheus.Collector {
 	return &metrics.Slow{Read: func() ([]metrics.Sample, error) { return VerdictSamples(w.Host, w.read()), nil }}
 }
 
+// read surveys the store as this host sees it. A failure becomes a problem in the result.
 func (w Watcher) read() survey.Health {
 	q := survey.Inquiry{Wait: w.Wait, Partial: true, Ask: w.askSelf, AskReplicas: w.AskReplicas}
 	h, _, err := q.Read(context.Background(), w.FS, time.Now())
@@ -51,18 +52,21 @@ func (w Watcher) read() survey.Health {
 	return h
 }
 
-// askSelf implements survey.Inquiry.Ask with the metrics of this process alone.
+// askSelf serves as survey.Inquiry.Ask. It calls no other host, and answers only from the metrics
+// of this process.
 func (w Watcher) askSelf(context.Context, []discovery.Heartbeat) []survey.Answer {
 	reply := live.Host{Host: w.Host, Families: map[string]*dto.MetricFamily{}}
-	reply.Name, _ = os.Hostname()     // A host without a name is shown by its id.
-	families, _ := w.Metrics.Gather() // The scrape of these metrics reports an error.
+	// Ignore both errors. A host without a name is shown by its id, and an error of the metrics is
+	// reported when Prometheus scrapes them.
+	reply.Name, _ = os.Hostname()
+	families, _ := w.Metrics.Gather()
 	for _, f := range families {
 		reply.Families[f.GetName()] = f
 	}
 	return []survey.Answer{answerOf(reply)}
 }
 
-// VerdictSamples returns the metrics of a verdict that a host has made.
+// VerdictSamples returns the metrics for the verdict h. host is the host that has made the verdict.
 func VerdictSamples(host cluster.HostID, h survey.Health) []metrics.Sample {
 	all := []metrics.Sample{{Name: "ostor_host_info", Kind: metrics.Gauge, Value: 1,
 		Labels: prometheus.Labels{"host_id": host.String()}, Help: "the id of this host, as a label; always 1"}}
@@ -72,6 +76,8 @@ func VerdictSamples(host cluster.HostID, h survey.Health) []metrics.Sample {
 		}
 		return n
 	}
+
+	// Count the problems by state, and then by check and state. Counts of 0 are exported too.
 	for _, state := range []string{health.Degraded, health.Unknown, health.Down} {
 		all = append(all, metrics.Sample{Name: "ostor_status_problems", Kind: metrics.Gauge,
 			Value:  count(func(p health.Problem) bool { return p.State() == state }),

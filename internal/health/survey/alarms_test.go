@@ -11,6 +11,8 @@ import (
 	"ostor/internal/health"
 )
 
+// TestAlarms checks that equal alarms of several hosts make one problem, and that expired or
+// unknown alarms make none.
 func TestAlarms(t *testing.T) {
 	t.Parallel()
 	fsys, err := fsbackend.NewOS(t.TempDir())

@@ -10,11 +10,12 @@ import (
 	"ostor/internal/health"
 )
 
+// TestBackups checks the state, the line of the status and the advice for backups of various ages.
 func TestBackups(t *testing.T) {
 	t.Parallel()
 	now := time.Unix(1700000000, 0)
 	for name, tc := range map[string]struct {
-		age, every          time.Duration // age 0 = no backup
+		age, every          time.Duration // the last backup's age (0 = none), and the backups' interval
 		damaged             bool
 		state, line, advice string
 	}{

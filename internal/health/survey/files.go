@@ -25,7 +25,8 @@ type Files struct {
 	settings  *discovery.Settings // nil if the settings can't be read
 }
 
-// readFiles fills s.Files, and the names of the hosts.
+// readFiles reads the heartbeats, the configuration, the settings and the volumes into s.Files. It
+// also adds the names of the hosts to the facts.
 func (s *survey) readFiles() error {
 	all, left, err := readHosts(s.fs, s.facts.Now)
 	if err != nil {
@@ -33,8 +34,9 @@ func (s *survey) readFiles() error {
 	}
 	s.left = left
 	s.wholePlan = s.readPlan()
-	if made, err := discovery.LoadSettings(s.fs); err == nil {
-		s.settings = &made
+	// Settings that can't be read are left out. Only those of a newer ostor are reported here.
+	if settings, err := discovery.LoadSettings(s.fs); err == nil {
+		s.settings = &settings
 	} else if fault.IsNewer(err) {
 		s.facts.Newer = append(s.facts.Newer, err)
 	}
@@ -81,7 +83,9 @@ func (s *survey) readPlan() *configuration.State {
 	return &configuration.State{}
 }
 
-// isGone reports whether a silent host is no part of the cluster any more.
+// isGone reports whether a host is silent, and no part of the cluster any more. That is so after
+// GoneAfter, or if the configuration lacks the host. Without a configuration, it is so if another
+// host has taken its name.
 func (s *survey) isGone(h *Host, all []*Host) bool {
 	switch {
 	case !h.Silent:
@@ -94,7 +98,7 @@ func (s *survey) isGone(h *Host, all []*Host) bool {
 	case h.Hostname == "":
 		return false
 	}
-	// A pod that was replaced is a new host with the same name.
+	// When Kubernetes replaces a pod, the replacement is a new host with the same name.
 	isSuccessor := func(other *Host) bool { return other.Hostname == h.Hostname && !other.Silent }
 	return h.successorLeft || slices.ContainsFunc(all, isSuccessor)
 }

@@ -28,6 +28,7 @@ func TestHealthOfTwoStorages(t *testing.T) {
 	s.addHosts()
 	s.addGateways()
 	h := health.Judge(s.facts)
+	// No agent runs, so the first problem is about the one host of the second storage.
 	if h.Hosts.All != 1 || h.Gateways.All != 1 || h.Problems[0].Host != plan.Hosts[1].ID.String() {
 		t.Errorf("the status of stor2: %+v", h)
 	}

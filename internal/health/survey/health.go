@@ -26,7 +26,7 @@ type Health struct {
 	Versions []HostVersion   `json:"host_versions,omitempty"` // sorted by name; set if the hosts were asked
 	Excused  []health.Excuse `json:"-"`
 
-	fleeting bool
+	fleeting bool // a problem may be gone in a moment, so the survey is worth repeating
 }
 
 // HostVersion is the version of ostor that runs on a host.

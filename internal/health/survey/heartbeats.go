@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// SilentFor is the age of its newest heartbeat at which a host counts as silent. That age
-	// compares the clocks of two hosts, so only the status may depend on it.
+	// SilentFor is how old the newest heartbeat of a host must be for the host to count as silent.
+	// That age compares the clocks of two hosts, so only the status may depend on it.
 	SilentFor = 20 * time.Second
 	// GoneAfter is how long a silent host still counts as a part of the cluster.
 	GoneAfter = 7 * 24 * time.Hour
@@ -29,11 +29,11 @@ type Host struct {
 	CutOff bool // the host has lost the network, and hands its services over
 	Apart  bool // most other hosts can't use the services of this host
 
-	begun         uint64        // the number of the newest heartbeat file, which may be incomplete
-	skew          time.Duration // how far the host's clock is from ours; known only if it is far
-	reach         discovery.Unreachable
-	fenced        bool // other hosts have fenced this host since its last heartbeat
-	successorLeft bool // a later host with the same name has ended cleanly
+	begun         uint64                // the number of the newest heartbeat file, which may be incomplete
+	skew          time.Duration         // how far the host's clock is from ours; measured by ConfirmSilence
+	reach         discovery.Unreachable // the host's report of the hosts that it can't reach
+	fenced        bool                  // other hosts have fenced this host since its last heartbeat
+	successorLeft bool                  // a later host with the same name has ended cleanly
 }
 
 // works reports whether other hosts can use the services of this one.
@@ -76,6 +76,8 @@ func readHosts(fsys fsbackend.FS, now time.Time) (hosts []*Host, left []discover
 			h.fenced, _ = discovery.WasFenced(fsys, id, begun)
 		}
 		hosts = append(hosts, h)
+
+		// Add the host's report of unreachable hosts, if it has one.
 		if seq := signs[id].Unreachable; seq != 0 {
 			u, err := discovery.ReadUnreachable(fsys, id, seq)
 			// Ignore a report that is unreadable or outdated, because the agent has just replaced
@@ -92,8 +94,9 @@ func readHosts(fsys fsbackend.FS, now time.Time) (hosts []*Host, left []discover
 	return hosts, left, nil
 }
 
-// IsReplaced reports whether another host has used the name of a host after its last heartbeat, as
-// the next pod of a StatefulSet does.
+// IsReplaced reports whether one of the heartbeats in others has the same hostname as last, and is
+// newer. That shows that a new host has replaced the old one, as the next pod of a StatefulSet
+// does.
 func IsReplaced(last *discovery.Heartbeat, others []discovery.Heartbeat) bool {
 	return last.Hostname != "" && slices.ContainsFunc(others, func(o discovery.Heartbeat) bool {
 		return o.Hostname == last.Hostname && o.Wall.After(last.Wall)
@@ -104,14 +107,17 @@ func IsReplaced(last *discovery.Heartbeat, others []discovery.Heartbeat) bool {
 // heartbeat of a host is old or from the future, it waits up to wait for the next heartbeat. The
 // host is silent if none arrives.
 func ConfirmSilence(ctx context.Context, fsys fsbackend.FS, hosts []*Host, now time.Time, wait time.Duration) error {
+	// A host is in doubt if its heartbeat is old, or more than a second in the future. It counts as
+	// silent until a new heartbeat arrives.
 	doubtful := slices.DeleteFunc(slices.Clone(hosts), func(h *Host) bool {
 		return !h.Silent && now.Sub(h.Wall) > -time.Second
 	})
 	for _, h := range doubtful {
 		h.Silent = true
 	}
+	checkEvery := wait / 16
 	for begin := time.Now(); len(doubtful) > 0 && time.Since(begin) < wait; {
-		if pause.For(ctx, wait/16) != nil {
+		if pause.For(ctx, checkEvery) != nil {
 			return ctx.Err()
 		}
 		for _, h := range doubtful {
@@ -123,7 +129,8 @@ func ConfirmSilence(ctx context.Context, fsys fsbackend.FS, hosts []*Host, now t
 				continue
 			}
 			h.Silent = false
-			// If the new heartbeat is still being written, the next inquiry compares the clocks.
+			// The time in the new heartbeat shows how far the clocks differ. If the file is still
+			// being written, that is left to the next inquiry.
 			if b, err := discovery.ReadHeartbeat(fsys, h.Host, last); err == nil {
 				h.skew = b.Wall.Sub(now.Add(time.Since(begin))).Abs()
 			}
@@ -139,6 +146,7 @@ func recall(hosts, earlier []*Host) {
 	for _, h := range hosts {
 		for _, was := range earlier {
 			if was.Host == h.Host {
+				// A new heartbeat since the earlier survey ends the silence.
 				h.Silent = was.Silent && was.Seq == h.Seq
 				h.skew = was.skew
 			}
@@ -153,8 +161,10 @@ func findApart(hosts []*Host) {
 		switch {
 		case h.Silent:
 		case h.CutOff:
+			// A host that is cut off counts as apart only if another host can serve instead.
 			h.Apart = len(serving) > 0
 		default:
+			// Count the hosts that this one can't reach, or that can't reach it.
 			missed := 0
 			for _, other := range serving {
 				if slices.Contains(h.reach.Hosts, other.Host) || slices.Contains(other.reach.Hosts, h.Host) {

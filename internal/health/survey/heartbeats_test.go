@@ -39,7 +39,8 @@ func surveyLostHost(t *testing.T, fsys fsbackend.FS) *Host {
 	if len(hosts) != 1 {
 		t.Fatalf("found %d hosts, want 1", len(hosts))
 	}
-	must.Succeed(t, ConfirmSilence(t.Context(), fsys, hosts, time.Now(), 10*time.Second))
+	const wait = 10 * time.Second
+	must.Succeed(t, ConfirmSilence(t.Context(), fsys, hosts, time.Now(), wait))
 	return hosts[0]
 }
 
@@ -73,6 +74,7 @@ func TestInterruptedHeartbeat(t *testing.T) {
 					t.Errorf("silent: %t, fenced: %t, heartbeat %d; want true, true, 10", h.Silent, h.fenced, h.Seq)
 				}
 
+				// A complete heartbeat that arrives during the wait ends the silence.
 				time.AfterFunc(time.Second, func() { publishHeartbeat(t, fsys, 16) })
 				if surveyLostHost(t, fsys).Silent {
 					t.Error("the host is silent after a new heartbeat")

@@ -31,6 +31,8 @@ func (s *survey) addHosts() {
 		host.Skew = h.skew
 		s.facts.Hosts = append(s.facts.Hosts, host)
 	}
+
+	// Add what the configuration says. A configured host without heartbeats counts as stopped.
 	for _, planned := range s.Plan.Hosts {
 		host := s.facts.Host(planned.ID)
 		if host == nil {
@@ -53,6 +55,8 @@ func (s *survey) addMove() {
 	s.facts.Move = health.Move{To: record.To, Stopped: stage == move.Stopped, Done: stage == move.Done}
 }
 
+// factsOf returns the facts of a host that its last heartbeat shows. agent is the state of its
+// agent.
 func factsOf(b *discovery.Heartbeat, agent health.AgentState) *health.Host {
 	return &health.Host{ID: b.Host, Agent: agent, LastHeartbeat: b.Wall, Hostname: b.Hostname, Addresses: b.Addresses}
 }
@@ -108,6 +112,7 @@ func (s *survey) hasBegunToStop(h *health.Host) bool {
 		agent := h.AgentFacts()
 		return agent != nil && agent.Leaving
 	}
+	// The agent has not answered, so see whether a newer heartbeat says that it stops.
 	b, _, err := discovery.LastCompleteHeartbeat(s.fs, h.ID)
 	if err != nil {
 		return false

@@ -25,8 +25,8 @@ type Inquiry struct {
 	// of the services. It must return within seconds. If Ask is nil, the inquiry reads only the
 	// mount.
 	Ask func(ctx context.Context, hosts []discovery.Heartbeat) []Answer
-	// Partial says that Ask reaches only some processes. A service without an answer then does not
-	// count as silent.
+	// Partial says that Ask reaches only some processes. It is then no problem if a service has not
+	// answered.
 	Partial bool
 	// AskReplicas returns an error or nil for each replica of the configuration. It may be nil.
 	AskReplicas func(ctx context.Context, s *configuration.State) []error
@@ -45,8 +45,8 @@ type Answer struct {
 	Services  []cluster.ServiceID // the services that have answered
 	Processes []health.Process
 
-	// Problems and Jobs are problems that the function Inquiry.Ask has found with checks of its
-	// own. They are added to the verdict as they are. ostor itself leaves them empty.
+	// Problems and Jobs let a custom Inquiry.Ask report problems that it has found with checks of
+	// its own. They are added to the verdict as they are. ostor itself leaves them empty.
 	Problems []health.Problem
 	Jobs     map[string]health.Problem
 }
@@ -59,7 +59,7 @@ const askAgainAfter = time.Second
 func (q Inquiry) Read(ctx context.Context, fsys fsbackend.FS, now time.Time) (Health, Files, error) {
 	begun := time.Now()
 	s := &survey{Inquiry: q, fs: fsys}
-	h, err := s.run(ctx, now, nil)
+	h, err := s.run(ctx, now, nil) // There is no earlier survey.
 	if err != nil {
 		return h, s.Files, err
 	}
@@ -94,6 +94,7 @@ func (s *survey) run(ctx context.Context, now time.Time, earlier *survey) (Healt
 		return Health{}, err
 	}
 
+	// Gather the facts. The replicas of the configuration are asked meanwhile.
 	var replicas sync.WaitGroup
 	defer replicas.Wait()
 	replicas.Go(func() { s.askReplicas(ctx) })
@@ -115,6 +116,7 @@ func (s *survey) run(ctx context.Context, now time.Time, earlier *survey) (Healt
 		s.keepReplicasThatAnswered(earlier)
 	}
 
+	// Judge the facts, and add what the status shows besides the verdict.
 	h := healthOf(health.Judge(s.facts))
 	h.Unmanaged = s.unmanaged
 	h.Volumes = s.volumeIDs
@@ -130,6 +132,7 @@ func (s *survey) run(ctx context.Context, now time.Time, earlier *survey) (Healt
 	return h, nil
 }
 
+// askReplicas adds to the facts whether each replica of the configuration answers.
 func (s *survey) askReplicas(ctx context.Context) {
 	if s.AskReplicas == nil || len(s.wholePlan.Replicas) == 0 {
 		return
@@ -145,6 +148,7 @@ func (s *survey) askReplicas(ctx context.Context) {
 func (s *survey) keepReplicasThatAnswered(earlier *survey) {
 	for i := range s.facts.Replicas {
 		r := &s.facts.Replicas[i]
+		// An entry that equals this one, which has no error, shows that the replica has answered.
 		if slices.Contains(earlier.facts.Replicas, health.Replica{Host: r.Host, Address: r.Address}) {
 			r.NoAnswer = nil
 		}

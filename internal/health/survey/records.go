@@ -33,6 +33,7 @@ func (s *survey) note(err error) {
 	}
 }
 
+// readAlarms adds the alarms of the gateways to the facts, except those that have expired.
 func (s *survey) readAlarms() {
 	alarms, err := discovery.Alarms(s.fs)
 	s.note(err)
@@ -48,6 +49,8 @@ func (s *survey) readAlarms() {
 	}
 }
 
+// readStartFiles adds to the facts the damaged files that the next start needs, and whose content
+// ostor has saved.
 func (s *survey) readStartFiles() {
 	damaged, err := discovery.RescuedFiles(s.fs)
 	s.note(err)
@@ -72,6 +75,8 @@ func (s *survey) readLosses(volume cluster.ServiceID) {
 		Unconfirmed: services[loss.Unconfirmed], Copied: len(services[loss.Copied]) > 0})
 }
 
+// readBackups adds the state of the backups to the facts, and returns its summary for the status.
+// It returns nil if the state can't be read.
 func (s *survey) readBackups() *Backup {
 	now := s.facts.Now
 	b, err := discovery.ReadBackupState(s.fs, now)
@@ -89,10 +94,12 @@ func (s *survey) readBackups() *Backup {
 	return backup
 }
 
-// readRepairs returns where damage was found, or nil. A repair is no problem, because clients have
-// all their data. Objects that stay damaged are reported as losses.
+// readRepairs returns the record of the damage that the object servers have found, or nil if there
+// is none. It adds no problem: after a repair clients have all their data, and objects that stay
+// damaged are reported as losses.
 func (s *survey) readRepairs() *discovery.Repairs {
-	r, err := discovery.ReadRepairs(s.fs, 0, s.facts.Now)
+	const allVolumes = 0
+	r, err := discovery.ReadRepairs(s.fs, allVolumes, s.facts.Now)
 	s.note(err)
 	if err != nil || len(r.Files)+len(r.Unrepaired) == 0 {
 		return nil

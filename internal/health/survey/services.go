@@ -27,8 +27,8 @@ const (
 )
 
 // listed returns the services as the heartbeats list them. If several hosts list a service, the
-// host where it serves wins. If it serves nowhere, a host that does not work wins, because that
-// host is the cause.
+// host where it serves wins. If it serves nowhere, a host that does not work wins, because the
+// fault of that host explains the outage.
 func (s *survey) listed() map[cluster.ServiceID]*health.Service {
 	all := map[cluster.ServiceID]*health.Service{}
 	for _, h := range s.Hosts {
@@ -45,6 +45,7 @@ func (s *survey) listed() map[cluster.ServiceID]*health.Service {
 			case r.Condition == discovery.Active:
 				*service = health.Service{ID: r.Service, Condition: health.Serving, Host: h.Host}
 			case r.Condition == discovery.Failed:
+				// A gateway counts as failed only if it has refused its settings.
 				service.Crashed = true
 				service.Refused = r.Service.Type() == cluster.TypeGateway
 			case r.Restarts > 0:
@@ -58,8 +59,8 @@ func (s *survey) listed() map[cluster.ServiceID]*health.Service {
 // addServers adds the facts of the servers of all volumes.
 func (s *survey) addServers(ctx context.Context) {
 	listed := s.listed()
-	checked := 0
-	dead := 0
+	examined := 0
+	failedDials := 0
 	for i := range s.Volumes {
 		v := &s.Volumes[i]
 		s.readRestore(v.ID)
@@ -69,25 +70,26 @@ func (s *survey) addServers(ctx context.Context) {
 				server = &health.Service{ID: id, Condition: health.Absent}
 			}
 			s.facts.Services = append(s.facts.Services, server)
-			if server.Condition == health.Absent && checked < maxChecked {
-				checked++
+			if server.Condition == health.Absent && examined < maxChecked {
+				examined++
 				s.examine(v, server)
 			}
 
 			// In a store without agents no heartbeat lists the server, so try to connect to it.
-			if server.Condition != health.Absent || len(s.Hosts) > 0 || dead >= maxChecked {
+			if server.Condition != health.Absent || len(s.Hosts) > 0 || failedDials >= maxChecked {
 				continue
 			}
 			if s.isUnmanaged(ctx, id) {
 				server.Condition = health.Serving
 				s.unmanaged++
 			} else {
-				dead++
+				failedDials++
 			}
 		}
 	}
 }
 
+// readRestore adds to the facts that a restore of a volume is unfinished, if that is so.
 func (s *survey) readRestore(volume cluster.ServiceID) {
 	err := discovery.CheckRestored(s.fs, volume)
 	var unfinished *discovery.RestoreError
@@ -116,6 +118,8 @@ func (s *survey) examine(v *discovery.Volume, server *health.Service) {
 		s.facts.Newer = append(s.facts.Newer, fmt.Errorf("service %s: %w", server.ID, err))
 		return
 	}
+
+	// A server that was never claimed and has no slots holds nothing that clients could miss.
 	slots := v.KeySlotsOf(server.ID)
 	status, err := lease.ReadStatus(s.fs, discovery.ServiceDir(server.ID), lease.Status{})
 	if err == nil && status.Generation == 0 && slots.Len() == 0 {
@@ -168,8 +172,9 @@ func (s *survey) addGateways() {
 	}
 }
 
-// noteAnswers compares the heartbeats, which are some seconds old, with the answers. A service that
-// serves according to the heartbeats, but has not answered, becomes Mute.
+// noteAnswers compares the heartbeats, which are some seconds old, with the answers of the
+// processes. A service that serves according to the heartbeats, but has not answered, gets the
+// condition Mute.
 func (s *survey) noteAnswers() {
 	answered := map[cluster.ServiceID]cluster.HostID{}
 	for _, a := range s.answers {
@@ -196,6 +201,8 @@ func (s *survey) findHandovers(now time.Time) {
 	if len(s.Hosts)+len(s.Plan.Hosts) == 0 {
 		return
 	}
+
+	// Collect the servers for which any gateway holds requests.
 	awaited := map[cluster.ServiceID]bool{}
 	for _, h := range s.facts.Hosts {
 		for _, p := range h.Processes {
@@ -217,7 +224,8 @@ func (s *survey) findHandovers(now time.Time) {
 	}
 }
 
-// findHandover sets server.Released, if the server is in a handover or has just been in one.
+// findHandover sets server.Released to the time at which the last owner began to stop the server on
+// purpose, if the server is in a handover or has just been in one.
 func (s *survey) findHandover(server *health.Service, now time.Time) {
 	dir := discovery.ServiceDir(server.ID)
 	status, err := lease.ReadStatus(s.fs, dir, lease.Status{})
@@ -244,6 +252,7 @@ func (s *survey) findHandover(server *health.Service, now time.Time) {
 	}
 	switch {
 	case owner.Agent == health.Stopping:
+		// The whole agent is stopping. Its last heartbeat gives the approximate time.
 		server.Released = owner.LastHeartbeat
 	case owner.Agent == health.Running && owner.NoAnswer == nil:
 		// The owner may be the successor, so the previous generation may have a release.

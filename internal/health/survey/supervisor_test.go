@@ -42,6 +42,8 @@ func TestAdviceFitsTheEnvironment(t *testing.T) {
 			}
 			return fmt.Sprint(h.Problems)
 		}
+
+		// Collect the advice before and after a silent host appears.
 		said := advice()
 		b := discovery.Heartbeat{Host: 1, Boot: 1, Seq: 1, Hostname: "ostor-1", Wall: time.Now().Add(-time.Hour)}
 		if err := discovery.PublishHeartbeat(fsys, b); err != nil {
