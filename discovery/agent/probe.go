@@ -88,8 +88,11 @@ func probeSync(f fsbackend.File) error {
 	if err := errors.Join(f.Datasync(), f.Sync()); err != nil {
 		return err
 	}
-	if _, err := f.ReadAt(got, offset); err != nil || !bytes.Equal(got, want) {
+	if _, err := f.ReadAt(got, offset); err != nil {
 		return fmt.Errorf("read %q back, want %q: %w", got, want, err)
+	}
+	if !bytes.Equal(got, want) {
+		return fmt.Errorf("read %q back, want %q", got, want)
 	}
 	return nil
 }
