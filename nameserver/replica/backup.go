@@ -15,6 +15,7 @@ func (m *Member) Handle(ctx context.Context, msg cluster.ReplicaMessage) (r clus
 	if err := m.checkMessage(&msg); err != nil {
 		return r, err
 	}
+	// Questions and the announcement of a stop are answered from memory.
 	switch msg.Kind {
 	case cluster.ReplicaAsk, cluster.ReplicaFollow, cluster.ReplicaResume:
 		// View checks after the call that this process still owns the name server.
@@ -26,8 +27,11 @@ func (m *Member) Handle(ctx context.Context, msg cluster.ReplicaMessage) (r clus
 	case cluster.ReplicaLeave:
 		return m.notePartnerLeaves(&msg), nil
 	}
-	// A member that answers requests refuses these messages without locking busy. It may hold that
-	// lock while it waits for the sender, so locking it here could deadlock.
+
+	// The other messages write to the store, and so need the lock m.busy. A member that answers
+	// requests refuses them without taking it. It may hold the lock while it waits for the sender,
+	// so taking it here could deadlock.
+	// ReplicaCopy is an exception, because its sender does not hold its own lock during the call.
 	if m.currentState().role.answers() && msg.Kind != cluster.ReplicaCopy {
 		return m.currentState().reply(false), nil
 	}
@@ -58,7 +62,7 @@ func (m *Member) checkMessage(msg *cluster.ReplicaMessage) error {
 	if msg.Kind != cluster.ReplicaCompare && msg.Kind != cluster.ReplicaFill {
 		return nil
 	}
-	// To may be the end of From's table at most.
+	// These two messages have a range of keys. It must not be empty, and must lie within one table.
 	if !isRecord(msg.From) || bytes.Compare(msg.From, msg.To) >= 0 ||
 		bytes.Compare(msg.To, []byte{msg.From[0] + 1}) > 0 {
 		return fault.New(fault.Invalid, "replica: the range is not in one table of records")
@@ -67,7 +71,7 @@ func (m *Member) checkMessage(msg *cluster.ReplicaMessage) error {
 }
 
 // answerQuestion tells the sender whether this member is still its backup. If so, the question
-// counts as a sign of life from the primary.
+// shows that the primary is alive, which postpones a takeover.
 func (m *Member) answerQuestion(msg *cluster.ReplicaMessage) cluster.ReplicaReply {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -76,7 +80,9 @@ func (m *Member) answerQuestion(msg *cluster.ReplicaMessage) cluster.ReplicaRepl
 		m.unheard = false
 		m.lastContact = time.Now()
 	}
-	if ok && msg.Seq == m.state.seq { // the primary has stored the last change too, so it is not in doubt
+	// The primary has stored the last change too. So it cannot be lost any more, and this backup
+	// may show its keys.
+	if ok && msg.Seq == m.state.seq {
 		m.readable = readable{state: m.state}
 	}
 	return m.state.reply(ok)
@@ -90,26 +96,32 @@ func (s state) follows(msg *cluster.ReplicaMessage) bool {
 	switch msg.Kind {
 	case cluster.ReplicaFollow: // the backup may be ahead, because it stores each change first
 		return true
-	case cluster.ReplicaResume: // the primary has just started: if the backup is ahead, it has lost a change
+	// The primary has just started. If the backup is ahead, the primary has lost a change.
+	case cluster.ReplicaResume:
 		return s.seq == msg.Seq
 	}
 	return false
 }
 
+// reply returns the answer to a message: whether this member agrees, and what its state is.
 func (s state) reply(ok bool) cluster.ReplicaReply {
 	return cluster.ReplicaReply{OK: ok, Role: uint8(s.role), Term: s.term, Seq: s.seq}
 }
 
-// changeLocked makes a change of the primary durable. The primary may send the same change again.
+// changeLocked makes a change that the primary has sent durable here, and reports whether it was
+// accepted. The primary may send the same change again. The caller holds the lock m.busy.
 func (m *Member) changeLocked(ctx context.Context, msg *cluster.ReplicaMessage) (ok bool, err error) {
 	m.mu.Lock()
 	s := m.state
 	ending := m.ending
 	copying := msg.Copy != 0 && msg.Copy == m.receivingCopy
 	m.mu.Unlock()
+	// A change that belongs to a running copy of all records has no number, and is just written.
 	if copying {
 		return true, m.write(ctx, msg.Entries)
 	}
+
+	// Otherwise this member must be the backup in the sender's term.
 	if s.role != backup || s.term != msg.Term || msg.Copy != 0 || ending {
 		return false, nil
 	}
@@ -120,6 +132,7 @@ func (m *Member) changeLocked(ctx context.Context, msg *cluster.ReplicaMessage) 
 		return false, nil
 	}
 
+	// Store the change together with its number.
 	s.seq = msg.Seq
 	s.nonce = msg.Nonce
 	err = m.opts.Update(context.WithoutCancel(ctx), func(tx *store.Tx) error {
@@ -130,6 +143,8 @@ func (m *Member) changeLocked(ctx context.Context, msg *cluster.ReplicaMessage) 
 	if err != nil {
 		return false, err
 	}
+
+	// Until the primary confirms that it has the change too, its keys must not be shown to readers.
 	keys := sortedKeys(msg.Entries)
 	m.mu.Lock()
 	m.state = s
@@ -148,8 +163,9 @@ func (m *Member) write(ctx context.Context, entries []cluster.ReplicaEntry) erro
 	})
 }
 
-// leadLocked makes the home the primary of the next term, when its partner hands back that role. As
-// after a start, the new primary asks its backup before it answers any request.
+// leadLocked makes this backup the primary of the next term. That happens when the records belong
+// to this name server, and its partner hands back the role. As after a start, the new primary asks
+// its backup before it answers any request.
 func (m *Member) leadLocked(msg *cluster.ReplicaMessage) (ok bool, err error) {
 	if s := m.currentState(); s.role != backup || s.term+1 != msg.Term || !m.isHome() {
 		return false, nil
@@ -164,6 +180,7 @@ func (m *Member) leadLocked(msg *cluster.ReplicaMessage) (ok bool, err error) {
 // none, so that the incomplete copy is not used.
 func (m *Member) beginCopyLocked(msg *cluster.ReplicaMessage) (ok bool, err error) {
 	s := m.currentState()
+	// Refuse if this member serves the records itself, or if the copy is not for a later term.
 	if s.role.answers() || s.term >= msg.Term || msg.Copy == 0 {
 		return false, nil
 	}
@@ -176,7 +193,8 @@ func (m *Member) beginCopyLocked(msg *cluster.ReplicaMessage) (ok bool, err erro
 	return true, nil
 }
 
-// copyLocked handles the messages of a copy that this member receives.
+// copyLocked handles a message of the copy of all records that this member is receiving. For a
+// comparison, ok says that the range is equal here. The caller holds the lock m.busy.
 func (m *Member) copyLocked(ctx context.Context, msg *cluster.ReplicaMessage) (ok bool, err error) {
 	m.mu.Lock()
 	receiving := msg.Copy != 0 && msg.Copy == m.receivingCopy
@@ -186,8 +204,8 @@ func (m *Member) copyLocked(ctx context.Context, msg *cluster.ReplicaMessage) (o
 	}
 	switch msg.Kind {
 	case cluster.ReplicaCompare:
-		// The sender's range has about pageBytes. If this member has twice as much, the ranges
-		// differ.
+		// The sender has about pageBytes in the range, so it is enough to read twice as much. If
+		// that does not reach the end of the range, the two sides differ.
 		have, end, err := m.entries(msg.From, msg.To, 2*pageBytes)
 		return err == nil && bytes.Equal(end, msg.To) && bytes.Equal(digest(have), msg.Digest), err
 	case cluster.ReplicaFill:
@@ -223,6 +241,7 @@ func (m *Member) fill(ctx context.Context, msg *cluster.ReplicaMessage) error {
 		if err != nil {
 			return err
 		}
+		// An entry without a value deletes its record.
 		for i := range old {
 			old[i].Value = nil
 		}

@@ -22,6 +22,7 @@ const pageBytes = 256 << 10
 // down, it tries again after the failover timeout. A copy reads all records, so after each copy the
 // pause doubles, up to 32 failover timeouts. The pause is reset when the last copy was long ago.
 type copier struct {
+	// due is when the next attempt may begin, and last is when the last copy ended.
 	due, last time.Time
 	pauses    worker.Backoff
 }
@@ -32,9 +33,12 @@ func (c *copier) copyIfDue(m *Member, now time.Time) error {
 		return nil
 	}
 	longest := 32 * m.opts.Patience
+	// Long after the last copy, begin again with the shortest pause.
 	if now.Sub(c.last) > 2*longest {
 		c.pauses = worker.Backoff{First: m.opts.Patience, Max: longest}
 	}
+
+	// Announce the copy under a random id, which must not be 0. If the partner agrees, send it.
 	id := max(rand.Uint64(), 1)
 	err := m.callOK(cluster.ReplicaMessage{Kind: cluster.ReplicaCopy, Term: m.currentState().term + 1, Copy: id})
 	if err != nil {
@@ -44,6 +48,8 @@ func (c *copier) copyIfDue(m *Member, now time.Time) error {
 		c.last = time.Now()
 		c.due = c.last.Add(c.pauses.Next())
 	}
+
+	// Warn only about the first of several failures in a row.
 	m.mu.Lock()
 	warned := m.copyErr != nil
 	m.copyErr = err
@@ -82,7 +88,7 @@ func (m *Member) setSendingCopy(id uint64) {
 // copyRange makes the partner's records from lo on equal to the records here, up to about
 // pageBytes. It returns where it has stopped. No record changes meanwhile.
 func (m *Member) copyRange(id uint64, lo, hi []byte) (end []byte, err error) {
-	m.busy <- struct{}{}
+	m.busy <- struct{}{} // take the lock that keeps changes out
 	defer func() { <-m.busy }()
 	if err := m.checkCopyLocked(id); err != nil {
 		return nil, err
@@ -91,6 +97,8 @@ func (m *Member) copyRange(id uint64, lo, hi []byte) (end []byte, err error) {
 	if err != nil {
 		return nil, err
 	}
+
+	// Send only a digest first. Send the records themselves if the partner's digest differs.
 	msg := cluster.ReplicaMessage{Kind: cluster.ReplicaCompare, Copy: id, From: lo, To: end, Digest: digest(list)}
 	ctx, cancel := context.WithTimeout(m.run, m.opts.Patience/2)
 	defer cancel()
@@ -145,7 +153,7 @@ func (m *Member) callOK(msg cluster.ReplicaMessage) error {
 // does not arrive, the partner may have become the backup all the same. So the term is then ended
 // in the regular way, on the mount.
 func (m *Member) startTerm(id uint64) error {
-	m.busy <- struct{}{}
+	m.busy <- struct{}{} // take the lock that keeps changes out
 	defer func() { <-m.busy }()
 	if err := m.checkCopyLocked(id); err != nil {
 		return err
@@ -153,6 +161,8 @@ func (m *Member) startTerm(id uint64) error {
 	if err := m.terms.createDir(); err != nil {
 		return err
 	}
+
+	// Become the primary of the next term, and then tell the partner that it is the backup.
 	m.setStartingTerm(true)
 	defer m.setStartingTerm(false)
 	next := state{role: primary, term: m.currentState().term + 1}
@@ -193,9 +203,10 @@ func (m *Member) setStartingTerm(starting bool) {
 	m.startingTerm = starting
 }
 
-// handBack makes the home the primary again, because clients ask the home first. Both members have
-// all records, so they only exchange their roles and begin the next term. If the home does not get
-// the message, this member ends the new term and continues alone.
+// handBack returns the role of primary to the home, the name server to which the records belong,
+// because clients ask there first. Both members have all records, so they only exchange their roles
+// and begin the next term. If the home does not get the message, this member ends the new term and
+// continues alone.
 func (m *Member) handBack(term uint64) error {
 	err := m.becomeBackup(term)
 	if err == nil {
@@ -207,11 +218,12 @@ func (m *Member) handBack(term uint64) error {
 	return err
 }
 
-// becomeBackup makes this member the backup of the next term. It first ends the current term on the
-// mount, so that the home cannot end it and continue alone.
+// becomeBackup makes this primary the backup of the next term. It first ends the current term on
+// the mount, so that the other member cannot end it and continue alone.
 func (m *Member) becomeBackup(term uint64) error {
-	m.busy <- struct{}{}
+	m.busy <- struct{}{} // take the lock that keeps changes out
 	defer func() { <-m.busy }()
+	// Both members must have all changes, so first store one that only the backup has.
 	if err := m.storeUnstoredLocked(); err != nil {
 		return err
 	}
@@ -222,13 +234,15 @@ func (m *Member) becomeBackup(term uint64) error {
 	if err != nil {
 		return err
 	}
+	// If the other member has won the term's end, give up the records as after any lost term.
 	if !won {
 		return m.endTermLocked(term)
 	}
 	return m.enterTermLocked(state{role: backup, term: term + 1})
 }
 
-// digest returns a hash of entries.
+// digest returns a hash of entries. Each key and value is preceded by its length, so that different
+// lists cannot yield the same bytes.
 func digest(list []cluster.ReplicaEntry) []byte {
 	h := sha256.New()
 	var n [8]byte

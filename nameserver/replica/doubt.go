@@ -12,14 +12,17 @@ import (
 // without it. So the backup can show neither the old nor the new values of the change's keys. All
 // other records are the same in both cases, because a primary has only one change under way.
 
-// readable is the last state in which a backup is known to have the same records as its primary,
-// apart from a change in doubt.
+// readable says what a backup may show to readers while its primary is silent. The backup's records
+// are known to equal the primary's, except for the keys of the last change.
 type readable struct {
-	state       state
-	keysInDoubt [][]byte // sorted; nil once the primary has said that it has the last change too
+	state state // the backup's state for which this is known
+	// keysInDoubt has the keys of the last change, sorted. It is nil once the primary has said that
+	// it has stored that change too.
+	keysInDoubt [][]byte
 }
 
-// doubt finds out whether one read depends on the change in doubt.
+// doubt finds out whether one read depends on the change in doubt: the backup's last change, which
+// the primary may not have stored.
 type doubt struct {
 	keys    [][]byte // the keys of the change in doubt, sorted
 	touched bool     // the read has asked for one of these keys

@@ -18,8 +18,12 @@ func TestLateStartOnFullDisk(t *testing.T) {
 		for _, s := range p.sides {
 			s.kill()
 		}
+
+		// From here on, the file that ends a term cannot be created.
 		p.fs = faultfs.New(p.fs, 1, faultfs.Rule{Ops: faultfs.OpCreate | faultfs.OpMkdir, Name: "*.ended",
 			Err: fault.NoSpace})
+
+		// The backup starts first, and tries in vain to take over. The sleeps outlast all timeouts.
 		p.sides[1].start()
 		time.Sleep(5 * failoverTimeout)
 		home := p.sides[0].start()
@@ -38,6 +42,7 @@ func TestReturnOnFullDisk(t *testing.T) {
 		for inodes := range 4 {
 			t.Run(fmt.Sprintf("side %d, %d inodes", down, inodes), func(t *testing.T) {
 				inBubble(t, func(t *testing.T, p *pair) {
+					// Restart both sides on a mount to which faults can be added.
 					p.stop()
 					disk := faultfs.New(p.fs, 1)
 					p.fs = disk
@@ -45,11 +50,16 @@ func TestReturnOnFullDisk(t *testing.T) {
 						s.start()
 					}
 					p.settle()
+
+					// One side goes down, and misses a change. When it returns, only the first few
+					// files about terms can be created.
 					p.sides[down].kill()
 					want := p.add()
 					disk.Add(faultfs.Rule{Ops: faultfs.OpCreate | faultfs.OpMkdir, Name: Dir + "/*/*", Skip: inodes,
 						Err: fault.NoSpace})
 					p.sides[down].start()
+
+					// Changes and reads must work throughout the attempts to begin a new term.
 					for range 3 {
 						time.Sleep(10 * failoverTimeout)
 						want++
@@ -57,6 +67,8 @@ func TestReturnOnFullDisk(t *testing.T) {
 							t.Fatalf("the counter is %d, want %d", p.get(), want)
 						}
 					}
+
+					// With inodes, the returned side gets the records, and can serve them alone.
 					disk.Clear()
 					p.compare()
 					p.sides[1-down].destroy()

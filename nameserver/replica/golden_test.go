@@ -6,6 +6,7 @@ import (
 	"ostor/internal/testkit/goldentest"
 )
 
+// TestGolden checks that the stored state of each role decodes again, and has the recorded bytes.
 func TestGolden(t *testing.T) {
 	t.Parallel()
 	var all []byte

@@ -13,6 +13,7 @@ func (p *process) hangMount(d time.Duration) {
 	p.leaseWaitsUntil.Store(new(time.Now().Add(d)))
 }
 
+// awaitLease runs in each check of the lease, and waits until the time that hangMount has set.
 func (p *process) awaitLease() {
 	if until := p.leaseWaitsUntil.Load(); until != nil {
 		time.Sleep(time.Until(*until))
@@ -29,6 +30,8 @@ func TestBackupReplacesPrimaryWithoutLease(t *testing.T) {
 			inBubble(t, func(t *testing.T, p *pair) {
 				p.add()
 				p.settle()
+
+				// Hang the primary's mount, and send it a read every quarter of a failover timeout.
 				hung := p.sides[0].process.Load()
 				begin := time.Now()
 				hung.hangMount(hang)
@@ -40,6 +43,7 @@ func TestBackupReplacesPrimaryWithoutLease(t *testing.T) {
 					})
 				}
 
+				// The backup must take over in time, and accept the second increment.
 				if n := p.callUntilOK(p.sides[1].process.Load(), (*process).add); n != 2 {
 					t.Errorf("the counter is %d, want 2", n)
 				}
@@ -47,6 +51,7 @@ func TestBackupReplacesPrimaryWithoutLease(t *testing.T) {
 					t.Errorf("the backup has taken a change after %v, want at most %v", waited, 2*failoverTimeout)
 				}
 
+				// When the hang is over, both sides must have that change.
 				readers.Wait()
 				time.Sleep(hang)
 				p.compare()
@@ -69,6 +74,7 @@ func TestTermOutlastsStall(t *testing.T) {
 		home := p.sides[0].process.Load()
 		term := home.currentState().term
 
+		// Hang both mounts, the primary's a little longer, and wait until both have long recovered.
 		home.hangMount(stall + failoverTimeout/8)
 		p.sides[1].process.Load().hangMount(stall)
 		time.Sleep(2 * stall)

@@ -13,11 +13,11 @@ import (
 // when the partner ends the term, not how. So the invariants hold whenever it arrives, and also if
 // the sender does not stop after all.
 
-// The failover timeout (Options.Patience), divided by each of these numbers, gives a time.
+// Each of these numbers stands for a time: the failover timeout (Options.Patience) divided by it.
 const (
-	leaveWithin = 8  // Leave waits so long for the partner's answer
-	stayFor     = 40 // after the answer, Leave waits so long for messages that are still on their way
-	goneAfter   = 4  // a message that comes later than this after Leave is from the member's next process
+	leaveWithin = 8  // how long Leave waits for the partner's answer
+	stayFor     = 40 // how long Leave then waits for messages that are still on their way
+	goneAfter   = 4  // contact this long after a Leave shows that the partner has come back
 )
 
 // Leave tells the partner that this member is about to stop, so that requests need not wait for a
@@ -38,8 +38,8 @@ func (m *Member) Leave(ctx context.Context) {
 	_ = pause.For(ctx, m.opts.Patience/stayFor) // ignore a cancelled wait: the member stops in either case
 }
 
-// notePartnerLeaves answers the partner's Leave. It refuses unless this member is known to have all
-// changes, because this member's files may be an old copy.
+// notePartnerLeaves records that the partner has announced its stop, and returns the answer. It
+// refuses unless this member is known to have all changes, because its files may be an old copy.
 func (m *Member) notePartnerLeaves(msg *cluster.ReplicaMessage) cluster.ReplicaReply {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -54,7 +54,8 @@ func (m *Member) notePartnerLeaves(msg *cluster.ReplicaMessage) cluster.ReplicaR
 }
 
 // partnerHasLeftLocked reports whether the partner has announced its stop, and has not come back.
-// mu is held.
+// Contact shortly after the announcement does not count as a return, because it may come from the
+// stopping process. The caller holds m.mu.
 func (m *Member) partnerHasLeftLocked() bool {
 	return !m.partnerLeft.IsZero() && m.lastContact.Sub(m.partnerLeft) < m.opts.Patience/goneAfter
 }

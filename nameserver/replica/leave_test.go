@@ -16,7 +16,8 @@ func (s *side) leave() {
 	s.kill()
 }
 
-// atOnce checks that a request returns want without waiting for any timeout.
+// atOnce sends a request to the process q, and checks that it returns want without waiting for any
+// timeout.
 func (p *pair) atOnce(q *process, request func(*process, context.Context) (uint64, error), want uint64) {
 	p.t.Helper()
 	began := time.Now()
@@ -38,6 +39,8 @@ func TestLeave(t *testing.T) {
 						p.settle()
 						p.sides[leaves].leave()
 						time.Sleep(after)
+
+						// The counter is 1. The first request is a read or an increment.
 						stays := p.sides[1-leaves].process.Load()
 						if reads {
 							p.atOnce(stays, (*process).get, 1)
@@ -52,14 +55,17 @@ func TestLeave(t *testing.T) {
 	}
 }
 
-// TestReturnDelaysNobody checks that changes are not delayed while the home comes back from a
-// planned stop, gets its copy, and becomes the primary again.
+// TestReturnDelaysNobody checks that changes are not delayed while the name server to which the
+// records belong comes back from a planned stop, gets its copy, and becomes the primary again.
 func TestReturnDelaysNobody(t *testing.T) {
 	inBubble(t, func(t *testing.T, p *pair) {
 		p.settle()
 		p.sides[0].leave()
 		want := p.add()
 		home := p.sides[0].start()
+
+		// The partner hands back the role after steadyFor failover timeouts. Make changes for much
+		// longer than that.
 		end := time.Now().Add(3 * steadyFor * failoverTimeout)
 		for ; time.Now().Before(end); time.Sleep(failoverTimeout / 50) {
 			began := time.Now()
@@ -90,6 +96,8 @@ func TestLeaveKeepsTerm(t *testing.T) {
 					p.sides[i].start()
 				}
 				time.Sleep(failoverTimeout)
+
+				// Side 0 must still be the primary, side 1 the backup, and the term the same.
 				p.atOnce(p.sides[0].process.Load(), (*process).add, 2)
 				if _, err := p.sides[1].process.Load().get(t.Context()); err == nil {
 					t.Error("the backup has taken over")
@@ -109,6 +117,8 @@ func TestLeaveToOldFiles(t *testing.T) {
 		inBubble(t, func(t *testing.T, p *pair) {
 			p.add()
 			p.settle()
+
+			// Save the files, make a second change, and restart one side with the saved files.
 			s := p.sides[stays]
 			old := p.fs.(*memfs.FS).CrashClone(memfs.Everything)
 			p.add()
@@ -116,6 +126,8 @@ func TestLeaveToOldFiles(t *testing.T) {
 			s.removeFiles()
 			copyTree(t, old, p.fs, s.dir())
 			q := s.start()
+
+			// Announce the stop of the other side, which has the second change.
 			other := s.other().process.Load().currentState()
 			r, err := q.Handle(t.Context(),
 				cluster.ReplicaMessage{Kind: cluster.ReplicaLeave, Term: other.term, Seq: other.seq})

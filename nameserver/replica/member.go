@@ -28,9 +28,15 @@ type Member struct {
 	jobs  worker.Group
 	work  sync.WaitGroup // counts the goroutines that send questions to the backup
 
-	busy     chan struct{} // lock, capacity 1: see the package comment
-	unstored *batch        // a change that the backup has, but that could not be stored here; guarded by busy
-	asking   chan struct{} // lock, capacity 1: held while a question to the backup is sent
+	// busy is a lock of capacity 1. It is held while a change, a page of a copy or a new role is
+	// written.
+	busy chan struct{}
+	// unstored is a change that the backup has, but that could not be stored here. It is guarded by
+	// busy.
+	unstored *batch
+	// asking is a lock of capacity 1. It is held while the backup is asked whether it still
+	// follows.
+	asking chan struct{}
 
 	stateChanged chan struct{} // wakes capabilityJob; capacity 1
 
@@ -50,7 +56,7 @@ type Member struct {
 	missing uint64
 
 	startingTerm bool // this member has begun a term, and the partner does not follow yet
-	ending       bool // the term's end may be on the mount, but is not in state yet
+	ending       bool // the file that ends the term may exist, but the stored state does not say so
 
 	// lastContact is when a backup has last heard from the primary, or when a primary has last got
 	// its backup's agreement.
@@ -58,7 +64,8 @@ type Member struct {
 	// partnerLeft is when the partner announced its stop. It is zero if the partner has not done so
 	// since the last change of role or term.
 	partnerLeft time.Time
-	// awaitedSince is when the running call of awaitDirectory began, or zero.
+	// awaitedSince is when this member began to wait for a lost host in awaitDirectory. It is zero
+	// while the member does not wait there.
 	awaitedSince time.Time
 
 	sendingCopy   uint64 // id of the copy that is being sent, or 0; changes go to the partner meanwhile
@@ -84,13 +91,13 @@ type Options struct {
 	Update func(ctx context.Context, fn func(*store.Tx) error) error
 
 	Tables []byte // first bytes of the keys of records, ascending
-	Prefix []byte // comes before each key in the store; nil for the home's own records
+	Prefix []byte // is put before each key in the store; nil for the name server's own records
 	State  []byte // store key of the member's state
 
 	Home    cluster.ServiceID // name server to which the records belong
-	Self    cluster.ServiceID
+	Self    cluster.ServiceID // name server on which this member runs
 	FS      fsbackend.FS
-	Partner Partner // nil: there is no partner, and the home always answers alone
+	Partner Partner // nil: there is no partner, and this member always answers alone
 	// Patience is the failover timeout. The other timeouts are multiples or fractions of it.
 	// 0 = DefaultFailoverTimeout.
 	Patience time.Duration
@@ -137,6 +144,8 @@ func (m *Member) load() error {
 	if err != nil {
 		return err
 	}
+
+	// The files on the mount show whether there ever was a partner, and which term was the last.
 	hadPartner, err := m.terms.exist()
 	if err != nil {
 		return err
@@ -149,6 +158,7 @@ func (m *Member) load() error {
 	if firstStartWithPartner && (!found || m.state.role == restored) {
 		return m.setState(state{role: alone}) // no other copy can exist yet
 	}
+	// Without a stored state, the role stays none until the partner has sent a copy.
 	if !found {
 		if m.isHome() {
 			m.log.Warn("no bucket and user records here, the partner should have them")
@@ -156,6 +166,7 @@ func (m *Member) load() error {
 		return nil
 	}
 	// If the mount has a later term, this member's files are an old copy, and must not be used.
+	// Only the name server to which the records belong keeps them, as a last resort.
 	if newest > m.state.term && m.state.role != none {
 		m.log.Warn("the bucket and user records here are out of date", "term", m.state.term, "newest", newest)
 		m.state.role = none
@@ -166,6 +177,7 @@ func (m *Member) load() error {
 	return nil
 }
 
+// isHome reports whether this member runs on the name server to which the records belong.
 func (m *Member) isHome() bool { return m.opts.Self == m.opts.Home }
 
 // Close stops the background work and waits for it. Requests that are still running may fail.
@@ -213,6 +225,8 @@ func (m *Member) setState(s state) error {
 		m.log.Log(m.run, level, "role changed", "role", s.role.String(), "before", m.state.role.String(),
 			"term", s.term)
 	}
+
+	// What was known about the partner under the old state does not apply to the new one.
 	m.state = s
 	m.lastContact = time.Now()
 	m.partnerLeft = time.Time{}
@@ -224,7 +238,7 @@ func (m *Member) setState(s state) error {
 }
 
 // checkLease returns an error unless this process owns the name server. It waits while the lease
-// has no renewal, as it does when the mount hangs.
+// has no renewal, as when the mount hangs. An empty view of the store does just that.
 func (m *Member) checkLease() error {
 	return m.opts.View(func(*store.Snapshot) error { return nil })
 }
@@ -239,6 +253,7 @@ func (m *Member) currentState() state {
 func (m *Member) Copies() int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	// There are two copies only during a term that both members are known to have entered.
 	switch {
 	case m.unheard: // the partner may be gone, or may have continued alone
 	case m.startingTerm: // the partner may not use its copy yet
@@ -257,7 +272,7 @@ func (m *Member) errElsewhere() error {
 // It returns fault.Elsewhere when the partner answers requests.
 func (m *Member) View(ctx context.Context, fn func(View) error) error {
 	m.endTermIfPartnerLeft()
-	before, answers := m.demotionCount()
+	before, answers := m.demotionCount() // how often this member had lost its role before the read
 	if !answers {
 		return m.viewAsBackup(fn)
 	}
@@ -299,6 +314,9 @@ func (m *Member) Update(ctx context.Context, fn func(Editor) error) error {
 		return m.errElsewhere()
 	}
 	m.endTermIfPartnerLeft()
+
+	// Queue the change, and take the lock m.busy. An earlier holder of the lock may have written
+	// the change meanwhile. Otherwise this call writes batches until one has included it.
 	c := &change{fn: fn}
 	m.mu.Lock()
 	m.waiting = append(m.waiting, c)
@@ -321,6 +339,8 @@ type change struct {
 // batch has the changes of one or more calls of Update.
 type batch struct {
 	changes
+	// seq is the number of the batch in its term. nonce is a random number, by which the backup
+	// recognizes a repeat.
 	seq, nonce uint64
 }
 
@@ -387,6 +407,8 @@ func (m *Member) commitLocked(b *batch) error {
 func (m *Member) storeLocked(b *batch) error {
 	s := m.currentState()
 	invariant.Assert(s.role.answers(), "a %s makes a change", s.role)
+
+	// During a term, the number of the batch is stored with it. A member that is alone keeps none.
 	inTerm := s.role == primary
 	if inTerm {
 		invariant.Assert(b.seq == s.seq+1, "change %d after %d", b.seq, s.seq)
@@ -404,6 +426,8 @@ func (m *Member) storeLocked(b *batch) error {
 	if !inTerm {
 		return err
 	}
+
+	// The backup has the change already. Remember it, so that it is stored before the next one.
 	if err != nil {
 		m.unstored = b
 		return fault.Wrap(fault.Unavailable, err, "replica: only the backup has the change")
@@ -412,14 +436,15 @@ func (m *Member) storeLocked(b *batch) error {
 	defer m.mu.Unlock()
 	m.state = s
 	if m.opts.FreshNames && !m.closed {
-		// The next question tells the backup that the change is stored here too, and so is not in
-		// doubt any more.
+		// Ask the backup whether it follows. That question also tells it that the change is stored
+		// here too, so that it may show the change's keys to readers.
 		m.nextQuestionLocked()
 	}
 	return nil
 }
 
-// storeUnstoredLocked makes the last change durable here if only the backup has it.
+// storeUnstoredLocked retries a change that the backup has stored, but that this primary failed to
+// store. It does nothing if there is no such change. The caller holds the lock m.busy.
 func (m *Member) storeUnstoredLocked() error {
 	s := m.currentState()
 	b := m.unstored
@@ -443,8 +468,9 @@ func (m *Member) put(tx *store.Tx, entries []cluster.ReplicaEntry) {
 	}
 }
 
-// steadyFor is how long a role must have lasted before the partner hands the records back to the
-// home, or before the home reports their loss. It is in units of the failover timeout.
+// steadyFor is how long a member must have had its role before it acts on it, in units of the
+// failover timeout. Only then does a partner return the role of primary to the name server to which
+// the records belong, or does that server report their loss.
 const steadyFor = 4
 
 // checkTermEvery is how often a member checks the mount for an end of its term, in units of the
@@ -462,6 +488,7 @@ func (m *Member) maintenanceJob() worker.Job {
 				return step, m.logFailure(err)
 			}
 			now := time.Now()
+			// A round that comes very late means that this process was stalled.
 			if gap := now.Sub(last); gap > 2*step {
 				m.excuseSilence(gap-step, now)
 			}
@@ -480,8 +507,8 @@ func (m *Member) excuseSilence(gap time.Duration, now time.Time) {
 	m.lastContact = m.lastContact.Add(min(gap, now.Sub(m.lastContact)))
 }
 
-// report returns the status of maintenanceJob, which has a trouble if the records lack their second
-// copy.
+// report returns the status of maintenanceJob. Its field Trouble is set if the records lack their
+// second copy.
 func (m *Member) report() (r worker.Report) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -509,7 +536,7 @@ func untilMultiple(now time.Time, step time.Duration) time.Duration {
 	return step - time.Duration(now.UnixNano()%int64(step))
 }
 
-// maintainOnce does the step that is due now, if there is one.
+// maintainOnce does the periodic step that the member's role needs now, if there is one.
 func (m *Member) maintainOnce(c *copier, now time.Time) error {
 	m.mu.Lock()
 	s := m.state
@@ -520,17 +547,22 @@ func (m *Member) maintainOnce(c *copier, now time.Time) error {
 	m.mu.Unlock()
 	switch {
 	case s.role == alone:
+		// Give the partner a copy, so that a new term can begin.
 		return c.copyIfDue(m, now)
-	case s.role == primary && steady && confirmed && !m.isHome(): // both members have the same records
+	case s.role == primary && steady && confirmed && !m.isHome():
+		// Both members have the same records, so the server to which they belong can lead again.
 		return m.handBack(s.term)
 	case s.role == primary && silence >= m.opts.Patience/4:
+		// Ask the backup whether it follows. That also keeps it from taking over.
 		return m.confirm(m.run)
 	case s.role == backup && (ending || silence > m.opts.Patience):
 		m.log.Warn("no message from the primary, taking over", "term", s.term)
 		return m.endTerm(s.term)
 	case s.role == restored:
+		// Use the restored records if the partner has no better ones.
 		return m.useRestored()
 	case s.role == none && steady && m.isHome():
+		// No copy has come from the partner for a while. It may have none either.
 		return m.reportLoss()
 	}
 	return nil

@@ -30,13 +30,13 @@ var seedFlag = flag.Uint64("seed", 0, "seed of the random tests; 0 = from the cl
 
 const failoverTimeout = time.Second
 
-// pair is two name servers on one mount. Both keep the records of the first one, which is their
-// home.
+// pair is two name servers on one mount, called sides. Both keep the records that belong to side 0,
+// which is called the home.
 type pair struct {
 	t      *testing.T
 	fs     fsbackend.FS
 	sides  [2]*side
-	random func(n int) int // decides which operations on the mount fail
+	random func(n int) int // returns a number below n; the tests draw their random faults from it
 	faulty atomic.Bool     // some operations on the mount fail
 	// slowStat is how long the mount takes to answer whether a file exists, in ns.
 	slowStat atomic.Int64
@@ -95,8 +95,11 @@ func (p *process) thaw() {
 	}
 }
 
+// tables has the tags of the tables with records, as a real name server has them.
 var tables = []byte{'B', 'b', 'r'}
 
+// newPair returns two sides on a mount in memory. Their directories exist, but they are not
+// started.
 func newPair(t *testing.T) *pair {
 	p := &pair{t: t, fs: memfs.New()}
 	for i := range p.sides {
@@ -150,6 +153,7 @@ func (f frozenFS) Stat(name string) (info fsbackend.Info, err error) {
 func (f frozenFS) do(work func() error) error {
 	f.p.pause()
 	var failsBefore, failsAfter bool
+	// Draw whether this call fails, if the test has turned faults on.
 	if pair := f.p.side.pair; pair.faulty.Load() {
 		n := pair.random(10)
 		failsBefore = n == 0
@@ -183,6 +187,9 @@ func (s *side) start() *process {
 		s.pair.t.Fatalf("open store: %v", err)
 	}
 	p.store = st
+
+	// The member reaches the mount, the store and its partner through wrappers that wait while the
+	// process is frozen.
 	o := Options{Home: s.pair.sides[0].id(), Self: s.id(), FS: frozenFS{s.pair.fs, p},
 		Tables: tables, State: []byte("C"), Patience: failoverTimeout, Logger: log,
 		View: func(fn func(*store.Snapshot) error) error {
@@ -200,6 +207,7 @@ func (s *side) start() *process {
 	if s.pair.mounts != nil {
 		o.FS = s.pair.mounts[s.at]
 	}
+	// Side 1 keeps a copy of the other side's records, under a prefix as in a real name server.
 	if s.at == 1 {
 		o.Prefix = []byte("cHOME")
 	}
@@ -233,6 +241,7 @@ func (s *side) destroy() {
 	s.removeFiles()
 }
 
+// removeFiles removes everything in the directory of a side, but keeps the directory.
 func (s *side) removeFiles() {
 	var remove func(string)
 	remove = func(name string) {
@@ -253,6 +262,8 @@ func (s *side) removeFiles() {
 // link sends messages from a process to its partner.
 type link struct{ from *process }
 
+// Replicate delivers a message to the partner's process. It fails if the partner is down, if the
+// sender is cut off before the reply arrives, or if ctx ends. A frozen process delays it.
 func (l link) Replicate(ctx context.Context, m cluster.ReplicaMessage) (r cluster.ReplicaReply, err error) {
 	l.from.pause()
 	down := fault.New(fault.Unavailable, "no answer")
@@ -288,6 +299,7 @@ func (l link) Replicate(ctx context.Context, m cluster.ReplicaMessage) (r cluste
 	}
 }
 
+// key is the key of the record with the counter that the tests increment and read.
 var key = []byte("r/counter")
 
 // add adds one to the counter and returns its new value.
@@ -307,6 +319,7 @@ func (p *process) add(ctx context.Context) (n uint64, err error) {
 	return n, err
 }
 
+// get returns the value of the counter, or 0 if it does not exist yet.
 func (p *process) get(ctx context.Context) (n uint64, err error) {
 	err = p.View(ctx, func(v View) error {
 		b, ok, err := v.Get(key)
@@ -338,19 +351,23 @@ func (p *pair) callAny(f func(*process) (uint64, error)) uint64 {
 	return 0
 }
 
+// add increments the counter at whichever side answers, and returns its new value.
 func (p *pair) add() uint64 {
 	return p.callAny(func(q *process) (uint64, error) { return q.add(p.t.Context()) })
 }
+
+// get reads the counter at whichever side answers.
 func (p *pair) get() uint64 {
 	return p.callAny(func(q *process) (uint64, error) { return q.get(p.t.Context()) })
 }
 
-// settle waits until both sides have the records.
+// settle waits until both sides have the records, so that one is the primary and the other its
+// backup in the same term. It gives up after 120 failover timeouts.
 func (p *pair) settle() {
 	p.t.Helper()
 	for range 1200 {
-		// Wait until a running hand-back of the records is over, because only one copy is valid
-		// during it.
+		// The sides may be exchanging their roles, and only one copy is valid during that. Wait
+		// until it is over.
 		synctest.Wait()
 		a, b := p.sides[0].process.Load(), p.sides[1].process.Load()
 		if a != nil && b != nil {
@@ -373,6 +390,8 @@ func (p *pair) compare() {
 	var all [2][]cluster.ReplicaEntry
 	for i, s := range p.sides {
 		var err error
+		// Read the whole table 'r', to which the tests write. It has far less than the limit of 1
+		// MiB.
 		all[i], _, err = s.process.Load().entries([]byte("r"), []byte("s"), 1<<20)
 		if err != nil {
 			p.t.Fatal(err)
@@ -396,7 +415,8 @@ func (p *pair) stop() {
 	}
 }
 
-// inBubble runs a test with two sides in simulated time.
+// inBubble runs a test with two started sides, in the simulated time of package synctest.
+// Options.FreshNames is off.
 func inBubble(t *testing.T, f func(t *testing.T, p *pair)) { inBubbleWith(t, false, f) }
 
 // inBubbleWith is inBubble with a choice of Options.FreshNames.
@@ -421,6 +441,7 @@ func TestOneDown(t *testing.T) {
 				inBubble(t, func(t *testing.T, p *pair) {
 					p.add() // this change comes before the partner has a copy
 					want := uint64(1)
+					// The two sides fail in turn, twice each.
 					for i := range 4 {
 						p.settle()
 						s := p.sides[(first+i)%2]
@@ -432,6 +453,8 @@ func TestOneDown(t *testing.T) {
 						case "frozen":
 							s.process.Load().freeze()
 						}
+
+						// The other side must accept changes.
 						q := s.other().process.Load()
 						for range 3 {
 							want++
@@ -439,6 +462,8 @@ func TestOneDown(t *testing.T) {
 								t.Fatalf("the counter is %d, want %d", n, want)
 							}
 						}
+
+						// The failed side comes back, and must not answer with an old value.
 						if how == "frozen" {
 							s.process.Load().thaw()
 							if n, err := s.process.Load().get(t.Context()); err == nil && n != want {
@@ -457,7 +482,7 @@ func TestOneDown(t *testing.T) {
 	}
 }
 
-// TestCopyCountsOnceItIsValid checks that the home reports only one copy while it has begun a term
+// TestCopyCountsOnceItIsValid checks that a primary reports only one copy while it has begun a term
 // and its partner does not follow yet. The partner could not take over at that moment.
 func TestCopyCountsOnceItIsValid(t *testing.T) {
 	inBubble(t, func(t *testing.T, p *pair) {
@@ -465,6 +490,9 @@ func TestCopyCountsOnceItIsValid(t *testing.T) {
 		p.sides[1].kill()
 		p.add()
 		home := p.sides[0].process.Load()
+
+		// The primary syncs the directory of the terms just before it tells its partner about a new
+		// term. Record how many copies it reports at that moment.
 		var copies atomic.Int64
 		p.fs.(*memfs.FS).OnSync(func(_, name string) {
 			if name == home.terms.dir && home.currentState().role == primary {
@@ -495,6 +523,8 @@ func TestStoredRoleProvesNoCopy(t *testing.T) {
 			if !inTerm || q.Copies() != 1 {
 				t.Errorf("a %s without its partner reports %d copies", stored.role, q.Copies())
 			}
+
+			// Once the partner is back, the same term goes on, and both report two copies.
 			partner := p.sides[1-first].start()
 			time.Sleep(failoverTimeout)
 			if q.currentState() != stored || q.Copies() != 2 || partner.Copies() != 2 {
@@ -504,8 +534,8 @@ func TestStoredRoleProvesNoCopy(t *testing.T) {
 	}
 }
 
-// TestHomeBecomesPrimaryAgain checks that the home becomes the primary some time after it has come
-// back, and that no change is lost.
+// TestHomeBecomesPrimaryAgain kills side 0, to which the records belong. It checks that this side
+// becomes the primary again some time after its return, and that no change is lost.
 func TestHomeBecomesPrimaryAgain(t *testing.T) {
 	inBubble(t, func(t *testing.T, p *pair) {
 		p.add()
@@ -515,6 +545,7 @@ func TestHomeBecomesPrimaryAgain(t *testing.T) {
 			t.Fatalf("the counter is %d, want 2", n)
 		}
 		home := p.sides[0].start()
+		// Poll for up to 60 failover timeouts.
 		for range 600 {
 			time.Sleep(failoverTimeout / 10)
 			if home.currentState().role == primary && home.Copies() == 2 {
@@ -534,6 +565,8 @@ func TestReadDuringHandBack(t *testing.T) {
 	inBubble(t, func(t *testing.T, p *pair) {
 		p.add()
 		p.settle()
+
+		// Make side 1 the primary, with side 0 as its backup.
 		p.sides[0].kill()
 		p.add()
 		home := p.sides[0].start()
@@ -541,7 +574,9 @@ func TestReadDuringHandBack(t *testing.T) {
 		partner := p.sides[1].process.Load()
 		term := partner.currentState().term
 
-		partner.asking <- struct{}{} // as if an earlier question were under way
+		// Hold the lock for questions to the backup, so that the read's question must wait.
+		// Meanwhile, exchange the roles.
+		partner.asking <- struct{}{}
 		read := make(chan error)
 		go func() {
 			_, err := partner.get(t.Context())
@@ -570,7 +605,8 @@ func TestCloseKeepsTerm(t *testing.T) {
 		term := p.sides[0].process.Load().currentState().term
 		for range 5 {
 			home := p.sides[0].process.Load()
-			home.freezePartner() // so that the question to the backup has no answer yet
+			// Close the primary while a read waits for the answer of the frozen backup.
+			home.freezePartner()
 			asked := make(chan struct{})
 			go func() {
 				defer close(asked)
@@ -579,6 +615,8 @@ func TestCloseKeepsTerm(t *testing.T) {
 			synctest.Wait()
 			home.Close()
 			<-asked
+
+			// After a restart, the pair must still be in the same term.
 			home.side.other().process.Load().thaw()
 			p.sides[0].kill()
 			p.sides[0].start()
@@ -592,18 +630,22 @@ func TestCloseKeepsTerm(t *testing.T) {
 
 func (p *process) freezePartner() { p.side.other().process.Load().freeze() }
 
-// TestOldFiles replaces the files of the home by an older copy. The home must not answer with the
-// old records.
+// TestOldFiles replaces the files of side 0, to which the records belong, by an older copy. That
+// side must not answer with the old records.
 func TestOldFiles(t *testing.T) {
 	inBubble(t, func(t *testing.T, p *pair) {
 		p.add()
 		p.settle()
+
+		// Save the files while the counter is 1, and then raise it to 6.
 		p.sides[0].kill()
 		old := p.fs.(*memfs.FS).CrashClone(memfs.Everything)
 		p.sides[0].start()
 		for range 5 {
 			p.add()
 		}
+
+		// Restart side 0 with the saved files.
 		p.sides[0].kill()
 		p.sides[0].removeFiles()
 		copyTree(t, old, p.fs, p.sides[0].dir())
@@ -629,6 +671,8 @@ func TestTermOfFormerProcess(t *testing.T) {
 					p.settle()
 					home := p.sides[0].process.Load()
 					before := home.currentState()
+
+					// Stop both sides. In the case "late", restart them before the term is ended.
 					p.sides[0].kill()
 					if when == "after a change" { // only the backup gets this change
 						msg := cluster.ReplicaMessage{Kind: cluster.ReplicaChange, Home: p.sides[0].id(),
@@ -644,6 +688,9 @@ func TestTermOfFormerProcess(t *testing.T) {
 						p.sides[1].start()
 						time.Sleep(4 * failoverTimeout)
 					}
+
+					// End the term on the mount in the name of one side. The members find that out
+					// at their start, or else with their next periodic check.
 					if won, err := home.terms.end(before.term, side == 0); err != nil || !won {
 						t.Fatalf("the term was not ended: %v, %v", won, err)
 					}
@@ -654,6 +701,8 @@ func TestTermOfFormerProcess(t *testing.T) {
 						p.sides[1].start()
 					}
 					time.Sleep(2 * failoverTimeout)
+
+					// The records must be available, and on both sides in a new term.
 					if n := p.add(); n != 2 {
 						t.Errorf("the counter is %d, want 2", n)
 					}
@@ -677,6 +726,9 @@ func TestSlowMount(t *testing.T) {
 		p.add()
 		p.settle()
 		term := p.sides[0].process.Load().currentState().term
+
+		// Make each check of the mount take far longer than the failover timeout, and wait long
+		// enough for the periodic checks.
 		p.slowStat.Store(int64(8 * failoverTimeout))
 		time.Sleep(2 * checkTermEvery * failoverTimeout)
 		p.slowStat.Store(0)
@@ -687,13 +739,15 @@ func TestSlowMount(t *testing.T) {
 	})
 }
 
-// TestNoHandBackBeforeAgreement restarts a primary that is not the home, and that lacks a change
-// which its backup has. It must not hand the records back before it knows that both sides have the
-// same records.
+// TestNoHandBackBeforeAgreement restarts side 1 as a primary that lacks a change which its backup
+// has. Side 1 must not return the role of primary to side 0 before it knows that both sides have
+// the same records.
 func TestNoHandBackBeforeAgreement(t *testing.T) {
 	inBubble(t, func(t *testing.T, p *pair) {
 		p.add()
 		p.settle()
+
+		// Make side 1 the primary, with side 0 as its backup.
 		p.sides[0].kill()
 		p.add()
 		p.sides[0].start()
@@ -702,6 +756,8 @@ func TestNoHandBackBeforeAgreement(t *testing.T) {
 		if before.role != primary {
 			t.Fatalf("the partner is %s", before.role)
 		}
+
+		// Kill the primary as if it had sent a change to its backup, but had not stored it yet.
 		p.sides[1].kill()
 		msg := cluster.ReplicaMessage{Kind: cluster.ReplicaChange, Home: p.sides[0].id(), Term: before.term,
 			Seq: before.seq + 1, Nonce: 1,
@@ -710,8 +766,8 @@ func TestNoHandBackBeforeAgreement(t *testing.T) {
 			t.Fatalf("the backup refuses a change: %v, %v", r, err)
 		}
 		other := p.sides[1].start()
-		// Make the role look old enough for a hand-back, as if the member had long been unable to
-		// end its term.
+		// Make its role look old enough to be handed back, as if it had long been unable to end its
+		// term.
 		other.Member.mu.Lock()
 		other.roleSince = time.Now().Add(-2 * steadyFor * failoverTimeout)
 		other.Member.mu.Unlock()
@@ -751,7 +807,7 @@ func copyTree(t *testing.T, from, to fsbackend.FS, name string) {
 	must.Succeed(t, errors.Join(err, g.Sync(), g.Close(), f.Close()))
 }
 
-// callUntilOK calls f on one process until it succeeds.
+// callUntilOK calls f on the process q until it succeeds, for at most 10 failover timeouts.
 func (p *pair) callUntilOK(q *process, f func(*process, context.Context) (uint64, error)) uint64 {
 	p.t.Helper()
 	var err error
@@ -781,19 +837,21 @@ func TestHistory(t *testing.T) {
 	}
 	var total, reads atomic.Int64
 	for i := range runs {
+		// With -seed, only that one run is replayed.
 		if *seedFlag != 0 && i > 0 {
 			break
 		}
 		t.Run(fmt.Sprint(seed+i), func(t *testing.T) {
-			freshNames := (seed+i)%3 != 0
+			freshNames := (seed+i)%3 != 0 // on in two of three runs
 			inBubbleWith(t, freshNames, func(t *testing.T, p *pair) {
-				a, r := p.history(rand.New(rand.NewPCG(seed+i, 1)))
-				total.Add(int64(a))
-				reads.Add(int64(r))
+				changes, runReads := p.history(rand.New(rand.NewPCG(seed+i, 1)))
+				total.Add(int64(changes))
+				reads.Add(int64(runReads))
 			})
 		})
 	}
 	t.Logf("%d changes, %d reads; replay with -seed=N", total.Load(), reads.Load())
+	// The checks prove little unless enough requests have succeeded.
 	if total.Load() < int64(runs)*20 || reads.Load() < int64(runs)*20 {
 		t.Errorf("only %d changes and %d reads", total.Load(), reads.Load())
 	}
@@ -817,6 +875,7 @@ func (p *pair) history(rnd *rand.Rand) (changes, reads int) {
 		work.Wait()
 	}()
 
+	// Each client sends requests to random sides, with random pauses.
 	for range 6 {
 		work.Go(func() {
 			for !over.Load() {
@@ -834,6 +893,7 @@ func (p *pair) history(rnd *rand.Rand) (changes, reads int) {
 	over.Store(true)
 	work.Wait()
 
+	// Without faults, both sides must get the same records, with every value that was seen.
 	p.faulty.Store(false)
 	p.compare()
 	if n := p.get(); n < seen.highest {
@@ -859,6 +919,7 @@ func (p *pair) sendRandomRequest(q *process, seen *observations) {
 	}
 	n, err := q.add(ctx)
 	q.pause() // a frozen process sends no reply
+	// A real server acknowledges a change only if it still has its lease.
 	leaseErr := q.owner.Check()
 	if err == nil && leaseErr == nil {
 		seen.addChange(n, before)
@@ -919,15 +980,15 @@ func (p *pair) injectRandomFault(work *sync.WaitGroup) {
 		q.Leave(context.Background())
 	}
 	switch p.random(6) {
-	case 0:
+	case 0: // kill the process, and start a new one
 		s.kill()
 		time.Sleep(pause)
 		s.start()
-	case 1:
+	case 1: // freeze the process
 		q.freeze()
 		time.Sleep(pause)
 		q.thaw()
-	case 2:
+	case 2: // cut the process off from its partner
 		q.setCut(true)
 		time.Sleep(pause)
 		q.setCut(false)
@@ -940,7 +1001,8 @@ func (p *pair) injectRandomFault(work *sync.WaitGroup) {
 		s.other().process.Load().thaw()
 	case 4: // destroy a side while the other one has all records
 		p.faulty.Store(false)
-		// Wait until the home is the primary. During a hand-back, only one side can use its copy.
+		// Wait until side 0 is the primary. Otherwise the sides will soon exchange their roles, and
+		// only one can use its copy during that.
 		p.settle()
 		for p.sides[0].process.Load().currentState().role != primary {
 			time.Sleep(failoverTimeout)

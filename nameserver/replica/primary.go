@@ -61,20 +61,21 @@ type question struct {
 // ask sends a question to the backup, and ends the term if the backup does not follow. Readers that
 // arrive once the question is on its way need the next question.
 func (m *Member) ask(q *question) {
-	m.asking <- struct{}{}
+	m.asking <- struct{}{} // a lock: only one question is sent at a time
 	defer func() { <-m.asking }()
 	defer close(q.done)
 	m.mu.Lock()
 	m.next = nil
 	starting := m.startingTerm
 	m.mu.Unlock()
-	if starting { // startTerm holds busy: wait until it is done
+	// If a term is just beginning, wait until startTerm has released the lock m.busy.
+	if starting {
 		m.busy <- struct{}{}
 		<-m.busy
 	}
 	s := m.currentState()
 	switch {
-	case s.role == alone:
+	case s.role == alone: // there is no backup to ask, and the answer is yes
 	case s.role != primary: // this member may have handed back its role while the question waited
 		q.err = m.errElsewhere()
 	case !m.backupFollows(s):
@@ -82,7 +83,8 @@ func (m *Member) ask(q *question) {
 	}
 }
 
-// confirmLocked does the same as confirm, for callers that hold busy.
+// confirmLocked returns nil if this member may answer requests, like confirm. It is for callers
+// that hold the lock m.busy, and asks the backup directly.
 func (m *Member) confirmLocked() error {
 	s := m.currentState()
 	switch {
@@ -108,6 +110,8 @@ func (m *Member) backupFollows(s state) bool {
 	m.mu.Lock()
 	confirmed := m.confirmed
 	m.mu.Unlock()
+
+	// Until the backup has agreed once, ask with ReplicaResume, which it refuses if it is ahead.
 	msg := cluster.ReplicaMessage{Kind: cluster.ReplicaFollow, Term: s.term, Seq: s.seq}
 	limit := m.opts.Patience / 2
 	if !confirmed {
@@ -128,13 +132,14 @@ func (m *Member) backupFollows(s state) bool {
 		m.mu.Unlock()
 		return true
 	}
-	// Another question has got the first agreement meanwhile, and a change may have followed it.
-	// This question was then out of date, so ask again.
+	// The backup has refused or not answered. If another question has got its first agreement
+	// meanwhile, a change may have followed, and made this question out of date. Then ask again.
 	if !confirmed && m.confirmed {
 		s = m.state
 		m.mu.Unlock()
 		return s.role == primary && m.backupFollows(s)
 	}
+	// If a starting primary lacks changes, remember how many: decide then lets the backup win.
 	backupIsAhead := err == nil && role(r.Role) == backup && r.Term == s.term && r.Seq > s.seq
 	if !confirmed && backupIsAhead && m.state == s {
 		m.missing = r.Seq - s.seq
@@ -146,11 +151,12 @@ func (m *Member) backupFollows(s state) bool {
 // endTerm ends a term if it is still the current one. It returns nil when this member answers
 // requests alone afterwards.
 func (m *Member) endTerm(term uint64) error {
-	m.busy <- struct{}{}
+	m.busy <- struct{}{} // take the lock that keeps changes out
 	defer func() { <-m.busy }()
 	return m.endTermLocked(term)
 }
 
+// endTermLocked is endTerm for a caller that holds the lock m.busy.
 func (m *Member) endTermLocked(term uint64) error {
 	// Close cancels the question to the backup. The missing answer is then no reason to end the
 	// term.
@@ -165,6 +171,7 @@ func (m *Member) endTermLocked(term uint64) error {
 		}
 		return m.errElsewhere()
 	}
+	// On CephFS, wait until a lost host no longer blocks the creation of files.
 	if err := m.awaitDirectory(); err != nil {
 		return err
 	}
@@ -172,6 +179,8 @@ func (m *Member) endTermLocked(term uint64) error {
 	if err := m.checkLease(); err != nil {
 		return err
 	}
+
+	// The member that ends the term on the mount goes on alone. The other's copy becomes invalid.
 	won, err := m.decide(term)
 	if err != nil {
 		return fault.Wrap(fault.Unavailable, err, "replica: end term %d of the records of %s", term, m.opts.Home)
@@ -210,8 +219,9 @@ func (m *Member) decide(term uint64) (won bool, err error) {
 	if missing == 0 {
 		return m.terms.end(term, m.isHome())
 	}
-	// The backup has changes that this member lacks: it was killed before it stored the last
-	// change, or its files are an old copy. So end the term in favour of the partner.
+	// The backup has changes that this member lacks, because this member was killed before it
+	// stored the last change, or has an old copy of its files. So end the term in favour of the
+	// partner.
 	partnerWon, err := m.terms.end(term, !m.isHome())
 	if err != nil || partnerWon {
 		return false, err
@@ -242,6 +252,8 @@ func (m *Member) replicateLocked(b *batch) error {
 		m.replicateToCopyLocked(b)
 		return nil
 	}
+
+	// Send the batch to the backup, under the next number.
 	b.seq = s.seq + 1
 	r, err := m.sendChange(s, cluster.ReplicaMessage{Kind: cluster.ReplicaChange, Term: s.term, Seq: b.seq,
 		Nonce: b.nonce, Entries: b.list})
@@ -251,6 +263,8 @@ func (m *Member) replicateLocked(b *batch) error {
 		m.mu.Unlock()
 		return nil
 	}
+
+	// A full disk only fails the change. After any other failure, end the term and go on alone.
 	if fault.KindOf(err) == fault.NoSpace {
 		return err
 	}
@@ -282,6 +296,7 @@ func (m *Member) sendChange(s state, msg cluster.ReplicaMessage) (r cluster.Repl
 func (m *Member) callUntilAnswered(msg cluster.ReplicaMessage, limit time.Duration) (cluster.ReplicaReply, error) {
 	ctx, cancel := context.WithTimeout(m.run, limit)
 	defer cancel()
+	// Retry after errors that may pass, with pauses that are small fractions of the limit.
 	retry := worker.Backoff{First: limit / 128, Max: limit / 16}
 	for {
 		r, err := m.call(ctx, msg)
@@ -300,33 +315,43 @@ func (m *Member) call(ctx context.Context, msg cluster.ReplicaMessage) (cluster.
 	return m.opts.Partner(ctx, msg)
 }
 
-// reportLoss logs an error when neither member has valid records. The home does not use its old
-// records by itself, because an administrator may have a better backup.
+// reportLoss is called in a member without valid records. It logs an error if the partner has none
+// either. The member does not fall back to its invalid records, because an administrator may have a
+// better backup.
 func (m *Member) reportLoss() error {
-	r, err := m.askRole()
+	partnerRole, err := m.askRole()
 	m.mu.Lock()
 	m.roleSince = time.Now() // so that the next report comes only after steadyFor
 	m.mu.Unlock()
-	if err == nil && r == none {
+	partnerHasNoCopy := partnerRole == none
+	if err == nil && partnerHasNoCopy {
 		m.log.Error("the buckets and users of this name server are lost on both name servers that kept them: " +
 			"restore it from a backup")
 	}
 	return err
 }
 
-// useRestored lets a restored home answer requests when its partner has no valid copy. Otherwise
-// the partner takes over, and copies its records here.
+// useRestored is called while this member's records come from a backup or from old files, and so
+// may be out of date. If the partner has no valid copy, these records are the best that exist, and
+// this member begins to answer requests with them, alone. Otherwise useRestored does nothing: the
+// partner will take over, and copy its records here.
 func (m *Member) useRestored() error {
-	r, err := m.askRole()
-	if err != nil || r != none {
+	partnerRole, err := m.askRole()
+	partnerHasCopy := partnerRole != none
+	if err != nil || partnerHasCopy {
 		return err
 	}
+
+	// Take the lock m.busy, and check that the role has not changed during the question.
 	m.busy <- struct{}{}
 	defer func() { <-m.busy }()
 	newest, err := m.terms.newest()
 	if err != nil || m.currentState().role != restored {
 		return err
 	}
+
+	// Go on alone in a term after all terms that the mount knows, and mark its beginning there. Any
+	// other copy of the records is then recognized as out of date.
 	m.log.Warn("the partner has no copy of the records, using the restored ones", "term", newest+1)
 	if err := m.setState(state{role: alone, term: newest + 1}); err != nil {
 		return err

@@ -25,6 +25,7 @@ const (
 	silentAfter  = 5 // a partner that has sent nothing for so long is silent
 )
 
+// eighths returns n eighths of the failover timeout.
 func (m *Member) eighths(n time.Duration) time.Duration { return m.opts.Patience * n / 8 }
 
 // partnerIsSilent reports whether the partner has missed its regular message.
@@ -34,8 +35,9 @@ func (m *Member) partnerIsSilent() bool {
 	return time.Since(m.lastContact) > m.eighths(silentAfter)
 }
 
-// confirmRead does the same as confirm, for a read. If the backup is silent, it checks the mount
-// and does not wait for the term to end.
+// confirmRead returns nil if this member had the right to answer a read, like confirm. But if the
+// backup does not answer, it only checks on the mount that the term goes on, and does not wait for
+// the term to end.
 func (m *Member) confirmRead(ctx context.Context) error {
 	m.mu.Lock()
 	s := m.state
@@ -44,6 +46,8 @@ func (m *Member) confirmRead(ctx context.Context) error {
 	if !mayAskMount {
 		return m.confirm(ctx)
 	}
+
+	// Ask the backup first, unless it is known to be silent. Go on only if the question times out.
 	if !m.partnerIsSilent() {
 		brief, cancel := context.WithTimeout(ctx, m.eighths(answerWithin))
 		defer cancel()
@@ -52,6 +56,8 @@ func (m *Member) confirmRead(ctx context.Context) error {
 			return err
 		}
 	}
+
+	// If the mount does not prove that the term goes on, wait for the backup or the term's end.
 	if m.termGoesOn(s.term) {
 		return nil
 	}
@@ -59,8 +65,8 @@ func (m *Member) confirmRead(ctx context.Context) error {
 }
 
 // viewAsBackup does the work of View in a member that does not answer requests. If the member is
-// the backup of a silent primary, it still answers all reads that do not depend on a change in
-// doubt.
+// the backup of a silent primary, it still answers reads. It refuses only those that ask for a key
+// of the last change, unless the primary has confirmed that change.
 func (m *Member) viewAsBackup(fn func(View) error) error {
 	m.mu.Lock()
 	readable := m.readable
@@ -74,9 +80,11 @@ func (m *Member) viewAsBackup(fn func(View) error) error {
 		if err != nil {
 			return err
 		}
-		if s != readable.state { // a change has just arrived, and its keys are not in keysInDoubt
+		if s != readable.state { // a change has just arrived, and keysInDoubt does not list its keys yet
 			return m.errElsewhere()
 		}
+
+		// Run the read, and refuse its result if it has asked for a key of the unconfirmed change.
 		inDoubt := &doubt{keys: readable.keysInDoubt}
 		view := m.viewOf(sn)
 		view.doubt = inDoubt
@@ -84,8 +92,9 @@ func (m *Member) viewAsBackup(fn func(View) error) error {
 		if inDoubt.touched {
 			return m.errElsewhere()
 		}
-		// A primary that is still alive may have made a change since the snapshot. That change was
-		// not acknowledged before this call began, so the read may count as the earlier of the two.
+		// While the term goes on, this backup has every acknowledged change. A live primary may
+		// have made another since the snapshot. That was not acknowledged before this call began,
+		// so the read may count as the earlier of the two.
 		if !m.termGoesOn(s.term) {
 			return m.errElsewhere()
 		}
@@ -100,9 +109,10 @@ func (m *Member) termGoesOn(term uint64) bool {
 }
 
 // awaitDirectory blocks until the file that ends a term can be created without waiting for a lost
-// host. On CephFS, a creation that waits also blocks all look-ups in its directory, and reads need
-// these look-ups. So the member waits by touching a file in another directory, the waiting room,
-// for which both members keep a capability.
+// host. It matters only on CephFS. There, a creation waits for every host that has a capability for
+// the directory, and blocks all look-ups in it meanwhile. Reads need these look-ups. So the member
+// does its waiting by touching a file in a separate directory, called the waiting room, for which
+// both members keep a capability.
 func (m *Member) awaitDirectory() error {
 	if !fsbackend.OnCephFS(m.opts.FS) {
 		return nil
@@ -158,7 +168,8 @@ func (m *Member) capabilityJob() worker.Job {
 	return worker.Job{Name: m.jobName("hold"), Wake: m.stateChanged, Run: renew}
 }
 
-// listWaitingRoom lists the waiting room, which gives this host the capability for it.
+// listWaitingRoom lists the directory in which members wait for a lost host, and creates it if it
+// is missing. On CephFS, the listing gives this host the capability for the directory.
 func (m *Member) listWaitingRoom() error {
 	_, err := m.opts.FS.List(m.terms.waitingRoom())
 	if errors.Is(err, fs.ErrNotExist) {
@@ -170,7 +181,8 @@ func (m *Member) listWaitingRoom() error {
 	return err
 }
 
-// createWaitingRoom creates the directory, and gets the capability for it.
+// createWaitingRoom creates the directory in which members wait for a lost host. It then lists the
+// directory, which gives this host the CephFS capability for it.
 func (m *Member) createWaitingRoom() error {
 	if err := m.opts.FS.MkdirAll(m.terms.waitingRoom()); err != nil {
 		return err

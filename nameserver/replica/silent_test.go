@@ -30,6 +30,7 @@ func onCephFS(t *testing.T, run func(t *testing.T, p *pair, mounts [2]*cephlike.
 			defer mounts[i].Return()
 		}
 		p.settle()
+		// Give both members time to get their CephFS capabilities from capabilityJob.
 		time.Sleep(2 * capabilityEvery * failoverTimeout)
 		p.add()
 		synctest.Wait()
@@ -37,8 +38,9 @@ func onCephFS(t *testing.T, run func(t *testing.T, p *pair, mounts [2]*cephlike.
 	})
 }
 
-// TestReadsGoOnWhileALostHostBlocks loses the host of each side. The term cannot end before the
-// file system evicts that host. A change waits meanwhile, and must not stop the reads.
+// TestReadsGoOnWhileALostHostBlocks loses the host of one side, once for each side. The term cannot
+// end before the file system evicts that host. A change waits meanwhile, and must not stop the
+// reads.
 func TestReadsGoOnWhileALostHostBlocks(t *testing.T) {
 	t.Parallel()
 	for lost, name := range []string{"primary", "backup"} {
@@ -47,6 +49,8 @@ func TestReadsGoOnWhileALostHostBlocks(t *testing.T) {
 				p.sides[lost].process.Load().freeze()
 				mounts[lost].Lose()
 				survivor := p.sides[1-lost].process.Load()
+
+				// Start a change, and repeat it for as long as the survivor refuses it.
 				changed := make(chan error, 1)
 				go func() {
 					_, err := survivor.add(t.Context())
@@ -56,8 +60,10 @@ func TestReadsGoOnWhileALostHostBlocks(t *testing.T) {
 					}
 					changed <- err
 				}()
+				// Wait until the survivor considers its partner silent.
 				time.Sleep(survivor.eighths(silentAfter) + time.Millisecond)
 
+				// Reads must be answered without any delay, while changes make no progress.
 				for range 30 {
 					begin := time.Now()
 					n, err := survivor.get(t.Context())
@@ -72,6 +78,8 @@ func TestReadsGoOnWhileALostHostBlocks(t *testing.T) {
 				if len(changed) > 0 {
 					t.Fatal("a change has ended before the term")
 				}
+
+				// Once the lost host is evicted, the term can end, and the change succeeds.
 				mounts[lost].Evict()
 				if err := <-changed; err != nil {
 					t.Errorf("the change after the eviction: %v", err)
@@ -81,27 +89,40 @@ func TestReadsGoOnWhileALostHostBlocks(t *testing.T) {
 	}
 }
 
-// TestReadsGoOnRightAfterANewTerm loses each side when a term has just begun. Reads must go on,
-// although the end of the former term has revoked all capabilities for the waiting room.
+// TestReadsGoOnRightAfterANewTerm loses the host of one side just after a term has begun, on a
+// simulated CephFS. The survivor must still answer reads without waiting for that host.
+//
+// That works only if the lost host had a capability for the directory in which members wait for
+// lost hosts (see awaitDirectory). The end of the former term has revoked it, so the host must get
+// it again at once, and not only with the next regular run of capabilityJob.
 func TestReadsGoOnRightAfterANewTerm(t *testing.T) {
 	t.Parallel()
 	for lost, name := range []string{"home", "partner"} {
+		// Try several moments within the interval of capabilityJob.
 		for phase := time.Duration(0); phase < capabilityEvery*failoverTimeout; phase += failoverTimeout / 2 {
 			t.Run(fmt.Sprint(name, " after ", phase), func(t *testing.T) {
 				onCephFS(t, func(t *testing.T, p *pair, mounts [2]*cephlike.Mount) {
 					time.Sleep(phase)
 					victim := p.sides[lost].process.Load()
 					survivor := p.sides[1-lost].process.Load()
+
+					// End the term, and wait until the next one has begun.
 					must.Succeed(t, victim.endTerm(victim.currentState().term))
 					p.settle()
 					p.get()
-					// This look-up gives the victim a capability for the directory of the terms.
+
+					// This look-up gives the victim a capability for the directory of the terms. So
+					// after its loss, creating the file that ends the term would block look-ups
+					// there.
 					_, err := victim.terms.ended(victim.currentState().term)
 					must.Succeed(t, err)
+
+					// Lose the victim, and wait until the survivor tries to end the term.
 					victim.freeze()
 					mounts[lost].Lose()
 					time.Sleep(3 * failoverTimeout)
 
+					// A read must have finished by the time that all goroutines are blocked.
 					read := make(chan error, 1)
 					go func() {
 						_, err := survivor.get(t.Context())
@@ -119,12 +140,14 @@ func TestReadsGoOnRightAfterANewTerm(t *testing.T) {
 	}
 }
 
-// losePrimaryDuring loses the primary after it has sent a change, but before it has confirmed that
-// change. It returns the backup.
+// losePrimaryDuring loses the primary in the middle of a change: the backup has stored the entries,
+// but has not heard that the primary has them too. It returns the backup.
 func losePrimaryDuring(p *pair, primaryMount *cephlike.Mount, entries ...cluster.ReplicaEntry) *process {
 	p.sides[0].process.Load().freeze()
 	primaryMount.Lose()
 	backup := p.sides[1].process.Load()
+
+	// Deliver the change as the primary would have.
 	s := backup.currentState()
 	change := cluster.ReplicaMessage{Kind: cluster.ReplicaChange, Term: s.term, Seq: s.seq + 1, Nonce: 1,
 		Entries: entries}
@@ -132,10 +155,13 @@ func losePrimaryDuring(p *pair, primaryMount *cephlike.Mount, entries ...cluster
 	if err != nil || !r.OK {
 		p.t.Fatalf("the change: %+v, %v", r, err)
 	}
+	// Wait until the backup considers the primary silent.
 	time.Sleep(5 * failoverTimeout)
 	return backup
 }
 
+// TestBackupDoesNotShowAChangeInDoubt loses the primary during a change that deletes the counter.
+// The backup cannot know whether the change took effect, so it must refuse to read the counter.
 func TestBackupDoesNotShowAChangeInDoubt(t *testing.T) {
 	onCephFS(t, func(t *testing.T, p *pair, mounts [2]*cephlike.Mount) {
 		backup := losePrimaryDuring(p, mounts[0], cluster.ReplicaEntry{Key: key})
@@ -145,6 +171,8 @@ func TestBackupDoesNotShowAChangeInDoubt(t *testing.T) {
 	})
 }
 
+// TestBackupShowsTheRecordsBesideAChangeInDoubt loses the primary during a change that writes one
+// key and deletes another. The backup must refuse exactly the reads that touch these keys.
 func TestBackupShowsTheRecordsBesideAChangeInDoubt(t *testing.T) {
 	get := func(key string) func(View) error {
 		return func(v View) error {
@@ -203,6 +231,7 @@ func TestFrozenMemberFindsTheEndOfItsTerm(t *testing.T) {
 				sleeper.setCut(true)
 				other.setCut(true)
 				sleeper.freeze()
+				// After the failover timeout, the other side has ended the term and is alone.
 				time.Sleep(3 * failoverTimeout)
 				if n, err := other.add(t.Context()); n != 2 || err != nil {
 					t.Fatalf("a change returns %d, %v", n, err)

@@ -12,11 +12,13 @@ import (
 type role uint8
 
 const (
-	none     role = iota // has no valid copy
-	alone                // answers requests; its partner has no valid copy
-	primary              // answers requests; the backup stores each change first
-	backup               // has every change, and does not answer requests
-	restored             // the home after a restore, or with old files: used only if its partner has no valid copy
+	none    role = iota // has no valid copy
+	alone               // answers requests; its partner has no valid copy
+	primary             // answers requests; the backup stores each change first
+	backup              // has every change, and does not answer requests
+	// restored is the role of a name server whose own records come from a backup or from old files.
+	// They are used only if the partner has no valid copy.
+	restored
 )
 
 // answers reports whether a member with this role answers requests.
@@ -36,7 +38,7 @@ type state struct {
 
 const (
 	stateFormat = 1
-	stateBytes  = 2 + 3*8
+	stateBytes  = 2 + 3*8 // the format and the role, and then term, seq and nonce
 )
 
 func (s state) encode() []byte {

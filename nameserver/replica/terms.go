@@ -27,7 +27,8 @@ const Dir = "control/replicas"
 func begunName(term uint64) string { return fsbackend.GenerationName(term) + ".begun" }
 func endedName(term uint64) string { return fsbackend.GenerationName(term) + ".ended" }
 
-// termFiles is the directory of one home below Dir.
+// termFiles is the directory below Dir that has the files about the terms of one name server's
+// records.
 type termFiles struct {
 	fs  fsbackend.FS
 	dir string
@@ -37,12 +38,14 @@ func termFilesOf(fsys fsbackend.FS, home cluster.ServiceID) termFiles {
 	return termFiles{fsys, Dir + "/" + home.String()}
 }
 
-// exist reports whether the home has ever had a partner.
+// exist reports whether the directory exists, which means that the name server has had a partner at
+// some time.
 func (t termFiles) exist() (bool, error) {
 	return fsbackend.Exists(t.fs, t.dir)
 }
 
-// createDir creates the home's directory durably.
+// createDir creates the directory, and syncs all directories above it, beginning with the root of
+// the mount.
 func (t termFiles) createDir() error {
 	if err := t.fs.MkdirAll(t.dir); err != nil {
 		return err
@@ -92,6 +95,7 @@ func (t termFiles) ended(term uint64) (bool, error) {
 // goesOn reports whether, when the call began, the term had not ended and the next term had not
 // begun. That needs a mount that shows at once the files that other hosts create.
 func (t termFiles) goesOn(term uint64) (bool, error) {
+	// Either of these names proves that the term is over.
 	later := []string{endedName(term), begunName(term + 1)}
 	if !fsbackend.OnCephFS(t.fs) {
 		names, err := t.fs.List(t.dir)
@@ -99,6 +103,7 @@ func (t termFiles) goesOn(term uint64) (bool, error) {
 	}
 	// On CephFS, a listing would wait if the lost host was the last to change the directory. A
 	// look-up of one name does not wait.
+	// Contact the metadata server first, so that the look-ups are not answered from a stale cache.
 	if err := fsbackend.ConfirmSession(t.fs, t.dir); err != nil {
 		return false, err
 	}
@@ -114,11 +119,12 @@ func (t termFiles) goesOn(term uint64) (bool, error) {
 // waitingRoom returns the directory in which members wait for a lost host.
 func (t termFiles) waitingRoom() string { return t.dir + "/waiting" }
 
-// end tries to end a term on behalf of the home, or of its partner if home is false. It reports
-// whether that member has won, now or earlier. After an error the result is unknown, and the caller
-// has to try again.
+// end tries to end a term on behalf of one member: the name server to which the records belong if
+// home is set, and otherwise its partner. It reports whether that member has won, now or earlier.
+// After an error the result is unknown, and the caller has to try again.
 func (t termFiles) end(term uint64, home bool) (won bool, err error) {
 	name := t.dir + "/" + endedName(term)
+	// The two members create the same name, one as a directory and the other as a file.
 	if home {
 		err = t.fs.MkdirAll(name)
 	} else {

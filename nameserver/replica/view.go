@@ -53,6 +53,7 @@ func join(prefix, key []byte) []byte {
 	if len(prefix) == 0 {
 		return key
 	}
+	// The capped capacity makes append copy, so that the shared prefix is never written to.
 	return append(prefix[:len(prefix):len(prefix)], key...)
 }
 
@@ -63,6 +64,7 @@ type changes struct {
 	size int            // bytes of all added keys and values
 }
 
+// add adds entries to the set. Each replaces any earlier entry for its key.
 func (c *changes) add(entries []cluster.ReplicaEntry) {
 	if c.at == nil {
 		c.at = make(map[string]int, len(entries))
@@ -86,13 +88,16 @@ func (c *changes) get(key []byte) (value []byte, found bool) {
 	return c.list[i].Value, true
 }
 
-// draft is the Editor of one change in a batch.
+// draft is the Editor of one call of Update. It keeps the call's changes apart, so that they join
+// the batch only if the call succeeds.
 type draft struct {
 	view   View
 	before *changes // earlier changes in the batch
 	own    changes
 }
 
+// Get returns the newest value: from this call's changes, from earlier ones in the batch, or from
+// the store. A change with a nil value is a deletion.
 func (d *draft) Get(key []byte) ([]byte, bool, error) {
 	for _, c := range [...]*changes{&d.own, d.before} {
 		if v, found := c.get(key); found {
@@ -103,6 +108,7 @@ func (d *draft) Get(key []byte) ([]byte, bool, error) {
 }
 
 func (d *draft) Put(key, value []byte) {
+	// A nil value would mean a deletion.
 	if value == nil {
 		value = []byte{}
 	}
@@ -121,6 +127,7 @@ func (v View) entries(lo, hi []byte, limit int) (list []cluster.ReplicaEntry, en
 		list = append(list, e)
 		size += len(e.Key) + len(e.Value)
 		if size >= limit {
+			// Stop at the first possible key after this one.
 			return list, append(bytes.Clone(e.Key), 0), it.Err()
 		}
 	}
