@@ -56,8 +56,10 @@ func (c *Client) BackupSince(ctx context.Context, base [backupIDBytes]byte, w io
 	return c.backup(ctx, base[:], w)
 }
 
+// backup downloads a backup to w. base is the id of the backup to continue, or nil for a full one.
 func (c *Client) backup(ctx context.Context, base []byte, w io.Writer) error {
-	if _, err := c.rpc.Download(ctx, wire.OpBackup, base, w, -1, nil); err != nil {
+	const unknownSize = -1
+	if _, err := c.rpc.Download(ctx, wire.OpBackup, base, w, unknownSize, nil); err != nil {
 		return fmt.Errorf("%s: %w", wire.OpName(wire.OpBackup), err)
 	}
 	return nil

@@ -26,14 +26,17 @@ import (
 	"ostor/nameserver/namerpc"
 )
 
+// id is the service id of the name server in these tests.
 const id = cluster.ServiceID(0x0800000000000000)
 
-// serve returns a client of srv, connected by a socket.
+// serve serves srv on a Unix socket. It returns a client, and the plain rpc client below that.
 func serve(t testing.TB, srv cluster.NameServer) (*namerpc.Client, *rpc.Client) {
 	t.Helper()
 	return serveHandler(t, namerpc.Handler(srv))
 }
 
+// serveHandler serves h on a Unix socket until the test ends. It returns a client, and the plain
+// rpc client below that.
 func serveHandler(t testing.TB, h rpc.Handler) (*namerpc.Client, *rpc.Client) {
 	t.Helper()
 	s := rpc.NewServer(rpc.ServerOptions{})
@@ -62,7 +65,8 @@ func serveHandler(t testing.TB, h rpc.Handler) (*namerpc.Client, *rpc.Client) {
 	return c, rc
 }
 
-// TestConformance runs the contract's suite through a socket.
+// TestConformance runs the conformance tests of cluster.NameServer on a real name server, through a
+// socket.
 func TestConformance(t *testing.T) {
 	t.Parallel()
 	clustertest.NameServer(t, func(t *testing.T) clustertest.NameServerSetup {
@@ -102,7 +106,7 @@ func TestErrors(t *testing.T) {
 		err:    fault.New(fault.Exists, "bucket is taken"),
 	}
 	c, raw := serve(t, f)
-	// The contract returns the existing bucket with the error.
+	// If the name is taken, CreateBucket must return the existing bucket together with the error.
 	if b, err := c.CreateBucket(t.Context(), cluster.Bucket{Name: "taken"}); !errors.Is(err, fault.Exists) ||
 		!reflect.DeepEqual(b, f.bucket) {
 		t.Errorf("got %+v, %v", b, err)
@@ -122,7 +126,8 @@ func TestErrors(t *testing.T) {
 	}
 }
 
-// TestLargePage reads a page that needs several frames.
+// TestLargePage lists a page of about 3 MB, which must be split into several messages on the
+// connection.
 func TestLargePage(t *testing.T) {
 	t.Parallel()
 	f := &fixed{}
@@ -162,16 +167,18 @@ func BenchmarkLookup(b *testing.B) {
 	}
 }
 
-// counting has three writers that write numbered records until they are stopped. A writer writes
-// its record i only after its own record i-1, and record i of the writer before it, are
-// acknowledged.
+// counting has three writers that write numbered records until they are stopped. A writer sends its
+// record i only after two others are acknowledged: its own record i-1, and record i of the previous
+// writer. So any state of one moment has no gaps, and no writer is ahead of the previous.
 type counting struct {
 	ns    cluster.NameServer
 	acked [3]atomic.Int64 // number of acknowledged records of each writer
 }
 
+// run is the loop of writer w. It ends when stop is closed.
 func (c *counting) run(t *testing.T, w int, stop <-chan struct{}) {
 	for i := int64(0); ; i++ {
+		// Wait until the previous writer has its record i.
 		for w > 0 && c.acked[w-1].Load() <= i {
 			select {
 			case <-stop:
@@ -239,6 +246,8 @@ func TestLiveBackup(t *testing.T) {
 	}
 	close(stop)
 	wg.Wait()
+
+	// A request must be empty or have the id of a backup, so one of a single byte is invalid.
 	if _, err := rc.Call(ctx, wire.OpBackup, []byte("x"), nil); !errors.Is(err, fault.Invalid) {
 		t.Errorf("a request that is not empty: %v", err)
 	}
@@ -257,6 +266,7 @@ func TestLiveBackup(t *testing.T) {
 		s := elsewhere.Names[0]
 		var got [3]int64
 		for w := range got {
+			// The records of each writer must be numbered from 0, without gaps.
 			prefix := fmt.Sprintf("/%c/", 'a'+w)
 			after := ""
 			for more := true; more; {
@@ -273,7 +283,9 @@ func TestLiveBackup(t *testing.T) {
 					after = r.Name
 				}
 			}
-			if got[w] < b.before[w] || got[w] > b.after[w]+1 { // one record may be durable and not acknowledged yet
+			// The number must fit a moment during the backup. One more record may have been durable
+			// without being acknowledged yet.
+			if got[w] < b.before[w] || got[w] > b.after[w]+1 {
 				t.Errorf("backup %d: writer %d has %d records, at the beginning %d were acknowledged, at the end %d", n,
 					w, got[w], b.before[w], b.after[w])
 			}

@@ -17,13 +17,16 @@ import (
 // busy, the calls of S3 users wait in a fair queue. The cluster's own calls start at once, because
 // other work may wait for them.
 func Handler(srv cluster.NameServer) rpc.Handler {
-	queue := fair.New(math.MaxInt, math.MaxInt64) // rpc.Server bounds the number of calls
+	// The queue sets no limits on calls and memory of its own, because rpc.Server bounds the calls.
+	queue := fair.New(math.MaxInt, math.MaxInt64)
 	queue.WatchNetwork()
 	return handler(srv, queue)
 }
 
+// handler is Handler with a given queue.
 func handler(srv cluster.NameServer, queue *fair.Queue) rpc.Handler {
 	return func(ctx context.Context, c *rpc.Call) (err error) {
+		// User 0 stands for the cluster's own calls, which bypass the queue.
 		if c.User != 0 {
 			kind := fair.Writes
 			if wire.Idempotent(c.Op, c.Request) {
@@ -47,9 +50,9 @@ func handler(srv cluster.NameServer, queue *fair.Queue) rpc.Handler {
 // backupIDBytes is the length of the id of a backup.
 const backupIDBytes = 16
 
-// WithBackup returns a handler that answers BACKUP with the bytes that backup writes, and passes
-// all other calls to h. The client takes the backup as complete only if backup returns nil. base is
-// nil, or the id of a backup that this one can continue.
+// WithBackup returns a handler that answers the call BACKUP with the bytes that the function backup
+// writes, and passes all other calls to h. The client takes the backup as complete only if the
+// function returns nil. Its argument base is nil, or the id of an earlier backup to continue.
 func WithBackup(h rpc.Handler, backup func(ctx context.Context, base *[backupIDBytes]byte, w io.Writer) error,
 ) rpc.Handler {
 	return func(ctx context.Context, c *rpc.Call) error {

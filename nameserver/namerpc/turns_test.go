@@ -49,6 +49,7 @@ func TestTurns(t *testing.T) {
 		queue := fair.NewFixed(atOnce)
 		workers := map[uint64]*worker{}
 		var calls sync.WaitGroup
+		// begin starts n calls for a user, and returns when each of them runs or waits.
 		begin := func(user uint64, n int) {
 			w := &worker{done: make(chan bool)}
 			workers[user] = w
@@ -62,18 +63,23 @@ func TestTurns(t *testing.T) {
 			}
 			synctest.Wait()
 		}
+		// check verifies how many calls of a user are running.
 		check := func(user uint64, want int64) {
 			t.Helper()
 			if got := workers[user].running.Load(); got != want {
 				t.Errorf("%d calls of user %d run, want %d", got, user, want)
 			}
 		}
+
+		// User 1 fills all places. The cluster's own calls still start, but user 2 must wait.
 		begin(1, 100)
 		check(1, atOnce)
 		begin(0, 10)
 		check(0, 10)
 		begin(2, 1)
 		check(2, 0)
+
+		// When one call of user 1 ends, user 2 gets its place, ahead of user 1's waiting calls.
 		workers[1].done <- true
 		synctest.Wait()
 		check(1, atOnce-1)

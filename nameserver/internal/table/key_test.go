@@ -11,7 +11,8 @@ import (
 	"ostor/internal/testkit/testseed"
 )
 
-// randomKey returns a key with many bytes that need escaping, or are next to such bytes.
+// randomKey returns a key of up to maxBytes. Many of its bytes need escaping, or have values next
+// to those of the escape codes.
 func randomKey(r *rand.Rand, maxBytes int) string {
 	b := make([]byte, r.IntN(maxBytes+1))
 	for i := range b {
@@ -26,6 +27,7 @@ func TestNameKeysKeepOrder(t *testing.T) {
 	t.Parallel()
 	r := testseed.Rand(t)
 	for range 20000 {
+		// Two keys of the same bucket, number 7, must compare as their store keys do.
 		a, b := randomKey(r, 6), randomKey(r, 6)
 		ka, kb := NameKey(TagHead, 7, a, 0), NameKey(TagHead, 7, b, 0)
 		if got, want := bytes.Compare(ka, kb), strings.Compare(a, b); got != want {
@@ -37,6 +39,8 @@ func TestNameKeysKeepOrder(t *testing.T) {
 		if got, want := bytes.Compare(va, vb), strings.Compare(a, b); want != 0 && got != want {
 			t.Fatalf("%q and %q compare as %d, their versions as %d", a, b, want, got)
 		}
+
+		// A prefix of an object key must be a prefix of its store key, and must select its range.
 		prefix := AppendNamePrefix(nil, TagHead, 7, b)
 		if got, want := bytes.HasPrefix(ka, prefix), strings.HasPrefix(a, b); got != want {
 			t.Fatalf("%q has prefix %q: %t, in the store %t", a, b, want, got)
@@ -45,6 +49,8 @@ func TestNameKeysKeepOrder(t *testing.T) {
 		if in != strings.HasPrefix(a, b) {
 			t.Fatalf("%q is in the range of prefix %q: %t", a, b, in)
 		}
+
+		// Splitting must return the bucket, the key, and the 16 bytes of the version id.
 		bucket, key, rest, ok := SplitName(va)
 		if bucket != 7 || key != a || len(rest) != 16 || !ok {
 			t.Fatalf("%x does not split into %q", va, a)
@@ -65,6 +71,8 @@ func TestVersionKeysAreNewestFirst(t *testing.T) {
 	}
 }
 
+// TestLongestKeysFit checks that the store accepts the keys of the longest object key. That object
+// key has only zero bytes, because escaping doubles each of them.
 func TestLongestKeysFit(t *testing.T) {
 	t.Parallel()
 	longest := string(make([]byte, cluster.MaxKeyBytes))
