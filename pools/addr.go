@@ -47,6 +47,7 @@ func (a Addr) String() string {
 	return a.FileID.String() + ":" + strconv.FormatUint(uint64(a.Block), 10)
 }
 
+// base returns the file's name without its directory.
 func (f FileID) base() string { return fmt.Sprintf("pool-%02d.%06d", uint8(f.Pool), f.Number) }
 
 // Name returns the file's name, for a service in dir.

@@ -13,7 +13,7 @@ package pools
 // Blocks only move to lower addresses, so draining comes to an end.
 func (p *Pools) BeginDrain(k Pool, skip func(RegionID) bool) (region RegionID, busy []Addr, ok bool) {
 	pl := &p.pools[k]
-	pl.mu <- struct{}{}
+	pl.mu <- struct{}{} // locks the pool
 	defer func() { <-pl.mu }()
 	f, first := p.lastToDrain(pl, skip)
 	if f == nil {
@@ -25,6 +25,7 @@ func (p *Pools) BeginDrain(k Pool, skip func(RegionID) bool) (region RegionID, b
 		return region, nil, false
 	}
 	region = RegionID{f.id, first / f.geo.BlocksPerRegion}
+	// Keep the blocks from first to the end of the region from being reserved.
 	f.draining = newBitset(f.geo.Blocks())
 	for b := first; b/f.geo.BlocksPerRegion == region.Region; b++ {
 		f.draining.set(b)
@@ -45,6 +46,7 @@ func (p *Pools) lastToDrain(pl *pool, skip func(RegionID) bool) (in *file, first
 
 		// A sparse region is a candidate if its headers waste much space.
 		hasGaps := busy < f.reached && !f.retired
+		// gapsBefore is summed up in the same loop, so it covers just the regions before r.
 		for r := uint32(0); hasGaps && r*per < f.reached; r++ {
 			n := f.busyIn(r)
 			written := min(per, f.reached-r*per)
@@ -77,7 +79,7 @@ func (p *Pools) lastToDrain(pl *pool, skip func(RegionID) bool) (in *file, first
 	return in, first
 }
 
-// EndDrain allows blocks of the region to be reserved again.
+// EndDrain allows the blocks of a region to be reserved again, after BeginDrain has excluded them.
 func (p *Pools) EndDrain(id RegionID) {
 	f := (*p.files.Load())[id.FileID]
 	if f == nil {
@@ -98,17 +100,17 @@ func (p *Pools) ReserveBefore(id RegionID) (a Addr, ok bool) {
 		return a, false
 	}
 	pl := &p.pools[id.Pool]
-	pl.mu <- struct{}{}
+	pl.mu <- struct{}{} // locks the pool
 	defer func() { <-pl.mu }()
 
 	// Fill a gap, if there is one.
 	for _, f := range pl.files {
-		c := f.id.Compare(id.FileID)
-		if c > 0 {
+		order := f.id.Compare(id.FileID)
+		if order > 0 {
 			break
 		}
 		limit := f.reachedBlocks()
-		if c == 0 {
+		if order == 0 { // the file that is being drained
 			limit = f.drainBegin(id.Region)
 		}
 		if b, ok := p.reserveIn(f, limit); ok {
@@ -135,10 +137,13 @@ func (f *file) drainBegin(region uint32) uint32 {
 	defer f.mu.Unlock()
 	first := region * f.geo.BlocksPerRegion
 	end := (region + 1) * f.geo.BlocksPerRegion
+	// A drain always reaches to the end of its region, so the last block tells whether there is
+	// one.
 	if f.draining == nil || region >= f.geo.Regions || !f.draining.has(end-1) {
 		return first
 	}
-	return f.draining.next(first, end, true)
+	const isSet = true
+	return f.draining.next(first, end, isSet)
 }
 
 // busyIn returns the number of busy blocks in a region. The caller holds mu.

@@ -8,8 +8,9 @@ import (
 	"ostor/fsbackend"
 )
 
-// RetireEmpty retires the files that have no busy blocks, and returns them. No block is reserved in
-// a retired file. The caller must pass each file to Unlink or to Unretire afterwards.
+// RetireEmpty retires the files that have no busy blocks, and returns them. To retire a file means
+// that no block is reserved in it any more. The caller must pass each file to Unlink or to Unretire
+// afterwards.
 //
 // A file of the home generation is only retired when the given number of calls in a row, at least
 // 1, have found it empty. So a pool that is used now and then keeps its file.
@@ -26,6 +27,8 @@ func (p *Pools) RetireEmpty(calls int) (ids []FileID) {
 	return ids
 }
 
+// retireIfEmpty marks an empty file as about to be unlinked, and reports whether this call did so.
+// A writable file must have been found empty by the given number of calls in a row.
 func (f *file) retireIfEmpty(calls int) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -33,7 +36,8 @@ func (f *file) retireIfEmpty(calls int) bool {
 		f.emptyPasses = 0
 		return false
 	}
-	// Spread creates files for stripes before they are needed. Keep them until they have been used.
+	// Spread creates files of StripePool before they are needed. Keep them until they have been
+	// used.
 	awaitsStripes := f.writable && f.id.Pool == StripePool && f.reached == 0
 	if f.retired || awaitsStripes {
 		return false
@@ -43,7 +47,8 @@ func (f *file) retireIfEmpty(calls int) bool {
 	return f.retired
 }
 
-// Unretire makes retired files usable again. It is for files that cannot be unlinked now.
+// Unretire undoes RetireEmpty, so that the files get new blocks again. It is for files that cannot
+// be unlinked now.
 func (p *Pools) Unretire(ids []FileID) {
 	for _, id := range ids {
 		if f := (*p.files.Load())[id]; f != nil {
@@ -55,8 +60,9 @@ func (p *Pools) Unretire(ids []FileID) {
 	}
 }
 
-// Unlink removes a retired file. Before that, the caller must durably record that the file's number
-// is used up (see Options.LastUnlinked), and must then check that it still owns the service.
+// Unlink removes a file that RetireEmpty has returned. Before that, the caller must durably record
+// that the file's number is used up (see Options.LastUnlinked), and must then check that it still
+// owns the service.
 //
 // The removal may be lost in a crash. The next Open finds the file again, and it is still empty.
 func (p *Pools) Unlink(id FileID) error {
@@ -64,9 +70,11 @@ func (p *Pools) Unlink(id FileID) error {
 	if f == nil {
 		return nil
 	}
+
+	// Forget the file.
 	p.replaceFiles(func(m map[FileID]*file) { delete(m, id) })
 	pl := &p.pools[id.Pool]
-	pl.mu <- struct{}{}
+	pl.mu <- struct{}{} // locks the pool
 	if i := slices.Index(pl.files, f); i >= 0 {
 		pl.files = slices.Delete(pl.files, i, i+1)
 		pl.searchFrom = 0
@@ -96,7 +104,7 @@ func (p *Pools) Unlink(id FileID) error {
 
 // rewind makes Reserve search all files again.
 func (pl *pool) rewind() {
-	pl.mu <- struct{}{}
+	pl.mu <- struct{}{} // locks the pool
 	pl.searchFrom = 0
 	<-pl.mu
 }

@@ -15,8 +15,8 @@ func sharesExtents(h fsbackend.File, k Pool) bool {
 	return k.BlockBytes() <= directBytes && fsbackend.SharesExtents(h)
 }
 
-// pinnedBlocks returns the number of punched blocks that may still take space, because they may
-// share an extent with a busy or spare block of their region. The caller holds mu.
+// pinnedBlocks returns the number of punched blocks that may still take space. On btrfs, such a
+// block may share an extent with a block of its region that was not punched. The caller holds mu.
 func (f *file) pinnedBlocks() (n uint32) {
 	if !f.sharesExtents {
 		return 0
@@ -37,7 +37,8 @@ func (f *file) pinsMuch(region uint32) bool {
 	return f.sharesExtents && 4*f.busyIn(region) <= 3*f.reachedIn(region)
 }
 
-// reachedIn returns how many blocks of a region lie before f.reached. The caller holds mu.
+// reachedIn returns how many blocks of a region lie before the end of the file. The caller holds
+// mu.
 func (f *file) reachedIn(region uint32) uint32 {
 	first := region * f.geo.BlocksPerRegion
 	return min(f.geo.BlocksPerRegion, max(f.reached, first)-first)

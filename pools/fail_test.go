@@ -17,8 +17,8 @@ import (
 	"ostor/internal/testkit/testseed"
 )
 
-// failFS returns EIO from the next Datasync if sync is set, and from the next WriteAt if write is
-// set.
+// failFS returns EIO from the next Datasync if its field sync is set, and from the next WriteAt if
+// its field write is set.
 type failFS struct {
 	fsbackend.FS
 	sync, write bool
@@ -53,29 +53,32 @@ func (f *failFile) WriteAt(b []byte, off int64) (int, error) {
 // TestFailedWriteAndSync checks that one I/O error stops all further writes, and is reported to
 // Options.Fail once. Reads must still work.
 func TestFailedWriteAndSync(t *testing.T) {
-	for _, sync := range []bool{false, true} {
-		fs := &failFS{FS: newFS(t, 3)}
+	const generation, pool, size = 3, 0, 100
+	for _, failSync := range []bool{false, true} {
+		fs := &failFS{FS: newFS(t, generation)}
 		fails := 0
-		opts := testOptions(fs, 3)
+		opts := testOptions(fs, generation)
 		opts.Fail = func(error) { fails++ }
 		p, err := Open(t.Context(), opts, records())
 		if err != nil {
 			t.Fatal(err)
 		}
-		kept := payload(reserve(t, p, 0), 100, 1)
+		kept := payload(reserve(t, p, pool), size, 1)
 		if err := p.Sweep(t.Context(), []Payload{kept}); err != nil {
 			t.Fatal(err)
 		}
-		it := payload(reserve(t, p, 0), 100, 2)
-		fs.sync = sync
-		fs.write = !sync
+
+		// Only one call of the file system fails, but the second sweep must fail too.
+		it := payload(reserve(t, p, pool), size, 2)
+		fs.sync = failSync
+		fs.write = !failSync
 		for range 2 {
 			if err := p.Sweep(t.Context(), []Payload{it}); !errors.Is(err, fault.Unavailable) {
-				t.Fatalf("sync %v: got %v", sync, err)
+				t.Fatalf("sync %v: got %v", failSync, err)
 			}
 		}
-		if _, err := p.Reserve(0); !errors.Is(err, fault.Unavailable) || fails != 1 || p.Err() == nil {
-			t.Errorf("sync %v: Reserve returned %v, Fail was called %d times", sync, err, fails)
+		if _, err := p.Reserve(pool); !errors.Is(err, fault.Unavailable) || fails != 1 || p.Err() == nil {
+			t.Errorf("sync %v: Reserve returned %v, Fail was called %d times", failSync, err, fails)
 		}
 		wantRead(t, p, kept)
 	}
@@ -88,15 +91,17 @@ func TestFailedWriteAndSync(t *testing.T) {
 // not synced yet, including the writes of other writers. Their own sync may succeed later, but must
 // return NoSpace. Writers that begin after the refusal are not affected.
 func TestRefusedSync(t *testing.T) {
-	fsys := newFS(t, 3)
-	p := open(t, fsys, 3)
-	kept := payload(reserve(t, p, 0), 100, 1)
+	const generation, pool, size = 3, 0, 100
+	fsys := newFS(t, generation)
+	p := open(t, fsys, generation)
+	kept := payload(reserve(t, p, pool), size, 1)
 	if err := p.Sweep(t.Context(), []Payload{kept}); err != nil {
 		t.Fatal(err)
 	}
+	// write writes object n with a Writer of its own, and does not sync it.
 	write := func(n byte) (*Writer, Payload) {
 		w := p.NewWriter()
-		it := payload(reserve(t, p, 0), 100, n)
+		it := payload(reserve(t, p, pool), size, n)
 		if err := w.WriteBlock(it.Addr, 0, it.Data); err != nil {
 			t.Fatal(err)
 		}
@@ -123,9 +128,9 @@ func TestRefusedSync(t *testing.T) {
 	wantRead(t, p, lost)
 }
 
-// refuseFS fails the first write after late is set, as if the quota were full. It also drops the
-// unsynced bytes that others have written to the file. The failed write does not return until *late
-// is closed.
+// refuseFS fails one write, as if the quota were full: the first one after the test has stored a
+// channel in its field late. It also drops the unsynced bytes that others have written to the file.
+// The failed write does not return until that channel is closed.
 type refuseFS struct {
 	*memfs.FS
 	late atomic.Pointer[chan struct{}]
@@ -146,6 +151,7 @@ func (f *refuseFile) WriteAt(b []byte, off int64) (int, error) {
 	if late == nil {
 		return f.File.WriteAt(b, off)
 	}
+	// A refused sync drops the file's unsynced bytes, and provides the error for this write.
 	f.fs.SetRefusing(true)
 	err := f.Datasync()
 	f.fs.SetRefusing(false)
@@ -158,22 +164,27 @@ func (f *refuseFile) WriteAt(b []byte, off int64) (int, error) {
 // Datasync then succeeds. Sync must not return before the write has counted that error.
 func TestRefusedWriteNotCountedYet(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		fsys := &refuseFS{FS: newFS(t, 3)}
-		p := open(t, fsys, 3)
-		it := payload(reserve(t, p, 0), 100, 1)
+		const generation, pool, size = 3, 0, 100
+		fsys := &refuseFS{FS: newFS(t, generation)}
+		p := open(t, fsys, generation)
+		it := payload(reserve(t, p, pool), size, 1)
 		lost := p.NewWriter()
 		refused := p.NewWriter()
 		if err := lost.WriteBlock(it.Addr, 0, it.Data); err != nil {
 			t.Fatal(err)
 		}
+
+		// The second write drops the bytes of the first, and hangs until late is closed.
 		late := make(chan struct{})
 		fsys.late.Store(&late)
 		go func() {
-			if err := refused.WriteBlock(reserve(t, p, 0), 0, it.Data); !errors.Is(err, fault.NoSpace) {
+			if err := refused.WriteBlock(reserve(t, p, pool), 0, it.Data); !errors.Is(err, fault.NoSpace) {
 				t.Errorf("write to a full quota: %v", err)
 			}
 		}()
 		synctest.Wait()
+
+		// The first writer syncs while that write still hangs.
 		synced := make(chan error, 1)
 		go func() { synced <- lost.Sync() }()
 		synctest.Wait()
@@ -191,6 +202,7 @@ func TestGroupSync(t *testing.T) {
 	syncs := 0
 	entered := make(chan struct{})
 	leave := make(chan struct{})
+	// The first sync hangs until leave is closed.
 	datasync := func() error {
 		mu.Lock()
 		syncs++
@@ -227,10 +239,13 @@ func TestGroupSync(t *testing.T) {
 // TestConcurrent writes, sweeps and frees blocks while empty files are unlinked. It is meant for
 // the race detector.
 func TestConcurrent(t *testing.T) {
-	fs := newFS(t, 3)
-	p := open(t, fs, 3)
+	const generation = 3
+	fs := newFS(t, generation)
+	p := open(t, fs, generation)
 	seed := testseed.New(t)
 	var wg sync.WaitGroup
+	// Eight writers reserve blocks. Now and then each writes its blocks, reads them back and frees
+	// them.
 	for w := range 8 {
 		wg.Go(func() {
 			rng := rand.New(rand.NewPCG(seed, uint64(w)))
@@ -263,6 +278,7 @@ func TestConcurrent(t *testing.T) {
 			}
 		})
 	}
+	// Meanwhile, do the janitor's work.
 	wg.Go(func() {
 		for range 100 {
 			release := p.DeferFrees()

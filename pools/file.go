@@ -31,7 +31,7 @@ type file struct {
 	searchFrom     int            // index in busy at which the search for a free block begins
 	retired        bool           // no block can be reserved any more, because the file will be unlinked
 	missing        error          // not nil if the file has disappeared since Open: see lost.go
-	laterSystemErr error          // not nil if its system block was damaged since Open
+	laterSystemErr error          // not nil if the system block was damaged since Open
 	emptyPasses    int            // calls of RetireEmpty in a row that found the file empty
 	draining       bitset         // blocks that BeginDrain keeps from being reserved; nil if none
 	inDoubt        bitset         // free blocks that a failed call may still punch, never reserved; nil if none
@@ -41,8 +41,8 @@ type file struct {
 	reached      uint32         // the end of the file, in blocks: no later block is busy or has space
 	spare        bitset         // free blocks that have space in the file system
 	spareCount   uint32
-	thinned      bool     // the file has had a spare block at some time
-	spareSince   []uint32 // value of clock when each region got its first spare block
+	thinned      bool     // at some time, a free block of the file has had space
+	spareSince   []uint32 // for each region, the clock when it last went from no spare block to one
 	refusedUntil uint32   // after a failed hole or truncation: the value of clock at which to try again
 	demand       demand
 
@@ -81,6 +81,7 @@ func (f *file) reserveBelow(limit uint32) (block uint32, ok bool) {
 	if f.free == 0 || f.retired || f.missing != nil || f.laterSystemErr != nil {
 		return 0, false
 	}
+	// Search the bit sets one word of 64 blocks at a time.
 	for ; f.searchFrom < len(f.busy); f.searchFrom++ {
 		unavailable := f.busy[f.searchFrom]
 		if f.draining != nil {
@@ -96,6 +97,9 @@ func (f *file) reserveBelow(limit uint32) (block uint32, ok bool) {
 		if block >= limit {
 			return 0, false
 		}
+
+		// Take the block, and record that the file and the region were used in this tick of the
+		// clock.
 		f.busy.set(block)
 		f.free--
 		f.emptyPasses = 0
@@ -156,7 +160,8 @@ func (f *file) freeBlocks() uint32 {
 	return f.free
 }
 
-// hasRoom reports whether the file has a free block that is not in doubt.
+// hasRoom reports whether the file has a free block. Blocks in which a failed call may still punch
+// a hole do not count.
 func (f *file) hasRoom() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -168,6 +173,7 @@ func (f *file) hasRoom() bool {
 
 func (f *file) busyBlocks() uint32 { return f.geo.Blocks() - f.freeBlocks() }
 
+// reachedBlocks returns the length of the file in blocks: no later block is busy or has space.
 func (f *file) reachedBlocks() uint32 {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -105,6 +105,8 @@ func (g Geometry) tableBytes(p Pool) int64 {
 	return (int64(g.BlocksPerRegion)*headerBytes + a - 1) / a * a
 }
 
+// regionOffset returns where a region begins in its file. The regions follow the padded system
+// block. Each has its table of headers, and then its blocks.
 func (g Geometry) regionOffset(p Pool, region uint32) int64 {
 	return p.alignBytes() + int64(region)*(g.tableBytes(p)+int64(g.BlocksPerRegion)*p.BlockBytes())
 }
@@ -159,7 +161,7 @@ func (s System) Encode() []byte {
 	le := binary.LittleEndian
 	le.PutUint16(b[systemOffVersion:], formatVersion)
 	b[systemOffPool] = byte(s.File.Pool)
-	b[systemOffShift] = byte(12 + s.File.Pool)
+	b[systemOffShift] = byte(12 + s.File.Pool) // log2 of the block size
 	le.PutUint64(b[systemOffService:], uint64(s.Service))
 	le.PutUint64(b[systemOffGeneration:], s.File.Generation)
 	le.PutUint32(b[systemOffNumber:], s.File.Number)
@@ -197,6 +199,9 @@ func DecodeSystem(b []byte) (System, error) {
 	}
 	s.Geometry = Geometry{le.Uint32(b[systemOffPerRegion:]), le.Uint32(b[systemOffRegions:])}
 	s.CreatedMs = int64(le.Uint64(b[systemOffCreated:]))
+
+	// The checksum is right, but the fields must also make sense. Byte systemOffShift is log2 of
+	// the block size.
 	poolOK := s.File.Pool < PoolCount && b[systemOffShift] == byte(12+s.File.Pool)
 	if !poolOK || int64(le.Uint32(b[systemOffAlign:])) != s.File.Pool.alignBytes() {
 		return s, fault.New(fault.Corrupt, "system block says that pool %d has blocks of 1<<%d bytes",
@@ -342,7 +347,10 @@ func DecodeRegionRecord(b []byte) (r RegionRecord, err error) {
 	if len(b) <= regionRecordFixed || len(b) > MaxRegionRecordBytes {
 		return r, fault.New(fault.Corrupt, "region record has %d bytes", len(b))
 	}
+	// Objects and LiveBytes follow the version byte.
 	r = RegionRecord{binary.LittleEndian.Uint32(b[1:]), binary.LittleEndian.Uint64(b[5:]), b[regionRecordFixed:]}
+	// An empty region has no record. Each used block has at least one byte, and begins at most one
+	// object.
 	used := uint64(r.Used())
 	bytesOK := used <= r.LiveBytes && r.LiveBytes <= used*MaxBlockBytes
 	if used == 0 || uint64(r.Objects) > used || !bytesOK {

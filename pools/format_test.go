@@ -52,6 +52,8 @@ func golden(t *testing.T, name string, got []byte) []byte {
 	return want
 }
 
+// TestGolden checks that a system block, a header and a region record are encoded as in the golden
+// files, and are decoded from these again.
 func TestGolden(t *testing.T) {
 	sys, err := DecodeSystem(golden(t, "system", goldenSystem().Encode()))
 	if err != nil || sys != goldenSystem() {
@@ -70,6 +72,7 @@ func TestGolden(t *testing.T) {
 		t.Errorf("header of a hollow block: got %+v, %v, %v", got, ok, err)
 	}
 	r, err := DecodeRegionRecord(golden(t, "region", goldenRecord().Append(nil)))
+	// The mask of goldenRecord has the blocks 0, 2, 23 and 24.
 	maskOK := r.Used() == 4 && r.Has(0) && !r.Has(1) && r.Has(24) && !r.Has(9999)
 	if err != nil || r.Objects != 2 || r.LiveBytes != 300_000 || !maskOK {
 		t.Errorf("region: got %+v, %v", r, err)
@@ -97,6 +100,8 @@ func TestDamage(t *testing.T) {
 			t.Fatalf("system block with bit %d flipped: %v", i, err)
 		}
 	}
+	// The header belongs to block 777 of file 3, in pool 5 of generation 42. Each address differs
+	// in one of these.
 	others := map[string]Addr{
 		"block":      {a.FileID, 776},
 		"file":       {FileID{42, 5, 4}, 777},
@@ -124,7 +129,7 @@ func TestGeometry(t *testing.T) {
 		if err := g.Validate(); err != nil {
 			t.Fatal(err)
 		}
-		end := int64(SystemBytes)
+		end := int64(SystemBytes) // where the previous block ends
 		for b := range g.Blocks() {
 			h := g.HeaderOffset(k, b)
 			off := g.BlockOffset(k, b)
@@ -150,7 +155,7 @@ func TestGeometry(t *testing.T) {
 }
 
 func TestFileNames(t *testing.T) {
-	id := FileID{42, 5, 3}
+	id := FileID{42, 5, 3} // generation, pool, number
 	if got, ok := parseFileName(42, id.base()); !ok || got != id {
 		t.Errorf("got %v, %v", got, ok)
 	}
@@ -185,6 +190,7 @@ func TestAppendChunkCRC(t *testing.T) {
 	}
 }
 
+// FuzzDecode checks that whatever a decoder accepts is encoded to the same bytes again.
 func FuzzDecode(f *testing.F) {
 	h, a := goldenHeader()
 	b := make([]byte, headerBytes)

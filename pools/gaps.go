@@ -25,7 +25,7 @@ func (p *Pools) FindGaps(blocks []Stored) (gaps []int, err error) {
 		}
 		start := f.geo.BlockOffset(b.Addr.Pool, b.Addr.Block)
 		if start+b.Length <= dataEnd {
-			continue
+			continue // the payload ends before the hole that was found for an earlier block
 		}
 		dataEnd, err = fsbackend.NextHole(h, start)
 		if err != nil {

@@ -11,13 +11,15 @@ import (
 // right after Unlink has removed its last pool file. Unlink must succeed all the same.
 func TestUnlinkBesideCleanup(t *testing.T) {
 	t.Parallel()
-	mount := newFS(t, 3, 4)
-	old := reserve(t, open(t, mount, 3), 0).FileID
-	p := open(t, faultfs.New(mount, 1, faultfs.Rule{Ops: faultfs.OpRemove, Delay: 1, Then: func() {
-		if err := mount.Remove(fsbackend.GenerationDir(testDir, 3)); err != nil {
+	const oldGeneration, home, pool, seed = 3, 4, 0, 1
+	mount := newFS(t, oldGeneration, home)
+	old := reserve(t, open(t, mount, oldGeneration), pool).FileID
+	// Then runs when the removal of the pool file has taken effect.
+	p := open(t, faultfs.New(mount, seed, faultfs.Rule{Ops: faultfs.OpRemove, Delay: 1, Then: func() {
+		if err := mount.Remove(fsbackend.GenerationDir(testDir, oldGeneration)); err != nil {
 			t.Error(err)
 		}
-	}}), 4)
+	}}), home)
 	if ids := p.RetireEmpty(1); len(ids) != 1 || ids[0] != old {
 		t.Fatalf("retired %v, want %v", ids, old)
 	}
@@ -33,15 +35,17 @@ func TestUnlinkBesideCleanup(t *testing.T) {
 // succeed without the file.
 func TestOpenBesideUnlink(t *testing.T) {
 	t.Parallel()
-	mount := newFS(t, 3, 4)
-	old := reserve(t, open(t, mount, 3), 0).FileID
+	const oldGeneration, home, pool, seed = 3, 4, 0, 1
+	mount := newFS(t, oldGeneration, home)
+	old := reserve(t, open(t, mount, oldGeneration), pool).FileID
 	unlink := func() {
 		if err := mount.Remove(old.Name(testDir)); err != nil {
 			t.Error(err)
 		}
 	}
-	p := open(t, faultfs.New(mount, 1,
-		faultfs.Rule{Ops: faultfs.OpList, Name: fsbackend.GenerationName(3), Delay: 1, Then: unlink}), 4)
+	// The rule calls unlink right after the old generation's directory has been listed.
+	p := open(t, faultfs.New(mount, seed,
+		faultfs.Rule{Ops: faultfs.OpList, Name: fsbackend.GenerationName(oldGeneration), Delay: 1, Then: unlink}), home)
 	if ids := p.Files(); len(ids) > 0 {
 		t.Errorf("files are %v, want none", ids)
 	}

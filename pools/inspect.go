@@ -48,8 +48,8 @@ func Inspect(ctx context.Context, fs fsbackend.FS, name string, payloads bool,
 	return sys, inspect(ctx, h, sys, payloads, fn)
 }
 
-// Headers calls fn for every block of a file that was ever written, like Inspect without payloads.
-// It also reads files whose system block is damaged.
+// Headers calls fn for every block that was ever written in one file, like Inspect without
+// payloads. It also reads files whose system block is damaged.
 func (p *Pools) Headers(ctx context.Context, id FileID, fn func(Inspected) error) error {
 	f, err := p.file(id)
 	if err != nil {
@@ -59,16 +59,18 @@ func (p *Pools) Headers(ctx context.Context, id FileID, fn func(Inspected) error
 	if err != nil {
 		return err
 	}
-	return inspect(ctx, h, System{Service: p.opts.Service, File: id, Geometry: f.geo}, false, fn)
+	const payloads = false
+	return inspect(ctx, h, System{Service: p.opts.Service, File: id, Geometry: f.geo}, payloads, fn)
 }
 
-// inspect calls fn for every block of a file that was ever written, in order. It examines several
+// inspect calls fn for every block that was ever written in a file, in order. It examines several
 // regions in parallel, one for each processor.
 func inspect(ctx context.Context, h fsbackend.File, sys System, payloads bool, fn func(Inspected) error) error {
 	size, err := h.Size()
 	if err != nil {
 		return err
 	}
+	// In each round, goroutine i examines region first+i and leaves the result in found[i].
 	found := make([][]Inspected, runtime.GOMAXPROCS(0))
 	buffers := make([][]byte, len(found)) // each is used by one goroutine at a time
 	for first := uint32(0); first < sys.Geometry.Regions; first += uint32(len(found)) {
@@ -104,10 +106,13 @@ func inspect(ctx context.Context, h fsbackend.File, sys System, payloads bool, f
 	return nil
 }
 
-// inspectRegion appends to found the state of each block of a region that was ever written. Unless
+// inspectRegion appends to found the state of each block that was ever written in a region. Unless
 // buf is nil, it also verifies the payloads. buf has room for at least one block.
 func inspectRegion(ctx context.Context, h fsbackend.File, sys System, region uint32, found []Inspected,
 	buf []byte) ([]Inspected, error) {
+	const headerOnly, withPayload = false, true
+
+	// Read the region's table of headers, and decode each of them.
 	table := make([]byte, sys.Geometry.BlocksPerRegion*headerBytes)
 	if _, err := readFull(h, fsbackend.File.ReadUncachedAt, table,
 		sys.Geometry.regionOffset(sys.File.Pool, region)); err != nil {
@@ -116,7 +121,7 @@ func inspectRegion(ctx context.Context, h fsbackend.File, sys System, region uin
 	first := region * sys.Geometry.BlocksPerRegion
 	header := func(block uint32) []byte { return table[(block-first)*headerBytes:][:headerBytes] }
 	for i := range sys.Geometry.BlocksPerRegion {
-		if in, written := inspectBlock(h, sys, Addr{sys.File, first + i}, header(first+i), false); written {
+		if in, written := inspectBlock(h, sys, Addr{sys.File, first + i}, header(first+i), headerOnly); written {
 			found = append(found, in)
 		}
 	}
@@ -149,7 +154,7 @@ func inspectRegion(ctx context.Context, h fsbackend.File, sys System, region uin
 				continue
 			}
 			// Read the block again by itself, to find out exactly what is wrong.
-			*in, _ = inspectBlock(h, sys, Addr{sys.File, in.Block}, header(in.Block), true)
+			*in, _ = inspectBlock(h, sys, Addr{sys.File, in.Block}, header(in.Block), withPayload)
 		}
 		from = to
 	}

@@ -17,13 +17,15 @@ import (
 // blocks must not be used again, even after a retry has succeeded. After ENOSPC the call has
 // certainly failed, and the blocks are used again.
 func TestFailedHoleLandsLate(t *testing.T) {
+	const generation, pool, seed = 3, 0, 1
 	for _, failure := range []syscall.Errno{syscall.EIO, syscall.ETIMEDOUT, syscall.ENOSPC} {
 		// Free either one block, or a whole region, whose hole includes the headers.
 		for _, freed := range [][]int{{1}, {0, 1, 2, 3}} {
+			// The first hole fails, but stuck keeps the call, so that it can take effect later.
 			stuck := new(faultfs.Stuck)
-			p := open(t, faultfs.New(newFS(t, 3), 1,
-				faultfs.Rule{Ops: faultfs.OpPunch, Count: 1, Err: failure, Stuck: stuck}), 3)
-			old := fill(t, p, 0, 5)
+			p := open(t, faultfs.New(newFS(t, generation), seed,
+				faultfs.Rule{Ops: faultfs.OpPunch, Count: 1, Err: failure, Stuck: stuck}), generation)
+			old := fill(t, p, pool, 5)
 			for _, i := range freed {
 				p.Free(old[i].Addr)
 			}
@@ -33,7 +35,9 @@ func TestFailedHoleLandsLate(t *testing.T) {
 					t.Fatalf("%v: %d holes in try %d, %v", failure, n, try+1, err)
 				}
 			}
-			items := fill(t, p, 0, 12)
+
+			// Write new blocks, and then let the failed call take effect. It must not hit them.
+			items := fill(t, p, pool, 12)
 			reused := items[0].Addr == old[freed[0]].Addr
 			if reused != (failure == syscall.ENOSPC) {
 				t.Fatalf("%v: the block was used again: %v", failure, reused)
@@ -53,9 +57,10 @@ func TestFailedHoleLandsLate(t *testing.T) {
 func TestFailedCallsLandLate(t *testing.T) {
 	latetest.Run(t, latetest.Options{
 		New: func(t *testing.T, seed uint64) (latetest.Service, fsbackend.FS) {
+			// The directories are for the generations 1 to 3.
 			return &latePools{t: t, rng: rand.New(rand.NewPCG(seed, 1))}, newFS(t, 1, 2, 3)
 		},
-		Files: []string{""},
+		Files: []string{""}, // all files
 		Needed: faultfs.OpWrite | faultfs.OpTruncate | faultfs.OpPunch | faultfs.OpCreate | faultfs.OpRemove |
 			faultfs.OpDatasync | faultfs.OpSyncDir,
 		Calls: 40,
@@ -75,6 +80,8 @@ type latePools struct {
 	released   bool // the last Stop was clean, so the next Start keeps the home generation
 }
 
+// Start opens the pools, with the blocks in l.kept in use. It begins a new generation unless the
+// last stop was clean.
 func (l *latePools) Start(mount fsbackend.FS) (err error) {
 	if !l.released {
 		l.home++
@@ -89,8 +96,8 @@ func (l *latePools) Start(mount fsbackend.FS) (err error) {
 	if err != nil {
 		return err
 	}
-	// With both flags set, files get holes and are also truncated, and observe changes neither
-	// flag.
+	// Say that the mount's holes are invisible, so that files are truncated as well as punched.
+	// Setting seen too keeps the pools from finding out the truth.
 	l.p.holes.seen.Store(true)
 	l.p.holes.unseen.Store(true)
 	return nil
@@ -99,9 +106,10 @@ func (l *latePools) Start(mount fsbackend.FS) (err error) {
 // Work writes more blocks than one file holds, keeps three of the first five, and frees the others.
 // Then it gives their space back by unlinking, punching and truncating.
 func (l *latePools) Work(int) error {
+	const pool = 0
 	var items []Payload
 	for range 14 {
-		a, err := l.p.Reserve(0)
+		a, err := l.p.Reserve(pool)
 		if err != nil {
 			return err
 		}
@@ -117,6 +125,8 @@ func (l *latePools) Work(int) error {
 			l.p.Free(it.Addr)
 		}
 	}
+
+	// After two ticks of the clock, no region counts as used lately.
 	l.p.Age()
 	l.p.Age()
 	for _, id := range l.p.RetireEmpty(1) {
@@ -131,6 +141,8 @@ func (l *latePools) Work(int) error {
 	return err
 }
 
+// Verify checks that each block in l.kept has its payload and header, and that no file is missing
+// or damaged.
 func (l *latePools) Verify() error {
 	for _, it := range l.kept {
 		if err := l.p.Read(it.Addr, it.Header.Object, 0, slices.Clone(it.Data), crcsOf(it.Data)); err != nil {

@@ -9,6 +9,8 @@ type Layout interface {
 
 // Layout returns the layout of the present files.
 func (p *Pools) Layout() Layout {
+	// The map of files is never changed, only replaced. So a Pools with the present map is a
+	// snapshot.
 	frozen := &Pools{opts: p.opts}
 	frozen.files.Store(p.files.Load())
 	return frozen

@@ -55,8 +55,8 @@ func (p *Pools) noteDamage(f *file, field *error, damage error) {
 }
 
 // reserveIn reserves a block of f below limit, like file.reserveBelow. It also opens the file, and
-// reserves nothing if that shows the file to be missing. So the later write cannot fail for that
-// reason.
+// reserves nothing if that shows the file to be missing. So the write of the block will not find
+// its file missing.
 func (p *Pools) reserveIn(f *file, limit uint32) (block uint32, ok bool) {
 	block, ok = f.reserveBelow(limit)
 	if !ok {
@@ -92,12 +92,13 @@ func (p *Pools) FindMissing() error {
 	return nil
 }
 
-// CheckSystemBlocks reads the system blocks again, and notes those that are damaged.
+// CheckSystemBlocks reads the system block of each file in use again. It records those that are
+// damaged, so that their files get no new objects.
 func (p *Pools) CheckSystemBlocks(ctx context.Context) error {
 	for _, f := range *p.files.Load() {
-		// For the time slice, reading one system block counts as much as a small page of 16
-		// entries.
-		if err := timeslice.Wait(ctx, 16); err != nil {
+		// Reading one system block uses up as much of the time slice as checking 16 entries.
+		const cost = 16
+		if err := timeslice.Wait(ctx, cost); err != nil {
 			return err
 		}
 		if f.damage() != nil || f.busyBlocks() == 0 {
@@ -110,7 +111,8 @@ func (p *Pools) CheckSystemBlocks(ctx context.Context) error {
 	return nil
 }
 
-// DamagedFiles returns the files that have a FileDamage and busy blocks, in order.
+// DamagedFiles returns the files that are missing or damaged as a whole and have busy blocks, in
+// order.
 func (p *Pools) DamagedFiles() (ids []FileID) {
 	files := *p.files.Load() // one map for the whole loop, because files may be unlinked meanwhile
 	for _, id := range sortedIDs(files) {

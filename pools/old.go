@@ -42,9 +42,10 @@ func (p *Pools) OldRegions() (ids []RegionID) {
 	return ids
 }
 
-// sortByGain sorts files so that the ones that should be emptied first come last. These are the
-// emptiest files of the pool that has the most surplus files. With a fixed order, owners that live
-// only briefly would copy the same objects again and again, and would never reach the other pools.
+// sortByGain sorts files so that the ones that should be emptied first come last. surplus has the
+// files that are too small to be worth keeping. The pool with the most of them comes last, and
+// within a pool the emptiest file. With a fixed order, owners that live only briefly would copy the
+// same objects again and again, and would never reach the other pools.
 func sortByGain(files []*file, surplus map[*file]bool) {
 	var surplusIn [PoolCount]int
 	for f := range surplus {
@@ -75,6 +76,7 @@ func surplusFiles(old []*file) map[*file]bool {
 			}
 		}
 	}
+	// The fullest small file of each pool stays.
 	for _, f := range fullest {
 		delete(surplus, f)
 	}

@@ -55,7 +55,8 @@ func Open(ctx context.Context, opts Options, records iter.Seq2[RegionID, RegionR
 		}
 		f.markRegion(id.Region, r)
 	}
-	// All regions were last changed at time 0. Starting at 2 makes them count as quiet.
+	// changedAt is 0 for all regions. With the clock at 2, none of them counts as changed lately
+	// (see isQuiet).
 	p.clock.Store(2)
 	for _, f := range files {
 		f.clock = &p.clock
@@ -65,6 +66,7 @@ func Open(ctx context.Context, opts Options, records iter.Seq2[RegionID, RegionR
 	p.logDamage()
 
 	// 3. Prepare the pools for new blocks and new files.
+	// A new file gets a higher number than all that the home generation has, or has had.
 	for _, id := range sortedIDs(files) {
 		pl := &p.pools[id.Pool]
 		if id.Generation == opts.Home {
@@ -98,11 +100,12 @@ func (p *Pools) list() (found []FileID, err error) {
 			gens = append(gens, g)
 		}
 	}
+	// List the directories of the generations in parallel. Each call fills its own element of ids.
 	ids := make([][]FileID, len(gens))
 	err = together.Each(len(gens), openAtOnce, func(i int) error {
 		files, err := p.opts.FS.List(fsbackend.GenerationDir(p.opts.Dir, gens[i]))
 		if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) {
-			return nil
+			return nil // removed meanwhile, or no directory
 		}
 		for _, base := range files {
 			if id, ok := parseFileName(gens[i], base); ok {
@@ -118,7 +121,8 @@ func (p *Pools) list() (found []FileID, err error) {
 // on a cluster mount, and every owner on another host adds a directory with files.
 const openAtOnce = 64
 
-// openAll opens several files at a time.
+// openAll reads the system blocks of the given files, several at a time, and returns the files by
+// id. It leaves out files that no longer exist.
 func (p *Pools) openAll(ctx context.Context, found []FileID) (map[FileID]*file, error) {
 	files := make([]*file, len(found))
 	var (
@@ -126,6 +130,7 @@ func (p *Pools) openAll(ctx context.Context, found []FileID) (map[FileID]*file, 
 		next   atomic.Int64
 		failed atomic.Pointer[error]
 	)
+	// Each worker takes the next file, until none is left or one of them has failed.
 	for range min(openAtOnce, len(found)) {
 		wg.Go(func() {
 			for {
@@ -178,7 +183,7 @@ func (p *Pools) openFile(ctx context.Context, id FileID) (*file, error) {
 		sys, err = readSystemOf(h, fsbackend.File.ReadUncachedAt, name)
 		return err
 	}, func() error {
-		// Only findSpare uses info, for a guess, so an error does not matter.
+		// info only serves to guess which free blocks take space, so an error does not matter.
 		info, _ = p.opts.FS.Stat(name)
 		return nil
 	})
@@ -190,6 +195,7 @@ func (p *Pools) openFile(ctx context.Context, id FileID) (*file, error) {
 		f.sharesExtents = shares
 		return f, nil
 	case err == nil:
+		// The system block is valid, but belongs to another file or service.
 		return p.newUnreadableFile(id, &fault.Corruption{
 			File: name, What: "system block", Want: id.String(), Got: sys.File.String() + " of " + sys.Service.String(),
 		}), nil
@@ -200,6 +206,7 @@ func (p *Pools) openFile(ctx context.Context, id FileID) (*file, error) {
 		f.systemErr = err
 		return f, nil
 	case errors.Is(err, fault.Corrupt):
+		// The system block names a file, but its fields make no sense.
 		return p.newUnreadableFile(id, err), nil
 	}
 	return nil, err
@@ -214,6 +221,7 @@ func readSystem(fs fsbackend.FS, name string) (System, error) {
 	return readSystemOf(h, fsbackend.File.ReadUncachedAt, name)
 }
 
+// readSystemOf reads and decodes the system block of the open pool file h. name is for errors.
 func readSystemOf(h fsbackend.File, readAt fsbackend.ReadFunc, name string) (System, error) {
 	b := make([]byte, SystemBytes)
 	short, err := readFull(h, readAt, b, 0)
@@ -264,7 +272,8 @@ func (p *Pools) FileDamage(id FileID) error {
 	return f.damage()
 }
 
-// Damaged returns the FileDamage of all files that have blocks in use.
+// Damaged returns the error of each file that is missing or damaged as a whole and has blocks in
+// use.
 func (p *Pools) Damaged() (errs []error) {
 	files := *p.files.Load() // one map for the whole loop, because files may be unlinked meanwhile
 	for _, id := range sortedIDs(files) {

@@ -30,7 +30,7 @@ type Options struct {
 	// Geometry returns the layout of new files. nil means DefaultGeometry. Tests use smaller files.
 	Geometry func(Pool) Geometry
 	// LastUnlinked returns the highest number among the unlinked files of a pool in the home
-	// generation, or 0. New files get higher numbers. nil means that no file was unlinked.
+	// generation, or 0. New files get higher numbers. If the function is nil, no file was unlinked.
 	LastUnlinked func(Pool) uint32
 	// KeepOld keeps the files of earlier generations as they are, also when they are empty.
 	KeepOld bool
@@ -54,15 +54,15 @@ type Pools struct {
 
 	deferredCount atomic.Int64 // length of deferred
 
-	failed atomic.Pointer[error]
+	failed atomic.Pointer[error] // the error after which nothing is written any more
 	holes  holeSupport
-	clock  atomic.Uint32 // number of calls of Age, plus 2
+	clock  atomic.Uint32 // number of calls of Age, plus the start value 2
 	n      counters
 }
 
 // pool reserves blocks of one size.
 type pool struct {
-	mu         chan struct{} // lock, capacity 1: held while a file is created
+	mu         chan struct{} // a lock: a send takes it, a receive releases it
 	files      []*file       // writable files that take new objects, ordered by number
 	searchFrom int           // no file before this index has a free block
 	next       uint32        // number of the next new file
@@ -75,7 +75,7 @@ func (p *Pools) Reserve(k Pool) (Addr, error) {
 		return Addr{}, err
 	}
 	pl := &p.pools[k]
-	pl.mu <- struct{}{}
+	pl.mu <- struct{}{} // locks the pool
 	defer func() { <-pl.mu }()
 	for {
 		for ; pl.searchFrom < len(pl.files); pl.searchFrom++ {
@@ -102,6 +102,7 @@ func (p *Pools) create(k Pool, pl *pool, n int) ([]*file, error) {
 		files[i].writable = true
 	}
 	err := doAll(files, p.createFile)
+	// Keep the files that this call has created, and make their names durable.
 	files = slices.DeleteFunc(files, func(f *file) bool { return f.h == nil })
 	if err == nil && len(files) > 0 {
 		err = p.opts.FS.SyncDir(fsbackend.GenerationDir(p.opts.Dir, p.opts.Home))
@@ -118,6 +119,8 @@ func (p *Pools) create(k Pool, pl *pool, n int) ([]*file, error) {
 		}
 		return nil, err
 	}
+
+	// Put the files to use.
 	p.n.filesMade.Add(int64(len(files)))
 	p.replaceFiles(func(m map[FileID]*file) {
 		for _, f := range files {
@@ -137,7 +140,7 @@ func (p *Pools) createFile(f *file) error {
 	}
 	if err == nil {
 		f.h = h
-		fsbackend.MarkApart(h)
+		fsbackend.MarkApart(h) // on btrfs, each block is to get extents of its own
 		sys := System{p.opts.Service, f.id, f.geo, time.Now().UnixMilli()}
 		_, err = h.WriteAt(sys.Encode(), 0)
 		if err == nil {
@@ -179,6 +182,7 @@ func (p *Pools) Free(addrs ...Addr) {
 	p.free(addrs)
 }
 
+// free marks blocks as free at once, even while frees are deferred.
 func (p *Pools) free(addrs []Addr) {
 	// The blocks are counted last, so that whoever sees the new count also finds them free.
 	defer p.n.freed.Add(int64(len(addrs)))
@@ -187,8 +191,9 @@ func (p *Pools) free(addrs []Addr) {
 		if f == nil || !f.unmark(a.Block) || !f.writable {
 			continue
 		}
+		// Make the search for free blocks begin no later than at this file.
 		pl := &p.pools[a.Pool]
-		pl.mu <- struct{}{}
+		pl.mu <- struct{}{} // locks the pool
 		i, ok := slices.BinarySearchFunc(pl.files, f.id, func(g *file, id FileID) int { return g.id.Compare(id) })
 		if ok {
 			pl.searchFrom = min(pl.searchFrom, i)

@@ -59,6 +59,8 @@ func testOptions(fs fsbackend.FS, home uint64) Options {
 	return Options{FS: fs, Dir: testDir, Service: testService, Home: home, Geometry: small}
 }
 
+// open opens the pools with the small geometry, until the test ends. home is the generation to
+// write to, and inUse are the blocks that belong to objects.
 func open(t *testing.T, fs fsbackend.FS, home uint64, inUse ...Addr) *Pools {
 	t.Helper()
 	p, err := Open(t.Context(), testOptions(fs, home), records(inUse...))
@@ -78,7 +80,8 @@ func reserve(t *testing.T, p *Pools, k Pool) Addr {
 	return a
 }
 
-// payload returns a payload of n equal bytes for a block.
+// payload returns a payload for block a: a whole object of n bytes with the value seed, which is
+// also part of its id.
 func payload(a Addr, n int, seed byte) Payload {
 	data := bytes.Repeat([]byte{seed}, n)
 	h := Header{Object: cluster.ObjectID{1, seed}, SizeBytes: int64(n), Length: uint32(n), CRC: checksum.CRC32C(data)}
@@ -105,21 +108,25 @@ func wantRead(t *testing.T, p *Pools, it Payload) {
 	}
 }
 
+// TestReserveFree checks that no block is reserved twice, that the lowest free block is reserved
+// first, and that DeferFrees postpones Free.
 func TestReserveFree(t *testing.T) {
-	p := open(t, newFS(t, 3), 3)
+	const generation = 3
+	p := open(t, newFS(t, generation), 3)
+	const pool = 2
 	var addrs []Addr
 	for range 17 { // fills two files of 8 blocks, and begins a third
-		addrs = append(addrs, reserve(t, p, 2))
+		addrs = append(addrs, reserve(t, p, pool))
 	}
-	if s := p.Stats(); s.Pools[2].Files != 3 || s.Pools[2].BusyBlocks != 17 {
-		t.Fatalf("got %+v", s.Pools[2])
+	if s := p.Stats(); s.Pools[pool].Files != 3 || s.Pools[pool].BusyBlocks != 17 {
+		t.Fatalf("got %+v", s.Pools[pool])
 	}
 	if got := slices.Compact(slices.SortedFunc(slices.Values(addrs), Addr.Compare)); len(got) != 17 {
 		t.Fatalf("a block was reserved twice: %v", addrs)
 	}
 	p.Free(addrs[9], addrs[3])
-	a := reserve(t, p, 2)
-	b := reserve(t, p, 2)
+	a := reserve(t, p, pool)
+	b := reserve(t, p, pool)
 	if a != addrs[3] || b != addrs[9] {
 		t.Errorf("got %v and %v, want the lowest free blocks %v and %v", a, b, addrs[3], addrs[9])
 	}
@@ -129,15 +136,18 @@ func TestReserveFree(t *testing.T) {
 		t.Error("a block was freed while frees were deferred")
 	}
 	release()
-	release()
+	release() // a second call does no harm
 	if p.Busy(addrs[5]) {
 		t.Error("a block is still busy after the release")
 	}
 }
 
+// TestSweepAndRead writes 40 payloads in one sweep. That must take one sync for each file and few
+// writes, and make all payloads durable.
 func TestSweepAndRead(t *testing.T) {
-	fs := newFS(t, 3)
-	p := open(t, fs, 3)
+	const generation, pool = 3, 0
+	fs := newFS(t, generation)
+	p := open(t, fs, generation)
 	rng := rand.New(rand.NewPCG(testseed.New(t), 5))
 	var items []Payload
 	for i := range 40 {
@@ -170,7 +180,7 @@ func TestSweepAndRead(t *testing.T) {
 		for _, it := range items {
 			wantRead(t, q, it)
 		}
-		a := reserve(t, q, 0)
+		a := reserve(t, q, pool)
 		if a.Generation != home || slices.Contains(addrs, a) {
 			t.Errorf("home %d: reserved %v", home, a)
 		}
@@ -180,9 +190,11 @@ func TestSweepAndRead(t *testing.T) {
 // TestLargeBlock writes a block of 1 MiB in several calls. A read of one chunk must then read only
 // that chunk.
 func TestLargeBlock(t *testing.T) {
-	p := open(t, newFS(t, 3), 3)
+	const generation = 3
+	p := open(t, newFS(t, generation), 3)
 	a := reserve(t, p, 8) // a block of 1 MiB
 	w := p.NewWriter()
+	// The payload ends within its last chunk, and the writes end in the middle of chunks.
 	data := make([]byte, 1<<20-100)
 	for i := range data {
 		data[i] = byte(i * 7 >> 3)
@@ -196,6 +208,7 @@ func TestLargeBlock(t *testing.T) {
 		t.Fatal(err)
 	}
 	crcs := crcsOf(data)
+	// Read each chunk by itself. Its checksum is at offset 4*c in crcs.
 	for c := range Chunks(int64(len(data))) {
 		off := c * ChunkBytes
 		b := make([]byte, min(ChunkBytes, len(data)-off))
@@ -213,9 +226,10 @@ func TestLargeBlock(t *testing.T) {
 // TestCorruptBlock flips one bit of a payload at a time. Each read must fail, and its error must
 // name the file and the offset.
 func TestCorruptBlock(t *testing.T) {
-	fs := newFS(t, 3)
-	p := open(t, fs, 3)
-	it := payload(reserve(t, p, 0), 777, 9)
+	const generation, pool = 3, 0
+	fs := newFS(t, generation)
+	p := open(t, fs, generation)
+	it := payload(reserve(t, p, pool), 777, 9)
 	if err := p.Sweep(t.Context(), []Payload{it}); err != nil {
 		t.Fatal(err)
 	}
@@ -224,7 +238,7 @@ func TestCorruptBlock(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	off := small(0).BlockOffset(0, it.Addr.Block)
+	off := small(pool).BlockOffset(pool, it.Addr.Block)
 	for i := range 777 {
 		bad := []byte{it.Data[i] ^ 1<<(i%8)}
 		if _, err := f.WriteAt(bad, off+int64(i)); err != nil {
@@ -241,7 +255,8 @@ func TestCorruptBlock(t *testing.T) {
 	}
 	wantRead(t, p, it)
 
-	// A read must also fail if an object's record points to the wrong block.
+	// A read must also fail if an object's record points to the wrong block. A file has the blocks
+	// 0 to 7, and only block 0 was written.
 	other := payload(it.Addr, 777, 10)
 	for what, a := range map[string]Addr{
 		"block with another object":           it.Addr,
@@ -256,27 +271,36 @@ func TestCorruptBlock(t *testing.T) {
 	}
 }
 
+// TestDamagedAndMissingFiles opens the pools after an earlier generation has left an empty file,
+// and another file is missing. Only the missing file's block may be unreadable, and no old file may
+// be written.
 func TestDamagedAndMissingFiles(t *testing.T) {
-	fs := newFS(t, 3, 4)
-	p := open(t, fs, 3)
-	it := payload(reserve(t, p, 0), 500, 1)
+	const pool = 0
+	const oldGeneration, home = 3, 4
+	fs := newFS(t, oldGeneration, home)
+	p := open(t, fs, oldGeneration)
+	it := payload(reserve(t, p, pool), 500, 1)
 	if err := p.Sweep(t.Context(), []Payload{it}); err != nil {
 		t.Fatal(err)
 	}
 	// Create an empty pool file, as a process does that dies before it has written the system
 	// block.
-	torn, err := fs.Create(FileID{3, 1, 1}.Name(testDir))
+	torn, err := fs.Create(FileID{oldGeneration, 1, 1}.Name(testDir))
 	if err != nil {
 		t.Fatal(err)
 	}
 	torn.Close()
+
+	// The next owner has a block in use whose file does not exist.
 	lost := Addr{FileID{2, 0, 1}, 5}
-	q := open(t, fs, 4, it.Addr, lost)
+	q := open(t, fs, home, it.Addr, lost)
 	wantRead(t, q, it)
 	if err := q.Read(lost, it.Header.Object, 0, make([]byte, 1), crcsOf([]byte{1})); !errors.Is(err, fault.Corrupt) {
 		t.Errorf("missing file: %v", err)
 	}
-	want := []FileID{{3, 1, 1}}
+	// An empty file of an old generation is given up by the first call, although five are asked
+	// for.
+	want := []FileID{{oldGeneration, 1, 1}}
 	if got := q.RetireEmpty(5); !slices.Equal(got, want) {
 		t.Errorf("empty files of old generations: %v, want %v", got, want)
 	}
@@ -288,15 +312,20 @@ func TestDamagedAndMissingFiles(t *testing.T) {
 	}
 }
 
+// TestRetireAndUnlink follows an empty file until it is removed. RetireEmpty keeps new blocks out
+// of it, Unretire lets them in again, and Unlink removes it.
 func TestRetireAndUnlink(t *testing.T) {
-	fs := newFS(t, 3)
-	p := open(t, fs, 3)
+	const generation, pool = 3, 0
+	fs := newFS(t, generation)
+	p := open(t, fs, generation)
 	var addrs []Addr
-	for range 16 {
-		addrs = append(addrs, reserve(t, p, 0))
+	for range 16 { // fills two files
+		addrs = append(addrs, reserve(t, p, pool))
 	}
 	first := addrs[0].FileID
 	second := addrs[8].FileID
+
+	// RetireEmpty(2) takes a file when two calls in a row have found it empty.
 	p.Free(addrs[:8]...)
 	if got := p.RetireEmpty(2); len(got) != 0 {
 		t.Fatalf("retired %v after one call", got)
@@ -304,12 +333,12 @@ func TestRetireAndUnlink(t *testing.T) {
 	if got := p.RetireEmpty(2); !slices.Equal(got, []FileID{first}) {
 		t.Fatalf("retired %v", got)
 	}
-	if a := reserve(t, p, 0); a.FileID == first || a.FileID == second {
+	if a := reserve(t, p, pool); a.FileID == first || a.FileID == second {
 		t.Fatalf("reserved %v in a retired or full file", a)
 	}
 	p.Unretire([]FileID{first})
-	p.pools[0].rewind()
-	a := reserve(t, p, 0)
+	p.pools[pool].rewind()
+	a := reserve(t, p, pool)
 	if a.FileID != first {
 		t.Fatalf("reserved %v, want a block of the kept file", a)
 	}
@@ -323,10 +352,10 @@ func TestRetireAndUnlink(t *testing.T) {
 	if _, err := fs.Stat(first.Name(testDir)); err == nil {
 		t.Error("the file is still there")
 	}
-	reserve(t, p, 0)
+	reserve(t, p, pool)
 
 	// After a restart, new files must not get the numbers of unlinked ones.
-	opts := testOptions(fs, 3)
+	opts := testOptions(fs, generation)
 	opts.LastUnlinked = func(Pool) uint32 { return 70 }
 	q, err := Open(t.Context(), opts, records())
 	if err != nil {
@@ -339,32 +368,36 @@ func TestRetireAndUnlink(t *testing.T) {
 
 // TestQuietRegions checks that a sparse region is only emptied when it was not used for a while.
 func TestQuietRegions(t *testing.T) {
-	p := open(t, newFS(t, 3), 3)
+	const generation, pool = 3, 0
+	p := open(t, newFS(t, generation), 3)
 	var addrs []Addr
 	for range 8 {
-		addrs = append(addrs, reserve(t, p, 0))
+		addrs = append(addrs, reserve(t, p, pool))
 	}
 	p.Free(addrs[1], addrs[2], addrs[5], addrs[6], addrs[7]) // the second region has one block left
 	none := func(RegionID) bool { return false }
+	// A region counts as used lately until Age has been called twice.
 	for range 2 {
-		if id, _, ok := p.BeginDrain(0, none); ok {
+		if id, _, ok := p.BeginDrain(pool, none); ok {
 			t.Fatalf("region %v was used a moment ago", id)
 		}
 		p.Age()
 	}
-	id, busy, ok := p.BeginDrain(0, none)
+	id, busy, ok := p.BeginDrain(pool, none)
 	if !ok || id.Region != 1 || !slices.Equal(busy, addrs[4:5]) {
 		t.Fatalf("region %v with blocks %v, %v", id, busy, ok)
 	}
 	p.EndDrain(id)
+
+	// Without its last block, the region leaves nothing to move.
 	p.Free(addrs[4])
-	reserve(t, p, 0)
-	if id, _, ok := p.BeginDrain(0, none); ok {
+	reserve(t, p, pool)
+	if id, _, ok := p.BeginDrain(pool, none); ok {
 		t.Errorf("region %v has nothing to move", id)
 	}
 }
 
-// punchEmpty ages the pools until all regions are quiet, and calls PunchEmpty.
+// punchEmpty advances the pools' clock until no region counts as used lately, and calls PunchEmpty.
 func punchEmpty(t *testing.T, p *Pools, checkOwner func() error) (int, error) {
 	t.Helper()
 	p.Age()
@@ -372,12 +405,16 @@ func punchEmpty(t *testing.T, p *Pools, checkOwner func() error) (int, error) {
 	return p.PunchEmpty(t.Context(), 10, checkOwner)
 }
 
+// TestPunchEmpty checks that empty regions get holes, but only when they were not used lately, and
+// only while the service is owned.
 func TestPunchEmpty(t *testing.T) {
-	fs := newFS(t, 3)
-	p := open(t, fs, 3)
+	const generation = 3
+	fs := newFS(t, generation)
+	p := open(t, fs, generation)
+	const pool = 5 // blocks of 128 KiB
 	var items []Payload
 	for i := range 16 {
-		items = append(items, payload(reserve(t, p, 5), 128<<10, byte(i+1)))
+		items = append(items, payload(reserve(t, p, pool), 128<<10, byte(i+1)))
 	}
 	if err := p.Sweep(t.Context(), slices.Clone(items)); err != nil {
 		t.Fatal(err)
@@ -394,6 +431,8 @@ func TestPunchEmpty(t *testing.T) {
 	if n, err := p.PunchEmpty(t.Context(), 10, owned); n != 0 || err != nil || checked != 0 {
 		t.Errorf("punched %d regions that were used a moment ago: %v", n, err)
 	}
+
+	// After a while both regions are punched, and the blocks in use keep their bytes.
 	n, err := punchEmpty(t, p, owned)
 	if err != nil || n != 2 || checked != 2 {
 		t.Fatalf("punched %d regions with %d checks: %v", n, checked, err)
@@ -407,9 +446,11 @@ func TestPunchEmpty(t *testing.T) {
 	if n, err := punchEmpty(t, p, func() error { return nil }); n != 0 || err != nil {
 		t.Errorf("punched again: %d, %v", n, err)
 	}
-	if a := reserve(t, p, 5); a != items[2].Addr {
+	if a := reserve(t, p, pool); a != items[2].Addr {
 		t.Errorf("reserved %v, want %v", a, items[2].Addr)
 	}
+
+	// The first region becomes empty, but the check of the ownership fails.
 	stale := errors.New("not the owner")
 	p.Free(items[0].Addr, items[1].Addr, items[2].Addr)
 	if n, err := punchEmpty(t, p, func() error { return stale }); n != 0 || !errors.Is(err, stale) {
@@ -417,41 +458,53 @@ func TestPunchEmpty(t *testing.T) {
 	}
 }
 
+// TestNoSpace checks that a full file system fails writes and the creation of files only while it
+// is full.
 func TestNoSpace(t *testing.T) {
-	fs := newFS(t, 3)
+	const generation = 3
+	fs := newFS(t, generation)
 	var failed error
-	opts := testOptions(fs, 3)
+	opts := testOptions(fs, generation)
 	opts.Fail = func(err error) { failed = err }
 	p, err := Open(t.Context(), opts, records())
 	if err != nil {
 		t.Fatal(err)
 	}
+	const pool64K, pool512K = 4, 7
+
+	// There is room for a new file, but not for a block of 64 KiB.
 	fs.SetCapacity(40 << 10)
-	it := payload(reserve(t, p, 4), 64<<10, 1)
+	it := payload(reserve(t, p, pool64K), 64<<10, 1)
 	if err := p.NewWriter().WriteBlock(it.Addr, 0, it.Data); !errors.Is(err, fault.NoSpace) {
 		t.Fatalf("got %v", err)
 	}
 	if err := p.Sweep(t.Context(), []Payload{it}); !errors.Is(err, fault.NoSpace) {
 		t.Fatalf("got %v", err)
 	}
+
+	// There is no room for the first file of another pool.
 	fs.SetCapacity(fs.Used() + 100)
-	if _, err := p.Reserve(7); !errors.Is(err, fault.NoSpace) {
+	if _, err := p.Reserve(pool512K); !errors.Is(err, fault.NoSpace) {
 		t.Fatalf("got %v", err)
 	}
-	fs.SetCapacity(0)
+
+	fs.SetCapacity(0) // no limit
 	if err := p.Sweep(t.Context(), []Payload{it}); err != nil || failed != nil {
 		t.Fatalf("with room again: %v, failed %v", err, failed)
 	}
 	wantRead(t, p, it)
-	reserve(t, p, 7)
+	reserve(t, p, pool512K)
 }
 
+// TestInspect damages the header of block 1 and the payload of block 4. Inspect must report just
+// these two, and must fail once the system block is damaged too.
 func TestInspect(t *testing.T) {
-	fs := newFS(t, 3)
-	p := open(t, fs, 3)
+	const generation, pool = 3, 0
+	fs := newFS(t, generation)
+	p := open(t, fs, generation)
 	var items []Payload
 	for i := range 6 {
-		items = append(items, payload(reserve(t, p, 0), 100+i, byte(i+1)))
+		items = append(items, payload(reserve(t, p, pool), 100+i, byte(i+1)))
 	}
 	if err := p.Sweep(t.Context(), slices.Clone(items)); err != nil {
 		t.Fatal(err)
@@ -471,10 +524,11 @@ func TestInspect(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	flip(small(0).HeaderOffset(0, 1) + 30)
-	flip(small(0).BlockOffset(0, 4) + 50)
+	flip(small(pool).HeaderOffset(pool, 1) + 30)
+	flip(small(pool).BlockOffset(pool, 4) + 50)
+	const payloads = true
 	var bad, good []uint32
-	sys, err := Inspect(t.Context(), fs, name, true, func(in Inspected) error {
+	sys, err := Inspect(t.Context(), fs, name, payloads, func(in Inspected) error {
 		if in.Err != nil {
 			bad = append(bad, in.Block)
 		} else {
@@ -489,8 +543,8 @@ func TestInspect(t *testing.T) {
 	if err != nil || sys.File != items[0].Addr.FileID || !foundBoth {
 		t.Errorf("got %+v, good %v, bad %v, %v", sys, good, bad, err)
 	}
-	flip(100)
-	if _, err := Inspect(t.Context(), fs, name, true, nil); !errors.Is(err, fault.Corrupt) {
+	flip(100) // in the system block
+	if _, err := Inspect(t.Context(), fs, name, payloads, nil); !errors.Is(err, fault.Corrupt) {
 		t.Errorf("damaged system block: %v", err)
 	}
 }
@@ -499,9 +553,10 @@ func TestInspect(t *testing.T) {
 // damaged.
 func TestDamagedSystemBlock(t *testing.T) {
 	t.Parallel()
+	const pool = 0
 	fs := newFS(t, 3, 4)
 	p := open(t, fs, 3)
-	it := payload(reserve(t, p, 0), 500, 1)
+	it := payload(reserve(t, p, pool), 500, 1)
 	if err := p.Sweep(t.Context(), []Payload{it}); err != nil {
 		t.Fatal(err)
 	}
@@ -510,9 +565,10 @@ func TestDamagedSystemBlock(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	if _, err := f.WriteAt([]byte{0xff}, 100); err != nil {
+	if _, err := f.WriteAt([]byte{0xff}, 100); err != nil { // in the system block
 		t.Fatal(err)
 	}
+	// Open the file as one of the home generation, and as an old one.
 	for _, home := range []uint64{3, 4} {
 		q := open(t, fs, home, it.Addr)
 		wantRead(t, q, it)
@@ -520,10 +576,11 @@ func TestDamagedSystemBlock(t *testing.T) {
 		if !ok || c.File != it.Addr.Name(testDir) || c.What != "system block" {
 			t.Errorf("damage: %v", q.Damaged())
 		}
-		if a := reserve(t, q, 0); a.FileID == it.Addr.FileID {
+		if a := reserve(t, q, pool); a.FileID == it.Addr.FileID {
 			t.Errorf("block %v of the damaged file was reserved", a)
 		}
 		n := 0
+		// The header of the one block can still be listed.
 		err := q.Headers(t.Context(), it.Addr.FileID, func(in Inspected) error {
 			n++
 			return in.Err
@@ -535,17 +592,18 @@ func TestDamagedSystemBlock(t *testing.T) {
 }
 
 func BenchmarkSweep(b *testing.B) {
+	const generation, pool = 3, 0
 	fs := memfs.New()
-	if err := fs.MkdirAll(fsbackend.GenerationDir(testDir, 3)); err != nil {
+	if err := fs.MkdirAll(fsbackend.GenerationDir(testDir, generation)); err != nil {
 		b.Fatal(err)
 	}
-	p, err := Open(b.Context(), Options{FS: fs, Dir: testDir, Service: testService, Home: 3}, records())
+	p, err := Open(b.Context(), Options{FS: fs, Dir: testDir, Service: testService, Home: generation}, records())
 	if err != nil {
 		b.Fatal(err)
 	}
 	var items []Payload
 	for i := range 4096 {
-		a, err := p.Reserve(0)
+		a, err := p.Reserve(pool)
 		if err != nil {
 			b.Fatal(err)
 		}
@@ -565,9 +623,10 @@ func BenchmarkSweep(b *testing.B) {
 func TestUnlinkLost(t *testing.T) {
 	t.Parallel()
 	for _, generation := range []uint64{2, 4} { // only generation 4 has a directory
-		fs := newFS(t, 4)
-		lost := Addr{FileID{generation, 0, 1}, 5}
-		p := open(t, fs, 4, lost)
+		const home = 4
+		fs := newFS(t, home)
+		lost := Addr{FileID{generation, 0, 1}, 5} // a block in use whose file does not exist
+		p := open(t, fs, home, lost)
 		p.Free(lost)
 		ids := p.RetireEmpty(1)
 		if !slices.Equal(ids, []FileID{lost.FileID}) {
@@ -585,11 +644,13 @@ func TestUnlinkLost(t *testing.T) {
 	}
 }
 
-// TestDamagedBesideUnlink calls Damaged while files are created and unlinked.
+// TestDamagedBesideUnlink calls Damaged while a file keeps leaving and entering the map of files,
+// as when files are unlinked and created. Damaged must neither panic nor report damage.
 func TestDamagedBesideUnlink(t *testing.T) {
 	t.Parallel()
-	p := open(t, newFS(t, 3), 3)
-	a := reserve(t, p, 0)
+	const generation, pool = 3, 0
+	p := open(t, newFS(t, generation), 3)
+	a := reserve(t, p, pool)
 	f := (*p.files.Load())[a.FileID]
 	done := make(chan struct{})
 	go func() {
@@ -615,7 +676,8 @@ func TestDamagedBesideUnlink(t *testing.T) {
 // together must be spread over spreadFiles files, and no more.
 func TestReserveApart(t *testing.T) {
 	t.Parallel()
-	p := open(t, newFS(t, 1), 1)
+	const generation = 1
+	p := open(t, newFS(t, generation), generation)
 	for _, c := range []struct {
 		blocks, files int
 		together      bool
@@ -627,6 +689,7 @@ func TestReserveApart(t *testing.T) {
 				t.Fatal(err)
 			}
 			files[a.FileID] = true
+			// An upload that has not called started counts as load on its file.
 			if !c.together {
 				started()
 			}

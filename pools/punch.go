@@ -14,9 +14,9 @@ import (
 // back without copying anything.
 
 const (
-	// Blocks of up to smallBlockBytes are punched only when their region is quiet, so that
-	// neighbours that are freed one after the other share a hole. In a region that stays in use,
-	// they are punched after mergeAges calls of Age.
+	// Blocks of up to smallBlockBytes are punched only when their region has not changed lately, so
+	// that neighbours that are freed one after the other share a hole. In a region that stays in
+	// use, they are punched after mergeAges calls of Age.
 	smallBlockBytes = 128 << 10
 	mergeAges       = 4
 
@@ -39,6 +39,7 @@ func (p *Pools) PunchSpare(ctx context.Context, limit int, checkOwner func() err
 		if now < f.refusedUntil {
 			return false
 		}
+		// A large block is punched at once. Small ones wait, so that neighbours can share a hole.
 		if f.id.Pool.BlockBytes() > smallBlockBytes {
 			return true
 		}
@@ -67,7 +68,7 @@ func (p *Pools) PunchOld(ctx context.Context, limit int, checkOwner func() error
 	}})
 }
 
-// punchRule says which spare blocks get holes.
+// punchRule says in which free blocks holes are punched.
 type punchRule struct {
 	keepsWanted bool                              // leave the blocks that new objects are about to take
 	due         func(f *file, region uint32) bool // reports whether to punch a region; called with f.mu held
@@ -76,6 +77,7 @@ type punchRule struct {
 // punch punches up to limit holes for the spare blocks that rule chooses, in the pools with the
 // largest blocks first. It returns an error only if ctx ends or checkOwner fails.
 func (p *Pools) punch(ctx context.Context, limit int, checkOwner func() error, rule punchRule) (n int, err error) {
+	// ownerErr tells a lost lease or an ended ctx from a failure of the hole itself.
 	var ownerErr error
 	owned := func() error {
 		ownerErr = errors.Join(ctx.Err(), checkOwner())
@@ -115,7 +117,8 @@ func (p *Pools) shrinkableFiles() (files []*file) {
 	return files
 }
 
-// backOff logs that a hole or a truncation has failed, and leaves the file alone for refusedAges.
+// backOff logs that a hole or a truncation has failed. The file is then left alone for refusedAges
+// calls of Age.
 func (p *Pools) backOff(f *file, err error) {
 	p.log.Warn("could not free the space of free blocks", logkey.File, f.name, logkey.Error, err.Error())
 	f.mu.Lock()
@@ -129,6 +132,7 @@ func (p *Pools) punchFile(f *file, limit int, rule punchRule, owned func() error
 	h := resizer{fs: p.opts.FS, f: f}
 	defer h.close()
 	for from := uint32(0); n < limit; n++ {
+		// The blocks from first to end-1 count as busy while their hole is punched.
 		first, end := f.reserveRun(from, rule)
 		if first == end {
 			break
@@ -149,7 +153,9 @@ func (p *Pools) punchFile(f *file, limit int, rule punchRule, owned func() error
 				return err
 			})
 		}
-		f.releaseRun(first, end, err == nil)
+		punched := err == nil
+		f.releaseRun(first, end, punched)
+		// Reserve may have passed over the file while the blocks were busy.
 		if f.writable {
 			p.pools[f.id.Pool].rewind()
 		}
@@ -163,9 +169,9 @@ func (p *Pools) punchFile(f *file, limit int, rule punchRule, owned func() error
 }
 
 // reserveRun finds the next run of blocks to punch, from block from on. It marks them as busy, so
-// that nobody writes to them meanwhile. The run has a spare block that is due, and all free blocks
-// beside it in its region, because some file systems only free large aligned ranges. first equals
-// end if no spare block is due.
+// that nobody writes to them meanwhile. The run has a free block that still takes space, in a
+// region that rule.due accepts. It also has all free blocks beside that one in the region, because
+// some file systems only free large aligned ranges. first equals end if there is no such run.
 func (f *file) reserveRun(from uint32, rule punchRule) (first, end uint32) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -176,11 +182,12 @@ func (f *file) reserveRun(from uint32, rule punchRule) (first, end uint32) {
 		from = max(from, f.wantedEnd())
 	}
 
-	// Find the first spare block in a region that is due.
+	// Find the first free block with space in a region that the rule accepts.
+	const isSet = true
 	per := f.geo.BlocksPerRegion
-	first = f.spare.next(from, f.reached, true)
+	first = f.spare.next(from, f.reached, isSet)
 	for first < f.reached && !rule.due(f, first/per) {
-		first = f.spare.next((first/per+1)*per, f.reached, true)
+		first = f.spare.next((first/per+1)*per, f.reached, isSet)
 	}
 	if first == f.reached {
 		return 0, 0
@@ -188,7 +195,7 @@ func (f *file) reserveRun(from uint32, rule punchRule) (first, end uint32) {
 
 	// Extend the run over the free blocks on both sides. Unless it is a whole region, it stops at
 	// the end of the file.
-	end = f.busy.next(first, (first/per+1)*per, true)
+	end = f.busy.next(first, (first/per+1)*per, isSet)
 	for first > from && first%per > 0 && !f.busy.has(first-1) {
 		first--
 	}
@@ -216,7 +223,8 @@ func (f *file) markInDoubt(first, end uint32) {
 	}
 }
 
-// releaseRun undoes reserveRun. punched says that the blocks have no space any more.
+// releaseRun frees the blocks from first to end-1, which reserveRun has marked as busy. punched
+// says that they have no space any more.
 func (f *file) releaseRun(first, end uint32, punched bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -256,6 +264,8 @@ func (r *resizer) do(change func(fsbackend.File) error) (err error) {
 	return r.f.countRefusal(change(r.h))
 }
 
+// close closes the second descriptor, if one was opened. That of a writable file belongs to the
+// file.
 func (r *resizer) close() {
 	if r.h != nil && !r.f.writable {
 		_ = r.h.Close() // nothing was written

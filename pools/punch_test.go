@@ -15,7 +15,7 @@ import (
 
 func stillOwned() error { return nil }
 
-// fill reserves and writes n whole blocks.
+// fill reserves and writes n whole blocks of pool k.
 func fill(t *testing.T, p *Pools, k Pool, n int) (items []Payload) {
 	t.Helper()
 	for i := range n {
@@ -41,16 +41,24 @@ func wantSpare(t *testing.T, p *Pools, bytes int64) {
 // TestPunchSpareLeavesRoom checks that PunchSpare leaves as many free blocks alone as were reserved
 // lately, and punches them once no more are being reserved.
 func TestPunchSpareLeavesRoom(t *testing.T) {
-	const k, block = 6, 256 << 10
-	fs := newFS(t, 3)
-	p := open(t, fs, 3)
+	const generation = 3
+	const k, block = 6, 256 << 10 // pool k has blocks of this size
+	fs := newFS(t, generation)
+	p := open(t, fs, generation)
 	items := fill(t, p, k, 8)
+
+	// Two ticks of the clock make the pools forget these eight reservations.
 	p.Age()
 	p.Age()
+
+	// Four blocks become free, and one is used again. PunchSpare leaves one for the next object,
+	// and punches two.
 	p.Free(items[0].Addr, items[1].Addr, items[3].Addr, items[6].Addr)
 	fill(t, p, k, 1)
 	used := fs.Used()
 	wantSpare(t, p, block)
+
+	// After two more ticks without a new object, it punches the last one too.
 	p.Age()
 	p.Age()
 	wantSpare(t, p, 0)
@@ -64,32 +72,39 @@ func TestPunchSpareLeavesRoom(t *testing.T) {
 }
 
 // TestPunchSpareInBusyRegion checks that a small free block is punched after mergeAges calls of
-// Age, even if its region never becomes quiet.
+// Age, even if its region is in use all the time.
 func TestPunchSpareInBusyRegion(t *testing.T) {
-	p := open(t, newFS(t, 3), 3)
-	items := fill(t, p, 0, 4)
+	const generation, pool = 3, 0
+	p := open(t, newFS(t, generation), 3)
+	items := fill(t, p, pool, 4)
 	p.Free(items[3].Addr, items[0].Addr)
 	for range mergeAges {
 		wantSpare(t, p, 2*MinBlockBytes)
 		p.Age()
-		p.Free(reserve(t, p, 0))
+		p.Free(reserve(t, p, pool)) // uses block 0, and so the region
 	}
+	// Block 3 is punched. Block 0 is left for the next object.
 	wantSpare(t, p, MinBlockBytes)
 }
 
 // TestTruncateFails checks that nothing is written after a truncation has failed, because it may
 // still take effect.
 func TestTruncateFails(t *testing.T) {
-	fs := faultfs.New(newFS(t, 3), 1, faultfs.Rule{Ops: faultfs.OpTruncate, Err: syscall.EIO})
-	p, err := Open(t.Context(), testOptions(fs, 3), records())
+	const generation, pool, seed = 3, 0, 1
+	fs := faultfs.New(newFS(t, generation), seed, faultfs.Rule{Ops: faultfs.OpTruncate, Err: syscall.EIO})
+	p, err := Open(t.Context(), testOptions(fs, generation), records())
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer p.Close()
-	p.holes.missing.Store(true)
-	p.Free(fill(t, p, 0, 2)[1].Addr)
+	p.holes.missing.Store(true) // files are truncated on a mount without holes
+
+	// Free the last block, and let two ticks pass, so that it is not left for a new object.
+	p.Free(fill(t, p, pool, 2)[1].Addr)
 	p.Age()
 	p.Age()
+
+	// A process that is not the owner does not try to truncate, so the pools stay writable.
 	stale := errors.New("not the owner")
 	if _, err := p.Truncate(t.Context(), 1, func() error { return stale }); !errors.Is(err, stale) || p.Err() != nil {
 		t.Fatalf("without the lease: %v, %v", err, p.Err())
@@ -97,7 +112,7 @@ func TestTruncateFails(t *testing.T) {
 	if _, err := p.Truncate(t.Context(), 1, stillOwned); !errors.Is(err, fault.Unavailable) {
 		t.Errorf("Truncate: %v", err)
 	}
-	if _, err := p.Reserve(0); !errors.Is(err, fault.Unavailable) {
+	if _, err := p.Reserve(pool); !errors.Is(err, fault.Unavailable) {
 		t.Errorf("Reserve: %v", err)
 	}
 }
@@ -105,8 +120,11 @@ func TestTruncateFails(t *testing.T) {
 // TestShrinkBesideWrites punches and truncates files in a tight loop, while other goroutines write,
 // read and free blocks. No block in use may lose its bytes.
 func TestShrinkBesideWrites(t *testing.T) {
+	const generation, pool = 3, 0
 	seed := testseed.New(t)
-	p := open(t, newFS(t, 3), 3)
+	p := open(t, newFS(t, generation), 3)
+	// Say that the mount's holes are invisible, so that files are truncated as well as punched.
+	// Setting seen too keeps the pools from finding out the truth.
 	p.holes.seen.Store(true)
 	p.holes.unseen.Store(true)
 	var writers sync.WaitGroup
@@ -114,7 +132,7 @@ func TestShrinkBesideWrites(t *testing.T) {
 		writers.Go(func() {
 			rng := rand.New(rand.NewPCG(seed, w))
 			for range 1000 {
-				for _, it := range fill(t, p, 0, 1+rng.IntN(4)) {
+				for _, it := range fill(t, p, pool, 1+rng.IntN(4)) {
 					wantRead(t, p, it)
 					p.Free(it.Addr)
 				}
@@ -127,6 +145,7 @@ func TestShrinkBesideWrites(t *testing.T) {
 		close(done)
 	}()
 	for {
+		// After two ticks of the clock, no free block is left for new objects.
 		p.Age()
 		p.Age()
 		_, cutErr := p.Truncate(t.Context(), 10, stillOwned)
@@ -144,24 +163,26 @@ func TestShrinkBesideWrites(t *testing.T) {
 // TestDrainPadding checks that nearly empty files which consist largely of padding are merged, but
 // only after a block in them was freed.
 func TestDrainPadding(t *testing.T) {
-	opts := testOptions(newFS(t, 3), 3)
-	opts.Geometry = nil
+	const generation = 3
+	opts := testOptions(newFS(t, generation), 3)
+	opts.Geometry = nil // the default, which pads blocks to 1 MiB
 	p, err := Open(t.Context(), opts, records())
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer p.Close()
-	p.holes.missing.Store(true)
+	p.holes.missing.Store(true) // padding takes space only on a mount without holes
 	p.Spread(StripePool)
 
 	// Put two blocks into each file.
 	var last Addr
 	for range 2 * spreadFiles {
 		f, _ := p.pools[StripePool].leastLoaded(spreadFiles)
-		f.load.Add(1)
+		f.load.Add(1) // so that the next block goes to another file
 		block, _ := p.reserveIn(f, f.geo.Blocks())
 		last = Addr{f.id, block}
 	}
+	// drain waits until no region counts as used lately, and asks which blocks should move.
 	drain := func() (RegionID, []Addr, bool) {
 		p.Age()
 		p.Age()
@@ -170,6 +191,8 @@ func TestDrainPadding(t *testing.T) {
 	if id, _, ok := drain(); ok {
 		t.Fatalf("%v is drained, although nothing was deleted", id)
 	}
+
+	// The last file loses a block. Its other block must move behind the two of the first file.
 	p.Free(last)
 	id, busy, _ := drain()
 	if !slices.Equal(busy, []Addr{{last.FileID, 0}}) {

@@ -73,14 +73,15 @@ func (p *Pools) ReadDirect(a Addr, o cluster.ObjectID, off int64, b, crcs []byte
 // readWholePages reads b with direct I/O. As far as the capacity of b allows, it rounds the length
 // up to the alignment that direct I/O needs.
 func readWholePages(f fsbackend.File, b []byte, off int64) (int, error) {
-	padding := -len(b) & (fsbackend.DirectAlign - 1)
+	padding := -len(b) & (fsbackend.DirectAlign - 1) // the distance to the next multiple
 	pages := b[:min(cap(b), len(b)+padding)]
 	n, err := fsbackend.ReadDirectAt(f, pages, off)
 	return min(n, len(b)), err
 }
 
-// read fills b from a block, and verifies it. If the function first gives the wrong bytes, which
-// may come from a stale cache, it reads them again from the storage itself.
+// read fills b from offset off of block a, and verifies it against crcs. It reads with the function
+// first. If that gives the wrong bytes, which may come from a stale cache, it reads them again from
+// the storage itself.
 func (p *Pools) read(f *file, h fsbackend.File, first fsbackend.ReadFunc, a Addr, o cluster.ObjectID, off int64,
 	b, crcs []byte) (verified.Bytes, error) {
 	at := f.geo.BlockOffset(a.Pool, a.Block) + off
@@ -110,6 +111,7 @@ func (p *Pools) ReadSums(dst []byte, whole *uint32, a Addr, h Header, buf []byte
 	if err != nil {
 		return dst, err
 	}
+	// ReadVerified may make a second attempt, which must start from the same state.
 	before := *whole
 	length := len(dst)
 	return fsbackend.ReadVerified(func(readAt fsbackend.ReadFunc) ([]byte, error) {
@@ -118,6 +120,9 @@ func (p *Pools) ReadSums(dst []byte, whole *uint32, a Addr, h Header, buf []byte
 	})
 }
 
+// readSums is one attempt of ReadSums, with the function readAt. It appends the checksum of each
+// chunk to dst, continues the object's checksum *whole, and compares the payload's checksum with
+// that in h.
 func (p *Pools) readSums(dst []byte, whole *uint32, f *file, handle fsbackend.File, readAt fsbackend.ReadFunc,
 	a Addr, h Header, buf []byte) ([]byte, error) {
 	at := f.geo.BlockOffset(a.Pool, a.Block)
@@ -188,6 +193,8 @@ func (p *Pools) Header(a Addr, expected func(Header) bool) (hd Header, ok bool, 
 	return p.readHeader(f, h, fsbackend.File.ReadUncachedAt, a)
 }
 
+// readHeader reads and decodes the header of block a with the function readAt. ok is false, without
+// an error, if the block was never written.
 func (p *Pools) readHeader(f *file, h fsbackend.File, readAt fsbackend.ReadFunc,
 	a Addr) (hd Header, ok bool, err error) {
 	var b [headerBytes]byte

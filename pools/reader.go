@@ -10,14 +10,15 @@ import (
 	"ostor/internal/fault"
 )
 
-// keepOpen is how long a Reader starts new reads on an open file. It closes the file after a second
-// such period, in which the running reads can end. An unlinked file keeps its space until then.
+// keepOpen is for how long a Reader uses an open file for new reads. It closes the file after a
+// second such period, in which the running reads can end. An unlinked file keeps its space until
+// then.
 const keepOpen = time.Minute
 
 // Reader reads blocks of an object server that runs in another process. It writes nothing, and does
 // not know which blocks are in use. It is safe for concurrent use.
 type Reader struct {
-	pools Pools // only its options and its method read are used
+	pools Pools // never opened; it only provides the options and the method Pools.read
 
 	mu     sync.Mutex       // not held during I/O, because the mount may hang
 	files  map[FileID]*file // the open files that new reads use
@@ -31,13 +32,13 @@ func NewReader(fs fsbackend.FS, dir string, service cluster.ServiceID) *Reader {
 	return &Reader{pools: Pools{opts: Options{FS: fs, Dir: dir, Service: service}}, files: map[FileID]*file{}}
 }
 
-// Read is Pools.Read.
+// Read reads and verifies a part of a block through the page cache, like Pools.Read.
 func (r *Reader) Read(a Addr, o cluster.ObjectID, off int64, b, crcs []byte) error {
 	_, err := r.Load(Cached, a, o, off, b, crcs)
 	return err
 }
 
-// ReadDirect is Pools.ReadDirect.
+// ReadDirect is like Read, but bypasses the page cache.
 func (r *Reader) ReadDirect(a Addr, o cluster.ObjectID, off int64, b, crcs []byte) error {
 	_, err := r.Load(Direct, a, o, off, b, crcs)
 	return err
@@ -49,7 +50,7 @@ func (r *Reader) Load(c Cache, a Addr, o cluster.ObjectID, off int64, b, crcs []
 	return r.LoadBy(c.ReadFunc(), a, o, off, b, crcs)
 }
 
-// LoadBy is Pools.LoadBy.
+// LoadBy is like Load, but makes its first attempt with the function first.
 func (r *Reader) LoadBy(first fsbackend.ReadFunc, a Addr, o cluster.ObjectID, off int64, b, crcs []byte) (
 	verified.Bytes, error) {
 	r.mu.Lock()
@@ -79,6 +80,8 @@ func (r *Reader) open(id FileID) (*file, error) {
 		err = fault.New(fault.Corrupt, "it is %s of %s", sys.File, sys.Service)
 	}
 	f.geo = sys.Geometry
+
+	// Close the new descriptor if the file is wrong, or if another call has opened it first.
 	kept := f
 	if err == nil {
 		kept, err = r.keep(f)

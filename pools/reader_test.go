@@ -14,10 +14,12 @@ import (
 // bytes. The Reader must close the file in time, so that an unlinked file gives its space back.
 func TestReader(t *testing.T) {
 	t.Parallel()
+	const generation = 3
 	synctest.Test(t, func(t *testing.T) {
-		fs := newFS(t, 3)
-		p := open(t, fs, 3)
-		it := payload(reserve(t, p, 4), 60_000, 1)
+		fs := newFS(t, generation)
+		p := open(t, fs, generation)
+		const pool64K = 4
+		it := payload(reserve(t, p, pool64K), 60_000, 1)
 		if err := p.Sweep(t.Context(), []Payload{it}); err != nil {
 			t.Fatal(err)
 		}
@@ -25,6 +27,7 @@ func TestReader(t *testing.T) {
 		defer r.Close()
 		b := make([]byte, len(it.Data))
 		read := func() error { return r.Read(it.Addr, it.Header.Object, 0, b, crcsOf(it.Data)) }
+		// The reads go on for so long that the Reader has to open the file again.
 		for range 5 {
 			if err := read(); err != nil || !bytes.Equal(b, it.Data) {
 				t.Fatalf("read: %v", err)
@@ -38,6 +41,8 @@ func TestReader(t *testing.T) {
 		if err := read(); !errors.Is(err, fault.Corrupt) {
 			t.Errorf("a block with other bytes: %v", err)
 		}
+
+		// The removed file keeps its space until the Reader closes it, within twice keepOpen.
 		if err := errors.Join(p.Close(), fs.Remove(it.Addr.Name(testDir))); err != nil {
 			t.Fatal(err)
 		}

@@ -30,9 +30,9 @@ type Loaded struct {
 // ReadBlocks reads and verifies the payloads of blocks, which are sorted by address and which the
 // caller keeps busy. It reads neighbouring blocks together, with one read into buf.
 //
-// Ahead of each read, it calls the function before with the read's length. Afterwards it calls the
-// function each with the blocks that were read. It stops at the first error of these functions, and
-// returns it.
+// Ahead of each read, it calls the callback "before" with the read's length. Afterwards it calls
+// the callback "each" with the blocks that were read. It stops at the first error of a callback,
+// and returns it.
 func (p *Pools) ReadBlocks(blocks []Stored, buf []byte, before func(bytes int) error, each func([]Loaded) error) error {
 	var run []Loaded
 	for from := 0; from < len(blocks); from += len(run) {
@@ -68,22 +68,22 @@ func (p *Pools) ReadBlocks(blocks []Stored, buf []byte, before func(bytes int) e
 // The Data of each block in run is a part of b. A block that does not match its checksums is read
 // again by itself.
 func (p *Pools) readRun(blocks []Stored, run []Loaded, b []byte, off int64) {
-	whole := false
+	readAll := false
 	if _, h, err := p.openForRead(blocks[run[0].Index].Addr.FileID); err == nil {
 		p.n.preads.Add(1)
 		p.n.readBytes.Add(int64(len(b)))
 		short, err := readFull(h, fsbackend.File.ReadAt, b, off)
-		whole = err == nil && !short
+		readAll = err == nil && !short
 	}
 	for i := range run {
-		l := &run[i]
-		s := &blocks[run[i].Index]
+		loaded := &run[i]
+		stored := &blocks[run[i].Index]
 		var wrong *verified.Mismatch
-		if whole {
-			l.Verified, wrong = verified.Chunks(l.Data, s.CRCs)
+		if readAll {
+			loaded.Verified, wrong = verified.Chunks(loaded.Data, stored.CRCs)
 		}
-		if !whole || wrong != nil {
-			l.Verified, l.Err = p.Load(Cached, s.Addr, s.Object, 0, l.Data, s.CRCs)
+		if !readAll || wrong != nil {
+			loaded.Verified, loaded.Err = p.Load(Cached, stored.Addr, stored.Object, 0, loaded.Data, stored.CRCs)
 		}
 	}
 }
@@ -98,9 +98,9 @@ func (p *Pools) payloadOffset(a Addr) int64 {
 }
 
 // ReadHeaders reads the headers of blocks, which are sorted by address, with one read for each
-// region. Ahead of each read, it calls the function before with the read's length, and stops if
+// region. Ahead of each read, it calls the callback "before" with the read's length, and stops if
 // that fails. The result is the zero Header for a block that was never written, or whose header
-// cannot be read. Use Header to find out why.
+// cannot be read. Use Pools.Header to find out why.
 func (p *Pools) ReadHeaders(blocks []Addr, before func(bytes int) error) ([]Header, error) {
 	headers := make([]Header, len(blocks))
 	var table []byte
@@ -116,6 +116,9 @@ func (p *Pools) ReadHeaders(blocks []Addr, before func(bytes int) error) ([]Head
 		if err != nil {
 			continue
 		}
+
+		// Read the part of the region's table of headers from the first to the last of these
+		// blocks.
 		last := blocks[from+n-1]
 		table = append(table[:0], make([]byte, (last.Block-first.Block+1)*headerBytes)...)
 		if err := before(len(table)); err != nil {

@@ -10,11 +10,14 @@ import (
 // earlier generation. A server makes such a search at most every two seconds.
 func BenchmarkFindSpace(b *testing.B) {
 	const blocks = 100 << 20
-	geo := DefaultGeometry(0)
-	fs := newFS(b, 1, 2)
+	const pool = 0
+	geo := DefaultGeometry(pool)
+	fs := newFS(b, 1, 2) // the old generation, and the home generation
+
+	// Create files that have only their system blocks.
 	var files []FileID
 	for n := uint32(1); n <= blocks/geo.Blocks(); n++ {
-		id := FileID{uint64(1 + n%2), 0, n}
+		id := FileID{uint64(1 + n%2), pool, n}
 		h, err := fs.Create(id.Name(testDir))
 		if err != nil {
 			b.Fatal(err)
@@ -25,6 +28,8 @@ func BenchmarkFindSpace(b *testing.B) {
 		h.Close()
 		files = append(files, id)
 	}
+
+	// Open them with region records in which most blocks are in use.
 	opts := testOptions(fs, 2)
 	opts.Geometry = nil
 	rng := rand.New(rand.NewPCG(1, 2))
@@ -48,12 +53,13 @@ func BenchmarkFindSpace(b *testing.B) {
 	}
 	defer p.Close()
 	owned := func() error { return nil }
+	// These are the calls of one search.
 	for b.Loop() {
 		p.RetireEmpty(3)
 		n, err1 := p.PunchSpare(b.Context(), 1000, owned)
 		m, err2 := p.Truncate(b.Context(), 1000, owned)
 		old := p.OldRegions()
-		_, _, found := p.BeginDrain(0, func(RegionID) bool { return false })
+		_, _, found := p.BeginDrain(pool, func(RegionID) bool { return false })
 		if n+m > 0 || err1 != nil || err2 != nil || len(old) > 0 || found {
 			b.Fatal(n, m, err1, err2, len(old), found)
 		}

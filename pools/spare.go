@@ -12,7 +12,8 @@ type holeSupport struct {
 	seen    atomic.Bool // holes are visible: a punched file took less space than its length
 
 	// unseen says that holes are invisible: a punched file was still reported with its full length
-	// as its space. CephFS does free the space, but du and quotas count lengths.
+	// as its space. CephFS is such a mount. It does free the space, but du and quotas count
+	// lengths.
 	unseen atomic.Bool
 }
 
@@ -31,8 +32,8 @@ func (h *holeSupport) observe(fs fsbackend.FS, name string) {
 // no holes or does not show them.
 func (h *holeSupport) lengthsCount() bool { return h.missing.Load() || h.unseen.Load() }
 
-// tooLong reports whether a file has so many free blocks before its end that it is worth copying
-// objects. The caller holds f.mu.
+// tooLong reports whether a file has so many free blocks before its end that it is worth moving
+// objects to shorten it. That is never so on a mount with visible holes. The caller holds f.mu.
 func (h *holeSupport) tooLong(f *file) bool {
 	busy := f.geo.Blocks() - f.free
 	if h.missing.Load() {
@@ -40,6 +41,7 @@ func (h *holeSupport) tooLong(f *file) bool {
 		// times the size of its objects, including rounding and headers.
 		return f.reached > busy+busy/7
 	}
+	// With holes that du does not show, more than half of the file must be free.
 	return h.unseen.Load() && f.reached > 2*busy
 }
 
@@ -54,6 +56,7 @@ func (h *holeSupport) mostlyPadding(f *file) bool {
 	if busy == 0 || 2*busy >= f.geo.BlocksPerRegion {
 		return false
 	}
+	// The file must be more than a sixth longer than its busy blocks.
 	bytes := int64(busy) * f.id.Pool.BlockBytes()
 	return f.endOffset(f.reached) > bytes+bytes/6
 }
@@ -69,12 +72,15 @@ func (f *file) headersBytes() int64 {
 	return (int64(f.geo.BlocksPerRegion)*headerBytes + MinBlockBytes - 1) / MinBlockBytes * MinBlockBytes
 }
 
-// findSpare sets f.reached, and guesses the spare blocks of a file that an earlier process has
-// written. If the file takes no more space than its busy blocks need, there are none. Otherwise
-// every free block counts as spare. A wrong guess only wastes space, or calls that punch holes.
+// findSpare sets f.reached, the length in blocks, for a file that an earlier process has written.
+// It also guesses which blocks are spare: free, but still taking space. If the file takes no more
+// space than its busy blocks need, there are none. Otherwise every free block counts as spare. A
+// wrong guess only wastes space, or punches holes in vain.
 func (f *file) findSpare() {
 	per := f.geo.BlocksPerRegion
 	need := int64(SystemBytes)
+	// Find the last block that the file's length reaches, and add up the space of the busy blocks
+	// and their headers.
 	for r := range f.geo.Regions {
 		if bytes := f.infoAtOpen.Size - f.geo.BlockOffset(f.id.Pool, r*per); bytes > 0 {
 			f.reached = r*per + uint32(min((bytes-1)/f.id.Pool.BlockBytes()+1, int64(per)))
@@ -88,7 +94,8 @@ func (f *file) findSpare() {
 	if f.infoAtOpen.Alloc <= need+need/128 {
 		return
 	}
-	for b := f.busy.next(0, f.reached, false); b < f.reached; b = f.busy.next(b+1, f.reached, false) {
+	const free = false // the bit of a free block in f.busy
+	for b := f.busy.next(0, f.reached, free); b < f.reached; b = f.busy.next(b+1, f.reached, free) {
 		f.setSpare(b)
 	}
 }
@@ -104,7 +111,7 @@ func (f *file) setSpare(block uint32) {
 	f.thinned = true
 }
 
-// clearSpare notes that a block is not spare. The caller holds mu.
+// clearSpare undoes setSpare, because the block is busy or has lost its space. The caller holds mu.
 func (f *file) clearSpare(block uint32) {
 	if f.spare.has(block) {
 		f.spare.clear(block)
@@ -116,9 +123,11 @@ func (f *file) clearSpare(block uint32) {
 // assumes that they need as many blocks as were reserved lately. The caller holds mu.
 func (f *file) wantedEnd() (end uint32) {
 	f.demand.advance(f.clock.Load())
+	const free, busy = false, true // the bits in f.busy
+	// Walk over the runs of free blocks, until n of them have been passed.
 	for n := max(f.demand.now, f.demand.before); n > 0 && end < f.reached; {
-		first := f.busy.next(end, f.reached, false)
-		end = f.busy.next(first, min(first+n, f.reached), true)
+		first := f.busy.next(end, f.reached, free)
+		end = f.busy.next(first, min(first+n, f.reached), busy)
 		n -= end - first
 	}
 	return end
@@ -127,8 +136,8 @@ func (f *file) wantedEnd() (end uint32) {
 // demand counts the blocks that were reserved in a file lately.
 type demand struct {
 	clock  uint32 // value of Pools.clock to which the counts refer
-	now    uint32 // blocks since the last call of Age
-	before uint32 // blocks between the last two calls of Age
+	now    uint32 // blocks reserved since the last call of Age
+	before uint32 // blocks reserved between the last two calls of Age
 }
 
 // advance moves the counts on to the present value of Pools.clock.

@@ -15,6 +15,8 @@ func Split(dst []Pool, size int64) []Pool {
 	for ; size >= MaxBlockBytes; size -= MaxBlockBytes {
 		dst = append(dst, PoolCount-1)
 	}
+	// Each bit that is set in the number of 4 KiB units stands for a block of the pool with that
+	// number.
 	for units := tailUnits(size); units > 0; {
 		p := Pool(bits.Len64(units) - 1)
 		dst = append(dst, p)

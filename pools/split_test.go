@@ -43,6 +43,9 @@ func TestSplit(t *testing.T) {
 	}
 }
 
+// TestSplitProperties checks Split for random sizes. The blocks must hold the object, and none may
+// be empty. Behind those of 8 MiB, at most three follow, each smaller than the one before. The
+// waste is less than 4 KiB, or at most a quarter of the size.
 func TestSplitProperties(t *testing.T) {
 	rng := rand.New(rand.NewPCG(testseed.New(t), 1))
 	sizes := []int64{1, 5 << 30}
@@ -79,9 +82,9 @@ func TestSplitProperties(t *testing.T) {
 // log-normal sizes.
 func TestSplitWaste(t *testing.T) {
 	tests := []struct {
-		median    float64
-		maxWaste  float64
-		maxBlocks float64
+		median    float64 // of the sizes, in bytes
+		maxWaste  float64 // unused bytes of the blocks for each byte of the objects
+		maxBlocks float64 // on average, for each object
 	}{
 		{4 << 10, 0.34, 1.3},
 		{16 << 10, 0.10, 1.9},

@@ -11,7 +11,7 @@ const (
 	// stripeFiles replaces spreadFiles as the limit for StripePool, because each upload needs
 	// several of its files.
 	stripeFiles = 64
-	// queueLoad is the load at which the writes of a file begin to wait for each other.
+	// queueLoad is the value of file.load from which the writes of a file wait for each other.
 	queueLoad = 2
 )
 
@@ -29,11 +29,14 @@ func (p *Pools) ReserveApart(k Pool) (a Addr, started func(), err error) {
 	return a, func() {}, err
 }
 
+// reserveApart reserves a block of pool k in the file with the fewest writes under way, and adds
+// queueLoad to that file's load. If writes would wait even there, it first creates more files. The
+// file is nil if no block was reserved.
 func (p *Pools) reserveApart(k Pool) (*file, uint32) {
 	pl := &p.pools[k]
-	pl.mu <- struct{}{}
+	pl.mu <- struct{}{} // locks the pool
 	defer func() { <-pl.mu }()
-	f, open := pl.leastLoaded(mostOpen(k))
+	f, open := pl.leastLoaded(mostOpen(k)) // open counts the files that have room
 	if f == nil || p.Err() != nil {
 		return nil, 0
 	}
@@ -43,6 +46,7 @@ func (p *Pools) reserveApart(k Pool) (*file, uint32) {
 	// them.
 	stripeWaits := k == StripePool && load > 0 && open < spreadFiles
 	if allQueue || stripeWaits {
+		// Add files up to the next multiple of spreadFiles.
 		if added := p.addApart(k, pl, spreadFiles-open%spreadFiles); len(added) > 0 {
 			f = added[0]
 		}
@@ -55,11 +59,11 @@ func (p *Pools) reserveApart(k Pool) (*file, uint32) {
 	return f, block
 }
 
-// Spread creates the files for ReserveApart before they are needed. RetireEmpty leaves such files
-// of StripePool alone until they have been used.
+// Spread creates files of pool k until spreadFiles of them have room, so that ReserveApart need not
+// wait for that. RetireEmpty leaves such files of StripePool alone until they have been used.
 func (p *Pools) Spread(k Pool) {
 	pl := &p.pools[k]
-	pl.mu <- struct{}{}
+	pl.mu <- struct{}{} // locks the pool
 	defer func() { <-pl.mu }()
 	if _, open := pl.leastLoaded(spreadFiles); open < spreadFiles && p.Err() == nil {
 		p.addApart(k, pl, spreadFiles-open)

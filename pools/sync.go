@@ -27,6 +27,8 @@ func (g *groupSync) do(datasync func() error) error {
 	if g.done == nil {
 		g.done = sync.NewCond(&g.mu)
 	}
+	// A sync that runs already may miss the caller's bytes, so wait for the one after it. Whoever
+	// finds no sync running performs the next one.
 	for want := g.started + 1; g.ended < want && g.err == nil; {
 		if g.running {
 			g.done.Wait()
@@ -53,8 +55,8 @@ func (g *groupSync) do(datasync func() error) error {
 // have counted it yet.
 type inFlightWrites struct {
 	mu sync.Mutex
-	// writes counts the writes that began since the last call of wait. That call also holds one
-	// count until the earlier writes have ended, so the next call waits for them too.
+	// writes counts the writes that began since the last call of wait. That call adds one to the
+	// counter until the earlier writes have ended, so that the next call waits for them too.
 	writes *sync.WaitGroup
 }
 
@@ -71,6 +73,8 @@ func (w *inFlightWrites) begin() *sync.WaitGroup {
 
 // wait returns when all writes have ended that began before it. It does not block new writes.
 func (w *inFlightWrites) wait() {
+	// New writes go to a new counter. It stays above zero until the old writes have ended, so that
+	// the next call of wait includes them.
 	w.mu.Lock()
 	before := w.writes
 	later := new(sync.WaitGroup)

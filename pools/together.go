@@ -43,25 +43,27 @@ const (
 type groups struct {
 	mu   sync.Mutex
 	open *group        // the group that takes new members; if nil, the next caller begins a group
-	last chan struct{} // the channel done of the newest group
+	last chan struct{} // closed when the newest group has ended
 
-	// Only the leader of the group that is writing uses these fields, so they need no lock.
+	// These fields need no lock. Only the first member of the group that is writing uses them.
 	expect   int           // estimated number of concurrent writers
 	rounds   int           // number of groups that have waited for members
 	syncTime time.Duration // duration of the last sync
 }
 
+// group is a set of callers of WriteTogether whose payloads share one sync.
 type group struct {
 	members   int       // guarded by groups.mu
 	unwritten []Payload // guarded by groups.mu
 
 	after chan struct{} // closed when the previous group has ended; nil for the first group
 	done  chan struct{} // closed when this group has ended
-	grown chan struct{} // wakes the leader when a member has joined; capacity 1
+	grown chan struct{} // wakes the first member when another has joined; capacity 1
 	err   error
 }
 
-// join adds a payload to the open group. The first caller of a group must lead it.
+// join adds a payload to the group that takes new members, or begins a group. leads is true for the
+// first member, which must then call lead to write for all.
 func (gs *groups) join(item Payload) (g *group, leads bool) {
 	gs.mu.Lock()
 	defer gs.mu.Unlock()
@@ -77,10 +79,11 @@ func (gs *groups) join(item Payload) (g *group, leads bool) {
 	return g, leads
 }
 
-// lead writes the payloads of a group as they come, closes the group, and syncs the file.
+// lead writes the payloads of a group as they come, until the group has enough members or the time
+// is up. Then it syncs the file.
 func (gs *groups) lead(g *group, w *Writer, k Pool) (err error) {
 	if g.after != nil {
-		<-g.after
+		<-g.after // the previous group must end first
 	}
 	want := gs.plan(k)
 	late := time.After(min(2*gs.syncTime, maxGather))
@@ -88,7 +91,7 @@ func (gs *groups) lead(g *group, w *Writer, k Pool) (err error) {
 		select {
 		case <-g.grown:
 		case <-late:
-			want = 0
+			want = 0 // the members that have come are enough
 		}
 		var items []Payload
 		items, closed = gs.take(g, want)
@@ -115,13 +118,15 @@ func (gs *groups) plan(k Pool) int {
 		return 0
 	}
 	gs.rounds++
+	// Now and then, wait for twice as many. That merges two sets of writers that take turns.
 	if gs.rounds%probeEvery == 0 {
 		want *= 2
 	}
 	return min(want, int(gatherBytes/k.BlockBytes()))
 }
 
-// take returns the new payloads of the open group g, and closes it if it has enough members.
+// take returns the payloads of g that are not written yet. If g has at least want members, take
+// closes it to new ones.
 func (gs *groups) take(g *group, want int) (items []Payload, closed bool) {
 	gs.mu.Lock()
 	defer gs.mu.Unlock()
@@ -134,7 +139,7 @@ func (gs *groups) take(g *group, want int) (items []Payload, closed bool) {
 	return items, closed
 }
 
-// waiting returns the number of members in the open group.
+// waiting returns the number of members in the group that still takes new ones.
 func (gs *groups) waiting() int {
 	gs.mu.Lock()
 	defer gs.mu.Unlock()

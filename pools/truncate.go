@@ -39,7 +39,7 @@ func (p *Pools) Truncate(ctx context.Context, limit int, checkOwner func() error
 // counts as a failed write, after which nothing more is written.
 func (p *Pools) truncate(f *file) error {
 	if pl := &p.pools[f.id.Pool]; f.writable {
-		pl.mu <- struct{}{}
+		pl.mu <- struct{}{} // locks the pool
 		defer func() { <-pl.mu }()
 	}
 	end, ok := f.neededEnd()
@@ -61,6 +61,8 @@ func (p *Pools) truncate(f *file) error {
 	if err != nil {
 		return err
 	}
+
+	// Forget the blocks that were cut off.
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for ; f.reached > end; f.reached-- {

@@ -64,6 +64,7 @@ func (w *Writer) WriteHeaders(hs []BlockHeader) error {
 		f  *file
 		hs []BlockHeader
 	}
+	// Split the headers by file, and write the files in parallel.
 	var files []ofFile
 	for len(hs) > 0 {
 		f, err := w.file(hs[0].Addr.FileID)
@@ -84,6 +85,7 @@ func (w *Writer) WriteHeaders(hs []BlockHeader) error {
 func (w *Writer) writeHeaders(f *file, hs []BlockHeader) error {
 	var b []byte
 	for len(hs) > 0 {
+		// The headers of n adjacent blocks take one write.
 		n := f.contiguous(len(hs), func(i int) Addr { return hs[i].Addr })
 		b = slices.Grow(b[:0], n*headerBytes)[:n*headerBytes]
 		for i, h := range hs[:n] {
@@ -125,20 +127,20 @@ func doAll[T any](items []T, do func(T) error) error {
 }
 
 // Flush starts a background sync of the files that were written since the last Flush, so that Sync
-// has less to do. It closes done when the background sync has ended. Errors are ignored, because
-// Sync returns them.
+// has less to do. It closes done when the background sync has ended. It ignores errors, because a
+// later Sync returns them.
 func (w *Writer) Flush() (done <-chan struct{}) {
-	last := &Writer{p: w.p}
+	background := &Writer{p: w.p}
 	for i, f := range w.files {
 		if !f.flushed {
-			last.files = append(last.files, f)
+			background.files = append(background.files, f)
 			w.files[i].flushed = true
 		}
 	}
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		_ = last.Sync()
+		_ = background.Sync()
 	}()
 	return ended
 }
@@ -189,6 +191,7 @@ func (w *Writer) WritePayloads(ctx context.Context, items []Payload) error {
 		if err != nil {
 			return err
 		}
+		// Write as many adjacent blocks together as fit into the buffer.
 		limit := max(1, int(stagingBytes/first.Pool.BlockBytes()))
 		n := f.contiguous(min(len(rest), limit), func(i int) Addr { return rest[i].Addr })
 		b := concatPayloads(*buf, rest[:n])
@@ -228,7 +231,7 @@ func concatPayloads(buf []byte, items []Payload) []byte {
 	end := 0
 	for i, it := range items {
 		start := i * block
-		clear(buf[end:start])
+		clear(buf[end:start]) // the unused rest of the previous block
 		end = start + copy(buf[start:], it.Data)
 	}
 	return buf[:end]
