@@ -27,8 +27,8 @@ type spot struct {
 	what    string
 }
 
-// isNamedIn reports whether a report of fsck names the spot's file and offset. For a manifest, the
-// file is enough.
+// isNamedIn reports whether a report of fsck names the file and offset of the damaged byte. For a
+// manifest, the file is enough.
 func (x spot) isNamedIn(report string) bool {
 	if x.what == "manifest" {
 		return strings.Contains(report, x.file)
@@ -44,9 +44,10 @@ func (x spot) isNamedIn(report string) bool {
 func TestDamageAnywhere(t *testing.T) {
 	t.Parallel()
 	const names = 480
-	stopped := newSiteOf(t, names, false)
-	killed := newSiteOf(t, names, true)
-	try := longtest.Sample(t, 5)
+	const cleanStop, crash = false, true
+	stopped := newSiteOf(t, names, cleanStop)
+	killed := newSiteOf(t, names, crash)
+	try := longtest.Sample(t, 5) // a quick run tries one case in five
 	for _, tc := range []struct {
 		what    string
 		of      *site
@@ -74,9 +75,10 @@ func TestDamageAnywhere(t *testing.T) {
 			if len(spots) == 0 {
 				t.Fatalf("there is no %s to damage", tc.what)
 			}
-			// hit counts the spots whose damage makes a name unreadable. partly counts those with
-			// which all services start, and serve most names. A service cannot start without its
-			// lists of free blocks and of buckets that are being deleted.
+			// hit counts the spots whose damage makes a name unreadable. partly counts those after
+			// whose damage all services start, and serve most names. Not every leaf is like that: a
+			// service cannot start without its lists of free blocks and of buckets that are being
+			// deleted.
 			hit := 0
 			partly := 0
 			for i, x := range spots {
@@ -84,6 +86,8 @@ func TestDamageAnywhere(t *testing.T) {
 				if len(spots) > 10 && i%(len(spots)/5) != 0 {
 					continue
 				}
+
+				// Damage a copy of the site, and read all names from it.
 				st := &site{T: t, orphan: tc.of.orphan, fs: tc.of.fs.CrashClone(memfs.Everything), volume: tc.of.volume,
 					owners: maps.Clone(tc.of.owners), links: tc.of.links}
 				st.damage(x.file, x.off)
@@ -104,6 +108,8 @@ func TestDamageAnywhere(t *testing.T) {
 				if lost == 0 && refused == 0 && tc.atLeast > 0 {
 					continue // the damaged page is not in use
 				}
+
+				// fsck gets a fresh copy with the same damage.
 				st.fs = tc.of.fs.CrashClone(memfs.Everything)
 				st.owners = maps.Clone(tc.of.owners)
 				st.damage(x.file, x.off)
@@ -125,12 +131,14 @@ func TestDamageAnywhere(t *testing.T) {
 	}
 }
 
+// damage flips one bit of the byte at offset off of a file.
 func (st *site) damage(name string, off int64) {
 	st.Helper()
 	must.Succeed(st.T, st.fs.Flip(name, off, 0x10))
 }
 
-// spots returns the spots of the kind what, in the files of all services.
+// spots returns the bytes to damage in one kind of structure, such as "leaf" or "header", in the
+// files of all services.
 func (st *site) spots(t *testing.T, what string) (list []spot) {
 	t.Helper()
 	for _, id := range append(st.volume.Objects(), st.volume.Names...) {
@@ -140,7 +148,7 @@ func (st *site) spots(t *testing.T, what string) (list []spot) {
 		for _, g := range gens {
 			files, err := st.fs.List(root + "/" + g)
 			if err != nil {
-				continue
+				continue // this entry is a claim, and not a directory
 			}
 			var generation uint64
 			_, err = fmt.Sscanf(g, "%d", &generation)
@@ -154,9 +162,12 @@ func (st *site) spots(t *testing.T, what string) (list []spot) {
 	return list
 }
 
-// spotsOf returns the spots of the kind what in the file x.file, whose base name is base.
+// spotsOf returns the bytes to damage in one kind of structure, in the file x.file. what is the
+// kind, and base is the file's name without its directory.
 func (st *site) spotsOf(t *testing.T, what string, x spot, base string, generation uint64) (list []spot) {
 	t.Helper()
+	// add takes the offset of the byte, which is an arbitrary one within the structure, and the
+	// offset at which the structure begins.
 	add := func(off, at int64) {
 		x.off = off
 		x.at = at
@@ -175,9 +186,11 @@ func (st *site) spotsOf(t *testing.T, what string, x spot, base string, generati
 	case strings.HasPrefix(base, "pool-"):
 		// Use the first block of the file that belongs to an object with a name.
 		first := true
-		sys, err := pools.Inspect(t.Context(), st.fs, x.file, false, func(in pools.Inspected) error { return in.Err })
+		const payloads = false
+		sys, err := pools.Inspect(t.Context(), st.fs, x.file, payloads,
+			func(in pools.Inspected) error { return in.Err })
 		must.Succeed(t, err)
-		_, err = pools.Inspect(t.Context(), st.fs, x.file, false, func(in pools.Inspected) error {
+		_, err = pools.Inspect(t.Context(), st.fs, x.file, payloads, func(in pools.Inspected) error {
 			if !first || in.Header.Object == st.orphan.Object {
 				return nil
 			}
@@ -236,6 +249,7 @@ func (st *site) spotsOf(t *testing.T, what string, x spot, base string, generati
 func (st *site) readAll(x spot) (lost, refused int) {
 	st.Helper()
 	ctx := st.Context()
+	// refuse counts a server that does not start. Its error must name the damaged file.
 	refuse := func(err error) {
 		namesFile := strings.Contains(err.Error(), x.file)
 		if c, ok := errors.AsType[*fault.Corruption](err); ok {
@@ -258,6 +272,7 @@ func (st *site) readAll(x spot) (lost, refused int) {
 			refuse(err)
 		}
 		ns := names.Names[i]
+		// The keys alternate between the two name servers.
 		for k := i; k < len(st.links); k += 2 {
 			key := fmt.Sprintf("k%d", k)
 			if ns == nil || os == nil {
@@ -272,7 +287,7 @@ func (st *site) readAll(x spot) (lost, refused int) {
 			}
 			switch {
 			case err == nil && got.String() == want:
-			case errors.Is(err, fault.Corrupt) && strings.HasPrefix(want, got.String()):
+			case errors.Is(err, fault.Corrupt) && strings.HasPrefix(want, got.String()): // no wrong byte was sent
 				lost++
 			default:
 				st.Errorf("%s+%d: %s: %d bytes, %v", x.file, x.off, key, got.Len(), err)

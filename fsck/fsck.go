@@ -117,6 +117,7 @@ func Run(ctx context.Context, o Options, report func(Problem)) (s Summary, err e
 	if err != nil {
 		return s, err
 	}
+	// The result is set here, so that it is complete after an error too.
 	defer func() {
 		r.sum.Services = int64(len(r.names) + len(r.objects))
 		err = errors.Join(err, r.close(ctx))
@@ -154,7 +155,8 @@ const (
 	bufferBytes   = 16 << 20
 )
 
-// share returns each service's part of a budget of memory. The result is never less than least.
+// share returns each service's equal part of an amount of memory, in bytes. The result is never
+// less than least.
 func (r *run) share(budget, least int64) int64 {
 	return max(least, budget/int64(len(r.o.Volume.Names)+len(r.o.Volume.Objects())))
 }
@@ -166,7 +168,8 @@ func (r *run) begin(format string, args ...any) {
 	}
 }
 
-// reading tells the user how much will be read, or 0 when that is done.
+// reading tells the user how many bytes of objects are about to be read. 0 says that the reading
+// has ended.
 func (r *run) reading(bytes int64) {
 	if r.o.Reading != nil {
 		r.o.Reading(bytes)
@@ -186,14 +189,14 @@ type run struct {
 	damaged  map[cluster.ServiceID]bool          // object servers on which a check found something wrong
 
 	// wanted has the objects that a rebuild must recover, with their sizes, by object server. It is
-	// nil until collectNames has succeeded. The size 0 says that it is no loss if the object is
-	// incomplete.
+	// nil until collectNames has succeeded. An object has the size 0 if no name needs it, so that
+	// it is no loss if the rebuild finds it incomplete.
 	wanted map[cluster.ServiceID]map[cluster.ObjectID]int64
 	// lost has the objects that a rebuild has found incomplete, each with the reason.
 	lost map[cluster.Link]error
-	// unsure says that wanted may be incomplete, so that a rebuild must keep the old files. A name
-	// server may lack names (nameserver.Server.Unconfirmed), or its links may lead to objects that
-	// have moved.
+	// unsure says that wanted may be incomplete, so that a rebuild must keep the old files. That is
+	// so if a name server may lack names (nameserver.Server.Unconfirmed), or if its links may lead
+	// to objects that have moved.
 	unsure bool
 
 	moved      int64         // number of names that were linked to their moved objects
@@ -235,13 +238,14 @@ func (r *run) problem(id cluster.ServiceID, repaired bool, err error) {
 	r.report(Problem{id, err, repaired})
 }
 
-// own takes the ownership of a service. If the directory lacks files that the service had, it
-// reports a problem and returns no owner.
+// own takes the ownership of a service. If the service's directory lacks files that it once had,
+// own reports a problem, and returns neither an owner nor an error.
 func (r *run) own(ctx context.Context, id cluster.ServiceID) (discovery.ServiceHistory, Owner, error) {
+	const notRepaired = false
 	past, err := discovery.CheckService(r.o.FS, id)
 	if errors.Is(err, fault.Precondition) {
 		r.unopened = true
-		r.problem(id, false, fmt.Errorf("cannot be opened: %w", err))
+		r.problem(id, notRepaired, fmt.Errorf("cannot be opened: %w", err))
 		return past, nil, nil
 	}
 	if err != nil {
@@ -254,6 +258,7 @@ func (r *run) own(ctx context.Context, id cluster.ServiceID) (discovery.ServiceH
 // openNames opens every name server, and reports a problem for each one that cannot be opened. It
 // returns an error if another process owns one of them.
 func (r *run) openNames(ctx context.Context) error {
+	const notRepaired = false
 	for _, id := range r.o.Volume.Names {
 		r.begin("open name server %s", id)
 		past, owner, err := r.own(ctx, id)
@@ -272,11 +277,13 @@ func (r *run) openNames(ctx context.Context) error {
 				return errors.Join(ctx.Err(), err)
 			}
 			r.unopened = true
-			r.problem(id, false, fmt.Errorf("cannot be opened: %w", err))
+			r.problem(id, notRepaired, fmt.Errorf("cannot be opened: %w", err))
 			continue
 		}
 		r.names[id] = &nameServer{Server: srv, owner: owner}
 	}
+
+	// Work out which names each of the servers answers for.
 	r.refreshSlots()
 	r.shareSlots()
 	return nil
@@ -311,6 +318,7 @@ func (r *run) objectOptions(id cluster.ServiceID, past discovery.ServiceHistory,
 	opts.Owner = owner
 	opts.ID = id
 	opts.Logger = r.o.Logger
+	// A negative interval turns the job off.
 	opts.JanitorEvery = -1
 	opts.ScrubEvery = -1
 	opts.OrphanEvery = -1
@@ -322,10 +330,14 @@ func (r *run) objectOptions(id cluster.ServiceID, past discovery.ServiceHistory,
 	opts.Names = r.allNames
 	opts.BelieveOrphans = r.o.BelieveOrphans
 	opts.Repairs = r.repairOptions(id)
+	// checkOrphans adds up the orphans of the whole volume before any server moves one to the
+	// trash.
 	opts.Tally = func(context.Context, cluster.OrphanCount) (cluster.OrphanCount, error) { return r.unnamed, nil }
 	return opts
 }
 
+// openObject opens an object server, and adds it to r.objects. A server that cannot be opened is
+// reported as a problem, and is no error.
 func (r *run) openObject(ctx context.Context, id cluster.ServiceID) error {
 	r.begin("open object server %s", id)
 	srv, owner, err := r.tryObject(ctx, id)
@@ -343,6 +355,7 @@ func (r *run) openObject(ctx context.Context, id cluster.ServiceID) error {
 // tryObject rebuilds the server and tries once more. If the server cannot be opened, it reports a
 // problem and returns nil.
 func (r *run) tryObject(ctx context.Context, id cluster.ServiceID) (*objserver.Server, Owner, error) {
+	const notRepaired = false
 	mayRebuild := r.o.Rebuild && len(r.o.Only) == 0
 	for {
 		past, owner, err := r.own(ctx, id)
@@ -358,7 +371,7 @@ func (r *run) tryObject(ctx context.Context, id cluster.ServiceID) (*objserver.S
 		}
 		if !mayRebuild || !objserver.NoTree(err) {
 			r.unopened = true
-			r.problem(id, false, fmt.Errorf("cannot be opened: %w", err))
+			r.problem(id, notRepaired, fmt.Errorf("cannot be opened: %w", err))
 			return nil, nil, ctx.Err()
 		}
 		if err := r.rebuild(ctx, id); err != nil {
@@ -368,7 +381,8 @@ func (r *run) tryObject(ctx context.Context, id cluster.ServiceID) (*objserver.S
 	}
 }
 
-// noObjects keeps name servers from collecting garbage during the check.
+// noObjects stands in for the object servers, and is always unavailable. It keeps name servers from
+// collecting garbage during the check.
 type noObjects struct{}
 
 func (noObjects) ObjectServer(id cluster.ServiceID) (cluster.ObjectServer, error) {
@@ -379,11 +393,13 @@ func (noObjects) ObjectServer(id cluster.ServiceID) (cluster.ObjectServer, error
 // if the server may have lost that name. So its answers must not be used to delete anything.
 type allUnnamed struct{ *nameserver.Server }
 
+// UnknownLinks returns those of ids to which nothing on this name server refers.
 func (c allUnnamed) UnknownLinks(ctx context.Context, server cluster.ServiceID,
 	ids []cluster.ObjectID) ([]cluster.ObjectID, error) {
 	return c.Unnamed(ctx, server, ids)
 }
 
+// ListLinks lists the objects in a range of ids that have a name on this name server.
 func (c allUnnamed) ListLinks(ctx context.Context, server cluster.ServiceID, after, last cluster.ObjectID) (
 	cluster.LinkPage, error) {
 	return c.ListNamed(ctx, server, after, last)
@@ -449,8 +465,9 @@ func (r *run) checkServers(ctx context.Context) error {
 // checkObjectServer verifies an object server, and reports its problems. With Options.Repair it
 // repairs damaged objects and wrong region records.
 func (r *run) checkObjectServer(ctx context.Context, id cluster.ServiceID, s *objectServer) error {
+	const notRepaired = false
 	r.begin("check object server %s", id)
-	found := r.repairObjects(ctx, id, s)
+	found := r.repairObjects(ctx, id, s) // the problems that are left, joined
 	if err := ctx.Err(); err != nil {
 		return err
 	}
@@ -467,11 +484,11 @@ func (r *run) checkObjectServer(ctx context.Context, id cluster.ServiceID, s *ob
 		var err error
 		fixed, err = s.RepairRegions(ctx)
 		if err != nil {
-			r.problem(id, false, err)
+			r.problem(id, notRepaired, err)
 		}
 	}
 	if fixed == 0 {
-		r.problems(id, false, found)
+		r.problems(id, notRepaired, found)
 		return nil
 	}
 
@@ -493,6 +510,7 @@ func (r *run) checkObjectServer(ctx context.Context, id cluster.ServiceID, s *ob
 // of slots, and the building of its usage counters and link index, which searches for orphans need.
 // With Options.Repair it rebuilds a wrong index and wrong counters.
 func (r *run) checkNameServer(ctx context.Context, id cluster.ServiceID, n *nameServer) error {
+	// A move of slots needs its receiver, if that is open.
 	err := n.ResolveMove(ctx, id, func(to cluster.ServiceID) cluster.SlotReceiver {
 		if other := r.names[to]; other != nil {
 			return other
@@ -522,6 +540,7 @@ func (r *run) checkNameServer(ctx context.Context, id cluster.ServiceID, n *name
 	return nil
 }
 
+// checkObject runs an object server's own check. With Options.Payloads, that reads all objects too.
 func (r *run) checkObject(ctx context.Context, s *objectServer) error {
 	if r.o.Payloads {
 		return s.Scrub(ctx)
@@ -544,6 +563,7 @@ func (r *run) problems(id cluster.ServiceID, repaired bool, err error) {
 // checkOrphans finds objects without a name. It counts them on all object servers before it moves
 // any to the trash.
 func (r *run) checkOrphans(ctx context.Context) error {
+	const notRepaired = false
 	fresh := map[cluster.ServiceID]int64{} // each server's number of orphans that are not in the trash yet
 	r.counting = true
 	for id, s := range r.openedObjects {
@@ -556,7 +576,7 @@ func (r *run) checkOrphans(ctx context.Context) error {
 			return ctx.Err()
 		}
 		if err != nil {
-			r.problem(id, false, err)
+			r.problem(id, notRepaired, err)
 			continue
 		}
 		r.unnamed = r.unnamed.Add(c)
@@ -564,6 +584,8 @@ func (r *run) checkOrphans(ctx context.Context) error {
 	}
 	r.counting = false
 	r.sum.Orphans.Examined = r.unnamed.Examined
+
+	// With the total known, report the orphans of each server, or move them to the trash.
 	for _, id := range r.o.Volume.Objects() {
 		if fresh[id] == 0 {
 			continue
@@ -578,9 +600,10 @@ func (r *run) checkOrphans(ctx context.Context) error {
 // orphansOf reports that an object server has n objects without a name. With Options.Repair it
 // moves them to the trash.
 func (r *run) orphansOf(ctx context.Context, id cluster.ServiceID, n int64) error {
+	const notRepaired, wasRepaired = false, true
 	if !r.o.Repair {
 		r.sum.Orphans.Kept += n
-		r.problem(id, false, fault.New(fault.Corrupt, "%d objects have no name", n))
+		r.problem(id, notRepaired, fault.New(fault.Corrupt, "%d objects have no name", n))
 		return nil
 	}
 	got, err := r.objects[id].FreeOrphans(ctx)
@@ -593,15 +616,18 @@ func (r *run) orphansOf(ctx context.Context, id cluster.ServiceID, n int64) erro
 	r.sum.Objects -= got.Trashed
 	r.sum.Trash += got.Trashed - got.Freed
 	if got.Trashed > 0 {
-		r.problem(id, true, fault.New(fault.Corrupt, "%d objects without a name were moved to the trash", got.Trashed))
+		r.problem(id, wasRepaired,
+			fault.New(fault.Corrupt, "%d objects without a name were moved to the trash", got.Trashed))
 	}
+
+	// Report the orphans that the server has not moved to the trash.
 	left := n - got.Trashed
 	r.sum.Orphans.Kept += left
 	switch {
 	case err != nil:
-		r.problem(id, false, err)
+		r.problem(id, notRepaired, err)
 	case left > 0:
-		r.problem(id, false, fault.New(fault.Corrupt,
+		r.problem(id, notRepaired, fault.New(fault.Corrupt,
 			"%d objects have no name. A name server may have lost their names, so they are kept until you "+
 				"confirm its names with ostor ctl confirm-names", left))
 	}
@@ -644,8 +670,9 @@ func stopService(ctx context.Context, id cluster.ServiceID, s interface{ Close(c
 	return nil
 }
 
-// abandon gives up the ownership of a service that could not be opened or rebuilt because of cause:
-// see lease.Lease.Abandon.
+// abandon gives up the ownership of a service that could not be opened or rebuilt. cause is the
+// error of that attempt. It calls the owner's Abandon, as a lease.Lease has it, or else just closes
+// the owner.
 func abandon(ctx context.Context, owner Owner, cause error) error {
 	if l, ok := owner.(interface {
 		Abandon(context.Context, error) error

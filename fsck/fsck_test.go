@@ -35,8 +35,8 @@ type site struct {
 	links  []cluster.Link                    // the objects of the keys k0, k1, and so on
 	orphan cluster.Link                      // an object without a name
 
-	// running has the servers while they are open. In a killed site they keep running on
-	// running.o.FS, and fs is a copy of that file system.
+	// running has the servers while they are open. A site that simulates a crash does not stop
+	// them: they keep running on running.o.FS, and fs is a copy of that file system.
 	running *run
 }
 
@@ -49,6 +49,7 @@ func (st *site) own(_ context.Context, id cluster.ServiceID) (Owner, error) {
 	return st.owners[id], nil
 }
 
+// ownInCluster is own with the result type that testcluster needs.
 func (st *site) ownInCluster(ctx context.Context, id cluster.ServiceID) (testcluster.Owner, error) {
 	return st.own(ctx, id)
 }
@@ -86,11 +87,14 @@ func (st *site) options(o Options) Options {
 	return o
 }
 
+// objectOptions returns options with a small log and small pool files. The negative SmallBytes
+// sends every payload straight to its block, and not through the log.
 func objectOptions() objserver.Options {
 	return objserver.Options{SmallBytes: -1, SegmentBytes: segmentBytes, LogBytes: 8 << 20,
 		Geometry: func(pools.Pool) pools.Geometry { return pools.Geometry{BlocksPerRegion: 8, Regions: 2} }}
 }
 
+// newSite returns a cleanly stopped site with 20 names and one orphan.
 func newSite(t *testing.T) *site { return newSiteOf(t, 20, false) }
 
 // newSiteOf makes a site with n names and one orphan. The keys with even numbers are on the first
@@ -104,6 +108,8 @@ func newSiteOf(t *testing.T, n int, killed bool) *site {
 	var err error
 	st.volume, err = discovery.CreateVolume(st.fs, discovery.VolumeSpec{Names: 2, Objects: 1})
 	must.Succeed(t, err)
+
+	// Open the servers as a check does.
 	r := &run{o: st.options(Options{}),
 		report:  func(p Problem) { t.Error(p.Err) },
 		objects: map[cluster.ServiceID]*objectServer{}, names: map[cluster.ServiceID]*nameServer{}}
@@ -115,6 +121,7 @@ func newSiteOf(t *testing.T, n int, killed bool) *site {
 		must.Succeed(t, ns.ConfirmNames(ctx))
 	}
 	os := r.objects[st.volume.Objects()[0]]
+	// put stores an object, and gives it a name on ns unless that is nil.
 	put := func(key string, ns *nameserver.Server) cluster.Link {
 		l := cluster.Link{Server: st.volume.Objects()[0], Object: cluster.NewObjectID()}
 		data := []byte(strings.Repeat(key, 3000))
@@ -132,6 +139,8 @@ func newSiteOf(t *testing.T, n int, killed bool) *site {
 		st.links = append(st.links, put(fmt.Sprintf("k%d", i), r.names[st.volume.Names[i%2]].Server))
 	}
 	st.orphan = put("orphan", nil)
+
+	// To simulate a kill, the site goes on with a copy of the files as they are now.
 	if killed {
 		running := r
 		st.running = r
@@ -158,7 +167,7 @@ func (st *site) check(o Options) (Summary, []string) {
 	return s, got
 }
 
-// change modifies the store of a stopped service.
+// change runs the transaction fn directly in the engine of a stopped service.
 func (st *site) change(id cluster.ServiceID, fn func(tx *store.Tx) error) {
 	st.Helper()
 	o, err := st.own(context.Background(), id)
@@ -174,6 +183,8 @@ func (st *site) change(id cluster.ServiceID, fn func(tx *store.Tx) error) {
 // anyAge is an OrphanAge with which every object is old enough to be an orphan.
 const anyAge = -time.Minute
 
+// TestClean checks that an intact site has no problems. Its object without a name is too young to
+// be an orphan.
 func TestClean(t *testing.T) {
 	t.Parallel()
 	st := newSite(t)
@@ -211,7 +222,7 @@ func TestBitmaps(t *testing.T) {
 	t.Parallel()
 	st := newSite(t)
 	st.change(st.volume.Objects()[0], func(tx *store.Tx) error {
-		it := tx.Iter([]byte{'R'}, []byte{'S'})
+		it := tx.Iter([]byte{'R'}, []byte{'S'}) // the keys of region records begin with R
 		defer it.Close()
 		n := 0
 		for ; it.Next() && n < 2; n++ {
@@ -249,7 +260,7 @@ func TestLostBytes(t *testing.T) {
 	t.Parallel()
 	st := newSite(t)
 	st.change(st.volume.Objects()[0], func(tx *store.Tx) error {
-		tx.Delete(append([]byte{'O'}, st.links[4].Object[:]...))
+		tx.Delete(append([]byte{'O'}, st.links[4].Object[:]...)) // the keys of object records begin with O
 		return nil
 	})
 	// A repair cannot bring the bytes back, but it frees their blocks in the region records.
@@ -277,6 +288,8 @@ func TestNameServerLost(t *testing.T) {
 	if !errors.Is(err, fault.Exists) {
 		t.Fatalf("got %v", err)
 	}
+
+	// Let the check own the name server, but overwrite files without which it cannot be opened.
 	st.locked = 0
 	for dir, f := range st.files(st.volume.Names[1]) {
 		if strings.HasPrefix(f, "manifest") || strings.Contains(f, "root") {
@@ -291,6 +304,8 @@ func TestNameServerLost(t *testing.T) {
 	if s.Orphans.Freed != 0 || !strings.Contains(all, "cannot be opened") {
 		t.Errorf("%+v\n%s", s, all)
 	}
+
+	// The 20 objects with names and the orphan must all still be there.
 	c := st.cluster(nil)
 	must.Succeed(t, c.StartObject(t.Context(), 0))
 	if n := c.Objects[0].Stats().Objects; n != 21 {
@@ -314,12 +329,15 @@ func TestRebuild(t *testing.T) {
 	if s, got := st.check(Options{}); s.Links != 19 {
 		t.Fatalf("%+v, %q", s, got)
 	}
+
+	// Without its tree and log, the object server cannot be opened until it is rebuilt.
 	st.removeFiles(os, func(name string) bool {
 		return strings.HasPrefix(name, "tree-") || strings.HasPrefix(name, "log-") || name == "roots"
 	})
 	if _, got := st.check(Options{Repair: true}); len(got) != 1 || !strings.Contains(got[0], "cannot be opened") {
 		t.Fatalf("without the object tree: %q", got)
 	}
+	// The rebuild recovers the objects of the 19 names, but neither that of k6 nor the orphan.
 	var r objserver.RebuildReport
 	o := Options{Rebuild: true, Payloads: true,
 		Rebuilt: func(_ cluster.ServiceID, got objserver.RebuildReport) { r = got }}
@@ -342,6 +360,8 @@ func TestRebuild(t *testing.T) {
 			t.Error("a deleted object is wanted")
 		}
 	}
+
+	// Only an object server can be rebuilt.
 	o.Only = []cluster.ServiceID{st.volume.Names[0]}
 	o.FS = st.fs
 	o.Volume = st.volume
@@ -364,6 +384,7 @@ func TestRebuildFreed(t *testing.T) {
 	must.Succeed(t, c.Objects[0].DeleteObjects(t.Context(), deleted))
 	must.Succeed(t, c.Stop())
 
+	// The site had 21 objects: those of 20 names, and an orphan.
 	if s, got := st.check(Options{}); len(got) != 2 || s.Objects != 19 {
 		t.Fatalf("without the bytes of two names: %+v, %q", s, got)
 	}
@@ -374,6 +395,7 @@ func TestRebuildFreed(t *testing.T) {
 			t.Errorf("%d rebuilds: %+v, %q", rebuilt, s, got)
 		}
 	}
+	// Options.Only forces a rebuild, although nothing is missing.
 	o.Only = []cluster.ServiceID{id}
 	if s, got := st.check(o); len(got) != 0 || s.Objects != 21 || rebuilt != 2 {
 		t.Errorf("rebuild of one that is whole: %+v, %q", s, got)
@@ -403,7 +425,7 @@ func (st *site) withNameServer(id cluster.ServiceID, fn func(*nameserver.Server)
 	return err
 }
 
-// removeFiles removes the files of a service for whose base names which returns true.
+// removeFiles removes the files of a service that the function "which" chooses by their base names.
 func (st *site) removeFiles(id cluster.ServiceID, which func(name string) bool) {
 	st.Helper()
 	for dir, f := range st.files(id) {
@@ -444,7 +466,8 @@ func (st *site) damageHeader(id cluster.ServiceID, object cluster.ObjectID) {
 		}
 		found := false
 		var block uint32
-		sys, err := pools.Inspect(st.Context(), st.fs, dir+f, false, func(in pools.Inspected) error {
+		const payloads = false
+		sys, err := pools.Inspect(st.Context(), st.fs, dir+f, payloads, func(in pools.Inspected) error {
 			if in.Header.Object == object && in.Header.Part == 0 {
 				found = true
 				block = in.Block

@@ -20,6 +20,8 @@ import (
 func TestLinkIndex(t *testing.T) {
 	t.Parallel()
 	st := newSite(t)
+	// A key of the link index has the tag 'l' and the link. The name k3 is on the second name
+	// server.
 	entry := append(binary.BigEndian.AppendUint64([]byte{'l'}, uint64(st.links[3].Server)), st.links[3].Object[:]...)
 	st.change(st.volume.Names[1], func(tx *store.Tx) error {
 		tx.Delete(entry)
@@ -29,6 +31,8 @@ func TestLinkIndex(t *testing.T) {
 	if s, got := st.check(Options{}); len(got) == 0 || !strings.Contains(got[0], want) || s.Repaired != 0 {
 		t.Errorf("%+v, %q", s, got)
 	}
+
+	// The repair reports the index, as repaired ("true"), and the site's one real orphan.
 	s, got := st.check(Options{Repair: true, OrphanAge: anyAge})
 	if len(got) != 2 || !strings.HasPrefix(got[0], "true") || !strings.Contains(got[0], want) ||
 		s.Orphans.Trashed != 1 {
@@ -48,7 +52,7 @@ func TestLinkIndexThatCannotBeBuilt(t *testing.T) {
 		st := newSite(t)
 		id := st.volume.Names[0]
 		st.change(id, func(tx *store.Tx) error {
-			tx.Delete([]byte{'L'})
+			tx.Delete([]byte{'L'}) // the record that calls the link index complete
 			// Store a state that calls the usage counters complete, although there are none.
 			if wrongCounters {
 				tx.Put([]byte{'A'}, append(binary.LittleEndian.AppendUint64([]byte{1}, 1), 0, 0))
@@ -65,6 +69,8 @@ func TestLinkIndexThatCannotBeBuilt(t *testing.T) {
 		if err := r.names[id].checkLinks(t.Context()); !errors.Is(err, fault.NoSpace) {
 			t.Errorf("wrong counters: %t: %v, want a full disk", wrongCounters, err)
 		}
+
+		// With room on the disk, the index is built, and wrong counters are no obstacle.
 		must.Succeed(t, r.close(t.Context()))
 		r.o.FS = st.fs
 		must.Succeed(t, r.openNames(t.Context()))

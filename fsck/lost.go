@@ -17,11 +17,14 @@ import (
 
 // eachLost calls fn with the names whose objects are missing, in batches of about namesAtOnce. Each
 // batch begins with the oldest objects. Objects on servers that cannot be opened or read do not
-// count as missing. Like checkNames, eachLost examines only the names whose sums differ (names.go).
+// count as missing.
 func (r *run) eachLost(ctx context.Context, fn func([]nameOf) error) error {
+	const anySize = 0 // only the presence of an object matters here
+
+	// Hash each link to a cell. Add the names to their cells' sums, and subtract the objects.
 	n := r.newNameCheck()
 	err := n.each(ctx, func(name nameOf) error {
-		n.sums.Add(linkKey(name.link), 0)
+		n.sums.Add(linkKey(name.link), anySize)
 		return nil
 	})
 	if err != nil {
@@ -29,15 +32,18 @@ func (r *run) eachLost(ctx context.Context, fn func([]nameOf) error) error {
 	}
 	for id, s := range r.objects {
 		err := s.EachObject(ctx, func(o cluster.ObjectID, _ int64) error {
-			n.sums.Remove(linkKey(cluster.Link{Server: id, Object: o}), 0)
+			n.sums.Remove(linkKey(cluster.Link{Server: id, Object: o}), anySize)
 			return nil
 		})
 		if err != nil && fault.KindOf(err) != fault.Corrupt {
 			return fmt.Errorf("service %s: %w", id, err)
 		}
 	}
+
+	// Only the names in cells with a remainder can lack their objects.
+	const allCells = false
 	for {
-		n.cells, n.next = n.sums.Suspects(n.next, namesAtOnce, false)
+		n.cells, n.next = n.sums.Suspects(n.next, namesAtOnce, allCells)
 		if len(n.cells) == 0 {
 			return nil
 		}
@@ -51,7 +57,8 @@ func (r *run) eachLost(ctx context.Context, fn func([]nameOf) error) error {
 	}
 }
 
-// lostInCells returns the names whose objects are missing, among those that hash to n.cells.
+// lostInCells returns the names whose objects are missing, sorted by object id. It examines only
+// the names whose links hash to one of n.cells, the groups in which names and objects differ.
 func (n *nameCheck) lostInCells(ctx context.Context) (lost []nameOf, err error) {
 	var mu sync.Mutex
 	servers := n.o.Volume.Objects()
@@ -63,7 +70,7 @@ func (n *nameCheck) lostInCells(ctx context.Context) (lost []nameOf, err error) 
 		switch s := n.objects[l.Server]; {
 		case s != nil:
 			if _, err := s.StatObject(ctx, l.Object); !errors.Is(err, fault.NotFound) {
-				return ctx.Err()
+				return ctx.Err() // the object exists, or cannot be read
 			}
 		case slices.Contains(servers, l.Server):
 			return nil // the server could not be opened, and may still have the object
@@ -81,16 +88,20 @@ func (n *nameCheck) lostInCells(ctx context.Context) (lost []nameOf, err error) 
 // recordLosses writes the loss records with which ostor status shows what the check has found. If
 // that fails, the error is only logged, because the check must work on a full disk.
 func (r *run) recordLosses(ctx context.Context) error {
+	const notRepaired = false
 	var lost int64
 	var err error
+	// Only a check with unrepaired problems can have found lost objects. Otherwise just clear the
+	// old records.
 	if r.sum.Problems > r.sum.Repaired {
 		lost, err = r.updateLosses(ctx)
 	} else {
 		err = r.replaceLosses(nil)
 	}
 	if lost > 0 && !r.o.Rebuild && r.awaitsSearch() {
-		r.problem(r.o.Volume.ID, false, fault.New(fault.Precondition, "names were restored, and the missing bytes may "+
-			"only have moved: run ostor fsck --rebuild before you delete any name"))
+		r.problem(r.o.Volume.ID, notRepaired,
+			fault.New(fault.Precondition, "names were restored, and the missing bytes may "+
+				"only have moved: run ostor fsck --rebuild before you delete any name"))
 	}
 	if err != nil && ctx.Err() == nil {
 		r.o.Logger.Error("cannot record lost objects for ostor status", logkey.Error, err)
@@ -140,15 +151,16 @@ func (r *run) noteDamaged(l cluster.Link) {
 	}
 }
 
-// replaceLosses replaces the kinds of loss records that this check has fully examined, and keeps
-// the others. missing has the new records of missing objects.
+// replaceLosses writes the loss records that this check has found: missing, and those of damaged
+// objects. It removes the old records of each kind that the check has fully examined, and keeps the
+// others.
 func (r *run) replaceLosses(missing []loss.Record) error {
 	checked := func(m loss.Record) bool {
 		switch {
 		case r.unopened:
 			return false // a service could not be opened, so any old record may still be true
 		case m.Kind == loss.Copied:
-			return false // this record is removed together with the services' own notes about the copy
+			return false // it is removed elsewhere, together with the services' own records of the copy
 		case m.Kind == loss.Restored:
 			return r.searched || len(missing) == 0
 		case m.Kind == loss.Damaged:

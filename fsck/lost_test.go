@@ -51,6 +51,7 @@ func (st *site) markServed() {
 // objects look like orphans, but no option may let a repair trash or free them.
 func TestEmptyNameServer(t *testing.T) {
 	t.Parallel()
+	const killed = false
 	longtest.Only(t, "checks many stores")
 	for _, tc := range []struct {
 		name   string
@@ -59,11 +60,13 @@ func TestEmptyNameServer(t *testing.T) {
 		want   string
 	}{
 		{"nothing is there", false, nil, `its file "volume" is missing`},
+		// The problem counts 254 objects without a name: 253 of the empty server, and the site's
+		// orphan.
 		{"the volume file is there, and nobody remembers", false, []string{"volume"}, "254 "},
 		{"the volume file is there", true, []string{"volume"}, "no generation is there"},
 		{"the claims are there", true, []string{"volume", "gen", "0000000001.claim"}, "since generation 1 has served"},
 	} {
-		st := newSiteOf(t, 506, false)
+		st := newSiteOf(t, 506, killed)
 		if tc.served {
 			st.markServed()
 		}
@@ -85,12 +88,15 @@ func TestEmptyNameServer(t *testing.T) {
 // are so many that only BelieveOrphans moves them to the trash.
 func TestAcceptedLoss(t *testing.T) {
 	t.Parallel()
-	st := newSiteOf(t, 100, false)
+	const killed = false
+	st := newSiteOf(t, 100, killed)
 	id := st.volume.Names[0]
 	st.emptyDir(id, "volume")
 	c := st.cluster(func(o *nameserver.Options) { o.NamesLost = true })
 	must.Succeed(t, c.StartName(t.Context(), 0))
 	must.Succeed(t, c.Stop())
+
+	// The objects of the 50 lost names, and the site's orphan, have no name.
 	if s, got := st.check(Options{Repair: true, BelieveOrphans: true, OrphanAge: anyAge}); s.Orphans.Trashed != 0 ||
 		s.Orphans.Kept != 51 || !strings.Contains(strings.Join(got, "\n"), "until an administrator confirms") {
 		t.Errorf("not confirmed: %+v, %q", s, got)
@@ -145,6 +151,7 @@ func TestRebuildOfShortLog(t *testing.T) {
 	st := newSite(t)
 	id := st.volume.Objects()
 	home := fsbackend.GenerationDir(discovery.ServiceDir(id[0]), 1)
+	// This file's name says up to which record the log is durable. The log ends long before that.
 	f, err := st.fs.Create(home + "/durable-00000000000000999999")
 	must.Succeed(t, err)
 	must.Succeed(t, f.Close())

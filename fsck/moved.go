@@ -23,8 +23,9 @@ import (
 // that have their bytes today. Invariants:
 //
 //  1. A name gets another object only if its own object is known to be missing.
-//  2. The other object has the same size and the same lineage (package relocate), and no object of
-//     that lineage has another checksum. Or its bytes match the name (moved_content.go).
+//  2. The other object has the same size and the same lineage, the part of an id that a move keeps.
+//     No object of that lineage has another checksum. Or its bytes match the name
+//     (moved_content.go).
 //  3. An object belongs to one name. If anything refers to the object already, even the garbage
 //     queue, the name gets a clone of it. So all name servers must be open and undamaged.
 //  4. Nothing is deleted, and each name changes in one batch. The search can be interrupted and
@@ -34,7 +35,7 @@ import (
 // syncs.
 const keysAtOnce = 16
 
-// Found is the result of [FindMoved]. A part counts as a name.
+// Found is the result of [FindMoved]. Each part of a multipart object counts as a name.
 type Found struct {
 	Moved int64 // names that were linked to their moved objects
 	Lost  int64 // names whose bytes are still missing
@@ -77,6 +78,7 @@ func (r *run) repairMoved(ctx context.Context) error {
 // findMoved searches for the bytes of each name whose object is missing, and links the name to the
 // object that has them.
 func (r *run) findMoved(ctx context.Context) error {
+	// The name servers are checked only if an object is missing, and then only once.
 	sound := sync.OnceValue(func() bool { return r.namesAreSound(ctx) })
 	r.searched = !r.unopened
 	return r.eachLost(ctx, func(lost []nameOf) error {
@@ -91,7 +93,8 @@ func (r *run) findMoved(ctx context.Context) error {
 	})
 }
 
-// namesAreSound reports whether all name servers can say what they refer to.
+// namesAreSound reports whether all name servers are open and undamaged, so that they can list all
+// objects that they refer to.
 func (r *run) namesAreSound(ctx context.Context) bool {
 	if r.wanted != nil { // collectNames has checked the name servers
 		return true
@@ -106,7 +109,8 @@ func (r *run) namesAreSound(ctx context.Context) bool {
 
 // rebuildMoved recovers moved objects that are in no object tree, because they were deleted after
 // the move, or because the tree was lost together with the names. It finds them by the headers of
-// their blocks, which have the object's id, and so its lineage.
+// their blocks. A header has the object's id, and with it the lineage: the part of an id that a
+// move keeps.
 func (r *run) rebuildMoved(ctx context.Context) error {
 	if !r.o.Rebuild || r.wanted == nil {
 		return nil
@@ -121,6 +125,8 @@ func (r *run) rebuildMoved(ctx context.Context) error {
 	if err != nil || len(lost) == 0 {
 		return err
 	}
+
+	// Rebuild each server that has ever had an object of one of these lineages.
 	rebuilt := false
 	for _, id := range r.o.Volume.Objects() {
 		s := r.objects[id]
@@ -132,7 +138,8 @@ func (r *run) rebuildMoved(ctx context.Context) error {
 		before := len(r.wanted[id])
 		err := s.EachTrace(ctx, func(o cluster.ObjectID) {
 			if lost[relocate.LineageOf(o)] {
-				r.want(cluster.Link{Server: id, Object: o}, 0)
+				const noLossIfIncomplete = 0 // in place of the size
+				r.want(cluster.Link{Server: id, Object: o}, noLossIfIncomplete)
 			}
 		})
 		maySkip := r.o.SkipUnreadable && ctx.Err() == nil
@@ -153,6 +160,7 @@ func (r *run) rebuildMoved(ctx context.Context) error {
 	if !rebuilt {
 		return nil
 	}
+	// Link the names to the recovered objects.
 	return r.findMoved(ctx)
 }
 
@@ -161,7 +169,7 @@ type search struct {
 	*run
 	lost     map[cluster.Link]bool            // the lost objects
 	sizes    map[int64]bool                   // the sizes of the lost objects
-	lineages map[relocate.Lineage][]candidate // objects with the lineage of a lost one, the newest first
+	lineages map[relocate.Lineage][]candidate // objects whose ids mark them as copies of a lost one, newest first
 	unnamed  []candidate                      // objects that have the size of a lost one, and no name
 	contents contentSearch
 
@@ -185,6 +193,8 @@ type keyOf struct {
 // find links the names in lost to their moved objects, and reports how many it has linked on each
 // name server.
 func (s *search) find(ctx context.Context, lost []nameOf) error {
+	const notRepaired, wasRepaired = false, true
+	// Collect what to search for, and list the objects that may fit.
 	var keys []keyOf
 	seen := map[keyOf]bool{}
 	for _, n := range lost {
@@ -200,6 +210,8 @@ func (s *search) find(ctx context.Context, lost []nameOf) error {
 		return err
 	}
 	s.contents.fill(s.unnamed, s.lineages)
+
+	// Repair the keys in parallel, and count the linked names of each name server.
 	moved := map[cluster.ServiceID]int64{}
 	var all errgroup.Group
 	all.SetLimit(keysAtOnce)
@@ -214,7 +226,8 @@ func (s *search) find(ctx context.Context, lost []nameOf) error {
 				err = nil
 			}
 			if err != nil {
-				s.problem(k.server, false, fmt.Errorf("key %q cannot get the bytes that have moved: %w", k.key, err))
+				s.problem(k.server, notRepaired,
+					fmt.Errorf("key %q cannot get the bytes that have moved: %w", k.key, err))
 			}
 			s.mu.Lock()
 			defer s.mu.Unlock()
@@ -227,14 +240,15 @@ func (s *search) find(ctx context.Context, lost []nameOf) error {
 	for _, id := range slices.Sorted(maps.Keys(moved)) {
 		if n := moved[id]; n > 0 {
 			s.moved += n
-			s.problem(id, true, fault.New(fault.Corrupt, "names whose bytes had moved to another place: %d", n))
+			s.problem(id, wasRepaired, fault.New(fault.Corrupt, "names whose bytes had moved to another place: %d", n))
 		}
 	}
 	return err
 }
 
-// listCandidates fills s.lineages, s.unnamed and s.free with the objects that have the size of a
-// lost object.
+// listCandidates lists the objects that have the size of a lost object, on all open object servers.
+// It passes them to addCandidates in batches, which sorts them into s.lineages, s.unnamed and
+// s.free.
 func (s *search) listCandidates(ctx context.Context) error {
 	for id, server := range s.openedObjects {
 		var batch []candidate
@@ -261,6 +275,7 @@ func (s *search) listCandidates(ctx context.Context) error {
 			return fmt.Errorf("service %s: %w", id, err)
 		}
 	}
+	// An id begins with its time, so this puts the newest object first.
 	for _, list := range s.lineages {
 		slices.SortFunc(list, func(a, b candidate) int { return bytes.Compare(b.link.Object[:], a.link.Object[:]) })
 	}
@@ -268,7 +283,8 @@ func (s *search) listCandidates(ctx context.Context) error {
 }
 
 // addCandidates asks all name servers what refers to a batch of objects of one object server. It
-// adds the objects to s.free, s.lineages and s.unnamed, as far as they belong there.
+// adds an object to s.lineages if its id marks it as a copy of a lost object, to s.unnamed if it
+// has no name, and to s.free if not even a guard or the garbage queue refers to it.
 func (s *search) addCandidates(ctx context.Context, server cluster.ServiceID, batch []candidate) error {
 	ids := make([]cluster.ObjectID, len(batch))
 	for i, c := range batch {
@@ -304,7 +320,8 @@ func (s *search) addCandidates(ctx context.Context, server cluster.ServiceID, ba
 }
 
 // repairKey links the lost versions and parts of a key to their moved objects. It searches by
-// lineage first, and then by content. It returns how many objects it has found.
+// lineage first, the part of an id that a move keeps, and then by content. It returns how many
+// objects it has found.
 func (s *search) repairKey(ctx context.Context, k keyOf) (found int64, err error) {
 	contents, err := s.names[k.server].ContentsOf(k.bucket, k.key)
 	if err != nil {
@@ -338,8 +355,9 @@ func (s *search) repairKey(ctx context.Context, k keyOf) (found int64, err error
 	return found, s.correctClasses(ctx, k, contents, changed)
 }
 
-// byLineage returns the newest object that has the lineage and the size of o. ok is false if o is
-// not lost, if there is no such object, or if several differ in their checksums.
+// byLineage returns the newest copy of the lost object o: an object of the same size and lineage,
+// which is the part of an id that a move keeps. ok is false if o is not lost, if there is no such
+// object, or if several differ in their checksums.
 func (s *search) byLineage(ctx context.Context, o cluster.Piece) (from cluster.Link, ok bool) {
 	if !s.lost[o.Content] {
 		return from, false
@@ -361,11 +379,12 @@ func (s *search) byLineage(ctx context.Context, o cluster.Piece) (from cluster.L
 	return from, ok
 }
 
-// attach makes the name refer to the object from instead of c.Objects[i]. If something else refers
-// to from already, the name gets a clone of it.
+// attach replaces the lost object c.Objects[i] of key k by the object "from". If something else
+// refers to "from" already, the name gets a clone of it.
 func (s *search) attach(ctx context.Context, k keyOf, c *relocate.Content, i int, from cluster.Link) error {
 	o := &c.Objects[i]
 	r := cluster.ReplaceLinkRequest{Bucket: k.bucket, Key: k.key, Old: o.Content, New: from}
+	// Part 0 stands for a version without parts.
 	if c.Part == 0 {
 		r.Version = c.Version
 	}
@@ -379,6 +398,8 @@ func (s *search) attach(ctx context.Context, k keyOf, c *relocate.Content, i int
 		return err
 	}
 	o.Content = r.New
+
+	// A later rebuild must keep the new object, and need not search for the old one.
 	if s.wanted != nil {
 		s.mu.Lock()
 		defer s.mu.Unlock()
@@ -388,8 +409,8 @@ func (s *search) attach(ctx context.Context, k keyOf, c *relocate.Content, i int
 	return nil
 }
 
-// take claims an object for the caller. It returns false if something refers to the object, or if
-// it was claimed before.
+// take reserves an object for one name. It returns false if something refers to the object, or if
+// it was taken before.
 func (s *search) take(l cluster.Link) bool {
 	s.freeMu.Lock()
 	defer s.freeMu.Unlock()
@@ -403,6 +424,8 @@ func (s *search) take(l cluster.Link) bool {
 // left.
 func (s *search) correctClasses(ctx context.Context, k keyOf, contents []relocate.Content,
 	changed map[cluster.VersionID]bool) error {
+	// Find the class that each version names, and the one in which its objects are stored. A
+	// version whose objects are in several classes, or in none, is left alone.
 	type classes struct{ named, stored uint8 }
 	versions := map[cluster.VersionID]classes{}
 	for i := range contents {
@@ -418,6 +441,7 @@ func (s *search) correctClasses(ctx context.Context, k keyOf, contents []relocat
 		}
 	}
 	for version, c := range versions {
+		// The zero version stands for a running upload.
 		if !changed[version] || version.IsZero() || c.named == c.stored {
 			continue
 		}

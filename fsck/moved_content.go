@@ -16,16 +16,16 @@ import (
 	"ostor/internal/ops/relocate"
 )
 
-// When 0.2.0 moved an object, it gave the copy a random id, so the copy has no lineage. Only its
-// bytes show which name it belongs to. They are accepted if they match the name's size and MD5, and
-// its additional checksum if it has one. An object that is encrypted with the cluster key must also
-// decrypt with the name's own key. An unencrypted name whose ETag is no MD5 has nothing to compare
-// with, and is not searched for.
+// When 0.2.0 moved an object, it gave the copy a random id, which has nothing in common with the
+// old one. Only its bytes show which name it belongs to. They are accepted if they match the name's
+// size and MD5, and its additional checksum if it has one. An object that is encrypted with the
+// cluster key must also decrypt with the name's own key. An unencrypted name whose ETag is no MD5
+// has nothing to compare with, and is not searched for.
 
 // Limits of the search by content, which must try objects one by one.
 const (
-	// maxCombinations is how many combinations of candidates are tried for a part with several
-	// pieces.
+	// maxCombinations is how many combinations of candidates are tried for a part that is stored in
+	// several objects.
 	maxCombinations = 256
 	// maxDecryptions is how often a search tries to decrypt the first chunk of a candidate, for all
 	// names together. That takes some minutes.
@@ -33,8 +33,8 @@ const (
 )
 
 // contentSearch has the candidates for the search by content: the objects that have no name, and
-// the size of a lost object. A candidate is read for its MD5 at most once, and only if the search
-// by lineage has failed for a name of its size.
+// whose size is that of a lost object. A candidate is read for its MD5 at most once, and only if
+// the search by id has failed for a name of its size.
 type contentSearch struct {
 	mu          sync.Mutex // held while a name is searched
 	bySize      map[int64][]cluster.Link
@@ -42,8 +42,8 @@ type contentSearch struct {
 	decryptions int
 }
 
-// fill adds the objects in unnamed as candidates. It leaves out an object that is the only one with
-// the lineage of a lost object, because the search by lineage gives it to that name.
+// fill adds the objects in unnamed as candidates. It leaves out an object whose id marks it as the
+// only copy of a lost object, because byLineage gives it to that object's name.
 func (x *contentSearch) fill(unnamed []candidate, lineages map[relocate.Lineage][]candidate) {
 	x.bySize = map[int64][]cluster.Link{}
 	x.byMD5 = map[int64]map[string][]cluster.Link{}
@@ -84,6 +84,7 @@ func (s *search) plain(ctx context.Context, c *relocate.Content) []cluster.Link 
 	if len(x.bySize[c.Size]) == 0 {
 		return nil
 	}
+	// The first search for a size computes the MD5 of all candidates of that size.
 	if x.byMD5[c.Size] == nil {
 		x.byMD5[c.Size] = map[string][]cluster.Link{}
 		for _, l := range x.bySize[c.Size] {
@@ -133,17 +134,20 @@ func (s *search) encrypted(ctx context.Context, k keyOf, c *relocate.Content) []
 	if !ok {
 		return nil
 	}
+
+	// Decrypting the first byte needs only the first chunk, and rules out most candidates cheaply.
 	x := &s.contents
 	size := c.Objects[0].Size
-	sealed := sse.Content{Key: key, Part: c.Part, Size: c.Size}
-	_, firstChunk := sealed.Stored(0, 1)
+	content := sse.Content{Key: key, Part: c.Part, Size: c.Size}
+	const offset, length = 0, 1
+	_, firstChunk := content.Stored(offset, length)
 	for i, l := range x.bySize[size] {
 		x.decryptions++
 		if x.decryptions > maxDecryptions {
 			break
 		}
-		opens := s.read(ctx, l, firstChunk, sealed.Decrypt(io.Discard, 0, 1))
-		if opens && s.matches(ctx, c, []cluster.Link{l}, &sealed) {
+		opens := s.read(ctx, l, firstChunk, content.Decrypt(io.Discard, offset, length))
+		if opens && s.matches(ctx, c, []cluster.Link{l}, &content) {
 			x.bySize[size] = without(x.bySize[size], i)
 			return []cluster.Link{l}
 		}
@@ -151,9 +155,9 @@ func (s *search) encrypted(ctx context.Context, k keyOf, c *relocate.Content) []
 	return nil
 }
 
-// pieces finds the objects of a part that has several pieces. Only the whole part has an MD5, so
-// pieces tries combinations of candidates recursively. chosen has the candidates for the first
-// pieces. *left is the number of combinations that may still be tried.
+// pieces finds the moved objects of a part that is stored in several objects, its pieces. Only the
+// whole part has an MD5, so it tries combinations of candidates recursively. chosen has the
+// candidates for the first pieces. *left is the number of combinations that may still be tried.
 func (s *search) pieces(ctx context.Context, c *relocate.Content, chosen []cluster.Link, left *int) []cluster.Link {
 	if len(chosen) == len(c.Objects) {
 		*left--
@@ -162,6 +166,8 @@ func (s *search) pieces(ctx context.Context, c *relocate.Content, chosen []clust
 		}
 		return nil
 	}
+
+	// A piece that is not lost is its own only candidate.
 	next := c.Objects[len(chosen)]
 	candidates := []cluster.Link{next.Content}
 	if s.lost[next.Content] {
@@ -182,8 +188,9 @@ func (s *search) pieces(ctx context.Context, c *relocate.Content, chosen []clust
 }
 
 // matches reads links instead of c.Objects, and reports whether their bytes have the MD5 and the
-// checksum of c, as far as c has these. sealed is nil unless the objects are encrypted.
-func (s *search) matches(ctx context.Context, c *relocate.Content, links []cluster.Link, sealed *sse.Content) bool {
+// checksum of c, as far as c has these. encrypted says how to decrypt the objects, and is nil if
+// they are not encrypted.
+func (s *search) matches(ctx context.Context, c *relocate.Content, links []cluster.Link, encrypted *sse.Content) bool {
 	var sum hash.Hash
 	etag := md5.New()
 	w := io.Writer(etag)
@@ -193,8 +200,8 @@ func (s *search) matches(ctx context.Context, c *relocate.Content, links []clust
 	if sum != nil {
 		w = io.MultiWriter(etag, sum)
 	}
-	if sealed != nil {
-		w = sealed.Decrypt(w, 0, c.Size)
+	if encrypted != nil {
+		w = encrypted.Decrypt(w, 0, c.Size)
 	}
 	for i, l := range links {
 		if !s.read(ctx, l, c.Objects[i].Size, w) {

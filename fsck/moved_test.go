@@ -18,8 +18,8 @@ import (
 	"ostor/objserver"
 )
 
-// openSite is a site whose services are open. bytes is its object server, and lost is the missing
-// object that the key "k" refers to.
+// openSite is a site whose services are open. The field bytes is its object server. The field lost
+// is the missing object that the key "k" refers to.
 type openSite struct {
 	*site
 	r     *run
@@ -27,6 +27,7 @@ type openSite struct {
 	lost  cluster.Link
 }
 
+// open opens all services of the site, as a check does.
 func (st *site) open() *openSite {
 	st.Helper()
 	r, err := newRun(st.options(Options{}), func(p Problem) { st.Error(p.Err) })
@@ -47,6 +48,7 @@ func (o *openSite) nameOfKey(key string) *nameServer {
 	panic("no name server has the key")
 }
 
+// store creates an object with the given id and bytes, without a name.
 func (o *openSite) store(id cluster.ObjectID, data []byte) cluster.Link {
 	o.Helper()
 	_, err := o.bytes.CreateObject(o.Context(), id, int64(len(data)), bytes.NewReader(data))
@@ -73,6 +75,7 @@ func (o *openSite) name(e cluster.Entry) {
 // must get the right bytes or none, and must not take an object that something else refers to.
 func TestFindMoved(t *testing.T) {
 	t.Parallel()
+	const killed = false
 	right := bytes.Repeat([]byte("right"), 2000)
 	wrong := bytes.Repeat([]byte("wrong"), 2000)
 	etagOf := func(b []byte) string {
@@ -81,12 +84,12 @@ func TestFindMoved(t *testing.T) {
 	}
 	crc := cluster.Checksum{Algorithm: cluster.ChecksumCRC64NVME,
 		Value: s3.SumChecksum(s3.ChecksumCRC64NVME, right).Value}
-	next := relocate.Successor
+	next := relocate.Successor // the id that an object gets when it is moved
 	for _, c := range []struct {
 		what     string
-		etag     string
+		etag     string // of the name; "x" is no MD5, so only the id can lead to the bytes
 		checksum cluster.Checksum
-		prepare  func(o *openSite)
+		prepare  func(o *openSite) // stores the candidates
 		found    bool
 	}{
 		{what: "moved twice", etag: "x", found: true,
@@ -124,7 +127,8 @@ func TestFindMoved(t *testing.T) {
 	} {
 		t.Run(c.what, func(t *testing.T) {
 			t.Parallel()
-			st := newSiteOf(t, 0, false)
+			// The key "k" refers to an object on a server that has left the volume.
+			st := newSiteOf(t, 0, killed)
 			o := st.open()
 			removed := cluster.NewServiceID(cluster.TypeObject, 7)
 			o.lost = cluster.Link{Server: removed, Object: cluster.NewObjectID()}
@@ -133,6 +137,7 @@ func TestFindMoved(t *testing.T) {
 			c.prepare(o)
 			must.Succeed(t, o.r.close(t.Context()))
 
+			// The lost object is the one problem. It is either repaired, or has a loss record.
 			s, said := st.check(Options{Rebuild: true})
 			losses, err := loss.In(st.fs, discovery.VolumeDir(st.volume.ID)).List()
 			must.Succeed(t, err)
@@ -162,12 +167,13 @@ func TestFindMoved(t *testing.T) {
 // to. No name refers to these two yet, but they must be recovered all the same.
 func TestMovedWithoutTree(t *testing.T) {
 	t.Parallel()
-	st := newSiteOf(t, 0, false)
+	const killed = false
+	st := newSiteOf(t, 0, killed)
 	server := st.volume.Objects()[0]
 	r, err := newRun(Options{FS: st.fs, Volume: st.volume, Own: st.own,
 		Objects: func() objserver.Options {
 			o := objectOptions()
-			o.SmallBytes = 0
+			o.SmallBytes = 0 // the default, with which small payloads go to the log
 			return o
 		}},
 		func(p Problem) { t.Error(p.Err) })
@@ -175,6 +181,8 @@ func TestMovedWithoutTree(t *testing.T) {
 	must.Succeed(t, r.openNames(t.Context()))
 	must.Succeed(t, r.openObjects(t.Context()))
 	t.Cleanup(func() { _ = r.close(t.Context()) })
+
+	// Each name refers to an object on a server that has left, and its moved copy is on this one.
 	o := &openSite{site: st, r: r, bytes: r.objects[server]}
 	for key, size := range map[string]int{"small": 3000, "large": 100_000} {
 		lost := cluster.Link{Server: cluster.NewServiceID(cluster.TypeObject, 7), Object: cluster.NewObjectID()}
@@ -182,6 +190,8 @@ func TestMovedWithoutTree(t *testing.T) {
 		o.store(relocate.Successor(lost.Object), make([]byte, size))
 	}
 	must.Succeed(t, r.lossDir().Add(loss.Record{Kind: loss.Restored, Service: st.volume.Names[0]}))
+
+	// Crash the servers, and remove the tree.
 	st.fs = st.fs.CrashClone(memfs.Everything)
 	for dir, f := range st.files(server) {
 		if strings.HasPrefix(f, "tree-") || f == "roots" {

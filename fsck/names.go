@@ -28,8 +28,8 @@ const (
 	namesAtOnce  = 1 << 20 // the most names that one pass examines, which take 50 MiB
 )
 
-// newNameCheck returns an empty comparison, with about one cell for every eight objects of the
-// volume.
+// newNameCheck returns an empty comparison of names and objects. It hashes their links to cells,
+// each with one sum. There is about one cell for every eight objects of the volume.
 func (r *run) newNameCheck() *nameCheck {
 	objects := 0
 	for _, s := range r.objects {
@@ -81,7 +81,8 @@ func (r *run) suspects(ctx context.Context) (func(cluster.Link) bool, error) {
 		if !r.damaged[id] {
 			continue
 		}
-		damaged, _ := s.FindDamage(ctx, false) // checkServers has reported the problems
+		const payloads = false
+		damaged, _ := s.FindDamage(ctx, payloads) // checkServers has reported the problems
 		objects, err := s.WithClones(damaged)
 		if err != nil && fault.KindOf(err) != fault.Corrupt {
 			return nil, fmt.Errorf("service %s: %w", id, err)
@@ -95,8 +96,8 @@ func (r *run) suspects(ctx context.Context) (func(cluster.Link) bool, error) {
 type nameCheck struct {
 	*run
 	sums  *setsum.Sums
-	cells map[int]bool // the cells whose names the running pass examines
-	next  int          // first cell that was not examined yet
+	cells map[int]bool // the cells of sums whose names the running pass examines
+	next  int          // first cell of sums that was not examined yet
 
 	mu         sync.Mutex
 	referenced map[cluster.Link]struct{} // objects of the names that were examined
@@ -113,6 +114,7 @@ type nameOf struct {
 	size int64
 }
 
+// linkKey returns the bytes by which a link is hashed: its server and its object id.
 func linkKey(l cluster.Link) []byte {
 	return append(binary.BigEndian.AppendUint64(make([]byte, 0, 24), uint64(l.Server)), l.Object[:]...)
 }
@@ -137,9 +139,10 @@ func (n *nameCheck) each(ctx context.Context, fn func(nameOf) error) error {
 	return nil
 }
 
-// compare adds all names to the sums, and subtracts all objects. So the cells in which they match
-// end up as zero.
+// compare hashes each name and each object to a cell of n.sums. It adds the names and subtracts the
+// objects, so the cells in which they match end up as zero.
 func (n *nameCheck) compare(ctx context.Context) error {
+	const notRepaired = false
 	for _, id := range n.o.Volume.Names {
 		ns := n.names[id]
 		if ns == nil {
@@ -153,14 +156,15 @@ func (n *nameCheck) compare(ctx context.Context) error {
 			if n.objects[server] != nil {
 				n.sums.Add(linkKey(name.link), uint64(size))
 			} else if !n.unopened {
-				n.problem(id, false, fault.New(fault.Corrupt, "%s: its bytes are on %s, which is not in the volume",
-					n.where(ctx, name), server))
+				n.problem(id, notRepaired,
+					fault.New(fault.Corrupt, "%s: its bytes are on %s, which is not in the volume",
+						n.where(ctx, name), server))
 			}
 			return nil
 		})
 		n.sum.Links += links.Load()
 		if errors.Is(err, fault.Corrupt) { // EachLink has still listed the names outside of the damaged range
-			n.problem(id, false, fmt.Errorf("some names cannot be listed: %w", err))
+			n.problem(id, notRepaired, fmt.Errorf("some names cannot be listed: %w", err))
 			continue
 		}
 		if err != nil {
@@ -183,11 +187,12 @@ func (n *nameCheck) compare(ctx context.Context) error {
 	return nil
 }
 
-// where describes a name in reports.
+// where returns the bucket, key, version and part of a name, as text for reports.
 func (n *nameCheck) where(ctx context.Context, name nameOf) string {
 	return n.buckets.describe(ctx, name.Referrer, n.bucketListers)
 }
 
+// bucketListers yields the name servers that are open, for listing their buckets.
 func (r *run) bucketListers(yield func(cluster.BucketLister) bool) {
 	for _, n := range r.names {
 		if !yield(n) {
@@ -196,11 +201,13 @@ func (r *run) bucketListers(yield func(cluster.BucketLister) bool) {
 	}
 }
 
-// examineSome examines the names in the next cells whose sums differ, about limit names at most. It
-// returns false when no such cells are left.
+// examineSome examines the next batch of names that may be wrong: those in the cells of n.sums in
+// which names and objects differ. A batch has about limit names at most. It returns false when no
+// such cells are left.
 func (n *nameCheck) examineSome(ctx context.Context, limit int) (more bool, err error) {
 	n.referenced = map[cluster.Link]struct{}{}
-	n.cells, n.next = n.sums.Suspects(n.next, limit, false)
+	const allCells = false
+	n.cells, n.next = n.sums.Suspects(n.next, limit, allCells)
 	if len(n.cells) == 0 {
 		return false, nil
 	}
@@ -208,8 +215,10 @@ func (n *nameCheck) examineSome(ctx context.Context, limit int) (more bool, err 
 	return true, n.each(ctx, func(name nameOf) error { return n.examine(ctx, name) })
 }
 
-// examine reports what is wrong with a name, if the name is in one of n.cells.
+// examine reports a name whose object is shared, missing, unreadable or of the wrong size. It skips
+// names that do not hash to one of n.cells, which the running pass covers.
 func (n *nameCheck) examine(ctx context.Context, name nameOf) error {
+	const notRepaired = false
 	l := name.link
 	s := n.objects[l.Server]
 	if s == nil || !n.cells[n.sums.Cell(linkKey(l))] {
@@ -217,7 +226,7 @@ func (n *nameCheck) examine(ctx context.Context, name nameOf) error {
 	}
 	report := func(format string, args ...any) {
 		what := fmt.Sprintf(format, args...)
-		n.problem(name.server, false, fault.New(fault.Corrupt, "%s: %s", n.where(ctx, name), what))
+		n.problem(name.server, notRepaired, fault.New(fault.Corrupt, "%s: %s", n.where(ctx, name), what))
 	}
 	n.mu.Lock()
 	_, twice := n.referenced[l]
@@ -230,14 +239,15 @@ func (n *nameCheck) examine(ctx context.Context, name nameOf) error {
 	switch {
 	case ctx.Err() != nil:
 		return ctx.Err()
-	case errors.Is(err, fault.NotFound) && n.lost[l] != nil:
-		n.problem(name.server, false, fault.Wrap(fault.Corrupt, n.lost[l],
+	case errors.Is(err, fault.NotFound) && n.lost[l] != nil: // a rebuild has found the reason
+		n.problem(name.server, notRepaired, fault.Wrap(fault.Corrupt, n.lost[l],
 			"%s: its bytes are lost: object %s on %s is incomplete", n.where(ctx, name), l.Object, l.Server))
 	case errors.Is(err, fault.NotFound):
 		report("its bytes are lost: no object %s on %s", l.Object, l.Server)
 	case err != nil:
-		n.problem(name.server, false, fmt.Errorf("%s: object %s on %s: %w", n.where(ctx, name), l.Object, l.Server,
-			err))
+		n.problem(name.server, notRepaired,
+			fmt.Errorf("%s: object %s on %s: %w", n.where(ctx, name), l.Object, l.Server,
+				err))
 	case info.Size != name.size:
 		report("object %s on %s has %d bytes, not %d", l.Object, l.Server, info.Size, name.size)
 	}
@@ -246,6 +256,7 @@ func (n *nameCheck) examine(ctx context.Context, name nameOf) error {
 
 // read reads the bytes of a name, and reports the name if they are damaged.
 func (n *nameCheck) read(ctx context.Context, name nameOf) error {
+	const notRepaired = false
 	s := n.objects[name.link.Server]
 	if s == nil {
 		return nil
@@ -254,7 +265,7 @@ func (n *nameCheck) read(ctx context.Context, name nameOf) error {
 	kind := fault.KindOf(err)
 	examineReportsIt := kind == fault.NotFound || kind == fault.Invalid // the object is missing or too short
 	if err != nil && ctx.Err() == nil && !examineReportsIt {
-		n.problem(name.server, false, fmt.Errorf("%s: its bytes are damaged: %w", n.where(ctx, name), err))
+		n.problem(name.server, notRepaired, fmt.Errorf("%s: its bytes are damaged: %w", n.where(ctx, name), err))
 		n.noteDamaged(name.link)
 	}
 	return ctx.Err()
@@ -270,6 +281,8 @@ type bucketCache struct {
 	names map[cluster.BucketID]string
 }
 
+// describe returns the bucket, key, version and part of a name as text. Its first call lists the
+// names of buckets from the servers in "from".
 func (c *bucketCache) describe(ctx context.Context, h cluster.Referrer, from iter.Seq[cluster.BucketLister]) string {
 	c.once.Do(func() { c.names = bucketNames(ctx, from) })
 	return fmt.Sprintf("bucket %s, key %q, version %s, part %d", cmp.Or(c.names[h.Bucket], h.Bucket.String()), h.Key,

@@ -17,11 +17,12 @@ import (
 // only a few names in memory, and all passes together must report every name once.
 func TestNamesMemory(t *testing.T) {
 	t.Parallel()
+	const killed = false
 	const count, limit = 1000, 100
-	st := newSiteOf(t, count, false)
+	st := newSiteOf(t, count, killed)
 	st.change(st.volume.Objects()[0], func(tx *store.Tx) error {
 		for _, l := range st.links {
-			tx.Delete(append([]byte{'O'}, l.Object[:]...))
+			tx.Delete(append([]byte{'O'}, l.Object[:]...)) // the keys of object records begin with O
 		}
 		return nil
 	})
@@ -29,6 +30,8 @@ func TestNamesMemory(t *testing.T) {
 	r := &run{o: st.options(Options{}),
 		report:  func(p Problem) { reported[p.Err.Error()] = true },
 		objects: map[cluster.ServiceID]*objectServer{}, names: map[cluster.ServiceID]*nameServer{}}
+
+	// Run the passes of checkNames by hand, to see the memory of each.
 	ctx := context.Background()
 	must.Succeed(t, r.openNames(ctx))
 	must.Succeed(t, r.openObjects(ctx))
@@ -70,6 +73,7 @@ func TestSharedObject(t *testing.T) {
 	if len(got) != 1 || !strings.Contains(got[0], "also belongs to another name") || s.Links != 21 {
 		t.Errorf("%+v, %q", s, got)
 	}
+	// The two problems are the shared object and the site's orphan.
 	if s, got := st.check(Options{OrphanAge: anyAge, Repair: true}); s.Problems != 2 || s.Orphans.Trashed != 1 {
 		t.Errorf("repair: %+v, %q", s, got)
 	}

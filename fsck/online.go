@@ -89,7 +89,7 @@ const (
 	hurryShare = 50
 )
 
-// step is a step of the check. The numbers are stored.
+// step is a step of the check. The numbers are saved in the State, so they must not change.
 type step int
 
 const (
@@ -144,12 +144,14 @@ func RunOnline(ctx context.Context, o OnlineOptions, st *State, report func(Prob
 	if err != nil {
 		return Summary{}, err
 	}
-	if st.Step == 0 {
+	if st.Step == 0 { // a new check
 		*st = State{ID: cluster.RandomID(), Begun: r.now}
 	}
 	for _, f := range st.Findings {
 		report(f.problem())
 	}
+
+	// Run rounds until the last step has no tasks left.
 	for st.Step < stepObjects || len(st.Tasks) > 0 {
 		took, err := r.withRetries(ctx, serverTimeout, r.round)
 		if err != nil {
@@ -169,8 +171,8 @@ func RunOnline(ctx context.Context, o OnlineOptions, st *State, report func(Prob
 	return s, nil
 }
 
-// withRetries calls round, and retries it after temporary errors, such as a server that is down,
-// for up to wait. It returns how long the last attempt took.
+// withRetries calls round, and retries it after temporary errors, such as a server that is down. It
+// gives up when the time "wait" has passed. It returns how long the last attempt took.
 func (r *online) withRetries(ctx context.Context, wait time.Duration,
 	round func(context.Context) error) (time.Duration, error) {
 	retry := worker.Backoff{First: 20 * time.Millisecond, Max: time.Second}
@@ -190,6 +192,7 @@ func (r *online) withRetries(ctx context.Context, wait time.Duration,
 		if !isTemporary(err) || time.Since(first) > wait {
 			return took, err
 		}
+		// A server may have moved, so the next attempt connects, polls and takes its cut anew.
 		r.closeCut(ctx)
 		r.Servers.Disconnect()
 		r.polledAt = time.Time{}
@@ -205,13 +208,14 @@ func isTemporary(err error) bool {
 	return slices.Contains([]fault.Kind{fault.Unavailable, fault.Busy, fault.Stale, fault.NotFound}, fault.KindOf(err))
 }
 
-// restAfter returns how long to rest after a round that took work, so that the check keeps to its
-// share of the time. It is 0 unless clients are busy.
+// restAfter returns how long to rest after a round that has worked for the given time, so that the
+// check keeps to its share of the time. It is 0 unless clients are busy.
 func (r *online) restAfter(work time.Duration) time.Duration {
 	if time.Now().After(r.busyUntil) {
 		return 0
 	}
-	share := time.Duration(cmp.Or(r.Share, DefaultShare))
+	share := time.Duration(cmp.Or(r.Share, DefaultShare)) // in percent
+	// Hurry while a server retains many old pages for the snapshot that the check reads.
 	for _, t := range r.state.Tasks {
 		if r.state.Step <= stepTables && r.status[t.Service].HeldBytes > hurryBytes {
 			share = max(share, hurryShare)
@@ -220,6 +224,8 @@ func (r *online) restAfter(work time.Duration) time.Duration {
 	return min(work*(100-share)/share, maxRest)
 }
 
+// progress calls OnlineOptions.Progress, once the check has begun. waiting is the error of the last
+// round, or nil.
 func (r *online) progress(waiting error) {
 	st := r.state
 	if r.Progress != nil && st.Step > 0 {
@@ -240,6 +246,8 @@ func (r *online) round(ctx context.Context) error {
 		results[i], err = r.runSlice(ctx, st.Tasks[i])
 		return err
 	})
+
+	// Add up the results, and keep the tasks that are not done.
 	var left []task
 	for i, old := range st.Tasks {
 		if i >= len(results) || results[i] == nil {
@@ -315,7 +323,7 @@ func (r *online) poll(ctx context.Context) (err error) {
 	return nil
 }
 
-// begin starts the step next: it replaces the tasks in the State, and estimates their work.
+// begin starts the given step: it replaces the tasks in the State, and estimates their work.
 func (r *online) begin(ctx context.Context, next step) error {
 	var tasks []task
 	var total int64
@@ -410,8 +418,8 @@ func (r *online) checkUnchanged() error {
 	return err
 }
 
-// skipped returns the period since the check began. Objects that were created in it are left out,
-// so that the check ends however fast clients write.
+// skipped returns the period since the check began, shifted by the skew of clocks. The check leaves
+// out objects that were created in it, so that it ends however fast clients write.
 func (r *online) skipped() cluster.Period {
 	return cluster.Period{From: r.state.Begun.Add(clockSkew), To: r.now.Add(clockSkew)}
 }

@@ -32,8 +32,8 @@ type cut struct {
 	reports map[cluster.ServiceID]*cluster.SlotReport
 }
 
-// refreshCut renews the cut, or takes another one. Then it gives the slots of each task to the name
-// servers that have them in the new cut.
+// refreshCut renews the cut. If the cut is too old, or the volume has changed, it takes a new one,
+// and gives the slots of each task to the name servers that have them in that cut.
 func (r *online) refreshCut(ctx context.Context) error {
 	if c := r.cut; c != nil && c.epoch == r.volume.Epoch && time.Since(c.taken) < cutFor {
 		return r.sendCut(ctx, cluster.CutRenew)
@@ -46,6 +46,8 @@ func (r *online) refreshCut(ctx context.Context) error {
 	for _, id := range r.volume.Names {
 		owned := owners.SlotsOf(id)
 		owned.RemoveAll(&owners.Incomplete) // checkSlotTable reports the slots with incomplete names
+		// A task whose slots are now on several servers is split. Each part keeps the task's
+		// position.
 		for _, t := range r.state.Tasks {
 			t.Slots.KeepAll(&owned)
 			if !t.Slots.Empty() {
@@ -93,6 +95,7 @@ func (r *online) tryCut(ctx context.Context, limit time.Duration) error {
 	return r.checkUnchanged()
 }
 
+// sendCut sends one step of the present cut, such as its renewal, to all its name servers.
 func (r *online) sendCut(ctx context.Context, step cluster.CutStep) error {
 	return askEach(r.cut.names, func(_ int, id cluster.ServiceID) error {
 		_, err := r.Servers.Name(id).Cut(ctx, cluster.CutRequest{ID: r.cut.id, Step: step})
@@ -119,10 +122,11 @@ func (r *online) checkSlotTable(ctx context.Context) error {
 		return err
 	}
 
-	// Use the comparison for stopped volumes. Without options for repairs, it only reports.
+	// Use the comparison for stopped volumes. Without options for repairs, it only reports. t only
+	// collects the findings.
 	var t taskSlice
-	reader := &run{o: Options{Volume: r.volume}, report: func(p Problem) { t.found(p.Service, "%v", p.Err) }}
-	err := reader.compareSlots(ctx, r.volume.Owners(r.cut.reports), r.cut.reports)
+	checker := &run{o: Options{Volume: r.volume}, report: func(p Problem) { t.found(p.Service, "%v", p.Err) }}
+	err := checker.compareSlots(ctx, r.volume.Owners(r.cut.reports), r.cut.reports)
 	if err != nil || len(t.findings) == 0 {
 		return err
 	}
@@ -149,6 +153,8 @@ func (r *online) checkLinks(ctx context.Context, t *taskSlice) error {
 	t.Key = page.Next
 	t.done = page.Next == nil
 	t.Read += page.Rows
+
+	// Group the links by object server, without the objects that are newer than the check.
 	links := map[cluster.ServiceID][]cluster.NamedLink{}
 	for _, l := range page.Links {
 		if !r.skipped().Has(l.Object) {
@@ -178,7 +184,7 @@ func (r *online) checkLinks(ctx context.Context, t *taskSlice) error {
 // has another size. from is the name server that has the links.
 func (r *online) compareSizes(ctx context.Context, from, server cluster.ServiceID, links []cluster.NamedLink) (
 	[]finding, error) {
-	var t taskSlice
+	var t taskSlice // only collects the findings
 	if !slices.Contains(r.volume.Objects(), server) {
 		for _, l := range links {
 			t.found(from, "%s: its bytes are on %s, which is not in the volume", r.where(ctx, l.LinkHolder), server)
@@ -198,7 +204,7 @@ func (r *online) compareSizes(ctx context.Context, from, server cluster.ServiceI
 		switch got := sizes[i]; {
 		case got.Problem != "":
 			t.found(from, "%s: object %s on %s: %s", r.where(ctx, l.LinkHolder), l.Object, server, got.Problem)
-		case got.Size == 0:
+		case got.Size == 0: // the server has no such object
 			t.found(from, "%s: its bytes are lost: no object %s on %s", r.where(ctx, l.LinkHolder), l.Object, server)
 		case got.Size != l.Size:
 			t.found(from, "%s: object %s on %s has %d bytes, not %d", r.where(ctx, l.LinkHolder), l.Object, server,
@@ -208,7 +214,7 @@ func (r *online) compareSizes(ctx context.Context, from, server cluster.ServiceI
 	return t.findings, nil
 }
 
-// where describes a name in reports.
+// where returns the bucket, key, version and part of a name, as text for reports.
 func (r *online) where(ctx context.Context, h cluster.Referrer) string {
 	return r.buckets.describe(ctx, h, func(yield func(cluster.BucketLister) bool) {
 		for _, id := range r.volume.Names {

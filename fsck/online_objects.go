@@ -29,7 +29,7 @@ func (r *online) checkBlocks(ctx context.Context, t *taskSlice) error {
 	t.Blocks = reply.Next
 	t.done = reply.Done
 	t.Read += int64(len(reply.Objects))
-	t.Orphans += t.orphans
+	t.Orphans += t.orphans // adds this time slice's count to the task's total
 	if t.done && t.Orphans > 0 {
 		t.found(t.Service, "%d objects have no name", t.Orphans)
 	}
@@ -76,6 +76,8 @@ func (r *online) checkNamed(ctx context.Context, t *taskSlice, objects []cluster
 			unlisted = append(unlisted, o.ID)
 		}
 	}
+
+	// Report objects that belong to several keys.
 	names, err := r.namesOf(ctx, t.Service, shared)
 	if err != nil {
 		return err
@@ -93,7 +95,8 @@ func (r *online) checkNamed(ctx context.Context, t *taskSlice, objects []cluster
 	return r.countOrphans(ctx, t, unlisted)
 }
 
-// countListed returns for each object how many name servers list it.
+// countListed returns for each object how many name servers have it in their link index. The
+// objects are sorted, and follow the task's position.
 func (r *online) countListed(ctx context.Context, t *taskSlice, objects []cluster.CheckedObject) (
 	map[cluster.ObjectID]int, error) {
 	var mu sync.Mutex
@@ -127,6 +130,7 @@ func (r *online) countListed(ctx context.Context, t *taskSlice, objects []cluste
 // an object from the creation of its guard until the object is deleted. And it keeps the names of a
 // moved slot until the slot table has changed, which checkUnchanged would notice.
 func (r *online) countOrphans(ctx context.Context, t *taskSlice, ids []cluster.ObjectID) (err error) {
+	// Each name server removes the objects that it knows from ids.
 	for _, id := range r.volume.Names {
 		if len(ids) == 0 {
 			return nil
@@ -141,7 +145,7 @@ func (r *online) countOrphans(ctx context.Context, t *taskSlice, ids []cluster.O
 		return err
 	}
 	for _, s := range sizes {
-		if s.Size > 0 {
+		if s.Size > 0 { // the object still exists
 			t.orphans++
 		}
 	}

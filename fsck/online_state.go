@@ -27,12 +27,13 @@ type State struct {
 	Findings []finding `json:"findings"` // the first maxFindings of the problems
 }
 
-// task is what is left of a step on one server.
+// task is the work that is left of one step of the check on one server.
 type task struct {
 	Service cluster.ServiceID `json:"service"`
-	Read    int64             `json:"read"`
+	Read    int64             `json:"read"` // how much is done, for the progress
 
-	// Slots and Key are the position in stepNames: the slots to check, and the next store key.
+	// Slots and Key are the position in stepNames: the slots to check, and the key in the name
+	// server's engine at which to go on.
 	Slots cluster.SlotSet `json:"slots,omitzero"`
 	Key   []byte          `json:"key,omitempty"`
 

@@ -23,6 +23,7 @@ import (
 	"ostor/nameserver"
 )
 
+// Name, Object and Disconnect make a running site implement Servers.
 func (st *site) Name(id cluster.ServiceID) cluster.NameChecker     { return st.running.names[id] }
 func (st *site) Object(id cluster.ServiceID) cluster.ObjectChecker { return st.running.objects[id] }
 func (st *site) Disconnect()                                       {}
@@ -47,11 +48,12 @@ func (st *site) start() (stop func()) {
 // an online check sees only the keys with even numbers.
 func newEvenSite(t *testing.T) *site {
 	st := newSite(t)
-	(&movedSite{site: st}).setTable(0)
+	const firstNameServer = 0
+	(&movedSite{site: st}).setTable(firstNameServer)
 	return st
 }
 
-// tryOnline runs RunOnline on the site. all has a line for each problem.
+// tryOnline runs RunOnline on the site. The result "all" has a line for each problem.
 func (st *site) tryOnline(ctx context.Context, o OnlineOptions, state *State) (s Summary, all string, err error) {
 	o.FS = st.fs
 	o.Volume = st.volume.ID
@@ -73,9 +75,9 @@ func (st *site) checkOnline(o OnlineOptions) string {
 	return all
 }
 
-// TestOnlineDamageAnywhere damages the spots of TestDamageAnywhere while the servers run, and their
-// caches hide the damage. The online check must name each spot that the check of a stopped copy
-// names.
+// TestOnlineDamageAnywhere damages one byte in each kind of structure while the servers run, so
+// that their caches hide the damage. If the check of a stopped copy names the file and offset, the
+// online check must name them too.
 func TestOnlineDamageAnywhere(t *testing.T) {
 	t.Parallel()
 	try := longtest.Sample(t, 9)
@@ -86,17 +88,21 @@ func TestOnlineDamageAnywhere(t *testing.T) {
 		}
 		t.Run(what, func(t *testing.T) {
 			t.Parallel()
-			st := newSiteOf(t, 480, what == "log record")
+			// Log records are needed only until a clean stop. For them, keep the servers that wrote
+			// the site running.
+			keepRunning := what == "log record"
+			st := newSiteOf(t, 480, keepRunning)
 			if st.running == nil {
 				st.start()
 			}
-			st.fs = st.running.o.FS.(*memfs.FS)
+			st.fs = st.running.o.FS.(*memfs.FS) // the files that the servers use, and not a copy
 			if got := st.checkOnline(OnlineOptions{Payloads: true}); got != "" {
 				t.Fatalf("without damage:\n%s", got)
 			}
 			spots := st.spots(t, what)
 			named := 0
 			for i, x := range spots {
+				// Of many spots, try only about five.
 				if len(spots) > 10 && i%(len(spots)/5) != 0 {
 					continue
 				}
@@ -126,7 +132,7 @@ func TestOnlineDamageAnywhere(t *testing.T) {
 // dropped their old addresses.
 type movingNames struct {
 	*site
-	found bool
+	found bool // Disconnect was called
 }
 
 type silentName struct{ cluster.NameChecker }
@@ -144,6 +150,8 @@ func (m *movingNames) Name(id cluster.ServiceID) cluster.NameChecker {
 	return m.site.Name(id)
 }
 
+// TestOnlineBeginsDuringMove checks that the check connects again if the name servers do not answer
+// at first.
 func TestOnlineBeginsDuringMove(t *testing.T) {
 	t.Parallel()
 	st := newSite(t)
@@ -153,12 +161,15 @@ func TestOnlineBeginsDuringMove(t *testing.T) {
 	}
 }
 
+// TestOnlineFindsUnlinkedFiles removes one kind of file of a running object server, which can still
+// read the files that it has open. The check must name them all the same.
 func TestOnlineFindsUnlinkedFiles(t *testing.T) {
 	t.Parallel()
 	for _, prefix := range []string{"pool-", "tree-", "log-", "manifest"} {
 		st := newSite(t)
 		st.start()
 		st.checkOnline(OnlineOptions{Payloads: true}) // makes the server open all its files
+		// A deletion writes to the log.
 		err := st.running.objects[st.orphan.Server].DeleteObjects(t.Context(), []cluster.ObjectID{st.orphan.Object})
 		must.Succeed(t, err)
 		st.removeFiles(st.volume.Objects()[0], func(name string) bool { return strings.HasPrefix(name, prefix) })
@@ -178,7 +189,7 @@ func (st *site) addName(key string, l cluster.Link, size int64) {
 	}))
 }
 
-// deleteFirst removes the first entry with a prefix from a stopped service.
+// deleteFirst removes the first key with a prefix from the engine of a stopped service.
 func (st *site) deleteFirst(id cluster.ServiceID, prefix ...byte) {
 	st.change(id, func(tx *store.Tx) error {
 		it := tx.Iter(prefix, nil)
@@ -193,6 +204,7 @@ func (st *site) deleteFirst(id cluster.ServiceID, prefix ...byte) {
 
 // loseObject removes the record of the object of key number n from the stopped object server.
 func (st *site) loseObject(n int) {
+	// The key of an object's record is the tag 'O' and its id.
 	st.deleteFirst(st.links[n].Server, append([]byte{'O'}, st.links[n].Object[:]...)...)
 }
 
@@ -200,8 +212,11 @@ func (st *site) loseObject(n int) {
 // the running and of the stopped volume must both report each one.
 func TestOnlineContradictions(t *testing.T) {
 	t.Parallel()
+	// Each case is named by a part of the expected report. The tag 'R' begins a region record, and
+	// 'l' an entry of the link index. k3 is on the second name server, and k2 on the first, as is
+	// each added name.
 	for want, accident := range map[string]func(*site){
-		"1 objects have no name":       func(*site) {},
+		"1 objects have no name":       func(*site) {}, // every site has an orphan
 		"its bytes are lost":           func(st *site) { st.loseObject(4) },
 		"there is no record, but":      func(st *site) { st.deleteFirst(st.orphan.Server, 'R') },
 		"the link index does not fit":  func(st *site) { st.deleteFirst(st.volume.Names[1], 'l') },
@@ -209,8 +224,9 @@ func TestOnlineContradictions(t *testing.T) {
 		"both refer to object":         func(st *site) { st.addName("thief", st.links[2], 6000) },
 		"has 18000 bytes, not 7":       func(st *site) { st.addName("short", st.orphan, 7) },
 		"that the slot table gives to": func(st *site) {
-			moved := newMovedSite(st.T, true)
-			moved.setTable(0)
+			const published, firstNameServer = true, 0
+			moved := newMovedSite(st.T, published)
+			moved.setTable(firstNameServer)
 			*st = *moved.site
 		},
 		"which is not in the volume": func(st *site) {
@@ -218,6 +234,7 @@ func TestOnlineContradictions(t *testing.T) {
 		},
 		"the counters say": func(st *site) {
 			st.change(st.volume.Names[0], func(tx *store.Tx) error {
+				// Store a state that calls the usage counters complete, although there are none.
 				tx.Put([]byte{'A'}, append(binary.LittleEndian.AppendUint64([]byte{1}, 1), 0, 0))
 				return nil
 			})
@@ -243,20 +260,22 @@ func TestOnlineChangesNothing(t *testing.T) {
 	t.Parallel()
 	st := newEvenSite(t)
 	st.start()
-	facts := func() (all []any) {
+	logRecords := func() (all []any) {
 		for _, s := range []store.Stats{st.running.names[st.volume.Names[0]].Stats().Store,
 			st.running.objects[st.orphan.Server].Stats().Store} {
 			all = append(all, s.Log.Records)
 		}
 		return all
 	}
-	before := facts()
+	before := logRecords()
 	st.checkOnline(OnlineOptions{Payloads: true, OrphanAge: anyAge})
-	if after := facts(); !slices.Equal(before, after) {
+	if after := logRecords(); !slices.Equal(before, after) {
 		t.Errorf("log records: %v before, %v after", before, after)
 	}
 }
 
+// TestOnlineLeavesOutTheTrash moves the site's orphan to the trash. The online check must count it
+// there, and not as a problem. It sees 10 of the 20 names, those of the first name server.
 func TestOnlineLeavesOutTheTrash(t *testing.T) {
 	t.Parallel()
 	st := newEvenSite(t)
@@ -289,6 +308,8 @@ func TestOnlineContinues(t *testing.T) {
 		must.Succeed(t, err)
 	}
 	st.damageHeader(st.orphan.Server, st.links[6].Object)
+
+	// The uninterrupted check gives the expected result.
 	o := OnlineOptions{Payloads: true, OrphanAge: anyAge}
 	want, wantLines, err := st.tryOnline(t.Context(), o, &State{})
 	must.Succeed(t, err)
@@ -301,7 +322,7 @@ func TestOnlineContinues(t *testing.T) {
 		cancel()
 		if err == nil {
 			sameResult := got == want && lines == wantLines
-			testedEnough := got.Links == 5010 && got.Problems >= 4 && restarts >= 3
+			testedEnough := got.Links == 5010 && got.Problems >= 4 && restarts >= 3 // 5000 new names, 10 old
 			if !sameResult || !testedEnough {
 				t.Errorf("after %d restarts: %+v\n%s\nwant %+v\n%s", restarts, got, lines, want, wantLines)
 			}
@@ -345,6 +366,7 @@ func TestOnlineDistrustsAnEndedCut(t *testing.T) {
 	st.start()
 	objects := st.running.objects[st.orphan.Server]
 	lookups := 0
+	// The function runs when the check has read the names, and is about to look up their objects.
 	got := st.checkOnline(OnlineOptions{Servers: hookedSite{st, objects, func() {
 		lookups++
 		if lookups > 1 {
@@ -359,6 +381,7 @@ func TestOnlineDistrustsAnEndedCut(t *testing.T) {
 		must.Succeed(t, err)
 		must.Succeed(t, objects.DeleteObjects(t.Context(), []cluster.ObjectID{st.links[4].Object}))
 	}}})
+	// A second lookup shows that the check has repeated the round.
 	if got != "" || lookups < 2 {
 		t.Errorf("after %d lookups:\n%s", lookups, got)
 	}
@@ -374,6 +397,8 @@ func TestOnlineFollowsSlots(t *testing.T) {
 		for slot := range discovery.Slots {
 			all.Add(slot)
 		}
+		// The saved task expects all slots at the first name server. The one name is at the second
+		// by now.
 		state := &State{Begun: time.Now(), Step: stepNames, Tasks: []task{{Service: st.volume.Names[0], Slots: all}}}
 		if s, got, err := st.tryOnline(t.Context(), OnlineOptions{}, state); err != nil || got != "" || s.Links != 1 {
 			t.Errorf("published %t: %+v, %v\n%s", published, s, err, got)
@@ -386,11 +411,16 @@ func TestOnlineRests(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		busy     time.Duration // for how much longer clients count as busy
-		share    int
-		retained int64
+		share    int           // 0 for the default of 10 %
+		retained int64         // bytes that the server keeps for the check's snapshot
 		want     time.Duration
-	}{{-time.Hour, 0, 0, 0}, {time.Hour, 0, 0, 9 * time.Second}, {time.Hour, 100, 0, 0}, {time.Hour, 1, 0, maxRest},
-		{time.Hour, 0, 2 * hurryBytes, time.Second}} {
+	}{
+		{-time.Hour, 0, 0, 0}, // no rest while clients are idle
+		{time.Hour, 0, 0, 9 * time.Second},
+		{time.Hour, 100, 0, 0},
+		{time.Hour, 1, 0, maxRest},
+		{time.Hour, 0, 2 * hurryBytes, time.Second}, // the share rises to 50 %
+	} {
 		r := online{OnlineOptions: OnlineOptions{Share: tc.share}, busyUntil: time.Now().Add(tc.busy),
 			state:  &State{Step: stepTables, Tasks: []task{{Service: 1}}},
 			status: map[cluster.ServiceID]cluster.CheckStatus{1: {HeldBytes: tc.retained}}}
@@ -400,6 +430,8 @@ func TestOnlineRests(t *testing.T) {
 	}
 }
 
+// FuzzState compares an encoded State with its golden file. Then it checks that DecodeState accepts
+// no unknown step, and no file that does not match its checksum.
 func FuzzState(f *testing.F) {
 	st := &State{ID: 1, Begun: time.Unix(2, 0).UTC(), Step: stepNames, Done: 3, Total: 4, Links: 5, Orphans: 6,
 		Problems: 7, Findings: []finding{{8, "lost"}}, Tasks: []task{{Service: 9, Read: 10, Slots: cluster.SlotSet{11},

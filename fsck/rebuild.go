@@ -33,6 +33,8 @@ func (r *run) rebuild(ctx context.Context, id cluster.ServiceID) error {
 	if err := r.collectNames(ctx); err != nil {
 		return fmt.Errorf("rebuild of %s: %w", id, err)
 	}
+
+	// Read what must be kept from the old tree, and close the server.
 	past, err := discovery.CheckService(r.o.FS, id)
 	var old oldTree
 	if err == nil {
@@ -53,7 +55,7 @@ func (r *run) rebuild(ctx context.Context, id cluster.ServiceID) error {
 	report, err := objserver.Rebuild(ctx, objserver.RebuildOptions{Options: r.objectOptions(id, past, owner),
 		Wanted: r.wanted[id], Marks: old.trash, Sums: old.sums, SkipUnreadable: r.o.SkipUnreadable,
 		KeepOld: r.unsure})
-	r.reading(0)
+	r.reading(0)            // the reading has ended
 	if fault.IsNewer(err) { // nothing was written, so the owner ends cleanly
 		return errors.Join(fmt.Errorf("rebuild of %s: %w", id, err), stopService(ctx, id, closedServer{}, owner))
 	}
@@ -117,9 +119,12 @@ func (r *run) keepObjects(ctx context.Context, id cluster.ServiceID, past discov
 		wanted[o] = max(wanted[o], 0)
 		return true
 	})
+
+	// Read the trash, and the checksums that clones still need.
 	for last := (cluster.ObjectID{}); err == nil; {
 		var page []cluster.TrashedObject
-		page, err = s.ListTrash(ctx, last, 0)
+		const defaultLimit = 0
+		page, err = s.ListTrash(ctx, last, defaultLimit)
 		if len(page) == 0 {
 			break
 		}
@@ -165,9 +170,11 @@ func (r *run) rebuildMissing(ctx context.Context) error {
 // lacksObjects reports whether a server lacks the object of a name. It ignores objects that a
 // rebuild has already failed to find.
 func (r *run) lacksObjects(ctx context.Context, id cluster.ServiceID, s *objectServer) (bool, error) {
+	// An object with the size 0 has no name, and does not count.
 	wanted := func(o cluster.ObjectID, size int64) bool {
 		return size > 0 && r.lost[cluster.Link{Server: id, Object: o}] == nil
 	}
+	// Count the wanted objects, and subtract those that the server has.
 	left := 0
 	for o, size := range r.wanted[id] {
 		if wanted(o, size) {
@@ -212,7 +219,7 @@ func (r *run) collectNames(ctx context.Context) error {
 	if r.wanted != nil {
 		return nil
 	}
-	r.unsure = r.awaitsSearch()
+	r.unsure = r.awaitsSearch() // restored names may lead to objects that have moved
 	wanted := map[cluster.ServiceID]map[cluster.ObjectID]int64{}
 	var mu sync.Mutex
 	add := func(l cluster.Link, size int64) {
@@ -247,7 +254,8 @@ func (r *run) collectNames(ctx context.Context) error {
 		})
 		if err == nil {
 			err = n.EachGuarded(ctx, func(l cluster.Link) error {
-				add(l, 0)
+				const noLossIfIncomplete = 0 // in place of the size: the upload may not have ended
+				add(l, noLossIfIncomplete)
 				return nil
 			})
 		}
@@ -260,7 +268,7 @@ func (r *run) collectNames(ctx context.Context) error {
 	return nil
 }
 
-// want adds an object to r.wanted, which collectNames has filled.
+// want adds an object to those that a rebuild must recover. collectNames must have filled r.wanted.
 func (r *run) want(l cluster.Link, size int64) {
 	if r.wanted[l.Server] == nil {
 		r.wanted[l.Server] = map[cluster.ObjectID]int64{}

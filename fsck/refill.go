@@ -30,6 +30,8 @@ func (r *run) refillMissing(ctx context.Context) error {
 			if r.objects[n.link.Server] == nil {
 				continue
 			}
+			// The backup is searched by the object's id, size and name, because its checksum is
+			// lost too.
 			name := objserver.NameOf(ctx, r.names[n.server], n.Referrer)
 			name.BucketName = buckets[n.Bucket]
 			r.refill(ctx, n, cluster.Sought{ID: n.Object, ObjectInfo: cluster.ObjectInfo{Size: n.size}, NoSum: true,
@@ -43,6 +45,8 @@ func (r *run) refillMissing(ctx context.Context) error {
 // The store has lost the object's checksum too. But the backup has verified the bytes against that
 // checksum when it saved them, and has kept checksums with which they are verified now.
 func (r *run) refill(ctx context.Context, n nameOf, sought cluster.Sought) {
+	// The log gets the outcome when refill returns. No single file is damaged, so it names the
+	// server's directory.
 	l := n.link
 	dir := discovery.ServiceDir(l.Server)
 	repair := &objserver.Repair{Files: []string{dir}, Names: sought.Names, Damage: objserver.Damage{Object: l.Object,
@@ -82,7 +86,7 @@ func (r *run) recreate(ctx context.Context, n nameOf, saved cluster.VerifiedObje
 		return err
 	}
 	q := cluster.ReplaceLinkRequest{Bucket: n.Bucket, Key: n.Key, Old: n.link, New: successor}
-	if n.Part == 0 {
+	if n.Part == 0 { // a version without parts
 		q.Version = n.Version
 	}
 	return relocate.Attach(ctx, r.names[n.server], q)

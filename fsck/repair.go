@@ -24,6 +24,7 @@ type repairLog struct {
 // reports a failed repair only if there are backups and the object has a name. The damage that is
 // left is reported with the server's other problems.
 func (l *repairLog) End(ctx context.Context, repairs []*objserver.Repair) {
+	const notRepaired, wasRepaired = false, true
 	l.RepairLog.End(ctx, repairs)
 	for _, r := range repairs {
 		name := "object " + r.Object.String()
@@ -34,14 +35,15 @@ func (l *repairLog) End(ctx context.Context, repairs []*objserver.Repair) {
 		case r.Err == nil:
 			// The object was intact.
 		case r.Failure == nil:
-			l.run.problem(l.server, true, fmt.Errorf("%s: %w", name, r.Err))
+			l.run.problem(l.server, wasRepaired, fmt.Errorf("%s: %w", name, r.Err))
 		case l.run.o.Backups != nil && len(r.Names) > 0:
-			l.run.problem(l.server, false, fault.New(fault.Corrupt, "%s cannot be repaired: %v", name, r.Failure))
+			l.run.problem(l.server, notRepaired, fault.New(fault.Corrupt, "%s cannot be repaired: %v", name, r.Failure))
 		}
 	}
 }
 
-// repairOptions returns nil unless the check repairs objects.
+// repairOptions returns the options with which an object server repairs objects for the check. It
+// returns nil if the check repairs no objects.
 func (r *run) repairOptions(id cluster.ServiceID) *objserver.RepairOptions {
 	if !r.o.Repair || r.o.RepairLog == nil {
 		return nil
@@ -57,6 +59,7 @@ func (r *run) repairObjects(ctx context.Context, id cluster.ServiceID, s *object
 		return r.checkObject(ctx, s)
 	}
 	damaged, problems := s.FindDamage(ctx, r.o.Payloads)
+	// Add the damage that the repair log knows of from before.
 	damaged = append(damaged, r.o.RepairLog(id).Damaged()...)
 	if len(damaged) == 0 || fault.IsNewer(problems) {
 		return problems
@@ -75,6 +78,7 @@ func (r *run) repairObjects(ctx context.Context, id cluster.ServiceID, s *object
 	if err := r.deleteUnwanted(ctx, id, unnamed); err != nil {
 		return errors.Join(problems, err)
 	}
+	// If anything was repaired, only another check can tell which problems are left.
 	if r.sum.Repaired == before {
 		return problems
 	}
@@ -84,9 +88,10 @@ func (r *run) repairObjects(ctx context.Context, id cluster.ServiceID, s *object
 
 // deleteUnwanted deletes the damaged objects that could not be repaired, and that nobody will miss:
 // garbage, and the bytes of interrupted uploads. Each element of unnamed has an object and its
-// clones. Older objects without a name are left to the search for orphans, which moves them to the
-// trash. Nothing is deleted while names may be missing.
+// clones. Objects that are old enough to be orphans are left to the search for orphans, which moves
+// them to the trash. Nothing is deleted while names may be missing.
 func (r *run) deleteUnwanted(ctx context.Context, id cluster.ServiceID, unnamed [][]cluster.ObjectID) error {
+	const wasRepaired = true
 	if len(unnamed) == 0 || !r.namesAreSure(ctx) {
 		return nil
 	}
@@ -101,8 +106,9 @@ func (r *run) deleteUnwanted(ctx context.Context, id cluster.ServiceID, unnamed 
 		if err := r.objects[id].DeleteObjects(ctx, family); err != nil {
 			return err
 		}
-		r.problem(id, true, fault.New(fault.Corrupt, "object %s was damaged, and is removed: a client has deleted it, "+
-			"or has not finished its upload", family[0]))
+		r.problem(id, wasRepaired,
+			fault.New(fault.Corrupt, "object %s was damaged, and is removed: a client has deleted it, "+
+				"or has not finished its upload", family[0]))
 	}
 	return nil
 }
@@ -126,6 +132,7 @@ func (r *run) namesAreSure(ctx context.Context) bool {
 // Options.OrphanAge, or is deleted already.
 func (r *run) areUnwanted(ctx context.Context, server cluster.ServiceID, ids []cluster.ObjectID) (bool, error) {
 	age := cmp.Or(r.o.OrphanAge, 48*time.Hour)
+	// Remove the unwanted objects from ids. None may be left.
 	ids = slices.DeleteFunc(slices.Clone(ids), func(id cluster.ObjectID) bool {
 		_, err := r.objects[server].StatObject(ctx, id)
 		return time.Since(id.Made()) < age || errors.Is(err, fault.NotFound)

@@ -93,6 +93,9 @@ func TestShortPoolFileNamesClones(t *testing.T) {
 	must.Succeed(t, err)
 	stop()
 	st.addName("copy", clone, size)
+
+	// Cut the end off the files with blocks of 64 KiB and more. Only the large object has such
+	// blocks.
 	for dir, name := range st.files(clone.Server) {
 		if strings.HasPrefix(name, "pool-") && name >= "pool-04" {
 			f, err := st.fs.Open(dir + name)

@@ -19,7 +19,8 @@ type slotShare struct {
 	needed cluster.SlotSet
 }
 
-// EachLink is like nameserver.Server.EachLink, but leaves out the names in stale slots.
+// EachLink is like nameserver.Server.EachLink, but leaves out leftover names of slots that another
+// name server serves.
 func (n *nameServer) EachLink(ctx context.Context, fn func(cluster.ServiceID, cluster.Referrer, int64) error) error {
 	return n.Server.EachLink(ctx, func(server cluster.ServiceID, h cluster.Referrer, size int64) error {
 		if n.stale.Has(n.placement.SlotOf(h.Bucket, h.Key)) {
@@ -32,14 +33,15 @@ func (n *nameServer) EachLink(ctx context.Context, fn func(cluster.ServiceID, cl
 // SweepSlots removes the leftovers of moved slots. It does nothing if some of these names may still
 // be needed, or if the server was restored and has not served since.
 func (n *nameServer) SweepSlots(ctx context.Context) error {
+	// Rest has the slots of which the server keeps names that it does not use.
 	if r := n.SlotReport(); r.Restored || r.Rest.Overlaps(&n.needed) {
 		return nil
 	}
 	return n.Server.SweepSlots(ctx)
 }
 
-// slotOwners works out which of the open name servers has which slots. It also returns the servers'
-// own reports, on which that rests.
+// slotOwners works out which of the open name servers has which slots. It also returns what each
+// server reports about its slots, from which it has worked that out.
 func (r *run) slotOwners() (*discovery.SlotOwners, map[cluster.ServiceID]*cluster.SlotReport) {
 	reports := map[cluster.ServiceID]*cluster.SlotReport{}
 	for id, n := range r.names {
@@ -59,13 +61,16 @@ func (r *run) refreshSlots() {
 	}
 }
 
-// shareSlots sets the slotShare of each open name server.
+// shareSlots records for each open name server which of its names count, and which must not be
+// removed: see slotShare.
 func (r *run) shareSlots() {
 	v := &r.o.Volume
 	owners, reports := r.slotOwners()
 	for id, n := range r.names {
 		owned := owners.SlotsOf(id)
 		n.slotShare = slotShare{placement: v.BucketSlots, stale: staleSlots(reports[id], &owned), needed: owned}
+		// The names of slots that the table gives to the server must stay too, even if it does not
+		// own them.
 		listed := v.KeySlotsOf(id)
 		n.needed.AddAll(&listed)
 	}
@@ -115,11 +120,12 @@ func (r *run) compareSlots(ctx context.Context, owners *discovery.SlotOwners,
 }
 
 // staleSlots returns the slots that a name server does not own, but whose names it may still have.
-// A backup may have names of any slot.
-func staleSlots(own *cluster.SlotReport, owned *cluster.SlotSet) cluster.SlotSet {
-	stale := own.Lacks
-	stale.AddAll(&own.Outgoing)
-	if own.Restored {
+// report is the server's own account of its slots, and owned has those that it does own. A restored
+// server may have names of any slot.
+func staleSlots(report *cluster.SlotReport, owned *cluster.SlotSet) cluster.SlotSet {
+	stale := report.Lacks
+	stale.AddAll(&report.Outgoing)
+	if report.Restored {
 		for slot := range cluster.Slots {
 			stale.Add(slot)
 		}
@@ -128,9 +134,10 @@ func staleSlots(own *cluster.SlotReport, owned *cluster.SlotSet) cluster.SlotSet
 	return stale
 }
 
-// misplaced returns a problem for each other name server to which the slot table gives slots that
-// server id owns. A move that only waits to be published is no problem, unless its source was
-// restored: that server would take the slots back at its next start.
+// misplaced finds the slots that name server id owns, but that the slot table gives to others. It
+// returns one problem for each of these others. A move that only waits for the table to change is
+// no problem, unless its source was restored: that server would take the slots back at its next
+// start.
 func misplaced(v *discovery.Volume, id cluster.ServiceID, owned *cluster.SlotSet,
 	reports map[cluster.ServiceID]*cluster.SlotReport) (all []Problem) {
 	for _, other := range v.Names {
@@ -148,30 +155,36 @@ func misplaced(v *discovery.Volume, id cluster.ServiceID, owned *cluster.SlotSet
 	return all
 }
 
-// checkUnreached reports slots for which two name servers answer. Gateways ask only one of them.
+// checkUnreached reports slots whose names server id has, although another name server owns them.
+// Gateways ask only that other one. own is the server's report of its slots, and owned has those
+// that it owns.
 func (r *run) checkUnreached(id cluster.ServiceID, own *cluster.SlotReport, owned *cluster.SlotSet) {
+	const notRepaired = false
 	slots := own.Has
 	slots.RemoveAll(owned)
 	slots.RemoveAll(&own.Outgoing)
 	if !own.Restored && !slots.Empty() {
-		r.problem(id, false, fault.New(fault.Corrupt, "it has names of %d slots for which another name server "+
+		r.problem(id, notRepaired, fault.New(fault.Corrupt, "it has names of %d slots for which another name server "+
 			"answers, so clients do not see them. Return all name servers to one time with ostor ctl restore --all",
 			slots.Len()))
 	}
 }
 
 // checkLacking reports the slots that a name server owns, but refuses to serve or has only in part.
-// With Options.Repair it makes the server serve them again, unless its names come from a backup.
+// own is the server's report, and slots are those that it owns. With Options.Repair it makes the
+// server serve them again, unless its names come from a backup.
 func (r *run) checkLacking(ctx context.Context, id cluster.ServiceID, own *cluster.SlotReport,
 	slots cluster.SlotSet) error {
+	const notRepaired = false
 	slots.KeepAll(&own.Lacks)
 	if slots.Empty() {
 		return nil
 	}
 	if own.Restored {
-		r.problem(id, false, fault.New(fault.Corrupt, "names of %d of its slots are missing, because they were moving "+
-			"or at another name server at the time of its backup. Restore it with --backup-dir, or from another time",
-			slots.Len()))
+		r.problem(id, notRepaired,
+			fault.New(fault.Corrupt, "names of %d of its slots are missing, because they were moving "+
+				"or at another name server at the time of its backup. Restore it with --backup-dir, or from another time",
+				slots.Len()))
 		return nil
 	}
 	if r.o.Repair {
@@ -179,6 +192,7 @@ func (r *run) checkLacking(ctx context.Context, id cluster.ServiceID, own *clust
 			return err
 		}
 	}
+	// Rest has the slots whose names are still there. The names of the others were removed.
 	gone := slots
 	gone.RemoveAll(&own.Rest)
 	r.problem(id, r.o.Repair && gone.Empty(), fault.New(fault.Corrupt, "it has given %d slots away that no other name "+

@@ -22,12 +22,14 @@ type movedSite struct {
 	backups [2]bytes.Buffer // a backup of each name server from before the move
 }
 
-// newMovedSite moves all slots to the second name server. Unless published is set, the slot table
-// still gives them to the first.
+// newMovedSite returns a stopped site in which all slots have moved to the second name server.
+// Unless published is set, the slot table still gives them to the first.
 func newMovedSite(t *testing.T, published bool) *movedSite {
-	st := &movedSite{site: newSiteOf(t, 1, false)}
+	const killed = false
+	st := &movedSite{site: newSiteOf(t, 1, killed)}
 	ctx := t.Context()
-	st.setTable(0)
+	const firstNameServer = 0
+	st.setTable(firstNameServer)
 	c := testcluster.Start(t, testcluster.Options{FS: st.fs, Existing: true, FakeObjects: noObjects{},
 		Own: st.ownInCluster,
 		Name: func(o *nameserver.Options) {
@@ -36,6 +38,8 @@ func newMovedSite(t *testing.T, published bool) *movedSite {
 				o.Moves.Publish = func(cluster.SlotSet, func() error) error { return errors.New("no space") }
 			}
 		}})
+
+	// Back up both name servers, start the move, and wait for it.
 	for i, s := range c.Names {
 		must.Succeed(t, s.CountUsage(ctx))
 		_, err := s.Backup(ctx, st.volume.Names[i], &st.backups[i])
@@ -47,7 +51,7 @@ func newMovedSite(t *testing.T, published bool) *movedSite {
 		receiver := c.Names[1].SlotReport()
 		givenAway := !source.Lacks.Empty()
 		finished := source.Rest.Empty() && receiver.Unpublished.Empty()
-		// Without a new slot table, the move never gets further than that the source gives the
+		// If the new slot table cannot be written, the move stops once the source has given the
 		// slots away.
 		if givenAway && !published {
 			break
@@ -61,7 +65,7 @@ func newMovedSite(t *testing.T, published bool) *movedSite {
 	return st
 }
 
-// setTable gives all slots to one name server.
+// setTable changes the slot table so that it gives all slots to the name server with this index.
 func (st *movedSite) setTable(server uint16) {
 	var err error
 	st.volume, err = discovery.ChangeVolume(st.fs, st.volume.ID, func(v *discovery.Volume) error {
@@ -89,7 +93,7 @@ func TestSlots(t *testing.T) {
 	const misplaced = "that the slot table gives to"
 	for _, tc := range []struct {
 		name      string
-		published bool
+		published bool // the move has changed the slot table
 		accident  func(*movedSite)
 		problem   string // a part of the one problem that is expected; empty if there is none
 		lost      bool   // no repair finds the name
@@ -122,6 +126,8 @@ func TestSlots(t *testing.T) {
 			if problemsLeft := s.Repaired < s.Problems; problemsLeft != tc.lost {
 				t.Errorf("the repair: %q", got)
 			}
+
+			// The repair may have changed the slot table.
 			var err error
 			st.volume, err = discovery.LoadVolume(st.fs, st.volume.ID)
 			must.Succeed(t, err)
