@@ -27,12 +27,15 @@ func newReplicaSite(t *testing.T) replicaSite {
 	return replicaSite{newLifecycleSite(t, cluster.VersioningEnabled), t}
 }
 
-// replicaAt returns the entry that a gateway creates for a replica. p is the position of the
-// original in the order of all versions.
+// replicaAt returns the entry that a gateway creates for a replica of the key "k". name becomes its
+// ETag, and the empty name makes it a delete marker. p is the position of the original in the order
+// of all versions.
 func replicaAt(name string, written time.Time, p replicaorder.Position) cluster.Entry {
-	of := "\x01\x04" + `{"":"far/` + p.Version.String() + `"}`
+	// The attribute has a format byte, the status REPLICA, and the bucket and version of the
+	// original.
+	status := "\x01\x04" + `{"":"far/` + p.Version.String() + `"}`
 	return cluster.Entry{Key: "k", ETag: name, DeleteMarker: name == "", Modified: written, Attrs: []cluster.Attribute{
-		{ID: cluster.AttrReplica, Value: []byte(of)},
+		{ID: cluster.AttrReplica, Value: []byte(status)},
 		{ID: cluster.AttrOrder, Value: replicaorder.Record{Position: p}.Encode()}}}
 }
 
@@ -40,8 +43,10 @@ func replicaAt(name string, written time.Time, p replicaorder.Position) cluster.
 // time plus delay, which may be negative.
 func (r replicaSite) replica(name string, n uint64, delay time.Duration) cluster.Entry {
 	written := r.clock.Now().Add(delay)
+	const sourceBucket = 9
 	return replicaAt(name, written,
-		replicaorder.Position{Time: written, Source: 9, Version: cluster.VersionID{Generation: 1, Sequence: n}})
+		replicaorder.Position{Time: written, Source: sourceBucket,
+			Version: cluster.VersionID{Generation: 1, Sequence: n}})
 }
 
 func (r replicaSite) request(e cluster.Entry) cluster.CreateEntryRequest {
@@ -55,8 +60,9 @@ func (r replicaSite) create(e cluster.Entry) cluster.Entry {
 	return e
 }
 
-// write adds a version or a delete marker as a local client does, and returns it. The clock of the
-// client's gateway is ahead by skew.
+// write adds a version of the key "k" as a local client does, and returns it. name becomes its
+// ETag, and the empty name makes it a delete marker. The clock of the client's gateway is ahead by
+// skew.
 func (r replicaSite) write(name string, skew time.Duration, notes ...cluster.Note) cluster.Entry {
 	r.t.Helper()
 	at := cluster.LookupRequest{Bucket: r.bucket.ID, Key: "k"}
@@ -76,6 +82,7 @@ func (r replicaSite) write(name string, skew time.Duration, notes ...cluster.Not
 	return e
 }
 
+// names returns the names that the test gave to the key's versions, newest first.
 func (r replicaSite) names() (names []string) {
 	for _, e := range r.list(r.t) {
 		names = append(names, e.ETag)
@@ -137,6 +144,7 @@ func TestRepeatedReplicas(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			r := newReplicaSite(t)
 			var links []cluster.Link
+			// content stores a new object of one byte, under a guard, as a gateway does.
 			content := func() cluster.Link {
 				l := r.links.Make(1)
 				guard := cluster.Guard{Bucket: r.bucket.ID, Key: "k", Content: l, Timeout: time.Hour}
@@ -148,6 +156,8 @@ func TestRepeatedReplicas(t *testing.T) {
 			e.Size = 1
 			first, err := send(r, e, content)
 			must.Succeed(t, err)
+			// The first repeat finds the replica as the current version. The second finds it behind
+			// a local write.
 			for _, current := range []bool{true, false} {
 				again, err := send(r, e, content)
 				if err != nil || again.Version != first.Version || again.Latest != current {
@@ -156,6 +166,8 @@ func TestRepeatedReplicas(t *testing.T) {
 				r.write("new", 0)
 			}
 			r.wantVersions("new", "new", "old")
+
+			// After a garbage collection, only the bytes of the first copy are left.
 			must.Succeed(t, r.s.Check(ctxb))
 			must.Succeed(t, r.s.CollectNow(ctxb))
 			for i, l := range links {
@@ -173,6 +185,7 @@ func TestRepeatedReplicas(t *testing.T) {
 func TestLateReplicaInALargeTree(t *testing.T) {
 	t.Parallel()
 	r := newReplicaSite(t)
+	// Restart with a cache that is too small for the tree.
 	must.Succeed(t, r.s.Close(ctxb))
 	r.opts.CacheBytes = 256 << 10
 	r.reopen(t)
@@ -191,6 +204,7 @@ func TestLateReplicaInALargeTree(t *testing.T) {
 		must.Succeed(t, err)
 	}
 
+	// A rerun of the transaction shows that it had to wait for a page.
 	before := r.s.store.Stats().Reruns
 	late := r.create(r.replica("late", 1, -time.Minute))
 	if r.s.store.Stats().Reruns == before {
@@ -207,10 +221,11 @@ func TestLateReplicaInALargeTree(t *testing.T) {
 func TestRepeatsThatRace(t *testing.T) {
 	t.Parallel()
 	r := newReplicaSite(t)
+	const deleteMarker = ""
 	var all sync.WaitGroup
 	for range 8 {
 		replicas := []cluster.Entry{
-			r.replica("a", 1, 0), r.replica("", 2, time.Second), r.replica("c", 3, 2*time.Second),
+			r.replica("a", 1, 0), r.replica(deleteMarker, 2, time.Second), r.replica("c", 3, 2*time.Second),
 		}
 		for _, e := range replicas {
 			all.Go(func() {
@@ -231,10 +246,13 @@ func TestRepeatsThatRace(t *testing.T) {
 func TestLateReplicas(t *testing.T) {
 	t.Parallel()
 	r := newReplicaSite(t)
+	const deleteMarker = "" // the other versions are named by their ETags
 	newest := r.write("new", 0)
 	b := r.create(r.replica("b", 2, -time.Minute))
-	marker := r.create(r.replica("", 1, -time.Hour))
-	r.wantVersions("new", "b", "")
+	marker := r.create(r.replica(deleteMarker, 1, -time.Hour))
+	r.wantVersions("new", "b", deleteMarker)
+	// A late replica is stored under an internal id of generation 0. Clients must get an ordinary
+	// id, and find the replica by it.
 	for _, e := range []cluster.Entry{b, marker} {
 		got, err := r.s.Lookup(ctxb, r.byClientID(e))
 		if err != nil || got.Version != e.Version || e.Latest || r.byClientID(e).Version.Generation == 0 {
@@ -246,13 +264,13 @@ func TestLateReplicas(t *testing.T) {
 	// same millisecond must then not displace it.
 	r.removeVersion(newest)
 	r.create(r.replica("a", 1, -time.Minute))
-	r.wantVersions("b", "a", "")
+	r.wantVersions("b", "a", deleteMarker)
 
 	// If a deleted replica is sent again, it comes back, but not in front of a newer version.
 	r.write("newer", 0)
 	r.removeVersion(b)
 	r.create(r.replica("b", 2, -time.Minute))
-	r.wantVersions("newer", "b", "a", "")
+	r.wantVersions("newer", "b", "a", deleteMarker)
 }
 
 // TestReplicasWithSuspendedVersioning sends a replica again after a client's write has replaced it
@@ -264,31 +282,45 @@ func TestReplicasWithSuspendedVersioning(t *testing.T) {
 	r.create(r.replica("old", 1, 0))
 	r.write("new", 0)
 	r.wantVersions("new")
+
+	// The replica comes back as a noncurrent version. The versions are listed newest first.
 	r.create(r.replica("old", 1, 0))
 	r.wantVersions("new", "old")
 }
 
-// TestReplicasAndWrongClocks checks the order of versions when clocks are wrong. Local writes stay
-// in front of an earlier replica whose clock was ten minutes ahead. A version that is dated years
-// ahead does not keep later replicas behind it.
+// TestReplicasAndWrongClocks checks the order of a key's versions when the clock of a writer is
+// ahead. wantVersions lists them by name, newest first.
 func TestReplicasAndWrongClocks(t *testing.T) {
 	t.Parallel()
 	r := newReplicaSite(t)
-	first := r.create(r.replica("ahead", 1, 10*time.Minute))
-	r.write("", 0)
-	r.write("mine", 0)
-	r.removeVersion(first)
-	r.create(r.replica("ahead", 1, 10*time.Minute))
-	r.wantVersions("mine", "", "ahead")
+	const (
+		deleteMarker = "" // the name that stands for a delete marker
+		rightClock   = 0  // the writer's clock is not ahead
 
+		firstOriginal, secondOriginal = 1, 2 // versions in the bucket that the replicas come from
+	)
+
+	// A replica arrives from a store whose clock is ten minutes ahead. Two local writes follow.
+	// They count as newer, although their times are earlier.
+	first := r.create(r.replica("ahead", firstOriginal, 10*time.Minute))
+	r.write(deleteMarker, rightClock)
+	r.write("mine", rightClock)
+
+	// The replica is deleted and sent again, so that it is not dropped as a repeat. It must go
+	// behind the local writes.
+	r.removeVersion(first)
+	r.create(r.replica("ahead", firstOriginal, 10*time.Minute))
+	r.wantVersions("mine", deleteMarker, "ahead")
+
+	// A time that is years ahead is not believed. So the next replica becomes current.
 	r.write("future", 1000*day)
-	r.create(r.replica("next", 2, 0))
-	r.wantVersions("next", "future", "mine", "", "ahead")
+	r.create(r.replica("next", secondOriginal, rightClock))
+	r.wantVersions("next", "future", "mine", deleteMarker, "ahead")
 }
 
-// TestReplicasOfOldGateways lets a gateway before 0.6.0 store an old replica without its position,
-// which makes it the current version. The sender then repeats the newest version, and that must
-// become current again.
+// TestReplicasOfOldGateways stores an outdated replica as a gateway before 0.6.0 does: without its
+// position in the order of versions, so that it becomes current. The sender then repeats the newest
+// version, and that must become current again.
 func TestReplicasOfOldGateways(t *testing.T) {
 	t.Parallel()
 	r := newReplicaSite(t)
@@ -296,6 +328,8 @@ func TestReplicasOfOldGateways(t *testing.T) {
 	old := r.replica("old", 1, -time.Second)
 	old.Attrs = cluster.SetAttribute(old.Attrs, cluster.AttrOrder, nil)
 	r.create(old)
+
+	// Both are sent again. "new" gets a second copy in front, and the repeat of "old" is dropped.
 	r.create(r.replica("new", 2, 0))
 	r.create(r.replica("old", 1, -time.Second))
 	r.wantVersions("new", "old", "new")
@@ -308,14 +342,18 @@ func TestReplicaBehindExpiry(t *testing.T) {
 	t.Parallel()
 	r := newReplicaSite(t)
 	r.setRules(t, rule("", lifecycle.Rule{Expiration: &lifecycle.Expiration{Days: ptr(1)}}))
+	const deleteMarker = ""
 	old := r.replica("old", 1, 0)
 	r.create(old)
 	r.clock.Advance(3 * day)
-	r.pass(t)
+	r.pass(t) // applies the rule
+
+	// A repeat of the expired version does not undo the expiry.
 	r.create(old)
-	r.wantVersions("", "old")
+	r.wantVersions(deleteMarker, "old")
+
 	r.create(r.replica("new", 2, -time.Minute))
-	r.wantVersions("new", "", "old")
+	r.wantVersions("new", deleteMarker, "old")
 }
 
 // TestLateReplicaDoesNotExpireEarly stores a late replica behind a version that is 100 days old.
@@ -327,6 +365,9 @@ func TestLateReplicaDoesNotExpireEarly(t *testing.T) {
 	r.write("first", -100*day)
 	r.write("new", 0)
 	r.create(r.replica("late", 1, -50*day))
+
+	// The rule keeps noncurrent versions for 10 days. It must leave both after 9 days, and remove
+	// both after 12.
 	r.clock.Advance(9 * day)
 	r.pass(t)
 	r.wantVersions("new", "first", "late")
@@ -345,13 +386,13 @@ func TestOutdatedUpdates(t *testing.T) {
 	retention := func(compliance bool, days time.Duration) string {
 		return string(cluster.Retention{Compliance: compliance, Until: now.Add(days * day)}.Encode())
 	}
-	const local = 0
+	const local = 0 // as a delay: a client of this store makes the change
 	on := string(cluster.EncodeLegalHold(true))
 	off := string(cluster.EncodeLegalHold(false))
 	for i, step := range []struct {
 		id      uint16
 		value   string
-		delay   time.Duration // time of the change at the other store, relative to now; or local
+		delay   time.Duration // when the other store made the change, relative to now
 		applies bool
 	}{
 		{cluster.AttrTags, "mine", local, true},
@@ -359,11 +400,14 @@ func TestOutdatedUpdates(t *testing.T) {
 		{cluster.AttrACL, "another attribute", -time.Second, true},
 		{cluster.AttrTags, "ahead", time.Minute, true},
 		{cluster.AttrTags, "mine again", local, true},
+		// The local change counts as later than the one before, so a repeat of that is outdated.
 		{cluster.AttrTags, "ahead", time.Minute, false},
+		// A time that is 100 days ahead is not believed, and blocks no later change.
 		{cluster.AttrTags, "far off", 100 * day, true},
 		{cluster.AttrTags, "after that", time.Second, true},
 		{cluster.AttrLegalHold, on, local, true},
 		{cluster.AttrLegalHold, off, -time.Second, false},
+		// Two retentions in governance mode, then three in compliance mode.
 		{cluster.AttrRetention, retention(false, 5), local, true},
 		{cluster.AttrRetention, retention(false, 9), -time.Second, false},
 		{cluster.AttrRetention, retention(true, 5), local, true},
@@ -396,6 +440,8 @@ func TestReplicasConverge(t *testing.T) {
 	}
 }
 
+// replicateAtRandom lets three buckets write 20 versions of one key, and send each other replicas
+// in random order and with repeats. Then all must have 20 versions, and the same current one.
 func replicateAtRandom(t *testing.T, rng *rand.Rand) {
 	type message struct {
 		to      replicaSite
@@ -410,6 +456,8 @@ func replicateAtRandom(t *testing.T, rng *rand.Rand) {
 	var sent []message
 	const writes = 20
 	for n := 0; n < writes; {
+		// Two steps in three deliver a replica, perhaps not for the first time. The others write a
+		// version.
 		if len(sent) > 0 && rng.IntN(3) > 0 {
 			m := sent[rng.IntN(len(sent))]
 			m.to.create(m.replica)
@@ -419,7 +467,7 @@ func replicateAtRandom(t *testing.T, rng *rand.Rand) {
 		from := sites[rng.IntN(len(sites))]
 		name := fmt.Sprint(n)
 		if rng.IntN(4) == 0 {
-			name = ""
+			name = "" // a delete marker
 		}
 		// The skews are small, so that many versions have equal times.
 		skew := time.Duration(rng.IntN(8)) * time.Millisecond
@@ -431,6 +479,8 @@ func replicateAtRandom(t *testing.T, rng *rand.Rand) {
 			}
 		}
 	}
+
+	// Deliver everything once more, so that no replica is missing.
 	for _, i := range rng.Perm(len(sent)) {
 		sent[i].to.create(sent[i].replica)
 	}
