@@ -17,7 +17,8 @@ import (
 // rebuilt is the content of the store that openAnew makes.
 var rebuilt = map[string]string{"a": "1", "!b": "2"}
 
-// openAnew opens a store for a rebuild as generation 2. There is an older store in the directory.
+// openAnew makes an older store in fsys, and then opens a store for a rebuild (Options.Anew) with
+// the owner own. It fills that store with the content rebuilt, but does not adopt it.
 func openAnew(t *testing.T, fsys fsbackend.FS, own *fake.Owner) *Store {
 	t.Helper()
 	old := mustOpen(t, crashOptions(fsys, &fake.Owner{Gen: 1}))
@@ -48,6 +49,7 @@ func isAdopted(t *testing.T, fsys *memfs.FS) bool {
 	}
 	defer s.abandon()
 	got := contents(t, s)
+	// The key "!b" is volatile, so the checkpoint has stored it outside of the store.
 	addSwept(t, fsys, got, rebuilt)
 	if len(got) != len(rebuilt) || got["a"] != "1" || got["!b"] != "2" {
 		t.Errorf("adopted: %q", got)
@@ -63,6 +65,7 @@ func TestAdopt(t *testing.T) {
 	s := openAnew(t, fsys, &fake.Owner{Gen: 2})
 	var mu sync.Mutex
 	var crashes []*memfs.FS
+	// At each sync, keep what a power cut would leave: with none and with all of the unsynced data.
 	fsys.OnSync(func(string, string) {
 		mu.Lock()
 		defer mu.Unlock()
@@ -76,6 +79,8 @@ func TestAdopt(t *testing.T) {
 		t.Error("Adopt has returned, but the store is not in use after a power cut")
 	}
 	mustClose(t, s)
+
+	// The store must be in use after some of the power cuts, but not after all of them.
 	mu.Lock()
 	defer mu.Unlock()
 	adopted := 0
@@ -87,6 +92,8 @@ func TestAdopt(t *testing.T) {
 	if adopted == 0 || adopted == len(crashes) {
 		t.Errorf("adopted after %d of %d power cuts", adopted, len(crashes))
 	}
+
+	// A store that was opened in the ordinary way cannot be adopted.
 	s = mustOpen(t, crashOptions(fsys, &fake.Owner{Gen: 3, Prior: 2}))
 	if err := s.Adopt(t.Context()); !errors.Is(err, fault.Invalid) {
 		t.Errorf("adopt a store that is in use: %v", err)
@@ -113,7 +120,8 @@ func TestAdoptFails(t *testing.T) {
 		if err != nil && own.Failure() == nil {
 			t.Errorf("operation %d failed: %v, and the owner does not know", n, err)
 		}
-		// The rule has not fired if Adopt makes fewer changes than n. Then all changes were tried.
+		// If no fault was injected, Adopt makes at most n changes, and each of them has failed
+		// once. There must be at least five.
 		if !fired {
 			if err != nil || n < 5 {
 				t.Errorf("after %d operations: %v", n, err)
@@ -139,7 +147,8 @@ func TestRightEnds(t *testing.T) {
 				}
 			}
 			f := faultfs.New(under, 1)
-			// forbid fails the test if an operation on a file happens after the right was lost.
+			// forbid fails the test if an operation on a file happens after the right was lost. Its
+			// rule only delays the operation by a nanosecond, in order to observe it.
 			forbid := func(op faultfs.Op, name string) {
 				f.Add(faultfs.Rule{Ops: op, Name: name, Delay: 1, Then: func() {
 					if own.Lost() {
@@ -150,6 +159,8 @@ func TestRightEnds(t *testing.T) {
 			for _, name := range []string{"log-*", "roots", "manifest"} {
 				forbid(faultfs.OpRemove, fsbackend.GenerationDir(testDir, 1)+"/"+name)
 			}
+
+			// Let the owner lose its right at the nth check.
 			var s *Store
 			var err error
 			if anew {
@@ -186,6 +197,7 @@ func TestRightEnds(t *testing.T) {
 				}
 				next.abandon()
 			}
+			// If the right was not lost, there are fewer than n checks, and all have been tried.
 			if !lost {
 				break
 			}

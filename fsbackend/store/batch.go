@@ -24,6 +24,7 @@ func uvarintBytes(v uint64) (n int) {
 
 // opBytes returns the length of one encoded operation.
 func opBytes(e *entry) int {
+	// An operation is one byte for its type, then the key and the value, each behind its length.
 	n := 1 + uvarintBytes(uint64(len(e.key))) + len(e.key)
 	if !e.deleted {
 		n += uvarintBytes(uint64(len(e.value))) + len(e.value)
@@ -64,6 +65,8 @@ func appendOps(ops []entry, b []byte) ([]entry, error) {
 	if len(b) == 0 || b[0] != batchVersion {
 		return unchanged, fault.Undecodable("the batch", b, batchVersion)
 	}
+
+	// The number of operations follows the version. Each operation takes at least one byte.
 	b = b[1:]
 	count, n := binary.Uvarint(b)
 	if n <= 0 || count > uint64(len(b)) {
@@ -90,7 +93,8 @@ func appendOps(ops []entry, b []byte) ([]entry, error) {
 		e := entry{deleted: b[0] == opDelete}
 		b = b[1:]
 		e.key, _ = field(MaxKeyBytes)
-		if len(e.key) == 0 { // field returns nil for a key that is too long
+		// The key is also empty if field has refused it as too long or incomplete.
+		if len(e.key) == 0 {
 			return unchanged, bad("impossible key length")
 		}
 		if !e.deleted {

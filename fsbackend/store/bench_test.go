@@ -13,12 +13,14 @@ import (
 	"ostor/internal/testkit/fake"
 )
 
+// cpuTime returns the processor time that this process has used so far.
 func cpuTime() time.Duration {
 	var ru syscall.Rusage
 	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &ru)
 	return time.Duration(ru.Utime.Nano() + ru.Stime.Nano())
 }
 
+// benchStore opens a store with default options in a real temporary directory.
 func benchStore(b *testing.B) *Store {
 	fsys, err := fsbackend.NewOS(b.TempDir())
 	if err != nil {
@@ -80,6 +82,7 @@ func BenchmarkUpdate(b *testing.B) {
 func BenchmarkView(b *testing.B) {
 	s := benchStore(b)
 	const n = 50_000
+	// The first half of the keys goes to the tree, and the second half stays in the memtable.
 	for i := 0; i < n; i += 500 {
 		mustUpdate(b, s, func(tx *Tx) error {
 			for j := range 500 {
@@ -93,6 +96,9 @@ func BenchmarkView(b *testing.B) {
 			}
 		}
 	}
+
+	// Each benchmark reads among 20,000 keys of one half. It jumps by the prime 7919, so that the
+	// keys come in no simple order.
 	for _, from := range []int{0, n/2 + 1000} {
 		where := "tree"
 		if from > 0 {

@@ -37,6 +37,8 @@ func (s *Store) checkSnapshot(ctx context.Context, sn *Snapshot) error {
 	bad := func(format string, args ...any) error {
 		return fault.New(fault.Internal, "store: check: "+format, args...)
 	}
+
+	// Check the entries of the memtables.
 	for _, t := range [...]*memTree{sn.active, sn.frozen} {
 		if t == nil {
 			continue
@@ -55,6 +57,8 @@ func (s *Store) checkSnapshot(ctx context.Context, sn *Snapshot) error {
 			return err
 		}
 	}
+
+	// Check the tree and the iterator, in several ranges of keys at the same time.
 	return sn.EachRange(ctx, nil, nil, s.opts.CheckWorkers, func(ctx context.Context, it *Iter) error {
 		if err := s.checkTreeKeys(ctx, sn, it.lo, it.hi); err != nil {
 			return err
@@ -70,7 +74,8 @@ func (s *Store) checkSnapshot(ctx context.Context, sn *Snapshot) error {
 	})
 }
 
-// checkTreeKeys verifies the keys of the tree in [lo, hi).
+// checkTreeKeys verifies that the keys of the tree in [lo, hi) ascend and are not volatile, and
+// that keys and values are within their size limits. A nil hi is no limit.
 func (s *Store) checkTreeKeys(ctx context.Context, sn *Snapshot, lo, hi []byte) error {
 	var last []byte
 	cursor := sn.tree.snap.Cursor()
@@ -100,7 +105,7 @@ func validKeyLength(key []byte) bool { return len(key) > 0 && len(key) <= MaxKey
 // checkMemory verifies that the byte count of each memtable matches its entries, and that the LSNs
 // of the memtables, the readers and the tree fit the LSNs of the log.
 func (s *Store) checkMemory() error {
-	s.writer <- struct{}{}
+	s.writer <- struct{}{} // takes the writer lock
 	defer func() { <-s.writer }()
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -126,6 +131,8 @@ func (s *Store) checkMemory() error {
 				s.redo.LastLocked())
 		}
 	}
+
+	// Readers must see exactly the durable records, and the tree must have no others.
 	s.pub.Lock()
 	lsn := s.published.lsn
 	s.pub.Unlock()

@@ -30,6 +30,7 @@ func (s *Store) CheckFiles(ctx context.Context) (damage []error, err error) {
 	return damage, err
 }
 
+// isDamage reports whether err says that a file is corrupt or missing.
 func isDamage(err error) bool {
 	return fault.KindOf(err) == fault.Corrupt || errors.Is(err, fs.ErrNotExist)
 }
@@ -50,6 +51,7 @@ func (s *Store) checkLog(ctx context.Context) (lasting []error, err error) {
 		} else if err != nil {
 			return nil, err
 		}
+		// Keep only the damage that all earlier reads have found, too.
 		if try > 0 {
 			isNew := func(damage error) bool {
 				return !slices.ContainsFunc(lasting, func(e error) bool { return e.Error() == damage.Error() })
@@ -67,8 +69,8 @@ func (s *Store) checkLog(ctx context.Context) (lasting []error, err error) {
 	return lasting, nil
 }
 
-// findLogDamage reads the manifest and the log once. A log that ends before the record durable
-// counts as damage.
+// findLogDamage reads the manifest and the log once, and returns the damage that it finds. durable
+// is the LSN of a record that is known to be durable: a log that ends before it counts as damaged.
 func (s *Store) findLogDamage(ctx context.Context, durable uint64) (found []error, err error) {
 	var in Inspected
 	in.Manifest, err = ReadManifest(s.opts.FS, s.opts.Dir, s.manifest)

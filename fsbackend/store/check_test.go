@@ -34,6 +34,7 @@ func TestCheckFinds(t *testing.T) {
 		}, fault.Internal},
 		"failed store": {func(s *Store, _, _ *entry) { s.fail(fault.Corrupt) }, fault.Unavailable},
 	} {
+		// The tree has the key "tree", and the active memtable has "a" and "b".
 		s := mustOpen(t, smallOptions(newFS(t), &fake.Owner{Gen: 1}))
 		mustUpdate(t, s, put("tree", "1"))
 		if err := s.Checkpoint(t.Context()); err != nil {
@@ -48,6 +49,8 @@ func TestCheckFinds(t *testing.T) {
 			t.Errorf("%s: got %v, want %v", name, err, tc.want)
 		}
 		s.abandon()
+
+		// A closed store cannot be checked.
 	}
 	s := mustOpen(t, smallOptions(newFS(t), &fake.Owner{Gen: 1}))
 	mustClose(t, s)
@@ -70,6 +73,7 @@ func TestCheckFindsDamage(t *testing.T) {
 	for _, kind := range []string{"map", "directory"} {
 		fsys := newFS(t)
 		s := storeWithKeys(t, fsys, 10)
+		// Flip a bit inside each page of this kind.
 		for _, id := range pages(t, fsys, kind) {
 			flipAt(t, fsys, fsbackend.GenerationDir(testDir, 1)+"/tree-001", id.Offset()+100)
 		}
@@ -92,6 +96,8 @@ func TestCheckReadsAll(t *testing.T) {
 	if err := errors.Join(s.Checkpoint(t.Context()), s.Check(t.Context())); err != nil {
 		t.Errorf("the longest key and a long value: %v", err)
 	}
+
+	// Declare an early key of the tree volatile. A volatile key must never be in the tree.
 	s.opts.Volatile = func(key []byte) bool { return string(key) == "k0001" }
 	if err := s.Check(t.Context()); !errors.Is(err, fault.Internal) {
 		t.Errorf("volatile key in the tree: %v", err)

@@ -28,10 +28,10 @@ import (
 
 // checkpointer is the state of the checkpoint goroutine.
 type checkpointer struct {
-	kick   chan struct{} // wakes the goroutine; capacity 1
-	stop   context.Context
-	cancel context.CancelFunc
-	wg     sync.WaitGroup
+	kick   chan struct{}      // wakes the checkpoint goroutine; capacity 1
+	stop   context.Context    // ends when the store is closed or fails
+	cancel context.CancelFunc // ends the context stop
+	wg     sync.WaitGroup     // waits for checkpointLoop and highWaterLoop
 
 	// These fields are used by the checkpoint goroutine only.
 	tidy    tidier
@@ -41,19 +41,20 @@ type checkpointer struct {
 	// of the tree's root (pieces.go). ahead is the highest LSN that such a change can have.
 	ahead uint64
 
-	// shrunk is the transaction id that the root had when Tree.Shrink was last called to make room
-	// for the reserve.
+	// shrunk is the transaction id of the root for which checkpointOrReserve last called
+	// Tree.Shrink. It keeps the same root from being shrunk twice.
 	shrunk uint64
 
-	// postponed has the older generations whose empty directories Close removes.
+	// postponed lists the older generations whose empty directories stay until Close removes them
+	// (postponeRemoval).
 	postponed []uint64
 
 	reserveFile reserveFile
-	reserveLock chan struct{} // holds a token while the reserve's file is changed; capacity 1
+	reserveLock chan struct{} // the lock for changes of the reserve's file; capacity 1
 	logRefused  atomic.Bool   // the file system has refused a write of the log since Open
 
 	// These two fields are used only by the goroutine that writes the log, in nextLogStep.
-	logStep   int64  // step by which the reserve is freed for the log, in bytes
+	logStep   int64  // bytes of the reserve to free when the file system refuses a write of the log
 	logStepAt uint64 // durable LSN when the file system last refused a write of the log
 
 	// All fields from here on are guarded by Store.mu.
@@ -66,7 +67,7 @@ type checkpointer struct {
 	reserveBytes int64          // size of the reserve's file, also while a part of it is freed
 	restored     time.Time      // time of the last use of the reserve, or of the last try to create it
 	pause        time.Duration  // wait before the next try to create the reserve
-	pauses       worker.Backoff // computes the next value of pause
+	pauses       worker.Backoff // computes the growing waits between tries to create the reserve
 	done         uint64         // epoch of the last memtable that the tree contains
 	started      time.Time      // when the frozen memtable was frozen; zero while no memtable is frozen
 	extra        int64          // bytes by which the active memtable may exceed its size: see planNext
@@ -83,10 +84,11 @@ const (
 // because damage seldom goes away.
 const damagedDelay = 30 * time.Second
 
-// maybeFreezeLocked freezes the active memtable when it, or the log, is large enough. writer and mu
-// are held.
+// maybeFreezeLocked starts a checkpoint, by freezing the active memtable, if that memtable is full
+// or the log has reached half of its limit. It does nothing while a checkpoint runs. s.writer and
+// s.mu are held.
 func (s *Store) maybeFreezeLocked() {
-	if s.frozen != nil || s.active.last == 0 {
+	if activeIsEmpty := s.active.last == 0; s.frozen != nil || activeIsEmpty {
 		return
 	}
 	if s.active.bytes >= s.opts.MemtableBytes+s.ckpt.extra || s.logBytesLocked() > s.opts.LogBytes/2 {
@@ -95,7 +97,7 @@ func (s *Store) maybeFreezeLocked() {
 }
 
 // freezeLocked is step 7 of a write (doc.go): it hands the active memtable to the checkpointer.
-// writer and mu are held, nothing is frozen, and the active memtable is not empty.
+// s.writer and s.mu are held, nothing is frozen, and the active memtable is not empty.
 func (s *Store) freezeLocked() {
 	invariant.Assert(s.frozen == nil && s.active.last != 0, "store: freeze an empty memtable, or a second one")
 	s.frozen = s.active
@@ -131,6 +133,7 @@ func (s *Store) checkpointLoop() {
 		hasReserve := s.ckpt.reserve
 		wait := s.ckpt.pause
 		s.ckpt.stuck = nil
+		// Record an error after which the checkpoint is tried again.
 		if stuckKind(err) != fault.Other {
 			s.ckpt.stuck = err
 		}
@@ -140,7 +143,8 @@ func (s *Store) checkpointLoop() {
 			retry.Reset()
 		}
 
-		// Tidy up. Without the reserve, wait for the next try to create the reserve instead.
+		// Tidy up. If the reserve is missing, skip that, and sleep until the next try to create the
+		// reserve is due.
 		if err == nil && hasReserve {
 			wait, err = s.tidy(s.ckpt.stop)
 		}
@@ -149,6 +153,8 @@ func (s *Store) checkpointLoop() {
 			timer.Reset(wait)
 			continue
 		}
+
+		// After an error, either try again later or fail the store.
 		stopping := s.ckpt.stop.Err() != nil
 		harmless := errors.Is(err, context.Canceled) || stuckKind(err) != fault.Other
 		switch {
@@ -177,8 +183,9 @@ func stuckKind(err error) fault.Kind {
 	return fault.Other
 }
 
-// checkpointOrReserve makes a checkpoint, with the reserve's space if the file system is full.
-// After a successful checkpoint it creates the reserve again where it is missing.
+// checkpointOrReserve makes a checkpoint if a memtable is frozen. If the file system is full, it
+// frees space of the reserve for that. Unless the checkpoint fails, it then tries to create the
+// reserve again if that is missing.
 func (s *Store) checkpointOrReserve(ctx context.Context) error {
 	if err := s.yieldToLog(); err != nil {
 		return err
@@ -191,7 +198,7 @@ func (s *Store) checkpointOrReserve(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if s.counters.checkpoints.Load() > before {
+	if madeCheckpoint := s.counters.checkpoints.Load() > before; madeCheckpoint {
 		if err := s.checkReserve(); err != nil {
 			return err
 		}
@@ -204,6 +211,7 @@ func (s *Store) checkpointOrReserve(ctx context.Context) error {
 	if !due || s.redo.Full() != nil {
 		return nil //nolint:nilerr // a full log is no error of the checkpoint
 	}
+	// Room returns nil if the reserve could be created.
 	if err := s.restoreReserve(); err != nil || s.Room() == nil {
 		return err
 	}
@@ -227,6 +235,7 @@ func (s *Store) checkpointOrReserve(ctx context.Context) error {
 func (s *Store) checkpointWithReserve(ctx context.Context, refusal error) error {
 	resume := s.redo.PauseGrowth()
 	defer resume()
+	// Free four times as much in each round, but leave the log's share of the reserve.
 	for bytes := int64(stubBytes); ; bytes *= 4 {
 		used, err := s.useReserve(bytes, s.ckpt.reserveFile.forLog)
 		if err != nil {
@@ -302,10 +311,10 @@ func (s *Store) checkpointFrozen(ctx context.Context) error {
 // A checkpoint is scattered if it writes more than scatteredFrom times the bytes of its memtable.
 const scatteredFrom = 4
 
-// planNext decides how large the next memtable may become, after the checkpoint of m has written a
-// number of bytes to the tree. After a scattered checkpoint, the next memtable may grow to twice
-// the usual size, so that more changes share a page. It grows less if its checkpoint would take so
-// long that writers are slowed down (paceLocked).
+// planNext decides how large the next memtable may become, after the checkpoint of m has written
+// the given number of bytes to the tree. If the changes were scattered over many pages, the next
+// memtable may grow to twice the usual size, so that more changes share a page. It grows less if
+// its checkpoint would take so long that writers are slowed down (paceLocked).
 func (s *Store) planNext(m *memtable, written int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -335,6 +344,9 @@ func (s *Store) applyToTree(ctx context.Context, m *memtable) error {
 		return err
 	}
 	s.dropRefusedPages(ctx)
+
+	// While the reserve has space for checkpoints, return the error, so that the caller frees that
+	// space and tries again.
 	s.mu.Lock()
 	hasReserve := s.ckpt.reserveBytes > s.ckpt.reserveFile.forLog
 	s.mu.Unlock()
@@ -357,6 +369,8 @@ func (s *Store) useNewTree(m *memtable) {
 	s.stalledSince = time.Time{}
 	s.ckpt.done = m.epoch
 	s.ckpt.started = time.Time{}
+
+	// Give readers the state that they have, but with the new tree in place of m.
 	s.pub.Lock()
 	st := s.published
 	s.pub.Unlock()
@@ -397,7 +411,8 @@ func (m *memtable) treeChanges() iter.Seq[btree.Change] {
 	}
 }
 
-// logBytesLocked returns the bytes of log that a recovery would read. mu is held.
+// logBytesLocked returns the bytes of log that a recovery would read: the store's own, and the
+// sealed segments of older generations. s.mu is held.
 func (s *Store) logBytesLocked() int64 {
 	n := s.redo.UsedBytesLocked()
 	for i := range s.sealed {
@@ -422,9 +437,9 @@ func (s *Store) Checkpoint(ctx context.Context) error {
 // checkpoint of that memtable.
 func (s *Store) freeze(ctx context.Context) (epoch uint64, err error) {
 	for {
-		s.writer <- struct{}{}
+		s.writer <- struct{}{} // takes the writer lock
 		s.mu.Lock()
-		var mustWaitFor uint64 // epoch of a frozen memtable that is in the way
+		var mustWaitFor uint64 // epoch of a frozen memtable whose checkpoint must end first; 0 if none
 		activeIsEmpty := s.active.last == 0
 		switch {
 		case activeIsEmpty && s.frozen == nil:

@@ -49,7 +49,7 @@ func TestCheckpointIsDue(t *testing.T) {
 	}
 }
 
-// leafOf returns where a leaf of the tree of generation 1 lies.
+// leafOf returns the file and the offset of the first leaf in the tree of generation 1.
 func leafOf(t *testing.T, fsys fsbackend.FS) (file string, off int64) {
 	t.Helper()
 	return fsbackend.GenerationDir(testDir, 1) + "/tree-001", leaves(t, fsys)[0].Offset()
@@ -67,6 +67,9 @@ func TestCheckpointTriesAgain(t *testing.T) {
 			s := mustOpen(t, o)
 			mustUpdate(t, s, put("a", "1"))
 			mustClose(t, s)
+
+			// Let the checkpoint of the next owner fail: damage the leaf that it must change, or
+			// leave it no space.
 			tree, leaf := leafOf(t, fsys)
 			if kind == fault.Corrupt {
 				flipAt(t, fsys, tree, leaf+100)
@@ -87,7 +90,8 @@ func TestCheckpointTriesAgain(t *testing.T) {
 				t.Errorf("%v: stats %+v", kind, st)
 			}
 
-			// Remove the cause. A second flip repairs the page.
+			// Remove the cause: a second flip repairs the page, and a budget of -1 is unlimited.
+			// The store tries again within a minute.
 			if kind == fault.Corrupt {
 				flipAt(t, fsys, tree, leaf+100)
 			}
@@ -117,6 +121,8 @@ func TestCheckpointNeedsDurableLog(t *testing.T) {
 		s := mustOpen(t, o)
 		mustUpdate(t, s, put("a", "1"))
 		synctest.Wait()
+
+		// The lazy update stays in memory until the checkpoint asks for its sync, which fails.
 		if err := s.UpdateLazy(t.Context(), put("b", "2")); err != nil {
 			t.Fatal(err)
 		}
@@ -142,6 +148,8 @@ func TestCheckpointCannotUseReserve(t *testing.T) {
 		s := mustOpen(t, smallOptions(f, own))
 		mustLog(t, s, put("a", "1"))
 		synctest.Wait()
+
+		// Fill the disk, so that the checkpoint needs the reserve, whose removal then fails.
 		fsys.SetCapacity(fsys.Used())
 		f.Add(faultfs.Rule{Ops: faultfs.OpRemove, Name: reserveName})
 		if err := s.Checkpoint(t.Context()); !errors.Is(err, fault.Unavailable) || own.Failure() == nil {

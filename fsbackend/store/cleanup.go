@@ -12,19 +12,22 @@ import (
 	"ostor/internal/observe/logkey"
 )
 
-// removeOldGenerations removes unneeded files of generations before the home, once a root of the
-// home contains every record up to upTo: their logs, rings of roots and manifests, and directories
-// that are then empty. It leaves claims, releases, and files of other packages (tree-, pool-).
+// removeOldGenerations removes the unneeded files of older generations, once the tree of the home
+// generation contains every record up to the LSN upTo. These files are logs, rings of roots and
+// manifests. It also removes directories that are then empty. It leaves claims, releases, and the
+// files of other packages (tree-, pool-).
 //
 // The owner's manifest still names the removed logs. That does no harm, because recovery skips the
 // segments whose records are all in the newest root.
 func (s *Store) removeOldGenerations(upTo uint64) error {
+	// A store that is being rebuilt must not touch the files of earlier generations.
 	if s.opts.Anew {
 		return nil
 	}
 	s.mu.Lock()
 	sealed := s.sealed
 	s.mu.Unlock()
+	// The sealed segments stay as long as they have a record that the tree lacks.
 	if len(sealed) > 0 && sealed[len(sealed)-1].Last > upTo {
 		return nil
 	}
@@ -40,6 +43,8 @@ func (s *Store) removeOldGenerations(upTo uint64) error {
 	if root := s.tree.Root(); root.Generation != s.home || root.LSN < upTo {
 		return nil
 	}
+
+	// A recovery does not need the sealed segments any more, but a salvage may.
 	s.mu.Lock()
 	s.sealed = nil
 	s.mu.Unlock()
@@ -51,9 +56,10 @@ func (s *Store) removeOldGenerations(upTo uint64) error {
 		return fault.Wrap(openKind(err), err, "store: look at %s", s.opts.Dir)
 	}
 	if kept {
-		gens = nil
+		gens = nil // the file KeepName forbids every removal
 	}
 	for _, g := range gens {
+		// Leave the generation whose manifest is in use, all later ones, and the home generation.
 		if g >= s.manifest || g == s.home {
 			continue
 		}
@@ -69,7 +75,8 @@ func (s *Store) removeOldGenerations(upTo uint64) error {
 }
 
 // needsOldLogs reports whether the logs of older generations must stay, because the tree may have a
-// key with the prefix Options.Unswept. If the tree is not open or cannot be read, the logs stay.
+// key whose value the caller has yet to store elsewhere (Options.Unswept). It returns true if the
+// tree is not open or cannot be read.
 func (s *Store) needsOldLogs() bool {
 	prefix := s.opts.Unswept
 	if prefix == nil {
@@ -135,9 +142,10 @@ func (s *Store) removeGeneration(g uint64) error {
 // Without this limit, they would pile up in a service that never stops cleanly.
 const maxPostponed = 32
 
-// postponeRemoval decides whether the empty directory of a generation stays until Close, and notes
-// it for Close if so. On CephFS, a change of the directory gen/ blocks on any lost host that has
-// listed gen/. The renewals of the lease would block too, and with them all requests.
+// postponeRemoval reports whether the empty directory of generation g must stay until Close, and if
+// so, adds it to the list for Close. The removal is postponed on CephFS, where a change of the
+// directory gen/ blocks on any lost host that has listed gen/. The renewals of the lease would
+// block too, and with them all requests.
 func (s *Store) postponeRemoval(g uint64) bool {
 	if slices.Contains(s.ckpt.postponed, g) {
 		return true
@@ -174,5 +182,6 @@ func (s *Store) removeDirectory(g uint64) error {
 	return s.opts.FS.SyncDir(path.Join(s.opts.Dir, fsbackend.GenDir))
 }
 
-// rootsName is the file of a tree's ring of roots (package btree).
+// rootsName is the name of the file in which package btree keeps the latest roots of a tree (the
+// ring of roots).
 const rootsName = "roots"

@@ -20,8 +20,9 @@ import (
 )
 
 // cleanUp lets generation 1 write logs, and kills it. Then generation 2 makes a checkpoint, which
-// cleans up, while the given faults apply. before can change the options of generation 2. cleanUp
-// returns the open store of generation 2, and the files that each generation has in the end.
+// cleans up, while the given faults apply. The function before can change the options of
+// generation 2. cleanUp returns the open store of generation 2, and the files that each generation
+// has in the end.
 func cleanUp(t *testing.T, fsys *memfs.FS, before func(o *Options), faults ...faultfs.Rule) (
 	s *Store, files map[uint64][]string) {
 	t.Helper()
@@ -50,6 +51,8 @@ func cleanUp(t *testing.T, fsys *memfs.FS, before func(o *Options), faults ...fa
 	}
 	time.Sleep(time.Millisecond) // a fault may delay the cleanup, which is the end of the checkpoint
 	synctest.Wait()
+
+	// List the files of the generations 0 to 9.
 	files = map[uint64][]string{}
 	for g := range uint64(10) {
 		names, err := fsys.List(fsbackend.GenerationDir(testDir, g))
@@ -94,6 +97,8 @@ func TestCleanup(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s, files := cleanUp(t, newFS(t), func(o *Options) { tc.before(t, o) })
+			// Reduce the names to kinds of files, such as "log" for "log-00000001". Ignore the
+			// reserve and the ring of roots.
 			var got []string
 			for _, name := range files[tc.generation] {
 				name, _, _ = strings.Cut(name, "-0")
@@ -133,6 +138,8 @@ func TestCleanupFails(t *testing.T) {
 			s.abandon()
 		})
 	}
+
+	// A removal that fails for lack of space is repeated by the next checkpoint.
 	synctest.Test(t, func(t *testing.T) {
 		fsys := newFS(t)
 		s, _ := cleanUp(t, fsys, func(*Options) {},
@@ -170,15 +177,16 @@ func TestCleanupFails(t *testing.T) {
 // generation 1.
 func TestCleanupOfInherited(t *testing.T) {
 	t.Parallel()
-	fsys, _ := killedOwners(t, 1)
+	fsys, _ := killedOwners(t, 1) // leaves the files of one owner that was killed
 	synctest.Test(t, func(t *testing.T) {
 		s := mustOpen(t, openOptions(fsys, &fake.Owner{Gen: 2, Prior: 1}))
 		if err := s.Checkpoint(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		synctest.Wait()
-		for generation := range uint64(2) {
-			if _, err := ReadManifest(fsys, testDir, generation+1); err != nil {
+		for i := range uint64(2) {
+			generation := i + 1
+			if _, err := ReadManifest(fsys, testDir, generation); err != nil {
 				t.Error(err)
 			}
 		}
@@ -220,6 +228,7 @@ func TestCleanupWaitsForNoLostHost(t *testing.T) {
 		oldDir := fsbackend.GenerationDir(testDir, 1)
 		genDir := testDir + "/" + fsbackend.GenDir
 
+		// Another host lists gen/ and is then lost. The owner makes a checkpoint, which cleans up.
 		ceph := cephlike.New(fsys)
 		own := ceph.Mount()
 		s := mustOpen(t, openOptions(own, &fake.Owner{Gen: 2}))
@@ -231,6 +240,8 @@ func TestCleanupWaitsForNoLostHost(t *testing.T) {
 		must.Succeed(t, s.Checkpoint(t.Context()))
 		synctest.Wait()
 
+		// A listing of gen/ must return at once, and the old directory must be empty but still
+		// there.
 		listed := make(chan error, 1)
 		go func() {
 			_, err := own.List(genDir)
@@ -244,6 +255,7 @@ func TestCleanupWaitsForNoLostHost(t *testing.T) {
 			t.Errorf("the old generation has %v, %v, want an empty directory", names, err)
 		}
 
+		// Once the lost host is evicted, Close can remove the directory.
 		lost.Evict()
 		must.Succeed(t, <-listed)
 		mustClose(t, s)

@@ -15,6 +15,7 @@ import (
 // All snapshots must be closed first. If ctx ends early, Close abandons the checkpoint but still
 // writes the log, so the next recovery reads more. A second call returns the store's error.
 func (s *Store) Close(ctx context.Context) error {
+	// Under the writer lock, mark the store as closed, which refuses new updates.
 	s.writer <- struct{}{}
 	wasClosed := s.closed
 	s.closed = true
@@ -50,6 +51,9 @@ func (s *Store) Close(ctx context.Context) error {
 	if err := s.tree.Close(); err != nil {
 		s.fail(err)
 	}
+
+	// If a failed call of the file system may still take effect, the next owner must not inherit
+	// the files. An error prevents that.
 	if err := s.quarantine.Err(); err != nil {
 		s.fail(fault.Wrap(fault.Unavailable, err,
 			"a call has failed earlier and may still happen, so the next start will write new files"))

@@ -74,6 +74,7 @@ func TestConcurrent(t *testing.T) {
 		go func() {
 			defer work.Done()
 			for i := 0; i < moves || s.Stats().Checkpoints < 3; i++ {
+				// The factors only vary the pairs of accounts.
 				from, to := (w+i)%accounts, (w*7+i*3+1)%accounts
 				err := s.Update(context.Background(), func(tx *Tx) error {
 					a, _, err := tx.Get(key(from))
@@ -175,6 +176,8 @@ func TestFullLogWaits(t *testing.T) {
 	}
 	s = mustOpen(t, o)
 	close(ready)
+
+	// Write about 800 kB, many times the limit of the log.
 	want := map[string]string{}
 	for i := range 200 {
 		k := fmt.Sprintf("key%d", i)
@@ -221,6 +224,8 @@ func TestWritersTakeTurns(t *testing.T) {
 	}
 	close(start)
 	work.Wait()
+
+	// Allow for the scheduler: a quarter of the average is enough.
 	if least := slices.Min(updates[:]); least < share/4 {
 		t.Errorf("a goroutine made %d updates while the average was %d: %v", least, share, updates)
 	}

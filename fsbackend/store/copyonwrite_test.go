@@ -18,6 +18,7 @@ import (
 	"ostor/internal/testkit/longtest"
 )
 
+// firstReserveName is the path of the reserve of generation 1.
 var firstReserveName = fsbackend.GenerationDir(testDir, 1) + "/" + reserveName
 
 // onCopyingDisks runs a test on simulations of btrfs and ZFS, which copy on write. It runs it again
@@ -37,7 +38,8 @@ func onCopyingDisks(t *testing.T, test func(*testing.T, *cowfs.FS)) {
 	}
 }
 
-// withWholeReserve returns options with a reserve of 8 MiB or more.
+// withWholeReserve returns options that give the store a reserve of 8 MiB or more. That is large
+// enough to have shares for the log and for the next owner.
 func withWholeReserve(fsys fsbackend.FS, o Owner) Options {
 	opts := smallOptions(fsys, o)
 	opts.SegmentBytes = 1 << 20
@@ -46,7 +48,8 @@ func withWholeReserve(fsys fsbackend.FS, o Owner) Options {
 	return opts
 }
 
-// deleteNow deletes a key, and fails the test if the deletion finds no room.
+// deleteNow deletes a key from the store and from want. It fails the test if the deletion finds no
+// room.
 func deleteNow(t *testing.T, s *Store, key string, want map[string]string) {
 	t.Helper()
 	if _, err := timed(s, deleting(key)); err != nil {
@@ -64,12 +67,17 @@ func TestDeleteOnCopyingDisk(t *testing.T) {
 		s := mustOpen(t, withWholeReserve(disk, &fake.Owner{Gen: 1}))
 		want := map[string]string{}
 		fillKeys(t, s, "k", 20, want)
+
+		// Three times, take all free space and delete a key. The minute after that gives the store
+		// time to try to create its reserve again.
 		for i := range 3 {
 			synctest.Wait()
 			disk.SetFree(0)
 			deleteNow(t, s, fmt.Sprintf("k%04d", i), want)
 			time.Sleep(time.Minute)
 		}
+
+		// With free space, the store must soon accept new keys again.
 		disk.SetFree(32 << 20)
 		time.Sleep(time.Minute)
 		fillKeys(t, s, "new", 1, want)
@@ -102,6 +110,7 @@ func TestSweepLeavesRoomForLog(t *testing.T) {
 		o := withWholeReserve(disk, &fake.Owner{Gen: 1})
 		page := []byte(strings.Repeat("p", 4096))
 		swept := int64(0)
+		// The sweep wants to write 24 MiB, which is more than the whole reserve.
 		o.Sweep = func(context.Context, uint64, iter.Seq2[[]byte, []byte]) error {
 			for ; swept < 24<<20; swept += 4096 {
 				if _, err := pool.WriteAt(page, swept); err != nil {
@@ -118,10 +127,14 @@ func TestSweepLeavesRoomForLog(t *testing.T) {
 		if err := s.Checkpoint(t.Context()); !errors.Is(err, fault.NoSpace) {
 			t.Errorf("checkpoint: %v", err)
 		}
+
+		// Between two deletions, the checkpoint is tried again at least once.
 		for i := range 40 {
 			deleteNow(t, s, fmt.Sprintf("k%04d", i), want)
 			time.Sleep(2 * lastRetry)
 		}
+
+		// With free space, the store must soon accept new keys again.
 		disk.SetFree(64 << 20)
 		time.Sleep(time.Minute)
 		fillKeys(t, s, "new", 1, want)
@@ -141,6 +154,7 @@ func TestDeletionsMakeRoomOnCopyingDisk(t *testing.T) {
 		s := mustOpen(t, withWholeReserve(disk, &fake.Owner{Gen: 1}))
 		want := map[string]string{}
 		var doomed []string
+		// Store 30,000 keys. Every fifth one is to stay, so that no leaf becomes empty.
 		for i := range 300 {
 			mustUpdate(t, s, func(tx *Tx) error {
 				for j := range 100 {
@@ -159,6 +173,9 @@ func TestDeletionsMakeRoomOnCopyingDisk(t *testing.T) {
 		if err := s.Checkpoint(t.Context()); err != nil {
 			t.Fatal(err)
 		}
+
+		// Fill the disk and delete the other keys. A few minutes later there must be room for a
+		// write.
 		synctest.Wait()
 		disk.SetFree(0)
 		if _, err := timed(s, deleting(doomed...)); err != nil {
@@ -186,6 +203,9 @@ func TestUselessReserveIsReplaced(t *testing.T) {
 			fillKeys(t, s, "k", 2, want)
 			mustClose(t, s)
 			makeOldReserve(t, disk)
+
+			// On a full disk, the next owner must be able to delete without using up the whole
+			// reserve.
 			s = mustOpen(t, withWholeReserve(disk, &fake.Owner{Gen: 2, Prior: 1}))
 			synctest.Wait()
 			disk.SetFree(0)
@@ -234,6 +254,7 @@ func makeOldReserve(t *testing.T, fsys fsbackend.FS) fsbackend.File {
 // Allocate really takes space. A few calls of Allocate must be enough.
 func TestReserveIsNotWritten(t *testing.T) {
 	t.Parallel()
+	// The rule makes every write to the reserve fail, which would fail the start.
 	f := faultfs.New(newFS(t), 1, faultfs.Rule{Ops: faultfs.OpWrite, Name: reserveName})
 	mustClose(t, mustOpen(t, withWholeReserve(f, &fake.Owner{Gen: 1})))
 	if n := f.Seen(faultfs.OpAllocate); n > 5 {

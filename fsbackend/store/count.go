@@ -29,15 +29,16 @@ func (sn *Snapshot) CountEntries() (int64, error) {
 	return max(0, n+frozen+active), err
 }
 
-// addedBy estimates how many entries the memtable changes adds to the layers under it, which are
-// the memtable below and the tree. The result is negative if it deletes more entries than it adds.
-// Both memtables may be nil.
+// addedBy estimates, from a sample of its keys, how many entries a memtable (changes) adds to the
+// layers under it: an older memtable (below) and the tree. The result is negative if the memtable
+// deletes more entries than it adds. Both memtables may be nil.
 func (sn *Snapshot) addedBy(changes, below *memTree, samples int) (added int64, err error) {
 	if changes == nil || changes.Len() == 0 {
 		return 0, nil
 	}
 	samples = min(samples, changes.Len())
 	for i := range samples {
+		// The samples are spread evenly over the memtable.
 		e, _ := changes.GetAt(i * changes.Len() / samples)
 		_, existed, err := get(e.key, nil, below, sn.files())
 		switch {
@@ -49,5 +50,6 @@ func (sn *Snapshot) addedBy(changes, below *memTree, samples int) (added int64, 
 			added++
 		}
 	}
+	// Scale the result from the sample to the whole memtable.
 	return added * int64(changes.Len()) / int64(samples), nil
 }

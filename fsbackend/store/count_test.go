@@ -8,6 +8,9 @@ import (
 	"ostor/internal/testkit/fake"
 )
 
+// TestCountEntries puts or deletes a range of keys in each step, and counts the entries while the
+// changes are still in the memtable. The count must be exact for few changes, and within a slack
+// when it is estimated from a sample.
 func TestCountEntries(t *testing.T) {
 	t.Parallel()
 	o := crashOptions(memfs.New(), &fake.Owner{Gen: 1})

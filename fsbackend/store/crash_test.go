@@ -38,7 +38,7 @@ func newHistory() *history { return &history{states: []map[string]string{{}}} }
 // update runs one random update and records it. The key "n" holds the number of the update. Keys
 // that begin with "!" are volatile.
 func (h *history) update(s *Store, r *rand.Rand, lazy bool) error {
-	n := 0
+	n := 0 // the number of this update
 	fn := func(tx *Tx) error {
 		last, _, err := tx.Get([]byte("n"))
 		if err != nil {
@@ -58,6 +58,8 @@ func (h *history) update(s *Store, r *rand.Rand, lazy bool) error {
 			next[k] = v
 		}
 		set("n", fmt.Sprint(n))
+
+		// Make up to three changes, each a put or a delete of an ordinary or a volatile key.
 		for range r.IntN(4) {
 			k := fmt.Sprintf("k%02d", r.IntN(40))
 			switch r.IntN(5) {
@@ -91,8 +93,9 @@ func (h *history) update(s *Store, r *rand.Rand, lazy bool) error {
 	}
 }
 
-// sweeper returns a Sweep function that stores volatile entries in files, as the object server
-// stores them in its blocks.
+// sweeper returns a function for Options.Sweep that stores volatile entries in files, as the object
+// server stores them in its blocks. Each call writes one file "swept-<generation>-<LSN>" to the top
+// directory, encoded as a batch.
 func sweeper(fsys fsbackend.FS, generation uint64) func(context.Context, uint64, iter.Seq2[[]byte, []byte]) error {
 	return func(_ context.Context, lsn uint64, entries iter.Seq2[[]byte, []byte]) error {
 		var ops []entry
@@ -103,6 +106,7 @@ func sweeper(fsys fsbackend.FS, generation uint64) func(context.Context, uint64,
 			return nil
 		}
 		name := fmt.Sprintf("swept-%010d-%010d", generation, lsn)
+		// A sweep may be repeated, so remove the file of an earlier try.
 		if err := fsys.Remove(name); err != nil && !os.IsNotExist(err) {
 			return err
 		}
@@ -121,8 +125,9 @@ func sweeper(fsys fsbackend.FS, generation uint64) func(context.Context, uint64,
 	}
 }
 
-// addSwept adds to got the volatile entries of want that got lacks, if a sweep has stored them in a
-// file. Such entries have left the log.
+// addSwept completes got, the content of a store, with the volatile entries that the function
+// sweeper has moved from the store to files. It adds only entries that got lacks and that want has
+// with the same value.
 func addSwept(t *testing.T, fsys fsbackend.FS, got, want map[string]string) {
 	t.Helper()
 	names, err := fsys.List("")
@@ -174,9 +179,9 @@ func crashOptions(fsys fsbackend.FS, o Owner) Options {
 }
 
 // verifyRecovered opens the store after a crash and compares it with the history: the content must
-// be a complete state, at or after update acked. The host that opens the store has a stale cache,
-// which shows the files as they are in earlier. verifyRecovered returns the store and the number of
-// the recovered update.
+// be a complete state, at or after the update with the number acked. The host that opens the store
+// has a stale cache, which shows the files as they are in the file system earlier. what names the
+// case in failures. verifyRecovered returns the store and the number of the recovered update.
 func verifyRecovered(t *testing.T, fsys, earlier *memfs.FS, o *fake.Owner, h *history, acked int64,
 	what string) (s *Store, state int) {
 	t.Helper()
@@ -186,6 +191,8 @@ func verifyRecovered(t *testing.T, fsys, earlier *memfs.FS, o *fake.Owner, h *hi
 	if err != nil {
 		t.Fatalf("%s: open: %v", what, err)
 	}
+
+	// The key "n" says which update the store has recovered.
 	got := contents(t, s)
 	n := 0
 	if v, ok := got["n"]; ok {
@@ -240,6 +247,8 @@ func TestCrashAtEverySync(t *testing.T) {
 	h := newHistory()
 	fsys := newFS(t)
 	points := 0
+	// At each sync, save what a power cut would leave, and pick an earlier state as the stale
+	// cache.
 	fsys.OnSync(func(op, name string) {
 		mu.Lock()
 		defer mu.Unlock()
@@ -270,7 +279,8 @@ func TestCrashAtEverySync(t *testing.T) {
 		case i%23 == 22:
 			// Kill the owner, and go on as the next generation. A durable update comes first, so
 			// that no lazy update is lost and the history stays valid.
-			if err := h.update(s, wr, false); err != nil {
+			const lazy = false
+			if err := h.update(s, wr, lazy); err != nil {
 				t.Fatal(err)
 			}
 			own.Lose()
@@ -283,7 +293,8 @@ func TestCrashAtEverySync(t *testing.T) {
 			own = &fake.Owner{Gen: own.Gen + 1, Prior: own.Gen}
 			s = mustOpen(t, crashOptions(fsys, own))
 		}
-		if err := h.update(s, wr, wr.IntN(4) == 0); err != nil {
+		lazy := wr.IntN(4) == 0
+		if err := h.update(s, wr, lazy); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -311,8 +322,9 @@ func TestCrashAtEverySync(t *testing.T) {
 		// cleanly.
 		after := &history{states: slices.Clone(h.states[:n+1])}
 		ar := rand.New(rand.NewPCG(uint64(i), 2))
+		const lazy = false
 		for range 3 {
-			if err := after.update(s, ar, false); err != nil {
+			if err := after.update(s, ar, lazy); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -330,7 +342,7 @@ func TestCrashAtEverySync(t *testing.T) {
 
 // abandon ends a store's goroutines without a checkpoint, like a kill.
 func (s *Store) abandon() {
-	s.writer <- struct{}{}
+	s.writer <- struct{}{} // takes the writer lock
 	s.closed = true
 	<-s.writer
 	s.ckpt.cancel()

@@ -26,6 +26,7 @@ func TestDamagedPage(t *testing.T) {
 	key := func(i int) string { return fmt.Sprintf("key%05d", i) }
 	fsys := newFS(t)
 	s := mustOpen(t, smallOptions(fsys, &fake.Owner{Gen: 1}))
+	// Store the keys, 100 in each update. Close writes them to the tree.
 	for from := 0; from < keys; from += 100 {
 		mustUpdate(t, s, func(tx *Tx) error {
 			for i := from; i < from+100; i++ {
@@ -75,6 +76,7 @@ func TestDamagedPage(t *testing.T) {
 		c := fsys.CrashClone(memfs.Everything)
 		flipAt(t, c, p.file, p.page.ID.Offset()+100)
 		s, err := Open(t.Context(), smallOptions(c, &fake.Owner{Gen: 2}))
+		// If the start fails, its error must name the damaged page, which must not be a leaf.
 		if err != nil {
 			x, ok := errors.AsType[*fault.Corruption](err)
 			if !ok || x.File != p.file || x.Offset != p.page.ID.Offset() || p.page.Kind == "leaf" {
@@ -83,6 +85,8 @@ func TestDamagedPage(t *testing.T) {
 			kinds[p.page.Kind+", refused"]++
 			continue
 		}
+
+		// Each read must return the right value, or an error that names the damaged page.
 		lost := 0
 		err = s.View(func(sn *Snapshot) error {
 			for i := range keys {
@@ -130,6 +134,8 @@ func TestStartWithoutTreeFile(t *testing.T) {
 	s := mustOpen(t, smallOptions(fsys, &fake.Owner{Gen: 1}))
 	mustUpdate(t, s, put("a", "1"))
 	mustClose(t, s)
+
+	// In a copy of the files, damage every page of the tree. In the original, remove the tree file.
 	file := fsbackend.GenerationDir(testDir, 1) + "/tree-001"
 	damaged := fsys.CrashClone(memfs.Everything)
 	info, err := fsys.Stat(file)
@@ -153,8 +159,9 @@ func TestStartWithoutTreeFile(t *testing.T) {
 	}
 }
 
-// workOnDamaged writes keys of a damaged leaf and other keys until the log is full, kills the
-// store, and checks that every acknowledged update is there.
+// workOnDamaged gets an open store on the file system c, and the keys of a damaged leaf. It writes
+// one of these keys, and then other keys until the log is full. It kills the store, and checks that
+// every acknowledged update is there.
 func workOnDamaged(t *testing.T, c *memfs.FS, s *Store, damaged []string) {
 	t.Helper()
 	ctx := context.Background()
@@ -177,6 +184,8 @@ func workOnDamaged(t *testing.T, c *memfs.FS, s *Store, damaged []string) {
 	if !s.Stats().Damaged {
 		t.Error("stats do not tell of the damage")
 	}
+
+	// No checkpoint can empty the log, so writes must be refused in the end, but not at once.
 	var err error
 	for i := 0; err == nil && i < 2000; i++ {
 		err = write(fmt.Sprintf("other%05d", i))
@@ -205,6 +214,7 @@ func workOnDamaged(t *testing.T, c *memfs.FS, s *Store, damaged []string) {
 	s.abandon()
 }
 
+// flipAt damages a file by inverting one bit of the byte at the offset off.
 func flipAt(t testing.TB, fsys *memfs.FS, name string, off int64) {
 	t.Helper()
 	if err := fsys.Flip(name, off, 0x10); err != nil {

@@ -32,8 +32,10 @@ func faultRun(f fsbackend.FS, h *history) error {
 		if err != nil {
 			return err
 		}
+		// Every fifth update is lazy, and every tenth is followed by a checkpoint.
 		for i := range 24 {
-			err = h.update(s, r, i%5 == 4)
+			lazy := i%5 == 4
+			err = h.update(s, r, lazy)
 			if err != nil {
 				break
 			}
@@ -77,8 +79,9 @@ func TestNthIOFails(t *testing.T) {
 		h := newHistory()
 		s := mustOpen(t, crashOptions(fsys, &fake.Owner{Gen: 1}))
 		r := rand.New(rand.NewPCG(6, 6))
+		const lazy = false
 		for range 20 {
-			if err := h.update(s, r, false); err != nil {
+			if err := h.update(s, r, lazy); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -97,6 +100,7 @@ func TestNthIOFails(t *testing.T) {
 				faultfs.Rule{Ops: faultfs.Changes | faultfs.OpRead | faultfs.OpOpen | faultfs.OpList, Skip: n,
 					Count: 1, Land: land})
 			err := faultRun(f, h)
+			// If no fault was injected, the run has at most n operations, and the end is reached.
 			if f.Fired() == 0 {
 				if err != nil {
 					t.Fatalf("run without a fault: %v", err)
@@ -104,6 +108,8 @@ func TestNthIOFails(t *testing.T) {
 				t.Logf("land %v: %d operations", land, n)
 				break
 			}
+
+			// Recover from a power cut that keeps none, all or some of the unsynced writes.
 			what := fmt.Sprintf("land %v, operation %d (%v)", land, n, err)
 			for _, keep := range []memfs.Keep{memfs.Nothing, memfs.Everything, memfs.Some(uint64(n))} {
 				s, _ := verifyRecovered(t, under.CrashClone(keep), start, &fake.Owner{Gen: 9}, h, h.acked.Load(),
@@ -135,6 +141,8 @@ func TestFailedSyncIsFinal(t *testing.T) {
 		if own.Failure() == nil {
 			t.Error("the owner was not told")
 		}
+
+		// From here on every call must fail, without any change to the files.
 		before := f.Seen(faultfs.Changes)
 		for range 3 {
 			if err := s.Update(t.Context(), put("c", "3")); err == nil {
@@ -161,6 +169,8 @@ func TestStaleOwner(t *testing.T) {
 	own := &fake.Owner{Gen: 1}
 	s := mustOpen(t, smallOptions(fsys, own))
 	mustUpdate(t, s, put("a", "1"))
+
+	// The owner loses its right during the sync of the next update.
 	fsys.OnSync(func(op, _ string) {
 		if op == "datasync" {
 			own.Lose()
@@ -175,6 +185,8 @@ func TestStaleOwner(t *testing.T) {
 	if err := s.UpdateLazy(t.Context(), put("a", "3")); !errors.Is(err, fault.Stale) {
 		t.Errorf("lazy update: got %v, want Stale", err)
 	}
+
+	// A view must also fail if the right is lost while its function runs.
 	own.Regain()
 	err := s.View(func(*Snapshot) error {
 		own.Lose()
@@ -193,6 +205,8 @@ func TestNoSpace(t *testing.T) {
 	fsys := newFS(t)
 	own := &fake.Owner{Gen: 1}
 	s := mustOpen(t, smallOptions(fsys, own))
+
+	// Leave 300 KiB free, and write until an update is refused.
 	fsys.SetCapacity(fsys.Used() + 300<<10)
 	want := map[string]string{}
 	var err error
@@ -232,7 +246,7 @@ func TestNoSpace(t *testing.T) {
 
 	// With room again, all writes work, and a power cut on the full file system has lost nothing.
 	crash := fsys.CrashClone(memfs.Nothing)
-	fsys.SetCapacity(0)
+	fsys.SetCapacity(0) // 0 means unlimited
 	deadline := time.Now().Add(time.Minute)
 	for {
 		err = s.Update(t.Context(), put("again", "1"))
@@ -263,6 +277,9 @@ func TestCorruptLog(t *testing.T) {
 		mustUpdate(t, s, put(fmt.Sprintf("key%d", i), "value"))
 	}
 	s.abandon()
+
+	// Flip a bit in every 37th byte of the segment, each time in a new copy. The header takes 4096
+	// bytes, of which 64 are used, and the 50 records have about 64 bytes each.
 	name := fsbackend.GenerationDir(testDir, 1) + "/log-00000001"
 	noticed := 0
 	for off := int64(0); off < 4096+50*64; off += 37 {
@@ -311,12 +328,16 @@ func TestSyncFailsWhileClosing(t *testing.T) {
 	own := &fake.Owner{Gen: 1}
 	s := mustOpen(t, smallOptions(f, own))
 	mustUpdate(t, s, put("a", "1"))
+
+	// Let the sync of the root hang in the last checkpoint of Close.
 	stuck := faultfs.Stuck{Hang: true}
 	f.Add(faultfs.Rule{Ops: faultfs.OpDatasync, Name: rootsName, Count: 1, Stuck: &stuck})
 	ctx, cancel := context.WithCancel(t.Context())
 	closed := make(chan error)
 	go func() { closed <- s.Close(ctx) }()
 	stuck.Wait(1)
+
+	// Make Close give up the checkpoint, and only then let the sync fail.
 	cancel()
 	<-s.ckpt.stop.Done()
 	stuck.Drop(errors.New("the disk is gone"))
@@ -349,7 +370,7 @@ func TestFullQuota(t *testing.T) {
 	own := &fake.Owner{Gen: 1}
 	s := mustOpen(t, smallOptions(fsys, own))
 	mustUpdate(t, s, put("a", "1"))
-	late := meetFullQuota(s, fsys)
+	late := meetFullQuota(s, fsys) // gets the result of an update of "b" that waits for room
 	for range 3 {
 		if err := s.Update(t.Context(), put("c", "3")); !errors.Is(err, fault.NoSpace) {
 			t.Errorf("an update while the quota is full: %v, want no space", err)
@@ -362,6 +383,8 @@ func TestFullQuota(t *testing.T) {
 		t.Errorf("a deletion while no record can be written: %v, want no space", err)
 	}
 	wantContents(t, s, map[string]string{"a": "1"})
+
+	// With room again, the waiting update must succeed, and survive a power cut.
 	fsys.SetRefusing(false)
 	if err := <-late; err != nil {
 		t.Errorf("the update that was under way: %v", err)
@@ -384,7 +407,7 @@ func TestCloseWhileQuotaIsFull(t *testing.T) {
 	own := &fake.Owner{Gen: 1}
 	s := mustOpen(t, smallOptions(fsys, own))
 	mustUpdate(t, s, put("a", "1"))
-	late := meetFullQuota(s, fsys)
+	late := meetFullQuota(s, fsys) // gets the result of an update that waits for room
 	if err := s.Close(t.Context()); err == nil || own.Failure() == nil {
 		t.Errorf("close: %v, the owner was told %v: the lease would be released", err, own.Failure())
 	}
@@ -426,7 +449,8 @@ func TestQuotaFullNowAndThen(t *testing.T) {
 		s.restartPauses(time.Millisecond) // with the normal pause nearly all updates would be refused
 		s.mu.Unlock()
 		before := len(h.states)
-		err := h.update(s, r, r.IntN(4) == 0)
+		lazy := r.IntN(4) == 0
+		err := h.update(s, r, lazy)
 		// A refused update has changed nothing, so remove it from the history.
 		if errors.Is(err, fault.NoSpace) {
 			h.states = h.states[:before]
@@ -440,6 +464,7 @@ func TestQuotaFullNowAndThen(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+		// Now and then, recover a copy of the files as a power cut would leave them.
 		if r.IntN(50) == 0 {
 			acked := h.acked.Load()
 			clone := fsys.CrashClone(memfs.Some(r.Uint64()))
@@ -450,6 +475,8 @@ func TestQuotaFullNowAndThen(t *testing.T) {
 			crashes++
 		}
 	}
+
+	// With a free quota, the store must close cleanly, and the next owner must find all updates.
 	close(done)
 	<-toggled
 	if err := own.Failure(); err != nil {
@@ -463,8 +490,9 @@ func TestQuotaFullNowAndThen(t *testing.T) {
 	t.Logf("%d updates were refused, %d crashes", refused, crashes)
 }
 
-// TestSyncOfHomeFails lets another user of Store.FS fail to sync the home's directory. The store
-// must write no root after that, because the root could refer to a file whose name is lost.
+// TestSyncOfHomeFails lets another user of Store.FS fail to sync the directory in which the store
+// writes. The store must write no root after that, because the root could refer to a file whose
+// name is lost.
 func TestSyncOfHomeFails(t *testing.T) {
 	t.Parallel()
 	f := faultfs.New(newFS(t), 1)

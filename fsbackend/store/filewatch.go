@@ -36,8 +36,8 @@ import (
 //     ten threads of the mount, and without a free thread the host loses its leases.
 
 const (
-	watchRate      = 32 << 10 // bytes per second
-	maxWatchedTree = 256 << 20
+	watchRate      = 32 << 10  // bytes per second that a FileWatch reads on average
+	maxWatchedTree = 256 << 20 // bytes of the largest tree whose pages a FileWatch reads
 )
 
 // FileWatch checks the files of an open store for damage, each time that Check is called. It does
@@ -71,6 +71,8 @@ func (w *FileWatch) checkAt(ctx context.Context, now time.Time) error {
 	if err := s.awaitCheckpoint(ctx); err != nil {
 		return err
 	}
+
+	// Check the ring of roots and the files of the tree.
 	var ringErr, treeErr error
 	err := s.View(func(sn *Snapshot) error {
 		root := sn.tree.snap.Root()
@@ -84,12 +86,17 @@ func (w *FileWatch) checkAt(ctx context.Context, now time.Time) error {
 	if treeErr != nil {
 		return treeErr
 	}
+	// If the ring of roots is missing, make no checkpoint: it would free the log, from which a
+	// start can still recover. If the ring is only damaged, write a new root.
 	if errors.Is(ringErr, fs.ErrNotExist) {
 		return ringErr
 	}
 	if ringErr != nil {
 		return w.replaceRoot(ctx, ringErr)
 	}
+
+	// Check the log. After damage, make a checkpoint, so that a start does not need the damaged
+	// records.
 	logErr := w.checkLog(ctx, now)
 	if errors.Is(logErr, fault.Corrupt) {
 		return errors.Join(logErr, s.Checkpoint(ctx))
@@ -97,6 +104,8 @@ func (w *FileWatch) checkAt(ctx context.Context, now time.Time) error {
 	return logErr
 }
 
+// checkTree checks the names, lengths and maps of the tree's files. It also reads all pages, if the
+// tree is small enough and such a read is due.
 func (w *FileWatch) checkTree(ctx context.Context, root btree.Root, now time.Time) error {
 	fsys := w.s.opts.FS
 	dir := w.s.opts.Dir
@@ -113,12 +122,15 @@ func (w *FileWatch) checkTree(ctx context.Context, root btree.Root, now time.Tim
 	})
 }
 
+// checkLog checks the headers of the log's segments, and the lengths of the sealed segments of
+// older generations. It also reads all records, if such a read is due.
 func (w *FileWatch) checkLog(ctx context.Context, now time.Time) error {
 	s := w.s
 	if err := s.redo.AwaitWrite(ctx); err != nil {
 		return err
 	}
-	if err := s.redo.Verify(false); err != nil {
+	const headersOnly, withRecords = false, true
+	if err := s.redo.Verify(headersOnly); err != nil {
 		return err
 	}
 	bytes := s.redo.VerifyBytes()
@@ -136,7 +148,7 @@ func (w *FileWatch) checkLog(ctx context.Context, now time.Time) error {
 				return err
 			}
 		}
-		return s.redo.Verify(true)
+		return s.redo.Verify(withRecords)
 	})
 }
 
@@ -154,14 +166,16 @@ func (p *pacedRead) read(now time.Time, bytes int64, verify func() error) error 
 	return err
 }
 
-// replaceRoot writes a new root after the newest one was found damaged.
+// replaceRoot writes a new root if the error damage says that the newest root is corrupt. It always
+// returns damage, together with any error of the repair, so that the damage is reported.
 func (w *FileWatch) replaceRoot(ctx context.Context, damage error) error {
 	if !errors.Is(damage, fault.Corrupt) {
 		return damage
 	}
 	err := w.s.Update(ctx, func(tx *Tx) error {
 		tx.Frees()
-		tx.Delete([]byte{0}) // No table has this key, but a checkpoint needs a change.
+		// A checkpoint needs a change, so delete a key that no caller uses.
+		tx.Delete([]byte{0})
 		return nil
 	})
 	if err != nil {
@@ -184,6 +198,7 @@ func (s *Store) awaitCheckpoint(ctx context.Context) error {
 	return ctx.Err()
 }
 
+// sealedSegments returns the log segments of older generations that a recovery would still read.
 func (s *Store) sealedSegments() []redolog.Segment {
 	s.mu.Lock()
 	defer s.mu.Unlock()

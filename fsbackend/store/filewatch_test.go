@@ -30,6 +30,7 @@ func watchedStore(t *testing.T, fsys fsbackend.FS) (s *Store, want map[string]st
 		key := fmt.Sprintf("key %02d", i)
 		want[key] = strings.Repeat("v", 300)
 		mustUpdate(t, s, put(key, want[key]))
+		// A checkpoint writes the first 50 keys to the tree.
 		if i != 49 {
 			continue
 		}
@@ -48,6 +49,8 @@ func TestFileWatchFindsDamage(t *testing.T) {
 	ring := home + btree.RootsName
 	tree := home + "tree-001"
 	log := home + redolog.SegmentName(1)
+
+	// These functions make the damage. flipRoot damages both copies of the newest root.
 	flipRoot := func(t *testing.T, fsys *memfs.FS, s *Store) {
 		slot := int64(s.tree.Root().TxID%btree.RingSlots) * btree.RingSlotBytes
 		flipAt(t, fsys, ring, slot+20)
@@ -55,6 +58,7 @@ func TestFileWatchFindsDamage(t *testing.T) {
 	}
 	flipPage := func(page func(btree.Root) btree.PageID) func(*testing.T, *memfs.FS, *Store) {
 		return func(t *testing.T, fsys *memfs.FS, s *Store) {
+			// The low bits of a page id are the number of the page in its file.
 			flipAt(t, fsys, tree, int64(page(s.tree.Root())&0xffff)*btree.PageBytes+100)
 		}
 	}
@@ -100,6 +104,7 @@ func TestFileWatchFindsDamage(t *testing.T) {
 			fsys := newFS(t)
 			s, want := watchedStore(t, fsys)
 			w := s.WatchFiles()
+			// The checks are an hour apart, so that each one reads all records and pages.
 			later := time.Now().Add(time.Hour)
 			if err := w.checkAt(t.Context(), later); err != nil {
 				t.Fatalf("before the damage: %v", err)
@@ -127,6 +132,7 @@ func TestFileWatchBesideWrites(t *testing.T) {
 	var checking sync.WaitGroup
 	checking.Go(func() {
 		w := s.WatchFiles()
+		// Each check pretends to be an hour later, so that it reads all records and pages.
 		for now := time.Now(); writing.Err() == nil; now = now.Add(time.Hour) {
 			if err := w.checkAt(t.Context(), now); errors.Is(err, fault.Corrupt) {
 				t.Errorf("a false alarm: %v", err)
@@ -163,8 +169,10 @@ func TestFileWatchWaitsForWrites(t *testing.T) {
 						t.Error(err)
 					}
 				})
-				time.Sleep(time.Second)
+				time.Sleep(time.Second) // by then the sync hangs
 
+				// Count the opens of these files while a check runs. The rule's tiny delay only
+				// makes it fire.
 				var opens atomic.Int64
 				fsys.Add(faultfs.Rule{Ops: faultfs.OpOpen, Name: files, Delay: 1, Then: func() { opens.Add(1) }})
 				work.Go(func() {
@@ -199,6 +207,8 @@ func TestFileWatchOnAFullDisk(t *testing.T) {
 				if errors.Join(s.Update(writing, put("key", "v")), s.Checkpoint(writing)) == nil {
 					t.Fatal("the disk is not full")
 				}
+
+				// The check has only a second, so it fails if it waits for the blocked write.
 				checking, stop := context.WithTimeout(t.Context(), time.Second)
 				defer stop()
 				if err := s.WatchFiles().Check(checking); err != nil {
@@ -237,7 +247,7 @@ func TestFileWatchKeepsItsRate(t *testing.T) {
 	}
 	read := counters.ReadBytes.Load() - before
 	tree := int64(s.tree.Root().Pages) * btree.PageBytes
-	limit := int64(2*watchRate*3600 + checks*bytesPerCheck)
+	limit := int64(2*watchRate*3600 + checks*bytesPerCheck) // the log and the tree may each use watchRate
 	if read < 10*tree || read > limit {
 		t.Errorf("it has read %d bytes, want its tree of %d bytes ten times, and at most %d", read, tree, limit)
 	}

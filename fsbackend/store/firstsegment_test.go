@@ -22,7 +22,7 @@ func (f roomyFS) Space() (fsbackend.Space, bool) {
 	return fsbackend.Space{FreeBytes: 1 << 40, FreeFiles: 1 << 20, Local: f.local}, true
 }
 
-// successor is an owner that knows whether the generation before it has left a release.
+// successor is an owner that knows whether the generation before it has stopped cleanly.
 type successor struct {
 	*fake.Owner
 	afterRelease bool
@@ -34,7 +34,7 @@ func (s successor) FollowsRelease(uint64) bool { return s.afterRelease }
 // while requests wait. A batch that is larger than that segment must still be stored.
 func TestFirstSegment(t *testing.T) {
 	t.Parallel()
-	const whole = 6 << 20
+	const whole = 6 << 20 // the configured size of a segment
 	for name, tc := range map[string]struct {
 		local, afterRelease bool
 		want                int64
@@ -64,6 +64,7 @@ func TestFirstSegment(t *testing.T) {
 				t.Errorf("the first segment has %d bytes, want %d", first.Size, tc.want)
 			}
 
+			// Store a batch of 5 MiB, which is more than a small first segment takes.
 			want := map[string]string{}
 			for i := range 80 {
 				want[fmt.Sprint("k", i)] = strings.Repeat("v", MaxValueBytes)

@@ -6,9 +6,9 @@ import "context"
 // log record that it contains.
 type Position struct{ Home, LSN uint64 }
 
-// Follow makes the store call fn with every key of every later batch. It is like Watch, and
-// independent of it. But fn also gets the LSN of the batch's log record, which can be compared with
-// Snapshot.LSN. fn is called for all records after the returned LSN.
+// Follow makes the store call fn with every key of every later batch, and with the LSN of the
+// batch's log record, which can be compared with Snapshot.LSN. fn is called for all records after
+// the returned LSN. Follow is like Watch, and both can be used at the same time.
 func (s *Store) Follow(ctx context.Context, fn func(lsn uint64, key []byte)) (last uint64, err error) {
 	resume, err := s.Pause(ctx)
 	if err != nil {
@@ -25,7 +25,7 @@ func (s *Store) Follow(ctx context.Context, fn func(lsn uint64, key []byte)) (la
 // updates still become durable.
 func (s *Store) Pause(ctx context.Context) (resume func(), err error) {
 	select {
-	case s.writer <- struct{}{}:
+	case s.writer <- struct{}{}: // takes the writer lock
 		return func() { <-s.writer }, nil
 	case <-ctx.Done():
 		return nil, ctx.Err()

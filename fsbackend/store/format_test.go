@@ -20,6 +20,8 @@ import (
 
 var rewrite = flag.Bool("rewrite", false, "write the golden files of the current version anew")
 
+// goldenManifest returns the manifest that is stored in the golden file. Its base ends at LSN 1000,
+// and its two sealed segments have the records 1001 to 1020 and 1021 to 1050.
 func goldenManifest() *Manifest {
 	m := &Manifest{Generation: 9, Home: 8, First: 1051, Base: btree.Root{Generation: 5, TxID: 3, LSN: 1000}}
 	for i := range uint64(2) {
@@ -31,6 +33,7 @@ func goldenManifest() *Manifest {
 	return m
 }
 
+// goldenBatch returns the batch that is stored in the golden file.
 func goldenBatch() []entry {
 	return []entry{{key: []byte("a key"), value: []byte("a value")}, {key: []byte{0, 255}, value: []byte{}},
 		{key: []byte("gone"), deleted: true},
@@ -69,6 +72,7 @@ func TestGolden(t *testing.T) {
 			if err != nil || !reflect.DeepEqual(m, goldenManifest()) {
 				t.Errorf("manifest: got %+v, %v", m, err)
 			}
+			// Damage each byte in turn, and cut the manifest off before each byte.
 			for i := range want {
 				b := bytes.Clone(want)
 				b[i] ^= 1 << (i % 8)
@@ -128,6 +132,8 @@ func TestDecodeBatchLimits(t *testing.T) {
 // manifests just beyond it, although their checksums are right.
 func TestManifestLimits(t *testing.T) {
 	t.Parallel()
+	// The cases change the golden manifest. It is of generation 9, and its last sealed segment has
+	// the records 1021 to 1050.
 	for name, tc := range map[string]struct {
 		change func(m *Manifest, seg *redolog.Segment) // seg is the last sealed segment of m
 		ok     bool
@@ -184,6 +190,7 @@ func TestManifestLimits(t *testing.T) {
 	} {
 		b := goldenManifest().Append(nil)
 		b[tc.at]++
+		// Repair the checksum, so that the changed field is the only fault.
 		if name != "checksum" {
 			le32(b[12:], checksum.CRC32C(b[16:]))
 		}
@@ -199,9 +206,12 @@ func TestManifestBase(t *testing.T) {
 	t.Parallel()
 	m := Manifest{Generation: 9, Home: 9, First: 2000}
 	b := m.Append(nil)
-	if got, err := DecodeManifest(b); err != nil || !allZero(b[52:148]) || !got.Base.IsZero() {
+	const rootStart, rootEnd = 52, 148 // offsets of the base root (FORMAT.md)
+	if got, err := DecodeManifest(b); err != nil || !allZero(b[rootStart:rootEnd]) || !got.Base.IsZero() {
 		t.Errorf("no tree: %+v, %v", got, err)
 	}
+
+	// Change a byte inside the root, and repair the checksum of the manifest.
 	m.Base = goldenManifest().Base
 	b = m.Append(nil)
 	b[60]++
@@ -218,6 +228,8 @@ type torn struct {
 	cache bool
 }
 
+// tornFile is a file of the file system torn. Its cached reads return zeroes if cache is set, and
+// its uncached reads otherwise.
 type tornFile struct {
 	fsbackend.File
 	cache bool
@@ -259,6 +271,8 @@ func TestManifestReadTwice(t *testing.T) {
 	}
 }
 
+// FuzzDecodeBatch checks that decodeBatch refuses input as corrupt, or returns operations that
+// survive another round of encoding and decoding.
 func FuzzDecodeBatch(f *testing.F) {
 	f.Add(appendBatch(nil, goldenBatch()))
 	f.Add([]byte{1, 0})
@@ -277,10 +291,14 @@ func FuzzDecodeBatch(f *testing.F) {
 	})
 }
 
+// FuzzDecodeManifest checks that DecodeManifest refuses input with a known error, or returns a
+// manifest that encodes to the same bytes.
 func FuzzDecodeManifest(f *testing.F) {
 	f.Add(goldenManifest().Append(nil))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if len(b) > 24 { // let the fuzzer pass the checksum and the length
+		// Repair the header of 24 bytes (magic, version, length and checksum), so that the fuzzer
+		// gets past its checks.
+		if len(b) > 24 {
 			b = bytes.Clone(b)
 			copy(b, manifestMagic[:])
 			le32(b[8:], manifestVersion)
@@ -301,6 +319,7 @@ func FuzzDecodeManifest(f *testing.F) {
 	})
 }
 
+// le32 writes v to the start of b in little-endian order.
 func le32(b []byte, v uint32) { binary.LittleEndian.PutUint32(b, v) }
 
 // rawPayload is the payload of a log record.
@@ -316,8 +335,11 @@ func TestUnknownBatchInLog(t *testing.T) {
 	fsys := newFS(t)
 	s := mustOpen(t, smallOptions(fsys, &fake.Owner{Gen: 1}))
 	mustUpdate(t, s, put("a", "1"))
+
+	// Append an empty batch of the next version directly to the log.
+	const lazy = false
 	s.mu.Lock()
-	lsn, err := s.redo.Append(rawPayload{batchVersion + 1, 0}, false)
+	lsn, err := s.redo.Append(rawPayload{batchVersion + 1, 0}, lazy)
 	s.mu.Unlock()
 	if err != nil {
 		t.Fatal(err)

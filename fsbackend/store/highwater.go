@@ -29,6 +29,7 @@ const (
 	highWaterEvery  = 5 * time.Second // default of Options.HighWaterEvery; as often as a lease is renewed
 )
 
+// highWaterName returns the file name of the mark which says that the log is durable up to lsn.
 func highWaterName(lsn uint64) string { return fmt.Sprintf("%s%020d", highWaterPrefix, lsn) }
 
 // ParseHighWaterMark returns the LSN in the name of a high-water mark.
@@ -75,13 +76,13 @@ func (e *ShortLog) Error() string {
 // try or another host may see them.
 func (e *ShortLog) Unwrap() error { return fault.Unavailable }
 
-// shortTries is how often recovery reads a log that is shorter than its high-water mark says. It
-// waits 1, 2 and 4 seconds in between.
+// shortTries is how many times recovery reads a log that is shorter than its high-water mark says.
+// Recovery waits 1, 2 and 4 seconds in between.
 const shortTries = 4
 
 // AcceptLoss lets a service start without the records that it lost. The caller must own the
 // service. AcceptLoss removes the high-water marks, so that the service starts with the records in
-// its log. It also removes the file [KeepName].
+// its log. It also removes the file [KeepName], so that old generations can be cleaned up.
 func AcceptLoss(fsys fsbackend.FS, dir string) error {
 	gens, err := generations(fsys, dir)
 	if err != nil {
@@ -107,7 +108,8 @@ func AcceptLoss(fsys fsbackend.FS, dir string) error {
 }
 
 // highWaterLoop publishes a high-water mark every Options.HighWaterEvery, if the log has grown.
-// While the log does not grow, it calls reclaimDirectory instead. It ends with the checkpointer.
+// While the log does not grow, it calls reclaimDirectory instead. It ends when the store is closed
+// or fails.
 func (s *Store) highWaterLoop() {
 	defer s.ckpt.wg.Done()
 	ticker := time.NewTicker(s.opts.HighWaterEvery)
@@ -135,6 +137,8 @@ func (s *Store) highWaterLoop() {
 // highWaterLoop calls [ReclaimDirectory] after reclaimAfter rounds without a new high-water mark.
 const reclaimAfter = 2
 
+// reclaimDirectory calls [ReclaimDirectory] for the home generation, and only logs an error. It
+// bypasses the quarantine, because the call does no harm if it takes effect late.
 func (s *Store) reclaimDirectory() {
 	if s.Err() != nil {
 		return
@@ -181,6 +185,8 @@ func (s *Store) publishHighWater() {
 		return
 	}
 	s.highWater = lsn
+
+	// Remove the older marks, which the new one replaces.
 	for _, name := range s.highWaterNames {
 		if err := marks.Remove(path.Join(dir, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			s.log.Debug("cannot remove an old high-water mark", logkey.Error, err)

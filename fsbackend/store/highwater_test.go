@@ -26,19 +26,23 @@ func TestShortLog(t *testing.T) {
 		mustUpdate(t, s, put("a", "1"))
 		old := fsys.CrashClone(memfs.Nothing) // the stale state that another host's cache shows
 		mustUpdate(t, s, put("b", "2"))
-		time.Sleep(2 * s.opts.HighWaterEvery)
+		time.Sleep(2 * s.opts.HighWaterEvery) // by then there is a mark for the second record
 		home := fsbackend.GenerationDir(testDir, 1)
 		names, _, err := highWaterMarks(fsys, testDir, 1)
 		if err != nil || len(names) != 1 || names[0] != "durable-00000000000000000002" {
 			t.Fatalf("high-water marks %q, %v", names, err)
 		}
 		s.abandon()
-		f, err := old.Create(home + "/" + names[0]) // other hosts see new names immediately
+
+		// Add the mark to the stale state, because other hosts see new names immediately.
+		f, err := old.Create(home + "/" + names[0])
 		if err != nil {
 			t.Fatal(err)
 		}
 		_ = f.Close()
 
+		// Open must give up after pauses of 1, 2 and 4 seconds, and Inspect must report the
+		// problem.
 		began := time.Now()
 		_, err = Open(t.Context(), smallOptions(old, &fake.Owner{Gen: 2}))
 		if !errors.Is(err, fault.Unavailable) || !strings.Contains(fmt.Sprint(err),
@@ -53,6 +57,8 @@ func TestShortLog(t *testing.T) {
 		if err != nil || len(damage) != 1 || !errors.Is(damage[0], fault.Unavailable) {
 			t.Errorf("inspect: %v, damage %v", err, damage)
 		}
+
+		// Once the loss is accepted, the store starts without the second record.
 		if err := AcceptLoss(old, testDir); err != nil {
 			t.Errorf("accept the loss: %v", err)
 		}
@@ -78,6 +84,8 @@ func TestHiddenLogAfterClose(t *testing.T) {
 		mustUpdate(t, s, put("b", "2"))
 		mustClose(t, s)
 
+		// For five seconds, the next owner's mount shows the files as they were before the last
+		// record.
 		mount := &hidingfs.Mount{FS: fsys, Earlier: earlier, Until: time.Now().Add(5 * time.Second)}
 		s = mustOpen(t, smallOptions(mount, &fake.Owner{Gen: 2}))
 		defer mustClose(t, s)
@@ -93,7 +101,8 @@ func TestHiddenLogAfterClose(t *testing.T) {
 func TestHighWaterMark(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fsys := newFS(t)
-		want := func(generation uint64, lsns ...uint64) {
+		// wantMarks checks that the directory of a generation has exactly the marks for these LSNs.
+		wantMarks := func(generation uint64, lsns ...uint64) {
 			t.Helper()
 			names, _, err := highWaterMarks(fsys, testDir, generation)
 			var all []string
@@ -104,35 +113,42 @@ func TestHighWaterMark(t *testing.T) {
 				t.Errorf("generation %d: high-water marks %q, %v; want %q", generation, names, err, all)
 			}
 		}
+
+		// An empty log has no mark. Then each new mark replaces the one before it.
 		s := mustOpen(t, smallOptions(fsys, &fake.Owner{Gen: 1}))
 		time.Sleep(time.Minute)
-		want(1)
+		wantMarks(1)
 		for i := range uint64(3) {
 			mustUpdate(t, s, put("a", "1"))
 			time.Sleep(time.Minute)
-			want(1, i+1)
+			wantMarks(1, i+1)
 		}
 		mustUpdate(t, s, put("a", "1"))
 		mustClose(t, s)
-		want(1, 4)
+		wantMarks(1, 4)
+
 		// Generation 2 inherits the directory of generation 1.
 		s = mustOpen(t, smallOptions(fsys, &fake.Owner{Gen: 2, Prior: 1}))
 		mustUpdate(t, s, put("a", "2"))
 		time.Sleep(time.Minute)
-		want(1, 5)
+		wantMarks(1, 5)
 		s.abandon()
+
+		// Generation 3 has a directory of its own, and removes the old mark.
 		s = mustOpen(t, smallOptions(fsys, &fake.Owner{Gen: 3}))
 		mustUpdate(t, s, put("a", "3"))
 		if err := s.Checkpoint(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		synctest.Wait() // wait for the removal of old files, which follows the checkpoint
-		want(1)
+		wantMarks(1)
 		mustClose(t, s)
-		want(3, 6)
+		wantMarks(3, 6)
 	})
 }
 
+// TestParseHighWaterMark checks that only a name with the prefix and a valid LSN of 20 digits
+// counts as a high-water mark.
 func TestParseHighWaterMark(t *testing.T) {
 	t.Parallel()
 	for name, want := range map[string]bool{highWaterName(5): true, "durable-5": false, "durable-x": false,
@@ -146,7 +162,7 @@ func TestParseHighWaterMark(t *testing.T) {
 }
 
 // TestHighWaterErrors makes operations on the high-water mark fail. The store can go on without the
-// mark, but not after a failed sync of its home.
+// mark, but not after a failed sync of its directory.
 func TestHighWaterErrors(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
@@ -161,6 +177,7 @@ func TestHighWaterErrors(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			f := faultfs.New(newFS(t), 1)
 			s := mustOpen(t, smallOptions(f, &fake.Owner{Gen: 1}))
+			// The first update gets its mark. The fault hits when the second mark replaces it.
 			for i := range 2 {
 				synctest.Wait()
 				if i > 0 {
@@ -198,6 +215,8 @@ func TestAcceptLossFails(t *testing.T) {
 		if fired := f.Fired() > 0; fired != (err != nil) {
 			t.Errorf("operation %d failed: %v, got %v", n, fired, err)
 		}
+
+		// If AcceptLoss has reported success, the marks and the file KeepName must be gone.
 		f.Clear()
 		names, _, listErr := highWaterMarks(f, testDir, 1)
 		kept, keptErr := KeepsOld(f, testDir)
@@ -226,9 +245,11 @@ func TestLostReaderDoesNotBlockTheDirectory(t *testing.T) {
 		if _, err := reader.List(fsbackend.GenerationDir(testDir, 1)); err != nil {
 			t.Fatal(err)
 		}
+		// Give the idle store time to take the directory back from the reader (ReclaimDirectory).
 		time.Sleep((reclaimAfter + 1) * s.opts.HighWaterEvery)
 		reader.Lose()
 
+		// The file that the store must create is the high-water mark for this update.
 		mustUpdate(t, s, put("a", "1"))
 		time.Sleep(2 * s.opts.HighWaterEvery)
 		names, _, err := highWaterMarks(fsys, testDir, 1)

@@ -18,19 +18,22 @@ type Inspected struct {
 	Root     btree.Root        // the root from which a recovery would start
 	Last     uint64            // LSN of the last record
 	Segments []redolog.Segment // the log segments with records above the root, oldest first
-	Files    []redolog.Segment // all segments of the home
+	Files    []redolog.Segment // all log segments in the directory of the home generation
 }
 
 // Inspect reads a service's directory as recovery does, without writing: the newest manifest, the
-// newest root, and the records above it. It calls fn, which may be nil, for each record in order,
-// and damage for each damage that it finds. It continues after damage where it can. The caller need
-// not own the service. While the service runs, the result may be inconsistent.
+// newest root, and the log records that the root does not contain. It calls fn, which may be nil,
+// for each of these records in order. It calls the function damage for each fault that it finds,
+// and continues where it can. The caller need not own the service. While the service runs, the
+// result may be inconsistent.
 func Inspect(ctx context.Context, fsys fsbackend.FS, dir string, fn func(*redolog.Record) error,
 	damage func(error)) (in Inspected, err error) {
 	gens, err := generations(fsys, dir)
 	if err != nil {
 		return in, err
 	}
+	// Find the newest valid manifest. A generation without one is damaged only if it has files that
+	// are created after the manifest.
 	for _, g := range slices.Backward(gens) {
 		m, err := ReadManifest(fsys, dir, g)
 		if err == nil {
@@ -57,9 +60,9 @@ func Inspect(ctx context.Context, fsys fsbackend.FS, dir string, fn func(*redolo
 // madeByStore reports whether the store creates a file of this name after the manifest of its
 // generation. The cleanup of a generation removes these files before the manifest.
 func madeByStore(name string) bool {
-	_, segment := redolog.ParseSegmentName(name)
-	_, highWater := ParseHighWaterMark(name)
-	return segment || highWater || name == rootsName || name == reserveName
+	_, isSegment := redolog.ParseSegmentName(name)
+	_, isHighWater := ParseHighWaterMark(name)
+	return isSegment || isHighWater || name == rootsName || name == reserveName
 }
 
 // read reads the root and the log that in.Manifest leads to, and sets the other fields of
@@ -102,7 +105,7 @@ func (in *Inspected) read(ctx context.Context, fsys fsbackend.FS, dir string, fn
 		in.Segments = append(in.Segments, seg)
 	}
 
-	// Read the home's own segments. Each one must begin where the one before it ends.
+	// Read the segments of the home generation. Each one must begin where the one before it ends.
 	in.Files, err = redolog.List(fsys, fsbackend.GenerationDir(dir, m.Home), m.Home)
 	if err != nil {
 		damage(err)
@@ -123,7 +126,8 @@ func (in *Inspected) read(ctx context.Context, fsys fsbackend.FS, dir string, fn
 			return err
 		}
 		seg := &segs[i]
-		if err := seg.Read(fsys, 0, in.Root.LSN, apply); err != nil {
+		const noLimit = 0
+		if err := seg.Read(fsys, noLimit, in.Root.LSN, apply); err != nil {
 			if !errors.Is(err, fault.Corrupt) {
 				return err
 			}
@@ -139,6 +143,8 @@ func (in *Inspected) read(ctx context.Context, fsys fsbackend.FS, dir string, fn
 			in.Last = max(in.Last, seg.Last)
 		}
 	}
+
+	// Check that the end of the log is not missing.
 	if err := redolog.CheckUnused(fsys, in.Files, m.Home, in.Last); err != nil {
 		damage(err)
 	}

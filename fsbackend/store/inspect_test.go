@@ -18,13 +18,17 @@ import (
 	"ostor/internal/testkit/fake"
 )
 
-// TestInspect checks that Inspect finds the records that killed owners have left above the root.
+// TestInspect checks that Inspect finds the log records of killed owners that are not in the tree
+// yet.
 func TestInspect(t *testing.T) {
 	t.Parallel()
 	fsys := newFS(t)
 	if in, err := Inspect(t.Context(), fsys, testDir, nil, nil); err != nil || in.Manifest != nil {
 		t.Errorf("empty directory: %+v, %v", in, err)
 	}
+
+	// Record 1 goes to the tree. Record 2 stays in the log of generation 1, and record 3 in that of
+	// generation 2.
 	synctest.Test(t, func(t *testing.T) {
 		s := mustOpen(t, openOptions(fsys, &fake.Owner{Gen: 1}))
 		mustLog(t, s, put("a", "1"))

@@ -26,18 +26,18 @@ type Iter struct {
 	err     error
 	steps   uint64         // moves of the sources, for Stats.Steps
 	total   *atomic.Uint64 // the store's counter, to which Close adds steps; nil after Close
-	buf     [3]source      // memory for sources, which saves an allocation
+	buf     [3]source      // backing array of the field sources, which saves an allocation
 }
 
 // source is the position of an iterator in one layer of the store: at a key, or at the end.
 type source struct {
-	kind   uint8
-	ok     bool // the source is at a key, not at its end
-	cursor *btree.Cursor
-	mem    *memIter
-	own    []entry // the changes that the iterator's Tx has made, in key order
-	pos    int     // index of the current entry in own
-	e      *entry  // current entry of own or mem
+	kind   uint8         // fromOwn, fromMem or fromTree
+	ok     bool          // the source is at a key, not at its end
+	cursor *btree.Cursor // the position in the tree, for the kind fromTree
+	mem    *memIter      // the position in a memtable, for the kind fromMem
+	own    []entry       // the changes that the iterator's Tx has made, in key order
+	pos    int           // index of the current entry in own
+	e      *entry        // the current entry, unless the source is the tree
 	key    []byte
 }
 
@@ -48,6 +48,9 @@ const (
 	fromTree
 )
 
+// newIter returns an iterator for [lo, hi) that merges the layers of a store, newest first: the
+// sorted changes of a Tx (own), the two memtables, and the tree. All but the tree may be nil. Close
+// adds the number of the iterator's moves to steps.
 func newIter(lo, hi []byte, own []entry, active, frozen *memTree, tree *btree.Snapshot, steps *atomic.Uint64) *Iter {
 	it := &Iter{lo: lo, hi: hi, seek: true, current: -1, total: steps}
 	it.sources = it.buf[:0]
@@ -67,6 +70,7 @@ func newIter(lo, hi []byte, own []entry, active, frozen *memTree, tree *btree.Sn
 // error, it always returns false.
 func (it *Iter) Next() bool {
 	for !it.done {
+		// Move all layers to the start or to the target of Seek, or else past the current key.
 		if it.seek {
 			it.seek = false
 			for i := range it.sources {
@@ -88,8 +92,8 @@ func (it *Iter) Next() bool {
 	return false
 }
 
-// choose sets current to the newest layer that has the smallest key. It returns false when no key
-// is left below hi.
+// choose finds the smallest key at which a layer stands, and sets it.current to the newest layer
+// that has this key. It returns false when no key is left below it.hi.
 func (it *Iter) choose() bool {
 	it.current = -1
 	var least []byte
@@ -135,6 +139,7 @@ func (it *Iter) position(s *source) {
 	}
 }
 
+// advance moves a source to its next key.
 func (it *Iter) advance(s *source) {
 	it.steps++
 	switch s.kind {
@@ -148,7 +153,7 @@ func (it *Iter) advance(s *source) {
 	}
 }
 
-// showOwn, showMem and showTree update the fields ok, e and key of a source after it has moved.
+// showOwn updates the current entry and key of a source after it has moved in the changes of a Tx.
 func (s *source) showOwn() {
 	s.ok = s.pos < len(s.own)
 	if s.ok {
@@ -157,6 +162,8 @@ func (s *source) showOwn() {
 	}
 }
 
+// showMem updates the current entry and key of a source after it has moved in a memtable. ok is
+// false at the end of the memtable.
 func (s *source) showMem(ok bool) {
 	s.ok = ok
 	if ok {
@@ -165,6 +172,8 @@ func (s *source) showMem(ok bool) {
 	}
 }
 
+// showTree updates the current key of a source after it has moved in the tree. ok is false at the
+// end of the tree, and after a read error, which ends the whole walk.
 func (it *Iter) showTree(s *source, ok bool) {
 	s.ok = ok
 	if ok {

@@ -37,10 +37,11 @@ type lateStore struct {
 	allowed map[string][]string // the values that each key may have; "" means that it may be missing
 
 	s          *Store
-	generation uint64
-	released   bool
+	generation uint64 // the generation of the latest start
+	released   bool   // the last Close has succeeded, so the next owner inherits the files
 }
 
+// Start opens the store on mount as the next generation.
 func (l *lateStore) Start(mount fsbackend.FS) (err error) {
 	own := &fake.Owner{Gen: l.generation + 1}
 	if l.released {
@@ -56,8 +57,8 @@ func (l *lateStore) Start(mount fsbackend.FS) (err error) {
 	return err
 }
 
-// Work fills hundreds of pages. In every second round it then frees most of them, and gives their
-// space back in one of the three ways that a store has.
+// Work fills hundreds of pages. In every second round it then frees most of them, and gives space
+// back to the file system in one of three ways: by Tree.Trim, by Tree.Shrink, or from the reserve.
 func (l *lateStore) Work(round int) error {
 	const keys = 32
 	for i := range keys {
@@ -84,11 +85,12 @@ func (l *lateStore) Work(round int) error {
 	}
 	switch round % 3 {
 	case 0:
-		l.s.tree.Trim(true)
+		const idle = true
+		l.s.tree.Trim(idle)
 	case 1:
 		l.s.tree.Shrink(l.t.Context())
 	case 2:
-		l.s.onFull(nil)
+		l.s.onFull(nil)           // frees a part of the reserve, as on a full file system
 		time.Sleep(4 * tidyEvery) // the reserve comes back, and the idle store compacts its tree
 	}
 	return l.s.Err()
@@ -116,6 +118,7 @@ func (l *lateStore) set(i int, value string) error {
 	return nil
 }
 
+// Verify checks that each key has one of its allowed values, and that the store passes Check.
 func (l *lateStore) Verify() error {
 	err := l.s.View(func(sn *Snapshot) error {
 		for key, values := range l.allowed {
@@ -132,6 +135,7 @@ func (l *lateStore) Verify() error {
 	return errors.Join(err, l.s.Check(l.t.Context()))
 }
 
+// Stop closes the store, and remembers whether the next owner may inherit its files.
 func (l *lateStore) Stop() error {
 	err := l.s.Close(l.t.Context())
 	l.released = err == nil
@@ -143,6 +147,7 @@ func (l *lateStore) Stop() error {
 // effect. A clear refusal does not prevent a clean release.
 func TestNoReleaseAfterCallInDoubt(t *testing.T) {
 	t.Parallel()
+	// With a nil error the rule injects an I/O error, which leaves the call in doubt.
 	for _, refusal := range []error{nil, errors.ErrUnsupported} {
 		f := faultfs.New(newFS(t), 1)
 		own := &fake.Owner{Gen: 1}

@@ -71,6 +71,8 @@ func TestIterLayers(t *testing.T) {
 		}
 	}
 	synctest.Test(t, func(t *testing.T) {
+		// The first checkpoint passes the gate. The second one waits there with its frozen
+		// memtable.
 		s, gate := openGated(t, newFS(t))
 		mustLog(t, s, change("tree"))
 		go func() { <-gate }()
@@ -83,6 +85,8 @@ func TestIterLayers(t *testing.T) {
 		if st := s.Stats(); st.FrozenBytes == 0 || st.MemtableEntries == 0 || st.RootLSN != 1 {
 			t.Fatalf("not in all layers: %+v", st)
 		}
+
+		// Check the iterators of a snapshot, and then those of a Tx with changes of its own.
 		sn := s.Snapshot()
 		checkIter(t, sn.Iter, want, keys)
 		sn.Close()
@@ -92,14 +96,17 @@ func TestIterLayers(t *testing.T) {
 			checkIter(t, tx.Iter, want, keys)
 			return err
 		})
+
+		// Let the waiting checkpoint pass, and then that of Close.
 		<-gate
 		go func() { <-gate }()
 		mustClose(t, s)
 	})
 }
 
-// checkIter compares iterators with want: over every range of keys, and with a Seek before and
-// after the first key.
+// checkIter compares the iterators that iterate returns with want, whose keys are among k00, k01
+// and so on, up to the given number. It tries every range of keys, and a Seek before and after the
+// first call of Next.
 func checkIter(t *testing.T, iterate func(lo, hi []byte) *Iter, want map[string]string, keys int) {
 	t.Helper()
 	sorted := slices.Sorted(maps.Keys(want))
@@ -112,6 +119,7 @@ func checkIter(t *testing.T, iterate func(lo, hi []byte) *Iter, want map[string]
 		}
 		return all
 	}
+	// walk returns what an iterator shows. Not even a Seek may revive the iterator after its end.
 	walk := func(it *Iter) (all []string) {
 		for it.Next() {
 			all = append(all, string(it.Key())+string(it.Value()))
@@ -129,11 +137,15 @@ func checkIter(t *testing.T, iterate func(lo, hi []byte) *Iter, want map[string]
 			if got := walk(iterate([]byte(lo), []byte(hi))); !slices.Equal(got, rest(lo, hi)) {
 				t.Errorf("[%s, %s): %q, want %q", lo, hi, got, rest(lo, hi))
 			}
+
+			// Seek before the first Next. The bound "l" is above all keys.
 			it := iterate([]byte(lo), nil)
 			it.Seek([]byte(hi))
 			if got, want := walk(it), rest(max(lo, hi), "l"); !slices.Equal(got, want) {
 				t.Errorf("from %s, seek %s: %q, want %q", lo, hi, got, want)
 			}
+
+			// Seek after the first Next, which must never go back.
 			it = iterate([]byte(lo), nil)
 			if !it.Next() {
 				it.Close()
@@ -154,7 +166,7 @@ func TestSweep(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := openOptions(newFS(t), &fake.Owner{Gen: 1})
 		var got []string
-		var verdict atomic.Value
+		var verdict atomic.Value // the kind of error that Sweep returns; fault.Other means none
 		verdict.Store(fault.NoSpace)
 		o.Sweep = func(_ context.Context, lsn uint64, entries iter.Seq2[[]byte, []byte]) error {
 			got = []string{fmt.Sprint(lsn)}
@@ -180,10 +192,15 @@ func TestSweep(t *testing.T) {
 			tx.Delete([]byte("!b"))
 			return nil
 		})
+
+		// While Sweep finds no room, the volatile entries stay in the store.
 		if err := s.Checkpoint(t.Context()); !errors.Is(err, fault.NoSpace) {
 			t.Errorf("checkpoint without room: %v", err)
 		}
 		wantContents(t, s, map[string]string{"!a": "1", "!c": "1", "a": "1", "b": "1"})
+
+		// When Sweep succeeds, it has got LSN 2 and the volatile entries that are not deleted, in
+		// order. They have left the store.
 		verdict.Store(fault.Other)
 		time.Sleep(time.Minute) // the checkpoint is tried again meanwhile
 		synctest.Wait()
@@ -191,6 +208,8 @@ func TestSweep(t *testing.T) {
 			t.Errorf("swept %q, want %q", got, want)
 		}
 		wantContents(t, s, map[string]string{"a": "1", "b": "1"})
+
+		// Any other error of Sweep fails the store.
 		verdict.Store(fault.Unavailable)
 		mustLog(t, s, put("!d", "1"))
 		if err := s.Checkpoint(t.Context()); !errors.Is(err, fault.Unavailable) || s.Err() == nil {
@@ -206,6 +225,7 @@ func TestCheckpointWaits(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s, gate := openGated(t, newFS(t))
+		// start calls Checkpoint in the background, and returns the channel with its result.
 		start := func(ctx context.Context) <-chan error {
 			done := make(chan error, 1)
 			go func() { done <- s.Checkpoint(ctx) }()
@@ -226,6 +246,9 @@ func TestCheckpointWaits(t *testing.T) {
 		if err := <-fourth; !errors.Is(err, context.Canceled) {
 			t.Errorf("after the context has ended: %v", err)
 		}
+
+		// The first checkpoint ends the first two calls. The third call needs the second
+		// checkpoint.
 		<-gate
 		synctest.Wait()
 		if err := errors.Join(<-first, <-second); err != nil || len(third) > 0 || s.Stats().RootLSN != 1 {
@@ -238,6 +261,7 @@ func TestCheckpointWaits(t *testing.T) {
 		}
 		wantContents(t, s, map[string]string{})
 
+		// A call that is still waiting must fail when the store ends.
 		mustLog(t, s, put("!c", "1"))
 		last := start(t.Context())
 		s.abandon()
@@ -269,6 +293,7 @@ func TestPagesAreReused(t *testing.T) {
 			sn.Close()
 			sn.Close() // a second Close does nothing
 			synctest.Wait()
+			// After a few rounds the files have their final size.
 			if i == 5 {
 				used = fsys.Used()
 			}
@@ -292,6 +317,9 @@ func TestSnapshotClosedTwice(t *testing.T) {
 		sn.Close()
 		sn.Close()
 	}
+
+	// Overwrite all keys several times. If the pages of the open snapshot were freed, they would be
+	// reused here.
 	for range 5 {
 		mustUpdate(t, s, func(tx *Tx) error {
 			for i := range keys {
@@ -303,6 +331,8 @@ func TestSnapshotClosedTwice(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
+	// The open snapshot must still show the original, empty values.
 	it := kept.Iter(nil, nil)
 	n := 0
 	for it.Next() {

@@ -18,8 +18,8 @@ import (
 
 var _ Owner = (*lease.Lease)(nil)
 
-// TestWithLease runs a store under real leases: the files are inherited after a clean stop, a
-// release after a failure is refused, and a new home follows a kill.
+// TestWithLease runs a store under real leases. After a clean stop, the next owner inherits the
+// files. After a kill or a failure, it writes to a directory of its own.
 func TestWithLease(t *testing.T) {
 	t.Parallel()
 	fsys := newFS(t)
@@ -34,6 +34,8 @@ func TestWithLease(t *testing.T) {
 		return l
 	}
 	want := map[string]string{}
+	// run opens the store under the lease l, checks its home generation and its content, and adds a
+	// key.
 	run := func(l *lease.Lease, wantHome uint64) *Store {
 		t.Helper()
 		o := smallOptions(fsys, l)
@@ -47,6 +49,8 @@ func TestWithLease(t *testing.T) {
 		want[k] = "x"
 		return s
 	}
+
+	// Generation 1 stops cleanly.
 	l := acquire()
 	s := run(l, 1)
 	mustClose(t, s)
@@ -60,6 +64,7 @@ func TestWithLease(t *testing.T) {
 	_ = l.Close() // without a release, as when the process exits
 	s.abandon()
 
+	// Generation 3 cannot inherit. Its lease fails, so it leaves no release either.
 	l = acquire()
 	s = run(l, 3)
 	mustClose(t, s)
@@ -70,6 +75,7 @@ func TestWithLease(t *testing.T) {
 	}
 	_ = l.Close()
 
+	// Generation 4 removes the old logs after its first checkpoint.
 	l = acquire()
 	s = run(l, 4)
 	if err := s.Checkpoint(t.Context()); err != nil {
@@ -100,6 +106,8 @@ func TestLapsedLease(t *testing.T) {
 	}
 }
 
+// testLapsedLease is one case of TestLapsedLease. The renewals hang for the time stall. If
+// successor is set, another host then takes the service over.
 func testLapsedLease(t *testing.T, stall time.Duration, successor bool) {
 	fsys := newFS(t)
 	acquire := func(mount fsbackend.FS, host uint64) *lease.Lease {
@@ -117,6 +125,8 @@ func testLapsedLease(t *testing.T, stall time.Duration, successor bool) {
 	defer s.abandon()
 	want := map[string]string{"before": "x"}
 	mustUpdate(t, s, put("before", "x"))
+
+	// Block the renewals. A successor takes over meanwhile, and changes the key.
 	renewals.Add(faultfs.Rule{Stuck: stuck})
 	time.Sleep(stall)
 	if successor {
@@ -142,6 +152,8 @@ func testLapsedLease(t *testing.T, stall time.Duration, successor bool) {
 	if lapsed && !successor && len(results) > 0 {
 		t.Errorf("%d calls have returned during the lapse", len(results))
 	}
+
+	// A power cut at this point must keep the new update only if the lease has not lapsed.
 	cut := fsys.CrashClone(memfs.Nothing)
 	wantAfterCut := maps.Clone(want)
 	if !lapsed {

@@ -18,22 +18,25 @@ import (
 // Manifest says from which files a generation starts. It is written once, before the generation
 // serves anything (FORMAT.md).
 type Manifest struct {
-	Generation uint64     // the generation that wrote the manifest
-	Home       uint64     // Generation writes to the directory of this generation: its own, or an inherited one
-	First      uint64     // LSN of the first record of this generation
-	Base       btree.Root // tree from which Home started; valid until Home's ring of roots has a newer root
+	Generation uint64 // the generation that wrote the manifest
+	Home       uint64 // the home generation: equal to Generation, or an older one whose files were inherited
+	First      uint64 // LSN of the first record of this generation
+	// Base is the root from which a recovery starts, unless the home generation has written a newer
+	// one.
+	Base btree.Root
 
 	// Sealed lists the log segments of older generations that have records above Base, oldest
 	// first. Only the bytes that an entry describes are valid.
 	Sealed []redolog.Segment
 }
 
+// The layout of a manifest is in FORMAT.md. All sizes are in bytes.
 const (
 	manifestVersion    = 1
 	manifestHeaderSize = 24
-	manifestFixedSize  = manifestHeaderSize + 3*8 + 4 + btree.RootBytes + 4
-	sealedSize         = 9*8 + 4 + 4
-	maxSealed          = 1 << 16
+	manifestFixedSize  = manifestHeaderSize + 3*8 + 4 + btree.RootBytes + 4 // all but the sealed segments
+	sealedSize         = 9*8 + 4 + 4                                        // the description of one sealed segment
+	maxSealed          = 1 << 16                                            // most sealed segments in a manifest
 	maxManifestBytes   = manifestFixedSize + maxSealed*sealedSize
 )
 
@@ -44,6 +47,7 @@ func IsManifest(b []byte) bool { return bytes.HasPrefix(b, manifestMagic[:]) }
 
 // Append appends the encoded manifest to b.
 func (m *Manifest) Append(b []byte) []byte {
+	// The header has the magic, the version, the checksum and the total length.
 	start := len(b)
 	b = append(b, manifestMagic[:]...)
 	b = binary.LittleEndian.AppendUint32(b, manifestVersion)
@@ -52,13 +56,17 @@ func (m *Manifest) Append(b []byte) []byte {
 	for _, v := range [...]uint64{m.Generation, m.Home, m.First} {
 		b = binary.LittleEndian.AppendUint64(b, v)
 	}
+
+	// The base root follows. All zeros stand for the empty tree.
 	b = binary.LittleEndian.AppendUint32(b, btree.RootBytes)
 	root := len(b)
 	b = append(b, make([]byte, btree.RootBytes)...)
 	if !m.Base.IsZero() {
-		// This overwrites the zeros that were just appended.
+		// The encoded root overwrites the zeros that were just appended.
 		m.Base.Append(b[:root])
 	}
+
+	// The sealed segments come last. The two zeros in each one are reserved fields.
 	b = binary.LittleEndian.AppendUint32(b, uint32(len(m.Sealed)))
 	for i := range m.Sealed {
 		s := &m.Sealed[i]
@@ -69,7 +77,9 @@ func (m *Manifest) Append(b []byte) []byte {
 		b = binary.LittleEndian.AppendUint32(b, s.CRC)
 		b = binary.LittleEndian.AppendUint32(b, 0)
 	}
-	binary.LittleEndian.PutUint32(b[start+12:], checksum.CRC32C(b[start+16:]))
+
+	const checksumAt, checkedFrom = 12, 16
+	binary.LittleEndian.PutUint32(b[start+checksumAt:], checksum.CRC32C(b[start+checkedFrom:]))
 	return b
 }
 
@@ -80,6 +90,9 @@ func DecodeManifest(b []byte) (*Manifest, error) {
 	bad := func(format string, args ...any) (*Manifest, error) {
 		return nil, fault.New(fault.Corrupt, "manifest: "+format, args...)
 	}
+
+	// Check the header. It has the magic at offset 0, the version at 8, the checksum at 12, and the
+	// total length at 16.
 	switch {
 	case len(b) < manifestHeaderSize: // the header is the same in all versions
 		return bad("%d bytes, want %d at least", len(b), manifestFixedSize)
@@ -125,6 +138,7 @@ func DecodeManifest(b []byte) (*Manifest, error) {
 	if n := u32(); uint64(n)*sealedSize != uint64(len(b)) {
 		return bad("%d sealed segments in %d bytes", n, len(b))
 	}
+	// Decode the sealed segments. The two reserved fields of each one must be zero.
 	for len(b) > 0 {
 		s := redolog.Segment{Valid: true}
 		s.Header.Home = u64()
@@ -167,7 +181,7 @@ func (m *Manifest) validate() error {
 	if m.Home == 0 || m.Home > m.Generation {
 		return fmt.Errorf("generation %d, home %d", m.Generation, m.Home)
 	}
-	next := m.Base.LSN + 1
+	next := m.Base.LSN + 1 // LSN of the first record that neither the base nor an earlier segment has
 	for i := range m.Sealed {
 		s := &m.Sealed[i]
 		validHome := s.Header.Home != 0 && s.Header.Home < m.Generation
@@ -191,7 +205,7 @@ func ReadManifest(fsys fsbackend.FS, dir string, generation uint64) (*Manifest, 
 	name := path.Join(fsbackend.GenerationDir(dir, generation), fsbackend.ManifestName)
 	var m *Manifest
 	var err error
-	// Read past the cache first. If the result looks damaged, try an ordinary read too.
+	// Bypass the host's cache first. If the result looks damaged, try an ordinary read too.
 	for _, readAt := range [...]fsbackend.ReadFunc{fsbackend.File.ReadUncachedAt, fsbackend.File.ReadAt} {
 		b, rerr := fsbackend.ReadFileBy(readAt, fsys, name, maxManifestBytes)
 		if rerr != nil {

@@ -20,6 +20,7 @@ type entry struct {
 // of a tree node, and the allocator's slack.
 const entryOverhead = 128
 
+// bytes returns about how much memory the entry takes in a memtable.
 func (e *entry) bytes() int64 { return int64(len(e.key)) + int64(len(e.value)) + entryOverhead }
 
 type memTree = btree.BTreeG[*entry]
@@ -27,7 +28,7 @@ type memTree = btree.BTreeG[*entry]
 // memtable holds the changes of consecutive log records. It changes only while Store.writer and
 // Store.mu are held.
 type memtable struct {
-	epoch uint64 // number of the memtable since Open
+	epoch uint64 // counts the memtables since Open, from 1
 	tree  *memTree
 	bytes int64  // sum of entry.bytes over all entries
 	last  uint64 // LSN of the newest record in the memtable; 0 while it is empty
@@ -35,6 +36,7 @@ type memtable struct {
 	deletions bool // a key was deleted in this memtable, even if it was set again later
 }
 
+// memDegree is the degree of a memtable's B-tree.
 const memDegree = 16
 
 func newMemtable(epoch uint64) *memtable {
@@ -85,7 +87,8 @@ type memIter struct {
 
 func newMemIter(t *memTree) *memIter {
 	m := new(memIter)
-	m.iter.Init(t, false)
+	const mutable = false
+	m.iter.Init(t, mutable)
 	return m
 }
 

@@ -9,7 +9,8 @@ import (
 )
 
 // FindNewer returns an error if a newer ostor has written a manifest, root, segment, record or page
-// of the store in dir. verify decodes an entry, so that values of a newer ostor are found too.
+// of the store in dir. It calls verify for each entry, which must decode the value and return its
+// error, so that values of a newer ostor are found too.
 // Damage is ignored, and nothing is written.
 //
 // Call it before you replace a store that does not open or is damaged: what this program cannot
@@ -27,7 +28,9 @@ func FindNewer(ctx context.Context, fsys fsbackend.FS, dir string, verify func(k
 			return err
 		}
 	}
-	_, err = Salvage(ctx, fsys, dir, gens[len(gens)-1]+1, func(key, value []byte) error {
+	// Salvage reads every record and page of the generations below a limit, here of all of them.
+	aboveNewest := gens[len(gens)-1] + 1
+	_, err = Salvage(ctx, fsys, dir, aboveNewest, func(key, value []byte) error {
 		if err := verify(key, value); fault.IsNewer(err) {
 			return fault.Wrap(fault.NotSupported, err, "store: %s", dir)
 		}

@@ -36,7 +36,7 @@ import (
 // found is the state that recovery has read.
 type found struct {
 	manifest Manifest          // the manifest that this generation is going to write
-	existing []redolog.Segment // log segments of the inherited home; nil when nothing is inherited
+	existing []redolog.Segment // log segments of an inherited generation; nil when nothing is inherited
 	mem      *memtable         // the changes of the log records above root
 	root     btree.Root        // the newest root of the tree
 	last     uint64            // LSN of the newest record
@@ -61,6 +61,8 @@ func Open(ctx context.Context, opts Options) (*Store, error) {
 		quarantine: quarantine,
 		changed:    make(chan struct{}),
 		writer:     make(chan struct{}, 1)}
+
+	// Read the files of the earlier owners.
 	r, err := s.recoverAll(ctx)
 	if err == nil {
 		err = ctx.Err()
@@ -78,6 +80,9 @@ func Open(ctx context.Context, opts Options) (*Store, error) {
 				r.manifest.Generation))
 		}
 	}
+
+	// Start the store. Check the owner's right to write before the first write, and again before
+	// the store serves anything.
 	if err := s.check(); err != nil {
 		return nil, err
 	}
@@ -109,7 +114,8 @@ func (s *Store) failOwner(err error) error {
 	return err
 }
 
-// openKind returns the kind of err. Errors without a kind are Unavailable.
+// openKind returns the kind of fault to report for err, in Open and elsewhere: the kind that err
+// has, or Unavailable if it has none.
 func openKind(err error) fault.Kind {
 	if k := fault.KindOf(err); k != fault.Other {
 		return k
@@ -120,8 +126,9 @@ func openKind(err error) fault.Kind {
 	return fault.Unavailable
 }
 
-// Requests wait while the first log segment of a new home is filled with zeroes, which can take
-// seconds on a cluster mount. So that segment is small. The next ones are made in the background.
+// These are the sizes of the first log segment after a handover and after a takeover. They are
+// small, because requests wait while that segment is filled with zeroes, which can take seconds on
+// a cluster mount. The next segments are made in the background.
 const (
 	handoverSegmentBytes = 1 << 20
 	takeoverSegmentBytes = 4 << 20 // more writes have piled up than during a handover
@@ -131,17 +138,18 @@ const (
 // size.
 func (s *Store) firstSegmentBytes() int64 {
 	own := s.opts.Owner.Generation()
+	// An owner that inherits has a log already, and no request waits for the very first owner.
 	if s.home != own || own == 1 {
 		return 0
 	}
-	whole := s.opts.SegmentBytes &^ 4095
+	usual := s.opts.SegmentBytes &^ 4095 // rounded down to a multiple of 4 KiB
 	if s.followsRelease(own - 1) {
-		return min(whole, handoverSegmentBytes)
+		return min(usual, handoverSegmentBytes)
 	}
 	space, known := fsbackend.SpaceOf(s.opts.FS)
 	isClusterMount := known && !space.OfThisKernel()
 	if isClusterMount {
-		return min(whole, takeoverSegmentBytes)
+		return min(usual, takeoverSegmentBytes)
 	}
 	return 0
 }
@@ -159,8 +167,9 @@ func (s *Store) start(ctx context.Context, r *found) (err error) {
 			return err
 		}
 	}
-	// The home has begun its log if it has a valid segment of the configured size. Segments of
-	// another size do not count, because the log removes them.
+	// The home generation has begun its log if it has a valid segment of the configured size, which
+	// is rounded down to 4 KiB. Segments of another size do not count, because the log removes
+	// them.
 	s.begun = slices.ContainsFunc(r.existing, func(seg redolog.Segment) bool {
 		return seg.Valid && seg.SizeBytes == o.SegmentBytes&^4095
 	})
@@ -194,7 +203,7 @@ func (s *Store) start(ctx context.Context, r *found) (err error) {
 	if r.mem.tree.Len() > 0 {
 		s.published.active = r.mem.tree.Copy()
 	}
-	s.live.refs.Add(1)
+	s.live.refs.Add(1) // one reference is for s.live, and one for s.published
 
 	// Prepare the checkpointer's state, which the log's callbacks use.
 	s.ckpt.kick = make(chan struct{}, 1)
@@ -217,8 +226,8 @@ func (s *Store) start(ctx context.Context, r *found) (err error) {
 		s.redo, err = redolog.Open(ctx, logOptions)
 		return err
 	})
-	// A resumed log erases its torn end. A file system that copies on write needs free space for
-	// that, so take some from the reserve.
+	// The log of a resumed generation erases a half-written last record. A file system that copies
+	// on write needs free space for that, so take some from the reserve.
 	for errors.Is(err, fault.NoSpace) && r.resumed && s.ckpt.reserveFile.copyOnWrite && LendReserve(o.FS, o.Dir) {
 		s.redo, err = redolog.Open(ctx, logOptions)
 	}
@@ -244,6 +253,7 @@ func (s *Store) start(ctx context.Context, r *found) (err error) {
 		s.begun = true // a resumed log continues its last segment, whatever its size
 	}
 	s.maybeFreezeLocked()
+	// If there was no room for the reserve, the checkpointer keeps trying to create it.
 	if !s.ckpt.reserve {
 		s.ckpt.wake()
 	}
@@ -311,8 +321,8 @@ func writtenAfterManifest(name string) bool {
 	return madeByStore(name) || strings.HasPrefix(name, "tree-") || strings.HasPrefix(name, "pool-")
 }
 
-// recoverAll calls recover, and calls it again after a while when the log is shorter than its
-// high-water mark says.
+// recoverAll calls s.recover. While the log is shorter than its high-water mark says, it tries
+// again after a pause, up to shortTries times, because this host may see old content of the mount.
 func (s *Store) recoverAll(ctx context.Context) (*found, error) {
 	retry := worker.Backoff{First: time.Second, Max: time.Minute}
 	for try := 1; ; try++ {
@@ -351,6 +361,7 @@ func (s *Store) recover(ctx context.Context) (*found, error) {
 	if err != nil {
 		return r, err
 	}
+	// Without a manifest the store is new, unless a generation is known to have served.
 	if prior == nil {
 		return r, o.checkServed(prior)
 	}
@@ -370,7 +381,8 @@ func (s *Store) recover(ctx context.Context) (*found, error) {
 	})
 }
 
-// inherit reads the home of the manifest prior, whose files this generation continues to write.
+// inherit reads into r the root and the log that the manifest prior leads to, for an owner that
+// continues to write these files. It returns r.
 func (s *Store) inherit(ctx context.Context, prior *Manifest, r *found) (*found, error) {
 	if err := s.readHome(ctx, prior, nil, r); err != nil {
 		return nil, err
@@ -380,9 +392,9 @@ func (s *Store) inherit(ctx context.Context, prior *Manifest, r *found) (*found,
 	r.manifest.Home = prior.Home
 	r.manifest.Base = r.root
 	r.manifest.First = r.last + 1
-	// The home's own segments are not sealed, because this generation continues them. readHome has
-	// read the segments with records above the root, so its results replace their entries in the
-	// list. The log can reuse the other segments.
+	// The segments of the inherited generation are not sealed, because this owner continues them.
+	// They go to r.existing instead. For the segments that readHome has read, use its descriptions,
+	// which say where the records end. The log can reuse the other segments.
 	read, older := splitHome(r.manifest.Sealed, prior.Home)
 	r.manifest.Sealed = older
 	var err error
@@ -401,9 +413,10 @@ func (s *Store) inherit(ctx context.Context, prior *Manifest, r *found) (*found,
 	return r, nil
 }
 
-// checkServed returns fault.Corrupt when files of generation o.Served are missing. The newest
-// manifest, prior, must belong to o.Served or a later generation. If it belongs to o.Served, its
-// home must have a log (see Begin).
+// checkServed returns fault.Corrupt if files are missing that the generation o.Served must have
+// left, since it has served requests. prior is the newest manifest, or nil. It must belong to
+// o.Served or a later generation. If it belongs to o.Served, its home generation must have a log
+// (see Begin).
 func (o *Options) checkServed(prior *Manifest) error {
 	if o.Served == 0 {
 		return nil
@@ -428,9 +441,9 @@ func (o *Options) checkServed(prior *Manifest) error {
 	return nil
 }
 
-// Begin writes a first record, which changes nothing, to a home that has no log segment in use.
-// Call it before the service answers requests. Then every home that has served has a log, and
-// Options.Served can tell a lost log from an empty store.
+// Begin writes a first record, which changes nothing, if the home generation has no log segment in
+// use. Call it before the service answers requests. Then every generation that has served has a
+// log, and Options.Served can tell a lost log from an empty store.
 func (s *Store) Begin(ctx context.Context) error {
 	defer s.tidyIfCrowded(ctx)
 	// Write no needless record. It could reuse a segment whose old records a salvage may still
@@ -439,12 +452,13 @@ func (s *Store) Begin(ctx context.Context) error {
 		return nil
 	}
 	return s.Update(ctx, func(tx *Tx) error {
-		tx.Delete([]byte{0}) // no table has this key
+		tx.Delete([]byte{0}) // no caller uses this key
 		return nil
 	})
 }
 
-// splitHome separates the segments of a home from the segments of older generations.
+// splitHome separates the segments that lie in the directory of the generation home from those of
+// older generations.
 func splitHome(segs []redolog.Segment, home uint64) (own, older []redolog.Segment) {
 	for _, seg := range segs {
 		if seg.Header.Home == home {
@@ -468,8 +482,8 @@ func (s *Store) newestRoot(m *Manifest) (btree.Root, error) {
 	return root, nil
 }
 
-// sealTries is how often seal reads the former owner's files before it gives up because they keep
-// changing.
+// sealTries is how many times Store.seal reads the former owner's files before it gives up because
+// they keep changing.
 const sealTries = 16
 
 // followsRelease reports whether generation g is known to be the owner's direct predecessor, and to
@@ -481,8 +495,8 @@ func (s *Store) followsRelease(g uint64) bool {
 }
 
 // seal reads the files of the former owner into r, and syncs them. The former owner may still be
-// writing, so seal repeats trySeal until the files have not changed during a try. After a release,
-// a single read is enough.
+// writing, so seal repeats trySeal until the files have not changed during a try. If the former
+// owner has stopped cleanly, a single read is enough.
 func (s *Store) seal(ctx context.Context, prior *Manifest, r *found) error {
 	if s.followsRelease(prior.Generation) {
 		err := together.Do(func() error { return s.readHome(ctx, prior, nil, r) },
@@ -504,6 +518,7 @@ func (s *Store) seal(ctx context.Context, prior *Manifest, r *found) error {
 // read accepts no more records than the first one, because the former owner may still be writing.
 // It returns redolog.ErrChanged when the root or a segment has changed in between.
 func (s *Store) trySeal(ctx context.Context, prior *Manifest, r *found) error {
+	// Without a memtable, the first read only finds out where the records end.
 	first := &found{mem: nil, manifest: r.manifest}
 	if err := s.readHome(ctx, prior, nil, first); err != nil {
 		return err
@@ -511,6 +526,8 @@ func (s *Store) trySeal(ctx context.Context, prior *Manifest, r *found) error {
 	if err := s.syncOld(prior.Home); err != nil {
 		return err
 	}
+
+	// Read again, now into a memtable, and only the bytes that were there before the sync.
 	limits := make(map[uint64]int64, len(first.manifest.Sealed))
 	for _, seg := range first.manifest.Sealed {
 		if seg.Header.Home == prior.Home {
@@ -561,12 +578,12 @@ func (s *Store) syncOld(home uint64) error {
 	return all.Wait()
 }
 
-// readHome reads the newest root and the log of m's home. It sets r.root and r.last, and lists the
-// segments with records above the root in r.manifest.Sealed. Unless r.mem is nil, it applies these
-// records to r.mem.
+// readHome reads the newest root and the log of the generation m.Home. It sets r.root and r.last,
+// and lists the segments with records that are newer than the root in r.manifest.Sealed. Unless
+// r.mem is nil, it applies these records to r.mem.
 //
-// limits is for the second read of trySeal, and is nil otherwise. It says for each of the home's
-// own segments, by file number, how many bytes may be read.
+// limits is for the second read of trySeal, and is nil otherwise. It says for each segment of
+// m.Home, by file number, how many bytes may be read.
 func (s *Store) readHome(ctx context.Context, m *Manifest, limits map[uint64]int64, r *found) (err error) {
 	dir := fsbackend.GenerationDir(s.opts.Dir, m.Home)
 	var highWater uint64
@@ -587,6 +604,7 @@ func (s *Store) readHome(ctx context.Context, m *Manifest, limits map[uint64]int
 	if err != nil {
 		return err
 	}
+	// However far the log turns out to go, it must reach the high-water mark.
 	defer func() {
 		if err == nil && r.last < highWater {
 			err = &ShortLog{m.Home, r.last, highWater}
@@ -598,16 +616,16 @@ func (s *Store) readHome(ctx context.Context, m *Manifest, limits map[uint64]int
 	r.manifest.Sealed = nil
 	apply := func(*redolog.Record) error { return nil }
 	if r.mem != nil {
-		in := newReplayer(s, r.mem)
-		defer in.wait()
+		replay := newReplayer(s, r.mem)
+		defer replay.wait()
 		if s.opts.Replay != nil {
-			in.follow = s.opts.Replay(Position{r.root.Generation, r.root.LSN})
+			replay.follow = s.opts.Replay(Position{r.root.Generation, r.root.LSN})
 		}
 		apply = func(rec *redolog.Record) error {
 			if rec.LSN <= r.root.LSN {
 				return nil
 			}
-			return in.add(rec)
+			return replay.add(rec)
 		}
 	}
 
@@ -623,7 +641,7 @@ func (s *Store) readHome(ctx context.Context, m *Manifest, limits map[uint64]int
 		r.manifest.Sealed = append(r.manifest.Sealed, seg)
 	}
 
-	// Read the home's own segments. Each one must begin where the one before it ends.
+	// Read the segments of the home generation. Each one must begin where the one before it ends.
 	if len(all) == 0 && r.root.Generation != m.Home {
 		if err := logLost(s.opts.FS, dir); err != nil {
 			return err
@@ -665,8 +683,9 @@ func (s *Store) readHome(ctx context.Context, m *Manifest, limits map[uint64]int
 	})
 }
 
-// inOrderUnlessReleased calls the functions reads, which read the home of m. It calls them in order
-// if the owner of m may still be writing, and at the same time if that owner has left a release.
+// inOrderUnlessReleased runs the given reads of the files that the manifest m leads to. It runs
+// them one after the other if the owner that wrote m may still be writing, and all at the same time
+// if that owner has stopped cleanly.
 func (s *Store) inOrderUnlessReleased(m *Manifest, reads ...func() error) error {
 	if s.followsRelease(m.Generation) {
 		return together.Do(reads...)
@@ -686,8 +705,8 @@ func endsEarly(seg *redolog.Segment, last uint64) error {
 		Want: "records up to LSN " + strconv.FormatUint(last, 10), Got: "up to LSN " + strconv.FormatUint(seg.Last, 10)}
 }
 
-// logLost is called for a home that has neither a root nor a log. It returns fault.Corrupt if the
-// home has files that are only created after a log, because the log was then lost.
+// logLost is called for the directory of a generation that has neither a root nor a log. It returns
+// fault.Corrupt if dir has files that are only created after a log, because the log was then lost.
 func logLost(fsys fsbackend.FS, dir string) error {
 	names, err := fsys.List(dir)
 	if err != nil {

@@ -39,8 +39,9 @@ func mustLog(t *testing.T, s *Store, fn func(*Tx) error) {
 	mustUpdate(t, s, fn)
 }
 
-// killedOwners returns the files of a store whose owners were all killed. Each owner has left
-// records in its log. n is the number of updates, whose keys are k0, k1 and so on.
+// killedOwners returns the files of a store that has had the given number of owners, which were all
+// killed. Each owner has left four records in its log. n is the number of updates, whose keys are
+// k0, k1 and so on.
 func killedOwners(t *testing.T, owners uint64) (fsys *memfs.FS, n int) {
 	t.Helper()
 	fsys = newFS(t)
@@ -63,6 +64,7 @@ func killedOwners(t *testing.T, owners uint64) (fsys *memfs.FS, n int) {
 func TestOpenFails(t *testing.T) {
 	t.Parallel()
 	base, n := killedOwners(t, 2)
+	// With prior 0, generation 3 inherits nothing.
 	for _, prior := range []uint64{0, 2} {
 		var under *memfs.FS
 		fresh := func() fsbackend.FS {
@@ -97,7 +99,7 @@ func TestInherit(t *testing.T) {
 	t.Parallel()
 	for prior := uint64(1); prior <= 2; prior++ {
 		fsys, n := killedOwners(t, prior)
-		first := uint64(n + 1)
+		first := uint64(n + 1) // LSN of the first record of the inheriting owner
 		synctest.Test(t, func(t *testing.T) {
 			s := mustOpen(t, openOptions(fsys, &fake.Owner{Gen: prior + 1, Prior: prior}))
 			if err := s.Begin(t.Context()); err != nil || s.Stats().Updates != 0 {
@@ -113,6 +115,9 @@ func TestInherit(t *testing.T) {
 			}
 			s.abandon()
 		})
+
+		// The manifest must name the inherited generation as the home, and seal none of its
+		// segments.
 		m, err := ReadManifest(fsys, testDir, prior+1)
 		hasSealed := err == nil && len(m.Sealed) > 0
 		wantSealed := prior > 1 // only generations before the inherited home are sealed
@@ -124,6 +129,8 @@ func TestInherit(t *testing.T) {
 				t.Errorf("the manifest seals %s, which the owner continues to use", seg.Name())
 			}
 		}
+
+		// The next owner must find the records of all generations.
 		s := mustOpen(t, openOptions(fsys, &fake.Owner{Gen: prior + 2}))
 		wantUpdates(t, s, n, "after a kill")
 		s.abandon()
@@ -135,9 +142,9 @@ type killedBefore struct{ *fake.Owner }
 
 func (killedBefore) Inherits() (prior uint64, ok bool) { return 1, false }
 
-// TestInheritOnlyTheLast checks two cases in which an owner must write to a home of its own. In the
-// first, the owner may not inherit. In the second, it may inherit from generation 1, but generation
-// 2 has written since then.
+// TestInheritOnlyTheLast checks two cases in which an owner must write to a directory of its own.
+// In the first, the owner may not inherit. In the second, it may inherit from generation 1, but
+// generation 2 has written since then.
 func TestInheritOnlyTheLast(t *testing.T) {
 	t.Parallel()
 	killed, _ := killedOwners(t, 1)
@@ -166,17 +173,23 @@ func TestSealSyncs(t *testing.T) {
 		mustUpdate(t, s, put(fmt.Sprint("k", n), strings.Repeat("v", 4000)))
 		n++
 	}
+
+	// The last record is written, but its sync fails.
 	f.Add(faultfs.Rule{Ops: faultfs.OpDatasync, Name: "log-*"})
 	if err := s.Update(t.Context(), put(fmt.Sprint("k", n), "")); err == nil {
 		t.Error("an update without a sync went well")
 	}
 	n++
 	s.abandon()
+
+	// A new owner that cannot sync the old log must not start.
 	f.Clear()
 	f.Add(faultfs.Rule{Ops: faultfs.OpSync, Name: "log-*", Count: 1})
 	if _, err := Open(t.Context(), openOptions(f, &fake.Owner{Gen: 4})); err == nil {
 		t.Error("open went well, although a log could not be synced")
 	}
+
+	// Generation 5 must find the record, and so must generation 6 after a power cut.
 	for generation := uint64(5); generation < 7; generation++ {
 		s = mustOpen(t, openOptions(fsys, &fake.Owner{Gen: generation}))
 		wantUpdates(t, s, n, fmt.Sprint("generation ", generation))
@@ -194,6 +207,8 @@ func TestOpenFindsDamage(t *testing.T) {
 	if err != nil || len(in.Files) < 2 {
 		t.Fatalf("%d segments, %v", len(in.Files), err)
 	}
+	// first is the first segment of generation 2. Offset 5000 lies in the first record of a
+	// segment.
 	first := in.Segments[slices.IndexFunc(in.Segments, func(s redolog.Segment) bool { return s.Header.Home == 2 })]
 	for name, spoil := range map[string]func(c *memfs.FS) error{
 		"last record of the first segment":  func(c *memfs.FS) error { return c.Flip(first.Name(), first.End-1000, 1) },
@@ -313,11 +328,14 @@ func TestOpenOnFullFileSystem(t *testing.T) {
 		s.abandon()
 		fsys.SetCapacity(fsys.Used() + 4096) // leave room for the manifest
 		o.Owner = &fake.Owner{Gen: 2}
-		o.MemtableBytes = 2 << 20 // the new reserve needs more space than the old files can free
+		// The new reserve needs more space than the old files can free.
+		o.MemtableBytes = 2 << 20
 		s = mustOpen(t, o)
 		if err := s.Room(); !errors.Is(err, fault.NoSpace) {
 			t.Errorf("room on a full file system: %v", err)
 		}
+
+		// With unlimited space, the store must create its reserve within a minute.
 		fsys.SetCapacity(0)
 		time.Sleep(time.Minute)
 		if err := s.Room(); err != nil {
@@ -338,17 +356,20 @@ func TestOldTree(t *testing.T) {
 				_, err := fsys.Stat(fsbackend.GenerationDir(testDir, 1) + "/tree-001")
 				return err == nil
 			}
-			for generation := range uint64(3) {
-				o := smallOptions(fsys, &fake.Owner{Gen: generation + 1})
-				o.Anew = generation == 1
+			// Generation 1 makes the old tree, generation 2 rebuilds the store, and generation 3
+			// cleans up.
+			for i := range uint64(3) {
+				generation := i + 1
+				o := smallOptions(fsys, &fake.Owner{Gen: generation})
+				o.Anew = generation == 2
 				s := mustOpen(t, o)
 				mustUpdate(t, s, put("a", "1"))
 				if err := s.Checkpoint(t.Context()); err != nil {
 					t.Fatal(err)
 				}
-				time.Sleep(time.Hour)
-				if want := generation < 2 || keep; exists() != want {
-					t.Errorf("keep %v, generation %d: the old tree exists: %v", keep, generation+1, !want)
+				time.Sleep(time.Hour) // leaves time for every cleanup
+				if want := generation < 3 || keep; exists() != want {
+					t.Errorf("keep %v, generation %d: the old tree exists: %v", keep, generation, !want)
 				}
 				if o.Anew {
 					if err := s.Adopt(t.Context()); err != nil {
@@ -386,6 +407,7 @@ func TestOtherGenerations(t *testing.T) {
 		"a later generation": {"0000000009", []string{"manifest", "log-00000001"}, nil},
 		"another name":       {"2", []string{"manifest", "log-00000001"}, nil},
 	} {
+		// The files are created empty, so the manifest is invalid, as after a torn write.
 		c := fsys.CrashClone(memfs.Everything)
 		dir := testDir + "/gen/" + tc.dir
 		if err := c.MkdirAll(dir); err != nil {
@@ -424,6 +446,8 @@ func TestManifestInTheWrongPlace(t *testing.T) {
 	if _, err := Open(t.Context(), openOptions(fsys, &fake.Owner{Gen: 1})); !errors.Is(err, fault.Exists) {
 		t.Errorf("open twice: %v", err)
 	}
+
+	// Copy the manifest of generation 1 into the directory of generation 2.
 	m, err := ReadManifest(fsys, testDir, 1)
 	if err != nil {
 		t.Fatal(err)
@@ -449,6 +473,7 @@ func TestManifestInTheWrongPlace(t *testing.T) {
 func TestShortLogEnds(t *testing.T) {
 	t.Parallel()
 	fsys, _ := killedOwners(t, 1)
+	// The mark claims 99 records, far more than the log has.
 	if _, err := fsys.Create(fsbackend.GenerationDir(testDir, 1) + "/" + highWaterName(99)); err != nil {
 		t.Fatal(err)
 	}
@@ -497,13 +522,14 @@ func TestSealGivesUp(t *testing.T) {
 }
 
 // TestNewestRoot checks that a recovery starts from the newer of two roots: the base in the
-// manifest, and the newest root in the home's ring.
+// manifest, and the newest root that the home generation has written.
 func TestNewestRoot(t *testing.T) {
 	t.Parallel()
 	s := mustOpen(t, smallOptions(newFS(t), &fake.Owner{Gen: 1}))
 	mustUpdate(t, s, put("a", "1"))
 	mustClose(t, s) // writes a root
 	written := s.tree.Root()
+	// The map leads from the LSN of the manifest's base to the LSN of the expected root.
 	for lsn, want := range map[uint64]uint64{0: written.LSN, written.LSN + 1: written.LSN + 1} {
 		root, err := s.newestRoot(&Manifest{Home: 1, Base: btree.Root{LSN: lsn}})
 		if err != nil || root.LSN != want {

@@ -31,11 +31,13 @@ const (
 	smallestOfNew = 128
 )
 
+// errAhead says that the tree has only some pieces of a checkpoint, so that it matches no LSN.
 var errAhead = fault.New(fault.NoSpace, "store: the file system is full: the last checkpoint is not complete")
 
 // applyInPieces merges the changes of m into the tree in several small steps, for a full file
 // system. If it returns fault.NoSpace, the next call continues where it stopped.
 func (s *Store) applyInPieces(ctx context.Context, m *memtable) error {
+	// Take the active memtable as readers see it, which has only durable changes.
 	sn := s.Snapshot()
 	newer := sn.active
 	lsn := sn.lsn
@@ -44,8 +46,9 @@ func (s *Store) applyInPieces(ctx context.Context, m *memtable) error {
 
 	// Apply the deletions of both memtables first.
 	deleted := func(e *entry) bool { return e.deleted }
+	const smallestOfDeletions = 1
 	for _, t := range [...]*memTree{m.tree, newer} {
-		if err := s.applySome(ctx, t, deleted, 1); err != nil {
+		if err := s.applySome(ctx, t, deleted, smallestOfDeletions); err != nil {
 			return err
 		}
 	}
@@ -76,10 +79,12 @@ func (s *Store) applySome(ctx context.Context, t *memTree, wanted func(*entry) b
 		if err != nil || len(piece) == 0 {
 			return err
 		}
+		// A piece keeps the old LSN of the root, so that a recovery applies all records again.
 		err = s.tree.Apply(ctx, s.tree.Root().LSN, slices.Values(piece))
 		if errors.Is(err, fault.NoSpace) {
 			s.dropRefusedPages(ctx)
 		}
+		// Double the size of the pieces after a success, and halve it after a refusal.
 		switch {
 		case err == nil:
 			s.useNewestRoot()
@@ -150,8 +155,9 @@ func (s *Store) freezeDeletions() {
 	}
 }
 
-// tryFreeze begins a checkpoint if there is something to write. It returns false, and does nothing,
-// while an update runs, because the checkpointer must not wait for the writer lock.
+// tryFreeze begins a checkpoint if none is running and there is something to write. It reports
+// whether it has got the writer lock. While an update holds that lock, it does nothing, because the
+// checkpointer must not wait for the lock.
 func (s *Store) tryFreeze() bool {
 	select {
 	case s.writer <- struct{}{}:

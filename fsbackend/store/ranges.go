@@ -38,6 +38,7 @@ func (sn *Snapshot) EachRange(ctx context.Context, lo, hi []byte, workers int,
 	if workers == 0 {
 		workers = runtime.GOMAXPROCS(0)
 	}
+	// Split returns the boundaries between the ranges. The last range ends at hi.
 	keys, err := sn.tree.snap.Split(lo, hi, rangesPerWorker*workers)
 	if err != nil {
 		return err

@@ -49,6 +49,7 @@ func TestEachRange(t *testing.T) {
 			}
 			return nil
 		})
+		// A span with many keys must have been divided into several ranges.
 		notSplit := tc.want > 1 && ranges.Load() < 2
 		if err != nil || n.Load() != int64(tc.want) || notSplit {
 			t.Errorf("%+v: %d keys in %d ranges, %v", tc, n.Load(), ranges.Load(), err)
@@ -81,6 +82,8 @@ func TestEachRangeFails(t *testing.T) {
 	fsys := newFS(t)
 	s := storeWithKeys(t, fsys, 4000)
 	sn := s.Snapshot()
+
+	// With one worker, at most one more range may begin after the first error.
 	calls := 0
 	fail := func(context.Context, *Iter) error {
 		calls++
@@ -89,6 +92,8 @@ func TestEachRangeFails(t *testing.T) {
 	if err := sn.EachRange(t.Context(), nil, nil, 1, fail); !errors.Is(err, io.EOF) || calls > 2 {
 		t.Errorf("after an error: %v, %d calls", err, calls)
 	}
+
+	// With a cancelled context, no range may begin.
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	calls = 0
@@ -96,6 +101,8 @@ func TestEachRangeFails(t *testing.T) {
 		t.Errorf("after the context has ended: %v, %d calls", err, calls)
 	}
 	sn.Close()
+
+	// A snapshot of a closed store refuses every kind of read.
 	mustClose(t, s)
 	sn = s.Snapshot()
 	if err := sn.EachRange(t.Context(), nil, nil, 1, fail); !errors.Is(err, fault.Unavailable) || sn.Entries() != 0 {
@@ -107,6 +114,7 @@ func TestEachRangeFails(t *testing.T) {
 		t.Errorf("closed store: get: %v, iterator: %v", err, it.Err())
 	}
 
+	// Damage the first leaf.
 	flipAt(t, fsys, fsbackend.GenerationDir(testDir, 1)+"/tree-001", leaves(t, fsys)[0].Offset()+100)
 	s = mustOpen(t, smallOptions(fsys, &fake.Owner{Gen: 2}))
 	err := s.View(func(sn *Snapshot) error {

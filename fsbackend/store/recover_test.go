@@ -59,14 +59,20 @@ func TestGenerations(t *testing.T) {
 // with only the records that it could read. It must not report the I/O error as damage.
 func TestUnreadableFiles(t *testing.T) {
 	t.Parallel()
+
+	// There are four states to recover from. In the first, two owners were killed.
 	killed, _ := killedOwners(t, 2)
-	closed := newFS(t) // this store gets a root from its clean stop
+
+	// In the second, a clean stop has left a root, and the owner that inherited it was killed.
+	closed := newFS(t)
 	s := mustOpen(t, openOptions(closed, &fake.Owner{Gen: 1}))
 	mustUpdate(t, s, put("a", "1"))
 	mustClose(t, s)
 	s = mustOpen(t, openOptions(closed, &fake.Owner{Gen: 2, Prior: 1}))
 	mustUpdate(t, s, put("a", "2"))
 	s.abandon()
+
+	// In the third, the newest manifest is empty, as after a torn write.
 	torn, _ := killedOwners(t, 1)
 	if err := torn.MkdirAll(fsbackend.GenerationDir(testDir, 2)); err != nil {
 		t.Fatal(err)
@@ -74,10 +80,14 @@ func TestUnreadableFiles(t *testing.T) {
 	if _, err := torn.Create(fsbackend.GenerationDir(testDir, 2) + "/" + fsbackend.ManifestName); err != nil {
 		t.Fatal(err)
 	}
+
+	// In the fourth, there is nothing but a manifest.
 	unused := newFS(t)
 	if err := (&Manifest{Generation: 2, Home: 2, First: 1}).write(unused, testDir); err != nil {
 		t.Fatal(err)
 	}
+
+	// Open each state without inheriting (prior 0) and with it, and let the nth read fail.
 	for _, base := range []*memfs.FS{killed, closed, torn, unused} {
 		for _, prior := range []uint64{0, 2} {
 			for n := 0; ; n++ {
@@ -96,6 +106,7 @@ func TestUnreadableFiles(t *testing.T) {
 				if s != nil {
 					s.abandon()
 				}
+				// If the fault came later or not at all, all reads of the recovery have been tried.
 				if !recovers.Load() {
 					if n < 5 {
 						t.Errorf("only %d reads", n)
@@ -129,6 +140,8 @@ func TestLostHome(t *testing.T) {
 	if err := fsys.Remove(home); err != nil {
 		t.Fatal(err)
 	}
+
+	// Open must fail whether it inherits or not (prior 0), and Inspect must report the damage.
 	for _, prior := range []uint64{0, 2} {
 		if s, err := Open(t.Context(), openOptions(fsys, &fake.Owner{Gen: 3, Prior: prior})); err == nil {
 			t.Errorf("prior generation %d: open went well, with %v", prior, contents(t, s))
@@ -156,8 +169,8 @@ func TestLostLog(t *testing.T) {
 			t.Fatal(err)
 		}
 		var damage []error
-		note := func(err error) { damage = append(damage, err) }
-		_, err := Inspect(t.Context(), fsys, testDir, nil, note)
+		collect := func(err error) { damage = append(damage, err) }
+		_, err := Inspect(t.Context(), fsys, testDir, nil, collect)
 		// errors.Is with a nil target holds only if there is no damage at all.
 		if err != nil || !errors.Is(errors.Join(damage...), want) {
 			t.Errorf("%s: inspect: %v, damage %v", name, err, damage)
@@ -181,6 +194,8 @@ func TestKilledWithoutLog(t *testing.T) {
 	s := mustOpen(t, smallOptions(fsys, &fake.Owner{Gen: 1}))
 	mustUpdate(t, s, put("a", "1"))
 	mustClose(t, s)
+
+	// Generation 2 removes the old segments, but fails to create a new one.
 	f := faultfs.New(fsys, 1, faultfs.Rule{Ops: faultfs.OpCreate, Name: "log-*"})
 	o := smallOptions(f, &fake.Owner{Gen: 2, Prior: 1})
 	o.SegmentBytes *= 2
@@ -190,6 +205,8 @@ func TestKilledWithoutLog(t *testing.T) {
 	if logs := logsOf(t, fsys); len(logs) > 0 {
 		t.Fatalf("there are %d segments, so the test tests nothing", len(logs))
 	}
+
+	// A directory with a root but no log is not damaged.
 	if _, err := Inspect(t.Context(), fsys, testDir, nil, func(err error) { t.Error("inspect:", err) }); err != nil {
 		t.Error(err)
 	}
@@ -198,7 +215,7 @@ func TestKilledWithoutLog(t *testing.T) {
 	mustClose(t, s)
 }
 
-// TestBeginAfterUnusedSegments has a home whose log segments have no record. Begin must write a
+// TestBeginAfterUnusedSegments inherits a log whose segments have no record. Begin must write a
 // record, or the next owner concludes that the log was lost.
 func TestBeginAfterUnusedSegments(t *testing.T) {
 	t.Parallel()
@@ -210,11 +227,16 @@ func TestBeginAfterUnusedSegments(t *testing.T) {
 		if len(logsOf(t, fsys)) == 0 {
 			t.Fatal("there is no segment")
 		}
+
+		// Without any record, an owner that believes that generation 1 has served must refuse to
+		// start.
 		served := smallOptions(fsys.CrashClone(memfs.Everything), &fake.Owner{Gen: 2})
 		served.Served = 1
 		if _, err := Open(t.Context(), served); !errors.Is(err, fault.Corrupt) {
 			t.Errorf("open after the log was lost: %v, want Corrupt", err)
 		}
+
+		// After generation 2 has called Begin, the same belief about generation 2 is no obstacle.
 		s = mustOpen(t, smallOptions(fsys, &fake.Owner{Gen: 2, Prior: 1}))
 		if err := s.Begin(t.Context()); err != nil {
 			t.Fatal(err)
@@ -233,7 +255,7 @@ func TestRootsChange(t *testing.T) {
 	t.Parallel()
 	fsys := newFS(t)
 	roots := fsbackend.GenerationDir(testDir, 1) + "/" + rootsName
-	var rings [2][]byte
+	var rings [2][]byte // the file of the roots after the first and after the second checkpoint
 	synctest.Test(t, func(t *testing.T) {
 		s := mustOpen(t, openOptions(fsys, &fake.Owner{Gen: 1}))
 		for i := range rings {
@@ -245,6 +267,8 @@ func TestRootsChange(t *testing.T) {
 		}
 		s.abandon()
 	})
+
+	// Recovery reads rings[first]. When the new manifest is synced, the other ring takes its place.
 	for first, want := range []error{fault.Corrupt, nil} {
 		c := fsys.CrashClone(memfs.Everything)
 		show := func(ring []byte) {
@@ -291,8 +315,8 @@ func TestCheckpointAfterOpen(t *testing.T) {
 	})
 }
 
-// TestRightEndsInTheEnd makes the owner lose its right to write just when Open has created the last
-// file. Open must not return a store.
+// TestRightEndsInTheEnd makes the owner lose its right to write just when Open has created its last
+// file, the reserve. Open must not return a store.
 func TestRightEndsInTheEnd(t *testing.T) {
 	t.Parallel()
 	fsys := newFS(t)
@@ -356,6 +380,7 @@ func TestSweptStaysAway(t *testing.T) {
 		s.abandon()
 	})
 	want := map[string]string{"!c": "1"}
+	// Recover with inheriting the files, and without (prior 0).
 	for _, prior := range []uint64{1, 0} {
 		c := fsys.CrashClone(memfs.Everything)
 		s := mustOpen(t, openOptions(c, &fake.Owner{Gen: 2, Prior: prior}))

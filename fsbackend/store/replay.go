@@ -30,7 +30,7 @@ type replayer struct {
 	full chan []entry  // takes filled slabs to the inserting goroutine
 	done chan struct{} // closed when the inserting goroutine has ended
 
-	follow func(lsn uint64, key []byte) // see Options.Replay
+	follow func(lsn uint64, key []byte) // the function that Options.Replay has returned, or nil
 }
 
 func newReplayer(s *Store, m *memtable) *replayer {
@@ -41,6 +41,7 @@ func newReplayer(s *Store, m *memtable) *replayer {
 
 // add copies and decodes a record, and queues its entries for the memtable.
 func (r *replayer) add(rec *redolog.Record) (err error) {
+	// The payload is valid only during this call, so copy it to the slab of keys and values.
 	n := len(rec.Payload)
 	if n > len(r.room) {
 		r.room = make([]byte, max(n, replayBytes))
@@ -48,6 +49,8 @@ func (r *replayer) add(rec *redolog.Record) (err error) {
 	b := r.room[:n:n]
 	r.room = r.room[n:]
 	copy(b, rec.Payload)
+
+	// Decode the entries, which point into that copy.
 	if r.ops == nil {
 		r.ops = make([]entry, 0, replayOps)
 	}
@@ -64,8 +67,8 @@ func (r *replayer) add(rec *redolog.Record) (err error) {
 		}
 	}
 	r.last = rec.LSN
-	// Send the slab when it is nearly full, so that the entries of the next record seldom make it
-	// grow.
+	// Send the slab to the inserting goroutine when it is nearly full, so that the entries of the
+	// next record seldom make it grow.
 	if len(r.ops) > replayOps-8 {
 		r.full <- r.ops
 		r.ops = nil
@@ -76,7 +79,8 @@ func (r *replayer) add(rec *redolog.Record) (err error) {
 // insert is the goroutine that puts the queued entries into the memtable. The method wait ends it.
 func (r *replayer) insert() {
 	defer close(r.done)
-	// The first byte of a key says which kind of key it is. Each kind has its own hint.
+	// The first byte of a key says which kind of key it is. For each kind, a hint remembers where
+	// in the tree the last such key went, which speeds up the next search.
 	var hints [256]btree.PathHint
 	for ops := range r.full {
 		for i := range ops {

@@ -32,13 +32,16 @@ const (
 	firstRestore = 200 * time.Millisecond // first pause before the reserve is created again
 	lastRestore  = 5 * time.Second        // longest pause before the reserve is created again
 
-	// When the reserve has existed for calmRestore, the pauses start from firstRestore again.
+	// When the reserve was not needed for calmRestore, the pause between tries to create it falls
+	// back to firstRestore.
 	calmRestore = time.Minute
 )
 
 // firstReserve creates the reserve when the store starts. If there is no room, it removes unneeded
 // files of older generations, and tries once more.
 func (s *Store) firstReserve() error {
+	// Room returns nil if the reserve could be created. A store that is being rebuilt must not
+	// remove old files.
 	if err := s.restoreReserve(); err != nil || s.opts.Anew || s.Room() == nil {
 		return err
 	}
@@ -56,17 +59,18 @@ func (s *Store) firstReserve() error {
 	return s.restoreReserve()
 }
 
-// restartPauses begins a new series of pauses before the reserve is created again. The caller holds
-// s.mu.
+// restartPauses resets the pause between tries to create the reserve, which grows with each try, to
+// the duration first. The caller holds s.mu.
 func (s *Store) restartPauses(first time.Duration) {
 	s.ckpt.pauses = worker.Backoff{First: first, Max: lastRestore}
 	s.ckpt.pause = s.ckpt.pauses.Next()
 }
 
-// restoreReserve creates the reserve when there is room for it, and notes whether it exists. A full
+// restoreReserve creates the reserve when there is room for it, and records whether it exists. A
+// full
 // file system is not an error.
 func (s *Store) restoreReserve() error {
-	s.ckpt.reserveLock <- struct{}{}
+	s.ckpt.reserveLock <- struct{}{} // locks the reserve's file
 	defer func() { <-s.ckpt.reserveLock }()
 	size, err := s.ckpt.reserveFile.complete()
 	full := errors.Is(err, fault.NoSpace)
@@ -103,13 +107,14 @@ func (s *Store) checkReserve() error {
 
 // useReserve frees up to the given number of bytes of the reserve, so that a write that met a full
 // file system can be repeated. It leaves at least keep bytes, and reports whether there was
-// anything to free. A reserve that is too small to have a stub (stubBytes) is freed whole.
+// anything to free. A small reserve, which keeps nothing for the next owner (stubBytes), is freed
+// whole.
 func (s *Store) useReserve(bytes, keep int64) (bool, error) {
-	s.ckpt.reserveLock <- struct{}{}
+	s.ckpt.reserveLock <- struct{}{} // locks the reserve's file
 	defer func() { <-s.ckpt.reserveLock }()
 	s.mu.Lock()
 	canFree := s.ckpt.reserveBytes > keep
-	s.ckpt.reserve = false
+	s.ckpt.reserve = false // from here on, only batches that free space are accepted
 	if !canFree {
 		s.mu.Unlock()
 		return false, nil
@@ -132,8 +137,8 @@ func (s *Store) useReserve(bytes, keep int64) (bool, error) {
 	return true, nil
 }
 
-// onFull frees a part of the reserve when the file system has refused the log's last group of
-// records.
+// onFull is called by the log when the file system has refused a group of records. It frees a part
+// of the reserve, so that the log's next try can succeed.
 func (s *Store) onFull(error) {
 	s.ckpt.logRefused.Store(true)
 	if _, err := s.useReserve(s.nextLogStep(), s.ckpt.reserveFile.stub); err != nil {
@@ -148,17 +153,21 @@ func (s *Store) onFull(error) {
 func (s *Store) nextLogStep() int64 {
 	c := &s.ckpt
 	durable := s.redo.Durable()
+	// If the durable LSN has not moved, the same group was refused again.
 	if c.logStep > 0 && c.logStepAt == durable {
 		c.logStep = min(2*c.logStep, maxReserveBytes)
 		return c.logStep
 	}
+
+	// A new group was refused: begin with the smallest step.
 	c.logStep = pieceBytes
 	c.logStepAt = durable
 	if c.reserveFile.copyOnWrite {
 		return c.logStep
 	}
-	// A quota may have been exceeded by much before it refuses anything. So free everything above
-	// the log's share at once.
+	// On other file systems the cause is often a quota, which may have been exceeded by much before
+	// it refuses anything. So free at once all of the reserve but the share that is kept for the
+	// log.
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return max(c.logStep, c.reserveBytes-c.reserveFile.forLog)
@@ -188,6 +197,9 @@ func (s *Store) yieldToLog() error {
 	if !errors.Is(stuck, fault.NoSpace) {
 		return nil
 	}
+
+	// The checkpoint competes with the log only if nothing but the log's share of the reserve is
+	// left, and even overwrites need free space.
 	onlyLogShareLeft := r.hasLogShare() && size <= r.forLog
 	if !onlyLogShareLeft || !s.overwritesNeedRoom() {
 		return nil
@@ -199,6 +211,9 @@ func (s *Store) yieldToLog() error {
 	if space.FreeBytes < retryBytes {
 		return stuck
 	}
+
+	// Lock the reserve's file, and refill the log's share from the free space. The checkpoint may
+	// go on only when that share is complete.
 	s.ckpt.reserveLock <- struct{}{}
 	defer func() { <-s.ckpt.reserveLock }()
 	size, err := r.refillLogShare(int64(min(space.FreeBytes-retryBytes/2, maxReserveBytes)))

@@ -16,12 +16,14 @@ import (
 	"ostor/internal/testkit/fake"
 )
 
-// TestReserve checks that the reserve occupies its space, on a mount that cannot allocate it, and
-// after the size was configured differently.
+// TestReserve checks that the reserve occupies its space on a mount that does not support Allocate.
+// It also checks that the reserve follows the size of the memtable when a later owner has another
+// one.
 func TestReserve(t *testing.T) {
 	t.Parallel()
 	name := fsbackend.GenerationDir(testDir, 1) + "/" + reserveName
 	f := faultfs.New(newFS(t), 1, faultfs.Rule{Ops: faultfs.OpAllocate, Name: reserveName, Err: fault.NotSupported})
+	// Each owner inherits from the one before it, so all use the reserve of generation 1.
 	for generation, size := range []int64{600 << 10, 300 << 10, 300 << 10, maxReserveBytes + 1} {
 		o := smallOptions(f, &fake.Owner{Gen: uint64(generation + 1), Prior: uint64(generation)})
 		o.MemtableBytes = size
@@ -40,21 +42,24 @@ func TestReserve(t *testing.T) {
 func TestReserveFails(t *testing.T) {
 	t.Parallel()
 	for _, op := range []faultfs.Op{faultfs.OpStat, faultfs.OpCreate, faultfs.OpAllocate, faultfs.OpSync} {
-		for _, err := range []error{fault.Unavailable, fault.NoSpace} {
+		for _, injected := range []error{fault.Unavailable, fault.NoSpace} {
 			synctest.Test(t, func(t *testing.T) {
 				fsys := newFS(t)
-				f := faultfs.New(fsys, 1, faultfs.Rule{Ops: op, Name: reserveName, Err: err})
-				s, got := Open(t.Context(), smallOptions(f, &fake.Owner{Gen: 1}))
+				f := faultfs.New(fsys, 1, faultfs.Rule{Ops: op, Name: reserveName, Err: injected})
+				s, openErr := Open(t.Context(), smallOptions(f, &fake.Owner{Gen: 1}))
 				name := fsbackend.GenerationDir(testDir, 1) + "/" + reserveName
 				if _, statErr := fsys.Stat(name); !errors.Is(statErr, fs.ErrNotExist) {
-					t.Errorf("operation %d with %v: a part of the reserve takes space: %v", op, err, statErr)
+					t.Errorf("operation %d with %v: a part of the reserve takes space: %v", op, injected, statErr)
 				}
-				if errors.Is(err, fault.NoSpace) != (got == nil) {
-					t.Errorf("operation %d with %v: open: %v", op, err, got)
+				if errors.Is(injected, fault.NoSpace) != (openErr == nil) {
+					t.Errorf("operation %d with %v: open: %v", op, injected, openErr)
 				}
-				if got != nil {
+				if openErr != nil {
 					return
 				}
+
+				// Updates are refused until the fault has ended and the store has created the
+				// reserve.
 				synctest.Wait() // wait for free log segments, so that only the reserve is missing
 				if err := s.Update(t.Context(), put("a", "1")); !errors.Is(err, fault.NoSpace) {
 					t.Errorf("operation %d: an update without the reserve: %v", op, err)
@@ -116,11 +121,15 @@ func TestReserveMakesRoom(t *testing.T) {
 			mustUpdate(t, s, put(k, v))
 			want[k] = v
 		}
+
+		// Fill the file system. The checkpoint must write all 20 records all the same.
 		synctest.Wait()
 		fsys.SetCapacity(fsys.Used())
 		if err := s.Checkpoint(t.Context()); err != nil || s.Stats().RootLSN != 20 {
 			t.Errorf("checkpoint: %v, root at %d", err, s.Stats().RootLSN)
 		}
+
+		// The reserve is used up, so only batches that free space are accepted.
 		if err := s.Room(); !errors.Is(err, fault.NoSpace) {
 			t.Errorf("room: %v", err)
 		}
@@ -129,6 +138,9 @@ func TestReserveMakesRoom(t *testing.T) {
 		}
 		mustUpdate(t, s, freeing("b", "2"))
 		want["b"] = "2"
+
+		// After a minute, the pause between two tries has its full length. Each try is one
+		// Allocate.
 		time.Sleep(time.Minute)
 		tries := f.Seen(faultfs.OpAllocate)
 		time.Sleep(10 * time.Minute)
@@ -139,6 +151,8 @@ func TestReserveMakesRoom(t *testing.T) {
 		if st := s.Stats(); st.Reserve || st.Failed {
 			t.Errorf("without room: %+v", st)
 		}
+
+		// With unlimited space, the next try succeeds.
 		fsys.SetCapacity(0)
 		time.Sleep(10 * time.Second)
 		if st := s.Stats(); !st.Reserve || st.Failed {
@@ -159,6 +173,7 @@ func TestReserveComesBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := faultfs.New(newFS(t), 1)
 		s := mustOpen(t, smallOptions(f, &fake.Owner{Gen: 1}))
+		// Each case has the time since the reserve last came back, and the pause that is expected.
 		for i, tc := range []struct{ quiet, pause time.Duration }{
 			{2 * calmRestore, firstRestore},
 			{time.Second, 2 * firstRestore},
@@ -166,10 +181,13 @@ func TestReserveComesBack(t *testing.T) {
 			{calmRestore / 2, 2 * firstRestore},
 		} {
 			time.Sleep(tc.quiet)
+			// The file system refuses one sync of the log. The update must hardly be delayed.
 			f.Add(faultfs.Rule{Ops: faultfs.OpDatasync, Name: "log-*", Count: 1, Err: fault.NoSpace})
 			if took, err := timed(s, put("a", "1")); err != nil || took > 100*time.Millisecond {
 				t.Errorf("%d: an update took %s: %v", i, took, err)
 			}
+
+			// Measure the time until the reserve exists again.
 			begun := time.Now()
 			for !s.Stats().Reserve && time.Since(begun) < time.Hour {
 				time.Sleep(time.Millisecond)
@@ -187,6 +205,7 @@ func TestReserveComesBack(t *testing.T) {
 // state of the mount is unknown then, so the store must fail.
 func TestReserveStays(t *testing.T) {
 	t.Parallel()
+	// Each case names the files on which the operation op meets a full file system.
 	for name, tc := range map[string]struct {
 		op   faultfs.Op
 		work func(s *Store) error
@@ -214,7 +233,7 @@ func TestStopWaiting(t *testing.T) {
 		fsys := newFS(t)
 		s := mustOpen(t, smallOptions(fsys, &fake.Owner{Gen: 1}))
 		mustUpdate(t, s, put("a", "1"))
-		late := meetFullQuota(s, fsys)
+		late := meetFullQuota(s, fsys) // gets the result of an update that waits for room
 		s.StopWaiting()
 		select {
 		case err := <-late:

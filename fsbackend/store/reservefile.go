@@ -22,7 +22,7 @@ import (
 // Nobody reads the file. So a failed call that takes effect later can only change its size, which
 // Store.checkReserve repairs.
 
-// reserveName is the reserve's file in the home's directory.
+// reserveName is the name of the reserve's file in the directory of the home generation.
 const reserveName = "reserve"
 
 // maxReserveBytes bounds the size of the reserve. A checkpoint of a full memtable needs about as
@@ -44,11 +44,11 @@ type reserveFile struct {
 	name string
 
 	whole       int64 // full size of the file, which it has while the file system has room
-	forLog      int64 // checkpoints shorten the file only to this size; the rest is for the log and the stub
-	stub        int64 // the log shortens the file only to this size: see stubBytes
+	forLog      int64 // checkpoints shorten the file only to this size, and leave the rest to the log
+	stub        int64 // the log shortens the file only to this size, and leaves the rest to the next owner
 	copyOnWrite bool  // the file system needs free space even to overwrite: see fsbackend.Space
 
-	examined bool // emptyIfUseless has dealt with the file that an earlier process may have left
+	examined bool // emptyIfUseless has checked the file that an earlier process may have left
 	mustFill bool // Allocate does not reserve space on this mount, so the file must be written
 }
 
@@ -63,13 +63,15 @@ func newReserveFile(fsys fsbackend.FS, dir string, memtableBytes int64) reserveF
 	if r.copyOnWrite {
 		r.whole = maxReserveBytes
 	}
+	// A small reserve keeps no shares for the log and for the next owner.
 	if r.whole < maxReserveBytes/4 {
 		return r
 	}
 	r.stub = stubBytes
 	r.forLog = stubBytes
 	if known && !space.Local {
-		// The log's share is a quarter of the reserve, rounded down to whole pieces.
+		// Unless the file system overwrites in place, the log gets a share of its own: a quarter of
+		// the reserve, rounded down to whole pieces.
 		r.forLog += r.whole / 4 / pieceBytes * pieceBytes
 	}
 	return r
@@ -94,8 +96,8 @@ func (r *reserveFile) stat() (fsbackend.Info, error) {
 }
 
 // complete brings the file to its full size, and returns its size. It returns fault.NoSpace when
-// there is no room for that. Then the file grows at least to the log's share or to the stub, if
-// there is room for one of these.
+// there is no room for that. Even then, the file grows to one of the two smaller sizes that are
+// kept for the log (r.forLog) and for the next owner (r.stub), if there is room for that.
 func (r *reserveFile) complete() (size int64, err error) {
 	info, err := r.stat()
 	if err != nil {
@@ -131,6 +133,8 @@ func (r *reserveFile) complete() (size int64, err error) {
 	if !errors.Is(err, fault.NoSpace) {
 		return info.Size, err
 	}
+
+	// There is no room for the whole reserve. Settle for a part, but still return the error.
 	if r.hasLogShare() && info.Size < r.forLog && grow(r.forLog) == nil {
 		return r.forLog, err
 	}
@@ -157,6 +161,7 @@ func (r *reserveFile) emptyIfUseless(info fsbackend.Info) (fsbackend.Info, error
 	if info.Size == 0 {
 		return info, nil
 	}
+	// The file is sparse if less than three quarters of it are allocated.
 	sparse := info.Alloc < info.Size-info.Size/4
 	if !sparse && !r.copyOnWrite {
 		return info, nil
@@ -166,6 +171,7 @@ func (r *reserveFile) emptyIfUseless(info fsbackend.Info) (fsbackend.Info, error
 		return info, err
 	}
 	defer f.Close()
+	// A file that shares its extents frees no space when only its end is cut off.
 	if !sparse && !fsbackend.SharesExtents(f) {
 		return info, nil
 	}
@@ -192,7 +198,8 @@ func (r *reserveFile) refillLogShare(bytes int64) (size int64, err error) {
 	return to, nil
 }
 
-// grow extends the file, or creates it. After an error it has its old size.
+// grow extends the file to the size to, or creates it. old describes the file before the call.
+// After an error the file has its old size.
 func (r *reserveFile) grow(old fsbackend.Info, to int64) (err error) {
 	f, err := r.fs.Create(r.name)
 	if errors.Is(err, fs.ErrExist) {
@@ -207,9 +214,12 @@ func (r *reserveFile) grow(old fsbackend.Info, to int64) (err error) {
 			_ = cutReserve(r.fs, r.name, old.Size)
 		}
 	}()
+	// Mark a new file as allocated in pieces, so that truncateReserve knows that its end can be
+	// freed.
 	if old.Size == 0 {
 		fsbackend.MarkApart(f)
 	}
+	// Try to allocate the space. If that reserves nothing on this mount, write the bytes instead.
 	if !r.mustFill {
 		reserved, err := r.allocate(f, old, to)
 		if err != nil {
@@ -245,13 +255,17 @@ func (r *reserveFile) allocate(f fsbackend.File, old fsbackend.Info, to int64) (
 	if err != nil {
 		return false, err
 	}
+	// Some file systems accept Allocate but take no space. So at least half of the new bytes must
+	// show up as allocated.
 	return info.Alloc-old.Alloc >= (to-old.Size)/2, nil
 }
 
-// pieceEnd returns the end of the piece that an offset is in. Each piece costs a round trip on a
+// pieceEnd returns where the allocation that begins at off must end. The file is allocated in
+// pieces, because btrfs frees an allocation only as a whole. But each piece costs a round trip on a
 // network mount. So unless the file system is known to copy on write, pieces end only at the sizes
 // to which the file is most often truncated.
 func (r *reserveFile) pieceEnd(off int64) int64 {
+	// A small reserve is never truncated, only removed, so it is one piece.
 	if r.stub == 0 {
 		return r.whole
 	}
@@ -283,7 +297,7 @@ func fillRandomly(f fsbackend.File, from, to int64) error {
 }
 
 // free shortens the file by up to the given number of bytes, but not below keep. It returns the new
-// size. A reserve without a stub is removed.
+// size. A small reserve, which keeps nothing for the next owner (r.stub is 0), is removed.
 func (r *reserveFile) free(bytes, keep int64) (left int64, err error) {
 	if r.stub > 0 {
 		info, _ := r.fs.Stat(r.name) // if Stat fails, cutReserve reports the error

@@ -17,9 +17,10 @@ import (
 // 8 of package lease) continues the files of the newest manifest, and creates no new ones. Any
 // other owner needs new files, and gets their space by removing what older generations do not need.
 
-// Resumed returns 0 unless the owner has resumed a generation that an earlier process had. Then the
-// result is higher than it was in all earlier processes of that generation. The number comes from
-// the owner's optional method Resumed.
+// Resumed returns 0 for an owner with a generation of its own. On a full file system, an owner may
+// instead resume the generation of an earlier process. Resumed then returns a number that is higher
+// than it was in all earlier processes of that generation. The number comes from the owner's
+// optional method Resumed.
 func Resumed(o Owner) uint32 {
 	if r, ok := o.(interface{ Resumed() uint32 }); ok {
 		return r.Resumed()
@@ -37,7 +38,8 @@ func Resumable(fsys fsbackend.FS, dir string) uint64 {
 	return m.Generation
 }
 
-// resume does the work of recover for an owner that has resumed a generation.
+// resume does the work of Store.recover for an owner that continues the generation of an earlier
+// process, because the file system had no room for a new one.
 func (s *Store) resume(ctx context.Context, r *found) (*found, error) {
 	o := &s.opts
 	if o.Anew {
@@ -110,8 +112,8 @@ func (s *Store) shedOldFiles() error {
 	return nil
 }
 
-// shedLog frees the ends of the sealed segments of an older generation, and removes its unneeded
-// segments.
+// shedLog frees space in the log of the older generation g. It removes the segments that are not
+// needed, and punches out the unused ends of the sealed segments, which a recovery still reads.
 func (s *Store) shedLog(g uint64) error {
 	fsys := s.opts.FS
 	dir := fsbackend.GenerationDir(s.opts.Dir, g)
@@ -128,7 +130,7 @@ func (s *Store) shedLog(g uint64) error {
 	for _, seg := range segs {
 		i := slices.IndexFunc(sealed, func(e redolog.Segment) bool { return e.Number == seg.Number })
 		switch {
-		case i >= 0:
+		case i >= 0: // the segment is sealed
 			punchEnd(fsys, seg.Name(), sealed[i].End, seg.SizeBytes)
 		case swept || !seg.Valid:
 			if err := fsys.Remove(seg.Name()); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -141,7 +143,7 @@ func (s *Store) shedLog(g uint64) error {
 
 // punchEnd punches a hole into a file from the offset keep to its end, if the mount can do that.
 func punchEnd(fsys fsbackend.FS, name string, keep, size int64) {
-	keep = (keep + 4095) &^ 4095
+	keep = (keep + 4095) &^ 4095 // rounds up to a multiple of 4 KiB
 	if f, err := fsys.Open(name); err == nil {
 		_ = f.PunchHole(keep, size-keep) // also fails if nothing is left to free
 		f.Close()
@@ -159,6 +161,7 @@ func LendReserve(fsys fsbackend.FS, dir string) bool {
 	gens, _ := generations(fsys, dir) // after an error, there is no reserve to lend from
 	for _, g := range gens {
 		name := path.Join(fsbackend.GenerationDir(dir, g), reserveName)
+		// Shorten the first reserve that exists.
 		if info, err := fsys.Stat(name); err == nil && cutReserve(fsys, name, info.Size-lendBytes) == nil {
 			return true
 		}

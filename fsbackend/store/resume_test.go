@@ -17,7 +17,8 @@ import (
 	"ostor/internal/testkit/fake"
 )
 
-// resumer is an owner that has resumed its generation.
+// resumer is an owner that continues the generation of an earlier process, as on a full file
+// system.
 type resumer struct{ *fake.Owner }
 
 func (resumer) Resumed() uint32 { return 1 }
@@ -25,11 +26,12 @@ func (resumer) Resumed() uint32 { return 1 }
 // resumeOptions returns options that resume a generation. It also makes the file system refuse
 // every new file and every new byte, as if somebody else took all space that becomes free.
 func resumeOptions(fsys *memfs.FS, generation uint64) Options {
-	fsys.SetCapacity(1)
+	fsys.SetCapacity(1) // one byte, because 0 would mean unlimited
 	return smallOptions(faultfs.New(fsys, 1, faultfs.Rule{Ops: faultfs.OpCreate, Err: fault.NoSpace}),
 		resumer{&fake.Owner{Gen: generation, Prior: Resumable(fsys, testDir)}})
 }
 
+// deleting returns an update function that deletes the keys.
 func deleting(keys ...string) func(*Tx) error {
 	return func(tx *Tx) error {
 		for _, k := range keys {
@@ -66,12 +68,15 @@ func TestResumeOften(t *testing.T) {
 				s.abandon()
 			}
 			fsys = fsys.CrashClone(memfs.Some(uint64(i)))
-			s = mustOpen(t, resumeOptions(fsys, uint64(1+i/20)))
+			generation := uint64(1 + i/20)
+			s = mustOpen(t, resumeOptions(fsys, generation))
 			wantContents(t, s, want)
 			k := fmt.Sprintf("k%04d", i)
 			mustUpdate(t, s, deleting(k))
 			delete(want, k)
 		}
+
+		// With unlimited space, an ordinary new generation must find the same content.
 		s.abandon()
 		fsys.SetCapacity(0)
 		o := smallOptions(fsys, &fake.Owner{Gen: 3})
@@ -87,6 +92,7 @@ func TestResumeOften(t *testing.T) {
 // record back, whether the records are in the middle of a segment or at its start.
 func TestResumeAfterTornTail(t *testing.T) {
 	t.Parallel()
+	// before is the number of intact records that precede the two.
 	for _, before := range []int{0, 1} {
 		synctest.Test(t, func(t *testing.T) {
 			fsys := newFS(t)
@@ -103,13 +109,16 @@ func TestResumeAfterTornTail(t *testing.T) {
 
 			// Damage the first of the two records. At the start of the segment, damage the
 			// segment's header instead.
-			torn := int64(20)
+			torn := int64(20) // an offset in the segment's header
 			if before > 0 {
-				torn = 4096 + 1100
+				torn = 4096 + 1100 // behind the header and the intact record
 			}
 			if err := fsys.Flip(fsbackend.GenerationDir(testDir, 1)+"/log-00000001", torn, 1); err != nil {
 				t.Fatal(err)
 			}
+
+			// The first start writes the new record, and the second one checks that "b" has stayed
+			// away.
 			for range 2 {
 				s = mustOpen(t, resumeOptions(fsys, 1))
 				wantContents(t, s, want)
@@ -142,6 +151,8 @@ func TestSealOften(t *testing.T) {
 		fillKeys(t, s, "k", 40, want)
 		synctest.Wait()
 		fsys.SetCapacity(fsys.Used())
+
+		// Before each start, borrow a little space from a reserve for the first small files.
 		for g := range uint64(30) {
 			s.abandon()
 			if !LendReserve(fsys, testDir) {
@@ -191,10 +202,14 @@ func (f slowReserveFS) Remove(name string) error {
 	return err
 }
 
+// deleteInAllLeaves is one case of TestDeletionsMakeRoom. With prior 1 the second owner inherits
+// the files of the first, and with prior 0 it does not. Each removal of a reserve takes the time
+// delay.
 func deleteInAllLeaves(t *testing.T, prior uint64, delay time.Duration) {
 	fsys := newFS(t)
 	want := map[string]string{}
 	s := mustOpen(t, smallOptions(fsys, &fake.Owner{Gen: 1}))
+	// The first owner stores 4 MB in the tree.
 	for i := range 100 {
 		mustUpdate(t, s, func(tx *Tx) error {
 			for j := range 20 {
@@ -224,7 +239,7 @@ func deleteInAllLeaves(t *testing.T, prior uint64, delay time.Duration) {
 		want[k] = v
 	}
 
-	// Delete nine of ten keys, and simulate a power cut at each of the first new roots.
+	// Delete nine keys out of ten, and simulate a power cut at each of the first four new roots.
 	var keys []string
 	for k := range want {
 		if !strings.HasSuffix(k, "0") {
@@ -269,6 +284,8 @@ func TestSmallFirstSegment(t *testing.T) {
 		o.LogBytes = 8 << 20
 		s := mustOpen(t, o)
 		want := map[string]string{"a": "1"}
+		// large is a batch with as many bytes of values as the small segment has in all. It counts
+		// as freeing space, so that only its size can be the reason for a refusal.
 		large := func(tx *Tx) error {
 			tx.Frees()
 			for i := range smallSegmentBytes / MaxValueBytes {
@@ -283,6 +300,8 @@ func TestSmallFirstSegment(t *testing.T) {
 			t.Errorf("a batch that is larger than the segment: %v", err)
 		}
 		mustUpdate(t, s, freeing("a", "1"))
+
+		// With unlimited space, the log soon has a normal segment.
 		fsys.SetCapacity(0)
 		time.Sleep(time.Minute)
 		mustUpdate(t, s, large)
@@ -306,6 +325,8 @@ func TestReserveInSteps(t *testing.T) {
 		mustUpdate(t, s, put("a", "1"))
 		synctest.Wait()
 		fsys.SetCapacity(fsys.Used())
+
+		// The checkpoint of Close may take only 1 MiB of the reserve's 4 MiB.
 		mustClose(t, s)
 		if info, err := fsys.Stat(s.ckpt.reserveFile.name); info.Size != 3<<20 || s.tree.Root().LSN != 1 {
 			t.Errorf("a reserve of %d bytes, a root at %d: %v", info.Size, s.tree.Root().LSN, err)

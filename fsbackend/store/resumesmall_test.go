@@ -24,6 +24,8 @@ func TestResumeInFullSmallSegment(t *testing.T) {
 				_, err = timed(s, freeing("!", string(make([]byte, size-1))))
 			}
 		}
+
+		// Resume the generation while there is no room at all.
 		s.abandon()
 		again := resumeOptions(fsys, 1)
 		again.SegmentBytes = o.SegmentBytes

@@ -15,7 +15,8 @@ import (
 	"ostor/internal/testkit/fake"
 )
 
-// gateCheckpoints makes each checkpoint wait until the test sends its result.
+// gateCheckpoints makes each checkpoint wait until the test sends its result on the returned
+// channel. Closing the channel lets all checkpoints succeed.
 func gateCheckpoints(o *Options) chan<- error {
 	results := make(chan error)
 	o.Sweep = func(ctx context.Context, _ uint64, _ iter.Seq2[[]byte, []byte]) error {
@@ -47,7 +48,7 @@ func fill(t *testing.T, s *Store, n int64) {
 	}
 }
 
-// timed makes an update within a minute, and returns how long it took.
+// timed makes an update with a timeout of one minute, and returns how long it took.
 func timed(s *Store, fn func(*Tx) error) (time.Duration, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
@@ -84,14 +85,19 @@ func TestFullMemtables(t *testing.T) {
 		results := gateCheckpoints(&o)
 		s := mustOpen(t, o)
 		defer s.abandon()
-		fill(t, s, 1)
+		fill(t, s, 1) // a checkpoint needs at least one entry
 		for _, result := range []error{nil, fault.Unavailable} {
 			beginCheckpoint(t, s)
 			fill(t, s, o.MemtableBytes)
+
+			// While the checkpoint is blocked, an update waits until its timeout.
 			took, err := timed(s, put("late", ""))
 			if !errors.Is(err, context.DeadlineExceeded) || took != time.Minute {
 				t.Errorf("an update without room: %v after %s", err, took)
 			}
+
+			// The end of the checkpoint releases a waiting update, whose function runs only after a
+			// success.
 			ran := false
 			done := make(chan error)
 			go func() {
@@ -123,8 +129,9 @@ func TestPauses(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			fsys := newFS(t)
 			o := smallOptions(fsys, &fake.Owner{Gen: 1})
-			o.MaxDelay = -1
+			o.MaxDelay = -1 // group commits do not wait, so only pacing can delay an update
 			s := mustOpen(t, o)
+			// After the restart, these keys are in pages that are not cached.
 			for i := range 100 {
 				mustUpdate(t, s, put(fmt.Sprintf("cold%02d", i), strings.Repeat("v", 1000)))
 			}
@@ -133,6 +140,7 @@ func TestPauses(t *testing.T) {
 			o.StallFor = stallFor
 			results := gateCheckpoints(&o)
 			s = mustOpen(t, o)
+			// check makes an update, and checks for how long it was delayed.
 			check := func(when string, fn func(*Tx) error, atLeast, atMost time.Duration) {
 				t.Helper()
 				if stallFor == 0 {
@@ -148,6 +156,7 @@ func TestPauses(t *testing.T) {
 			beginCheckpoint(t, s)
 			check("an empty memtable", put("a", "1"), 0, 0)
 			fill(t, s, o.MemtableBytes*3/4)
+			// At three quarters, the delay is a quarter of longestPace.
 			check("a memtable of three quarters", reading("cold10"), longestPace/5, longestPace/3)
 			if s.Stats().Reruns == 0 {
 				t.Error("the function ran only once, so the test has tested little")
@@ -195,6 +204,7 @@ func TestFullLog(t *testing.T) {
 		s := mustOpen(t, o)
 		value := strings.Repeat("v", 40_000) // so large that each segment holds only one value
 		want := map[string]string{}
+		// Write until an update times out. About one update for each segment must have found room.
 		for err := error(nil); err == nil && len(want) < 20; {
 			key := fmt.Sprint(len(want))
 			_, err = timed(s, put(key, value))
@@ -210,6 +220,8 @@ func TestFullLog(t *testing.T) {
 		if _, err := timed(s, freeing("frees", value)); err != nil {
 			t.Errorf("a batch that frees space: %v", err)
 		}
+
+		// An ordinary update waits, and succeeds when the checkpoint may go on.
 		done := make(chan error)
 		go func() { done <- s.Update(t.Context(), put("late", value)) }()
 		synctest.Wait()
@@ -230,8 +242,8 @@ func TestFullLog(t *testing.T) {
 func TestNoNewSegments(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
-		segments int
-		reserve  bool
+		segments int  // how many log segments can be created
+		reserve  bool // the reserve can be created
 		put      func(key, value string) func(*Tx) error
 	}{
 		"with the reserve":    {3, true, put},
@@ -243,6 +255,8 @@ func TestNoNewSegments(t *testing.T) {
 			if !tc.reserve {
 				f.Add(faultfs.Rule{Ops: faultfs.OpCreate, Name: reserveName, Err: fault.NoSpace})
 			}
+			// A slow check of the owner's right stretches the moment between the new root and the
+			// recycling of the log.
 			slow := &fake.Owner{Gen: 1, OnCheck: func() { time.Sleep(time.Millisecond) }}
 			o := smallOptions(f, slow)
 			o.MemtableBytes = 64 << 20
@@ -253,6 +267,8 @@ func TestNoNewSegments(t *testing.T) {
 			if errors.Is(err, fault.NoSpace) != wantRefusal {
 				t.Errorf("%s: a plain update: %v", name, err)
 			}
+
+			// Write much more than the existing segments can hold.
 			for i := range 100 {
 				if _, err := timed(s, tc.put(fmt.Sprint(i), strings.Repeat("v", 4000))); err != nil {
 					t.Errorf("%s: update %d: %v", name, i, err)
@@ -278,6 +294,8 @@ func TestOnlySegment(t *testing.T) {
 		if _, err := timed(s, freeing("b", "2")); err != nil {
 			t.Errorf("a batch that frees space: %v", err)
 		}
+
+		// With room again, the log soon has more segments.
 		f.Clear()
 		time.Sleep(time.Minute)
 		mustUpdate(t, s, put("c", "3"))
@@ -291,7 +309,7 @@ func TestOnlySegment(t *testing.T) {
 // once with fault.Corrupt. Batches that free space may fill the memtable to twice its size.
 func TestRoomOnDamagedTree(t *testing.T) {
 	t.Parallel()
-	const size = 20_000
+	const size = 20_000 // bytes of each value
 	for name, tc := range map[string]struct {
 		memtable, log  int64
 		newFile        time.Duration // how long the creation of a log segment takes
@@ -313,6 +331,8 @@ func TestRoomOnDamagedTree(t *testing.T) {
 			s := mustOpen(t, o)
 			mustUpdate(t, s, put("a", "1"))
 			mustClose(t, s)
+
+			// Damage the only leaf, and let the next owner's checkpoint fail on it.
 			tree, leaf := leafOf(t, fsys)
 			flipAt(t, fsys, tree, leaf+100)
 			o.Owner = &fake.Owner{Gen: 2, Prior: 1}

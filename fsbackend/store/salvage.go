@@ -27,6 +27,7 @@ func Salvage(ctx context.Context, fsys fsbackend.FS, dir string, below uint64,
 		if g >= below {
 			continue
 		}
+		// Read the log of the generation, and then its tree files.
 		n, err := redolog.Salvage(fsys, fsbackend.GenerationDir(dir, g), g, func(r *redolog.Record) error {
 			if err := ctx.Err(); err != nil {
 				return err
@@ -74,7 +75,7 @@ func salvageTree(ctx context.Context, fsys fsbackend.FS, dir string, g uint64,
 		if !ok {
 			continue
 		}
-		var stop error
+		var stop error // an error that ends the salvage, unlike damage, which is only counted
 		err := btree.ScanFile(ctx, fsys, dir, g, number, func(p btree.PageInfo, entries []btree.PageEntry,
 			err error) error {
 			if fault.IsNewer(err) {

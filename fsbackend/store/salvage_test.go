@@ -24,6 +24,8 @@ import (
 func TestSalvage(t *testing.T) {
 	t.Parallel()
 	base := newFS(t)
+	// Generation 1 has a=2 and x in its tree. Its log has these, a=1, b, and a record that is no
+	// batch, which counts as lost.
 	synctest.Test(t, func(t *testing.T) {
 		s := mustOpen(t, openOptions(base, &fake.Owner{Gen: 1}))
 		mustLog(t, s, put("a", "1"))
@@ -65,11 +67,11 @@ func TestSalvage(t *testing.T) {
 		}
 	}
 	for name, tc := range map[string]struct {
-		below uint64
+		below uint64 // Salvage reads the generations below this one
 		spoil func(c *memfs.FS)
 		rule  faultfs.Rule
 		want  []string
-		lost  int
+		lost  int // how many files, records and pages cannot be read
 		fails bool
 	}{
 		"all":           {below: 4, want: []string{"a=1", "a=2", "b=", "c=3", "x="}, lost: 1},
@@ -140,6 +142,8 @@ func TestSalvageLongValue(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	// The first round finds the value, and then damages its pages. The second round must not find
+	// it.
 	for _, want := range []int{1, 0} {
 		got := 0
 		lost, err := Salvage(t.Context(), fsys, testDir, 2, func(_, value []byte) error {
@@ -173,7 +177,8 @@ func pages(t *testing.T, fsys fsbackend.FS, kind string) (ids []btree.PageID) {
 		}
 		return err
 	}
-	err := btree.ScanFile(t.Context(), fsys, testDir, 1, 1, add)
+	const generation, fileNumber = 1, 1
+	err := btree.ScanFile(t.Context(), fsys, testDir, generation, fileNumber, add)
 	if kind == "leaf" && len(ids) == 0 {
 		t.Fatalf("no leaves: %v", err)
 	}
@@ -189,8 +194,9 @@ func (junk) AppendPayload(b []byte) []byte { return append(b, "junk"...) }
 // mustAppend writes a record directly to the log, bypassing the store.
 func mustAppend(t *testing.T, s *Store, p redolog.Payload) {
 	t.Helper()
+	const lazy = false
 	s.mu.Lock()
-	lsn, err := s.redo.Append(p, false)
+	lsn, err := s.redo.Append(p, lazy)
 	s.mu.Unlock()
 	if err := errors.Join(err, s.redo.Wait(t.Context(), lsn)); err != nil {
 		t.Fatal(err)

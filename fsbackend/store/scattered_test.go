@@ -21,7 +21,8 @@ func TestScatteredChangesShareCheckpoints(t *testing.T) {
 		o.MemtableBytes = 32 << 10
 		s := mustOpen(t, o)
 		defer mustClose(t, s)
-		// set puts n keys in one update. Their numbers are stride apart.
+		// set puts n keys in one update. Their numbers are stride apart, and their names end with
+		// suffix.
 		set := func(from, n, stride int, suffix string) {
 			mustUpdate(t, s, func(tx *Tx) error {
 				for i := from; i < from+n; i++ {
@@ -43,10 +44,13 @@ func TestScatteredChangesShareCheckpoints(t *testing.T) {
 			}
 			return s.Stats().Checkpoints - before
 		}
-		set(0, keys, 1, "")
-		together := checkpoints(1, "a")
-		scattered := checkpoints(7919, "b")
-		again := checkpoints(1, "c")
+
+		const neighbouring, allOver = 1, 7919 // strides; the second is a prime
+		set(0, keys, neighbouring, "")        // makes the large tree
+		together := checkpoints(neighbouring, "a")
+		scattered := checkpoints(allOver, "b")
+		again := checkpoints(neighbouring, "c")
+		// The sizes adapt with a delay, so allow for a few checkpoints more or less.
 		if scattered > together/2+2 || again < together-3 {
 			t.Errorf("%d checkpoints, %d for scattered changes, and then %d", together, scattered, again)
 		}

@@ -16,10 +16,9 @@ import (
 	"ostor/internal/testkit/longtest"
 )
 
-// TestSealWhileOwnerGoesOn lets the former owner continue to write while its log is sealed: between
-// the two reads of the log, it ends a segment and begins the next one. These later writes are
-// ignored and are not taken for damage. (The simulation found this error with seed 4458 of
-// TestOwnership in a campaign from 4242: "want records up to LSN 221, got up to LSN 220".)
+// TestSealWhileOwnerGoesOn lets the former owner continue to write while the new owner seals its
+// log: between the two reads of the log, the former owner ends a segment and begins the next one.
+// These later writes must not be taken for damage.
 func TestSealWhileOwnerGoesOn(t *testing.T) {
 	t.Parallel()
 	fsys := newFS(t)
@@ -30,6 +29,9 @@ func TestSealWhileOwnerGoesOn(t *testing.T) {
 		states = append(states, fsys.CrashClone(memfs.Everything))
 	}
 	s.abandon()
+
+	// Recover from each state, and let the log jump three updates ahead in the middle of the
+	// recovery.
 	for i := 0; i+3 < len(states); i++ {
 		at := states[i].CrashClone(memfs.Everything)
 		later := logsOf(t, states[i+3])
@@ -81,7 +83,8 @@ func logsOf(t *testing.T, fsys *memfs.FS) map[string]string {
 	return m
 }
 
-// replaceLogs overwrites the log files that exist.
+// replaceLogs overwrites files with the contents in logs, which maps paths to contents. It skips
+// files that do not exist.
 func replaceLogs(fsys *memfs.FS, logs map[string]string) {
 	for name, b := range logs {
 		f, err := fsys.Open(name)
@@ -93,7 +96,7 @@ func replaceLogs(fsys *memfs.FS, logs map[string]string) {
 	}
 }
 
-// openHook is a file system that calls opened before it opens a log file for reading.
+// openHook is a file system that calls the function opened before it opens a log file for reading.
 type openHook struct {
 	*memfs.FS
 	opened func()
@@ -109,18 +112,18 @@ func (h openHook) OpenRead(name string) (fsbackend.File, error) {
 // TestPowerCutDuringSeal loses the last update, which was written but not durable, while a new
 // owner reads the log for the first time. It does so at each open of a log file in turn. If the
 // update had begun a new segment, the header of that segment disappears after it was found. Open
-// must succeed all the same. (The simulation found this error with seed 189713605104 of
-// TestOwnership: "want sequence 5, got another or none".)
+// must succeed all the same.
 func TestPowerCutDuringSeal(t *testing.T) {
 	t.Parallel()
 	fsys := newFS(t)
 	s := mustOpen(t, smallOptions(fsys, &fake.Owner{Gen: 1}))
-	before := fsys
+	before := fsys // the files without the last update
 	cuts := 0
 	for i := range longtest.Size(t, 8, 30) {
 		mustUpdate(t, s, put(fmt.Sprint("k", i), strings.Repeat("v", 3000)))
 		after := fsys.CrashClone(memfs.Everything)
-		// Try ever later steps, until the first read ends before the step is reached.
+		// Cut the power at the first open of a log file, then at the second, and so on, until the
+		// first read has no more opens.
 		cut := i > 0
 		for step := 1; cut; step++ {
 			at := after.CrashClone(memfs.Everything)
@@ -137,7 +140,7 @@ func TestPowerCutDuringSeal(t *testing.T) {
 				}
 				opened++
 				if opened == step {
-					replaceLogs(at, logsOf(t, before))
+					replaceLogs(at, logsOf(t, before)) // this is the power cut
 					cut = true
 					cuts++
 				}
@@ -176,7 +179,8 @@ func TestOwnerGoesOnDuringSecondRead(t *testing.T) {
 	steps := 0
 	for i := 0; i+3 < len(states); i++ {
 		later := logsOf(t, states[i+3])
-		// Try ever later steps, until the second read ends before the step is reached.
+		// Let the former owner write at the first open of a log file in the second read, then at
+		// the next open, and so on, until that read has no more opens.
 		done := false
 		for step := 1; !done; step++ {
 			at := states[i].CrashClone(memfs.Everything)
@@ -197,7 +201,7 @@ func TestOwnerGoesOnDuringSecondRead(t *testing.T) {
 				}
 				opened++
 				if opened == step {
-					replaceLogs(at, later)
+					replaceLogs(at, later) // the log jumps three updates ahead
 					done = false
 					steps++
 				}
@@ -222,8 +226,8 @@ func TestOwnerGoesOnDuringSecondRead(t *testing.T) {
 func TestNewSegmentDuringSeal(t *testing.T) {
 	t.Parallel()
 	fsys, n := killedOwners(t, 1)
-	var at *memfs.FS
-	later := map[string]string{}
+	var at *memfs.FS             // the files before the late record
+	later := map[string]string{} // the two segments of generation 2 with the late record
 	synctest.Test(t, func(t *testing.T) {
 		s := mustOpen(t, openOptions(fsys, &fake.Owner{Gen: 2}))
 		for range 3 { // three updates fill the first segment
@@ -239,6 +243,8 @@ func TestNewSegmentDuringSeal(t *testing.T) {
 		}
 		s.abandon()
 	})
+
+	// Generation 3 starts, and the late record appears while it syncs the files of generation 2.
 	at.BeforeSync(func(_, name string) {
 		if strings.HasSuffix(name, "2/"+reserveName) { // the reserve is synced after the logs
 			replaceLogs(at, later)
@@ -247,6 +253,8 @@ func TestNewSegmentDuringSeal(t *testing.T) {
 	s := mustOpen(t, openOptions(at, &fake.Owner{Gen: 3}))
 	at.BeforeSync(nil)
 	s.abandon()
+
+	// After a power cut, the next owner must still be able to start, with all earlier records.
 	s = mustOpen(t, openOptions(at.CrashClone(memfs.Nothing), &fake.Owner{Gen: 4}))
 	wantUpdates(t, s, n, "after a power cut")
 	s.abandon()

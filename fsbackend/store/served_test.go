@@ -17,6 +17,8 @@ import (
 // of a generation that has served.
 func TestServed(t *testing.T) {
 	t.Parallel()
+
+	// Make the states to start from: killed, unused and idle.
 	fsys := newFS(t)
 	first := mustOpen(t, smallOptions(fsys, &fake.Owner{Gen: 1}))
 	if err := first.Begin(t.Context()); err != nil {
@@ -27,7 +29,9 @@ func TestServed(t *testing.T) {
 	unused := fsys.CrashClone(memfs.Everything) // in this copy, generation 2 ends before it serves
 	mustOpen(t, smallOptions(unused, &fake.Owner{Gen: 2})).abandon()
 	mustClose(t, first)
-	// The heir uses another segment size, so that it removes the old segments.
+
+	// Generation 2 inherits the files. It uses another segment size, so that it removes the old
+	// segments.
 	inherits := func(fsys fsbackend.FS) Options {
 		o := smallOptions(fsys, &fake.Owner{Gen: 2, Prior: 1})
 		o.SegmentBytes = 128 << 10
@@ -38,7 +42,7 @@ func TestServed(t *testing.T) {
 	if err := second.Begin(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	idle := fsys.CrashClone(memfs.Everything)
+	idle := fsys.CrashClone(memfs.Everything) // generation 2 has served, but has changed nothing
 	mustClose(t, second)
 
 	any := func(string) bool { return true }
@@ -49,8 +53,8 @@ func TestServed(t *testing.T) {
 	for _, tc := range []struct {
 		name   string
 		from   *memfs.FS
-		served uint64
-		remove func(name string) bool
+		served uint64                 // the value of Options.Served
+		remove func(name string) bool // selects the files of generation 1 that are lost
 		want   error
 	}{
 		{"whole", killed, 1, nil, nil},

@@ -42,8 +42,9 @@ func TestSlowReads(t *testing.T) {
 			t.Fatal(err)
 		}
 		fsys.Add(faultfs.Rule{Ops: faultfs.OpRead, Delay: delay})
-		// Updates read their pages in parallel.
 
+		// Updates read their pages in parallel. So a writer needs the time of a few reads for each
+		// of its updates, however many other writers there are.
 		const writers, each = 64, 20
 		begun := time.Now()
 		var work sync.WaitGroup
@@ -145,6 +146,8 @@ func TestBusy(t *testing.T) {
 			return nil
 		}
 		s := mustOpen(t, o)
+
+		// Eight writers update until they are refused.
 		var work sync.WaitGroup
 		var mu sync.Mutex
 		var busy int
@@ -180,7 +183,8 @@ func TestBusy(t *testing.T) {
 	})
 }
 
-// stalledFS is a mount whose listings hang until the channel in moves is closed.
+// stalledFS is a mount whose directory listings can hang. They wait until the channel that the
+// field moves points to is closed.
 type stalledFS struct {
 	fsbackend.FS
 	moves *atomic.Pointer[chan struct{}] // while it has no channel, listings do not hang
@@ -204,6 +208,8 @@ func TestStallIsNotBusy(t *testing.T) {
 			o.StallFor = time.Second
 			checkpoints := gateCheckpoints(&o)
 			s := mustOpen(t, o)
+
+			// Fill both memtables while the checkpoint is blocked, and then let the mount hang.
 			mustUpdate(t, s, put("a", "1"))
 			beginCheckpoint(t, s)
 			fill(t, s, o.MemtableBytes)
@@ -226,6 +232,8 @@ func TestStallIsNotBusy(t *testing.T) {
 					}
 				})
 			}
+
+			// End the hang after a minute. Then all writers must succeed.
 			time.Sleep(time.Minute)
 			close(moves)
 			time.Sleep(o.StallFor / 2) // the checkpoint needs a little more time after the hang
@@ -243,6 +251,7 @@ func TestPrepareClose(t *testing.T) {
 	synctest.Test(t, prepareClose)
 }
 
+// prepareClose is the body of TestPrepareClose, which runs with a simulated clock.
 func prepareClose(t *testing.T) {
 	o := smallOptions(newFS(t), &fake.Owner{Gen: 1})
 	s := mustOpen(t, o)
@@ -257,6 +266,8 @@ func prepareClose(t *testing.T) {
 	if all := s.counters.checkpoints.Load(); early != 1 || all != 1 {
 		t.Errorf("%d checkpoints before Close and %d after it, want 1", early, all)
 	}
+
+	// The next owner must find the update in the tree and the one in the log.
 	o.Owner = &fake.Owner{Gen: 2}
 	s = mustOpen(t, o)
 	defer mustClose(t, s)

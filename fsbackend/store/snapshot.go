@@ -11,9 +11,11 @@ type treeRef struct {
 	snap  *btree.Snapshot
 	refs  atomic.Int64   // counts the references; the store has one while this is its current tree
 	steps *atomic.Uint64 // the store's counter for Stats.Steps
-	ahead bool           // the tree may have changes beyond the LSN of its root (pieces.go)
+	ahead bool           // the tree may have changes that are newer than the LSN of its root (pieces.go)
 }
 
+// newTreeRef returns a snapshot of the tree's newest root with one reference, which belongs to the
+// caller.
 func (s *Store) newTreeRef() *treeRef {
 	r := &treeRef{snap: s.tree.Snapshot(), steps: &s.counters.steps}
 	r.ahead = r.snap.Root().LSN < s.ckpt.ahead
@@ -21,6 +23,7 @@ func (s *Store) newTreeRef() *treeRef {
 	return r
 }
 
+// release drops one reference. The last one releases the snapshot of the tree.
 func (r *treeRef) release() {
 	if r.refs.Add(-1) == 0 {
 		r.snap.Release()
@@ -30,7 +33,7 @@ func (r *treeRef) release() {
 // state is what readers see: the result of all records up to lsn. It is immutable.
 type state struct {
 	lsn    uint64
-	epoch  uint64   // epoch of the memtable from which active was copied
+	epoch  uint64   // number of the memtable from which the field active was copied
 	active *memTree // nil if the active memtable is empty
 	frozen *memTree // nil if no memtable is frozen
 	tree   *treeRef
@@ -44,7 +47,8 @@ type Snapshot struct {
 	closed bool
 }
 
-// files returns the snapshot's view of the tree, which has the entries that are not in a memtable.
+// files returns the snapshot's view of the tree on disk, without the memtables. If the request is
+// traced, the view records its reads in the trace.
 func (sn *Snapshot) files() *btree.Snapshot {
 	if sn.traced != nil {
 		return sn.traced

@@ -10,6 +10,7 @@ import (
 	"ostor/internal/fault"
 )
 
+// counters has the counts that Store.Stats reports.
 type counters struct {
 	updates, reruns, views, stalls, checkpoints, checkpointNanos, steps atomic.Uint64
 }
@@ -31,7 +32,7 @@ type Stats struct {
 	MemtableBytes   int64         // size of the active memtable
 	MemtableEntries int
 	FrozenBytes     int64         // size of the memtable that a checkpoint is writing to the tree; 0 without one
-	FrozenFor       time.Duration // how long that checkpoint's memtable has been frozen; 0 without a checkpoint
+	FrozenFor       time.Duration // how long ago the running checkpoint began; 0 without one
 	NoSpace         bool          // the last checkpoint met a full file system and will be tried again
 	Damaged         bool          // the last checkpoint met a damaged page and will be tried again
 	Reserve         bool          // the reserve exists; if not, only batches that free space are accepted

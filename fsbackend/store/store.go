@@ -155,13 +155,14 @@ type Store struct {
 	redo  *redolog.Log
 	tree  *btree.Tree
 	home  uint64       // generation whose files this store writes
-	begun bool         // the home already had a log segment in use at Open
+	begun bool         // the home generation already had a log segment in use at Open
 	check func() error // the method Check of opts.Owner
 
-	quarantine *fsbackend.Quarantine // opts.FS with its concrete type
+	quarantine *fsbackend.Quarantine // the same as opts.FS; remembers failed calls that may still take effect
 
 	// manifest is the generation whose manifest describes the files. That is the owner's
-	// generation, unless the owner has resumed a generation that has no manifest.
+	// generation, unless the owner has resumed a generation that wrote no manifest: then it is an
+	// older one.
 	manifest uint64
 
 	failure  atomic.Pointer[error] // why the store has failed; nil while it works
@@ -182,7 +183,8 @@ type Store struct {
 	live   *treeRef   // the current tree, which lies below active and frozen
 
 	// writing has a state for each group of records that the log is writing, oldest first. Readers
-	// get that state when the group is durable. Its fields frozen and tree are set only then.
+	// get that state when the group is durable. The state's fields frozen and tree are set only at
+	// that time.
 	writing []state
 
 	sealed  []redolog.Segment // log segments of older generations with records that the tree does not have yet
@@ -200,8 +202,8 @@ type Store struct {
 	published state // the state that readers see; guarded by pub
 
 	// These two fields are used by highWaterLoop, and after its end by Close.
-	highWater      uint64   // highest LSN in the home's high-water marks
-	highWaterNames []string // file names of the home's high-water marks
+	highWater      uint64   // highest LSN in the high-water marks of the home generation
+	highWaterNames []string // file names of the high-water marks of the home generation
 }
 
 // volatile reports whether key exists in the log and in memory only.
@@ -211,7 +213,8 @@ func (s *Store) volatile(key []byte) bool { return s.opts.Volatile != nil && s.o
 // inherited one. Other packages that keep files for the service write to the same directory.
 func (s *Store) Home() uint64 { return s.home }
 
-// FS returns the mount as the store uses it. Packages that create files in the home must use it,
+// FS returns the mount as the store uses it. Packages that create files in the directory of the
+// home generation must use it,
 // too. Otherwise the store could miss a failed sync of the directory, or a failed call that may
 // still take effect (fsbackend.Quarantine).
 func (s *Store) FS() fsbackend.FS { return s.opts.FS }

@@ -24,6 +24,7 @@ import (
 
 const testDir = "services/0800000000000000"
 
+// quiet returns a logger that discards everything.
 func quiet() *slog.Logger { return slog.New(slog.NewTextHandler(io.Discard, nil)) }
 
 // smallOptions returns options with a small log and memtable. Keys that begin with "!" are
@@ -34,6 +35,7 @@ func smallOptions(fsys fsbackend.FS, o Owner) Options {
 		Volatile: func(key []byte) bool { return key[0] == '!' }}
 }
 
+// newFS returns a file system in memory that has the service directory testDir, durably.
 func newFS(t testing.TB) *memfs.FS {
 	t.Helper()
 	fsys := memfs.New()
@@ -57,6 +59,7 @@ func mustOpen(t testing.TB, o Options) *Store {
 	return s
 }
 
+// put returns an update function that sets key to value.
 func put(key, value string) func(*Tx) error {
 	return func(tx *Tx) error {
 		tx.Put([]byte(key), []byte(value))
@@ -106,6 +109,7 @@ func contents(t testing.TB, s *Store) map[string]string {
 	return got
 }
 
+// wantContents ends the test unless the store has exactly the keys and values of want.
 func wantContents(t testing.TB, s *Store, want map[string]string) {
 	t.Helper()
 	got := contents(t, s)
@@ -125,10 +129,14 @@ func wantContents(t testing.TB, s *Store, want map[string]string) {
 	t.FailNow()
 }
 
+// TestUpdateAndView makes updates in each of the three ways, and checks that readers and the next
+// owner see them.
 func TestUpdateAndView(t *testing.T) {
 	t.Parallel()
 	fsys := newFS(t)
 	s := mustOpen(t, smallOptions(fsys, &fake.Owner{Gen: 1}))
+
+	// A transaction sees its own changes.
 	mustUpdate(t, s, func(tx *Tx) error {
 		tx.Put([]byte("b"), []byte("2"))
 		tx.Put([]byte("a"), []byte("1"))
@@ -143,6 +151,8 @@ func TestUpdateAndView(t *testing.T) {
 		return nil
 	})
 	wantContents(t, s, map[string]string{"a": "1", "c": ""})
+
+	// An update whose function fails returns that error, and changes nothing.
 	verdict := errors.New("no")
 	err := s.Update(t.Context(), func(tx *Tx) error {
 		tx.Put([]byte("x"), nil)
@@ -171,6 +181,8 @@ func TestUpdateAndView(t *testing.T) {
 	want := map[string]string{"a": "1", "c": "", "d": "4", "e": "5"}
 	wantContents(t, s, want)
 	mustClose(t, s)
+
+	// A closed store refuses updates, and the next owner inherits its content.
 	if err := s.Update(t.Context(), put("f", "")); !errors.Is(err, fault.Unavailable) {
 		t.Errorf("update after close: got %v", err)
 	}
@@ -182,6 +194,8 @@ func TestUpdateAndView(t *testing.T) {
 	mustClose(t, s)
 }
 
+// TestLimits checks that keys and values are accepted up to their size limits, and that larger ones
+// and oversized batches are refused.
 func TestLimits(t *testing.T) {
 	t.Parallel()
 	o := smallOptions(newFS(t), &fake.Owner{Gen: 1})
@@ -272,7 +286,7 @@ func TestModel(t *testing.T) {
 			for k := range gone {
 				delete(model, k)
 			}
-		case n < 960:
+		case n < 960: // a read of a range
 			compareRange(t, r, s, model)
 		case n < 980:
 			if err := s.Checkpoint(t.Context()); err != nil {
@@ -327,7 +341,7 @@ func compareRange(t *testing.T, r *rand.Rand, s *Store, model map[string]string)
 			if i >= len(keys) || keys[i] >= hi || string(it.Key()) != keys[i] || string(it.Value()) != model[keys[i]] {
 				t.Fatalf("iterator shows %q behind %q", it.Key(), at)
 			}
-			at = keys[i] + "\x00"
+			at = keys[i] + "\x00" // the smallest key after the current one
 		}
 	})
 	if err != nil {
@@ -359,6 +373,8 @@ func TestTrimIdle(t *testing.T) {
 		}
 		synctest.Wait() // wait until the log has prepared its segments
 		full := fsys.Used()
+
+		// Delete all keys but ten. At least two thirds of their bytes must come back.
 		mustUpdate(t, s, func(tx *Tx) error {
 			for i := range keys - 10 {
 				tx.Delete(key(i))

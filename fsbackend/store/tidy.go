@@ -17,8 +17,8 @@ import (
 // tidies up: it removes what former owners have left, and gives unused space back.
 
 const (
-	tidyEvery = 15 * time.Second
-	trimPause = time.Second // between two calls of Tree.Trim, unless the store is idle
+	tidyEvery = 15 * time.Second // the usual time between two rounds of tidying up
+	trimPause = time.Second      // time between two calls of Tree.Trim, unless the store is idle
 
 	// A store is idle if its memtable has gained fewer than idleEntries entries in tidyEvery.
 	idleEntries = 256
@@ -38,7 +38,7 @@ const (
 // fields.
 type tidier struct {
 	asked    atomic.Bool   // Store.Tidy has asked for a cleanup
-	finished chan struct{} // gets a token when all steps of tidy are done; capacity 1
+	finished chan struct{} // signals that Store.tidy has no work left; capacity 1
 
 	// To find out whether the store is idle, tidy samples the active memtable every tidyEvery.
 	sampledAt time.Time // time of the last sample
@@ -61,6 +61,8 @@ func (s *Store) Tidy() {
 // owners that each end within seconds would pile up files. After several crashes it also waits for
 // the cleanup, except on a cluster mount, where that would delay a failover.
 func (s *Store) tidyIfCrowded(ctx context.Context) {
+	// The sealed segments show which older generations were not cleaned up. Each of them has ended
+	// with records in its log, as after a crash.
 	s.mu.Lock()
 	oldest := s.home
 	crashed := map[uint64]bool{}
@@ -73,6 +75,8 @@ func (s *Store) tidyIfCrowded(ctx context.Context) {
 		return
 	}
 	s.Tidy()
+
+	// Wait for the cleanup only after several crashes, and only on a local disk.
 	if len(crashed) < crowdedStarts || !fsbackend.OnLocalDisk(s.opts.FS) {
 		return
 	}
@@ -137,12 +141,12 @@ func (s *Store) tidy(ctx context.Context) (next time.Duration, err error) {
 		if err := s.removeOldGenerations(root.LSN); err != nil && stuckKind(err) == fault.Other {
 			return 0, err
 		}
-		// The logs of older generations can go only when a root of the home has their records.
-		// Start a checkpoint if the home has no root yet, or if Tidy was called.
+		// The logs of older generations can go only when a root of the home generation has their
+		// records. Start a checkpoint if that generation has no root yet, or if Tidy was called.
 		wantsCheckpoint := root.Generation != s.home || asked
 		if !s.ckpt.cleaned && wantsCheckpoint && entries > 0 {
 			if !s.tryFreeze() {
-				t.asked.Store(true)
+				t.asked.Store(true) // an update holds the writer lock: try again in the next round
 			}
 			return trimPause, nil
 		}
@@ -179,8 +183,9 @@ func (s *Store) compact(ctx context.Context, idle bool) (more bool, err error) {
 	more, err = s.tree.Compact(ctx, idle)
 	if stuckKind(err) != fault.Other || errors.Is(err, fs.ErrNotExist) || fault.IsNewer(err) {
 		s.log.Warn("cannot compact the tree", logkey.Error, err)
-		return false, nil //nolint:nilerr // see above
+		return false, nil //nolint:nilerr // no request depends on compaction
 	}
+	// If the step has made a new root, switch to it, so that the pages of the old root become free.
 	if s.tree.Root().TxID == before {
 		return more, err
 	}

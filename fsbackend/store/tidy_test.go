@@ -36,6 +36,8 @@ func TestTidyAfterRestarts(t *testing.T) {
 					want[key] = strings.Repeat(key, 1000)
 					mustUpdate(t, s, put(key, want[key]))
 				}
+				// Each owner lives only for a moment, so some directories may pile up. The last one
+				// has time to remove all that are not needed.
 				life := 10 * time.Millisecond
 				maxDirs := last / 2
 				if g == last {
@@ -47,6 +49,7 @@ func TestTidyAfterRestarts(t *testing.T) {
 					t.Errorf("killed %v: generation %d finds the directories %v, %v", killed, g, gens, err)
 				}
 				wantContents(t, s, want)
+				// For a kill, go on with a copy of the files from before Close.
 				if killed {
 					fsys = fsys.CrashClone(memfs.Everything)
 				}
@@ -123,6 +126,8 @@ func TestTidyDeletions(t *testing.T) {
 		}
 		synctest.Wait()
 		full := fsys.Used()
+
+		// Delete every third key. Without a call of Checkpoint, their space must come back soon.
 		mustUpdate(t, s, func(tx *Tx) error {
 			for i := 0; i < keys; i += 3 {
 				tx.Delete(key(i))
@@ -135,6 +140,8 @@ func TestTidyDeletions(t *testing.T) {
 			t.Errorf("%d KiB came back, of %d", freed>>10, keys/3*size>>10)
 		}
 		wantContents(t, s, want)
+
+		// After that the store must come to rest.
 		before := s.Stats().Tree.Applies
 		time.Sleep(time.Hour)
 		if s.Stats().Tree.Applies != before {

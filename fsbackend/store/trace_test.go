@@ -38,13 +38,15 @@ func TestTracedSteps(t *testing.T) {
 	}
 	request.End(nil)
 	tracer.Close()
+
+	// Describe each span as "parent > name". The first view and the update have each read pages.
 	names := map[string]string{} // the names of the spans, by their ids
-	for _, s := range collector.Spans() {
-		names[string(s.SpanId)] = s.Name
+	for _, span := range collector.Spans() {
+		names[string(span.SpanId)] = span.Name
 	}
 	var got []string
-	for _, s := range collector.Spans() {
-		got = append(got, names[string(s.ParentSpanId)]+" > "+s.Name)
+	for _, span := range collector.Spans() {
+		got = append(got, names[string(span.ParentSpanId)]+" > "+span.Name)
 	}
 	slices.Sort(got)
 	const want = ` > request

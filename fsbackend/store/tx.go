@@ -16,13 +16,15 @@ type Tx struct {
 	active *memTree
 	frozen *memTree // nil if no memtable is frozen
 	tree   *treeRef
-	view   *btree.Snapshot // what reads of the tree go through: &memory, or tree.snap if this run may read files
+	// view is what reads of the tree go through. It is the field memory, or tree.snap if this run
+	// of the Update function may read files.
+	view *btree.Snapshot
 
 	memory  btree.Snapshot // a view of tree that reads no files
 	missing btree.Missing  // pages that reads through memory needed, but that were not cached
 
 	ops   []entry        // one change for each key, in the order in which the keys were first changed
-	index map[string]int // position in ops of each key; nil while there are fewer than indexFrom
+	index map[string]int // position in ops of each key; nil while ops is shorter than indexFrom
 	size  int            // bytes of the encoded operations
 	frees bool           // Frees was called
 	err   error          // error of the first invalid Put or Delete
@@ -30,7 +32,7 @@ type Tx struct {
 	appended []func(lsn uint64) // the functions that were passed to OnAppend
 }
 
-// beginTx prepares the Tx of the next run of an Update function. writer is held.
+// beginTx prepares the Tx of the next run of an Update function. s.writer is held.
 func (s *Store) beginTx(r *run) *Tx {
 	tx := &s.tx
 	tx.s = s
@@ -46,6 +48,9 @@ func (s *Store) beginTx(r *run) *Tx {
 	if r.missing != nil {
 		tx.missing = *r.missing
 	}
+
+	// The first runs read only pages that are in memory, and record which ones were missing. Later
+	// runs may read files.
 	tx.view = tx.tree.snap
 	if r.number <= memoryRuns {
 		tx.memory = tx.tree.snap.InMemory(&tx.missing)
@@ -59,7 +64,8 @@ func (s *Store) beginTx(r *run) *Tx {
 func (s *Store) endTx() {
 	s.tx.tree.release()
 	ops := s.tx.ops
-	if cap(ops) > 256 {
+	const maxReusedOps = 256
+	if cap(ops) > maxReusedOps {
 		ops = nil
 	}
 	clear(ops)
@@ -105,6 +111,7 @@ func (tx *Tx) Changes() bool { return len(tx.ops) > 0 }
 // call the store.
 func (tx *Tx) OnAppend(fn func(lsn uint64)) { tx.appended = append(tx.appended, fn) }
 
+// add puts a change into the batch. For an invalid key it sets tx.err, which makes the Update fail.
 func (tx *Tx) add(e entry) {
 	if len(e.key) == 0 && tx.err == nil {
 		tx.err = fault.New(fault.Invalid, "store: empty key")
@@ -119,6 +126,8 @@ func (tx *Tx) add(e entry) {
 	}
 	tx.ops = append(tx.ops, e)
 	tx.size += opBytes(&e)
+
+	// Keep the index of the keys up to date, or build it when the batch has become large enough.
 	switch n := len(tx.ops); {
 	case tx.index != nil:
 		tx.index[string(e.key)] = n - 1
@@ -167,7 +176,10 @@ func (tx *Tx) Iter(lo, hi []byte) *Iter {
 }
 
 // PayloadBytes returns the length of the encoded batch, for package redolog.
-func (tx *Tx) PayloadBytes() int { return 1 + uvarintBytes(uint64(len(tx.ops))) + tx.size }
+func (tx *Tx) PayloadBytes() int {
+	const versionBytes = 1
+	return versionBytes + uvarintBytes(uint64(len(tx.ops))) + tx.size
+}
 
 // AppendPayload appends the encoded batch.
 func (tx *Tx) AppendPayload(b []byte) []byte { return appendBatch(b, tx.ops) }

@@ -32,6 +32,7 @@ func TestTxSeesItsChanges(t *testing.T) {
 		for i := range 10 {
 			want[fmt.Sprintf("%02d", 3*i)] = "old"
 		}
+		// Make 60 changes to 40 keys in a scrambled order. Every fifth change is a deletion.
 		for i := range 60 {
 			key := fmt.Sprintf("%02d", i*17%40)
 			if i%5 == 4 {
@@ -41,6 +42,8 @@ func TestTxSeesItsChanges(t *testing.T) {
 				want[key] = fmt.Sprint(i)
 				tx.Put([]byte(key), []byte(want[key]))
 			}
+
+			// Compare an iterator, and then Get of each key, with the map.
 			got := map[string]string{}
 			last := ""
 			it := tx.Iter(nil, nil)
@@ -78,6 +81,7 @@ func TestEmptyValue(t *testing.T) {
 		tx.Put([]byte("a"), nil)
 		return nil
 	})
+	// The checkpoint at the end of the first round moves the key to the tree.
 	for _, where := range []string{"memtable", "tree"} {
 		sn := s.Snapshot()
 		it := sn.Iter(nil, nil)
@@ -143,6 +147,8 @@ func TestSlowPage(t *testing.T) {
 		o.CacheBytes = 1
 		s = mustOpen(t, o)
 		synctest.Wait()
+
+		// Start an update that reads four keys in four different pages.
 		f.Add(faultfs.Rule{Ops: faultfs.OpRead, Name: "tree-*", Delay: time.Hour})
 		done := make(chan error)
 		go func() {

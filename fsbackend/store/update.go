@@ -36,7 +36,8 @@ import (
 // returns fault.TooLarge and fault.Invalid for impossible changes, fault.Stale when ownership is
 // lost, and fault.Unavailable when the store has failed or is closed.
 func (s *Store) Update(ctx context.Context, fn func(tx *Tx) error) error {
-	lsn, fnErr, err := s.apply(ctx, fn, false)
+	const lazy = false
+	lsn, fnErr, err := s.apply(ctx, fn, lazy)
 	if err != nil {
 		return err
 	}
@@ -51,7 +52,8 @@ func (s *Store) Update(ctx context.Context, fn func(tx *Tx) error) error {
 // for, at the latest after Options.LazyDelay, and always before later updates. When fn returns an
 // error, UpdateLazy waits as Update does.
 func (s *Store) UpdateLazy(ctx context.Context, fn func(tx *Tx) error) error {
-	lsn, fnErr, err := s.apply(ctx, fn, true)
+	const lazy = true
+	lsn, fnErr, err := s.apply(ctx, fn, lazy)
 	if err != nil {
 		return err
 	}
@@ -69,7 +71,8 @@ func (s *Store) UpdateLazy(ctx context.Context, fn func(tx *Tx) error) error {
 // batches. The caller must then call wait, which does the rest of Update and returns fn's error, if
 // any. If Submit itself returns an error, there is nothing to wait for.
 func (s *Store) Submit(fn func(tx *Tx) error) (wait func(ctx context.Context) error, err error) {
-	lsn, fnErr, err := s.apply(context.Background(), fn, false)
+	const lazy = false
+	lsn, fnErr, err := s.apply(context.Background(), fn, lazy)
 	if err != nil {
 		return nil, err
 	}
@@ -85,14 +88,14 @@ func (s *Store) Submit(fn func(tx *Tx) error) (wait func(ctx context.Context) er
 // batch. fn must be fast, because writers wait for it. It must not keep the key. Watch(nil) stops
 // the calls.
 func (s *Store) Watch(fn func(key []byte)) {
-	s.writer <- struct{}{}
+	s.writer <- struct{}{} // takes the writer lock
 	defer func() { <-s.writer }()
 	s.watch = fn
 }
 
 // apply does steps 1 to 3 of a write (doc.go): it runs fn and puts its batch into the log's queue
 // and the memtable. lsn is the newest record that fn could have read, its own included. fnErr is
-// the error of fn.
+// the error of fn. With lazy, the batch starts no commit of the log.
 //
 // fn does not wait for the mount while it holds the writer lock. When it needs pages that are not
 // in memory, apply releases the lock, reads them, and runs fn again.
@@ -108,21 +111,22 @@ func (s *Store) apply(ctx context.Context, fn func(tx *Tx) error, lazy bool) (ls
 	var r run
 	for done := false; !done && err == nil; {
 		r.number++
+		// Slow an update down to the speed of the checkpoints only once, and a lazy update never.
 		paced := r.number == 1 && !lazy
 		if err := s.waitMemtables(ctx, paced); err != nil {
 			return 0, nil, err
 		}
 		lsn, fnErr, done, err = s.runOnce(ctx, fn, lazy, &r)
-		if r.tree != nil {
+		if missedPages := r.tree != nil; missedPages {
 			err = r.loadPages(ctx)
 		}
 	}
 	return lsn, fnErr, err
 }
 
-// memoryRuns is how often an Update function is run without reading files. Later runs read files
-// under the writer lock, so that an Update ends even if the pages that it needs change all the
-// time.
+// memoryRuns is how many times an Update function is run without reading files. Later runs read
+// files under the writer lock, so that an Update ends even if the pages that it needs change all
+// the time.
 const memoryRuns = 16
 
 // run is the state of an Update between two runs of its function.
@@ -146,6 +150,7 @@ func (s *Store) runOnce(ctx context.Context, fn func(tx *Tx) error, lazy bool, r
 	tx := s.beginTx(r)
 	defer s.endTx()
 	fnErr = fn(tx)
+	// If fn needed pages that are not in memory, discard this run. The caller loads them.
 	if tx.missing.Any() {
 		missing := tx.missing
 		r.missing = &missing
@@ -159,6 +164,8 @@ func (s *Store) runOnce(ctx context.Context, fn func(tx *Tx) error, lazy bool, r
 	if invariant.Enabled && r.number == 1 {
 		return 0, nil, false, nil
 	}
+
+	// The run counts. Return early if its batch is invalid, empty or too large.
 	s.counters.updates.Add(1)
 	if fnErr == nil && tx.err != nil {
 		return 0, nil, false, tx.err
@@ -241,8 +248,9 @@ func (s *Store) groupEnds(last uint64) {
 func (s *Store) groupDurable(last uint64) {
 	for len(s.writing) > 0 && s.writing[0].lsn <= last {
 		st := s.writing[0]
-		s.writing[0] = state{}
+		s.writing[0] = state{} // lets the garbage collector free the state later
 		s.writing = s.writing[1:]
+		// Readers need the frozen memtable too, unless st.active is itself a copy of it.
 		if s.frozen != nil && st.epoch != s.frozen.epoch {
 			st.frozen = s.frozen.tree
 		}
@@ -250,7 +258,7 @@ func (s *Store) groupDurable(last uint64) {
 	}
 }
 
-// publishLocked lets readers see st together with the current tree. mu is held.
+// publishLocked lets readers see st together with the current tree. s.mu is held.
 func (s *Store) publishLocked(st state) {
 	st.tree = s.live
 	st.tree.refs.Add(1)
@@ -289,6 +297,8 @@ func (s *Store) waitMemtables(ctx context.Context, paced bool) error {
 			return err
 		}
 	}
+
+	// Sleep without s.mu, for the pause or until a checkpoint has ended.
 	if pause := s.paceLocked(); paced && pause > 0 {
 		changed := s.changed
 		s.mu.Unlock()
@@ -321,10 +331,11 @@ func (s *Store) paceLocked() time.Duration {
 	return time.Duration(min(over*over, 1) * float64(longestPace))
 }
 
-// stallLocked waits until a checkpoint or a new log segment may have made room. mu is released
-// during the wait. Once writers have waited for Options.StallFor without any room, all of them get
-// fault.Busy at once, until there is room again. Time in which the mount hangs or this process is
-// paused does not count, because it does not show that checkpoints are too slow.
+// stallLocked waits until a checkpoint or a new log segment may have made room. The log signals a
+// new segment on the channel room, which may be nil. s.mu is released during the wait. Once writers
+// have waited for Options.StallFor without any room, all of them get fault.Busy at once, until
+// there is room again. Time in which the mount hangs or this process is paused does not count,
+// because it does not show that checkpoints are too slow.
 func (s *Store) stallLocked(ctx context.Context, room <-chan struct{}) error {
 	s.counters.stalls.Add(1)
 	now := time.Now()
@@ -349,6 +360,8 @@ func (s *Store) stallLocked(ctx context.Context, room <-chan struct{}) error {
 		defer timer.Stop()
 		limit = timer.C
 	}
+
+	// Wait without s.mu.
 	changed := s.changed
 	s.mu.Unlock()
 	defer s.mu.Lock()
@@ -385,7 +398,7 @@ var errStalled = fault.New(fault.Busy,
 // gets more room than others: it may use the last free log segment, and fill the memtable to twice
 // its size. mu is held.
 func (s *Store) hasRoomLocked(n int, freesSpace bool) bool {
-	keepSegments := 1
+	keepSegments := 1 // log segments that must stay free after the batch
 	if freesSpace {
 		keepSegments = 0
 	}
@@ -416,6 +429,9 @@ func (s *Store) waitRoomLocked(ctx context.Context, freesSpace bool) error {
 	if s.frozen == nil && s.active.last != 0 {
 		s.freezeLocked() // the checkpoint will let the log recycle segments
 	}
+
+	// Refuse the batch if checkpoints keep failing, or if the file system is full and no checkpoint
+	// is about to make room.
 	room, full := s.redo.RoomLocked()
 	if stuck := s.ckpt.stuck; stuck != nil {
 		// Damage in the tree does not keep the log from growing up to its limit.

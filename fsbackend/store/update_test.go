@@ -30,7 +30,8 @@ var ways = map[string]func(s *Store, fn func(*Tx) error) error{
 }
 
 // TestVerdict has an update function that reads a value and returns an error because of it. The
-// error must not be returned before the value is durable, and not at all when the log is lost.
+// error must not be returned before the value is durable, and not at all if the sync of the log
+// fails.
 func TestVerdict(t *testing.T) {
 	t.Parallel()
 	verdict := errors.New("there is a value")
@@ -44,6 +45,7 @@ func TestVerdict(t *testing.T) {
 				s := mustOpen(t, o)
 				mustUpdate(t, s, put("a", "1"))
 				synctest.Wait()
+				// This value is not durable yet when the function reads it.
 				if err := s.UpdateLazy(t.Context(), put("b", "2")); err != nil {
 					t.Fatal(err)
 				}
@@ -62,6 +64,8 @@ func TestVerdict(t *testing.T) {
 				if !errors.Is(err, want) || leakedVerdict {
 					t.Errorf("%s, log lost %v: got %v, want %v", name, lost, err, want)
 				}
+
+				// If the caller has got the function's error, the value must survive a power cut.
 				crash := fsys.CrashClone(memfs.Nothing)
 				s.abandon()
 				next := mustOpen(t, smallOptions(crash, &fake.Owner{Gen: 2}))
@@ -86,6 +90,8 @@ func TestRefusedUpdates(t *testing.T) {
 		if err := update(s, put(strings.Repeat("k", MaxKeyBytes+1), "")); !errors.Is(err, fault.TooLarge) {
 			t.Errorf("%s, long key: %v", name, err)
 		}
+
+		// The function's own error takes precedence over the error for its empty key.
 		verdict := errors.New("the function's own error")
 		if err := update(s, func(tx *Tx) error {
 			tx.Put(nil, nil)
@@ -93,6 +99,8 @@ func TestRefusedUpdates(t *testing.T) {
 		}); !errors.Is(err, verdict) {
 			t.Errorf("%s, two errors: %v", name, err)
 		}
+
+		// Without the right to write, the function must not even run.
 		own.Lose()
 		err := update(s, func(*Tx) error {
 			t.Errorf("%s: the function runs", name)
@@ -144,6 +152,8 @@ func TestReadersSeeDurableGroups(t *testing.T) {
 		s := mustOpen(t, smallOptions(f, &fake.Owner{Gen: 1}))
 		defer s.abandon()
 		mustUpdate(t, s, put("a", "1"))
+
+		// Each sync takes an hour. The next five updates queue up behind the first of these syncs.
 		f.Add(faultfs.Rule{Ops: faultfs.OpDatasync, Name: "log-*", Delay: time.Hour})
 		var last func(context.Context) error
 		for _, key := range []string{"b", "c", "d", "e", "f"} { // 100 KB in segments of 64 KB
@@ -154,6 +164,9 @@ func TestReadersSeeDurableGroups(t *testing.T) {
 			}
 			synctest.Wait()
 		}
+
+		// Every hour, count the keys that readers see, until they see all six. The last groups must
+		// not appear together with the first.
 		for seen := 1; seen < 6; time.Sleep(time.Hour) {
 			synctest.Wait()
 			// contents calls Check, which compares what readers see with what is durable.
@@ -189,6 +202,8 @@ func TestReadersDontSeeFrozenRecords(t *testing.T) {
 				t.Fatalf("the next record is %d", n)
 			}
 		}
+
+		// The sync of "a" ends within the first hour, and that of "b" within the second.
 		beginCheckpoint(t, s)
 		time.Sleep(time.Hour)
 		wantContents(t, s, map[string]string{"a": ""})
@@ -210,12 +225,15 @@ func TestLargestBatch(t *testing.T) {
 	o.LogBytes = 8 * MaxBatchBytes
 	o.MemtableBytes = 64 << 20
 	s := mustOpen(t, o)
+	// The index more is the number of bytes by which the batch exceeds the limit.
 	for more, want := range []error{nil, fault.TooLarge} {
 		err := s.Update(t.Context(), func(tx *Tx) error {
 			value := make([]byte, MaxVolatileBytes)
 			for i := range MaxBatchBytes/MaxVolatileBytes - 1 {
 				tx.Put([]byte{'!', byte(i)}, value)
 			}
+			// Put a last value, and then replace it by one that brings the batch to the wanted
+			// size.
 			tx.Put([]byte("!last"), value[:MaxVolatileBytes/2])
 			rest := MaxBatchBytes + more - tx.PayloadBytes()
 			tx.Put([]byte("!last"), value[:MaxVolatileBytes/2+rest])
@@ -263,6 +281,9 @@ func TestUpdateIsGivenUp(t *testing.T) {
 			if took, err := timed(s, reading("cold50")); !errors.Is(err, context.DeadlineExceeded) {
 				t.Errorf("operation %d: %v after %s", op, err, took)
 			}
+
+			// Wait until the delayed operation has ended. The update would have set the key "has
+			// read".
 			f.Clear()
 			time.Sleep(2 * time.Hour)
 			if _, ok := contents(t, s)["has read"]; ok != (op == faultfs.OpDatasync) {
@@ -281,6 +302,8 @@ func TestUpdateReadsDamage(t *testing.T) {
 	s := mustOpen(t, smallOptions(fsys, &fake.Owner{Gen: 1}))
 	mustUpdate(t, s, put("a", "1"))
 	mustClose(t, s)
+
+	// Damage the leaf that has the key.
 	tree, leaf := leafOf(t, fsys)
 	flipAt(t, fsys, tree, leaf+100)
 	s = mustOpen(t, smallOptions(fsys, &fake.Owner{Gen: 2, Prior: 1}))
