@@ -49,9 +49,9 @@ func TestCheckFinds(t *testing.T) {
 			t.Errorf("%s: got %v, want %v", name, err, tc.want)
 		}
 		s.abandon()
-
-		// A closed store cannot be checked.
 	}
+
+	// A closed store cannot be checked.
 	s := mustOpen(t, smallOptions(newFS(t), &fake.Owner{Gen: 1}))
 	mustClose(t, s)
 	if err := s.Check(t.Context()); !errors.Is(err, fault.Unavailable) {
