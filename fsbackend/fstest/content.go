@@ -17,13 +17,14 @@ import (
 	"ostor/internal/testkit/testseed"
 )
 
+// testRead checks reads inside a file, across its end and beyond it.
 func testRead(t *testing.T, f fsbackend.FS) {
 	h := create(t, f, "a", "0123456789")
 	for _, tc := range []struct {
 		off  int64
 		n    int
 		want string
-		eof  bool
+		eof  bool // the read must return io.EOF
 	}{
 		{0, 10, "0123456789", false},
 		{0, 11, "0123456789", true},
@@ -49,6 +50,8 @@ func testRead(t *testing.T, f fsbackend.FS) {
 	}
 }
 
+// testWrite checks writes that replace bytes, extend the file or leave a gap, and a very large
+// write.
 func testWrite(t *testing.T, f fsbackend.FS) {
 	h := create(t, f, "a", "0123456789")
 	for _, w := range []struct {
@@ -81,6 +84,7 @@ func testWrite(t *testing.T, f fsbackend.FS) {
 	}
 }
 
+// testTruncate checks that Truncate shortens a file, and extends it with zeros.
 func testTruncate(t *testing.T, f fsbackend.FS) {
 	h := create(t, f, "a", strings.Repeat("x", 10000))
 	must(t, h.Truncate(5000))
@@ -95,6 +99,8 @@ func testTruncate(t *testing.T, f fsbackend.FS) {
 	must(t, h.Sync())
 }
 
+// testAllocate checks that Allocate extends a file with zeros that take space, and keeps its
+// content.
 func testAllocate(t *testing.T, f fsbackend.FS) {
 	h := create(t, f, "a", "one")
 	err := h.Allocate(0, 1<<20)
@@ -110,18 +116,25 @@ func testAllocate(t *testing.T, f fsbackend.FS) {
 	}
 	must(t, h.Allocate(0, 4096)) // existing bytes do not change
 	wantContent(t, f, "a", "one"+strings.Repeat("\x00", 1<<20-3))
+
+	// A negative offset, and a length that is not positive, must be refused.
 	for _, bad := range [][2]int64{{-1, 10}, {0, -1}, {0, 0}} {
-		if err := h.Allocate(bad[0], bad[1]); err == nil {
-			t.Errorf("Allocate(%d, %d) succeeded", bad[0], bad[1])
+		off := bad[0]
+		length := bad[1]
+		if err := h.Allocate(off, length); err == nil {
+			t.Errorf("Allocate(%d, %d) succeeded", off, length)
 		}
 	}
 }
 
+// testPunchHole checks that a hole reads as zeros, frees its space, and can be written again.
 func testPunchHole(t *testing.T, f fsbackend.FS) {
 	h := create(t, f, "a", strings.Repeat("x", 1<<20))
 	must(t, h.Sync())
 	before, err := f.Stat("a")
 	must(t, err)
+
+	// Punch a large hole from 64 KiB to 576 KiB, then one of five bytes near the end.
 	err = h.PunchHole(64<<10, 512<<10)
 	if errors.Is(err, fault.NotSupported) {
 		t.Skipf("not supported by this file system: %v", err)
@@ -133,18 +146,23 @@ func testPunchHole(t *testing.T, f fsbackend.FS) {
 	clear(want[64<<10 : 576<<10])
 	clear(want[1<<20-10 : 1<<20-5])
 	wantContent(t, f, "a", string(want))
+
+	// The large hole must have freed its space.
 	must(t, h.Sync())
 	after, err := f.Stat("a")
 	must(t, err)
 	if before.Alloc-after.Alloc < 512<<10 {
 		t.Errorf("a hole of 512 KiB freed %d bytes", before.Alloc-after.Alloc)
 	}
+
+	// A write into the hole must read back.
 	_, err = h.WriteAt([]byte("again"), 70<<10)
 	must(t, err)
 	copy(want[70<<10:], "again")
 	wantContent(t, f, "a", string(want))
 }
 
+// testSparse writes at an offset of 4 GiB. The gap before it must read as zeros.
 func testSparse(t *testing.T, f fsbackend.FS) {
 	h := create(t, f, "a", "")
 	const far = 4 << 30
@@ -168,6 +186,7 @@ func testSparse(t *testing.T, f fsbackend.FS) {
 	}
 }
 
+// testLock checks that only one open file at a time has the lock, and that Close releases it.
 func testLock(t *testing.T, f fsbackend.FS) {
 	h1 := create(t, f, "lock", "")
 	h2, err := f.Open("lock")
@@ -182,6 +201,8 @@ func testLock(t *testing.T, f fsbackend.FS) {
 	wantIs(t, h2.Lock(), fault.Exists)
 	_, err = h2.WriteAt([]byte("x"), 0) // locks are advisory
 	must(t, err)
+
+	// Closing the first handle lets the second one get the lock, which then keeps a third one out.
 	must(t, h1.Close())
 	err = h2.Lock()
 	deadline := time.Now().Add(5 * time.Second)
@@ -196,6 +217,7 @@ func testLock(t *testing.T, f fsbackend.FS) {
 	wantIs(t, h3.Lock(), fault.Exists)
 }
 
+// testClosed checks that operations on a closed file return fs.ErrClosed and change nothing.
 func testClosed(t *testing.T, f fsbackend.FS) {
 	h := create(t, f, "a", "one")
 	must(t, h.Close())
@@ -236,6 +258,8 @@ func testDisjoint(t *testing.T, f fsbackend.FS) {
 		})
 	}
 	wg.Wait()
+
+	// Part i of the file must have the letter of writer i%writers.
 	got := content(t, f, "a")
 	for i := range 16 * writers {
 		if want := strings.Repeat(string(rune('a'+i%writers)), part); got[i*part:(i+1)*part] != want {
@@ -255,10 +279,11 @@ func testModel(t *testing.T, f fsbackend.FS) {
 			model = append(model, make([]byte, to-len(model))...)
 		}
 	}
-	const limit = 100_000
+	const limit = 100_000 // operations begin below this offset
 	for step := range 400 {
 		off := r.IntN(limit)
-		length := 1 + r.IntN([]int{16, 4096, 20000}[r.IntN(3)])
+		maxLength := []int{16, 4096, 20000}[r.IntN(3)]
+		length := 1 + r.IntN(maxLength)
 		var err error
 		op := ""
 		switch r.IntN(8) {
@@ -300,6 +325,7 @@ func testModel(t *testing.T, f fsbackend.FS) {
 		if err != nil && !errors.Is(err, fault.NotSupported) {
 			t.Fatalf("step %d: %s: %v", step, op, err)
 		}
+		// Compare after every eighth step, and after the last one.
 		if step%8 == 0 || step == 399 {
 			if got := content(t, f, "a"); got != string(model) {
 				t.Fatalf("SEED=%d: step %d, after %s(%d, %d): content differs from the model (%d bytes, want %d)",

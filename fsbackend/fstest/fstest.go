@@ -63,6 +63,7 @@ func must(t *testing.T, err error) {
 	}
 }
 
+// wantIs fails the test unless err matches every error in want.
 func wantIs(t *testing.T, err error, want ...error) {
 	t.Helper()
 	for _, w := range want {
@@ -72,6 +73,7 @@ func wantIs(t *testing.T, err error, want ...error) {
 	}
 }
 
+// create makes a file with the given content. The file stays open until the test ends.
 func create(t *testing.T, f fsbackend.FS, name, content string) fsbackend.File {
 	t.Helper()
 	h, err := f.Create(name)
@@ -120,6 +122,8 @@ func wantList(t *testing.T, f fsbackend.FS, dir string, want ...string) {
 	}
 }
 
+// testCreate checks that Create makes a file for reading and writing, and refuses a name that
+// exists or whose directory is missing.
 func testCreate(t *testing.T, f fsbackend.FS) {
 	h := create(t, f, "a", "one")
 	if h.Name() != "a" {
@@ -138,6 +142,7 @@ func testCreate(t *testing.T, f fsbackend.FS) {
 	wantIs(t, err, fs.ErrExist)
 }
 
+// testCreateRace lets eight goroutines create the same name at once. Exactly one must succeed.
 func testCreateRace(t *testing.T, f fsbackend.FS) {
 	must(t, f.MkdirAll("gen"))
 	for round := range 20 {
@@ -165,11 +170,13 @@ func testCreateRace(t *testing.T, f fsbackend.FS) {
 	}
 }
 
+// testOpen checks that Open allows writes and OpenRead does not, and that both open only existing
+// files.
 func testOpen(t *testing.T, f fsbackend.FS) {
 	for _, open := range []func(string) (fsbackend.File, error){f.Open, f.OpenRead} {
 		_, err := open("a")
 		wantIs(t, err, fs.ErrNotExist)
-		_, err = open("")
+		_, err = open("") // the empty name is the root directory
 		if err == nil {
 			t.Error("the root was opened as a file")
 		}
@@ -191,6 +198,8 @@ func testOpen(t *testing.T, f fsbackend.FS) {
 	}
 	must(t, r.Close())
 	wantContent(t, f, "a", "oXe")
+
+	// Neither call opens a directory, or a name below a file.
 	must(t, f.MkdirAll("d"))
 	for _, open := range []func(string) (fsbackend.File, error){f.Open, f.OpenRead} {
 		_, err := open("d")
@@ -200,6 +209,8 @@ func testOpen(t *testing.T, f fsbackend.FS) {
 	}
 }
 
+// testNames checks that operations refuse names that are not clean relative paths, and that the
+// empty name is the root directory.
 func testNames(t *testing.T, f fsbackend.FS) {
 	for _, name := range []string{"/a", "a/", "a//b", ".", "./a", "..", "../a", "a/../b", "a/.", "a\x00b"} {
 		if h, err := f.Create(name); err == nil {
@@ -219,6 +230,8 @@ func testNames(t *testing.T, f fsbackend.FS) {
 			}
 		}
 	}
+
+	// Nothing was created, and the root is a directory that cannot be removed.
 	wantList(t, f, "")
 	if err := f.Remove(""); err == nil {
 		t.Error("the root was removed")
@@ -230,6 +243,8 @@ func testNames(t *testing.T, f fsbackend.FS) {
 	}
 }
 
+// testDirectories checks that MkdirAll accepts existing directories but no file in the path, and
+// that SyncDir needs an existing directory.
 func testDirectories(t *testing.T, f fsbackend.FS) {
 	must(t, f.MkdirAll("a/b/c"))
 	must(t, f.MkdirAll("a/b/c"))
@@ -248,12 +263,14 @@ func testDirectories(t *testing.T, f fsbackend.FS) {
 	wantIs(t, f.SyncDir("none"), fs.ErrNotExist)
 }
 
+// testList checks that List returns all names of a directory in sorted order.
 func testList(t *testing.T, f fsbackend.FS) {
 	wantList(t, f, "")
 	_, err := f.List("none")
 	wantIs(t, err, fs.ErrNotExist)
 	must(t, f.MkdirAll("d/sub"))
 	var want []string
+	// The prime 7919 scrambles the order in which the files are created.
 	for i := range 300 {
 		want = append(want, fmt.Sprintf("file-%04d", (i*7919)%300))
 	}
@@ -267,6 +284,8 @@ func testList(t *testing.T, f fsbackend.FS) {
 	wantIs(t, err, syscall.ENOTDIR)
 }
 
+// testListConcurrent checks that List shows a name as soon as Create has returned, even while other
+// goroutines create files in the directory.
 func testListConcurrent(t *testing.T, f fsbackend.FS) {
 	must(t, f.MkdirAll("gen"))
 	var wg sync.WaitGroup
@@ -290,6 +309,8 @@ func testListConcurrent(t *testing.T, f fsbackend.FS) {
 	wg.Wait()
 }
 
+// testRename checks that Rename replaces its target, that the replaced file stays readable while it
+// is open, and that a failed Rename changes nothing.
 func testRename(t *testing.T, f fsbackend.FS) {
 	wantIs(t, f.Rename("a", "b"), fs.ErrNotExist)
 	must(t, f.MkdirAll("d"))
@@ -310,6 +331,8 @@ func testRename(t *testing.T, f fsbackend.FS) {
 	wantContent(t, f, "d/b", "one")
 }
 
+// testRemove checks that Remove removes files and empty directories, and that a removed file stays
+// usable while it is open.
 func testRemove(t *testing.T, f fsbackend.FS) {
 	wantIs(t, f.Remove("a"), fs.ErrNotExist)
 	must(t, f.MkdirAll("d"))
@@ -318,6 +341,8 @@ func testRemove(t *testing.T, f fsbackend.FS) {
 	must(t, f.Remove("d/a"))
 	_, err := f.Open("d/a")
 	wantIs(t, err, fs.ErrNotExist)
+
+	// The open file can still be written, read and synced.
 	_, err = h.WriteAt([]byte("two"), 3)
 	must(t, err)
 	b := make([]byte, 6)
@@ -333,6 +358,8 @@ func testRemove(t *testing.T, f fsbackend.FS) {
 		t.Errorf("the open file has %d bytes after it was removed, want 6", size)
 	}
 	must(t, h.Close())
+
+	// The name can be used for a new file.
 	create(t, f, "d/a", "new")
 	wantContent(t, f, "d/a", "new")
 	must(t, f.Remove("d/a"))
@@ -340,6 +367,7 @@ func testRemove(t *testing.T, f fsbackend.FS) {
 	wantList(t, f, "")
 }
 
+// testStat checks what Stat says about a missing name, a directory and a file.
 func testStat(t *testing.T, f fsbackend.FS) {
 	_, err := f.Stat("a")
 	wantIs(t, err, fs.ErrNotExist)
@@ -363,6 +391,7 @@ func testStat(t *testing.T, f fsbackend.FS) {
 	}
 }
 
+// testSync checks that syncs succeed on an empty file, and while several goroutines write and sync.
 func testSync(t *testing.T, f fsbackend.FS) {
 	h := create(t, f, "a", "")
 	must(t, h.Datasync())

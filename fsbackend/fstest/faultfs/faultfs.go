@@ -55,7 +55,8 @@ const (
 	Changes = OpCreate | OpRename | OpRemove | OpMkdir | OpWrite | OpTruncate | OpAllocate | OpPunch | Syncs
 )
 
-// Land says how much of a failing operation takes effect before the error is returned.
+// Land says how much of a failing operation takes effect on the storage before the error is
+// returned.
 type Land uint8
 
 // These are the values of Land.
@@ -107,15 +108,17 @@ var (
 	_ fsbackend.File = (*file)(nil)
 )
 
-// New wraps under. Without rules, all operations work as usual.
+// New wraps the file system under. Without rules, all operations work as usual. seed determines the
+// random choices of the rules.
 func New(under fsbackend.FS, seed uint64, rules ...Rule) *FS {
-	f := &FS{under: under, rnd: rand.New(rand.NewPCG(seed, 0x6661756c74)), budget: -1, seen: make(map[Op]int64)}
+	const stream = 0x6661756c74 // an arbitrary second half of the seed
+	f := &FS{under: under, rnd: rand.New(rand.NewPCG(seed, stream)), budget: -1, seen: make(map[Op]int64)}
 	f.Add(rules...)
 	return f
 }
 
-// FailNth wraps under so that the n-th operation of the given kinds, counted from 1, fails with EIO
-// and does nothing. Later ones work.
+// FailNth wraps the file system under, so that the n-th operation of the given kinds, counted from
+// 1, fails with EIO and does nothing. Later ones work.
 func FailNth(under fsbackend.FS, ops Op, n int) *FS {
 	return New(under, uint64(n), Rule{Ops: ops, Skip: n - 1, Count: 1})
 }
@@ -147,6 +150,7 @@ func (f *FS) Add(rules ...Rule) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, r := range rules {
+		// A match against the empty name only checks the syntax of the glob.
 		_, err := path.Match(r.Name, "")
 		invariant.Assert(err == nil, "faultfs: glob %q: %v", r.Name, err)
 		if r.Ops == 0 {
@@ -156,7 +160,7 @@ func (f *FS) Add(rules ...Rule) {
 	}
 }
 
-// Clear removes all rules and the budget. Operations that hang continue to do so.
+// Clear removes all rules, and the limit of SetBudget. Operations that hang continue to do so.
 func (f *FS) Clear() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -165,7 +169,8 @@ func (f *FS) Clear() {
 }
 
 // SetBudget limits the bytes that WriteAt and Allocate can still use, like a disk that becomes
-// full. The write that exceeds the limit is done in part and returns ENOSPC. < 0 = no limit.
+// full. The write that exceeds the limit is done in part and returns ENOSPC. A negative number
+// removes the limit.
 func (f *FS) SetBudget(bytes int64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -192,7 +197,8 @@ func (f *FS) Fired() int64 {
 	return f.fired
 }
 
-// hit counts an operation and returns the rule to apply, nil if there is none.
+// hit counts an operation on the given names, also for each rule that matches it. It returns the
+// first rule that fires, or nil.
 func (f *FS) hit(op Op, names ...string) *Rule {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -220,7 +226,8 @@ func (r *active) selectsLatest() bool {
 	return r.Count == 0 || n <= r.Count
 }
 
-// happens draws whether a rule with a probability fires. 0 means always. mu is held.
+// happens decides at random whether a rule with the probability prob fires. 0 means always. f.mu is
+// held.
 func (f *FS) happens(prob float64) bool { return prob == 0 || f.rnd.Float64() < prob }
 
 // matches reports whether the rule's glob matches one of the names.
@@ -264,8 +271,9 @@ func (r *Rule) passes() bool {
 	return r.Delay > 0 || r.Flip > 0
 }
 
-// do runs an operation on a name under the rules. land performs the real operation. more has
-// further names that a rule can match.
+// do runs an operation on a name, and applies the rule that fires for it, if any. The function land
+// performs the real operation, and verb names it in errors. more has further names that a rule can
+// match.
 func (f *FS) do(op Op, verb, name string, land func() error, more ...string) error {
 	return f.hit(op, append(more, name)...).apply(nil, verb, name, land)
 }

@@ -51,12 +51,14 @@ func setup(t *testing.T, rules ...faultfs.Rule) (*faultfs.FS, fsbackend.File, fu
 	}
 }
 
+// dots is the content of the file that setup creates.
 var dots = strings.Repeat(".", 4096)
 
 // TestNthOfKindAndName checks that a rule affects only the operation that its kind, name, Skip and
 // Count select.
 func TestNthOfKindAndName(t *testing.T) {
 	t.Parallel()
+	// The rule selects the second write to "file". The function below reads the real content.
 	f, h, below := setup(t, faultfs.Rule{Ops: faultfs.OpWrite, Name: "fi*", Skip: 1, Count: 1})
 	other, err := f.Create("other")
 	if err != nil {
@@ -77,11 +79,13 @@ func TestNthOfKindAndName(t *testing.T) {
 	if got := below()[:4]; got != "0.2." {
 		t.Errorf("content %q", got)
 	}
+	// The seven writes are one of setup, and three to each file.
 	if f.Fired() != 1 || f.Seen(faultfs.OpWrite) != 7 || f.Seen(faultfs.Syncs) != 3 {
 		t.Errorf("fired %d, writes %d, syncs %d", f.Fired(), f.Seen(faultfs.OpWrite), f.Seen(faultfs.Syncs))
 	}
 }
 
+// TestEveryKindFails checks that a rule can make each kind of operation fail, without any effect.
 func TestEveryKindFails(t *testing.T) {
 	t.Parallel()
 	f, h, _ := setup(t)
@@ -135,6 +139,8 @@ func TestEveryKindFails(t *testing.T) {
 	}
 }
 
+// TestEachReachesEveryOperation checks that Each lets every change of a run fail exactly once. The
+// run has six: a create, three writes and two syncs.
 func TestEachReachesEveryOperation(t *testing.T) {
 	t.Parallel()
 	run := func(f fsbackend.FS) error {
@@ -183,6 +189,7 @@ func TestLand(t *testing.T) {
 			return n < 4096+1 && n%512 == 0 && got == strings.Repeat("x", n)+dots[n:]
 		}},
 		{faultfs.Torn, func(n int, got string) bool {
+			// Each sector must be all old or all new, and both kinds must occur.
 			for i := 0; i < 4096; i += 512 {
 				if s := got[i : i+512]; s != dots[:512] && s != strings.Repeat("x", 512) {
 					return false
@@ -199,6 +206,8 @@ func TestLand(t *testing.T) {
 	}
 }
 
+// TestBudget checks that the write which exceeds the limit of SetBudget is done in part and returns
+// ENOSPC, and that writes work again without the limit.
 func TestBudget(t *testing.T) {
 	t.Parallel()
 	f, h, below := setup(t)
@@ -222,6 +231,8 @@ func TestBudget(t *testing.T) {
 	}
 }
 
+// TestErrorsAndLies checks rules with a chosen error, a write that only pretends to succeed, a sync
+// that fails once, and a removal that fails but takes effect.
 func TestErrorsAndLies(t *testing.T) {
 	t.Parallel()
 	f, h, below := setup(t,
@@ -253,9 +264,11 @@ func TestErrorsAndLies(t *testing.T) {
 	}
 }
 
+// TestFlip checks that a rule with Flip inverts one bit in the selected read, and in no other.
 func TestFlip(t *testing.T) {
 	t.Parallel()
 	_, h, _ := setup(t, faultfs.Rule{Ops: faultfs.OpRead, Flip: 1, Skip: 1, Count: 1})
+	// diff reads the file, and returns how many bits differ from its real content.
 	diff := func() int {
 		b := make([]byte, 4096)
 		if _, err := h.ReadAt(b, 0); err != nil {
@@ -289,6 +302,8 @@ func TestDelay(t *testing.T) {
 	})
 }
 
+// TestStuckLandsLate lets a write return an error, and take effect only at Release. It then
+// overwrites what was written in the meantime.
 func TestStuckLandsLate(t *testing.T) {
 	t.Parallel()
 	stuck := new(faultfs.Stuck)
@@ -311,11 +326,14 @@ func TestStuckLandsLate(t *testing.T) {
 	if errs := stuck.Release(); len(errs) != 1 || errs[0] != nil {
 		t.Fatal(errs)
 	}
+	// "late" has replaced the first four bytes of "newer".
 	if got := below()[:6]; got != "later." {
 		t.Errorf("content %q, want the content of the late write", got)
 	}
 }
 
+// TestStuckHangs lets a write and then a sync hang. The write must be done at Release, and the sync
+// must get the error of Drop.
 func TestStuckHangs(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -344,6 +362,8 @@ func TestStuckHangs(t *testing.T) {
 	})
 }
 
+// TestProbabilityFollowsSeed checks that a rule with Prob 0.5 affects about half of the operations,
+// and that the seed decides which ones.
 func TestProbabilityFollowsSeed(t *testing.T) {
 	t.Parallel()
 	run := func(seed uint64) string {

@@ -28,12 +28,15 @@ func (f *FS) OpenRead(name string) (fsbackend.File, error) {
 	return f.open(OpOpen, "open", name, f.under.OpenRead)
 }
 
+// open calls the function open to open or create a file, unless a rule prevents it. It wraps the
+// file, so that the rules apply to it too.
 func (f *FS) open(op Op, verb, name string, open func(string) (fsbackend.File, error)) (fsbackend.File, error) {
 	h, err := query(f.hit(op, name), nil, verb, name, func() (fsbackend.File, error) { return open(name) })
 	// A Lie rule skips the open, but the caller needs a real file.
 	if err == nil && h == nil {
 		h, err = open(name)
 	}
+	// An open that fails by a rule may still have been performed.
 	if err != nil {
 		if h != nil {
 			_ = h.Close()
@@ -43,9 +46,9 @@ func (f *FS) open(op Op, verb, name string, open func(string) (fsbackend.File, e
 	return &file{fs: f, under: h}, nil
 }
 
-// query is like Rule.apply, for an operation with a result. Another goroutine may perform a stuck
-// operation after its caller has returned, so the operation must not write to the caller's
-// variables.
+// query is like Rule.apply, for an operation with a result. Another goroutine may perform a delayed
+// operation (Rule.Stuck) after its caller has returned, so the result is passed through an atomic
+// pointer.
 func query[T any](r *Rule, of *file, verb, name string, land func() (T, error)) (T, error) {
 	var result atomic.Pointer[T]
 	result.Store(new(T))
@@ -91,6 +94,7 @@ func (f *FS) SyncDir(dir string) error {
 	return f.do(OpSyncDir, "sync directory", dir, func() error { return f.under.SyncDir(dir) })
 }
 
+// file is an open file to which the rules of its FS apply.
 type file struct {
 	fs    *FS
 	under fsbackend.File
@@ -100,15 +104,15 @@ type file struct {
 	closed  bool // Close was called; the real file is closed as soon as delayed is 0
 }
 
-// do runs an operation other than a read or write under the rules. land performs the real
-// operation.
+// do runs an operation other than a read or write, and applies the rule that fires for it, if any.
+// The function land performs the real operation, and verb names it in errors.
 func (f *file) do(op Op, verb string, land func() error) error {
 	return f.fs.hit(op, f.Name()).apply(f, verb, f.Name(), land)
 }
 
 func (f *file) Name() string { return f.under.Name() }
 
-// Unwrap returns the file that does the operations.
+// Unwrap returns the real file, to which no rules apply.
 func (f *file) Unwrap() fsbackend.File { return f.under }
 
 func (f *file) Datasync() error {
@@ -125,6 +129,7 @@ func (f *file) Truncate(size int64) error {
 	return f.do(OpTruncate, "truncate", func() error { return f.under.Truncate(size) })
 }
 
+// Allocate fails with ENOSPC if the whole length does not fit in the limit of SetBudget.
 func (f *file) Allocate(off, length int64) error {
 	return f.do(OpAllocate, "allocate", func() error {
 		if f.fs.spend(length) < length {
@@ -140,6 +145,8 @@ func (f *file) PunchHole(off, length int64) error {
 
 func (f *file) Lock() error { return f.do(OpLock, "lock", f.under.Lock) }
 
+// Close closes the real file, unless a Stuck has delayed operations on it. Then the last of these
+// operations closes it.
 func (f *file) Close() error {
 	f.mu.Lock()
 	f.closed = true
@@ -151,7 +158,7 @@ func (f *file) Close() error {
 	return f.under.Close()
 }
 
-// keepOpen postpones Close until end is called.
+// keepOpen keeps the real file open, even after Close, until the returned function is called.
 func (f *file) keepOpen() (end func()) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -172,6 +179,7 @@ func (f *file) ReadUncachedAt(p []byte, off int64) (int, error) {
 	return f.read(p, off, f.under.ReadUncachedAt)
 }
 
+// read reads with the function readAt, and applies the rule that fires for the read, if any.
 func (f *file) read(p []byte, off int64, readAt func(p []byte, off int64) (int, error)) (int, error) {
 	r := f.fs.hit(OpRead, f.Name())
 	if r == nil {
@@ -199,6 +207,8 @@ func (f *file) read(p []byte, off int64, readAt func(p []byte, off int64) (int, 
 		f.fs.flip(p[:n], r.Flip)
 		return n, err
 	}
+
+	// The read fails. r.Land says how many bytes it returns all the same.
 	n := 0
 	readsPart := r.Land == Short && len(p) > 0
 	if r.Land == Whole || readsPart {
@@ -221,13 +231,14 @@ func (f *FS) flip(p []byte, bits int) {
 	}
 }
 
+// intn returns a random number in [0, n).
 func (f *FS) intn(n int) int {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.rnd.IntN(n)
 }
 
-// spend takes up to n bytes from the budget. It returns how many bytes it got.
+// spend takes up to n bytes from the limit of SetBudget. It returns how many bytes it got.
 func (f *FS) spend(n int64) int64 {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -243,6 +254,7 @@ func noSpace(op, name string) error {
 	return &fault.Error{Kind: fault.NoSpace, Err: &fs.PathError{Op: op, Path: name, Err: syscall.ENOSPC}}
 }
 
+// WriteAt writes, and applies the rule that fires for the write, if any.
 func (f *file) WriteAt(p []byte, off int64) (int, error) {
 	r := f.fs.hit(OpWrite, f.Name())
 	if r == nil {
@@ -265,6 +277,7 @@ func (f *file) WriteAt(p []byte, off int64) (int, error) {
 		n := 0
 		err := r.Stuck.delay(f, failure, func() error {
 			m, err := f.under.WriteAt(kept, off)
+			// Without Hang the caller has returned already, so n must not change.
 			if r.Stuck.Hang {
 				n = m
 			}
@@ -279,6 +292,7 @@ func (f *file) WriteAt(p []byte, off int64) (int, error) {
 	case Whole:
 		_, _ = f.under.WriteAt(p, off)
 	case Short:
+		// Write a random number of whole sectors.
 		n = min(len(p), f.fs.intn(len(p)/sector+1)*sector)
 		_, _ = f.under.WriteAt(p[:n], off)
 	case Torn:
@@ -294,7 +308,7 @@ func (f *file) WriteAt(p []byte, off int64) (int, error) {
 	return n, failure
 }
 
-// write writes as much as the budget allows.
+// write writes as much of p as the limit of SetBudget allows. It returns ENOSPC if that is not all.
 func (f *file) write(p []byte, off int64) (int, error) {
 	fits := f.fs.spend(int64(len(p)))
 	if fits == int64(len(p)) {

@@ -15,14 +15,16 @@ type Stuck struct {
 	more    chan struct{} // closed when another operation is delayed
 }
 
+// delayedOp is an operation that waits for Stuck.Release or Stuck.Drop.
 type delayedOp struct {
-	land func() error
-	end  func() // called when the operation was done or dropped
-	done chan error
+	land func() error // performs the real operation
+	end  func()       // called when the operation was done or dropped
+	done chan error   // takes the result to a caller that hangs
 }
 
-// delay keeps an operation until Release or Drop. The operation's file, of, stays open that long.
-// of is nil for an operation on a name.
+// delay keeps an operation, which the function land performs, until Release or Drop. With Hang it
+// waits and returns the operation's result. Otherwise it returns failure at once. The parameter of
+// is the operation's file, which stays open meanwhile, or nil for an operation on a name.
 func (s *Stuck) delay(of *file, failure error, land func() error) error {
 	op := &delayedOp{land: land, end: func() {}, done: make(chan error, 1)}
 	if of != nil && !s.Hang {
@@ -30,6 +32,7 @@ func (s *Stuck) delay(of *file, failure error, land func() error) error {
 	}
 	s.mu.Lock()
 	s.delayed = append(s.delayed, op)
+	// Wake the callers of Wait.
 	if s.more != nil {
 		close(s.more)
 		s.more = nil

@@ -14,8 +14,8 @@ import (
 
 // Files and directories have the extended attributes user.vstorage.*: replicas=norm[:min],
 // failure-domain and tier. New files and directories inherit them from their directory. They exist
-// only with Options.Stores. failure-domain and tier have no effect, because each store simulates a
-// host of its own with one kind of disk.
+// only with Options.Stores. failure-domain and tier have no effect, because each directory of
+// Options.Stores simulates a host of its own with one kind of disk.
 const attrPrefix = "user.vstorage."
 
 var attrNames = []string{"replicas", "failure-domain", "tier"}
@@ -38,7 +38,8 @@ var oneCopy = redundancy{1, 1}
 
 const maxReplicas = 15
 
-// parseRedundancy parses norm[:min]. The default of min is 1.
+// parseRedundancy parses a value of the attribute replicas, which has the form norm[:min]. The
+// default of min is 1. It reports whether the value is valid.
 func parseRedundancy(s string) (redundancy, bool) {
 	norm, least, hasLeast := strings.Cut(s, ":")
 	var r redundancy
@@ -57,6 +58,7 @@ func parseRedundancy(s string) (redundancy, bool) {
 	return r, true
 }
 
+// redundancyOf returns the attribute replicas of an open file, or oneCopy if it has no valid one.
 func redundancyOf(fd int) redundancy {
 	b := make([]byte, 32)
 	n, err := unix.Fgetxattr(fd, attrPrefix+"replicas", b)
@@ -74,8 +76,9 @@ func (s *sim) checkAttr(name, value string) syscall.Errno {
 	case "replicas":
 		var r redundancy
 		r, ok = parseRedundancy(value)
+		// Each copy needs a directory of Options.Stores to itself.
 		if ok && r.norm > len(s.opts.Stores) {
-			return syscall.ENOSPC // there are too few stores for that many copies
+			return syscall.ENOSPC
 		}
 	case "failure-domain":
 		switch value {
@@ -91,6 +94,7 @@ func (s *sim) checkAttr(name, value string) syscall.Errno {
 	return fs.OK
 }
 
+// Setxattr accepts only valid values of the attributes user.vstorage.*.
 func (n *node) Setxattr(ctx context.Context, attr string, data []byte, flags uint32) syscall.Errno {
 	if !strings.HasPrefix(attr, attrPrefix) {
 		return syscall.EOPNOTSUPP
@@ -101,6 +105,7 @@ func (n *node) Setxattr(ctx context.Context, attr string, data []byte, flags uin
 	return n.LoopbackNode.Setxattr(ctx, attr, data, flags)
 }
 
+// Getxattr hides all attributes but user.vstorage.*.
 func (n *node) Getxattr(ctx context.Context, attr string, dest []byte) (uint32, syscall.Errno) {
 	if !strings.HasPrefix(attr, attrPrefix) {
 		return 0, syscall.ENODATA

@@ -11,7 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// content stores the bytes of a file: in the file of the source itself, or as copies in stores.
+// content holds the bytes of a file: either in the source directory itself, or as copies in the
+// directories of Options.Stores.
 type content interface {
 	io.ReaderAt // at the end of the file it returns fewer bytes, and io.EOF
 	io.WriterAt
@@ -53,7 +54,8 @@ func (p plain) Sync(dataOnly bool) error {
 	return p.File.Sync()
 }
 
-// errnoFrom returns the errno in an error of package os.
+// errnoFrom returns the errno in an error of package os. It returns 0 for nil, and EIO for an error
+// without an errno.
 func errnoFrom(err error) syscall.Errno {
 	var errno syscall.Errno
 	switch {

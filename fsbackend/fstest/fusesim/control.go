@@ -21,7 +21,7 @@ import (
 // ProtocolVersion is the version in each request.
 const ProtocolVersion = 1
 
-// maxRequestBytes is the longest permitted line.
+// maxRequestBytes is the length of the longest line that the control socket accepts.
 const maxRequestBytes = 64 << 10
 
 // Request is one request of a client. Do is its name, and the other fields are its arguments.
@@ -36,8 +36,8 @@ type Request struct {
 	Drop  bool   `json:"drop,omitempty"`  // for "release": discard the delayed operations instead of doing them
 	Bytes int64  `json:"bytes,omitempty"` // for "budget": bytes that may still be written; < 0 = no limit
 	Rule  *Rule  `json:"rule,omitempty"`  // for "fail": the rule to add
-	Name  string `json:"name,omitempty"`  // for "flip": path of the file below the source
-	Store int    `json:"store,omitempty"` // for "flip", "lose" and "mend": number of the store
+	Name  string `json:"name,omitempty"`  // for "flip": path of the file in Options.Source
+	Store int    `json:"store,omitempty"` // for "flip", "lose" and "mend": index in Options.Stores
 	Bits  int    `json:"bits,omitempty"`  // for "flip": how many bits to flip
 	Off   int64  `json:"off,omitempty"`   // for "flip": offset of the range to damage
 	Len   int64  `json:"len,omitempty"`   // for "flip": length of the range to damage; 0 = to the end of the file
@@ -56,9 +56,9 @@ type Status struct {
 	Hosts        []HostStatus  `json:"hosts"`
 	Rules        []RuleStatus  `json:"rules"`
 	Stores       []StoreStatus `json:"stores,omitempty"`
-	JournalBytes int64         `json:"journalBytes"` // memory used to undo changes after a power cut
-	Unsynced     int           `json:"unsynced"`     // files with changes that are not durable
-	UnsyncedOps  int           `json:"unsyncedNames"`
+	JournalBytes int64         `json:"journalBytes"`  // memory used to undo changes after a power cut
+	Unsynced     int           `json:"unsynced"`      // files with changes that are not durable
+	UnsyncedOps  int           `json:"unsyncedNames"` // operations on names that are not durable
 }
 
 // HostStatus is the status of one host.
@@ -129,6 +129,7 @@ func (t *Control) Close() error {
 	return err
 }
 
+// accept serves each new connection in a goroutine of its own, until Close.
 func (t *Control) accept() {
 	for {
 		conn, err := t.l.Accept()
@@ -148,6 +149,7 @@ func (t *Control) accept() {
 	}
 }
 
+// serve answers the requests of one connection, line by line, until it ends.
 func (t *Control) serve(conn net.Conn) {
 	lines := bufio.NewScanner(conn)
 	lines.Buffer(nil, maxRequestBytes)
@@ -162,6 +164,7 @@ func (t *Control) serve(conn net.Conn) {
 	}
 }
 
+// refusal returns the reply that reports err to the client.
 func refusal(err error) Reply {
 	return Reply{Error: err.Error(), Kind: fault.KindOf(err).Error()}
 }
@@ -224,12 +227,13 @@ func (c *Cluster) Do(q Request) (any, error) {
 	return nil, fault.New(fault.Invalid, "fusesim: unknown request %q", q.Do)
 }
 
-// landed is the result of "heal" and "release".
+// landed is the result of the requests "heal" and "release".
 type landed struct {
-	Landed int `json:"landed"` // number of delayed operations that the request has ended
+	Landed int `json:"landed"` // number of delayed operations that the request has done or dropped
 }
 
-// each calls do for one host or all hosts, and adds up the delayed operations that it has ended.
+// each calls do for the given host, or for all hosts with AllHosts. do returns how many delayed
+// operations it has done or dropped, and each returns the sum.
 func (c *Cluster) each(host int, do func(*simHost) int) (landed, error) {
 	hosts, err := c.pick(host)
 	var n landed
@@ -292,8 +296,8 @@ func (c *Cluster) fail(r *Rule) (any, error) {
 	}{a.id}, nil
 }
 
-// clear removes the rules and the budget of a host, or of all hosts. Delayed operations stay
-// delayed.
+// clear removes the rules and the limit on written bytes of a host, or of all hosts. Delayed
+// operations stay delayed.
 func (c *Cluster) clear(host int) error {
 	hosts, err := c.pick(host)
 	if err != nil {
@@ -317,7 +321,8 @@ func (c *Cluster) clear(host int) error {
 	return nil
 }
 
-// budget limits how many bytes a host can still write. With AllHosts, all hosts share one limit.
+// budget limits how many bytes a host can still write. With AllHosts, all hosts share one limit. A
+// negative number removes the limit.
 func (c *Cluster) budget(host int, bytes int64) error {
 	hosts, err := c.pick(host)
 	var b *budget
@@ -332,7 +337,7 @@ func (c *Cluster) budget(host int, bytes int64) error {
 	return err
 }
 
-// Status returns the state of the hosts, rules and stores.
+// Status returns the state of the hosts, the rules, and the directories of Options.Stores.
 func (c *Cluster) Status() Status {
 	s := c.sim
 	st := Status{JournalBytes: s.journal.Load(), Rules: []RuleStatus{}, Stores: s.storeStatus()}
@@ -359,6 +364,8 @@ func (c *Cluster) Status() Status {
 		st.Rules = append(st.Rules, RuleStatus{r.id, r.fired, r.Rule})
 	}
 	s.mu.Unlock()
+
+	// Count the files and the operations on names that are not durable.
 	for _, in := range s.all() {
 		in.mu.Lock()
 		if len(in.entries) > 0 {

@@ -26,11 +26,13 @@ import (
 // world is a simulated cluster with its control socket.
 type world struct {
 	t     *testing.T
-	hosts []fsbackend.FS
-	root  string
+	hosts []fsbackend.FS // the mount of each host
+	root  string         // the directory with the source directory, the mount points and the control socket
 	ctl   *Client
 }
 
+// newWorld mounts a simulated cluster with the given number of hosts, and connects to its control
+// socket.
 func newWorld(t *testing.T, hosts int, o Options) *world {
 	t.Helper()
 	o.FastSync = true
@@ -50,6 +52,7 @@ func newWorld(t *testing.T, hosts int, o Options) *world {
 	return w
 }
 
+// do sends a request to the control socket, and ends the test if it fails.
 func (w *world) do(q Request) {
 	w.t.Helper()
 	if err := w.ctl.Do(q, nil); err != nil {
@@ -57,6 +60,7 @@ func (w *world) do(q Request) {
 	}
 }
 
+// rule adds a rule that injects faults.
 func (w *world) rule(r Rule) {
 	w.t.Helper()
 	w.do(Request{Do: "fail", Rule: &r})
@@ -73,7 +77,7 @@ func (w *world) power(host int, keep Keep, seed uint64) Lost {
 	return lost
 }
 
-// file creates a durable file with the given content.
+// file creates a durable file with the given content, on the host with the given number.
 func (w *world) file(host int, name, content string) fsbackend.File {
 	w.t.Helper()
 	h := write(w.t, w.hosts[host], name, content)
@@ -81,12 +85,14 @@ func (w *world) file(host int, name, content string) fsbackend.File {
 	return h
 }
 
+// put writes content to an open file at off, without a sync.
 func (w *world) put(h fsbackend.File, content string, off int64) {
 	w.t.Helper()
 	_, err := h.WriteAt([]byte(content), off)
 	must.Succeed(w.t, err)
 }
 
+// want fails the test unless the host with the given number reads this content from the file.
 func (w *world) want(host int, name, content string) {
 	w.t.Helper()
 	if got := read(w.t, w.hosts[host], name); got != content {
@@ -94,6 +100,8 @@ func (w *world) want(host int, name, content string) {
 	}
 }
 
+// TestPowerCutDropsWhatWasNotSynced checks that a power cut undoes the unsynced changes that a host
+// has made to contents and names, and only those of that host.
 func TestPowerCutDropsWhatWasNotSynced(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 2, Options{PowerCuts: true})
@@ -139,6 +147,8 @@ func TestPowerCutDropsWhatWasNotSynced(t *testing.T) {
 	if err := h.Datasync(); !errors.Is(err, syscall.ESTALE) {
 		t.Errorf("datasync of a file opened before the power cut: %v, want ESTALE", err)
 	}
+
+	// The change of host 1 is lost only with the power of host 1.
 	w.power(1, KeepNothing, 1)
 	w.want(0, "other", "abc")
 
@@ -155,6 +165,8 @@ func TestPowerCutDropsWhatWasNotSynced(t *testing.T) {
 	}
 }
 
+// TestPowerCutWithoutPower checks that a host gets ENOTCONN from its power cut until its boot,
+// while the other host goes on.
 func TestPowerCutWithoutPower(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 2, Options{PowerCuts: true})
@@ -210,6 +222,8 @@ func TestPowerCutOfSome(t *testing.T) {
 	if a == b {
 		t.Error("two seeds gave the same result")
 	}
+
+	// Each of the eight writes has four characters in a result. Count what became of the writes.
 	whole := 0
 	torn := 0
 	none := 0
@@ -230,6 +244,8 @@ func TestPowerCutOfSome(t *testing.T) {
 	}
 }
 
+// TestPartitionAndHeal checks that all operations of a partitioned host fail with the chosen error,
+// without any effect, until the host is healed.
 func TestPartitionAndHeal(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 2, Options{})
@@ -255,6 +271,8 @@ func TestPartitionAndHeal(t *testing.T) {
 func TestFreezeLandsLate(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 2, Options{PowerCuts: true})
+
+	// Host 0 has the lock, and loses it to host 1 when it freezes.
 	h := w.file(0, "f", "owner A")
 	must.Succeed(t, h.Lock())
 	hb, err := w.hosts[1].Open("f")
@@ -265,6 +283,8 @@ func TestFreezeLandsLate(t *testing.T) {
 	}
 	w.do(Request{Do: "freeze", Host: 0, Locks: "drop"})
 	must.Succeed(t, hb.Lock())
+
+	// A write of the frozen host must hang.
 	done := make(chan error, 1)
 	go func() {
 		_, err := h.WriteAt([]byte("late"), 0)
@@ -275,6 +295,8 @@ func TestFreezeLandsLate(t *testing.T) {
 		t.Fatalf("a write on a frozen host returned: %v", err)
 	case <-time.After(50 * time.Millisecond):
 	}
+
+	// Host 1 writes. After the healing, "late" replaces the first four bytes of "owner B".
 	w.put(hb, "owner B", 0)
 	must.Succeed(t, hb.Datasync())
 	w.want(1, "f", "owner B")
@@ -306,11 +328,15 @@ func TestKilledOnFrozenHost(t *testing.T) {
 	w := newWorld(t, 2, Options{})
 	w.file(1, "f", "......")
 	name := filepath.Join(w.root, "host0", "f")
+
+	// The shell opens the file on host 0, and writes to it when it gets a line of input.
 	cmd := command(t, "sh", "-c", `exec 3<>"$1"; echo open; read x; printf late >&3`, "sh", name)
 	cmd.expect("open")
 	w.do(Request{Do: "freeze", Host: 0})
 	cmd.say("go")
 	w.awaitWrite("waits", func(h HostStatus) bool { return h.Waiting > 0 })
+
+	// The shell must end while its write hangs. The write is done when the host is healed.
 	_ = cmd.Process.Kill()
 	if err := cmd.Wait(); err == nil {
 		t.Error("the process ended by itself")
@@ -325,6 +351,8 @@ func TestKilledOnFrozenHost(t *testing.T) {
 	w.want(1, "f", "late..")
 }
 
+// TestFailTheNth adds two rules: the second write of host 0 fails, and so does the first fdatasync
+// of any host. All other operations must succeed.
 func TestFailTheNth(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 2, Options{})
@@ -344,6 +372,7 @@ func TestFailTheNth(t *testing.T) {
 		t.Errorf("first datasync: %v", err)
 	}
 	must.Succeed(t, h.Datasync())
+	// The failed write has left offset 1 empty.
 	w.want(1, "f", "x\x00x\x00\x00\x00\x00\x00\x00\x00b")
 	var st Status
 	must.Succeed(t, w.ctl.Do(Request{Do: "status"}, &st))
@@ -358,6 +387,7 @@ func TestFailingWriteLands(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 1, Options{Seed: 3})
 	zero := strings.Repeat(".", 16*sector)
+	// For each value of Rule.Land, the function checks how many of the 16 sectors were written.
 	for land, ok := range map[string]func(n int) bool{
 		"none":  func(n int) bool { return n == 0 },
 		"whole": func(n int) bool { return n == 16 },
@@ -381,6 +411,7 @@ func TestFailingWriteLands(t *testing.T) {
 	}
 }
 
+// TestBudget checks the limit on written bytes: first for one host, and then shared by all hosts.
 func TestBudget(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 2, Options{})
@@ -425,6 +456,8 @@ func TestStuckLandsAtRelease(t *testing.T) {
 	h := w.file(0, "f", "........")
 	w.file(0, "gone", "x")
 	w.rule(Rule{Host: 0, Ops: "write,create,remove,rename,truncate,mkdir", Stuck: "error", Errno: "ETIMEDOUT"})
+
+	// Five operations return an error, and have no effect yet.
 	_, werr := h.WriteAt([]byte("late"), 0)
 	_, cerr := w.hosts[0].Create("claim")
 	for what, err := range map[string]error{"write": werr, "create": cerr, "remove": w.hosts[0].Remove("gone"),
@@ -440,6 +473,8 @@ func TestStuckLandsAtRelease(t *testing.T) {
 			t.Errorf("%s exists already: %v", name, err)
 		}
 	}
+
+	// The release does all five.
 	var n landed
 	must.Succeed(t, w.ctl.Do(Request{Do: "release", Host: 0}, &n))
 	if n.Landed != 5 {
@@ -451,11 +486,15 @@ func TestStuckLandsAtRelease(t *testing.T) {
 	if strings.Join(names, " ") != "claim dir f" {
 		t.Errorf("names %q", names)
 	}
+
+	// A dropped write is never done.
 	_, _ = h.WriteAt([]byte("never"), 0)
 	w.do(Request{Do: "release", Host: 0, Drop: true})
 	w.want(1, "f", "late..")
 }
 
+// TestStuckHangs checks that a write which hangs because of a rule returns only at the request
+// "release", and is then done.
 func TestStuckHangs(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 1, Options{})
@@ -477,6 +516,8 @@ func TestStuckHangs(t *testing.T) {
 	w.want(0, "f", "x.")
 }
 
+// TestFlipAndLie checks three silent faults: a bit that is flipped in one read, a write that only
+// pretends to succeed, and bits that are flipped on the disk.
 func TestFlipAndLie(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 1, Options{})
@@ -497,6 +538,8 @@ func TestFlipAndLie(t *testing.T) {
 	if b, err := os.ReadFile(filepath.Join(w.root, "source", "f")); err != nil || string(b) != clean {
 		t.Errorf("a write with a lie rule changed the file: %v", err)
 	}
+
+	// Flip three bits on the disk, within the bytes 10 to 14.
 	w.do(Request{Do: "flip", Name: "f", Bits: 3, Off: 10, Len: 5, Seed: 1})
 	b, err := os.ReadFile(filepath.Join(w.root, "source", "f"))
 	must.Succeed(t, err)
@@ -515,6 +558,8 @@ func TestFlipAndLie(t *testing.T) {
 	}
 }
 
+// TestLocalLocks checks that with Options.LocalLocks two hosts can lock the same file, but one host
+// cannot lock it twice.
 func TestLocalLocks(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 2, Options{LocalLocks: true})
@@ -533,6 +578,8 @@ func TestLocalLocks(t *testing.T) {
 	}
 }
 
+// TestStaleOverwrite checks that another host reads the old bytes for a while after an overwrite,
+// but sees appended bytes at once.
 func TestStaleOverwrite(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 2, Options{StaleOverwrite: 300 * time.Millisecond})
@@ -541,6 +588,7 @@ func TestStaleOverwrite(t *testing.T) {
 	start := time.Now()
 	w.put(h, "two+", 0)
 	got := read(t, w.hosts[1], "f")
+	// On a slow machine the old bytes may have expired already.
 	if time.Since(start) < 250*time.Millisecond && got != "one+" {
 		t.Errorf("right after the overwrite the other host reads %q, want the old bytes and the new length", got)
 	}
@@ -549,6 +597,7 @@ func TestStaleOverwrite(t *testing.T) {
 	w.want(1, "f", "two+")
 }
 
+// TestStaleRename checks that another host sees the replaced file for a while after a rename.
 func TestStaleRename(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 2, Options{StaleRename: 300 * time.Millisecond})
@@ -558,6 +607,7 @@ func TestStaleRename(t *testing.T) {
 	must.Succeed(t, w.hosts[0].Rename("new", "f"))
 	w.want(0, "f", "new!")
 	got := read(t, w.hosts[1], "f")
+	// On a slow machine the old file may have expired already.
 	if time.Since(start) < 250*time.Millisecond && got != "old" {
 		t.Errorf("right after the rename the other host reads %q", got)
 	}
@@ -605,6 +655,8 @@ func TestNoFallocateNoPunchHole(t *testing.T) {
 	}
 }
 
+// TestControlRefuses checks that the control socket refuses invalid requests, and that the mount
+// still works afterwards.
 func TestControlRefuses(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 1, Options{})
@@ -629,6 +681,8 @@ func TestControlRefuses(t *testing.T) {
 			t.Errorf("%s: %v, want fault.Invalid", name, err)
 		}
 	}
+
+	// Send raw lines: one that is not JSON, and one of an unknown protocol version.
 	conn, err := DialControl(filepath.Join(w.root, "control"))
 	must.Succeed(t, err)
 	defer func() { _ = conn.Close() }()
@@ -655,6 +709,7 @@ type child struct {
 	out *bufio.Reader
 }
 
+// command starts a process, with pipes to its standard input and output.
 func command(t *testing.T, name string, args ...string) *child {
 	t.Helper()
 	c := &child{Cmd: exec.Command(name, args...), t: t}
@@ -674,6 +729,7 @@ func command(t *testing.T, name string, args ...string) *child {
 	return c
 }
 
+// expect ends the test unless the next line that the process prints is want.
 func (c *child) expect(want string) {
 	c.t.Helper()
 	if line, err := c.out.ReadString('\n'); strings.TrimSpace(line) != want {
@@ -681,6 +737,7 @@ func (c *child) expect(want string) {
 	}
 }
 
+// say sends a line to the standard input of the process.
 func (c *child) say(line string) {
 	if _, err := io.WriteString(c.in, line+"\n"); err != nil {
 		c.t.Fatal(err)

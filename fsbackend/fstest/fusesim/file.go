@@ -21,11 +21,11 @@ import (
 type file struct {
 	*fs.LoopbackFile
 	host *simHost
-	in   *inode // nil if the content is not tracked
+	in   *inode // state that all hosts share; nil if reads and writes go straight to the source file
 	name string // the name under which the file was opened
 	boot uint64 // the host's number of power cuts when the file was opened
 
-	append bool
+	append bool       // the file was opened with O_APPEND
 	mu     sync.Mutex // protects end
 	end    int64      // with LostAppend: the end of the file, as far as this host knows
 }
@@ -41,12 +41,14 @@ var (
 	_ fs.FileSetlkwer  = (*file)(nil)
 )
 
-// wrap turns a file that go-fuse has opened into a file of the simulator. It also returns the FUSE
+// wrap turns a file that go-fuse has opened into a file of the simulator. flags are those of the
+// open call, and boot is the host's number of power cuts at that time. wrap also returns the FUSE
 // flags for the file.
 func (n *node) wrap(fh fs.FileHandle, flags uint32, boot uint64, name string) (fs.FileHandle, uint32, syscall.Errno) {
 	lf := fh.(*fs.LoopbackFile)
 	f := &file{LoopbackFile: lf, host: n.host, name: name, boot: boot, append: flags&syscall.O_APPEND != 0}
 	var fuseFlags uint32
+	// To track changes or to append, the file needs the state that all hosts share.
 	if n.host.sim.tracks() || f.append {
 		fd, _ := lf.PassthroughFd()
 		in, err := n.host.sim.inode(fd)
@@ -70,6 +72,7 @@ func (n *node) wrap(fh fs.FileHandle, flags uint32, boot uint64, name string) (f
 	n.host.mu.Lock()
 	n.host.files[f] = struct{}{}
 	n.host.mu.Unlock()
+	// Truncate through the shared state, so that a power cut can undo it.
 	if f.in != nil && flags&syscall.O_TRUNC != 0 {
 		if errno := f.in.truncate(n.host.number, 0); errno != fs.OK {
 			_ = f.Release(context.Background())
@@ -95,6 +98,7 @@ func (f *file) Release(ctx context.Context) syscall.Errno {
 // Flush does nothing and never waits, so that a killed process on a frozen host can end.
 func (f *file) Flush(context.Context) syscall.Errno { return fs.OK }
 
+// Read applies the host's faults and rules, and reads. A rule may flip bits of the result.
 func (f *file) Read(ctx context.Context, buf []byte, off int64) (res fuse.ReadResult, errno syscall.Errno) {
 	v, errno := f.host.enter(ctx, faultfs.OpRead, nil, f.name)
 	switch {
@@ -106,6 +110,8 @@ func (f *file) Read(ctx context.Context, buf []byte, off int64) (res fuse.ReadRe
 	if errno := f.host.alive(f.boot); errno != fs.OK {
 		return nil, errno
 	}
+
+	// Leave the read to go-fuse, unless the bytes have to pass through this process.
 	if f.in == nil && v.flip == 0 && !f.host.sim.opts.DirectIO {
 		return f.LoopbackFile.Read(ctx, buf, off)
 	}
@@ -130,7 +136,7 @@ func (f *file) Read(ctx context.Context, buf []byte, off int64) (res fuse.ReadRe
 }
 
 // late returns a function that makes a change later, when the caller and the open file may be gone.
-// That function holds a reference to the inode until it runs.
+// It takes a reference to the inode for that function, which drops it when it runs.
 func (f *file) late(change func(in *inode) syscall.Errno) func() syscall.Errno {
 	fd, ok := f.PassthroughFd()
 	if !ok {
@@ -146,7 +152,9 @@ func (f *file) late(change func(in *inode) syscall.Errno) func() syscall.Errno {
 	}
 }
 
+// Write applies the host's faults and rules, and writes as much as the host's budget allows.
 func (f *file) Write(ctx context.Context, data []byte, off int64) (uint32, syscall.Errno) {
+	// If the write is delayed, it needs a copy of the data, because the request's buffer is reused.
 	v, errno := f.host.enter(ctx, faultfs.OpWrite, func() func() syscall.Errno {
 		kept := bytes.Clone(data)
 		return f.late(func(in *inode) syscall.Errno {
@@ -160,11 +168,14 @@ func (f *file) Write(ctx context.Context, data []byte, off int64) (uint32, sysca
 	case v.lie:
 		return uint32(len(data)), fs.OK
 	}
+
+	// No power cut may happen during the write.
 	f.host.sim.gate.RLock()
 	defer f.host.sim.gate.RUnlock()
 	if errno := f.host.alive(f.boot); errno != fs.OK {
 		return 0, errno
 	}
+	// A write that fails by a rule may still reach the file, whole or in part.
 	if v.errno != 0 {
 		f.writePart(data, off, v.land)
 		return 0, v.errno
@@ -183,7 +194,9 @@ func (f *file) Write(ctx context.Context, data []byte, off int64) (uint32, sysca
 	return uint32(len(data)), fs.OK
 }
 
-// writePart writes the part of a failing write that land selects.
+// writePart writes what reaches the file of a write that fails. land is the value of Rule.Land:
+// "whole" writes everything, "short" a random number of sectors from the start, and "torn" each
+// sector with a probability of one half.
 func (f *file) writePart(data []byte, off int64, land string) {
 	switch land {
 	case "whole":
@@ -203,6 +216,7 @@ func (f *file) writePart(data []byte, off int64, land string) {
 
 // write writes data at off. An appending file ignores off.
 func (f *file) write(data []byte, off int64) syscall.Errno {
+	// Without shared state, write straight to the file in the source directory.
 	if f.in == nil {
 		fd, ok := f.PassthroughFd()
 		if !ok {
@@ -216,7 +230,7 @@ func (f *file) write(data []byte, off int64) syscall.Errno {
 			data = data[n:]
 			off += int64(n)
 		}
-		runtime.KeepAlive(f)
+		runtime.KeepAlive(f) // or the garbage collector could close the descriptor
 		return fs.OK
 	}
 	if !f.append {
@@ -239,6 +253,7 @@ func (f *file) write(data []byte, off int64) syscall.Errno {
 // fsyncDatasync is the flag of FUSE_FSYNC for fdatasync(2), FUSE_FSYNC_FDATASYNC in fuse.h.
 const fsyncDatasync = 1
 
+// Fsync applies the host's faults and rules, and does an fsync or an fdatasync, as flags says.
 func (f *file) Fsync(ctx context.Context, flags uint32) syscall.Errno {
 	op := faultfs.OpSync
 	sync := unix.Fsync
@@ -263,6 +278,8 @@ func (f *file) Fsync(ctx context.Context, flags uint32) syscall.Errno {
 	}, nothing, f.name)
 }
 
+// Allocate serves fallocate(2), which allocates space or punches a hole. It applies the host's
+// faults and rules.
 func (f *file) Allocate(ctx context.Context, off, size uint64, mode uint32) syscall.Errno {
 	op := faultfs.OpAllocate
 	lacks := f.host.sim.opts.NoFallocate
@@ -273,6 +290,9 @@ func (f *file) Allocate(ctx context.Context, off, size uint64, mode uint32) sysc
 	if lacks {
 		return syscall.EOPNOTSUPP
 	}
+
+	// The first function does the operation at once. The second one prepares it for later, if a
+	// fault delays it.
 	return f.host.run(ctx, f.boot, op, func() syscall.Errno {
 		if op == faultfs.OpAllocate && f.host.spend(int64(size)) < int64(size) {
 			return syscall.ENOSPC

@@ -12,12 +12,13 @@ import (
 	"ostor/internal/fault"
 )
 
-// flipped is the result of "flip".
+// flipped is the result of the request "flip".
 type flipped struct {
 	Offsets []int64 `json:"offsets"` // where the changed bytes are in the file
 }
 
-// flip damages bits of a file on disk, or of its copy in one store. Nobody gets an error.
+// flip damages bits of a file on disk. With Options.Stores, it damages one copy of the file. The
+// hosts get no error from that.
 func (c *Cluster) flip(q Request) (flipped, error) {
 	var done flipped
 	validName := q.Name != "" && fsbackend.ValidName(q.Name)
@@ -37,7 +38,7 @@ func (c *Cluster) flip(q Request) (flipped, error) {
 		return done, err
 	}
 
-	// With stores, the bytes are in the copy and not in the file of the source.
+	// With Options.Stores, the bytes are in the copy, and not in the file in the source directory.
 	at := f
 	if len(c.sim.opts.Stores) > 0 {
 		stores, err := c.store(q.Store)
@@ -60,7 +61,8 @@ func (c *Cluster) flip(q Request) (flipped, error) {
 	}
 
 	// Flip different bits, so that no flip undoes another.
-	rnd := rand.New(rand.NewPCG(q.Seed, 0x666c6970))
+	const stream = 0x666c6970 // an arbitrary second half of the seed
+	rnd := rand.New(rand.NewPCG(q.Seed, stream))
 	hit := make(map[int64]bool)
 	for int64(len(hit)) < min(int64(q.Bits), length*8) {
 		bit := rnd.Int64N(length * 8)

@@ -54,7 +54,7 @@ import (
 	"ostor/internal/fault"
 )
 
-// maxWriteBytes is the size of the largest request that Linux sends.
+// maxWriteBytes is the size of the largest FUSE request that Linux sends.
 const maxWriteBytes = 1 << 20
 
 // Options describe a simulated cluster.
@@ -167,7 +167,8 @@ func directory(name string) (string, error) {
 	return abs, err
 }
 
-// validate checks the options and makes their paths absolute.
+// validate checks the options, and makes the paths in o.Stores absolute. source is the absolute
+// path of o.Source.
 func (o *Options) validate(source string) error {
 	if o.StaleOverwrite < 0 || o.StaleRename < 0 {
 		return fault.New(fault.Invalid, "fusesim: StaleOverwrite and StaleRename must not be negative")
@@ -187,8 +188,8 @@ func (o *Options) validate(source string) error {
 	return nil
 }
 
-// mount mounts the source for one host. It returns the FUSE server and the absolute path of the
-// mount point.
+// mount mounts the source directory for one host, at the path at. It returns the FUSE server and
+// the absolute path of the mount point.
 func (s *sim) mount(h *simHost, at string) (*fuse.Server, string, error) {
 	source := s.root
 	point, err := directory(at)
@@ -225,6 +226,7 @@ func (s *sim) mount(h *simHost, at string) (*fuse.Server, string, error) {
 	return server, point, nil
 }
 
+// inside reports whether the path name is dir, or lies below it.
 func inside(name, dir string) bool { return name == dir || strings.HasPrefix(name, dir+"/") }
 
 // Mountpoints returns the absolute path of each mount point.
@@ -243,10 +245,12 @@ const unmountTimeout = 3 * time.Second
 // Unmount ends all mounts. If a mount is still busy after some seconds, Unmount detaches it and
 // returns an error. The mount point is then free, and the mount ends with its last open file.
 func (c *Cluster) Unmount() error {
+	// Switch the hosts on and end all waits, because a hanging operation keeps its mount busy.
+	const dropDelayed = true
 	for _, h := range c.sim.hosts {
 		h.off.Store(false)
 		h.heal()
-		h.release(true)
+		h.release(dropDelayed)
 	}
 	c.sim.updateNoFaults()
 	errs := make([]error, len(c.servers))
@@ -260,9 +264,9 @@ func (c *Cluster) Unmount() error {
 
 // unmount ends one mount. It retries while the mount is busy, and detaches it after unmountTimeout.
 func unmount(s *fuse.Server, point string) error {
-	// Another mount namespace, such as a container or `ip netns exec`, may have a copy of the
-	// mount. Then the goroutines of the server continue after the unmount, and end with this
-	// process.
+	// Unmount in a goroutine, because the call may never return. Another mount namespace, such as a
+	// container or `ip netns exec`, may have a copy of the mount. Then the goroutines of the server
+	// continue after the unmount, and end with this process.
 	done := make(chan error, 1)
 	go func() {
 		err := s.Unmount()
@@ -276,7 +280,7 @@ func unmount(s *fuse.Server, point string) error {
 	var err error
 	select {
 	case err = <-done:
-	case <-time.After(2 * unmountTimeout):
+	case <-time.After(2 * unmountTimeout): // the call only waits for such a copy, which counts as success
 	}
 	if err == nil {
 		return nil

@@ -27,8 +27,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// A separate process serves the mounts of a test. It is this test binary, started again. It ends
-// when its standard input is closed.
+// TestMain runs the tests, or serves the mounts of one test if OSTOR_FUSESIM_SERVE is set. Each
+// test starts this binary again for that, because a process should not serve a mount that it uses.
 func TestMain(m *testing.M) {
 	if dirs := os.Getenv("OSTOR_FUSESIM_SERVE"); dirs != "" {
 		serve(strings.Split(dirs, ":"))
@@ -37,7 +37,8 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// serve is the process that serves the mounts. dirs has the source, followed by the mount points.
+// serve is the main function of the process that serves the mounts. dirs has the source directory,
+// followed by the mount points. serve prints "ready", and ends when its standard input is closed.
 func serve(dirs []string) {
 	o := Options{Source: dirs[0], Mountpoints: dirs[1:], Intercept: intercept}
 	if more := os.Getenv("OSTOR_FUSESIM_OPTIONS"); more != "" {
@@ -94,6 +95,8 @@ func mount(t *testing.T, n int, opts ...Options) ([]fsbackend.FS, string) {
 			t.Fatal(err)
 		}
 	}
+
+	// Start this test binary again as the server. It gets its options from the environment.
 	cmd := exec.Command(os.Args[0])
 	cmd.Env = append(os.Environ(), "OSTOR_FUSESIM_SERVE="+strings.Join(dirs, ":"))
 	for _, o := range opts {
@@ -123,6 +126,8 @@ func mount(t *testing.T, n int, opts ...Options) ([]fsbackend.FS, string) {
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
+
+	// Wait until the server has mounted all hosts.
 	line, err := bufio.NewReader(stdout).ReadString('\n')
 	if strings.TrimSpace(line) != "ready" {
 		_ = cmd.Wait()
@@ -169,6 +174,7 @@ func TestConformance(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			hosts, source := mount(t, 1, o)
+			// With Options.Stores, every file gets three copies.
 			if len(o.Stores) > 0 {
 				setReplicas(t, filepath.Join(filepath.Dir(source), "host0"), "3")
 			}
@@ -189,6 +195,8 @@ func TestConformance(t *testing.T) {
 	}
 }
 
+// write creates a file with the given content, without a sync. The file stays open until the test
+// ends.
 func write(t *testing.T, f fsbackend.FS, name, content string) fsbackend.File {
 	t.Helper()
 	h, err := f.Create(name)
@@ -202,6 +210,7 @@ func write(t *testing.T, f fsbackend.FS, name, content string) fsbackend.File {
 	return h
 }
 
+// read returns the content of a file of less than 1000 bytes.
 func read(t *testing.T, f fsbackend.FS, name string) string {
 	t.Helper()
 	h, err := f.OpenRead(name)
@@ -244,6 +253,8 @@ func TestTwoHosts(t *testing.T) {
 			t.Fatalf("the removed name is still visible: %v", err)
 		}
 	}
+
+	// Host b sees an overwrite when it opens the file again.
 	h := write(t, a, "x", "one")
 	if got := read(t, b, "x"); got != "one" {
 		t.Errorf("read %q", got)
@@ -254,6 +265,8 @@ func TestTwoHosts(t *testing.T) {
 	if got := read(t, b, "x"); got != "two" {
 		t.Errorf("after an overwrite the other host reopens and reads %q", got)
 	}
+
+	// A lock of host a keeps host b out, until a closes the file.
 	hb, err := b.Open("x")
 	if err != nil {
 		t.Fatal(err)
@@ -280,6 +293,8 @@ func TestTwoHosts(t *testing.T) {
 	}
 }
 
+// TestCreateRaceOfHosts lets two goroutines on each of three hosts create the same name at once.
+// Exactly one must succeed.
 func TestCreateRaceOfHosts(t *testing.T) {
 	hosts, _ := mount(t, 3)
 	for round := range 30 {
@@ -310,6 +325,8 @@ func TestCreateRaceOfHosts(t *testing.T) {
 func TestIntercept(t *testing.T) {
 	hosts, source := mount(t, 2)
 	f := hosts[0]
+	// The function intercept fails an operation on each file "fail-<kind>". So files are made in
+	// the source directory, past the mounts. made makes one, and opens it on host 0.
 	made := func(name string) fsbackend.File {
 		t.Helper()
 		if err := os.WriteFile(filepath.Join(source, name), []byte("content"), 0o600); err != nil {
@@ -381,6 +398,8 @@ func TestIntercept(t *testing.T) {
 			t.Errorf("%s: %v, want EIO", name, err)
 		}
 	}
+
+	// Intercept can also tell the hosts apart.
 	if _, err := hosts[0].Stat("only-0"); err != nil {
 		t.Errorf("host 0: %v", err)
 	}
@@ -406,6 +425,8 @@ func TestUnmountWithCopies(t *testing.T) {
 		}
 	})
 	mount(t, 2)
+	// The new namespace gets copies of the mounts. The check is in the cleanup of mount, which
+	// waits for the server to end without an error.
 	if err := other.Start(); err != nil {
 		t.Skipf("mount namespaces are not available: %v", err)
 	}

@@ -31,19 +31,19 @@ type simHost struct {
 	off     atomic.Bool  // the host has no power
 	waiting atomic.Int32 // number of callers that are blocked in the method wait
 
-	mu        sync.Mutex    // protects the fields below
-	partition syscall.Errno // the error of all operations during a partition; 0 without a partition
-	frozen    chan struct{} // closed by heal; nil while the host is not frozen
-	delayed   []delayedOp   // delayed operations, in order
-	wake      chan struct{} // operations that hang because of a rule wait until release closes this channel
-	dropped   bool          // the last call of release has dropped the hanging operations, so they fail
-	budget    *budget       // nil if the host may write any amount
-	files     map[*file]struct{}
+	mu        sync.Mutex         // protects the fields below
+	partition syscall.Errno      // the error of all operations during a partition; 0 without a partition
+	frozen    chan struct{}      // operations wait until heal closes it; nil while the host is not frozen
+	delayed   []delayedOp        // delayed operations, in order
+	wake      chan struct{}      // operations that hang because of a rule wait until release closes this channel
+	dropped   bool               // the last call of release has dropped the hanging operations, so they fail
+	budget    *budget            // nil if the host may write any amount
+	files     map[*file]struct{} // the host's open files
 }
 
 // delayedOp is an operation that is done later.
 type delayedOp struct {
-	land func() syscall.Errno
+	land func() syscall.Errno // performs the operation
 }
 
 // budget limits the bytes that one or several hosts can still write.
@@ -74,19 +74,20 @@ func (h *simHost) spend(n int64) int64 {
 
 // verdict says what a rule does to an operation.
 type verdict struct {
-	errno syscall.Errno
-	land  string
-	flip  int
-	lie   bool
+	errno syscall.Errno // the error that the caller gets; 0 for none
+	land  string        // how much of the operation takes effect before the error: see Rule.Land
+	flip  int           // number of bits to flip in the result of a read
+	lie   bool          // return success without doing anything
 }
 
-// failsWithoutEffect reports whether the operation fails without any effect.
+// failsWithoutEffect reports whether an operation other than a write fails without being performed.
 func (v verdict) failsWithoutEffect() bool { return v.errno != 0 && v.land != "whole" }
 
 // enter applies the faults of the host and the rules before an operation. It may wait. If it
-// returns an errno other than 0, the caller must return that errno without doing the operation. If
-// the operation is delayed, enter calls late, which returns a copy of the operation that can run
-// after the caller has gone. late may be nil.
+// returns an errno other than 0, the caller must return that errno without doing the operation.
+// Otherwise the verdict says what a rule still demands of the caller. If the operation is delayed,
+// enter calls late, which returns a copy of the operation that can run after the caller has gone.
+// late may be nil.
 func (h *simHost) enter(
 	ctx context.Context, op faultfs.Op, late func() func() syscall.Errno, names ...string,
 ) (verdict, syscall.Errno) {
@@ -125,7 +126,7 @@ func (h *simHost) enter(
 		time.Sleep(time.Duration(r.DelayMS) * time.Millisecond)
 	}
 	switch r.Stuck {
-	case "hang":
+	case "hang": // the caller waits for the request "release"
 		h.mu.Lock()
 		if h.wake == nil {
 			h.wake = make(chan struct{})
@@ -139,7 +140,7 @@ func (h *simHost) enter(
 		}
 		h.mu.Unlock()
 		return verdict{}, errno
-	case "error":
+	case "error": // the caller gets an error, and the operation is done at "release"
 		h.delay(late)
 		return verdict{}, r.errno
 	}
@@ -151,8 +152,9 @@ func (h *simHost) enter(
 	return v, fs.OK
 }
 
-// wait waits until the channel is closed. If the caller is killed, wait returns and the operation
-// is still done later. Other signals are ignored, because a Go program often sends them to itself.
+// wait blocks an operation until the channel until is closed. If the calling process is killed,
+// wait returns EINTR, and queues the operation (late) to be done later all the same. Other signals
+// are ignored, because a Go program often sends them to itself.
 func (h *simHost) wait(ctx context.Context, until chan struct{}, late func() func() syscall.Errno) syscall.Errno {
 	h.waiting.Add(1)
 	defer h.waiting.Add(-1)
@@ -187,6 +189,8 @@ func killed(tid uint32) bool {
 	if err != nil {
 		return true
 	}
+	// The line SigPnd has a hexadecimal mask of the pending signals, with signal 1 in the lowest
+	// bit.
 	for line := range strings.Lines(string(b)) {
 		if mask, ok := strings.CutPrefix(line, "SigPnd:"); ok {
 			n, err := strconv.ParseUint(strings.TrimSpace(mask), 16, 64)
@@ -196,8 +200,8 @@ func killed(tid uint32) bool {
 	return true
 }
 
-// delay queues the delayed form of an operation for release or heal. With a nil late, the operation
-// is lost.
+// delay queues an operation until the host is released or healed. It calls late to get a copy of
+// the operation that can run after the caller has gone. With a nil late, the operation is lost.
 func (h *simHost) delay(late func() func() syscall.Errno) {
 	if late == nil {
 		return
@@ -209,7 +213,8 @@ func (h *simHost) delay(late func() func() syscall.Errno) {
 }
 
 // release does all delayed operations in the order in which they were issued, or discards them if
-// drop is set. It returns their number.
+// drop is set. It also wakes the callers that hang because of a rule. It returns the number of
+// delayed operations.
 func (h *simHost) release(drop bool) int {
 	h.mu.Lock()
 	delayed := h.delayed
@@ -229,8 +234,8 @@ func (h *simHost) release(drop bool) int {
 	return len(delayed)
 }
 
-// heal ends a partition or a freeze. Before that, it does the operations that were issued in the
-// meantime. It returns their number.
+// heal ends a partition or a freeze. It does the host's delayed operations before it wakes the
+// callers that wait. It returns the number of delayed operations.
 func (h *simHost) heal() int {
 	h.mu.Lock()
 	delayed := h.delayed
@@ -249,8 +254,9 @@ func (h *simHost) heal() int {
 }
 
 // run applies the faults to an operation that returns only an errno, and calls do to perform it.
-// The operation fails if the host has had a power cut since boot. late returns the delayed form of
-// the operation, and may be nil. That form must not use the memory of the request.
+// The operation fails if the host's number of power cuts is no longer boot. late, which may be nil,
+// returns a copy of the operation that can run after the caller has gone (its delayed form). That
+// copy must not use the memory of the request.
 func (h *simHost) run(
 	ctx context.Context, boot uint64, op faultfs.Op, do func() syscall.Errno,
 	late func() func() syscall.Errno, names ...string,
@@ -274,26 +280,28 @@ func (h *simHost) run(
 	if errno := do(); errno != fs.OK {
 		return errno
 	}
-	return v.errno
+	return v.errno // a rule may fail the operation although it was performed
 }
 
-// nothing is the delayed form of a sync. It does nothing, because the caller has gone.
+// nothing is the argument late of simHost.run for a sync. A delayed sync does nothing, because its
+// caller has gone.
 func nothing() func() syscall.Errno { return func() syscall.Errno { return fs.OK } }
 
-// later returns the delayed form of an operation that needs no preparation.
+// later turns do into the argument late of simHost.run, for an operation that needs to copy nothing
+// before it is delayed.
 func (s *sim) later(do func() syscall.Errno) func() func() syscall.Errno {
 	return func() func() syscall.Errno { return func() syscall.Errno { return s.land(do) } }
 }
 
-// land does a delayed operation.
+// land performs a delayed operation, while no power cut can happen.
 func (s *sim) land(do func() syscall.Errno) syscall.Errno {
 	s.gate.RLock()
 	defer s.gate.RUnlock()
 	return do()
 }
 
-// alive returns an error if the host has no power, or had a power cut since the given boot. The
-// caller holds sim.gate.
+// alive returns an error if the host has no power, or if its number of power cuts is no longer
+// boot. The caller holds sim.gate.
 func (h *simHost) alive(boot uint64) syscall.Errno {
 	switch {
 	case h.off.Load():

@@ -24,8 +24,8 @@ const maxJournalBytes = 256 << 20
 type inode struct {
 	sim  *sim
 	key  inodeKey
-	id   uint64
-	refs int // number of users, protected by sim.mu
+	id   uint64 // counts the inodes in the order in which they were opened
+	refs int    // number of users, protected by sim.mu
 
 	mu      sync.Mutex // protects the fields below, and defines the order of changes
 	c       content
@@ -34,6 +34,7 @@ type inode struct {
 	recent  []entry // overwrites that are not visible on other hosts yet
 }
 
+// changeKind says which operation has changed the content of a file.
 type changeKind uint8
 
 const (
@@ -48,15 +49,16 @@ type entry struct {
 	host   int
 	seq    uint64
 	off    int64
-	end    int64  // for a truncation, the new size
-	mode   uint32 // for an allocation, the mode of fallocate
-	length int64  // for an allocation, its length
-	size   int64  // size of the file before the change
-	old    []byte // replaced data at off
-	at     time.Time
+	end    int64     // for a truncation, the new size
+	mode   uint32    // for an allocation, the mode of fallocate
+	length int64     // for an allocation, its length
+	size   int64     // size of the file before the change
+	old    []byte    // replaced data at off
+	at     time.Time // when the change was made
 }
 
-// replacedData reads the bytes that a change of [off, end) replaces. The caller holds in.mu.
+// replacedData reads the bytes that a change of [off, end) replaces in a file of the given size. It
+// returns EFBIG if they are too many to keep. The caller holds in.mu.
 func (in *inode) replacedData(off, end, size int64) ([]byte, error) {
 	n := min(end, size) - off
 	if n <= 0 {
@@ -79,7 +81,9 @@ func (in *inode) readFull(p []byte, off int64) error {
 	return err
 }
 
-// record adds an entry for a change that is about to be made. The caller holds in.mu.
+// record remembers a change that is about to be made, with the data that it replaces. That data is
+// needed to undo the change at a power cut, and to show other hosts the old bytes for a while. The
+// caller holds in.mu.
 func (in *inode) record(e entry) (entry, error) {
 	var err error
 	e.size, err = in.c.Size()
@@ -113,6 +117,7 @@ func (in *inode) record(e entry) (entry, error) {
 	}
 	if journal {
 		in.entries = append(in.entries, e)
+		// Above the limit of memory, count the older half of this file's changes as durable.
 		if in.sim.journal.Add(e.cost()) > maxJournalBytes {
 			in.makeDurable(in.entries[len(in.entries)/2].seq)
 		}
@@ -152,6 +157,7 @@ func (in *inode) write(host int, p []byte, off int64) (int64, syscall.Errno) {
 	return off, errnoFrom(err)
 }
 
+// truncate sets the size of the file for a host, and records the change.
 func (in *inode) truncate(host int, size int64) syscall.Errno {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -161,6 +167,7 @@ func (in *inode) truncate(host int, size int64) syscall.Errno {
 	return errnoFrom(in.c.Truncate(size))
 }
 
+// allocate calls fallocate(2) with the given mode for a host, and records the change.
 func (in *inode) allocate(host int, mode uint32, off, length int64) syscall.Errno {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -222,7 +229,7 @@ type Keep string
 const (
 	KeepNothing    Keep = "nothing"
 	KeepEverything Keep = "everything"
-	KeepSome       Keep = "some" // random changes, selected by the seed. Writes can be torn at 512 bytes
+	KeepSome       Keep = "some" // the seed selects the changes; writes can be torn at 512 bytes
 )
 
 // revert simulates a power cut. It undoes the unsynced changes of the failed hosts, except for
@@ -261,7 +268,7 @@ func (in *inode) revert(failed func(host int) bool, keep Keep, rnd *rand.Rand) (
 			case KeepNothing:
 				kept = false
 			case KeepSome:
-				const gone, inPart = 0, 2 // the third fate is to survive whole
+				const gone, inPart = 0, 2 // with the third value, the change survives whole
 				fate := rnd.IntN(3)
 				kept = fate != gone
 				torn = fate == inPart && e.kind == didWrite
@@ -293,6 +300,7 @@ func (in *inode) makeHostsDurable(failed func(host int) bool) {
 	})
 }
 
+// undo restores the bytes and the size that the file had before the change e.
 func (in *inode) undo(e entry) error {
 	if len(e.old) > 0 {
 		if _, err := in.c.WriteAt(e.old, e.off); err != nil {
@@ -302,7 +310,8 @@ func (in *inode) undo(e entry) error {
 	return in.c.Truncate(e.size)
 }
 
-// redo repeats a change. If torn is set, it writes only random sectors of a write.
+// redo repeats the change e after it was undone. written has the bytes of a write. If torn is set,
+// redo writes each of their sectors with a probability of one half.
 func (in *inode) redo(e entry, written []byte, torn bool, rnd *rand.Rand) error {
 	again := entry{kind: e.kind, host: e.host, off: e.off, end: e.end, mode: e.mode, length: e.length}
 	if _, err := in.record(again); err != nil {

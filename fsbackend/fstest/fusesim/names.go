@@ -16,8 +16,8 @@ import (
 	"time"
 )
 
-// removedDir is a directory in the source that no mount shows. It has links to removed files,
-// because a power cut can bring them back.
+// removedDir is a directory in Options.Source that no mount shows. It has hard links to removed
+// files, because a power cut can bring them back.
 const removedDir = ".ostor-fuse-removed"
 
 // names remembers the changes of names that are not durable yet, and how to undo them. Renames of
@@ -26,11 +26,11 @@ type names struct {
 	sim *sim
 	dir string // absolute path of removedDir
 
-	mu        sync.Mutex // protects the fields below, and defines the order of changes
-	ops       []nameOp   // changes that are not durable, oldest first
-	saved     map[inodeKey]*savedFile
-	lastSaved uint64
-	renamed   map[string]staleName // replaced files that other hosts still see, by their paths
+	mu        sync.Mutex              // protects the fields below, and defines the order of changes
+	ops       []nameOp                // changes that are not durable, oldest first
+	saved     map[inodeKey]*savedFile // the files that have a hard link in removedDir
+	lastSaved uint64                  // the number that is the name of the newest such link
+	renamed   map[string]staleName    // replaced files that other hosts still see, by their paths
 }
 
 // target is the file or directory that a name refers to. The zero value means that the name does
@@ -40,7 +40,8 @@ type target struct {
 	mode os.FileMode // set if the name refers to a directory
 }
 
-// savedFile is an additional link to a file in removedDir. It is removed with its last reference.
+// savedFile is a hard link in removedDir, which keeps a file alive after it has lost its name. The
+// link is removed with its last reference.
 type savedFile struct {
 	key  inodeKey
 	name string
@@ -53,18 +54,20 @@ type nameOp struct {
 	changes []nameChange
 }
 
+// nameChange says what a name referred to before and after an operation.
 type nameChange struct {
-	name          string // path below the source
+	name          string // path in the source directory
 	before, after target
 }
 
 // staleName is the file that other hosts still see at a name after a rename has replaced it.
 type staleName struct {
-	host  int
+	host  int // the host that made the rename, which sees the new file at once
 	old   *savedFile
 	until time.Time
 }
 
+// newNames starts to track names, with an empty removedDir.
 func newNames(s *sim) (*names, error) {
 	n := &names{sim: s, dir: filepath.Join(s.root, removedDir), saved: make(map[inodeKey]*savedFile),
 		renamed: make(map[string]staleName)}
@@ -76,7 +79,8 @@ func newNames(s *sim) (*names, error) {
 
 func (n *names) abs(name string) string { return filepath.Join(n.sim.root, name) }
 
-// lookup returns the current target of a name. The caller must release the target with unref, and
+// lookup returns what a name refers to now. For a file, it makes a hard link in removedDir, or
+// takes another reference to the existing link. The caller must release the target with unref, and
 // holds n.mu.
 func (n *names) lookup(name string) (target, error) {
 	var st syscall.Stat_t
@@ -90,20 +94,21 @@ func (n *names) lookup(name string) (target, error) {
 		return target{mode: os.ModeDir | os.FileMode(st.Mode&0o777)}, nil
 	}
 	key := inodeKey{st.Dev, st.Ino}
-	g := n.saved[key]
-	if g == nil {
+	saved := n.saved[key]
+	if saved == nil {
 		n.lastSaved++
-		g = &savedFile{key: key, name: filepath.Join(n.dir, fmt.Sprint(n.lastSaved))}
-		if err := os.Link(n.abs(name), g.name); err != nil {
+		saved = &savedFile{key: key, name: filepath.Join(n.dir, fmt.Sprint(n.lastSaved))}
+		if err := os.Link(n.abs(name), saved.name); err != nil {
 			return target{}, err
 		}
-		n.saved[key] = g
+		n.saved[key] = saved
 	}
-	g.refs++
-	return target{file: g}, nil
+	saved.refs++
+	return target{file: saved}, nil
 }
 
-// unref releases references to targets. The caller holds n.mu.
+// unref releases references that lookup has taken. The last reference to a file removes its link in
+// removedDir. The caller holds n.mu.
 func (n *names) unref(ts ...target) {
 	for _, t := range ts {
 		if t.file == nil {
@@ -118,11 +123,14 @@ func (n *names) unref(ts ...target) {
 	}
 }
 
-// change does an operation on the touched names and remembers the changes. Files stay linked in
+// change calls do, which changes the names in touched: one name, or the old and the new name of a
+// rename. It remembers the changes, so that a power cut can undo them. Files stay linked in
 // removedDir as long as a change refers to them.
 func (n *names) change(host int, do func() syscall.Errno, touched ...string) syscall.Errno {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+
+	// Record what each name refers to before and after the operation.
 	op := nameOp{host: host}
 	for _, name := range touched {
 		t, err := n.lookup(name)
@@ -169,6 +177,7 @@ func (n *names) change(host int, do func() syscall.Errno, touched ...string) sys
 	return 0
 }
 
+// unrefOp releases all references that an operation holds. The caller holds n.mu.
 func (n *names) unrefOp(op nameOp) {
 	for _, c := range op.changes {
 		n.unref(c.before, c.after)
@@ -197,6 +206,7 @@ func (n *names) syncDir(dir string) {
 	n.makeDurable(func(name string) bool { return parentOf(name) == dir })
 }
 
+// parentOf returns the directory that contains name, or "" for the root.
 func parentOf(name string) string {
 	if dir := path.Dir(name); dir != "." {
 		return dir
@@ -217,8 +227,8 @@ func (n *names) showOld(host int, c nameChange) {
 	n.renamed[c.name] = staleName{host, c.before.file, time.Now().Add(n.sim.opts.StaleRename)}
 }
 
-// oldFile returns the absolute path of the replaced file if the host still sees it at the given
-// name.
+// oldFile reports whether the host still sees, at the given name, a file that another host's rename
+// has replaced (Options.StaleRename). If so, at is the absolute path of that file.
 func (n *names) oldFile(host int, name string) (at string, stale bool) {
 	if n == nil || n.sim.opts.StaleRename == 0 {
 		return "", false
@@ -237,15 +247,16 @@ func (n *names) oldFile(host int, name string) (at string, stale bool) {
 	return old.old.name, old.host != host
 }
 
-// revert simulates a power cut. It undoes the changes of the failed hosts, except for those that
-// keep selects. The caller holds sim.gate exclusively.
+// revert simulates a power cut. It undoes the changes of names that the failed hosts have made,
+// except for those that keep selects. It returns how many operations were lost. The caller holds
+// sim.gate exclusively.
 func (n *names) revert(failed func(host int) bool, keep Keep, rnd *rand.Rand) (lost int, err error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 
 	// Work out what each changed name refers to after the power cut.
 	want := make(map[string]target)
-	var rest []nameOp
+	var rest []nameOp // the operations of healthy hosts, which stay unsynced
 	for _, op := range n.ops {
 		kept := !failed(op.host) || keep.keepsName(rnd)
 		if !kept {
@@ -311,6 +322,8 @@ func (n *names) restore(name string, t target) error {
 	if now == t || bothDirectories {
 		return nil
 	}
+
+	// Remove what is there now, and put the target in its place.
 	if now != (target{}) {
 		if err := os.RemoveAll(at); err != nil {
 			return err

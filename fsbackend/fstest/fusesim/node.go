@@ -51,11 +51,13 @@ func (n *node) WrapChild(_ context.Context, ops fs.InodeEmbedder) fs.InodeEmbedd
 	return &node{LoopbackNode: ops.(*fs.LoopbackNode), host: n.host}
 }
 
-// name returns the path of the node, or of a child, below the source.
+// name returns the path of the node, or of its child, relative to the source directory.
 func (n *node) name(child ...string) string {
 	return path.Join(append([]string{n.Path(n.Root())}, child...)...)
 }
 
+// abs returns the absolute path of the node, or of its child, in the source directory. For a file
+// that a rename has replaced, it returns the path where that file is saved.
 func (n *node) abs(child ...string) string {
 	if n.replaced != "" {
 		return n.replaced
@@ -63,7 +65,8 @@ func (n *node) abs(child ...string) string {
 	return filepath.Join(n.host.sim.root, n.name(child...))
 }
 
-// runNow applies the faults to an operation that has no delayed form, and calls do to perform it.
+// runNow applies the faults to an operation that can never be done after its caller has gone, such
+// as a lookup. It calls do to perform the operation.
 func (n *node) runNow(ctx context.Context, op faultfs.Op, do func() syscall.Errno, name string) syscall.Errno {
 	return n.host.run(ctx, n.host.boot.Load(), op, do, nil, name)
 }
@@ -89,8 +92,10 @@ func (s *sim) changeNames(host int, do func() syscall.Errno, names ...string) sy
 	return s.names.change(host, do, names...)
 }
 
+// hidden reports whether the child name is removedDir, which no mount shows.
 func (n *node) hidden(name string) bool { return name == removedDir && n.IsRoot() }
 
+// Lookup finds a child. For a while after another host's rename, it may find the replaced file.
 func (n *node) Lookup(ctx context.Context, name string, out *fuse.EntryOut) (inode *fs.Inode, errno syscall.Errno) {
 	if n.hidden(name) {
 		return nil, syscall.ENOENT
@@ -129,6 +134,7 @@ func (n *node) lookupOld(ctx context.Context, at string, out *fuse.EntryOut) (*f
 	return n.NewInode(ctx, child, fs.StableAttr{Mode: st.Mode, Ino: st.Ino, Gen: staleGen}), fs.OK
 }
 
+// Create applies the faults, and creates and opens a file.
 func (n *node) Create(
 	ctx context.Context, name string, flags, mode uint32, out *fuse.EntryOut,
 ) (inode *fs.Inode, fh fs.FileHandle, fuseFlags uint32, errno syscall.Errno) {
@@ -141,6 +147,9 @@ func (n *node) Create(
 	if n.host.sim.tracks() {
 		openFlags &^= syscall.O_TRUNC // wrap truncates the file, so that a power cut can undo that
 	}
+
+	// create does the operation at once. late does it if a fault has delayed it, and keeps no file
+	// open.
 	create := func() syscall.Errno {
 		return n.host.sim.changeNames(n.host.number, func() (errno syscall.Errno) {
 			inode, fh, _, errno = n.LoopbackNode.Create(ctx, name, openFlags, mode, out)
@@ -162,6 +171,8 @@ func (n *node) Create(
 	if errno == fs.OK && fh == nil {
 		errno = create()
 	}
+
+	// An operation that fails by a rule may still have opened the file, which must then be closed.
 	if errno == fs.OK {
 		n.inheritAttrs(full)
 		fh, fuseFlags, errno = n.wrap(fh, flags, boot, full)
@@ -174,6 +185,7 @@ func (n *node) Create(
 	return inode, fh, fuseFlags, fs.OK
 }
 
+// Open applies the faults, and opens the file.
 func (n *node) Open(ctx context.Context, flags uint32) (fh fs.FileHandle, fuseFlags uint32, errno syscall.Errno) {
 	boot := n.host.boot.Load()
 	full := n.name()
@@ -182,6 +194,7 @@ func (n *node) Open(ctx context.Context, flags uint32) (fh fs.FileHandle, fuseFl
 		openFlags &^= syscall.O_TRUNC // wrap truncates the file, so that a power cut can undo that
 	}
 	errno = n.runNow(ctx, faultfs.OpOpen, func() (errno syscall.Errno) {
+		// This host still sees a file that a rename has replaced, so open its saved link.
 		if n.replaced != "" {
 			mode := (int(openFlags) &^ (syscall.O_APPEND | fuse.FMODE_EXEC)) | syscall.O_CLOEXEC
 			fd, err := syscall.Open(n.replaced, mode, 0)
@@ -194,6 +207,8 @@ func (n *node) Open(ctx context.Context, flags uint32) (fh fs.FileHandle, fuseFl
 		fh, _, errno = n.LoopbackNode.Open(ctx, openFlags)
 		return errno
 	}, full)
+
+	// An operation that fails by a rule may still have opened the file, which must then be closed.
 	if errno == fs.OK {
 		fh, fuseFlags, errno = n.wrap(fh, flags, boot, full)
 	} else if fh != nil {
@@ -205,6 +220,7 @@ func (n *node) Open(ctx context.Context, flags uint32) (fh fs.FileHandle, fuseFl
 	return fh, fuseFlags, fs.OK
 }
 
+// Mkdir creates a directory through go-fuse, or with a plain system call if a fault delays it.
 func (n *node) Mkdir(
 	ctx context.Context, name string, mode uint32, out *fuse.EntryOut,
 ) (inode *fs.Inode, errno syscall.Errno) {
@@ -232,6 +248,7 @@ func (n *node) finishCreate(inode *fs.Inode, errno syscall.Errno, full string) (
 	return inode, fs.OK
 }
 
+// Mknod creates a node through go-fuse, or with a plain system call if a fault delays it.
 func (n *node) Mknod(
 	ctx context.Context, name string, mode, rdev uint32, out *fuse.EntryOut,
 ) (inode *fs.Inode, errno syscall.Errno) {
@@ -243,6 +260,7 @@ func (n *node) Mknod(
 	return n.finishCreate(inode, errno, full)
 }
 
+// Link creates a hard link through go-fuse, or with a plain system call if a fault delays it.
 func (n *node) Link(
 	ctx context.Context, to fs.InodeEmbedder, name string, out *fuse.EntryOut,
 ) (inode *fs.Inode, errno syscall.Errno) {
@@ -262,6 +280,8 @@ func (n *node) Link(
 	return inode, fs.OK
 }
 
+// Symlink creates a symbolic link through go-fuse, or with a plain system call if a fault delays
+// it.
 func (n *node) Symlink(
 	ctx context.Context, to, name string, out *fuse.EntryOut,
 ) (inode *fs.Inode, errno syscall.Errno) {
@@ -284,6 +304,8 @@ func (n *node) Tmpfile(
 	return nil, nil, 0, syscall.EOPNOTSUPP
 }
 
+// Unlink removes a name through go-fuse, or with a plain system call if a fault delays it. In both
+// cases, removeName also removes the copies of a file that has lost its last name.
 func (n *node) Unlink(ctx context.Context, name string) syscall.Errno {
 	full := n.name(name)
 	return n.change(ctx, faultfs.OpRemove, func() syscall.Errno {
@@ -301,6 +323,8 @@ func (n *node) Rmdir(ctx context.Context, name string) syscall.Errno {
 		func() error { return syscall.Rmdir(n.host.sim.abs(full)) }, full)
 }
 
+// Rename renames through go-fuse, or with a plain system call if a fault delays it. In the first
+// case, removeName also removes the copies of a file that the rename replaces.
 func (n *node) Rename(
 	ctx context.Context, name string, newParent fs.InodeEmbedder, newName string, flags uint32,
 ) syscall.Errno {
@@ -318,6 +342,8 @@ func (n *node) Rename(
 	}, from, full)
 }
 
+// Getattr returns the attributes of the file, or those of the replaced file that this host still
+// sees.
 func (n *node) Getattr(ctx context.Context, fh fs.FileHandle, out *fuse.AttrOut) syscall.Errno {
 	return n.runNow(ctx, faultfs.OpStat, func() syscall.Errno {
 		if n.replaced != "" && fh == nil {
@@ -336,27 +362,32 @@ func (n *node) Getattr(ctx context.Context, fh fs.FileHandle, out *fuse.AttrOut)
 	}, n.name())
 }
 
+// Setattr changes attributes of the file. The rules treat every such call as a truncation.
 func (n *node) Setattr(ctx context.Context, fh fs.FileHandle, in *fuse.SetAttrIn, out *fuse.AttrOut) syscall.Errno {
 	boot := n.host.boot.Load()
 	if f, ok := fh.(*file); ok {
 		boot = f.boot
 	}
+
+	// Only a change of the size can be done later, if a fault delays the call.
 	size, sized := in.GetSize()
-	truncate := func(in *inode) syscall.Errno { return in.truncate(n.host.number, int64(size)) }
+	truncate := func(shared *inode) syscall.Errno { return shared.truncate(n.host.number, int64(size)) }
 	var late func() func() syscall.Errno
 	if sized {
 		late = func() func() syscall.Errno {
-			in, errno := n.inode(fh)
+			shared, errno := n.inode(fh)
 			return func() syscall.Errno {
 				if errno != fs.OK {
 					return errno
 				}
-				defer in.drop()
-				return n.host.sim.land(func() syscall.Errno { return truncate(in) })
+				defer shared.drop()
+				return n.host.sim.land(func() syscall.Errno { return truncate(shared) })
 			}
 		}
 	}
 	return n.host.run(ctx, boot, faultfs.OpTruncate, func() syscall.Errno {
+		// Truncate through the shared state, which records the change. Leave only the other
+		// attributes to go-fuse.
 		if sized && n.host.sim.tracks() {
 			inode, errno := n.inode(fh)
 			if errno != fs.OK {
@@ -372,7 +403,8 @@ func (n *node) Setattr(ctx context.Context, fh fs.FileHandle, in *fuse.SetAttrIn
 	}, late, n.name())
 }
 
-// inode returns the shared state of the file, which need not be open. The caller must call drop.
+// inode returns the state of the file that all hosts share. fh may be nil if the file is not open.
+// The caller must call drop.
 func (n *node) inode(fh fs.FileHandle) (*inode, syscall.Errno) {
 	if f, ok := fh.(*file); ok && f.in != nil {
 		n.host.sim.mu.Lock()
@@ -389,6 +421,8 @@ func (n *node) inode(fh fs.FileHandle) (*inode, syscall.Errno) {
 	return in, errnoFrom(err)
 }
 
+// OpendirHandle opens the directory. The faults of a listing apply here, not to each read of an
+// entry.
 func (n *node) OpendirHandle(
 	ctx context.Context, flags uint32,
 ) (fh fs.FileHandle, fuseFlags uint32, errno syscall.Errno) {
@@ -415,9 +449,10 @@ type dirStream interface {
 type dir struct {
 	stream dirStream
 	n      *node
-	boot   uint64
+	boot   uint64 // the host's number of power cuts when the directory was opened
 }
 
+// Readdirent returns the next entry of the directory. It skips removedDir.
 func (d *dir) Readdirent(ctx context.Context) (*fuse.DirEntry, syscall.Errno) {
 	e, errno := d.stream.Readdirent(ctx)
 	if errno == fs.OK && e != nil && d.n.hidden(e.Name) {
@@ -432,6 +467,7 @@ func (d *dir) Seekdir(ctx context.Context, off uint64) syscall.Errno {
 
 func (d *dir) Releasedir(ctx context.Context, flags uint32) { d.stream.Releasedir(ctx, flags) }
 
+// Fsyncdir applies the faults, and makes the changes of names in the directory durable.
 func (d *dir) Fsyncdir(ctx context.Context, flags uint32) syscall.Errno {
 	name := d.n.name()
 	return d.n.host.run(ctx, d.boot, faultfs.OpSyncDir, func() syscall.Errno {

@@ -39,8 +39,10 @@ func (c *Cluster) Power(host int, keep Keep, seed uint64) (Lost, error) {
 		return Lost{}, err
 	}
 	failed := func(h int) bool { return host == AllHosts || h == host }
-	rnd := rand.New(rand.NewPCG(seed, 0x706f776572))
+	const stream = 0x706f776572 // an arbitrary second half of the seed
+	rnd := rand.New(rand.NewPCG(seed, stream))
 
+	// Switch the hosts off, and wait for the changes that are in progress.
 	for _, h := range hosts {
 		h.off.Store(true) // set before taking gate, so that waiting operations do not start
 	}
@@ -50,6 +52,8 @@ func (c *Cluster) Power(host int, keep Keep, seed uint64) (Lost, error) {
 		h.boot.Add(1)
 		h.dropLocks()
 	}
+
+	// Undo the unsynced changes: first those of the contents, and then those of the names.
 	var lost Lost
 	inodes := s.all()
 	for _, in := range inodes {
@@ -78,7 +82,7 @@ func (c *Cluster) Boot(host int) error {
 	return err
 }
 
-// pick returns the host with a number, or all hosts for AllHosts.
+// pick returns a slice with the host of the given number, or with all hosts for AllHosts.
 func (c *Cluster) pick(host int) ([]*simHost, error) {
 	switch {
 	case host == AllHosts:
@@ -106,6 +110,7 @@ func (s *sim) all() []*inode {
 func (s *sim) closeIfUnused(key inodeKey) {
 	s.mu.Lock()
 	in := s.inodes[key]
+	// Take a reference and drop it, because dropping the last reference closes the inode.
 	if in != nil {
 		in.refs++
 	}
@@ -124,6 +129,7 @@ func (h *simHost) dropLocks() {
 		if !ok {
 			continue
 		}
+		// Release both kinds of locks: those of flock(2) and those of fcntl(2).
 		_ = unix.Flock(fd, unix.LOCK_UN)
 		_ = unix.FcntlFlock(uintptr(fd), unix.F_OFD_SETLK, &unix.Flock_t{Type: syscall.F_UNLCK})
 	}

@@ -23,8 +23,8 @@ type Rule struct {
 	Host int    `json:"host"`          // AllHosts = any
 	Ops  string `json:"ops,omitempty"` // kinds of operations, comma-separated (see PROTOCOL.md); "" = all
 
-	// Name is a glob for the path below the source, or for its last part if the glob has no slash.
-	// "" matches any name.
+	// Name is a glob for the path in the source directory, or for its last part if the glob has no
+	// slash. "" matches any name.
 	Name  string  `json:"name,omitempty"`
 	Skip  int     `json:"skip,omitempty"`  // this many matching operations pass before the rule affects any
 	Count int     `json:"count,omitempty"` // this many matching operations are affected after the skipped ones; 0 = all
@@ -69,6 +69,7 @@ var opNames = map[string]faultfs.Op{
 	"changes":  faultfs.Changes,
 }
 
+// parseOps parses the value of Rule.Ops.
 func parseOps(s string) (faultfs.Op, error) {
 	if s == "" {
 		return faultfs.All, nil
@@ -84,8 +85,10 @@ func parseOps(s string) (faultfs.Op, error) {
 	return ops, nil
 }
 
+// errnoOf returns the errno with a name such as "EIO".
 func errnoOf(name string) (syscall.Errno, error) {
-	for e := syscall.Errno(1); e < 140; e++ {
+	const aboveAllErrnos = 140
+	for e := syscall.Errno(1); e < aboveAllErrnos; e++ {
 		if unix.ErrnoName(e) == name {
 			return e, nil
 		}
@@ -99,11 +102,11 @@ type active struct {
 	id      int
 	ops     faultfs.Op
 	errno   syscall.Errno
-	matched int
-	fired   int64
+	matched int   // number of matching operations so far
+	fired   int64 // number of operations that the rule has affected
 }
 
-// compile checks a rule for a cluster with a number of hosts, and parses its fields.
+// compile checks a rule and parses its fields. hosts is the number of hosts in the cluster.
 func (r Rule) compile(hosts int) (*active, error) {
 	a := &active{Rule: r}
 	var err error
@@ -114,6 +117,8 @@ func (r Rule) compile(hosts int) (*active, error) {
 	if _, err := path.Match(r.Name, ""); err != nil {
 		return nil, fault.Wrap(fault.Invalid, err, "fusesim: name %q", r.Name)
 	}
+
+	// A rule without any other effect makes the operation fail with EIO.
 	hasOtherEffect := r.DelayMS != 0 || r.Flip != 0 || r.Lie || r.Stuck == "hang"
 	if r.Errno != "" {
 		a.errno, err = errnoOf(r.Errno)

@@ -17,26 +17,27 @@ import (
 // sim is the state that all mounts share. The package comment has the order of its locks.
 type sim struct {
 	opts  Options
-	root  string // absolute path of the source
+	root  string // absolute path of the source directory
 	hosts []*simHost
 
 	gate     sync.RWMutex // held shared by each change of the tree, exclusively by a power cut
-	names    *names       // nil if names are not tracked
-	stores   *stores      // nil if the source contains the data
+	names    *names       // nil unless the options ask for power cuts or stale renames
+	stores   *stores      // nil without Options.Stores: then the source directory contains the data
 	noFaults atomic.Bool  // no rule, partition or freeze is active
 
-	journal atomic.Int64 // memory for the replaced data of all files
+	journal atomic.Int64 // bytes of memory that keep the replaced data of all files for a power cut
 
 	mu     sync.Mutex // protects the fields below
 	rnd    *rand.Rand
 	rules  []*active
-	lastID int
+	lastID int // id of the newest rule
 	inodes map[inodeKey]*inode
 	opened uint64 // number of inodes that were ever opened, for inode.id
 }
 
 func newSim(o Options, source string) (*sim, error) {
-	s := &sim{opts: o, root: source, rnd: rand.New(rand.NewPCG(o.Seed, 0x66757365)), inodes: make(map[inodeKey]*inode)}
+	const stream = 0x66757365 // an arbitrary second half of the seed
+	s := &sim{opts: o, root: source, rnd: rand.New(rand.NewPCG(o.Seed, stream)), inodes: make(map[inodeKey]*inode)}
 	s.noFaults.Store(true)
 	if len(o.Stores) > 0 {
 		s.stores = newStores(o.Stores)
@@ -54,15 +55,17 @@ func newSim(o Options, source string) (*sim, error) {
 	return s, nil
 }
 
-// abs returns the absolute path of a name below the source.
+// abs returns the absolute path of a name in the source directory.
 func (s *sim) abs(name string) string { return filepath.Join(s.root, name) }
 
-// tracks reports whether the content of files is read and written through an inode.
+// tracks reports whether the options require all reads and writes of a file to go through the type
+// inode, the state that the hosts share.
 func (s *sim) tracks() bool {
 	return s.opts.PowerCuts || s.opts.StaleOverwrite > 0 || len(s.opts.Stores) > 0
 }
 
-// fires counts an operation and returns the rule to apply, nil if there is none.
+// fires counts an operation for each rule that matches it. It returns the first rule that fires, or
+// nil.
 func (s *sim) fires(host int, op faultfs.Op, names []string) *active {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -80,7 +83,8 @@ func (s *sim) fires(host int, op faultfs.Op, names []string) *active {
 	return fires
 }
 
-// happens draws whether a rule with a probability fires. 0 means always. The caller holds s.mu.
+// happens decides at random whether a rule with the probability prob fires. 0 means always. The
+// caller holds s.mu.
 func (s *sim) happens(prob float64) bool { return prob == 0 || s.rnd.Float64() < prob }
 
 // intn returns a random number in [0, n).
@@ -90,7 +94,8 @@ func (s *sim) intn(n int) int {
 	return s.rnd.IntN(n)
 }
 
-// updateNoFaults works out again whether any rule, partition or freeze is active.
+// updateNoFaults sets s.noFaults, which lets operations skip the faults, if no rule, partition or
+// freeze is active. Otherwise it clears the flag.
 func (s *sim) updateNoFaults() {
 	s.mu.Lock()
 	none := len(s.rules) == 0
@@ -103,9 +108,10 @@ func (s *sim) updateNoFaults() {
 	s.noFaults.Store(none)
 }
 
-// inodeKey identifies a file of the source.
+// inodeKey identifies a file in the source directory.
 type inodeKey struct{ dev, ino uint64 }
 
+// keyOf returns the inodeKey and the status of an open file.
 func keyOf(fd int) (inodeKey, *syscall.Stat_t, error) {
 	var st syscall.Stat_t
 	if err := syscall.Fstat(fd, &st); err != nil {
@@ -114,7 +120,8 @@ func keyOf(fd int) (inodeKey, *syscall.Stat_t, error) {
 	return inodeKey{st.Dev, st.Ino}, &st, nil
 }
 
-// inode returns the shared state of an open file. The caller must call drop.
+// inode returns the state that all hosts share for an open file, and creates it on first use. The
+// caller must call drop.
 func (s *sim) inode(fd int) (*inode, error) {
 	key, _, err := keyOf(fd)
 	if err != nil {
@@ -134,6 +141,7 @@ func (s *sim) inode(fd int) (*inode, error) {
 	if in.c == nil {
 		in.c, err = s.open(fd, key)
 		if err != nil {
+			// drop takes in.mu itself. Lock it again afterwards, for the deferred Unlock.
 			in.mu.Unlock()
 			in.drop()
 			in.mu.Lock()
@@ -159,7 +167,8 @@ func (s *sim) open(fd int, key inodeKey) (content, error) {
 	return s.openCopies(f, key)
 }
 
-// drop releases a reference. An inode with unsynced changes stays open.
+// drop releases a reference, and closes the inode after the last one. An inode with unsynced
+// changes stays open, unless too many inodes are open.
 func (in *inode) drop() {
 	in.sim.mu.Lock()
 	in.refs--
@@ -188,6 +197,8 @@ func (in *inode) closeUnused(force bool) {
 		}
 		in.makeDurable(in.seq)
 	}
+
+	// Somebody may have taken a new reference, or closed the inode, in the meantime.
 	s.mu.Lock()
 	gone := in.refs == 0 && s.inodes[in.key] == in
 	if gone {

@@ -21,13 +21,14 @@ import (
 	"ostor/internal/fault"
 )
 
-// With Options.Stores, the source is like a metadata service: it contains names, sizes and
-// attributes. The attribute "replicas" says how many stores have a copy of a file's content. Each
-// copy is a file whose name is the inode number of the source file. A store simulates the disks of
-// a host. It can be lost and replaced by an empty one, which then gets copies from the other
-// stores.
+// With Options.Stores, the source directory is like a metadata service: it contains names, sizes
+// and attributes. The contents of files are in the directories of Options.Stores, which this
+// package calls stores. The attribute "replicas" says how many stores have a copy of a file's
+// content. Each copy is a file whose name is the inode number of the source file. A store simulates
+// the disks of a host. It can be lost and replaced by an empty one, which then gets copies from the
+// other stores.
 
-// stores are the directories with the copies.
+// stores are the directories of Options.Stores, which hold the copies of the files' contents.
 type stores struct {
 	dirs []string
 	lost []atomic.Bool
@@ -40,11 +41,13 @@ func newStores(dirs []string) *stores {
 	return &stores{dirs: dirs, lost: make([]atomic.Bool, len(dirs))}
 }
 
+// path returns where a file's copy lies in the directory with the index store.
 func (st *stores) path(store int, key inodeKey) string {
 	return filepath.Join(st.dirs[store], fmt.Sprintf("%016x", key.ino))
 }
 
-// place selects the stores of a new file by rendezvous hashing. It skips lost stores.
+// place selects up to n directories of Options.Stores for the copies of a file, by rendezvous
+// hashing, and returns their indexes. It skips lost directories.
 func (st *stores) place(key inodeKey, n int) []int {
 	var b [16]byte
 	binary.LittleEndian.PutUint64(b[:], key.ino)
@@ -61,6 +64,7 @@ func (st *stores) place(key inodeKey, n int) []int {
 			all = append(all, scored{i, h.Sum64()})
 		}
 	}
+	// The highest scores win.
 	slices.SortFunc(all, func(a, b scored) int {
 		if a.score > b.score {
 			return -1
@@ -74,15 +78,16 @@ func (st *stores) place(key inodeKey, n int) []int {
 	return chosen
 }
 
-// copies is the content of a file in stores. inode.mu defines the order of changes.
+// copies is the content of a file that is kept in several directories of Options.Stores. inode.mu
+// defines the order of changes.
 type copies struct {
 	st   *stores
-	src  *os.File // the file of the source, which has the size
+	src  *os.File // the file in the source directory, which records only the size
 	key  inodeKey
 	want redundancy
 
-	mu    sync.Mutex // protects files
-	files map[int]*os.File
+	mu    sync.Mutex       // protects files
+	files map[int]*os.File // the open copies, by their index in Options.Stores
 }
 
 // openCopies opens the copies of a file. It creates them if the file is empty and has none.
@@ -117,8 +122,8 @@ func (s *sim) openCopies(src *os.File, key inodeKey) (content, error) {
 	return c, nil
 }
 
-// alive returns the copies in stores that are not lost, in the order of the stores. The caller
-// holds c.mu.
+// alive returns the open copies whose directories are not lost, in the order of Options.Stores. The
+// caller holds c.mu.
 func (c *copies) alive() []*os.File {
 	var files []*os.File
 	for i := range c.st.dirs {
@@ -129,8 +134,8 @@ func (c *copies) alive() []*os.File {
 	return files
 }
 
-// each changes every copy. It returns an error if there are fewer copies than a write needs. The
-// caller holds st.mu shared.
+// each calls do for every copy that is not lost. It returns EIO if there are fewer copies than a
+// write needs. The caller holds st.mu shared.
 func (c *copies) each(do func(f *os.File) error) error {
 	c.mu.Lock()
 	files := c.alive()
@@ -149,7 +154,7 @@ func (c *copies) each(do func(f *os.File) error) error {
 func (c *copies) Size() (int64, error) { return plain{c.src}.Size() }
 func (c *copies) Links() (int, error)  { return plain{c.src}.Links() }
 
-// grow extends the file of the source, which records the size, to at least size.
+// grow extends the file in the source directory, which records the size, to at least size.
 func (c *copies) grow(size int64) error {
 	if now, err := c.Size(); err != nil || now >= size {
 		return err
@@ -199,6 +204,7 @@ func (c *copies) Sync(dataOnly bool) error {
 	return plain{c.src}.Sync(dataOnly)
 }
 
+// Close closes the file. If the file has no name any more, Close also removes its copies.
 func (c *copies) Close() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -296,6 +302,7 @@ func (s *sim) removeName(name string, do func() syscall.Errno) syscall.Errno {
 	if err != nil {
 		return do()
 	}
+	// Hold a reference to the file's shared state while the name is removed.
 	var in *inode
 	if st, serr := f.Stat(); serr == nil && st.Mode().IsRegular() {
 		in, err = s.inode(int(f.Fd()))
@@ -308,7 +315,8 @@ func (s *sim) removeName(name string, do func() syscall.Errno) syscall.Errno {
 	return errno
 }
 
-// setBlocks sets the number of blocks of a file to the number in its largest copy.
+// setBlocks corrects the number of blocks in the attributes of a file whose content is in
+// Options.Stores. It uses the number of the largest copy.
 func (s *sim) setBlocks(a *fuse.Attr, ino uint64) {
 	if s.stores == nil || a.Mode&syscall.S_IFMT != syscall.S_IFREG {
 		return
@@ -322,7 +330,7 @@ func (s *sim) setBlocks(a *fuse.Attr, ino uint64) {
 	}
 }
 
-// StoreStatus is the status of one store.
+// StoreStatus is the status of one directory of Options.Stores.
 type StoreStatus struct {
 	Store    int    `json:"store"`
 	Dir      string `json:"dir"`
@@ -343,6 +351,8 @@ func (s *sim) storeStatus() []StoreStatus {
 	return all
 }
 
+// store returns the state of Options.Stores, after checking that n is the index of one of its
+// directories.
 func (c *Cluster) store(n int) (*stores, error) {
 	st := c.sim.stores
 	if st == nil || n < 0 || n >= len(st.dirs) {
@@ -351,7 +361,8 @@ func (c *Cluster) store(n int) (*stores, error) {
 	return st, nil
 }
 
-// Lose deletes everything in a store. It stays unusable until Mend.
+// Lose deletes everything in the directory Options.Stores[n], as if a host had lost its disks. The
+// directory stays unusable until Mend.
 func (c *Cluster) Lose(n int) error {
 	st, err := c.store(n)
 	if err != nil {
@@ -367,13 +378,14 @@ func (c *Cluster) Lose(n int) error {
 	return err
 }
 
-// mended is the result of "mend".
+// mended is the result of the request "mend".
 type mended struct {
 	Copies int `json:"copies"` // new copies
 	Lost   int `json:"lost"`   // files without any copy
 }
 
-// Mend replaces a lost store by an empty one, and creates the copies that files lack.
+// Mend puts the lost directory Options.Stores[n] back into use, empty, and creates the copies that
+// files lack.
 func (c *Cluster) Mend(n int) (mended, error) {
 	var m mended
 	st, err := c.store(n)
@@ -397,7 +409,7 @@ func (c *Cluster) Mend(n int) (mended, error) {
 		in.drop()
 	}
 
-	// Repair every file of the source.
+	// Repair every file in the source directory.
 	seen := make(map[inodeKey]bool) // a file may have several names
 	err = filepath.WalkDir(c.sim.root, func(name string, d os.DirEntry, err error) error {
 		if err != nil || !d.Type().IsRegular() {
@@ -439,6 +451,9 @@ func (in *inode) mend(m *mended) error {
 		m.Lost++
 		return nil
 	}
+
+	// Go through all directories in the order of their rank for this file, until it has enough
+	// copies.
 	for _, i := range c.st.place(c.key, len(c.st.dirs)) {
 		if len(have) >= c.want.norm {
 			break

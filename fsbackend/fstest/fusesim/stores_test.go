@@ -19,6 +19,7 @@ import (
 	"ostor/internal/testkit/must"
 )
 
+// setReplicas sets the attribute replicas of a directory, which new files in it inherit.
 func setReplicas(t *testing.T, dir, value string) {
 	t.Helper()
 	if err := unix.Setxattr(dir, attrPrefix+"replicas", []byte(value), 0); err != nil {
@@ -29,8 +30,9 @@ func setReplicas(t *testing.T, dir, value string) {
 	}
 }
 
-// storeWorld returns a cluster with n hosts and n stores. Its directory "d" has the given value of
-// the attribute replicas. The returned function counts all copies in the stores.
+// storeWorld returns a cluster with n hosts and n directories in Options.Stores. Its directory "d"
+// has the given value of the attribute replicas. The returned function counts the copies of all
+// files.
 func storeWorld(t *testing.T, n int, replicas string) (*world, func() int) {
 	t.Helper()
 	o := Options{PowerCuts: true}
@@ -48,6 +50,8 @@ func storeWorld(t *testing.T, n int, replicas string) (*world, func() int) {
 	}
 }
 
+// TestThreeCopiesSurviveTheLossOfTwo has a file with three copies, of which a write needs one. The
+// file must stay readable and writable when two copies are lost, and Mend must replace them.
 func TestThreeCopiesSurviveTheLossOfTwo(t *testing.T) {
 	t.Parallel()
 	w, count := storeWorld(t, 4, "3:1")
@@ -57,7 +61,7 @@ func TestThreeCopiesSurviveTheLossOfTwo(t *testing.T) {
 	if got := count(); got != 3 {
 		t.Fatalf("%d copies, want 3", got)
 	}
-	var withCopy []int // the stores that have a copy
+	var withCopy []int // indexes of the directories in Options.Stores that have a copy
 	for i := range 4 {
 		if m, _ := filepath.Glob(filepath.Join(w.root, fmt.Sprint("store", i), "*")); len(m) == 1 {
 			withCopy = append(withCopy, i)
@@ -76,10 +80,13 @@ func TestThreeCopiesSurviveTheLossOfTwo(t *testing.T) {
 
 	var m mended
 	must.Succeed(t, w.ctl.Do(Request{Do: "mend", Store: withCopy[0]}, &m))
-	// Mend makes one copy in the replaced store, and one in the store that never had a copy.
+	// Mend makes one copy in the replaced directory, and one in the directory that never had a
+	// copy.
 	if m.Copies != 2 || m.Lost != 0 {
 		t.Errorf("mended %+v, want 2 copies", m)
 	}
+
+	// The new copies are enough when the last original one is lost.
 	w.do(Request{Do: "lose", Store: withCopy[2]})
 	w.want(3, "d/sub/f", content)
 	w.put(h, "again", 0) // open files continue to work
@@ -94,9 +101,11 @@ func TestThreeCopiesSurviveTheLossOfTwo(t *testing.T) {
 	}
 }
 
+// TestLossOfEveryCopyIsAnError checks that a write fails with fewer copies than it needs, that a
+// read fails without any copy, and that Mend counts such files as lost.
 func TestLossOfEveryCopyIsAnError(t *testing.T) {
 	t.Parallel()
-	w, _ := storeWorld(t, 3, "2:2")
+	w, _ := storeWorld(t, 3, "2:2") // two copies, and a write needs both
 	h := w.file(0, "d/f", "x")
 	one := write(t, w.hosts[0], "single", "one copy") // the root has no attribute, so this file has one copy
 	w.do(Request{Do: "lose", Store: 0})
@@ -144,6 +153,8 @@ func TestReadRepairs(t *testing.T) {
 	if len(st.Stores) != 3 || st.Stores[0].Repaired == 0 {
 		t.Errorf("status of the stores: %+v", st.Stores)
 	}
+
+	// With one copy lost and one damaged, there is no majority.
 	w.do(Request{Do: "lose", Store: 0})
 	w.do(Request{Do: "flip", Name: "d/f", Store: 1, Bits: 5, Seed: 2})
 	h, err := w.hosts[0].OpenRead("d/f")
@@ -154,6 +165,8 @@ func TestReadRepairs(t *testing.T) {
 	}
 }
 
+// TestAttributes checks which values of the attributes user.vstorage.* are accepted, and that a new
+// directory inherits them.
 func TestAttributes(t *testing.T) {
 	t.Parallel()
 	w, _ := storeWorld(t, 3, "2")

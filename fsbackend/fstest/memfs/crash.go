@@ -61,7 +61,8 @@ func (o fileOp) written() int64 {
 	return o.end - o.off
 }
 
-// writePart applies the part [off, end) of a write.
+// writePart applies the part [off, end) of the write o to v. A write of zeros has no data: it
+// clears the range, and keeps its space allocated.
 func (o fileOp) writePart(v *view, off, end int64) {
 	if o.data == nil {
 		v.punch(off, end)
@@ -71,6 +72,7 @@ func (o fileOp) writePart(v *view, off, end int64) {
 	v.write(o.data[off-o.off:end-o.off], off)
 }
 
+// apply makes the whole change to v.
 func (o fileOp) apply(v *view) {
 	switch o.kind {
 	case opWrite:
@@ -80,13 +82,14 @@ func (o fileOp) apply(v *view) {
 	case opAllocate:
 		v.reserve(o.off, o.end-o.off)
 	case opPunch:
+		// The hole ends with the last page of the file, at the latest.
 		v.punch(o.off, min(o.end, (v.size+pageBytes-1)/pageBytes*pageBytes))
 	}
 }
 
 // applySome applies a random part of the change: nothing, everything, or random sectors of a write.
 func (o fileOp) applySome(v *view, r *rand.Rand) {
-	const lost, whole = 0, 1 // the third fate is to be torn
+	const lost, whole = 0, 1 // with the third value, a write is torn
 	switch fate := r.IntN(3); {
 	case fate == lost:
 	case fate == whole || o.kind != opWrite:
@@ -106,10 +109,12 @@ func (o fileOp) applySome(v *view, r *rand.Rand) {
 	}
 }
 
-// foldOldest makes the oldest changes durable if there are too many. The caller holds n.mu.
+// foldOldest makes the oldest unsynced changes of a file durable, while they are too many or take
+// too much memory. The caller holds n.mu.
 func (n *node) foldOldest() {
+	const maxChanges = 1 << 16
 	i := 0
-	for n.bytes > maxSinceBytes || len(n.since)-i > 1<<16 {
+	for n.bytes > maxSinceBytes || len(n.since)-i > maxChanges {
 		n.since[i].apply(n.durable)
 		n.bytes -= n.since[i].written()
 		i++
@@ -127,14 +132,15 @@ type nameChange struct {
 // nameOp is one operation on names. It has one change, or two for a rename.
 type nameOp []nameChange
 
-// change applies changes of names. They are pending until SyncDir. The caller holds f.mu.
-func (f *FS) change(c ...nameChange) {
-	for _, c := range c {
+// change applies one operation on names, which is not durable until SyncDir. The caller holds f.mu.
+func (f *FS) change(changes ...nameChange) {
+	for _, c := range changes {
 		set(c.dir.names, c)
 	}
-	f.pending = append(f.pending, c)
+	f.pending = append(f.pending, changes)
 }
 
+// set applies the change c to the names of a directory.
 func set(names map[string]*node, c nameChange) {
 	if c.to == nil {
 		delete(names, c.name)
@@ -143,8 +149,8 @@ func set(names map[string]*node, c nameChange) {
 	}
 }
 
-// makeNamesDurable makes the pending changes of a directory durable. The filter which, unless it is
-// nil, selects the names whose changes become durable. The caller holds f.mu.
+// makeNamesDurable makes the unsynced changes of names in a directory durable. If the function
+// which is not nil, it selects the names whose changes become durable. The caller holds f.mu.
 func (f *FS) makeNamesDurable(dir *node, which func(string) bool) {
 	rest := f.pending[:0]
 	for _, op := range f.pending {
@@ -174,7 +180,9 @@ func (f *FS) CrashClone(keep Keep) *FS {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 
-	c := crash{keep: keep, rnd: rand.New(rand.NewPCG(keep.seed, 0x6f73746f72)), names: make(map[*node]map[string]*node),
+	// Decide which of the unsynced operations on names survive.
+	const stream = 0x6f73746f72 // an arbitrary second half of the seed
+	c := crash{keep: keep, rnd: rand.New(rand.NewPCG(keep.seed, stream)), names: make(map[*node]map[string]*node),
 		done: make(map[*node]*node)}
 	for _, op := range f.pending {
 		if c.keepsNameOp() {
@@ -183,10 +191,12 @@ func (f *FS) CrashClone(keep Keep) *FS {
 			}
 		}
 	}
-	g := New()
-	g.root = c.clone(f.root)
-	g.used.Store(c.pages)
-	return g
+
+	// Copy everything that the surviving names lead to.
+	clone := New()
+	clone.root = c.clone(f.root)
+	clone.used.Store(c.pages)
+	return clone
 }
 
 // crash is the state of one CrashClone.
@@ -195,7 +205,7 @@ type crash struct {
 	rnd   *rand.Rand
 	names map[*node]map[string]*node // the surviving names of directories with pending changes
 	done  map[*node]*node            // the clone of each node so far; a file has two names if half of a rename survives
-	pages int64
+	pages int64                      // pages that the cloned files use
 }
 
 // keepsNameOp decides whether an unsynced operation on names survives the crash.
@@ -221,6 +231,7 @@ func (c *crash) namesOf(dir *node) map[string]*node {
 
 // clone returns what survives of a file or directory.
 func (c *crash) clone(n *node) *node {
+	// A node that was cloned before has just got a second name.
 	if g := c.done[n]; g != nil {
 		g.links++
 		return g
@@ -230,6 +241,8 @@ func (c *crash) clone(n *node) *node {
 		c.done[n] = g
 		return g
 	}
+
+	// A directory has its durable names, with the unsynced changes that survive.
 	g := newDir()
 	c.done[n] = g
 	names := n.kept
@@ -249,6 +262,8 @@ func (c *crash) clone(n *node) *node {
 	return g
 }
 
+// cloneFile returns a file with the durable content of n, and with those unsynced changes that
+// survive the crash.
 func (c *crash) cloneFile(n *node) *node {
 	n.mu.Lock()
 	defer n.mu.Unlock()

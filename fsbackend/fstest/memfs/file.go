@@ -22,7 +22,8 @@ func (f *file) Name() string { return f.name }
 // Identity returns the same value for all open files that refer to one file, whatever its name.
 func (f *file) Identity() any { return f.n }
 
-// usable checks the arguments of an operation, and whether the file is open for it.
+// usable returns an error if the file is closed, if toWrite is set and the file is read-only, or if
+// the range is invalid. op names the operation in the error.
 func (f *file) usable(op string, toWrite bool, off, length int64) error {
 	switch {
 	case f.closed.Load():
@@ -36,7 +37,8 @@ func (f *file) usable(op string, toWrite bool, off, length int64) error {
 }
 
 func (f *file) ReadAt(p []byte, off int64) (int, error) {
-	if err := f.usable("read", false, off, int64(len(p))); err != nil {
+	const toWrite = false
+	if err := f.usable("read", toWrite, off, int64(len(p))); err != nil {
 		return 0, err
 	}
 	f.fs.gate.RLock()
@@ -58,7 +60,8 @@ func (f *file) ReadAt(p []byte, off int64) (int, error) {
 func (f *file) ReadUncachedAt(p []byte, off int64) (int, error) { return f.ReadAt(p, off) }
 
 func (f *file) WriteAt(p []byte, off int64) (int, error) {
-	if err := f.usable("write", true, off, int64(len(p))); err != nil || len(p) == 0 {
+	const toWrite = true
+	if err := f.usable("write", toWrite, off, int64(len(p))); err != nil || len(p) == 0 {
 		return 0, err
 	}
 	write := fileOp{kind: opWrite, off: off, end: off + int64(len(p))}
@@ -70,14 +73,16 @@ func (f *file) WriteAt(p []byte, off int64) (int, error) {
 }
 
 func (f *file) Truncate(size int64) error {
-	if err := f.usable("truncate", true, size, 0); err != nil {
+	const toWrite = true
+	if err := f.usable("truncate", toWrite, size, 0); err != nil {
 		return err
 	}
 	return f.apply("truncate", fileOp{kind: opTruncate, end: size})
 }
 
 func (f *file) Allocate(off, length int64) error {
-	if err := f.usable("allocate", true, off, length); err != nil {
+	const toWrite = true
+	if err := f.usable("allocate", toWrite, off, length); err != nil {
 		return err
 	}
 	if length == 0 {
@@ -87,7 +92,8 @@ func (f *file) Allocate(off, length int64) error {
 }
 
 func (f *file) PunchHole(off, length int64) error {
-	if err := f.usable("punch hole", true, off, length); err != nil {
+	const toWrite = true
+	if err := f.usable("punch hole", toWrite, off, length); err != nil {
 		return err
 	}
 	if length == 0 {
@@ -96,7 +102,8 @@ func (f *file) PunchHole(off, length int64) error {
 	return f.apply("punch hole", fileOp{kind: opPunch, off: off, end: off + length})
 }
 
-// apply changes the content. It remembers the change until the next sync.
+// apply changes the content, and remembers the change until the next sync. It returns ENOSPC if the
+// change needs more pages than the capacity allows.
 func (f *file) apply(op string, o fileOp) error {
 	f.fs.gate.RLock()
 	defer f.fs.gate.RUnlock()
@@ -126,8 +133,11 @@ func (f *file) Datasync() error { return f.sync("datasync") }
 
 func (f *file) Sync() error { return f.sync("sync") }
 
+// sync makes the file's changes durable, and calls the hooks before and after that. With
+// SetRefusing, it drops the changes instead and returns EDQUOT, if there are any.
 func (f *file) sync(op string) error {
-	if err := f.usable(op, false, 0, 0); err != nil {
+	const toWrite, off, length = false, 0, 0
+	if err := f.usable(op, toWrite, off, length); err != nil {
 		return err
 	}
 	call(&f.fs.beforeSync, op, f.name)
@@ -139,13 +149,14 @@ func (f *file) sync(op string) error {
 	return nil
 }
 
+// makeDurable makes all changes since the last sync survive a crash.
 func (f *file) makeDurable() {
 	f.fs.gate.RLock()
 	defer f.fs.gate.RUnlock()
 	f.n.mu.Lock()
 	defer f.n.mu.Unlock()
-	// Apply the changes to the durable view, too. That is cheaper than a snapshot of the current
-	// view, after which each small write to a log would copy a page and a chunk.
+	// Apply the changes to the durable content, too. That is cheaper than a snapshot of the current
+	// content, after which each small write to a log would copy a page and its table of pages.
 	for _, o := range f.n.since {
 		o.apply(f.n.durable)
 	}
@@ -173,7 +184,8 @@ func (f *file) dropUnsynced() bool {
 }
 
 func (f *file) Size() (int64, error) {
-	if err := f.usable("stat", false, 0, 0); err != nil {
+	const toWrite, off, length = false, 0, 0
+	if err := f.usable("stat", toWrite, off, length); err != nil {
 		return 0, err
 	}
 	f.n.mu.RLock()
@@ -181,8 +193,10 @@ func (f *file) Size() (int64, error) {
 	return f.n.now.size, nil
 }
 
+// Lock takes the advisory lock of the file. It fails if another open file has that lock.
 func (f *file) Lock() error {
-	if err := f.usable("lock", false, 0, 0); err != nil {
+	const toWrite, off, length = false, 0, 0
+	if err := f.usable("lock", toWrite, off, length); err != nil {
 		return err
 	}
 	f.n.mu.Lock()
@@ -194,6 +208,7 @@ func (f *file) Lock() error {
 	return nil
 }
 
+// Close releases the file's lock. It frees the space of a removed file if nobody else has it open.
 func (f *file) Close() error {
 	if f.closed.Swap(true) {
 		return pathError("close", f.name, fs.ErrClosed)

@@ -42,7 +42,7 @@ type FS struct {
 
 	used     atomic.Int64 // pages that all files use
 	capacity atomic.Int64 // bytes; 0 = no limit
-	refusing atomic.Bool  // see SetRefusing
+	refusing atomic.Bool  // syncs fail as on a full quota: see SetRefusing
 
 	onSync     atomic.Pointer[func(op, name string)]
 	beforeSync atomic.Pointer[func(op, name string)]
@@ -54,10 +54,10 @@ type node struct {
 	kept  map[string]*node // the durable names of a directory, protected by FS.mu
 
 	mu      sync.RWMutex
-	now     *view    // content of a file
+	now     *view    // current content of a file
 	durable *view    // content of a file at its last sync
 	since   []fileOp // changes since the last sync, in order
-	bytes   int64    // size of the writes in since
+	bytes   int64    // bytes that were written since the last sync
 	lock    *file    // open file that has the advisory lock
 	dead    bool     // the file has no name and is not open, so FS.used does not include its pages
 	links   int      // number of names: 0 or 1, or 2 after a crash during a rename
@@ -97,6 +97,7 @@ func (f *FS) OnSync(fn func(op, name string)) { setHook(&f.onSync, fn) }
 // effect.
 func (f *FS) BeforeSync(fn func(op, name string)) { setHook(&f.beforeSync, fn) }
 
+// setHook stores fn in the variable at, or clears that variable if fn is nil.
 func setHook(at *atomic.Pointer[func(op, name string)], fn func(op, name string)) {
 	if fn == nil {
 		at.Store(nil)
@@ -105,6 +106,7 @@ func setHook(at *atomic.Pointer[func(op, name string)], fn func(op, name string)
 	at.Store(&fn)
 }
 
+// call calls the hook in the variable at, if there is one.
 func call(at *atomic.Pointer[func(op, name string)], op, name string) {
 	if fn := at.Load(); fn != nil {
 		(*fn)(op, name)
@@ -121,6 +123,8 @@ func (f *FS) reservePages(pages int64) error {
 	return nil
 }
 
+// pathError wraps err in an fs.PathError. It adds the kind of fault that the contract of
+// fsbackend.FS demands for a full disk and for a lock that is taken.
 func pathError(op, name string, err error) error {
 	pe := &fs.PathError{Op: op, Path: name, Err: err}
 	switch err {
@@ -132,7 +136,7 @@ func pathError(op, name string, err error) error {
 	return pe
 }
 
-// lookup returns the node with a name. The caller holds f.mu.
+// lookup returns the file or directory at the path name. The caller holds f.mu.
 func (f *FS) lookup(name string) (*node, error) {
 	if !fsbackend.ValidName(name) {
 		return nil, syscall.EINVAL
@@ -152,7 +156,8 @@ func (f *FS) lookup(name string) (*node, error) {
 	return n, nil
 }
 
-// parent returns the directory that contains name. The caller holds f.mu.
+// parent returns the directory that contains name, and the last part of name. The caller holds
+// f.mu.
 func (f *FS) parent(name string) (dir *node, base string, err error) {
 	if name == "" || !fsbackend.ValidName(name) {
 		return nil, "", syscall.EINVAL
@@ -183,14 +188,21 @@ func (f *FS) Create(name string) (fsbackend.File, error) {
 	}
 	n := newFileNode()
 	f.change(nameChange{dir, base, n})
-	return f.open(n, name, true), nil
+	const writable = true
+	return f.open(n, name, writable), nil
 }
 
 // Open implements fsbackend.FS.
-func (f *FS) Open(name string) (fsbackend.File, error) { return f.openExisting(name, true) }
+func (f *FS) Open(name string) (fsbackend.File, error) {
+	const writable = true
+	return f.openExisting(name, writable)
+}
 
 // OpenRead implements fsbackend.FS.
-func (f *FS) OpenRead(name string) (fsbackend.File, error) { return f.openExisting(name, false) }
+func (f *FS) OpenRead(name string) (fsbackend.File, error) {
+	const writable = false
+	return f.openExisting(name, writable)
+}
 
 func (f *FS) openExisting(name string, writable bool) (fsbackend.File, error) {
 	f.gate.RLock()
@@ -207,6 +219,7 @@ func (f *FS) openExisting(name string, writable bool) (fsbackend.File, error) {
 	return f.open(n, name, writable), nil
 }
 
+// open returns a new open file for the node n, and counts it there.
 func (f *FS) open(n *node, name string, writable bool) *file {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -226,6 +239,7 @@ func (f *FS) Rename(from, to string) error {
 	return nil
 }
 
+// rename does the work of Rename, with the errors of rename(2). The caller holds f.mu.
 func (f *FS) rename(from, to string) error {
 	n, err := f.lookup(from)
 	if err != nil {
@@ -243,9 +257,9 @@ func (f *FS) rename(from, to string) error {
 	switch {
 	case old == n:
 		return nil
-	case n.isDir() && strings.HasPrefix(to+"/", from+"/"):
+	case n.isDir() && strings.HasPrefix(to+"/", from+"/"): // a directory cannot move into itself
 		return syscall.EINVAL
-	case old == nil:
+	case old == nil: // nothing is replaced
 	case old.isDir() && !n.isDir():
 		return syscall.EISDIR
 	case !old.isDir() && n.isDir():
@@ -380,6 +394,8 @@ func (f *FS) SyncDir(dir string) error {
 // no hooks. It simulates mounts on which each client makes only its own changes durable.
 func (f *FS) SyncNames(dir string, which func(name string) bool) error { return f.syncDir(dir, which) }
 
+// syncDir makes the names in dir durable: those that the function which selects, or all if it is
+// nil.
 func (f *FS) syncDir(dir string, which func(string) bool) error {
 	f.gate.RLock()
 	defer f.gate.RUnlock()

@@ -59,7 +59,8 @@ func read(t *testing.T, f *FS, name string) string {
 	return string(b)
 }
 
-// outcomes returns every content that a file has after crashes with many seeds.
+// outcomes simulates crashes with many seeds. It returns every content that the file has
+// afterwards, with how often it occurs. "-" stands for a missing file.
 func outcomes(t *testing.T, f *FS, name string) map[string]int {
 	t.Helper()
 	got := make(map[string]int)
@@ -69,6 +70,8 @@ func outcomes(t *testing.T, f *FS, name string) map[string]int {
 	return got
 }
 
+// wantOutcomes fails the test unless the crashes have resulted in exactly the contents in want. It
+// changes got.
 func wantOutcomes(t *testing.T, got map[string]int, want ...string) {
 	t.Helper()
 	for _, w := range want {
@@ -82,6 +85,8 @@ func wantOutcomes(t *testing.T, got map[string]int, want ...string) {
 	}
 }
 
+// TestCrashKeepsWhatWasSynced checks that a crash may lose a name or a write until it is synced,
+// and never afterwards. In the expected contents, "-" stands for a missing file.
 func TestCrashKeepsWhatWasSynced(t *testing.T) {
 	t.Parallel()
 	f := New()
@@ -103,6 +108,8 @@ func TestCrashKeepsWhatWasSynced(t *testing.T) {
 	wantOutcomes(t, outcomes(t, f, "a"), "two")
 }
 
+// TestCrashKeepsAnySubset checks that any subset of the unsynced writes and truncations can survive
+// a crash, in their original order.
 func TestCrashKeepsAnySubset(t *testing.T) {
 	t.Parallel()
 	f := New()
@@ -120,6 +127,8 @@ func TestCrashKeepsAnySubset(t *testing.T) {
 	wantOutcomes(t, outcomes(t, f, "a"), "C.B.", "C.", "C.\x00\x00")
 }
 
+// TestCrashTearsAtSectors checks that a crash can tear an unsynced write, but only at the
+// boundaries of sectors.
 func TestCrashTearsAtSectors(t *testing.T) {
 	t.Parallel()
 	f := New()
@@ -135,6 +144,7 @@ func TestCrashTearsAtSectors(t *testing.T) {
 		if len(got) != len(old) {
 			t.Fatalf("length %d, want %d", len(got), len(old))
 		}
+		// Cut the file at the ends of the write and at the boundaries of the sectors in between.
 		pieces := []string{got[:256], got[256:512], got[512:1024], got[1024:1536], got[1536:1792], got[1792:]}
 		for i, p := range pieces {
 			isOld := p == strings.Repeat("o", len(p))
@@ -154,6 +164,8 @@ func TestCrashTearsAtSectors(t *testing.T) {
 	}
 }
 
+// TestCrashNames checks that a creation or removal is certain to survive a crash only when all
+// directories on its path are synced. In the expected contents, "-" stands for a missing file.
 func TestCrashNames(t *testing.T) {
 	t.Parallel()
 	f := New()
@@ -189,6 +201,7 @@ func TestCrashRename(t *testing.T) {
 		g := f.CrashClone(Some(seed))
 		got[read(t, g, "a")+read(t, g, "b")]++
 	}
+	// Either both files are as before, or "a" is missing ("-") and "b" has its content.
 	wantOutcomes(t, got, "ab", "-a")
 	must.Succeed(t, f.SyncDir(""))
 	wantOutcomes(t, outcomes(t, f, "a"), "-")
@@ -219,6 +232,8 @@ func TestCrashSameSeedSameResult(t *testing.T) {
 	}
 }
 
+// TestCloneIsApart checks that a file system and its CrashClone share neither locks nor later
+// changes.
 func TestCloneIsApart(t *testing.T) {
 	t.Parallel()
 	f := New()
@@ -245,10 +260,14 @@ func TestCloneIsApart(t *testing.T) {
 	}
 }
 
+// TestHooks checks that the hook of BeforeSync runs before a sync has any effect, and that of
+// OnSync afterwards.
 func TestHooks(t *testing.T) {
 	t.Parallel()
 	f := New()
 	var log []string
+	// note returns a hook that logs its call, with what a crash would leave of the file "a" at that
+	// moment ("-" if it would be missing).
 	note := func(when string) func(op, name string) {
 		return func(op, name string) {
 			log = append(log, fmt.Sprintf("%s %s %q %s", when, op, name, read(t, f.CrashClone(Nothing), "a")))
@@ -272,6 +291,8 @@ func TestHooks(t *testing.T) {
 	}
 }
 
+// TestCapacity checks that SetCapacity refuses new pages but not overwrites, and that holes and
+// removed files free their space.
 func TestCapacity(t *testing.T) {
 	t.Parallel()
 	f := New()
@@ -291,6 +312,8 @@ func TestCapacity(t *testing.T) {
 	if got := f.Used(); got != 36<<10 {
 		t.Errorf("used %d, want %d", got, 36<<10)
 	}
+
+	// A removed file frees its space only when it is closed.
 	must.Succeed(t, f.Remove("a"))
 	if got := f.Used(); got != 36<<10 {
 		t.Errorf("the pages of an open file were freed: used %d", got)
@@ -339,6 +362,7 @@ func TestUsedProperty(t *testing.T) {
 		off := r.Int64N(300 << 10)
 		n := 1 + r.Int64N(64<<10)
 		switch r.IntN(6) {
+		// Writes and allocations may exceed the capacity, so their errors are ignored.
 		case 0, 1:
 			_, _ = h.WriteAt(make([]byte, n), off)
 		case 2:
@@ -367,6 +391,7 @@ func TestUsedProperty(t *testing.T) {
 	}
 }
 
+// BenchmarkWriteSync measures a write of 512 bytes and its sync, in a log of 64 MiB.
 func BenchmarkWriteSync(b *testing.B) {
 	f := New()
 	h, err := f.Create("log")
@@ -377,7 +402,8 @@ func BenchmarkWriteSync(b *testing.B) {
 	p := make([]byte, 512)
 	b.ReportAllocs()
 	for i := range b.N {
-		_, _ = h.WriteAt(p, int64(i%(64<<11))*512)
+		const writesPerLog = 64 << 20 / 512
+		_, _ = h.WriteAt(p, int64(i%writesPerLog)*512)
 		_ = h.Datasync()
 	}
 }
@@ -387,6 +413,7 @@ func TestZeroesShareOnePage(t *testing.T) {
 	t.Parallel()
 	v := newView()
 	want := make([]byte, 3*pageBytes)
+	// Write three pages of zeroes, and then other bytes to the second page only.
 	v.write(want, 0)
 	v.write([]byte("abc"), pageBytes)
 	v.write([]byte{0}, pageBytes+1)

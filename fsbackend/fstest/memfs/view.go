@@ -27,16 +27,19 @@ func isZero(p []byte) bool {
 	return true
 }
 
-// token identifies the view that may change a page or chunk in place.
+// token identifies the view that may change a page or chunk in place. It has a field, because
+// pointers to values of size zero need not differ.
 type token struct{ _ byte }
 
+// slot is the place of one page in a chunk.
 type slot struct {
-	owner *token
-	p     *page // nil = a hole
+	owner *token // the view that may change the page in place; nil if none may
+	p     *page  // nil = a hole
 }
 
+// chunk is the table of the pages in one MiB of a file.
 type chunk struct {
-	owner *token
+	owner *token // the view that may change the table in place
 	slots [chunkPages]slot
 }
 
@@ -52,8 +55,8 @@ type view struct {
 
 func newView() *view { return &view{own: new(token), chunks: make(map[int64]*chunk)} }
 
-// snapshot returns a view with the same content. Both get new tokens, so neither changes shared
-// pages.
+// snapshot returns a view with the same content. Both views get new tokens, so that each of them
+// copies a shared page before it changes that page.
 func (v *view) snapshot() *view {
 	v.own = new(token)
 	return &view{own: new(token), chunks: maps.Clone(v.chunks), size: v.size, pages: v.pages}
@@ -68,7 +71,8 @@ func (v *view) at(n int64) *page {
 	return c.slots[n%chunkPages].p
 }
 
-// slot returns the slot of page n for writing.
+// slot returns the entry for page n in its chunk, so that the caller can change it. It first
+// creates the chunk, or copies it if the view does not own it.
 func (v *view) slot(n int64) *slot {
 	c := v.chunks[n/chunkPages]
 	switch {
@@ -85,10 +89,10 @@ func (v *view) slot(n int64) *slot {
 // read fills p with the content at off. The range must be within the size.
 func (v *view) read(p []byte, off int64) {
 	for len(p) > 0 {
-		in := off % pageBytes
-		n := min(len(p), int(pageBytes-in))
+		inPage := off % pageBytes
+		n := min(len(p), int(pageBytes-inPage))
 		if pg := v.at(off / pageBytes); pg != nil {
-			copy(p[:n], pg[in:])
+			copy(p[:n], pg[inPage:])
 		} else {
 			clear(p[:n])
 		}
@@ -101,8 +105,8 @@ func (v *view) read(p []byte, off int64) {
 // instead of copying them, so p must never change.
 func (v *view) write(p []byte, off int64) {
 	for len(p) > 0 {
-		in := off % pageBytes
-		n := min(len(p), int(pageBytes-in))
+		inPage := off % pageBytes
+		n := min(len(p), int(pageBytes-inPage))
 		s := v.slot(off / pageBytes)
 		if s.p == nil {
 			*s = slot{p: &zeroPage}
@@ -112,13 +116,14 @@ func (v *view) write(p []byte, off int64) {
 		case s.p == &zeroPage && isZero(p[:n]):
 			// Zeroes need no page of their own.
 		case s.owner == v.own:
-			copy(s.p[in:], p[:n])
+			copy(s.p[inPage:], p[:n])
 		case n == pageBytes:
 			// Use the caller's bytes as the page. It has no owner, so the next write copies it.
 			*s = slot{p: (*page)(p)}
 		default:
+			// The page is shared, so change a copy of it.
 			*s = slot{owner: v.own, p: new(*s.p)}
-			copy(s.p[in:], p[:n])
+			copy(s.p[inPage:], p[:n])
 		}
 		p = p[n:]
 		off += int64(n)
@@ -126,7 +131,7 @@ func (v *view) write(p []byte, off int64) {
 	}
 }
 
-// missing returns the number of holes in [off, off+length), in pages.
+// missing returns how many of the pages that [off, off+length) touches are holes.
 func (v *view) missing(off, length int64) int64 {
 	var n int64
 	for i := off / pageBytes; length > 0 && i <= (off+length-1)/pageBytes; i++ {
@@ -168,12 +173,13 @@ func (v *view) punch(off, end int64) {
 		}
 		off = to
 	}
-	v.size = size
+	v.size = size // the write of zeros may have increased the size
 }
 
 // truncate sets the size. If the file grows again later, the new part reads as zeros.
 func (v *view) truncate(size int64) {
 	if size < v.size {
+		// Clear everything up to the end of the last page, and drop the chunks beyond the new size.
 		v.punch(size, (v.size+pageBytes-1)/pageBytes*pageBytes)
 		for n := range v.chunks {
 			if n*chunkPages*pageBytes >= size {

@@ -6,23 +6,25 @@ import (
 	"ostor/fsbackend"
 )
 
-// New returns under as seen by a host with the given cache. Files are identified by their method
-// Identity() any if they have it, otherwise by their names.
+// New returns the file system under, as a host with the given cache sees it. The cache identifies
+// files by their method Identity() any if they have it, and otherwise by their names.
 func New(under fsbackend.FS, cache *Cache) fsbackend.FS { return &host{FS: under, cache: cache} }
 
+// host is a file system whose files are read through the cache of one host.
 type host struct {
 	fsbackend.FS
 	cache  *Cache
-	byName bool
+	byName bool // the cache identifies files by their names, even if they have a method Identity
 }
 
-// Unwrap returns the FS below.
+// Unwrap returns the file system behind the cache.
 func (h *host) Unwrap() fsbackend.FS { return h.FS }
 
 func (h *host) Create(name string) (fsbackend.File, error)   { return h.file(h.FS.Create(name)) }
 func (h *host) Open(name string) (fsbackend.File, error)     { return h.file(h.FS.Open(name)) }
 func (h *host) OpenRead(name string) (fsbackend.File, error) { return h.file(h.FS.OpenRead(name)) }
 
+// file takes the results of an open call, and wraps the file so that it is read through the cache.
 func (h *host) file(f fsbackend.File, err error) (fsbackend.File, error) {
 	if err != nil {
 		return nil, err
@@ -34,9 +36,10 @@ func (h *host) file(f fsbackend.File, err error) (fsbackend.File, error) {
 	return &file{File: f, id: id, cache: h.cache}, nil
 }
 
+// file is an open file that is read through a cache.
 type file struct {
 	fsbackend.File
-	id    any
+	id    any // identifies the file in the cache
 	cache *Cache
 }
 
@@ -51,17 +54,20 @@ func (f *file) ReadUncachedAt(p []byte, off int64) (int, error) {
 
 func (f *file) WriteAt(p []byte, off int64) (int, error) {
 	n, err := f.File.WriteAt(p, off)
-	f.cache.Wrote(f.id, p[:n], off, false)
+	const direct = false
+	f.cache.Wrote(f.id, p[:n], off, direct)
 	return n, err
 }
 
 // WriteDirectAt implements fsbackend.DirectWriter.
 func (f *file) WriteDirectAt(p []byte, off int64) (int, error) {
 	n, err := fsbackend.WriteDirectAt(f.File, p, off)
-	f.cache.Wrote(f.id, p[:n], off, true)
+	const direct = true
+	f.cache.Wrote(f.id, p[:n], off, direct)
 	return n, err
 }
 
+// Truncate truncates the file, and drops the cached pages from the new size on.
 func (f *file) Truncate(size int64) error {
 	defer f.cache.Drop(f.id, size, math.MaxInt64-size)
 	return f.File.Truncate(size)

@@ -35,15 +35,16 @@ type Cache struct {
 	earlier fsbackend.FS // the files as they were when the host read all of them (see Old); may be nil
 }
 
-// Old returns fsys as seen by a host that has read all files when they had the content of earlier.
-// Tests use it with the result of a crash. Files are identified by their names.
+// Old returns fsys as seen by a host that has cached all files as they are in the file system
+// earlier. Tests use it with the result of a crash. Files are identified by their names.
 //
-// This cache is harsher than a real one. A page that the host changes before it has read the page
-// still has the content of earlier.
+// This cache is harsher than a real one. If the host changes a page before it has read that page, a
+// read still returns the content from the file system earlier.
 func Old(fsys, earlier fsbackend.FS) fsbackend.FS {
 	return &host{FS: fsys, cache: &Cache{earlier: earlier}, byName: true}
 }
 
+// page is a cached page of a file.
 type page struct {
 	data   [pageBytes]byte
 	direct bool // a direct write has made the page stale, so ReadUncachedAt cannot drop it
@@ -88,9 +89,11 @@ func (c *Cache) ReadAt(id any, file fsbackend.File, p []byte, off int64) (int, e
 	return n, err
 }
 
-// page returns the kept page at an offset. If there is none, it reads and keeps the page. The
-// caller holds mu.
+// page returns the cached page at the offset at. If there is none, it reads the page and caches it.
+// The caller holds c.mu.
 func (c *Cache) page(id any, file fsbackend.File, at int64) (*page, error) {
+	// A nil entry in the map marks a page that an uncached read has dropped. Such a page is read
+	// from the real file, and never from c.earlier.
 	pg, wasDropped := c.files[id][at/pageBytes]
 	if pg != nil {
 		return pg, nil
@@ -105,6 +108,8 @@ func (c *Cache) page(id any, file fsbackend.File, at int64) (*page, error) {
 	return pg, nil
 }
 
+// keep caches pg as page number n of a file. A nil pg marks the page as dropped. The caller holds
+// c.mu.
 func (c *Cache) keep(id any, n int64, pg *page) {
 	if c.files == nil {
 		c.files = make(map[any]map[int64]*page)
@@ -130,7 +135,8 @@ func (c *Cache) readEarlier(pg *page, name string, at int64) bool {
 	return n > 0
 }
 
-// ReadUncachedAt reads the real content, and drops the kept pages of the range if possible.
+// ReadUncachedAt reads the real content, and drops the cached pages of the range, except for those
+// that a direct write has made stale.
 func (c *Cache) ReadUncachedAt(id any, file fsbackend.File, p []byte, off int64) (int, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -142,7 +148,8 @@ func (c *Cache) ReadUncachedAt(id any, file fsbackend.File, p []byte, off int64)
 	return file.ReadUncachedAt(p, off)
 }
 
-// Wrote updates the cache after this host has written to a file.
+// Wrote updates the cache after this host has written p to a file. An ordinary write changes the
+// cached pages. A direct write leaves them as they are, and marks them as stale for good.
 func (c *Cache) Wrote(id any, p []byte, off int64, direct bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -29,6 +29,7 @@ func TestOldBytes(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	// see checks what a host reads from the file with the given kind of read.
 	see := func(who string, fsys fsbackend.FS, readAt fsbackend.ReadFunc, want string) {
 		t.Helper()
 		f, err := fsys.OpenRead("f")
@@ -43,6 +44,8 @@ func TestOldBytes(t *testing.T) {
 	}
 	cached := fsbackend.ReadFunc(fsbackend.File.ReadAt)
 	uncached := fsbackend.ReadFunc(fsbackend.File.ReadUncachedAt)
+
+	// Host A writes. Host B keeps its old page until it reads past its cache.
 	put(w.WriteAt, "one")
 	see("A", a, cached, "one")
 	see("B", b, cached, "one")
@@ -51,6 +54,8 @@ func TestOldBytes(t *testing.T) {
 	see("B, which had read it before,", b, cached, "one")
 	see("B, past the cache,", b, uncached, "two")
 	see("B, whose page was dropped,", b, cached, "two")
+
+	// After a direct write, host A keeps its own old page until a reboot.
 	put(func(p []byte, off int64) (int, error) { return fsbackend.WriteDirectAt(w, p, off) }, "six")
 	see("A, after a direct write,", a, cached, "two")
 	see("A, past the cache,", a, uncached, "six")
