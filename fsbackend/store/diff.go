@@ -11,8 +11,13 @@ type Diff = btree.Diff
 
 // Checkpointed returns the number of the newest checkpoint that the snapshot is based on. The
 // numbers grow with each checkpoint, even when the owner changes. Only a rebuilt store (Adopt)
-// counts anew.
-func (sn *Snapshot) Checkpointed() uint64 { return uint64(sn.tree.snap.Root().TxID) }
+// counts anew. A snapshot that was taken after the store was closed has the number 0.
+func (sn *Snapshot) Checkpointed() uint64 {
+	if sn.tree == nil {
+		return 0
+	}
+	return uint64(sn.tree.snap.Root().TxID)
+}
 
 // Diff compares the keys in [from, to) of the snapshot's checkpoint ([Snapshot.Checkpointed]) with
 // those of the checkpoint with the number since, which must be an earlier state of this store. With
@@ -22,6 +27,9 @@ func (sn *Snapshot) Checkpointed() uint64 { return uint64(sn.tree.snap.Root().Tx
 // It returns fault.NoSpace when a full file system has left the checkpoint incomplete. The store
 // knows that only after a call of [Store.Checkpoint].
 func (sn *Snapshot) Diff(ctx context.Context, since uint64, from, to []byte, d Diff) error {
+	if sn.tree == nil {
+		return errClosed
+	}
 	if sn.tree.ahead {
 		return errAhead
 	}
