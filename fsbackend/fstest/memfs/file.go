@@ -69,7 +69,10 @@ func (f *file) WriteAt(p []byte, off int64) (int, error) {
 	if !isZero(p) {
 		write.data = bytes.Clone(p)
 	}
-	return len(p), f.apply("write", write)
+	if err := f.apply("write", write); err != nil {
+		return 0, err
+	}
+	return len(p), nil
 }
 
 func (f *file) Truncate(size int64) error {
