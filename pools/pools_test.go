@@ -112,7 +112,7 @@ func wantRead(t *testing.T, p *Pools, it Payload) {
 // first, and that DeferFrees postpones Free.
 func TestReserveFree(t *testing.T) {
 	const generation = 3
-	p := open(t, newFS(t, generation), 3)
+	p := open(t, newFS(t, generation), generation)
 	const pool = 2
 	var addrs []Addr
 	for range 17 { // fills two files of 8 blocks, and begins a third
@@ -191,7 +191,7 @@ func TestSweepAndRead(t *testing.T) {
 // that chunk.
 func TestLargeBlock(t *testing.T) {
 	const generation = 3
-	p := open(t, newFS(t, generation), 3)
+	p := open(t, newFS(t, generation), generation)
 	a := reserve(t, p, 8) // a block of 1 MiB
 	w := p.NewWriter()
 	// The payload ends within its last chunk, and the writes end in the middle of chunks.
@@ -369,7 +369,7 @@ func TestRetireAndUnlink(t *testing.T) {
 // TestQuietRegions checks that a sparse region is only emptied when it was not used for a while.
 func TestQuietRegions(t *testing.T) {
 	const generation, pool = 3, 0
-	p := open(t, newFS(t, generation), 3)
+	p := open(t, newFS(t, generation), generation)
 	var addrs []Addr
 	for range 8 {
 		addrs = append(addrs, reserve(t, p, pool))
@@ -554,8 +554,9 @@ func TestInspect(t *testing.T) {
 func TestDamagedSystemBlock(t *testing.T) {
 	t.Parallel()
 	const pool = 0
-	fs := newFS(t, 3, 4)
-	p := open(t, fs, 3)
+	const oldGeneration, newGeneration = 3, 4
+	fs := newFS(t, oldGeneration, newGeneration)
+	p := open(t, fs, oldGeneration)
 	it := payload(reserve(t, p, pool), 500, 1)
 	if err := p.Sweep(t.Context(), []Payload{it}); err != nil {
 		t.Fatal(err)
@@ -569,7 +570,7 @@ func TestDamagedSystemBlock(t *testing.T) {
 		t.Fatal(err)
 	}
 	// Open the file as one of the home generation, and as an old one.
-	for _, home := range []uint64{3, 4} {
+	for _, home := range []uint64{oldGeneration, newGeneration} {
 		q := open(t, fs, home, it.Addr)
 		wantRead(t, q, it)
 		c, ok := errors.AsType[*fault.Corruption](errors.Join(q.Damaged()...))
@@ -649,7 +650,7 @@ func TestUnlinkLost(t *testing.T) {
 func TestDamagedBesideUnlink(t *testing.T) {
 	t.Parallel()
 	const generation, pool = 3, 0
-	p := open(t, newFS(t, generation), 3)
+	p := open(t, newFS(t, generation), generation)
 	a := reserve(t, p, pool)
 	f := (*p.files.Load())[a.FileID]
 	done := make(chan struct{})

@@ -75,7 +75,7 @@ func TestPunchSpareLeavesRoom(t *testing.T) {
 // Age, even if its region is in use all the time.
 func TestPunchSpareInBusyRegion(t *testing.T) {
 	const generation, pool = 3, 0
-	p := open(t, newFS(t, generation), 3)
+	p := open(t, newFS(t, generation), generation)
 	items := fill(t, p, pool, 4)
 	p.Free(items[3].Addr, items[0].Addr)
 	for range mergeAges {
@@ -122,7 +122,7 @@ func TestTruncateFails(t *testing.T) {
 func TestShrinkBesideWrites(t *testing.T) {
 	const generation, pool = 3, 0
 	seed := testseed.New(t)
-	p := open(t, newFS(t, generation), 3)
+	p := open(t, newFS(t, generation), generation)
 	// Say that the mount's holes are invisible, so that files are truncated as well as punched.
 	// Setting seen too keeps the pools from finding out the truth.
 	p.holes.seen.Store(true)
@@ -164,7 +164,7 @@ func TestShrinkBesideWrites(t *testing.T) {
 // only after a block in them was freed.
 func TestDrainPadding(t *testing.T) {
 	const generation = 3
-	opts := testOptions(newFS(t, generation), 3)
+	opts := testOptions(newFS(t, generation), generation)
 	opts.Geometry = nil // the default, which pads blocks to 1 MiB
 	p, err := Open(t.Context(), opts, records())
 	if err != nil {
