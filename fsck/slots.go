@@ -181,10 +181,11 @@ func (r *run) checkLacking(ctx context.Context, id cluster.ServiceID, own *clust
 		return nil
 	}
 	if own.Restored {
-		r.problem(id, notRepaired,
-			fault.New(fault.Corrupt, "names of %d of its slots are missing, because they were moving "+
-				"or at another name server at the time of its backup. Restore it with --backup-dir, or from another time",
-				slots.Len()))
+		r.problem(id, notRepaired, fault.New(fault.Corrupt,
+			"names of %d of its slots are missing, because they were moving "+
+				"or at another name server at the time of its backup. Restore it with --backup-dir, "+
+				"or from another time",
+			slots.Len()))
 		return nil
 	}
 	if r.o.Repair {
