@@ -39,7 +39,8 @@ func (u *uploadSite) begin(keys ...string) {
 
 // beginPart starts to upload a part: it guards a new object, and returns the object's link.
 func (u *uploadSite) beginPart(key string) cluster.Link {
-	link := cluster.Link{Server: u.links.Make(1).Server, Object: cluster.NewObjectID()}
+	const objectServer = 1
+	link := cluster.Link{Server: u.links.Make(objectServer).Server, Object: cluster.NewObjectID()}
 	// The first six bytes of an object's id are its creation time in milliseconds. The server takes
 	// that time as the start of the write, so it must come from the test's clock.
 	for i := range 6 {
@@ -87,6 +88,8 @@ func TestAbandonedCountsFromLastPart(t *testing.T) {
 		u.part("idle", 1)
 		u.part("slow", 2)
 		u.wantAfter(time.Hour-time.Millisecond, "empty", "idle", "slow")
+
+		// Each call names the uploads that must be left. Only "slow" gets another part in time.
 		u.part("slow", 1) // the newest part need not have the highest number
 		u.wantAfter(time.Millisecond, "slow")
 		u.wantAfter(time.Hour-2*time.Millisecond, "slow")
@@ -97,13 +100,16 @@ func TestAbandonedCountsFromLastPart(t *testing.T) {
 	})
 }
 
+// TestAbandonedStayWithoutSetting checks that an idle upload stays for ever while no expiry is set,
+// and is aborted once one is.
 func TestAbandonedStayWithoutSetting(t *testing.T) {
 	t.Parallel()
-	u := newUploadSite(t, 0)
+	const noExpiry = 0
+	u := newUploadSite(t, noExpiry)
 	u.begin("key")
 	u.wantAfter(1000*day, "key")
 	u.expiry = day
-	u.wantAfter(0)
+	u.wantAfter(0) // no upload is left
 }
 
 // TestAbandonedWaitsForArrivingPart checks that a running write keeps an upload, but only if the
@@ -118,6 +124,8 @@ func TestAbandonedWaitsForArrivingPart(t *testing.T) {
 	// This write begins after the expiry, as when a client has started over.
 	u.beginPart("retried")
 	u.wantAfter(5*time.Hour, "arriving")
+
+	// The hour counts anew from the end of the part.
 	u.endPart("arriving", 1, link)
 	u.wantAfter(59*time.Minute, "arriving")
 	u.wantAfter(time.Minute)
@@ -135,6 +143,8 @@ func TestAbandonedIsLeftToRule(t *testing.T) {
 		rule("expires/", lifecycle.Rule{Expiration: &lifecycle.Expiration{Days: ptr(9)}}))
 	u.begin("disabled/a", "expires/a", "other", "week/a")
 	u.wantAfter(6*day, "week/a")
+
+	// After eight days, the rule aborts the last upload.
 	u.clock.Advance(2 * day)
 	u.pass(t)
 	u.wantAfter(0)
@@ -155,6 +165,8 @@ func TestAbandonedWithLargeRules(t *testing.T) {
 	u.wantAfter(day, "week/a")
 }
 
+// TestAbandonedStaysIfRulesAreUnreadable checks that an expired upload stays if the bucket's
+// lifecycle rules cannot be decoded. One of them may apply to it.
 func TestAbandonedStaysIfRulesAreUnreadable(t *testing.T) {
 	t.Parallel()
 	u := newUploadSite(t, time.Hour)
@@ -176,11 +188,14 @@ func TestAbandonedDecidesAgain(t *testing.T) {
 	if err != nil || len(found) != 2 {
 		t.Fatalf("found %+v, %v", found, err)
 	}
+
+	// Between the search and the abort, one upload gets a part, and the other is completed.
 	u.part("continued", 1)
 	_, err = u.s.CompleteUpload(t.Context(), cluster.CompleteUploadRequest{Bucket: u.bucket.ID, Key: "completed",
 		ID: u.ids["completed"], Modified: u.clock.Now(), Parts: []cluster.CompletePart{{Number: 1, ETag: "e"}}})
 	must.Succeed(t, err)
 	for _, idle := range found {
+		// An error that only says that the upload has changed or ended is fine.
 		if ended, err := u.s.abortIfIdle(t.Context(), idle, nil); ended || ignoreChanged(err) != nil {
 			t.Errorf("%s: aborted: %t, %v", idle.key, ended, err)
 		}
@@ -191,14 +206,17 @@ func TestAbandonedDecidesAgain(t *testing.T) {
 	}
 }
 
-// TestAbandonedInMovedSlot checks that a server does not abort an idle upload whose slot was closed
-// for a move after the search. The slot's new server may have received newer parts.
+// TestAbandonedInMovedSlot checks that a server does not abort an idle upload whose slot has begun
+// to move after the search. The slot's new server may have received newer parts.
 func TestAbandonedInMovedSlot(t *testing.T) {
 	t.Parallel()
 	u := newUploadSite(t, time.Hour)
 	u.begin("key")
 	u.clock.Advance(day)
 	found := must.Get(u.s.searchAbandoned().step(t.Context(), u.clock.Now(), u.expiry))
+
+	// Make the server refuse requests for the slot. It must neither abort the upload, nor find it
+	// again.
 	moved := &slotState{}
 	moved.closed.Add(moved.slotOf(u.bucket.ID, "key"))
 	before := u.s.slots.state.Swap(moved)
@@ -208,6 +226,8 @@ func TestAbandonedInMovedSlot(t *testing.T) {
 	if again := must.Get(u.s.searchAbandoned().step(t.Context(), u.clock.Now(), u.expiry)); len(again) > 0 {
 		t.Errorf("found %+v", again)
 	}
+
+	// With the slot back, the upload is still there, and the next round aborts it.
 	u.s.slots.state.Store(before)
 	must.Get(u.s.GetUpload(t.Context(), u.bucket.ID, "key", u.ids["key"]))
 	u.wantAfter(0)
@@ -236,9 +256,12 @@ func TestAbandonedInManySteps(t *testing.T) {
 	}
 }
 
+// TestCountAbandoned checks that an upload counts as abandoned if it was idle for a day, and no
+// lifecycle rule will abort it. With an expiry, none counts, because the server aborts them itself.
 func TestCountAbandoned(t *testing.T) {
 	t.Parallel()
-	u := newUploadSite(t, 0)
+	const noExpiry = 0
+	u := newUploadSite(t, noExpiry)
 	u.setRules(t, rule("ruled", lifecycle.Rule{AbortUploads: &lifecycle.AbortUploads{Days: ptr(7)}}))
 	u.begin("idle", "ruled", "running")
 	for key := range u.ids {
@@ -247,7 +270,7 @@ func TestCountAbandoned(t *testing.T) {
 	}
 	u.clock.Advance(day)
 	u.part("running", 3)
-	want := cluster.AbandonedUploads{Uploads: 1, Bytes: 200}
+	want := cluster.AbandonedUploads{Uploads: 1, Bytes: 200} // "idle", with two parts of 100 bytes
 	if got, err := u.s.CountAbandoned(t.Context()); got != want || err != nil {
 		t.Errorf("got %+v, %v; want %+v", got, err, want)
 	}
@@ -257,6 +280,9 @@ func TestCountAbandoned(t *testing.T) {
 	}
 }
 
+// TestAbandonedSchedule checks when the next search for abandoned uploads is due, counted from the
+// server's start. One schedule has had no round yet. The other had one an hour after the start,
+// with an expiry of a day.
 func TestAbandonedSchedule(t *testing.T) {
 	t.Parallel()
 	start := time.Unix(1000, 0)

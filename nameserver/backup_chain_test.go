@@ -27,7 +27,7 @@ type backedUp struct {
 	state []byte   // a full backup that was made at the same time
 }
 
-// merged returns the full backup that results from merging the chain.
+// merged merges this backup and those that it continues into one full backup.
 func (b *backedUp) merged(t testing.TB) []byte {
 	t.Helper()
 	readers := make([]io.Reader, 0, len(b.chain))
@@ -79,8 +79,9 @@ func backupAfter(t testing.TB, s *Server, base *backedUp) *backedUp {
 // changeNames makes random changes: scattered and neighbouring names and records, new and deleted.
 func changeNames(t testing.TB, st *site, s *Server, rng *rand.Rand) {
 	t.Helper()
+	const bucket = 1
 	for range rng.IntN(30) {
-		put(t, st, s, 1, fmt.Sprintf("dir%d/key%d", rng.IntN(9), rng.IntN(500)), cluster.Versioning(rng.IntN(3)))
+		put(t, st, s, bucket, fmt.Sprintf("dir%d/key%d", rng.IntN(9), rng.IntN(500)), cluster.Versioning(rng.IntN(3)))
 	}
 	var records []cluster.RecordChange
 	from := rng.IntN(3000)
@@ -103,16 +104,19 @@ func changeNames(t testing.TB, st *site, s *Server, rng *rand.Rand) {
 // had at that moment, whichever earlier backup was its base.
 func TestBackupChain(t *testing.T) {
 	t.Parallel()
+	const noCleanStop = false
 	rng := testseed.Rand(t)
 	st := newSite(memfs.New())
-	st.opts.GarbageDelay = 1 << 50
-	s := st.mustOpen(t, false)
-	all := []*backedUp{{}}
-	var copied *memfs.FS // the files as they were at the last event "copy"
+	st.opts.GarbageDelay = 1 << 50 // keep all garbage
+	s := st.mustOpen(t, noCleanStop)
+	all := []*backedUp{{}} // the empty first element asks for a full backup
+	var copied *memfs.FS   // the files as they were at the last event "copy"
 	incremental := 0
 	events := map[string]int{}
 	for range longtest.Size(t, 15, 50) {
 		changeNames(t, st, s, rng)
+
+		// Continue the last backup, or sometimes an earlier one.
 		base := all[len(all)-1]
 		if rng.IntN(4) == 0 {
 			base = all[rng.IntN(len(all))]
@@ -174,9 +178,10 @@ func TestBackupChain(t *testing.T) {
 // eighth of the size of the full backup.
 func TestBackupCostsWhatChanged(t *testing.T) {
 	t.Parallel()
+	const bucket = 1
 	st, s := openFilled(t, memfs.New())
 	first := backupAfter(t, s, &backedUp{})
-	put(t, st, s, 1, "dir3/new", cluster.VersioningEnabled)
+	put(t, st, s, bucket, "dir3/new", cluster.VersioningEnabled)
 	second := backupAfter(t, s, first)
 	whole := len(first.chain[0])
 	part := len(second.chain[len(second.chain)-1])
@@ -224,6 +229,8 @@ func TestBackupChainDamage(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// refused fails the test unless the merge of a chain fails as damaged, or still gives the right
+	// result.
 	refused := func(what string, chain ...[]byte) {
 		t.Helper()
 		got, err := merge(chain...)
@@ -248,7 +255,8 @@ func TestBackupChainDamage(t *testing.T) {
 	}
 }
 
-// goldenChanges returns a backup that continues another one.
+// goldenChanges returns a small incremental backup. It has two new entries, and keeps two ranges of
+// keys from its base.
 func goldenChanges(t testing.TB) []byte {
 	var b bytes.Buffer
 	w, err := backupfile.NewWriter(&b, backupfile.Header{Service: backupID, Generation: 7,
@@ -264,6 +272,8 @@ func goldenChanges(t testing.TB) []byte {
 	return b.Bytes()
 }
 
+// TestGoldenBackupChanges compares an incremental backup with its golden file, and verifies that
+// file.
 func TestGoldenBackupChanges(t *testing.T) {
 	t.Parallel()
 	name := filepath.Join("testdata", "golden", "v1", "backup-changes")

@@ -28,8 +28,8 @@ import (
 const backupID = cluster.ServiceID(0x0800000000000000)
 
 // contents returns the keys and values of a server that a backup and a restore must preserve. It
-// leaves out the derived tables, the state of replicas and slots, and the completeness record,
-// which a restore changes.
+// leaves out what a restore changes: the tables that are derived from others, the state of replicas
+// and slots, and the record that says whether names may be missing.
 func contents(t testing.TB, s *Server) map[string]string {
 	t.Helper()
 	all := map[string]string{}
@@ -74,18 +74,25 @@ func (st *site) restore(b []byte) (BackupReport, error) {
 
 // openFilled opens a server with data in many tables.
 func openFilled(t *testing.T, fs *memfs.FS) (*site, *Server) {
+	const (
+		bucket       = 1
+		objectServer = 1
+		noCleanStop  = false
+	)
 	st := newSite(fs)
 	st.opts.GarbageDelay = 1 << 50 // keep all garbage
-	s := st.mustOpen(t, false)
+	s := st.mustOpen(t, noCleanStop)
+	// Each of these keys ends in a zero byte, which is a special case for their encoding.
 	for i := range 1500 {
-		put(t, st, s, 1, fmt.Sprintf("dir%d/key%d\x00", i%7, i%900), cluster.VersioningEnabled)
+		put(t, st, s, bucket, fmt.Sprintf("dir%d/key%d\x00", i%7, i%900), cluster.VersioningEnabled)
 	}
-	_, err := s.CreateEntry(ctxb, cluster.CreateEntryRequest{Bucket: 1,
+	// Add a queued change, a running upload, a guard, and a large record.
+	_, err := s.CreateEntry(ctxb, cluster.CreateEntryRequest{Bucket: bucket,
 		Entry: cluster.Entry{Key: "noted", Modified: when}, Notes: testNotes})
 	id := cluster.NewUploadID()
-	part := st.links.Make(1)
-	err = errors.Join(err, s.CreateUpload(ctxb, 1, cluster.Upload{ID: id, Key: "k", Initiated: when}),
-		s.Guard(ctxb, cluster.Guard{Bucket: 1, Key: "k", Content: part, Timeout: 24 * time.Hour}),
+	part := st.links.Make(objectServer)
+	err = errors.Join(err, s.CreateUpload(ctxb, bucket, cluster.Upload{ID: id, Key: "k", Initiated: when}),
+		s.Guard(ctxb, cluster.Guard{Bucket: bucket, Key: "k", Content: part, Timeout: 24 * time.Hour}),
 		s.ApplyRecords(ctxb, []cluster.RecordChange{{Name: "/u/1", Value: bytes.Repeat([]byte{7}, 50_000)}}))
 	if err != nil {
 		t.Fatal(err)
@@ -96,27 +103,29 @@ func openFilled(t *testing.T, fs *memfs.FS) (*site, *Server) {
 // TestBackup restores a backup over later changes, and to an empty service.
 func TestBackup(t *testing.T) {
 	t.Parallel()
+	const bucket, noCleanStop = 1, false
 	st, s := openFilled(t, memfs.New())
 	want := contents(t, s)
 	b := backupOf(t, s)
 	for i := range 50 {
-		put(t, st, s, 1, fmt.Sprintf("later%d", i), cluster.VersioningEnabled)
-		put(t, st, s, 1, fmt.Sprintf("dir0/key%d\x00", i*7), cluster.VersioningEnabled)
+		put(t, st, s, bucket, fmt.Sprintf("later%d", i), cluster.VersioningEnabled)
+		put(t, st, s, bucket, fmt.Sprintf("dir0/key%d\x00", i*7), cluster.VersioningEnabled)
 	}
 	st.kill(s)
+	// The backup also has the record of completeness, which contents leaves out.
 	if r, err := st.restore(b); err != nil || r.Entries != int64(len(want)+1) || r.Generation != 1 {
 		t.Fatalf("%+v, %v", r, err)
 	}
-	s = st.mustOpen(t, false)
+	s = st.mustOpen(t, noCleanStop)
 	if !maps.Equal(contents(t, s), want) {
 		t.Error("the restored data differs from the backup")
 	}
 	// New versions must be ordered after the restored ones. The Check at the end of the test fails
 	// if this version is not.
-	put(t, st, s, 1, "dir0/key7\x00", cluster.VersioningEnabled)
+	put(t, st, s, bucket, "dir0/key7\x00", cluster.VersioningEnabled)
 
 	empty := newSite(memfs.New())
-	empty.opts.GarbageDelay = 1 << 50
+	empty.opts.GarbageDelay = 1 << 50 // keep all garbage
 	// A restore needs a later generation than the backup's. This site's first attempt has
 	// generation 1, like the backup, and its second attempt has generation 2.
 	if _, err := empty.restore(b); !errors.Is(err, fault.Stale) {
@@ -125,7 +134,7 @@ func TestBackup(t *testing.T) {
 	if _, err := empty.restore(b); err != nil {
 		t.Fatal(err)
 	}
-	if e := empty.mustOpen(t, false); !maps.Equal(contents(t, e), want) {
+	if e := empty.mustOpen(t, noCleanStop); !maps.Equal(contents(t, e), want) {
 		t.Error("the data restored to an empty service differs from the backup")
 	}
 }
@@ -134,6 +143,7 @@ func TestBackup(t *testing.T) {
 // must change nothing.
 func TestBackupDamage(t *testing.T) {
 	t.Parallel()
+	const noCleanStop = false
 	st, s := openFilled(t, memfs.New())
 	want := contents(t, s)
 	b := backupOf(t, s)
@@ -155,7 +165,7 @@ func TestBackupDamage(t *testing.T) {
 	if _, err := st.restore(b[:len(b)-1]); !errors.Is(err, fault.Corrupt) {
 		t.Errorf("restore of a torn backup: %v", err)
 	}
-	s = st.mustOpen(t, false)
+	s = st.mustOpen(t, noCleanStop)
 	if !maps.Equal(contents(t, s), want) {
 		t.Error("a damaged backup changed something")
 	}
@@ -165,16 +175,20 @@ func TestBackupDamage(t *testing.T) {
 // data, or the restored data, or it refuses to start until it is restored again.
 func TestRestoreCrash(t *testing.T) {
 	t.Parallel()
+	const bucket, noCleanStop = 1, false
 	rng := testseed.Rand(t)
 	fs := memfs.New()
 	st, s := openFilled(t, fs)
 	want := contents(t, s)
 	b := backupOf(t, s)
 	for i := range 300 {
-		put(t, st, s, 1, fmt.Sprintf("later%d", i), cluster.VersioningEnabled)
+		put(t, st, s, bucket, fmt.Sprintf("later%d", i), cluster.VersioningEnabled)
 	}
 	before := contents(t, s)
 	st.kill(s)
+
+	// At each sync of the restore, copy the files as a power cut would leave them. The unsynced
+	// data is lost, kept, or kept in part, in turn.
 	var mu sync.Mutex // guards crashes, because the log syncs in its own goroutines
 	var crashes []*memfs.FS
 	seed := rng.Uint64()
@@ -207,13 +221,13 @@ func TestRestoreCrash(t *testing.T) {
 		after := newSite(c)
 		after.opts = st.opts
 		after.generation = st.generation
-		s, err := after.open(context.Background(), false)
+		s, err := after.open(context.Background(), noCleanStop)
 		refused := errors.Is(err, fault.Corrupt) && strings.Contains(err.Error(), "interrupted")
 		if refused {
 			if _, err := after.restore(b); err != nil {
 				t.Fatalf("crash %d: restore again: %v", i, err)
 			}
-			s, err = after.open(context.Background(), false)
+			s, err = after.open(context.Background(), noCleanStop)
 		}
 		if err != nil {
 			t.Fatalf("crash %d: %v", i, err)
@@ -240,6 +254,7 @@ func TestRestoreCrash(t *testing.T) {
 	}
 }
 
+// goldenBackup returns a small full backup with three entries.
 func goldenBackup(t testing.TB) []byte {
 	var b bytes.Buffer
 	w, err := backupfile.NewWriter(&b, backupfile.Header{Service: backupID, Generation: 7,
@@ -291,6 +306,7 @@ func FuzzReadBackup(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		var out bytes.Buffer
 		var w *backupfile.Writer
+		// Copy each entry that is read to a new backup. The first entry creates its writer.
 		h, err := ReadBackup(bytes.NewReader(b), func(k, v []byte) error {
 			if w == nil {
 				hh, err := ReadBackupHeader(bytes.NewReader(b))

@@ -13,7 +13,8 @@ import (
 	"ostor/nameserver/internal/table"
 )
 
-// fill writes n names of empty objects straight to the store, in large batches.
+// fill writes n names of empty objects straight to the engine, in large batches, and updates the
+// usage counters.
 func fill(t testing.TB, s *Server, bucket cluster.BucketID, n int, name func(i int) string) {
 	t.Helper()
 	const batch = 10_000
@@ -22,11 +23,12 @@ func fill(t testing.TB, s *Server, bucket cluster.BucketID, n int, name func(i i
 			for i := first; i < min(first+batch, n); i++ {
 				e := cluster.Entry{Modified: when, ETag: "5d41402abc4b2a76b9719d911017c592",
 					Headers: []cluster.Header{{Name: "content-type", Value: "binary/octet-stream"}}}
+				const null, current, oneMore = true, true, 1
 				b := table.EncodeHead(&e)
-				table.RawEntry(b[table.HeadPrefixBytes:]).SetVersion(s.nextVersion(), true)
+				table.RawEntry(b[table.HeadPrefixBytes:]).SetVersion(s.nextVersion(), null)
 				tx.Put(table.NameKey(table.TagHead, bucket, name(i), 0), b)
 				usage := s.editUsage(tx, bucket, name(i))
-				usage.version(b[table.HeadPrefixBytes:], true, 1)
+				usage.version(b[table.HeadPrefixBytes:], current, oneMore)
 				if err := usage.store(); err != nil {
 					return err
 				}
@@ -39,20 +41,24 @@ func fill(t testing.TB, s *Server, bucket cluster.BucketID, n int, name func(i i
 	}
 }
 
+// benchServer opens a server with 100,000 names in bucket 1, all of them in the tree.
 func benchServer(b *testing.B) (*site, *Server) {
+	const bucket, noCleanStop = 1, false
 	st := newSite(memfs.New())
 	st.opts.GarbageDelay = time.Hour
 	st.opts.LogBytes = 256 << 20
 	st.opts.SegmentBytes = 16 << 20
 	st.opts.MemtableBytes = 128 << 20
-	s := st.mustOpen(b, false)
-	fill(b, s, 1, 100_000, func(i int) string { return fmt.Sprintf("dir%02d/object-%06d", i/1000, i) })
+	s := st.mustOpen(b, noCleanStop)
+	fill(b, s, bucket, 100_000, func(i int) string { return fmt.Sprintf("dir%02d/object-%06d", i/1000, i) })
 	if err := s.Flush(ctxb); err != nil {
 		b.Fatal(err)
 	}
 	return st, s
 }
 
+// BenchmarkGuardCreate measures the two calls of a PUT, Guard and CreateEntry, with many parallel
+// clients.
 func BenchmarkGuardCreate(b *testing.B) {
 	_, s := benchServer(b)
 	e := fullEntry()
@@ -109,6 +115,7 @@ func BenchmarkDelete(b *testing.B) {
 func BenchmarkLookup(b *testing.B) {
 	_, s := benchServer(b)
 	b.ReportAllocs()
+	// A prime step visits the keys in a scattered order.
 	for i := 0; b.Loop(); i = (i + 7919) % 100_000 {
 		key := fmt.Sprintf("dir%02d/object-%06d", i/1000, i)
 		if _, err := s.Lookup(ctxb, cluster.LookupRequest{Bucket: 1, Key: key}); err != nil {
@@ -120,6 +127,7 @@ func BenchmarkLookup(b *testing.B) {
 func BenchmarkList100(b *testing.B) {
 	_, s := benchServer(b)
 	b.ReportAllocs()
+	// A prime step visits the keys in a scattered order.
 	for i := 0; b.Loop(); i = (i + 7919) % 99_000 {
 		after := fmt.Sprintf("dir%02d/object-%06d", i/1000, i)
 		p, err := s.List(ctxb, cluster.ListRequest{Bucket: 1, After: after, Limit: 100})
@@ -152,6 +160,7 @@ func BenchmarkEntryCodec(b *testing.B) {
 // after 10,000 new names that are either adjacent or scattered. It reports the bytes written and
 // read, divided by the million names.
 func BenchmarkBackupSince(b *testing.B) {
+	const bucket, noCleanStop = 1, false
 	const names, added = 1_000_000, 10_000
 	name := func(i int) string { return fmt.Sprintf("photos/2026/%04d/image-%08d.jpeg", i/1000, i) }
 	fs, counters := fsbackend.Count(memfs.New())
@@ -160,9 +169,9 @@ func BenchmarkBackupSince(b *testing.B) {
 	st.opts.LogBytes = 256 << 20
 	st.opts.SegmentBytes = 16 << 20
 	st.opts.MemtableBytes = 64 << 20
-	s := st.mustOpen(b, false)
-	fill(b, s, 1, names, name)
-	var last BackupReport
+	s := st.mustOpen(b, noCleanStop)
+	fill(b, s, bucket, names, name)
+	var last BackupReport // each case continues the backup of the one before
 	for _, c := range []struct {
 		what string
 		// step is the number of old names between two new ones. With 0, no names are added.
@@ -170,7 +179,7 @@ func BenchmarkBackupSince(b *testing.B) {
 	}{{"everything", 0}, {"nothing", 0}, {"neighbours", 1}, {"scattered", names / added}} {
 		b.Run(c.what, func(b *testing.B) {
 			if c.step > 0 {
-				fill(b, s, 1, added, func(i int) string { return name(i*c.step) + c.what })
+				fill(b, s, bucket, added, func(i int) string { return name(i*c.step) + c.what })
 			}
 			if err := s.Flush(ctxb); err != nil {
 				b.Fatal(err)

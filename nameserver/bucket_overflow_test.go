@@ -22,8 +22,8 @@ import (
 	"ostor/nameserver/replica"
 )
 
-// largeValue returns size bytes in which no two overflow pieces are equal. Values with different
-// names share no piece either.
+// largeValue returns a value of size bytes for a bucket's attribute. If it is split over several
+// records, no two of the pieces are equal. Values with different names share no piece either.
 func largeValue(name string, size int) (value []byte) {
 	for len(value) < size {
 		value = fmt.Appendf(value, "%s %d ", name, len(value))
@@ -31,17 +31,19 @@ func largeValue(name string, size int) (value []byte) {
 	return value[:size]
 }
 
+// setRules stores value as the lifecycle configuration of a bucket. It need not be valid.
 func setRules(ctx context.Context, ns cluster.Records, b cluster.Bucket, value []byte) (cluster.Bucket, error) {
 	b.Attrs = cluster.SetAttribute(b.Attrs, cluster.AttrLifecycle, value)
 	return ns.UpdateBucket(ctx, b)
 }
 
-// overflowRecords counts the service records that hold the large attributes of buckets: the pieces,
-// and the list of values that each such bucket has.
+// overflowRecords counts the service records that hold the large attributes of buckets: the pieces
+// into which the values are split, and the list of values that each such bucket has.
 func overflowRecords(t *testing.T, ns cluster.Records) (n int) {
 	t.Helper()
 	for after, more := "", true; more; {
-		page, next, err := ns.ListRecords(t.Context(), overflow.Directory, after, 0)
+		const defaultLimit = 0
+		page, next, err := ns.ListRecords(t.Context(), overflow.Directory, after, defaultLimit)
 		must.Succeed(t, err)
 		n += len(page)
 		if next {
@@ -52,15 +54,17 @@ func overflowRecords(t *testing.T, ns cluster.Records) (n int) {
 	return n
 }
 
-// TestBucketThatFits checks that a bucket needs no overflow pieces as long as it fits into one
-// record, where earlier releases can read it. The pieces also go away when a larger bucket shrinks
-// to that size.
+// TestBucketThatFits checks that a bucket needs no further records for its attributes as long as it
+// fits into its own, where earlier releases can read it. The further records also go away when a
+// larger bucket shrinks to that size.
 func TestBucketThatFits(t *testing.T) {
 	t.Parallel()
-	s := newSite(memfs.New()).mustOpen(t, false)
+	const noCleanStop = false
+	s := newSite(memfs.New()).mustOpen(t, noCleanStop)
 	b := must.Get(s.CreateBucket(t.Context(), cluster.Bucket{Name: "box", ID: 7, Owner: 5}))
 	const recordOverhead, attributeOverhead = 64, 5
 	const fits = MaxEntryBytes - recordOverhead - attributeOverhead
+	// A value that does not fit takes one record for each piece, and one for their list.
 	for _, step := range []struct{ size, records int }{{fits, 0}, {fits + 1, 2}, {3 * fits, 4}, {fits, 0}} {
 		b = must.Get(setRules(t.Context(), s, b, largeValue("a", step.size)))
 		if got := overflowRecords(t, s); got != step.records {
@@ -76,19 +80,22 @@ func TestBucketThatFits(t *testing.T) {
 	}))
 }
 
-// TestCrashWhileStaging cuts the power at each sync while a large attribute of a bucket is
-// replaced. The bucket must then have the old value or the new one, and its next change must remove
-// the pieces of both.
+// TestCrashWhileStaging cuts the power at each sync while a large attribute of a bucket, which is
+// stored in several records, is replaced. The bucket must then have the old value or the new one,
+// and its next change must remove the records of both.
 func TestCrashWhileStaging(t *testing.T) {
 	t.Parallel()
+	const noCleanStop = false
 	ctx := t.Context()
 	mem := memfs.New()
 	st := newSite(mem)
-	s := st.mustOpen(t, false)
+	s := st.mustOpen(t, noCleanStop)
 	old := largeValue("old", 100<<10)
 	next := largeValue("new", 1100<<10)
 	b := must.Get(s.CreateBucket(ctx, cluster.Bucket{Name: "box", ID: 7, Owner: 5,
 		Attrs: []cluster.Attribute{{ID: cluster.AttrLifecycle, Value: old}}}))
+
+	// Before each sync, copy the files twice: without the unsynced data, and with a part of it.
 	var mu sync.Mutex
 	var crashes []*memfs.FS
 	crash := func(_, _ string) {
@@ -100,14 +107,14 @@ func TestCrashWhileStaging(t *testing.T) {
 	must.Get(setRules(ctx, s, b, next))
 	mem.BeforeSync(nil)
 	mu.Lock()
-	all := append(slices.Clone(crashes), mem.CrashClone(memfs.Nothing))
+	all := append(slices.Clone(crashes), mem.CrashClone(memfs.Nothing)) // the last is after the reply
 	mu.Unlock()
 
 	interrupted := 0
 	for i, fs := range all {
 		after := newSite(fs)
 		after.generation = st.generation
-		s := after.mustOpen(t, false)
+		s := after.mustOpen(t, noCleanStop)
 		must.Succeed(t, s.Check(ctx))
 		b := must.Get(s.GetBucket(ctx, "box"))
 		value := must.Get(overflow.Read(ctx, s, &b, cluster.AttrLifecycle))
@@ -130,12 +137,14 @@ func TestCrashWhileStaging(t *testing.T) {
 	}
 }
 
-// TestLargeValueWithOneDown reads and replaces a value while each name server is down in turn.
+// TestLargeValueWithOneDown reads and replaces an attribute of 2 MiB of a bucket, while each name
+// server is down in turn.
 func TestLargeValueWithOneDown(t *testing.T) {
 	t.Parallel()
+	const nameServers = 2
 	synctest.Test(t, func(t *testing.T) {
 		ctx := t.Context()
-		v := newVolume(t, 2)
+		v := newVolume(t, nameServers)
 		v.settle()
 		ns := must.Get(v.topology.NameServerOfBucket("box"))
 		b := must.Get(ns.CreateBucket(ctx, cluster.Bucket{Name: "box", ID: 7, Owner: 5}))
@@ -159,12 +168,14 @@ func TestLargeValueWithOneDown(t *testing.T) {
 	})
 }
 
-// TestDamagedPiece first changes and then removes a piece of a large attribute. Readers and Check
-// must report damage, and the bucket's owner must still be able to replace the attribute.
+// TestDamagedPiece first changes and then removes one of the records in which a large attribute of
+// a bucket is stored. Readers and Check must report damage, and the bucket's owner must still be
+// able to replace the attribute.
 func TestDamagedPiece(t *testing.T) {
 	t.Parallel()
+	const noCleanStop = false
 	ctx := t.Context()
-	s := newSite(memfs.New()).mustOpen(t, false)
+	s := newSite(memfs.New()).mustOpen(t, noCleanStop)
 	value := largeValue("a", 100<<10)
 	b := must.Get(s.CreateBucket(ctx, cluster.Bucket{Name: "box", ID: 7, Owner: 5}))
 	b = must.Get(setRules(ctx, s, b, value))
@@ -183,6 +194,7 @@ func TestDamagedPiece(t *testing.T) {
 // the record of their bucket.
 func TestLifecycleWithThousandRules(t *testing.T) {
 	t.Parallel()
+	const noTag, size = "", 1
 	l := newLifecycleSite(t, cluster.Unversioned)
 	rules := make([]lifecycle.Rule, 1000)
 	for i := range rules {
@@ -190,7 +202,7 @@ func TestLifecycleWithThousandRules(t *testing.T) {
 	}
 	l.setRules(t, rules...)
 	for _, key := range []string{rules[0].ID + "a", rules[999].ID + "a", "stays"} {
-		l.put(t, key, "", 1)
+		l.put(t, key, noTag, size)
 	}
 	l.clock.Advance(3 * day)
 	l.pass(t)
@@ -201,6 +213,7 @@ func TestLifecycleWithThousandRules(t *testing.T) {
 
 var goldenRefs = []overflow.Ref{overflow.RefTo(largeValue("a", 100<<10)), overflow.RefTo([]byte("b"))}
 
+// TestGoldenRefList compares the encoded list of a bucket's large attributes with its golden file.
 func TestGoldenRefList(t *testing.T) {
 	t.Parallel()
 	name := filepath.Join("testdata", "golden", "v1", "overflow-list")

@@ -16,29 +16,36 @@ import (
 // usage counters.
 func TestHoldDuringMove(t *testing.T) {
 	t.Parallel()
-	v := newSlotVolume(t, 64)
+	const slotsPerBucket, firstServer = 64, 0
+	v := newSlotVolume(t, slotsPerBucket)
 	a := v.servers[0].Load()
 	b := v.servers[1].Load()
 	const bucket = 7
 	u := cluster.Upload{ID: cluster.NewUploadID(), Key: "dir/key", Initiated: when}
+	const epoch = 5
+
+	// No message is lost. The hook only tells when the source has begun to send names.
 	filled := make(chan struct{}, 1)
 	v.lose = func(m cluster.SlotMessage) (request, reply bool) {
-		// The first message of a fill has the seals of buckets, and the later ones have names.
+		// The first SlotsFill message says which buckets are closed or sealed, and the later ones
+		// have names.
 		if m.Step == cluster.SlotsFill && m.Seq > 1 {
 			pause.Wake(filled)
 		}
 		return false, false
 	}
-	err := errors.Join(a.CreateUpload(ctxb, bucket, u), a.HoldBucket(ctxb, bucket, 5), a.RecountUsage(ctxb),
+	err := errors.Join(a.CreateUpload(ctxb, bucket, u), a.HoldBucket(ctxb, bucket, epoch), a.RecountUsage(ctxb),
 		a.CollectNow(ctxb), a.Check(ctxb), a.MoveSlots(ctxb, everySlot, nameB))
 	if err != nil {
 		t.Fatal(err)
 	}
 	<-filled
-	if err := errors.Join(b.UnsealBucket(ctxb, bucket, 5), a.UnsealBucket(ctxb, bucket, 5)); err != nil {
+
+	// Open the bucket again on both servers, and let the move end.
+	if err := errors.Join(b.UnsealBucket(ctxb, bucket, epoch), a.UnsealBucket(ctxb, bucket, epoch)); err != nil {
 		t.Fatal(err)
 	}
-	v.move(t, 0, everySlot)
+	v.move(t, firstServer, everySlot)
 	if _, err := b.GetUpload(ctxb, bucket, u.Key, u.ID); errors.Join(err, b.Check(ctxb)) != nil {
 		t.Errorf("the upload: %v; the tables: %v", err, b.Check(ctxb))
 	}
@@ -58,11 +65,16 @@ func (s olderServer) Call(ctx context.Context, op uint16, request, reply []byte)
 // the call, as during a rolling upgrade.
 func TestHoldOnOlderServer(t *testing.T) {
 	t.Parallel()
-	s := newSlotVolume(t, 64).servers[0].Load()
-	if err := wire.NewNameServer(olderServer{s}).HoldBucket(ctxb, 7, 5); err != nil {
+	const (
+		bucket         = 7
+		epoch          = 5
+		slotsPerBucket = 64
+	)
+	s := newSlotVolume(t, slotsPerBucket).servers[0].Load()
+	if err := wire.NewNameServer(olderServer{s}).HoldBucket(ctxb, bucket, epoch); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := s.List(ctxb, cluster.ListRequest{Bucket: 7}); !errors.Is(err, fault.NoBucket) {
+	if _, err := s.List(ctxb, cluster.ListRequest{Bucket: bucket}); !errors.Is(err, fault.NoBucket) {
 		t.Errorf("got %v, want fault.NoBucket", err)
 	}
 }

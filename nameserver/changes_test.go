@@ -20,7 +20,7 @@ import (
 
 var testNotes = []cluster.Note{{Queue: cluster.QueueEvents, Bucket: "photos", Text: []byte("note")}}
 
-// allChanges returns the waiting changes of all keys.
+// allChanges returns the queued changes of all keys, such as those for event notifications.
 func allChanges(t testing.TB, s *Server) (all []cluster.Change) {
 	t.Helper()
 	err := s.view(func(snap *store.Snapshot) error {
@@ -37,9 +37,9 @@ func allChanges(t testing.TB, s *Server) (all []cluster.Change) {
 }
 
 // checkChanges compares the queued changes with the versions of a bucket. It requires that every
-// write had notes, and that no reader has finished a change. Then each version must have exactly
-// one change that created it. And the version in a key's last change must exist, unless that change
-// is a removal.
+// write has queued a change, and that no reader has removed one. Then each version must have
+// exactly one change that created it. And the version in a key's last change must exist, unless
+// that change is a removal.
 func checkChanges(t testing.TB, s *Server, entries []cluster.Entry) {
 	t.Helper()
 	type id struct {
@@ -49,6 +49,7 @@ func checkChanges(t testing.TB, s *Server, entries []cluster.Entry) {
 	made := map[id]int{}
 	last := map[string]cluster.Change{}
 	for _, c := range allChanges(t, s) {
+		// ChangeHidden is the creation of a delete marker.
 		if c.Kind == cluster.ChangeCreated || c.Kind == cluster.ChangeHidden {
 			made[id{c.Key, c.Version}]++
 		}
@@ -73,6 +74,7 @@ func checkChanges(t testing.TB, s *Server, entries []cluster.Entry) {
 // has event notifications or an access log. A bucket that has only a policy queues nothing.
 func TestChangesOfLifecycle(t *testing.T) {
 	t.Parallel()
+	const noTag = ""
 	for _, attr := range []uint16{cluster.AttrNotification, cluster.AttrLogging, cluster.AttrPolicy} {
 		l := newLifecycleSite(t, cluster.VersioningEnabled)
 		l.bucket.Attrs = cluster.SetAttribute(l.bucket.Attrs, attr, []byte("x"))
@@ -82,13 +84,14 @@ func TestChangesOfLifecycle(t *testing.T) {
 			rule("upload/", lifecycle.Rule{AbortUploads: &lifecycle.AbortUploads{Days: ptr(1)}}),
 			rule("class/", lifecycle.Rule{Transitions: []lifecycle.Transition{{Days: ptr(1), Class: 2}},
 				Filter: &lifecycle.Filter{And: &lifecycle.Filter{Prefix: ptr("class/"), GreaterThan: ptr(int64(1))}}}))
-		l.put(t, "current/a", "", 3)
-		l.put(t, "class/b", "", 4)
+		l.put(t, "current/a", noTag, 3)
+		l.put(t, "class/b", noTag, 4)
 		err := l.s.CreateUpload(t.Context(), l.bucket.ID, cluster.Upload{ID: cluster.NewUploadID(), Key: "upload/c",
 			Initiated: l.clock.Now()})
 		if err != nil {
 			t.Fatal(err)
 		}
+		// One action leads to the next, so the rules need several passes.
 		for range 4 {
 			l.clock.Advance(2 * day)
 			l.pass(t)
@@ -100,6 +103,7 @@ func TestChangesOfLifecycle(t *testing.T) {
 				t.Errorf("%+v", c)
 			}
 		}
+		// Each line has the key, the kind of change, an empty note, and the size.
 		want := []string{
 			fmt.Sprintf("class/b %d \"\" 4", cluster.ChangeMoved),
 			fmt.Sprintf("current/a %d \"\" 0", cluster.ChangeExpiredHidden),
@@ -120,9 +124,10 @@ func TestChangesOfLifecycle(t *testing.T) {
 // dropped changes must be counted. Once a reader has finished a change, the queue has room again.
 func TestMaxChanges(t *testing.T) {
 	t.Parallel()
+	const noCleanStop = false
 	st := newSite(memfs.New())
 	st.opts.MaxChanges = func() int { return 3 }
-	s := st.mustOpen(t, false)
+	s := st.mustOpen(t, noCleanStop)
 	write := func(key string) {
 		t.Helper()
 		_, err := s.CreateEntry(t.Context(), cluster.CreateEntryRequest{Bucket: 7,
@@ -131,6 +136,7 @@ func TestMaxChanges(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	// counts checks how many changes are in the queue, and how many were dropped.
 	counts := func(waiting int, dropped uint64) {
 		t.Helper()
 		got := s.Stats()
@@ -148,6 +154,8 @@ func TestMaxChanges(t *testing.T) {
 		write(fmt.Sprint(i))
 	}
 	counts(3, 2)
+
+	// Take the change of one key, and remove it from the queue.
 	all, err := s.TakeChanges(t.Context(), cluster.TakeChangesRequest{Queue: cluster.QueueEvents, Bucket: 7, Key: "1"})
 	if err != nil || len(all) != 1 {
 		t.Fatal(all, err)
@@ -165,8 +173,14 @@ func TestMaxChanges(t *testing.T) {
 // of it, so bucket 7 keeps its changes. Bucket 8 loses them.
 func TestChangesOfDeletedBucket(t *testing.T) {
 	t.Parallel()
-	s := newSite(memfs.New()).mustOpen(t, false)
+	const (
+		epoch       = 1
+		noForce     = false
+		noCleanStop = false
+	)
+	s := newSite(memfs.New()).mustOpen(t, noCleanStop)
 	for _, bucket := range []cluster.BucketID{7, 8} {
+		// Leave an empty bucket with more changes than the collector removes in one batch.
 		for i := range expandBatch + 1 {
 			_, err := s.CreateEntry(t.Context(), cluster.CreateEntryRequest{Bucket: bucket,
 				Entry: cluster.Entry{Key: fmt.Sprint(i), Modified: when}, Notes: testNotes})
@@ -175,16 +189,18 @@ func TestChangesOfDeletedBucket(t *testing.T) {
 			}
 			remove(t, s, bucket, fmt.Sprint(i))
 		}
-		if err := s.HoldBucket(t.Context(), bucket, 1); err != nil {
+		if err := s.HoldBucket(t.Context(), bucket, epoch); err != nil {
 			t.Fatal(err)
 		}
 		collectNow(t, s)
-		// A gateway of 0.2.0 undoes a deletion by removing the seal. The changes survive that only
-		// if the collector has not run meanwhile, so hold the collector's lock.
+		// A gateway of 0.2.0 undoes a deletion by unsealing the bucket. The changes survive that
+		// only if the collector has not run meanwhile, so hold the collector's lock, which is a
+		// channel.
 		s.gc.pass <- struct{}{}
-		err := s.SealBucket(t.Context(), bucket, 1, false)
+		err := s.SealBucket(t.Context(), bucket, epoch, noForce)
 		if err == nil && bucket == 7 {
-			err = s.UnsealBucket(t.Context(), bucket, 2)
+			const laterEpoch = 2
+			err = s.UnsealBucket(t.Context(), bucket, laterEpoch)
 		}
 		<-s.gc.pass
 		if err != nil {
@@ -193,6 +209,7 @@ func TestChangesOfDeletedBucket(t *testing.T) {
 		if err := s.CollectNow(t.Context()); err != nil {
 			t.Fatal(err)
 		}
+		// After either round, just the changes of bucket 7 are queued.
 		all := allChanges(t, s)
 		if n := s.Stats().Waiting; n != expandBatch+1 || len(all) != n || all[0].Bucket != 7 {
 			t.Errorf("after the deletion of bucket %d, there are %d changes, and %d are counted", bucket, len(all), n)
@@ -213,7 +230,8 @@ func finishRequest(changes []cluster.Change) cluster.FinishChangesRequest {
 // not fit into one reply.
 func TestManyChangesOfKey(t *testing.T) {
 	t.Parallel()
-	s := newSite(memfs.New()).mustOpen(t, false)
+	const noCleanStop = false
+	s := newSite(memfs.New()).mustOpen(t, noCleanStop)
 	const writes = cluster.MaxTakenChanges + 5
 	for range writes {
 		_, err := s.CreateEntry(t.Context(), cluster.CreateEntryRequest{Bucket: 7,
@@ -231,6 +249,7 @@ func TestManyChangesOfKey(t *testing.T) {
 		if want == 0 {
 			break
 		}
+		// Only after the first call are there more changes.
 		if more, err := s.FinishChanges(t.Context(), finishRequest(all)); err != nil || more != (i == 0) {
 			t.Errorf("call %d: more: %t, %v", i, more, err)
 		}
@@ -242,7 +261,8 @@ func TestManyChangesOfKey(t *testing.T) {
 // cluster.ReclaimFor.
 func TestTakenChangesMove(t *testing.T) {
 	t.Parallel()
-	v := newSlotVolume(t, 64)
+	const slotsPerBucket = 64
+	v := newSlotVolume(t, slotsPerBucket)
 	const bucket, key = 7, "dir/k"
 	from := v.server(bucket, key)
 	_, err := from.CreateEntry(t.Context(), cluster.CreateEntryRequest{Bucket: bucket,
@@ -250,6 +270,8 @@ func TestTakenChangesMove(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
+	// Move the key's slot from its server, which has the index source, to the other one.
 	source := 0
 	slots := cluster.SlotSet{}
 	if from != v.servers[0].Load() {
@@ -260,6 +282,8 @@ func TestTakenChangesMove(t *testing.T) {
 	v.sites[1-source].clock.Advance(cluster.ReclaimFor)
 	v.move(t, source, slots)
 	to := v.server(bucket, key)
+
+	// A request for the key is refused, and a search for any key finds nothing.
 	r := cluster.TakeChangesRequest{Queue: cluster.QueueEvents, Bucket: bucket, Key: key}
 	if got, err := to.TakeChanges(t.Context(), r); fault.KindOf(err) != fault.Busy {
 		t.Errorf("after the move: got %v, %v, want %v", got, err, fault.Busy)
@@ -273,7 +297,8 @@ func TestTakenChangesMove(t *testing.T) {
 	}
 }
 
-// eventReaders simulates the gateways that read the queue of events, and records what they report.
+// eventReaders simulates the gateways that read the queue of events, and records the changes that
+// they report to their targets.
 type eventReaders struct {
 	mu    sync.Mutex
 	heard map[string][]cluster.VersionID // ids of each key's changes, in the order of their first reports
@@ -302,11 +327,11 @@ func changeName(key string, kind cluster.ChangeKind, v cluster.VersionID) string
 	return fmt.Sprintf("%q %d %s", key, kind, v)
 }
 
-// read reports changes, and then finishes them, as a gateway does. At random, it dies before it has
-// finished them, or leaves the last one in the queue for a retry.
+// read reports changes, and then removes them from the queue, as a gateway does. At random, it dies
+// before it has removed them, or leaves the last one in the queue for a retry.
 func (h *eventReaders) read(t *testing.T, v *slotVolume, r *rand.Rand, changes []cluster.Change) {
 	for len(changes) > 0 {
-		n := len(changes)
+		n := len(changes) // how many are reported
 		if r.IntN(4) == 0 {
 			n = r.IntN(n + 1)
 		}
@@ -319,7 +344,7 @@ func (h *eventReaders) read(t *testing.T, v *slotVolume, r *rand.Rand, changes [
 		}
 		f := finishRequest(changes)
 		if r.IntN(8) == 0 {
-			f.Changes[len(f.Changes)-1].Note = []byte("again")
+			f.Changes[len(f.Changes)-1].Note = []byte("again") // a change with a new note stays queued
 		}
 		more := false
 		err := v.call(f.Bucket, f.Key, func(s *Server) (err error) {
@@ -349,8 +374,9 @@ func (h *eventReaders) take(v *slotVolume, bucket cluster.BucketID, key string) 
 // changes of a key must be reported in order.
 func TestEveryChangeIsHeard(t *testing.T) {
 	t.Parallel()
+	const slotsPerBucket, noCleanStop = 64, false
 	seed := testseed.New(t)
-	v := newSlotVolume(t, 64)
+	v := newSlotVolume(t, slotsPerBucket)
 	const bucket, keys, writers = 7, 12, 4
 	h := &eventReaders{heard: map[string][]cluster.VersionID{}, made: map[string]bool{}}
 	wanted := make([][]string, writers) // the acknowledged changes of each writer, by changeName
@@ -371,7 +397,7 @@ func TestEveryChangeIsHeard(t *testing.T) {
 				kind := cluster.ChangeCreated
 				version := cluster.VersionID{}
 				err := v.call(bucket, key, func(s *Server) error {
-					if n%4 == 3 {
+					if n%4 == 3 { // every fourth write adds a delete marker
 						kind = cluster.ChangeHidden
 						d, err := s.DeleteEntry(ctxb, cluster.DeleteEntryRequest{
 							LookupRequest: cluster.LookupRequest{Bucket: bucket, Key: key},
@@ -415,7 +441,7 @@ func TestEveryChangeIsHeard(t *testing.T) {
 		for range 2 {
 			i := r.IntN(2)
 			v.sites[i].kill(v.servers[i].Load())
-			v.open(t, i, false)
+			v.open(t, i, noCleanStop)
 			h.sweep(t, v, r)
 		}
 		<-done
@@ -441,6 +467,8 @@ func TestEveryChangeIsHeard(t *testing.T) {
 			}
 		}
 	}
+
+	// Each acknowledged write must have been reported.
 	writes := 0
 	for _, names := range wanted {
 		writes += len(names)
@@ -459,7 +487,7 @@ func TestEveryChangeIsHeard(t *testing.T) {
 // sweep reads the changes that dead readers have left behind, on both servers.
 func (h *eventReaders) sweep(t *testing.T, v *slotVolume, r *rand.Rand) {
 	for i := range v.servers {
-		v.sites[i].clock.Advance(cluster.TakenFor)
+		v.sites[i].clock.Advance(cluster.TakenFor) // the changes that dead readers took are free again
 		for {
 			changes, err := v.servers[i].Load().TakeChanges(ctxb,
 				cluster.TakeChangesRequest{Queue: cluster.QueueEvents})

@@ -18,11 +18,12 @@ import (
 // TestCheckFindsDamage breaks each invariant, and expects that Check reports it.
 func TestCheckFindsDamage(t *testing.T) {
 	t.Parallel()
+	const noCleanStop = false
 	id := cluster.NewUploadID()
 	for _, tc := range []struct {
 		name   string
-		rule   int
-		damage func(tx *store.Tx, old, cur cluster.Entry)
+		rule   int                                        // the number of the invariant that Check must name
+		damage func(tx *store.Tx, old, cur cluster.Entry) // gets the two versions of the key "k"
 	}{
 		{"version without head", 1, func(tx *store.Tx, _, _ cluster.Entry) {
 			tx.Delete(table.NameKey(table.TagHead, 1, "k", 0))
@@ -95,11 +96,14 @@ func TestCheckFindsDamage(t *testing.T) {
 			t.Parallel()
 			st := newSite(memfs.New())
 			st.opts.GarbageDelay = time.Hour
-			s, err := st.open(ctxb, false)
+			s, err := st.open(ctxb, noCleanStop)
 			if err != nil {
 				t.Fatal(err)
 			}
 			defer func() { _ = s.Close(ctxb) }()
+
+			// Start from an intact server with a bucket, two versions of a key, and an upload with
+			// a part.
 			s.seals.add(1)
 			old := put(t, st, s, 1, "k", cluster.VersioningEnabled)
 			cur := put(t, st, s, 1, "k", cluster.VersioningEnabled)
@@ -128,19 +132,26 @@ func TestCheckFindsDamage(t *testing.T) {
 // pass may collect only a few links, and all passes together must collect every link once.
 func TestCheckMemory(t *testing.T) {
 	t.Parallel()
+	const (
+		bucket      = 1
+		unversioned = 0
+		noCleanStop = false
+	)
 	const names, limit = 3000, 200
 	st := newSite(memfs.New())
-	s, err := st.open(ctxb, false)
+	s, err := st.open(ctxb, noCleanStop)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer func() { _ = s.Close(ctxb) }()
 	for i := range names {
-		put(t, st, s, 1, fmt.Sprintf("k%d", i), 0)
+		put(t, st, s, bucket, fmt.Sprintf("k%d", i), unversioned)
 	}
+
+	// Run the checker's passes by hand, to see the memory of each.
 	err = s.view(func(snap *store.Snapshot) error {
 		c := newChecker(ctxb, s, snap)
-		c.links = setsum.New(names)
+		c.links = setsum.New(names) // one sum of hashes for each name, on average
 		if err := c.heads(); err != nil {
 			return err
 		}
@@ -165,7 +176,8 @@ func TestCheckMemory(t *testing.T) {
 	}
 }
 
-// TestDescribe describes one entry of each table.
+// TestDescribe checks the text that Describe gives for one entry of each table. Verify must accept
+// and refuse the same values as Describe.
 func TestDescribe(t *testing.T) {
 	t.Parallel()
 	f := formats()
@@ -211,11 +223,14 @@ func TestDescribe(t *testing.T) {
 // an earlier release has written it. The next change of the bucket must write a full entry.
 func TestOwnedBucketsAfterUpgrade(t *testing.T) {
 	t.Parallel()
-	s := newSite(memfs.New()).mustOpen(t, false)
+	const noCleanStop = false
+	s := newSite(memfs.New()).mustOpen(t, noCleanStop)
 	b, err := s.CreateBucket(ctxb, cluster.Bucket{Name: "photos", ID: 1, Owner: 5, Created: when, Location: "eu"})
 	if err != nil {
 		t.Fatal(err)
 	}
+
+	// The old entry has only its format byte.
 	key := table.OwnerKey(5, "photos")
 	if err := s.store.Update(ctxb, func(tx *store.Tx) error {
 		tx.Put(key, []byte{1})
@@ -223,6 +238,7 @@ func TestOwnedBucketsAfterUpgrade(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
+	// List the bucket before and after its update.
 	for range 2 {
 		page, err := s.ListOwned(ctxb, cluster.ListBucketsRequest{Owner: 5})
 		if err != nil || len(page.Buckets) != 1 || page.Buckets[0] != b.Owned() {

@@ -26,20 +26,21 @@ type crashPoint struct {
 	links *clustertest.Links
 	clock time.Time
 	acked int    // number of steps that were acknowledged before the power cut
-	next  uint64 // generation of the crashed server
-	when  string // says when the power was cut
+	next  uint64 // generation of the crashed server; the new one gets the next
+	when  string // describes the moment of the power cut, for messages
 }
 
 // recoverAndCompare starts a server after a crash or an error. Its data must match the model before
-// or after the step that was interrupted.
+// or after the step that was interrupted. models[n] is the state after n steps.
 func recoverAndCompare(t *testing.T, p crashPoint, d *driver, models []*clustertest.Names) {
 	t.Helper()
+	const noCleanStop, cleanStop = false, true
 	st := newSite(p.fs)
 	st.links = p.links
 	st.generation = p.next
 	st.opts = d.st.opts
 	st.clock.Set(p.clock)
-	s, err := st.open(ctxb, false)
+	s, err := st.open(ctxb, noCleanStop)
 	if err != nil {
 		t.Fatalf("%s: open: %v", p.when, err)
 	}
@@ -68,14 +69,15 @@ func recoverAndCompare(t *testing.T, p crashPoint, d *driver, models []*clustert
 		}
 	}
 	// The server still works, and can be closed and opened again.
-	put(t, st, s, d.bucket, "after", 1)
+	const versioningEnabled = 1
+	put(t, st, s, d.bucket, "after", versioningEnabled)
 	if err := s.Check(ctxb); err != nil {
 		t.Fatalf("%s: after work: %v", p.when, err)
 	}
 	if err := s.Close(ctxb); err != nil {
 		t.Fatalf("%s: close: %v", p.when, err)
 	}
-	s = st.mustOpen(t, true)
+	s = st.mustOpen(t, cleanStop)
 	if again := read(t, s, d.bucket); len(again) != len(entries)+1 {
 		t.Fatalf("%s: %d versions after a clean restart, want %d", p.when, len(again), len(entries)+1)
 	}
@@ -88,6 +90,7 @@ func recoverAndCompare(t *testing.T, p crashPoint, d *driver, models []*clustert
 // from each cut. The data that was not synced is lost, kept, or kept in part.
 func TestCrashAtEverySync(t *testing.T) {
 	t.Parallel()
+	const noCleanStop = false
 	r := testseed.Rand(t)
 	steps := 40
 	if !longtest.On(t) || invariant.Enabled {
@@ -113,6 +116,7 @@ func TestCrashAtEverySync(t *testing.T) {
 		states []*memfs.FS
 		seed   = r.Uint64()
 	)
+	// hook returns a function that records three power cuts at a sync, one for each kind of loss.
 	hook := func(when string) func(op, name string) {
 		return func(op, name string) {
 			mu.Lock()
@@ -130,7 +134,7 @@ func TestCrashAtEverySync(t *testing.T) {
 	}
 
 	// Make the run. models[n] is the state after n steps.
-	s := st.mustOpen(t, false)
+	s := st.mustOpen(t, noCleanStop)
 	mem.BeforeSync(hook("before"))
 	mem.OnSync(hook("after"))
 	for i := range steps {
@@ -154,7 +158,7 @@ func TestCrashAtEverySync(t *testing.T) {
 	}
 	mem.BeforeSync(nil)
 	mem.OnSync(nil)
-	try := longtest.Sample(t, 3)
+	try := longtest.Sample(t, 3) // a quick run tries one cut in three
 	for _, p := range points {
 		if !try() {
 			continue
@@ -168,6 +172,7 @@ func TestCrashAtEverySync(t *testing.T) {
 // changes must be there after a restart.
 func TestEveryIOError(t *testing.T) {
 	t.Parallel()
+	const noCleanStop = false
 	seed := testseed.Rand(t).Uint64()
 	failing := faultfs.Changes | faultfs.OpRead | faultfs.OpOpen | faultfs.OpList
 	n := faultfs.Each(failing, func() fsbackend.FS { return memfs.New() }, func(f *faultfs.FS, n int) {
@@ -178,7 +183,9 @@ func TestEveryIOError(t *testing.T) {
 		d := &driver{st: st, r: rand.New(rand.NewPCG(seed, 2)), bucket: 5}
 		models := []*clustertest.Names{{}}
 		acked := 0
-		if s, err := st.open(ctxb, false); err == nil {
+
+		// Make up to eight random requests, until one fails. Even the start may fail.
+		if s, err := st.open(ctxb, noCleanStop); err == nil {
 			for range 8 {
 				next := d.next(models[acked])
 				v, err := next.do(s)
@@ -194,7 +201,7 @@ func TestEveryIOError(t *testing.T) {
 			_ = s.Flush(ctxb)
 			st.kill(s)
 		}
-		f.Clear()
+		f.Clear() // no more failures
 		recoverAndCompare(t, crashPoint{fs: f, links: st.links, clock: st.clock.Now(), acked: acked,
 			next: st.generation, when: fmt.Sprintf("operation %d", n)}, d, models)
 	})
@@ -205,19 +212,25 @@ func TestEveryIOError(t *testing.T) {
 // Writes must work again when there is free space.
 func TestFullDisk(t *testing.T) {
 	t.Parallel()
+	const (
+		bucket      = 1
+		unversioned = 0
+		noCleanStop = false
+	)
 	mem := memfs.New()
 	st := newSite(mem)
 	st.opts.SegmentBytes = 256 << 10
 	st.opts.LogBytes = 1 << 20
 	st.opts.MemtableBytes = 128 << 10
-	s := st.mustOpen(t, false)
-	put(t, st, s, 1, "first", 0)
+	s := st.mustOpen(t, noCleanStop)
+	put(t, st, s, bucket, "first", unversioned)
 	mem.SetCapacity(mem.Used() + 1<<20)
 	create := func(key string) error {
-		r := cluster.CreateEntryRequest{Bucket: 1, Entry: cluster.Entry{Key: key, Modified: when}}
+		r := cluster.CreateEntryRequest{Bucket: bucket, Entry: cluster.Entry{Key: key, Modified: when}}
 		_, err := s.CreateEntry(ctxb, r)
 		return err
 	}
+	// Create names with long keys until the disk is full.
 	var made []string
 	for i := 0; ; i++ {
 		key := fmt.Sprintf("%0500d", i)
@@ -233,13 +246,13 @@ func TestFullDisk(t *testing.T) {
 	check := func() {
 		t.Helper()
 		for _, key := range append([]string{"first"}, made...) {
-			if _, err := s.Lookup(ctxb, cluster.LookupRequest{Bucket: 1, Key: key}); err != nil {
+			if _, err := s.Lookup(ctxb, cluster.LookupRequest{Bucket: bucket, Key: key}); err != nil {
 				t.Fatalf("lookup of %.8s: %v", key, err)
 			}
 		}
 	}
 	check()
-	mem.SetCapacity(0)
+	mem.SetCapacity(0) // no limit
 	// The store notices free space only after a while, and has no event for that. So poll, for
 	// about a minute at most.
 	for i := 0; ; i++ {
@@ -254,7 +267,7 @@ func TestFullDisk(t *testing.T) {
 	}
 	check()
 	st.kill(s)
-	s = st.mustOpen(t, false)
+	s = st.mustOpen(t, noCleanStop)
 	made = append(made, "room")
 	check()
 	t.Logf("%d names fit", len(made))

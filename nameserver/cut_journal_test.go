@@ -27,8 +27,9 @@ type journalSite struct {
 
 func newJournalSite(t *testing.T) *journalSite {
 	t.Parallel()
+	const noCleanStop = false
 	st := newSite(memfs.New())
-	return &journalSite{t, st, st.mustOpen(t, false)}
+	return &journalSite{t, st, st.mustOpen(t, noCleanStop)}
 }
 
 func (j *journalSite) put(key string) { put(j.T, j.site, j.s, 1, key, cluster.Unversioned) }
@@ -46,11 +47,13 @@ func (j *journalSite) restart(clean bool) {
 	j.s = j.mustOpen(j.T, clean)
 }
 
-// cut takes a cut and closes it again. It also returns the keys that have changed after since.
+// cut takes a cut and closes it again. It also returns the keys that have changed after the
+// position "since".
 func (j *journalSite) cut(since cluster.CutPosition) (taken *cluster.TakenCut, keys []string) {
-	taken = newCut(j.T, j.s, 1, since)
-	defer cutSteps(j.T, j.s, cluster.CutRequest{ID: 1}, cluster.CutClose)
-	for _, item := range cutItems(j.T, j.s, cluster.ReadCutRequest{ID: 1, Changes: true}) {
+	const cutID = 1
+	taken = newCut(j.T, j.s, cutID, since)
+	defer cutSteps(j.T, j.s, cluster.CutRequest{ID: cutID}, cluster.CutClose)
+	for _, item := range cutItems(j.T, j.s, cluster.ReadCutRequest{ID: cutID, Changes: true}) {
 		it, err := DecodeItem(item.Key, item.Value)
 		must.Succeed(j, err)
 		keys = append(keys, it.Entry.Key)
@@ -64,12 +67,13 @@ func (j *journalSite) position() cluster.CutPosition {
 	return taken.Mark
 }
 
-// knows reports whether the journal can tell which keys have changed after since.
+// knows reports whether the journal can tell which keys have changed after the position "since".
 func (j *journalSite) knows(since cluster.CutPosition) bool {
 	taken, _ := j.cut(since)
 	return taken.Continues
 }
 
+// files returns the names of the journal's files.
 func (j *journalSite) files() []string {
 	names, _ := j.fs.List(j.s.journal.files.dir)
 	return names
@@ -83,6 +87,7 @@ func TestJournalOutlivesItsServer(t *testing.T) {
 	const frequent, rare = 0, 1
 	positions := [2]cluster.CutPosition{j.position(), j.position()}
 	changed := [2]map[string]bool{{}, {}}
+	// Each step is a write, a checkpoint, a restart, or a cut for one of the two backups.
 	for range 400 {
 		switch n := rnd.IntN(20); {
 		case n < 10:
@@ -117,6 +122,8 @@ func TestJournalOutlivesItsServer(t *testing.T) {
 // missed a change since then. It must answer again for later cuts.
 func TestJournalWithAGap(t *testing.T) {
 	t.Parallel()
+	// Each case either makes the journal miss a change, or turns the position into one that it has
+	// never given out.
 	for name, harm := range map[string]func(*journalSite, *cluster.CutPosition){
 		"a mark of another history": func(_ *journalSite, m *cluster.CutPosition) { m.Journal++ },
 		"a mark of an undone cut":   func(_ *journalSite, m *cluster.CutPosition) { m.LSN += 2 },
@@ -128,12 +135,14 @@ func TestJournalWithAGap(t *testing.T) {
 			must.Succeed(j, err)
 		},
 		"a checkpoint of an older release": func(j *journalSite, _ *cluster.CutPosition) {
-			j.s.journal.reset(false, store.Position{})
+			const off = false
+			j.s.journal.reset(off, store.Position{})
 		},
 		"a file that cannot be written": func(j *journalSite, _ *cluster.CutPosition) {
 			j.s.journal.files.fs = faultfs.New(j.fs, 1, faultfs.Rule{Ops: faultfs.OpCreate})
 		},
 		"a move of slots": func(j *journalSite, _ *cluster.CutPosition) {
+			// A move writes the state of the slots. Any write to that key has the same effect.
 			must.Succeed(j, j.s.store.Update(ctxb, func(tx *store.Tx) error {
 				tx.Delete(table.SlotsKey)
 				return nil
@@ -144,18 +153,20 @@ func TestJournalWithAGap(t *testing.T) {
 			j := newJournalSite(t)
 			position := j.position()
 			j.put("a")
-			j.restart(true)
+			const clean = true
+			j.restart(clean)
 			if !j.knows(position) {
 				t.Fatal("the intact journal has no answer")
 			}
 			harm(j, &position)
 			j.put("b")
-			j.restart(true)
+			j.restart(clean)
 			if j.knows(position) {
 				t.Error("the journal answers")
 			}
+
 			position = j.position()
-			j.restart(true)
+			j.restart(clean)
 			if !j.knows(position) {
 				t.Error("the journal does not recover")
 			}
@@ -167,7 +178,7 @@ func TestJournalWithAGap(t *testing.T) {
 // is full again, it turns itself off, and the next cut turns it on.
 func TestJournalForgets(t *testing.T) {
 	j := newJournalSite(t)
-	j.s.journal.files.limit = 10_000
+	j.s.journal.files.limit = 10_000 // in bytes, so the journal has room for about ten changes
 	change := func() {
 		j.put(strings.Repeat("k", 1000))
 		must.Succeed(t, j.s.Flush(ctxb))
@@ -180,6 +191,8 @@ func TestJournalForgets(t *testing.T) {
 	if j.knows(positions[5]) || !j.knows(positions[12]) || len(j.files()) > 11 {
 		t.Errorf("a full journal must know its last changes, and no others; it has %q", j.files())
 	}
+
+	// More changes than fit, without a cut, turn the journal off.
 	for range 12 {
 		change()
 	}
@@ -203,6 +216,8 @@ func TestGoldenJournal(t *testing.T) {
 	goldentest.Check(t, "journal", encodeJournal(goldenSpan, goldenJournal))
 }
 
+// FuzzJournal checks that the decoders of the journal do not panic, and that accepted changes
+// survive their encoding.
 func FuzzJournal(f *testing.F) {
 	f.Add([]byte(goldenJournal))
 	f.Fuzz(func(t *testing.T, b []byte) {

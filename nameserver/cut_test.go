@@ -30,6 +30,8 @@ func cutSteps(t *testing.T, s *Server, r cluster.CutRequest, steps ...cluster.Cu
 	return reply.Taken
 }
 
+// newCut takes a cut with the given id, and leaves it open. since is the position of an earlier
+// cut, or zero.
 func newCut(t *testing.T, s *Server, id cluster.CutID, since cluster.CutPosition) *cluster.TakenCut {
 	t.Helper()
 	return cutSteps(t, s, cluster.CutRequest{ID: id, Since: since, Pause: time.Hour}, cluster.CutOpen, cluster.CutPause,
@@ -39,7 +41,7 @@ func newCut(t *testing.T, s *Server, id cluster.CutID, since cluster.CutPosition
 // cutItems reads all pages of a cut, for all slots.
 func cutItems(t *testing.T, s *Server, r cluster.ReadCutRequest) (items []cluster.CutItem) {
 	t.Helper()
-	r.Slots = allSlotsBut(&cluster.SlotSet{})
+	r.Slots = allSlotsBut(&cluster.SlotSet{}) // all slots but none
 	for {
 		page, err := s.ReadCut(ctxb, r)
 		if err != nil {
@@ -57,16 +59,17 @@ func cutItems(t *testing.T, s *Server, r cluster.ReadCutRequest) (items []cluste
 // collection for long.
 func TestCutOfADeadBackupEnds(t *testing.T) {
 	t.Parallel()
+	const bucket = 1
 	synctest.Test(t, func(t *testing.T) {
 		st, s := openDelayed(t)
-		before := put(t, st, s, 1, "k", cluster.Unversioned)
-		needed := put(t, st, s, 1, "k", cluster.Unversioned)
+		before := put(t, st, s, bucket, "k", cluster.Unversioned) // replaced before the cut
+		needed := put(t, st, s, bucket, "k", cluster.Unversioned) // current in the cut
 		newCut(t, s, 1, cluster.CutPosition{})
 
 		// Cut 2 pauses writes, and is not taken in time. The pause must end by itself.
 		cutSteps(t, s, cluster.CutRequest{ID: 2, Pause: time.Hour}, cluster.CutOpen, cluster.CutPause)
 		begun := time.Now()
-		put(t, st, s, 1, "k", cluster.Unversioned)
+		put(t, st, s, bucket, "k", cluster.Unversioned)
 		_, err := s.Cut(ctxb, cluster.CutRequest{ID: 2, Step: cluster.CutTake})
 		if waited := time.Since(begun).Round(time.Second); waited != cluster.MaxCutPause ||
 			fault.KindOf(err) != fault.Busy {
@@ -83,6 +86,8 @@ func TestCutOfADeadBackupEnds(t *testing.T) {
 		if st.links.Has(before.Content) || !st.links.Has(needed.Content) {
 			t.Error("the cut does not hold exactly what it needs")
 		}
+
+		// Without renewals the cut expires, and that version's object is deleted too.
 		time.Sleep(cluster.CutLife + time.Second)
 		collectNow(t, s)
 		if st.links.Has(needed.Content) {
@@ -95,13 +100,15 @@ func TestCutOfADeadBackupEnds(t *testing.T) {
 // whose encodings are easy to confuse.
 func TestCutGoesOnAfterEachItem(t *testing.T) {
 	t.Parallel()
+	const bucket = 1
 	st, s := openDelayed(t)
 	first := newCut(t, s, 1, cluster.CutPosition{})
+	// Each of six keys gets three versions, an upload and a record. That makes 30 items.
 	for _, key := range []string{"a", "a\x00", "a\x00\x01o", "a/", "ao", "b"} {
 		for range 3 {
-			put(t, st, s, 1, key, cluster.VersioningEnabled)
+			put(t, st, s, bucket, key, cluster.VersioningEnabled)
 		}
-		err := s.CreateUpload(ctxb, 1, cluster.Upload{ID: cluster.NewUploadID(), Key: key, Initiated: time.Now()})
+		err := s.CreateUpload(ctxb, bucket, cluster.Upload{ID: cluster.NewUploadID(), Key: key, Initiated: time.Now()})
 		if err == nil {
 			err = s.ApplyRecords(ctxb, []cluster.RecordChange{{Name: fmt.Sprintf("/u/%x", key), Value: []byte{1}}})
 		}
@@ -109,15 +116,18 @@ func TestCutGoesOnAfterEachItem(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	// A cut can tell the changes only since an earlier cut.
 	if first.Continues || !newCut(t, s, 2, first.Mark).Continues {
 		t.Error("only the second cut can know the changes")
 	}
-	put(t, st, s, 1, "too late", cluster.Unversioned)
+	put(t, st, s, bucket, "too late", cluster.Unversioned)
 	all := cutItems(t, s, cluster.ReadCutRequest{ID: 2})
 	if len(all) != 30 || !slices.IsSortedFunc(all,
 		func(a, b cluster.CutItem) int { return bytes.Compare(a.Key, b.Key) }) {
 		t.Fatalf("items %q", all)
 	}
+	// All items are new since the first cut, so a read of the changes gives the same as a full
+	// read.
 	for i, item := range all[:len(all)-1] {
 		for _, changes := range []bool{false, true} {
 			rest := cutItems(t, s, cluster.ReadCutRequest{ID: 2, After: item.Key, Changes: changes})
@@ -128,6 +138,8 @@ func TestCutGoesOnAfterEachItem(t *testing.T) {
 	}
 }
 
+// FuzzItem checks that the decoders of a cut's items do not panic, and that a valid item of a
+// current version can be encoded and decoded again.
 func FuzzItem(f *testing.F) {
 	seed := (&Item{In: 1, Entry: cluster.Entry{Key: "k", PartCount: 1, Table: cluster.NewObjectID()},
 		Parts: []cluster.Part{{Number: 1}}}).Version()

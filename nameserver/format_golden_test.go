@@ -9,6 +9,8 @@ import (
 	"ostor/nameserver/internal/table"
 )
 
+// TestGoldenVariants compares further encoded values with their golden files: those that have no
+// example in formats.
 func TestGoldenVariants(t *testing.T) {
 	t.Parallel()
 	goldentest.Check(t, "owned", table.EncodeOwned(&cluster.Bucket{ID: 1, Created: when, Location: "eu-1"}))
@@ -22,6 +24,8 @@ func TestGoldenVariants(t *testing.T) {
 		Deleted: cluster.Deleted{Found: true, Version: cluster.VersionID{Generation: 1, Sequence: 2}}}))
 }
 
+// TestGoldenKeys compares one key of each table with a golden file. The numbers in the keys are
+// arbitrary.
 func TestGoldenKeys(t *testing.T) {
 	t.Parallel()
 	const name = "a\x00b"

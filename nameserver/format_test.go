@@ -29,6 +29,7 @@ func fullEntry() cluster.Entry {
 		Attrs:        []cluster.Attribute{{ID: cluster.AttrACL, Value: []byte("acl")}, {ID: 700, Value: []byte{}}}}
 }
 
+// partsEntry returns the entry of a multipart object with 10,000 parts.
 func partsEntry() cluster.Entry {
 	e := fullEntry()
 	e.Content = cluster.Link{}
@@ -63,6 +64,7 @@ type formatExample struct {
 
 // formats returns an example of each kind of stored value, by the name of its golden file.
 func formats() map[string]formatExample {
+	// The values are arbitrary, but the golden files depend on them.
 	full := fullEntry()
 	parts := partsEntry()
 	marker := markerEntry()
@@ -169,6 +171,7 @@ func formats() map[string]formatExample {
 	}
 }
 
+// TestFormats checks that the example of each stored value decodes to what was encoded.
 func TestFormats(t *testing.T) {
 	t.Parallel()
 	for name, f := range formats() {
@@ -188,6 +191,8 @@ func TestFormats(t *testing.T) {
 	}
 }
 
+// TestGolden checks that the example of each stored value is encoded as in its golden file, and is
+// decoded from that file again.
 func TestGolden(t *testing.T) {
 	t.Parallel()
 	for name, f := range formats() {
@@ -213,8 +218,8 @@ func TestGolden(t *testing.T) {
 	}
 }
 
-// TestPiecesHaveThePart checks that a part is corrupt unless the sizes of its pieces add up to its
-// own size.
+// TestPiecesHaveThePart checks that a part which is stored in several objects is corrupt unless
+// their sizes add up to its own size.
 func TestPiecesHaveThePart(t *testing.T) {
 	t.Parallel()
 	p := cluster.Part{Number: 1, Size: 100, Pieces: newPieces(3, 100)}
@@ -234,13 +239,14 @@ func TestListingDetail(t *testing.T) {
 	got, err := table.DecodeEntry(table.AppendEntry(nil, &e), e.Key, table.DetailListing)
 	e.Headers = nil
 	e.UserMeta = nil
-	e.Attrs = e.Attrs[:1]
+	e.Attrs = e.Attrs[:1] // only the ACL stays
 	e.Checksum.Value = nil
 	if err != nil || !reflect.DeepEqual(got, e) {
 		t.Fatalf("got %+v, %v\nwant %+v", got, err, e)
 	}
 }
 
+// TestEntryBytesIsABound checks that no encoded entry is longer than table.EntryBytes says.
 func TestEntryBytesIsABound(t *testing.T) {
 	t.Parallel()
 	longest := cluster.Entry{ETag: strings.Repeat("x", table.MaxETagBytes),
@@ -280,6 +286,8 @@ func FuzzDecode(f *testing.F) {
 		if g, err := table.DecodeGarbage(b); err == nil && !bytes.Equal(g.Encode(), b) {
 			t.Fatalf("%x encodes as %x", b, g.Encode())
 		}
+		// Each letter is the tag of a table. Use the bytes as a key of that table, and as its
+		// value.
 		for _, tag := range "bBeghHlLopqrstuv" {
 			_, _ = Describe(append([]byte{byte(tag)}, b...), b)
 			_, _ = Describe(append(table.NameKey(byte(tag), 1, "k", 0), b...), b)

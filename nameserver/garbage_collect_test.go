@@ -18,9 +18,10 @@ import (
 // openDelayed opens a server with a garbage delay of an hour. So garbage is deleted only after the
 // test has advanced its clock.
 func openDelayed(t *testing.T) (*site, *Server) {
+	const noCleanStop = false
 	st := newSite(memfs.New())
 	st.opts.GarbageDelay = time.Hour
-	return st, st.mustOpen(t, false)
+	return st, st.mustOpen(t, noCleanStop)
 }
 
 func collectNow(t *testing.T, s *Server) {
@@ -30,11 +31,14 @@ func collectNow(t *testing.T, s *Server) {
 	}
 }
 
+// TestGarbageWaits checks that a replaced object is deleted when the garbage delay of an hour is
+// over, and not a millisecond earlier.
 func TestGarbageWaits(t *testing.T) {
 	t.Parallel()
+	const bucket = 1
 	st, s := openDelayed(t)
-	old := put(t, st, s, 1, "k", cluster.Unversioned)
-	put(t, st, s, 1, "k", cluster.Unversioned)
+	old := put(t, st, s, bucket, "k", cluster.Unversioned)
+	put(t, st, s, bucket, "k", cluster.Unversioned)
 	st.clock.Advance(time.Hour - time.Millisecond)
 	collectNow(t, s)
 	if !st.links.Has(old.Content) {
@@ -58,21 +62,23 @@ func TestGarbageWaits(t *testing.T) {
 // time may need the objects.
 func TestToolsLeaveGarbage(t *testing.T) {
 	t.Parallel()
+	const bucket, noCleanStop = 1, false
 	st := newSite(memfs.New())
 	st.opts.GarbageDelay = 30 * 24 * time.Hour
-	s := st.mustOpen(t, false)
-	old := put(t, st, s, 1, "k", cluster.Unversioned)
-	put(t, st, s, 1, "k", cluster.Unversioned)
+	s := st.mustOpen(t, noCleanStop)
+	old := put(t, st, s, bucket, "k", cluster.Unversioned)
+	put(t, st, s, bucket, "k", cluster.Unversioned)
 	st.kill(s)
 	st.opts.GarbageDelay = 0
 	st.opts.Tool = true
-	s = st.mustOpen(t, false)
+	s = st.mustOpen(t, noCleanStop)
 	collectNow(t, s)
 	if !st.links.Has(old.Content) || queueLength(t, s) != 1 {
 		t.Error("a command deletes an object 30 days too early")
 	}
 }
 
+// queueLength returns the number of entries in the garbage queue.
 func queueLength(t *testing.T, s *Server) (n int) {
 	t.Helper()
 	err := s.view(func(snap *store.Snapshot) error {
@@ -87,9 +93,13 @@ func queueLength(t *testing.T, s *Server) (n int) {
 	return n
 }
 
+// TestGarbageOfUnavailableServerStays checks that the garbage of an object server which is down
+// stays queued, also across a restart, and does not hold up that of another server.
 func TestGarbageOfUnavailableServerStays(t *testing.T) {
 	t.Parallel()
+	const noCleanStop = false
 	st, s := openDelayed(t)
+	// Make two objects of garbage on each of the object servers 1 and 2.
 	var gone []cluster.Link
 	for i := range 4 {
 		l := st.links.Make(uint64(1 + i%2))
@@ -101,7 +111,8 @@ func TestGarbageOfUnavailableServerStays(t *testing.T) {
 	if err := s.DropGuard(ctxb, gone); err != nil {
 		t.Fatal(err)
 	}
-	st.links.Fail(1, true)
+	const isDown, isUp = true, false
+	st.links.Fail(1, isDown)
 	st.clock.Advance(time.Hour)
 	var lastTry time.Time
 	for range 3 {
@@ -118,8 +129,8 @@ func TestGarbageOfUnavailableServerStays(t *testing.T) {
 		t.Error("an object server that failed must be left alone for a while, but not forever")
 	}
 	st.kill(s)
-	s = st.mustOpen(t, false)
-	st.links.Fail(1, false)
+	s = st.mustOpen(t, noCleanStop)
+	st.links.Fail(1, isUp)
 	collectNow(t, s)
 	if n := queueLength(t, s); n != 0 || st.links.Len() != 0 {
 		t.Fatalf("after a restart %d entries and %d objects are left", n, st.links.Len())
@@ -130,22 +141,25 @@ func TestGarbageOfUnavailableServerStays(t *testing.T) {
 // collector must keep their objects, for every kind of reference.
 func TestCollectorRevalidates(t *testing.T) {
 	t.Parallel()
+	const bucket, objectServer = 1, 1
 	st, s := openDelayed(t)
-	old := put(t, st, s, 1, "k", cluster.VersioningEnabled)
-	cur := put(t, st, s, 1, "k", cluster.VersioningEnabled)
+	// Four objects are in use: two versions, a part, and an object with a guard. Only free is not.
+	old := put(t, st, s, bucket, "k", cluster.VersioningEnabled)
+	cur := put(t, st, s, bucket, "k", cluster.VersioningEnabled)
 	id := cluster.NewUploadID()
-	part := st.links.Make(1)
+	part := st.links.Make(objectServer)
 	if err := errors.Join(
-		s.CreateUpload(ctxb, 1, cluster.Upload{ID: id, Key: "k", Initiated: when}),
-		s.Guard(ctxb, cluster.Guard{Bucket: 1, Key: "k", Content: part, Timeout: time.Hour}),
-		s.PutPart(ctxb, 1, "k", id, cluster.Part{Number: 1, Size: 1, Content: part, Modified: when})); err != nil {
+		s.CreateUpload(ctxb, bucket, cluster.Upload{ID: id, Key: "k", Initiated: when}),
+		s.Guard(ctxb, cluster.Guard{Bucket: bucket, Key: "k", Content: part, Timeout: time.Hour}),
+		s.PutPart(ctxb, bucket, "k", id, cluster.Part{Number: 1, Size: 1, Content: part, Modified: when})); err != nil {
 		t.Fatal(err)
 	}
-	guarded := st.links.Make(1)
-	if err := s.Guard(ctxb, cluster.Guard{Bucket: 1, Key: "k", Content: guarded, Timeout: 24 * time.Hour}); err != nil {
+	guarded := st.links.Make(objectServer)
+	if err := s.Guard(ctxb, cluster.Guard{Bucket: bucket, Key: "k", Content: guarded,
+		Timeout: 24 * time.Hour}); err != nil {
 		t.Fatal(err)
 	}
-	free := st.links.Make(1)
+	free := st.links.Make(objectServer)
 	err := s.store.Update(ctxb, func(tx *store.Tx) error {
 		for _, g := range []table.Garbage{
 			{Source: table.FromVersion, ID: old.Content.Object, Version: old.Version},
@@ -174,6 +188,7 @@ func TestCollectorRevalidates(t *testing.T) {
 	if st.links.Has(free) {
 		t.Error("an object that is not in use was kept")
 	}
+	// Five of the six queued entries were for objects in use.
 	if got := s.Stats().Spared; got != 5 {
 		t.Errorf("%d objects were kept, want 5", got)
 	}
@@ -183,8 +198,9 @@ func TestCollectorRevalidates(t *testing.T) {
 // may do. The repeated guard must be refused.
 func TestLateGuardCannotRevive(t *testing.T) {
 	t.Parallel()
+	const objectServer = 1
 	st, s := openDelayed(t)
-	l := st.links.Make(1)
+	l := st.links.Make(objectServer)
 	g := cluster.Guard{Bucket: 1, Key: "k", Content: l, Timeout: time.Minute}
 	if err := errors.Join(s.Guard(ctxb, g), s.DropGuard(ctxb, []cluster.Link{l})); err != nil {
 		t.Fatal(err)
@@ -200,18 +216,21 @@ func TestLateGuardCannotRevive(t *testing.T) {
 // expire before the next start.
 func TestRepeatedGuardDuringCreate(t *testing.T) {
 	t.Parallel()
+	const bucket, objectServer = 1, 1
 	st, s := openDelayed(t)
-	l := st.links.Make(1)
+	l := st.links.Make(objectServer)
 	guard := func() {
 		t.Helper()
-		if err := s.Guard(ctxb, cluster.Guard{Bucket: 1, Key: "k", Content: l, Timeout: time.Minute}); err != nil {
+		if err := s.Guard(ctxb, cluster.Guard{Bucket: bucket, Key: "k", Content: l, Timeout: time.Minute}); err != nil {
 			t.Fatal(err)
 		}
 	}
 	guard()
+
+	// Do the two halves of CreateEntry by hand, with the repeated guard between them.
 	var used *guardItem
 	err := s.store.Update(ctxb, func(tx *store.Tx) (err error) {
-		used, err = s.consumeGuard(tx, l, 1, "k")
+		used, err = s.consumeGuard(tx, l, bucket, "k")
 		// This transaction creates no name, so the object must not stay in the link index.
 		tx.Delete(table.LinkKey(l))
 		return err
@@ -234,19 +253,25 @@ func TestRepeatedGuardDuringCreate(t *testing.T) {
 // TestGuardsSurviveRestart checks that guards of an earlier generation can be used, and expire.
 func TestGuardsSurviveRestart(t *testing.T) {
 	t.Parallel()
+	const (
+		bucket       = 1
+		unversioned  = 0
+		objectServer = 1
+	)
 	for _, clean := range []bool{true, false} {
 		st, s := openDelayed(t)
 		var links []cluster.Link
+		// The 100 guards have timeouts of 1 to 10 hours, ten of each.
 		for i := range 100 {
-			links = append(links, st.links.Make(1))
-			g := cluster.Guard{Bucket: 1, Key: fmt.Sprint(i), Content: links[i],
+			links = append(links, st.links.Make(objectServer))
+			g := cluster.Guard{Bucket: bucket, Key: fmt.Sprint(i), Content: links[i],
 				Timeout: time.Duration(1+i%10) * time.Hour}
 			if err := s.Guard(ctxb, g); err != nil {
 				t.Fatal(err)
 			}
 		}
 		// Guards are not synced. This write makes all earlier ones durable.
-		put(t, st, s, 1, "durable", 0)
+		put(t, st, s, bucket, "durable", unversioned)
 		if clean {
 			if err := s.Close(ctxb); err != nil {
 				t.Fatal(err)
@@ -258,14 +283,18 @@ func TestGuardsSurviveRestart(t *testing.T) {
 		if got := s.Stats().Guards; got != 100 {
 			t.Fatalf("%d guards after a restart, want 100", got)
 		}
+
+		// After a little more than 5 hours, half of them have expired.
 		st.clock.Advance(5*time.Hour + time.Minute)
 		collectNow(t, s)
 		if got := s.Stats(); got.Guards != 50 {
 			t.Fatalf("%d guards are left, want 50", got.Guards)
 		}
+
+		// Just before the next ten expire, the other half can still be used.
 		st.clock.Advance(time.Hour - 2*time.Minute)
 		for i, l := range links {
-			_, err := s.CreateEntry(ctxb, cluster.CreateEntryRequest{Bucket: 1,
+			_, err := s.CreateEntry(ctxb, cluster.CreateEntryRequest{Bucket: bucket,
 				Entry: cluster.Entry{Key: fmt.Sprint(i), Size: 1, Content: l, Modified: when}})
 			expired := i%10 < 5 // the guard's timeout is at most 5 hours
 			if expired && !errors.Is(err, fault.GuardGone) {
@@ -282,12 +311,19 @@ func TestGuardsSurviveRestart(t *testing.T) {
 // bucket that was deleted by force. The next server must finish that work.
 func TestForcedSealContinuesAfterRestart(t *testing.T) {
 	t.Parallel()
+	const (
+		unversioned = 0
+		epoch       = 1
+		force       = true
+		noCleanStop = false
+	)
 	st, s := openDelayed(t)
+	// Bucket 1 gets more keys and versions than one batch removes. Bucket 2 must keep its object.
 	for i := range 2 * expandBatch {
 		put(t, st, s, 1, fmt.Sprintf("k%d", i%(expandBatch+100)), cluster.VersioningEnabled)
 	}
-	kept := put(t, st, s, 2, "kept", 0)
-	if err := s.SealBucket(ctxb, 1, 1, true); err != nil {
+	kept := put(t, st, s, 2, "kept", unversioned)
+	if err := s.SealBucket(ctxb, 1, epoch, force); err != nil {
 		t.Fatal(err)
 	}
 	var at, next wipeProgress
@@ -305,10 +341,11 @@ func TestForcedSealContinuesAfterRestart(t *testing.T) {
 		t.Fatal(err)
 	}
 	st.kill(s)
-	s = st.mustOpen(t, false)
+	s = st.mustOpen(t, noCleanStop)
 	if _, err := s.List(ctxb, cluster.ListRequest{Bucket: 1}); !errors.Is(err, fault.NoBucket) {
 		t.Fatalf("got %v, want %v", err, fault.NoBucket)
 	}
+	// The first pass queues the objects, and the second deletes them after the garbage delay.
 	collectNow(t, s)
 	st.clock.Advance(2 * time.Hour)
 	collectNow(t, s)
@@ -320,10 +357,15 @@ func TestForcedSealContinuesAfterRestart(t *testing.T) {
 // TestBackgroundCollection checks that garbage is deleted without a call of CollectNow.
 func TestBackgroundCollection(t *testing.T) {
 	t.Parallel()
+	const (
+		bucket      = 1
+		unversioned = 0
+		noCleanStop = false
+	)
 	st := newSite(memfs.New())
-	s := st.mustOpen(t, false)
-	put(t, st, s, 1, "k", 0)
-	remove(t, s, 1, "k")
+	s := st.mustOpen(t, noCleanStop)
+	put(t, st, s, bucket, "k", unversioned)
+	remove(t, s, bucket, "k")
 	ctx, cancel := context.WithTimeout(ctxb, time.Minute)
 	defer cancel()
 	for st.links.Len() > 0 {
@@ -339,10 +381,13 @@ func TestBackgroundCollection(t *testing.T) {
 // with -race.
 func TestConcurrent(t *testing.T) {
 	t.Parallel()
+	const noCleanStop = false
 	st := newSite(memfs.New())
 	st.opts.MemtableBytes = 64 << 10
-	s := st.mustOpen(t, false)
+	s := st.mustOpen(t, noCleanStop)
 	var wg sync.WaitGroup
+	// Eight clients write five keys, with all kinds of versioning. Now and then they also delete,
+	// list and collect.
 	for w := range 8 {
 		wg.Go(func() {
 			for i := range 60 {
@@ -380,13 +425,18 @@ func TestConcurrent(t *testing.T) {
 // must not answer reads either, because its data may be stale.
 func TestLostOwnerAnswersNothing(t *testing.T) {
 	t.Parallel()
+	const (
+		bucket      = 1
+		unversioned = 0
+		noCleanStop = false
+	)
 	st := newSite(memfs.New())
-	s := st.mustOpen(t, false)
-	put(t, st, s, 1, "k", 0)
+	s := st.mustOpen(t, noCleanStop)
+	put(t, st, s, bucket, "k", unversioned)
 	st.owner.Lose()
-	_, lookup := s.Lookup(ctxb, cluster.LookupRequest{Bucket: 1, Key: "k"})
-	_, list := s.List(ctxb, cluster.ListRequest{Bucket: 1})
-	_, del := s.DeleteEntry(ctxb, cluster.DeleteEntryRequest{Bucket: 1, Key: "k"})
+	_, lookup := s.Lookup(ctxb, cluster.LookupRequest{Bucket: bucket, Key: "k"})
+	_, list := s.List(ctxb, cluster.ListRequest{Bucket: bucket})
+	_, del := s.DeleteEntry(ctxb, cluster.DeleteEntryRequest{Bucket: bucket, Key: "k"})
 	for _, err := range []error{lookup, list, del} {
 		if !errors.Is(err, fault.Stale) {
 			t.Errorf("got %v, want %v", err, fault.Stale)
@@ -396,7 +446,7 @@ func TestLostOwnerAnswersNothing(t *testing.T) {
 		t.Error("the object was deleted by a server that is not the owner")
 	}
 	_ = s.Close(ctxb)
-	if _, err := s.Lookup(ctxb, cluster.LookupRequest{Bucket: 1, Key: "k"}); err == nil {
+	if _, err := s.Lookup(ctxb, cluster.LookupRequest{Bucket: bucket, Key: "k"}); err == nil {
 		t.Error("a closed server answers")
 	}
 }

@@ -29,11 +29,15 @@ func madeAt(at time.Time) (id cluster.ObjectID) {
 // restart, until an administrator confirms the names.
 func TestObjectsOlderThanNames(t *testing.T) {
 	t.Parallel()
+	const noCleanStop = false
 	st := newSite(memfs.New())
-	s := st.mustOpen(t, false)
+	s := st.mustOpen(t, noCleanStop)
 	server := cluster.NewServiceID(cluster.TypeObject, 1)
+	// The store begins now. An id that is up to clockSkew newer may come from a clock that is
+	// ahead.
 	older := madeAt(st.clock.Now().Add(clockSkew - time.Second))
 	newer := madeAt(st.clock.Now().Add(clockSkew + time.Second))
+	// ask checks which of the two objects are reported as orphans. It asks for one of them twice.
 	ask := func(want ...cluster.ObjectID) {
 		t.Helper()
 		got, err := s.UnknownLinks(ctxb, server, []cluster.ObjectID{newer, older, newer})
@@ -42,32 +46,34 @@ func TestObjectsOlderThanNames(t *testing.T) {
 		}
 	}
 	ask(newer)
+	// Unnamed is only for reports, and has no such caution.
 	if all, err := s.Unnamed(ctxb, server, []cluster.ObjectID{newer, older, newer}); err != nil || len(all) != 2 {
 		t.Errorf("Unnamed returned %v, %v, want both objects", all, err)
 	}
 	st.kill(s)
 	st.clock.Advance(time.Hour)
-	s = st.mustOpen(t, false)
+	s = st.mustOpen(t, noCleanStop)
 	ask(newer)
 	if err := s.ConfirmNames(ctxb); err != nil {
 		t.Fatal(err)
 	}
 	ask(older, newer)
 	st.kill(s)
-	s = st.mustOpen(t, false)
+	s = st.mustOpen(t, noCleanStop)
 	ask(older, newer)
 }
 
-// TestUnconfirmed checks that nothing is freed after a restore, or after names were given up, until
-// an administrator confirms the names.
+// TestUnconfirmed checks that nothing is freed after a restore, or after the loss of names was
+// accepted, until an administrator confirms the names.
 func TestUnconfirmed(t *testing.T) {
 	t.Parallel()
+	const bucket, noCleanStop = 1, false
 	for _, restored := range []bool{true, false} {
 		st := newSite(memfs.New())
-		st.opts.GarbageDelay = 1 << 50
-		s := st.mustOpen(t, false)
-		dropped := put(t, st, s, 1, "k", cluster.Unversioned).Content
-		remove(t, s, 1, "k")
+		st.opts.GarbageDelay = 1 << 50 // keep all garbage
+		s := st.mustOpen(t, noCleanStop)
+		dropped := put(t, st, s, bucket, "k", cluster.Unversioned).Content
+		remove(t, s, bucket, "k")
 		b := backupOf(t, s)
 		st.kill(s)
 		if restored {
@@ -75,10 +81,10 @@ func TestUnconfirmed(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		st.opts.GarbageDelay = -1
+		st.opts.GarbageDelay = -1 // no delay
 		st.opts.NamesLost = !restored
 		for range 2 { // the second round checks that the state survives a restart
-			s = st.mustOpen(t, false)
+			s = st.mustOpen(t, noCleanStop)
 			st.opts.NamesLost = false
 			st.clock.Advance(time.Hour)
 			if err := s.CollectNow(ctxb); err != nil || !st.links.Has(dropped) || s.Stats().Unconfirmed != 1 {
@@ -90,7 +96,7 @@ func TestUnconfirmed(t *testing.T) {
 			}
 			st.kill(s)
 		}
-		s = st.mustOpen(t, false)
+		s = st.mustOpen(t, noCleanStop)
 		if err := s.ConfirmNames(ctxb); err != nil {
 			t.Fatal(err)
 		}
@@ -104,9 +110,10 @@ func TestUnconfirmed(t *testing.T) {
 // server must still answer, and count as unconfirmed, so that it frees nothing.
 func TestCompletenessDamaged(t *testing.T) {
 	t.Parallel()
+	const bucket, noCleanStop = 1, false
 	st := newSite(memfs.New())
-	s := st.mustOpen(t, false)
-	put(t, st, s, 1, "k", cluster.Unversioned)
+	s := st.mustOpen(t, noCleanStop)
+	put(t, st, s, bucket, "k", cluster.Unversioned)
 	err := s.store.Update(ctxb, func(tx *store.Tx) error {
 		tx.Put(table.CompletenessKey, []byte{0})
 		return nil
@@ -115,8 +122,8 @@ func TestCompletenessDamaged(t *testing.T) {
 		t.Fatal(err)
 	}
 	st.kill(s)
-	s = st.mustOpen(t, false)
-	if _, err := s.Lookup(ctxb, cluster.LookupRequest{Bucket: 1, Key: "k"}); err != nil || s.Unconfirmed() == nil {
+	s = st.mustOpen(t, noCleanStop)
+	if _, err := s.Lookup(ctxb, cluster.LookupRequest{Bucket: bucket, Key: "k"}); err != nil || s.Unconfirmed() == nil {
 		t.Errorf("lookup: %v, unconfirmed: %v", err, s.Unconfirmed())
 	}
 }

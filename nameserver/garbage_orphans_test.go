@@ -13,6 +13,8 @@ func TestSuspectsExpire(t *testing.T) {
 	t.Parallel()
 	var x suspectedOrphans
 	l := cluster.Link{Server: cluster.NewServiceID(cluster.TypeObject, 1), Object: cluster.NewObjectID()}
+	// start returns a function that ends the search with the orphans found, and reports whether the
+	// search still counts.
 	first := x.start(l.Server, []cluster.ObjectID{l.Object})
 	if !x.has(l) {
 		t.Error("not suspected during the search")
@@ -28,6 +30,7 @@ func TestSuspectsExpire(t *testing.T) {
 	if x.has(l) {
 		t.Error("the suspicion does not expire")
 	}
+	// An empty search on another object server also clears the expired suspects away.
 	x.start(l.Server+1, nil)(nil)
 	if x.busy.Load() != 0 || len(x.batches) != 0 {
 		t.Errorf("%d batches are left", len(x.batches))

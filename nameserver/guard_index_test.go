@@ -12,6 +12,8 @@ import (
 func TestGuardWakes(t *testing.T) {
 	var x guardIndex
 	x.init()
+	// wakes adds a guard, and reports whether that has woken the job. Times are in milliseconds.
+	// The server only serves to tell the guards apart.
 	wakes := func(server cluster.ServiceID, deadline int64) bool {
 		x.set(cluster.Link{Server: server}, deadline)
 		select {
@@ -21,6 +23,7 @@ func TestGuardWakes(t *testing.T) {
 			return false
 		}
 	}
+	// plan gets the present time, and schedules the job's next round.
 	if wait := x.plan(0); wait != time.Hour {
 		t.Errorf("without guards the job waits %s", wait)
 	}
@@ -30,6 +33,7 @@ func TestGuardWakes(t *testing.T) {
 	if wait := x.plan(0); wait != time.Minute {
 		t.Errorf("the job waits %s for a guard of a minute", wait)
 	}
+	// The round at 60,000 stays planned when its guard is gone.
 	x.remove(x.get(cluster.Link{Server: 1}))
 	if wakes(2, 60_001) {
 		t.Error("the guard of the next upload woke the job")

@@ -29,7 +29,7 @@ func TestFailedCallsLandLate(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, 1))
 			return &lateServer{t: t, st: st, rand: rng, allowed: map[string][]string{}}, st.fs
 		},
-		Files:  []string{"log-*", "tree-*", testDir + "/" + journalDir + "/*", ""},
+		Files:  []string{"log-*", "tree-*", testDir + "/" + journalDir + "/*", ""}, // "" stands for all files
 		Needed: faultfs.OpWrite | faultfs.OpCreate | faultfs.OpRemove | faultfs.OpMkdir | faultfs.Syncs,
 	})
 }
@@ -55,6 +55,7 @@ func (l *lateServer) Start(mount fsbackend.FS) (err error) {
 	return err
 }
 
+// Work writes twelve random keys, and makes a checkpoint.
 func (l *lateServer) Work(int) error {
 	// The first call starts the journal, and notes a position in it, as a cut does.
 	if l.first == (cluster.CutPosition{}) {
@@ -91,6 +92,8 @@ func (l *lateServer) put(key, etag string) error {
 	return nil
 }
 
+// Verify checks that each key has one of its allowed ETags, that the journal hides no change, and
+// that the server's invariants hold.
 func (l *lateServer) Verify() error {
 	for key, etags := range l.allowed {
 		got, err := l.s.Lookup(ctxb, cluster.LookupRequest{Bucket: 1, Key: key})
@@ -117,6 +120,7 @@ func (l *lateServer) verifyJournal() error {
 		return nil
 	}
 	for _, key := range l.changed {
+		// The zero byte ends the key within an item, so "key1" does not match "key12".
 		if !slices.ContainsFunc(items, func(item string) bool { return strings.Contains(item, key+"\x00") }) {
 			return fmt.Errorf("the journal lacks the change of %s", key)
 		}

@@ -28,20 +28,23 @@ import (
 // without the reads.
 func TestReadsLeaveGarbageAlone(t *testing.T) {
 	t.Parallel()
+	const bucket, objectServer = 1, 1
 	st, s := openDelayed(t)
-	garbage := put(t, st, s, 1, "k", cluster.Unversioned)
-	current := put(t, st, s, 1, "k", cluster.Unversioned)
-	first := put(t, st, s, 1, "versions", cluster.VersioningEnabled)
-	second := put(t, st, s, 1, "versions", cluster.VersioningEnabled)
-	guarded := st.links.Make(1)
-	orphan := st.links.Make(1)
+
+	// Make an object of each kind. Only the first one is garbage.
+	garbage := put(t, st, s, bucket, "k", cluster.Unversioned)
+	current := put(t, st, s, bucket, "k", cluster.Unversioned)
+	first := put(t, st, s, bucket, "versions", cluster.VersioningEnabled)
+	second := put(t, st, s, bucket, "versions", cluster.VersioningEnabled)
+	guarded := st.links.Make(objectServer)
+	orphan := st.links.Make(objectServer)
 	id := cluster.NewUploadID()
-	part := st.links.Make(1)
+	part := st.links.Make(objectServer)
 	if err := errors.Join(
-		s.Guard(ctxb, cluster.Guard{Bucket: 1, Key: "guarded", Content: guarded, Timeout: 24 * time.Hour}),
-		s.CreateUpload(ctxb, 1, cluster.Upload{ID: id, Key: "up", Initiated: when}),
-		s.Guard(ctxb, cluster.Guard{Bucket: 1, Key: "up", Content: part, Timeout: time.Hour}),
-		s.PutPart(ctxb, 1, "up", id, cluster.Part{Number: 1, Size: 1, Content: part, Modified: when}),
+		s.Guard(ctxb, cluster.Guard{Bucket: bucket, Key: "guarded", Content: guarded, Timeout: 24 * time.Hour}),
+		s.CreateUpload(ctxb, bucket, cluster.Upload{ID: id, Key: "up", Initiated: when}),
+		s.Guard(ctxb, cluster.Guard{Bucket: bucket, Key: "up", Content: part, Timeout: time.Hour}),
+		s.PutPart(ctxb, bucket, "up", id, cluster.Part{Number: 1, Size: 1, Content: part, Modified: when}),
 		s.ApplyRecords(ctxb, []cluster.RecordChange{{Name: "/u/1", Value: []byte("x")}})); err != nil {
 		t.Fatal(err)
 	}
@@ -54,26 +57,26 @@ func TestReadsLeaveGarbageAlone(t *testing.T) {
 		var wg sync.WaitGroup
 		for name, read := range map[string]func() error{
 			"lookup": func() error {
-				_, err := s.Lookup(ctxb, cluster.LookupRequest{Bucket: 1, Key: "k"})
+				_, err := s.Lookup(ctxb, cluster.LookupRequest{Bucket: bucket, Key: "k"})
 				return err
 			},
 			"lookup of a missing key": func() error {
-				_, err := s.Lookup(ctxb, cluster.LookupRequest{Bucket: 1, Key: "none"})
+				_, err := s.Lookup(ctxb, cluster.LookupRequest{Bucket: bucket, Key: "none"})
 				if !errors.Is(err, fault.NotFound) {
 					return errors.Join(errors.New("a missing key is not reported as such"), err)
 				}
 				return nil
 			},
 			"old version": func() error {
-				_, err := s.Lookup(ctxb, cluster.LookupRequest{Bucket: 1, Key: "versions", Version: first.Version})
+				_, err := s.Lookup(ctxb, cluster.LookupRequest{Bucket: bucket, Key: "versions", Version: first.Version})
 				return err
 			},
 			"list": func() error {
-				_, err := s.List(ctxb, cluster.ListRequest{Bucket: 1})
+				_, err := s.List(ctxb, cluster.ListRequest{Bucket: bucket})
 				return err
 			},
 			"list versions": func() error {
-				_, err := s.ListVersions(ctxb, cluster.ListVersionsRequest{Bucket: 1})
+				_, err := s.ListVersions(ctxb, cluster.ListVersionsRequest{Bucket: bucket})
 				return err
 			},
 			"buckets": func() error {
@@ -81,15 +84,15 @@ func TestReadsLeaveGarbageAlone(t *testing.T) {
 				return err
 			},
 			"upload": func() error {
-				_, err := s.GetUpload(ctxb, 1, "up", id)
+				_, err := s.GetUpload(ctxb, bucket, "up", id)
 				return err
 			},
 			"parts": func() error {
-				_, _, err := s.ListParts(ctxb, 1, "up", id, 0, 10)
+				_, _, err := s.ListParts(ctxb, bucket, "up", id, 0, 10)
 				return err
 			},
 			"uploads": func() error {
-				_, err := s.ListUploads(ctxb, cluster.ListUploadsRequest{Bucket: 1})
+				_, err := s.ListUploads(ctxb, cluster.ListUploadsRequest{Bucket: bucket})
 				return err
 			},
 			"record": func() error {
@@ -153,23 +156,28 @@ func TestReadsLeaveGarbageAlone(t *testing.T) {
 // bytes.
 func TestAbortRacesComplete(t *testing.T) {
 	t.Parallel()
+	const (
+		bucket       = 1
+		objectServer = 1
+		noCleanStop  = false
+	)
 	st := newSite(memfs.New())
-	s := st.mustOpen(t, false)
+	s := st.mustOpen(t, noCleanStop)
 	completed := 0
 	for n := range 200 {
 		key := fmt.Sprintf("k%d", n)
 		id := cluster.NewUploadID()
-		if err := s.CreateUpload(ctxb, 1, cluster.Upload{ID: id, Key: key, Initiated: when}); err != nil {
+		if err := s.CreateUpload(ctxb, bucket, cluster.Upload{ID: id, Key: key, Initiated: when}); err != nil {
 			t.Fatal(err)
 		}
 		var parts []cluster.Link
-		r := cluster.CompleteUploadRequest{Bucket: 1, Key: key, ID: id, Modified: when, ETag: "e"}
+		r := cluster.CompleteUploadRequest{Bucket: bucket, Key: key, ID: id, Modified: when, ETag: "e"}
 		for i := range int32(3) {
-			l := st.links.Make(1)
+			l := st.links.Make(objectServer)
 			parts = append(parts, l)
 			p := cluster.Part{Number: i + 1, Size: cluster.MinPartBytes, ETag: "p", Content: l, Modified: when}
-			err := errors.Join(s.Guard(ctxb, cluster.Guard{Bucket: 1, Key: key, Content: l, Timeout: time.Hour}),
-				s.PutPart(ctxb, 1, key, id, p))
+			err := errors.Join(s.Guard(ctxb, cluster.Guard{Bucket: bucket, Key: key, Content: l, Timeout: time.Hour}),
+				s.PutPart(ctxb, bucket, key, id, p))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -187,7 +195,7 @@ func TestAbortRacesComplete(t *testing.T) {
 			for range n % 5 { // vary which of the two calls comes first
 				runtime.Gosched()
 			}
-			abortErr = s.AbortUpload(ctxb, 1, key, id)
+			abortErr = s.AbortUpload(ctxb, bucket, key, id)
 		}
 		if n%2 == 0 {
 			wg.Go(complete)
@@ -199,8 +207,9 @@ func TestAbortRacesComplete(t *testing.T) {
 		close(start)
 		wg.Wait()
 		collectNow(t, s)
-		_, err := s.Lookup(ctxb, cluster.LookupRequest{Bucket: 1, Key: key})
+		_, err := s.Lookup(ctxb, cluster.LookupRequest{Bucket: bucket, Key: key})
 		completedNow := completeErr == nil
+		// The loser must have got an error, and the lookup must agree with the winner.
 		var ok bool
 		if completedNow {
 			ok = abortErr != nil && err == nil
@@ -227,21 +236,23 @@ func TestAbortRacesComplete(t *testing.T) {
 // tree, or whether the server was restarted. A common prefix must disappear with its last key.
 func TestListingMatchesLookups(t *testing.T) {
 	t.Parallel()
+	const bucket, noCleanStop = 1, false
 	rng := testseed.Rand(t)
 	st := newSite(memfs.New())
-	s := st.mustOpen(t, false)
+	s := st.mustOpen(t, noCleanStop)
 	exists := map[string]bool{}
+	// compare checks a plain listing, and one with a delimiter, against the keys that exist.
 	compare := func(what string) {
 		t.Helper()
 		want := slices.Sorted(maps.Keys(exists))
-		page, err := s.List(ctxb, cluster.ListRequest{Bucket: 1})
+		page, err := s.List(ctxb, cluster.ListRequest{Bucket: bucket})
 		if err != nil {
 			t.Fatal(err)
 		}
 		var got []string
 		for _, e := range page.Entries {
 			got = append(got, e.Key)
-			if _, err := s.Lookup(ctxb, cluster.LookupRequest{Bucket: 1, Key: e.Key}); err != nil {
+			if _, err := s.Lookup(ctxb, cluster.LookupRequest{Bucket: bucket, Key: e.Key}); err != nil {
 				t.Fatalf("%s: %q is listed: %v", what, e.Key, err)
 			}
 		}
@@ -252,21 +263,22 @@ func TestListingMatchesLookups(t *testing.T) {
 		for _, k := range want {
 			prefixes[k[:strings.Index(k, "/")+1]] = true
 		}
-		page, err = s.List(ctxb, cluster.ListRequest{Bucket: 1, Delimiter: "/"})
+		page, err = s.List(ctxb, cluster.ListRequest{Bucket: bucket, Delimiter: "/"})
 		want = slices.Sorted(maps.Keys(prefixes))
 		if err != nil || !slices.Equal(page.Prefixes, want) || len(page.Entries) > 0 {
 			t.Fatalf("%s: prefixes %q and %d entries, want %q; %v", what, page.Prefixes, len(page.Entries), want, err)
 		}
 	}
+	// Most steps write or delete one of 20 keys. A few make a checkpoint, or kill the server.
 	for n := range 1500 {
 		key := fmt.Sprintf("d%d/k%d", rng.IntN(5), rng.IntN(4))
 		what := fmt.Sprintf("step %d", n)
 		switch k := rng.IntN(100); {
 		case k < 45:
-			put(t, st, s, 1, key, cluster.Unversioned)
+			put(t, st, s, bucket, key, cluster.Unversioned)
 			exists[key] = true
 		case k < 94:
-			remove(t, s, 1, key)
+			remove(t, s, bucket, key)
 			delete(exists, key)
 		case k < 98:
 			go func(s *Server) { _ = s.Flush(context.Background()) }(s) // the next steps run during the checkpoint
@@ -277,7 +289,7 @@ func TestListingMatchesLookups(t *testing.T) {
 			}
 		default:
 			st.kill(s)
-			s = st.mustOpen(t, false)
+			s = st.mustOpen(t, noCleanStop)
 			what += ", restarted"
 		}
 		compare(what)
@@ -289,6 +301,7 @@ func TestListingMatchesLookups(t *testing.T) {
 // guard may expire early, and then its write must fail.
 func TestNamesSurviveClockJumps(t *testing.T) {
 	t.Parallel()
+	const objectServer, noCleanStop = 1, false
 	rng := testseed.Rand(t)
 	st, s := openDelayed(t)
 	newest := map[string]cluster.Entry{}
@@ -301,7 +314,7 @@ func TestNamesSurviveClockJumps(t *testing.T) {
 		// during a write.
 		jump(20 * 365 * day)
 		key := fmt.Sprintf("k%d", rng.IntN(10))
-		l := st.links.Make(1)
+		l := st.links.Make(objectServer)
 		if err := s.Guard(ctxb, cluster.Guard{Bucket: 1, Key: key, Content: l, Timeout: time.Hour}); err != nil {
 			t.Fatal(err)
 		}
@@ -326,9 +339,12 @@ func TestNamesSurviveClockJumps(t *testing.T) {
 		}
 		if n%200 == 199 {
 			st.kill(s)
-			s = st.mustOpen(t, false)
+			s = st.mustOpen(t, noCleanStop)
 		}
 	}
+
+	// Each key must have its last write as the current version, and all its versions in order, with
+	// their bytes.
 	for key, want := range newest {
 		got, err := s.Lookup(ctxb, cluster.LookupRequest{Bucket: 1, Key: key})
 		if err != nil || got.ETag != want.ETag || !st.links.Has(got.Content) {

@@ -33,6 +33,8 @@ func (o *oneServer) NameServerOfBucket(string) (cluster.NameServer, error) {
 	return o.ns, nil
 }
 
+// lifecycleFor returns what a single name server needs to apply lifecycle rules by the test's
+// clock.
 func lifecycleFor(s *Server, c *fake.Clock) *Lifecycle {
 	return &Lifecycle{Topology: &oneServer{ns: s}, Day: func() time.Duration { return day },
 		Now: func(context.Context) (time.Time, error) { return c.Now(), nil }}
@@ -45,6 +47,7 @@ type lifecycleSite struct {
 	bucket cluster.Bucket
 }
 
+// newLifecycleSite opens a name server with one bucket, which has no rules yet.
 func newLifecycleSite(t *testing.T, versioning cluster.Versioning) *lifecycleSite {
 	l := &lifecycleSite{site: newSite(memfs.New())}
 	l.reopen(t)
@@ -59,7 +62,8 @@ func newLifecycleSite(t *testing.T, versioning cluster.Versioning) *lifecycleSit
 // reopen starts the next owner of the name server. Its lifecycle job does not run, so only the test
 // starts passes.
 func (l *lifecycleSite) reopen(t *testing.T) {
-	l.s = l.mustOpen(t, false)
+	const noCleanStop = false
+	l.s = l.mustOpen(t, noCleanStop)
 	l.s.opts.Lifecycle = lifecycleFor(l.s, l.clock)
 }
 
@@ -82,6 +86,7 @@ func (l *lifecycleSite) setRules(t *testing.T, rules ...lifecycle.Rule) {
 func (l *lifecycleSite) put(t *testing.T, key, tag string, size int, attrs ...cluster.Attribute) cluster.Entry {
 	t.Helper()
 	if tag != "" {
+		// This is the stored form of a single tag. Its key and its value each follow their length.
 		value := append([]byte{1, 1, 'k', byte(len(tag))}, tag...)
 		attrs = append([]cluster.Attribute{{ID: cluster.AttrTags, Value: value}}, attrs...)
 	}
@@ -171,6 +176,8 @@ func TestLifecycleRandom(t *testing.T) {
 	}
 }
 
+// randomRules returns one to three lifecycle rules, each with a random filter and one random kind
+// of expiry.
 func randomRules(r *rand.Rand) (rules []lifecycle.Rule) {
 	// Rules that keep the newest noncurrent versions are not mixed with rules that expire current
 	// versions. Such an expiry would add a newer noncurrent version during the pass.
@@ -220,6 +227,8 @@ func (l *lifecycleSite) randomPut(t *testing.T, r *rand.Rand, model map[string][
 		v.id = d.Version
 		v.marker = true
 	} else {
+		// A version gets a random size and tag. One in ten of those that are not null gets a legal
+		// hold.
 		v.size = 1 + r.IntN(12)
 		v.tag = []string{"", "old", "new"}[r.IntN(3)]
 		var lock []cluster.Attribute
@@ -279,7 +288,7 @@ func survivors(rules []lifecycle.Rule, key string, versions []version, versionin
 		return *r.Expiration.Days, true
 	}
 
-	// A noncurrent version ages from the time at which its successor was made.
+	// A noncurrent version ages from the time at which the next newer version was made.
 	for i, v := range versions {
 		if i == 0 {
 			continue
@@ -307,6 +316,7 @@ func survivors(rules []lifecycle.Rule, key string, versions []version, versionin
 	current := versions[0]
 	switch {
 	case current.marker:
+		// A rule for expired delete markers has no delay. A time that is a day ago is always due.
 		cleaned := applies(current, now.Add(-day), func(r lifecycle.Rule) (int, bool) {
 			return 0, r.Expiration != nil && r.Expiration.ExpiredMarker != nil
 		})
@@ -357,15 +367,20 @@ func (l *lifecycleSite) compare(t *testing.T, model map[string][]version, rules 
 // keeps the three newest noncurrent versions, and the next step must not keep three more.
 func TestLifecycleOfLargeKey(t *testing.T) {
 	t.Parallel()
+	const (
+		noTag   = ""
+		size    = 1
+		allKeys = ""
+	)
 	l := newLifecycleSite(t, cluster.VersioningEnabled)
-	l.setRules(t, rule("", lifecycle.Rule{
+	l.setRules(t, rule(allKeys, lifecycle.Rule{
 		NoncurrentExpiration: &lifecycle.NoncurrentExpiration{Days: ptr(1), Newer: ptr(3)},
 	}))
 	var all []cluster.VersionID
 	for range lifecycleRows + 100 {
-		all = append(all, l.put(t, "key", "", 1).Version)
+		all = append(all, l.put(t, "key", noTag, size).Version)
 	}
-	l.put(t, "other", "", 1)
+	l.put(t, "other", noTag, size)
 	l.clock.Advance(2 * day)
 	l.pass(t)
 	left := l.list(t)
@@ -409,18 +424,25 @@ func TestLifecycleUploads(t *testing.T) {
 // or locks after the pass has found them due.
 func TestLifecycleDecidesAgain(t *testing.T) {
 	t.Parallel()
+	const (
+		noTag   = ""
+		size    = 1
+		allKeys = ""
+	)
 	l := newLifecycleSite(t, cluster.VersioningEnabled)
-	l.setRules(t, rule("", lifecycle.Rule{
+	l.setRules(t, rule(allKeys, lifecycle.Rule{
 		Filter:               &lifecycle.Filter{Tags: []lifecycle.Tag{{Key: "k", Value: "old"}}},
 		Expiration:           &lifecycle.Expiration{Days: ptr(1)},
 		NoncurrentExpiration: &lifecycle.NoncurrentExpiration{Days: ptr(1)},
 	}))
-	first := l.put(t, "locked", "old", 1)
-	l.put(t, "locked", "", 1)
+	first := l.put(t, "locked", "old", size)
+	l.put(t, "locked", noTag, size)
 	for _, key := range []string{"replaced", "tagged", "expired"} {
-		l.put(t, key, "old", 1)
+		l.put(t, key, "old", size)
 	}
 	l.clock.Advance(3 * day)
+
+	// Let a pass find the four versions that are due, but do not let it act yet.
 	w := lifecycleWalk{s: l.s, clock: lifecycleClock{l.clock.Now(), time.Now()}}
 	if err := w.readRules(t.Context(), l.bucket); err != nil {
 		t.Fatal(err)
@@ -428,7 +450,9 @@ func TestLifecycleDecidesAgain(t *testing.T) {
 	if err := w.step(); err != nil || len(w.found) != 4 {
 		t.Fatalf("%v, found %+v, want 4 names", err, w.found)
 	}
-	l.put(t, "replaced", "old", 1)
+
+	// Change three of them. Only the key "expired" may get a delete marker.
+	l.put(t, "replaced", "old", size)
 	set := func(key string, v cluster.VersionID, a cluster.Attribute) {
 		_, err := l.s.UpdateEntry(t.Context(), cluster.UpdateEntryRequest{Set: []cluster.Attribute{a},
 			LookupRequest: cluster.LookupRequest{Bucket: l.bucket.ID, Key: key, Version: v}})
@@ -436,7 +460,7 @@ func TestLifecycleDecidesAgain(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	set("tagged", cluster.VersionID{}, cluster.Attribute{ID: cluster.AttrTags})
+	set("tagged", cluster.VersionID{}, cluster.Attribute{ID: cluster.AttrTags}) // removes the current version's tags
 	set("locked", first.Version, cluster.Attribute{ID: cluster.AttrLegalHold, Value: cluster.EncodeLegalHold(true)})
 	if err := w.apply(t.Context()); err != nil {
 		t.Fatal(err)
@@ -452,6 +476,8 @@ func TestLifecycleDecidesAgain(t *testing.T) {
 			}
 		}
 	}
+	// "locked" and "replaced" have two versions each, "tagged" has one, and "expired" has its
+	// version and the marker.
 	if markers != 1 || versions != 7 {
 		t.Errorf("%d versions with %d delete markers, want 7 with 1", versions, markers)
 	}
@@ -461,12 +487,19 @@ func TestLifecycleDecidesAgain(t *testing.T) {
 // end it must record that the day is done, so that it does not begin again on the same day.
 func TestLifecycleContinues(t *testing.T) {
 	t.Parallel()
+	const (
+		noTag   = ""
+		size    = 1
+		allKeys = ""
+	)
 	l := newLifecycleSite(t, cluster.Unversioned)
-	l.setRules(t, rule("", lifecycle.Rule{Expiration: &lifecycle.Expiration{Days: ptr(1)}}))
+	l.setRules(t, rule(allKeys, lifecycle.Rule{Expiration: &lifecycle.Expiration{Days: ptr(1)}}))
 	for i := range 10 {
-		l.put(t, fmt.Sprint("key", i), "", 1)
+		l.put(t, fmt.Sprint("key", i), noTag, size)
 	}
 	l.clock.Advance(3 * day)
+
+	// Save a pass of day number 5 that has come as far as key5. The keys before that must stay.
 	half := lifecycleState{day: 5, next: table.NameKey(table.TagHead, l.bucket.ID, "key5", 0)}
 	if err := l.s.saveLifecycle(t.Context(), &half); err != nil {
 		t.Fatal(err)
@@ -492,17 +525,23 @@ func TestLifecycleContinues(t *testing.T) {
 // bucket. The pass must read the names of the second bucket, but not those of the first one again.
 func TestLifecycleOfManyBuckets(t *testing.T) {
 	t.Parallel()
+	const (
+		noTag   = ""
+		size    = 1
+		allKeys = ""
+	)
 	l := newLifecycleSite(t, cluster.Unversioned)
-	l.setRules(t, rule("", lifecycle.Rule{Expiration: &lifecycle.Expiration{Days: ptr(1)}}))
-	l.put(t, "first", "", 1)
+	l.setRules(t, rule(allKeys, lifecycle.Rule{Expiration: &lifecycle.Expiration{Days: ptr(1)}}))
+	l.put(t, "first", noTag, size)
 	first := l.bucket
 	var err error
 	l.bucket, err = l.s.CreateBucket(t.Context(), cluster.Bucket{Name: "last", ID: 8, Owner: 5, Attrs: first.Attrs})
 	if err != nil {
 		t.Fatal(err)
 	}
-	l.put(t, "second", "", 1)
+	l.put(t, "second", noTag, size)
 	l.clock.Advance(3 * day)
+	// A pass handles a bucket's uploads after its names.
 	st := lifecycleState{day: 5, next: table.NameKey(table.TagUpload, first.ID, "key", 0)}
 	if err := l.s.lifecyclePass(t.Context(), &st); err != nil {
 		t.Fatal(err)
@@ -518,12 +557,13 @@ func TestLifecycleOfManyBuckets(t *testing.T) {
 
 // BenchmarkLifecycle measures the removal of expired objects.
 func BenchmarkLifecycle(b *testing.B) {
+	const allKeys, noCleanStop = "", false
 	st := newSite(memfs.New())
-	st.opts = Options{}
-	s := st.mustOpen(b, false)
+	st.opts = Options{} // the default sizes
+	s := st.mustOpen(b, noCleanStop)
 	s.opts.Lifecycle = lifecycleFor(s, st.clock)
 	conf := lifecycle.Configuration{Rules: []lifecycle.Rule{
-		rule("", lifecycle.Rule{Expiration: &lifecycle.Expiration{Days: ptr(1)}}),
+		rule(allKeys, lifecycle.Rule{Expiration: &lifecycle.Expiration{Days: ptr(1)}}),
 	}}
 	value, _ := conf.Encode()
 	bucket, err := s.CreateBucket(context.Background(), cluster.Bucket{Name: "box", ID: 7, Owner: 5,

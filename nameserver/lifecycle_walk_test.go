@@ -16,10 +16,15 @@ import (
 // between the noncurrent versions of that key. The next step must go on with the following keys.
 func TestLifecycleWalkPassesDamagedKey(t *testing.T) {
 	t.Parallel()
+	const (
+		noTag   = ""
+		size    = 1
+		allKeys = ""
+	)
 	l := newLifecycleSite(t, cluster.VersioningEnabled)
-	l.setRules(t, rule("", lifecycle.Rule{Expiration: &lifecycle.Expiration{Days: new(1)}}))
-	l.put(t, "damaged", "", 1)
-	l.put(t, "later", "", 1)
+	l.setRules(t, rule(allKeys, lifecycle.Rule{Expiration: &lifecycle.Expiration{Days: new(1)}}))
+	l.put(t, "damaged", noTag, size)
+	l.put(t, "later", noTag, size)
 	l.clock.Advance(3 * day)
 	head := table.NameKey(table.TagHead, l.bucket.ID, "damaged", 0)
 	replaceHead := func(value []byte) (old []byte) {
@@ -34,6 +39,7 @@ func TestLifecycleWalkPassesDamagedKey(t *testing.T) {
 	intact := replaceHead([]byte{1})
 	defer replaceHead(intact) // The server checks its tables at the end of the test.
 
+	// Set up a walk that has stopped within the versions of the damaged key.
 	w := lifecycleWalk{s: l.s, clock: lifecycleClock{l.clock.Now(), time.Now()}}
 	w.next = head
 	w.versions = noncurrentCursor{key: "damaged"}

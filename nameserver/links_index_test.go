@@ -25,10 +25,10 @@ import (
 // the names. It does not wake the server's own index job, so the test can send requests between the
 // steps.
 func stepIndex(s *Server, rows int) error {
-	s.indexer.pass <- struct{}{}
+	s.indexer.pass <- struct{}{} // takes the lock of the index job
 	s.indexer.rows = rows
 	var err error
-	if !s.indexer.active.Swap(true) {
+	if !s.indexer.active.Swap(true) { // no build was under way
 		err = s.store.Update(ctxb, func(tx *store.Tx) error {
 			tx.Put(table.IndexStateKey, s.newIndex().encode())
 			return nil
@@ -50,6 +50,7 @@ func stepIndex(s *Server, rows int) error {
 // back. The index must be right at the end.
 func TestIndexWhileNamesMove(t *testing.T) {
 	t.Parallel()
+	const noCleanStop = false
 	r := testseed.Rand(t)
 	rounds := 60
 	if !longtest.On(t) {
@@ -59,7 +60,7 @@ func TestIndexWhileNamesMove(t *testing.T) {
 		st := newSite(memfs.New())
 		st.opts.GarbageDelay = time.Duration(round%2) * time.Minute
 		d := &driver{st: st, r: r, bucket: 1}
-		s := st.mustOpen(t, false)
+		s := st.mustOpen(t, noCleanStop)
 		model := &clustertest.Names{}
 		request := func() { d.request(t, s, model) }
 		for range 30 {
@@ -99,10 +100,17 @@ func removeIndex(t testing.TB, s *Server) {
 // index with the names.
 func TestIndexAfterUpgrade(t *testing.T) {
 	t.Parallel()
+	const (
+		bucket      = 1
+		noCleanStop = false
+		cleanStop   = true
+	)
 	st := newSite(memfs.New())
-	s := st.mustOpen(t, false)
-	links := []cluster.Link{put(t, st, s, 1, "a", cluster.Unversioned).Content,
-		put(t, st, s, 1, "b", cluster.Unversioned).Content}
+	s := st.mustOpen(t, noCleanStop)
+	links := []cluster.Link{put(t, st, s, bucket, "a", cluster.Unversioned).Content,
+		put(t, st, s, bucket, "b", cluster.Unversioned).Content}
+
+	// A store without an index answers no search, and gets an index at the next start.
 	removeIndex(t, s)
 	_, err := s.ListLinks(ctxb, links[0].Server, cluster.ObjectID{}, links[1].Object)
 	if !errors.Is(err, fault.Unavailable) {
@@ -110,7 +118,7 @@ func TestIndexAfterUpgrade(t *testing.T) {
 	}
 	st.kill(s)
 
-	s = st.mustOpen(t, false)
+	s = st.mustOpen(t, noCleanStop)
 	if n := s.Stats().LinksIndexed; n != 2 || s.Stats().Indexing != 0 {
 		t.Errorf("after the upgrade %d objects were indexed, want 2", n)
 	}
@@ -120,7 +128,7 @@ func TestIndexAfterUpgrade(t *testing.T) {
 
 	// Pretend that generation 3 belongs to an earlier release, which has added a name without an
 	// index entry. To do so, remove an entry, and reset the index to generation 2.
-	s = st.mustOpen(t, true)
+	s = st.mustOpen(t, cleanStop)
 	err = s.store.Update(ctxb, func(tx *store.Tx) error {
 		tx.Delete(table.LinkKey(links[1]))
 		tx.Put(table.IndexStateKey, indexState{generation: 2, number: 1}.encode())
@@ -129,8 +137,8 @@ func TestIndexAfterUpgrade(t *testing.T) {
 	if err := errors.Join(err, s.Close(ctxb)); err != nil {
 		t.Fatal(err)
 	}
-	st.opts.Served = 3
-	s = st.mustOpen(t, true)
+	st.opts.Served = 3 // the last generation that has served
+	s = st.mustOpen(t, cleanStop)
 	found, err := s.FindLinks(ctxb, links[1].Server, []cluster.ObjectID{links[1].Object})
 	if err != nil || len(found) != 1 || found[0].Key != "b" {
 		t.Errorf("an object of the earlier version: %+v, %v", found, err)
@@ -138,8 +146,10 @@ func TestIndexAfterUpgrade(t *testing.T) {
 	if err := s.Close(ctxb); err != nil {
 		t.Fatal(err)
 	}
+
+	// Generation 4 was this release, so the index is up to date.
 	st.opts.Served = 4
-	s = st.mustOpen(t, true)
+	s = st.mustOpen(t, cleanStop)
 	if s.Stats().LinksIndexed != 0 {
 		t.Error("the index was built again, although this version has served")
 	}
@@ -149,12 +159,18 @@ func TestIndexAfterUpgrade(t *testing.T) {
 // met a damaged name. That name may refer to any object.
 func TestIndexDamagedName(t *testing.T) {
 	t.Parallel()
+	const (
+		bucket       = 1
+		objectServer = 1
+		noCleanStop  = false
+	)
 	st := newSite(memfs.New())
-	s := st.mustOpen(t, false)
-	e := put(t, st, s, 1, "k", cluster.Unversioned)
-	stray := st.links.Make(1)
-	key := table.NameKey(table.TagHead, 1, "k", 0)
+	s := st.mustOpen(t, noCleanStop)
+	e := put(t, st, s, bucket, "k", cluster.Unversioned)
+	stray := st.links.Make(objectServer) // an orphan
+	key := table.NameKey(table.TagHead, bucket, "k", 0)
 	var old []byte
+	// set replaces the stored value of the key, and leaves the previous one in old.
 	set := func(v []byte) {
 		t.Helper()
 		err := s.store.Update(ctxb, func(tx *store.Tx) (err error) {
@@ -166,6 +182,8 @@ func TestIndexDamagedName(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
+	// With a damaged name, the old index still finds the key, but a new index cannot be built.
 	set([]byte{table.FormatHead, 1, 2, 3})
 	good := old
 	ids := []cluster.ObjectID{e.Content.Object, stray.Object}
@@ -176,12 +194,15 @@ func TestIndexDamagedName(t *testing.T) {
 	if err := s.RebuildLinks(ctxb); !errors.Is(err, fault.Corrupt) {
 		t.Errorf("building the index: %v", err)
 	}
+	// Without an index, the search for orphans fails, and leaves no object suspected.
 	if ids, err := s.UnknownLinks(ctxb, stray.Server, ids); !errors.Is(err, fault.Unavailable) {
 		t.Errorf("got %v, %v", ids, err)
 	}
 	if s.suspects.has(stray) {
 		t.Error("still suspected after the search has failed")
 	}
+
+	// Once the name is intact again, the search finds just the orphan.
 	set(good)
 	if err := s.BuildLinks(ctxb); err != nil {
 		t.Fatal(err)
@@ -195,16 +216,19 @@ func TestIndexDamagedName(t *testing.T) {
 // and not before.
 func TestIndexRemovesEntries(t *testing.T) {
 	t.Parallel()
+	const bucket, objectServer = 1, 1
 	st, s := openDelayed(t)
-	dropped := st.links.Make(1)
-	e := put(t, st, s, 1, "k", cluster.Unversioned)
+
+	// Make two objects of garbage: one from a dropped guard, and one from a deleted key.
+	dropped := st.links.Make(objectServer)
+	e := put(t, st, s, bucket, "k", cluster.Unversioned)
 	if err := errors.Join(
-		s.Guard(ctxb, cluster.Guard{Bucket: 1, Key: "g", Content: dropped, Timeout: time.Minute}),
+		s.Guard(ctxb, cluster.Guard{Bucket: bucket, Key: "g", Content: dropped, Timeout: time.Minute}),
 		s.DropGuard(ctxb, []cluster.Link{dropped})); err != nil {
 		t.Fatal(err)
 	}
-	remove(t, s, 1, "k")
-	last := cluster.ObjectID(slices.Repeat([]byte{0xff}, 16))
+	remove(t, s, bucket, "k")
+	last := cluster.ObjectID(slices.Repeat([]byte{0xff}, 16)) // the highest id
 	want := func(n int) {
 		t.Helper()
 		p, err := s.ListLinks(ctxb, e.Content.Server, cluster.ObjectID{}, last)
@@ -214,7 +238,7 @@ func TestIndexRemovesEntries(t *testing.T) {
 	}
 	collectNow(t, s)
 	want(2)
-	st.clock.Advance(2 * time.Hour)
+	st.clock.Advance(2 * time.Hour) // beyond the garbage delay
 	collectNow(t, s)
 	want(0)
 }
@@ -223,10 +247,13 @@ func TestIndexRemovesEntries(t *testing.T) {
 // with 3000 names than with 300.
 func TestLinkCosts(t *testing.T) {
 	t.Parallel()
+	const bucket, noCleanStop = 1, false
 	st := newSite(memfs.New())
-	s := st.mustOpen(t, false)
+	s := st.mustOpen(t, noCleanStop)
 	var ids []cluster.ObjectID
 	var server cluster.ServiceID
+	// costs returns how many entries each of the three calls visits. The first two ask about 100
+	// objects, and the third about one.
 	costs := func() (all [3]uint64) {
 		asked := ids[100:200]
 		for i, call := range []func() error{
@@ -258,7 +285,7 @@ func TestLinkCosts(t *testing.T) {
 	}
 	var first [3]uint64
 	for i := range 3000 {
-		l := put(t, st, s, 1, fmt.Sprintf("dir%d/key%d", i%10, i), cluster.Unversioned).Content
+		l := put(t, st, s, bucket, fmt.Sprintf("dir%d/key%d", i%10, i), cluster.Unversioned).Content
 		ids = append(ids, l.Object)
 		server = l.Server
 		if i == 299 {
@@ -278,6 +305,7 @@ func TestLinkCosts(t *testing.T) {
 // relative to their names. That is the worst case, because each checkpoint then changes most of the
 // index.
 func BenchmarkBuildLinks(b *testing.B) {
+	const bucket, noCleanStop = 1, false
 	for _, n := range []int{300_000, 1_000_000, 3_000_000} {
 		b.Run(fmt.Sprintf("names=%d", n), func(b *testing.B) {
 			fs, counters := fsbackend.Count(memfs.New())
@@ -285,11 +313,13 @@ func BenchmarkBuildLinks(b *testing.B) {
 			// Use the default sizes of the log.
 			st.opts.LogBytes = 0
 			st.opts.SegmentBytes = 0
-			s, err := st.open(ctxb, false)
+			s, err := st.open(ctxb, noCleanStop)
 			if err != nil {
 				b.Fatal(err)
 			}
 			defer func() { _ = s.Close(ctxb) }()
+
+			// Write the names straight to the engine, with random object ids, and without an index.
 			for i := 0; i < n; {
 				err := s.store.Update(ctxb, func(tx *store.Tx) error {
 					for end := min(i+10000, n); i < end; i++ {
@@ -297,8 +327,10 @@ func BenchmarkBuildLinks(b *testing.B) {
 							Content: cluster.Link{Server: cluster.NewServiceID(cluster.TypeObject, 1)}}
 						binary.BigEndian.PutUint64(e.Content.Object[:], rand.Uint64())
 						h := table.EncodeHead(&e)
-						table.RawEntry(h[table.HeadPrefixBytes:]).SetVersion(s.nextVersion(), true)
-						tx.Put(table.NameKey(table.TagHead, 1, fmt.Sprintf("dir%03d/object-%08d", i/1000, i), 0), h)
+						const null = true
+						table.RawEntry(h[table.HeadPrefixBytes:]).SetVersion(s.nextVersion(), null)
+						tx.Put(table.NameKey(table.TagHead, bucket, fmt.Sprintf("dir%03d/object-%08d", i/1000, i), 0),
+							h)
 					}
 					return nil
 				})

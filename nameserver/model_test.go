@@ -17,7 +17,7 @@ import (
 	"ostor/internal/testkit/testseed"
 )
 
-// driver creates random requests for one bucket.
+// driver creates random requests for one bucket of a name server.
 type driver struct {
 	st     *site
 	r      *rand.Rand
@@ -59,6 +59,8 @@ func (d *driver) next(m *clustertest.Names) step {
 	versioning := cluster.Versioning(d.r.IntN(3))
 	etag := fmt.Sprintf("etag-%d", d.count)
 	changesNoName := func(*clustertest.Names, cluster.VersionID) {}
+	// The first five kinds of requests change names. The others only stir the link index and the
+	// garbage.
 	switch n := d.r.IntN(28); {
 	case n < 8:
 		return d.put(key, etag, versioning)
@@ -69,7 +71,8 @@ func (d *driver) next(m *clustertest.Names) step {
 	case n < 16:
 		return d.update(m, key)
 	case n < 20:
-		return d.multipart(key, etag, versioning, n == 19)
+		abort := n == 19
+		return d.multipart(key, etag, versioning, abort)
 	case n < 23:
 		rows := 1 + d.r.IntN(9)
 		return step{"index", func(s *Server) (v cluster.VersionID, err error) {
@@ -95,6 +98,7 @@ func (d *driver) next(m *clustertest.Names) step {
 // move replaces the link of a random object by a new one, as the removal of an object server does.
 func (d *driver) move(s *Server) error {
 	from := cluster.NewServiceID(cluster.TypeObject, uint64(1+d.r.IntN(2)))
+	// List all objects of one of the two object servers, and choose one.
 	all, err := s.ListLinks(ctxb, from, cluster.ObjectID{}, cluster.ObjectID{0xff})
 	if fault.KindOf(err) == fault.Unavailable {
 		return nil // the link index is being built
@@ -119,11 +123,13 @@ func (d *driver) move(s *Server) error {
 	return err
 }
 
+// guard creates an object on one of two object servers, and guards it for key.
 func (d *driver) guard(s *Server, key string) (cluster.Link, error) {
 	l := d.st.links.Make(uint64(1 + d.r.IntN(2)))
 	return l, s.Guard(ctxb, cluster.Guard{Bucket: d.bucket, Key: key, Content: l, Timeout: time.Hour})
 }
 
+// put returns a step that writes a key. One object in eight is empty, and so needs no guard.
 func (d *driver) put(key, etag string, versioning cluster.Versioning) step {
 	e := cluster.Entry{Key: key, Modified: when, ETag: etag, UserMeta: []cluster.Header{{Name: "n", Value: etag}}}
 	null := versioning != cluster.VersioningEnabled
@@ -161,6 +167,8 @@ func (d *driver) delete(r cluster.DeleteEntryRequest) step {
 	}, func(m *clustertest.Names, v cluster.VersionID) { m.Delete(r, v) }}
 }
 
+// deleteVersion returns a step that deletes a random version of the model m, or a missing one if m
+// is empty. A null version is named either by its id or as "null".
 func (d *driver) deleteVersion(m *clustertest.Names) step {
 	all := m.ListVersions(cluster.ListVersionsRequest{}).Entries
 	r := cluster.DeleteEntryRequest{Modified: when,
@@ -178,8 +186,11 @@ func (d *driver) deleteVersion(m *clustertest.Names) step {
 	return d.delete(r)
 }
 
+// update returns a step that changes the tags of a key's current version. If the model m has none,
+// the step accepts fault.NotFound.
 func (d *driver) update(m *clustertest.Names, key string) step {
-	cur, ok := m.Find(key, cluster.VersionID{}, false)
+	const nullVersion = false // with the zero id, this finds the current version
+	cur, ok := m.Find(key, cluster.VersionID{}, nullVersion)
 	exists := ok && !cur.DeleteMarker
 	r := cluster.UpdateEntryRequest{LookupRequest: cluster.LookupRequest{Bucket: d.bucket, Key: key},
 		Set: []cluster.Attribute{{ID: cluster.AttrTags, Value: []byte(fmt.Sprint(d.count))}}, Notes: testNotes}
@@ -197,8 +208,8 @@ func (d *driver) update(m *clustertest.Names, key string) step {
 	}}
 }
 
-// multipart returns a step that uploads three parts, and the first of them twice. Each part has 1
-// to 3 pieces. Then the step completes the upload with parts 1 and 3, or aborts it.
+// multipart returns a step that uploads three parts, and the first of them twice. Each part is
+// stored in 1 to 3 objects. Then the step completes the upload with parts 1 and 3, or aborts it.
 func (d *driver) multipart(key, etag string, versioning cluster.Versioning, abort bool) step {
 	id := cluster.NewUploadID()
 	parts := make([]cluster.Part, 4)
@@ -212,6 +223,7 @@ func (d *driver) multipart(key, etag string, versioning cluster.Versioning, abor
 			return v, err
 		}
 		for _, p := range parts {
+			// Replace the part's objects by guarded ones of the same sizes.
 			var pieces []cluster.Piece
 			for _, size := range p.Objects {
 				l, err := d.guard(s, key)
@@ -284,7 +296,8 @@ func linksOf(t testing.TB, s *Server, bucket cluster.BucketID, entries []cluster
 			ls = append(ls, e.Content)
 		}
 		if e.PartCount > 0 {
-			parts, err := s.Parts(ctxb, bucket, e.Key, e.Table, 0, 0)
+			const offset, defaultLimit = 0, 0
+			parts, err := s.Parts(ctxb, bucket, e.Key, e.Table, offset, defaultLimit)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -302,12 +315,13 @@ func linksOf(t testing.TB, s *Server, bucket cluster.BucketID, entries []cluster
 // versions with a model.
 func TestModel(t *testing.T) {
 	t.Parallel()
+	const noCleanStop, cleanStop = false, true
 	r := testseed.Rand(t)
 	st := newSite(memfs.New())
 	st.opts.MemtableBytes = 64 << 10 // small, for many checkpoints
 	d := &driver{st: st, r: r, bucket: 77}
 	model := &clustertest.Names{}
-	s := st.mustOpen(t, false)
+	s := st.mustOpen(t, noCleanStop)
 	for i := range longtest.Size(t, 400, 1500) {
 		next := d.next(model)
 		v, err := next.do(s)
@@ -315,15 +329,16 @@ func TestModel(t *testing.T) {
 			t.Fatalf("step %d, %s: %v", i, next.name, err)
 		}
 		next.apply(model, v)
+		// Now and then kill the server, restart it cleanly, or make a checkpoint.
 		switch n := r.IntN(150); {
 		case n == 0:
 			st.kill(s)
-			s = st.mustOpen(t, false)
+			s = st.mustOpen(t, noCleanStop)
 		case n == 1:
 			if err := s.Close(ctxb); err != nil {
 				t.Fatal(err)
 			}
-			s = st.mustOpen(t, true)
+			s = st.mustOpen(t, cleanStop)
 		case n == 2:
 			if err := s.Flush(ctxb); err != nil {
 				t.Fatal(err)
@@ -358,6 +373,7 @@ func TestModel(t *testing.T) {
 	if got := st.links.Len(); got != len(named) {
 		t.Errorf("%d objects are left, %d have names", got, len(named))
 	}
+	// The collector's second check must never have had to save an object.
 	if s.Stats().Spared > 0 {
 		t.Errorf("%d queued objects were in use", s.Stats().Spared)
 	}

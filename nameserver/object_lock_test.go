@@ -13,8 +13,9 @@ import (
 // replacement until they end or are bypassed, and that a retention cannot be weakened.
 func TestObjectLock(t *testing.T) {
 	t.Parallel()
+	const noCleanStop = false
 	s := newSite(memfs.New())
-	srv := s.mustOpen(t, false)
+	srv := s.mustOpen(t, noCleanStop)
 	ctx := t.Context()
 	now := s.clock.Now()
 	day := 24 * time.Hour
@@ -52,50 +53,62 @@ func TestObjectLock(t *testing.T) {
 		want(what, err, kind)
 	}
 
-	governed, err := create(cluster.VersioningEnabled, retention(false, day))
+	const (
+		governance, compliance = false, true // the modes of a retention
+		noBypass, bypass       = false, true // whether a request asks to bypass governance mode
+		on, off                = true, false // the states of a legal hold
+	)
+	governed, err := create(cluster.VersioningEnabled, retention(governance, day))
 	want("create", err, ok)
-	complied, err := create(cluster.VersioningEnabled, retention(true, day))
+	complied, err := create(cluster.VersioningEnabled, retention(compliance, day))
 	want("create", err, ok)
-	held, err := create(cluster.VersioningEnabled, hold(true))
+	held, err := create(cluster.VersioningEnabled, hold(on))
 	want("create", err, ok)
-	remove("governance", governed, false, fault.Denied)
-	remove("compliance", complied, true, fault.Denied)
-	remove("legal hold", held, true, fault.Denied)
+	remove("governance", governed, noBypass, fault.Denied)
+	remove("compliance", complied, bypass, fault.Denied)
+	remove("legal hold", held, bypass, fault.Denied)
 
 	// Locks do not prevent a deletion without a version id, because that only adds a delete marker.
 	// The marker itself is not locked.
 	d, err := srv.DeleteEntry(ctx, cluster.DeleteEntryRequest{Versioning: cluster.VersioningEnabled, Modified: now,
 		LookupRequest: cluster.LookupRequest{Bucket: 1, Key: "k"}})
 	want("add a delete marker", err, ok)
-	remove("delete marker", cluster.Entry{Version: d.Version}, false, ok)
+	remove("delete marker", cluster.Entry{Version: d.Version}, noBypass, ok)
 
-	update("governance, later", governed, false, ok, retention(false, 2*day))
-	update("governance, earlier", governed, false, fault.Denied, retention(false, day))
-	update("governance to compliance", governed, false, fault.Denied, retention(true, 2*day))
-	update("governance, none", governed, false, fault.Denied, cluster.Attribute{ID: cluster.AttrRetention})
-	update("governance, bypassed", governed, true, ok, retention(false, day))
-	update("compliance, later", complied, false, ok, retention(true, 2*day))
-	update("compliance, earlier", complied, true, fault.Denied, retention(true, day))
-	update("compliance to governance", complied, true, fault.Denied, retention(false, 3*day))
-	update("compliance, none", complied, true, fault.Denied, cluster.Attribute{ID: cluster.AttrRetention})
-	update("malformed", held, true, fault.Invalid, cluster.Attribute{ID: cluster.AttrRetention, Value: []byte("x")})
-	update("tags of a locked version", complied, false, ok, cluster.Attribute{ID: cluster.AttrTags, Value: []byte("x")})
+	// A retention can always be extended. Any other change needs governance mode and a bypass. An
+	// attribute without a value is removed.
+	update("governance, later", governed, noBypass, ok, retention(governance, 2*day))
+	update("governance, earlier", governed, noBypass, fault.Denied, retention(governance, day))
+	update("governance to compliance", governed, noBypass, fault.Denied, retention(compliance, 2*day))
+	update("governance, none", governed, noBypass, fault.Denied, cluster.Attribute{ID: cluster.AttrRetention})
+	update("governance, bypassed", governed, bypass, ok, retention(governance, day))
+	update("compliance, later", complied, noBypass, ok, retention(compliance, 2*day))
+	update("compliance, earlier", complied, bypass, fault.Denied, retention(compliance, day))
+	update("compliance to governance", complied, bypass, fault.Denied, retention(governance, 3*day))
+	update("compliance, none", complied, bypass, fault.Denied, cluster.Attribute{ID: cluster.AttrRetention})
+	update("malformed", held, bypass, fault.Invalid, cluster.Attribute{ID: cluster.AttrRetention, Value: []byte("x")})
+	update("tags of a locked version", complied, noBypass, ok,
+		cluster.Attribute{ID: cluster.AttrTags, Value: []byte("x")})
+
+	// The encryption key of a locked version cannot be changed, not even with a bypass.
 	otherKey := cluster.Attribute{ID: cluster.AttrSSE, Value: []byte("x")}
-	update("key under governance", governed, true, fault.Denied, otherKey)
-	update("key under compliance", complied, true, fault.Denied, otherKey)
-	update("no key under compliance", complied, true, fault.Denied, cluster.Attribute{ID: cluster.AttrSSE})
-	update("key together with the end of a hold", held, true, fault.Denied, hold(false), otherKey)
-	update("hold off", held, false, ok, hold(false))
-	update("key without legal hold", held, false, ok, otherKey)
-	remove("without legal hold", held, false, ok)
-	remove("bypassed", governed, true, ok)
+	update("key under governance", governed, bypass, fault.Denied, otherKey)
+	update("key under compliance", complied, bypass, fault.Denied, otherKey)
+	update("no key under compliance", complied, bypass, fault.Denied, cluster.Attribute{ID: cluster.AttrSSE})
+	update("key together with the end of a hold", held, bypass, fault.Denied, hold(off), otherKey)
+
+	// The protection ends with the legal hold, by a bypass, or when the retention is over.
+	update("hold off", held, noBypass, ok, hold(off))
+	update("key without legal hold", held, noBypass, ok, otherKey)
+	remove("without legal hold", held, noBypass, ok)
+	remove("bypassed", governed, bypass, ok)
 	s.clock.Advance(2 * day)
-	update("key after the retention", complied, false, ok, otherKey)
-	update("after the retention", complied, false, ok, cluster.Attribute{ID: cluster.AttrRetention})
-	remove("after the retention", complied, false, ok)
+	update("key after the retention", complied, noBypass, ok, otherKey)
+	update("after the retention", complied, noBypass, ok, cluster.Attribute{ID: cluster.AttrRetention})
+	remove("after the retention", complied, noBypass, ok)
 
 	// A null version can be replaced only if it may be removed, whether it is current or not.
-	null, err := create(cluster.VersioningSuspended, hold(true))
+	null, err := create(cluster.VersioningSuspended, hold(on))
 	want("create null", err, ok)
 	_, err = create(cluster.VersioningSuspended)
 	want("replace the current null version", err, fault.Denied)
@@ -103,7 +116,7 @@ func TestObjectLock(t *testing.T) {
 	want("add a newer version", err, ok)
 	_, err = create(cluster.VersioningSuspended)
 	want("replace the noncurrent null version", err, fault.Denied)
-	update("hold off", null, false, ok, hold(false))
+	update("hold off", null, noBypass, ok, hold(off))
 	_, err = create(cluster.VersioningSuspended)
 	want("replace it without legal hold", err, ok)
 }

@@ -31,10 +31,10 @@ import (
 type farVolume struct {
 	*volume
 	gateway *discovery.Topology
-	ctx     context.Context // of a request that may wait for a minute while its service moves
+	ctx     context.Context // the context of a request that may wait a minute while its service moves
 
-	// accident is called instead of delivering the next change, whose caller then sees a broken
-	// connection. It may deliver the change by calling send, at once or later.
+	// If accident is set, it is called instead of delivering the next change, whose caller then
+	// sees a broken connection. It may deliver the change by calling send, at once or later.
 	accident func(send func() error)
 	old      bool // the name servers are of a release without tickets
 }
@@ -52,6 +52,8 @@ type notExecuted struct{ error }
 func (e notExecuted) Unwrap() error   { return e.error }
 func (notExecuted) NotExecuted() bool { return true }
 
+// Call delivers a call to the server, unless the test simulates a dead process, an old release or a
+// broken connection.
 func (l serverConn) Call(ctx context.Context, op uint16, request, reply []byte) ([]byte, error) {
 	if l.owner.Lost() {
 		return nil, notExecuted{fault.Unavailable}
@@ -72,6 +74,8 @@ func (l serverConn) Call(ctx context.Context, op uint16, request, reply []byte) 
 	return wire.ServeName(hold.Without(ctx), l.to, op, request, reply[:0])
 }
 
+// newFarVolume returns a volume with the given number of name servers, and a gateway that reaches
+// them through connections which the test can break.
 func newFarVolume(t *testing.T, names int) *farVolume {
 	v := &farVolume{volume: newVolume(t, names), ctx: hold.With(ctxb, &holdtest.Request{For: time.Minute})}
 	for _, id := range v.ids {
@@ -123,8 +127,9 @@ func dumpOf(t *testing.T, s *Server) (all []string) {
 	return all
 }
 
-// changeCase is a change that must happen exactly once. undo is a later change by another client.
-// After undo, the server's data does not show whether the first change has happened.
+// changeCase is a change that must happen exactly once. do makes it. undo is a later change by
+// another client, after which the server's data does not show whether the first change has
+// happened.
 type changeCase struct {
 	do   func(ctx context.Context, ns cluster.NameServer) (any, error)
 	undo func(ns cluster.NameServer) error
@@ -133,14 +138,20 @@ type changeCase struct {
 // changeCases returns a case for each kind of change that can have a ticket. It creates the names,
 // guards and uploads that these changes need.
 func changeCases(v *farVolume) map[string]changeCase {
+	const objectServer = 1
 	const bucket, key = 7, "k"
 	s := v.servers[v.ids[0]]
 	now := v.clock.Now()
+	// guarded returns a new object with a guard. Its id is the same in each run, so that results
+	// can be compared.
 	guarded := func() cluster.Link {
-		l := cluster.Link{Server: v.links.Make(1).Server, Object: cluster.ObjectID{byte(s.guards.len() + 1), 1}}
+		l := cluster.Link{Server: v.links.Make(objectServer).Server,
+			Object: cluster.ObjectID{byte(s.guards.len() + 1), 1}}
 		must.Succeed(v.t, s.Guard(ctxb, cluster.Guard{Bucket: bucket, Key: key, Content: l, Timeout: time.Hour}))
 		return l
 	}
+
+	// The key exists with the ETag "first". The writes of the cases replace it, on that condition.
 	create := cluster.CreateEntryRequest{Bucket: bucket, Versioning: cluster.VersioningEnabled,
 		Entry: cluster.Entry{Key: key, Modified: now, ETag: "first"}, Condition: cluster.Condition{IfMatch: "first"}}
 	_, err := s.CreateEntry(ctxb, cluster.CreateEntryRequest{Bucket: bucket, Entry: create.Entry})
@@ -149,6 +160,8 @@ func changeCases(v *farVolume) map[string]changeCase {
 	create.Entry.Size = 1
 	whole := create
 	whole.Entry.Content = guarded()
+
+	// Upload 1 is running and has a part. Upload 2 is still to be created. The bucket "old" exists.
 	parts := []cluster.Part{{Number: 1, Size: 1, ETag: "p", Modified: now, Content: guarded()}}
 	uploaded := cluster.Part{Number: 1, Size: 1, ETag: "p", Modified: now, Content: guarded()}
 	next := cluster.Part{Number: 2, Size: 1, ETag: "q", Modified: now, Content: guarded()}
@@ -161,6 +174,8 @@ func changeCases(v *farVolume) map[string]changeCase {
 	b.Versioning = cluster.VersioningEnabled
 
 	name := cluster.LookupRequest{Bucket: bucket, Key: key}
+	// overwrite gives the key the ETag "first" again, so that a repeated write would pass its
+	// condition.
 	overwrite := func(ns cluster.NameServer) error {
 		_, err := ns.CreateEntry(ctxb, cluster.CreateEntryRequest{Bucket: bucket, Versioning: create.Versioning,
 			Entry: cluster.Entry{Key: key, Modified: now, ETag: "first"}})
@@ -182,6 +197,7 @@ func changeCases(v *farVolume) map[string]changeCase {
 	// late creates a replica that is older than the current version. The server chooses its id.
 	late := create
 	late.Entry = replicaAt("late", now.Add(-time.Hour), replicaorder.Position{Time: now.Add(-time.Hour)})
+	// The numbers in the calls of DeleteBucket are the bucket's id and epoch.
 	return map[string]changeCase{
 		"replica": {func(ctx context.Context, ns server) (any, error) { return ns.CreateEntry(ctx, late) }, overwrite},
 		"create":  {func(ctx context.Context, ns server) (any, error) { return ns.CreateEntry(ctx, whole) }, overwrite},
@@ -235,12 +251,13 @@ func changeCases(v *farVolume) map[string]changeCase {
 // after another client has undone it.
 func TestChangesHappenOnce(t *testing.T) {
 	t.Parallel()
+	const nameServers = 1
 	var names []string
 	usual := map[string]any{}
 	// run calls f with a new volume, and with the case of the given name.
 	run := func(name string, f func(*testing.T, *farVolume, changeCase, cluster.NameServer)) {
 		synctest.Test(t, func(t *testing.T) {
-			v := newFarVolume(t, 1)
+			v := newFarVolume(t, nameServers)
 			cases := changeCases(v)
 			ns, err := v.gateway.NameServerOfBucket("any")
 			must.Succeed(t, err)
@@ -300,19 +317,22 @@ func TestChangesHappenOnce(t *testing.T) {
 // when it arrives, although the condition holds by then.
 func TestLateTryAfterRefusal(t *testing.T) {
 	t.Parallel()
+	const bucket, nameServers = 7, 1
 	synctest.Test(t, func(t *testing.T) {
-		v := newFarVolume(t, 1)
-		ns, _ := v.gateway.KeysFor(7, "k")
-		r := cluster.CreateEntryRequest{Bucket: 7, Entry: cluster.Entry{Key: "k", Modified: v.clock.Now()},
+		v := newFarVolume(t, nameServers)
+		ns, _ := v.gateway.KeysFor(bucket, "k")
+		r := cluster.CreateEntryRequest{Bucket: bucket, Entry: cluster.Entry{Key: "k", Modified: v.clock.Now()},
 			Condition: cluster.Condition{IfNoneMatch: "*"}}
 		_, err := ns.CreateEntry(v.ctx, r)
 		must.Succeed(t, err)
+
+		// The key exists, so the retry of a second write fails. Its first try is kept in late.
 		var late func() error
 		v.accident = func(send func() error) { late = send }
 		if _, err := ns.CreateEntry(v.ctx, r); !errors.Is(err, fault.Precondition) {
 			t.Fatalf("got %v, want fault.Precondition", err)
 		}
-		remove(t, v.servers[v.ids[0]], 7, "k")
+		remove(t, v.servers[v.ids[0]], bucket, "k")
 		if err := late(); !errors.Is(err, errSettled) {
 			t.Errorf("got %v, want the late try refused", err)
 		}
@@ -324,17 +344,24 @@ func TestLateTryAfterRefusal(t *testing.T) {
 // wrong epoch.
 func TestSupersededServer(t *testing.T) {
 	t.Parallel()
-	v := newVolume(t, 1)
+	const (
+		epoch       = 1
+		noForce     = false
+		nameServers = 1
+	)
+	v := newVolume(t, nameServers)
 	id := v.ids[0]
-	ns := wire.NewNameServer(olderServer{v.servers[id]})
-	b, err := ns.CreateBucket(ctxb, cluster.Bucket{Name: "b", ID: 7, Owner: 1, Created: v.clock.Now()})
+	ns := wire.NewNameServer(olderServer{v.servers[id]}) // only so that the calls go through the wire format
+	const bucket, wrongEpoch = 7, 5
+	b, err := ns.CreateBucket(ctxb, cluster.Bucket{Name: "b", ID: bucket, Owner: 1, Created: v.clock.Now()})
 	must.Succeed(t, err)
-	if err := ns.DeleteBucket(ctxb, "b", 7, 5); fault.KindOf(err) != fault.Stale {
+	if err := ns.DeleteBucket(ctxb, "b", bucket, wrongEpoch); fault.KindOf(err) != fault.Stale {
 		t.Errorf("a wrong epoch: got %v", err)
 	}
 	v.owners[id].Lose()
 	_, updated := ns.UpdateBucket(ctxb, b)
-	for _, err := range []error{updated, ns.SealBucket(ctxb, 7, 1, false), ns.DropGuard(ctxb, []cluster.Link{{}})} {
+	for _, err := range []error{updated, ns.SealBucket(ctxb, bucket, epoch, noForce),
+		ns.DropGuard(ctxb, []cluster.Link{{}})} {
 		if fault.KindOf(err) != fault.Unavailable {
 			t.Errorf("got %v, want fault.Unavailable", err)
 		}
@@ -342,13 +369,15 @@ func TestSupersededServer(t *testing.T) {
 	v.kill(id)
 }
 
-// TestPartnerSettles kills the primary of some records for good, just before or after it makes a
-// change. With the partner's help, the change must happen exactly once.
+// TestPartnerSettles kills the name server that has some records for good, just before or after it
+// makes a change. The gateway must learn from the partner whether the change was made, so that it
+// happens exactly once.
 func TestPartnerSettles(t *testing.T) {
 	t.Parallel()
+	const nameServers = 2
 	for _, arrives := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
-			v := newFarVolume(t, 2)
+			v := newFarVolume(t, nameServers)
 			v.awaitIdle()
 			all, err := v.gateway.RecordServers()
 			must.Succeed(t, err)
@@ -359,6 +388,7 @@ func TestPartnerSettles(t *testing.T) {
 				v.kill(v.ids[0])
 			}
 			must.Succeed(t, all[0].ApplyRecords(v.ctx, []cluster.RecordChange{{Name: "/u/a", Value: []byte("x")}}))
+			// Each change raises the record's epoch by one.
 			if r, err := all[0].GetRecord(v.ctx, "/u/a"); err != nil || r.Epoch != 1 {
 				t.Errorf("arrives %t: got %+v, %v, want one change", arrives, r, err)
 			}
@@ -370,19 +400,22 @@ func TestPartnerSettles(t *testing.T) {
 // outcome stays unknown.
 func TestOlderServerGetsNoTickets(t *testing.T) {
 	t.Parallel()
+	const bucket, nameServers = 7, 1
 	synctest.Test(t, func(t *testing.T) {
-		v := newFarVolume(t, 1)
+		v := newFarVolume(t, nameServers)
 		v.old = true
-		ns, _ := v.gateway.KeysFor(7, "k")
-		r := cluster.CreateEntryRequest{Bucket: 7, Versioning: cluster.VersioningEnabled,
+		ns, _ := v.gateway.KeysFor(bucket, "k")
+		r := cluster.CreateEntryRequest{Bucket: bucket, Versioning: cluster.VersioningEnabled,
 			Entry: cluster.Entry{Key: "k", Modified: v.clock.Now()}}
 		_, err := ns.CreateEntry(v.ctx, r)
 		must.Succeed(t, err)
+
+		// The second write arrives, but its reply is lost. It must not be repeated.
 		v.accident = func(send func() error) { must.Succeed(t, send()) }
 		if _, err := ns.CreateEntry(v.ctx, r); !errors.Is(err, fault.Unavailable) || discovery.NotExecuted(err) {
 			t.Errorf("got %v, want an unknown outcome", err)
 		}
-		if n := len(read(t, v.servers[v.ids[0]], 7)); n != 2 {
+		if n := len(read(t, v.servers[v.ids[0]], bucket)); n != 2 {
 			t.Errorf("two writes have made %d versions", n)
 		}
 	})
@@ -392,13 +425,15 @@ func TestOlderServerGetsNoTickets(t *testing.T) {
 // they are removed after cluster.ReceiptsLast, but not earlier.
 func TestReceiptsGoAway(t *testing.T) {
 	t.Parallel()
+	const nameServers, cutID = 1, 1
 	synctest.Test(t, func(t *testing.T) {
-		v := newFarVolume(t, 1)
+		v := newFarVolume(t, nameServers)
 		v.garbageDelay = time.Minute // without a delay, the server looks for garbage 50 times a second
 		v.replace(v.ids[0])
 		s := v.servers[v.ids[0]]
 		ns, _ := v.gateway.NameServerOfBucket("any")
 		records, _ := v.topology.NameServerOfRecord("/u/")
+		// count returns the number of stored receipts.
 		count := func() (n int) {
 			must.Succeed(t, s.view(func(snap *store.Snapshot) error {
 				each := func(_, _ []byte) error {
@@ -419,10 +454,15 @@ func TestReceiptsGoAway(t *testing.T) {
 		if n := count(); n != 2 {
 			t.Errorf("changes one after the other have left %d receipts, want one for keys and one for records", n)
 		}
-		newCut(t, s, 1, cluster.CutPosition{})
-		if n := len(cutItems(t, s, cluster.ReadCutRequest{ID: 1, Slots: everySlot})); n != 40 {
+
+		// A backup has the 20 keys and the 20 records, and no receipts.
+		newCut(t, s, cutID, cluster.CutPosition{})
+		if n := len(cutItems(t, s, cluster.ReadCutRequest{ID: cutID, Slots: everySlot})); n != 40 {
 			t.Errorf("a snapshot has %d items, want 40", n)
 		}
+
+		// The job removes a receipt that it has seen unchanged for ReceiptsLast. That takes up to
+		// twice as long.
 		time.Sleep(cluster.ReceiptsLast)
 		if count() != 2 {
 			t.Error("receipts were removed early")
@@ -431,18 +471,20 @@ func TestReceiptsGoAway(t *testing.T) {
 		if count() != 0 {
 			t.Error("receipts stay")
 		}
+		// The records themselves stay.
 		if list, _, err := records.ListRecords(ctxb, "/", "", 0); err != nil || len(list) != 20 {
 			t.Errorf("got %d records, %v", len(list), err)
 		}
 	})
 }
 
-// TestEarlySweep checks that a sweep which comes early removes no receipt before its time. The job
-// repeats a sweep early if the sweep of another range of receipts has failed.
+// TestEarlySweep checks that the removal of old receipts takes none before its time, even if it
+// runs early. The job repeats it early if it has failed for another range of receipts.
 func TestEarlySweep(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		removed := false
+		// The range always has the same one receipt, and only notes whether a removal is tried.
 		receipts := receiptRange{
 			each: func(_ context.Context, fn func(k, v []byte) error) error { return fn([]byte("k"), []byte("v")) },
 			update: func(context.Context, func(replica.Editor) error) error {
@@ -456,6 +498,8 @@ func TestEarlySweep(t *testing.T) {
 				t.Errorf("after %v: removed = %v, %v", age, removed, err)
 			}
 		}
+
+		// A removal that has failed is tried again by the next call, without another wait.
 		time.Sleep(cluster.ReceiptsLast)
 		for i, want := range []error{fault.Unavailable, fault.Unavailable, nil} {
 			receipts.update = func(context.Context, func(replica.Editor) error) error { return want }

@@ -40,6 +40,8 @@ type volume struct {
 
 const testFailoverTimeout = 200 * time.Millisecond
 
+// newVolume starts a volume with the given number of name servers. At the end of the test it checks
+// those that are running, and stops them.
 func newVolume(t testing.TB, names int) *volume {
 	t.Helper()
 	v := &volume{t: t, fs: memfs.New(), links: clustertest.NewLinks(), clock: fake.NewClock(), garbageDelay: -1,
@@ -118,9 +120,10 @@ func (v *volume) settle() {
 }
 
 // awaitIdle waits until all records are on two name servers, and all goroutines are idle. Tests
-// call it before they kill a server. settle is not enough for that: a server that has just started
-// reports its stored role until it has heard from its partner. awaitIdle needs a synctest bubble,
-// because in real time a busy machine can end a term between the last poll and the kill.
+// call it before they kill a server. The method settle is not enough for that: a server that has
+// just started reports its stored role until it has heard from its partner. awaitIdle needs a
+// synctest bubble, because in real time a busy machine can end a term between the last poll and the
+// kill.
 func (v *volume) awaitIdle() {
 	v.t.Helper()
 	time.Sleep(2 * testFailoverTimeout)
@@ -140,6 +143,7 @@ func (v *volume) home(i int) cluster.NameServer {
 func TestConformanceReplicated(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "runs the contract a second time")
+	const nameServers = 3
 	for _, restarted := range []bool{false, true} {
 		// A quick run has only the case with the restart, which covers the other case too.
 		if !longtest.On(t) && !restarted {
@@ -147,11 +151,11 @@ func TestConformanceReplicated(t *testing.T) {
 		}
 		t.Run(fmt.Sprintf("restarted %t", restarted), func(t *testing.T) {
 			clustertest.NameServer(t, func(t *testing.T) clustertest.NameServerSetup {
-				v := newVolume(t, 3)
+				v := newVolume(t, nameServers)
 				v.settle()
 				if restarted {
 					v.kill(v.ids[0])
-					time.Sleep(2 * testFailoverTimeout)
+					time.Sleep(2 * testFailoverTimeout) // long enough for the partner to take over
 					v.start(v.ids[0])
 				}
 				return clustertest.NameServerSetup{Server: v.home(0), Links: v.links, Advance: v.clock.Advance,
@@ -169,9 +173,12 @@ func TestOneDown(t *testing.T) {
 	synctest.Test(t, oneDown)
 }
 
+// oneDown kills each of three name servers in turn, and creates buckets and users meanwhile. All of
+// them must be there, before and after the server is back.
 func oneDown(t *testing.T) {
+	const nameServers = 3
 	ctx := t.Context()
-	v := newVolume(t, 3)
+	v := newVolume(t, nameServers)
 	v.settle()
 	var backup bytes.Buffer
 	_, err := v.servers[v.ids[0]].Backup(ctx, v.ids[0], &backup)
@@ -187,7 +194,7 @@ func oneDown(t *testing.T) {
 			must.Succeed(t, err)
 			b, err = ns.CreateBucket(ctx, b)
 			must.Succeed(t, err)
-			b.Owner = 8
+			b.Owner = 8 // compare lists the buckets of this owner, so it also checks the update
 			_, err = ns.UpdateBucket(ctx, b)
 			must.Succeed(t, err)
 			created[name] = b.ID
@@ -208,7 +215,8 @@ func oneDown(t *testing.T) {
 	v.compare(created)
 }
 
-// compare checks that the volume has exactly the buckets in created, and one user for each.
+// compare checks that the volume has exactly the buckets in created, and one user for each. The
+// buckets belong to owner 8.
 func (v *volume) compare(created map[string]cluster.BucketID) {
 	v.t.Helper()
 	found := 0
@@ -224,7 +232,8 @@ func (v *volume) compare(created map[string]cluster.BucketID) {
 	}
 	ns, err := v.topology.NameServerOfRecord("/u/")
 	must.Succeed(v.t, err)
-	users, _, err := ns.ListRecords(v.t.Context(), "/u/bucket", "", 0)
+	const fromStart, defaultLimit = "", 0
+	users, _, err := ns.ListRecords(v.t.Context(), "/u/bucket", fromStart, defaultLimit)
 	must.Succeed(v.t, err)
 	if found != len(created) || len(users) != len(created) {
 		v.t.Errorf("%d buckets and %d users, want %d of each", found, len(users), len(created))
@@ -266,9 +275,12 @@ func TestUpgradeWithoutPartners(t *testing.T) {
 	synctest.Test(t, upgradeWithoutPartners)
 }
 
+// upgradeWithoutPartners starts three name servers on data that was written without partners. Each
+// server's records must then be readable while that server is down.
 func upgradeWithoutPartners(t *testing.T) {
+	const nameServers = 3
 	ctx := t.Context()
-	v := newVolume(t, 3)
+	v := newVolume(t, nameServers)
 	// Replace the data of each server by data that was written without a partner.
 	for _, id := range v.ids {
 		v.kill(id)
@@ -301,7 +313,7 @@ func upgradeWithoutPartners(t *testing.T) {
 	}
 }
 
-// removeTerms removes the files which show that there were partners.
+// removeTerms removes the files of the terms, which show that the name servers had partners.
 func (v *volume) removeTerms() {
 	v.t.Helper()
 	if _, err := v.fs.Stat(replica.Dir); err == nil {
@@ -310,15 +322,18 @@ func (v *volume) removeTerms() {
 }
 
 // TestRestoreBoth restores both name servers of a pair from backups. The records must then be those
-// in the backup of their home server.
+// in the backup of the server to which they belong.
 func TestRestoreBoth(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, restoreBoth)
 }
 
+// restoreBoth writes one record before the backups of two name servers, and one after them. When
+// both servers are restored, only the first record may exist.
 func restoreBoth(t *testing.T) {
+	const nameServers = 2
 	ctx := t.Context()
-	v := newVolume(t, 2)
+	v := newVolume(t, nameServers)
 	v.settle()
 	must.Succeed(t, v.home(0).ApplyRecords(ctx, []cluster.RecordChange{{Name: "/u/1", Value: []byte("old")}}))
 	backups := map[cluster.ServiceID][]byte{}

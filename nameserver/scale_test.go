@@ -17,8 +17,8 @@ import (
 
 // The tests in this file measure the cost of a request when there are very many names. They count
 // the entries that a request visits (store.Stats.Steps), the pages of the tree that it reads, and
-// its allocations. So the results do not depend on the speed of the machine. integration/bench
-// measures times.
+// its allocations. So the results do not depend on the speed of the machine. Times are measured in
+// integration/bench.
 
 // largeServer is a server with many names. All names are in the tree on disk, and the cache is too
 // small to hold them.
@@ -29,9 +29,12 @@ type largeServer struct {
 	reads *fsbackend.Counters
 }
 
+// newLargeServer opens an empty server with a small cache, and counts its reads. It skips the test
+// unless this is a long run.
 func newLargeServer(t *testing.T) *largeServer {
 	t.Helper()
 	longtest.Only(t, "counts what one goroutine does with many names")
+	const noCleanStop = false
 	c := &largeServer{t: t}
 	fs, counters := fsbackend.Count(memfs.New())
 	c.st = newSite(fs)
@@ -43,7 +46,7 @@ func newLargeServer(t *testing.T) *largeServer {
 	o.CacheBytes = 256 << 10
 	// With a delay, the collector polls only every few seconds, and adds little to the counts.
 	o.GarbageDelay = time.Minute
-	c.Server = c.st.mustOpen(t, false)
+	c.Server = c.st.mustOpen(t, noCleanStop)
 	return c
 }
 
@@ -70,8 +73,9 @@ func (c *largeServer) cost(f func()) (steps, reads uint64) {
 	return c.Stats().Store.Steps - s, uint64(c.reads.Reads.Load() - r)
 }
 
-// limit fails the test if f visits more than steps entries, or makes more than reads reads. It
-// allows a margin for the server's background jobs, which search for expired guards and garbage.
+// limit fails the test if f visits more entries of the engine than "steps", or makes more reads of
+// files than "reads". It allows a margin for the server's background jobs, which search for expired
+// guards and garbage.
 func (c *largeServer) limit(what string, steps, reads uint64, f func()) {
 	c.t.Helper()
 	const background = 50
@@ -85,6 +89,8 @@ func (c *largeServer) limit(what string, steps, reads uint64, f func()) {
 	}
 }
 
+// list lists objects, and fails the test unless the page has the given numbers of entries and of
+// common prefixes.
 func (c *largeServer) list(r cluster.ListRequest, entries, prefixes int) cluster.ListPage {
 	c.t.Helper()
 	p, err := c.List(ctxb, r)
@@ -95,6 +101,8 @@ func (c *largeServer) list(r cluster.ListRequest, entries, prefixes int) cluster
 	return p
 }
 
+// listVersions lists versions, and fails the test unless the page has the given numbers of entries
+// and of common prefixes.
 func (c *largeServer) listVersions(r cluster.ListVersionsRequest, entries, prefixes int) cluster.ListPage {
 	c.t.Helper()
 	p, err := c.ListVersions(ctxb, r)
@@ -109,22 +117,23 @@ func (c *largeServer) listVersions(r cluster.ListVersionsRequest, entries, prefi
 // server stores the bytes, and that CreateEntry then reads nothing.
 func TestGuardReadsAhead(t *testing.T) {
 	t.Parallel()
+	const bucket, objectServer = 1, 1
 	c := newLargeServer(t)
 	const n, puts = 60_000, 200
 	name := func(i int) string { return fmt.Sprintf("logs/%07d", i) }
-	c.names(1, n, name)
-	var guards, creates uint64
+	c.names(bucket, n, name)
+	var guards, creates uint64 // the reads of each kind of call
 	for i := range puts {
-		e := cluster.Entry{Key: name(i * (n / puts)), Size: 1, Modified: when, Content: c.st.links.Make(1)}
+		e := cluster.Entry{Key: name(i * (n / puts)), Size: 1, Modified: when, Content: c.st.links.Make(objectServer)}
 		_, reads := c.cost(func() {
-			err := c.Guard(ctxb, cluster.Guard{Bucket: 1, Key: e.Key, Content: e.Content, Timeout: time.Hour})
+			err := c.Guard(ctxb, cluster.Guard{Bucket: bucket, Key: e.Key, Content: e.Content, Timeout: time.Hour})
 			if err != nil {
 				t.Fatal(err)
 			}
 		})
 		guards += reads
 		_, reads = c.cost(func() {
-			if _, err := c.CreateEntry(ctxb, cluster.CreateEntryRequest{Bucket: 1, Entry: e}); err != nil {
+			if _, err := c.CreateEntry(ctxb, cluster.CreateEntryRequest{Bucket: bucket, Entry: e}); err != nil {
 				t.Fatal(err)
 			}
 		})
@@ -140,18 +149,22 @@ func TestGuardReadsAhead(t *testing.T) {
 // bucket.
 func TestListCost(t *testing.T) {
 	t.Parallel()
+	const unversioned = 0
 	c := newLargeServer(t)
 	const n = 60_000
+	// In bucket 1 the names share a common prefix. In bucket 2 each has its own.
 	c.names(1, n, func(i int) string { return fmt.Sprintf("logs/%07d", i) })
 	c.names(2, n, func(i int) string { return fmt.Sprintf("p%07d/x", i) })
 	// These keys stay in the memtable, so a listing must merge it with the tree.
-	put(t, c.st, c.Server, 1, "logs/0030000/late", 0)
-	put(t, c.st, c.Server, 1, "z", 0)
+	put(t, c.st, c.Server, 1, "logs/0030000/late", unversioned)
+	put(t, c.st, c.Server, 1, "z", unversioned)
 
 	list := func(r cluster.ListRequest, entries, prefixes int) func() {
 		r.Bucket = 1
 		return func() { c.list(r, entries, prefixes) }
 	}
+	// The two numbers of each limit are the entries visited and the reads. Those behind a request
+	// are the entries and the common prefixes that it must return.
 	c.limit("a delimiter over all names", 12, 12, list(cluster.ListRequest{Delimiter: "/"}, 1, 1))
 	c.limit("a delimiter after a name in a common prefix", 12, 12,
 		list(cluster.ListRequest{Delimiter: "/", After: "logs/0020000"}, 1, 0))
@@ -219,8 +232,11 @@ func TestListMemory(t *testing.T) {
 			c.listVersions(cluster.ListVersionsRequest{Bucket: b, KeyMarker: "p0001", Limit: 1000}, 1000, 0)
 		}},
 	} {
-		small := testing.AllocsPerRun(5, func() { tc.list(1) })
-		large := testing.AllocsPerRun(5, func() { tc.list(2) })
+		const smallBucket, largeBucket = 1, 2
+		small := testing.AllocsPerRun(5, func() { tc.list(smallBucket) })
+		large := testing.AllocsPerRun(5, func() { tc.list(largeBucket) })
+		// The large bucket may take hardly more, and at most 5 allocations for each of the 1000
+		// results.
 		if large > small+100 || large > 5*1000 {
 			t.Errorf("%s made %.0f allocations with 60,000 names and %.0f with 3,000", tc.what, large, small)
 		}
@@ -231,6 +247,7 @@ func TestListMemory(t *testing.T) {
 // request.
 func TestVersionCost(t *testing.T) {
 	t.Parallel()
+	const bucket = 1
 	c := newLargeServer(t)
 	const n = 60_000
 	versions := make([]cluster.VersionID, 0, n)
@@ -240,11 +257,12 @@ func TestVersionCost(t *testing.T) {
 		err := c.store.Update(ctxb, func(tx *store.Tx) error {
 			versions = versions[:first] // the store may run this function more than once
 			for range 5000 {
-				k, err := c.editKey(tx, 1, "k")
+				k, err := c.editKey(tx, bucket, "k")
 				if err != nil {
 					return err
 				}
-				v, err := k.add(table.EncodeHead(&cluster.Entry{Modified: when, ETag: "x"}), false)
+				const null = false
+				v, err := k.add(table.EncodeHead(&cluster.Entry{Modified: when, ETag: "x"}), null)
 				if err != nil {
 					return err
 				}
@@ -268,14 +286,15 @@ func TestVersionCost(t *testing.T) {
 	remove := func(v cluster.VersionID) {
 		t.Helper()
 		d, err := c.DeleteEntry(ctxb, cluster.DeleteEntryRequest{Versioning: cluster.VersioningEnabled,
-			LookupRequest: cluster.LookupRequest{Bucket: 1, Key: "k", Version: v}})
+			LookupRequest: cluster.LookupRequest{Bucket: bucket, Key: "k", Version: v}})
 		if err != nil || !d.Found {
 			t.Fatalf("delete version %s: %+v, %v", v, d, err)
 		}
 	}
+	// The two numbers of each limit are the entries visited and the reads.
 	c.limit("the current version", 0, 4, func() { lookup(cluster.LookupRequest{}) })
 	c.limit("a version", 0, 6, func() { lookup(cluster.LookupRequest{Version: versions[n/3]}) })
-	c.limit("a new version", 0, 8, func() { put(t, c.st, c.Server, 1, "k", cluster.VersioningEnabled) })
+	c.limit("a new version", 0, 8, func() { put(t, c.st, c.Server, bucket, "k", cluster.VersioningEnabled) })
 	c.limit("deletion of a version", 0, 6, func() { remove(versions[n/2]) })
 	// Version n/2 was removed above. A listing must accept it as its marker all the same.
 	for _, at := range []int{0, 1, n / 2, n - 1000, n - 1} {
@@ -284,11 +303,11 @@ func TestVersionCost(t *testing.T) {
 			want-- // the page would have included the removed version
 		}
 		c.limit(fmt.Sprintf("a page of versions after number %d", at), 1000+20, 80, func() {
-			r := cluster.ListVersionsRequest{Bucket: 1, KeyMarker: "k", VersionMarker: versions[at], Limit: 1000}
+			r := cluster.ListVersionsRequest{Bucket: bucket, KeyMarker: "k", VersionMarker: versions[at], Limit: 1000}
 			c.listVersions(r, want, 0)
 		})
 	}
-	c.limit("the name", 8, 12, func() { c.list(cluster.ListRequest{Bucket: 1}, 1, 0) })
+	c.limit("the name", 8, 12, func() { c.list(cluster.ListRequest{Bucket: bucket}, 1, 0) })
 
 	// Deleting versions from the newest to the oldest leaves tombstones in the memtable, in front
 	// of the next current version. A deletion must not step over all of them again.
@@ -318,16 +337,20 @@ func (c *largeServer) currentVersion(key string) cluster.VersionID {
 // versions skips all that share a common prefix at once.
 func TestDeletedCost(t *testing.T) {
 	t.Parallel()
+	const unversioned = 0
 	c := newLargeServer(t)
 	const n = 20_000
 	name := func(i int) string { return fmt.Sprintf("x/%07d", i) }
 	c.names(1, n, name)
-	put(t, c.st, c.Server, 1, "z", 0)
+	put(t, c.st, c.Server, 1, "z", unversioned)
+
+	// Delete the names of bucket 1, and give bucket 2 as many delete markers.
 	err := c.store.Update(ctxb, func(tx *store.Tx) error {
 		for i := range n {
 			tx.Delete(table.NameKey(table.TagHead, 1, name(i), 0))
 			b := table.EncodeHead(&cluster.Entry{Modified: when, DeleteMarker: true})
-			table.RawEntry(b[table.HeadPrefixBytes:]).SetVersion(c.nextVersion(), false)
+			const null = false
+			table.RawEntry(b[table.HeadPrefixBytes:]).SetVersion(c.nextVersion(), null)
 			tx.Put(table.NameKey(table.TagHead, 2, name(i), 0), b)
 		}
 		return nil
@@ -338,7 +361,8 @@ func TestDeletedCost(t *testing.T) {
 	list := func(bucket cluster.BucketID, entries int) func() {
 		return func() { c.list(cluster.ListRequest{Bucket: bucket, Delimiter: "/"}, entries, 0) }
 	}
-	// Each deleted name is visited twice: in the memtable, and in the tree.
+	// The two numbers of each limit are the entries visited and the reads. At first each deleted
+	// name is visited twice: in the memtable, and in the tree.
 	c.limit("a delimiter over deleted names", 2*n+20, n/10, list(1, 1))
 	c.flush()
 	c.limit("a delimiter over names deleted before the checkpoint", 12, 12, list(1, 1))

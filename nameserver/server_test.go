@@ -32,6 +32,7 @@ type site struct {
 }
 
 // newSite returns the environment for a new name server on fs, and creates the service's directory.
+// The server will delete garbage without a delay.
 func newSite(fs fsbackend.FS) *site {
 	_ = fs.MkdirAll(testDir) // if this fails, Open fails too
 	_ = fs.SyncDir("")
@@ -59,7 +60,8 @@ func (st *site) open(ctx context.Context, clean bool) (*Server, error) {
 	return Open(ctx, o)
 }
 
-// mustOpen opens the server. At the end of the test it checks all invariants and closes the server.
+// mustOpen starts the server's next generation. clean says that the previous one was closed without
+// an error. At the end of the test it checks all invariants and closes the server.
 func (st *site) mustOpen(t testing.TB, clean bool) *Server {
 	t.Helper()
 	s, err := st.open(context.Background(), clean)
@@ -85,9 +87,10 @@ func (st *site) kill(s *Server) {
 
 func TestConformance(t *testing.T) {
 	t.Parallel()
+	const noCleanStop = false
 	clustertest.NameServer(t, func(t *testing.T) clustertest.NameServerSetup {
 		st := newSite(memfs.New())
-		s := st.mustOpen(t, false)
+		s := st.mustOpen(t, noCleanStop)
 		return clustertest.NameServerSetup{Server: s, Links: st.links, Advance: st.clock.Advance, Collect: s.CollectNow}
 	})
 }
@@ -95,8 +98,9 @@ func TestConformance(t *testing.T) {
 // TestCloseWhileFull checks that Close does not wait for an update that waits for free space.
 func TestCloseWhileFull(t *testing.T) {
 	t.Parallel()
+	const noCleanStop = false
 	fsys := memfs.New()
-	s, err := newSite(fsys).open(t.Context(), false)
+	s, err := newSite(fsys).open(t.Context(), noCleanStop)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -106,6 +110,7 @@ func TestCloseWhileFull(t *testing.T) {
 		_, err := s.CreateBucket(context.Background(), cluster.Bucket{Name: "photos", ID: 1, Owner: 5})
 		created <- err
 	}()
+	// Room returns an error once the engine has noticed that the disk is full.
 	for s.store.Room() == nil {
 		time.Sleep(time.Millisecond)
 	}
@@ -117,11 +122,12 @@ func TestCloseWhileFull(t *testing.T) {
 	}
 }
 
-// put creates an object of one byte.
+// put writes a key as a gateway does: it guards a new object of one byte, and gives it the name.
 func put(t testing.TB, st *site, s *Server, bucket cluster.BucketID, key string, v cluster.Versioning) cluster.Entry {
 	t.Helper()
+	const objectServer = 1
 	ctx := context.Background()
-	l := st.links.Make(1)
+	l := st.links.Make(objectServer)
 	if err := s.Guard(ctx, cluster.Guard{Bucket: bucket, Key: key, Content: l, Timeout: time.Minute}); err != nil {
 		t.Fatal(err)
 	}

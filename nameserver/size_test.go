@@ -14,10 +14,13 @@ import (
 // entries right after each change, without waiting for a checkpoint.
 func TestSizeWithoutCheckpoint(t *testing.T) {
 	t.Parallel()
+	const noCleanStop = false
 	st := newSite(memfs.New())
 	// The collector would remove entries between the count and the checkpoint.
 	st.opts.KeepGarbage = true
-	s := st.mustOpen(t, false)
+	s := st.mustOpen(t, noCleanStop)
+	// want checks the number of names. It also compares the reported number of the engine's entries
+	// with that in a checkpoint made afterwards.
 	want := func(when string, names int64) {
 		t.Helper()
 		for range 2 { // the second answer comes from memory
@@ -43,6 +46,9 @@ func TestSizeWithoutCheckpoint(t *testing.T) {
 	put(t, st, s, 3, "k", cluster.VersioningEnabled)
 	put(t, st, s, 3, "k", cluster.VersioningEnabled)
 	want("two versions", 21)
+
+	// While the counters are rebuilt, the server may refuse to answer, but must give no wrong
+	// number.
 	if err := resetUsage(s); err != nil {
 		t.Fatal(err)
 	}

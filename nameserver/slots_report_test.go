@@ -13,14 +13,17 @@ import (
 )
 
 // TestUnpublishedMove moves slots to a receiver that cannot write the new slot table. The source
-// must keep the names until the table is published.
+// must keep the names until the table is written.
 func TestUnpublishedMove(t *testing.T) {
 	t.Parallel()
-	v := newSlotVolume(t, 64)
+	const bucket, slotsPerBucket = 7, 64
+	v := newSlotVolume(t, slotsPerBucket)
 	a := v.servers[0].Load()
 	b := v.servers[1].Load()
 	const keys = 20
-	fill(t, a, 7, keys, func(i int) string { return fmt.Sprintf("d%d/k", i) })
+	fill(t, a, bucket, keys, func(i int) string { return fmt.Sprintf("d%d/k", i) })
+
+	// The receiver fails to write the table until room is set.
 	var room atomic.Bool
 	moves := v.sites[1].opts.Moves
 	publish := moves.Publish
@@ -30,6 +33,7 @@ func TestUnpublishedMove(t *testing.T) {
 		}
 		return publish(slots, check)
 	}
+	// left returns the number of names that the source still stores.
 	left := func() (n int64) {
 		err := a.view(func(snap *store.Snapshot) (err error) {
 			n, err = countEntries(snap, table.TagHead)

@@ -17,28 +17,36 @@ import (
 func TestTwoSweeps(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "moves and sweeps 20,000 names")
-	v := newSlotVolume(t, 64)
+	const (
+		bucket         = 7
+		slotsPerBucket = 64
+		odd            = 1
+		firstServer    = 0
+	)
+	v := newSlotVolume(t, slotsPerBucket)
 	s := v.servers[0].Load()
 	names := func(suffix string) {
 		for i := range 10 {
-			fill(t, s, 7, 2000, func(n int) string { return fmt.Sprintf("d%d/%d-%d%s", n%100, i, n, suffix) })
+			fill(t, s, bucket, 2000, func(n int) string { return fmt.Sprintf("d%d/%d-%d%s", n%100, i, n, suffix) })
 		}
 	}
 	names("")
-	v.move(t, 0, halfOf(everySlot, 1))
+	v.move(t, firstServer, halfOf(everySlot, odd))
 	if err := s.SweepSlots(ctxb); err != nil {
 		t.Fatal(err)
 	}
+	// These are the slots that the server has given away.
 	away := s.slots.state.Load().away
 
-	// Bring entries of the moved slots back, as if the server had been killed before its sweep.
+	// Bring entries of the moved slots back, and record that they are still to be removed, as if
+	// the server had been killed before it did that.
 	names("b")
-	v.changeState(t, 0, func(_ *store.Tx, st *slotState) {
+	v.changeState(t, firstServer, func(_ *store.Tx, st *slotState) {
 		st.entries = st.away
 		st.links = st.away
 	})
-	v.withTool(t, 0, func(s *Server) {
-		for range 2 { // the second call waits for the sweep that the server has begun
+	v.withTool(t, firstServer, func(s *Server) {
+		for range 2 { // the second call waits for the removal that the server has begun
 			if err := s.SweepSlots(ctxb); err != nil {
 				t.Fatal(err)
 			}
@@ -73,14 +81,15 @@ func (v *slotVolume) changeState(t *testing.T, i int, change func(*store.Tx, *sl
 	v.sites[i].kill(s)
 }
 
-// withTool opens server i as a tool does, and calls do. Afterwards it opens the server as a service
-// again.
+// withTool opens server i as a command such as fsck does, and calls do. Afterwards it opens the
+// server as a service again.
 func (v *slotVolume) withTool(t *testing.T, i int, do func(s *Server)) {
 	t.Helper()
+	const noCleanStop, cleanStop = false, true
 	moves := v.sites[i].opts.Moves
 	v.sites[i].opts.Moves = nil
 	v.sites[i].opts.Tool = true
-	s, err := v.sites[i].open(ctxb, false)
+	s, err := v.sites[i].open(ctxb, noCleanStop)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -90,22 +99,30 @@ func (v *slotVolume) withTool(t *testing.T, i int, do func(s *Server)) {
 	}
 	v.sites[i].opts.Moves = moves
 	v.sites[i].opts.Tool = false
-	v.open(t, i, true)
+	v.open(t, i, cleanStop)
 }
 
-// TestToolBeforeCount opens a name server with a tool after an upgrade, before it has usage
-// counters. The tool must not build them, because it does not know how the volume divides names
+// TestToolBeforeCount opens a name server as a command does, after an upgrade, before it has usage
+// counters. The command must not build them, because it does not know how the volume divides names
 // into slots.
 func TestToolBeforeCount(t *testing.T) {
 	t.Parallel()
-	v := newSlotVolume(t, 64)
-	fill(t, v.servers[0].Load(), 7, 500, func(i int) string { return fmt.Sprintf("d%d/%d", i%100, i) })
-	v.move(t, 0, halfOf(everySlot, 1))
-	v.changeState(t, 0, func(tx *store.Tx, st *slotState) {
+	const (
+		bucket         = 7
+		slotsPerBucket = 64
+		odd            = 1
+		firstServer    = 0
+	)
+	v := newSlotVolume(t, slotsPerBucket)
+	fill(t, v.servers[0].Load(), bucket, 500, func(i int) string { return fmt.Sprintf("d%d/%d", i%100, i) })
+	v.move(t, firstServer, halfOf(everySlot, odd))
+	// Drop the state of the counters, and record that the moved slots' entries are still to be
+	// removed.
+	v.changeState(t, firstServer, func(tx *store.Tx, st *slotState) {
 		tx.Delete(table.UsageStateKey)
 		st.entries = st.away
 	})
-	v.withTool(t, 0, func(s *Server) {
+	v.withTool(t, firstServer, func(s *Server) {
 		for _, do := range []func() error{
 			func() error { return s.SweepSlots(ctxb) }, func() error { return s.BuildLinks(ctxb) },
 			func() error { return s.CountUsage(ctxb) }, func() error { return s.Check(ctxb) },
@@ -124,9 +141,16 @@ func TestToolBeforeCount(t *testing.T) {
 // takes the slots. The counters must be right afterwards.
 func TestReceiverCountsAgain(t *testing.T) {
 	t.Parallel()
-	v := newSlotVolume(t, 64)
-	fill(t, v.servers[0].Load(), 7, 500, func(i int) string { return fmt.Sprintf("d%d/%d", i%100, i) })
+	const (
+		bucket         = 7
+		slotsPerBucket = 64
+		odd            = 1
+		firstServer    = 0
+	)
+	v := newSlotVolume(t, slotsPerBucket)
+	fill(t, v.servers[0].Load(), bucket, 500, func(i int) string { return fmt.Sprintf("d%d/%d", i%100, i) })
 	counted := false
+	// No message is lost. The hook only waits for the one that makes the receiver take the slots.
 	v.lose = func(m cluster.SlotMessage) (request, reply bool) {
 		if m.Step == cluster.SlotsTake && !counted {
 			counted = true
@@ -136,25 +160,32 @@ func TestReceiverCountsAgain(t *testing.T) {
 		}
 		return false, false
 	}
-	v.move(t, 0, halfOf(everySlot, 1))
+	v.move(t, firstServer, halfOf(everySlot, odd))
 	if err := v.servers[1].Load().Check(ctxb); err != nil || !counted {
 		t.Errorf("counted again: %t, %v", counted, err)
 	}
 }
 
-// TestMoveEndsBeforeSweep runs the sweep of the link index right after a move has ended, before the
-// entries are swept. That happens if a sweep for an earlier move is under way. The server must not
-// forget that the slots have moved away.
+// TestMoveEndsBeforeSweep removes the link index of moved slots right after the move has ended,
+// before their entries are removed. That happens if the cleanup of an earlier move is under way.
+// The server must not forget that the slots have moved away.
 func TestMoveEndsBeforeSweep(t *testing.T) {
 	t.Parallel()
-	v := newSlotVolume(t, 64)
+	const (
+		bucket         = 7
+		slotsPerBucket = 64
+		odd            = 1
+		firstServer    = 0
+	)
+	v := newSlotVolume(t, slotsPerBucket)
 	s := v.servers[0].Load()
-	fill(t, s, 7, 500, func(i int) string { return fmt.Sprintf("d%d/%d", i%100, i) })
-	half := halfOf(everySlot, 1)
-	s.slots.sweeping.Lock()
-	v.move(t, 0, half)
+	fill(t, s, bucket, 500, func(i int) string { return fmt.Sprintf("d%d/%d", i%100, i) })
+	half := halfOf(everySlot, odd)
+	s.slots.sweeping.Lock() // keeps the server's own job from cleaning up
+	v.move(t, firstServer, half)
 	s.slots.sweeping.Unlock()
-	if err := errors.Join(s.sweepLinks(ctxb, 0), s.sweepEntries(ctxb, 0)); err != nil {
+	const noRest = 0
+	if err := errors.Join(s.sweepLinks(ctxb, noRest), s.sweepEntries(ctxb, noRest)); err != nil {
 		t.Fatal(err)
 	}
 	if got := s.slots.state.Load().away; got != half {
@@ -166,9 +197,19 @@ func TestMoveEndsBeforeSweep(t *testing.T) {
 // server. These stale counters must be ignored when the slots come back.
 func TestStaleCountersOfMovedSlots(t *testing.T) {
 	t.Parallel()
-	v := newSlotVolume(t, 64)
+	const (
+		bucket         = 7
+		slotsPerBucket = 64
+		odd            = 1
+		firstServer    = 0
+		secondServer   = 1
+		noCleanStop    = false
+	)
+	v := newSlotVolume(t, slotsPerBucket)
 	s := v.servers[0].Load()
-	fill(t, s, 7, 500, func(i int) string { return fmt.Sprintf("d%d/%d", i%100, i) })
+	fill(t, s, bucket, 500, func(i int) string { return fmt.Sprintf("d%d/%d", i%100, i) })
+
+	// Save the counters of all slots.
 	rows := map[string][]byte{}
 	err := s.view(func(snap *store.Snapshot) error {
 		return scan(snap, []byte{table.TagUsage}, func(k, v []byte) error {
@@ -181,12 +222,12 @@ func TestStaleCountersOfMovedSlots(t *testing.T) {
 	}
 
 	// Move half of the slots away, and put their counters back.
-	half := halfOf(everySlot, 1)
-	v.move(t, 0, half)
+	half := halfOf(everySlot, odd)
+	v.move(t, firstServer, half)
 	if err := s.SweepSlots(ctxb); err != nil {
 		t.Fatal(err)
 	}
-	v.changeState(t, 0, func(tx *store.Tx, _ *slotState) {
+	v.changeState(t, firstServer, func(tx *store.Tx, _ *slotState) {
 		for k, row := range rows {
 			if slot, _ := table.SlotOfUsageKey([]byte(k)); half.Has(slot) {
 				tx.Put([]byte(k), row)
@@ -194,14 +235,14 @@ func TestStaleCountersOfMovedSlots(t *testing.T) {
 		}
 		tx.Put(table.UsageStateKey, (&usageState{generation: 1, placement: 64, next: countStart}).encode())
 	})
-	v.open(t, 0, false)
+	v.open(t, firstServer, noCleanStop)
 
 	// Delete the moved keys on their new server, and return the empty slots.
 	other := v.servers[1].Load()
 	for i := range 500 {
 		r := cluster.DeleteEntryRequest{Modified: when,
-			LookupRequest: cluster.LookupRequest{Bucket: 7, Key: fmt.Sprintf("d%d/%d", i%100, i)}}
-		if half.Has(v.placement.SlotOf(7, r.Key)) {
+			LookupRequest: cluster.LookupRequest{Bucket: bucket, Key: fmt.Sprintf("d%d/%d", i%100, i)}}
+		if half.Has(v.placement.SlotOf(bucket, r.Key)) {
 			if _, err := other.DeleteEntry(ctxb, r); err != nil {
 				t.Fatal(err)
 			}
@@ -210,7 +251,7 @@ func TestStaleCountersOfMovedSlots(t *testing.T) {
 	if err := other.RecountUsage(ctxb); err != nil {
 		t.Fatal(err)
 	}
-	v.move(t, 1, half)
+	v.move(t, secondServer, half)
 	if err := v.servers[0].Load().Check(ctxb); err != nil {
 		t.Error(err)
 	}

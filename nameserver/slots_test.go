@@ -34,10 +34,10 @@ type slotVolume struct {
 	leaving   [2]atomic.Bool // the server is being removed from the volume
 
 	// lose decides whether a message between the servers, or its reply, is lost. If lose is nil,
-	// nothing is lost.
+	// nothing is lost. Tests also use it as a hook that sees each message.
 	lose func(cluster.SlotMessage) (request, reply bool)
 
-	// faultsOff turns the random faults off: see troubleFor.
+	// faultsOff turns the random faults off, so that a move that has taken long can end.
 	faultsOff atomic.Bool
 
 	mu   sync.Mutex
@@ -65,15 +65,17 @@ func (v *slotVolume) loseOneIn(n int, r *rand.Rand, mu *sync.Mutex) {
 	}
 }
 
-// newSlotVolume opens two name servers. The first one has all slots.
+// newSlotVolume opens two name servers. The first one has all slots. placement is the number of
+// slots that the keys of one bucket use, or 0 for all.
 func newSlotVolume(t *testing.T, placement discovery.KeyPlacement) *slotVolume {
+	const noCleanStop = false
 	v := &slotVolume{placement: placement}
 	links := clustertest.NewLinks()
 	for i := range v.sites {
 		v.sites[i] = newSite(memfs.New())
 		v.sites[i].links = links
 		v.sites[i].opts.Moves = v.moves(i)
-		v.open(t, i, false)
+		v.open(t, i, noCleanStop)
 	}
 	// This cleanup runs before the servers are checked and closed.
 	cleanup.Register(t, func() {
@@ -99,7 +101,8 @@ func (v *slotVolume) open(t *testing.T, i int, clean bool) {
 	v.servers[i].Store(s)
 }
 
-// moves connects server i to the other server, and to the slot table in v.
+// moves returns the callbacks that connect server i to the other server, and to the slot table in
+// v. The id of a server is nameA plus its index.
 func (v *slotVolume) moves(i int) *Moves {
 	return &Moves{
 		Self: nameA + cluster.ServiceID(i), Placement: v.placement,
@@ -185,13 +188,14 @@ func (v *slotVolume) call(bucket cluster.BucketID, key string, fn func(*Server) 
 	}
 }
 
-// move moves slots from server from to the other server. It waits until the slot table shows that.
+// move moves slots from the server with the index "from" to the other server. It waits until the
+// slot table shows that.
 func (v *slotVolume) move(t *testing.T, from int, slots cluster.SlotSet) {
 	t.Helper()
 	to := 1 - from
 	defer v.faultsOff.Store(false)
 	for begun := time.Now(); ; time.Sleep(time.Millisecond) {
-		v.faultsOff.Store(time.Since(begun) > troubleFor)
+		v.faultsOff.Store(time.Since(begun) > troubleFor) // so that the move can end
 		here := v.sites[to].opts.Moves.Assigned()
 		missing := slots
 		missing.RemoveAll(&here)
@@ -247,12 +251,18 @@ func halfOf(slots cluster.SlotSet, odd int) (half cluster.SlotSet) {
 	return half
 }
 
+// everySlot has all slots. With the placement 0, the keys of any bucket use them all.
 var everySlot = discovery.KeyPlacement(0).SlotsOf(1)
 
 // TestMoveSlots moves slots to the other server and back while clients write. At the end, each
 // client checks that its keys have what it wrote last.
 func TestMoveSlots(t *testing.T) {
 	t.Parallel()
+	const (
+		odd          = 1
+		firstServer  = 0
+		secondServer = 1
+	)
 	for _, placement := range []discovery.KeyPlacement{0, 64} {
 		t.Run(fmt.Sprint(placement), func(t *testing.T) {
 			t.Parallel()
@@ -262,6 +272,7 @@ func TestMoveSlots(t *testing.T) {
 			stop := make(chan struct{})
 			var wg sync.WaitGroup
 			writers := make([]*slotClient, clients)
+			// Each client writes some keys first, and then goes on during the moves.
 			for i := range writers {
 				c := &slotClient{v: v, bucket: bucket, id: i, r: rand.New(rand.NewPCG(seed, uint64(i))),
 					want: map[string]string{}}
@@ -280,22 +291,22 @@ func TestMoveSlots(t *testing.T) {
 					}
 				})
 			}
-			moved := halfOf(everySlot, 1)
-			v.move(t, 0, moved)
-			// The source sweeps the entries of the first move while it moves more slots. These
+			moved := halfOf(everySlot, odd)
+			v.move(t, firstServer, moved)
+			// The source removes the entries of the first move while it moves more slots. These
 			// deletions must not reach the receiver as changes of the running move.
 			for round := range 3 {
 				var more cluster.SlotSet // every eighth slot, of those that have not moved
 				for slot := 2 * round; slot < cluster.Slots; slot += 8 {
 					more.Add(slot)
 				}
-				v.move(t, 0, more)
+				v.move(t, firstServer, more)
 			}
 			if got, err := v.servers[0].Load().Lookup(ctxb, cluster.LookupRequest{Bucket: bucket,
 				Key: movedKey(placement, bucket, moved)}); !errors.Is(err, fault.Elsewhere) {
 				t.Errorf("the source answers with %v, %v, want fault.Elsewhere", got, err)
 			}
-			// Check both servers before the source's leftovers are swept.
+			// Check both servers before the source's leftovers are removed.
 			for i := range v.servers {
 				if err := v.servers[i].Load().Check(ctxb); err != nil {
 					t.Errorf("server %d: %v", i, err)
@@ -305,7 +316,8 @@ func TestMoveSlots(t *testing.T) {
 			if err := v.servers[0].Load().SweepSlots(ctxb); err != nil {
 				t.Fatal(err)
 			}
-			v.move(t, 1, halfOf(moved, 1))
+			// Move the slots of the first move back.
+			v.move(t, secondServer, halfOf(moved, odd))
 			close(stop)
 			wg.Wait()
 			for _, c := range writers {
@@ -415,9 +427,10 @@ func (c *slotClient) check(t *testing.T) {
 // name servers are killed. A client must lose none of its writes.
 func TestMoveSlotsLosesMessages(t *testing.T) {
 	t.Parallel()
+	const slotsPerBucket, noCleanStop = 64, false
 	seed := testseed.New(t)
 	r := rand.New(rand.NewPCG(seed, 0))
-	v := newSlotVolume(t, 64)
+	v := newSlotVolume(t, slotsPerBucket)
 	var mu sync.Mutex
 	v.loseOneIn(30, r, &mu)
 	const bucket = 7
@@ -425,6 +438,8 @@ func TestMoveSlotsLosesMessages(t *testing.T) {
 	for range 200 {
 		c.step(t)
 	}
+	// The direction changes with each round. During each move, the client writes, and a random
+	// server is killed three times.
 	for round := range 6 {
 		from := round % 2
 		here := v.sites[from].opts.Moves.Assigned()
@@ -447,7 +462,7 @@ func TestMoveSlotsLosesMessages(t *testing.T) {
 			i := r.IntN(2)
 			mu.Unlock()
 			v.sites[i].kill(v.servers[i].Load())
-			v.open(t, i, false)
+			v.open(t, i, noCleanStop)
 		}
 		<-done
 		for i := range v.servers {
@@ -464,11 +479,15 @@ func TestMoveSlotsLosesMessages(t *testing.T) {
 // about half of the keys to the other server, and the smaller server must move nothing.
 func TestBalance(t *testing.T) {
 	t.Parallel()
-	v := newSlotVolume(t, 64)
+	const slotsPerBucket = 64
+	v := newSlotVolume(t, slotsPerBucket)
 	const bucket, keys = 7, 2000
 	for i := range keys {
 		put(t, v.sites[0], v.servers[0].Load(), bucket, fmt.Sprintf("dir%d/k%d", i%100, i), cluster.Unversioned)
 	}
+
+	// Let both servers decide on a move. They count as large from the given number of entries: each
+	// key has one for its name, and one in the link index.
 	for i, s := range [...]*Server{v.servers[0].Load(), v.servers[1].Load()} {
 		if err := s.Flush(ctxb); err != nil {
 			t.Fatal(err)
@@ -480,6 +499,7 @@ func TestBalance(t *testing.T) {
 			t.Error("the smaller name server moves slots")
 		}
 	}
+	// Wait until the move has ended.
 	for begun := time.Now(); ; time.Sleep(time.Millisecond) {
 		st, err := v.servers[0].Load().SlotStatus(ctxb)
 		if here := v.sites[1].opts.Moves.Assigned(); err == nil && st.Moving == 0 && !here.Empty() {
@@ -508,7 +528,8 @@ func TestBalance(t *testing.T) {
 // and keep the newer names.
 func TestLateMessage(t *testing.T) {
 	t.Parallel()
-	v := newSlotVolume(t, 64)
+	const slotsPerBucket = 64
+	v := newSlotVolume(t, slotsPerBucket)
 	a := v.servers[0].Load()
 	b := v.servers[1].Load()
 	const bucket, key = 7, "dir/key"
@@ -525,6 +546,8 @@ func TestLateMessage(t *testing.T) {
 		}
 		return e
 	}
+
+	// The test plays the source, and sends the messages of a move by hand.
 	m := cluster.SlotMessage{From: nameA, Move: cluster.MoveID{Generation: 1, Number: 1}, Step: cluster.SlotsOffer}
 	m.Slots.Add(v.placement.SlotOf(bucket, key))
 	old := entry()
@@ -563,13 +586,16 @@ func TestLateMessage(t *testing.T) {
 // TestRefusedTake lets the receiver fail when it should take the slots. The source must keep them.
 func TestRefusedTake(t *testing.T) {
 	t.Parallel()
-	v := newSlotVolume(t, 64)
+	const slotsPerBucket, firstServer = 64, 0
+	v := newSlotVolume(t, slotsPerBucket)
 	a := v.servers[0].Load()
 	b := v.servers[1].Load()
 	const bucket, keys = 7, 100
 	for i := range keys {
 		put(t, v.sites[0], a, bucket, fmt.Sprintf("dir%d/k", i), cluster.Unversioned)
 	}
+
+	// A receiver whose names are unconfirmed takes no slots. Make them so when it is about to.
 	complete := b.completeness.Load()
 	refused := make(chan struct{})
 	var once sync.Once
@@ -598,24 +624,29 @@ func TestRefusedTake(t *testing.T) {
 	if n := len(v.list(t, bucket)); n != keys {
 		t.Errorf("after the refusal %d keys are listed, want %d", n, keys)
 	}
+
+	// With confirmed names, the next move succeeds.
 	b.completeness.Store(complete)
-	v.move(t, 0, everySlot)
+	v.move(t, firstServer, everySlot)
 	if n := len(v.list(t, bucket)); n != keys {
 		t.Errorf("after the move %d keys are listed, want %d", n, keys)
 	}
 }
 
-// TestCollectorLeavesClosedSlots closes all slots for a move while the collector deletes an object.
-// The collector must then change neither its queue nor the link index, because the receiver could
-// get only a part of these changes.
+// TestCollectorLeavesClosedSlots lets a move reach the stage at which the source refuses all
+// requests for its slots, while the collector deletes an object. The collector must then change
+// neither its queue nor the link index, because the receiver could get only a part of these
+// changes.
 func TestCollectorLeavesClosedSlots(t *testing.T) {
 	t.Parallel()
-	v := newSlotVolume(t, 64)
+	const slotsPerBucket, firstServer = 64, 0
+	v := newSlotVolume(t, slotsPerBucket)
 	a := v.servers[0].Load()
 	const bucket, key = 7, "dir/k"
 	deleting := make(chan struct{})
 	closed := make(chan struct{})
 	var first, take sync.Once
+	// The collector's first deletion hangs until the slots are closed.
 	v.sites[0].links.BeforeDelete(func() {
 		first.Do(func() {
 			close(deleting)
@@ -652,28 +683,37 @@ func TestCollectorLeavesClosedSlots(t *testing.T) {
 		t.Errorf("%d entries are in the garbage queue, %v; want 1", n, err)
 	}
 	open.Store(true)
-	v.move(t, 0, everySlot)
+	v.move(t, firstServer, everySlot)
 }
 
-// TestSealsMove checks that the seals of buckets move with their slots to a name server that was
-// added later. Otherwise a gateway that was frozen could store a key of a deleted bucket there. But
-// a seal must not close a bucket that has objects at the receiver, because that deletion will fail.
+// TestSealsMove checks that a name server which receives slots also learns which buckets are
+// sealed. Otherwise a gateway that was frozen could store a key of a deleted bucket there. But a
+// bucket that has objects at the receiver must stay open, because its deletion will fail.
 func TestSealsMove(t *testing.T) {
 	t.Parallel()
-	v := newSlotVolume(t, 64)
+	const (
+		noForce        = false
+		slotsPerBucket = 64
+		firstServer    = 0
+	)
+	v := newSlotVolume(t, slotsPerBucket)
 	a := v.servers[0].Load()
 	b := v.servers[1].Load()
+
+	// The source has three buckets: one sealed, one sealed and opened again, and one sealed
+	// although the receiver has an object of it.
+	const epoch = 5
 	const deleted, undone, busy = 7, 8, 9
-	err := errors.Join(a.SealBucket(ctxb, deleted, 5, false), a.SealBucket(ctxb, undone, 5, false),
-		a.UnsealBucket(ctxb, undone, 5))
+	err := errors.Join(a.SealBucket(ctxb, deleted, epoch, noForce), a.SealBucket(ctxb, undone, epoch, noForce),
+		a.UnsealBucket(ctxb, undone, epoch))
 	if err != nil {
 		t.Fatal(err)
 	}
 	put(t, v.sites[1], b, busy, "k", cluster.Unversioned)
-	if err := a.SealBucket(ctxb, busy, 5, false); err != nil {
+	if err := a.SealBucket(ctxb, busy, epoch, noForce); err != nil {
 		t.Fatal(err)
 	}
-	v.move(t, 0, everySlot)
+	v.move(t, firstServer, everySlot)
 	for bucket, want := range map[cluster.BucketID]error{deleted: fault.NoBucket, undone: nil, busy: nil} {
 		_, err := b.CreateEntry(ctxb, cluster.CreateEntryRequest{Bucket: bucket,
 			Entry: cluster.Entry{Key: "late", ETag: "x"}})
@@ -681,10 +721,11 @@ func TestSealsMove(t *testing.T) {
 			t.Errorf("bucket %d: %v, want %v", bucket, err, want)
 		}
 	}
-	if err := b.SealBucket(ctxb, undone, 5, false); !errors.Is(err, fault.Stale) {
+	// The receiver also knows the epoch of the undone deletion, and refuses a repeat of it.
+	if err := b.SealBucket(ctxb, undone, epoch, noForce); !errors.Is(err, fault.Stale) {
 		t.Errorf("a late seal: %v", err)
 	}
-	if err := b.SealBucket(ctxb, busy, 5, false); !errors.Is(err, fault.NotEmpty) {
+	if err := b.SealBucket(ctxb, busy, epoch, noForce); !errors.Is(err, fault.NotEmpty) {
 		t.Errorf("a bucket with an object: %v", err)
 	}
 }
@@ -693,18 +734,21 @@ func TestSealsMove(t *testing.T) {
 // no others. In the end it must report that nothing is left on it.
 func TestLeftovers(t *testing.T) {
 	t.Parallel()
-	v := newSlotVolume(t, 64)
+	const slotsPerBucket, firstServer = 64, 0
+	v := newSlotVolume(t, slotsPerBucket)
 	a := v.servers[0].Load()
 	const bucket = 7
 	put(t, v.sites[0], a, bucket, "k", cluster.Unversioned)
 	if _, err := a.Leftovers(ctxb); !errors.Is(err, fault.Precondition) {
 		t.Errorf("a name server that stays: %v", err)
 	}
+
+	// The key counts twice: as an entry, and in the link index.
 	v.leaving[0].Store(true)
 	if l, err := a.Leftovers(ctxb); err != nil || l.Entries != 1 || l.Links != 1 {
 		t.Errorf("%+v, %v", l, err)
 	}
-	v.move(t, 0, everySlot)
+	v.move(t, firstServer, everySlot)
 	if err := v.servers[1].Load().MoveSlots(ctxb, everySlot, nameA); !errors.Is(err, fault.Precondition) {
 		t.Errorf("slots for a name server that leaves: %v", err)
 	}
@@ -723,20 +767,23 @@ func TestLeftovers(t *testing.T) {
 // has to begin again. The source must give the move up, and nothing may be left on the receiver.
 func TestReceiverLeaves(t *testing.T) {
 	t.Parallel()
-	v := newSlotVolume(t, 64)
+	const bucket, slotsPerBucket = 7, 64
+	v := newSlotVolume(t, slotsPerBucket)
 	a := v.servers[0].Load()
 	b := v.servers[1].Load()
-	put(t, v.sites[0], a, 7, "k", cluster.Unversioned)
+	put(t, v.sites[0], a, bucket, "k", cluster.Unversioned)
 	v.lose = func(m cluster.SlotMessage) (request, reply bool) {
 		if m.Step == cluster.SlotsFill {
 			v.leaving[1].Store(true)
-			return true, false
+			return true, false // the request is lost
 		}
 		return false, false
 	}
 	if err := a.MoveSlots(ctxb, everySlot, nameB); err != nil {
 		t.Fatal(err)
 	}
+	// Wait until no move is under way, and the receiver is empty. The key must then still be at the
+	// source.
 	for begun := time.Now(); ; time.Sleep(time.Millisecond) {
 		st, err := a.SlotStatus(ctxb)
 		left, lerr := b.Leftovers(ctxb)
@@ -747,7 +794,7 @@ func TestReceiverLeaves(t *testing.T) {
 			t.Fatalf("%d slots still move: %s; the receiver has %+v, %v", st.Moving, st.Error, left, lerr)
 		}
 	}
-	if _, err := a.Lookup(ctxb, cluster.LookupRequest{Bucket: 7, Key: "k"}); err != nil {
+	if _, err := a.Lookup(ctxb, cluster.LookupRequest{Bucket: bucket, Key: "k"}); err != nil {
 		t.Error(err)
 	}
 }
@@ -761,6 +808,7 @@ func TestLeavingServer(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// Add a second name server, which is the one to remove.
 	v, added, err := discovery.AddServices(fsys, v.ID, discovery.Growth{Names: 1,
 		Attributes: func(string) (discovery.Attributes, error) { return discovery.Attributes{}, nil }})
 	if err != nil {
@@ -794,11 +842,13 @@ func TestLeavingServer(t *testing.T) {
 // old objects orphans. A server that was added without slots has had no names to lose.
 func TestAddedServerKnowsNothing(t *testing.T) {
 	t.Parallel()
+	const noCleanStop = false
+	// Server 0 has all slots in the table, and server 1 has none.
 	for i, added := range []bool{false, true} {
 		v := &slotVolume{placement: 64}
 		site := newSite(memfs.New())
 		site.opts.Moves = v.moves(i)
-		since := site.mustOpen(t, false).completeness.Load().sinceMs
+		since := site.mustOpen(t, noCleanStop).completeness.Load().sinceMs
 		alwaysComplete := since == 0
 		if alwaysComplete != added {
 			t.Errorf("added later: %t, names are complete since %d", added, since)
@@ -810,16 +860,19 @@ func TestAddedServerKnowsNothing(t *testing.T) {
 // must not take the second server's message for a duplicate.
 func TestTwoSources(t *testing.T) {
 	t.Parallel()
-	v := newSlotVolume(t, 64)
+	const bucket, slotsPerBucket = 7, 64
+	v := newSlotVolume(t, slotsPerBucket)
 	a := v.servers[0].Load()
 	b := v.servers[1].Load()
 	id := cluster.MoveID{Generation: 1, Number: 1}
+	// The test plays both sources. Each offers a slot, sends one entry, and cancels its move.
+	// Server a only provides the entries.
 	for i, from := range []cluster.ServiceID{nameA, nameB + 1} {
 		key := fmt.Sprintf("dir%d/k", i)
-		put(t, v.sites[0], a, 7, key, cluster.Unversioned)
+		put(t, v.sites[0], a, bucket, key, cluster.Unversioned)
 		var slots cluster.SlotSet
-		slots.Add(v.placement.SlotOf(7, key))
-		e := cluster.ReplicaEntry{Key: table.NameKey(table.TagHead, 7, key, 0)}
+		slots.Add(v.placement.SlotOf(bucket, key))
+		e := cluster.ReplicaEntry{Key: table.NameKey(table.TagHead, bucket, key, 0)}
 		err := a.view(func(snap *store.Snapshot) error {
 			value, _, err := snap.Get(e.Key)
 			e.Value = bytes.Clone(value)

@@ -16,10 +16,15 @@ import (
 
 // TestSlowReads checks that slow reads of the mount hardly slow down PUTs. With 5 ms for each read,
 // 64 clients must write at least 90 % as many objects as without a delay. The simulated clock does
-// not advance while the processor works, so only the waits of a PUT count.
+// not advance while the processor works, so only the time that a PUT spends waiting counts.
 func TestSlowReads(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "writes 100,000 names")
+	const (
+		bucket       = 1
+		objectServer = 1
+		noCleanStop  = false
+	)
 	synctest.Test(t, func(t *testing.T) {
 		const (
 			names, clients = 60_000, 64
@@ -35,29 +40,29 @@ func TestSlowReads(t *testing.T) {
 		st.opts.LogBytes = 64 << 20
 		st.opts.SegmentBytes = 8 << 20
 		st.opts.CacheBytes = 2 << 20 // a fifth of the tree
-		s, err := st.open(ctxb, false)
+		s, err := st.open(ctxb, noCleanStop)
 		if err != nil {
 			t.Fatal(err)
 		}
 		name := func(i int) string { return fmt.Sprintf("photos/img-%09d.jpg", i) }
-		fill(t, s, 1, names, name)
+		fill(t, s, bucket, names, name)
 		if err := s.Flush(ctxb); err != nil {
 			t.Fatal(err)
 		}
 		// put simulates a gateway: it sends the guard while the object server stores the bytes.
 		put := func(rng *rand.Rand) {
 			key := name(rng.IntN(names))
-			e := cluster.Entry{Key: key, Size: 4096, Modified: when, Content: st.links.Make(1)}
+			e := cluster.Entry{Key: key, Size: 4096, Modified: when, Content: st.links.Make(objectServer)}
 			var guard sync.WaitGroup
 			guard.Go(func() {
-				err := s.Guard(ctxb, cluster.Guard{Bucket: 1, Key: key, Content: e.Content, Timeout: time.Hour})
+				err := s.Guard(ctxb, cluster.Guard{Bucket: bucket, Key: key, Content: e.Content, Timeout: time.Hour})
 				if err != nil {
 					t.Error(err)
 				}
 			})
 			time.Sleep(storeTime/4 + time.Duration(rng.Int64N(int64(storeTime*3/4))))
 			guard.Wait()
-			if _, err := s.CreateEntry(ctxb, cluster.CreateEntryRequest{Bucket: 1, Entry: e}); err != nil {
+			if _, err := s.CreateEntry(ctxb, cluster.CreateEntryRequest{Bucket: bucket, Entry: e}); err != nil {
 				t.Error(err)
 			}
 		}

@@ -45,13 +45,15 @@ func TestTotalUnderWrites(t *testing.T) {
 			writers.Go(func() {
 				for i := range 20 {
 					put(t, st, s, cluster.BucketID(1+20*w+i), "k", cluster.Unversioned)
-					if w == 0 && i == 5 {
+					if w == 0 && i == 5 { // the first request for the total
 						_, _ = s.CountNames(ctxb)
 					}
 				}
 			})
 		}
 		writers.Wait()
+
+		// A second count would fail, so the 160 names must come from the total in memory.
 		s.space.usage.Count = func(*store.Snapshot) (cluster.ClassUsage, error) {
 			return cluster.ClassUsage{}, errors.New("the counters were read again")
 		}
@@ -65,10 +67,16 @@ func TestTotalUnderWrites(t *testing.T) {
 // collector then deletes.
 func TestGarbageList(t *testing.T) {
 	t.Parallel()
+	const (
+		epoch        = 1
+		force        = true
+		objectServer = 1
+	)
 	st, s := openDelayed(t)
-	// Block the collector, which would otherwise start on the deleted bucket too early.
+	// Take the collector's lock, or it would start on the deleted bucket too early.
 	s.gc.pass <- struct{}{}
 	var all []cluster.Link
+	// The key of bucket 1 is overwritten. Bucket 2 is deleted below.
 	for _, bucket := range []cluster.BucketID{1, 1, 2} {
 		all = append(all, put(t, st, s, bucket, "k", cluster.Unversioned).Content)
 	}
@@ -78,8 +86,8 @@ func TestGarbageList(t *testing.T) {
 		id := cluster.UploadID{1, i}
 		key := fmt.Sprint("up", i)
 		must.Succeed(t, s.CreateUpload(ctxb, 1, cluster.Upload{ID: id, Key: key, Initiated: when}))
-		for _, number := range []int32{1, 1, 2} {
-			l := st.links.Make(1)
+		for _, number := range []int32{1, 1, 2} { // part 1 is replaced
+			l := st.links.Make(objectServer)
 			all = append(all, l)
 			must.Succeed(t, s.Guard(ctxb, cluster.Guard{Bucket: 1, Key: key, Content: l, Timeout: time.Minute}))
 			must.Succeed(t, s.PutPart(ctxb, 1, key, id,
@@ -94,8 +102,9 @@ func TestGarbageList(t *testing.T) {
 		}
 	}
 	remove(t, s, 1, "up3")
-	must.Succeed(t, s.SealBucket(ctxb, 2, 1, true))
+	must.Succeed(t, s.SealBucket(ctxb, 2, epoch, force))
 
+	// List the garbage twice: with room for all of it, and with room for 3 links.
 	whole := garbageList{s: s, left: 100}
 	short := garbageList{s: s, left: 3}
 	must.Succeed(t, s.view(func(snap *store.Snapshot) error {
@@ -104,6 +113,8 @@ func TestGarbageList(t *testing.T) {
 	if whole.more || !short.more || len(short.links) > 3 {
 		t.Errorf("more: %v; with a limit of 3: %v, %d links", whole.more, short.more, len(short.links))
 	}
+
+	// Release the lock, and let the collector delete the garbage.
 	<-s.gc.pass
 	st.clock.Advance(time.Hour)
 	collectNow(t, s)
@@ -117,6 +128,7 @@ func TestGarbageList(t *testing.T) {
 			deleted[l] = true
 		}
 	}
+	// Two are from the keys. The uploads 0 to 3 give 1, 3, 2 and 3.
 	if len(deleted) != 11 || !maps.Equal(listed, deleted) {
 		t.Errorf("listed %v, deleted %v, want the same 11", listed, deleted)
 	}

@@ -16,35 +16,41 @@ import (
 )
 
 // TestLargestUpload completes, reads and deletes an object of 10,000 parts with the longest keys,
-// ETags and checksums. Every batch must fit into the store.
+// ETags and checksums. No batch may be too large for the engine.
 func TestLargestUpload(t *testing.T) {
 	t.Parallel()
+	const (
+		bucket       = 1
+		defaultLimit = 0
+		noCleanStop  = false
+	)
 	n := int32(cluster.MaxParts)
 	if !longtest.On(t) {
 		n = 500
 	}
 	st := newSite(memfs.New())
+	// Use the default sizes of the log.
 	st.opts.SegmentBytes = 0
 	st.opts.LogBytes = 0
 	st.opts.GarbageDelay = time.Hour
-	s := st.mustOpen(t, false)
+	s := st.mustOpen(t, noCleanStop)
 	key := strings.Repeat("\x00", cluster.MaxKeyBytes)
 	id := cluster.NewUploadID()
-	if err := s.CreateUpload(ctxb, 1, cluster.Upload{ID: id, Key: key, Initiated: when}); err != nil {
+	if err := s.CreateUpload(ctxb, bucket, cluster.Upload{ID: id, Key: key, Initiated: when}); err != nil {
 		t.Fatal(err)
 	}
-	r := cluster.CompleteUploadRequest{Bucket: 1, Key: key, ID: id, Modified: when}
+	r := cluster.CompleteUploadRequest{Bucket: bucket, Key: key, ID: id, Modified: when}
 	p := cluster.Part{Size: cluster.MinPartBytes, ETag: strings.Repeat("e", table.MaxETagBytes), Modified: when,
 		Checksum: cluster.Checksum{Algorithm: cluster.ChecksumSHA256,
 			Value: bytes.Repeat([]byte{1}, table.MaxChecksumBytes)}}
 	for i := range n {
 		p.Number = i + 1
 		p.Content = st.links.Make(uint64(1 + i%3))
-		g := cluster.Guard{Bucket: 1, Key: key, Content: p.Content, Timeout: time.Hour}
+		g := cluster.Guard{Bucket: bucket, Key: key, Content: p.Content, Timeout: time.Hour}
 		if err := s.Guard(ctxb, g); err != nil {
 			t.Fatal(err)
 		}
-		if err := s.PutPart(ctxb, 1, key, id, p); err != nil {
+		if err := s.PutPart(ctxb, bucket, key, id, p); err != nil {
 			t.Fatal(err)
 		}
 		if i%100 != 7 { // one part in a hundred is left out of the object, and becomes garbage
@@ -60,16 +66,18 @@ func TestLargestUpload(t *testing.T) {
 	if again, err := s.CompleteUpload(ctxb, r); err != nil || again.Version != e.Version {
 		t.Fatalf("the second complete: %v, version %s, want %s", err, again.Version, e.Version)
 	}
+
+	// After the garbage delay, only the parts that were left out are deleted.
 	st.clock.Advance(2 * time.Hour)
 	collectNow(t, s)
 	if got := st.links.Len(); got != len(r.Parts) {
 		t.Fatalf("%d objects are left, want the %d of the table", got, len(r.Parts))
 	}
-	last, err := s.Parts(ctxb, 1, key, e.Table, e.Size-1, 0)
+	last, err := s.Parts(ctxb, bucket, key, e.Table, e.Size-1, defaultLimit)
 	if err != nil || len(last) != 1 || last[0].Number != n {
 		t.Fatalf("the last byte is in %d parts, %v", len(last), err)
 	}
-	remove(t, s, 1, key)
+	remove(t, s, bucket, key)
 	st.clock.Advance(2 * time.Hour)
 	collectNow(t, s)
 	if st.links.Len() != 0 || queueLength(t, s) != 0 {
@@ -81,38 +89,43 @@ func TestLargestUpload(t *testing.T) {
 // part table with that number could not be decoded.
 func TestCompleteRefusesPartZero(t *testing.T) {
 	t.Parallel()
-	s := newSite(memfs.New()).mustOpen(t, false)
+	const bucket, noCleanStop = 1, false
+	s := newSite(memfs.New()).mustOpen(t, noCleanStop)
 	id := cluster.NewUploadID()
-	if err := s.CreateUpload(ctxb, 1, cluster.Upload{ID: id, Key: "k", Initiated: when}); err != nil {
+	if err := s.CreateUpload(ctxb, bucket, cluster.Upload{ID: id, Key: "k", Initiated: when}); err != nil {
 		t.Fatal(err)
 	}
-	r := cluster.CompleteUploadRequest{Bucket: 1, Key: "k", ID: id, Modified: when, Parts: []cluster.CompletePart{{}}}
+	r := cluster.CompleteUploadRequest{Bucket: bucket, Key: "k", ID: id, Modified: when,
+		Parts: []cluster.CompletePart{{}}}
 	if _, err := s.CompleteUpload(ctxb, r); !errors.Is(err, fault.InvalidPart) {
 		t.Errorf("got %v, want %v", err, fault.InvalidPart)
 	}
 }
 
 // TestLargestPieces completes and deletes an object whose parts have as many pieces as an upload
-// allows. Every batch must fit into the store.
+// allows. A piece is a range of a part with an object of its own. No batch may be too large for the
+// engine.
 func TestLargestPieces(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "one goroutine writes the largest upload")
+	const bucket, noCleanStop = 1, false
 	st := newSite(memfs.New())
+	// Use the default sizes of the log.
 	st.opts.SegmentBytes = 0
 	st.opts.LogBytes = 0
 	// mustOpen would run Check at the end, which would fail: this test writes parts without guards
 	// and usage counters.
-	s, err := st.open(ctxb, false)
+	s, err := st.open(ctxb, noCleanStop)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer s.Close(ctxb)
 	key := strings.Repeat("\x00", cluster.MaxKeyBytes)
 	id := cluster.NewUploadID()
-	if err := s.CreateUpload(ctxb, 1, cluster.Upload{ID: id, Key: key, Initiated: when}); err != nil {
+	if err := s.CreateUpload(ctxb, bucket, cluster.Upload{ID: id, Key: key, Initiated: when}); err != nil {
 		t.Fatal(err)
 	}
-	r := cluster.CompleteUploadRequest{Bucket: 1, Key: key, ID: id, Modified: when}
+	r := cluster.CompleteUploadRequest{Bucket: bucket, Key: key, ID: id, Modified: when}
 	p := cluster.Part{Size: cluster.MinPartBytes, ETag: strings.Repeat("e", table.MaxETagBytes), Modified: when,
 		Checksum: cluster.Checksum{Algorithm: cluster.ChecksumSHA256,
 			Value: bytes.Repeat([]byte{1}, table.MaxChecksumBytes)}}
@@ -130,7 +143,7 @@ func TestLargestPieces(t *testing.T) {
 			n = cluster.MaxPieces
 		}
 		p.SetObjects(newPieces(n, p.Size))
-		k := table.PartKey(1, key, id, p.Number)
+		k := table.PartKey(bucket, key, id, p.Number)
 		v := table.EncodePart(&p)
 		err := s.store.Update(ctxb, func(tx *store.Tx) error {
 			tx.Put(k, v)
@@ -138,7 +151,7 @@ func TestLargestPieces(t *testing.T) {
 		})
 		if errors.Is(err, fault.NotSupported) && pieces > fewPieces {
 			pieces = fewPieces
-			p.Number--
+			p.Number-- // try this part again
 			continue
 		}
 		if err != nil {
@@ -156,14 +169,14 @@ func TestLargestPieces(t *testing.T) {
 	// While the link index is being built, the collector adds entries to it, so its batches are
 	// larger.
 	s.indexer.active.Store(true)
-	remove(t, s, 1, key)
+	remove(t, s, bucket, key)
 	collectNow(t, s)
 	if n := s.counters.collected.Load(); n != uint64(objects) || queueLength(t, s) != 0 {
 		t.Fatalf("%d objects were deleted, want %d", n, objects)
 	}
 }
 
-// newPieces returns n pieces whose sizes add up to size.
+// newPieces returns n pieces for a part, each with a new object. Their sizes add up to size.
 func newPieces(n int, size int64) []cluster.Piece {
 	ps := make([]cluster.Piece, n)
 	for i := range ps {
@@ -173,14 +186,17 @@ func newPieces(n int, size int64) []cluster.Piece {
 	return ps
 }
 
-// TestCreateFromTooManyPieces checks that the name server refuses an object with so many pieces
-// that one batch cannot remove all their guards. A gateway then copies the bytes instead.
+// TestCreateFromTooManyPieces checks that the name server refuses an entry whose parts consist of
+// so many objects that one batch cannot remove all their guards. A gateway then copies the bytes
+// instead.
 func TestCreateFromTooManyPieces(t *testing.T) {
 	t.Parallel()
+	const noCleanStop = false
 	st := newSite(memfs.New())
+	// Use the default sizes of the log.
 	st.opts.SegmentBytes = 0
 	st.opts.LogBytes = 0
-	s := st.mustOpen(t, false)
+	s := st.mustOpen(t, noCleanStop)
 	key := strings.Repeat("k", cluster.MaxKeyBytes)
 	r := cluster.CreateEntryRequest{Bucket: 1, Entry: cluster.Entry{Key: key, Modified: when, ETag: "e"}}
 	var parts []cluster.Part

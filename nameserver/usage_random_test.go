@@ -13,14 +13,15 @@ import (
 )
 
 // TestRandomCounts checks the usage counters while slots move to and fro and a client writes.
-// Meanwhile messages are lost, counters are rebuilt, servers are killed, and tools open them.
+// Meanwhile messages are lost, counters are rebuilt, servers are killed, and commands open them.
 // Sometimes a server finds that release 0.1.0, which keeps no counters, has served before it. In
 // the end the counters must equal a new count, and no name may be lost.
 func TestRandomCounts(t *testing.T) {
 	t.Parallel()
+	const slotsPerBucket, noCleanStop = 64, false
 	seed := testseed.New(t)
 	r := rand.New(rand.NewPCG(seed, 0))
-	v := newSlotVolume(t, 64)
+	v := newSlotVolume(t, slotsPerBucket)
 	var mu sync.Mutex
 	intn := func(n int) int {
 		mu.Lock()
@@ -36,6 +37,8 @@ func TestRandomCounts(t *testing.T) {
 	stop := make(chan struct{})
 	var wg sync.WaitGroup
 	wg.Go(func() { disturbCounts(v, bucket, intn, stop) })
+	// The direction changes with each round. During each move, the client writes, and a random
+	// server is killed three times.
 	for round := range 6 {
 		from := round % 2
 		here := v.sites[from].opts.Moves.Assigned()
@@ -70,9 +73,10 @@ func TestRandomCounts(t *testing.T) {
 				v.sites[i].opts.Served = v.sites[i].generation
 			}
 			if intn(3) == 0 {
-				checkAsTool(t, v.sites[i], intn(2) == 0)
+				sweep := intn(2) == 0
+				checkAsTool(t, v.sites[i], sweep)
 			}
-			v.open(t, i, false)
+			v.open(t, i, noCleanStop)
 		}
 		<-done
 		for i := range v.servers {
@@ -93,6 +97,7 @@ func TestRandomCounts(t *testing.T) {
 		}
 	}
 
+	// Add up the usage of both servers, before and after they have counted anew.
 	var counted, recounted cluster.ClassUsage
 	for i := range v.servers {
 		s := v.servers[i].Load()
@@ -119,8 +124,9 @@ func TestRandomCounts(t *testing.T) {
 	}
 }
 
-// disturbCounts makes random servers rebuild their counters, sweep moved slots, and report their
-// usage, until stop is closed. It ignores errors, because the servers are killed meanwhile.
+// disturbCounts makes random servers rebuild their counters, remove the leftovers of moved slots,
+// and report their usage, until stop is closed. It ignores errors, because the servers are killed
+// meanwhile.
 func disturbCounts(v *slotVolume, bucket cluster.BucketID, intn func(int) int, stop <-chan struct{}) {
 	for {
 		select {
@@ -130,8 +136,8 @@ func disturbCounts(v *slotVolume, bucket cluster.BucketID, intn func(int) int, s
 		}
 		s := v.servers[intn(2)].Load()
 		action := intn(4)
-		// A server refuses moves while it rebuilds its counters. So stop that once a move has taken
-		// long.
+		// A server refuses moves while it rebuilds its counters. So start no more rebuilds once a
+		// move has taken long.
 		rebuilds := action < 2
 		if rebuilds && v.faultsOff.Load() {
 			continue
@@ -150,14 +156,15 @@ func disturbCounts(v *slotVolume, bucket cluster.BucketID, intn func(int) int, s
 	}
 }
 
-// checkAsTool opens a stopped server as a tool does, checks it, and kills it. If sweep is set, it
-// first removes what is left of moved slots.
+// checkAsTool opens a stopped server as a command such as fsck does, checks it, and kills it. If
+// sweep is set, it first removes what is left of moved slots.
 func checkAsTool(t *testing.T, st *site, sweep bool) {
 	t.Helper()
+	const noCleanStop = false
 	tool := *st
 	tool.opts.Moves = nil
 	tool.opts.Tool = true
-	s, err := tool.open(ctxb, false)
+	s, err := tool.open(ctxb, noCleanStop)
 	if err != nil {
 		t.Fatal(err)
 	}

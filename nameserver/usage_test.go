@@ -28,8 +28,14 @@ func usageOf(t testing.TB, s *Server, id cluster.BucketID) cluster.ClassUsage {
 // TestUsage checks the usage counters of a bucket after each kind of change.
 func TestUsage(t *testing.T) {
 	t.Parallel()
+	const (
+		epoch        = 1
+		force        = true
+		objectServer = 1
+		noCleanStop  = false
+	)
 	st := newSite(memfs.New())
-	s := st.mustOpen(t, false)
+	s := st.mustOpen(t, noCleanStop)
 	want := func(what string, u cluster.ClassUsage) {
 		t.Helper()
 		if got := usageOf(t, s, 1); got != u {
@@ -37,6 +43,7 @@ func TestUsage(t *testing.T) {
 		}
 		checkTotal(t, s)
 	}
+	// Each call of put writes one byte. Only bucket 1 is examined.
 	want("nothing", cluster.ClassUsage{})
 	put(t, st, s, 1, "a/1", cluster.Unversioned)
 	put(t, st, s, 1, "b/1", cluster.Unversioned)
@@ -64,7 +71,7 @@ func TestUsage(t *testing.T) {
 	id := cluster.UploadID{1}
 	upload := func(number int32, size int64) {
 		t.Helper()
-		l := st.links.Make(1)
+		l := st.links.Make(objectServer)
 		err := errors.Join(
 			s.Guard(ctxb, cluster.Guard{Bucket: 1, Key: "up", Content: l, Timeout: time.Minute}),
 			s.PutPart(ctxb, 1, "up", id,
@@ -78,7 +85,7 @@ func TestUsage(t *testing.T) {
 		t.Fatal(err)
 	}
 	upload(1, 10)
-	upload(1, 30)
+	upload(1, 30) // replaces the first part
 	upload(2, 5)
 	want("an upload", cluster.ClassUsage{Objects: 2, Bytes: 2, Uploads: 1, UploadBytes: 35})
 	if _, err := s.CompleteUpload(ctxb, cluster.CompleteUploadRequest{Bucket: 1, Key: "up", ID: id, Modified: when,
@@ -86,7 +93,7 @@ func TestUsage(t *testing.T) {
 		t.Fatal(err)
 	}
 	want("completed with one part", cluster.ClassUsage{Objects: 3, Bytes: 7})
-	if err := s.SealBucket(ctxb, 1, 1, true); err != nil {
+	if err := s.SealBucket(ctxb, 1, epoch, force); err != nil {
 		t.Fatal(err)
 	}
 	want("deleted", cluster.ClassUsage{})
@@ -98,12 +105,14 @@ func TestUsage(t *testing.T) {
 // TestHours checks the byte hours and the peak size that a bucket reports for the last full hour.
 func TestHours(t *testing.T) {
 	t.Parallel()
+	const bucket, noCleanStop = 1, false
 	st := newSite(memfs.New())
 	st.clock.Set(time.Date(2025, 1, 2, 3, 30, 0, 0, time.UTC))
-	s := st.mustOpen(t, false)
+	s := st.mustOpen(t, noCleanStop)
+	// hour checks the byte hours and the peak size of the last full hour.
 	hour := func(what string, bytes, peak int64) {
 		t.Helper()
-		all, err := s.Usage(ctxb, cluster.UsageRequest{Buckets: []cluster.BucketID{1}})
+		all, err := s.Usage(ctxb, cluster.UsageRequest{Buckets: []cluster.BucketID{bucket}})
 		if err != nil || all[0].ByteHours != bytes || all[0].PeakBytes != peak ||
 			all[0].Hour != st.clock.Now().Unix()/3600-1 {
 			t.Errorf("%s: %+v, %v; want %d byte hours and a peak of %d", what, all, err, bytes, peak)
@@ -111,20 +120,24 @@ func TestHours(t *testing.T) {
 	}
 	embed := func(key string, n int) {
 		t.Helper()
-		_, err := s.CreateEmbedded(ctxb, cluster.CreateEntryRequest{Bucket: 1,
+		_, err := s.CreateEmbedded(ctxb, cluster.CreateEntryRequest{Bucket: bucket,
 			Entry: cluster.Entry{Key: key, Modified: when, Size: int64(n), ETag: "x"}}, make([]byte, n))
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
+
+	// 1000 bytes exist from 3:30 on. At 4:00 they have made 500 byte hours.
 	embed("a", 1000)
 	hour("in the first hour", 0, 0)
 	st.clock.Advance(30 * time.Minute)
 	hour("half an hour", 500, 1000)
+
+	// 2000 bytes exist from 4:00 to 4:15, and nothing afterwards. That shows at 5:00.
 	embed("b", 1000)
 	st.clock.Advance(15 * time.Minute)
-	remove(t, s, 1, "a")
-	remove(t, s, 1, "b")
+	remove(t, s, bucket, "a")
+	remove(t, s, bucket, "b")
 	hour("still the same last hour", 500, 1000)
 	st.clock.Advance(45 * time.Minute)
 	hour("a quarter of an hour", 500, 2000)
@@ -136,15 +149,19 @@ func TestHours(t *testing.T) {
 // checks that they recover after the clock was a year ahead.
 func TestLargeRows(t *testing.T) {
 	t.Parallel()
-	const begin = 500_000 * hourMs
+	const begin = 500_000 * hourMs // an arbitrary full hour, in milliseconds
 	for _, bytes := range []int64{1, 10e12, 10e15} {
 		row := usageRow{changed: begin}
 		row.classes[0].Bytes = bytes
+		// After hours without a change, both the peak and the byte hours of the last hour equal the
+		// size.
 		row.advance(begin + 3*hourMs + 5)
 		if row.last != (hourUse{uint64(bytes), float64(bytes)}) {
 			t.Errorf("%d bytes: %+v", bytes, row.last)
 		}
 	}
+
+	// The row's last change is dated a year ahead, and then the clock is right again.
 	row := usageRow{changed: begin + 365*24*hourMs}
 	row.classes[0].Bytes = 5
 	row.advance(begin)
@@ -164,11 +181,12 @@ func resetUsage(s *Server) error {
 // counters. At the end, Check compares the counters with the names.
 func TestCountWhileNamesChange(t *testing.T) {
 	t.Parallel()
+	const noCleanStop = false
 	r := testseed.Rand(t)
 	for range 60 {
 		st := newSite(memfs.New())
 		d := &driver{st: st, r: r, bucket: 1}
-		s := st.mustOpen(t, false)
+		s := st.mustOpen(t, noCleanStop)
 		model := &clustertest.Names{}
 		request := func() { d.request(t, s, model) }
 		for range 30 {
@@ -198,9 +216,16 @@ func TestCountWhileNamesChange(t *testing.T) {
 // if a release without counters has served meanwhile.
 func TestUsageAfterUpgrade(t *testing.T) {
 	t.Parallel()
+	const (
+		bucket      = 1
+		noCleanStop = false
+		cleanStop   = true
+	)
 	st := newSite(memfs.New())
-	s := st.mustOpen(t, false)
-	put(t, st, s, 1, "a", cluster.Unversioned)
+	s := st.mustOpen(t, noCleanStop)
+	put(t, st, s, bucket, "a", cluster.Unversioned)
+
+	// Remove the counters and their state, as in a store of a release without them.
 	err := s.store.Update(ctxb, func(tx *store.Tx) error {
 		tx.Delete(table.UsageStateKey)
 		return scan(tx, []byte{table.TagUsage}, func(k, _ []byte) error {
@@ -211,13 +236,13 @@ func TestUsageAfterUpgrade(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, err = s.Usage(ctxb, cluster.UsageRequest{Buckets: []cluster.BucketID{1}})
+	_, err = s.Usage(ctxb, cluster.UsageRequest{Buckets: []cluster.BucketID{bucket}})
 	if !errors.Is(err, fault.Busy) {
 		t.Errorf("without counters: %v", err)
 	}
 	st.kill(s)
-	s = st.mustOpen(t, false)
-	if got := usageOf(t, s, 1); got.Objects != 1 {
+	s = st.mustOpen(t, noCleanStop)
+	if got := usageOf(t, s, bucket); got.Objects != 1 {
 		t.Errorf("after the upgrade: %+v", got)
 	}
 
@@ -226,13 +251,13 @@ func TestUsageAfterUpgrade(t *testing.T) {
 	if err := s.Close(ctxb); err != nil {
 		t.Fatal(err)
 	}
-	s = st.mustOpen(t, true)
+	s = st.mustOpen(t, cleanStop)
 	err = s.store.Update(ctxb, func(tx *store.Tx) error {
 		state := usageState{generation: 2, placement: 0}
 		tx.Put(table.UsageStateKey, state.encode())
 		var row usageRow
 		row.classes[0].Objects = 5
-		tx.Put(table.UsageKey(1, s.usage.placement.SlotOf(1, "a")), row.encode())
+		tx.Put(table.UsageKey(bucket, s.usage.placement.SlotOf(bucket, "a")), row.encode())
 		return nil
 	})
 	if err != nil {
@@ -242,9 +267,9 @@ func TestUsageAfterUpgrade(t *testing.T) {
 		t.Errorf("wrong counters: %v", err)
 	}
 	st.kill(s)
-	st.opts.Served = 3
-	s = st.mustOpen(t, false)
-	if got := usageOf(t, s, 1); got.Objects != 1 {
+	st.opts.Served = 3 // the last generation that has served
+	s = st.mustOpen(t, noCleanStop)
+	if got := usageOf(t, s, bucket); got.Objects != 1 {
 		t.Errorf("after the earlier version: %+v", got)
 	}
 }
@@ -253,31 +278,35 @@ func TestUsageAfterUpgrade(t *testing.T) {
 // hour, before and after a restart.
 func TestClosing(t *testing.T) {
 	t.Parallel()
+	const bucket, noCleanStop = 1, false
 	st := newSite(memfs.New())
 	st.clock.Set(time.Date(2025, 1, 2, 3, 30, 0, 0, time.UTC))
-	first := st.clock.Now().Unix() / 3600
-	s := st.mustOpen(t, false)
+	first := st.clock.Now().Unix() / 3600 // the present hour, counted from 1970
+	s := st.mustOpen(t, noCleanStop)
 	want := func(hour int64, want cluster.Closing) {
 		t.Helper()
-		all, err := s.Usage(ctxb, cluster.UsageRequest{Buckets: []cluster.BucketID{1}, EndOf: hour})
+		all, err := s.Usage(ctxb, cluster.UsageRequest{Buckets: []cluster.BucketID{bucket}, EndOf: hour})
 		if err != nil || all[0].Closing != want {
 			t.Errorf("hour %+d: %+v, %v; want %+v", hour-first, all, err, want)
 		}
 	}
-	put(t, st, s, 1, "a", cluster.Unversioned)
+
+	// Write one byte in each of the hours first, first+5 and first+6. Changed is the hour of the
+	// last change before the end that is asked for.
+	put(t, st, s, bucket, "a", cluster.Unversioned)
 	want(first-1, cluster.Closing{})
 	st.clock.Advance(5 * time.Hour)
-	put(t, st, s, 1, "b", cluster.Unversioned)
+	put(t, st, s, bucket, "b", cluster.Unversioned)
 	want(first+4, cluster.Closing{Bytes: 1, Objects: 1, Changed: first})
 	st.clock.Advance(time.Hour)
-	put(t, st, s, 1, "c", cluster.Unversioned)
+	put(t, st, s, bucket, "c", cluster.Unversioned)
 	want(first+4, cluster.Closing{Bytes: 1, Objects: 1, Changed: first})
 	want(first+5, cluster.Closing{Bytes: 2, Objects: 2, Changed: first + 5})
 
 	if err := s.Close(ctxb); err != nil {
 		t.Fatal(err)
 	}
-	s = st.mustOpen(t, false)
+	s = st.mustOpen(t, noCleanStop)
 	// After a restart, these values are estimates. The stored peak of the hour limits the bytes,
 	// but no such peak is stored for the number of objects.
 	want(first+5, cluster.Closing{Bytes: 2, Objects: 3, Changed: first + 5})

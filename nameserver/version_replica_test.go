@@ -119,6 +119,7 @@ func (r replicaSite) removeVersion(e cluster.Entry) {
 // server must answer with the first copy, and free the bytes of the later ones.
 func TestRepeatedReplicas(t *testing.T) {
 	t.Parallel()
+	const objectServer, rightClock = 1, 0
 	type send func(r replicaSite, e cluster.Entry, content func() cluster.Link) (cluster.Entry, error)
 	part := func(l cluster.Link) cluster.Part { return cluster.Part{Number: 1, Size: 1, ETag: "p", Content: l} }
 	for name, send := range map[string]send{
@@ -146,7 +147,7 @@ func TestRepeatedReplicas(t *testing.T) {
 			var links []cluster.Link
 			// content stores a new object of one byte, under a guard, as a gateway does.
 			content := func() cluster.Link {
-				l := r.links.Make(1)
+				l := r.links.Make(objectServer)
 				guard := cluster.Guard{Bucket: r.bucket.ID, Key: "k", Content: l, Timeout: time.Hour}
 				must.Succeed(t, r.s.Guard(ctxb, guard))
 				links = append(links, l)
@@ -163,7 +164,7 @@ func TestRepeatedReplicas(t *testing.T) {
 				if err != nil || again.Version != first.Version || again.Latest != current {
 					t.Errorf("got %+v, %v for a repeat of %s", again, err, first.Version)
 				}
-				r.write("new", 0)
+				r.write("new", rightClock)
 			}
 			r.wantVersions("new", "new", "old")
 
@@ -184,12 +185,13 @@ func TestRepeatedReplicas(t *testing.T) {
 // what an earlier one has changed in the request's entry.
 func TestLateReplicaInALargeTree(t *testing.T) {
 	t.Parallel()
+	const rightClock = 0
 	r := newReplicaSite(t)
 	// Restart with a cache that is too small for the tree.
 	must.Succeed(t, r.s.Close(ctxb))
 	r.opts.CacheBytes = 256 << 10
 	r.reopen(t)
-	r.write("new", 0)
+	r.write("new", rightClock)
 	var others []string
 	// In the tree, these keys separate the bucket's usage counters from the replica's key.
 	for i := range 2000 {
@@ -245,9 +247,10 @@ func TestRepeatsThatRace(t *testing.T) {
 // noncurrent version.
 func TestLateReplicas(t *testing.T) {
 	t.Parallel()
+	const rightClock = 0
 	r := newReplicaSite(t)
 	const deleteMarker = "" // the other versions are named by their ETags
-	newest := r.write("new", 0)
+	newest := r.write("new", rightClock)
 	b := r.create(r.replica("b", 2, -time.Minute))
 	marker := r.create(r.replica(deleteMarker, 1, -time.Hour))
 	r.wantVersions("new", "b", deleteMarker)
@@ -267,7 +270,7 @@ func TestLateReplicas(t *testing.T) {
 	r.wantVersions("b", "a", deleteMarker)
 
 	// If a deleted replica is sent again, it comes back, but not in front of a newer version.
-	r.write("newer", 0)
+	r.write("newer", rightClock)
 	r.removeVersion(b)
 	r.create(r.replica("b", 2, -time.Minute))
 	r.wantVersions("newer", "b", "a", deleteMarker)
@@ -277,10 +280,11 @@ func TestLateReplicas(t *testing.T) {
 // as the null version. The replica must not replace that newer write.
 func TestReplicasWithSuspendedVersioning(t *testing.T) {
 	t.Parallel()
+	const rightClock = 0
 	r := newReplicaSite(t)
 	r.bucket.Versioning = cluster.VersioningSuspended
 	r.create(r.replica("old", 1, 0))
-	r.write("new", 0)
+	r.write("new", rightClock)
 	r.wantVersions("new")
 
 	// The replica comes back as a noncurrent version. The versions are listed newest first.
@@ -340,8 +344,9 @@ func TestReplicasOfOldGateways(t *testing.T) {
 // marker.
 func TestReplicaBehindExpiry(t *testing.T) {
 	t.Parallel()
+	const allKeys = ""
 	r := newReplicaSite(t)
-	r.setRules(t, rule("", lifecycle.Rule{Expiration: &lifecycle.Expiration{Days: ptr(1)}}))
+	r.setRules(t, rule(allKeys, lifecycle.Rule{Expiration: &lifecycle.Expiration{Days: ptr(1)}}))
 	const deleteMarker = ""
 	old := r.replica("old", 1, 0)
 	r.create(old)
@@ -360,10 +365,11 @@ func TestReplicaBehindExpiry(t *testing.T) {
 // The replica must not count as noncurrent since that version's time, or it would expire at once.
 func TestLateReplicaDoesNotExpireEarly(t *testing.T) {
 	t.Parallel()
+	const allKeys, rightClock = "", 0
 	r := newReplicaSite(t)
-	r.setRules(t, rule("", lifecycle.Rule{NoncurrentExpiration: &lifecycle.NoncurrentExpiration{Days: ptr(10)}}))
+	r.setRules(t, rule(allKeys, lifecycle.Rule{NoncurrentExpiration: &lifecycle.NoncurrentExpiration{Days: ptr(10)}}))
 	r.write("first", -100*day)
-	r.write("new", 0)
+	r.write("new", rightClock)
 	r.create(r.replica("late", 1, -50*day))
 
 	// The rule keeps noncurrent versions for 10 days. It must leave both after 9 days, and remove
