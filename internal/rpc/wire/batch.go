@@ -22,9 +22,10 @@ var readObjects = newCall(82, "READ_OBJECTS", idempotent,
 	},
 	empty,
 	noReply(func(srv objectServer, ctx context.Context, objects []cluster.SizedObject) error {
+		// Read the objects into one buffer, and send it as the data of the call.
 		room := batches.Get().(*[cluster.MaxBatchBytes]byte)
 		defer batches.Put(room)
-		n := int64(0)
+		n := int64(0) // how many bytes of room are filled
 		begun := time.Now()
 		for _, o := range objects {
 			// Stop without an error. The caller sees from the length which objects it has got.

@@ -26,7 +26,7 @@ type call[S, Q, R any] struct {
 	request func(*codec, *Q)
 	reply   func(*codec, *R)
 	method  func(S, context.Context, Q) (R, error)
-	settled func(*Q, *cluster.Receipt) R // makes the reply from a receipt; see newChange
+	settled func(*Q, *cluster.Receipt) R // makes the reply from a receipt; nil if the call can have no ticket
 }
 
 // repetition says how a client continues when it does not know whether a call was executed.
@@ -51,7 +51,8 @@ const (
 	ticketed
 )
 
-// newCall describes an operation and enters it into the table of operations.
+// newCall describes an operation and enters it into the table of operations. again says whether a
+// client may send the call again after an unknown outcome.
 func newCall[S, Q, R any](code uint16, name string, again repetition,
 	request func(*codec, *Q), reply func(*codec, *R), method func(S, context.Context, Q) (R, error),
 ) *call[S, Q, R] {
@@ -68,6 +69,8 @@ func (c *call[S, Q, R]) send(ctx context.Context, to Caller, request Q) (R, erro
 	var err error
 	b.reply, err = to.Call(ctx, c.code, b.request, b.reply)
 	if err != nil {
+		// If the reply was lost, the error may carry a receipt that proves that the change was
+		// made.
 		reply, executed := c.fromReceipt(&request, err)
 		if executed {
 			return reply, nil
@@ -109,6 +112,7 @@ func (c *call[S, Q, R]) serve(ctx context.Context, srv S, request, reply []byte)
 // nothing is an empty request or reply.
 type nothing struct{}
 
+// empty lists the fields of an empty message: there are none.
 func empty(*codec, *nothing) {}
 
 // noReply adapts a method that returns only an error.
@@ -126,6 +130,7 @@ var buffers = sync.Pool{New: func() any { return &buffer{make([]byte, 0, 1024), 
 // maxPooled is the size up to which buffers are used again.
 const maxPooled = 1 << 20
 
+// free returns b to the pool, unless it has grown large.
 func (b *buffer) free() {
 	if cap(b.request) <= maxPooled && cap(b.reply) <= maxPooled {
 		buffers.Put(b)
@@ -149,6 +154,7 @@ type server[S any] interface {
 // operations has all operations by code. The variables of this package fill it.
 var operations = map[uint16]operation{}
 
+// register adds an operation to the table. It panics if the code is taken.
 func register(code uint16, o operation) {
 	if old, taken := operations[code]; taken {
 		panic(fmt.Sprintf("wire: %s and %s have the same code %d", old.name, o.name, code))
@@ -167,8 +173,9 @@ func OpName(op uint16) string {
 // Idempotent reports whether a request may be sent again when it is not known whether it was
 // executed.
 func Idempotent(op uint16, request []byte) bool {
+	// opRecordsOf wraps another request, whose operation follows an id of 8 bytes.
 	if op == opRecordsOf && len(request) >= 10 {
-		op = binary.LittleEndian.Uint16(request[8:]) // the operation inside
+		op = binary.LittleEndian.Uint16(request[8:])
 	}
 	return operations[op].repetition == idempotent
 }
@@ -197,15 +204,18 @@ func ServeName(ctx context.Context, srv cluster.NameServer, op uint16, request, 
 	return reply, err
 }
 
+// serveName takes the ticket off a request that has one, and runs the operation.
 func serveName(ctx context.Context, srv cluster.NameServer, op uint16, request, reply []byte) ([]byte, error) {
 	if op&ticketBit != 0 {
 		var err error
-		_, keeps := srv.(cluster.Settler)
-		ctx, op, request, err = takeTicket(ctx, keeps, op, request)
+		_, keepsReceipts := srv.(cluster.Settler)
+		ctx, op, request, err = takeTicket(ctx, keepsReceipts, op, request)
 		if err != nil {
 			return reply, err
 		}
 	}
+
+	// Each operation is declared for one interface. server[any] serves both kinds of servers.
 	switch s := operations[op].server.(type) {
 	case server[cluster.NameServer]:
 		return s.serve(ctx, srv, request, reply)
@@ -221,6 +231,7 @@ func serveName(ctx context.Context, srv cluster.NameServer, op uint16, request, 
 // read from and written to data.
 func ServeObject(ctx context.Context, srv cluster.ObjectServer, data Data, op uint16, request, reply []byte) (
 	[]byte, error) {
+	// Operations that are declared as server[any] serve both kinds of servers.
 	switch s := operations[op].server.(type) {
 	case server[any]:
 		return s.serve(ctx, srv, request, reply)

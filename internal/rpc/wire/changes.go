@@ -6,10 +6,12 @@ import (
 	"ostor/internal/cluster"
 )
 
-// Calls about the list of changes, and the notes in requests that change names.
+// This file has the calls about a name server's list of changes. It also encodes notes, with which
+// a request asks the server to add its change to that list.
 
-// notes encodes the notes of a request. The list must not be empty: a request without notes clears
-// a bit in an earlier field, and leaves the list out.
+// notes encodes the notes of a request, which ask the name server to record the change for a queue.
+// The list must not be empty: a request without notes clears a bit in an earlier field, and leaves
+// the list out.
 func notes(c *codec, v *[]cluster.Note) {
 	list(c, v, func(c *codec, v *cluster.Note) {
 		u8(c, &v.Queue)

@@ -124,6 +124,7 @@ func (s NameServer) Unnamed(ctx context.Context, server cluster.ServiceID, ids [
 	return unnamed.send(ctx, s.To, linksRequest{server, ids})
 }
 
+// blockCursor encodes or decodes the position of a check among the blocks of an object server.
 func blockCursor(c *codec, v *cluster.BlockCursor) {
 	id(c, &v.Object)
 	u32(c, &v.Block)

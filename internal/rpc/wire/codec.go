@@ -58,6 +58,7 @@ func (c *codec) end() error {
 	return nil
 }
 
+// fail records what is wrong with the message, unless an earlier error is recorded.
 func (c *codec) fail(what string) {
 	if c.err == "" {
 		c.err = what
@@ -75,6 +76,7 @@ func (c *codec) take(n int) []byte {
 	return p
 }
 
+// u8 encodes or decodes an integer of one byte.
 func u8[T ~uint8](c *codec, v *T) {
 	if !c.decoding {
 		c.b = append(c.b, byte(*v))
@@ -83,6 +85,7 @@ func u8[T ~uint8](c *codec, v *T) {
 	}
 }
 
+// u16 encodes or decodes a little-endian integer of 2 bytes.
 func u16[T ~uint16](c *codec, v *T) {
 	if !c.decoding {
 		c.b = binary.LittleEndian.AppendUint16(c.b, uint16(*v))
@@ -91,6 +94,7 @@ func u16[T ~uint16](c *codec, v *T) {
 	}
 }
 
+// u32 encodes or decodes a little-endian integer of 4 bytes.
 func u32[T ~uint32 | ~int32](c *codec, v *T) {
 	if !c.decoding {
 		c.b = binary.LittleEndian.AppendUint32(c.b, uint32(*v))
@@ -99,6 +103,7 @@ func u32[T ~uint32 | ~int32](c *codec, v *T) {
 	}
 }
 
+// u64 encodes or decodes a little-endian integer of 8 bytes.
 func u64[T ~uint64 | ~int64 | ~int](c *codec, v *T) {
 	if !c.decoding {
 		c.b = binary.LittleEndian.AppendUint64(c.b, uint64(*v))
@@ -116,6 +121,7 @@ func id[T ~[16]byte](c *codec, v *T) {
 	}
 }
 
+// bool encodes or decodes a boolean as one byte.
 func (c *codec) bool(v *bool) { c.bits(v) }
 
 // bits encodes or decodes up to eight booleans in one byte, the first one in the lowest bit.
@@ -132,6 +138,7 @@ func (c *codec) bits(flags ...*bool) {
 	if !c.decoding {
 		return
 	}
+	// The bits above those of flags must be zero.
 	if b>>len(flags) != 0 {
 		c.fail("unknown bits")
 		return
@@ -155,7 +162,7 @@ func (c *codec) length() int {
 	case n <= 0:
 		c.fail("malformed length")
 		return 0
-	case n > 1 && c.b[c.off+n-1] == 0:
+	case n > 1 && c.b[c.off+n-1] == 0: // a last byte of zero adds nothing, and each value has only one encoding
 		c.fail("length with needless bytes")
 		return 0
 	}
@@ -167,6 +174,7 @@ func (c *codec) length() int {
 	return int(v)
 }
 
+// string encodes or decodes a string, with its length before it.
 func (c *codec) string(v *string) {
 	if !c.decoding {
 		c.appendLength(len(*v))
@@ -218,6 +226,7 @@ func (c *codec) time(v *time.Time) {
 		return
 	}
 	t := time.UnixMilli(ms).UTC()
+	// Refuse a number that would not be encoded to the same bytes again.
 	if t.IsZero() || t.UnixMilli() != ms {
 		c.fail("time out of range")
 		return
@@ -225,6 +234,7 @@ func (c *codec) time(v *time.Time) {
 	*v = t
 }
 
+// float encodes or decodes a float64 as its IEEE 754 bits.
 func (c *codec) float(v *float64) {
 	bits := math.Float64bits(*v)
 	u64(c, &bits)

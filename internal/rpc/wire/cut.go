@@ -9,20 +9,25 @@ import (
 
 var errNoCuts = fault.New(fault.NotSupported, "this server takes no part in backups with contents")
 
+// cutPosition encodes or decodes the position of a cut in the journal of a name server.
 func cutPosition(c *codec, v *cluster.CutPosition) {
 	u64(c, &v.Journal)
 	u64(c, &v.LSN)
 }
 
+// takenCut encodes or decodes the state of a name server at the moment of a cut.
 func takenCut(c *codec, v *cluster.TakenCut) {
 	cutPosition(c, &v.Mark)
-	r := &v.Slots
-	c.bits(&v.Continues, &v.OwnRecords, &v.PartnerRecords, &r.Restored)
-	for _, set := range [...]*cluster.SlotSet{&r.Has, &r.Unpublished, &r.Outgoing, &r.Lacks, &r.Rest} {
+	report := &v.Slots
+	c.bits(&v.Continues, &v.OwnRecords, &v.PartnerRecords, &report.Restored)
+	for _, set := range [...]*cluster.SlotSet{
+		&report.Has, &report.Unpublished, &report.Outgoing, &report.Lacks, &report.Rest,
+	} {
 		slots(c, set)
 	}
 }
 
+// cutItem encodes or decodes one item of a cut, such as a bucket or a version.
 func cutItem(c *codec, v *cluster.CutItem) {
 	c.bytes(&v.Key)
 	c.bytes(&v.Value)

@@ -7,6 +7,7 @@ import (
 	"ostor/internal/fault"
 )
 
+// download encodes or decodes the version that a gateway is reading.
 func download(c *codec, v *cluster.Download) {
 	u64(c, &v.Bucket)
 	version(c, &v.Version)

@@ -9,11 +9,13 @@ import (
 
 var errNoFeed = fault.New(fault.NotSupported, "this server has no feed of its changes")
 
+// feedPosition encodes or decodes a position in a name server's feed of changes.
 func feedPosition(c *codec, v *cluster.FeedPosition) {
 	u64(c, &v.Feed)
 	u64(c, &v.Count)
 }
 
+// feedChange encodes or decodes one change in a name server's feed.
 func feedChange(c *codec, v *cluster.FeedChange) {
 	version(c, &v.ID)
 	u8(c, &v.Kind)

@@ -7,7 +7,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// Calls about links, for object servers and administrators.
+// This file has the calls with which object servers and administrators ask a name server about
+// links. It also registers the operations that other packages answer.
 
 // linksRequest names objects of one object server.
 type linksRequest struct {
@@ -15,11 +16,13 @@ type linksRequest struct {
 	Objects []cluster.ObjectID
 }
 
+// linksFields encodes or decodes a linksRequest.
 func linksFields(c *codec, v *linksRequest) {
 	u64(c, &v.Server)
 	objectIDs(c, &v.Objects)
 }
 
+// objectIDs encodes or decodes a list of object ids.
 func objectIDs(c *codec, v *[]cluster.ObjectID) { list(c, v, id) }
 
 var unknownLinks = newCall(31, "UNKNOWN_LINKS", idempotent, linksFields, objectIDs,
@@ -59,6 +62,7 @@ func (s NameServer) ListLinks(ctx context.Context, server cluster.ServiceID, aft
 	return listLinks.send(ctx, s.To, linkRange{server, after, last})
 }
 
+// referrer encodes or decodes the version or part whose link names an object.
 func referrer(c *codec, v *cluster.Referrer) {
 	id(c, &v.Object)
 	u64(c, &v.Bucket)
@@ -104,7 +108,8 @@ func (s NameServer) RefuseGuards(ctx context.Context, server cluster.ServiceID, 
 	return refuseGuards.send(ctx, s.To, refuseRequest{server, epoch, order})
 }
 
-// nameConfirmer is a name server whose names an administrator can confirm.
+// nameConfirmer is a name server that an administrator can tell, after a restore, that no more of
+// its lost names will come back.
 type nameConfirmer interface {
 	ConfirmNames(ctx context.Context) error
 }

@@ -22,6 +22,7 @@ type sealRequest struct {
 	Force bool
 }
 
+// sealFields encodes or decodes the request to close, seal or reopen a bucket.
 func sealFields(c *codec, v *sealRequest) {
 	u64(c, &v.ID)
 	u64(c, &v.Epoch)
@@ -48,7 +49,7 @@ var holdBucket = newCall(74, "HOLD_BUCKET", repeatable, sealFields, empty,
 func (s NameServer) HoldBucket(ctx context.Context, id cluster.BucketID, epoch cluster.Epoch) error {
 	err := holdBucket.do(ctx, s.To, sealRequest{ID: id, Epoch: epoch})
 	if fault.KindOf(err) == fault.NotSupported {
-		err = s.SealBucket(ctx, id, epoch, false)
+		err = s.SealBucket(ctx, id, epoch, false /* force */)
 	}
 	return err
 }
@@ -104,6 +105,7 @@ type createEmbeddedRequest struct {
 	Data    []byte
 }
 
+// createFields encodes or decodes the request to create an entry.
 func createFields(c *codec, v *cluster.CreateEntryRequest) {
 	u64(c, &v.Bucket)
 	u8(c, &v.Versioning)
@@ -133,16 +135,19 @@ type createFromPartsRequest struct {
 	Parts   []cluster.Part
 }
 
+// createFromPartsFields encodes or decodes the request to create an entry from parts.
 func createFromPartsFields(c *codec, v *createFromPartsRequest) {
 	createFields(c, &v.Request)
 	list(c, &v.Parts, part)
 }
 
+// serveCreateFromParts answers CREATE_FROM_PARTS and CREATE_FROM_PIECES.
 func serveCreateFromParts(srv cluster.NameServer, ctx context.Context, r createFromPartsRequest) (
 	cluster.Entry, error) {
 	return srv.CreateFromParts(ctx, r.Request, r.Parts)
 }
 
+// createdFromParts rebuilds the lost reply of CreateFromParts from the request and its receipt.
 func createdFromParts(r *createFromPartsRequest, done *cluster.Receipt) cluster.Entry {
 	e := created(&r.Request, done)
 	e.PartCount = int32(len(r.Parts))
@@ -160,6 +165,7 @@ var (
 func (s NameServer) CreateFromParts(ctx context.Context, r cluster.CreateEntryRequest, parts []cluster.Part) (
 	cluster.Entry, error) {
 	call := createFromParts
+	// Parts with pieces use another operation code, which a server that cannot store them refuses.
 	if slices.ContainsFunc(parts, func(p cluster.Part) bool { return len(p.Pieces) > 0 }) {
 		call = createFromPieces
 	}
@@ -183,16 +189,17 @@ func (s NameServer) ReadEntry(ctx context.Context, r cluster.LookupRequest) (clu
 	return e.Entry, e.Data, err
 }
 
+// lookupFields encodes or decodes a LookupRequest that no notes may follow.
 func lookupFields(c *codec, v *cluster.LookupRequest) {
-	var unused bool // only UPDATE may set this bit, which announces notes
+	var unused bool // this bit announces a list of cluster.Note, which only UPDATE can have
 	lookupWith(c, v, &unused)
 	if unused {
 		c.fail("unknown bits")
 	}
 }
 
-// lookupWith encodes or decodes a LookupRequest with one more bit, noted, which says that notes
-// follow.
+// lookupWith encodes or decodes a LookupRequest with one more bit, noted, which says that a list of
+// cluster.Note follows later in the message.
 func lookupWith(c *codec, v *cluster.LookupRequest, noted *bool) {
 	imported := v.Imported != ""
 	u64(c, &v.Bucket)
@@ -243,6 +250,7 @@ func (s NameServer) ReplaceLink(ctx context.Context, r cluster.ReplaceLinkReques
 	return replaceLink.do(ctx, s.To, r)
 }
 
+// deleted encodes or decodes the result of DeleteEntry.
 func deleted(c *codec, v *cluster.Deleted) {
 	c.bool(&v.Found)
 	c.bool(&v.DeleteMarker)
@@ -266,6 +274,7 @@ func (s NameServer) DeleteEntry(ctx context.Context, r cluster.DeleteEntryReques
 	return deleteEntry.send(ctx, s.To, r)
 }
 
+// listPage encodes or decodes a page of a listing of objects or versions.
 func listPage(c *codec, v *cluster.ListPage) {
 	c.bool(&v.More)
 	version(c, &v.NextVersion)
@@ -274,6 +283,7 @@ func listPage(c *codec, v *cluster.ListPage) {
 	list(c, &v.Entries, entry)
 }
 
+// listFields encodes or decodes a ListRequest without its slots.
 func listFields(c *codec, v *cluster.ListRequest) {
 	u64(c, &v.Bucket)
 	u64(c, &v.Limit)
@@ -286,12 +296,14 @@ var listEntries = newCall(7, "LIST", idempotent, listFields, listPage, cluster.N
 
 // List implements cluster.NameServer.
 func (s NameServer) List(ctx context.Context, r cluster.ListRequest) (cluster.ListPage, error) {
+	// Only the operation LIST_SHARE has a field for slots.
 	if r.Slots != nil {
 		return listShare.send(ctx, s.To, r)
 	}
 	return listEntries.send(ctx, s.To, r)
 }
 
+// listVersionsFields encodes or decodes a ListVersionsRequest without its slots.
 func listVersionsFields(c *codec, v *cluster.ListVersionsRequest) {
 	u64(c, &v.Bucket)
 	u64(c, &v.Limit)
@@ -306,6 +318,7 @@ var listVersions = newCall(8, "LIST_VERSIONS", idempotent, listVersionsFields, l
 
 // ListVersions implements cluster.NameServer.
 func (s NameServer) ListVersions(ctx context.Context, r cluster.ListVersionsRequest) (cluster.ListPage, error) {
+	// Only the operation LIST_VERSIONS_SHARE has a field for slots.
 	if r.Slots != nil {
 		return listVersionsShare.send(ctx, s.To, r)
 	}

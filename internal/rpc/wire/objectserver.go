@@ -48,6 +48,7 @@ type createObjectRequest struct {
 	Size int64
 }
 
+// objectInfo encodes or decodes the size and the checksum of an object.
 func objectInfo(c *codec, v *cluster.ObjectInfo) {
 	u64(c, &v.Size)
 	u32(c, &v.CRC32C)
@@ -153,6 +154,8 @@ func (s ObjectServer) ReadSome(ctx context.Context, id cluster.ObjectID, offset,
 	r := readAheadRequest{readObjectRequest{id, offset, length}, readahead.Of(ctx)}
 	exact := &exactWriter{w: w, left: length}
 	var err error
+
+	// If the context asks the server to read ahead, try the operation that can say so.
 	if r.Window > 0 {
 		b.request = encode(b.request[:0], &r, readAhead.request)
 		b.reply, err = s.To.Download(ctx, readAhead.code, b.request, exact, length, b.reply)
@@ -175,7 +178,7 @@ func (s ObjectServer) ReadSome(ctx context.Context, id cluster.ObjectID, offset,
 // exactWriter refuses bytes beyond those that were requested.
 type exactWriter struct {
 	w    io.Writer
-	left int64
+	left int64 // how many of the requested bytes have not been written yet
 }
 
 func (e *exactWriter) Write(p []byte) (int, error) {
@@ -191,7 +194,7 @@ var locate = newCall(53, "LOCATE", idempotent, readObject.request, (*codec).byte
 	func(srv objectServer, ctx context.Context, r readObjectRequest) ([]byte, error) {
 		l, ok := srv.ObjectServer.(cluster.Locator)
 		if !ok {
-			return nil, nil
+			return nil, nil // no location: the caller must use ReadObject
 		}
 		return l.Locate(ctx, r.ID, r.Offset, r.Length)
 	})
@@ -213,11 +216,11 @@ var pinRange = newCall(76, "HOLD_RANGE", idempotent,
 	},
 	(*codec).bytes,
 	func(srv objectServer, ctx context.Context, r pinRequest) ([]byte, error) {
-		h, ok := srv.ObjectServer.(cluster.Pinner)
+		pinner, ok := srv.ObjectServer.(cluster.Pinner)
 		if !ok {
-			return nil, nil
+			return nil, nil // no location: the caller must use ReadObject
 		}
-		return h.Pin(ctx, r.Pin, r.Range.ID, r.Range.Offset, r.Range.Length)
+		return pinner.Pin(ctx, r.Pin, r.Range.ID, r.Range.Offset, r.Range.Length)
 	})
 
 // Pin implements cluster.Pinner.
@@ -228,11 +231,11 @@ func (s ObjectServer) Pin(ctx context.Context, pin cluster.PinID, id cluster.Obj
 
 var renewPin = newCall(77, "RENEW_HOLD", idempotent, u64[cluster.PinID], empty,
 	noReply(func(srv objectServer, ctx context.Context, pin cluster.PinID) error {
-		h, ok := srv.ObjectServer.(cluster.Pinner)
+		pinner, ok := srv.ObjectServer.(cluster.Pinner)
 		if !ok {
 			return fault.New(fault.NotFound, "this object server holds no ranges")
 		}
-		return h.RenewPin(ctx, pin)
+		return pinner.RenewPin(ctx, pin)
 	}))
 
 // RenewPin implements cluster.Pinner.
@@ -308,6 +311,7 @@ var listTrash = newCall(39, "LIST_TRASH", idempotent,
 		return t.ListTrash(ctx, r.After, r.Limit)
 	})
 
+// trash returns the server as a cluster.Trash, or fault.NotSupported if it is none.
 func (s objectServer) trash() (cluster.Trash, error) {
 	if t, ok := s.ObjectServer.(cluster.Trash); ok {
 		return t, nil

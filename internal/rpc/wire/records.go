@@ -38,7 +38,8 @@ var createBucket = newChange(11, "CREATE_BUCKET", bucket,
 		return bucketCreated{Bucket: b}, err
 	},
 	func(b *cluster.Bucket, _ *cluster.Receipt) bucketCreated {
-		made := bucketCreated{Bucket: storedAs(b, 1)}
+		const firstEpoch = 1
+		made := bucketCreated{Bucket: storedAs(b, firstEpoch)}
 		made.Bucket.Created = inMillis(b.Created)
 		return made
 	})
@@ -49,6 +50,7 @@ func storedAs(b *cluster.Bucket, epoch cluster.Epoch) cluster.Bucket {
 	stored := *b
 	stored.Epoch = epoch
 	stored.Attrs = sortedAttrs(b.Attrs)
+	// A server returns a short reference in place of a very large attribute.
 	for _, a := range b.Attrs {
 		if overflow.IsDeferred(a.ID, len(a.Value)) {
 			stored.Attrs = cluster.SetAttribute(stored.Attrs, a.ID, overflow.Shown(a))
@@ -60,6 +62,7 @@ func storedAs(b *cluster.Bucket, epoch cluster.Epoch) cluster.Bucket {
 // CreateBucket implements cluster.Records.
 func (s Records) CreateBucket(ctx context.Context, b cluster.Bucket) (cluster.Bucket, error) {
 	r, err := createBucket.send(ctx, s.To, b)
+	// The server reports a taken name in a regular reply, so that it can send the existing bucket.
 	if err == nil && r.Exists {
 		err = fault.New(fault.Exists, "%s", r.Text)
 	}
@@ -73,13 +76,14 @@ func (s Records) GetBucket(ctx context.Context, name string) (cluster.Bucket, er
 	return getBucket.send(ctx, s.To, name)
 }
 
-// bucketState names one state of a bucket.
+// bucketState names a bucket at one epoch of its record.
 type bucketState struct {
 	Name  string
 	ID    cluster.BucketID
 	Epoch cluster.Epoch
 }
 
+// bucketStateFields encodes or decodes a bucketState.
 func bucketStateFields(c *codec, v *bucketState) {
 	u64(c, &v.ID)
 	u64(c, &v.Epoch)
@@ -130,6 +134,7 @@ func (s Records) DeleteBucket(ctx context.Context, name string, id cluster.Bucke
 	return deleteBucket.do(ctx, s.To, bucketState{name, id, epoch})
 }
 
+// listBucketsFields encodes or decodes the request of ListBuckets and ListOwned.
 func listBucketsFields(c *codec, v *cluster.ListBucketsRequest) {
 	u64(c, &v.Owner)
 	u64(c, &v.Limit)

@@ -7,7 +7,7 @@ import (
 	"ostor/internal/fault"
 )
 
-// Calls of cluster.Replicator.
+// This file has the calls of cluster.Replicator.
 
 var _ cluster.Replicator = NameServer{}
 
@@ -43,6 +43,7 @@ func (s NameServer) Replicate(ctx context.Context, m cluster.ReplicaMessage) (cl
 	return replicate.send(ctx, s.To, m)
 }
 
+// replicator returns srv as a cluster.Replicator, or fault.NotSupported if it is none.
 func replicator(srv cluster.NameServer) (cluster.Replicator, error) {
 	if r, ok := srv.(cluster.Replicator); ok {
 		return r, nil
@@ -55,27 +56,30 @@ func (s NameServer) RecordsOf(home cluster.ServiceID) (cluster.Records, error) {
 	return Records{CopyOf(home, s.To)}, nil
 }
 
-// CopyOf returns a Caller for the records of name server home. It sends the calls to the partner of
-// home, which stores a copy of them. The given Caller must lead to that partner.
+// CopyOf returns a Caller for the records that belong to the name server with the id home. It sends
+// the calls to that server's partner, which stores a copy of them. The given Caller must lead to
+// the partner.
 func CopyOf(home cluster.ServiceID, to Caller) Caller { return copyOf{home, to} }
 
 type copyOf struct {
-	home cluster.ServiceID
-	to   Caller
+	home cluster.ServiceID // the name server to which the records belong
+	to   Caller            // leads to the partner of that server
 }
 
+// Call wraps the request in a RECORDS_OF request, and sends that to the partner.
 func (c copyOf) Call(ctx context.Context, op uint16, request, reply []byte) ([]byte, error) {
 	return c.to.Call(ctx, opRecordsOf, encode(nil, &recordsOf{c.home, op, request}, recordsOfFields), reply)
 }
 
-// recordsOf is a request about the records of name server Home, which is sent to Home's partner. It
-// wraps a request of the operation Op, and its reply is the reply of Op.
+// recordsOf is a request to a name server about its copy of its partner's records. Home is the id
+// of that partner. recordsOf wraps a request of the operation Op, and its reply is the reply of Op.
 type recordsOf struct {
 	Home    cluster.ServiceID
 	Op      uint16
 	Request []byte
 }
 
+// recordsOfFields encodes or decodes a recordsOf.
 func recordsOfFields(c *codec, v *recordsOf) {
 	u64(c, &v.Home)
 	u16(c, &v.Op)
@@ -88,6 +92,8 @@ func init() { register(opRecordsOf, operation{name: "RECORDS_OF", server: serveR
 
 type serveRecordsOf struct{}
 
+// serve unwraps a RECORDS_OF request, and runs the request inside on the copy that srv keeps of its
+// partner's records.
 func (serveRecordsOf) serve(ctx context.Context, srv cluster.NameServer, request, reply []byte) ([]byte, error) {
 	q, err := decode(request, recordsOfFields)
 	if err != nil {
@@ -105,9 +111,11 @@ func (serveRecordsOf) serve(ctx context.Context, srv cluster.NameServer, request
 	if err != nil {
 		return reply, err
 	}
+
+	// The wrapped request may end with a ticket.
 	if q.Op&ticketBit != 0 {
-		_, keeps := records.(cluster.RecordSettler)
-		ctx, _, q.Request, err = takeTicket(ctx, keeps, q.Op, q.Request)
+		_, keepsReceipts := records.(cluster.RecordSettler)
+		ctx, _, q.Request, err = takeTicket(ctx, keepsReceipts, q.Op, q.Request)
 		if err != nil {
 			return reply, err
 		}

@@ -28,8 +28,8 @@ func (s NameServer) ReserveVersion(ctx context.Context, bucket cluster.BucketID,
 }
 
 // sendReserved sends a request that creates a version. reserved points to the request's field
-// Reserved. If the server calls a request with a reserved id invalid, sendReserved sends it again
-// without the id.
+// Reserved, which has a version id from ReserveVersion or zero. If the server refuses a request
+// with such an id as invalid, sendReserved sends it again without the id.
 //
 // This is for upgrades: a host with 0.5.0 may have taken the name server over since the
 // reservation. That server refuses the field, and changes nothing.
@@ -39,6 +39,6 @@ func sendReserved[Q any](ctx context.Context, to Caller, c *call[cluster.NameSer
 	if reserved.IsZero() || fault.KindOf(err) != fault.Invalid {
 		return e, err
 	}
-	*reserved = cluster.VersionID{}
+	*reserved = cluster.VersionID{} // this changes *request
 	return c.send(ctx, to, *request)
 }

@@ -8,10 +8,11 @@ import (
 	"ostor/internal/fault"
 )
 
-// serverWithoutReservations plays a name server of 0.5.0, which refuses reserved ids. Its value is
-// the id that it gives to a new version.
+// serverWithoutReservations plays a name server of 0.5.0, which refuses reserved version ids. Its
+// value is the id that it gives to a new version.
 type serverWithoutReservations cluster.VersionID
 
+// Call answers a COMPLETE_UPLOAD request, unless it has a reserved version id.
 func (s serverWithoutReservations) Call(_ context.Context, _ uint16, request, reply []byte) ([]byte, error) {
 	r, err := decode(request, completeUpload.request)
 	if err != nil || !r.Reserved.IsZero() {
@@ -20,8 +21,8 @@ func (s serverWithoutReservations) Call(_ context.Context, _ uint16, request, re
 	return encode(reply[:0], &cluster.Entry{Version: cluster.VersionID(s)}, entry), nil
 }
 
-// TestReservationAtOlderServer checks that a request with a reserved id succeeds after an older
-// host has taken its name server over.
+// TestReservationAtOlderServer checks that a request with a reserved version id succeeds after a
+// host with an older release has taken the name server over.
 func TestReservationAtOlderServer(t *testing.T) {
 	t.Parallel()
 	want := cluster.VersionID{Generation: 4, Sequence: 1}

@@ -7,7 +7,7 @@ import (
 	"ostor/internal/fault"
 )
 
-// Calls about slots that move between name servers.
+// This file has the calls about slots that move between name servers.
 
 var _ cluster.SlotReceiver = NameServer{}
 
@@ -33,6 +33,8 @@ func slots(c *codec, v *cluster.SlotSet) {
 	if !c.decoding {
 		return
 	}
+
+	// Accept only what the encoder makes: words that are not zero, with ascending indexes.
 	last := -1
 	for _, w := range words {
 		if int(w.At) <= last || int(w.At) >= len(v) || w.Bits == 0 {
@@ -44,6 +46,7 @@ func slots(c *codec, v *cluster.SlotSet) {
 	}
 }
 
+// entries encodes or decodes a list of keys and values from the tables of a name server.
 func entries(c *codec, v *[]cluster.ReplicaEntry) {
 	list(c, v, func(c *codec, v *cluster.ReplicaEntry) {
 		c.bytes(&v.Key)
@@ -155,10 +158,11 @@ func (s NameServer) Leftovers(ctx context.Context) (cluster.Leftovers, error) {
 	return leftovers.send(ctx, s.To, nothing{})
 }
 
-// OthersAdded implements cluster.SlotMover. It always returns false, because only the name server
-// itself asks this question.
+// OthersAdded implements cluster.SlotMover. It always returns false and makes no call, because only
+// code in the name server's own process asks whether other name servers were added.
 func (s NameServer) OthersAdded() bool { return false }
 
+// mover returns srv as a cluster.SlotMover, or fault.NotSupported if it is none.
 func mover(srv cluster.NameServer) (cluster.SlotMover, error) {
 	if m, ok := srv.(cluster.SlotMover); ok {
 		return m, nil

@@ -71,6 +71,7 @@ func (s ObjectServer) ObjectSpace(ctx context.Context, garbage []cluster.ObjectI
 	return objectSpace.send(ctx, s.To, garbage)
 }
 
+// filesFields encodes or decodes the space that some files take, and the age of that figure.
 func filesFields(c *codec, v *cluster.Files) {
 	u64(c, &v.Bytes)
 	u64(c, &v.Age)

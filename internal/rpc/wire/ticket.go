@@ -57,11 +57,12 @@ func RefusesTicket(op uint16, err error) bool {
 	return false
 }
 
-// takeTicket moves the ticket of a request to its context. keeps says whether the server keeps
-// receipts.
-func takeTicket(ctx context.Context, keeps bool, op uint16, request []byte) (context.Context, uint16, []byte, error) {
+// takeTicket moves the ticket of a request to its context. It returns that context, and the
+// operation and the request without the ticket. It fails unless the server keeps receipts.
+func takeTicket(ctx context.Context, keepsReceipts bool, op uint16, request []byte) (
+	context.Context, uint16, []byte, error) {
 	op &^= ticketBit
-	if !keeps || !Ticketed(op) {
+	if !keepsReceipts || !Ticketed(op) {
 		return nil, 0, nil, fault.New(fault.NotSupported, "operation %d (%s) can have no ticket here", op, OpName(op))
 	}
 	end := len(request) - ticketBytes
@@ -94,22 +95,24 @@ func (c *call[S, Q, R]) fromReceipt(request *Q, err error) (reply R, ok bool) {
 
 // created rebuilds, from a request and its receipt, the version that the request has created.
 func created(r *cluster.CreateEntryRequest, done *cluster.Receipt) cluster.Entry {
-	// The receipt has a whole entry if the request repeated a replica, and the name server answered
-	// with the stored one.
+	// If the request has sent a replicated version that was stored already, the name server has
+	// answered with the stored entry. Only then does the receipt have a whole entry.
 	if done.Entry != nil {
 		return entryOf(r.Entry.Key, done)
 	}
 	e := r.Entry
 	e.Version = done.Version
 	e.Null = done.Null
-	e.Latest = done.Found
+	e.Latest = done.Found // in the receipt of a new version, Found means that it is the current one
 	e.Modified = inMillis(e.Modified)
 	e.Attrs = sortedAttrs(e.Attrs)
 	return e
 }
 
+// inMillis returns t as a name server stores it: in UTC, and truncated to milliseconds.
 func inMillis(t time.Time) time.Time { return time.UnixMilli(t.UnixMilli()).UTC() }
 
+// sortedAttrs returns a copy of attrs that is sorted by id.
 func sortedAttrs(attrs []cluster.Attribute) []cluster.Attribute {
 	return slices.SortedFunc(slices.Values(attrs), func(a, b cluster.Attribute) int { return cmp.Compare(a.ID, b.ID) })
 }
@@ -120,15 +123,17 @@ func entryOf(key string, done *cluster.Receipt) (e cluster.Entry) {
 		e = *done.Entry
 	}
 	e.Key = key
-	e.Latest = done.Found
+	e.Latest = done.Found // in the receipt of an entry, Found means that it is the current version
 	return e
 }
 
+// ticket encodes or decodes a ticket.
 func ticket(c *codec, v *cluster.Ticket) {
 	u64(c, &v.Book)
 	u64(c, &v.Number)
 }
 
+// receipt encodes or decodes a receipt.
 func receipt(c *codec, v *cluster.Receipt) {
 	c.bool(&v.Executed)
 	deleted(c, &v.Deleted)
@@ -155,6 +160,7 @@ var settleRecords = newCall(92, "SETTLE_RECORDS", idempotent, ticket, receipt,
 
 // Settle returns the receipt of a ticket that was sent with operation op.
 func Settle(ctx context.Context, to Caller, op uint16, t cluster.Ticket) (cluster.Receipt, error) {
+	// Changes of records and changes of keys keep their receipts apart.
 	if _, ok := operations[op].server.(server[cluster.Records]); ok {
 		return settleRecords.send(ctx, to, t)
 	}

@@ -6,7 +6,7 @@ import (
 	"ostor/internal/cluster"
 )
 
-// Calls about multipart uploads, and about the objects that they made.
+// This file has the calls about multipart uploads, and about the objects that they made.
 
 type partsRequest struct {
 	Bucket cluster.BucketID
@@ -21,6 +21,7 @@ type partPage struct {
 	More  bool
 }
 
+// partPageFields encodes or decodes a page of parts.
 func partPageFields(c *codec, v *partPage) {
 	c.bool(&v.More)
 	list(c, &v.Parts, part)
@@ -75,6 +76,7 @@ type uploadRef struct {
 	ID     cluster.UploadID
 }
 
+// uploadRefFields encodes or decodes an uploadRef.
 func uploadRefFields(c *codec, v *uploadRef) {
 	u64(c, &v.Bucket)
 	id(c, &v.ID)
@@ -97,11 +99,13 @@ type putPartRequest struct {
 	Part   cluster.Part
 }
 
+// putPartFields encodes or decodes the request of PutPart.
 func putPartFields(c *codec, v *putPartRequest) {
 	uploadRefFields(c, &v.Upload)
 	part(c, &v.Part)
 }
 
+// servePutPart answers PUT_PART and PUT_PIECES.
 func servePutPart(srv cluster.NameServer, ctx context.Context, r putPartRequest) (nothing, error) {
 	return nothing{}, srv.PutPart(ctx, r.Upload.Bucket, r.Upload.Key, r.Upload.ID, r.Part)
 }
@@ -116,6 +120,7 @@ func (s NameServer) PutPart(ctx context.Context, bucket cluster.BucketID, key st
 	p cluster.Part,
 ) error {
 	r := putPartRequest{uploadRef{bucket, key, id}, p}
+	// A part with pieces uses another operation code, which a server that cannot store it refuses.
 	if len(p.Pieces) > 0 {
 		return putPieces.do(ctx, s.To, r)
 	}
@@ -148,6 +153,7 @@ func (s NameServer) ListParts(ctx context.Context, bucket cluster.BucketID, key 
 	return p.Parts, p.More, err
 }
 
+// listUploadsFields encodes or decodes a ListUploadsRequest without its slots.
 func listUploadsFields(c *codec, v *cluster.ListUploadsRequest) {
 	u64(c, &v.Bucket)
 	u64(c, &v.Limit)
@@ -157,6 +163,7 @@ func listUploadsFields(c *codec, v *cluster.ListUploadsRequest) {
 	c.string(&v.KeyMarker)
 }
 
+// uploadPage encodes or decodes a page of a listing of uploads.
 func uploadPage(c *codec, v *cluster.UploadPage) {
 	c.bool(&v.More)
 	id(c, &v.NextUpload)
@@ -170,6 +177,7 @@ var listUploads = newCall(22, "LIST_UPLOADS", idempotent, listUploadsFields, upl
 
 // ListUploads implements cluster.NameServer.
 func (s NameServer) ListUploads(ctx context.Context, r cluster.ListUploadsRequest) (cluster.UploadPage, error) {
+	// Only the operation LIST_UPLOADS_SHARE has a field for slots.
 	if r.Slots != nil {
 		return listUploadsShare.send(ctx, s.To, r)
 	}

@@ -34,6 +34,8 @@ func usage(c *codec, v *cluster.Usage) {
 	if !c.decoding {
 		return
 	}
+
+	// Accept only what the encoder makes: classes that are in use, in ascending order.
 	next := 0
 	for _, u := range used {
 		if int(u.Class) < next || int(u.Class) >= len(v.Classes) || u.ClassUsage == (cluster.ClassUsage{}) {
@@ -45,6 +47,7 @@ func usage(c *codec, v *cluster.Usage) {
 	}
 }
 
+// counters encodes or decodes what a bucket uses in one storage class.
 func counters(c *codec, v *cluster.ClassUsage) {
 	for _, n := range []*int64{&v.Objects, &v.Bytes, &v.OldVersions, &v.OldBytes, &v.DeleteMarkers, &v.Uploads,
 		&v.UploadBytes} {
@@ -86,6 +89,9 @@ func (s NameServer) Usage(ctx context.Context, r cluster.UsageRequest) ([]cluste
 	if fault.KindOf(err) != fault.NotSupported {
 		return all, err
 	}
+
+	// The server is older. Take its current figures for those at the end of the hour r.EndOf. If it
+	// still knows the peak of that hour, the estimate must not exceed it.
 	all, err = readUsage.send(ctx, s.To, r)
 	for i := range all {
 		u := &all[i]

@@ -11,6 +11,7 @@ import (
 // serverWithoutClosing is a name server of 0.5.0, which knows only the older call for usage.
 type serverWithoutClosing []cluster.Usage
 
+// Call answers the operation USAGE with the figures in s, and refuses all others.
 func (s serverWithoutClosing) Call(_ context.Context, op uint16, _, reply []byte) ([]byte, error) {
 	if op != readUsage.code {
 		return reply, fault.New(fault.NotSupported, "unknown operation %d", op)
@@ -22,7 +23,7 @@ func (s serverWithoutClosing) Call(_ context.Context, op uint16, _, reply []byte
 // figures of an older server, as during an upgrade.
 func TestClosingUsageOfOlderServer(t *testing.T) {
 	t.Parallel()
-	const hour = 500_000
+	const hour = 500_000 // counted from 1970
 	for _, tc := range []struct {
 		name           string
 		lastHour, peak int64
@@ -33,6 +34,7 @@ func TestClosingUsageOfOlderServer(t *testing.T) {
 		{"it was empty in that hour", hour, 0, cluster.Closing{Changed: hour}},
 		{"the peak is of a later hour", hour + 1, 200, cluster.Closing{Bytes: 700, Objects: 3, Changed: hour}},
 	} {
+		// The bucket has 700 bytes now, in current and old versions together.
 		now := cluster.Usage{Hour: tc.lastHour, PeakBytes: tc.peak}
 		now.Classes[0] = cluster.ClassUsage{Objects: 3, Bytes: 600, OldVersions: 1, OldBytes: 100}
 		server := NewNameServer(serverWithoutClosing{now})

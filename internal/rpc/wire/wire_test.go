@@ -35,13 +35,14 @@ type message struct {
 	decode func(b []byte) (any, error)  // returns a pointer to the value
 }
 
-// hasMore reports whether the named message has fields that similar messages leave out: the slots
-// of a listing, or the pieces of a part.
+// hasMore reports whether the named message has fields that similar messages leave out: a set of
+// slots, or the pieces of a part.
 func hasMore(message string) bool {
 	return strings.Contains(message, "_SHARE") || strings.HasPrefix(message, "USAGE") ||
 		strings.Contains(message, "_PIECES")
 }
 
+// messageOf returns the message whose fields are listed by the function fields.
 func messageOf[T any](name string, fields func(*codec, *T)) message {
 	return message{name, func() any { return new(T) },
 		func(b []byte, v any) []byte { return encode(b, v.(*T), fields) },
@@ -51,6 +52,7 @@ func messageOf[T any](name string, fields func(*codec, *T)) message {
 		}}
 }
 
+// messages returns the request and the reply of the call with this name.
 func (c *call[S, Q, R]) messages(name string) []message {
 	return []message{messageOf(name+" request", c.request), messageOf(name+" reply", c.reply)}
 }
@@ -71,7 +73,8 @@ var messages = sync.OnceValue(func() (all []message) {
 	return all
 })
 
-// leavesZero reports whether fill must not set the named field of a message.
+// leavesZero reports whether the function fill must leave the named field of a message zero. full
+// is the argument of fill, which asks for a message without empty fields.
 func leavesZero(field string, full bool, message string) bool {
 	switch field {
 	case "Encrypted", "Notes", "Imported", "Reserved":
@@ -85,8 +88,8 @@ func leavesZero(field string, full bool, message string) bool {
 	return false
 }
 
-// fill sets every field below v to a random value, which may be nil, empty or zero. With full, it
-// avoids such values. message is the name of the message that v belongs to.
+// fill sets every field below v to a random value. If full is false, that value may be nil, empty
+// or zero. message is the name of the message that v belongs to.
 func fill(r *rand.Rand, v reflect.Value, full bool, message string) {
 	if v.Type() == reflect.TypeFor[time.Time]() {
 		if full || r.IntN(4) > 0 {
@@ -102,6 +105,7 @@ func fill(r *rand.Rand, v reflect.Value, full bool, message string) {
 			}
 		}
 	case reflect.Pointer:
+		// Only some of the messages with a field Slots encode it.
 		if v.Type() == reflect.TypeFor[*cluster.SlotSet]() && !hasMore(message) {
 			return
 		}
@@ -147,36 +151,39 @@ func fill(r *rand.Rand, v reflect.Value, full bool, message string) {
 			x = int64(int32(x))
 		}
 		v.SetInt(x)
-	default:
+	default: // unsigned integers
 		bits := v.Type().Bits()
 		v.SetUint(r.Uint64() >> (64 - bits))
 	}
 }
 
+// TestRoundTrip checks that random values of every message survive encoding, and that a decoder
+// refuses each truncated message and a trailing byte.
 func TestRoundTrip(t *testing.T) {
 	t.Parallel()
-	s := testseed.New(t)
+	seed := testseed.New(t)
 	rounds := longtest.Size(t, 10, 200)
 	for _, m := range messages() {
 		t.Run(m.name, func(t *testing.T) {
-			r := rand.New(rand.NewPCG(s, 0))
+			r := rand.New(rand.NewPCG(seed, 0))
 			for i := range rounds {
 				v := m.zero()
-				fill(r, reflect.ValueOf(v).Elem(), i == 0, m.name)
-				b := m.encode([]byte("before"), v)
+				full := i == 0
+				fill(r, reflect.ValueOf(v).Elem(), full, m.name)
+				b := m.encode([]byte("before"), v) // encode must append
 				got, err := m.decode(b[len("before"):])
 				if err != nil || !reflect.DeepEqual(got, v) {
-					t.Fatalf("seed %d: got %+v, %v\nwant %+v", s, got, err, v)
+					t.Fatalf("seed %d: got %+v, %v\nwant %+v", seed, got, err, v)
 				}
 				b = b[len("before"):]
 				for cut := range len(b) {
 					if _, err := m.decode(b[:cut]); !errors.Is(err, fault.Invalid) {
-						t.Fatalf("seed %d: the first %d of %d bytes: got error %v, want fault.Invalid", s, cut, len(b),
-							err)
+						t.Fatalf("seed %d: the first %d of %d bytes: got error %v, want fault.Invalid", seed, cut,
+							len(b), err)
 					}
 				}
 				if _, err := m.decode(append(b, 0)); !errors.Is(err, fault.Invalid) {
-					t.Fatalf("seed %d: trailing byte: got error %v", s, err)
+					t.Fatalf("seed %d: trailing byte: got error %v", seed, err)
 				}
 			}
 		})
@@ -189,7 +196,7 @@ func TestNothingShared(t *testing.T) {
 	t.Parallel()
 	for _, m := range messages() {
 		v := m.zero()
-		fill(rand.New(rand.NewPCG(1, 2)), reflect.ValueOf(v).Elem(), true, m.name)
+		fill(rand.New(rand.NewPCG(1, 2)), reflect.ValueOf(v).Elem(), true /* full */, m.name)
 		b := m.encode(nil, v)
 		got, err := m.decode(b)
 		if err != nil {
@@ -217,10 +224,12 @@ func TestGolden(t *testing.T) {
 		i := strings.LastIndexByte(line, ' ')
 		names[strings.TrimSpace(line[i+1:])] = line[:i]
 	}
+
+	// Each message, filled from a fixed seed, must be in the file.
 	used := map[string]bool{}
 	for _, m := range messages() {
 		v := m.zero()
-		fill(rand.New(rand.NewPCG(7, 7)), reflect.ValueOf(v).Elem(), true, m.name)
+		fill(rand.New(rand.NewPCG(7, 7)), reflect.ValueOf(v).Elem(), true /* full */, m.name)
 		b := fmt.Sprintf("%x", m.encode(nil, v))
 		if b == "" {
 			continue
@@ -235,6 +244,8 @@ func TestGolden(t *testing.T) {
 		}
 		used[b] = true
 	}
+
+	// Each line of the file must still be the encoding of some message.
 	for b, name := range names {
 		if !used[b] {
 			t.Errorf("no message has the encoding of %s in the golden file: older peers would not understand it", name)
@@ -256,11 +267,11 @@ func TestDocumented(t *testing.T) {
 	}
 	want := map[string]bool{}
 	for code, o := range operations {
-		at := "NS"
+		kindOfServer := "NS"
 		if _, ok := o.server.(server[objectServer]); ok {
-			at = "OS"
+			kindOfServer = "OS"
 		}
-		want[fmt.Sprintf("| %d | %s | %s |", code, o.name, at)] = true
+		want[fmt.Sprintf("| %d | %s | %s |", code, o.name, kindOfServer)] = true
 	}
 	for _, row := range regexp.MustCompile(`(?m)^\| \d+ \| \w+ \| \w+ \|`).FindAllString(string(doc), -1) {
 		if !want[row] {
@@ -273,6 +284,7 @@ func TestDocumented(t *testing.T) {
 	}
 }
 
+// TestTimes checks that times survive encoding, in UTC and truncated to milliseconds.
 func TestTimes(t *testing.T) {
 	t.Parallel()
 	for _, want := range []time.Time{
@@ -288,6 +300,8 @@ func TestTimes(t *testing.T) {
 	if want := local.UTC().Truncate(time.Millisecond); got != want || err != nil {
 		t.Errorf("got %v, %v, want %v", got, err, want)
 	}
+
+	// An extreme number must either be refused, or decode to exactly that time.
 	for _, ms := range []int64{time.Time{}.UnixMilli(), math.MaxInt64, math.MinInt64 + 1} {
 		if v, err := decode(encode(nil, &ms, u64), (*codec).time); err == nil && v.UnixMilli() != ms {
 			t.Errorf("%d ms became %v", ms, v)
@@ -295,6 +309,7 @@ func TestTimes(t *testing.T) {
 	}
 }
 
+// TestMalformed checks that decoders refuse bytes that no encoder makes.
 func TestMalformed(t *testing.T) {
 	t.Parallel()
 	oneID := make([]byte, 16)
@@ -316,6 +331,7 @@ func TestMalformed(t *testing.T) {
 	}
 }
 
+// errorOf returns the error of a call that has two results.
 func errorOf[T any](_ T, err error) error { return err }
 
 // TestMemory decodes lists that claim more elements than they have. The decoder must not allocate
@@ -323,7 +339,7 @@ func errorOf[T any](_ T, err error) error { return err }
 // process.
 func TestMemory(t *testing.T) {
 	const size = 1 << 20
-	zeros := binary.AppendUvarint(nil, size)
+	zeros := binary.AppendUvarint(nil, size) // a list that claims one element for each of its bytes
 	zeros = append(zeros, make([]byte, size)...)
 	for name, run := range map[string]func() error{
 		"entries":    func() error { return errorOf(decode(zeros, listOf(entry))) },
@@ -341,6 +357,7 @@ func TestMemory(t *testing.T) {
 	}
 }
 
+// listOf returns a function that encodes or decodes a list whose elements have these fields.
 func listOf[T any](fields func(*codec, *T)) func(*codec, *[]T) {
 	return func(c *codec, v *[]T) { list(c, v, fields) }
 }
@@ -351,7 +368,7 @@ func FuzzDecode(f *testing.F) {
 	all := messages()
 	for i, m := range all {
 		v := m.zero()
-		fill(rand.New(rand.NewPCG(3, 3)), reflect.ValueOf(v).Elem(), true, m.name)
+		fill(rand.New(rand.NewPCG(3, 3)), reflect.ValueOf(v).Elem(), true /* full */, m.name)
 		f.Add(byte(i), m.encode(nil, v))
 	}
 	f.Fuzz(func(t *testing.T, which byte, b []byte) {
@@ -369,6 +386,7 @@ func FuzzDecode(f *testing.F) {
 	})
 }
 
+// sampleEntry returns the entry of a typical small object.
 func sampleEntry() cluster.Entry {
 	return cluster.Entry{
 		Key: "photos/2026/11/img_0001.jpg", Version: cluster.VersionID{Generation: 3, Sequence: 1 << 30}, Latest: true,
