@@ -24,6 +24,7 @@ func listenAbstract(ctx context.Context, path string) (net.Listener, error) {
 	return abstractListener{l, path}, nil
 }
 
+// abstractListener is a listener in the abstract namespace that checks the user of each client.
 type abstractListener struct {
 	net.Listener
 	path string

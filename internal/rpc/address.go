@@ -15,7 +15,7 @@ import (
 	"ostor/internal/rpc/role"
 )
 
-// splitAddress parses "unix:/path" or "tcp:host:port".
+// splitAddress splits "unix:/path" or "tcp:host:port" at the first colon.
 func splitAddress(addr string) (network, rest string, err error) {
 	network, rest, ok := strings.Cut(addr, ":")
 	knownNetwork := network == "unix" || network == "tcp"
@@ -43,6 +43,7 @@ func Listen(ctx context.Context, addr string) (net.Listener, error) {
 		return nil, err
 	}
 	l, err := lc.Listen(ctx, network, rest)
+	// A full disk has no room for the socket file, but Linux's abstract namespace needs no file.
 	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
 		if l, err := listenAbstract(ctx, rest); err == nil {
 			return l, nil
@@ -67,6 +68,8 @@ func removeDead(ctx context.Context, path string) error {
 	if info.Mode()&os.ModeSocket == 0 {
 		return fault.New(fault.Exists, "rpc: %s exists and is not a socket", path)
 	}
+
+	// Only a refused connection proves that the process behind the socket has ended.
 	d := net.Dialer{Timeout: time.Second}
 	nc, err := d.DialContext(ctx, "unix", path)
 	if err == nil {
@@ -105,6 +108,7 @@ func dial(ctx context.Context, addr string, cfg *tls.Config) (net.Conn, error) {
 	}
 	var d net.Dialer
 	nc, err := d.DialContext(ctx, network, rest)
+	// A server on a full disk has no socket file, and listens in Linux's abstract namespace.
 	if network == "unix" && errors.Is(err, syscall.ENOENT) {
 		if nc, err := dialAbstract(ctx, rest); err == nil {
 			return nc, nil
@@ -116,6 +120,8 @@ func dial(ctx context.Context, addr string, cfg *tls.Config) (net.Conn, error) {
 	if err != nil || network != "tcp" {
 		return nc, err
 	}
+
+	// The connection is TCP. The server must show a certificate that was made for a host of ostor.
 	cfg = role.Require(cfg, role.Host)
 	if cfg.ServerName == "" {
 		cfg.ServerName, _, _ = net.SplitHostPort(rest)

@@ -53,5 +53,6 @@ func checkPeer(nc net.Conn) error {
 	return nil
 }
 
-// mayCall reports whether the user id peer may call a service that runs as the user id self.
+// mayCall reports whether the user id peer may call a service that runs as the user id self. Only
+// the same user and root may.
 func mayCall(peer, self int) bool { return peer == self || peer == 0 }

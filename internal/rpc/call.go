@@ -32,9 +32,9 @@ func (c *Client) Call(ctx context.Context, op uint16, request, reply []byte) (_ 
 	ctx, span := c.startSpan(ctx, op)
 	defer endSpan(span, &err)
 	if c.shares(int64(len(request))) {
-		return c.callShared(ctx, op, request, nil, nil, reply)
+		return c.callShared(ctx, op, request, nil /* body */, nil /* w */, reply)
 	}
-	x, err := c.begin(ctx, op, 0, request)
+	x, err := c.begin(ctx, op, 0 /* flags */, request)
 	if err != nil {
 		return reply[:0], err
 	}
@@ -94,7 +94,7 @@ func (c *Client) Upload(ctx context.Context, op uint16, request []byte, body io.
 	ctx, span := c.startSpan(ctx, op)
 	defer endSpan(span, &err)
 	if size >= 0 && c.shares(max(size, int64(len(request)))) {
-		return c.callShared(ctx, op, request, body, nil, reply)
+		return c.callShared(ctx, op, request, body, nil /* w */, reply)
 	}
 	x, err := c.begin(ctx, op, flagBody, request)
 	if err != nil {
@@ -102,6 +102,7 @@ func (c *Client) Upload(ctx context.Context, op uint16, request []byte, body io.
 	}
 	err = x.sendBody(body, size)
 	if err == nil {
+		// The server replies only when the data is durable, so a large body gets more time.
 		x.wait += time.Duration(x.sent/durableBytesPerSecond) * time.Second
 		reply, err = x.reply(reply[:0])
 	}
@@ -120,7 +121,8 @@ func (c *Client) Download(ctx context.Context, op uint16, request []byte, w io.W
 }
 
 // slowAfter is how long a call may wait for the writer of a download, or for the body of an upload,
-// before its connection is set aside (see Client.setAside). It applies to each message.
+// before it counts as slow. A slow call does not count towards ClientOptions.MaxConns. The time
+// starts again with each message.
 const slowAfter = 250 * time.Millisecond
 
 // ErrSlow says that the connection of a call was closed because the call's writer or body was slow.
@@ -136,14 +138,15 @@ func (c *Client) DownloadPart(ctx context.Context, op uint16, request []byte, w 
 	return c.download(ctx, op, request, w, size, reply, true /* resumable */)
 }
 
+// download implements Download and DownloadPart. Only a resumable call can end with ErrSlow.
 func (c *Client) download(ctx context.Context, op uint16, request []byte, w io.Writer, size int64, reply []byte,
 	resumable bool) (_ []byte, err error) {
 	ctx, span := c.startSpan(ctx, op)
 	defer endSpan(span, &err)
 	if size >= 0 && c.shares(max(size, int64(len(request)))) {
-		return c.callShared(ctx, op, request, nil, w, reply)
+		return c.callShared(ctx, op, request, nil /* body */, w, reply)
 	}
-	x, err := c.begin(ctx, op, 0, request)
+	x, err := c.begin(ctx, op, 0 /* flags */, request)
 	if err != nil {
 		return reply[:0], err
 	}
@@ -165,16 +168,17 @@ type exchange struct {
 	c         *Client
 	cc        *clientConn
 	ctx       context.Context
-	stop      func() bool   // stops watching ctx; nil if ctx cannot end
+	stop      func() bool   // keeps the end of ctx from closing cc; nil if ctx cannot end
 	spoiled   bool          // the connection cannot be used again
 	resumable bool          // the call is a DownloadPart, so it may end with ErrSlow
-	slow      bool          // the connection was set aside
+	slow      bool          // the call has waited for its writer or body for longer than slowAfter
 	wait      time.Duration // the timeout for the reply
 	sent      int64         // how many bytes of the body were sent
 	h         header        // the header of the frame that was received last
 	sum       uint32        // the checksum of h, as conn.receive returns it
 
-	// lender is the body of the call, once the body has lent its buffers to the socket.
+	// lender is the body of the call, if the socket got the pages of that body's buffers instead of
+	// a copy (see frames.Lend). Otherwise it is nil.
 	lender bufferedBody
 }
 
@@ -208,9 +212,9 @@ func (c *Client) begin(ctx context.Context, op uint16, flags uint8, request []by
 	if err != nil {
 		return x, err
 	}
-	var left time.Duration
+	var left time.Duration // the time until the deadline; 0 tells the server that there is none
 	if t, ok := ctx.Deadline(); ok {
-		left = max(time.Until(t), 1)
+		left = max(time.Until(t), time.Nanosecond)
 		x.wait = min(x.wait, left+deadlineSlack) // a fallback: ctx usually ends the call first
 	}
 	h := header{
@@ -220,6 +224,7 @@ func (c *Client) begin(ctx context.Context, op uint16, flags uint8, request []by
 		request:    logkey.RequestIDOf(ctx),
 		generation: c.opts.Generation,
 	}
+	// The payload starts with a prefix that has the deadline, the user and the span of the call.
 	p := x.cc.prefixOf(ctx, left)
 	first := p.append(x.cc.first[:0], &h)
 	if err := x.cc.sendMessage(h, first, request); err != nil {
@@ -231,7 +236,7 @@ func (c *Client) begin(ctx context.Context, op uint16, flags uint8, request []by
 // broken returns the error of a call after which the connection cannot be used again.
 func (x *exchange) broken(err error) error {
 	x.spoiled = true
-	if x.cc.evicted.Load() {
+	if x.cc.evicted.Load() { // the client has closed the connection, because it had too many slow calls
 		return ErrSlow
 	}
 	// A server waits for a slow reader only until its StreamTimeout. So the slowness of a download
@@ -242,10 +247,10 @@ func (x *exchange) broken(err error) error {
 	return x.c.broken(err)
 }
 
-// end returns the connection to the pool. It returns the error of the call, or the error of ctx if
-// the call failed because ctx has ended.
+// end returns the connection to the pool, or closes it if it cannot be used again. It returns the
+// error of the call, or the error of ctx if the call failed because ctx has ended.
 func (x *exchange) end(err error) error {
-	aborted := x.stop != nil && !x.stop() // ctx has ended, which closes the connection
+	aborted := x.stop != nil && !x.stop() // true if ctx has ended and so closed the connection
 	if aborted && err != nil && x.ctx.Err() != nil {
 		err = fmt.Errorf("rpc: %w", context.Cause(x.ctx))
 	}
@@ -269,7 +274,7 @@ func (x *exchange) reply(dst []byte) ([]byte, error) {
 	return x.finish(dst)
 }
 
-// finish reads the answer whose header was received, and appends it to dst.
+// finish reads the reply or error whose header is in x.h. It appends a reply to dst.
 func (x *exchange) finish(dst []byte) ([]byte, error) {
 	x.cc.readRest(x.h, x.c.opts.IOTimeout)
 	switch x.h.kind {
@@ -299,13 +304,15 @@ var (
 	largeBuffers = sync.Pool{New: func() any { return new([dataBytes]byte) }}
 )
 
-// bufferedBody is cluster.BufferedBody: a body that has a buffer for its next bytes.
+// bufferedBody has the methods of cluster.BufferedBody. It is a body that offers a buffer into
+// which its next bytes should be read.
 type bufferedBody interface {
 	AvailableBuffer() []byte
 	Delivered(unread int)
 }
 
-// reportDelivery tells a body that has lent its buffers how much of them the server has read.
+// reportDelivery tells the body how many of the sent bytes the server has not read yet, so that the
+// body can reuse the buffers with the other bytes. It does nothing if the socket got only copies.
 func (x *exchange) reportDelivery() {
 	if x.lender == nil {
 		return
@@ -319,6 +326,7 @@ func (x *exchange) reportDelivery() {
 // Otherwise owner is nil.
 func (x *exchange) sendData(h header, data []byte, owner bufferedBody) error {
 	x.sent += int64(len(data))
+	// A unix socket can take the pages of a large buffer without a copy.
 	if owner != nil && x.cc.unix != nil && len(data) >= frames.MinLent {
 		x.lender = owner
 		if err := x.cc.lend(h, data); err != nil {
@@ -336,8 +344,8 @@ func (x *exchange) sendData(h header, data []byte, owner bufferedBody) error {
 // sendBody sends body until it ends or the server has answered. After an error, the connection
 // cannot be used again.
 func (x *exchange) sendBody(body io.Reader, size int64) error {
-	// The bytes go into the body's buffer if it offers one, and otherwise into own, which comes
-	// from a pool.
+	// Each message is read into the body's buffer if the body offers one. Otherwise it is read into
+	// the buffer named own, which comes from a pool.
 	var own []byte
 	buffered, _ := body.(bufferedBody)
 	if size >= 0 && size < writeBufferBytes/2 { // the buffer needs one spare byte, so that fill reads io.EOF
@@ -354,7 +362,7 @@ func (x *exchange) sendBody(body io.Reader, size int64) error {
 
 	h := header{kind: typeData, request: logkey.RequestIDOf(x.ctx), generation: x.c.opts.Generation}
 	for {
-		// Read the next message from the body.
+		// Read the next message from the body. If that takes long, the call counts as slow.
 		x.await(uploads)
 		var buf []byte
 		owner := buffered
@@ -377,7 +385,8 @@ func (x *exchange) sendBody(body io.Reader, size int64) error {
 			return x.abort(err)
 		}
 
-		// Send the message.
+		// Send the message. If the write fails, the server may have sent the reason before it
+		// closed the connection.
 		x.cc.sendWithin(x.c.opts.StreamTimeout)
 		if end {
 			h.flags |= flagEnd
@@ -432,9 +441,10 @@ func (x *exchange) abort(why error) error {
 // maxEmptyReads is how often in a row a body may return neither bytes nor an error.
 const maxEmptyReads = 100
 
-// fill reads until buf is full, body ends, or the first bytes in buf have waited for sendAfter.
+// fill reads until buf is full, body ends, or the first bytes in buf have waited for sendAfter. end
+// reports whether body has returned io.EOF.
 func fill(body io.Reader, buf []byte) (n int, end bool, err error) {
-	var began time.Time
+	var began time.Time // when the first bytes arrived
 	for empty := 0; n < len(buf); {
 		k, err := body.Read(buf[n:])
 		n += k
@@ -483,6 +493,8 @@ func (x *exchange) receiveBody(w io.Writer) error {
 		if x.h.kind != typeData {
 			return nil
 		}
+
+		// Read the message into the smallest pooled buffer that has room for it.
 		var buf []byte
 		switch n := int(x.h.length); {
 		case n <= writeBufferBytes/2:
@@ -512,7 +524,8 @@ func (x *exchange) receiveBody(w io.Writer) error {
 	}
 }
 
-// write writes b to w. If that takes long, it sets the connection aside.
+// write writes b to w. If the call is resumable and the write takes longer than slowAfter, the call
+// counts as slow, and stops counting towards MaxConns.
 func (x *exchange) write(w io.Writer, b []byte) (int, error) {
 	if x.resumable {
 		x.await(downloads)
@@ -522,7 +535,8 @@ func (x *exchange) write(w io.Writer, b []byte) (int, error) {
 }
 
 // await starts a timer before the call waits for the writer of a download or the body of an upload.
-// The timer sets the connection aside, unless arrived is called within slowAfter.
+// Unless arrived is called within slowAfter, the timer moves the connection to the client's list of
+// slow calls. kind is the constant downloads or uploads, and selects that list.
 func (x *exchange) await(kind int) {
 	if x.slow {
 		return

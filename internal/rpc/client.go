@@ -23,7 +23,7 @@ import (
 type ClientOptions struct {
 	Address    string // "unix:/path" or "tcp:host:port"
 	Service    uint64
-	Generation uint64 // the generation of the service's owner
+	Generation uint64 // the generation of the process that runs the service
 
 	// TLS is required for TCP, and not used on unix sockets.
 	TLS *tls.Config
@@ -33,7 +33,8 @@ type ClientOptions struct {
 	// MaxConns limits the concurrent calls with a connection of their own, and separately the calls
 	// on the shared connection. Further calls wait. The default is 256.
 	MaxConns int
-	// DialTimeout limits connecting, the TLS handshake and the hello. The default is 5 s.
+	// DialTimeout limits connecting, the TLS handshake and the first exchange of frames. The
+	// default is 5 s.
 	DialTimeout time.Duration
 	// ReplyTimeout limits the wait for the reply, or for the first data of a download. An upload
 	// gets one more second for each 32 MiB that it has sent. The default is 2 min.
@@ -78,7 +79,7 @@ type Client struct {
 	opts            ClientOptions
 	slots           *fair.Queue   // has a permit for each call with a connection of its own
 	small           *fair.Queue   // has a permit for each call on the shared connection
-	active          atomic.Int64  // how many permits of slots and small are taken
+	active          atomic.Int64  // how many calls have a permit, in both queues together
 	loneSharedCalls atomic.Int64  // how many more small calls use the shared connection even if they run alone
 	highest         atomic.Uint64 // the highest generation that a server has reported
 
@@ -88,24 +89,25 @@ type Client struct {
 
 	mu      sync.Mutex
 	idle    []*clientConn // the unused connections, the most recently used one last
-	slow    [2]slowConns  // the connections that were set aside; the index is downloads or uploads
+	slow    [2]slowConns  // the connections of slow downloads, and those of slow uploads
 	maxSlow [2]int        // the limit of each list in slow; it never changes
 	closed  bool
 }
 
-// slowConns lists the connections that were set aside, the oldest first. Their calls wait for a
-// slow writer or body, and do not count towards MaxConns.
+// slowConns lists the connections whose calls have waited for their writer or body for longer than
+// slowAfter, the oldest first. These calls do not count towards MaxConns.
 type slowConns []*clientConn
 
-// Types of calls that can be slow.
+// The types of calls that can be slow. They are the indexes of Client.slow and Client.maxSlow.
 const (
 	downloads = iota
 	uploads
 )
 
-// The limits of the connections that are set aside. Uploads get more, because a download that loses
-// its connection can resume with another call, but an upload fails. A server allows one address
-// half of its connections. Both limits and the default of MaxConns together stay below that half.
+// A client keeps at most this many connections for slow calls. Uploads get more, because a download
+// that loses its connection can resume with another call, but an upload fails. A server gives half
+// of its connections to one IP address at most. Both limits and the default of MaxConns together
+// stay below that half.
 const (
 	maxSlowDownloads = 128
 	maxSlowUploads   = 1536
@@ -114,16 +116,16 @@ const (
 // clientConn is a connection of a client.
 type clientConn struct {
 	*conn
-	permit    fair.Permit       // the permit of the running call; setAside gives it back early
-	spans     bool              // the server traces its calls
-	first     [prefixBytes]byte // buffer for the prefix of a call
+	permit    fair.Permit       // the permit of the running call; a slow call gives it back early
+	spans     bool              // the server wants the caller's span with each traced call
+	first     [prefixBytes]byte // buffer for the deadline, user and span that precede a request
 	used      time.Time         // when the last call on the connection ended
 	abort     func()            // closes the connection; may run concurrently with a call
 	user      uint64            // the user of the running call; 0 if it is not known
 	kind      int               // the type of the running call: downloads or uploads
 	slowTimer *time.Timer       // calls setAside when the call has waited for slowAfter; nil until first used
-	ended     bool              // the call that was set aside has ended; guarded by Client.mu
-	evicted   atomic.Bool       // the connection was closed because too many were set aside
+	ended     bool              // the slow call on this connection has ended; guarded by Client.mu
+	evicted   atomic.Bool       // the client has closed the connection, because too many calls were slow
 }
 
 // NewClient returns a client. It connects at the first call. See also Dial.
@@ -176,10 +178,10 @@ func (c *Client) errClosed() error {
 // higher than ClientOptions.Generation, the client refuses all calls with fault.Stale.
 func (c *Client) Highest() uint64 { return c.highest.Load() }
 
-// occupy waits for one of the MaxConns permits of slots, which is c.slots or c.small. A free permit
+// occupy waits for one of the MaxConns permits of queue, which is c.slots or c.small. A free permit
 // goes to the user who has the fewest. The errors of occupy are marked NotExecuted.
-func (c *Client) occupy(ctx context.Context, slots *fair.Queue) (p fair.Permit, err error) {
-	if err := p.Enter(ctx, slots, fair.Sender{User: fair.UserOf(ctx)}, fair.Reads); err != nil {
+func (c *Client) occupy(ctx context.Context, queue *fair.Queue) (p fair.Permit, err error) {
+	if err := p.Enter(ctx, queue, fair.Sender{User: fair.UserOf(ctx)}, fair.Reads); err != nil {
 		return p, refusal{
 			fault.Wrap(fault.Unavailable, cmp.Or(context.Cause(ctx), err), "rpc: wait for a connection to %s",
 				c.opts.Address),
@@ -213,8 +215,8 @@ func (c *Client) acquire(ctx context.Context) (*clientConn, error) {
 
 // take returns an idle connection that is still open, or a new one.
 func (c *Client) take(ctx context.Context) (*clientConn, error) {
-	if h := c.highest.Load(); h != c.opts.Generation {
-		return nil, staleError(c.opts.Service, c.opts.Generation, h)
+	if highest := c.highest.Load(); highest != c.opts.Generation {
+		return nil, staleError(c.opts.Service, c.opts.Generation, highest)
 	}
 	for {
 		c.mu.Lock()
@@ -225,7 +227,7 @@ func (c *Client) take(ctx context.Context) (*clientConn, error) {
 		n := len(c.idle)
 		if n == 0 {
 			c.mu.Unlock()
-			return c.connect(ctx, 0)
+			return c.connect(ctx, 0 /* flags */)
 		}
 		cc := c.idle[n-1]
 		c.idle[n-1] = nil
@@ -241,7 +243,8 @@ func (c *Client) take(ctx context.Context) (*clientConn, error) {
 	}
 }
 
-// release returns a connection to the pool, or closes it when it cannot be used again.
+// release returns a connection to the pool, or closes it when it cannot be used again. Then it
+// gives back the permit of the connection's call.
 func (c *Client) release(cc *clientConn, reusable bool) {
 	permit := cc.permit // copied first, because another call can take cc as soon as it is in the pool
 	pooled := reusable && c.putIdle(cc)
@@ -273,13 +276,13 @@ func (c *Client) putIdle(cc *clientConn) bool {
 	return true
 }
 
-// setAside gives back the permit of a call that waits for a slow writer or body, so that other
-// calls can run. If too many connections are set aside, the user who has the most loses their
-// newest one, and its call ends with ErrSlow.
+// setAside adds the connection of a call that waits for a slow writer or body to the list of slow
+// calls. It gives back the call's permit, so that other calls can run. If the list gets too long,
+// the user who has the most connections in it loses their newest one, whose call ends with ErrSlow.
 func (c *Client) setAside(cc *clientConn) {
 	var victim *clientConn
 	c.mu.Lock()
-	if !cc.ended {
+	if !cc.ended { // the call may have ended since its timer fired
 		slow := &c.slow[cc.kind]
 		*slow = append(*slow, cc)
 		if len(*slow) > c.maxSlow[cc.kind] {
@@ -318,7 +321,9 @@ func (a *slowConns) remove(cc *clientConn) {
 	}
 }
 
-// endSlow closes a connection that was set aside, or is just about to be.
+// endSlow closes the connection of a slow call that has ended, and removes it from the client's
+// list of slow calls. The timer that adds it to that list may still be running, so endSlow also
+// marks the connection as ended.
 func (c *Client) endSlow(cc *clientConn) {
 	c.mu.Lock()
 	cc.ended = true
@@ -327,7 +332,8 @@ func (c *Client) endSlow(cc *clientConn) {
 	cc.close()
 }
 
-// connect opens a connection and exchanges hello and welcome. The hello carries flags.
+// connect opens a connection, and sends the hello frame that names the service. flags go into the
+// header of that frame. All errors have the kind fault.Stale or fault.Unavailable.
 func (c *Client) connect(ctx context.Context, flags uint8) (*clientConn, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.opts.DialTimeout)
 	defer cancel()
@@ -356,7 +362,8 @@ func (c *Client) connect(ctx context.Context, flags uint8) (*clientConn, error) 
 	return cc, nil
 }
 
-// hello names the service to the server, and reads the welcome or the refusal.
+// hello sends the first frame of a connection, which names the service and the highest generation
+// that the client knows. Then it reads the server's answer: a welcome frame, or an error.
 func (c *Client) hello(cc *clientConn, flags uint8) error {
 	var b [helloBytes]byte
 	binary.LittleEndian.PutUint64(b[:], c.opts.Service)
@@ -380,13 +387,13 @@ func (c *Client) hello(cc *clientConn, flags uint8) error {
 			return err
 		}
 		err = c.remoteError(h, b)
-		if fault.KindOf(err) == fault.Unavailable {
+		if fault.KindOf(err) == fault.Unavailable { // a server refuses a hello with this kind only if it is full
 			return fullError{err}
 		}
 		return err
 	case h.kind != typeWelcome || h.length != 0:
 		return frameError("type %d of %d bytes instead of a welcome", h.kind, h.length)
-	case h.request&featureUsers == 0:
+	case h.request&featureUsers == 0: // in a welcome, this field lists the server's features
 		return fault.New(fault.Unavailable, "rpc: %s runs ostor 0.1.0, which cannot work with this version: "+
 			"stop ostor on all hosts, then start the new version", c.opts.Address)
 	case h.generation != c.opts.Generation:
@@ -407,7 +414,7 @@ func (cc *clientConn) prefixOf(ctx context.Context, left time.Duration) prefix {
 	return p
 }
 
-// noteGeneration records the highest generation.
+// noteGeneration raises c.highest to g, unless it is at least g already.
 func (c *Client) noteGeneration(g uint64) {
 	for {
 		h := c.highest.Load()
@@ -417,7 +424,8 @@ func (c *Client) noteGeneration(g uint64) {
 	}
 }
 
-// remoteError returns the error in an error frame.
+// remoteError returns the error in an error frame. It also records the generation that the server
+// has reported in the frame.
 func (c *Client) remoteError(h header, payload []byte) error {
 	c.noteGeneration(h.generation)
 	err := decodeError(fault.Kind(h.code), payload)

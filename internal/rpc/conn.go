@@ -34,19 +34,19 @@ type conn struct {
 	rw     net.Conn // nc, wrapped by package socket if it is a unix socket; for reads and plain writes
 	tls    bool
 	below  *socket.Conn    // the connection below TLS; nil without TLS, or if it has another type
-	unix   *net.UnixConn   // nc, if it is a unix socket
+	unix   *net.UnixConn   // nc with its concrete type; nil unless it is a unix socket
 	plain  bool            // payloads need no checksum, because this is a unix socket or TLS
 	raw    syscall.RawConn // lets pending poll the socket; nil if there is no socket
 	br     *bufio.Reader
 	wbuf   *[writeBufferBytes]byte // the write buffer, from a pool; nil while nothing is buffered
 	wlen   int
-	failed error // the error of the write that failed; nothing is sent after it
-	vec    [2][]byte
+	failed error     // the error of the write that failed; nothing is sent after it
+	vec    [2][]byte // backs vecs, so that a vectored write allocates nothing
 	vecs   net.Buffers
 	readBy time.Time // the read deadline that is set on nc
 	sendBy time.Time // the write deadline that is set on nc
 	poll   []unix.PollFd
-	peek   func(fd uintptr) // polls the socket, and stores the result in ready
+	peek   func(fd uintptr) // polls the socket, and stores in ready whether a read would return at once
 	ready  bool
 }
 
@@ -56,6 +56,7 @@ type pendingReporter interface{ Pending() bool }
 
 var writeBuffers = sync.Pool{New: func() any { return new([writeBufferBytes]byte) }}
 
+// newConn prepares nc for reading and writing frames.
 func newConn(nc net.Conn) *conn {
 	c := &conn{nc: nc, rw: nc, poll: make([]unix.PollFd, 1)}
 	switch t := nc.(type) {
@@ -69,6 +70,8 @@ func newConn(nc net.Conn) *conn {
 		c.plain = true
 	}
 	c.br = bufio.NewReaderSize(c.rw, readBufferBytes)
+
+	// Prepare what the method pending needs to poll the socket without an allocation.
 	if s := sendbuffer.Socket(nc); s != nil {
 		if raw, err := s.SyscallConn(); err == nil {
 			c.raw = raw
@@ -76,7 +79,7 @@ func newConn(nc net.Conn) *conn {
 	}
 	c.peek = func(fd uintptr) {
 		c.poll[0] = unix.PollFd{Fd: int32(fd), Events: unix.POLLIN} // POLLIN also reports the end of the stream
-		n, err := unix.Poll(c.poll, 0)
+		n, err := unix.Poll(c.poll, 0 /* timeout */)
 		c.ready = err == nil && n > 0
 	}
 	return c
@@ -141,7 +144,8 @@ func (c *conn) send(h header, first, payload []byte) error {
 	return c.writeOut(payload)
 }
 
-// lend writes the buffer and a frame to a unix socket, which may keep the pages of the payload.
+// lend sends a frame on a unix socket without copying its payload: the kernel may refer to the
+// pages of payload until the peer has read them. Buffered frames are sent first.
 func (c *conn) lend(h header, payload []byte) error {
 	if c.failed != nil {
 		return c.failed
@@ -154,7 +158,8 @@ func (c *conn) lend(h header, payload []byte) error {
 	return c.failed
 }
 
-// begin adds the header of a frame and first to the write buffer. The caller sends payload itself.
+// begin starts a frame whose payload is first followed by payload. It adds the header and first to
+// the write buffer. The caller sends payload itself.
 func (c *conn) begin(h header, first, payload []byte) error {
 	h.length = uint32(len(first) + len(payload))
 	if !c.plain && h.length > 0 {
@@ -170,6 +175,7 @@ func (c *conn) begin(h header, first, payload []byte) error {
 	}
 	b := (*[headerBytes]byte)(c.wbuf[c.wlen:])
 	h.put(b)
+	// put has stored the checksum of the header at offset 12. Extend it over the payload.
 	if h.flags&flagPayloadCRC != 0 {
 		binary.LittleEndian.PutUint32(b[12:], checksum.Update(checksum.Update(h.crc, first), payload))
 	}
@@ -196,6 +202,7 @@ func (c *conn) writeOut(payload []byte) (err error) {
 	case len(payload) == 0:
 		_, err = c.rw.Write(c.wbuf[:c.wlen])
 	case c.tls:
+		// TLS makes several writes of this. Tell the socket below how many bytes are coming.
 		if c.below != nil {
 			c.below.Expect(c.wlen + len(payload))
 		}
@@ -204,6 +211,7 @@ func (c *conn) writeOut(payload []byte) (err error) {
 			_, err = c.nc.Write(payload)
 		}
 	default:
+		// Write both slices with one writev, and keep no reference to them.
 		c.vec = [2][]byte{c.wbuf[:c.wlen], payload}
 		c.vecs = c.vec[:]
 		_, err = c.vecs.WriteTo(c.nc)
@@ -214,13 +222,15 @@ func (c *conn) writeOut(payload []byte) (err error) {
 	return err
 }
 
+// dropBuffer returns the write buffer to the pool.
 func (c *conn) dropBuffer() {
 	writeBuffers.Put(c.wbuf)
 	c.wbuf = nil
 	c.wlen = 0
 }
 
-// receive reads a header. It returns io.EOF only if the stream ends between two frames.
+// receive reads the header of the next frame. sum is the checksum of that header, which the reader
+// of the payload continues. receive returns io.EOF only if the stream ends between two frames.
 func (c *conn) receive() (h header, sum uint32, err error) {
 	b, err := c.br.Peek(headerBytes)
 	if err != nil {
@@ -242,7 +252,8 @@ func (c *conn) payload(dst []byte, h header, sum uint32) ([]byte, error) {
 	n := int(h.length)
 	have := len(dst)
 	if cap(dst)-have < n {
-		grown := make([]byte, have, max(have+n, 2*cap(dst), 512))
+		const minCapacity = 512
+		grown := make([]byte, have, max(have+n, 2*cap(dst), minCapacity))
 		copy(grown, dst)
 		dst = grown
 	}
@@ -256,8 +267,8 @@ func (c *conn) payload(dst []byte, h header, sum uint32) ([]byte, error) {
 	return dst, nil
 }
 
-// message reads the rest of a message whose first frame has header h. A message has one or more
-// frames of the same type.
+// message appends to dst the payload of a message whose first frame has header h. A message has one
+// or more frames of the same type. sum is the result of receive.
 func (c *conn) message(dst []byte, h header, sum uint32) ([]byte, error) {
 	for {
 		var err error
@@ -268,18 +279,18 @@ func (c *conn) message(dst []byte, h header, sum uint32) ([]byte, error) {
 		if h.flags&flagMore == 0 {
 			return dst, nil
 		}
-		first := h.kind
+		kind := h.kind
 		h, sum, err = c.receive()
 		if err != nil {
 			return dst, truncated(err)
 		}
-		if h.kind != first || len(dst)+int(h.length) > MaxMessageBytes {
+		if h.kind != kind || len(dst)+int(h.length) > MaxMessageBytes {
 			return dst, frameError("a message that is incomplete, or longer than %d bytes", MaxMessageBytes)
 		}
 	}
 }
 
-// sendMessage sends first and b as a message of one or more frames.
+// sendMessage sends the bytes of first, followed by those of b, as a message of one or more frames.
 func (c *conn) sendMessage(h header, first, b []byte) error {
 	for len(first)+len(b) > MaxFrameBytes {
 		n := MaxFrameBytes - len(first)

@@ -42,13 +42,14 @@ func (refusal) NotExecuted() bool { return true }
 // calls that wait for the mount keep their connections even after their clients have left.
 var ErrFull = errors.New("rpc: the server is full")
 
-// fullError adds ErrFull to the refusal of a hello.
+// fullError is the error with which a full server has refused a connection. It matches ErrFull.
 type fullError struct{ error }
 
 func (e fullError) Unwrap() error      { return e.error }
 func (fullError) Is(target error) bool { return target == ErrFull }
 
-// newerError is the text of a server that has met data of a newer ostor.
+// newerError is the error of a server that has met data of a newer ostor. It matches
+// fault.ErrNewer.
 type newerError string
 
 func (e newerError) Error() string { return string(e) }
@@ -77,8 +78,8 @@ func appendError(b []byte, err error) []byte {
 	return appendText(b, clip(before, maxTextBytes))
 }
 
-// decodeError returns the error that appendError has encoded. It never fails: it puts bytes that it
-// cannot decode into the text.
+// decodeError returns the error that appendError has encoded. It never fails. It takes an unknown
+// form for plain text, and leaves the missing fields of a truncated corruption empty.
 func decodeError(kind fault.Kind, b []byte) error {
 	if len(b) == 0 {
 		return &fault.Error{Kind: kind, Msg: kind.Error()}
@@ -94,6 +95,8 @@ func decodeError(kind fault.Kind, b []byte) error {
 	if form != formCorruption || len(rest) < 8 {
 		return &fault.Error{Kind: kind, Msg: clip(string(rest), maxTextBytes)}
 	}
+
+	// A corruption is an offset of 8 bytes, and five strings that each have a length of 2 bytes.
 	c := &fault.Corruption{Offset: int64(binary.LittleEndian.Uint64(rest))}
 	rest = rest[8:]
 	var before string
@@ -111,6 +114,7 @@ func decodeError(kind fault.Kind, b []byte) error {
 	return &fault.Error{Kind: kind, Msg: before, Err: c}
 }
 
+// appendText appends s with its length, in 2 bytes, before it.
 func appendText(b []byte, s string) []byte {
 	return append(binary.LittleEndian.AppendUint16(b, uint16(len(s))), s...)
 }

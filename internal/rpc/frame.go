@@ -29,7 +29,8 @@ const (
 	userBytes     = 8
 	prefixBytes   = deadlineBytes + userBytes + trace.ParentBytes // the size of the longest prefix of a request
 
-	// A welcome has these bits in its request field, to say which flags the server understands.
+	// The server sets these bits in the request field of its welcome frame, to say which flags it
+	// understands.
 	featureUsers  = 1 << 0 // the server understands flagUser, as all releases but 0.1.0 do
 	featureTraces = 1 << 1 // the server understands flagTrace
 )
@@ -70,7 +71,7 @@ type header struct {
 	flags   uint8
 	code    uint16 // the operation in a request, the fault kind in an error
 	length  uint32 // bytes of payload
-	crc     uint32 // CRC32C of the other 28 bytes, and of the payload with flagPayloadCRC
+	crc     uint32 // CRC32C of the rest of the header; with flagPayloadCRC, of the payload too
 	request uint64 // the id of the S3 request to which the call belongs, for logs; 0 if there is none
 
 	// generation is the generation of the service. On a shared connection, all frames after the
@@ -88,6 +89,7 @@ type prefix struct {
 // append appends the prefix to b, and sets its flags in h.
 func (p *prefix) append(b []byte, h *header) []byte {
 	ms := uint32(0)
+	// 0 means no deadline, so a limit below a millisecond is rounded up.
 	if p.limit != 0 {
 		ms = uint32(min(max(p.limit.Milliseconds(), 1), math.MaxUint32))
 	}
@@ -125,7 +127,8 @@ func splitPrefix(h header, b []byte) (p prefix, request []byte, err error) {
 	return p, b[n:], nil
 }
 
-// put writes h to b. The checksum covers only the header; the caller adds the payload.
+// put writes h to b, with a checksum that covers only the header. If the payload needs a checksum
+// too, the caller extends it.
 func (h *header) put(b *[headerBytes]byte) {
 	le := binary.LittleEndian
 	b[0] = magic0

@@ -47,6 +47,8 @@ func TestDocumented(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
+	// Make the expected rows from the constants in the source.
 	want := map[string]bool{} // the beginnings of the rows, such as "| 4 | more |"
 	for _, m := range regexp.MustCompile(`(?m)^\ttype(\w+) +frameType = (\d+)`).FindAllSubmatch(source, -1) {
 		want[fmt.Sprintf("| %s | %s |", m[2], bytes.ToLower(m[1]))] = true
@@ -58,8 +60,8 @@ func TestDocumented(t *testing.T) {
 	if len(want) != int(lastType)+bits.OnesCount8(knownFlags) {
 		t.Fatalf("found %d types and flags in frame.go: %v", len(want), want)
 	}
-	// The pattern matches only the tables of types and flags. The other tables have no name in
-	// their second column, or no column after it.
+	// Tick off the rows of the document. The pattern matches only the tables of types and flags.
+	// The other tables have no name in their second column, or no column after it.
 	for _, m := range regexp.MustCompile(`(?m)^(\| \d+ \| [a-z][a-z ]* \|) `).FindAllSubmatch(doc, -1) {
 		row := string(m[1])
 		if !want[row] {
@@ -72,6 +74,7 @@ func TestDocumented(t *testing.T) {
 	}
 }
 
+// FuzzHeader checks that a header is either refused as invalid, or encodes to the same bytes again.
 func FuzzHeader(f *testing.F) {
 	var b [headerBytes]byte
 	h := header{kind: typeData, flags: flagEnd, length: 10}
@@ -89,6 +92,8 @@ func FuzzHeader(f *testing.F) {
 			}
 			return
 		}
+
+		// put overwrites the checksum at offset 12. Restore it, because it may cover a payload.
 		var again [headerBytes]byte
 		crc := h.crc
 		h.put(&again)
@@ -99,6 +104,7 @@ func FuzzHeader(f *testing.F) {
 	})
 }
 
+// FuzzError checks that decodeError keeps the kind of an error, whatever its payload is.
 func FuzzError(f *testing.F) {
 	f.Add(uint16(7), appendError(nil, &fault.Corruption{File: "f", Offset: 3, What: "w", Want: "x", Got: "y"}))
 	f.Fuzz(func(t *testing.T, kind uint16, b []byte) {
@@ -119,6 +125,7 @@ func FuzzServer(f *testing.F) {
 		return append(b[:], payload...)
 	}
 	f.Add(frame(header{kind: typePing}, ""))
+	// The payload of a request starts with a timeout of 4 bytes. Zero means none.
 	f.Add(frame(header{kind: typeRequest, code: opEcho}, "\x00\x00\x00\x00hello"))
 	f.Add(
 		append(
@@ -136,9 +143,10 @@ func FuzzServer(f *testing.F) {
 		if err := s.Register(Service{ID: testService, Generation: testGeneration, Handler: fx.handle}); err != nil {
 			t.Fatal(err)
 		}
+		// The operation is at offset 6 of the header.
 		if len(b) > headerBytes && binary.LittleEndian.Uint16(b[6:]) != opEcho &&
 			binary.LittleEndian.Uint16(b[6:]) != opSum {
-			return // the other operations never end
+			return // some other operations never end
 		}
 		client, server := net.Pipe()
 		s.start(server)
@@ -182,8 +190,9 @@ func TestBadFrames(t *testing.T) {
 		hello bool // exchange a valid hello first
 		send  []byte
 		close bool       // close our side for writing after the bytes
-		want  fault.Kind // fault.Other: the server closes the connection without an error frame
+		want  fault.Kind // the kind in the server's error frame; fault.Other if it sends no such frame
 	}{
+		// The four bytes that follow some requests are the timeout, with which the payload starts.
 		{"HTTP", false, []byte("GET / HTTP/1.1\r\nHost: example.com\r\n\r\n"), false, fault.Invalid},
 		{"request before hello", false, encoded(header{kind: typeRequest}, nil), false, fault.Invalid},
 		{"oversize", true, encoded(header{kind: typeRequest, length: MaxFrameBytes + 1}, nil), false, fault.Invalid},
@@ -264,6 +273,8 @@ func TestBadFrames(t *testing.T) {
 			if tc.close {
 				_ = nc.(*net.UnixConn).CloseWrite()
 			}
+
+			// The server must send its error, if any, and close the connection.
 			if tc.want != fault.Other {
 				h, sum, err := c.receive()
 				if err != nil || h.kind != typeError {
@@ -284,6 +295,7 @@ func TestBadFrames(t *testing.T) {
 	}
 }
 
+// BenchmarkCall measures a call with a small request and reply, and the CPU time of both sides.
 func BenchmarkCall(b *testing.B) {
 	for _, network := range []string{"unix", "tcp"} {
 		b.Run(network, func(b *testing.B) {
@@ -304,6 +316,7 @@ func BenchmarkCall(b *testing.B) {
 	}
 }
 
+// BenchmarkStream measures the speed and the CPU time of large uploads and downloads.
 func BenchmarkStream(b *testing.B) {
 	const n = 64 << 20
 	for _, network := range []string{"unix", "tcp"} {
@@ -318,7 +331,9 @@ func BenchmarkStream(b *testing.B) {
 					if up {
 						_, err = c.Upload(b.Context(), opDiscard, nil, io.LimitReader(zeroReader{}, n), n, nil)
 					} else {
-						_, err = c.Download(b.Context(), opSend, []byte("67108864 1048576"), io.Discard, -1, nil)
+						const request = "67108864 1048576" // n bytes, in pieces of 1 MiB
+						const unknownSize = -1
+						_, err = c.Download(b.Context(), opSend, []byte(request), io.Discard, unknownSize, nil)
 					}
 					if err != nil {
 						b.Fatal(err)

@@ -7,6 +7,8 @@ import (
 	"ostor/internal/fault"
 )
 
+// TestNewerCrossesTheWire checks that an error about data of a newer ostor survives encoding. Such
+// an error has the kind NotSupported, even if it was wrapped as Corrupt.
 func TestNewerCrossesTheWire(t *testing.T) {
 	t.Parallel()
 	sent := fault.Wrap(fault.Corrupt, fault.Newer("the head", 2), "lookup")
@@ -16,8 +18,8 @@ func TestNewerCrossesTheWire(t *testing.T) {
 	}
 }
 
-// TestLockKeepsItsType checks that a fault.Lock survives encoding. It also pins the encoded bytes,
-// because releases without formLock read them as a plain text.
+// TestLockKeepsItsType checks that a fault.Lock survives encoding. It also fixes the encoded bytes,
+// because older releases read them as plain text after the first byte.
 func TestLockKeepsItsType(t *testing.T) {
 	t.Parallel()
 	const lock = fault.Lock("any words")

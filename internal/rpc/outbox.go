@@ -25,7 +25,7 @@ type outbox struct {
 	plain  bool          // payloads need no checksum, as in conn.plain
 	within time.Duration // the timeout of a write
 
-	write chan struct{} // a lock that is held during I/O; take it before mu
+	write chan struct{} // a lock that is held during I/O: a send locks it. Take it before mu
 	by    time.Time     // the write deadline that is set on nc; guarded by write
 
 	mu     sync.Mutex
@@ -38,13 +38,15 @@ func newOutbox(c *conn, within time.Duration) outbox {
 	return outbox{nc: c.rw, plain: c.plain, within: within, write: make(chan struct{}, 1)}
 }
 
-// begin locks the outbox until end, so that the caller can add all frames of a message in a row.
-// first reports whether the outbox is empty. The caller must pass it to end.
+// begin locks the outbox until end, so that the caller can add all frames of a message in a row. It
+// waits while the outbox is full. first reports whether the outbox is empty. The caller must pass
+// that result to end.
 func (o *outbox) begin() (first bool) {
 	o.mu.Lock()
 	for len(o.buf) > maxWaitingBytes && o.failed == nil {
 		o.mu.Unlock()
-		o.write <- struct{}{} // wait for the current write
+		// o.write is a lock. Taking and releasing it waits for the current write.
+		o.write <- struct{}{}
 		<-o.write
 		o.mu.Lock()
 	}
@@ -59,13 +61,14 @@ func (o *outbox) add(h header, first, payload []byte) {
 	}
 	var b [headerBytes]byte
 	h.put(&b)
+	// put has stored the checksum of the header at offset 12. Extend it over the payload.
 	if h.flags&flagPayloadCRC != 0 {
 		binary.LittleEndian.PutUint32(b[12:], checksum.Update(checksum.Update(h.crc, first), payload))
 	}
 	o.buf = append(append(append(o.buf, b[:]...), first...), payload...)
 }
 
-// addMessage adds first and b as a message of one or more frames.
+// addMessage adds the bytes of first, followed by those of b, as a message of one or more frames.
 func (o *outbox) addMessage(h header, first, b []byte) {
 	for len(first)+len(b) > MaxFrameBytes {
 		n := MaxFrameBytes - len(first)
@@ -97,7 +100,8 @@ func (o *outbox) end(first bool) error {
 	}
 	o.mu.Unlock()
 
-	// Wait for the previous write, and take all frames that have been added by then.
+	// Take the lock o.write, which waits for the previous write. Then take all frames that have
+	// been added by then.
 	o.write <- struct{}{}
 	defer func() { <-o.write }()
 	o.mu.Lock()
@@ -108,6 +112,7 @@ func (o *outbox) end(first bool) error {
 	o.mu.Unlock()
 
 	if err == nil {
+		// Move the deadline only if it is too near, to save setting it for every write.
 		if now := time.Now(); o.by.Before(now.Add(o.within)) {
 			o.by = now.Add(o.within + slack(o.within))
 			_ = o.nc.SetWriteDeadline(o.by)
@@ -115,6 +120,7 @@ func (o *outbox) end(first bool) error {
 		_, err = o.nc.Write(b)
 	}
 
+	// Record the result, and keep the buffer for a later write unless it has grown large.
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.failed = err

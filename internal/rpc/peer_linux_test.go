@@ -31,12 +31,15 @@ func TestCallsOfOtherUsers(t *testing.T) {
 	if os.Getuid() != 0 {
 		return
 	}
+
+	// Open the socket to everybody, so that only the server's own check can refuse the user.
+	const nobody = 65534
 	path := strings.TrimPrefix(f.addr, "unix:")
 	if err := errors.Join(os.Chmod(filepath.Dir(path), 0o755), os.Chmod(path, 0o666)); err != nil {
 		t.Fatal(err)
 	}
 	before := f.srv.Stats()
-	if n, err := readAs(65534, path); n != 0 || err != nil {
+	if n, err := readAs(nobody, path); n != 0 || err != nil {
 		t.Errorf("another user: got %d bytes, %v, want the end of the connection", n, err)
 	}
 	if after := f.srv.Stats(); after.Refused != before.Refused+1 {
@@ -56,6 +59,9 @@ func readAs(user int, path string) (int, error) {
 	if err := unix.SetsockoptTimeval(fd, unix.SOL_SOCKET, unix.SO_RCVTIMEO, &unix.Timeval{Sec: 10}); err != nil {
 		return 0, err
 	}
+
+	// Switch the effective user for the connect, and then back to root. A raw system call affects
+	// only this thread.
 	const same = ^uintptr(0) // -1 tells setresuid to leave an id unchanged
 	if _, _, errno := unix.RawSyscall(unix.SYS_SETRESUID, same, uintptr(user), same); errno != 0 {
 		return 0, errno

@@ -16,9 +16,9 @@ const reportEvery = 10 * time.Second
 
 // WithCheck returns a handler that answers op by running check, and passes all other calls to h. A
 // check may take hours. Meanwhile the server sends an empty line from time to time, and at the end
-// one line for each problem. An error of check counts as a problem if its kind is Corrupt or
-// Internal. Each of several joined errors counts as a problem too. Any other error fails the call.
-// Only one check runs at a time.
+// one line for each problem. If check returns joined errors, each of them is a problem. A single
+// error is a problem if its kind is Corrupt or Internal. Any other error fails the call. Only one
+// check runs at a time.
 func WithCheck(h Handler, op uint16, check func(ctx context.Context) error) Handler {
 	var running atomic.Bool
 	return func(ctx context.Context, c *Call) error {
@@ -46,6 +46,8 @@ func WithCheck(h Handler, op uint16, check func(ctx context.Context) error) Hand
 				}
 				return err
 			case <-ticker.C:
+				// An empty line keeps the client from timing out. If it cannot be sent, stop the
+				// check.
 				_, err := c.Write([]byte{'\n'})
 				if err == nil {
 					err = c.Flush()
@@ -69,6 +71,7 @@ func ProblemsOf(err error) (problems []error, failed error) {
 	if fault.IsNewer(err) { // the check cannot judge data of a newer ostor
 		return nil, err
 	}
+	// A check that has found several problems joins them.
 	if j, ok := err.(interface{ Unwrap() []error }); ok { //nolint:errorlint // only a join itself
 		return j.Unwrap(), nil
 	}
@@ -82,12 +85,13 @@ func ProblemsOf(err error) (problems []error, failed error) {
 // found.
 func (c *Client) Check(ctx context.Context, op uint16) (problems []string, err error) {
 	var lines bytes.Buffer
-	if _, err := c.Download(ctx, op, nil, &lines, -1, nil); err != nil {
+	const unknownSize = -1
+	if _, err := c.Download(ctx, op, nil /* request */, &lines, unknownSize, nil /* reply */); err != nil {
 		return nil, err
 	}
 	for line := range strings.Lines(lines.String()) {
 		line = strings.TrimSuffix(line, "\n")
-		if line != "" {
+		if line != "" { // the server sends empty lines to show that it still works
 			problems = append(problems, line)
 		}
 	}

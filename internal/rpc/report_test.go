@@ -18,6 +18,7 @@ func TestCheck(t *testing.T) {
 	var result error
 	var client *Client
 	check := func(ctx context.Context) error {
+		// While this check runs, the server must refuse a second one.
 		if _, err := client.Check(ctx, op); !errors.Is(err, fault.Unavailable) {
 			t.Errorf("a second check at the same time: %v", err)
 		}
@@ -47,6 +48,8 @@ func TestCheck(t *testing.T) {
 			t.Errorf("%v: got %q, %v", tc.result, got, err)
 		}
 	}
+
+	// Calls with another operation go to the wrapped handler.
 	if _, err := client.Call(t.Context(), 1, nil, nil); !errors.Is(err, fault.NotSupported) {
 		t.Errorf("other call: %v", err)
 	}

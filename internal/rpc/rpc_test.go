@@ -29,12 +29,14 @@ const (
 	opEcho uint16 = iota + 1
 	opFail
 	opSum     // reads the body, replies with its length and SHA-256
-	opSend    // sends as many bytes as the request says
+	opSend    // sends data; the request is "<total bytes> <bytes per write>"
 	opWait    // waits for the end of its context
 	opEarly   // fails without reading the body
-	opSink    // reads 10 bytes of the body, then waits
+	opSink    // reads 10 bytes of the body, then the rest; sends each result to bodyErr
 	opDiscard // reads the body in pieces of 256 KiB
-	opInfo    // replies with the request ids and users of the call and its context, and whether it has a deadline
+	// opInfo replies with the request id of the call, the request id of its context, whether it has
+	// a deadline, the user of the call, and the user of its context.
+	opInfo
 )
 
 const testService, testGeneration = 0x0800000000000000, 7
@@ -51,6 +53,7 @@ type fixture struct {
 	sent    atomic.Int64 // how many bytes opSend has sent
 }
 
+// newFixture starts a server with the test service until the test ends. network is "unix" or "tcp".
 func newFixture(t testing.TB, network string, opts ServerOptions) *fixture {
 	t.Helper()
 	opts.HelloTimeout = cmp.Or(opts.HelloTimeout, 5*time.Minute) // as generous as the clients' DialTimeout
@@ -83,6 +86,7 @@ func newFixture(t testing.TB, network string, opts ServerOptions) *fixture {
 	return f
 }
 
+// client returns a client of the fixture's server. Each function in change adjusts its options.
 func (f *fixture) client(t testing.TB, change ...func(*ClientOptions)) *Client {
 	t.Helper()
 	o := ClientOptions{
@@ -102,6 +106,7 @@ func (f *fixture) client(t testing.TB, change ...func(*ClientOptions)) *Client {
 
 var zeroes [1 << 20]byte
 
+// handle is the handler of the test service. The constants of the operations say what each does.
 func (f *fixture) handle(ctx context.Context, c *Call) error {
 	n := f.running.Add(1)
 	defer f.running.Add(-1)
@@ -184,11 +189,16 @@ func both(t *testing.T, test func(t *testing.T, network string)) {
 	}
 }
 
+// TestCall checks that requests and replies of all sizes arrive intact, and that the handler learns
+// the request id, the deadline and the user of a call.
 func TestCall(t *testing.T) {
 	t.Parallel()
 	both(t, func(t *testing.T, network string) {
 		f := newFixture(t, network, ServerOptions{})
 		c := f.client(t)
+
+		// The sizes lie at the limits of the write buffer and of a frame. A request also needs a
+		// header of 32 bytes and a timeout of 4 bytes.
 		for _, n := range []int{0, 1, 200, 16 << 10, 32<<10 - 36, 32 << 10, MaxFrameBytes - 4, MaxFrameBytes,
 			3*MaxFrameBytes + 5} {
 			req := bytes.Repeat([]byte{byte(n)}, n)
@@ -203,6 +213,9 @@ func TestCall(t *testing.T) {
 		if st := f.srv.Stats(); st.Conns != 1 {
 			t.Errorf("%d connections for calls one after the other, want 1", st.Conns)
 		}
+
+		// opInfo replies with the request id of the call and of its context, whether there is a
+		// deadline, and the user of the call and of its context. The context never has a user.
 		ctx, cancel := context.WithTimeout(fair.WithUser(logkey.WithRequestID(t.Context(), 0xabc), 7), time.Minute)
 		defer cancel()
 		if got, err := c.Call(ctx, opInfo, nil, nil); err != nil || string(got) != "abc abc true 7 0" {
@@ -214,6 +227,8 @@ func TestCall(t *testing.T) {
 	})
 }
 
+// TestErrors checks that the error of a handler reaches the client with its kind, its text and the
+// location of a corruption.
 func TestErrors(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, "unix", ServerOptions{})
@@ -228,10 +243,12 @@ func TestErrors(t *testing.T) {
 	if got := err.Error(); got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
-	if _, err := c.Call(t.Context(), 999, nil, nil); !errors.Is(err, fault.NotSupported) || notExecuted(err) {
+
+	const unknownOp, unknownKind = 999, 999
+	if _, err := c.Call(t.Context(), unknownOp, nil, nil); !errors.Is(err, fault.NotSupported) || notExecuted(err) {
 		t.Errorf("unknown operation: got %v", err)
 	}
-	for _, k := range []fault.Kind{fault.Other, fault.NotFound, fault.MethodNotAllowed, 999} {
+	for _, k := range []fault.Kind{fault.Other, fault.NotFound, fault.MethodNotAllowed, unknownKind} {
 		err := decodeError(k, appendError(nil, fault.New(k, "why")))
 		if fault.KindOf(err) != k || err.Error() != "why" {
 			t.Errorf("kind %d: got %v", k, err)
@@ -242,16 +259,19 @@ func TestErrors(t *testing.T) {
 	}
 }
 
+// notExecuted reports whether err says that no handler saw the call.
 func notExecuted(err error) bool {
 	r, ok := errors.AsType[refusal](err)
 	return ok && r.NotExecuted()
 }
 
+// TestUploadDownload transfers data of several sizes in both directions, all over one connection.
 func TestUploadDownload(t *testing.T) {
 	t.Parallel()
 	both(t, func(t *testing.T, network string) {
 		f := newFixture(t, network, ServerOptions{})
 		c := f.client(t)
+		const unknownSize = -1
 		for _, n := range []int{0, 1, 4096, 16 << 10, dataBytes - 1, dataBytes, dataBytes + 1, 3 << 20} {
 			data := bytes.Repeat([]byte("0123456789abcdef"), n/16+1)[:n]
 			want := fmt.Sprintf("%d %x", n, sha256.Sum256(data))
@@ -261,13 +281,13 @@ func TestUploadDownload(t *testing.T) {
 					t.Fatalf("upload of %d: got %q, %v", n, got, err)
 				}
 			}
-			got, err := c.Upload(t.Context(), opSum, nil, bytes.NewReader(data), -1, nil)
+			got, err := c.Upload(t.Context(), opSum, nil, bytes.NewReader(data), unknownSize, nil)
 			if err != nil || string(got) != want {
 				t.Fatalf("upload of %d, size unknown: got %q, %v", n, got, err)
 			}
 			for _, piece := range []int{1000, 64 << 10, 1 << 20} {
 				var w counter
-				_, err := c.Download(t.Context(), opSend, fmt.Appendf(nil, "%d %d", n, piece), &w, -1, nil)
+				_, err := c.Download(t.Context(), opSend, fmt.Appendf(nil, "%d %d", n, piece), &w, unknownSize, nil)
 				if err != nil || int(w) != n {
 					t.Fatalf("download of %d in pieces of %d: got %d, %v", n, piece, w, err)
 				}
@@ -287,6 +307,7 @@ type lendingBody struct {
 	calls, used int
 }
 
+// AvailableBuffer returns the buffer at every other call, and otherwise nil.
 func (b *lendingBody) AvailableBuffer() []byte {
 	b.calls++
 	if b.calls%2 == 0 {
@@ -297,6 +318,7 @@ func (b *lendingBody) AvailableBuffer() []byte {
 
 func (*lendingBody) Delivered(int) {}
 
+// Read reads from the wrapped reader, and counts the read if p is the buffer that b has offered.
 func (b *lendingBody) Read(p []byte) (int, error) {
 	if &p[0] == &b.buf[0] {
 		b.used++
@@ -304,6 +326,8 @@ func (b *lendingBody) Read(p []byte) (int, error) {
 	return b.Reader.Read(p)
 }
 
+// TestUploadFromBufferOfBody checks that Upload reads into the buffer that a body offers, whether
+// it is smaller or larger than a message.
 func TestUploadFromBufferOfBody(t *testing.T) {
 	t.Parallel()
 	c := newFixture(t, "tcp", ServerOptions{}).client(t)
@@ -321,6 +345,7 @@ func TestUploadFromBufferOfBody(t *testing.T) {
 // as a network would.
 func inOddPieces(r io.Reader, n int) io.Reader { return &oddReader{r: r, max: n/7 + 1} }
 
+// oddReader returns at most max bytes for each read.
 type oddReader struct {
 	r   io.Reader
 	max int
@@ -328,6 +353,7 @@ type oddReader struct {
 
 func (o *oddReader) Read(p []byte) (int, error) { return o.r.Read(p[:min(len(p), o.max)]) }
 
+// counter is a writer that counts bytes and discards them.
 type counter int
 
 func (c *counter) Write(p []byte) (int, error) {
@@ -337,6 +363,7 @@ func (c *counter) Write(p []byte) (int, error) {
 
 var errBody = errors.New("the client's reader broke")
 
+// brokenReader returns left bytes, and then fails with errBody.
 type brokenReader struct{ left int }
 
 func (b *brokenReader) Read(p []byte) (int, error) {
@@ -348,6 +375,8 @@ func (b *brokenReader) Read(p []byte) (int, error) {
 	return n, nil
 }
 
+// TestBodyFails checks that the caller gets the error of its body, and that the handler reads
+// fault.Truncated instead of io.EOF.
 func TestBodyFails(t *testing.T) {
 	t.Parallel()
 	both(t, func(t *testing.T, network string) {
@@ -365,6 +394,7 @@ func TestBodyFails(t *testing.T) {
 	})
 }
 
+// TestEarlyAnswer checks that the client gets the error of a handler that has not read the body.
 func TestEarlyAnswer(t *testing.T) {
 	t.Parallel()
 	both(t, func(t *testing.T, network string) {
@@ -382,15 +412,19 @@ func TestEarlyAnswer(t *testing.T) {
 	})
 }
 
+// zeroReader is an endless reader that leaves the caller's buffer as it is.
 type zeroReader struct{}
 
 func (zeroReader) Read(p []byte) (int, error) { return len(p), nil }
 
+// TestCancel checks that the handler ends when the client gives up a call, and that the client
+// still works afterwards.
 func TestCancel(t *testing.T) {
 	t.Parallel()
 	both(t, func(t *testing.T, network string) {
 		f := newFixture(t, network, ServerOptions{})
 		c := f.client(t)
+		const unknownSize = -1
 		t.Run("unary", func(t *testing.T) {
 			ctx, cancel := context.WithCancel(t.Context())
 			go func() {
@@ -430,7 +464,7 @@ func TestCancel(t *testing.T) {
 				cancel()
 				_ = w.CloseWithError(errBody) // ends the blocked read
 			}()
-			_, err := c.Upload(ctx, opSink, nil, r, -1, nil)
+			_, err := c.Upload(ctx, opSink, nil, r, unknownSize, nil)
 			if !errors.Is(err, context.Canceled) && !errors.Is(err, errBody) {
 				t.Errorf("got %v", err)
 			}
@@ -440,23 +474,24 @@ func TestCancel(t *testing.T) {
 		})
 		t.Run("download", func(t *testing.T) {
 			ctx, cancel := context.WithCancel(t.Context())
+			// Ask for a TiB, and cancel as soon as the first bytes arrive.
 			_, err := c.Download(ctx, opSend, fmt.Appendf(nil, "%d %d", 1<<40, 1<<20),
 				writerFunc(func(p []byte) (int, error) {
 					cancel()
 					return len(p), nil
-				}), -1, nil)
+				}), unknownSize, nil)
 			if !errors.Is(err, context.Canceled) {
 				t.Errorf("got %v", err)
 			}
-			<-f.ended
+			<-f.ended // the handler's write has failed
 		})
 		t.Run("writer fails", func(t *testing.T) {
 			_, err := c.Download(t.Context(), opSend, fmt.Appendf(nil, "%d %d", 1<<40, 1<<20),
-				writerFunc(func([]byte) (int, error) { return 0, errBody }), -1, nil)
+				writerFunc(func([]byte) (int, error) { return 0, errBody }), unknownSize, nil)
 			if !errors.Is(err, errBody) {
 				t.Errorf("got %v", err)
 			}
-			<-f.ended
+			<-f.ended // the handler's write has failed
 		})
 		if _, err := c.Call(t.Context(), opEcho, nil, nil); err != nil {
 			t.Errorf("afterwards: %v", err)
@@ -468,6 +503,8 @@ type writerFunc func([]byte) (int, error)
 
 func (f writerFunc) Write(p []byte) (int, error) { return f(p) }
 
+// TestGenerations checks that a server refuses calls for another generation or another service with
+// fault.Stale, and that the client remembers the highest generation.
 func TestGenerations(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, "tcp", ServerOptions{})
@@ -510,6 +547,8 @@ func TestGenerations(t *testing.T) {
 	}
 }
 
+// TestNobodyThere checks that Dial fails with fault.Unavailable, marked as not executed, if the
+// address has no server or is invalid.
 func TestNobodyThere(t *testing.T) {
 	t.Parallel()
 	for _, addr := range []string{"unix:" + filepath.Join(t.TempDir(), "none"), "tcp:127.0.0.1:1", "http://x", "unix:",
@@ -521,6 +560,8 @@ func TestNobodyThere(t *testing.T) {
 	}
 }
 
+// TestServerGoesAway closes a server during a call. That call may have been executed, but the next
+// call must be marked as not executed.
 func TestServerGoesAway(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, "unix", ServerOptions{})
@@ -528,6 +569,7 @@ func TestServerGoesAway(t *testing.T) {
 	if err := c.Ping(t.Context()); err != nil {
 		t.Fatal(err)
 	}
+	// Close the server once the handler runs. The handler never ends by itself, so Close times out.
 	go func() {
 		for f.running.Load() == 0 {
 			time.Sleep(time.Millisecond)
@@ -553,6 +595,7 @@ func TestCloseWaits(t *testing.T) {
 	c := f.client(t)
 	r, w := io.Pipe()
 	closed := make(chan error, 1)
+	// Send the second half of the body only after Close has begun.
 	go func() {
 		_, _ = w.Write(zeroes[:dataBytes]) // a whole message, so that the call begins
 		for f.running.Load() == 0 {
@@ -565,8 +608,10 @@ func TestCloseWaits(t *testing.T) {
 		_, _ = w.Write([]byte(" world"))
 		_ = w.Close()
 	}()
-	want := fmt.Sprintf("%d %x", dataBytes+6, sha256.Sum256(append(zeroes[:dataBytes:dataBytes], " world"...)))
-	if got, err := c.Upload(t.Context(), opSum, nil, r, -1, nil); err != nil || string(got) != want {
+	want := fmt.Sprintf("%d %x", dataBytes+len(" world"),
+		sha256.Sum256(append(zeroes[:dataBytes:dataBytes], " world"...)))
+	const unknownSize = -1
+	if got, err := c.Upload(t.Context(), opSum, nil, r, unknownSize, nil); err != nil || string(got) != want {
 		t.Errorf("got %q, %v", got, err)
 	}
 	if err := <-closed; err != nil {
@@ -575,7 +620,8 @@ func TestCloseWaits(t *testing.T) {
 }
 
 // TestBounded checks that a client runs at most MaxConns uploads at a time. It needs simulated
-// time: on a busy machine an upload could look slow, and a slow upload does not count.
+// time: on a busy machine an upload could look slow, and a slow upload does not count towards
+// MaxConns.
 func TestBounded(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -600,12 +646,13 @@ func TestBounded(t *testing.T) {
 	})
 }
 
+// TestCallWithoutPlace checks that a call that waits for a permit ends with its context.
 func TestCallWithoutPlace(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, "unix", ServerOptions{})
 	c := f.client(t, func(o *ClientOptions) { o.MaxConns = 4 })
-	// A call that gets no permit must end with its context. Five calls use up the permits: the
-	// first has its own connection, and the other four fill the shared one.
+	// Five calls use up the permits for small calls: the first runs alone and so has its own
+	// connection, and the other four take all permits of the shared connection.
 	for n := range int64(5) {
 		go func() { _, _ = c.Call(t.Context(), opWait, nil, nil) }()
 		for f.running.Load() <= n {
@@ -619,11 +666,14 @@ func TestCallWithoutPlace(t *testing.T) {
 	}
 }
 
+// TestTooManyConnections checks that a full server refuses a call, and counts the refusal.
 func TestTooManyConnections(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, "unix", ServerOptions{MaxConns: 2})
 	c := f.client(t)
-	for n := range int64(3) { // the first call has its own connection, and the others share one
+	// Fill the server. The first call has its own connection. The other two share one, and so reach
+	// MaxConns, which limits the calls on shared connections too.
+	for n := range int64(3) {
 		go func() { _, _ = c.Call(t.Context(), opWait, nil, nil) }()
 		for f.running.Load() <= n {
 			time.Sleep(time.Millisecond)
@@ -637,6 +687,7 @@ func TestTooManyConnections(t *testing.T) {
 	}
 }
 
+// TestThousandCalls checks that each of many concurrent calls gets its own reply.
 func TestThousandCalls(t *testing.T) {
 	t.Parallel()
 	both(t, func(t *testing.T, network string) {
@@ -662,7 +713,8 @@ func TestThousandCalls(t *testing.T) {
 func TestSlowPeers(t *testing.T) {
 	t.Parallel()
 	short := 20 * time.Millisecond
-	// The timeout of the hello stays long, because a slow machine may send its hello late.
+	// HelloTimeout stays long, because a slow machine may send the first frame of a connection
+	// late.
 	f := newFixture(t, "unix", ServerOptions{IOTimeout: short, StreamTimeout: short})
 	t.Run("silent", func(t *testing.T) {
 		t.Parallel()
@@ -688,6 +740,7 @@ func TestSlowPeers(t *testing.T) {
 			}
 			close(stop)
 		}()
+		// The writer blocks until the server has given up.
 		_, err := c.Download(t.Context(), opSend, fmt.Appendf(nil, "%d %d", 1<<30, 1<<20),
 			writerFunc(func(p []byte) (int, error) {
 				<-stop
@@ -703,9 +756,10 @@ func TestSlowPeers(t *testing.T) {
 		t.Parallel()
 		c := f.client(t)
 		r, w := io.Pipe()
+		// Send one message, and then nothing until the server has given up.
 		go func() {
 			_, _ = w.Write(make([]byte, dataBytes))
-			<-f.bodyErr
+			<-f.bodyErr // the result of reading the first 10 bytes
 			if err := <-f.bodyErr; !errors.Is(err, fault.Truncated) || !timedOut(err) {
 				t.Errorf("the handler's body ended with %v", err)
 			}

@@ -22,10 +22,12 @@ const (
 	// A call that runs for longer than watchAfter is cancelled when its client closes the
 	// connection.
 	watchAfter = 100 * time.Millisecond
-	// The connection of a call is not watched if the call's timeout is at most maxUnwatchedTimeout.
+	// If a call's timeout is at most maxUnwatchedTimeout, the server does not check whether the
+	// client has closed the connection during the call.
 	maxUnwatchedTimeout = time.Second
 
-	// These two limit how much of a body the server discards after the handler has left it unread.
+	// After a handler has left a body unread, the server discards at most this many bytes of it,
+	// for at most this long. Then it closes the connection.
 	maxDrainBytes = 64 << 20
 	maxDrainTime  = 5 * time.Second
 )
@@ -58,11 +60,12 @@ func (c *Call) Write(p []byte) (int, error) {
 	if c.shared != nil {
 		return c.shared.write(p)
 	}
+	conn := c.c
 	for n := 0; n < len(p); {
 		piece := p[n:min(len(p), n+dataBytes)]
-		c.c.sendWithin(c.c.s.opts.StreamTimeout)
-		if err := c.c.send(header{kind: typeData, request: c.RequestID, generation: c.c.service.Generation}, nil,
-			piece); err != nil {
+		conn.sendWithin(conn.s.opts.StreamTimeout)
+		h := header{kind: typeData, request: c.RequestID, generation: conn.service.Generation}
+		if err := conn.send(h, nil, piece); err != nil {
 			return n, fault.Wrap(fault.Unavailable, err, "rpc: send data")
 		}
 		n += len(piece)
@@ -72,8 +75,9 @@ func (c *Call) Write(p []byte) (int, error) {
 
 // Flush sends the data that Write has collected.
 func (c *Call) Flush() error {
-	c.c.sendWithin(c.c.s.opts.StreamTimeout)
-	if err := c.c.flush(); err != nil {
+	conn := c.c
+	conn.sendWithin(conn.s.opts.StreamTimeout)
+	if err := conn.flush(); err != nil {
 		return fault.Wrap(fault.Unavailable, err, "rpc: send data")
 	}
 	return nil
@@ -84,8 +88,8 @@ func (c *Call) Flush() error {
 type serverConn struct {
 	*conn
 	s       *Server
-	service *registered // nil before the hello
-	refused bool        // the server has too many connections
+	service *registered // the service that the client calls; nil until the client has named it
+	refused bool        // the server is full, and will refuse this connection
 	shared  bool        // the connection carries many calls at the same time
 
 	state atomic.Int32 // stateIdle, stateBusy or stateRetired
@@ -118,8 +122,8 @@ func newServerConn(s *Server, nc net.Conn) *serverConn {
 // retire closes the connection when no call runs on it.
 func (c *serverConn) retire() {
 	if c.state.Swap(stateRetired) == stateIdle {
-		// Interrupt the read instead of closing, so that a request that was just read can still be
-		// refused.
+		// Interrupt the read with a deadline in the past, instead of closing the connection. Then a
+		// request that was just read can still be refused.
 		_ = c.nc.SetReadDeadline(time.Unix(1, 0))
 	}
 }
@@ -150,6 +154,9 @@ func (c *serverConn) serve() {
 		}
 		return
 	}
+
+	// The connection carries one call at a time. Server.Close can set its state to retired at any
+	// moment, and then the swaps between idle and busy fail.
 	c.watch.cancel = cancel
 	for {
 		c.readWithin(c.s.opts.IdleTimeout)
@@ -207,6 +214,8 @@ func (c *serverConn) hello() error {
 	if h.generation != r.Generation || highest > r.Generation {
 		return c.refuse(h, staleError(id, h.generation, r.Generation))
 	}
+
+	// Accept the connection, and tell the client which optional flags it may use.
 	features := uint64(featureUsers)
 	if c.s.opts.Tracer != nil {
 		features |= featureTraces
@@ -217,6 +226,8 @@ func (c *serverConn) hello() error {
 	return c.flush()
 }
 
+// staleError returns the error of a call for generation wanted of the service id, whose server runs
+// generation here.
 func staleError(id, wanted, here uint64) error {
 	return fault.New(fault.Stale, "rpc: the call is for generation %d of service %016x, but the server runs %d", wanted,
 		id, here)
@@ -239,8 +250,8 @@ func (c *serverConn) refuse(h header, why error) error {
 	return errRefused
 }
 
-// finish ends a connection after an error. It tells the client about a malformed frame, and waits
-// until the client has read the error.
+// finish prepares the closing of a connection that has failed with err. It tells the client about a
+// malformed frame. After that, or after a refusal, it gives the client time to read the error.
 func (c *serverConn) finish(err error) {
 	switch {
 	case errors.Is(err, errRefused):
@@ -249,7 +260,7 @@ func (c *serverConn) finish(err error) {
 		c.s.refused.Add(1)
 		c.s.log.Warn("malformed frame; connection closed", logkey.Error, err, logkey.Addr, c.nc.RemoteAddr())
 		c.sendWithin(c.s.opts.IOTimeout)
-		if c.sendError(header{}, 0, err) == nil && c.flush() == nil {
+		if c.sendError(header{}, 0 /* flags */, err) == nil && c.flush() == nil {
 			c.linger()
 		}
 	}
@@ -266,6 +277,7 @@ func (c *serverConn) linger() {
 	_, _ = io.CopyN(io.Discard, c.br, MaxFrameBytes)
 }
 
+// sendError adds an error frame to the write buffer, as the answer to the frame with header h.
 func (c *serverConn) sendError(h header, flags uint8, err error) error {
 	var generation uint64
 	if c.service != nil {
@@ -301,7 +313,7 @@ func (c *serverConn) serveFrame(ctx context.Context, h header, sum uint32) error
 			return err
 		}
 		return c.flush()
-	case typeRequest:
+	case typeRequest: // handled below the switch
 	default:
 		return frameError("type %d where a request begins", h.kind)
 	}
@@ -314,7 +326,8 @@ func (c *serverConn) serveFrame(ctx context.Context, h header, sum uint32) error
 	if err != nil {
 		return err
 	}
-	if h.generation != c.service.Generation { // the hello was checked, so the client mixes up its connections
+	// The generation was right when the connection began, so a mismatch is a bug of the client.
+	if h.generation != c.service.Generation {
 		return c.refuse(h, staleError(c.service.ID, h.generation, c.service.Generation))
 	}
 	c.call.User = p.user
@@ -331,7 +344,8 @@ func (c *serverConn) serveFrame(ctx context.Context, h header, sum uint32) error
 	return err
 }
 
-// handle runs the handler and sends its result.
+// handle runs the handler and sends its result. If it returns an error, the connection must be
+// closed.
 func (c *serverConn) handle(ctx context.Context, h header, p *prefix, request []byte) error {
 	hasBody := h.flags&flagBody != 0
 	number := c.s.calls.Add(1)
@@ -351,11 +365,12 @@ func (c *serverConn) handle(ctx context.Context, h header, p *prefix, request []
 	c.call.Reply = c.call.Reply[:0]
 	c.body.begin(hasBody)
 
-	// Run the handler. A call with a short timeout is not watched, because even a timer that is
-	// stopped wakes up the process once. Those wake-ups would be a large part of the cost of an
-	// idle name server.
+	// Run the handler. Meanwhile c.watch cancels it if the client closes the connection. That is
+	// left out for a call with a short timeout, because the watch needs a timer, and even a timer
+	// that is stopped wakes up the process once. Those wake-ups would be a large part of the cost
+	// of an idle name server.
 	c.watch.off = p.limit > 0 && p.limit <= maxUnwatchedTimeout
-	if !hasBody { // with a body, reading its end arms the watch
+	if !hasBody { // with a body, the watch starts when the handler has read the body's end
 		c.watch.arm()
 	}
 	err := c.runHandler(ctx, &c.call, p.span)
@@ -368,7 +383,7 @@ func (c *serverConn) handle(ctx context.Context, h header, p *prefix, request []
 	}
 	c.sendWithin(c.s.opts.IOTimeout)
 	if err != nil {
-		err = c.sendError(h, 0, err)
+		err = c.sendError(h, 0 /* flags */, err)
 	} else {
 		err = c.sendMessage(header{kind: typeReply, request: h.request, generation: c.service.Generation}, nil,
 			c.call.Reply)
@@ -390,7 +405,8 @@ func (c *serverConn) handle(ctx context.Context, h header, p *prefix, request []
 	return nil
 }
 
-// runHandler runs the handler of the service, below the span of the caller if the call is traced.
+// runHandler runs the handler of the service. If the call is traced, the handler gets a span whose
+// parent is the span of the caller.
 func (c *serverConn) runHandler(ctx context.Context, call *Call, parent trace.Parent) error {
 	if parent == (trace.Parent{}) {
 		return c.service.Handler(ctx, call)
@@ -408,8 +424,8 @@ func (c *serverConn) runHandler(ctx context.Context, call *Call, parent trace.Pa
 func (c *serverConn) drain() error {
 	buf := writeBuffers.Get().(*[writeBufferBytes]byte)
 	defer writeBuffers.Put(buf)
-	// Reading the end of the body arms the watch, which must not compete with us for the next
-	// request.
+	// Reading the end of the body starts c.watch, which reads the connection to notice its end.
+	// Stop the watch, so that it does not compete for the next request.
 	defer c.watch.disarm()
 	end := time.Now().Add(maxDrainTime)
 	for n := 0; c.body.err == nil; {
@@ -453,10 +469,13 @@ func (b *body) Read(p []byte) (int, error) {
 	if len(p) == 0 {
 		return 0, nil
 	}
+
+	// Find a message that has unread bytes, or the end of the body.
 	for b.left == 0 {
 		if b.h.flags&flagEnd != 0 {
 			b.err = io.EOF
-			b.c.watch.arm() // the handler reads no more, and may now wait long for the disks
+			// The handler may now wait long for the disks. Cancel it if the client leaves.
+			b.c.watch.arm()
 			return 0, b.err
 		}
 		if err := b.next(); err != nil {
@@ -484,6 +503,7 @@ func (b *body) Read(p []byte) (int, error) {
 // next reads the header of the next data message.
 func (b *body) next() error {
 	b.c.readWithin(b.c.s.opts.StreamTimeout)
+	// While we wait, a full server may close this upload as slow: see Server.endSlowUpload.
 	b.c.user.Store(b.c.call.User)
 	b.c.waitingSince.Store(time.Now().UnixMilli())
 	h, sum, err := b.c.receive()
@@ -499,6 +519,7 @@ func (b *body) next() error {
 		b.h = h
 		b.sum = sum
 		b.left = int(h.length)
+		// Read verifies the checksum with the last byte of a message, which an empty one lacks.
 		if h.length == 0 && h.flags&flagPayloadCRC != 0 && sum != h.crc {
 			return frameError("wrong checksum")
 		}
@@ -526,7 +547,8 @@ type watch struct {
 	running chan struct{} // closed when wait returns; nil if wait has not started to read
 }
 
-// arm starts the watch after watchAfter. The body must have been read to its end.
+// arm starts to watch the connection after the delay watchAfter. The body of the call must have
+// been read to its end.
 func (w *watch) arm() {
 	if w.off {
 		return
@@ -541,7 +563,8 @@ func (w *watch) arm() {
 	w.timer.Reset(watchAfter)
 }
 
-// wait waits for the end of the stream. It runs in the goroutine of the timer.
+// wait cancels the handler's context if the client closes the connection. It runs in the goroutine
+// of the timer, until the read returns or disarm interrupts it.
 func (w *watch) wait() {
 	w.mu.Lock()
 	if !w.armed || w.running != nil {
@@ -576,6 +599,8 @@ func (w *watch) disarm() {
 		return
 	}
 	w.mu.Unlock()
+
+	// The goroutine of the timer is reading. A deadline in the past interrupts it.
 	_ = w.c.nc.SetReadDeadline(time.Unix(1, 0))
 	<-running
 	w.c.readBy = time.Time{} // so that the next readWithin sets the deadline

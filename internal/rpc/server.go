@@ -45,7 +45,8 @@ type ServerOptions struct {
 	// MaxConns limits the connections. Further ones are refused. One IP address can have half of
 	// them. The default is 4096.
 	MaxConns int
-	// HelloTimeout limits the TLS handshake, and then separately the hello. The default is 5 s.
+	// HelloTimeout limits the TLS handshake, and then separately the wait for the client's first
+	// frame. The default is 5 s.
 	HelloTimeout time.Duration
 	// IdleTimeout is the time after which a connection without calls is closed. The default is 5
 	// min.
@@ -78,6 +79,7 @@ func (o *ServerOptions) EnsureDefaults() {
 	}
 }
 
+// defaultTo returns d, or def if d is zero.
 func defaultTo(d, def time.Duration) time.Duration {
 	if d == 0 {
 		return def
@@ -103,7 +105,7 @@ type Server struct {
 	services  map[uint64]*registered
 	listeners map[net.Listener]struct{}
 	conns     map[*serverConn]struct{}
-	from      map[string]int // number of conns from each IP address
+	from      map[string]int // the number of connections from each IP address
 	closed    bool
 }
 
@@ -206,6 +208,7 @@ func (s *Server) Serve(l net.Listener) error {
 				return err
 			}
 			outOfFiles := errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
+			// Connections that have not shown a certificate yet are the first to give way.
 			if outOfFiles && s.unauthenticated.CloseOne() {
 				continue // a file descriptor is free again
 			}
@@ -239,6 +242,7 @@ func (s *Server) handshake(nc net.Conn) {
 		_ = nc.Close()
 		return
 	}
+	// Until the handshake ends, the connection is in a bounded list that may close it.
 	leave := s.unauthenticated.Enter(nc)
 	s.work.Go(func() {
 		t := tls.Server(socket.Wrap(nc), s.opts.TLS)
@@ -250,7 +254,7 @@ func (s *Server) handshake(nc net.Conn) {
 		}
 		_ = nc.Close()
 		s.refused.Add(1)
-		level := slog.LevelDebug // strangers must not fill the log
+		level := slog.LevelDebug // anybody can fail a handshake, and must not be able to fill the log
 		if errors.Is(err, fault.Denied) {
 			level = slog.LevelWarn
 		}
@@ -278,9 +282,9 @@ func (s *Server) start(nc net.Conn) {
 	})
 }
 
-// add registers a connection from the IP address from. If the server is full, add marks the
-// connection to be refused at its hello. It returns false if the server is closed, or too full even
-// to send a refusal.
+// add registers a connection from the IP address from. If the server is full, add closes a slow
+// upload to make room. If there is none, it marks the connection, so that the client's first frame
+// gets a refusal. It returns false if the server is closed, or too full even to send a refusal.
 func (s *Server) add(c *serverConn, from string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -298,7 +302,8 @@ func (s *Server) add(c *serverConn, from string) bool {
 		evictFrom = from
 	}
 
-	// A connection that waits for its refusal needs resources too, so these have a limit as well.
+	// A connection that only waits for its refusal needs resources too, so the number of such
+	// connections is limited as well.
 	maxRefused := s.opts.MaxConns/4 + 16
 	if load >= s.opts.MaxConns+maxRefused {
 		s.refused.Add(1)
@@ -319,12 +324,12 @@ func (s *Server) add(c *serverConn, from string) bool {
 //
 // Each client limits its own slow uploads, but many clients together can still fill the server.
 func (s *Server) endSlowUpload(from string) bool {
-	before := time.Now().Add(-slowAfter).UnixMilli()
-	slow := map[uint64][]*serverConn{}
-	var most []*serverConn
+	cutoff := time.Now().Add(-slowAfter).UnixMilli()
+	slow := map[uint64][]*serverConn{} // the slow uploads of each user
+	var most []*serverConn             // the longest list in slow
 	for c := range s.conns {
 		since := c.waitingSince.Load()
-		if since == 0 || since > before {
+		if since == 0 || since > cutoff {
 			continue
 		}
 		if from != "" && unauthenticated.Address(c.nc) != from {
@@ -342,8 +347,8 @@ func (s *Server) endSlowUpload(from string) bool {
 	last := slices.MaxFunc(most, func(a, b *serverConn) int {
 		return cmp.Compare(a.waitingSince.Load(), b.waitingSince.Load())
 	})
-	// The upload's own goroutine may clear this time too late. The next new connection would then
-	// choose the same upload again.
+	// Clear waitingSince here, because the upload's own goroutine may do it too late. The next new
+	// connection would then choose the same upload again.
 	last.waitingSince.Store(0)
 	_ = last.nc.Close()
 	return true
@@ -373,8 +378,8 @@ func (s *Server) Stats() ServerStats {
 // a row see it.
 const longUpload = 100 * time.Millisecond
 
-// AwaitUploads returns when no long upload runs, or when ctx ends. The server goes on as usual, and
-// uploads that begin meanwhile count too.
+// AwaitUploads returns when no upload has been running for a whole interval of longUpload, or when
+// ctx ends. The server goes on as usual, and uploads that begin meanwhile count too.
 func (s *Server) AwaitUploads(ctx context.Context) {
 	for before := s.uploads(); len(before) > 0 && pause.For(ctx, longUpload) == nil; {
 		now := s.uploads()
@@ -410,7 +415,8 @@ func (s *Server) Close(ctx context.Context) error {
 	for c := range s.conns {
 		c.retire()
 	}
-	for s.unauthenticated.CloseOne() { // the loop ends, because a closed server starts no handshakes
+	// Close all connections that are in their TLS handshake. A closed server starts no new ones.
+	for s.unauthenticated.CloseOne() {
 	}
 	s.mu.Unlock()
 	done := make(chan struct{})

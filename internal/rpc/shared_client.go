@@ -50,12 +50,13 @@ type sharedCall struct {
 	done          chan struct{} // gets a value when the answer is here
 	timer         *time.Timer
 	number        uint64
-	start         [prefixBytes]byte // buffer for the prefix of the request
+	start         [prefixBytes]byte // buffer for the deadline, user and span that precede the request
 	began         time.Time
 	answersBefore uint64 // the value of sharedConn.answers when the call began
 }
 
-// answer consists of data and a reply, or an error.
+// answer is what the server sends for one call on a shared connection: data, if any, and then a
+// reply or an error.
 type answer struct {
 	h           header // the header of the reply or the error frame
 	data, reply []byte
@@ -68,11 +69,13 @@ func (c *Client) newCall() *sharedCall {
 	if s, ok := c.calls.Get().(*sharedCall); ok {
 		return s
 	}
+	// The timer starts stopped. Each call resets it.
 	t := time.NewTimer(time.Hour)
 	t.Stop()
 	return &sharedCall{done: make(chan struct{}, 1), timer: t}
 }
 
+// freeCall returns s to the pool, unless its buffers have grown large.
 func (c *Client) freeCall(s *sharedCall) {
 	s.err = nil
 	if cap(s.data)+cap(s.reply) <= 2*keepBytes {
@@ -84,8 +87,8 @@ func (c *Client) freeCall(s *sharedCall) {
 // request, its body, and the expected data; it is negative when it is not known.
 //
 // A call that runs alone is cheaper on a connection of its own, because the caller itself reads the
-// answer. But the first call of a burst also seems to run alone, and would miss the common write of
-// the others. So calls go on sharing for a while after the last concurrent call.
+// answer. But the first call of a burst also seems to run alone, and would not be sent in one write
+// with the others. So calls go on sharing for a while after the last concurrent call.
 func (c *Client) shares(size int64) bool {
 	if size < 0 || size > sharedBytes {
 		return false
@@ -94,10 +97,12 @@ func (c *Client) shares(size int64) bool {
 		c.loneSharedCalls.Store(maxLoneSharedCalls)
 		return true
 	}
+	// This call runs alone. It shares only if it is among the first after a concurrent call.
 	return c.loneSharedCalls.Add(-1) >= 0
 }
 
-// callShared does a call on the shared connection. body and w may be nil.
+// callShared does a call on the shared connection. It sends the data of body, and writes the
+// server's data to w. Both may be nil.
 func (c *Client) callShared(ctx context.Context, op uint16, request []byte, body io.Reader, w io.Writer, reply []byte) (
 	[]byte, error) {
 	reply = reply[:0]
@@ -111,14 +116,15 @@ func (c *Client) callShared(ctx context.Context, op uint16, request []byte, body
 	s := c.newCall()
 	defer c.freeCall(s)
 	err = c.exchangeShared(ctx, s, op, request, body)
-	c.vacate(&permit) // a slow w must not keep the permit
+	c.vacate(&permit) // before the data is written to w, which may be slow
 	if err != nil {
 		return reply, err
 	}
 	return c.sharedResult(&s.answer, w, reply)
 }
 
-// exchangeShared sends a call on the shared connection, and waits for its answer.
+// exchangeShared sends a call on the shared connection, and waits for its answer. If it returns
+// nil, the outcome is in s.answer, and may still be an error.
 func (c *Client) exchangeShared(ctx context.Context, s *sharedCall, op uint16, request []byte, body io.Reader) error {
 	sc, err := c.connectShared(ctx)
 	for err == nil && !sc.begin(s) { // the connection was just closed
@@ -127,6 +133,8 @@ func (c *Client) exchangeShared(ctx context.Context, s *sharedCall, op uint16, r
 	if err != nil {
 		return err
 	}
+
+	// The whole body is sent together with the request.
 	var data []byte
 	if body != nil {
 		buf := largeBuffers.Get().(*[dataBytes]byte)
@@ -147,6 +155,7 @@ func (c *Client) exchangeShared(ctx context.Context, s *sharedCall, op uint16, r
 		err = fmt.Errorf("rpc: %w", context.Cause(ctx))
 	}
 	s.timer.Stop()
+	// An answer that has arrived at the last moment counts. Otherwise give up the call.
 	if err != nil && sc.forget(s) {
 		sc.cancel(s)
 		return err
@@ -181,7 +190,7 @@ func (c *Client) sharedResult(a *answer, w io.Writer, reply []byte) ([]byte, err
 	return reply, err
 }
 
-// readSmall reads a body of at most sharedBytes to its end.
+// readSmall reads body to its end, into buf. It fails if the body fills all of buf.
 func readSmall(body io.Reader, buf []byte) ([]byte, error) {
 	for n := 0; ; {
 		k, end, err := fill(body, buf[n:])
@@ -203,6 +212,8 @@ func (c *Client) connectShared(ctx context.Context) (*sharedConn, error) {
 	if sc := c.shared.Load(); sc != nil && c.highest.Load() == c.opts.Generation {
 		return sc, nil
 	}
+
+	// Take the lock c.sharing, which is a channel so that the wait can end with ctx.
 	select {
 	case c.sharing <- struct{}{}:
 	case <-ctx.Done():
@@ -218,8 +229,8 @@ func (c *Client) connectShared(ctx context.Context) (*sharedConn, error) {
 	c.mu.Lock()
 	closed := c.closed
 	c.mu.Unlock()
-	// Check this before connecting. Otherwise the calls that wait for the lock would each try to
-	// connect to a frozen server, one after the other.
+	// Refuse before connecting. Otherwise the calls of a closed client that wait for the lock would
+	// each try to connect to a frozen server, one after the other.
 	if closed {
 		return nil, refusal{c.errClosed()}
 	}
@@ -259,24 +270,26 @@ func (sc *sharedConn) begin(s *sharedCall) bool {
 
 // send sends a call, and returns how long to wait for the answer. If the write fails, the
 // connection is closed, and the goroutine that reads it fails the call.
-func (sc *sharedConn) send(ctx context.Context, s *sharedCall, op uint16, request, data []byte, body bool) (
+func (sc *sharedConn) send(ctx context.Context, s *sharedCall, op uint16, request, data []byte, hasBody bool) (
 	wait time.Duration) {
 	s.began = time.Now()
-	var left time.Duration
+	var left time.Duration // the time until the deadline; 0 tells the server that there is none
 	wait = math.MaxInt64
 	if t, ok := ctx.Deadline(); ok {
-		left = max(t.Sub(s.began), 1)
+		left = max(t.Sub(s.began), time.Nanosecond)
 		wait = left + deadlineSlack // a fallback: ctx usually ends the call first
 	}
+
+	// On a shared connection, the field generation carries the number of the call.
 	h := header{kind: typeRequest, code: op, request: logkey.RequestIDOf(ctx), generation: s.number}
-	if body {
+	if hasBody {
 		h.flags = flagBody
 	}
 	p := sc.prefixOf(ctx, left)
 	start := p.append(s.start[:0], &h)
 	first := sc.out.begin()
 	sc.out.add(h, start, request)
-	if body {
+	if hasBody {
 		sc.out.add(header{kind: typeData, flags: flagEnd, request: h.request, generation: s.number}, nil, data)
 	}
 	_ = sc.out.end(first)
@@ -293,14 +306,17 @@ func (sc *sharedConn) forget(s *sharedCall) bool {
 		_ = sc.nc.Close()
 	}
 	sc.mu.Unlock()
+	// The reader has removed the call already, and will signal s.done. Wait until it has stored the
+	// answer.
 	if !waiting {
 		<-s.done
 	}
 	return waiting
 }
 
-// cancel tells the server that nobody waits for a call. If the server has answered nothing since
-// the call began, new calls use another connection.
+// cancel tells the server that nobody waits for a call. But if the server has answered nothing
+// since the call began, and that is at least silentAfter ago, cancel retires the connection
+// instead, so that new calls use another one.
 func (sc *sharedConn) cancel(s *sharedCall) {
 	sc.mu.Lock()
 	silent := sc.answers == s.answersBefore && time.Since(s.began) >= silentAfter
@@ -309,7 +325,7 @@ func (sc *sharedConn) cancel(s *sharedCall) {
 		sc.retire()
 		return
 	}
-	h := header{kind: typeCancel, generation: s.number}
+	h := header{kind: typeCancel, generation: s.number} // this field carries the number of the call
 	// Send in the background, so that the caller need not wait. The goroutine ends with its write,
 	// at the latest after IOTimeout.
 	go func() {
@@ -319,7 +335,8 @@ func (sc *sharedConn) cancel(s *sharedCall) {
 	}()
 }
 
-// retire closes the connection as soon as no call waits for an answer.
+// retire makes new calls use another connection, and closes this one as soon as no call waits for
+// an answer.
 func (sc *sharedConn) retire() {
 	sc.c.shared.CompareAndSwap(sc, nil)
 	sc.mu.Lock()
@@ -328,11 +345,12 @@ func (sc *sharedConn) retire() {
 	if len(sc.calls) == 0 {
 		_ = sc.nc.Close()
 	} else {
+		// A write to a server that has stopped reading must not block its caller for long.
 		_ = sc.nc.SetWriteDeadline(time.Now().Add(silentAfter))
 	}
 }
 
-// read reads answers until the connection ends.
+// read reads answers and hands them to their callers, until the connection ends.
 func (sc *sharedConn) read() error {
 	var a answer
 	for {
@@ -350,7 +368,7 @@ func (sc *sharedConn) read() error {
 				return err
 			}
 			continue
-		case typeReply, typeError:
+		case typeReply, typeError: // these end an answer, and are handled below
 		default:
 			return frameError("type %d instead of an answer", h.kind)
 		}
@@ -367,19 +385,20 @@ func (sc *sharedConn) read() error {
 // deliver hands an answer to its caller. To avoid a copy, it swaps the buffers of a with the
 // caller's buffers.
 func (sc *sharedConn) deliver(a *answer) {
-	if a.h.generation == 0 { // an answer to call 0 says that the server is closing
+	number := a.h.generation // on a shared connection, this field has the number of the call
+	if number == 0 {         // an answer to call 0 says that the server is closing
 		sc.retire()
 		return
 	}
 	sc.mu.Lock()
 	sc.answers++
-	s := sc.calls[a.h.generation]
-	delete(sc.calls, a.h.generation)
+	s := sc.calls[number]
+	delete(sc.calls, number)
 	if sc.retired && len(sc.calls) == 0 {
 		_ = sc.nc.Close()
 	}
 	sc.mu.Unlock()
-	if s != nil {
+	if s != nil { // nil if the caller has given up
 		s.answer, *a = *a, s.answer
 		s.done <- struct{}{}
 	}

@@ -17,9 +17,9 @@ import (
 type sharedServer struct {
 	*serverConn
 	out  outbox
-	work sync.WaitGroup // goroutines that run calls
-	next chan *servedCall
-	idle atomic.Int64 // goroutines that wait for next
+	work sync.WaitGroup   // goroutines that run calls
+	next chan *servedCall // hands a new call to an idle goroutine
+	idle atomic.Int64     // how many goroutines wait for a call from next
 
 	mu    sync.Mutex
 	calls map[uint64]context.CancelFunc // the running calls, by their numbers
@@ -43,6 +43,7 @@ type servedCall struct {
 
 var servedCalls = sync.Pool{New: func() any { return new(servedCall) }}
 
+// free returns s to the pool, unless its buffers have grown large.
 func (s *servedCall) free() {
 	if cap(s.bytes)+cap(s.data)+cap(s.call.Reply) <= 2*keepBytes {
 		servedCalls.Put(s)
@@ -68,11 +69,15 @@ func (c *serverConn) serveShared(ctx context.Context) error {
 	defer cancel()
 	defer close(s.next)
 	c.br = bufio.NewReaderSize(c.rw, sharedBuffer)
+
+	// Server.Close retires the connection. We then tell the client once, and go on reading to
+	// refuse the calls that it had sent already.
 	closing := false
 	for {
 		if !closing && c.state.Load() == stateRetired {
 			closing = true
-			s.refuse(0, 0, fault.New(fault.Unavailable, "rpc: the server is closing"))
+			const allNewCalls, noRequestID = 0, 0
+			s.refuse(allNewCalls, noRequestID, fault.New(fault.Unavailable, "rpc: the server is closing"))
 		}
 		if closing { // the client closes the connection after its last answer
 			c.readWithin(time.Second)
@@ -99,7 +104,7 @@ func (c *serverConn) serveShared(ctx context.Context) error {
 		}
 		c.readBy = time.Time{} // retire may have changed the deadline, so readWithin must set it again
 		if !closing && s.running() == 0 {
-			c.retire() // nobody uses the connection
+			c.retire() // the connection has been unused for IdleTimeout
 		}
 	}
 }
@@ -117,6 +122,7 @@ func (s *sharedServer) buffer(n uint32) error {
 	}
 }
 
+// running returns the number of calls that run on the connection.
 func (s *sharedServer) running() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -124,7 +130,8 @@ func (s *sharedServer) running() int {
 }
 
 // receiveCall handles the frame with header h. It reads the rest of a request and starts the call,
-// or it cancels a running call.
+// or it cancels a running call. If closing is true, it refuses the request instead. On a shared
+// connection, h.generation is the number of the call.
 func (s *sharedServer) receiveCall(ctx context.Context, h header, sum uint32, closing bool) error {
 	if h.kind == typeCancel && h.length == 0 {
 		s.mu.Lock()
@@ -177,18 +184,20 @@ func (s *sharedServer) receiveCall(ctx context.Context, h header, sum uint32, cl
 		return err
 	}
 
+	server := s.s
 	if closing {
 		s.refuse(h.generation, h.request, fault.New(fault.Unavailable, "rpc: the server is closing"))
 		return nil
 	}
-	if n := s.s.shared.Add(1); n > int64(s.s.opts.MaxConns) {
-		s.s.shared.Add(-1)
+	// MaxConns also limits the calls that run on all shared connections together.
+	if n := server.shared.Add(1); n > int64(server.opts.MaxConns) {
+		server.shared.Add(-1)
 		s.refuse(h.generation, h.request, fault.New(fault.Unavailable, "rpc: too many calls"))
 		return nil
 	}
 
 	// Give the call to an idle goroutine, or else to a new one.
-	s.s.calls.Add(1)
+	server.calls.Add(1)
 	call.h = h
 	call.span = p.span
 	call.call.User = p.user
@@ -215,6 +224,7 @@ func (s *sharedServer) receiveCall(ctx context.Context, h header, sum uint32, cl
 func (s *sharedServer) serveCalls(call *servedCall) {
 	for ok := true; ok; {
 		s.run(call)
+		// Wait for another call, unless too many goroutines wait already.
 		if s.idle.Add(1) <= maxIdle {
 			call, ok = <-s.next
 		} else {
@@ -224,15 +234,15 @@ func (s *sharedServer) serveCalls(call *servedCall) {
 	}
 }
 
-// run runs the handler and sends its result.
+// run runs the handler of a call, sends its result, and returns call to the pool.
 func (s *sharedServer) run(call *servedCall) {
-	h := call.h
+	h := call.h // h.generation is the number of the call
 	c := &call.call
 	c.Op = h.code
 	c.RequestID = h.request
 	c.Reply = c.Reply[:0]
 	c.shared = call
-	call.body.Reset(call.bytes[h.length:])
+	call.body.Reset(call.bytes[h.length:]) // the body follows the request's payload
 	call.data = call.data[:0]
 	err := s.runHandler(call.ctx, c, call.span)
 	call.cancel()
@@ -258,18 +268,18 @@ func (s *sharedServer) run(call *servedCall) {
 		s.out.addMessage(r, nil, c.Reply)
 	}
 	call.free()
-	s.s.shared.Add(-1)
+	s.s.shared.Add(-1)   // the server runs one call less on its shared connections
 	_ = s.out.end(first) // a failed write closes the connection, which ends the other calls
 }
 
 // refuse tells the client that no handler saw the call with the given number. The number 0 stands
-// for all calls that the client begins from now on.
-func (s *sharedServer) refuse(number, request uint64, why error) {
+// for all calls that the client begins from now on. requestID is copied from the call's header.
+func (s *sharedServer) refuse(number, requestID uint64, why error) {
 	if number != 0 {
 		s.s.refused.Add(1)
 	}
 	first := s.out.begin()
-	s.out.add(header{kind: typeError, flags: flagRefused, code: uint16(fault.KindOf(why)), request: request,
+	s.out.add(header{kind: typeError, flags: flagRefused, code: uint16(fault.KindOf(why)), request: requestID,
 		generation: number}, nil, appendError(nil, why))
 	_ = s.out.end(first)
 }

@@ -27,6 +27,8 @@ func (f *fixture) sharing(t testing.TB, change ...func(*ClientOptions)) *Client 
 	return c
 }
 
+// TestSharedCalls checks that concurrent small calls, uploads and downloads all use one connection,
+// and get the right answers.
 func TestSharedCalls(t *testing.T) {
 	t.Parallel()
 	both(t, func(t *testing.T, network string) {
@@ -58,6 +60,9 @@ func TestSharedCalls(t *testing.T) {
 		if st := f.srv.Stats(); st.Conns != 1 {
 			t.Errorf("%d connections, want 1", st.Conns)
 		}
+
+		// opInfo replies with the request id of the call and of its context, whether there is a
+		// deadline, and the user of the call and of its context. The context never has a user.
 		ctx, cancel := context.WithTimeout(fair.WithUser(logkey.WithRequestID(t.Context(), 0xabc), 7), time.Minute)
 		defer cancel()
 		if got, err := c.Call(ctx, opInfo, nil, nil); err != nil || string(got) != "abc abc true 7 0" {
@@ -94,11 +99,14 @@ func TestSharedWrites(t *testing.T) {
 			return countedConn{nc, &writes}, err
 		}
 	})
+	// The first call opens the shared connection.
 	if _, err := c.Call(t.Context(), opEcho, nil, nil); err != nil {
 		t.Fatal(err)
 	}
 	sc := c.shared.Load()
-	sc.out.write <- struct{}{} // take the lock, as a long write would
+
+	// Take the outbox's write lock, which is a channel, as a long write would.
+	sc.out.write <- struct{}{}
 	before := writes.Load()
 	const calls = 100
 	var wg sync.WaitGroup
@@ -110,7 +118,7 @@ func TestSharedWrites(t *testing.T) {
 		})
 	}
 	// Release the lock when the frames of all calls are in the outbox.
-	const frame = headerBytes + deadlineBytes + 1
+	const frame = headerBytes + deadlineBytes + 1 // the request "x" has one byte
 	for n := 0; n < calls*frame; time.Sleep(time.Millisecond) {
 		sc.out.mu.Lock()
 		n = len(sc.out.buf)
@@ -123,6 +131,8 @@ func TestSharedWrites(t *testing.T) {
 	}
 }
 
+// TestSharedErrors lets calls on a shared connection fail in each possible way. Only the call that
+// fails may be affected.
 func TestSharedErrors(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, "unix", ServerOptions{MaxConns: 2})
@@ -130,6 +140,8 @@ func TestSharedErrors(t *testing.T) {
 	if _, err := c.Call(t.Context(), opFail, nil, nil); fault.KindOf(err) != fault.Corrupt || notExecuted(err) {
 		t.Errorf("the handler's error: got %v", err)
 	}
+
+	// A call whose body fails must not reach a handler.
 	before := f.srv.Stats().Calls
 	for name, body := range map[string]io.Reader{"broken": &brokenReader{10}, "truncated": &truncatedReader{}} {
 		if _, err := c.Upload(t.Context(), opSum, nil, body, 100, nil); err == nil {
@@ -139,6 +151,8 @@ func TestSharedErrors(t *testing.T) {
 	if n := f.srv.Stats().Calls - before; n != 0 {
 		t.Errorf("%d handlers saw an incomplete body", n)
 	}
+
+	// A download fails if its writer fails, or if the handler sends more than a shared call allows.
 	_, err := c.Download(t.Context(), opSend, []byte("10 10"),
 		writerFunc(func([]byte) (int, error) { return 0, errBody }), 10, nil)
 	if !errors.Is(err, errBody) {
@@ -147,9 +161,10 @@ func TestSharedErrors(t *testing.T) {
 	if _, err := c.Download(t.Context(), opSend, []byte("100000 1000"), io.Discard, 10, nil); err == nil {
 		t.Error("the handler sends too much: no error")
 	}
-	<-f.ended
+	<-f.ended // take the error of the handler that has sent too much
 
-	// When a caller gives up, the context of its handler ends. Other calls go on.
+	// Two waiting calls fill the server, so that it refuses a third. Then one of the two gives up.
+	// The context of its handler must end, while the other call goes on.
 	ctx, cancel := context.WithCancel(t.Context())
 	other := make(chan error, 1)
 	go func() {
@@ -239,7 +254,7 @@ func TestSharedFrozen(t *testing.T) {
 	c := NewClient(ClientOptions{Address: address, Service: testService, Generation: testGeneration,
 		ReplyTimeout: silentAfter + 50*time.Millisecond})
 	defer c.Close()
-	c.active.Add(1)
+	c.active.Add(1) // pretend that another call runs, so that our calls use the shared connection
 	for i := range int64(2) {
 		if _, err := c.Call(t.Context(), opEcho, nil, nil); !timedOut(err) || notExecuted(err) {
 			t.Errorf("got %v", err)

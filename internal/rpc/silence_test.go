@@ -49,9 +49,11 @@ func frozen(t *testing.T, talk func(nc net.Conn)) (addr string) {
 	return "unix:" + path
 }
 
-// welcome answers the hello of a connection, and nothing else.
+// welcome plays a server that accepts the connection: it answers the client's hello frame, and
+// nothing else.
 func welcome(nc net.Conn) { welcomeWith(nc, featureUsers) }
 
+// welcomeWith reads the client's hello frame, and answers with a welcome that announces features.
 func welcomeWith(nc net.Conn, features uint64) {
 	c := newConn(nc)
 	h, sum, err := c.receive()
@@ -67,7 +69,8 @@ func welcomeWith(nc net.Conn, features uint64) {
 // to upgrade.
 func TestServerOfFirstRelease(t *testing.T) {
 	t.Parallel()
-	addr := frozen(t, func(nc net.Conn) { welcomeWith(nc, 0) })
+	const noFeatures = 0 // this is what 0.1.0 announces
+	addr := frozen(t, func(nc net.Conn) { welcomeWith(nc, noFeatures) })
 	c := NewClient(ClientOptions{Address: addr, Service: testService, Generation: testGeneration,
 		ReplyTimeout: time.Second})
 	defer c.Close()
@@ -77,8 +80,8 @@ func TestServerOfFirstRelease(t *testing.T) {
 	}
 }
 
-// answerOnce plays a server without tracing, which answers a hello and one request. It sends the
-// flags of that request to the channel.
+// answerOnce plays a server without tracing, which accepts the connection and answers one request.
+// It sends the flags of that request to the channel.
 func answerOnce(flags chan<- uint8) func(net.Conn) {
 	return func(nc net.Conn) {
 		welcome(nc)
@@ -99,13 +102,14 @@ func answerOnce(flags chan<- uint8) func(net.Conn) {
 func TestFrozenServer(t *testing.T) {
 	t.Parallel()
 	const timeout = 30 * time.Millisecond
-	client := func(talk func(net.Conn), dial time.Duration) *Client {
+	// client starts a server that runs talk and then falls silent, and returns a client of it.
+	client := func(talk func(net.Conn), dialTimeout time.Duration) *Client {
 		c := NewClient(
 			ClientOptions{
 				Address:       frozen(t, talk),
 				Service:       testService,
 				Generation:    testGeneration,
-				DialTimeout:   dial,
+				DialTimeout:   dialTimeout,
 				ReplyTimeout:  timeout,
 				IOTimeout:     timeout,
 				StreamTimeout: timeout,
@@ -156,18 +160,18 @@ func TestFrozenServer(t *testing.T) {
 		for name, ctx := range map[string]context.Context{"no deadline": t.Context(), "an hour": hour} {
 			t.Run(tc.name+", "+name, func(t *testing.T) {
 				t.Parallel()
-				dial := timeout
+				dialTimeout := timeout
 				if tc.executed {
-					dial = time.Minute // this server answers the hello
+					dialTimeout = time.Minute // this server answers the hello
 				}
-				err := tc.call(ctx, client(tc.talk, dial))
+				err := tc.call(ctx, client(tc.talk, dialTimeout))
 				// Retry if the machine was too slow to send the hello before the timeout.
 				for range 100 {
 					missedHello := tc.executed && notExecuted(err) && timedOut(err)
 					if !missedHello {
 						break
 					}
-					err = tc.call(ctx, client(tc.talk, dial))
+					err = tc.call(ctx, client(tc.talk, dialTimeout))
 				}
 				isTimeout := timedOut(err) || errors.Is(err, context.DeadlineExceeded)
 				if !errors.Is(err, fault.Unavailable) || !isTimeout {
@@ -181,9 +185,9 @@ func TestFrozenServer(t *testing.T) {
 	}
 }
 
-// TestAnswerBeforeShortBody calls a handler that answers before it reads the body. Discarding the
-// rest of the body must not leave the watch of the connection armed. Otherwise two goroutines would
-// read the next request at the same time, and bufio could panic.
+// TestAnswerBeforeShortBody calls a handler that answers before it reads the body. After the server
+// has discarded the body, it must stop watching whether the client closes the connection. Otherwise
+// two goroutines would read the next request at the same time, and bufio could panic.
 func TestAnswerBeforeShortBody(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, "unix", ServerOptions{})
@@ -191,6 +195,8 @@ func TestAnswerBeforeShortBody(t *testing.T) {
 	if _, err := c.Upload(t.Context(), opInfo, nil, bytes.NewReader(make([]byte, 100)), 100, nil); err != nil {
 		t.Fatal(err)
 	}
+
+	// Inspect the server's side of the connection, as soon as it is idle again.
 	f.srv.mu.Lock()
 	defer f.srv.mu.Unlock()
 	for sc := range f.srv.conns {

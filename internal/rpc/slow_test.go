@@ -15,20 +15,22 @@ import (
 	"ostor/internal/fault"
 )
 
-// stalledBody has 1 MiB. It stops in the middle until release is closed.
+// stalledBody is a body of 1 MiB. It stops in the middle until release is closed.
 type stalledBody struct {
-	n       int
+	n       int // how many bytes have been read
 	release <-chan struct{}
 }
 
 func (b *stalledBody) Read(p []byte) (int, error) {
-	if b.n == 1<<20 {
+	const size = 1 << 20
+	const half = size / 2
+	if b.n == size {
 		return 0, io.EOF
 	}
-	if b.n == 1<<19 {
+	if b.n == half {
 		<-b.release
 	}
-	n := min(len(p), 1<<19-b.n%(1<<19))
+	n := min(len(p), half-b.n%half) // a read ends at the middle or at the end
 	b.n += n
 	return n, nil
 }
@@ -38,14 +40,17 @@ func (b *stalledBody) Read(p []byte) (int, error) {
 // may lose those above the limit.
 func TestSlowUploads(t *testing.T) {
 	t.Parallel()
-	const most, few, extra = 64, 3, 10
+	const limit = 64 // how many slow uploads the client keeps
+	const few = 3    // the uploads of user 2
+	const extra = 10 // how many uploads exceed the limit
 	f := newFixture(t, "unix", ServerOptions{})
 	c := f.client(t, func(o *ClientOptions) { o.MaxConns = 16 })
-	c.maxSlow[uploads] = most
+	c.maxSlow[uploads] = limit
 	release := make(chan struct{})
 	var work sync.WaitGroup
 	var mu sync.Mutex
-	lost := map[uint64]int{}
+	lost := map[uint64]int{} // for each user, how many uploads have ended with ErrSlow
+	// begin starts n uploads of a user, which stall until release is closed.
 	begin := func(user uint64, n int) {
 		for range n {
 			work.Go(func() {
@@ -61,7 +66,8 @@ func TestSlowUploads(t *testing.T) {
 			})
 		}
 	}
-	begin(1, most-few+extra)
+
+	begin(1, limit-few+extra)
 	begin(2, few)
 	for range extra { // wait until the uploads above the limit have ended
 		select {
@@ -86,12 +92,13 @@ func TestSlowUploads(t *testing.T) {
 // must still get connections, and only user 1 may lose uploads for them.
 func TestFullOfSlowUploads(t *testing.T) {
 	t.Parallel()
-	const most, others = 24, 5
-	f := newFixture(t, "unix", ServerOptions{MaxConns: most})
+	const maxConns, newClients = 24, 5
+	f := newFixture(t, "unix", ServerOptions{MaxConns: maxConns})
 	gateways := []*Client{f.client(t), f.client(t)}
 	release := make(chan struct{})
 	var work sync.WaitGroup
 	var lost atomic.Int64
+	// begin starts n uploads of a user, which stall until release is closed.
 	begin := func(user uint64, n int, c *Client) {
 		for range n {
 			work.Go(func() {
@@ -105,22 +112,26 @@ func TestFullOfSlowUploads(t *testing.T) {
 			})
 		}
 	}
+
+	// User 2 has two uploads, and user 1 has all other connections.
 	begin(2, 2, gateways[1])
-	begin(1, most-2, gateways[0])
-	for end := time.Now().Add(time.Minute); f.stalledUploads() < most; time.Sleep(time.Millisecond) {
+	begin(1, maxConns-2, gateways[0])
+	for end := time.Now().Add(time.Minute); f.stalledUploads() < maxConns; time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatalf("%d slow uploads are seen, want %d", f.stalledUploads(), most)
+			t.Fatalf("%d slow uploads are seen, want %d", f.stalledUploads(), maxConns)
 		}
 	}
-	for range others {
+
+	// Each new client needs a connection, for which the server must end one upload.
+	for range newClients {
 		if _, err := f.client(t).Call(t.Context(), opSum, nil, nil); err != nil {
 			t.Errorf("a call to a full server: %v", err)
 		}
 	}
 	close(release)
 	work.Wait()
-	if n := lost.Load(); n != others {
-		t.Errorf("%d slow uploads failed, want %d", n, others)
+	if n := lost.Load(); n != newClients {
+		t.Errorf("%d slow uploads failed, want %d", n, newClients)
 	}
 }
 
@@ -133,8 +144,9 @@ func TestSlowUploadEndsOnce(t *testing.T) {
 	c := &serverConn{conn: &conn{nc: near}}
 	c.waitingSince.Store(time.Now().Add(-2 * slowAfter).UnixMilli())
 	s := &Server{conns: map[*serverConn]struct{}{c: {}}}
-	first := s.endSlowUpload("")
-	second := s.endSlowUpload("")
+	const anyAddress = ""
+	first := s.endSlowUpload(anyAddress)
+	second := s.endSlowUpload(anyAddress)
 	if !first || second {
 		t.Errorf("one slow upload made room: %t, and again: %t; want true and false", first, second)
 	}
@@ -161,7 +173,9 @@ func TestSlowDownloads(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	var work sync.WaitGroup
 	work.Go(func() {
-		_, err := f.client(t).DownloadPart(ctx, opSend, []byte("67108864 65536"), stuck{ctx}, -1, nil)
+		const request = "67108864 65536" // 64 MiB, in pieces of 64 KiB
+		const unknownSize = -1
+		_, err := f.client(t).DownloadPart(ctx, opSend, []byte(request), stuck{ctx}, unknownSize, nil)
 		if err == nil {
 			t.Error("a reader that stops got everything")
 		}

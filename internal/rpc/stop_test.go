@@ -75,6 +75,8 @@ func (d lateEnd) Read([]byte) (int, error) {
 	return 0, io.EOF
 }
 
+// TestAwaitUploads checks how long AwaitUploads waits: until the last long upload has ended, but
+// not for short uploads, and not beyond the end of its context.
 func TestAwaitUploads(t *testing.T) {
 	t.Parallel()
 	const limit = 10 * time.Second
@@ -183,9 +185,13 @@ func TestStalledHandlers(t *testing.T) {
 			return nil
 		})
 		agent := client()
+		// The agent connects before the server is full.
 		if err := agent.Ping(t.Context()); err != nil {
 			t.Fatal(err)
 		}
+
+		// Eight gateways each have four callers, which start a millisecond apart. For a minute,
+		// each caller gives up after 5 s and tries again.
 		var gateways sync.WaitGroup
 		for i := range 8 {
 			c := client()
@@ -214,6 +220,7 @@ func TestStalledHandlers(t *testing.T) {
 			if err := client().Ping(t.Context()); !errors.Is(err, ErrFull) || !notExecuted(err) {
 				t.Errorf("a ping on a new connection: %v", err)
 			}
+			// MaxConns limits the connections, and separately the calls on shared connections.
 			if n := s.Stats().Calls; n > 2*maxConns {
 				t.Errorf("%d calls run, want at most %d", n, 2*maxConns)
 			}

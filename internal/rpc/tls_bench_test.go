@@ -38,6 +38,7 @@ func BenchmarkDetour(b *testing.B) {
 	}
 }
 
+// ourDownload returns a function that downloads size bytes with this package, over TLS.
 func ourDownload(b *testing.B, config *tls.Config, size int) func() {
 	client := newFixture(b, "tcp", ServerOptions{TLS: config}).client(b, func(o *ClientOptions) { o.TLS = config })
 	request := fmt.Appendf(nil, "%d %d", size, min(size, 1<<20))

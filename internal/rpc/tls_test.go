@@ -21,6 +21,7 @@ import (
 	"ostor/internal/testkit/shortdir"
 )
 
+// TestTLS transfers data over TLS, and checks that calls need valid certificates on both sides.
 func TestTLS(t *testing.T) {
 	t.Parallel()
 	ours := rpctest.NewAuthority(t)
@@ -36,6 +37,7 @@ func TestTLS(t *testing.T) {
 	if _, err := c.Download(t.Context(), opSend, []byte("3000000 1048576"), &n, -1, nil); err != nil || n != 3000000 {
 		t.Errorf("download: got %d, %v", n, err)
 	}
+	// The body is endless, so this upload ends only if the client notices the handler's error.
 	if _, err := c.Upload(t.Context(), opEarly, nil, zeroReader{}, -1, nil); !errors.Is(err, fault.NoSpace) {
 		t.Errorf("early answer: got %v", err)
 	}
@@ -138,8 +140,8 @@ func TestModeOfSockets(t *testing.T) {
 	}
 }
 
-// TestSilentStrangers opens more connections than may be in the TLS handshake, and sends nothing on
-// them. A client with a certificate must still be served.
+// TestSilentStrangers opens more connections than may be in the TLS handshake at once, and sends
+// nothing on them. The server must close the oldest, and still serve a client with a certificate.
 func TestSilentStrangers(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, "tcp", ServerOptions{MaxConns: 8})
@@ -161,8 +163,9 @@ func TestSilentStrangers(t *testing.T) {
 	}
 }
 
-// TestPlacesOfOneAddress opens many connections with a valid certificate that never send a hello.
-// The server must keep room for other addresses, and close the silent connections soon.
+// TestPlacesOfOneAddress opens many connections from one address, which pass the TLS handshake and
+// then send nothing. The server must keep room for other addresses, and close the silent
+// connections soon.
 func TestPlacesOfOneAddress(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, "tcp", ServerOptions{MaxConns: 100, HelloTimeout: 3 * time.Second})
@@ -189,8 +192,8 @@ func TestPlacesOfOneAddress(t *testing.T) {
 	}
 }
 
-// TestTooManyFiles lets Accept fail as if the process had too many open files. The server must
-// close the connection of a stranger and go on at once.
+// TestTooManyFiles lets Accept fail as if the process had too many open files. The server must at
+// once close a connection that has not shown a certificate, to free a file descriptor.
 func TestTooManyFiles(t *testing.T) {
 	t.Parallel()
 	s := NewServer(ServerOptions{TLS: rpctest.NewAuthority(t).Config(t)})

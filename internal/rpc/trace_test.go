@@ -17,6 +17,8 @@ func TestTrace(t *testing.T) {
 		here := collector.Tracer("here")
 		f := newFixture(t, network, ServerOptions{Tracer: there})
 		ctx, request := here.Request(t.Context(), nil)
+
+		// On each kind of connection, make three traced calls and one that is not traced.
 		for _, c := range []*Client{f.client(t), f.sharing(t)} {
 			if _, err := c.Call(ctx, opEcho, []byte("hello"), nil); err != nil {
 				t.Fatal(err)
@@ -34,6 +36,8 @@ func TestTrace(t *testing.T) {
 		request.End(nil)
 		here.Close()
 		there.Close()
+
+		// Each span of the server must have a span of the client with the same name as its parent.
 		calls := map[string]string{} // the ids of the client's spans, and their names
 		served := 0
 		for _, s := range collector.Spans() {
@@ -50,6 +54,7 @@ func TestTrace(t *testing.T) {
 				t.Errorf("%s of the server is below %q", s.Name, calls[string(s.ParentSpanId)])
 			}
 		}
+		// The client has one span more than there were traced calls: that of the request.
 		if served != 6 || len(calls) != 7 {
 			t.Errorf("%d spans of the server and %d of the client, want 6 and 7", served, len(calls))
 		}

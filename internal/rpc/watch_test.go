@@ -36,7 +36,9 @@ func TestNoWatchAfterAnswer(t *testing.T) {
 			if _, err := c.Upload(t.Context(), opEarly, nil, bytes.NewReader(body), int64(len(body)), nil); err == nil {
 				t.Fatal("no error from a handler that refuses")
 			}
-			time.Sleep(10 * watchAfter)
+			time.Sleep(10 * watchAfter) // a watch that was left on would start to read in this time
+
+			// If another goroutine reads the connection, this upload is damaged or stalls.
 			began := time.Now()
 			want := fmt.Sprintf("%d %x", len(zeroes), sha256.Sum256(zeroes[:]))
 			got, err := c.Upload(t.Context(), opSum, nil, bytes.NewReader(zeroes[:]), -1, nil)

@@ -41,6 +41,7 @@ func Of(cert *x509.Certificate) Role {
 	return ""
 }
 
+// known returns the role with this name, or "" if there is none.
 func known(name string) Role {
 	if r := Role(name); r == Host || r == Replica {
 		return r
@@ -48,7 +49,8 @@ func known(name string) Role {
 	return ""
 }
 
-// Check returns an error that says what to do if a certificate does not have the role r.
+// Check returns nil if a certificate has the role r. Otherwise its error tells the operator what to
+// do.
 func Check(cert *x509.Certificate, r Role) error {
 	if Of(cert) == r {
 		return nil

@@ -11,6 +11,8 @@ import (
 	"ostor/internal/fault"
 )
 
+// TestOf checks that only a URI such as ostor:host gives a certificate a role, and that Check
+// agrees with Of.
 func TestOf(t *testing.T) {
 	t.Parallel()
 	uris := func(all ...string) (parsed []*url.URL) {

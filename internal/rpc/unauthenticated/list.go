@@ -46,14 +46,15 @@ func (g *List) Enter(c net.Conn) (leave func()) {
 	}
 }
 
-// CloseOne closes the oldest connection of the address that has the most connections. So a stranger
-// who opens many loses only their own. It returns false if the list is empty.
+// CloseOne closes the oldest connection of the address that has the most connections. So a client
+// that opens many connections loses only its own. CloseOne returns false if the list is empty.
 func (g *List) CloseOne() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.closeOneLocked()
 }
 
+// closeOneLocked is CloseOne for a caller that holds g.mu.
 func (g *List) closeOneLocked() bool {
 	if len(g.list) == 0 {
 		return false
@@ -62,12 +63,14 @@ func (g *List) closeOneLocked() bool {
 	for _, old := range g.list {
 		count[old.from]++
 	}
+	// Among equals MaxFunc returns the first, which is the oldest.
 	worst := slices.MaxFunc(g.list, func(a, b *entry) int { return count[a.from] - count[b.from] })
 	g.removeLocked(worst)
 	_ = worst.conn.Close()
 	return true
 }
 
+// removeLocked takes a connection off the list and stops its timeout, without closing it.
 func (g *List) removeLocked(old *entry) {
 	old.timeout.Stop()
 	if at := slices.Index(g.list, old); at >= 0 {

@@ -23,7 +23,8 @@ func (c *conn) Close() error {
 // TestCrowd fills the list from one address. The connection of another address must stay.
 func TestCrowd(t *testing.T) {
 	t.Parallel()
-	l := New(3, time.Hour)
+	const capacity = 3
+	l := New(capacity, time.Hour)
 	member := &conn{from: 1}
 	leave := l.Enter(member)
 	var crowd []*conn
@@ -32,11 +33,14 @@ func TestCrowd(t *testing.T) {
 		l.Enter(c)
 		crowd = append(crowd, c)
 	}
+	// Beside the member, the list has room for the two newest connections of the crowd.
 	for i, c := range crowd {
 		if oldest := i < 3; c.closed != oldest {
 			t.Errorf("connection %d of the crowd: closed %v, want %v", i, c.closed, oldest)
 		}
 	}
+
+	// After the member has authenticated, only these two are left to close.
 	leave()
 	for range 2 {
 		if !l.CloseOne() {
