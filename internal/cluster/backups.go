@@ -22,9 +22,9 @@ type Backups interface {
 type Sought struct {
 	ID ObjectID
 	ObjectInfo
-	NoSum bool // the store has lost the object's checksum too, so CRC32C is not known
+	NoSum bool // the object's checksum is lost too, so the field CRC32C is not valid
 	Names []ObjectName
-	// Anywhere extends the search to other names and to older snapshots, which takes longer.
+	// Anywhere extends the search beyond Names, and to older snapshots. That takes longer.
 	Anywhere bool
 	// Deprecated: Renamed means the same as Anywhere.
 	Renamed bool
@@ -38,7 +38,8 @@ type Sought struct {
 // SavedObject is the copy of an object in a backup. Its reads return fault.NotFound if the backup
 // has lost the bytes.
 type SavedObject interface {
-	// CRC32C returns the checksum of all bytes. A backup of 0.3.0 does not know it.
+	// CRC32C returns the checksum of all bytes. known is false for a backup that release 0.3.0 has
+	// made.
 	CRC32C() (sum uint32, known bool)
 	// ReadAt fills p with the bytes at offset. It is for callers that verify the bytes with a
 	// checksum of their own.
@@ -66,11 +67,11 @@ func VerifiedOf(saved SavedObject) (_ VerifiedObject, sum uint32) {
 // is copied or restored. The zero value means that the content is not known.
 type Content struct {
 	ETag   string // the ETag of the part, or of the version if it has no parts
-	Offset int64  // where a piece begins in its part
+	Offset int64  // where the object begins in its part; 0 unless the part has several objects
 }
 
 // Contents yields the link and the Content of each object that belongs to e, or to one of the given
-// parts. e is a version, or stands for an upload.
+// parts. e is a version, or an entry that represents a running upload.
 func Contents(e *Entry, parts []Part) iter.Seq2[Link, Content] {
 	return func(yield func(Link, Content) bool) {
 		if !e.Content.IsZero() && !yield(e.Content, Content{ETag: e.ETag}) {
@@ -81,8 +82,8 @@ func Contents(e *Entry, parts []Part) iter.Seq2[Link, Content] {
 			if c.ETag == "" && e.ETag != "" { // an import may know only the ETag of the whole version
 				c.ETag = fmt.Sprint(e.ETag, "/", parts[i].Number)
 			}
-			for l, size := range parts[i].Objects {
-				if !yield(l, c) {
+			for link, size := range parts[i].Objects {
+				if !yield(link, c) {
 					return
 				}
 				c.Offset += size
@@ -103,7 +104,7 @@ type ObjectName struct {
 	Encrypted  bool
 }
 
-// Path returns the bucket and the key.
+// Path returns "bucket/key". If the name of the bucket is not known, it uses the bucket's id.
 func (n ObjectName) Path() string {
 	if n.BucketName == "" {
 		return n.Bucket.String() + "/" + n.Key

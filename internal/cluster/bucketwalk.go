@@ -25,7 +25,7 @@ type bucketSource struct {
 	more   bool
 }
 
-// AllBuckets is the limit of a walk that goes to the end.
+// AllBuckets is the argument limit of WalkBuckets for a caller that reads all buckets.
 const AllBuckets = 1000
 
 // WalkBuckets begins a walk over the buckets of a volume after r.After. limit says about how many
@@ -43,7 +43,8 @@ func WalkBucketsOf[S BucketLister](servers []S, r ListBucketsRequest, limit int)
 	w := &BucketWalk{request: r}
 	// A page has twice the server's even share of limit, so that most walks need one page from each
 	// server.
-	w.request.Limit = min(max(16, 2*limit/max(len(servers), 1)), 1000)
+	const minPage, maxPage = 16, 1000
+	w.request.Limit = min(max(minPage, 2*limit/max(len(servers), 1)), maxPage)
 	for _, s := range servers {
 		w.sources = append(w.sources, bucketSource{server: s, after: r.After, more: true})
 	}
@@ -68,6 +69,7 @@ func (w *BucketWalk) All(ctx context.Context) iter.Seq2[*Bucket, error] {
 
 // Next returns the next bucket, or nil after the last one.
 func (w *BucketWalk) Next(ctx context.Context) (*Bucket, error) {
+	// Find the server whose next bucket has the smallest name. Refill empty pages on the way.
 	var first *bucketSource
 	for i := range w.sources {
 		s := &w.sources[i]

@@ -30,6 +30,8 @@ func (l listedNames) ListBuckets(_ context.Context, r ListBucketsRequest) (page 
 	return page, nil
 }
 
+// TestBucketWalk checks that a walk merges the buckets of several servers in the order of their
+// names, and ends with the error of a server that fails.
 func TestBucketWalk(t *testing.T) {
 	t.Parallel()
 	servers := []listedNames{{}, {}, {}}
@@ -39,8 +41,10 @@ func TestBucketWalk(t *testing.T) {
 		names = append(names, fmt.Sprintf("b%03d", i))
 		servers[i%3%2] = append(servers[i%3%2], names[i])
 	}
+
+	const limit = 1 // gives the smallest pages
 	var got []string
-	for b, err := range WalkBucketsOf(servers, ListBucketsRequest{After: names[9]}, 1).All(t.Context()) {
+	for b, err := range WalkBucketsOf(servers, ListBucketsRequest{After: names[9]}, limit).All(t.Context()) {
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -49,8 +53,10 @@ func TestBucketWalk(t *testing.T) {
 	if !slices.Equal(got, names[10:]) {
 		t.Errorf("got %v", got)
 	}
+
+	// A nil listedNames is a server that fails.
 	var errs []error
-	for _, err := range WalkBucketsOf(append(servers, nil), ListBucketsRequest{}, 1).All(t.Context()) {
+	for _, err := range WalkBucketsOf(append(servers, nil), ListBucketsRequest{}, limit).All(t.Context()) {
 		errs = append(errs, err)
 	}
 	if !slices.Equal(errs, []error{errNoNames}) {

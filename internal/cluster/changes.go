@@ -12,7 +12,7 @@ import (
 // The list has only writes with a [Note], and changes by lifecycle rules in buckets with
 // AttrNotification or AttrLogging. So the list costs other buckets nothing.
 
-// Changes are the calls with which readers work through the list of changes.
+// Changes are the calls with which readers work through a name server's list of changes.
 type Changes interface {
 	// TakeChanges returns the oldest changes of a key, in their order. Then the key belongs to the
 	// caller until FinishChanges, or for [TakenFor]. Other readers get no changes of that key
@@ -28,19 +28,20 @@ type Changes interface {
 	// time. Otherwise two readers can have the same changes. A reader must therefore begin with the
 	// oldest change, and finish a change only after it was reported.
 	TakeChanges(ctx context.Context, r TakeChangesRequest) ([]Change, error)
-	// FinishChanges removes changes of a key that were reported, or replaces their notes. It
-	// ignores changes that do not exist any more. more says that the key may have further changes:
-	// somebody has asked for the key meanwhile, or there were too many for one call.
+	// FinishChanges removes the changes of a key that were reported, or replaces their field Note.
+	// It ignores changes that do not exist any more. more says that the key may have further
+	// changes: somebody has asked for the key meanwhile, or there were too many for one call.
 	//
-	// Without changes, it finishes nothing: the key stays with the caller for another [TakenFor].
+	// If r.Changes is empty, it finishes nothing: the key stays with the caller for another
+	// [TakenFor].
 	FinishChanges(ctx context.Context, r FinishChangesRequest) (more bool, err error)
 }
 
 // Limits of the list of changes.
 const (
-	TakenFor        = time.Minute
-	ReclaimFor      = 20 * time.Second
-	MaxTakenChanges = 1000 // the most changes that one call of TakeChanges returns
+	TakenFor        = time.Minute      // how long a key belongs to the caller of TakeChanges
+	ReclaimFor      = 20 * time.Second // how long older changes are withheld after a restart or a move
+	MaxTakenChanges = 1000             // the most changes that one call of TakeChanges returns
 	MaxNoteBytes    = 4096
 )
 
@@ -69,7 +70,7 @@ type Change struct {
 	BucketName string
 	Key        string
 	Time       time.Time // in UTC, with milliseconds; by the clock of the name server
-	Note       []byte    // the text of the Note, or what FinishChanges has put there
+	Note       []byte    // the Text of the request's Note, or what FinishChanges has put there
 
 	// These fields describe the version that was added, changed or removed. They are zero for a
 	// removed upload.
@@ -90,7 +91,8 @@ const (
 	ChangeRemoved ChangeKind = 3 // a version or a delete marker was removed for good
 	ChangeHidden  ChangeKind = 4 // a delete marker was added
 
-	// Lifecycle rules make the following changes. The notes of these changes are empty at first.
+	// Lifecycle rules make the following changes. No request comes with them, so their field Note
+	// is empty at first.
 	ChangeExpired       ChangeKind = 5 // like ChangeRemoved
 	ChangeExpiredHidden ChangeKind = 6 // like ChangeHidden
 	ChangeMoved         ChangeKind = 7 // a version has another storage class
@@ -115,5 +117,5 @@ type FinishChangesRequest struct {
 // FinishedChange is a change that was reported, or that must be reported again later.
 type FinishedChange struct {
 	ID   VersionID
-	Note []byte // nil: remove the change; otherwise it stays, with this note
+	Note []byte // nil removes the change; otherwise the change stays, with this as its Note
 }

@@ -15,9 +15,10 @@ const CheckTimeSlice = 40 * time.Millisecond
 type Checker interface {
 	// CheckStatus says how large and how busy the server is. It reads no files.
 	CheckStatus(ctx context.Context) (CheckStatus, error)
-	// CheckPart begins or continues the check of one part of the server, on one snapshot. The
-	// server forgets its progress when it stops, and after timeslice.Life without a call. It
-	// returns fault.Corrupt for damage that makes it impossible to check the rest of the part.
+	// CheckPart begins or continues the check of the server's files or of its tables, on one
+	// snapshot of the engine. The server forgets its progress when it stops, and after
+	// timeslice.Life without a call. It returns fault.Corrupt for damage that makes it impossible
+	// to check the rest.
 	CheckPart(ctx context.Context, r CheckPartRequest) (CheckPartReply, error)
 }
 
@@ -30,8 +31,9 @@ type NameChecker interface {
 	// CutLinks returns a page of the links of the names in a cut. It ignores r.Changes, and r.After
 	// is the Next of an earlier page. That page may be from another cut and another name server.
 	CutLinks(ctx context.Context, r ReadCutRequest) (CutLinkPage, error)
-	// ListNamed and Unnamed are ListLinks and UnknownLinks of [NameServer] for reports. They also
-	// answer while names may be missing, so their results must not be used to delete anything.
+	// ListNamed and Unnamed are like ListLinks and UnknownLinks of [NameServer], but only for
+	// reports. They also answer while names may be missing after a restore, so their results must
+	// not be used to delete anything.
 	ListNamed(ctx context.Context, server ServiceID, after, last ObjectID) (LinkPage, error)
 	Unnamed(ctx context.Context, server ServiceID, ids []ObjectID) ([]ObjectID, error)
 	FindLinks(ctx context.Context, server ServiceID, ids []ObjectID) ([]Referrer, error)
@@ -55,7 +57,7 @@ type CheckStatus struct {
 	Objects, Trash int64  // only for an object server: all its objects, and those of them in the trash
 }
 
-// CheckedPart is a part of a server that must be checked on one snapshot.
+// CheckedPart selects what CheckPart checks. Each part is checked on one snapshot of the engine.
 type CheckedPart uint8
 
 // The parts. The numbers are sent: only append new ones.
@@ -77,7 +79,8 @@ type CheckPartReply struct {
 	Problems []string // set only if Done is true
 }
 
-// NewCheckPartReply returns a reply. problems is nil until the part is done.
+// NewCheckPartReply returns the reply of CheckPart. problems is nil while the check goes on. At its
+// end, it points to the problems that were found, if any.
 func NewCheckPartReply(entries int64, problems *[]error) CheckPartReply {
 	r := CheckPartReply{Entries: entries, Done: problems != nil}
 	if r.Done {
@@ -95,7 +98,8 @@ type CutLinkPage struct {
 	Next  []byte // nil at the end
 }
 
-// NamedLink is what a name says about an object.
+// NamedLink is a link, together with the version or part that has it and the size that this
+// referrer expects of the object.
 type NamedLink struct {
 	LinkHolder
 	Server ServiceID
@@ -111,9 +115,9 @@ type BlockCursor struct {
 // CheckBlocksRequest is the request of CheckBlocks.
 type CheckBlocksRequest struct {
 	From      BlockCursor
-	Payloads  bool // read whole blocks, and not only their headers
-	Skip      Period
-	OrphanAge time.Duration
+	Payloads  bool          // read whole blocks, and not only their headers
+	Skip      Period        // leave out the objects that were made in this period
+	OrphanAge time.Duration // the age from which an object must have a name
 }
 
 // Period is the time from the beginning of a check until now. The check leaves out the objects that

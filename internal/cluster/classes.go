@@ -1,6 +1,7 @@
 package cluster
 
-// StandardClass is the storage class of objects whose request names none. Every volume has it.
+// StandardClass is the storage class of an object whose request does not name a class. Every volume
+// has this class.
 const StandardClass = 0
 
 // MaxStorageClass is the highest storage class.
@@ -8,6 +9,6 @@ const MaxStorageClass = 3
 
 // StorageClasses knows the storage classes of a volume. Each class has object servers of its own.
 type StorageClasses interface {
-	// HasClass reports whether new objects can have a storage class.
+	// HasClass reports whether new objects can be stored in this storage class.
 	HasClass(class uint8) bool
 }

@@ -11,6 +11,8 @@ type ClientWriter struct {
 	Err error
 }
 
+// Write writes p to the client. After the first error it writes nothing more, and returns that
+// error.
 func (c *ClientWriter) Write(p []byte) (int, error) {
 	if c.Err != nil {
 		return 0, c.Err

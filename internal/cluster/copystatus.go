@@ -13,7 +13,7 @@ const (
 // version.
 func CopyPending(attrs []Attribute) bool {
 	v := GetAttribute(attrs, AttrReplica)
-	newerFormat := len(v) > 0 && v[0] > copyPending[0]
+	newerFormat := len(v) > 0 && v[0] > copyPending[0] // the first byte is the format
 	return newerFormat || hasCopyStatus(attrs, copyPending)
 }
 
@@ -23,6 +23,7 @@ func CopyFailed(attrs []Attribute) bool { return hasCopyStatus(attrs, copyFailed
 // IsReplica reports whether a version with these attributes has the replication status REPLICA.
 func IsReplica(attrs []Attribute) bool { return hasCopyStatus(attrs, copyReplica) }
 
+// hasCopyStatus reports whether the attribute AttrReplica begins with the bytes of status.
 func hasCopyStatus(attrs []Attribute, status string) bool {
 	v := GetAttribute(attrs, AttrReplica)
 	return len(v) >= len(status) && string(v[:len(status)]) == status

@@ -49,8 +49,8 @@ const (
 	CutRenew CutStep = 4
 	CutClose CutStep = 5
 
-	// CutOpenForCheck is like CutOpen, but no later cut will continue this one. So the server needs
-	// no journal for it.
+	// CutOpenForCheck is like CutOpen, but no later cut will ask for the changes since this one. So
+	// the server need not keep a journal of them.
 	CutOpenForCheck CutStep = 6
 )
 
@@ -79,15 +79,15 @@ type TakenCut struct {
 	Mark      CutPosition // the position of the cut
 	Continues bool        // the server knows what has changed after CutRequest.Since
 	Slots     SlotReport
-	// OwnRecords says that the server answered for its own bucket and service records.
-	// PartnerRecords says the same of its partner's records.
+	// OwnRecords says that the server was the one that answered requests for its own records of
+	// buckets and users. PartnerRecords says the same of its partner's records.
 	OwnRecords, PartnerRecords bool
 }
 
 // ReadCutRequest is the request of ReadCut.
 type ReadCutRequest struct {
 	ID      CutID
-	Changes bool    // return only the items that have changed; see TakenCut.Continues
+	Changes bool    // return only what has changed since the earlier cut; see TakenCut.Continues
 	Slots   SlotSet // the slots of the wanted keys
 	After   []byte  // the page begins after the item with this key
 }

@@ -31,7 +31,8 @@ const (
 
 // NewServiceID returns the id of the n-th service of a type.
 func NewServiceID(t ServiceType, n uint64) ServiceID {
-	return ServiceID(uint64(t)<<56 | n&(1<<56-1))
+	const numberBits = 56
+	return ServiceID(uint64(t)<<numberBits | n&(1<<numberBits-1))
 }
 
 // Type returns the type of the service.
@@ -98,7 +99,7 @@ type Epoch uint64
 
 // ObjectID identifies the bytes of an object or a part. An id is never used again. The first 6
 // bytes are the milliseconds since 1970, so objects that are created together are stored together.
-// The other 10 bytes are random. When a copy replaces the object, the copy's id has the same 10
+// The other 10 bytes are random. When a copy replaces the object, the copy's id keeps these 10
 // bytes. Zero stands for no object.
 type ObjectID [16]byte
 
@@ -106,6 +107,7 @@ type ObjectID [16]byte
 func NewObjectID() ObjectID {
 	var id ObjectID
 	ms := uint64(time.Now().UnixMilli())
+	// The id is the time in 6 bytes, big endian, followed by random bytes.
 	rand.Read(id[6:])
 	for i := range 6 {
 		id[i] = byte(ms >> (8 * (5 - i)))
@@ -116,7 +118,7 @@ func NewObjectID() ObjectID {
 // Made returns when the id was created, by the clock of the gateway that created it.
 func (id ObjectID) Made() time.Time {
 	var ms int64
-	for _, b := range id[:6] {
+	for _, b := range id[:6] { // milliseconds since 1970, big endian
 		ms = ms<<8 | int64(b)
 	}
 	return time.UnixMilli(ms)
@@ -157,10 +159,12 @@ func NewUploadIDFor(key string) UploadID {
 // only the id, so it works after the upload has ended too. The result is only a hint: releases up
 // to 0.4.0 made ids without a hash, and one in 65,536 of those looks as if it had one.
 func (u UploadID) SeemsOfOtherKey(key string) bool {
+	// Bytes 12 and 13 are a hash of the bytes before them, and bytes 14 and 15 a hash of the key.
 	hasHash := binary.BigEndian.Uint16(u[12:]) == shortHash(u[:12])
 	return hasHash && binary.BigEndian.Uint16(u[14:]) != shortHash([]byte(key))
 }
 
+// shortHash returns the low 16 bits of the CRC32 of b.
 func shortHash(b []byte) uint16 { return uint16(crc32.ChecksumIEEE(b)) }
 
 func (u UploadID) String() string { return hex.EncodeToString(u[:]) }
@@ -211,7 +215,7 @@ func (v VersionID) String() string { return fmt.Sprintf("%016x%016x", v.Generati
 // ParseVersionID parses the result of String. It returns fault.Invalid for other strings. It
 // refuses upper case too, because bucket policies compare version ids as text.
 func ParseVersionID(s string) (VersionID, error) {
-	id, err := ParseObjectID(s)
+	id, err := ParseObjectID(s) // both kinds of id are 32 hex digits
 	if err != nil || id.String() != s {
 		return VersionID{}, fault.New(fault.Invalid, "%q is not a version id", s)
 	}

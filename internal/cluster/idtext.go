@@ -31,12 +31,14 @@ func (u *UserID) UnmarshalText(text []byte) error { return readID(u, text) }
 // UnmarshalText implements encoding.TextUnmarshaler.
 func (b *BucketID) UnmarshalText(text []byte) error { return readID(b, text) }
 
+// idText returns an id as 16 hex digits.
 func idText[T ~uint64](id T) []byte {
 	var b [8]byte
 	binary.BigEndian.PutUint64(b[:], uint64(id))
 	return hex.AppendEncode(nil, b[:])
 }
 
+// readID parses the hex digits in text into *id.
 func readID[T ~uint64](id *T, text []byte) error {
 	v, err := ParseID(string(text))
 	*id = T(v)

@@ -101,13 +101,13 @@ func CheckRemoval(attrs []Attribute, now time.Time, bypass bool) error {
 	return nil
 }
 
-// CheckUpdate returns fault.Denied if the locks in attrs forbid replacing the attributes in set. It
-// applies the rules of CheckRetention. In addition, the encryption of a protected version cannot be
-// changed, even with bypass. Otherwise somebody could destroy the version by moving it to another
-// encryption key, and deleting that key.
+// CheckUpdate returns fault.Denied if the object locks in attrs, the attributes of a version,
+// forbid giving the version the attributes in set. It applies the rules of CheckRetention. In
+// addition, the encryption of a protected version cannot be changed, even with bypass. Otherwise
+// somebody could destroy the version by moving it to another encryption key, and deleting that key.
 func CheckUpdate(attrs, set []Attribute, now time.Time, bypass bool) error {
 	if slices.ContainsFunc(set, func(a Attribute) bool { return a.ID == AttrSSE }) {
-		if err := CheckRemoval(attrs, now, false); err != nil {
+		if err := CheckRemoval(attrs, now, false /* bypass */); err != nil {
 			return err
 		}
 	}
@@ -139,7 +139,8 @@ func CheckRetention(attrs, set []Attribute, now time.Time, bypass bool) error {
 		return nil
 	}
 
-	// Compare it with the retention that the version has.
+	// While the version's present retention is in force, the new one must have the same mode and
+	// must not end earlier.
 	for i := range attrs {
 		if attrs[i].ID != AttrRetention {
 			continue

@@ -12,7 +12,7 @@ import (
 // everything about a directory of a bucket: entries, versions, uploads and parts.
 //
 // Every call about objects carries the BucketID. Such a call returns fault.NoBucket while the
-// bucket is closed (see HoldBucket) or sealed.
+// bucket is closed or sealed for its deletion (see HoldBucket and SealBucket).
 type NameServer interface {
 	Records
 	Keys
@@ -35,8 +35,8 @@ type NameServer interface {
 	// sealed for a later epoch stays so, without an error. Uploads that a seal has aborted stay
 	// aborted.
 	//
-	// The caller must have read a later epoch in the bucket's record. So a DeleteBucket that relied
-	// on the removed seal fails with fault.Stale.
+	// The caller must have read a later epoch in the bucket's record. So a DeleteBucket that still
+	// counts on the bucket being sealed fails with fault.Stale.
 	UnsealBucket(ctx context.Context, id BucketID, epoch Epoch) error
 
 	// List returns a page of current objects and common prefixes, sorted by the bytes of their
@@ -53,8 +53,8 @@ type NameServer interface {
 	// upgrade from 0.1.0. [ReadUsage] asks all name servers.
 	Usage(ctx context.Context, r UsageRequest) ([]Usage, error)
 
-	// TakeRates takes shares from budgets that all gateways have in common. Gateways use it to
-	// limit requests and bandwidth. The grants have the same order as the claims.
+	// TakeRates takes shares of rate limits that all gateways have in common, on requests and on
+	// bandwidth. The grants have the same order as the requests in claims.
 	TakeRates(ctx context.Context, claims []RateClaim) ([]RateGrant, error)
 
 	// UnknownLinks finds orphans. Of the given objects of an object server it returns those that
@@ -82,9 +82,9 @@ type NameServer interface {
 	// order. ids has at most MaxFindLinks elements.
 	FindLinks(ctx context.Context, server ServiceID, ids []ObjectID) ([]Referrer, error)
 	// RefuseGuards makes this name server refuse new guards for an object server that is being
-	// removed, with fault.GuardGone. The order is durable. RefuseGuards returns what still refers
-	// to the object server here. So when it returns Unused, nothing here refers to the object
-	// server, and nothing ever will, until somebody calls it with GuardsAllowed.
+	// removed, with fault.GuardGone. The server remembers this durably. RefuseGuards returns what
+	// still refers to the object server here. So when it returns Unused, nothing here refers to the
+	// object server, and nothing ever will, until somebody calls it with GuardsAllowed.
 	//
 	// epoch comes from the volume's descriptor that the caller has read. After a call with a later
 	// epoch, RefuseGuards returns fault.Stale and changes nothing. Like UnknownLinks, it returns
@@ -220,8 +220,8 @@ const (
 // LinkPage is the result of ListLinks.
 type LinkPage struct {
 	Objects []ObjectID // in ascending order; if there are MaxListLinks of them, more may follow
-	// Index changes when objects may have lost their names, for example because an administrator
-	// has confirmed the names after a restore.
+	// Index identifies the state of the server's link index. It changes when objects may have lost
+	// their names, for example because an administrator has confirmed the names after a restore.
 	Index uint64
 }
 
@@ -230,28 +230,28 @@ type Referrer struct {
 	Object  ObjectID
 	Bucket  BucketID
 	Key     string
-	Version VersionID // zero for a part, also of a completed upload
+	Version VersionID // zero if the referrer is a part, even a part of a completed upload
 	Part    int32     // number of the part; 0 if the object is a whole version
 }
 
 // GuardOrder tells a name server whether to accept guards for an object server.
 type GuardOrder uint8
 
-// The orders. They are stored and sent: only append new ones.
+// The values of GuardOrder. They are stored and sent: only append new ones.
 const (
 	GuardsAllowed GuardOrder = 0
-	GuardsRefused GuardOrder = 1 // running writes may finish
-	GuardsEnded   GuardOrder = 2 // running writes fail, too, and their objects become garbage
+	GuardsRefused GuardOrder = 1 // new guards are refused, but running writes may finish
+	GuardsEnded   GuardOrder = 2 // running writes fail too, and their objects become garbage
 )
 
 // ServerUse says what refers to an object server. It is a sum of the values below.
 type ServerUse uint8
 
-// The values. They are sent to other versions of ostor: only append new ones.
+// The bits of ServerUse. They are sent to other versions of ostor: only append new ones.
 const (
 	Unused       ServerUse = 0
-	UsedByGuards ServerUse = 1 // by running writes
-	UsedByLinks  ServerUse = 2 // by names or garbage
+	UsedByGuards ServerUse = 1 // running writes refer to the object server
+	UsedByLinks  ServerUse = 2 // names or the garbage queue refer to the object server
 )
 
 // Guard announces an object that is being written.
@@ -259,7 +259,7 @@ type Guard struct {
 	Bucket  BucketID
 	Key     string
 	Content Link
-	Timeout time.Duration // counted by the server; at most 7 days
+	Timeout time.Duration // when the guard expires, by the server's clock; at most 7 days
 }
 
 // CreateEntryRequest is the request of CreateEntry. Entry.Version, Null and Latest are ignored.
@@ -339,7 +339,7 @@ type ListVersionsRequest struct {
 	Prefix        string
 	Delimiter     string
 	KeyMarker     string
-	VersionMarker VersionID // a null version is named by its id too
+	VersionMarker VersionID // for a null version too, this is its real id
 	Limit         int
 	Slots         *SlotSet // the slots that the caller expects on this server; see Share
 }

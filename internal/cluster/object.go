@@ -12,7 +12,7 @@ type Entry struct {
 	Version      VersionID
 	Null         bool      // this is the null version, which was written while versioning was not enabled
 	Latest       bool      // this is the current version of the key; only set in results
-	DeleteMarker bool      // a delete marker has no values in the fields below Owner, except Attrs
+	DeleteMarker bool      // a delete marker has only the fields up to Owner, and Attrs
 	Modified     time.Time // in UTC, with milliseconds
 	Owner        UserID
 
@@ -53,13 +53,14 @@ func (e *Entry) StoredSize() int64 {
 }
 
 // Begun returns when the upload of a version began. This matters because the bucket may get another
-// owner during a long upload.
+// owner during a long upload. If nothing earlier is known, Begun returns e.Modified.
 func (e *Entry) Begun() time.Time {
 	if v := GetAttribute(e.Attrs, AttrBegun); len(v) == begunBytes && v[0] == formatBegun {
 		return time.UnixMilli(int64(binary.LittleEndian.Uint64(v[1:])))
 	}
 
-	// The ids of the table of parts and of the content have the time at which they were made.
+	// An object id contains the time at which it was made. Use the id of the table of parts, or
+	// else the id of the content.
 	id := e.Table
 	if id.IsZero() && !e.Content.Embedded() {
 		id = e.Content.Object
@@ -74,16 +75,16 @@ const (
 	formatBegun = 1
 	begunBytes  = 1 + 8 // AttrBegun has the format and the milliseconds since 1970
 
-	// LongUpload is the duration from which the beginning of an upload matters for its owner. After
-	// a bucket has changed its owner, writes of the former owner still count as writes of the new
-	// one for a margin of time. A shorter upload that began under the former owner ends within that
-	// margin.
+	// LongUpload is the duration from which it matters when an upload began. After a bucket has got
+	// a new owner, writes of the former owner still count as the new owner's for a short margin of
+	// time. An upload that began under the former owner and is shorter than LongUpload ends within
+	// that margin.
 	LongUpload = time.Second
 )
 
-// MoveTo points a version to another copy of its bytes. Begun reads the beginning of the upload
-// from the id of the content, but the id of the copy is newer. So MoveTo saves the beginning of a
-// long upload in AttrBegun.
+// MoveTo points a version to another copy of its bytes. The method Begun takes the start of the
+// upload from the id of the content, but the id of the copy is newer. So MoveTo saves the start of
+// a long upload in AttrBegun.
 func (e *Entry) MoveTo(content Link) {
 	if begun := e.Begun(); e.Modified.Sub(begun) >= LongUpload {
 		e.Attrs = SetAttribute(e.Attrs, AttrBegun,
@@ -201,7 +202,7 @@ type Imported struct {
 
 const (
 	formatImported  = 1
-	importedIDBytes = 1 + 8 // the id follows the format and Order, in milliseconds since 1970
+	importedIDBytes = 1 + 8 // where the id starts: after the format byte and Order, in milliseconds
 )
 
 // Attribute returns the attribute of an imported version.
@@ -242,7 +243,7 @@ func SetAttribute(attrs []Attribute, id uint16, value []byte) []Attribute {
 	if value != nil {
 		out = append(out, Attribute{ID: id, Value: value})
 	}
-	if i < len(attrs) && attrs[i].ID == id {
+	if i < len(attrs) && attrs[i].ID == id { // skip the old value
 		i++
 	}
 	return append(out, attrs[i:]...)
@@ -324,7 +325,8 @@ func (p *Part) Objects(yield func(l Link, size int64) bool) {
 	}
 }
 
-// SetObjects sets the objects that have the bytes of the part.
+// SetObjects sets the objects that have the bytes of the part. A single object becomes p.Content,
+// and several become p.Pieces.
 func (p *Part) SetObjects(pieces []Piece) {
 	p.Content = Link{}
 	p.Pieces = nil

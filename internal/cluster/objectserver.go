@@ -55,10 +55,11 @@ type BufferedBody interface {
 	// reader fills it in order with calls of Read, and may use the bytes until it calls
 	// AvailableBuffer again.
 	//
-	// If the room lies in a frame, the reader may lend it to a socket (package frames).
+	// If the room lies in a buffer of package frames, the reader may pass its pages to a socket
+	// without copying them (frames.Lend).
 	AvailableBuffer() []byte
-	// Delivered tells the body that the peer of the socket has read all bytes that were lent,
-	// except for the last unread bytes.
+	// Delivered tells the body that the peer of the socket has read all bytes whose pages it was
+	// given, except for the last ones. unread is their number.
 	Delivered(unread int)
 }
 
@@ -77,7 +78,8 @@ type Locator interface {
 	Locate(ctx context.Context, id ObjectID, offset, length int64) (record []byte, err error)
 }
 
-// Pinner is a [Locator] for ranges of any length, in objects of any size.
+// Pinner is an object server that says where a range of an object is, as a [Locator] does, and
+// keeps these bytes for as long as the caller asks. The range and the object can have any size.
 type Pinner interface {
 	// Pin is like Locate, but its result has another format of package objserver. The caller
 	// chooses pin at random.
@@ -113,7 +115,7 @@ type SizedObject struct {
 	Size int64
 }
 
-// MaxBatchBytes is the limit of [BatchReader.ReadObjects].
+// MaxBatchBytes is the most bytes that one call of [BatchReader.ReadObjects] returns.
 const MaxBatchBytes = 512 << 10
 
 // Sizer is an object server that knows how full it is.
@@ -165,6 +167,7 @@ const (
 
 // StoredBytes returns how many bytes are stored for encrypted content of size bytes.
 func StoredBytes(size int64) int64 {
-	const content = EncryptedChunkBytes - EncryptionBytes
-	return size + (size+content-1)/content*EncryptionBytes
+	const contentPerChunk = EncryptedChunkBytes - EncryptionBytes
+	chunks := (size + contentPerChunk - 1) / contentPerChunk
+	return size + chunks*EncryptionBytes
 }

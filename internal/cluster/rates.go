@@ -2,21 +2,21 @@ package cluster
 
 import "time"
 
-// RateClaim asks for a part of a budget that all gateways share, for example of the requests that a
-// user may send in a second.
+// RateClaim asks for a share of a rate limit that all gateways have in common, for example of the
+// requests that a user may send in a second. The name server keeps a token bucket for each limit.
 type RateClaim struct {
-	Of   string  // name of the budget; at most MaxKeyBytes
-	Rate float64 // how much the budget gains each second; it saves up at most one second's worth
+	Of   string  // the name of the rate limit; at most MaxKeyBytes
+	Rate float64 // how many tokens are added each second; at most one second's worth is saved up
 	Want float64
-	// Least is the smallest useful grant. If the budget has less, nothing is taken.
+	// Least is the smallest useful grant. If fewer tokens are available, none are taken.
 	Least float64
 }
 
 // RateGrant is the answer to a RateClaim.
 type RateGrant struct {
 	Got  float64       // from Least to Want, or 0
-	Wait time.Duration // how long to wait before the next claim, if Got is less than Want
+	Wait time.Duration // how long to wait before asking again, if Got is less than Want
 }
 
-// MaxRateClaims is the largest number of claims in one call.
+// MaxRateClaims is the largest number of RateClaims in one call of TakeRates.
 const MaxRateClaims = 16

@@ -44,8 +44,8 @@ type Records interface {
 	// ascending order, and whether there are more. It returns at most limit records (1000 if limit
 	// is 0).
 	ListRecords(ctx context.Context, prefix, after string, limit int) (records []Record, more bool, err error)
-	// ApplyRecords makes all changes in one atomic change if every expectation is true. Otherwise
-	// it changes nothing and returns fault.Precondition.
+	// ApplyRecords makes all changes in one atomic change if each record has the epoch that its
+	// change expects. Otherwise it changes nothing and returns fault.Precondition.
 	ApplyRecords(ctx context.Context, changes []RecordChange) error
 }
 
@@ -98,5 +98,5 @@ type RecordChange struct {
 	Expect Epoch
 }
 
-// AnyEpoch is the expectation that is always true.
+// AnyEpoch is the value of RecordChange.Expect that matches a record in any state.
 const AnyEpoch = Epoch(1<<64 - 1)

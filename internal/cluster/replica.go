@@ -5,9 +5,9 @@ import "context"
 // Replicator is a name server that also stores a copy of the [Records] of another name server, its
 // partner. Package nameserver/replica describes how the two keep their copies equal.
 type Replicator interface {
-	// RecordsOf returns the copy of the records of name server home. It returns fault.Elsewhere
-	// when this server has no copy. The methods of the result do nothing and return fault.Elsewhere
-	// while the other name server is the primary.
+	// RecordsOf returns this server's copy of the records that belong to the name server with the
+	// id home. It returns fault.Elsewhere when this server has no copy. The methods of the result
+	// do nothing and return fault.Elsewhere while the other name server is the primary.
 	RecordsOf(home ServiceID) (Records, error)
 	// Replicate receives a message from the partner.
 	Replicate(ctx context.Context, m ReplicaMessage) (ReplicaReply, error)

@@ -6,10 +6,10 @@ import "context"
 // that by itself. For all other slots the slot table of the volume is right.
 type SlotReport struct {
 	Has         SlotSet // the server has all names of these slots
-	Unpublished SlotSet // the slots of Has that the server has taken, and is about to publish
+	Unpublished SlotSet // the slots of Has that the server has received, and will enter in the slot table
 	Outgoing    SlotSet // the slots of Has that the server is giving to another name server
 	Lacks       SlotSet // the server does not have all names of these slots
-	Rest        SlotSet // the slots of Lacks of which the server may have names, which it does not use
+	Rest        SlotSet // the slots of Lacks of which the server may have leftover names that it ignores
 	// Restored says that the names come from a backup, and that the name server has not served
 	// since. At its next start, it will take the slots that the slot table gives it, and remove all
 	// other names.
@@ -18,7 +18,7 @@ type SlotReport struct {
 
 // SlotTaker is a name server that can tell gateways about slots before the slot table does.
 type SlotTaker interface {
-	// TakenSlots returns the slots for which the name server answers, and which it could not
-	// publish yet.
+	// TakenSlots returns the slots for which the name server answers, and which it could not enter
+	// in the slot table yet.
 	TakenSlots(ctx context.Context) (SlotSet, error)
 }

@@ -66,7 +66,7 @@ func (s *SlotSet) Len() (n int) {
 func (s *SlotSet) All() iter.Seq[int] {
 	return func(yield func(int) bool) {
 		for i, w := range s {
-			for ; w != 0; w &= w - 1 {
+			for ; w != 0; w &= w - 1 { // each round clears the lowest bit that is set
 				if !yield(i*64 + bits.TrailingZeros64(w)) {
 					return
 				}
@@ -99,8 +99,8 @@ type SlotMessage struct {
 	Move MoveID
 	Step SlotStep
 	// Seq counts the messages of a move, so that an old message that arrives late has no effect. In
-	// SlotsTake it has another meaning: it is 1 if the counters of the slots were sent, and 0 if
-	// they were incomplete.
+	// SlotsTake it has another meaning: it is 1 if the usage counters of the slots were sent, and 0
+	// if they were incomplete.
 	Seq     uint64
 	Slots   SlotSet // only for SlotsOffer: the slots that will move
 	Entries []ReplicaEntry
@@ -142,8 +142,8 @@ type Leftovers struct {
 	Moving  int   // slots that are coming or going
 	Entries int64 // names, uploads and guards
 	Garbage int64 // objects that must be deleted
-	// Links are entries of the link index. They stay for 20 minutes after their names have moved,
-	// so that no search for orphans misses an object.
+	// Links is the number of entries in the link index. They stay for 20 minutes after their names
+	// have moved, so that no search for orphans misses an object.
 	Links int64
 }
 

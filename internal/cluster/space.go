@@ -35,8 +35,9 @@ type NameSpace struct {
 	MoreGarbage bool
 }
 
-// NameSpacer is a name server that says where its space is. The cost of a call does not grow with
-// the store. NameSpace returns fault.Busy while the server counts or measures.
+// NameSpacer is a name server that reports how much disk space it uses, and for what. The cost of a
+// call does not grow with the store. NameSpace returns fault.Busy while the server counts or
+// measures.
 type NameSpacer interface {
 	NameSpace(ctx context.Context, r NameSpaceRequest) (NameSpace, error)
 }
@@ -70,7 +71,7 @@ type ObjectSpace struct {
 	Holes       int64 // free blocks that take no space, on a file system where Files includes them anyway
 }
 
-// ObjectSpacer is NameSpacer for an object server.
+// ObjectSpacer is an object server that reports how much disk space it uses, and for what.
 type ObjectSpacer interface {
 	ObjectSpace(ctx context.Context, garbage []ObjectID) (ObjectSpace, error)
 }

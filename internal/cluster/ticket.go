@@ -8,11 +8,11 @@ import (
 // Ticket identifies one attempt at a change, so that a caller who got no answer can find out later
 // whether the change was made.
 //
-// Tickets come from books. A book serves one call at a time, and its numbers ascend. So a name
-// server keeps only the receipt of each book's last ticket.
+// Tickets come in numbered series, which are called books. A book serves one call at a time, and
+// its numbers ascend. So a name server keeps only the receipt of each book's last ticket.
 type Ticket struct {
-	Book   uint64 // a random number that identifies the book
-	Number uint64 // counts the tickets of the book, from 1
+	Book   uint64 // a random number that identifies the series of tickets
+	Number uint64 // counts the tickets of the series, from 1
 }
 
 // Receipt says what became of the attempt that a Ticket identifies.
@@ -33,8 +33,8 @@ const ReceiptsLast = 2 * time.Hour
 // Settler is a name server that stores a receipt together with each change of [Keys] whose context
 // has a ticket.
 type Settler interface {
-	// Settle returns the receipt of a ticket, which must be the last one of its book. It may be
-	// repeated.
+	// Settle returns the receipt of a ticket, which must be the newest one with its Ticket.Book.
+	// The call may be repeated.
 	Settle(ctx context.Context, t Ticket) (Receipt, error)
 	// Lost reports whether the server has lost the ownership of its service. Then fault.Stale does
 	// not mean that a change was refused: its outcome is unknown.
@@ -54,6 +54,7 @@ type ticketContext struct {
 	ticket Ticket
 }
 
+// Value returns a pointer to the ticket for ticketKey, and asks the parent context for other keys.
 func (c *ticketContext) Value(key any) any {
 	if _, ok := key.(ticketKey); ok {
 		return &c.ticket

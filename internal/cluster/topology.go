@@ -7,11 +7,12 @@ type Topology interface {
 	// KeysFor returns the name server that has the directory of a key in a bucket. When the
 	// directory moves to another name server, later calls go there.
 	KeysFor(bucket BucketID, key string) (Keys, error)
-	// Shares returns the name servers that have keys of a bucket, for listings.
+	// Shares returns the name servers that have keys of a bucket, each with its slots, for
+	// listings.
 	Shares(bucket BucketID) ([]Share, error)
-	// RetryMoved reports whether the caller should fetch the shares again and repeat its request.
-	// That is so when err is fault.Elsewhere: keys have moved to another name server. RetryMoved
-	// waits a moment for the new shares. attempt counts the failed attempts before this one.
+	// RetryMoved reports whether the caller should call Shares again and repeat its request. That
+	// is so when err is fault.Elsewhere: keys have moved to another name server. RetryMoved waits a
+	// moment for the new slot table. attempt counts the failed attempts before this one.
 	RetryMoved(ctx context.Context, attempt int, err error) bool
 	// NameServerOfBucket returns the name server that has the record of a bucket.
 	NameServerOfBucket(name string) (NameServer, error)

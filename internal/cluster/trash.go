@@ -13,7 +13,8 @@ type OrphanCount struct {
 }
 
 // ErrNotCounted says that the orphans of a volume cannot be summed up, because an object server has
-// not counted its own. The text continues a message that names that server.
+// not counted its own. The text is not a whole sentence, because it is appended to a message about
+// that server.
 var ErrNotCounted = errors.New("nothing is freed before all object servers of the volume have")
 
 // Add returns the sum of two counts.
@@ -28,7 +29,7 @@ type TrashState uint8
 const (
 	TrashFound    TrashState = 1 // a search found that no name server refers to the object
 	TrashBelieved TrashState = 2 // an administrator declared all orphans to be garbage
-	TrashKept     TrashState = 3 // an administrator restored the object, so it stays although it has no name
+	TrashKept     TrashState = 3 // an administrator restored the object, so it stays without a name
 )
 
 func (s TrashState) String() string {

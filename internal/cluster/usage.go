@@ -41,18 +41,19 @@ type Usage struct {
 	// more: it is the sum of the peaks of all name servers, which may have been at different times.
 	Hour                 int64
 	ByteHours, PeakBytes int64
-	Closing              Closing // only if the request has EndOf
+	Closing              Closing // the usage at the end of the hour UsageRequest.EndOf; zero without EndOf
 }
 
 // Closing says what a bucket had at the end of an hour.
 type Closing struct {
 	Bytes, Objects int64 // counted like ClassUsage.TotalBytes and ClassUsage.Objects
-	Changed        int64 // the figures are valid from the end of this hour on; counted from 1970 UTC
+	Changed        int64 // the hour, counted from 1970 UTC, since whose end the figures are valid
 }
 
 // AtMost estimates the figures at the end of an hour from the later figures in c. peak is the
 // largest number of bytes during that hour, which the estimate must not exceed.
 func (c Closing) AtMost(peak int64) Closing {
+	// A bucket that had no bytes in that hour is taken to have had no objects either.
 	if peak == 0 && c.Bytes > 0 {
 		c.Objects = 0
 	}
@@ -68,7 +69,8 @@ func (u *Usage) Total() (t ClassUsage) {
 	return t
 }
 
-// Add adds what the same or another bucket uses elsewhere.
+// Add adds o to u. o is what another bucket uses, or what the same bucket uses on another name
+// server.
 func (u *Usage) Add(o *Usage) {
 	for i := range u.Classes {
 		u.Classes[i].Add(&o.Classes[i])
@@ -112,6 +114,8 @@ func ReadLeastUsage(ctx context.Context, t Topology, buckets []BucketID) ([]Usag
 	return readUsage(ctx, t, UsageRequest{Buckets: buckets, Counted: true})
 }
 
+// readUsage returns what each of r.Buckets uses in the whole volume. It asks for the buckets in
+// batches, and repeats a batch if slots have moved meanwhile.
 func readUsage(ctx context.Context, t Topology, r UsageRequest) ([]Usage, error) {
 	var all []Usage
 	for page := range slices.Chunk(r.Buckets, MaxUsageBuckets) {
@@ -129,12 +133,13 @@ func readUsage(ctx context.Context, t Topology, r UsageRequest) ([]Usage, error)
 	return all, nil
 }
 
-// leastTimeout is how long ReadLeastUsage waits for each answer.
+// leastTimeout is how long the functions that need only a lower bound of the usage wait for each
+// answer.
 const leastTimeout = time.Second
 
-// askUsage asks each name server once for all its buckets, and adds up the answers. With least, it
-// skips servers that fail, as ReadLeastUsage says.
-func askUsage(ctx context.Context, t Topology, buckets []BucketID, least bool, endOf int64) ([]Usage, error) {
+// askUsage asks each name server once for all its buckets, and adds up the answers. If lowerBound
+// is true, it skips servers that fail, and accepts incomplete counts. endOf is as in UsageRequest.
+func askUsage(ctx context.Context, t Topology, buckets []BucketID, lowerBound bool, endOf int64) ([]Usage, error) {
 	type question struct {
 		UsageRequest
 		at []int // for each bucket of the request, its index in buckets
@@ -176,8 +181,8 @@ func askUsage(ctx context.Context, t Topology, buckets []BucketID, least bool, e
 	for s, q := range ask {
 		work.Go(func() error {
 			ctx := ctx
-			q.Counted = least
-			if least {
+			q.Counted = lowerBound
+			if lowerBound {
 				var cancel context.CancelFunc
 				ctx, cancel = context.WithTimeout(ctx, leastTimeout)
 				defer cancel()
@@ -187,8 +192,8 @@ func askUsage(ctx context.Context, t Topology, buckets []BucketID, least bool, e
 				err = fault.New(fault.Unavailable, "a name server sent the usage of %d buckets, want %d", len(found),
 					len(q.at))
 			}
-			// fault.Elsewhere is never skipped, because the caller retries it with new shares.
-			if err != nil && least && fault.KindOf(err) != fault.Elsewhere {
+			// fault.Elsewhere is never skipped: slots have moved, and the caller will ask again.
+			if err != nil && lowerBound && fault.KindOf(err) != fault.Elsewhere {
 				return nil
 			}
 			mu.Lock()
@@ -204,17 +209,20 @@ func askUsage(ctx context.Context, t Topology, buckets []BucketID, least bool, e
 
 // ReadUserUsage returns the sum of what the buckets of a user use, and the number of these buckets.
 func ReadUserUsage(ctx context.Context, t Topology, user UserID) (total Usage, buckets int64, err error) {
-	return readUserUsage(ctx, t, user, false)
+	return readUserUsage(ctx, t, user, false /* lowerBound */)
 }
 
 // ReadLeastUserUsage returns a lower bound of the total of ReadUserUsage, as ReadLeastUsage does
 // for ReadUsage.
 func ReadLeastUserUsage(ctx context.Context, t Topology, user UserID) (total Usage, err error) {
-	total, _, err = readUserUsage(ctx, t, user, true)
+	total, _, err = readUserUsage(ctx, t, user, true /* lowerBound */)
 	return total, err
 }
 
-func readUserUsage(ctx context.Context, t Topology, user UserID, least bool) (total Usage, buckets int64, err error) {
+// readUserUsage lists the buckets of a user on all name servers, and adds up their usage. If
+// lowerBound is true, it skips servers that fail, and accepts incomplete counts.
+func readUserUsage(ctx context.Context, t Topology, user UserID, lowerBound bool) (
+	total Usage, buckets int64, err error) {
 	servers, err := t.RecordServers()
 	if err != nil {
 		return total, 0, err
@@ -223,7 +231,7 @@ func readUserUsage(ctx context.Context, t Topology, user UserID, least bool) (to
 	// ids collects buckets until add reads their usage into total.
 	var ids []BucketID
 	add := func() error {
-		used, err := readUsage(ctx, t, UsageRequest{Buckets: ids, Counted: least})
+		used, err := readUsage(ctx, t, UsageRequest{Buckets: ids, Counted: lowerBound})
 		for i := range used {
 			total.Add(&used[i])
 		}
@@ -234,8 +242,8 @@ func readUserUsage(ctx context.Context, t Topology, user UserID, least bool) (to
 	for _, ns := range servers {
 		r := ListBucketsRequest{Owner: user, Limit: MaxUsageBuckets}
 		for more := true; more; {
-			page, err := listBuckets(ctx, ns, r, least)
-			if err != nil && least {
+			page, err := listBuckets(ctx, ns, r, lowerBound)
+			if err != nil && lowerBound {
 				break
 			}
 			if err != nil {
@@ -253,12 +261,14 @@ func readUserUsage(ctx context.Context, t Topology, user UserID, least bool) (to
 			more = page.More && len(page.Buckets) > 0
 		}
 	}
-	err = add() // changes total and buckets
+	err = add() // adds the last buckets, so it must run before total and buckets are read
 	return total, buckets, err
 }
 
-func listBuckets(ctx context.Context, ns NameServer, r ListBucketsRequest, least bool) (OwnedPage, error) {
-	if least {
+// listBuckets returns a page of the buckets of r.Owner on one name server. If lowerBound is true,
+// it waits at most leastTimeout.
+func listBuckets(ctx context.Context, ns NameServer, r ListBucketsRequest, lowerBound bool) (OwnedPage, error) {
+	if lowerBound {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, leastTimeout)
 		defer cancel()

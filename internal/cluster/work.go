@@ -9,7 +9,7 @@ type NameWork struct {
 	Replications int64 // changes that wait to be replicated to other buckets
 	Expired      int64 // versions and uploads that lifecycle rules have expired since the server started
 	Transitioned int64 // versions that lifecycle rules have moved to other storage classes since the start
-	Unconfirmed  bool  // no bytes are freed until an administrator has confirmed the names
+	Unconfirmed  bool  // after a restore, no bytes are freed until an administrator confirms the names
 }
 
 // NameWorker is a name server that reports its background work. The cost of a call does not depend
