@@ -23,7 +23,8 @@ func (*ABAC) XMLRoot() string { return "AbacStatus" }
 func (a *ABAC) Encode() ([]byte, error) {
 	switch a.Status {
 	case abacEnabled:
-		return []byte{1, 1}, nil
+		const format, enabled = 1, 1
+		return []byte{format, enabled}, nil
 	case abacDisabled:
 		return nil, nil
 	}

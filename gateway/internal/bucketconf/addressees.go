@@ -33,6 +33,7 @@ func DecodeAddressees(b []byte) (all []Addressee, err error) {
 	if b == nil {
 		return nil, nil
 	}
+	// A valid value has one byte for the format, followed by whole addressees.
 	if len(b)%addresseeBytes != 1 || b[0] != formatAddressees {
 		return nil, fault.Undecodable("gateway: the addressees of an ACL", b, formatAddressees)
 	}

@@ -24,6 +24,7 @@ func codeOf(t *testing.T, err error) string {
 	return e.Code
 }
 
+// decode wraps the XML text content in the root element of doc, and decodes it into doc.
 func decode(t *testing.T, doc s3.Document, content string) {
 	t.Helper()
 	text := "<" + doc.XMLRoot() + ">" + content + "</" + doc.XMLRoot() + ">"
@@ -37,6 +38,8 @@ type withIA struct{ cluster.StorageClasses }
 
 func (withIA) HasClass(class uint8) bool { return s3.StorageClasses[class] == "STANDARD_IA" }
 
+// TestCheckLifecycle checks which actions a lifecycle rule may have on a volume whose only extra
+// storage class is STANDARD_IA, and that CheckLifecycle fills in the values that were left out.
 func TestCheckLifecycle(t *testing.T) {
 	t.Parallel()
 	const expire = "<Expiration><Days>30</Days></Expiration>"
@@ -44,17 +47,17 @@ func TestCheckLifecycle(t *testing.T) {
 		return "<Transition><Days>" + days + "</Days><StorageClass>" + class + "</StorageClass></Transition>"
 	}
 	for _, tc := range []struct {
-		actions  string
-		anyClass bool
-		want     string
+		actions  string // the XML of the rule's actions
+		anyClass bool   // whether the rule may name storage classes that the volume lacks
+		want     string // the S3 error code; "" if the rule is valid
 	}{
 		{expire, false, ""},
 		{"", false, "InvalidRequest"},
 		{move("10", "STANDARD_IA") + expire, false, ""},
-		{move("30", "STANDARD_IA") + expire, false, "InvalidArgument"},
+		{move("30", "STANDARD_IA") + expire, false, "InvalidArgument"}, // expires too early
 		{move("10", "GLACIER"), false, "InvalidArgument"},
 		{move("10", "GLACIER"), true, ""},
-		{move("10", "GLACIER") + move("20", "STANDARD_IA"), true, "InvalidArgument"},
+		{move("10", "GLACIER") + move("20", "STANDARD_IA"), true, "InvalidArgument"}, // wrong order of classes
 	} {
 		var conf lifecycle.Configuration
 		decode(t, &conf, "<Rule><Filter/><Status>Enabled</Status>"+tc.actions+"</Rule>")
@@ -67,6 +70,8 @@ func TestCheckLifecycle(t *testing.T) {
 	}
 }
 
+// TestParseNotification checks the error codes for notification documents on a gateway that accepts
+// only the region "eu".
 func TestParseNotification(t *testing.T) {
 	t.Parallel()
 	queue := func(arn string) string {
@@ -76,8 +81,8 @@ func TestParseNotification(t *testing.T) {
 	for content, want := range map[string]string{
 		good:                          "",
 		good + good:                   "InvalidArgument", // the two rules overlap
-		queue("arn:aws:sqs:us:1:q"):   "InvalidArgument",
-		queue("arn:aws:sns:eu:1:q"):   "InvalidArgument",
+		queue("arn:aws:sqs:us:1:q"):   "InvalidArgument", // the region is wrong
+		queue("arn:aws:sns:eu:1:q"):   "InvalidArgument", // a queue's service must be sqs
 		"<EventBridgeConfiguration/>": "NotImplemented",
 	} {
 		var doc Notification
@@ -93,6 +98,8 @@ func TestParseNotification(t *testing.T) {
 func TestConfigurations(t *testing.T) {
 	t.Parallel()
 	var b cluster.Bucket
+	// put stores a metrics configuration in the bucket. It returns the S3 error code, or "" on
+	// success.
 	put := func(id string) string {
 		doc := Metrics.NewDocument()
 		decode(t, doc, "<Id>"+id+"</Id>")
@@ -121,12 +128,14 @@ func TestConfigurations(t *testing.T) {
 	expect("add after the deletion", put("more"), "")
 }
 
+// TestOwnTags checks that only the exact tag ostor:etag=random turns on random ETags, and that a
+// misspelled value is refused.
 func TestOwnTags(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		tag    s3.Tag
-		want   string
-		random bool
+		want   string // the error code of CheckTags; "" if the tag is valid
+		random bool   // the expected result of RandomETags
 	}{
 		{s3.Tag{Key: "ostor:etag", Value: "random"}, "", true},
 		{s3.Tag{Key: "ostor:etag", Value: "randon"}, "InvalidTag", false},

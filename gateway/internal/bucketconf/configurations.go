@@ -57,7 +57,8 @@ const (
 // the whole value into the bucket before it calls Put, Delete, Get or List.
 func (k *Kind) Attribute() uint16 { return k.attr }
 
-// CheckID checks the configuration id in the URL of a request that changes a configuration.
+// CheckID refuses a request that changes a configuration if the configuration id in its URL is
+// empty.
 func CheckID(id string) error {
 	if id == "" {
 		return invalidConfiguration("InvalidConfigurationId", "The specified configuration id is invalid.")
@@ -82,7 +83,8 @@ func (k *Kind) Check(id string, doc Document) (text string, err error) {
 	return strings.TrimSuffix(inner, "</"+k.element+">"), nil
 }
 
-// Put adds a configuration to the record of a bucket, or replaces the one with this id.
+// Put adds a configuration to the record of a bucket, or replaces the one with this id. text is the
+// XML that Check has returned for the configuration.
 func (k *Kind) Put(b *cluster.Bucket, id, text string) error {
 	list, err := k.texts(b)
 	if err != nil {
@@ -104,7 +106,8 @@ func (k *Kind) Delete(b *cluster.Bucket, id string) error {
 	return k.store(b, slices.Delete(list, i, i+1))
 }
 
-// Get returns a function that writes the reply of GetBucket...Configuration.
+// Get returns a function that writes the configuration with this id as the reply of a request such
+// as GetBucketMetricsConfiguration.
 func (k *Kind) Get(b *cluster.Bucket, id string) (func(*s3.XML), error) {
 	list, i, err := k.find(b, id)
 	if err != nil {
@@ -117,7 +120,8 @@ func (k *Kind) Get(b *cluster.Bucket, id string) (func(*s3.XML), error) {
 	}, nil
 }
 
-// List returns a function that writes a page of ListBucket...Configurations.
+// List returns a function that writes one page of the reply of a request such as
+// ListBucketMetricsConfigurations. token is the continuation token, or "" for the first page.
 func (k *Kind) List(b *cluster.Bucket, token string) (func(*s3.XML), error) {
 	list, err := k.texts(b)
 	if err != nil {
@@ -167,6 +171,7 @@ func Inventories(b *cluster.Bucket) ([]*inventory.Configuration, error) {
 	all := make([]*inventory.Configuration, len(list))
 	for i, text := range list {
 		all[i] = new(inventory.Configuration)
+		// The stored text has no root element, so wrap it in one. Its name does not matter.
 		if err := xml.Unmarshal([]byte("<I>"+text+"</I>"), all[i]); err != nil {
 			return nil, errAttr
 		}
@@ -224,8 +229,9 @@ func invalidConfiguration(code, message string) error {
 
 const formatConfigurations = 1
 
-// encodeConfigurations returns the value of cluster.AttrMetrics, AttrAnalytics or AttrTiering, nil
-// for no configurations. Each text is the content of an XML element.
+// encodeConfigurations returns the value of the bucket attribute that stores the configurations of
+// one Kind, or nil if there are none. Each text is the XML inside of a configuration's root
+// element.
 func encodeConfigurations(texts []string) []byte {
 	if len(texts) == 0 {
 		return nil

@@ -14,7 +14,7 @@ import (
 // objects that it applies to.
 type selection struct {
 	ID     string        `xml:"Id"`
-	Filter *objectFilter `xml:"Filter"` // nil: all objects
+	Filter *objectFilter `xml:"Filter"` // nil if the configuration applies to all objects
 }
 
 // objectFilter selects objects by prefix, by tag, or by several conditions under And. A document
@@ -30,6 +30,7 @@ type objectFilter struct {
 
 var configurationID = regexp.MustCompile(`^[a-zA-Z0-9\-_.]+$`)
 
+// check validates the id and the filter of a configuration. id is the id in the request's URL.
 func (s *selection) check(id string) error {
 	switch {
 	case s.ID == "" || len(s.ID) > 64:
@@ -42,6 +43,8 @@ func (s *selection) check(id string) error {
 	case s.Filter == nil:
 		return nil
 	}
+
+	// The conditions stand either directly in the filter, or in its And element.
 	f := s.Filter
 	prefix := f.Prefix
 	tags := f.Tags
@@ -153,18 +156,18 @@ func (t *TieringConfiguration) check(id string) error {
 	const archive, deep = "ARCHIVE_ACCESS", "DEEP_ARCHIVE_ACCESS"
 	minDays := map[string]int{archive: 90, deep: 180}
 	days := map[string]int{}
-	for _, to := range t.Tierings {
+	for _, tiering := range t.Tierings {
 		switch {
-		case days[to.Tier] != 0:
+		case days[tiering.Tier] != 0:
 			return invalidTier("All Access Tiers in a configuration must be unique. Found duplicate entry for " +
-				to.Tier + ".")
-		case to.Days < minDays[to.Tier]:
-			return invalidTier("Days specified in " + to.Tier + " tier should not be less than " +
-				strconv.Itoa(minDays[to.Tier]) + ".")
-		case to.Days > 730:
-			return invalidTier("Days specified in " + to.Tier + " tier should not be more than 730.")
+				tiering.Tier + ".")
+		case tiering.Days < minDays[tiering.Tier]:
+			return invalidTier("Days specified in " + tiering.Tier + " tier should not be less than " +
+				strconv.Itoa(minDays[tiering.Tier]) + ".")
+		case tiering.Days > 730:
+			return invalidTier("Days specified in " + tiering.Tier + " tier should not be more than 730.")
 		}
-		days[to.Tier] = to.Days
+		days[tiering.Tier] = tiering.Days
 	}
 	if days[deep] != 0 && days[deep] <= days[archive] {
 		return invalidTier("Days specified in DEEP_ARCHIVE_ACCESS should be greater than days specified in " +

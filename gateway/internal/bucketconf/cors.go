@@ -44,6 +44,8 @@ func DecodeCORS(b []byte) (*s3.CORSConfiguration, error) {
 		if err != nil {
 			return nil, err
 		}
+
+		// Each list is stored as a count, followed by that many strings.
 		for _, list := range [...]*[]string{&r.Origins, &r.Methods, &r.Headers, &r.Expose} {
 			n, size := binary.Uvarint(b)
 			if size <= 0 || n > uint64(len(b)) {

@@ -24,12 +24,15 @@ func TestTagsFormat(t *testing.T) {
 	if got, err := DecodeTags(b); err != nil || !slices.Equal(got, tags) {
 		t.Errorf("got %v, %v", got, err)
 	}
+
+	// A truncated value must never decode to all tags.
 	for n := 1; n < len(b); n++ {
 		if got, err := DecodeTags(b[:n]); err == nil && len(got) >= len(tags) {
 			t.Errorf("%d bytes decode to %v", n, got)
 		}
 	}
-	if _, err := DecodeTags([]byte{9}); err == nil {
+	const unknownFormat = 9
+	if _, err := DecodeTags([]byte{unknownFormat}); err == nil {
 		t.Error("an unknown format is read")
 	}
 }
@@ -88,6 +91,7 @@ func TestWebsiteFormat(t *testing.T) {
 		if got, err := DecodeWebsite(b); err != nil || !reflect.DeepEqual(got, conf) {
 			t.Errorf("%s: got %+v, %v", want, got, err)
 		}
+		// A value that lacks its first byte, the format, must be refused.
 		if _, err := DecodeWebsite(b[1:]); err == nil {
 			t.Errorf("%s: a part is read", want)
 		}
@@ -109,6 +113,7 @@ func TestBucketLockFormat(t *testing.T) {
 		if got, err := DecodeLock(b); err != nil || !reflect.DeepEqual(got, d) {
 			t.Errorf("%s: got %+v, %v", want, got, err)
 		}
+		// A value that lacks its first byte, the format, must be refused.
 		if _, err := DecodeLock(b[1:]); err == nil {
 			t.Errorf("%s: a part is read", want)
 		}

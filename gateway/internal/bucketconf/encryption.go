@@ -10,10 +10,10 @@ import (
 
 // Encryption is the default encryption of a bucket: the value of cluster.AttrEncryption.
 type Encryption struct {
-	Method    sse.Method // how new objects are encrypted; 0 = they are not encrypted
+	Method    sse.Method // how new objects are encrypted; 0 if they are not
 	BucketKey bool       // whether objects with SSE-KMS share an outer key
 	Blocked   bool       // whether requests with SSE-C are refused
-	KeyID     string     // the KMS key for SSE-KMS; "" = the default key
+	KeyID     string     // the KMS key for SSE-KMS; "" selects the default key
 }
 
 // Types of encryption that a bucket can refuse.
@@ -84,7 +84,8 @@ func (e *Encryption) Encode() []byte {
 	return append([]byte{formatBucketEncryption, byte(e.Method), bits}, e.KeyID...)
 }
 
-// DecodeEncryption decodes the value of cluster.AttrEncryption.
+// DecodeEncryption decodes the value of cluster.AttrEncryption: one byte each for the format, the
+// method and the flags, followed by the id of the KMS key.
 func DecodeEncryption(b []byte) (e Encryption, err error) {
 	if len(b) < 3 || b[0] != formatBucketEncryption || b[2] >= encryptionEnd {
 		return e, fault.Undecodable("gateway: the encryption of the bucket", b, formatBucketEncryption)
@@ -96,7 +97,7 @@ func DecodeEncryption(b []byte) (e Encryption, err error) {
 		KeyID:     string(b[3:]),
 	}
 	switch e.Method {
-	case 0, sse.Managed, sse.KMS:
+	case 0, sse.Managed, sse.KMS: // 0 means that new objects are not encrypted
 		return e, nil
 	}
 	return e, errAttr

@@ -28,13 +28,15 @@ var transitionClasses = []string{
 	"STANDARD_IA", "INTELLIGENT_TIERING", "ONEZONE_IA", "REDUCED_REDUNDANCY", "GLACIER_IR", "GLACIER", "DEEP_ARCHIVE",
 }
 
-// Values of the header X-Amz-Transition-Default-Minimum-Object-Size. In ostor both mean the same:
-// objects below 128 KiB stay in their storage class, unless the filter of a rule has a size.
+// minimumSizes are the values of the header X-Amz-Transition-Default-Minimum-Object-Size. In ostor
+// both mean the same: objects below 128 KiB stay in their storage class, unless the filter of a
+// rule has a size.
 var minimumSizes = []string{"all_storage_classes_128K", "varies_by_storage_class"}
 
 // CheckLifecycle checks the document of PutBucketLifecycleConfiguration. It fills in what was left
 // out: the minimum size, the ids of rules, and the numbers of storage classes. With anyClass, rules
-// may name storage classes that the volume does not have. Such objects stay where they are.
+// may name storage classes that the volume does not have. A transition to such a class does
+// nothing.
 func CheckLifecycle(conf *lifecycle.Configuration, volume cluster.StorageClasses, anyClass bool) error {
 	if conf.MinimumSize == "" {
 		conf.MinimumSize = minimumSizes[0]
@@ -100,6 +102,8 @@ func (l lifecycleCheck) rule(r *lifecycle.Rule) error {
 			return err
 		}
 	}
+
+	// The rule needs at least one action, and each of its actions must be valid.
 	hasAction := r.Expiration != nil || r.NoncurrentExpiration != nil || r.AbortUploads != nil ||
 		len(r.Transitions) > 0 || len(r.NoncurrentTransitions) > 0
 	if !hasAction {
@@ -183,6 +187,8 @@ func refuseConditions(r *lifecycle.Rule, action string) error {
 	return nil
 }
 
+// checkExpiration checks the Expiration action of a rule, if it has one. The action removes expired
+// delete markers, or has either a date or a number of days.
 func checkExpiration(r *lifecycle.Rule) error {
 	e := r.Expiration
 	if e == nil {
@@ -206,6 +212,7 @@ func positive(days int, name, action string) error {
 	return nil
 }
 
+// checkDate returns an error unless t is at midnight UTC.
 func checkDate(t time.Time) error {
 	if !t.Equal(t.Truncate(24 * time.Hour)) {
 		return invalidArgument("'Date' must be at midnight GMT")
@@ -276,7 +283,7 @@ func (l lifecycleCheck) noncurrent(r *lifecycle.Rule) error {
 }
 
 // checkNewer checks the element NewerNoncurrentVersions of an action. newer is nil if the element
-// is absent.
+// is absent. Only a rule with a Filter, which Amazon calls "Lifecycle V2", may have the element.
 func checkNewer(r *lifecycle.Rule, newer *int, action string) error {
 	switch {
 	case newer == nil:
@@ -292,7 +299,7 @@ func checkNewer(r *lifecycle.Rule, newer *int, action string) error {
 
 // transitionStep is one transition of a lifecycle rule.
 type transitionStep struct {
-	name  string // of the target storage class
+	name  string // the name of the storage class to which objects move
 	class *uint8 // points into the rule, where the number of the storage class is to be stored
 	when  int64  // a number of days, or a date in Unix seconds
 }
@@ -313,6 +320,9 @@ func (l lifecycleCheck) order(r *lifecycle.Rule, steps []transitionStep, field s
 		if field != "Date" && s.when < 0 {
 			return invalidArgument(fmt.Sprintf("'%s' in %s action must be nonnegative", field, action))
 		}
+
+		// Compare the step with each one before it. Of two storage classes, the one that comes
+		// later in transitionClasses must have the later time.
 		for _, before := range steps[:i] {
 			earlier := before
 			later := s
@@ -341,7 +351,8 @@ func (l lifecycleCheck) order(r *lifecycle.Rule, steps []transitionStep, field s
 	return nil
 }
 
-// described names a rule by its prefix, as the errors of S3 do.
+// described returns the phrase with which error messages name a rule. As at Amazon, it gives the
+// rule's prefix.
 func described(r *lifecycle.Rule) string {
 	prefix := ""
 	if p := r.Conditions().Prefix; p != nil {
@@ -371,6 +382,8 @@ func checkRuleForms(rules []lifecycle.Rule) error {
 		case withFilters:
 			continue
 		}
+
+		// The rules have no filters, so compare the prefix with that of each earlier rule.
 		for j := range rules[:i] {
 			earlier := &rules[j]
 			overlap := strings.HasPrefix(*earlier.Prefix, *r.Prefix) || strings.HasPrefix(*r.Prefix, *earlier.Prefix)

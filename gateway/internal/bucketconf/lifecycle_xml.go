@@ -58,7 +58,8 @@ func WriteLifecycle(x *s3.XML, conf *lifecycle.Configuration) {
 	x.Close("LifecycleConfiguration")
 }
 
-// writeWhen writes a number of days or a date.
+// writeWhen writes when a lifecycle action is due: days as an element with the given name, and date
+// as the element Date. It leaves out whichever is nil.
 func writeWhen(x *s3.XML, name string, days *int, date *time.Time) {
 	if days != nil {
 		x.Int(name, int64(*days))
@@ -74,8 +75,8 @@ func writeNewer(x *s3.XML, newer *int) {
 	}
 }
 
-// writeFilter writes the conditions of a lifecycle rule as the element name, which is Filter or
-// And.
+// writeFilter writes the conditions of a lifecycle rule. name is the XML element that encloses
+// them, "Filter" or "And".
 func writeFilter(x *s3.XML, name string, f *lifecycle.Filter) {
 	x.Open(name)
 	if f.And != nil {

@@ -21,7 +21,9 @@ const (
 	lockUnitYears = 1
 )
 
-// EncodeLock returns the value of cluster.AttrLock.
+// EncodeLock returns the value of cluster.AttrLock: a byte each for the format, the mode and the
+// unit of the retention period, followed by the period. d is nil if the bucket has no default
+// retention.
 func EncodeLock(d *s3.DefaultRetention) []byte {
 	b := make([]byte, bucketLockBytes)
 	b[0] = formatBucketLock
@@ -41,8 +43,9 @@ func EncodeLock(d *s3.DefaultRetention) []byte {
 	return b
 }
 
-// DecodeLock decodes the value of cluster.AttrLock. It returns nil for a lock without a
-// default retention.
+// DecodeLock decodes the value of cluster.AttrLock: a byte each for the format, the mode and the
+// unit of the retention period, followed by the period. It returns nil for a lock without a default
+// retention.
 func DecodeLock(b []byte) (*s3.DefaultRetention, error) {
 	if len(b) != bucketLockBytes || b[0] != formatBucketLock || b[1] > lockModeCompliance || b[2] > lockUnitYears {
 		return nil, fault.Undecodable("gateway: the object lock of the bucket", b, formatBucketLock)
@@ -60,7 +63,8 @@ func DecodeLock(b []byte) (*s3.DefaultRetention, error) {
 	return d, nil
 }
 
-// RetentionMode returns the name of a mode in S3.
+// RetentionMode returns S3's name for the retention mode of an object lock, COMPLIANCE or
+// GOVERNANCE.
 func RetentionMode(compliance bool) string {
 	if compliance {
 		return s3.Compliance

@@ -15,7 +15,7 @@ import (
 type LogTarget struct {
 	Bucket, Prefix string
 	Format         s3.LogKeyFormat
-	Grants         acl.ACL // what others than the owner may do with each log object
+	Grants         acl.ACL // the permissions that other accounts get on each log object
 }
 
 const formatLogging = 1
@@ -54,8 +54,9 @@ func DecodeLogTarget(b []byte) (t LogTarget, err error) {
 	return t, nil
 }
 
-// NewKey returns the key for a new log object, which has requests to the bucket source that were
-// made on day. The key contains day if logs are partitioned by event time, and otherwise now.
+// NewKey returns the key for a new log object. source is the bucket whose requests are logged, and
+// day is the day on which they were made. The time in the key is day if logs are partitioned by
+// event time. Otherwise it is the current time, now.
 func (t *LogTarget) NewKey(source *cluster.Bucket, region string, day, now time.Time) string {
 	partition := ""
 	if t.Format == s3.LogKeyByEventTime {

@@ -52,12 +52,12 @@ func (d *Notification) Parse(acceptsRegion func(string) bool) (*notify.Configura
 		return nil, s3.ErrNotImplemented.With("EventBridgeConfiguration is not implemented.")
 	}
 	conf := new(notify.Configuration)
-	for _, of := range []struct {
+	for _, group := range []struct {
 		kind  notify.Kind
 		rules []notificationRuleXML
 	}{{notify.Topic, d.Topics}, {notify.Queue, d.Queues}, {notify.Function, d.Functions}} {
-		for i := range of.rules {
-			r, err := of.rules[i].parse(of.kind, acceptsRegion)
+		for i := range group.rules {
+			r, err := group.rules[i].parse(group.kind, acceptsRegion)
 			if err != nil {
 				return nil, err
 			}
@@ -77,11 +77,11 @@ func (d *Notification) Parse(acceptsRegion func(string) bool) (*notify.Configura
 		r := &rules[i]
 		r.Events = slices.Compact(slices.Sorted(slices.Values(r.Events)))
 		for k := range rules[:i] {
-			o := &rules[k]
-			if o.ID == r.ID {
+			earlier := &rules[k]
+			if earlier.ID == r.ID {
 				return nil, s3.BadArgument("Id", r.ID, "Same ID used for multiple configurations. IDs must be unique.")
 			}
-			if o.Overlaps(r) {
+			if earlier.Overlaps(r) {
 				return nil, invalidArgument("Configuration is ambiguously defined. Cannot have overlapping suffixes " +
 					"in two rules if the prefixes are overlapping for the same event type.")
 			}
@@ -90,7 +90,10 @@ func (d *Notification) Parse(acceptsRegion func(string) bool) (*notify.Configura
 	return conf, nil
 }
 
+// parse checks the ARN, the events and the filter of one rule for a target of the given kind, and
+// returns the rule. It gives a random id to a rule without one.
 func (d *notificationRuleXML) parse(kind notify.Kind, acceptsRegion func(string) bool) (r notify.Rule, err error) {
+	// A valid rule sets only one of Topic, Queue and Function, so joining them yields its ARN.
 	r = notify.Rule{ID: d.ID, Kind: kind, ARN: d.Topic + d.Queue + d.Function, Events: d.Events}
 	if r.ID == "" {
 		r.ID = rand.Text()

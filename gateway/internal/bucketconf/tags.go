@@ -45,8 +45,8 @@ func DecodeTags(b []byte) (tags []s3.Tag, err error) {
 	return tags, nil
 }
 
-// Tags of a bucket whose keys begin with ownTags are settings that Amazon S3 does not have. As
-// tags, they can be set with every client, and need no operation of their own
+// ownTags is the key prefix of the bucket tags that are settings of ostor. Amazon S3 does not have
+// these settings. As tags, they can be set with every client, and need no operation of their own
 // (docs/reference/s3.md, "Random ETags").
 const ownTags = "ostor:"
 
