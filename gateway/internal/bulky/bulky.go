@@ -37,23 +37,25 @@ type lane struct {
 // Acquire waits until no other request of the tenant reads a bulky document. The caller must call
 // end to let the tenant's next request in. Acquire returns fair.ErrBusy after waitTimeout.
 func (lim *Limiter) Acquire(ctx context.Context, tenant uint64) (end func(), err error) {
-	l := lim.join(tenant)
+	queue := lim.join(tenant)
 	select {
-	case l.semaphore <- struct{}{}:
+	// The semaphore has room for one value. Sending takes it, and receiving releases it.
+	case queue.semaphore <- struct{}{}:
 		return func() {
-			<-l.semaphore
-			lim.leave(tenant, l)
+			<-queue.semaphore
+			lim.leave(tenant, queue)
 		}, nil
 	case <-time.After(waitTimeout):
 		err = fair.ErrBusy
 	case <-ctx.Done():
 		err = ctx.Err()
 	}
-	lim.leave(tenant, l)
+	lim.leave(tenant, queue)
 	return nil, err
 }
 
-// join counts a request in the tenant's lane, and creates the lane if there is none.
+// join adds a request to the count of the tenant's queue, and returns the queue. It creates the
+// queue if the tenant has none.
 func (lim *Limiter) join(tenant uint64) *lane {
 	lim.mu.Lock()
 	defer lim.mu.Unlock()
@@ -69,7 +71,8 @@ func (lim *Limiter) join(tenant uint64) *lane {
 	return l
 }
 
-// leave undoes join. The last request to leave removes the lane.
+// leave takes a request off the count of the tenant's queue l. The last request to leave removes
+// the queue.
 func (lim *Limiter) leave(tenant uint64, l *lane) {
 	lim.mu.Lock()
 	defer lim.mu.Unlock()

@@ -10,11 +10,14 @@ import (
 	"ostor/internal/base/fair"
 )
 
+// TestLimiter checks that a request waits only for requests of its own tenant, and how its wait
+// ends.
 func TestLimiter(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const alice, bob = 1, 2
 		var limiter Limiter
+		// take calls Acquire, and checks how long the call has waited and which error it returns.
 		take := func(ctx context.Context, tenant uint64, wantWait time.Duration, wantErr error) (end func()) {
 			t.Helper()
 			begin := time.Now()
