@@ -23,8 +23,8 @@ const Top = 20
 type Census struct {
 	Time     time.Time  `json:"time"`
 	Total    Consumer   `json:"total"`
-	Accounts []Consumer `json:"accounts"` // the largest first
-	Buckets  []Consumer `json:"buckets"`  // the largest first
+	Accounts []Consumer `json:"accounts"` // sorted by total bytes, the largest first
+	Buckets  []Consumer `json:"buckets"`  // sorted by total bytes, the largest first
 }
 
 // Consumer is a bucket, an account or the volume, with what it uses.
@@ -56,6 +56,8 @@ func (c Consumer) with(bucket *cluster.ClassUsage) Consumer {
 	return c
 }
 
+// largestFirst orders consumers by their total bytes, descending. It breaks ties by the bucket's
+// name, and then by the owner.
 func largestFirst(a, b Consumer) int {
 	return cmp.Or(cmp.Compare(b.TotalBytes(), a.TotalBytes()), cmp.Compare(a.Bucket, b.Bucket),
 		cmp.Compare(a.Owner, b.Owner))
@@ -68,7 +70,7 @@ type Counter struct {
 	buckets  []Consumer
 }
 
-// Add counts a bucket.
+// Add adds the usage of a bucket to the totals of the volume and of the bucket's owner.
 func (c *Counter) Add(b *cluster.Bucket, used *cluster.ClassUsage) {
 	if c.accounts == nil {
 		c.accounts = map[cluster.UserID]Consumer{}
