@@ -27,8 +27,8 @@ type Claim struct {
 	written time.Time     // when this gateway last wrote the record
 }
 
-// Observe notes the epoch with which the record was just read. It returns for how long this gateway
-// has seen the record unchanged.
+// Observe remembers the epoch with which the record was just read. It returns for how long this
+// gateway has seen the record unchanged.
 func (c *Claim) Observe(epoch cluster.Epoch, now time.Time) (unchanged time.Duration) {
 	if epoch != c.epoch {
 		c.epoch = epoch
@@ -44,6 +44,7 @@ func (c *Claim) Write(ctx context.Context, t cluster.Topology, record string, va
 	if err := c.apply(ctx, t, record, value); err != nil {
 		return err
 	}
+	// The name server has increased the record's epoch by one for this write.
 	c.epoch++
 	c.written = clock()
 	c.since = c.written

@@ -19,12 +19,16 @@ func TestTakeOver(t *testing.T) {
 	now := time.Unix(0, 0)
 	clock := func() time.Time { return now }
 	var first, second Claim
+
+	// The first gateway claims the work. The second cannot, because it has not read the record.
 	if err := first.Write(ctx, servers, name, []byte("1"), clock); err != nil {
 		t.Fatal(err)
 	}
 	if err := second.Write(ctx, servers, name, []byte("2"), clock); !errors.Is(err, fault.Precondition) {
 		t.Fatalf("a claim without reading the record first: %v", err)
 	}
+
+	// The second gateway sees the record unchanged for a minute, and then takes the work over.
 	r, err := servers.GetRecord(ctx, name)
 	if err != nil {
 		t.Fatal(err)
@@ -38,6 +42,8 @@ func TestTakeOver(t *testing.T) {
 	if err := second.Write(ctx, servers, name, []byte("2"), clock); err != nil || !second.Written().Equal(now) {
 		t.Fatalf("got %v, written at %v", err, second.Written())
 	}
+
+	// The first gateway wakes up, and finds that it has lost the claim.
 	for _, err := range []error{first.Write(ctx, servers, name, []byte("1"), clock), first.Remove(ctx, servers, name)} {
 		if !errors.Is(err, fault.Precondition) {
 			t.Errorf("the first gateway goes on: %v", err)
