@@ -42,6 +42,7 @@ func (p *Progress) Begin(w http.ResponseWriter) {
 	p.extend(time.Now())
 }
 
+// extend moves the read deadline to stallTimeout after now, and restarts the count of bytes.
 func (p *Progress) extend(now time.Time) {
 	p.moved = 0
 	p.last = now
@@ -85,8 +86,8 @@ func (p *Progress) failed() {
 }
 
 // Body wraps the body of a request. It counts the bytes that arrive, and extends the read deadline
-// while they do. While it waits for the client, it pauses its permit, so that other requests can
-// run.
+// while they do. While it waits for the client, it pauses the request's permit in the fair queue,
+// so that other requests can run.
 type Body struct {
 	io.ReadCloser
 	Progress Progress
@@ -118,6 +119,7 @@ func (b *Body) Read(p []byte) (int, error) {
 	b.permit.Pause()
 	defer b.permit.Resume()
 	if b.held.KeptWaiting() {
+		// The request has waited for a service, so the delay is not the client's fault.
 		b.Excuse()
 	}
 
@@ -148,6 +150,8 @@ func (b *Body) Read(p []byte) (int, error) {
 	}
 	b.Bytes += int64(n)
 	b.Progress.Add(n)
+
+	// Record the end of the body once, and adjust the connection's deadlines.
 	if err != nil && b.End.IsZero() {
 		b.End = time.Now()
 		if err == io.EOF {

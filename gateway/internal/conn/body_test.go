@@ -25,6 +25,8 @@ func (d *deadlines) SetWriteDeadline(t time.Time) error {
 	return nil
 }
 
+// TestProgressExtendsDeadlines checks at which rates of a request body Progress extends the read
+// deadline, and that it clears the deadline at the end.
 func TestProgressExtendsDeadlines(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -60,6 +62,7 @@ func TestProgressExtendsDeadlines(t *testing.T) {
 		if n := d.sets - before; n > 4 {
 			t.Errorf("%d deadlines set in a second", n)
 		}
+		// The end of the body clears the deadline.
 		p.Received()
 		if !d.read.IsZero() || !d.write.IsZero() {
 			t.Errorf("after the body: %v and %v", d.read, d.write)

@@ -37,7 +37,7 @@ type connections struct {
 
 	mu      sync.Mutex
 	all     map[net.Conn]*connection
-	from    map[netip.Addr]int // how many connections an address has
+	from    map[netip.Addr]int // the number of connections of each client address
 	waiting list.List          // the idle connections (*connection), the longest idle first
 	stopped bool               // set when the server shuts down
 }
@@ -49,8 +49,8 @@ type connection struct {
 	// address is known only once data has arrived.
 	from netip.Addr
 
-	waiting *list.Element // its element in the list of idle connections; nil while a request runs
-	lingers bool          // it has sent its last reply, and discards the rest of a request body
+	waiting *list.Element // the connection's element in the idle list; nil while a request runs
+	lingers bool          // the last reply was sent, and the rest of a request body is being discarded
 
 	// keptAlive is set if the connection's last request began before the server started to drain.
 	// The client of that request was not told that the connection will close.
@@ -98,37 +98,39 @@ func openFiles() int64 {
 	return int64(min(files.Cur, plenty))
 }
 
-// noteState is the ConnState hook of the server.
+// noteState is the ConnState hook of the HTTP server. It keeps the set of all connections and the
+// list of idle ones up to date, and closes an idle connection if a new one exceeds the limit.
 func (cs *connections) noteState(c net.Conn, state http.ConnState) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	switch state {
 	case http.StateNew:
-		k := &connection{Conn: c}
+		tracked := &connection{Conn: c}
 		if cs.draining.Load() {
-			k.accepted = time.Now()
+			tracked.accepted = time.Now()
 		}
-		cs.all[c] = k
-		cs.from[k.from]++
-		k.waiting = cs.waiting.PushBack(k)
+		cs.all[c] = tracked
+		// Until its first request, a connection is counted under the zero address.
+		cs.from[tracked.from]++
+		tracked.waiting = cs.waiting.PushBack(tracked)
 		if cs.tooMany() {
 			cs.closeOne()
 		}
 	case http.StateIdle:
 		beginHead(c)
-		k := cs.all[c]
-		// net/http answers "OPTIONS *" without calling the handler. Then begin has not run, and the
-		// connection is still in the list.
-		cs.stopWaiting(k)
+		tracked := cs.all[c]
+		// net/http answers "OPTIONS *" without calling the handler. Then cs.begin has not removed
+		// the connection from the idle list, so remove it before adding it again.
+		cs.stopWaiting(tracked)
 		if cs.draining.Load() {
-			k.idleSince = time.Now()
+			tracked.idleSince = time.Now()
 		}
-		k.waiting = cs.waiting.PushBack(k)
+		tracked.waiting = cs.waiting.PushBack(tracked)
 	case http.StateClosed, http.StateHijacked:
-		k := cs.all[c]
-		cs.stopWaiting(k)
+		tracked := cs.all[c]
+		cs.stopWaiting(tracked)
 		delete(cs.all, c)
-		cs.leave(k.from)
+		cs.leave(tracked.from)
 	case http.StateActive:
 		// This state starts with the first byte of a request. The connection counts as idle until
 		// all headers have arrived, and begin is called.
@@ -163,15 +165,19 @@ func (cs *connections) closeOne() {
 	cs.closeWaiting(worst)
 }
 
+// closeWaiting removes an idle connection from the idle list, and closes its socket. The caller
+// holds cs.mu.
 func (cs *connections) closeWaiting(k *connection) {
 	cs.stopWaiting(k)
 	c := k.Conn
 	if t, ok := c.(*tls.Conn); ok {
-		c = t.NetConn() // Close of a TLS connection may wait for the client
+		// Close the socket directly, because closing a TLS connection may wait for the client.
+		c = t.NetConn()
 	}
 	_ = c.Close()
 }
 
+// stopWaiting removes a connection from the idle list, if it is there. The caller holds cs.mu.
 func (cs *connections) stopWaiting(k *connection) {
 	if k.waiting != nil {
 		cs.waiting.Remove(k.waiting)
@@ -187,7 +193,8 @@ func (cs *connections) leave(from netip.Addr) {
 	}
 }
 
-// begin notes that a connection has received the headers of a request from an address.
+// begin marks a connection as busy, because the headers of a request have arrived. remote is the
+// client's address.
 func (cs *connections) begin(c net.Conn, remote string) {
 	endHead(c)
 	cs.mu.Lock()
@@ -199,6 +206,9 @@ func (cs *connections) begin(c net.Conn, remote string) {
 		k.accepted = time.Time{}
 		k.busySince = time.Now()
 	}
+
+	// The first request reveals the client's address. Until then, the connection was counted under
+	// the zero address.
 	if !k.from.IsValid() {
 		cs.leave(k.from)
 		k.from = fair.ClientOf(proxies.AddrOf(remote))
@@ -221,8 +231,8 @@ func connContext(ctx context.Context, c net.Conn) context.Context {
 	return context.WithValue(context.WithValue(ctx, cancelKey{}, cancel), connKey{}, c)
 }
 
-// handler wraps next, so that the connection counts as busy during a request (see begin), and can
-// linger after it.
+// handler wraps next, so that the connection counts as busy during a request. After an early
+// refusal, the wrapper discards the rest of the request's body (see linger).
 func (cs *connections) handler(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		c := r.Context().Value(connKey{}).(net.Conn)

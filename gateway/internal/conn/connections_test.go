@@ -11,7 +11,8 @@ import (
 	"testing/synctest"
 )
 
-// pipes is a listener whose connections follow the clock of synctest.
+// pipes is a listener whose connections are in-memory pipes, so that their deadlines follow the
+// fake clock of synctest.
 type pipes chan net.Conn
 
 func (p pipes) Accept() (net.Conn, error) {
@@ -37,7 +38,7 @@ func (p pipes) dial() (net.Conn, <-chan struct{}) {
 	return ours, closed
 }
 
-// closing is a connection that calls note when it is closed.
+// closing is a connection whose Close also calls the function in its field note.
 type closing struct {
 	net.Conn
 	note func()
@@ -78,6 +79,8 @@ func askOver(t *testing.T, c net.Conn, text string) int {
 // closed, and no request ends early.
 func TestTooManyConnections(t *testing.T) {
 	t.Parallel()
+	// The server keeps most connections. The test opens silent ones that send nothing, and used
+	// ones that send one request.
 	const most, silent, used = 6, 10, 10
 	synctest.Test(t, func(t *testing.T) {
 		l, server := serve()
@@ -115,6 +118,8 @@ func TestTooManyConnections(t *testing.T) {
 				t.Errorf("connection %d of %d: closed %v, want %v", i, len(closed), got, want)
 			}
 		}
+
+		// The upload has survived, and can send the second half of its body.
 		if status := askOver(t, upload, "12345"); status != 200 {
 			t.Errorf("the upload got %d", status)
 		}
@@ -127,8 +132,8 @@ func TestTooManyConnections(t *testing.T) {
 	})
 }
 
-// closable is a connection that notes when it is closed. It has no address, because one behind a
-// proxy learns its address only when the client sends something.
+// closable is a fake connection that records when it is closed. It has no address, like a
+// connection behind a proxy before the client has sent anything.
 type closable struct {
 	net.Conn
 	closed bool
@@ -143,11 +148,15 @@ func (c *closable) Close() error {
 // own, and not the older connection of another client.
 func TestManyConnectionsOfOneAddress(t *testing.T) {
 	t.Parallel()
-	cs := newConnections(0)
+	cs := newConnections(0) // no memory, so the limit is minConnections
+	// ask simulates a request from the given address, after which the connection is idle.
 	ask := func(c net.Conn, from string) {
 		cs.begin(c, from)
 		cs.noteState(c, http.StateIdle)
 	}
+
+	// One client has the oldest connection. A second client opens three times the limit, and sends
+	// a request on every other connection.
 	other := &closable{}
 	cs.noteState(other, http.StateNew)
 	ask(other, "10.0.0.1:80")
@@ -161,6 +170,8 @@ func TestManyConnectionsOfOneAddress(t *testing.T) {
 	if other.closed {
 		t.Error("the oldest connection was closed, and not one of the address with many")
 	}
+
+	// All connections above the limit must have been closed. Report their end, as net/http would.
 	closed := 0
 	for c := range cs.all {
 		if c.(*closable).closed {
@@ -171,6 +182,8 @@ func TestManyConnectionsOfOneAddress(t *testing.T) {
 	if left := len(cs.all); left != cs.most || closed != 2*cs.most+1 {
 		t.Errorf("%d connections were closed, and %d are left", closed, left)
 	}
+
+	// When the other connections end too, nothing of them may be left.
 	for c := range cs.all {
 		cs.noteState(c, http.StateClosed)
 	}

@@ -31,11 +31,12 @@ func (s *Server) AwaitQuiet(ctx context.Context) {
 // the first request of each new connection, which net/http would drop during its Shutdown.
 func (s *Server) finishDrain(ctx context.Context) {
 	s.connections.awaitNone(ctx, (*connection).mayBeReused)
+	// Tell Serve that the errors of the closed listeners are expected.
 	s.unlistened.Store(true)
 	for _, l := range s.listeners {
 		_ = l.Close() // an earlier Shutdown may have closed it
 	}
-	_ = s.serving.Wait() // Wait reports the error
+	_ = s.serving.Wait() // Server.Wait reports the error later
 	s.connections.awaitNone(ctx, (*connection).isNew)
 }
 
@@ -48,6 +49,7 @@ func (cs *connections) awaitNone(ctx context.Context, matches func(*connection) 
 	}
 }
 
+// has reports whether matches returns true for any connection.
 func (cs *connections) has(matches func(*connection) bool) bool {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()

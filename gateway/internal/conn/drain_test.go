@@ -13,6 +13,7 @@ import (
 func TestDrainAwaitsEarlierRequests(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
+		// Simulate a request that begins before the drain, and ends a minute later.
 		s := NewServer(Options{})
 		c, _ := net.Pipe()
 		s.connections.noteState(c, http.StateNew)
@@ -35,6 +36,7 @@ func TestDrainAwaitsFirstRequest(t *testing.T) {
 		s.Drain()
 		c, _ := net.Pipe()
 		s.connections.noteState(c, http.StateNew)
+		// The request arrives just before Shutdown checks the connections again, at reuseTime/2.
 		time.AfterFunc(reuseTime/2-time.Millisecond, func() { s.connections.begin(c, "192.0.2.1:1") })
 		begin := time.Now()
 		if err := s.Shutdown(t.Context()); err != nil || time.Since(begin) != reuseTime/2 {
@@ -53,6 +55,7 @@ func TestQuietAwaitsLongRequests(t *testing.T) {
 		c, _ := net.Pipe()
 		s.connections.noteState(c, http.StateNew)
 		s.connections.begin(c, "192.0.2.1:1")
+		// The upload ends just before AwaitQuiet checks the connections again, at the full minute.
 		time.AfterFunc(time.Minute-time.Millisecond, func() { s.connections.noteState(c, http.StateClosed) })
 		begin := time.Now()
 		s.AwaitQuiet(t.Context())

@@ -27,19 +27,20 @@ func (l expectListener) Accept() (net.Conn, error) {
 	return e, nil
 }
 
-// expectConn is a connection that knows whether it reads the head of a request. The head ends at an
-// empty line, or when a handler starts: with pipelined requests, net/http may read a head before
-// the connection was idle.
+// expectConn is a connection that knows whether it is reading a request's head, that is, the
+// request line and the headers. The head ends at an empty line, or when a handler starts: with
+// pipelined requests, net/http may read a head before the connection was idle.
 type expectConn struct {
 	net.Conn
-	head atomic.Bool
-	text bool // whether the current line has any text; only Read uses it, while head is set
+	head atomic.Bool // set while the request line and the headers are being read
+	text bool        // whether the current line of the headers has any text so far
 }
 
 // NetConn returns the wrapped connection, so that other packages can reach the socket.
 func (c *expectConn) NetConn() net.Conn { return c.Conn }
 
-// beginHead notes that the next bytes of a connection begin a request.
+// beginHead records that the next bytes of a connection are the request line and headers of a new
+// request.
 func beginHead(c net.Conn) {
 	if e, ok := c.(*expectConn); ok {
 		e.text = false
@@ -47,25 +48,30 @@ func beginHead(c net.Conn) {
 	}
 }
 
-// endHead notes that a connection has received the headers of a request.
+// endHead records that a connection has received the headers of a request.
 func endHead(c net.Conn) {
 	if e, ok := c.(*expectConn); ok {
 		e.head.Store(false)
 	}
 }
 
+// Read reads from the connection. If the bytes belong to the headers of a request, it renames
+// unknown Expect headers in place.
 func (c *expectConn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
 	if n > 0 && c.head.Load() {
-		ignoreExpectation(p[:c.endOfHead(p[:n])])
+		headerBytes := c.endOfHead(p[:n])
+		ignoreExpectation(p[:headerBytes])
 	}
 	return n, err
 }
 
-// endOfHead returns how many bytes of b belong to the head. Lines end with LF, with or without a
-// CR, as in net/http. A read may end anywhere. The bytes after the head must not be changed. An
-// empty line before a request counts as the end of its head, so an unknown Expect header after it
-// gets a 417.
+// endOfHead returns how many bytes of b belong to the request line and headers, which end with an
+// empty line. It clears c.head when it finds that line. As in net/http, a line ends with LF, with
+// or without a CR. A line may span several calls.
+//
+// An empty line before a request also counts as the end of the headers. So an unknown Expect header
+// in such a request is not hidden, and gets a 417.
 func (c *expectConn) endOfHead(b []byte) int {
 	for at := 0; ; {
 		line, _, ended := bytes.Cut(b[at:], []byte("\n"))
@@ -76,6 +82,7 @@ func (c *expectConn) endOfHead(b []byte) int {
 			return len(b)
 		}
 		at += len(line) + 1
+		// The line is complete. If it has no text, it ends the headers.
 		if !c.text {
 			c.head.Store(false)
 			return at
@@ -106,8 +113,8 @@ func restoreExpectation(h http.Header) {
 	}
 }
 
-// ignoreExpectation renames the Expect headers other than 100-continue in a head, or in a part of
-// one.
+// ignoreExpectation renames each Expect header other than 100-continue to hiddenExpect, in place.
+// head is the raw text of a request's headers, or a part of that text.
 func ignoreExpectation(head []byte) {
 	const name = "\nexpect:"
 	for rest := head; ; {
@@ -119,7 +126,7 @@ func ignoreExpectation(head []byte) {
 		if bytes.EqualFold(rest[:len(name)], []byte(name)) {
 			value, _, _ := bytes.Cut(rest[len(name):], []byte("\n"))
 			if !bytes.EqualFold(bytes.TrimSpace(value), []byte("100-continue")) {
-				copy(rest[1:], hiddenExpect)
+				copy(rest[1:], hiddenExpect) // rest[0] is the newline before the name
 			}
 		}
 		rest = rest[1:]

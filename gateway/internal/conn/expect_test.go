@@ -6,6 +6,8 @@ import (
 	"testing"
 )
 
+// TestIgnoreExpectation checks that only Expect headers other than 100-continue are renamed. The
+// table maps the raw headers of a request to the expected result.
 func TestIgnoreExpectation(t *testing.T) {
 	t.Parallel()
 	const (

@@ -29,7 +29,8 @@ func HungUp(ctx context.Context) bool {
 	hungUp := true
 	_ = raw.Control(func(fd uintptr) {
 		poll := []unix.PollFd{{Fd: int32(fd), Events: pollPeerClosed}}
-		n, err := unix.Poll(poll, 0)
+		const noWait = 0
+		n, err := unix.Poll(poll, noWait)
 		hungUp = err == nil && n > 0
 	})
 	if cancel, ok := ctx.Value(cancelKey{}).(context.CancelFunc); ok && hungUp {

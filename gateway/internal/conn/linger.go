@@ -19,7 +19,8 @@ const (
 // has left the fair queue, and the connection counts as idle, so it is closed if there are too many
 // connections.
 func (cs *connections) linger(c net.Conn, w http.ResponseWriter, r *http.Request) {
-	if r.ContentLength >= 0 && r.ContentLength <= ProgressBytes { // net/http has read so small a body
+	// net/http itself discards so small a body.
+	if r.ContentLength >= 0 && r.ContentLength <= ProgressBytes {
 		return
 	}
 	// Only a reply with a length is complete before the handler returns.
@@ -40,6 +41,7 @@ func (cs *connections) linger(c net.Conn, w http.ResponseWriter, r *http.Request
 		return
 	}
 
+	// Discard the body for up to lingerTimeout, as long as it keeps arriving.
 	if !cs.beginLingering(c) {
 		return
 	}
@@ -53,7 +55,8 @@ func (cs *connections) linger(c net.Conn, w http.ResponseWriter, r *http.Request
 	}
 }
 
-// beginLingering puts a connection among the idle ones. It returns false during a shutdown.
+// beginLingering marks a connection as one that only discards the rest of a request body, and adds
+// it to the idle list. During a shutdown it does nothing, and returns false.
 func (cs *connections) beginLingering(c net.Conn) bool {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
@@ -66,7 +69,8 @@ func (cs *connections) beginLingering(c net.Conn) bool {
 	return true
 }
 
-// stopLingering closes the connections that linger, so that they do not delay a shutdown.
+// stopLingering closes the connections that only discard the rest of a request body, so that they
+// do not delay a shutdown.
 func (cs *connections) stopLingering() {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()

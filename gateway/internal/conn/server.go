@@ -22,8 +22,8 @@ type Options struct {
 	// Memory is how many bytes all requests together may use. Idle connections get half as much.
 	Memory int64
 
-	TLS     *tls.Config       // nil = plain HTTP and FastCGI
-	Readers slowreader.Limits // how slowly a client may read a reply; zero = readerLimits
+	TLS     *tls.Config       // if nil, the server speaks plain HTTP and FastCGI
+	Readers slowreader.Limits // how slowly a client may read a reply; zero selects readerLimits
 	Logger  *slog.Logger      // required
 
 	// Held returns how many requests are held. Their connections do not count against the limit,
@@ -37,7 +37,7 @@ type Server struct {
 	connections *connections
 	http        []*http.Server // one for each listener
 	listeners   []net.Listener
-	unlistened  atomic.Bool    // Shutdown has closed the listeners itself
+	unlistened  atomic.Bool    // set when Shutdown closes the listeners after a drain
 	serving     errgroup.Group // returns the errors of the listeners
 }
 
