@@ -35,6 +35,7 @@ type cleanup struct {
 // Such a request cleans up because a server has failed, and must go on to the next server or to its
 // reply.
 func (c *cleanup) run(ctx context.Context, f func(context.Context)) {
+	// within calls f with a timeout of d.
 	within := func(ctx context.Context, d time.Duration) {
 		ctx, cancel := context.WithTimeout(ctx, d)
 		defer cancel()
@@ -44,6 +45,8 @@ func (c *cleanup) run(ctx context.Context, f func(context.Context)) {
 		within(context.WithoutCancel(ctx), cleanupTimeout)
 		return
 	}
+
+	// Start from an empty context, so that the calls of f are never held.
 	detached := logkey.WithRequestID(context.Background(), logkey.RequestIDOf(ctx))
 	done := make(chan struct{})
 	started := c.start(func() {
@@ -51,6 +54,7 @@ func (c *cleanup) run(ctx context.Context, f func(context.Context)) {
 		within(detached, cleanupTimeout)
 	})
 	if !started {
+		// Too many cleanups run in the background, so give this one a short try here.
 		within(detached, cleanupWait)
 		return
 	}

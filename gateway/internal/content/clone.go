@@ -41,6 +41,8 @@ func (s *Store) cloneParts(ctx context.Context, parts, copies []cluster.Part, to
 	if err != nil {
 		return err
 	}
+
+	// The clones are in the order of the parts. Give each part as many as it has objects.
 	for i := range parts {
 		count := 0
 		for range parts[i].Objects {
@@ -83,8 +85,8 @@ func (s *Store) cloneObject(ctx context.Context, from objectRange, to Target) (c
 			return err
 		})
 	if fault.KindOf(err) == fault.NotFound {
-		// The source may just have been deleted. The status ignores a loss record for an object
-		// that no name refers to.
+		// The source may just have been deleted. Recording a loss does no harm then, because ostor
+		// status ignores a loss record for an object that no name refers to.
 		s.recordLoss(from.link, err)
 		return link, err
 	}

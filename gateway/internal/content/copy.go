@@ -40,35 +40,36 @@ type Copied struct {
 // checksum also apply to the copy, Copy does not even read the bytes: the object servers protect
 // them with checksums of their own.
 //
-// If a is s3.ChecksumNone, the copy keeps the checksum algorithm of its source. A new part keeps it
-// only if CompleteMultipartUpload can combine such checksums.
+// algorithm is the checksum algorithm of the copy. If it is s3.ChecksumNone, the copy keeps the
+// algorithm of its source. A new part keeps it only if CompleteMultipartUpload can combine such
+// checksums.
 //
 // It returns fault.NotFound when the content is gone.
-func (s *Store) Copy(ctx context.Context, c Copy, r s3.Range, a s3.ChecksumAlgorithm) (Copied, error) {
-	e := c.From.Entry
+func (s *Store) Copy(ctx context.Context, c Copy, r s3.Range, algorithm s3.ChecksumAlgorithm) (Copied, error) {
+	entry := c.From.Entry
 	to := c.To
 	// Register the copy as a download, so that the source is not freed before it is read or cloned.
-	defer s.downloads.End(s.downloads.Begin(c.From.Bucket, e))
+	defer s.downloads.End(s.downloads.Begin(c.From.Bucket, entry))
 
-	if a == s3.ChecksumNone {
-		a = s3.ChecksumAlgorithm(e.Checksum.Algorithm)
-		cannotCombine := to.Part != 0 && !a.FullObject()
-		if a == s3.ChecksumNone || cannotCombine {
-			a = DefaultChecksum
+	if algorithm == s3.ChecksumNone {
+		algorithm = s3.ChecksumAlgorithm(entry.Checksum.Algorithm)
+		cannotCombine := to.Part != 0 && !algorithm.FullObject()
+		if algorithm == s3.ChecksumNone || cannotCombine {
+			algorithm = DefaultChecksum
 		}
 	}
 
-	from, err := s.findOriginal(ctx, c.From.Bucket, e, r)
+	from, err := s.findOriginal(ctx, c.From.Bucket, entry, r)
 	if err != nil {
 		return Copied{}, err
 	}
-	// Each object of the source becomes one clone. Copy the bytes instead if the target cannot
-	// consist of that many.
+	// Each object of the source becomes one clone. If the target cannot consist of that many,
+	// forget the objects, which makes copyBytes copy the bytes.
 	maxObjects := cluster.MaxPieces
 	if to.Part == 0 || to.Joined {
 		maxObjects = 1
 	}
-	if !canClone(e, to) || len(from.objects) > maxObjects {
+	if !canClone(entry, to) || len(from.objects) > maxObjects {
 		from.objects = nil
 	}
 
@@ -76,9 +77,10 @@ func (s *Store) Copy(ctx context.Context, c Copy, r s3.Range, a s3.ChecksumAlgor
 	// target whose ETag must be an MD5.
 	needsMD5 := to.ETag == ETagMD5
 	keepsETag := from.etag != "" && (!needsMD5 || s3.IsMD5(from.etag))
-	if keepsETag && from.checksum.Algorithm == cluster.ChecksumAlgorithm(a) {
+	if keepsETag && from.checksum.Algorithm == cluster.ChecksumAlgorithm(algorithm) {
 		kept, err := s.copyBytes(ctx, c, r, from, nil)
 		if to.ETag == ETagSecret {
+			// The target's ETag must reveal nothing about the bytes.
 			from.etag = s3.RandomETag()
 		}
 		return Copied{kept, from.etag, from.checksum}, err
@@ -87,7 +89,7 @@ func (s *Store) Copy(ctx context.Context, c Copy, r s3.Range, a s3.ChecksumAlgor
 	// Otherwise read the bytes, to compute a new ETag and checksum.
 	var body *s3.Body
 	kept, err := s.copyBytes(ctx, c, r, from, func(src io.Reader) io.Reader {
-		body = s3.NewBody(src, s3.BodyOptions{Size: r.Length, Checksum: s3.Checksum{Algorithm: a}})
+		body = s3.NewBody(src, s3.BodyOptions{Size: r.Length, Checksum: s3.Checksum{Algorithm: algorithm}})
 		to.ETag.Prepare(body)
 		return body
 	})
@@ -97,7 +99,7 @@ func (s *Store) Copy(ctx context.Context, c Copy, r s3.Range, a s3.ChecksumAlgor
 	return Copied{kept, to.ETag.Of(body), ChecksumOf(body.Checksum())}, nil
 }
 
-// original says where the bytes of a copy are.
+// original says where the source bytes of a copy are stored.
 type original struct {
 	objects []objectRange // the ranges that have the bytes; nil if a name server has them
 
@@ -107,7 +109,8 @@ type original struct {
 	checksum cluster.Checksum
 }
 
-// findOriginal finds the objects that have the bytes of a range.
+// findOriginal finds the objects on object servers that store the range r of the version e. If the
+// range is the whole version or exactly one part, it also returns their ETag and checksum.
 func (s *Store) findOriginal(ctx context.Context, bucket cluster.BucketID, e *cluster.Entry, r s3.Range) (
 	o original, err error) {
 	if e.PartCount == 0 {
@@ -120,6 +123,8 @@ func (s *Store) findOriginal(ctx context.Context, bucket cluster.BucketID, e *cl
 		}
 		return o, nil
 	}
+
+	// The version has parts. Fetch them page by page, until they cover the range.
 	ns, err := s.topology.KeysFor(bucket, e.Key)
 	if err != nil {
 		return o, err

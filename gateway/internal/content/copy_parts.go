@@ -16,13 +16,16 @@ import (
 func (s *Store) CopyParts(ctx context.Context, c Copy) (Copied, error) {
 	e := c.From.Entry
 	to := c.To
-	// Register the whole copy as one download. Only long downloads are reported to the name
-	// servers, and the read of a single part would be too short for that.
+	// Register the whole copy as one download, so that the source is not freed meanwhile. Only long
+	// downloads are reported to the name servers, and the read of a single part would be too short
+	// for that.
 	defer s.downloads.End(s.downloads.Begin(c.From.Bucket, e))
 	parts, err := s.allParts(ctx, c.From.Bucket, e)
 	if err != nil {
 		return Copied{}, err
 	}
+
+	// Each copy begins as its source part without any objects, and gets clones if possible.
 	copies := slices.Clone(parts)
 	for i := range copies {
 		copies[i].SetObjects(nil)
@@ -69,7 +72,8 @@ func (s *Store) allParts(ctx context.Context, bucket cluster.BucketID, e *cluste
 	}
 	var parts []cluster.Part
 	for offset := int64(0); ; offset = parts[len(parts)-1].Offset {
-		page, err := ns.Parts(ctx, bucket, e.Key, e.Table, offset, 0)
+		const defaultLimit = 0
+		page, err := ns.Parts(ctx, bucket, e.Key, e.Table, offset, defaultLimit)
 		if err != nil {
 			return nil, err
 		}

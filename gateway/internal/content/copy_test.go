@@ -18,7 +18,7 @@ import (
 type slowSource struct {
 	*fakeCluster
 	parts  []cluster.Part
-	listed atomic.Bool // whether the name server's latest list has a download
+	listed atomic.Bool // whether the gateway's latest report to the name server lists a download
 }
 
 // partTime is how long the read of one part takes. A download that is this short is not reported to
@@ -45,6 +45,7 @@ type slowSourceNames struct {
 	parts []cluster.Part
 }
 
+// Parts returns all parts from the one that contains offset. All parts have the same size.
 func (n slowSourceNames) Parts(_ context.Context, _ cluster.BucketID, _ string, _ cluster.ObjectID, offset int64,
 	_ int) ([]cluster.Part, error) {
 	return n.parts[offset/n.parts[0].Size:], nil
@@ -103,6 +104,8 @@ func TestCopiesAreReportedAsDownloads(t *testing.T) {
 				c := Copy{From: Source{Bucket: 1, Entry: e}, To: Target{Names: source.names(), Class: test.class},
 					Progress: noProgress{}}
 
+				// Each copy takes 20*partTime. Check after three quarters of it that it was
+				// reported.
 				var listedMeanwhile atomic.Bool
 				time.AfterFunc(15*partTime, func() { listedMeanwhile.Store(source.listed.Load()) })
 				if _, err := test.copy(t.Context(), store, c); err != nil {

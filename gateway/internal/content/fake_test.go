@@ -10,6 +10,7 @@ import (
 	"ostor/internal/fault"
 )
 
+// newStore returns a Store that embeds no objects, so that all bytes go to object servers.
 func newStore(t cluster.Topology) *Store {
 	return New(Options{Topology: t, Clock: time.Now, Logger: slog.New(slog.DiscardHandler), EmbedBytes: -1})
 }
@@ -47,6 +48,7 @@ func (fakeNames) DropGuard(context.Context, []cluster.Link) error { return nil }
 
 type fakeBytes struct{ cluster.ObjectServer }
 
+// CreateObject discards the body. It returns fault.Truncated unless the body has size bytes.
 func (fakeBytes) CreateObject(
 	_ context.Context, _ cluster.ObjectID, size int64, body io.Reader,
 ) (cluster.ObjectInfo, error) {

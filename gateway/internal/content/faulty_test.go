@@ -58,6 +58,8 @@ type faulty struct {
 	bodies  []io.Reader           // the body of each call of CreateObject
 }
 
+// newFaulty returns fake servers that do not fail yet, with a Store that uses them and embeds no
+// objects.
 func newFaulty(t *testing.T) *faulty {
 	f := &faulty{objects: map[cluster.ObjectID][]byte{}, guards: map[cluster.Link]bool{},
 		on: func(context.Context, string) error { return nil }}
@@ -67,6 +69,7 @@ func newFaulty(t *testing.T) *faulty {
 	return f
 }
 
+// randomBytes returns pseudo-random bytes, which are the same in each call.
 func randomBytes(size int) []byte {
 	b := make([]byte, size)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(b) // never fails
@@ -78,6 +81,8 @@ func randomBytes(size int) []byte {
 func (f *faulty) expectOnly(t *testing.T, to Target, want []byte) {
 	t.Helper()
 	f.store.Wait(t.Context())
+
+	// Join the committed objects, and decrypt them if necessary.
 	var got bytes.Buffer
 	w := io.Writer(&got)
 	if to.Cipher != nil {
@@ -91,11 +96,13 @@ func (f *faulty) expectOnly(t *testing.T, to Target, want []byte) {
 	if !bytes.Equal(got.Bytes(), want) {
 		t.Errorf("%d bytes are committed, which are not the %d that were sent", got.Len(), len(want))
 	}
+
+	// Nothing else may be left.
 	if len(f.objects) != len(f.named) {
 		t.Errorf("%d objects are left, and %d have a name", len(f.objects), len(f.named))
 	}
-	for l, lasts := range f.guards {
-		if lasts {
+	for l, active := range f.guards {
+		if active {
 			t.Errorf("the guard of %s is left", l.Object)
 		}
 	}
@@ -108,7 +115,8 @@ func (f *faulty) ObjectServer(cluster.ServiceID) (cluster.ObjectServer, error) {
 func (*faulty) RetryMoved(context.Context, int, error) bool                    { return true }
 func (*faulty) IsRemote()                                                      {}
 
-// do calls f.on, and if that succeeds, calls run under mu.
+// do runs one call of the fake servers. It calls the test's hook f.on with the call's name, and if
+// that succeeds, calls run under f.mu.
 func (f *faulty) do(ctx context.Context, call string, run func() error) error {
 	if err := f.on(ctx, call); err != nil {
 		return err
@@ -147,6 +155,7 @@ func (f *faulty) name(ctx context.Context, parts ...cluster.Part) error {
 	return f.do(ctx, "name", func() error {
 		links := linksOf(parts...)
 		if f.forget > 0 {
+			// Simulate the loss of the last object's guard.
 			f.forget--
 			f.guards[links[len(links)-1]] = false
 		}
@@ -176,8 +185,11 @@ func (f *faulty) PutPart(ctx context.Context, _ cluster.BucketID, _ string, _ cl
 	return f.name(ctx, p)
 }
 
+// CreateObject stores the body as an object. If f.breaks has an element, CreateObject takes it,
+// reads at most that many bytes, and fails with errAgain.
 func (f *faulty) CreateObject(ctx context.Context, id cluster.ObjectID, size int64, body io.Reader) (
 	cluster.ObjectInfo, error) {
+	// Without a failure, ask for one byte more than size, so that the body is read to its EOF.
 	limit := size + 1
 	fails := false
 	err := f.do(ctx, "CreateObject", func() error {
@@ -192,6 +204,8 @@ func (f *faulty) CreateObject(ctx context.Context, id cluster.ObjectID, size int
 	if err != nil {
 		return cluster.ObjectInfo{}, err
 	}
+
+	// Store the object only if the whole body was read, even if the call is going to fail.
 	b, err := io.ReadAll(io.LimitReader(body, limit))
 	if err == nil && limit > size {
 		if int64(len(b)) != size {
@@ -207,6 +221,8 @@ func (f *faulty) CreateObject(ctx context.Context, id cluster.ObjectID, size int
 	return cluster.ObjectInfo{}, err
 }
 
+// bytesOf returns the bytes of an object, or fault.NotFound. call is the name that the test's hook
+// f.on gets.
 func (f *faulty) bytesOf(ctx context.Context, call string, id cluster.ObjectID) (b []byte, err error) {
 	err = f.do(ctx, call, func() error {
 		b = f.objects[id]

@@ -32,7 +32,7 @@ func (s *Store) dropGuard(ctx context.Context, to Target, links ...cluster.Link)
 	})
 }
 
-// dropPieces drops the guards of pieces.
+// dropPieces drops the guards of the objects that the given pieces of a part refer to.
 func (s *Store) dropPieces(ctx context.Context, to Target, pieces []cluster.Piece) {
 	s.dropGuard(ctx, to, linksOf(cluster.Part{Pieces: pieces})...)
 }

@@ -40,7 +40,8 @@ func (shrinking) ObjectServer(id cluster.ServiceID) (cluster.ObjectServer, error
 	for i := range all {
 		all[i] = byte(i)
 	}
-	return &leavingServer{bytes: all, until: []int64{0, 30, 60, 100}[id&3]}, nil
+	stopsAt := []int64{1: 30, 2: 60, 3: 100} // by the server's number, which is in the id's low bits
+	return &leavingServer{bytes: all, until: stopsAt[id&3]}, nil
 }
 
 // TestMovedWhileRead reads an object that moves twice during the read.
@@ -50,22 +51,24 @@ func TestMovedWhileRead(t *testing.T) {
 	link := func(n uint64) cluster.Link {
 		return cluster.Link{Server: cluster.NewServiceID(cluster.TypeObject, n), Object: cluster.ObjectID{byte(n)}}
 	}
-	// The read wants 90 bytes from offset 10. It gets them all only if the object moves on to
-	// server 3.
-	for last, want := range map[uint64]int{3: 90, 2: 50} {
-		at := uint64(1)
+	// The read wants 90 bytes from offset 10. Server 1 stops at offset 30, and server 2 at
+	// offset 60. So the read gets all bytes only if the object moves on to server 3.
+	const offset, length = 10, 90
+	for lastServer, wantBytes := range map[uint64]int{3: length, 2: 60 - offset} {
+		server := uint64(1)
 		var got bytes.Buffer
-		err := store.readLink(t.Context(), link(1), 10, 90, &got, func() (cluster.Link, error) {
-			at = min(at+1, last)
-			return link(at), nil
+		err := store.readLink(t.Context(), link(1), offset, length, &got, func() (cluster.Link, error) {
+			server = min(server+1, lastServer)
+			return link(server), nil
 		})
 		succeeded := err == nil
-		wantSuccess := last == 3
-		if succeeded != wantSuccess || got.Len() != want {
-			t.Errorf("moved to %d: %d bytes, %v", last, got.Len(), err)
+		wantSuccess := lastServer == 3
+		if succeeded != wantSuccess || got.Len() != wantBytes {
+			t.Errorf("moved to %d: %d bytes, %v", lastServer, got.Len(), err)
 		}
+		// Each byte of the object has its own offset as its value.
 		for i, b := range got.Bytes() {
-			if int(b) != i+10 {
+			if int(b) != i+offset {
 				t.Fatalf("byte %d is %d", i, b)
 			}
 		}
@@ -77,6 +80,8 @@ func TestMovedWhileRead(t *testing.T) {
 func TestPieceMovedWhileRead(t *testing.T) {
 	t.Parallel()
 	store := newStore(shrinking{new(fakeCluster)})
+	// part returns a part whose second piece is on the given server. Server 3 serves whole pieces,
+	// and server 2 stops in the middle of one.
 	part := func(second uint64) cluster.Part {
 		p := cluster.Part{Size: 300}
 		for _, n := range []uint64{3, second, 3} {
@@ -87,14 +92,16 @@ func TestPieceMovedWhileRead(t *testing.T) {
 	}
 	var got bytes.Buffer
 	old := part(2)
-	err := store.readPart(t.Context(), &old, 90, 150, &got, func() ([]cluster.Part, error) {
+	const offset, length = 90, 150
+	err := store.readPart(t.Context(), &old, offset, length, &got, func() ([]cluster.Part, error) {
 		return []cluster.Part{part(3)}, nil
 	})
-	if err != nil || got.Len() != 150 {
+	if err != nil || got.Len() != length {
 		t.Fatalf("%d bytes, %v", got.Len(), err)
 	}
+	// Each piece consists of the bytes 0 to 99.
 	for i, b := range got.Bytes() {
-		if int(b) != (i+90)%100 {
+		if int(b) != (i+offset)%100 {
 			t.Fatalf("byte %d is %d", i, b)
 		}
 	}
@@ -107,6 +114,7 @@ func TestRefusedGuard(t *testing.T) {
 	c := new(fakeCluster)
 	s := &removing{c, 0}
 	store := newStore(s)
+	// Guards are refused until the gateway has read the volume's descriptor again.
 	c.onGuard = func() error {
 		if s.refreshed == 0 {
 			return fault.New(fault.GuardGone, "the server is being removed")
@@ -118,7 +126,7 @@ func TestRefusedGuard(t *testing.T) {
 	}
 }
 
-// removing is a cluster that counts how often the descriptor is read again.
+// removing is a cluster that counts how often the gateway reads the volume's descriptor again.
 type removing struct {
 	*fakeCluster
 	refreshed int

@@ -13,7 +13,7 @@ import (
 // are small enough to share a sync there.
 type placer struct {
 	topology cluster.Topology
-	near     cluster.NearPlacer // nil = the topology knows no hosts
+	near     cluster.NearPlacer // nil if the topology does not know the hosts of servers
 	clock    func() time.Time
 	seed     uint64 // makes gateways choose different servers
 
@@ -51,6 +51,7 @@ func (p *placer) begin(class uint8, size int64) (cluster.ServiceID, error) {
 	return p.topology.PlaceObject(class, seedElsewhere)
 }
 
+// end takes a finished upload of size bytes out of the counts of running uploads.
 func (p *placer) end(size int64) {
 	p.here.leave(size)
 	p.elsewhere.leave(size)
@@ -72,6 +73,8 @@ func (p *placer) join(g *group, size int64) uint64 {
 	return p.seed + uint64(p.clock().Unix())*seedsPerSecond + uint64(others/g.perServer)
 }
 
+// leave takes a finished upload out of the group's total, if it was small enough to be counted
+// there.
 func (g *group) leave(size int64) {
 	if size <= g.largest {
 		g.running.Add(-size)

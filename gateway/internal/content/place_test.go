@@ -49,7 +49,7 @@ func TestSmallTogether(t *testing.T) {
 		name    string
 		size    int64
 		objects int
-		seeds   int
+		seeds   int // how many different placement seeds, and so servers, the uploads of one second get
 	}{
 		{"tiny", 4 << 10, 64, 1},
 		{"more than a server should get", 4 << 10, 128, 2},
@@ -61,6 +61,7 @@ func TestSmallTogether(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := &seeds{fakeCluster: new(fakeCluster), seen: map[uint64]int{}}
 				store := newStore(c)
+				// Run two rounds, a second apart. Each round must use new seeds.
 				for second := 1; second <= 2; second++ {
 					var sent, stored sync.WaitGroup
 					sent.Add(1)
@@ -73,6 +74,7 @@ func TestSmallTogether(t *testing.T) {
 							}
 						})
 					}
+					// Let the bodies flow only when all uploads have chosen their server.
 					synctest.Wait()
 					sent.Done()
 					stored.Wait()
@@ -90,6 +92,7 @@ func TestSmallTogether(t *testing.T) {
 // and 101. Both are of the standard storage class.
 type neighbours struct{ *fakeCluster }
 
+// PlaceNear chooses server 100 or 101 by the seed. It finds a server only for the standard class.
 func (neighbours) PlaceNear(class uint8, seed uint64) (cluster.ServiceID, bool) {
 	return cluster.ServiceID(100 + seed%2), class == cluster.StandardClass
 }
@@ -116,6 +119,7 @@ func TestUploadsStayOnTheirHost(t *testing.T) {
 		for range 2 {
 			used := map[cluster.ServiceID]bool{}
 			for range 16 {
+				// Only the servers 100 and 101 are on the gateway's host.
 				if server := must.Get(p.begin(test.class, test.size)); server == 100 || server == 101 {
 					used[server] = true
 					overall[server] = true

@@ -38,13 +38,13 @@ func (s *Store) LookupAgain(ctx context.Context, bucket cluster.BucketID, e *clu
 	if err != nil {
 		return cluster.Entry{}, err
 	}
-	now, err := ns.Lookup(ctx, cluster.LookupRequest{Bucket: bucket, Key: e.Key, Version: e.Version})
+	current, err := ns.Lookup(ctx, cluster.LookupRequest{Bucket: bucket, Key: e.Key, Version: e.Version})
 	bucketGone := fault.KindOf(err) == fault.NoBucket
-	differs := now.Version != e.Version || now.ETag != e.ETag || now.Size != e.Size
+	differs := current.Version != e.Version || current.ETag != e.ETag || current.Size != e.Size
 	if bucketGone || (err == nil && differs) {
 		err = fault.New(fault.NotFound, "gateway: version %s of %q was replaced", e.Version, e.Key)
 	}
-	return now, err
+	return current, err
 }
 
 // Read writes the bytes [offset, offset+length) of a version to w. The range must not be empty, and
@@ -53,17 +53,18 @@ func (s *Store) LookupAgain(ctx context.Context, bucket cluster.BucketID, e *clu
 func (s *Store) Read(ctx context.Context, from Source, offset, length int64, w io.Writer) error {
 	bucket := from.Bucket
 	e := from.Entry
-	key := from.Cipher
+	cipherKey := from.Cipher
+	// Register the read as a download, so that the bytes are not freed if the version is deleted.
 	defer s.downloads.End(s.downloads.Begin(bucket, e))
 
 	// The version is a single object on an object server.
 	if e.PartCount == 0 && !e.Content.Embedded() {
-		if key != nil {
-			offset, length, w = decrypt(sse.Content{Key: *key, Size: e.Size}, offset, length, w)
+		if cipherKey != nil {
+			offset, length, w = decrypt(sse.Content{Key: *cipherKey, Size: e.Size}, offset, length, w)
 		}
 		return s.readLink(ctx, e.Content, offset, length, w, func() (cluster.Link, error) {
-			now, err := s.LookupAgain(ctx, bucket, e)
-			return now.Content, err
+			current, err := s.LookupAgain(ctx, bucket, e)
+			return current.Content, err
 		})
 	}
 	ns, err := s.topology.KeysFor(bucket, e.Key)
@@ -74,7 +75,8 @@ func (s *Store) Read(ctx context.Context, from Source, offset, length int64, w i
 	// The version is embedded, so the name server has its bytes.
 	if e.PartCount == 0 {
 		r := cluster.LookupRequest{Bucket: bucket, Key: e.Key, Version: e.Version}
-		_, data, err := Lookup(ctx, ns, &r, true)
+		const withData = true
+		_, data, err := Lookup(ctx, ns, &r, withData)
 		if err != nil {
 			return err
 		}
@@ -90,6 +92,8 @@ func (s *Store) Read(ctx context.Context, from Source, offset, length int64, w i
 		if len(parts) == 0 {
 			return fault.New(fault.Corrupt, "the parts of an object end at byte %d of %d", offset, e.Size)
 		}
+
+		// Prepare one read, a stretch, for each part that has bytes of the range.
 		stretches := make([]stretch, 0, len(parts))
 		for i := 0; i < len(parts) && length > 0; i++ {
 			p := &parts[i]
@@ -105,8 +109,8 @@ func (s *Store) Read(ctx context.Context, from Source, offset, length int64, w i
 			stretches = append(stretches, stretch{n, func(ctx context.Context, w io.Writer) error {
 				at := skip
 				size := n
-				if key != nil {
-					at, size, w = decrypt(sse.Content{Key: *key, Part: p.Number, Size: p.Size}, skip, n, w)
+				if cipherKey != nil {
+					at, size, w = decrypt(sse.Content{Key: *cipherKey, Part: p.Number, Size: p.Size}, skip, n, w)
 				}
 				return s.readPart(ctx, p, at, size, w, func() ([]cluster.Part, error) {
 					return ns.Parts(ctx, bucket, e.Key, e.Table, p.Offset+skip, 1)
@@ -127,22 +131,26 @@ func (s *Store) Read(ctx context.Context, from Source, offset, length int64, w i
 func (s *Store) readPart(
 	ctx context.Context, p *cluster.Part, offset, length int64, w io.Writer, newest func() ([]cluster.Part, error),
 ) error {
+	// read reads from the link l, which belongs to the piece with the given index, or to the whole
+	// part if it has no pieces.
 	read := func(l cluster.Link, piece int, offset, length int64) error {
 		return s.readLink(ctx, l, offset, length, w, func() (cluster.Link, error) {
-			now, err := newest()
+			current, err := newest()
 			switch {
-			case err != nil || len(now) == 0:
+			case err != nil || len(current) == 0:
 				return cluster.Link{}, err
-			case piece < len(now[0].Pieces):
-				return now[0].Pieces[piece].Content, nil
+			case piece < len(current[0].Pieces):
+				return current[0].Pieces[piece].Content, nil
 			}
-			return now[0].Content, nil
+			return current[0].Content, nil
 		})
 	}
 	if len(p.Pieces) == 0 {
 		return read(p.Content, 0, offset, length)
 	}
-	// offset is relative to the start of the current piece.
+
+	// The part consists of several objects, its pieces. Read the share of each. In the loop, offset
+	// is relative to the start of the current piece.
 	for i := range p.Pieces {
 		size := p.Pieces[i].Size
 		if n := min(size-offset, length); n > 0 {
@@ -174,10 +182,11 @@ func ReadEmbedded(from Source, data []byte, offset, length int64, w io.Writer) e
 	return err
 }
 
-// partsPage returns the number of parts that a range can touch at most. All parts except the last
-// have at least MinPartBytes.
+// partsPage returns how many parts to request from a name server for a range of length bytes: as
+// many as the range can touch, up to a limit. All parts except the last have at least MinPartBytes.
 func partsPage(length int64) int {
-	return int(min(length/cluster.MinPartBytes+2, 1000))
+	const partialEnds, maxPage = 2, 1000 // a range can begin and end within a part
+	return int(min(length/cluster.MinPartBytes+partialEnds, maxPage))
 }
 
 // readLink writes a range of an object or part to w. The bytes can move to another object server
@@ -186,6 +195,7 @@ func partsPage(length int64) int {
 func (s *Store) readLink(
 	ctx context.Context, l cluster.Link, offset, length int64, w io.Writer, newest func() (cluster.Link, error),
 ) error {
+	// out counts the bytes that w has taken, and remembers an error of w.
 	out := cluster.ClientWriter{W: w}
 	var repair repairWaiter
 	for {
@@ -198,19 +208,19 @@ func (s *Store) readLink(
 		}
 
 		// Find out whether the bytes have moved.
-		now, lookupErr := newest()
+		current, lookupErr := newest()
 		if lookupErr != nil {
 			return err
 		}
-		if now == l {
+		if current == l {
 			s.recordLoss(l, err)
 			return err
 		}
-		onObjectServer := now.Server.Type() == cluster.TypeObject
+		onObjectServer := current.Server.Type() == cluster.TypeObject
 		if !onObjectServer || out.N == length {
 			return err
 		}
-		l = now
+		l = current
 	}
 }
 
@@ -222,6 +232,8 @@ func (s *Store) recordLoss(l cluster.Link, cause error) {
 	}
 }
 
+// readFrom writes a range of the object that l refers to into w. It does not follow an object that
+// has moved.
 func (s *Store) readFrom(ctx context.Context, l cluster.Link, offset, length int64, w io.Writer) error {
 	os, err := s.topology.ObjectServer(l.Server)
 	if err != nil {

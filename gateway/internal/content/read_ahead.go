@@ -22,11 +22,12 @@ type stretch struct {
 	read func(context.Context, io.Writer) error
 }
 
-// relay writes stretches to a client, in order. While their servers are slower than the client, it
-// starts the next reads early. Such a read waits in its first write until its turn comes. So the
-// bytes stay in the buffers of the object server, and the gateway neither keeps nor copies them.
+// relay writes the portions of a range that lie in different parts (stretches) to a client, in
+// order. While their servers are slower than the client, it starts the next reads early. Such a
+// read blocks in its first write until all earlier reads are done. So the bytes stay in the buffers
+// of the object server, and the gateway neither keeps nor copies them.
 //
-// A relay needs no lock: only the read whose turn it is uses its fields.
+// A relay needs no lock: only the one read that may write to the client uses its fields.
 type relay struct {
 	ctx     context.Context
 	client  io.Writer
@@ -61,6 +62,8 @@ type earlyRequest struct {
 	ready <-chan struct{}
 }
 
+// Begin holds the client's request, but only once all reads before this one are done. Until then it
+// returns false.
 func (r *earlyRequest) Begin(service uint64) bool {
 	select {
 	case <-r.ready:
@@ -70,7 +73,8 @@ func (r *earlyRequest) Begin(service uint64) bool {
 	}
 }
 
-// readStretches writes the stretches to w, in order.
+// readStretches writes the portions of a range that lie in consecutive parts to w, in order. It may
+// start later reads ahead of time.
 func (s *Store) readStretches(ctx context.Context, stretches []stretch, w io.Writer) error {
 	if len(stretches) == 1 {
 		return stretches[0].read(ctx, w)
@@ -81,34 +85,41 @@ func (s *Store) readStretches(ctx context.Context, stretches []stretch, w io.Wri
 	for err == nil && len(r.started)+len(r.waiting) > 0 {
 		err = r.releaseNext()
 	}
+
+	// After an error, reads that were started ahead may be left. Stop them, and take them off the
+	// Store's count.
 	cancel()
 	r.running.Wait()
 	r.early.Add(-int32(len(r.started)))
 	return err
 }
 
-// releaseNext lets the next stretch write to the client, and waits until it is done.
+// releaseNext lets the read of the next part write to the client, and waits until that read is
+// done.
 func (r *relay) releaseNext() error {
 	if len(r.started) == 0 {
 		return r.readNow(r.take())
 	}
-	l := r.started[0]
+	next := r.started[0]
 	r.started = r.started[1:]
 	r.early.Add(-1)
-	close(l.ready)
-	if err := <-l.done; err == nil || l.writing {
+	close(next.ready)
+	if err := <-next.done; err == nil || next.writing {
 		return err
 	}
-	// The early read failed before it wrote anything. Retry it, because its server may be back.
-	return r.readNow(l.stretch)
+	// The read was started ahead of time, and failed before it wrote anything. Retry it, because
+	// its server may be back.
+	return r.readNow(next.stretch)
 }
 
-// readNow reads a stretch in the calling goroutine.
+// readNow reads the requested bytes of one part in the calling goroutine, and writes them to the
+// client.
 func (r *relay) readNow(s stretch) error {
 	return s.read(readahead.With(r.ctx, r.window), &leg{stretch: s, relay: r, begun: time.Now()})
 }
 
-// take removes the next stretch from the waiting ones, and counts its bytes as started.
+// take removes the next read from the list of those that have not started, and adds its size to the
+// bytes that are on their way.
 func (r *relay) take() stretch {
 	next := r.waiting[0]
 	r.waiting = r.waiting[1:]
@@ -116,7 +127,8 @@ func (r *relay) take() stretch {
 	return next
 }
 
-// startEarly starts the reads of the stretches that begin within the read-ahead window.
+// startEarly starts the reads of the following parts, as far as they begin within the read-ahead
+// window. It stops when the Store has maxEarlyReads such reads.
 func (r *relay) startEarly() {
 	for len(r.waiting) > 0 && r.window > readahead.Start && r.ahead < int64(r.window) {
 		if r.early.Add(1) > maxEarlyReads {
@@ -135,7 +147,8 @@ func (r *relay) startEarly() {
 	}
 }
 
-// Write passes bytes to the client. The first write of an early read waits for the read's turn.
+// Write passes bytes to the client. If the read was started ahead of time, its first write waits
+// until all earlier reads are done.
 func (l *leg) Write(p []byte) (int, error) {
 	r := l.relay
 	if !l.writing {
@@ -149,6 +162,8 @@ func (l *leg) Write(p []byte) (int, error) {
 		}
 		l.writing = true
 	}
+
+	// Adapt the read-ahead window to the server's latency and the client's speed.
 	begin := time.Now()
 	n, err := r.client.Write(p)
 	if err == nil {

@@ -42,6 +42,9 @@ func TestPartsAhead(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			var running atomic.Int32
 			var overlap, failedOnce atomic.Bool
+
+			// Prepare the read of each part. Its delay varies, so that later reads can overtake
+			// earlier ones. The first byte of each write is the part's index.
 			var all []stretch
 			for i := range parts {
 				all = append(all, stretch{pieces << 20, func(_ context.Context, w io.Writer) (err error) {
@@ -51,6 +54,7 @@ func TestPartsAhead(t *testing.T) {
 					if i == c.serverFails {
 						return broken
 					}
+					// Let one read that was started ahead of time fail once. It must be retried.
 					if c.overlap && i == 5 && !failedOnce.Swap(true) {
 						return errors.New("the server is unreachable before the turn of this part")
 					}
@@ -62,6 +66,8 @@ func TestPartsAhead(t *testing.T) {
 					return err
 				}})
 			}
+
+			// Read all parts, and record the part of each write that reaches the client.
 			var got []byte
 			s := newStore(nil)
 			err := s.readStretches(t.Context(), all, writerFunc(func(p []byte) (int, error) {
@@ -99,9 +105,12 @@ func TestEarlyReadIsNotHeld(t *testing.T) {
 		const unreachable = 7 // the index of the part whose server is unreachable
 		var written, refused atomic.Int32
 		var all []stretch
+		// The read of the unreachable part asks to be held. That must be refused while it runs
+		// ahead of time, and granted when it is retried after all earlier parts.
 		for i := range parts {
 			all = append(all, stretch{1 << 20, func(ctx context.Context, w io.Writer) error {
-				if i == unreachable && !hold.Of(ctx).Begin(1) {
+				const anyService = 1
+				if i == unreachable && !hold.Of(ctx).Begin(anyService) {
 					refused.Add(1)
 					return errors.New("the server is unreachable")
 				}

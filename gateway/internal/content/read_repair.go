@@ -35,6 +35,8 @@ func (r *repairWaiter) wait(ctx context.Context, server cluster.ServiceID, done 
 			done:   done,
 		}
 	}
+
+	// A request that can be held has its own time limit, and stops waiting if its client leaves.
 	limit := repairWait
 	var gone <-chan struct{}
 	if request := hold.Of(ctx); request != nil {

@@ -29,9 +29,9 @@ import (
 // was lost.
 const commitTries = 4
 
-// commitGuarded calls commit, which makes a name refer to the content kept. If a guard was lost, it
-// stores the content again under new guards, and retries. When it fails, it drops the guards of the
-// bytes.
+// commitGuarded calls commit, which makes a name refer to the stored content in kept. If a guard
+// was lost, it stores the content again under new guards, and retries. When it fails, it drops the
+// guards of the bytes.
 func (s *Store) commitGuarded(
 	ctx context.Context, to Target, kept Stored, commit func(context.Context, Stored) error,
 ) error {
@@ -95,6 +95,8 @@ func (k *Stored) withLinks(links []cluster.Link) Stored {
 		}
 		return p
 	}
+
+	// k is either a single object or part, or a list of parts. Only the form in use takes links.
 	one := replace(cluster.Part{Content: k.link, Pieces: k.pieces})
 	next := Stored{link: one.Content, pieces: one.Pieces}
 	for _, p := range k.parts {

@@ -20,7 +20,7 @@ func TestLostGuardOfParts(t *testing.T) {
 	data := randomBytes(30)
 	for _, asPart := range []bool{false, true} {
 		f := newFaulty(t)
-		f.forget = 1
+		f.forget = 1 // the first commit finds that a guard was lost
 		to := Target{Names: f}
 		var pieces []cluster.Piece
 		for i := 0; i < len(data); i += 10 {
@@ -30,6 +30,8 @@ func TestLostGuardOfParts(t *testing.T) {
 			}
 			pieces = append(pieces, cluster.Piece{Content: kept.link, Size: 10})
 		}
+
+		// Commit the three objects as the pieces of one part, or as the parts of an object.
 		var err error
 		if asPart {
 			err = f.store.PutPart(held(t), to, cluster.UploadID{}, cluster.Part{}, Stored{pieces: pieces})
@@ -48,6 +50,8 @@ func TestLostGuardOfParts(t *testing.T) {
 // replacing that guard. The write may fail, but it must never commit a name without bytes.
 func TestEndedGuard(t *testing.T) {
 	t.Parallel()
+	// The old object is deleted just before the named call. DropGuard comes after the object was
+	// cloned, so only then can the write succeed.
 	for deleteAt, succeeds := range map[string]bool{"StatObject": false, "CloneObject": false, "DropGuard": true} {
 		f := newFaulty(t)
 		data := randomBytes(100)
@@ -56,7 +60,7 @@ func TestEndedGuard(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		f.forget = 1
+		f.forget = 1 // the first commit finds that the guard was lost
 		f.on = func(ctx context.Context, call string) error {
 			if call != deleteAt {
 				return nil
@@ -71,7 +75,7 @@ func TestEndedGuard(t *testing.T) {
 			t.Errorf("deleted at %s: got %v, want %v", deleteAt, err, fault.GuardGone)
 		}
 		if !succeeds {
-			data = nil
+			data = nil // a failed write must commit nothing
 		}
 		f.expectOnly(t, to, data)
 	}
@@ -83,7 +87,7 @@ func TestGuardIsNotReplaced(t *testing.T) {
 	t.Parallel()
 	for lost, ctx := range map[int]context.Context{1: t.Context(), commitTries: held(t)} {
 		f := newFaulty(t)
-		f.forget = lost
+		f.forget = lost // so many commits find that a guard was lost
 		to := Target{Names: f}
 		kept, err := f.store.Put(ctx, to, randomBytes(100))
 		if err != nil {
@@ -97,14 +101,14 @@ func TestGuardIsNotReplaced(t *testing.T) {
 }
 
 // TestNewGuardKeepsBeginning checks that an entry keeps the time at which its upload began,
-// although a lost guard is replaced. That time decides who owns an object in a bucket that was
-// given away.
+// although a lost guard is replaced. That time decides who owns an object in a bucket whose owner
+// has changed.
 func TestNewGuardKeepsBeginning(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFaulty(t)
 		began := time.Now()
-		f.forget = 1
+		f.forget = 1 // the first commit finds that the guard was lost
 		to := Target{Names: f}
 		kept, err := f.store.Stream(held(t), to, 1, bytes.NewReader([]byte{1}), nil)
 		if err != nil {
@@ -142,6 +146,7 @@ func TestCommitting(t *testing.T) {
 			if c.canHold {
 				ctx = hold.With(ctx, client{gone: gone})
 			}
+			// A client leaves by cancelling ctx, or by closing gone if its request is held.
 			if c.watched {
 				leave = func() { close(gone) }
 			}

@@ -29,6 +29,7 @@ func (s *Store) retryOnOtherServer(
 			return link, err
 		}
 		if errors.Is(err, hold.ErrAgain) {
+			// The server has not answered, but the request may go on. Do not count the attempt.
 			continue
 		}
 		try++
@@ -39,6 +40,7 @@ func (s *Store) retryOnOtherServer(
 }
 
 // otherServerHelps reports whether a write that has failed with err may succeed on another server.
+// try is the number of the failed attempt, counted from 0.
 func (s *Store) otherServerHelps(ctx context.Context, try int, err error) bool {
 	if errors.Is(err, fault.GuardGone) {
 		// The object server may be leaving the volume. Fetch the volume's newest descriptor, so
@@ -63,8 +65,8 @@ func canHold(ctx context.Context) bool { return hold.Of(ctx) != nil }
 func (s *Store) storeOnce(
 	ctx context.Context, to Target, size int64, body io.Reader, unread func() bool,
 ) (cluster.Link, error) {
-	var kept *spool.Body
-	sent := false // the body was sent and its copy is freed, so it cannot be sent again
+	var kept *spool.Body // the spooled copy of the body; nil while there is none
+	sent := false        // the body was sent and its copy is freed, so it cannot be sent again
 	release := func() {
 		if kept != nil {
 			s.closeCopy(kept)
@@ -79,17 +81,20 @@ func (s *Store) storeOnce(
 		}
 		return !sent && unread()
 	}
-	stored := to.storedSize(size)
+	storedSize := to.storedSize(size)
+
+	// create is one attempt to store the body. The first attempt that needs a copy starts to keep
+	// it.
 	create := func(ctx context.Context, os cluster.ObjectServer, id cluster.ObjectID) error {
 		if kept == nil {
 			r := to.encrypt(size, body)
 			if _, remote := os.(cluster.Remote); !remote || !canHold(ctx) {
-				_, err := os.CreateObject(ctx, id, stored, r)
+				_, err := os.CreateObject(ctx, id, storedSize, r)
 				return err
 			}
-			kept = s.spool.Keep(r, stored)
+			kept = s.spool.Keep(r, storedSize)
 		}
-		_, err := os.CreateObject(ctx, id, stored, kept)
+		_, err := os.CreateObject(ctx, id, storedSize, kept)
 		if err == nil {
 			// Free the copy at once, because the call for the guard may still be held for a long
 			// time.
@@ -100,13 +105,13 @@ func (s *Store) storeOnce(
 		return err
 	}
 	return s.retryOnOtherServer(ctx, canResend, func() (cluster.Link, error) {
-		return s.place(ctx, to, stored, create)
+		return s.place(ctx, to, storedSize, create)
 	})
 }
 
-// closeCopy frees the spooled copy of a body. It closes a file in the background, because the
-// kernel needs some time to free the pages of a large file, and the client should not wait for
-// that.
+// closeCopy frees the spooled copy of a body. If the copy is in a file, closeCopy closes the file
+// in the background when it can. The kernel needs some time to free the pages of a large file, and
+// the client should not wait for that.
 func (s *Store) closeCopy(b *spool.Body) {
 	if !b.HasFile() || !s.cleanup.start(b.Close) {
 		b.Close()

@@ -58,13 +58,16 @@ func form(likely func(size int) int) write {
 	}
 }
 
-// copied copies from another storage class, so that the bytes pass through the gateway.
+// copied writes data by copying an object of another storage class. Such a copy cannot be a clone,
+// so the bytes pass through the gateway.
 func copied(ctx context.Context, f *faulty, to Target, data []byte) (Stored, string, error) {
 	e := cluster.Entry{Size: int64(len(data)), StorageClass: 1,
 		Content: cluster.Link{Server: cluster.NewServiceID(cluster.TypeObject, 1), Object: cluster.NewObjectID()}}
 	f.objects[e.Content.Object] = data
 	done, err := f.store.Copy(ctx, Copy{From: Source{Entry: &e}, To: to, Progress: &f.advance},
 		s3.Range{Length: e.Size}, s3.ChecksumNone)
+
+	// Remove the source, so that the test finds only the objects that the copy has made.
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	delete(f.objects, e.Content.Object)
@@ -97,13 +100,14 @@ func TestServersFail(t *testing.T) {
 	data := randomBytes(size)
 	for name, write := range writes {
 		for _, key := range []*sse.Key{nil, {1}} {
+			// Each element of breaks makes one upload fail after that many bytes.
 			for _, breaks := range [][]int64{{0}, {1}, {size / 2}, {size}, {durable}, {size, 9, durable, 0, size / 2}} {
 				t.Run(fmt.Sprint(name, key != nil, breaks), func(t *testing.T) {
 					t.Parallel()
 					f := newFaulty(t)
 					f.breaks = breaks
-					f.forget = len(breaks) / 2
-					f.noClones = breaks[0] == size
+					f.forget = len(breaks) / 2     // only the case with several failures loses guards
+					f.noClones = breaks[0] == size // some cases must copy where they would clone
 					to := Target{Names: f, Cipher: key}
 					kept, etag, err := write(held(t), f, to, data)
 					if err != nil || etag != etagOf(data) {
@@ -124,6 +128,9 @@ func TestServersFail(t *testing.T) {
 func TestRepeatedCopyDoesNotAdvance(t *testing.T) {
 	t.Parallel()
 	f := newFaulty(t)
+	// Four uploads fail, after these numbers of bytes. Counting all five attempts would give at
+	// least 400 bytes. A read that reaches further than all earlier ones counts in full, so the sum
+	// may exceed the object's 100 bytes a little.
 	f.breaks = []int64{50, 50, 100, 100}
 	_, _, err := copied(held(t), f, Target{Names: f}, randomBytes(100))
 	if err != nil || f.advance < 100 || f.advance > 150 {
@@ -141,7 +148,7 @@ func TestJoinIsRepeated(t *testing.T) {
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		if call == "CreateObject" && len(f.bodies) == 2 { // both segments are stored, so this is the join
-			f.breaks = []int64{550_000}
+			f.breaks = []int64{550_000} // let it fail shortly before its end
 		}
 		return nil
 	}
@@ -197,10 +204,10 @@ func TestUploadsThatFail(t *testing.T) {
 	const size = 5 << 20
 	data := randomBytes(size)
 	for name, c := range map[string]struct {
-		breaks []int64
-		sent   int
-		md5    []byte
-		noFile bool
+		breaks []int64 // the first upload fails after this many bytes
+		sent   int     // how many bytes the client sends
+		md5    []byte  // the Content-MD5, which is wrong if it is set
+		noFile bool    // the spool has neither memory nor a directory
 		want   error
 	}{
 		"bad digest at the second server": {[]int64{9}, size, make([]byte, md5.Size), false, s3.ErrBadDigest},
@@ -236,7 +243,7 @@ func TestFailedWriteDoesNotWait(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			f := newFaulty(t)
 			began := time.Now()
-			f.breaks = []int64{0}
+			f.breaks = []int64{0} // the first upload fails before its first byte
 			var first atomic.Bool // set when a call other than a cleanup has hung, which happens only once
 			f.on = func(ctx context.Context, call string) error {
 				cleans := call == "DropGuard" || call == "DeleteObjects"
@@ -253,6 +260,7 @@ func TestFailedWriteDoesNotWait(t *testing.T) {
 			}
 			write := streamed
 			if hangs[0] == "ReadObject" {
+				// Only a copy reads an object. Delay its upload, so that the read hangs first.
 				write = copied
 				f.on = sleepsFirst("CreateObject", time.Millisecond, f.on)
 			}
@@ -265,7 +273,8 @@ func TestFailedWriteDoesNotWait(t *testing.T) {
 	}
 }
 
-// sleepsFirst returns a hook for faulty.on that delays the call named in by d, and then calls next.
+// sleepsFirst returns a hook for faulty.on that sleeps for d if the call's name equals the
+// parameter in. For every call, the hook then calls next.
 func sleepsFirst(in string, d time.Duration, next func(context.Context, string) error) func(
 	context.Context, string) error {
 	return func(ctx context.Context, call string) error {
@@ -324,6 +333,7 @@ func TestCollectedBeforeGuard(t *testing.T) {
 		f := newFaulty(t)
 		data := randomBytes(100)
 		var once atomic.Bool
+		// The first Guard call is delayed for ten days, after which all objects are deleted.
 		f.on = func(ctx context.Context, call string) error {
 			if call != "Guard" || once.Swap(true) {
 				return nil

@@ -63,7 +63,7 @@ type Store struct {
 	log        *slog.Logger
 	embedBytes int64
 	placer     *placer
-	earlyReads atomic.Int32 // see maxEarlyReads
+	earlyReads atomic.Int32 // the number of reads of parts that were started ahead of time
 	md5        *md5lanes.Group
 	spool      *spool.Spool
 	downloads  *downloads.Table
@@ -91,14 +91,14 @@ func New(o Options) *Store {
 
 // Target says which object or part some bytes are for, and how they are stored.
 type Target struct {
-	Names  cluster.Keys // the name server of Key
+	Names  cluster.Keys // the name server that has the object's key
 	Bucket cluster.BucketID
 	Key    string
-	Part   int32 // 0 for an object
+	Part   int32 // the part number, or 0 for a whole object
 	Joined bool  // the bytes of a part must be in one object, not in pieces
 	Class  uint8 // storage class
 	ETag   ETagRule
-	Cipher *sse.Key // nil = the bytes are not encrypted
+	Cipher *sse.Key // the encryption key, or nil if the bytes are not encrypted
 }
 
 // storedSize returns how many bytes are stored for content of the given size. Encryption adds some.
@@ -184,8 +184,8 @@ type Stored struct {
 	embed  []byte          // set for an embedded object; not encrypted yet
 }
 
-// Scattered reports whether the content is in pieces or parts. A name server may refuse too many
-// pieces with fault.NotSupported.
+// Scattered reports whether the content consists of several objects on object servers, as the
+// pieces of a part or as parts. A name server may refuse too many pieces with fault.NotSupported.
 func (k *Stored) Scattered() bool { return k.pieces != nil || k.parts != nil }
 
 // Put stores b durably, unless it is so small that the name server keeps it. b must not change
@@ -213,8 +213,8 @@ func (s *Store) Stream(ctx context.Context, to Target, size int64, body io.Reade
 	return Stored{link: link}, err
 }
 
-// Create commits the content kept as the object r.Entry. When it fails, it drops the guards of the
-// content.
+// Create commits the stored content in kept as the object that r.Entry describes. When it fails, it
+// drops the guards of the content.
 func (s *Store) Create(
 	ctx context.Context, to Target, r cluster.CreateEntryRequest, kept Stored,
 ) (e cluster.Entry, err error) {
@@ -248,8 +248,8 @@ func (s *Store) Discard(ctx context.Context, to Target, kept Stored) {
 	s.dropGuard(ctx, to, kept.links()...)
 }
 
-// PutPart commits the content kept as the part p of an upload. When it fails, it drops the guards
-// of the content.
+// PutPart commits the stored content in kept as the part p of a multipart upload. When it fails, it
+// drops the guards of the content.
 func (s *Store) PutPart(ctx context.Context, to Target, id cluster.UploadID, p cluster.Part, kept Stored) error {
 	return s.commitGuarded(ctx, to, kept, func(ctx context.Context, kept Stored) error {
 		p.Content = kept.link
@@ -264,6 +264,7 @@ func (s *Store) PutPart(ctx context.Context, to Target, id cluster.UploadID, p c
 func Committing(ctx context.Context) (context.Context, context.CancelFunc) {
 	request := hold.Of(ctx)
 	if request == nil {
+		// With HoldOnlyCommits, the request is under another key, and can be held from here on.
 		request, _ = ctx.Value(commitsKey{}).(hold.Request)
 		if request == nil {
 			return context.WithTimeout(context.WithoutCancel(ctx), CommitTimeout)
@@ -386,7 +387,8 @@ func (s *Store) storeOn(ctx context.Context, to Target, server cluster.ServiceID
 	return cluster.Link{}, fmt.Errorf("gateway: store object %s on %s: %w", link.Object, server, err)
 }
 
-// guardResult returns an empty channel with a buffer of one.
+// guardResult returns an empty channel with a buffer of one, for the result of a Guard call. It
+// reuses a channel from the pool if there is one.
 func (s *Store) guardResult() chan error {
 	if c, ok := s.guardResults.Get().(chan error); ok {
 		return c

@@ -34,7 +34,7 @@ type segment struct {
 // Unsized is a file whose size is only known at its end.
 type Unsized struct {
 	File   *bufio.Reader
-	Likely int64 // the size that the file probably has; negative = unknown
+	Likely int64 // the size that the file probably has, or negative if unknown
 
 	// Body must be empty at first. File is read through it, so that it verifies the file, and
 	// afterwards knows the file's size.
@@ -45,14 +45,16 @@ type Unsized struct {
 	Admit func(size int64, exact bool) error
 }
 
-// StreamUnsized stores a file durably.
+// StreamUnsized durably stores a file whose size is known only at its end. It stores the file in
+// segments of guessed sizes, and joins them into one object unless the first guess was right.
 func (s *Store) StreamUnsized(ctx context.Context, to Target, f Unsized) (Stored, error) {
 	endHashing := s.HashApart(f.Body, f.Likely)
 	defer endHashing()
 	segments, err := s.storeSegments(ctx, to, f)
 	size := f.Body.Size()
 	if err == nil {
-		err = f.Admit(size, true)
+		const exact = true
+		err = f.Admit(size, exact)
 	}
 	if err == nil && len(segments) == 1 && segments[0].size == size {
 		// The first guess was right, so the only segment is the object.
@@ -92,14 +94,18 @@ func (s *Store) storeSegments(ctx context.Context, to Target, f Unsized) ([]segm
 		case err == io.EOF:
 			// The rest of the file is in the buffer, so size is exact.
 		case before == 0 && f.Likely >= size:
+			// This is the first segment, so try the size that the whole file probably has.
 			size = min(f.Likely, cluster.MaxPutBytes)
 		default:
 			// Let the segments grow quickly, so that a large file needs few of them.
 			size = min(8*max(before, size), maxSegmentBytes)
 		}
-		if err := f.Admit(before+int64(len(ahead)), false); err != nil {
+		const exact = false
+		if err := f.Admit(before+int64(len(ahead)), exact); err != nil {
 			return segments, err
 		}
+
+		// Store the segment, padded with zeros if the file ends sooner than guessed.
 		unread := func() bool { return body.Size() == before }
 		padded := io.LimitReader(io.MultiReader(file, padding{}), size)
 		link, err := s.storeOnce(ctx, to, size, padded, unread)
@@ -121,6 +127,7 @@ func (padding) Read(p []byte) (int, error) {
 // joinSegments stores the contents of the segments, without their padding, as one object of size
 // bytes.
 func (s *Store) joinSegments(ctx context.Context, to Target, segments []segment, size int64) (cluster.Link, error) {
+	// A single unencrypted segment only has to lose its padding, which a clone can do.
 	if len(segments) == 1 && to.Cipher == nil {
 		link, err := s.cloneObject(ctx, objectRange{segments[0].link, 0, size}, to)
 		if err != nil || !link.IsZero() {
