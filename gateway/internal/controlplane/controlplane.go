@@ -33,7 +33,7 @@ type Request struct {
 	Sig   *s3.Signature // nil for an anonymous request
 
 	Body      func(maxBytes int64) ([]byte, error) // reads and verifies the whole body
-	Condition func(key string) []string            // the values of a condition key of policies
+	Condition func(key string) []string            // returns the request's values for a condition key of a policy
 	Admit     func() (done func(), err error)      // waits until the caller may change a policy
 }
 
@@ -83,6 +83,7 @@ func (r *Request) Require(a adminpolicy.Action, t adminpolicy.Target) error {
 	return nil
 }
 
+// caller describes the request's signer for the checks of package adminpolicy.
 func (r *Request) caller() adminpolicy.Caller {
 	return adminpolicy.Caller{Credential: &r.Sig.Credential, Condition: r.Condition}
 }
@@ -102,6 +103,8 @@ func RequireFresh(sig *s3.Signature) error {
 func (r *Request) AuditEntry() audit.Entry {
 	e := audit.Entry{Via: "api", Address: r.HTTP.RemoteAddr}
 	if r.Sig != nil {
+		// Member is the id of an IAM user or role. For the root user it is 0, and the account's id
+		// is logged.
 		e.User = cluster.UserID(cmp.Or(r.Sig.Credential.Member, r.Sig.Credential.UserID)).String()
 		e.AccessKey = r.Sig.Credential.AccessKey
 		e.ParentKey = r.Sig.Credential.Parent

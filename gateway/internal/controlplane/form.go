@@ -45,6 +45,7 @@ func (f *Form) Read(body io.Reader) (err error) {
 // form is for. The library object_store and MinIO's SDKs send the fields in the query.
 // authorization is the value of the Authorization header.
 func (f *Form) Parse(q iter.Seq2[string, string], authorization string) (err error) {
+	// url.ParseQuery refuses unescaped semicolons, so escape them first.
 	f.Values, err = url.ParseQuery(strings.ReplaceAll(string(f.Body), ";", "%3B"))
 	if err != nil {
 		return &s3.Error{Code: "ValidationError", Status: http.StatusBadRequest, Message: "The body is no form."}
@@ -52,6 +53,9 @@ func (f *Form) Parse(q iter.Seq2[string, string], authorization string) (err err
 	for name, value := range q {
 		f.Add(name, value)
 	}
+
+	// A signature names its service. A form without an Authorization header is told by its API
+	// version.
 	if authorization != "" {
 		f.IAM = strings.Contains(authorization, "/iam/aws4_request")
 	} else {
@@ -126,6 +130,7 @@ func (f *Form) Fail(r *Request, e *s3.Error) {
 
 // element is an XML element, with a value for encoding/xml.
 type element struct {
+	// name is the element's tag, and value is encoded as its content.
 	name  string
 	value any
 }

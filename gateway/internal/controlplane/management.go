@@ -34,6 +34,9 @@ func (a *APIs) Manage(r *Request, note func(error)) error {
 	if err != nil {
 		return err
 	}
+
+	// Pass the verified body on to the handler of package admin, which stores the cause of a
+	// failure in cause.
 	var cause error
 	inner := r.HTTP.WithContext(admin.WithCause(ctx, &cause))
 	inner.Body = io.NopCloser(bytes.NewReader(body))

@@ -49,6 +49,8 @@ func (a *APIs) ManageLegacy(r *Request, l Legacy) error {
 				"setting ostor.unsigned_management.enabled.")
 		}
 	}
+
+	// The legacy API uses no body, but the body must still be verified.
 	if _, err := r.Body(admin.MaxBodyBytes); err != nil {
 		return err
 	}
@@ -58,6 +60,8 @@ func (a *APIs) ManageLegacy(r *Request, l Legacy) error {
 		out.begin()
 		return nil
 	}
+
+	// Translate the error into an S3 error.
 	status := admin.StatusOf(err)
 	text := admin.Text(err)
 	l.Explain(text)
@@ -93,6 +97,7 @@ type legacyReply struct {
 	begun bool
 }
 
+// begin sends the status and the headers of a successful reply, unless they were sent already.
 func (w *legacyReply) begin() {
 	if w.begun {
 		return

@@ -35,13 +35,14 @@ func (a *APIs) AnswerMinIO(r *Request, call minioapi.Request) error {
 	return r.sendMinIO(status, reply)
 }
 
-// FailMinIO sends an error in the form that mc prints.
+// FailMinIO sends an error in the JSON format that MinIO's client mc understands.
 func (r *Request) FailMinIO(e *s3.Error) {
 	// Marshal cannot fail for strings.
 	b, _ := json.Marshal(minioapi.ErrorReply{Code: e.Code, Message: e.Message, RequestID: r.ID})
 	_ = r.sendMinIO(e.Status, b)
 }
 
+// sendMinIO sends a JSON reply of MinIO's admin API. It leaves out the body for a HEAD request.
 func (r *Request) sendMinIO(status int, body []byte) error {
 	if r.HTTP.Method == http.MethodHead {
 		body = nil

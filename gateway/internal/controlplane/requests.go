@@ -37,11 +37,12 @@ func (r *Request) Scope() (requests.Scope, error) {
 	isRoot := who.Member == 0
 	seesAccount := isRoot
 	if who.Identity != nil {
-		d, why := who.Identity.Decide(&policy.Request{Action: miniopolicy.ServerTrace, Condition: r.Condition})
-		if d == policy.Deny && why.Policy != nil {
+		decision, why := who.Identity.Decide(&policy.Request{Action: miniopolicy.ServerTrace, Condition: r.Condition})
+		explicit := why.Policy != nil // a policy has decided, and not a default
+		if decision == policy.Deny && explicit {
 			return requests.Scope{}, s3.ErrAccessDenied.With("A policy denies " + miniopolicy.ServerTrace + ".")
 		}
-		seesAccount = d == policy.Allow && why.Policy != nil
+		seesAccount = decision == policy.Allow && explicit
 	}
 	if seesAccount {
 		return requests.Scope{Account: account}, nil
