@@ -48,10 +48,11 @@ type Cache struct {
 	bytes   int
 }
 
-// key names a value. The buckets of an account share the rules that they have in common.
+// key identifies a cached value. It does not name the bucket, so that buckets of one account share
+// a value if their rules are equal.
 type key struct {
 	owner cluster.UserID
-	id    uint16
+	id    uint16 // the id of the bucket attribute
 	ref   overflow.Ref
 }
 
@@ -69,9 +70,10 @@ func New(t cluster.Topology, limit int) *Cache {
 	return c
 }
 
-// Get returns the decoded value of an attribute, which the caller must not modify. If the value was
-// replaced since b was read, it may return the newer one, or nil if there is none. All callers
-// must pass the same decode for an id. Get does not wait for a name server that is down.
+// Get returns the decoded value of the attribute id of the bucket b. The caller must not modify the
+// value. If the value was replaced since b was read, Get may return the newer one, or nil if there
+// is none. All callers must pass the same decode for an id. Get does not wait for a name server
+// that is down.
 func Get[T any](ctx context.Context, c *Cache, b *cluster.Bucket, id uint16,
 	decode func([]byte) (*T, error)) (*T, error) {
 	if ref, ok := overflow.RefOf(b, id); ok {
@@ -92,7 +94,7 @@ func Get[T any](ctx context.Context, c *Cache, b *cluster.Bucket, id uint16,
 	if err := enter(ctx, lock); err != nil {
 		return nil, err
 	}
-	defer func() { <-lock }()
+	defer func() { <-lock }() // the lock is a channel with room for one value; receiving unlocks it
 
 	return overflow.Follow(ctx, server, b, id, func(a cluster.Attribute) (*T, error) {
 		if a.Value == nil {
@@ -109,6 +111,8 @@ func Get[T any](ctx context.Context, c *Cache, b *cluster.Bucket, id uint16,
 		if found, ok := c.find(k).(*T); ok {
 			return found, nil
 		}
+
+		// Limit the number of reads by the semaphore c.reads, and fetch the value.
 		if err := enter(ctx, c.reads); err != nil {
 			return nil, err
 		}

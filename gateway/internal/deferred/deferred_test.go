@@ -22,6 +22,8 @@ type site struct {
 	decoded atomic.Int64
 }
 
+// newSite starts a test cluster, and a cache with room for three values. The cache counts four
+// times a value's size for it (see sizeOf).
 func newSite(t *testing.T) *site {
 	t.Parallel()
 	topology := testcluster.Start(t, testcluster.Options{}).Topology
@@ -34,12 +36,14 @@ func rules(fill byte) []cluster.Attribute {
 	return []cluster.Attribute{{ID: cluster.AttrLifecycle, Value: bytes.Repeat([]byte{fill}, valueBytes)}}
 }
 
+// bucket creates a bucket whose large lifecycle value consists of the byte fill.
 func (s *site) bucket(owner cluster.UserID, fill byte) cluster.Bucket {
 	return must.Get(s.server.CreateBucket(s.t.Context(), cluster.Bucket{Name: fmt.Sprint("b", owner, fill),
 		ID: cluster.BucketID(cluster.RandomID()), Owner: owner, Attrs: rules(fill)}))
 }
 
-// get returns the first byte of a bucket's value, or nil.
+// get reads a bucket's lifecycle value through the cache. It returns the value's first byte, or nil
+// if there is no value.
 func (s *site) get(b cluster.Bucket) *byte {
 	return must.Get(Get(s.t.Context(), s.cache, &b, cluster.AttrLifecycle, func(value []byte) (*byte, error) {
 		s.decoded.Add(1)
@@ -47,6 +51,7 @@ func (s *site) get(b cluster.Bucket) *byte {
 	}))
 }
 
+// TestRequestsShareOneRead checks that 20 concurrent requests for one value decode it only once.
 func TestRequestsShareOneRead(t *testing.T) {
 	s := newSite(t)
 	b := s.bucket(1, 'a')
@@ -68,14 +73,17 @@ func TestRequestsShareOneRead(t *testing.T) {
 // single value of another account.
 func TestLargestAccountGivesWay(t *testing.T) {
 	s := newSite(t)
-	modest := s.bucket(1, 'a')
+	const modestAccount, greedyAccount = 1, 2
+	modest := s.bucket(modestAccount, 'a')
 	s.get(modest)
 	for fill := range byte(10) {
-		s.get(s.bucket(2, 'b'+fill))
+		s.get(s.bucket(greedyAccount, 'b'+fill))
 		if s.cache.bytes > s.cache.limit {
 			t.Fatalf("the cache has %d bytes", s.cache.bytes)
 		}
 	}
+
+	// The first account's value must still be cached, so getting it decodes nothing.
 	s.decoded.Store(0)
 	s.get(modest)
 	if s.decoded.Load() != 0 {
@@ -91,6 +99,7 @@ func TestOldRecord(t *testing.T) {
 	b := old
 	b.Attrs = rules('b')
 	b = must.Get(s.server.UpdateBucket(t.Context(), b))
+	// The first Get reads the new value, and the second finds it in the cache.
 	for range 2 {
 		if got := *s.get(old); got != 'b' || s.decoded.Load() != 1 {
 			t.Errorf("got %c after %d reads, want the new value after one", got, s.decoded.Load())
