@@ -72,7 +72,7 @@ type download struct {
 // it.
 type list struct {
 	downloads []cluster.Download
-	sent      time.Time // when the last call with downloads began
+	sent      time.Time // when the last call with a non-empty list began
 	arrived   bool      // the last call was answered
 	isSending bool
 	failures  int   // how many calls in a row have failed
@@ -98,13 +98,15 @@ func New(t cluster.Topology, holdFor time.Duration) *Table {
 	}
 }
 
-// Begin adds a download of a version. The caller must call End.
+// Begin registers a download of the version e, so that its bytes are kept. The caller must pass the
+// handle to End.
 func (t *Table) Begin(bucket cluster.BucketID, e *cluster.Entry) (h Handle) {
 	if t == nil {
 		return 0
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	// The handle is an index into t.running. Reuse a free one if there is any.
 	if last := len(t.free) - 1; last >= 0 {
 		h = t.free[last]
 		t.free = t.free[:last]
@@ -130,7 +132,8 @@ func (t *Table) End(h Handle) {
 	t.free = append(t.free, h)
 }
 
-// tick sends the lists that are due.
+// tick is the timer's function. It sends each name server its list of downloads if the list has
+// changed or must be repeated. It stops the timer when there is nothing left to report.
 func (t *Table) tick() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -174,7 +177,7 @@ func (t *Table) oldDownloads() map[cluster.ServiceID][]cluster.Download {
 	for i := range t.running {
 		d := &t.running[i]
 		if !d.isOld {
-			d.isOld = d.key != ""
+			d.isOld = d.key != "" // an unused element has no key, and never becomes old
 			continue
 		}
 		if server := t.keepers.KeeperOf(d.Bucket, d.key); len(old[server]) < cluster.MaxDownloads {
@@ -223,6 +226,8 @@ func (t *Table) Trouble() error {
 	return nil
 }
 
+// send reports the downloads d to a name server, with a timeout of limit. An empty d withdraws the
+// gateway's list.
 func (t *Table) send(ctx context.Context, limit time.Duration, server cluster.ServiceID, d []cluster.Download) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
@@ -240,6 +245,8 @@ func (t *Table) Close(ctx context.Context) {
 	t.lists = nil
 	t.mu.Unlock()
 	t.sending.Wait()
+
+	// An empty list withdraws the last one. Errors do not matter, because lists expire.
 	var withdrawing sync.WaitGroup
 	for server := range lists {
 		withdrawing.Go(func() { _ = t.send(ctx, closeTimeout, server, nil) })

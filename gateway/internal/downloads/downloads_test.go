@@ -13,11 +13,12 @@ import (
 	"ostor/internal/fault"
 )
 
-// servers are name servers that remember the last list. The first letter of a key names its server.
+// servers fakes name servers that remember the last list of downloads. The first letter of a key is
+// the id of its server.
 type servers struct {
 	cluster.Topology
 	mu    sync.Mutex
-	moved cluster.ServiceID              // if set, it has all keys
+	moved cluster.ServiceID              // if set, all keys have moved to this server
 	hangs cluster.ServiceID              // calls to this server hang
 	isOld bool                           // the servers run a release that does not know the call
 	lists map[cluster.ServiceID][]uint64 // each server's list, as the sequence numbers of the versions
@@ -33,6 +34,8 @@ func (s *servers) KeeperOf(_ cluster.BucketID, key string) cluster.ServiceID {
 	return cluster.ServiceID(key[0])
 }
 
+// KeepDownloads replaces the server's list. If the test has asked for it, the call hangs or is
+// refused instead.
 func (s *servers) KeepDownloads(ctx context.Context, server cluster.ServiceID, l cluster.DownloadList) error {
 	s.mu.Lock()
 	s.calls++
@@ -52,6 +55,7 @@ func (s *servers) KeepDownloads(ctx context.Context, server cluster.ServiceID, l
 	return nil
 }
 
+// change calls f under the lock, so that a test can modify the servers while calls run.
 func (s *servers) change(f func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -72,6 +76,7 @@ func (s *servers) after(t *testing.T, d time.Duration, want lists) {
 	}
 }
 
+// run calls test with fake name servers and a new Table, under the fake clock of synctest.
 func run(t *testing.T, test func(t *testing.T, s *servers, table *Table)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -82,10 +87,13 @@ func run(t *testing.T, test func(t *testing.T, s *servers, table *Table)) {
 	})
 }
 
+// begin registers a download of a key. version is the sequence number by which the download appears
+// in the servers' lists.
 func begin(table *Table, key string, version uint64) Handle {
 	return table.Begin(1, &cluster.Entry{Key: key, Version: cluster.VersionID{Sequence: version}})
 }
 
+// wantIdle checks that the table has stopped its timer.
 func wantIdle(t *testing.T, table *Table) {
 	t.Helper()
 	table.mu.Lock()
@@ -95,6 +103,8 @@ func wantIdle(t *testing.T, table *Table) {
 	}
 }
 
+// TestShortDownloadsCostNoCall checks that downloads which last less than a tick are never
+// reported.
 func TestShortDownloadsCostNoCall(t *testing.T) {
 	run(t, func(t *testing.T, s *servers, table *Table) {
 		for range 100 {
@@ -110,17 +120,20 @@ func TestShortDownloadsCostNoCall(t *testing.T) {
 	})
 }
 
+// TestListsFollowDownloads checks the lists on the name servers while downloads begin and end,
+// servers restart and keys move. The key "a" is on server 'a', and "b" on server 'b'.
 func TestListsFollowDownloads(t *testing.T) {
 	run(t, func(t *testing.T, s *servers, table *Table) {
 		first := begin(table, "a", 1)
 		second := begin(table, "a", 2)
 		third := begin(table, "b", 3)
+		// A download is reported at the second tick after its beginning.
 		s.after(t, 2*tick, lists{'a': {1, 2}, 'b': {3}})
 		table.End(first)
 		s.after(t, tick, lists{'a': {2}, 'b': {3}})
 		s.change(func() { clear(s.lists) }) // the name servers restart
 		s.after(t, repeatAfter, lists{'a': {2}, 'b': {3}})
-		s.change(func() { s.moved = 'c' })
+		s.change(func() { s.moved = 'c' }) // all keys move to server 'c'
 		s.after(t, tick, lists{'c': {2, 3}})
 		table.End(second)
 		table.End(third)
@@ -133,13 +146,18 @@ func TestListsFollowDownloads(t *testing.T) {
 // it is back.
 func TestServerThatHangs(t *testing.T) {
 	run(t, func(t *testing.T, s *servers, table *Table) {
+		// While server 'a' hangs, server 'b' gets its list.
 		s.hangs = 'a'
 		h := begin(table, "a", 1)
 		s.after(t, 2*tick, lists{})
 		other := begin(table, "b", 2)
 		s.after(t, 2*tick, lists{'b': {2}})
+
+		// Server 'a' is back, and gets its list once the hanging call has timed out.
 		s.change(func() { s.hangs = 0 })
 		s.after(t, sendTimeout, lists{'a': {1}, 'b': {2}})
+
+		// Server 'a' hangs again, and so misses the end of its download.
 		s.change(func() { s.hangs = 'a' })
 		table.End(h)
 		table.End(other)
@@ -166,6 +184,8 @@ func TestOlderServerIsAskedRarely(t *testing.T) {
 	})
 }
 
+// TestCloseWithdrawsLists checks that Close empties the lists on the name servers, and that later
+// downloads are not reported.
 func TestCloseWithdrawsLists(t *testing.T) {
 	run(t, func(t *testing.T, s *servers, table *Table) {
 		h := begin(table, "a", 1)
@@ -177,6 +197,8 @@ func TestCloseWithdrawsLists(t *testing.T) {
 	})
 }
 
+// TestTroubleLastsWhileReportsFail checks that Trouble returns an error only after several calls to
+// a name server have failed, and only until a call succeeds.
 func TestTroubleLastsWhileReportsFail(t *testing.T) {
 	run(t, func(t *testing.T, s *servers, table *Table) {
 		s.change(func() { s.hangs = 'a' })
