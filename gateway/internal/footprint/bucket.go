@@ -36,7 +36,8 @@ var bucketParts = map[uint16]string{
 // its number, so that no setting is ever missed.
 func OfBucket(b *cluster.Bucket) Print {
 	t := Thing{Kind: Bucket, ID: b.ID.String(), Name: b.Name}
-	p := Of(t, true)
+	const exists = true
+	p := Of(t, exists)
 	p.Add(Spot{Thing: t, Part: "owner"}, b.Owner.String())
 	p.Add(Spot{Thing: t, Part: "versioning"}, int(b.Versioning))
 	for _, a := range b.Attrs {

@@ -64,31 +64,34 @@ type Thing struct {
 	Name string `json:"name,omitempty"`
 }
 
-// Spot is a part of a thing.
+// Spot names one part of a thing, such as the policy of a bucket. With an empty Part, it stands for
+// the existence of the thing.
 type Spot struct {
 	Thing
 	Part string `json:"part,omitempty"`
 	Item string `json:"item,omitempty"` // identifies one element, if the part is a list
 }
 
-// Whole returns the spot that says whether the thing exists.
+// Whole returns the Spot without a part, whose digest says whether t exists at all.
 func (t Thing) Whole() Spot { return Spot{Thing: t} }
 
-// Compare orders spots. The parts of a thing follow the thing.
+// Compare orders spots by their thing first, so that the parts of a thing directly follow the spot
+// for the thing as a whole.
 func (s Spot) Compare(o Spot) int {
 	return cmp.Or(cmp.Compare(s.Kind, o.Kind), cmp.Compare(s.Account, o.Account), cmp.Compare(s.Name, o.Name),
 		cmp.Compare(s.ID, o.ID), cmp.Compare(s.Part, o.Part), cmp.Compare(s.Item, o.Item))
 }
 
-// Effect is a change of a spot. Was and Is are the digests before and after the change, or "" where
-// the spot does not exist.
+// Effect is a change of one part of a thing, or of its existence. Was and Is are the digests before
+// and after the change, or "" where the part does not exist.
 type Effect struct {
 	Spot
 	Was string `json:"was,omitempty"`
 	Is  string `json:"is,omitempty"`
 }
 
-// Print is a fingerprint of some things: it has a digest for each of their spots that exists.
+// Print is a fingerprint of some keys, users, buckets or the like. It has a digest for each of
+// them, and for each of their parts that exists.
 type Print map[Spot]string
 
 // Add stores the digest of a value's JSON for a spot. It ignores an empty value, such as false or
@@ -107,15 +110,15 @@ func (p Print) Add(s Spot, value any) {
 	p[s] = hex.EncodeToString(sum[:16])
 }
 
-// Of returns the print of a thing that has no parts.
+// Of returns a fingerprint with one digest: that of value, for t as a whole.
 func Of(t Thing, value any) Print {
 	p := Print{}
 	p.Add(t.Whole(), value)
 	return p
 }
 
-// Effects returns how after differs from before. A thing that is new or gone has one effect, which
-// stands for its parts too.
+// Effects returns the differences between two fingerprints. A key, user or other thing that was
+// created or deleted has a single effect, and none for its parts.
 func Effects(before, after Print) (effects []Effect) {
 	all := Print{}
 	maps.Copy(all, before)
@@ -124,6 +127,7 @@ func Effects(before, after Print) (effects []Effect) {
 		if before[s] == after[s] {
 			continue
 		}
+		// A thing exists if it has a digest as a whole, under the empty Part.
 		thingStays := before[s.Whole()] != "" && after[s.Whole()] != ""
 		if s.Part == "" || thingStays {
 			effects = append(effects, Effect{Spot: s, Was: before[s], Is: after[s]})
