@@ -24,7 +24,8 @@ type site struct {
 	hungUp, stalled, cutOff atomic.Bool
 }
 
-// run calls test with a room in which most requests can be held.
+// run calls test with a new Room, under the fake clock of synctest. most is the room's limit on
+// held requests.
 func run(t *testing.T, most int, test func(*site)) {
 	synctest.Test(t, func(t *testing.T) {
 		const memory = 1 << 30
@@ -41,7 +42,8 @@ func (s *site) request(user uint64) *Request {
 	s.t.Helper()
 	r := new(Request)
 	permit := new(fair.Permit)
-	ctx := s.Admit(context.Background(), r, permit, false)
+	const usesTLS = false
+	ctx := s.Admit(context.Background(), r, permit, usesTLS)
 	if err := permit.Enter(ctx, s.opts.Queue, fair.Sender{User: user}, fair.Reads); err != nil || hold.Of(ctx) != r {
 		s.t.Fatalf("the context has %v: %v", hold.Of(ctx), err)
 	}
@@ -58,6 +60,8 @@ func (s *site) wantCounted(outcomes map[string]float64, waited time.Duration) {
 	families, err := reg.Gather()
 	got := map[string]float64{}
 	sum := 0.0
+	// The only counter has the outcome as its label, and the only histogram has the waits. For
+	// other kinds of metrics, the getters return 0.
 	for _, f := range families {
 		for _, m := range f.GetMetric() {
 			if n := m.GetCounter().GetValue(); n > 0 {
@@ -71,6 +75,7 @@ func (s *site) wantCounted(outcomes map[string]float64, waited time.Duration) {
 	}
 }
 
+// isGone reports whether the request was told to stop waiting.
 func isGone(r *Request) bool {
 	select {
 	case <-r.Gone():
@@ -84,6 +89,7 @@ func isGone(r *Request) bool {
 func TestCounts(t *testing.T) {
 	t.Parallel()
 	run(t, 100, func(s *site) {
+		// want checks how many requests wait for each service, and how many wait for any.
 		want := func(counts map[cluster.ServiceID]int, asleep int64) {
 			t.Helper()
 			if got := s.Waiting(); !maps.Equal(got, counts) || s.Asleep() != asleep {
@@ -96,23 +102,32 @@ func TestCounts(t *testing.T) {
 				t.Fatalf("the wait for service %d is refused", service)
 			}
 		}
-		a := s.request(1)
-		b := s.request(1)
-		mustBegin(a, 7)
-		mustBegin(a, 7)
-		mustBegin(a, 8)
-		mustBegin(b, 7)
-		want(map[cluster.ServiceID]int{7: 2, 8: 1}, 2)
+
+		// Request a has two calls that wait for the first service, and one for the second. Request
+		// b has one call that waits for the first.
+		const user, first, second = 1, 7, 8
+		a := s.request(user)
+		b := s.request(user)
+		mustBegin(a, first)
+		mustBegin(a, first)
+		mustBegin(a, second)
+		mustBegin(b, first)
+		want(map[cluster.ServiceID]int{first: 2, second: 1}, 2)
+
+		// After three seconds, only one call of a still waits.
 		time.Sleep(3 * time.Second)
-		a.End(7)
-		a.End(8)
-		b.End(7)
-		want(map[cluster.ServiceID]int{7: 1}, 1)
-		b.Finish(false, false)
-		a.Finish(true, false)
-		a.End(7) // as if a call's goroutine had outlasted the request
+		a.End(first)
+		a.End(second)
+		b.End(first)
+		want(map[cluster.ServiceID]int{first: 1}, 1)
+
+		// Request b succeeds, and a fails with 503. Each has waited for three seconds.
+		const succeeded, unavailable, clientStays = false, true, false
+		b.Finish(succeeded, clientStays)
+		a.Finish(unavailable, clientStays)
+		a.End(first) // as if a call's goroutine had outlasted the request
 		want(nil, 0)
-		if a.Begin(7) || !isGone(a) {
+		if a.Begin(first) || !isGone(a) {
 			t.Error("a request can wait after its end")
 		}
 		s.wantCounted(map[string]float64{served: 1, timedOut: 1}, 6*time.Second)
@@ -124,22 +139,28 @@ func TestCounts(t *testing.T) {
 func TestBoundInNumber(t *testing.T) {
 	t.Parallel()
 	run(t, 64, func(s *site) {
+		// Each tenant starts requests until one may not wait. That one fails with 503.
+		const service = 7
 		var counts [2]int
 		for user := range counts {
 			r := s.request(uint64(user) + 1)
-			for ; r.Begin(7); r = s.request(uint64(user) + 1) {
+			for ; r.Begin(service); r = s.request(uint64(user) + 1) {
 				counts[user]++
 			}
-			r.Finish(true, false)
+			const unavailable, left = true, false
+			r.Finish(unavailable, left)
 		}
+		// A tenant gets seven eighths of what the others have left: 56 of 64, and then 7 of 8.
 		if counts != [2]int{56, 7} {
 			t.Errorf("the tenants hold %v of 64 requests", counts)
 		}
 		s.wantCounted(map[string]float64{refused: 2}, 0)
+
+		// After Close, not even a third tenant may wait.
 		if !s.Close() {
 			t.Error("Close has ended no wait")
 		}
-		if s.request(3).Begin(7) {
+		if s.request(3).Begin(service) {
 			t.Error("a wait begins after Close")
 		}
 
@@ -149,59 +170,81 @@ func TestBoundInNumber(t *testing.T) {
 	})
 }
 
-// TestWaited checks that Waited counts from the first failure, and starts again when bytes move.
+// TestWaited checks that Request.Waited counts from the request's first failed call, and starts
+// again when bytes go to the client or come from it.
 func TestWaited(t *testing.T) {
 	t.Parallel()
-	run(t, 100, func(s *site) {
-		r := s.request(1)
-		want := func(since time.Time, d time.Duration) {
+	const maxHeld, user = 100, 1
+	run(t, maxHeld, func(s *site) {
+		r := s.request(user)
+		// wantWaited asks how long the request has waited, on behalf of a failed call that began at
+		// callBegan.
+		wantWaited := func(callBegan time.Time, want time.Duration) {
 			t.Helper()
-			if got := r.Waited(since); got != d {
-				t.Errorf("it has waited for %v, want %v", got, d)
+			if got := r.Waited(callBegan); got != want {
+				t.Errorf("it has waited for %v, want %v", got, want)
 			}
 		}
-		time.Sleep(time.Minute) // the time before the first failure does not count
-		first := time.Now()
+
+		// The minute before the first failed call does not count.
+		time.Sleep(time.Minute)
+		firstCall := time.Now()
 		time.Sleep(20 * time.Second)
-		want(first, 20*time.Second)
-		second := time.Now()
+		wantWaited(firstCall, 20*time.Second)
+
+		// A second failed call does not restart the count. So its 5 s add to the earlier 20 s.
+		secondCall := time.Now()
 		time.Sleep(5 * time.Second)
-		want(second, 25*time.Second)
+		wantWaited(secondCall, 25*time.Second)
+
+		// A transfer of bytes, which Moved reports, does restart the count.
 		r.Moved()
 		time.Sleep(time.Second)
-		want(second, time.Second)
+		wantWaited(secondCall, time.Second)
+
+		// After a transfer, an hour without a failure does not count. A call that then fails at
+		// once has not waited at all.
 		r.Moved()
 		time.Sleep(time.Hour)
-		want(time.Now(), 0)
+		wantWaited(time.Now(), 0)
 	})
 }
 
+// TestClientLeaves checks that a held request stops waiting within a second after its client has
+// hung up, and that the metrics count this outcome.
 func TestClientLeaves(t *testing.T) {
 	t.Parallel()
-	run(t, 100, func(s *site) {
-		r := s.request(1)
-		r.Begin(7)
+	const maxHeld, user, service, otherService = 100, 1, 7, 8
+	run(t, maxHeld, func(s *site) {
+		r := s.request(user)
+		r.Begin(service)
 		time.Sleep(time.Minute)
 		if isGone(r) || r.Left() {
 			t.Error("the client is still there")
 		}
 		s.hungUp.Store(true)
 		time.Sleep(time.Second)
-		if !isGone(r) || !r.Left() || r.Begin(8) {
+		if !isGone(r) || !r.Left() || r.Begin(otherService) {
 			t.Error("the request still waits")
 		}
-		r.Finish(true, r.Left())
+
+		// The request was held for the minute and the second that the test has slept.
+		const unavailable = true
+		r.Finish(unavailable, r.Left())
 		s.wantCounted(map[string]float64{clientLeft: 1}, 61*time.Second)
 	})
 }
 
+// TestLend checks that a resource which was registered with Lend is released when the request is
+// held, and not a second time when its user releases it.
 func TestLend(t *testing.T) {
 	t.Parallel()
-	run(t, 100, func(s *site) {
-		r := s.request(1)
+	const maxHeld, user, service = 100, 1, 7
+	run(t, maxHeld, func(s *site) {
+		r := s.request(user)
 		returned := 0
 		giveBack := r.Lend(func() { returned++ })
-		r.Begin(7)
+		r.Begin(service)
 		if returned != 1 {
 			t.Error("a held request keeps what others wait for")
 		}
@@ -209,7 +252,8 @@ func TestLend(t *testing.T) {
 		if returned != 1 {
 			t.Error("it was given back twice")
 		}
-		r.Finish(false, false)
+		const unavailable, left = false, false
+		r.Finish(unavailable, left)
 	})
 }
 
@@ -217,10 +261,11 @@ func TestLend(t *testing.T) {
 // meanwhile.
 func TestForMount(t *testing.T) {
 	t.Parallel()
-	const usual = 5 * time.Second
+	const usual = 5 * time.Second // the timeout of a request that is not held
 	for name, c := range map[string]struct {
-		stalled, cutOff, without bool
-		want                     time.Duration
+		stalled, cutOff bool          // the connectivity that the gateway sees
+		without         bool          // the write uses a context in which the request cannot be held
+		want            time.Duration // when the context for the write must end
 	}{
 		"slow":     {want: limit},
 		"stalled":  {stalled: true, want: hold.StallFactor * limit},
@@ -238,6 +283,8 @@ func TestForMount(t *testing.T) {
 			}
 			ctx, cancel := ForMount(ctx, usual)
 			defer cancel()
+
+			// Shortly before the usual timeout, the request must be held if it is to wait longer.
 			time.Sleep(usual - time.Second)
 			held := s.Waiting()[Mount] == 1
 			if wantHeld := c.want > usual; held != wantHeld {
@@ -247,7 +294,8 @@ func TestForMount(t *testing.T) {
 			if time.Since(begun) != c.want {
 				t.Errorf("%s: ended after %v, want %v", name, time.Since(begun), c.want)
 			}
-			r.Finish(true, false)
+			const unavailable, left = true, false
+			r.Finish(unavailable, left)
 		})
 	}
 }

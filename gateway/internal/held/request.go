@@ -24,9 +24,9 @@ type Request struct {
 	permit *fair.Permit
 	client netip.Addr
 	user   atomic.Uint64 // the sender's fair.Sender.Number, or 0 while only the address is known
-	kept   atomic.Int64  // bytes of memory that the permit does not count
+	kept   atomic.Int64  // bytes of memory that the request uses beyond those that its permit counts
 	moved  atomic.Int64  // the value of Room.now when bytes last went to the client or came from it
-	state  atomic.Int32
+	state  atomic.Int32  // running, troubled or ended
 
 	// Room.mu guards these fields.
 	wait *wait    // nil until a call has failed
@@ -38,7 +38,7 @@ var _ hold.Request = (*Request)(nil)
 // States of a request.
 const (
 	running  = iota
-	troubled // a call has failed, and has called Begin
+	troubled // a call to a service has failed, and has asked to wait (see Begin)
 	ended
 )
 
@@ -54,7 +54,7 @@ type wait struct {
 	held    bool // the request was held at least once
 	refused bool // the fair queue had no room to set the request aside
 	left    bool // the client was seen to leave
-	over    bool // gone is closed
+	over    bool // the channel gone is closed
 }
 
 // end tells all calls of the request to stop waiting.
@@ -109,37 +109,43 @@ func (r *Request) From(client netip.Addr, headers int64) {
 // For records who has sent the request. user is a fair.Sender.Number.
 func (r *Request) For(user uint64) { r.user.Store(user) }
 
-// Begin implements hold.Request.
+// Begin implements hold.Request. It records that a call waits for a service, and returns false if
+// the request may not wait: it has ended, its client has left, the gateway shuts down, or too many
+// requests are held.
 func (r *Request) Begin(service uint64) bool {
-	m := r.room
-	m.mu.Lock()
-	defer m.mu.Unlock()
+	room := r.room
+	room.mu.Lock()
+	defer room.mu.Unlock()
 	if !r.state.CompareAndSwap(running, troubled) && r.state.Load() == ended {
 		return false
 	}
 	w := r.waitLocked()
-	if m.closed || w.over {
+	if room.closed || w.over {
 		return false
 	}
 	if len(w.calls) == 0 {
 		// This is the first call that waits, so set the request aside. Each request counts with at
 		// least Memory/Most bytes, so that the queue's bound on bytes also bounds their number.
-		bytes := max(requestBytes+r.kept.Load(), m.opts.Memory/int64(m.opts.Most))
-		if !m.opts.Queue.SetAside(r.permit, fair.Sender{User: r.user.Load(), Client: r.client}, bytes) {
+		bytes := max(requestBytes+r.kept.Load(), room.opts.Memory/int64(room.opts.Most))
+		if !room.opts.Queue.SetAside(r.permit, fair.Sender{User: r.user.Load(), Client: r.client}, bytes) {
 			w.refused = true
 			return false
 		}
 		w.held = true
-		w.since = m.now()
-		m.asleep.Add(1)
-		m.watch(r)
+		w.since = room.now()
+		room.asleep.Add(1)
+		room.watch(r)
+
+		// Release the locks and the like that other requests wait for (see Lend).
 		for _, giveBack := range r.lent {
 			giveBack()
 		}
 		r.lent = nil
 	}
+
+	// A request counts once for each service, however many of its calls wait for that service.
 	if !slices.Contains(w.calls, service) {
-		m.services[service]++
+		room.services[service]++
 	}
 	w.calls = append(w.calls, service)
 	w.last = service
@@ -153,8 +159,10 @@ func (r *Request) End(service uint64) {
 	r.endLocked(service)
 }
 
+// endLocked records that one call has stopped waiting for a service. After the last such call, it
+// tells the fair queue that the request can run again. The caller holds the room's mutex.
 func (r *Request) endLocked(service uint64) {
-	m := r.room
+	room := r.room
 	w := r.wait
 	i := slices.Index(w.calls, service)
 	if i < 0 { // Finish has already ended this call's wait
@@ -162,38 +170,41 @@ func (r *Request) endLocked(service uint64) {
 	}
 	w.calls = slices.Delete(w.calls, i, i+1)
 	if !slices.Contains(w.calls, service) {
-		m.services[service]--
-		if m.services[service] == 0 {
-			delete(m.services, service)
+		room.services[service]--
+		if room.services[service] == 0 {
+			delete(room.services, service)
 		}
 	}
 	if len(w.calls) == 0 {
-		w.total += m.now() - w.since
-		m.asleep.Add(-1)
-		m.opts.Queue.Wake(r.permit)
+		w.total += room.now() - w.since
+		room.asleep.Add(-1)
+		room.opts.Queue.Wake(r.permit)
 	}
 }
 
 // Limit implements hold.Request.
 func (r *Request) Limit() time.Duration { return r.room.opts.Limit }
 
-// Waited implements hold.Request.
+// Waited implements hold.Request. since is when a call began that has failed. Waited returns the
+// time since the request's earliest failed call began, but leaves out the time before bytes last
+// went to the client or came from it.
 func (r *Request) Waited(since time.Time) time.Duration {
-	m := r.room
-	m.mu.Lock()
-	defer m.mu.Unlock()
+	room := r.room
+	room.mu.Lock()
+	defer room.mu.Unlock()
 	w := r.waitLocked()
 
-	// Count from the earliest failure since bytes last moved.
+	// All times here are offsets from the creation of the room. Replace the remembered start,
+	// w.first, if bytes have moved after it, or if this call began earlier.
 	moved := time.Duration(r.moved.Load())
-	from := max(since.Sub(m.began), moved)
+	from := max(since.Sub(room.began), moved)
 	if w.first < moved || from < w.first {
 		w.first = from
 	}
-	return m.now() - w.first
+	return room.now() - w.first
 }
 
-// Gone implements hold.Request.
+// Gone implements hold.Request. The channel is closed when the request must stop waiting.
 func (r *Request) Gone() <-chan struct{} {
 	r.room.mu.Lock()
 	defer r.room.mu.Unlock()
@@ -204,6 +215,8 @@ func (r *Request) Gone() <-chan struct{} {
 	return w.gone
 }
 
+// waitLocked returns the state of the request's waiting, and creates it on first use. The caller
+// holds the room's mutex.
 func (r *Request) waitLocked() *wait {
 	if r.wait == nil {
 		r.wait = &wait{first: -1, gone: make(chan struct{})}
@@ -211,7 +224,7 @@ func (r *Request) waitLocked() *wait {
 	return r.wait
 }
 
-// Moved notes that bytes went to the client or came from it.
+// Moved records that bytes have just gone to the client or come from it.
 func (r *Request) Moved() {
 	if r.room != nil {
 		r.moved.Store(int64(r.room.now()))
@@ -239,8 +252,8 @@ func (r *Request) Keep(bytes int64) error {
 	return nil
 }
 
-// IsAside reports whether the request is held, or was held and has not found room among the running
-// requests yet.
+// IsAside reports whether the request is held, or was held and the fair queue has not yet let it
+// rejoin the running requests.
 func (r *Request) IsAside() bool {
 	return r.state.Load() == troubled && r.room.opts.Queue.IsAside(r.permit)
 }
@@ -291,22 +304,23 @@ func (r *Request) Left() bool {
 }
 
 // Finish ends the request's waits, and counts its outcome in the metrics. Call it before the
-// request gives up its permit. unavailable says that the request has failed with 503, and left that
-// its client has left.
+// request gives up its permit. unavailable says whether the request has failed with 503. left says
+// whether its client has left.
 func (r *Request) Finish(unavailable, left bool) {
 	if r.state.Swap(ended) != troubled {
 		return
 	}
-	m := r.room
-	m.mu.Lock()
-	defer m.mu.Unlock()
+	room := r.room
+	room.mu.Lock()
+	defer room.mu.Unlock()
 	w := r.wait
 	for len(w.calls) > 0 {
 		r.endLocked(w.calls[0])
 	}
 	w.end()
-	delete(m.requests, r)
+	delete(room.requests, r)
 
+	// Choose the outcome for the metrics.
 	outcome := served
 	couldNotWait := w.refused || !w.held
 	switch {
@@ -319,8 +333,8 @@ func (r *Request) Finish(unavailable, left bool) {
 	case unavailable:
 		outcome = timedOut
 	}
-	m.outcomes.WithLabelValues(outcome).Inc()
+	room.outcomes.WithLabelValues(outcome).Inc()
 	if w.held {
-		m.waits.Observe(w.total.Seconds())
+		room.waits.Observe(w.total.Seconds())
 	}
 }

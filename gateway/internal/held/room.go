@@ -28,7 +28,7 @@ const (
 
 // Options configure a [Room].
 type Options struct {
-	Limit  time.Duration // how long a request may wait; 0 = no request is held
+	Limit  time.Duration // how long a request may wait; with 0, no request is held
 	Queue  *fair.Queue   // the queue that has admitted the requests
 	Memory int64         // the memory limit of Queue, in bytes
 
@@ -76,6 +76,7 @@ func NewRoom(o Options) *Room {
 		waits: prometheus.NewHistogram(prometheus.HistogramOpts{Name: "ostor_s3gw_held_seconds",
 			Help:    "Time for which a request was held.",
 			Buckets: []float64{0.1, 0.5, 1, 2, 5, 10, 20, 30, 40, 50, 60, 150}})}
+	// Create the counter of each outcome, so that it is exported as 0 from the start.
 	for _, outcome := range []string{served, timedOut, refused, clientLeft} {
 		m.outcomes.WithLabelValues(outcome)
 	}
@@ -96,7 +97,8 @@ func (m *Room) Waiting() map[cluster.ServiceID]int {
 // Asleep returns how many requests wait for any service.
 func (m *Room) Asleep() int64 { return m.asleep.Load() }
 
-// Len returns how many requests are held, or have woken and not yet found room among the others.
+// Len returns how many requests are held, or have stopped waiting but cannot yet rejoin the running
+// requests in the fair queue.
 func (m *Room) Len() int {
 	n, _ := m.opts.Queue.Aside()
 	return n
@@ -136,11 +138,14 @@ func (m *Room) checkClients() {
 			r.wait.left = true
 			r.wait.end()
 		}
+		// Stop watching a request whose client has left, or that runs again.
 		if left || !m.opts.Queue.IsAside(r.permit) {
 			delete(m.requests, r)
 		}
 		m.mu.Unlock()
 	}
+
+	// Check again later if any request is still watched.
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.checkScheduled = len(m.requests) > 0
