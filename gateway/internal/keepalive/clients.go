@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// agentOf returns the client's name for itself. An SDK in a browser cannot set User-Agent.
+// agentOf returns the client's user agent. It includes X-Amz-User-Agent, because an SDK in a
+// browser cannot set User-Agent.
 func agentOf(request http.Header) string {
 	return request.Get("User-Agent") + request.Get("X-Amz-User-Agent")
 }
@@ -16,8 +17,10 @@ func agentOf(request http.Header) string {
 // programs check nothing but the status.
 type pace struct{ first, between time.Duration }
 
+// paceFor returns when and how often a client with this user agent gets keep-alive bytes.
 func paceFor(agent string) pace {
-	if strings.Contains(agent, "aws-sdk-cpp/") { // by default this SDK, which pyarrow uses, gives up after 3 s
+	// By default, the SDK for C++, which pyarrow uses, gives up after 3 s of silence.
+	if strings.Contains(agent, "aws-sdk-cpp/") {
 		return pace{first: 2 * time.Second, between: time.Second}
 	}
 	return pace{first: 10 * time.Second, between: 5 * time.Second}
@@ -34,7 +37,7 @@ var carelessClients = []struct {
 	{"MinIO (", never},
 	// Many releases of OpenDAL look only at the status of a copy.
 	{"opendal", never},
-	// Rust's object_store, which Delta Lake and Lance use, looks for two codes.
+	// Rust's object_store, which Delta Lake and Lance use, notices only these two error codes.
 	{"object_store/", func(e lateError) bool { return e.code == "InternalError" || e.code == "SlowDown" }},
 	// The SDK for PHP looks for the start of the error in the first 64 bytes.
 	{"aws-sdk-php/", func(e lateError) bool { return e.start+int64(len("<Error>")) <= 64 }},
@@ -48,6 +51,7 @@ type lateError struct {
 	start, end int64 // the offsets of the document in the reply's body
 }
 
+// never stands for a client that notices no error at all in a reply with the status 200.
 func never(lateError) bool { return false }
 
 // SeesError reports whether the client will notice an error document with this code and size as the

@@ -93,6 +93,7 @@ func (r *Reply) sendKeepAlive() {
 	r.timer.Reset(r.pace.between)
 }
 
+// begin sends the status 200 and the headers, and records them in r.sent. The caller holds r.mu.
 func (r *Reply) begin() {
 	h := r.w.Header()
 	h.Set("Content-Type", "application/xml")

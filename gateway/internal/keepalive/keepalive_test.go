@@ -20,8 +20,10 @@ func TestSigns(t *testing.T) {
 	for _, tc := range []struct {
 		agent string
 		steps []time.Duration
-		signs int // the XML declaration counts as the first one
+		signs int // how often bytes are sent, including the XML declaration
 	}{
+		// Most clients get the first bytes after 10 s, and more every 5 s. The SDK for C++ gets
+		// them after 2 s, and then every second.
 		{"Boto3/1.43", []time.Duration{9 * time.Second}, 0},
 		{"Boto3/1.43", []time.Duration{11 * time.Second}, 1},
 		{"Boto3/1.43", []time.Duration{61 * time.Second}, 11},
@@ -58,6 +60,7 @@ func TestSigns(t *testing.T) {
 // then.
 func TestOutlive(t *testing.T) {
 	t.Parallel()
+	// The reply begins after 10 s, so only the client that leaves after a minute has its status.
 	for leavesAfter, goesOn := range map[time.Duration]time.Duration{time.Second: 0, time.Minute: unattendedTime} {
 		synctest.Test(t, func(t *testing.T) {
 			client, leave := context.WithTimeout(t.Context(), leavesAfter)
@@ -74,12 +77,14 @@ func TestOutlive(t *testing.T) {
 	}
 }
 
+// TestSeesError checks which clients notice an error that follows the status 200. The later the
+// error comes, the more white space precedes it, and some clients look only at the first bytes.
 func TestSeesError(t *testing.T) {
 	t.Parallel()
 	browser := http.Header{"User-Agent": {"Mozilla/5.0"}, "X-Amz-User-Agent": {"aws-sdk-js/3.900.0"}}
 	for _, tc := range []struct {
 		request http.Header
-		after   time.Duration
+		after   time.Duration // how long keep-alive bytes were sent before the error
 		code    string
 		sees    bool
 	}{
@@ -95,7 +100,8 @@ func TestSeesError(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			r := New(httptest.NewRecorder(), tc.request)
 			r.During(sleeping(tc.after + time.Millisecond))
-			if got := r.SeesError(tc.code, 300); got != tc.sees {
+			const errorBytes = 300
+			if got := r.SeesError(tc.code, errorBytes); got != tc.sees {
 				t.Errorf("%s, %s after %s: got %t, want %t", r.agent, tc.code, tc.after, got, tc.sees)
 			}
 		})
