@@ -35,6 +35,7 @@ func (e *Election[S]) Read(ctx context.Context) (s S, unchanged time.Duration, f
 	if err != nil {
 		return s, 0, false, err
 	}
+	// A record that does not exist has the epoch 0.
 	return s, e.claim.Observe(epoch, e.Clock()), epoch != 0, nil
 }
 
@@ -64,8 +65,8 @@ func (e *Election[S]) Write(ctx context.Context, s *S) error {
 	return e.claim.Write(ctx, e.Topology, e.Record, value, e.Clock)
 }
 
-// Keep calls Write if this gateway's last write is at least as old as after. The other gateways
-// then see that the leader still works.
+// Keep calls Write unless this gateway has written within the duration after. The write shows the
+// other gateways that the leader still works.
 func (e *Election[S]) Keep(ctx context.Context, s *S, after time.Duration) error {
 	if e.Clock().Sub(e.claim.Written()) < after {
 		return nil

@@ -20,6 +20,8 @@ func TestElection(t *testing.T) {
 	first := gateway()
 	second := gateway()
 	ctx := t.Context()
+	// wantRead checks the three results of g.Read: the job's state, for how long it has been
+	// unchanged, and whether the record exists.
 	wantRead := func(g *Election[int], state int, unchanged time.Duration, found bool) {
 		t.Helper()
 		gotState, gotUnchanged, gotFound, err := g.Read(ctx)
