@@ -38,7 +38,8 @@ import (
 // Log calls fn with each entry of the audit log, in the order of their times.
 type Log func(fn func(*audit.Entry)) error
 
-// Store returns the current print of a thing. The print is empty if the thing is gone.
+// Store returns the current fingerprint of a key, user, bucket or other thing. The fingerprint is
+// empty if the thing is gone.
 type Store func(context.Context, footprint.Thing) (footprint.Print, error)
 
 // Trail has the changes that were made with a leaked key, or through the access that this key has
@@ -46,13 +47,13 @@ type Store func(context.Context, footprint.Thing) (footprint.Print, error)
 type Trail struct {
 	// Unfinished has the changes whose effects are missing from the audit log.
 	Unfinished []*audit.Entry
-	// Incomplete says that some changed spots were left out, because there are more than
-	// [MaxSpots]. Changes of access keys are never left out.
+	// Incomplete says that some changes were left out, because more than [MaxSpots] parts of things
+	// were changed. Changes of access keys are never left out.
 	Incomplete bool
 
 	key   string            // the leaked access key
-	ways  map[way]time.Time // for each way, the time from which its changes count
-	grown bool              // ways has changed during this pass over the log
+	ways  map[way]time.Time // the thief's means of access, each with the time from which it counts
+	grown bool              // the field ways has changed during this pass over the log
 	spots map[footprint.Spot]*Item
 	begun map[string]*audit.Entry // the changes that have begun and not ended, by the id of their entry
 }
@@ -65,27 +66,29 @@ type way struct {
 	temporary string // the temporary keys of this user or role
 }
 
-// Item is the sum of the changes of one spot.
+// Item sums up all changes that the thief has made to one part of a thing, such as a bucket's
+// policy.
 type Item struct {
-	footprint.Effect                 // the spot's digests before the first change and after the last one
+	footprint.Effect                 // the part's digests before the first change and after the last one
 	Last             *audit.Entry    // the last change, without its values
-	ChangedSince     bool            // the spot's current value is not the one that the last change left
-	Now              footprint.Print // the current print of the spot's thing
+	ChangedSince     bool            // the part's current value is not the one that the last change left
+	Now              footprint.Print // the current fingerprint of the thing that has the part
 }
 
 const (
-	// MaxSpots bounds the memory of a trail.
+	// MaxSpots is how many changed parts of things a Trail records. It bounds the Trail's memory.
 	MaxSpots = 100_000
 	// clockError is how far the clocks of two hosts may differ.
 	clockError = 15 * time.Minute
 )
 
-// Follow returns the changes of an access key since a time.
+// Follow reads the audit log, and returns the changes that were made since the given time with an
+// access key, or with the keys, users and roles that stem from it.
 func Follow(log Log, accessKey string, since time.Time) (*Trail, error) {
 	t := &Trail{key: accessKey, ways: map[way]time.Time{}}
 	t.open(way{key: accessKey}, since)
 	// If the clocks of hosts differ, a new key can appear in the log before the change that made
-	// it. So read the log again until a pass adds no way.
+	// it. So read the log again until a pass finds no new means of access.
 	for t.grown {
 		t.grown = false
 		t.Unfinished = nil
@@ -106,7 +109,8 @@ func Follow(log Log, accessKey string, since time.Time) (*Trail, error) {
 	return t, nil
 }
 
-// open makes the changes through a way count from the given time on.
+// open records that the thief has the means of access w, so that changes made with it count from
+// the given time on.
 func (t *Trail) open(w way, from time.Time) {
 	if known, ok := t.ways[w]; !ok || from.Before(known) {
 		t.ways[w] = from
@@ -114,8 +118,8 @@ func (t *Trail) open(w way, from time.Time) {
 	}
 }
 
-// counts reports whether an entry's change was made through one of the thief's ways (rules 1 and 2
-// in the package comment).
+// counts reports whether an entry's change was made with one of the thief's means of access: a key,
+// the parent of a temporary key, or a user or role.
 func (t *Trail) counts(e *audit.Entry) bool {
 	ways := []way{{key: e.AccessKey}, {key: e.ParentKey}, {user: e.User}}
 	if strings.HasPrefix(e.AccessKey, account.TemporaryPrefix) {
@@ -127,8 +131,10 @@ func (t *Trail) counts(e *audit.Entry) bool {
 	})
 }
 
-// add records the effects of an entry that counts, and opens the ways that they create.
+// add records the effects of an audit entry that is the thief's, and the new means of access that
+// these effects give to the thief.
 func (t *Trail) add(e *audit.Entry) {
+	// Keep a copy of the entry without its large fields.
 	short := *e
 	short.Before = nil
 	short.After = nil
@@ -144,6 +150,7 @@ func (t *Trail) add(e *audit.Entry) {
 			continue
 		}
 		if w, ok := opens(&effect); ok {
+			// The new access may seem to be used before this entry, if the clocks of hosts differ.
 			t.open(w, e.Time.Add(-clockError))
 		}
 		known := t.spots[effect.Spot]
@@ -165,8 +172,10 @@ func (t *Trail) add(e *audit.Entry) {
 // in the package comment).
 func opens(e *footprint.Effect) (way, bool) {
 	isPrincipal := e.Kind == footprint.Account || e.Kind == footprint.User || e.Kind == footprint.Role
+	// An empty Part means the thing as a whole, so such an effect has created or replaced the
+	// thing.
 	switch {
-	case e.Is == "":
+	case e.Is == "": // something was removed
 		return way{}, false
 	case e.Kind == footprint.Key:
 		return way{key: e.Name}, e.Part == "" || e.Part == footprint.Secret
@@ -203,20 +212,21 @@ func (t *Trail) Users() (ids []string) {
 // Left returns the changes that still show in the store. Keys come first, because they are the most
 // urgent, and then the rest by time.
 func (t *Trail) Left(ctx context.Context, store Store) (left []*Item, _ error) {
+	// Spots are sorted by their thing, so each thing is read from the store only once.
 	var thing footprint.Thing
-	var now footprint.Print
+	var current footprint.Print
 	for _, spot := range slices.SortedFunc(maps.Keys(t.spots), footprint.Spot.Compare) {
 		if spot.Thing != thing {
 			var err error
-			now, err = store(ctx, spot.Thing)
+			current, err = store(ctx, spot.Thing)
 			if err != nil {
 				return nil, err
 			}
 			thing = spot.Thing
 		}
-		if item := t.spots[spot]; t.isLeft(item, now) {
-			item.ChangedSince = now[spot] != item.Is
-			item.Now = now
+		if item := t.spots[spot]; t.isLeft(item, current) {
+			item.ChangedSince = current[spot] != item.Is
+			item.Now = current
 			left = append(left, item)
 		}
 	}
@@ -234,8 +244,9 @@ func (t *Trail) Left(ctx context.Context, store Store) (left []*Item, _ error) {
 	return left, nil
 }
 
-// isLeft reports whether a change still shows in now, which is the current print of the changed
-// thing (rules 3 and 4 in the package comment).
+// isLeft reports whether a change of the thief still shows in the store. now is the current
+// fingerprint of the changed thing. A change that somebody has overwritten still counts, unless it
+// was undone or removed (rule 4 in the package comment).
 func (t *Trail) isLeft(item *Item, now footprint.Print) bool {
 	current := now[item.Spot]
 	isPart := item.Part != ""

@@ -17,13 +17,14 @@ var (
 	noon   = time.Date(2027, 1, 1, 12, 0, 0, 0, time.UTC)
 )
 
+// change returns an audit entry in which an access key changes the digest of s from was to is.
 func change(key string, state audit.State, s footprint.Spot, was, is string) *audit.Entry {
 	return &audit.Entry{Time: noon, State: state, AccessKey: key,
 		Effects: []footprint.Effect{{Spot: s, Was: was, Is: is}}}
 }
 
-// follow follows the key "leaked" through entries. It returns the trail, and what is left of it in
-// a store whose print is now.
+// follow follows the access key "leaked" through the audit entries. It returns the trail, and those
+// of its changes that still show in a store with the fingerprint now.
 func follow(t *testing.T, now footprint.Print, entries ...*audit.Entry) (*Trail, []*Item) {
 	t.Helper()
 	trail, err := Follow(func(fn func(*audit.Entry)) error {
@@ -40,13 +41,15 @@ func follow(t *testing.T, now footprint.Print, entries ...*audit.Entry) (*Trail,
 	return trail, left
 }
 
+// TestWhatIsLeft lets a leaked key change a bucket's policy, and checks for which current values of
+// the policy the change is still reported.
 func TestWhatIsLeft(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		name         string
 		state        audit.State
-		was, is, now string
-		left, since  bool
+		was, is, now string // the policy's digest before the change, after it, and at present; "" for none
+		left, since  bool   // whether the change must be reported, and as changed again since
 	}{
 		{"made", audit.Done, "", "bad", "bad", true, false},
 		{"made and removed", audit.Done, "", "bad", "", false, false},
@@ -64,6 +67,7 @@ func TestWhatIsLeft(t *testing.T) {
 		} else if isLeft && left[0].ChangedSince != c.since {
 			t.Errorf("%s: ChangedSince is %t, want %t", c.name, left[0].ChangedSince, c.since)
 		}
+		// With an empty fingerprint, the bucket is gone, and nothing may be reported.
 		if _, left := follow(t, nil, change("leaked", c.state, policy, c.was, c.is)); left != nil {
 			t.Errorf("%s: the bucket is gone, but got %+v", c.name, left)
 		}
@@ -75,6 +79,8 @@ func TestWhatIsLeft(t *testing.T) {
 func TestClocksDiffer(t *testing.T) {
 	t.Parallel()
 	key := func(name string) footprint.Spot { return footprint.Thing{Kind: footprint.Key, Name: name}.Whole() }
+	// The key "leaked" makes "second", which makes "third", which sets the policy. A temporary key
+	// of "third" begins a change that never ends. The key "innocent" is not the thief's.
 	entries := []*audit.Entry{
 		change("third", audit.Done, policy, "", "bad"),
 		change("second", audit.Done, key("third"), "", "x"),
