@@ -17,7 +17,7 @@ import (
 // timeIsUp is a budget that is already spent, so a page ends where a name server first stops.
 var timeIsUp = Budget{Spent: func() time.Duration { return searchTime }}
 
-// markersPerCall is how many delete markers the fake name server aged skips before it ends its
+// markersPerCall is how many delete markers the test's fake name server skips before it ends a
 // page.
 const markersPerCall = 10
 
@@ -31,10 +31,13 @@ type aged struct {
 
 func isDeleted(key string) bool { return strings.HasSuffix(key, "x") }
 
+// List returns a page as a real name server does. It ends the page early after markersPerCall
+// delete markers.
 func (s *aged) List(_ context.Context, r cluster.ListRequest) (page cluster.ListPage, _ error) {
 	s.calls++
 	after := r.KeyOf(r.After)
 	var passed string // the common prefix that was listed last, whose keys are skipped
+	// Unless the marker ends with cluster.StillOpen, its common prefix has been listed already.
 	if after == r.After {
 		passed = cluster.CommonPrefix(after, "", r.Delimiter)
 	}
@@ -42,12 +45,13 @@ func (s *aged) List(_ context.Context, r cluster.ListRequest) (page cluster.List
 	for _, key := range s.keys {
 		prefix := cluster.CommonPrefix(key, "", r.Delimiter)
 		switch {
-		case key <= after, prefix != "" && prefix == passed:
+		case key <= after, prefix != "" && prefix == passed: // an earlier item covers this key
 		case isDeleted(key):
 			skipped++
 			if skipped < markersPerCall {
 				continue
 			}
+			// Stop here. Inside of a common prefix, the marker says that the search in it goes on.
 			page.More = true
 			page.Next = key
 			if prefix != "" {
@@ -85,6 +89,7 @@ func sharesOf(servers ...*aged) (shares []cluster.Share) {
 	return shares
 }
 
+// namesOn returns the keys and common prefixes of a page in one sorted list.
 func namesOn(page Page) []string {
 	names := slices.Clone(page.Prefixes)
 	for _, e := range page.Entries {
@@ -102,11 +107,11 @@ func TestBudget(t *testing.T) {
 	for _, tc := range []struct {
 		name   string
 		keys   []string
-		yield  error
-		want   []string
+		yield  error    // the result of Budget.Yield
+		want   []string // the names on the page
 		more   bool
-		calls  int
-		failed error
+		calls  int   // how many calls the name server must get; each skips 10 delete markers
+		failed error // the error of the listing
 	}{
 		{name: "goes on to the first key", keys: append(markers("b", 500), "c"), want: []string{"c"}, calls: 51},
 		{name: "goes on to the end", keys: markers("b", 500), calls: 51},
@@ -153,6 +158,7 @@ func TestOnlyNeededMarkersArePassed(t *testing.T) {
 	if got, want := namesOn(page), []string{"a/", "b"}; !slices.Equal(got, want) || !page.More {
 		t.Errorf("listed %q, more %t; want %q and more", got, page.More, want)
 	}
+	// The first server needs a second call, which skips the rest of the folder that is listed.
 	if inFolder.calls != 2 || behind.calls != 1 {
 		t.Errorf("the servers got %d and %d calls, want 2 and 1", inFolder.calls, behind.calls)
 	}
@@ -174,7 +180,7 @@ func TestRandomMarkers(t *testing.T) {
 		// deleted.
 		var want []string
 		for i := range 400 {
-			separator := "-/"[i%50/25]
+			separator := "-/"[i%50/25] // the keys 25 to 49 of a group get a slash
 			key := fmt.Sprintf("%d%c%04d", i/50, separator, i)
 			if random.IntN(30) > 0 {
 				key += "x"
@@ -188,6 +194,7 @@ func TestRandomMarkers(t *testing.T) {
 		}
 		want = slices.Compact(want)
 
+		// Choose an endless budget, or one that often runs out, and follow all pages.
 		isAmple := random.IntN(2) == 0
 		budget := Endless
 		if !isAmple {

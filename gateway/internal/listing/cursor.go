@@ -18,7 +18,8 @@ func Cursor(key string, version cluster.VersionID) string {
 func ParseCursor(cursor string) (key string, version cluster.VersionID, err error) {
 	id, encoded, _ := strings.Cut(cursor, ".")
 	name, err := base64.RawURLEncoding.DecodeString(encoded)
-	// The zero version needs no parsing. It stands for the position after all versions of the key.
+	// Here version is still zero, so an id that equals its text needs no parsing. The zero version
+	// stands for the position after all versions of the key.
 	if err == nil && id != version.String() {
 		version, err = cluster.ParseVersionID(id)
 	}

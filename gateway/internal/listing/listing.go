@@ -81,6 +81,7 @@ type pageSize struct {
 	items, bytes int
 }
 
+// add counts one more item on the page, which takes the given number of bytes.
 func (p *pageSize) add(bytes int) {
 	p.items++
 	p.bytes += bytes
@@ -89,8 +90,8 @@ func (p *pageSize) add(bytes int) {
 // full reports whether the page may not have more items.
 func (p *pageSize) full() bool { return p.items >= p.limit || p.bytes > cluster.MaxListedBytes }
 
-// wanted returns how many items to ask one name server for: one of shares equal parts of what
-// probably still fits on the page, and a few items more.
+// wanted returns how many items to ask one name server for. It divides the number of items that
+// probably still fit on the page by shares, and adds a few.
 //
 // One server has all names of a directory. So the names of a bucket with many directories are
 // spread over all servers, and the names of a bucket without directories are on one. The first
@@ -106,5 +107,6 @@ func (p *pageSize) wanted(shares int) int {
 		// Estimate how many more items of the average size fit.
 		left = min(left, (cluster.MaxListedBytes-p.bytes)*p.items/p.bytes+1)
 	}
+	// One item more than fits is enough to show whether another page follows.
 	return min(left/shares+spare, left+1, MaxItems)
 }

@@ -33,7 +33,8 @@ func newVolume(servers int) *volume {
 	return v
 }
 
-// add adds a key that is larger than all others.
+// add adds a key that is larger than all others. A hash of the key's directory chooses its name
+// server.
 func (v *volume) add(key string) {
 	h := fnv.New32a()
 	h.Write([]byte(key[:strings.LastIndex(key, "/")+1]))
@@ -56,7 +57,7 @@ type server struct {
 	keys []string // sorted
 }
 
-// item is a common prefix, or row n of a key. Rows count from 1.
+// item is a common prefix if n is 0, and otherwise the n-th version or upload of a key.
 type item struct {
 	name string
 	n    int
@@ -77,7 +78,8 @@ func items(keys []string, rows int, delimiter string) (all []item) {
 	return slices.Compact(all)
 }
 
-// page returns the items after a marker. A marker without a row number skips all rows of its key.
+// page returns the server's items after a marker, and counts them in the volume. Each key has rows
+// versions or uploads. A marker whose n is 0 skips all of those of its key.
 func (s *server) page(rows int, delimiter string, after item, limit int) (page []item, more bool) {
 	page = slices.DeleteFunc(items(s.keys, rows, delimiter), func(it item) bool {
 		if it.name != after.name {
@@ -94,8 +96,10 @@ func (s *server) page(rows int, delimiter string, after item, limit int) (page [
 	return page, more
 }
 
+// List returns a page of objects. An item whose n is 0 is a common prefix.
 func (s *server) List(_ context.Context, r cluster.ListRequest) (p cluster.ListPage, _ error) {
-	page, more := s.page(1, r.Delimiter, item{name: r.After}, r.Limit)
+	const rowsPerKey = 1
+	page, more := s.page(rowsPerKey, r.Delimiter, item{name: r.After}, r.Limit)
 	for _, it := range page {
 		p.More = more
 		p.Next = it.name
@@ -108,6 +112,8 @@ func (s *server) List(_ context.Context, r cluster.ListRequest) (p cluster.ListP
 	return p, nil
 }
 
+// ListUploads returns a page of uploads. The first byte of an upload's id is its number within its
+// key. An item whose n is 0 is a common prefix.
 func (s *server) ListUploads(_ context.Context, r cluster.ListUploadsRequest) (p cluster.UploadPage, _ error) {
 	page, more := s.page(perKey, r.Delimiter, item{r.KeyMarker, int(r.UploadMarker[0])}, r.Limit)
 	for _, it := range page {
@@ -127,6 +133,7 @@ func (s *server) ListUploads(_ context.Context, r cluster.ListUploadsRequest) (p
 // servers return the same common prefix, and pages end between the uploads of a key.
 func TestPagesHaveEachItemOnce(t *testing.T) {
 	t.Parallel()
+	// Half of the keys are in 120 directories below seven common prefixes, and half are in none.
 	var keys []string
 	for i := range 120 {
 		keys = append(keys, fmt.Sprintf("%d/%d/k", i%7, i), fmt.Sprintf("%d-%d", i%7, i))
@@ -215,6 +222,8 @@ func TestListFetches(t *testing.T) {
 		for i := range total {
 			v.add(fmt.Sprintf("d%05d/%05d", i/perDir, i%perDir))
 		}
+
+		// List the whole bucket, page by page.
 		pages := 0
 		names := 0
 		r := cluster.ListRequest{Bucket: 7, Limit: limit}
@@ -233,6 +242,8 @@ func TestListFetches(t *testing.T) {
 		if names != total {
 			t.Fatalf("%d names to a directory: %d are listed, want %d", perDir, names, total)
 		}
+
+		// Both bounds have some slack for the items and requests beyond the end of a page.
 		if most := 2*total + 8*32*servers; v.listed > most {
 			t.Errorf(
 				"%d names to a directory: name servers sent %d names for %d, want at most %d", perDir, v.listed,
@@ -246,7 +257,8 @@ func TestListFetches(t *testing.T) {
 	}
 }
 
-// stopping is a name server that stops at a deleted key before its objects.
+// stopping is a name server that first returns an empty page with the marker at, as if it had
+// stopped among delete markers. After that marker it lists its keys.
 type stopping struct {
 	cluster.NameServer
 	at   string

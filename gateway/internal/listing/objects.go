@@ -23,6 +23,9 @@ func listFrom(ctx context.Context, shares []cluster.Share, r cluster.ListRequest
 	for i := range shares {
 		m.streams[i].share = shares[i]
 	}
+
+	// Read the first pages. With a single name server, its page is the result, unless it has ended
+	// early among delete markers.
 	if len(shares) == 1 {
 		only := &m.streams[0]
 		if err := only.fill(ctx, r, r.Limit); err != nil {
@@ -41,7 +44,7 @@ func listFrom(ctx context.Context, shares []cluster.Share, r cluster.ListRequest
 	return m.out, nil
 }
 
-// fillAll reads the first page of each name server.
+// fillAll reads the first page of each name server, all at the same time.
 func fillAll(ctx context.Context, streams []stream, r cluster.ListRequest, limit int) error {
 	return inParallel(ctx, len(streams), func(ctx context.Context, i int) error {
 		return streams[i].fill(ctx, r, limit)
@@ -82,7 +85,8 @@ func (m *objectMerge) run(ctx context.Context, budget Budget) error {
 			continue
 		}
 
-		// The foremost stream has stopped among delete markers.
+		// The stream that comes first has no item, because its name server has ended its page early
+		// among delete markers. Read on only if the budget allows it.
 		marker := m.markerAt(next.page.Next)
 		goOn, err := budget.GoesOn(m.out.Empty())
 		if err != nil {
@@ -99,7 +103,9 @@ func (m *objectMerge) run(ctx context.Context, budget Budget) error {
 	}
 }
 
-// foremost returns the stream whose next item or stop comes first, or nil if all have ended.
+// foremost returns the stream that the merge must deal with next, or nil if all have ended. It is
+// the one with the smallest position: its next item, or else the key at which its name server has
+// stopped among delete markers.
 func (m *objectMerge) foremost(ctx context.Context) (*stream, error) {
 	var foremost *stream
 	var least string
@@ -117,8 +123,8 @@ func (m *objectMerge) foremost(ctx context.Context) (*stream, error) {
 		default:
 			continue
 		}
-		// A stop lies behind its key. So at the same position, a stream's item comes before another
-		// stream's stop.
+		// A name server that has stopped at a key has already passed that key. So at the same
+		// position, a stream with an item comes before one that has stopped.
 		winsTie := foremost != nil && position == least && foremost.empty()
 		if foremost == nil || position < least || winsTie {
 			foremost = s
@@ -128,8 +134,9 @@ func (m *objectMerge) foremost(ctx context.Context) (*stream, error) {
 	return foremost, nil
 }
 
-// ready drops the items of a stream that are on the page already. It fills the stream again, unless
-// the stream has ended or stopped.
+// ready prepares a stream for the merge. It drops a common prefix that is on the merged page
+// already. If the stream is then empty, ready reads its next page, unless the stream has ended or
+// its name server has stopped among delete markers.
 func (m *objectMerge) ready(ctx context.Context, s *stream) error {
 	for {
 		s.drop(m.out.Last)
@@ -142,33 +149,34 @@ func (m *objectMerge) ready(ctx context.Context, s *stream) error {
 	}
 }
 
-// refill reads the page of a stream that follows a marker.
+// refill reads the page of a stream that follows a marker. Of several name servers, it asks this
+// one for about half of what the merged page still lacks.
 func (m *objectMerge) refill(ctx context.Context, s *stream, marker string) error {
 	r := m.request
 	r.After = marker
 	return s.fill(ctx, r, m.size.wanted(min(len(m.streams), 2)))
 }
 
-// take moves the next item of a stream to the page.
+// take moves the next item of a stream, a common prefix or an entry, to the merged page.
 func (m *objectMerge) take(s *stream) {
-	name, prefix := s.head()
+	name, isPrefix := s.head()
 	m.out.Last = name
-	if prefix {
+	if isPrefix {
 		m.out.Prefixes = append(m.out.Prefixes, name)
 		m.size.add(len(name))
-		s.p++
+		s.p++ // advance the stream to its next prefix
 		return
 	}
 	e := &s.page.Entries[s.e]
 	m.out.Entries = append(m.out.Entries, e)
 	m.size.add(e.ListedBytes())
-	s.e++
+	s.e++ // advance the stream to its next entry
 }
 
-// markerAt returns the marker that continues the listing where a name server has stopped. A stop
-// inside of a common prefix ends with cluster.StillOpen, so that the search in that prefix goes on.
-// If the prefix is already on the page, markerAt removes this suffix, so that the prefix's
-// remaining delete markers are not read.
+// markerAt returns the marker that continues the listing where a name server has stopped among
+// delete markers. stop is the server's own marker. Inside of a common prefix it ends with
+// cluster.StillOpen, so that the search in that prefix goes on. If the prefix is already on the
+// page, markerAt removes this suffix, so that the prefix's remaining delete markers are not read.
 func (m *objectMerge) markerAt(stop string) string {
 	prefixes := m.out.Prefixes
 	if n := len(prefixes); n > 0 && strings.HasPrefix(stop, prefixes[n-1]) {
@@ -200,8 +208,8 @@ func (s *stream) stopped() bool {
 	return behindEntries && behindPrefixes
 }
 
-// head returns the next name of the stream, and whether it is a prefix. The stream must not be
-// empty.
+// head returns the next name of the stream, and whether it is a common prefix. It is the smaller of
+// the next prefix, at index s.p, and the next entry, at index s.e. The stream must not be empty.
 func (s *stream) head() (name string, prefix bool) {
 	switch {
 	case s.p == len(s.page.Prefixes):
@@ -212,7 +220,8 @@ func (s *stream) head() (name string, prefix bool) {
 	return s.page.Entries[s.e].Key, false
 }
 
-// drop skips the next item if it has this name.
+// drop skips the next item if it has this name, by advancing the index of prefixes (s.p) or of
+// entries (s.e).
 func (s *stream) drop(name string) {
 	if s.empty() {
 		return
@@ -228,7 +237,8 @@ func (s *stream) drop(name string) {
 	}
 }
 
-// fill reads at most limit items after r.After.
+// fill replaces the stream's page by the next one from its name server, with at most limit items
+// after r.After.
 func (s *stream) fill(ctx context.Context, r cluster.ListRequest, limit int) error {
 	r.Limit = limit
 	r.Slots = s.share.Slots
@@ -240,8 +250,8 @@ func (s *stream) fill(ctx context.Context, r cluster.ListRequest, limit int) err
 	if s.empty() && page.More && r.KeyOf(page.Next) <= r.KeyOf(r.After) {
 		return errNoProgress(r.After)
 	}
-	// The merged page may point into many pages that stopped early. Drop their unused capacity, so
-	// that they do not keep much memory.
+	// The merged page may point into many pages that have ended early among delete markers. Drop
+	// their unused capacity, so that they do not keep much memory.
 	if s.stopped() {
 		s.page.Entries = slices.Clone(page.Entries)
 	}

@@ -35,7 +35,8 @@ type rowStream[T row] struct {
 
 func (s *rowStream[T]) empty() bool { return s.r == len(s.page.rows) && s.p == len(s.page.prefixes) }
 
-// head returns the next name of the stream, which must not be empty, and whether it is a prefix.
+// head returns the next name of the stream, and whether it is a common prefix. It is the smaller of
+// the next prefix, at index s.p, and the next row, at index s.r. The stream must not be empty.
 func (s *rowStream[T]) head() (name string, prefix bool) {
 	if s.p < len(s.page.prefixes) {
 		if s.r == len(s.page.rows) || s.page.prefixes[s.p] < s.key(&s.page.rows[s.r]) {
@@ -60,6 +61,7 @@ func (s *rowStream[T]) ready(ctx context.Context, passed string, limit int) (err
 		if err != nil {
 			return err
 		}
+		// Begin at the first row and the first prefix of the new page.
 		s.started = true
 		s.r = 0
 		s.p = 0
@@ -77,16 +79,18 @@ type mergedRows[T row] struct {
 	size     pageSize
 }
 
-// mergeRows returns the first limit items of all streams.
+// mergeRows merges the versions or uploads of several name servers, and their common prefixes, and
+// returns the first limit items.
 func mergeRows[T row](ctx context.Context, streams []rowStream[T], limit int) (out mergedRows[T], err error) {
 	out.rows = make([]*T, 0, min(limit, MaxItems))
 	out.size.limit = limit
 
 	// Read the first pages of several name servers at the same time.
-	first := out.size.wanted(len(streams))
+	firstLimit := out.size.wanted(len(streams))
 	if len(streams) > 1 {
 		err := inParallel(ctx, len(streams), func(ctx context.Context, i int) error {
-			return streams[i].ready(ctx, "", first)
+			const noPrefixYet = ""
+			return streams[i].ready(ctx, noPrefixYet, firstLimit)
 		})
 		if err != nil {
 			return out, err
@@ -100,14 +104,15 @@ func mergeRows[T row](ctx context.Context, streams []rowStream[T], limit int) (o
 			return out, nil
 		}
 
-		// Find the stream with the smallest next item.
-		next := out.size.wanted(min(len(streams), 2))
+		// Find the stream with the smallest next item. If one of several streams needs another
+		// page, ask it for about half of what is still missing.
+		nextLimit := out.size.wanted(min(len(streams), 2))
 		var least *rowStream[T]
 		var name string
 		var prefix bool
 		for i := range streams {
 			s := &streams[i]
-			if err := s.ready(ctx, out.passed, next); err != nil {
+			if err := s.ready(ctx, out.passed, nextLimit); err != nil {
 				return out, err
 			}
 			if s.empty() {
@@ -124,7 +129,8 @@ func mergeRows[T row](ctx context.Context, streams []rowStream[T], limit int) (o
 			return out, nil
 		}
 
-		// Move that item to the page.
+		// Move that item to the page, and advance its stream's index of prefixes (p) or of rows
+		// (r).
 		out.last = name
 		if prefix {
 			out.prefixes = append(out.prefixes, name)

@@ -29,10 +29,12 @@ func Uploads(ctx context.Context, t cluster.Topology, r cluster.ListUploadsReque
 		}
 		m, err := mergeRows(ctx, streams, r.Limit)
 		return UploadPage{
-			Uploads:        m.rows,
-			Prefixes:       m.prefixes,
-			More:           m.more,
-			Last:           m.last,
+			Uploads:  m.rows,
+			Prefixes: m.prefixes,
+			More:     m.more,
+			Last:     m.last,
+			// m.passed is the last common prefix. If it equals m.last, the page ends with that
+			// prefix.
 			EndsWithUpload: len(m.rows) > 0 && m.last != m.passed,
 		}, err
 	})
@@ -43,6 +45,7 @@ func Uploads(ctx context.Context, t cluster.Topology, r cluster.ListUploadsReque
 func uploadPages(share cluster.Share, r cluster.ListUploadsRequest) func(context.Context, string, int) (
 	rowPage[cluster.Upload], error) {
 	return func(ctx context.Context, passed string, limit int) (rowPage[cluster.Upload], error) {
+		// Skip ahead to the last common prefix that is on the merged page already.
 		if passed > r.KeyMarker {
 			r.KeyMarker = passed
 			r.UploadMarker = cluster.UploadID{}
@@ -53,6 +56,8 @@ func uploadPages(share cluster.Share, r cluster.ListUploadsRequest) func(context
 		if err == nil && page.More && len(page.Uploads)+len(page.Prefixes) == 0 {
 			err = errNoProgress(r.KeyMarker)
 		}
+
+		// Remember the markers for the next call.
 		r.KeyMarker = page.NextKey
 		r.UploadMarker = page.NextUpload
 		return rowPage[cluster.Upload]{page.Uploads, page.Prefixes, page.More}, err

@@ -20,7 +20,7 @@ func Versions(ctx context.Context, t cluster.Topology, r cluster.ListVersionsReq
 		}
 		m, err := mergeRows(ctx, streams, r.Limit)
 		out := Page{Entries: m.rows, Prefixes: m.prefixes, More: m.more, Last: m.last}
-		// The page ends with a version unless its last item is a common prefix.
+		// The page ends with a version unless its last item is its last common prefix, m.passed.
 		if n := len(m.rows); n > 0 && m.last != m.passed {
 			out.LastVersion = m.rows[n-1].Version
 		}
@@ -33,6 +33,7 @@ func Versions(ctx context.Context, t cluster.Topology, r cluster.ListVersionsReq
 func versionPages(share cluster.Share, r cluster.ListVersionsRequest) func(context.Context, string, int) (
 	rowPage[cluster.Entry], error) {
 	return func(ctx context.Context, passed string, limit int) (rowPage[cluster.Entry], error) {
+		// Skip ahead to the last common prefix that is on the merged page already.
 		if passed > r.KeyMarker {
 			r.KeyMarker = passed
 			r.VersionMarker = cluster.VersionID{}
@@ -44,6 +45,8 @@ func versionPages(share cluster.Share, r cluster.ListVersionsRequest) func(conte
 		if err == nil && page.More && empty && page.Next <= r.KeyMarker {
 			err = errNoProgress(r.KeyMarker)
 		}
+
+		// Remember the markers for the next call.
 		r.KeyMarker = page.Next
 		r.VersionMarker = page.NextVersion
 		return rowPage[cluster.Entry]{page.Entries, page.Prefixes, page.More}, err
