@@ -35,15 +35,16 @@ var sines = func() (t [64]uint32) {
 	return t
 }()
 
-// hashTogether hashes each lane's buffer into the digest of its stream. Each digest must have got
-// only whole blocks so far.
+// hashTogether hashes one buffer for each of up to 16 streams at once, with AVX-512, and updates
+// the digest of each stream. Each digest must have got only whole 64-byte blocks so far.
 func hashTogether(batch []lane) {
 	if len(batch) == 1 {
 		batch[0].stream.digest.Write(batch[0].data[:])
 		return
 	}
 
-	// Give the unused lanes the data of used ones. Their results are ignored.
+	// The assembly code always hashes maxLanes buffers, so repeat the batch to fill the unused
+	// lanes. Their results are ignored.
 	var data [maxLanes]*buffer
 	for i := range data {
 		data[i] = batch[i%len(batch)].data

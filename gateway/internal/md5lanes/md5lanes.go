@@ -44,7 +44,7 @@ type Group struct {
 	mu      sync.Mutex
 	room    int       // how many more buffers the streams may take
 	ready   []*Stream // the streams with queued buffers that no worker is hashing, in order of arrival
-	due     int       // how many streams are due
+	due     int       // how many streams have a queue that the workers must empty
 	workers int
 }
 
@@ -83,7 +83,8 @@ func (g *Group) New() *Stream {
 	return s
 }
 
-// Write implements hash.Hash. It does not keep p.
+// Write implements hash.Hash. It copies p into buffers, which it queues for the workers. If the
+// stream gets no buffer, Write hashes the bytes itself. It does not keep p.
 func (s *Stream) Write(p []byte) (int, error) {
 	for rest := p; len(rest) > 0; {
 		at := int(s.size % bufferBytes)
@@ -106,8 +107,8 @@ func (s *Stream) Write(p []byte) (int, error) {
 }
 
 // takeBuffer gets a new buffer for s.filling. If the group has none to spare, it waits until the
-// stream's queue is empty, and tries again. If s.filling stays nil, Write can then use the digest
-// directly.
+// stream's queue is empty, and tries again. s.filling may stay nil. The queue is then empty, so
+// Write can use the digest directly.
 func (s *Stream) takeBuffer() {
 	g := s.g
 	g.mu.Lock()
@@ -130,6 +131,9 @@ func (s *Stream) enqueue() {
 	s.queue = append(s.queue, s.filling)
 	s.filling = nil
 	s.filled = 0
+
+	// The first buffer makes the stream visible to running workers. A half-full queue makes sure
+	// that a worker runs.
 	switch len(s.queue) {
 	case 1:
 		g.ready = append(g.ready, s)
@@ -140,7 +144,8 @@ func (s *Stream) enqueue() {
 	}
 }
 
-// waitLocked waits until the queue has at most n buffers.
+// waitLocked has the workers hash the stream's queue, and waits until at most n buffers are left in
+// it. The caller holds the group's mutex.
 func (s *Stream) waitLocked(n int) {
 	s.wakeAt = n
 	for len(s.queue) > n {
@@ -149,8 +154,9 @@ func (s *Stream) waitLocked(n int) {
 	}
 }
 
-// hurryLocked marks the stream as due, and starts a worker if the running ones have too few lanes.
-// The stream's queue must not be empty.
+// hurryLocked tells the workers to run until this stream's queue is empty. It starts another worker
+// if the running ones cannot hash all such streams at once. The queue must not be empty, and the
+// caller holds the group's mutex.
 func (s *Stream) hurryLocked() {
 	if s.due {
 		return
@@ -168,11 +174,14 @@ func (s *Stream) hurryLocked() {
 func (s *Stream) Close() {
 	g := s.g
 	g.mu.Lock()
+	// Wait for the workers to empty the queue.
 	s.waitLocked(0)
 	if s.filling != nil {
 		g.room++
 	}
 	g.mu.Unlock()
+
+	// Hash the last, partly filled buffer here.
 	if s.filling != nil {
 		s.digest.Write(s.filling[:s.filled])
 		buffers.Put(s.filling)
@@ -206,8 +215,9 @@ type lane struct {
 	data   *buffer
 }
 
-// work is the loop of a worker. It hashes batches of buffers until the other workers have enough
-// lanes for all streams that are due.
+// work is the loop of a worker. It takes the first buffer of several streams, and hashes them
+// together. It ends when the other workers are enough for the streams that must be hashed soon
+// (g.due), or when no buffer waits.
 func (g *Group) work() {
 	batch := make([]lane, 0, maxLanes)
 
@@ -232,7 +242,9 @@ func (g *Group) work() {
 	g.workers--
 }
 
-// dequeueLocked frees the first buffer of the queue after a worker has hashed it.
+// dequeueLocked frees the first buffer of the queue after a worker has hashed it. It offers the
+// stream to the workers again if more buffers wait, and wakes the writer if the queue is short
+// enough.
 func (s *Stream) dequeueLocked() {
 	g := s.g
 	buffers.Put(s.queue[0])

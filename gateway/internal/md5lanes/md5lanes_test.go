@@ -19,6 +19,8 @@ func TestStreams(t *testing.T) {
 	seed := testseed.New(t)
 	data := make([]byte, 4<<20)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(data)
+	// Each case has a number of streams, the buffers that they share, and how many streams a worker
+	// hashes at once.
 	for _, c := range []struct{ streams, buffers, lanes int }{
 		{1, 100, lanes()}, {40, 1000, lanes()}, {20, 30, lanes()}, {3, 0, lanes()}, {5, 100, 1},
 	} {
@@ -30,6 +32,8 @@ func TestStreams(t *testing.T) {
 			var wg sync.WaitGroup
 			for i := range c.streams {
 				wg.Go(func() {
+					// Write a random amount of data in random pieces, and compare the sums now and
+					// then.
 					rng := rand.New(rand.NewPCG(seed, uint64(i)))
 					s := g.New()
 					want := md5.New()
@@ -49,6 +53,8 @@ func TestStreams(t *testing.T) {
 			}
 			wg.Wait()
 			stalled.Close()
+
+			// All buffers must be back, and no worker or stream may be left.
 			synctest.Wait()
 			if g.room != c.buffers || g.workers+g.due+len(g.ready) != 0 {
 				t.Errorf("%+v: the group ends as %+v", c, g)
@@ -67,6 +73,7 @@ func TestEveryLane(t *testing.T) {
 			batch[i] = lane{NewGroup(0).New(), new(buffer)}
 			_, _ = source.Read(batch[i].data[:])
 		}
+		// Hash each buffer twice, so that the second call starts from the state of the first.
 		hashTogether(batch)
 		hashTogether(batch)
 		for i, l := range batch {
@@ -77,7 +84,8 @@ func TestEveryLane(t *testing.T) {
 	}
 }
 
-// BenchmarkStreams shows the bytes per second of one processor with -cpu 1.
+// BenchmarkStreams compares crypto/md5 with this package for 1 to 16 concurrent streams. With -cpu
+// 1, it shows the throughput of one processor.
 func BenchmarkStreams(b *testing.B) {
 	g := NewGroup(64 << 20)
 	piece := make([]byte, 32<<10)
