@@ -27,21 +27,21 @@ var (
 	}
 )
 
-// In reports whether one of the headers is given.
+// In reports whether h has any of the three headers.
 func (names *CustomerHeaders) In(h http.Header) bool {
 	return h[names.Algorithm] != nil || h[names.Key] != nil || h[names.MD5] != nil
 }
 
 const (
 	aes256        = "AES256"
-	sseHeader     = "x-amz-server-side-encryption" // Amazon gives this as the argument in errors about SSE-C too
+	sseHeader     = "x-amz-server-side-encryption" // Amazon's errors about SSE-C name this header too
 	customerNeeds = "Requests specifying Server Side Encryption with Customer provided keys must "
 )
 
 // customerKey is a key of SSE-C.
 type customerKey struct {
 	key []byte
-	md5 string // in base64
+	md5 string // the MD5 of the key, in base64
 }
 
 // customerKey checks and returns the SSE-C key that the request has in the named headers. It
@@ -69,6 +69,8 @@ func (r *Request) customerKey(names *CustomerHeaders) (*customerKey, error) {
 	case sum == "":
 		return refuse(customerNeeds + "provide the client calculated MD5 of the secret key.")
 	}
+
+	// The key must have the right length, and match its MD5.
 	key, err := base64.StdEncoding.DecodeString(text)
 	if err != nil || len(key) != len(sse.Key{}) {
 		return refuse("The secret key was invalid for the specified algorithm.")
@@ -79,7 +81,8 @@ func (r *Request) customerKey(names *CustomerHeaders) (*customerKey, error) {
 	return &customerKey{key, sum}, nil
 }
 
-// askedMethod returns the method that x-amz-server-side-encryption names, 0 for none.
+// askedMethod returns the encryption method that the request's header x-amz-server-side-encryption
+// names, or 0 if there is no such header. It refuses headers that contradict each other.
 func (r *Request) askedMethod() (method sse.Method, err error) {
 	name, named := r.Header["X-Amz-Server-Side-Encryption"]
 	if named {

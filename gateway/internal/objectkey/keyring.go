@@ -1,8 +1,8 @@
 // Package objectkey makes and opens the keys of encrypted objects, as the headers of a request ask:
 // SSE-S3, SSE-KMS and SSE-C (S3 User Guide, "Protecting data with encryption").
 //
-// Each object has a key of its own. It is stored with the object, sealed by an outer key that comes
-// from the cluster, from the key management service or from the customer. Package sse has the
+// Each object has a key of its own. It is stored with the object, encrypted by an outer key that
+// comes from the cluster, from the key management service or from the customer. Package sse has the
 // format, and package content encrypts the bytes. So name servers and object servers see only
 // encrypted bytes. Refusals are the errors of Amazon S3.
 //
@@ -30,10 +30,11 @@ type Accounts interface {
 	ObjectKeyOf(ctx context.Context, id account.ObjectKeyID) ([]byte, error)
 }
 
-// Keyring provides the outer keys, which seal the keys of objects. It is safe for concurrent use.
+// Keyring provides the outer keys, which encrypt the keys of objects. It is safe for concurrent
+// use.
 type Keyring struct {
 	accounts Accounts
-	kms      *kms.Cache // nil = there is no SSE-KMS
+	kms      *kms.Cache // nil if no KMS is configured
 	region   string     // the region that appears in the ARNs of keys
 	log      *slog.Logger
 }
@@ -49,11 +50,11 @@ func NewKeyring(accounts Accounts, service kms.Service, region string, log *slog
 
 // Request is what the rules of encryption need to know about a request.
 type Request struct {
-	ID        string // for the log
+	ID        string // the request's id, for the log
 	Header    http.Header
 	TLS       bool
 	SigV4     bool // the request has a signature of version 4, or the gateway itself sends it for a service
-	NoContent bool // the reply has no content, so the server need not get the outer key
+	NoContent bool // the reply lacks the object's content, so the outer key is not needed
 
 	KMSTime *atomic.Int64 // sums up the nanoseconds spent in calls of the KMS; may be nil
 }
@@ -68,8 +69,8 @@ func (r *Request) waited(begin time.Time) {
 // Default is a bucket's default encryption. It applies where a request's headers leave something
 // out.
 type Default struct {
-	Method     sse.Method // 0 = objects are not encrypted
-	KMSKey     string     // the key for SSE-KMS; "" = kms.DefaultKey
+	Method     sse.Method // 0 if objects are not encrypted
+	KMSKey     string     // the key for SSE-KMS; "" selects kms.DefaultKey
 	BucketKey  bool       // whether objects with SSE-KMS share an outer key
 	NoCustomer bool       // whether SSE-C is refused
 
@@ -93,7 +94,8 @@ func (e *Key) Cipher() *sse.Key {
 	return e.cipher
 }
 
-// New returns the key for a new object, nil when it is not encrypted.
+// New generates the key for the new object at, as the request's headers or else the bucket's
+// default ask. It returns nil if the object is not to be encrypted.
 func (k *Keyring) New(ctx context.Context, r *Request, at sse.ObjectRef, bucket Default) (*Key, error) {
 	method, err := r.askedMethod()
 	if err != nil {
@@ -106,6 +108,8 @@ func (k *Keyring) New(ctx context.Context, r *Request, at sse.ObjectRef, bucket 
 	if bucket.Unreadable != nil {
 		return nil, bucket.Unreadable
 	}
+
+	// With SSE-C, the customer's key is the outer key.
 	if customer != nil {
 		if bucket.NoCustomer {
 			return nil, ErrCustomerBlocked
@@ -114,6 +118,8 @@ func (k *Keyring) New(ctx context.Context, r *Request, at sse.ObjectRef, bucket 
 		e.seal(customer.key, at)
 		return e, nil
 	}
+
+	// Without a method in the request, the bucket's default applies.
 	if method == 0 {
 		method = bucket.Method
 	}
@@ -129,7 +135,8 @@ func (k *Keyring) New(ctx context.Context, r *Request, at sse.ObjectRef, bucket 
 	return nil, nil
 }
 
-// seal generates the key of an object, and stores it in e's envelope, sealed by the outer key.
+// seal generates the key of the object at. It stores that key in e twice: in plain form, and in the
+// envelope, encrypted by the outer key.
 func (e *Key) seal(outer []byte, at sse.ObjectRef) {
 	key := e.Seal(outer, at)
 	e.cipher = &key
@@ -152,6 +159,7 @@ var (
 func (k *Keyring) Open(
 	ctx context.Context, r *Request, bucket cluster.BucketID, e *cluster.Entry, names *CustomerHeaders,
 ) (*Key, error) {
+	// Only a copy may name a method of encryption, which is then meant for its target.
 	if v := r.Header["X-Amz-Server-Side-Encryption"]; v != nil && names == &ObjectHeaders {
 		return nil, s3.BadArgument(sseHeader, v[0], sseHeader+" header is not supported for this operation.")
 	}
@@ -195,7 +203,7 @@ func (k *Keyring) Open(
 		}
 	}
 
-	// Unseal the object's key with it.
+	// Decrypt the object's own key with the outer key.
 	key, ok := envelope.Open(outer, sse.ObjectRef{Bucket: bucket, Key: e.Key})
 	switch {
 	case ok:
@@ -216,6 +224,7 @@ func (k *Keyring) OpenUpload(
 	e := u.Template
 	e.Key = u.Key
 	found, err := k.Open(ctx, r, bucket, &e, &ObjectHeaders)
+	// Amazon has errors of its own for parts.
 	switch err { //nolint:errorlint // the values above
 	case errNeedsKey, errNoKeyNeeded:
 		return nil, errPartNeedsKey
@@ -241,7 +250,8 @@ func (k *Keyring) Describe(e *Key, set func(name, value string)) {
 	set("x-amz-server-side-encryption-customer-key-MD5", e.keyMD5)
 }
 
-// The client sees both errors as a plain AccessDenied. The gateway tells them apart with errors.Is.
+// These errors have different causes, but the client sees both as a plain AccessDenied. The gateway
+// tells them apart with errors.Is.
 var (
 	ErrCustomerBlocked = s3.Explain(s3.ErrAccessDenied) // the bucket refuses SSE-C
 	ErrKeyDenied       = s3.Explain(s3.ErrAccessDenied) // the key management service refuses the key

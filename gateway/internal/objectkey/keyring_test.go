@@ -53,13 +53,15 @@ func TestOpen(t *testing.T) {
 		{"SSE-C with a wrong key", withCustomerKey(1), withCustomerKey(2), "a", errWrongKey},
 		{"SSE-C without a key", withCustomerKey(1), plain, "a", errNeedsKey},
 	} {
-		made, err := ring.New(t.Context(), tc.write, sse.ObjectRef{Bucket: 1, Key: "a"}, Default{Method: sse.Managed})
+		const bucket = 1
+		ref := sse.ObjectRef{Bucket: bucket, Key: "a"}
+		made, err := ring.New(t.Context(), tc.write, ref, Default{Method: sse.Managed})
 		if err != nil {
 			t.Fatalf("%s: %v", tc.name, err)
 		}
 		e := cluster.Entry{Key: tc.readAs, Encrypted: true,
 			Attrs: cluster.SetAttribute(nil, cluster.AttrSSE, made.Encode())}
-		opened, err := ring.Open(t.Context(), tc.read, 1, &e, &ObjectHeaders)
+		opened, err := ring.Open(t.Context(), tc.read, bucket, &e, &ObjectHeaders)
 		if !errors.Is(err, tc.want) {
 			t.Errorf("%s: got %v, want %v", tc.name, err, tc.want)
 		}
@@ -69,6 +71,7 @@ func TestOpen(t *testing.T) {
 	}
 }
 
+// TestNewRefuses checks the cases in which New returns no key, on a gateway without a KMS.
 func TestNewRefuses(t *testing.T) {
 	t.Parallel()
 	ring := NewKeyring(oneKey{}, nil, "here", slog.New(slog.DiscardHandler))

@@ -26,6 +26,8 @@ func (k *Keyring) sealByKMS(ctx context.Context, r *Request, at sse.ObjectRef, b
 	if err := k.RequireKMS(r); err != nil {
 		return nil, err
 	}
+
+	// Collect the KMS key's name, the use of a bucket key, and the encryption context.
 	const prefix = "X-Amz-Server-Side-Encryption-"
 	given := r.Header.Get(prefix + "Aws-Kms-Key-Id")
 	if given == "" {
@@ -47,6 +49,8 @@ func (k *Keyring) sealByKMS(ctx context.Context, r *Request, at sse.ObjectRef, b
 			return nil, err
 		}
 	}
+
+	// Get an outer key from the KMS, and encrypt a new object key with it.
 	outer, err := k.newOuterKey(ctx, r, &key, at.Bucket)
 	if err != nil {
 		return nil, err
@@ -56,9 +60,9 @@ func (k *Keyring) sealByKMS(ctx context.Context, r *Request, at sse.ObjectRef, b
 	return e, nil
 }
 
-// Reseal returns a new envelope for the object key e, which must have been opened. The envelope is
-// sealed with a new outer key under the KMS key by. The object's content and its encryption context
-// stay as they are.
+// Reseal encrypts an object's own key anew, and returns the new envelope. e must come from Open, so
+// that it has the key in plain form. The new outer key comes from the KMS key that the parameter by
+// names. The object's content and its encryption context stay as they are.
 func (k *Keyring) Reseal(ctx context.Context, r *Request, at sse.ObjectRef, e *Key,
 	by sse.KMSKey) (*sse.Envelope, error) {
 	by.Context = e.KMS.Context
@@ -71,7 +75,8 @@ func (k *Keyring) Reseal(ctx context.Context, r *Request, at sse.ObjectRef, e *K
 	return changed, nil
 }
 
-// newOuterKey returns an outer key that the service has made, and sets key.Sealed.
+// newOuterKey gets an outer key from the KMS, and returns it in plain form. It stores the form that
+// the KMS has encrypted in key.Sealed.
 func (k *Keyring) newOuterKey(
 	ctx context.Context, r *Request, key *sse.KMSKey, bucket cluster.BucketID,
 ) (_ []byte, err error) {
@@ -89,7 +94,7 @@ func (k *Keyring) newOuterKey(
 	return outer.Key[:], nil
 }
 
-// openByKMS returns the outer key of an object.
+// openByKMS has the KMS decrypt the outer key of an object, and returns that key.
 func (k *Keyring) openByKMS(ctx context.Context, r *Request, key *sse.KMSKey) ([]byte, error) {
 	if err := k.RequireKMS(r); err != nil {
 		return nil, err
@@ -122,6 +127,7 @@ func (k *Keyring) RequireKMS(r *Request) error {
 func KMSName(given string) (string, error) {
 	name := given
 	if strings.HasPrefix(name, "arn:") {
+		// An ARN has the form arn:PARTITION:kms:REGION:ACCOUNT:key/NAME, or alias/NAME at its end.
 		parts := strings.SplitN(name, ":", 6)
 		if len(parts) < 6 || parts[2] != "kms" {
 			return "", s3.ErrKMSNotFound.With("Invalid arn " + given)
@@ -155,7 +161,7 @@ func (k *Keyring) CheckKMSKey(element, given string) error {
 	return CheckKMSName(element, given)
 }
 
-// ARN returns the id of a key as replies show it.
+// ARN returns the ARN under which replies show the KMS key with this name.
 func (k *Keyring) ARN(name string) string {
 	return "arn:aws:kms:" + k.region + ":000000000000:key/" + name
 }
@@ -174,7 +180,8 @@ func checkKMSContext(v string) error {
 	return nil
 }
 
-// kmsError returns the S3 error for an error of the service.
+// kmsError logs an error of the KMS about the key name, and translates it into an S3 error. It
+// returns errors without a translation as they are.
 func (k *Keyring) kmsError(ctx context.Context, r *Request, err error, name string) error {
 	k.log.LogAttrs(ctx, slog.LevelDebug, "no key from the key management service",
 		slog.String(logkey.RequestID, r.ID), slog.Any(logkey.Error, err))
