@@ -2,7 +2,7 @@ package pages
 
 import (
 	"bytes"
-	_ "embed" // the page
+	_ "embed" // needed for go:embed
 	"html/template"
 	"net/http"
 	"strconv"
@@ -21,7 +21,7 @@ type Error struct {
 	s3.ErrorReply
 	Status int
 
-	Second *s3.Error // why the website's own error document could not be sent; nil if it has none
+	Second *s3.Error // why the website's own error document could not be sent, if it has one
 	Key    string    // the key of the website's own error document
 }
 

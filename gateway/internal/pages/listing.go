@@ -3,7 +3,7 @@ package pages
 import (
 	"bufio"
 	"cmp"
-	_ "embed" // the page
+	_ "embed" // needed for go:embed
 	"html/template"
 	"io"
 	"iter"
@@ -30,8 +30,8 @@ type Listing struct {
 	Request cluster.ListRequest
 	Found   listing.Page // the result of Request; Write may change its entries
 
-	// These say whether the page's URL has the parameters delimiter and max-keys. If so, its links
-	// keep them.
+	// HasDelimiter and HasLimit say whether the page's URL has the parameters delimiter and
+	// max-keys. If so, the page's links keep them.
 	HasDelimiter, HasLimit bool
 }
 
@@ -71,26 +71,29 @@ type pageFile struct {
 func (l *Listing) data() *pageData {
 	r := &l.Request
 	page := &l.Found
-	d := &pageData{Style: template.CSS(pageCSS)}
+	data := &pageData{Style: template.CSS(pageCSS)}
 
 	// The breadcrumbs show the directory, and then any rest of the prefix. The last one is no link.
 	dir := r.Prefix[:lastDelimiter(r.Prefix, r.Delimiter)]
-	d.Crumbs = l.crumbsOf(dir)
-	if n := len(d.Crumbs); n > 1 {
-		d.Up = d.Crumbs[n-2].URL
+	data.Crumbs = l.crumbsOf(dir)
+	if n := len(data.Crumbs); n > 1 {
+		data.Up = data.Crumbs[n-2].URL
 	}
 	if rest := r.Prefix[len(dir):]; rest != "" {
-		d.Crumbs = append(d.Crumbs, pageLink{Name: s3.Shown(rest) + "…"})
+		data.Crumbs = append(data.Crumbs, pageLink{Name: s3.Shown(rest) + "…"})
 	} else {
-		d.Crumbs[len(d.Crumbs)-1].URL = ""
+		data.Crumbs[len(data.Crumbs)-1].URL = ""
 	}
-	d.Title = l.Bucket
+	data.Title = l.Bucket
 	if r.Prefix != "" {
-		d.Title += "/" + s3.Shown(r.Prefix)
+		data.Title += "/" + s3.Shown(r.Prefix)
 	}
-	d.Folders = func(yield func(pageLink) bool) {
+
+	// The rows of folders and files are produced only while the template writes them.
+	const noMarker = ""
+	data.Folders = func(yield func(pageLink) bool) {
 		for _, p := range page.Prefixes {
-			if !yield(pageLink{s3.Shown(p[len(dir):]), l.listURL(p, "")}) {
+			if !yield(pageLink{s3.Shown(p[len(dir):]), l.listURL(p, noMarker)}) {
 				return
 			}
 		}
@@ -98,25 +101,29 @@ func (l *Listing) data() *pageData {
 	// Some clients create an empty object with the name of a directory, to keep the directory. Hide
 	// that object.
 	files := slices.DeleteFunc(page.Entries, func(e *cluster.Entry) bool { return e.Key == dir && e.Size == 0 })
-	d.Files = func(yield func(pageFile) bool) {
+	data.Files = func(yield func(pageFile) bool) {
 		for _, e := range files {
 			if !yield(l.pageFile(e, dir)) {
 				return
 			}
 		}
 	}
-	d.Empty = len(page.Prefixes)+len(files) == 0
-	d.Count = parse.FormatCount(len(page.Prefixes), "folder") + ", " + parse.FormatCount(len(files), "object")
+
+	// Add the counts, and the links to the first and the next page.
+	data.Empty = len(page.Prefixes)+len(files) == 0
+	data.Count = parse.FormatCount(len(page.Prefixes), "folder") + ", " + parse.FormatCount(len(files), "object")
 	if r.After != "" {
-		d.First = l.listURL(r.Prefix, "")
+		data.First = l.listURL(r.Prefix, noMarker)
 	}
 	if page.More {
-		d.Next = l.listURL(r.Prefix, page.Last)
-		d.Count += ", and more"
+		data.Next = l.listURL(r.Prefix, page.Last)
+		data.Count += ", and more"
 	}
-	return d
+	return data
 }
 
+// pageFile returns the row for an object in the directory dir. An object whose key is dir itself is
+// shown as "./".
 func (l *Listing) pageFile(e *cluster.Entry, dir string) pageFile {
 	t := e.Modified.UTC()
 	return pageFile{
@@ -133,7 +140,8 @@ func (l *Listing) pageFile(e *cluster.Entry, dir string) pageFile {
 // prefix.
 const maxCrumbs = 16
 
-// crumbsOf returns links to the bucket and to the last maxCrumbs directories of the path dir.
+// crumbsOf returns the breadcrumbs for the path dir: links to the bucket, and to the last maxCrumbs
+// directories of the path. An ellipsis stands for omitted directories.
 func (l *Listing) crumbsOf(dir string) []pageLink {
 	r := &l.Request
 	var ends []int // the offset in dir at which each directory's name and delimiter end
@@ -141,7 +149,9 @@ func (l *Listing) crumbsOf(dir string) []pageLink {
 		end += strings.Index(dir[end:], r.Delimiter) + len(r.Delimiter)
 		ends = append(ends, end)
 	}
-	crumbs := []pageLink{{l.Bucket, l.listURL("", "")}}
+
+	const noPrefix, noMarker = "", ""
+	crumbs := []pageLink{{l.Bucket, l.listURL(noPrefix, noMarker)}}
 	start := 0
 	if omitted := len(ends) - maxCrumbs; omitted > 0 {
 		crumbs = append(crumbs, pageLink{Name: "…"})
@@ -150,7 +160,7 @@ func (l *Listing) crumbsOf(dir string) []pageLink {
 	}
 	for _, end := range ends {
 		name := s3.Shown(strings.TrimSuffix(dir[start:end], r.Delimiter))
-		crumbs = append(crumbs, pageLink{name, l.listURL(dir[:end], "")})
+		crumbs = append(crumbs, pageLink{name, l.listURL(dir[:end], noMarker)})
 		start = end
 	}
 	return crumbs

@@ -8,7 +8,7 @@ package pages
 
 import (
 	"crypto/sha256"
-	_ "embed" // the style
+	_ "embed" // needed for go:embed
 	"encoding/base64"
 	"strconv"
 	"strings"

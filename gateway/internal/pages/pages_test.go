@@ -12,6 +12,7 @@ import (
 	"ostor/internal/cluster"
 )
 
+// TestWanted checks for which Accept headers a client gets HTML instead of XML.
 func TestWanted(t *testing.T) {
 	t.Parallel()
 	for accept, want := range map[string]bool{
@@ -30,6 +31,7 @@ func TestWanted(t *testing.T) {
 	}
 }
 
+// wantParts checks that the text of a page contains each of the parts.
 func wantParts(t *testing.T, page string, parts ...string) {
 	t.Helper()
 	for _, part := range parts {
@@ -39,6 +41,8 @@ func wantParts(t *testing.T, page string, parts ...string) {
 	}
 }
 
+// TestListing renders a directory, and checks its counts, its links, and the escaping of names. The
+// empty object "a/" must be hidden, and "a/.." must have no link.
 func TestListing(t *testing.T) {
 	t.Parallel()
 	l := Listing{
@@ -56,6 +60,7 @@ func TestListing(t *testing.T) {
 		`href="/box/a/%3Ci%3E"><bdi>&lt;i&gt;</bdi>`, `no browser can ask for this key">..</bdi>`,
 		`href="/box?prefix=a/b/&amp;max-keys=4"`, `href="/box?prefix=a/&amp;marker=a/b/&amp;max-keys=4" rel="next"`)
 
+	// On a virtual host, a link that began with two slashes would lead to another host.
 	l.Hosted = true
 	if got := l.objectURL("/evil.test/k"); got != "/%2Fevil.test/k" {
 		t.Errorf("the link to a key that begins with a slash is %q", got)
@@ -74,6 +79,8 @@ func TestPolicyAllowsTheStyle(t *testing.T) {
 	wantParts(t, w.Header().Get("Content-Security-Policy"), base64.StdEncoding.EncodeToString(sum[:]))
 }
 
+// TestError checks that an error page shows the request's error with escaped details, and why the
+// website's own error document was not sent.
 func TestError(t *testing.T) {
 	t.Parallel()
 	e := Error{Status: 404, Second: s3.ErrAccessDenied, Key: "404.html"}

@@ -2,7 +2,7 @@ package pages
 
 import (
 	"bytes"
-	_ "embed" // the welcome page
+	_ "embed" // needed for go:embed
 	"html/template"
 	"net/http"
 	"strconv"
