@@ -19,8 +19,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// Limits of the health check. Anybody may ask for it, so its cost must not depend on how often they
-// do.
+// Limits of the health check. Anybody may ask for the check, so its cost must not depend on how
+// often they do.
 const (
 	readyFor     = time.Second            // how long the result of a check is cached
 	readyTimeout = 2 * time.Second        // how long a check may take
@@ -31,8 +31,8 @@ const (
 // Options configure a [Checker].
 type Options struct {
 	Topology  cluster.Topology
-	MountLost func() bool   // reports that this host can't read the mount; nil = never
-	HoldFor   time.Duration // how long the gateway holds requests; 0 = it holds none
+	MountLost func() bool   // reports whether this host cannot read the mount; may be nil
+	HoldFor   time.Duration // how long the gateway holds requests; 0 if it holds none
 
 	// Connectivity reports whether the file system hangs, and whether this host has lost the mount
 	// or the network. It is ignored if HoldFor is 0. If it is nil, neither is ever the case.
@@ -88,17 +88,19 @@ func (c *Checker) Ready() bool {
 	if cutOff {
 		return false
 	}
-	k, excused := c.begin(stalled)
-	if excused {
+	current, readyAnyway := c.begin(stalled)
+	if readyAnyway {
 		return true
 	}
 	if c.opts.MountLost() {
 		return false
 	}
-	<-k.ctx.Done()
+
+	// Wait for the check. Its context ends when it has a result, or times out.
+	<-current.ctx.Done()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return k.ok
+	return current.ok
 }
 
 // NoteServed records that a request has succeeded. It is cheap enough to call for every request.
@@ -108,8 +110,9 @@ func (c *Checker) NoteServed() {
 	}
 }
 
-// begin starts a check, unless one runs or has just ended. It returns that check, and whether the
-// gateway is ready whatever its result is.
+// begin starts a check of the servers, unless one runs or has just ended. It returns that check.
+// excused says that the gateway counts as ready whatever the check finds. stalled says whether the
+// file system hangs at the moment.
 func (c *Checker) begin(stalled bool) (k *check, excused bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -130,8 +133,8 @@ func (c *Checker) begin(stalled bool) (k *check, excused bool) {
 		}()
 	}
 
-	// A gateway that has served is excused while the checks have failed for less time than it holds
-	// requests.
+	// A gateway that has served before counts as ready until the checks have failed for as long as
+	// it holds requests. That time is longer after a stall.
 	limit := c.opts.HoldFor
 	c.stalled = c.stalled || stalled
 	if c.stalled {
@@ -144,6 +147,7 @@ func (c *Checker) begin(stalled bool) (k *check, excused bool) {
 // run carries out a check, and stores its result. It can outlast the check's context, because a
 // server in this process may be waiting for the mount.
 func (c *Checker) run(k *check) {
+	// c.names and c.objects are the seeds that chose the servers which answered last time.
 	ok := oneAnswers(k.ctx, &c.names, c.askNames) && oneAnswers(k.ctx, &c.objects, c.askObjects)
 	lost := c.opts.MountLost()
 	c.mu.Lock()
@@ -182,6 +186,8 @@ func oneAnswers(ctx context.Context, seed *uint64, ask func(context.Context, uin
 			next = rand.Uint64()
 			hedge = time.After(readyHedge)
 		}
+
+		// Wait for a reply, or until it is time to ask another server as well.
 		select {
 		case r := <-replies:
 			running--
@@ -199,6 +205,7 @@ func oneAnswers(ctx context.Context, seed *uint64, ask func(context.Context, uin
 
 // askNames probes a name server by asking it for a bucket that does not exist.
 func (c *Checker) askNames(ctx context.Context, seed uint64) error {
+	// No bucket's name begins with a dash. The seed varies the name, which chooses the server.
 	name := "-" + strconv.FormatUint(seed, 36)
 	ns, err := c.opts.Topology.NameServerOfBucket(name)
 	if err == nil {

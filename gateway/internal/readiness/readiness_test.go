@@ -11,7 +11,7 @@ import (
 	"ostor/internal/fault"
 )
 
-// unreachable is a cluster whose name servers do not answer. It counts how often one is asked for.
+// unreachable is a cluster whose name servers cannot be reached. It counts the attempts to get one.
 type unreachable struct {
 	cluster.Topology
 	asked atomic.Int64
@@ -50,6 +50,7 @@ type stuck struct {
 	hangs, mountLost, cutOff, stalled atomic.Bool
 }
 
+// checker returns a Checker that sees the faults which are switched on in s.
 func (s *stuck) checker(holdFor time.Duration) *Checker {
 	return New(Options{Topology: s, HoldFor: holdFor, MountLost: s.mountLost.Load,
 		Connectivity: func() (bool, bool) { return s.stalled.Load(), s.cutOff.Load() }})
@@ -59,6 +60,8 @@ func (s *stuck) NameServerOfBucket(string) (cluster.NameServer, error) { return 
 
 func (s *stuck) PlaceObject(uint8, uint64) (cluster.ServiceID, error) { return 1, nil }
 
+// ObjectServer blocks while s.hangs is set. Then it returns fault.NotFound, which the health check
+// takes for the answer of a working server.
 func (s *stuck) ObjectServer(cluster.ServiceID) (cluster.ObjectServer, error) {
 	for s.hangs.Load() {
 		time.Sleep(100 * time.Millisecond)
@@ -81,7 +84,7 @@ func TestReadyWhileRequestsAreHeld(t *testing.T) {
 		name     string
 		holdFor  time.Duration
 		fault    func(*stuck)
-		readyFor time.Duration
+		readyFor time.Duration // for how long after the fault the gateway must stay ready
 	}{
 		{"servers hang", holdFor, func(s *stuck) { s.hangs.Store(true) }, holdFor},
 		{"mount is lost", holdFor, func(s *stuck) { s.mountLost.Store(true) }, holdFor},
@@ -109,6 +112,9 @@ func TestReadyWhileRequestsAreHeld(t *testing.T) {
 					}
 					time.Sleep(time.Hour)
 					tc.fault(s)
+
+					// Ask once a second until the gateway is not ready. Each "ready" must come at
+					// once.
 					begin := time.Now()
 					for asked := begin; c.Ready(); asked = time.Now() {
 						if time.Since(asked) > 0 || time.Since(begin) > time.Hour {
@@ -119,6 +125,8 @@ func TestReadyWhileRequestsAreHeld(t *testing.T) {
 					if got := time.Since(begin); got < tc.readyFor || got > tc.readyFor+readyTimeout {
 						t.Errorf("ready for %s, want %s", got, tc.readyFor)
 					}
+
+					// End the fault, and let the cached result of the check expire.
 					for _, b := range []*atomic.Bool{&s.hangs, &s.mountLost, &s.cutOff, &s.stalled} {
 						b.Store(false)
 					}
@@ -129,6 +137,8 @@ func TestReadyWhileRequestsAreHeld(t *testing.T) {
 	}
 }
 
+// TestNotReadyBeforeItHasServed checks that a gateway without a name server counts as ready only if
+// it has served a request before.
 func TestNotReadyBeforeItHasServed(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
