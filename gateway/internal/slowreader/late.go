@@ -29,12 +29,15 @@ func (c *conn) excuse() bool {
 	defer c.mu.Unlock()
 	missed := c.readBy
 	c.readBy = time.Time{} // excuse each deadline at most once
+
+	// Give the client a fraction of its usual time once more, if the deadline is long past.
 	if !missed.After(c.accepted) || time.Since(missed) < lateAfter {
 		return false
 	}
 	return c.Conn.SetReadDeadline(time.Now().Add(c.limits.Time/triesPerTime)) == nil
 }
 
+// SetReadDeadline sets the deadline, and remembers it, so that Read can tell if it is noticed late.
 func (c *conn) SetReadDeadline(t time.Time) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -22,6 +22,7 @@ func (l onePipe) Accept() (net.Conn, error) { return l.end, nil }
 func TestDeadlineThatPassedUnnoticed(t *testing.T) {
 	const never = time.Hour
 	for name, test := range map[string]struct {
+		// An extension lasts for a twelfth of Limits.Time, which is 5 s here.
 		deadline   time.Duration // the read deadline, counted from the start of the test
 		read, send time.Duration // when the server begins to read, and when the client sends
 		want       time.Duration // when the read returns
@@ -48,6 +49,7 @@ func TestDeadlineThatPassedUnnoticed(t *testing.T) {
 				if took != test.want || errors.Is(err, os.ErrDeadlineExceeded) != test.fails {
 					t.Errorf("got %v after %v, want a timeout (%t) after %v", err, took, test.fails, test.want)
 				}
+				// Go on only after a read that began late and has timed out.
 				if !test.fails || test.read == 0 {
 					return
 				}

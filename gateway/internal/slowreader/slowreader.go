@@ -63,11 +63,12 @@ type conn struct {
 	left    time.Duration // the client's credit: how long writes may still be blocked
 
 	mu       sync.Mutex
-	deadline time.Time // the caller's write deadline; zero = none
+	deadline time.Time // the caller's write deadline; zero if there is none
 	nextTry  time.Time // when a blocked write wakes up
 	readBy   time.Time // the caller's read deadline; zero if there is none, or a read has missed it
 }
 
+// Write writes p. It keeps trying as long as the client reads fast enough (see Limits).
 func (c *conn) Write(p []byte) (int, error) {
 	n, err := c.persist(func() (int64, error) {
 		n, err := c.writeOnce(p)
@@ -81,13 +82,16 @@ func (c *conn) Write(p []byte) (int, error) {
 // of this size.
 const httpBuffer = 4096
 
+// writeOnce makes one attempt to write p, in the way that is cheapest for its size.
 func (c *conn) writeOnce(p []byte) (int, error) {
 	switch {
 	case len(p) == httpBuffer:
+		// More of the reply probably follows, so the kernel may wait for it.
 		return c.small.WriteMore(p)
 	case len(p) < frames.MinLent:
 		return c.small.Write(p)
 	}
+	// A large write may lend its pages to the socket, which saves a copy.
 	return frames.Write(c.Conn, p)
 }
 
@@ -96,8 +100,9 @@ func (c *conn) WriteBuffers(b net.Buffers) (int64, error) {
 	return c.persist(func() (int64, error) { return b.WriteTo(c.Conn) })
 }
 
-// persist calls writeRest again whenever it times out, until the client's credit is used up or the
-// caller's deadline has passed.
+// persist calls writeRest again whenever it times out, until the caller's deadline has passed or
+// the client has used up its credit. The credit, c.left, is the time for which the client may still
+// block writes. Each byte that the client takes adds to it.
 func (c *conn) persist(writeRest func() (int64, error)) (total int64, err error) {
 	c.writing.Lock()
 	defer c.writing.Unlock()
@@ -133,12 +138,15 @@ func (c *conn) wakeWithin(now time.Time, interval time.Duration) {
 	}
 }
 
+// pastDeadline reports whether the write deadline that the caller has set has passed.
 func (c *conn) pastDeadline() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return !c.deadline.IsZero() && !time.Now().Before(c.deadline)
 }
 
+// SetWriteDeadline sets the caller's deadline, which applies in addition to the limits for slow
+// clients.
 func (c *conn) SetWriteDeadline(t time.Time) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
