@@ -27,10 +27,12 @@ func socketPair(t *testing.T) (near, far *net.UnixConn) {
 	return open(fds[0]), open(fds[1])
 }
 
-// lendNext lends the next bytes of a body to a socket, as package rpc does, and returns their
-// number. It takes so few bytes that they fit into any socket's buffer.
+// lendNext reads the next bytes of a body, and hands their pages to a socket without copying them,
+// as package rpc does. It returns how many bytes it has sent, or 0 at the body's end. It takes so
+// few bytes that they fit into any socket's buffer.
 func lendNext(t *testing.T, b *Body, to *net.UnixConn) int {
 	room := b.AvailableBuffer()
+	// After a rewind or at its end, the body offers no buffer.
 	if room == nil {
 		room = make([]byte, frames.MinLent)
 	}
@@ -44,8 +46,9 @@ func lendNext(t *testing.T, b *Body, to *net.UnixConn) int {
 	return n
 }
 
-// TestLentBytesDoNotChange checks that the peer gets the right bytes although it lags behind, and
-// the body reuses its buffers meanwhile.
+// TestLentBytesDoNotChange hands a body's pages to a socket without copying them. The reader at the
+// other end must get the right bytes, although it lags behind and the body reuses its buffers
+// meanwhile.
 func TestLentBytesDoNotChange(t *testing.T) {
 	data := random(5 * frames.Size)
 	for name, test := range map[string]struct {
@@ -85,13 +88,17 @@ func TestAbandonedSocketKeepsItsBytes(t *testing.T) {
 	data := random(frames.MinLent)
 	toFirst, first := socketPair(t)
 	toSecond, second := socketPair(t)
+
+	// Send the body to the first socket, which is not read, and then to the second, which is.
 	b := f.Keep(bytes.NewReader(data), int64(len(data)))
 	lendNext(t, b, toFirst)
 	b.Rewind()
 	must.Get(io.CopyN(io.Discard, second, int64(lendNext(t, b, toSecond))))
-	b.Delivered(0)
+	const unread = 0
+	b.Delivered(unread)
 	b.Close()
 
+	// A new body overwrites whatever buffer it gets.
 	next := f.Keep(bytes.NewReader(nil), int64(len(data)))
 	defer next.Close()
 	clear(next.AvailableBuffer())
@@ -102,8 +109,8 @@ func TestAbandonedSocketKeepsItsBytes(t *testing.T) {
 	}
 }
 
-// TestDeliveredFramesKeepTheirMemory checks that a frame can be reused once the peer has read it,
-// so that the next upload needs no new pages.
+// TestDeliveredFramesKeepTheirMemory checks that a buffer whose pages were lent to a socket can be
+// reused once the other end has read them, so that the next upload needs no new pages.
 func TestDeliveredFramesKeepTheirMemory(t *testing.T) {
 	f := newFixture(t, 1<<30)
 	near, far := socketPair(t)

@@ -33,7 +33,7 @@ type file struct {
 	*space
 	spool   *Spool
 	size    int64
-	limit   int64  // the limit on Spool.inFiles, from the last check of the free space
+	limit   int64  // the limit on all files together, from the last check of the free space
 	written uint32 // CRC32C of all bytes
 	checked uint32 // CRC32C of the bytes that were read again
 
@@ -44,11 +44,12 @@ type file struct {
 // space is an unnamed file on the disk. Several bodies can use it, one after the other.
 type space struct {
 	f     *os.File
-	bytes int64     // its size, which counts in Spool.inFiles
-	until time.Time // no new body gets it after this time
+	bytes int64     // the file's size, which counts in Spool.inFiles
+	until time.Time // after this time, the file is not reused for another body
 }
 
-// newFile returns a file that is going to have size bytes.
+// newFile returns a temporary file for a copy that is going to have size bytes. It fails if the
+// disk has too little room.
 func (s *Spool) newFile(size int64) (*file, error) {
 	if s.opts.Dir == "" {
 		return nil, errors.New("the host has no local directory")
@@ -65,6 +66,8 @@ func (s *Spool) newFile(size int64) (*file, error) {
 	if s.inFiles.Load()+size > limit {
 		return nil, errNoRoom
 	}
+
+	// Reuse a spare file, or create one. A timer closes it if it is spare when it gets too old.
 	sp := s.takeSpare()
 	if sp == nil {
 		f, err := hostdisk.CreateUnnamed(s.opts.Dir)
@@ -99,7 +102,7 @@ func (s *Spool) keepSpare(sp *space) bool {
 	return young
 }
 
-// dropSpares closes the unused files for which the function which returns true.
+// dropSpares closes each unused file for which the given function returns true.
 func (s *Spool) dropSpares(which func(*space) bool) {
 	var dropped []*space
 	s.mu.Lock()
@@ -115,6 +118,7 @@ func (s *Spool) dropSpares(which func(*space) bool) {
 	}
 }
 
+// drop closes a file, and takes its size off the spool's total.
 func (s *Spool) drop(sp *space) {
 	_ = sp.f.Close() // nobody needs the bytes
 	s.inFiles.Add(-sp.bytes)
@@ -122,7 +126,8 @@ func (s *Spool) drop(sp *space) {
 
 var errNoRoom = errors.New("the local directory has too little free space")
 
-// fileLimit returns how many bytes all files may have.
+// fileLimit returns how many bytes all files of the spool may have together: half of the disk space
+// that would be free without them, up to maxFileBytes.
 func (s *Spool) fileLimit() (int64, error) {
 	d, err := s.disk()
 	if err != nil {
@@ -136,6 +141,7 @@ func (s *Spool) fileLimit() (int64, error) {
 
 // append writes p. After an error the file can only be closed.
 func (f *file) append(p []byte) (err error) {
+	// Give up if writing has taken more than half of the upload's time.
 	if f.waited > max(minWait, time.Since(f.created)/2) {
 		return errors.New("the disk of the local directory is slower than the upload")
 	}
@@ -146,13 +152,15 @@ func (f *file) append(p []byte) (err error) {
 		}
 	}
 
-	// Reserve room for what the file grows. A reused file may be large enough already.
+	// Reserve room for the file's growth. A reused file may be large enough already.
 	if more := f.size + int64(len(p)) - f.bytes; more > 0 {
 		if !take(&f.spool.inFiles, more, f.limit) {
 			return errNoRoom
 		}
 		f.bytes += more
 	}
+
+	// Write the bytes, and keep their checksum and the time that the write takes.
 	f.written = checksum.Update(f.written, p)
 	began := time.Now()
 	_, err = f.f.WriteAt(p, f.size)
@@ -180,8 +188,8 @@ func (f *file) readAt(p []byte, offset int64) (int, error) {
 	return len(p), nil
 }
 
-// close ends a body's use of the file. If sound is true, which says that the file has not failed,
-// it may be kept for another body.
+// close ends a body's use of the file. sound says that the file has had no error. Only then may it
+// be kept for another body.
 func (f *file) close(sound bool) {
 	if !sound || !f.spool.keepSpare(f.space) {
 		f.spool.drop(f.space)

@@ -46,7 +46,7 @@ type Options struct {
 	// Memory bounds the copies in memory, in bytes. Each body may use 256 KiB beyond it, which
 	// replace the buffer that its reader would need.
 	Memory int64
-	Dir    string       // the directory for files; "" = no files are used
+	Dir    string       // the directory for files; if it is "", no files are used
 	Logger *slog.Logger // required
 	Lost   func()       // is called for each body that loses its copy; required
 	// Uses is called with each change of the memory that counts against Memory. It may be nil.
@@ -58,7 +58,7 @@ type Options struct {
 type Spool struct {
 	opts     Options
 	disk     func() (hostdisk.Disk, error) // describes the disk of Options.Dir
-	inMemory atomic.Int64                  // the bytes of all frames
+	inMemory atomic.Int64                  // the bytes of all buffers that count against Options.Memory
 	inFiles  atomic.Int64                  // the bytes of all files
 	warned   atomic.Int64                  // time of the last warning, in seconds since 1970
 
@@ -84,10 +84,10 @@ type Body struct {
 	at    int64 // bytes that Read has returned since the last Rewind
 
 	// The copy consists of full, file and last, in this order.
-	full [][]byte // full buffers; the first is a chunk or a frame, and all others are frames
-	file *file    // may be nil
-	last []byte   // the chunk or frame that is being filled; nil before the first byte
-	used int      // how many bytes of last are filled
+	full [][]byte // filled buffers; all have frames.Size bytes, but the first may be smaller
+	file *file    // nil if no part of the copy is on the disk
+	last []byte   // the buffer that is being filled; nil before the first byte
+	used int      // how many bytes of the buffer last are filled
 
 	loans loans
 
@@ -95,7 +95,8 @@ type Body struct {
 	lost   bool  // the copy was given up or freed
 }
 
-// Keep returns a reader of src, which has size bytes. The caller must close it.
+// Keep returns a reader of src that keeps a copy of what it reads. src has size bytes. The caller
+// must close the reader.
 func (s *Spool) Keep(src io.Reader, size int64) *Body {
 	return &Body{spool: s, src: src, size: size}
 }
@@ -131,7 +132,8 @@ func (b *Body) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// AvailableBuffer implements cluster.BufferedBody.
+// AvailableBuffer implements cluster.BufferedBody. It returns the free rest of the buffer that is
+// being filled. It returns nil while the copy is being read again, and after the source has ended.
 func (b *Body) AvailableBuffer() []byte {
 	if b.at < b.read || b.err != nil {
 		return nil
@@ -158,9 +160,10 @@ func (b *Body) putAside() {
 	b.makeLastWritable()
 }
 
-// keepInMemory appends b.last to b.full, and puts a new frame in its place. It returns false if the
-// copy has a file, or if there is no memory.
+// keepInMemory appends the full buffer b.last to b.full, and puts a new buffer in its place. It
+// returns false if the copy has a file, or if there is no memory.
 func (b *Body) keepInMemory() bool {
+	// A large body goes to a file if it can get one, to leave the memory to smaller bodies.
 	if b.size > maxMemoryBody {
 		b.openFile()
 	}
@@ -194,7 +197,8 @@ func (b *Body) openFile() {
 	}
 }
 
-// fullBytes returns the bytes of the copy that come before the file.
+// fullBytes returns how many bytes of the copy are in the buffers b.full, which come before the
+// file. Only the first buffer can be smaller than frames.Size.
 func (b *Body) fullBytes() int64 {
 	if len(b.full) == 0 {
 		return 0
@@ -213,7 +217,8 @@ func take(used *atomic.Int64, n, limit int64) bool {
 
 // lose gives up the copy, and logs why, at most once in warnEvery.
 func (b *Body) lose(why error) {
-	b.free(false)
+	const sound = false // do not reuse the file, which may have failed
+	b.free(sound)
 	s := b.spool
 	s.opts.Lost()
 	now := time.Now().Unix()
@@ -238,7 +243,8 @@ func (b *Body) free(sound bool) {
 	b.lost = true
 }
 
-// readCopy reads the bytes of the copy at b.at.
+// readCopy reads the bytes of the copy at the offset b.at. They are in one of the copy's four
+// sections: the first full buffer, the further full buffers, the file, or the last buffer.
 func (b *Body) readCopy(p []byte) (int, error) {
 	inMemory := b.fullBytes()
 	beforeLast := b.read - int64(b.used)
@@ -283,7 +289,8 @@ var errClosed = errors.New("spool: the body is closed")
 
 // Close frees the copy. It does not close the source.
 func (b *Body) Close() {
-	b.free(true)
+	const sound = true // the file may be reused
+	b.free(sound)
 	b.freeBuffer(b.last, b.read)
 	b.freeBuffer(b.loans.previous, b.loans.previousEnd)
 	b.last = nil

@@ -25,11 +25,13 @@ type fixture struct {
 	*Spool
 	free     int64
 	isMemory bool
-	lost     int
+	lost     int   // how many bodies have lost their copy
 	told     int64 // the sum of all changes that Options.Uses was called with
 	log      strings.Builder
 }
 
+// newFixture returns a spool that may use the given bytes of memory, on a fake disk. At the end of
+// the test, it checks that all memory and disk space was given back.
 func newFixture(t *testing.T, memory int64) *fixture {
 	f := &fixture{free: 1 << 40}
 	dir := t.TempDir()
@@ -50,6 +52,7 @@ func newFixture(t *testing.T, memory int64) *fixture {
 	return f
 }
 
+// random returns pseudo-random bytes, which are the same in each call.
 func random(size int) []byte {
 	b := make([]byte, size)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(b) // never fails
@@ -87,6 +90,7 @@ func TestSendAgain(t *testing.T) {
 		stops := []int{0, 1, chunkBytes, chunkBytes + frames.Size + 7, size, size + 1}
 		for _, memory := range []int64{0, frames.Size, 1 << 30} {
 			f := newFixture(t, memory)
+			// Try a sample of all pairs of offsets. An offset beyond size reads to the body's end.
 			for i := range len(stops) * len(stops) {
 				if !try() {
 					continue
@@ -105,6 +109,8 @@ func TestSendAgain(t *testing.T) {
 						t.Fatalf("%d of %d bytes: no copy, or %d bytes in memory", stop, size, f.inMemory.Load())
 					}
 				}
+
+				// The copy's file must have no name.
 				if names, err := os.ReadDir(f.opts.Dir); err != nil || len(names) > 0 {
 					t.Fatalf("the directory has %v, %v", names, err)
 				}
@@ -119,12 +125,15 @@ func TestSendAgain(t *testing.T) {
 func TestFileServesSeveralBodies(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		f := newFixture(t, 0)
+		const noMemory = 0
+		f := newFixture(t, noMemory)
 		data := random(6 * chunkBytes)
+		// The second body is shorter, and has other bytes. Read each body twice.
 		for _, want := range [][]byte{data, data[chunkBytes+5 : 4*chunkBytes]} {
 			b := f.Keep(bytes.NewReader(want), int64(len(want)))
 			for range 2 {
-				if got, _ := send(b, len(data)+1, true); !bytes.Equal(got, want) || !b.Rewind() {
+				const lend = true
+				if got, _ := send(b, len(data)+1, lend); !bytes.Equal(got, want) || !b.Rewind() {
 					t.Fatalf("got %d bytes, want %d others", len(got), len(want))
 				}
 			}
@@ -148,8 +157,10 @@ func TestLargeBodyLeavesTheMemory(t *testing.T) {
 	f := newFixture(t, 1<<30)
 	for _, tmpfs := range []bool{false, true} {
 		f.isMemory = tmpfs
+		// The body claims to be large, but only its first three buffers are read.
 		b := f.Keep(bytes.NewReader(random(3*frames.Size)), maxMemoryBody+1)
-		if _, err := send(b, 3*frames.Size, true); err != nil {
+		const lend = true
+		if _, err := send(b, 3*frames.Size, lend); err != nil {
 			t.Errorf("directory in memory: %t: %v", tmpfs, err)
 		}
 		if !b.Rewind() {
@@ -165,7 +176,8 @@ func TestLargeBodyLeavesTheMemory(t *testing.T) {
 	}
 }
 
-// TestWithoutCopy reads bodies that cannot be kept. They must lose nothing but their copy.
+// TestWithoutCopy reads bodies of which the spool cannot keep a copy. They must still be readable
+// to their end, once.
 func TestWithoutCopy(t *testing.T) {
 	t.Parallel()
 	data := random(8 * chunkBytes)
@@ -187,13 +199,15 @@ func TestWithoutCopy(t *testing.T) {
 			if c.before != nil {
 				c.before(f)
 			}
+			// Read two bodies, each in two halves.
+			const lend = true
 			for range 2 {
 				b := f.Keep(bytes.NewReader(data), int64(len(data)))
-				first, _ := send(b, 4*chunkBytes, true)
+				first, _ := send(b, 4*chunkBytes, lend)
 				if c.midway != nil {
 					c.midway(f, b)
 				}
-				rest, err := send(b, len(data), true)
+				rest, err := send(b, len(data), lend)
 				if !bytes.Equal(append(first, rest...), data) || !errors.Is(err, io.EOF) {
 					t.Errorf("got %d bytes and %v, want the whole body and EOF", len(first)+len(rest), err)
 				}
@@ -205,6 +219,8 @@ func TestWithoutCopy(t *testing.T) {
 				}
 				b.Close()
 			}
+
+			// Both losses are counted, but only the first is logged.
 			if f.lost != 2 || strings.Count(f.log.String(), "\n") != 1 {
 				t.Errorf("counted %d, and logged %q", f.lost, f.log.String())
 			}
@@ -223,14 +239,18 @@ func TestDamagedFile(t *testing.T) {
 		},
 		"truncated": func(f *os.File) error { return f.Truncate(chunkBytes) },
 	} {
-		b := newFixture(t, 0).Keep(bytes.NewReader(data), int64(len(data)))
-		if _, err := send(b, len(data)+1, true); !errors.Is(err, io.EOF) {
+		// Read the body into a spool without memory, so that its copy is in a file.
+		const noMemory, lend = 0, true
+		b := newFixture(t, noMemory).Keep(bytes.NewReader(data), int64(len(data)))
+		if _, err := send(b, len(data)+1, lend); !errors.Is(err, io.EOF) {
 			t.Fatal(err)
 		}
+
+		// Damage the file, and read the body again.
 		if err := damage(b.file.f); err != nil || !b.Rewind() {
 			t.Fatal(err)
 		}
-		got, err := send(b, len(data)+1, true)
+		got, err := send(b, len(data)+1, lend)
 		if len(got) == len(data) {
 			t.Errorf("%s: got all %d bytes", name, len(got))
 		}
