@@ -39,7 +39,8 @@ const (
 	usageTTL     = 5 * time.Second // above half of the quota
 	usageNearTTL = time.Second     // above nine tenths of the quota
 
-	// usageTTL also applies once this gateway has written 1/usageFree of the quota's free space.
+	// Usage is cached for no longer than usageTTL once this gateway has written more than
+	// 1/usageFree of the quota's free space.
 	usageFree = 16
 
 	// Usage is cached for at least usageShare times as long as it took to read it.
@@ -101,6 +102,7 @@ func usageTTLOf(quota, read, own int64) time.Duration {
 		return usageLowTTL
 	case used > quota/10*9:
 		return usageNearTTL
+	// A gateway that fills the free space quickly asks more often, too.
 	case used > quota/2, own > (quota-read)/usageFree:
 		return usageTTL
 	}
@@ -162,6 +164,7 @@ func (q *quotas) try(u *quotaUse, quota, add limits.Quota, now time.Time, fresh 
 // requests does not keep the name servers busy.
 func (q *quotas) refresh(ctx context.Context, of Subject, u *quotaUse) {
 	_, _, _ = q.flight.Do(fmt.Sprint(of), func() (any, error) {
+		// Pause until the last answer is old enough. The longer it took, the older it must be.
 		q.mu.Lock()
 		early := max(usageMinAge, 4*u.took) - q.clock().Sub(u.at)
 		q.mu.Unlock()
@@ -169,13 +172,17 @@ func (q *quotas) refresh(ctx context.Context, of Subject, u *quotaUse) {
 		if early > 0 {
 			_ = pause.For(ctx, min(early, usageMaxPause))
 		}
+
+		// Ask the name servers.
 		ctx, cancel := context.WithTimeout(ctx, usageTimeout)
 		defer cancel()
 		begun := q.clock()
 		q.mu.Lock()
-		before := u.written
+		writtenBefore := u.written
 		q.mu.Unlock()
 		read, err := q.readUse(ctx, of)
+
+		// Store the answer. After an error, the old figures stay cached for another period.
 		q.mu.Lock()
 		defer q.mu.Unlock()
 		u.at = begun
@@ -184,12 +191,14 @@ func (q *quotas) refresh(ctx context.Context, of Subject, u *quotaUse) {
 			total := read.Total()
 			u.read = limits.Quota{Bytes: total.TotalBytes(), Objects: total.Objects + total.OldVersions + total.Uploads}
 			// The answer includes what this gateway had written before it asked.
-			u.written = minus(u.written, before)
+			u.written = minus(u.written, writtenBefore)
 		}
 		return nil, nil
 	})
 }
 
+// readUse asks the name servers for the usage of a user or a bucket. The result is a lower bound,
+// because a server that does not answer counts as empty.
 func (q *quotas) readUse(ctx context.Context, of Subject) (cluster.Usage, error) {
 	if of.User != 0 {
 		return cluster.ReadLeastUserUsage(ctx, q.topology, of.User)

@@ -48,8 +48,8 @@ func (s Subject) Kind() string {
 	return "bucket"
 }
 
-// Request counts one request against a limit of rate requests a second. Each kind of request has a
-// budget of its own. Request returns 0 if the request may run, and otherwise how long to wait.
+// Request counts one request against a limit of rate requests a second. Each kind of request is
+// counted separately. Request returns 0 if the request may run, and otherwise how long to wait.
 func (t *Throttle) Request(ctx context.Context, of Subject, kind string, rate float64) (wait time.Duration) {
 	return t.rates.take(ctx, rateOf{of, kind}, rate, 1)
 }
@@ -60,19 +60,20 @@ type Reservation struct {
 	add limits.Quota
 }
 
-// Reserve reports whether a quota has room for add. If so, add counts as used until Release. used
-// is the use without add.
+// Reserve reports whether a quota has room for add. If so, add counts as used until Release. The
+// result used is the usage without add.
 func (t *Throttle) Reserve(ctx context.Context, of Subject, quota, add limits.Quota) (
 	r Reservation, used limits.Quota, ok bool) {
 	q := &t.quotas
 	now := q.clock()
 	use := q.use(of, now)
-	used, ok = q.try(use, quota, add, now, false)
+	const cached, refreshed = false, true
+	used, ok = q.try(use, quota, add, now, cached)
 	if !ok {
 		// The cached usage is stale or too high. Somebody may have deleted objects since it was
 		// read.
 		q.refresh(ctx, of, use)
-		used, ok = q.try(use, quota, add, now, true)
+		used, ok = q.try(use, quota, add, now, refreshed)
 	}
 	return Reservation{use, add}, used, ok
 }

@@ -12,7 +12,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// volume has one name server, with the usage of one bucket and exact budgets.
+// volume is a fake volume with one name server. It reports the usage of one bucket, and keeps a
+// token bucket for each rate limit.
 type volume struct {
 	cluster.Topology
 	cluster.NameServer
@@ -27,6 +28,8 @@ type budget struct {
 	at   time.Time
 }
 
+// TakeRates serves the first request for tokens from a token bucket that holds up to a second's
+// worth.
 func (v *volume) TakeRates(_ context.Context, claims []cluster.RateClaim) ([]cluster.RateGrant, error) {
 	v.questions++
 	if v.down {
@@ -69,7 +72,8 @@ func (v *volume) NameServerOfRecord(string) (cluster.NameServer, error) { return
 
 var box = Subject{Bucket: 7}
 
-// inBubble runs a test with a clock of its own, for a gateway that allows two limited transfers.
+// inBubble runs a test under the fake clock of synctest, with a Throttle that allows two transfers
+// at a time under one limit.
 func inBubble(t *testing.T, test func(*testing.T, *volume, *Throttle)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -82,6 +86,8 @@ func inBubble(t *testing.T, test func(*testing.T, *volume, *Throttle)) {
 // when a request fails or objects are deleted.
 func TestQuota(t *testing.T) {
 	inBubble(t, func(t *testing.T, v *volume, th *Throttle) {
+		// reserve asks for bytes under a quota of 1000. It checks the usage before the request, and
+		// whether the request fits.
 		reserve := func(bytes, wantUsed int64, want bool) []Reservation {
 			t.Helper()
 			r, used, ok := th.Reserve(t.Context(), box, limits.Quota{Bytes: 1000}, limits.Quota{Bytes: bytes})
@@ -118,6 +124,7 @@ func TestQuota(t *testing.T) {
 // gateway that has never had an answer allows a tenth of the limit.
 func TestRequestRate(t *testing.T) {
 	const rate, seconds = 100, 20
+	// Each case gives the divisor of the limit that is expected.
 	for name, share := range map[string]int{"name server up": 1, "name server down": 10} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(t *testing.T, v *volume, th *Throttle) {
@@ -140,7 +147,7 @@ func TestRequestRate(t *testing.T) {
 	}
 }
 
-// excuses is a Client that counts how often a transfer waits for its budget.
+// excuses is a Client that counts how often a transfer waits for bandwidth.
 type excuses int
 
 func (e *excuses) Excuse() { *e++ }
@@ -150,10 +157,13 @@ func TestTransfers(t *testing.T) {
 	inBubble(t, func(t *testing.T, _ *volume, th *Throttle) {
 		const rate, seconds = 100 << 10, 20
 		var waits excuses
+		// begin starts a download, and reports whether it was allowed.
 		begin := func() (Paces, bool) {
 			p, wait := th.Begin(t.Context(), Transfer{Of: box, Direction: Out, Rate: rate, Client: &waits})
 			return Paces{p}, wait == 0
 		}
+
+		// Sending 20 seconds' worth of bytes must take about 20 seconds.
 		first, _ := begin()
 		start := time.Now()
 		if n, err := first.Send(io.Discard, make([]byte, rate*seconds)); n != rate*seconds || err != nil {

@@ -8,7 +8,7 @@ import (
 	"ostor/internal/base/pause"
 )
 
-// Direction says which way the bytes of a transfer move. Each direction has its own budget.
+// Direction says which way the bytes of a transfer move. Each direction is limited separately.
 type Direction string
 
 // The directions, seen from the gateway.
@@ -27,7 +27,7 @@ type Transfer struct {
 
 // Client is the other end of a transfer.
 type Client interface {
-	// Excuse is called before each wait for the budget, so that the wait does not count as a stall
+	// Excuse is called before each wait for bandwidth, so that the wait does not count as a stall
 	// of the client.
 	Excuse()
 }
@@ -39,16 +39,16 @@ type Pace struct {
 	of     rateOf
 	rate   float64
 	client Client
-	waited time.Duration // the total time spent waiting for the budget
+	waited time.Duration // the total time spent waiting for bandwidth
 }
 
-// Begin starts a transfer, which [Paces.End] must end. If the budget is too far in debt, or has too
-// many transfers already, Begin refuses the transfer, and returns how long to wait.
+// Begin starts a transfer, which [Paces.End] must end. It refuses the transfer, and returns how
+// long to wait, if earlier transfers are too far ahead of the limit, or if too many run already.
 func (t *Throttle) Begin(ctx context.Context, tr Transfer) (p Pace, wait time.Duration) {
 	r := &t.rates
 	of := rateOf{tr.Of, string(tr.Direction)}
-	if debt := r.debt(of, r.clock()) / float64(tr.Rate); debt > maxDebt {
-		return p, time.Duration(debt * float64(time.Second))
+	if debtSeconds := r.debt(of, r.clock()) / float64(tr.Rate); debtSeconds > maxDebt {
+		return p, time.Duration(debtSeconds * float64(time.Second))
 	}
 	if !r.beginTransfer(of) {
 		return p, time.Second
@@ -71,7 +71,8 @@ func (ps Paces) Piece() int {
 	return piece
 }
 
-// Moved takes n bytes from each budget, and waits while one is empty, or until the request ends.
+// Moved charges n transferred bytes to each limit. It then waits until the transfer is within all
+// limits again, or the request ends.
 func (ps Paces) Moved(n int) {
 	for i := range ps {
 		ps[i].moved(n)
@@ -112,8 +113,8 @@ func (ps Paces) End() {
 	}
 }
 
-// moved charges n bytes to the budget, even if that leads into debt. Then it waits until the debt
-// is paid off, or the request ends.
+// moved charges n bytes to the limit's tokens, even if that leads into debt. Then it waits until
+// the debt is paid off, or the request ends.
 func (p *Pace) moved(n int) {
 	r := p.rates
 	r.mu.Lock()
@@ -123,6 +124,7 @@ func (p *Pace) moved(n int) {
 	}
 	r.mu.Unlock()
 	for {
+		// Taking 0 tokens succeeds as soon as there is no debt.
 		wait := r.take(p.ctx, p.of, p.rate, 0)
 		if wait == 0 {
 			return
@@ -137,9 +139,9 @@ func (p *Pace) moved(n int) {
 	}
 }
 
-// beginTransfer counts a transfer with a limited bandwidth. It returns false if the budget already
-// has maxTransfers. Such transfers take long, and would otherwise use up the gateway's capacity for
-// requests.
+// beginTransfer counts a transfer with a limited bandwidth. It returns false if maxTransfers share
+// this limit already. Such transfers take long, and would otherwise use up the gateway's capacity
+// for requests.
 func (r *rates) beginTransfer(of rateOf) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -159,7 +161,8 @@ func (r *rates) endTransfer(of rateOf) {
 	}
 }
 
-// debt returns how many bytes transfers have moved beyond their budget.
+// debt returns how many bytes this gateway's transfers have moved beyond the tokens that it has got
+// for their limit. An old debt is forgiven.
 func (r *rates) debt(of rateOf, now time.Time) float64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
