@@ -9,7 +9,7 @@ import (
 	"ostor/internal/fault"
 )
 
-// Cursor is a position in the feed of each name server. It is never modified.
+// Cursor has a position in the change feed of each name server. It is never modified.
 type Cursor map[cluster.ServiceID]position
 
 type position struct {
@@ -22,7 +22,7 @@ func missed(why string) error {
 	return s3.ErrServiceUnavailable.With("Events may be missing, because " + why + ". List the keys and watch again.")
 }
 
-// End returns the cursor after all changes so far.
+// End returns a cursor at the current end of all name servers' change feeds.
 func End(ctx context.Context, t cluster.Topology) (Cursor, error) {
 	finder, ok := t.(cluster.FeedFinder)
 	if !ok {
@@ -43,14 +43,16 @@ func End(ctx context.Context, t cluster.Topology) (Cursor, error) {
 	return end, nil
 }
 
-// Read calls each for the changes between c and end that concern one of the buckets and a key with
-// the prefix. It sorts the slice buckets in place.
+// Read calls the function each for every change between the cursors c and end that concerns one of
+// the buckets, and a key with the prefix. It sorts the slice buckets in place.
 func (c Cursor) Read(ctx context.Context, end Cursor, buckets []cluster.BucketID, prefix string,
 	each func(*cluster.FeedChange) error) error {
 	if len(c) != len(end) {
 		return missed("a name server was added or removed")
 	}
 	slices.Sort(buckets)
+
+	// Prepare one stream for each name server. The id of a feed changes when its server restarts.
 	streams := make([]stream, 0, len(end))
 	for id, to := range end {
 		if c[id].at.Feed != to.at.Feed {
@@ -101,6 +103,7 @@ func (s *stream) fill(ctx context.Context) error {
 	}
 	page, err := s.feed.ReadFeed(ctx, s.rest)
 	if fault.KindOf(err) == fault.NotFound {
+		// The feed has already dropped the changes that come next.
 		return missed("the client reads them too slowly")
 	}
 	s.page = page.Changes
