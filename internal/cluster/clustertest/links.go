@@ -13,10 +13,10 @@ import (
 // objects exist, but not their bytes. It is safe for concurrent use.
 type Links struct {
 	mu     sync.Mutex
-	there  map[cluster.Link]bool
-	failed map[cluster.ServiceID]bool
-	calls  int
-	before func()
+	there  map[cluster.Link]bool      // the objects that exist
+	failed map[cluster.ServiceID]bool // the object servers that are unavailable
+	calls  int                        // how often DeleteObjects was called
+	before func()                     // runs at the start of each DeleteObjects; may be nil
 }
 
 // NewLinks returns object servers without objects.
@@ -24,7 +24,7 @@ func NewLinks() *Links {
 	return &Links{there: make(map[cluster.Link]bool), failed: make(map[cluster.ServiceID]bool)}
 }
 
-// Make adds an object and returns its link.
+// Make adds an object on the object server with this number, and returns its link.
 func (ls *Links) Make(server uint64) cluster.Link {
 	l := cluster.Link{Server: cluster.NewServiceID(cluster.TypeObject, server), Object: cluster.NewObjectID()}
 	ls.mu.Lock()
@@ -54,7 +54,7 @@ func (ls *Links) Calls() int {
 	return ls.calls
 }
 
-// Fail makes an object server unavailable, or available again.
+// Fail makes the object server with this number unavailable, or available again if fail is false.
 func (ls *Links) Fail(server uint64, fail bool) {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
@@ -78,6 +78,7 @@ func (ls *Links) ObjectServer(id cluster.ServiceID) (cluster.ObjectServer, error
 	return linkServer{ls, id}, nil
 }
 
+// linkServer is one of the object servers of a Links. It can only delete objects.
 type linkServer struct {
 	ls *Links
 	id cluster.ServiceID
@@ -100,6 +101,7 @@ func (s linkServer) StatObject(context.Context, cluster.ObjectID) (cluster.Objec
 	return cluster.ObjectInfo{}, fault.New(fault.NotSupported, "Links stores no bytes")
 }
 
+// DeleteObjects runs the function of BeforeDelete, without the lock, and then forgets the objects.
 func (s linkServer) DeleteObjects(_ context.Context, ids []cluster.ObjectID) error {
 	s.ls.mu.Lock()
 	defer s.ls.mu.Unlock()

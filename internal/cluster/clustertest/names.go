@@ -46,7 +46,8 @@ func (n *Names) Find(key string, v cluster.VersionID, null bool) (cluster.Entry,
 	return cluster.Entry{}, false
 }
 
-// Add makes e the current version of its key. It returns the null version that e replaces, if any.
+// Add makes e the current version of its key. If e is a null version, it replaces the key's earlier
+// null version, which Add returns.
 func (n *Names) Add(e cluster.Entry) (replaced *cluster.Entry) {
 	if n.keys == nil {
 		n.keys = make(map[string][]cluster.Entry)
@@ -102,7 +103,8 @@ func (n *Names) Delete(r cluster.DeleteEntryRequest,
 	marker cluster.VersionID) (d cluster.Deleted, removed *cluster.Entry) {
 	cur, found := n.Find(r.Key, r.Version, r.Null)
 	byVersion := !r.Version.IsZero() || r.Null
-	// An unversioned bucket needs no delete marker, unless the current version has an id.
+	// An unversioned bucket needs no delete marker, unless the current version is a real version
+	// and not the null version.
 	currentHasID := found && !cur.Null
 	needsNoMarker := r.Versioning == cluster.Unversioned && !currentHasID
 	if byVersion || needsNoMarker {
@@ -112,6 +114,8 @@ func (n *Names) Delete(r cluster.DeleteEntryRequest,
 		n.Remove(r.Key, cur.Version)
 		return cluster.Deleted{Found: true, DeleteMarker: cur.DeleteMarker, Version: cur.Version, Null: cur.Null}, &cur
 	}
+
+	// Add a delete marker. Without versioning, it replaces the null version.
 	null := r.Versioning != cluster.VersioningEnabled
 	removed = n.Add(
 		cluster.Entry{
@@ -156,7 +160,7 @@ func appendPrefix(items []item, cp, marker string) []item {
 	return append(items, item{name: cp, prefix: true})
 }
 
-// page returns the first page of items.
+// page returns the first limit items as a page of a listing. A limit of 0 means 1000.
 func page(items []item, limit int) (p cluster.ListPage) {
 	if limit == 0 {
 		limit = 1000
@@ -184,7 +188,7 @@ func page(items []item, limit int) (p cluster.ListPage) {
 func (n *Names) List(r cluster.ListRequest) cluster.ListPage {
 	var items []item
 	for _, k := range n.Keys() {
-		e := n.keys[k][0]
+		e := n.keys[k][0] // the current version
 		if e.DeleteMarker || !strings.HasPrefix(k, r.Prefix) {
 			continue
 		}
@@ -195,7 +199,7 @@ func (n *Names) List(r cluster.ListRequest) cluster.ListPage {
 		}
 	}
 	p := page(items, r.Limit)
-	p.NextVersion = cluster.VersionID{}
+	p.NextVersion = cluster.VersionID{} // only ListVersions has this marker
 	return p
 }
 

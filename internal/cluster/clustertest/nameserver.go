@@ -97,6 +97,7 @@ type suite struct {
 	bucket cluster.BucketID
 }
 
+// day is an arbitrary fixed time for the entries and buckets of the tests.
 var day = time.Date(2024, 2, 29, 12, 30, 15, 123e6, time.UTC)
 
 // no ends the test if there is an error.
@@ -115,6 +116,7 @@ func (s *suite) want(err error, kind fault.Kind) {
 	}
 }
 
+// equal ends the test unless got and want are deeply equal.
 func equal[T any](s *suite, got, want T) {
 	s.Helper()
 	if !reflect.DeepEqual(got, want) {
@@ -122,7 +124,7 @@ func equal[T any](s *suite, got, want T) {
 	}
 }
 
-// guarded makes an object and a guard for it.
+// guarded makes an object on object server 1, guards it for key, and returns its link.
 func (s *suite) guarded(key string) cluster.Link {
 	s.Helper()
 	l := s.Links.Make(1)
@@ -130,7 +132,8 @@ func (s *suite) guarded(key string) cluster.Link {
 	return l
 }
 
-// entry returns a small object with all fields set.
+// entry returns the entry of a small object with all fields set. The object exists and has a guard,
+// but has no name yet.
 func (s *suite) entry(key string) cluster.Entry {
 	return cluster.Entry{
 		Key:          key,
@@ -153,6 +156,7 @@ func (s *suite) entry(key string) cluster.Entry {
 	}
 }
 
+// create writes a new version of key, in a bucket with the versioning v.
 func (s *suite) create(key string, v cluster.Versioning) cluster.Entry {
 	s.Helper()
 	e, err := s.ns.CreateEntry(s.ctx, cluster.CreateEntryRequest{Bucket: s.bucket, Versioning: v, Entry: s.entry(key)})
@@ -160,10 +164,12 @@ func (s *suite) create(key string, v cluster.Versioning) cluster.Entry {
 	return e
 }
 
+// lookup returns the current version of key.
 func (s *suite) lookup(key string) (cluster.Entry, error) {
 	return s.ns.Lookup(s.ctx, cluster.LookupRequest{Bucket: s.bucket, Key: key})
 }
 
+// delete deletes key without naming a version, in a bucket with the versioning v.
 func (s *suite) delete(key string, v cluster.Versioning) cluster.Deleted {
 	s.Helper()
 	d, err := s.ns.DeleteEntry(
@@ -194,6 +200,7 @@ func (s *suite) collected(all []cluster.Link, kept ...cluster.Link) {
 	}
 }
 
+// testBuckets follows the record of a bucket through its creation, an update and its deletion.
 func testBuckets(s *suite) {
 	b := cluster.Bucket{
 		Name:     "photos",
@@ -209,6 +216,8 @@ func testBuckets(s *suite) {
 	s.no(err)
 	b.Epoch = 1
 	equal(s, got, b)
+
+	// A second bucket of the same name is refused, and the caller gets the first one.
 	other := b
 	other.ID = 12
 	other.Owner = 6
@@ -227,12 +236,13 @@ func testBuckets(s *suite) {
 		equal(s, ok, same)
 		equal(s, got, want)
 	}
-	since(b.ID, b.Epoch, true, cluster.Bucket{})
-	since(b.ID, b.Epoch-1, false, b)
-	since(b.ID+1, b.Epoch, false, b) // the caller knows a deleted bucket of the same name
+	since(b.ID, b.Epoch, true /* same */, cluster.Bucket{})
+	since(b.ID, b.Epoch-1, false /* same */, b)
+	since(b.ID+1, b.Epoch, false /* same */, b) // the caller knows a deleted bucket of the same name
 	_, _, err = s.ns.GetBucketSince(s.ctx, "none", b.ID, b.Epoch)
 	s.want(err, fault.NoBucket)
 
+	// An update replaces the owner, the versioning and the attributes, but not the location.
 	change := b
 	change.Owner = 6
 	change.Versioning = cluster.VersioningEnabled
@@ -244,6 +254,8 @@ func testBuckets(s *suite) {
 	want.Epoch = 2
 	want.Location = "eu"
 	equal(s, got, want)
+
+	// An update fails with an old epoch, with another id, and if it turns versioning off.
 	_, err = s.ns.UpdateBucket(s.ctx, change)
 	s.want(err, fault.Stale)
 	change.Epoch = 2
@@ -254,6 +266,9 @@ func testBuckets(s *suite) {
 	change.Versioning = cluster.Unversioned
 	_, err = s.ns.UpdateBucket(s.ctx, change)
 	s.want(err, fault.Invalid)
+
+	// The bucket is listed for its new owner, and for the owner 0, which stands for all owners.
+	// ListOwned needs a real owner.
 	for owner, n := range map[cluster.UserID]int{5: 0, 6: 1, 0: 1} {
 		p, err := s.ns.ListBuckets(s.ctx, cluster.ListBucketsRequest{Owner: owner})
 		s.no(err)
@@ -264,16 +279,20 @@ func testBuckets(s *suite) {
 	equal(s, owned.Buckets, []cluster.OwnedBucket{want.Owned()})
 	_, err = s.ns.ListOwned(s.ctx, cluster.ListBucketsRequest{})
 	s.want(err, fault.Invalid)
-	s.want(s.ns.DeleteBucket(s.ctx, "photos", 12, 2), fault.NoBucket)
-	s.want(s.ns.DeleteBucket(s.ctx, "photos", 11, 1), fault.Stale)
-	s.no(s.ns.DeleteBucket(s.ctx, "photos", 11, 2))
-	s.want(s.ns.DeleteBucket(s.ctx, "photos", 11, 2), fault.NoBucket)
+
+	// A deletion needs the right id and the current epoch.
+	const id, epoch = 11, 2
+	s.want(s.ns.DeleteBucket(s.ctx, "photos", id+1, epoch), fault.NoBucket)
+	s.want(s.ns.DeleteBucket(s.ctx, "photos", id, epoch-1), fault.Stale)
+	s.no(s.ns.DeleteBucket(s.ctx, "photos", id, epoch))
+	s.want(s.ns.DeleteBucket(s.ctx, "photos", id, epoch), fault.NoBucket)
 	p, err := s.ns.ListBuckets(s.ctx, cluster.ListBucketsRequest{Owner: 6})
 	s.no(err)
 	equal(s, p, cluster.BucketPage{})
 }
 
-// testLongBuckets lists buckets whose configurations are longer than a page.
+// testLongBuckets lists buckets whose attributes together do not fit on one page. ListBuckets must
+// stop early, but ListOwned, which leaves the attributes out, must return all of them.
 func testLongBuckets(s *suite) {
 	long := cluster.Attribute{ID: cluster.AttrTags, Value: make([]byte, 55<<10)}
 	for i := range 50 {
@@ -290,6 +309,8 @@ func testLongBuckets(s *suite) {
 	equal(s, owned.More, false)
 }
 
+// testBucketPages lists the buckets of two owners in pages of 3, with each filter by owner and
+// prefix. The owner 0 stands for all owners.
 func testBucketPages(s *suite) {
 	var names []string
 	for i := range 25 {
@@ -311,6 +332,7 @@ func testBucketPages(s *suite) {
 			for r := (cluster.ListBucketsRequest{Owner: owner, Prefix: prefix, Limit: 3}); ; {
 				p, err := s.ns.ListBuckets(s.ctx, r)
 				s.no(err)
+				// ListOwned must agree with ListBuckets.
 				if owner != 0 {
 					owned, err := s.ns.ListOwned(s.ctx, r)
 					s.no(err)
@@ -333,13 +355,14 @@ func testBucketPages(s *suite) {
 	}
 }
 
-// testSeal checks that only an empty bucket can be sealed, that a seal refuses all calls and aborts
-// the uploads, and that the bucket works again after UnsealBucket.
+// testSeal checks that only an empty bucket can be sealed for its deletion, that a sealed bucket
+// refuses all calls and loses its uploads, and that the bucket works again after UnsealBucket.
 func testSeal(s *suite) {
+	const epoch = 3
 	e := s.create("a", cluster.Unversioned)
-	s.want(s.ns.SealBucket(s.ctx, s.bucket, 3, false), fault.NotEmpty)
+	s.want(s.ns.SealBucket(s.ctx, s.bucket, epoch, false /* force */), fault.NotEmpty)
 	s.delete("a", cluster.VersioningEnabled) // a delete marker also keeps the bucket from being empty
-	s.want(s.ns.SealBucket(s.ctx, s.bucket, 3, false), fault.NotEmpty)
+	s.want(s.ns.SealBucket(s.ctx, s.bucket, epoch, false /* force */), fault.NotEmpty)
 	p, err := s.ns.ListVersions(s.ctx, cluster.ListVersionsRequest{Bucket: s.bucket})
 	s.no(err)
 	equal(s, len(p.Entries), 2)
@@ -353,21 +376,21 @@ func testSeal(s *suite) {
 		s.no(err)
 	}
 
-	// The bucket is empty now. A running upload and a running write do not prevent the seal.
+	// The bucket is empty now. A running upload and a running write do not prevent sealing it.
 	id := cluster.NewUploadID()
 	s.no(s.ns.CreateUpload(s.ctx, s.bucket, cluster.Upload{ID: id, Key: "up", Initiated: day}))
 	part := s.guarded("up")
 	s.no(s.ns.PutPart(s.ctx, s.bucket, "up", id,
 		cluster.Part{Number: 1, Size: 1, Content: part, ETag: "e", Modified: day}))
 	late := s.guarded("late")
-	s.no(s.ns.SealBucket(s.ctx, s.bucket, 3, false))
-	s.no(s.ns.SealBucket(s.ctx, s.bucket, 3, false))
+	s.no(s.ns.SealBucket(s.ctx, s.bucket, epoch, false /* force */))
+	s.no(s.ns.SealBucket(s.ctx, s.bucket, epoch, false /* force */)) // the call may be repeated
 	s.closed("up", id, late)
-	s.collected([]cluster.Link{e.Content, part, late}, late)
+	s.collected([]cluster.Link{e.Content, part, late}, late) // only the object with a guard remains
 
 	// After UnsealBucket the old upload stays aborted, but new objects and uploads survive.
-	s.no(s.ns.UnsealBucket(s.ctx, s.bucket, 3))
-	s.no(s.ns.UnsealBucket(s.ctx, s.bucket, 3))
+	s.no(s.ns.UnsealBucket(s.ctx, s.bucket, epoch))
+	s.no(s.ns.UnsealBucket(s.ctx, s.bucket, epoch))
 	_, err = s.ns.GetUpload(s.ctx, s.bucket, "up", id)
 	s.want(err, fault.NoUpload)
 	s.create("b", cluster.Unversioned)
@@ -375,12 +398,13 @@ func testSeal(s *suite) {
 	s.no(err)
 	second := cluster.NewUploadID()
 	s.no(s.ns.CreateUpload(s.ctx, s.bucket, cluster.Upload{ID: second, Key: "up", Initiated: day}))
-	s.collected(nil)
+	s.collected(nil) // a garbage collection must not remove the new upload
 	_, err = s.ns.GetUpload(s.ctx, s.bucket, "up", second)
 	s.no(err)
 }
 
-// closed checks that every call about objects of the bucket is refused.
+// closed checks that every call about objects of the bucket fails with fault.NoBucket. key and id
+// name an upload. guarded is an object with a guard for the key "late", or zero.
 func (s *suite) closed(key string, id cluster.UploadID, guarded cluster.Link) {
 	s.Helper()
 	at := cluster.LookupRequest{Bucket: s.bucket, Key: key}
@@ -418,7 +442,7 @@ func (s *suite) closed(key string, id cluster.UploadID, guarded cluster.Link) {
 			return err
 		},
 		"Parts": func() error {
-			_, err := s.ns.Parts(s.ctx, s.bucket, key, cluster.ObjectID(id), 0, 0)
+			_, err := s.ns.Parts(s.ctx, s.bucket, key, cluster.ObjectID(id), 0 /* offset */, 0 /* limit */)
 			return err
 		},
 		"CreateUpload": func() error {
@@ -433,7 +457,7 @@ func (s *suite) closed(key string, id cluster.UploadID, guarded cluster.Link) {
 			return s.ns.PutPart(s.ctx, s.bucket, key, id, cluster.Part{Number: 1, Modified: day})
 		},
 		"ListParts": func() error {
-			_, _, err := s.ns.ListParts(s.ctx, s.bucket, key, id, 0, 0)
+			_, _, err := s.ns.ListParts(s.ctx, s.bucket, key, id, 0 /* after */, 0 /* limit */)
 			return err
 		},
 		"ListUploads": func() error {
@@ -454,8 +478,10 @@ func (s *suite) closed(key string, id cluster.UploadID, guarded cluster.Link) {
 	}
 }
 
-// testSealForce checks that a forced seal turns all versions and uploads of a bucket into garbage.
+// testSealForce checks that sealing a bucket by force turns all its versions and uploads into
+// garbage.
 func testSealForce(s *suite) {
+	// Fill the bucket with versions, a completed upload and a running upload.
 	var all []cluster.Link
 	for i := range 40 {
 		all = append(all, s.create(fmt.Sprintf("k%d", i%7), cluster.VersioningEnabled).Content)
@@ -467,10 +493,14 @@ func testSealForce(s *suite) {
 	for _, p := range append(parts, openParts...) {
 		all = append(all, p.Content)
 	}
-	s.no(s.ns.SealBucket(s.ctx, s.bucket, 3, true))
+
+	const epoch = 3
+	s.no(s.ns.SealBucket(s.ctx, s.bucket, epoch, true /* force */))
 	s.closed("open", open, cluster.Link{})
-	s.collected(all)
-	s.no(s.ns.UnsealBucket(s.ctx, s.bucket, 3))
+	s.collected(all) // none of the objects remains
+
+	// If the bucket is opened again, it is empty.
+	s.no(s.ns.UnsealBucket(s.ctx, s.bucket, epoch))
 	p, err := s.ns.ListVersions(s.ctx, cluster.ListVersionsRequest{Bucket: s.bucket})
 	s.no(err)
 	equal(s, p, cluster.ListPage{})
@@ -479,26 +509,29 @@ func testSealForce(s *suite) {
 	equal(s, u, cluster.UploadPage{})
 }
 
-// testCloseBucket closes a bucket and opens it again, which must change nothing. Only a seal aborts
-// the uploads.
+// testCloseBucket closes a bucket and opens it again, which must change nothing. Only SealBucket
+// aborts the uploads. The numbers in the calls are epochs of the bucket's record.
 func testCloseBucket(s *suite) {
 	id, parts := s.upload("up", 2)
 	s.no(s.ns.HoldBucket(s.ctx, s.bucket, 3))
 	s.no(s.ns.HoldBucket(s.ctx, s.bucket, 4))
-	s.collected(nil)
+	s.collected(nil)                            // a garbage collection must leave the upload alone
 	s.no(s.ns.UnsealBucket(s.ctx, s.bucket, 3)) // the bucket stays closed for epoch 4
 	_, err := s.ns.GetUpload(s.ctx, s.bucket, "up", id)
 	s.want(err, fault.NoBucket)
 	s.no(s.ns.UnsealBucket(s.ctx, s.bucket, 4))
 	s.want(s.ns.HoldBucket(s.ctx, s.bucket, 4), fault.Stale)
-	left, _, err := s.ns.ListParts(s.ctx, s.bucket, "up", id, 0, 10)
+	left, _, err := s.ns.ListParts(s.ctx, s.bucket, "up", id, 0 /* after */, 10 /* limit */)
 	s.no(err)
 	equal(s, len(left), len(parts))
 
+	// A closed bucket can be sealed with any epoch. That frees the parts of its upload.
 	s.no(s.ns.HoldBucket(s.ctx, s.bucket, 5))
-	s.no(s.ns.SealBucket(s.ctx, s.bucket, 0, false))
-	s.no(s.ns.HoldBucket(s.ctx, s.bucket, 5)) // a late call must not weaken the seal
+	s.no(s.ns.SealBucket(s.ctx, s.bucket, 0, false /* force */))
+	s.no(s.ns.HoldBucket(s.ctx, s.bucket, 5)) // after this late call, the bucket must still be sealed
 	s.collected([]cluster.Link{parts[0].Content, parts[1].Content})
+
+	// A bucket with an object cannot be closed.
 	s.no(s.ns.UnsealBucket(s.ctx, s.bucket, 5))
 	s.create("a", cluster.Unversioned)
 	s.want(s.ns.HoldBucket(s.ctx, s.bucket, 6), fault.NotEmpty)
@@ -506,8 +539,9 @@ func testCloseBucket(s *suite) {
 
 // testSealEpochs seals and unseals a bucket in the wrong order, as two gateways that know different
 // epochs may do. A late call must neither close a bucket for ever, nor open a bucket that is being
-// deleted.
+// deleted. The numbers in the calls are epochs of the bucket's record.
 func testSealEpochs(s *suite) {
+	// isOpen checks that the bucket can be listed, or if want is false, that it seems not to exist.
 	isOpen := func(want bool) {
 		s.Helper()
 		_, err := s.ns.List(s.ctx, cluster.ListRequest{Bucket: s.bucket})
@@ -519,24 +553,31 @@ func testSealEpochs(s *suite) {
 			s.Errorf("got %v; want an open bucket: %v", err, want)
 		}
 	}
-	s.no(s.ns.UnsealBucket(s.ctx, s.bucket, 3)) // undoes a deletion whose seal has not arrived yet
-	s.want(s.ns.SealBucket(s.ctx, s.bucket, 3, false), fault.Stale)
-	s.want(s.ns.SealBucket(s.ctx, s.bucket, 2, true), fault.Stale)
+	const force, noForce = true, false
+
+	// UnsealBucket overtakes the SealBucket that it undoes. That call and older ones are refused.
+	s.no(s.ns.UnsealBucket(s.ctx, s.bucket, 3))
+	s.want(s.ns.SealBucket(s.ctx, s.bucket, 3, noForce), fault.Stale)
+	s.want(s.ns.SealBucket(s.ctx, s.bucket, 2, force), fault.Stale)
 	isOpen(true)
-	s.no(s.ns.SealBucket(s.ctx, s.bucket, 4, false))
+
+	// Only an UnsealBucket for the highest sealed epoch opens the bucket.
+	s.no(s.ns.SealBucket(s.ctx, s.bucket, 4, noForce))
 	isOpen(false)
 	s.no(s.ns.UnsealBucket(s.ctx, s.bucket, 3))
 	isOpen(false)
-	s.no(s.ns.SealBucket(s.ctx, s.bucket, 6, false))
-	s.no(s.ns.SealBucket(s.ctx, s.bucket, 5, false)) // it is already sealed
+	s.no(s.ns.SealBucket(s.ctx, s.bucket, 6, noForce))
+	s.no(s.ns.SealBucket(s.ctx, s.bucket, 5, noForce)) // it is already sealed
 	s.no(s.ns.UnsealBucket(s.ctx, s.bucket, 5))
 	isOpen(false)
 	s.no(s.ns.UnsealBucket(s.ctx, s.bucket, 6))
 	isOpen(true)
+
+	// A late UnsealBucket does not make the server accept epoch 6 again.
 	s.no(s.ns.UnsealBucket(s.ctx, s.bucket, 4))
-	s.want(s.ns.SealBucket(s.ctx, s.bucket, 6, false), fault.Stale)
+	s.want(s.ns.SealBucket(s.ctx, s.bucket, 6, noForce), fault.Stale)
 	s.create("a", cluster.Unversioned)
-	s.want(s.ns.SealBucket(s.ctx, s.bucket, 7, false), fault.NotEmpty)
+	s.want(s.ns.SealBucket(s.ctx, s.bucket, 7, noForce), fault.NotEmpty)
 	isOpen(true)
 }
 

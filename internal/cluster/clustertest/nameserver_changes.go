@@ -7,8 +7,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// testChanges changes a key in every way, with a note each time, and reads the changes as the
-// gateways do.
+// testChanges changes a key in every way, and reads the server's list of changes as the gateways
+// do. Each request carries a cluster.Note, which asks the server to list its change.
 func testChanges(s *suite) {
 	const queue = cluster.QueueEvents
 	notes := func(text string) []cluster.Note {
@@ -28,7 +28,7 @@ func testChanges(s *suite) {
 		return more
 	}
 
-	// 1. The list has every change that was made with a note, and no other change.
+	// 1. The list has every change whose request had a Note, and no other change.
 	const key = "dir/\x00k"
 	s.create(key, cluster.Unversioned)
 	made, err := s.ns.CreateEntry(s.ctx, cluster.CreateEntryRequest{
@@ -59,6 +59,8 @@ func testChanges(s *suite) {
 			ETag: "parts-1", Parts: []cluster.CompletePart{{Number: 1, ETag: "p"}}, Notes: notes("complete")})
 		s.no(err)
 	}
+	// The server chooses the ids and times of the changes. Check them, and clear them for the
+	// comparison.
 	all := take(key)
 	var got []cluster.Change
 	for i, c := range all {
@@ -81,11 +83,11 @@ func testChanges(s *suite) {
 	})
 
 	// 2. No other reader gets the changes until they are finished. A change that is finished with a
-	//    note stays in the list.
+	//    new Note stays in the list.
 	if again := take(key); len(again) > 0 {
 		s.Errorf("two readers have taken the same %d changes", len(again))
 	}
-	if s.Advance != nil { // a reader that needs longer can renew its claim on the key
+	if s.Advance != nil { // a reader that needs longer keeps the key by finishing nothing
 		for range 3 {
 			s.Advance(cluster.TakenFor * 2 / 3)
 			finish(key)
@@ -107,6 +109,7 @@ func testChanges(s *suite) {
 	equal(s, len(take(key)), 0)
 
 	// 3. A reader that names no key gets each key once.
+	const anyKey = ""
 	if s.Advance != nil {
 		want := map[string]bool{}
 		for i := range 5 {
@@ -119,13 +122,13 @@ func testChanges(s *suite) {
 		for range 2 { // the first reader finishes nothing, so the second gets the same keys
 			s.Advance(cluster.TakenFor)
 			for range want {
-				found := take("")
+				found := take(anyKey)
 				if len(found) != 1 || !want[found[0].Key] {
 					s.Fatalf("got %+v", found)
 				}
 				want[found[0].Key] = false
 			}
-			equal(s, len(take("")), 0)
+			equal(s, len(take(anyKey)), 0)
 			for name := range want {
 				want[name] = true
 			}
@@ -133,12 +136,12 @@ func testChanges(s *suite) {
 	}
 
 	// 4. The changes of a deleted bucket are gone.
-	s.no(s.ns.SealBucket(s.ctx, s.bucket, 5, true))
+	s.no(s.ns.SealBucket(s.ctx, s.bucket, 5 /* epoch */, true /* force */))
 	_, err = s.ns.TakeChanges(s.ctx, cluster.TakeChangesRequest{Queue: queue, Bucket: s.bucket, Key: key})
 	s.want(err, fault.NoBucket)
 	if s.Advance != nil {
 		s.Advance(cluster.TakenFor)
-		equal(s, len(take("")), 0)
+		equal(s, len(take(anyKey)), 0)
 	}
 
 	// 5. Incomplete requests are invalid.

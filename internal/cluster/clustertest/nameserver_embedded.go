@@ -11,6 +11,7 @@ import (
 // testEmbedded creates, replaces and removes objects whose bytes the name server keeps. Every
 // version must keep its own bytes.
 func testEmbedded(s *suite) {
+	// create writes an embedded object with the bytes data.
 	create := func(key string, v cluster.Versioning, data []byte) cluster.Entry {
 		s.Helper()
 		e := s.entry(key)
@@ -73,7 +74,7 @@ func testEmbedded(s *suite) {
 	reads(large, nil)
 	small = create("other", cluster.Unversioned, []byte("again"))
 	reads(small, []byte("again"))
-	s.collected([]cluster.Link{large.Content})
+	s.collected([]cluster.Link{large.Content}) // the replaced object is freed
 
 	// 3. The server refuses data that is empty, too large, or of another length than Size.
 	for _, n := range []int{0, 4, 6, cluster.MaxEmbeddedBytes + 1} {
@@ -86,16 +87,18 @@ func testEmbedded(s *suite) {
 	}
 
 	// 4. An encrypted object has more bytes than its size says.
+	const storedSize = 5 + cluster.EncryptionBytes
 	e := cluster.Entry{Key: "encrypted", Modified: day, Size: 5, Encrypted: true}
-	e, err = s.ns.CreateEmbedded(s.ctx, cluster.CreateEntryRequest{Bucket: s.bucket, Entry: e}, make([]byte, 37))
+	e, err = s.ns.CreateEmbedded(s.ctx, cluster.CreateEntryRequest{Bucket: s.bucket, Entry: e},
+		make([]byte, storedSize))
 	s.no(err)
-	reads(e, make([]byte, 37))
+	reads(e, make([]byte, storedSize))
 	_, err = s.ns.CreateEmbedded(s.ctx, cluster.CreateEntryRequest{Bucket: s.bucket, Entry: cluster.Entry{Key: "short",
 		Modified: day, Size: 5, Encrypted: true}}, make([]byte, 5))
 	s.want(err, fault.Invalid)
 
 	// 5. The deletion of a bucket removes its embedded objects.
-	s.no(s.ns.SealBucket(s.ctx, s.bucket, 1, true))
+	s.no(s.ns.SealBucket(s.ctx, s.bucket, 1 /* epoch */, true /* force */))
 	s.collected(nil)
 	_, _, err = s.ns.ReadEntry(s.ctx, cluster.LookupRequest{Bucket: s.bucket, Key: "other"})
 	s.want(err, fault.NoBucket)

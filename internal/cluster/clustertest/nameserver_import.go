@@ -17,6 +17,7 @@ func (s *suite) imported(key, id string, seconds int) cluster.Entry {
 	return e
 }
 
+// importEntry creates the version e in a bucket with versioning.
 func (s *suite) importEntry(e cluster.Entry) (cluster.Entry, error) {
 	return s.ns.CreateEntry(s.ctx, cluster.CreateEntryRequest{
 		Bucket: s.bucket, Versioning: cluster.VersioningEnabled, Entry: e})
@@ -42,6 +43,8 @@ func (s *suite) versions(key string) (ids []string) {
 		case isImported:
 			r.Version = cluster.NoVersion
 			r.Imported = id
+			// An id in ostor's own format is looked up like the id of a version that was written
+			// here.
 			if v, err := cluster.ParseVersionID(id); err == nil {
 				r.Version = v
 				r.Imported = ""
@@ -89,13 +92,14 @@ func testImported(s *suite) {
 	s.want(errorOf(s.importEntry(marker)), fault.Exists)
 	s.want(errorOf(s.importEntry(s.imported("k", ostor, 9))), fault.Exists)
 	equal(s, s.versions("k"), order)
+	// The guard is still good for an ordinary write, which adds a version that is not imported.
 	again.Key = "k"
 	again.Attrs = nil
 	s.no(errorOf(s.importEntry(again)))
 
 	// 3. A version that is written later becomes the current one. Its id is above all imported ids.
 	e := s.create("k", cluster.VersioningEnabled)
-	if e.Version.Generation <= 0xfff {
+	if e.Version.Generation <= 0xfff { // 0xfff is the generation in the id from the other ostor cluster
 		s.Errorf("%s could be the id of an imported version", e.Version)
 	}
 	order = slices.Insert(order, 0, "here", "here")
@@ -121,7 +125,7 @@ func testImported(s *suite) {
 	equal(s, s.versions("k"), []string{"here", "here", "here", ostor, "four", "one-c", "one-b"})
 	at.Imported = "one"
 	s.want(errorOf(s.ns.Lookup(s.ctx, at)), fault.NotFound)
-	s.collected([]cluster.Link{links[1], links[6]})
+	s.collected([]cluster.Link{links[1], links[6]}) // the objects of "one" and "two" are freed
 
 	// 5. If no version of a key was written here, the newest imported version is the current one.
 	for i, id := range []string{"b", "a", "c"} {
@@ -137,16 +141,21 @@ func testImported(s *suite) {
 	at.Version = e.Version
 	s.want(errorOf(s.ns.Lookup(s.ctx, at)), fault.Invalid)
 	s.want(errorOf(s.importEntry(s.imported("k", cluster.NoVersion.String(), 1))), fault.Invalid)
-	old := s.imported("k", "old", -60*60*24*365*60)
+	const sixtyYears = 60 * 60 * 24 * 365 * 60 // in seconds
+	old := s.imported("k", "old", -sixtyYears)
 	s.want(errorOf(s.importEntry(old)), fault.Invalid)
 }
 
 // testImportedNull imports several null versions of a key. The key must never have more than one.
 func testImportedNull(s *suite) {
+	const nullID = "" // the imported id of a null version
+
+	// The last argument of s.imported is a time in seconds: 0 for "a", 2 for "c", and 1 for the
+	// null version between them.
 	for _, id := range []string{"a", "c"} {
 		s.no(errorOf(s.importEntry(s.imported("k", id, int(id[0]-'a')))))
 	}
-	made, err := s.importEntry(s.imported("k", "", 1))
+	made, err := s.importEntry(s.imported("k", nullID, 1))
 	s.no(err)
 	if !made.Null || made.Latest {
 		s.Fatalf("imported %+v", made)
@@ -154,26 +163,27 @@ func testImportedNull(s *suite) {
 	equal(s, s.versions("k"), []string{"c", "null", "a"})
 
 	// 1. Importing the same null version or an older one changes nothing. A newer one replaces it.
-	s.want(errorOf(s.importEntry(s.imported("k", "", 1))), fault.Exists)
-	s.want(errorOf(s.importEntry(s.imported("k", "", 0))), fault.Exists)
+	s.want(errorOf(s.importEntry(s.imported("k", nullID, 1))), fault.Exists)
+	s.want(errorOf(s.importEntry(s.imported("k", nullID, 0))), fault.Exists)
 	equal(s, s.versions("k"), []string{"c", "null", "a"})
-	// Some stores report only whole seconds, so another version can have the same time.
-	other := s.imported("k", "", 1)
+	// Some stores report only whole seconds. So a version with the same time but another ETag
+	// counts as newer.
+	other := s.imported("k", nullID, 1)
 	other.ETag = "00000000000000000000000000000000"
 	s.no(errorOf(s.importEntry(other)))
 	equal(s, s.versions("k"), []string{"c", "null", "a"})
-	s.no(errorOf(s.importEntry(s.imported("k", "", 3))))
+	s.no(errorOf(s.importEntry(s.imported("k", nullID, 3))))
 	equal(s, s.versions("k"), []string{"null", "c", "a"})
-	s.no(errorOf(s.importEntry(s.imported("k", "", 4))))
+	s.no(errorOf(s.importEntry(s.imported("k", nullID, 4))))
 	equal(s, s.versions("k"), []string{"null", "c", "a"})
 	s.no(errorOf(s.importEntry(s.imported("k", "e", 5))))
-	s.no(errorOf(s.importEntry(s.imported("k", "", 6))))
+	s.no(errorOf(s.importEntry(s.imported("k", nullID, 6))))
 	equal(s, s.versions("k"), []string{"null", "e", "c", "a"})
-	s.collected([]cluster.Link{made.Content, other.Content})
+	s.collected([]cluster.Link{made.Content, other.Content}) // the replaced null versions are freed
 
 	// 2. An import never replaces a null version that was written here.
 	here := s.create("k", cluster.Unversioned)
-	s.want(errorOf(s.importEntry(s.imported("k", "", 7))), fault.Exists)
+	s.want(errorOf(s.importEntry(s.imported("k", nullID, 7))), fault.Exists)
 	got, err := s.lookup("k")
 	s.no(err)
 	equal(s, got.Version, here.Version)
@@ -181,6 +191,7 @@ func testImportedNull(s *suite) {
 
 // testImportedUpload imports a multipart object twice. The second import must be refused.
 func testImportedUpload(s *suite) {
+	// The key has a newer imported version, so the upload must not become the current one.
 	s.no(errorOf(s.importEntry(s.imported("k", "new", 9))))
 	for try := range 2 {
 		id := cluster.NewUploadID()

@@ -11,6 +11,7 @@ import (
 	"ostor/internal/fault"
 )
 
+// sortedIDs returns the object ids of the links in ascending order.
 func sortedIDs(links ...cluster.Link) (ids []cluster.ObjectID) {
 	for _, l := range links {
 		ids = append(ids, l.Object)
@@ -29,6 +30,7 @@ func testLinks(s *suite) {
 	hidden := s.create("hidden", cluster.VersioningEnabled) // the next line adds a delete marker above this version
 	s.delete("hidden", cluster.VersioningEnabled)
 	known = append(known, old.Content, cur.Content, hidden.Content, s.guarded("guarded"))
+	// upload starts an upload with one part, whose number is 7.
 	upload := func(key string) (cluster.UploadID, cluster.Link) {
 		id := cluster.NewUploadID()
 		s.no(s.ns.CreateUpload(s.ctx, s.bucket, cluster.Upload{ID: id, Key: key, Initiated: day}))
@@ -53,6 +55,7 @@ func testLinks(s *suite) {
 	s.no(err)
 	known = append(known, part, done)
 
+	// Ask about these objects and two without a reference, out of order and with a duplicate.
 	strays := []cluster.Link{s.Links.Make(1), s.Links.Make(1)}
 	elsewhere := cluster.Link{Server: cluster.NewServiceID(cluster.TypeObject, 2), Object: cur.Content.Object}
 	ask := sortedIDs(append(slices.Clone(known), strays...)...)
@@ -117,6 +120,7 @@ func testLinks(s *suite) {
 	slices.SortFunc(want, func(a, b cluster.Referrer) int { return bytes.Compare(a.Object[:], b.Object[:]) })
 	equal(s, found, want)
 
+	// The id of a name server, and too many objects, are invalid.
 	_, err = s.ns.UnknownLinks(s.ctx, cluster.NewServiceID(cluster.TypeName, 1), ask)
 	s.want(err, fault.Invalid)
 	_, err = s.ns.ListLinks(s.ctx, cluster.NewServiceID(cluster.TypeName, 1), cluster.ObjectID{}, used[0])
@@ -164,6 +168,8 @@ func testLinksRace(s *suite) {
 		wg.Wait()
 		close(links)
 	}()
+
+	// Meanwhile, ask again and again about all objects so far.
 	gone := map[cluster.ObjectID]bool{}
 	var asked []cluster.ObjectID
 	for l := range links {

@@ -61,6 +61,8 @@ func (s *suite) put(model *Names, key string, v cluster.Versioning) {
 	model.Add(e)
 }
 
+// testList lists a few keys with several prefixes, delimiters, markers and limits. A key whose
+// current version is a delete marker must not appear.
 func testList(s *suite) {
 	for _, k := range []string{"a", "b/1", "b/2", "b/c/3", "b0", "c/", "d"} {
 		s.create(k, cluster.Unversioned)
@@ -70,7 +72,7 @@ func testList(s *suite) {
 	for _, tc := range []struct {
 		r    cluster.ListRequest
 		want string // names, and prefixes in brackets
-		next string
+		next string // the marker of the next page; "" if there is none
 	}{
 		{cluster.ListRequest{}, "a b/1 b/2 b/c/3 b0 c/ d", ""},
 		{cluster.ListRequest{Delimiter: "/"}, "a b0 d [b/] [c/]", ""},
@@ -139,6 +141,7 @@ var oddNames = []string{
 // marker and limit.
 func testListProperty(s *suite) {
 	model := &Names{}
+	// Give some keys a second version, and some a delete marker.
 	for i, k := range oddNames {
 		s.put(model, k, cluster.VersioningEnabled)
 		if i%3 == 0 {
@@ -182,6 +185,7 @@ func testListProperty(s *suite) {
 						KeyMarker: marker,
 						Limit:     limit,
 					}
+					// Every other key marker comes with the id of an arbitrary version.
 					if i%2 == 1 && marker != "" {
 						v.VersionMarker = all[(i*7+limit)%len(all)].Version
 					}
@@ -201,6 +205,7 @@ func testListProperty(s *suite) {
 // model.
 func testListVersions(s *suite) {
 	model := &Names{}
+	// Write many versions of a few keys, some of them null versions.
 	for i := range 30 {
 		versioning := cluster.VersioningEnabled
 		if i%5 == 4 {

@@ -24,10 +24,13 @@ func testGuards(s *suite) {
 	_, err = s.ns.CreateEntry(s.ctx, cluster.CreateEntryRequest{Bucket: s.bucket, Entry: e})
 	s.want(err, fault.GuardGone)
 
+	// An empty object has no bytes, and so needs no guard.
 	empty := cluster.Entry{Key: "empty", Modified: day, ETag: "d41d8cd98f00b204e9800998ecf8427e"}
 	_, err = s.ns.CreateEntry(s.ctx, cluster.CreateEntryRequest{Bucket: s.bucket, Entry: empty})
 	s.no(err)
 
+	// DropGuard turns a guarded object into garbage. It ignores an unknown link, and an object that
+	// has a name.
 	dropped := s.entry("dropped")
 	s.no(s.ns.DropGuard(s.ctx, []cluster.Link{dropped.Content, {Server: 1, Object: cluster.NewObjectID()}, e.Content}))
 	_, err = s.ns.CreateEntry(s.ctx, cluster.CreateEntryRequest{Bucket: s.bucket, Entry: dropped})
@@ -46,15 +49,18 @@ func testGuardExpiry(s *suite) {
 	if s.Advance == nil {
 		s.Skip("the clock cannot be moved")
 	}
+	// Both objects have a guard for an hour. Extend one of them, and let two hours pass.
 	short := s.entry("short")
 	long := s.entry("long")
 	s.no(s.ns.Guard(s.ctx, cluster.Guard{Bucket: s.bucket, Key: "long", Content: long.Content, Timeout: 3 * time.Hour}))
 	s.Advance(2 * time.Hour)
-	s.collected([]cluster.Link{short.Content, long.Content}, long.Content)
+	s.collected([]cluster.Link{short.Content, long.Content}, long.Content) // only long remains
 	_, err := s.ns.CreateEntry(s.ctx, cluster.CreateEntryRequest{Bucket: s.bucket, Entry: short})
 	s.want(err, fault.GuardGone)
 	_, err = s.ns.CreateEntry(s.ctx, cluster.CreateEntryRequest{Bucket: s.bucket, Entry: long})
 	s.no(err)
+
+	// An object with a name outlives its guard.
 	s.Advance(24 * time.Hour)
 	s.collected([]cluster.Link{long.Content}, long.Content)
 }
@@ -84,6 +90,8 @@ func testEntry(s *suite) {
 		_, err = s.ns.Lookup(s.ctx, cluster.LookupRequest{Bucket: s.bucket + 1, Key: key})
 		s.want(err, fault.NotFound)
 	}
+
+	// The ETags look more or less like those of S3. None may be normalised.
 	for _, etag := range []string{
 		"", "x", "5d41402abc4b2a76b9719d911017c592-2", "5d41402abc4b2a76b9719d911017c592-02",
 		"5D41402ABC4B2A76B9719D911017C592", "5d41402abc4b2a76b9719d911017c592-",
@@ -96,23 +104,27 @@ func testEntry(s *suite) {
 		s.no(err)
 		equal(s, got.ETag, etag)
 	}
+
+	// Only the first deletion finds something.
 	equal(s, s.delete("k", cluster.Unversioned).Found, true)
 	_, err = s.lookup("k")
 	s.want(err, fault.NotFound)
 	equal(s, s.delete("k", cluster.Unversioned), cluster.Deleted{})
 }
 
+// testOverwrite checks that, without versioning, a write frees the object that it replaces, and a
+// deletion frees the last one.
 func testOverwrite(s *suite) {
 	first := s.create("k", cluster.Unversioned)
 	second := s.create("k", cluster.Unversioned)
 	if second.Version.Compare(first.Version) <= 0 {
 		s.Fatalf("version %s is not after %s", second.Version, first.Version)
 	}
-	s.collected([]cluster.Link{first.Content, second.Content}, second.Content)
+	s.collected([]cluster.Link{first.Content, second.Content}, second.Content) // only second remains
 	_, err := s.ns.Lookup(s.ctx, cluster.LookupRequest{Bucket: s.bucket, Key: "k", Version: first.Version})
 	s.want(err, fault.NotFound)
 	equal(s, s.delete("k", cluster.Unversioned), cluster.Deleted{Found: true, Version: second.Version, Null: true})
-	s.collected([]cluster.Link{second.Content})
+	s.collected([]cluster.Link{second.Content}) // nothing remains
 }
 
 // testVersions creates versions and delete markers of a key, and then removes them one by one.
@@ -130,6 +142,7 @@ func testVersions(s *suite) {
 	s.no(err)
 	equal(s, got, v2)
 
+	// Each deletion adds a delete marker, and frees nothing. Only the first finds an object.
 	d := s.delete("k", cluster.VersioningEnabled)
 	equal(s, d, cluster.Deleted{Found: true, DeleteMarker: true, Version: d.Version})
 	marker, err := s.lookup("k")
@@ -140,6 +153,8 @@ func testVersions(s *suite) {
 	equal(s, again, cluster.Deleted{DeleteMarker: true, Version: again.Version})
 	s.collected(all, all...)
 
+	// byVersion removes one version or delete marker. When the current one is removed, the next
+	// older one becomes current.
 	byVersion := func(v cluster.VersionID) cluster.Deleted {
 		d, err := s.ns.DeleteEntry(
 			s.ctx,
@@ -163,7 +178,7 @@ func testVersions(s *suite) {
 	s.no(err)
 	null.Latest = true
 	equal(s, got, null)
-	s.collected(all, null.Content)
+	s.collected(all, null.Content) // only the object of the null version remains
 	equal(s, byVersion(null.Version), cluster.Deleted{Found: true, Version: null.Version, Null: true})
 	_, err = s.lookup("k")
 	s.want(err, fault.NotFound)
@@ -188,6 +203,7 @@ func testSuspended(s *suite) {
 	null := s.create("k", cluster.Unversioned)
 	v1 := s.create("k", cluster.VersioningEnabled)
 	null2 := s.create("k", cluster.VersioningSuspended) // replaces the null version below v1
+	// collected checks that, of the objects in the slice, only the further arguments remain.
 	s.collected([]cluster.Link{null.Content, v1.Content, null2.Content}, v1.Content, null2.Content)
 	null3 := s.create("k", cluster.VersioningSuspended)
 	s.collected([]cluster.Link{v1.Content, null2.Content, null3.Content}, v1.Content, null3.Content)
@@ -202,6 +218,8 @@ func testSuspended(s *suite) {
 		got = append(got, e.Version)
 	}
 	equal(s, got, []cluster.VersionID{d.Version, v2.Version, v1.Version})
+
+	// Removing the null delete marker makes v2 the current version.
 	d2, err := s.ns.DeleteEntry(
 		s.ctx,
 		cluster.DeleteEntryRequest{
@@ -261,6 +279,7 @@ func testConditions(s *suite) {
 				Modified:      day,
 				Condition:     tc.c,
 			}
+			// If the condition fails, neither a write nor a deletion may change the key.
 			if kind != fault.Other {
 				_, err := s.ns.CreateEntry(s.ctx, r)
 				s.want(err, kind)
@@ -292,9 +311,11 @@ func testConditions(s *suite) {
 	s.no(err)
 }
 
+// testUpdateEntry changes the attributes of a noncurrent and of the current version.
 func testUpdateEntry(s *suite) {
 	old := s.create("k", cluster.VersioningEnabled)
 	cur := s.create("k", cluster.VersioningEnabled)
+	// An empty value is stored, but a nil value removes the attribute.
 	set := []cluster.Attribute{
 		{ID: cluster.AttrPolicy, Value: []byte{}},
 		{ID: cluster.AttrTags, Value: nil},
@@ -307,12 +328,12 @@ func testUpdateEntry(s *suite) {
 		}
 		want.Latest = want.Version == cur.Version
 		if want.Latest {
-			r.Version = cluster.VersionID{}
+			r.Version = cluster.VersionID{} // the zero id selects the current version
 		}
 		got, err := s.ns.UpdateEntry(s.ctx, r)
 		s.no(err)
 		want.Attrs = []cluster.Attribute{
-			want.Attrs[0],
+			want.Attrs[0], // the ACL, which was not changed
 			{ID: cluster.AttrLegalHold, Value: cluster.EncodeLegalHold(false)},
 			{ID: cluster.AttrPolicy, Value: []byte{}},
 		}
@@ -321,7 +342,10 @@ func testUpdateEntry(s *suite) {
 		s.no(err)
 		equal(s, got, want)
 	}
-	s.collected([]cluster.Link{old.Content, cur.Content}, old.Content, cur.Content)
+	s.collected([]cluster.Link{old.Content, cur.Content}, old.Content, cur.Content) // both objects remain
+
+	// The update fails for a missing key, for a key that ends in a delete marker, and for the
+	// marker itself.
 	_, err := s.ns.UpdateEntry(s.ctx,
 		cluster.UpdateEntryRequest{Bucket: s.bucket, Key: "none", Set: set})
 	s.want(err, fault.NotFound)

@@ -13,11 +13,15 @@ func testLargeAttributes(s *suite) {
 	value := func(id uint16, fill byte, size int) cluster.Attribute {
 		return cluster.Attribute{ID: id, Value: bytes.Repeat([]byte{fill}, size)}
 	}
+	// reads checks that the whole value of an attribute can be read, starting from the record b.
 	reads := func(b *cluster.Bucket, want cluster.Attribute) {
 		got, err := overflow.Read(s.ctx, s.ns, b, want.ID)
 		s.no(err)
 		equal(s, bytes.Equal(got, want.Value), true)
 	}
+
+	// The server returns the large values as they were sent, except the lifecycle rules, for which
+	// it returns a reference.
 	website := value(cluster.AttrWebsite, 'w', 200<<10)
 	metrics := value(cluster.AttrMetrics, 'm', overflow.RecordBytes)
 	rules := value(cluster.AttrLifecycle, 'r', 1100<<10)
@@ -38,6 +42,9 @@ func testLargeAttributes(s *suite) {
 	b, err := s.ns.UpdateBucket(s.ctx, first)
 	s.no(err)
 	reads(&b, rules)
+
+	// An update fails with an old epoch, with a reference to a value that is not stored, and with
+	// values that are too large.
 	update := func(b cluster.Bucket, a cluster.Attribute) (cluster.Bucket, error) {
 		b.Attrs = cluster.SetAttribute(b.Attrs, a.ID, a.Value)
 		return s.ns.UpdateBucket(s.ctx, b)
@@ -58,10 +65,11 @@ func testLargeAttributes(s *suite) {
 	s.no(err)
 	reads(&first, newer)
 
+	// The deletion of the bucket removes the records that held its values.
 	s.no(s.ns.DeleteBucket(s.ctx, b.Name, b.ID, b.Epoch))
 	_, err = overflow.Read(s.ctx, s.ns, &b, rules.ID)
 	s.want(err, fault.NoBucket)
-	left, _, err := s.ns.ListRecords(s.ctx, overflow.Directory, "", 0)
+	left, _, err := s.ns.ListRecords(s.ctx, overflow.Directory, "" /* after */, 0 /* limit */)
 	s.no(err)
 	equal(s, len(left), 0)
 }

@@ -35,13 +35,13 @@ func testFromParts(s *suite) {
 	if e.PartCount != 3 || e.Table.IsZero() {
 		s.Fatalf("the object has %d parts in table %s", e.PartCount, e.Table)
 	}
-	got, err := s.ns.Parts(s.ctx, s.bucket, "k", e.Table, 0, 0)
+	got, err := s.ns.Parts(s.ctx, s.bucket, "k", e.Table, 0 /* offset */, 0 /* limit */)
 	s.no(err)
 	want := slices.Clone(parts)
 	want[1].Offset = 7
 	want[2].Offset = 12
 	equal(s, got, want)
-	s.collected([]cluster.Link{parts[0].Content, parts[1].Content}, parts[0].Content, parts[1].Content)
+	s.collected([]cluster.Link{parts[0].Content, parts[1].Content}, parts[0].Content, parts[1].Content) // both remain
 
 	// 2. A wrong request changes nothing.
 	refused := newParts()
@@ -73,6 +73,7 @@ func errorOf(_ cluster.Entry, err error) error { return err }
 
 // testPieces uploads parts whose bytes are in several objects.
 func testPieces(s *suite) {
+	// newPart returns a part with this many pieces, each of which is a guarded object.
 	newPart := func(number int32, pieces int) cluster.Part {
 		p := cluster.Part{Number: number, ETag: "e", Modified: day}
 		for range pieces {
@@ -91,7 +92,7 @@ func testPieces(s *suite) {
 	}
 
 	// 1. A part with pieces can be replaced, and a wrong part is refused.
-	id, _ := s.upload("k", 0)
+	id, _ := s.upload("k", 0 /* parts */)
 	replaced := newPart(1, 3)
 	one := newPart(1, 70)
 	two := newPart(2, 2)
@@ -104,10 +105,10 @@ func testPieces(s *suite) {
 	bad = newPart(3, 2)
 	bad.Pieces[1].Content = two.Pieces[0].Content // an object whose guard has ended
 	s.want(s.ns.PutPart(s.ctx, s.bucket, "k", id, bad), fault.GuardGone)
-	got, _, err := s.ns.ListParts(s.ctx, s.bucket, "k", id, 0, 0)
+	got, _, err := s.ns.ListParts(s.ctx, s.bucket, "k", id, 0 /* after */, 0 /* limit */)
 	s.no(err)
 	equal(s, got, []cluster.Part{one, two})
-	s.collected(links(replaced, one, two), links(one, two)...)
+	s.collected(links(replaced, one, two), links(one, two)...) // the pieces of the replaced part are freed
 
 	// 2. The completed object has all pieces, and ReplaceLink can replace a single piece.
 	e, err := s.ns.CompleteUpload(s.ctx, s.complete("k", id, []cluster.Part{one, two}))
@@ -117,16 +118,16 @@ func testPieces(s *suite) {
 	moved := s.guarded("k")
 	s.no(s.ns.ReplaceLink(s.ctx, cluster.ReplaceLinkRequest{Bucket: s.bucket, Key: "k", Old: old, New: moved}))
 	one.Pieces[5].Content = moved
-	got, err = s.ns.Parts(s.ctx, s.bucket, "k", e.Table, 0, 0)
+	got, err = s.ns.Parts(s.ctx, s.bucket, "k", e.Table, 0 /* offset */, 0 /* limit */)
 	s.no(err)
 	equal(s, got, []cluster.Part{one, two})
-	got, err = s.ns.Parts(s.ctx, s.bucket, "k", e.Table, one.Size, 0)
+	got, err = s.ns.Parts(s.ctx, s.bucket, "k", e.Table, one.Size, 0 /* limit */)
 	s.no(err)
 	equal(s, got, []cluster.Part{two})
-	s.collected(append(links(one, two), old), links(one, two)...)
+	s.collected(append(links(one, two), old), links(one, two)...) // only the old piece is freed
 
 	// 3. Pieces are freed when their object is replaced, and when their upload is aborted.
-	id, _ = s.upload("k", 0)
+	id, _ = s.upload("k", 0 /* parts */)
 	three := newPart(1, 600)
 	s.no(s.ns.PutPart(s.ctx, s.bucket, "k", id, three))
 	s.no(s.ns.AbortUpload(s.ctx, s.bucket, "k", id))

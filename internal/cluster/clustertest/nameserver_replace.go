@@ -9,7 +9,8 @@ import (
 
 // testReplaceLink replaces links in all places that can have one. Nothing else may change.
 func testReplaceLink(s *suite) {
-	// replace moves an object to a new link, which it returns.
+	// replace points a version or a part to a new object, and returns its link. It checks that the
+	// old object is freed.
 	replace := func(key string, v cluster.VersionID, old cluster.Link) cluster.Link {
 		s.Helper()
 		r := cluster.ReplaceLinkRequest{Bucket: s.bucket, Key: key, Version: v, Old: old, New: s.guarded(key)}
@@ -68,21 +69,21 @@ func testReplaceLink(s *suite) {
 		Checksum: cluster.Checksum{Algorithm: cluster.ChecksumCRC32C, Value: []byte{1, 2, 3, 4}}}
 	s.no(s.ns.PutPart(s.ctx, s.bucket, "mp", id, part))
 	part.Content = replace("mp", cluster.VersionID{}, part.Content)
-	parts, _, err := s.ns.ListParts(s.ctx, s.bucket, "mp", id, 0, 0)
+	parts, _, err := s.ns.ListParts(s.ctx, s.bucket, "mp", id, 0 /* after */, 0 /* limit */)
 	s.no(err)
 	equal(s, parts, []cluster.Part{part})
 	mp, err := s.ns.CompleteUpload(s.ctx, cluster.CompleteUploadRequest{Bucket: s.bucket, Key: "mp", ID: id,
 		Parts: []cluster.CompletePart{{Number: 7, ETag: "e"}}, Modified: day, ETag: "x-1"})
 	s.no(err)
-	// The garbage collector has not removed the records of the ended upload yet, and they have the
-	// same link.
+	// Replace the link once while the records of the ended upload still have it too, and once after
+	// the garbage collector has removed them.
 	r := cluster.ReplaceLinkRequest{Bucket: s.bucket, Key: "mp", Old: part.Content, New: s.guarded("mp")}
 	s.no(s.ns.ReplaceLink(s.ctx, r))
 	part.Content = r.New
 	s.collect()
 	part.Content = replace("mp", cluster.VersionID{}, part.Content)
 	check(mp)
-	parts, err = s.ns.Parts(s.ctx, s.bucket, "mp", mp.Table, 0, 0)
+	parts, err = s.ns.Parts(s.ctx, s.bucket, "mp", mp.Table, 0 /* offset */, 0 /* limit */)
 	s.no(err)
 	equal(s, parts, []cluster.Part{part})
 
@@ -107,11 +108,13 @@ func testReplaceLink(s *suite) {
 	r.Version = cluster.VersionID{}
 	s.want(s.ns.ReplaceLink(s.ctx, r), fault.NotFound)
 	s.no(s.ns.DropGuard(s.ctx, []cluster.Link{r.New}))
+
+	// The new link must be another one, and must name an object server. The bucket must be open.
 	r.New = r.Old
 	s.want(s.ns.ReplaceLink(s.ctx, r), fault.Invalid)
 	r.New = cluster.Link{Object: cluster.NewObjectID()} // a link without a server means an embedded object
 	s.want(s.ns.ReplaceLink(s.ctx, r), fault.Invalid)
-	s.no(s.ns.SealBucket(s.ctx, s.bucket, 1, true))
+	s.no(s.ns.SealBucket(s.ctx, s.bucket, 1 /* epoch */, true /* force */))
 	r = cluster.ReplaceLinkRequest{Bucket: s.bucket, Key: "k", Version: cur.Version, Old: cur.Content, New: r.Old}
 	s.want(s.ns.ReplaceLink(s.ctx, r), fault.NoBucket)
 }
@@ -129,17 +132,22 @@ func (s *suite) collect() {
 func testRefuseGuards(s *suite) {
 	os1 := cluster.NewServiceID(cluster.TypeObject, 1)
 	os2 := cluster.NewServiceID(cluster.TypeObject, 2)
-	// order calls RefuseGuards, and checks what still uses the server.
+	// order calls RefuseGuards with an epoch of the volume's descriptor, and checks what still uses
+	// the server.
 	order := func(server cluster.ServiceID, epoch cluster.Epoch, o cluster.GuardOrder, want cluster.ServerUse) {
 		s.Helper()
 		use, err := s.ns.RefuseGuards(s.ctx, server, epoch, o)
 		s.no(err)
 		equal(s, use, want)
 	}
+	// guard asks for a guard for a new object on the object server with this number.
 	guard := func(server uint64) error {
 		return s.ns.Guard(s.ctx, cluster.Guard{Bucket: s.bucket, Key: "k", Content: s.Links.Make(server),
 			Timeout: time.Hour})
 	}
+
+	// A refusal concerns one object server only. A call with an older epoch cannot undo a newer
+	// one.
 	order(os2, 5, cluster.GuardsRefused, cluster.Unused)
 	s.want(guard(2), fault.GuardGone)
 	s.no(guard(1))
@@ -159,6 +167,8 @@ func testRefuseGuards(s *suite) {
 	if s.Collect == nil {
 		return
 	}
+
+	// The first server stays in use until its last object has moved, and the old copy is freed.
 	s.collect()
 	order(os1, 7, cluster.GuardsEnded, cluster.UsedByLinks)
 	moved := s.Links.Make(2)
@@ -171,6 +181,7 @@ func testRefuseGuards(s *suite) {
 	s.collect()
 	order(os1, 7, cluster.GuardsRefused, cluster.Unused)
 
+	// The id of a name server, and an unknown order, are invalid.
 	_, err = s.ns.RefuseGuards(s.ctx, cluster.NewServiceID(cluster.TypeName, 1), 9, cluster.GuardsRefused)
 	s.want(err, fault.Invalid)
 	_, err = s.ns.RefuseGuards(s.ctx, os1, 9, cluster.GuardsEnded+1)

@@ -20,6 +20,8 @@ func testReservedVersions(s *suite) {
 		s.no(err)
 		return e
 	}
+	// check demands that made is the current version, and that it has the reserved id exactly if
+	// wantReserved is true.
 	check := func(what string, made cluster.Entry, reserved cluster.VersionID, wantReserved bool) {
 		s.Helper()
 		current, err := s.lookup(made.Key)
@@ -30,24 +32,26 @@ func testReservedVersions(s *suite) {
 		}
 	}
 
+	const getsReservedID, getsNewID = true, false
+
 	id := reserve("k")
 	s.create("other", enabled)
-	check("a new key", create("k", enabled, id), id, true)
-	check("the same id again", create("k", enabled, id), id, false)
+	check("a new key", create("k", enabled, id), id, getsReservedID)
+	check("the same id again", create("k", enabled, id), id, getsNewID)
 
 	id = reserve("k")
-	check("a second version", create("k", enabled, id), id, true)
+	check("a second version", create("k", enabled, id), id, getsReservedID)
 
 	id = reserve("k")
 	s.delete("k", enabled)
-	check("after a newer version", create("k", enabled, id), id, false)
+	check("after a newer version", create("k", enabled, id), id, getsNewID)
 
 	id = reserve("k")
 	id.Sequence += 1000
-	check("an id that nobody has reserved", create("k", enabled, id), id, false)
+	check("an id that nobody has reserved", create("k", enabled, id), id, getsNewID)
 
 	id = reserve("k")
-	check("a null version", create("k", cluster.VersioningSuspended, id), id, false)
+	check("a null version", create("k", cluster.VersioningSuspended, id), id, getsNewID)
 
 	upload, parts := s.upload("parts", 2)
 	r := s.complete("parts", upload, parts)
@@ -56,9 +60,9 @@ func testReservedVersions(s *suite) {
 	for _, what := range []string{"an upload", "a repeated upload"} {
 		e, err := s.ns.CompleteUpload(s.ctx, r)
 		s.no(err)
-		check(what, e, r.Reserved, true)
+		check(what, e, r.Reserved, getsReservedID)
 	}
 
-	_, err := s.ns.ReserveVersion(s.ctx, s.bucket, "")
+	_, err := s.ns.ReserveVersion(s.ctx, s.bucket, "" /* key */)
 	s.want(err, fault.Invalid)
 }

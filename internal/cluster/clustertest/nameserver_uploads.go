@@ -64,6 +64,7 @@ func (s *suite) complete(key string, id cluster.UploadID, parts []cluster.Part) 
 // testMultipart follows an upload from its parts to the completed object, and checks at each step
 // which objects become garbage.
 func testMultipart(s *suite) {
+	// Upload the parts 1, 3, 5 and 7, and replace part 3. A guard cannot be used twice.
 	before := s.create("k", cluster.Unversioned)
 	id, parts := s.upload("k", 4)
 	replaced := parts[1]
@@ -80,19 +81,19 @@ func testMultipart(s *suite) {
 		parts[3].Content,
 	}
 
-	got, more, err := s.ns.ListParts(s.ctx, s.bucket, "k", id, 0, 0)
+	got, more, err := s.ns.ListParts(s.ctx, s.bucket, "k", id, 0 /* after */, 0 /* limit */)
 	s.no(err)
 	equal(s, got, parts)
 	equal(s, more, false)
-	got, more, err = s.ns.ListParts(s.ctx, s.bucket, "k", id, 1, 2)
+	got, more, err = s.ns.ListParts(s.ctx, s.bucket, "k", id, 1 /* after */, 2 /* limit */)
 	s.no(err)
 	equal(s, got, parts[1:3])
 	equal(s, more, true)
-	got, more, err = s.ns.ListParts(s.ctx, s.bucket, "k", id, math.MaxInt32, 2)
+	got, more, err = s.ns.ListParts(s.ctx, s.bucket, "k", id, math.MaxInt32, 2 /* limit */)
 	s.no(err)
 	equal(s, len(got), 0)
 	equal(s, more, false)
-	s.collected(links, append([]cluster.Link{links[0]}, links[2:]...)...)
+	s.collected(links, append([]cluster.Link{links[0]}, links[2:]...)...) // only the replaced part is freed
 
 	r := s.complete("k", id, []cluster.Part{parts[0], parts[1], parts[3]}) // leaves out the part with the number 5
 	r.Parts[1].Checksum = parts[1].Checksum
@@ -114,6 +115,8 @@ func testMultipart(s *suite) {
 		Checksum:     r.Checksum,
 	}
 	equal(s, e, want)
+
+	// The same request may be repeated, but not one with other parts.
 	again, err := s.ns.CompleteUpload(s.ctx, r)
 	s.no(err)
 	equal(s, again, e)
@@ -123,10 +126,13 @@ func testMultipart(s *suite) {
 	found, err := s.lookup("k")
 	s.no(err)
 	equal(s, found, e)
+
+	// Only the objects of the three chosen parts remain, and the upload has ended.
 	s.collected(links, parts[0].Content, parts[1].Content, parts[3].Content)
 	s.want(s.ns.PutPart(s.ctx, s.bucket, "k", id, cluster.Part{Number: 9, Modified: day}), fault.NoUpload)
 	s.want(s.ns.AbortUpload(s.ctx, s.bucket, "k", id), fault.NoUpload)
 
+	// Parts begins with the part that contains the offset.
 	stored := []cluster.Part{parts[0], parts[1], parts[3]}
 	stored[1].Offset = cluster.MinPartBytes
 	stored[2].Offset = 2 * cluster.MinPartBytes
@@ -145,7 +151,7 @@ func testMultipart(s *suite) {
 			equal(s, got, tc.want)
 		}
 	}
-	_, err = s.ns.Parts(s.ctx, s.bucket, "k", cluster.NewObjectID(), 0, 0)
+	_, err = s.ns.Parts(s.ctx, s.bucket, "k", cluster.NewObjectID(), 0 /* offset */, 0 /* limit */)
 	s.want(err, fault.NotFound)
 
 	// The request cannot be repeated once its object has been replaced.
@@ -155,7 +161,9 @@ func testMultipart(s *suite) {
 	s.collected(links)
 }
 
+// testCompleteErrors checks each reason for which CompleteUpload refuses a request.
 func testCompleteErrors(s *suite) {
+	// The upload has the parts 1, 3 and 5, and a part 2 that is too small.
 	id, parts := s.upload("k", 3)
 	small := cluster.Part{
 		Number:   2,
@@ -197,21 +205,22 @@ func testCompleteErrors(s *suite) {
 		}
 	}
 
-	// The refused requests have left the upload intact.
+	// The refused requests have left the upload intact. Its completion frees the unused part, and
+	// the deletion of the object frees the others.
 	e, err := s.ns.CompleteUpload(s.ctx, s.complete("k", id, parts))
 	s.no(err)
 	s.collected([]cluster.Link{parts[0].Content, parts[1].Content, parts[2].Content, small.Content}, parts[0].Content,
 		parts[1].Content, parts[2].Content)
 	s.delete("k", cluster.Unversioned)
 	s.collected([]cluster.Link{parts[0].Content, parts[1].Content, parts[2].Content})
-	_, err = s.ns.Parts(s.ctx, s.bucket, "k", e.Table, 0, 0)
+	_, err = s.ns.Parts(s.ctx, s.bucket, "k", e.Table, 0 /* offset */, 0 /* limit */)
 	if s.Collect != nil {
 		s.want(err, fault.NotFound)
 	}
 
 	// An object can have more than 5 TiB. s3.TestLargestRequests completes an upload of 10,000
 	// parts.
-	huge, _ := s.upload("huge", 0)
+	huge, _ := s.upload("huge", 0 /* parts */)
 	r := cluster.CompleteUploadRequest{Bucket: s.bucket, Key: "huge", ID: huge, Modified: day}
 	const hugeParts = 1025
 	for i := range hugeParts {
@@ -234,7 +243,7 @@ func testCompleteErrors(s *suite) {
 // several chunks. The last part is empty. Then the test looks up the parts from many offsets.
 func testManyParts(s *suite) {
 	const n = 1301
-	id, _ := s.upload("k", 0)
+	id, _ := s.upload("k", 0 /* parts */)
 	r := cluster.CompleteUploadRequest{Bucket: s.bucket, Key: "k", ID: id, Modified: day}
 	var want []cluster.Part
 	for i := range n {
@@ -258,16 +267,20 @@ func testManyParts(s *suite) {
 	}
 	e, err := s.ns.CompleteUpload(s.ctx, r)
 	s.no(err)
-	got, err := s.ns.Parts(s.ctx, s.bucket, "k", e.Table, 0, n+1)
+
+	got, err := s.ns.Parts(s.ctx, s.bucket, "k", e.Table, 0 /* offset */, n+1)
 	s.no(err)
 	equal(s, got, want)
+	// The first and the last byte of a part must both lead to that part.
 	for i := 0; i < n-1; i += 13 {
 		for _, offset := range []int64{want[i].Offset, want[i].Offset + want[i].Size - 1} {
-			got, err := s.ns.Parts(s.ctx, s.bucket, "k", e.Table, offset, 3)
+			got, err := s.ns.Parts(s.ctx, s.bucket, "k", e.Table, offset, 3 /* limit */)
 			s.no(err)
 			equal(s, got, want[i:min(i+3, n)])
 		}
 	}
+
+	// Each part but the empty one has an object, until the key is deleted.
 	if s.Collect != nil {
 		s.no(s.Collect(s.ctx))
 		equal(s, s.Links.Len(), n-1)
@@ -277,6 +290,7 @@ func testManyParts(s *suite) {
 	}
 }
 
+// testUploads looks up, lists and aborts running uploads, several of which have the same key.
 func testUploads(s *suite) {
 	ids := map[string][]cluster.UploadID{}
 	var all []cluster.Link
@@ -285,6 +299,9 @@ func testUploads(s *suite) {
 		ids[key] = append(ids[key], id)
 		all = append(all, parts[0].Content, parts[1].Content)
 	}
+
+	// An upload has the owners and the metadata that s.upload gave it. It is found only under its
+	// own key, and its id cannot be used again.
 	u, err := s.ns.GetUpload(s.ctx, s.bucket, "c", ids["c"][0])
 	s.no(err)
 	equal(s, u.Template.Headers, []cluster.Header{{Name: "content-type", Value: "x/y"}})
@@ -293,6 +310,8 @@ func testUploads(s *suite) {
 	_, err = s.ns.GetUpload(s.ctx, s.bucket, "a", ids["c"][0])
 	s.want(err, fault.NoUpload)
 	s.want(s.ns.CreateUpload(s.ctx, s.bucket, cluster.Upload{ID: ids["c"][0], Key: "c", Initiated: day}), fault.Exists)
+
+	// List the uploads in pages of every size.
 	for limit := 1; limit < 7; limit++ {
 		for _, delimiter := range []string{"", "/"} {
 			var got []string
@@ -327,17 +346,22 @@ func testUploads(s *suite) {
 			}
 		}
 	}
+
+	// A key marker alone skips all uploads of its key.
 	p, err := s.ns.ListUploads(s.ctx, cluster.ListUploadsRequest{Bucket: s.bucket, KeyMarker: "a"})
 	s.no(err)
 	equal(s, len(p.Uploads), 3)
+
+	// Aborting the second upload frees its two parts, and no others.
 	s.no(s.ns.AbortUpload(s.ctx, s.bucket, "a", ids["a"][1]))
 	s.want(s.ns.AbortUpload(s.ctx, s.bucket, "a", ids["a"][1]), fault.NoUpload)
 	kept := append(append([]cluster.Link{}, all[:2]...), all[4:]...)
 	s.collected(all, kept...)
-	_, _, err = s.ns.ListParts(s.ctx, s.bucket, "a", ids["a"][1], 0, 0)
+	_, _, err = s.ns.ListParts(s.ctx, s.bucket, "a", ids["a"][1], 0 /* after */, 0 /* limit */)
 	s.want(err, fault.NoUpload)
 }
 
+// testRecords creates, changes, lists and removes records of the service bucket.
 func testRecords(s *suite) {
 	apply := func(cs ...cluster.RecordChange) error { return s.ns.ApplyRecords(s.ctx, cs) }
 	_, err := s.ns.GetRecord(s.ctx, "/u/1")
@@ -347,6 +371,9 @@ func testRecords(s *suite) {
 			cluster.RecordChange{Name: "/u/2", Value: []byte{}},
 			cluster.RecordChange{Name: "/v", Value: []byte("v"), Expect: cluster.AnyEpoch}),
 	)
+
+	// A change without Expect demands that the record is new. "/u/1" is not, so neither change is
+	// made.
 	s.want(
 		apply(cluster.RecordChange{Name: "/u/3", Value: []byte("x")},
 			cluster.RecordChange{Name: "/u/1", Value: []byte("x")}),
@@ -354,6 +381,8 @@ func testRecords(s *suite) {
 	)
 	_, err = s.ns.GetRecord(s.ctx, "/u/3")
 	s.want(err, fault.NotFound)
+
+	// A change succeeds only if it expects the record's current epoch.
 	s.no(apply(cluster.RecordChange{Name: "/u/1", Value: []byte("two"), Expect: 1}))
 	s.want(apply(cluster.RecordChange{Name: "/u/1", Value: []byte("three"), Expect: 1}), fault.Precondition)
 	s.want(apply(cluster.RecordChange{Name: "/u/9", Value: []byte("x"), Expect: 1}), fault.Precondition)
@@ -363,15 +392,19 @@ func testRecords(s *suite) {
 	r, err = s.ns.GetRecord(s.ctx, "/u/2")
 	s.no(err)
 	equal(s, []any{len(r.Value), r.Epoch}, []any{0, cluster.Epoch(1)})
-	rs, more, err := s.ns.ListRecords(s.ctx, "/u/", "", 1)
+
+	// List the records in pages.
+	rs, more, err := s.ns.ListRecords(s.ctx, "/u/", "" /* after */, 1 /* limit */)
 	s.no(err)
 	equal(s, []any{len(rs), rs[0].Name, more}, []any{1, "/u/1", true})
-	rs, more, err = s.ns.ListRecords(s.ctx, "/u/", "/u/1", 1)
+	rs, more, err = s.ns.ListRecords(s.ctx, "/u/", "/u/1", 1 /* limit */)
 	s.no(err)
 	equal(s, []any{len(rs), rs[0].Name, more}, []any{1, "/u/2", false})
-	rs, _, err = s.ns.ListRecords(s.ctx, "", "/u/2", 0)
+	rs, _, err = s.ns.ListRecords(s.ctx, "" /* prefix */, "/u/2", 0 /* limit */)
 	s.no(err)
 	equal(s, rs, []cluster.Record{{Name: "/v", Value: []byte("v"), Epoch: 1}})
+
+	// A change without a value removes the record. That a record is missing is no error then.
 	s.no(
 		apply(cluster.RecordChange{Name: "/u/1", Expect: 2},
 			cluster.RecordChange{Name: "/none", Expect: cluster.AnyEpoch}),
@@ -402,7 +435,7 @@ func testInvalid(s *suite) {
 		return err
 	}
 	guard := func(g cluster.Guard) error { return s.ns.Guard(s.ctx, g) }
-	id, _ := s.upload("up", 0)
+	id, _ := s.upload("up", 0 /* parts */)
 	part := func(p cluster.Part) error { return s.ns.PutPart(s.ctx, s.bucket, "up", id, p) }
 	for name, tc := range map[string]struct {
 		err  error

@@ -54,6 +54,7 @@ func RunObjectServer(t *testing.T, open func(t *testing.T) cluster.ObjectServer)
 	}
 }
 
+// objectSuite is one subtest, with its own object server.
 type objectSuite struct {
 	*testing.T
 	os cluster.ObjectServer
@@ -65,6 +66,7 @@ type objectSuite struct {
 //
 //go:norace
 func Content(n, size int) []byte {
+	// A xorshift generator, seeded with n, fills 8 bytes at a time. So b has 7 spare bytes.
 	b := make([]byte, size+7)
 	x := uint64(n)*0x9e3779b97f4a7c15 + 0x6a09e667f3bcc909
 	for i := 0; i < size; i += 8 {
@@ -76,6 +78,7 @@ func Content(n, size int) []byte {
 	return b[:size:size]
 }
 
+// create stores data as a new object, and checks the size and the checksum that the server returns.
 func (s *objectSuite) create(data []byte) cluster.ObjectID {
 	s.Helper()
 	id := cluster.NewObjectID()
@@ -89,12 +92,14 @@ func (s *objectSuite) create(data []byte) cluster.ObjectID {
 	return id
 }
 
+// read returns the bytes that ReadObject has written for a range, also after an error.
 func (s *objectSuite) read(id cluster.ObjectID, offset, length int64) ([]byte, error) {
 	var b bytes.Buffer
 	err := s.os.ReadObject(s.Context(), id, offset, length, &b)
 	return b.Bytes(), err
 }
 
+// wantBytes checks that an object has the bytes want at offset.
 func (s *objectSuite) wantBytes(id cluster.ObjectID, offset int64, want []byte) {
 	s.Helper()
 	// Under the race detector, growing the buffer would cost more than the read.
@@ -133,6 +138,7 @@ func (s *objectSuite) wantGone(id cluster.ObjectID) {
 	}
 }
 
+// sizes stores and reads objects whose sizes lie around the sizes of blocks.
 func (s *objectSuite) sizes() {
 	const k = 1 << 10
 	sizes := []int{
@@ -174,10 +180,11 @@ func (s *objectSuite) sizes() {
 	}
 }
 
+// ranges reads ranges that begin and end around powers of two, and then random ranges.
 func (s *objectSuite) ranges() {
-	random := 60
+	randomReads := 60
 	if !longtest.On(s) {
-		random = 12
+		randomReads = 12
 	}
 	for i, size := range []int{5000, 200_000, 9<<20 + 12345} {
 		data := Content(i, size)
@@ -194,17 +201,19 @@ func (s *objectSuite) ranges() {
 				}
 			}
 		}
-		for range random {
+		for range randomReads {
 			from := rng.IntN(size)
 			s.wantBytes(id, int64(from), data[from:from+1+rng.IntN(size-from)])
 		}
 	}
 }
 
+// badRanges checks that a range that is empty, outside the object, or overflows an int64 is
+// invalid, and yields no bytes.
 func (s *objectSuite) badRanges() {
 	for _, size := range []int64{1, 5000, 300_000} {
 		id := s.create(Content(1, int(size)))
-		bad := [][2]int64{
+		bad := [][2]int64{ // offset and length
 			{-1, 1},
 			{0, 0},
 			{0, -1},
@@ -224,6 +233,7 @@ func (s *objectSuite) badRanges() {
 	}
 }
 
+// badCreates checks that an impossible size and the zero id are invalid.
 func (s *objectSuite) badCreates() {
 	for _, size := range []int64{0, -1, cluster.MaxStoredBytes + 1, 1<<63 - 1, -1 << 63} {
 		id := cluster.NewObjectID()
@@ -240,6 +250,8 @@ func (s *objectSuite) badCreates() {
 
 var errBody = errors.New("the client went away")
 
+// bodyErrors checks that a body that fails or has the wrong length leaves no object behind, and
+// that its id can be used again.
 func (s *objectSuite) bodyErrors() {
 	for _, size := range []int{1, 4096, 70_000, 3 << 20} {
 		data := Content(size, size)
@@ -272,6 +284,7 @@ func (s *objectSuite) bodyErrors() {
 	}
 }
 
+// slowBody checks that a body may deliver its bytes in small pieces, or together with io.EOF.
 func (s *objectSuite) slowBody() {
 	for _, size := range []int{1, 5000, 200_000} {
 		data := Content(size, size)
@@ -289,6 +302,7 @@ func (s *objectSuite) slowBody() {
 	}
 }
 
+// exists checks that a second object with the same id is refused, and leaves the first unchanged.
 func (s *objectSuite) exists() {
 	for _, size := range []int{100, 100_000} {
 		data := Content(size, size)
@@ -303,8 +317,11 @@ func (s *objectSuite) exists() {
 	}
 }
 
+// notFound checks the answers for an id that was never used.
 func (s *objectSuite) notFound() { s.wantGone(cluster.NewObjectID()) }
 
+// deletes checks that DeleteObjects removes only the named object, and ignores unknown and repeated
+// ids.
 func (s *objectSuite) deletes() {
 	for _, size := range []int{100, 300_000} {
 		a := s.create(Content(1, size))
@@ -322,6 +339,7 @@ func (s *objectSuite) deletes() {
 	}
 }
 
+// deleteMany deletes hundreds of objects with one call. The objects between them must stay intact.
 func (s *objectSuite) deleteMany() {
 	const n, keepEvery = 700, 7
 	content := func(i int) []byte { return Content(i, 1+i*13%6000) }
@@ -359,6 +377,8 @@ func (w *failWriter) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
+// writerErrors checks that ReadObject returns the error of its writer, and that the object can be
+// read afterwards.
 func (s *objectSuite) writerErrors() {
 	errGone := errors.New("reader is gone")
 	for _, size := range []int{1000, 3 << 20} {
@@ -373,6 +393,7 @@ func (s *objectSuite) writerErrors() {
 	}
 }
 
+// cancelled checks that calls with a cancelled context fail with fault.Unavailable, and do no harm.
 func (s *objectSuite) cancelled() {
 	id := s.create(Content(3, 1000))
 	ctx, cancel := context.WithCancel(s.Context())
@@ -389,7 +410,7 @@ func (s *objectSuite) cancelled() {
 	s.wantBytes(id, 0, Content(3, 1000))
 }
 
-// pieceWriter checks the size of each write.
+// pieceWriter counts bytes, and fails the test for a write that is empty or larger than 1 MiB.
 type pieceWriter struct {
 	t   *testing.T
 	got int64
@@ -403,10 +424,11 @@ func (w *pieceWriter) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
+// pieces checks that ReadObject writes a large range in pieces of at most 1 MiB.
 func (s *objectSuite) pieces() {
 	const size = 9<<20 + 5
 	id := s.create(Content(1, size))
-	for _, r := range [][2]int64{{0, size}, {3, size - 3}, {70_000, 2<<20 + 1}} {
+	for _, r := range [][2]int64{{0, size}, {3, size - 3}, {70_000, 2<<20 + 1}} { // offset and length
 		w := &pieceWriter{t: s.T}
 		if err := s.os.ReadObject(s.Context(), id, r[0], r[1], w); err != nil || w.got != r[1] {
 			s.Errorf("range %v: %d bytes, %v", r, w.got, err)
@@ -414,6 +436,8 @@ func (s *objectSuite) pieces() {
 	}
 }
 
+// sameIDAtOnce creates several objects with the same id at the same time. Exactly one call must
+// succeed, and the object must have that call's bytes.
 func (s *objectSuite) sameIDAtOnce() {
 	for _, size := range []int{500, 200_000} {
 		const n = 8
@@ -444,7 +468,7 @@ func (s *objectSuite) sameIDAtOnce() {
 	}
 }
 
-// gateWriter blocks in its first write until the test closes leave.
+// gateWriter closes entered in its first write, and then blocks until the test closes leave.
 type gateWriter struct {
 	bytes.Buffer
 	entered, leave chan struct{}
@@ -482,6 +506,7 @@ func (s *objectSuite) deleteDuringRead() {
 	}
 }
 
+// concurrent lets several workers create, read and delete objects at the same time.
 func (s *objectSuite) concurrent() {
 	const workers, rounds = 8, 40
 	errs := make(chan error, workers)
@@ -498,9 +523,10 @@ func (s *objectSuite) concurrent() {
 	}
 }
 
-// worker creates objects of random sizes, reads random ranges of them, and deletes some.
-func (s *objectSuite) worker(w, rounds int) error {
-	rng := rand.New(rand.NewPCG(uint64(w), 7))
+// worker creates objects of random sizes, reads random ranges of them, and deletes some. number
+// distinguishes it from the other workers.
+func (s *objectSuite) worker(number, rounds int) error {
+	rng := rand.New(rand.NewPCG(uint64(number), 7))
 	type object struct {
 		id   cluster.ObjectID
 		seed int
@@ -508,20 +534,23 @@ func (s *objectSuite) worker(w, rounds int) error {
 	}
 	var mine []object
 	for i := range rounds {
-		o := object{cluster.NewObjectID(), w*1000 + i, 1 + rng.IntN(1<<(1+rng.IntN(19)))}
+		// The size is at most 512 KiB, and small sizes are as likely as large ones.
+		o := object{cluster.NewObjectID(), number*1000 + i, 1 + rng.IntN(1<<(1+rng.IntN(19)))}
 		if _, err := s.os.CreateObject(s.Context(), o.id, int64(o.size),
 			bytes.NewReader(Content(o.seed, o.size))); err != nil {
 			return err
 		}
 		mine = append(mine, o)
+
+		// Read a random range of any of our objects, and sometimes delete that object.
 		k := rng.IntN(len(mine))
 		o = mine[k]
 		from := rng.IntN(o.size)
 		n := 1 + rng.IntN(o.size-from)
 		got, err := s.read(o.id, int64(from), int64(n))
 		if err != nil || !bytes.Equal(got, Content(o.seed, o.size)[from:from+n]) {
-			return fmt.Errorf("worker %d: read of object %d at %d: %d bytes of %d, %w", w, o.seed, from, len(got), n,
-				err)
+			return fmt.Errorf("worker %d: read of object %d at %d: %d bytes of %d, %w", number, o.seed, from,
+				len(got), n, err)
 		}
 		if rng.IntN(3) == 0 {
 			if err := s.os.DeleteObjects(s.Context(), []cluster.ObjectID{o.id}); err != nil {
@@ -561,6 +590,8 @@ func (s *objectSuite) clones() {
 		}
 		s.wantGone(from)
 		other := s.create(Content(100+n, size))
+
+		// Each clone must behave like an object of its own, up to its deletion.
 		for i, p := range parts {
 			s.wantBytes(p.id, 0, p.data)
 			if last := len(p.data) - 1; last > 0 {
@@ -582,6 +613,8 @@ func (s *objectSuite) clones() {
 	}
 }
 
+// badClones checks that CloneObject refuses bad ranges, a missing origin and ids that are taken,
+// and changes nothing then.
 func (s *objectSuite) badClones() {
 	for _, size := range []int64{100, 300_000} {
 		data := Content(1, int(size))
@@ -614,19 +647,21 @@ func (s *objectSuite) badClones() {
 	}
 }
 
-// cloneOfClone deletes each object after it was cloned. The last clone still has its bytes.
+// cloneOfClone makes a chain of clones, each of a shorter range, and deletes each object after it
+// was cloned. The newest clone must still have its bytes.
 func (s *objectSuite) cloneOfClone() {
 	data := Content(5, 9<<20+5)
 	id := s.create(data)
-	for offset := range 5 {
+	for round := range 5 {
 		from := id
-		data = data[offset*70_001:]
-		id = s.clone(from, offset*70_001, data)
+		offset := round * 70_001
+		data = data[offset:]
+		id = s.clone(from, offset, data)
 		if err := s.os.DeleteObjects(s.Context(), []cluster.ObjectID{from}); err != nil {
 			s.Fatal(err)
 		}
 		s.wantGone(from)
-		s.create(Content(10+offset, 1<<20))
+		s.create(Content(10+round, 1<<20)) // could reuse space that was freed by mistake
 		s.wantBytes(id, 0, data)
 	}
 }
@@ -647,6 +682,7 @@ func (s *objectSuite) deleteDuringReadOfClone() {
 		}
 		s.wantGone(id)
 	}
+	// These objects would overwrite the blocks if they had been freed already.
 	for i := range 4 {
 		s.create(Content(100+i, size))
 	}
@@ -667,6 +703,7 @@ func (s *objectSuite) cloneDuringDelete() {
 		deleted := make(chan error, 1)
 		go func() { deleted <- s.os.DeleteObjects(s.Context(), []cluster.ObjectID{from}) }()
 		var clones []cluster.ObjectID
+		// Clone the object until the deletion has taken effect.
 		for {
 			id := cluster.NewObjectID()
 			_, err := s.os.CloneObject(s.Context(), id, from, 0, size)
@@ -682,7 +719,7 @@ func (s *objectSuite) cloneDuringDelete() {
 		if err := <-deleted; err != nil {
 			s.Fatal(err)
 		}
-		s.create(Content(1000+n, size))
+		s.create(Content(1000+n, size)) // could reuse space that was freed by mistake
 		for _, id := range clones {
 			s.wantBytes(id, 0, data)
 		}

@@ -26,7 +26,8 @@ func (o *OneRecord) GetRecord(context.Context, string) (cluster.Record, error) {
 	return o.Record, nil
 }
 
-// ApplyRecords implements [cluster.NameServer].
+// ApplyRecords implements [cluster.NameServer]. It looks only at the first change, and ignores its
+// name.
 func (o *OneRecord) ApplyRecords(_ context.Context, changes []cluster.RecordChange) error {
 	if changes[0].Expect != o.Record.Epoch {
 		return fault.Precondition
