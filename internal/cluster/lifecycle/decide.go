@@ -30,7 +30,7 @@ const maxDays = 100_000
 // day.
 func due(t time.Time, days int, day time.Duration) time.Time {
 	at := t.Add(time.Duration(min(days, maxDays)) * day)
-	if end := at.Truncate(day); !end.Before(at) {
+	if end := at.Truncate(day); !end.Before(at) { // at is exactly the end of a day
 		return end
 	}
 	return at.Truncate(day).Add(day)
@@ -51,6 +51,7 @@ func dueBy(t time.Time, days *int, date *time.Time, day time.Duration) time.Time
 // reached reports whether the time at has come. The zero time never comes.
 func reached(at, now time.Time) bool { return !at.IsZero() && !now.Before(at) }
 
+// valueOr returns *p, or other if p is nil.
 func valueOr[T any](p *T, other T) T {
 	if p == nil {
 		return other
@@ -72,6 +73,7 @@ func (r *Rule) matches(v *Version) bool {
 	}
 	if f.LessThan != nil && v.Size >= *f.LessThan {
 		return false
+		// The version must have all tags of the filter.
 	}
 	return !slices.ContainsFunc(f.Tags, func(t Tag) bool { return !cluster.HasTag(v.Tags, t.Key, t.Value) })
 }
@@ -124,7 +126,7 @@ func (c *Configuration) RemovesNoncurrent(v *Version, now time.Time, day time.Du
 		if e == nil || v.Newer < valueOr(e.Newer, 0) {
 			return false
 		}
-		return reached(dueBy(v.Since, e.Days, nil, day), now) && r.matches(v)
+		return reached(dueBy(v.Since, e.Days, nil /* date */, day), now) && r.matches(v)
 	})
 }
 
@@ -137,7 +139,7 @@ func (c *Configuration) AbortsUpload(key string, initiated time.Time, day time.D
 		if r.AbortUploads == nil || !r.matches(&v) {
 			continue
 		}
-		if t := dueBy(initiated, r.AbortUploads.Days, nil, day); at.IsZero() || t.Before(at) {
+		if t := dueBy(initiated, r.AbortUploads.Days, nil /* date */, day); at.IsZero() || t.Before(at) {
 			at = t
 			rule = r.ID
 		}
@@ -170,7 +172,7 @@ func (c *Configuration) NoncurrentClass(v *Version, now time.Time, day time.Dura
 			if t.Class <= class || v.Newer < valueOr(t.Newer, 0) {
 				continue
 			}
-			if reached(dueBy(v.Since, t.Days, nil, day), now) && r.moves(v) && r.matches(v) {
+			if reached(dueBy(v.Since, t.Days, nil /* date */, day), now) && r.moves(v) && r.matches(v) {
 				class = t.Class
 			}
 		}
@@ -178,7 +180,8 @@ func (c *Configuration) NoncurrentClass(v *Version, now time.Time, day time.Dura
 	return class
 }
 
-// MaxNewer returns the largest number of newer noncurrent versions that a rule asks for.
+// MaxNewer returns the largest number of newer noncurrent versions that any rule demands before it
+// acts on a version. A caller need not count Version.Newer beyond that.
 func (c *Configuration) MaxNewer() (n int) {
 	for i := range c.Rules {
 		r := &c.Rules[i]
@@ -202,6 +205,7 @@ func (c *Configuration) Prefixes() []string {
 		}
 	}
 	slices.Sort(all)
+	// After sorting, a prefix comes directly before the longer ones that begin with it.
 	var out []string
 	for _, p := range all {
 		if len(out) == 0 || !strings.HasPrefix(p, out[len(out)-1]) {

@@ -12,6 +12,7 @@ const day = 24 * time.Hour
 
 func ptr[T any](v T) *T { return &v }
 
+// at parses a date with hours and minutes, in UTC.
 func at(s string) time.Time {
 	t, err := time.Parse("2006-01-02 15:04", s)
 	if err != nil {
@@ -55,12 +56,16 @@ func TestExpiration(t *testing.T) {
 			t.Errorf("%s: %v by %q, want %v by %q", c.name, got, id, c.want, c.rule)
 		}
 	}
+
+	// An object that is created exactly at midnight does not get an extra day.
 	midnight := Configuration{Rules: []Rule{three}}
 	if got, _ := midnight.Expiration(&Version{Since: at("2014-01-15 00:00")}, day); !got.Equal(at("2014-01-18 00:00")) {
 		t.Errorf("an object of midnight expires at %v", got)
 	}
 }
 
+// TestClass checks to which storage class the rules move a version, depending on its size and age.
+// Small versions move only by a rule with a condition on the size.
 func TestClass(t *testing.T) {
 	t.Parallel()
 	rules := []Rule{
@@ -87,6 +92,8 @@ func TestClass(t *testing.T) {
 			t.Errorf("%d bytes after %d days: class %d, want %d", c.size, c.days, got, c.want)
 		}
 	}
+
+	// A noncurrent version moves only if at least two newer ones exist.
 	for newer, want := range []uint8{0, 0, 1} {
 		if got := conf.NoncurrentClass(&Version{Size: 9, Since: begin, Newer: newer}, begin, day); got != want {
 			t.Errorf("%d newer versions: class %d, want %d", newer, got, want)
@@ -94,6 +101,8 @@ func TestClass(t *testing.T) {
 	}
 }
 
+// TestPrefixes checks that Prefixes leaves out disabled rules, duplicates, and prefixes that a
+// shorter one covers.
 func TestPrefixes(t *testing.T) {
 	t.Parallel()
 	conf := Configuration{Rules: []Rule{
@@ -116,6 +125,8 @@ const stored = "\x01" + `{"rules":[{"id":"a","prefix":"logs/","status":"Enabled"
 	`"greaterThan":1,"lessThan":9}},"status":"Disabled","expiration":{"marker":true}}],` +
 	`"minimumSize":"all_storage_classes_128K"}`
 
+// TestStoredForm checks that a stored configuration is parsed and encoded to the same bytes, and
+// that Parse refuses other formats.
 func TestStoredForm(t *testing.T) {
 	t.Parallel()
 	conf, err := Parse([]byte(stored))
@@ -134,6 +145,7 @@ func TestStoredForm(t *testing.T) {
 
 func TestHasTag(t *testing.T) {
 	t.Parallel()
+	// The format byte, and then the tags a=one and bc="". Each string has its length before it.
 	tags := []byte("\x01\x01a\x03one\x02bc\x00")
 	for _, c := range []struct {
 		key, value string
@@ -145,6 +157,7 @@ func TestHasTag(t *testing.T) {
 	}
 }
 
+// TestGiveFilters checks that rules keep their older Prefix only if all of them have one.
 func TestGiveFilters(t *testing.T) {
 	t.Parallel()
 	prefix := new("logs/")

@@ -14,25 +14,26 @@ import (
 const (
 	// RecordBytes bounds the record of a bucket as it is stored, and each piece.
 	RecordBytes = 60 << 10
-	// MaxDeferredBytes bounds a deferred value. It is enough for 1,000 rules with the longest ids,
-	// prefixes and tags in ASCII, even if each character must be escaped. Such a value fits into
-	// one call.
+	// MaxDeferredBytes bounds a value that name servers return only as a Ref, until somebody asks
+	// for it. It is enough for 1,000 rules with the longest ids, prefixes and tags in ASCII, even
+	// if each character must be escaped. Such a value fits into one call.
 	MaxDeferredBytes = 12 << 20
-	// MaxShownBytes bounds the sum of the values that are not deferred, because each request for
-	// the bucket needs them.
+	// MaxShownBytes bounds the sum of the values that name servers return whole with the bucket,
+	// because each request for the bucket needs them.
 	MaxShownBytes = 1 << 20
 )
 
-// deferrable are the attributes whose large values are deferred.
+// deferrable are the attributes for whose large values a name server returns only a Ref.
 var deferrable = []uint16{cluster.AttrLifecycle, cluster.AttrReplication, cluster.AttrInventory,
 	cluster.AttrMetrics, cluster.AttrAnalytics, cluster.AttrTiering}
 
-// movable are the attributes that can be stored in pieces, but are never deferred. The attributes
-// in neither list are small enough to stay in the record.
+// movable are the attributes that can be stored in pieces, but that a name server always returns
+// whole. Attributes that are neither movable nor deferrable are small enough to stay in the record.
 var movable = []uint16{cluster.AttrTags, cluster.AttrCORS, cluster.AttrWebsite, cluster.AttrNotification,
 	cluster.AttrPrincipals, cluster.AttrLogging}
 
-// CanMove reports whether an attribute can be stored in pieces.
+// CanMove reports whether the value of an attribute can be moved out of the bucket's record, into
+// pieces that are records of their own.
 func CanMove(id uint16) bool { return slices.Contains(deferrable, id) || slices.Contains(movable, id) }
 
 // IsDeferred reports whether name servers return a Ref for a value of this size.
@@ -41,7 +42,7 @@ func IsDeferred(id uint16, bytes int) bool {
 }
 
 // Shown returns the value that a name server returns after it has stored the attribute a: a Ref if
-// the value is deferred, and otherwise the value itself.
+// the value is a very large list of rules or configurations, and otherwise the value itself.
 func Shown(a cluster.Attribute) []byte {
 	if IsDeferred(a.ID, len(a.Value)) {
 		return RefTo(a.Value).Encode()
@@ -57,7 +58,8 @@ type Ref struct {
 
 const (
 	// formatRef is the first byte of a Ref. It counts as format version 2 of each attribute that
-	// can move. So a release that knows no pieces reports a value of a newer ostor, and not damage.
+	// can be stored in pieces. So an older release takes a Ref for a value of a newer ostor, and
+	// not for damage.
 	formatRef = 2
 	// RefBytes is the length of an encoded Ref.
 	RefBytes = 1 + 4 + sha256.Size
@@ -89,6 +91,7 @@ func DecodeRef(b []byte) (Ref, bool) {
 	if len(b) != RefBytes || b[0] != formatRef {
 		return Ref{}, false
 	}
+	// The format byte is followed by the size in 4 bytes, and by the SHA-256.
 	size := binary.LittleEndian.Uint32(b[1:])
 	if size == 0 || size > MaxDeferredBytes {
 		return Ref{}, false

@@ -62,7 +62,7 @@ func Follow[T any](ctx context.Context, server cluster.Records, b *cluster.Bucke
 		switch {
 		case err != nil:
 			return none, err
-		case same:
+		case same: // the record has not changed, so the value was not replaced
 			return none, fault.New(fault.Corrupt, "a piece of attribute %d of bucket %q is missing", id, b.Name)
 		case newer.ID != b.ID:
 			return none, fault.New(fault.NoBucket, "bucket %q was deleted", b.Name)
@@ -79,6 +79,7 @@ const pagePieces = 16
 func (r Ref) Fetch(ctx context.Context, server cluster.Records, bucket string) ([]byte, error) {
 	var page []cluster.Record
 	after := ""
+	// Join asks for the pieces in order. Serve them from a listing, which is read page by page.
 	return r.Join(bucket, func(name string) ([]byte, error) {
 		if len(page) == 0 {
 			next, _, err := server.ListRecords(ctx, r.Prefix(bucket), after, pagePieces)

@@ -8,38 +8,47 @@ import (
 	"ostor/internal/fault"
 )
 
+// here is the bucket in which the replicas arrive.
 const here cluster.BucketID = 5
 
 var noon = time.Date(2026, 3, 4, 12, 0, 0, 0, time.UTC)
 
+// at returns the time that is some seconds after noon.
 func at(seconds int) time.Time { return noon.Add(time.Duration(seconds) * time.Second) }
 
+// id returns the n-th version id of a name server.
 func id(n uint64) cluster.VersionID { return cluster.VersionID{Generation: 1, Sequence: n} }
 
-// written returns a version that a client has written here.
+// written returns a version that a client has written here, some seconds after noon.
 func written(seconds int) *cluster.Entry {
 	return &cluster.Entry{Version: id(1), Modified: at(seconds)}
 }
 
-// unrecorded returns a replica as a release before 0.6.0 has stored it.
+// unrecorded returns the replica of version n of a bucket as a release before 0.6.0 has stored it:
+// without the attribute AttrOrder.
 func unrecorded(bucket string, n uint64, seconds int) *cluster.Entry {
-	of := "\x01\x04" + `{"":"` + bucket + "/" + id(n).String() + `"}`
+	// The value of AttrReplica is the format, the status REPLICA, and the name of the original.
+	status := "\x01\x04" + `{"":"` + bucket + "/" + id(n).String() + `"}`
 	return &cluster.Entry{Modified: at(seconds), ETag: "e", Size: 1,
-		Attrs: []cluster.Attribute{{ID: cluster.AttrReplica, Value: []byte(of)}}}
+		Attrs: []cluster.Attribute{{ID: cluster.AttrReplica, Value: []byte(status)}}}
 }
 
-// replica returns the replica of version n of a source. Source 0 is a sender before 0.6.0.
+// replica returns the replica of version n of the bucket source, which was written there some
+// seconds after noon. Source 0 stands for a sender before 0.6.0.
 func replica(source cluster.BucketID, n uint64, seconds int) *cluster.Entry {
 	return with(unrecorded("far", n, seconds), Record{Position: Position{at(seconds), source, id(n)}, Writer: 7})
 }
 
+// with stores r in the attributes of e, and returns e.
 func with(e *cluster.Entry, r Record) *cluster.Entry {
 	e.Attrs = cluster.SetAttribute(e.Attrs, cluster.AttrOrder, r.Encode())
 	return e
 }
 
+// TestCompare checks which of an arriving replica and the current version counts as newer.
 func TestCompare(t *testing.T) {
 	t.Parallel()
+	// Both were written at second 1, but are ordered at second 3.
 	corrected := with(written(1), Record{Time: at(3)})
 	imported := written(1)
 	imported.Attrs = []cluster.Attribute{cluster.Imported{ID: "x", Order: at(3)}.Attribute()}
@@ -47,6 +56,8 @@ func TestCompare(t *testing.T) {
 		replica, current *cluster.Entry
 		want             int
 	}{
+		// The arguments of replica are the source bucket, the version's number and the time. The
+		// argument of written is the time. The bucket here has the id 5.
 		"later":                       {replica(9, 1, 2), written(1), 1},
 		"earlier":                     {replica(9, 9, 1), written(2), -1},
 		"same time, higher bucket":    {replica(9, 1, 1), written(1), 1},
@@ -68,6 +79,7 @@ func TestCompare(t *testing.T) {
 	}
 }
 
+// TestRepeats checks when an arriving replica counts as a second copy of a stored version.
 func TestRepeats(t *testing.T) {
 	t.Parallel()
 	changed := func(change func(*cluster.Entry, *Record)) *cluster.Entry {
@@ -88,6 +100,7 @@ func TestRepeats(t *testing.T) {
 		replica, stored *cluster.Entry
 		want            bool
 	}{
+		// The arguments of replica are the source bucket, the version's number and the time.
 		"the same":                 {replica(9, 1, 1), first, true},
 		"from an upgraded sender":  {first, replica(0, 1, 1), true},
 		"stored before an upgrade": {first, unrecorded("far", 1, 1), true},
@@ -110,6 +123,8 @@ func TestRepeats(t *testing.T) {
 	}
 }
 
+// TestHeaders checks the texts of positions and stamps in HTTP headers. A parser must ignore
+// further fields, and refuse malformed ones.
 func TestHeaders(t *testing.T) {
 	t.Parallel()
 	const position = "1772625600000 0000000000000009 00000000000000010000000000000002"

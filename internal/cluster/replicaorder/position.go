@@ -26,12 +26,16 @@ type Position struct {
 // PositionOf returns the position of a version in a bucket.
 func PositionOf(bucket cluster.BucketID, e *cluster.Entry) Position {
 	r, recorded := RecordOf(e.Attrs)
+
+	// A replica has the position of its original. Without a record, that is estimated.
 	if cluster.IsReplica(e.Attrs) {
 		if recorded {
 			return r.Position
 		}
 		return Position{Time: e.Modified, Version: originalOf(e).version()}
 	}
+
+	// Any other version is an original. An import or a record can give it another time.
 	p := Position{Time: e.Modified, Source: bucket, Version: e.Version}
 	if from, imported := cluster.ImportOf(e.Attrs); imported {
 		p.Time = from.Order
@@ -81,6 +85,7 @@ func originalOf(replica *cluster.Entry) original {
 	return copies[""]
 }
 
+// bucket returns the name of the original's bucket.
 func (o original) bucket() string {
 	name, _, _ := strings.Cut(string(o), "/")
 	return name

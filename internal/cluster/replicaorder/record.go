@@ -9,7 +9,8 @@ import (
 )
 
 // Record is the value of cluster.AttrOrder. Every replica has a record. Any other version has one
-// only if the time of its position differs from its own time, and then only Time is used.
+// only if its time in the order of versions is not the time at which it was written. Then only the
+// field Time is used.
 type Record struct {
 	Position
 	// Writer is the user or role that has written the replica.
@@ -48,6 +49,7 @@ func RecordOf(attrs []cluster.Attribute) (r Record, ok bool) {
 	if len(b) != recordBytes || b[0] != formatOrder {
 		return r, false
 	}
+	// The format and the flags are followed by six numbers of 8 bytes, in the order of Encode.
 	r.RandomETag = b[1]&flagRandomETag != 0
 	r.Time = timeAt(b[2:])
 	r.Source = cluster.BucketID(binary.LittleEndian.Uint64(b[10:]))
@@ -58,8 +60,8 @@ func RecordOf(attrs []cluster.Attribute) (r Record, ok bool) {
 	return r, true
 }
 
-// IsOrdered reports whether a version is a replica with a record. A gateway before 0.6.0 writes
-// replicas without a record, and expects each of them to become the current version.
+// IsOrdered reports whether a version is a replica with the attribute cluster.AttrOrder. A gateway
+// before 0.6.0 writes replicas without it, and expects each of them to become the current version.
 func IsOrdered(e *cluster.Entry) bool {
 	_, recorded := RecordOf(e.Attrs)
 	return recorded && cluster.IsReplica(e.Attrs)
@@ -68,6 +70,7 @@ func IsOrdered(e *cluster.Entry) bool {
 // Repeats reports whether an arriving replica is a second copy of a stored version. That needs the
 // same writer and the same content (rule 4 of the package comment).
 func Repeats(replica, stored *cluster.Entry) bool {
+	// Both must be replicas of the same original, which AttrReplica names.
 	if !bytes.Equal(cluster.GetAttribute(replica.Attrs, cluster.AttrReplica),
 		cluster.GetAttribute(stored.Attrs, cluster.AttrReplica)) {
 		return false
@@ -84,7 +87,7 @@ func Repeats(replica, stored *cluster.Entry) bool {
 	if first.Writer != second.Writer {
 		return false
 	}
-	if first.Source != 0 && second.Source != 0 && first.Source != second.Source {
+	if first.Source != 0 && second.Source != 0 && first.Source != second.Source { // 0 means that the source is unknown
 		return false
 	}
 	// Random ETags differ even for the same content, so comparing them would prove nothing.
@@ -92,8 +95,10 @@ func Repeats(replica, stored *cluster.Entry) bool {
 	return bothRandom || replica.ETag == stored.ETag
 }
 
+// appendTime appends t as milliseconds since 1970, in 8 bytes.
 func appendTime(b []byte, t time.Time) []byte {
 	return binary.LittleEndian.AppendUint64(b, uint64(t.UnixMilli()))
 }
 
+// timeAt decodes the time that appendTime has put at the start of b.
 func timeAt(b []byte) time.Time { return time.UnixMilli(int64(binary.LittleEndian.Uint64(b))).UTC() }
