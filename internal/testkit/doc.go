@@ -7,7 +7,7 @@
 //     the code.
 //   - storetest builds a small store, and seccomptest runs a test without newer system calls.
 //   - testcluster runs the servers of a volume in one process, and testgateway runs its gateways.
-//   - fake has a lease and a clock that a test controls. The package must ends a test at an error.
+//   - fake has a lease and a clock that a test controls, and package must ends a test at an error.
 //   - shortdir makes temporary directories whose paths leave room for unix sockets.
 //   - cleanup lets the garbage collector free the memory of a test that has ended.
 //   - latetest makes a file system call of a service fail, and then performs the call later anyway.

@@ -36,7 +36,7 @@ type Mount struct {
 	lost     bool
 	evicted  bool
 	listings map[string][]string // the last listing of each directory
-	changing map[string]int      // how many of our changes wait in each directory; our look-ups there wait too
+	changing map[string]int      // per directory, how many of our changes wait; they block our look-ups
 }
 
 // Mount returns a new client.
@@ -46,14 +46,15 @@ func (c *Cluster) Mount() *Mount {
 
 // Lose cuts the client off. It keeps its capabilities, and answers List from its cache where it
 // can. All its other calls wait.
-func (m *Mount) Lose() { m.set(true, false) }
+func (m *Mount) Lose() { m.set(true /* lost */, false /* evicted */) }
 
 // Evict revokes the capabilities of a lost client. The client does not learn of it.
-func (m *Mount) Evict() { m.set(true, true) }
+func (m *Mount) Evict() { m.set(true /* lost */, true /* evicted */) }
 
 // Return connects the client again.
-func (m *Mount) Return() { m.set(false, false) }
+func (m *Mount) Return() { m.set(false /* lost */, false /* evicted */) }
 
+// set changes the state of the client, and wakes the calls that wait for such a change.
 func (m *Mount) set(lost, evicted bool) {
 	c := m.cluster
 	c.mu.Lock()
@@ -63,6 +64,7 @@ func (m *Mount) set(lost, evicted bool) {
 	c.wakeLocked()
 }
 
+// wakeLocked makes all calls in awaitLocked check their conditions again.
 func (c *Cluster) wakeLocked() {
 	close(c.changed)
 	c.changed = make(chan struct{})
@@ -78,7 +80,7 @@ func (c *Cluster) awaitLocked(holds func() bool) {
 	}
 }
 
-// ConfirmSession implements [fsbackend.SessionConfirmer].
+// ConfirmSession implements [fsbackend.SessionConfirmer]. It waits while the client is cut off.
 func (m *Mount) ConfirmSession(string) error {
 	m.cluster.mu.Lock()
 	defer m.cluster.mu.Unlock()
@@ -86,7 +88,8 @@ func (m *Mount) ConfirmSession(string) error {
 	return nil
 }
 
-// acquire gets a capability on a directory.
+// acquire gets a CephFS capability on a directory. It waits while the client is cut off, and while
+// one of its own changes of the directory waits.
 func (m *Mount) acquire(dir string) {
 	c := m.cluster
 	c.mu.Lock()
@@ -97,7 +100,8 @@ func (m *Mount) acquire(dir string) {
 	}
 }
 
-// revoke takes the capabilities on a directory away from all clients, before a change.
+// revoke takes the CephFS capabilities on a directory away from all clients, before a change. It
+// waits for each holder that is cut off and not evicted yet.
 func (m *Mount) revoke(dir string) {
 	c := m.cluster
 	c.mu.Lock()

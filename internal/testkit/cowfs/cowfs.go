@@ -42,7 +42,7 @@ type FS struct {
 // inode records which extents a file uses.
 type inode struct {
 	pages  map[int64]*extent // the extent of each page, by the page's index in the file
-	marked bool              // Mark has been called
+	marked bool              // the file has the mark of fsbackend.Extents
 	open   *extent           // the extent that a write continues if it begins at end; nil if there is none
 	end    int64             // the index of the page after the last write
 }
@@ -76,8 +76,8 @@ func (f *FS) Space() (fsbackend.Space, bool) {
 		CopyOnWrite: !f.opts.Unnamed}, true
 }
 
-// MergeExtents puts all pages of a file into one extent and clears the file's mark, as if the file
-// had been copied.
+// MergeExtents puts all pages of a file into one extent, and clears the mark that fsbackend.Extents
+// has set on the file. A copy of the file would look like that.
 func (f *FS) MergeExtents(name string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -99,6 +99,8 @@ func (f *FS) Open(name string) (fsbackend.File, error) { return f.wrap(f.FS.Open
 // OpenRead implements [fsbackend.FS].
 func (f *FS) OpenRead(name string) (fsbackend.File, error) { return f.wrap(f.FS.OpenRead(name)) }
 
+// wrap takes the results of opening a file of the wrapped FS, and returns a file whose space is
+// counted.
 func (f *FS) wrap(under fsbackend.File, err error) (fsbackend.File, error) {
 	if err != nil {
 		return nil, err
@@ -146,6 +148,7 @@ func (f *FS) Stat(name string) (fsbackend.Info, error) {
 	return info, err
 }
 
+// forget frees the space of a file that was removed or replaced. The caller holds f.mu.
 func (f *FS) forget(name string) {
 	if in := f.files[name]; in != nil {
 		f.dropRange(in, 0, math.MaxInt64)
@@ -191,12 +194,14 @@ func (f *FS) add(in *inode, page int64, e *extent) {
 
 var errFull = fault.New(fault.NoSpace, "cowfs: no space left on device")
 
+// file is an open file whose changes are counted.
 type file struct {
 	fsbackend.File
 	fs *FS
 	in *inode
 }
 
+// pagesUpTo returns how many pages the bytes before the offset end touch.
 func pagesUpTo(end int64) int64 { return (end + pageBytes - 1) / pageBytes }
 
 func (f *file) WriteAt(p []byte, off int64) (int, error) {
@@ -206,6 +211,7 @@ func (f *file) WriteAt(p []byte, off int64) (int, error) {
 	return f.File.WriteAt(p, off)
 }
 
+// countWrite counts the space that a write of p at off takes, or returns errFull.
 func (f *file) countWrite(p []byte, off int64) error {
 	fs := f.fs
 	in := f.in
@@ -216,10 +222,12 @@ func (f *file) countWrite(p []byte, off int64) error {
 	if fs.used+end-first > fs.capacity {
 		return errFull
 	}
+	// A write continues the last extent only if it begins where the last write has ended.
 	if in.open == nil || in.end != first {
 		in.open = &extent{}
 	}
 	in.end = end
+	// Each page gives up its old space, and gets new space.
 	for page := first; page < end; page++ {
 		fs.drop(in, page)
 		written := p[max(page*pageBytes-off, 0):min((page+1)*pageBytes-off, int64(len(p)))]
@@ -238,6 +246,8 @@ func (f *file) Allocate(off, length int64) error {
 	return f.File.Allocate(off, length)
 }
 
+// countAllocation counts the space for allocating the pages from first to end-1, or returns
+// errFull.
 func (f *file) countAllocation(first, end int64) error {
 	fs := f.fs
 	fs.mu.Lock()
@@ -246,7 +256,7 @@ func (f *file) countAllocation(first, end int64) error {
 		return errFull
 	}
 	if !fs.opts.WholeExtents {
-		return nil
+		return nil // as on ZFS, an allocation reserves nothing
 	}
 	e := &extent{}
 	for page := first; page < end; page++ {
@@ -263,6 +273,7 @@ func (f *file) Truncate(size int64) error {
 }
 
 func (f *file) PunchHole(off, length int64) error {
+	// Only pages that lie wholly in the hole are freed.
 	f.locked(func() { f.fs.dropRange(f.in, pagesUpTo(off), (off+length)/pageBytes) })
 	return f.File.PunchHole(off, length)
 }
@@ -277,8 +288,10 @@ func (f *file) Sync() error {
 	return f.File.Sync()
 }
 
+// endExtent makes the next write begin a new extent.
 func (f *file) endExtent() { f.locked(func() { f.in.open = nil }) }
 
+// locked runs do under the lock of the file system.
 func (f *file) locked(do func()) {
 	f.fs.mu.Lock()
 	defer f.fs.mu.Unlock()
@@ -293,17 +306,20 @@ func (f *file) Extents() fsbackend.Extents {
 	return f
 }
 
+// Isolate implements [fsbackend.Extents]. The pages that write writes share no extent with others.
 func (f *file) Isolate(_, _ int64, write func() error) error {
 	f.endExtent()
 	defer f.endExtent()
 	return write()
 }
 
+// Mark implements [fsbackend.Extents].
 func (f *file) Mark() error {
 	f.locked(func() { f.in.marked = true })
 	return nil
 }
 
+// Marked implements [fsbackend.Extents].
 func (f *file) Marked() (marked bool) {
 	f.locked(func() { marked = f.in.marked })
 	return marked

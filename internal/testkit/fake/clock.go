@@ -32,6 +32,7 @@ func (c *Clock) Advance(d time.Duration) { c.offset.Add(int64(d)) }
 // Set moves the clock to a time.
 func (c *Clock) Set(now time.Time) { c.offset.Store(int64(now.Sub(c.unmoved()))) }
 
+// unmoved returns the time that the clock would show if the test had never moved it.
 func (c *Clock) unmoved() time.Time {
 	if c.running {
 		return time.Now()

@@ -87,7 +87,7 @@ func Run(t *testing.T, o Options) {
 		if !try() {
 			continue
 		}
-		// Choose which calls of the class fail, and after which delays they take effect.
+		// Choose which of the calls of this kind fail, and after which delays they take effect.
 		calls := rng.Perm(c.count)
 		after := delays
 		calls = calls[:min(len(calls), o.Calls)]
@@ -95,6 +95,7 @@ func Run(t *testing.T, o Options) {
 			calls = calls[:1]
 			after = []int{delays[rng.IntN(len(delays))]}
 		}
+		// skip is the number of calls of this kind that succeed before one fails.
 		for _, skip := range calls {
 			for _, delay := range after {
 				t.Run(fmt.Sprintf("%s %d lands after %d steps", c.name, skip+1, delay), func(t *testing.T) {
@@ -115,11 +116,12 @@ func Run(t *testing.T, o Options) {
 type class struct {
 	name  string
 	op    faultfs.Op
-	files string
-	count int
+	files string // the pattern for the names of the files
+	count int    // how many such calls a run without a failure makes
 }
 
-// countCalls returns the classes that occur in a run without a failure.
+// countCalls runs the service without a failure, and returns the combinations of a kind of call and
+// a kind of file that occur, with their counts.
 func (o *Options) countCalls(t *testing.T, seed uint64) (found []class) {
 	var all []class
 	for _, k := range kinds {
@@ -130,8 +132,8 @@ func (o *Options) countCalls(t *testing.T, seed uint64) (found []class) {
 	counts := make([]atomic.Int64, len(all))
 	o.Wrap(t, func(t *testing.T) {
 		s, mount := o.New(t, seed)
-		// Count each class in its own layer of faultfs, because only one rule of a layer applies to
-		// a call. The rule does no harm, because Flip damages only reads.
+		// Count each combination in its own layer of faultfs, because only one rule of a layer
+		// applies to a call. The rule does no harm, because Flip damages only reads.
 		for i, c := range all {
 			counting := faultfs.Rule{Ops: c.op, Name: c.files, Flip: 1, Then: func() { counts[i].Add(1) }}
 			mount = faultfs.New(mount, seed, counting)
@@ -148,7 +150,8 @@ func (o *Options) countCalls(t *testing.T, seed uint64) (found []class) {
 	return found
 }
 
-// play runs one case.
+// play runs one case: the call that the rule failing selects fails, and takes effect after delay
+// steps.
 func (o *Options) play(t *testing.T, seed uint64, delay int, failing faultfs.Rule) {
 	o.Wrap(t, func(t *testing.T) {
 		s, mount := o.New(t, seed)
@@ -163,13 +166,15 @@ type run struct {
 	t       *testing.T
 	service Service
 	mount   *faultfs.FS
-	stuck   *faultfs.Stuck
-	delay   int // how many steps are left until the failed call takes effect
+	stuck   *faultfs.Stuck // keeps the failed call until it is released to take effect
+	delay   int            // how many steps are left until the failed call takes effect
 
 	running     bool
 	failedEarly bool // the call had failed before the last process started
 }
 
+// play runs all rounds of work, with a new process after every few rounds and after each error. The
+// failed call can take effect after each start, round and stop.
 func (r *run) play() {
 	defer func() {
 		if r.running {
@@ -189,6 +194,8 @@ func (r *run) play() {
 			r.landIfDue()
 		}
 	}
+
+	// If the failed call has not taken effect yet, it does so now.
 	r.mount.Clear()
 	r.stuck.Release()
 	r.verify()
@@ -198,6 +205,7 @@ func (r *run) play() {
 // excuse accepts an error of the process whose call has failed. For any other process, it fails the
 // test.
 func (r *run) excuse(step string, err error) {
+	// The call has failed either in an earlier process, or not at all.
 	if r.failedEarly || r.mount.Fired() == 0 {
 		r.t.Fatalf("%s, in a process without a failed call: %v", step, err)
 	}
@@ -215,6 +223,7 @@ func (r *run) start() {
 	}
 }
 
+// stop stops the process, if one runs.
 func (r *run) stop() {
 	if !r.running {
 		return
@@ -228,7 +237,7 @@ func (r *run) stop() {
 // landIfDue counts one step. If the delay is over, it lets the failed call take effect, and
 // verifies the service.
 func (r *run) landIfDue() {
-	if r.stuck.Delayed() == 0 {
+	if r.stuck.Delayed() == 0 { // no failed call waits to take effect
 		return
 	}
 	if r.delay > 0 {

@@ -26,6 +26,7 @@ func On(t testing.TB) bool {
 	return false
 }
 
+// on reports whether long tests run.
 func on() bool { return wanted() && !testing.Short() }
 
 // Only skips a test unless long tests run. The reason says what makes the test long.
@@ -40,8 +41,10 @@ func OrRace(t testing.TB, reason string) {
 	skipUnless(t, wanted(), reason)
 }
 
+// wanted reports whether the environment asks for long tests, whatever -short says.
 func wanted() bool { return os.Getenv("OSTOR_LONG") != "" || os.Getenv("OSTOR_CRASH") == "long" }
 
+// skipUnless skips the test unless run is true, and says how to run it.
 func skipUnless(t testing.TB, run bool, reason string) {
 	t.Helper()
 	if !run {

@@ -21,6 +21,7 @@ func Sample(t testing.TB, n int) (try func() bool) {
 	return func() bool {
 		position := calls % n
 		calls++
+		// At the start of each group of n cases, choose the one to try.
 		if position == 0 {
 			chosen = random.IntN(n)
 		}

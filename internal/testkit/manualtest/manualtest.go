@@ -50,6 +50,7 @@ func Table(t testing.TB, page, name string, rows [][]string) {
 	}
 }
 
+// markdown formats rows as a Markdown table. The first row is the header.
 func markdown(rows [][]string) string {
 	var b strings.Builder
 	for i, row := range rows {

@@ -22,16 +22,18 @@ func TestStaleTableFailsUntilItIsRewritten(t *testing.T) {
 	if err := os.WriteFile(page, []byte(begin+"| old |\n"+end), 0o600); err != nil {
 		t.Fatal(err)
 	}
+	// check calls Table with this value of UPDATE_DOCS, and returns the errors that it reports.
 	check := func(update string) (errors string) {
 		t.Setenv("UPDATE_DOCS", update)
 		r := &recorder{TB: t}
 		Table(r, page, "x", [][]string{{"a", "b"}, {"1|2", ""}})
 		return r.errors
 	}
-	if got := check(""); !strings.Contains(got, "run make docs\n- | old |\n") {
+	const onlyCheck, rewrite = "", "1"
+	if got := check(onlyCheck); !strings.Contains(got, "run make docs\n- | old |\n") {
 		t.Errorf("a stale table: %q", got)
 	}
-	if got := check("1") + check(""); got != "" {
+	if got := check(rewrite) + check(onlyCheck); got != "" {
 		t.Errorf("after an update: %s", got)
 	}
 	want := begin + "\n| a | b |\n|---|---|\n| 1\\|2 | |\n\n" + end

@@ -38,6 +38,7 @@ func Run(t *testing.T, tests ...string) {
 			cmd.Stdout = &out
 			cmd.Stderr = &out
 			done := make(chan error)
+			// A seccomp filter belongs to one thread, and cannot be removed.
 			go func() {
 				runtime.LockOSThread()
 				done <- runFiltered(cmd, answer)
@@ -66,8 +67,10 @@ func runFiltered(cmd *exec.Cmd, answer unix.Errno) error {
 	return cmd.Run()
 }
 
-// filterThread gives the calling thread the filter, and checks that it works.
+// filterThread gives the calling thread a seccomp filter that refuses the newer system calls with
+// the error answer, and checks that it works.
 func filterThread(answer unix.Errno) error {
+	// In the BPF program, each comparison with Jf: 1 skips the next instruction unless it matches.
 	refuse := unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K, K: unix.SECCOMP_RET_ERRNO | uint32(answer)}
 	program := []unix.SockFilter{
 		{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS}, // load the number of the system call
@@ -82,6 +85,8 @@ func filterThread(answer unix.Errno) error {
 			refuse)
 	}
 	program = append(program, unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K, K: unix.SECCOMP_RET_ALLOW})
+
+	// A thread without privileges may install a filter only after PR_SET_NO_NEW_PRIVS.
 	if err := unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0); err != nil {
 		return fmt.Errorf("give up new privileges: %w", err)
 	}

@@ -19,6 +19,7 @@ type Test interface {
 // New returns an empty directory, which goes away with the test.
 func New(t Test) string {
 	t.Helper()
+	// The prefix has one letter, to keep the path short.
 	dir, err := os.MkdirTemp("", "o")
 	must.Succeed(t, err)
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })

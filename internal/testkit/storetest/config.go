@@ -24,6 +24,7 @@ func ConfigIn(host string) daemon.Config {
 	c := daemon.Defaults()
 	c.Local = filepath.Join(host, "local")
 	c.Run = filepath.Join(host, "run")
+	// The profile "safe" has the longest leases. The sizes are in MiB.
 	c.Profile = "safe"
 	c.Cache = 4
 	c.Memtable = 2

@@ -39,6 +39,7 @@ func CopyLocal(t *testing.T, dir string) {
 // Main builds the store, runs the tests and ends the process. Call it from TestMain.
 func Main(m *testing.M) {
 	passwordcost.ScryptWorkFactor = 4 // otherwise each use of a passphrase would take half a second
+	// The work is in a function of its own, so that its deferred calls run before os.Exit.
 	code, err := func() (int, error) {
 		// Use a file system in memory if it has room. Each start of a service writes and syncs 40
 		// MiB, and these tests start hundreds.
@@ -67,7 +68,7 @@ func Main(m *testing.M) {
 	os.Exit(code)
 }
 
-// The content of the store.
+// These constants describe what the store contains.
 const (
 	ETag         = "0123456789abcdef0123456789abcdef"
 	NameServer   = "0800000000000000"
@@ -84,37 +85,38 @@ func build(tmp string) error {
 	}
 	c := daemon.Config{Local: fixtureLocal, Run: filepath.Join(tmp, "run"), Profile: "safe",
 		Reads: 100, Names: 1, Objects: 1, Memtable: 4, Cache: 4, LogBytes: 16, RPC: "unix"}
-	e, err := daemon.OpenEnv(c, live, slog.New(slog.DiscardHandler))
+	env, err := daemon.OpenEnv(c, live, slog.New(slog.DiscardHandler))
 	if err != nil {
 		return err
 	}
-	v, err := daemon.InitVolume(e.FS, c)
+	volume, err := daemon.InitVolume(env.FS, c)
 	if err != nil {
 		return err
 	}
 	for round := range 2 {
-		topology, err := e.Topology(v)
+		topology, err := env.Topology(volume)
 		if err != nil {
 			return err
 		}
-		o, err := daemon.StartObject(ctx, e, v.Objects()[0])
+		objects, err := daemon.StartObject(ctx, env, volume.Objects()[0])
 		if err != nil {
 			return err
 		}
-		topology.SetLocalObject(o.ID, o.Bytes)
-		n, err := daemon.StartName(ctx, e, v.Names[0], topology)
+		topology.SetLocalObject(objects.ID, objects.Bytes)
+		names, err := daemon.StartName(ctx, env, volume.Names[0], topology)
 		if err != nil {
 			return err
 		}
-		if err := fill(ctx, n, o, round); err != nil {
+		if err := fill(ctx, names, objects, round); err != nil {
 			return err
 		}
+		// A copy of running services looks like a store after a power cut.
 		if round == 1 {
 			if err := copyRunning(fixture, live); err != nil {
 				return err
 			}
 		}
-		if err := daemon.StopAll(ctx, []*daemon.Service{o, n}); err != nil {
+		if err := daemon.StopAll(ctx, []*daemon.Service{objects, names}); err != nil {
 			return err
 		}
 		_ = topology.Close()
@@ -136,11 +138,12 @@ func copyRunning(to, from string) (err error) {
 	return err
 }
 
-// fill writes a bucket, small objects and a large one.
-func fill(ctx context.Context, n, o *daemon.Service, round int) error {
+// fill writes small objects and a large one, under keys that begin with round. In round 0 it first
+// creates their bucket.
+func fill(ctx context.Context, names, objects *daemon.Service, round int) error {
 	b := cluster.Bucket{Name: "photos", ID: 7, Owner: 9, Created: time.UnixMilli(1)}
 	if round == 0 {
-		if _, err := n.Name.CreateBucket(ctx, b); err != nil {
+		if _, err := names.Name.CreateBucket(ctx, b); err != nil {
 			return err
 		}
 	}
@@ -149,30 +152,34 @@ func fill(ctx context.Context, n, o *daemon.Service, round int) error {
 		if i == 0 {
 			size = BigBytes
 		}
-		l := cluster.Link{Server: o.ID, Object: cluster.NewObjectID()}
+		l := cluster.Link{Server: objects.ID, Object: cluster.NewObjectID()}
 		key := fmt.Sprintf("%d/pic \x01%02d", round, i)
-		if err := n.Name.Guard(ctx, cluster.Guard{Bucket: b.ID, Key: key, Content: l, Timeout: time.Hour}); err != nil {
+		guard := cluster.Guard{Bucket: b.ID, Key: key, Content: l, Timeout: time.Hour}
+		if err := names.Name.Guard(ctx, guard); err != nil {
 			return err
 		}
-		if _, err := o.Bytes.CreateObject(ctx, l.Object, int64(size),
+		if _, err := objects.Bytes.CreateObject(ctx, l.Object, int64(size),
 			bytes.NewReader(bytes.Repeat([]byte{byte(i + 1)}, size))); err != nil {
 			return err
 		}
-		if _, err := n.Name.CreateEntry(ctx, cluster.CreateEntryRequest{Bucket: b.ID,
+		if _, err := names.Name.CreateEntry(ctx, cluster.CreateEntryRequest{Bucket: b.ID,
 			Entry: cluster.Entry{Key: key, Modified: time.UnixMilli(2), Size: int64(size), ETag: ETag,
 				Content: l}}); err != nil {
 			return err
 		}
 	}
+
 	// Leave a clone that needs the last two blocks of a deleted object.
 	deleted := cluster.NewObjectID()
-	if _, err := o.Bytes.CreateObject(ctx, deleted, BigBytes, bytes.NewReader(make([]byte, BigBytes))); err != nil {
+	if _, err := objects.Bytes.CreateObject(ctx, deleted, BigBytes,
+		bytes.NewReader(make([]byte, BigBytes))); err != nil {
 		return err
 	}
-	if _, err := o.Bytes.CloneObject(ctx, cluster.NewObjectID(), deleted, 130<<10, 70<<10); err != nil {
+	const offset, length = 130 << 10, 70 << 10
+	if _, err := objects.Bytes.CloneObject(ctx, cluster.NewObjectID(), deleted, offset, length); err != nil {
 		return err
 	}
-	return o.Bytes.DeleteObjects(ctx, []cluster.ObjectID{deleted})
+	return objects.Bytes.DeleteObjects(ctx, []cluster.ObjectID{deleted})
 }
 
 // Copy returns a copy of the store: one name server and one object server that were killed.
@@ -205,7 +212,7 @@ func Glob(t *testing.T, pattern string) []string {
 	return all
 }
 
-// Flip changes one bit of a file.
+// Flip changes one bit of a file, in the byte at offset off.
 func Flip(t *testing.T, name string, off int64) {
 	t.Helper()
 	f, err := os.OpenFile(name, os.O_RDWR, 0)

@@ -85,6 +85,7 @@ func Open(o Options) (*Cluster, error) {
 	}, nil
 }
 
+// findOrCreateVolume creates a volume on o.FS, or with o.Existing loads the only one there.
 func findOrCreateVolume(o Options) (discovery.Volume, error) {
 	if !o.Existing {
 		spec := discovery.VolumeSpec{Names: cmp.Or(o.Names, 1), Objects: cmp.Or(o.Objects, 1)}
@@ -116,6 +117,7 @@ func (c *Cluster) Recover(t testing.TB, crashed fsbackend.FS) *Cluster {
 	o.FS = crashed
 	o.Existing = true
 	next := New(t, o)
+	// Record the old owners as not released, so that their successors inherit nothing.
 	for id, owner := range c.owners {
 		next.owners[id] = &fake.Owner{Gen: owner.Generation()}
 	}
@@ -128,7 +130,8 @@ func (c *Cluster) Check(ctx context.Context) error {
 	var errs []error
 	for id, s := range c.running() {
 		if name, ok := s.(*nameserver.Server); ok {
-			// The check would report the keys that a move of slots has not removed yet.
+			// Remove the leftover keys of slots that have moved away, because the check would
+			// report them.
 			errs = append(errs, name.SweepSlots(ctx))
 		}
 		if err := s.Check(ctx); err != nil {

@@ -74,8 +74,9 @@ func (c *Cluster) NameOptions(ctx context.Context, i int) (nameserver.Options, e
 	if err != nil {
 		return nameserver.Options{}, err
 	}
+	const noDelay = -1
 	o := nameserver.Options{FS: c.FS, Dir: discovery.ServiceDir(id), Owner: owner, Objects: c.options.FakeObjects,
-		GarbageDelay: -1, Logger: c.options.Logger}
+		GarbageDelay: noDelay, Logger: c.options.Logger}
 	if o.Objects == nil {
 		o.Objects = c.Topology
 		o.HasObjects = c.Topology.HasObjects

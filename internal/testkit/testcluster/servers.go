@@ -75,6 +75,7 @@ func (c *Cluster) own(ctx context.Context, id cluster.ServiceID) (Owner, error) 
 	return owner, nil
 }
 
+// nextFakeOwner returns the successor of the service's last fake owner, or else a first owner.
 func (c *Cluster) nextFakeOwner(_ context.Context, id cluster.ServiceID) (Owner, error) {
 	if last, ok := c.owners[id].(*fake.Owner); ok {
 		return last.Next(), nil
@@ -82,12 +83,12 @@ func (c *Cluster) nextFakeOwner(_ context.Context, id cluster.ServiceID) (Owner,
 	return &fake.Owner{Gen: max(c.options.Generation, 1)}, nil
 }
 
-// Name returns the name server with an id.
+// Name finds a name server by its service id.
 func (c *Cluster) Name(id cluster.ServiceID) *nameserver.Server {
 	return c.Names[slices.Index(c.Volume.Names, id)]
 }
 
-// Object returns the object server with an id.
+// Object finds an object server by its service id.
 func (c *Cluster) Object(id cluster.ServiceID) *objserver.Server {
 	return c.Objects[slices.Index(c.Volume.Objects(), id)]
 }
@@ -97,11 +98,13 @@ func (c *Cluster) Owner(id cluster.ServiceID) Owner { return c.owners[id] }
 
 // Stop closes the running servers and releases their leases, so that the next owners inherit the
 // files. It also returns the error with which a server has given up a fake lease.
-func (c *Cluster) Stop() error { return c.stop(true) }
+func (c *Cluster) Stop() error { return c.stop(true /* release */) }
 
 // Abandon is like [Cluster.Stop], but releases no lease. The next owners must take the files over.
-func (c *Cluster) Abandon() error { return c.stop(false) }
+func (c *Cluster) Abandon() error { return c.stop(false /* release */) }
 
+// stop closes the running servers and their leases. If release is true, it first releases the lease
+// of each server that has closed without an error.
 func (c *Cluster) stop(release bool) error {
 	ctx := context.Background()
 	var errs []error

@@ -85,8 +85,8 @@ func CreateUser(t testing.TB, topology cluster.Topology, email string) account.U
 	return user
 }
 
-// CloseReaders stops the readers with which a gateway delivers events and replicas, and waits until
-// they have ended.
+// CloseReaders stops the goroutines with which a gateway reads the name servers' lists of changes
+// to deliver events and replicas. It waits until they have ended.
 func CloseReaders(g *gateway.Gateway) {
 	for _, r := range g.Changes() {
 		r.Close(context.Background())
