@@ -25,13 +25,13 @@ import (
 type Backup struct {
 	Env           *daemon.Env     // the environment of the store
 	Backend       backend.Backend // holds the repository
-	Passphrase    string          // "" = not encrypted
+	Passphrase    string          // empty if the repository is not encrypted
 	Rate          Rate
 	NewRepository bool                    // allows one new repository, even in a backend that was used before
 	OnlyRunning   bool                    // do not start the servers of a stopped store
-	Every         time.Duration           // how often Run is called; 0 = not known
+	Every         time.Duration           // the interval between the calls of Run, or 0 if it is not known
 	Terminal      io.Writer               // gets a progress bar, if it is a terminal
-	Runner        *discovery.BackupRunner // tells the catalog who makes the backups; may be nil
+	Runner        *discovery.BackupRunner // describes this process in the console's list of backups; may be nil
 
 	// Scheduled says that a server makes the backups. If such a backup creates the repository, it
 	// records the repository's id in the store.
@@ -42,12 +42,12 @@ type Backup struct {
 	DefaultKeep time.Duration
 
 	// Pruning wraps the removal of old snapshots, if it is not nil. It must call step, and return
-	// that result.
+	// what step returns.
 	Pruning func(ctx context.Context, step func() (removed int, err error)) (int, error)
 
 	repo   *repository.Repository
 	pruned time.Time     // when this Backup has last pruned repo
-	cutAge time.Duration // replaces firstCutAge unless it is zero
+	cutAge time.Duration // if not zero, tests use this limit for a cut's age instead of firstCutAge
 	opened func(*volume) // lets tests see each volume that is opened
 }
 
@@ -73,10 +73,13 @@ type run struct {
 	pace    *pacer
 	bar     *progress.Bar
 
-	found       *repository.Findings // the damage that the last repair has left; nil if there was no repair
-	read        atomic.Int64         // counts the bytes read from the store
-	mustReadAll bool                 // RequestFullCheck has asked this backup to read the whole repository
-	sawKMS      bool
+	// found has the findings of the last repair of the repository, which say what damage is left.
+	// It is nil if there was no repair.
+	found *repository.Findings
+
+	read        atomic.Int64 // counts the bytes read from the store
+	mustReadAll bool         // RequestFullCheck has asked this backup to read the whole repository
+	sawKMS      bool         // the backup has met an object that is encrypted with SSE-KMS
 	report      Report
 }
 
@@ -88,6 +91,8 @@ const flushTime = 5 * time.Second
 // time. It can return both a new snapshot and an error.
 func (b *Backup) Run(ctx context.Context, keepSince time.Time) (Report, error) {
 	r, err := b.try(ctx, keepSince)
+	// If the index on the local disk is damaged, the first try has discarded it. The second try
+	// builds a new one.
 	if errors.Is(err, spill.ErrDamaged) {
 		r, err = b.try(ctx, keepSince)
 		r.Notes = append(r.Notes,
@@ -96,6 +101,8 @@ func (b *Backup) Run(ctx context.Context, keepSince time.Time) (Report, error) {
 	return r, err
 }
 
+// try makes one attempt at the work of Run: it opens the store and the repository, takes the
+// repository's lock, makes a snapshot and prunes.
 func (b *Backup) try(ctx context.Context, keepSince time.Time) (_ Report, err error) {
 	r := &run{Backup: b, pace: newPacer(b.Rate), volumes: map[cluster.ServiceID]*volume{}}
 	defer func() {
@@ -113,7 +120,7 @@ func (b *Backup) try(ctx context.Context, keepSince time.Time) (_ Report, err er
 		return Report{}, err
 	}
 
-	// Take the lock. If it expires, it cancels ctx.
+	// Take the repository's lock. If the lock expires during the backup, it cancels ctx.
 	ctx, lose := context.WithCancelCause(ctx)
 	defer lose(nil)
 	// The writes outlive ctx by flushTime, so that the next backup finds what this one has read.
@@ -141,6 +148,8 @@ func (b *Backup) try(ctx context.Context, keepSince time.Time) (_ Report, err er
 	r.report.KeepsAll = keepSince.IsZero()
 	UseStore(b.repo, b.Env.Path)
 	UseHost(b.repo, b.Env.Config)
+
+	// Update the store's records about its backups. The backup goes on even if that fails.
 	if err := forgetBegunBackends(b.Env.FS); err != nil {
 		r.note("a host with ostor 0.4.0 may remove old snapshots without backup-keep: %v", err)
 	}
@@ -204,11 +213,13 @@ func (b *Backup) open(ctx context.Context) (err error) {
 // repository. In the other order the store could lose its id, and would then refuse the repository
 // as the backup of another store.
 func (b *Backup) create(ctx context.Context, lock *repository.Lock) error {
-	// Try to open it again, because another backup may have created it before this one got the
-	// lock.
+	// Try again to open the repository, because another backup may have created it before this one
+	// got the lock.
 	if err := b.open(ctx); err != nil || b.repo != nil {
 		return err
 	}
+
+	// Refuse a new repository that would hide the loss of earlier backups, or end their encryption.
 	if !b.mayBeginAfresh() {
 		if err := b.checkUnused(ctx); err != nil {
 			return err
@@ -222,6 +233,7 @@ func (b *Backup) create(ctx context.Context, lock *repository.Lock) error {
 		return err
 	}
 	id := repository.NewID()
+	// Record that a schedule has created the repository, so that DefaultKeep applies to it.
 	if b.Scheduled {
 		if err := record(b.Env.FS, begunPrefix, id); err != nil {
 			return err
@@ -229,8 +241,8 @@ func (b *Backup) create(ctx context.Context, lock *repository.Lock) error {
 	}
 	b.repo, err = repository.Create(ctx, lock, id, store, b.Passphrase)
 	if err != nil && ctx.Err() == nil && !repository.Exists(ctx, b.Backend) {
-		// Remove the record again. Otherwise each failed attempt would leave a file, although that
-		// does no other harm.
+		// No repository was created, so remove the record that a schedule has created it. Otherwise
+		// each failed attempt would leave a file in the store.
 		_ = forget(b.Env.FS, begunPrefix, id)
 	}
 	return err
@@ -242,19 +254,22 @@ func (b *Backup) limit(keepSince time.Time) (time.Time, error) {
 	if !keepSince.IsZero() || b.DefaultKeep == 0 {
 		return keepSince, nil
 	}
-	if own, err := b.hasBegun(); err != nil || !own {
+	// The default applies only to a repository that scheduled backups have created.
+	if createdBySchedule, err := b.hasBegun(); err != nil || !createdBySchedule {
 		return time.Time{}, err
 	}
 	return time.Now().Add(-b.DefaultKeep), nil
 }
 
+// openVolumes connects to all volumes of the store, and adds them to r.volumes.
 func (r *run) openVolumes(ctx context.Context) error {
 	ids, err := discovery.Volumes(r.Env.FS)
 	if err == nil && len(ids) == 0 {
 		err = fault.New(fault.Unavailable, "%s holds no store: is its file system mounted?", r.Env.Path)
 	}
 	for _, id := range ids {
-		v, err := openVolume(ctx, r.Env, id, !r.OnlyRunning)
+		mayStart := !r.OnlyRunning
+		v, err := openVolume(ctx, r.Env, id, mayStart)
 		if err != nil {
 			return fmt.Errorf("volume %s: %w", id, err)
 		}
@@ -275,6 +290,8 @@ func (r *run) begin(ctx context.Context, lock *repository.Lock) (err error) {
 	if r.Every > 0 {
 		r.writer.AllowRollingCheck()
 	}
+
+	// A verification may have left a request in the store to read the whole repository.
 	unread, err := records(r.Env.FS, unreadPrefix)
 	r.mustReadAll = slices.ContainsFunc(r.repo.IDs(), func(id string) bool { return slices.Contains(unread, id) })
 	if r.mustReadAll {
@@ -285,7 +302,7 @@ func (r *run) begin(ctx context.Context, lock *repository.Lock) (err error) {
 
 // saveAndPrune makes the snapshot, and then removes old snapshots. This order keeps a backup that
 // always fails from removing all old snapshots. Only if the backend is full are old snapshots
-// removed first.
+// removed first. begin must set r.writer to a new writer.
 func (r *run) saveAndPrune(ctx context.Context, keepSince time.Time, begin func() error) error {
 	if err := begin(); err != nil {
 		return err
@@ -296,6 +313,7 @@ func (r *run) saveAndPrune(ctx context.Context, keepSince time.Time, begin func(
 		return err
 	}
 	err = r.finish(ctx, snap, keepSince)
+	// If the backend is full, at least free the packs that no snapshot needs.
 	if isFull(err) {
 		r.reclaim(ctx)
 	}
@@ -305,11 +323,12 @@ func (r *run) saveAndPrune(ctx context.Context, keepSince time.Time, begin func(
 // finish records a new snapshot, prunes if that is due, and finishes the writer.
 func (r *run) finish(ctx context.Context, snap *repository.Snapshot, keepSince time.Time) error {
 	r.report.Snapshot = snap
+	// The permission to create a new repository is used up, and does not pass to the next Run.
 	r.NewRepository = false
 	r.recordSnapshot(snap)
-	var pruning error
+	var pruneErr error
 	if r.pruneDue(keepSince) {
-		pruning = r.prune(ctx, keepSince)
+		pruneErr = r.prune(ctx, keepSince)
 		r.pruned = time.Now()
 		// Confirm the snapshot again, because files can be lost during a long prune.
 		err := r.confirm(ctx, snap)
@@ -318,23 +337,24 @@ func (r *run) finish(ctx context.Context, snap *repository.Snapshot, keepSince t
 			return err
 		}
 		if err != nil {
-			return cmp.Or(pruning, err)
+			return cmp.Or(pruneErr, err)
 		}
 	}
-	if pruning != nil && fault.KindOf(pruning) != fault.Corrupt {
-		// Do not call Finish. The outdated inventory then tells the next backup that the prune is
-		// unfinished.
-		return pruning
+	if pruneErr != nil && fault.KindOf(pruneErr) != fault.Corrupt {
+		// Return without finishing the writer. The repository's inventory (its summary of the
+		// files) then stays outdated, which tells the next backup to complete the prune.
+		return pruneErr
 	}
 	if err := r.writer.Finish(ctx); err != nil {
 		return err
 	}
+	// The requested check of the whole repository is done, so remove the request.
 	if r.mustReadAll {
 		if err := forget(r.Env.FS, unreadPrefix, r.repo.IDs()...); err != nil {
 			r.note("the next backup will read all of %s again: %v", r.repo, err)
 		}
 	}
-	return pruning
+	return pruneErr
 }
 
 // pruneDue reports whether this backup should prune. Repeated backups prune only now and then,
@@ -356,18 +376,23 @@ func (b *Backup) pruneDue(keepSince time.Time) bool {
 	return slices.ContainsFunc(b.repo.Snapshots(), isOverdue)
 }
 
+// prune removes the snapshots from before keepSince, and counts them in the report. It does nothing
+// if keepSince is zero.
 func (r *run) prune(ctx context.Context, keepSince time.Time) error {
 	if keepSince.IsZero() {
 		return nil
 	}
 	r.bar.Title("removing old backups")
 	step := func() (int, error) { return r.writer.Prune(ctx, keepSince) }
+	// Let the caller's hook wrap the prune, if there is one.
 	if direct := step; r.Pruning != nil {
 		step = func() (int, error) { return r.Pruning(ctx, direct) }
 	}
 	n, err := step()
 	r.report.Pinned = r.writer.Pinned()
 	r.report.Removed += n
+	// Old snapshots stay while a newer one lacks objects. That is worth a message, but is no
+	// failure.
 	if errors.Is(err, repository.ErrLacking) {
 		r.note("%v", err)
 		return nil
@@ -382,7 +407,8 @@ func (r *run) recordDamage() {
 	if r.found == nil {
 		return
 	}
-	if err := RecordDamage(r.Env.FS, r.repo, !r.found.Restorable()); err != nil {
+	damaged := !r.found.Restorable()
+	if err := RecordDamage(r.Env.FS, r.repo, damaged); err != nil {
 		r.note(notRecorded, err)
 	}
 }
@@ -395,6 +421,7 @@ func (r *run) recordSnapshot(snap *repository.Snapshot) {
 			r.note(notRecorded, err)
 		}
 	}
+	// If the operator had told the store to forget this location, the new snapshot ends that.
 	if isForgotten(r.Env.FS, r.Backend.String()) {
 		if err := forget(r.Env.FS, afreshPrefix, hashID(r.Backend.String())); err != nil {
 			r.note("later backups will not notice if %s is emptied: %v", r.Backend, err)

@@ -48,6 +48,7 @@ func (b *Backup) checkNotHidden(ctx context.Context) error {
 	if len(b.repo.Snapshots()) > 0 || b.mayBeginAfresh() {
 		return nil
 	}
+	// The two zero arguments ask for hidden snapshots of any age.
 	if b.repo.CheckHidden(ctx, repository.SnapshotName{}, time.Time{}) != nil {
 		return b.errUsed(behindMarkers)
 	}
@@ -56,6 +57,8 @@ func (b *Backup) checkNotHidden(ctx context.Context) error {
 
 const behindMarkers = "some are behind delete markers: remove the markers, or restore with --repository-at"
 
+// errUsed returns the error that refuses a new repository in a backend that has had backups. why
+// says how that is known, and what to do.
 func (b *Backup) errUsed(why string) error {
 	return goneError{fault.New(fault.Precondition, "%s has no backups, but %s. To begin afresh there, add "+
 		"--new-repository", b.Backend, why)}
@@ -77,6 +80,8 @@ func (b *Backup) checkStaysEncrypted() error {
 	return fault.Tag(err, repository.ErrUnfitPassphrase)
 }
 
+// recordEncryption records in the store whether the backend's repository is encrypted, for
+// checkStaysEncrypted.
 func (b *Backup) recordEncryption() error {
 	if b.Passphrase == "" {
 		return forget(b.Env.FS, encryptedPrefix, resolvedBackendID(b.Backend))
@@ -99,11 +104,12 @@ func (b *Backup) hasUsedRepository() (bool, error) {
 	if err != nil || used || !isDir {
 		return used, err
 	}
+	// A store without an id has never made a repository.
 	if ids, err := identities(b.Env.FS); err != nil || len(ids) == 0 {
 		return false, err
 	}
-	// If the directory has name backups, the host knows it for that reason, and not for a
-	// repository.
+	// The host also remembers the directories of name backups. So if the directory has name
+	// backups, the host's record is no sign of a repository.
 	if empty, err := backups.IsEmpty(b.Backend.String()); err != nil || !empty {
 		return false, err
 	}
@@ -132,6 +138,7 @@ func (v *volume) lists(ctx context.Context, p Path) bool {
 	if err != nil {
 		return false
 	}
+	// Ask each name server that has a share of the bucket's keys.
 	shares, _ := v.Shares(b.ID)
 	for _, s := range shares {
 		page, _ := s.List(ctx, cluster.ListRequest{Bucket: b.ID, Prefix: p.Prefix, Limit: 1, Slots: s.Slots})
@@ -157,7 +164,8 @@ func (r *run) checkKeys(ctx context.Context) error {
 // openUsers reads up to 16 accounts of the volume, and succeeds as soon as it can decrypt the
 // access keys of one.
 func (v *volume) openUsers(ctx context.Context, e *daemon.Env) error {
-	const users = "/u/id-" // gateway/account/FORMAT.md
+	const users = "/u/id-" // begins the names of the users' records (gateway/account/FORMAT.md)
+	const fromStart, maxUsers = "", 16
 	accounts, err := daemon.OpenAccounts(e.FS, e.Config, v)
 	if err != nil {
 		return err
@@ -166,9 +174,10 @@ func (v *volume) openUsers(ctx context.Context, e *daemon.Env) error {
 	if err != nil {
 		return err
 	}
-	records, _, failure := server.ListRecords(ctx, users, "", 16)
+	records, _, failure := server.ListRecords(ctx, users, fromStart, maxUsers)
 	for _, record := range records {
 		id, _ := cluster.ParseID(strings.TrimPrefix(record.Name, users))
+		// Get decrypts the user's secret keys, and so fails if the cluster key is wrong.
 		u, err := accounts.Get(ctx, cluster.UserID(id))
 		if err == nil && len(u.Keys) > 0 {
 			return nil

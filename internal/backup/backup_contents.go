@@ -12,11 +12,13 @@ import (
 	"ostor/nameserver"
 )
 
-// copier stores the contents of entries, many at a time, and passes the entries on in their order.
+// copier stores the contents of many entries in the repository at a time. It then passes the
+// entries to its callback done, in the order in which they were added.
 //
-// The order matters, because a run is sorted. So entries wait in a queue of at most maxWaiting
-// bytes. Small and large objects have separate workers, because small objects need many concurrent
-// calls, and large objects need large buffers. Tiny objects of one server are read in one call.
+// The order matters, because the repository stores entries sorted by key. So entries wait in a
+// queue of at most maxWaiting bytes. Small and large objects have separate workers, because small
+// objects need many concurrent calls, and large objects need large buffers. Tiny objects of one
+// server are read in one call.
 type copier struct {
 	*run
 	volume *volume
@@ -24,11 +26,11 @@ type copier struct {
 
 	ctx          context.Context
 	fail         context.CancelCauseFunc
-	small, large chan []task
-	batches      map[cluster.ServiceID][]task // tiny objects by server, which are not queued yet
+	small, large chan []task                  // the queues of the workers for small and for large objects
+	batches      map[cluster.ServiceID][]task // collects the tiny objects of each server until they are queued
 	workers      sync.WaitGroup
 
-	waiting      []*job // the oldest first
+	waiting      []*job // the entries that were not passed to done yet, the oldest first
 	waitingBytes int
 }
 
@@ -41,6 +43,8 @@ type job struct {
 
 // bytes estimates the memory that a job takes.
 func (j *job) bytes() int {
+	// The numbers are rough. They allow for the structs, for the entry in its decoded form, and for
+	// 16 bytes per blob.
 	return 1024 + 4*len(j.entry.Value) + len(j.item.Data) + 16*len(j.entry.Blobs)
 }
 
@@ -56,18 +60,20 @@ type task struct {
 type transfer struct {
 	object
 	tasks   atomic.Int32 // counts the tasks that have not ended
-	checked bool         // the object was verified against the checksum in its name
+	checked bool         // the bytes were already compared with the checksum in the object's entry
 }
 
 const (
-	smallBytes   = 256 << 10
-	batchTasks   = 32
+	smallBytes   = 256 << 10 // an object up to this size counts as small
+	batchTasks   = 32        // how many tiny objects are read in one call
 	tinyBytes    = cluster.MaxBatchBytes / batchTasks
 	smallReaders = 32
 	largeReaders = 4
-	maxWaiting   = 4 << 20
+	maxWaiting   = 4 << 20 // the most bytes that the queue of waiting entries may take
 )
 
+// startCopier starts the workers of a copier for the volume v. done is called for each entry once
+// its contents are stored. The caller must call finish.
 func startCopier(ctx context.Context, r *run, v *volume, done func(*repository.Entry, *nameserver.Item) error) *copier {
 	c := &copier{run: r, volume: v, done: done, small: make(chan []task, smallReaders),
 		large: make(chan []task, largeReaders), batches: map[cluster.ServiceID][]task{}}
@@ -84,6 +90,7 @@ func startCopier(ctx context.Context, r *run, v *volume, done func(*repository.E
 // add queues the copying of an entry's contents, which fills in e.Blobs. The blobs for bytes that
 // the store has lost stay zero.
 func (c *copier) add(e *repository.Entry, it *nameserver.Item) error {
+	// Make room for one blob per chunk, unless the bytes are few enough to stay inside the entry.
 	if len(it.Data) == 0 || len(it.Data) > inlineBytes {
 		for _, size := range it.Objects {
 			e.Blobs = append(e.Blobs, make([]repository.Blob, chunksOf(size))...)
@@ -93,6 +100,8 @@ func (c *copier) add(e *repository.Entry, it *nameserver.Item) error {
 	if err != nil {
 		return err
 	}
+
+	// Divide each object into tasks of up to rangeChunks chunks, and queue these.
 	j := &job{entry: e, item: it}
 	for _, o := range objects {
 		t := &transfer{object: o}
@@ -102,6 +111,8 @@ func (c *copier) add(e *repository.Entry, it *nameserver.Item) error {
 			c.queue(task{j, t, first, min(first+rangeChunks, len(o.blobs))})
 		}
 	}
+
+	// If too many entries are waiting, block until half of the queue is done.
 	c.waiting = append(c.waiting, j)
 	c.waitingBytes += j.bytes()
 	if c.waitingBytes <= maxWaiting {
@@ -111,6 +122,8 @@ func (c *copier) add(e *repository.Entry, it *nameserver.Item) error {
 	return c.passOn(maxWaiting / 2)
 }
 
+// queue hands a task to the workers for its size of object. It collects tiny objects until their
+// server has a full batch.
 func (c *copier) queue(t task) {
 	switch batch := c.batches[t.link.Server]; {
 	case t.size > smallBytes:
@@ -125,6 +138,8 @@ func (c *copier) queue(t task) {
 	}
 }
 
+// queueBatches hands the collected batches of tiny objects to the workers, although they are not
+// full.
 func (c *copier) queueBatches() {
 	for _, batch := range c.batches {
 		c.small <- batch
@@ -164,6 +179,8 @@ func (c *copier) finish(cause error) error {
 	return cause
 }
 
+// work is the loop of one worker. After a failure it copies nothing more, but still marks the tasks
+// as done, so that nobody waits for them.
 func (c *copier) work(batches <-chan []task) {
 	var buffer []byte
 	for batch := range batches {
@@ -189,6 +206,9 @@ func (c *copier) copy(batch []task, buffer *[]byte) error {
 	if err := c.pace.wait(c.ctx, size); err != nil {
 		return err
 	}
+
+	// Try to read all missing chunks with one call. filled counts down the bytes that this call has
+	// delivered, so it is negative for the tasks that store must read itself.
 	*buffer = slices.Grow(*buffer, size)
 	rest := (*buffer)[:size]
 	filled := c.readTogether(missing, rest)
@@ -201,7 +221,8 @@ func (c *copier) copy(batch []task, buffer *[]byte) error {
 		}
 	}
 
-	// Verify each object whose last task this was, unless store has verified it.
+	// Verify each object that has no unfinished task left, unless c.store has verified it already.
+	// An object that turns out to be lost gets zero blobs.
 	for _, t := range batch {
 		if t.tasks.Add(-1) > 0 || t.checked {
 			continue
@@ -227,6 +248,7 @@ func (c *copier) missing(batch []task) (rest []task, size int, err error) {
 				return nil, 0, err
 			}
 			if t.blobs[t.first].Ref == 0 {
+				// The repository lacks this chunk, so the task begins here.
 				break
 			}
 		}
@@ -263,11 +285,12 @@ func (c *copier) readTogether(batch []task, p []byte) int {
 // store saves the chunks of a task in the repository. It first reads them into data, unless filled
 // says that data has them already.
 func (c *copier) store(t task, data []byte, filled bool) (err error) {
-	named := checksumOf(t.job.item)
+	uploadSum := checksumOf(t.job.item)
 	if t.link.Embedded() {
+		// The name server has sent the bytes together with the entry.
 		data = t.job.item.Data
 		t.checked = true
-		if !named.allows(data) {
+		if !uploadSum.allows(data) {
 			return errLost
 		}
 	} else {
@@ -280,7 +303,7 @@ func (c *copier) store(t task, data []byte, filled bool) (err error) {
 		// For a small object, computing the checksum here is cheaper than asking the server for its
 		// sum.
 		if t.size <= smallBytes {
-			t.checked = named.confirms(data)
+			t.checked = uploadSum.confirms(data)
 		}
 	}
 	for chunk := range slices.Chunk(data, chunkBytes) {
@@ -304,6 +327,8 @@ func (c *copier) check(o *object, buffer *[]byte) error {
 	if err != nil || o.sum() == want {
 		return err
 	}
+
+	// The checksums differ, so copy the whole object again.
 	size := o.bytesOf(0, rangeChunks)
 	*buffer = slices.Grow(*buffer, size)
 	return c.volume.readAll(c.ctx, o, (*buffer)[:size], func(i int, data []byte) (err error) {

@@ -30,7 +30,8 @@ func (r *run) saveMakingRoom(ctx context.Context, keepSince time.Time, begin fun
 		return snap, err
 	}
 
-	// Ignore the error, because the prune may have freed enough space before it failed.
+	// Remove the expired snapshots. Ignore an error, because the prune may have freed enough space
+	// before it failed.
 	_ = r.prune(ctx, keepSince)
 	if r.report.Removed > 0 {
 		snap, err = saveAgain()
@@ -39,7 +40,9 @@ func (r *run) saveMakingRoom(ctx context.Context, keepSince time.Time, begin fun
 		}
 	}
 
-	if earlier := r.reclaim(ctx); !earlier {
+	// Remove the packs that no snapshot needs. Another try can fit only if some of them were from
+	// earlier backups.
+	if freedEarlierPacks := r.reclaim(ctx); !freedEarlierPacks {
 		return nil, err
 	}
 	snap, err = saveAgain()
@@ -50,7 +53,8 @@ func (r *run) saveMakingRoom(ctx context.Context, keepSince time.Time, begin fun
 }
 
 // reclaim removes the packs that no snapshot needs, and reports whether some were from earlier
-// backups. Its failure is only a note, because the caller reports that the backend is full.
+// backups. If it fails, it only adds a message to the report, because the caller returns the error
+// that the backend is full.
 func (r *run) reclaim(ctx context.Context) (earlier bool) {
 	if r.writer == nil { // The last attempt has failed before it had a writer.
 		return false

@@ -19,8 +19,8 @@ import (
 const mebibyte = 1 << 20
 
 // interruptedWorld is a backend that accepts the packs of a backup, but fails the write of its
-// snapshot with err. If lands is not nil, it gets a function that makes the failed write happen
-// later.
+// snapshot with err. If lands is not nil, it is set to a function that carries out the failed
+// write.
 type interruptedWorld struct {
 	*world
 	err   error
@@ -28,6 +28,7 @@ type interruptedWorld struct {
 }
 
 func (w interruptedWorld) Write(ctx context.Context, name string, data []byte) (backend.Stamp, error) {
+	// Snapshots are the files in the directory "points".
 	if !strings.HasPrefix(name, "points/") {
 		return w.world.Write(ctx, name, data)
 	}
@@ -53,6 +54,8 @@ func (s *store) interruptBackup(w *world) {
 // packs returns the names of all packs.
 func (w *world) packs() []string { return slices.Concat(w.below("contents"), w.below("names")) }
 
+// TestBackupThatDoesNotFitLeavesNothing checks that a backup that fails on a full backend removes
+// its own packs again, and that a later, smaller backup succeeds.
 func TestBackupThatDoesNotFitLeavesNothing(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "fills several packs")
@@ -66,8 +69,8 @@ func TestBackupThatDoesNotFitLeavesNothing(t *testing.T) {
 			for n := range 5 {
 				s.do(fmt.Sprint("PUT bucket/big", n), noise(byte(n), 8*mebibyte))
 			}
-			// There is room for one pack of 16 MiB and for the last pack of 8 MiB, but not for all
-			// packs.
+			// The 40 MiB make two packs of 16 MiB and one of 8 MiB. Leave room for only one large
+			// pack and the small one.
 			full := faults{room: 28 * mebibyte}
 			if _, err := s.backupWith(w, full, keepSince); !isFull(err) {
 				t.Fatalf("the backup returns %v", err)
@@ -89,6 +92,8 @@ func TestBackupThatDoesNotFitLeavesNothing(t *testing.T) {
 	}
 }
 
+// TestFullRepositoryGivesUpKilledBackups checks that a backup makes room on a full backend by
+// removing the packs of a killed backup, and no snapshot. The cases differ in when the kill was.
 func TestFullRepositoryGivesUpKilledBackups(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "starts a store on the disk for each case")
@@ -115,6 +120,7 @@ func TestFullRepositoryGivesUpKilledBackups(t *testing.T) {
 			s, w := inWorld(t)
 			s.do("PUT bucket/big", noise(1, mebibyte))
 			prepare(s, w)
+			// The backend has room for only one of the two objects.
 			s.do("PUT bucket/new", noise(2, mebibyte))
 			r, err := s.backupWith(w, faults{room: 3 * mebibyte / 2}, time.Time{})
 			if err != nil || r.Removed > 0 {
@@ -128,6 +134,8 @@ func TestFullRepositoryGivesUpKilledBackups(t *testing.T) {
 	}
 }
 
+// TestBackupContinuesWhileThereIsRoom checks that a backup reuses the packs of a killed backup,
+// instead of writing their contents again.
 func TestBackupContinuesWhileThereIsRoom(t *testing.T) {
 	longtest.OrRace(t, "starts a store on the disk for one rare case")
 	s, w := inWorld(t)
@@ -149,8 +157,8 @@ func TestFullRepositoryKeepsWhatMayBeNeeded(t *testing.T) {
 			}
 		},
 		"a reader has a removed snapshot": func(s *store, w *world, first repository.SnapshotName) {
-			// Write the pin at the time at which the next command will begin, so that it is not
-			// stale then.
+			// The next command advances the backend's clock by five minutes. Write the pin at that
+			// later time, so that it is not stale then.
 			w.clock += int64(5 * time.Minute)
 			pin := must.Get(must.Get(repository.Open(s.Context(), w, "")).Pin(s.Context(), first))
 			w.clock -= int64(5 * time.Minute)
@@ -169,6 +177,7 @@ func TestFullRepositoryKeepsWhatMayBeNeeded(t *testing.T) {
 			s.do("PUT bucket/big", noise(1, mebibyte))
 			s.interruptBackup(w)
 			hide(s, w, first)
+			// The backup finds the backend full. It may remove only the packs of the killed backup.
 			if _, err := s.backupWith(w, faults{room: 1}, time.Time{}); !isFull(err) {
 				t.Fatalf("the backup returns %v", err)
 			}
@@ -179,6 +188,8 @@ func TestFullRepositoryKeepsWhatMayBeNeeded(t *testing.T) {
 	}
 }
 
+// TestSnapshotThatLandsLateHasItsPacks checks that a backup keeps its packs after the write of its
+// snapshot has failed on a full backend, because that write may still take effect.
 func TestSnapshotThatLandsLateHasItsPacks(t *testing.T) {
 	longtest.OrRace(t, "starts a store on the disk for one rare case")
 	s, w := inWorld(t)
@@ -195,6 +206,8 @@ func TestSnapshotThatLandsLateHasItsPacks(t *testing.T) {
 	restored(t, restoreOf(t, w, "")).has(map[string]string{"bucket/a": padded(2)})
 }
 
+// TestFullRepositoryOfAnotherBackupStaysAsItIs checks that a backup removes nothing from a full
+// backend while another host holds the repository's lock.
 func TestFullRepositoryOfAnotherBackupStaysAsItIs(t *testing.T) {
 	s, w := inWorld(t)
 	s.do("PUT bucket/big", noise(1, mebibyte))

@@ -31,6 +31,7 @@ func (r *run) saveVolume(ctx context.Context, snapshot *repository.Snapshot,
 	v *repository.Volume) (at time.Time, err error) {
 	var changes []repository.Run
 	for n := range maxPasses {
+		// Each pass builds on the earlier ones, and may keep its cut twice as long as the last.
 		p := pass{run: r, volume: r.volumes[v.ID], base: slices.Concat(v.Tree.Runs, changes), since: v.Positions,
 			cutAge: cmp.Or(r.cutAge, firstCutAge) << n, out: r.writer.NewRun(), namer: namer{volume: v.ID}}
 		added, err := p.save(ctx)
@@ -40,15 +41,17 @@ func (r *run) saveVolume(ctx context.Context, snapshot *repository.Snapshot,
 		changes = append(changes, added)
 		v.Positions = p.first.positions()
 		snapshot.Changed += p.changed
+
+		// If one cut has lasted for the whole pass, the volume is complete.
 		if p.exact {
 			snapshot.Lost += p.lostCount
 			r.report.Lost = append(r.report.Lost, p.lost...)
 			for _, class := range p.first.desc.Classes {
 				v.ObjectServers[class.Class] = len(class.Servers)
 			}
-			// Without a parent, nobody reads Tree.Added. So make the first pass the base of the
-			// tree. Merging it with the later passes into Tree.Added would write each name a second
-			// time.
+			// Tree.Added has the changes since the parent snapshot, so nobody reads it if there is
+			// no parent. In that case make the first pass the base of the tree. Merging it with the
+			// later passes into Tree.Added would write each name a second time.
 			if snapshot.Parent == "" && n > 0 && changes[0].Bytes > 0 {
 				v.Tree = repository.Tree{Runs: changes[:1]}
 				changes = changes[1:]
@@ -56,8 +59,9 @@ func (r *run) saveVolume(ctx context.Context, snapshot *repository.Snapshot,
 			v.Tree, err = r.writer.Extend(ctx, v.Tree, changes...)
 			return p.first.time, err
 		}
-		// Make the next pass compare all names. The names of lost objects may not change, so the
-		// journal would not show them again.
+
+		// If objects were lost, make the next pass compare all names. The names of these objects
+		// may not change, so the journal would not show them again.
 		if p.lostCount > 0 {
 			v.Positions = nil
 		}
@@ -78,11 +82,11 @@ type pass struct {
 	*run
 	volume *volume
 	base   []repository.Run
-	since  cutPositions // the cut whose state base has
-	cutAge time.Duration
+	since  cutPositions  // the positions of the cut that the runs in base show
+	cutAge time.Duration // a cut of this age is replaced by a new one
 	out    *repository.RunWriter
 
-	after []byte // the last key that is done
+	after []byte // the pass has handled all keys up to this one
 	first *cut   // the cut with which the pass began
 	exact bool   // the whole result shows the first cut, so no further pass is needed
 
@@ -101,8 +105,8 @@ func (p *pass) save(ctx context.Context) (repository.Run, error) {
 		if err != nil {
 			return repository.Run{}, err
 		}
-		before := p.after
-		if before == nil {
+		keyBefore := p.after
+		if keyBefore == nil {
 			p.first = c
 		}
 		err = p.saveCut(ctx, c)
@@ -111,7 +115,9 @@ func (p *pass) save(ctx context.Context) (repository.Run, error) {
 		if err == nil {
 			return p.out.Close()
 		}
-		if !bytes.Equal(before, p.after) {
+
+		// Only failures without any progress count towards the limit.
+		if !bytes.Equal(keyBefore, p.after) {
 			failures = 0
 		}
 		_, ofCut := errors.AsType[cutError](err)
@@ -131,8 +137,8 @@ func (p *pass) isExact(ctx context.Context, c *cut) bool {
 	if p.lostCount == 0 {
 		return true
 	}
-	// The report of lost objects needs the names of their buckets, which only a pass over all names
-	// sees.
+	// A pass that has read only the changes must be repeated. The report of lost objects needs the
+	// names of their buckets, which only a pass over all names sees.
 	if c.continues() {
 		return false
 	}
@@ -142,11 +148,12 @@ func (p *pass) isExact(ctx context.Context, c *cut) bool {
 // saveCut saves the names of one cut that come after the key p.after. If it returns a cutError, all
 // names up to the new p.after are written.
 //
-// If the cut knows the changes since base, it reads only these. Otherwise it compares all names
-// with base, and a key that only base has was removed.
+// If the servers' journals have all changes since p.base, saveCut reads only these. Otherwise it
+// compares all names with p.base, and a key that only p.base has was removed.
 func (p *pass) saveCut(ctx context.Context, c *cut) error {
-	saved := repository.Merge()
+	saved := repository.Merge() // a cursor without entries
 	if !c.continues() {
+		// With a zero byte appended, p.after becomes the lowest key that is greater.
 		saved = p.repo.Entries(ctx, p.base, append(slices.Clone(p.after), 0))
 	}
 	next := repository.Pairs(saved, c.entries(ctx, p.after))
@@ -171,6 +178,7 @@ func (p *pass) saveCut(ctx context.Context, c *cut) error {
 // compare hands an entry to the copier, unless the last snapshot has the same entry. old is the
 // saved entry and now is the store's entry. Either can be nil.
 func (p *pass) compare(ctx context.Context, contents *copier, old, now *repository.Entry) error {
+	// If the store no longer has the key, save an entry without a value, which marks the removal.
 	if now == nil || len(now.Value) == 0 {
 		return contents.add(&repository.Entry{Key: cmp.Or(old, now).Key}, &nameserver.Item{})
 	}
@@ -179,6 +187,7 @@ func (p *pass) compare(ctx context.Context, contents *copier, old, now *reposito
 	if err != nil {
 		return err
 	}
+	// Names do not count against the rate, but the backup must still give way to busy clients.
 	if err := p.pace.wait(ctx, 0); err != nil {
 		return err
 	}
@@ -187,6 +196,7 @@ func (p *pass) compare(ctx context.Context, contents *copier, old, now *reposito
 		envelope, err := sse.DecodeEnvelope(cluster.GetAttribute(it.Entry.Attrs, cluster.AttrSSE))
 		p.sawKMS = err == nil && envelope.Method == sse.KMS
 	}
+	// The bytes of a larger embedded object are saved as a blob, so cut them off the value's end.
 	if len(it.Data) > inlineBytes {
 		now.Value = now.Value[:len(now.Value)-len(it.Data)]
 	}
@@ -222,6 +232,9 @@ func (p *pass) rescue(ctx context.Context, e *repository.Entry, it *nameserver.I
 	if err != nil {
 		return err
 	}
+
+	// Find the objects that lack bytes, and copy the blobs of an intact saved object with the same
+	// source id into them.
 	wanted := map[repository.SourceID][]repository.Blob{}
 	for _, o := range objects {
 		if o.lacks() {

@@ -20,8 +20,9 @@ const maxRounds = 3
 
 // save makes a new snapshot, and returns it only if it can be restored.
 //
-// It repairs first, so that the snapshot builds on no damage. If the names of the parent cannot be
-// read, it saves everything anew: an old fault must not stop all later backups.
+// It first repairs the repository, so that the snapshot builds on no damage. If the names of the
+// previous snapshot cannot be read, it saves everything anew, so that old damage does not stop all
+// later backups.
 func (r *run) save(ctx context.Context) (snap *repository.Snapshot, err error) {
 	// After an error, write the open packs, so that the next backup finds them. After a success,
 	// nothing is left to flush.
@@ -40,6 +41,7 @@ func (r *run) save(ctx context.Context) (snap *repository.Snapshot, err error) {
 		snap, err = r.saveSnapshot(ctx, parent)
 		if errors.Is(err, repository.ErrNames) {
 			r.note("earlier backups are damaged, and this one does not depend on them: run ostor backup --verify")
+			// With an empty snapshot as its parent, the new one shares no names with the old ones.
 			snap, err = r.saveSnapshot(ctx, &repository.Snapshot{})
 		}
 		if err != nil {
@@ -77,11 +79,14 @@ func (r *run) confirm(ctx context.Context, snap *repository.Snapshot) error {
 func (r *run) repair(ctx context.Context) (healed bool, err error) {
 	r.bar.Title("checking the backups")
 	done, err := r.writer.Repair(ctx, (&healer{run: r}).supply)
+	// done.After is nil if nobody has changed the files, so that there was nothing to repair.
 	if err != nil || done.After == nil {
 		return false, err
 	}
 	r.found = done.After
 	r.report.Healed += done.Entries
+	// Tell the operator about damage that remains, or else about damage that was healed. Single
+	// means that a file had lost one of its two copies.
 	if !done.After.Restorable() {
 		r.note("earlier backups have damage that the store cannot heal: ostor backup --verify lists it")
 	} else if !done.Before.Clean() || done.Before.Single {
@@ -112,11 +117,15 @@ func (r *run) parent(ctx context.Context) (*repository.Snapshot, error) {
 // entries may not have changed, so only a comparison of all names reads their objects again.
 func (r *run) saveSnapshot(ctx context.Context, parent *repository.Snapshot) (snap *repository.Snapshot, err error) {
 	r.bar.Title("backing up")
-	_, written := r.repo.Traffic()
+	_, writtenBefore := r.repo.Traffic()
 	snap = &repository.Snapshot{Parent: parent.Name.ID, Volumes: r.describeVolumes(ctx)}
+	// Only without a parent is it known how much there is to copy.
 	if len(parent.Volumes) == 0 {
-		r.bar.SetTotal(bytesOf(snap), true)
+		const isFinal = true
+		r.bar.SetTotal(bytesOf(snap), isFinal)
 	}
+
+	// Save the volumes. The snapshot gets the time of the last volume's cut.
 	var at time.Time
 	r.report.Lost = nil
 	for i := range snap.Volumes {
@@ -132,6 +141,8 @@ func (r *run) saveSnapshot(ctx context.Context, parent *repository.Snapshot) (sn
 			return nil, err
 		}
 	}
+
+	// Save the store's own files, such as its keys, and commit.
 	if err := r.checkKeys(ctx); err != nil {
 		return nil, err
 	}
@@ -143,13 +154,15 @@ func (r *run) saveSnapshot(ctx context.Context, parent *repository.Snapshot) (sn
 		return nil, err
 	}
 	_, snap.Written = r.repo.Traffic()
-	snap.Written -= written
+	snap.Written -= writtenBefore
 	if err := r.writer.Commit(ctx, snap, at); err != nil {
 		return nil, err
 	}
 	return snap, nil
 }
 
+// describeVolumes returns the id and the used bytes of each volume, sorted by id, for a new
+// snapshot.
 func (r *run) describeVolumes(ctx context.Context) (all []repository.Volume) {
 	for id, servers := range r.volumes {
 		v := repository.Volume{ID: id, ObjectServers: map[uint8]int{}}
@@ -164,6 +177,7 @@ func (r *run) describeVolumes(ctx context.Context) (all []repository.Volume) {
 	return all
 }
 
+// bytesOf returns roughly how many bytes the store's object servers had in use at the snapshot.
 func bytesOf(snap *repository.Snapshot) (n int64) {
 	for _, v := range snap.Volumes {
 		n += v.Bytes

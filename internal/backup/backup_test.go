@@ -55,6 +55,7 @@ func init() {
 	passwordcost.ScryptWorkFactor = 4
 }
 
+// newHost returns the settings of a host for these tests, which frees garbage without a delay.
 func newHost(t *testing.T) daemon.Config {
 	c := storetest.Config(t)
 	// Use few name servers in a quick run, because starting services takes most of these tests'
@@ -70,6 +71,7 @@ func newStore(t *testing.T, dir string) *store {
 		Env: must.Get(daemon.OpenEnv(newHost(t), dir, quiet))}}
 }
 
+// serve starts a store in dir, and stops it at the end of the test.
 func serve(t *testing.T, dir string) *store { return newStore(t, dir).serve() }
 
 // serveSpread returns a new store that has three name servers even in a quick run.
@@ -86,6 +88,7 @@ func (s *store) serve() *store {
 	return s
 }
 
+// start starts the store's services, and gives s a client for them.
 func (s *store) start() {
 	server, endpoint, keys := StartStore(s.Context(), s.Env.Path, &s.Env.Config)
 	s.server = server
@@ -129,8 +132,11 @@ func (s *store) has(objects map[string]string) {
 	}
 }
 
+// backup makes a snapshot, and removes no old ones. It panics if that fails.
 func (s *store) backup() Report { return must.Get(s.Backup.Run(s.Context(), time.Time{})) }
 
+// restoreOf opens the repository in be for a restore of its newest snapshot. An empty passphrase
+// means that it is not encrypted.
 func restoreOf(t *testing.T, be backend.Backend, passphrase string) *Restore {
 	return &Restore{Repository: must.Get(repository.Open(t.Context(), be, passphrase)), Bar: &progress.Bar{},
 		Changed: func(Action, Object) {}}
@@ -171,6 +177,9 @@ func TestOneMoment(t *testing.T) {
 			write(n)
 		}
 	})
+
+	// Make backups beside the writer. Every other backup begins with very short-lived cuts. begun
+	// has the last acknowledged number at the start of each backup, by the time of its snapshot.
 	begun := map[time.Time]int{}
 	for _, s.cutAge = range slices.Repeat([]time.Duration{20 * time.Microsecond, 0}, longtest.Size(t, 1, 2)) {
 		before := int(acknowledged.Load())
@@ -179,6 +188,8 @@ func TestOneMoment(t *testing.T) {
 	}
 	stop()
 	writer.Wait()
+
+	// Each snapshot must have consecutive numbers, and all that was acknowledged before it began.
 	r := restoreOf(t, s.Backend, "")
 	for r.At = range begun {
 		back := restored(t, r)
@@ -193,6 +204,8 @@ func TestOneMoment(t *testing.T) {
 	}
 }
 
+// TestChangesAcrossARestart checks that a backup after a small change reads and writes little, even
+// after a restart of the store or the loss of the name servers' journals.
 func TestChangesAcrossARestart(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "starts stores on the disk several times")
@@ -204,8 +217,8 @@ func TestChangesAcrossARestart(t *testing.T) {
 		s.do(fmt.Sprint("PUT bucket/", n), padded(n))
 	}
 	first := s.backup()
-	// The first backup can use the journal, the second can use it after a restart, and the third
-	// has lost it. Each may read only a share of what the full backup has read.
+	// Make three more backups: one in the same run of the store, one after a restart, and one after
+	// the journals were removed. Each may read only 1/share of what the full backup has read.
 	for n, share := range []int64{30, 30, 6} {
 		s.do(fmt.Sprint("DELETE bucket/", n), "")
 		want[fmt.Sprint("bucket/", n)] = "NoSuchKey"
@@ -225,6 +238,8 @@ func TestChangesAcrossARestart(t *testing.T) {
 	restored(t, restoreOf(t, s.Backend, "")).has(want)
 }
 
+// TestFirstBackupWritesNamesOnce checks that a first backup with two passes keeps them as two runs.
+// Merging them into one would write all names again.
 func TestFirstBackupWritesNamesOnce(t *testing.T) {
 	t.Parallel()
 	s := serve(t, t.TempDir())
@@ -243,6 +258,7 @@ func TestFirstBackupWritesNamesOnce(t *testing.T) {
 	restored(t, restoreOf(t, s.Backend, "")).has(map[string]string{"bucket/0": "NoSuchKey", "bucket/1": padded(1)})
 }
 
+// hookedServers calls before each time that somebody asks for an object server.
 type hookedServers struct {
 	cluster.ObjectServers
 	before func()
@@ -253,7 +269,8 @@ func (h hookedServers) ObjectServer(id cluster.ServiceID) (cluster.ObjectServer,
 	return h.ObjectServers.ObjectServer(id)
 }
 
-// spoilIndex damages a file of the local index, if there is one.
+// spoilIndex flips a bit in a file of the local index, if there is one. choose picks the file and
+// then the byte, by returning a number below n.
 func (s *store) spoilIndex(choose func(n int) int) {
 	if names := must.Get(filepath.Glob(filepath.Join(s.Env.Config.Local, indexDir, "*.run"))); len(names) > 0 {
 		name := names[choose(len(names))]
@@ -263,6 +280,8 @@ func (s *store) spoilIndex(choose func(n int) int) {
 	}
 }
 
+// TestDamagedIndexIsBuiltAgain checks that a backup rebuilds a damaged local index, says so in one
+// message, and still recognises a content that the repository has.
 func TestDamagedIndexIsBuiltAgain(t *testing.T) {
 	t.Parallel()
 	s := serve(t, t.TempDir())
@@ -278,6 +297,8 @@ func TestDamagedIndexIsBuiltAgain(t *testing.T) {
 	restored(t, restoreOf(t, s.Backend, "")).has(map[string]string{"bucket/b": body})
 }
 
+// TestRestartIsNoReasonToPrune checks that a continuous backup which has not pruned yet decides by
+// the age of the oldest snapshot whether a prune is due.
 func TestRestartIsNoReasonToPrune(t *testing.T) {
 	t.Parallel()
 	s := serve(t, t.TempDir())
@@ -286,6 +307,8 @@ func TestRestartIsNoReasonToPrune(t *testing.T) {
 	// Wait, because the time of the first snapshot was rounded up to a millisecond.
 	time.Sleep(time.Millisecond)
 	s.backup()
+	// With the first limit, the oldest snapshot has only just expired. With the second, it has been
+	// expired for much more than a tenth of the retention period.
 	if s.pruneDue(first.Add(time.Nanosecond)) || !s.pruneDue(first.Add(time.Since(first)*9/10)) {
 		t.Error("a new process must prune exactly if a snapshot is overdue")
 	}
@@ -321,6 +344,8 @@ func (s *store) upload(path string, parts ...string) (request, body string) {
 	return "POST " + path, "<CompleteMultipartUpload>" + body + "</CompleteMultipartUpload>"
 }
 
+// TestContentsThatTheStoreHasLost deletes the bytes of four objects. A backup must report only the
+// one that no earlier snapshot has, and a restore must repair the other three.
 func TestContentsThatTheStoreHasLost(t *testing.T) {
 	t.Parallel()
 	s := serve(t, t.TempDir())
@@ -330,6 +355,7 @@ func TestContentsThatTheStoreHasLost(t *testing.T) {
 	s.backup()
 	s.do("PUT bucket/copy", padded(1))
 	s.backup()
+	// Change only the ACL, so that the next backup saves the entry again and must find its bytes.
 	s.do("PUT bucket/copy?acl", "", "X-Amz-Acl", "public-read")
 	s.do("PUT bucket/new", padded(3))
 	for _, key := range []string{"saved", "parts", "copy", "new"} {
@@ -361,14 +387,18 @@ func TestGolden(t *testing.T) {
 		if passphrase != "" && !longtest.On(t) {
 			continue
 		}
+		// Only the repository without a passphrase has an object of several chunks.
 		large := map[string]string{"": strings.Repeat("large", 500_000), "gold": padded(0)}[passphrase]
 		want := map[string]string{"bucket/empty": "", "bucket/inline": "small", "bucket/embedded": padded(1)[2000:],
 			"bucket/large": large}
 		dir := unzip(t, goldentest.Read(t, name+".zip", func() []byte { return goldenBackup(t, passphrase, want) }))
 		r := restoreOf(t, backend.Dir(dir), passphrase)
-		if f := must.Get(r.Repository.Verify(t.Context(), 1, func(int64) {})); !f.Clean() || f.Snapshots != 2 {
+		const everything = 1
+		if f := must.Get(r.Repository.Verify(t.Context(), everything, func(int64) {})); !f.Clean() || f.Snapshots != 2 {
 			t.Errorf("%d snapshots, damaged: %q", f.Snapshots, f.Damaged)
 		}
+
+		// The restored store must have all that goldenBackup has written.
 		s := restored(t, r)
 		s.has(want)
 		s.has(map[string]string{"bucket/encrypted": padded(2), "bucket/parts": padded(3), "bucket/gone": "NoSuchKey",
@@ -377,6 +407,8 @@ func TestGolden(t *testing.T) {
 		if parts := s.do("GET bucket/unfinished?uploadId="+id, ""); !strings.Contains(parts, "<Size>3000<") {
 			t.Errorf("the unfinished upload has %s", parts)
 		}
+
+		// A backup of the restored store must continue the repository, and reuse its contents.
 		s.Backend = backend.Dir(dir)
 		s.Passphrase = passphrase
 		before := must.Get(s.Backend.List(t.Context(), "contents"))
@@ -387,12 +419,15 @@ func TestGolden(t *testing.T) {
 	}
 }
 
+// unzip unpacks a zip file into a new directory, and returns that directory.
 func unzip(t *testing.T, file []byte) string {
 	dir := t.TempDir()
 	must.Do(os.CopyFS(dir, must.Get(zip.NewReader(bytes.NewReader(file), int64(len(file))))))
 	return dir
 }
 
+// goldenBackup makes a repository with two snapshots, and returns it as a zip file. The store has
+// the given objects, and others that are encrypted, in parts, unfinished or deleted.
 func goldenBackup(t *testing.T, passphrase string, objects map[string]string) []byte {
 	s := serve(t, t.TempDir())
 	s.Passphrase = passphrase
@@ -417,12 +452,14 @@ func goldenBackup(t *testing.T, passphrase string, objects map[string]string) []
 	return b.Bytes()
 }
 
+// TestPace checks how long one second of work on 1 MB takes at each kind of rate, beside idle and
+// busy clients.
 func TestPace(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		rate        Rate
-		requests    uint64
-		least, most time.Duration // how many seconds the work may take
+		requests    uint64        // the client requests between two renewals of the cut
+		least, most time.Duration // the bounds for the work's duration, as a number of seconds
 	}{{Unlimited, 9, 1, 1}, {Auto, 1, 1, 1}, {Auto, 9, 5, 20}, {1000, 0, 1000, 1000}} {
 		synctest.Test(t, func(t *testing.T) {
 			p := newPacer(c.rate)

@@ -26,10 +26,11 @@ func (r *run) publishCatalog(ctx context.Context) {
 	}
 }
 
-// catalog describes the newest snapshots of the repository, without damaged ones. It reads only the
-// snapshots that the last catalog lacks, so a continuous backup reads none.
+// catalog returns the list of the repository's newest snapshots for the console, without damaged
+// ones. It reads only the snapshots that the last catalog lacks, so a continuous backup reads none.
 func (r *run) catalog(ctx context.Context) (c discovery.Catalog, err error) {
 	names := r.repo.Snapshots()
+	// After a prune, the last listing still has the removed snapshots.
 	if r.report.Removed > 0 {
 		names, err = r.repo.ListSnapshots(ctx)
 		if err != nil {
@@ -41,6 +42,8 @@ func (r *run) catalog(ctx context.Context) (c discovery.Catalog, err error) {
 	if len(names) > 0 {
 		c.Oldest = names[0].Time
 	}
+
+	// Describe the newest snapshots, the newest first.
 	known, err := r.knownSnapshots()
 	if err != nil {
 		return c, err
@@ -82,6 +85,7 @@ func (r *run) knownSnapshots() (map[int64]discovery.CatalogSnapshot, error) {
 	return known, nil
 }
 
+// catalogEntry returns the summary of a snapshot that the console shows.
 func catalogEntry(s *repository.Snapshot) discovery.CatalogSnapshot {
 	e := discovery.CatalogSnapshot{Time: s.Name.Time, Written: s.Written, Lost: s.Lost}
 	for _, v := range s.Volumes {

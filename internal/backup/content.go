@@ -19,18 +19,19 @@ const (
 	// rangeChunks is how many chunks are read with one request.
 	rangeChunks = 4
 
-	// inlineBytes is the size up to which an embedded object is saved together with its name. It
-	// then needs no label and no entry in the index.
+	// inlineBytes is the size up to which an embedded object is saved inside its entry. It then
+	// needs no blob, and takes no room in the repository's index.
 	inlineBytes = 512
 )
 
 // object is the stored bytes of a version, a part or a piece.
 type object struct {
-	link  *cluster.Link // points into the object's item
+	link  *cluster.Link // points into the nameserver.Item that has the object
 	size  int64
-	blobs []repository.Blob // a part of the Blobs of the object's entry
+	blobs []repository.Blob // the object's share of Entry.Blobs, in the same memory
 }
 
+// chunksOf returns how many chunks an object of this size has. The last chunk may be shorter.
 func chunksOf(size int64) int { return int((size + chunkBytes - 1) / chunkBytes) }
 
 // objectsOf divides the blobs of an entry among the objects of its item. An item that has its bytes
@@ -54,6 +55,8 @@ func objectsOf(it *nameserver.Item, blobs []repository.Blob) (all []object, err 
 // object. The bytes of an object never change, so a chunk with a known source id need not be read
 // again.
 func (o *object) sourceID(chunk int) (id repository.SourceID) {
+	// The id consists of the lineage (the part of the object's id that a move keeps), the number of
+	// the chunk in 2 bytes, and the object's size in 4 bytes.
 	lineage := relocate.LineageOf(o.link.Object)
 	copy(id[:], lineage[:])
 	binary.LittleEndian.PutUint16(id[len(lineage):], uint16(chunk))
@@ -81,9 +84,12 @@ func (v *volume) lookup(ctx context.Context, q cluster.LookupRequest) (it *names
 		it.Entry, it.Data, err = keys.ReadEntry(ctx, q)
 		return err
 	})
+
+	// If the version has parts, fetch them page by page.
+	const defaultLimit = 0
 	for offset := int64(0); err == nil && it.Entry.PartCount > 0 && offset < it.Entry.Size; {
 		var parts []cluster.Part
-		parts, err = keys.Parts(ctx, q.Bucket, q.Key, it.Entry.Table, offset, 0)
+		parts, err = keys.Parts(ctx, q.Bucket, q.Key, it.Entry.Table, offset, defaultLimit)
 		if len(parts) == 0 {
 			break
 		}

@@ -53,7 +53,7 @@ type cutPositions = map[cluster.ServiceID]cluster.CutPosition
 // cut is the state of all name servers of a volume at one moment.
 type cut struct {
 	id      cluster.CutID
-	time    time.Time // taken just after the moment of the cut
+	time    time.Time // a time just after all servers had taken the cut
 	desc    discovery.Volume
 	servers []*cutServer
 	owners  *discovery.SlotOwners
@@ -63,9 +63,9 @@ type cut struct {
 type cutServer struct {
 	cluster.Cutter
 	id       cluster.ServiceID
-	taken    *cluster.TakenCut
-	requests uint64
-	stop     func() // stops the renewals, and cancels the read of the next page
+	taken    *cluster.TakenCut // what the server has answered when it took the cut
+	requests uint64            // the server's count of client requests at its last reply
+	stop     func()            // stops the renewals, and cancels the read of the next page
 }
 
 const (
@@ -78,8 +78,8 @@ const (
 )
 
 // takeCut takes a cut of a volume, and renews it until it is closed. since has the positions of the
-// previous cut. After each renewal, busy is called with the number of client requests since the
-// last renewal.
+// previous cut. After each renewal, busy is called with the number of client requests that the
+// server has got since the renewal before.
 func takeCut(ctx context.Context, v *volume, since cutPositions, busy func(requests uint64)) (c *cut, err error) {
 	limit := firstPause
 	err = v.withRetries(ctx, func() error {
@@ -88,6 +88,7 @@ func takeCut(ctx context.Context, v *volume, since cutPositions, busy func(reque
 		if err != nil {
 			c.close(ctx)
 		}
+		// A pause has ended before the cut was taken, so allow a longer one at the next try.
 		if fault.KindOf(err) == fault.Busy {
 			limit = min(2*limit, cluster.MaxCutPause)
 		}
@@ -107,6 +108,8 @@ func takeCut(ctx context.Context, v *volume, since cutPositions, busy func(reque
 	return c, nil
 }
 
+// take makes one attempt to take the cut on all name servers of the volume. since has the positions
+// of the previous cut, and limit is how long the servers may pause their writes.
 func (c *cut) take(ctx context.Context, v *volume, since cutPositions, limit time.Duration) (err error) {
 	c.desc, err = v.NewestVolume()
 	if err != nil {
@@ -120,6 +123,8 @@ func (c *cut) take(ctx context.Context, v *volume, since cutPositions, limit tim
 		}
 		c.servers = append(c.servers, s)
 	}
+
+	// Finish each step on all servers before the next step begins.
 	for _, step := range [...]cluster.CutStep{cluster.CutOpen, cluster.CutPause, cluster.CutTake} {
 		err := c.all(func(s *cutServer) error {
 			r, err := s.Cut(ctx, cluster.CutRequest{ID: c.id, Step: step, Pause: limit, Since: since[s.id]})
@@ -132,6 +137,8 @@ func (c *cut) take(ctx context.Context, v *volume, since cutPositions, limit tim
 		}
 	}
 	c.time = time.Now()
+
+	// The cut is valid only if no server was added and no slot has moved meanwhile.
 	before := c.desc
 	c.desc, err = v.NewestVolume()
 	if err != nil {
@@ -195,6 +202,7 @@ func (s *cutServer) explain(err error) error {
 	return cutError{fmt.Errorf("name server %s: %w", s.id, err)}
 }
 
+// send sends one step of the cut, such as a renewal, to all its name servers.
 func (c *cut) send(ctx context.Context, step cluster.CutStep) error {
 	return c.all(func(s *cutServer) error {
 		_, err := s.Cut(ctx, cluster.CutRequest{ID: c.id, Step: step})
@@ -227,6 +235,7 @@ func (c *cut) continues() bool {
 	return !slices.ContainsFunc(c.servers, func(s *cutServer) bool { return !s.taken.Continues })
 }
 
+// positions returns where the cut is in the journal of each name server.
 func (c *cut) positions() cutPositions {
 	all := cutPositions{}
 	for _, s := range c.servers {
@@ -254,6 +263,8 @@ func (s *cutServer) entries(ctx context.Context, r cluster.ReadCutRequest) repos
 	var err error
 	ctx, cancel := context.WithCancel(ctx)
 	read := func() { page, err = s.ReadCut(ctx, r) }
+
+	// Extend s.stop, so that closing the cut also ends a running read.
 	stopRenewals := s.stop
 	s.stop = func() {
 		cancel()
@@ -264,6 +275,7 @@ func (s *cutServer) entries(ctx context.Context, r cluster.ReadCutRequest) repos
 	var items []cluster.CutItem
 	more := true
 	return func() (*repository.Entry, error) {
+		// Take the prefetched page when the current one is used up, and prefetch the next.
 		for len(items) == 0 {
 			reading.Wait()
 			if !more || err != nil {
@@ -278,6 +290,7 @@ func (s *cutServer) entries(ctx context.Context, r cluster.ReadCutRequest) repos
 		}
 		item := &items[0]
 		items = items[1:]
+		// The entry's value is the item's value, followed by the bytes of an embedded object.
 		return &repository.Entry{Key: item.Key, Value: append(slices.Clip(item.Value), item.Data...)}, nil
 	}
 }

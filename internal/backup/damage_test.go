@@ -35,17 +35,20 @@ func inWorld(t *testing.T) (*store, *world) {
 	return s, w
 }
 
+// backupWith makes a backup while the faults f are active. It removes the snapshots from before
+// keepSince, unless that is zero.
 func (s *store) backupWith(w *world, f faults, keepSince time.Time) (r Report, err error) {
 	w.during(s.Context(), f, func(ctx context.Context) { r, err = s.Backup.Run(ctx, keepSince) })
 	return r, err
 }
 
+// remove deletes all files of the backend whose names begin with dir.
 func (w *world) remove(dir string) {
 	maps.DeleteFunc(w.files, func(name string, _ memoryFile) bool { return strings.HasPrefix(name, dir) })
 }
 
 // verify verifies the repository, and returns the keys of the damaged objects. Like the command, it
-// leaves a note of damage for the next backup.
+// writes a file into the repository that asks the next backup to repair the damage.
 func (s *store) verify() (affected []string) {
 	repo := must.Get(repository.Open(s.Context(), s.Backend, s.Passphrase))
 	v := Verification{Share: 1, Rate: Unlimited, Bar: &progress.Bar{},
@@ -57,6 +60,8 @@ func (s *store) verify() (affected []string) {
 	return slices.Compact(slices.Sorted(slices.Values(affected)))
 }
 
+// TestHealingTakesNoWrongBytes removes all saved contents. A backup must not heal them while the
+// object servers are down or return wrong bytes, and must heal them once the servers work.
 func TestHealingTakesNoWrongBytes(t *testing.T) {
 	s, w := inWorld(t)
 	want := map[string]string{"bucket/small": padded(1), "bucket/large": strings.Repeat("large", 500_000)}
@@ -68,6 +73,7 @@ func TestHealingTakesNoWrongBytes(t *testing.T) {
 	if _, err := s.backupWith(w, faults{downAt: 1}, time.Time{}); fault.KindOf(err) != fault.Unavailable {
 		t.Errorf("without its object servers the backup returns %v", err)
 	}
+	// With store: 1, every read of an object server goes wrong.
 	if r, _ := s.backupWith(w, faults{store: 1}, time.Time{}); r.Healed > 0 || r.Snapshot.Lost != 2 {
 		t.Errorf("with wrong bytes from each read: %+v, %d lost", r, r.Snapshot.Lost)
 	}
@@ -88,24 +94,29 @@ func healWithZeros(t *testing.T, dir string) {
 	must.Do(os.RemoveAll(filepath.Join(dir, "contents")))
 	lock := must.Get(repository.TakeLock(ctx, backend.Dir(dir), 1, t.TempDir(), func(error) {}))
 	defer lock.Release(ctx)
+	// Heal the removed contents from an intact copy of the repository, but with the zeros.
 	w := must.Get(must.Get(repository.Open(ctx, backend.Dir(dir), "")).NewWriter(ctx, lock))
 	must.Get(w.Repair(ctx, func(ctx context.Context, _ cluster.ServiceID, e *repository.Entry, i int) (
 		repository.SourceID, []byte, error) {
 		data := must.Get(intact.Read(ctx, e.Blobs[i:i+1], nil))[0]
 		if i == len(e.Blobs)-1 {
 			zerosFrom := 0
-			if i%2 == 1 { // such a blob keeps its first half
+			if i%2 == 1 { // a blob with an odd index keeps its first half
 				zerosFrom = len(data) / 2
 			}
 			clear(data[zerosFrom:])
 		}
 		return repository.SourceID{}, data, nil
 	}))
+	// Without an inventory, the next backup checks all files.
 	must.Do(os.RemoveAll(filepath.Join(dir, "inventory")))
 }
 
+// version1 returns a directory with a fresh copy of the golden repository of format version 1.
 func version1(t *testing.T) string { return unzip(t, goldentest.Read(t, "backup.zip", nil)) }
 
+// TestZerosOfEarlierHealing checks that the zeros which release 0.3.0 could write when it healed a
+// blob count as damage in a verification and in a restore, and that the next backup repairs them.
 func TestZerosOfEarlierHealing(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "starts stores on the disk several times")
@@ -119,6 +130,8 @@ func TestZerosOfEarlierHealing(t *testing.T) {
 				t.Errorf("a verification names %s", got)
 			}
 		}
+
+		// A restore must fail, or skip the five damaged objects if the user allows that.
 		r := restoreOf(t, s.Backend, "")
 		if _, err := r.Store(t.Context(), NewStore{Dir: t.TempDir(), Config: newHost(t), Log: quiet}); !errors.Is(err,
 			errDamaged) {
@@ -140,6 +153,8 @@ func TestZerosOfEarlierHealing(t *testing.T) {
 	}
 }
 
+// TestRepositoryChangesUnderABackup damages a random file before each backup, and another one while
+// the backup runs. Each new snapshot must still be restorable.
 func TestRepositoryChangesUnderABackup(t *testing.T) {
 	longtest.OrRace(t, "starts stores on the disk several times")
 	s, w := inWorld(t)
@@ -180,11 +195,14 @@ func TestTouchedFileIsRead(t *testing.T) {
 	}
 }
 
+// TestEmptiedRepository checks that a backup refuses to start over in a backend that has lost its
+// files, unless NewRepository allows it.
 func TestEmptiedRepository(t *testing.T) {
 	s, w := inWorld(t)
 	s.backup()
 	files := maps.Clone(w.files)
 	clear(w.files)
+	// The first run notices that its open repository is gone. The second finds none.
 	s.refuses("are gone")
 	s.refuses("--new-repository")
 
@@ -196,6 +214,7 @@ func TestEmptiedRepository(t *testing.T) {
 	w.remove("points/")
 	s.refuses("--new-repository")
 
+	// NewRepository allows one new repository, and not a second one.
 	s.NewRepository = true
 	s.backup()
 	clear(w.files)
@@ -217,8 +236,8 @@ func TestEmptiedDirectory(t *testing.T) {
 	s.Backend = backend.Dir(dir)
 	s.backup()
 
-	// After a backup the store itself knows the directory, even after a restore and under another
-	// path.
+	// The store itself has now recorded dir. It must still know it after a restore from another
+	// repository, and if dir is emptied and reached through a symbolic link.
 	s.Backend = backend.Dir(t.TempDir())
 	s.repo = nil
 	s.backup()
@@ -228,6 +247,8 @@ func TestEmptiedDirectory(t *testing.T) {
 	s.refuses("--new-repository")
 }
 
+// TestFullRepositoryKeepsTheLastWholeBackup damages the newest of three snapshots. A prune on a
+// full backend must then keep the second snapshot, which is the last that can be restored.
 func TestFullRepositoryKeepsTheLastWholeBackup(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "starts stores on the disk several times")
@@ -245,6 +266,7 @@ func TestFullRepositoryKeepsTheLastWholeBackup(t *testing.T) {
 			older := maps.Clone(w.files)
 			s.do("PUT bucket/a", padded(3))
 			s.backup()
+			// Overwrite the files in dir that the third backup has added.
 			for _, name := range w.below(dir) {
 				if older[name].data == nil {
 					w.put(name, []byte("junk"))
@@ -264,14 +286,15 @@ func TestFullRepositoryKeepsTheLastWholeBackup(t *testing.T) {
 }
 
 // TestRotOnAFullRepository flips a bit that no listing shows, in a repository that is too full for
-// a note of damage. The prune must keep the old snapshot, and RequestFullCheck must make the next
-// backup heal the damage.
+// a verification to record the damage there. The prune must keep the old snapshot, and
+// RequestFullCheck must make the next backup heal the damage.
 func TestRotOnAFullRepository(t *testing.T) {
 	s, w := inWorld(t)
 	s.do("PUT bucket/a", padded(1))
 	s.backup()
 	s.do("PUT bucket/a", padded(2))
 	s.backup()
+	// Flip a bit in the second pack, which the newest snapshot needs.
 	w.files[w.below("contents")[1]].data[0] ^= 1
 	if r, err := s.backupWith(w, faults{room: 1}, time.Now()); r.Removed > 0 || fault.KindOf(err) != fault.NoSpace {
 		t.Errorf("%d backups are removed: %v", r.Removed, err)
@@ -288,12 +311,14 @@ func TestUnreadablePoolFile(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "starts stores on the disk several times")
 	s := serve(t, t.TempDir())
+	// Do not wait for the servers' mount to recover.
 	s.opened = func(v *volume) { v.grace = 0 }
 	s.do("PUT bucket", "")
 	s.do("PUT bucket/tiny", "is with its name")
 	for n := range 40 {
 		s.do(fmt.Sprint("PUT bucket/", n), fmt.Sprintf("%300000d", n))
 	}
+	// Restart the store, so that the objects are in the pool files and in no cache.
 	must.Do(s.server.Close())
 	s.start()
 	for _, name := range must.Get(filepath.Glob(s.Env.Path + "/services/*/*/*/pool-*")) {
@@ -308,9 +333,12 @@ func TestUnreadablePoolFile(t *testing.T) {
 	restored(t, restoreOf(t, s.Backend, "")).has(map[string]string{"bucket/tiny": "is with its name"})
 }
 
+// TestReadsThatOnlyTimeOut checks that a server counts as hanging only while its reads have failed
+// slowly for longer than the limit.
 func TestReadsThatOnlyTimeOut(t *testing.T) {
 	t.Parallel()
 	var server trouble
+	// A read that began a minute ago fails now.
 	server.failed(time.Now().Add(-time.Minute))
 	if server.hangs(75*time.Second) || !server.hangs(30*time.Second) {
 		t.Error("a minute of timeouts is not measured")
@@ -340,6 +368,8 @@ func (be archivedBackend) ReadAt(ctx context.Context, name string, b []byte, off
 	return be.Backend.ReadAt(ctx, name, b, offset)
 }
 
+// TestArchivedContents checks that a backup and a verification fail if the backend has moved the
+// contents to an archive, even if they would not read any contents.
 func TestArchivedContents(t *testing.T) {
 	longtest.OrRace(t, "starts a store on the disk for one rare case")
 	s, w := inWorld(t)
@@ -348,7 +378,8 @@ func TestArchivedContents(t *testing.T) {
 	s.Backend = archivedBackend{w}
 	s.repo = nil
 	s.refuses("lifecycle rules")
-	if _, err := s.repo.Verify(t.Context(), 0, func(int64) {}); !errors.Is(err, backend.ErrArchived) {
+	const noSample = 0
+	if _, err := s.repo.Verify(t.Context(), noSample, func(int64) {}); !errors.Is(err, backend.ErrArchived) {
 		t.Errorf("a verification of no sample returns %v", err)
 	}
 }

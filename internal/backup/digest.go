@@ -14,8 +14,9 @@ import (
 	"ostor/nameserver"
 )
 
-// A seal shows that a blob is as the backup wrote it. It does not show that the backup had the
-// right bytes. So each copy is compared with a digest that is older than the copy:
+// The repository's own check of a blob shows that it is as the backup wrote it. It does not show
+// that the backup had the right bytes. So each copy is compared with a digest that is older than
+// the copy:
 //
 //   - A backup compares an object with the CRC32C that its server has kept since the upload. A
 //     small object is compared with the checksum in its name instead, which saves a call. The entry
@@ -38,12 +39,13 @@ func (o *object) sum() uint32 {
 		parts[i] = s3.PartChecksum{Value: binary.BigEndian.AppendUint32(nil, b.Sum), Size: int64(o.bytesOf(i, i+1))}
 	}
 	// This cannot fail, because all values have the right length.
-	whole, _ := s3.CombineChecksums(s3.ChecksumCRC32C, false, parts)
+	const composite = false
+	whole, _ := s3.CombineChecksums(s3.ChecksumCRC32C, composite, parts)
 	return binary.BigEndian.Uint32(whole.Value)
 }
 
-// digest is a checksum or an MD5 of an object's stored bytes, taken from the object's name. The
-// zero value means that there is none.
+// digest is a checksum or an MD5 of an object's stored bytes, as the name server has kept it since
+// the upload. The zero value means that there is none.
 type digest struct {
 	algorithm s3.ChecksumAlgorithm
 	value     []byte
@@ -55,12 +57,14 @@ func checksumOf(it *nameserver.Item) digest {
 	if it.Entry.Encrypted || len(it.Parts) > 0 {
 		return digest{}
 	}
-	return digestOf(it.Entry.Checksum, "")
+	const noETag = ""
+	return digestOf(it.Entry.Checksum, noETag)
 }
 
 // digestOf returns the checksum c as a digest if it is usable, and otherwise the ETag if that looks
 // like an MD5. The checksum is preferred, because an imported ETag may only look like an MD5.
 func digestOf(c cluster.Checksum, etag string) digest {
+	// A checksum is usable if it covers the bytes themselves, and this release knows its algorithm.
 	if len(c.Value) > 0 && !c.Composite && c.Algorithm <= cluster.ChecksumXXHASH128 {
 		return digest{s3.ChecksumAlgorithm(c.Algorithm), c.Value}
 	}
@@ -78,30 +82,36 @@ func (d digest) confirms(data []byte) bool {
 // allows reports whether data matches the digest. A zero digest allows any data.
 func (d digest) allows(data []byte) bool { return d.value == nil || d.confirms(data) }
 
+// setJudge makes the repository call judge when it needs to know whether a doubtful blob is wrong.
 func setJudge(repo *repository.Repository) {
 	repo.CheckDoubtful = func(ctx context.Context, e *repository.Entry) ([]repository.Ref, error) {
 		return judge(ctx, repo, e)
 	}
 }
 
-// judge implements repository.Repository.CheckDoubtful. It compares each part with its checksum or
-// ETag.
+// judge returns those doubtful blobs of an entry whose bytes are wrong. It finds them by comparing
+// each part of the object with the part's checksum or ETag. It implements
+// repository.Repository.CheckDoubtful.
 func judge(ctx context.Context, repo *repository.Repository, e *repository.Entry) (wrong []repository.Ref, err error) {
 	it, objects, err := decode(e)
 	if err != nil {
 		return nil, err
 	}
 	parts := it.Parts
+	// An object without parts is treated as one part.
 	if len(parts) == 0 {
 		parts = []cluster.Part{{Content: it.Entry.Content, ETag: it.Entry.ETag, Checksum: it.Entry.Checksum}}
 	}
 	for i := range parts {
+		// Collect the blobs of this part, which may consist of several objects.
 		var blobs []repository.Blob
 		for range parts[i].Objects {
 			blobs = append(blobs, objects[0].blobs...)
 			objects = objects[1:]
 		}
 		d := digestOf(parts[i].Checksum, parts[i].ETag)
+		// The digest of an encrypted part does not cover the stored bytes, and refute takes a zero
+		// digest to mean such a part. A plain part without a digest cannot be judged.
 		if it.Entry.Encrypted {
 			d = digest{}
 		} else if d.value == nil {
@@ -121,7 +131,7 @@ func judge(ctx context.Context, repo *repository.Repository, e *repository.Entry
 // with a part of one, so zeros at its end show that it is wrong.
 func (d digest) refute(ctx context.Context, repo *repository.Repository,
 	blobs []repository.Blob) ([]repository.Ref, error) {
-	const enoughOfATag = 8
+	const enoughOfATag = 8 // this many random bytes are practically never all zero
 	var doubtful []repository.Ref
 	var h hash.Hash
 	if d.value != nil {
@@ -132,7 +142,8 @@ func (d digest) refute(ctx context.Context, repo *repository.Repository,
 		if err != nil {
 			return nil, err
 		}
-		if data[0] == nil && h != nil { // a blob is lost, so the digest cannot judge the others
+		// If a blob is lost, the digest of all blobs cannot tell whether the others are right.
+		if data[0] == nil && h != nil {
 			return nil, nil
 		}
 		// Without a digest, a very short blob proves nothing: a few random bytes can all be zero.

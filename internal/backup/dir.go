@@ -37,8 +37,8 @@ func (b *Backup) PrepareDir(ctx context.Context, say, warn func(string)) error {
 		return err
 	}
 	if remains, err := repository.HasRemains(ctx, dir); remains || err != nil {
-		// Accept the remains of a former repository here. The backup refuses them with better
-		// advice.
+		// The files are the remains of a former repository. Do not refuse them here, because the
+		// backup will refuse them with better advice.
 		return err
 	}
 	return fault.New(fault.Exists, "%s has other files: name a new directory, such as %s", dir,
@@ -50,17 +50,21 @@ func (b *Backup) PrepareDir(ctx context.Context, say, warn func(string)) error {
 func (b *Backup) RunChecked(ctx context.Context, keepSince time.Time) (Report, error) {
 	dir, isDir := b.Backend.(backend.Dir)
 	if isDir {
-		if err := b.checkDir(string(dir), !repository.Exists(ctx, dir)); err != nil {
+		isNew := !repository.Exists(ctx, dir)
+		if err := b.checkDir(string(dir), isNew); err != nil {
 			return Report{}, err
 		}
 	}
 	r, err := b.Run(ctx, keepSince)
+	// Remember the directory's file system, so that a later backup notices if it is not mounted.
 	if isDir && r.Snapshot != nil {
 		names.RememberDir(b.Env, string(dir))
 	}
 	return r, err
 }
 
+// checkDir refuses a directory that is inside the store, or that has no repository (empty) and
+// whose file system seems not to be mounted.
 func (b *Backup) checkDir(dir string, empty bool) error {
 	err := names.CheckDir(b.Env, dir, empty)
 	if fault.KindOf(err) == fault.Unavailable { // the directory's file system is not mounted
@@ -74,7 +78,8 @@ func (b *Backup) checkDir(dir string, empty bool) error {
 // creates only the last element of the path, and nothing in a directory that looks like an unused
 // mount point.
 func (b *Backup) makeDir(dir string, say, warn func(string)) error {
-	if err := b.checkDir(dir, true); err != nil {
+	const empty = true
+	if err := b.checkDir(dir, empty); err != nil {
 		return err
 	}
 	known, err := daemon.KnowsBackupDir(b.Env.Config, dir)
@@ -120,6 +125,7 @@ func IsNewDir(c daemon.Config, dir string) bool {
 	return err == nil && !known
 }
 
+// sameDevice reports whether two paths exist and are on the same file system.
 func sameDevice(a, b string) bool {
 	var first, second unix.Stat_t
 	return unix.Stat(a, &first) == nil && unix.Stat(b, &second) == nil && first.Dev == second.Dev

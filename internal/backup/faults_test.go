@@ -17,13 +17,16 @@ import (
 	"ostor/internal/fault"
 )
 
-// faults says what goes wrong during one command. The zero value lets it work.
+// faults says what goes wrong during one command. The zero value means that nothing does.
 type faults struct {
-	backend, store float64 // the share of requests that fail, or get wrong bytes
-	room           int     // how many bytes the backend can hold; 0 = no limit
-	killAt         int     // the command is killed at this request to the backend; 0 = never
-	downAt         int     // the object servers stop answering at this request to them; 0 = never
-	sabotageAt     int     // a file is spoiled after this many writes of packs and snapshots; 0 = never
+	// backend and store are the shares of the requests that go wrong, at the backend and at the
+	// object servers.
+	backend, store float64
+
+	room       int // how many bytes the backend can hold; 0 = no limit
+	killAt     int // the command is killed at this request to the backend; 0 = never
+	downAt     int // the object servers stop answering at this request to them; 0 = never
+	sabotageAt int // a file is spoiled after this many writes of packs and snapshots; 0 = never
 }
 
 // world is a backend in memory, and also a proxy in front of the object servers. It injects faults
@@ -71,6 +74,7 @@ func (w *world) during(ctx context.Context, f faults, command func(context.Conte
 
 func (w *world) String() string { return "memory" }
 
+// happens returns true with the probability share.
 func (w *world) happens(share float64) bool { return w.rand.Float64() < share }
 
 // countDown decrements a counter, and reports whether it has just reached zero.
@@ -92,6 +96,7 @@ func (w *world) request() error {
 	return nil
 }
 
+// size returns the total size of the backend's files.
 func (w *world) size() (n int) {
 	for _, f := range w.files {
 		n += len(f.data)
@@ -99,6 +104,7 @@ func (w *world) size() (n int) {
 	return n
 }
 
+// put stores a file with a new time, and returns its stamp. It injects no fault.
 func (w *world) put(name string, data []byte) backend.Stamp {
 	w.clock++
 	w.files[name] = memoryFile{data, w.clock}
@@ -115,6 +121,8 @@ func (w *world) Write(_ context.Context, name string, data []byte) (backend.Stam
 		return "", fault.New(fault.NoSpace, "the backend is full")
 	}
 	stamp := w.put(name, bytes.Clone(data))
+
+	// Damage a random file if this is the write at which the test has asked for that.
 	dir, _, _ := strings.Cut(name, "/")
 	isPackOrSnapshot := slices.Contains([]string{"contents", "names", "points"}, dir)
 	if isPackOrSnapshot && countDown(&w.sabotageAt) {
@@ -169,6 +177,7 @@ func (w *world) List(_ context.Context, dir string) (files []backend.File, _ err
 	return files, nil
 }
 
+// below returns the sorted names of the files that begin with dir, without empty files.
 func (w *world) below(dir string) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(w.files)), func(name string) bool {
 		return !strings.HasPrefix(name, dir) || len(w.files[name].data) == 0
@@ -190,11 +199,15 @@ func (w *world) spoil(silent bool) (what string) {
 	if len(names) == 0 {
 		return "nothing"
 	}
+
+	// Choose a file. Its copies have the same name up to the last period.
 	slices.SortFunc(names, func(a, b string) int { return int(w.files[b].touched - w.files[a].touched) })
 	chosen := names[w.rand.IntN(1+w.rand.IntN(len(names)))]
 	stem := chosen[:strings.LastIndexByte(chosen, '.')]
 	how := w.rand.IntN(3)
 	all := w.happens(.6)
+
+	// Flip a bit. Unless the change is silent, also remove, truncate or rewrite the file.
 	for _, name := range names {
 		isChosen := name == chosen || (all && strings.HasPrefix(name, stem))
 		if !isChosen {
@@ -228,6 +241,7 @@ func (w *world) connect(v *volume) {
 	}
 }
 
+// faultyServers wraps each real object server in a faultyServer.
 type faultyServers struct {
 	*world
 	real cluster.ObjectServers
@@ -238,6 +252,7 @@ func (s faultyServers) ObjectServer(id cluster.ServiceID) (cluster.ObjectServer,
 	return faultyServer{server, s.world}, err
 }
 
+// faultyServer is an object server whose reads and writes fail as its world decides.
 type faultyServer struct {
 	cluster.ObjectServer
 	world *world
@@ -253,6 +268,8 @@ const (
 
 var errDown = fault.New(fault.Unavailable, "the object server does not answer")
 
+// request decides how a request for an object ends: way is works or one of the three failures.
+// rotten reports whether the object is unreadable for good. err is errDown if no server answers.
 func (s faultyServer) request(id cluster.ObjectID) (way int, rotten bool, err error) {
 	w := s.world
 	w.mu.Lock()
@@ -279,12 +296,15 @@ func (s faultyServer) ReadObject(ctx context.Context, id cluster.ObjectID, offse
 	if err != nil {
 		return err
 	}
-	if rotten && id[len(id)-1]%2 == 0 { // half of the rotten objects fail in each way
+	// An unreadable object fails in one of two ways, which the last bit of its id chooses.
+	if rotten && id[len(id)-1]%2 == 0 {
 		return fault.New(fault.Corrupt, "a bit has flipped")
 	}
 	if rotten {
 		return fault.New(fault.Unavailable, "the pool file cannot be opened")
 	}
+
+	// Read the real bytes, and then flip a bit or drop the second half if the request is to fail.
 	var b bytes.Buffer
 	if err := s.ObjectServer.ReadObject(ctx, id, offset, length, &b); err != nil {
 		return err
@@ -324,6 +344,7 @@ func (s faultyServer) CreateObject(ctx context.Context, id cluster.ObjectID, siz
 		data[len(data)/2] ^= 1
 	}
 	info, err := s.ObjectServer.CreateObject(ctx, id, size, bytes.NewReader(data))
+	// The object is created, but the reply gets lost.
 	if err == nil && way == breaksOff {
 		err = errDown
 	}

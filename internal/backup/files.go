@@ -26,9 +26,9 @@ import (
 	"ostor/internal/ops/clusterkey"
 )
 
-// A snapshot also has some files of the store. The key of such an entry is the file's name in the
-// store. The value is a stamp of the file's size and time, followed by the hash of each piece. So
-// if a log has grown, only its last pieces are saved again.
+// A snapshot also has some files of the store, each saved in pieces of pieceBytes. The key of a
+// file's entry is its name in the store. The value has the file's size and time in stampBytes,
+// followed by the hash of each piece. So if a log has grown, only its last pieces are saved again.
 const (
 	pieceBytes = 256 << 10
 	stampBytes = 16
@@ -52,6 +52,7 @@ func (r *run) saveFiles(ctx context.Context, base repository.Tree) (t repository
 
 // tryFiles compares the files of the store with base, and writes a run of the changes.
 func (r *run) tryFiles(ctx context.Context, base repository.Tree) (t repository.Tree, err error) {
+	// Collect the names of all files to save: the keys and settings, and the logs.
 	control, err := controlFiles(r.Env)
 	if err != nil {
 		return t, err
@@ -67,6 +68,8 @@ func (r *run) tryFiles(ctx context.Context, base repository.Tree) (t repository.
 		}
 	}
 	slices.Sort(names)
+
+	// Go through the saved files (old) and the store's files (now) side by side, by name.
 	next := repository.Pairs(r.repo.Entries(ctx, base.Runs, nil), func() (e *repository.Entry, _ error) {
 		if len(names) > 0 {
 			e = &repository.Entry{Key: []byte(names[0])}
@@ -84,8 +87,10 @@ func (r *run) tryFiles(ctx context.Context, base repository.Tree) (t repository.
 		case old != nil && string(old.Key) == daemon.RestoredKMSFile && r.writer.CanKeep(old):
 			// Keep the saved KMS keys, although this backup was started without --kms.
 		case old != nil:
+			// The file is gone. An entry without a value marks its removal.
 			err = out.Add(&repository.Entry{Key: old.Key})
 		case err == nil:
+			// Both lists have ended.
 			added, err := out.Close()
 			if err != nil {
 				return t, err
@@ -109,6 +114,8 @@ func controlFiles(e *daemon.Env) (map[string][]byte, error) {
 			return nil, fmt.Errorf("read the keys of --kms: %w", err)
 		}
 	}
+
+	// Add the store's records about its backups, which are empty files.
 	for _, prefix := range [...]string{identityPrefix, backendPrefix, begunPrefix} {
 		ids, err := records(e.FS, prefix)
 		if err != nil {
@@ -118,6 +125,8 @@ func controlFiles(e *daemon.Env) (map[string][]byte, error) {
 			files[recordFile(prefix, id)] = nil
 		}
 	}
+
+	// Add the cluster-wide settings, if any were ever published.
 	settings, err := discovery.LoadSettings(e.FS)
 	if err == nil && settings.Epoch > 0 {
 		files[settings.File()] = settings.Append(nil)
@@ -125,10 +134,11 @@ func controlFiles(e *daemon.Env) (map[string][]byte, error) {
 	return files, err
 }
 
-// saveFile adds a file to out, unless the saved entry old is still right. control has the contents
-// of the control files, and all other files are logs. A log with an unchanged size and time is not
-// read. Both are taken before the bytes, so a line that is added meanwhile makes the next backup
-// read the log again.
+// saveFile adds the file with the name now.Key to out, unless its saved entry old is still right.
+// control has the contents of the keys and settings, and all other files are logs.
+//
+// A log with an unchanged size and time is not read. Size and time are taken before the bytes, so a
+// line that is added meanwhile makes the next backup read the log again.
 func (r *run) saveFile(out *repository.RunWriter, old, now *repository.Entry, control map[string][]byte) error {
 	if old == nil || !r.writer.CanKeep(old) {
 		old = &repository.Entry{}
@@ -147,6 +157,8 @@ func (r *run) saveFile(out *repository.RunWriter, old, now *repository.Entry, co
 		if err != nil {
 			return err
 		}
+		// The value begins with the size and the time. If the old value does too, the log is
+		// unchanged.
 		binary.LittleEndian.PutUint64(now.Value, uint64(info.Size()))
 		binary.LittleEndian.PutUint64(now.Value[8:], uint64(info.ModTime().UnixNano()))
 		content = uncached{f}
@@ -165,8 +177,9 @@ type uncached struct{ fsbackend.File }
 
 func (f uncached) ReadAt(p []byte, offset int64) (int, error) { return f.ReadUncachedAt(p, offset) }
 
-// savePieces stores the pieces of a file that differ from the pieces at the same position in old.
-// They are stored like names, compressed and twice, because a store is useless without its keys.
+// savePieces reads a file piece by piece, and appends the hash and the blob of each piece to the
+// entry now. It stores only the pieces that differ from those at the same position in old. They are
+// stored like names, compressed and twice, because a store is useless without its keys.
 func (r *run) savePieces(old, now *repository.Entry, content io.ReaderAt) error {
 	piece := make([]byte, pieceBytes)
 	for i := 0; len(piece) == pieceBytes; i++ {
@@ -181,8 +194,8 @@ func (r *run) savePieces(old, now *repository.Entry, content io.ReaderAt) error 
 		r.read.Add(int64(n))
 		var ref repository.Ref
 		sum := sha256.Sum256(piece)
-		// now.Value has the hashes of the earlier pieces, so this piece's old hash comes right
-		// after.
+		// Reuse the old blob if the piece has the same hash as before. now.Value ends with the
+		// previous piece's hash, so its length is the position of this piece's hash in old.Value.
 		oldHashes := old.Value[min(len(now.Value), len(old.Value)):]
 		if i < len(old.Blobs) && bytes.HasPrefix(oldHashes, sum[:]) {
 			ref = old.Blobs[i].Ref
@@ -214,6 +227,7 @@ func restoreFile(ctx context.Context, repo *repository.Repository, fsys fsbacken
 			if err != nil {
 				return err
 			}
+			// The entry's value has the file's size and time, and then the hash of each piece.
 			sum := sha256.Sum256(piece)
 			if !bytes.HasPrefix(e.Value[min(stampBytes+i*len(sum), len(e.Value)):], sum[:]) {
 				return fault.New(fault.Corrupt, "its bytes are not those that were saved")
@@ -250,6 +264,7 @@ func createFile(fsys fsbackend.FS, name string, fill func(io.Writer) error) erro
 	return syncParents(fsys, name)
 }
 
+// syncParents syncs each directory above a file, up to the root of the file system.
 func syncParents(fsys fsbackend.FS, name string) (err error) {
 	for name != "" && err == nil {
 		name = name[:max(strings.LastIndexByte(name, '/'), 0)]

@@ -23,7 +23,7 @@ type Finder struct {
 	store   fsbackend.FS
 	backend *boundedBackend
 
-	view atomic.Pointer[view] // nil = there is no view that can be trusted
+	view atomic.Pointer[view] // the cached listing of the repository; nil if none can be trusted
 
 	// lock is a mutex that a context can interrupt. It is held while a view is made, and guards the
 	// fields from repo to failed.
@@ -32,8 +32,9 @@ type Finder struct {
 	history *searchedHistory // what earlier searches have learnt about repo
 	expiry  *time.Timer      // drops the view after viewAge
 
-	// failure is why the last view could not be made. A search for damage that was found before the
-	// time failed gets this error without a new attempt.
+	// failure is the error of the last attempt to make a view, and failed is the time of that
+	// attempt. A search for damage that was found before that time gets this error without a new
+	// attempt.
 	failure error
 	failed  time.Time
 
@@ -41,7 +42,7 @@ type Finder struct {
 	// the repository at any time.
 	blobs cache.Cache[repository.Blob, []byte]
 
-	sievePrints int // the capacity of a sieve, which tests can lower
+	sievePrints int // how many fingerprints the filter over saved names holds; tests lower it
 }
 
 // view is the repository as of one listing.
@@ -52,15 +53,15 @@ type view struct {
 	newest    *repository.Snapshot // the newest snapshot that can be read
 
 	history *searchedHistory
-	sieve   *sieve // is handed on to the next view, and dropped when a view expires
+	sieve   *sieve // a filter over the saved names, which the next view takes over unless this one expires
 }
 
 const (
 	// viewAge is how long a view is kept. A view takes memory, and a prune may remove its snapshot.
 	viewAge = 10 * time.Minute
 
-	// keepRefusal is how long a refusal is returned without a new attempt, because each try of a
-	// wrong passphrase takes 128 MiB.
+	// keepRefusal is how long a search gets the last fault.Denied without a new attempt to open the
+	// repository. Each try of a wrong passphrase takes 128 MiB.
 	keepRefusal = 10 * time.Second
 
 	// maxListings is how often one search lists the repository while prunes remove what it reads.
@@ -86,7 +87,8 @@ func (f *Finder) Find(ctx context.Context, s cluster.Sought) (cluster.SavedObjec
 		return nil, err
 	}
 
-	// Try the cached view first, which needs no new listing.
+	// Try the cached listing of the repository first, and search it only under the object's own
+	// names.
 	if v := f.view.Load(); v != nil {
 		if o, _ := v.byName(ctx, &s); o != nil {
 			return &savedObject{*o, f, v.repo}, nil
@@ -94,8 +96,8 @@ func (f *Finder) Find(ctx context.Context, s cluster.Sought) (cluster.SavedObjec
 	}
 	s.Anywhere = s.Anywhere || s.Renamed //nolint:staticcheck // this keeps the old field working
 
-	// Search a view that is newer than the damage. If the search meets damaged or missing files, a
-	// prune may have removed them, so list again.
+	// Search a listing that was made after the damage was found. If the search meets damaged or
+	// missing files, a prune may have removed them, so list again.
 	var last *view
 	since := s.Since
 	for listings := 1; ; listings++ {
@@ -129,6 +131,7 @@ func (f *Finder) Find(ctx context.Context, s cluster.Sought) (cluster.SavedObjec
 // viewAfter returns a view that was listed after since. It makes a new view if the current one is
 // older.
 func (f *Finder) viewAfter(ctx context.Context, since time.Time) (*view, error) {
+	// Take the lock, unless ctx ends first.
 	select {
 	case f.lock <- struct{}{}:
 		defer func() { <-f.lock }()
@@ -138,6 +141,7 @@ func (f *Finder) viewAfter(ctx context.Context, since time.Time) (*view, error) 
 	if v := f.view.Load(); v != nil && v.listed.After(since) {
 		return v, nil
 	}
+	// Do not repeat an attempt that has failed since then.
 	if f.failed.After(since) {
 		return nil, f.failure
 	}
@@ -145,10 +149,13 @@ func (f *Finder) viewAfter(ctx context.Context, since time.Time) (*view, error) 
 	if err != nil && ctx.Err() == nil {
 		f.failure = err
 		f.failed = time.Now()
+		// Date a refusal into the future, so that it is not retried for keepRefusal.
 		if fault.KindOf(err) == fault.Denied {
 			f.failed = f.failed.Add(keepRefusal)
 		}
 	}
+
+	// Cache the view for viewAge. After a failure v is nil, which drops the old view.
 	f.view.Store(v)
 	if f.expiry == nil {
 		f.expiry = time.AfterFunc(viewAge, func() { f.view.Store(nil) })
@@ -157,6 +164,9 @@ func (f *Finder) viewAfter(ctx context.Context, since time.Time) (*view, error) 
 	return v, err
 }
 
+// newView lists the repository's snapshots, and reads the newest intact one. It opens the
+// repository at the first call, and again if another repository has replaced it. The caller holds
+// f.lock.
 func (f *Finder) newView(ctx context.Context) (v *view, err error) {
 	if f.repo != nil {
 		if err := f.repo.CheckHeaders(ctx); errors.Is(err, repository.ErrGone) {
@@ -173,6 +183,7 @@ func (f *Finder) newView(ctx context.Context) (v *view, err error) {
 		f.history = newSearchedHistory()
 	}
 	v = &view{repo: f.repo, listed: time.Now(), history: f.history, sieve: newSieve(f.sievePrints)}
+	// Keep what the previous view has learnt about the saved names of the same repository.
 	if last := f.view.Load(); last != nil && last.repo == v.repo {
 		v.sieve = last.sieve
 	}
@@ -190,12 +201,13 @@ func (f *Finder) newView(ctx context.Context) (v *view, err error) {
 	return v, nil
 }
 
+// open opens the repository with the server's passphrase, and checks that it belongs to this store.
 func (f *Finder) open(ctx context.Context) (*repository.Repository, error) {
 	key, err := passphrase.OfServer(f.config)
 	if err != nil {
 		return nil, err
 	}
-	// Do not warn about a flaw of the key here, because each backup does that.
+	// Discard warnings about an unfit passphrase, because each backup gives them.
 	repo, _, err := key.Open(ctx, f.backend, repository.OpenSparse, func(string) {})
 	if errors.Is(err, repository.ErrNone) {
 		// Report a temporary error, because the directory may be a mount point whose disk comes
@@ -229,7 +241,9 @@ func CheckAccess(ctx context.Context, c daemon.Config) error {
 	if err != nil {
 		return err
 	}
-	_, err = repository.OpenSparse(ctx, newBoundedBackend(c), "")
+	const noPassphrase = ""
+	_, err = repository.OpenSparse(ctx, newBoundedBackend(c), noPassphrase)
+	// It is no error if no backup was made yet, or if only the passphrase was missing.
 	if errors.Is(err, repository.ErrNone) {
 		return nil
 	}

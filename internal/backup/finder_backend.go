@@ -30,7 +30,7 @@ type boundedBackend struct {
 	running chan struct{} // a semaphore that limits the concurrent requests
 
 	opened  atomic.Pointer[backend.Backend]
-	failure atomic.Pointer[backendFailure] // nil after a request that has worked
+	failure atomic.Pointer[backendFailure] // set while the backend is unreachable, and otherwise nil
 }
 
 type backendFailure struct {
@@ -78,6 +78,8 @@ func (b *boundedBackend) Scan(ctx context.Context, dir string, fn func(backend.F
 			return fn(f)
 		})
 	})
+
+	// Replace fn, so that a request that still runs stops at its next file.
 	mu.Lock()
 	defer mu.Unlock()
 	fn = func(backend.File) error { return context.Canceled }
@@ -118,6 +120,8 @@ func request[T any](ctx context.Context, b *boundedBackend, size int,
 		value T
 		err   error
 	}
+
+	// Wait for a free place among the running requests, and send from a goroutine.
 	done := make(chan result, 1)
 	select {
 	case b.running <- struct{}{}:
@@ -132,12 +136,17 @@ func request[T any](ctx context.Context, b *boundedBackend, size int,
 		}()
 	case <-limited.Done():
 	}
+
+	// Wait for the result, but not longer than the timeout.
 	var r result
 	select {
 	case r = <-done:
 	case <-limited.Done():
 		r.err = fault.New(fault.Unavailable, "%s does not answer", b)
 	}
+
+	// Remember whether the backend is reachable. A request that the caller has cancelled proves
+	// nothing.
 	if fault.KindOf(r.err) != fault.Unavailable {
 		b.failure.Store(nil)
 	} else if ctx.Err() == nil {
@@ -146,6 +155,7 @@ func request[T any](ctx context.Context, b *boundedBackend, size int,
 	return r.value, r.err
 }
 
+// open returns the wrapped backend, and opens it at the first use.
 func (b *boundedBackend) open(ctx context.Context) (backend.Backend, error) {
 	if be := b.opened.Load(); be != nil {
 		return *be, nil

@@ -37,8 +37,10 @@ func BenchmarkFind(b *testing.B) {
 			var peak uint64
 			debug.FreeOSMemory()
 			before := heapBytes()
+			// Sample the heap each millisecond, to find its peak.
 			stop := pause.Every(time.Millisecond, func() { peak = max(peak, heapBytes()) })
 			for i := 1; b.Loop(); i++ {
+				// A large step spreads the searches over all objects.
 				it, want := benchItem(i * 7_654_321 % n)
 				begun := time.Now()
 				got := make([]byte, len(want))
@@ -72,8 +74,10 @@ func heapBytes() uint64 {
 	return s[0].Value.Uint64()
 }
 
+// benchItem returns the ith of a series of invented objects, and its 12 bytes of content.
 func benchItem(i int) (*nameserver.Item, []byte) {
 	id := cluster.ObjectID{1}
+	// The multiplication makes the second half of the id look random, as in a real id.
 	binary.LittleEndian.PutUint64(id[8:], uint64(i+1)*0x9e3779b97f4a7c15)
 	data := id[4:]
 	return &nameserver.Item{In: 7, Entry: cluster.Entry{Key: fmt.Sprintf("photos/2026/%05d/img-%09d.jpg", i/1000, i),
@@ -107,6 +111,8 @@ func saveObjects(b testing.TB, e *daemon.Env, n int) {
 	must.Do(w.Finish(ctx))
 }
 
+// fillRepository creates a repository with n objects. It adds empty files with the names of packs
+// and snapshots, so that listings take as long as in a large repository.
 func fillRepository(b *testing.B, e *daemon.Env, n int) {
 	saveObjects(b, e, n)
 	dir := e.Config.BackupDir
@@ -115,6 +121,7 @@ func fillRepository(b *testing.B, e *daemon.Env, n int) {
 		must.Do(os.MkdirAll(filepath.Dir(name), 0o700))
 		must.Do(os.WriteFile(name, nil, 0o600))
 	}
+	// Add one pack for each 16 objects, and two copies of a snapshot for each 232.
 	for i := range n / 16 {
 		touch("contents/%02x/%016x-%016[2]x.%028[2]x", byte(i), i+1)
 	}

@@ -38,11 +38,12 @@ type searchedHistory struct {
 
 // knownSnapshot has the runs of the volumes of a snapshot.
 type knownSnapshot struct {
-	number     int // counts the snapshots in the order in which they became known
-	parent     string
-	all, added []repository.Run
+	number     int              // 0 for the first snapshot that became known, 1 for the next, and so on
+	parent     string           // the id of the parent snapshot
+	all, added []repository.Run // the runs with all names, and those with the changes since the parent
 }
 
+// searchKey identifies the object that a search was for.
 type searchKey struct {
 	object  cluster.ObjectID
 	content cluster.Content
@@ -64,35 +65,45 @@ func newSearchedHistory() *searchedHistory {
 // anywhere searches all snapshots for an object, under any name. It returns fault.Corrupt if it
 // finds nothing, and some names of the snapshots are damaged or gone.
 //
-// The index, and the names for which the sieve has no room, must be read again for each object.
-// That rarely pays for an object that is newer than the backups: it is only there if it was
-// restored and renamed. So only one such object at a time gets that search, with a pause after each
-// miss. The object server asks again later for the objects that were skipped.
+// Two things must be read again for each object: the repository's index, and the names that do not
+// fit into the filter in memory (sieve). That rarely pays for an object that is newer than the
+// backups, which is only there if it was restored and renamed. So only one such object at a time
+// gets that search, with a pause after each miss. The object server asks again later for the
+// objects that were skipped.
 func (v *view) anywhere(ctx context.Context, s *cluster.Sought) (*object, error) {
 	key := searchKey{object: s.ID}
 	if len(s.Names) > 0 {
 		key.content = s.Names[0].Content
 	}
 	q := &historySearch{view: v, sought: s, searched: v.history.searched(key)}
+
+	// At the first search for an object that is old enough to be saved, try the index.
 	if q.searched == 0 && v.mayHave(s) {
 		if o, err := v.bySourceID(ctx, s); o != nil || err != nil {
 			return o, err
 		}
 	}
+
+	// Search the names that the filter in memory covers.
 	if err := q.sift(ctx); err != nil || q.found != nil {
 		return q.found, err
 	}
+
+	// Read the remaining names. For an object that is newer than the backups, this needs a turn.
 	if len(q.rest) > 0 && !v.mayHave(s) {
 		if !v.history.claimSearch() {
 			return nil, q.damage
 		}
 		defer func(begun time.Time) { v.history.endSearch(begun, q.found != nil) }(time.Now())
 	}
+	const allEntries = -1
 	for _, next := range q.rest {
-		if err := q.note(findIn(next, s, -1)); err != nil || q.found != nil {
+		if err := q.note(findIn(next, s, allEntries)); err != nil || q.found != nil {
 			return q.found, err
 		}
 	}
+
+	// Remember the miss, unless damaged names may have hidden the object.
 	if q.damage == nil {
 		v.history.lacks(key, q.known)
 	}
@@ -106,7 +117,8 @@ func (h *searchedHistory) searched(key searchKey) int {
 	return h.absent[key]
 }
 
-// lacks records that the first snapshots, up to the given number, lack an object.
+// lacks records that an object is in none of the snapshots that became known first. snapshots is
+// their number.
 func (h *searchedHistory) lacks(key searchKey, snapshots int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -128,6 +140,8 @@ func (h *searchedHistory) claimSearch() bool {
 	return true
 }
 
+// endSearch ends a search that claimSearch has allowed. If it has found nothing, further such
+// searches are blocked for a multiple of its duration.
 func (h *searchedHistory) endSearch(begun time.Time, found bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -141,11 +155,11 @@ func (h *searchedHistory) endSearch(begun time.Time, found bool) {
 type historySearch struct {
 	*view
 	sought   *cluster.Sought
-	searched int // snapshots with a lower number are known to lack the object
+	searched int // an earlier search has covered the snapshots with a lower number
 
-	known  int                 // how many snapshots the history knew when the sieve was searched
-	rest   []repository.Cursor // the entries for which the sieve has no room
-	damage error
+	known  int                 // how many snapshots were known when sift ran
+	rest   []repository.Cursor // the entries that sift has left out, because its filter was full
+	damage error               // the last damage that the search has met
 	found  *object
 }
 
@@ -160,10 +174,12 @@ func (q *historySearch) note(found *object, err error) error {
 	return err
 }
 
-// sift searches the runs as far as the sieve has room for them, and leaves the remainder in q.rest.
-// It begins with the smallest runs, because they have the latest changes.
+// sift searches the names of the snapshots with the help of the filter in memory (q.sieve). It
+// leaves the names for which the filter has no room in q.rest. It begins with the smallest runs,
+// because they have the latest changes.
 func (q *historySearch) sift(ctx context.Context) error {
 	h := q.history
+	// Take the lock, unless ctx ends first.
 	select {
 	case h.lock <- struct{}{}:
 		defer func() { <-h.lock }()
@@ -173,11 +189,15 @@ func (q *historySearch) sift(ctx context.Context) error {
 	if err := q.learnSnapshots(ctx); err != nil {
 		return err
 	}
+
+	// Collect the runs to search.
 	var runs []repository.Run
 	for _, snap := range h.snapshots {
 		switch {
 		case snap.number < q.searched:
+		// An earlier search has covered this snapshot.
 		case h.snapshots[snap.parent] != nil:
+			// The parent covers all other names.
 			runs = append(runs, snap.added...)
 		default:
 			runs = append(runs, snap.all...)

@@ -23,6 +23,8 @@ func (o *savedObject) CRC32C() (sum uint32, known bool) {
 	return o.sum(), true
 }
 
+// Load returns up to n verified bytes from offset on. It stops at the end of the chunk that has the
+// first byte.
 func (o *savedObject) Load(ctx context.Context, offset int64, n int) (verified.Bytes, error) {
 	if err := o.checkRange(offset, n); err != nil {
 		return verified.Bytes{}, err
@@ -63,6 +65,8 @@ func (o *savedObject) ReadAt(ctx context.Context, p []byte, offset int64) error 
 	return nil
 }
 
+// chunk returns the bytes of the object's chunk i, from the finder's cache if possible. It returns
+// fault.NotFound if the saved copy is damaged.
 func (o *savedObject) chunk(ctx context.Context, i int) ([]byte, error) {
 	data, err := o.finder.blobs.Get(ctx, o.blobs[i], func() ([]byte, error) {
 		all, err := o.repo.Read(ctx, o.blobs[i:i+1], nil)
@@ -75,8 +79,8 @@ func (o *savedObject) chunk(ctx context.Context, i int) ([]byte, error) {
 		return nil, err
 	}
 	if len(data) != o.bytesOf(i, i+1) {
-		// Cache neither the blob nor the view. A backup may heal the blob, and the view may show a
-		// repository that was replaced.
+		// The blob is lost or damaged. Drop it from the cache, because a backup may heal it. Drop
+		// the cached listing too, because the repository may have been replaced.
 		o.finder.blobs.Drop(o.blobs[i])
 		o.finder.view.Store(nil)
 		return nil, fault.New(fault.NotFound, "its copy in %s is damaged too", o.repo)

@@ -13,7 +13,7 @@ import (
 
 // A saved object is the sought one if it has the same size, and
 //
-//   - the same lineage, which ostor's own moves and a restore of the store keep; or
+//   - the same lineage (the part of the id that ostor's moves and a restore of the store keep); or
 //   - the same ETag and checksum, as after a copy or a restore of a bucket.
 //
 // A checksum alone is not enough, because all files that end with their own CRC32C have the same
@@ -27,6 +27,7 @@ func match(s *cluster.Sought, it *nameserver.Item, objects []object) *object {
 		if o.size != s.Size || o.lacks() {
 			continue
 		}
+		// isCopy reports whether a version that refers to the sought object has the same bytes.
 		isCopy := func(n cluster.ObjectName) bool {
 			if content.ETag == "" || n.Content != content {
 				return false
@@ -41,7 +42,8 @@ func match(s *cluster.Sought, it *nameserver.Item, objects []object) *object {
 	return nil
 }
 
-// contentsOf returns the content of each object of an item.
+// contentsOf returns a cluster.Content for each object of an item, which identifies the object's
+// bytes independently of its id.
 func contentsOf(it *nameserver.Item, objects []object) (all []cluster.Content) {
 	for _, content := range cluster.Contents(&it.Entry, it.Parts) {
 		all = append(all, content)

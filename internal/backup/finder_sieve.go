@@ -16,9 +16,10 @@ import (
 type sieve struct {
 	seed maphash.Seed
 	room int                           // how many more fingerprints fit
-	runs map[repository.Ref]*sievedRun // by the number of the run's first page
+	runs map[repository.Ref]*sievedRun // the key is the blob number of the run's first page
 }
 
+// sievedRun has the fingerprints of one run, from its first key on.
 type sievedRun struct {
 	sections []section
 	next     []byte // the first key that the sections do not cover
@@ -27,8 +28,8 @@ type sievedRun struct {
 
 // section has the fingerprints of up to sectionEntries entries.
 type section struct {
-	from   []byte
-	prints []uint32
+	from   []byte   // the key at which the section begins
+	prints []uint32 // sorted
 }
 
 const (
@@ -40,6 +41,7 @@ func newSieve(room int) *sieve {
 	return &sieve{seed: maphash.MakeSeed(), room: room, runs: map[repository.Ref]*sievedRun{}}
 }
 
+// printOf returns the fingerprint of an object of this size. of is its lineage or its content.
 func printOf[T comparable](v *sieve, of T, size int64) uint32 {
 	return uint32(maphash.Comparable(v.seed, of) + maphash.Comparable(v.seed, size))
 }
@@ -49,6 +51,8 @@ func printOf[T comparable](v *sieve, of T, size int64) uint32 {
 func (v *sieve) find(ctx context.Context, repo *repository.Repository, run repository.Run, s *cluster.Sought) (
 	found *object, rest repository.Cursor, err error) {
 	entries := func(from []byte) repository.Cursor { return repo.Entries(ctx, []repository.Run{run}, from) }
+
+	// A saved object can match by its lineage, or by the content of one of the sought names.
 	wanted := []uint32{printOf(v, relocate.LineageOf(s.ID), s.Size)}
 	for _, name := range s.Names {
 		wanted = append(wanted, printOf(v, name.Content, s.Size))
@@ -58,6 +62,9 @@ func (v *sieve) find(ctx context.Context, repo *repository.Repository, run repos
 		r = &sievedRun{}
 		v.runs[run.Pages[0]] = r
 	}
+
+	// Go through the sections, and add the next one whenever the known ones are used up. Read a
+	// section again only if it has one of the wanted fingerprints.
 	for i := 0; i < len(r.sections) || !r.whole; i++ {
 		if i == len(r.sections) {
 			if v.room <= 0 {
@@ -99,13 +106,16 @@ func (v *sieve) learn(r *sievedRun, next repository.Cursor) error {
 	if err != nil {
 		return err
 	}
+
+	// e is the first entry of the next section, or nil at the end of the run.
 	slices.Sort(prints)
 	r.sections = append(r.sections, section{r.next, slices.Clone(prints)})
 	r.whole = e == nil
 	if !r.whole {
 		r.next = slices.Clone(e.Key)
 	}
-	// Charge for entries without objects too, because reading them takes time.
+	// Reduce the room by at least two fingerprints for each entry. Entries without objects take no
+	// memory, but reading them takes time.
 	v.room -= max(len(prints), 2*n)
 	return nil
 }
@@ -117,6 +127,7 @@ func findIn(next repository.Cursor, s *cluster.Sought, n int) (*object, error) {
 		if e == nil {
 			return nil, err
 		}
+		// Skip the decoding if the entry has too few blobs for an object of the sought size.
 		if len(e.Blobs) < chunksOf(s.Size) {
 			continue
 		}

@@ -61,6 +61,7 @@ func (s *store) rot(data string) {
 	}
 }
 
+// rename moves an object as an S3 client does, by a copy and a deletion.
 func (s *store) rename(from, to string) {
 	s.do("PUT "+to, "", "X-Amz-Copy-Source", from)
 	s.do("DELETE "+from, "")
@@ -75,6 +76,7 @@ func TestFindAfterChanges(t *testing.T) {
 		"renamed": func(s *store) { s.rename("bucket/a", "bucket/z") },
 		"renamed and saved": func(s *store) {
 			s.rename("bucket/a", "bucket/z")
+			// This backup also removes the earlier snapshot, which has the old name.
 			must.Get(s.Backup.Run(s.Context(), time.Now()))
 		},
 		"renamed, saved and renamed": func(s *store) {
@@ -116,6 +118,7 @@ func TestFindAfterChanges(t *testing.T) {
 				s.do("PUT bucket/a", data)
 			}
 			s.backup()
+			// Each case leaves the object under the name z. A GET must repair it from the backup.
 			change(s)
 			s.rot(data)
 			s.has(map[string]string{"bucket/z": want})
@@ -144,12 +147,14 @@ func (s *store) awaitDeletion(key string) (wait func()) {
 	return func() {
 		v := s.openRunning()
 		defer v.close(s.Context())
+		// Poll until the object server no longer knows the object.
 		for _, err := v.sumOf(s.Context(), link); err == nil; _, err = v.sumOf(s.Context(), link) {
 			time.Sleep(10 * time.Millisecond)
 		}
 	}
 }
 
+// between returns the part of text after the first occurrence of before, up to the next after.
 func between(text, before, after string) string {
 	_, text, _ = strings.Cut(text, before)
 	text, _, _ = strings.Cut(text, after)
@@ -176,6 +181,7 @@ func TestFindRenamedCopies(t *testing.T) {
 		},
 		"and saved with damage": func(s *store) {
 			s.rename("bucket/clip", "bucket/z")
+			// Damage the copy while repairs are off, so that the next backup cannot save it.
 			s.Env.Config.BackupDir = ""
 			s.rot(clip[200_000:])
 			if r := s.backup(); len(r.Lost) != 1 {
@@ -188,12 +194,13 @@ func TestFindRenamedCopies(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := repairing(t)
+			// The clip shares the blocks of the film, which is deleted before any backup has it.
 			s.do("PUT bucket/film", film)
 			s.copyRange("bucket/film", "bucket/clip", 100_001, len(clip))
 			s.do("DELETE bucket/film", "")
 			s.backup()
-			// Wait below until the old object is freed. Until then, the repair could find the saved
-			// copy by that object's id.
+			// Rename the clip, and wait until its old object is freed. Until then, the repair could
+			// find the saved copy by that object's id.
 			deleted := s.awaitDeletion("clip")
 			rename(s)
 			deleted()
@@ -237,6 +244,8 @@ func TestFindAfterARestore(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := repairing(t)
+			// Save the bytes of "whole" under another object first. Then save the objects to
+			// restore.
 			s.do("PUT bucket/earlier", whole)
 			s.backup()
 			s.do("PUT bucket/whole", whole)
@@ -245,6 +254,8 @@ func TestFindAfterARestore(t *testing.T) {
 			complete, parts := s.upload("bucket/unfinished", noise(4, 9000))
 			s.do("PUT bucket/secret", "plain"+noise(5, 9000), "X-Amz-Server-Side-Encryption", "AES256")
 			at := s.backup().Snapshot.Name.Time
+
+			// Delete them and abort the upload, so that the later snapshots lack them.
 			for _, key := range []string{"whole", "parts", "secret"} {
 				s.do("DELETE bucket/"+key, "")
 			}
@@ -253,6 +264,8 @@ func TestFindAfterARestore(t *testing.T) {
 				s.do("PUT bucket/later", noise(6, 3000))
 				s.backup()
 			}
+
+			// Restore the older snapshot, and then remove all pool files. Each read needs a repair.
 			r := restoreOf(t, s.Backend, "")
 			r.At = at
 			s, prefix := restore(s, r)
@@ -286,6 +299,7 @@ func TestFindPartsOfAnOldVersion(t *testing.T) {
 	s.backup()
 	part := Part{From: Path{Bucket: "bucket"}, As: Path{Bucket: "other"}}
 	must.Get(restoreOf(t, s.Backend, "").Bucket(t.Context(), s.Env, part))
+	// versions[1] is the current version, and versions[2] the older one.
 	versions := strings.Split(s.do("GET other?versions", ""), "<Version>")
 	s.rot(data)
 	s.has(map[string]string{"other/a?versionId=" + between(versions[2], "<VersionId>", "<"): data})
@@ -310,11 +324,13 @@ func copyOf(i int, written time.Time) cluster.Sought {
 		Names:      []cluster.ObjectName{{Content: cluster.Content{ETag: it.Entry.ETag}}}}
 }
 
-// TestSearchOfManyObjects searches with sieves of several sizes. Copies must be found although the
-// index does not know them, and repeated searches for new objects must cost no further reads.
+// TestSearchOfManyObjects searches with a filter in memory that holds all saved names, some, or
+// none. Copies must be found although the index does not know them, and repeated searches for new
+// objects must cost no further reads.
 func TestSearchOfManyObjects(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "searches for many objects")
+	// Each of the 8 runs gets a little more than two sections of the filter.
 	const objects = 8*sectionEntries*2 + 100
 	e := &daemon.Env{Config: daemon.Config{BackupDir: t.TempDir()}, FS: must.Get(fsbackend.NewOS(t.TempDir()))}
 	saveObjects(t, e, objects)
@@ -323,6 +339,8 @@ func TestSearchOfManyObjects(t *testing.T) {
 		be := &counting{Backend: backend.Dir(e.Config.BackupDir)}
 		f.sievePrints = room
 		f.backend.opened.Store(new(backend.Backend(be)))
+
+		// Find the objects at both ends, and on both sides of the border between two sections.
 		for _, i := range []int{0, 8*sectionEntries - 1, 8 * sectionEntries, 8*sectionEntries + 7, objects - 1} {
 			_, want := benchItem(i)
 			saved, err := f.Find(t.Context(), copyOf(i, time.Now().Add(-time.Hour)))
@@ -334,6 +352,8 @@ func TestSearchOfManyObjects(t *testing.T) {
 				t.Errorf("room for %d: object %d has other bytes", room, i)
 			}
 		}
+
+		// Search for objects that no backup has. reads is the count after the first such search.
 		var reads int64
 		for i := range 100 {
 			_, err := f.Find(t.Context(), copyOf(objects+i, time.Now().Add(time.Hour)))
@@ -357,6 +377,7 @@ func TestSearchOfNewObjects(t *testing.T) {
 	e := &daemon.Env{Config: daemon.Config{BackupDir: t.TempDir()}, FS: must.Get(fsbackend.NewOS(t.TempDir()))}
 	saveObjects(t, e, objects)
 	f := NewFinder(e).(*Finder)
+	// Without a filter in memory, each search must read all names.
 	f.sievePrints = 0
 	later := time.Now().Add(time.Hour)
 	upload := copyOf(objects, later)
@@ -371,6 +392,7 @@ func TestSearchOfNewObjects(t *testing.T) {
 	}
 	finds("an upload", upload, false)
 	finds("a restored object in the pause", restored, false)
+	// End the pause.
 	f.history.pausedUntil = time.Now()
 	finds("the upload again, which starts no pause", upload, false)
 	finds("the restored object after the pause", restored, true)
@@ -385,6 +407,7 @@ func TestAbsenceIsNotFinal(t *testing.T) {
 	dir := s.Backend.String()
 	s.do("PUT bucket/other", noise(2, 9000))
 	s.backup()
+	// Keep a copy of the repository from before the object was saved.
 	without := t.TempDir()
 	must.Do(os.CopyFS(without, os.DirFS(dir)))
 	etag := strings.Trim(s.do("PUT bucket/a", data), `"`)
@@ -412,7 +435,7 @@ func TestAbsenceIsNotFinal(t *testing.T) {
 }
 
 // TestFindInAJoinedRepository checks that a Finder sees the files of an older repository when they
-// are copied back, although they are sealed with another key.
+// are copied back beside a new one, although they are encrypted with another master key.
 func TestFindInAJoinedRepository(t *testing.T) {
 	t.Parallel()
 	s := repairing(t)
@@ -423,6 +446,8 @@ func TestFindInAJoinedRepository(t *testing.T) {
 	etag := strings.Trim(s.do("PUT bucket/a", data), `"`)
 	s.backup()
 	s.do("DELETE bucket/a", "")
+
+	// Move the repository away, and begin a new one, which lacks the object.
 	dir := s.Backend.String()
 	must.Do(os.Rename(dir, dir+".away"))
 	must.Do(os.Mkdir(dir, 0o700))
@@ -451,18 +476,20 @@ func TestFindInAJoinedRepository(t *testing.T) {
 func TestChecksumAloneFindsNothing(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "starts a store on the disk for one rare case")
-	sealed := func(seed byte) string {
+	// withOwnSum returns random bytes that end with their own CRC32C.
+	withOwnSum := func(seed byte) string {
 		b := []byte(noise(seed, 9000))
 		return string(binary.LittleEndian.AppendUint32(b, checksum.CRC32C(b)))
 	}
-	if checksum.CRC32C([]byte(sealed(1))) != checksum.CRC32C([]byte(sealed(2))) {
+	if checksum.CRC32C([]byte(withOwnSum(1))) != checksum.CRC32C([]byte(withOwnSum(2))) {
 		t.Fatal("the checksums differ")
 	}
 	s := repairing(t)
-	s.do("PUT bucket/a", sealed(1))
+	s.do("PUT bucket/a", withOwnSum(1))
 	s.backup()
-	s.do("PUT bucket/a", sealed(2))
-	s.rot(sealed(2))
+	// Damage a content that no backup has. A GET must fail, and not return the saved one.
+	s.do("PUT bucket/a", withOwnSum(2))
+	s.rot(withOwnSum(2))
 	s.has(map[string]string{"bucket/a": "InternalError"})
 }
 
@@ -511,6 +538,7 @@ func TestFindAfterAPrune(t *testing.T) {
 		if string(got) != noise(i, 300_000)[5:1005] {
 			t.Errorf("object %d has other bytes", i)
 		}
+		// Delete two objects and prune, which replaces the snapshot and rewrites the pack.
 		s.do(fmt.Sprint("DELETE bucket/", i), "")
 		s.do(fmt.Sprint("DELETE bucket/", 8-i), "")
 		must.Get(s.Backup.Run(t.Context(), time.Now()))

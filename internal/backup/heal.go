@@ -14,8 +14,8 @@ import (
 // so the healer looks for the bytes in this order:
 //
 //  1. The saved object itself, if the store still has its server.
-//  2. An object of the same lineage in the same version. ostor has moved the object then, or a
-//     restore has made it.
+//  2. An object in the same version that has the same lineage, which is the part of an id that
+//     ostor's moves and restores keep.
 //  3. The object at the same position in that version, if the version has the same time, size and
 //     ETag.
 //
@@ -33,7 +33,8 @@ type healer struct {
 	sums []uint32
 }
 
-// supply implements repository.Supply.
+// supply reads the bytes of the lost blob e.Blobs[i] from the volume id. It returns no bytes if the
+// store no longer has them. It implements repository.Supply.
 func (h *healer) supply(ctx context.Context, id cluster.ServiceID, e *repository.Entry, i int) (
 	sourceID repository.SourceID, data []byte, err error) {
 	h.bar.Title("healing earlier backups")
@@ -64,7 +65,8 @@ func (h *healer) supply(ctx context.Context, id cluster.ServiceID, e *repository
 		}
 	}
 
-	// Try the objects that the same version has now.
+	// Try the objects that the same version has in the store now. A candidate has the same lineage
+	// as the saved object, or the same position in an unchanged version.
 	now, err := v.lookup(ctx, cluster.LookupRequest{Bucket: it.In, Key: it.Entry.Key, Version: it.Entry.Version})
 	if err != nil || now == nil {
 		return sourceID, nil, err
@@ -94,6 +96,7 @@ func (h *healer) supply(ctx context.Context, id cluster.ServiceID, e *repository
 func (h *healer) readChunk(ctx context.Context, v *volume, o *object, i int) ([]byte, error) {
 	data := make([]byte, o.bytesOf(i, i+1))
 	want := o.blobs[i].Sum
+	// Zero means that the entry has no sum for this blob.
 	if want == 0 {
 		if err := h.learnSums(ctx, v, o); err != nil {
 			return nil, err
@@ -116,6 +119,7 @@ func (h *healer) readChunk(ctx context.Context, v *volume, o *object, i int) ([]
 // server has only a sum of the whole object. So learnSums reads and verifies the whole object once,
 // and keeps the sums of its chunks for the next blobs.
 func (h *healer) learnSums(ctx context.Context, v *volume, o *object) error {
+	// Read the object, unless the last call has done that.
 	if h.link != *o.link {
 		var sums []uint32
 		err := v.readAll(ctx, o, make([]byte, o.bytesOf(0, rangeChunks)), func(_ int, data []byte) error {

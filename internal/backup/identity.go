@@ -48,8 +48,8 @@ const identityPrefix = "store."
 const (
 	backendPrefix = "place."  // the store has, or had, a repository in this backend
 	unreadPrefix  = "unread." // the next backup must read all of this repository (RequestFullCheck)
-	begunPrefix   = "begun."  // a Scheduled backup has begun this repository
-	afreshPrefix  = "afresh." // the store has forgotten the repository at this location: Recorder.Forget
+	begunPrefix   = "begun."  // a scheduled backup has created this repository
+	afreshPrefix  = "afresh." // Recorder.Forget has made the store forget the repository at this location
 
 	// encryptedPrefix says that the last repository in this backend was encrypted. Recorder.Forget
 	// does not remove this record.
@@ -60,9 +60,9 @@ const (
 	begunAtPrefix = "scheduled."
 )
 
-// hasBegun reports whether Scheduled backups have created the repository. If it was merged from
-// several repositories, they must have created each, because any other part may have years of
-// snapshots.
+// hasBegun reports whether scheduled backups have created the repository. If the files of several
+// repositories were merged into it, that must hold for each of them, because one that somebody has
+// created by hand may have years of snapshots.
 func (b *Backup) hasBegun() (bool, error) {
 	begun, err := records(b.Env.FS, begunPrefix)
 	if err != nil {
@@ -94,7 +94,7 @@ func RecordDamage(fsys fsbackend.FS, repo *repository.Repository, damaged bool) 
 }
 
 // RequestFullCheck makes the next backup read all files of a repository. It is for a verification
-// that has found damage, and cannot leave its note in the repository.
+// that has found damage, but cannot write to the repository to say so.
 func RequestFullCheck(fsys fsbackend.FS, repo *repository.Repository) error {
 	return record(fsys, unreadPrefix, repo.ID())
 }
@@ -113,14 +113,16 @@ func CheckStore(fsys fsbackend.FS, repo *repository.Repository) error {
 // same time.
 func identities(fsys fsbackend.FS) ([]string, error) { return records(fsys, identityPrefix) }
 
-// records returns the ids in the names of the files with a prefix.
+// records returns the ids of the store's records of one kind. A record is an empty file whose name
+// is the prefix of its kind, followed by an id.
 func records(fsys fsbackend.FS, prefix string) (ids []string, err error) {
+	const idDigits = 16
 	names, err := fsys.List(discovery.BackupsDir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
 	for _, name := range names {
-		if id, ok := strings.CutPrefix(name, prefix); ok && len(id) == 16 {
+		if id, ok := strings.CutPrefix(name, prefix); ok && len(id) == idDigits {
 			ids = append(ids, id)
 		}
 	}
@@ -151,6 +153,7 @@ func resolvedBackendID(be fmt.Stringer) string {
 	return hashID(name)
 }
 
+// hashID derives an id of 16 hex digits from a name.
 func hashID(name string) string {
 	sum := sha256.Sum256([]byte(name))
 	return hex.EncodeToString(sum[:8])

@@ -21,7 +21,8 @@ import (
 )
 
 // TestLifeOfARepository mixes writes, backups, damage and restores at random, with faults that
-// overlap. The servers restart, and all tables are on the disk. After each step these rules hold:
+// overlap. The servers restart, and the repository's index is kept on the local disk. After each
+// step these rules hold:
 //
 //  1. No wrong byte enters or leaves a backup.
 //  2. A backup that reports success can be restored. A backup with a rolling check may overlook
@@ -55,6 +56,7 @@ type life struct {
 	spoiled bool             // a file was spoiled since a backup has last listed all files
 }
 
+// newLife starts a store with a backend that can inject faults, and makes the first backup.
 func newLife(t *testing.T, seed uint64) *life {
 	l := &life{world: newWorld(seed), states: map[string]state{}}
 	l.model = newModel(serveSpread(t), rand.New(rand.NewPCG(seed, 1)))
@@ -64,7 +66,8 @@ func newLife(t *testing.T, seed uint64) *life {
 	return l
 }
 
-// step does one random action. n is a percentile, so the ranges of the cases give their shares.
+// step does one random action. n is a random number below 100, so the width of each case's range is
+// its share in percent.
 func (l *life) step() {
 	switch n := l.rand.IntN(100); {
 	case n < 5:
@@ -78,6 +81,7 @@ func (l *life) step() {
 		l.spoilIndex(l.rand.IntN)
 		return
 	case n < 34:
+		// The third bucket, "copy", gets only restored objects.
 		bucket := pick(l.rand, bucketNames[:2])
 		key := pick(l.rand, keyNames)
 		for range 1 + l.rand.IntN(6) {
@@ -105,9 +109,11 @@ func (l *life) step() {
 	default:
 		l.restoreStore(l.someSnapshot())
 	}
+	// After an action that may have changed the repository, check all its snapshots.
 	l.survey()
 }
 
+// someFaults returns random faults for one command. Each kind occurs one time in five.
 func (l *life) someFaults() (f faults) {
 	sometimes := func() bool { return l.rand.IntN(5) == 0 }
 	if sometimes() {
@@ -133,6 +139,7 @@ func (l *life) someFaults() (f faults) {
 
 func (l *life) open() *repository.Repository { return must.Get(l.tryOpen(l.Context())) }
 
+// tryOpen opens the repository, and lets it keep its index on the host's disk.
 func (l *life) tryOpen(ctx context.Context) (*repository.Repository, error) {
 	repo, err := repository.Open(ctx, l.world, "")
 	if err == nil {
@@ -151,6 +158,8 @@ func (l *life) someSnapshot() repository.SnapshotName {
 	return snapshots[len(snapshots)-1-l.rand.IntN(1+l.rand.IntN(len(snapshots)))]
 }
 
+// someLimit returns a random time before which a backup may remove snapshots: zero for none, now
+// for all old ones, or the time of a snapshot.
 func (l *life) someLimit() time.Time {
 	return pick(l.rand, []time.Time{{}, time.Now(), l.someSnapshot().Time})
 }
@@ -182,12 +191,14 @@ func (l *life) survey() {
 	}
 }
 
-// someWhole reports whether l.whole has the value is for any snapshot.
+// someWhole(true) reports whether some snapshot can be restored, and someWhole(false) whether some
+// snapshot cannot.
 func (l *life) someWhole(is bool) bool {
 	return slices.Contains(slices.Collect(maps.Values(l.whole)), is)
 }
 
-// backUp makes a backup with faults, and checks rules 1 to 3.
+// backUp makes a backup with faults. It checks that no wrong byte was saved, that a success can be
+// restored, and that no other snapshot was harmed (rules 1 to 3 of TestLifeOfARepository).
 func (l *life) backUp(f faults, keepSince time.Time) {
 	l.Helper()
 	if l.rand.IntN(3) == 0 {
@@ -195,6 +206,8 @@ func (l *life) backUp(f faults, keepSince time.Time) {
 	}
 	l.Every = pick(l.rand, []time.Duration{0, time.Hour})
 	l.spoiled = l.spoiled || f.sabotageAt > 0
+	// Only a continuous backup in the same process, without a prune, lists just a part of the
+	// files.
 	listsAll := l.repo == nil || l.Every == 0 || !keepSince.IsZero()
 	before := l.whole
 	now := l.readState()
@@ -204,6 +217,8 @@ func (l *life) backUp(f faults, keepSince time.Time) {
 		return err
 	})
 	l.Logf("backup with %+v, pruning %v: %+v, %v", f, !keepSince.IsZero(), r, err)
+
+	// Remember the store's state for each new snapshot, even if the backup has reported an error.
 	for _, name := range l.open().Snapshots() {
 		if l.states[name.ID] == nil {
 			l.states[name.ID] = now
@@ -219,11 +234,14 @@ func (l *life) backUp(f faults, keepSince time.Time) {
 	if reportsSuccess && !l.spoiled && !l.whole[r.Snapshot.Name.ID] {
 		l.Fatal("rule 2: the backup cannot be restored")
 	}
-	// Damage from earlier steps may make the prune fail, which does not count.
+	// A prune may fail with fault.Corrupt because of damage from earlier steps. That is no failure
+	// of the backup.
 	failed := r.Snapshot == nil || (err != nil && fault.KindOf(err) != fault.Corrupt)
 	if failed && f == (faults{}) {
 		l.Fatal("a backup without faults has failed")
 	}
+
+	// Check the earlier snapshots, unless the test itself has damaged a file during the backup.
 	if f.sabotageAt > 0 {
 		return
 	}
@@ -240,6 +258,8 @@ func (l *life) backUp(f faults, keepSince time.Time) {
 	}
 }
 
+// verify runs a verification with faults, which records any damage for the next backup. The test
+// fails if it finds nothing although a snapshot cannot be restored.
 func (l *life) verify(f faults) {
 	l.Helper()
 	l.survey()
@@ -285,6 +305,7 @@ func (l *life) remake(name string) {
 	l.deleteBucket(name)
 	c := l.as(b.Owner)
 	c.do("PUT "+name, "")
+	// Sometimes write a null version before versioning is enabled.
 	if l.rand.IntN(3) == 0 {
 		c.do("PUT "+name+"/"+pick(l.rand, keyNames), l.someBody())
 	}
@@ -314,6 +335,7 @@ func (l *life) harmStore() {
 	}
 }
 
+// canRead reports whether the store can return the bytes of a version.
 func (l *life) canRead(b bucketState, key string, v version) bool {
 	l.Helper()
 	rotten := func(link cluster.Link) bool { return l.world.rotten[link.Object] }
@@ -339,6 +361,8 @@ func (l *life) restore(f faults, at time.Time, run func(context.Context, *Restor
 	return err == nil && result.Objects[Damaged] == 0, err
 }
 
+// restoreBucket restores a random bucket from a random snapshot with random options, first with
+// faults and then without. It checks the target bucket after each attempt.
 func (l *life) restoreBucket() {
 	snapshot := l.someSnapshot()
 	name := pick(l.rand, bucketNames[:2])
@@ -367,6 +391,8 @@ func (l *life) restoreBucket() {
 		if !ok {
 			continue
 		}
+		// If the restore has created a copy of a bucket that still exists, both must have one
+		// owner.
 		if live := before[name]; before[target].ID == 0 && live.ID == saved.ID && after.Owner != live.Owner {
 			l.Fatal("rule 5: the copy belongs to a former owner")
 		}
@@ -377,6 +403,7 @@ func (l *life) restoreBucket() {
 	}
 }
 
+// find returns the index of the version with the fingerprint f, or -1.
 func find(all []version, f fingerprint) int {
 	return slices.IndexFunc(all, func(v version) bool { return v.fingerprint == f })
 }
@@ -391,12 +418,16 @@ func (l *life) checkKept(before, after, saved bucketState, keepNewer bool, begun
 		if before.Versioning == cluster.Unversioned && !keepNewer && saved.keys[key] != nil {
 			continue // without versioning, the restore may replace the object
 		}
+
+		// With keepNewer, a current object that is newer than the backup must stay current.
 		savedVersions := saved.keys[key]
 		isUnsavedObject := !had[0].marker && find(savedVersions, had[0].fingerprint) < 0
 		isNewer := len(savedVersions) == 0 || had[0].modified > savedVersions[0].modified
 		if keepNewer && isUnsavedObject && isNewer && has[0] != had[0] {
 			l.Fatalf("rule 5: %s is no longer the newer %v, but %v", key, had[0], has[0])
 		}
+
+		// Each version that the key had must still be there.
 		for i, v := range had {
 			at := slices.Index(has, v)
 			if at < 0 {
@@ -415,6 +446,7 @@ func (l *life) checkKept(before, after, saved bucketState, keepNewer bool, begun
 	}
 }
 
+// wasSaved reports whether any snapshot has had this version of the key, in any bucket.
 func (l *life) wasSaved(key string, v version) bool {
 	for _, s := range l.states {
 		for _, b := range s {
@@ -426,6 +458,7 @@ func (l *life) wasSaved(key string, v version) bool {
 	return false
 }
 
+// checkOwners checks that all versions in a bucket belong to the bucket's owner.
 func (l *life) checkOwners(b bucketState) {
 	l.Helper()
 	for key, all := range b.keys {
@@ -447,6 +480,7 @@ func (l *life) checkRestored(before, after, saved bucketState, keepNewer bool) {
 			}
 		}
 		for i, v := range want {
+			// A saved null version need not return if a client had overwritten it.
 			overwritten := i == 0 && v.id == "null" && slices.ContainsFunc(before.keys[key], func(b version) bool {
 				return b.id == "null" && b.fingerprint != v.fingerprint
 			})
@@ -466,6 +500,7 @@ func (l *life) restoreStore(snapshot repository.SnapshotName) {
 	l.Helper()
 	to := NewStore{Dir: l.TempDir(), Config: newHost(l.T), Log: quiet, Names: 2}
 	store := func(ctx context.Context, r *Restore) (*Result, error) { return r.Store(ctx, to) }
+	// Try with faults first, and continue without them if that fails.
 	done, err := l.restore(l.someFaults(), snapshot.Time, store)
 	if err != nil {
 		done, _ = l.restore(faults{}, snapshot.Time, store)
@@ -476,6 +511,8 @@ func (l *life) restoreStore(snapshot repository.SnapshotName) {
 	if !done {
 		return
 	}
+
+	// Start the restored store, and compare its buckets with the saved ones.
 	old := l.store
 	oldVolume := l.volume
 	l.use(serve(l.T, to.Dir))
@@ -490,7 +527,8 @@ func (l *life) restoreStore(snapshot repository.SnapshotName) {
 		if !reflect.DeepEqual(b, want) {
 			l.Fatalf("rule 2: the restored store has %v, want %v", b, want)
 		}
-		l.checkRestored(bucketState{}, b, want, false)
+		const keepNewer = false
+		l.checkRestored(bucketState{}, b, want, keepNewer)
 	}
 	l.Backend = l.world
 	l.opened = l.world.connect

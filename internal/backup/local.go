@@ -16,8 +16,8 @@ const (
 	spareDir = "/var/tmp"
 )
 
-// localBatch is the value for spill.Dir.Batch. Tests lower it, so that even their few blobs go to
-// the disk.
+// localBatch is how many elements a table on the local disk collects in memory (spill.Dir.Batch),
+// or 0 for the default. Tests lower it, so that even their few blobs go to the disk.
 var localBatch int
 
 // UseHost lets a repository keep its index, and all else that grows with it, on this host's disk.

@@ -29,6 +29,8 @@ func (s *store) refuses(cause string) {
 	}
 }
 
+// TestWrongClusterKey checks that a backup is refused if it would save another cluster key than the
+// one that the store uses.
 func TestWrongClusterKey(t *testing.T) {
 	t.Parallel()
 	s := serve(t, t.TempDir())
@@ -37,6 +39,7 @@ func TestWrongClusterKey(t *testing.T) {
 	s.refuses("the store's cluster-key")
 }
 
+// TestRepositoryInTheStoreItself checks that a backup refuses a bucket of the store that it saves.
 func TestRepositoryInTheStoreItself(t *testing.T) {
 	s := serve(t, t.TempDir())
 	s.do("PUT vault", "")
@@ -60,6 +63,8 @@ func TestNewerObjectsWithLowerIDs(t *testing.T) {
 	old.do("PUT bucket", "")
 	old.do("PUT bucket?versioning", versioned)
 	old.backup()
+	// s is a second store that can use the same repository. Restart only the old store, so that it
+	// has higher generations, and so gives its versions higher ids.
 	s := restored(t, restoreOf(t, old.Backend, ""))
 	for range 3 {
 		must.Do(old.server.Close())
@@ -68,9 +73,12 @@ func TestNewerObjectsWithLowerIDs(t *testing.T) {
 	for _, request := range []string{"PUT bucket/a", "PUT bucket/a", "PUT bucket/b", "DELETE bucket/b"} {
 		old.do(request, "")
 	}
+	// Wait for the snapshot's time, which is rounded up, so that the next objects are newer.
 	time.Sleep(time.Until(old.backup().Snapshot.Name.Time))
 	s.do("PUT bucket/a", "newer")
 	s.do("PUT bucket/b", "newer")
+
+	// With KeepNewer, the newer object a stays current. Without it, the saved empty one does.
 	part := Part{From: Path{Bucket: "bucket"}}
 	for _, part.KeepNewer = range []bool{true, false} {
 		want := map[Action]int64{Added: 3, Kept: 1}
@@ -89,14 +97,15 @@ func TestNewerObjectsWithLowerIDs(t *testing.T) {
 	}
 }
 
+// TestWhereACLsReturn checks into which target buckets a restore brings back the ACLs of objects.
 func TestWhereACLsReturn(t *testing.T) {
 	t.Parallel()
 	with := func(id uint16) []cluster.Attribute { return []cluster.Attribute{{ID: id, Value: []byte{1}}} }
 	policy := with(cluster.AttrPolicy)
 	for name, c := range map[string]struct {
-		saved, now []cluster.Attribute
-		id         cluster.BucketID
-		prefix     string
+		saved, now []cluster.Attribute // the settings of the saved bucket and of the target
+		id         cluster.BucketID    // the id of the target; 0 means that it is the saved bucket itself
+		prefix     string              // the new prefix of the keys
 		want       bool
 	}{
 		"a copy without a policy":     {id: 2, want: true},
@@ -127,6 +136,8 @@ func TestRevertAfterAChangeOfOwner(t *testing.T) {
 	s.do("PUT bucket/stays", padded(2), "X-Amz-Acl", "public-read")
 	saved := s.backup().Snapshot.Name.Time
 	s.do("DELETE bucket/hidden", "")
+
+	// Give the bucket to another user, by changing its record directly.
 	v := s.openRunning()
 	defer func() { must.Do(v.close(ctx)) }()
 	b := must.Get(v.getBucket(ctx, "bucket"))
@@ -135,6 +146,8 @@ func TestRevertAfterAChangeOfOwner(t *testing.T) {
 	b.Attrs = cluster.SetAttribute(b.Attrs, cluster.AttrOwners, access.EncodeOwners([]access.FormerOwner{former}))
 	must.Get(must.Get(v.NameServerOfBucket(b.Name)).UpdateBucket(ctx, b))
 
+	// The restore copies "hidden" over its delete marker. The copy and its ACL must name the new
+	// owner.
 	r := must.Get(restoreOf(t, s.Backend, "").Bucket(ctx, s.Env, Part{From: Path{Bucket: b.Name}}))
 	e := must.Get(v.lookup(ctx, cluster.LookupRequest{Bucket: b.ID, Key: "hidden"})).Entry
 	grants := must.Get(acl.Decode(cluster.GetAttribute(e.Attrs, cluster.AttrACL)))
@@ -154,6 +167,8 @@ func (be fullBackend) Write(ctx context.Context, name string, data []byte) (back
 	return be.Backend.Write(ctx, name, data)
 }
 
+// TestOldSnapshotsStayWhileContentsAreLost checks that a prune removes nothing while the newest
+// snapshot lacks an object that the store has lost, even if the backend is full.
 func TestOldSnapshotsStayWhileContentsAreLost(t *testing.T) {
 	t.Parallel()
 	s := serve(t, t.TempDir())

@@ -51,6 +51,7 @@ var (
 	keyNames    = []string{"a", "b", "b/c", "d"}
 )
 
+// newModel returns a model of the running store s, in which it creates three accounts.
 func newModel(s *store, r *rand.Rand) *model {
 	m := &model{rand: r, bodies: map[string]string{}}
 	m.use(s)
@@ -62,6 +63,7 @@ func newModel(s *store, r *rand.Rand) *model {
 	return m
 }
 
+// use makes the model work on the running store s from now on.
 func (m *model) use(s *store) {
 	v := s.openRunning()
 	cleanup.Register(s, func() { _ = v.close(s.Context()) })
@@ -115,6 +117,7 @@ func (m *model) write(name, key string) string {
 	}
 	c := m.as(b.Owner)
 	path := name + "/" + key
+	// The width of each case's range is its share of the 40 draws.
 	switch n := m.rand.IntN(40); {
 	case n < 19:
 		c.do("PUT "+path, m.someBody())
@@ -125,6 +128,7 @@ func (m *model) write(name, key string) string {
 		if m.rand.IntN(4) > 0 { // most uploads have only the small part
 			parts = parts[1:]
 		}
+		// The ETag of a multipart object is the MD5 of its parts' MD5s, followed by their number.
 		sums := ""
 		for _, part := range parts {
 			sums += string(must.Get(hex.DecodeString(etagOf(part))))
@@ -170,17 +174,22 @@ func (m *model) deleteBucket(name string) {
 	c.do("DELETE "+name, "")
 }
 
-// giveAway changes the owner of a bucket in the middle of an upload. The upload ends as with a
-// gateway of release 0.3.0, which records the former owner. Only the time in the id of its content
-// shows that it belongs to the new owner.
+// giveAway gives a bucket to another user in the middle of an upload of key. It finishes the upload
+// as a gateway of release 0.3.0 would, which writes the former owner into the entry. So only the
+// time in the object's id shows that the upload began before the change, so that the object has
+// passed to the new owner.
 func (m *model) giveAway(b cluster.Bucket, key string) {
 	ctx := m.Context()
 	body := m.newBody(3000)
 	former := b.Owner
+
+	// Begin the upload: guard a new object, and write its bytes.
 	link := cluster.Link{Server: must.Get(m.volume.PlaceObject(0, 0)), Object: cluster.NewObjectID()}
 	keys := must.Get(m.volume.KeysFor(b.ID, key))
 	must.Do(keys.Guard(ctx, cluster.Guard{Bucket: b.ID, Key: key, Content: link, Timeout: time.Hour}))
 	must.Get(must.Get(m.volume.ObjectServer(link.Server)).CreateObject(ctx, link.Object, 3000, strings.NewReader(body)))
+
+	// Choose another owner, and add the former one to the bucket's list of former owners.
 	for b.Owner == former {
 		b.Owner = pick(m.rand, m.users).ID
 	}
@@ -190,6 +199,8 @@ func (m *model) giveAway(b cluster.Bucket, key string) {
 	b.Attrs = cluster.SetAttribute(b.Attrs, cluster.AttrOwners, access.EncodeOwners(owners))
 	must.Get(must.Get(m.volume.NameServerOfBucket(b.Name)).UpdateBucket(ctx, b))
 	m.as(b.Owner).do("GET "+b.Name+"?versioning", "") // makes the gateway read the bucket's record again
+
+	// Finish the upload at a later millisecond than the change.
 	time.Sleep(2 * time.Millisecond)
 	entry := cluster.Entry{Key: key, Modified: time.Now(), Owner: former, Size: 3000, ETag: etagOf(body), Content: link}
 	must.Get(keys.CreateEntry(ctx, cluster.CreateEntryRequest{Bucket: b.ID, Versioning: b.Versioning, Entry: entry}))
@@ -220,6 +231,7 @@ func (m *model) readState() state {
 // links returns the objects that have the bytes of a version.
 func (m *model) links(b bucketState, key string, v version) (all []cluster.Link) {
 	w := &work{Item: &nameserver.Item{In: b.ID, Entry: cluster.Entry{Key: key}}}
+	// byID takes an empty id for the null version.
 	for l := range must.Get(m.volume.lookup(m.Context(), byID(w, strings.TrimPrefix(v.id, "null")))).Objects {
 		if !l.Embedded() {
 			all = append(all, *l)
@@ -254,15 +266,19 @@ func (m *model) inspect(repo *repository.Repository,
 	}
 	saved = map[string][]fingerprint{}
 	whole = true
-	files := repo.Below(ctx, snap.Files, nil).Each(func(e *repository.Entry) error {
+	// Read the store's own files, such as its keys.
+	filesErr := repo.Below(ctx, snap.Files, nil).Each(func(e *repository.Entry) error {
 		isLost := func(b []byte) bool { return b == nil }
 		whole = whole && !slices.ContainsFunc(must.Get(repo.Read(ctx, e.Blobs, nil)), isLost)
 		return nil
 	})
+
+	// Read each version and upload, and compare its bytes with those that the client has written.
 	var n namer
 	err = repo.Below(ctx, snap.Volumes[0].Tree, nil).Each(func(e *repository.Entry) error {
 		it := must.Get(nameserver.DecodeItem(e.Key, e.Value))
 		n.see(it)
+		// Skip buckets, records, and the keys of deleted buckets.
 		if n.buckets[it.In] == "" {
 			return nil
 		}
@@ -290,7 +306,7 @@ func (m *model) inspect(repo *repository.Repository,
 		}
 		return nil
 	})
-	return saved, whole && err == nil && files == nil
+	return saved, whole && err == nil && filesErr == nil
 }
 
 // fingerprints returns what inspect must find in a snapshot of this state.

@@ -40,6 +40,7 @@ type namer struct {
 	buckets map[cluster.BucketID]string
 }
 
+// see remembers the bucket's name if the item is a bucket.
 func (n *namer) see(it *nameserver.Item) {
 	if it.Bucket == nil {
 		return
@@ -50,6 +51,7 @@ func (n *namer) see(it *nameserver.Item) {
 	n.buckets[it.Bucket.ID] = it.Bucket.Name
 }
 
+// name returns the description of a version or an upload for a report.
 func (n *namer) name(it *nameserver.Item) Object {
 	o := Object{Volume: n.volume, Bucket: cmp.Or(n.buckets[it.In], "(deleted bucket)"), Key: it.Entry.Key,
 		Size: it.Entry.Size}

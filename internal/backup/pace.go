@@ -33,7 +33,7 @@ func RateOf(c daemon.Config) Rate {
 // fixed rate.
 func (r Rate) Steady() Rate {
 	if r == Auto {
-		return 128 << 20
+		return 128 << 20 // 128 MiB a second
 	}
 	return r
 }
@@ -53,12 +53,13 @@ type pacer struct {
 	limiter *rate.Limiter
 	begun   time.Time
 
-	// These two hold a time.Duration.
+	// busyUntil and share each hold a time.Duration.
 	busyUntil atomic.Int64 // until when the store counts as busy, measured from begun
 	share     atomic.Int64 // the part of each period in which work may start
 }
 
 func newPacer(r Rate) *pacer {
+	// The limiter allows a burst of a tenth of a second.
 	p := &pacer{rate: r, limiter: rate.NewLimiter(rate.Limit(r), int(max(r/10, 1))), begun: time.Now()}
 	p.share.Store(int64(firstShare))
 	return p
@@ -78,14 +79,17 @@ func (p *pacer) hurry() { p.share.Store(min(2*p.share.Load(), int64(period))) }
 
 // wait blocks until the backup may start on work of the given size.
 func (p *pacer) wait(ctx context.Context, bytes int) error {
+	// Keep to a fixed rate. The limiter grants at most one burst at a time.
 	for ; p.rate > 0 && bytes > 0; bytes -= p.limiter.Burst() {
 		if err := p.limiter.WaitN(ctx, min(bytes, p.limiter.Burst())); err != nil {
 			return err
 		}
 	}
+
+	// With Auto, sleep until the next period if the store is busy and this period's share is over.
 	now := time.Since(p.begun)
 	yieldsToClients := p.rate == Auto && int64(now) < p.busyUntil.Load()
-	if yieldsToClients && int64(now%period) > p.share.Load() { // this period's share is over
+	if yieldsToClients && int64(now%period) > p.share.Load() {
 		return pause.For(ctx, period-now%period)
 	}
 	return ctx.Err()

@@ -25,7 +25,9 @@ func UseStore(repo *repository.Repository, storeDir string) {
 	repo.StorePins = backend.Dir(filepath.Join(storeDir, discovery.BackupsDir))
 }
 
-// pin protects a snapshot and all later ones until unpin, and lists the repository again.
+// pin protects the snapshot from and all later ones until unpin, and lists the repository again. A
+// zero name protects all snapshots. If the pin cannot be written, pin tells r.Unprotected and goes
+// on.
 func (r *Reader) pin(ctx context.Context, repo *repository.Repository, from repository.SnapshotName) error {
 	if pin, err := repo.Pin(ctx, from); err == nil {
 		r.pins = append(r.pins, pin)
@@ -52,7 +54,8 @@ func (r *Restore) pinNewest(ctx context.Context) (none repository.SnapshotName, 
 	if err := r.pin(ctx, r.Repository, snapshots[0]); err != nil {
 		return none, err
 	}
-	// Choose again from the listing after the pin. That gives the same snapshot, or a newer one.
+	// Choose again, because a prune may have removed the snapshot just before it was pinned. The
+	// new listing gives the same snapshot, or a newer one.
 	snapshots, err = r.snapshots(ctx)
 	if err != nil {
 		return none, err
@@ -75,8 +78,10 @@ func (r *Restore) explain(ctx context.Context, name repository.SnapshotName, err
 	if fault.KindOf(err) != fault.Corrupt {
 		return err
 	}
-	left, listing := r.Repository.ListSnapshots(ctx)
-	if listing != nil || len(left) == 0 ||
+	// A prune removes the oldest snapshots first. So the damage is real if this snapshot or an
+	// older one is left.
+	left, listErr := r.Repository.ListSnapshots(ctx)
+	if listErr != nil || len(left) == 0 ||
 		slices.ContainsFunc(left, func(n repository.SnapshotName) bool { return n.ID <= name.ID }) {
 		return explainDamage(err)
 	}

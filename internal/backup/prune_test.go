@@ -58,6 +58,8 @@ func (s *store) backUpTwice() (last Report) {
 	return s.backup()
 }
 
+// TestDefaultKeepBelongsToTheRepository checks that a schedule prunes by default only the
+// repository that it has created itself, at whichever path that is.
 func TestDefaultKeepBelongsToTheRepository(t *testing.T) {
 	s, at, old := withOldDisk(t)
 	below := t.TempDir()
@@ -65,24 +67,31 @@ func TestDefaultKeepBelongsToTheRepository(t *testing.T) {
 	if r := s.backUpTwice(); r.KeepsAll || countSnapshots(t, below) != 1 {
 		t.Errorf("the repository that the schedule has begun has %d snapshots", countSnapshots(t, below))
 	}
-	// Put the other repository at the very same path. Changing only the link would change the
-	// resolved path too.
+
+	// Put the repository that a command has made at the very same path. Changing only the link
+	// would change the resolved path too. Its three snapshots and the two new ones must stay.
 	hidden := filepath.Join(t.TempDir(), "hidden")
 	must.Do(errors.Join(os.Rename(below, hidden), os.Rename(old, below)))
 	if r := s.backUpTwice(); !r.KeepsAll || countSnapshots(t, below) != 5 {
 		t.Errorf("the disk that was mounted late has %d of 5 snapshots", countSnapshots(t, below))
 	}
+
+	// At another path, the schedule's own repository is still pruned.
 	at.mount(hidden)
 	s.backUpTwice()
 	if countSnapshots(t, hidden) != 1 {
 		t.Errorf("after a move, the schedule's repository has %d snapshots", countSnapshots(t, hidden))
 	}
+
+	// Once the files of both are merged, nothing is pruned.
 	must.Do(os.CopyFS(hidden, os.DirFS(below)))
 	if r := s.backUpTwice(); !r.KeepsAll || countSnapshots(t, hidden) != 8 {
 		t.Errorf("the merged repositories have %d of 8 snapshots", countSnapshots(t, hidden))
 	}
 }
 
+// TestRecordOfAPathPrunesNothing checks that a schedule ignores and removes the record by which
+// release 0.4.0 prunes whichever repository is at a path.
 func TestRecordOfAPathPrunesNothing(t *testing.T) {
 	longtest.OrRace(t, "starts a store on the disk for one rare case")
 	s, at, old := withOldDisk(t)
@@ -98,6 +107,8 @@ func TestRecordOfAPathPrunesNothing(t *testing.T) {
 	}
 }
 
+// TestRefusedRepositoryIsForgotten checks that backups work again when the right disk replaces the
+// disk of another store, without a new process.
 func TestRefusedRepositoryIsForgotten(t *testing.T) {
 	s, at, old := withOldDisk(t)
 	other := serve(t, t.TempDir())
@@ -108,7 +119,8 @@ func TestRefusedRepositoryIsForgotten(t *testing.T) {
 	s.backUpTwice()
 }
 
-// reading is a backend that calls first before each read of contents. It can also be read-only.
+// reading is a backend that calls its function first before each read of contents. With readOnly,
+// it refuses all writes.
 type reading struct {
 	backend.Backend
 	first    func()
@@ -137,11 +149,14 @@ func TestPruneBesideAReader(t *testing.T) {
 	s := serve(t, t.TempDir())
 	s.do("PUT bucket", "")
 	version := 0
+	// replace changes the object, and makes a backup that prunes all older snapshots.
 	replace := func() Report {
 		version++
 		s.do("PUT bucket/a", padded(version))
 		return must.Get(s.Backup.Run(t.Context(), time.Now()))
 	}
+
+	// These are the readers: restores of a bucket or of the whole store, and a verification.
 	bucket := func(from string) func(*Restore) error {
 		return func(r *Restore) error {
 			as := fmt.Sprint("copy", version)
@@ -181,6 +196,7 @@ func TestPruneBesideAReader(t *testing.T) {
 		{"verification", verify, false}, {"verification of a read-only repository", verify, true},
 	} {
 		replace()
+		// Run a backup with a prune at the reader's first read of contents.
 		var beside Report
 		r := restoreOf(t, reading{s.Backend, sync.OnceFunc(func() { beside = replace() }), c.readOnly}, "")
 		r.Unprotected = func(err error) { t.Errorf("%s: %v", c.name, err) }
@@ -193,8 +209,9 @@ func TestPruneBesideAReader(t *testing.T) {
 		}
 	}
 
-	// A restore of the whole store has no store to write its pin to. So with a read-only repository
-	// it must warn, and explain the failure if a prune removes its snapshot.
+	// A restore of the whole store can pin its snapshot only in the repository, because the store
+	// does not exist yet. So with a read-only repository it must warn, and explain the failure if a
+	// prune removes its snapshot.
 	warned := false
 	r := restoreOf(t, reading{s.Backend, func() {}, true}, "")
 	r.Unprotected = func(error) { warned = true }

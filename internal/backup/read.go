@@ -78,6 +78,8 @@ func (v *volume) read(ctx context.Context, l cluster.Link, chunk int, buffer []b
 			trouble.worked()
 			return nil
 		case ctx.Err() != nil || fault.KindOf(err) == fault.Busy || errors.Is(orLost(err), errLost):
+			// These errors need no diagnosis: the caller has given up, the server is only busy, or
+			// it has said that the object is lost.
 			return err
 		}
 
@@ -112,6 +114,7 @@ func (v *volume) readAll(ctx context.Context, o *object, buffer []byte, use func
 			return err
 		}
 		sum = checksum.Update(sum, data)
+		// Pass the chunks in the buffer on, one by one.
 		for i := 0; i*chunkBytes < len(data); i++ {
 			if err := use(first+i, data[i*chunkBytes:min((i+1)*chunkBytes, len(data))]); err != nil {
 				return err
@@ -132,6 +135,8 @@ type trouble struct {
 	slowUntil time.Time // when the last slow failure ended
 }
 
+// troubleOf returns the record of an object server's failed reads, and creates it at the first
+// call.
 func (v *volume) troubleOf(server cluster.ServiceID) *trouble {
 	t, ok := v.troubles.Load(server)
 	if !ok {
@@ -148,6 +153,7 @@ func (t *trouble) failed(begun time.Time) time.Duration {
 	if t.first.IsZero() {
 		t.first = begun
 	}
+	// A failure that has taken more than a second counts as a timeout.
 	if time.Since(begun) > time.Second {
 		t.slowUntil = time.Now()
 		if t.slowSince.IsZero() {
@@ -157,6 +163,7 @@ func (t *trouble) failed(begun time.Time) time.Duration {
 	return time.Since(t.first)
 }
 
+// worked records a successful read, which shows that the server does not hang.
 func (t *trouble) worked() {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -59,6 +59,7 @@ func NewRecorder(fsys fsbackend.FS, storeDir, location, profile string, log *slo
 	return rec
 }
 
+// command returns the command line of a backup to this repository, without flags.
 func (rec *Recorder) command() string {
 	return "ostor backup " + rec.Runner.Store + " " + cli.Quote(rec.Location)
 }
@@ -85,27 +86,30 @@ var (
 	cronPod        = regexp.MustCompile(`^(.+)-\d{8,}-[a-z0-9]{5}$`)
 )
 
-// ForCommand notes what has started this command, and how to repeat it. flags are those that a
-// shell needs after DIR and REPOSITORY.
+// ForCommand finds out whether systemd, Kubernetes or a person has started this command, and
+// records in rec.Runner how to repeat it. every is the interval of a continuous backup, or 0. flags
+// are the words that follow DIR and REPOSITORY on the command line.
 func (rec *Recorder) ForCommand(every time.Duration, flags ...string) *Recorder {
-	m := &rec.Runner
-	m.Every = int64(every / time.Second)
+	runner := &rec.Runner
+	runner.Every = int64(every / time.Second)
 	cgroup, _ := os.ReadFile("/proc/self/cgroup") // a system without this file has no systemd
-	isPod := inPod() && os.Getpid() == 1
+	isPod := inPod() && os.Getpid() == 1          // the pod runs this command, and not kubectl exec
 	unit := backupUnit.FindSubmatch(cgroup)
 	job := cronPod.FindStringSubmatch(hostname())
 	switch {
 	case unit != nil:
-		m.Schedule = string(unit[1])
-		m.Again = "systemctl restart " + string(unit[1])
+		runner.Schedule = string(unit[1])
+		runner.Again = "systemctl restart " + string(unit[1])
 	case isPod && every > 0:
-		m.Schedule = discovery.PodSchedule
+		runner.Schedule = discovery.PodSchedule
 	case isPod && job != nil:
-		m.Schedule = discovery.CronJobSchedule + job[1]
-		m.Again = "kubectl create job --from=" + m.Schedule + " " + job[1] + "-$(date +%s)"
+		// The name of the pod begins with the name of its CronJob.
+		runner.Schedule = discovery.CronJobSchedule + job[1]
+		runner.Again = "kubectl create job --from=" + runner.Schedule + " " + job[1] + "-$(date +%s)"
 	default:
+		// Somebody runs the command by hand.
 		rec.flags = flags
-		m.Again = rec.command() + quoted(flags)
+		runner.Again = rec.command() + quoted(flags)
 	}
 	return rec
 }
@@ -121,7 +125,8 @@ const (
 // Attempt runs a task, and records its result. If the repository hangs meanwhile, Attempt records
 // that too, because the task may never return.
 func (rec *Recorder) Attempt(ctx context.Context, task discovery.BackupTask, do func() error) error {
-	// A command by hand records no failure for an unknown repository (rule 1 of Recorder).
+	// A command that somebody runs by hand records no failure for a repository that the store has
+	// never used, because the path may be mistyped.
 	known := rec.Runner.Schedule != "" || rec.isKnown()
 	id := rec.backendID()
 	fail := func(err error) {
@@ -130,6 +135,8 @@ func (rec *Recorder) Attempt(ctx context.Context, task discovery.BackupTask, do 
 		}
 	}
 
+	// While the task runs, list the repository now and then. Record a failure when it begins to
+	// hang, and clear that failure when it answers again.
 	running, end := context.WithCancel(ctx)
 	var probing sync.WaitGroup
 	probing.Go(func() {
@@ -170,6 +177,7 @@ func (rec *Recorder) Attempt(ctx context.Context, task discovery.BackupTask, do 
 // ErrSkipped is the result of an attempt that has neither worked nor failed.
 var ErrSkipped = errors.New("the task was skipped")
 
+// note logs the error of a failed write of a record, if there is one.
 func (rec *Recorder) note(err error) {
 	if err != nil {
 		rec.Log.Warn("ostor status will not know of this result", logkey.Error, err)
@@ -188,6 +196,8 @@ func (rec *Recorder) isKnown() bool {
 		slices.ContainsFunc(failures, func(f discovery.BackupFailure) bool { return f.Backend == id })
 }
 
+// describes reports whether a catalog, which is a published list of snapshots, is about this
+// recorder's location.
 func (rec *Recorder) describes(c discovery.Catalog) bool { return c.Location == rec.Location }
 
 // backendID returns the id under which the store keeps the records about this location. Unlike
@@ -199,8 +209,8 @@ func (rec *Recorder) recordFailure(id string, task discovery.BackupTask, err err
 	f := discovery.BackupFailure{Backend: id, Task: task, Location: rec.Location, Hostname: hostname(),
 		Maker: rec.Runner, Cause: rec.causeOf(err), Error: err.Error()}
 
-	// Prefer to advise the command of the last good backup. If a command by hand has failed, its
-	// own flags may be the mistake. And repeating a verification would mend nothing.
+	// Prefer to advise the command of the last good backup. If the failed command was run by hand,
+	// its own flags may be the mistake. If it was a verification, repeating it would mend nothing.
 	catalogs, _ := discovery.ReadCatalogs(rec.FS) // the catalogs only improve the advice
 	i := slices.IndexFunc(catalogs, rec.describes)
 	knowsLastRunner := i >= 0 && catalogs[i].Maker != nil
@@ -211,6 +221,8 @@ func (rec *Recorder) recordFailure(id string, task discovery.BackupTask, err err
 			f.Maker.Again = keepingAll(f.Maker.Again, rec.flags)
 		}
 	}
+
+	// A name backup by hand is repeated with ostor ctl backup, which has another name for --keep.
 	if task == discovery.TaskNameBackup && rec.Runner.Schedule == "" {
 		flags := slices.Clone(rec.flags)
 		if at := slices.Index(flags, keepFlag); at >= 0 {
@@ -225,13 +237,15 @@ func (rec *Recorder) recordFailure(id string, task discovery.BackupTask, err err
 // succeed clears the failures that the success of a task disproves. After a name backup it records
 // that the location has only names.
 func (rec *Recorder) succeed(id string, task discovery.BackupTask) error {
+	// The callback returns true for each recorded failure that is to be cleared.
 	err := rec.clearFailures(func(f discovery.BackupFailure) bool {
-		own := f.Maker.SharesSchedule(&rec.Runner, f.Hostname == hostname())
+		sameSchedule := f.Maker.SharesSchedule(&rec.Runner, f.Hostname == hostname())
 		switch {
 		case f.Backend != id:
-			// The schedule has moved on to this repository (rule 2 of Recorder).
+			// The failure is about another repository. If the same schedule has recorded it, that
+			// schedule has moved on to this repository (rule 2 of Recorder).
 			coversTask := f.Task == task || task == discovery.TaskBackup
-			return own && coversTask
+			return sameSchedule && coversTask
 		case task == discovery.TaskBackup:
 			// A backup clears all failures, except that of a verification with an unknown cause.
 			// The backup has not read what that verification could not read.
@@ -244,10 +258,12 @@ func (rec *Recorder) succeed(id string, task discovery.BackupTask) error {
 	if err != nil || task != discovery.TaskNameBackup {
 		return err
 	}
+	// A location with only name backups is recorded in the form of a failure.
 	return discovery.RecordBackupFailure(rec.FS, discovery.BackupFailure{Backend: id, Task: task,
 		Location: rec.Location, Hostname: hostname(), Maker: rec.Runner, Cause: discovery.CauseOnlyNames})
 }
 
+// clearFailures removes each recorded failure for which ended returns true.
 func (rec *Recorder) clearFailures(ended func(discovery.BackupFailure) bool) error {
 	return discovery.EndBackupFailures(rec.FS, ended)
 }
@@ -260,6 +276,7 @@ func (rec *Recorder) EndSchedule() {
 	}))
 }
 
+// causeOf classifies the error of a task, so that ostor status can give fitting advice.
 func (rec *Recorder) causeOf(err error) discovery.BackupCause {
 	kind := fault.KindOf(err)
 	switch {
@@ -275,6 +292,7 @@ func (rec *Recorder) causeOf(err error) discovery.BackupCause {
 	case errors.Is(err, repository.ErrGone), errors.Is(err, repository.ErrNone), errors.Is(err, ErrNoSnapshot),
 		kind == fault.NoBucket, errors.As(err, new(goneError)), errors.Is(err, repository.ErrNoHeader),
 		rec.isMissingDir():
+		// Only a repository that the store has used can be gone.
 		if rec.isKnown() {
 			return discovery.CauseGone
 		}
@@ -284,6 +302,8 @@ func (rec *Recorder) causeOf(err error) discovery.BackupCause {
 	return discovery.CauseOther
 }
 
+// isMissingDir reports whether the location is a directory that does not exist. It returns false if
+// the file system hangs.
 func (rec *Recorder) isMissingDir() bool {
 	_, err := stall.Call(rec.Location, func() (fs.FileInfo, error) { return os.Stat(rec.Location) })
 	return !backend.IsURL(rec.Location) && errors.Is(err, fs.ErrNotExist)
@@ -302,6 +322,8 @@ func (rec *Recorder) Forget() error {
 			rec.Location)
 	}
 	id := rec.backendID()
+	// Allow a new repository at the location. Then remove the list of its snapshots, the record
+	// that it was used, and its failures.
 	if err := record(rec.FS, afreshPrefix, id); err != nil {
 		return err
 	}

@@ -21,8 +21,8 @@ import (
 // and each directory to which a process with the same mounts has written. limit is how long a
 // repository may take to answer.
 //
-// A disk for backups by hand may be unplugged on purpose. So it is checked only while it has the
-// newest backup.
+// A disk to which somebody makes backups by hand may be unplugged on purpose. So it is checked only
+// while it has the newest backup.
 func (rec *Recorder) Check(ctx context.Context, limit time.Duration) error {
 	return rec.checkAll(ctx, limit, func(discovery.Catalog) bool { return false })
 }
@@ -44,6 +44,8 @@ func (rec *Recorder) CheckBriefly(ctx context.Context, limit time.Duration) erro
 	})
 }
 
+// checkAll checks the repository of each catalog (a published list of snapshots) that this process
+// can reach, and records the results. It leaves out the catalogs for which skip returns true.
 func (rec *Recorder) checkAll(ctx context.Context, limit time.Duration, skip func(discovery.Catalog) bool) error {
 	catalogs, err := discovery.ReadCatalogs(rec.FS)
 	if err != nil {
@@ -89,14 +91,17 @@ func (rec *Recorder) checkAll(ctx context.Context, limit time.Duration, skip fun
 func (rec *Recorder) canCheck(c discovery.Catalog) bool {
 	switch {
 	case backend.IsURL(c.Location):
+		// This process has the access keys only for its own bucket.
 		return rec.describes(c)
 	case c.Hostname != hostname():
 		return false
 	case rec.describes(c):
 		return true
 	case c.Maker == nil:
+		// The catalog does not say which process has made the backups.
 		return seesHost()
 	}
+	// A path means the same only in the same mount namespace.
 	return c.Maker.Mounts == rec.Runner.Mounts
 }
 
@@ -106,9 +111,9 @@ func (rec *Recorder) canCheck(c discovery.Catalog) bool {
 // mounts.
 func seesHost() bool { return os.Getenv("INVOCATION_ID") == "" && !inPod() }
 
-// recordCheck records the result of one check. Only the process that makes the backups is sure to
-// have the rights and the keys for the repository. So any other process records only that the
-// repository is gone or hangs.
+// recordCheck records the result of one check. problem is nil if the repository is fine. Only the
+// process that makes the backups (makesBackups) is sure to have the rights and the keys for the
+// repository. So any other process records only that the repository is gone or hangs.
 func (rec *Recorder) recordCheck(problem error, makesBackups bool) error {
 	id := rec.backendID()
 	isOwn := func(f discovery.BackupFailure) bool { return f.Backend == id && f.Task == discovery.TaskCheck }
@@ -122,6 +127,7 @@ func (rec *Recorder) recordCheck(problem error, makesBackups bool) error {
 	if err != nil {
 		return err
 	}
+	// Log the problem only when it first appears.
 	if !slices.ContainsFunc(failures, isOwn) {
 		rec.Log.Warn("the backup repository cannot be used", "repository", rec.Location, logkey.Error, problem)
 	}
@@ -157,13 +163,16 @@ var errHangs = fault.New(fault.Unavailable, "it has not answered")
 // that hangs blocks only one goroutine.
 var listings sync.Map
 
+// listing is a running request for the ids of the repositories at a location. ids and err are valid
+// once done is closed.
 type listing struct {
 	done chan struct{}
 	ids  []string
 	err  error
 }
 
-// list returns the ids of the repositories in the backend, or none if it has no snapshot.
+// list returns the ids of the repositories in the backend, or none if it has no snapshot. It
+// returns errHangs if the backend does not answer within limit.
 func (rec *Recorder) list(ctx context.Context, limit time.Duration) ([]string, error) {
 	entry, running := listings.LoadOrStore(rec.Location, &listing{done: make(chan struct{})})
 	l := entry.(*listing)

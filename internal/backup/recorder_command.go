@@ -25,13 +25,14 @@ func quoted(words []string) string {
 // --keep than line, it changes the command to --keep never, so that following the advice removes no
 // snapshot.
 func keepingAll(line string, flags []string) string {
-	_, ours := cutKeep(flags)
+	_, ourKeep := cutKeep(flags)
+	// Split the line into words as a shell would, with all variables empty.
 	words, err := shell.Fields(line, func(string) string { return "" })
-	if err != nil || len(words) == 0 || ours == "" {
+	if err != nil || len(words) == 0 || ourKeep == "" {
 		return line
 	}
-	words, theirs := cutKeep(words)
-	if ours == theirs {
+	words, recordedKeep := cutKeep(words)
+	if ourKeep == recordedKeep {
 		return line
 	}
 	return cli.Quote(words[0]) + quoted(append(words[1:], keepFlag, "never"))

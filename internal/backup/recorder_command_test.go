@@ -2,6 +2,8 @@ package backup
 
 import "testing"
 
+// TestKeepingAll checks that an advised command gets --keep never if the failed command had another
+// --keep than the earlier one. The flag's name inside a quoted path must not count.
 func TestKeepingAll(t *testing.T) {
 	t.Parallel()
 	const command = "ostor backup '/a --keep b' /backup"

@@ -42,9 +42,9 @@ func (p Path) String() string {
 // Part says which bucket or prefix is restored into a running store, and how.
 type Part struct {
 	From      Path
-	As        Path // the target; zero = From. Without a prefix, the keys stay as they are
+	As        Path // the target, or zero for the same as From; without a prefix, the keys stay the same
 	DryRun    bool
-	KeepNewer bool // only bring back what was deleted
+	KeepNewer bool // bring back only what was deleted, and leave newer objects alone
 }
 
 // Check returns fault.Invalid if From or As is no valid name, or if their prefixes do not fit
@@ -67,9 +67,9 @@ func (p *Part) Check() error {
 type partRestore struct {
 	Part
 	volume   *volume
-	from, to *cluster.Bucket
-	isNew    bool // the target bucket must be created
-	given    bool // the bucket has changed its owner since the backup, and from has the new owner
+	from, to *cluster.Bucket // the saved bucket, and the bucket that gets its objects
+	isNew    bool            // the target bucket must be created
+	given    bool            // the bucket was given to another account since the backup; from has that new owner
 	accounts *account.Accounts
 }
 
@@ -86,6 +86,8 @@ func (r *Restore) Bucket(ctx context.Context, e *daemon.Env, part Part) (_ *Resu
 	if err := CheckStore(e.FS, r.Repository); err != nil {
 		return nil, err
 	}
+
+	// Find and pin the snapshot that has the bucket.
 	UseStore(r.Repository, e.Path)
 	defer r.unpin(ctx)
 	p := &partRestore{Part: part}
@@ -97,6 +99,8 @@ func (r *Restore) Bucket(ctx context.Context, e *daemon.Env, part Part) (_ *Resu
 	entries := func() repository.Cursor {
 		return r.Repository.Below(ctx, tree, nameserver.ItemsBelow(p.from.ID, p.From.Prefix))
 	}
+
+	// Connect to the store, and find the target bucket and its owner.
 	const mayStart = false // a bucket is restored only into a running store
 	p.volume, err = openVolume(ctx, e, desc.ID, mayStart)
 	if err != nil {
@@ -117,7 +121,9 @@ func (r *Restore) Bucket(ctx context.Context, e *daemon.Env, part Part) (_ *Resu
 	if err := p.findTarget(ctx); err != nil {
 		return nil, err
 	}
-	// Restoring no object makes sense only if that brings back a whole, empty bucket.
+
+	// Refuse to restore no object at all, unless that brings back a whole, empty bucket. entries
+	// returns a cursor, and the second call reads its first entry.
 	mayBeEmpty := p.From.Prefix == "" && p.isNew
 	if first, err := entries()(); err == nil && first == nil && !mayBeEmpty {
 		return nil, fault.New(fault.NotFound, "the backup of %s has no objects in %q: check the name, or choose a "+
@@ -126,6 +132,9 @@ func (r *Restore) Bucket(ctx context.Context, e *daemon.Env, part Part) (_ *Resu
 	if err := r.checkNeighbours(ctx, p, tree); err != nil {
 		return nil, r.explain(ctx, snapshot.Name, err)
 	}
+
+	// A new restorer is in the mode planning, which is all that a dry run needs. A real restore
+	// runs it twice: first to check, and then to write.
 	one := r.newRestorer(p.volume, tree, &Result{Snapshot: snapshot.Name, Objects: map[Action]int64{}})
 	if err := p.setUp(ctx, one, e); err != nil {
 		return nil, err
@@ -190,7 +199,8 @@ func (r *Restore) bucketIn(ctx context.Context, t repository.Tree, name string) 
 	if err != nil {
 		return nil, err
 	}
-	// gateway/intent/FORMAT.md describes the record of a bucket's unfinished deletion.
+	// Check for the record that says that the bucket's deletion has begun
+	// (gateway/intent/FORMAT.md).
 	intent := nameserver.RecordItem("/tmp/bucket-" + it.Bucket.ID.String())
 	if deletion, err := r.Repository.Below(ctx, t, intent)(); deletion != nil || err != nil {
 		return nil, err
@@ -218,9 +228,12 @@ func (p *partRestore) findTarget(ctx context.Context) error {
 	if !p.isNew {
 		return err
 	}
+
+	// The new bucket is a copy of the saved one.
 	to = *p.from
 	to.Name = name
-	to.ID = cluster.BucketID(cluster.RandomID()) // the old id is sealed
+	to.ID = cluster.BucketID(cluster.RandomID())
+	// Under another name, it is a new bucket, and does not get all settings.
 	if name != p.From.Bucket {
 		to.Created = time.Now()
 		to.Attrs = slices.DeleteFunc(slices.Clone(to.Attrs), func(a cluster.Attribute) bool {
@@ -230,6 +243,8 @@ func (p *partRestore) findTarget(ctx context.Context) error {
 			to.Attrs = cluster.SetAttribute(to.Attrs, cluster.AttrACL, nil)
 		}
 	}
+
+	// The bucket's owner must still exist.
 	_, err = p.accounts.Get(ctx, to.Owner)
 	if fault.KindOf(err) == fault.NotFound {
 		return fault.New(fault.Precondition, "the owner of %q, user %s, was deleted: let another user make the "+
@@ -268,6 +283,8 @@ func (p *partRestore) setUp(ctx context.Context, one *restorer, e *daemon.Env) (
 	if p.isNew {
 		one.result.Buckets = 1
 	}
+
+	// Load the target's lifecycle rules, so that the restore makes them delete no newer version.
 	to, err := overflow.Whole(ctx, p.volume, p.to, cluster.AttrLifecycle)
 	if err != nil {
 		return err
@@ -278,24 +295,26 @@ func (p *partRestore) setUp(ctx context.Context, one *restorer, e *daemon.Env) (
 			return err
 		}
 	}
-	all, err := loss.In(e.FS, discovery.VolumeDir(p.volume.Volume().ID)).List()
+
+	// Objects with a loss record are known to be damaged, so the restore need not read them.
+	losses, err := loss.In(e.FS, discovery.VolumeDir(p.volume.Volume().ID)).List()
 	if err != nil {
 		return err
 	}
-	for _, r := range all {
+	for _, r := range losses {
 		one.lostLinks.Add(linkPair(cluster.Link{Server: r.Service, Object: r.Object}))
 	}
 	return one.learnOwners(p.from.ID, p.to)
 }
 
-// adapt moves an item to its new bucket and key. It drops what would be wrong there, such as the
-// state of a replication.
+// adapt moves an item to its new bucket and key, and reports whether the item is to be restored. It
+// drops what would be wrong there, such as the state of a replication.
 //
 // The encryption key of an object is bound to the id of its bucket and to its name. So adapt notes
 // in the envelope where the object came from. Otherwise the restored object could never be read.
 func (p *partRestore) adapt(ctx context.Context, it *nameserver.Item) (bool, error) {
-	// Do not bring uploads back into the same bucket. If one is gone from there, it was completed
-	// or aborted.
+	// Leave out the changes that wait for event targets or replication. Do not bring uploads back
+	// into the same bucket either. If one is gone from there, it was completed or aborted.
 	isEndedUpload := it.Kind == nameserver.ItemUpload && p.to.ID == p.from.ID
 	if it.Kind == nameserver.ItemChange || isEndedUpload {
 		return false, nil
@@ -319,12 +338,15 @@ func (p *partRestore) adapt(ctx context.Context, it *nameserver.Item) (bool, err
 	if !p.restoresACLs() {
 		e.Attrs = cluster.SetAttribute(e.Attrs, cluster.AttrACL, nil)
 	}
+	// Drop the replication state if the object was not replicated yet, or gets another name.
 	if cluster.CopyPending(e.Attrs) || p.to.Name != p.from.Name || e.Key != was.Key {
 		e.Attrs = cluster.SetAttribute(e.Attrs, cluster.AttrReplica, nil)
 	}
 	if !p.volume.HasClass(e.StorageClass) {
 		e.StorageClass = cluster.StandardClass
 	}
+
+	// The rest concerns only encrypted objects.
 	sealed := cluster.GetAttribute(e.Attrs, cluster.AttrSSE)
 	if sealed == nil {
 		return true, nil
@@ -333,8 +355,8 @@ func (p *partRestore) adapt(ctx context.Context, it *nameserver.Item) (bool, err
 	if err != nil {
 		return false, err
 	}
-	// Check that the store has the key of SSE-S3. It lacks later keys if it was restored to an
-	// earlier time.
+	// Check that the store has the SSE-S3 key of this object. A store that was restored to an
+	// earlier time lacks the keys that were made later.
 	if envelope.Method == sse.Managed {
 		if _, err := p.accounts.ObjectKeyOf(ctx, account.ObjectKeyID(envelope.Outer)); err != nil {
 			return false, fault.Wrap(fault.Precondition, err, "the store could not decrypt %q", was.Key)
@@ -358,6 +380,7 @@ func (p *partRestore) write(ctx context.Context, e *daemon.Env, one *restorer, e
 	if err != nil {
 		return err
 	}
+	// Complete the audit record with the result of the restore.
 	defer func() {
 		end(nil, map[string]string{"from": p.From.String(), "backup": one.result.Snapshot.String()}, err)
 	}()

@@ -28,6 +28,8 @@ func (to *NewStore) reviewSettings(fsys fsbackend.FS) error {
 		to.say("The restored store makes no backups. When it has replaced the original, run: ostor config set %s %s=%s",
 			cli.Quote(to.Dir), schedule, cli.Quote(every))
 	}
+
+	// Tell the user about the settings that may name files of the hosts, which no snapshot has.
 	var names []string
 	for _, row := range settings.All() {
 		if _, isSet := values[row.Name]; isSet && row.Scope == settings.SharedByCommand {

@@ -29,6 +29,8 @@ func (r *Restore) checkNeighbours(ctx context.Context, p *partRestore, tree repo
 		return nil
 	}
 	n := Neighbours{Changes: !p.DryRun && !p.isNew}
+
+	// Go from one name to the next that begins with the prefix, with one lookup for each folder.
 	for from := prefix; !n.More; {
 		key, err := r.firstKey(ctx, p, tree, from)
 		if err != nil {
@@ -39,7 +41,7 @@ func (r *Restore) checkNeighbours(ctx context.Context, p *partRestore, tree repo
 			break
 		}
 		name := key
-		from = key + "\x00"
+		from = key + "\x00" // the lowest key that is greater
 		if folder, _, found := strings.Cut(rest, "/"); found {
 			name = prefix + folder + "/"
 			// Skip the rest of the folder: "0" is the character after "/".
@@ -56,6 +58,7 @@ func (r *Restore) checkNeighbours(ctx context.Context, p *partRestore, tree repo
 	if len(n.Names) == 0 {
 		return nil
 	}
+	// Find out whether the prefix is also the name of a folder, which the user has probably meant.
 	key, err := r.firstKey(ctx, p, tree, prefix+"/")
 	if err != nil {
 		return err
@@ -76,7 +79,9 @@ func (r *Restore) firstKey(ctx context.Context, p *partRestore, tree repository.
 		if err != nil {
 			return "", err
 		}
-		if it.Kind != nameserver.ItemChange { // a restore of a bucket ignores waiting changes
+		// Skip the changes that wait for event targets or replication, as a restore of a bucket
+		// does.
+		if it.Kind != nameserver.ItemChange {
 			return it.Entry.Key, nil
 		}
 	}

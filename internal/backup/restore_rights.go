@@ -50,9 +50,13 @@ func (r *Restore) followOwner(ctx context.Context, p *partRestore, chosen *repos
 	}
 	last := &now
 	volume := p.volume.Volume().ID
+	// A restore into the very bucket that was saved uses that bucket's owner anyway.
 	if now.ID == p.from.ID && cmp.Or(p.As.Bucket, now.Name) == now.Name {
 		return nil
 	}
+
+	// Unless the store still has the bucket, find its last state in the snapshots that are newer
+	// than the chosen one, the newest first. Skip damaged snapshots.
 	for _, name := range slices.Backward(r.Repository.Snapshots()) {
 		if p.continues(last) || name.ID == chosen.Name.ID {
 			break
@@ -68,14 +72,16 @@ func (r *Restore) followOwner(ctx context.Context, p *partRestore, chosen *repos
 	if !p.continues(last) || last.Owner == p.from.Owner {
 		return nil
 	}
-	given, err := overflow.Whole(ctx, p.volume, last, ofTheOwner...)
+
+	// The owner has changed. Take over the new owner, and the settings that changed with it.
+	current, err := overflow.Whole(ctx, p.volume, last, ofTheOwner...)
 	if err != nil {
 		return err
 	}
 	p.from.Owner = last.Owner
 	p.given = true
 	for _, id := range ofTheOwner {
-		p.from.Attrs = cluster.SetAttribute(p.from.Attrs, id, cluster.GetAttribute(given.Attrs, id))
+		p.from.Attrs = cluster.SetAttribute(p.from.Attrs, id, cluster.GetAttribute(current.Attrs, id))
 	}
 	return nil
 }
@@ -90,8 +96,8 @@ func (p *partRestore) continues(b *cluster.Bucket) bool {
 }
 
 // changesOwner reports whether the target is another bucket, with another owner. It is false for
-// the saved bucket itself even if that was given to another account, because it knows its former
-// owners.
+// the saved bucket itself even if that was given to another account, because a bucket keeps a list
+// of its former owners.
 func (p *partRestore) changesOwner() bool { return p.to.ID != p.from.ID && p.to.Owner != p.from.Owner }
 
 // givesObjects reports whether the restored objects must belong to the owner of the target. That is
@@ -109,9 +115,11 @@ func (p *partRestore) givesObjects() bool {
 // bucket allows.
 func (p *partRestore) restoresACLs() bool {
 	sameBucket := p.to.ID == p.from.ID
+	// The bucket was given to another account, and the objects go into a copy of it.
 	if p.given && !sameBucket {
 		return false
 	}
+	// The objects get another owner, or the target has other rules for public access or ownership.
 	if p.givesObjects() || !p.same(cluster.AttrPublic) || !p.same(cluster.AttrOwnership) {
 		return false
 	}

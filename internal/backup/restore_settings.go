@@ -24,6 +24,7 @@ func isPiece(it *nameserver.Item) bool {
 	return it.Record != nil && strings.HasPrefix(it.Record.Name, overflow.Directory)
 }
 
+// hasPieces reports whether a bucket has a setting that is so large that it is stored in pieces.
 func hasPieces(b *cluster.Bucket) bool {
 	return slices.ContainsFunc(b.Attrs, func(a cluster.Attribute) bool {
 		_, ok := overflow.RefIn(a)
@@ -31,7 +32,8 @@ func hasPieces(b *cluster.Bucket) bool {
 	})
 }
 
-// withSettings returns a saved bucket with the whole values of all its attributes.
+// withSettings returns a copy of a saved bucket in which each large setting has its whole value,
+// joined from its pieces in the tree t.
 func (r *Restore) withSettings(ctx context.Context, t repository.Tree, saved *cluster.Bucket) (*cluster.Bucket, error) {
 	b := *saved
 	for _, a := range saved.Attrs {
@@ -39,6 +41,7 @@ func (r *Restore) withSettings(ctx context.Context, t repository.Tree, saved *cl
 		if !ok {
 			continue
 		}
+		// Join asks for the pieces in the order of their names, which is the order of the cursor.
 		next := r.Repository.Below(ctx, t, nameserver.RecordItem(ref.Prefix(b.Name)))
 		value, err := ref.Join(b.Name, func(name string) ([]byte, error) {
 			e, err := next()
@@ -67,6 +70,7 @@ func (r *restorer) restoreBucket(ctx context.Context, saved *cluster.Bucket) err
 	if !hasPieces(saved) {
 		return unlessExists(r.volume.createBucket(ctx, saved))
 	}
+	// Restore only one such bucket at a time, to bound the memory for its settings.
 	r.largeBucket.Lock()
 	defer r.largeBucket.Unlock()
 	b, err := r.withSettings(ctx, r.tree, saved)
@@ -100,7 +104,7 @@ func (v *volume) createBucket(ctx context.Context, b *cluster.Bucket) error {
 }
 
 // splitSettings divides attributes into those that fit into the call that creates the bucket, and
-// those that are set later. Only deferred values come later (overflow.IsDeferred), so a bucket
+// those that are set later. Only values that overflow.IsDeferred accepts come later, so a bucket
 // never exists without the settings that decide about access.
 func splitSettings(all []cluster.Attribute) (first, later []cluster.Attribute) {
 	room := overflow.MaxDeferredBytes

@@ -23,6 +23,7 @@ func TestLargeSettings(t *testing.T) {
 		{ID: cluster.AttrTiering, Value: bytes.Repeat([]byte("t"), 100<<10)},
 	}
 	must.Do(m.volume.addSettings(ctx, "one", saved))
+	// Wait for the snapshot's time, which is rounded up to a millisecond.
 	time.Sleep(time.Until(m.backup().Snapshot.Name.Time))
 	check := func(where string) {
 		t.Helper()

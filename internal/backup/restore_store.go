@@ -28,7 +28,7 @@ type NewStore struct {
 	Say    func(string) // gets notes for the user; may be nil
 
 	// Names is the number of name servers, and Objects the number of object servers in each storage
-	// class. 0 = as in the backup.
+	// class. Zero means as many as the saved store had.
 	Names, Objects int
 }
 
@@ -53,7 +53,10 @@ func (r *Restore) Store(ctx context.Context, to NewStore) (*Result, error) {
 	if err != nil {
 		return nil, r.explain(ctx, name, err)
 	}
-	dir, err := claimTarget(ctx, &to, fmt.Sprintln(r.Repository.ID(), snap.Name.ID, to.Names, to.Objects))
+
+	// Only a restore with the same plan may continue what an interrupted restore has left.
+	plan := fmt.Sprintln(r.Repository.ID(), snap.Name.ID, to.Names, to.Objects)
+	dir, err := claimTarget(ctx, &to, plan)
 	if err != nil {
 		return nil, err
 	}
@@ -83,6 +86,7 @@ func (r *Restore) fill(ctx context.Context, dir *target, to *NewStore, snap *rep
 	e.WarnOfMount()
 	e.Restores = true
 	e.Config.Key = "" // use the restored cluster keys, which are on the mount
+	// Restore the files and make empty volumes, unless an interrupted restore has done that.
 	if !dir.continues {
 		if err := r.layOut(ctx, e, to, snap); err != nil {
 			return err
@@ -94,7 +98,9 @@ func (r *Restore) fill(ctx context.Context, dir *target, to *NewStore, snap *rep
 	if err := to.reviewSettings(e.FS); err != nil {
 		return err
 	}
-	r.Bar.SetTotal(bytesOf(snap), true)
+
+	const isFinal = true
+	r.Bar.SetTotal(bytesOf(snap), isFinal)
 	for _, saved := range snap.Volumes {
 		const mayStart = true
 		v, err := openVolume(ctx, e, saved.ID, mayStart)
@@ -103,10 +109,12 @@ func (r *Restore) fill(ctx context.Context, dir *target, to *NewStore, snap *rep
 		}
 		all := r.newRestorer(v, saved.Tree, result)
 		all.mode = writing
-		// Objects keep their lineage, so the next backup need not read them.
+		// The new ids keep the random part of the old ids, so the next backup recognises the
+		// objects, and need not read them.
 		all.newID = relocate.Successor
 		all.empty = !dir.continues
-		// Leave out the items of deleted buckets. Name servers keep such names for a while.
+		// Leave out the keys of deleted buckets, which name servers keep for a while. In is zero
+		// for the items that are no keys: buckets and records.
 		all.adapt = func(it *nameserver.Item) (bool, error) {
 			return it.In == 0 || all.namer.buckets[it.In] != "", nil
 		}
@@ -118,7 +126,7 @@ func (r *Restore) fill(ctx context.Context, dir *target, to *NewStore, snap *rep
 		}
 		// The kill of an earlier restore may have lost guards, because guards are not synced. So
 		// delete the objects without a name here. The search for orphans would keep them for ever,
-		// because they are from the first day of the name servers.
+		// because it spares objects that were written on the name servers' first day.
 		if dir.continues {
 			if err := repair.DeleteUnnamed(ctx, e, desc); err != nil {
 				return fmt.Errorf("delete what the interrupted restore has left: %w", err)
@@ -129,7 +137,8 @@ func (r *Restore) fill(ctx context.Context, dir *target, to *NewStore, snap *rep
 	if err := record(e.FS, backendPrefix, resolvedBackendID(r.Repository)); err != nil {
 		return err
 	}
-	return discovery.RecordBackup(e.FS, snap.Name.Time, 0)
+	const every = 0 // no continuous backup runs yet
+	return discovery.RecordBackup(e.FS, snap.Name.Time, every)
 }
 
 // layOut restores the files, and makes empty volumes with the ids that they had. SkipDamaged can
@@ -155,14 +164,19 @@ func (r *Restore) layOut(ctx context.Context, e *daemon.Env, to *NewStore, snap 
 // makeVolume creates an empty volume with the saved id. A new volume always gets the lowest free
 // id, so makeVolume passes all lower ids as taken.
 func makeVolume(e *daemon.Env, to *NewStore, saved *repository.Volume) error {
+	// The limit on the length guards against an absurd id in the snapshot.
 	var lower []cluster.ServiceID
 	for id := cluster.NewServiceID(cluster.TypeVolume, 1); id < saved.ID && len(lower) < 1<<16; id++ {
 		lower = append(lower, id)
 	}
+
+	// Use the numbers of servers that the user has asked for, or else those of the saved volume.
+	// The snapshot has one cut position for each name server.
 	c := e.Config
 	c.Names = cmp.Or(to.Names, len(saved.Positions))
 	c.Objects = cmp.Or(to.Objects, saved.ObjectServers[cluster.StandardClass])
 	v, err := daemon.InitVolume(e.FS, c, lower...)
+	// InitVolume has made the standard storage class. Add the others.
 	for _, class := range slices.Sorted(maps.Keys(saved.ObjectServers)) {
 		if err == nil && class != cluster.StandardClass {
 			_, err = discovery.AddClass(e.FS, v.ID, class, cmp.Or(to.Objects, saved.ObjectServers[class]),
@@ -172,6 +186,7 @@ func makeVolume(e *daemon.Env, to *NewStore, saved *repository.Volume) error {
 	return err
 }
 
+// unfinished adds to the error of a restore the advice how to continue it.
 func unfinished(err error, snapshot string) error {
 	return daemon.AddSentence(err, "The restore is not finished: run it again with --at "+snapshot+" to continue")
 }

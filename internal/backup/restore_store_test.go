@@ -15,7 +15,7 @@ import (
 
 // TestContinuedRestoreLeavesNoOrphans interrupts a restore that has objects without guards, as a
 // kill leaves them. The continued restore must delete them, although they are so many that the
-// search for orphans would not dare to.
+// ordinary search for orphans would refuse to.
 func TestContinuedRestoreLeavesNoOrphans(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "starts stores on the disk several times")
@@ -30,6 +30,7 @@ func TestContinuedRestoreLeavesNoOrphans(t *testing.T) {
 	s.backup()
 
 	var orphans []cluster.Link
+	// left counts the orphans that still exist.
 	left := func(v *volume) (n int) {
 		for _, l := range orphans {
 			if _, err := must.Get(v.ObjectServer(l.Server)).StatObject(t.Context(), l.Object); err == nil {
@@ -40,6 +41,9 @@ func TestContinuedRestoreLeavesNoOrphans(t *testing.T) {
 		}
 		return n
 	}
+
+	// When the first restore has started its servers, put 12 objects of growing sizes on each of
+	// the two object servers, and interrupt it.
 	to := NewStore{Dir: t.TempDir(), Config: newHost(t), Log: quiet, Names: 2, Objects: 2}
 	r := restoreOf(t, s.Backend, "")
 	ctx, interrupt := context.WithCancel(t.Context())

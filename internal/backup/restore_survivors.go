@@ -21,15 +21,17 @@ import (
 // every N (the unit of leases) whether its directory has the marker of a restore and no volumes,
 // and exits if so.
 
-// A restore waits as long as survivors take for survivorPolls checks of the marker.
+// survivorPolls is how many of these checks a restore waits for, so that each surviving process has
+// seen the marker.
 const survivorPolls = 3
 
-// formerLogs is the directory to which a restore moves the logs of survivors, because these logs
-// are in no backup.
+// formerLogs is the directory to which a restore moves the logs that the processes of a lost store
+// have written since the loss. These logs are in no backup.
 const formerLogs = "logs-before-restore"
 
-// wasEmptied reports whether dir had a store, and has at most what survivors write: no volume, no
-// service, and no key or other file directly in control.
+// wasEmptied reports whether dir had a store, and now has at most what that store's surviving
+// processes write. It must have no volume, no service, and no key or other file directly in
+// control.
 func wasEmptied(dir string, c daemon.Config) bool {
 	has := func(name string) bool {
 		_, err := os.Stat(filepath.Join(dir, name))
@@ -45,6 +47,7 @@ func wasEmptied(dir string, c daemon.Config) bool {
 	if slices.ContainsFunc(control, func(e fs.DirEntry) bool { return !e.IsDir() }) {
 		return false
 	}
+	// Heartbeats, or this host's own record, show that there was a store.
 	return has(discovery.HostsDir) || daemon.HasServed(c, dir)
 }
 

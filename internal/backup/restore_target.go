@@ -28,10 +28,10 @@ import (
 // it would otherwise mix two snapshots.
 type target struct {
 	dir       string
-	marker    *os.File // is locked while this restore runs
-	plan      string   // is written to the marker once the volumes exist
+	marker    *os.File // the marker file, which is locked while this restore runs
+	plan      string   // identifies this restore; it is written to the marker once the volumes exist
 	continues bool     // the marker had the same plan, so an interrupted restore is continued
-	made      bool     // the directory did not exist
+	made      bool     // this restore has created the directory
 }
 
 var (
@@ -49,6 +49,8 @@ func CheckTarget(dir string, c daemon.Config) error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
+
+	// Collect the names that the directory may have.
 	allowed := []string{formerLogs}
 	if wasEmptied(dir, c) {
 		allowed = append(allowed, storeDirs...)
@@ -56,6 +58,7 @@ func CheckTarget(dir string, c daemon.Config) error {
 	if slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == discovery.UnfinishedRestore }) {
 		allowed = slices.Concat(allowed, []string{discovery.UnfinishedRestore}, storeDirs)
 	}
+	// This host's local directories may be inside it, unless they are in a folder of the store.
 	for _, path := range [...]string{c.Local, c.Run} {
 		name, below := daemon.NameBelow(dir, path)
 		if first, _, _ := strings.Cut(name, "/"); below && !slices.Contains(storeDirs, first) {
@@ -78,6 +81,8 @@ func checkOutside(dir, repo string) error {
 	if filepath.IsAbs(repo) && slices.ContainsFunc(repository.Dirs(), isInside) {
 		return fault.New(fault.Invalid, "%s is in the repository: restore into a directory outside of it", dir)
 	}
+
+	// Walk up from dir. Refuse it if it is in a folder such as "volumes" whose parent is a store.
 	path, err := parse.RealPath(dir)
 	if err != nil {
 		return err
@@ -111,6 +116,8 @@ func claimTarget(ctx context.Context, to *NewStore, plan string) (_ *target, err
 	if err := daemon.MakeRestoreDir(dir); err != nil {
 		return nil, err
 	}
+
+	// Create the marker, unless another restore has begun here, and lock it.
 	name := filepath.Join(dir, discovery.UnfinishedRestore)
 	err = fsbackend.MakeHostFile(name)
 	begun := errors.Is(err, fs.ErrExist)
@@ -126,11 +133,12 @@ func claimTarget(ctx context.Context, to *NewStore, plan string) (_ *target, err
 			t.close()
 		}
 	}()
-	locking := syscall.Flock(int(t.marker.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
-	if err := checkAlone(dir, locking, begun && !c.Takeover); err != nil {
+	lockErr := syscall.Flock(int(t.marker.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
+	otherMayRun := begun && !c.Takeover
+	if err := checkAlone(dir, lockErr, otherMayRun); err != nil {
 		return nil, err
 	}
-	before, err := io.ReadAll(t.marker)
+	earlierPlan, err := io.ReadAll(t.marker)
 	if err != nil {
 		return nil, err
 	}
@@ -140,11 +148,15 @@ func claimTarget(ctx context.Context, to *NewStore, plan string) (_ *target, err
 	if err := fsbackend.SyncHostDir(dir); err != nil {
 		return nil, err
 	}
-	t.continues = string(before) == plan
+
+	// Continue an interrupted restore with the same plan. Otherwise wait until the processes of a
+	// former store have exited, and remove what was left.
+	t.continues = string(earlierPlan) == plan
 	if t.continues {
 		return t, nil
 	}
-	if !t.made && mayHaveSurvivors(dir, c, len(before) > 0) {
+	hadPlan := len(earlierPlan) > 0
+	if !t.made && mayHaveSurvivors(dir, c, hadPlan) {
 		if err := t.awaitSurvivors(ctx, to); err != nil {
 			return nil, err
 		}
@@ -158,7 +170,8 @@ func mayHaveSurvivors(dir string, c daemon.Config, hadPlan bool) bool {
 	if wasEmptied(dir, c) {
 		return true
 	}
-	// On a shared file system, survivors on other hosts may not have written anything yet.
+	// On a shared file system, the store may have processes on other hosts that have not written
+	// anything since the loss. An earlier restore with a plan has waited for them already.
 	return !hadPlan && daemon.SchemeOf(dir) != "file"
 }
 
@@ -217,7 +230,8 @@ func (t *target) abandon() error {
 	}
 	err := t.finish()
 	if t.made {
-		// This fails if the local directories of the host are in it, and the directory then stays.
+		// Ignore the error. The removal fails if this host's local directories are inside, and then
+		// the directory should stay.
 		_ = os.Remove(t.dir)
 	}
 	return err

@@ -14,6 +14,8 @@ import (
 	"ostor/internal/fault"
 )
 
+// TestTwoRestoresStayApart checks when a restore is refused because another one may be using the
+// same directory.
 func TestTwoRestoresStayApart(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
@@ -53,6 +55,7 @@ func TestTargetWithRemains(t *testing.T) {
 		if err := os.CopyFS(dir, tree); err != nil {
 			t.Fatal(err)
 		}
+		// Use a simulated clock, because claimTarget waits for the surviving processes to exit.
 		synctest.Test(t, func(t *testing.T) {
 			to := &NewStore{Dir: dir, Config: daemon.Config{Local: t.TempDir(), Profile: "default"}}
 			target, err := claimTarget(t.Context(), to, "plan")

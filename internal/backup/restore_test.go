@@ -18,6 +18,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
+// modelOf starts a store with several accounts. It also returns a client of the first account,
+// which owns the empty bucket "one".
 func modelOf(t *testing.T) (*model, *store) {
 	t.Parallel()
 	m := newModel(serve(t, t.TempDir()), rand.New(rand.NewPCG(1, 1)))
@@ -26,6 +28,8 @@ func modelOf(t *testing.T) (*model, *store) {
 	return m, alice
 }
 
+// restore restores a bucket from the newest snapshot up to the time at, or from the newest of all
+// if at is zero.
 func (m *model) restore(part Part, at time.Time) (*Result, error) {
 	r := restoreOf(m.T, m.Backend, "")
 	r.At = at
@@ -46,6 +50,8 @@ func TestTakenIDs(t *testing.T) {
 	}
 	saved := m.readState()["one"].keys["a"]
 	m.backup()
+
+	// Make the bucket again, with a new null version and with two versions that have saved ids.
 	m.deleteBucket("one")
 	alice.do("PUT one", "")
 	alice.do("PUT one/a", m.newBody(101))
@@ -62,24 +68,29 @@ func TestTakenIDs(t *testing.T) {
 	newer := m.readState()["one"].keys["a"]
 	time.Sleep(2 * time.Millisecond)
 
+	// Restore twice. The second restore must find nothing to do.
 	for _, want := range []map[Action]int64{{Added: 3, Covered: 1}, {Unchanged: 4}} {
 		if r := must.Get(m.restore(bucketOne, time.Time{})); !maps.Equal(r.Objects, want) {
 			t.Errorf("%v, want %v", r.Objects, want)
 		}
 	}
+
+	// The key must have a copy of the saved current version, the three newer versions, and then the
+	// four saved ones.
 	has := m.readState()["one"].keys["a"]
 	if len(has) != 8 || has[0].etag != saved[0].etag || has[0].modified <= newer[0].modified ||
 		!slices.Equal(has[1:4], newer) {
 		t.Fatalf("the key has %v,\nwant a new copy, %v,\nand %v", has, newer, saved)
 	}
 	for i, v := range has[4:] {
-		// The id of a saved version is kept, or begins its spare id. Only the null version gets a
-		// wholly new one.
+		// A saved version keeps its id, or gets a new id that begins with the old one. Only the
+		// last, which is the null version, gets a wholly new id.
 		idFits := i >= 3 || strings.HasPrefix(v.id, saved[i].id)
 		if v.fingerprint != saved[i].fingerprint || !m.reads(b, "a", v) || !idFits {
 			t.Errorf("%v is not %v, or cannot be read", v, saved[i])
 		}
 	}
+	// A client must be able to use such a new id.
 	alice.do("DELETE one/a?versionId="+has[4].id, "")
 }
 
@@ -93,6 +104,7 @@ func TestOlderObjectOfAnotherBucket(t *testing.T) {
 	alice.do("PUT two/a", m.newBody(100))
 	time.Sleep(2 * time.Millisecond)
 	alice.do("PUT one/a", m.newBody(101))
+	// Wait for the snapshot's time, which is rounded up to a millisecond.
 	time.Sleep(time.Until(m.backup().Snapshot.Name.Time))
 	begun := time.Now()
 	must.Get(m.restore(Part{From: Path{Bucket: "one"}, As: Path{Bucket: "two"}}, time.Time{}))
@@ -102,6 +114,8 @@ func TestOlderObjectOfAnotherBucket(t *testing.T) {
 	}
 }
 
+// TestObjectsStayWithTheNewOwner gives a bucket to another account. No kind of restore may give the
+// former owner access again, even from a snapshot that is older than the change.
 func TestObjectsStayWithTheNewOwner(t *testing.T) {
 	m, alice := modelOf(t)
 	alice.do("PUT one/b", m.newBody(3000))
@@ -109,6 +123,7 @@ func TestObjectsStayWithTheNewOwner(t *testing.T) {
 	time.Sleep(time.Until(early))
 	m.giveAway(m.readState()["one"].Bucket, "a")
 	owner := m.readState()["one"].Owner
+	// check fails the test unless the new owner has all objects, and alice can read none.
 	check := func(after string, b bucketState) {
 		t.Helper()
 		for key, all := range b.keys {
@@ -128,6 +143,8 @@ func TestObjectsStayWithTheNewOwner(t *testing.T) {
 	m.deleteBucket("one")
 	must.Get(m.restore(bucketOne, early))
 	check("a deletion", m.readState()["one"])
+
+	// The former owner takes the name of the deleted bucket, and must not get its objects.
 	m.deleteBucket("one")
 	time.Sleep(2 * time.Millisecond)
 	alice.do("PUT one", "")
@@ -156,6 +173,8 @@ func TestOwnerOfARestoredBucket(t *testing.T) {
 	}
 }
 
+// TestNewerVersionKeepsItsACL restores a public version over a private one with the same bytes. The
+// restore must add a version, and leave the newer one's ACL and tags alone.
 func TestNewerVersionKeepsItsACL(t *testing.T) {
 	m, alice := modelOf(t)
 	alice.do("PUT one?versioning", versioned)
@@ -163,6 +182,7 @@ func TestNewerVersionKeepsItsACL(t *testing.T) {
 	m.backup()
 	alice.do("PUT one/a", padded(1), "X-Amz-Tagging", "state=signed")
 	newer := "&versionId=" + m.readState()["one"].keys["a"][0].id
+	// Restore twice. The second restore must find nothing to do.
 	for _, want := range []Action{Covered, Unchanged} {
 		if r := must.Get(m.restore(bucketOne, time.Time{})); r.Objects[want] != 1 {
 			t.Errorf("%v, want %s", r.Objects, want)
@@ -174,6 +194,8 @@ func TestNewerVersionKeepsItsACL(t *testing.T) {
 	}
 }
 
+// TestLifecycleRulesAfterARestore checks that a restore does not make a lifecycle rule delete a
+// version that the backup lacks, or the restored object itself.
 func TestLifecycleRulesAfterARestore(t *testing.T) {
 	m, alice := modelOf(t)
 	alice.do("PUT two", "")
@@ -190,6 +212,8 @@ func TestLifecycleRulesAfterARestore(t *testing.T) {
 			Versioning: b.Versioning, Entry: cluster.Entry{Key: "a", Modified: time.Now().AddDate(0, 0, days),
 				Owner: b.Owner, ETag: etagOf("")}}))
 	}
+	// The restore must be refused if the rule keeps one noncurrent version, and work if it keeps
+	// two. fault.Other is the kind of a nil error.
 	for keep, want := range []fault.Kind{fault.Precondition, fault.Other} {
 		alice.do("PUT one?lifecycle", strings.Replace(fmt.Sprintf(expireOldVersions, 1), "</NoncurrentDays>",
 			fmt.Sprint("</NoncurrentDays><NewerNoncurrentVersions>", keep+1, "</NewerNoncurrentVersions>"), 1))
@@ -219,6 +243,8 @@ func TestFlippedBitIsRepaired(t *testing.T) {
 		s.do("PUT "+path, content)
 	}
 	s.backup()
+
+	// Stop the store, and change one byte of the object a in its pool file.
 	must.Do(s.server.Close())
 	for _, name := range must.Get(filepath.Glob(s.Env.Path + "/services/*/*/*/pool-*")) {
 		f := must.Get(os.OpenFile(name, os.O_RDWR, 0))

@@ -110,20 +110,20 @@ type restorer struct {
 	// newID returns the id for the restored copy of an object.
 	newID func(old cluster.ObjectID) cluster.ObjectID
 
-	// owners has the settings of each target bucket that has former owners, by the id of the saved
-	// bucket.
+	// owners has the settings of each target bucket that has had other owners before. The key is
+	// the id of the saved bucket.
 	owners map[cluster.BucketID]*access.Settings
 
-	empty      bool                     // the store has none of the items
+	empty      bool                     // the store is new, so it has none of the items yet
 	keepNewer  bool                     // never replace or hide what the store has
 	keepACLs   bool                     // never change the ACL of an object that the store has
 	rules      *lifecycle.Configuration // the lifecycle rules of the target bucket, or nil
 	versioning cluster.Versioning       // the versioning of the target bucket
 	namer      namer
 
-	buffers   chan *[2][]byte // a pair of buffers for each large object that is written at a time
+	buffers   chan *[2][]byte // the free pairs of buffers; each large object takes one while it is read
 	copies    sharedCopies
-	lostLinks *spill.Table // has the linkPair of each object that is known to be damaged in the store
+	lostLinks *spill.Table // the objects that are known to be damaged in the store, each as its linkPair
 
 	largeBucket sync.Mutex // is held while the large settings of a bucket are in memory
 
@@ -131,6 +131,8 @@ type restorer struct {
 	result *Result
 }
 
+// newRestorer returns a restorer in the mode planning. It restores items of tree into v, and counts
+// them in result.
 func (r *Restore) newRestorer(v *volume, tree repository.Tree, result *Result) *restorer {
 	if r.opened != nil {
 		r.opened(v)
@@ -147,13 +149,14 @@ type work struct {
 	objects []object
 
 	// small reads the blobs of all small objects in this item's batch, once for the whole batch.
-	// The item's only blob has the index at. small is nil unless the item is one small object.
+	// This item's blob has the index at in the result. small is nil unless the item is one small
+	// object.
 	small func() ([][]byte, error)
 	at    int
 
 	owners *access.Settings // nil unless the target bucket has former owners
 	newID  func(old cluster.ObjectID) cluster.ObjectID
-	wrong  func() ([]repository.Ref, error) // calls judge for the entry, once
+	wrong  func() ([]repository.Ref, error) // finds the entry's doubtful blobs that are wrong; nil if all have sums
 
 	// history is shared by all versions of the key. Noncurrent versions wait until the current
 	// version is restored, so that clients never see one of them as current.
@@ -179,6 +182,8 @@ func (r *restorer) run(ctx context.Context, next repository.Cursor) error {
 	for range largeWriters {
 		r.buffers <- new([2][]byte)
 	}
+
+	// The first error of a worker or of the feed cancels all others.
 	queue := make(chan *work, restoreWorkers)
 	var workers sync.WaitGroup
 	for range restoreWorkers {
@@ -202,8 +207,9 @@ func (r *restorer) run(ctx context.Context, next repository.Cursor) error {
 // feed queues the items in batches, whose small contents are read together.
 func (r *restorer) feed(ctx context.Context, next repository.Cursor, queue chan<- *work) error {
 	var batch []*work
-	var last *history
+	var last *history // the state that the versions of the latest key share
 	size := int64(0)
+	// send queues the batch. The first worker that needs a small object reads those of all items.
 	send := func() {
 		var blobs []repository.Blob
 		read := sync.OnceValues(func() ([][]byte, error) { return r.Repository.Read(ctx, blobs, nil) })
@@ -227,6 +233,7 @@ func (r *restorer) feed(ctx context.Context, next repository.Cursor, queue chan<
 		if w == nil {
 			return err
 		}
+		// The current version of a key comes before its older versions.
 		if w.Kind == nameserver.ItemCurrent {
 			last = &history{current: w, version: w.Entry.Version, modified: w.Entry.Modified}
 		}
@@ -248,9 +255,12 @@ func (r *restorer) prepare(ctx context.Context, e *repository.Entry) (w *work, e
 	if err != nil {
 		return nil, err
 	}
+	// Only a blob without a checksum can be doubtful. Check it later, and only if that is needed.
 	if slices.ContainsFunc(e.Blobs, hasNoSum) {
 		w.wrong = sync.OnceValues(func() ([]repository.Ref, error) { return judge(ctx, r.Repository, e) })
 	}
+
+	// Buckets come before their objects, so their names and former owners are known in time.
 	r.namer.see(w.Item)
 	if w.Bucket != nil {
 		if err := r.learnOwners(w.Bucket.ID, w.Bucket); err != nil {
@@ -258,7 +268,8 @@ func (r *restorer) prepare(ctx context.Context, e *repository.Entry) (w *work, e
 		}
 	}
 	w.owners = r.owners[w.In]
-	// An upload needs no such change, because a restore keeps its time.
+	// Give a version of a former owner to the bucket's current owner. An upload does not need that,
+	// because a restore keeps its time, from which gateways work out the owner.
 	if w.Upload == nil {
 		if err := w.settleOwner(&w.Entry); err != nil {
 			return nil, err
@@ -272,8 +283,8 @@ func (r *restorer) prepare(ctx context.Context, e *repository.Entry) (w *work, e
 
 func hasNoSum(b repository.Blob) bool { return b.Sum == 0 }
 
-// learnOwners notes the former owners of the bucket to, which gets the objects of the bucket with
-// the id saved.
+// learnOwners records in r.owners the former owners of the target bucket to, if it has any. saved
+// is the id of the saved bucket whose objects go there.
 func (r *restorer) learnOwners(saved cluster.BucketID, to *cluster.Bucket) (err error) {
 	if former := cluster.GetAttribute(to.Attrs, cluster.AttrOwners); former != nil {
 		r.owners[saved], err = access.ParseSettings(&cluster.Bucket{Name: to.Name, Owner: to.Owner,
@@ -315,8 +326,8 @@ func (r *restorer) restore(ctx context.Context, w *work) (err error) {
 	var action Action
 	err = r.volume.withRetries(ctx, func() (err error) {
 		action, err = step(ctx, w)
-		// A restart of a server has lost the guard. Make the error temporary, so that the step is
-		// retried.
+		// If a server has lost the guard in a restart, make the error temporary, so that the step
+		// is retried.
 		if fault.KindOf(err) == fault.GuardGone {
 			return fault.New(fault.Unavailable, "%v", err)
 		}
@@ -347,6 +358,7 @@ func (r *restorer) count(action Action, w *work) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.result.Objects[action]++
+	// These are the actions that write the object's bytes.
 	if action == Added || action == Replaced || action == Covered || action == Refilled {
 		r.result.Bytes += w.Entry.Size
 	}

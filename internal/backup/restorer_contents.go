@@ -38,6 +38,8 @@ func (r *restorer) withContents(ctx context.Context, w *work, objects []object, 
 	if err != nil || r.mode == planning {
 		return err
 	}
+
+	// After a failure, drop the guards that were set, so that the objects are collected soon.
 	guarded := make([]cluster.Link, len(objects))
 	defer func() {
 		guarded = slices.DeleteFunc(guarded, cluster.Link.IsZero)
@@ -47,6 +49,8 @@ func (r *restorer) withContents(ctx context.Context, w *work, objects []object, 
 			_ = keys.DropGuard(ctx, guarded) // if this fails, the guards expire by themselves
 		}
 	}()
+
+	// Store the objects, several at a time if there are many.
 	put := func(i int) error { return r.put(ctx, keys, w, &objects[i], &guarded[i]) }
 	if len(objects) == 1 {
 		err = put(0)
@@ -67,8 +71,8 @@ func (r *restorer) withContents(ctx context.Context, w *work, objects []object, 
 	return commit(keys)
 }
 
-// put stores one object, and verifies it. If the object has a doubtful blob that judge finds wrong,
-// it returns errDamaged, so that the object gets no name.
+// put stores one object, and sets guarded to its new link. If the object has a doubtful blob that
+// turns out to be wrong, put returns errDamaged, so that the object gets no name.
 func (r *restorer) put(ctx context.Context, keys cluster.Keys, w *work, o *object, guarded *cluster.Link) error {
 	doubtful, err := r.putBytes(ctx, keys, w, o, guarded)
 	if err != nil || !doubtful {
@@ -88,6 +92,7 @@ func (r *restorer) putBytes(ctx context.Context, keys cluster.Keys, w *work, o *
 	doubtful bool, err error) {
 	switch {
 	case o.link.Embedded():
+		// The bytes of an embedded object are sent to the name server together with its entry.
 		return r.readContent(ctx, w, o, func(body io.Reader) (err error) {
 			w.Data, err = io.ReadAll(body)
 			return err
@@ -98,6 +103,9 @@ func (r *restorer) putBytes(ctx context.Context, keys cluster.Keys, w *work, o *
 			return err
 		})
 	}
+
+	// create gives the object a new link on the server id, guards that link, and lets fill write
+	// the bytes. It then compares the server's checksum with the saved one.
 	type filler func(cluster.ObjectServer, cluster.ObjectID) (cluster.ObjectInfo, error)
 	create := func(id cluster.ServiceID, fill filler) error {
 		*o.link = cluster.Link{Server: id, Object: w.newID(o.link.Object)}
@@ -119,6 +127,9 @@ func (r *restorer) putBytes(ctx context.Context, keys cluster.Keys, w *work, o *
 		}
 		return nil
 	}
+
+	// Clone an earlier object with the same bytes, if there is one. Later objects may in turn wait
+	// for this one, and stored tells them the result.
 	first, stored := r.copies.find(o, w.Entry.StorageClass)
 	defer func() { stored(original{*o.link, doubtful}, err) }()
 	if !first.link.IsZero() {
@@ -141,16 +152,21 @@ func (r *restorer) putBytes(ctx context.Context, keys cluster.Keys, w *work, o *
 	})
 }
 
-// readContent calls use with a reader for the saved bytes of an object. If both the backup and use
-// fail, it returns the error of the backup.
+// readContent calls use with a reader for the saved bytes of an object, and reports whether one of
+// its blobs is doubtful. If both the repository and use fail, it returns the error of the
+// repository.
 func (r *restorer) readContent(ctx context.Context, w *work, o *object, use func(io.Reader) error) (
 	doubtful bool, err error) {
+	// A small object is read together with the others of its batch. If that has failed, read it
+	// alone.
 	if w.small != nil {
 		if blobs, err := w.small(); err == nil && int64(len(blobs[w.at])) == o.size {
 			r.Bar.Add(o.size)
 			return o.blobs[0].Doubtful(blobs[w.at]), use(bytes.NewReader(blobs[w.at]))
 		}
 	}
+
+	// Wait for a free pair of buffers, and give it back when no read uses it any more.
 	b := &body{ctx: ctx, r: r, rest: o.blobs, buffers: <-r.buffers}
 	defer func() {
 		b.reading.Wait()
@@ -171,19 +187,20 @@ func (r *restorer) readContent(ctx context.Context, w *work, o *object, use func
 type body struct {
 	ctx     context.Context
 	r       *restorer
-	rest    []repository.Blob
+	rest    []repository.Blob // the blobs that were not requested yet
 	buffers *[2][]byte
-	blobs   [][]byte
+	blobs   [][]byte // the unread bytes of the current range
 	err     error
 
-	doubtful bool
+	doubtful bool // one of the blobs so far was doubtful
 
-	asked    []repository.Blob
-	reading  sync.WaitGroup // waits for the goroutine that sets ahead and aheadErr
+	asked    []repository.Blob // the blobs that are being prefetched
+	reading  sync.WaitGroup    // waits for the goroutine that sets ahead and aheadErr
 	ahead    [][]byte
 	aheadErr error
 }
 
+// readAhead starts to read the next range of blobs in the background.
 func (b *body) readAhead() {
 	b.asked = b.rest[:min(len(b.rest), rangeChunks)]
 	b.rest = b.rest[len(b.asked):]
@@ -191,6 +208,8 @@ func (b *body) readAhead() {
 	if len(b.asked) == 0 {
 		return
 	}
+	// Read into the buffer that does not hold the current range. It has 64 KiB to spare, because
+	// each blob takes a few more bytes than its size.
 	b.buffers[0], b.buffers[1] = b.buffers[1], b.buffers[0]
 	if b.buffers[0] == nil {
 		b.buffers[0] = make([]byte, rangeChunks*chunkBytes+64<<10)
@@ -198,6 +217,7 @@ func (b *body) readAhead() {
 	b.reading.Go(func() { b.ahead, b.aheadErr = b.r.Repository.Read(b.ctx, b.asked, b.buffers[0]) })
 }
 
+// advance waits for the prefetched range, makes it the current one, and prefetches the next.
 func (b *body) advance() {
 	b.reading.Wait()
 	b.blobs = b.ahead
@@ -236,11 +256,13 @@ type sharedCopies struct {
 	originals map[[sha256.Size]byte]*awaited
 }
 
+// original is a restored object that later objects with the same bytes can clone.
 type original struct {
-	link     cluster.Link // zero after a failure
+	link     cluster.Link // zero if the object could not be stored
 	doubtful bool
 }
 
+// awaited is an original that may still be being stored. It is valid once storing is done.
 type awaited struct {
 	original
 	storing sync.WaitGroup
@@ -256,6 +278,8 @@ func (c *sharedCopies) find(o *object, class uint8) (_ original, stored func(ori
 	if o.size <= smallBytes {
 		return original{}, stored
 	}
+
+	// The key is a hash over the storage class, and the number and checksum of each blob.
 	b := []byte{class}
 	for _, blob := range o.blobs {
 		b = binary.LittleEndian.AppendUint32(binary.LittleEndian.AppendUint64(b, uint64(blob.Ref)), blob.Sum)
@@ -268,6 +292,7 @@ func (c *sharedCopies) find(o *object, class uint8) (_ original, stored func(ori
 		return first.original, stored
 	}
 	defer c.mu.Unlock()
+	// This is the first object with these bytes, so later ones will wait for it.
 	if c.originals == nil {
 		c.originals = map[[sha256.Size]byte]*awaited{}
 	}

@@ -46,12 +46,14 @@ type history struct {
 	version  cluster.VersionID // the id of the current version, which is the highest
 	modified time.Time
 
-	mu              sync.Mutex
+	mu sync.Mutex
+	// behind says that the saved versions go behind all versions of the store. It is valid once
+	// decided is set.
 	decided, behind bool
 }
 
-// goesBehind reports whether the saved versions of a key must go behind the store's versions (rule
-// 1 above). The first call for a key decides.
+// goesBehind reports whether the saved versions of a key must go behind the store's versions, so
+// that none gets in front of a version that the snapshot lacks. The first call for a key decides.
 func (r *restorer) goesBehind(ctx context.Context, w *work, keyExists bool) (behind bool, err error) {
 	h := w.history
 	h.mu.Lock()
@@ -69,6 +71,7 @@ func (r *restorer) goesBehind(ctx context.Context, w *work, keyExists bool) (beh
 // meetsUnsaved reports whether the store has a version that the backup lacks, and whose id is not
 // higher than the id of the newest saved version.
 func (r *restorer) meetsUnsaved(ctx context.Context, w *work) (bool, error) {
+	// Decode the entry again, because w has the bucket and key of the target.
 	original, _, err := decode(w.entry)
 	if err != nil {
 		return false, err
@@ -76,8 +79,8 @@ func (r *restorer) meetsUnsaved(ctx context.Context, w *work) (bool, error) {
 	sameKey := original.In == w.In && original.Entry.Key == w.Entry.Key
 	var others []fingerprint
 	err = r.volume.eachVersion(ctx, w.In, w.Entry.Key, w.history.version, func(e *cluster.Entry) {
-		// Skip a version of the same key that is not newer than the saved ones. It existed before
-		// the backup.
+		// If the key is restored in place, skip the versions that are not newer than the saved
+		// current one. They existed before the backup.
 		if !sameKey || e.Modified.After(w.history.modified) {
 			others = append(others, fingerprintOf(e))
 		}
@@ -125,6 +128,9 @@ func (r *restorer) checkNewer(ctx context.Context, w *work) error {
 	if err != nil {
 		return err
 	}
+
+	// newest[0] is the current version. Each later one has i-1 newer noncurrent versions now, and
+	// would have i of them after the restore.
 	for i := 1; i < len(newest); i++ {
 		// Look the version up, because a rule may depend on tags, which listings do not have.
 		it, err := r.volume.lookup(ctx, byID(w, newest[i].ClientID()))
@@ -183,6 +189,7 @@ func (v *volume) eachVersion(ctx context.Context, bucket cluster.BucketID, key s
 	if err != nil {
 		return err
 	}
+	// A listing begins below its marker, so raise the marker to include upTo itself.
 	upTo.Sequence++
 	for _, s := range shares {
 		q := cluster.ListVersionsRequest{Bucket: bucket, Prefix: key, KeyMarker: key, VersionMarker: upTo, Limit: 100,
@@ -222,10 +229,12 @@ func byID(w *work, id string) cluster.LookupRequest {
 }
 
 // behindAll turns a version into an imported version with the given id, so that it sorts behind all
-// others. Such versions are ordered by their time, which is shifted by 16 bits. So they also sort
-// behind real imports, whose time is shifted by 20 bits.
+// others. Imported versions are ordered by a sequence number that is made from their time. Here the
+// time is shifted left by 16 bits, and in a real import by 20, so the result sorts behind those
+// too.
 func behindAll(e cluster.Entry, id string) cluster.Entry {
 	ms := uint64(max(e.Modified.UnixMilli(), 1))
+	// The lowest 16 bits keep the order of versions from the same millisecond.
 	number := uint64(uint16(e.Version.Sequence))
 	e.Version = cluster.VersionID{Sequence: ms<<16 | number}
 	e.Null = id == ""

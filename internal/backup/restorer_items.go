@@ -14,12 +14,14 @@ import (
 
 // Each function in this file first checks what the store has, so that it is idempotent.
 
-// restoreRecord restores a bucket, a record or a waiting change.
+// restoreRecord restores an item that is no version or upload: a bucket, a record of the service
+// bucket, or a change that waits for event targets or replication.
 func (r *restorer) restoreRecord(ctx context.Context, w *work) error {
 	switch {
 	case w.Bucket != nil:
 		return r.restoreBucket(ctx, w.Bucket)
 	case isPiece(w.Item):
+		// A piece of a large setting is restored together with its bucket.
 		return nil
 	case w.Record != nil:
 		server, err := r.volume.NameServerOfRecord(w.Record.Name)
@@ -32,6 +34,7 @@ func (r *restorer) restoreRecord(ctx context.Context, w *work) error {
 	return r.volume.RestoreItem(ctx, w.In, w.Entry.Key, cluster.CutItem{Key: w.entry.Key, Value: w.entry.Value})
 }
 
+// unlessExists returns nil if err is of the kind fault.Exists, and otherwise err.
 func unlessExists(err error) error {
 	if fault.KindOf(err) == fault.Exists {
 		return nil
@@ -46,8 +49,8 @@ func (r *restorer) restoreVersion(ctx context.Context, w *work) (Action, error) 
 	e := &w.Entry
 	id := e.ClientID()
 	if r.empty {
-		// The version can exist if the reply to an earlier try was lost. Then go on as in any other
-		// store.
+		// The version can exist even in a new store, if the reply to an earlier try was lost. Then
+		// go on as in a store that is not empty.
 		if err := r.add(ctx, w, func(*cluster.Entry) {}); fault.KindOf(err) != fault.Exists {
 			return Added, err
 		}
@@ -57,6 +60,8 @@ func (r *restorer) restoreVersion(ctx context.Context, w *work) (Action, error) 
 	if err != nil {
 		return "", err
 	}
+
+	// The id is taken if a different version has it in the store.
 	taken := twin != nil && fingerprintOf(e) != fingerprintOf(&twin.Entry)
 	if taken && e.Null && isCurrent { // a client has overwritten the null version since the backup
 		return r.makeCurrent(ctx, w, Kept)
@@ -68,6 +73,8 @@ func (r *restorer) restoreVersion(ctx context.Context, w *work) (Action, error) 
 			return "", err
 		}
 	}
+
+	// Add the version, or repair the one that the store has.
 	var action Action
 	var inFront bool
 	if twin == nil {
@@ -116,7 +123,7 @@ func (r *restorer) add(ctx context.Context, w *work, change func(*cluster.Entry)
 }
 
 // addBeside is like add, but for a key that may have other versions. id is the version id that
-// clients will see. inFront reports whether the version needs no further step to be current.
+// clients will see. inFront reports that the caller need not make the version current.
 //
 // A saved delete marker would hide an object of the store. It may do that only if it was the
 // current version in the snapshot, and never with keepNewer.
@@ -129,6 +136,7 @@ func (r *restorer) addBeside(ctx context.Context, w *work, id string) (action Ac
 	if err != nil {
 		return "", false, err
 	}
+	// A version that does not keep its own id is always put behind the others.
 	behind = behind || id != w.Entry.ClientID()
 	action = Added
 	if now == nil {
@@ -136,6 +144,8 @@ func (r *restorer) addBeside(ctx context.Context, w *work, id string) (action Ac
 	} else if !behind {
 		inFront = now.Entry.Version.Compare(w.Entry.Version) < 0
 	}
+
+	// Check whether a saved delete marker would hide an object that this restore has not put there.
 	storeShowsObject := now != nil && !now.Entry.DeleteMarker
 	if inFront && w.Entry.DeleteMarker && storeShowsObject && !w.history.current.added {
 		action = Hidden
@@ -148,7 +158,8 @@ func (r *restorer) addBeside(ctx context.Context, w *work, id string) (action Ac
 			*e = behindAll(*e, id)
 		}
 	})
-	// Make the error temporary, so that the retry looks at the store again.
+	// Another version has appeared in its place. Return a temporary error, so that the retry looks
+	// at the store again.
 	if fault.KindOf(err) == fault.Exists {
 		return "", false, fault.New(fault.Unavailable, "another version is in its place: %v", err)
 	}
@@ -162,7 +173,7 @@ func (r *restorer) addBeside(ctx context.Context, w *work, id string) (action Ac
 // If the current object is an exact copy already, it writes no new copy. Otherwise each repetition
 // of a restore would add a version.
 func (r *restorer) makeCurrent(ctx context.Context, w *work, done Action) (Action, error) {
-	// A delete marker is not copied, because the version in front of it is newer.
+	// A saved delete marker is not made current again, because it would hide a newer version.
 	if w.Entry.DeleteMarker {
 		return done, nil
 	}
@@ -174,8 +185,9 @@ func (r *restorer) makeCurrent(ctx context.Context, w *work, done Action) (Actio
 		if err := w.settleOwner(&now.Entry); err != nil {
 			return "", err
 		}
-		// A newer version keeps its own tags and ACL. So in a versioned bucket, a copy with other
-		// tags or another ACL is covered by a new version, unless keepNewer forbids that.
+		// If the current version has the saved bytes and metadata, only repair it. But with
+		// versioning, a newer version must keep its own tags and ACL. So if these differ, a new
+		// version goes on top, unless keepNewer forbids that.
 		needsOwnVersion := r.versioning != cluster.Unversioned && !r.keepNewer && r.changes(w, now) != nil
 		if isCopy(w.Item, now) && !needsOwnVersion {
 			action, err := r.refresh(ctx, w, now)
@@ -216,6 +228,7 @@ func (r *restorer) writeCopy(ctx context.Context, keys cluster.Keys, w *work, q 
 	err error) {
 	q.Entry = w.Entry
 	e := &q.Entry
+	// The name server makes a new table of parts for the copy.
 	e.PartCount = 0
 	e.Table = cluster.ObjectID{}
 	e.Attrs = cluster.SetAttribute(e.Attrs, cluster.AttrImported, nil)
@@ -254,6 +267,9 @@ func (r *restorer) restoreUpload(ctx context.Context, w *work) (action Action, e
 		// restore.
 		return Kept, unlessExists(err)
 	}
+
+	// Add each missing part, and repair each part that is still the saved one. A part that a client
+	// has replaced stays. The next n objects belong to the part.
 	objects := w.objects
 	for i := range w.Parts {
 		p := &w.Parts[i]
@@ -280,20 +296,23 @@ func (r *restorer) restoreUpload(ctx context.Context, w *work) (action Action, e
 	return action, nil
 }
 
+// withPart returns an item for an upload that has only the part p.
 func withPart(upload *nameserver.Item, p cluster.Part) *nameserver.Item {
 	return &nameserver.Item{In: upload.In, Entry: upload.Entry, Parts: []cluster.Part{p}}
 }
 
+// partsOf returns the parts that the store has of an upload, by their numbers.
 func (v *volume) partsOf(ctx context.Context, bucket cluster.BucketID, u *cluster.Upload) (
 	map[int32]cluster.Part, error) {
 	keys, err := v.KeysFor(bucket, u.Key)
 	if err != nil {
 		return nil, err
 	}
+	const defaultLimit = 0
 	all := map[int32]cluster.Part{}
 	for after, more := int32(0), true; more; {
 		var parts []cluster.Part
-		parts, more, err = keys.ListParts(ctx, bucket, u.Key, u.ID, after, 0)
+		parts, more, err = keys.ListParts(ctx, bucket, u.Key, u.ID, after, defaultLimit)
 		if err != nil {
 			return nil, err
 		}

@@ -31,7 +31,8 @@ import (
 // refresh puts back the lost contents, the tags and the ACL of a version that the store still has.
 // now is that version.
 func (r *restorer) refresh(ctx context.Context, w *work, now *nameserver.Item) (Action, error) {
-	// Settle the owner as prepare has done for the saved version, so that the two can be compared.
+	// Give a version of a former owner to the current one, as prepare has done for the saved
+	// version, so that the two can be compared.
 	if err := w.settleOwner(&now.Entry); err != nil {
 		return "", err
 	}
@@ -43,6 +44,8 @@ func (r *restorer) refresh(ctx context.Context, w *work, now *nameserver.Item) (
 	if len(set) == 0 || r.keepNewer {
 		return cmp.Or(action, Unchanged), nil
 	}
+	// Without objects, withContents only makes sure that nothing is written in a dry run or a
+	// check.
 	return cmp.Or(action, Retagged), r.withContents(ctx, w, nil, func(keys cluster.Keys) error {
 		_, err := keys.UpdateEntry(ctx, cluster.UpdateEntryRequest{Set: set,
 			LookupRequest: cluster.LookupRequest{Bucket: w.In, Key: w.Entry.Key, Version: now.Entry.Version}})
@@ -50,8 +53,8 @@ func (r *restorer) refresh(ctx context.Context, w *work, now *nameserver.Item) (
 	})
 }
 
-// changes returns the saved tags and the saved ACL, each only if the store's version now has a
-// different value. With keepACLs, it leaves out the ACL.
+// changes returns the saved tags and the saved ACL, each only if it differs from that of now, the
+// store's version. With keepACLs, it leaves out the ACL.
 func (r *restorer) changes(w *work, now *nameserver.Item) (set []cluster.Attribute) {
 	for _, id := range [...]uint16{cluster.AttrACL, cluster.AttrTags} {
 		if id == cluster.AttrACL && r.keepACLs {
@@ -64,9 +67,10 @@ func (r *restorer) changes(w *work, now *nameserver.Item) (set []cluster.Attribu
 	return set
 }
 
-// refill replaces each object of a version or an upload that the store cannot read by its saved
-// copy. It returns an empty action if the store can read all of them.
+// refill repairs now, which is a version or an upload in the store. It replaces each object that
+// the store cannot read by its saved copy in w. It returns an empty action if all can be read.
 func (r *restorer) refill(ctx context.Context, w *work, now *nameserver.Item) (action Action, err error) {
+	// The saved objects fit only if they have the same sizes and the same encryption key.
 	fits := slices.Equal(layoutOf(w.Item), layoutOf(now)) &&
 		sameAttribute(w.Entry.Attrs, now.Entry.Attrs, cluster.AttrSSE)
 		// Write the objects for the store's item, because it may have another storage class by now.
@@ -87,6 +91,9 @@ func (r *restorer) refill(ctx context.Context, w *work, now *nameserver.Item) (a
 		case !fits:
 			return "", fault.Wrap(fault.Corrupt, errLost, "the backup has it in another form: delete it first")
 		}
+
+		// Store the saved bytes as a new object. withContents sets *link to it before the callback
+		// runs.
 		o.blobs = w.objects[i].blobs
 		q := cluster.ReplaceLinkRequest{Bucket: w.In, Key: w.Entry.Key, Old: *link}
 		if len(now.Parts) == 0 {

@@ -23,7 +23,7 @@ type volume struct {
 	*discovery.Topology
 	started []*daemon.Service
 
-	// Tests change these three.
+	// objects, retryPeriod and grace are fields so that tests can change them.
 	objects     cluster.ObjectServers
 	retryPeriod time.Duration // how long a call is retried, since a service may be moving to another host
 	grace       time.Duration // how long a read is retried if an object server cannot read a file
@@ -38,6 +38,7 @@ var ErrStopped = fault.New(fault.Unavailable, "no name server answers: is ostor 
 // if mayStart is set, and otherwise returns ErrStopped.
 func openVolume(ctx context.Context, e *daemon.Env, id cluster.ServiceID, mayStart bool) (*volume, error) {
 	desc, err := discovery.LoadVolume(e.FS, id)
+	// Refuse a volume whose restore is not finished, unless this process is that restore.
 	if err == nil && !e.Restores {
 		err = discovery.CheckRestored(e.FS, id)
 	}
@@ -65,6 +66,7 @@ func openVolume(ctx context.Context, e *daemon.Env, id cluster.ServiceID, maySta
 	return v, nil
 }
 
+// anyRunning reports whether at least one of the name servers answers.
 func anyRunning(ctx context.Context, e *daemon.Env, names []cluster.ServiceID) (bool, error) {
 	for _, id := range names {
 		c, running, err := repair.DialRunning(ctx, e.DialName, id)
@@ -81,8 +83,9 @@ func anyRunning(ctx context.Context, e *daemon.Env, names []cluster.ServiceID) (
 // start runs the servers of a stopped volume in this process. They listen only on Unix sockets, and
 // share a small budget of memory.
 func (v *volume) start(ctx context.Context, e daemon.Env, desc discovery.Volume) error {
-	const budget = 96 // MiB for the caches of all servers, and for their memtables
-	share := max(budget/int64(len(desc.Names)+len(desc.Objects())), 4)
+	const budget = 96    // MiB for the caches of all servers, and as much again for their memtables
+	const leastShare = 4 // MiB
+	share := max(budget/int64(len(desc.Names)+len(desc.Objects())), leastShare)
 	e.Config.Cache = min(e.Config.Cache, share)
 	e.Config.Memtable = min(e.Config.Memtable, share)
 	e.Passive = true
@@ -100,6 +103,7 @@ func (v *volume) start(ctx context.Context, e daemon.Env, desc discovery.Volume)
 	return err
 }
 
+// close closes the connections, and stops the servers that start has started.
 func (v *volume) close(ctx context.Context) error {
 	closing := v.Close()
 	stopping := daemon.StopAll(context.WithoutCancel(ctx), v.started)

@@ -30,6 +30,7 @@ type Verification struct {
 // blobs.
 func (v *Verification) Run(ctx context.Context, repo *repository.Repository) (*repository.Findings, error) {
 	defer v.unpin(ctx)
+	// The zero name pins all snapshots.
 	if err := v.pin(ctx, repo, repository.SnapshotName{}); err != nil {
 		return nil, err
 	}
@@ -39,7 +40,8 @@ func (v *Verification) Run(ctx context.Context, repo *repository.Repository) (*r
 		return pace.wait(ctx, bytes)
 	}
 	setJudge(repo)
-	found, err := repo.Verify(ctx, v.Share, func(bytes int64) { v.Bar.SetTotal(bytes, true) })
+	const isFinal = true
+	found, err := repo.Verify(ctx, v.Share, func(bytes int64) { v.Bar.SetTotal(bytes, isFinal) })
 	if err != nil {
 		return found, err
 	}
@@ -51,6 +53,7 @@ func (v *Verification) Run(ctx context.Context, repo *repository.Repository) (*r
 	return found, repo.Walk(ctx, func(snap *repository.Snapshot, volume cluster.ServiceID, e *repository.Entry) error {
 		lost := found.Affects(e)
 		n.volume = volume
+		// The store's own files, such as its keys, have the volume 0.
 		if volume == 0 {
 			if lost {
 				v.Affected(Object{Key: string(e.Key)}, snap.Name)
