@@ -79,6 +79,7 @@ func Scan(ctx context.Context, be Backend, dir string, fn func(File) error) erro
 	return eachFile(files, fn)
 }
 
+// eachFile calls fn for each file, and stops at the first error.
 func eachFile(files []File, fn func(File) error) error {
 	for _, f := range files {
 		if err := fn(f); err != nil {
@@ -105,7 +106,7 @@ func collect(ctx context.Context, be Backend, dir string) (files []File, _ error
 type File struct {
 	Name     string
 	Size     int64
-	Modified time.Time // by the clock of the backend
+	Modified time.Time // the time of the last change, by the clock of the backend
 	Stamp    Stamp
 	Archived bool // the file is in a storage class that must be restored before a read
 
@@ -144,6 +145,7 @@ func Open(ctx context.Context, text, profile string) (Backend, error) {
 	}
 	scheme, path, _ := strings.Cut(text, "://")
 	bucket, prefix, _ := strings.Cut(path, "/")
+	// A colon or an @ shows that the URL has a host with a port, or keys, in place of the bucket.
 	if !strings.EqualFold(scheme, "s3") || bucket == "" || strings.ContainsAny(bucket, ":@") {
 		return nil, fault.New(fault.Invalid, "a repository is a directory or s3://BUCKET/PREFIX; the server "+
 			"and its keys belong in an AWS profile, which --backup-profile names")

@@ -36,8 +36,8 @@ const (
 	slowestRate = 16 << 10
 
 	// A request is sent up to attempts times. If the server asks to slow down, the request is
-	// retried further, until the pauses add up to throttledWait. A backup waits equally long for
-	// its own services.
+	// retried further, until the pauses add up to throttledWait. That is as long as a backup waits
+	// for the services of the store.
 	attempts      = 6
 	throttledWait = 75 * time.Second
 
@@ -46,6 +46,8 @@ const (
 	expectBytes = 2 << 20
 )
 
+// openBucket returns the backend for a prefix in the bucket name. It takes the endpoint and the
+// keys from an AWS profile, and fails if it finds no keys.
 func openBucket(ctx context.Context, name, prefix, profileName string) (Backend, error) {
 	p, err := profile.Load(ctx, profileName)
 	if err != nil {
@@ -67,6 +69,7 @@ func openBucket(ctx context.Context, name, prefix, profileName string) (Backend,
 
 func (b *bucket) String() string { return "s3://" + path.Join(b.name, b.prefix) }
 
+// key returns the S3 key of the file name.
 func (b *bucket) key(name string) string { return strings.TrimPrefix(b.prefix+"/"+name, "/") }
 
 // request returns a new request. It asks for an uncompressed reply, because ranges and sizes refer
@@ -115,6 +118,7 @@ func (b *bucket) read(ctx context.Context, e *s3client.Entry, p []byte, offset i
 	return b.try(ctx, q, len(p), func(reply *http.Response) error {
 		id := reply.Header.Get("X-Amz-Version-Id")
 		etag := s3.TrimETag(reply.Header.Get("ETag"))
+		// Some servers send no version id, so the right ETag is accepted too.
 		if !e.Current && id != e.ID && !strings.EqualFold(etag, e.ETag) {
 			return fault.New(fault.NotSupported, "the server of %s sends another version than the requested one", b)
 		}
@@ -133,6 +137,9 @@ func readRange(reply *http.Response, p []byte, offset int64) error {
 		return err
 	}
 	end := offset + int64(len(p))
+
+	// Find out at which byte of the file the reply begins, and the file's size (-1 if unknown). A
+	// reply without Content-Range must have the whole file.
 	first := int64(0)
 	size := reply.ContentLength
 	switch text := reply.Header.Get("Content-Range"); {
@@ -147,7 +154,9 @@ func readRange(reply *http.Response, p []byte, offset int64) error {
 	case offset > 0 && size == int64(len(p)):
 		return errors.New("the reply does not say which range it has")
 	}
-	if packed := body != reply.Body; !packed && size >= 0 && size < end {
+
+	// The size counts only if the reply was not compressed on its way.
+	if compressed := body != reply.Body; !compressed && size >= 0 && size < end {
 		return errTooShort
 	}
 	// Skip the bytes before offset, which a server sends if it has ignored the range.
@@ -162,12 +171,14 @@ func readRange(reply *http.Response, p []byte, offset int64) error {
 
 func (b *bucket) List(ctx context.Context, dir string) ([]File, error) { return collect(ctx, b, dir) }
 
+// scan calls fn for each object below dir. It lists them with ListObjectsV2.
 func (b *bucket) scan(ctx context.Context, dir string, fn func(File) error) error {
+	const markers = false
 	for part, err := range b.list(ctx, url.Values{"list-type": {"2"}}, b.key(dir+"/")) {
 		if err != nil {
 			return b.explainListing(err)
 		}
-		if err := eachFile(b.files(newest(part, nil), false), fn); err != nil {
+		if err := eachFile(b.files(newest(part, nil), markers), fn); err != nil {
 			return err
 		}
 	}
@@ -178,12 +189,14 @@ func (b *bucket) scan(ctx context.Context, dir string, fn func(File) error) erro
 // error.
 type listing = iter.Seq2[[]s3client.Entry, error]
 
-// list lists the keys with a prefix. All entries of a key are in one part.
+// list lists the keys with a prefix. query chooses between a listing of objects and one of
+// versions. All entries of a key are yielded together.
 func (b *bucket) list(ctx context.Context, query url.Values, prefix string) listing {
 	query.Set("prefix", prefix)
 	pages := s3client.NewPager("the server", query, func(ctx context.Context, query url.Values, doc any) error {
 		q := b.request(http.MethodGet, "", query)
 		return b.try(ctx, q, 0, func(reply *http.Response) error {
+			// Clear what a failed attempt may have decoded into doc.
 			reflect.ValueOf(doc).Elem().SetZero()
 			return s3client.ReadDocument(q, reply, doc)
 		})
@@ -249,6 +262,8 @@ func (b *bucket) try(ctx context.Context, q *s3client.Request, size int, read fu
 		if fault.KindOf(b.explain(err)) != fault.Unavailable {
 			return err
 		}
+
+		// Give up after the last attempt, unless the server has asked for patience.
 		cause := s3client.CauseOf(err)
 		askedToWait := cause == s3client.Throttled || cause == s3client.Conflict || s3client.RetryAfter(err) > 0
 		mayWaitLonger := askedToWait && retry.Waited < throttledWait
@@ -277,10 +292,12 @@ func (b *bucket) tryOnce(ctx context.Context, q *s3client.Request, size int, rea
 	return err
 }
 
-// ErrUnreachable is the tag (fault.Tag) of a bucket whose server does not answer, or fails.
+// ErrUnreachable marks (with fault.Tag) the error of a bucket whose server does not answer, or
+// answers with a temporary error.
 var ErrUnreachable = errors.New("the server of the bucket is unreachable")
 
-// explain wraps the error of a request in a fault of the right kind (guarantee 2 of the package).
+// explain wraps the error of a request in a fault of the right kind. fault.NotFound and
+// fault.Corrupt must be only about one file, because a repository takes them for damage.
 func (b *bucket) explain(err error) error {
 	if err == nil || errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
 		return err
@@ -293,6 +310,7 @@ func (b *bucket) explain(err error) error {
 	case kind == fault.Invalid, kind == fault.NotSupported:
 		return err
 	case !refused:
+		// No error reply of an S3 server has arrived.
 		return fault.Tag(fault.New(fault.Unavailable, "cannot reach %s: %v", b, err), ErrUnreachable)
 	case e.Code == "NoSuchKey", e.Code == "NoSuchVersion":
 		return fault.New(fault.NotFound, "a file of the backups in %s is missing", b)
@@ -305,6 +323,7 @@ func (b *bucket) explain(err error) error {
 	case cause == s3client.Full:
 		return fault.Wrap(fault.NoSpace, err, "%s is full", b)
 	case cause.Passes(), e.Code == "BadDigest":
+		// The cause is temporary, or the bytes were damaged on their way.
 		return fault.Tag(fault.Wrap(fault.Unavailable, err, "%s fails", b), ErrUnreachable)
 	case cause != s3client.Other:
 		return fault.Wrap(fault.Denied, err, "%s refuses the request", b)

@@ -36,9 +36,11 @@ type site struct {
 	t *testing.T
 	// change may rewrite each reply, and returns its body.
 	change atomic.Pointer[func(r *http.Response, body string) string]
+	// before may rewrite each request before the proxy sends it on.
 	before atomic.Pointer[func(*http.Request)]
 }
 
+// newSite starts a gateway and a proxy in front of it, and opens a new bucket through the proxy.
 func newSite(t *testing.T) *site {
 	t.Helper()
 	topology := testcluster.Start(t, testcluster.Options{}).Topology
@@ -69,6 +71,8 @@ func newSite(t *testing.T) *site {
 			return nil
 		}})
 	t.Cleanup(proxy.Close)
+
+	// Open the backend through an AWS profile. Its prefix has characters that need escaping.
 	config := filepath.Join(t.TempDir(), "config")
 	text := fmt.Appendf(nil, "[profile vault]\nendpoint_url = %s\naws_access_key_id = %s\n"+
 		"aws_secret_access_key = %s\n", proxy.URL, keys.AccessKey, keys.SecretKey)
@@ -79,7 +83,7 @@ func newSite(t *testing.T) *site {
 	be, err := Open(t.Context(), "s3://vault/my store+%41", "vault")
 	must.Succeed(t, err)
 	s.bucket = be.(*bucket)
-	s.putBucket("", "")
+	s.putBucket("", "") // creates the bucket
 
 	// Limit listings to pages of two entries, so that the tests cover paging.
 	send := s.client.Send
@@ -88,12 +92,14 @@ func newSite(t *testing.T) *site {
 			return send(r)
 		}
 		r.URL.RawQuery += "&max-keys=2"
+		// The query has changed, so sign the request again.
 		must.Succeed(t, s3client.Sign(r, keys, "UNSIGNED-PAYLOAD", "us-east-1", time.Now()))
 		return send(r)
 	}
 	return s
 }
 
+// putBucket sends a PUT for the bucket itself, with the given query and body.
 func (s *site) putBucket(query, doc string) {
 	s.t.Helper()
 	reply, err := s.client.Do(s.t.Context(), s3client.Request{Method: "PUT", Bucket: s.name, Query: query,
@@ -102,6 +108,7 @@ func (s *site) putBucket(query, doc string) {
 	reply.Body.Close()
 }
 
+// write writes a file with this text under each of the names.
 func (s *site) write(text string, names ...string) {
 	s.t.Helper()
 	for _, name := range names {
@@ -110,13 +117,14 @@ func (s *site) write(text string, names ...string) {
 	}
 }
 
+// replace makes the proxy replace a regular expression in the body of each later reply.
 func (s *site) replace(pattern, with string) {
 	s.change.Store(new(func(_ *http.Response, body string) string {
 		return regexp.MustCompile(pattern).ReplaceAllString(body, with)
 	}))
 }
 
-// contents returns the files below d as name=text, sorted.
+// contents returns the files in the directory "d" of be as words of the form name=text, sorted.
 func (s *site) contents(be Backend) string {
 	s.t.Helper()
 	files, err := be.List(s.t.Context(), "d")
@@ -131,6 +139,8 @@ func (s *site) contents(be Backend) string {
 	return strings.Join(all, " ")
 }
 
+// TestStamps checks that a listing shows the stamp that Write has returned, and that the stamp
+// changes with the file. It also checks which storage classes count as archived.
 func TestStamps(t *testing.T) {
 	s := newSite(t)
 	for _, be := range []Backend{s, Dir(t.TempDir())} {
@@ -152,6 +162,8 @@ func TestStamps(t *testing.T) {
 			}
 		}
 	}
+
+	// DEEP_ARCHIVE needs a restore before a read, and GLACIER_IR does not.
 	s.replace("STANDARD", "DEEP_ARCHIVE")
 	if files, err := s.List(t.Context(), "d"); err != nil || !files[0].Archived {
 		t.Errorf("got %+v, %v", files, err)
@@ -162,6 +174,8 @@ func TestStamps(t *testing.T) {
 	}
 }
 
+// TestBehindProxies checks that listings and reads work behind proxies that drop elements of a
+// listing, compress replies, or ignore ranges.
 func TestBehindProxies(t *testing.T) {
 	s := newSite(t)
 	s.write("xy", "d/1", "d/2", "d/3", "d/4", "d/5", "dd/6")
@@ -193,6 +207,8 @@ func TestBehindProxies(t *testing.T) {
 	check("gzip without ranges")
 	s.change.Store(nil)
 	check("without ranges")
+
+	// A read past the end of a file is damage, first without ranges and then with them.
 	for range 2 {
 		if err := s.ReadAt(t.Context(), "d/1", make([]byte, 3), 0); !errors.Is(err, fault.Corrupt) {
 			t.Errorf("a short file gives %v", err)
@@ -207,6 +223,8 @@ func TestBehindProxies(t *testing.T) {
 	}
 }
 
+// TestAsOf checks that a view of AsOf shows a bucket as it was at each time, also after its files
+// were overwritten and deleted, and that it explains a server's refusals.
 func TestAsOf(t *testing.T) {
 	s := newSite(t)
 	// now returns a time between two changes. It sleeps before and after, because listings have a
@@ -221,6 +239,8 @@ func TestAsOf(t *testing.T) {
 		must.Succeed(t, err)
 		return be
 	}
+
+	// Make a history: a file without versioning, then a good state, and then an attack.
 	empty := now()
 	s.write("null", "d/a")
 	unversioned := now()
@@ -239,6 +259,8 @@ func TestAsOf(t *testing.T) {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
+
+	// A new view must find a single file without an earlier listing, and must be read-only.
 	text := make([]byte, 4)
 	for name, want := range map[string]error{"d/b": nil, "d/pruned": fault.NotFound, "d/new": fault.NotFound} {
 		if err := asOf(good).ReadAt(t.Context(), name, text, 0); !errors.Is(err, want) {
@@ -261,6 +283,7 @@ func TestAsOf(t *testing.T) {
 		t.Errorf("with equal times: %q", got)
 	}
 
+	// Let the server refuse each request that has a certain query parameter.
 	for _, tc := range []struct {
 		parameter string
 		status    int
@@ -303,6 +326,8 @@ func answering(status int, h http.Header, body string) *bucket {
 		}}}
 }
 
+// TestRefusals checks for each error reply of a server which kind of fault and which advice Write
+// returns, and how long it retries before that.
 func TestRefusals(t *testing.T) {
 	t.Parallel()
 	const s = time.Second
@@ -311,7 +336,7 @@ func TestRefusals(t *testing.T) {
 		code, message, retryAfter string
 		kind                      error
 		advice                    string
-		waits                     time.Duration // in whole seconds
+		waits                     time.Duration // the sum of the pauses between the retries, cut to whole seconds
 	}{
 		{403, "AccessDenied", "Cannot upload files, storage cap exceeded.", "", fault.NoSpace, "raise the quota", 0},
 		{403, "AccessDenied", "Transaction cap exceeded.", "", fault.Denied, "cap on downloads or requests", 0},
@@ -346,6 +371,7 @@ func TestOddReplies(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const page = "<ListBucketResult><IsTruncated>true</IsTruncated><Contents><Key>d/a</Key></Contents>"
+		// These listings are empty, cut off, of another kind, or never end.
 		for _, body := range []string{"", page, page + "</ListBucketResult>", "<html></html>", "<Other/>", "{}",
 			page + "<NextContinuationToken>t</NextContinuationToken></ListBucketResult>"} {
 			if files, err := answering(200, nil, body).List(t.Context(), "d"); fault.KindOf(err) != fault.Unavailable ||
@@ -353,6 +379,8 @@ func TestOddReplies(t *testing.T) {
 				t.Errorf("%q: %v, %v", body, files, err)
 			}
 		}
+
+		// Each of these is a wrong reply to a read of the bytes 2 to 5.
 		for name, b := range map[string]*bucket{
 			"later range":   answering(206, http.Header{"Content-Range": {"bytes 3-6/9"}}, "abcd"),
 			"earlier range": answering(206, http.Header{"Content-Range": {"bytes 0-3/9"}}, "abcd"),

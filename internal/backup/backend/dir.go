@@ -42,7 +42,7 @@ func (d Dir) Write(ctx context.Context, name string, data []byte) (Stamp, error)
 }
 
 // write fills a temporary file and renames it, so that a kill leaves no half file under a name that
-// readers trust. Writers of the repository remove what is left in Unfinished.
+// readers trust. The next backup removes the temporary files that a kill leaves in Unfinished.
 func (d Dir) write(name string, data []byte) error {
 	for _, dir := range [...]string{Unfinished, path.Dir(name)} {
 		if err := d.makeDir(dir); err != nil {
@@ -69,6 +69,7 @@ func (d Dir) write(name string, data []byte) error {
 	return err
 }
 
+// fill writes data to a new file, gives it the owner of its directory, and syncs and closes it.
 func fill(f *os.File, data []byte) error {
 	err := stall.WithFile(f, func() error {
 		if _, err := f.Write(data); err != nil {
@@ -87,6 +88,7 @@ func fill(f *os.File, data []byte) error {
 // disappear with the next mount.
 func (d Dir) makeDir(dir string) error {
 	_, err := os.Stat(d.path(dir))
+	// "." is d itself, which must exist already.
 	if dir == "." {
 		return err
 	}
@@ -140,6 +142,7 @@ func (d Dir) scan(ctx context.Context, dir string, fn func(File) error) error {
 	for {
 		entries, err := open.ReadDir(1024)
 		for _, e := range entries {
+			// Descend into a directory, and report anything else as a file.
 			scan := d.scanFile
 			if e.IsDir() {
 				scan = d.scan
@@ -157,6 +160,7 @@ func (d Dir) scan(ctx context.Context, dir string, fn func(File) error) error {
 	}
 }
 
+// scanFile calls fn for one file, unless the file was removed meanwhile.
 func (d Dir) scanFile(ctx context.Context, name string, fn func(File) error) error {
 	f, err := d.stat(name)
 	if err != nil || ctx.Err() != nil {
@@ -165,8 +169,8 @@ func (d Dir) scanFile(ctx context.Context, name string, fn func(File) error) err
 	return fn(f)
 }
 
-// unlessRemoved explains an error of a listing, but ignores it if a file or directory was only
-// removed meanwhile.
+// unlessRemoved returns the error of a listing as a fault of the right kind. It ignores an error
+// that only says that a file or directory was removed meanwhile.
 func (d Dir) unlessRemoved(ctx context.Context, err error) error {
 	err = d.explain(err)
 	if err == nil || fault.KindOf(err) == fault.NotFound {

@@ -43,6 +43,7 @@ func Hidden(ctx context.Context, be Backend, dir string) ([]File, error) {
 	if !ok {
 		return nil, nil
 	}
+	const markers = true
 	var files []File
 	for part, err := range b.list(ctx, url.Values{"versions": {""}}, b.key(dir+"/")) {
 		if s3client.LacksListing(err) {
@@ -51,7 +52,7 @@ func Hidden(ctx context.Context, be Backend, dir string) ([]File, error) {
 		if err != nil {
 			return nil, b.explainListing(err)
 		}
-		files = append(files, b.files(newest(part, nil), true)...)
+		files = append(files, b.files(newest(part, nil), markers)...)
 	}
 	return files, nil
 }
@@ -62,8 +63,8 @@ type past struct {
 	at     time.Time
 
 	mu sync.Mutex
-	// known caches the entries that listings have shown. Reading any other key costs an extra
-	// listing.
+	// known caches, for each key that a listing has shown, the version that was current at that
+	// time. Reading any other key costs an extra listing.
 	known map[string]s3client.Entry
 }
 
@@ -82,16 +83,19 @@ func (v *past) readOnly() error {
 func (v *past) List(ctx context.Context, dir string) ([]File, error) { return collect(ctx, v, dir) }
 
 func (v *past) scan(ctx context.Context, dir string, fn func(File) error) error {
+	const markers = false
 	return v.list(ctx, v.bucket.key(dir+"/"), func(part []s3client.Entry) error {
-		return eachFile(v.bucket.files(part, false), fn)
+		return eachFile(v.bucket.files(part, markers), fn)
 	})
 }
 
+// ReadAt implements Backend. It reads the version of the file that was current at the view's time.
 func (v *past) ReadAt(ctx context.Context, name string, p []byte, offset int64) error {
 	key := v.bucket.key(name)
 	v.mu.Lock()
 	e, ok := v.known[key]
 	v.mu.Unlock()
+	// If no listing has shown the file yet, list its versions.
 	if !ok {
 		err := v.list(ctx, key, func(part []s3client.Entry) error {
 			if i := slices.IndexFunc(part, func(e s3client.Entry) bool { return e.Key == key }); i >= 0 {
@@ -132,8 +136,8 @@ func (v *past) list(ctx context.Context, prefix string, fn func([]s3client.Entry
 				return v.explainListing(err)
 			}
 			found = true
-			// The bucket has objects, so the odd reply was no empty listing of versions, but a real
-			// error.
+			// The listing of objects shows that the bucket is not empty. So the earlier
+			// ErrOtherReply did not stand for an empty listing of versions, and is a real error.
 			if otherReply != nil {
 				return v.explainListing(otherReply)
 			}
@@ -148,6 +152,7 @@ func (v *past) list(ctx context.Context, prefix string, fn func([]s3client.Entry
 	return nil
 }
 
+// remember adds entries to the cache v.known, and returns them. It empties a cache that is full.
 func (v *past) remember(entries []s3client.Entry) []s3client.Entry {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -160,6 +165,8 @@ func (v *past) remember(entries []s3client.Entry) []s3client.Entry {
 	return entries
 }
 
+// explainListing is like bucket.explainListing, but adds advice if the keys or the server cannot
+// list versions.
 func (v *past) explainListing(err error) error {
 	switch {
 	case s3client.IsForbidden(err):
