@@ -90,14 +90,15 @@ func CheckDir(e *daemon.Env, dir string, empty bool) error {
 	return daemon.CheckBackupDir(e.Config, dir)
 }
 
-// BackupOne writes the backup of one name server to a new file. It asks the running server, or
-// reads the files of a stopped one.
+// BackupOne writes the backup of one name server to the new file output. It asks the running
+// server, or reads the files of a stopped one. running reports which it has done.
 func BackupOne(ctx context.Context, e *daemon.Env, id cluster.ServiceID, output string) (
 	r nameserver.BackupReport, running bool, err error) {
 	c, running, err := repair.DialRunning(ctx, e.DialName, id)
 	if err != nil {
 		return r, false, err
 	}
+	// Verify the stream of a running server while it is written to the file.
 	if running {
 		err = writeWhole(output, func(w io.Writer) (err error) {
 			r, err = backups.Verified(w, func(w io.Writer) error { return c.Backup(ctx, w) })

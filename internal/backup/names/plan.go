@@ -41,12 +41,13 @@ func (r *restorer) planAll(at time.Time) error {
 	r.time = p.Time
 	r.volume = p.Volume
 	for i := range states {
-		// Skip a name server that was removed since the backup. AllIn has given its slots and names
-		// to a name server that stays.
+		// Skip a name server that was removed since the backup. AllIn has added its slots and names
+		// to the backup of a name server that stays.
 		if id := p.Files[i].Service; slices.Contains(v.Names, id) {
 			r.states = append(r.states, restored{id, &states[i]})
 		}
 	}
+	// A name server that was added since the backup becomes empty.
 	for _, id := range v.Names {
 		if !slices.Contains(p.Volume.Names, id) {
 			r.states = append(r.states, restored{id: id})
@@ -75,11 +76,12 @@ func (r *restorer) planOne(ctx context.Context, id cluster.ServiceID, at time.Ti
 // volumeOfService returns the descriptor of the volume to which a service belongs. It works even if
 // the files of the service are lost.
 func volumeOfService(e *daemon.Env, id cluster.ServiceID) (discovery.Volume, error) {
-	past, err := discovery.CheckFiles(e.FS, id)
-	if past.Volume == 0 {
+	// CheckFiles reports lost files as an error, but still names the volume if it can.
+	history, err := discovery.CheckFiles(e.FS, id)
+	if history.Volume == 0 {
 		return discovery.Volume{}, err
 	}
-	return discovery.LoadVolume(e.FS, past.Volume)
+	return discovery.LoadVolume(e.FS, history.Volume)
 }
 
 // checkReplaceable returns an error if a newer ostor has written files of a name server. A restore

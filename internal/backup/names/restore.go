@@ -70,7 +70,7 @@ type Result struct {
 	// other name servers.
 	MovedSlots int
 
-	lacks map[cluster.ServiceID]cluster.SlotSet // slots whose names were in no backup
+	lacks map[cluster.ServiceID]cluster.SlotSet // for each server, the slots whose names were in no backup
 }
 
 // FromDir restores stopped name servers to a point in time, from a directory of backups.
@@ -114,6 +114,7 @@ func FromFile(ctx context.Context, e *daemon.Env, id cluster.ServiceID, file str
 	// directory meanwhile.
 	defer f.Close()
 	open := func() (io.ReadCloser, error) { return io.NopCloser(io.NewSectionReader(f, 0, math.MaxInt64)), nil }
+	// Read the whole file to verify it, and ignore its entries.
 	h, err := nameserver.ReadBackup(f, func(_, _ []byte) error { return ctx.Err() })
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", file, err)
@@ -138,6 +139,7 @@ func (r *Result) CheckSlots(e *daemon.Env) error {
 		if err != nil {
 			return err
 		}
+		// Of the slots that the backup lacks, count only those that the server has now.
 		missing := r.lacks[id]
 		listed := v.KeySlotsOf(id)
 		missing.KeepAll(&listed)
@@ -154,6 +156,7 @@ func (r *Result) CheckSlots(e *daemon.Env) error {
 // GiveUp ends an interrupted restore of a volume. Its services can start again, although some name
 // servers have names of an earlier time.
 func GiveUp(e *daemon.Env, volume cluster.ServiceID) error {
+	// CheckRestored returns fault.Precondition while a restore is unfinished.
 	err := discovery.CheckRestored(e.FS, volume)
 	if err == nil {
 		return fault.New(fault.Precondition, "volume %s has no unfinished restore: its services can start as they are",

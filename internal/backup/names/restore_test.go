@@ -90,6 +90,7 @@ func (s *memoryStore) read(e *daemon.Env) string {
 	return strings.Join(values, " ") + " " + v.Names[v.KeySlots[0]].String()
 }
 
+// restore restores all name servers from the newest backup.
 func (s *memoryStore) restore(e *daemon.Env) error {
 	s.Helper()
 	_, err := FromDir(s.Context(), e, Options{Dir: s.backups, At: time.Now().AddDate(1, 0, 0), Terminal: io.Discard})
@@ -113,6 +114,8 @@ func newMemoryStore(t *testing.T) (*memoryStore, *memfs.FS) {
 		t.Fatal(err)
 	}
 	s := &memoryStore{T: t, env: e, volume: before.ID, backups: t.TempDir(), boot: e.Boot}
+
+	// Back up the record with the value "then".
 	s.write("then")
 	names, err := findNames(t.Context(), e, before.Names)
 	if err != nil {
@@ -125,6 +128,8 @@ func newMemoryStore(t *testing.T) (*memoryStore, *memfs.FS) {
 	if err != nil || len(r.Failed) > 0 {
 		t.Fatal(err, r.Failed)
 	}
+
+	// Add a third name server, which has the index 2, and give it all slots.
 	_, _, err = discovery.AddServices(fsys, before.ID, discovery.Growth{Names: 1,
 		Attributes: func(string) (discovery.Attributes, error) { return discovery.Attributes{}, nil }})
 	if err != nil {
@@ -156,9 +161,12 @@ func TestRestoreCutOff(t *testing.T) {
 		t.Fatalf("the volume has %q", got)
 	}
 	rng := testseed.Rand(t)
+
+	// During one restore, collect what the storage would have after a power cut before a sync.
 	var cuts []*memfs.FS
 	fsys.BeforeSync(func(_, name string) {
-		// Most syncs come from the stores of the name servers, and a sample of these is enough.
+		// Take each sync of the volume's descriptor. Most other syncs come from the name servers'
+		// engines, and a sample of these is enough.
 		isDescriptor := strings.HasPrefix(name, "volumes")
 		if isDescriptor || rng.IntN(40) == 0 {
 			cuts = append(cuts, fsys.CrashClone(memfs.Some(rng.Uint64())))
@@ -174,6 +182,8 @@ func TestRestoreCutOff(t *testing.T) {
 	if got := s.read(s.env); got != allThen {
 		t.Fatalf("after the restore, the volume has %q", got)
 	}
+
+	// Boot from each of these states.
 	unfinished := 0
 	for i, cut := range cuts {
 		e := s.on(cut)
@@ -193,6 +203,7 @@ func TestRestoreCutOff(t *testing.T) {
 			t.Errorf("cut %d: after the second restore, the volume has %q", i, got)
 		}
 	}
+	// Make sure that the power cuts have hit both finished and unfinished states.
 	if unfinished < 5 || unfinished == len(cuts) {
 		t.Errorf("%d of %d cuts left an unfinished restore", unfinished, len(cuts))
 	}
@@ -257,6 +268,7 @@ func TestServiceStartsDuringRestore(t *testing.T) {
 	t.Parallel()
 	s, fsys := newMemoryStore(t)
 	id := s.descriptor(s.env).Names[0]
+	// Begin a restore at the moment when the service creates its claim.
 	slow := faultfs.New(fsys, 1, faultfs.Rule{Ops: faultfs.OpCreate, Name: "*.claim", Count: 1, Delay: time.Nanosecond,
 		Then: func() {
 			if err := discovery.BeginRestore(fsys, s.volume, time.Now()); err != nil {
@@ -285,6 +297,7 @@ func TestFileIsPrunedDuringItsRestore(t *testing.T) {
 	if err != nil || len(files) != 1 {
 		t.Fatal(files, err)
 	}
+	// Remove the file when the restore claims the name server, which is after the verification.
 	e := s.on(faultfs.New(fsys, 1, faultfs.Rule{Ops: faultfs.OpCreate, Name: "*.claim", Delay: 1,
 		Then: func() { _ = os.Remove(files[0]) }}))
 	if _, err := FromFile(t.Context(), e, id, files[0]); err != nil {

@@ -24,9 +24,9 @@ type restorer struct {
 	dir *backups.Dir
 	bar *progress.Bar
 
-	time   time.Time
+	time   time.Time         // when the chosen backup was made
 	volume *discovery.Volume // the volume's descriptor at that time; nil = keep the current one
-	states []restored
+	states []restored        // the plan: each name server with its backup
 	one    cluster.ServiceID // the only name server to restore; 0 = all are restored
 
 	result Result
@@ -41,7 +41,8 @@ func (r *restorer) run(ctx context.Context) error {
 			total += 3 * s.state.Bytes
 		}
 	}
-	r.bar.SetTotal(total, true)
+	const isFinal = true
+	r.bar.SetTotal(total, isFinal)
 	if err := r.checkStopped(ctx); err != nil {
 		return err
 	}
@@ -59,6 +60,8 @@ func (r *restorer) run(ctx context.Context) error {
 			return err
 		}
 	}
+
+	// Only a restore of all name servers has a descriptor, and must keep the volume from starting.
 	if r.volume == nil {
 		return r.restore(ctx, headers)
 	}
@@ -87,6 +90,7 @@ func (r *restorer) checkStopped(ctx context.Context) error {
 // different times.
 func (r *restorer) exclusively(ctx context.Context, restore func() error) error {
 	id := r.volume.ID
+	// fault.Precondition says that an earlier restore is unfinished, which this one may replace.
 	unfinished := discovery.CheckRestored(r.env.FS, id)
 	if unfinished != nil && !errors.Is(unfinished, fault.Precondition) {
 		return unfinished
@@ -96,11 +100,13 @@ func (r *restorer) exclusively(ctx context.Context, restore func() error) error 
 	}
 	// Check again, because a service may have started while the backup was verified.
 	if err := r.checkStopped(ctx); err != nil {
+		// Nothing was changed, so unblock the services, unless an earlier restore had blocked them.
 		if unfinished == nil {
 			err = errors.Join(err, discovery.EndRestore(r.env.FS, id))
 		}
 		return err
 	}
+	// Allow this process to open the name servers although they are blocked.
 	r.env.Restores = true
 	defer func() { r.env.Restores = false }()
 	if err := restore(); err != nil {
@@ -135,6 +141,7 @@ func (r *restorer) restore(ctx context.Context, headers []nameserver.BackupHeade
 		if s.state != nil {
 			moved = &s.state.Moved
 		}
+		// A name server without a backup is restored from an empty one.
 		report, err := restoreServer(ctx, r.env, s.id, headers[i], moved, func() (io.ReadCloser, error) {
 			if s.state != nil {
 				return s.state.Open(r.read)
@@ -159,6 +166,7 @@ func (r *restorer) restore(ctx context.Context, headers []nameserver.BackupHeade
 	return nil
 }
 
+// read advances the progress bar by n bytes that were read from a backup.
 func (r *restorer) read(n int) { r.bar.Add(int64(n)) }
 
 // restoreServer restores one name server from the backup with the header h, and then verifies the
@@ -167,8 +175,8 @@ func (r *restorer) read(n int) { r.bar.Add(int64(n)) }
 func restoreServer(ctx context.Context, e *daemon.Env, id cluster.ServiceID, h nameserver.BackupHeader,
 	moved *nameserver.MovedSlots, open func() (io.ReadCloser, error)) (r nameserver.RestoreReport, err error) {
 	err = e.WithLostLease(ctx, id, cluster.Generation(h.Generation), func(l *lease.Lease) (err error) {
-		// In a restore of all name servers, endRestore does this instead, before any service can
-		// start.
+		// Record that the server has names of an earlier time. In a restore of all name servers,
+		// endRestore does that instead, before any service can start.
 		if !e.Restores {
 			if err := e.MarkRestored(id); err != nil {
 				return err
@@ -180,6 +188,7 @@ func restoreServer(ctx context.Context, e *daemon.Env, id cluster.ServiceID, h n
 	if err != nil {
 		return r, err
 	}
+	// Open the restored server, build its index of links, and check it.
 	return r, e.WithName(ctx, id, func(s *nameserver.Server) error {
 		return errors.Join(s.BuildLinks(ctx), s.Check(ctx))
 	})

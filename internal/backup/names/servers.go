@@ -33,6 +33,8 @@ func findNames(ctx context.Context, e *daemon.Env, ids []cluster.ServiceID) (*na
 		ok  bool
 		err error
 	}
+
+	// Dial all servers at the same time.
 	results := make(chan found)
 	for _, id := range ids {
 		// This goroutine cannot hang, because DialRunning has a timeout.
@@ -72,6 +74,7 @@ func (n *nameServers) backup(ctx context.Context, id cluster.ServiceID, base nam
 	if len(n.running) > 0 {
 		return fault.New(fault.Unavailable, "it does not answer, but others do")
 	}
+	// Wait until fewer than openAtOnce stopped servers are open.
 	n.opened <- struct{}{}
 	defer func() { <-n.opened }()
 	return n.env.WithName(ctx, id, func(s *nameserver.Server) error {
