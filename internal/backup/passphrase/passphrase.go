@@ -34,13 +34,13 @@ import (
 // backups that were made with it, but it is refused for a new repository.
 type Key struct {
 	passphrase string   // "" = no encryption
-	others     []string // other passphrases that the user may have meant, the literal text first
+	others     []string // other passphrases that the user may have meant; with unclear, the literal text first
 	flaw       string   // says where the key comes from and what is wrong with it; "" = no flaw
 	remedy     string   // advises the user how to give the key for a new repository
 	unclear    bool     // the only flaw is that programs parse the setting's line in different ways
 }
 
-// ErrSetting is the tag (fault.Tag) of a backup-key-file that can't be used.
+// ErrSetting marks (with fault.Tag) the error about a backup-key-file that cannot be used.
 var ErrSetting = errors.New("the setting of the passphrase is wrong")
 
 // Of returns the key that the settings give. The key is empty if they give none.
@@ -50,8 +50,11 @@ func Of(c daemon.Config) (none Key, err error) {
 	value, set := os.LookupEnv(source)
 	// A variable that is set but empty does not mean "no encryption". It is refused below.
 	variableIsEmpty := set && value == ""
+
+	// Find the key's bytes, and the name of their source for messages.
 	switch {
 	case c.BackupKeyFile == "" && len(b) == 0 && !variableIsEmpty:
+		// No key is set, so the backups are not encrypted.
 		return examine(nil, source, c), nil
 	case c.BackupKeyFile != "" && len(b) > 0:
 		err := fault.New(fault.Invalid, "both backup-key-file and backup-passphrase are set: remove one")
@@ -88,6 +91,7 @@ func OfServer(c daemon.Config) (Key, error) {
 // never change, because it is part of the format (internal/backup/repository/FORMAT.md).
 func passphraseIn(b []byte) string {
 	text := parse.Secret(b)
+	// A binary key is used as its hex digits.
 	if !utf8.ValidString(text) {
 		return hex.EncodeToString(b)
 	}
@@ -111,6 +115,9 @@ func Typed(text string) Key { return examine([]byte(text), "the passphrase", dae
 // or a setting, and source names it in messages.
 func examine(b []byte, source string, c daemon.Config) Key {
 	k := Key{passphrase: passphraseIn(b)}
+
+	// The passphrase comes from a line in a file of settings that programs read in different ways.
+	// Keep each reading, because any of them may have been used for the repository.
 	if u := c.UnclearPassphrase; u != nil && c.BackupKeyFile == "" {
 		for _, text := range u.Readings {
 			k.others = append(k.others, passphraseIn([]byte(parse.Trim(text))))
@@ -124,6 +131,8 @@ func examine(b []byte, source string, c daemon.Config) Key {
 		k.unclear = true
 		return k
 	}
+
+	// Look for the common mistakes. identities are the secret keys of the tool age in the text.
 	text := string(parse.Text(b))
 	identities := slices.DeleteFunc(strings.Fields(text), func(word string) bool {
 		return !strings.HasPrefix(word, "AGE-SECRET-KEY-")
@@ -182,13 +191,13 @@ func isBinaryPublicKey(b []byte) bool {
 	switch {
 	case len(b) < 100:
 		return false
-	case b[0] == 0x99:
+	case b[0] == 0x99: // the old format, with a length of 2 bytes
 		start = 3
 		size = int(b[1])<<8 | int(b[2])
-	case b[0] == 0xc6 && b[1] >= 192:
+	case b[0] == 0xc6 && b[1] >= 192: // the new format, with a length of 2 bytes
 		start = 3
 		size = int(b[1]-192)<<8 + int(b[2]) + 192
-	case b[0] == 0x98, b[0] == 0xc6:
+	case b[0] == 0x98, b[0] == 0xc6: // either format, with a length of 1 byte
 		start = 2
 		size = int(b[1])
 	default:
@@ -202,6 +211,7 @@ func isBinaryPublicKey(b []byte) bool {
 	return b[end] == oldUserIDTag || b[end] == newUserIDTag
 }
 
+// isFileName reports whether text is the absolute path of an existing regular file.
 func isFileName(text string) bool {
 	info, err := os.Stat(text)
 	return filepath.IsAbs(text) && err == nil && info.Mode().IsRegular()
@@ -210,8 +220,9 @@ func isFileName(text string) bool {
 // Opener is repository.Open or repository.OpenSparse.
 type Opener func(context.Context, backend.Backend, string) (*repository.Repository, error)
 
-// Open opens the repository in p. A key with a flaw can stand for several passphrases. Open tries
-// each, and returns the first that fits.
+// Open opens the repository in the backend p with the function open. A key with a flaw can stand
+// for several passphrases. Open tries each, and returns the first that fits. If none fits, it
+// returns the error of the first.
 func (k Key) Open(ctx context.Context, p backend.Backend, open Opener, warn func(string)) (
 	a *repository.Repository, passphrase string, err error) {
 	readings := append(slices.Clone(k.others), k.passphrase)
@@ -225,6 +236,7 @@ func (k Key) Open(ctx context.Context, p backend.Backend, open Opener, warn func
 			k.warn(p, text, warn)
 			return a, text, nil
 		}
+		// Try the next passphrase only if this one was refused.
 		if !errors.Is(failure, fault.Denied) && !errors.Is(failure, repository.ErrEncrypted) {
 			return nil, "", failure
 		}
@@ -232,6 +244,7 @@ func (k Key) Open(ctx context.Context, p backend.Backend, open Opener, warn func
 			err = failure
 		}
 	}
+	// A file of settings may have changed a passphrase with these characters, so give a hint.
 	if errors.Is(err, repository.ErrWrongPassphrase) && strings.ContainsAny(k.passphrase, `#$\`) {
 		err = fmt.Errorf("%w; if the first backup had its passphrase from a file of settings, that may have cut it "+
 			`at # or $NAME, and systemd drops each \: give that file with --config, or try the shorter text`, err)
@@ -244,7 +257,8 @@ func (k Key) Open(ctx context.Context, p backend.Backend, open Opener, warn func
 func (k Key) warn(p backend.Backend, reading string, warn func(string)) {
 	const again = "Keep it to restore them, and begin a new repository"
 	switch {
-	// There is nothing to warn about if the literal text of an unclear line has opened the backups.
+	// Say nothing if the key has no flaw. Also say nothing if programs could read its line in
+	// different ways, but the literal text has opened the backups.
 	case k.flaw == "", k.unclear && reading == k.others[0]:
 	case reading == "":
 		warn(escape.Sprintf("the backups in %s are NOT encrypted, because %s. Begin a new repository: %s",
@@ -264,6 +278,8 @@ func (k Key) ForBackup(ctx context.Context, p backend.Backend, c daemon.Config,
 	if k.flaw == "" {
 		return k.passphrase, nil
 	}
+
+	// A key with a flaw may continue a repository that it opens, but may not begin a new one.
 	_, passphrase, err := k.Open(ctx, p, repository.OpenSparse, warn)
 	if !errors.Is(err, repository.ErrNone) {
 		return passphrase, err

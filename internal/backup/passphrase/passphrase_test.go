@@ -11,6 +11,8 @@ import (
 
 const ageRecipient = "age1k0y4hfla44s3j9ygtjragw5rmqcmsqckantzrms3ufsnr9dn234qhw3zdt"
 
+// TestPassphraseAsPeopleSaveIt checks that a passphrase does not depend on byte order marks, line
+// ends, UTF-16 or the form of accents, and that binary keys become hex digits.
 func TestPassphraseAsPeopleSaveIt(t *testing.T) {
 	t.Parallel()
 	for saved, want := range map[string]string{
@@ -29,6 +31,8 @@ func TestPassphraseAsPeopleSaveIt(t *testing.T) {
 	}
 }
 
+// TestFlawsOfKeyFiles checks which contents of a key file count as a mistake. Each case has the
+// content, and a part of the expected message or "" for none.
 func TestFlawsOfKeyFiles(t *testing.T) {
 	t.Parallel()
 	der, err := x509.MarshalPKIXPublicKey(ed25519.PublicKey(make([]byte, ed25519.PublicKeySize)))
