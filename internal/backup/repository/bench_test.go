@@ -33,9 +33,10 @@ func step(name string, work func()) {
 		must.Do(syscall.Getrusage(syscall.RUSAGE_SELF, &u))
 		return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 	}
+	// The inner call sets the limit, and the deferred one puts the old limit back.
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(384 << 20))
 	debug.FreeOSMemory()
-	must.Do(os.WriteFile("/proc/self/clear_refs", []byte("5"), 0)) // resets the peak
+	must.Do(os.WriteFile("/proc/self/clear_refs", []byte("5"), 0)) // resets the kernel's count of the peak memory
 	before := cpu()
 	peak := 0
 	work()
@@ -64,6 +65,7 @@ func (s *blobSite) open() *Repository {
 // snapshots.
 func (s *blobSite) backup(repo *Repository, n int, prune bool) {
 	ctx := s.Context()
+	// In these entries the value is the source id, and the key is also the content.
 	supply := func(_ context.Context, _ cluster.ServiceID, e *Entry, _ int) (SourceID, []byte, error) {
 		return SourceID(e.Value), e.Key, nil
 	}
@@ -87,6 +89,7 @@ func (s *blobSite) backup(repo *Repository, n int, prune bool) {
 	must.Do(w.Finish(ctx))
 }
 
+// readAll reads all contents of the last snapshot in batches, as a restore does.
 func (s *blobSite) readAll() {
 	repo := s.open()
 	batch := []Blob(nil)
@@ -145,6 +148,7 @@ func BenchmarkManyPacks(b *testing.B) {
 		repo.Local.Path = b.TempDir()
 		packs := repo.packs.Load()
 		live := repo.newRefSet()
+		// firstOf returns the first blob number of the ith pack. The packs are 256 serials apart.
 		firstOf := func(i int) Ref { return Ref(i+1) << 8 << countBits }
 		step(fmt.Sprint("list ", *benchPacks, " packs"), func() {
 			for i := range *benchPacks {

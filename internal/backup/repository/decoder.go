@@ -15,6 +15,7 @@ func (d *decoder) fail() {
 	d.failed = true
 }
 
+// number reads an unsigned varint.
 func (d *decoder) number() uint64 {
 	n, width := binary.Uvarint(d.rest)
 	if width <= 0 {
@@ -31,6 +32,7 @@ func (d *decoder) signed() int64 {
 	return int64(n>>1) ^ -int64(n&1)
 }
 
+// sum reads a checksum of 4 bytes.
 func (d *decoder) sum() uint32 {
 	if len(d.rest) < 4 {
 		d.fail()
@@ -53,6 +55,7 @@ func (d *decoder) field() []byte {
 	return b
 }
 
+// appendField appends the length of field and then its bytes, as decoder.field reads them.
 func appendField(b, field []byte) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(field))), field...)
 }

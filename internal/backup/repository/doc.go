@@ -30,8 +30,8 @@
 //     (seal.go). A content must also match the checksum in its entry, both when it is read and when
 //     it is healed.
 //
-//     Why both: a seal only shows that a blob is as it was written. Wrong bytes that a repair has
-//     written have a good seal.
+//     Why both: the first check only shows that a blob is as it was written. Wrong bytes that a
+//     repair has written pass it.
 //
 //  5. Everything is stored twice, except the contents and their index.
 //
@@ -55,9 +55,9 @@
 //
 //     Why: an error may only mean that the backend has not answered in time.
 //
-// Only the holder of the [Lock] removes or adds files, except that anybody may add a note of damage
-// or a [Pin]. A pin protects the snapshots of a reader from prunes. A reader without a pin lists
-// the packs again when it finds that a pack has gone.
+// Only the holder of the [Lock] removes or adds files. But anybody may add a [Pin], or a file that
+// reports damage to the next backup ([Repository.Note]). A pin protects the snapshots of a reader
+// from prunes. A reader without a pin lists the packs again when it finds that a pack has gone.
 //
 // # Where to start reading
 //

@@ -54,6 +54,7 @@ func chunks[T any](all iter.Seq[T], n int) iter.Seq[[]T] {
 
 // filter yields the elements of an iterator for which wanted returns true.
 func filter[T any](all iter.Seq[T], wanted func(T) bool) iter.Seq[T] {
+	// Returning true goes on with the next element, so unwanted elements are skipped.
 	return func(yield func(T) bool) { all(func(v T) bool { return !wanted(v) || yield(v) }) }
 }
 

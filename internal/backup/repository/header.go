@@ -26,7 +26,7 @@ type header struct {
 
 const (
 	formatVersion = 2
-	copies        = 2 // how often all files but contents and their index are stored (guarantee 5 in doc.go)
+	copies        = 2 // all files but contents and their index are stored this many times
 )
 
 // Open and Refresh return these errors. Each text is the end of a sentence that begins with the
@@ -41,11 +41,11 @@ var (
 	ErrGone = fault.New(fault.Unavailable, "are gone, or others have replaced them: is its file system mounted?")
 )
 
-// ErrNoHeader is the tag (fault.Tag) of a repository none of whose headers is intact.
+// ErrNoHeader marks (with fault.Tag) the error about a repository none of whose headers is intact.
 var ErrNoHeader = errors.New("the repository has no header")
 
-// Tags (fault.Tag) of the errors about passphrases. Their kind is Denied, as for a backend that
-// refuses access.
+// These mark (with fault.Tag) the errors about passphrases. They are needed because such an error
+// has the kind fault.Denied, just like that of a backend that refuses access.
 var (
 	// ErrUnfitPassphrase says that the passphrase is wrong, that the repository needs none, or that
 	// it opens only some of the backups.
@@ -115,6 +115,7 @@ func openHeaders(ctx context.Context, be backend.Backend, passphrase string) (*R
 	var refusal error
 	for _, h := range headers {
 		key, err := h.open(be, passphrase)
+		// Skip a header that the passphrase does not open, but remember that there is one.
 		if err != nil {
 			repo.foreign = true
 			refusal = cmp.Or(refusal, err)
@@ -165,6 +166,7 @@ func Exists(ctx context.Context, be backend.Backend) bool {
 // ListIDs returns the same ids as [Repository.IDs], but needs no passphrase. It returns no ids for
 // a backend without headers.
 func ListIDs(ctx context.Context, be backend.Backend) (ids []string, _ error) {
+	// The name of each header file begins with the id of its repository.
 	heads, err := newRepository(be).list(ctx, headerDir)
 	for _, f := range heads {
 		ids = append(ids, f.stem)
@@ -180,8 +182,8 @@ func ListUsedIDs(ctx context.Context, be backend.Backend) ([]string, error) {
 	return ListIDs(ctx, be)
 }
 
-// HasRemains reports whether a backend has an inventory or packs. In a backend without headers and
-// snapshots, these are the remains of a former repository.
+// HasRemains reports whether a backend has packs or an inventory, which is a summary of the files.
+// In a backend without headers and snapshots, these are the remains of a former repository.
 func HasRemains(ctx context.Context, be backend.Backend) (bool, error) {
 	for _, dir := range [...]string{inventoryDir, names.dir(), contents.dir()} {
 		if found, err := hasFiles(ctx, be, dir); found || err != nil {
@@ -214,6 +216,9 @@ func (r *Repository) findHeaders(ctx context.Context) (headers []header, err err
 			return nil, fmt.Errorf("%s %w", r, ErrNone)
 		}
 	}
+
+	// The copies of a header are next to each other, and their names begin with its id. Skip the
+	// older copies once one was read.
 	for _, f := range slices.Backward(heads) {
 		r.ids = append(r.ids, f.stem)
 		if len(headers) > 0 && headers[len(headers)-1].ID == f.stem {
@@ -280,6 +285,7 @@ func (h *header) files(heads []file) []file {
 	return slices.DeleteFunc(slices.Clone(heads), func(f file) bool { return f.stem != h.ID })
 }
 
+// writeHeader writes a header to new files. times is the number of these copies.
 func (r *Repository) writeHeader(ctx context.Context, h header, times int) error {
 	text, err := json.Marshal(h)
 	if err != nil {
@@ -317,6 +323,7 @@ func (r *Repository) readHeader(ctx context.Context, f file) (h header, err erro
 	return h, nil
 }
 
+// isID reports whether text consists of 16 hex digits.
 func isID(text string) bool {
 	b, err := hex.DecodeString(text)
 	return err == nil && len(b) == 8

@@ -42,17 +42,17 @@ import (
 //
 //     Why: otherwise each new snapshot would inherit damage that the store could avoid.
 //
-// These rules miss a bit that flips without a trace in the listing. Verify finds such a bit, and
-// leaves a note that makes the next backup read the file.
+// These rules miss a bit that flips without a trace in the listing. Verify finds such a bit. Its
+// caller then writes a note of damage, a file that makes the next backup read the damaged files.
 
 // inventory is the content of an inventory file. When the file was written, the newest snapshot
 // could be restored.
 type inventory struct {
-	// Sum adds up file.term of all files.
+	// Sum is the sum of a hash (file.term) of each header, snapshot and pack.
 	Sum uint64 `json:"sum,string"`
 
-	// Since is a time in ns, by the clock of the backend. A file that changes after the check gets
-	// this time or a later one.
+	// Since is the time of the last check in ns, by the clock of the backend. A file that changes
+	// after the check gets this time or a later one.
 	Since int64 `json:"since,string"`
 
 	// Damaged names the damaged files that could not be replaced.
@@ -61,30 +61,31 @@ type inventory struct {
 
 // health is what a backup knows about the state of the repository's files.
 type health struct {
-	sum     uint64          // the Sum of the inventory
-	since   int64           // the Since of the inventory; 0 = no file is known to be intact
+	sum     uint64          // the sum over all files that was last seen (inventory.Sum)
+	since   int64           // files older than this time in ns are known to be intact; 0 = none is
 	damaged map[string]bool // names of damaged files, whose blobs no new snapshot may use
 
 	inventory   file   // the newest inventory, if it is intact
 	inventories []file // all inventory files
-	notes       []file // the notes of damage that were read
-	mustVerify  bool   // the next check must read files even if the sum fits, as after a new note
+	notes       []file // the files from Repository.Note that were read, which report damage
+	mustVerify  bool   // the next check must read files even if the sum fits, as after reported damage
 
 	found    *Findings // the result of the last check that saw a change
 	doubtful *RefSet   // the blobs that any check has found to be [Blob.Doubtful]
-	changed  bool      // some check has seen a change
+	changed  bool      // a check has found that somebody else has changed the files
 	repaired *Findings // the findings that Repair has last dealt with
 }
 
-// Note writes a note of damage, which asks the next backup to repair the damaged files in f. The
-// caller need not hold the lock.
+// Note writes a note of damage: a file in the repository that asks the next backup to repair the
+// damaged files in f. The caller need not hold the lock.
 func (r *Repository) Note(ctx context.Context, f *Findings) error {
 	_, err := r.writeSealed(ctx, damageDir, "found", []byte(strings.Join(f.Damaged, "\n")))
 	return err
 }
 
-// readHealth reads the newest inventory. If that is missing or damaged, no file is known to be
-// intact, and the next check reads them all.
+// readHealth reads the newest inventory, which is the summary of the files that the last backup has
+// left. If that is missing or damaged, no file is known to be intact, and the next check reads them
+// all.
 func (r *Repository) readHealth(ctx context.Context) (h *health, err error) {
 	h = &health{damaged: map[string]bool{}, found: &Findings{Lost: r.newRefSet()}, doubtful: r.newRefSet()}
 	h.repaired = h.found
@@ -98,7 +99,8 @@ func (r *Repository) readHealth(ctx context.Context) (h *health, err error) {
 			last = f
 		}
 	}
-	// The inventories of format version 1 are empty, and so count as damaged.
+	// The inventories of format version 1 are empty, and so count as damaged. The same goes for the
+	// zero file, if there is no inventory.
 	text, err := r.readSealed(ctx, last)
 	if unlessDamage(err) != nil {
 		return nil, err
@@ -114,8 +116,8 @@ func (r *Repository) readHealth(ctx context.Context) (h *health, err error) {
 	return h, nil
 }
 
-// readNotes reads the notes of damage that it has not read before, and adds the files that they
-// name to h.damaged.
+// readNotes reads the new notes of damage, which are the files that Repository.Note has written. It
+// adds the files that they name to h.damaged.
 func (h *health) readNotes(ctx context.Context, repo *Repository) error {
 	files, err := repo.list(ctx, damageDir)
 	if err != nil {
@@ -127,7 +129,7 @@ func (h *health) readNotes(ctx context.Context, repo *Repository) error {
 		}
 		text, err := repo.readSealed(ctx, f)
 		if isDamage(err) {
-			// An unreadable note could be about any file, so trust no file.
+			// This report of damage is unreadable, and could be about any file. So trust no file.
 			h.since = 0
 		} else if err != nil {
 			return err
@@ -148,20 +150,23 @@ func (w *Writer) ForceFullCheck() {
 }
 
 // check finds out whether somebody else has changed the repository. It lists all files, or only
-// some in a rolling check (rolling_check.go). If the files are not as this Writer expects, or if
-// Verify has left a note, it reads all names and the packs that were modified. The result is then
-// in w.health.found.
+// some in a rolling check (rolling_check.go). If the files are not as this Writer expects, or if a
+// verification has reported damage, it reads all names and the packs that were modified. The result
+// is then in w.health.found.
 func (w *Writer) check(ctx context.Context) error {
 	if w.mayRoll {
 		if same, err := w.seemsUnchanged(ctx); err != nil || same {
 			return err
 		}
 	}
+
+	// List all files.
 	repo := w.repo
 	h := w.health
 	w.mayRoll = false
 	w.rolling = nil
-	// Forget the newly written files. The full listing below covers them.
+	// Drop the list of newly written files that a rolling check would probe. The full listing
+	// covers them.
 	repo.takeFresh()
 	if err := repo.Refresh(ctx); err != nil {
 		return err
@@ -172,6 +177,8 @@ func (w *Writer) check(ctx context.Context) error {
 	if err := h.readNotes(ctx, repo); err != nil {
 		return err
 	}
+
+	// Read files only if the listing is not as expected, or if something else calls for it.
 	packs := repo.packs.Load()
 	listed := total(repo.tallies())
 	if listed.sum != repo.expected.Load() || listed.archived || h.mustVerify {
@@ -189,6 +196,8 @@ func (w *Writer) check(ctx context.Context) error {
 		}
 		repo.expected.Store(listed.sum)
 	}
+
+	// Later checks compare with this listing.
 	h.sum = listed.sum
 	h.since = listed.newest.touched
 	w.rolling = &rollingCheck{packs: packs, last: time.Now(), newest: listed.newest, begun: h.since}
@@ -203,12 +212,15 @@ type tally struct {
 	archived bool // at least one of the files is archived
 }
 
+// with returns the tally that also counts the file f.
 func (t tally) with(f file) tally { return t.plus(tally{1, f.term(), f, f.archived}) }
 
+// plus returns the tally of the files of both t and u.
 func (t tally) plus(u tally) tally {
 	return tally{t.files + u.files, t.sum + u.sum, newer(t.newest, u.newest), t.archived || u.archived}
 }
 
+// newer returns the file that was written later, which is the one with the higher serial.
 func newer(f, g file) file {
 	if g.serial > f.serial {
 		return g
@@ -216,6 +228,7 @@ func newer(f, g file) file {
 	return f
 }
 
+// total adds up the tallies of all directories.
 func total(dirs map[string]tally) (all tally) {
 	for _, t := range dirs {
 		all = all.plus(t)
@@ -241,8 +254,8 @@ func (r *Repository) tallies() map[string]tally {
 	return dirs
 }
 
-// term returns what a file adds to the sum of an inventory. It is zero for a file that no snapshot
-// needs, such as a lock or a file of the index.
+// term returns a hash of the file's name, stamp and size, which the file adds to the sum of an
+// inventory. It is zero for a file that no snapshot needs, such as a lock or a file of the index.
 func (f *file) term() uint64 {
 	switch dir, _, _ := strings.Cut(f.name, "/"); dir {
 	case headerDir, snapshotsDir, contents.dir(), names.dir():
@@ -252,7 +265,7 @@ func (f *file) term() uint64 {
 }
 
 // writeInventory writes the result of the last check as a new inventory. It then removes the old
-// inventories and the notes of damage.
+// inventories, and the files that have reported damage, because the new inventory covers both.
 func (w *Writer) writeInventory(ctx context.Context) error {
 	h := w.health
 	text, err := json.Marshal(inventory{h.sum, h.since, slices.Sorted(maps.Keys(h.damaged))})
@@ -298,7 +311,10 @@ func (w *Writer) CanRestore(ctx context.Context, snap *Snapshot) (bool, error) {
 	if !f.harmsEntries() {
 		return true, nil
 	}
-	err := w.repo.walkSnapshot(ctx, snap, "", func(_ *Snapshot, _ cluster.ServiceID, e *Entry) error {
+
+	// Some entries are harmed, so look for one in this snapshot. An error of damage ends the walk.
+	const noneWalked = ""
+	err := w.repo.walkSnapshot(ctx, snap, noneWalked, func(_ *Snapshot, _ cluster.ServiceID, e *Entry) error {
 		if f.Affects(e) {
 			return damaged(snap.Name.files[0])
 		}

@@ -27,8 +27,9 @@ type index struct {
 	repo *Repository
 	name string // the name under which the table is saved on the local disk
 
-	// load sets the next three fields. The table has two kinds of pairs. For each fingerprint, it
-	// maps the printKey to the first blob of the pack. And it has the packPair of each pack.
+	// The method load sets table, listed and pages. The table has two kinds of pairs. One maps the
+	// printKey of each fingerprint to the first blob of its pack. The other is the packPair of each
+	// pack, which says that the table covers that pack.
 	table  *spill.Table
 	listed *packList // the listing with which the table is up to date
 	pages  *cache.Cache[labelPage, []label]
@@ -37,7 +38,7 @@ type index struct {
 	packs   int              // counts the packs in the table, including removed ones
 	files   []file           // the index files whose records are in the table
 	changed bool             // the table has changed since it was saved
-	pending map[indexKey]Ref // by hash, the blobs whose packs are not written yet
+	pending map[indexKey]Ref // the blobs whose packs are not written yet, by their hashes
 	unsaved []byte           // encoded records for the next index file
 	stale   []file           // index files to remove once the unsaved records are written
 }
@@ -45,11 +46,14 @@ type index struct {
 // indexKey is what the index is searched for: a hash, or a source id padded with zeros.
 type indexKey [hashBytes]byte
 
+// sourceKey returns the key with which the index is searched for a source id.
 func sourceKey(o SourceID) (key indexKey) {
 	copy(key[:], o[:])
 	return key
 }
 
+// appendFingerprint appends the key's fingerprint to b, which is the first fingerprintBytes of a
+// hash of the key.
 func (k indexKey) appendFingerprint(b []byte) []byte {
 	return binary.LittleEndian.AppendUint64(b, xxh3.Hash(k[:]))[:len(b)+fingerprintBytes]
 }
@@ -89,6 +93,7 @@ const (
 // false.
 func (x *index) find(ctx context.Context, key indexKey, damaged map[string]bool, usable func(Ref) (bool, error)) (
 	Blob, error) {
+	// A blob whose pack is not written yet is in no table.
 	x.mu.Lock()
 	pending := x.pending[key]
 	x.mu.Unlock()
@@ -124,10 +129,11 @@ func (x *index) find(ctx context.Context, key indexKey, damaged map[string]bool,
 
 // candidates returns the pages of labels that may have the key, the oldest first. The table knows a
 // pack only by its first blob, so the result can include another pack that begins with the same
-// blob. If that pack has another number of labels, the seal of its page does not open, and find
-// skips it.
+// blob. If that pack has another number of labels, its page fails verification, and find skips it.
 func (x *index) candidates(key indexKey) (pages []labelPage) {
 	fingerprint := key.appendFingerprint(make([]byte, 0, 8))
+	// The range covers the table's keys with this fingerprint, for any number of labels and any
+	// page.
 	for found := range x.table.Between(printKey(fingerprint, 0, 0), printKey(fingerprint, packBlobs+1, 0)) {
 		for _, p := range x.repo.covering(Ref(found.Value)) {
 			if p.first == Ref(found.Value) && p.first.kind() == contents {
@@ -157,6 +163,7 @@ func (x *index) announce(l label) Ref {
 // add adds a durable pack to the index. It inserts the blobs into the table before it removes them
 // from x.pending, so that find always sees them in one of the two.
 func (x *index) add(ctx context.Context, p pack, labels []label) error {
+	// Each label has two fingerprints: one of its source id, and one of its hash.
 	var prints []byte
 	for i := range labels {
 		prints = sourceKey(labels[i].sourceID).appendFingerprint(prints)
@@ -181,6 +188,7 @@ type indexRecord struct {
 // insert adds the fingerprints of a pack to the table. It returns false if the table has the pack
 // already.
 func (x *index) insert(r indexRecord) bool {
+	// Each label has two fingerprints, so n/2 is the number of labels, and i/2 the index of one.
 	n := len(r.prints) / fingerprintBytes
 	pairs := make([]spill.Pair, n)
 	for i := range pairs {

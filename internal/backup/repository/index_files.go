@@ -12,12 +12,14 @@ import (
 // files that the saved table does not cover. Then it reads the labels of the packs that are in no
 // index file. Such packs come from an interrupted backup, or from a repair.
 func (x *index) load(ctx context.Context) error {
-	// Start each backup with an empty cache of labels. Reading a label again shows that its pack is
-	// still there.
+	// Start each backup with an empty cache of labels, so that it must read them again. That shows
+	// whether their packs are still there.
 	x.pages = &cache.Cache[labelPage, []label]{Limit: 1024, Lasts: isDamage}
 	if err := x.repo.needPacks(ctx); err != nil || x.listed == x.repo.packs.Load() {
 		return err
 	}
+
+	// The packs were listed anew, so open the saved table again and add the newer index files.
 	files, err := x.repo.list(ctx, indexDir)
 	if err != nil {
 		return err
@@ -28,6 +30,8 @@ func (x *index) load(ctx context.Context) error {
 	if err := each(ctx, x.openTable(files), x.loadFile); err != nil {
 		return err
 	}
+
+	// Add the packs that are in no index file.
 	missing := filter(x.listed.all(contents), func(p pack) bool { return !x.table.Has(packPair(p)) })
 	return eachOf(ctx, missing, func(ctx context.Context, p pack) error {
 		labels, err := x.repo.allLabels(ctx, p)
@@ -38,6 +42,7 @@ func (x *index) load(ctx context.Context) error {
 	})
 }
 
+// unload closes the table, so that the next load opens it again.
 func (x *index) unload() {
 	if x.table != nil {
 		x.table.Close()
@@ -55,6 +60,8 @@ func (x *index) unload() {
 func (x *index) openTable(files []file) (unread []file) {
 	unread = files
 	secret := slices.Concat(x.repo.keys[0], []byte(x.repo.ID()))
+	// The callback decides whether the saved table is used. saveTable has stored the number of
+	// packs and the ids of the covered index files with it.
 	x.table = x.repo.Local.OpenTable(x.name, secret, func(note []byte) bool {
 		d := decoder{rest: note}
 		read := map[uint64]bool{}
@@ -74,8 +81,9 @@ func (x *index) openTable(files []file) (unread []file) {
 	return unread
 }
 
-// saveTable saves the table on the local disk, with a note for openTable: the number of packs, and
-// the ids of the index files. All records of the table must be in these files.
+// saveTable saves the table on the local disk. With it, it stores what openTable needs to judge it:
+// the number of packs, and the ids of the index files. All records of the table must be in these
+// files.
 func (x *index) saveTable() {
 	note := binary.AppendUvarint(nil, uint64(x.packs))
 	for _, f := range x.files {
@@ -92,6 +100,7 @@ func (x *index) loadFile(ctx context.Context, f file) error {
 	if err != nil {
 		return err
 	}
+	// A record is useful if its pack still exists, and no other index file has supplied it.
 	records = slices.DeleteFunc(records, func(r indexRecord) bool { return !x.insert(r) })
 	if 2*len(records) > total {
 		return nil
@@ -111,6 +120,8 @@ func (x *index) readFile(ctx context.Context, f file) (records []indexRecord, to
 	return slices.DeleteFunc(records, func(r indexRecord) bool { return !x.repo.has(r.pack) }), total, unlessDamage(err)
 }
 
+// decodeIndex decodes the records of an index file. Each has the name and the size of a pack, and
+// its fingerprints. Invalid records are left out.
 func decodeIndex(b []byte) (records []indexRecord) {
 	for d := (decoder{rest: b}); d.more(); {
 		f, _ := parseFile(string(d.field()), int64(d.number()))
@@ -123,8 +134,8 @@ func decodeIndex(b []byte) (records []indexRecord) {
 	return records
 }
 
-// write adds records to the next index file. It writes that file as soon as it has at least enough
-// bytes.
+// write adds records to the next index file. It writes that file as soon as its size in bytes has
+// reached the limit enough.
 func (x *index) write(ctx context.Context, enough int, records ...indexRecord) error {
 	x.mu.Lock()
 	b := x.unsaved
@@ -155,6 +166,8 @@ func (x *index) save(ctx context.Context) (obsolete []file, err error) {
 	if !x.changed && len(x.stale) == 0 {
 		return nil, nil
 	}
+
+	// If there are too many small index files, copy their records into new ones, each pack once.
 	small := slices.DeleteFunc(slices.Clone(x.files), func(f file) bool { return f.size >= indexFileBytes/4 })
 	if len(small) <= maxSmallFiles {
 		small = nil
@@ -174,12 +187,17 @@ func (x *index) save(ctx context.Context) (obsolete []file, err error) {
 			return nil, err
 		}
 	}
-	if err := x.write(ctx, 1); err != nil {
+
+	// Write what is left, however little it is.
+	const anySize = 1
+	if err := x.write(ctx, anySize); err != nil {
 		return nil, err
 	}
 	obsolete = slices.Concat(x.stale, small)
 	x.stale = nil
 	x.files = slices.DeleteFunc(x.files, func(f file) bool { return slices.Contains(obsolete, f) })
+	// If a small file was damaged, the table has records that are in no index file. Do not save it
+	// then.
 	if intact {
 		x.saveTable()
 	} else {

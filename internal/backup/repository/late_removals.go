@@ -30,16 +30,16 @@ import (
 //
 //     Why: removing packs must work on a full backend.
 
-// noticeStem begins the name of a notice, which is an empty file in the directory of the locks.
-// That directory is used because it exists, and because access keys that may not remove backups may
-// still remove files there. The name of a notice is longer than the name of a lock, so no release
-// mistakes a notice for a lock.
+// noticeStem begins the name of a notice, an empty file which says that removals of packs may be
+// pending. Notices are in the directory of the locks, because it exists, and because access keys
+// that may not remove backups may still remove files there. The name of a notice is longer than the
+// name of a lock, so no release mistakes a notice for a lock.
 const noticeStem = "removing"
 
 // removals is what a Writer knows about removals of packs that have failed and may still happen.
 type removals struct {
-	earlier []file // the notices of earlier Writers
-	before  uint64 // these notices concern only blobs with lower serials; 0 = there are no notices
+	earlier []file // the notices of pending removals that earlier Writers have left
+	before  uint64 // only blobs with a lower serial can be hit by their removals; 0 = no notices
 
 	// live returns the live set of all snapshots. It computes the set at its first call.
 	live func() (*liveSet, error)
@@ -49,7 +49,8 @@ type removals struct {
 	failed bool       // a removal by this Writer has failed, and may still happen
 }
 
-// readNotices finds the notices of earlier Writers.
+// readNotices finds the notices of earlier Writers, which are files that say that a removal of
+// packs may still be pending.
 func (w *Writer) readNotices(ctx context.Context) error {
 	files, err := w.repo.list(ctx, locksDir)
 	if err != nil {
@@ -62,6 +63,7 @@ func (w *Writer) readNotices(ctx context.Context) error {
 			r.before = max(r.before, f.serial)
 		}
 	}
+	// Compute the live set only if somebody asks for it, because that reads all names.
 	r.live = sync.OnceValues(func() (*liveSet, error) {
 		return w.repo.mark(ctx, w.repo.Snapshots(), func(*Entry) error { return nil })
 	})
@@ -81,14 +83,16 @@ func (r *removals) mayReuse(ref Ref) (bool, error) {
 	return set.live.Has(ref), nil
 }
 
-// removePacks removes packs, after it has left a notice. All removals of packs must go through it,
-// and the calling step must end with endRemovals.
+// removePacks removes packs. It first writes a notice, a file that warns later backups that these
+// removals may be pending. All removals of packs must go through it, and the calling step must end
+// with endRemovals.
 func (w *Writer) removePacks(ctx context.Context, packs []pack) error {
 	return each(ctx, packs, func(ctx context.Context, p pack) error {
 		if err := w.leaveNotice(ctx); err != nil {
 			return err
 		}
 		err := w.remove(ctx, p.file)
+		// Unless the backend has refused it, a failed removal may still happen later.
 		if err != nil && fault.KindOf(err) != fault.Denied {
 			w.removals.mu.Lock()
 			w.removals.failed = true
@@ -98,8 +102,9 @@ func (w *Writer) removePacks(ctx context.Context, packs []pack) error {
 	})
 }
 
-// leaveNotice writes the notice of this Writer, unless it exists already (rule 1 above). If the
-// backend is too full for the notice, that is no error, and the next call tries again (rule 4).
+// leaveNotice writes the file that announces this Writer's removals of packs, unless it exists
+// already. If the backend is too full for that file, that is no error, and the next call tries
+// again.
 func (w *Writer) leaveNotice(ctx context.Context) error {
 	r := &w.removals
 	r.mu.Lock()
@@ -118,8 +123,9 @@ func (w *Writer) leaveNotice(ctx context.Context) error {
 	return err
 }
 
-// endRemovals removes the notice of this Writer, unless one of its removals has failed and may
-// still happen. It ignores errors, because a notice that stays by mistake only costs time.
+// endRemovals removes the notice with which this Writer has announced its removals of packs, unless
+// one of them has failed and may still happen. It ignores errors, because a notice that stays by
+// mistake only costs time.
 func (w *Writer) endRemovals(ctx context.Context) {
 	r := &w.removals
 	if r.failed {
@@ -139,7 +145,8 @@ func (w *Writer) endRemovals(ctx context.Context) {
 }
 
 // mayBePending reports whether an earlier Writer may have a removal pending for a pack in a group
-// of overlapping packs (rule 3 above).
+// of overlapping packs. That is possible only for an older pack of contents that overlaps another,
+// as after a rewrite, or that no snapshot needs.
 func (r *removals) mayBePending(group []pack, live *RefSet) bool {
 	p := group[0]
 	if p.first.kind() != contents || p.first.serial() >= r.before {
@@ -148,8 +155,8 @@ func (r *removals) mayBePending(group []pack, live *RefSet) bool {
 	return len(group) > 1 || isEmpty(live.between(p.first, p.last, nil))
 }
 
-// clearNotices removes the notices of earlier Writers once no pack is left whose removal could be
-// pending. set must be the live set of all snapshots.
+// clearNotices removes the files with which earlier Writers have announced removals, once no pack
+// is left whose removal could be pending. set must be the live set of all snapshots.
 func (w *Writer) clearNotices(ctx context.Context, set *liveSet) error {
 	r := &w.removals
 	if len(r.earlier) == 0 {

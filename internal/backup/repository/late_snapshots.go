@@ -24,7 +24,8 @@ import (
 // followsNone is the value of Snapshot.Follows in the first snapshot. No snapshot has this id.
 const followsNone = "0"
 
-// splitStrays divides a listing of snapshots into the real snapshots and the files of strays.
+// splitStrays divides a listing of snapshots into the real snapshots and the files of strays. A
+// stray is a snapshot whose write has failed, and has taken effect after its packs were removed.
 func (r *Repository) splitStrays(ctx context.Context, all []SnapshotName) (
 	snapshots []SnapshotName, strays []file, _ error) {
 	for i, name := range all {
@@ -41,26 +42,33 @@ func (r *Repository) splitStrays(ctx context.Context, all []SnapshotName) (
 	return snapshots, strays, r.Local.Err()
 }
 
-// isStray reports whether a snapshot meets the three conditions for a stray, which are listed
-// above. later has the snapshots that come after it.
+// isStray reports whether a snapshot is only a failed write that has taken effect late. later has
+// the snapshots that come after it.
 func (r *Repository) isStray(ctx context.Context, name SnapshotName, later []SnapshotName) (bool, error) {
+	// A stray has only one copy.
 	if len(name.files) != 1 || len(later) == 0 {
 		return false, nil
 	}
+
+	// The next snapshot did not know it.
 	next, err := r.Snapshot(ctx, later[0])
 	if err != nil || next.Follows == "" || next.Follows == name.ID {
 		return false, unlessDamage(err)
 	}
+
+	// Its names cannot be read.
 	snap, err := r.Snapshot(ctx, name)
 	if err != nil {
 		return false, unlessDamage(err)
 	}
-	err = r.markSnapshot(ctx, snap, "", r.newRefSet(), func(*Entry) error { return nil })
+	const noneWalked = ""
+	err = r.markSnapshot(ctx, snap, noneWalked, r.newRefSet(), func(*Entry) error { return nil })
 	return isDamage(err), unlessDamage(err)
 }
 
-// removeStrays removes the stray snapshots of the last listing, if the backend permits it. Strays
-// are in no inventory, so their removal does not change the expected sum.
+// removeStrays removes the snapshots that the last listing has recognised as late effects of failed
+// writes, if the backend permits it. They are in no inventory, so their removal does not change the
+// expected sum of the files.
 func (w *Writer) removeStrays(ctx context.Context) error {
 	w.repo.mu.RLock()
 	strays := w.repo.strays

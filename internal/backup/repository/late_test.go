@@ -26,13 +26,14 @@ func (m *memory) landFailed() {
 	m.failed = nil
 }
 
+// notices returns the files in the backend that announce pending removals of packs.
 func (s *site) notices() []string {
 	names, _ := s.below(locksDir + "/" + noticeStem)
 	return names
 }
 
-// reclaim acts like a backup whose snapshot did not fit: it writes the contents to be, commits
-// nothing, and calls Reclaim.
+// reclaim acts like a backup whose snapshot did not fit. It writes the store's contents to the
+// backend be, commits nothing, and calls Reclaim.
 func (s *site) reclaim(be backend.Backend) error {
 	ctx := s.Context()
 	l, err := TakeLock(ctx, s.backend, 1, s.local, func(error) {})
@@ -79,6 +80,8 @@ func TestFailedChangesLandLate(t *testing.T) {
 			base.churn(6, 12)
 			must.Succeed(base, base.backup(keepAll))
 			base.now = state{"stays": base.now["stays"], "new": "in no snapshot"}
+
+			// Let the backend fail after more and more changes, until the step succeeds.
 			try := longtest.Sample(t, 12)
 			for changes, failed := 0, true; failed; changes++ {
 				for delay := range 4 {
@@ -96,9 +99,10 @@ func TestFailedChangesLandLate(t *testing.T) {
 	}
 }
 
-// goOnUntilLanded puts all earlier contents into the store again, makes delay backups, and then
-// lets the failed changes happen. The third of these backups prunes. It checks that the snapshots
-// can be restored, and that a final prune leaves no notice.
+// goOnUntilLanded puts all earlier contents into the store again, and makes as many backups as
+// delay says. The third of these prunes. It then lets the failed writes and removals take effect.
+// It checks that the snapshots can be restored, and that a final prune leaves no file that
+// announces removals.
 func (s *site) goOnUntilLanded(delay int, when string) {
 	for i, old := range s.states {
 		for key, content := range old {
@@ -133,8 +137,8 @@ func (s *site) goOnUntilLanded(delay int, when string) {
 	}
 }
 
-// TestNoticeKeepsNeededContents checks that a notice of pending removals does not make a backup
-// store all contents again.
+// TestNoticeKeepsNeededContents checks that a notice, the file that announces pending removals of
+// packs, does not make a backup store again what the snapshots still need.
 func TestNoticeKeepsNeededContents(t *testing.T) {
 	s := newSite(t)
 	s.churn(20, 20)
@@ -161,6 +165,8 @@ func (b noRoomForNotices) Write(ctx context.Context, name string, data []byte) (
 	return b.memory.Write(ctx, name, data)
 }
 
+// TestRemovalsNeedNoRoom checks that Reclaim removes packs even if the backend is too full for the
+// empty file that announces these removals.
 func TestRemovalsNeedNoRoom(t *testing.T) {
 	s := newSite(t)
 	must.Succeed(t, s.backup(keepAll))
@@ -185,16 +191,20 @@ func TestOnlyStraysAreIgnored(t *testing.T) {
 			packs, _ := s.below(names.dir())
 			files := s.open().Snapshots()[1].files
 			text := s.backend.files[files[0].name]
+			// For a late snapshot, hide both copies while the next snapshot is made.
 			if late {
 				delete(s.backend.files, files[0].name)
 				delete(s.backend.files, files[1].name)
 			}
 			must.Succeed(t, s.backup(keepAll))
+			// Leave the second snapshot with one copy.
 			s.backend.files[files[0].name] = text
 			delete(s.backend.files, files[1].name)
 			if n := len(s.open().Snapshots()); n != 3 {
 				t.Fatalf("%d snapshots while all can be restored", n)
 			}
+
+			// Remove the packs of names that the second backup has written.
 			for _, name := range packs {
 				if !slices.Contains(kept, name) {
 					delete(s.backend.files, name)

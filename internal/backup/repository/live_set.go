@@ -35,16 +35,17 @@ type Visit func(snap *Snapshot, volume cluster.ServiceID, e *Entry) error
 func (r *Repository) Walk(ctx context.Context, visit Visit) error {
 	walked := "" // the id of the previous snapshot, if all its entries were visited
 	for _, name := range r.Snapshots() {
-		// Keep the error of visit apart. It must end the walk even if it looks like damage.
-		var refusal error
+		// Keep the error of visit apart from those of the reads. It must end the walk even if it
+		// looks like damage.
+		var visitErr error
 		snap, err := r.Snapshot(ctx, name)
 		if err == nil {
 			err = r.walkSnapshot(ctx, snap, walked, func(snap *Snapshot, volume cluster.ServiceID, e *Entry) error {
-				refusal = visit(snap, volume, e)
-				return refusal
+				visitErr = visit(snap, volume, e)
+				return visitErr
 			})
 		}
-		if refusal != nil || unlessDamage(err) != nil {
+		if visitErr != nil || unlessDamage(err) != nil {
 			return err
 		}
 		walked = name.ID
@@ -83,6 +84,8 @@ type liveSet struct {
 func (r *Repository) mark(ctx context.Context, names []SnapshotName, see func(*Entry) error) (*liveSet, error) {
 	set := &liveSet{live: r.newRefSet()}
 	broken := make([]bool, len(names))
+	// markOne marks the snapshot names[i]. If known is the id of its parent, it walks only its
+	// changes.
 	markOne := func(i int, known string) error {
 		snap, err := r.Snapshot(ctx, names[i])
 		if err == nil {
@@ -92,6 +95,8 @@ func (r *Repository) mark(ctx context.Context, names []SnapshotName, see func(*E
 		broken[i] = err != nil
 		return unlessDamage(err)
 	}
+
+	// Walk the first snapshot whole, and of each later one only what the one before lacks.
 	err := each(ctx, indexesBelow(len(names)), func(_ context.Context, i int) error {
 		if i == 0 {
 			return markOne(i, "")
@@ -102,8 +107,8 @@ func (r *Repository) mark(ctx context.Context, names []SnapshotName, see func(*E
 		return nil, err
 	}
 	for i, name := range names {
-		// The first pass has walked only the changes of this snapshot. Its parent is broken, so
-		// walk it whole, to mark what the parent has added (rule 2 above).
+		// Only the changes of this snapshot were walked above. If its parent is broken, walk it
+		// whole, to mark the blobs that it has inherited from that parent.
 		if i > 0 && broken[i-1] && !broken[i] {
 			if err := markOne(i, ""); err != nil {
 				return nil, err
@@ -117,7 +122,8 @@ func (r *Repository) mark(ctx context.Context, names []SnapshotName, see func(*E
 }
 
 // markSnapshot adds the blobs of a snapshot to live: the pages and blocks of its runs, and the
-// blobs of its entries. For known, see walkSnapshot.
+// blobs of its entries. known is the id of a snapshot that is marked already, or "". If that is the
+// parent, only the entries added since then are visited.
 func (r *Repository) markSnapshot(ctx context.Context, snap *Snapshot, known string, live *RefSet,
 	see func(*Entry) error) error {
 	for run := range snap.runs {
@@ -139,7 +145,7 @@ func (r *Repository) markSnapshot(ctx context.Context, snap *Snapshot, known str
 	})
 }
 
-// eachRefOf calls fn for the pages and blocks of a run.
+// eachRefOf calls fn with the blob number of each page and each block of a run.
 func (r *Repository) eachRefOf(ctx context.Context, run Run, fn func(Ref)) error {
 	for _, page := range run.Pages {
 		blocks, err := r.readPage(ctx, page)
@@ -147,6 +153,7 @@ func (r *Repository) eachRefOf(ctx context.Context, run Run, fn func(Ref)) error
 			return err
 		}
 		fn(page)
+		// Each entry of a page refers to one block.
 		for _, b := range blocks {
 			fn(b.Blobs[0].Ref)
 		}

@@ -84,6 +84,7 @@ func IsLocked(err error) bool { return errors.As(err, new(lockedError)) }
 // example because the backend hangs.
 func TakeLock(ctx context.Context, be backend.Backend, host cluster.HostID, localDir string, lost func(error)) (
 	*Lock, error) {
+	// The id is the same for all processes of this host that use this backend.
 	sum := sha256.Sum256([]byte(host.String() + be.String()))
 	id := hex.EncodeToString(sum[:8])
 	local, err := fsbackend.OpenHostFile(filepath.Join(localDir, "backup-"+id+".lock"))
@@ -95,6 +96,8 @@ func TakeLock(ctx context.Context, be backend.Backend, host cluster.HostID, loca
 		l.Release(ctx)
 		return nil, err
 	}
+
+	// Renew the lock regularly. Each success postpones the timer that calls lost.
 	l.expiry = time.AfterFunc(validFor, func() { lost(l.stale()) })
 	l.stop = pause.Every(renewEvery, func() {
 		_ = l.renew(ctx)
@@ -105,6 +108,8 @@ func TakeLock(ctx context.Context, be backend.Backend, host cluster.HostID, loca
 	return l, nil
 }
 
+// take gets the local lock, writes the lock file to the backend, and checks that no other process
+// has one there.
 func (l *Lock) take(ctx context.Context) error {
 	err := syscall.Flock(int(l.local.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
 	if errors.Is(err, syscall.EWOULDBLOCK) {
@@ -134,11 +139,13 @@ func (l *Lock) giveWay(ctx context.Context) error {
 		return fault.New(fault.NotSupported, "%s does not list a file that it has just stored", l.backend)
 	}
 	for _, f := range files {
-		// Pins and notices share the directory, but have longer names.
+		// Skip the other files in this directory, such as pins. Their names are longer.
 		isLockFile := len(f.Name) == len(l.name) && f.Size == 0
 		if f.Name == l.name || !isLockFile {
 			continue
 		}
+		// A fresh file of another host is a valid lock. One with this lock's prefix is from a
+		// process that has exited, because this process has the local lock.
 		if age := files[own].Modified.Sub(f.Modified); age.Abs() < staleAfter && !strings.HasPrefix(f.Name, l.prefix) {
 			return lockedError{fault.New(fault.Busy, "another backup to %s is running; if it has died, try again in %v",
 				l.backend, (staleAfter - age).Round(time.Second))}
@@ -159,7 +166,8 @@ func (l *Lock) renew(ctx context.Context) error {
 		return err
 	}
 	l.name = name
-	// A lock that has expired stays expired, although this renewal has worked (rule 4 of Lock).
+	// Record the renewal, unless the lock has expired meanwhile. Another backup may then have run,
+	// so the lock stays lost (rule 4 of Lock).
 	if old == "" || l.check() == nil {
 		l.renewed.Store(&now)
 	}
@@ -172,12 +180,14 @@ func (l *Lock) renew(ctx context.Context) error {
 // check returns an error if the lock has expired. It asks both the monotonic clock and the wall
 // clock, because the monotonic clock stops while a machine sleeps.
 func (l *Lock) check() error {
+	// Round(0) strips the monotonic reading, which leaves the wall clock.
 	if t := *l.renewed.Load(); time.Since(t) > validFor || time.Since(t.Round(0)) > validFor {
 		return l.stale()
 	}
 	return nil
 }
 
+// stale returns the error for a lock that has expired.
 func (l *Lock) stale() error {
 	return fault.New(fault.Stale, "the backup could not renew its lock in %s for %v: run it again", l.backend, validFor)
 }

@@ -15,8 +15,8 @@ import (
 const (
 	packDirs = 256
 
-	// The bits of a serial from dirShift upwards choose the directory of a pack. So each directory
-	// gets the packs of about a minute.
+	// The bits of a blob's serial from dirShift upwards choose the directory of its pack. Serials
+	// follow the clock, so each directory gets the packs of about a minute.
 	dirShift = 20
 
 	// These limit the caches of a repository that was opened with OpenSparse.
@@ -25,8 +25,8 @@ const (
 	sparseBlocks = 32
 )
 
-// packDir returns the directory for a pack whose first blob is first. If before is not zero, it
-// returns the directory that was in use that many directories earlier.
+// packDir returns the directory for a pack whose first blob is first. With before > 0, it steps
+// back by that many directories, to those of earlier minutes. The 256 directories form a ring.
 func packDir(first Ref, before int) string {
 	return fmt.Sprintf("%s/%02x", first.kind().dir(), byte(first.serial()>>dirShift)-byte(before))
 }
@@ -53,6 +53,8 @@ func OpenSparse(ctx context.Context, be backend.Backend, passphrase string) (*Re
 // was just listed.
 func (r *Repository) search(ctx context.Context, ref Ref) ([]byte, error) {
 	for range 2 {
+		// List n directories at a time, beginning that many (before) steps back from the blob's
+		// own.
 		for before, n := 0, 1; before < packDirs; before, n = before+n, min(2*n, atOnce) {
 			var mu sync.Mutex
 			var found []pack
@@ -72,6 +74,8 @@ func (r *Repository) search(ctx context.Context, ref Ref) ([]byte, error) {
 			if len(found) == 0 {
 				continue
 			}
+
+			// Some packs cover the blob's number, so try to read it from them.
 			r.learn(found)
 			blobs, err := r.readListed(ctx, []Ref{ref}, nil)
 			if err != nil {
@@ -85,7 +89,8 @@ func (r *Repository) search(ctx context.Context, ref Ref) ([]byte, error) {
 	return nil, nil
 }
 
-// learn adds packs of one kind to those that a sparse repository knows.
+// learn adds packs of one kind to those that a repository from OpenSparse knows. If it knows too
+// many, it forgets them all first.
 func (r *Repository) learn(packs []pack) {
 	if r.packs.Load().len(packs[0].first.kind()) >= sparsePacks {
 		r.packs.Store(newPackList(r.Local, 0))
@@ -105,12 +110,16 @@ func (r *Repository) FindSourceIDs(ctx context.Context, sourceIDs []SourceID) ([
 	if err != nil {
 		return nil, err
 	}
+
+	// Compute the fingerprints to look for, and the position of each source id in the result.
 	prints := map[[fingerprintBytes]byte]bool{}
 	indexes := map[SourceID]int{}
 	for i, o := range sourceIDs {
 		prints[[fingerprintBytes]byte(sourceKey(o).appendFingerprint(nil))] = true
 		indexes[o] = i
 	}
+
+	// Search all index files. If several blobs have the same source id, the newest wins.
 	var mu sync.Mutex
 	blobs := make([]Blob, len(sourceIDs))
 	err = each(ctx, files, func(ctx context.Context, f file) error {
@@ -140,6 +149,7 @@ func (r *Repository) FindSourceIDs(ctx context.Context, sourceIDs []SourceID) ([
 // in prints. It returns all labels of these pages, and skips damaged pages.
 func (r *Repository) labelsWith(ctx context.Context, record indexRecord, prints map[[fingerprintBytes]byte]bool) (
 	found []label, _ error) {
+	// Each label has two fingerprints in the record, and the first is that of its source id.
 	total := len(record.prints) / (2 * fingerprintBytes)
 	for i := 0; i < total; i++ {
 		if !prints[[fingerprintBytes]byte(record.prints[2*fingerprintBytes*i:])] {

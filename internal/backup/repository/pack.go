@@ -49,16 +49,19 @@ type pack struct {
 	first, last Ref
 }
 
-// slot is a row in the table of a pack. It says where a blob is in the file.
+// slot is a row in the table of a pack. It says where a blob is in the file, and has nothing to do
+// with the slots of name servers.
 type slot struct {
 	ref            Ref
-	offset, length uint32 // in bytes; the length includes the blob's tag
+	offset, length uint32 // in bytes; the length includes the tag that verifies the blob
 }
 
-// SourceID identifies a content without reading it. Zero is unknown.
+// SourceID identifies a content by where it was in the store, so that it can be found without
+// reading it. Zero means unknown.
 type SourceID [16]byte
 
-// label lets a later backup find a content again.
+// label describes one content in a pack. It lets a later backup find that content again, by its
+// source id or its hash.
 type label struct {
 	ref      Ref
 	sourceID SourceID
@@ -89,7 +92,7 @@ const (
 	trailerBytes  = 8
 )
 
-// labelsBytes returns the size of n sealed labels.
+// labelsBytes returns the size of n labels in a pack, with the tag that verifies each page of them.
 func labelsBytes(n int) int64 {
 	return int64(n*labelBytes + (n+labelsPerPage-1)/labelsPerPage*tagBytes)
 }
@@ -119,7 +122,7 @@ func (d *draft) reset() {
 }
 
 // writePack writes all copies of a draft, and returns the last one. It overwrites d.data. Each copy
-// is sealed anew, because a seal is bound to the name of its file.
+// is encrypted or hashed anew, because that protection is bound to the name of its file.
 func (r *Repository) writePack(ctx context.Context, d *draft) (p pack, err error) {
 	if len(d.slots) == 0 {
 		return p, nil
@@ -128,7 +131,7 @@ func (r *Repository) writePack(ctx context.Context, d *draft) (p pack, err error
 	p.last = d.slots[len(d.slots)-1].ref
 	for left := p.first.kind().copies(); left > 0; left-- {
 		b := d.data
-		// Sealing works in place, so each copy but the last needs its own bytes.
+		// d.seal encrypts in place, so each copy but the last needs its own bytes.
 		if left > 1 {
 			b = slices.Clone(b)
 		}
@@ -141,10 +144,13 @@ func (r *Repository) writePack(ctx context.Context, d *draft) (p pack, err error
 	return p, nil
 }
 
-// seal returns the bytes of the pack's file. b must be d.data or a copy of it. seal seals the blobs
-// in b in place, and appends the table, the labels and the trailer.
+// seal returns the bytes of the pack's file. b must be d.data or a copy of it. seal protects each
+// blob in b in place, by encryption or a hash, and appends the table, the labels and the trailer.
 func (d *draft) seal(b []byte, s sealer) []byte {
 	le := binary.LittleEndian
+
+	// Protect the blobs, and append the table. For each blob it has the difference from the
+	// previous blob number, and the length.
 	start := len(b)
 	before := Ref(0)
 	for _, at := range d.slots {
@@ -155,6 +161,8 @@ func (d *draft) seal(b []byte, s sealer) []byte {
 	b = appendUnsealed(b, nil)
 	s.seal(b[start:], pieceTable, 0)
 	tableBytes := len(b) - start
+
+	// Append the labels, in pages that can be verified on their own.
 	page := uint64(0)
 	for labels := range slices.Chunk(d.labels, labelsPerPage) {
 		start = len(b)
@@ -167,14 +175,17 @@ func (d *draft) seal(b []byte, s sealer) []byte {
 		s.seal(b[start:], pieceLabels, page)
 		page++
 	}
+
+	// The trailer has the size of the table and the number of labels.
 	return le.AppendUint32(le.AppendUint32(b, uint32(tableBytes)), uint32(len(d.labels)))
 }
 
-// table returns where the blobs of a pack are, ascending by number. The pack's trailer has no seal,
-// so table bounds the trailer's numbers before it allocates a buffer from them. A wrong number
-// within the bounds is noticed when the seal of the table does not open.
+// table returns where the blobs of a pack are, ascending by number. Nothing protects the pack's
+// trailer, so table bounds the trailer's numbers before it allocates a buffer from them. A wrong
+// number within the bounds is noticed when the table fails verification.
 func (r *Repository) table(ctx context.Context, p pack) ([]slot, error) {
 	return r.tables.Get(ctx, p.name, func() ([]slot, error) {
+		// The trailer has the size of the table and the number of labels.
 		var trailer [trailerBytes]byte
 		if err := r.readAt(ctx, p.file, trailer[:], p.size-trailerBytes); err != nil {
 			return nil, err
@@ -184,6 +195,8 @@ func (r *Repository) table(ctx context.Context, p pack) ([]slot, error) {
 		if size > packBlobs*2*binary.MaxVarintLen64 || labels > packBlobs {
 			return nil, damaged(p.file)
 		}
+
+		// The table comes after the blobs, and before the labels.
 		b := make([]byte, size)
 		offset := p.size - trailerBytes - labelsBytes(int(labels)) - int64(size)
 		if err := r.readAt(ctx, p.file, b, offset); err != nil {
@@ -207,6 +220,7 @@ func decodeTable(b []byte, size int64) (slots []slot, ok bool) {
 	ref := Ref(0)
 	offset := int64(0)
 	for d.more() {
+		// Each row has the difference from the previous blob number, and the blob's length.
 		step := Ref(d.number())
 		length := d.number()
 		ref += step
@@ -219,9 +233,10 @@ func decodeTable(b []byte, size int64) (slots []slot, ok bool) {
 	return slots, !d.failed && offset == size && len(slots) > 0 && len(slots) <= packBlobs
 }
 
-// readLabels returns up to n labels of a pack, starting with the first label of a page. total is
-// the number of labels in the whole pack.
+// readLabels returns up to n labels of the pack f, starting with the first label of the given page.
+// total is the number of labels in the whole pack.
 func (r *Repository) readLabels(ctx context.Context, f file, total, page, n int) (labels []label, err error) {
+	// The labels are at the end of the file, just before the trailer.
 	skipped := page * labelsPerPage
 	b := make([]byte, labelsBytes(min(n, total-skipped)))
 	if err := r.readAt(ctx, f, b, f.size-trailerBytes-labelsBytes(total)+labelsBytes(skipped)); err != nil {
@@ -234,6 +249,7 @@ func (r *Repository) readLabels(ctx context.Context, f file, total, page, n int)
 			return nil, err
 		}
 		for l := range slices.Chunk(data, labelBytes) {
+			// A label has the blob's number (8 bytes), its source id (16 bytes) and its hash.
 			labels = append(labels, label{Ref(binary.LittleEndian.Uint64(l)), SourceID(l[8:]), [hashBytes]byte(l[24:])})
 		}
 		page++
@@ -247,5 +263,6 @@ func (r *Repository) allLabels(ctx context.Context, p pack) ([]label, error) {
 	if err != nil || p.first.kind() != contents {
 		return nil, err
 	}
-	return r.readLabels(ctx, p.file, len(slots), 0, len(slots))
+	const firstPage = 0
+	return r.readLabels(ctx, p.file, len(slots), firstPage, len(slots))
 }

@@ -20,7 +20,7 @@ import (
 // overlap. They do after a repair has put lost blobs back, after a rewrite was killed, and for the
 // two copies of names. Any intact copy of a blob will do.
 type packList struct {
-	number  int64          // counts the listings from 1; 0 = the packs were never listed
+	number  int64          // 1 for the first listing, and so on; 0 if the packs were never listed
 	byFirst *spill.Records // all packs, by the number of their first blob
 
 	// byPrefix has the packs whose blobs span several serials. The key is the bit prefix that all
@@ -29,10 +29,10 @@ type packList struct {
 	byPrefix *spill.Records
 
 	mu     sync.Mutex
-	widths []int          // the different widths of the keys in byPrefix
-	recent map[Ref][]pack // a cache for ofSerial
-	count  [kinds]int
-	dirs   map[string]tally
+	widths []int            // the different arguments width with which the keys in byPrefix were made
+	recent map[Ref][]pack   // a cache for ofSerial
+	count  [kinds]int       // the number of packs of each kind
+	dirs   map[string]tally // a summary of the packs in each directory
 }
 
 const recentSerials = 8192
@@ -48,7 +48,8 @@ func (r *Repository) refreshPacks(ctx context.Context) error {
 	return r.listPacks(ctx, r.listings.Load())
 }
 
-// needPacks lists the packs if they were never listed. It does nothing for a sparse repository.
+// needPacks lists the packs if they were never listed. It does nothing for a repository from
+// OpenSparse.
 func (r *Repository) needPacks(ctx context.Context) error {
 	if r.sparse || r.packs.Load().number > 0 {
 		return nil
@@ -59,6 +60,7 @@ func (r *Repository) needPacks(ctx context.Context) error {
 // listPacks lists the packs, unless the current list comes from a listing with a higher number than
 // after.
 func (r *Repository) listPacks(ctx context.Context, after int64) error {
+	// The channel is a lock, which allows one listing at a time.
 	r.listing <- struct{}{}
 	defer func() { <-r.listing }()
 	if r.packs.Load().number > after {
@@ -80,6 +82,8 @@ func (r *Repository) listPacks(ctx context.Context, after int64) error {
 	return nil
 }
 
+// parsePack returns the pack that a file is, or false if it is none. The name of a pack begins with
+// the numbers of its first and last blob, in hex.
 func parsePack(f file) (p pack, ok bool) {
 	from, to, _ := strings.Cut(f.stem, "-")
 	first, err1 := strconv.ParseUint(from, 16, 64)
@@ -92,6 +96,7 @@ func parsePack(f file) (p pack, ok bool) {
 // addPack adds a pack to the current list. It waits for a running listing to end, because that
 // listing may have passed the pack's directory already, and its result would lack the pack.
 func (r *Repository) addPack(p pack) {
+	// The channel is the lock that a running listing holds.
 	r.listing <- struct{}{}
 	defer func() { <-r.listing }()
 	if !r.has(p) {
@@ -99,6 +104,7 @@ func (r *Repository) addPack(p pack) {
 	}
 }
 
+// add adds a pack to the list, and drops the cached lookups that it affects.
 func (l *packList) add(p pack) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -106,6 +112,8 @@ func (l *packList) add(p pack) {
 	dir := path.Dir(p.name)
 	l.byFirst.Add(uint64(p.first), record)
 	delete(l.recent, p.first&^countMask)
+	// width counts the low bits in which the pack's blob numbers can differ. If these reach into
+	// the serial, a lookup by the first blob would miss the pack, so index it by its prefix too.
 	if width := bits.Len64(uint64(p.first ^ p.last)); width > countBits {
 		l.byPrefix.Add(prefixKey(p.first, width), record)
 		if !slices.Contains(l.widths, width) {
@@ -118,9 +126,11 @@ func (l *packList) add(p pack) {
 }
 
 // prefixKey returns a key that is the same for all blob numbers that differ from ref only in their
-// lowest width bits.
+// lowest width bits. In the key, only the highest of these bits is set, so that keys of different
+// widths never collide.
 func prefixKey(ref Ref, width int) uint64 { return uint64(ref)>>width<<width | 1<<(width-1) }
 
+// encode returns the record under which a packList stores the pack. decodePack reads it.
 func (p *pack) encode() []byte {
 	b := appendField(appendField(make([]byte, 0, 160), []byte(p.name)), []byte(p.stamp))
 	return binary.AppendVarint(binary.AppendVarint(b, p.size), p.touched)
@@ -153,6 +163,9 @@ func (l *packList) ofSerial(ref Ref) []pack {
 	if known {
 		return packs
 	}
+
+	// Collect the packs that begin within this serial, and then those that begin earlier and reach
+	// into it.
 	for b := range l.byFirst.Between(uint64(first), uint64(first|countMask)) {
 		packs = append(packs, decodePack(b))
 	}
@@ -205,7 +218,7 @@ func (l *packList) all(of ...kind) iter.Seq[pack] {
 func (l *packList) groups(k kind) iter.Seq[[]pack] {
 	return func(yield func([]pack) bool) {
 		var group []pack
-		var reach Ref
+		var reach Ref // the highest blob number in the packs so far
 		for p := range l.all(k) {
 			if len(group) > 0 && reach < p.first {
 				if !yield(group) {

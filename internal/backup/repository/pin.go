@@ -52,6 +52,8 @@ const pinPrefix = locksDir + "/pin-"
 // then call Refresh, because a prune may just have removed the snapshot (rule 1 of the type Pin).
 // After an error nothing is pinned, but the repository can still be read.
 func (r *Repository) Pin(ctx context.Context, from SnapshotName) (p *Pin, err error) {
+	// The ID of a snapshot begins with its serial. Write the pin to the first backend that takes
+	// it.
 	serial, _, _ := strings.Cut(from.ID, "-")
 	for _, be := range r.pinBackends() {
 		p = &Pin{backend: be, prefix: fmt.Sprintf("%s%s-%s-", pinPrefix, r.ID(), serial)}
@@ -68,6 +70,7 @@ func (r *Repository) Pin(ctx context.Context, from SnapshotName) (p *Pin, err er
 	return nil, err
 }
 
+// pinBackends returns where pins can be: in the repository, and in the store if that is known.
 func (r *Repository) pinBackends() []backend.Backend {
 	if r.StorePins == nil {
 		return []backend.Backend{r.backend}
@@ -75,8 +78,8 @@ func (r *Repository) pinBackends() []backend.Backend {
 	return []backend.Backend{r.backend, r.StorePins}
 }
 
-// renew writes a new file for the pin, and removes the oldest file if there are more than two (rule
-// 4 of [Pin]).
+// renew writes a new file for the pin, and removes the oldest file if there are more than two. With
+// two files, a listing during a renewal sees at least one.
 func (p *Pin) renew(ctx context.Context) error {
 	name, err := writeEmpty(ctx, p.backend, p.prefix)
 	if err != nil {
@@ -138,6 +141,8 @@ func (r *Repository) readPins(ctx context.Context) (all pins, _ error) {
 			return nil, fmt.Errorf("look for running restores: %w", err)
 		}
 		for _, f := range files {
+			// The name continues with REPOSITORY-SERIAL-RANDOM. Skip the pins of other
+			// repositories.
 			id, rest, _ := strings.Cut(strings.TrimPrefix(f.Name, pinPrefix), "-")
 			if serial, _, _ := strings.Cut(rest, "-"); slices.Contains(r.ids, id) {
 				all = append(all, serial)
@@ -155,6 +160,8 @@ func freshPins(ctx context.Context, be backend.Backend) ([]backend.File, error) 
 	if err != nil || len(files) == 0 {
 		return nil, err
 	}
+
+	// Write a file and list again. The time of that file is the backend's present time.
 	clock, err := writeEmpty(ctx, be, pinPrefix+"clock-")
 	if err != nil {
 		return files, ctx.Err()
@@ -178,6 +185,7 @@ func freshPins(ctx context.Context, be backend.Backend) ([]backend.File, error) 
 	}), nil
 }
 
+// listPins returns the files of all pins in a backend, including stale ones.
 func listPins(ctx context.Context, be backend.Backend) ([]backend.File, error) {
 	files, err := be.List(ctx, locksDir)
 	return slices.DeleteFunc(files, func(f backend.File) bool { return !strings.HasPrefix(f.Name, pinPrefix) }), err

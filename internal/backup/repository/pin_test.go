@@ -103,6 +103,8 @@ func TestPinAtEachStepOfAPrune(t *testing.T) {
 	}
 }
 
+// TestPinKeepsOnlyWhatItsReaderNeeds pins the third of four snapshots. A prune must remove the two
+// before it and rewrite no pack. After the release, a prune must remove all old snapshots.
 func TestPinKeepsOnlyWhatItsReaderNeeds(t *testing.T) {
 	s := newSite(t)
 	s.history(4)
@@ -126,6 +128,8 @@ func TestPinKeepsOnlyWhatItsReaderNeeds(t *testing.T) {
 	s.wantIntact("in the end")
 }
 
+// TestPinLastsAsLongAsItsReader checks that a pin is renewed for as long as its reader runs, and
+// expires after the reader's death.
 func TestPinLastsAsLongAsItsReader(t *testing.T) {
 	s := newSite(t)
 	// Make the backup outside of the synctest bubble, because all tests share the compressor.

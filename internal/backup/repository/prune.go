@@ -56,6 +56,7 @@ const longGap = 48 * time.Hour
 // gap of twice that period, and of at least longGap, the clock may have jumped. Then the snapshots
 // of one period before the gap stay, until the snapshots after the gap cover a whole period.
 func expired(snapshots []SnapshotName, limit, now time.Time) []SnapshotName {
+	// countBefore returns how many snapshots at the beginning of the list are older than limit.
 	countBefore := func(limit time.Time) (n int) {
 		for i, s := range snapshots {
 			// A snapshot with a time in the future does not end the count. It is at least as old as
@@ -70,6 +71,8 @@ func expired(snapshots []SnapshotName, limit, now time.Time) []SnapshotName {
 	}
 	n := countBefore(limit)
 
+	// If a long gap follows the expired snapshots, count back from the beginning of the gap
+	// instead.
 	period := now.Sub(limit)
 	next := now
 	if n < len(snapshots) {
@@ -97,8 +100,8 @@ func (w *Writer) Prune(ctx context.Context, limit time.Time) (removed int, err e
 
 	// Choose the snapshots to remove.
 	snapshots, old, err := w.chooseExpired(ctx, limit)
-	// Without a new snapshot, nothing else has the contents of the store. So read all files, and
-	// choose again (rule 3 above).
+	// If this Writer has made no snapshot, the ones that stay are the only copy of the store. So
+	// verify all files first, and choose again (rule 3 above).
 	if err == nil && len(old) > 0 && !w.committed {
 		w.ForceFullCheck()
 		snapshots, old, err = w.chooseExpired(ctx, limit)
@@ -110,7 +113,8 @@ func (w *Writer) Prune(ctx context.Context, limit time.Time) (removed int, err e
 	if err != nil {
 		return 0, err
 	}
-	// Even if no snapshot has expired, go on if an earlier Prune may have been killed halfway.
+	// Even if no snapshot has expired, go on if an earlier Prune may have been killed halfway. The
+	// signs are files that differ from the inventory, and announced removals.
 	unfinished := w.health.changed || len(w.removals.earlier) > 0
 	hasWork := len(old) > 0 || unfinished
 	if len(snapshots) == 0 || !hasWork {
@@ -139,8 +143,10 @@ func (w *Writer) Prune(ctx context.Context, limit time.Time) (removed int, err e
 	if err != nil || pins.reachBefore(snapshots[len(old)]) {
 		return removed, err
 	}
-	rewrites, err := w.sweep(ctx, set, snapshots[len(snapshots)-1].files[0].serial)
-	// While there is any pin, no pack may be replaced (rule 3 of Pin).
+	newestSerial := snapshots[len(snapshots)-1].files[0].serial
+	rewrites, err := w.sweep(ctx, set, newestSerial)
+	// Rewrite the packs with much unused space, but not while there is any pin. A reader's listing
+	// could miss both the old pack and the new one.
 	if err != nil || len(pins) > 0 {
 		return removed, err
 	}
@@ -188,6 +194,7 @@ func (w *Writer) chooseExpired(ctx context.Context, limit time.Time) (snapshots,
 // snapshot, and then a few snapshots from index n downwards.
 func (w *Writer) removable(ctx context.Context, snapshots []SnapshotName, n int) ([]SnapshotName, error) {
 	const tries = 8
+	// The index i goes from the newest snapshot to n, and then down by one.
 	for try, i := 0, len(snapshots)-1; try < tries && i >= 0; try, i = try+1, min(i-1, n) {
 		snap, err := w.repo.Snapshot(ctx, snapshots[i])
 		if isDamage(err) {
@@ -218,20 +225,22 @@ type group struct {
 	needed     int64 // the size of the blobs that snapshots need, counting both copies of names
 	blobs      int   // the number of blobs that snapshots need
 	unreadable bool  // a pack that snapshots may need has a damaged table
-	suspect    bool  // a failed removal of one of the packs may still happen
+	suspect    bool  // an earlier removal of one of the packs has failed, and may still happen
 }
 
-// wasteful reports whether a group should be rewritten, because it is suspect or because more than
-// a tenth of it is unused. A lower threshold would copy much to free little.
+// wasteful reports whether a group should be rewritten, because a removal of one of its packs may
+// be pending, or because more than a tenth of it is unused. A lower threshold would copy much to
+// free little.
 func (g *group) wasteful() bool { return g.suspect || g.needed < g.bytes-g.bytes/10 }
 
-// sweep removes the packs that no snapshot needs, and returns a plan for rewriting the wasteful
-// packs. newest is the serial of the newest snapshot. Packs that begin after it are left alone
-// (rule 6 above).
+// sweep removes the packs that no snapshot needs, and returns a plan for rewriting the packs with
+// much unused space. newest is the serial of the newest snapshot. Packs that begin after it are
+// left alone, because the next backup continues with them.
 func (w *Writer) sweep(ctx context.Context, set *liveSet, newest uint64) (*rewritePlan, error) {
 	plan := &rewritePlan{packs: w.repo.Local.NewRecords()}
 	isOld := func(packs []pack) bool { return packs[0].first.serial() < newest }
 	for k := range kinds {
+		// Handle the groups in batches, to bound the memory.
 		for some := range chunks(filter(w.repo.packs.Load().groups(k), isOld), 1024) {
 			groups := make([]*group, len(some))
 			for i, packs := range some {
@@ -263,6 +272,7 @@ func (w *Writer) sweep(ctx context.Context, set *liveSet, newest uint64) (*rewri
 // old packs.
 func (w *Writer) compact(ctx context.Context, plan *rewritePlan, set *liveSet) error {
 	for i := range plan.rewrites {
+		// Load the old packs of the ith rewrite.
 		var packs []pack
 		for b := range plan.packs.Between(i, i) {
 			packs = append(packs, decodePack(b))
@@ -274,6 +284,7 @@ func (w *Writer) compact(ctx context.Context, plan *rewritePlan, set *liveSet) e
 		if !copied {
 			continue
 		}
+		// Look for pins only now. A reader that comes later will list the new pack.
 		if pins, err := w.repo.readPins(ctx); err != nil || len(pins) > 0 {
 			return err
 		}
@@ -319,7 +330,7 @@ type rewritePlan struct {
 	rewrites uint64
 
 	joined   group // the groups collected so far, which may become the next rewrite
-	wasteful bool  // one of the collected groups is wasteful
+	wasteful bool  // at least one of the collected groups needs a rewrite (group.wasteful)
 }
 
 // add adds groups to the plan. They must come in the order of their blobs.
@@ -327,6 +338,8 @@ func (p *rewritePlan) add(groups []*group) {
 	for _, g := range groups {
 		small := g.bytes < packBytes/8 && g.blobs < packBlobs/8
 		worthRewriting := g.wasteful() || small
+		// A group that stays as it is ends the current rewrite, because only neighbours are merged.
+		// A group without needed blobs has been removed already.
 		switch {
 		case g.unreadable || !worthRewriting:
 			p.end()
@@ -343,7 +356,7 @@ func (p *rewritePlan) add(groups []*group) {
 	}
 }
 
-// end turns the collected groups into a rewrite if one of them is wasteful, or if they have many
+// end turns the collected groups into a rewrite if one of them needs it, or if they have many
 // packs. Otherwise their packs stay as they are.
 func (p *rewritePlan) end() {
 	const many = 8

@@ -44,6 +44,7 @@ func (r *Repository) readRefs(ctx context.Context, refs []Ref, buffer []byte) ([
 	if err != nil || !r.sparse {
 		return blobs, err
 	}
+	// A repository from OpenSparse knows only some packs, so search for those of the missing blobs.
 	for i, ref := range refs {
 		if blobs[i] != nil || ref == 0 {
 			continue
@@ -69,6 +70,7 @@ func (r *Repository) readListed(ctx context.Context, refs []Ref, buffer []byte) 
 	rd := reading{repo: r, refs: slices.Compact(slices.Sorted(slices.Values(refs))), buffer: buffer}
 	rd.blobs = make([][]byte, len(rd.refs))
 	const maxListings = 3
+	// choice is the index among the packs that cover a blob, where 0 is the newest.
 	for choice, listings := 0, 0; ; choice++ {
 		spans, more, err := rd.plan(ctx, choice)
 		if err == nil {
@@ -93,6 +95,8 @@ func (r *Repository) readListed(ctx context.Context, refs []Ref, buffer []byte) 
 	if err := r.Local.Err(); err != nil {
 		return nil, err
 	}
+
+	// Return the blobs in the caller's order.
 	blobs := make([][]byte, len(refs))
 	for i, ref := range refs {
 		blobs[i] = *rd.blob(ref)
@@ -103,19 +107,20 @@ func (r *Repository) readListed(ctx context.Context, refs []Ref, buffer []byte) 
 // reading is the state of one call of readListed.
 type reading struct {
 	repo   *Repository
-	refs   []Ref // ascending
-	blobs  [][]byte
-	buffer []byte
+	refs   []Ref       // the numbers of the blobs to read, sorted and without duplicates
+	blobs  [][]byte    // the bytes for each of refs; nil until the blob is read
+	buffer []byte      // the part of the caller's buffer that is still unused
 	gone   atomic.Bool // set when a listed pack turns out not to exist
 }
 
 // span is a range of a pack that is read with one request to the backend.
 type span struct {
 	pack  pack
-	slots []slot
+	slots []slot // where the wanted blobs are in the pack, in ascending order
 	data  []byte
 }
 
+// end returns the offset in the pack just after the span's last blob.
 func (s *span) end() uint32 { return s.slots[len(s.slots)-1].offset + s.slots[len(s.slots)-1].length }
 
 // takes reports whether a blob of the pack p is close enough to be read as part of this span.
@@ -123,6 +128,7 @@ func (s *span) takes(p pack, at slot) bool {
 	return s.pack == p && at.offset-s.end() <= maxGap && at.offset-s.slots[0].offset < maxSpan
 }
 
+// blob returns a pointer to the result for ref, which must be one of r.refs.
 func (r *reading) blob(ref Ref) *[]byte {
 	i, _ := slices.BinarySearch(r.refs, ref)
 	return &r.blobs[i]
@@ -139,6 +145,8 @@ func (r *reading) plan(ctx context.Context, choice int) (spans []*span, more boo
 		}
 		p := packs[choice]
 		more = more || choice+1 < len(packs)
+
+		// Find the blob in the pack's table. Add it to the last span, or begin a new one.
 		slots, err := r.repo.table(ctx, p)
 		if err := r.note(err); err != nil {
 			return nil, false, err
@@ -153,6 +161,8 @@ func (r *reading) plan(ctx context.Context, choice int) (spans []*span, more boo
 		s := spans[len(spans)-1]
 		s.slots = append(s.slots, slots[at])
 	}
+
+	// Give each span its memory, from the caller's buffer as long as that has room.
 	for _, s := range spans {
 		if n := int(s.end() - s.slots[0].offset); n <= len(r.buffer) {
 			s.data = r.buffer[:n]
@@ -164,6 +174,8 @@ func (r *reading) plan(ctx context.Context, choice int) (spans []*span, more boo
 	return spans, more, nil
 }
 
+// readSpan reads a span with one request, and stores each of its blobs in the result. A blob that
+// fails verification stays nil.
 func (r *reading) readSpan(ctx context.Context, s *span) error {
 	start := s.slots[0].offset
 	if err := r.repo.readAt(ctx, s.pack.file, s.data, int64(start)); err != nil {

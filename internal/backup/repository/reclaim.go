@@ -38,6 +38,8 @@ func (w *Writer) Reclaim(ctx context.Context) (earlier bool, _ error) {
 	if err := w.check(ctx); err != nil {
 		return false, err
 	}
+
+	// Mark what the snapshots need, including those whose failed write may still take effect.
 	snapshots := repo.Snapshots()
 	set, err := repo.mark(ctx, snapshots, func(*Entry) error { return nil })
 	if err != nil {
@@ -56,6 +58,7 @@ func (w *Writer) Reclaim(ctx context.Context) (earlier bool, _ error) {
 		return p.first.serial() >= keepBefore && isEmpty(set.live.between(p.first, p.last, nil))
 	}
 
+	// Remove the other packs, in batches that bound the memory.
 	for packs := range chunks(filter(repo.packs.Load().all(contents, names), needless), 1024) {
 		if err := w.removePacks(ctx, packs); err != nil {
 			return earlier, err

@@ -14,7 +14,7 @@ type RefSet struct {
 	local *spill.Dir
 
 	mu     sync.Mutex
-	recent map[Ref]uint64 // the words that were added lately, by blob number / 64
+	recent map[Ref]uint64 // the words that were added lately; the key is the blob number / 64
 
 	// older has the words that were moved out of recent, with the same keys. A key can have several
 	// values, which must be ORed. It is nil until the first move.
@@ -49,6 +49,8 @@ func (s *RefSet) addLocked(ref Ref) {
 	}
 }
 
+// moveRecent moves the recent words into the table s.older, which can use the disk. The caller
+// holds s.mu.
 func (s *RefSet) moveRecent() {
 	if s.older == nil && len(s.recent) > 0 {
 		s.older = s.local.NewTable()
@@ -69,6 +71,7 @@ func (s *RefSet) Has(ref Ref) bool {
 
 func (s *RefSet) hasLocked(ref Ref) bool { return s.wordLocked(ref/64)&(1<<(ref%64)) != 0 }
 
+// wordLocked returns the bits for the 64 blob numbers from at*64 on. The caller holds s.mu.
 func (s *RefSet) wordLocked(at Ref) uint64 {
 	word, known := s.read[at]
 	if !known && s.older != nil {
@@ -94,6 +97,7 @@ func (s *RefSet) Empty() bool {
 // leaves out the blobs that are also in without, which may be nil.
 func (s *RefSet) between(first, last Ref, without *RefSet) iter.Seq[Ref] {
 	return func(yield func(Ref) bool) {
+		// Move all words into the table, which is sorted.
 		s.mu.Lock()
 		s.moveRecent()
 		table := s.older
@@ -101,6 +105,8 @@ func (s *RefSet) between(first, last Ref, without *RefSet) iter.Seq[Ref] {
 		if table == nil {
 			return
 		}
+
+		// The table can have several values for one word.
 		at := lastRef     // the key of the current word
 		skip := uint64(0) // the bits of that word that are in without, or were yielded already
 		for part := range table.Between(uint64(first/64), uint64(last/64)) {
@@ -122,6 +128,7 @@ func (s *RefSet) between(first, last Ref, without *RefSet) iter.Seq[Ref] {
 	}
 }
 
+// word returns the bits for the 64 blob numbers from at*64 on. A nil set is empty.
 func (s *RefSet) word(at Ref) uint64 {
 	if s == nil {
 		return 0

@@ -14,8 +14,8 @@ import (
 //
 //  1. A content that is read from the store again must match the checksum in its entry.
 //
-//     Why: the object's key may have other bytes by now. Under the old blob number these would get
-//     a good seal, and a snapshot would return them as the old object.
+//     Why: the object's key may have other bytes by now. Under the old blob number these would pass
+//     as intact, and a snapshot would return them as the old object.
 //
 //  2. Lost contents are put back before damaged packs are rewritten.
 //
@@ -46,10 +46,12 @@ type Repaired struct {
 func (w *Writer) Repair(ctx context.Context, supply Supply) (r Repaired, err error) {
 	h := w.health
 	defer w.endRemovals(ctx)
+	// There is nothing to do if the check has no new findings since the last Repair.
 	if err := w.check(ctx); err != nil || h.found == h.repaired {
 		return r, err
 	}
 	r.Before = h.found
+	// Single means that something that should have two copies has only one.
 	if !h.found.Clean() || h.found.Single {
 		r.Entries, err = w.refill(ctx, supply)
 		if err != nil {
@@ -61,7 +63,8 @@ func (w *Writer) Repair(ctx context.Context, supply Supply) (r Repaired, err err
 		if err := w.repairSmallFiles(ctx, h.found); err != nil {
 			return r, err
 		}
-		// Force a full check, which reads the new files back (rule 4 above).
+		// Check again, which reads the new files back. The disk that damaged the old ones may have
+		// damaged these too.
 		h.mustVerify = true
 		if err := w.check(ctx); err != nil {
 			return r, err
@@ -69,8 +72,8 @@ func (w *Writer) Repair(ctx context.Context, supply Supply) (r Repaired, err err
 	}
 	r.After = h.found
 	h.repaired = h.found
-	// Record the result now, so that the next backup need not read the files again if this one is
-	// interrupted.
+	// If no damage is left, write the inventory now. Then the next backup need not read the files
+	// again, even if this one is interrupted.
 	if w.CanKeepAll() {
 		return r, w.writeInventory(ctx)
 	}
@@ -104,9 +107,11 @@ func (w *Writer) refill(ctx context.Context, supply Supply) (entries int, err er
 		size = 0
 		return nil
 	}
+
+	// Walk all entries, and ask the store for each lost content that it has not supplied yet.
 	supplied := w.repo.newRefSet()
 	err = w.repo.Walk(ctx, func(_ *Snapshot, volume cluster.ServiceID, e *Entry) error {
-		healed := 0
+		healed := 0 // becomes 1 if this entry gets any content back
 		for i, b := range e.Blobs {
 			if b.Ref.kind() != contents || !lost.Has(b.Ref) || supplied.Has(b.Ref) {
 				continue
@@ -125,6 +130,7 @@ func (w *Writer) refill(ctx context.Context, supply Supply) (entries int, err er
 			waiting[b.Ref.serial()] = append(waiting[b.Ref.serial()], labelOf(b.Ref, sourceID, data))
 			size += len(data)
 			healed = 1
+			// Write the collected blobs once they would fill two packs, to bound the memory.
 			if size < 2*packBytes {
 				continue
 			}
@@ -162,7 +168,8 @@ func (w *Writer) repairPacks(ctx context.Context, f *Findings) error {
 func (w *Writer) repairSmallFiles(ctx context.Context, f *Findings) error {
 	repo := w.repo
 	for _, h := range repo.headers {
-		err := w.restoreCopies(ctx, f, h.files(repo.heads), func(file) error { return repo.writeHeader(ctx, h, 1) })
+		const once = 1
+		err := w.restoreCopies(ctx, f, h.files(repo.heads), func(file) error { return repo.writeHeader(ctx, h, once) })
 		if err != nil {
 			return err
 		}

@@ -40,32 +40,32 @@ type Repository struct {
 
 	backend backend.Backend
 	headers []header    // the headers that the passphrase opens; several if the repository was begun twice
-	keys    []masterKey // the master key of each header; the first key seals new files
+	keys    []masterKey // the master key of each header; new files use the first
 	foreign bool        // the backend also has a header that the passphrase does not open
 	ids     []string    // the ids in the names of all header files
 	tables  cache.Cache[string, []slot]
 	index   *index        // stays loaded from one backup to the next; nil before the first Writer
-	rolling *rollingCheck // left by the last backup; nil unless that backup has finished
-	tenure  tenure        // belongs to the lock of the last Writer
+	rolling *rollingCheck // the state that the last backup has left; nil unless it has finished
+	tenure  tenure        // what lasts as long as the lock of the last Writer is held
 
-	listing  chan struct{} // a lock, capacity 1: held while the packs are listed, or one is added
+	listing  chan struct{} // used as a lock, which is held while the packs are listed or one is added
 	listings atomic.Int64  // counts the listings of packs that have begun
 	packs    atomic.Pointer[packList]
 
 	sparse bool // the repository was opened with OpenSparse
 
-	// blocks caches decoded blocks. Only a sparse repository uses it, because only its callers
-	// never modify an entry.
+	// blocks caches decoded blocks. Only a repository from OpenSparse uses it, because only the
+	// callers of such a repository never modify an entry.
 	blocks cache.Cache[Ref, []Entry]
 
 	read, written atomic.Int64
-	expected      atomic.Uint64 // the inventory sum that the files have if nobody else has changed them
+	expected      atomic.Uint64 // the sum of file.term over all files, if nobody else has changed them
 
 	mu        sync.RWMutex
 	serial    uint64         // the highest serial in use
 	fresh     []file         // newly written files, which the rolling check will probe
 	snapshots []SnapshotName // the oldest first
-	strays    []file         // failed writes of snapshots that have happened late (late_snapshots.go)
+	strays    []file         // snapshots whose failed write has taken effect too late (late_snapshots.go)
 	heads     []file         // the files with the copies of the headers
 }
 
@@ -155,9 +155,9 @@ type file struct {
 	serial     uint64
 	size       int64
 
-	// The next fields show whether somebody has changed the file.
+	// stamp, touched and archived show whether somebody has changed the file.
 	stamp    backend.Stamp
-	touched  int64 // in ns, by the clock of the backend; only known from a listing
+	touched  int64 // when it was last changed, in ns by the backend's clock; only from a listing
 	archived bool
 }
 
@@ -190,6 +190,7 @@ func (r *Repository) scan(ctx context.Context, dir string, fn func(file) error) 
 		if !ok {
 			return nil
 		}
+		// Remember the highest serial, so that new files get higher ones.
 		r.mu.Lock()
 		r.serial = max(r.serial, f.serial)
 		r.mu.Unlock()
@@ -200,6 +201,7 @@ func (r *Repository) scan(ctx context.Context, dir string, fn func(file) error) 
 // hasFiles reports whether a directory has any file of a repository. It stops listing at the first
 // file.
 func hasFiles(ctx context.Context, be backend.Backend, dir string) (bool, error) {
+	// This error only stops the listing.
 	found := errors.New("found")
 	err := newRepository(be).scan(ctx, dir, func(file) error { return found })
 	if errors.Is(err, found) {
@@ -208,6 +210,8 @@ func hasFiles(ctx context.Context, be backend.Backend, dir string) (bool, error)
 	return false, err
 }
 
+// parseListed converts an element of a backend's listing. It returns false if the name does not
+// have the form of a repository's files.
 func parseListed(found backend.File) (f file, ok bool) {
 	f, ok = parseFile(found.Name, found.Size)
 	f.stamp = found.Stamp
@@ -216,6 +220,7 @@ func parseListed(found backend.File) (f file, ok bool) {
 	return f, ok
 }
 
+// parseFiles converts a backend's listing, and sorts it by name. It leaves out foreign files.
 func parseFiles(all []backend.File) (files []file) {
 	for _, found := range all {
 		if f, ok := parseListed(found); ok {
@@ -226,6 +231,8 @@ func parseFiles(all []backend.File) (files []file) {
 	return files
 }
 
+// parseFile parses a name of the form DIR/STEM.EDITION, whose edition begins with the serial in
+// hex. It returns false for any other name.
 func parseFile(name string, size int64) (f file, ok bool) {
 	base := name[strings.LastIndexByte(name, '/')+1:]
 	dot := len(base) - editionDigits - 1
@@ -242,12 +249,14 @@ func parseFile(name string, size int64) (f file, ok bool) {
 func (r *Repository) nextSerial() uint64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	// There are 16 serials for each millisecond.
 	byClock := uint64(max(time.Now().UnixMilli(), 0)) << 4
 	byClock = min(byClock, 1<<(serialBits-1))
 	r.serial = max(r.serial+1, byClock)
 	return r.serial
 }
 
+// newFile returns a file with a new, unique name in dir. It writes nothing.
 func (r *Repository) newFile(dir, stem string) file {
 	serial := r.nextSerial()
 	return file{name: fmt.Sprintf("%s/%s.%012x%x", dir, stem, serial, random(8)), stem: stem, serial: serial}
@@ -259,6 +268,8 @@ func random(n int) []byte {
 	return b
 }
 
+// write stores data as the file f, and sets the size and the stamp of f. It records the file, so
+// that later checks do not take it for somebody else's change.
 func (r *Repository) write(ctx context.Context, f *file, data []byte) (err error) {
 	if err := r.Local.Err(); err != nil {
 		return err
@@ -274,6 +285,8 @@ func (r *Repository) write(ctx context.Context, f *file, data []byte) (err error
 	return nil
 }
 
+// readAt fills p from the file f. A negative offset counts as damage, because callers compute it
+// from the size of a file that may be too short.
 func (r *Repository) readAt(ctx context.Context, f file, p []byte, offset int64) error {
 	if err := r.Local.Err(); err != nil {
 		return err
@@ -298,7 +311,8 @@ func (r *Repository) readWhole(ctx context.Context, f file) ([]byte, error) {
 	return b, nil
 }
 
-// writeSealed writes a new file whose whole content is sealed as one piece.
+// writeSealed writes a new file whose whole content is protected as one piece: encrypted, or with a
+// hash if the repository has no passphrase.
 func (r *Repository) writeSealed(ctx context.Context, dir, stem string, data []byte) (file, error) {
 	f := r.newFile(dir, stem)
 	b := appendUnsealed(nil, data)
@@ -307,6 +321,7 @@ func (r *Repository) writeSealed(ctx context.Context, dir, stem string, data []b
 	return f, err
 }
 
+// readSealed reads a file that writeSealed has written, and verifies and decrypts it.
 func (r *Repository) readSealed(ctx context.Context, f file) ([]byte, error) {
 	b, err := r.readWhole(ctx, f)
 	if err != nil {

@@ -32,6 +32,7 @@ func TestKilledAtEachStep(t *testing.T) {
 				continue
 			}
 			s := base.clone()
+			// Let the backend fail after this many changes.
 			s.backend.changes = step
 			err := s.backup(2)
 			done = err == nil
@@ -43,6 +44,7 @@ func TestKilledAtEachStep(t *testing.T) {
 			maps.Copy(s.now, s.states[0]) // the store gets back contents that the prune was about to remove
 			must.Succeed(s, s.backup(0))
 			s.wantIntact(fmt.Sprint("continued after step ", step))
+			// Allow a quarter more than the contents need.
 			if _, size := s.below("contents/"); size > len(s.now)*1250 {
 				s.Fatalf("after step %d, %d contents of 1000 bytes take %d", step, len(s.now), size)
 			}
@@ -58,6 +60,7 @@ func TestEachReadFails(t *testing.T) {
 		base.churn(20, 40)
 		must.Succeed(t, base.backup(keepAll))
 	}
+	// Damage a pack and report that, so that the next backup has something to heal.
 	packs, _ := base.below("contents/")
 	base.flip(packs[3], 0)
 	must.Succeed(t, base.open().Note(t.Context(), base.verify(1)))
@@ -68,6 +71,7 @@ func TestEachReadFails(t *testing.T) {
 		}
 		s := base.clone()
 		s.backend.reads = read
+		// reads counts down to the failing read. If it stays positive, no read has failed.
 		if err := s.backup(1); (err == nil) != (s.backend.reads > 0) {
 			t.Fatalf("read %d has failed, and the backup returns %v", read, err)
 		}
@@ -78,6 +82,8 @@ func TestEachReadFails(t *testing.T) {
 	}
 }
 
+// TestManySnapshotsNeedFewFiles checks that prunes and merges keep the numbers of files and of runs
+// small after many small backups.
 func TestManySnapshotsNeedFewFiles(t *testing.T) {
 	longtest.OrRace(t, "counts the files of 120 backups")
 	s := newSite(t)
@@ -103,6 +109,7 @@ func TestManySnapshotsNeedFewFiles(t *testing.T) {
 // The next backup must heal each kind of damage.
 func TestEachFileIsHealed(t *testing.T) {
 	bothKinds(t, func(base *site) {
+		// Make three snapshots, of 10, 80 and 150 contents.
 		for i := range 150 {
 			base.now[fmt.Sprint(i)] = fmt.Sprint("content", i)
 			if i%70 == 9 {
@@ -118,6 +125,8 @@ func TestEachFileIsHealed(t *testing.T) {
 			if strings.HasPrefix(name, inventoryDir) {
 				continue
 			}
+			// Flip a bit at several places, among them the last bytes, where a pack has its
+			// trailer. Verify must name the file, and report a loss exactly if a restore fails.
 			for _, at := range []int{0, size / 3, size / 2, size - 9, size - 8, size - 4, base.rand.IntN(size)} {
 				if !try() {
 					continue
@@ -135,8 +144,8 @@ func TestEachFileIsHealed(t *testing.T) {
 			if !try() {
 				continue
 			}
-			// A listing shows the next three kinds of damage, so the backup heals them without a
-			// note from Verify.
+			// A listing shows a file that is shortened, removed or modified. So the backup must
+			// heal these without a report from Verify.
 			short := base.clone()
 			gone := base.clone()
 			touched := base.clone()
@@ -167,6 +176,8 @@ func (s *site) wantHealed(name string) {
 	}
 }
 
+// TestDamageThatStays damages a content that the store no longer has. The damage must stay known,
+// must not enter new snapshots, and must end when its snapshot is pruned.
 func TestDamageThatStays(t *testing.T) {
 	s := newSite(t)
 	s.now = state{"a": "deleted later", "b": "stays"}
@@ -176,9 +187,11 @@ func TestDamageThatStays(t *testing.T) {
 	must.Succeed(t, s.open().Note(t.Context(), s.verify(1)))
 	delete(s.now, "a")
 	must.Succeed(t, s.backup(keepAll))
+	// Even a verification that reads no sample of the contents must find it.
 	if s.verify(0).Lost.Empty() {
 		t.Error("a sample forgets known damage")
 	}
+	// A new object with the same bytes must not reuse the damaged blob.
 	s.now["c"] = "deleted later"
 	must.Succeed(t, s.backup(keepAll))
 	if repo := s.open(); !s.restores(repo, repo.Snapshots()[1:]) {
@@ -188,12 +201,15 @@ func TestDamageThatStays(t *testing.T) {
 	s.wantIntact("without the damaged snapshot")
 }
 
+// TestBrokenSnapshotKeepsAllPacks checks that a prune removes no pack while a snapshot that it
+// keeps is unreadable, and works again once that snapshot has expired.
 func TestBrokenSnapshotKeepsAllPacks(t *testing.T) {
 	s := newSite(t)
 	for i := range 3 {
 		s.now[fmt.Sprint(i)] = fmt.Sprint("content", i)
 		must.Succeed(t, s.backup(keepAll))
 	}
+	// Damage both copies of the second snapshot.
 	for _, f := range s.open().Snapshots()[1].files {
 		s.flip(f.name, 0)
 	}
@@ -214,6 +230,7 @@ func TestBlobsOfABrokenSnapshot(t *testing.T) {
 		s.now[fmt.Sprint(i)] = fmt.Sprint("content", i)
 		must.Succeed(t, s.backup(keepAll))
 	}
+	// Damage both copies of the second snapshot, and remove the content that it has added.
 	for _, f := range s.open().Snapshots()[1].files {
 		s.touch(f.name, 0)
 	}
@@ -235,6 +252,7 @@ func TestUnreadableDiskKeepsItsFiles(t *testing.T) {
 	s.churn(20, 40)
 	must.Succeed(t, s.backup(keepAll))
 	files := maps.Clone(s.backend.files)
+	// Zeros stand for the unreadable bytes.
 	for name, b := range files {
 		if !strings.HasPrefix(name, headerDir) {
 			s.backend.files[name] = make([]byte, len(b))
@@ -251,6 +269,8 @@ func TestUnreadableDiskKeepsItsFiles(t *testing.T) {
 	s.wantIntact("when the disk reads again")
 }
 
+// TestReadersSurviveAPrune checks that a restore and a verification without pins still work after a
+// prune has moved the blobs that they had listed.
 func TestReadersSurviveAPrune(t *testing.T) {
 	s := newSite(t)
 	for range 6 {
@@ -268,6 +288,8 @@ func TestReadersSurviveAPrune(t *testing.T) {
 	}
 }
 
+// TestContentsAreStoredOnce checks that a backup writes no pack for contents that the repository
+// has, even if the index files are lost.
 func TestContentsAreStoredOnce(t *testing.T) {
 	s := newSite(t)
 	s.batch = 1000
@@ -286,6 +308,8 @@ func TestContentsAreStoredOnce(t *testing.T) {
 		}
 		maps.DeleteFunc(s.backend.files, func(name string, _ []byte) bool { return strings.HasPrefix(name, indexDir) })
 	}
+
+	// Check a search by prefix. The keys a1, a10 to a19, and so on up to a19999, are 11111.
 	repo := s.open()
 	snap, err := repo.Snapshot(t.Context(), repo.Snapshots()[2])
 	must.Succeed(t, err)
@@ -299,6 +323,8 @@ func TestContentsAreStoredOnce(t *testing.T) {
 	}
 }
 
+// TestPassphrase checks that an encrypted repository shows no name, content or key, and is refused
+// with a wrong passphrase or a changed header.
 func TestPassphrase(t *testing.T) {
 	s := newSite(t)
 	ctx := t.Context()
@@ -320,6 +346,8 @@ func TestPassphrase(t *testing.T) {
 	if repo, err := Open(ctx, s.backend, "right"); err != nil || !s.restores(repo, repo.Snapshots()) {
 		t.Errorf("the snapshot differs: %v", err)
 	}
+
+	// Open the repository with each passphrase, after replacing a text in its header.
 	heads, _ := s.below(headerDir)
 	line, _, _ := bytes.Cut(s.backend.files[heads[0]], []byte("\n"))
 	for _, c := range []struct{ passphrase, replace, with, wantError string }{
@@ -350,6 +378,8 @@ func TestMixedFiles(t *testing.T) {
 			l, err := TakeLock(ctx, s.backend, 1, s.local, func(error) {})
 			must.Succeed(t, err)
 			defer l.Release(ctx)
+
+			// Make two repositories with one snapshot each, and put all their files together.
 			all := map[string][]byte{}
 			for i, passphrase := range passphrases {
 				// Serials follow the clock, so this keeps the serials of the two repositories
@@ -386,8 +416,11 @@ func TestMixedFiles(t *testing.T) {
 	}
 }
 
+// TestLock checks that a held lock keeps out other backups, that a stale one does not, and that its
+// former holder cannot commit after it has expired.
 func TestLock(t *testing.T) {
 	s := newSite(t)
+	// Host 2 takes the lock. The backups of the site run on host 1.
 	other, err := TakeLock(t.Context(), s.backend, 2, s.local, func(error) {})
 	must.Succeed(t, err)
 	defer other.Release(t.Context())
@@ -397,6 +430,8 @@ func TestLock(t *testing.T) {
 	if err := s.backup(keepAll); fault.KindOf(err) != fault.Busy || len(s.backend.files) != 1 {
 		t.Errorf("on another host: %v, %d files", err, len(s.backend.files))
 	}
+
+	// Make the lock stale, both in the backend and for its holder.
 	long := time.Now().Add(-staleAfter)
 	s.backend.times[other.name] = long
 	other.renewed.Store(&long)
@@ -409,6 +444,8 @@ func TestLock(t *testing.T) {
 	}
 }
 
+// TestLockThatRunsOutEndsTheBackup checks that a lock lasts while it is renewed, and cancels the
+// backup once the renewals have failed for validFor.
 func TestLockThatRunsOutEndsTheBackup(t *testing.T) {
 	s := newSite(t)
 	synctest.Test(t, func(t *testing.T) {
@@ -420,6 +457,7 @@ func TestLockThatRunsOutEndsTheBackup(t *testing.T) {
 		if ctx.Err() != nil {
 			t.Fatal("a lock that is renewed has run out")
 		}
+		// Make all further writes fail.
 		must.Succeed(t, s.backend.change(func() { s.backend.changes = 0 }))
 		time.Sleep(validFor)
 		if fault.KindOf(context.Cause(ctx)) != fault.Stale {
@@ -428,11 +466,13 @@ func TestLockThatRunsOutEndsTheBackup(t *testing.T) {
 	})
 }
 
+// TestExpired checks which snapshots expire with a retention of 7 days, also after jumps of the
+// clock.
 func TestExpired(t *testing.T) {
 	t.Parallel()
 	now := time.Now()
 	for name, c := range map[string]struct {
-		days []int // the age of each snapshot
+		days []int // the age of each snapshot in days, in the order in which they were made
 		want int   // how many snapshots expire
 	}{
 		"daily":                   {[]int{9, 8, 6, 0}, 2},
@@ -452,6 +492,8 @@ func TestExpired(t *testing.T) {
 	}
 }
 
+// FuzzDecode feeds any bytes to the decoders of blocks, tables and index files. None may panic, and
+// a decoded block must survive being encoded again.
 func FuzzDecode(f *testing.F) {
 	var seed block
 	seed.add(&Entry{[]byte("key"), []byte("value"), []Blob{{Ref: 1 << 63}, {5, 6}}})

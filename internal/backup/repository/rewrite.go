@@ -31,6 +31,8 @@ func (w *Writer) copyPacks(ctx context.Context, packs []pack, wanted func(Ref) b
 	slices.SortFunc(packs, func(x, y pack) int { return cmp.Compare(x.serial, y.serial) })
 	for _, p := range packs {
 		slots, err := w.repo.table(ctx, p)
+		// With a broken snapshot the live set is incomplete, and an unreadable table stops the
+		// rewrite.
 		if isDamage(err) && len(set.broken) == 0 {
 			// The table is unreadable, so try to get each live blob in the pack's range from other
 			// packs.
@@ -41,6 +43,7 @@ func (w *Writer) copyPacks(ctx context.Context, packs []pack, wanted func(Ref) b
 			return false, unlessDamage(err)
 		}
 		for _, s := range slots {
+			// This copy is newer, so forget the label of an older one.
 			delete(labels, s.ref)
 			if wanted(s.ref) {
 				refs = append(refs, s.ref)
@@ -74,6 +77,7 @@ func (w *Writer) copyPacks(ctx context.Context, packs []pack, wanted func(Ref) b
 	for i, ref := range refs {
 		old, known := labels[ref]
 		b := labelOf(ref, old.sourceID, data[i])
+		// Compare only the BLAKE3 part of the hashes, which both format versions have in common.
 		fitsLabel := !known || [blakeBytes]byte(old.hash[:]) == [blakeBytes]byte(b.hash[:])
 		if data[i] != nil && fitsLabel {
 			blobs = append(blobs, b)
@@ -93,6 +97,7 @@ type labelled struct {
 	data []byte
 }
 
+// labelOf computes the label of a blob from its bytes.
 func labelOf(ref Ref, sourceID SourceID, data []byte) labelled {
 	hash, _ := hashOf(data)
 	return labelled{label{ref, sourceID, hash}, data}

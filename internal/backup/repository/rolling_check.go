@@ -35,14 +35,14 @@ import (
 // rollingCheck is the state of the rolling check, which one backup hands to the next backup of the
 // same process.
 type rollingCheck struct {
-	packs     *packList
-	inventory file
+	packs     *packList // the list of packs that the checks compare with
+	inventory file      // the inventory that the last backup has written
 
 	at     string    // the directory that was listed last
 	last   time.Time // when that directory was listed
 	credit float64   // how many more files may be listed; negative after a large directory
 	newest file      // the newest file that any listing has shown
-	begun  int64     // the time of the file that was the newest when this round began
+	begun  int64     // when this round through the directories began, in ns by the backend's clock
 }
 
 const (
@@ -73,6 +73,7 @@ func (w *Writer) seemsUnchanged(ctx context.Context) (bool, error) {
 		return false, err
 	}
 	snapshots := repo.Snapshots()
+	// Give up if damage was reported, or if the state is not the one that the last backup has left.
 	if h.mustVerify {
 		return false, nil
 	}
@@ -82,7 +83,7 @@ func (w *Writer) seemsUnchanged(ctx context.Context) (bool, error) {
 		return false, nil
 	}
 
-	// Probe some files by reading their last byte (rule 2 above).
+	// Probe the new files, and the oldest and newest snapshot, by reading their last byte.
 	sought := repo.takeFresh()
 	if !w.committed {
 		if same, err := w.checkNextDirs(ctx); err != nil || !same {
@@ -108,6 +109,9 @@ func (w *Writer) checkNextDirs(ctx context.Context) (same bool, _ error) {
 	check := w.rolling
 	expected := w.repo.tallies()
 	dirs := slices.Sorted(maps.Keys(expected))
+
+	// Earn credit for listing files: the share of a whole round that corresponds to the time since
+	// the last call. Unused credit expires, but a debt stays.
 	round := float64(total(expected).files + dirFiles*len(dirs))
 	// Ask the wall clock too, because the monotonic clock stops while a machine sleeps.
 	passed := max(time.Since(check.last), time.Since(check.last.Round(0)))
@@ -129,7 +133,8 @@ func (w *Writer) checkNextDirs(ctx context.Context) (same bool, _ error) {
 		check.at = dir
 		check.credit -= float64(found.files + dirFiles)
 		check.newest = newer(check.newest, found.newest)
-		// A round is complete, so the time of the last check advances (rule 4 above).
+		// After the last directory a round is complete. Files that are older than its beginning are
+		// then known to be intact.
 		if dir == dirs[len(dirs)-1] {
 			w.health.since = check.begun
 			check.begun = check.newest.touched
@@ -149,6 +154,7 @@ func (r *Repository) tallyOf(ctx context.Context, dir string) (t tally, _ error)
 		case snapshotsDir:
 			counts = len(snapshotNames([]file{f})) > 0
 		case path.Dir(f.name):
+			// This is a directory of packs, and the file is directly in it.
 			_, counts = parsePack(f)
 		}
 		if counts {
@@ -159,6 +165,8 @@ func (r *Repository) tallyOf(ctx context.Context, dir string) (t tally, _ error)
 	return t, err
 }
 
+// noteFresh remembers a newly written header, snapshot or pack, so that the rolling check probes
+// it.
 func (r *Repository) noteFresh(f file) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

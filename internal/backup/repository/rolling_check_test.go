@@ -13,8 +13,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// scheduled waits for the time after, and then makes a backup with one new content. It reuses repo,
-// as a server with a schedule does. It returns how many files the backup has listed.
+// scheduled sleeps for the duration after, and then makes a backup with one new content. It reuses
+// repo, as a server with a schedule does. It returns how many files the backup has listed.
 func (s *site) scheduled(repo *Repository, after time.Duration) (listed int) {
 	s.Helper()
 	time.Sleep(after)
@@ -40,6 +40,7 @@ func withRollingCheck(t *testing.T, test func(*site, *Repository)) {
 		s.first = time.Now().Add(-time.Hour)
 		must.Succeed(t, s.backup(keepAll))
 		repo := s.open()
+		// Each minute's packs go into another directory.
 		for range 60 {
 			s.scheduled(repo, time.Minute)
 		}
@@ -47,6 +48,8 @@ func withRollingCheck(t *testing.T, test func(*site, *Repository)) {
 	})
 }
 
+// TestRollingCheckListsLittle checks that a continuous backup lists only a small share of the
+// files, and leaves an inventory that another process trusts.
 func TestRollingCheckListsLittle(t *testing.T) {
 	longtest.OrRace(t, "makes about a hundred backups")
 	withRollingCheck(t, func(s *site, repo *Repository) {
@@ -67,6 +70,8 @@ func TestRollingCheckListsLittle(t *testing.T) {
 	})
 }
 
+// TestRollingCheckFindsEachLoss removes or modifies random files. The continuous backups must heal
+// each within a day, whether they run once or five times in that day.
 func TestRollingCheckFindsEachLoss(t *testing.T) {
 	longtest.OrRace(t, "makes about a hundred backups")
 	withRollingCheck(t, func(s *site, repo *Repository) {
@@ -98,6 +103,7 @@ func TestRollingCheckFindsEachLoss(t *testing.T) {
 // not rely on the removed packs.
 func TestRollingCheckAfterAnotherPrune(t *testing.T) {
 	withRollingCheck(t, func(s *site, repo *Repository) {
+		// The backend fails after 150 changes, which kills the prune, or never (-1).
 		for _, changes := range []int{150, -1} {
 			all := maps.Clone(s.now)
 			clear(s.now)
@@ -118,8 +124,12 @@ func TestRollingCheckAfterAnotherPrune(t *testing.T) {
 	})
 }
 
+// TestIndexOutlivesItsProcess checks that a new process uses the index on its host's disk, and
+// reads the repository's index files only if another host has added some.
 func TestIndexOutlivesItsProcess(t *testing.T) {
 	bothKinds(t, func(s *site) {
+		// readsIndex makes a backup with a known and a new content, and reports whether it has read
+		// an index file.
 		readsIndex := func() bool {
 			n := fmt.Sprint(len(s.now))
 			s.now["copy"+n] = "same"
@@ -140,6 +150,8 @@ func TestIndexOutlivesItsProcess(t *testing.T) {
 				s.Errorf("backup %d reads %q", i, s.backend.read)
 			}
 		}
+
+		// After the loss of all index files, a backup must write them again, and no content twice.
 		maps.DeleteFunc(s.backend.files, func(name string, _ []byte) bool { return strings.HasPrefix(name, indexDir) })
 		readsIndex()
 		found, err := s.open().FindSourceIDs(s.Context(), []SourceID{sourceIDOf("same")})
@@ -150,6 +162,8 @@ func TestIndexOutlivesItsProcess(t *testing.T) {
 	})
 }
 
+// TestFailedLocalDiskRemovesNothing checks that a prune removes no pack after the local disk has
+// failed, because its set of needed blobs may then be incomplete.
 func TestFailedLocalDiskRemovesNothing(t *testing.T) {
 	s := newSite(t)
 	for range 3 {
@@ -157,6 +171,7 @@ func TestFailedLocalDiskRemovesNothing(t *testing.T) {
 		must.Succeed(t, s.backup(keepAll))
 	}
 	s.kept = s.open()
+	// Without a path, the local tables fail as soon as they outgrow the memory.
 	s.kept.Local.Path = ""
 	// Make the local disk fail when the prune removes a snapshot. That is after the prune's checks,
 	// and before it marks the live blobs.
@@ -174,6 +189,8 @@ func TestFailedLocalDiskRemovesNothing(t *testing.T) {
 	s.wantIntact("at the end")
 }
 
+// TestCovering compares Repository.covering with a plain search, for random packs whose ranges have
+// all sizes and overlap.
 func TestCovering(t *testing.T) {
 	s := newSite(t)
 	repo := newRepository(s.backend)

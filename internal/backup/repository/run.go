@@ -33,17 +33,20 @@ type Blob struct {
 	Sum uint32
 }
 
-// Doubtful reports whether data may be wrong although its seal is good, so that
+// Doubtful reports whether data may be wrong although it is as it was written, so that
 // [Repository.CheckDoubtful] must decide. When release 0.3.0 healed a blob, it could write a buffer
 // that it had not filled. The only sign is that the blob has no checksum and ends in zeros.
 func (b Blob) Doubtful(data []byte) bool { return b.Sum == 0 && endsInZeros(data) }
 
+// endsInZeros reports whether the last 16 bytes of data are zero, or all of them if it is shorter.
+// It is false for empty data.
 func endsInZeros(data []byte) bool {
 	var zeros [16]byte
 	return len(data) > 0 && bytes.HasSuffix(zeros[:], data[max(len(data)-len(zeros), 0):])
 }
 
-// Cursor returns entries in the order of their keys, and then nil. They stay valid.
+// Cursor returns one entry at each call, in the order of the keys, and nil at the end. The entries
+// stay valid after later calls.
 type Cursor func() (*Entry, error)
 
 // Run is a sorted list of entries, stored in compressed blocks. Its pages are an index of these
@@ -108,7 +111,8 @@ func (r *RunWriter) Add(e *Entry) error {
 
 // Close ends the run. It can be read after the next Flush of its Writer.
 func (r *RunWriter) Close() (Run, error) {
-	err := r.flush(1)
+	const anySize = 1 // write the last page, however small it is
+	err := r.flush(anySize)
 	return r.run, err
 }
 
@@ -136,6 +140,7 @@ func (r *RunWriter) flush(pageBytes int) error {
 	return nil
 }
 
+// add appends an entry to the block: its key, its value, the number of its blobs, and each blob.
 func (b *block) add(e *Entry) {
 	if len(b.data) == 0 {
 		b.data = append(b.data, blockV2...)
@@ -152,6 +157,8 @@ func (b *block) add(e *Entry) {
 	}
 }
 
+// decodeBlock decodes a block of entries of either format version. It returns ErrNames if the block
+// is malformed.
 func decodeBlock(b []byte) (entries []Entry, err error) {
 	b, hasSums := bytes.CutPrefix(b, []byte(blockV2))
 	d := decoder{rest: b}
@@ -171,6 +178,7 @@ func decodeBlock(b []byte) (entries []Entry, err error) {
 		// an eighth. Otherwise append would copy the entries many times.
 		if len(entries) == 64 {
 			decodedBytes := len(b) - len(d.rest)
+			// 72 is 64 plus an eighth.
 			entries = slices.Grow(entries, 72*min(len(d.rest), blockBytes)/decodedBytes)
 		}
 	}
@@ -194,6 +202,7 @@ func (r *Repository) ReadNames(ctx context.Context, ref Ref) ([]byte, error) {
 	return data, nil
 }
 
+// readBlock reads and decodes the block of entries that is stored as the blob ref.
 func (r *Repository) readBlock(ctx context.Context, ref Ref) ([]Entry, error) {
 	read := func() ([]Entry, error) {
 		data, err := r.ReadNames(ctx, ref)
@@ -225,6 +234,7 @@ func (r *Repository) readRun(ctx context.Context, run Run, from []byte) Cursor {
 		return sort.Search(len(all), func(i int) bool { return bytes.Compare(all[i].Key, from) >= 0 })
 	}
 	var err error
+	// page returns the list of blocks in a page. After an error it returns nothing, and err is set.
 	page := func(ref Ref) (blocks []Entry) {
 		if err == nil {
 			blocks, err = r.readPage(ctx, ref)
@@ -237,6 +247,8 @@ func (r *Repository) readRun(ctx context.Context, run Run, from []byte) Cursor {
 		start := sort.Search(len(pages)-1, func(i int) bool { return before(page(pages[i+1])) == 0 })
 		pages = pages[start:]
 	}
+
+	// The cursor refills entries from the next block, and blocks from the next page.
 	var blocks, entries []Entry
 	return func() (*Entry, error) {
 		for err == nil && len(entries) == 0 && len(blocks)+len(pages) > 0 {

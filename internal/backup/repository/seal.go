@@ -16,8 +16,10 @@ import (
 	"ostor/internal/fault"
 )
 
-// Each piece of a file is sealed on its own: a blob, the table, or a page of labels. So a reader
-// fetches only the range that it needs, and a flipped bit destroys only one piece.
+// To seal a piece of a file means to append a tag that verifies it, and to encrypt it if the
+// repository has a passphrase. Each piece is sealed on its own: a blob, the table, or a page of
+// labels. So a reader fetches only the range that it needs, and a flipped bit destroys only one
+// piece.
 //
 //  1. A seal is bound to the name of the file, and to the kind and the number of the piece.
 //
@@ -46,9 +48,9 @@ const (
 	maxWorkFactor = 20
 )
 
-// newMasterKey creates a master key. sealed is the key as an age file, encrypted with the
-// passphrase. bound has the ids from the header, and is encrypted together with the key (rule 3
-// above).
+// newMasterKey creates a master key. sealed is the key as a file of the tool age, encrypted with
+// the passphrase. bound has the ids from the header. It is encrypted together with the key, so that
+// nobody can change these ids unnoticed.
 func newMasterKey(passphrase, bound string) (key masterKey, sealed []byte, err error) {
 	to, err := age.NewScryptRecipient(passphrase)
 	if err != nil {
@@ -63,9 +65,9 @@ func newMasterKey(passphrase, bound string) (key masterKey, sealed []byte, err e
 	return key, sealed, err
 }
 
-// openMasterKey decrypts a master key that newMasterKey has sealed. It limits the work factor of
-// scrypt, because that factor comes from the header, and a high one could take any amount of
-// memory.
+// openMasterKey decrypts a master key from newMasterKey, and checks that it was made for the ids in
+// bound. It limits the work factor of scrypt, because that factor comes from the header, and a high
+// one could take any amount of memory.
 func openMasterKey(passphrase, bound string, sealed []byte) (masterKey, error) {
 	identity, err := age.NewScryptIdentity(passphrase)
 	if err != nil {
@@ -84,8 +86,8 @@ func openMasterKey(passphrase, bound string, sealed []byte) (masterKey, error) {
 	return key, nil
 }
 
-// piece is the kind of a sealed range of a file. The kind and the number of a range together are
-// unique within the file.
+// piece is the kind of a range of a file that is verified on its own. The kind and the number of a
+// range together are unique within the file.
 type piece uint32
 
 const (
@@ -99,11 +101,11 @@ const (
 type sealer struct {
 	file file
 	gcms []cipher.AEAD // one for each master key; empty without encryption
-	seed uint64
+	seed uint64        // without encryption, a hash of the file's name that goes into each tag
 }
 
-// sealerOf returns the sealer of a file. It seals with the first master key, and opens with any of
-// them. [Open] explains why there can be several.
+// sealerOf returns the sealer that protects and verifies the pieces of a file. It encrypts with the
+// first master key, and decrypts with any of them. [Open] explains why there can be several.
 func (r *Repository) sealerOf(f file) sealer {
 	if r.keys[0] == nil {
 		return sealer{file: f, seed: xxh3.HashString(f.name)}
@@ -130,7 +132,8 @@ func appendUnsealed(b, data []byte) []byte {
 	return append(append(b, data...), make([]byte, tagBytes)...)
 }
 
-// seal seals a piece in place. The last tagBytes of b are the room for the tag.
+// seal encrypts a piece in place and writes its tag, or writes only a hash if there is no key. The
+// last tagBytes of b are the room for the tag.
 func (s sealer) seal(b []byte, what piece, number uint64) {
 	data := b[:len(b)-tagBytes]
 	if s.gcms != nil {
@@ -141,9 +144,10 @@ func (s sealer) seal(b []byte, what piece, number uint64) {
 	copy(b[len(data):], sum[:])
 }
 
-// open verifies a sealed piece, and returns its data. It may overwrite b.
+// open verifies a piece that seal has protected, and returns its plain data. It may overwrite b.
 func (s sealer) open(b []byte, what piece, number uint64) ([]byte, error) {
 	size := len(b) - tagBytes
+	// Without encryption, the tag is a hash.
 	if size >= 0 && s.gcms == nil && s.checksum(b[:size], what, number) == [tagBytes]byte(b[size:]) {
 		return b[:size], nil
 	}
@@ -160,6 +164,8 @@ func (s sealer) open(b []byte, what piece, number uint64) ([]byte, error) {
 	return nil, damaged(s.file)
 }
 
+// checksum returns the tag of a piece in a repository without encryption. It is a hash of the data,
+// mixed with the file's name and with the kind and number of the piece.
 func (s sealer) checksum(data []byte, what piece, number uint64) [tagBytes]byte {
 	sum := xxh3.Hash128(data)
 	sum.Hi ^= s.seed + uint64(what)
@@ -167,6 +173,7 @@ func (s sealer) checksum(data []byte, what piece, number uint64) [tagBytes]byte 
 	return sum.Bytes()
 }
 
+// nonce returns the 12 bytes of the AES-GCM nonce for a piece: its kind and its number.
 func nonce(what piece, number uint64) []byte {
 	return binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint32(make([]byte, 0, 12), uint32(what)), number)
 }

@@ -44,6 +44,8 @@ var errKilled = fault.New(fault.Unavailable, "killed")
 
 func (m *memory) String() string { return "memory" }
 
+// change carries out a write or a removal, unless the backend has stopped working. Then it returns
+// errKilled, and keeps the change in m.failed.
 func (m *memory) change(do func()) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -58,6 +60,7 @@ func (m *memory) change(do func()) error {
 
 func (m *memory) Write(_ context.Context, name string, data []byte) (backend.Stamp, error) {
 	data = bytes.Clone(data)
+	// The stamp is how often a file was touched, which is zero for a new one.
 	return "0", m.change(func() {
 		if _, used := m.times[name]; used {
 			panic(name + " is written twice")
@@ -77,6 +80,7 @@ func (m *memory) Remove(_ context.Context, name string) error {
 func (m *memory) ReadAt(_ context.Context, name string, p []byte, offset int64) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	// Exactly one read fails. From 0 the count goes negative, and never reaches zero.
 	m.reads--
 	if m.reads == 0 {
 		return errKilled
@@ -115,7 +119,7 @@ type site struct {
 	local   string
 	key     masterKey // lets a test encrypt without the cost of scrypt
 	rand    *rand.Rand
-	now     state
+	now     state       // what the store has at present
 	states  []state     // the state that each snapshot has saved, indexed by Snapshot.Changed
 	first   time.Time   // the time of the first snapshot
 	batch   int         // the value for spill.Dir.Batch
@@ -124,6 +128,7 @@ type site struct {
 
 const testStore = "0123456789abcdef"
 
+// newSite returns an empty store with an empty backend, and makes the test parallel.
 func newSite(t *testing.T) *site {
 	t.Parallel()
 	s := &site{T: t, backend: &memory{files: map[string][]byte{}, times: map[string]time.Time{},
@@ -144,6 +149,7 @@ func bothKinds(t *testing.T, test func(*site)) {
 	}
 }
 
+// clone returns a copy of the store and its backend, in which no fault is pending.
 func (s *site) clone() *site {
 	c := *s
 	c.backend = &memory{files: maps.Clone(s.backend.files), times: maps.Clone(s.backend.times),
@@ -153,22 +159,26 @@ func (s *site) clone() *site {
 	return &c
 }
 
+// open opens the repository anew, as another process would, and lists all its files.
 func (s *site) open() *Repository {
 	s.Helper()
 	repo, err := Open(s.Context(), s.backend, "")
 	must.Succeed(s, err)
+	// Set the master key directly, which avoids the cost of a passphrase.
 	repo.keys[0] = s.key
 	s.useDisk(repo)
 	must.Succeed(s, repo.Refresh(s.Context()))
 	return repo
 }
 
+// useDisk lets a repository keep its tables in the site's local directory.
 func (s *site) useDisk(repo *Repository) {
 	repo.Local.Path = s.local
 	repo.Local.Batch = s.batch
 }
 
-// churn makes n random changes and removals, among the given number of different keys.
+// churn makes n changes, each to one of the given number of keys. It removes one in four, and gives
+// the others a new content of 1000 bytes.
 func (s *site) churn(n, keys int) {
 	for range n {
 		if key := fmt.Sprint("key", s.rand.IntN(keys)); s.rand.IntN(4) == 0 {
@@ -187,7 +197,8 @@ func sourceIDOf(content string) SourceID {
 // keepAll tells site.backup not to prune.
 const keepAll = -1
 
-// backup makes a snapshot, and then prunes all but keep earlier snapshots.
+// backup makes a snapshot, and then prunes. keep is how many of the earlier snapshots stay, or
+// keepAll.
 func (s *site) backup(keep int) error {
 	ctx := s.Context()
 	l, err := TakeLock(ctx, s.backend, 1, s.local, func(error) {})
@@ -195,6 +206,8 @@ func (s *site) backup(keep int) error {
 		return err
 	}
 	defer l.Release(ctx)
+
+	// Reuse the kept repository, or else open or create one.
 	repo := s.kept
 	if repo == nil {
 		repo, err = Open(ctx, s.backend, "")
@@ -228,6 +241,8 @@ func (s *site) backup(keep int) error {
 	return w.Finish(ctx)
 }
 
+// supply implements Supply. It returns the store's content of the entry's key, if that is still the
+// saved one.
 func (s *site) supply(_ context.Context, _ cluster.ServiceID, e *Entry, _ int) (SourceID, []byte, error) {
 	if content := s.now[string(e.Key)]; sourceIDOf(content) == SourceID(e.Value) {
 		return sourceIDOf(content), []byte(content), nil
@@ -235,6 +250,8 @@ func (s *site) supply(_ context.Context, _ cluster.ServiceID, e *Entry, _ int) (
 	return SourceID{}, nil, nil
 }
 
+// addSnapshot repairs the repository, and commits a snapshot of s.now with the changes since the
+// newest snapshot. The snapshots' times are one second apart.
 func (s *site) addSnapshot(w *Writer) error {
 	ctx := s.Context()
 	_, err := w.Repair(ctx, s.supply)
@@ -253,6 +270,7 @@ func (s *site) addSnapshot(w *Writer) error {
 	if err != nil {
 		return err
 	}
+	// The tests use Changed as the snapshot's index in s.states.
 	snap := &Snapshot{Parent: parent.Name.ID, Changed: int64(len(s.states))}
 	snap.Files, err = w.Extend(ctx, parent.Files, run)
 	if err != nil {
@@ -262,6 +280,8 @@ func (s *site) addSnapshot(w *Writer) error {
 	return w.Commit(ctx, snap, s.first.Add(time.Duration(snap.Changed)*time.Second))
 }
 
+// writeChanges writes a run with the keys that differ between before and s.now. A removed key gets
+// an empty entry. Any other has its content's source id as its value.
 func (s *site) writeChanges(w *Writer, before state) (_ Run, err error) {
 	all := maps.Clone(before)
 	out := w.NewRun()
@@ -311,6 +331,7 @@ func (s *site) restores(repo *Repository, snapshots []SnapshotName) bool {
 	return true
 }
 
+// verify verifies the repository, and reads the given share of its contents, from 0 to 1.
 func (s *site) verify(share float64) *Findings {
 	s.Helper()
 	f, err := s.open().Verify(s.Context(), share, func(int64) {})

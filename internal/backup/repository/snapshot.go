@@ -17,7 +17,7 @@ type Snapshot struct {
 	Name SnapshotName `json:"-"`
 
 	Parent  string   `json:"parent,omitempty"`  // the id of the snapshot to which Tree.Added is relative
-	Follows string   `json:"follows,omitempty"` // the id of the snapshot before it at its commit; "" = unknown
+	Follows string   `json:"follows,omitempty"` // the id of the newest snapshot when this one was written; "" = unknown
 	Volumes []Volume `json:"volumes"`
 	Files   Tree     `json:"files"`
 
@@ -92,6 +92,7 @@ func (n SnapshotName) is(other SnapshotName) bool { return n.ID == other.ID }
 // name.
 func snapshotNames(files []file) (snapshots []SnapshotName) {
 	for _, f := range files {
+		// The stem is the snapshot's ID: a serial, a hyphen and the time.
 		_, text, _ := strings.Cut(f.stem, "-")
 		t, err := time.Parse(timeLayout, text)
 		if err != nil {
@@ -124,6 +125,7 @@ func (r *Repository) Snapshot(ctx context.Context, name SnapshotName) (*Snapshot
 			return &snap, nil
 		}
 	}
+	// foreign says that the backend also has backups that this passphrase does not open.
 	if r.foreign {
 		return nil, fault.New(fault.Corrupt, "the backup of %s is damaged, or needs another passphrase", name)
 	}
@@ -153,9 +155,9 @@ func indexesBelow(n int) []int {
 	return all
 }
 
-// HasSnapshotBetween reports whether a backend may have a snapshot whose time is later than after
-// and not later than upTo. Snapshots behind delete markers count too. It returns true if the
-// backend cannot be listed, and needs no passphrase.
+// HasSnapshotBetween reports whether a backend may have a snapshot in the time range from after
+// (exclusive) to upTo (inclusive). Snapshots behind delete markers count too. It returns true if
+// the backend cannot be listed, and needs no passphrase.
 func HasSnapshotBetween(ctx context.Context, be backend.Backend, after, upTo time.Time) bool {
 	repo := newRepository(be)
 	files, err := repo.list(ctx, snapshotsDir)
@@ -167,9 +169,9 @@ func HasSnapshotBetween(ctx context.Context, be backend.Backend, after, upTo tim
 	})
 }
 
-// CheckHidden returns fault.Corrupt if a delete marker hides a snapshot that is newer than after,
-// and whose time is not later than upTo. A zero argument sets no limit. Older hidden snapshots are
-// normal, because a prune hides them.
+// CheckHidden returns fault.Corrupt if a delete marker hides a snapshot that is newer than the
+// snapshot after, and not later than the time upTo. A zero argument sets no limit. Older hidden
+// snapshots are normal, because a prune hides them.
 //
 // Without this check, an attacker could hide the last snapshots, and a restore would silently take
 // an old one.
@@ -177,6 +179,7 @@ func (r *Repository) CheckHidden(ctx context.Context, after SnapshotName, upTo t
 	snapshots := r.Snapshots()
 	for _, n := range slices.Backward(r.hiddenSnapshots(ctx)) {
 		inRange := n.ID > after.ID && (upTo.IsZero() || !n.Time.After(upTo))
+		// A snapshot is not hidden while one of its copies is still listed.
 		if inRange && !slices.ContainsFunc(snapshots, n.is) {
 			return fault.New(fault.Corrupt, "the backup of %s in %s is behind a delete marker", n, r)
 		}
@@ -191,8 +194,8 @@ func (r *Repository) hiddenSnapshots(ctx context.Context) []SnapshotName {
 	return snapshotNames(parseFiles(hidden))
 }
 
-// ListSnapshots asks the backend for the snapshots, the oldest first. Unlike
-// [Repository.Snapshots], it lacks those that a Prune has removed since the last listing.
+// ListSnapshots asks the backend for the snapshots, the oldest first. [Repository.Snapshots]
+// instead returns the last listing, which still has the snapshots that a Prune has removed since.
 func (r *Repository) ListSnapshots(ctx context.Context) ([]SnapshotName, error) {
 	files, err := r.list(ctx, snapshotsDir)
 	return snapshotNames(files), err

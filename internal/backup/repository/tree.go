@@ -22,6 +22,7 @@ func (r *Repository) Entries(ctx context.Context, runs []Run, from []byte) Curso
 	next := r.readRuns(ctx, runs, from)
 	return func() (*Entry, error) {
 		for {
+			// An entry without a value marks a removed key.
 			if e, err := next(); e == nil || len(e.Value) > 0 {
 				return e, err
 			}
@@ -129,6 +130,8 @@ func (w *Writer) Extend(ctx context.Context, base Tree, changes ...Run) (t Tree,
 		return t, err
 	}
 	t.Runs = append(slices.Clone(base.Runs), t.Added)
+
+	// Merge the newest runs if they have grown large enough.
 	first := firstToMerge(t.Runs)
 	read := w.repo.readRuns
 	if first == 0 {
@@ -146,7 +149,7 @@ func (w *Writer) Extend(ctx context.Context, base Tree, changes ...Run) (t Tree,
 // that a restore reads at most twice the size of its names.
 func firstToMerge(runs []Run) (first int) {
 	first = len(runs) - 1
-	newer := int64(0)
+	newer := int64(0) // the total size of the runs after the current one
 	for i, run := range slices.Backward(runs) {
 		factor := int64(3)
 		if i == 0 {

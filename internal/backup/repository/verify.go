@@ -28,7 +28,8 @@ type Findings struct {
 	// two.
 	intact [copies]*RefSet
 
-	// wrong has the idOf of each entry that has a blob with other bytes than the entry expects.
+	// wrong has each entry that has a blob with other bytes than the entry expects. The key is the
+	// result of idOf.
 	wrong map[string]bool
 }
 
@@ -50,6 +51,8 @@ func (f *Findings) Clean() bool { return len(f.Damaged) == 0 && f.Restorable() }
 
 // singleNames yields the needed blobs of names from first to last that have only one intact copy.
 func (f *Findings) singleNames(first, last Ref) iter.Seq[Ref] {
+	// Take the live blobs that are not in intact[1] (two copies), and keep those in intact[0]
+	// (one).
 	return filter(f.live.live.between(max(first, names.firstRef()), last, f.intact[1]), f.intact[0].Has)
 }
 
@@ -84,6 +87,7 @@ func (r *Repository) sample(share float64, without map[string]bool) *RefSet {
 	}
 	chosen := r.newRefSet()
 	wanted := int(math.Ceil(share * float64(left)))
+	// Choose each pack with the probability wanted/left, which picks exactly the wanted number.
 	for p := range others {
 		if wanted > 0 && rand.IntN(left) < wanted {
 			chosen.add(p.first)
@@ -100,6 +104,7 @@ func (r *Repository) verify(ctx context.Context, chosen func(pack) bool, doubtfu
 	*Findings, error) {
 	v := verifier{repo: r, found: &Findings{intact: [copies]*RefSet{r.newRefSet(), r.newRefSet()}},
 		damaged: map[string]bool{}, sums: newSumCheck(r, doubtful)}
+	// whole reports whether all of a pack is read, and not only its table.
 	whole := func(p pack) bool { return p.first.kind() == names || chosen(p) }
 	snapshots := r.Snapshots()
 	packs := r.packs.Load().all(contents, names)
@@ -110,6 +115,8 @@ func (r *Repository) verify(ctx context.Context, chosen func(pack) bool, doubtfu
 		}
 	}
 	planned(total)
+
+	// Check the files, and then whether the snapshots have all that they need.
 	err := eachOf(ctx, packs, func(ctx context.Context, p pack) error {
 		return v.note(p.file, v.checkPack(ctx, p, whole(p)))
 	})
@@ -125,8 +132,8 @@ func (r *Repository) verify(ctx context.Context, chosen func(pack) bool, doubtfu
 
 	// A blob with wrong bytes makes all packs that cover it damaged.
 	for ref := range v.sums.wrong.between(0, lastRef, nil) {
-		// A blob that counts as lost gets other bytes in a repair. That must not happen if it is
-		// right for another entry.
+		// A repair gives a lost blob other bytes. So count the blob as lost only if its present
+		// bytes are not right for another entry.
 		if !v.sums.right.Has(ref) {
 			v.found.Lost.add(ref)
 		}
@@ -174,6 +181,8 @@ func (v *verifier) checkPack(ctx context.Context, p pack, whole bool) (damage er
 	if err != nil {
 		return err
 	}
+
+	// For a full check, read all blobs at once, and verify the labels.
 	var data []byte
 	var read []Blob
 	if whole {
@@ -190,6 +199,8 @@ func (v *verifier) checkPack(ctx context.Context, p pack, whole bool) (damage er
 			return damage
 		}
 	}
+
+	// Verify each blob that was read, and keep the checksums of the contents for their entries.
 	sealer := v.repo.sealerOf(p.file)
 	for _, s := range slots {
 		if whole {
@@ -202,6 +213,7 @@ func (v *verifier) checkPack(ctx context.Context, p pack, whole bool) (damage er
 				read = append(read, v.sums.sumOf(s.ref, blob))
 			}
 		}
+		// Record the intact copy. A blob of names that was seen before has a second one.
 		if s.ref.kind() == contents {
 			v.found.intact[0].add(s.ref)
 		} else if !v.found.intact[0].addNew(s.ref) {
@@ -212,6 +224,8 @@ func (v *verifier) checkPack(ctx context.Context, p pack, whole bool) (damage er
 	return damage
 }
 
+// checkSmallFiles reads the headers, the index files and the snapshots, and records the damaged
+// ones.
 func (v *verifier) checkSmallFiles(ctx context.Context, snapshots []SnapshotName) error {
 	for _, f := range v.repo.heads {
 		if _, err := v.repo.readHeader(ctx, f); v.note(f, err) != nil {
@@ -244,10 +258,14 @@ func (v *verifier) checkSnapshots(ctx context.Context, snapshots []SnapshotName)
 	f.live = set
 	f.Lost = v.repo.newRefSet()
 	f.Lacking = set.lacking.Load()
+
+	// Find out whether a header, a snapshot or a blob of names has only one copy.
 	hasOneCopy := func(h header) bool { return len(h.files(v.repo.heads)) < copies }
 	f.Single = slices.ContainsFunc(v.repo.headers, hasOneCopy) ||
 		slices.ContainsFunc(snapshots, func(name SnapshotName) bool { return len(name.files) < copies }) ||
 		!isEmpty(f.singleNames(0, lastRef))
+
+		// unseen has the needed blobs of which no intact copy was seen.
 	unseen := set.live.between(0, lastRef, f.intact[0])
 	if isEmpty(unseen) && len(set.broken) == 0 {
 		return nil
@@ -255,6 +273,8 @@ func (v *verifier) checkSnapshots(ctx context.Context, snapshots []SnapshotName)
 	if err := v.findLost(ctx, unseen); err != nil {
 		return err
 	}
+	// If the oldest snapshot has changed, a prune has run. Check only the snapshots that it has
+	// left.
 	if err := v.repo.Refresh(ctx); err != nil {
 		return err
 	}
@@ -288,6 +308,7 @@ func (v *verifier) findLost(ctx context.Context, unseen iter.Seq[Ref]) error {
 // findBroken adds to Broken each snapshot that has a run with a lost block. mark does not find all
 // of these snapshots, because it reads a run only for the first snapshot that has it.
 func (v *verifier) findBroken(ctx context.Context, snapshots []SnapshotName) error {
+	// runs caches the result of lacks by the run's first page, because snapshots share most runs.
 	runs := cache.Cache[Ref, bool]{Limit: 1 << 16, Lasts: isDamage}
 	lacks := func(run Run) (lost bool, _ error) {
 		err := v.repo.eachRefOf(ctx, run, func(ref Ref) { lost = lost || v.found.Lost.Has(ref) })

@@ -12,15 +12,15 @@ import (
 )
 
 // sumCheck compares the contents that Verify reads with the checksums in their entries. This is
-// needed because a seal only shows that a blob is as it was written.
+// needed because the tag in the pack only shows that a blob is as it was written.
 type sumCheck struct {
 	repo     *Repository
 	padded   *RefSet // the contents that end in zeros
-	doubtful *RefSet // the padded contents to which an entry without a checksum refers
+	doubtful *RefSet // those of them to which an entry without a checksum refers
 
-	// wrong has the blobs that fail the check for some entry, and right the padded blobs that pass
-	// it for some entry. A blob can be in both: a backup may have deduplicated another object's
-	// zeros against a blob that was wrongly healed with zeros.
+	// wrong has the blobs that fail the check for some entry. right has the blobs that end in zeros
+	// and pass it for some entry. A blob can be in both: a backup may have deduplicated another
+	// object's zeros against a blob that was wrongly healed with zeros.
 	wrong, right *RefSet
 
 	// sums has the checksums of the contents that were read. The key is the blob number / sumGroup.
@@ -28,8 +28,8 @@ type sumCheck struct {
 	sums *spill.Records
 
 	mu      sync.Mutex
-	groups  map[Ref]*[sumGroup]uint32 // a cache of sums; 0 or nil = the blob was not read
-	entries map[string]bool           // the idOf of each entry with a wrong blob
+	groups  map[Ref]*[sumGroup]uint32 // caches c.sums; a nil group or a zero sum means not read
+	entries map[string]bool           // each entry with a wrong blob, by the result of idOf
 }
 
 const sumGroup = 64
@@ -52,6 +52,7 @@ func (c *sumCheck) sumOf(ref Ref, data []byte) Blob {
 func (c *sumCheck) keep(blobs []Blob) {
 	var record []byte
 	for i, b := range blobs {
+		// Write one record for each group of sumGroup consecutive blob numbers.
 		record = binary.LittleEndian.AppendUint32(append(record, byte(b.Ref%sumGroup)), b.Sum)
 		if i == len(blobs)-1 || blobs[i+1].Ref/sumGroup != b.Ref/sumGroup {
 			c.sums.Add(uint64(b.Ref/sumGroup), record)
@@ -68,6 +69,7 @@ func (c *sumCheck) differs(b Blob) bool {
 	return b.Sum != 0 && sums != nil && sums[i] != 0 && sums[i] != b.Sum
 }
 
+// group returns the checksums of the sumGroup blobs from at*sumGroup on, or nil if none was read.
 func (c *sumCheck) group(at Ref) *[sumGroup]uint32 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -79,6 +81,7 @@ func (c *sumCheck) group(at Ref) *[sumGroup]uint32 {
 		if sums == nil {
 			sums = new([sumGroup]uint32)
 		}
+		// Each blob takes 5 bytes: its position in the group, and its checksum.
 		for blob := range slices.Chunk(record, 5) {
 			sums[blob[0]] = binary.LittleEndian.Uint32(blob[1:])
 		}
@@ -90,7 +93,8 @@ func (c *sumCheck) group(at Ref) *[sumGroup]uint32 {
 	return sums
 }
 
-// check compares an entry with the blobs that were read. For a doubtful blob it asks CheckDoubtful.
+// check compares an entry with the blobs that were read, and records which of them are wrong. For a
+// doubtful blob it asks CheckDoubtful.
 func (c *sumCheck) check(ctx context.Context, e *Entry) error {
 	var wrong []Ref
 	doubt := false
@@ -118,6 +122,8 @@ func (c *sumCheck) check(ctx context.Context, e *Entry) error {
 		}
 		wrong = append(wrong, judged...)
 	}
+
+	// Record the result for each blob, and for the entry.
 	for _, b := range e.Blobs {
 		if slices.Contains(wrong, b.Ref) {
 			c.wrong.add(b.Ref)

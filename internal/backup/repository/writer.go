@@ -34,13 +34,13 @@ type Writer struct {
 
 // packer fills the packs of one kind.
 type packer struct {
-	free    chan *draft // the unused drafts, which limit how many packs are written at once
+	free    chan *draft // the unused buffers for packs, which limit how many are written at once
 	writing sync.WaitGroup
 
 	mu    sync.Mutex
 	open  *draft    // the pack that is being filled; may be nil
-	next  Ref       // the number of its next blob
-	since time.Time // when it was opened
+	next  Ref       // the number of the next blob in the open pack
+	since time.Time // when the open pack was begun
 }
 
 const (
@@ -55,11 +55,14 @@ const (
 // NewWriter removes the files that a killed backup has left unfinished, which is safe under the
 // lock.
 func (r *Repository) NewWriter(ctx context.Context, l *Lock) (*Writer, error) {
+	// foreign says that the backend has a header that the passphrase does not open.
 	if r.foreign {
 		err := fault.New(fault.Denied, "%s also has backups that need another passphrase, or none: they can "+
 			"be restored, but new backups need another repository", r)
 		return nil, fault.Tag(err, ErrUnfitPassphrase)
 	}
+
+	// Several Writers under the same lock share what they know about failed snapshots.
 	if r.tenure.lock != l {
 		r.tenure = tenure{lock: l, began: r.nextSerial()}
 	}
@@ -70,14 +73,17 @@ func (r *Repository) NewWriter(ctx context.Context, l *Lock) (*Writer, error) {
 			w.packers[k].free <- &draft{}
 		}
 	}
-	// Start with a new index unless the last backup has finished. The old index may have blobs that
-	// were never written.
+
+	// Start with a new index unless the last backup has finished, which r.rolling shows. The old
+	// index may have blobs that were never written.
 	if r.rolling == nil {
 		r.Close()
 		r.index = &index{repo: r, name: l.id, pending: map[indexKey]Ref{}}
 	}
 	r.rolling = nil
 	w.loadIndex = sync.OnceValue(func() error { return r.index.load(ctx) })
+
+	// Remove the temporary files of killed writes.
 	left, err := r.backend.List(ctx, backend.Unfinished)
 	if err != nil {
 		return nil, err
@@ -90,6 +96,8 @@ func (r *Repository) NewWriter(ctx context.Context, l *Lock) (*Writer, error) {
 			return nil, err
 		}
 	}
+
+	// Read what earlier backups have left: announced removals, and the inventory of the files.
 	if err := w.readNotices(ctx); err != nil {
 		return nil, err
 	}
@@ -106,6 +114,7 @@ func (r *Repository) NewWriter(ctx context.Context, l *Lock) (*Writer, error) {
 // version 1.
 func (w *Writer) Find(sourceID SourceID) (Blob, error) { return w.find(sourceKey(sourceID)) }
 
+// find looks a hash or a source id up in the index, which it loads at the first call.
 func (w *Writer) find(key indexKey) (Blob, error) {
 	if err := w.loadIndex(); err != nil {
 		return Blob{}, err
@@ -147,12 +156,13 @@ func (w *Writer) PutNames(data []byte) (Ref, error) {
 	return w.add(names, label{}, data)
 }
 
-// add gives a blob its number, and puts it into the open pack. It waits while all drafts are being
-// written, which slows the readers of the store down to the speed of the backend.
+// add gives a blob its number, and puts it into the open pack. It waits while the buffers of all
+// packs are being written, which slows the readers of the store down to the speed of the backend.
 func (w *Writer) add(k kind, l label, data []byte) (Ref, error) {
 	p := &w.packers[k]
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	// Begin a new pack. Its blob numbers have a new serial, and count up from zero.
 	if p.open == nil {
 		p.open = <-p.free
 		p.next = k.firstRef() | Ref(w.repo.nextSerial())<<countBits
@@ -164,6 +174,7 @@ func (w *Writer) add(k kind, l label, data []byte) (Ref, error) {
 		if ref := w.repo.index.announce(l); ref != l.ref {
 			return ref, nil
 		}
+		// Allocate the buffer at its first use, with room for the blob that exceeds packBytes.
 		if p.open.data == nil {
 			p.open.data = make([]byte, 0, packBytes+packBytes/8)
 		}
@@ -208,6 +219,7 @@ func (w *Writer) send(p *packer) {
 	})
 }
 
+// err returns the first error of a write in the background, or nil.
 func (w *Writer) err() error {
 	if err := w.failure.Load(); err != nil {
 		return *err
@@ -252,13 +264,15 @@ func (w *Writer) Commit(ctx context.Context, snap *Snapshot, at time.Time) error
 	if err := w.upgradeHeaders(ctx, heads); err != nil {
 		return err
 	}
-	// Round the time up, so that a restore to a given time gets no change that was made after that
-	// time.
+
+	// Round the time up to a millisecond, so that a restore to a given time gets no change that was
+	// made after that time.
 	at = at.UTC().Add(time.Millisecond - 1).Truncate(time.Millisecond)
 	name := SnapshotName{ID: fmt.Sprintf("%012x-%s", w.repo.nextSerial(), at.Format(timeLayout)), Time: at}
 	for range copies {
 		f, err := w.repo.writeSealed(ctx, snapshotsDir, name.ID, text)
 		if err != nil {
+			// The failed write may still take effect, so Reclaim must keep the snapshot's packs.
 			w.repo.tenure.unsure = append(w.repo.tenure.unsure, snap)
 			return err
 		}
@@ -285,6 +299,7 @@ func (w *Writer) Finish(ctx context.Context) error {
 	if err := w.writeInventory(ctx); err != nil {
 		return err
 	}
+	// Hand the state of the rolling check to the next backup of this process.
 	if w.rolling != nil {
 		w.rolling.inventory = w.health.inventory
 		w.repo.rolling = w.rolling
@@ -315,6 +330,7 @@ func (w *Writer) remove(ctx context.Context, files ...file) error {
 		if err := w.repo.backend.Remove(ctx, f.name); err != nil {
 			return err
 		}
+		// Take the file out of the expected sum, so that the next check sees no foreign change.
 		w.repo.expected.Add(-f.term())
 		return nil
 	})
