@@ -15,15 +15,16 @@ import (
 // backup, because it needs the backup's lock and new snapshot. So the backup job hands the step
 // over to this job, and waits for it.
 type pruneJob struct {
-	wake    chan struct{} // capacity 1
-	steps   chan func() error
-	removed *atomic.Int64
+	wake    chan struct{}     // wakes the job; capacity 1
+	steps   chan func() error // passes the prune from the backup job to this job
+	removed *atomic.Int64     // counts the removed snapshots
 }
 
 func newPruneJob() pruneJob {
 	return pruneJob{make(chan struct{}, 1), make(chan func() error), new(atomic.Int64)}
 }
 
+// job returns the job backup-prune. Each time it is woken, it runs one prune that handOver sends.
 func (p pruneJob) job() worker.Job {
 	run := func(ctx context.Context) (time.Duration, error) {
 		select {
@@ -45,13 +46,15 @@ func (p pruneJob) handOver(ctx context.Context, prune func() (int, error)) (remo
 		defer close(done)
 		removed, err = prune()
 		p.removed.Add(int64(removed))
-		// This is no failure of the prune job. The backup job reports the lost objects that cause
-		// it.
+		// Old snapshots stay if the new one lacks objects. That is no failure of this job, and the
+		// backup job reports the lost objects.
 		if errors.Is(err, repository.ErrLacking) {
 			return nil
 		}
 		return err
 	}
+
+	// Wake the job, pass it the step, and wait until it has run.
 	pause.Wake(p.wake)
 	select {
 	case p.steps <- step:

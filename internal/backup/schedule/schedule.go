@@ -53,8 +53,8 @@ import (
 const (
 	defaultKeep = 7 * 24 * time.Hour
 
-	// startTime is how long after its start a backup may find the services of a cluster still
-	// stopped, without reporting a failure.
+	// For startTime after this process has started, a backup that finds the store's services still
+	// stopped reports no failure.
 	startTime = time.Minute
 
 	// The repositories are polled every pollEvery. The timeout is long, because a disk that sleeps
@@ -76,7 +76,8 @@ func Check(c daemon.Config, storeDir string) error {
 		return cli.Usage(fault.New(fault.Invalid,
 			"--backup-every needs --backup-dir, a directory or s3://BUCKET/PREFIX"))
 	}
-	// This check compares only the paths. Each backup checks again, and follows symbolic links.
+	// Refuse a directory inside the store. This compares only the paths, but each backup checks
+	// again and follows symbolic links.
 	store, _ := filepath.Abs(storeDir)
 	dir, _ := filepath.Abs(c.BackupDir)
 	rel, err := filepath.Rel(store, dir)
@@ -116,6 +117,8 @@ func Start(ctx context.Context, e *daemon.Env) (stop func()) {
 			}
 		})
 	}
+
+	// The stop function waits for all goroutines, but at most for stopTime.
 	return func() {
 		cancel()
 		waiting, ended := context.WithTimeout(context.WithoutCancel(ctx), stopTime)
@@ -137,15 +140,15 @@ type schedule struct {
 
 	ready bool      // a backup has worked, so the next one reuses its backend and passphrase
 	own   time.Time // the time of the last snapshot that this process has made
-	notes []string  // the notes of the last backup, which are not logged again
+	notes []string  // the messages of the last backup, which are not logged again
 
 	// last is the repository that has got this process's last snapshot. The job backup-verify reads
 	// it.
 	last atomic.Pointer[target]
 
 	pruneJob
-	backupDue chan struct{} // capacity 1
-	verifyDue chan struct{} // capacity 1
+	backupDue chan struct{} // wakes the job backup; capacity 1
+	verifyDue chan struct{} // wakes the job backup-verify; capacity 1
 
 	snapshots atomic.Int64
 }
@@ -184,6 +187,8 @@ func (s *schedule) jobs() []worker.Job {
 // watch polls whether the repositories are still there, until ctx is cancelled. It wakes the backup
 // job, at most once a minute, if the repository needs a backup.
 func (s *schedule) watch(ctx context.Context) {
+	// A server without a schedule clears the failures that an earlier schedule has left on this
+	// host.
 	if s.recorder.Runner.Schedule == "" {
 		s.recorder.EndSchedule()
 	}
@@ -202,6 +207,7 @@ func (s *schedule) watch(ctx context.Context) {
 
 // round makes a backup, unless another host does, and records the result.
 func (s *schedule) round(ctx context.Context) (wait time.Duration, err error) {
+	// The recorder gets only what says something about the repository. The job gets err as it is.
 	_ = s.recorder.Attempt(ctx, discovery.TaskBackup, func() error {
 		before := s.snapshots.Load()
 		wait, err = s.backUp(ctx)
@@ -216,8 +222,8 @@ func (s *schedule) round(ctx context.Context) (wait time.Duration, err error) {
 	return wait, err
 }
 
-// After a backup that did not fit into the backend, the schedule waits restAfterFull times as long
-// as that backup took.
+// After a backup that did not fit into the backend, the schedule waits up to restAfterFull times as
+// long as that backup took.
 const restAfterFull = 10
 
 var errLacks = fault.New(fault.Corrupt, "see ostor status")
@@ -228,15 +234,16 @@ func (s *schedule) backUp(ctx context.Context) (time.Duration, error) {
 	begun := time.Now()
 	every := s.backup.Every
 	retry := min(every, time.Minute)
-	// If the operator has forgotten the repository, prepare again, because a new repository may
-	// need its directory created.
+	// If the operator has told the store to forget the repository, prepare again, because a new
+	// repository may need its directory created.
 	if s.recorder.IsForgotten() {
 		s.ready = false
 	}
 	if err := s.findBackend(ctx); err != nil {
 		return retry, err
 	}
-	// Check this before prepare, because a host that is not in charge may lack the directory.
+	// Leave the backup to another host if that one is in charge. Check this before prepare, because
+	// this host may then lack the directory.
 	if wait := s.leftToOthers(ctx); wait > 0 && !s.mustRetry() {
 		return wait, nil
 	}
@@ -247,6 +254,8 @@ func (s *schedule) backUp(ctx context.Context) (time.Duration, error) {
 	if err != nil {
 		return retry, err
 	}
+
+	// Make the backup, and choose the time of the next one by its result.
 	r, err := s.backup.RunChecked(ctx, keepSince)
 	s.logNewNotes(r.Notes...)
 	switch {
@@ -259,8 +268,8 @@ func (s *schedule) backUp(ctx context.Context) (time.Duration, error) {
 	case errors.Is(err, backup.ErrStopped) && time.Since(s.begun) < startTime:
 		return time.Second, nil
 	case errors.Is(err, repository.ErrGone):
-		// Find the passphrase again, because the next repository may need another reading of the
-		// key.
+		// Find the passphrase again. An unclear setting can stand for several, and the next
+		// repository may need another of them.
 		s.ready = false
 	case fault.KindOf(err) == fault.Denied:
 		// Read the key file again, because somebody may correct it meanwhile.
@@ -283,6 +292,7 @@ func (s *schedule) mustRetry() bool {
 	})
 }
 
+// findBackend opens the backend, unless the last backup has worked with the present one.
 func (s *schedule) findBackend(ctx context.Context) (err error) {
 	if !s.ready {
 		s.backup.Backend, err = backup.OpenBackend(ctx, s.backup.Env.Config)
@@ -303,6 +313,7 @@ func (s *schedule) prepare(ctx context.Context) error {
 	}
 	say := func(text string) { s.log.InfoContext(ctx, "note about the backups", "note", text) }
 	warn := func(text string) { s.log.WarnContext(ctx, "note about the backups", "note", text) }
+	// Refuse an unfit key at once if the repository would be new.
 	if dir, isDir := b.Backend.(backend.Dir); isDir && key.Refusal() != nil && backup.IsNewDir(c, string(dir)) {
 		return key.Refusal()
 	}
@@ -321,6 +332,7 @@ func (s *schedule) leftToOthers(ctx context.Context) time.Duration {
 	// decides.
 	ids, _ := repository.ListIDs(ctx, s.backup.Backend)
 	catalogs, _ := discovery.ReadCatalogs(s.backup.Env.FS)
+	// Find the catalog, the published list of snapshots, of this repository.
 	i := slices.IndexFunc(catalogs, func(c discovery.Catalog) bool {
 		if len(c.Snapshots) == 0 {
 			return false
@@ -330,9 +342,12 @@ func (s *schedule) leftToOthers(ctx context.Context) time.Duration {
 		}
 		return slices.Contains(ids, c.Repository)
 	})
+	// Wait for nobody if there is no catalog, or if this process has made the newest snapshot.
 	if i < 0 || catalogs[i].Snapshots[0].Time.UnixMilli() == s.own.UnixMilli() {
 		return 0
 	}
+
+	// The other process has one interval for its next snapshot, and a little more.
 	every := s.backup.Every
 	grace := min(max(every, 2*time.Second), time.Minute)
 	period := every + grace
@@ -346,6 +361,7 @@ func (s *schedule) leftToOthers(ctx context.Context) time.Duration {
 // saved updates the schedule after a backup has made a snapshot. It returns err, or errLacks if
 // there is no other error and the snapshot lacks objects.
 func (s *schedule) saved(r *backup.Report, err error) error {
+	// Announce the first snapshot in each repository.
 	last := s.last.Swap(&target{r.Repository, s.backup.Backend, s.backup.Passphrase})
 	if last == nil || last.id != r.Repository {
 		s.announce(r)
@@ -375,7 +391,7 @@ func (s *schedule) announce(r *backup.Report) {
 	}
 }
 
-// logNewNotes logs those notes of a backup that the previous backup did not have.
+// logNewNotes logs those messages of a backup that the previous backup did not have.
 func (s *schedule) logNewNotes(notes ...string) {
 	for _, note := range notes {
 		if !slices.Contains(s.notes, note) {

@@ -26,6 +26,8 @@ func TestAnotherRepositoryAtTheSamePath(t *testing.T) {
 	c.BackupEvery = time.Hour
 	e, err := daemon.OpenEnv(c, dir, slog.New(slog.DiscardHandler))
 	must.Succeed(t, err)
+	// serveUntil runs the store until verified returns a time, which shows that the schedule has
+	// made a backup and verified it.
 	serveUntil := func(verified func() time.Time) {
 		t.Helper()
 		s, err := ostor.Start(t.Context(), ostor.Options{Dir: dir, Config: &c})
@@ -44,6 +46,7 @@ func TestAnotherRepositoryAtTheSamePath(t *testing.T) {
 		return state.Verified
 	})
 
+	// Make another repository by hand, and move it to the schedule's path.
 	byHand := backup.Backup{Env: e, Backend: backend.Dir(other), Rate: backup.Unlimited}
 	r, err := byHand.Run(t.Context(), time.Time{})
 	must.Succeed(t, err)

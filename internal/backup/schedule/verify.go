@@ -33,6 +33,9 @@ func (s *schedule) verifyJob() worker.Job {
 		if err != nil || time.Since(verified).Abs() < verifyEvery {
 			return worker.Idle, err
 		}
+
+		// Attempt records the result for ostor status. The job returns err, which the callback
+		// sets.
 		_ = s.recorder.Attempt(ctx, discovery.TaskVerify, func() error {
 			var repo *repository.Repository
 			repo, err = repository.Open(ctx, t.backend, t.passphrase)
@@ -46,8 +49,8 @@ func (s *schedule) verifyJob() worker.Job {
 			err = s.verify(ctx, repo)
 			bytes, _ := repo.Traffic()
 			read.Add(bytes)
-			// Do not record damage as a failed verification, because verify has recorded it as
-			// damage.
+			// The verification has worked, and has found damage. s.verify has recorded that, so do
+			// not record a failed verification too.
 			if errors.Is(err, errHeals) {
 				return nil
 			}
@@ -75,9 +78,12 @@ func (s *schedule) verify(ctx context.Context, repo *repository.Repository) erro
 	if err != nil {
 		return err
 	}
-	if err := backup.RecordDamage(store, repo, !found.Clean()); err != nil {
+	damaged := !found.Clean()
+	if err := backup.RecordDamage(store, repo, damaged); err != nil {
 		return err
 	}
+	// Tell the next backup which files are damaged. If the repository does not take that report,
+	// record in the store that the backup must read all files.
 	if !found.Clean() && repo.Note(ctx, found) != nil {
 		if err := backup.RequestFullCheck(store, repo); err != nil {
 			return err
