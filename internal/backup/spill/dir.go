@@ -81,8 +81,10 @@ func errorAt(p *error) error {
 	return *p
 }
 
+// fail records err as the failure of the Dir, unless it has failed before.
 func (d *Dir) fail(err error) { d.failure.CompareAndSwap(nil, &err) }
 
+// unusable returns the error which says that the directory has no room, or cannot be written.
 func (d *Dir) unusable(cause error) error {
 	return fault.New(fault.Unavailable, "the backups need room for their index in %s (%v): free some space there, or "+
 		"mount a disk on that directory", d.Path, cause)
@@ -97,6 +99,7 @@ func (d *Dir) create(name string, size int64) (*os.File, error) {
 	if err := fsbackend.MakeHostDir(d.Path); err != nil && !errors.Is(err, fs.ErrExist) {
 		return nil, err
 	}
+	// Give the directory its proper owner, which a killed process may have left undone.
 	if err := fsbackend.FinishHostDir(d.Path); err != nil {
 		return nil, err
 	}
@@ -116,6 +119,8 @@ func (d *Dir) createUnnamed(dir string, size int64) (*os.File, error) {
 	return hostdisk.CreateUnnamed(dir)
 }
 
+// checkRoom returns an error unless the disk of dir can take size bytes and still has leaveFree. It
+// sets a warning if a large file would go to a file system in memory.
 func (d *Dir) checkRoom(dir string, size int64) error {
 	disk, err := hostdisk.Of(dir)
 	if err != nil {

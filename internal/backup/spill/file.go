@@ -14,8 +14,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// file is an append-only sequence of bytes. Its beginning is on the disk in sealed blocks, and the
-// rest is in memory. Reads are safe for concurrent use.
+// file is an append-only sequence of bytes. Its beginning is on the disk in encrypted blocks, and
+// the rest is in memory. Reads are safe for concurrent use.
 type file struct {
 	dir      *Dir
 	name     string // the name in dir.Path; "" = the file has no name
@@ -31,9 +31,9 @@ type file struct {
 
 const (
 	// Blocks are small, because a lookup must read and decrypt a whole block.
-	sealedBytes = 1024
-	blockBytes  = sealedBytes - 16
-	writeBlocks = 256
+	sealedBytes = 1024             // the size of a block on the disk
+	blockBytes  = sealedBytes - 16 // its data, without the tag of AES-GCM
+	writeBlocks = 256              // how many blocks of a run are written at once
 
 	// maxUnwritten is how many bytes of a file may stay in memory while no disk has room.
 	maxUnwritten = 32 << 20
@@ -74,6 +74,7 @@ func (f *file) create() (err error) {
 		f.in = d.Path
 		return nil
 	}
+	// Warn if a large file cannot be saved, because the next process must then build it again.
 	if f.name != "" && f.expected > maxUnwritten/2 {
 		d.warning.Store(new(d.unusable(err)))
 	}
@@ -86,6 +87,7 @@ func (f *file) create() (err error) {
 	return nil
 }
 
+// write encrypts the complete blocks in f.unwritten, and appends them to the file on the disk.
 func (f *file) write() error {
 	if err := f.dir.checkRoom(f.in, int64(len(f.unwritten))); err != nil {
 		return err
@@ -108,6 +110,7 @@ func (f *file) write() error {
 // readAt fills p with the bytes at offset. If it cannot, it records the failure in the Dir and
 // returns false.
 func (f *file) readAt(p []byte, offset int64) (ok bool) {
+	// Read and decrypt the blocks that are on the disk, from first to end-1.
 	first := offset / blockBytes
 	end := min((offset+int64(len(p))+blockBytes-1)/blockBytes, f.blocks)
 	if first < end {
@@ -126,12 +129,15 @@ func (f *file) readAt(p []byte, offset int64) (ok bool) {
 			offset += int64(n)
 		}
 	}
+	// The rest is still in memory.
 	if len(p) > 0 {
 		copy(p, f.unwritten[offset-f.blocks*blockBytes:])
 	}
 	return true
 }
 
+// damaged records a failed read in the Dir, and removes the file, so that no later process uses it.
+// It always returns false, for readAt.
 func (f *file) damaged(cause error) (ok bool) {
 	f.dir.fail(fault.Wrap(fault.Unavailable, ErrDamaged, "%s: %v", f.in, cause))
 	f.remove()
@@ -140,7 +146,7 @@ func (f *file) damaged(cause error) (ok bool) {
 
 func (f *file) remove() {
 	if f.name != "" {
-		_ = os.Remove(filepath.Join(f.dir.Path, f.name)) // if this fails, the next sweep removes the file
+		_ = os.Remove(filepath.Join(f.dir.Path, f.name)) // if this fails, Table.sweep removes the file later
 	}
 }
 
@@ -150,7 +156,7 @@ func (f *file) close() {
 	}
 }
 
-// buffer has room for sealed blocks.
+// buffer has room for encrypted blocks, and for the nonce of one.
 type buffer struct {
 	data  []byte
 	nonce [12]byte
@@ -158,12 +164,14 @@ type buffer struct {
 
 var buffers = sync.Pool{New: func() any { return &buffer{} }}
 
+// borrow takes a buffer for this many blocks from the pool. The caller must put it back.
 func borrow(blocks int) *buffer {
 	b := buffers.Get().(*buffer)
 	b.data = slices.Grow(b.data[:0], blocks*sealedBytes)[:blocks*sealedBytes]
 	return b
 }
 
+// nonceOf returns the nonce for the block with this number. It is valid until the next call.
 func (b *buffer) nonceOf(block int64) []byte {
 	binary.LittleEndian.PutUint64(b.nonce[:], uint64(block))
 	return b.nonce[:]

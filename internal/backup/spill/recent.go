@@ -25,6 +25,7 @@ func search(pairs []Pair, p Pair) (low int) {
 	return low
 }
 
+// add inserts a pair at its sorted position, unless the set has it.
 func (r *recent) add(p Pair) {
 	if r.parts == nil {
 		r.parts = make([][]Pair, 1)

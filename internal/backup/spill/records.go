@@ -7,7 +7,7 @@ import (
 
 // Records is like a [Table], but its values are byte slices. It is safe for concurrent use.
 type Records struct {
-	extents *Table // the offset and the length of each value
+	extents *Table // maps each key to the offset and the length of its values
 
 	mu     sync.RWMutex
 	values file
@@ -29,8 +29,10 @@ func (r *Records) Add(key uint64, value []byte) {
 	if f.dir.Err() != nil {
 		return
 	}
+	// The pair's value has the offset in its high bits, and the length in the low lengthBits.
 	r.extents.Add(Pair{key, uint64(f.size())<<lengthBits | uint64(len(value))})
 	f.unwritten = append(f.unwritten, value...)
+	// Write to the disk at the same amount of memory as a Table does.
 	if len(f.unwritten) >= f.dir.Limit()*pairBytes {
 		f.flush()
 	}

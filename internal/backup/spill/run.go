@@ -7,7 +7,8 @@ import (
 	"sort"
 )
 
-// run is a file of sorted pairs, followed by its samples. It never changes once it is finished.
+// run is a file of sorted pairs, followed by a sparse index of them. It never changes once it is
+// finished.
 type run struct {
 	file
 	pairs int64
@@ -26,22 +27,26 @@ const (
 	maxSamples = 32 << 10
 )
 
+// pairBlocks returns how many blocks the pairs of the run take.
 func (r *run) pairBlocks() int64 { return (r.pairs + blockPairs - 1) / blockPairs }
 
 // stride returns the number of blocks from one sample to the next.
 func (r *run) stride() int64 { return r.pairBlocks()/maxSamples + 1 }
 
+// pairAt decodes the ith pair in b.
 func pairAt(b []byte, i int) Pair {
 	b = b[i*pairBytes:][:pairBytes]
 	return Pair{binary.LittleEndian.Uint64(b), binary.LittleEndian.Uint64(b[8:])}
 }
 
-// fill writes the run by merging the sources. Together they must have exactly r.pairs pairs.
+// fill writes the run by merging the sources, each of which must be at its first pair. Together
+// they must have exactly r.pairs pairs.
 func (r *run) fill(sources []*cursor) {
 	le := binary.LittleEndian
 	last := uint64(0)
 	nextSample := int64(0)
 	for n := int64(0); n < r.pairs && r.dir.Err() == nil; n++ {
+		// Take the least pair of all sources, and drop a source that has ended.
 		least := 0
 		for i := 1; i < len(sources); i++ {
 			if sources[i].head.less(sources[least].head) {
@@ -52,6 +57,8 @@ func (r *run) fill(sources []*cursor) {
 		if !sources[least].next() {
 			sources = slices.Delete(sources, least, least+1)
 		}
+
+		// Append the pair, and record its key if a sample is due.
 		last = p.Key
 		if n == nextSample {
 			r.samples = append(r.samples, p.Key)
@@ -64,7 +71,7 @@ func (r *run) fill(sources []*cursor) {
 		}
 	}
 
-	// Append the samples, and pad the file to a whole block.
+	// Append the sparse index, and pad the file to a whole block.
 	r.samples = append(r.samples, last)
 	r.unwritten, _ = binary.Append(r.unwritten, le, r.samples) // cannot fail for a []uint64
 	r.unwritten = append(r.unwritten, make([]byte, blockBytes-len(r.unwritten)%blockBytes)...)
@@ -74,8 +81,9 @@ func (r *run) fill(sources []*cursor) {
 	}
 }
 
-// readSamples loads the samples of a run that another process has written.
+// readSamples loads the sparse index of a run that another process has written, and sets r.blocks.
 func (r *run) readSamples() {
+	// There is one sample for each stride of blocks, and one more for the last key.
 	r.samples = make([]uint64, (r.pairBlocks()+r.stride()-1)/r.stride()+1)
 	b := make([]byte, 8*len(r.samples))
 	r.blocks = (r.pairs*pairBytes+int64(len(b)))/blockBytes + 1
@@ -97,11 +105,13 @@ func (r *run) read(b []byte, at int64) []byte {
 // collect appends up to batchPairs pairs to found. It begins at the pair from, and ends with the
 // key last.
 func (r *run) collect(found []Pair, from Pair, last uint64) []Pair {
+	// Read nothing if the filter or the run's first and last key rule the range out.
 	if !r.filter.mayHave(from.Key, last) || last < r.samples[0] || from.Key > r.samples[len(r.samples)-1] {
 		return found
 	}
 	var room [blockBytes]byte
 	before := len(found)
+	// Go through the blocks from the one that seek finds. In each, skip the pairs before from.
 	for block, b := r.seek(room[:], from); len(b) > 0; block++ {
 		n := len(b) / pairBytes
 		for i := sort.Search(n, func(i int) bool { return !pairAt(b, i).less(from) }); i < n; i++ {
@@ -119,10 +129,12 @@ func (r *run) collect(found []Pair, from Pair, last uint64) []Pair {
 	return found
 }
 
-// seek finds and reads the block at which a search for the pair to must begin: all pairs in earlier
-// blocks are less than to. The samples narrow down the range. Within it, seek first interpolates
-// from the keys, which takes one or two reads if the keys are hashes. After three tries it bisects.
+// seek finds and reads the block at which a search for the pair to must begin. All pairs in earlier
+// blocks are less than that pair. The sparse index narrows down the range. Within it, seek first
+// interpolates from the keys, which takes one or two reads if the keys are hashes. After three
+// tries it bisects.
 func (r *run) seek(room []byte, to Pair) (block int64, pairs []byte) {
+	// The block is between low and high, whose keys range from lowKey to highKey.
 	i, _ := slices.BinarySearch(r.samples[1:], to.Key)
 	low := int64(i) * r.stride()
 	high := min(int64(i+1)*r.stride(), r.pairBlocks()) - 1
@@ -155,11 +167,12 @@ func (r *run) seek(room []byte, to Pair) (block int64, pairs []byte) {
 
 // cursor iterates over the pairs of a run, or over pairs in memory.
 type cursor struct {
-	head Pair
-	rest []Pair
-	more func() []Pair
+	head Pair          // the current pair, once next has returned true
+	rest []Pair        // the pairs after it that are in memory
+	more func() []Pair // returns the next pairs, or none at the end
 }
 
+// next moves to the next pair, and reports whether there is one.
 func (c *cursor) next() bool {
 	if len(c.rest) == 0 {
 		c.rest = c.more()
@@ -172,6 +185,7 @@ func (c *cursor) next() bool {
 	return true
 }
 
+// cursor returns a cursor over all pairs of the run, which reads up to 64 blocks at a time.
 func (r *run) cursor() *cursor {
 	room := make([]byte, min(r.pairBlocks(), 64)*blockBytes)
 	at := int64(0)
@@ -196,12 +210,15 @@ const HashBits = 40
 // pairs that even the largest filter would let most keys pass.
 func newFilter(pairs int64) filter {
 	const maxWords = 3 << 20
+	// At this point the filter would have less than 2 bits for each pair. Normally it has 8.
 	if pairs > 32*maxWords {
 		return nil
 	}
 	return make(filter, min(pairs/8+1, maxWords))
 }
 
+// position returns the index of the word for a key, and the up to three bits that the key sets in
+// it.
 func (f filter) position(key uint64) (word, mask uint64) {
 	key >>= 64 - HashBits
 	// The word's index ascends with the key, so adding sorted keys goes through the memory in

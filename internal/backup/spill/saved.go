@@ -15,9 +15,9 @@ import (
 )
 
 // A saved table consists of the file NAME.state, and of the files NAME.RANDOM.run that the state
-// lists. The state file has a line of random text, from which its key is derived, and then sealed
-// JSON. It is replaced only after its runs are durable, so a kill leaves the table as it was last
-// saved.
+// lists. The state file has a line of random text, from which its key is derived, and then
+// encrypted JSON. It is replaced only after its runs are durable, so a kill leaves the table as it
+// was last saved.
 
 type state struct {
 	Runs []savedRun `json:"runs"`
@@ -38,9 +38,10 @@ const (
 	abandonedAfter = 60 * 24 * time.Hour
 )
 
-// OpenTable returns the table that was saved with this name and secret. It passes the note that was
-// given to Save to accept. If there is no such table, or if accept returns false, the result is an
-// empty table. The name must not contain a period. Only one process at a time may use a table.
+// OpenTable returns the table that was saved with this name and secret. It calls accept with the
+// note, the caller's own bytes that were given to Save. If there is no such table, or if accept
+// returns false, the result is an empty table. The name must not contain a period. Only one process
+// at a time may use a table.
 func (d *Dir) OpenTable(name string, secret []byte, accept func(note []byte) bool) *Table {
 	t := d.NewTable()
 	t.name = namePrefix + name
@@ -50,6 +51,7 @@ func (d *Dir) OpenTable(name string, secret []byte, accept func(note []byte) boo
 		return t
 	}
 	if s, ok := t.readState(); !ok || !t.openRuns(s.Runs) || !accept(s.Note) {
+		// Close the runs that were opened, which leaves the table empty.
 		t.drop(0)
 	}
 	t.sweep()
@@ -58,17 +60,21 @@ func (d *Dir) OpenTable(name string, secret []byte, accept func(note []byte) boo
 
 func (t *Table) statePath() string { return filepath.Join(t.dir.Path, t.name+stateSuffix) }
 
+// readState reads and decrypts the table's state file. It returns false if that file is missing,
+// damaged, or was saved with another secret.
 func (t *Table) readState() (s state, ok bool) {
 	b, err := parse.ReadFile(t.statePath(), parse.StateLimit)
 	if err != nil {
 		return s, false
 	}
 	salt, b, _ := bytes.Cut(b, []byte("\n"))
+	// Each salt gives a new key, so the nonce can always be zero.
 	b, err = newGCM(t.secret, string(salt)).Open(nil, new(buffer).nonceOf(0), b, nil)
 	ok = err == nil && json.Unmarshal(b, &s) == nil
 	return s, ok
 }
 
+// openRuns opens the files of the saved runs, and reports whether all of them exist.
 func (t *Table) openRuns(saved []savedRun) bool {
 	for _, s := range saved {
 		f, err := os.Open(filepath.Join(t.dir.Path, s.Name))
@@ -83,12 +89,13 @@ func (t *Table) openRuns(saved []savedRun) bool {
 	return true
 }
 
-// Save stores a table from OpenTable for the next process, together with a note. If the disk
-// refuses, the table is not saved.
+// Save stores a table from OpenTable for the next process. note is any bytes of the caller, which
+// OpenTable gives back. If the disk refuses, the table is not saved.
 func (t *Table) Save(note []byte) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.spill()
+	// A run cannot be saved if its file has no name, or if some of it is only in memory.
 	unwritten := func(r *run) bool { return r.name == "" || r.refusal != nil }
 	if t.dir.Err() != nil || len(t.runs) == 0 || slices.ContainsFunc(t.runs, unwritten) {
 		return
@@ -100,6 +107,7 @@ func (t *Table) Save(note []byte) {
 	t.sweep()
 }
 
+// writeState syncs the new runs, and then replaces the state file by one that lists all runs.
 func (t *Table) writeState(note []byte) error {
 	s := state{Note: note}
 	for _, r := range t.runs {
@@ -131,6 +139,8 @@ func (t *Table) sweep() {
 	for _, e := range entries {
 		name := e.Name()
 		suffix := filepath.Ext(e.Name())
+		// A run of this table is needless if the table no longer has it. A file of another table is
+		// needless if both the file and that table's state are old.
 		var needless bool
 		if table, _, _ := strings.Cut(name, "."); table == t.name {
 			needless = suffix == runSuffix && !slices.ContainsFunc(t.runs, func(r *run) bool { return r.name == name })

@@ -19,10 +19,13 @@ import (
 	"ostor/internal/testkit/testseed"
 )
 
+// open opens the table "t" in the directory path, as a new process would. Its small batch sends
+// pairs to the disk early.
 func open(path, secret string) *Table {
 	return (&Dir{Path: path, Batch: 700}).OpenTable("t", []byte(secret), func([]byte) bool { return true })
 }
 
+// fill adds the pair {i, i} for each i in [from, to), and returns the table.
 func fill(t *Table, from, to uint64) *Table {
 	for i := from; i < to; i++ {
 		t.Add(Pair{i, i})
@@ -32,6 +35,7 @@ func fill(t *Table, from, to uint64) *Table {
 
 func count(t *Table) int { return len(slices.Collect(t.Between(0, math.MaxUint64))) }
 
+// files returns the files in the directory path whose names match pattern.
 func files(path, pattern string) []string {
 	names, _ := filepath.Glob(filepath.Join(path, pattern))
 	return names
@@ -43,6 +47,7 @@ func TestTableIsASet(t *testing.T) {
 	t.Parallel()
 	rnd := testseed.Rand(t)
 	path := t.TempDir()
+	// The keys are a mix of unique, frequent and extreme ones.
 	key := func() uint64 { return []uint64{rnd.Uint64(), rnd.Uint64N(50), 7, math.MaxUint64}[rnd.IntN(4)] }
 	table := open(path, "s")
 	want := map[Pair]bool{}
@@ -56,6 +61,8 @@ func TestTableIsASet(t *testing.T) {
 			table.Add(p)
 			want[p] = true
 		}
+
+		// Sometimes save the table, and sometimes lose all that was not saved.
 		switch rnd.IntN(8) {
 		case 0, 1:
 			table.Save(nil)
@@ -67,6 +74,8 @@ func TestTableIsASet(t *testing.T) {
 				t.Fatalf("%d runs have the files %q", len(table.runs), files(path, "*"))
 			}
 		}
+
+		// Compare a random range.
 		first := key()
 		last := key()
 		in := slices.DeleteFunc(slices.Collect(maps.Keys(want)),
@@ -84,11 +93,14 @@ func TestLongRun(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "one goroutine writes 126 MiB")
 	const n = 4*maxSamples*blockPairs + 5
+	// Each 1000 pairs have nearly the same key, and a wide gap follows them. All values are even.
 	pair := func(i uint64) Pair { return Pair{i/1000<<40 + i%1000/150, 2 * i} }
 	table := (&Dir{Path: t.TempDir()}).NewTable()
 	next := uint64(0)
 	one := make([]Pair, 1)
 	defer table.Close()
+
+	// Write the run directly. The cursor's first pair is the zero Pair, which equals pair(0).
 	r := &run{pairs: n, dir: table.dir, gcm: newGCM(nil, "")}
 	r.fill([]*cursor{{more: func() []Pair {
 		next++
@@ -96,6 +108,8 @@ func TestLongRun(t *testing.T) {
 		return one
 	}}})
 	table.runs = []*run{r}
+
+	// Reading the sparse index back must give what was written.
 	samples := r.samples
 	blocks := r.blocks
 	r.readSamples()
@@ -109,6 +123,8 @@ func TestLongRun(t *testing.T) {
 	}
 }
 
+// TestRecords checks that values of many sizes come back in the order of their keys and of their
+// addition, from a file on the disk that has no name.
 func TestRecords(t *testing.T) {
 	t.Parallel()
 	d := &Dir{Path: t.TempDir(), Batch: 10}
@@ -127,6 +143,8 @@ func TestRecords(t *testing.T) {
 	}
 }
 
+// TestFilesAreSecretAndChecked checks that a saved table shows no key, that a flipped bit is
+// reported and ends the use of the table, and that only the right secret opens it.
 func TestFilesAreSecretAndChecked(t *testing.T) {
 	t.Parallel()
 	const key = 0x1122334455667788
@@ -155,6 +173,8 @@ func TestFilesAreSecretAndChecked(t *testing.T) {
 	}
 }
 
+// TestDiskThatRefuses uses a directory that cannot be created. Small tables must work anyway. Large
+// ones must go to the spare directory, or fail with bounded memory if there is none.
 func TestDiskThatRefuses(t *testing.T) {
 	t.Parallel()
 	for _, spare := range []string{t.TempDir(), ""} {
@@ -164,6 +184,8 @@ func TestDiskThatRefuses(t *testing.T) {
 		if count(table) != 1000 || d.Err() != nil {
 			t.Errorf("a small table has %d pairs; %v", count(table), d.Err())
 		}
+
+		// Add a quarter more than may stay in memory.
 		r := d.NewRecords()
 		value := make([]byte, maxUnwritten/64)
 		for range 80 {
@@ -175,6 +197,8 @@ func TestDiskThatRefuses(t *testing.T) {
 	}
 }
 
+// TestAbandonedTablesGo checks that opening a table removes the files of a table that nobody has
+// saved for a long time, and no others.
 func TestAbandonedTablesGo(t *testing.T) {
 	t.Parallel()
 	d := &Dir{Path: t.TempDir()}
@@ -183,16 +207,19 @@ func TestAbandonedTablesGo(t *testing.T) {
 	used.Save(nil)
 	fill(d.OpenTable("abandoned", nil, nil), 0, 5).Save(nil)
 	must.Succeed(t, os.WriteFile(filepath.Join(d.Path, "foreign.run"), nil, 0o600))
+	// Make all files old, and then save one of the tables again.
 	for _, name := range files(d.Path, "*") {
 		must.Succeed(t, os.Chtimes(name, long, long))
 	}
 	used.Save(nil)
 	open(d.Path, "s")
+	// The foreign file must be left, and the state and the run of the used table.
 	if len(files(d.Path, "*")) != 3 || len(files(d.Path, "*abandoned*")) > 0 {
 		t.Errorf("the files are %q", files(d.Path, "*"))
 	}
 }
 
+// FuzzState checks that a state file with any content is ignored, and gives an empty table.
 func FuzzState(f *testing.F) {
 	f.Add(fmt.Appendf(nil, "salt\n%40s", ""))
 	f.Fuzz(func(t *testing.T, b []byte) {

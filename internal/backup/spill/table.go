@@ -63,6 +63,9 @@ func (t *Table) spill() {
 	if r.pairs == 0 || t.dir.Err() != nil {
 		return
 	}
+
+	// Take in the smallest runs for as long as they are not much larger than the new one. The first
+	// keep runs stay.
 	keep := len(t.runs)
 	for ; keep > 0 && t.runs[keep-1].pairs <= mergeRatio*r.pairs; keep-- {
 		old := t.runs[keep-1]
@@ -72,16 +75,20 @@ func (t *Table) spill() {
 	}
 	name := t.name + "." + rand.Text() + runSuffix
 	r.file = file{dir: t.dir, gcm: newGCM(t.secret, name), expected: r.pairBlocks() * sealedBytes}
+	// Only a table that can be saved has named files and filters.
 	if t.name != "" {
 		r.name = name
 		r.filter = newFilter(r.pairs)
 	}
+
+	// Move each source to its first pair, write the new run, and let it replace the merged ones.
 	for _, c := range sources {
 		c.next()
 	}
 	r.fill(sources)
 	t.drop(keep)
 	t.runs = append(t.runs, r)
+	// After a failure the new run is incomplete, so drop it too.
 	if t.dir.Err() != nil {
 		t.drop(keep)
 	}
@@ -136,6 +143,7 @@ func (t *Table) collect(from Pair, last uint64) (found []Pair) {
 	for _, r := range t.runs {
 		before := len(found)
 		found = r.collect(found, from, last)
+		// If this run has filled a batch, the other runs need not look beyond its last key.
 		if len(found)-before == batchPairs {
 			last = found[len(found)-1].Key
 		}
