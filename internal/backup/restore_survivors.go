@@ -21,8 +21,8 @@ import (
 // every N (the unit of leases) whether its directory has the marker of a restore and no volumes,
 // and exits if so.
 
-// survivorPolls is how many of these checks a restore waits for, so that each surviving process has
-// seen the marker.
+// A restore waits survivorPolls times N. In that time, each surviving process of a lost store has
+// checked for the restore's marker file, and has exited.
 const survivorPolls = 3
 
 // formerLogs is the directory to which a restore moves the logs that the processes of a lost store
