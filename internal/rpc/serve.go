@@ -73,8 +73,12 @@ func (c *Call) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// Flush sends the data that Write has collected.
+// Flush sends the data that Write has collected. On a shared connection it does nothing, because
+// all data travels with the reply there.
 func (c *Call) Flush() error {
+	if c.shared != nil {
+		return nil
+	}
 	conn := c.c
 	conn.sendWithin(conn.s.opts.StreamTimeout)
 	if err := conn.flush(); err != nil {

@@ -264,3 +264,14 @@ func TestSharedFrozen(t *testing.T) {
 		}
 	}
 }
+
+func TestFlushOfSharedCall(t *testing.T) {
+	t.Parallel()
+	c := &Call{shared: &servedCall{}}
+	if _, err := c.Write([]byte("data")); err != nil {
+		t.Fatal(err)
+	}
+	if err := c.Flush(); err != nil || string(c.shared.data) != "data" {
+		t.Errorf("after Flush the reply has %q, error %v", c.shared.data, err)
+	}
+}
