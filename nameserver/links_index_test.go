@@ -58,7 +58,8 @@ func TestIndexWhileNamesMove(t *testing.T) {
 	}
 	for round := range rounds {
 		st := newSite(memfs.New())
-		st.opts.GarbageDelay = time.Duration(round%2) * time.Minute
+		const noDelay = -1 // A delay of 0 would mean the default.
+		st.opts.GarbageDelay = []time.Duration{noDelay, time.Minute}[round%2]
 		d := &driver{st: st, r: r, bucket: 1}
 		s := st.mustOpen(t, noCleanStop)
 		model := &clustertest.Names{}
