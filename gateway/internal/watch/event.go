@@ -13,8 +13,8 @@ import (
 // Event is the name of an event, as MinIO spells it.
 type Event string
 
-// The events that the code names on their own. Those of buckets and of multipart uploads have no
-// cluster.FeedKind, so ofKind lacks them.
+// These events have constants because the code refers to them one by one. The others appear only in
+// the table ofKind.
 const (
 	BucketCreated Event = "s3:BucketCreated:*"
 	BucketRemoved Event = "s3:BucketRemoved:*"
@@ -35,6 +35,7 @@ var ofKind = map[cluster.FeedKind]Event{
 // EventOf returns the event for a change. A copy or a POST form counts as a PUT, because name
 // servers cannot tell them apart.
 func EventOf(c *cluster.FeedChange) Event {
+	// Only the ETag of a multipart object has a dash.
 	if c.Kind == cluster.FeedCreated && strings.Contains(c.ETag, "-") {
 		return completed
 	}
@@ -57,8 +58,8 @@ func ParseFilter(list string) (Filter, error) {
 		isRead := strings.HasPrefix(name, "s3:ObjectAccessed:")
 		comesAsPut := name == "s3:ObjectCreated:Copy" || name == "s3:ObjectCreated:Post"
 		switch {
-		case isRead && len(f) > 0:
-		case comesAsPut && f[put]:
+		case isRead && len(f) > 0: // tolerated, although it is never sent
+		case comesAsPut && f[put]: // the watcher gets this event as a PUT
 		default:
 			// Do not answer NotImplemented, because mc would then say that it cannot watch at all.
 			return nil, s3.BadArgument("events", name, "The event "+strconv.Quote(name)+" is not supported by "+
@@ -68,7 +69,8 @@ func ParseFilter(list string) (Filter, error) {
 	return f, nil
 }
 
-// add adds the events that a name stands for, and reports whether there are any.
+// add adds the events that a name stands for to the filter, and reports whether there are any. A
+// name that ends with ":*" stands for a group of events.
 func (f Filter) add(name string) (found bool) {
 	all := []Event{BucketCreated, BucketRemoved, completed}
 	for _, e := range ofKind {

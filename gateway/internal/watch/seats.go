@@ -9,14 +9,14 @@ import (
 	"ostor/internal/cluster"
 )
 
-// Limits on the watchers of one gateway. Each watcher takes a seat. Customers who use up their
-// seats must not lock out others. So when the shared seats are taken, each account still gets a few
-// more, and an operator gets as many as one account may have.
+// Limits on the watchers of one gateway. An account with many watchers must not lock out others. So
+// when the gateway has sharedSeats watchers, each account may still have a few, and an operator as
+// many as one account may have.
 const (
-	maxOfCustomer  = 32   // the most seats of one account
-	sharedSeats    = 512  // the seats that any account may take
-	keptForAccount = 2    // the seats that an account gets even if the shared seats are taken
-	maxOfCustomers = 1024 // beyond this total, only operators get seats
+	maxOfCustomer  = 32   // the most watchers of one account
+	sharedSeats    = 512  // up to this total, any account may add watchers
+	keptForAccount = 2    // the watchers that an account may have even beyond sharedSeats
+	maxOfCustomers = 1024 // beyond this total, only operators may add watchers
 )
 
 var errClosed = s3.ErrServiceUnavailable.With("The server is shutting down.")
@@ -39,6 +39,8 @@ func (s *Seats) Take(ctx context.Context, customer cluster.UserID, operator bool
 	_ context.Context, leave func(), _ error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
+	// Count the watchers that the account has already.
 	own := 0
 	for other := range s.taken {
 		if other.customer == customer {
@@ -68,7 +70,7 @@ func (s *Seats) Take(ctx context.Context, customer cluster.UserID, operator bool
 	}, nil
 }
 
-// hasSeat reports whether an account may take another seat. own is how many it has already.
+// hasSeat reports whether an account may add another watcher. own is how many it has already.
 func (s *Seats) hasSeat(own int, operator bool) bool {
 	switch {
 	case own >= maxOfCustomer:
