@@ -30,6 +30,7 @@ type amqpConnection struct {
 	blocked  amqp.Blocking
 }
 
+// openAMQP connects to the first host of an AMQP target that accepts the login.
 func openAMQP(ctx context.Context, a *address) (connection, error) {
 	return a.anyHost(ctx, func(ctx context.Context, host string) (connection, error) {
 		socket, err := a.dial(ctx, host)
@@ -77,9 +78,12 @@ func startAMQP(socket net.Conn, a *address) (*amqpConnection, error) {
 		closes:     channel.NotifyClose(make(chan *amqp.Error, 1)),
 		blocks:     conn.NotifyBlocked(make(chan amqp.Blocking, maxSending)),
 	}
-	return c, channel.Confirm(false)
+	const noWait = false
+	return c, channel.Confirm(noWait)
 }
 
+// send publishes a message, and waits for the broker's confirmation. If the message has not reached
+// a queue, the error says why.
 func (c *amqpConnection) send(ctx context.Context, m *message) error {
 	// The broker sends a mandatory message back if no queue gets it.
 	const mandatory, immediate = true, false

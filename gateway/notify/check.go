@@ -51,8 +51,8 @@ func checkHosts(a *address) error {
 	return nil
 }
 
-// checkParameters checks that the query of a broker's URL is well-formed, and has each parameter
-// once and with a value.
+// checkParameters checks that the query of a broker's URL is well-formed. Each parameter must
+// appear only once, and must have a value.
 func checkParameters(a *address) error {
 	if a.isWebhook() {
 		return nil
@@ -68,6 +68,7 @@ func checkParameters(a *address) error {
 		if len(values) > 1 {
 			return fmt.Errorf("the URL has the parameter %s twice", name)
 		}
+		// A parameter without "=" appears in the query as its bare name.
 		if slices.Contains(strings.Split(query, "&"), name) {
 			return fmt.Errorf("the parameter %s needs a value: %[1]s=VALUE", name)
 		}
@@ -75,6 +76,7 @@ func checkParameters(a *address) error {
 	return nil
 }
 
+// checkWebhook checks that the target's secret can be sent in an HTTP header.
 func checkWebhook(a *address) error {
 	if strings.ContainsFunc(strings.ReplaceAll(a.secret, "\t", ""), unicode.IsControl) {
 		return errors.New("the secret has a line break or another control character, which no HTTP header can carry")
@@ -84,6 +86,7 @@ func checkWebhook(a *address) error {
 
 var kafkaTopic = regexp.MustCompile(`^[a-zA-Z0-9._-]{1,249}$`)
 
+// checkKafka checks the topic, which is the path of the URL, and the method of login.
 func checkKafka(a *address) error {
 	if !kafkaTopic.MatchString(a.path) {
 		return errors.New("a topic of Kafka has up to 249 letters, digits or characters of ._-")
@@ -95,6 +98,7 @@ func checkKafka(a *address) error {
 	return err
 }
 
+// checkNATS checks the subject, which is the path of the URL, and the parameter jetstream.
 func checkNATS(a *address) error {
 	for word := range strings.SplitSeq(a.path, ".") {
 		if word == "" || word == "*" || word == ">" || strings.ContainsAny(word, " \t\r\n") {
@@ -109,6 +113,8 @@ func checkNATS(a *address) error {
 	return nil
 }
 
+// checkAMQP checks the lengths of the virtual host, which is the path of the URL, and of the
+// exchange and the routing key.
 func checkAMQP(a *address) error {
 	if max(len(a.path), len(a.query.Get("exchange")), len(a.query.Get("key"))) > 255 {
 		return errors.New("virtual host, exchange and key have up to 255 bytes each")
@@ -116,6 +122,7 @@ func checkAMQP(a *address) error {
 	return nil
 }
 
+// checkMQTT checks the topic, which is the path of the URL.
 func checkMQTT(a *address) error {
 	if strings.ContainsAny(a.path, "+#\x00") || !utf8.ValidString(a.path) {
 		return errors.New("a topic of MQTT is UTF-8 without the wildcards + and #")
@@ -123,6 +130,7 @@ func checkMQTT(a *address) error {
 	return nil
 }
 
+// checkRedis checks the number of the database in the URL.
 func checkRedis(a *address) error {
 	_, err := redisDatabase(a)
 	return err

@@ -100,6 +100,7 @@ func (r *Rule) Overlaps(o *Rule) bool {
 // Target returns the name of the rule's target: the last part of its ARN, or the name in an ARN of
 // MinIO.
 func (r *Rule) Target() string {
+	// MinIO's ARN has "_" for a target without a name. Then the last part, its type, is used.
 	if name, _, ok := r.minioTarget(); ok && name != unnamed {
 		return name
 	}

@@ -37,6 +37,8 @@ func TestIDs(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
+	// Three events for two targets make six ids, and each gateway has sent all of them.
 	if len(seen) != 6 {
 		t.Errorf("the targets got %d ids, want 6", len(seen))
 	}
@@ -73,10 +75,11 @@ func TestHostsThatHang(t *testing.T) {
 func TestMQTTVersion(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
-		answer string
-		again  bool // the broker gives this answer each time
-		want   string
+		answer string // the bytes of the broker's CONNACK, before it hangs up
+		again  bool   // the broker gives this answer each time
+		want   string // a part of the error; "" if MQTT 3 must be used, which succeeds
 	}{
+		// The fourth byte of a CONNACK is its reason code.
 		"old":                {"\x20\x02\x00\x01", true, ""},
 		"old and silent":     {"", true, ""},
 		"MQTT 5 is off":      {"\x20\x03\x00\x84\x00", true, ""},
@@ -167,6 +170,7 @@ func TestTooLarge(t *testing.T) {
 	s.outlets["t"].open = func(context.Context, *account.Target) (connection, error) { return c, nil }
 	for _, key := range []string{"large", "small"} {
 		left, err := s.Deliver(t.Context(), bucketWith(t, all("t")), written(key))
+		// Only the large event must be left, and the connection must stay open.
 		if err != nil || left[0] != (key == "large") || c.closed.Load() != 0 {
 			t.Errorf("%s: left %v, %v, closed %d times", key, left, err, c.closed.Load())
 		}
@@ -182,7 +186,7 @@ func TestFailing(t *testing.T) {
 	s := newSender(t, account.Target{Name: "t", URL: h.URL})
 	s.Now = func() time.Time { return now }
 	for i, step := range []struct {
-		status int64         // 0 = nothing is sent
+		status int64         // the status of the target's reply; with 0, no event is sent
 		after  time.Duration // the time since the step before
 		want   int           // how many targets are failing
 	}{

@@ -14,8 +14,9 @@ const (
 	expiredHidden = "LifecycleExpiration:DeleteMarkerCreated"
 )
 
-// events are the events for which rules can ask. Some of them never happen here
-// (docs/reference/s3.md). The last ones come from other S3 servers.
+// events are the events for which rules can ask. Some of them never happen in ostor
+// (docs/reference/s3.md). Those in the second group are not Amazon's, but come from other S3
+// servers.
 var events = []string{
 	"ObjectCreated:*", "ObjectCreated:Put", "ObjectCreated:Post", "ObjectCreated:Copy",
 	"ObjectCreated:CompleteMultipartUpload",
@@ -49,7 +50,7 @@ func namesOf(b *cluster.Bucket, c *Change) []string {
 	switch {
 	case c.Event == expiredHidden || b.Versioning == cluster.Unversioned:
 		kind = "Current"
-	case c.ETag == "":
+	case c.ETag == "": // only a delete marker has no ETag
 		kind = "DeleteMarker"
 	default:
 		kind = "NonCurrent"

@@ -10,7 +10,9 @@ import (
 // matches if it matches either reading. A rule with an ARN of MinIO has only MinIO's reading:
 // nothing is encoded, and * stands for any text.
 
-// selects reports whether a key passes the filter of the rule.
+// selects reports whether a key passes the filter of the rule. The prefix and the suffix may each
+// match literally or URL-decoded. In a rule with an ARN of MinIO, they match only literally, and *
+// stands for any text.
 func (r *Rule) selects(key string) bool {
 	if r.IsOfMinIO() {
 		if strings.Contains(r.Prefix, "*") || strings.Contains(r.Suffix, "*") {
@@ -33,10 +35,11 @@ func (r *Rule) decoded(part string) string {
 	return part
 }
 
-// sharesKeys reports whether the filters of two rules overlap, if both are read literally or both
-// are decoded. It does not mix the two readings, because a+b and a%2Bb are Amazon's way to tell "a
-// b" from "a+b", and must not count as overlapping.
+// sharesKeys reports whether some key could pass the filters of both rules. It compares both
+// filters literally, and both URL-decoded, but never one of each. That is because a+b and a%2Bb are
+// Amazon's way to tell a space from a plus, and must not count as overlapping.
 func (r *Rule) sharesKeys(o *Rule) bool {
+	// either reports whether one of a and b is a prefix or suffix of the other, as has decides.
 	either := func(has func(s, part string) bool, a, b string) bool {
 		return has(a, b) || has(b, a) || has(r.decoded(a), o.decoded(b)) || has(o.decoded(b), r.decoded(a))
 	}
@@ -46,6 +49,8 @@ func (r *Rule) sharesKeys(o *Rule) bool {
 // fitsPattern compares a key with a pattern that has at least one *. Unlike in a policy, ? is no
 // wildcard.
 func fitsPattern(key, pattern string) bool {
+	// The key must begin with the first part, have the middle parts in order, and end with the
+	// last.
 	parts := strings.Split(pattern, "*")
 	rest, ok := strings.CutPrefix(key, parts[0])
 	for _, part := range parts[1 : len(parts)-1] {

@@ -4,10 +4,14 @@ import "testing"
 
 const amazonARN, minioARN = "arn:aws:sqs:::q", "arn:minio:sqs::q:webhook"
 
+// filtered returns a rule for all new objects whose keys have the prefix and the suffix.
 func filtered(arn, prefix, suffix string) Rule {
 	return Rule{ARN: arn, Events: []string{"s3:ObjectCreated:*"}, Prefix: prefix, Suffix: suffix}
 }
 
+// TestFilterReadings checks which keys a rule's filter selects. With an ARN of Amazon, the filter
+// matches literally or URL-decoded. With one of MinIO, it matches literally, and * stands for any
+// text.
 func TestFilterReadings(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
@@ -44,6 +48,8 @@ func TestFilterReadings(t *testing.T) {
 	}
 }
 
+// TestEncodedOverlaps checks that two prefixes overlap if they do literally or after URL decoding,
+// but not if only one of them is decoded.
 func TestEncodedOverlaps(t *testing.T) {
 	t.Parallel()
 	for prefixes, want := range map[[2]string]bool{

@@ -27,6 +27,7 @@ type kafkaConnection struct {
 	batch sync.RWMutex
 }
 
+// openKafka creates a producer for the target's topic, and checks that a broker answers.
 func openKafka(ctx context.Context, a *address) (connection, error) {
 	// Shuffle the hosts, because Ping asks them in order, and the first one may hang.
 	seeds := slices.Clone(a.hosts)
@@ -65,6 +66,8 @@ func openKafka(ctx context.Context, a *address) (connection, error) {
 	return &kafkaConnection{Client: c}, nil
 }
 
+// kafkaLogin returns the SASL mechanism that the URL's parameter sasl selects, with the target's
+// user and secret.
 func kafkaLogin(a *address) (sasl.Mechanism, error) {
 	switch strings.ToLower(a.query.Get("sasl")) {
 	case "scram-sha-256":
@@ -77,6 +80,7 @@ func kafkaLogin(a *address) (sasl.Mechanism, error) {
 	return nil, fault.New(fault.Invalid, "sasl is plain, scram-sha-256 or scram-sha-512")
 }
 
+// send writes a message to the topic. It first lets the message share a Kafka batch with others.
 func (c *kafkaConnection) send(ctx context.Context, m *message) error {
 	err := c.produce(ctx, c.batch.RLocker(), m)
 	// A topic's size limit applies to a whole batch. So if the batch was too large, send the
@@ -90,6 +94,8 @@ func (c *kafkaConnection) send(ctx context.Context, m *message) error {
 	return err
 }
 
+// produce writes a message, and waits for its acknowledgement. batch is the read side of c.batch if
+// the message may share a Kafka batch, and the write side if it must be sent alone.
 func (c *kafkaConnection) produce(ctx context.Context, batch sync.Locker, m *message) error {
 	batch.Lock()
 	defer batch.Unlock()

@@ -17,7 +17,7 @@ import (
 type Change struct {
 	Event     string // the event's name as in messages, such as ObjectCreated:Put
 	Key       string
-	Version   string // the version id as S3 shows it; "" = the bucket has no versions
+	Version   string // the version id as S3 shows it; "" in a bucket without versions
 	Size      int64
 	ETag      string // "" for a delete marker
 	Time      time.Time
@@ -28,7 +28,7 @@ type Change struct {
 	// made it.
 	RequestID string
 	HostID    string
-	Principal string // who sent the request; "" = anonymous
+	Principal string // who sent the request; "" if it was anonymous
 	Address   string // the client's address
 
 	Replication *Replication // set only for replication events
@@ -96,53 +96,59 @@ type (
 // byService is the principal and the address in events that no client's request has caused.
 const byService = "s3.amazonaws.com"
 
-// messageOf returns the message of a rule about a change. name is the event's name.
+// messageOf returns the JSON message that the rule r sends about a change. name is the event's
+// name.
 func messageOf(b *cluster.Bucket, region string, r *Rule, name string, c *Change) []byte {
-	m := record{EventVersion: "2.1", EventSource: "aws:s3", Region: region, Name: name,
+	event := record{EventVersion: "2.1", EventSource: "aws:s3", Region: region, Name: name,
 		Time: s3.FormatTime(c.Time), Replication: c.Replication}
 
 	// The kind of event decides the version of the message, and whether the object still exists.
 	exists := true
 	switch group, _, _ := strings.Cut(name, ":"); group {
 	case "Replication":
-		m.EventVersion = "2.2"
+		event.EventVersion = "2.2"
 	case "ObjectRemoved":
 		exists = false
 	case "LifecycleExpiration", "ObjectLifecycle":
-		m.EventVersion = "2.3"
+		event.EventVersion = "2.3"
 		exists = false
 	case "LifecycleTransition", "ObjectAcl", "ObjectTagging":
-		m.EventVersion = "2.3"
+		event.EventVersion = "2.3"
 	}
-	m.User.ID = c.Principal
-	m.Parameters.Address = c.Address
+
+	// Describe the request. A change without a request was made by the service itself.
+	event.User.ID = c.Principal
+	event.Parameters.Address = c.Address
 	if c.RequestID == "" {
-		m.User.ID = byService
-		m.Parameters.Address = byService
+		event.User.ID = byService
+		event.Parameters.Address = byService
 	}
-	m.Response.RequestID = c.RequestID
-	m.Response.HostID = c.HostID
-	m.S3.SchemaVersion = "1.0"
-	m.S3.Rule = r.ID
-	m.S3.Bucket.Name = b.Name
-	m.S3.Bucket.Owner.ID = b.Owner.String()
-	m.S3.Bucket.ARN = "arn:aws:s3:::" + b.Name
-	o := &m.S3.Object
-	o.Key = strings.ReplaceAll(url.QueryEscape(c.Key), "%2F", "/")
-	o.Version = c.Version
-	o.Sequencer = c.Sequencer
+	event.Response.RequestID = c.RequestID
+	event.Response.HostID = c.HostID
+
+	// Describe the bucket and the object. As at Amazon, the key is URL-encoded, except for slashes.
+	event.S3.SchemaVersion = "1.0"
+	event.S3.Rule = r.ID
+	event.S3.Bucket.Name = b.Name
+	event.S3.Bucket.Owner.ID = b.Owner.String()
+	event.S3.Bucket.ARN = "arn:aws:s3:::" + b.Name
+	object := &event.S3.Object
+	object.Key = strings.ReplaceAll(url.QueryEscape(c.Key), "%2F", "/")
+	object.Version = c.Version
+	object.Sequencer = c.Sequencer
 	if exists {
-		o.Size = &c.Size
-		o.ETag = c.ETag
+		object.Size = &c.Size
+		object.ETag = c.ETag
 	}
 	if c.Class != "" {
-		m.Lifecycle = &lifecycle{}
-		m.Lifecycle.Transition.Class = c.Class
+		event.Lifecycle = &lifecycle{}
+		event.Lifecycle.Transition.Class = c.Class
 	}
+
 	if r.IsOfMinIO() {
-		return encode(inMinIOForm(m, c.Key))
+		return encode(inMinIOForm(event, c.Key))
 	}
-	return encode(document{[]record{m}})
+	return encode(document{[]record{event}})
 }
 
 // idOf returns the id of the message that a rule sends about a change. Every gateway computes the

@@ -8,7 +8,8 @@ import (
 // MinIO names a target with an ARN of the form arn:minio:sqs:REGION:NAME:TYPE. A rule with such an
 // ARN sends its messages in MinIO's format, because its receivers expect that.
 
-// minioTarget returns the name and the type in an ARN of MinIO.
+// minioTarget returns NAME and TYPE if the rule's ARN has MinIO's form,
+// arn:minio:sqs:REGION:NAME:TYPE.
 func (r *Rule) minioTarget() (name, kind string, ok bool) {
 	if !strings.HasPrefix(r.ARN, "arn:minio:") {
 		return "", "", false
@@ -30,9 +31,10 @@ func (r *Rule) IsOfMinIO() bool {
 // its type.
 const unnamed = "_"
 
-// outletIn returns the outlet of the rule's target, or nil. In MinIO, targets of different types
-// can have the same name. So for an ARN of MinIO, the target's protocol must match the ARN's type,
-// and a target called NAME-TYPE is preferred.
+// outletIn returns the outlet that sends to the rule's target, or nil. outlets has one for each
+// target, by its name. In MinIO, targets of different types can have the same name. So for an ARN
+// of MinIO, the target's protocol must match the ARN's type, and a target called NAME-TYPE is
+// preferred.
 func (r *Rule) outletIn(outlets map[string]*outlet) *outlet {
 	name, kind, ok := r.minioTarget()
 	if !ok {
@@ -77,7 +79,8 @@ func (r *Rule) MayAskFor(text string) bool {
 	return ok && ofMinIO && r.IsOfMinIO()
 }
 
-// withMinIONames adds the names that MinIO has for an event.
+// withMinIONames returns the names of an event, followed by MinIO's name for it if that differs.
+// The first of names must be Amazon's.
 func withMinIONames(names []string) []string {
 	for theirs, ours := range minioEvents {
 		if ours == names[0] {
@@ -93,6 +96,8 @@ type minioDocument struct {
 	Records        []record
 }
 
+// inMinIOForm turns the record of an event into MinIO's message. key is the object's key without
+// URL encoding.
 func inMinIOForm(m record, key string) minioDocument {
 	m.Name = "s3:" + m.Name
 	m.EventSource = "minio:s3"

@@ -15,6 +15,8 @@ func ofMinIO(target string, events ...string) Rule {
 	return Rule{ID: target, Kind: Queue, ARN: "arn:minio:sqs::" + target, Events: append(events, "s3:ObjectCreated:*")}
 }
 
+// TestTargetsOfMinIO checks to which target the NAME:TYPE in an ARN of MinIO leads. An empty name
+// in the table stands for no target.
 func TestTargetsOfMinIO(t *testing.T) {
 	t.Parallel()
 	outlets := map[string]*outlet{}
@@ -32,6 +34,8 @@ func TestTargetsOfMinIO(t *testing.T) {
 	}
 }
 
+// TestEventsOfMinIO checks how rules with an ARN of MinIO are validated, and which messages they
+// send.
 func TestEventsOfMinIO(t *testing.T) {
 	t.Parallel()
 	one := newHook(t)
@@ -41,7 +45,8 @@ func TestEventsOfMinIO(t *testing.T) {
 	b := bucketWith(t, rules...)
 
 	// The first rule has a target, the third has none, and rules for different targets may overlap.
-	errs, err := s.Validate(t.Context(), b, rules, "R", "H")
+	const requestID, hostID = "R", "H"
+	errs, err := s.Validate(t.Context(), b, rules, requestID, hostID)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -62,7 +67,8 @@ func TestEventsOfMinIO(t *testing.T) {
 
 	// A message has MinIO's format, and MinIO's name for the event.
 	c := Change{Event: "ObjectTagging:Put", Key: "a b/c"}
-	got := string(messageOf(b, "", &rules[0], rules[0].match(namesOf(b, &c), c.Key), &c))
+	const anyRegion = ""
+	got := string(messageOf(b, anyRegion, &rules[0], rules[0].match(namesOf(b, &c), c.Key), &c))
 	if !strings.HasPrefix(got, `{"EventName":"s3:ObjectCreated:PutTagging","Key":"box/a b/c","Records":[`) ||
 		!strings.Contains(got, `"eventName":"s3:ObjectCreated:PutTagging"`) {
 		t.Error(got)

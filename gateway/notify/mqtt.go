@@ -20,7 +20,7 @@ type mqttConnection struct {
 	client    *paho.Client
 	socket    net.Conn
 	topic     string
-	maxPacket int64           // 0 = the broker names no limit
+	maxPacket int64           // the broker's limit on the size of a packet; 0 if it names none
 	ended     context.Context // cancelled when the connection ends, with the reason as its cause
 	end       context.CancelCauseFunc
 }
@@ -62,6 +62,8 @@ func openMQTT(ctx context.Context, a *address) (connection, error) {
 // connections with the same id. The id is shorter than 23 bytes, which all brokers accept.
 func mqttClientID() string { return "ostor-" + rand.Text()[:16] }
 
+// openMQTT5 connects to one host with MQTT 5. It returns errNoMQTT5 if the broker seems to know
+// only older versions.
 func openMQTT5(ctx context.Context, a *address, host string) (connection, error) {
 	socket, err := a.dial(ctx, host)
 	if err != nil {
@@ -98,6 +100,8 @@ func openMQTT5(ctx context.Context, a *address, host string) (connection, error)
 	return nil, mqttRefusal("refuses the connection", code, (&packets.Connack{ReasonCode: code}).Reason())
 }
 
+// send publishes a message, and waits for the broker's acknowledgement. It returns a tooLarge error
+// for a message that the broker can never accept because of its size.
 func (c *mqttConnection) send(ctx context.Context, m *message) error {
 	p := &paho.Publish{Topic: c.topic, QoS: 1, Payload: m.body, Properties: &paho.PublishProperties{
 		ContentType: "application/json", User: paho.UserProperties{{Key: idField, Value: m.id}}}}
@@ -130,6 +134,8 @@ func (c *mqttConnection) send(ctx context.Context, m *message) error {
 	return context.Cause(c.ended)
 }
 
+// mqttRefusal returns the error for a reason code of the broker. what says what the broker does,
+// such as "refuses the message". meaning explains the code, and may be empty.
 func mqttRefusal(what string, code byte, meaning string) error {
 	return errors.New(strings.TrimSpace(fmt.Sprintf("the broker %s with reason code 0x%02X. %s", what, code, meaning)))
 }

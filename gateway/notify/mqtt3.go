@@ -16,6 +16,8 @@ type mqtt3Connection struct {
 	topic string
 }
 
+// openMQTT3 connects to one host with MQTT 3. The library must not reconnect by itself, and gets
+// its socket from a.dial.
 func openMQTT3(ctx context.Context, a *address, host string) (connection, error) {
 	o := mqtt.NewClientOptions().SetClientID(mqttClientID()).SetUsername(a.user).SetPassword(a.secret).
 		SetAutoReconnect(false).SetConnectTimeout(connectTimeout).SetWriteTimeout(sendTimeout).
@@ -35,6 +37,8 @@ func (c *mqtt3Connection) send(ctx context.Context, m *message) error {
 	return wait(ctx, c.Publish(c.topic, qos, retained, m.body))
 }
 
+// wait waits for the result of an operation of the MQTT 3 library. It returns errNoAnswer if ctx
+// ends first.
 func wait(ctx context.Context, t mqtt.Token) error {
 	select {
 	case <-t.Done():
@@ -44,4 +48,7 @@ func wait(ctx context.Context, t mqtt.Token) error {
 	}
 }
 
-func (c *mqtt3Connection) close() { c.Disconnect(0) }
+func (c *mqtt3Connection) close() {
+	const waitMilliseconds = 0
+	c.Disconnect(waitMilliseconds)
+}

@@ -24,6 +24,8 @@ type natsConnection struct {
 // natsTooLarge is the error of JetStream for a message above the max_msg_size of its stream.
 const natsTooLarge nats.ErrorCode = 10054
 
+// openNATS connects to one of the target's hosts. It logs in with a user and a password, or with
+// the secret as a token if the URL has no user.
 func openNATS(_ context.Context, a *address) (connection, error) {
 	denied, deny := context.WithCancel(context.Background())
 	options := []nats.Option{nats.Name("ostor"), nats.NoReconnect(), nats.Timeout(a.hostTimeout()),
@@ -56,6 +58,8 @@ func openNATS(_ context.Context, a *address) (connection, error) {
 	return c, nil
 }
 
+// send publishes a message, through JetStream if the target asks for that. It returns a tooLarge
+// error if the message exceeds the limit of the server or of the stream.
 func (c *natsConnection) send(ctx context.Context, m *message) error {
 	msg := &nats.Msg{Subject: c.subject, Data: m.body}
 	if c.HeadersSupported() {

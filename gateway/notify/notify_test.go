@@ -67,12 +67,14 @@ func written(keys ...string) (changes []Change) {
 // hook is a webhook that records the key and the sequencer of each event that it gets.
 type hook struct {
 	*httptest.Server
-	status atomic.Int64 // of the replies; 0 = 200
+	status atomic.Int64 // if not 0, requests get this status and are not recorded
 
 	mu  sync.Mutex
 	got []string
 }
 
+// newHook starts a webhook. It records a test event by its name, and any other event as the
+// object's key followed by the sequencer, such as "a0".
 func newHook(t *testing.T) *hook {
 	t.Helper()
 	h := new(hook)
@@ -109,6 +111,8 @@ func (h *hook) received() []string {
 	return slices.Clone(h.got)
 }
 
+// TestMessage compares the whole message of one event with Amazon's format, and checks what differs
+// for other kinds of events.
 func TestMessage(t *testing.T) {
 	t.Parallel()
 	b := bucketWith(t)
@@ -140,7 +144,8 @@ func TestMessage(t *testing.T) {
 			[]string{`"eventVersion":"2.2"`, `"replicationEventData":{"replicationRuleId":"r",`,
 				`"failureReason":"x"}`}},
 	} {
-		got := string(messageOf(b, "", &rule, tc.name, &tc.c))
+		const anyRegion = ""
+		got := string(messageOf(b, anyRegion, &rule, tc.name, &tc.c))
 		for _, want := range tc.want {
 			if !strings.Contains(got, want) {
 				t.Errorf("%s: %s\nlacks %s", tc.name, got, want)
@@ -149,6 +154,8 @@ func TestMessage(t *testing.T) {
 	}
 }
 
+// TestRules checks which events a rule matches, which event names are valid, and when two rules
+// overlap.
 func TestRules(t *testing.T) {
 	t.Parallel()
 	r := Rule{Prefix: "a/", Suffix: ".jpg", Events: []string{"s3:ObjectCreated:Put", "s3:LifecycleExpiration:*",
@@ -219,6 +226,8 @@ func TestRules(t *testing.T) {
 	}
 }
 
+// TestURLs checks which URLs of targets Check accepts. The table has a part of the expected error,
+// or "" for a valid URL.
 func TestURLs(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
@@ -250,6 +259,8 @@ func TestURLs(t *testing.T) {
 	if err := Check(&account.Target{URL: "mqtt://host/a", Secret: "x"}); !errors.Is(err, fault.Invalid) {
 		t.Errorf("a password without a user: %v", err)
 	}
+
+	// Hosts without a port get the default port of the protocol.
 	_, a, err := parseTarget(&account.Target{URL: "kafka://b1:1,b2,[::1]/t"})
 	if err != nil || !slices.Equal(a.hosts, []string{"b1:1", "b2:9092", "[::1]:9092"}) {
 		t.Errorf("hosts %q, %v", a.hosts, err)
@@ -257,11 +268,12 @@ func TestURLs(t *testing.T) {
 }
 
 // TestDeliver sends events to two targets. While one of them fails, the other must get all events.
-// The first one must get them later, in their order.
+// The failing one must get them later, in their order.
 func TestDeliver(t *testing.T) {
 	t.Parallel()
 	good := newHook(t)
 	bad := newHook(t)
+	// The bucket also has rules for a target of another account, and for one that does not exist.
 	s := newSender(t, account.Target{Name: "good", URL: good.URL}, account.Target{Name: "bad", URL: bad.URL},
 		account.Target{Name: "foreign", URL: bad.URL, Users: []cluster.UserID{1}})
 	b := bucketWith(t, all("good"), all("bad"), all("foreign"), all("missing"))
@@ -276,6 +288,7 @@ func TestDeliver(t *testing.T) {
 			t.Errorf("change %d: left %v, done %q", i, left[i], changes[i].Done)
 		}
 	}
+	// "a0" and "a2" are the first and the second change of the key "a".
 	got := good.received()
 	if slices.Index(got, "a0") > slices.Index(got, "a2") || len(got) != 3 {
 		t.Errorf("the working target got %q", got)
@@ -285,7 +298,7 @@ func TestDeliver(t *testing.T) {
 	}
 
 	// The target works again, but its pause has not ended, so nothing is sent.
-	bad.status.Store(0)
+	bad.status.Store(0) // 0 lets the webhook accept events
 	left, err = s.Deliver(t.Context(), b, changes)
 	if err != nil || !left[0] || bad.received() != nil {
 		t.Errorf("during the pause: %v, %v, %q", left, err, bad.received())
@@ -321,6 +334,8 @@ func TestRefused(t *testing.T) {
 	}
 }
 
+// TestActive checks that a sender with a target is always active, and one without targets only at
+// every 60th call. The gateway calls once a minute, so 600 calls stand for ten hours.
 func TestActive(t *testing.T) {
 	t.Parallel()
 	if !newSender(t, account.Target{Name: "t"}).Active() {
@@ -338,6 +353,8 @@ func TestActive(t *testing.T) {
 	}
 }
 
+// TestValidate checks the result of Validate for each kind of rule, and that a target gets one test
+// event although two rules name it.
 func TestValidate(t *testing.T) {
 	t.Parallel()
 	h := newHook(t)
@@ -345,13 +362,17 @@ func TestValidate(t *testing.T) {
 	down.Close()
 	s := newSender(t, account.Target{Name: "t", URL: h.URL}, account.Target{Name: "down", URL: down.URL},
 		account.Target{Name: "foreign", URL: h.URL, Users: []cluster.UserID{1}})
+	// A function gets no test event, so its rule is valid although its target is down.
 	function := all("down")
 	function.Kind = Function
+	const requestID, hostID = "R", "H"
 	errs, err := s.Validate(t.Context(), bucketWith(t), []Rule{all("t"), all("t"), all("missing"), all("foreign"),
-		all("down"), function}, "R", "H")
+		all("down"), function}, requestID, hostID)
 	if err != nil {
 		t.Fatal(err)
 	}
+
+	// The kind 0 stands for no error.
 	for i, want := range []fault.Kind{0, 0, fault.NotFound, fault.Denied, fault.Unavailable, 0} {
 		ok := errs[i] == nil
 		if want != 0 {
@@ -445,7 +466,8 @@ func TestPauses(t *testing.T) {
 			}
 		}
 
-		// The connection is closed idleTime after its last message.
+		// The connection is closed exactly idleTime after its last message, and not a nanosecond
+		// sooner.
 		time.Sleep(idleTime / 2)
 		_ = send()
 		time.Sleep(idleTime - 1)
@@ -477,13 +499,19 @@ func TestChangedTarget(t *testing.T) {
 			t.Fatalf("left %v, %v", left, err)
 		}
 	}
+
+	// The new URL is not used while the old list of targets is cached.
 	deliver()
 	targets[0].URL = second.URL
 	deliver()
+
+	// The cache has expired, but the targets cannot be read, so the old URL stays in use.
 	now := time.Now().Add(targetsTTL)
 	s.Now = func() time.Time { return now }
 	failed = fault.New(fault.Unavailable, "the name server is unreachable")
 	deliver()
+
+	// The next read succeeds, so the fourth event goes to the new URL.
 	failed = nil
 	now = now.Add(targetsTTL + 1)
 	deliver()

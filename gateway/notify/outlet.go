@@ -44,28 +44,29 @@ type outlet struct {
 	closed  bool
 
 	// After a failure, one message at a time tries the target.
-	pauses int       // how many pauses there were in a row; 0 = the target works
+	pauses int       // how many pauses there were in a row; 0 while the target works
 	until  time.Time // when the pause ends
 	trying bool      // a message is trying the target after a pause
 	cause  error     // the error that has caused the pause
 
-	warned time.Time // when an event that is too large was last logged
+	warned time.Time // when the last warning about a too large event was logged
 
-	failures streak // of messages that the target has not answered
-	oversize streak // of messages that were too large for the target
+	failures streak // the recent failures in which the target has not answered
+	oversize streak // the recent failures in which a message was too large for the target
 }
 
 // streak is a series of failures.
 type streak struct{ first, last time.Time }
 
-// A streak counts as a problem once it has lasted for longStreak, which is longer than the restart
-// of a broker. Waiting events are retried about once a minute, so a streak is over if it has had no
-// failure for staleAfter.
+// A series of failures counts as a problem once it has lasted for longStreak, which is longer than
+// the restart of a broker. Waiting events are retried about once a minute, so the series is over if
+// it has had no failure for staleAfter.
 const (
 	longStreak = time.Minute
 	staleAfter = 5 * time.Minute
 )
 
+// add records a failure. If the last one is older than staleAfter, a new series begins.
 func (s *streak) add(now time.Time) {
 	if now.Sub(s.last) > staleAfter {
 		s.first = now
@@ -73,6 +74,7 @@ func (s *streak) add(now time.Time) {
 	s.last = now
 }
 
+// isProblem reports whether the series of failures has lasted for longStreak, and is not over yet.
 func (s *streak) isProblem(now time.Time) bool {
 	return s.last.Sub(s.first) >= longStreak && now.Sub(s.last) <= staleAfter
 }
@@ -84,7 +86,8 @@ func (o *outlet) fails() bool {
 	return o.failures.isProblem(o.now()) || o.oversize.isProblem(o.now())
 }
 
-// trouble returns why events wait for the target, or nil.
+// trouble returns why events wait for the target: it has failed lately, or events have been too
+// large for it for some time. Otherwise it returns nil.
 func (o *outlet) trouble() error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -119,20 +122,24 @@ func (o *outlet) send(ctx context.Context, m *message) error {
 	}
 	o.metrics.pending.Inc()
 	defer o.metrics.pending.Dec()
+
+	// Take a place in the semaphore that bounds the messages in flight.
 	select {
 	case o.sending <- struct{}{}:
 		defer func() { <-o.sending }()
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	first, err := o.admit()
+
+	// Fail at once if the target is paused after a failure.
+	firstAfterPause, err := o.admit()
 	if err != nil {
 		return err
 	}
 	// Do not let the caller cancel the call. That would close the connection, which other messages
 	// share.
 	err = o.deliver(context.WithoutCancel(ctx), m)
-	o.note(first, err)
+	o.note(firstAfterPause, err)
 	return err
 }
 
@@ -152,8 +159,8 @@ func (o *outlet) admit() (first bool, err error) {
 	return true, nil
 }
 
-// note counts the result of a message, and begins or ends a pause. first is what admit has returned
-// for the message.
+// note counts the result of a message. It pauses the target after a failure, and ends the pauses
+// after an answer. first says that this message was the one to try the target after a pause.
 func (o *outlet) note(first bool, err error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -181,7 +188,8 @@ func (o *outlet) note(first bool, err error) {
 	}
 }
 
-// noteAnswer counts what a working target has said about a message. The caller holds mu.
+// noteAnswer counts and logs what a working target has said about a message: it has accepted it,
+// has refused it for good, or finds it too large. The caller holds mu.
 func (o *outlet) noteAnswer(err error) {
 	switch {
 	case err == nil:
@@ -190,6 +198,7 @@ func (o *outlet) noteAnswer(err error) {
 		o.metrics.refused.Inc()
 		o.log.Error("an event target refuses an event, which is dropped", "target", o.target.Name, logkey.Error, err)
 	default:
+		// The message is too large. Warn about that at most once in lastPause.
 		o.metrics.failed.Inc()
 		o.oversize.add(o.now())
 		if o.now().Sub(o.warned) >= lastPause {
@@ -212,7 +221,8 @@ func (o *outlet) deliver(ctx context.Context, m *message) error {
 	stop := context.AfterFunc(ctx, c.conn.close)
 	err = c.conn.send(ctx, m)
 	timedOut := !stop()
-	o.release(c, timedOut || !hasAnswered(err))
+	broken := timedOut || !hasAnswered(err)
+	o.release(c, broken)
 	return err
 }
 
@@ -239,18 +249,21 @@ func (o *outlet) connect(ctx context.Context) (*opened, error) {
 	}
 	c.users++
 	o.mu.Unlock()
+
+	// The first user opens the connection, outside of the lock. The others wait for it.
 	if isNew {
 		c.conn, c.err = o.open(ctx, &o.target)
 		close(c.ready)
 	}
+	const intact, broken = false, true
 	select {
 	case <-c.ready:
 	case <-ctx.Done():
-		o.release(c, false)
+		o.release(c, intact)
 		return nil, ctx.Err()
 	}
 	if c.err != nil {
-		o.release(c, true)
+		o.release(c, broken)
 		return nil, c.err
 	}
 	return c, nil
@@ -266,8 +279,8 @@ func (o *outlet) release(c *opened, broken bool) {
 	case o.current != c: // the connection was already dropped
 	case broken:
 		o.drop()
-	case c.users > 0:
-	case c.idle == nil:
+	case c.users > 0: // other messages still use the connection
+	case c.idle == nil: // it is idle for the first time, so it has no timer yet
 		c.idle = time.AfterFunc(idleTime, func() {
 			o.mu.Lock()
 			defer o.mu.Unlock()
@@ -299,7 +312,8 @@ func (o *outlet) drop() {
 	})
 }
 
-// close ends the outlet. Messages that are being sent fail.
+// close closes the connection to the target, and waits until that is done. Messages that are being
+// sent fail, and so do later ones.
 func (o *outlet) close() {
 	o.mu.Lock()
 	o.closed = true

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/gomodule/redigo/redis" // go-redis would add 15 MB more to the program
+	"github.com/gomodule/redigo/redis" // go-redis would make the program 15 MB larger
 
 	"ostor/internal/fault"
 )
@@ -20,6 +20,8 @@ type redisConnection struct {
 	args    []any // the command's arguments that come before the message
 }
 
+// openRedis creates a pool of connections to a Redis target, which connects only when a message is
+// sent. The URL's parameter list, stream or channel selects the command.
 func openRedis(_ context.Context, a *address) (connection, error) {
 	options := []redis.DialOption{redis.DialConnectTimeout(connectTimeout), redis.DialReadTimeout(sendTimeout),
 		redis.DialWriteTimeout(sendTimeout), redis.DialUsername(a.user), redis.DialPassword(a.secret)}
@@ -41,7 +43,7 @@ func openRedis(_ context.Context, a *address) (connection, error) {
 		c.args = []any{a.query.Get("list")}
 	case a.query.Get("stream") != "":
 		c.command = "XADD"
-		c.args = []any{a.query.Get("stream"), "*", "event"}
+		c.args = []any{a.query.Get("stream"), "*", "event"} // Redis chooses the entry's id
 	default:
 		c.command = "PUBLISH"
 		c.args = []any{a.query.Get("channel")}
@@ -49,6 +51,7 @@ func openRedis(_ context.Context, a *address) (connection, error) {
 	return c, nil
 }
 
+// redisDatabase returns the number of the database, which is the path of the URL. The default is 0.
 func redisDatabase(a *address) (int, error) {
 	database, err := strconv.Atoi(cmp.Or(a.path, "0"))
 	if err != nil || database < 0 {
@@ -57,6 +60,8 @@ func redisDatabase(a *address) (int, error) {
 	return database, nil
 }
 
+// send runs the target's command with the message as its argument. An entry of a stream also gets
+// the message's id.
 func (c *redisConnection) send(ctx context.Context, m *message) error {
 	conn, err := c.GetContext(ctx)
 	if err != nil {

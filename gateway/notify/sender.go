@@ -76,7 +76,8 @@ func (s *Sender) Active() bool {
 	ctx, cancel := context.WithTimeout(context.Background(), connectTimeout)
 	defer cancel()
 	outlets, err := s.current(ctx, targetsTTL)
-	return err != nil || len(outlets) > 0 || s.idle.Add(1)%60 == 0
+	const callsPerHour = 60
+	return err != nil || len(outlets) > 0 || s.idle.Add(1)%callsPerHour == 0
 }
 
 // Failing returns the names of the targets whose events have been waiting for a minute or more.
@@ -104,7 +105,7 @@ func (s *Sender) Trouble() (err error) {
 }
 
 // DoneID returns the id under which Change.Done lists a target. It is short, so that the ids of all
-// targets that a bucket can have fit into the note of a change.
+// targets that a bucket can have fit into the state that is stored with a change.
 func DoneID(target string) string {
 	sum := sha256.Sum256([]byte(target))
 	return hex.EncodeToString(sum[:8])
@@ -140,17 +141,19 @@ func (s *Sender) Deliver(ctx context.Context, b *cluster.Bucket, changes []Chang
 		names := namesOf(b, c)
 		for r := range conf.Rules {
 			rule := &conf.Rules[r]
-			l := lane{rule.Target(), c.Key}
-			o := rule.outletIn(outlets)
-			if o != nil {
-				l.target = o.target.Name
+			queue := lane{rule.Target(), c.Key}
+			out := rule.outletIn(outlets)
+			if out != nil {
+				// With an ARN of MinIO, the target's name can differ from the one in the rule.
+				queue.target = out.target.Name
 			}
 			name := rule.match(names, c.Key)
-			if name == "" || slices.Contains(c.Done, DoneID(l.target)) {
+			if name == "" || slices.Contains(c.Done, DoneID(queue.target)) {
 				continue
 			}
-			if o == nil || !o.allows(b.Owner) {
-				s.events.WithLabelValues("", "dropped").Inc() // the target was removed, or never existed
+			if out == nil || !out.allows(b.Owner) {
+				// The target does not exist, or the bucket's owner may not use it.
+				s.events.WithLabelValues("", "dropped").Inc()
 				continue
 			}
 			m := message{
@@ -158,7 +161,7 @@ func (s *Sender) Deliver(ctx context.Context, b *cluster.Bucket, changes []Chang
 				id:   idOf(b, rule, name, c),
 				body: messageOf(b, s.regionOf(b), rule, name, c),
 			}
-			lanes[l] = append(lanes[l], item{i, m})
+			lanes[queue] = append(lanes[queue], item{i, m})
 		}
 	}
 
@@ -176,6 +179,8 @@ func (s *Sender) Deliver(ctx context.Context, b *cluster.Bucket, changes []Chang
 					break // the lane's later messages must wait, to stay in order
 				}
 			}
+
+			// Record which changes this target has got, and which must be delivered again.
 			mu.Lock()
 			defer mu.Unlock()
 			for i := range items {
@@ -197,12 +202,13 @@ func (s *Sender) Deliver(ctx context.Context, b *cluster.Bucket, changes []Chang
 // does not take the message.
 func (s *Sender) Validate(ctx context.Context, b *cluster.Bucket, rules []Rule, requestID, hostID string) (
 	errs []error, err error) {
-	outlets, err := s.current(ctx, 0)
+	const maxAge = 0 // read the targets again, because one may just have been added
+	outlets, err := s.current(ctx, maxAge)
 	if err != nil {
 		return nil, err
 	}
 	errs = make([]error, len(rules))
-	tests := map[*outlet][]int{} // the rules for which an outlet is tested
+	tests := map[*outlet][]int{} // the indexes of the rules for which each target is tested
 	for i := range rules {
 		name := rules[i].Target()
 		switch o := rules[i].outletIn(outlets); {
@@ -211,16 +217,19 @@ func (s *Sender) Validate(ctx context.Context, b *cluster.Bucket, rules []Rule, 
 		case !o.allows(b.Owner):
 			errs[i] = fault.New(fault.Denied, "user %s may not use the event target %q", b.Owner, name)
 		case rules[i].Kind != Function && !rules[i].IsOfMinIO():
-			// Functions, and receivers that were written for MinIO, expect no test event.
+			// Only the other rules are tested. Functions, and receivers that were written for
+			// MinIO, expect no test event.
 			tests[o] = append(tests[o], i)
 		}
 	}
+
+	// Send one test event to each target, and give its result to all rules of that target.
 	body := testMessage(b.Name, requestID, hostID, s.Now())
 	var sending sync.WaitGroup
-	for o, of := range tests {
+	for o, indexes := range tests {
 		sending.Go(func() {
 			err := o.send(ctx, &message{key: b.Name, id: rand.Text(), body: body})
-			for _, i := range of {
+			for _, i := range indexes {
 				errs[i] = err
 			}
 		})
@@ -237,8 +246,11 @@ func (s *Sender) Try(ctx context.Context, t *account.Target) error {
 	if err != nil {
 		return err
 	}
+
+	// Close the connection once: on a timeout, which aborts the call, or else after the call.
 	stop := context.AfterFunc(ctx, c.close)
-	err = c.send(ctx, &message{id: rand.Text(), body: testMessage("", "", "", s.Now())})
+	const noBucket, noRequestID, noHostID = "", "", ""
+	err = c.send(ctx, &message{id: rand.Text(), body: testMessage(noBucket, noRequestID, noHostID, s.Now())})
 	if stop() {
 		c.close()
 	}
@@ -257,10 +269,12 @@ func (s *Sender) regionOf(b *cluster.Bucket) string {
 	return s.Region
 }
 
-// current returns the outlets of all targets. It reads the targets again if the cached ones are
-// older than maxAge. If that read fails, it returns the stale outlets, unless maxAge is 0.
+// current returns the outlet that sends to each target, by the target's name. It reads the targets
+// again if the cached ones are older than maxAge. If that read fails, it returns the stale outlets,
+// unless maxAge is 0.
 func (s *Sender) current(ctx context.Context, maxAge time.Duration) (map[string]*outlet, error) {
 	asked := s.Now()
+	// known returns the cached outlets, and whether they are fresh enough.
 	known := func() (map[string]*outlet, bool) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
@@ -269,6 +283,8 @@ func (s *Sender) current(ctx context.Context, maxAge time.Duration) (map[string]
 	if outlets, ok := known(); ok {
 		return outlets, nil
 	}
+
+	// Only one call at a time reads the targets.
 	s.reading.Lock()
 	defer s.reading.Unlock()
 	outlets, ok := known()
@@ -289,8 +305,9 @@ func (s *Sender) current(ctx context.Context, maxAge time.Duration) (map[string]
 	return s.replace(outlets, targets, began)
 }
 
-// replace stores the outlets of targets. It keeps the outlets of targets that did not change, and
-// closes the others. The caller holds reading.
+// replace makes targets the current list of targets, and returns an outlet that sends to each. It
+// keeps the old outlets of targets that did not change, and closes the others. read is when the
+// targets were read. The caller holds s.reading.
 func (s *Sender) replace(old map[string]*outlet, targets []account.Target, read time.Time) (map[string]*outlet, error) {
 	outlets := make(map[string]*outlet, len(targets))
 	for _, t := range targets {

@@ -50,7 +50,7 @@ func isTooLarge(err error) bool {
 
 // address is a target as its URL describes it.
 type address struct {
-	tls    *tls.Config // nil = no TLS; has no server name, so each host is checked against its own
+	tls    *tls.Config // nil without TLS; has no server name, so each host's own name is verified
 	user   string
 	secret string
 	hosts  []string // each as host:port
@@ -62,7 +62,7 @@ type address struct {
 // protocol is a way to reach targets.
 type protocol struct {
 	port, tlsPort string
-	path          string   // what the URL's path means, such as "topic"; "" = the path is optional
+	path          string   // what the URL's path names, such as "topic"; "" if the path is optional
 	parameters    []string // the optional parameters of the URL's query
 	oneOf         []string // the query must have exactly one of these parameters
 	users         bool     // a secret is a password, so it needs a user
@@ -99,7 +99,8 @@ func (a *address) isOn(name string) bool {
 	return on || (err != nil && value != "")
 }
 
-// parseTarget returns how to reach a target.
+// parseTarget parses the URL of a target. It returns the protocol that the scheme names, and the
+// hosts, credentials and parameters with which to connect.
 func parseTarget(t *account.Target) (*protocol, *address, error) {
 	bad := func(format string, args ...any) (*protocol, *address, error) {
 		return nil, nil, fault.New(fault.Invalid, "event target: "+format, args...)
@@ -154,11 +155,11 @@ func parseTarget(t *account.Target) (*protocol, *address, error) {
 		if host == "" {
 			continue
 		}
-		name, own, err := net.SplitHostPort(host)
+		name, ownPort, err := net.SplitHostPort(host)
 		if err != nil {
 			name = strings.Trim(host, "[]")
 		}
-		a.hosts = append(a.hosts, net.JoinHostPort(name, cmp.Or(own, port)))
+		a.hosts = append(a.hosts, net.JoinHostPort(name, cmp.Or(ownPort, port)))
 	}
 
 	// Check the parameters. Those of a webhook are the receiver's business.

@@ -12,6 +12,7 @@ import (
 // show a password.
 func TestParametersOfTargets(t *testing.T) {
 	t.Parallel()
+	// These must be refused. Two of them have the password "hunter2".
 	for _, url := range []string{"amqp://h/?key=a&key=b", "amqp://h/?exchange=e;key=k", "nats://h/s?jetstream=flase",
 		"nats://h/s?jetstream", "nats://h/s?jetsream=1", "nats://h/a.*", "nats://h/a..b", "nats://h/a%20b",
 		"kafka://me@h/t?sasl=scram", "kafka://h/t?sasl=plain", "kafka://h/a/b", "kafka://a,me:hunter2@b/t",
@@ -25,12 +26,16 @@ func TestParametersOfTargets(t *testing.T) {
 	if Check(&account.Target{URL: "https://h/", Secret: "two\nlines"}) == nil {
 		t.Error("a token with a line break is accepted")
 	}
+
+	// These are unusual, but valid.
 	for _, url := range []string{"nats://h/s?jetstream=Off", "nats://h/s?jetstream=", "amqp://h/%2F?key=a%23",
 		"kafka://me@h/t?sasl=SCRAM-SHA-256", "mqtts://me%40home@[::1],[::2]:1/a/", "redis://h?list=l"} {
 		if err := Check(&account.Target{URL: url}); err != nil {
 			t.Errorf("%s: %v", url, err)
 		}
 	}
+
+	// In a stored target, any value turns a switch on, unless it is empty or means false.
 	for value, want := range map[string]bool{"": false, "0": false, "false": false, "1": true, "stored": true} {
 		_, a, err := parseTarget(&account.Target{URL: "nats://h/s?jetstream=" + value})
 		if err != nil || a.isOn("jetstream") != want {
@@ -51,6 +56,8 @@ func TestStoredTargets(t *testing.T) {
 	}
 }
 
+// TestHostsOfTargets checks that each host in a URL gets its own port or the default one, and that
+// IPv6 addresses are understood with a zone and without brackets.
 func TestHostsOfTargets(t *testing.T) {
 	t.Parallel()
 	_, a, err := parseTarget(&account.Target{URL: "amqps://a:,[fe80::1%25eth0],::1,b:1"})
