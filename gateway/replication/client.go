@@ -19,7 +19,7 @@ import (
 
 // bucket sends requests to a bucket.
 type bucket struct {
-	client *s3client.Client // for a bucket of this volume, it has no endpoint and no keys
+	client *s3client.Client // has no endpoint and no keys if the bucket is in this volume
 	name   string
 }
 
@@ -68,29 +68,34 @@ func payloadOf(b []byte) *payload {
 // If body cannot be read, do returns that error, and not what the server says about half a body.
 func (b *bucket) do(ctx context.Context, method, key, query string, h http.Header, body *payload) (
 	*http.Response, error) {
+	// Cancel the request if no bytes move for stallTimeout. end runs when the request has failed,
+	// or when the reply's body is closed.
 	ctx, cancel := context.WithCancelCause(ctx)
 	stall := time.AfterFunc(stallTimeout, func() { cancel(errStalled) })
 	end := func() {
 		stall.Stop()
 		cancel(nil)
 	}
-	q := s3client.Request{Method: method, Bucket: b.name, Key: key, Query: query, Header: http.Header{}}
-	maps.Copy(q.Header, h)
+
+	request := s3client.Request{Method: method, Bucket: b.name, Key: key, Query: query, Header: http.Header{}}
+	maps.Copy(request.Header, h)
 	sent := &watched{stall: stall}
 	if body != nil {
-		q.Header.Set("Content-Md5", base64.StdEncoding.EncodeToString(body.md5))
+		request.Header.Set("Content-Md5", base64.StdEncoding.EncodeToString(body.md5))
 		sent.ReadCloser = io.NopCloser(body)
-		q.Body = sent
-		q.Size = body.size
+		request.Body = sent
+		request.Size = body.size
 	}
-	if q.Size > expectBytes && b.isOutside() {
-		q.Header.Set("Expect", "100-continue")
+	if request.Size > expectBytes && b.isOutside() {
+		request.Header.Set("Expect", "100-continue")
 	}
-	reply, err := b.client.Do(ctx, q)
+	reply, err := b.client.Do(ctx, request)
 	if err == nil {
 		reply.Body = &watched{ReadCloser: reply.Body, stall: stall, closed: end}
 		return reply, nil
 	}
+
+	// The request has failed. Find the error that best says why.
 	defer end()
 	if e, refused := errors.AsType[*s3client.Refusal](err); refused {
 		err = refusal{e}
@@ -117,6 +122,7 @@ type watched struct {
 	err atomic.Pointer[error]
 }
 
+// Read restarts the request's stall timer whenever bytes move, and remembers an error.
 func (w *watched) Read(p []byte) (int, error) {
 	n, err := w.ReadCloser.Read(p)
 	if n > 0 {

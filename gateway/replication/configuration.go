@@ -39,7 +39,7 @@ type Target struct {
 	Region    string
 	AccessKey string
 	KeyID     [8]byte // the id of the cluster key that has encrypted Secret
-	Secret    []byte  // encrypted
+	Secret    []byte  // the secret access key, in encrypted form
 }
 
 // Rule says which objects go to a bucket. A rule of version 1 has a Prefix, one of version 2 a
@@ -68,7 +68,7 @@ type Filter struct {
 
 // Destination is where a rule copies objects to.
 type Destination struct {
-	Bucket       string // an ARN
+	Bucket       string // the ARN of the bucket
 	Account      string `xml:",omitempty" json:",omitempty"`
 	StorageClass string `xml:",omitempty" json:",omitempty"`
 	Translation  *struct {
@@ -115,8 +115,8 @@ const (
 
 func isStatus(s string) bool { return s == enabled || s == "Disabled" }
 
-// ownerOf returns the account that must own a destination in this cluster, or "" if that is not
-// known.
+// ownerOf returns the id of the account that must own the named destination bucket in this cluster,
+// or "" if that is not known. Without a recorded owner, it uses the Account in a rule.
 func (c *Configuration) ownerOf(name string) string {
 	if owner := c.Owners[name]; owner != "" {
 		return owner
@@ -163,6 +163,9 @@ func (c *Configuration) Check() error {
 			return invalidRequest("Number of distinct destination bucket ARNs cannot exceed " +
 				strconv.Itoa(maxDestinations))
 		}
+
+		// Rules of version 1, which have no filter, must all have the same destination. Rules of
+		// version 2 must have different priorities.
 		if r.Filter == nil {
 			withoutFilter++
 			if r.To.Bucket != c.Rules[0].To.Bucket {
@@ -244,6 +247,7 @@ func (r *Rule) checkVersion() error {
 		return nil
 	}
 
+	// A filter has only one of Prefix, Tag and And.
 	f := r.Filter
 	conditions := 0
 	for _, given := range []bool{f.Prefix != nil, f.Tag != nil, f.And != nil} {
@@ -262,18 +266,21 @@ func (r *Rule) checkVersion() error {
 	return s3.CheckTags(tags, s3.MaxObjectTags)
 }
 
+// check validates the destination of a rule: the bucket's ARN, the settings for replication time
+// and metrics, and the change of ownership.
 func (d *Destination) check() error {
 	name, isARN := strings.CutPrefix(d.Bucket, arnPrefix)
-	t := d.Time
-	m := d.Metrics
-	timeEnabled := t != nil && t.Status == enabled
-	metricsEnabled := m != nil && m.Status == enabled
+	timing := d.Time
+	metrics := d.Metrics
+	timeEnabled := timing != nil && timing.Status == enabled
+	metricsEnabled := metrics != nil && metrics.Status == enabled
 	switch {
-	case d.Bucket == "", t != nil && !isStatus(t.Status), m != nil && !isStatus(m.Status):
+	case d.Bucket == "", timing != nil && !isStatus(timing.Status), metrics != nil && !isStatus(metrics.Status):
 		return s3.ErrMalformedXML
 	case !isARN || s3.CheckExistingBucketName(name) != nil:
 		return invalidArgument("Invalid bucket ARN.")
-	case t != nil && t.Minutes != slaMinutes, m != nil && m.Minutes != nil && *m.Minutes != slaMinutes:
+	case timing != nil && timing.Minutes != slaMinutes,
+		metrics != nil && metrics.Minutes != nil && *metrics.Minutes != slaMinutes:
 		return invalidRequest("Time must be 15 minutes.")
 	case timeEnabled && !metricsEnabled:
 		return invalidRequest("Replication Time Control requires replication metrics to be enabled.")
@@ -290,6 +297,7 @@ func (r *Rule) IsEnabled() bool { return r.Status == enabled }
 
 // filter returns the prefix and the tags by which the rule selects objects.
 func (r *Rule) filter() (prefix string, tags []s3.Tag) {
+	// The prefix stands in the rule itself, in its filter, or in the filter's And element.
 	p := r.Prefix
 	if f := r.Filter; f != nil {
 		p = f.Prefix
@@ -315,6 +323,9 @@ type Object struct {
 	DeleteMarker bool
 }
 
+// matches reports whether the rule is enabled and selects the object. The object must have the
+// rule's prefix and all of its tags. An object with SSE-KMS is selected only if the rule asks for
+// such objects.
 func (r *Rule) matches(o *Object) bool {
 	prefix, tags := r.filter()
 	if r.Status != enabled || !strings.HasPrefix(o.Key, prefix) {
@@ -331,7 +342,7 @@ func (r *Rule) matches(o *Object) bool {
 	return !slices.ContainsFunc(tags, isMissing)
 }
 
-// Matches reports whether an object has a destination.
+// Matches reports whether any rule selects the object for replication.
 func (c *Configuration) Matches(o *Object) bool {
 	return slices.ContainsFunc(c.Rules, func(r Rule) bool { return r.matches(o) })
 }
@@ -422,8 +433,8 @@ func encodeReplica(s Status, copies Copies) []byte {
 	return append(s.Encode(), b...)
 }
 
-// ofOriginal is the key under which the Copies of a replica have the bucket and version id of its
-// original.
+// ofOriginal is a special key in the Copies of a replica. Its value is the bucket and the version
+// id of the replica's original.
 const ofOriginal = ""
 
 // ReplicaOf returns the value of cluster.AttrReplica for a replica. of is the value of
@@ -437,7 +448,8 @@ func ReplicaOf(of string) []byte {
 
 const maxOriginalBytes = 200
 
-// copiesOf returns the copies in cluster.AttrReplica.
+// copiesOf returns the copies that a value of cluster.AttrReplica lists. They are JSON, behind two
+// bytes for the format and the status.
 func copiesOf(b []byte) (c Copies) {
 	if len(b) > 2 {
 		// If the list is damaged, the version counts as having no copies. Then changes of its tags

@@ -52,11 +52,16 @@ func (d *delivery) copy(ctx context.Context, rule *Rule, c *change) (id string, 
 	if err := v.checkKey(ctx); err != nil {
 		return "", err
 	}
+
+	// A delete marker is replicated by deleting the key at the destination.
 	if c.entry.DeleteMarker {
-		reply, err := to.send(ctx, http.MethodDelete, c.Key, "", h, nil, nil)
+		const noQuery = ""
+		reply, err := to.send(ctx, http.MethodDelete, c.Key, noQuery, h, nil, nil)
 		c.arrival = arrivalOf(reply)
 		return "", err
 	}
+
+	// Prepare to read the original, and decide who may access a new copy.
 	v.from, err = d.r.source(ctx, d.bucket, d.bucket.Name)
 	if err != nil {
 		return "", unreadable{err}
@@ -70,7 +75,7 @@ func (d *delivery) copy(ctx context.Context, rule *Rule, c *change) (id string, 
 		}
 	}
 
-	at := d.conf.destination(rule.To.BucketName())
+	destination := d.conf.destination(rule.To.BucketName())
 	id = d.copyOf(c, rule)
 	switch {
 	case c.Update != "":
@@ -79,18 +84,19 @@ func (d *delivery) copy(ctx context.Context, rule *Rule, c *change) (id string, 
 	case c.Retry && id != "":
 		// The version is FAILED, but this destination has a copy of it.
 		err = v.refresh(ctx, c, id)
-	case c.Made[at] != "":
+	case c.Made[destination] != "":
 		// An earlier attempt has made the copy, but its tags or locks may be missing.
-		id = c.Made[at]
+		id = c.Made[destination]
 		err = v.finishUpload(ctx, rule, id)
 	default:
 		id, err = v.create(ctx, rule, c)
 		c.arrival = v.arrival
 		if id != "" && err != nil {
+			// Remember the copy, so that the next attempt does not make a second one.
 			if c.Made == nil {
 				c.Made = Copies{}
 			}
-			c.Made[at] = id
+			c.Made[destination] = id
 		}
 	}
 
@@ -102,8 +108,9 @@ func (d *delivery) copy(ctx context.Context, rule *Rule, c *change) (id string, 
 	return id, err
 }
 
-// create makes a new copy.
+// create makes a new copy of the version at the destination, and returns the copy's version id.
 func (v *version) create(ctx context.Context, rule *Rule, c *change) (id string, err error) {
+	// A version with parts, or with the ETag of a multipart object, is copied part by part.
 	if strings.Contains(c.ETag, "-") || c.entry.PartCount > 0 {
 		id, err = v.copyParts(ctx, rule, c.Size)
 	} else {
@@ -122,8 +129,8 @@ func (v *version) create(ctx context.Context, rule *Rule, c *change) (id string,
 		return id, err
 	}
 
-	// On a retry, ostor may have answered with a copy from an earlier attempt, whose tags and locks
-	// are stale.
+	// On a retry, a destination that runs ostor may have answered with a copy from an earlier
+	// attempt, whose tags and locks are stale. Only such a destination reports an arrival.
 	if c.Retry && v.arrival != arrivedUnordered {
 		if err := v.sendChanges(ctx, id); err != nil {
 			// Return no id, so that the next attempt starts over. The destination recognises its
@@ -141,8 +148,8 @@ func (c *change) hasOddMetadata() bool {
 
 // knownMD5 returns the MD5 of a version without parts from its ETag, or nil if the MD5 must be
 // computed. It does not trust the ETag of an imported version, because the ETags of other stores
-// can be anything. Nor does it trust the ETag after an attempt has failed with a doubtful error,
-// such as BadDigest.
+// can be anything. Nor does it trust the ETag after an attempt has failed with an error such as
+// BadDigest, which sets c.Doubted.
 func (c *change) knownMD5() []byte {
 	if _, imported := cluster.ImportOf(c.entry.Attrs); imported || !c.Doubted.IsZero() {
 		return nil
@@ -160,7 +167,7 @@ type version struct {
 	from, to      *bucket
 	key           string
 	attrs         []cluster.Attribute
-	arrival       arrival     // what the destination has said about a new copy
+	arrival       arrival     // whether the destination has made a new copy its current version
 	query         string      // the URL query that selects this version in its own bucket
 	replicaHeader http.Header // the headers for all requests that make or change the copy
 	grants        http.Header // the headers that say who may access a new copy
@@ -182,6 +189,8 @@ func grantHeaders(value []byte) (http.Header, error) {
 	}
 	h := http.Header{}
 	for _, g := range grants {
+		// A grantee is an account or a predefined group. Each permission has one header, which
+		// lists all of its grantees.
 		grantee := "id=" + cluster.UserID(g.Grantee.User).String()
 		if uri := g.Grantee.Kind.URI(); uri != "" {
 			grantee = "uri=" + uri
@@ -195,9 +204,11 @@ func grantHeaders(value []byte) (http.Header, error) {
 	return h, nil
 }
 
-// copyWhole copies a version with one request. sum is its MD5, or nil.
+// copyWhole copies a version with one PUT request, and returns the copy's version id. sum is the
+// MD5 of the content, or nil if it must be computed.
 func (v *version) copyWhole(ctx context.Context, rule *Rule, sum []byte) (id string, err error) {
-	reply, body, err := v.open(ctx, "", sum)
+	const noQuery = ""
+	reply, body, err := v.open(ctx, noQuery, sum)
 	if err != nil {
 		return "", err
 	}
@@ -214,7 +225,7 @@ func (v *version) copyWhole(ctx context.Context, rule *Rule, sum []byte) (id str
 			h[name] = values
 		}
 	}
-	h, err = v.to.send(ctx, http.MethodPut, v.key, "", h, body, nil)
+	h, err = v.to.send(ctx, http.MethodPut, v.key, noQuery, h, body, nil)
 	v.arrival = arrivalOf(h)
 	return headerOf(h, "X-Amz-Version-Id"), err
 }
@@ -235,6 +246,8 @@ func (v *version) open(ctx context.Context, query string, sum []byte) (*http.Res
 	if sum != nil {
 		return reply, &payload{reply.Body, reply.ContentLength, sum}, nil
 	}
+
+	// Compute the MD5. Small content stays in memory, and large content is opened again.
 	defer reply.Body.Close()
 	if reply.ContentLength <= bufferBytes {
 		b, err := io.ReadAll(reply.Body)
@@ -264,6 +277,7 @@ const (
 // headers returns the headers of the request that creates the copy. given are the version's
 // headers. It returns errNoEncryption if the destination would ignore the headers about encryption.
 func (v *version) headers(ctx context.Context, rule *Rule, given http.Header) (http.Header, error) {
+	// Copy the user metadata and the standard headers.
 	h := v.replicaHeader.Clone()
 	maps.Copy(h, v.grants)
 	for name, values := range given {
@@ -278,6 +292,8 @@ func (v *version) headers(ctx context.Context, rule *Rule, given http.Header) (h
 	if rule.To.StorageClass != "" {
 		h.Set("X-Amz-Storage-Class", rule.To.StorageClass)
 	}
+
+	// Add the retention, the tags and the encryption.
 	mode := headerOf(given, modeHeader)
 	until := headerOf(given, untilHeader)
 	if v.retains(h, mode, until) {
@@ -315,7 +331,7 @@ func isAmazon(host string) bool {
 
 // retains reports whether a retention is still in force, so that the caller must send it. S3
 // refuses a retention that has expired, so retains puts an expired one into a header of h that only
-// ostor reads. It also sets v.endsSoon.
+// ostor reads. It sets v.endsSoon if the retention may be over by the destination's clock.
 func (v *version) retains(h http.Header, mode, until string) bool {
 	if mode == "" {
 		return false
@@ -392,7 +408,7 @@ func (v *version) update(ctx context.Context, what, copied string) error {
 	case code == "AccessControlListNotSupported":
 		// The destination has no ACLs, so a new copy would lose its ACL too.
 		return nil
-	case expired && err != nil && retryPeriod(err) == final:
+	case expired && err != nil && retryPeriod(err) == final: // final: no retry would help
 		// The original's retention is over anyway, and the copy keeps a retention of its own.
 		return nil
 	}
@@ -402,7 +418,8 @@ func (v *version) update(ctx context.Context, what, copied string) error {
 // noRetention is the document that removes a retention.
 const noRetention = "<Retention/>"
 
-// subresource returns the document with the tags, the ACL or a lock of the version.
+// subresource reads the document with the tags, the ACL or a lock of the original version. what
+// names the subresource, such as "tagging". A missing lock yields the document noRetention.
 func (v *version) subresource(ctx context.Context, what string) ([]byte, error) {
 	reply, err := v.from.do(ctx, http.MethodGet, v.key, what+"=&"+v.query, nil, nil)
 	if s3client.Code(err) == s3.ErrNoSuchObjectLockConfiguration.Code {
@@ -431,8 +448,8 @@ func (v *version) copyParts(ctx context.Context, rule *Rule, size int64) (id str
 		v.abortUpload(ctx, u.query)
 		return "", err
 	}
-	// A destination that runs ostor has applied all headers of the upload. Sending them again could
-	// overwrite newer tags of its copy.
+	// Only a destination that runs ostor reports an arrival. It has applied all headers of the
+	// upload, and sending them again could overwrite newer tags of its copy.
 	if v.arrival != arrivedUnordered {
 		return id, nil
 	}
@@ -474,6 +491,8 @@ func (v *version) fillUpload(ctx context.Context, query string, size int64) (id 
 		doc.Parts = append(doc.Parts, p)
 		left -= partSize
 	}
+
+	// Complete the upload.
 	text, err := xml.Marshal(&doc)
 	if err != nil {
 		return "", err
@@ -522,12 +541,14 @@ func (v *version) addIgnored(ctx context.Context, asked http.Header, copied stri
 	return nil
 }
 
-// hasProperty reports whether the reply's headers shown confirm what the request's headers asked
-// have set. name is the header to compare. A longer retention is accepted too, because it can be
-// the destination's default.
+// hasProperty reports whether a copy has the tags, retention or legal hold that its upload has
+// asked for. shown has the headers of a HEAD of the copy, and asked those of the upload. name is
+// the header to compare. A longer retention is accepted too, because it can be the destination's
+// default.
 func hasProperty(shown, asked http.Header, name string) bool {
 	switch name {
 	case tagCountHeader:
+		// The reply shows only the number of tags. Each tag in the request has one "=".
 		return shown.Get(name) == strconv.Itoa(strings.Count(asked.Get("X-Amz-Tagging"), "="))
 	case untilHeader:
 		got, _ := time.Parse(time.RFC3339, shown.Get(name)) // zero without a retention

@@ -26,6 +26,8 @@ func NoClass(to *Destination) error {
 func (r *Replicator) CheckOutside(ctx context.Context, conf *Configuration, retains bool) error {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
+
+	// Ask only once for each pair of a destination and a storage class.
 	asked := map[[2]string]bool{}
 	for i := range conf.Rules {
 		rule := &conf.Rules[i]
@@ -50,7 +52,8 @@ func (r *Replicator) CheckOutside(ctx context.Context, conf *Configuration, reta
 
 // lacksLock reports whether a bucket answers that it has no object lock.
 func lacksLock(ctx context.Context, to *bucket) bool {
-	_, err := to.send(ctx, http.MethodGet, "", "object-lock=", nil, nil, nil)
+	const noKey = ""
+	_, err := to.send(ctx, http.MethodGet, noKey, "object-lock=", nil, nil, nil)
 	return s3client.HasCode(err, s3.ErrObjectLockConfigurationNotFound.Code)
 }
 
@@ -58,7 +61,7 @@ func lacksLock(ctx context.Context, to *bucket) bool {
 // beginning an upload and aborting it, which leaves no version behind.
 func lacksClass(ctx context.Context, to *bucket, rule *Rule) bool {
 	class := rule.To.StorageClass
-	if class == "" || class == s3.StorageClasses[0] {
+	if class == "" || class == s3.StorageClasses[0] { // every server has the standard class
 		return false
 	}
 	prefix, _ := rule.filter()

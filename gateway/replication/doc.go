@@ -9,9 +9,9 @@
 // # Guarantees
 //
 //   - Every change reaches its destinations at least once. After a crash, the last one can come
-//     twice. ostor recognises the repeat (order.go), and another server gets two equal versions. A
 //     twice. ostor recognises the repeat (order.go), and another server gets two equal versions. No
 //     change is repeated just because a server of this cluster moves.
+//   - The changes of a key reach a destination in their order. When a destination does not answer,
 //     the others get the changes nevertheless.
 //   - A copy that fails delays only the later changes of its key. A transient error never makes it
 //     FAILED. trouble.go has the rules for errors, and retry.go copies FAILED versions again.

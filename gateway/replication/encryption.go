@@ -17,7 +17,7 @@ const (
 // the rule names none, the copy gets SSE-S3.
 func encrypt(h http.Header, method string, rule *Rule) {
 	switch {
-	case method == "":
+	case method == "": // the original is not encrypted
 	case method == "aws:kms" && rule.To.Encryption != nil:
 		h.Set(sseHeader, method)
 		h.Set(kmsKeyHeader, rule.To.Encryption.KMSKey)
@@ -37,10 +37,12 @@ const encryptsFor = time.Hour
 // upload that is aborted, so it leaves no version behind, and sends no byte of the original.
 func (v *version) checkEncryption(ctx context.Context, copied http.Header) error {
 	method := copied.Get(sseHeader)
-	name := v.to.String() + " " + method
-	if method == "" || !v.to.isOutside() || v.r.encrypting.has(name, v.r.o.Clock()) {
+	cacheKey := v.to.String() + " " + method
+	if method == "" || !v.to.isOutside() || v.r.encrypting.has(cacheKey, v.r.o.Clock()) {
 		return nil
 	}
+
+	// Begin an upload with the same encryption, and see whether the server confirms it.
 	h := http.Header{sseHeader: {method}}
 	if key := copied[kmsKeyHeader]; key != nil {
 		h[kmsKeyHeader] = key
@@ -65,6 +67,6 @@ func (v *version) checkEncryption(ctx context.Context, copied http.Header) error
 	if reply.Get(sseHeader) == "" {
 		return errNoEncryption
 	}
-	v.r.encrypting.add(name, v.r.o.Clock(), encryptsFor)
+	v.r.encrypting.add(cacheKey, v.r.o.Clock(), encryptsFor)
 	return nil
 }

@@ -24,6 +24,8 @@ type foreignServer struct {
 	body     atomic.Value // string
 }
 
+// ServeHTTP answers a wrong signature with the server's region, and a GET with enabled versioning.
+// It records any other request as an upload.
 func (f *foreignServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	lookup := func(context.Context, string) (s3.Credential, error) { return s3.Credential{Secret: "secret"}, nil }
 	_, err := f.verifier.Verify(r, time.Now(), lookup)
@@ -55,16 +57,22 @@ func TestForeignServer(t *testing.T) {
 	server := httptest.NewServer(f)
 	defer server.Close()
 	w, r := newWorld(t)
+
+	// The server has a private address, which must be refused until the setting allows it.
 	target := Target{Endpoint: server.URL, Region: "us-east-1", AccessKey: "key"}
 	_, err := r.Probe(t.Context(), &target, "secret", "copies")
 	if err == nil || !strings.Contains(err.Error(), "private") {
 		t.Errorf("a private address: %v", err)
 	}
 	w.local = true
+
+	// The probe corrects the target's region.
 	versioned, err := r.Probe(t.Context(), &target, "secret", "copies")
 	if !versioned || err != nil || target.Region != "eu-central-1" {
 		t.Fatalf("got %t, %v and the region %s", versioned, err, target.Region)
 	}
+
+	// Copy a version, whose content is its sequence number 7.
 	prefix := ""
 	conf := Configuration{
 		Rules:   []Rule{{Prefix: &prefix, Status: enabled, To: Destination{Bucket: arnPrefix + "copies"}}},
@@ -73,7 +81,8 @@ func TestForeignServer(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := w.add(7, false)
+	const isMarker = false
+	c := w.add(7, isMarker)
 	notes, err := r.Deliver(t.Context(), &cluster.Bucket{Name: "from",
 		Attrs: []cluster.Attribute{{ID: cluster.AttrReplication, Value: value}}}, []cluster.Change{c})
 	if err != nil || notes[0] != nil {
@@ -82,6 +91,8 @@ func TestForeignServer(t *testing.T) {
 	if got := f.last.Load(); got == nil || got.URL.Path != "/copies/k" || f.body.Load() != "7" {
 		t.Errorf("the server got %+v with the body %v", got, f.body.Load())
 	}
+
+	// The version records the id that the server has given to the copy.
 	copies := copiesOf(cluster.GetAttribute(w.entries[7].Attrs, cluster.AttrReplica))
 	if copies[server.URL+"/copies"] != "an/id+of=theirs" {
 		t.Errorf("the copies are %v", copies)

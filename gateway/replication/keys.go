@@ -19,16 +19,17 @@ var (
 	errContentDropped = errors.New("the destination has dropped the content, because the key ends with a slash")
 )
 
-// keepsKeysFor is how long the result is cached that a destination does not change a certain kind
-// of key.
+// keepsKeysFor is how long the gateway remembers that a destination leaves a certain kind of
+// unusual key unchanged.
 const keepsKeysFor = time.Hour
 
 // checkKey returns errKeyChanged if another server would change a key. The check is an upload that
 // is aborted: its reply names the key as the server has understood it.
 func (v *version) checkKey(ctx context.Context) error {
+	// Check only keys that look like unclean paths, and each kind of them only once in a while.
 	kind := oddities(v.key)
-	name := v.to.String() + " " + kind
-	if kind == "" || !v.to.isOutside() || v.r.keepingKeys.has(name, v.r.o.Clock()) {
+	cacheKey := v.to.String() + " " + kind
+	if kind == "" || !v.to.isOutside() || v.r.keepingKeys.has(cacheKey, v.r.o.Clock()) {
 		return nil
 	}
 	if strings.Contains(kind, ".") {
@@ -36,10 +37,12 @@ func (v *version) checkKey(ctx context.Context) error {
 		// object, even into other buckets. Detect that with a random key that ends in "/..". No
 		// object has this key, so a HEAD succeeds only if the server resolves it to the bucket
 		// itself.
-		_, err := v.to.send(ctx, http.MethodHead, rand.Text()+"/..", "", nil, nil, nil)
+		const noQuery = ""
+		_, err := v.to.send(ctx, http.MethodHead, rand.Text()+"/..", noQuery, nil, nil, nil)
 		if err == nil {
 			return errKeyChanged
 		}
+		// A refusal shows that the key was not resolved. After other errors, try again later.
 		status := statusOf(err)
 		refused := status/100 == 4 || retryPeriod(err) == final
 		if !refused || status == http.StatusTooManyRequests {
@@ -64,7 +67,7 @@ func (v *version) checkKey(ctx context.Context) error {
 	if u.key != "" && punctuation(u.key) != punctuation(v.key) && decoded != v.key {
 		return errKeyChanged
 	}
-	v.r.keepingKeys.add(name, v.r.o.Clock(), keepsKeysFor)
+	v.r.keepingKeys.add(cacheKey, v.r.o.Clock(), keepsKeysFor)
 	return nil
 }
 
@@ -74,6 +77,8 @@ func oddities(key string) (kinds string) {
 	if strings.HasPrefix(key, "/") {
 		kinds = "/ "
 	}
+
+	// Put a slash at both ends, so that "." and ".." are found as the first or last segment too.
 	path := "/" + strings.TrimPrefix(key, "/")
 	if !strings.HasSuffix(path, "/") {
 		path += "/"
@@ -105,7 +110,10 @@ func (v *version) checkContent(ctx context.Context, id string, size int64) error
 	if !mayBeFolder || size == 0 {
 		return nil
 	}
-	h, err := v.to.send(ctx, http.MethodHead, v.key, "", nil, nil, nil)
+
+	// Ask for the size of what the server has stored.
+	const noQuery = ""
+	h, err := v.to.send(ctx, http.MethodHead, v.key, noQuery, nil, nil, nil)
 	switch {
 	case statusOf(err) == http.StatusForbidden: // the access key may only upload, so the check is impossible
 		return nil

@@ -24,16 +24,16 @@ func TestKeysAsPaths(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		key := strings.TrimPrefix(r.URL.Path, "/copies/")
 		switch {
-		case r.Method == http.MethodPost:
+		case r.Method == http.MethodPost: // begins an upload, and echoes the key
 			if cleans.Load() {
 				key = strings.TrimPrefix(strings.NewReplacer(`\`, "/", "//", "/").Replace(key), "/")
 			}
 			fmt.Fprintf(w, "<R><Key>%s</Key><UploadId>1</UploadId></R>", strings.ReplaceAll(key, "\x01", "&#x1;"))
 		case r.Method == http.MethodHead && !cleans.Load():
 			w.WriteHeader(http.StatusNotFound)
-		case r.Method == http.MethodHead:
+		case r.Method == http.MethodHead: // a cleaning server finds an empty folder
 			w.Header().Set("Content-Length", "0")
-		case r.URL.RawQuery == "":
+		case r.URL.RawQuery == "": // writes a copy; a folder gets no version id
 			writes.Add(1)
 			if !cleans.Load() || !strings.HasSuffix(key, "/") {
 				w.Header().Set("X-Amz-Version-Id", "1")
@@ -41,11 +41,15 @@ func TestKeysAsPaths(t *testing.T) {
 		}
 	}))
 	defer server.Close()
+
+	// All keys arrive if the server keeps them. If it cleans them, only the ordinary "a/b..c/.d"
+	// does.
+	const object, deleteMarker = false, true
 	for _, clean := range []bool{false, true} {
 		cleans.Store(clean)
 		for _, key := range []string{"a//b", "/a", "a/../b", "./a", "a/b/..", `a\b`, "a//\x01", "dir/", "a/b..c/.d"} {
 			w, r := newWorld(t)
-			c := w.add(1, false)
+			c := w.add(1, object)
 			c.Key = key
 			writes.Store(0)
 			want := Completed
@@ -67,7 +71,7 @@ func TestKeysAsPaths(t *testing.T) {
 
 	// A delete marker must not be sent under a changed key either.
 	w, r := newWorld(t)
-	marker := w.add(1, true)
+	marker := w.add(1, deleteMarker)
 	marker.Key = "a//b"
 	writes.Store(0)
 	d := &delivery{r: r, conf: &Configuration{Targets: map[string]Target{"copies": {Endpoint: server.URL}}},
@@ -90,7 +94,8 @@ func TestFalseSuccess(t *testing.T) {
 			io.WriteString(w, text)
 		}))
 		w, r := newWorld(t)
-		if w.deliverOutside(r, server.URL, w.add(1, false)) {
+		const isMarker = false
+		if w.deliverOutside(r, server.URL, w.add(1, isMarker)) {
 			t.Errorf("%q: the status is %v", text, w.status(1))
 		}
 		server.Close()

@@ -39,7 +39,8 @@ func (d *delivery) replicaHeaders(c *change, known string) http.Header {
 	}
 }
 
-// arrival is what a destination has said about a new copy.
+// arrival says whether a new copy has become the current version at its destination. Only a
+// destination that runs ostor reports that.
 type arrival uint8
 
 const (
@@ -48,7 +49,8 @@ const (
 	arrivedBehind                   // the destination has a newer version
 )
 
-// arrivalOf reads the headers of the reply to a new copy.
+// arrivalOf reads from the headers of a destination's reply whether a new copy has become the
+// current version there.
 func arrivalOf(reply http.Header) arrival {
 	switch headerOf(reply, s3.ReplicaCurrentHeader) {
 	case "true":
@@ -70,7 +72,9 @@ var replicated = []struct {
 	{cluster.AttrACL, "acl"},
 }
 
-// Subresource returns the value of Note.Update for a change of an attribute.
+// Subresource returns the S3 subresource, such as "tagging", through which the object attribute id
+// is replicated. That is the value for Note.Update. It returns "" for an attribute that is not
+// replicated.
 func Subresource(id uint16) string {
 	for _, r := range replicated {
 		if r.id == id {
@@ -82,9 +86,10 @@ func Subresource(id uint16) string {
 
 // updateHeaders returns the headers of a request that changes a subresource of the copy.
 //
-// The stamp, by which the destination orders changes, is read before the value that is sent with
-// it. So the value can be newer than the stamp. That does no harm: the newer change has a later
-// stamp, and reaches the destination too.
+// The request gets the attribute's stamp, by which a destination that runs ostor orders the changes
+// of that attribute. The stamp is read before the value that is sent with it. So the value can be
+// newer than the stamp. That does no harm: the newer change has a later stamp, and reaches the
+// destination too.
 func (v *version) updateHeaders(subresource string) http.Header {
 	h := v.replicaHeader.Clone()
 	for _, r := range replicated {
@@ -103,6 +108,7 @@ func (v *version) sendChanges(ctx context.Context, copied string) error {
 		if r.id == cluster.AttrACL && !v.keepsACL {
 			continue
 		}
+		// Only an attribute that was changed after the write has a stamp.
 		if _, changed := replicaorder.StampOf(v.attrs, r.id); !changed {
 			continue
 		}

@@ -19,17 +19,19 @@ import (
 // world is a fake cluster with a source bucket "from" and the destinations "one" and "two". The
 // content of each version is its sequence number.
 type world struct {
-	expires  bool // the bucket has lifecycle rules
+	expires  bool // the source bucket has lifecycle rules
 	t        *testing.T
 	entries  map[uint64]cluster.Entry // by the sequence of the version
 	latest   uint64                   // sequence of the current version
-	answer   map[string]int           // the status that writes to each bucket get; 0 = 200
+	answer   map[string]int           // the status that writes to each bucket get; 0 stands for 200
 	requests []string                 // the requests that changed something
 	now      time.Time
-	local    bool // local addresses are allowed
+	local    bool // destinations may have private addresses
 	events   []string
 }
 
+// RoundTrip answers the Replicator's requests. A GET returns the version's sequence number as its
+// content. A write gets the status in w.answer, or else succeeds and is recorded.
 func (w *world) RoundTrip(r *http.Request) (*http.Response, error) {
 	body, err := io.ReadAll(r.Body)
 	if err != nil {
@@ -50,13 +52,14 @@ func (w *world) RoundTrip(r *http.Request) (*http.Response, error) {
 	return reply, nil
 }
 
+// newWorld returns an empty fake cluster, and a Replicator that works on it.
 func newWorld(t *testing.T) (*world, *Replicator) {
 	w := &world{t: t, entries: map[uint64]cluster.Entry{}, answer: map[string]int{}, now: time.Now()}
 	return w, New(Options{
 		Local: func(context.Context, cluster.UserID) (http.RoundTripper, error) { return w, nil },
 		Entry: func(_ context.Context, c *cluster.Change) (cluster.Entry, error) {
 			sequence := c.Version.Sequence
-			if sequence == 0 {
+			if sequence == 0 { // the current version is asked for
 				sequence = w.latest
 			}
 			e, ok := w.entries[sequence]
@@ -98,8 +101,9 @@ func (w *world) add(sequence uint64, marker bool) cluster.Change {
 	return c
 }
 
-// deliver delivers changes with a rule for each destination, and stores the returned notes in them.
-// It returns how many changes must be delivered again.
+// deliver passes changes to r.Deliver, with one rule for each of the destinations "one" and "two".
+// Only "one" has a ReplicationTime. deliver stores the state that Deliver returns in the changes,
+// and returns how many of them must be delivered again.
 func (w *world) deliver(r *Replicator, list []cluster.Change) (left int) {
 	w.t.Helper()
 	prefix := ""
@@ -144,6 +148,7 @@ func (w *world) expect(when string, want ...string) {
 	w.requests = nil
 }
 
+// status returns the stored replication status of the version with this sequence number.
 func (w *world) status(sequence uint64) Status {
 	return StatusOf(cluster.GetAttribute(w.entries[sequence].Attrs, cluster.AttrReplica))
 }
@@ -153,21 +158,24 @@ func (w *world) status(sequence uint64) Status {
 func TestRepeated(t *testing.T) {
 	t.Parallel()
 	w, r := newWorld(t)
-	list := []cluster.Change{w.add(1, false), w.add(2, true), w.add(3, false)}
+	const object, deleteMarker = false, true
+	list := []cluster.Change{w.add(1, object), w.add(2, deleteMarker), w.add(3, object)}
 	w.deliver(r, slices.Clone(list))
 	w.expect("at first", "PUT one 1", "PUT two 1", "DELETE one", "DELETE two", "PUT one 3", "PUT two 3")
 	if n := w.deliver(r, list); n != 0 || w.status(1) != Completed || w.status(3) != Completed {
 		t.Errorf("%d changes must come again, the statuses are %v and %v", n, w.status(1), w.status(3))
 	}
-	w.expect("again")
+	w.expect("again") // the second delivery writes nothing
 }
 
-// TestStatusNotStored fails to store the status of a version, and then loses the notes as in a
-// crash. The version must still learn the ids of its copies, because its later changes need them.
+// TestStatusNotStored fails to store the status of a version, and then loses the state of the
+// changes, as in a crash. The version must still learn the ids of its copies, because its later
+// changes need them.
 func TestStatusNotStored(t *testing.T) {
 	t.Parallel()
 	w, r := newWorld(t)
-	list := []cluster.Change{w.add(1, false), w.add(2, false)}
+	const isMarker = false
+	list := []cluster.Change{w.add(1, isMarker), w.add(2, isMarker)}
 	setReplica := r.o.SetReplica
 	r.o.SetReplica = func(ctx context.Context, c *cluster.Change, value []byte) error {
 		if c.Version.Sequence == 1 {
@@ -175,7 +183,7 @@ func TestStatusNotStored(t *testing.T) {
 		}
 		return setReplica(ctx, c, value)
 	}
-	w.deliver(r, slices.Clone(list))
+	w.deliver(r, slices.Clone(list)) // the clone takes the returned state with it
 
 	r.o.SetReplica = setReplica
 	if n := w.deliver(r, list); n != 0 {
@@ -194,12 +202,15 @@ func TestStatusNotStored(t *testing.T) {
 func TestOneAway(t *testing.T) {
 	t.Parallel()
 	w, r := newWorld(t)
-	list := []cluster.Change{w.add(1, false), w.add(2, true), w.add(3, false)}
+	const object, deleteMarker = false, true
+	list := []cluster.Change{w.add(1, object), w.add(2, deleteMarker), w.add(3, object)}
 	w.answer["one"] = http.StatusServiceUnavailable
 	if n := w.deliver(r, list); n != 3 || w.status(3) == Completed {
 		t.Errorf("%d changes must come again, want 3; the status is %v", n, w.status(3))
 	}
 	w.expect("one is unavailable", "PUT two 1", "DELETE two", "PUT two 3")
+
+	// The destination is back, but gets nothing until its pause is over.
 	w.answer["one"] = 0
 	w.deliver(r, list)
 	w.expect("one is back, but the backoff lasts")
@@ -216,7 +227,8 @@ func TestRefused(t *testing.T) {
 	t.Parallel()
 	w, r := newWorld(t)
 	w.answer["one"] = http.StatusForbidden
-	list := []cluster.Change{w.add(1, false), w.add(2, false)}
+	const isMarker = false
+	list := []cluster.Change{w.add(1, isMarker), w.add(2, isMarker)}
 	delete(w.entries, 2)
 	if n := w.deliver(r, list); n != 0 || w.status(1) != Failed {
 		t.Errorf("%d changes must come again; the status is %v", n, w.status(1))
@@ -229,13 +241,14 @@ func TestRefused(t *testing.T) {
 func TestLate(t *testing.T) {
 	t.Parallel()
 	w, r := newWorld(t)
-	list := []cluster.Change{w.add(1, false)}
+	const isMarker = false
+	list := []cluster.Change{w.add(1, isMarker)}
 	w.answer["one"] = http.StatusServiceUnavailable
 	for range 4 {
 		w.deliver(r, list)
 		w.now = w.now.Add(20 * time.Minute)
 	}
-	w.answer["one"] = 0
+	w.answer["one"] = 0 // the destination is back
 	if n := w.deliver(r, list); n != 0 {
 		t.Errorf("%d changes must come again", n)
 	}
@@ -251,18 +264,24 @@ func TestLate(t *testing.T) {
 func TestHistory(t *testing.T) {
 	t.Parallel()
 	w, r := newWorld(t)
+	const isMarker = false
+	// old returns the change that copies a version which existed before the rule.
 	old := func(sequence uint64) cluster.Change {
-		c := w.add(sequence, false)
+		c := w.add(sequence, isMarker)
 		c.Kind = cluster.ChangeUpdated
 		c.Note = (&Note{Old: true}).Encode()
 		return c
 	}
-	list := []cluster.Change{old(1), w.add(3, false), old(2)}
+
+	// Version 2 comes after version 3, so it gets no copy and no status.
+	list := []cluster.Change{old(1), w.add(3, isMarker), old(2)}
 	w.latest = 3
 	if n := w.deliver(r, list); n != 0 || w.status(1) != Completed || w.status(2) != 0 {
 		t.Errorf("%d changes must come again, the statuses are %v and %v", n, w.status(1), w.status(2))
 	}
 	w.expect("at first", "PUT one 1", "PUT two 1", "PUT one 3", "PUT two 3")
+
+	// A later delivery does not copy it either.
 	w.deliver(r, []cluster.Change{old(2)})
 	w.expect("after the newest")
 }

@@ -69,8 +69,8 @@ type Replicator struct {
 	encrypting         expiringSet // destinations that have passed checkEncryption
 	keepingKeys        expiringSet // pairs of a destination and a kind of key that have passed checkKey
 
-	// localFailure is the last failure of a copy to a bucket of this store, and failure is the last
-	// other failure. See LocalTrouble.
+	// localFailure is the last failure of a copy to a bucket of this store. failure is the last
+	// failure of any other kind. [Replicator.Trouble] reports them.
 	failure, localFailure atomic.Pointer[failure]
 }
 
@@ -110,7 +110,8 @@ type Note struct {
 
 	// Retry says that the version was FAILED, and is being copied again. Old is set too.
 	Retry bool `json:"retry,omitempty"`
-	// Hides has the destinations where the copy may hide a newer version.
+	// Hides has the destinations where this version's copy has arrived late, and so may hide a
+	// newer version.
 	Hides []string `json:"hides,omitempty"`
 	// Made has the copies that exist, but may lack the tags or locks of their upload.
 	Made Copies `json:"made,omitempty"`
@@ -128,12 +129,13 @@ func (n *Note) Encode() []byte {
 	return b
 }
 
-// maxNotedTags is the total size of keys and values up to which a note keeps all tags of its
+// maxNotedTags is the total size of tag keys and values up to which a [Note] keeps all tags of its
 // version.
 const maxNotedTags = 256
 
-// Shorten drops the tags that no rule of c filters by, if the note's tags are large. Otherwise ten
-// tags could exceed cluster.MaxNoteBytes. c is nil if the bucket has no rules.
+// Shorten drops the tags that no rule of c filters by, if the tags in n are large. Otherwise ten
+// tags could make n too large to be stored with its change (cluster.MaxNoteBytes). c is nil if the
+// bucket has no rules.
 func (n *Note) Shorten(c *Configuration) {
 	size := 0
 	for _, t := range n.Tags {
@@ -156,7 +158,7 @@ type change struct {
 	Note
 	entry   cluster.Entry
 	copies  Copies  // the known copies of the version
-	arrival arrival // what the destination has said about the copy of the last attempt
+	arrival arrival // whether the last attempt's copy became the destination's current version
 	gone    bool    // the version does not exist any more, or the change repeats an earlier one
 	sent    bool    // all destinations have the change, or cannot get it
 	ended   bool    // the version's status is stored, and the events are published
@@ -168,7 +170,7 @@ type delivery struct {
 	bucket *cluster.Bucket
 	conf   *Configuration
 	list   []change
-	sent   map[string]cluster.VersionID // the last new version that a destination has got in this delivery
+	sent   map[string]cluster.VersionID // the last new version that each destination has got in this delivery
 	waits  map[string]bool              // the destinations that get no more changes in this delivery
 
 	// newest has, for each destination, the index in list of the last new version that the
@@ -179,7 +181,9 @@ type delivery struct {
 	last cluster.VersionID // the newest version among the changes that were handled so far
 }
 
-// Deliver implements changes.Deliverer.
+// Deliver implements changes.Deliverer. It sends the waiting changes of one key to their
+// destinations. For each change, it returns nil if the change is finished, and otherwise an encoded
+// [Note] with which the change must be delivered again.
 func (r *Replicator) Deliver(ctx context.Context, b *cluster.Bucket, all []cluster.Change) ([][]byte, error) {
 	conf, err := r.configurationOf(ctx, b)
 	if err != nil {
@@ -195,7 +199,7 @@ func (r *Replicator) Deliver(ctx context.Context, b *cluster.Bucket, all []clust
 		newest: map[string]int{},
 	}
 
-	// Load the note and the version of each change.
+	// Load the stored state and the version of each change.
 	for i := range all {
 		c := &d.list[i]
 		c.Change = &all[i]
@@ -206,19 +210,19 @@ func (r *Replicator) Deliver(ctx context.Context, b *cluster.Bucket, all []clust
 			return nil, err
 		}
 		if c.Kind == cluster.ChangeCreated {
-			for at := range c.copies {
-				d.newest[at] = i
+			for destination := range c.copies {
+				d.newest[destination] = i
 			}
 		}
 	}
 
-	// Send the changes in their order.
+	// Send the changes in their order. Then make sure that no late copy hides a newer version.
 	for i := range d.list {
 		d.advance(ctx, i)
 	}
 	d.uncover(ctx)
 
-	// Return a note for each change that must be delivered again.
+	// Return the state of each change that must be delivered again.
 	notes := make([][]byte, len(all))
 	for i := range d.list {
 		if c := &d.list[i]; !d.end(ctx, c) {
@@ -248,12 +252,13 @@ func (d *delivery) advance(ctx context.Context, i int) {
 	// its copies.
 	if c.Kind == cluster.ChangeUpdated {
 		if err := d.read(ctx, c); err != nil {
-			d.warn(c, "", err)
+			const noDestination = ""
+			d.warn(c, noDestination, err)
 			d.postpone()
 			return
 		}
 	}
-	// An old version needs no copy if an earlier change is copying the same version.
+	// A version that is older than its rule needs no copy if an earlier change is copying it.
 	if c.Old && d.unfinished(c) != nil {
 		c.gone = true
 	}
@@ -297,7 +302,9 @@ func (d *delivery) read(ctx context.Context, c *change) (err error) {
 	return err
 }
 
-// unfinished returns an earlier change that is still copying the version of c, or nil.
+// unfinished returns an earlier change of this delivery that is still copying the version of c, or
+// nil. It returns nil unless c refers to a version that existed before, as an update or a retry
+// does.
 func (d *delivery) unfinished(c *change) *change {
 	if c.Kind != cluster.ChangeUpdated {
 		return nil
@@ -318,7 +325,8 @@ func (d *delivery) unfinished(c *change) *change {
 // deliver sends change i to the destinations that do not have it. It reports whether all have it
 // now.
 func (d *delivery) deliver(ctx context.Context, c *change, i int) bool {
-	// An earlier change may already have done what an old version or a retry asks for.
+	// An earlier change may already have copied a version that is older than its rule, or may have
+	// cleared the status of a version that is to be retried.
 	alreadyCopied := c.Old && c.status() == Completed
 	nothingToRetry := c.Retry && c.status() == 0
 	if alreadyCopied || nothingToRetry {
@@ -326,41 +334,45 @@ func (d *delivery) deliver(ctx context.Context, c *change, i int) bool {
 		return true
 	}
 
-	// Do not copy an old version after a newer one, because the copy would hide the newer version.
-	// Clear the version's status instead, unless it is FAILED.
+	// Do not copy a version that is older than its rule after a newer version, because the copy
+	// would hide that one. Clear the version's status instead, unless it is FAILED.
 	if c.Old && !c.Retry {
 		overtaken, err := d.isOvertaken(ctx, c)
 		if err != nil {
-			d.warn(c, "", err)
+			const noDestination = ""
+			d.warn(c, noDestination, err)
 			return false
 		}
 		if overtaken {
 			if c.entry.DeleteMarker || c.status() == Failed {
 				c.gone = true
 			} else {
-				c.gone = d.store(ctx, c, 0, nil)
+				const noStatus = 0
+				c.gone = d.store(ctx, c, noStatus, nil)
 			}
 			return false
 		}
 	}
+
+	// Send the change to each destination that still lacks it.
 	if c.Done == nil {
 		c.Done = Copies{}
 	}
 	all := true
 	for _, rule := range d.rulesFor(c) {
-		at := d.conf.destination(rule.To.BucketName())
-		if _, done := c.Done[at]; done {
+		destination := d.conf.destination(rule.To.BucketName())
+		if _, done := c.Done[destination]; done {
 			continue
 		}
 		// After a crash, skip a version or delete marker if the destination has it, or has a later
 		// version.
-		newest, ok := d.newest[at]
+		newest, ok := d.newest[destination]
 		delivered := ok && i <= newest
 		if delivered && c.Update == "" && !c.Retry {
-			c.Done[at] = c.copies[at]
+			c.Done[destination] = c.copies[destination]
 			continue
 		}
-		if d.mustWait(at, c.Key) || !d.attempt(ctx, rule, c) {
+		if d.mustWait(destination, c.Key) || !d.attempt(ctx, rule, c) {
 			all = false
 			d.noteLate(c, rule)
 		}
@@ -378,7 +390,7 @@ func (d *delivery) deliver(ctx context.Context, c *change, i int) bool {
 // change now or will never get it, and false if the change must be retried.
 func (d *delivery) attempt(ctx context.Context, rule *Rule, c *change) bool {
 	to := rule.To.BucketName()
-	at := d.conf.destination(to)
+	destination := d.conf.destination(to)
 	c.arrival = arrivedUnordered
 	id, err := d.copy(ctx, rule, c)
 	// The read of the original may have failed because somebody has deleted the version.
@@ -388,6 +400,8 @@ func (d *delivery) attempt(ctx context.Context, rule *Rule, c *change) bool {
 			return true
 		}
 	}
+
+	// After a failure, wait for a retry or give up. Count a final outcome, and add its events.
 	if err != nil {
 		d.warn(c, to, err)
 		if !d.givesUp(c, err) {
@@ -398,29 +412,31 @@ func (d *delivery) attempt(ctx context.Context, rule *Rule, c *change) bool {
 		d.addEvent(c, rule, changes.ReplicationFailed, reasonOf(err))
 		c.Failed = true
 	} else {
+		const noReason = ""
 		d.r.o.Copied(c.Size, d.r.o.Clock().Sub(c.Time))
-		d.addEvent(c, rule, changes.Replicated, "")
+		d.addEvent(c, rule, changes.Replicated, noReason)
 		if d.isLate(c, rule) {
-			d.addEvent(c, rule, changes.ReplicatedLate, "")
+			d.addEvent(c, rule, changes.ReplicatedLate, noReason)
 		}
 	}
 
-	// The destination is done with this change.
-	id = cmp.Or(id, c.Made[at])
-	delete(c.Made, at)
-	c.Done[at] = cmp.Or(id, c.copies[at])
+	// The destination is done with this change. Record the id of its copy, which is "" if it has
+	// none.
+	id = cmp.Or(id, c.Made[destination])
+	delete(c.Made, destination)
+	c.Done[destination] = cmp.Or(id, c.copies[destination])
 
-	// Note whether a new copy has become the destination's current version, and may hide a newer
-	// one.
+	// Record whether a new copy has become the destination's current version, and may hide a newer
+	// one. That is not so if the destination has said that it has a newer version.
 	if c.arrival == arrivedBehind {
 		return true
 	}
 	arrived := err == nil || id != ""
-	onlyRefreshed := c.Retry && c.copies[at] != ""
+	onlyRefreshed := c.Retry && c.copies[destination] != ""
 	if arrived && c.Update == "" && !onlyRefreshed {
-		d.sent[at] = c.Version
+		d.sent[destination] = c.Version
 		if c.Retry && !c.entry.Latest {
-			c.Hides = append(c.Hides, at)
+			c.Hides = append(c.Hides, destination)
 		}
 	}
 	return true
@@ -436,7 +452,7 @@ func (d *delivery) end(ctx context.Context, c *change) bool {
 	switch {
 	case len(c.Hides) > 0:
 		// The change must stay in the queue until no copy hides a newer version.
-	case c.gone:
+	case c.gone: // the version was deleted, or needs no copy
 		done = true
 	case c.sent:
 		done = d.storeResult(ctx, c)
@@ -446,7 +462,8 @@ func (d *delivery) end(ctx context.Context, c *change) bool {
 	return c.ended
 }
 
-// storeResult stores the status that follows from a change. It reports whether that has succeeded.
+// storeResult stores the replication status of a version after its change was sent to all
+// destinations. It returns false if the status could not be stored.
 func (d *delivery) storeResult(ctx context.Context, c *change) bool {
 	if c.entry.DeleteMarker {
 		return true // a delete marker has no attribute for a status
@@ -465,28 +482,32 @@ func (d *delivery) storeResult(ctx context.Context, c *change) bool {
 		return d.store(ctx, c, Failed, c.copies)
 	}
 
-	// Only a retry, or the copy of an old version, can clear the status FAILED.
+	// Only a retry, or the copy of a version that is older than its rule, can clear the status
+	// FAILED. Both have c.Old set.
 	staysFailed := c.status() == Failed && !c.Old
 	switch {
 	case c.Failed || staysFailed:
 		return d.store(ctx, c, Failed, c.Done)
 	case len(c.Done) == 0: // the rule was removed meanwhile
-		return d.store(ctx, c, 0, nil)
+		const noStatus = 0
+		return d.store(ctx, c, noStatus, nil)
 	}
 	return d.store(ctx, c, Completed, c.Done)
 }
 
 // isOvertaken reports whether a destination may already have a newer version of the key than the
-// change's old version. That newer version must stay the current one there.
+// one that c is about to copy. That newer version must stay the current one there.
 func (d *delivery) isOvertaken(ctx context.Context, c *change) (bool, error) {
 	if c.entry.Latest {
 		return false, nil
 	}
+	// An earlier change of this delivery has handled a newer version.
 	if c.Version.Compare(d.last) < 0 {
 		return true, nil
 	}
 
-	// Check whether the key's current version has any copies.
+	// Check whether the key's current version has any copies. A change without a version stands for
+	// the current one.
 	newest, err := d.r.o.Entry(ctx, &cluster.Change{Bucket: c.Bucket, Key: c.Key})
 	if fault.KindOf(err) == fault.NotFound {
 		return false, nil
@@ -494,6 +515,7 @@ func (d *delivery) isOvertaken(ctx context.Context, c *change) (bool, error) {
 	return len(copiesOf(cluster.GetAttribute(newest.Attrs, cluster.AttrReplica))) > 0, err
 }
 
+// status returns the stored replication status of the change's version, or 0 if it has none.
 func (c *change) status() Status {
 	return StatusOf(cluster.GetAttribute(c.entry.Attrs, cluster.AttrReplica))
 }
@@ -504,15 +526,16 @@ func (c *change) status() Status {
 func (d *delivery) store(ctx context.Context, c *change, s Status, copies Copies) bool {
 	err := d.r.o.SetReplica(ctx, c.Change, encodeReplica(s, copies))
 	if err != nil && fault.KindOf(err) != fault.NotFound {
-		d.warn(c, "", err)
+		const noDestination = ""
+		d.warn(c, noDestination, err)
 		d.postpone()
 		return false
 	}
 	return true
 }
 
-// addEvent adds an event to the change's note if the bucket has a notification rule for it. Updates
-// of tags and locks cause no events.
+// addEvent queues an event in the change for later publication, if the bucket has a notification
+// rule for it. Updates of tags and locks cause no events.
 func (d *delivery) addEvent(c *change, rule *Rule, name, reason string) {
 	if c.Update == "" && d.r.o.Wants(d.bucket, name, c.Key) {
 		c.Events = append(c.Events, changes.Note{Event: name,
@@ -531,7 +554,8 @@ func (d *delivery) isLate(c *change, rule *Rule) bool {
 func (d *delivery) noteLate(c *change, rule *Rule) {
 	if d.isLate(c, rule) && !slices.Contains(c.Late, rule.ID) {
 		c.Late = append(c.Late, rule.ID)
-		d.addEvent(c, rule, changes.ReplicationLate, "")
+		const noReason = ""
+		d.addEvent(c, rule, changes.ReplicationLate, noReason)
 	}
 }
 
@@ -542,7 +566,8 @@ func (d *delivery) publishEvents(ctx context.Context, c *change) bool {
 	}
 	err := d.r.o.Tell(ctx, c.Change, c.Events)
 	if err != nil && fault.KindOf(err) != fault.NotFound {
-		d.warn(c, "", err)
+		const noDestination = ""
+		d.warn(c, noDestination, err)
 		return false
 	}
 	c.Events = nil
@@ -569,7 +594,8 @@ func (c *change) original() (bucket, id string) {
 	return bucket, id
 }
 
-// rulesFor returns the rules for a change. Updates go to all copies of their version.
+// rulesFor returns the rules whose destinations must get a change. An update of tags, locks or the
+// ACL goes to each destination that has a copy of the version.
 func (d *delivery) rulesFor(c *change) (rules []*Rule) {
 	if c.Update == "" {
 		return d.conf.rulesFor(&Object{Key: c.Key, Tags: c.Tags, KMS: c.KMS, DeleteMarker: c.entry.DeleteMarker})
@@ -589,11 +615,12 @@ func (d *delivery) rulesFor(c *change) (rules []*Rule) {
 // isOutside reports whether the destination of a rule is on another server.
 func (c *Configuration) isOutside(r *Rule) bool { return c.Targets[r.To.BucketName()].Endpoint != "" }
 
-// keepsACL reports whether copies have the ACL of their original. Other servers have other users.
+// keepsACL reports whether the copies of a rule get the ACL of their original. They do not on other
+// servers, which have other users, or if the rule gives them to the destination's owner.
 func (c *Configuration) keepsACL(r *Rule) bool { return !c.isOutside(r) && r.To.Translation == nil }
 
-// destination returns the name under which notes and Copies record a destination bucket: "/bucket"
-// in this cluster, and "endpoint/bucket" on another server.
+// destination returns the name under which [Note] and [Copies] record a destination bucket:
+// "/bucket" in this cluster, and "endpoint/bucket" on another server.
 func (c *Configuration) destination(bucket string) string {
 	return c.Targets[bucket].Endpoint + "/" + bucket
 }
@@ -604,11 +631,13 @@ func (d *delivery) warn(c *change, to string, err error) {
 	r := d.r
 	r.o.Logger.Warn("cannot replicate a version", "bucket", c.BucketName, "key", c.Key, "version", c.Version.String(),
 		"destination", to, logkey.Error, err)
+
+	// Choose where the failure is kept, and whom the status is to blame for it.
 	last := &r.failure
 	what := "copy from bucket "
 	switch {
 	case to == "": // the store itself has failed
-	case d.conf.Targets[to].Endpoint == "":
+	case d.conf.Targets[to].Endpoint == "": // the destination is a bucket of this store
 		last = &r.localFailure
 		what = LocalTrouble
 		err = worker.Because(worker.CauseCustomer, err)
@@ -634,6 +663,7 @@ type failure struct {
 // there is no other.
 func (r *Replicator) Trouble() error {
 	for _, f := range []*failure{r.failure.Load(), r.localFailure.Load()} {
+		// A failed change is delivered again after about cluster.TakenFor.
 		if f != nil && r.o.Clock().Sub(f.at) < 3*cluster.TakenFor {
 			return f.err
 		}
@@ -664,9 +694,10 @@ func (r *Replicator) target(ctx context.Context, b *cluster.Bucket, conf *Config
 	return r.outside(&t, secret, name)
 }
 
-// inside returns a client for a destination in this cluster. Its requests fail unless the account
-// owner has the bucket. Otherwise anybody could create a bucket with the name of a deleted
-// destination, allow access to it, and get the objects.
+// inside returns a client for the named destination bucket in this cluster. owner is the id of the
+// account that must own that bucket, or "" if it is not known. The requests fail for any other
+// owner. Otherwise anybody could create a bucket with the name of a deleted destination, allow
+// access to it, and get the objects.
 func (r *Replicator) inside(ctx context.Context, b *cluster.Bucket, name, owner string) (*bucket, error) {
 	if owner == "" {
 		return r.source(ctx, b, name)
@@ -709,7 +740,8 @@ func (r *Replicator) Probe(ctx context.Context, t *Target, secret, name string) 
 		if err != nil {
 			return false, err
 		}
-		_, err = b.send(ctx, http.MethodGet, "", "versioning=", nil, nil, &doc)
+		const noKey = ""
+		_, err = b.send(ctx, http.MethodGet, noKey, "versioning=", nil, nil, &doc)
 		e, refused := errors.AsType[refusal](err)
 		wrongRegion := refused && e.Region != "" && e.Region != t.Region
 		if !wrongRegion || !firstTry {

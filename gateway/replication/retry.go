@@ -20,14 +20,16 @@ func Again(value []byte) []byte { return encodeReplica(Pending, copiesOf(value))
 // cluster.AttrReplica. A bucket of this cluster is given by its name, and a bucket on another
 // server by its URL.
 func Lacking(value []byte) (destinations []string) {
-	for at, id := range copiesOf(value) {
-		if id != "" || at == ofOriginal {
+	for destination, id := range copiesOf(value) {
+		// A destination that has refused the version is listed without a version id.
+		if id != "" || destination == ofOriginal {
 			continue
 		}
-		if at[0] == '/' {
-			at = at[1:]
+		// A bucket of this cluster is recorded as "/name".
+		if destination[0] == '/' {
+			destination = destination[1:]
 		}
-		destinations = append(destinations, at)
+		destinations = append(destinations, destination)
 	}
 	slices.Sort(destinations)
 	return destinations
@@ -61,13 +63,14 @@ func (v *version) refresh(ctx context.Context, c *change, copied string) error {
 	return nil
 }
 
-// uncover makes the right version the current one at each destination where a late copy hides it.
+// uncover deals with destinations where the late copy of a retried version may hide a newer
+// version. It sends the newest version there again, so that it becomes the current one.
 func (d *delivery) uncover(ctx context.Context) {
 	for i := range d.conf.Rules {
 		rule := &d.conf.Rules[i]
-		at := d.conf.destination(rule.To.BucketName())
-		first := slices.IndexFunc(d.list, func(c change) bool { return slices.Contains(c.Hides, at) })
-		if first < 0 || d.mustWait(at, d.list[first].Key) {
+		destination := d.conf.destination(rule.To.BucketName())
+		first := slices.IndexFunc(d.list, func(c change) bool { return slices.Contains(c.Hides, destination) })
+		if first < 0 || d.mustWait(destination, d.list[first].Key) {
 			continue
 		}
 		late := &d.list[first]
@@ -77,21 +80,23 @@ func (d *delivery) uncover(ctx context.Context) {
 				d.backOff(ctx, rule, late.Key, err)
 				continue
 			}
-			// Mark the late version as FAILED here, so that its next retry sends both versions
-			// again.
+			// Mark the late version as FAILED for this destination, so that its next retry sends
+			// both versions again.
 			late.Failed = true
-			late.Done[at] = ""
+			late.Done[destination] = ""
 			d.r.o.Failed()
 		}
+
+		// This destination is dealt with, for all changes.
 		for j := range d.list {
-			d.list[j].Hides = slices.DeleteFunc(d.list[j].Hides, func(s string) bool { return s == at })
+			d.list[j].Hides = slices.DeleteFunc(d.list[j].Hides, func(s string) bool { return s == destination })
 		}
 	}
 
 	// Keep only the destinations that must wait. Any other that is left is in no rule any more, so
 	// nothing can be sent to it.
 	for i := range d.list {
-		d.list[i].Hides = slices.DeleteFunc(d.list[i].Hides, func(at string) bool { return !d.waits[at] })
+		d.list[i].Hides = slices.DeleteFunc(d.list[i].Hides, func(name string) bool { return !d.waits[name] })
 	}
 }
 
@@ -102,16 +107,19 @@ func (d *delivery) resendNewest(ctx context.Context, rule *Rule, late *change) e
 	if d.r.o.Versions == nil {
 		return nil
 	}
-	// The last version to arrive is the one that this delivery has sent, or else the late one.
-	at := d.conf.destination(rule.To.BucketName())
+	// Go through the versions, the newest first. Stop at the one that was the last to arrive, which
+	// is the one that this delivery has sent, or else the late one.
+	destination := d.conf.destination(rule.To.BucketName())
 	for e, err := range d.r.o.Versions(ctx, late.Bucket, late.Key) {
 		if err != nil {
 			return err
 		}
-		lateWasLast := e.Version == late.Version && d.sent[at].IsZero()
-		if e.Version == d.sent[at] || lateWasLast {
+		lateWasLast := e.Version == late.Version && d.sent[destination].IsZero()
+		if e.Version == d.sent[destination] || lateWasLast {
 			return nil
 		}
+
+		// Load this newer version as if it had a change, and send it if the destination has it.
 		c := &change{Change: &cluster.Change{Kind: cluster.ChangeUpdated, Bucket: late.Bucket,
 			BucketName: late.BucketName, Key: e.Key, Version: e.Version, Size: e.Size, ETag: e.ETag}}
 		if err := d.read(ctx, c); err != nil {
@@ -160,13 +168,13 @@ func (d *delivery) resend(ctx context.Context, rule *Rule, c *change) error {
 	}
 
 	// Record the new copy in place of the old one, in the waiting changes and in the version.
-	at := d.conf.destination(rule.To.BucketName())
+	destination := d.conf.destination(rule.To.BucketName())
 	for i := range d.list {
-		if other := &d.list[i]; other.Version == c.Version && other.Done[at] != "" {
-			other.Done[at] = id
+		if other := &d.list[i]; other.Version == c.Version && other.Done[destination] != "" {
+			other.Done[destination] = id
 		}
 	}
-	c.copies[at] = id
+	c.copies[destination] = id
 	return d.r.o.SetReplica(ctx, c.Change, encodeReplica(c.status(), c.copies))
 }
 

@@ -72,7 +72,8 @@ const (
 )
 
 // givesUp reports whether a change has failed for good, because the retry period for err is over.
-// It starts or resets that period in c.Doubted.
+// c.Doubted is the start of that period. givesUp sets it at the first error with a limited period,
+// and clears it after an error that is retried for ever.
 func (d *delivery) givesUp(c *change, err error) bool {
 	limit := retryPeriod(err)
 	now := d.r.o.Clock()
@@ -88,7 +89,8 @@ func (d *delivery) givesUp(c *change, err error) bool {
 	return now.Sub(c.Doubted) >= limit
 }
 
-// retryPeriod returns how long a copy is tried after an error.
+// retryPeriod returns how long a copy is retried after an error: not at all (final), for a limited
+// time, or for ever. An error without an answer from the destination is retried for ever.
 func retryPeriod(err error) time.Duration {
 	e, refused := errors.AsType[refusal](err)
 	switch {
@@ -98,7 +100,7 @@ func retryPeriod(err error) time.Duration {
 		return retryPeriodOfOriginal(err)
 	case !refused || e.isTransient():
 		return forever
-	case doubtfulCodes[e.Code]:
+	case doubtfulCodes[e.Code]: // bytes or an upload got lost on the way
 		return long
 	}
 	return final
@@ -134,6 +136,7 @@ func (e refusal) isTransient() bool {
 			return true
 		}
 	}
+	// Besides temporary failures, a full destination, a reached cap and a wrong clock can end too.
 	cause := e.Cause()
 	return cause.Passes() || cause == s3client.Full || cause == s3client.Capped || cause == s3client.WrongClock
 }
@@ -169,31 +172,33 @@ const pauseTime = 30 * time.Second
 // backOff pauses after a copy has failed. Usually only this key waits. The whole destination waits
 // if it does not answer a simple request either, or if another server has sent Retry-After.
 func (d *delivery) backOff(ctx context.Context, rule *Rule, key string, err error) {
-	at := d.conf.destination(rule.To.BucketName())
-	d.waits[at] = true
+	destination := d.conf.destination(rule.To.BucketName())
+	d.waits[destination] = true
 	e, refused := errors.AsType[refusal](err)
 	asksForPause := refused && e.RetryAfter > 0 && !isUnreadable(err)
 	if asksForPause && d.conf.isOutside(rule) {
-		d.r.pausedDestinations.add(at, d.r.o.Clock(), min(e.RetryAfter, s3client.MaxWait))
+		d.r.pausedDestinations.add(destination, d.r.o.Clock(), min(e.RetryAfter, s3client.MaxWait))
 		if e.RetryAfter >= pauseTime {
-			return
+			return // that pause covers the usual one
 		}
 	}
+
+	// Pause only the key if the original was at fault, or if the destination answers otherwise.
 	if isUnreadable(err) || d.answers(ctx, rule) {
-		d.r.pausedKeys.add(at+"/"+key, d.r.o.Clock(), pauseTime)
+		d.r.pausedKeys.add(destination+"/"+key, d.r.o.Clock(), pauseTime)
 	} else {
-		d.r.pausedDestinations.add(at, d.r.o.Clock(), pauseTime)
+		d.r.pausedDestinations.add(destination, d.r.o.Clock(), pauseTime)
 	}
 }
 
-// mustWait reports whether the destination at must not get changes of a key now. Once that is so,
-// it stays so for the rest of this delivery.
-func (d *delivery) mustWait(at, key string) bool {
+// mustWait reports whether a destination must not get changes of a key at the moment. Once that is
+// so, it stays so for the rest of this delivery.
+func (d *delivery) mustWait(destination, key string) bool {
 	now := d.r.o.Clock()
-	if d.r.pausedDestinations.has(at, now) || d.r.pausedKeys.has(at+"/"+key, now) {
-		d.waits[at] = true
+	if d.r.pausedDestinations.has(destination, now) || d.r.pausedKeys.has(destination+"/"+key, now) {
+		d.waits[destination] = true
 	}
-	return d.waits[at]
+	return d.waits[destination]
 }
 
 // answers reports whether the destination of a rule is reachable. A refusal counts as an answer,
@@ -208,7 +213,8 @@ func (d *delivery) answers(ctx context.Context, rule *Rule) bool {
 	defer cancel()
 	to, err := d.r.target(ctx, d.bucket, d.conf, rule.To.BucketName())
 	if err == nil {
-		_, err = to.send(ctx, http.MethodGet, "", "versioning=", nil, nil, nil)
+		const noKey = ""
+		_, err = to.send(ctx, http.MethodGet, noKey, "versioning=", nil, nil, nil)
 	}
 	return err == nil || retryPeriod(err) != forever
 }
@@ -222,6 +228,8 @@ type expiringSet struct {
 
 const maxExpiring = 4096
 
+// add keeps a name in the set until d after now, or longer if it is there with a later expiry. A
+// full set is emptied first.
 func (s *expiringSet) add(name string, now time.Time, d time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

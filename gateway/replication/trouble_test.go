@@ -36,6 +36,7 @@ func (w *world) intercept(r *Replicator, f func(*http.Request) *http.Response) {
 	}
 }
 
+// replyOf returns a reply with the status, and an S3 error document with the code.
 func replyOf(status int, code string) *http.Response {
 	return &http.Response{StatusCode: status, Header: http.Header{},
 		Body: io.NopCloser(strings.NewReader("<Error><Code>" + code + "</Code></Error>"))}
@@ -84,7 +85,8 @@ func TestRetryPeriod(t *testing.T) {
 		})
 
 		// Deliver the change once a minute, until it is finished or clearly never will be.
-		list := []cluster.Change{w.add(1, false)}
+		const isMarker = false
+		list := []cluster.Change{w.add(1, isMarker)}
 		waited := time.Duration(0)
 		for w.deliver(r, list) > 0 {
 			waited += time.Minute
@@ -119,14 +121,20 @@ func TestBrokenRead(t *testing.T) {
 		io.Copy(io.Discard, req.Body)
 		return replyOf(http.StatusBadRequest, "InvalidRequest")
 	})
-	list := []cluster.Change{w.add(1, false)}
+	const isMarker = false
+	list := []cluster.Change{w.add(1, isMarker)}
+	// With an MD5 as its ETag, the content is streamed to the destination without being read first.
 	list[0].ETag = strings.Repeat("0", 32)
+
+	// The change must stay in the queue even after the long retry period.
 	for range 3 {
 		if w.deliver(r, list) != 1 {
 			t.Fatalf("the change has ended with the status %v", w.status(1))
 		}
 		w.now = w.now.Add(long)
 	}
+
+	// Once the read works, the copy succeeds.
 	broken = false
 	list[0].ETag = ""
 	if w.deliver(r, list) != 0 || w.status(1) != Completed {
@@ -144,10 +152,14 @@ func TestDamagedOriginal(t *testing.T) {
 			return &http.Response{StatusCode: status,
 				Body: io.NopCloser(iotest.ErrReader(fault.New(fault.Corrupt, "wrong checksum")))}
 		})
-		list := []cluster.Change{w.add(1, false)}
-		before := w.deliver(r, list)
+
+		// The first delivery leaves the change in the queue. After the retry period, the next one
+		// gives up.
+		const isMarker = false
+		list := []cluster.Change{w.add(1, isMarker)}
+		leftAtFirst := w.deliver(r, list)
 		w.now = w.now.Add(long)
-		if before != 1 || w.deliver(r, list) != 0 || w.status(1) != Failed {
+		if leftAtFirst != 1 || w.deliver(r, list) != 0 || w.status(1) != Failed {
 			t.Errorf("%d: the status is %v", status, w.status(1))
 		}
 	}
@@ -166,23 +178,26 @@ func TestStall(t *testing.T) {
 			<-r.Context().Done()
 			return replyOf(http.StatusBadRequest, "InvalidRequest"), nil
 		}}}
+
+		// The destination reads for three half timeouts, and then stalls for a whole one.
 		begun := time.Now()
-		_, err := b.send(t.Context(), http.MethodPut, "k", "", nil, payloadOf([]byte("12345")), nil)
+		const noQuery = ""
+		_, err := b.send(t.Context(), http.MethodPut, "k", noQuery, nil, payloadOf([]byte("12345")), nil)
 		if !errors.Is(err, errStalled) || retryPeriod(err) != forever || time.Since(begun) != stallTimeout*5/2 {
 			t.Errorf("got %v after %v", err, time.Since(begun))
 		}
 	})
 }
 
-// deliverOutside delivers a change to the bucket "copies" of a server. It reports whether the
-// change has ended.
+// deliverOutside delivers a change to the bucket "copies" on the server at endpoint. It reports
+// whether the change is finished, and need not be delivered again.
 func (w *world) deliverOutside(r *Replicator, endpoint string, c cluster.Change) bool {
 	w.t.Helper()
 	return w.noteOutside(r, endpoint, c) == nil
 }
 
-// noteOutside delivers a change like deliverOutside. It returns the change's note if the change
-// must be delivered again, and otherwise nil.
+// noteOutside delivers a change to the bucket "copies" on the server at endpoint. It returns the
+// change's encoded [Note] if the change must be delivered again, and otherwise nil.
 func (w *world) noteOutside(r *Replicator, endpoint string, c cluster.Change) []byte {
 	w.t.Helper()
 	w.local = true
@@ -214,14 +229,18 @@ func TestOneBadObject(t *testing.T) {
 		}
 		return replyOf(http.StatusOK, ""), nil
 	})
+	// deliver copies a version of the key, and reports whether its change is finished.
 	deliver := func(key string) bool {
-		c := w.add(1, false)
+		const isMarker = false
+		c := w.add(1, isMarker)
 		c.Key = key
 		return w.deliverOutside(r, "http://s3.test", c)
 	}
 	if deliver("bad") || !deliver("good") {
 		t.Error("only the bad object must wait")
 	}
+
+	// When the whole server fails, the first key pauses the destination for the second one too.
 	unreachable = true
 	deliver("first")
 	requests = 0
@@ -230,7 +249,8 @@ func TestOneBadObject(t *testing.T) {
 	}
 }
 
-// described makes each original have the headers h, the content "secret" and one tag.
+// described makes the source answer each read of an original with the headers h and the content
+// "secret". A read of its tags gets one tag with special characters.
 func (w *world) described(r *Replicator, h http.Header) {
 	w.intercept(r, func(req *http.Request) *http.Response {
 		text := "secret"
@@ -246,6 +266,8 @@ func (w *world) described(r *Replicator, h http.Header) {
 // metadata and tags, the MD5, and that an expired retention is left out.
 func TestHeadersForOthers(t *testing.T) {
 	t.Parallel()
+	// These are encoded words of RFC 2047: "Jörg", and a text of two lines. Only Amazon gets the
+	// first one encoded. No header can carry the second one decoded.
 	const word, lines = "=?UTF-8?Q?J=C3=B6rg?=", "=?UTF-8?Q?one=0Atwo?="
 	for endpoint, name := range map[string]string{"http://s3.test": "Jörg", "http://test.amazonaws.com": word} {
 		w, r := newWorld(t)
@@ -258,7 +280,8 @@ func TestHeadersForOthers(t *testing.T) {
 			got = req.Header
 			return replyOf(http.StatusOK, ""), nil
 		})
-		w.deliverOutside(r, endpoint, w.add(1, false))
+		const isMarker = false
+		w.deliverOutside(r, endpoint, w.add(1, isMarker))
 		for header, want := range map[string]string{"X-Amz-Meta-Name": name, "X-Amz-Tagging": "b%20c=%2B%C3%BC%2F%25",
 			"Content-Md5": "Xr4ilOzQ4PCOq3aQ0qbuaQ==", modeHeader: "", untilHeader: "",
 			"X-Amz-Object-Lock-Legal-Hold": "ON", "X-Amz-Meta-Lines": lines} {
@@ -282,9 +305,12 @@ func TestIgnoredEncryption(t *testing.T) {
 		io.WriteString(w, "<Result><UploadId>1</UploadId></Result>")
 	}))
 	defer server.Close()
-	if !w.deliverOutside(r, server.URL, w.add(1, false)) || w.status(1) != Failed {
+	const isMarker = false
+	if !w.deliverOutside(r, server.URL, w.add(1, isMarker)) || w.status(1) != Failed {
 		t.Errorf("the status is %v", w.status(1))
 	}
+
+	// The server gets the probe: the start of an upload, a part of one byte, and the abort.
 	for _, want := range []string{"POST ", "PUT \x00", "DELETE "} {
 		if len(got) == 0 || <-got != want {
 			t.Fatalf("the server has not got %q", want)
@@ -292,13 +318,13 @@ func TestIgnoredEncryption(t *testing.T) {
 	}
 }
 
-// update returns a change of an existing version, with the note n.
+// update returns a change of an existing version. n says what has changed.
 func (w *world) update(sequence uint64, n Note) cluster.Change {
 	return cluster.Change{Kind: cluster.ChangeUpdated, Key: "k", Size: 1, Time: w.now,
 		Version: cluster.VersionID{Sequence: sequence}, Note: n.Encode()}
 }
 
-// retry returns the change that copies a FAILED version again.
+// retry sets a FAILED version back to PENDING, and returns the change that copies it again.
 func (w *world) retry(sequence uint64) cluster.Change {
 	e := w.entries[sequence]
 	e.Attrs = cluster.SetAttribute(e.Attrs, cluster.AttrReplica,
@@ -316,11 +342,12 @@ func TestUpdateWhileOneAway(t *testing.T) {
 	t.Parallel()
 	w, r := newWorld(t)
 	w.answer["one"] = http.StatusServiceUnavailable
-	list := []cluster.Change{w.add(1, false)}
+	const isMarker = false
+	list := []cluster.Change{w.add(1, isMarker)}
 	w.deliver(r, list)
 	w.expect("the version", "PUT two 1")
 	w.deliver(r, append(list, w.update(1, Note{Update: "tagging"})))
-	w.expect("its tags", "PUT two 1")
+	w.expect("its tags", "PUT two 1") // the fake records a PUT of tags like that of the content
 }
 
 // TestRefusedUpdate lets a destination refuse new tags. A retry must send the tags again, and must
@@ -329,12 +356,17 @@ func TestRefusedUpdate(t *testing.T) {
 	t.Parallel()
 	w, r := newWorld(t)
 	w.latest = 1
-	w.deliver(r, []cluster.Change{w.add(1, false)})
+
+	// Copy a version, and let the destination "one" refuse its new tags.
+	const isMarker = false
+	w.deliver(r, []cluster.Change{w.add(1, isMarker)})
 	w.answer["one"] = http.StatusForbidden
 	w.deliver(r, []cluster.Change{w.update(1, Note{Update: "tagging"})})
 	if !cluster.CopyFailed(w.entries[1].Attrs) {
 		t.Errorf("the status is %v", w.status(1))
 	}
+
+	// Retry the version. Its existing copy, whose id is "copy", must get the tags and the ACL.
 	w.answer["one"] = 0
 	var queries []string
 	w.intercept(r, func(req *http.Request) *http.Response {
@@ -358,8 +390,12 @@ func TestRetryOrder(t *testing.T) {
 		w, r := newWorld(t)
 		w.latest = 3
 		r.o.Versions = w.versions
+
+		// The destination "one" refuses the versions 1 and 2, and then accepts version 3, which may
+		// be a delete marker.
 		w.answer["one"] = http.StatusForbidden
-		w.deliver(r, []cluster.Change{w.add(1, false), w.add(2, false)})
+		const object = false
+		w.deliver(r, []cluster.Change{w.add(1, object), w.add(2, object)})
 		w.answer["one"] = 0
 		w.deliver(r, []cluster.Change{w.add(3, marker)})
 		got := Lacking(cluster.GetAttribute(w.entries[1].Attrs, cluster.AttrReplica))
@@ -376,7 +412,7 @@ func TestRetryOrder(t *testing.T) {
 			}
 			return nil
 		})
-		list := []cluster.Change{w.retry(1), w.retry(2), w.retry(2)}
+		list := []cluster.Change{w.retry(1), w.retry(2), w.retry(2)} // the repeat must be dropped
 		if n := w.deliver(r, list); n != 2 || w.status(2) != Pending {
 			t.Errorf("%d changes must come again; the status is %v", n, w.status(2))
 		}
@@ -401,17 +437,23 @@ func TestRetryBehindExpiry(t *testing.T) {
 	t.Parallel()
 	w, r := newWorld(t)
 	w.latest = 2
-	w.expires = true
+	w.expires = true // the source bucket has lifecycle rules
 	r.o.Versions = w.versions
+
+	// The destination "one" refuses version 1.
+	const object, deleteMarker = false, true
 	w.answer["one"] = http.StatusForbidden
-	w.deliver(r, []cluster.Change{w.add(1, false)})
+	w.deliver(r, []cluster.Change{w.add(1, object)})
 	w.answer["one"] = 0
 	w.requests = nil
-	w.add(2, true)
+
+	// Add a delete marker without delivering its change, as a lifecycle rule would.
+	w.add(2, deleteMarker)
 	w.deliver(r, []cluster.Change{w.retry(1)})
 	w.expect("the retry", "PUT one 1")
 }
 
+// versions implements Options.Versions. It lists the world's versions, the newest first.
 func (w *world) versions(context.Context, cluster.BucketID, string) iter.Seq2[*cluster.Entry, error] {
 	return func(yield func(*cluster.Entry, error) bool) {
 		for n := w.latest; n > 0; n-- {
@@ -427,10 +469,13 @@ func (w *world) versions(context.Context, cluster.BucketID, string) iter.Seq2[*c
 func TestSourceAwayAfterUpload(t *testing.T) {
 	t.Parallel()
 	w, r := newWorld(t)
-	c := w.add(1, false)
+	const isMarker = false
+	c := w.add(1, isMarker)
 	c.ETag = "0-1" // the ETag of a multipart object
 	var got []string
 	sourceDown := false
+
+	// The original has one tag. The destination never shows it.
 	w.intercept(r, func(*http.Request) *http.Response {
 		if sourceDown {
 			return replyOf(http.StatusServiceUnavailable, "ServiceUnavailable")
@@ -447,10 +492,14 @@ func TestSourceAwayAfterUpload(t *testing.T) {
 		return &http.Response{StatusCode: http.StatusOK, Header: http.Header{"X-Amz-Version-Id": {"v"}},
 			Body: io.NopCloser(strings.NewReader("<R><UploadId>u</UploadId></R>"))}, nil
 	})
+
+	// The first attempt makes the copy, but cannot read the tags that it must add.
 	c.Note = w.noteOutside(r, "http://s3.test", c)
 	if c.Note == nil {
 		t.Fatal("the change has ended without its tags")
 	}
+
+	// The second attempt only checks the copy again, and adds the tags.
 	sourceDown = false
 	w.now = w.now.Add(time.Minute)
 	want := []string{"POST uploads=", "PUT uploadId=u&partNumber=1", "POST uploadId=u", "HEAD versionId=v",
@@ -468,6 +517,8 @@ func TestLikeCeph(t *testing.T) {
 	w.described(r, http.Header{"x-amz-tagging-count": {"1"}, "x-amz-object-lock-legal-hold": {"ON"},
 		"x-amz-meta-name": {"a\tb"}})
 	var got []string
+	// The server refuses a signature that covers the metadata with the tab, and the removal of a
+	// retention. It records all other requests.
 	r.transport = transportFunc(func(req *http.Request) (*http.Response, error) {
 		body, _ := io.ReadAll(req.Body)
 		switch {
@@ -481,10 +532,15 @@ func TestLikeCeph(t *testing.T) {
 			Header: http.Header{"X-Amz-Version-Id": {"v"}, "X-Amz-Tagging-Count": {"0"}},
 			Body:   io.NopCloser(strings.NewReader("<R><UploadId>u</UploadId></R>"))}, nil
 	})
-	c := w.add(1, false)
+
+	// Copy a multipart object. The tags and the legal hold must be sent again after the upload.
+	const isMarker = false
+	c := w.add(1, isMarker)
 	c.ETag = "0-1"
 	w.entries[1] = cluster.Entry{Key: "k", UserMeta: []cluster.Header{{Name: "name", Value: "a\tb"}}}
 	w.deliverOutside(r, "http://s3.test", c)
+
+	// Replicate the removal of the original's retention.
 	w.intercept(r, func(*http.Request) *http.Response {
 		return replyOf(http.StatusNotFound, "NoSuchObjectLockConfiguration")
 	})
@@ -512,8 +568,11 @@ func TestRetryAfter(t *testing.T) {
 			}
 			return reply, nil
 		})
+
+		// Only the first request is refused. Try a new key each minute, until one gets through.
 		begun := w.now
-		c := w.add(1, false)
+		const isMarker = false
+		c := w.add(1, isMarker)
 		for !w.deliverOutside(r, "http://s3.test", c) && w.now.Sub(begun) < long {
 			w.now = w.now.Add(time.Minute)
 			c.Key += "x"
