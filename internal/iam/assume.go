@@ -70,9 +70,9 @@ func (s *Service) Role(ctx context.Context, arn entity.ARN) (*Role, error) {
 	return &Role{e, store, trust}, nil
 }
 
-// Refuses checks whether the credential c may assume the role for a session with these attributes.
+// Refuses checks whether the credential c may assume the role for a session with the attributes a.
 // It returns the first action that the session needs and c is not allowed, or "" if c may assume
-// the role.
+// the role. condition returns the values of the request's condition keys.
 func (r *Role) Refuses(c *s3.Credential, a *Attributes, condition func(string) []string) (action string) {
 	for _, action := range append([]string{"sts:AssumeRole"}, a.actions()...) {
 		if !r.allows(c, request(action, r.Entity, a.values(r.Entity, condition))) {
@@ -82,8 +82,8 @@ func (r *Role) Refuses(c *s3.Credential, a *Attributes, condition func(string) [
 	return ""
 }
 
-// allows reports whether both the trust policy and the caller's own policies permit one action. It
-// applies rules 2 to 4 at the top of this file.
+// allows reports whether both the trust policy and the caller's own policies permit the action of
+// q. It applies rules 2 to 4 at the top of this file, and modifies q.
 func (r *Role) allows(c *s3.Credential, q *policy.Request) bool {
 	sameAccount := entity.ID(c.UserID) == r.Owner
 	trust := r.trust
@@ -94,10 +94,14 @@ func (r *Role) allows(c *s3.Credential, q *policy.Request) bool {
 		trust = trust.WithoutEverybody()
 	}
 
+	// Ask the caller's own policies. Only an unrestricted root user has none, and is allowed.
 	ownDecision := policy.Allow
 	if c.Identity != nil {
 		ownDecision, _ = c.Identity.Decide(q)
 	}
+
+	// Ask the trust policy about the caller's user (Member) and account (UserID). BucketCondition
+	// hides the caller's name and tags if the role is in another account.
 	q.User = entity.ID(c.Member).String()
 	q.Owner = entity.ID(c.UserID).String()
 	q.Condition = access.Caller{User: entity.ID(c.UserID)}.BucketCondition(r.Owner, q.Condition)
@@ -132,6 +136,7 @@ func (r *Role) IdentityProvider(ctx context.Context, issuer string) (*entity.Ent
 // whose values are unknown.
 func (r *Role) RefusesToken(idp *entity.Entity, a *Attributes, condition func(string) []string,
 	withheld []string) (action string) {
+	// The condition key of a claim is PROVIDER:CLAIM, and the provider's name may end in a slash.
 	var unknown []string
 	for _, claim := range withheld {
 		unknown = append(unknown, entity.Fold(idp.Name+":"+claim), entity.Fold(idp.Name+"/:"+claim))

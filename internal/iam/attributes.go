@@ -14,8 +14,8 @@ import (
 type Attributes struct {
 	Tags []entity.Tag
 
-	// Transitive has keys of Tags. Only the trust policy sees them, because a role cannot assume
-	// another role.
+	// Transitive lists the keys of those Tags that the caller wants to pass on to further roles.
+	// Only the trust policy sees the list, because in ostor a role cannot assume another role.
 	Transitive []string
 
 	SourceIdentity string // "" if the caller has set none
@@ -39,8 +39,8 @@ var sourceIdentityForm = regexp.MustCompile(`^([\w+=,.@-]{2,64})?$`)
 
 // Check returns an error for attributes beyond Amazon's limits.
 func (a *Attributes) Check() error {
-	// Amazon allows no commas in tag values, but Polaris joins the roles of its caller with commas.
-	// Check a copy of the tags without them.
+	// Amazon allows no commas in tag values, but Apache Polaris sends its caller's roles as one
+	// value with commas. So check a copy of the tags in which commas are replaced by spaces.
 	tags := slices.Clone(a.Tags)
 	for i := range tags {
 		tags[i].Value = strings.ReplaceAll(tags[i].Value, ",", " ")
@@ -59,14 +59,16 @@ func (a *Attributes) Check() error {
 	return nil
 }
 
-// values returns a lookup of condition keys that has the keys about the attributes, and asks other
-// for the rest. With these keys a trust policy can limit which tags a session may get.
+// values returns a function that looks up condition keys. It answers the keys about the attributes
+// and the role itself, and calls other for the rest. With these keys a trust policy can limit which
+// tags a session may get.
 func (a *Attributes) values(role *entity.Entity, other func(string) []string) func(string) []string {
 	return func(key string) []string {
 		switch key {
 		case "sts:transitivetagkeys":
 			return a.Transitive
 		case "sts:sourceidentity":
+			// Fields gives no value for "", and else exactly one: a source identity has no spaces.
 			return strings.Fields(a.SourceIdentity)
 		}
 		return (&question{tags: a.Tags}).values(key, role, other)

@@ -22,6 +22,8 @@ func (t *Tx) commit() error {
 	if t.service.Audit == nil {
 		return t.store.Commit(t.ctx)
 	}
+
+	// The gateway may refuse a customer who fills the audit log too fast.
 	if !t.isOperator() && t.caller.Admit != nil {
 		done, err := t.caller.Admit()
 		if err != nil {
@@ -29,24 +31,27 @@ func (t *Tx) commit() error {
 		}
 		defer done()
 	}
+
+	// Describe the change for the log: the actions, the changed entities, and their values.
 	arns := slices.AppendSeq(slices.Collect(maps.Keys(before)), maps.Keys(after))
 	slices.Sort(arns)
-	e := t.caller.Entry
-	e.Action = strings.Join(t.actions, " ")
-	e.Subject = strings.Join(slices.Compact(arns), " ")
-	was := t.auditValues(before, after)
-	is := t.auditValues(after, before)
+	entry := t.caller.Entry
+	entry.Action = strings.Join(t.actions, " ")
+	entry.Subject = strings.Join(slices.Compact(arns), " ")
+	oldValues := t.auditValues(before, after)
+	newValues := t.auditValues(after, before)
 	effects, err := t.store.Effects()
 	if err != nil {
 		return err
 	}
-	change, err := t.service.Audit.Start(t.ctx, e)
+
+	change, err := t.service.Audit.Start(t.ctx, entry)
 	if err != nil {
 		return err
 	}
 	change.Effects = effects
 	err = t.store.Commit(t.ctx)
-	change.End(was, is, err)
+	change.End(oldValues, newValues, err)
 	return err
 }
 
@@ -54,10 +59,12 @@ func (t *Tx) commit() error {
 // Longer values appear as their hash.
 const maxLogged = 4 << 10
 
-// auditValues returns the part of some entities that goes into the audit log: their id, and the
-// fields and list items that differ from their state in other. Equal items are left out because a
-// user may have hundreds of keys, among which a reader would not find the new one. Groups and
-// policies appear as ARNs, because their ids tell a reader nothing.
+// auditValues returns what the audit log shows of some entities: their id, and the fields and list
+// items that differ from other. Both maps have the JSON of entities by ARN, one before the change
+// and one after it.
+//
+// Equal items are left out because a user may have hundreds of keys, among which a reader would not
+// find the new one. Groups and policies appear as ARNs, because their ids tell a reader nothing.
 func (t *Tx) auditValues(entities, other map[string]json.RawMessage) map[string]map[string]json.RawMessage {
 	out := map[string]map[string]json.RawMessage{}
 	for arn, text := range entities {

@@ -58,6 +58,8 @@ type refusal struct{ action, arn, text string }
 
 func (r *refusal) Error() string { return r.text }
 
+// refuse returns fault.Denied with a formatted text. action and arn go into the audit log, and arn
+// is "" if the refusal is about no single entity.
 func refuse(action, arn, format string, args ...any) error {
 	return fault.Wrap(fault.Denied, &refusal{action, arn, fmt.Sprintf(format, args...)}, "")
 }
@@ -74,8 +76,9 @@ func (s *Session) self() entity.ID {
 // (rules 1 to 3 at the top of this file).
 func (s *Session) admit(settings Settings) error {
 	switch c := s.caller.Credential; {
-	case c == nil:
-		return s.permit(adminpolicy.GetAccount, 0)
+	case c == nil: // the operator or an administrator
+		const wholeAccount = 0
+		return s.permit(adminpolicy.GetAccount, wholeAccount)
 	case c.Stale:
 		return fault.New(fault.Unavailable, "the access key cannot be checked at the moment: try again")
 	case settings.Off && !s.isOperator():
@@ -118,14 +121,17 @@ type question struct {
 	ownKey   bool           // the action is about application keys, so entity.Details.OwnKeys can allow it
 }
 
+// reads reports whether the action only reads, and changes nothing.
 func (q *question) reads() bool {
 	return strings.HasPrefix(q.action, "Get") || strings.HasPrefix(q.action, "List")
 }
 
-// authorize returns fault.Denied unless the caller may do something to an entity. It also notes the
-// action for the audit log, so that the log names every change that was authorized.
+// authorize returns fault.Denied unless the caller may do the action of q to the entity e. It also
+// records an action that changes something, so that the audit log names every such action.
 func (t *Tx) authorize(q question, e *entity.Entity) error {
 	action := "iam:" + q.action
+
+	// The operator and administrators have no credential here, and skip these checks.
 	if c := t.caller.Credential; c != nil {
 		if e.IsRoot() && t.self() != e.ID {
 			return refuse(action, e.ARN(), "only the root user of the account manages the keys of the root user")
@@ -140,6 +146,8 @@ func (t *Tx) authorize(q question, e *entity.Entity) error {
 	if q.reads() {
 		return nil
 	}
+
+	// An administrator needs the matching action of management for a change.
 	if err := t.permit(adminActionOf(q.action), e.ID); err != nil {
 		return err
 	}
@@ -149,8 +157,9 @@ func (t *Tx) authorize(q question, e *entity.Entity) error {
 	return nil
 }
 
-// maxWork bounds what the policies may cost in one transaction (policy.Request.Work). Customers
-// write the policies, and one call can ask them about thousands of entities.
+// maxWork bounds the computation that evaluating the caller's policies may take in one transaction,
+// in the unit of policy.Request.Work. Customers write the policies, and one call can evaluate them
+// for thousands of entities.
 const maxWork = 64 << 20
 
 // askPolicies returns fault.Denied unless the caller's policies allow the action. A user with
@@ -182,6 +191,8 @@ func (t *Tx) askPolicies(q question, e *entity.Entity) (err error) {
 	if decision == policy.None && managesOwnKeys {
 		return nil
 	}
+
+	// Refuse, and tell the caller whose policies are the reason.
 	reason := "no policy of " + why.Layer.Of + " allows it"
 	if why.Policy != nil {
 		reason = "a policy of " + why.Layer.Of + " denies it"
@@ -208,7 +219,7 @@ func (q *question) values(key string, e *entity.Entity, other func(string) []str
 	case "iam:permissionsboundary":
 		return arnsOf(q.boundary)
 	case "aws:resourceaccount":
-		return entity.Accounts(e.Owner)[:1]
+		return entity.Accounts(e.Owner)[:1] // the first spelling is the account's id
 	case "aws:resourcetag", "iam:resourcetag":
 		return tagValue(e.Tags, name)
 	case "aws:requesttag":
@@ -252,9 +263,9 @@ func (t *Tx) open(q question, r entity.Ref) (*entity.Entity, error) {
 	return e, nil
 }
 
-// edit is [Tx.open] for a change of anything but keys. The entity must be of one of the kinds, and
-// r must have a name. An empty name means the caller, so the root user could use it to give
-// themselves a policy or to delete themselves.
+// edit finds an entity and authorizes a change of it, like [Tx.open]. It is for all changes except
+// those of keys. The entity must be of one of the kinds, and r must have a name. An empty name
+// would mean the caller, and let the root user give themselves a policy or delete themselves.
 func (t *Tx) edit(q question, r entity.Ref, kinds ...entity.Kind) (*entity.Entity, error) {
 	switch {
 	case !slices.Contains(kinds, r.Kind):
@@ -275,7 +286,7 @@ func (t *Tx) placeholder(r entity.Ref) *entity.Entity {
 	e := &entity.Entity{ID: noID, Owner: t.account,
 		Details: entity.Details{Kind: r.Kind, Name: r.Name[:min(len(r.Name), longest)], Path: "/"}}
 	if r.BuiltIn {
-		e.Owner = 0
+		e.Owner = 0 // a built-in policy belongs to no account
 	}
 	return e
 }

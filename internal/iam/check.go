@@ -23,7 +23,8 @@ const (
 	MaxGroupsOfUser      = 10
 	MaxAttached          = 20
 	MaxVersions          = 5
-	// MaxPolicyBytes bounds a document without its spaces, and all inline policies of an entity.
+	// MaxPolicyBytes bounds the size of a policy document without its spaces. It also bounds the
+	// total size of an entity's inline policies.
 	MaxPolicyBytes = 10 << 10
 	// MaxRoleSeconds is the longest time for which AssumeRole makes keys.
 	MaxRoleSeconds = 12 * 3600
@@ -80,7 +81,7 @@ func checkDetails(d *entity.Details) error {
 		return err
 	}
 	switch {
-	case d.Provided: // a user whom the operator has made is named by an e-mail address, which has other rules
+	case d.Provided: // the operator has made the user, whose name is an e-mail address with other rules
 		return nil
 	case d.Kind == entity.IdentityProvider:
 		return checkIssuer(&d.Issuer)
@@ -88,6 +89,8 @@ func checkDetails(d *entity.Details) error {
 	return CheckName(d.Kind, d.Name)
 }
 
+// checkText returns fault.Invalid if text has more than longest characters, is not UTF-8, or has
+// control characters other than tabs and line breaks. what names the text in the error.
 func checkText(what, text string, longest int) error {
 	isControl := func(r rune) bool { return unicode.IsControl(r) && !strings.ContainsRune("\t\r\n", r) }
 	if utf8.RuneCountInString(text) > longest || !utf8.ValidString(text) || strings.ContainsFunc(text, isControl) {
@@ -109,13 +112,14 @@ func checkTags(tags []entity.Tag) error {
 				"spaces or characters of _.:/=+-@")
 		case strings.HasPrefix(entity.Fold(tag.Key), "aws:"):
 			return fault.New(fault.Invalid, "the keys of tags cannot begin with aws:")
-		case indexOfTag(tags, tag.Key) < i:
+		case indexOfTag(tags, tag.Key) < i: // an earlier tag has the same key
 			return fault.New(fault.Invalid, "two tags have the key %q: letter case does not count", tag.Key)
 		}
 	}
 	return nil
 }
 
+// indexOfTag returns the index of the first tag with a key, in any letter case, or -1.
 func indexOfTag(tags []entity.Tag, key string) int {
 	return slices.IndexFunc(tags, func(t entity.Tag) bool { return entity.Fold(t.Key) == entity.Fold(key) })
 }
@@ -148,11 +152,12 @@ func CheckDocument(d entity.Document) (_ entity.Document, err error) {
 
 // parsePolicy parses a policy with the given parser, and also returns its text without spaces.
 // Spaces do not count towards the size limit, so that people can indent as they like.
-func parsePolicy(text string, with func([]byte) (*policy.Policy, error)) (string, *policy.Policy, error) {
+func parsePolicy(text string, parser func([]byte) (*policy.Policy, error)) (string, *policy.Policy, error) {
 	doc := parse.Text([]byte(text))
 	var compact bytes.Buffer
 	err := json.Compact(&compact, doc)
-	// Parse the original text unless it is too long for the parser, so that errors name its lines.
+	// The parser gets the original text if possible, so that its errors have the right line
+	// numbers. It also reports invalid JSON, so the error of Compact need not be returned.
 	if err == nil && len(doc) > policy.MaxBytes {
 		doc = compact.Bytes()
 	}
@@ -160,7 +165,7 @@ func parsePolicy(text string, with func([]byte) (*policy.Policy, error)) (string
 		return "", nil, fault.New(fault.TooLarge, "the policy has %d bytes without spaces, at most %d are allowed",
 			compact.Len(), MaxPolicyBytes)
 	}
-	p, err := with(doc)
+	p, err := parser(doc)
 	if err != nil {
 		return "", nil, fault.Wrap(fault.Invalid, err, "the policy is not valid")
 	}

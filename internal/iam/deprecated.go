@@ -28,7 +28,8 @@ func OnlyReads(c *s3.Credential) bool { return (&Session{caller: Caller{Credenti
 func (s *Session) InAccount(account entity.ID) (*Session, error) {
 	c := s.caller.Credential
 	limitedKey := c != nil && !adminpolicy.IsUnlimited(c)
-	if limitedKey || s.caller.permit != nil {
+	isAdministrator := s.caller.permit != nil // the session is from AsAdministrator
+	if limitedKey || isAdministrator {
 		return nil, refuse("iam:*", "", "only the operator manages other accounts")
 	}
 	return s.service.AsOperator(account, s.caller.Entry), nil

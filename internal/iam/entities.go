@@ -67,11 +67,14 @@ func (t *Tx) Create(n New) (_ *entity.Entity, err error) {
 		return nil, fault.New(fault.TooLarge,
 			"the account has reached its limit of %d for the kind %s: delete one, or ask the operator", limit, n.Kind)
 	}
+
+	// Check and add the document of a role or policy.
 	switch n.Kind {
 	case entity.Role:
 		d.Trust.Text, d.Trust.Principals, err = t.checkTrust(n.Document.Text, nil)
 	case entity.Policy:
-		_, err = t.addVersion(&d.Versions, n.Document, true)
+		const asDefault = true
+		_, err = t.addVersion(&d.Versions, n.Document, asDefault)
 	}
 	if err != nil {
 		return nil, err
@@ -79,13 +82,15 @@ func (t *Tx) Create(n New) (_ *entity.Entity, err error) {
 	return t.store.Add(d), nil
 }
 
-// authorizeNew authorizes the creation of an entity, and returns the id of its boundary. The
-// policies see the entity as it will be, so they can demand a path or a boundary. Tags need the
-// action for tagging too, because conditions depend on them.
+// authorizeNew authorizes the creation of an entity, and returns the id of its permissions
+// boundary, or 0. The caller's policies see the entity as it will be, so they can demand a path or
+// a boundary. An entity with tags also needs the action for tagging, because conditions depend on
+// tags.
 func (t *Tx) authorizeNew(d *entity.Details, boundary entity.Ref) (id entity.ID, err error) {
 	q := question{action: "Create" + d.Kind.Noun(), tags: d.Tags}
 	future := t.placeholder(entity.Ref{})
 	future.Details = *d
+	// A missing boundary is reported last, so that only an authorized caller learns of it.
 	var missing error
 	if boundary != (entity.Ref{}) && d.Kind.IsPrincipal() {
 		q.boundary, missing = t.managedPolicy(boundary)
@@ -96,9 +101,10 @@ func (t *Tx) authorizeNew(d *entity.Details, boundary entity.Ref) (id entity.ID,
 		q.action = "Tag" + d.Kind.Noun()
 		err = t.authorize(q, future)
 	}
+
 	// A policy with the name of a built-in policy hides the built-in one from [Tx.PolicyNamed], and
-	// so changes the rights that the rules of single sign-on give. That needs the right to change
-	// the built-in policy.
+	// so changes the rights that the rules of single sign-on give. Whoever makes such a policy
+	// therefore needs the right to change the built-in one.
 	hidden, _ := t.findInAnyCase(entity.Ref{Name: d.Name, BuiltIn: true})
 	if err == nil && hidden != nil && d.Kind == entity.Policy {
 		err = t.authorize(question{action: "CreatePolicyVersion"}, hidden)
@@ -118,7 +124,7 @@ func (t *Tx) checkFree(r entity.Ref) error {
 	return err
 }
 
-// change applies f to a copy of the details, and keeps the result if it is valid.
+// change applies f to a copy of the entity's details, and gives the result to e if it is valid.
 func change(e *entity.Entity, f func(*entity.Details)) error {
 	d := e.Details
 	f(&d)
@@ -172,11 +178,14 @@ func (t *Tx) SetDisabled(r entity.Ref, disabled bool) error {
 	case e.Locked && !t.isOperator():
 		return errLocked(string(e.Kind) + " " + e.Name)
 	}
+	// Suspended is the customer's switch, and Locked the operator's. Only the operator gets here
+	// with a locked entity, and does so to enable it.
 	e.Suspended = disabled
 	e.Locked = false
 	return nil
 }
 
+// errLocked returns the error for a customer who touches what the operator has disabled.
 func errLocked(what string) error {
 	return fault.New(fault.MethodNotAllowed, "the operator has disabled %s: ask them to enable it", what)
 }
@@ -231,23 +240,24 @@ func (t *Tx) Untag(r entity.Ref, keys []string) error {
 	return err
 }
 
+// withoutTags returns a copy of tags without those whose keys occur in others.
 func withoutTags(tags, others []entity.Tag) []entity.Tag {
 	return slices.DeleteFunc(slices.Clone(tags), func(t entity.Tag) bool { return indexOfTag(others, t.Key) >= 0 })
 }
 
-// Delete removes an entity that has no keys, policies, groups or other versions left, as IAM
-// demands.
+// Delete removes an entity. As IAM demands, it fails while the entity has keys, policies, groups or
+// versions besides the default.
 func (t *Tx) Delete(r entity.Ref) error { return t.remove(r, leftover) }
 
-// Purge removes an entity with its keys, policies and versions. A group must have no users, and a
-// policy must not be attached. Either may deny something, which their identities would silently be
-// allowed afterwards.
+// Purge removes an entity with its keys, policies and versions. It refuses a group that has users
+// and a policy that is attached, because a Deny in either would silently stop applying to them.
 func (t *Tx) Purge(r entity.Ref) error {
 	return t.remove(r, func(*entity.Entity) string { return "" })
 }
 
-// remove deletes an entity, unless others refer to it or todo names a step that must come first.
-func (t *Tx) remove(r entity.Ref, todo func(*entity.Entity) string) error {
+// remove deletes an entity, unless others refer to it. It also refuses if firstStep returns a text,
+// which says what the user must do before the deletion.
+func (t *Tx) remove(r entity.Ref, firstStep func(*entity.Entity) string) error {
 	e, err := t.edit(question{action: "Delete" + r.Kind.Noun()}, r, r.Kind)
 	if err != nil {
 		return err
@@ -260,8 +270,11 @@ func (t *Tx) remove(r entity.Ref, todo func(*entity.Entity) string) error {
 	if at := slices.IndexFunc(e.Keys, func(k entity.Key) bool { return k.Locked }); at >= 0 && !t.isOperator() {
 		return errLocked("access key " + e.Keys[at].AccessKey)
 	}
+
+	// rights has the users of a group, or the identities that have a policy attached. boundary has
+	// the identities whose permissions boundary the policy is.
 	rights, boundary, err := t.IdentitiesOf(e)
-	first := todo(e)
+	first := firstStep(e)
 	switch {
 	case err != nil:
 		return err
@@ -276,7 +289,7 @@ func (t *Tx) remove(r entity.Ref, todo func(*entity.Entity) string) error {
 	return fault.New(fault.NotEmpty, "cannot delete %s %s: %s first", e.Kind, e.Name, first)
 }
 
-// leftover says what must be done before IAM deletes an entity.
+// leftover says what the user must do before IAM deletes an entity, or returns "" if nothing.
 func leftover(e *entity.Entity) string {
 	switch {
 	case len(e.Keys) > 0:

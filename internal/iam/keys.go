@@ -45,9 +45,9 @@ func (t *Tx) Keys(user string) (*entity.Entity, error) {
 	return t.open(question{action: "ListAccessKeys", ownKey: true}, entity.User.Named(user))
 }
 
-// KeyOwner returns the user who has an access key, to a caller who may do an action to the key,
-// such as ListAccessKeys or DeleteAccessKey. Pass the result's Ref().Name as the user to the other
-// methods. A key of another account gives the same error as a key that does not exist.
+// KeyOwner returns the user who has an access key. The caller must be allowed to do action, such as
+// ListAccessKeys or DeleteAccessKey, to that user's keys. Pass the result's Ref().Name as the user
+// to the other methods. A key of another account gives the same error as a key that does not exist.
 func (t *Tx) KeyOwner(action, accessKey string) (*entity.Entity, error) {
 	e, err := t.store.ByKey(t.ctx, accessKey)
 	if err != nil {
@@ -84,8 +84,8 @@ func (t *Tx) CreateKey(user string, k entity.Key) (entity.Key, error) {
 	return t.store.AddKey(t.ctx, e, k)
 }
 
-// aboutNewKey returns the question whether the caller may make the key k. The question includes the
-// key's lifetime, because a policy from MinIO can limit the lifetime.
+// aboutNewKey returns what to ask the caller's policies before the key k is made. The question
+// includes the key's lifetime, because a policy from MinIO can limit the lifetime.
 func (t *Tx) aboutNewKey(k entity.Key) question {
 	q := question{action: "CreateAccessKey", ownKey: k.Application}
 	if !k.Expires.IsZero() {
@@ -107,7 +107,8 @@ func checkKey(k *entity.Key) (err error) {
 			return err
 		}
 	}
-	if err := checkText("label", k.Label, 128); err != nil {
+	const maxLabel = 128
+	if err := checkText("label", k.Label, maxLabel); err != nil {
 		return err
 	}
 	return checkText("description", k.Description, maxDescription)
@@ -145,11 +146,13 @@ func (t *Tx) UpdateKey(user, accessKey string, f func(*entity.Key)) error {
 	if err := checkKey(&k); err != nil {
 		return err
 	}
+	// Secret is empty unless f has set a new one.
 	if k.Secret != "" || !k.Expires.Equal(old.Expires) || k.Policy != old.Policy {
 		if err := t.authorize(t.aboutNewKey(k), e); err != nil {
 			return err
 		}
 	}
+	// The change must not leave the root user without a key that can make other keys.
 	if !canMakeKeys(k) {
 		if err := t.checkNotLast(e, old); err != nil {
 			return err
@@ -203,8 +206,9 @@ func canMakeKeys(k entity.Key) bool {
 	return !k.Inactive && !k.Application && k.Expires.IsZero()
 }
 
-// SetOwnKeys says whether a user may manage their application keys without a policy for that. It
-// changes the user and lets them make keys, so the caller needs both actions.
+// SetOwnKeys sets whether a user may manage their application keys without a policy for that. It
+// changes the user and lets them make keys, so the caller needs both iam:UpdateUser and
+// iam:CreateAccessKey.
 func (t *Tx) SetOwnKeys(user string, allowed bool) error {
 	e, err := t.edit(question{action: "CreateAccessKey"}, entity.User.Named(user), entity.User)
 	if err == nil {

@@ -46,6 +46,8 @@ func (s *Session) CheckNotDenied(action string) error {
 	return s.checkNotDenied(&policy.Request{Action: action, Condition: s.caller.Condition})
 }
 
+// checkNotDenied returns fault.Denied if a Deny in the caller's policies matches r. The mere lack
+// of an Allow, for which why.Policy is nil, is no error.
 func (s *Session) checkNotDenied(r *policy.Request) error {
 	c := s.caller.Credential
 	if c == nil || c.Identity == nil {
@@ -58,8 +60,9 @@ func (s *Session) checkNotDenied(r *policy.Request) error {
 	return nil
 }
 
-// CheckCall returns fault.Denied if the caller's policies deny every one of the actions with which
-// MinIO would allow a call. Only a Deny that spells out the prefix "admin:" counts.
+// CheckCall returns fault.Denied if the caller's policies deny all of the actions. MinIO allows a
+// call of its admin API if any one of the call's actions is allowed. Only a Deny that spells out
+// the prefix "admin:" counts.
 func (s *Session) CheckCall(actions []string) (err error) {
 	for _, action := range actions {
 		err = s.checkNotDenied(&policy.Request{Action: action, Condition: s.caller.Condition, OnlyNamed: true})
@@ -84,6 +87,7 @@ func (t *Tx) OperatorGroupPolicy(group string) (json.RawMessage, error) {
 // Only the operator may remove them.
 func (t *Tx) LeaveOperatorGroup(user, group string) (bool, error) {
 	e, err := t.find(entity.User.Named(user))
+	// ProviderGroups are the user's operator groups.
 	if e == nil || e.IsRoot() || !slices.Contains(e.ProviderGroups, group) {
 		return false, err
 	}

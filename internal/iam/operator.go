@@ -14,8 +14,8 @@ func (s *Service) AsOperator(account entity.ID, who audit.Entry) *Session {
 	return &Session{s, account, Caller{Entry: who}}
 }
 
-// Permit returns an error if an administrator may not do an action to an entity. The entity may not
-// be stored yet. The id 0 stands for the whole account.
+// Permit returns an error if an administrator may not do the action a to the entity with the id to.
+// That entity may be new, and not stored yet. The id 0 stands for the whole account.
 type Permit func(a adminpolicy.Action, to entity.ID) error
 
 // AsAdministrator is [Service.AsOperator] for an administrator with limits.
@@ -43,9 +43,9 @@ func adminActionOf(action string) adminpolicy.Action {
 	return adminpolicy.ManageIdentities
 }
 
-// isOperator reports whether the caller is the operator, or a system account that may manage its
-// own identities through the management API. Refusing such an account here would protect nothing,
-// because it could use that API.
+// isOperator reports whether the caller has the operator's rights in the account. A system account
+// has them too if it may manage its own identities through the management API. Refusing it here
+// would protect nothing, because it could use that API instead.
 func (s *Session) isOperator() bool {
 	c := s.caller.Credential
 	if c == nil {
@@ -62,6 +62,7 @@ func (t *Tx) SetAdminRoles(user string, roles []adminpolicy.Role) error {
 	if err != nil {
 		return err
 	}
+	// Only a session of AsOperator has neither a credential nor an administrator's limits.
 	if t.caller.Credential != nil || t.caller.permit != nil {
 		return refuse("iam:UpdateUser", e.ARN(), "only the operator makes administrators")
 	}

@@ -10,7 +10,8 @@ import (
 )
 
 // managedPolicy returns a managed policy. If the policy cannot be found, it returns a placeholder
-// with the error. The caller can then authorize first, and report a refusal in place of that error.
+// with the error. A method can then authorize with the placeholder first, so that an unauthorized
+// caller does not learn whether the policy exists.
 func (t *Tx) managedPolicy(r entity.Ref) (*entity.Entity, error) {
 	r.Kind = entity.Policy
 	e, err := t.find(r)
@@ -101,7 +102,7 @@ func (t *Tx) PutInline(of entity.Ref, name string, d entity.Document) error {
 	if err != nil {
 		return err
 	}
-	old, _ := InlineOf(e, name)
+	old, _ := InlineOf(e, name) // zero if there is no policy to replace
 	all := append(without(e.Inline, old), entity.Inline{Name: name, Document: d})
 	size := 0
 	for _, p := range all {
@@ -132,6 +133,7 @@ func (t *Tx) DeleteInline(of entity.Ref, name string) error {
 	if err != nil {
 		return err
 	}
+	// If the policy is missing, old is zero, and nothing is removed.
 	old, err := InlineOf(e, name)
 	e.Inline = without(e.Inline, old)
 	return err
@@ -206,8 +208,8 @@ func (t *Tx) addVersion(to *entity.Versions, d entity.Document, asDefault bool) 
 }
 
 // PutPolicy makes a managed policy, or replaces its default version if the document differs. It is
-// for APIs that know no versions. If it added a version, these APIs could not make room once the
-// policy has five.
+// for APIs that know no versions. It keeps no old version, because these APIs could not delete one
+// when the policy reaches [MaxVersions].
 func (t *Tx) PutPolicy(name string, d entity.Document) error {
 	r := entity.Policy.Named(name)
 	if e, err := t.find(r); e == nil && err == nil {
@@ -223,7 +225,8 @@ func (t *Tx) PutPolicy(name string, d entity.Document) error {
 		return err
 	}
 	e.Versions.All = without(e.Versions.All, e.Versions.Current())
-	_, err = t.addVersion(&e.Versions, d, true)
+	const asDefault = true
+	_, err = t.addVersion(&e.Versions, d, asDefault)
 	return err
 }
 
@@ -258,6 +261,7 @@ func (t *Tx) DeleteVersion(policy entity.Ref, number int) error {
 	if number == e.Versions.Default {
 		return fault.New(fault.NotEmpty, "cannot delete the default version of a policy")
 	}
+	// If the version is missing, v is zero, and nothing is removed.
 	v, err := VersionOf(e, number)
 	e.Versions.All = without(e.Versions.All, v)
 	return err

@@ -62,14 +62,18 @@ func CheckNumber(account entity.ID, text string) error {
 func (s *Service) Principals(ctx context.Context, p, replaced *policy.Policy) (map[string]string, error) {
 	ids := map[string]string{}
 	for _, text := range p.NamedPrincipals() {
-		arn, _ := entity.ParseARN(text, 0)
+		const noAccount = 0 // so an ARN must name its account by id
+		arn, _ := entity.ParseARN(text, noAccount)
 		switch store, e, err := s.locate(ctx, arn); {
 		case err != nil:
 			return nil, err
 		case e != nil:
 			ids[text] = e.ID.String()
 		case replaced.MeansAccount(text):
-			// The name goes on standing for the whole account.
+			// The replaced policy used this name for the whole account, and the name keeps that
+			// meaning.
+			// A name that nobody has is refused, except for a user in an account that IAM has never
+			// changed.
 		case store == nil || store.WasUsed() || arn.Kind != entity.User:
 			return nil, errPrincipal(text)
 		}
@@ -81,6 +85,8 @@ func (s *Service) Principals(ctx context.Context, p, replaced *policy.Policy) (m
 // role appears with its present name, or with its id if it was deleted (IAM User Guide,
 // "Principal"). So the policy means the same people when it is written back.
 func (s *Service) Shown(ctx context.Context, p *policy.Policy, doc []byte) ([]byte, error) {
+	// text is a principal as it was written, and id is what it was bound to when the policy was
+	// set.
 	return p.Respell(doc, func(text, id string) (string, error) {
 		if id == text { // a name that is bound to itself means nobody
 			return text, nil
@@ -89,7 +95,8 @@ func (s *Service) Shown(ctx context.Context, p *policy.Policy, doc []byte) ([]by
 		if err != nil {
 			return "", err
 		}
-		arn, _ := entity.ParseARN(text, 0)
+		const noAccount = 0 // so an ARN must name its account by id
+		arn, _ := entity.ParseARN(text, noAccount)
 		store, namesake, err := s.locate(ctx, arn)
 		if err != nil {
 			return "", err
@@ -99,9 +106,11 @@ func (s *Service) Shown(ctx context.Context, p *policy.Policy, doc []byte) ([]by
 		switch {
 		case meansWholeAccount || stillHasName:
 			return text, nil
-		case store == nil:
+		case store == nil: // the account has been deleted
 			return id, nil
 		}
+
+		// The user or role has been renamed or deleted.
 		e, err := store.ByID(ctx, entity.ID(meant))
 		if e == nil {
 			return id, err
@@ -110,8 +119,9 @@ func (s *Service) Shown(ctx context.Context, p *policy.Policy, doc []byte) ([]by
 	})
 }
 
-// locate returns the account and the entity of an ARN. Each is nil if it does not exist. Any other
-// failure is an error, because a name that cannot be read must not come to mean the whole account.
+// locate returns the account that an ARN names, as a transaction, and the entity in it. Each is nil
+// if it does not exist. Any other failure is an error, because in a policy a name that cannot be
+// read must not come to mean the whole account.
 func (s *Service) locate(ctx context.Context, arn entity.ARN) (*account.Tx, *entity.Entity, error) {
 	store, err := s.Accounts.Begin(ctx, arn.Owner)
 	if errors.Is(err, fault.NotFound) {

@@ -13,8 +13,8 @@ import (
 // Account returns the id of the account.
 func (s *Session) Account() entity.ID { return s.account }
 
-// Get returns an entity to a caller who may do an action to it, such as GetUser or ListUserTags.
-// The API that asks must show only what this action shows.
+// Get returns an entity if the caller may do the action to it, such as GetUser or ListUserTags. The
+// result has all fields, so an API must show only those that this action reveals.
 func (t *Tx) Get(action string, r entity.Ref) (*entity.Entity, error) {
 	return t.open(question{action: action}, r)
 }
@@ -29,12 +29,15 @@ func (t *Tx) Authorize(action string, k entity.Kind) error {
 // [Tx.open] for the entity that it acts on.
 func (t *Tx) find(r entity.Ref) (*entity.Entity, error) {
 	e, err := t.findInAnyCase(r)
+	// A session of WithExactNames does not accept a name in another letter case.
 	if e != nil && t.caller.exactNames && r.Name != "" && r.Name != e.Name {
 		return nil, nil
 	}
 	return e, err
 }
 
+// findInAnyCase returns an entity whatever the letter case of its name, or nil if there is none. A
+// user without a name is the caller.
 func (t *Tx) findInAnyCase(r entity.Ref) (*entity.Entity, error) {
 	switch {
 	case r.BuiltIn:
@@ -96,6 +99,7 @@ func (t *Tx) List(k entity.Kind, q Query) (page []*entity.Entity, more bool, err
 		case err != nil:
 			return nil, false, err
 		case e == nil || !strings.HasPrefix(e.Path, q.PathPrefix):
+			// Skip an entity that is gone, or outside the path.
 		case q.Limit > 0 && len(page) == q.Limit:
 			return page, true, nil
 		default:
@@ -127,8 +131,8 @@ func (t *Tx) Resolve(ids ...entity.ID) (all []*entity.Entity, err error) {
 // group, or the identities to which the policy is attached. boundary has the users and roles whose
 // boundary the policy is.
 //
-// It checks no policy. The caller must have got e for GetGroup or ListEntitiesForPolicy, or must
-// show only counts.
+// It checks no policy. So an API must either have authorized GetGroup or ListEntitiesForPolicy for
+// e, or show only the lengths of the lists.
 func (t *Tx) IdentitiesOf(e *entity.Entity) (rights, boundary []entity.ID, err error) {
 	return t.store.IdentitiesOf(t.ctx, e.ID)
 }

@@ -87,6 +87,8 @@ func (t *Tx) checkTrust(text string, replaced *policy.Policy) (_ string, ids map
 	if err := CheckNumber(t.account, text); err != nil {
 		return "", nil, err
 	}
+
+	// Check the principals that are given by id. Email serves only to see whether the user exists.
 	for _, id := range slices.DeleteFunc(p.Principals(), replaced.Names) {
 		n, _ := cluster.ParseID(id) // the policy's parser has checked the id
 		if _, err := t.service.Accounts.Email(t.ctx, entity.ID(n)); errors.Is(err, fault.NotFound) {
@@ -95,6 +97,8 @@ func (t *Tx) checkTrust(text string, replaced *policy.Policy) (_ string, ids map
 			return "", nil, err
 		}
 	}
+
+	// Bind the principals that are given by name. Unlike in a bucket policy, each must get an id.
 	ids, err = t.service.Principals(t.ctx, p, nil)
 	if err != nil {
 		return "", nil, err

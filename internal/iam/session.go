@@ -59,13 +59,13 @@ type Caller struct {
 	Credential *s3.Credential
 	Condition  func(key string) []string // the condition keys of the request
 	Entry      audit.Entry               // Via, Address and User for the audit log
-	// Admit is called before a change is logged, and may refuse the change. Its result done is
-	// called after the change. The gateway uses it to limit how fast a customer can fill the audit
-	// log.
+	// Admit, unless it is nil, is called before a change is logged, and may refuse the change. The
+	// function that it returns is called after the change. The gateway uses Admit to limit how fast
+	// a customer can fill the audit log.
 	Admit func() (done func(), err error)
 
-	exactNames bool   // see WithExactNames
-	permit     Permit // see AsAdministrator
+	exactNames bool   // names of entities are case-sensitive; set by [Session.WithExactNames]
+	permit     Permit // limits an administrator; nil unless set by [Service.AsAdministrator]
 }
 
 // Session is a caller who works in one account. It has nothing to do with the sessions of temporary
@@ -123,6 +123,7 @@ func (s *Session) logRefusal(ctx context.Context, action, subject string) {
 	s.service.Audit.Refuse(ctx, e)
 }
 
+// do is [Session.Do] without the logging of refusals.
 func (s *Session) do(ctx context.Context, f func(*Tx) error) error {
 	settings := s.service.Settings()
 	if err := s.admit(settings); err != nil {
@@ -142,6 +143,8 @@ func (s *Session) do(ctx context.Context, f func(*Tx) error) error {
 		if err := f(t); err != nil {
 			return err
 		}
+		// The commit fails with fault.Precondition if another gateway has changed the account
+		// meanwhile.
 		if err := t.commit(); !errors.Is(err, fault.Precondition) {
 			return err
 		}
@@ -160,11 +163,12 @@ var errBusy = fault.New(fault.Busy, "too many requests manage this account at on
 func (t *Tx) Changes() (before, after map[string]json.RawMessage) { return t.store.Changes() }
 
 // txQueue runs the transactions of an account one at a time in this process. Correctness does not
-// depend on it, because the commit checks an epoch. But of many concurrent transactions only one
-// could commit, so a tool that sends requests in parallel would use up their retries.
+// depend on the queue, because a commit fails if the account has changed meanwhile. But without it
+// only one of many concurrent transactions could commit, and a tool that sends requests in parallel
+// would use up their retries.
 type txQueue struct {
-	busy    chan struct{} // has an element while a transaction runs
-	waiting int           // counts the running transaction too
+	busy    chan struct{} // a lock that the running transaction holds: a send takes it, a receive releases it
+	waiting int           // the number of transactions that wait or run
 }
 
 // maxWaiting bounds the queue of an account, so that one account cannot keep any number of requests
@@ -192,6 +196,9 @@ func (s *Service) enter(ctx context.Context, account entity.ID) (leave func(), e
 		}
 		return q, q.waiting
 	}
+
+	// Join the queue unless it is full, and wait for its lock. The lock is a channel, so that the
+	// wait can end with ctx.
 	if q, waiting := count(1); waiting <= maxWaiting {
 		select {
 		case q.busy <- struct{}{}:

@@ -35,6 +35,9 @@ func TestTwoGateways(t *testing.T) {
 		s := newSite(t)
 		s.Settings = func() Settings { return Settings{Users: 2, Policies: 1} }
 		s.ok("root", create(ann), create(rule))
+
+		// The other gateway commits after the step mine has run, but before that step is committed.
+		// The transaction must begin again, and then fail.
 		err := s.do("root", c.mine, func(*Tx) error {
 			s.gateway().ok("root", c.meanwhile)
 			return nil
@@ -53,16 +56,23 @@ func TestOtherGatewaysFollow(t *testing.T) {
 		s := newSite(t)
 		other := s.gateway()
 		s.ok("root", create(ann), create(ben), create(rule), attach(ann, rule), attach(ben, rule))
-		other.reads("ann", true)
+		other.reads("ann", true) // the other gateway caches ann's key and the policy
 		s.ok("root", putRule("Deny", "s3:*"))
+
+		// A second later it caches ben's key, with the old policy from its cache.
 		time.Sleep(time.Second)
 		other.reads("ben", true)
+
+		// MaxTTL after the change, ben must have lost the right too, although his key was cached
+		// later.
 		time.Sleep(account.MaxTTL - time.Second)
 		other.reads("ann", false)
 		other.reads("ben", false)
 	})
 }
 
+// TestRepeatsStoreNothing checks that no record of the name server changes when steps are repeated,
+// when a transaction undoes its own change, or when it fails.
 func TestRepeatsStoreNothing(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
@@ -77,14 +87,19 @@ func TestRepeatsStoreNothing(t *testing.T) {
 	}
 }
 
+// TestNothingStaysOfACustomer checks that the name server has no record left after an account and
+// its entities have been deleted.
 func TestNothingStaysOfACustomer(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t)
 		s.ok("root", create(ann), create(ben), create(staff), create(rule), join(ann, staff), join(ben, staff),
 			attach(staff, rule))
+		// Store a record of when ben's key was last used. Close waits until it is stored.
 		s.Accounts.Used("ben")
 		s.Accounts.Close()
+
+		// Delete ann through package account, as the operator does, and the others through IAM.
 		id, err := s.Accounts.FindKey(t.Context(), "ann")
 		must.Succeed(s.t, errors.Join(err, s.Accounts.Delete(t.Context(), id)))
 		s.ok("root", purge(ben), purge(staff))
@@ -95,9 +110,12 @@ func TestNothingStaysOfACustomer(t *testing.T) {
 	})
 }
 
+// TestLimits checks that exactly as many things can be added as each limit allows, and that the
+// next one is refused.
 func TestLimits(t *testing.T) {
 	t.Parallel()
 	long := entity.Document{Text: `{"Id":"` + strings.Repeat("x", 3000) + `",` + doc("Allow", "*").Text[1:]}
+	// Each function adds one thing with the given name. Its key in the map is how often that works.
 	for limit, add := range map[int]func(*Tx, string) error{
 		MaxGroups: func(t *Tx, n string) error { return create(entity.Group.Named(n))(t) },
 		MaxGroupsOfUser: func(t *Tx, n string) error {
@@ -106,10 +124,13 @@ func TestLimits(t *testing.T) {
 		MaxAttached: func(t *Tx, n string) error {
 			return errors.Join(t.PutPolicy(n, long), t.Attach(ann, entity.Policy.Named(n)))
 		},
+		// The policy has one version already.
 		MaxVersions - 1: func(t *Tx, _ string) error { return only(t.AddVersion(rule, long, true)) },
 		maxTags:         func(t *Tx, n string) error { return t.Tag(ann, []entity.Tag{{Key: n}}) },
-		200:             func(t *Tx, n string) error { return appKey("ann", n)(t) },
-		3:               func(t *Tx, n string) error { return t.PutInline(ann, n, long) },
+		// This is the limit for application keys.
+		200: func(t *Tx, n string) error { return appKey("ann", n)(t) },
+		// Three such policies fit in 10 KiB.
+		3: func(t *Tx, n string) error { return t.PutInline(ann, n, long) },
 	} {
 		made := 0
 		err := newSite(t).do("root", create(ann), create(rule), func(t *Tx) error {
@@ -131,6 +152,8 @@ func TestLimits(t *testing.T) {
 func TestFullUser(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
+
+	// Fill the root user's record, first with long keys and then with short ones.
 	for _, size := range []int{1000, 0} {
 		var err error
 		for err == nil {
@@ -142,6 +165,8 @@ func TestFullUser(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
+	// Each application key is in a key set of its own. The field Accounts lists the key sets.
 	u, err := s.Accounts.Describe(t.Context(), s.account)
 	must.Succeed(s.t, err)
 	for _, a := range u.Accounts {
@@ -154,7 +179,8 @@ func TestFullUser(t *testing.T) {
 func TestFullUserSwitchesAllKeysOff(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
-	// Fill the record with ever smaller batches of keys.
+	// Fill the record with ever smaller batches of keys. all collects the steps that switch the
+	// stored keys off.
 	var all []step
 	for _, n := range []int{128, 64, 32, 16, 8, 4, 2, 1} {
 		var add, off []step
@@ -205,20 +231,22 @@ func TestCostOfPoliciesIsBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t)
 		s.ok("root", create(ann), create(ben), create(staff), join(ben, staff))
-		// A user loses all rights when the texts of their policies are too large together.
+		// A user loses all rights when the texts of their policies are too large together. 27
+		// policies of 10 kB are just above the limit of 256 KiB. They go to ben and his group in
+		// turn.
 		for n := range 27 {
 			p := entity.Policy.Named(fmt.Sprint(n))
-			s.reads("ben", n > 0)
+			s.reads("ben", n > 0) // ben has no policy at first
 			s.ok("root", func(t *Tx) error { return t.PutPolicy(p.Name, costly(0)) },
 				attach([]entity.Ref{ben, staff}[n%2], p))
 		}
 		s.reads("ben", false)
 
 		// An account that keeps changing a costly policy is refused as busy, until the old versions
-		// have left the cache.
+		// have left the cache. The first 50 versions must be accepted, and the 100th must not.
 		for n := range 100 {
 			s.ok("root", func(t *Tx) error { return t.PutInline(ann, "p", costly(n)) })
-			err := s.do("ann")
+			err := s.do("ann") // no steps: this only looks up ann's key
 			if n < 50 && err != nil {
 				t.Fatalf("policy %d: %v", n, err)
 			}
@@ -231,6 +259,8 @@ func TestCostOfPoliciesIsBounded(t *testing.T) {
 	})
 }
 
+// TestWorkOfATransactionIsBounded checks that a transaction fails once the evaluation of policies
+// has cost more than maxWork.
 func TestWorkOfATransactionIsBounded(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
@@ -240,6 +270,7 @@ func TestWorkOfATransactionIsBounded(t *testing.T) {
 		return nil
 	}
 	getUser := func(t *Tx) error { return only(t.Get("GetUser", ann)) }
+	// The first getUser takes the work over the limit, so the second one is refused.
 	if err := s.do("ann", useUpWork, getUser, getUser); !errors.Is(err, fault.TooLarge) {
 		t.Error(err)
 	}

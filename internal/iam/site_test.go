@@ -31,6 +31,7 @@ type records struct {
 
 var errUnreachable = fault.New(fault.Unavailable, "the name server is away")
 
+// call runs f under the lock, unless this is the call that failIn has chosen to fail.
 func (r *records) call(f func() error) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -52,6 +53,8 @@ func (r *records) GetRecord(_ context.Context, name string) (found cluster.Recor
 	return found, err
 }
 
+// ListRecords returns at most two records, whatever the limit, so that callers must ask for further
+// pages.
 func (r *records) ListRecords(_ context.Context, prefix, after string, _ int) (all []cluster.Record, _ bool,
 	err error) {
 	err = r.call(func() error {
@@ -117,8 +120,10 @@ func (s *site) gateway() *site {
 		s.account}
 }
 
+// step is one operation in a transaction.
 type step = func(*Tx) error
 
+// noKeys looks up the condition keys of a request that has none.
 func noKeys(string) []string { return nil }
 
 // do runs steps in one transaction. who is an access key, or the word "operator".
@@ -139,6 +144,7 @@ func (s *site) do(who string, steps ...step) error {
 	})
 }
 
+// ok is [site.do] for steps that must succeed.
 func (s *site) ok(who string, steps ...step) {
 	s.t.Helper()
 	must.Succeed(s.t, s.do(who, steps...))
@@ -149,6 +155,8 @@ func (s *site) ok(who string, steps ...step) {
 func (s *site) fails(k fault.Kind, who string, steps ...step) {
 	s.t.Helper()
 	for i, f := range steps {
+		// Let the first call fail, then the second, and so on, until the step runs without a fault.
+		// Each try is on a new gateway, whose cache is empty.
 		for n := 1; ; n++ {
 			s.names.failIn = n
 			err := s.gateway().do(who, f)
@@ -165,10 +173,11 @@ func (s *site) fails(k fault.Kind, who string, steps ...step) {
 	s.names.failIn = 0
 }
 
-// reads checks whether a key may read objects.
+// reads checks that an access key may read objects if want is true, and otherwise that it may not.
 func (s *site) reads(key string, want bool) {
 	s.t.Helper()
 	c, err := s.Accounts.Lookup(s.t.Context(), key)
+	// A key without an Identity has no policies, and may do everything in its account.
 	got := err == nil && c.Identity == nil
 	if err == nil && !got {
 		d, _ := c.Identity.Decide(&policy.Request{Action: "s3:GetObject", Resource: "b/k"})
@@ -183,6 +192,7 @@ func (s *site) reads(key string, want bool) {
 // only drops the first result of a call, and returns the error.
 func only[T any](_ T, err error) error { return err }
 
+// doc returns a policy with one statement, which applies to all resources.
 func doc(effect, action string) entity.Document {
 	return entity.Document{Text: `{"Statement":{"Effect":"` + effect + `","Action":"` + action + `","Resource":"*"}}`}
 }
@@ -211,6 +221,7 @@ func give(to entity.Ref, effect, action string) step {
 	return func(t *Tx) error { return t.PutInline(to, effect, doc(effect, action)) }
 }
 
+// appKey returns a step that gives a user an application key. The user "" is the caller.
 func appKey(user, accessKey string) step {
 	return func(t *Tx) error { return only(t.CreateKey(user, entity.Key{AccessKey: accessKey, Application: true})) }
 }
@@ -229,6 +240,8 @@ func purge(r entity.Ref) step             { return func(t *Tx) error { return t.
 func ownKeys(user string, allow bool) step {
 	return func(t *Tx) error { return t.SetOwnKeys(user, allow) }
 }
+
+// putRule returns a step that makes or replaces the managed policy "rule", with one statement.
 func putRule(effect, action string) step {
 	return func(t *Tx) error { return t.PutPolicy(rule.Name, doc(effect, action)) }
 }
