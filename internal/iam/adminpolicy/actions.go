@@ -53,15 +53,16 @@ const (
 	// ManageAdministrators is needed for each change that concerns an administrator, besides the
 	// action of the change itself.
 	ManageAdministrators Action = "admin:ManageAdministrators"
-	// ManageEventTargets can send the events of all customers to the caller.
+	// ManageEventTargets lets the caller send the events of all customers to their own server.
 	ManageEventTargets Action = "admin:ManageEventTargets"
-	// ManageIdentities can let a role of a customer trust the caller.
+	// ManageIdentities lets the caller change a customer's role so that they can assume it.
 	ManageIdentities Action = "admin:ManageIdentities"
-	// ManageOperatorGroups can change the policy of a group that has users or administrators.
+	// ManageOperatorGroups lets the caller change the policy of an operator group, and so the
+	// rights of its users and administrators.
 	ManageOperatorGroups Action = "admin:ManageOperatorGroups"
-	// ManageReplication can send the copies of a bucket to the caller's server.
+	// ManageReplication lets the caller send the copies of a bucket to their own server.
 	ManageReplication Action = "admin:ManageReplication"
-	// SetBucketOwner can give a bucket to an account whose keys the caller has.
+	// SetBucketOwner lets the caller give a bucket to an account whose keys they have.
 	SetBucketOwner Action = "admin:SetBucketOwner"
 )
 

@@ -30,9 +30,12 @@ func layer(t *testing.T, statements ...string) policy.Layer {
 
 func TestCheck(t *testing.T) {
 	t.Parallel()
+	// system returns the key of a system account with a policy.
 	system := func(statements ...string) s3.Credential {
 		return s3.Credential{System: true, Identity: new(policy.Identity).With(layer(t, statements...))}
 	}
+	// signedOn returns the key of a person from single sign-on, who has an administrator's role.
+	// The first layer has the policies of their IAM user.
 	signedOn := func(role Role, layers ...policy.Layer) s3.Credential {
 		layers[0].Member = true
 		return s3.Credential{AdminRoles: LayerOf([]Role{role}), Identity: &policy.Identity{Layers: layers}}
@@ -93,6 +96,7 @@ func TestCheck(t *testing.T) {
 
 func TestParseRoles(t *testing.T) {
 	t.Parallel()
+	// nil means that the text must be refused, and an empty list means no role.
 	for text, want := range map[string][]Role{"read-only": {ReadOnly}, "ReadOnly": {ReadOnly}, "none": {}, "": {},
 		"read_only, customers,read-only": {Customers, ReadOnly}, "admin": nil, "none,customers": nil} {
 		got, err := ParseRoles(text)
@@ -119,6 +123,8 @@ func TestManual(t *testing.T) {
 	page, err := os.ReadFile("../../../docs/reference/administrators.md")
 	must.Succeed(t, err)
 	for _, a := range Actions() {
+		// A row has the action, and then one cell for each role, with "yes" if the role has the
+		// action.
 		row := "\n| `" + string(a) + "` |"
 		for _, role := range Roles() {
 			if slices.Contains(actionsOfRole[role], a) {

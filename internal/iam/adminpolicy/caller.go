@@ -23,7 +23,7 @@ type Target struct {
 	Account entity.ID // the account itself, or the account that has the user or the bucket; 0 for no account
 	User    []string  // for a user or role, all spellings of the last field of its ARN, such as "user/ann"
 	Bucket  string
-	// Administrator says that the account or the user is an administrator, or belongs to one.
+	// Administrator says that the target is an administrator, or belongs to one.
 	Administrator bool
 }
 
@@ -57,9 +57,9 @@ func (c Caller) Check(a Action, t Target) error {
 	return nil
 }
 
-// CheckOne is [Caller.Check] for a request that needs one of several actions. Its refusal names all
-// these actions, because the request has not been parsed yet, and so it is unknown which one
-// applies.
+// CheckOne returns nil if the caller may do at least one of the actions. It is for a request that
+// has not been parsed yet, so that it is unknown which action applies. Its refusal therefore names
+// all actions, unless there are more than maxNamed.
 func (c Caller) CheckOne(actions []Action, t Target) error {
 	if slices.ContainsFunc(actions, func(a Action) bool { return c.May(a, t) }) {
 		return nil
@@ -74,14 +74,15 @@ func (c Caller) CheckOne(actions []Action, t Target) error {
 // maxNamed bounds the number of actions that a refusal names.
 const maxNamed = 5
 
-// concernsAdministrator reports whether the target is an administrator or the caller's own account.
-// The own account counts because a person from single sign-on is a user in it, whom the account's
-// policy limits.
+// concernsAdministrator reports whether the target is an administrator, or is in the caller's own
+// account. An administrator from single sign-on is a user in that account, and could otherwise lift
+// the account's policy that limits them.
 func (c Caller) concernsAdministrator(t Target) bool {
 	return t.Administrator || t.Account == entity.ID(c.Credential.UserID)
 }
 
-// refuses returns the reason why the roles or the policies of the caller refuse an action, or "".
+// refuses returns the reason why the roles or the policies of the caller refuse an action, or "" if
+// they allow it.
 func (c Caller) refuses(a Action, t Target) string {
 	request := t.request(a, c.Condition)
 	if roles := c.Credential.AdminRoles; roles != nil {
@@ -93,14 +94,14 @@ func (c Caller) refuses(a Action, t Target) string {
 	if c.Credential.Identity == nil {
 		return ""
 	}
-	// Only a Deny refuses here. The policies of a system account always allow or deny. Those of a
-	// user in an account may say nothing, and then the user's role, which was checked above,
-	// decides.
+	// Only the decision Deny refuses here. For a system account, the decision is always Allow or
+	// Deny. For a user in an account it may be neither, and then the user's role as an
+	// administrator is enough.
 	decision, why := c.Credential.Identity.Decide(request)
 	switch {
 	case decision != policy.Deny:
 		return ""
-	case why.Policy != nil:
+	case why.Policy != nil: // a statement denies it
 		return fmt.Sprintf("%s in the policy of %s denies it", why.Denier, why.Policy.Name)
 	}
 	return "no policy of " + why.Layer.Of + " allows it"

@@ -11,7 +11,8 @@ import (
 
 // AllowsAny reports whether a policy can allow an action of management.
 func AllowsAny(p *policy.Policy) bool {
-	return slices.ContainsFunc(Actions(), func(a Action) bool { return p.Grants("", "", string(a)) })
+	const noUser, noAccount = "", "" // the statements of such a policy name no principals
+	return slices.ContainsFunc(Actions(), func(a Action) bool { return p.Grants(noUser, noAccount, string(a)) })
 }
 
 // adminText matches the JSON strings that begin with "admin:", unless they are keys of an object.

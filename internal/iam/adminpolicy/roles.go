@@ -50,6 +50,7 @@ func ParseRoles(texts ...string) ([]Role, error) {
 	return slices.Compact(roles), nil
 }
 
+// parseRole returns the role with a name. It ignores letter case, hyphens and underscores.
 func parseRole(text string) (Role, error) {
 	noSeparators := strings.NewReplacer("-", "", "_", "")
 	for _, role := range Roles() {
