@@ -14,9 +14,9 @@ import (
 	"ostor/internal/iam/entity"
 )
 
-// call is one request. The methods that read parameters note the first mistake in err and return a
-// zero value. The action may go on with that value, because [Answer] then drops the transaction and
-// its result.
+// call is one request. The methods that read parameters record the first mistake in err and return
+// a zero value. The action may go on with that value, because [Answer] then drops the transaction
+// and its result.
 type call struct {
 	*iam.Tx
 	action string
@@ -31,13 +31,16 @@ type call struct {
 // note records err as the error of the call, unless the call has an error already.
 func (c *call) note(err error) { c.err = cmp.Or(c.err, err) }
 
+// invalid records a bad parameter as the error of the call.
 func (c *call) invalid(format string, args ...any) { c.note(fault.New(fault.Invalid, format, args...)) }
 
+// reply sets the result of the call. It always returns nil, so that an action can end with it.
 func (c *call) reply(content ...Element) error {
 	c.result = &Element{Children: content}
 	return nil
 }
 
+// required returns a parameter, and records an error if it is missing or empty.
 func (c *call) required(name string) string {
 	v := c.form.Get(name)
 	if v == "" {
@@ -47,7 +50,8 @@ func (c *call) required(name string) string {
 }
 
 // optional returns a parameter, or "" if it is missing. A parameter that is present but empty is a
-// mistake, so that an unset variable in a script does not come to mean the caller.
+// mistake. Otherwise an unset variable in a script would give an empty UserName, which means the
+// caller.
 func (c *call) optional(name string) string {
 	if !c.form.Has(name) {
 		return ""
@@ -79,8 +83,8 @@ func (c *call) number(name string, most int) int {
 	return n
 }
 
-// texts returns the items of a list parameter. With a field such as ".Key", it returns that field
-// of each item.
+// texts returns the items of a list parameter if field is "". With a field such as ".Key", it
+// returns that field of each item.
 func (c *call) texts(name, field string) (values []string) {
 	for {
 		v, ok := c.form[item(name, len(values))+field]
@@ -91,8 +95,8 @@ func (c *call) texts(name, field string) (values []string) {
 	}
 }
 
-// item returns the name of the parameter for an item of a list. at counts from 0, and the name from
-// 1.
+// item returns the name of the parameter for the item of a list with the index at. The first item
+// has the index 0, and the name LIST.member.1.
 func item(list string, at int) string { return list + ".member." + strconv.Itoa(at+1) }
 
 func (c *call) tags() (tags []entity.Tag) {
@@ -112,7 +116,7 @@ func (c *call) ref() entity.Ref {
 	return c.kind.Named(c.required(c.kind.Noun() + "Name"))
 }
 
-// refOrCaller is ref for the actions in which a missing UserName means the caller.
+// refOrCaller is [call.ref] for the actions in which a missing UserName means the caller.
 func (c *call) refOrCaller() entity.Ref {
 	if c.kind == entity.User {
 		return c.kind.Named(c.optional("UserName"))
@@ -120,8 +124,9 @@ func (c *call) refOrCaller() entity.Ref {
 	return c.ref()
 }
 
-// arn returns the entity whose ARN is in a parameter. An entity of another account is reported as
-// not found.
+// arn returns a reference to the entity of kind k whose ARN is in the parameter name. For a bad
+// ARN, it records an error and returns a reference without a name. An entity of another account is
+// reported as not found.
 func (c *call) arn(name string, k entity.Kind) entity.Ref {
 	text := c.required(name)
 	switch a, ok := entity.ParseARN(text, c.Account()); {
@@ -141,8 +146,9 @@ func (c *call) query() iam.Query {
 	if err != nil {
 		c.invalid("the Marker is not from a previous reply")
 	}
+	const maxItems, defaultItems = 1000, 100
 	return iam.Query{After: string(after), PathPrefix: c.form.Get("PathPrefix"),
-		Limit: cmp.Or(c.number("MaxItems", 1000), 100)}
+		Limit: cmp.Or(c.number("MaxItems", maxItems), defaultItems)}
 }
 
 // page sorts a list by key, which must be unique, and returns the part that the request asks for.
@@ -159,7 +165,8 @@ func page[T any](c *call, all []T, key func(T) string) ([]T, []Element) {
 	return all[:q.Limit], []Element{boolean("IsTruncated", true), text("Marker", marker)}
 }
 
-// replyPage replies with a page of a list.
+// replyPage replies with the requested page of all, in an element called name. key gives the sort
+// key of an item, and show its element.
 func replyPage[T any](c *call, name string, all []T, key func(T) string, show func(T) Element) error {
 	items, next := page(c, all, key)
 	return c.reply(append(next, list(name, items, show))...)

@@ -10,6 +10,7 @@ import (
 	"ostor/internal/iam/entity"
 )
 
+// create answers CreateUser, CreateRole and the like.
 func create(c *call) error {
 	if c.kind == entity.IdentityProvider {
 		return createIdentityProvider(c)
@@ -33,7 +34,8 @@ func create(c *call) error {
 	return c.reply(c.showWhole(e))
 }
 
-// about authorizes the action on the entity r, and calls show with that entity to make the reply.
+// about authorizes the call's action on the entity r, and passes that entity to show, which makes
+// the reply.
 func (c *call) about(r entity.Ref, show func(*entity.Entity) error) error {
 	e, err := c.Get(c.action, r)
 	if err != nil {
@@ -93,6 +95,8 @@ func listGroupsOfUser(c *call) error {
 
 func setTrust(c *call) error { return c.SetTrust(c.ref(), c.document().Text) }
 
+// updateRole answers UpdateRole, whose reply is empty, and UpdateRoleDescription, which replies
+// with the role.
 func updateRole(c *call) error {
 	var description *string
 	if c.form.Has("Description") {
@@ -102,7 +106,8 @@ func updateRole(c *call) error {
 		c.note(c.UpdateRole(c.action, c.ref(), description, c.number("MaxSessionDuration", iam.MaxRoleSeconds)))
 		return c.reply()
 	}
-	c.note(c.UpdateRole(c.action, c.ref(), description, 0))
+	const keepSeconds = 0 // leaves the longest session as it is
+	c.note(c.UpdateRole(c.action, c.ref(), description, keepSeconds))
 	return get(c)
 }
 
@@ -159,6 +164,8 @@ func setThumbprints(c *call) error {
 	return c.UpdateIssuer(c.action, c.ref(), func(i *entity.Issuer) { i.Thumbprints = c.texts("ThumbprintList", "") })
 }
 
+// getSummary answers GetAccountSummary with the account's limits, and its number of entities of
+// each kind.
 func getSummary(c *call) error {
 	if err := c.Authorize(c.action, c.kind); err != nil {
 		return err
@@ -201,6 +208,8 @@ func emptyAccountList(name string) func(*call) error {
 	}
 }
 
+// noPassword answers the actions about a user's password. No user has one, so it reports that the
+// login profile is missing.
 func noPassword(c *call) error {
 	return c.about(c.refOrCaller(), func(e *entity.Entity) error {
 		return fault.New(fault.NotFound, "user %s has no login profile: the console takes access keys", e.Name)

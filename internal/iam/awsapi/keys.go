@@ -28,10 +28,12 @@ func createKey(c *call) error {
 }
 
 func updateKey(c *call) error {
-	c.required("Status")
+	c.required("Status") // choice alone would accept a missing Status
 	off := c.choice("Status", active, inactive) == inactive
 	return c.UpdateKey(c.refOrCaller().Name, c.required("AccessKeyId"), func(k *entity.Key) {
 		k.Inactive = off
+		// Activating a key also lifts the operator's lock. Only the operator gets here with a
+		// locked key.
 		k.Locked = k.Locked && off
 	})
 }
@@ -60,6 +62,8 @@ func getLastUse(c *call) error {
 	if err != nil {
 		return err
 	}
+
+	// Only the time of the last use is stored, so the service and the region are always the same.
 	use := fields(text("ServiceName", "N/A"), text("Region", "N/A"))
 	if !last.IsZero() {
 		use = fields(text("ServiceName", "s3"), text("Region", cmp.Or(c.region, "us-east-1")),

@@ -25,7 +25,8 @@ func withOperatorPolicy(e entity.Entity) *entity.Entity {
 	return &e
 }
 
-// inlineName returns the name of an inline policy that is to be changed.
+// inlineName returns the name of an inline policy that is to be changed. It records an error for
+// the name under which the operator's policy is shown.
 func (c *call) inlineName() string {
 	name := c.required("PolicyName")
 	if strings.EqualFold(name, operatorPolicy) {
@@ -99,6 +100,9 @@ func listPolicies(c *call) error {
 	if err != nil {
 		return err
 	}
+
+	// Add the built-in policies, and drop what the request filters out. The scope AWS has only the
+	// built-in policies, and the scope Local only the account's.
 	all = slices.DeleteFunc(append(all, entity.BuiltIn()...), func(e *entity.Entity) bool {
 		outOfScope := scope == "AWS"
 		if e.Ref().BuiltIn {
@@ -117,14 +121,17 @@ func listPolicies(c *call) error {
 	}, c.showBrief)
 }
 
+// listIdentities answers ListEntitiesForPolicy with the groups, users and roles that use a policy.
 func listIdentities(c *call) error {
 	only := c.choice("EntityFilter", "User", "Role", "Group", "LocalManagedPolicy", "AWSManagedPolicy")
+	// ofKind returns the entities of the kind that noun names, or all if noun is "".
 	ofKind := func(all []*entity.Entity, noun string) []*entity.Entity {
 		return slices.DeleteFunc(slices.Clone(all), func(e *entity.Entity) bool {
 			return noun != "" && e.Kind.Noun() != noun
 		})
 	}
 	return c.about(c.ref(), func(e *entity.Entity) error {
+		// One page covers all three kinds, and is then divided into three lists.
 		all, content := page(c, ofKind(c.resolve(c.identitiesOf(e)), only), byNameAndID)
 		for _, noun := range []string{"Group", "User", "Role"} {
 			content = append(content, list("Policy"+noun+"s", ofKind(all, noun), showName))
@@ -135,6 +142,7 @@ func listIdentities(c *call) error {
 
 func versionID(number int) string { return "v" + strconv.Itoa(number) }
 
+// version returns the number in the parameter VersionId, such as 2 for "v2".
 func (c *call) version() int {
 	id := c.required("VersionId")
 	n, _ := strconv.Atoi(strings.TrimPrefix(id, "v"))
@@ -170,6 +178,7 @@ func getVersion(c *call) error {
 }
 
 func listVersions(c *call) error {
+	// replyPage sorts by text in ascending order, so a higher number must give a smaller key.
 	newestFirst := func(v entity.Version) string { return fmt.Sprintf("%08x", math.MaxInt32-v.Number) }
 	return c.about(c.ref(), func(e *entity.Entity) error {
 		return replyPage(c, "Versions", e.Versions.All, newestFirst, func(v entity.Version) Element {
