@@ -14,6 +14,7 @@ func Value(claims map[string]any, name string) any {
 	if v, ok := claims[name]; ok {
 		return v
 	}
+	// Split the name at each dot, from the right, until the part before the dot names an object.
 	for i := len(name) - 1; i > 0; i-- {
 		if inner, ok := claims[name[:i]].(map[string]any); ok && name[i] == '.' {
 			return Value(inner, name[i+1:])
@@ -23,8 +24,8 @@ func Value(claims map[string]any, name string) any {
 }
 
 // Withheld returns the sorted names of the claims that the identity provider has, but has left out
-// of the token. Entra does so with the groups of a person who has more than 200. It names them in
-// _claim_names (OpenID Connect Core 1.0, section 5.6.2), or sets hasgroups.
+// of the token. Microsoft Entra leaves out the groups of a person who has more than 200. It then
+// lists the claim in _claim_names (OpenID Connect Core 1.0, section 5.6.2), or sets hasgroups.
 func Withheld(claims map[string]any) []string {
 	elsewhere, _ := claims["_claim_names"].(map[string]any)
 	names := slices.Collect(maps.Keys(elsewhere))
