@@ -15,8 +15,9 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// Operator does what only the operator can, and writes the audit log. Accounts, quotas and buckets
-// are no entities, so they are outside the transaction of package iam.
+// Operator makes the changes that only the operator may make, and writes them to the audit log.
+// Accounts, quotas and buckets are no entities, so they are changed outside the transaction of
+// package iam.
 type Operator interface {
 	// Session returns the operator's session in an account.
 	Session(ctx context.Context, account cluster.UserID) *iam.Session
@@ -33,14 +34,16 @@ type Operator interface {
 	UpdateBucket(ctx context.Context, name string, change func(*cluster.Bucket) error) error
 }
 
-// Batch bounds the work of one request: after this many changes, it begins no further entry. That
-// keeps requests short, and transactions below the size that a name server accepts.
+// Batch bounds the work of one request. After this many changes, the remaining entries of the
+// description wait for the next request. That keeps requests short, and transactions below the size
+// that a name server accepts.
 const Batch = 50
 
 // Apply makes an account agree with the description in a request, and reports the changes. Only a
 // dry run finds all conflicts before the first change. A conflict is fault.Exists, and a missing
 // first user is fault.NotFound.
 func Apply(ctx context.Context, service *iam.Service, p Operator, q *Request) (Report, error) {
+	// OnlyNew is set by commands, whose description comes from no file.
 	if mistakes := (&checker{noFile: q.OnlyNew}).check(q.Account); mistakes != nil {
 		return Report{}, mistakes[0]
 	}
@@ -56,6 +59,8 @@ func Apply(ctx context.Context, service *iam.Service, p Operator, q *Request) (R
 	return report, err
 }
 
+// apply applies the account, then its buckets, and then its entities. It may be called again, and
+// then starts a new report.
 func (r *run) apply() (Report, error) {
 	r.Report = Report{Changes: []Change{}, Kept: []Item{}}
 	a := &r.Account
@@ -91,6 +96,8 @@ func (r *run) full() bool {
 	return r.More
 }
 
+// item names something in the account for the report. of is the user or group that has the key or
+// inline policy, and "" for other kinds.
 func (r *run) item(kind, name, of string) Item { return Item{r.Account.Address(), kind, name, of} }
 
 // note adds a change to the report, unless it is an update in which no field differs.
@@ -103,7 +110,7 @@ func (r *run) note(a Action, i Item, d diff) {
 // applyAccount finds or makes the account, and sets its quota. An account without an e-mail address
 // stands for the store's first user.
 func (r *run) applyAccount() error {
-	first := r.Account.Email == ""
+	first := r.Account.Email == "" // the description is of the store's first user
 	action := Update
 	err := r.findAccount()
 	if errors.Is(err, fault.NotFound) && !r.OnlyNew {
@@ -129,6 +136,7 @@ func (r *run) applyAccount() error {
 	return err
 }
 
+// findAccount looks up the account by its address, and sets r.root.
 func (r *run) findAccount() error {
 	id, err := r.service.Accounts.FindEmailID(r.ctx, r.Account.Address())
 	if err == nil {
@@ -137,6 +145,8 @@ func (r *run) findAccount() error {
 	return err
 }
 
+// createAccount makes the account and sets r.root, except in a dry run. It returns the action for
+// the report.
 func (r *run) createAccount(system bool) (Action, error) {
 	if r.DryRun {
 		return Create, nil
@@ -156,8 +166,7 @@ var errDisabled = conflict("its account is disabled: run enable-user first")
 // errNotNew refuses a thing that exists already, if the request has OnlyNew.
 var errNotNew = conflict("it exists already: choose another name")
 
-// applyBucket makes a bucket or changes its settings. The update compares the settings again, with
-// the bucket's latest record, so that a concurrent change of the bucket is not lost.
+// applyBucket makes a bucket or changes its settings.
 func (r *run) applyBucket(want Bucket) error {
 	b, err := r.operator.Bucket(r.ctx, want.Name)
 	if errors.Is(err, fault.NoBucket) {
@@ -175,6 +184,9 @@ func (r *run) applyBucket(want Bucket) error {
 	if r.OnlyNew {
 		return errNotNew
 	}
+
+	// Find the differences. The update compares again, with the bucket's latest record, so that a
+	// concurrent change of the bucket is not lost.
 	d, err := r.configure(&b, want)
 	if err == nil && len(d) > 0 && !r.DryRun {
 		err = r.operator.UpdateBucket(r.ctx, want.Name, func(b *cluster.Bucket) (err error) {
@@ -199,7 +211,7 @@ func (r *run) createBucket(want Bucket) error {
 	return err
 }
 
-// configure gives the record of a bucket the wanted settings.
+// configure gives the record of a bucket the wanted settings, and returns the differences.
 func (r *run) configure(b *cluster.Bucket, want Bucket) (d diff, err error) {
 	if b.Owner != r.root.ID {
 		return nil, conflict("it belongs to user %s: choose another name, or run change-bucket-owner", b.Owner)

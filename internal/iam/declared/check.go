@@ -32,17 +32,19 @@ type checker struct {
 	seen     map[scopedName]Position
 	mistakes []error
 
-	// noFile says that a command, not a file, has named an existing account. The account may then
-	// have any address, also that of the first user.
+	// noFile says that the description comes from a command, not from a file. A command names an
+	// existing account, which may have any address, also that of the first user.
 	noFile bool
 }
 
-// scopedName is a name that must be unique in an account, or in the store if in is nil.
+// scopedName is a name that must be unique in the account "in", or in the whole store if that field
+// is nil.
 type scopedName struct {
 	in         *Account
 	kind, name string
 }
 
+// account collects the mistakes in the description of one account.
 func (c *checker) account(a *Account) {
 	address, err := account.FoldEmail(a.Address())
 	if a.Email != "" && address == format1.FirstEmail && !c.noFile {
@@ -51,7 +53,8 @@ func (c *checker) account(a *Account) {
 	repeated := c.once(a.Position, scopedName{nil, "owner", address})
 	badQuota := checkQuota(a.Quota)
 	c.note(a.wrap("owner", a.Address(), cmp.Or(err, repeated, badQuota)))
-	c.keys(a.OwnerKeys, a.Email == "")
+	isFirstUser := a.Email == ""
+	c.keys(a.OwnerKeys, isFirstUser)
 	for _, b := range a.Buckets {
 		c.note(b.wrap("buckets", "", checkBucket(b.Name)))
 		err := c.once(b.Position, scopedName{nil, "bucket", b.Name})
@@ -79,39 +82,42 @@ func (c *checker) account(a *Account) {
 			err = invalid("this is the root user of the account: give them ownerKeys")
 		}
 		c.entry(a, entity.User, u.Entry, err)
-		// Refuse to delete a user who has keys in the file. Only its indentation says that "delete"
-		// is for the user and not for their last key, so it may be a mistake.
+		// Refuse to delete a user who has keys in the file. Only the indentation tells whether
+		// "delete" is for the user or for their last key, so it may be a mistake.
 		if u.Delete && len(u.Keys) > 0 {
 			c.note(u.wrap("user", u.Name, invalid("delete: true is for the whole user here: remove keys from the "+
 				"entry, or indent delete below one key")))
 		}
-		c.keys(u.Keys, false)
+		const ofFirstUser = false
+		c.keys(u.Keys, ofFirstUser)
 	}
 }
 
-// entry checks the name of a user, group or policy, and notes the first mistake of the entry.
-// content is a mistake that the caller has found in the rest of the entry. It does not count if the
-// entry is to be deleted.
-func (c *checker) entry(a *Account, k entity.Kind, e Entry, content error) {
+// entry checks the name of a user, group or policy, and records the first mistake of the entry.
+// contentErr is a mistake that the caller has found in the rest of the entry. It does not count if
+// the entry is to be deleted.
+func (c *checker) entry(a *Account, k entity.Kind, e Entry, contentErr error) {
 	if e.Delete {
-		content = nil
+		contentErr = nil
 	}
 	badName := iam.CheckName(k, e.Name)
 	repeated := c.once(e.Position, scopedName{a, string(k), entity.Fold(e.Name)})
-	c.note(e.wrap(string(k), e.Name, cmp.Or(badName, repeated, content)))
+	c.note(e.wrap(string(k), e.Name, cmp.Or(badName, repeated, contentErr)))
 }
 
 // maxKeys bounds the keys of one user, so that they fit into the user's record.
 const maxKeys = 50
 
+// keys collects the mistakes in the keys of one user. ofFirstUser says that this user is the
+// store's first user.
 func (c *checker) keys(keys []Key, ofFirstUser bool) {
-	own := 0
+	own := 0 // counts the user's own keys, as opposed to application keys
 	for i, k := range keys {
 		if k.IAM {
 			own++
 		}
 		n := account.NewKey{AccessKey: k.Name, Secret: k.SecretKey}
-		badKey := n.Check(time.Time{})
+		badKey := n.Check(time.Time{}) // n has no expiry, so the current time does not matter
 		repeated := c.once(k.Position, scopedName{nil, "key", k.Name})
 		err := cmp.Or(badKey, repeated)
 		switch {
@@ -126,7 +132,7 @@ func (c *checker) keys(keys []Key, ofFirstUser bool) {
 			err = invalid("all keys of the first user can manage users: remove iam")
 		case k.IAM && own > 2:
 			err = invalid("a user has at most two keys with iam: true")
-		case i == maxKeys:
+		case i == maxKeys: // report only the first key that is too many
 			err = invalid("a list has at most %d keys: give the others to another user", maxKeys)
 		}
 		c.note(k.wrap("key", k.Name, err))
@@ -143,6 +149,7 @@ func (c *checker) once(at Position, n scopedName) error {
 	return nil
 }
 
+// note adds err to the mistakes, unless it is nil.
 func (c *checker) note(err error) {
 	if err != nil {
 		c.mistakes = append(c.mistakes, err)

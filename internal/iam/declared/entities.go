@@ -10,14 +10,14 @@ import (
 	"ostor/internal/iam/entity"
 )
 
-// managedDescription is the description of the entities and keys that this package has made. It is
-// stored, so it must never change: apply would then take all that it has made for the work of
-// others.
+// managedDescription is the description of the entities and keys that this package has made. The
+// text is stored, so it must never change. Otherwise apply would no longer recognize what it has
+// made.
 const managedDescription = "Managed by ostor-s3-admin apply."
 
-// checkManaged returns a conflict unless the entry may change or delete what exists under its name.
-// What apply has not made may be changed only with Adopt, and never be deleted. Adopt does not set
-// the description, so that also holds after an adoption.
+// checkManaged returns a conflict unless the entry may change or delete the existing entity or key
+// that has this description. What apply has not made may be changed only with Adopt. It is never
+// deleted, not even after an adoption, because Adopt leaves the description as it is.
 func (e *Entry) checkManaged(description string) error {
 	switch {
 	case description == managedDescription:
@@ -38,14 +38,15 @@ const maxTries = 20
 
 // applyEntities applies everything but the quota and the buckets, in one transaction.
 func (r *run) applyEntities() (err error) {
+	// A dry run for an account that does not exist yet has no transaction.
 	if r.root.ID == 0 {
 		return newPass(r, nil).apply()
 	}
 	before := r.Report
-	last := ""
+	lastErrText := ""
 	for range maxTries {
 		err = r.operator.Session(r.ctx, r.root.ID).Do(r.ctx, func(tx *iam.Tx) error {
-			r.Report = before
+			r.Report = before // drop what an earlier attempt has reported
 			if err := newPass(r, tx).apply(); err != nil || !r.DryRun {
 				return err
 			}
@@ -56,10 +57,10 @@ func (r *run) applyEntities() (err error) {
 		}
 		// Try again, because a transaction can see half of what another run has just stored. The
 		// same error twice in a row is a true conflict.
-		if err.Error() == last || errors.Is(err, fault.Unavailable) {
+		if err.Error() == lastErrText || errors.Is(err, fault.Unavailable) {
 			break
 		}
-		last = err.Error()
+		lastErrText = err.Error()
 	}
 	return err
 }
@@ -69,12 +70,12 @@ type pass struct {
 	*run
 	tx      *iam.Tx              // nil in a dry run for an account that does not exist yet
 	listed  map[entity.Ref]Entry // the entries of the description, by kind and folded name
-	counts  map[entity.Kind]int  // counts entities plus placeholders; 0 until the kind has a placeholder
+	counts  map[entity.Kind]int  // entities plus placeholders, by kind; 0 until the kind has a placeholder
 	revoked map[string]bool      // the access keys of the users whom this pass has deleted
 
-	// placeholder says that the entity of the current entry is only counted, and not made in tx. A
-	// dry run treats new users this way: nothing refers to them, and each one would slow all later
-	// lookups down.
+	// placeholder says that the entity of the current entry is only counted against the limit, and
+	// not made in tx. A dry run treats new users this way: nothing refers to them, and making them
+	// would slow all later lookups down.
 	placeholder bool
 }
 
@@ -104,6 +105,7 @@ func (p *pass) steps() []step {
 		case s.kind == entity.User:
 			first = append(first, s)
 		default:
+			// Reverse the order, so that groups go before the policies that are attached to them.
 			last = slices.Insert(last, 0, s)
 		}
 	}
@@ -122,8 +124,8 @@ func (p *pass) steps() []step {
 	return slices.Concat(first, middle, last)
 }
 
-// apply applies the entries in order, and then the root user's keys. When the batch is full it
-// stops, but only between two entries, so that a user's rights and keys are stored in one
+// apply applies the entries in order, and then the root user's keys. It stops early after a [Batch]
+// of changes, but only between two entries, so that a user's rights and keys are stored in one
 // transaction.
 func (p *pass) apply() error {
 	for _, s := range p.steps() {
@@ -140,13 +142,15 @@ func (p *pass) apply() error {
 		}
 		p.placeholder = false
 	}
-	if err := p.applyKeys("", p.Account.OwnerKeys); err != nil {
+	const rootUser = ""
+	if err := p.applyKeys(rootUser, p.Account.OwnerKeys); err != nil {
 		return err
 	}
 	return p.inStore(p.noteUnlisted)
 }
 
-// inStore calls f if the account and the current entry exist.
+// inStore calls f, unless a dry run only pretends to have made the account or the entity of the
+// current entry.
 func (p *pass) inStore(f func() error) error {
 	if p.tx == nil || p.placeholder {
 		return nil
@@ -166,6 +170,8 @@ func (p *pass) find(r entity.Ref) (*entity.Entity, error) {
 	return e, err
 }
 
+// applyEntry creates, updates or deletes the entity of one entry, and reports the change. It does
+// not apply the keys of a user.
 func (p *pass) applyEntry(s *step) error {
 	action := Update
 	e, err := p.find(s.kind.Named(s.Name))
@@ -176,6 +182,7 @@ func (p *pass) applyEntry(s *step) error {
 		return nil
 	case e == nil:
 		action = Create
+		// The entry is compared with an empty entity, so that the report lists all its settings.
 		e = &entity.Entity{Kind: s.kind, Name: s.Name}
 		err = p.create(s)
 	case p.OnlyNew:
@@ -195,13 +202,15 @@ func (p *pass) applyEntry(s *step) error {
 	return err
 }
 
-// create makes the entity of an entry, or only counts a placeholder for it. The transaction does
-// not know about placeholders, so create itself checks the account's limit for them.
+// create makes the entity of an entry. A dry run may instead only count it, as a placeholder. The
+// transaction does not know about placeholders, so create itself checks the account's limit for
+// them.
 func (p *pass) create(s *step) (err error) {
 	if p.root.Disabled {
 		return errDisabled
 	}
-	p.placeholder = p.tx == nil || (p.DryRun && s.kind == entity.User)
+	isUserInDryRun := p.DryRun && s.kind == entity.User
+	p.placeholder = p.tx == nil || isUserInDryRun
 	if !p.placeholder {
 		n := iam.New{Kind: s.kind, Name: s.Name, Document: entity.Document{Text: string(s.policy)}}
 		// What a command makes with OnlyNew is in no file, so it is not marked as managed.
@@ -227,6 +236,7 @@ func (p *pass) create(s *step) (err error) {
 	return nil
 }
 
+// delete removes an entity with its keys, and reports both.
 func (p *pass) delete(e *entity.Entity) error {
 	p.note(Delete, p.item(string(e.Kind), e.Name, ""), nil)
 	for _, k := range e.Keys {
@@ -236,6 +246,7 @@ func (p *pass) delete(e *entity.Entity) error {
 	return p.tx.Purge(e.Ref())
 }
 
+// setPolicy gives a managed policy the wanted document, and adds any difference to d.
 func (p *pass) setPolicy(e *entity.Entity, d *diff, want *Policy) error {
 	doc, err := document(want.Policy)
 	if err != nil || samePolicy(e.Versions.Current().Text, doc.Text) {
@@ -245,6 +256,8 @@ func (p *pass) setPolicy(e *entity.Entity, d *diff, want *Policy) error {
 	return p.inStore(func() error { return p.tx.PutPolicy(e.Name, doc) })
 }
 
+// setUser gives a user the wanted rights and groups, disables or enables them, and adds the
+// differences to d.
 func (p *pass) setUser(e *entity.Entity, d *diff, want *User) error {
 	if err := p.setRights(e, d, &want.Rights); err != nil {
 		return err
@@ -258,6 +271,8 @@ func (p *pass) setUser(e *entity.Entity, d *diff, want *User) error {
 	return p.inStore(func() error { return p.tx.SetDisabled(e.Kind.Named(e.Name), *want.Disabled) })
 }
 
+// setRights gives a user or group the wanted inline and attached policies, and adds the differences
+// to d.
 func (p *pass) setRights(e *entity.Entity, d *diff, want *Rights) error {
 	if err := p.checkPaths(want); err != nil {
 		return err
@@ -278,6 +293,8 @@ func (p *pass) setInline(e *entity.Entity, d *diff, want *Rights) error {
 	if err != nil {
 		return err
 	}
+
+	// Report what stays: other inline policies, and the policy and groups from the operator.
 	for _, old := range e.Inline {
 		if !slices.ContainsFunc(all, func(i entity.Inline) bool { return strings.EqualFold(i.Name, old.Name) }) {
 			p.Kept = append(p.Kept, p.item("policy", old.Name, e.Name))
@@ -327,9 +344,10 @@ type links struct {
 	add, remove func(entity.Ref) error
 }
 
-// setLinks leaves an entity with exactly the wanted groups or policies. It removes before it adds,
-// because their number has a limit.
+// setLinks leaves an entity with exactly the wanted groups or attached policies, and adds any
+// difference to d. It removes before it adds, because their number has a limit.
 func (p *pass) setLinks(d *diff, l links) (err error) {
+	// missing starts with all that is wanted. What the entity has already is taken out below.
 	var missing []entity.Ref
 	for _, name := range l.want {
 		r, err := p.resolve(l.kind.Named(entity.Fold(name)))
@@ -345,6 +363,8 @@ func (p *pass) setLinks(d *diff, l links) (err error) {
 			return err
 		}
 	}
+
+	// Remove what the entity has, but should not have.
 	var names []string
 	for _, e := range have {
 		r := e.Ref()
@@ -356,6 +376,8 @@ func (p *pass) setLinks(d *diff, l links) (err error) {
 			return err
 		}
 	}
+
+	// Add the rest, and report a change if anything was added or removed.
 	for _, r := range missing {
 		if err := p.inStore(func() error { return l.add(r) }); err != nil {
 			return err

@@ -12,14 +12,14 @@ import (
 )
 
 // applyKeys applies the keys of a user, or of the root user if user is "". New keys are application
-// keys by default, because only these can carry managedDescription, and the setting root-user
-// leaves them alone.
+// keys by default. Only these can carry managedDescription, and the server's setting root-user does
+// not replace them.
 func (p *pass) applyKeys(user string, keys []Key) error {
 	identity, err := p.find(entity.User.Named(user))
 	if err != nil {
 		return err
 	}
-	identity = cmp.Or(identity, &entity.Entity{})
+	identity = cmp.Or(identity, &entity.Entity{}) // in a dry run, a new user does not exist
 	of := cmp.Or(user, p.Account.Address())
 	for _, want := range keys {
 		action, d, err := p.applyKey(identity, user, &want)
@@ -40,6 +40,8 @@ func (p *pass) applyKeys(user string, keys []Key) error {
 	return nil
 }
 
+// applyKey creates, updates or deletes one key of a user, and returns what to report. Update
+// without differences means that nothing has changed.
 func (p *pass) applyKey(identity *entity.Entity, user string, want *Key) (Action, diff, error) {
 	k, exists := identity.Key(want.Name)
 	if !exists {
@@ -57,10 +59,12 @@ func (p *pass) applyKey(identity *entity.Entity, user string, want *Key) (Action
 	if want.Delete {
 		return Delete, nil, p.tx.DeleteKey(user, want.Name)
 	}
-	same, err := p.service.Accounts.HasKey(p.ctx, identity.ID,
+
+	// Entities have no secrets, so ask the store whether the key has the wanted secret already.
+	sameSecret, err := p.service.Accounts.HasKey(p.ctx, identity.ID,
 		account.NewKey{AccessKey: want.Name, Secret: want.SecretKey, Expires: k.Expires})
 	d := want.configure(&k)
-	if !same {
+	if !sameSecret {
 		d.text("secret", "(old)", "(new)")
 	}
 	if err != nil || len(d) == 0 {
@@ -78,7 +82,7 @@ func (want *Key) checkExisting(k *entity.Key) error {
 			"revoke-access-key")
 	case want.IAM && k.Application:
 		return conflict("an application key cannot get iam: true: choose another access key")
-	case want.IAM:
+	case want.IAM: // such a key has no description that could say who made it
 		return nil
 	}
 	return want.checkManaged(k.Description)
@@ -97,12 +101,14 @@ func (p *pass) checkFree(accessKey string) error {
 	return conflict("it belongs to another user: see query-user-info -i %s", id)
 }
 
+// createKey gives a user a new key, and returns the key's settings for the report.
 func (p *pass) createKey(user string, want *Key) (diff, error) {
 	k := entity.Key{AccessKey: want.Name, Application: true, Label: want.Name, Description: managedDescription}
 	if want.IAM {
 		k = entity.Key{AccessKey: want.Name}
 	}
 	d := want.configure(&k)
+	// If a dry run only pretends that the user exists, just check the key's expiry.
 	if p.tx == nil || p.placeholder {
 		return d, (&account.NewKey{Expires: k.Expires}).Check(p.service.Clock())
 	}

@@ -50,12 +50,14 @@ func samePolicy(a, b string) bool {
 	return reflect.DeepEqual(x, y)
 }
 
+// check returns the first mistake in the rights that can be found without the store.
 func (r *Rights) check() error {
 	for _, path := range slices.Concat(r.Read, r.ReadWrite) {
 		if strings.ContainsAny(path, "*?$") {
 			return invalid("%.80q is not BUCKET or BUCKET/FOLDER: patterns and variables need a policy", path)
 		}
 		bucket, _, _ := strings.Cut(path, "/")
+		// Also accept a name that no new bucket can get, but that an existing bucket may have.
 		if err := checkBucket(bucket); err != nil && s3.CheckExistingBucketName(bucket) != nil {
 			return err
 		}

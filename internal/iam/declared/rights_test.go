@@ -28,6 +28,7 @@ func TestRightsOfRelease(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		// The file has two lines for each case: the policy for read, and the one for readWrite.
 		for j, p := range all[:2] {
 			if want := stored[2*i+j]; p.Text != want {
 				t.Errorf("%s of %q:\n got %s\nwant %s", p.Name, c.paths, p.Text, want)
@@ -35,6 +36,7 @@ func TestRightsOfRelease(t *testing.T) {
 			if got := summary(p); got != c.shown {
 				t.Errorf("%s of %q is shown as %s", p.Name, c.paths, got)
 			}
+			// A policy that somebody has widened must be shown in full, and not as its paths.
 			p.Text = strings.Replace(p.Text, "s3:GetBucketLocation", "s3:*", 1)
 			if summary(p) != p.Text {
 				t.Errorf("a wider policy is shown as %s", summary(p))
