@@ -15,6 +15,8 @@ const (
 
 // ARN returns the name of an entity in policies and in the IAM API.
 func (e *Entity) ARN() string {
+	// A customer's policy has the account's 12-digit number, which Terraform demands. Other
+	// entities have its id.
 	account := Accounts(e.Owner)[0]
 	if e.Kind == Policy && e.Owner != 0 {
 		account = Number(e.Owner)
@@ -39,14 +41,15 @@ func (e *Entity) Resources() []string {
 	switch {
 	case e.IsRoot():
 		return []string{"root"}
-	case e.Provided: // a user whom the operator has made is named by id first, as in aws:PrincipalArn
+	case e.Provided: // a user whom the operator has made; the id comes first, as in aws:PrincipalArn
 		return []string{"user/" + e.ID.String(), named}
 	}
 	return []string{named}
 }
 
-// Accounts returns the spellings that the users of an account can write for it in ARNs: its id, its
-// [Number], and the empty string. For other accounts, only the id names it.
+// Accounts returns the spellings with which the users of an account can name it in ARNs: its id,
+// its [Number], and the empty string. Users of other accounts must write the id. The account 0 owns
+// the built-in policies, and is spelled "aws".
 func Accounts(account ID) []string {
 	if account == 0 {
 		return []string{amazon}
@@ -71,6 +74,8 @@ func ParseARN(text string, own ID) (a ARN, ok bool) {
 	rest, ok := strings.CutPrefix(text, arnPrefix)
 	account, resource, _ := strings.Cut(rest, ":")
 	kind, name, _ := strings.Cut(resource, "/")
+
+	// The name of an identity provider may have slashes. For other kinds, they belong to the path.
 	a.Kind = Kind(kind)
 	a.Name = IssuerName(name)
 	a.Path = "/"
@@ -79,6 +84,8 @@ func ParseARN(text string, own ID) (a ARN, ok bool) {
 		a.Path = "/" + name[:at]
 		a.Name = name[at:]
 	}
+
+	// The account is an id of full length, or another spelling of the writer's own account.
 	if id, err := cluster.ParseID(account); err == nil && len(account) == len(own.String()) {
 		a.Owner = ID(id)
 	} else if slices.Contains(Accounts(own), account) {

@@ -9,7 +9,8 @@ import (
 // roles store the ids of these policies, so an id must never get another meaning.
 func BuiltIn() []*Entity { return slices.Clone(builtIns) }
 
-// The ids from firstOfMinIO to lastOfMinIO are the translations of miniopolicy.Canned.
+// The built-in policies with ids from firstOfMinIO to lastOfMinIO are translations of MinIO's
+// ready-made policies (miniopolicy.Canned).
 const firstOfMinIO, lastOfMinIO = 6, 10
 
 // builtIns has the built-in policies. All callers share them, so nobody may modify them.
@@ -28,6 +29,8 @@ var builtIns = []*Entity{
 	builtIn(10, "writeonly", "As in MinIO: upload objects.", `"s3:PutObject"`),
 }
 
+// builtIn returns a built-in policy with one version, which allows actions on all resources.
+// actions is a list of JSON strings without its brackets.
 func builtIn(id ID, name, description, actions string) *Entity {
 	created := time.Date(2026, time.January, 1, 0, 0, 0, 0, time.UTC)
 	text := `{"Version":"2012-10-17",`

@@ -77,7 +77,7 @@ type Details struct {
 
 	// These fields are for users, roles and groups.
 	Inline    []Inline `json:"inline,omitempty"`    // ascending by name
-	Attached  []ID     `json:"attached,omitempty"`  // managed policies
+	Attached  []ID     `json:"attached,omitempty"`  // the ids of the attached managed policies
 	Boundary  ID       `json:"boundary,omitzero"`   // a managed policy that must allow each request too
 	Suspended bool     `json:"suspended,omitempty"` // the user or role, or the users of the group, can do nothing
 
@@ -153,7 +153,8 @@ func (v *Versions) Current() Version {
 // Trust says who may assume a role.
 type Trust struct {
 	Text string `json:"text"` // the trust policy
-	// Principals has the id that each ARN with a name meant when the policy was set.
+	// Principals maps each ARN in Text that names a user or role to the id that it meant when the
+	// policy was set.
 	Principals map[string]string `json:"principals,omitempty"`
 	Seconds    int               `json:"seconds"` // how long a session of the role may last
 }
