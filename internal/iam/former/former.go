@@ -27,20 +27,20 @@ type Entity struct {
 	AccountID string      // for an account, the same as ID; "" if the log does not say
 	Kind      entity.Kind // an account has the kind User
 	Name      string      // the latest name; for an account, its e-mail address
-	Provided  bool        // the operator has made the user, and Name is their address
+	Provided  bool        // the operator has made the user, and Name is their e-mail address
 }
 
 // IsAccount reports whether the entity is the root user of an account.
 func (e *Entity) IsAccount() bool { return e.ID == e.AccountID }
 
-// Key is an access key. If several keys have had the same name one after another, it describes the
-// latest.
+// Key is what the log says about an access key. If the same access key was deleted and made again,
+// Key describes the latest one.
 type Key struct {
 	Owner            string       // the id of a user
 	Created, Deleted *audit.Entry // nil if the log does not have the event
 }
 
-// Add notes what an entry says. Add entries in the order of their times.
+// Add records what an entry says. Add the entries in the order of their times.
 func (r *Register) Add(e *audit.Entry) {
 	if r.entities == nil {
 		r.entities = map[string]*Entity{}
@@ -51,7 +51,8 @@ func (r *Register) Add(e *audit.Entry) {
 		return
 	}
 
-	// Note the key that has signed the request.
+	// Record the key that has signed the request, with its owner. A temporary key has a ParentKey,
+	// which is recorded too.
 	if signer := cmp.Or(e.ParentKey, e.AccessKey); signer != "" && r.keys[signer] == nil {
 		r.keys[signer] = &Key{}
 	}
@@ -67,7 +68,9 @@ func (r *Register) Add(e *audit.Entry) {
 	}
 	before := r.read(e.Before)
 	after := r.read(e.After)
-	// The effects name the changed keys even if a user's list of keys was too long for the log.
+	// Add the keys from the entry's effects, which name each changed key even if the user's list of
+	// keys was too long for the log. An effect without a Part is about a key as a whole, and its ID
+	// is that of the key's owner.
 	for _, effect := range e.Effects {
 		if effect.Kind != "key" || effect.Part != "" {
 			continue
@@ -98,10 +101,12 @@ func (r *Register) Add(e *audit.Entry) {
 	}
 }
 
-// read notes the entities in the old or the new values of an entry. It returns the access keys in
+// read records the entities in the old or the new values of an entry. It returns the access keys in
 // these values, each with the id of its owner.
 func (r *Register) read(values json.RawMessage) (owners map[string]string) {
 	owners = map[string]string{}
+
+	// The management API logs one user, with their own keys and their key sets.
 	var u operatorView
 	if json.Unmarshal(values, &u) == nil && u.ID != "" && u.Email != "" {
 		r.entities[u.ID] = u.entity()
@@ -112,6 +117,8 @@ func (r *Register) read(values json.RawMessage) (owners map[string]string) {
 		}
 		return owners
 	}
+
+	// Package iam logs a map from ARNs to entities.
 	var byARN map[string]customerView
 	if json.Unmarshal(values, &byARN) != nil {
 		return owners
@@ -141,6 +148,9 @@ type operatorView struct {
 
 type keyList struct{ Keys []struct{ AccessKey string } }
 
+// entity converts the user to an Entity. The management API shows an IAM user with the address
+// NAME@ACCOUNT, and a role with NAME@roles.ACCOUNT. A user whom the operator has made has an
+// ordinary address.
 func (u *operatorView) entity() *Entity {
 	e := &Entity{ID: u.ID, AccountID: cmp.Or(u.Owner, u.ID), Kind: entity.User, Name: u.Email}
 	if name, isRole := strings.CutSuffix(u.Email, "@roles."+u.Owner); isRole {
@@ -161,10 +171,11 @@ type customerView struct {
 	Keys     json.RawMessage
 }
 
-// entity returns the entity that has the ARN text. It returns nil if neither the ARN nor the
+// entity converts v, whose ARN is text, to an Entity. It returns nil if neither the ARN nor the
 // changed fields have a name, as for a root user.
 func (v *customerView) entity(text string) *Entity {
-	arn, ok := entity.ParseARN(text, 0)
+	const noAccount = 0 // so the ARN must name its account by id
+	arn, ok := entity.ParseARN(text, noAccount)
 	name := cmp.Or(v.Name, arn.Name)
 	if !ok || name == v.ID {
 		return nil
