@@ -11,7 +11,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// newAdministrator makes an account whose name is its access key.
+// newAdministrator makes an account with the settings in n, and returns its client. name is also
+// the account's access key.
 func (c client) newAdministrator(name string, n admin.NewUser) client {
 	c.t.Helper()
 	n.Email = name + "@example.com"
@@ -44,6 +45,8 @@ func TestDenyOfOtherServices(t *testing.T) {
 	guarded.run(addUser("new"), "GET list-users")
 }
 
+// TestRolesOfAdministrators checks what the roles read-only and customers may do with mc. Only
+// customers sets quotas, only read-only sees the cluster, and neither makes users or keys.
 func TestRolesOfAdministrators(t *testing.T) {
 	t.Parallel()
 	root := startStore(t)
@@ -55,6 +58,7 @@ func TestRolesOfAdministrators(t *testing.T) {
 	monitor.want(set, 403, "admin:SetLimits")
 	support.run(set)
 	monitor.want(get, 200, `"size":10`)
+	// Only somebody who may see the cluster gets a number behind "ostor".
 	monitor.want("GET info", 200, `"version":"ostor `)
 	if reply := support.run("GET info"); !strings.Contains(reply, `"version":"ostor"`) {
 		t.Errorf("the role customers sees the cluster: %s", reply)
@@ -74,12 +78,15 @@ func TestDisabledKeyCannotBeMadeAgain(t *testing.T) {
 	root.newAccount("ann")
 	ann := root.as("ann")
 	ann.run(addUser("leaked"))
+
+	// The operator disables the user's key through the management API.
 	who, err := admin.FindWho(t.Context(), root.s3().send, "leaked")
 	must.Succeed(t, err)
 	_, _, err = admin.Call[struct{}](t.Context(), root.s3().send, "PATCH", "/users/"+who.ID+"/keys/leaked", "",
 		admin.KeyState{Disabled: true})
 	must.Succeed(t, err)
 	ann.want("DELETE remove-user?accessKey=leaked", 400, "the operator has disabled access key leaked")
+	// Whatever adding the user again replies, the key must stay disabled.
 	ann.do(addUser("leaked"))
 	root.as("leaked").want("GET info", 403, "InvalidAccessKeyId")
 }

@@ -46,7 +46,8 @@ type Request struct {
 	// Condition returns the values of a condition key, for the policies of an administrator.
 	Condition func(key string) []string
 	Permit    *fair.Permit // the request's permit in the gateway's fair queue
-	// Usage returns what is stored in the account's buckets that the caller may list, by name.
+	// Usage returns what each bucket stores, by the bucket's name. It covers those buckets of the
+	// account that the caller may list.
 	Usage func() (map[string]cluster.ClassUsage, error)
 }
 
@@ -65,6 +66,7 @@ func (a *API) Serve(c *Call, in Request) (status int, body []byte, err error) {
 	if err != nil {
 		return 0, nil, s3.ErrInvalidURI
 	}
+	// A sealed body is one that is encrypted with the caller's secret key.
 	if c.form&sealedBody != 0 {
 		if err := r.unseal(); err != nil {
 			return 0, nil, c.errorOf(err)
@@ -86,9 +88,9 @@ func (a *API) Serve(c *Call, in Request) (status int, body []byte, err error) {
 	return http.StatusOK, body, err
 }
 
-// unseal decrypts the body. That is costly, so it first refuses a caller who could not make the
-// call with any body. It pauses the request's permit meanwhile, so that the wait for the limiter
-// does not hold up S3 requests.
+// unseal decrypts the body. That is costly, so it first runs an empty transaction, which refuses a
+// caller who could not make the call with any body. While it waits for the limiter and decrypts, it
+// pauses the request's permit, so that S3 requests are not held up.
 func (r *request) unseal() error {
 	if err := r.do(r.call.actions, func(*iam.Tx) error { return nil }); err != nil {
 		return err
@@ -102,8 +104,8 @@ func (r *request) unseal() error {
 }
 
 // do runs f in a transaction. actions has MinIO's actions for the call, separated by spaces.
-// Policies see them as miniopolicy.CallKey, and the call is refused if the policies deny them all.
-// As in MinIO, names are case-sensitive.
+// Policies see them in the condition key miniopolicy.CallKey, and the call is refused if the
+// policies deny them all. As in MinIO, the names of entities are case-sensitive.
 func (r *request) do(actions string, f func(*iam.Tx) error) error {
 	s := r.Session.WithExactNames().WithCondition(miniopolicy.CallKey, strings.Fields(actions))
 	return s.Do(r.HTTP.Context(), func(t *iam.Tx) error {
@@ -145,7 +147,7 @@ func (r *request) decode(v any) error {
 
 // get returns an entity if the caller may do all of the given IAM actions to it.
 func get(t *iam.Tx, r entity.Ref, actions ...string) (e *entity.Entity, err error) {
-	if r.Name == "" { // package iam would take an empty name for the caller
+	if r.Name == "" { // to package iam, an empty name would mean the caller
 		return nil, fault.New(fault.Invalid, "the name of the %s is missing", r.Kind)
 	}
 	for i := 0; i < len(actions) && err == nil; i++ {

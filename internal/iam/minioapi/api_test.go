@@ -27,6 +27,7 @@ func TestBadInputChangesNothing(t *testing.T) {
 	t.Parallel()
 	c := fill(startStore(t), "ann")
 	before := c.state()
+	// Each request must fail with a status 4xx, and with the given text in its reply.
 	for request, text := range map[string]string{
 		`PUT /minio/admin/v3/add-user?accessKey=new {"secretKey":"` + strings.Repeat("x", 50) + `"}`: "not encrypted",
 
@@ -75,15 +76,21 @@ func TestBadInputChangesNothing(t *testing.T) {
 	}
 }
 
+// TestRoutes checks that the gateway tells MinIO's APIs from S3 requests for a bucket called minio,
+// whose keys have the same paths. It also checks the errors for bad credentials.
 func TestRoutes(t *testing.T) {
 	t.Parallel()
 	c := startStore(t)
+
+	// To an S3 client, these paths are ordinary objects.
 	c.s3().run("PUT /minio")
 	for _, key := range []string{"admin/v3/info", "admin/v3/add-user", "kms/v1/status", "v2/metrics/cluster"} {
 		c.s3().run("PUT /minio/" + key + " an object")
 		c.s3().want("GET /minio/"+key, 200, "an object")
 	}
 	c.s3().want("GET /minio/admin/v3/info?user=a&user=b", 400, "more than once")
+
+	// mc and MinIO's library for Python reach the admin API, which counts these four objects.
 	python := c
 	python.agent = "MinIO (Linux; x86_64) minio-py/7.2.0"
 	for _, c := range []client{c, python} {
@@ -91,6 +98,8 @@ func TestRoutes(t *testing.T) {
 		c.as("unknown").want("GET /minio/kms/v1/status", 501, "not supported by ostor")
 		c.as("unknown").want(addUser("new"), 403, `"Code":"InvalidAccessKeyId"`)
 	}
+
+	// The method "as" gives the system account a wrong secret key. With "", it signs nothing.
 	c.as(c.keys.AccessKey).want("GET info", 403, "SignatureDoesNotMatch")
 	c.as("").want("GET info?X-Amz-Algorithm=AWS4-HMAC-SHA256", 403, "in its header")
 }
@@ -103,9 +112,13 @@ func TestEditKeepsTheRest(t *testing.T) {
 	const edit, info = "POST update-service-account?accessKey=key ", "GET info-access-key?accessKey=key"
 	c.run(addKey("", "key", `,"name":"n","expiration":"2999-01-01T00:00:00Z","policy":`+policyOf("Allow s3:Get*")))
 	before := c.want(info, 200, "2999")
+
+	// Switching the key off and on keeps its name, expiry and policy.
 	c.run(edit+`{"newStatus":"off"}`, edit+`{"newStatus":"on","newPolicy":null}`)
 	c.want(info, 200, before)
 	c.as("key").s3().want("PUT /ann-box/k", 403, "AccessDenied")
+
+	// An empty policy removes the key's policy, and the start of 1970 removes its expiry.
 	c.run(edit + `{"newPolicy":{},"newExpiration":"1970-01-01T00:00:00Z"}`)
 	c.as("key").s3().run("PUT /ann-box/k")
 	c.want("GET list-service-accounts", 200, `"name":"n","expiration":"1970-`)
@@ -146,6 +159,7 @@ func TestWithIAM(t *testing.T) {
 	c.run(detach(name, "ann-user"))
 	user.want("GET groups", 403, "")
 
+	// Neither policy lets the user rename or create users through the IAM API. consoleAdmin does.
 	for _, rights := range [][]string{{"Allow admin:EnableUser"}, {"Allow admin:*", "Deny admin:CreateUser"}} {
 		c.run(putPolicy("ann-policy", rights...))
 		user.iam("UpdateUser&UserName=ann-user&NewUserName=other", 403)
@@ -170,10 +184,14 @@ func importUsers(root client, rootUser string) {
 	must.Succeed(root.t, err)
 }
 
+// TestImportedUsersOfSystemAccount checks that mc shows the users that were imported into a system
+// account, and can change their rights. An import turns policies and groups into operator groups,
+// which mc shows with the prefix "provider:".
 func TestImportedUsersOfSystemAccount(t *testing.T) {
 	t.Parallel()
 	c := startStore(t)
-	importUsers(c, strings.ToLower(c.keys.AccessKey[:16]))
+	accountID := strings.ToLower(c.keys.AccessKey[:16]) // a generated access key begins with its user's id
+	importUsers(c, accountID)
 	c.want("GET list-users", 200, `"alice":{"policyName":"provider:readwrite","status":"enabled"}`)
 	c.want("GET user-info?accessKey=Backup/Job%3D1", 200, "provider:writeonly")
 	c.want("GET user-info?accessKey=eve", 200, "disabled")
@@ -184,6 +202,7 @@ func TestImportedUsersOfSystemAccount(t *testing.T) {
 	c.want("GET list-service-accounts?user=alice", 200, "AKALICE0000000000001")
 	c.want("GET info-service-account?accessKey=AKALICE0000000000002", 200, "photos")
 
+	// Give two imported users known secret keys and rights, and then take imported rights away.
 	c.run(addUser("alice"), attach("readwrite", "alice"), addUser("eve"), attach("readwrite", "eve"))
 	c.as("eve").s3().run("PUT /box")
 	c.as("alice").s3().run("GET /box")
@@ -194,6 +213,9 @@ func TestImportedUsersOfSystemAccount(t *testing.T) {
 	c.s3().run("DELETE " + admin.Prefix + "/groups/readwrite") // the operator group is empty, so it can go
 }
 
+// TestImportedUsersOfCustomer checks that a customer cannot undo what an import has done as the
+// operator. They can't remove imported rights, enable the disabled user eve, or read the policy of
+// an operator group.
 func TestImportedUsersOfCustomer(t *testing.T) {
 	t.Parallel()
 	root := startStore(t)

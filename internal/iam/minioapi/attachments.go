@@ -43,7 +43,8 @@ func eachPolicy(t *iam.Tx, r *request, f func(*iam.Tx, *entity.Entity, string) (
 	if !namesOneIdentity || len(in.Policies) == 0 {
 		return nil, fault.New(fault.Invalid, "name some policies, and either a user or a group")
 	}
-	e, err := findIdentity(t, in.User+in.Group, in.Group != "")
+	identityName := in.User + in.Group // one of the two is empty
+	e, err := findIdentity(t, identityName, in.Group != "")
 	if err != nil {
 		return nil, err
 	}
@@ -62,6 +63,8 @@ func eachPolicy(t *iam.Tx, r *request, f func(*iam.Tx, *entity.Entity, string) (
 	return changed, nil
 }
 
+// findIdentity returns the user or group with a name. If it is missing, the error has MinIO's code
+// for its kind.
 func findIdentity(t *iam.Tx, name string, isGroup bool) (*entity.Entity, error) {
 	kind := entity.User
 	missing := errNoUser
@@ -86,14 +89,17 @@ func attach(t *iam.Tx, to *entity.Entity, name string) (changed bool, err error)
 }
 
 // detach takes a policy from a user or group, and reports whether that has changed anything. name
-// is one of the names from [policiesOf]. An imported policy, which is an operator group here, can
-// also be named as it was in MinIO.
+// is one of the names from [policiesOf]. An import turns a policy of MinIO into an operator group,
+// which can also be named without the prefix "provider:".
 func detach(t *iam.Tx, from *entity.Entity, name string) (changed bool, err error) {
+	// The name may be that of an inline policy.
 	for _, p := range from.Inline {
 		if inlineName(from, p) == name {
 			return true, t.DeleteInline(from.Ref(), p.Name)
 		}
 	}
+
+	// It may be that of a managed policy.
 	attached, err := t.Resolve(from.Attached...)
 	for _, p := range attached {
 		if p.Name == name && err == nil {
@@ -105,14 +111,16 @@ func detach(t *iam.Tx, from *entity.Entity, name string) (changed bool, err erro
 	if err != nil || !hasRightsFromOperator {
 		return changed, err
 	}
+
+	// It may also be that of an operator group.
 	left, err := t.LeaveOperatorGroup(from.Name, strings.TrimPrefix(name, operatorGroup))
-	// If nothing had this name, return an error, because mc reports "no change" as a success. An
-	// import may have renamed the policy, and the user would keep its rights.
+	// If the user has nothing with this name, return an error, because mc reports "no change" as a
+	// success. An import may have renamed the policy, and then the user would keep its rights.
 	if err == nil && !left && !changed {
 		err = fault.New(fault.Invalid, "%.200q cannot be detached from user %s, who has rights from the operator: "+
 			"see mc admin user info", name, from.Name)
 	}
-	return true, err
+	return true, err // without an error, one of the two kinds was removed
 }
 
 // setPolicies replaces all policies of a user or group, for `mc admin policy set` of an older mc.
@@ -123,8 +131,9 @@ func setPolicies(t *iam.Tx, r *request) error {
 	}
 	had, err := policiesOf(t, e)
 	wanted := strings.FieldsFunc(r.query.Get("policyName"), func(r rune) bool { return r == ',' })
-	// Go backwards, so that the operator's policies are detached first. Detaching a managed policy
-	// also removes the operator group with the same name, whose own detach would then fail.
+	// Detach backwards, so that the operator groups, which policiesOf lists last, go first.
+	// Detaching a managed policy also removes the operator group with the same name, and detaching
+	// that group afterwards would fail.
 	for _, name := range slices.Backward(had) {
 		if err == nil && !slices.Contains(wanted, name) {
 			_, err = detach(t, e, name)
@@ -223,6 +232,7 @@ func mapPolicies(t *iam.Tx, wanted []string) (all []policyMapping, err error) {
 	if err != nil {
 		return nil, err
 	}
+	// Collect who has each policy: by the policy's name, the names of its users and of its groups.
 	identities := map[string]map[entity.Kind][]string{}
 	for _, e := range slices.Concat(users, groups) {
 		policies, err := policiesOf(t, e)
@@ -236,6 +246,8 @@ func mapPolicies(t *iam.Tx, wanted []string) (all []policyMapping, err error) {
 			identities[name][e.Kind] = append(identities[name][e.Kind], e.Name)
 		}
 	}
+
+	// An operator group is also wanted if it is named without its prefix.
 	for _, name := range slices.Sorted(maps.Keys(identities)) {
 		if len(wanted) == 0 || slices.Contains(wanted, name) ||
 			slices.Contains(wanted, strings.TrimPrefix(name, operatorGroup)) {

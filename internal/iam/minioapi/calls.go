@@ -74,8 +74,9 @@ var calls = map[string]*Call{
 
 var apiPath = regexp.MustCompile(`^/minio/(admin|kms)/v\d+/`)
 
-// Claims reports whether a path-style request is for one of MinIO's own APIs. Their paths are also
-// valid keys in a bucket that is called minio, so Claims tells them apart by the client's headers.
+// Claims reports whether a path-style request is for one of MinIO's own APIs, and so not for S3.
+// The paths of these APIs are also valid keys in a bucket that is called minio, so Claims decides
+// by the client's headers.
 func Claims(r *http.Request) bool {
 	if !strings.HasPrefix(r.URL.Path, "/minio/") {
 		return false

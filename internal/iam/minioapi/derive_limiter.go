@@ -7,14 +7,15 @@ import (
 	"ostor/internal/iam/entity"
 )
 
-// deriveLimiter lets one request at a time derive a key, which takes 64 MiB. Each account belongs
-// to a lane, and only the first request of each lane waits for the derivation. So a busy account
-// delays a request in another lane by one derivation only.
+// deriveLimiter lets only one request at a time derive an encryption key, which takes 64 MiB.
+// Accounts are spread over queues, called lanes, and only the first request of each lane competes
+// for the next derivation. So a busy account delays a request in another lane by one derivation
+// only.
 type deriveLimiter struct {
-	running chan struct{} // has an element while a derivation runs
+	running chan struct{} // a lock that is held while a derivation runs
 
-	// In a lane, waiting has an element for each request, and first is the lock of its first
-	// request.
+	// In a lane, waiting has an element for each request that waits or runs. first is a lock, whose
+	// holder is the lane's first request.
 	lanes [64]struct{ waiting, first chan struct{} }
 }
 
@@ -32,12 +33,15 @@ func newDeriveLimiter() *deriveLimiter {
 // run calls f when no other derivation runs. It returns s3.ErrSlowDown if the lane is full.
 func (l *deriveLimiter) run(ctx context.Context, account entity.ID, f func() error) error {
 	lane := &l.lanes[uint64(account)%uint64(len(l.lanes))]
+	// Take a place in the lane, without waiting for one.
 	select {
 	case lane.waiting <- struct{}{}:
 		defer func() { <-lane.waiting }()
 	default:
 		return s3.ErrSlowDown.With("Too many encrypted admin requests are waiting at this gateway. Try again later.")
 	}
+
+	// Become the first request of the lane, and then compete with the other lanes.
 	return withLock(ctx, lane.first, func() error { return withLock(ctx, l.running, f) })
 }
 

@@ -20,6 +20,7 @@ var (
 	Calls        = calls
 )
 
+// Sealed reports whether the call encrypts the body of its request, and that of its reply.
 func (c *Call) Sealed() (body, reply bool) { return c.form&sealedBody != 0, c.form&sealedReply != 0 }
 
 // TestDeriveLimiter fills the lane of account 1, and checks that account 2 still runs next. It also
@@ -31,6 +32,9 @@ func TestDeriveLimiter(t *testing.T) {
 		next := make(chan struct{})
 		begun := make(chan entity.ID, 2*laneCapacity)
 		ctx, cancel := context.WithCancel(t.Context())
+
+		// Each request reports its account on begun when it runs, and ends when it receives from
+		// next.
 		for _, account := range append(slices.Repeat([]entity.ID{1}, laneCapacity), 2) {
 			go func() {
 				_ = limiter.run(ctx, account, func() error {
@@ -41,16 +45,22 @@ func TestDeriveLimiter(t *testing.T) {
 			}()
 			synctest.Wait()
 		}
+
+		// One request runs, and the lane of account 1 has no room for another.
 		err := limiter.run(ctx, 1, nil)
 		if !errors.Is(err, s3.ErrSlowDown) || !strings.Contains(err.Error(), "are waiting") || len(begun) != 1 {
 			t.Errorf("%d run at once, and one too many gets %v", len(begun), err)
 		}
+
+		// When the first request ends, account 2 goes before the other requests of account 1.
 		next <- struct{}{}
 		first := <-begun
 		second := <-begun
 		if first != 1 || second != 2 {
 			t.Errorf("accounts %d and %d have run", first, second)
 		}
+
+		// The waiting requests are cancelled. None of them may run, and a new request must.
 		cancel()
 		synctest.Wait()
 		close(next)

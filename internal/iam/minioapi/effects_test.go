@@ -13,12 +13,16 @@ const (
 	bulk     = "GET list-access-keys-bulk?listType="
 )
 
+// ofGroup turns a request from attach or detach into one that names a group in place of a user.
 func ofGroup(request string) string { return strings.Replace(request, `"user":`, `"group":`, 1) }
 
+// members returns a request that adds users to ann-group. list is the inside of a JSON list without
+// its outer quotes, and more has further JSON fields, such as isRemove.
 func members(list, more string) string {
 	return `PUT update-group-members {"group":"ann-group","members":["` + list + `"]` + more + `}`
 }
 
+// putInline gives a user or group an inline policy through the IAM API. kind is "User" or "Group".
 func (c client) putInline(kind, identity, name string, statements ...string) {
 	c.t.Helper()
 	c.iam("Put"+kind+"Policy&"+kind+"Name="+identity+"&PolicyName="+name+"&PolicyDocument="+
@@ -30,12 +34,14 @@ func (c client) putInline(kind, identity, name string, statements ...string) {
 func TestChangesTakeEffect(t *testing.T) {
 	t.Parallel()
 	c := fill(startStore(t), "ann")
-	// then runs some admin requests, and checks the status that the key gets for a read afterwards.
+	// then runs some admin requests, and checks the status that ann-key gets for a read afterwards.
 	then := func(status int, requests ...string) {
 		t.Helper()
 		c.run(requests...)
 		c.as("ann-key").s3().want("GET /ann-box/k", status, "")
 	}
+
+	// Change the key itself, and the status of its user.
 	then(403, editKey+`{"newStatus":"off"}`)
 	c.want(keyInfo, 200, `"accountStatus":"off"`)
 	then(403, editKey+`{"newName":"n","newDescription":"d"}`)
@@ -50,6 +56,7 @@ func TestChangesTakeEffect(t *testing.T) {
 	then(403, "PUT set-user-status?accessKey=ann-user&status=disabled")
 	then(200, "PUT set-user-status?accessKey=ann-user&status=enabled")
 
+	// Change the policies of the key's user.
 	const set = "PUT set-user-or-group-policy?userOrGroup=ann-user&policyName="
 	then(403, putPolicy("no", "Deny s3:*"), attach(`no","readonly`, "ann-user"))
 	then(403, detach("readonly", "ann-user"))
@@ -60,6 +67,8 @@ func TestChangesTakeEffect(t *testing.T) {
 	c.want("GET user-info?accessKey=ann-user", 200, `"readwrite,inline:user/no/ann-user"`)
 	then(403, set)
 
+	// Give the rights through the user's group. Then replace the built-in policy, and delete the
+	// user.
 	then(200, ofGroup(attach("readonly", "ann-group")))
 	then(403, "PUT set-group-status?group=ann-group&status=disabled")
 	then(200, "PUT set-group-status?group=ann-group&status=enabled")
@@ -83,6 +92,7 @@ func TestEachStepNeedsItsIAMAction(t *testing.T) {
 	before := c.state()
 	const ofUser = "ListAttachedUserPolicies ListUserPolicies ListGroupsForUser "
 	const set = "PUT set-user-or-group-policy?userOrGroup=ann-user&policyName="
+	// Each request comes with the IAM actions that it needs.
 	for request, actions := range map[string]string{
 		"GET list-users":                   ofUser + "ListUsers",
 		"GET user-info?accessKey=ann-user": ofUser + "GetUser",
@@ -106,6 +116,8 @@ func TestEachStepNeedsItsIAMAction(t *testing.T) {
 			member.want(request, 403, "iam:"+action)
 		}
 	}
+
+	// A caller who may not read the user's policies still gets the key's other fields.
 	for _, action := range []string{"GetPolicyVersion", "ListGroupsForUser"} {
 		c.putInline("User", "member", "p", "Allow iam:*", "Deny iam:"+action)
 		member.want(keyInfo, 200, `"impliedPolicy":true,"userType"`)
@@ -123,12 +135,14 @@ func TestEachStepNeedsItsIAMAction(t *testing.T) {
 	}
 }
 
+// TestReplies checks the JSON of the calls that list or describe something.
 func TestReplies(t *testing.T) {
 	t.Parallel()
 	c := fill(startStore(t), "ann")
 	c.run(addUser("idle"), ofGroup(attach(`readonly","ann-policy`, "ann-group")))
 	const group = `[{"group":"ann-group","policies":["ann-policy","readonly"]}]}`
 	const identities = `"policyMappings":[{"policy":"ann-policy","users":["ann-user"],"groups":["ann-group"]}`
+	// Each pair is a request, and a part of its reply.
 	for _, r := range [][2]string{
 		{entities, identities + ","},
 		{entities + "?policy=ann-policy&user=idle", `Z",` + identities + "]"},
@@ -147,9 +161,14 @@ func TestReplies(t *testing.T) {
 	} {
 		c.want(r[0], 200, r[1])
 	}
+
+	// The root user can be named by their access key, by the key of the request, or by their
+	// address.
 	for _, name := range []string{"ann", "ann-own", "ann@example.com"} {
 		c.as("ann-own").want("GET list-service-accounts?user="+name, 200, `"parentUser":"ann"`)
 	}
+
+	// From another key, the name of an application key means no user.
 	c.want(addKey("ann-own", "", ""), 404, "NoSuchUser")
 	c.want(`PUT add-user?accessKey=new {"secretKey":"the-secret","policy":"p"}`, 501, "not supported")
 	c.as("ann-key").want("GET list-service-accounts", 200, `[{"accessKey":"ann-key"`)
@@ -164,12 +183,18 @@ func TestRefusalsAreReported(t *testing.T) {
 	c := root.as("ann")
 	member := root.as("member")
 	c.run(addUser("member"), attach("readonly", "alice"))
+
+	// A customer cannot remove the rights that alice has from the import.
 	c.want("PUT set-user-or-group-policy?userOrGroup=alice&policyName=", 400, "ask them to remove it")
+
+	// A user who may only list cannot detach a policy, and a refused part fails a whole listing.
 	c.putInline("User", "member", "p", "Allow iam:List*", "Deny iam:ListGroupPolicies")
 	member.want(detach("readonly", "alice"), 403, "DetachUserPolicy")
 	c.run(members("member", ""))
 	member.want(entities+"?group=ann-group&policy=x", 403, "")
 
+	// The user cannot delete a key that the IAM API has made for them, or name it as a new key's
+	// user.
 	_, key, _ := strings.Cut(c.iam("CreateAccessKey&UserName=member", 200), "<AccessKeyId>")
 	key, _, _ = strings.Cut(key, "<")
 	c.want("GET list-service-accounts?user=member", 200, key)

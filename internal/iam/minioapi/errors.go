@@ -45,11 +45,11 @@ func (c *Call) errorOf(err error) error {
 	return err
 }
 
-// coded returns err with the code and status of as, if err is of the given kind. It keeps the text
+// coded gives err the code and status of minioErr, if err is of the given kind. It keeps the text
 // of err, and returns other errors unchanged.
-func coded(err error, kind fault.Kind, as *s3.Error) error {
-	if as != nil && errors.Is(err, kind) {
-		return as.With(admin.Text(err))
+func coded(err error, kind fault.Kind, minioErr *s3.Error) error {
+	if minioErr != nil && errors.Is(err, kind) {
+		return minioErr.With(admin.Text(err))
 	}
 	return err
 }

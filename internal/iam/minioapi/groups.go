@@ -29,6 +29,7 @@ func updateGroup(t *iam.Tx, r *request) error {
 	return coded(t.Purge(entity.Group.Named(in.Group)), fault.NotEmpty, errGroupInUse)
 }
 
+// join adds users to a group, and makes the group first if it is missing.
 func join(t *iam.Tx, group string, users []string) error {
 	_, err := get(t, entity.Group.Named(group), "AddUserToGroup")
 	if errors.Is(err, fault.NotFound) {
@@ -40,9 +41,9 @@ func join(t *iam.Tx, group string, users []string) error {
 	return coded(err, fault.NotFound, errNoUser)
 }
 
-// leave removes users from a group. It also removes them from an operator group with this name,
-// which an import may have made. The group counts as missing only if a user is in no such operator
-// group either.
+// leave removes users from the IAM group with a name. It also removes them from an operator group
+// with this name, which an import may have made. A missing IAM group is an error only if one of the
+// users was not in the operator group either.
 func leave(t *iam.Tx, group string, users []string) error {
 	_, missing := get(t, entity.Group.Named(group), "RemoveUserFromGroup")
 	if missing != nil && !errors.Is(missing, fault.NotFound) {
@@ -52,9 +53,9 @@ func leave(t *iam.Tx, group string, users []string) error {
 		left, err := t.LeaveOperatorGroup(user, group)
 		switch {
 		case err != nil:
-		case missing == nil:
+		case missing == nil: // the IAM group exists
 			err = coded(t.Leave(user, group), fault.NotFound, errNoUser)
-		case !left:
+		case !left: // the user was in neither kind of group
 			err = missing
 		}
 		if err != nil {

@@ -32,10 +32,12 @@ type usageInfo struct {
 	Buckets map[string]bucketUsage `json:"bucketsUsageInfo"`
 }
 
-// dataUsage returns the figures for `mc stat BUCKET`. The caller needs no Allow of an admin:
-// action, because mc would show a refusal as a size of 0 B.
+// dataUsage returns the figures for `mc stat BUCKET`. The caller needs no policy that allows
+// MinIO's action for the call, because mc would show a refusal as a size of 0 B.
 func dataUsage(r *request) (any, error) { return r.usage() }
 
+// usage returns what the buckets that the caller may list store, each and together. It fails if a
+// policy denies the call's action.
 func (r *request) usage() (usageInfo, error) {
 	if err := r.Session.CheckNotDenied(r.call.actions); err != nil {
 		return usageInfo{}, err
@@ -86,6 +88,7 @@ func serverInfo(r *request) (any, error) {
 // serversOf returns the hosts of a cluster as MinIO's servers. If there is only one host, it is
 // named after the endpoint.
 func serversOf(c *admin.Cluster, endpoint string) (all []server) {
+	// A host has been up for as long as its oldest service.
 	uptimes := map[string]int64{}
 	longest := int64(0)
 	for _, s := range c.Services {

@@ -22,6 +22,8 @@ type credentials struct {
 // never is the time that MinIO's API uses for a key that does not expire.
 var never = time.Unix(0, 0).UTC()
 
+// expiryOf converts an expiry that a client has sent to ostor's form, in which the zero time means
+// never.
 func expiryOf(sent time.Time) time.Time {
 	if sent.Equal(never) {
 		return time.Time{}
@@ -29,6 +31,8 @@ func expiryOf(sent time.Time) time.Time {
 	return sent.Truncate(time.Second)
 }
 
+// addKey makes a service account, which is an application key in ostor, and replies with its
+// secret.
 func addKey(t *iam.Tx, r *request) (map[string]credentials, error) {
 	var in struct {
 		credentials
@@ -59,8 +63,8 @@ func keyPolicy(doc json.RawMessage) (entity.Document, error) {
 }
 
 // userNamed turns MinIO's name for a user into the name for package iam, in which "" is the caller.
-// The caller can be named by the access key of the request. A root user can also use their address
-// or any of their own keys, because MinIO names its root user by the access key.
+// Any caller can name themselves by the access key of the request. A root user can also use their
+// e-mail address or any of their own keys, because MinIO names its root user by the access key.
 func (r *request) userNamed(t *iam.Tx, name string) string {
 	if name == r.Caller.AccessKey {
 		return ""
@@ -77,7 +81,8 @@ func (r *request) userNamed(t *iam.Tx, name string) string {
 	return name
 }
 
-// loginOf returns MinIO's name for a user.
+// loginOf returns MinIO's name for a user. For the root user, that is the first of their own access
+// keys, if they have one.
 func loginOf(u *entity.Entity) string {
 	if u.IsRoot() && len(u.Keys) > 0 && !u.Keys[0].Application {
 		return u.Keys[0].AccessKey
@@ -95,8 +100,8 @@ func isLogin(u *entity.Entity, k entity.Key) bool {
 }
 
 // openKey returns the service account that a request names, and its user, if the caller may do an
-// IAM action to it. It refuses the key of a login. Otherwise the right to edit service accounts
-// could change a user's own secret.
+// IAM action to it. It refuses a key that is a user's own login (see [isLogin]). Otherwise the
+// right to edit service accounts could change a user's own secret.
 func openKey(t *iam.Tx, r *request, action string) (*entity.Entity, entity.Key, error) {
 	accessKey := r.query.Get("accessKey")
 	u, err := t.KeyOwner(action, accessKey)
@@ -125,8 +130,8 @@ func editKey(t *iam.Tx, r *request) error {
 	if err != nil {
 		return err
 	}
-	// Authorize again without the exception for OwnKeys. In MinIO, users need a policy to edit
-	// their own keys.
+	// Authorize again, because openKey lets a user with OwnKeys pass without a policy. In MinIO,
+	// users need a policy to edit their own keys.
 	if _, err := t.Get("UpdateAccessKey", u.Ref()); err != nil {
 		return err
 	}
@@ -185,6 +190,8 @@ func describeKey(u *entity.Entity, k entity.Key) keyInfo {
 	return info
 }
 
+// getKey describes the service account that a request names. For a key without a policy of its own,
+// it shows the policies of the key's user, which MinIO calls the implied policy.
 func getKey(t *iam.Tx, r *request) (keyInfo, error) {
 	u, k, err := openKey(t, r, "ListAccessKeys")
 	if err != nil {
@@ -234,6 +241,7 @@ func listKeys(t *iam.Tx, r *request) (map[string][]keyInfo, error) {
 	return map[string][]keyInfo{"accounts": serviceAccounts(u)}, nil
 }
 
+// serviceAccounts describes those keys of a user that MinIO would see as service accounts.
 func serviceAccounts(u *entity.Entity) (all []keyInfo) {
 	for _, k := range u.Keys {
 		if !isLogin(u, k) {
@@ -261,7 +269,7 @@ func listKeysOfUsers(r *request) (any, error) {
 		err = r.do(r.call.actions, func(t *iam.Tx) error {
 			for _, name := range users {
 				switch u, err := t.Keys(r.userNamed(t, name)); {
-				case errors.Is(err, fault.NotFound):
+				case errors.Is(err, fault.NotFound): // skip a user who does not exist
 				case err != nil:
 					return err
 				case kind == "users-only":
@@ -281,7 +289,8 @@ func listKeysOfUsers(r *request) (any, error) {
 	return all, err
 }
 
-// listedUsers returns the users whose keys a request asks for.
+// listedUsers returns the names of the users whose keys a request asks for. "" stands for the
+// caller.
 func (r *request) listedUsers() (users []string, err error) {
 	switch {
 	case r.query.Has("users"):
@@ -294,7 +303,8 @@ func (r *request) listedUsers() (users []string, err error) {
 		users = names(all)
 		return err
 	})
-	// Tx.List leaves out the root user, so add them if they are the caller.
+	// Tx.List leaves out the root user. If the caller is the root user, whose Member is 0, add
+	// them.
 	if r.Caller.Member == 0 {
 		users = append(users, "")
 	}

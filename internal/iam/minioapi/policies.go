@@ -29,6 +29,7 @@ func putPolicy(t *iam.Tx, r *request) error {
 	if err != nil {
 		return err
 	}
+	// The work is done unless the name has belonged to a built-in policy so far.
 	if err := t.PutPolicy(name, doc); err != nil || !old.BuiltIn {
 		return explainCase(err)
 	}
@@ -68,7 +69,7 @@ func translate(doc []byte) (entity.Document, error) {
 	var source bytes.Buffer
 	doc = parse.Text(doc)
 	if err := json.Compact(&source, doc); err != nil {
-		_, where := parse.ParseJSON(doc) // this parser's error names the line
+		_, where := parse.ParseJSON(doc) // parse again, for an error that names the line
 		return entity.Document{}, errPolicy.With("The policy is refused: " + cmp.Or(where, err).Error())
 	}
 	var head struct{ Version string }
@@ -109,6 +110,7 @@ type policyInfo struct {
 	UpdateDate time.Time `json:",omitzero"`
 }
 
+// getPolicy replies with the document of a policy. With v=2, it also sends the name and the dates.
 func getPolicy(t *iam.Tx, r *request) (any, error) {
 	info, err := describePolicy(t, r.query.Get("name"))
 	if r.query.Get("v") != "2" {
@@ -117,6 +119,8 @@ func getPolicy(t *iam.Tx, r *request) (any, error) {
 	return info, err
 }
 
+// listPolicies returns the documents of the built-in policies and the account's policies, by name.
+// A policy of the account replaces a built-in one with the same name.
 func listPolicies(t *iam.Tx, _ *request) (map[string]json.RawMessage, error) {
 	own, _, err := t.List(entity.Policy, iam.Query{})
 	if err != nil {
@@ -160,6 +164,7 @@ func policiesOf(t *iam.Tx, e *entity.Entity) ([]string, error) {
 	return all, err
 }
 
+// inlineName returns the name under which mc shows an inline policy, such as inline:user/read/ann.
 func inlineName(of *entity.Entity, p entity.Inline) string {
 	return inline + string(of.Kind) + "/" + p.Name + "/" + of.Name
 }
@@ -201,6 +206,8 @@ func unmanagedPolicy(t *iam.Tx, name string) (json.RawMessage, error) {
 		}
 		return u.ProviderPolicy, nil
 	}
+
+	// The name has the form inline:KIND/POLICY/NAME.
 	parts := strings.SplitN(strings.TrimPrefix(name, inline), "/", 3)
 	kind := entity.Kind(parts[0])
 	isUserOrGroup := kind == entity.User || kind == entity.Group
@@ -215,6 +222,8 @@ func unmanagedPolicy(t *iam.Tx, name string) (json.RawMessage, error) {
 	return sourceOf(p.Document), err
 }
 
+// sourceOfPolicy returns the default version of a managed policy as its author wrote it. For a
+// built-in policy that MinIO has too, it returns MinIO's text.
 func sourceOfPolicy(p *entity.Entity) json.RawMessage {
 	if doc := miniopolicy.Canned[p.Name]; doc != nil && p.Ref().BuiltIn {
 		return doc

@@ -31,6 +31,7 @@ const hardQuota = "hard"
 var errNoBucket = &s3.Error{Code: "NoSuchBucket", Status: http.StatusNotFound,
 	Message: "The specified bucket does not exist"}
 
+// setQuota sets or removes the limit for the size of a bucket. Only an administrator may do that.
 func setQuota(r *request) (any, error) {
 	if !adminpolicy.IsAdministrator(r.Caller) || r.Caller.Stale {
 		return nil, fault.New(fault.Denied, "only a system account or another administrator sets quotas")
@@ -53,17 +54,23 @@ func setQuota(r *request) (any, error) {
 		change["quotaBytes"] = new(float64(bytes))
 	}
 	ctx := admin.WithRights(admin.WithCaller(r.HTTP.Context(), r.Entry), r.administrator())
-	err := r.manager.ChangeBucket(ctx, r.query.Get("bucket"), "", &admin.BucketChange{Limits: change})
+	const anyTag = "" // the change is unconditional
+	err := r.manager.ChangeBucket(ctx, r.query.Get("bucket"), anyTag, &admin.BucketChange{Limits: change})
 	if errors.Is(err, fault.NoBucket) {
 		err = errNoBucket
 	}
 	return nil, err
 }
 
+// getQuota returns the limit for the size of a bucket, to the root user of the bucket's account or
+// to an administrator.
 func getQuota(r *request) (any, error) {
 	if err := r.Session.CheckCall([]string{r.call.actions}); err != nil {
 		return nil, err
 	}
+
+	// Refuse ordinary users before the bucket is read, so that they do not learn whether it exists.
+	// Restricted means that the key has a policy of its own.
 	denied := fault.New(fault.Denied, "only the root user of its account reads the quota of a bucket")
 	isRoot := r.Caller.Member == 0 && !r.Caller.Restricted
 	if !isRoot && !adminpolicy.IsAdministrator(r.Caller) {
@@ -76,6 +83,8 @@ func getQuota(r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+
+	// A root user must own the bucket, and an administrator needs the right to read it.
 	owner, err := cluster.ParseID(b.Owner)
 	if err != nil {
 		return nil, err

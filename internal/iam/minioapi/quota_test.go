@@ -6,6 +6,8 @@ import (
 	"time"
 )
 
+// TestQuota checks that a quota from mc takes effect. Only the system account sets it, and of all
+// customers only the bucket's owner reads it.
 func TestQuota(t *testing.T) {
 	t.Parallel()
 	root := startStore(t)
@@ -25,14 +27,21 @@ func TestQuota(t *testing.T) {
 	ann.want(set+`{}`, 403, "only a system account") // a customer must not lift the provider's limit
 	bob.want(get, 403, "")
 	root.as("ann-user").want(get, 403, "")
+
+	// Other kinds of quotas, negative sizes and missing buckets are refused.
 	root.want(set+`{"quota":10,"quotatype":"fifo"}`, 501, "")
 	root.want(set+`{"size":-1,"quotatype":"hard"}`, 400, "")
 	root.want("PUT set-bucket-quota?bucket=missing {}", 404, "NoSuchBucket")
+
+	// An empty document removes the quota. Version 4 of the API is answered too, and version 5 is
+	// not.
 	root.run(set + `{}`)
 	root.want("GET /minio/admin/v4/get-bucket-quota?bucket=ann-box", 200, `"quota":0`)
 	root.want("GET /minio/admin/v5/get-bucket-quota?bucket=ann-box", 426, "XMinioAdminVersionMismatch")
 }
 
+// TestPolicyMistakes checks that the error for a bad policy names the line of a missing comma, or
+// the Version that is needed.
 func TestPolicyMistakes(t *testing.T) {
 	t.Parallel()
 	root := startStore(t)

@@ -15,12 +15,12 @@ import (
 // stands for the account's name.
 type attempt struct {
 	action   string // MinIO's action that allows the request; "" if everybody may send it
-	stranger int    // the status that another account gets; a success then concerns only that account
+	stranger int    // the status that another account gets; with 200, it has reached only its own things
 	request  string
 }
 
-// attempts has a request for each call. In this order, they all succeed in an account that fill has
-// made.
+// attempts has a request for each call. Sent in this order, they all succeed in an account that the
+// function [fill] has made.
 var attempts = []attempt{
 	{"", 200, "GET info"},
 	{"", 200, "GET datausageinfo"},
@@ -53,9 +53,12 @@ var attempts = []attempt{
 	{"DeleteUser", 404, "DELETE remove-user?accessKey=$-user"},
 }
 
+// on returns the request for the account with this name.
 func (a attempt) on(account string) string { return strings.ReplaceAll(a.request, "$", account) }
 
-// fill makes an account with one thing of each kind, and returns the client of its root user.
+// fill makes an account with one thing of each kind, and returns the client of its root user. The
+// account ann gets the bucket ann-box with an object of 5 bytes, ann-user, ann-group and
+// ann-policy. It also gets the service accounts ann-key of the user, and ann-own of the root user.
 func fill(root client, name string) client {
 	root.t.Helper()
 	root.newAccount(name)
@@ -68,8 +71,8 @@ func fill(root client, name string) client {
 	return c
 }
 
-// state returns everything that the root user of an account from fill can list. It also checks that
-// the account's secret keys still work.
+// state returns everything that the client can list. The client must be the root user of an account
+// that [fill] has made. state also checks that the account's secret keys still work.
 func (c client) state() string {
 	c.t.Helper()
 	name := c.keys.AccessKey
@@ -80,8 +83,13 @@ func (c client) state() string {
 		"GET list-access-keys-bulk?listType=all&all=true")
 }
 
+// TestAccountsReachNothingOfEachOther sends each call with the names of another account's users,
+// groups, policies and keys. Nothing of that account may be shown or changed, not even for the
+// system account.
 func TestAccountsReachNothingOfEachOther(t *testing.T) {
 	t.Parallel()
+
+	// Make sure that attempts covers each call.
 	for call := range minioapi.Calls {
 		isQuota := strings.HasSuffix(call, "-quota") // a system account reaches all quotas; TestQuota covers them
 		if !isQuota && !slices.ContainsFunc(attempts, func(a attempt) bool { return callOf(a.request) == call }) {
@@ -103,6 +111,8 @@ func TestAccountsReachNothingOfEachOther(t *testing.T) {
 					t.Errorf("%s: %s shows %s", c.keys.AccessKey, a.on(victim), got)
 				}
 			}
+			// Nobody can make a key for the victim's root user, or take one of the victim's access
+			// keys.
 			c.want(addKey(victim, "", ""), 404, "NoSuchUser")
 			c.want(addKey(victim+"@example.com", "", ""), 404, "NoSuchUser")
 			c.want(addKey("", victim+"-key", ""), 400, "already")
@@ -114,6 +124,8 @@ func TestAccountsReachNothingOfEachOther(t *testing.T) {
 			t.Errorf("%s has\n%s\nand had\n%s", name, got, want)
 		}
 	}
+
+	// Only the system account learns the version. ann's usage is that of her own 5 bytes.
 	root.want("GET info", 200, version.Number)
 	root.as("ann").want("GET info", 200, `"version":"ostor"}],"usage":{"size":5}`)
 }
@@ -130,6 +142,7 @@ func TestEachCallNeedsItsAction(t *testing.T) {
 		if a.action == "" {
 			continue
 		}
+		// No call has the action admin:DisableUser, so it must allow none of them.
 		for _, rights := range [][]string{{"Allow admin:*", "Deny admin:" + a.action}, {"Allow admin:DisableUser"}} {
 			rootUser.run(putPolicy("rights", rights...))
 			member.want(a.on("ann"), 403, "AccessDenied")
@@ -137,13 +150,19 @@ func TestEachCallNeedsItsAction(t *testing.T) {
 		rootUser.run(putPolicy("rights", "Allow admin:"+a.action))
 		member.run(a.on("ann"))
 	}
+
+	// The keys of all users need admin:ListUsers too. mc depends on the exact text of this refusal.
 	rootUser.run(putPolicy("rights", "Allow admin:ListServiceAccounts"))
 	member.want("GET list-access-keys-bulk?listType=all&all=true", 403, `"Access Denied."`)
+
+	// The conditions of an admin action count.
 	for network, status := range map[string]int{"127.0.0.0/8": 200, "10.0.0.0/8": 403} {
 		rootUser.run(`PUT add-canned-policy?name=rights {"Statement":{"Effect":"Allow","Action":"admin:ListGroups",` +
 			`"Condition":{"IpAddress":{"aws:SourceIp":"` + network + `"}}}}`)
 		member.want("GET groups", status, "")
 	}
+
+	// The audit log says that the deletion of the user came through MinIO's API.
 	root.s3().want("GET "+admin.Prefix+"/audit?action=iam:DeleteUser", 200, `"via":"minio"`)
 }
 
@@ -155,6 +174,10 @@ func TestUserGainsNothing(t *testing.T) {
 	rootUser := fill(root, "ann")
 	member := root.as("member")
 	deputy := root.as("deputy")
+
+	// member is allowed "*", which includes no admin action, and deputy is an administrator of the
+	// account. narrow and brief are keys of the root user, with a policy and with an expiry. wide
+	// and same are keys of member, with a wider policy and without a policy.
 	rootUser.run(addUser("member"), putPolicy("star", "Allow *", "Deny s3:List*"), attach("star", "member"),
 		addUser("deputy"), attach("consoleAdmin", "deputy"),
 		addKey("ann", "narrow", `,"policy":`+policyOf("Allow s3:GetObject")),
@@ -176,6 +199,8 @@ func TestUserGainsNothing(t *testing.T) {
 		c.want("GET datausageinfo", 200, `"bucketsUsageInfo":{}`)
 		c.s3().want("GET /ann-box", 403, "")
 	}
+
+	// No service account makes further keys.
 	for _, key := range []string{"wide", "same", "narrow", "brief"} {
 		root.as(key).want(addKey("", "", ""), 403, "")
 	}
@@ -195,11 +220,15 @@ func TestUserGainsNothing(t *testing.T) {
 	}
 }
 
+// TestUsageFollowsBucketPolicies checks that a user gets the usage of a bucket only if they may
+// list the whole bucket, and that the bucket's policy counts for that.
 func TestUsageFollowsBucketPolicies(t *testing.T) {
 	t.Parallel()
 	c := fill(startStore(t), "ann")
 	user := c.as("ann-user")
 	_, id, _ := strings.Cut(c.iam("GetUser&UserName=ann-user", 200), "<UserId>")
+	// set gives the bucket a policy about the user's right to list it. id begins with the user's 16
+	// hex digits.
 	set := func(effect, more string) {
 		c.s3().run(`PUT /ann-box?policy {"Statement":{"Effect":"` + effect + `","Principal":{"AWS":"` + id[:16] +
 			`"},"Action":"s3:ListBucket","Resource":"arn:aws:s3:::ann-box"` + more + `}}`)
@@ -209,6 +238,8 @@ func TestUsageFollowsBucketPolicies(t *testing.T) {
 	c.run(detach("ann-policy", "ann-user"))
 	set("Allow", "")
 	user.want("GET datausageinfo", 200, `"ann-box":{"size":5`)
+
+	// The right to list one prefix is not enough, even if the request names that prefix.
 	set("Allow", `,"Condition":{"StringEquals":{"s3:prefix":"ann"}}`)
 	user.want("GET datausageinfo?prefix=ann", 200, `"bucketsUsageInfo":{}`)
 }

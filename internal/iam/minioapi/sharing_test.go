@@ -34,8 +34,14 @@ func TestNothingGetsPublic(t *testing.T) {
 	stranger := root.s3()
 	stranger.keys = s3client.Keys{}
 	rootUser.s3().run("PUT /box")
+
+	// Get s3:* in three ways through mc: by an own policy, by a built-in one, and by a key's
+	// policy.
 	rootUser.run(putPolicy("all", "Allow s3:*"), addUser("named"), attach("all", "named"), addUser("canned"),
 		attach("readwrite", "canned"), addKey("owner", "inline", `,"policy":`+policyOf("Allow s3:*")))
+
+	// Two more users have the policy that an import of an earlier release has stored. The user
+	// "native" has the same text, but has an e-mail address, and so does not count as imported.
 	const ofOldImport = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":["s3:*"],` +
 		`"Resource":["arn:aws:s3:::*"]}]}`
 	for key, address := range map[string]string{"imported": "imported", "of-root": "backup", "native": "a@b.org"} {
@@ -66,6 +72,8 @@ func TestNothingGetsPublic(t *testing.T) {
 			c.want("PUT /box?"+setting+" <x/>", 403, "")
 		}
 	}
+
+	// The same ACL does work for a user who is not from MinIO.
 	root.as("native").publish("/box/native")
 	stranger.want("GET /box/native", 200, "")
 
@@ -77,13 +85,17 @@ func TestNothingGetsPublic(t *testing.T) {
 	root.as("named").s3().run(`PUT /box?policy {"Statement":{"Effect":"Allow","Principal":"*","Action":"s3:*",` +
 		`"Resource":"arn:aws:s3:::box"}}`)
 	root.as("named").s3().want(replicate, 403, "")
+	// The root user has the right, and fails only because the bucket has no versioning.
 	rootUser.s3().want(replicate, 400, "Versioning")
 }
 
+// TestLimitOnLifetime checks that a Deny with the condition key svc:DurationSeconds limits new
+// service accounts to one day. A key that never expires lacks that condition key, so only the
+// operator with IfExists refuses it.
 func TestLimitOnLifetime(t *testing.T) {
 	t.Parallel()
 	root := startStore(t)
-	for name, forever := range map[string]int{"NumericGreaterThan": 200, "NumericGreaterThanIfExists": 403} {
+	for name, statusForever := range map[string]int{"NumericGreaterThan": 200, "NumericGreaterThanIfExists": 403} {
 		root.run("PUT add-canned-policy?name="+name+` {"Statement":{"Effect":"Deny","Action":`+
 			`"admin:CreateServiceAccount","Condition":{"`+name+`":{"svc:DurationSeconds":"86400"}}}}`,
 			addUser(name), attach(name, name))
@@ -91,10 +103,12 @@ func TestLimitOnLifetime(t *testing.T) {
 		for lifetime, want := range map[time.Duration]int{12 * time.Hour: 200, 48 * time.Hour: 403} {
 			c.want(addKey("", "", `,"expiration":"`+time.Now().Add(lifetime).Format(time.RFC3339)+`"`), want, "")
 		}
-		c.want(addKey("", "", ""), forever, "")
+		c.want(addKey("", "", ""), statusForever, "")
 	}
 }
 
+// TestDenyOfInformation checks that a Deny of admin:ServerInfo refuses `mc admin info`, but not the
+// call for the usage.
 func TestDenyOfInformation(t *testing.T) {
 	t.Parallel()
 	root := startStore(t)

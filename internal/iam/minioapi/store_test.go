@@ -38,6 +38,7 @@ func startStore(t *testing.T) client {
 		keys: s3client.Keys{AccessKey: s.AccessKey, SecretKey: s.SecretKey}}
 }
 
+// as returns a client that signs with another access key, and with the secret key of the tests.
 func (c client) as(accessKey string) client {
 	c.keys = s3client.Keys{AccessKey: accessKey, SecretKey: secret}
 	return c
@@ -59,6 +60,7 @@ func (c client) newAccount(name string) string {
 	return u.ID
 }
 
+// send signs a request, unless the client has no access key, and sends it to the store.
 func (c client) send(r *http.Request) (*http.Response, error) {
 	r.URL.Scheme, r.URL.Host, _ = strings.Cut(c.endpoint, "://")
 	r.Header.Set("User-Agent", c.agent)
@@ -68,7 +70,7 @@ func (c client) send(r *http.Request) (*http.Response, error) {
 	return http.DefaultTransport.RoundTrip(r)
 }
 
-// callOf returns the name of the call in a request.
+// callOf returns the name of the call in a request, such as "GET user-info".
 func callOf(request string) string {
 	name, _, _ := strings.Cut(strings.Join(strings.Fields(request)[:2], " "), "?")
 	return name
@@ -127,10 +129,13 @@ func (c client) run(requests ...string) string {
 	return all.String()
 }
 
+// addUser returns the request that makes a user whose access key is their name.
 func addUser(name string) string {
 	return "PUT add-user?accessKey=" + name + ` {"secretKey":"` + secret + `"}`
 }
 
+// addKey returns the request that makes a service account. The user "" is the caller, and the key
+// "" gets a random access key. more has further JSON fields, each with a comma before it.
 func addKey(user, key, more string) string {
 	return `PUT add-service-account {"targetUser":"` + user + `","accessKey":"` + key + `","secretKey":"` + secret +
 		`"` + more + `}`
@@ -144,7 +149,7 @@ func detach(policy, user string) string {
 	return strings.Replace(attach(policy, user), "attach", "detach", 1)
 }
 
-// policyOf returns a policy for all buckets. Its statements are "EFFECT ACTION".
+// policyOf returns a policy for all buckets. Each statement is given as "EFFECT ACTION".
 func policyOf(statements ...string) string {
 	for i, s := range statements {
 		effect, action, _ := strings.Cut(s, " ")

@@ -81,8 +81,8 @@ type Trace struct {
 }
 
 // TraceOf converts a request to the form that mc reads. It escapes all texts, because mc prints
-// them as they are. endpoint is the host that mc has called. The notes that explain the request
-// take the place of the reply's body, which mc shows with --verbose.
+// them as they are. endpoint is the host that mc has called. mc shows the reply's body with
+// --verbose, so the explanations from r.Notes are sent as that body.
 func TraceOf(r *requests.Request, endpoint string) *Trace {
 	t := &Trace{Type: typeS3, Node: cmp.Or(r.Host, endpoint), Function: "s3." + r.Operation, Time: r.Time,
 		Path: escape.Line("/" + r.Path()), Duration: r.Duration, Bytes: r.Received + r.Sent}
@@ -107,8 +107,9 @@ func TraceOf(r *requests.Request, endpoint string) *Trace {
 	return t
 }
 
-// TraceOfNote returns a line that tells the user of mc why requests are missing. MinIO's protocol
-// has no remarks, so the line looks like a failed request, with the note in place of its path.
+// TraceOfNote returns a line of the trace that shows the text note, which tells the user of mc why
+// requests are missing. MinIO's protocol has no remarks, so the line looks like a failed request,
+// with the text in place of its path.
 func TraceOfNote(note string, now time.Time, endpoint string) *Trace {
 	t := TraceOf(&requests.Request{Time: now, Status: http.StatusServiceUnavailable, Message: note}, endpoint)
 	t.Function = "ostor.TraceError"

@@ -34,6 +34,8 @@ func addUser(t *iam.Tx, r *request) error {
 	if err != nil {
 		return err
 	}
+
+	// Set the secret of the key that has the user's name, and make that key if it is missing.
 	if _, has := u.Key(name); has {
 		err = t.UpdateKey(name, name, func(k *entity.Key) {
 			k.Secret = in.SecretKey
@@ -55,8 +57,8 @@ func create(t *iam.Tx, k entity.Kind, name string) (*entity.Entity, error) {
 	return e, explainCase(err)
 }
 
-// explainCase adds to fault.Exists that the name differs from an existing one only in letter case.
-// Call it after a case-sensitive lookup has not found the name.
+// explainCase adds a hint to an error of the kind fault.Exists: the name differs from an existing
+// one only in letter case. Call it after a case-sensitive lookup has not found the name.
 func explainCase(err error) error {
 	if errors.Is(err, fault.Exists) {
 		return fault.New(fault.Exists, "%v: names must differ in more than their letter case", err)
