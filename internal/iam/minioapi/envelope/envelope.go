@@ -25,8 +25,9 @@ const (
 	keyBytes    = 32
 )
 
-// A suite is a key derivation with a cipher. The costs of the derivations are fixed here, so a
-// caller cannot raise them.
+// A suite is a key derivation together with a cipher. The first three constants are the suites'
+// numbers in the header. The others fix the costs of the derivations, so that a caller cannot raise
+// them.
 const (
 	argonAES    = 0
 	argonChaCha = 1
@@ -39,11 +40,12 @@ const (
 
 var errEnvelope = fault.New(fault.Invalid, "the body is not encrypted with the secret key of the caller")
 
-// Seal encrypts a reply into an envelope. It uses the cheap suite, PBKDF2. That helps no attacker:
-// whoever sees the reply has also seen the request's signature, with which guessing the secret key
-// is cheaper still.
+// Seal encrypts a reply into an envelope. It derives the key with PBKDF2, which is cheaper than
+// Argon2. That does not help an attacker to guess the secret key: whoever sees the reply has also
+// seen the request's signature, against which guessing is cheaper still.
 func Seal(secret string, plain []byte) ([]byte, error) {
 	header := make([]byte, headerBytes)
+	// The header is a random salt and a random nonce, with the number of the suite between them.
 	rand.Read(header)
 	header[saltBytes] = pbkdf2AES
 	stream, err := streamOf(secret, header)
@@ -90,5 +92,6 @@ func streamOf(secret string, header []byte) (*sio.Stream, error) {
 }
 
 func argonKey(secret string, salt []byte) []byte {
-	return argon2.IDKey([]byte(secret), salt, 1, argonKiB, argonLanes, keyBytes)
+	const passes = 1
+	return argon2.IDKey([]byte(secret), salt, passes, argonKiB, argonLanes, keyBytes)
 }

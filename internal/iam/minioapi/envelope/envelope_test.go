@@ -7,6 +7,8 @@ import (
 	"testing"
 )
 
+// TestEnvelope checks that an envelope opens only with its secret, and not after it was damaged or
+// cut short.
 func TestEnvelope(t *testing.T) {
 	t.Parallel()
 	plain := bytes.Repeat([]byte("text"), 10_000) // long enough for several fragments of the stream
@@ -20,7 +22,8 @@ func TestEnvelope(t *testing.T) {
 	if again, _ := Seal("secret", plain); bytes.Equal(again[:headerBytes], good[:headerBytes]) {
 		t.Error("two envelopes have the same salt and nonce")
 	}
-	const fragment = 16<<10 + 16
+	// Flip a bit in each part of the envelope, and also cut the envelope off there.
+	const fragment = 16<<10 + 16 // 16 KiB of data with their authentication tag
 	for _, at := range []int{0, saltBytes, saltBytes + 1, headerBytes, headerBytes + 1, headerBytes + fragment} {
 		changed := slices.Clone(good)
 		changed[at] ^= 0x80
