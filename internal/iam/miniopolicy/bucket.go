@@ -16,7 +16,7 @@ type bucketStatement struct {
 
 // ConvertBucket is [Convert] for the policy of a bucket. At MinIO, such a policy applies only to
 // requests without a signature. ConvertBucket returns doc itself if doc allows no more in ostor
-// than at MinIO. It returns nil if no statement is left.
+// than at MinIO. It returns nil if no statement is left. notes tell people what was left out.
 func ConvertBucket(doc json.RawMessage, bucket string) (_ json.RawMessage, notes []string) {
 	doc = WithinBucket(doc, bucket)
 	list, elements, err := parse(doc)
@@ -24,18 +24,18 @@ func ConvertBucket(doc json.RawMessage, bucket string) (_ json.RawMessage, notes
 		return nil, []string{"it is left out, because it is no policy: " + err.Error()}
 	}
 	c := newConverter(nil)
-	same := true
+	allPlain := true // no statement needs a translation
 	var out []bucketStatement
 	for i, s := range list {
 		b := bucketStatement{elements[i]["Principal"], s}
-		same = same && b.isPlain()
+		allPlain = allPlain && b.isPlain()
 		if c.bucketStatement(&b, bucket) {
 			out = append(out, b)
 		}
 	}
 	slices.Sort(c.notes)
 	switch {
-	case same:
+	case allPlain:
 		return doc, nil
 	case len(out) == 0:
 		return nil, slices.Compact(c.notes)
@@ -70,6 +70,8 @@ func WithinBucket(doc []byte, bucket string) []byte {
 		changed = true
 		return len(after) == 0
 	}
+
+	// Narrow each statement, and drop those that have no action left.
 	list = slices.DeleteFunc(list, func(s map[string]json.RawMessage) bool {
 		rewrite(s, "Resource", resourceWithin)
 		rewrite(s, "NotResource", resourceWithin)
@@ -83,9 +85,10 @@ func WithinBucket(doc []byte, bucket string) []byte {
 	return doc
 }
 
-// actionWithin returns nothing for an action that MinIO knows, but that ostor does not accept in a
-// bucket policy. It returns any other action unchanged.
+// actionWithin returns an empty list for an action that MinIO knows, but that ostor does not accept
+// in a bucket policy. For any other action, it returns a list with that action.
 func actionWithin(action, bucket string) texts {
+	// Ask ostor's parser about a policy that has only this action.
 	one := bucketStatement{json.RawMessage(`"*"`),
 		Statement{Effect: allow, Action: texts{action}, Resource: texts{arn + bucket}}}
 	_, err := policy.Parse(encode("", []bucketStatement{one}), bucket)
@@ -96,9 +99,9 @@ func actionWithin(action, bucket string) texts {
 	return texts{action}
 }
 
-// resourceWithin narrows a resource to the bucket, if its bucket part is a prefix of the bucket's
-// name followed by a star. That star also matches slashes, so it may stand for folders too. Other
-// resources are returned unchanged.
+// resourceWithin narrows a resource such as arn:aws:s3:::bo*/a to the bucket "box". It does so if
+// the bucket part is a prefix of the bucket's name followed by a star. That star also matches
+// slashes, so the result has both box/a and box/*/a. Other resources are returned unchanged.
 func resourceWithin(resource, bucket string) texts {
 	pattern, isARN := strings.CutPrefix(resource, arn)
 	name, key, hasKey := strings.Cut(pattern, "/")
@@ -126,13 +129,18 @@ func (b *bucketStatement) isPlain() bool {
 	if len(b.NotAction) > 0 || len(b.NotResource) > 0 {
 		return false
 	}
+
+	// The only condition that needs no translation is one on s3:prefix, without variables.
 	hasVariable := func(text string) bool { return strings.Contains(text, "${") }
 	for _, c := range conditionsOf(&b.Statement) {
-		matchesPrefix := c.key == "s3:prefix" && (c.operator == "StringEquals" || c.operator == "StringLike")
+		isMatch := c.operator == "StringEquals" || c.operator == "StringLike"
+		matchesPrefix := c.key == "s3:prefix" && isMatch
 		if !matchesPrefix || slices.ContainsFunc(c.values, hasVariable) {
 			return false
 		}
 	}
+
+	// differs reports whether MinIO and ostor treat an action differently.
 	differs := func(a string) bool {
 		return !policy.MinIOHas(a) || versionActions[a] != "" || strings.HasPrefix(a, "s3:Replicate")
 	}
@@ -157,6 +165,8 @@ func (c *converter) bucketStatement(b *bucketStatement, bucket string) bool {
 	if !c.dropUnknownActions(s) || !c.conditions(s) || !c.resources(s) {
 		return false
 	}
+
+	// Keep the actions that ostor's parser accepts for these resources in a bucket policy.
 	actions := slices.DeleteFunc(c.actionsMeant(s), func(a string) bool {
 		one := bucketStatement{json.RawMessage(`"*"`),
 			Statement{Effect: deny, Action: texts{a}, Resource: s.Resource, NotResource: s.NotResource}}
@@ -164,6 +174,8 @@ func (c *converter) bucketStatement(b *bucketStatement, bucket string) bool {
 		return err != nil // the action does not apply to these resources
 	})
 	setActions(s, actions)
+
+	// At MinIO, the Allow applies only to requests without a signature.
 	if !s.Denies() {
 		addCondition(s, condition{"StringEquals", "aws:PrincipalType", texts{"Anonymous"}})
 	}

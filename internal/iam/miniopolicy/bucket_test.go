@@ -13,7 +13,7 @@ func TestWithinBucket(t *testing.T) {
 		`{"Action":["s3:ListAllMyBuckets","s3:GetObject","s3:Mistake"]}`: `{"Action":["s3:GetObject","s3:Mistake"]}`,
 		`{"Action":"s3:ListAllMyBuckets"},{"Action":"s3:*"}`:             `{"Action":"s3:*"}`,
 
-		// An empty result means that the statement stays as it is.
+		// An empty string as the wanted result means that the statement stays as it is.
 		`{"Resource": ["arn:aws:s3:::other*", "arn:aws:s3:::box/*"], "Action": "s3:ListBucket"}`: "",
 		`{"Action":"s3:ListAllMyBuckets"}`: "", `1`: "",
 	} {

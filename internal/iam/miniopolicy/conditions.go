@@ -20,13 +20,15 @@ type condition struct {
 }
 
 // conditions translates the conditions of a statement. It returns false when the statement can
-// never match. A condition that ostor can't enforce holds in a Deny, and fails in an Allow.
+// never match. A condition that ostor can't enforce counts as true in a Deny, and as false in an
+// Allow.
 func (c *converter) conditions(s *Statement) bool {
 	all := conditionsOf(s)
 	s.Condition = nil
 	for _, original := range all {
-		// MinIO's own users have no claims of LDAP or OpenID Connect. So a condition on a claim has
-		// a constant result, namely its result for a missing key.
+		// A claim is a condition key that only users of LDAP or OpenID Connect have, and MinIO's
+		// own users lack. So a condition on it has a constant result, namely its result for a
+		// missing key.
 		if isClaim(original.key) {
 			original.operator = operatorAtMinIO(original.operator)
 			if original.holds() {
@@ -67,6 +69,7 @@ func addCondition(s *Statement, c condition) bool {
 	return true
 }
 
+// conditionsOf returns the conditions of a statement, sorted by operator and key.
 func conditionsOf(s *Statement) (all []condition) {
 	for _, operator := range slices.Sorted(maps.Keys(s.Condition)) {
 		for _, key := range slices.Sorted(maps.Keys(s.Condition[operator])) {
@@ -76,6 +79,7 @@ func conditionsOf(s *Statement) (all []condition) {
 	return all
 }
 
+// isClaim reports whether a condition key has its value from an OpenID Connect token or from LDAP.
 func isClaim(key string) bool {
 	service, _, _ := strings.Cut(strings.ToLower(key), ":")
 	return service == "jwt" || service == "ldap"
@@ -85,8 +89,9 @@ func isClaim(key string) bool {
 // is in a Deny. The second result is false if ostor cannot enforce c.
 func (c condition) translate(deny bool) ([]condition, bool) {
 	lower := strings.ToLower(c.key)
-	// aws:PrincipalType can be compared only with Anonymous. Both stores use that value for
-	// unsigned requests, but they differ about who is a User.
+	// Of the conditions on aws:PrincipalType, only a comparison with Anonymous can be enforced.
+	// MinIO and ostor both use that value for unsigned requests, but they differ about who is a
+	// User.
 	unsigned := lower == "aws:principaltype" && slices.Equal(c.values, texts{"Anonymous"})
 	if !isEnforced(lower) && !unsigned {
 		return nil, false
@@ -95,6 +100,7 @@ func (c condition) translate(deny bool) ([]condition, bool) {
 		return nil, false
 	}
 
+	// Write the condition in ostor's terms. At MinIO, the id of a user is their name.
 	if lower == "aws:userid" {
 		c.key = "aws:username"
 	}
@@ -105,8 +111,8 @@ func (c condition) translate(deny bool) ([]condition, bool) {
 	c.values = union(c.values, nil)
 	c.operator = operatorAtMinIO(c.operator)
 
-	// Both stores agree about a request that has the key. Find out what each decides about a
-	// request without it.
+	// MinIO and ostor agree about a request that has the condition key. Find out what each decides
+	// about a request without it.
 	holdsInOstor := c.holds()
 	holdsAtMinIO := holdsInOstor
 	switch {
@@ -115,19 +121,20 @@ func (c condition) translate(deny bool) ([]condition, bool) {
 	case strings.HasSuffix(c.operator, "NotEquals") && !strings.Contains(c.operator, "String"):
 		holdsAtMinIO = false // MinIO can't compare a missing number or date
 	case lower == "s3:signatureage" && !deny && !holdsInOstor:
-		// At MinIO only presigned URLs have an age, so the Allow must apply only to them.
+		// At MinIO only presigned URLs have a signature age, so the Allow must apply only to them.
 		return []condition{c, {"StringEquals", "s3:authType", texts{"REST-QUERY-STRING"}}}, true
 	}
 
-	// Where the stores differ, choose an operator that gives MinIO's result for a missing key.
+	// Where the two differ, choose an operator that gives MinIO's result for a missing key. With
+	// IfExists a condition holds for a missing key, and with ForAnyValue it fails.
 	bareOperator := strings.TrimSuffix(c.operator[strings.Index(c.operator, ":")+1:], "IfExists")
 	switch {
 	case lower == "s3:signatureage" && deny && holdsInOstor:
 		return nil, false
 	case holdsInOstor == holdsAtMinIO:
 	case c.operator == "Null" && holdsAtMinIO == deny:
-		// MinIO always has the key, so there this Deny always applies, or this Allow never does.
-		// The author can't have meant that, so report the condition.
+		// MinIO always has the key, so at MinIO this Deny always applies, or this Allow never does.
+		// The author can't have meant that, so report the condition as one that cannot be enforced.
 		return nil, false
 	case c.operator == "Null":
 		// Keep the condition, because it allows less in ostor than at MinIO.
@@ -139,8 +146,8 @@ func (c condition) translate(deny bool) ([]condition, bool) {
 	return []condition{c}, true
 }
 
-// isEnforced reports whether a condition key has the same values in both stores. The key must be in
-// lower case. A key that Amazon has and MinIO does not accept is enforced as at Amazon.
+// isEnforced reports whether a condition key has the same values in MinIO and in ostor. The key
+// must be in lower case. A key that Amazon has and MinIO does not accept is enforced as at Amazon.
 func isEnforced(key string) bool {
 	switch key {
 	case "aws:groups", "aws:principaltype", "s3:locationconstraint":
@@ -149,18 +156,19 @@ func isEnforced(key string) bool {
 	return key == LifetimeKey || strings.HasPrefix(key, "aws:") || strings.HasPrefix(key, "s3:")
 }
 
-// operatorAtMinIO returns the operator with which ostor does what the given operator does at MinIO.
-// The two differ for ForAllValues and ForAnyValue. MinIO negates the result for the whole set and
-// not for each value, and it has sets only of texts.
+// operatorAtMinIO returns the condition operator that does in ostor what the given operator does at
+// MinIO. The two differ only for the prefixes ForAllValues and ForAnyValue.
 func operatorAtMinIO(operator string) string {
 	set, name, hasSet := strings.Cut(operator, ":")
 	switch {
 	case !hasSet:
 		return operator
 	case !strings.HasPrefix(name, "String") && name != "BinaryEquals":
-		return name
+		return name // MinIO has sets only of texts
 	case !strings.HasPrefix(name, "StringNot"):
 		return operator
+		// MinIO negates the result for the whole set, and not for each value. So "not for all
+		// values" becomes "for any value not", and "not for any value" becomes the plain negation.
 	case set == "ForAllValues":
 		return "ForAnyValue:" + name
 	}
@@ -176,14 +184,16 @@ func (c condition) statement() *Statement {
 
 // holds reports whether the condition holds in ostor when its key has these values.
 func (c condition) holds(values ...string) bool {
+	// Evaluate a policy with only this condition. The name of the key does not matter, so take one
+	// that the parser accepts for every action.
 	c.key = "aws:referer"
 	p, err := policy.ParseIdentity(Encode([]Statement{*c.statement()}))
 	return err == nil && p.Decide(&policy.Request{Action: getObject, Resource: "b/k",
 		Condition: func(key string) []string { return map[string][]string{c.key: values}[key] }}) == policy.Allow
 }
 
-// variables returns the words " with the variable X" for a note, where X is the first variable in
-// the values that ostor can't enforce. It returns "" if there is no such variable.
+// variables returns the words " with the variable X" for a message, where X is the first policy
+// variable in the values that ostor can't enforce. It returns "" if there is no such variable.
 func (c condition) variables() string {
 	for _, v := range c.values {
 		if name := otherVariable(v); name != "" {
@@ -195,8 +205,8 @@ func (c condition) variables() string {
 
 var variableForm = regexp.MustCompile(`\$\{[^}]*}`)
 
-// sameVariables are the policy variables that have the same values in both stores. MinIO takes most
-// other variables for plain text.
+// sameVariables are the policy variables that have the same values in MinIO and in ostor. MinIO
+// treats most other variables as plain text.
 var sameVariables = strings.Fields("${aws:username} ${aws:userid} ${aws:SourceIp} ${*} ${?} ${$}")
 
 // otherVariable returns the first variable in a text that is not in sameVariables, or "".
@@ -215,9 +225,10 @@ func withUsername(text string) string {
 	return strings.ReplaceAll(text, "${aws:userid}", "${aws:username}")
 }
 
-// withFittingKeys handles a statement that names an action whose requests never have one of the
-// statement's condition keys. MinIO refuses most such statements. An Allow loses these actions. A
-// Deny is split, and its second part denies these actions without any condition.
+// withFittingKeys returns the statements that replace s if some of its actions do not fit its
+// conditions, because their requests never have one of the condition keys. MinIO refuses most such
+// statements. An Allow loses these actions. A Deny is split, and its second part denies these
+// actions without any condition. If all actions fit, the result is s alone.
 func (c *converter) withFittingKeys(s Statement) []Statement {
 	var fitting, others texts
 	all := conditionsOf(&s)
@@ -247,10 +258,10 @@ func hasKey(action, key string) bool {
 	switch {
 	case strings.HasPrefix(action, "admin:"):
 		return policy.ActionHasKey(action, key)
-	case !slices.Contains(allActions, action):
+	case !slices.Contains(allActions, action): // a pattern, or an unknown action
 		return true
-		// Every action on objects has a version id at MinIO. It is empty where ostor has none.
 	case key == "s3:versionid":
+		// At MinIO, every action on objects has this key, if only with an empty value.
 		return slices.Contains(policy.ObjectActions, action)
 	}
 	return key != LifetimeKey && policy.MinIOActionHasKey(action, key)

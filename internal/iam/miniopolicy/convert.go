@@ -88,7 +88,7 @@ type converter struct {
 	out   []Statement
 	notes []string // sentences for people about what the translation could not keep
 
-	unenforced []string // those notes that are about what ostor cannot enforce
+	unenforced []string // the subset of notes that are about what ostor cannot enforce
 
 	refuses    bool // the caller refuses the whole policy if there is any note
 	replicates bool // the policy lets its user choose the destinations of replication
@@ -97,6 +97,8 @@ type converter struct {
 // newConverter returns a converter for the statements of a policy.
 func newConverter(list []Statement) *converter {
 	const setTarget = "admin:SetBucketTarget"
+	// Only a user who may set replication targets at MinIO, without any condition, chooses
+	// destinations.
 	allows := func(s Statement) bool { return !s.Denies() && s.Condition == nil && s.concerns(setTarget) }
 	denies := func(s Statement) bool { return s.Denies() && s.concerns(setTarget) }
 	return &converter{replicates: slices.ContainsFunc(list, allows) && !slices.ContainsFunc(list, denies)}
@@ -111,6 +113,8 @@ func Convert(doc json.RawMessage) ([]Statement, []string) {
 	return c.out, slices.Compact(c.notes)
 }
 
+// convert translates a policy for [Convert], and returns the converter with its statements and
+// notes. What it cannot understand allows nothing in an Allow, and denies everything otherwise.
 func convert(doc json.RawMessage) *converter {
 	list, elements, err := parse(doc)
 	if err != nil {
@@ -131,6 +135,7 @@ func convert(doc json.RawMessage) *converter {
 				c.information(s)
 				c.statement(s)
 			}
+			// Take back what was just added for an Allow of S3 actions without a Resource.
 			if len(c.out) > before && list[i].Effect == allow && list[i].lacksResource() {
 				c.out = c.out[:before]
 				c.note("a statement has no Resource, so it allows nothing")
@@ -151,7 +156,7 @@ func parse(doc json.RawMessage) (list []Statement, elements []map[string]json.Ra
 	var in struct{ Statement json.RawMessage }
 	err = json.Unmarshal(doc, &in)
 	if err == nil && len(in.Statement) > 0 {
-		if in.Statement[0] == '{' {
+		if in.Statement[0] == '{' { // a single statement need not be in a list
 			in.Statement = slices.Concat([]byte("["), in.Statement, []byte("]"))
 		}
 		err = json.Unmarshal(in.Statement, &list)
@@ -187,16 +192,19 @@ var (
 	NoAccess   = Encode([]Statement{denyAll})
 )
 
+// note adds a sentence for people about what the translation could not keep.
 func (c *converter) note(text string) { c.notes = append(c.notes, text) }
 
+// noteUnenforced adds the sentence "ostor cannot enforce ..." to both lists of the converter.
 func (c *converter) noteUnenforced(what string) {
 	text := "ostor cannot enforce " + what
 	c.note(text)
 	c.unenforced = append(c.unenforced, text)
 }
 
-// cannot notes that ostor does not enforce a part of a statement as MinIO does, and what follows
-// for the statement.
+// cannot records for people that ostor cannot enforce a part of the statement s, which what
+// describes. Unless the whole policy is refused for it, the sentence also says what becomes of the
+// statement.
 func (c *converter) cannot(what string, s *Statement) {
 	switch {
 	case c.refuses:
@@ -214,6 +222,9 @@ func (c *converter) statement(s Statement) {
 	if !c.dropUnknownActions(&s) || !c.conditions(&s) || !c.resources(&s) {
 		return
 	}
+
+	// Divide the actions into those on objects and those on buckets. Drop either kind if no
+	// resource can match it.
 	actions := c.actionsMeant(&s)
 	objects := only(actions, policy.ObjectActions)
 	buckets := only(actions, bucketActions)
@@ -228,6 +239,8 @@ func (c *converter) statement(s Statement) {
 			buckets = nil
 		}
 	}
+
+	// Write one statement for both kinds if that matches nothing more, and otherwise one for each.
 	both := union(s.Resource, onBuckets.Resource)
 	hasBothKinds := len(objects) > 0 && len(buckets) > 0
 	switch {
@@ -289,6 +302,7 @@ func setActions(s *Statement, actions texts) {
 	for _, a := range allActions {
 		matches := slices.ContainsFunc(kept, func(p string) bool { return s.covers(p, a) })
 		isMeant := slices.Contains(actions, a)
+		// If a pattern matches too much, give up all patterns, and list the actions by name.
 		if matches && !isMeant && slices.Contains(possible, a) {
 			kept = nil
 			missing = actions
@@ -348,6 +362,8 @@ func (c *converter) dropUnknownActions(s *Statement) bool {
 	for _, list := range [...]*texts{&s.Action, &s.NotAction} {
 		isAction := list == &s.Action
 		restricts := s.Denies() == isAction // true for the Action of a Deny, and the NotAction of an Allow
+		// left collects the actions that stay. It starts with ostor's names for MinIO's actions on
+		// CORS.
 		left := corsActions(*list, restricts)
 		for _, a := range *list {
 			switch {
@@ -358,8 +374,8 @@ func (c *converter) dropUnknownActions(s *Statement) bool {
 			case s.Denies() && isAction && strings.HasPrefix(a, "sts:"):
 				c.noteUnenforced("a Deny of " + a + ": everybody may get temporary keys of their own")
 			case s.Denies() || !isAction || a == "s3:HeadBucket":
-				// The user loses no right here, so no note is needed. s3:HeadBucket has no effect
-				// in MinIO either.
+				// The user loses no right by this removal, so it is not reported. s3:HeadBucket has
+				// no effect in MinIO either.
 			case !strings.HasPrefix(a, "s3:"):
 				c.note("it allows the administration of MinIO, for which ostor has system users")
 			default:
@@ -381,8 +397,9 @@ func (c *converter) dropUnknownActions(s *Statement) bool {
 func matchesCORS(pattern string) bool { return len(corsActions(texts{pattern}, true)) > 0 }
 
 // corsActions returns ostor's names for the actions on CORS that the patterns match only in MinIO's
-// spelling. restricts says that the patterns take rights away. Then MinIO's action for deleting the
-// rules also counts as writeCORS, which ostor needs for a deletion.
+// spelling, which is Cors. restricts says that the patterns take rights away. In that case MinIO's
+// action for deleting the CORS rules gives writeCORS too, because ostor checks writeCORS for a
+// deletion.
 func corsActions(patterns texts, restricts bool) (all texts) {
 	if matchesAny(patterns, "s3:GetBucketCors") && !matchesAny(patterns, "s3:GetBucketCORS") {
 		all = append(all, "s3:GetBucketCORS")
@@ -417,23 +434,27 @@ var versionActions = map[string]string{
 
 // actionsMeant returns those of ostor's actions that a statement allows or denies in MinIO.
 func (c *converter) actionsMeant(s *Statement) (all texts) {
+	// has reports whether the text of the statement includes an action.
 	has := func(a string) bool {
 		notExcepted := len(s.NotAction) > 0 && !matchesAny(s.NotAction, a)
 		return notExcepted || matchesAny(s.Action, a)
 	}
 	isAllow := s.Effect == allow
+	// At MinIO, a statement that names s3:GetObjectVersion is about s3:GetObject too.
 	aboutReading := has(getObject) || slices.Contains(s.Action, getObjectVersion)
 	for _, a := range allActions {
 		checkedInstead, isVersion := versionActions[a]
 		var isMeant bool
 		switch {
 		case a == replicate && isAllow:
+			// This action chooses a destination, for which MinIO demands an admin action too.
 			isMeant = c.replicates && has(a)
 		case !policy.MinIOHas(a) && isAllow:
 			isMeant = slices.Contains(s.Action, a) // a wildcard does not allow an action that MinIO lacks
 		case a == getObject, a == getObjectVersion && isAllow:
 			isMeant = aboutReading
 		case isVersion && isAllow:
+			// MinIO never checks an action on a version, but the action on the object instead.
 			isMeant = has(checkedInstead)
 		case isVersion:
 			isMeant = has(a) || has(checkedInstead)
@@ -450,10 +471,10 @@ func (c *converter) actionsMeant(s *Statement) (all texts) {
 	return all
 }
 
-// only returns those of the actions that are also in some.
-func only(actions texts, some []string) (both texts) {
+// only returns those of the actions that are also in the list wanted.
+func only(actions texts, wanted []string) (both texts) {
 	for _, a := range actions {
-		if slices.Contains(some, a) {
+		if slices.Contains(wanted, a) {
 			both = append(both, a)
 		}
 	}
@@ -481,6 +502,7 @@ func (c *converter) resources(s *Statement) bool {
 			if r == "*" {
 				r = arn + "*"
 			}
+			// A resource with a claim is left to the check below, which drops it.
 			if v := otherVariable(r); v != "" && !isClaim(v[len("${"):]) {
 				c.noteUnenforced("the variable " + v + " in the resource " + r)
 				// Choose the safe side. If a match takes rights away, let the variable match
@@ -529,9 +551,10 @@ func forBuckets(resources texts) (buckets texts) {
 	return union(buckets, nil)
 }
 
-// canShareStatement reports whether one statement can replace a statement for objects and one for
-// buckets. both is the union of their resources. It must match no more objects than the list
-// objects does, and no more buckets than the list buckets does.
+// canShareStatement reports whether one statement can replace two: one for actions on objects with
+// the resources "objects", and one for actions on buckets with the resources "buckets". both is the
+// union of these resources. It must match no more objects than the first list, and no more buckets
+// than the second.
 func canShareStatement(objects, both, buckets texts) bool {
 	const wildcards = "*?$"
 	for _, r := range both {

@@ -133,6 +133,7 @@ func TestConvert(t *testing.T) {
 				continue
 			}
 		}
+		// Ask about each listed request. For those in "not", both Deny and no decision are right.
 		for want, list := range map[policy.Decision]string{policy.Allow: tc.allowed, policy.None: tc.not} {
 			for item := range strings.SplitSeq(list, ", ") {
 				action, resource, ok := strings.Cut(item, " ")

@@ -42,10 +42,11 @@ func Unenforced(text []byte) []string {
 	return slices.Compact(notes)
 }
 
+// translationStart is how each up-to-date translation begins.
 const translationStart = `{"Version":"2012-10-17","Id":"` + policy.MinIOID + `"`
 
 // CorrectImport is [Correct] for a policy of an imported user, whose original is not stored. It
-// leaves a text alone unless [Convert] could have written it, byte for byte.
+// changes a text only if an earlier release of [Convert] could have written it, byte for byte.
 func CorrectImport(text []byte) []byte {
 	list, _, err := parse(text)
 	if err != nil || !bytes.Equal(text, original(list)) || slices.ContainsFunc(list, isWrittenByHand) {
@@ -58,6 +59,7 @@ func CorrectImport(text []byte) []byte {
 			// NotAction.
 			s.Action = slices.DeleteFunc(s.Action, isOnlyInOstor)
 		} else if matchesAny(s.Action, deleteCORS) {
+			// ostor checks writeCORS for a deletion of the CORS rules.
 			s.Action = append(s.Action, writeCORS)
 		}
 		for _, s := range c.withFittingKeys(s) {
@@ -76,8 +78,9 @@ func isWrittenByHand(s Statement) bool {
 		return true
 	}
 
-	// An import names actions that MinIO lacks only when it writes out a wildcard. The shortest
-	// such list is the one for s3:Put* on objects.
+	// An import names actions that MinIO lacks only when it replaces a wildcard by a list of
+	// actions. The shortest such list is the one for s3:Put* on objects, so a shorter one is
+	// written by hand.
 	const shortestList = 7
 	isLacking := func(a string) bool { return isOnlyInOstor(a) && a != replicate }
 	return len(s.Action) < shortestList && slices.ContainsFunc(s.Action, isLacking)

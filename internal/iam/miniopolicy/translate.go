@@ -48,10 +48,12 @@ const (
 )
 
 var (
-	// aboutUsers matches the names that look like adminActions. An unknown action that matches is
-	// probably misspelt. Any other one is about MinIO's servers, and can be ignored.
+	// aboutUsers matches the names of actions that look like those in adminActions. An unknown
+	// admin action that matches is probably misspelt. One that does not is about MinIO's servers,
+	// and can be ignored.
 	aboutUsers = regexp.MustCompile(`(?i)user|group|polic|serviceaccount`)
-	// ownActions are actions that MinIO never checks, or whose requests ostor refuses.
+	// ownActions are S3 actions that only MinIO has. Either MinIO never checks them, or ostor
+	// refuses their requests.
 	ownActions = strings.Fields("s3:ForceDeleteBucket s3:HeadBucket s3:PutObjectFanOut s3:ResetBucketReplicationState")
 	// nothing is a statement without any effect in ostor. It fills an empty translation, because a
 	// policy needs at least one statement.
@@ -109,11 +111,13 @@ func (c *converter) translate(s Statement) {
 	}
 }
 
-// storage adds what a statement says about S3.
+// storage translates what a statement says about S3, and adds the result to c.out.
 func (c *converter) storage(s Statement) {
 	excepts := len(s.NotAction) > 0
 	s.Action = c.actionsOfS3(s.Action, s.Denies())
-	s.NotAction = c.actionsOfS3(s.NotAction, false)
+	const denied = false // a NotAction denies none of the actions that it lists
+	s.NotAction = c.actionsOfS3(s.NotAction, denied)
+	// A NotAction that excepts no action of S3 means all of them.
 	if excepts && len(s.NotAction) == 0 {
 		s.Action = texts{allS3}
 	}
@@ -125,9 +129,9 @@ func (c *converter) storage(s Statement) {
 	c.statement(s)
 }
 
-// actionsOfS3 returns the S3 actions in a list, and adds a note for each action that is not
-// supported. denied says that the list is the Action of a Deny. No pattern in the result matches an
-// action of IAM.
+// actionsOfS3 returns the S3 actions in a list, and reports each unsupported action in c.notes.
+// denied says that the list is the Action of a Deny. No pattern in the result matches an action of
+// IAM.
 func (c *converter) actionsOfS3(actions texts, denied bool) (left texts) {
 	for _, a := range actions {
 		service, _, _ := strings.Cut(a, ":")
@@ -140,7 +144,8 @@ func (c *converter) actionsOfS3(actions texts, denied bool) (left texts) {
 		case slices.Contains(ownActions, a), service == "kms", service == "sts" && !denied:
 			// These actions have no effect in ostor.
 		case service == "admin" && !looksMisspelt:
-			// The methods administration and information translate the admin actions that matter.
+			// [converter.administration] and [converter.information] translate the admin actions
+			// that matter.
 		default:
 			c.note(fmt.Sprintf("the action %.80q is not supported", a))
 		}
@@ -148,14 +153,17 @@ func (c *converter) actionsOfS3(actions texts, denied bool) (left texts) {
 	return left
 }
 
-// administration adds what a statement says about managing users. It ignores the statement's
-// resources. An Allow counts only if it spells out "admin:", although in MinIO even the action "*"
-// on a single bucket makes an administrator.
+// administration translates what a statement says about managing users, and adds the result to
+// c.out. It ignores the statement's resources. An Allow counts only if it spells out "admin:",
+// although in MinIO even the action "*" on a single bucket makes an administrator.
 func (c *converter) administration(s Statement) {
 	calls := slices.DeleteFunc(slices.Clone(adminActions), func(a string) bool { return !s.concerns(a) })
 	if len(calls) == 0 || !c.conditions(&s) {
 		return
 	}
+
+	// The translation is about iam:*. If the original is about only some of MinIO's actions, a
+	// condition on CallKey limits it to the calls with these actions.
 	out := Statement{Effect: s.Effect, Action: texts{"iam:*"}, Resource: texts{"*"}, Condition: s.Condition}
 	if len(calls) < len(adminActions) {
 		operator := "StringEquals"
@@ -171,8 +179,9 @@ func (c *converter) administration(s Statement) {
 	c.out = append(c.out, out)
 }
 
-// information adds what a statement says about ServerInfo, DataUsageInfo and ServerTrace. For the
-// first two it keeps only a Deny, because they need no Allow in ostor.
+// information translates what a statement says about ServerInfo, DataUsageInfo and ServerTrace, and
+// adds the result to c.out. For the first two it keeps only a Deny, because they need no Allow in
+// ostor.
 func (c *converter) information(s Statement) {
 	calls := texts{ServerTrace}
 	if s.Denies() {
@@ -184,7 +193,8 @@ func (c *converter) information(s Statement) {
 	}
 }
 
-// concerns reports whether a statement allows or denies an action of MinIO's admin API.
+// concerns reports whether a statement allows or denies an action of MinIO's admin API. An Allow
+// must name the action or admin:*, while a Deny counts with any pattern.
 func (s Statement) concerns(action string) bool {
 	switch {
 	case !s.Denies():
@@ -240,6 +250,7 @@ func Refusal(doc json.RawMessage) string {
 
 func isOfS3(action string) bool { return strings.HasPrefix(action, "s3:") }
 
+// lacksResource reports whether a statement has an S3 action, but neither Resource nor NotResource.
 func (s Statement) lacksResource() bool {
 	return slices.ContainsFunc(s.Action, isOfS3) && len(s.Resource)+len(s.NotResource) == 0
 }
