@@ -35,6 +35,7 @@ func TestRefusal(t *testing.T) {
 	}
 }
 
+// TestAllowWithoutResource checks that Convert drops an Allow without a Resource, and says so.
 func TestAllowWithoutResource(t *testing.T) {
 	t.Parallel()
 	list, notes := Convert([]byte(`{"Statement":[{"Effect":"Allow","Action":"s3:*"}]}`))

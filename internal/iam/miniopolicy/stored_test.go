@@ -7,8 +7,9 @@ import (
 	"ostor/gateway/policy"
 )
 
-// allows reports whether a policy allows a request, written as "ACTION RESOURCE KEY=VALUE...". The
-// policy sees only those condition keys that the action can have.
+// allows reports whether a policy allows a request, written as "ACTION RESOURCE KEY=VALUE...", with
+// ACTION lacking the prefix "s3:". As in the gateway, the policy sees only those condition keys
+// that the action can have, unless it asks with the prefix policy.Unlisted.
 func allows(t *testing.T, doc []byte, request string) bool {
 	t.Helper()
 	p, err := policy.ParseCustomer(doc)
@@ -48,8 +49,9 @@ func when(effect, action, condition string) string {
 		condition + `}}`
 }
 
-// TestCorrect checks what the corrected policies allow, for originals that 0.3.0 has accepted.
-// Translate must give the same policy, or refuse the original with the text in refusal.
+// TestCorrect checks what the corrected policies allow, for originals that 0.3.0 has accepted. If a
+// row's refusal is empty, Translate must give the same policy as Correct. Otherwise it must refuse
+// the original with that text.
 func TestCorrect(t *testing.T) {
 	t.Parallel()
 	const grants, sseC = " " + policy.GrantsKey + "=true", "s3:x-amz-server-side-encryption-customer-algorithm"
@@ -96,6 +98,7 @@ func TestCorrect(t *testing.T) {
 			"!GetObject b/k, GetObject c/k"},
 	} {
 		source := documentOf(tc.statements)
+		// The stored text stands for an outdated translation, which allows everything.
 		corrected := Correct(documentOf(full), source)
 		checkRequests(t, corrected, tc.requests)
 		text, err := Translate(source)
@@ -109,6 +112,8 @@ func TestCorrect(t *testing.T) {
 	}
 }
 
+// TestCorrectFailsClosed checks that the corrected policy denies a request if its original is no
+// JSON, or if the translation is too long.
 func TestCorrectFailsClosed(t *testing.T) {
 	t.Parallel()
 	long := strings.Repeat(`{"Effect":"Allow","NotAction":"s3:GetObject","Resource":"*"},`, 50)
@@ -117,6 +122,8 @@ func TestCorrectFailsClosed(t *testing.T) {
 	}
 }
 
+// TestCorrectImport checks that a policy from an import no longer lets its user make an object
+// public, and that a policy which somebody has written by hand stays as it is.
 func TestCorrectImport(t *testing.T) {
 	t.Parallel()
 	const public = "PutObjectAcl b/k " + policy.GrantsKey + "=true"
@@ -140,6 +147,8 @@ func TestCorrectImport(t *testing.T) {
 	}
 }
 
+// TestConvertBucket checks three bucket policies: a plain one stays as it is, an Allow for a user
+// is dropped, and wildcards and a Deny mean for anonymous requests what they do at MinIO.
 func TestConvertBucket(t *testing.T) {
 	t.Parallel()
 	of := func(principal, effect, action string) string {
@@ -169,6 +178,8 @@ func TestConvertBucket(t *testing.T) {
 	}
 }
 
+// TestUnenforced checks that a condition on aws:principaltype is reported as not enforced, unless
+// it compares with Anonymous.
 func TestUnenforced(t *testing.T) {
 	t.Parallel()
 	for value, want := range map[string]int{"User": 1, "Anonymous": 0} {

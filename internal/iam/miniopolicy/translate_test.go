@@ -14,6 +14,7 @@ func documentOf(statements string) []byte {
 	return []byte(`{"Version":"2012-10-17","Statement":[` + statements + `]}`)
 }
 
+// translated translates a policy from MinIO, and parses the result.
 func translated(t *testing.T, doc []byte) *policy.Policy {
 	t.Helper()
 	text, err := Translate(doc)
@@ -27,8 +28,8 @@ func translated(t *testing.T, doc []byte) *policy.Policy {
 	return p
 }
 
-// manages returns what a policy decides about a change of a user. call has MinIO's actions for a
-// call of its admin API. Without them, the request is one of the IAM API.
+// manages returns what a policy decides when alice wants to change the user bob. call has MinIO's
+// actions if the request is a call of its admin API. Without them, it is a request of the IAM API.
 func manages(p *policy.Policy, call ...string) policy.Decision {
 	return p.Decide(&policy.Request{Action: "iam:UpdateUser",
 		Entity: &policy.Entity{Accounts: []string{""}, Resources: []string{"user/bob"}},
@@ -37,6 +38,7 @@ func manages(p *policy.Policy, call ...string) policy.Decision {
 		}})
 }
 
+// TestAdministration checks what the translation of a statement decides about managing users.
 func TestAdministration(t *testing.T) {
 	t.Parallel()
 	const (
@@ -73,6 +75,8 @@ func TestAdministration(t *testing.T) {
 	}
 }
 
+// TestTranslateActions checks which Action and NotAction elements allow a change of a bucket's CORS
+// rules, an action that MinIO and ostor spell differently.
 func TestTranslateActions(t *testing.T) {
 	t.Parallel()
 	for actions, want := range map[string]bool{
@@ -132,6 +136,8 @@ func TestIsEmpty(t *testing.T) {
 	}
 }
 
+// TestCannedAreBuiltIn checks that each of MinIO's ready-made policies, when translated, decides
+// like ostor's built-in policy with the same name.
 func TestCannedAreBuiltIn(t *testing.T) {
 	t.Parallel()
 	all := entity.BuiltIn()
