@@ -1,9 +1,9 @@
 // Package scopepolicy builds the policy for "read" or "read and write" in some buckets and folders,
 // and recognises such a policy again. The console and apply offer these words in place of JSON.
 //
-// The text of a policy is all that is stored, so the text for some paths must never change. If it
-// did, apply would rewrite the rights of an unchanged file, and the console would show its own keys
-// as having a custom policy.
+// The text of a policy is all that is stored, so the same level and paths must always give the same
+// text. Otherwise apply would rewrite the rights of an unchanged file, and the console would show
+// its own keys as having a custom policy.
 package scopepolicy
 
 import (
@@ -19,13 +19,13 @@ import (
 type Level struct {
 	objects, lists, buckets []string // the actions on objects, for listings, and on the bucket itself
 
-	// terse selects the console's layout: the statement for buckets comes last, and each Resource
-	// is a string and not a list. A terse level can have only one path.
+	// terse selects the layout that the console writes: the statement for buckets comes last, and
+	// each Resource is a string and not a list. A terse level can have only one path.
 	terse bool
 }
 
-// The console and apply have different levels. They cannot be unified, because stored policies have
-// the text of each.
+// The console and apply each have their own levels for "read" and "read and write". They cannot be
+// unified, because policies with the text of each are stored.
 var (
 	ConsoleRead = Level{terse: true, buckets: find,
 		objects: []string{"s3:GetObject", "s3:GetObjectVersion", "s3:GetObjectTagging", "s3:GetObjectAttributes"},
@@ -98,7 +98,8 @@ func (l Level) Policy(paths ...string) string {
 		l.buckets = slices.Concat(l.buckets, []string{policy.ListBuckets})
 	}
 
-	// The statement for objects comes first. The one for buckets comes second, or last if terse.
+	// The statement for objects comes first, and those for listings follow. The one for buckets
+	// comes second, or last in the console's layout.
 	all := append([]statement{l.allow(l.objects, objects...)}, lists...)
 	at := 1
 	if l.terse {
@@ -109,6 +110,8 @@ func (l Level) Policy(paths ...string) string {
 	return `{"Version":"2012-10-17","Statement":` + string(text) + `}`
 }
 
+// allow returns a statement that allows the actions on the resources. In the console's layout it
+// has only the first resource, as a string.
 func (l Level) allow(actions []string, resources ...string) statement {
 	if l.terse {
 		return statement{"Allow", actions, resources[0], nil}
@@ -124,6 +127,8 @@ func (l Level) Paths(text string) (paths []string) {
 	if json.Unmarshal([]byte(text), &doc) != nil || len(doc.Statement) == 0 {
 		return nil
 	}
+
+	// Read the paths from the first statement, which is the one for objects.
 	resources, isList := doc.Statement[0].Resource.([]any)
 	if !isList {
 		resources = []any{doc.Statement[0].Resource}
