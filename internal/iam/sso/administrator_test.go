@@ -46,7 +46,8 @@ func TestRoleOfGroup(t *testing.T) {
 	// Others in the account can make keys for the person, so a key never has the role.
 	b.makeKey().gets("GET", "/admin/accounts", "", http.StatusForbidden)
 
-	// A policy that allows everything in the system account makes nobody an administrator.
+	// The account HOME is a system account. Even so, a policy that allows everything in it makes
+	// nobody an administrator.
 	w.signOn(alice("staff"), welcome)
 	b.gets("GET", "/admin/accounts", "", http.StatusForbidden)
 }
@@ -65,6 +66,9 @@ rules:
 	must.Succeed(t, err)
 	page := "/admin/accounts/" + staff.ID.String()
 	support := w.signOn(with(alice("support"), claims{"sub": "2"}), welcome)
+
+	// While alice is an administrator in the account, the request is refused. Once she has lost
+	// that role, it works.
 	w.signOn(alice("monitors"), welcome)
 	support.gets("POST", page, "do=disable", http.StatusForbidden)
 	w.signOn(alice("staff"), welcome)

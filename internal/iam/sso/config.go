@@ -58,7 +58,8 @@ func Load(file string) (*Config, error) {
 	return c, nil
 }
 
-// parseConfig reads the text of a file.
+// parseConfig parses the text of the operator's file. file is its path, from whose directory
+// relative paths in the text start.
 func parseConfig(file string, text []byte) (*Config, error) {
 	// Text that was copied from a web page may have no-break spaces.
 	root, err := yamldoc.Parse(bytes.ReplaceAll(text, []byte("\u00a0"), []byte(" ")))
@@ -91,6 +92,8 @@ func parseConfig(file string, text []byte) (*Config, error) {
 		"session-time":       yamldoc.Value(r.Reader, &c.SessionTime, sessionTime),
 		"rules":              func(n *yaml.Node) { c.Rules = r.rules(n) },
 	}, "issuer", "client-id", "console-url", "rules")
+
+	// Scopes may be separated by spaces or commas, and must include openid.
 	c.Scopes = strings.Fields(strings.ReplaceAll(strings.Join(c.Scopes, " "), ",", " "))
 	if !slices.Contains(c.Scopes, oidc.ScopeOpenID) {
 		c.Scopes = slices.Insert(c.Scopes, 0, oidc.ScopeOpenID)
@@ -102,6 +105,7 @@ func parseConfig(file string, text []byte) (*Config, error) {
 // error is not silently left out.
 type reader struct{ *yamldoc.Reader }
 
+// rules reads the list of rules. A rule that names an existing user must match exactly one subject.
 func (r reader) rules(n *yaml.Node) (rules []Rule) {
 	if n.Kind != yaml.SequenceNode || len(n.Content) == 0 {
 		r.Fail(n.Line, `want a list of rules, each of which begins with "- when:"`)
@@ -128,6 +132,7 @@ func (r reader) rules(n *yaml.Node) (rules []Rule) {
 	return rules
 }
 
+// conditions reads the "when" of a rule, and returns the patterns for each claim.
 func (r reader) conditions(n *yaml.Node) map[string][]string {
 	if n.Kind != yaml.MappingNode || len(n.Content) == 0 {
 		r.Fail(n.Line, `when needs claims, such as {groups: staff}; {sub: "*"} admits all users of the identity `+
@@ -135,6 +140,7 @@ func (r reader) conditions(n *yaml.Node) map[string][]string {
 		return nil
 	}
 	when := map[string][]string{}
+	// The content of a YAML mapping has its keys and values in turn.
 	for pair := range slices.Chunk(n.Content, 2) {
 		var patterns []string
 		name := parse.Trim(pair[0].Value)
@@ -168,10 +174,12 @@ func (r reader) object(n *yaml.Node, fields yamldoc.Fields, required ...string) 
 	}
 }
 
+// text returns a function that reads a YAML value into *to, as a text.
 func (r reader) text(to *string) func(*yaml.Node) {
 	return yamldoc.Value(r.Reader, to, func(text string) (string, error) { return text, nil })
 }
 
+// list returns a function that reads a YAML list of texts, or a single text, into *to.
 func (r reader) list(to *[]string) func(*yaml.Node) {
 	return yamldoc.List(r.Reader, to, func(n *yaml.Node) (item string) {
 		r.text(&item)(n)
@@ -179,6 +187,7 @@ func (r reader) list(to *[]string) func(*yaml.Node) {
 	})
 }
 
+// roles returns a function that reads the roles of an administrator into *to.
 func (r reader) roles(to *[]adminpolicy.Role) func(*yaml.Node) {
 	return func(n *yaml.Node) {
 		var texts []string
@@ -191,6 +200,7 @@ func (r reader) roles(to *[]adminpolicy.Role) func(*yaml.Node) {
 	}
 }
 
+// fieldName returns the standard spelling of a key in the file, so that Client_ID means client-id.
 func fieldName(key string) string {
 	return strings.ReplaceAll(strings.ToLower(parse.Trim(key)), "_", "-")
 }
@@ -202,6 +212,8 @@ func refuseCurlyQuotes(text string) (string, error) {
 	return text, nil
 }
 
+// issuerURL validates the address of an issuer. It also accepts the address of the issuer's
+// discovery document, and returns the issuer without a trailing slash.
 func issuerURL(address string) (string, error) {
 	if outbound.SafeURL(address) == nil || strings.ContainsAny(address, "?#") {
 		return "", errors.New("the issuer must be an https URL, such as https://login.example.com/realms/staff")
@@ -209,6 +221,8 @@ func issuerURL(address string) (string, error) {
 	return strings.TrimSuffix(strings.TrimSuffix(address, "/.well-known/openid-configuration"), "/"), nil
 }
 
+// consoleURL validates the address of the console, and returns it as browsers spell it: with the
+// host in lower case, and without a default port. It drops a trailing slash or [CallbackPath].
 func consoleURL(address string) (string, error) {
 	ports := map[string]string{"http": ":80", "https": ":443"}
 	u, err := url.Parse(address)

@@ -27,6 +27,8 @@ func load(t *testing.T, content string) (*Config, error) {
 	return Load(file)
 }
 
+// TestLoad checks that the sample gives the same configuration in various spellings, and with the
+// marks that editors and web pages add.
 func TestLoad(t *testing.T) {
 	t.Parallel()
 	want := &Config{Name: "your company account", Issuer: "https://login.example.com", ClientID: "012345",
@@ -46,9 +48,12 @@ func TestLoad(t *testing.T) {
 	}
 }
 
+// TestMistakes replaces one text in the sample at a time, and checks the error. No error may quote
+// the secret hunter2.
 func TestMistakes(t *testing.T) {
 	t.Parallel()
 	const when = "{groups: [0123, no]}"
+	// An empty "from" inserts the text at the beginning of the file.
 	for _, c := range []struct{ from, to, want string }{
 		{sample, "# nothing", "is empty"},
 		{"https://login", "http://login", "line 1: the issuer must be an https URL"},

@@ -37,7 +37,8 @@ type identityProvider struct {
 	config   *Config
 	verifier *webidentity.Verifier
 
-	// mu is held during a discovery. The fields below have the time and the result of the last one.
+	// mu is held while the provider's configuration is read, which OpenID Connect calls discovery.
+	// The fields below have the time and the result of the last discovery.
 	mu    sync.Mutex
 	asked time.Time
 	known *endpoints
@@ -75,7 +76,8 @@ func (c *Config) discover(ctx context.Context) (*endpoints, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Switch off the library's check of the issuer. The check below ignores a trailing slash.
+	// Switch off the library's own check of the issuer, which demands the exact spelling.
+	// SameIssuer below does that check, and ignores a trailing slash.
 	found, err := oidc.NewProvider(oidc.InsecureIssuerURLContext(oidc.ClientContext(ctx, client), c.Issuer), c.Issuer)
 	if _, unknown := errors.AsType[x509.UnknownAuthorityError](err); unknown {
 		return nil, fmt.Errorf("%w; name its authority with ca-file", err)
@@ -91,6 +93,7 @@ func (c *Config) discover(ctx context.Context) (*endpoints, error) {
 	if outbound.SafeURL(at.AuthURL) == nil {
 		return nil, fmt.Errorf("its authorization_endpoint is %q; want an https URL", at.AuthURL)
 	}
+	// A public client has no secret for Basic authentication, so it sends its id in the form.
 	if secret == "" {
 		at.AuthStyle = oauth2.AuthStyleInParams
 	}
@@ -98,15 +101,15 @@ func (c *Config) discover(ctx context.Context) (*endpoints, error) {
 		Endpoint: at, RedirectURL: c.ConsoleURL + CallbackPath, Scopes: c.Scopes}}, nil
 }
 
-// identify exchanges the code of an attempt for the claims of the person. It asks the userinfo
-// endpoint only if the ID token lacks a claim on which the sign-in depends.
+// identify exchanges the authorization code of a sign-in for the claims of the person. It asks the
+// userinfo endpoint only if the ID token lacks a claim on which the sign-in depends.
 func (p *identityProvider) identify(ctx context.Context, a Attempt, code string) (person, error) {
-	e, err := p.endpoints(ctx)
+	provider, err := p.endpoints(ctx)
 	if err != nil {
 		return nil, err
 	}
-	ctx = oidc.ClientContext(ctx, e.client)
-	tokens, err := e.oauth.Exchange(ctx, code, oauth2.VerifierOption(a.Verifier))
+	ctx = oidc.ClientContext(ctx, provider.client)
+	tokens, err := provider.oauth.Exchange(ctx, code, oauth2.VerifierOption(a.Verifier))
 	// Report only the status and the error code, because the reply's text may repeat the secret.
 	if refusal, ok := errors.AsType[*oauth2.RetrieveError](err); ok {
 		return nil, fmt.Errorf("its token endpoint answers %s, %.40q; check client-id and client-secret-file",
@@ -115,6 +118,8 @@ func (p *identityProvider) identify(ctx context.Context, a Attempt, code string)
 	if err != nil {
 		return nil, err
 	}
+
+	// Verify the ID token, and that it is for this sign-in.
 	idToken, _ := tokens.Extra("id_token").(string)
 	var who person
 	who, err = p.verifier.Verify(ctx, idToken, p.config.Issuer, p.config.ClientID)
@@ -124,11 +129,13 @@ func (p *identityProvider) identify(ctx context.Context, a Attempt, code string)
 	if err := who.checkToken(p.config.ClientID, a.Nonce); err != nil {
 		return nil, err
 	}
-	if e.oidc.UserInfoEndpoint() == "" || !slices.ContainsFunc(p.config.usedClaims(), who.lacks) {
+
+	// Ask the userinfo endpoint for what the ID token lacks.
+	if provider.oidc.UserInfoEndpoint() == "" || !slices.ContainsFunc(p.config.usedClaims(), who.lacks) {
 		return who, nil
 	}
 	var more person
-	info, err := e.oidc.UserInfo(ctx, oauth2.StaticTokenSource(tokens))
+	info, err := provider.oidc.UserInfo(ctx, oauth2.StaticTokenSource(tokens))
 	if err == nil {
 		err = info.Claims(&more)
 	}
@@ -159,7 +166,8 @@ func (p person) values(claim string) []string {
 }
 
 // checkToken checks that a signed ID token was made for this sign-in (OpenID Connect Core 1.0,
-// section 3.1.3.7).
+// section 3.1.3.7). client is ostor's client id. The claim aud lists the clients that the token is
+// for, and azp names the one that has asked for it.
 func (p person) checkToken(client, nonce string) error {
 	isOther := func(audience string) bool { return audience != client }
 	switch {
@@ -175,7 +183,7 @@ func (p person) checkToken(client, nonce string) error {
 	return nil
 }
 
-// complete adds the claims of the userinfo endpoint that the ID token lacks.
+// complete adds to p the claims from the userinfo endpoint, in more, that p lacks.
 func (p person) complete(more person) error {
 	if more.text("sub") != p.text("sub") {
 		return errors.New("the userinfo is about another subject")
@@ -186,6 +194,7 @@ func (p person) complete(more person) error {
 		p["email"] = more["email"]
 		p["email_verified"] = more["email_verified"]
 	}
+	// _claim_names lists the claims that the provider has left out. Keep those of both sources.
 	if withheld, ok := p["_claim_names"].(map[string]any); ok {
 		others, _ := more["_claim_names"].(map[string]any)
 		maps.Copy(withheld, others)
@@ -198,6 +207,7 @@ func (p person) complete(more person) error {
 	return nil
 }
 
+// secret reads the client secret from its file, or returns "" for a public client.
 func (c *Config) secret() (string, error) {
 	if c.SecretFile == "" {
 		return "", nil

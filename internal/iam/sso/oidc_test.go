@@ -31,6 +31,8 @@ func serviceAt(t *testing.T, field, value string) (_ *Service, requests *atomic.
 	return New(Options{Config: &Config{Issuer: site.URL}, Logger: slog.New(slog.DiscardHandler)}), requests
 }
 
+// TestWrongDiscovery checks that no sign-in begins if the provider's configuration names another
+// issuer, redirects, has an endpoint without TLS, or is too long.
 func TestWrongDiscovery(t *testing.T) {
 	t.Parallel()
 	for field, value := range map[string]string{"issuer": "https://other.test", "redirect": "/moved",
@@ -40,6 +42,8 @@ func TestWrongDiscovery(t *testing.T) {
 			t.Errorf("%s: the browser goes to %s", field, address)
 		}
 	}
+
+	// With a correct provider, discovery still fails if a file of the operator is missing.
 	s, _ := serviceAt(t, "", "")
 	missing := t.TempDir() + "/missing"
 	for _, c := range []*Config{{SecretFile: missing}, {CAFile: missing}} {
@@ -50,6 +54,8 @@ func TestWrongDiscovery(t *testing.T) {
 	}
 }
 
+// TestBegin checks the attempt and the address that Begin returns. It also checks that not every
+// sign-in causes a request to the provider, and that Begin refuses while too many sign-ins wait.
 func TestBegin(t *testing.T) {
 	t.Parallel()
 	s, requests := serviceAt(t, "", "")
@@ -67,6 +73,8 @@ func TestBegin(t *testing.T) {
 	if n := requests.Load(); n > maxWaiting {
 		t.Errorf("the provider got %d requests", n)
 	}
+
+	// Fill all places, as if that many sign-ins waited for the provider.
 	for range maxWaiting {
 		s.waiting <- struct{}{}
 	}

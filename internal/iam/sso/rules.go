@@ -14,8 +14,8 @@ import (
 
 // Rule gives rights in an account to the people whose claims match.
 type Rule struct {
-	// When has patterns with * and ? for each claim. Every claim needs a value that matches one of
-	// its patterns.
+	// When maps the name of a claim to patterns with * and ?. The rule matches if each of these
+	// claims has a value that matches one of its patterns.
 	When    map[string][]string
 	Account string // the e-mail address of the account's root user
 	Grant
@@ -23,14 +23,14 @@ type Rule struct {
 
 // Grant is what a person gets in an account.
 type Grant struct {
-	Member   string // the name of an existing user who is this person; may be ""
+	Member   string // if not "", the name of the existing user as whom the person signs in
 	Groups   []string
 	Policies []string // names of managed policies
 	OwnKeys  bool     // the person may make application keys, which outlast the session
 
-	// AdminRoles make the person an administrator of the store. The file of a pending withdrawal
-	// does not store them. So after a restart, a person with a role never matches the stored grant,
-	// and the withdrawal takes their rights.
+	// AdminRoles make the person an administrator of the store. They are left out when a pending
+	// withdrawal of rights saves its grant to a file. So after a restart, a user with a role never
+	// matches that grant, and the withdrawal takes their rights.
 	AdminRoles []adminpolicy.Role `json:"-"`
 }
 
@@ -41,10 +41,11 @@ func (r *Rule) matches(p person, withheld []string) (can bool, unknown string) {
 		fits := func(v string) bool {
 			return slices.ContainsFunc(patterns, func(pattern string) bool { return policy.Like(pattern, v) })
 		}
-		// A withheld object also withholds the claims in it, such as org.country in org.
+		// If the provider has withheld an object such as org, it has also withheld the claims in
+		// it, such as org.country.
 		contains := func(name string) bool { return strings.HasPrefix(claim+".", name+".") }
 		switch {
-		case slices.ContainsFunc(p.values(claim), fits):
+		case slices.ContainsFunc(p.values(claim), fits): // this claim matches
 		case slices.ContainsFunc(withheld, contains):
 			unknown = claim
 		default:
@@ -55,8 +56,9 @@ func (r *Rule) matches(p person, withheld []string) (can bool, unknown string) {
 }
 
 // decide returns the account of the first rule that matches, and the combined grants of all
-// matching rules for that account. It returns a [Refusal] if no rule matches. It also refuses if a
-// withheld claim decides whether a rule counts, because that rule may deny something.
+// matching rules for that account. It returns a [Refusal] if no rule matches. It also refuses if it
+// cannot tell whether a rule matches, because the identity provider has withheld a claim. That rule
+// may deny something.
 func (c *Config) decide(p person) (account string, sum Grant, _ error) {
 	withheld := claims.Withheld(p)
 	for i := range c.Rules {
@@ -101,6 +103,7 @@ func (c *Config) usedClaims() []string {
 	return union(names, nil)
 }
 
+// union returns the items of both lists, sorted and without duplicates.
 func union[T ~string](a, b []T) []T {
 	all := slices.Concat(a, b)
 	slices.Sort(all)

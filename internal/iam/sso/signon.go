@@ -25,7 +25,7 @@ const (
 	// CallbackPath is the page of the console to which the identity provider sends the browser
 	// back.
 	CallbackPath = "/callback"
-	// AttemptTime is how long a person may stay at the identity provider.
+	// AttemptTime is how long a person may take to log in at the identity provider.
 	AttemptTime = 15 * time.Minute
 	// maxWaiting bounds the sign-ins that wait for the identity provider.
 	maxWaiting = 64
@@ -38,8 +38,8 @@ type Options struct {
 	IAM      *iam.Service
 	Logger   *slog.Logger
 
-	// Dir stores the pending withdrawals of rights. It is on the host's own disk, and serves one
-	// volume.
+	// Dir stores the pending withdrawals of rights. It must be on the host's own disk, and must not
+	// be shared with a gateway of another volume.
 	Dir string
 }
 
@@ -50,7 +50,7 @@ type Service struct {
 	iam              *iam.Service
 	log              *slog.Logger
 	identityProvider identityProvider
-	waiting          chan struct{}
+	waiting          chan struct{} // has an element for each sign-in that waits for the identity provider
 	backlog          *backlog
 }
 
@@ -92,7 +92,8 @@ func forbidden(format string, args ...any) error {
 }
 
 var (
-	// ErrNoAttempt refuses an answer of the identity provider that this browser does not wait for.
+	// ErrNoAttempt refuses an answer of the identity provider that belongs to no sign-in which is
+	// in progress in this browser.
 	ErrNoAttempt = &Refusal{http.StatusBadRequest, "This sign-in has expired, or began in another browser. Try again."}
 
 	errBusy = &Refusal{http.StatusServiceUnavailable, "Too many people wait for the identity provider. Try again."}
@@ -133,6 +134,9 @@ func (s *Service) Finish(ctx context.Context, a Attempt, answer url.Values) (key
 		log.Info("sign-on: signed in", "user", user.String())
 		return key, nil
 	}
+
+	// The log gets the reason. The person sees it only if it is a Refusal, which is written for
+	// them.
 	log.Warn("sign-on: refused", "claims", s.config.shownClaims(who), logkey.Error, err)
 	if _, ok := errors.AsType[*Refusal](err); !ok {
 		err = &Refusal{http.StatusServiceUnavailable,
@@ -157,9 +161,10 @@ func (s *Service) identify(ctx context.Context, a Attempt, answer url.Values) (p
 }
 
 // ask calls question, which sends requests to the identity provider, unless too many sign-ins wait
-// for the provider already. The reason for a failure goes only to the log, because anybody can
-// begin a sign-in.
+// for the provider already. If question fails, its error goes only to the log, and the caller gets
+// a general [Refusal], because anybody can begin a sign-in.
 func ask[T any](s *Service, question func() (T, error)) (none T, _ error) {
+	// Take one of the maxWaiting places in s.waiting, without waiting for one.
 	select {
 	case s.waiting <- struct{}{}:
 		defer func() { <-s.waiting }()

@@ -32,6 +32,7 @@ func alice(groups ...string) claims {
 	return claims{"sub": "1", "preferred_username": "alice", "groups": groups, "org": claims{"country": "de"}}
 }
 
+// with adds the claims of more to c, and returns c.
 func with(c, more claims) claims {
 	maps.Copy(c, more)
 	return c
@@ -47,7 +48,7 @@ func TestRules(t *testing.T) {
 	last := w.browser()
 	for i, c := range []struct {
 		who               claims
-		text, home, sales string // the text of the page, and the users of each account
+		text, home, sales string // what the page must say, and the users of the two accounts afterwards
 		lastStays         bool   // the session from the previous row still works
 	}{
 		{alice("Writers", "ops"), noRule, "", "", false},
@@ -68,6 +69,8 @@ func TestRules(t *testing.T) {
 		}
 		last = b
 	}
+
+	// Disabling an account ends the sessions of its people, and refuses their next sign-in.
 	last = w.signOn(alice("sales"), welcome)
 	accountID, err := w.tenants.Accounts.FindEmailID(t.Context(), "sales@example.com")
 	must.Succeed(w.t, err)
@@ -97,6 +100,8 @@ func TestNamesTakeNobodyOver(t *testing.T) {
 	}
 }
 
+// TestExistingUsers checks a configuration without create-users. A person signs in only if a rule
+// names their user, and the session ends when that user passes to another person, or is disabled.
 func TestExistingUsers(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, `rules:
@@ -110,6 +115,8 @@ func TestExistingUsers(t *testing.T) {
 	if got := w.users(home); got != "alice[AmazonS3ReadOnlyAccess]" || former.hasSession() {
 		t.Errorf("the members are %s; session of the former person: %v", got, former.hasSession())
 	}
+
+	// The session must stay ended after the user is enabled again.
 	for _, c := range [][2]string{{"disable", "Your user alice is disabled"}, {"enable", welcome}} {
 		w.admin().send("POST", "/admin/users/"+id.String(), "do="+c[0])
 		w.signOn(claims{"sub": "2"}, c[1])
@@ -130,11 +137,17 @@ func TestWrongAnswers(t *testing.T) {
 	}
 	b := w.browser()
 	good := answer{token: alice("writers")}
+
+	// A token with a foreign signature, and a userinfo about another person, are refused.
 	b.expect(b.begin(answer{token: good.token, key: ed25519.NewKeyFromSeed(make([]byte, 32))}, ""), invalid)
 	b.expect(b.begin(answer{token: good.token, info: claims{"sub": "2"}}, ""), invalid)
+
+	// The userinfo cannot replace the token's groups, or verify the token's address.
 	b.expect(b.begin(answer{token: alice("guests"), info: good.token}, ""), noRule)
 	b.expect(b.begin(answer{token: with(alice(), claims{"email": "a@example.com"}),
 		info: claims{"email": "a@example.org", "email_verified": true}}, ""), noRule)
+
+	// The callback names another issuer, or has an error in place of a code.
 	b.expect(b.begin(good, "")+"&iss=other", "another identity provider")
 	b.expect(strings.Replace(b.begin(good, ""), "code=", "error=access_denied&x=", 1), "access_denied")
 
@@ -142,6 +155,7 @@ func TestWrongAnswers(t *testing.T) {
 	foreign := w.browser().begin(good, "")
 	own := b.begin(good, "")
 	b.expect(foreign, "another browser").expect("/callback", "another browser")
+	// Send the foreign code with this browser's own state.
 	b.expect(strings.Split(foreign, "&")[0]+"&"+strings.Split(own, "&")[1], invalid)
 	b.expect(own, "has expired") // the previous request has used up this state
 	if got := w.users(home); got != "" {
@@ -149,6 +163,8 @@ func TestWrongAnswers(t *testing.T) {
 	}
 }
 
+// TestUserinfo checks that a malformed userinfo fails a sign-in, and that a good one supplies the
+// claims that the token lacks.
 func TestUserinfo(t *testing.T) {
 	t.Parallel()
 	b := newWorld(t, rules).browser()
@@ -164,6 +180,9 @@ func TestSession(t *testing.T) {
 	w := newWorld(t, rules)
 	b := w.browser()
 	good := answer{token: alice("writers")}
+
+	// A sign-in leads to the page in "next", unless that is longer than 512 bytes or on another
+	// site.
 	long := "/?" + strings.Repeat("&", 510)
 	for next, want := range map[string]string{long: "." + long, long + "x": "./", "//other.test": "./"} {
 		first := b.begin(good, next)
@@ -174,6 +193,8 @@ func TestSession(t *testing.T) {
 			t.Errorf("next=%s leads to %q", next, h.Get("Refresh"))
 		}
 	}
+
+	// The session reaches the pages of a bucket, but not those for administrators.
 	b.send("POST", "/buckets", "name=team")
 	b.send("POST", "/buckets/team/folder", "name=a")
 	for _, page := range []string{"", "/settings", "/uploads", "/zip?prefix=a/", "/download?key=a/"} {
@@ -185,6 +206,8 @@ func TestSession(t *testing.T) {
 		t.Errorf("a member of a system user gets %d for the users of the store", status)
 	}
 
+	// Copy the cookies of one session, and sign that session out. The copy must stop working, and a
+	// second session must go on.
 	console, err := url.Parse(w.server.Console)
 	must.Succeed(w.t, err)
 	for kind, two := range map[string][2]*browser{"sign-on": {b, w.signOn(good.token, welcome)},
@@ -214,6 +237,8 @@ func TestExpiredAndForeignAttempts(t *testing.T) {
 	}
 }
 
+// TestIdentityProviderIsDown checks that the console still offers its login page, and still accepts
+// access keys, while the identity provider does not answer.
 func TestIdentityProviderIsDown(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, rules)

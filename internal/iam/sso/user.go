@@ -17,12 +17,14 @@ import (
 	"ostor/internal/iam/entity"
 )
 
-// admit finds or makes a person's user, gives that user the rights of the rules, and returns their
-// id. If it fails, the person keeps no rights that differ from what the rules give.
+// admit finds or makes a person's user, gives that user the rights of the rules, and returns the
+// user's id. If it fails, the person is locked out, unless they have exactly what the rules give.
 func (s *Service) admit(ctx context.Context, who person) (entity.ID, error) {
 	// A person who closes the page must not interrupt the withdrawal of rights.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), storeTimeout)
 	defer cancel()
+
+	// chosen is the address of the person's account, or "" if the rules refuse the person.
 	chosen, grant, refusal := s.config.decide(who)
 	p := account.Person{Account: chosen, Link: s.config.linkOf(who)}
 
@@ -31,8 +33,8 @@ func (s *Service) admit(ctx context.Context, who person) (entity.ID, error) {
 		if chosen != "" && s.sameAccount(ctx, chosen, other) {
 			continue
 		}
-		// Go on after a failure, which withdraw retries. A failure in one account must not keep
-		// people from signing in to the other accounts.
+		// Ignore a failure, because withdraw retries in the background. A failure in one account
+		// must not keep people from signing in to the other accounts.
 		_ = s.withdraw(ctx, withdrawal{Account: other, Link: p.Link})
 	}
 	if refusal != nil {
@@ -45,8 +47,9 @@ func (s *Service) admit(ctx context.Context, who person) (entity.ID, error) {
 	return user, err
 }
 
-// sameAccount reports whether two addresses are known to lead to the same account. Without this
-// check, a rule with another spelling would lock a person out of their own account at each sign-in.
+// sameAccount reports whether two e-mail addresses are known to lead to the same account. Without
+// this check, a rule that spells the address differently would lock a person out of their own
+// account at each sign-in.
 func (s *Service) sameAccount(ctx context.Context, a, b string) bool {
 	first, firstErr := s.accounts.FindEmailID(ctx, a)
 	second, secondErr := s.accounts.FindEmailID(ctx, b)
@@ -55,7 +58,8 @@ func (s *Service) sameAccount(ctx context.Context, a, b string) bool {
 
 // enter links a person to their user, and gives that user exactly the rights of a grant.
 func (s *Service) enter(ctx context.Context, who person, p account.Person, grant Grant) (entity.ID, error) {
-	// Finish a pending withdrawal first. Otherwise the sessions that it must end would work again.
+	// Finish a pending withdrawal of rights first. Otherwise the sessions that it must end would
+	// work again after this sign-in.
 	if err := s.retry(ctx, p); err != nil {
 		return 0, err
 	}
@@ -63,12 +67,13 @@ func (s *Service) enter(ctx context.Context, who person, p account.Person, grant
 	if err != nil {
 		return 0, err
 	}
+	// For a disabled account, Identity returns the error that its keys would get.
 	if _, err := s.accounts.Identity(ctx, accountID); errors.Is(err, s3.ErrInvalidAccessKeyID) {
 		return 0, forbidden("Your team's account is disabled. Ask the operator.")
 	}
 
 	var user *entity.Entity
-	var vacated bool // the person who had this user before is locked out
+	var vacated bool // set once the person who had this user before is locked out
 	enter := func(t *iam.Tx) (err error) {
 		user, err = s.config.userOf(t, who, grant.Member)
 		if err != nil {
@@ -79,8 +84,8 @@ func (s *Service) enter(ctx context.Context, who person, p account.Person, grant
 		}
 		if user.Link != p.Link {
 			if user.Link != "" && !vacated {
-				// The user belongs to another person. Only try the new rights, so that a wrong rule
-				// fails here and locks nobody out.
+				// The user belongs to another person. Set the new rights only as a trial, which
+				// errOccupied rolls back. A wrong rule then fails here, and locks nobody out.
 				if err := setRights(t, user, grant); err != nil {
 					return err
 				}
@@ -93,8 +98,8 @@ func (s *Service) enter(ctx context.Context, who person, p account.Person, grant
 		return setRights(t, user, grant)
 	}
 
-	// If the user belongs to another person, lock that person out before the link changes. After a
-	// failure, the next sign-in then still finds the old link, and repeats the lock-out.
+	// If the user belongs to another person, lock that person out, and only then change the link.
+	// If the lock-out fails, the next sign-in still finds the old link, and repeats the lock-out.
 	err = s.change(ctx, accountID, enter)
 	if errors.Is(err, errOccupied) {
 		former := account.Person{Account: p.Account, Link: user.Link}
@@ -141,6 +146,8 @@ func (c *Config) userOf(t *iam.Tx, who person, named string) (*entity.Entity, er
 	}
 	made, err := t.Create(iam.New{Kind: entity.User, Name: name})
 	if errors.Is(err, fault.Exists) || errors.Is(err, fault.Invalid) {
+		// Append 8 hex digits from the person's link, within the 64 characters that a name may
+		// have.
 		made, err = t.Create(iam.New{Kind: entity.User,
 			Name: fmt.Sprintf("%.55s-%.4x", name, sha256.Sum256([]byte(link)))})
 	}
@@ -152,7 +159,8 @@ func (c *Config) userOf(t *iam.Tx, who person, named string) (*entity.Entity, er
 
 var notInNames = regexp.MustCompile(`[^\w+=,.@-]+`)
 
-// nameOf returns what to call a person, in the characters that IAM allows.
+// nameOf returns a user name for a person, in the characters that IAM allows. It takes the first
+// usable one of the configured name claim, the e-mail address and the subject.
 func (c *Config) nameOf(who person) string {
 	for _, name := range slices.Concat(who.values(c.NameClaim), who.values("email"), who.values("sub")) {
 		name = strings.Trim(notInNames.ReplaceAllString(name, "_"), "_")
@@ -202,8 +210,8 @@ func setRights(t *iam.Tx, user *entity.Entity, g Grant) error {
 }
 
 // compare returns the groups and policies that a user has beyond a grant, and those that they lack.
-// It fails if the grant names a group or policy that does not exist, because that one may be meant
-// to deny something.
+// It fails if the grant names a group or policy that does not exist, because the missing one may be
+// meant to deny something.
 func (g *Grant) compare(t *iam.Tx, user *entity.Entity) (surplus, missing []*entity.Entity, _ error) {
 	var refs []entity.Ref
 	for _, name := range g.Groups {
@@ -228,6 +236,7 @@ func (g *Grant) compare(t *iam.Tx, user *entity.Entity) (surplus, missing []*ent
 	return without(have, wanted), without(wanted, have), err
 }
 
+// without returns the entities of all that are not in others.
 func without(all, others []*entity.Entity) []*entity.Entity {
 	return slices.DeleteFunc(slices.Clone(all), func(e *entity.Entity) bool {
 		return slices.ContainsFunc(others, func(o *entity.Entity) bool { return o.ID == e.ID })

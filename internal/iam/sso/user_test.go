@@ -26,9 +26,11 @@ func (b *browser) posts(path, form, text string) (page string) {
 
 const keysPage, keyForm, keyMade = "/account/keys", "do=key&access=all&hours=never", "Copy the secret key"
 
-// makeKey returns a browser that has signed in with a new application key.
+// makeKey makes an application key in the console, and returns another browser that has signed in
+// with that key.
 func (b *browser) makeKey() *browser {
 	b.t.Helper()
+	// The page shows the access key and then the secret key, each in a read-only field.
 	key := regexp.MustCompile(`readonly value="([^"]+)"`).FindAllStringSubmatch(b.posts(keysPage, keyForm, keyMade), 2)
 	user := b.browser()
 	user.posts("/login", "access-key="+key[0][1]+"&secret-key="+strings.ReplaceAll(key[1][1], "+", "%2B"), "Sign out")
@@ -59,6 +61,7 @@ func TestKeysEndWithAccess(t *testing.T) {
 	if !key.hasSession() {
 		t.Error("a sign-in has ended the person's key")
 	}
+	// Make keys until the console refuses another.
 	for page := keyMade; strings.Contains(page, keyMade); {
 		page = b.posts(keysPage, keyForm, "")
 	}
@@ -91,6 +94,8 @@ func TestUserPassesToAnotherPerson(t *testing.T) {
 		return errors.Join(err, keyErr)
 	})
 	w.signOn(claims{"sub": "1"}, welcome).makeKey()
+
+	// These rules are wrong: they name a missing policy, the root user, and a missing account.
 	for _, sub := range []string{"2", "4", "5"} {
 		w.signOn(claims{"sub": sub}, "could not be set up")
 	}
@@ -101,16 +106,21 @@ func TestUserPassesToAnotherPerson(t *testing.T) {
 	}
 }
 
+// TestAccountPages checks that the console's pages for an account obey the rights that the rules
+// give. A change of these rights must also reach open sessions and keys.
 func TestAccountPages(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, rules+"  - {when: {groups: leads}, account: HOME, policies: IAMFullAccess}")
 	const members, own = "/account/members", "/account/member?name=alice"
+
+	// alice may make application keys, but may not manage the account.
 	b := w.signOn(alice("writers"), welcome)
 	b.posts(keysPage, "do=personal-key", "iam:CreateAccessKey")
 	b.posts(members, "name=bob", "iam:CreateUser")
 	b.posts(own, "do=attach&attached=aws:IAMFullAccess", "iam:AttachUserPolicy")
 	key := b.makeKey()
 
+	// A lead manages users and groups, but cannot make a key for the root user.
 	lead := w.signOn(claims{"sub": "2", "groups": "leads"}, welcome)
 	lead.posts(members, "name=bob&with-key=1", keyMade)
 	lead.posts("/account/groups", "name=team", "Group team created")

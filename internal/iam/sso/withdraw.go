@@ -30,9 +30,9 @@ type withdrawal struct {
 type backlog struct {
 	dir       string // has a file for each withdrawal; "" if they are kept only in memory
 	mu        sync.Mutex
-	pending   map[account.Person]*withdrawal // each failure stores a new pointer, which lets a retry notice it
-	wake      chan struct{}
-	retryLock chan struct{} // has an element while a retry runs
+	pending   map[account.Person]*withdrawal // each failure stores a new pointer, so a retry can notice it
+	wake      chan struct{}                  // wakes the background job that retries
+	retryLock chan struct{}                  // a lock that is held while a retry runs: a send takes it
 	jobs      worker.Group
 }
 
@@ -42,6 +42,7 @@ const (
 	storeTimeout = time.Minute
 )
 
+// startRetries loads the pending withdrawals from dir, and starts the job that retries them.
 func (s *Service) startRetries(dir string) {
 	b := &backlog{dir: dir, pending: map[account.Person]*withdrawal{}, wake: make(chan struct{}, 1),
 		retryLock: make(chan struct{}, 1)}
@@ -71,8 +72,8 @@ func (s *Service) withdraw(ctx context.Context, w withdrawal) error {
 	return err
 }
 
-// postpone adds a withdrawal to the backlog. The backlog has at most one for each person, so a
-// second one is merged with the first. The result takes everything that either would take.
+// postpone adds a withdrawal to the backlog. The backlog has at most one for each person, so w
+// replaces an earlier one, and is widened to apply whenever either would.
 func (s *Service) postpone(w *withdrawal) {
 	b := s.backlog
 	b.mu.Lock()
@@ -83,7 +84,9 @@ func (s *Service) postpone(w *withdrawal) {
 			"account", w.Account, "person", w.Link)
 		return
 	case earlier != nil && !reflect.DeepEqual(earlier.unless, w.unless):
-		w.unless = nil // no user can have two different grants, so one of the withdrawals would apply
+		// The two withdrawals spare different users, and no user has two different grants. So one
+		// of them always applies.
+		w.unless = nil
 	}
 	s.savePending(w)
 	pause.Wake(b.wake)
@@ -101,6 +104,8 @@ func (b *backlog) of(p account.Person) *withdrawal {
 	return b.pending[p]
 }
 
+// retryAll repeats each pending withdrawal once, and returns the last error. After a success, the
+// job sleeps until it is woken.
 func (s *Service) retryAll(ctx context.Context) (_ time.Duration, last error) {
 	for p := range s.backlog.all() {
 		if err := s.retry(ctx, p); err != nil {
@@ -110,8 +115,9 @@ func (s *Service) retryAll(ctx context.Context) (_ time.Duration, last error) {
 	return worker.Idle, last
 }
 
-// retry repeats the pending withdrawal for a person, if there is one. Once it returns nil, no
-// earlier retry is still running that could take the rights of a new sign-in.
+// retry repeats the pending withdrawal for a person, if there is one. It first waits for any retry
+// that is running. So when it returns nil, no earlier retry can still take the rights of a new
+// sign-in.
 func (s *Service) retry(ctx context.Context, p account.Person) error {
 	b := s.backlog
 	if b.of(p) == nil {
@@ -119,17 +125,20 @@ func (s *Service) retry(ctx context.Context, p account.Person) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
+
+	// Take the retry lock. It is a channel, so that the wait can end with ctx.
 	select {
 	case b.retryLock <- struct{}{}:
 		defer func() { <-b.retryLock }()
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+	// Look again, because the retry that held the lock may have finished this withdrawal.
 	w := b.of(p)
 	if w == nil {
 		return nil
 	}
-	again := *w
+	again := *w // a copy, because lockOut may change it without holding b.mu
 	err := s.lockOut(ctx, &again)
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -137,7 +146,8 @@ func (s *Service) retry(ctx context.Context, p account.Person) error {
 	case b.pending[p] != w:
 		// Another withdrawal has failed meanwhile. It stays in the backlog, and has woken the job.
 	case err != nil && again.unless != w.unless:
-		// lockOut has made the withdrawal unconditional, and the next retry must know that.
+		// lockOut has cleared the field unless, so the withdrawal must be completed whatever rights
+		// the user has by then. Save that for the next retry.
 		s.savePending(&again)
 	case err == nil:
 		s.removePending(p)
@@ -147,8 +157,10 @@ func (s *Service) retry(ctx context.Context, p account.Person) error {
 }
 
 // lockOut takes a user's groups, managed policies and roles, ends their sessions, and deactivates
-// their keys. Sessions and keys must go too. They would otherwise keep what inline and bucket
-// policies allow, without the denials of the rules, or get a successor's rights.
+// their keys. It does nothing if the user has exactly the grant w.unless, or does not exist.
+//
+// Sessions and keys must end too. Otherwise they would keep what inline and bucket policies allow,
+// without the denials of the rules, or get the rights of the user's next person.
 func (s *Service) lockOut(ctx context.Context, w *withdrawal) error {
 	accountID, err := s.accounts.FindEmailID(ctx, w.Account)
 	if errors.Is(err, fault.Invalid) && !errors.Is(err, account.ErrAmbiguousEmail) {
@@ -157,6 +169,8 @@ func (s *Service) lockOut(ctx context.Context, w *withdrawal) error {
 	if err != nil {
 		return unlessMissing(err)
 	}
+
+	// Find the person's user, and see whether the withdrawal spares them.
 	var user *entity.Entity
 	var keeps bool
 	err = s.change(ctx, accountID, func(t *iam.Tx) (err error) {
@@ -174,7 +188,8 @@ func (s *Service) lockOut(ctx context.Context, w *withdrawal) error {
 	// From here on the withdrawal is unconditional. After only some of the steps the user might
 	// match the grant, and a retry would then skip the rest.
 	w.unless = nil
-	// Try both steps even if the first fails. Each takes effect on all gateways, and helps alone.
+	// End the sessions, and then take the rights and keys, even if the first step fails. Each step
+	// takes effect on all gateways, and is useful without the other.
 	sessionsErr := s.accounts.SignOutAll(ctx, user.ID)
 	err = s.change(ctx, accountID, func(t *iam.Tx) error {
 		current, err := t.Linked(w.Link)
@@ -200,6 +215,7 @@ func hasRights(t *iam.Tx, user *entity.Entity, g *Grant) (bool, error) {
 	return len(surplus)+len(missing) == 0 && user.OwnKeys == g.OwnKeys && sameRoles, nil
 }
 
+// unlessMissing returns err, or nil if err is fault.NotFound.
 func unlessMissing(err error) error {
 	if errors.Is(err, fault.NotFound) {
 		return nil

@@ -37,7 +37,7 @@ func (b *backlog) fileOf(p account.Person) string {
 func (s *Service) savePending(w *withdrawal) {
 	b := s.backlog
 	b.pending[w.Person] = w
-	s.accounts.Bar(w.Person, true)
+	s.accounts.Bar(w.Person, true) // refuse the person's sessions and keys
 	if b.dir == "" {
 		return
 	}
@@ -52,8 +52,8 @@ func (s *Service) savePending(w *withdrawal) {
 	}
 }
 
-// removePending removes a person's pending withdrawal and its file, and admits the person again.
-// The caller holds backlog.mu.
+// removePending removes a person's pending withdrawal and its file, and stops this process from
+// refusing the person. The caller holds backlog.mu.
 func (s *Service) removePending(p account.Person) {
 	b := s.backlog
 	delete(b.pending, p)
@@ -66,7 +66,8 @@ func (s *Service) removePending(p account.Person) {
 	}
 }
 
-// resume takes over the withdrawals that earlier processes have left.
+// resume loads the pending withdrawals that earlier processes have left in files, and makes this
+// process refuse the people whom they are about.
 func (s *Service) resume() {
 	b := s.backlog
 	entries, err := os.ReadDir(b.dir)
@@ -87,9 +88,9 @@ func (s *Service) resume() {
 		case err == nil:
 			b.pending[p] = &withdrawal{p, f.Unless}
 			s.accounts.Bar(p, true)
-			// A file that has vanished is no error: another process may have finished its
-			// withdrawal.
 		case !errors.Is(err, fs.ErrNotExist):
+			// A file that has vanished is not reported: another process may have finished its
+			// withdrawal.
 			s.log.Error("sign-on: cannot read a withdrawal of rights", logkey.File, name, logkey.Error, err)
 		}
 	}

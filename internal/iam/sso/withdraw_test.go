@@ -19,10 +19,12 @@ import (
 	"ostor/internal/testkit/must"
 )
 
+// TestFailedSignInEndsOtherRights checks that a person loses their earlier session, key and rights
+// when a sign-in fails because of a wrong rule or a withheld claim.
 func TestFailedSignInEndsOtherRights(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, rules+"  - {when: {groups: lost}, account: nobody@example.com}")
-	// left leaves the groups out of a token, as Entra does.
+	// left leaves the groups out of a token and points to another source, as Microsoft Entra does.
 	left := func(c claims) claims {
 		return with(c, claims{"groups": nil, "_claim_names": claims{"groups": "src1"},
 			"_claim_sources": claims{"src1": claims{"endpoint": w.idp.URL}}})
@@ -43,12 +45,16 @@ func TestFailedSignInEndsOtherRights(t *testing.T) {
 			t.Errorf("%v: %s has a session: %v, a key: %v", c.who, w.users(home), b.hasSession(), key.hasSession())
 		}
 	}
+
+	// The userinfo can supply the groups that the token leaves out, and can itself leave them out.
 	b := w.browser()
 	b.expect(b.begin(answer{token: left(alice()), info: alice("writers")}, ""), welcome)
 	b = w.browser()
 	b.expect(b.begin(answer{token: claims{"sub": "1"}, info: left(alice())}, ""), "left out your claim groups")
 }
 
+// TestWithheldClaimThatDecidesNothing checks that a person whose groups are withheld still signs in
+// if no rule depends on them. The first rule fails on tid, and the third is for another account.
 func TestWithheldClaimThatDecidesNothing(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, `create-users: true
@@ -102,8 +108,8 @@ func (g *gateway) start() {
 	w.t.Cleanup(g.Close)
 }
 
-// enter signs a person in, and makes a session and an application key for them. The result tries
-// both, and returns their errors.
+// enter signs a person in, and makes a session and an application key for them. The function that
+// it returns tries to use both, and returns their errors.
 func (g *gateway) enter(who claims) (use func() (session, key error)) {
 	ctx := g.t.Context()
 	id, err := g.Admit(ctx, who)
@@ -144,6 +150,8 @@ func TestWithdrawalIsRepeated(t *testing.T) {
 			t.Parallel()
 			g := newWorld(t, rules).gateway()
 			g.create(entity.Group, "team")
+			// In each round, the store fails from one call later on. The rounds end when the
+			// sign-in succeeds, or makes too few calls to reach the failure.
 			for call, reached := int64(1), true; reached; call++ {
 				use := g.enter(alice("writers"))
 				g.store.from.Store(g.store.calls.Load() + call)
@@ -165,10 +173,13 @@ func TestWithdrawalIsRepeated(t *testing.T) {
 	}
 }
 
+// TestOutageTakesNothingThatTheRulesGive checks that a sign-in which fails during an outage of the
+// store leaves a person's session and key alone, if their claims have not changed.
 func TestOutageTakesNothingThatTheRulesGive(t *testing.T) {
 	t.Parallel()
 	g := newWorld(t, rules).gateway()
 	use := g.enter(alice("writers"))
+	// during lets some sign-ins fail in an outage, and then ends the outage.
 	during := func(all ...claims) {
 		g.store.from.Store(1)
 		for _, who := range all {
@@ -189,6 +200,9 @@ func TestOutageTakesNothingThatTheRulesGive(t *testing.T) {
 	must.Succeed(g.t, errors.Join(later()))
 }
 
+// TestWithdrawalOutlastsTheProcess restarts a gateway that has a pending withdrawal. If the person
+// has lost their group, the new process must complete the withdrawal. If their claims are
+// unchanged, they must keep their access.
 func TestWithdrawalOutlastsTheProcess(t *testing.T) {
 	t.Parallel()
 	for _, who := range []claims{alice(), alice("writers")} {

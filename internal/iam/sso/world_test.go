@@ -40,7 +40,7 @@ type claims = map[string]any
 type answer struct {
 	token, info claims
 	key         ed25519.PrivateKey // signs the token; nil means the identity provider's own key
-	request     url.Values
+	request     url.Values         // the query with which the browser came to the identity provider
 }
 
 // world is a store with a console, and its identity provider.
@@ -56,6 +56,8 @@ type world struct {
 
 const home = "admin@ostor.local" // an account that every store has
 
+// newWorld starts a store and a fake identity provider. config is the end of the sign-on file, with
+// the rules. In it, HOME stands for the address of the store's first account.
 func newWorld(t *testing.T, config string) *world {
 	w := &world{t: t}
 	dir := t.TempDir()
@@ -71,6 +73,8 @@ func newWorld(t *testing.T, config string) *world {
 	w.server, err = ostor.Start(t.Context(), ostor.Options{Dir: dir + "/store", Config: &c})
 	must.Succeed(w.t, err)
 	t.Cleanup(func() { _ = w.server.Close() })
+
+	// Connect to the store, so that tests can read and change its accounts directly.
 	running, err := daemon.FindRunning(c, dir+"/store")
 	must.Succeed(w.t, err)
 	t.Cleanup(func() { _ = running.Close() })
@@ -82,11 +86,15 @@ func newWorld(t *testing.T, config string) *world {
 	return w
 }
 
+// startIdentityProvider starts a fake OpenID Connect provider, which replies with what w.answers
+// has for a code.
 func (w *world) startIdentityProvider() {
 	public, private, err := ed25519.GenerateKey(nil)
 	must.Succeed(w.t, err)
 	w.idp = httptest.NewTLSServer(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
 		issuer := "https://" + r.Host + "/"
+		// A request for a token has the code in its form, and one for the userinfo as its bearer
+		// token.
 		code := r.PostFormValue("code") + strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer ")
 		stored, _ := w.answers.Load(code)
 		a, _ := stored.(answer)
@@ -129,6 +137,7 @@ func (w *world) in(account string, f func(*iam.Tx) error) {
 	must.Succeed(w.t, w.tenants.AsOperator(accountID, audit.Entry{}).Do(w.t.Context(), f))
 }
 
+// create makes a user or group in the store's first account.
 func (w *world) create(k entity.Kind, name string) (e *entity.Entity) {
 	w.t.Helper()
 	w.in(home, func(t *iam.Tx) (err error) {
@@ -174,6 +183,7 @@ func (w *world) browser() *browser {
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}}
 }
 
+// admin returns a browser that has signed in with the keys of the store's system account.
 func (w *world) admin() *browser {
 	b := w.browser()
 	b.send("POST", "/login",
@@ -194,8 +204,9 @@ func (b *browser) send(method, path, form string) (status int, h http.Header, pa
 	return reply.StatusCode, reply.Header, html.UnescapeString(string(body))
 }
 
-// begin starts a sign-in for which the identity provider will give the answer a. It returns the
-// path to which the provider would send the browser back.
+// begin starts a sign-in for which the identity provider will give the answer a. next is the page
+// to open after the sign-in, or "". begin returns the path to which the provider would send the
+// browser back.
 func (b *browser) begin(a answer, next string) (callback string) {
 	b.t.Helper()
 	_, h, _ := b.send("GET", "/sign-on?next="+url.QueryEscape(next), "")
@@ -227,6 +238,8 @@ func (b *browser) hasSession() bool {
 	return strings.Contains(page, "Sign out")
 }
 
+// signOn signs in with a new browser, as the person with the claims in token. It checks that the
+// resulting page has the text.
 func (w *world) signOn(token claims, text string) *browser {
 	w.t.Helper()
 	b := w.browser()
