@@ -23,8 +23,8 @@ const (
 	maxRoleDuration = iam.MaxRoleSeconds * time.Second
 )
 
-// assumeRole makes temporary keys of a role or user who trusts the caller. If the request has no
-// real RoleArn, as with MinIO's clients, the keys belong to the caller.
+// assumeRole makes temporary keys of a role, or of a user who trusts the caller. If the request has
+// no RoleArn, or only a dummy one as MinIO's clients send it, the keys belong to the caller.
 func (c *call) assumeRole() error {
 	a, err := c.attributes()
 	if err != nil {
@@ -33,6 +33,9 @@ func (c *call) assumeRole() error {
 	if arn, ok := c.namedRole(); ok {
 		return c.assumeNamedRole(arn, &a)
 	}
+
+	// The request names no role from CreateRole. So "role" is the id of a user: the caller, or the
+	// user whose id is in RoleArn.
 	role := c.self
 	arn := c.Form.Get("RoleArn")
 	if arn != "" && arn != c.ARN {
@@ -52,14 +55,15 @@ func (c *call) assumeRole() error {
 	return c.replyRole(account.NewSession{User: role}, &a)
 }
 
-// assumeDummyRole makes temporary keys of the caller. It reads the parameter Policy in MinIO's
-// language.
+// assumeDummyRole answers a request whose RoleArn names no real role (see [isDummyRole]) with
+// temporary keys of the caller. It reads the parameter Policy in MinIO's language.
 func (c *call) assumeDummyRole(a *iam.Attributes) error {
 	c.ofMinIO = true
 	return c.replyRole(account.NewSession{User: c.self}, a)
 }
 
-// checkTrust returns AccessDenied unless a user trusts the caller.
+// checkTrust returns AccessDenied unless the user with the id role trusts the caller, and the
+// caller's own account does not deny them sts:AssumeRole. A missing user gives the same error.
 func (c *call) checkTrust(role cluster.UserID) error {
 	u, err := c.Accounts.Describe(c.ctx, role)
 	if err != nil && fault.KindOf(err) != fault.NotFound {
@@ -76,6 +80,8 @@ func (c *call) checkTrust(role cluster.UserID) error {
 	return s3.ErrAccessDenied.With("User " + role.String() + " does not exist or does not trust you.")
 }
 
+// assumeRoleWithWebIdentity makes temporary keys for the bearer of an OpenID Connect token. The
+// keys belong to a named role, or to a user who trusts the token's issuer and claims.
 func (c *call) assumeRoleWithWebIdentity() error {
 	ctx := c.ctx
 	token := strings.TrimSpace(c.Form.Get("WebIdentityToken")) // SDKs send a whole file, with its final newline
@@ -90,6 +96,8 @@ func (c *call) assumeRoleWithWebIdentity() error {
 	if err != nil {
 		return errToken.With(iam.Sentence(err))
 	}
+
+	// RoleArn has the id of a user. Try each of that user's trusts for the token's issuer.
 	refused := errNoRole
 	u, err := c.Accounts.Describe(ctx, role)
 	if err != nil && fault.KindOf(err) != fault.NotFound {
@@ -109,8 +117,8 @@ func (c *call) assumeRoleWithWebIdentity() error {
 			refused = tokenError(err)
 			continue
 		}
-		// Check the audience, unless the trust has patterns for aud or azp. Then the trust itself
-		// says which clients it accepts.
+		// The claims aud and azp say which client a token is for. Compare them with the trust's
+		// audience, unless the trust has its own patterns for them, which hasClaims checks below.
 		namesClients := t.Claims["aud"] != "" || t.Claims["azp"] != ""
 		if !namesClients && !webidentity.IsFor(token, t.Audience) {
 			refused = tokenError(webidentity.ErrAudience)
@@ -161,6 +169,7 @@ func (c *call) replyRole(n account.NewSession, a *iam.Attributes) error {
 func (c *call) replyRoleAs(n account.NewSession, arn string, longest time.Duration) error {
 	name := c.Form.Get("RoleSessionName")
 	const alphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+=,.@-_"
+	// Trim leaves something only if the name has a character outside the alphabet.
 	if len(name) > maxSessionName || strings.Trim(name, alphabet) != "" {
 		return invalid("RoleSessionName must have up to 64 letters, digits or characters of +=,.@-_")
 	}
@@ -168,6 +177,8 @@ func (c *call) replyRoleAs(n account.NewSession, arn string, longest time.Durati
 	if err != nil {
 		return err
 	}
+
+	// The reply for a web identity has more fields.
 	role := assumedRole{arn, n.User.String() + ":" + name}
 	if n.Web.Issuer == "" {
 		return c.reply(struct {

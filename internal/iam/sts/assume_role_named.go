@@ -29,7 +29,8 @@ var errNoRole = s3.ErrAccessDenied.With("The role does not exist or does not tru
 func (c *call) namedRole() (entity.ARN, bool) {
 	text := c.Form.Get("RoleArn")
 	arn, ok := entity.ParseARN(text, c.account)
-	// An ARN with the account number of an example may still name a role of the caller's account.
+	// Documentation has ARNs with account numbers such as 123456789012. Look for such a role in the
+	// caller's own account.
 	if isDummyRole(text) {
 		arn.Owner = c.account
 	}
@@ -53,6 +54,8 @@ func isDummyRole(arn string) bool {
 	return strings.HasPrefix(arn, "arn:") && !strings.Contains(arn, ":iam:") && !strings.Contains(arn, "role/")
 }
 
+// assumeNamedRole makes temporary keys of a role from CreateRole, if the caller may assume it. If
+// the role does not exist and its ARN is only a dummy, the keys belong to the caller.
 func (c *call) assumeNamedRole(arn entity.ARN, a *iam.Attributes) error {
 	if err := a.Check(); err != nil {
 		return invalid(iam.Sentence(err))
@@ -82,7 +85,8 @@ func errRoleAction(action string) *s3.Error {
 	return s3.ErrAccessDenied.With("You are not authorized to perform " + action + " on this role.")
 }
 
-// roleValues returns the values of a condition key in a request for a role.
+// roleValues returns the values of a condition key in a request to assume a role. Three keys of the
+// service sts come from the request's parameters, and are missing if the parameter is empty.
 func (c *call) roleValues(key string) []string {
 	for _, name := range [...]string{"ExternalId", "RoleSessionName", "DurationSeconds"} {
 		if strings.EqualFold(key, "sts:"+name) {
@@ -92,6 +96,8 @@ func (c *call) roleValues(key string) []string {
 	return c.Condition(key)
 }
 
+// assumeNamedRoleWithToken makes temporary keys of a role from CreateRole, if its trust policy
+// accepts an OpenID Connect token.
 func (c *call) assumeNamedRoleWithToken(arn entity.ARN, token string) error {
 	ctx := c.ctx
 	issuer, err := webidentity.Issuer(token)
@@ -106,32 +112,36 @@ func (c *call) assumeNamedRoleWithToken(arn entity.ARN, token string) error {
 	if idp == nil {
 		return cmp.Or[error](err, errNoRole)
 	}
+
+	// Only an identity provider that the operator has made may have a private address.
 	verifier := c.GuardedVerifier
 	if idp.Issuer.Local {
 		verifier = c.Verifier
 	}
+
+	// Try each of the provider's client ids that the token is for.
 	refused := tokenError(webidentity.ErrAudience)
 	for _, audience := range idp.Issuer.Audiences {
 		if !webidentity.IsFor(token, audience) {
 			continue
 		}
-		all, err := verifier.Verify(ctx, token, idp.Issuer.URL, audience)
+		tokenClaims, err := verifier.Verify(ctx, token, idp.Issuer.URL, audience)
 		if err != nil {
 			return tokenError(err)
 		}
-		a, err := tokenAttributes(all)
+		a, err := tokenAttributes(tokenClaims)
 		if err != nil {
 			return err
 		}
-		// Policies see the token's own audience as oaud, and the matching client id
-		// as aud.
-		all["oaud"] = all["aud"]
-		all["aud"] = audience
-		withheld := claims.Withheld(all)
-		values := func(key string) []string { return c.tokenValues(key, idp, all) }
+		// As at Amazon, policies see the token's original audience as the claim oaud, and the
+		// matching client id as aud.
+		tokenClaims["oaud"] = tokenClaims["aud"]
+		tokenClaims["aud"] = audience
+		withheld := claims.Withheld(tokenClaims)
+		values := func(key string) []string { return c.tokenValues(key, idp, tokenClaims) }
 		action := role.RefusesToken(idp, &a, values, withheld)
 		if action == "" {
-			subject, _ := all["sub"].(string)
+			subject, _ := tokenClaims["sub"].(string)
 			return c.replyNamedRole(role, s3.WebIdentity{Issuer: idp.Issuer.URL, Subject: subject,
 				Audience: audience}, &a)
 		}
@@ -147,6 +157,7 @@ func (c *call) assumeNamedRoleWithToken(arn entity.ARN, token string) error {
 // tokenValues is like [call.roleValues], but also has the claims of a token, under keys such as
 // example.com:sub.
 func (c *call) tokenValues(key string, idp *entity.Entity, token map[string]any) []string {
+	// The provider's name in the key may end in a slash.
 	name, ok := strings.CutPrefix(strings.Replace(key, "/:", ":", 1), entity.Fold(idp.Name)+":")
 	if !ok {
 		return c.roleValues(key)
@@ -161,6 +172,8 @@ func (c *call) tokenValues(key string, idp *entity.Entity, token map[string]any)
 	return claims.Texts(claims.Value(token, name))
 }
 
+// replyNamedRole makes temporary keys of a role from CreateRole, and replies with them. web is zero
+// unless the caller has sent a token.
 func (c *call) replyNamedRole(role *iam.Role, web s3.WebIdentity, a *iam.Attributes) error {
 	n := account.NewSession{User: role.ID, Web: web, Name: c.Form.Get("RoleSessionName"), Tags: a.Tags,
 		SourceIdentity: a.SourceIdentity}

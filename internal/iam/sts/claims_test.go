@@ -19,6 +19,7 @@ func TestHasClaims(t *testing.T) {
 		want          bool
 	}{
 		{"groups", "/b/*", true}, {"groups", "a", false}, {"verified", "true", true},
+		// The id is too large to be exact, so not even its rounded value may match.
 		{"runner_id", "12345678", true}, {"id", "9007199254740992", false},
 		{"realm_access.roles", "y", true}, {"realm_access", "*", false}, {"realm_access_roles", "y", false},
 		{"kubernetes.io.namespace", "shop", true}, {"kubernetes.io.serviceaccount.name", "web", true},

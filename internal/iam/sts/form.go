@@ -53,16 +53,18 @@ func (c *call) checkParameters() error {
 	}
 	for _, name := range slices.Sorted(maps.Keys(c.Form)) {
 		value := c.Form.Get(name)
-		general := listNumber.ReplaceAllString(name, ".member.N")
+		general := listNumber.ReplaceAllString(name, ".member.N") // the name as the table of parameters has it
 		list, _, _ := strings.Cut(name, ".")
 		switch {
 		case slices.ContainsFunc(c.Form[name], func(v string) bool { return v != value }):
 			return invalid(fmt.Sprintf("The parameter %.64q has several values.", name))
 		case name == "Action", name == "Version", strings.HasPrefix(strings.ToLower(name), "x-amz-"):
+			// Every action accepts these parameters.
 		case value == "" && slices.Contains(lists, name): // this is how SDKs send an empty list
 		case unsupported[list] != "":
 			return invalid(list + " is not supported. " + unsupported[list])
 		case !slices.Contains(known, general) || strings.Contains(name, ".member.N"):
+			// The second test refuses a name with a literal N, which would match the table too.
 			return invalid(fmt.Sprintf("%s has no parameter %.64q.", c.action, name))
 		case value == "" && !slices.Contains(mayBeEmpty, general):
 			return invalid(name + " is empty. Give it a value, or leave it out.")
@@ -82,7 +84,7 @@ func (c *call) attributes() (a iam.Attributes, _ error) {
 		if !strings.HasPrefix(name, "Tags.") {
 			continue
 		}
-		tag := name[:strings.LastIndexByte(name, '.')]
+		tag := name[:strings.LastIndexByte(name, '.')] // such as Tags.member.1
 		if !c.Form.Has(tag+".Key") || !c.Form.Has(tag+".Value") {
 			return a, invalid(tag + " needs a Key and a Value.")
 		}

@@ -65,8 +65,8 @@ type Request struct {
 // HasToken reports whether an action needs no signature, because a token says who the caller is.
 func HasToken(action string) bool { return action == "AssumeRoleWithWebIdentity" }
 
-// MakesKeys reports whether an action may make keys. The caller of such an action must not have a
-// stale credential.
+// MakesKeys reports whether an action may make keys. Such an action must be refused if the caller's
+// credential is stale, which means that it comes from a cache and could not be checked again.
 func MakesKeys(action string) bool { return action != "GetCallerIdentity" }
 
 // Answer runs the action that a request asks for, and returns the result for encoding/xml. A
@@ -165,14 +165,16 @@ type assumedRole struct {
 }
 
 func (c *call) getSessionToken() error {
-	keys, err := c.newSession(account.NewSession{User: c.self}, 12*time.Hour, account.MaxSession)
+	const usual = 12 * time.Hour // the lifetime without DurationSeconds
+	keys, err := c.newSession(account.NewSession{User: c.self}, usual, account.MaxSession)
 	if err != nil {
 		return err
 	}
 	return c.reply(struct{ Credentials credentials }{*keys})
 }
 
-// newSession makes the temporary keys that a request asks for.
+// newSession makes the temporary keys that a request asks for. They last for usual if the request
+// names no duration, and never longer than longest.
 func (c *call) newSession(n account.NewSession, usual, longest time.Duration) (*credentials, error) {
 	var err error
 	n.Duration, err = c.duration(usual, longest)
