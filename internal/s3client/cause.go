@@ -53,8 +53,8 @@ func (e *Refusal) Cause() Cause {
 		return known
 	}
 	message := e.Message
-	// Ignore a message of this form, because it quotes the user and the key, which could match a
-	// pattern.
+	// Ignore Amazon's message for a missing right. It quotes the user and the key, whose names
+	// could match the patterns for limits.
 	if strings.Contains(message, " is not authorized to perform: ") {
 		message = ""
 	}
@@ -65,6 +65,8 @@ func (e *Refusal) Cause() Cause {
 	switch {
 	case e.Status == http.StatusTooManyRequests:
 		return Throttled
+		// Full storage refuses only writes. A read that meets a limit has reached a cap on
+		// downloads.
 	case e.Status == http.StatusInsufficientStorage, full && !reads:
 		return Full
 	case full, otherCap.MatchString(e.Code + " " + message):

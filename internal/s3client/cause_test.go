@@ -48,6 +48,8 @@ func TestCauses(t *testing.T) {
 	}
 }
 
+// TestRetryAfter checks how long Wait pauses for each value of the header Retry-After. For a pause
+// beyond MaxWait it must fail at once.
 func TestRetryAfter(t *testing.T) {
 	t.Parallel()
 	const refused = -1
@@ -69,7 +71,9 @@ func TestRetryAfter(t *testing.T) {
 
 func TestAcceptEncodingIsNotSigned(t *testing.T) {
 	t.Parallel()
-	c, got := inRegion(true)
+	const followRegion = true
+	c, got := inRegion(followRegion)
+	// A repeated parameter selects the SDK's signer, so the two queries cover both signers.
 	for _, query := range []string{"", "events=a&events=b"} {
 		reply, err := c.Do(t.Context(), Request{Method: "PUT", Bucket: "b", Query: query, Data: []byte("x"),
 			Header: http.Header{"Accept-Encoding": {"identity"}, "Content-Md5": {"x"}}})

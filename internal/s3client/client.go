@@ -26,8 +26,8 @@ type Client struct {
 	Region string           // "" means sigv4.DefaultRegion
 	Clock  func() time.Time // nil means time.Now
 
-	// FollowRegion makes the client sign a request again when a refusal names another region. The
-	// client remembers that region for later requests.
+	// FollowRegion makes the client sign and send a request again when a refusal names another
+	// region. The client remembers that region for later requests.
 	FollowRegion bool
 	// Unsigned selects headers that Do leaves out of the signature. It may be nil.
 	Unsigned func(name, value string) bool
@@ -37,8 +37,8 @@ type Client struct {
 
 	mu sync.Mutex
 
-	// regions has the regions that refusals have named, by bucket. The key "" is for the server
-	// itself.
+	// regions has the regions that refusals have named, by bucket. The entry "" is for requests
+	// without a bucket, and is the default for all buckets.
 	regions map[string]string
 }
 
@@ -82,13 +82,16 @@ func (c *Client) Do(ctx context.Context, q Request) (*http.Response, error) {
 	}
 }
 
+// send signs a request for a region, and sends it once.
 func (c *Client) send(ctx context.Context, q *Request, region string) (*http.Response, error) {
-	r, err := http.NewRequestWithContext(ctx, q.Method, "", q.Body)
+	const noURL = "" // the URL is set below
+	r, err := http.NewRequestWithContext(ctx, q.Method, noURL, q.Body)
 	if err != nil {
 		return nil, err
 	}
 	r.URL = &url.URL{Scheme: c.Endpoint.Scheme, Host: c.Endpoint.Host, Path: q.Path(),
 		RawQuery: strings.ReplaceAll(q.Query, "+", "%20")}
+	// Each of Amazon's regions has its own host.
 	if region != c.ownRegion() && strings.HasSuffix(r.URL.Host, ".amazonaws.com") {
 		r.URL.Host = "s3." + region + ".amazonaws.com"
 	}
@@ -99,6 +102,7 @@ func (c *Client) send(ctx context.Context, q *Request, region string) (*http.Res
 		}
 		r.URL.Scheme = u.Scheme
 		r.URL.Host = u.Host
+		// The bucket's URL takes the place of the bucket's name in the path.
 		r.URL.Path = cmp.Or(strings.TrimSuffix(u.Path, "/")+strings.TrimPrefix(q.Path(), "/"+q.Bucket), "/")
 	}
 	r.ContentLength = q.Size
@@ -120,8 +124,9 @@ func (c *Client) send(ctx context.Context, q *Request, region string) (*http.Res
 	return c.Send(r)
 }
 
-// borrowedBody is a request body whose bytes belong to the caller. After Close it no longer touches
-// them. That matters because a transport can go on reading after it has returned an early reply.
+// borrowedBody is a request body whose bytes belong to the caller of [Client.Do]. After Close it
+// never touches them. That matters because a transport can go on reading a body after it has
+// returned an early reply.
 type borrowedBody struct {
 	mu   sync.Mutex
 	data []byte
@@ -145,8 +150,9 @@ func (l *borrowedBody) Close() error {
 	return nil
 }
 
-// Forward sends a request that has only a path and a query, and a body that fits in memory. The
-// signature covers the body. Forward returns any reply as it is, so it is an admin.Sender.
+// Forward signs a request and sends it to the client's endpoint. The request's URL has only a path
+// and a query, and its body must fit in memory. The signature covers the body. Forward returns any
+// reply as it is, even a refusal, so it can serve as an admin.Sender.
 func (c *Client) Forward(r *http.Request) (*http.Response, error) {
 	body, err := io.ReadAll(cmp.Or[io.Reader](r.Body, http.NoBody))
 	if err != nil {
@@ -157,8 +163,9 @@ func (c *Client) Forward(r *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 	// The loop runs at most twice: the second time for the region that a reply has named.
+	const noBucket = ""
 	for mayRepeat := c.FollowRegion; ; mayRepeat = false {
-		region := c.regionOf("")
+		region := c.regionOf(noBucket)
 		signed := r.Clone(r.Context())
 		signed.URL = u
 		signed.Host = u.Host
@@ -175,12 +182,14 @@ func (c *Client) Forward(r *http.Request) (*http.Response, error) {
 			return reply, nil
 		}
 		_ = reply.Body.Close()
-		c.setRegion("", named)
+		c.setRegion(noBucket, named)
 	}
 }
 
 func (c *Client) ownRegion() string { return cmp.Or(c.Region, sigv4.DefaultRegion) }
 
+// regionOf returns the region for which to sign a request about a bucket. A region that a refusal
+// has named goes before the configured one.
 func (c *Client) regionOf(bucket string) string {
 	c.mu.Lock()
 	defer c.mu.Unlock()

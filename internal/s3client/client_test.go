@@ -27,9 +27,12 @@ func inRegion(follow bool) (*Client, *[]*http.Request) {
 		}}, &got
 }
 
+// TestRefusal checks the fields and the text of the error for a refused request. The message keeps
+// a control character that the server has sent, but the text escapes it.
 func TestRefusal(t *testing.T) {
 	t.Parallel()
-	c, got := inRegion(false)
+	const followRegion = false
+	c, got := inRegion(followRegion)
 	_, err := c.Do(t.Context(), Request{Method: "GET", Bucket: "b", Key: "../k", Query: "acl="})
 	e, ok := errors.AsType[*Refusal](err)
 	if !ok || e.Message != "a\x1bb" || e.Region != "eu-1" || len(*got) != 1 {
@@ -44,9 +47,12 @@ func TestRefusal(t *testing.T) {
 	}
 }
 
+// TestRegionIsRemembered checks that only the first call for each bucket needs a second request,
+// which is signed for the right region.
 func TestRegionIsRemembered(t *testing.T) {
 	t.Parallel()
-	c, got := inRegion(true)
+	const followRegion = true
+	c, got := inRegion(followRegion)
 	var counts []int
 	for _, bucket := range []string{"one", "one", "two"} {
 		reply, err := c.Do(t.Context(), Request{Method: "GET", Bucket: bucket})
@@ -61,9 +67,11 @@ func TestRegionIsRemembered(t *testing.T) {
 	}
 }
 
+// TestUnsignedHeaders checks that a header which Client.Unsigned selects is sent, but not signed.
 func TestUnsignedHeaders(t *testing.T) {
 	t.Parallel()
-	c, got := inRegion(false)
+	const followRegion = false
+	c, got := inRegion(followRegion)
 	c.Region = "eu-1"
 	c.Unsigned = func(_, value string) bool { return value == "odd" }
 	reply, err := c.Do(t.Context(), Request{Method: "PUT", Bucket: "b",
@@ -79,9 +87,12 @@ func TestUnsignedHeaders(t *testing.T) {
 	}
 }
 
+// TestForward checks that a forwarded request is repeated for the right region with its body, a
+// hash of the body, and its escaped path.
 func TestForward(t *testing.T) {
 	t.Parallel()
-	c, got := inRegion(true)
+	const followRegion = true
+	c, got := inRegion(followRegion)
 	r, err := http.NewRequestWithContext(t.Context(), "POST", "/users/a@b/"+Segment("c/d")+"/"+Segment("..")+"?x=1",
 		strings.NewReader("body"))
 	if err != nil {
@@ -92,8 +103,8 @@ func TestForward(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer reply.Body.Close()
-	body, _ := io.ReadAll(reply.Body)
-	sent := (*got)[1]
+	body, _ := io.ReadAll(reply.Body) // the fake server echoes the body
+	sent := (*got)[1]                 // the first request was refused for its region
 	if string(body) != "body" || len(sent.Header.Get("X-Amz-Content-Sha256")) != 64 {
 		t.Errorf("the server got %q with %v", body, sent.Header)
 	}

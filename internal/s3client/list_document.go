@@ -21,7 +21,7 @@ type Entry struct {
 	ETag     string // without quotes
 	Size     int64
 	Class    string
-	Current  bool // the entry comes from a listing of objects, so requests for it name no version
+	Current  bool // from a listing of objects, so requests for the entry name no version
 	Latest   bool // a listing of versions says that this is the current version
 }
 
@@ -66,7 +66,8 @@ func (d *versionsDocument) hasNextPage() bool {
 	return d.NextContinuationToken != "" || d.NextKeyMarker != "" || d.NextMarker != ""
 }
 
-// decode returns the key that a text of the document stands for.
+// decode returns the key that a text of the document stands for. It undoes the URL encoding that
+// this store uses, if any.
 func (d *versionsDocument) decode(text string) (string, error) {
 	text = Undisguised(text)
 	switch {
@@ -103,7 +104,8 @@ func (d *versionsDocument) keyMarkers() []string {
 	case raw == "":
 		return nil
 	case err != nil, strings.Contains(raw, minioCache):
-		// An encoded marker could be decoded, and would not have MinIO's suffix in clear text.
+		// The marker is not encoded. Otherwise it could be decoded, and would not have MinIO's
+		// suffix in clear text.
 		return []string{raw}
 	case strings.Contains(decoded, minioCache):
 		return []string{decoded}
@@ -149,7 +151,7 @@ func (d *versionsDocument) entries() ([]Entry, error) {
 }
 
 // listedTime parses a LastModified. Some stores list folders without a time, or with a time before
-// 1970, which ostor cannot store. These get the beginning of 1970.
+// 1970, which ostor cannot store. For these it returns the beginning of 1970.
 func listedTime(text string) (time.Time, error) {
 	epoch := time.Unix(0, 0).UTC()
 	text = strings.TrimSpace(text)

@@ -24,13 +24,15 @@ type Pager struct {
 	get    Getter
 
 	reached string          // the key up to which the bucket is listed
-	tried   map[string]bool // the version markers and tokens that were sent for the key in reached
+	tried   map[string]bool // the version markers and continuation tokens sent for the key in reached
 
-	// ends finds loops in a listing of objects. Comparing keys would not do, because some stores do
-	// not sort their objects.
+	// ends detects that a listing of objects runs in a circle, from the positions at which its
+	// pages end. Checking that keys ascend would not do, because some stores do not sort their
+	// objects.
 	ends loopFinder
 
-	plusKnown, plusStays bool // cache the result of keepsPlus
+	// plusStays is the result of [Pager.keepsPlus], and plusKnown says that it has been found out.
+	plusKnown, plusStays bool
 }
 
 // ErrOtherReply says that a store answers a request for a listing with another document.
@@ -136,9 +138,10 @@ func (p *Pager) request(ctx context.Context, query url.Values) (*versionsDocumen
 // listingRoot matches the root element of a listing, on whose name the stores do not agree.
 var listingRoot = regexp.MustCompile(`^List(Bucket|Objects?)?(Versions|V2)?(Result|Response|Output)$`)
 
-// hasRawKeys reports whether the keys in a page without EncodingType are not encoded. If the page
-// does not show that, it lists a key that decoding would change, with the key's text as the prefix.
-// Only a store that does not encode answers with the same text.
+// hasRawKeys reports whether the store has left the keys unencoded, in a page that has no
+// EncodingType. Often the page shows that, or decoding would change no key. Otherwise hasRawKeys
+// takes a key with "%" or "+", and requests a listing with that very text as the prefix. Only a
+// store that does not encode finds the key again.
 func (p *Pager) hasRawKeys(ctx context.Context, doc *versionsDocument) (bool, error) {
 	i := slices.IndexFunc(doc.All, func(e listed) bool { return strings.ContainsAny(e.Key, "%+") })
 	if i < 0 || !p.Query.Has("encoding-type") {
@@ -151,8 +154,9 @@ func (p *Pager) hasRawKeys(ctx context.Context, doc *versionsDocument) (bool, er
 }
 
 // keepsPlus reports whether a "+" in an encoded key stands for itself. At Amazon S3 it stands for a
-// space, but some stores encode keys as paths. To find out, keepsPlus lists the first key with a
-// "+" again, once for each pager.
+// space, but some stores encode keys as URL paths. To find out, keepsPlus reads the first "+" as
+// itself, and checks whether a listing with that prefix finds the key. It does so once for each
+// pager.
 func (p *Pager) keepsPlus(ctx context.Context, doc *versionsDocument) (bool, error) {
 	i := slices.IndexFunc(doc.All, func(e listed) bool { return strings.Contains(e.Key, "+") })
 	if i < 0 || doc.rawKeys || p.plusKnown {
@@ -167,7 +171,8 @@ func (p *Pager) keepsPlus(ctx context.Context, doc *versionsDocument) (bool, err
 	return p.plusStays, err
 }
 
-// listsAs reports whether a listing with key as its prefix returns a key that is written as text.
+// listsAs requests the first key that has the prefix key, and reports whether the reply spells it
+// as text.
 func (p *Pager) listsAs(ctx context.Context, key, text string) (bool, error) {
 	q := url.Values{"prefix": {key}, "max-keys": {"1"}}
 	for _, name := range []string{"versions", "list-type", "encoding-type"} {
@@ -187,6 +192,7 @@ func (p *Pager) listsAs(ctx context.Context, key, text string) (bool, error) {
 func (p *Pager) advanceObjects(doc *versionsDocument, last string) bool {
 	token := Undisguised(doc.NextContinuationToken)
 	empty := !doc.has("Contents")
+	// An empty page has no last key, so go on from the store's own marker.
 	if empty && token == "" {
 		last, _ = doc.decode(doc.NextMarker) // after an error last is "", which is refused below
 	}
@@ -195,7 +201,7 @@ func (p *Pager) advanceObjects(doc *versionsDocument, last string) bool {
 		p.Query.Set("continuation-token", token)
 	case last == "":
 		return false
-	case p.Query.Has("list-type") && doc.KeyCount != nil:
+	case p.Query.Has("list-type") && doc.KeyCount != nil: // ListObjectsV2
 		p.Query.Del("continuation-token")
 		p.Query.Set("start-after", last)
 	default:
@@ -203,6 +209,8 @@ func (p *Pager) advanceObjects(doc *versionsDocument, last string) bool {
 		// too.
 		p.Query.Set("marker", last)
 	}
+
+	// Fail if the listing has ended a page at the same position before.
 	p.reached = last
 	if empty && token != "" {
 		return !p.ends.repeats("token " + token)
@@ -230,16 +238,18 @@ func (f *loopFinder) repeats(at string) bool {
 	return false
 }
 
-// advanceVersions is advanceObjects for a page of versions.
+// advanceVersions makes Query ask for the page of versions after doc. last is the last key so far.
+// It returns false if the listing would make no progress.
 func (p *Pager) advanceVersions(doc *versionsDocument, last string) bool {
 	if token := Undisguised(doc.NextContinuationToken); token != "" {
 		p.Query.Set("continuation-token", token)
 		return p.reach(last, token)
 	}
+	// The marker may or may not be URL-encoded. Take the first reading that leads further.
 	for _, marker := range doc.keyMarkers() {
 		// MinIO adds the name of its cached listing to the key.
 		key, _, _ := strings.Cut(marker, minioCache)
-		// Skip a meaning of the marker that lies before the last key, unless it is MinIO's.
+		// Skip a reading that lies before the last key, unless the marker has MinIO's suffix.
 		plausible := key >= last || key != marker
 		if plausible && p.reach(key, doc.NextVersionIDMarker) {
 			p.Query.Set("key-marker", marker)
@@ -253,10 +263,12 @@ func (p *Pager) advanceVersions(doc *versionsDocument, last string) bool {
 	return false
 }
 
+// minioCache begins the suffix that MinIO adds to a marker, to name its cached listing.
 const minioCache = "[minio_cache:"
 
-// reach notes that the listing has come to a key, and to the version marker or token within. It
-// returns false if the listing has already been at that position, or beyond it.
+// reach records that the listing has come to a key. within is the position among that key's
+// versions: a version marker or a continuation token. reach returns false if the listing has
+// already been at that position, or at a later key.
 func (p *Pager) reach(key, within string) bool {
 	repeated := key == p.reached && p.tried[within]
 	if key < p.reached || repeated {

@@ -8,9 +8,9 @@ import (
 	"unicode/utf8"
 )
 
-// replacement is what SeaweedFS writes for a character that XML cannot have. Its listings of
-// versions ignore encoding-type, so they show keys that do not exist, and their markers skip
-// others.
+// replacement is the Unicode replacement character, which SeaweedFS writes for a character that XML
+// cannot have. Its listings of versions ignore encoding-type. So they show keys that do not exist,
+// and their markers skip other keys.
 const replacement = string(utf8.RuneError)
 
 // replaced has the characters that a replacement can stand for.
@@ -28,7 +28,7 @@ func (p *Pager) repairKeys(ctx context.Context, doc *versionsDocument) error {
 		if !strings.Contains(text, replacement) {
 			continue
 		}
-		// The prefix of the query is the part of the key that is known for certain.
+		// The key begins with the prefix of the query for certain. Only the rest must be searched.
 		known := p.Query.Get("prefix")
 		runes := []rune(text)
 		rest := string(runes[min(utf8.RuneCountInString(known), len(runes)):])
@@ -39,7 +39,8 @@ func (p *Pager) repairKeys(ctx context.Context, doc *versionsDocument) error {
 		if key == "" {
 			continue
 		}
-		// The key will pass through Undisguised again, so a real Disguise in it must be escaped.
+		// [Undisguised] will be applied to the repaired key as to all others. So escape the
+		// character [Disguise] if the real key has it.
 		key = strings.ReplaceAll(key, string(Disguise), string(Disguised([]byte(string(Disguise)))))
 		if e.Key == marker {
 			doc.NextKeyMarker = key
@@ -55,6 +56,9 @@ func (p *Pager) repairKeys(ctx context.Context, doc *versionsDocument) error {
 func (p *Pager) findKey(ctx context.Context, e *listed, known, rest string) (string, error) {
 	plain, rest, more := strings.Cut(rest, replacement)
 	known += plain
+
+	// While replacements remain, it is enough to see whether any key has the prefix. The last
+	// listing must be long enough to include e.
 	q := url.Values{"prefix": {known}, "max-keys": {"2"}}
 	if !more {
 		q.Set("max-keys", "1000")
@@ -69,8 +73,12 @@ func (p *Pager) findKey(ctx context.Context, e *listed, known, rest string) (str
 	if err != nil {
 		return "", err
 	}
-	// While replacements remain, any key with the prefix is a lead. At the end it must be e itself.
-	isLead := func(f listed) bool { return f == *e || (more && f.Key != "") }
+	// While replacements remain, any key with the prefix is worth following. At the end, the
+	// listing must have e itself.
+	isLead := func(f listed) bool {
+		isAnyKey := more && f.Key != ""
+		return f == *e || isAnyKey
+	}
 	if !slices.ContainsFunc(doc.All, isLead) {
 		return "", nil
 	}

@@ -42,7 +42,7 @@ func TestListingDocuments(t *testing.T) {
 }
 
 func TestListedTime(t *testing.T) {
-	const usual = 1580702706
+	const usual = 1580702706 // 2020-02-03 04:05:06 UTC, in seconds since 1970
 	for text, want := range map[string]int64{
 		"2020-02-03T04:05:06.000Z": usual, "2020-02-03T05:05:06+0100": usual, " 2020-02-03T04:05:06 ": usual,
 		"Mon, 03 Feb 2020 04:05:06 GMT": usual, "": 0, "0001-01-01T00:00:00Z": 0,

@@ -25,9 +25,9 @@ type Retry struct {
 	Waited time.Duration // the sum of the pauses so far
 }
 
-// Wait pauses after an attempt has failed with err. It waits for the next step of Pauses, or longer
-// if the server asks for that. If all pauses together would exceed MaxWait, it does not wait, and
-// returns a fault.Unavailable that wraps err.
+// Wait pauses after an attempt has failed with err. The pause is the next one from Pauses, or
+// longer if the server asks for that. If all pauses together would exceed MaxWait, Wait does not
+// pause, and returns a fault.Unavailable that wraps err.
 func (r *Retry) Wait(ctx context.Context, err error) error {
 	d := max(r.Pauses.Next(), RetryAfter(err))
 	if d > MaxWait-r.Waited {

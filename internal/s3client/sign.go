@@ -48,8 +48,8 @@ func (c *Client) signHeaders(r *http.Request, region string) error {
 		r.Header.Set("X-Amz-Security-Token", keys.SessionToken)
 	}
 
-	// MinIO's request for events repeats a parameter. sigv4.Sign refuses that, as ostor's gateway
-	// does, so such a request needs the SDK's signer.
+	// The request for MinIO's bucket events repeats a query parameter. sigv4.Sign refuses repeated
+	// parameters, as ostor's gateway does, so such a request needs the SDK's signer.
 	for _, values := range r.URL.Query() {
 		if len(values) > 1 {
 			return Sign(r, keys, s3.UnsignedPayload, region, c.now())
@@ -88,7 +88,8 @@ func Sign(r *http.Request, k Keys, payload, region string, now time.Time) error 
 	}
 	r.Header.Set("X-Amz-Content-Sha256", payload)
 	r.Header.Del("Authorization")
-	signer := v4.NewSigner(func(o *v4.SignerOptions) { o.DisableURIPathEscaping = true }) // S3 escapes once
+	// Unlike other services, S3 does not escape the path a second time for the signature.
+	signer := v4.NewSigner(func(o *v4.SignerOptions) { o.DisableURIPathEscaping = true })
 	return signer.SignHTTP(r.Context(), aws.Credentials{AccessKeyID: k.AccessKey, SecretAccessKey: k.SecretKey,
 		SessionToken: k.SessionToken}, r, payload, "s3", region, now)
 }
@@ -105,8 +106,9 @@ func escapedPath(u *url.URL) string {
 	return strings.Join(segments, "/")
 }
 
-// Segment escapes a name for a path of the management API: everything except letters, digits and
-// -._~. It also escapes the names "." and "..", which a router would remove.
+// Segment escapes a name for use as one segment of a path of the management API. It escapes
+// everything except letters, digits and -._~. It also escapes the names "." and "..", which a
+// router would remove.
 func Segment(name string) string {
 	if name == "." || name == ".." {
 		return strings.Repeat("%2E", len(name))

@@ -13,8 +13,8 @@ import (
 //
 // Keys can have characters that XML 1.0 cannot. Stores send them anyway, as they are or as
 // references such as &#x1b;, and encoding/xml refuses the document. It also turns a carriage return
-// into a line feed. So these characters pass the parser in disguise: each of their bytes is the
-// character Disguise and two hex digits.
+// into a line feed. So before a document is parsed, each byte of such a character is replaced by
+// Disguise and two hex digits.
 const Disguise = '\uE000'
 
 // Unmarshal decodes an XML document. The caller must apply [Undisguised] to each text that can have
@@ -37,7 +37,7 @@ func RootOf(text []byte) string {
 // [Disguise]. The caller must apply [Undisguised] to the texts that it decodes from the result.
 func Disguised(doc []byte) []byte {
 	out := make([]byte, 0, len(doc))
-	inTag := false
+	inTag := false // markup is copied unchanged; only the text between tags is escaped
 	for len(doc) > 0 {
 		r, n := utf8.DecodeRune(doc)
 		switch r {
@@ -46,6 +46,9 @@ func Disguised(doc []byte) []byte {
 		case '>':
 			inTag = false
 		}
+
+		// The next n bytes are a character or a reference to one. meant has the bytes of that
+		// character.
 		meant := doc[:n]
 		if ref, length := characterReference(doc); length > 0 {
 			r = ref
@@ -92,7 +95,8 @@ func characterReference(b []byte) (rune, int) {
 		digits = rest
 		base = 16
 	}
-	r, err := strconv.ParseUint(digits, base, 21)
+	const runeBits = 21
+	r, err := strconv.ParseUint(digits, base, runeBits)
 	if err != nil {
 		return 0, 0
 	}
@@ -102,6 +106,7 @@ func characterReference(b []byte) (rune, int) {
 // Undisguised undoes [Disguised] in a decoded text, and so returns the text that the store has
 // sent.
 func Undisguised(text string) string {
+	// Each part but the first begins with the two hex digits of an escaped byte.
 	parts := strings.Split(text, string(Disguise))
 	for i := 1; i < len(parts); i++ {
 		if b, err := hex.DecodeString(parts[i][:min(2, len(parts[i]))]); err == nil {
