@@ -20,6 +20,7 @@ const serviceID = "S3"
 // take precedence over files. In both, an endpoint for S3 takes precedence over one for all
 // services.
 func (p *Profile) configuredEndpoint(ctx context.Context) string {
+	// "general" is the endpoint for all services, and "own" the one for S3.
 	general := aws.ToString(p.config.BaseEndpoint)
 	_, hasGeneral := os.LookupEnv("AWS_ENDPOINT_URL")
 	_, hasOwn := os.LookupEnv("AWS_ENDPOINT_URL_S3")
@@ -51,6 +52,7 @@ var (
 	hostLabel  = regexp.MustCompile(`^[a-zA-Z0-9]([a-zA-Z0-9-]{0,61}[a-zA-Z0-9])?$`)
 )
 
+// locate returns the URL of a bucket, at Amazon or at the configured endpoint.
 func (l locator) locate(ctx context.Context, bucket, region string) (url.URL, error) {
 	switch {
 	case l.endpoint == "":
@@ -100,6 +102,6 @@ func domainOf(ctx context.Context, region string) (string, error) {
 	return strings.TrimPrefix(found.URI.Host, "sts."), err
 }
 
-// ruleError returns an error in the SDK's wording, so that people can find it in Amazon's
-// documents.
+// ruleError returns an error in the wording of the SDK's endpoint rules, so that people can find it
+// in Amazon's documentation.
 func ruleError(text string) error { return fmt.Errorf("endpoint rule error, %s", text) }

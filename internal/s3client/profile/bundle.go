@@ -22,10 +22,11 @@ var ErrBundle = fault.New(fault.Invalid, "cannot use the CA bundle")
 // Bundle returns the bundle in AWS_CA_BUNDLE, or else the one in ca_bundle of the profile.
 func (p *Profile) Bundle() Bundle { return p.files.bundle }
 
-// BundleOfEnvironment returns the bundle for a server that has no profile.
+// BundleOfEnvironment returns the bundle in AWS_CA_BUNDLE, for a server that has no profile.
 func BundleOfEnvironment() (Bundle, error) { return readBundle("") }
 
-// readBundle reads AWS_CA_BUNDLE, or else the file that a profile names.
+// readBundle reads the file that AWS_CA_BUNDLE names, or else the file ofProfile, which is a
+// profile's ca_bundle. It returns nil if both are empty.
 func readBundle(ofProfile string) (Bundle, error) {
 	setting := "AWS_CA_BUNDLE"
 	text := os.Getenv("AWS_CA_BUNDLE")

@@ -29,8 +29,8 @@ type files struct {
 	names   []string // the paths of the configuration file and of the credentials file
 	forSDK  []string // the paths from which the SDK reads them; a path may be a pipe or os.DevNull
 
-	endpoint string // where the profile names an endpoint, as FILE:LINE
-	comment  string // where the profile has a comment after the secret key, as FILE:LINE
+	endpoint string // FILE:LINE of an endpoint in the profile, or ""
+	comment  string // FILE:LINE of a comment after the profile's secret key, or ""
 	caBundle string // the profile's value of ca_bundle
 	unread   string // a suffix for error messages, which names the files that could not be read
 
@@ -41,13 +41,14 @@ type files struct {
 	writers sync.WaitGroup
 }
 
-// readFiles reads both files. needless says that the caller can do without them, so a file that
-// cannot be opened is skipped.
-func readFiles(named string, needless bool) (*files, error) {
+// readFiles reads the configuration file and the credentials file for the profile named, or for the
+// profile in AWS_PROFILE or the default one if named is "". optional says that the caller can do
+// without the files, so a file that cannot be opened is skipped.
+func readFiles(named string, optional bool) (*files, error) {
 	f := &files{profile: cmp.Or(named, os.Getenv("AWS_PROFILE"), os.Getenv("AWS_DEFAULT_PROFILE"), "default")}
-	err := f.read(os.Getenv("AWS_CONFIG_FILE"), config.DefaultSharedConfigFilename(), needless)
+	err := f.read(os.Getenv("AWS_CONFIG_FILE"), config.DefaultSharedConfigFilename(), optional)
 	if err == nil {
-		err = f.read(os.Getenv("AWS_SHARED_CREDENTIALS_FILE"), config.DefaultSharedCredentialsFilename(), needless)
+		err = f.read(os.Getenv("AWS_SHARED_CREDENTIALS_FILE"), config.DefaultSharedCredentialsFilename(), optional)
 	}
 	if err != nil {
 		f.close()
@@ -56,13 +57,14 @@ func readFiles(named string, needless bool) (*files, error) {
 	return f, nil
 }
 
-// maxContinuations bounds the lines that continue a value. The SDK copies the whole value for each
-// such line, so its time grows quadratically.
+// maxContinuations bounds the number of indented lines that continue the value of an earlier line.
+// The SDK copies the whole value for each such line, so its time grows quadratically.
 const maxContinuations = 1000
 
-// read reads and examines one file, and adds it to names and forSDK. chosen is the path from a
-// variable, if any, and usual is the default path.
-func (f *files) read(chosen, usual string, needless bool) error {
+// read reads and examines one file, and adds it to names and forSDK. chosen is the path from an
+// environment variable, if any, and usual is the default path. optional says that a file which
+// cannot be read is skipped.
+func (f *files) read(chosen, usual string, optional bool) error {
 	name, err := parse.Path(cmp.Or(chosen, usual))
 	if err != nil {
 		return err
@@ -71,6 +73,7 @@ func (f *files) read(chosen, usual string, needless bool) error {
 	info, statErr := os.Stat(name)
 	raw, err := parse.ReadFile(name, parse.ProfilesLimit)
 	if err != nil {
+		// Unless the error is returned, the SDK gets an empty file in place of this one.
 		f.forSDK = append(f.forSDK, os.DevNull)
 		isConfig := len(f.names) == 1
 		switch {
@@ -78,7 +81,7 @@ func (f *files) read(chosen, usual string, needless bool) error {
 			return nil
 		case statErr != nil && name == usual:
 			// Skip a default file that is out of reach, as under sudo with another user's home.
-		case !needless, errors.Is(err, fault.TooLarge), errors.Is(err, parse.ErrStopped):
+		case !optional, errors.Is(err, fault.TooLarge), errors.Is(err, parse.ErrStopped):
 			return err
 		case isConfig:
 			f.configErr = err
@@ -115,6 +118,8 @@ func (f *files) read(chosen, usual string, needless bool) error {
 	f.pipes = append(f.pipes, r)
 	f.forSDK = append(f.forSDK, pipe)
 	_, err = os.Stat(pipe)
+	// Stat fails on a system without /dev/fd. There the user must save the file in the form that
+	// the SDK can read itself.
 	return fault.Wrap(fault.Invalid, err, "save %s as UTF-8 without a byte order mark", name)
 }
 
@@ -166,11 +171,12 @@ var (
 	comment      = regexp.MustCompile(`\s[#;]`)
 )
 
-// examine notes the lines of the profile that may not mean what their author thinks. It returns the
-// text for the SDK.
+// examine scans the text of the file name. It records the profile's ca_bundle, and the lines with
+// an endpoint or with a comment after the secret key, which later errors point to. It returns the
+// text for the SDK, without the characters that the SDK would misread.
 func (f *files) examine(name, text string) string {
-	// Remove what editors hide. Joined files have a byte order mark inside, and text from web pages
-	// has no-break spaces.
+	// Remove the characters that editors do not show. Concatenated files have a byte order mark in
+	// the middle, and text from web pages has no-break spaces.
 	text = strings.NewReplacer("\r\n", "\n", "\r", "\n", "\uFEFF", "", "\u00A0", " ").Replace(text)
 	lines := strings.Split(text, "\n")
 	inProfile := false

@@ -37,9 +37,10 @@ type Profile struct {
 	files     *files
 }
 
-// Load reads the profile with a name. If the name is empty, the variables take precedence, followed
-// by the profile in AWS_PROFILE or the default profile.
+// Load reads the profile with a name. If the name is empty, the environment variables take
+// precedence, followed by the profile in AWS_PROFILE or the default profile.
 func Load(ctx context.Context, name string) (*Profile, error) {
+	// With keys in the environment, a file that cannot be read is no error.
 	keysInVariables := name == "" && os.Getenv("AWS_ACCESS_KEY_ID") != ""
 	f, err := readFiles(name, keysInVariables)
 	if err != nil {
@@ -59,6 +60,8 @@ func Load(ctx context.Context, name string) (*Profile, error) {
 	if err != nil {
 		return nil, fault.Wrap(fault.Invalid, err, "read the AWS profile %q from %s", f.profile, f.names[0])
 	}
+
+	// Keep the settings from the environment and those from the files apart.
 	p := &Profile{Region: c.Region, config: c, named: name != "", files: f}
 	for _, source := range c.ConfigSources {
 		switch source := source.(type) {
@@ -68,6 +71,8 @@ func Load(ctx context.Context, name string) (*Profile, error) {
 			p.shared = source
 		}
 	}
+
+	// The region of a named profile goes before that of the environment.
 	if p.named {
 		p.Region = cmp.Or(p.shared.Region, p.Region)
 	}
@@ -82,10 +87,11 @@ func Load(ctx context.Context, name string) (*Profile, error) {
 	return p, nil
 }
 
-// SDKConfig returns the SDK's own configuration for a profile. It applies neither the precedence
-// nor the checks of [Load].
+// SDKConfig returns the SDK's own configuration for a profile. Unlike [Load], it gives a named
+// profile no precedence over the environment, and does not check the region.
 func SDKConfig(ctx context.Context, name string) (aws.Config, error) {
-	f, err := readFiles(name, true)
+	const optional = true // skip a file that cannot be read, as the SDK does
+	f, err := readFiles(name, optional)
 	if err != nil {
 		return aws.Config{}, err
 	}
@@ -102,6 +108,8 @@ func (p *Profile) Endpoint(ctx context.Context) (string, error) {
 		ofS3, _, _ := p.shared.GetServiceBaseEndpoint(ctx, serviceID)
 		text = cmp.Or(ofS3, p.shared.BaseEndpoint, text)
 	}
+
+	// Without an endpoint, the server is Amazon S3, unless something shows that another was meant.
 	ignored, _, _ := config.GetIgnoreConfiguredEndpoints(ctx, p.config.ConfigSources)
 	switch services := p.shared.ServicesSectionName; {
 	case text != "":
@@ -162,7 +170,8 @@ func (p *Profile) Explain(err error) error {
 }
 
 // Client returns a client of the server. It uses the CA bundle of the profile, and the proxy of the
-// environment. Amazon S3 gets the name of a bucket in the host, other servers in the path.
+// environment. tune can adjust the client's transport. For Amazon S3 the name of a bucket goes into
+// the host name, and for other servers into the path.
 func (p *Profile) Client(ctx context.Context, tune func(*http.Transport)) (*s3client.Client, error) {
 	endpoint, err := p.Endpoint(ctx)
 	if err != nil {

@@ -48,7 +48,8 @@ func setUp(t *testing.T, config, credentials string, variables ...string) {
 	}
 }
 
-// describe returns the URL of the bucket "files", the region and the keys, or an error.
+// describe loads a profile, and returns the URL of the object files/k, the region and the keys,
+// with a full stop after them. If anything fails, it returns the text of the error.
 func describe(t *testing.T, name string) string {
 	t.Helper()
 	p, err := Load(t.Context(), name)
@@ -59,6 +60,7 @@ func describe(t *testing.T, name string) string {
 	if err != nil {
 		return err.Error()
 	}
+	// Send nothing, but return the description of the request as an error.
 	c.Send = func(r *http.Request) (*http.Response, error) {
 		k, _ := p.Keys(t.Context())
 		return nil, fmt.Errorf("%s %s %s %s.", r.URL, c.Region, k.AccessKey, k.SecretKey) //nolint:staticcheck // an end
@@ -67,6 +69,8 @@ func describe(t *testing.T, name string) string {
 	return err.Error()
 }
 
+// TestFilesAsPeopleSaveThem loads a profile in many encodings and layouts. The rows in the second
+// part have mistakes, whose errors must not contain the secret key "hush".
 func TestFilesAsPeopleSaveThem(t *testing.T) {
 	const want = "http://127.0.0.1:1/files/k eu-1 id hush."
 	with := func(pairs ...string) string { return strings.NewReplacer(pairs...).Replace(usual) }
@@ -118,6 +122,8 @@ func TestFilesAsPeopleSaveThem(t *testing.T) {
 	}
 }
 
+// TestNamedProfileComesFirst checks that a named profile takes precedence over the environment
+// variables, and that these apply if no profile is named.
 func TestNamedProfileComesFirst(t *testing.T) {
 	for _, region := range []string{"AWS_DEFAULT_REGION", "AWS_REGION"} {
 		setUp(t, usual, "", region+"=us-2", "AWS_ENDPOINT_URL=http://127.0.0.1:2", "AWS_ACCESS_KEY_ID=a",
@@ -131,6 +137,8 @@ func TestNamedProfileComesFirst(t *testing.T) {
 	}
 }
 
+// TestUnreadableFile checks that a configuration file which cannot be read is an error, because it
+// may have had an endpoint. It is no error if the environment has the keys and the endpoint.
 func TestUnreadableFile(t *testing.T) {
 	setUp(t, "", "[vault]\n"+keys, "AWS_CONFIG_FILE="+t.TempDir(), "AWS_ACCESS_KEY_ID=a", "AWS_SECRET_ACCESS_KEY=b")
 	for _, name := range []string{"vault", ""} {
@@ -144,6 +152,8 @@ func TestUnreadableFile(t *testing.T) {
 	}
 }
 
+// TestCutSecretIsExplained checks that a wrong signature gets a hint if the secret key is followed
+// by a comment. The hint names the line, but not the secret.
 func TestCutSecretIsExplained(t *testing.T) {
 	setUp(t, strings.Replace(usual, "hush", "hush #hush", 1), "")
 	p, err := Load(t.Context(), "vault")
@@ -157,6 +167,8 @@ func TestCutSecretIsExplained(t *testing.T) {
 	}
 }
 
+// TestCABundle checks that a private CA is trusted, whether the profile or AWS_CA_BUNDLE names it.
+// The server's 404 shows that the TLS handshake has succeeded.
 func TestCABundle(t *testing.T) {
 	s := httptest.NewTLSServer(http.NotFoundHandler())
 	defer s.Close()
@@ -183,6 +195,7 @@ func TestCABundle(t *testing.T) {
 	}
 }
 
+// TestEndlessFiles checks that each file that the SDK would read has a size limit.
 func TestEndlessFiles(t *testing.T) {
 	for _, variables := range []string{"AWS_CONFIG_FILE=/dev/zero", "AWS_SHARED_CREDENTIALS_FILE=/dev/zero",
 		"AWS_CA_BUNDLE=/dev/zero", "AWS_WEB_IDENTITY_TOKEN_FILE=/dev/zero AWS_ROLE_ARN=role"} {
@@ -197,6 +210,7 @@ func TestEndlessFiles(t *testing.T) {
 	}
 }
 
+// TestEndlessValue checks that a value which continues over very many lines is refused.
 func TestEndlessValue(t *testing.T) {
 	setUp(t, usual+strings.Repeat(" more\n", 500_000), "")
 	if _, err := Load(t.Context(), "vault"); err == nil || !strings.Contains(err.Error(), "1000 indented lines") {
