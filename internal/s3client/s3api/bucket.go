@@ -70,6 +70,7 @@ func (c *Client) DeleteBucketPolicy(ctx context.Context, bucket string) error {
 func (c *Client) GetBucketReplication(ctx context.Context, bucket string) (Replication, error) {
 	var out Replication
 	q := bucketRequest("GetBucketReplication", http.MethodGet, bucket).with("replication")
+	// This header asks ostor's gateway for the endpoints of destinations on other servers.
 	q.header.Set(replication.ServersHeader, "true")
 	got, err := c.send(ctx, q)
 	if err != nil {

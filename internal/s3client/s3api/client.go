@@ -68,6 +68,8 @@ func (c *Client) call(ctx context.Context, q *request, out any) error {
 	return q.decode(got, out)
 }
 
+// decode decodes the document of a reply into out, which may be nil. It returns an [*Error] for an
+// error document.
 func (q *request) decode(got reply, out any) error {
 	// A reply with the status 200 can have an error, because S3 begins the reply to a long
 	// operation before it knows the result.
@@ -77,9 +79,9 @@ func (q *request) decode(got reply, out any) error {
 	if out == nil {
 		return nil
 	}
-	// The replies about a multipart upload repeat its key, which may have characters that the
+	// The replies about a multipart upload repeat its key, which may have characters that the XML
 	// decoder refuses. Escape these characters. Callers read only ids and ETags from such replies,
-	// so nobody has to undo that.
+	// so the escaping need not be undone.
 	isMultipart := q.query.Has("uploads") || q.query.Has("uploadId")
 	if q.key != nil && isMultipart {
 		got.body = s3client.Disguised(got.body)
@@ -105,8 +107,8 @@ func (c *Client) send(ctx context.Context, q *request) (reply, error) {
 	if _, err := body.ReadFrom(response.Body); err != nil {
 		return reply{}, fmt.Errorf("%s: read the reply: %w", q.operation, err)
 	}
-	// Check the context, because a handler in this process may drop a cancelled request. Its reply
-	// would then look like an empty 200.
+	// Check the context, because Send may call a handler in this process, which may drop a
+	// cancelled request. Its reply would then look like an empty 200.
 	if err := ctx.Err(); err != nil {
 		return reply{}, fmt.Errorf("%s: %w", q.operation, err)
 	}
@@ -155,8 +157,8 @@ func (c *Client) sign(ctx context.Context, q *request) (*http.Request, error) {
 	return r, s3client.Sign(r, c.Keys, hex.EncodeToString(sum[:]), c.region(), time.Now())
 }
 
-// namedInQuery are the operations that send their name as x-id. The gateway uses it to refuse a
-// request that a missing parameter has turned into another operation.
+// namedInQuery are the operations that send their name in the query parameter x-id. With it the
+// gateway can refuse a request that would be another operation because a parameter is missing.
 var namedInQuery = []string{"AbortMultipartUpload", "CopyObject", "DeleteObject", "GetObject", "ListBuckets",
 	"ListParts", "PutObject", "UploadPart", "UploadPartCopy"}
 

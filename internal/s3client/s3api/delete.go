@@ -28,7 +28,8 @@ type Undeleted struct {
 	Code, Message string
 }
 
-// DeleteObjects deletes up to 1,000 objects or versions of a bucket.
+// DeleteObjects deletes up to 1,000 objects or versions of a bucket, and returns those that the
+// server has refused to delete.
 //
 // A key may have characters that XML cannot express. The encoder would replace them, and so name
 // another object. Each such key gets a request of its own, which has the key in its path.
@@ -68,6 +69,8 @@ func fitsXML(text string) bool {
 	})
 }
 
+// deleteBatch sends one DeleteObjects request, and returns the objects that were not deleted. With
+// Quiet, the reply lists only these.
 func (c *Client) deleteBatch(ctx context.Context, bucket string, objects []Object) ([]Undeleted, error) {
 	in := struct {
 		Objects []Object `xml:"Object"`

@@ -7,7 +7,8 @@ import (
 )
 
 // Denial is the kind of an AccessDenied. S3 has this one code for all refusals, and only the
-// message, in Amazon's words, tells them apart. No other file interprets these messages.
+// message, in Amazon's words, tells them apart. All code that interprets these messages is in this
+// file.
 type Denial int
 
 // These are the kinds of denials.

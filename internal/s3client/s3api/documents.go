@@ -82,7 +82,7 @@ type FilterRule struct{ Name, Value string }
 type Replication struct {
 	Role  string
 	Rules []ReplicationRule `xml:"Rule"`
-	// Servers has the endpoints of the destinations on other servers, by bucket.
+	// Servers maps each destination bucket on another server to the endpoint of that server.
 	// GetBucketReplication fills it, and PutBucketReplication ignores it.
 	Servers url.Values `xml:"-"`
 }

@@ -15,8 +15,8 @@ type Error struct {
 	RequestID string
 
 	Status int
-	// A reply to HEAD has no document. Then the status gives the code and the message, such as
-	// "NotFound" and "Not Found".
+	// Code and Message come from the error document. A reply to HEAD has none, so they are made
+	// from the status, such as "NotFound" and "Not Found".
 	Code, Message string
 }
 

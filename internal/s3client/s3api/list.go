@@ -27,18 +27,20 @@ type BucketPage struct {
 	Next string `xml:"ContinuationToken"` // "" on the last page
 }
 
-// ListBuckets lists the buckets that begin with a prefix.
+// ListBuckets lists the buckets that begin with a prefix. token is "" for the first page, and
+// otherwise the field Next of the previous page.
 func (c *Client) ListBuckets(ctx context.Context, prefix, token string, limit int) (BucketPage, error) {
 	var page BucketPage
 	query := Params("prefix", prefix, "continuation-token", token, "max-buckets", strconv.Itoa(limit))
-	err := c.Get(ctx, "ListBuckets", "", query, &page)
+	const noBucket = ""
+	err := c.Get(ctx, "ListBuckets", noBucket, query, &page)
 	return page, err
 }
 
 // KeyRange selects a page of keys.
 type KeyRange struct {
 	Prefix       string
-	After, Token string // the page begins after this key, or at this token if both are set
+	After, Token string // the page begins after the key After; if Token is set, it counts instead
 	Limit        int
 }
 
@@ -54,7 +56,7 @@ func (c *Client) ListObjects(ctx context.Context, bucket string, r KeyRange) (Ke
 	var page KeyPage
 	query := Params("list-type", "2", "encoding-type", "url", "start-after", r.After, "continuation-token", r.Token,
 		"max-keys", strconv.Itoa(r.Limit))
-	query.Set("prefix", r.Prefix)
+	query.Set("prefix", r.Prefix) // also an empty prefix, which Params would leave out
 	err := c.Get(ctx, "ListObjectsV2", bucket, query, &page)
 	return page, err
 }
@@ -100,8 +102,8 @@ type UploadPage struct {
 	NextID      string    `xml:"NextUploadIdMarker"`
 }
 
-// ListMultipartUploads lists the uploads in after's bucket that follow the upload after. For the
-// first page, set only after.Bucket.
+// ListMultipartUploads returns a page of the unfinished uploads in the bucket after.Bucket. The
+// page begins behind the upload with after.Key and after.ID. For the first page, leave both empty.
 func (c *Client) ListMultipartUploads(ctx context.Context, after Upload, limit int) (UploadPage, error) {
 	var page UploadPage
 	query := Params("encoding-type", "url", "key-marker", after.Key, "upload-id-marker", after.ID,

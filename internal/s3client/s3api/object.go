@@ -64,8 +64,8 @@ func (c *Client) PutObject(ctx context.Context, o Object, content []byte, h http
 	return c.call(ctx, q, nil)
 }
 
-// confirmation is the result of a write that can fail after the status 200. Decoding it makes sure
-// that a reply which has broken off does not count as a success.
+// confirmation is the reply to a write that can still fail after the status 200. Callers decode it
+// only to make sure that a reply which has broken off does not count as a success.
 type confirmation struct{ ETag string }
 
 // CopyObject copies an object of up to 5 GiB.

@@ -47,7 +47,8 @@ func (c *Client) presign(ctx context.Context, q *request, lasts time.Duration) (
 	}
 	keys := aws.Credentials{AccessKeyID: c.Keys.AccessKey, SecretAccessKey: c.Keys.SecretKey,
 		SessionToken: c.Keys.SessionToken}
-	signer := v4.NewSigner(func(o *v4.SignerOptions) { o.DisableURIPathEscaping = true }) // S3 escapes once
+	// Unlike other services, S3 does not escape the path a second time for the signature.
+	signer := v4.NewSigner(func(o *v4.SignerOptions) { o.DisableURIPathEscaping = true })
 	signed, _, err := signer.PresignHTTP(ctx, keys, r, s3.UnsignedPayload, "s3", c.region(), time.Now())
 	return signed, err
 }

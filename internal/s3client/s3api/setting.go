@@ -79,6 +79,7 @@ func (s Setting[T]) Put(ctx context.Context, document T) error {
 
 // Delete removes the setting.
 func (s Setting[T]) Delete(ctx context.Context) error {
+	// The name of the operation lacks the suffix, as in DeleteBucketLifecycle.
 	operation := "Delete" + strings.TrimSuffix(s.name, "Configuration")
 	return s.client.call(ctx, bucketRequest(operation, http.MethodDelete, s.bucket).with(s.subresource), nil)
 }
