@@ -18,7 +18,8 @@ import (
 type aliases map[string]*types.TypeName
 
 // findAliases returns the types that a release defines and that are aliases today. It covers only
-// the types that other modules can reach.
+// the types that other modules can reach: those in importable packages, and the internal ones in
+// exposed.
 func findAliases(old, today module, exposed map[string]typeNames) aliases {
 	found := aliases{}
 	for path, p := range old {
@@ -59,7 +60,7 @@ func (a aliases) asReleased(text, inPackage string) string {
 }
 
 // changes returns the incompatible changes of a package's aliased types, in the style of apidiff's
-// messages.
+// messages. moved maps the old paths of internal packages to today's.
 func (a aliases) changes(old, today *types.Package, moved map[string]string) (changes []string) {
 	for _, was := range a {
 		if was.Pkg() != old {
@@ -69,6 +70,8 @@ func (a aliases) changes(old, today *types.Package, moved map[string]string) (ch
 		if types.Comparable(was.Type()) && !types.Comparable(is) {
 			changes = append(changes, was.Name()+": old is comparable, new is not")
 		}
+		// Describe each field and method as changed, and drop the message if both types are the
+		// same.
 		members := membersOf(is)
 		for name, form := range membersOf(was.Type()) {
 			now, exists := members[name]
@@ -96,8 +99,9 @@ func (a aliases) changes(old, today *types.Package, moved map[string]string) (ch
 	return changes
 }
 
-// membersOf maps the selector of each exported field and method, such as ".Name", to its type. For
-// a type that is not a struct, the empty selector maps to the underlying type.
+// membersOf maps the selector of each exported field and method, such as ".Name", to its type. The
+// methods of *T appear once more, with the suffix " of a pointer". For a type that is not a struct,
+// the empty selector maps to the underlying type.
 func membersOf(t types.Type) map[string]string {
 	members := map[string]string{}
 	if s, isStruct := t.Underlying().(*types.Struct); isStruct {

@@ -10,6 +10,7 @@ type exceptions struct {
 	moved    map[string]string // maps the old path of an internal package with exposed types to today's path
 }
 
+// meant has the differences from the releases that are intended.
 var meant = exceptions{
 	packages: map[string]string{},
 	changes: map[string]string{

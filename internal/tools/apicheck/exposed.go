@@ -52,6 +52,7 @@ type walk struct {
 	seen   map[types.Type]bool
 }
 
+// visit records all named types of the module that a program with a value of type t can reach.
 func (w *walk) visit(t types.Type) {
 	t = types.Unalias(t)
 	if w.seen[t] {
@@ -97,6 +98,8 @@ func (w *walk) visit(t types.Type) {
 	}
 }
 
+// visitDefinition records a named type of the module, and visits its underlying type and its
+// methods. It skips types of other modules.
 func (w *walk) visitDefinition(t *types.Named) {
 	p := t.Obj().Pkg()
 	if p == nil || w.module[p.Path()] == nil {

@@ -4,8 +4,8 @@
 //
 //	apicheck VERSION=DIR...
 //
-// DIR has the source of a release. Types come from the compiler, so Go's cache keeps the side of a
-// release, and shares the work with the builds of the programs.
+// DIR has the source of a release. The types come from the compiler's output, so Go's build cache
+// spares the work for a release that was checked before, and for today's packages after a build.
 package main
 
 import (
@@ -60,6 +60,7 @@ type module map[string]*types.Package
 
 // load returns the module in a directory.
 func load(dir string) (module, error) {
+	// List the packages first, and then load the types of all but the main packages.
 	all, err := packages.Load(&packages.Config{Dir: dir, Mode: packages.NeedName | packages.NeedFiles}, "./...")
 	if err != nil {
 		return nil, err
@@ -94,7 +95,7 @@ func importable(path string) bool { return !slices.Contains(strings.Split(path, 
 // change, each new importable package, and each exception that is not needed.
 func check(today module, releases map[string]module, meant exceptions) (problems []string) {
 	released := map[string]bool{}
-	needless := maps.Clone(meant.changes)
+	needless := maps.Clone(meant.changes) // the exceptions that no release has needed so far
 	for _, version := range slices.Sorted(maps.Keys(releases)) {
 		for path := range releases[version] {
 			released[path] = true
@@ -107,6 +108,8 @@ func check(today module, releases map[string]module, meant exceptions) (problems
 			}
 		}
 	}
+
+	// Report new public packages, and exceptions that are out of date.
 	for _, path := range slices.Sorted(maps.Keys(today)) {
 		if importable(path) && !released[path] && meant.packages[path] == "" {
 			problems = append(problems, fmt.Sprintf("%s is a new package that other modules can import: move it "+
@@ -135,6 +138,7 @@ func incompatible(old, today module, moved map[string]string) (changes []string)
 		}
 		switch {
 		case !importable(path) && len(exposed[path]) == 0:
+			// No other module can reach anything in this package.
 		case now == nil:
 			changes = append(changes, path+": package removed")
 		default:

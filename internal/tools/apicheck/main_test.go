@@ -33,10 +33,12 @@ func Run() {}
 
 func (m module) Import(path string) (*types.Package, error) { return m[path], nil }
 
+// compile type-checks a test module. In source, each package clause has the package's whole path.
 func compile(t *testing.T, source string) module {
 	t.Helper()
 	m := module{}
 	files := token.NewFileSet()
+	// The file's own package clause gets only the last element of the path.
 	for _, text := range strings.Split(source, "\npackage ")[1:] {
 		path, _, _ := strings.Cut(text, "\n")
 		f, err := parser.ParseFile(files, path, "package "+text[strings.LastIndex(path, "/")+1:], 0)
