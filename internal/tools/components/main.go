@@ -68,8 +68,9 @@ func write(program, version, sbom, licences string) error {
 	bom.Metadata = &cyclonedx.Metadata{Component: &cyclonedx.Component{BOMRef: "ostor", Name: "ostor", Version: version,
 		Type: cyclonedx.ComponentTypeApplication, Licenses: named("Apache-2.0")}}
 	var list []cyclonedx.Component
-	// Many modules have the same text, which is written only once. first maps a text to the first
-	// module that has it.
+
+	// Add each module to both documents. Many modules have the same licence text, which is written
+	// only once: first maps a text to the first module that has it.
 	first := map[string]string{}
 	for _, c := range all {
 		fmt.Fprintf(text, "\n\n==== %s %s (%s)\n\n", c.Path, c.Version, strings.Join(c.licences, ", "))
@@ -82,6 +83,8 @@ func write(program, version, sbom, licences string) error {
 		url := "pkg:golang/" + c.Path + "@" + c.Version
 		entry := cyclonedx.Component{BOMRef: url, PackageURL: url, Name: c.Path, Version: c.Version,
 			Type: cyclonedx.ComponentTypeLibrary, Licenses: named(c.licences...)}
+		// The module's hash from go.sum is "h1:" and a SHA-256 in base64. The standard library has
+		// none.
 		if sum, err := base64.StdEncoding.DecodeString(strings.TrimPrefix(c.Sum, "h1:")); err == nil && len(sum) > 0 {
 			entry.Hashes = &[]cyclonedx.Hash{{Algorithm: cyclonedx.HashAlgoSHA256, Value: hex.EncodeToString(sum)}}
 		}
@@ -99,6 +102,7 @@ func write(program, version, sbom, licences string) error {
 	return os.WriteFile(licences, text.Bytes(), 0o644)
 }
 
+// named returns the licences with these SPDX names, in the form of CycloneDX.
 func named(licences ...string) *cyclonedx.Licenses {
 	var list cyclonedx.Licenses
 	for _, id := range licences {
@@ -107,12 +111,16 @@ func named(licences ...string) *cyclonedx.Licenses {
 	return &list
 }
 
-// components returns the modules of a program, and the standard library of Go.
+// components returns the modules of a program and the standard library of Go, each with its
+// licences.
 func components(program string) ([]component, error) {
 	info, err := buildinfo.ReadFile(program)
 	if err != nil {
 		return nil, err
 	}
+
+	// Find the directory of each module: GOROOT for the standard library, and with go list for the
+	// others.
 	root, err := exec.Command("go", "env", "GOROOT").Output()
 	if err != nil {
 		return nil, fmt.Errorf("go env: %w", err)
@@ -148,6 +156,8 @@ var licencePrefixes = []string{"LICENSE", "LICENCE", "COPYING", "NOTICE", "EDL",
 
 // readLicences reads the files in which a module has its licence and its notices.
 func (c *component) readLicences(dir string) error {
+	// dir is empty for a module that is not downloaded. The error then names the directory
+	// "missing".
 	files, err := os.ReadDir(cmp.Or(dir, "missing"))
 	if err != nil {
 		return fmt.Errorf("find the licence of %s: %w", c.Path, err)
