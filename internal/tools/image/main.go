@@ -80,6 +80,8 @@ var minioPrograms = []string{"minio", "docker-entrypoint.sh", "bash", "cat", "cu
 var minioDirs = []string{"bitnami/", "bitnami/minio/", "bitnami/minio/data/", "export/", "minio_data/", "mnt/",
 	"mnt/data/", "storage/"}
 
+// write writes the image to the file out. program and licences are the paths of files that go into
+// the image.
 func (i *image) write(out, program, licences string) error {
 	epoch, err := strconv.ParseInt(os.Getenv("SOURCE_DATE_EPOCH"), 10, 64)
 	if err != nil {
@@ -113,8 +115,9 @@ func (i *image) write(out, program, licences string) error {
 		"schemaVersion": 2, "mediaType": manifestType, "config": config, "layers": layers,
 	}))
 	manifest.Platform = object{"os": "linux", "architecture": i.arch}
-	// Give the index only one name: Podman reads only one from there, and skopeo refuses an index
-	// with several. Docker takes all names from manifest.json.
+
+	// Give index.json only one tag: Podman reads only one from there, and skopeo refuses an index
+	// with several. Docker takes all tags from manifest.json.
 	tag := i.tags[len(i.tags)-1]
 	manifest.Annotations = map[string]string{"org.opencontainers.image.ref.name": tag,
 		"io.containerd.image.name": "docker.io/library/ostor:" + tag}
@@ -179,10 +182,12 @@ func (i *image) files(program, licences string) ([]file, error) {
 	if err != nil {
 		return nil, err
 	}
+
+	// Make the file with the certificate authorities that the program trusts.
 	var roots bytes.Buffer
 	for root := range bundle.Roots() {
-		// Skip a root that counts only for some certificates, because a PEM file cannot express
-		// that.
+		// Skip a root certificate that is trusted only with constraints, because a PEM file cannot
+		// express them.
 		if root.Constraint != nil {
 			continue
 		}
