@@ -44,15 +44,16 @@ func main() {
 	}
 }
 
-// build writes the site into the directory to. It reads all pages before it renders any, because a
-// page shows the titles of others.
+// build writes the site into the directory to. source is the directory of ostor's source. search is
+// that of the search library, and text the one for copies of the Markdown files; each may be "".
+// build reads all pages before it renders any, because a page shows the titles of others.
 func build(source, search, to, text string) error {
 	s := &site{dir: os.DirFS(source), pages: map[string]*page{}, files: map[string]bool{},
 		hasSearch: search != ""}
 	if err := s.read(); err != nil {
 		return err
 	}
-	out := map[string][]byte{}
+	out := map[string][]byte{} // the files of the site, by their paths
 	for _, p := range s.pages {
 		html, err := s.render(p)
 		if err != nil {
@@ -117,8 +118,8 @@ func writeFiles(to string, files map[string][]byte) error {
 	return nil
 }
 
-// addStatic adds style, scripts, icon and the data of the search. The colours come from the web
-// console.
+// addStatic adds the style sheet, the scripts, the icon and the data of the search to out. The
+// colours and the icon come from the web console.
 func (s *site) addStatic(source string, out map[string][]byte) error {
 	entries, err := static.ReadDir("static")
 	if err != nil {
@@ -134,6 +135,7 @@ func (s *site) addStatic(source string, out map[string][]byte) error {
 	if err != nil {
 		return err
 	}
+	// The console's style sheet defines its colours before its first rule for "*".
 	colours, _, found := strings.Cut(string(console), "\n* {")
 	if !found {
 		return errors.New("console/static/console.css has no colours in front of \"* {\"")
@@ -149,7 +151,8 @@ func (s *site) addStatic(source string, out map[string][]byte) error {
 	return err
 }
 
-// address returns where a file of the source is on the site.
+// address returns the path on the site for a file of the source, such as reference/s3.html for
+// docs/reference/s3.md.
 func address(source string) string {
 	if source == "SECURITY.md" { // security.html is taken by docs/security.md
 		return "vulnerabilities.html"

@@ -34,6 +34,7 @@ var markdown = goldmark.New(goldmark.WithExtensions(extension.GFM),
 	goldmark.WithRendererOptions(extension.WithTableCellAlignMethod(extension.TableCellAlignAttribute)),
 	goldmark.WithRendererOptions(renderer.WithNodeRenderers(util.Prioritized(blocks{}, 1))))
 
+// parse parses the Markdown of a page, and collects the anchors of its headings.
 func parse(p *page) {
 	p.ids = map[string]bool{}
 	p.root = markdown.Parser().Parse(text.NewReader(p.text), parser.WithContext(parser.NewContext(
@@ -44,6 +45,8 @@ func parse(p *page) {
 // and on the site.
 type anchors map[string]bool
 
+// Generate implements parser.IDs. It writes a heading in lower case with hyphens and without
+// punctuation, and adds a number if that id is taken.
 func (a anchors) Generate(heading []byte, _ ast.NodeKind) []byte {
 	id := strings.Map(func(r rune) rune {
 		switch {
@@ -78,6 +81,7 @@ func idOf(h *ast.Heading) string {
 
 // render returns the HTML file of a page.
 func (s *site) render(p *page) ([]byte, error) {
+	// Collect the table of contents, and rewrite the links.
 	var contents []heading
 	err := ast.Walk(p.root, func(n ast.Node, entering bool) (ast.WalkStatus, error) {
 		if !entering {
@@ -101,12 +105,15 @@ func (s *site) render(p *page) ([]byte, error) {
 		return nil, err
 	}
 	// Wrap each table in an element that scrolls. Turn empty header cells into plain cells, because
-	// they head nothing.
+	// they are the header of nothing.
 	content := strings.NewReplacer("<table>", `<div class="table" tabindex="0"><table>`, "</table>", "</table></div>",
 		"<th></th>", "<td></td>").Replace(body.String())
 	content = cell.ReplaceAllStringFunc(content, func(text string) string {
 		return hump.ReplaceAllString(text, "$1<wbr>$2")
 	})
+
+	// The template places three parts: the title, the body, and on the start page the text that
+	// follows the cards of the documents.
 	title, content, _ := strings.Cut(content, "</h1>\n")
 	content, rest, _ := strings.Cut(content, "<p>"+cards+"</p>")
 	err = pageTemplate.Execute(&out, map[string]any{
@@ -117,15 +124,15 @@ func (s *site) render(p *page) ([]byte, error) {
 	return out.Bytes(), err
 }
 
-// These patterns let long names in table cells, such as those of S3 operations, break between their
-// words. That keeps columns narrow.
+// cell matches the text at the start of a table cell, and hump the boundary between two words in a
+// name such as GetObject. Long names may break there, which keeps columns narrow.
 var (
 	cell = regexp.MustCompile(`<td>[^<]*`)
 	hump = regexp.MustCompile(`([a-z])([A-Z])`)
 )
 
 // rewrite changes the destination of a link or picture from a file of the source to its address on
-// the site. It notes a problem if the anchor does not exist.
+// the site. It adds an error to s.problems if the anchor does not exist.
 func (s *site) rewrite(p *page, n ast.Node) {
 	file, anchor := p.target(n)
 	if file == "" {
@@ -173,6 +180,8 @@ func (blocks) RegisterFuncs(r renderer.NodeRendererFuncRegisterer) {
 	r.Register(ast.KindFencedCodeBlock, writeCode)
 }
 
+// writeHeading writes the tag that opens or closes a heading. All headings but the title end with a
+// link to themselves.
 func writeHeading(w util.BufWriter, _ []byte, n ast.Node, entering bool) (ast.WalkStatus, error) {
 	h := n.(*ast.Heading)
 	id := template.HTMLEscapeString(idOf(h))
@@ -227,26 +236,28 @@ func writeCode(w util.BufWriter, source []byte, n ast.Node, entering bool) (ast.
 	return ast.WalkSkipChildren, nil
 }
 
-// writeSession writes a shell session, in which prompts, commands and output each have their class.
+// writeSession writes a shell session as HTML, with one CSS class each for prompts, commands and
+// output.
 func writeSession(w util.BufWriter, code string) {
 	continued := false // the previous line of a command ends with a backslash
 	end := ""          // inside a here-document, the line that ends it
 	for line := range strings.Lines(code) {
-		sign := ""
+		promptText := ""
 		if end == "" {
-			sign = prompt.FindString(line)
+			promptText = prompt.FindString(line)
 		}
-		command := template.HTMLEscapeString(line[len(sign):])
+		command := template.HTMLEscapeString(line[len(promptText):])
 		switch {
-		case sign != "":
-			fmt.Fprintf(w, `<span class="prompt">%s</span><span class="command">%s</span>`, sign, command)
+		case promptText != "":
+			fmt.Fprintf(w, `<span class="prompt">%s</span><span class="command">%s</span>`, promptText, command)
 		case continued || end != "":
 			fmt.Fprintf(w, `<span class="command">%s</span>`, command)
 		default:
 			fmt.Fprintf(w, `<span class="printed">%s</span>`, command)
 		}
 
-		isCommandLine := sign != "" || continued
+		// Find out whether the next line still belongs to this command.
+		isCommandLine := promptText != "" || continued
 		if file := hereDocument.FindStringSubmatch(line); isCommandLine && file != nil {
 			end = file[1] + "\n"
 		} else if line == end {

@@ -41,7 +41,7 @@ type page struct {
 	Group       string
 	About       string // what the table in README.md says about the page
 	listed      bool   // the page is in the navigation
-	Part        bool   // the page is a part of the page above it in the navigation
+	Part        bool   // the navigation shows the page as a part of an earlier one
 	Previous    *page
 	Next        *page
 	Above       *page // for a page outside the navigation, the README.md that lists it
@@ -99,6 +99,8 @@ func (s *site) add(source string) error {
 	if h, ok := p.root.FirstChild().(*ast.Heading); ok {
 		p.Title = plain(h, text)
 	}
+
+	// Follow each link and picture. A colon in the destination means another site.
 	return ast.Walk(p.root, func(n ast.Node, entering bool) (ast.WalkStatus, error) {
 		if !entering {
 			return ast.WalkContinue, nil
@@ -128,7 +130,8 @@ func (s *site) add(source string) error {
 	})
 }
 
-// content returns the text of a page. A directory without README.md gets a list of its pages.
+// content returns the text of a page. For a README.md that does not exist, it makes one, with a
+// list of the pages in its directory.
 func (s *site) content(source string) ([]byte, error) {
 	text, err := fs.ReadFile(s.dir, source)
 	if !errors.Is(err, fs.ErrNotExist) || path.Base(source) != "README.md" {
@@ -152,8 +155,8 @@ func (s *site) content(source string) ([]byte, error) {
 	return []byte(list), nil
 }
 
-// cards is the placeholder that replaces the table of documents on the start page. The site shows
-// cards there.
+// cards is the text that temporarily replaces the table of documents on the start page.
+// [site.render] puts a card for each document in its place.
 const cards = "{documents}"
 
 // readNavigation builds the navigation from the table of documents in README.md. A row in bold
@@ -172,6 +175,7 @@ func (s *site) readNavigation(start *page) error {
 				s.readRow(start, row)
 			}
 		}
+		// If this table had groups, it is the table of documents. Mark its place for the cards.
 		if len(s.groups) > 0 {
 			here := ast.NewParagraph()
 			here.AppendChild(here, ast.NewString([]byte(cards)))
@@ -182,6 +186,8 @@ func (s *site) readNavigation(start *page) error {
 	return errors.New("README.md has no table of documents with groups in bold")
 }
 
+// readRow adds the pages that a row of the table of documents links to, to the last group. A page
+// in the first column gets the row's last cell as its description.
 func (s *site) readRow(start *page, row ast.Node) {
 	g := &s.groups[len(s.groups)-1]
 	_ = ast.Walk(row, func(n ast.Node, entering bool) (ast.WalkStatus, error) {
@@ -199,10 +205,12 @@ func (s *site) readRow(start *page, row ast.Node) {
 	})
 }
 
-// chain connects each page with the previous and the next one: in the navigation, or in the list of
-// its directory.
+// chain connects each page with the previous and the next one: in the navigation, or among the
+// pages that the README.md of its directory links to. It adds an error to s.problems for a page of
+// docs that is in neither.
 func (s *site) chain() {
-	// orders has the pages of each list, by the page with that list. The key nil is the navigation.
+	// orders has the sequences of pages, by the README.md that lists them. The key nil has the
+	// navigation.
 	orders := map[*page][]*page{nil: {s.pages["README.md"]}}
 	for _, g := range s.groups {
 		orders[nil] = append(orders[nil], g.Pages...)
@@ -264,7 +272,7 @@ func (p *page) target(n ast.Node) (file, anchor string) {
 	return file, anchor
 }
 
-// link returns the address of another file, seen from this page.
+// link returns the relative URL that leads from this page to the path out on the site.
 func (p *page) link(out string) string {
 	return strings.Repeat("../", strings.Count(p.out, "/")) + out
 }
@@ -274,7 +282,7 @@ func plain(n ast.Node, source []byte) string {
 	var b bytes.Buffer
 	_ = ast.Walk(n, func(n ast.Node, entering bool) (ast.WalkStatus, error) {
 		if !entering {
-			if n.Type() == ast.TypeBlock {
+			if n.Type() == ast.TypeBlock { // keep the words of two blocks apart
 				b.WriteByte(' ')
 			}
 			return ast.WalkContinue, nil

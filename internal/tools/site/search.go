@@ -38,6 +38,9 @@ func (s *site) searchData() ([]byte, error) {
 		case p.Group == s.groups[len(s.groups)-1].Name:
 			weight = 0.6
 		}
+
+		// Each heading down to level 3 begins a section. Other blocks add to the last section's
+		// text or code.
 		for n := p.root.FirstChild(); n != nil; n = n.NextSibling() {
 			h, ok := n.(*ast.Heading)
 			if ok && h.Level <= 3 {
