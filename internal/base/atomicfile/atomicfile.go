@@ -41,6 +41,8 @@ func Replace(name string, data []byte, mode fs.FileMode) error {
 // temporary file.
 const replaceTries = 100
 
+// replace is Replace with functions that fill and rename the temporary file, so that tests can make
+// a rename fail. It starts over if a concurrent call has removed its temporary file.
 func replace(name string, fill func(*os.File) error, rename func(from, to string) error) (err error) {
 	for range replaceTries {
 		err = write(name, hidden, fill, func(from, to string) error { return supersede(from, to, rename) })
@@ -60,6 +62,8 @@ var errCancelled = errors.New("another process keeps replacing the file")
 // with such names. A late rename then fails, because its source is gone.
 func supersede(from, to string, rename func(from, to string) error) error {
 	dir := filepath.Dir(to)
+
+	// Cancel the earlier renames by removing their sources.
 	stem := fmt.Sprintf("%s%.*s.ready-", hidden, maxStem, filepath.Base(to))
 	entries, err := os.ReadDir(dir)
 	if err != nil {
@@ -73,6 +77,8 @@ func supersede(from, to string, rename func(from, to string) error) error {
 			return err
 		}
 	}
+
+	// Rename in two steps. The ".ready-" name keeps the random number of the temporary file.
 	number := from[strings.LastIndexByte(from, '-')+1:]
 	ready := filepath.Join(dir, stem+number)
 	if err := rename(from, ready); err != nil {
@@ -83,7 +89,8 @@ func supersede(from, to string, rename func(from, to string) error) error {
 		return fmt.Errorf("%w: %w", errCancelled, err)
 	}
 	if err != nil {
-		_ = os.Remove(ready) // if this fails, the next call removes the file
+		// If the removal fails, the next call of supersede removes the file.
+		_ = os.Remove(ready)
 	}
 	return err
 }
@@ -103,7 +110,8 @@ func Create(name string, data []byte) error {
 // Stream is like Create for content of any size, which fill writes. The file is owned by the user
 // of the process, even if that is root.
 func Stream(name string, fill func(io.Writer) error) error {
-	return write(name, "", func(f *os.File) error { return fill(f) }, os.Link)
+	const visible = "" // the name of the temporary file gets no prefix
+	return write(name, visible, func(f *os.File) error { return fill(f) }, os.Link)
 }
 
 // content returns a fill function for write that stores data, and sets the file's mode and owner.

@@ -13,6 +13,8 @@ import (
 	"time"
 )
 
+// TestWholeOrNothing writes one file in several ways, of which some fail. After each step, the file
+// must have the content of the last successful write, and no temporary file may remain.
 func TestWholeOrNothing(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -24,7 +26,7 @@ func TestWholeOrNothing(t *testing.T) {
 	for i, step := range []struct {
 		do      func() error
 		err     error
-		content string // "" = there is no file
+		content string // the expected content, or "" if the file must not exist
 		mode    fs.FileMode
 	}{
 		{func() error { return Stream(name, half) }, io.ErrUnexpectedEOF, "", 0},
@@ -38,7 +40,8 @@ func TestWholeOrNothing(t *testing.T) {
 		}
 		content, _ := os.ReadFile(name)
 		files, _ := os.ReadDir(dir)
-		if string(content) != step.content || len(files) != min(1, len(content)) {
+		wantFiles := min(1, len(content)) // only the file itself, if it exists
+		if string(content) != step.content || len(files) != wantFiles {
 			t.Fatalf("step %d: the file has %q, and the directory %v", i, content, files)
 		}
 		if info, err := os.Stat(name); err == nil && info.Mode() != step.mode {
@@ -47,6 +50,8 @@ func TestWholeOrNothing(t *testing.T) {
 	}
 }
 
+// TestLongestName checks that the name of the temporary file is not too long when the target's name
+// is as long as possible, in characters of one byte and of four bytes.
 func TestLongestName(t *testing.T) {
 	t.Parallel()
 	for _, name := range []string{strings.Repeat("a", 255), strings.Repeat("\U0001F4E6", 63)} {
@@ -56,6 +61,8 @@ func TestLongestName(t *testing.T) {
 	}
 }
 
+// TestAbandonedFiles checks that Replace removes a leftover temporary file only if it belongs to
+// the same target, has a number at the end of its name, and is more than a day old.
 func TestAbandonedFiles(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -92,6 +99,7 @@ func TestFailedRenameLandsLate(t *testing.T) {
 		saved := filepath.Join(t.TempDir(), "saved")
 		var source, target string
 		calls := 0
+		// The first or the second rename fails. A hard link saves its source for later.
 		err := replace(name, content([]byte("old"), 0o600), func(from, to string) error {
 			calls++
 			if calls <= failing {
