@@ -38,6 +38,7 @@ func (c *Cache[K, V]) Get(ctx context.Context, key K, read func() (V, error)) (n
 	for {
 		r, isNew := c.entry(key)
 		if isNew {
+			// This caller is the first, and reads for all who want the key.
 			r.value, r.err = read()
 			keep := r.err == nil || (c.Lasts != nil && c.Lasts(r.err))
 			if !keep {
@@ -47,6 +48,8 @@ func (c *Cache[K, V]) Get(ctx context.Context, key K, read func() (V, error)) (n
 			close(r.done)
 			return r.value, r.err
 		}
+
+		// Another caller reads, or has read. Use its result, unless that caller gave up.
 		select {
 		case <-r.done:
 		case <-ctx.Done():

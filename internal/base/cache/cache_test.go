@@ -7,6 +7,8 @@ import (
 	"testing/synctest"
 )
 
+// TestWhatIsKept asks for one key twice. A value or a lasting error must be read only once, and any
+// other error both times.
 func TestWhatIsKept(t *testing.T) {
 	t.Parallel()
 	damaged := errors.New("damaged")
@@ -57,7 +59,9 @@ func TestCallersKeepTheirContexts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := Cache[int, int]{Limit: 1}
 		reads := 0
+		// Each read blocks until the test sends its outcome on answer.
 		answer := make(chan error)
+		// begin starts a caller, and returns its cancel function and a channel for its error.
 		begin := func() (context.CancelFunc, <-chan error) {
 			ctx, cancel := context.WithCancel(t.Context())
 			ended := make(chan error, 1)
@@ -75,10 +79,13 @@ func TestCallersKeepTheirContexts(t *testing.T) {
 		cancelHasty, hasty := begin()
 		_, waiter := begin()
 
+		// A caller that only waits can give up at once.
 		cancelHasty()
 		if err := <-hasty; !errors.Is(err, context.Canceled) || reads != 1 {
 			t.Errorf("a caller that waited got %v after %d reads", err, reads)
 		}
+
+		// The caller that reads gives up, so the remaining caller starts a second read.
 		cancelReader()
 		answer <- context.Canceled
 		if err := <-reader; !errors.Is(err, context.Canceled) {
