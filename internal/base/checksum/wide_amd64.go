@@ -25,12 +25,15 @@ func updateWide(crc uint32, b []byte) (_ uint32, rest []byte) {
 	if len(b) < minWideBytes || !hasWide {
 		return crc, b
 	}
-	n := len(b) &^ (foldBytes - 1)
+	n := len(b) &^ (foldBytes - 1) // rounded down to a multiple of foldBytes
+
+	// fold works on the CRC register, which holds the checksum with all bits inverted.
 	return ^fold(^crc, b[:n], &foldFactors), b[n:]
 }
 
 // powerOfX returns x^n modulo the polynomial, in the bit order of a carry-less multiplication.
 func powerOfX(n int) uint64 {
+	// The bits are in reverse order, so the highest bit stands for x^0. Each round multiplies by x.
 	r := uint32(1) << 31
 	for range n {
 		r = (r >> 1) ^ ((r & 1) * crc32.Castagnoli)

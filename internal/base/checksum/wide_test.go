@@ -18,7 +18,7 @@ func TestLongInputs(t *testing.T) {
 	for _, around := range []int{300, 16 << 10, 64 << 10, 1 << 20} {
 		for n := around - 300; n < around+300; n++ {
 			crc := uint32(source.Uint64())
-			b := data[n%67:][:n]
+			b := data[n%67:][:n] // the varying offset changes the alignment
 			if got, want := Update(crc, b), crc32.Update(crc, castagnoli, b); got != want {
 				t.Fatalf("%d bytes after %08x: got %08x, want %08x", n, crc, got, want)
 			}
@@ -26,6 +26,8 @@ func TestLongInputs(t *testing.T) {
 	}
 }
 
+// TestChunks compares AppendChunks with the standard library, for inputs of up to nine whole chunks
+// and a partial one. A byte that is already in the destination must stay.
 func TestChunks(t *testing.T) {
 	data := make([]byte, 10*ChunkBytes)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(data)
