@@ -26,12 +26,12 @@ type asides struct {
 	permits int
 	bytes   int64
 	tenants map[Sender]*asideTenant
-	surge   time.Time // when a request that was set aside last woke up or left
+	surge   time.Time // when a request that was set aside last woke up or stopped being aside
 }
 
 // asideTenant counts the permits of one tenant that are set aside.
 type asideTenant struct {
-	of      Sender
+	of      Sender // the tenant, as the key in asides.tenants
 	permits int
 	bytes   int64
 
@@ -44,7 +44,7 @@ type asideTenant struct {
 type aside struct {
 	tenant *asideTenant
 	bytes  int64
-	asleep bool // between SetAside and Wake
+	asleep bool // the request still waits for its server: true between SetAside and Wake
 }
 
 // SetAside frees the turn and the memory of a request that begins to wait for a server. bytes is
@@ -58,6 +58,8 @@ func (q *Queue) SetAside(p *Permit, s Sender, bytes int64) bool {
 		return false
 	}
 	if p.aside == nil {
+		// Move the request's reservations to the allowance for requests that are set aside. The
+		// caller's figure replaces the flat requestBytes that Enter has reserved.
 		bytes += p.bytes - requestBytes
 		if !q.fitsAside(s.tenant(), bytes) {
 			return false
@@ -102,11 +104,14 @@ func (q *Queue) Aside() (permits int, bytes int64) {
 func (p *Permit) Await(ctx context.Context, bytes int64, stop <-chan struct{}) error {
 	q := p.queue
 	q.mu.Lock()
-	first := p.aside.tenant.first
+	tenantLock := p.aside.tenant.first
 	q.mu.Unlock()
+
+	// Only one request of a tenant polls for memory at a time. The lock is a channel, so that the
+	// wait for it can be cancelled.
 	select {
-	case first <- struct{}{}:
-		defer func() { <-first }()
+	case tenantLock <- struct{}{}:
+		defer func() { <-tenantLock }()
 	case <-ctx.Done():
 		return ErrBusy
 	case <-stop:
@@ -149,8 +154,8 @@ func (q *Queue) bringBack(p *Permit, more int64) bool {
 	bytes := p.bytes + more
 	own := p.part.parent.bytes + bytes
 	left := q.maxBytes - q.all.bytes - bytes
-	// A tenant may have as much as is left. If it doubles its memory, it has 2*own, and left-own
-	// remains.
+	// A tenant may have as much memory as remains free. If it doubled its memory, it would have
+	// 2*own, and left-own would remain free. So it could double if 2*own <= left-own.
 	couldDouble := 3*own <= left
 	if !couldDouble || !q.fitsBoth(more) {
 		return false
@@ -176,7 +181,9 @@ func (q *Queue) fitsAside(tenant Sender, bytes int64) bool {
 // one and a half times the main allowance.
 func (q *Queue) fitsBoth(bytes int64) bool {
 	total := q.all.bytes + q.aside.bytes + bytes
-	return total-q.maxBytes <= q.maxBytes/2 // a sum on the right would overflow for NewFixed
+	// maxBytes is subtracted on the left, because adding it on the right would overflow in a queue
+	// from NewFixed.
+	return total-q.maxBytes <= q.maxBytes/2
 }
 
 // overdue reports whether a request has waited in the queue for too long. If the whole process was
@@ -187,10 +194,13 @@ func (q *Queue) overdue(w *waiter, now time.Time) bool {
 	if waited > surgeTimeout {
 		return true
 	}
+
+	// The shorter timeout applies only if no requests that were set aside have woken up lately.
 	surgeIsOver := now.Sub(q.aside.surge) > queueTimeout
 	return waited > queueTimeout && surgeIsOver
 }
 
+// add counts a permit that has been set aside, both in total and for its tenant.
 func (all *asides) add(a *aside, tenant Sender) {
 	t := all.tenants[tenant]
 	if t == nil {
@@ -207,12 +217,15 @@ func (all *asides) add(a *aside, tenant Sender) {
 	all.bytes += a.bytes
 }
 
+// grow adds bytes to the memory of a permit that is set aside, of its tenant, and of the total.
 func (all *asides) grow(a *aside, bytes int64) {
 	a.bytes += bytes
 	a.tenant.bytes += bytes
 	all.bytes += bytes
 }
 
+// remove stops counting a permit as set aside, and forgets its tenant if that has no other such
+// permit. It also records the time, because queued requests get a longer timeout for a while.
 func (all *asides) remove(a *aside) {
 	t := a.tenant
 	t.permits--

@@ -12,9 +12,11 @@ import (
 	"ostor/internal/testkit/testseed"
 )
 
+// asleepBytes is the memory that a request of these tests keeps while it waits for a server.
 const asleepBytes = 40 << 10
 
-// fill sets requests of a user aside until one is refused.
+// fill enters requests of a user and sets them aside, as if they waited for a server, until
+// SetAside refuses one. It returns the permits that are set aside.
 func fill(t *testing.T, q *Queue, user uint64) (all []*Permit) {
 	t.Helper()
 	for {
@@ -38,6 +40,8 @@ func TestAsideTakesNothing(t *testing.T) {
 	t.Parallel()
 	const memory = 256 << 20
 	q := New(4, memory)
+
+	// Two tenants set aside as many requests as they can.
 	first := fill(t, q, 1)
 	second := fill(t, q, 2)
 	if len(first) < 5000 || len(second) < 500 {
@@ -46,11 +50,14 @@ func TestAsideTakesNothing(t *testing.T) {
 	if n, bytes := q.Aside(); n != len(first)+len(second) || bytes != int64(n)*asleepBytes || bytes > memory {
 		t.Errorf("%d are aside, with %d bytes", n, bytes)
 	}
+
+	// The first tenant still gets its half of the main allowance, and a third tenant can enter.
 	var own, other Permit
 	if err := errors.Join(own.Enter(t.Context(), q, Sender{User: 1}, Reads), own.Reserve(memory/2-requestBytes),
 		other.Enter(t.Context(), q, Sender{User: 3}, Reads)); err != nil {
 		t.Error(err)
 	}
+	// More is refused, because of the limit on the sum of both allowances.
 	if other.Reserve(memory/8) == nil {
 		t.Error("both allowances together are above one and a half")
 	}
@@ -71,6 +78,8 @@ func TestWakeTogether(t *testing.T) {
 		s := Sender{User: 1}
 		var all sync.WaitGroup
 		var streaming atomic.Int64
+
+		// Each request wakes up, waits for the memory of a download, and keeps it for a second.
 		for _, p := range fill(t, q, 1) {
 			all.Go(func() {
 				defer p.Leave()
@@ -86,6 +95,8 @@ func TestWakeTogether(t *testing.T) {
 				streaming.Add(-stream)
 			})
 		}
+
+		// Meanwhile, new requests of the same tenant must still get memory.
 		for range 100 {
 			var p Permit
 			if err := errors.Join(p.Enter(t.Context(), q, s, Reads), p.Reserve(memory/8)); err != nil {
@@ -107,6 +118,9 @@ func TestTimeoutDuringSurge(t *testing.T) {
 		q := New(1, 1<<20)
 		s := Sender{User: 1}
 		woken := fill(t, q, 1)
+
+		// One request takes the only turn. It keeps the turn until the requests that are set aside
+		// have left one by one, which takes more than twice queueTimeout.
 		var runs, waits Permit
 		if err := runs.Enter(t.Context(), q, s, Reads); err != nil {
 			t.Fatal(err)
@@ -118,6 +132,8 @@ func TestTimeoutDuringSurge(t *testing.T) {
 			}
 			runs.Leave()
 		}()
+
+		// A second request must wait for all that time, and then get the turn.
 		begun := time.Now()
 		if err := waits.Enter(t.Context(), q, s, Reads); err != nil || time.Since(begun) < 2*queueTimeout {
 			t.Errorf("after %v: %v", time.Since(begun), err)
@@ -143,6 +159,8 @@ func TestAsideFromAnotherGoroutine(t *testing.T) {
 					s := Sender{User: rng.Uint64N(3)}
 					before := 3 * moment()
 					asleep := moment()
+					// Another goroutine sets the request aside and wakes it, while this one takes
+					// the request through its usual steps.
 					all.Go(func() {
 						time.Sleep(before)
 						if q.SetAside(&p, s, asleepBytes) {

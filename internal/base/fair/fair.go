@@ -38,10 +38,10 @@ import (
 var ErrBusy = errors.New("fair: too many requests")
 
 const (
-	// queueTimeout limits how long requests wait in the queue of a part. Once the first request has
-	// waited this long, it is refused within a second. New requests of that part are refused at
-	// once, because they would wait even longer. The timeout is below the 5 s of silence after
-	// which a gateway believes that a name server has stopped.
+	// queueTimeout limits how long requests wait in the queue of one part of a tenant, such as a
+	// bucket. Once the first request has waited this long, it is refused within a second. New
+	// requests of that part are refused at once, because they would wait even longer. The timeout
+	// is below the 5 s of silence after which a gateway believes that a name server has stopped.
 	queueTimeout = 3 * time.Second
 	// resumeTimeout is how long a transfer waits for its turn after a pause. Then it goes on
 	// without a turn, because other requests may need the resources that it holds.
@@ -52,7 +52,7 @@ const (
 	// unless very many requests run in total. See mayRun.
 	minPerTenant = 2
 
-	maxIdle      = 8192     // how many parts without requests a queue remembers
+	maxIdle      = 8192     // how many parts (see Sender) without requests a queue remembers
 	requestBytes = 64 << 10 // the memory of a request, with its connection and headers
 )
 
@@ -88,6 +88,7 @@ const (
 	kinds
 )
 
+// tenant returns a Sender with only the field that identifies the tenant of s.
 func (s *Sender) tenant() Sender {
 	switch {
 	case s.User != 0:
@@ -112,12 +113,12 @@ type Queue struct {
 	pollNetwork func()
 
 	mu       sync.Mutex
-	all      share
+	all      share // the root of the tree of shares, which counts for the whole queue
 	aside    asides
 	running  [kinds]int
 	tenants  map[Sender]*share
 	parts    map[Sender]*share
-	sweepAt  int         // the number of parts at which the idle ones are dropped
+	sweepAt  int         // the size of the map parts at which its idle entries are dropped
 	sequence uint64      // a counter that orders shares with equally many running requests
 	timer    *time.Timer // calls tick while requests wait
 	ticking  bool
@@ -168,7 +169,7 @@ func (q *Queue) WatchNetwork() { q.pollNetwork = (&network{polled: q.networkPoll
 // one goroutine at a time may use a Permit.
 type Permit struct {
 	queue  *Queue
-	part   *share // nil while the request is in no queue
+	part   *share // the share in which the request counts; nil while the request is in no queue
 	kind   Kind
 	bytes  int64
 	paused bool
@@ -184,6 +185,8 @@ type Permit struct {
 // first. A request that is set aside stays aside, and does not wait.
 func (p *Permit) Enter(ctx context.Context, q *Queue, s Sender, k Kind) error {
 	q.mu.Lock()
+
+	// A request that is set aside is only counted under its new sender.
 	if p.aside != nil {
 		p.part.permits--
 		p.part = q.find(&s)
@@ -194,6 +197,7 @@ func (p *Permit) Enter(ctx context.Context, q *Queue, s Sender, k Kind) error {
 		return nil
 	}
 
+	// Give up an earlier permit, and reserve the memory that every request needs.
 	if p.part != nil {
 		q.forget(p)
 	}
@@ -208,7 +212,7 @@ func (p *Permit) Enter(ctx context.Context, q *Queue, s Sender, k Kind) error {
 	p.kind = k
 	p.bytes = requestBytes
 
-	// Start at once if there is room, and no waiting tenant has a better claim.
+	// Start at once if there is room, and every waiting tenant runs more requests than this one.
 	tenant := part.parent
 	isNext := q.all.waiting == 0 || tenant.running < q.all.line[0].running
 	if isNext && q.mayRun(tenant, k) {
@@ -224,6 +228,7 @@ func (p *Permit) Enter(ctx context.Context, q *Queue, s Sender, k Kind) error {
 		return ErrBusy
 	}
 
+	// Join the queue, and wait for the turn without the lock.
 	w := q.join(part, k)
 	q.mu.Unlock()
 	itsTurn := p.awaitTurn(ctx, w)
@@ -237,7 +242,8 @@ func (p *Permit) Enter(ctx context.Context, q *Queue, s Sender, k Kind) error {
 	return cmp.Or(ctx.Err(), ErrBusy)
 }
 
-// waitIsHopeless reports whether a new request of a part should be refused rather than queued.
+// waitIsHopeless reports whether a new request should be refused rather than queued. That is so if
+// the queue runs nothing, or if the oldest waiter of the same sender is already overdue.
 func (q *Queue) waitIsHopeless(part *share) bool {
 	if q.maxRunning == 0 {
 		return true
@@ -256,7 +262,8 @@ func (p *Permit) Reserve(bytes int64) error {
 	q := p.queue
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	// The request may have been set aside after the caller chose Reserve rather than Await.
+	// A request that is set aside gets the memory without a check. It may have been set aside after
+	// the caller chose Reserve rather than Await.
 	if p.aside != nil {
 		q.aside.grow(p.aside, bytes)
 	} else if !q.reserve(p.part, bytes) {
@@ -295,6 +302,8 @@ func (p *Permit) Resume() {
 			return
 		}
 	}
+
+	// Wait for a turn only if others wait too, and enough requests of this kind are running.
 	if q.all.waiting > 0 && q.running[p.kind] >= q.minRunning[p.kind] {
 		w := q.join(p.part, p.kind)
 		q.mu.Unlock()
@@ -306,6 +315,8 @@ func (p *Permit) Resume() {
 			return
 		}
 	}
+
+	// No turn was needed, or none came in time. The request runs in either case.
 	q.begin(p.part, p.kind)
 	q.take(p)
 }
@@ -335,7 +346,8 @@ func (p *Permit) Yield(ctx context.Context) error {
 	return nil
 }
 
-// awaitTurn calls await, and records the wait in the request's trace and for [Permit.Waited].
+// awaitTurn waits until it is the turn of w, and returns false if w is refused or ctx ends. It
+// records the wait in the request's trace and for [Permit.Waited].
 func (p *Permit) awaitTurn(ctx context.Context, w *waiter) bool {
 	span := trace.Of(ctx)
 	begin := span.Now()
@@ -367,8 +379,8 @@ func (q *Queue) Waiting() int {
 	return q.all.waiting
 }
 
-// reserve reserves memory for the tenant of a part, and reports whether it could. A tenant may have
-// as much as remains free afterwards.
+// reserve reserves memory for the tenant to which part belongs, and reports whether it could. A
+// tenant may have as much as remains free afterwards.
 func (q *Queue) reserve(part *share, bytes int64) bool {
 	own := part.parent.bytes + bytes
 	left := q.maxBytes - q.all.bytes - bytes
@@ -432,6 +444,7 @@ func (q *Queue) mayRun(tenant *share, k Kind) bool {
 	if running < minimum {
 		return true
 	}
+	// The minimum for each tenant has a bound too, in case there are very many tenants.
 	if tenant.running < minPerTenant && running < 4*minimum {
 		return true
 	}
@@ -443,11 +456,17 @@ func (q *Queue) admit() {
 	if q.all.waiting == 0 || q.polling {
 		return
 	}
+
+	// Let the runtime poll the network first, so that new requests of other clients can join the
+	// queue. networkPolled calls admit again.
 	if q.pollNetwork != nil && time.Since(q.polledAt) > pollEvery {
 		q.polling = true
 		q.pollNetwork()
 		return
 	}
+
+	// Take the tenant with the fewest running requests, its part with the fewest, and the oldest
+	// waiter of that part.
 	for q.all.waiting > 0 {
 		tenant := q.all.line[0]
 		part := tenant.line[0]
@@ -471,12 +490,14 @@ func (q *Queue) networkPolled() {
 	q.admit()
 }
 
-// join adds a request to the end of the queue of a part. The request may be admitted before join
-// returns.
+// join adds a request to the end of the queue of its sender, whose share is part. The request may
+// be admitted before join returns.
 func (q *Queue) join(part *share, k Kind) *waiter {
 	w := &waiter{part: part, kind: k, since: time.Now(), admitted: make(chan bool, 1)}
 	part.push(w)
 	q.sequence++
+
+	// Count the waiter in the part, in its tenant and in the whole queue.
 	for s := part; s != nil; s = s.parent {
 		if s.waiting == 0 {
 			// A share that starts to wait goes behind the others. Otherwise a client that keeps
@@ -487,6 +508,9 @@ func (q *Queue) join(part *share, k Kind) *waiter {
 		s.sort()
 	}
 	q.admit()
+
+	// Start the ticks that admit or refuse waiting requests. A queue from NewFixed, which has no
+	// busy function, needs none.
 	if q.all.waiting > 0 && !q.ticking && q.busy != nil {
 		q.ticking = true
 		q.awake = w.since
@@ -509,7 +533,8 @@ func await[T any](q *Queue, w *waiter, stop <-chan T) bool {
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if w.part == nil { // w was admitted or refused at the moment at which stop came
+	// If w was admitted or refused just as stop came, it has already left the queue.
+	if w.part == nil {
 		return <-w.admitted
 	}
 	q.unlink(w)
@@ -585,19 +610,19 @@ func (q *Queue) end(part *share, k Kind) {
 	}
 }
 
-// find returns the part of a sender, which it creates if necessary, and counts one more permit in
-// that part.
+// find returns the share that counts the requests of a sender, and counts one more permit in it. It
+// creates that share, and the share of the tenant, if necessary.
 func (q *Queue) find(s *Sender) *share {
 	part := q.parts[*s]
 	if part == nil {
 		if len(q.parts) >= q.sweepAt {
 			q.sweep()
 		}
-		of := s.tenant()
-		tenant := q.tenants[of]
+		tenantKey := s.tenant()
+		tenant := q.tenants[tenantKey]
 		if tenant == nil {
 			tenant = &share{parent: &q.all, index: -1}
-			q.tenants[of] = tenant
+			q.tenants[tenantKey] = tenant
 		}
 		part = &share{parent: tenant, index: -1}
 		q.parts[*s] = part
@@ -621,5 +646,7 @@ func (q *Queue) sweep() {
 			delete(q.tenants, key)
 		}
 	}
+
+	// The threshold grows with the parts that remain, so that sweeps stay rare.
 	q.sweepAt = 2*len(q.parts) + maxIdle
 }

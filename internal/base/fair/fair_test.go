@@ -51,6 +51,7 @@ func crowd(q *Queue, duration time.Duration, senders ...Sender) map[Sender]int {
 	return served
 }
 
+// times returns n copies of a sender, so that crowd runs n clients for it.
 func times(n int, s Sender) []Sender { return slices.Repeat([]Sender{s}, n) }
 
 // TestShares checks that all tenants get the same share of a busy gateway, however many connections
@@ -85,6 +86,7 @@ func TestShares(t *testing.T) {
 				for _, n := range served {
 					total += n
 				}
+				// Each request takes a millisecond, so each turn serves 1000 requests a second.
 				if total < seconds*1000*running {
 					t.Errorf("only %d requests in %d s", total, seconds)
 				}
@@ -130,6 +132,8 @@ func TestNewAddresses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := newQueue(1)
 		end := time.Now().Add(2 * time.Second)
+
+		// Fifty clients send requests for two seconds, each time from another address.
 		for i := range 50 {
 			go func() {
 				addr := netip.AddrFrom4([4]byte{10, 0, 0, byte(i)})
@@ -142,6 +146,8 @@ func TestNewAddresses(t *testing.T) {
 			}()
 		}
 		synctest.Wait()
+
+		// Ten requests of a user must be done long before those clients stop.
 		begun := time.Now()
 		n := 0
 		for ; n < 10; n++ {
@@ -155,7 +161,7 @@ func TestNewAddresses(t *testing.T) {
 		if took := time.Since(begun); took > time.Second {
 			t.Errorf("%d requests took %v", n, took)
 		}
-		time.Sleep(3 * time.Second)
+		time.Sleep(3 * time.Second) // lets the other clients finish
 	})
 }
 
@@ -166,13 +172,18 @@ func TestTimeoutAfterPause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := New(1, 1<<20)
 		s := Sender{User: 1}
+
+		// One request takes the only turn and keeps it, so a second request waits.
 		if err := new(Permit).Enter(t.Context(), q, s, Reads); err != nil {
 			t.Fatal(err)
 		}
 		refused := make(chan error, 1)
 		go func() { refused <- new(Permit).Enter(t.Context(), q, s, Reads) }()
 		synctest.Wait()
-		q.timer.Reset(time.Minute) // simulates the pause, during which no tick comes
+
+		// Simulate a pause of the process by a minute without ticks. The request must survive
+		// queueTimeout after that, and be refused only later.
+		q.timer.Reset(time.Minute)
 		time.Sleep(time.Minute + queueTimeout)
 		synctest.Wait()
 		if len(refused) > 0 {
@@ -199,6 +210,8 @@ func TestQueueTimeout(t *testing.T) {
 			_ = new(Permit).Enter(t.Context(), q, Sender{User: 9}, Reads)
 			_ = new(Permit).Enter(t.Context(), q, Sender{User: 8}, Reads)
 		}
+
+		// wait enters a request, and returns how long that took.
 		wait := func(s Sender) (time.Duration, error) {
 			begun := time.Now()
 			err := new(Permit).Enter(t.Context(), q, s, Reads)
@@ -212,6 +225,9 @@ func TestQueueTimeout(t *testing.T) {
 			}
 			first <- took
 		}()
+
+		// The waiting request is overdue after this sleep. It is still queued, because the queue
+		// looks for overdue requests only once a second.
 		time.Sleep(queueTimeout + time.Millisecond)
 		if took, err := wait(Sender{User: 1}); !errors.Is(err, ErrBusy) || took != 0 {
 			t.Errorf("behind a request that has waited for long: %v after %v", err, took)
@@ -229,12 +245,16 @@ func TestFixedQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const permits = 8
 		q := NewFixed(permits)
+
+		// User 1 takes all permits.
 		taken := make([]Permit, permits)
 		for i := range taken {
 			if err := taken[i].Enter(t.Context(), q, Sender{User: 1}, Reads); err != nil {
 				t.Fatal(err)
 			}
 		}
+
+		// enter queues a request, which sends its user to next when it gets a permit.
 		var work sync.WaitGroup
 		next := make(chan uint64, 100)
 		enter := func(user uint64) {
@@ -248,6 +268,8 @@ func TestFixedQueue(t *testing.T) {
 			})
 			synctest.Wait()
 		}
+
+		// Many requests of user 1 wait for an hour. A later request of user 2 must overtake them.
 		for range 99 {
 			enter(1)
 		}
@@ -271,6 +293,8 @@ func TestPause(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		q := newQueue(1)
+
+		// Many requests pause. Those of other tenants must then start without waiting.
 		slow := make([]Permit, 200)
 		for i := range slow {
 			if err := slow[i].Enter(t.Context(), q, Sender{User: 1}, Reads); err != nil {
@@ -288,6 +312,8 @@ func TestPause(t *testing.T) {
 		if time.Since(begun) != 0 {
 			t.Errorf("others waited %v for paused requests", time.Since(begun))
 		}
+
+		// With a request waiting in the queue, a request that resumes has to wait for a turn too.
 		go func() { _ = new(Permit).Enter(t.Context(), q, Sender{User: 2}, Reads) }()
 		synctest.Wait()
 		slow[0].Resume()
@@ -317,6 +343,8 @@ func TestYield(t *testing.T) {
 			q.busy = busy.Load
 			ctx, stop := context.WithCancel(t.Context())
 			var all sync.WaitGroup
+
+			// Start the long requests while the processors are free. Each yields after every step.
 			for range long {
 				var p Permit
 				must.Succeed(t, p.Enter(ctx, q, Sender{User: 1}, Reads))
@@ -332,6 +360,8 @@ func TestYield(t *testing.T) {
 					}
 				})
 			}
+
+			// Then the processors are busy, and another tenant sends short requests.
 			busy.Store(true)
 			for end := time.Now().Add(2 * queueTimeout); time.Now().Before(end); time.Sleep(step / 3) {
 				var p Permit
@@ -373,6 +403,8 @@ func TestMemory(t *testing.T) {
 			t.Errorf("user %d got memory for %d requests, want %d", user+1, got, want)
 		}
 	}
+
+	// The last user gets more memory only after the first user's 50 requests have left.
 	last := permits[len(permits)-1]
 	if err := last.Reserve(request); !errors.Is(err, ErrBusy) {
 		t.Errorf("reserved more than there is: %v", err)
@@ -461,6 +493,8 @@ func TestNetwork(t *testing.T) {
 	}
 }
 
+// BenchmarkEnter measures a request that enters twice: first with only its address, and then with
+// its account and bucket.
 func BenchmarkEnter(b *testing.B) {
 	q := New(1000, 1<<30)
 	for b.Loop() {
@@ -479,6 +513,8 @@ func TestWaited(t *testing.T) {
 		if err := first.Enter(t.Context(), q, Sender{User: 1}, Reads); err != nil {
 			t.Fatal(err)
 		}
+
+		// The second request waits for a second when it first enters, and not at all the next time.
 		time.AfterFunc(time.Second, first.Leave)
 		for user := range uint64(2) {
 			if err := second.Enter(t.Context(), q, Sender{User: 2 + user}, Reads); err != nil {

@@ -34,6 +34,7 @@ func (n *network) poll() {
 	defer n.mu.Unlock()
 	if n.w == nil {
 		r, w, err := os.Pipe()
+		// Without a pipe, report a poll anyway, so that the queue does not stall.
 		if err != nil { // no file descriptors are left
 			go n.polled()
 			return
@@ -58,7 +59,8 @@ func (n *network) read(r *os.File) {
 			continue
 		}
 		n.mu.Lock()
-		// Read once more under the lock, because poll may have written a byte after the deadline.
+		// The pipe is idle. Before closing it, read once more under the lock, because poll may have
+		// written a byte after the deadline.
 		_ = r.SetReadDeadline(time.Now().Add(time.Millisecond))
 		_, err := r.Read(b)
 		if err != nil {

@@ -11,13 +11,13 @@ type share struct {
 	parent   *share // nil for the share of the whole queue
 	running  int
 	waiting  int
-	sequence uint64 // when the last request began, or the first one joined an empty queue
+	sequence uint64 // Queue.sequence when a request last began, or the share began to wait
 	line     line   // the child shares that have waiting requests
 	index    int    // the position in the parent's line, or -1 if the share is not in it
 
 	bytes int64 // the reserved memory; always 0 in the share of a part
 
-	// These fields are only used in the share of a part.
+	// These fields are only used at the lowest level of the tree, in the share of one Sender.
 	permits     int // the number of requests that have entered, including paused ones
 	first, last *waiter
 }
@@ -31,6 +31,7 @@ type waiter struct {
 	admitted   chan bool // gets true when it is the turn of the request, or false when it is refused
 }
 
+// push adds w to the end of the share's list of waiters.
 func (s *share) push(w *waiter) {
 	w.prev = s.last
 	if w.prev == nil {
@@ -41,6 +42,7 @@ func (s *share) push(w *waiter) {
 	s.last = w
 }
 
+// remove takes w out of the share's list of waiters, and marks it as no longer waiting.
 func (s *share) remove(w *waiter) {
 	if w.prev == nil {
 		s.first = w.next
@@ -57,10 +59,11 @@ func (s *share) remove(w *waiter) {
 	w.next = nil
 }
 
-// sort adds the share to its parent's line, removes it, or moves it, after its counts have changed.
+// sort updates the parent's heap of waiting shares after the counts of s have changed. It adds s to
+// the heap, removes it, or moves it.
 func (s *share) sort() {
 	switch {
-	case s.parent == nil:
+	case s.parent == nil: // the root is in no heap
 	case s.waiting == 0 && s.index >= 0:
 		heap.Remove(&s.parent.line, s.index)
 	case s.waiting > 0 && s.index < 0:

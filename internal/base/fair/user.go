@@ -26,6 +26,7 @@ type userContext struct {
 	user uint64
 }
 
+// Value returns the user's number for userKey, and asks the parent context for all other keys.
 func (c userContext) Value(key any) any {
 	if _, ok := key.(userKey); ok {
 		return c.user
@@ -33,8 +34,8 @@ func (c userContext) Value(key any) any {
 	return c.Context.Value(key)
 }
 
-// Number returns a number for the tenant of a request, for [WithUser]. It is 0 while only its
-// address is known.
+// Number returns a number for the tenant of a request, for [WithUser]. It is 0 while only the
+// client's address is known.
 func (s *Sender) Number() uint64 {
 	if s.User == 0 && s.Public != 0 {
 		return ^s.Public // keeps anonymous requests apart from the bucket owner's own
