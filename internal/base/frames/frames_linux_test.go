@@ -13,6 +13,7 @@ import (
 	"ostor/internal/testkit/seccomptest"
 )
 
+// connect returns both ends of a TCP connection on loopback.
 func connect(t *testing.T) (server, client net.Conn) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -34,9 +35,11 @@ func connect(t *testing.T) (server, client net.Conn) {
 	return server, client
 }
 
-// TestFreeWhileSending fills sockets whose clients do not read, from frames that are used again at
-// once. Each client must get its own bytes, and exactly as many as the writes have counted.
+// TestFreeWhileSending fills sockets whose clients do not read yet. Each frame is freed right after
+// its write, and the next one is filled with other bytes. Each client must still get the original
+// bytes, and exactly as many as the writes have counted.
 func TestFreeWhileSending(t *testing.T) {
+	const start = 4001 // an offset in the frame that is not at the boundary of a page
 	source := rand.NewChaCha8([32]byte{})
 	for range 3 {
 		server, client := connect(t)
@@ -46,12 +49,12 @@ func TestFreeWhileSending(t *testing.T) {
 			_, _ = source.Read(f[:])
 			Freeze(f)
 			_ = server.SetWriteDeadline(time.Now().Add(50 * time.Millisecond))
-			n, err := Write(server, f[4001:])
+			n, err := Write(server, f[start:])
 			full = errors.Is(err, os.ErrDeadlineExceeded)
 			if err != nil && !full {
 				t.Fatal(err)
 			}
-			want = append(want, f[4001:][:n]...)
+			want = append(want, f[start:][:n]...)
 			Free(f)
 		}
 		_ = server.Close()
@@ -61,6 +64,7 @@ func TestFreeWhileSending(t *testing.T) {
 	}
 }
 
+// TestWithoutSplice runs TestFreeWhileSending under a seccomp filter that refuses splicing.
 func TestWithoutSplice(t *testing.T) { seccomptest.Run(t, "TestFreeWhileSending") }
 
 // TestOnlyFrozenFramesAreLent changes memory after writing it to a socket. The client must see the
@@ -108,6 +112,8 @@ func TestMemoryGoesBack(t *testing.T) {
 		}
 	}
 	for round := range byte(3) {
+		// Allocate more frames than one arena has. New memory is zero, so the mark of the last
+		// round must be gone.
 		awaitBytes(0)
 		all := make([]*Frame, arenaFrames+2)
 		for i := range all {
@@ -117,6 +123,8 @@ func TestMemoryGoesBack(t *testing.T) {
 			}
 			all[i][Size-1] = round + 1
 		}
+
+		// Once the even frames are released, the odd ones must still have their marks.
 		for i := 0; i < len(all); i += 2 {
 			Free(all[i])
 		}

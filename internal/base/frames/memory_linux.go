@@ -14,8 +14,8 @@ const (
 	// arenaFrames is the number of frames in an arena, which is a range of addresses that is mapped
 	// in one call.
 	arenaFrames = 256
-	// sweepEvery is the interval between sweeps. A free frame keeps its memory for one to two such
-	// intervals.
+	// sweepEvery is how often the memory of unused frames goes back to the kernel. A free frame
+	// keeps its memory for one to two such intervals.
 	sweepEvery = 5 * time.Second
 
 	readWrite = unix.PROT_READ | unix.PROT_WRITE
@@ -26,12 +26,14 @@ const (
 type state uint8
 
 const (
-	empty  state = iota // The frame has no memory. It is reused once the other frame of its page is empty too.
-	warm                // The frame is free, and has memory that nobody else refers to.
-	used                // The frame belongs to a caller.
-	frozen              // The frame belongs to a caller, who has promised not to change it.
-	lent                // The frame belongs to a caller, and the kernel may refer to its pages.
-	stuck               // The frame's memory is being returned to the kernel, or that has failed.
+	// empty is a frame without memory. It is reused once the other frame of its huge page is empty
+	// too.
+	empty  state = iota
+	warm         // The frame is free, and has memory that nobody else refers to.
+	used         // The frame belongs to a caller.
+	frozen       // The frame belongs to a caller, who has promised not to change it.
+	lent         // The frame belongs to a caller, and the kernel may refer to its pages.
+	stuck        // The frame's memory is being returned to the kernel, or that has failed.
 )
 
 // slot is the bookkeeping for one frame.
@@ -56,12 +58,17 @@ var pool struct {
 func Alloc() *Frame {
 	pool.Lock()
 	defer pool.Unlock()
+
+	// Prefer a free frame that still has its memory.
 	if len(pool.warm) > 0 {
 		s := pop(&pool.warm)
 		s.state = used
 		pool.unused = min(pool.unused, len(pool.warm))
 		return s.frame
 	}
+
+	// Otherwise take a whole huge page. Its first frame is for the caller, and its second becomes a
+	// free frame with memory.
 	if len(pool.pages) == 0 && !addArena() {
 		return nil
 	}
@@ -78,6 +85,7 @@ func Alloc() *Frame {
 	return s.frame
 }
 
+// pop removes the last element from a list of frames, and returns it.
 func pop(slots *[]*slot) (s *slot) {
 	last := len(*slots) - 1
 	s = (*slots)[last]
@@ -87,6 +95,7 @@ func pop(slots *[]*slot) (s *slot) {
 
 // addArena maps the addresses for arenaFrames more frames, and reports whether it could.
 func addArena() bool {
+	// Map one huge page more than needed, so that the arena can begin at the boundary of one.
 	b, err := unix.Mmap(-1, 0, arenaFrames*Size+pageBytes, readWrite, private)
 	if err != nil {
 		return false
@@ -94,6 +103,9 @@ func addArena() bool {
 	padding := -address(b) % pageBytes // the distance to the next boundary of a huge page
 	b = b[padding:][:arenaFrames*Size]
 	_ = unix.Madvise(b, unix.MADV_HUGEPAGE) // huge pages are cheaper to fill and to send, but optional
+
+	// Frames i and i^1 share a huge page. The pages are added from the highest address down, so
+	// that Alloc uses the lowest first.
 	arena := new([arenaFrames]slot)
 	for i := arenaFrames - 1; i >= 0; i-- {
 		arena[i] = slot{frame: (*Frame)(b[i*Size:]), other: &arena[i^1]}
@@ -138,8 +150,8 @@ func IsLent(f *Frame) bool {
 	return slotOf(f[:]).state == lent
 }
 
-// Regain says that the peer has read all bytes of a frame that [Lend] has sent. The frame may
-// change again, and keeps its memory at [Free].
+// Regain tells the package that the peer has read all bytes of a frame that [Lend] has sent. The
+// frame may change again, and keeps its memory at [Free].
 func Regain(f *Frame) {
 	pool.Lock()
 	defer pool.Unlock()
@@ -157,6 +169,7 @@ func Free(f *Frame) {
 	case used, frozen:
 		s.keepWarm()
 	case lent:
+		// The kernel may still send these pages, so they must not be reused.
 		s.release()
 	default:
 		panic("frames: a frame is freed twice")
@@ -197,13 +210,16 @@ func (s *slot) release() {
 	err := unix.Madvise(s.frame[:], unix.MADV_DONTNEED)
 	pool.Lock()
 	if err != nil {
-		return // the frame stays stuck: the kernel may still send its pages, so it must never be reused
+		// The kernel may still send the frame's pages, so it stays in the state stuck and is never
+		// reused.
+		return
 	}
 	s.state = empty
 	pool.filled--
 	if s.other.state != empty {
 		return
 	}
+	// Go on with the frame at the start of the huge page.
 	if address(s.frame[:])%pageBytes != 0 {
 		s = s.other
 	}
@@ -224,7 +240,7 @@ func Bytes() int64 {
 	return pool.filled * Size
 }
 
-// slotOf returns the slot of the frame in which p begins, or nil.
+// slotOf returns the bookkeeping of the frame in which p begins, or nil if p is in no frame.
 func slotOf(p []byte) *slot {
 	for _, arena := range pool.arenas {
 		// The subtraction is unsigned, so an address below the arena also gives an index that is

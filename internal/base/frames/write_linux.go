@@ -68,6 +68,8 @@ func splice(c splicer, header, p []byte) (int, error) {
 	if !ok {
 		return writeCopies(c, header, p)
 	}
+
+	// Pass the pages into the pipe, and from there to the socket.
 	piped := kernelPipe.fill(header, p)
 	n, err := kernelPipe.send(socket, piped)
 	complete := n == len(header)+len(p)
@@ -83,8 +85,10 @@ func splice(c splicer, header, p []byte) (int, error) {
 }
 
 // pipe carries references to pages, from this process to a socket.
+// out is the descriptor of its read end, and in that of its write end.
 type pipe struct{ out, in int }
 
+// pipes counts the open pipes of the process, and keeps the idle ones for reuse.
 var pipes struct {
 	sync.Mutex
 	open int
@@ -105,7 +109,7 @@ func takePipe() (p pipe, ok bool) {
 	if pipes.open == maxPipes || unix.Pipe2(ends[:], unix.O_CLOEXEC|unix.O_NONBLOCK) != nil {
 		return p, false
 	}
-	p = pipe{ends[0], ends[1]}
+	p = pipe{ends[0], ends[1]} // the read end and the write end
 	if _, err := unix.FcntlInt(uintptr(p.in), unix.F_SETPIPE_SZ, Size); err != nil {
 		p.close()
 		return p, false
@@ -158,11 +162,11 @@ func (p pipe) send(socket syscall.RawConn, piped int) (sent int, err error) {
 		for sent < piped {
 			n, err := unix.Splice(p.out, nil, int(fd), nil, piped-sent, unix.SPLICE_F_NONBLOCK)
 			switch {
-			case err == unix.EINTR:
+			case err == unix.EINTR: // try again
 			case err == unix.EAGAIN:
-				return false
+				return false // the socket is full, so the runtime calls again when it has room
 			case noteRefusal(err):
-				return true
+				return true // splicing is not allowed, so the caller copies the rest
 			case err != nil || n == 0:
 				failed = os.NewSyscallError("splice", cmp.Or(err, io.ErrNoProgress))
 				return true
