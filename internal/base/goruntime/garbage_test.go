@@ -2,6 +2,8 @@ package goruntime
 
 import "testing"
 
+// TestGarbageShareFollowsThePeak checks that GOGC falls at once when the live heap grows. When the
+// heap shrinks, GOGC must rise only after many calls.
 func TestGarbageShareFollowsThePeak(t *testing.T) {
 	t.Parallel()
 	g := garbageShare{goal: 256 << 20}

@@ -26,23 +26,24 @@ type Options struct {
 	Started   chan struct{} // receives a value after the start of a service, which leaves garbage behind
 }
 
-// Tune adjusts the runtime with two jobs in a group, until stop is called.
+// Tune starts two background jobs in group, which run until stop is called. One adjusts the memory
+// limit, GOGC and the number of threads. The other returns free memory to the system.
 func Tune(group *worker.Group, o Options) (stop func()) {
 	limit := MemoryLimit(o.Memory)
 	tuneHeap(limit)
-	t := threads{readNanos: o.ReadNanos}
+	threadTuner := threads{readNanos: o.ReadNanos}
 	garbage := newGarbageShare(o)
 	begun := time.Now()
 	var frameBytes int64
 	stopJob := group.Start(context.Background(), worker.Job{Name: "thread-tuning", First: idleInterval,
 		Run: func(context.Context) (time.Duration, error) {
-			// Frames count against the limit, but are not part of the heap.
+			// Frames count against the limit but are not part of the heap, so the heap gets less.
 			if n := frames.Bytes(); n != frameBytes && os.Getenv("GOMEMLIMIT") == "" {
 				frameBytes = n
 				debug.SetMemoryLimit(max(limit-frameBytes, limit/4))
 			}
 			garbage.tune()
-			busy := os.Getenv("GOMAXPROCS") == "" && t.tune(time.Since(begun))
+			busy := os.Getenv("GOMAXPROCS") == "" && threadTuner.tune(time.Since(begun))
 			begun = time.Now()
 			if busy {
 				return busyInterval, nil
@@ -53,13 +54,13 @@ func Tune(group *worker.Group, o Options) (stop func()) {
 	return func() {
 		stopTrims()
 		stopJob()
-		t.normal()
+		threadTuner.normal()
 	}
 }
 
-// tuneHeap sets the garbage collector: the heap stays below the soft limit of the settings, and
-// collections are rare while it is small (docs/design/storage.md). A server allocates little per
-// request, so the heap may hold some tens of MiB of garbage, and that saves CPU.
+// tuneHeap sets the soft memory limit and a high GOGC, unless the environment sets them. A server
+// allocates little per request, so the heap may hold some tens of MiB of garbage, and that saves
+// CPU (docs/design/storage.md).
 func tuneHeap(limit int64) {
 	if os.Getenv("GOMEMLIMIT") == "" {
 		debug.SetMemoryLimit(limit)
@@ -72,6 +73,7 @@ func tuneHeap(limit int64) {
 // MemoryLimit returns the soft limit of the heap: GOMEMLIMIT, the chosen bytes, or a quarter of
 // what the machine or the control group of the process has.
 func MemoryLimit(chosen int64) int64 {
+	// A negative argument only reads the limit. It is MaxInt64 for GOMEMLIMIT=off.
 	if n := debug.SetMemoryLimit(-1); os.Getenv("GOMEMLIMIT") != "" && n != math.MaxInt64 {
 		return n
 	}
@@ -124,7 +126,7 @@ func (t *threads) tune(elapsed time.Duration) (busy bool) {
 		runtime.GOMAXPROCS(2 * n)
 		t.doubled = true
 	case t.doubled && reading < float64(n)/4:
-		t.normal()
+		t.normal() // fewer than a quarter of the threads are reading
 	}
 	return reading > 0.1
 }

@@ -61,6 +61,8 @@ func TestMemoryLimit(t *testing.T) { // not parallel: it changes the environment
 	}
 }
 
+// TestTrimmer checks that the heap is trimmed after a service has started and at the end of a load,
+// but neither during a load nor at rest.
 func TestTrimmer(t *testing.T) {
 	t.Parallel()
 	now := time.Now()

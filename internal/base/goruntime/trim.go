@@ -21,7 +21,8 @@ func trimJob(started chan struct{}) worker.Job {
 				runtime.GC() // a sync.Pool only drops its content at the second collection
 				debug.FreeOSMemory()
 				t.kept = heapBytes()
-				t.used = processorTime() // the work of the trim must not count as load
+				// Measure the processor time again, so that the trim itself does not count as load.
+				t.used = processorTime()
 			}
 			return idleInterval, nil
 		}}
@@ -46,7 +47,7 @@ func (t *trimmer) isDue(now time.Time, used time.Duration, heap uint64) bool {
 
 	t.checkedAt = now
 	t.used = used
-	t.loaded = worked >= elapsed/20
+	t.loaded = worked >= elapsed/20 // at least 5% of one processor
 
 	if afterStart {
 		return grown
