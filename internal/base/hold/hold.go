@@ -24,9 +24,9 @@ type Request interface {
 
 	// Limit returns how long the request may wait.
 	Limit() time.Duration
-	// Waited returns how long the request has waited, for a call that began at since and has
-	// failed. Earlier failed calls count too, but only from the moment at which the last bytes went
-	// to the client or came from it.
+	// Waited returns how long the request has waited in all. since is the start of the call that
+	// has just failed. Earlier failed calls count too, but only from the moment at which the last
+	// bytes went to the client or came from it.
 	Waited(since time.Time) time.Duration
 	// Gone is closed when the client has left, or the gateway stops. A request that makes a change
 	// cannot learn that from its context, which is not cancelled when the client leaves.
@@ -42,8 +42,8 @@ const StallFactor = 3
 const MaxLimit = 10 * time.Minute
 
 // ErrAgain is wrapped in the error of an upload whose object server has not answered, if the
-// request may still go on. The caller should choose a server again, and send the bytes with a new
-// id.
+// request may still go on. The caller should choose a server again, and send the bytes under a new
+// object id.
 var ErrAgain = errors.New("the bytes can be sent again")
 
 // Key is the context key of the Request. It is exported so that a custom context with several
@@ -53,8 +53,8 @@ type Key struct{}
 // With returns a context whose calls wait as part of r.
 func With(ctx context.Context, r Request) context.Context { return context.WithValue(ctx, Key{}, r) }
 
-// Without returns a context whose calls do not wait. It is for calls that the request can do
-// without.
+// Without returns a context whose calls do not wait for a service. It is for optional calls, whose
+// failure does not fail the request.
 func Without(ctx context.Context) context.Context {
 	if Of(ctx) == nil {
 		return ctx

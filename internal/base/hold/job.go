@@ -24,7 +24,8 @@ func LongWait(ctx context.Context) Request { return job{MaxLimit, ctx.Done()} }
 // see [SettleLimit]. Otherwise the job's retry could make the change twice.
 func Settling(ctx context.Context) Request { return job{briefWait, ctx.Done()} }
 
-// SettleLimit returns how long r may wait to learn whether a change without an answer was made.
+// SettleLimit returns how long r may wait to learn whether a change without an answer was made. A
+// background job may always wait for [MaxLimit], even if its own limit is shorter.
 func SettleLimit(r Request) time.Duration {
 	if _, ok := r.(job); ok {
 		return MaxLimit
