@@ -17,8 +17,8 @@ const MaxBytes = 1 << 62
 
 // Disk describes a file system.
 type Disk struct {
-	// Size is in bytes. It is 0 if the file system reports no size. Nothing then suggests that a
-	// write would fail, so Free is MaxBytes, unless the file system is in memory.
+	// Size is the capacity in bytes, or 0 if the file system reports none. In that case nothing
+	// suggests that a write would fail, so Free is MaxBytes, unless the file system is in memory.
 	Size        int64
 	Free        int64  // bytes that any user can still write
 	FreeForRoot int64  // like Free, but includes the blocks that the file system keeps for root
@@ -75,17 +75,20 @@ func read(statfs func(*unix.Statfs_t) error) (Disk, error) {
 func describe(st *unix.Statfs_t) Disk {
 	disk := Disk{FreeFiles: st.Ffree, IsMemory: isMemory(st), Overwrites: overwrites(st)}
 	if int64(st.Files) <= 0 || int64(st.Ffree) < 0 {
-		disk.FreeFiles = math.MaxUint64
+		disk.FreeFiles = math.MaxUint64 // the file system reports no limit on inodes
 	}
 	unit := blockBytes(st)
 	disk.Size = bytesOf(int64(st.Blocks), unit)
 	if disk.Size == 0 {
+		// Without a size, the space counts as unlimited, except in memory.
 		if !disk.IsMemory {
 			disk.Free = MaxBytes
 			disk.FreeForRoot = MaxBytes
 		}
 		return disk
 	}
+
+	// Make the figures consistent: Free <= FreeForRoot <= Size.
 	disk.Free = min(bytesOf(int64(st.Bavail), unit), disk.Size)
 	disk.FreeForRoot = max(min(bytesOf(int64(st.Bfree), unit), disk.Size), disk.Free)
 	return disk

@@ -15,4 +15,5 @@ func isMemory(st *unix.Statfs_t) bool { return unix.ByteSliceToString(st.Fstypen
 // transfers is f_iosize.
 func blockBytes(st *unix.Statfs_t) int64 { return int64(st.Bsize) }
 
+// overwrites returns Unknown, because the file systems of macOS are not classified.
 func overwrites(*unix.Statfs_t) Overwrites { return Unknown }

@@ -32,6 +32,7 @@ func blockBytes(st *unix.Statfs_t) int64 {
 // zfsMagic is f_type of OpenZFS, which is no part of Linux.
 const zfsMagic = 0x2fc12fc1
 
+// overwrites tells from the type of a file system whether it overwrites bytes in place.
 func overwrites(st *unix.Statfs_t) Overwrites {
 	switch uint32(st.Type) {
 	case unix.EXT4_SUPER_MAGIC, unix.XFS_SUPER_MAGIC, unix.TMPFS_MAGIC, unix.OVERLAYFS_SUPER_MAGIC:

@@ -50,6 +50,7 @@ var figures = map[string]struct {
 		Disk{Size: MaxBytes, Free: MaxBytes, FreeForRoot: MaxBytes, FreeFiles: noLimit}},
 }
 
+// TestFigures checks how ordinary, undefined and contradictory answers of statfs are interpreted.
 func TestFigures(t *testing.T) {
 	t.Parallel()
 	for name, tc := range figures {
@@ -66,6 +67,7 @@ func TestFigures(t *testing.T) {
 // assign sets a field whose type depends on the processor.
 func assign[T int32 | int64 | uint32](field *T, value uint32) { *field = T(value) }
 
+// TestTypes checks what follows from the type of a file system alone, when it reports no figures.
 func TestTypes(t *testing.T) {
 	t.Parallel()
 	for magic, want := range map[uint32]Disk{

@@ -5,6 +5,7 @@ import (
 	"testing"
 )
 
+// TestUnlinked checks that a temporary file has no name, and that only its owner may read it.
 func TestUnlinked(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
