@@ -41,6 +41,8 @@ func (t Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 		body.ReadCloser = r.Body
 	}
 	defer func() { _ = body.Close() }() // a RoundTripper must close it
+
+	// Build the request as a server would receive it.
 	u, err := url.ParseRequestURI(r.URL.RequestURI())
 	if err != nil {
 		return nil, err
@@ -52,6 +54,8 @@ func (t Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if t.Stream && r.Method == http.MethodGet {
 		return t.stream(r, in), nil
 	}
+
+	// Run the handler to its end, with the reply in memory.
 	w := &Reply{}
 	err = t.serve(r.Context(), w, in)
 	switch {
@@ -88,7 +92,8 @@ func (t Transport) serve(caller context.Context, w *Reply, r *http.Request) (err
 	return nil
 }
 
-// stream runs the handler on a goroutine, and returns the reply as soon as it has a status.
+// stream runs the handler on a goroutine, and returns the reply as soon as it has a status. r is
+// the caller's request, and in is the copy that the handler gets.
 func (t Transport) stream(r, in *http.Request) *http.Response {
 	from, to := io.Pipe()
 	w := &Reply{pipe: to, begun: make(chan struct{})}
@@ -100,7 +105,7 @@ func (t Transport) stream(r, in *http.Request) *http.Response {
 	<-w.begun
 	size, err := strconv.ParseInt(w.Sent.Get("Content-Length"), 10, 64)
 	if err != nil {
-		size = -1
+		size = -1 // the length is unknown
 	}
 	return w.response(r, pipeBody{from, ended}, size)
 }
@@ -170,6 +175,7 @@ func (w *Reply) WriteHeader(status int) {
 	}
 }
 
+// Write implements http.ResponseWriter. A reply that is kept in memory fails beyond maxReply.
 func (w *Reply) Write(p []byte) (int, error) {
 	w.WriteHeader(http.StatusOK)
 	switch {
@@ -182,6 +188,7 @@ func (w *Reply) Write(p []byte) (int, error) {
 	return w.Body.Write(p)
 }
 
+// response returns the status and the headers that were written, as the response to r.
 func (w *Reply) response(r *http.Request, body io.ReadCloser, size int64) *http.Response {
 	return &http.Response{StatusCode: w.Status, Status: http.StatusText(w.Status), Proto: "HTTP/1.1", ProtoMajor: 1,
 		ProtoMinor: 1, Header: w.Sent, Body: body, ContentLength: size, Request: r}
