@@ -13,8 +13,8 @@ import (
 	"syscall"
 )
 
-// linkVariable is the environment variable that tells a child the descriptor of its end of the
-// link.
+// linkVariable is the environment variable that tells a child process the descriptor of its end of
+// a [Link].
 const linkVariable = "_OSTOR_LINK"
 
 // Limits of the message with which a child returns its sockets.
@@ -27,8 +27,8 @@ const (
 // request is one byte. The reply is a JSON array of names, with one descriptor for each name.
 type Link struct{ conn *net.UnixConn }
 
-// LinkTo returns the parent's end of a link to a command. cmd.Env must be set. Call done when the
-// command has started or failed to start.
+// LinkTo connects this process to a command that is about to start, and returns the parent's end of
+// the connection. cmd.Env must be set. Call done when the command has started or failed to start.
 func LinkTo(cmd *exec.Cmd) (l *Link, done func(), err error) {
 	syscall.ForkLock.RLock() // no other child may inherit the pair before it is marked close-on-exec
 	pair, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM, 0)
@@ -40,6 +40,8 @@ func LinkTo(cmd *exec.Cmd) (l *Link, done func(), err error) {
 	if err != nil {
 		return nil, nil, os.NewSyscallError("socketpair", err)
 	}
+
+	// The parent keeps the first socket, and the child inherits the second.
 	theirs := os.NewFile(uintptr(pair[1]), "link")
 	l, err = newLink(pair[0])
 	if err != nil {
@@ -49,7 +51,7 @@ func LinkTo(cmd *exec.Cmd) (l *Link, done func(), err error) {
 	return l, func() { _ = theirs.Close() }, nil
 }
 
-// ParentLink returns the child's end of its link, or nil if the parent has made none.
+// ParentLink returns the connection to the parent process, or nil if the parent has made none.
 func ParentLink() *Link {
 	fd, err := strconv.Atoi(os.Getenv(linkVariable))
 	if err != nil {
@@ -60,6 +62,7 @@ func ParentLink() *Link {
 	return l
 }
 
+// newLink returns a Link for a unix socket. It closes fd, because the Link has its own copy.
 func newLink(fd int) (*Link, error) {
 	file := os.NewFile(uintptr(fd), "link")
 	defer file.Close()
@@ -77,13 +80,15 @@ func newLink(fd int) (*Link, error) {
 // Close ends the link.
 func (l *Link) Close() { _ = l.conn.Close() }
 
-// Ask asks the child for its sockets, and adds them to a set, with prefix before their names. Ask
-// closes the link if ctx ends before the child has replied.
+// Ask asks the child for its listening sockets, and adds them to a set, with prefix before their
+// names. Ask closes the connection to the child if ctx ends before the reply.
 func (l *Link) Ask(ctx context.Context, into *Set, prefix string) error {
 	defer context.AfterFunc(ctx, l.Close)()
 	if _, err := l.conn.Write([]byte{0}); err != nil {
 		return err
 	}
+
+	// The reply has the names as its text, and the descriptors in a control message.
 	const descriptorBytes = 4
 	text := make([]byte, maxNamesBytes)
 	rights := make([]byte, syscall.CmsgSpace(maxSockets*descriptorBytes))

@@ -55,6 +55,8 @@ func Inherited() *Set {
 	return s
 }
 
+// add makes the set the owner of a socket, and closes an earlier socket with the same name. Child
+// processes do not inherit the socket by accident.
 func (s *Set) add(name string, fd int) {
 	syscall.CloseOnExec(fd)
 	s.mu.Lock()
@@ -78,6 +80,7 @@ func (s *Set) take(matches func(name string) bool) map[string]int {
 	return taken
 }
 
+// all matches every name, for [Set.take].
 func all(string) bool { return true }
 
 // Listen takes the socket with the name kind+address out of the set, and returns it as a listener.
@@ -148,6 +151,7 @@ func addFile(cmd *exec.Cmd, file *os.File) string {
 func (s *Set) Exec(path string, args, env []string) error {
 	passed := url.Values{}
 	for name, fd := range s.take(all) {
+		// Unlike the original, a duplicate of a descriptor is not closed by exec.
 		inheritable, err := syscall.Dup(fd)
 		if err != nil {
 			return os.NewSyscallError("dup", err)

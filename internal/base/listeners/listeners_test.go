@@ -36,6 +36,8 @@ func socketFromChild(t *testing.T) (kept *Set, address string) {
 	return kept, l.Addr().String()
 }
 
+// TestClientWaitsForTheNextListener connects while only the parent has the socket, and nobody
+// accepts. The next listener must get that connection.
 func TestClientWaitsForTheNextListener(t *testing.T) {
 	t.Parallel()
 	kept, address := socketFromChild(t)
