@@ -28,13 +28,16 @@ func Parse(table string) (all []Mount) {
 	for line := range strings.Lines(table) {
 		// A line looks like this:
 		// 36 35 98:0 /root /mnt/point rw,noatime master:1 - ext4 /dev/sda1 rw,nobarrier
-		f := strings.Fields(line)
-		dash := slices.Index(f, "-")
-		if dash < 5 || dash+1 >= len(f) {
+		fields := strings.Fields(line)
+		dash := slices.Index(fields, "-")
+		if dash < 5 || dash+1 >= len(fields) {
 			continue
 		}
-		m := Mount{ID: f[0], Parent: f[1], Device: f[2], Root: Unescape(f[3]), Point: Unescape(f[4]), Type: f[dash+1]}
-		rest := f[dash+2:]
+		m := Mount{ID: fields[0], Parent: fields[1], Device: fields[2], Root: Unescape(fields[3]),
+			Point: Unescape(fields[4]), Type: fields[dash+1]}
+
+		// The source and the options of the file system follow the type.
+		rest := fields[dash+2:]
 		if len(rest) > 0 {
 			m.Options = strings.Split(rest[len(rest)-1], ",")
 		}
@@ -55,8 +58,7 @@ var escapes = strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\043
 func Unescape(s string) string { return escapes.Replace(s) }
 
 // Of returns the mount that contains a path. The result is empty if the path can't be opened, or if
-// the
-// system has no such table.
+// the system has no table of mounts.
 func Of(path string) Mount {
 	f, err := os.Open(path)
 	if err != nil {
@@ -91,6 +93,7 @@ func ByID(id string) Mount {
 	return find(string(table), id)
 }
 
+// find returns the mount with the given mount id from the text of a table, or an empty Mount.
 func find(table, id string) Mount {
 	for _, m := range Parse(table) {
 		if m.ID == id {

@@ -13,6 +13,8 @@ const table = `22 1 8:1 / / rw,relatime shared:1 - ext4 /dev/sda1 rw
 no line of a table
 `
 
+// TestTypeOfDescriptor finds the type of a file system from the mount id in a file's fdinfo. An
+// unknown or missing id must give an empty type.
 func TestTypeOfDescriptor(t *testing.T) {
 	t.Parallel()
 	for info, want := range map[string]string{
