@@ -4,11 +4,11 @@ package passwordcost
 // DefaultLeast is the value of [Least] outside of tests.
 const DefaultLeast = 100_000
 
-// These are iteration counts of PBKDF2. Only tests that make many clusters change them, before they
-// begin.
+// These are iteration counts of PBKDF2. They are variables only so that tests that make many
+// clusters can lower them, before they begin.
 var (
 	// Iterations makes each guess of a password cost about 0.2 s. The number is a part of the
-	// format of sealed keys.
+	// format of keys that are encrypted with a password.
 	Iterations = 600_000
 	// Least is the lowest iteration count that a client accepts from the configuration service.
 	Least = DefaultLeast
