@@ -38,6 +38,7 @@ func (w *Window) Observe(n int, read, write time.Duration) {
 		want = Window(min(bytes, float64(Max)))
 	}
 
+	// Move towards that size by at most one step, but allow a jump up to Start.
 	step := 3 * Window(n)
 	lowest := *w - step
 	highest := max(*w+step, Start)
