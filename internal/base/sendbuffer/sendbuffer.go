@@ -22,6 +22,7 @@ func Bound(c net.Conn) { set(c, maxUnsent) }
 // time.
 func Free(c net.Conn) { set(c, 0) }
 
+// set limits the unsent bytes of a connection. A limit of 0 restores the system's default.
 func set(c net.Conn, bytes int) {
 	socket := Socket(c)
 	if socket == nil {
