@@ -19,7 +19,7 @@ import (
 
 // Sums are the sums of all cells. They are safe for concurrent use.
 type Sums struct {
-	position, value maphash.Seed
+	position, value maphash.Seed // seeds for the choice of a key's cell, and for its hash in the sum
 	cells           []atomic.Uint64
 	added           atomic.Int64 // the number of calls of Add
 }
@@ -40,8 +40,8 @@ func (s *Sums) Add(key []byte, detail uint64) {
 func (s *Sums) Remove(key []byte, detail uint64) { s.cells[s.Cell(key)].Add(-s.hash(key, detail)) }
 
 // AddTimes counts an element of the first set n times. If n is negative, it counts the element -n
-// times for the second set. With it, callers can compare totals that the two sides divide into
-// different parts.
+// times for the second set. So callers can compare totals, even if each side adds its total up from
+// other amounts.
 func (s *Sums) AddTimes(key []byte, detail uint64, n int64) {
 	s.cells[s.Cell(key)].Add(s.hash(key, detail) * uint64(n))
 }
@@ -70,10 +70,10 @@ func (s *Sums) Cells() int { return len(s.cells) }
 // Added returns the number of elements of the first set.
 func (s *Sums) Added() int64 { return s.added.Load() }
 
-// Suspects returns the next batch of cells in which the sets differ. It starts at the cell first,
-// and next is the first of the following call. If all is set, it includes the cells that do not
-// differ. A batch covers roughly limit elements of the first set at most, so the caller can collect
-// them in memory. An empty batch means that there are no more.
+// Suspects returns the next batch of cells in which the sets differ. The search starts at the cell
+// with the number first. Pass next as first to get the following batch. If all is set, the batch
+// includes the cells that do not differ. A batch covers roughly limit elements of the first set at
+// most, so the caller can collect them in memory. An empty batch means that there are no more.
 func (s *Sums) Suspects(first, limit int, all bool) (cells map[int]bool, next int) {
 	cells = map[int]bool{}
 	elementsPerCell := int(s.added.Load()/int64(len(s.cells)) + 1)
@@ -89,6 +89,7 @@ func (s *Sums) Suspects(first, limit int, all bool) (cells map[int]bool, next in
 // hash mixes the hash of a key with the detail, so that two details of one key never have the same
 // hash.
 func (s *Sums) hash(key []byte, detail uint64) uint64 {
+	// Each step is reversible: an XOR, a multiplication by an odd number, or an XOR with a shift.
 	h := (maphash.Bytes(s.value, key) ^ detail) * 0x9e3779b97f4a7c15
 	return (h ^ h>>32) * 0xd6e8feb86659fd93
 }

@@ -8,6 +8,8 @@ import (
 
 func key(i int) []byte { return binary.BigEndian.AppendUint64(nil, uint64(i)) }
 
+// TestSums starts with two equal sets in different orders, in which every element has the detail 5.
+// After a change, exactly the cells of the changed keys must differ.
 func TestSums(t *testing.T) {
 	t.Parallel()
 	const n = 10_000
@@ -49,14 +51,14 @@ func TestSums(t *testing.T) {
 	}
 }
 
-// TestSuspects checks that the elements of each batch of cells fit into the limit, and that each
-// cell is
-// returned once.
+// TestSuspects checks that the elements of each batch of cells roughly fit into the limit, and that
+// each cell is returned once.
 func TestSuspects(t *testing.T) {
 	t.Parallel()
 	const n, limit = 100_000, 5000
 	for _, all := range []bool{false, true} {
 		s := New(1000)
+		// The second set lacks every thousandth element.
 		for i := range n {
 			s.Add(key(i), 0)
 			if i%1000 > 0 {
@@ -84,6 +86,8 @@ func TestSuspects(t *testing.T) {
 				seen[cell] = true
 			}
 		}
+
+		// The cell of each missing element must have been in a batch.
 		for i := 0; i < n; i += 1000 {
 			if !seen[s.Cell(key(i))] {
 				t.Errorf("cell of element %d is not returned", i)
