@@ -30,10 +30,13 @@ func (s *Conn) gatherLocked(p []byte) (int, error) {
 		s.gathered = append(s.gathered, rest[:n]...)
 		rest = rest[n:]
 		if len(rest) > 0 || s.expected <= 0 {
-			_, err = s.writeLocked(s.gathered, false)
+			const more = false // the kernel must not hold these bytes back
+			_, err = s.writeLocked(s.gathered, more)
 			s.gathered = s.gathered[:0]
 		}
 	}
+
+	// After the last promised byte or an error, return the buffer to the pool.
 	if err != nil || s.expected <= 0 {
 		gatherBuffers.Put((*[gatherBytes]byte)(s.gathered[:gatherBytes]))
 		s.gathered = nil

@@ -20,6 +20,9 @@ func TestExpect(t *testing.T) {
 	_, _ = rand.NewChaCha8([32]byte{}).Read(all)
 	c, peer := connect(t, "tcp")
 	_ = peer.SetReadDeadline(time.Now().Add(time.Minute))
+
+	// Write small pieces, pieces as large as a TLS record, and everything at once. The promise is
+	// either exact, or a little less than what follows.
 	for _, size := range []int{100, gatherBytes, gatherBytes + 1, len(all)} {
 		for _, record := range []int{50, 16406, len(all)} {
 			for _, promised := range []int{size, size - 60} {
@@ -44,6 +47,9 @@ func TestExpect(t *testing.T) {
 	}
 }
 
+// TestExpectJoinsWritesAndReportsErrors promises two bytes, and writes them one by one. The first
+// must stay in the buffer. The second write does the sending, so it must report that the connection
+// is closed.
 func TestExpectJoinsWritesAndReportsErrors(t *testing.T) {
 	t.Parallel()
 	c, peer := connect(t, "tcp")

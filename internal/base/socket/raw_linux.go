@@ -9,8 +9,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// receive reads from a socket without notifying the Go runtime.
 func receive(fd uintptr, p []byte) (int, syscall.Errno) { return raw(unix.SYS_READ, fd, p, 0) }
 
+// send writes to a socket without notifying the Go runtime. If more is set, the kernel holds the
+// bytes back for the next write.
 func send(fd uintptr, p []byte, more bool) (int, syscall.Errno) {
 	if more {
 		return raw(unix.SYS_SENDTO, fd, p, unix.MSG_MORE)

@@ -14,6 +14,7 @@ import (
 func TestReadSendsTheRest(t *testing.T) {
 	t.Parallel()
 	c, _ := connect(t, "tcp")
+	// unsent returns how many bytes the kernel is holding back.
 	unsent := func() (n int) {
 		var err error
 		controlErr := c.raw.Control(func(fd uintptr) { n, err = unix.IoctlGetInt(int(fd), unix.SIOCOUTQNSD) })
@@ -22,7 +23,7 @@ func TestReadSendsTheRest(t *testing.T) {
 		}
 		return n
 	}
-	_ = c.SetReadDeadline(time.Unix(1, 0))
+	_ = c.SetReadDeadline(time.Unix(1, 0)) // a deadline in the past makes Read return at once
 	// Try many times, because the kernel's timer may send the bytes before the test sees them.
 	for range 100 {
 		if _, err := c.WriteMore([]byte("reply")); err != nil {

@@ -14,6 +14,7 @@ func receive(fd uintptr, p []byte) (int, syscall.Errno) { return ordinary(syscal
 
 func send(fd uintptr, p []byte, _ bool) (int, syscall.Errno) { return ordinary(syscall.Write, fd, p) }
 
+// ordinary makes a read or write that the Go runtime knows about, and retries it after EINTR.
 func ordinary(call func(int, []byte) (int, error), fd uintptr, p []byte) (int, syscall.Errno) {
 	for {
 		n, err := call(int(fd), p)

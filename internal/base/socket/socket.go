@@ -42,10 +42,10 @@ type Conn struct {
 // that reads and writes do not allocate.
 type call struct {
 	mu    sync.Mutex
-	run   func(fd uintptr) (done bool)
-	quiet int // bytes since the last ordinary call
+	run   func(fd uintptr) (done bool) // makes the call for syscall.RawConn; false means "wait for the socket"
+	quiet int                          // bytes that raw calls have moved since the last ordinary call
 	p     []byte
-	more  bool
+	more  bool // the write comes from WriteMore
 	n     int
 	errno syscall.Errno
 }
@@ -60,6 +60,9 @@ func Wrap(c net.Conn) *Conn {
 	case *net.UnixConn:
 		s.raw, _ = t.SyscallConn()
 	}
+
+	// Make the callbacks for reads and writes once, so that no call allocates. After EAGAIN they
+	// return false, and the runtime calls them again when the socket is ready.
 	s.in.run = func(fd uintptr) bool {
 		s.in.n, s.in.errno = receive(fd, s.in.p)
 		return s.in.errno != syscall.EAGAIN
@@ -79,6 +82,8 @@ func Wrap(c net.Conn) *Conn {
 // NetConn returns the wrapped connection, so that callers can reach its socket.
 func (s *Conn) NetConn() net.Conn { return s.Conn }
 
+// Read implements net.Conn. It first sends the bytes that [Conn.WriteMore] has held back, because
+// the peer may need them before it answers.
 func (s *Conn) Read(p []byte) (int, error) {
 	if s.waiting.Load() && s.waiting.Swap(false) {
 		// Flush the bytes that WriteMore has left in the kernel. TCP_NODELAY is set already, but
@@ -103,17 +108,24 @@ func (s *Conn) Read(p []byte) (int, error) {
 	return c.n, err
 }
 
-func (s *Conn) Write(p []byte) (int, error) { return s.write(p, false) }
+// Write implements net.Conn.
+func (s *Conn) Write(p []byte) (int, error) {
+	const more = false
+	return s.write(p, more)
+}
 
 // WriteMore is like Write, for bytes that more bytes will probably follow at once. The kernel holds
 // them back and sends them in one packet with the next write, so the peer wakes up only once. If no
 // write follows, they are sent at the next Read or Close, or after 200 ms.
 func (s *Conn) WriteMore(p []byte) (int, error) {
-	n, err := s.write(p, s.tcp != nil)
-	s.waiting.Store(s.tcp != nil)
+	canHoldBack := s.tcp != nil // only TCP can hold bytes back
+	n, err := s.write(p, canHoldBack)
+	s.waiting.Store(canHoldBack)
 	return n, err
 }
 
+// write sends p, or adds it to the buffer while bytes promised to Expect are outstanding. If more
+// is set, the kernel may hold p back for the next write.
 func (s *Conn) write(p []byte, more bool) (int, error) {
 	if s.raw == nil {
 		return s.Conn.Write(p)
@@ -127,6 +139,7 @@ func (s *Conn) write(p []byte, more bool) (int, error) {
 	return s.writeLocked(p, more)
 }
 
+// writeLocked sends p, with raw system calls if possible. The caller must have locked s.out.mu.
 func (s *Conn) writeLocked(p []byte, more bool) (int, error) {
 	c := &s.out
 	if c.needsOrdinary(p) {

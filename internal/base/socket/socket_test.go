@@ -15,6 +15,8 @@ import (
 	"ostor/internal/testkit/shortdir"
 )
 
+// connect returns both ends of a connection of the kind "tcp", "unix" or "pipe". Only the first end
+// is wrapped in a Conn.
 func connect(t *testing.T, network string) (*Conn, net.Conn) {
 	t.Helper()
 	if network == "pipe" {
@@ -50,10 +52,15 @@ func TestEcho(t *testing.T) {
 	_, _ = rand.NewChaCha8([32]byte{}).Read(want)
 	for _, network := range []string{"tcp", "unix", "pipe"} {
 		c, peer := connect(t, network)
+		// The peer echoes all bytes. The struct hides ReadFrom, so that it does plain reads and
+		// writes.
 		go func() {
 			defer peer.Close()
 			_, _ = io.CopyN(struct{ io.Writer }{peer}, peer, int64(len(want)))
 		}()
+
+		// The pieces grow from one byte to 1 MiB, and then start small again. Every third goes
+		// through WriteMore.
 		sent := make(chan error, 1)
 		go func() {
 			var err error
@@ -80,6 +87,7 @@ func TestEcho(t *testing.T) {
 // callers such as net/http inspect them.
 func TestErrors(t *testing.T) {
 	t.Parallel()
+	// want checks that err is a net.OpError of the operation op, and wraps cause.
 	want := func(op string, cause, err error) {
 		t.Helper()
 		if e, ok := errors.AsType[*net.OpError](err); !ok || e.Op != op || !errors.Is(err, cause) {
@@ -92,6 +100,7 @@ func TestErrors(t *testing.T) {
 	_, err := c.Read(b)
 	want("read", os.ErrDeadlineExceeded, err)
 
+	// Write until the buffers are full and the deadline passes. All counted bytes must arrive.
 	_ = c.SetDeadline(time.Now().Add(200 * time.Millisecond))
 	written := 0
 	for err = nil; err == nil; {
@@ -105,6 +114,7 @@ func TestErrors(t *testing.T) {
 		t.Errorf("%d bytes were counted, and did not arrive: %v", written, err)
 	}
 
+	// A close without lingering resets the connection.
 	_ = peer.(*net.TCPConn).SetLinger(0)
 	_ = peer.Close()
 	_, err = c.Read(b)
