@@ -18,10 +18,11 @@ import (
 type openFile struct {
 	f       *os.File
 	done    chan struct{}
-	evicted atomic.Bool
+	evicted atomic.Bool // the descriptor refers to /dev/null, because a call has hung
 }
 
-var open = map[*openFile]bool{} // guarded by mu
+// open has the files of all running calls of WithFile. mu guards it.
+var open = map[*openFile]bool{}
 
 // WithFile calls use, which reads or writes the open file f, and waits for it without a timeout. It
 // returns ErrNoAnswer if BeforeExec has taken the file away meanwhile. The caller closes f in any
@@ -49,6 +50,8 @@ func BeforeExec() {
 	mu.Lock()
 	files := slices.Collect(maps.Keys(open))
 	mu.Unlock()
+
+	// All files share one timeout. When it is used up, each call that still runs loses its file.
 	ticksLeft := ticks
 	for _, o := range files {
 		for ended := o.evicted.Load(); !ended; {
@@ -81,23 +84,25 @@ func (o *openFile) evict() {
 	}
 	o.evicted.Store(true)
 	replaced := make(chan struct{})
-	var number atomic.Int64
-	number.Store(-1)
+	var descriptor atomic.Int64 // -1 until the goroutine has learnt the file's descriptor
+	descriptor.Store(-1)
 	go func() {
 		defer close(replaced)
 		defer null.Close()
 		_ = conn.Control(func(fd uintptr) { // it fails if the file is closed already
-			number.Store(int64(fd))
+			descriptor.Store(int64(fd))
 			_ = unix.Dup2(int(null.Fd()), int(fd))
 		})
 	}()
+
+	// Wait until dup2 returns, or until the descriptor has lost FD_CLOEXEC.
 	for {
 		select {
 		case <-replaced:
 			return
 		case <-time.After(time.Millisecond):
 		}
-		if fd := number.Load(); fd >= 0 {
+		if fd := descriptor.Load(); fd >= 0 {
 			if flags, err := unix.FcntlInt(uintptr(fd), unix.F_GETFD, 0); err != nil || flags&unix.FD_CLOEXEC == 0 {
 				return
 			}

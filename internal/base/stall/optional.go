@@ -9,7 +9,7 @@ import (
 
 // Optional filters the error from checking a file that the server can do without. If the error says
 // that the file's file system hangs, Optional logs a warning and returns nil. It returns any other
-// error unchanged. setting is the name of the setting that names the file.
+// error unchanged. The warning names setting, the option that has the file's path.
 func Optional(log *slog.Logger, setting string, err error) error {
 	if !errors.Is(err, ErrNoAnswer) {
 		return err

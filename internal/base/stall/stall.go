@@ -69,6 +69,7 @@ func Begin[T any](path string, use func() (T, error)) *Pending[T] {
 		mu.Lock()
 		defer mu.Unlock()
 		p.ended = true
+		// If the caller has given up on this call, the path counts as hanging no longer.
 		if p.late {
 			overdue[path]--
 			if overdue[path] == 0 {
@@ -90,6 +91,8 @@ func (p *Pending[T]) Wait() (none T, _ error) {
 		case <-ticker.C:
 		}
 	}
+
+	// The time is up. Mark the path as hanging, unless the call has ended just now.
 	mu.Lock()
 	defer mu.Unlock()
 	if p.ended {

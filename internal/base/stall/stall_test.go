@@ -9,15 +9,20 @@ import (
 	"time"
 )
 
+// TestOneCallHangsForEachPath checks that while one call hangs, further calls for its path fail at
+// once and do not run. Other paths must still work, and so must this one when the call has
+// returned.
 func TestOneCallHangsForEachPath(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		back := make(chan struct{})
+		back := make(chan struct{}) // closed when the file system answers again
 		calls := 0
 		read := func() (int, error) {
 			calls++
 			<-back
 			return 7, nil
 		}
+
+		// The first call times out after 2 s, and the second adds nothing to that time.
 		began := time.Now()
 		first := Begin("/nas/key", read)
 		if _, err := first.Wait(); !errors.Is(err, ErrNoAnswer) {
@@ -30,6 +35,8 @@ func TestOneCallHangsForEachPath(t *testing.T) {
 		if err := Do("/etc/key", func() error { return mistake }); !errors.Is(err, mistake) {
 			t.Errorf("another path returns %v", err)
 		}
+
+		// The file system answers again.
 		close(back)
 		if n, err := first.Result(); n != 7 || err != nil || calls != 1 {
 			t.Errorf("the late result is %d, %v after %d calls", n, err, calls)
@@ -40,6 +47,8 @@ func TestOneCallHangsForEachPath(t *testing.T) {
 	})
 }
 
+// TestChildGetsNoFileThatHangs checks that BeforeExec waits for a short call on a file. If the call
+// hangs, BeforeExec must replace the file's descriptor by /dev/null, and the call must fail.
 func TestChildGetsNoFileThatHangs(t *testing.T) {
 	f, err := os.Create(filepath.Join(t.TempDir(), "pack"))
 	if err != nil {
