@@ -55,6 +55,8 @@ func TakeStored() map[string]int {
 	return stored
 }
 
+// notify sends a message to systemd, together with the given descriptors. It does nothing if
+// systemd does not listen.
 func notify(message string, fds ...int) error {
 	if !Listens() {
 		return nil
