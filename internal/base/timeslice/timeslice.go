@@ -30,6 +30,7 @@ type Table[Key comparable, Result any] struct {
 	running atomic.Int32
 }
 
+// work is one piece of work, which runs on its own goroutine.
 type work[Result any] struct {
 	gate
 	life   *time.Timer   // cancels and removes the work when it has had no time slice for Life
@@ -55,12 +56,15 @@ func (t *Table[Key, Result]) Give(ctx context.Context, key Key, d time.Duration,
 	if err != nil {
 		return 0, nil, err
 	}
+
+	// Let the work pass the gate again and again, until the time slice or the work ends.
 	slice, cancel := context.WithTimeout(ctx, d)
 	defer cancel()
 	for {
 		select {
 		case w.pass <- struct{}{}:
 		case <-slice.Done():
+			// The end of the time slice is no error, unless the caller's own context has ended.
 			return w.done.Load(), nil, ctx.Err()
 		case <-w.ended:
 			if w.err != nil {
@@ -76,6 +80,7 @@ func (t *Table[Key, Result]) Give(ctx context.Context, key Key, d time.Duration,
 func (t *Table[Key, Result]) find(key Key, fn func(context.Context) (Result, error)) (*work[Result], error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	// If the timer has fired already, the old work is being cancelled, and new work replaces it.
 	if w := t.work[key]; w != nil && w.life.Stop() {
 		w.life.Reset(Life)
 		return w, nil
@@ -84,6 +89,8 @@ func (t *Table[Key, Result]) find(key Key, fn func(context.Context) (Result, err
 		return nil, fault.New(fault.Busy, "%d others are running, or were interrupted less than %v ago",
 			maxRunning, Life)
 	}
+
+	// The new work outlives this call, so its context does not derive from the caller's.
 	w := &work[Result]{pass: make(chan struct{}), ended: make(chan struct{})}
 	ctx, cancel := context.WithCancel(context.WithValue(context.Background(), gateKey{}, &w.gate))
 	w.life = time.AfterFunc(Life, func() {
@@ -103,6 +110,7 @@ func (t *Table[Key, Result]) find(key Key, fn func(context.Context) (Result, err
 	return w, nil
 }
 
+// remove forgets w, unless newer work has taken its key meanwhile.
 func (t *Table[Key, Result]) remove(key Key, w *work[Result]) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -111,7 +119,8 @@ func (t *Table[Key, Result]) remove(key Key, w *work[Result]) {
 	}
 }
 
-// stride is how many units of work may be done between two waits at the gate.
+// stride is how many units of work [Wait] lets pass before it checks again that a time slice is
+// running.
 const stride = 1024
 
 // Wait counts n units of work, and returns when the work may go on. The caller must hold no lock
@@ -126,7 +135,8 @@ func Wait(ctx context.Context, n int) error {
 	if crossedStride {
 		select {
 		case <-g.pass:
-			runtime.Gosched() // without this, requests would wait up to 10 ms for the processor
+			// Yield the processor. Otherwise requests would wait up to 10 ms for it.
+			runtime.Gosched()
 		case <-ctx.Done():
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"ostor/internal/fault"
 )
 
-// tenSeconds works for ten seconds, and returns when it began.
+// tenSeconds works in ten steps of a second each, and returns the time at which it began.
 func tenSeconds(ctx context.Context) (time.Time, error) {
 	begun := time.Now()
 	for range 10 {
@@ -22,6 +22,8 @@ func tenSeconds(ctx context.Context) (time.Time, error) {
 	return begun, nil
 }
 
+// TestWorkWaitsForItsSlices checks that work makes progress only during its time slices, and that
+// it goes on where it has stopped instead of starting again.
 func TestWorkWaitsForItsSlices(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -44,6 +46,8 @@ func TestWorkWaitsForItsSlices(t *testing.T) {
 	})
 }
 
+// TestAbandonedWorkEnds fills a table with work whose caller never comes back. One more piece of
+// work must be refused, and after Life nothing may remain.
 func TestAbandonedWorkEnds(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -62,6 +66,8 @@ func TestAbandonedWorkEnds(t *testing.T) {
 	})
 }
 
+// TestFailedWorkBeginsAnew checks that a failure is not kept: the next time slice for the same key
+// runs the work again.
 func TestFailedWorkBeginsAnew(t *testing.T) {
 	t.Parallel()
 	var table Table[int, int]
