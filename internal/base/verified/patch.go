@@ -15,18 +15,20 @@ type Patch struct {
 
 type span struct{ from, to int }
 
-// NewPatch returns a patch that is one gap of n bytes.
+// NewPatch returns a Patch for a range of n bytes, of which none is filled in yet.
 func NewPatch(n int) *Patch { return &Patch{b: make([]byte, n)} }
 
-// PatchOf returns a patch without gaps, which uses the buffer of v.
+// PatchOf returns a Patch whose whole range is filled with the bytes of v. It shares their buffer.
 func PatchOf(v Bytes) *Patch { return &Patch{v.b, []span{{0, len(v.b)}}} }
 
-// Len returns the length of the range.
+// Len returns the length of the whole range, including the gaps.
 func (p *Patch) Len() int { return len(p.b) }
 
-// Put copies a verified piece into the patch at offset.
+// Put copies verified bytes into the range at offset.
 func (p *Patch) Put(offset int, v Bytes) {
 	copy(p.b[offset:][:len(v.b)], v.b)
+
+	// Record the piece as verified, merged with all spans that it overlaps or touches.
 	joined := span{offset, offset + len(v.b)}
 	p.spans = slices.DeleteFunc(p.spans, func(s span) bool {
 		touches := s.from <= joined.to && joined.from <= s.to

@@ -34,6 +34,7 @@ func Whole(b []byte, want uint32) (Bytes, *Mismatch) {
 func Chunks(b, sums []byte) (Bytes, *Mismatch) {
 	var room [64]byte // the checksums of 1 MiB fit without an allocation
 	computed := checksum.AppendChunks(room[:0], b)
+	// Each checksum has 4 bytes.
 	for i := range len(computed) / 4 {
 		got := binary.LittleEndian.Uint32(computed[4*i:])
 		want := binary.LittleEndian.Uint32(sums[4*i:])

@@ -10,6 +10,8 @@ import (
 	"ostor/internal/testkit/testseed"
 )
 
+// TestMismatchGivesNoBytes changes the last byte of a buffer of four chunks. Both checks must then
+// return an empty result, and describe the mismatch.
 func TestMismatchGivesNoBytes(t *testing.T) {
 	b := bytes.Repeat([]byte("0123456789"), 20_000)
 	whole := checksum.CRC32C(b)
@@ -26,6 +28,8 @@ func TestMismatchGivesNoBytes(t *testing.T) {
 	}
 }
 
+// TestRangeEndsWithTheVerifiedBytes verifies the first five bytes of a longer buffer. A range that
+// goes one byte further must panic.
 func TestRangeEndsWithTheVerifiedBytes(t *testing.T) {
 	buffer := []byte("right, wrong")
 	v, _ := Whole(buffer[:5], checksum.CRC32C(buffer[:5]))
@@ -37,6 +41,8 @@ func TestRangeEndsWithTheVerifiedBytes(t *testing.T) {
 	v.Range(1, 5)
 }
 
+// TestPatchGivesOnlyWhatWasPut puts random pieces into a Patch. After each piece, every possible
+// range must be readable exactly if it has no gap.
 func TestPatchGivesOnlyWhatWasPut(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(testseed.New(t), 0))
 	const size = 40
@@ -44,7 +50,7 @@ func TestPatchGivesOnlyWhatWasPut(t *testing.T) {
 	all, _ := Whole(data, checksum.CRC32C(data))
 	for range 100 {
 		p := NewPatch(size)
-		want := make([]byte, size)
+		want := make([]byte, size) // the data has no zero, so a zero here marks a gap
 		for range 12 {
 			at := rnd.IntN(size - 6)
 			n := 1 + rnd.IntN(6)
