@@ -24,6 +24,7 @@ func (b *Backoff) Reset() { b.failures = 0 }
 // themselves. Zero failures count as one.
 func (b Backoff) After(failures int) time.Duration {
 	doublings := max(failures-1, 0)
+	// Shift Max down rather than First up, which could overflow.
 	if b.First > b.Max>>doublings {
 		return b.Max
 	}

@@ -33,7 +33,8 @@ type causedError struct {
 
 func (e causedError) Unwrap() error { return e.error }
 
-// CauseOf returns the cause of an error.
+// CauseOf returns the cause that [Because] has given to an error. Without one, it returns
+// CauseUnavailable if something has not answered, and otherwise "".
 func CauseOf(err error) Cause {
 	var caused causedError
 	switch {
@@ -53,5 +54,7 @@ func isUnavailable(err error) bool {
 	if kind != fault.Other || !errors.As(err, &joined) {
 		return kind == fault.Unavailable
 	}
+
+	// The error is a join without a kind of its own. It counts unless one of its parts does not.
 	return !slices.ContainsFunc(joined.Unwrap(), func(part error) bool { return !isUnavailable(part) })
 }

@@ -8,6 +8,8 @@ import (
 	"ostor/internal/fault"
 )
 
+// TestCauseOfJoinedErrors checks that joined errors have the cause CauseUnavailable only if each of
+// them is of the kind fault.Unavailable.
 func TestCauseOfJoinedErrors(t *testing.T) {
 	t.Parallel()
 	unavailable := fault.New(fault.Unavailable, "a server does not answer")

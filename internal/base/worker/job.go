@@ -18,8 +18,8 @@ type Job struct {
 	Run func(ctx context.Context) (wait time.Duration, err error)
 	// First is the time until the first round, or Idle.
 	First time.Duration
-	// A value on Wake starts a round early. The channel has capacity 1, and pause.Wake writes to
-	// it.
+	// A value on Wake starts a round early. The channel must have capacity 1, so that the owner can
+	// signal it with pause.Wake.
 	Wake <-chan struct{}
 	// Retry, if set, replaces the wait after a failed round. Wake does not shorten a back-off.
 	Retry Backoff
@@ -72,6 +72,7 @@ func (r *runner) loop(ctx context.Context) {
 	wait := r.First
 	wake := r.Wake
 	for wait != Done {
+		// Wait for the time of the next round, or for a wake-up.
 		if wait == Idle {
 			timer.Stop()
 		} else {
@@ -93,6 +94,7 @@ func (r *runner) loop(ctx context.Context) {
 			return
 		}
 
+		// After a failure, the back-off replaces the wait, and wake-ups cannot shorten it.
 		wake = r.Wake
 		if err == nil {
 			r.Retry.Reset()

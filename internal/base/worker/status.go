@@ -68,6 +68,8 @@ func (r *runner) describe() Status {
 	if r.Report != nil {
 		report = r.Report()
 	}
+
+	// Record the trouble as the last error, and take a copy of the status.
 	trouble := errorText(report.Trouble)
 	r.mu.Lock()
 	stopped := r.status.State == StateStopped
@@ -77,6 +79,8 @@ func (r *runner) describe() Status {
 	}
 	s := r.status
 	r.mu.Unlock()
+
+	// The job's own report and a failed last round override the state, unless the job has stopped.
 	s.Progress = report.Progress
 	switch {
 	case stopped:
@@ -91,6 +95,7 @@ func (r *runner) describe() Status {
 	return s
 }
 
+// noteBegin records in the job's status that a round is running.
 func (r *runner) noteBegin() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -98,6 +103,7 @@ func (r *runner) noteBegin() {
 	r.status.Next = time.Time{}
 }
 
+// noteEnd records in the job's status how a round has ended, and that the next begins after wait.
 func (r *runner) noteEnd(err error, wait time.Duration) {
 	now := time.Now()
 	text := errorText(err)
@@ -119,6 +125,8 @@ func (r *runner) noteEnd(err error, wait time.Duration) {
 	s.await(now, wait)
 }
 
+// noteWait records in the job's status that the next round begins after wait, which may be [Idle]
+// or [Done].
 func (r *runner) noteWait(wait time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -15,6 +15,8 @@ import (
 	"ostor/internal/base/pause"
 )
 
+// TestBackoff checks that the pause doubles up to its maximum, does not overflow after very many
+// failures, and starts again after Reset.
 func TestBackoff(t *testing.T) {
 	t.Parallel()
 	b := Backoff{First: time.Second, Max: 5 * time.Second}
@@ -60,9 +62,15 @@ func TestFailureAndRecovery(t *testing.T) {
 		if s := g.Status()[0]; s.State != StateWaiting || s.Next.Sub(begin) != time.Minute {
 			t.Errorf("before the first round: %+v", s)
 		}
+
+		// The rounds after 60 and 61 s fail. The error is shown as one line, with its escape code
+		// defused.
 		if s := after(&g, 61*time.Second); s.State != StateFailing || s.LastError != `one\x1b[2J; two` {
 			t.Errorf("after two failures: %+v", s)
 		}
+
+		// The wake-up waits for the first success, after 67 s, and then starts a fifth round at
+		// once.
 		pause.Wake(wake)
 		s := after(&g, time.Minute)
 		if s.State != StateWaiting || s.Rounds != 5 || s.Failures != 3 || s.LastError == "" ||
@@ -78,6 +86,8 @@ func TestFailureAndRecovery(t *testing.T) {
 	})
 }
 
+// TestIdleAndDone checks that an idle job runs only when it is woken, and that it ends when its
+// round returns Done.
 func TestIdleAndDone(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -117,6 +127,8 @@ func TestStop(t *testing.T) {
 		if !ended {
 			t.Error("stop has not waited for the round")
 		}
+
+		// A stopped group must not start another job.
 		g.Stop()
 		g.Start(t.Context(), job)
 		g.Stop()
@@ -126,6 +138,8 @@ func TestStop(t *testing.T) {
 	})
 }
 
+// TestReport checks that a job's own report shows in its status: its progress, and its trouble,
+// which stays as the last error when it is over.
 func TestReport(t *testing.T) {
 	t.Parallel()
 	var g Group
@@ -135,6 +149,8 @@ func TestReport(t *testing.T) {
 	if s := g.Status()[0]; s.State != StateRunning || s.Progress.String() != "objects: 1 of 8" {
 		t.Errorf("a busy job: %+v", s)
 	}
+
+	// The long text is cut in the middle of a character, and gets three dots.
 	report.Trouble = errors.New("x" + strings.Repeat("ä", 1000))
 	if s := g.Status()[0]; s.State != StateFailing || len(s.LastError) > maxErrorBytes+3 ||
 		!utf8.ValidString(s.LastError) {
