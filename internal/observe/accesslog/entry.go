@@ -85,6 +85,7 @@ func (e *Entry) encode(to *encoder) {
 	if e.AccountID != 0 {
 		to.id(accountField, e.AccountID)
 	}
+	// Without a valid signature there is no signer, so name the owner of the access key instead.
 	if e.Signer == "" && e.UserID != 0 {
 		to.id(keyUserField, e.UserID)
 	}

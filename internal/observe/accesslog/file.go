@@ -27,7 +27,7 @@ const (
 // the same log.
 type File struct {
 	path string
-	size int64    // the limit for all parts together; 0 if somebody else rotates the file
+	size int64    // the limit for all files of the log together; 0 if somebody else rotates it
 	f    *os.File // nil as long as the file could not be opened
 	torn bool     // the last write may have left a part of a line
 }
@@ -40,10 +40,11 @@ func Open(path string, size int64) (*File, error) {
 	return l, l.open()
 }
 
+// open opens or creates the file at the log's path. It closes the previous file only on success.
 func (l *File) open() error {
 	mode := os.O_WRONLY
 	if l.size > 0 {
-		mode = os.O_RDWR
+		mode = os.O_RDWR // endLine reads the last byte
 		if err := os.MkdirAll(filepath.Dir(l.path), 0o750); err != nil {
 			return err
 		}
@@ -102,6 +103,8 @@ func (l *File) writeUnbounded(lines []byte) (int, error) {
 			return 0, err
 		}
 	}
+
+	// End the half line that the last write has left, so that it does not spoil the next one.
 	if l.torn {
 		if _, err := l.f.WriteString("\n"); err != nil {
 			return 0, err
@@ -112,8 +115,8 @@ func (l *File) writeUnbounded(lines []byte) (int, error) {
 	return n, err
 }
 
-// writeLocked appends the lines that fit into the open file, and rotates the log if none does. It
-// writes nothing if another process has rotated the log meanwhile.
+// writeLocked takes the file lock, and appends the lines that fit into the open file. It rotates
+// the log if none does. It writes nothing if another process has rotated the log meanwhile.
 func (l *File) writeLocked(lines []byte) (int, error) {
 	// On a file system without locks, the log is still written. Only its bound is less exact.
 	_ = syscall.Flock(int(l.f.Fd()), syscall.LOCK_EX)
@@ -125,7 +128,8 @@ func (l *File) writeLocked(lines []byte) (int, error) {
 	if !info.Mode().IsRegular() { // such as /dev/stdout, which must not be renamed
 		return l.f.Write(lines)
 	}
-	// Find the whole lines that fit into this part. One byte is kept for the newline that endLine
+
+	// Find the whole lines that fit into this file. One byte is kept for the newline that endLine
 	// may add.
 	room := min(max(l.size/parts-info.Size()-1, 0), int64(len(lines)))
 	fitting := bytes.LastIndexByte(lines[:room], '\n') + 1
@@ -155,7 +159,7 @@ func (l *File) endLine(size int64) error {
 	return err
 }
 
-// rotate renames the current file to the next numbered part. It then removes the oldest parts,
+// rotate renames the current file to a name with the next number. It then removes the oldest files,
 // until a new file can fill up without exceeding the log's size.
 func (l *File) rotate() error {
 	numbers, err := l.numbers()
@@ -169,7 +173,10 @@ func (l *File) rotate() error {
 	if err := os.Rename(l.path, l.partName(next)); err != nil {
 		return err
 	}
-	total := l.size / parts // starts with the room for the new file
+
+	// Add up the sizes from the newest file to the oldest, and remove each file beyond the limit.
+	// The sum starts with the room for the new file.
+	total := l.size / parts
 	for _, number := range slices.Backward(append(numbers, next)) {
 		info, err := os.Stat(l.partName(number))
 		if err == nil {
@@ -185,12 +192,13 @@ func (l *File) rotate() error {
 	return nil
 }
 
+// partName returns the path of the rotated file with the given number.
 func (l *File) partName(number int) string {
 	return fmt.Sprintf("%s.%0*d", l.path, numberDigits, number)
 }
 
-// numbers returns the numbers of the rotated parts, the oldest first. The files that other programs
-// have rotated are not among them.
+// numbers returns the numbers in the names of the rotated files, the oldest first. The files that
+// other programs have rotated are not among them.
 func (l *File) numbers() (numbers []int, _ error) {
 	entries, err := os.ReadDir(filepath.Dir(l.path))
 	if err != nil {

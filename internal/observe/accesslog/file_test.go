@@ -59,6 +59,9 @@ func TestSizeIsBounded(t *testing.T) {
 	path := filepath.Join(dir, "access.log")
 	open(t, path, MinSize)
 	must.Succeed(t, os.WriteFile(path+".1", nil, 0o600))
+
+	// Together the writers write about three times the log's size. Each line has the number of its
+	// writer, and its own number.
 	const writers, rounds, lines = 3, 10, 100
 	var wg sync.WaitGroup
 	for w := range writers {
@@ -73,11 +76,13 @@ func TestSizeIsBounded(t *testing.T) {
 		})
 	}
 	wg.Wait()
+
+	// Read all files from the oldest to the newest. No writer's lines may have a gap.
 	wantContent(t, path+".1", "") // ostor deletes only its own files
 	names, err := filepath.Glob(path + ".0*")
 	must.Succeed(t, err)
 	total := 0
-	last := map[int]int{}
+	last := map[int]int{} // by writer, the number of its latest line
 	for _, name := range append(names, path) {
 		b, err := os.ReadFile(name)
 		must.Succeed(t, err)
@@ -95,6 +100,8 @@ func TestSizeIsBounded(t *testing.T) {
 			last[w] = n
 		}
 	}
+
+	// The log must be nearly full, and have the last line of each writer.
 	if total > MinSize || total < MinSize*3/4 {
 		t.Errorf("the log has %d bytes, and its size is %d", total, MinSize)
 	}
@@ -105,6 +112,8 @@ func TestSizeIsBounded(t *testing.T) {
 	}
 }
 
+// TestTornLineIsEnded checks that half a line at the end of a log gets a newline before the next
+// line is written.
 func TestTornLineIsEnded(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "access.log")

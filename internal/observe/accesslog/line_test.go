@@ -54,6 +54,9 @@ func FuzzLine(f *testing.F) {
 			if got.String() != want.String() && !strings.Contains(text, "\x7f") {
 				t.Errorf("got  %swant %s", &got, &want)
 			}
+
+			// Read the line back. Texts that were neither cut nor invalid must come back unchanged,
+			// except for their secrets.
 			var l line
 			l.read(text) // must not panic
 			if l.read(strings.TrimSuffix(got.String(), "\n")) != requestLine {

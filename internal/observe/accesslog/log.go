@@ -43,13 +43,18 @@ func Start(o Options) (Log, error) {
 	case Stderr:
 		return Log{Lines: NewWriter(os.Stderr, o.JSON, o.Volume)}, nil
 	}
+
+	// Only a log without a size limit can fail here, and not because its file system hangs or is
+	// full.
 	opening := stall.Begin(o.Path, func() (*File, error) { return Open(o.Path, o.Size) })
 	_, err := opening.Wait()
 	isFull := errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
-	failed := stall.Optional(o.Logger, "access-log", err) != nil // a file system that hangs only gives a warning
+	failed := stall.Optional(o.Logger, "access-log", err) != nil // nil for a file system that hangs
 	if failed && o.Size == 0 && !isFull {
 		return Log{}, err
 	}
+
+	// The queue's goroutine waits for the file, however long that takes.
 	open := func() io.WriteCloser {
 		f, err := opening.Result()
 		if err != nil {
@@ -57,9 +62,10 @@ func Start(o Options) (Log, error) {
 		}
 		return f
 	}
-	var lostLine func(int64) []byte
+
 	// Only a log with a size limit reports lost lines in a line of its own. Other programs may read
 	// the logs without a limit, and expect a request in each line.
+	var lostLine func(int64) []byte
 	if o.Size > 0 {
 		lostLine = func(count int64) []byte { return LostLine(o.JSON, time.Now(), count) }
 	}

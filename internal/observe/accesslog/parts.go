@@ -32,9 +32,11 @@ const (
 	maxLine  = 32 << 10 // the longest line, even if every byte that the client has chosen needs an escape
 )
 
-// openParts returns the files of a log, the newest first. The caller closes them, also after an
-// error. buffer has room for a line. The error is fs.ErrNotExist if the log has no file.
+// openParts opens the files of a log, and returns them with the newest first. The caller closes
+// them, also after an error. buffer must have room for a line. The error is fs.ErrNotExist if the
+// log has no file.
 func openParts(path string, buffer []byte) (all []part, _ error) {
+	// add opens a file and appends it to all, unless it has no complete line yet.
 	add := func(name string) error {
 		p, err := openPart(name, buffer)
 		if p.File == nil {
@@ -47,17 +49,21 @@ func openParts(path string, buffer []byte) (all []part, _ error) {
 		all = append(all, p)
 		return nil
 	}
-	// The current file is opened before the listing, so a rotation in between hides no part.
-	missing := add(path)
-	if missing != nil && !errors.Is(missing, fs.ErrNotExist) {
-		return all, missing
+
+	// Open the current file before listing the directory, so that a rotation in between hides no
+	// file.
+	currentErr := add(path)
+	if currentErr != nil && !errors.Is(currentErr, fs.ErrNotExist) {
+		return all, currentErr
 	}
+
+	// A missing current file is an error only if there are no rotated files either.
 	older, err := rotatedFiles(path)
 	if err != nil {
 		return all, err
 	}
 	if len(older) == 0 {
-		return all, missing
+		return all, currentErr
 	}
 	for _, info := range older[:min(len(older), maxParts)] {
 		err := add(filepath.Join(filepath.Dir(path), info.Name()))
@@ -95,7 +101,8 @@ var errNoFile = errors.New("it is no regular file")
 // nil.
 func openPart(name string, buffer []byte) (part, error) {
 	info, err := os.Stat(name)
-	if err == nil && !info.Mode().IsRegular() { // reading a pipe would take lines from its reader
+	// Refuse anything but a regular file. Reading a pipe would take lines from its reader.
+	if err == nil && !info.Mode().IsRegular() {
 		return part{}, &fs.PathError{Op: "read", Path: name, Err: errNoFile}
 	}
 	f, err := os.Open(name)
@@ -106,6 +113,8 @@ func openPart(name string, buffer []byte) (part, error) {
 	if err != nil {
 		return part{}, errors.Join(err, f.Close())
 	}
+
+	// The first line gives the file its id and its start time.
 	n, err := f.ReadAt(buffer[:maxLine], 0)
 	if err != nil && !errors.Is(err, io.EOF) {
 		return part{}, errors.Join(err, f.Close())

@@ -35,7 +35,7 @@ type queue struct {
 	mu        sync.Mutex
 	waiting   []byte        // the queued lines
 	written   chan struct{} // closed and replaced when the writer has ended a round
-	rounds    int64         // the number of rounds that the writer has ended
+	rounds    int64         // how often the writer has written out the queue, or found it empty
 	busySince time.Time     // when the running open or write began, or zero if none is running
 	dropping  bool          // new lines are dropped until the writer ends a round
 	lost      int64         // the number of lines lost since the last successful write
@@ -71,6 +71,8 @@ func newQueue(path string, open func() io.WriteCloser, lostLine func(int64) []by
 func (q *queue) Write(line []byte) (int, error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+
+	// While the queue is full, wait for the writer. If that times out, drop lines instead.
 	for len(q.waiting) >= queueBytes {
 		if q.dropping {
 			q.lost++
@@ -81,6 +83,8 @@ func (q *queue) Write(line []byte) (int, error) {
 			q.log.Warn("the access log hangs, and loses lines", logkey.File, q.path)
 		}
 	}
+
+	// Wake the writer for the first line, and make it hurry once a whole batch is queued.
 	if len(q.waiting) == 0 {
 		pause.Wake(q.begun)
 	}
@@ -91,8 +95,8 @@ func (q *queue) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// awaitRound wakes the writer, and reports whether it ends a round within fullTimeout. The caller
-// holds mu, which is released during the wait.
+// awaitRound wakes the writer, and reports whether it finishes a write of the queue within
+// fullTimeout. The caller must have locked q.mu, which is unlocked during the wait.
 func (q *queue) awaitRound() bool {
 	written := q.written
 	pause.Wake(q.begun)
@@ -144,15 +148,19 @@ func (q *queue) drain(file io.WriteCloser) error {
 	for {
 		spare = q.writeRound(file, spare)
 		delay := writeDelay
-		if len(spare) >= busyBytes {
+		if len(spare) >= busyBytes { // spare still has the lines that were just written
 			delay = busyWriteDelay
 		}
+
+		// Wait for the first new line.
 		select {
 		case <-q.begun:
 		case <-q.closing:
 			q.writeRound(file, spare)
 			return file.Close()
 		}
+
+		// Wait a little longer, to collect more lines for the same write.
 		select {
 		case <-time.After(delay):
 		case <-q.urgent:
@@ -161,9 +169,10 @@ func (q *queue) drain(file io.WriteCloser) error {
 	}
 }
 
-// writeRound writes the queued lines. The queue goes on with the buffer spare. writeRound returns
-// the buffer that it has written, which is the spare for the next round.
+// writeRound writes the queued lines. It gives the buffer spare to the queue for new lines. It
+// returns the buffer that it has written, which is the spare for the next round.
 func (q *queue) writeRound(file io.Writer, spare []byte) []byte {
+	// Take the lines out of the queue, and write them without the lock.
 	q.mu.Lock()
 	lines := q.waiting
 	lost := q.lost
@@ -175,6 +184,8 @@ func (q *queue) writeRound(file io.Writer, spare []byte) []byte {
 	if len(lines) > 0 {
 		lost, failure = q.write(file, lines, lost)
 	}
+
+	// Publish the outcome, and wake all who wait for the end of this round.
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.lost += lost
@@ -206,11 +217,14 @@ func (q *queue) write(file io.Writer, lines []byte, lost int64) (int64, error) {
 
 // Close writes the queued lines. It gives up if no write ends within the timeout of package stall.
 func (q *queue) Close() error {
+	// Close may be called twice.
 	select {
 	case <-q.closing:
 	default:
 		close(q.closing)
 	}
+
+	// Wait for the writer as long as it makes progress.
 	for {
 		before := q.roundsEnded()
 		if _, err := q.writer.Wait(); !errors.Is(err, stall.ErrNoAnswer) {

@@ -30,15 +30,20 @@ func (f *slowFile) Write(p []byte) (int, error) {
 
 func (*slowFile) Close() error { return nil }
 
+// queueOf returns a queue that writes to f, reports lost lines there as "lost N", and sends its own
+// warnings to log.
 func queueOf(t *testing.T, f *slowFile, log io.Writer) *queue {
 	lostLine := func(count int64) []byte { return fmt.Appendf(nil, "lost %d\n", count) }
 	return newQueue(t.Name(), func() io.WriteCloser { return f }, lostLine, slog.New(slog.NewTextHandler(log, nil)))
 }
 
+// TestLogQueue writes three times as much as the queue can keep. With a slow file, no line may be
+// lost. With a file that hangs, the queue must drop lines rather than block.
 func TestLogQueue(t *testing.T) {
 	t.Parallel()
 	line := append(bytes.Repeat([]byte("x"), 1023), '\n')
 	const total = 3 * queueBytes
+	// fill writes all lines, closes the queue, and returns the queue's warnings.
 	fill := func(t *testing.T, f *slowFile) (logged string) {
 		var out strings.Builder
 		q := queueOf(t, f, &out)
@@ -70,6 +75,7 @@ func TestLogQueue(t *testing.T) {
 				<-back
 				return nil
 			}})
+			// Write waits 1 s for room before it drops lines, and Close waits 2 s for the file.
 			if took := time.Since(began); took != 3*time.Second || !strings.Contains(logged, "loses lines") {
 				t.Errorf("the records and Close took %v, and the log has %q", took, logged)
 			}
@@ -101,6 +107,8 @@ func TestLogQueueWritesSoon(t *testing.T) {
 	})
 }
 
+// TestLogQueueOnFullDisk checks that failed writes are reported. When the disk has room again, the
+// file must say how many lines were lost.
 func TestLogQueueOnFullDisk(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -18,7 +18,7 @@ const (
 	otherLine   kind = iota // a damaged line, or a line of another log
 	requestLine             // the line of a request
 	keylessLine             // the line of a request, from a release that did not log access keys
-	lostLine                // a line that says that lines are missing
+	lostLine                // a line that reports how many lines were lost
 )
 
 // line is a parsed line of the log. Its strings are slices of the line's text.
@@ -27,8 +27,8 @@ type line struct {
 	end     time.Time // the time of the line, at which its request ended
 	message string
 	volume  requests.ID
-	lost    int64
-	hasKey  bool
+	lost    int64 // the number of lost lines that a line of the kind lostLine reports
+	hasKey  bool  // the line has the field for the access key, even if that is empty
 }
 
 // read parses a line, as text or JSON and without its line feed, into l. It returns the line's
@@ -50,6 +50,8 @@ func (l *line) read(text string) kind {
 		}
 		text = rest
 	}
+
+	// Tell the kind of the line from the fields that it has.
 	switch {
 	case l.end.IsZero():
 		return otherLine
@@ -59,8 +61,8 @@ func (l *line) read(text string) kind {
 		return otherLine
 	case !l.hasKey:
 		return keylessLine
-		// The volume is the last field, so a line without it was cut off.
 	case l.volume == 0 || l.Status < http.StatusContinue:
+		// The line was cut off: it lacks the volume, which is the last field, or a valid status.
 		return otherLine
 	}
 	l.complete()
@@ -75,7 +77,8 @@ func (l *line) set(name, value string) bool {
 	case "time":
 		l.end, err = time.Parse(time.RFC3339Nano, value)
 	case "msg":
-		if l.message != "" { // a second message: a line was cut off, and the next one follows without a break
+		// A second message means that a line was cut off, and the next one follows without a break.
+		if l.message != "" {
 			return false
 		}
 		l.message = value
@@ -164,6 +167,8 @@ func (l *line) complete() {
 		// and none of its users.
 		l.UserID, _ = requests.ParseID(l.Signer)
 	}
+
+	// "304 Not Modified" is no failure, but a DeleteObjects with refused keys is one.
 	switch {
 	case l.Status == http.StatusNotModified:
 		l.Code = ""
@@ -217,6 +222,8 @@ func nextValue(text, separator string, unquote func(string) (string, error)) (va
 		value, rest, _ = strings.Cut(text, separator)
 		return value, rest, true
 	}
+
+	// Find the closing quote, and skip each character that follows a backslash.
 	end := 1
 	hasEscapes := false
 	for ; end < len(text) && text[end] != '"'; end++ {
@@ -228,6 +235,8 @@ func nextValue(text, separator string, unquote func(string) (string, error)) (va
 	if end >= len(text) {
 		return "", "", false
 	}
+
+	// A separator or the end of the text must follow.
 	rest, ok = strings.CutPrefix(text[end+1:], separator)
 	ok = ok || rest == ""
 	if !hasEscapes {

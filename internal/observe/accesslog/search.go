@@ -36,8 +36,8 @@ const (
 // Search returns the next page of the requests in a log that match a question. It reads from the
 // newest line to the oldest, and begins at the cursor of the query.
 func Search(ctx context.Context, log requests.LogFile, q *requests.Question) (requests.Answer, error) {
-	from, isOpen := q.Query.Cursor.In(log.Name)
-	if !isOpen {
+	from, hasMore := q.Query.Cursor.In(log.Name)
+	if !hasMore { // earlier pages have reached the end of this log
 		return requests.Answer{}, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, pageTime)
@@ -56,7 +56,7 @@ func Search(ctx context.Context, log requests.LogFile, q *requests.Question) (re
 	if err != nil {
 		return requests.Answer{}, err
 	}
-	slices.Reverse(s.found)
+	slices.Reverse(s.found) // an answer has the oldest request first
 	reach := requests.LogReach{Name: log.Name, Host: log.Host, Since: s.reach(parts).UTC(), Lost: s.lost}
 	return requests.Answer{Requests: s.found, Cursor: requests.CursorOf(log.Name, next),
 		Logs: []requests.LogReach{reach}}, nil
@@ -73,12 +73,13 @@ type search struct {
 	line     line
 
 	found      []requests.Request // the newest first
-	lost       int64
-	oldest     time.Time // the earliest time in the lines that were read
-	sawKeyless bool      // the search has reached the lines of a release that did not log access keys
-	isDone     bool      // no older line can match
+	lost       int64              // how many lines the log has lost, as far as the search has seen
+	oldest     time.Time          // the earliest time in the lines that were read
+	sawKeyless bool               // the search has reached the lines of a release that did not log access keys
+	isDone     bool               // no older line can match
 }
 
+// newSearch prepares the search for one page. An operator gets a larger budget than a customer.
 func newSearch(log requests.LogFile, q *requests.Question) *search {
 	s := &search{Selector: requests.NewSelector(q), question: q, host: log.Host, left: customerBudget,
 		block: make([]byte, blockSize), oldest: time.Now()}
@@ -86,9 +87,13 @@ func newSearch(log requests.LogFile, q *requests.Question) *search {
 		s.left = operatorBudget
 	}
 	s.left.found /= max(q.Hosts, 1)
+
+	// Collect the words by which lines can be ruled out without parsing them.
 	for _, list := range s.Words() {
 		if slices.ContainsFunc(list, func(word string) bool { return demandsOf(word)&needsEscape != 0 }) {
-			continue // the log has the word with escapes, so a plain search for it would miss it
+			// The log has such a word with escapes, so a plain search would miss it. Ignore its
+			// list.
+			continue
 		}
 		var words [][]byte
 		for _, word := range list {
@@ -99,9 +104,11 @@ func newSearch(log requests.LogFile, q *requests.Question) *search {
 	return s
 }
 
-// walk reads the parts backwards from a position. It returns where the next page begins, or the
-// zero position if there is none.
+// walk searches the files of a log, which come with the newest first. It reads backwards from a
+// position, or from the end if from is zero. It returns where the next page begins, or the zero
+// position if there is none.
 func (s *search) walk(ctx context.Context, parts []part, from requests.Position) (none requests.Position, _ error) {
+	// Skip what earlier pages have searched: the newer files, and the end of the cursor's file.
 	if from != none {
 		i := slices.IndexFunc(parts, func(p part) bool { return p.id == from.File })
 		if i < 0 { // a rotation has removed the cursor's file, and all older ones with it
@@ -125,12 +132,14 @@ func (s *search) walk(ctx context.Context, parts []part, from requests.Position)
 	return none, nil
 }
 
+// isFull reports whether the page has as many requests as the query wants, or has used up its
+// budget for parsed or for matching lines.
 func (s *search) isFull() bool {
 	return s.left.parsed <= 0 || s.left.found <= 0 || len(s.found) >= s.question.Query.Most()
 }
 
-// readBlock searches the whole lines in the block that ends at the offset end, newest first. It
-// returns the offset at which the part of the file that is not searched yet ends.
+// readBlock searches the whole lines in the block of a file that ends at the offset end, newest
+// first. It returns the offset at which the next block must end, or 0 if the file is finished.
 func (s *search) readBlock(p part, end int64) (int64, error) {
 	begin := max(end-blockSize, 0)
 	n, err := p.ReadAt(s.block[:end-begin], begin)
@@ -154,20 +163,25 @@ func (s *search) readBlock(p part, end int64) (int64, error) {
 		return 0, nil
 	}
 
+	// Skip a block of ordinary lines if it lacks the words of the query.
 	isOld, isUsual := s.survey(lines)
 	if isUsual && !s.hasWords(lines) {
 		lines = nil
 	}
+
+	// Go through the lines from the last to the first.
 	for len(lines) > 0 && !s.isFull() && !s.isDone {
 		at := bytes.LastIndexByte(lines[:len(lines)-1], '\n') + 1
 		text := lines[at : len(lines)-1]
-		// Unusual lines are needed even without the words, because they tell how complete the log
-		// is.
+		// Lines that report lost lines or have no access key are needed even without the words,
+		// because they tell how complete the log is.
 		if s.hasWords(text) || (!isUsual && isUnusual(text)) {
 			s.take(text)
 		}
 		lines = lines[:at]
 	}
+
+	// Once a block is older than the query's time range, so are all blocks before it.
 	if isOld && len(lines) == 0 {
 		s.isDone = true
 	}
@@ -220,6 +234,8 @@ func (s *search) take(text []byte) {
 	l := &s.line
 	switch l.read(string(text)) {
 	case otherLine:
+		// The older lines come from a release that did not log access keys, so the search ends
+		// here.
 	case keylessLine:
 		s.oldest = l.end
 		s.sawKeyless = true
@@ -257,6 +273,8 @@ func (s *search) reach(parts []part) time.Time {
 	if s.sawKeyless {
 		return s.oldest
 	}
+
+	// Use the first line of the oldest file whose start time is known.
 	for _, p := range slices.Backward(parts) {
 		if !p.begin.IsZero() {
 			s.noteOldest(p.begin)

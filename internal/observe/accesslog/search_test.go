@@ -22,21 +22,24 @@ type testLog struct {
 	path    string
 	file    *File
 	asJSON  bool
-	n       int
+	n       int // the number of the next request
 	scope   requests.Scope
-	pages   int
+	pages   int    // how many pages the last search has asked for
 	between func() // is called before each page is searched
 }
 
+// newTestLog returns an empty log that is searched as the operator. A size of 0 means no limit.
 func newTestLog(t *testing.T, size int64) *testLog {
 	path := filepath.Join(t.TempDir(), "access.log")
 	return &testLog{t: t, path: path, file: open(t, path, size), scope: requests.Scope{Operator: true},
 		between: func() {}}
 }
 
+// at returns the time n seconds after noon, at which request number n of a testLog ends.
 func at(n int) time.Time { return noon.Add(time.Duration(n) * time.Second) }
 
-// add appends count requests of account 1. If change is not nil, it may alter each request first.
+// add appends count requests of account 1, each with its number as its key. If change is not nil,
+// it may alter each request first.
 func (s *testLog) add(count int, change func(n int, e *Entry)) {
 	var b bytes.Buffer
 	w := NewWriter(&b, s.asJSON, volume)
@@ -53,6 +56,7 @@ func (s *testLog) add(count int, change func(n int, e *Entry)) {
 	write(s.t, s.file, b.String())
 }
 
+// ask returns one page of a search, as a gateway on the host "one" would.
 func (s *testLog) ask(ctx context.Context, query *requests.Query) (requests.Answer, error) {
 	s.between()
 	s.pages++
@@ -63,7 +67,8 @@ func (s *testLog) ask(ctx context.Context, query *requests.Query) (requests.Answ
 	return a, err
 }
 
-// search returns the requests of all pages, the oldest first, and the caveats.
+// search returns the requests of all pages, the oldest first, and the remarks on how complete the
+// log is.
 func (s *testLog) search(q requests.Query) (all []requests.Request, caveats string) {
 	s.t.Helper()
 	s.pages = 0
@@ -86,6 +91,8 @@ func keysOf(list []requests.Request) string {
 
 func local(t time.Time) string { return t.Local().Format(time.DateTime) }
 
+// TestFilters writes ten different requests, whose keys are their numbers. It checks which of them
+// each filter finds, for the operator and for customers, in a log of text and in one of JSON.
 func TestFilters(t *testing.T) {
 	t.Parallel()
 	for _, asJSON := range []bool{false, true} {
@@ -173,8 +180,8 @@ func TestFilters(t *testing.T) {
 			if tc.scope.Operator {
 				continue
 			}
-			// Customers must learn neither host names, nor parent keys that they have not asked
-			// for.
+			// Customers must learn neither the host's name, which is "one", nor parent keys that
+			// they have not asked for.
 			revealsTooMuch := slices.ContainsFunc(found, func(r requests.Request) bool {
 				hasOtherParentKey := r.ParentKey != "" && r.ParentKey != tc.filter.AccessKey
 				return r.Host != "" || hasOtherParentKey
@@ -192,6 +199,9 @@ func TestPagesDuringRotation(t *testing.T) {
 	t.Parallel()
 	s := newTestLog(t, 8*MinSize)
 	s.add(6000, nil)
+
+	// Each page is preceded by enough new requests to rotate the log now and then. The search must
+	// find requests 100 to 5999, which takes at least nine pages of 700.
 	s.between = func() { s.add(300, func(_ int, e *Entry) { e.Bucket = "later" }) }
 	found, caveats := s.search(requests.Query{Bucket: "box", Since: at(100), Limit: 700})
 	if len(found) != 5900 || s.pages < 9 || caveats != "The access log of one reaches back to "+local(noon)+"." {
@@ -204,11 +214,15 @@ func TestPagesDuringRotation(t *testing.T) {
 	}
 }
 
+// TestReach overfills a log, so that its oldest lines are deleted, and adds a report of lost lines.
+// Even a search that finds nothing must tell how far back the log reaches, and how many lines it
+// has lost.
 func TestReach(t *testing.T) {
 	t.Parallel()
 	s := newTestLog(t, MinSize)
 	s.add(6000, nil)
-	write(t, s.file, string(LostLine(false, at(s.n), 7)))
+	const asJSON, lostLines = false, 7
+	write(t, s.file, string(LostLine(asJSON, at(s.n), lostLines)))
 	s.add(10, nil)
 	found, _ := s.search(requests.Query{Since: noon})
 	want := "The access log of one reaches back only to " + local(found[0].Time) + ".\n" +
@@ -224,14 +238,20 @@ func TestReach(t *testing.T) {
 func TestLogOfEarlierRelease(t *testing.T) {
 	t.Parallel()
 	s := newTestLog(t, 0)
+
+	// The older file has lines without access keys, then two requests, damage, and a third request.
 	old := "time=" + at(-9).Format(time.RFC3339) + " level=INFO msg=request status=200\n"
 	write(t, s.file, strings.Repeat(old, 10))
 	s.add(2, nil)
 	write(t, s.file, strings.Repeat("\x00", 3*blockSize)+"\n\ndamage\n")
 	s.add(1, nil)
+
+	// Rotate it as logrotate does. A compressed file must be ignored.
 	must.Succeed(t, os.Rename(s.path, s.path+".1"))
 	must.Succeed(t, os.Chtimes(s.path+".1", noon, noon))
 	must.Succeed(t, os.WriteFile(s.path+".2.gz", []byte(old), 0o600))
+
+	// The current file has two more requests in JSON, and half a line.
 	s.asJSON = true
 	s.add(2, nil)
 	write(t, s.file, `{"time":"`)
@@ -245,9 +265,14 @@ func TestLogOfEarlierRelease(t *testing.T) {
 // docs/reference/security.md.
 func TestPageOfCustomerIsCheap(t *testing.T) {
 	s := newTestLog(t, 0)
+
+	// One request of account 0xb0b is followed by twice as many bytes as a page may read, all in
+	// requests of account 1.
 	long := strings.Repeat("k", MaxName)
 	s.add(1, func(_ int, e *Entry) { e.AccountID = 0xb0b })
 	s.add(2*customerBudget.read/MaxName, func(_ int, e *Entry) { e.Key = long })
+
+	// The first page must be cheap whether no line, every line, or only the account matches.
 	for _, tc := range []struct {
 		account requests.ID
 		prefix  string
@@ -268,6 +293,8 @@ func TestPageOfCustomerIsCheap(t *testing.T) {
 			t.Errorf("%+v: %d bytes of memory, and the page ends at %+v of %d", tc, used, next, info.Size())
 		}
 	}
+
+	// The further pages must still reach the oldest request.
 	s.scope = requests.Scope{Account: 0xb0b}
 	if found, _ := s.search(requests.Query{}); keysOf(found) != "0" {
 		t.Errorf("all pages have %q", keysOf(found))

@@ -93,6 +93,7 @@ func (e *encoder) begin(f form, at time.Time) {
 	}
 }
 
+// end finishes the line and returns it, with its line feed.
 func (e *encoder) end() []byte {
 	if e.form == asJSON {
 		e.line = append(e.line, '}')
@@ -109,6 +110,7 @@ func (e *encoder) named(name string) []byte {
 	return append(append(append(e.line, ' '), name...), '=')
 }
 
+// text adds a field with any text, with quotes and escapes where they are needed.
 func (e *encoder) text(name, value string) {
 	switch e.form {
 	case asText:
@@ -127,7 +129,7 @@ func (e *encoder) optional(name, value string) {
 	}
 }
 
-// word adds a text that ostor has chosen, and that needs no escapes.
+// word adds a field whose text ostor has chosen, so that it needs no escapes.
 func (e *encoder) word(name, value string) {
 	switch {
 	case e.form == asAttrs || value == "":
@@ -139,6 +141,8 @@ func (e *encoder) word(name, value string) {
 	}
 }
 
+// id adds a field with an id as 16 hexadecimal digits. In a text line it does so without
+// allocating.
 func (e *encoder) id(name string, id requests.ID) {
 	if e.form != asText {
 		e.word(name, id.String())
@@ -149,6 +153,7 @@ func (e *encoder) id(name string, id requests.ID) {
 	e.line = hex.AppendEncode(e.named(name), number[:])
 }
 
+// number adds a field with an integer.
 func (e *encoder) number(name string, n int64) {
 	if e.form == asAttrs {
 		e.attrs = append(e.attrs, slog.Int64(name, n))
@@ -157,6 +162,7 @@ func (e *encoder) number(name string, n int64) {
 	}
 }
 
+// duration adds a field with a duration. A text line shows its unit, and JSON has nanoseconds.
 func (e *encoder) duration(name string, d time.Duration) {
 	switch e.form {
 	case asText:
@@ -168,6 +174,7 @@ func (e *encoder) duration(name string, d time.Duration) {
 	}
 }
 
+// flag adds a field with the value true.
 func (e *encoder) flag(name string) {
 	if e.form == asAttrs {
 		e.attrs = append(e.attrs, slog.Bool(name, true))
@@ -192,7 +199,7 @@ const (
 	notASCII
 )
 
-// demands has the flags of each byte.
+// demands says for each byte whether it needs quotes, needs an escape, or is not ASCII.
 var demands = func() (of [256]uint8) {
 	for c := range of {
 		switch {
@@ -233,6 +240,8 @@ func appendWord(b []byte, s string) []byte {
 	return strconv.AppendQuote(b, s)
 }
 
+// appendJSONString appends s as a JSON string that is safe to print. It uses package json only if s
+// needs escapes.
 func appendJSONString(b []byte, s string) []byte {
 	if demandsOf(s)&needsEscape == 0 {
 		return append(append(append(b, '"'), s...), '"')
