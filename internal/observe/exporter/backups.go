@@ -8,8 +8,8 @@ import (
 	"ostor/internal/observe/metrics"
 )
 
-// Backups exports the state of the whole-store backups. It exports a time and not an
-// age, so that the last reading stays true while the mount hangs.
+// Backups exports the state of the backups of the whole store. It exports the time of the last
+// backup and not its age, so that the last reading stays true while the mount hangs.
 func Backups(fsys fsbackend.FS) *metrics.Slow {
 	return &metrics.Slow{Read: func() ([]metrics.Sample, error) {
 		b, err := discovery.ReadBackupState(fsys, time.Now())

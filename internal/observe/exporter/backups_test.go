@@ -24,12 +24,14 @@ func (h hangingLists) List(dir string) ([]string, error) {
 	return h.FS.List(dir)
 }
 
+// TestBackupMetrics checks the metrics of a store without a backup, and of one with a backup and a
+// damaged repository. While the mount hangs, a request for metrics must still be answered.
 func TestBackupMetrics(t *testing.T) {
 	t.Parallel()
-	check := func(c *metrics.Slow, at, maxAge, damaged float64) {
+	check := func(c *metrics.Slow, backupTime, maxAge, damaged float64) {
 		t.Helper()
 		<-c.Refresh()
-		want := map[string]float64{"ostor_backup_time_seconds": at, "ostor_backup_max_age_seconds": maxAge,
+		want := map[string]float64{"ostor_backup_time_seconds": backupTime, "ostor_backup_max_age_seconds": maxAge,
 			"ostor_backup_damaged_places": damaged, "ostor_backup_failing_repositories": 0,
 			"ostor_backup_only_names": 0, "ostor_backup_verified_time_seconds": 0}
 		if got := metricstest.Values(t, c); !maps.Equal(got, want) {
@@ -37,7 +39,8 @@ func TestBackupMetrics(t *testing.T) {
 		}
 	}
 	fsys := memfs.New()
-	check(Backups(fsys), 0, 172800, 0)
+	const twoDays, oneHour = 172800, 3600 // in seconds
+	check(Backups(fsys), 0, twoDays, 0)
 
 	if err := errors.Join(discovery.RecordBackup(fsys, time.Unix(1700000000, 0), time.Minute),
 		discovery.RecordBackupDamage(fsys, "00000000000000ab", true)); err != nil {
@@ -49,5 +52,5 @@ func TestBackupMetrics(t *testing.T) {
 		t.Errorf("while the mount hangs: %v", got)
 	}
 	close(mount.answer)
-	check(c, 1700000000, 3600, 1)
+	check(c, 1700000000, oneHour, 1)
 }

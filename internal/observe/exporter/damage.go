@@ -35,25 +35,29 @@ func Repairs(fsys fsbackend.FS, volume cluster.ServiceID) *metrics.Slow {
 // RepairSamples returns the metrics that [Repairs] exports.
 func RepairSamples(r discovery.Repairs) (all []metrics.Sample) {
 	type location struct{ host, file string }
+	// add appends a gauge for each location, with the name and the help text of s.
 	add := func(values map[location]int64, s metrics.Sample) {
-		for p, n := range values {
+		for at, value := range values {
 			s.Kind = gauge
-			s.Value = number(n)
-			s.Labels = prometheus.Labels{"host": p.host, "file": p.file}
+			s.Value = number(value)
+			s.Labels = prometheus.Labels{"host": at.host, "file": at.file}
 			all = append(all, s)
 		}
 	}
+
+	// Sum up the records by host and file.
 	repaired := map[location]int64{}
 	last := map[location]int64{}
 	unrepaired := map[location]int64{}
 	for _, f := range r.Files {
-		p := location{f.HostName(), f.File}
-		repaired[p] += f.Objects
-		last[p] = max(last[p], f.Time.Unix())
+		at := location{f.HostName(), f.File}
+		repaired[at] += f.Objects
+		last[at] = max(last[at], f.Time.Unix())
 	}
 	for _, o := range r.Unrepaired {
 		unrepaired[location{o.HostName(), o.File}]++
 	}
+
 	add(repaired, metrics.Sample{Name: "ostor_repaired_objects",
 		Help: "objects whose damage in a file was repaired; shown for 30 days"})
 	add(last, metrics.Sample{Name: "ostor_repair_time_seconds",

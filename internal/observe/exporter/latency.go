@@ -27,9 +27,9 @@ type timed struct {
 	id   cluster.ServiceID
 }
 
-// newLatencies returns a histogram of the request latencies of a service, and a function that
-// returns the timed for one kind of request. That function takes the request's label in the
-// histogram, and its name in package wire.
+// newLatencies returns a histogram of the request latencies of a service, and a function that makes
+// a timer for one kind of request. That function takes the request's label in the histogram, and
+// its name in package wire, which traces show.
 func newLatencies(name, help string, s Server) (*prometheus.HistogramVec, func(request, op string) timed) {
 	v := prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: name, Help: help, Buckets: requestBuckets,
 		ConstLabels: s.Labels()}, []string{"request"})
@@ -43,7 +43,7 @@ type running struct {
 	span  *trace.Span // nil if package rpc traces the request, or if it is not traced
 }
 
-// start begins a request. The caller must call end.
+// start begins to measure and trace a request. The caller must call end on the result.
 func (t *timed) start(ctx context.Context) (context.Context, running) {
 	ctx, span := trace.StartLocal(ctx, t.name)
 	if span != nil {
@@ -90,63 +90,73 @@ func (s Server) TimeNames(srv *nameserver.Server) (cluster.NameServer, prometheu
 func (t *timedNames) GetBucketSince(ctx context.Context, name string, id cluster.BucketID, epoch cluster.Epoch) (
 	_ cluster.Bucket, _ bool, err error) {
 	ctx, run := t.bucket.start(ctx)
-	defer run.end(0, &err)
+	const size = 0 // no object's bytes are transferred
+	defer run.end(size, &err)
 	return t.Server.GetBucketSince(ctx, name, id, epoch)
 }
 
 func (t *timedNames) Lookup(ctx context.Context, r cluster.LookupRequest) (_ cluster.Entry, err error) {
 	ctx, run := t.lookup.start(ctx)
-	defer run.end(0, &err)
+	const size = 0 // no object's bytes are transferred
+	defer run.end(size, &err)
 	return t.Server.Lookup(ctx, r)
 }
 
 func (t *timedNames) ReadEntry(ctx context.Context, r cluster.LookupRequest) (_ cluster.Entry, _ []byte, err error) {
 	ctx, run := t.read.start(ctx)
-	defer run.end(0, &err)
+	const size = 0 // an embedded object is too small to count
+	defer run.end(size, &err)
 	return t.Server.ReadEntry(ctx, r)
 }
 
 func (t *timedNames) List(ctx context.Context, r cluster.ListRequest) (_ cluster.ListPage, err error) {
 	ctx, run := t.list.start(ctx)
-	defer run.end(0, &err)
+	const size = 0 // no object's bytes are transferred
+	defer run.end(size, &err)
 	return t.Server.List(ctx, r)
 }
 
 func (t *timedNames) Guard(ctx context.Context, g cluster.Guard) (err error) {
 	ctx, run := t.guard.start(ctx)
-	defer run.end(0, &err)
+	const size = 0 // no object's bytes are transferred
+	defer run.end(size, &err)
 	return t.Server.Guard(ctx, g)
 }
 
 func (t *timedNames) CreateEntry(ctx context.Context, r cluster.CreateEntryRequest) (_ cluster.Entry, err error) {
 	ctx, run := t.create.start(ctx)
-	defer run.end(0, &err)
+	const size = 0 // no object's bytes are transferred
+	defer run.end(size, &err)
 	return t.Server.CreateEntry(ctx, r)
 }
 
 func (t *timedNames) CreateEmbedded(ctx context.Context, r cluster.CreateEntryRequest, data []byte) (
 	_ cluster.Entry, err error) {
 	ctx, run := t.embed.start(ctx)
-	defer run.end(0, &err)
+	const size = 0 // an embedded object is too small to count
+	defer run.end(size, &err)
 	return t.Server.CreateEmbedded(ctx, r, data)
 }
 
 func (t *timedNames) DeleteEntry(ctx context.Context, r cluster.DeleteEntryRequest) (_ cluster.Deleted, err error) {
 	ctx, run := t.remove.start(ctx)
-	defer run.end(0, &err)
+	const size = 0 // no object's bytes are transferred
+	defer run.end(size, &err)
 	return t.Server.DeleteEntry(ctx, r)
 }
 
 func (t *timedNames) PutPart(ctx context.Context, bucket cluster.BucketID, key string, id cluster.UploadID,
 	p cluster.Part) (err error) {
 	ctx, run := t.part.start(ctx)
-	defer run.end(0, &err)
+	const size = 0 // no object's bytes are transferred
+	defer run.end(size, &err)
 	return t.Server.PutPart(ctx, bucket, key, id, p)
 }
 
 func (t *timedNames) CompleteUpload(ctx context.Context, r cluster.CompleteUploadRequest) (_ cluster.Entry, err error) {
 	ctx, run := t.complete.start(ctx)
-	defer run.end(0, &err)
+	const size = 0 // no object's bytes are transferred
+	defer run.end(size, &err)
 	return t.Server.CompleteUpload(ctx, r)
 }
 
@@ -179,7 +189,8 @@ func (t *timedObjects) CreateObject(ctx context.Context, id cluster.ObjectID, si
 func (t *timedObjects) CloneObject(ctx context.Context, id, from cluster.ObjectID, offset, length int64) (
 	_ cluster.ObjectInfo, err error) {
 	ctx, run := t.clone.start(ctx)
-	defer run.end(0, &err)
+	const size = 0 // a clone shares its origin's bytes, so none are transferred
+	defer run.end(size, &err)
 	return t.Server.CloneObject(ctx, id, from, offset, length)
 }
 
@@ -192,6 +203,7 @@ func (t *timedObjects) ReadObject(ctx context.Context, id cluster.ObjectID, offs
 
 func (t *timedObjects) Locate(ctx context.Context, id cluster.ObjectID, offset, length int64) (_ []byte, err error) {
 	ctx, run := t.locate.start(ctx)
-	defer run.end(0, &err)
+	const size = 0 // no object's bytes are transferred
+	defer run.end(size, &err)
 	return t.Server.Locate(ctx, id, offset, length)
 }

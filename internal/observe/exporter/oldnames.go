@@ -31,8 +31,10 @@ type internals struct {
 	pools *pools.Stats // nil for a name server
 }
 
+// renamed returns an old metric whose value is the sum of the current metrics named in today.
 func renamed(name string, today ...string) oldMetric { return oldMetric{name: name, today: today} }
 
+// onlyOld returns an old metric that has no current name, so that get must compute its value.
 func onlyOld(name, help string, get func(internals) float64) oldMetric {
 	return oldMetric{name: name, help: help, get: get}
 }
@@ -136,21 +138,23 @@ var oldMetrics = []oldMetric{
 func oldSamples(server string, today []metrics.Sample, stats internals) (all []metrics.Sample) {
 	ofServer := strings.NewReplacer("*", server)
 	for _, m := range oldMetrics {
-		x := metrics.Sample{Name: ofServer.Replace(m.name), Help: m.help, Kind: prometheus.UntypedValue}
-		if !strings.HasPrefix(x.Name, "ostor_"+server+"_") {
-			continue
+		sample := metrics.Sample{Name: ofServer.Replace(m.name), Help: m.help, Kind: prometheus.UntypedValue}
+		if !strings.HasPrefix(sample.Name, "ostor_"+server+"_") {
+			continue // the metric belongs to the other kind of server
 		}
+
+		// The value either comes from the statistics, or is a sum of current metrics.
 		if m.get != nil {
-			x.Value = m.get(stats)
+			sample.Value = m.get(stats)
 		} else {
-			x.Help = "old name of " + ofServer.Replace(strings.Join(m.today, " + "))
+			sample.Help = "old name of " + ofServer.Replace(strings.Join(m.today, " + "))
 		}
 		for _, name := range m.today {
 			name = ofServer.Replace(name)
-			i := slices.IndexFunc(today, func(y metrics.Sample) bool { return y.Name == name })
-			x.Value += today[i].Value
+			i := slices.IndexFunc(today, func(current metrics.Sample) bool { return current.Name == name })
+			sample.Value += today[i].Value
 		}
-		all = append(all, x)
+		all = append(all, sample)
 	}
 	return all
 }

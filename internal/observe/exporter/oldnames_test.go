@@ -27,8 +27,9 @@ func TestOldMetricValues(t *testing.T) {
 	want := map[string]float64{}
 	numberFields(reflect.ValueOf(&names).Elem(), "ostor_ns", want)
 	numberFields(reflect.ValueOf(&objects).Elem(), "ostor_os", want)
-	want["ostor_os_creates"] += want["ostor_os_clones"]
+	want["ostor_os_creates"] += want["ostor_os_clones"] // 0.1.0 counted clones as creates
 
+	// exported returns all metrics of both servers by name, with or without the old names.
 	exported := func(oldNames bool) map[string]*dto.MetricFamily {
 		reg := prometheus.NewRegistry()
 		reg.MustRegister(metrics.Func(func(ch chan<- prometheus.Metric) {
@@ -62,6 +63,9 @@ func TestOldMetricValues(t *testing.T) {
 // TestManualOldMetrics checks the manual's table of the metric names of 0.1.0 against oldMetrics.
 func TestManualOldMetrics(t *testing.T) {
 	t.Parallel()
+
+	// The table has a row for each renamed metric. Those that only got "_total" share one row, and
+	// so do those without a current name.
 	rows := [][]string{{"name in 0.1.0", "name today"}}
 	var withTotal, without []string
 	for _, m := range oldMetrics {

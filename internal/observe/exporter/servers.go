@@ -54,6 +54,9 @@ func (s Server) collect(ch chan<- prometheus.Metric, kind string, all []metrics.
 func commitLatency(log *redolog.Stats, labels prometheus.Labels) prometheus.Metric {
 	desc := prometheus.NewDesc("ostor_commit_latency_us",
 		"microseconds of a group commit: a write to the redo log, and its fdatasync", nil, labels)
+
+	// Prometheus wants cumulative counts. The slowest class has no upper bound, so it gets no
+	// bucket.
 	buckets := map[float64]uint64{}
 	var sum uint64
 	for i, n := range log.CommitTimes {
@@ -168,7 +171,7 @@ var objectTable = []metric[objserver.Stats]{
 		func(s *objserver.Stats) float64 { return number(s.Repaired) }},
 }
 
-// storeTable has the metrics of a server's store: ostor_ns_store_<name> and ostor_os_store_<name>.
+// storeTable has the metrics of a server's engine: ostor_ns_store_<name> and ostor_os_store_<name>.
 var storeTable = []metric[store.Stats]{
 	{"updates_total", counter, "atomic batches", func(s *store.Stats) float64 { return number(s.Updates) }},
 	{"reruns_total", counter, "batches that were prepared again, because they first had to read a page from the file " +

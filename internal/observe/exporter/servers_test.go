@@ -28,6 +28,7 @@ func TestCommitLatency(t *testing.T) {
 		t.Errorf("%d commits took %v µs, in %d buckets", h.GetSampleCount(), h.GetSampleSum(), len(h.Bucket))
 	}
 	for i, want := range map[int]uint64{0: 5, 2: 5, 3: 7, redolog.CommitClasses - 2: 7} {
+		// The upper bounds begin at 64 µs, and double with each bucket.
 		if b := h.Bucket[i]; b.GetCumulativeCount() != want || b.GetUpperBound() != float64(int(64)<<i) {
 			t.Errorf("bucket %d has %d up to %v µs, want %d", i, b.GetCumulativeCount(), b.GetUpperBound(), want)
 		}

@@ -67,6 +67,8 @@ func targetsOf(members []discovery.Member, own, asked string) []targetGroup {
 		if err != nil {
 			_, port, _ = net.SplitHostPort(own)
 		}
+
+		// Prometheus cannot use a wildcard address, so use the host's own address instead.
 		listensEverywhere := host == "" || net.ParseIP(host).IsUnspecified()
 		// The loopback addresses of several machines would all be the same target.
 		replaceLoopback := net.ParseIP(host).IsLoopback() && len(members) > 1 && m.Address != ""

@@ -7,6 +7,8 @@ import (
 	"ostor/discovery"
 )
 
+// TestTargets checks which address Prometheus is given for each host. This host serves metrics at
+// 10.0.0.1:9110, and Prometheus has reached it as store:9110.
 func TestTargets(t *testing.T) {
 	t.Parallel()
 	type hosts = []discovery.Member
