@@ -48,7 +48,8 @@ const (
 	hostsAge       = 5 * time.Second
 )
 
-// gatewayService is the id and the generation of the service at a gateway's socket.
+// gatewayService is used both as the service id and as the generation in RPC calls to a gateway's
+// socket, which serves nothing else.
 const gatewayService = 1
 
 // Host is the host of this process.
@@ -81,7 +82,7 @@ func (h Host) AskAll(ctx context.Context, hosts Hosts, q *requests.Question) req
 	return a
 }
 
-// Reply answers the call REQUESTS for the gateways of this host.
+// Reply answers the RPC call REQUESTS with the requests that the gateways of this host have seen.
 func (h Host) Reply(ctx context.Context, c *rpc.Call) error {
 	return replyRequests(c, func(q *requests.Question) requests.Answer { return h.askThisHost(ctx, q, nil) })
 }
@@ -122,6 +123,8 @@ func (h Host) askHost(ctx context.Context, peers []peer, q *requests.Question) r
 			return a
 		}
 	}
+
+	// All peers are on the same host, so the first one has its name. err is the last failure.
 	return silent(peers[0].name, err)
 }
 
@@ -136,6 +139,7 @@ func silent(name string, err error) requests.Answer {
 	return requests.Answer{Silent: []string{name + ": " + err.Error()}}
 }
 
+// askRequests sends a question to a process with the RPC call REQUESTS, and returns its answer.
 func askRequests(ctx context.Context, p peer, q *requests.Question) (a requests.Answer, _ error) {
 	question, err := json.Marshal(q)
 	if err != nil {
@@ -144,18 +148,23 @@ func askRequests(ctx context.Context, p peer, q *requests.Question) (a requests.
 	c := rpc.NewClient(p.ClientOptions)
 	defer func() { _ = c.Close() }()
 	var b bytes.Buffer
-	if _, err := c.Download(ctx, wire.OpRequests, question, &b, -1, nil); err != nil {
+	const unknownSize = -1
+	if _, err := c.Download(ctx, wire.OpRequests, question, &b, unknownSize, nil); err != nil {
 		return a, cmp.Or(ctx.Err(), err)
 	}
 	if err := json.Unmarshal(b.Bytes(), &a); err != nil {
 		return a, err
 	}
+
+	// An older release knows nothing of access logs, so its answer needs adjusting.
 	if !a.KnowsLogs {
 		a.FromOlderVersion(p.name, &q.Query)
 	}
 	return a, nil
 }
 
+// replyRequests serves the RPC call REQUESTS. It decodes the question, and sends the result of
+// answer as JSON.
 func replyRequests(c *rpc.Call, answer func(*requests.Question) requests.Answer) error {
 	var q requests.Question
 	if err := json.Unmarshal(c.Request, &q); err != nil {
@@ -191,6 +200,8 @@ func (h Host) askThisHost(ctx context.Context, q *requests.Question, answered []
 func (h Host) askGateways(ctx context.Context, q *requests.Question, answered []requests.Gateway) requests.Answer {
 	ctx, cancel := context.WithTimeout(ctx, gatewayTimeout)
 	defer cancel()
+
+	// Collect the names of the gateways: the one in this process, and those with a socket.
 	var own *Gateway
 	if h.Own != nil {
 		own = h.Own.Load()
@@ -211,6 +222,8 @@ func (h Host) askGateways(ctx context.Context, q *requests.Question, answered []
 	names = slices.DeleteFunc(names, func(name string) bool {
 		return slices.ContainsFunc(answered, func(g requests.Gateway) bool { return g.Name == name })
 	})
+
+	// The gateway of this process is asked directly, without its socket.
 	return askEach(names, func(name string) requests.Answer {
 		if own != nil && name == own.Name() {
 			return own.answer(q)
@@ -226,7 +239,7 @@ func (h Host) askGateway(ctx context.Context, socket string, q *requests.Questio
 		rpc.ClientOptions{Address: "unix:" + socket, Service: gatewayService, Generation: gatewayService}}
 	a, err := askRequests(ctx, p, q)
 	if errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, os.ErrNotExist) {
-		// Spare a new socket, because its gateway may be just starting.
+		// Remove the socket only if it is old. The gateway of a new one may be just starting.
 		if info, err := os.Lstat(socket); err == nil && time.Since(info.ModTime()) > time.Minute {
 			_ = os.Remove(socket)
 		}
@@ -267,17 +280,22 @@ func (h Host) Share(g *Gateway, log *slog.Logger) (stop func()) {
 
 // searchLogs returns the answer of this host's gateways together with a page of their logs.
 func (h Host) searchLogs(ctx context.Context, q *requests.Question, gateways *requests.Answer) requests.Answer {
+	// Search each log once, even if several gateways share it.
 	files := slices.Concat(gateways.Files, h.Logs)
 	slices.SortFunc(files, func(a, b requests.LogFile) int { return strings.Compare(a.Name, b.Name) })
 	files = slices.CompactFunc(files, func(a, b requests.LogFile) bool { return a.Name == b.Name })
 	a := askEach(files, func(file requests.LogFile) requests.Answer {
 		page, err := stall.Call(file.Path, func() (requests.Answer, error) { return accesslog.Search(ctx, file, q) })
+
+		// A missing file is no gap if no running gateway writes to it.
 		neverHadGateway := errors.Is(err, fs.ErrNotExist) && !slices.Contains(gateways.Files, file)
 		if err != nil && !neverHadGateway {
 			page.Unlogged = []string{file.Host + ": its access log can't be searched: " + err.Error()}
 		}
 		return page
 	})
+
+	// The asker needs the pages, but not the paths of the files.
 	a.Merge(gateways)
 	a.Files = nil
 	return a

@@ -23,6 +23,8 @@ func (g *Gateway) answer(q *requests.Question) requests.Answer {
 	if !q.Query.Log || len(a.Gateways) == 0 {
 		return a
 	}
+
+	// Tell the asker if the access log is missing, cannot be searched, or lacks its newest lines.
 	var gap error
 	switch {
 	case g.Access.Lines == nil:

@@ -35,11 +35,15 @@ type HostCache struct {
 func (k *HostCache) Get(store string, find func() (Hosts, error)) (Hosts, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
+
+	// Start a new read if the list is old, and wait for it for a limited time.
 	if k.reading == nil && time.Since(k.begun) > hostsAge {
 		k.begun = time.Now()
 		k.reading = stall.Begin("the list of hosts in "+store, find)
 		_, k.err = k.reading.Wait()
 	}
+
+	// If a read has ended, take its result. It may have begun in an earlier call.
 	if k.reading != nil {
 		select {
 		case <-k.reading.Done():
@@ -62,6 +66,8 @@ func FindHosts(fsys fsbackend.FS, arePods bool) (hosts Hosts, _ error) {
 	if err != nil {
 		return hosts, err
 	}
+
+	// A host with an agent is reached through that agent.
 	for _, b := range beats {
 		hosts.running = append(hosts.running, []peer{{cmp.Or(b.Hostname, b.Host.String()),
 			rpc.ClientOptions{Address: b.Addresses[0], Service: uint64(b.Host), Generation: live.AgentGeneration}}})
@@ -79,6 +85,8 @@ func FindHosts(fsys fsbackend.FS, arePods bool) (hosts Hosts, _ error) {
 	if err != nil {
 		return hosts, err
 	}
+
+	// The remaining hosts have stopped: they have neither an agent nor a running server.
 	absent, err := agent.Absent(fsys, beats)
 	for _, b := range absent {
 		// A pod that is recreated has its old name and its old log, but a new host id. So its old
