@@ -31,7 +31,8 @@ import (
 	"ostor/internal/rpc/wire"
 )
 
-// AgentGeneration is the generation under which an agent answers calls. Agents have only one.
+// AgentGeneration is the generation that an RPC call to an agent must name. Unlike the generation
+// of a service, it never changes.
 const AgentGeneration = 1
 
 // How long a process may take to accept a connection, and to begin its reply.
@@ -72,8 +73,8 @@ func (c Cluster) Metrics(ctx context.Context, names []string) ([]Host, error) {
 	return c.Ask(ctx, beats, owners, names), nil
 }
 
-// Ask returns the named metrics of the agents that have sent beats, and of the processes of the
-// given owners of services.
+// Ask returns the named metrics of the agents whose heartbeats are given, and of the processes that
+// run the services in owners.
 func (c Cluster) Ask(ctx context.Context, beats []discovery.Heartbeat, owners []discovery.Owner,
 	names []string) []Host {
 	all := make([]Host, len(beats))
@@ -92,6 +93,7 @@ func (c Cluster) Ask(ctx context.Context, beats []discovery.Heartbeat, owners []
 // OwnersWithoutAgent returns the owners of the services that run on hosts without a living agent.
 // living has the heartbeats of the living agents.
 func OwnersWithoutAgent(fsys fsbackend.FS, living []discovery.Heartbeat) (owners []discovery.Owner, err error) {
+	// Note the hosts that have an agent, and the services that those agents report as active.
 	hosts := map[cluster.HostID]bool{}
 	managed := map[cluster.ServiceID]bool{}
 	for _, b := range living {
@@ -100,6 +102,8 @@ func OwnersWithoutAgent(fsys fsbackend.FS, living []discovery.Heartbeat) (owners
 			managed[r.Service] = managed[r.Service] || r.Condition == discovery.Active
 		}
 	}
+
+	// Read the owners of all other servers of all volumes.
 	volumes, err := discovery.Volumes(fsys)
 	if err != nil {
 		return nil, err
@@ -152,6 +156,8 @@ func (c Cluster) askOwners(ctx context.Context, owners []discovery.Owner, names 
 		if !reachable[i] || slices.ContainsFunc(all, func(m Host) bool { return m.has(o.Service) }) {
 			continue
 		}
+
+		// Without an agent, the name of a host is known only if it is this host.
 		m := Host{Host: o.Host}
 		isOwnHost := c.Self != 0 && o.Host == c.Self
 		if isOwnHost || strings.HasPrefix(o.Addresses[0], "unix:") {
@@ -197,7 +203,8 @@ func Local(ctx context.Context, run string, names []string) (all []Host) {
 
 func noTLS() (*tls.Config, error) { return nil, nil }
 
-// ask fills m with the reply of a process.
+// ask asks the process at an address for the named metrics, and stores them or the error in m. id
+// and generation identify the service or the agent that is called.
 func (m *Host) ask(ctx context.Context, loadTLS func() (*tls.Config, error), address string,
 	id, generation uint64, names []string) {
 	security, err := loadTLS()
@@ -209,7 +216,8 @@ func (m *Host) ask(ctx context.Context, loadTLS func() (*tls.Config, error), add
 		DialTimeout: dialTimeout, ReplyTimeout: replyTimeout})
 	defer func() { _ = c.Close() }()
 	var b bytes.Buffer
-	if _, err := c.Download(ctx, wire.OpMetrics, []byte(strings.Join(names, " ")), &b, -1, nil); err != nil {
+	const unknownSize = -1
+	if _, err := c.Download(ctx, wire.OpMetrics, []byte(strings.Join(names, " ")), &b, unknownSize, nil); err != nil {
 		m.Err = fmt.Errorf("metrics of %s: %w", address, err)
 		return
 	}
