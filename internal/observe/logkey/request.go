@@ -26,6 +26,7 @@ type requestContext struct {
 	id uint64
 }
 
+// Value returns the request's id for requestKey, and asks the parent context for all other keys.
 func (c requestContext) Value(key any) any {
 	if _, ok := key.(requestKey); ok {
 		return c.id
