@@ -97,6 +97,7 @@ func (l *Level) Follow(input io.Reader) {
 // Filter returns a logger that writes like log, but filters by l instead of log's own level.
 func (l *Level) Filter(log *slog.Logger) *slog.Logger { return slog.New(filter{log.Handler(), l}) }
 
+// filter is a slog.Handler whose threshold is a [Level] that can change.
 type filter struct {
 	slog.Handler
 	level *Level

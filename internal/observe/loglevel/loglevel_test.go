@@ -7,6 +7,8 @@ import (
 	"testing"
 )
 
+// TestFilter checks that a filtered logger, even one with attributes and groups, follows the levels
+// that a parent sends. The last valid line counts.
 func TestFilter(t *testing.T) {
 	t.Parallel()
 	var out strings.Builder
@@ -28,6 +30,8 @@ func TestFilter(t *testing.T) {
 func TestShare(t *testing.T) {
 	t.Parallel()
 	var l Level
+	// The child prints the variable that marks it as a child, and the first two levels that it
+	// gets.
 	cmd := exec.Command("sh", "-c", "read a; read b; echo $"+childVariable+" $a $b")
 	release, err := l.Share(cmd)
 	if err != nil {
