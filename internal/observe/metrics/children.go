@@ -22,11 +22,11 @@ const scrapeTimeout = 2 * time.Second
 
 // Children gathers the metrics of an agent's services, which they export on unix sockets. So a
 // host has one address to scrape. Each metric gets the label service unless it has one.
-type Children struct { // the directory of the sockets
-	dir string // of the sockets
+type Children struct {
+	dir string // the directory of the sockets
 
 	mu       sync.Mutex
-	children map[cluster.ServiceID]string // path of the socket
+	children map[cluster.ServiceID]string // the path of each service's socket
 }
 
 // NewChildren returns the gatherer for sockets in dir.
@@ -53,6 +53,8 @@ func (c *Children) Brief() ([]*dto.MetricFamily, error) {
 	return c.gather(agentParameter + "&" + briefParameter)
 }
 
+// gather asks all services for their metrics at the same time, with the given URL query. It merges
+// the families of the same name, and returns them sorted by name.
 func (c *Children) gather(query string) ([]*dto.MetricFamily, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), scrapeTimeout)
 	defer cancel()
@@ -112,6 +114,8 @@ func Scrape(ctx context.Context, path string) map[string]*dto.MetricFamily {
 	return scrape(ctx, path, agentParameter)
 }
 
+// scrape reads the metrics at a unix socket over HTTP, with the given URL query. It returns nil
+// after any error.
 func scrape(ctx context.Context, path, query string) map[string]*dto.MetricFamily {
 	t := &http.Transport{DisableKeepAlives: true,
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {

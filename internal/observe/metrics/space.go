@@ -23,7 +23,7 @@ type Space struct {
 
 	mu         sync.Mutex
 	asked      time.Time     // when the running call of Read began; zero if none is running
-	done       chan struct{} // closed when that call has ended
+	done       chan struct{} // closed when the running call of Read has ended
 	free, size uint64
 	known      bool // free and size are set
 }

@@ -26,6 +26,8 @@ func TestHangingMount(t *testing.T) {
 	if len(calls) != 1 {
 		t.Errorf("%d calls wait for the mount, want 1", len(calls))
 	}
+
+	// Let the mount answer, and wait until the hanging read has ended.
 	done := c.ask()
 	close(answer)
 	<-done

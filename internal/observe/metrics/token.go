@@ -27,6 +27,9 @@ func Protect(h http.Handler, file, addr string, log *slog.Logger) (http.Handler,
 		}
 		return h, nil
 	}
+
+	// Read the token once now, so that a wrong file stops the start. A file that hangs only gives a
+	// warning.
 	read := func() ([]byte, error) { return readToken(file) }
 	if _, err := stall.Call(file, read); stall.Optional(log, "metrics-token", err) != nil {
 		return nil, err
@@ -39,7 +42,10 @@ func Protect(h http.Handler, file, addr string, log *slog.Logger) (http.Handler,
 			return
 		}
 		scheme, given, _ := strings.Cut(r.Header.Get("Authorization"), " ")
-		given = parse.Trim(given) // a client that reads the same file may send its byte order mark
+
+		// Trim the token like the file. A client that reads the same file may send its byte order
+		// mark.
+		given = parse.Trim(given)
 		// Compare hashes, which have the same length, so that the time of the comparison reveals
 		// nothing about the token.
 		want := sha256.Sum256(token)
