@@ -33,7 +33,8 @@ var typeNames = map[cluster.ServiceType]string{
 	cluster.TypeName: "name-server", cluster.TypeObject: "object-server", cluster.TypeGateway: "gateway",
 }
 
-// Describe implements admin.Options.Cluster. Its calls must not overlap each other.
+// Describe returns the health, hosts, services and space of the cluster. It implements
+// admin.Options.Cluster. Its calls must not overlap each other.
 func (d *Describer) Describe(ctx context.Context) (c admin.Cluster, err error) {
 	// Count the used space in the background, if the cached count is stale.
 	var space sync.WaitGroup
@@ -55,6 +56,8 @@ func (d *Describer) Describe(ctx context.Context) (c admin.Cluster, err error) {
 		return c, err
 	}
 	o.AddSpace(free, size)
+
+	// Ask the servers for their sizes and work only now and then, but each time while slots move.
 	if time.Since(d.asked) > askEvery || len(d.work.SlotMoves) > 0 {
 		d.ask(ctx, o.Services)
 	}
@@ -118,6 +121,7 @@ func (d *Describer) renewSpace(ctx context.Context) {
 	d.spaceDue = begun.Add(min(spaceCacheRatio*time.Since(begun), askEvery))
 }
 
+// describeRepairs translates the records of repairs into the type of the management API.
 func describeRepairs(r *discovery.Repairs) *admin.Repairs {
 	all := &admin.Repairs{Repaired: r.Repaired, Files: []admin.RepairedFile{},
 		Unrepairable: []admin.UnrepairableObject{}}
@@ -138,7 +142,8 @@ func (d *Describer) recheckLosses(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	own := d.o.Topology.Volume().ID
-	volumes, _ := discovery.Volumes(d.o.FS) // the caller's Overview meets the same error, and reports it
+	// The error is ignored, because Describe meets it again in Overview, and reports it.
+	volumes, _ := discovery.Volumes(d.o.FS)
 	for _, id := range volumes {
 		if id == own {
 			_, _ = loss.In(d.o.FS, discovery.VolumeDir(id)).Recheck(ctx, d.o.Topology)
@@ -148,6 +153,8 @@ func (d *Describer) recheckLosses(ctx context.Context) {
 	}
 }
 
+// service translates a row of ostor status into the type of the management API, and adds the
+// server's size if it is known. leaving says that the server is being removed from its volume.
 func (d *Describer) service(r *agent.Row, leaving bool) admin.Service {
 	s := admin.Service{ID: r.Service.String(), Type: typeNames[r.Service.Type()], State: strings.ToLower(r.Status),
 		HostName: r.Hostname, Address: r.Address, Uptime: int64(r.Uptime / time.Second), Restarts: r.Restarts,
@@ -156,6 +163,7 @@ func (d *Describer) service(r *agent.Row, leaving bool) admin.Service {
 		s.Host = r.Host.String()
 	}
 	if n, known := d.sizes[r.Service]; known {
+		// The size of an object server is in bytes, and that of a name server is a number of names.
 		if r.Service.Type() == cluster.TypeObject {
 			s.UsedBytes = &n
 		} else {
@@ -201,6 +209,8 @@ func (d *Describer) ask(ctx context.Context, rows []agent.Row) {
 	d.asked = time.Now()
 	d.sizes = map[cluster.ServiceID]int64{}
 	d.work = admin.Work{SlotMoves: []admin.SlotMove{}}
+
+	// Ask several servers at a time. Only adding an answer to d needs the lock.
 	var mu sync.Mutex
 	var work errgroup.Group
 	work.SetLimit(askedAtOnce)
@@ -225,30 +235,31 @@ func (d *Describer) ask(ctx context.Context, rows []agent.Row) {
 	_ = work.Wait()
 }
 
-// askNames asks a name server, and returns a function that adds the answer to d.
+// askNames asks a name server for its size, its slot moves and its background work. It returns a
+// function that adds the answer to d, so that the caller needs no lock during the calls.
 func (d *Describer) askNames(ctx context.Context, id cluster.ServiceID) func() {
 	slots, err := d.o.Topology.SlotStatus(ctx, id)
 	if err != nil {
 		return func() {}
 	}
-	does, _ := d.o.Topology.NameWork(ctx, id) // on an error the server has just stopped, and does no work
+	serverWork, _ := d.o.Topology.NameWork(ctx, id) // an error means that it has just stopped working
 	names, countErr := d.o.Topology.CountNames(ctx, id)
 	return func() {
 		if countErr == nil {
 			d.sizes[id] = names
 		}
-		w := &d.work
+		total := &d.work
 		if slots.Moving > 0 {
-			w.SlotMoves = append(w.SlotMoves, admin.SlotMove{From: id.String(), To: slots.To.String(),
+			total.SlotMoves = append(total.SlotMoves, admin.SlotMove{From: id.String(), To: slots.To.String(),
 				Slots: slots.Moving, Sent: slots.Sent, Error: slots.Error})
 		}
-		w.Garbage += does.Garbage
-		w.Events += does.Events
-		w.Replications += does.Replications
-		w.Expired += does.Expired
-		w.Transitioned += does.Transitioned
-		if does.Unconfirmed {
-			w.Unconfirmed++
+		total.Garbage += serverWork.Garbage
+		total.Events += serverWork.Events
+		total.Replications += serverWork.Replications
+		total.Expired += serverWork.Expired
+		total.Transitioned += serverWork.Transitioned
+		if serverWork.Unconfirmed {
+			total.Unconfirmed++
 		}
 	}
 }
@@ -259,9 +270,10 @@ type askedObjects interface {
 	cluster.ObjectWorker
 }
 
-// askObjects asks an object server, which may run in this process, and returns a function that adds
-// the answer to d.
+// askObjects asks an object server for its size and its background work. It returns a function that
+// adds the answer to d, so that the caller needs no lock during the calls.
 func (d *Describer) askObjects(ctx context.Context, id cluster.ServiceID) func() {
+	// Use the topology's server if it can answer these questions, and else open a connection.
 	var server askedObjects
 	if s, err := d.o.Topology.ObjectServer(id); err == nil {
 		server, _ = s.(askedObjects)
@@ -278,12 +290,12 @@ func (d *Describer) askObjects(ctx context.Context, id cluster.ServiceID) func()
 	if err != nil {
 		return func() {}
 	}
-	does, _ := server.ObjectWork(ctx) // on an error the server has just stopped, and does no work
+	serverWork, _ := server.ObjectWork(ctx) // an error means that it has just stopped working
 	return func() {
 		d.sizes[id] = size
-		d.work.Scrubs += does.Scrubs
-		d.work.Scrubbed += does.ScrubbedBytes
-		d.work.Damaged += does.Damaged
-		d.work.Trashed += does.TrashedBytes
+		d.work.Scrubs += serverWork.Scrubs
+		d.work.Scrubbed += serverWork.ScrubbedBytes
+		d.work.Damaged += serverWork.Damaged
+		d.work.Trashed += serverWork.TrashedBytes
 	}
 }

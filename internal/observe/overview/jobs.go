@@ -14,7 +14,8 @@ import (
 // API gives up on the mount.
 const jobsTimeout = 8 * time.Second
 
-// Jobs implements admin.Options.Jobs. Its calls may overlap.
+// Jobs lists the background jobs of all hosts. It implements admin.Options.Jobs. Its calls may
+// overlap.
 func (d *Describer) Jobs(ctx context.Context) (admin.JobList, error) {
 	ctx, cancel := context.WithTimeout(ctx, jobsTimeout)
 	defer cancel()

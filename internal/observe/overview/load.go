@@ -16,7 +16,8 @@ import (
 // service that hangs.
 const sampleTimeout = 3 * time.Second
 
-// Load implements admin.Options.Load. Its calls must not overlap each other.
+// Load returns the recent load of each host, and the total. It implements admin.Options.Load. Its
+// calls must not overlap each other.
 func (d *Describer) Load(ctx context.Context) (admin.ClusterLoad, error) {
 	report, err := d.meter.Measure(ctx, d.sample)
 	if err != nil {
@@ -81,6 +82,8 @@ func (d *Describer) withOwnMetrics(hosts []live.Host) []live.Host {
 		return hosts
 	}
 	own := live.Host{Host: d.o.Host, At: time.Now(), Families: map[string]*dto.MetricFamily{}}
+
+	// Add nothing if this host has reported a gateway already, or has failed to answer.
 	isFound := func(m live.Host) bool {
 		if m.Host != own.Host {
 			return false

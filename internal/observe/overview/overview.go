@@ -86,7 +86,8 @@ func New(o Options) *Describer { return &Describer{o: o, begun: time.Now()} }
 // Include adds the gateway of this process to all later answers.
 func (d *Describer) Include(g Gateway) { d.gateway.Store(&g) }
 
-// Requests implements admin.Options.Requests. Its calls may overlap.
+// Requests asks all gateways for the requests that match q. It implements admin.Options.Requests.
+// Its calls may overlap.
 func (d *Describer) Requests(ctx context.Context, q *requests.Question) (requests.Answer, error) {
 	hosts, err := d.hosts.Get(d.o.Path, func() (fanout.Hosts, error) {
 		return fanout.FindHosts(d.o.FS, d.o.Processes.Supervisor() == agent.Kubernetes)
