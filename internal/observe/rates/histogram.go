@@ -33,6 +33,7 @@ func (h *histogram) quantile(share float64) float64 {
 	}
 	slices.Sort(limits)
 
+	// Find the bucket in which the request of that rank lies.
 	rank := share * h.count
 	lowerCount := 0.0
 	lowerLimit := 0.0
@@ -44,24 +45,25 @@ func (h *histogram) quantile(share float64) float64 {
 		lowerCount = count
 		lowerLimit = limit
 	}
-	return lowerLimit
+	return lowerLimit // the request lies beyond the last finite limit
 }
 
-// difference returns the increase of a counter or histogram per second. If the metric has
-// decreased, its process was restarted, and the increase counts from 0.
+// difference returns the increase of a counter or histogram per second. For a counter, only the
+// result's count is set. If the metric has decreased, its process was restarted, and the increase
+// counts from 0.
 func difference(old, now *dto.Metric, seconds float64) (d histogram) {
-	if h := now.GetHistogram(); h != nil {
-		o := old.GetHistogram()
-		if o.GetSampleCount() > h.GetSampleCount() {
-			o = nil
+	if current := now.GetHistogram(); current != nil {
+		previous := old.GetHistogram()
+		if previous.GetSampleCount() > current.GetSampleCount() {
+			previous = nil // the getters of a nil histogram return 0
 		}
-		d.count = float64(h.GetSampleCount()-o.GetSampleCount()) / seconds
-		d.sum = (h.GetSampleSum() - o.GetSampleSum()) / seconds
+		d.count = float64(current.GetSampleCount()-previous.GetSampleCount()) / seconds
+		d.sum = (current.GetSampleSum() - previous.GetSampleSum()) / seconds
 		d.upTo = map[float64]float64{}
-		for i, b := range h.Bucket {
+		for i, b := range current.Bucket {
 			n := b.GetCumulativeCount()
-			if o != nil && i < len(o.Bucket) {
-				n -= o.Bucket[i].GetCumulativeCount()
+			if previous != nil && i < len(previous.Bucket) {
+				n -= previous.Bucket[i].GetCumulativeCount()
 			}
 			if !math.IsInf(b.GetUpperBound(), 1) {
 				d.upTo[b.GetUpperBound()] = float64(n) / seconds
@@ -69,6 +71,8 @@ func difference(old, now *dto.Metric, seconds float64) (d histogram) {
 		}
 		return d
 	}
+
+	// The metric is a counter.
 	was := old.GetCounter().GetValue()
 	is := now.GetCounter().GetValue()
 	if was > is {

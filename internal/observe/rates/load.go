@@ -60,6 +60,7 @@ func (l *Load) count(s series, d histogram) {
 	case cpuMetric:
 		l.CPU += d.count
 	case "ostor_ns_req_latency_ms":
+		// The requests of a name server are counted by its latency histogram.
 		l.Requests += d.count
 		l.times.add(d)
 	case "ostor_s3gw_req_latency_ms", "ostor_os_req_latency_ms":
@@ -67,7 +68,7 @@ func (l *Load) count(s series, d histogram) {
 	}
 }
 
-// finish computes Latency and Slow from the histogram of l.
+// finish computes the mean latency and its 95th percentile from the histogram of l.
 func (l *Load) finish() {
 	if l.times.count > 0 {
 		l.Latency = l.times.sum / l.times.count
@@ -92,6 +93,7 @@ func Sort(list []Load, by string) {
 		}
 		return l.Requests
 	}
+	// Ties go by traffic, and then by name and host, so that the order is stable.
 	slices.SortFunc(list, func(a, b Load) int {
 		return cmp.Or(cmp.Compare(key(&b), key(&a)), cmp.Compare(b.In+b.Out, a.In+a.Out), cmp.Compare(a.Name, b.Name),
 			cmp.Compare(a.HostID, b.HostID))

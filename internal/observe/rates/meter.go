@@ -27,6 +27,7 @@ type Sampler func(context.Context) ([]live.Host, error)
 
 // Measure returns the load of the last seconds.
 func (m *Meter) Measure(ctx context.Context, sample Sampler) (Report, error) {
+	// Without a recent sample to start from, take one and let some time pass.
 	if time.Since(m.at) > maxSampleAge {
 		if err := m.renew(ctx, sample); err != nil {
 			return Report{}, err
@@ -42,6 +43,7 @@ func (m *Meter) Measure(ctx context.Context, sample Sampler) (Report, error) {
 	return Between(before, m.last), nil
 }
 
+// renew takes a new sample, and keeps it as the last one.
 func (m *Meter) renew(ctx context.Context, sample Sampler) error {
 	hosts, err := sample(ctx)
 	if err != nil {

@@ -59,14 +59,14 @@ func Between(before, after []live.Host) Report {
 	}
 
 	// Add the increase of each series to the loads that it belongs to.
-	c := Report{Silent: []string{}, Total: Load{Name: "total"}}
+	report := Report{Silent: []string{}, Total: Load{Name: "total"}}
 	hosts := map[cluster.HostID]*Load{}
 	parts := tables{services: loads{}, buckets: loads{}, users: loads{}, senders: loads{}}
 	for i, from := range processesOf(after) {
 		sample := &after[i]
 		hostName := cmp.Or(sample.Name, sample.Host.String())
 		if sample.Err != nil {
-			c.Silent = append(c.Silent, hostName+": "+sample.Err.Error())
+			report.Silent = append(report.Silent, hostName+": "+sample.Err.Error())
 			continue
 		}
 		host := hosts[sample.Host]
@@ -77,12 +77,14 @@ func Between(before, after []live.Host) Report {
 		for _, m := range sample.Families[memoryMetric].GetMetric() {
 			host.Memory += int64(m.GetGauge().GetValue())
 		}
+
+		// Rates need an earlier sample of the same process.
 		since := times[from]
 		seconds := sample.At.Sub(since).Seconds()
 		if since.IsZero() || seconds <= 0 {
 			continue
 		}
-		c.Seconds = max(c.Seconds, seconds)
+		report.Seconds = max(report.Seconds, seconds)
 		for name, f := range sample.Families {
 			for _, m := range f.Metric {
 				s := seriesOf(from, name, m)
@@ -91,16 +93,16 @@ func Between(before, after []live.Host) Report {
 		}
 	}
 
-	c.Hosts = list(hosts)
-	c.Services = list(parts.services)
-	c.Buckets = list(parts.buckets)
-	c.Users = list(parts.users)
-	c.Senders = list(parts.senders)
-	for i := range c.Hosts {
-		c.Total.add(&c.Hosts[i])
+	report.Hosts = list(hosts)
+	report.Services = list(parts.services)
+	report.Buckets = list(parts.buckets)
+	report.Users = list(parts.users)
+	report.Senders = list(parts.senders)
+	for i := range report.Hosts {
+		report.Total.add(&report.Hosts[i])
 	}
-	c.Total.finish()
-	return c
+	report.Total.finish()
+	return report
 }
 
 // process identifies one process among the samples. A host without an agent has a sample for each
@@ -110,6 +112,8 @@ type process struct {
 	number int
 }
 
+// processesOf identifies the process of each sample, by its host and its position among the samples
+// of that host.
 func processesOf(samples []live.Host) []process {
 	all := make([]process, len(samples))
 	seen := map[cluster.HostID]int{}
@@ -127,6 +131,7 @@ type series struct {
 	name, service, bucket, user, sender, dir, other string
 }
 
+// seriesOf returns the key that identifies a metric of a process in both samples.
 func seriesOf(from process, name string, m *dto.Metric) series {
 	s := series{from: from, name: name}
 	for _, l := range m.Label {
@@ -177,6 +182,7 @@ func (t tables) count(host *Load, s series, change histogram) {
 // loads has a load for each name.
 type loads map[string]*Load
 
+// entry returns the load with the given name, and creates it if necessary.
 func (all loads) entry(name string) *Load {
 	if all[name] == nil {
 		all[name] = &Load{Name: name}

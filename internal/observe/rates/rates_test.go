@@ -13,7 +13,8 @@ import (
 	"ostor/internal/observe/live"
 )
 
-// sampleOf returns the sample of a process on a host with the name "node".
+// sampleOf returns the sample of a process on a host with the name "node", taken at the given Unix
+// time. It has the processor time that the process has used, and its memory in bytes.
 func sampleOf(t *testing.T, host cluster.HostID, second int64, cpuSeconds, memory int) live.Host {
 	t.Helper()
 	text := fmt.Sprintf("# TYPE %[1]s counter\n%[1]s %[2]d\n# TYPE %[3]s gauge\n%[3]s %[4]d\n", cpuMetric, cpuSeconds,
@@ -30,6 +31,7 @@ func sampleOf(t *testing.T, host cluster.HostID, second int64, cpuSeconds, memor
 // although their metrics have equal labels.
 func TestProcessesOfOneHost(t *testing.T) {
 	t.Parallel()
+	// In 4 s, one process uses 2 s of processor time and the other 1 s.
 	got := Between([]live.Host{sampleOf(t, 1, 10, 900, 1), sampleOf(t, 1, 10, 5, 1)},
 		[]live.Host{sampleOf(t, 1, 14, 902, 300), sampleOf(t, 1, 14, 6, 40)})
 	if len(got.Hosts) != 1 || got.Hosts[0].CPU != 0.75 || got.Hosts[0].Memory != 340 {
@@ -42,6 +44,7 @@ func TestProcessesOfOneHost(t *testing.T) {
 // count.
 func TestHostsWithOneName(t *testing.T) {
 	t.Parallel()
+	// In 2 s, the first host uses 1 s of processor time.
 	got := Between([]live.Host{sampleOf(t, 1, 10, 100, 1)},
 		[]live.Host{sampleOf(t, 1, 12, 101, 10), sampleOf(t, 2, 12, 5000, 20)})
 	if len(got.Hosts) != 2 || got.Hosts[1].HostID != 2 || got.Total.CPU != 0.5 || got.Total.Memory != 30 {
