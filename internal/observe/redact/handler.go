@@ -31,6 +31,7 @@ func (h handler) WithAttrs(list []slog.Attr) slog.Handler {
 
 func (h handler) WithGroup(name string) slog.Handler { return handler{h.next.WithGroup(name)} }
 
+// attrs returns a copy of the attributes without their secrets.
 func attrs(list []slog.Attr) []slog.Attr {
 	clean := make([]slog.Attr, len(list))
 	for i, a := range list {

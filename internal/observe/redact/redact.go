@@ -24,6 +24,7 @@ const Placeholder = "..."
 var secretNames = []string{"signature", "security-token", "x-amz-credential", "awsaccesskeyid", "customer-key",
 	"webidentitytoken", "sessiontoken", "secretkey", "secretaccesskey"}
 
+// isSecretName reports whether a text ends with the name of a secret parameter, in any case.
 func isSecretName(name string) bool {
 	return slices.ContainsFunc(secretNames, func(end string) bool { return hasSuffixFold(name, end) })
 }
@@ -56,6 +57,8 @@ func equalsSign(s string) int {
 	if s[0] != '%' {
 		return 0
 	}
+
+	// Each further encoding has turned the percent sign into %25.
 	rest := s[1:]
 	for strings.HasPrefix(rest, "25") {
 		rest = rest[2:]
@@ -81,6 +84,8 @@ func URI(uri string) string {
 		return path
 	}
 	params := strings.Split(query, "&")
+	// A parameter's name may itself be percent-encoded. Text then finds secrets inside other
+	// values.
 	for i, p := range params {
 		name, _, hasValue := strings.Cut(p, "=")
 		if plain, err := url.QueryUnescape(name); err == nil && hasValue && isSecretName(plain) {
@@ -106,6 +111,8 @@ func withoutUser(address string) string {
 	if !isAbsolute || strings.Contains(scheme, "/") {
 		return address
 	}
+
+	// The user and the password end at the last @ before the path.
 	host, _, _ := strings.Cut(rest, "/")
 	return scheme + "://" + rest[strings.LastIndexByte(host, '@')+1:]
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 )
 
+// TestTexts checks what each function removes, and that a second pass changes nothing more.
 func TestTexts(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
@@ -34,6 +35,9 @@ func TestTexts(t *testing.T) {
 	}
 }
 
+// TestHandler logs a secret in five places: the message, an attribute of the logger, a string, an
+// error, and a list in a group. All five must be redacted. A value without a secret must keep its
+// type.
 func TestHandler(t *testing.T) {
 	t.Parallel()
 	const url = "k?Signature=s3cret"
