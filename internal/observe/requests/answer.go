@@ -69,6 +69,7 @@ func (a *Answer) Merge(b *Answer) {
 	l.Durations = sum(l.Durations, more.Durations)
 }
 
+// sum adds the values of b to those of a, and returns the result. It may change a, but never b.
 func sum[K comparable, V int64 | float64](a, b map[K]V) map[K]V {
 	if a == nil {
 		return maps.Clone(b)
@@ -92,11 +93,15 @@ func (a *Answer) Finish(q *Question) {
 		slices.SortStableFunc(a.Requests, func(x, y Request) int { return x.end().Compare(y.end()) })
 		a.Requests = newest(a.Requests, &q.Query, &a.Omitted)
 	}
+
+	// Clear the fields that clients must not get, and compute the percentiles.
 	a.Operator = q.Scope.Operator
 	a.Files = nil
 	a.KnowsLogs = false
 	a.Load.Median = a.Load.percentile(50)
 	a.Load.P95 = a.Load.percentile(95)
+
+	// Customers learn that gateways are missing, but not which.
 	slices.Sort(a.Silent)
 	if len(a.Silent) > 0 && !q.Scope.Operator {
 		a.Silent = []string{"some gateways do not answer"}
@@ -121,7 +126,7 @@ func withoutRepeats(list []Request) []Request {
 		case !isRepeat:
 			indexes[r.ID] = len(kept)
 			kept = append(kept, *r)
-		case r.Spent != (Spent{}):
+		case r.Spent != (Spent{}): // this copy comes from memory
 			kept[index] = *r
 		}
 	}
@@ -154,6 +159,8 @@ func durationBucket(d time.Duration) int {
 	return int((us>>shift + 1) << shift)
 }
 
+// percentile returns the duration that p percent of the requests did not exceed, or 0 if there were
+// no requests.
 func (l *Load) percentile(p int64) time.Duration {
 	var all, seen int64
 	for _, n := range l.Durations {

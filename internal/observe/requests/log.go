@@ -24,13 +24,13 @@ type Log struct {
 	watched    atomic.Bool // true while watches is not empty; readable without mu
 
 	mu      sync.Mutex
-	shares  map[shareKey]*queue // the failed and slow requests
-	kept    int                 // bytes in shares
+	shares  map[shareKey]*queue // the failed and slow requests, grouped by account and status
+	kept    int                 // the bytes of all records in shares
 	watches []*watch
 }
 
 // shareKey identifies a group of failed or slow requests. When memory is short, the largest groups
-// lose records first (rule 3 in doc.go).
+// lose records first, so that one client's errors cannot displace all others.
 type shareKey struct {
 	account ID
 	status  int
@@ -60,6 +60,8 @@ func (l *Log) Add(r *Request) {
 			w.add(r)
 		}
 	}
+
+	// Besides the watches, the log keeps only failed and slow requests.
 	if !r.Failed() && !r.IsSlow() {
 		return
 	}
@@ -75,13 +77,13 @@ func (l *Log) Add(r *Request) {
 	}
 }
 
-// shrink frees an eighth of the memory at once, so that it rarely has to run. It cuts the largest
-// shares down to a common size. If there are so many shares that one record in each is still too
-// much, it deletes the oldest shares.
+// shrink frees an eighth of the memory at once, so that it rarely has to run. The records are
+// grouped by account and status, and shrink cuts the largest groups down to a common size. If one
+// record in each group is still too much, it deletes the oldest groups.
 func (l *Log) shrink() {
 	const goal = keptBytes - keptBytes/8
 
-	// Find the common size. Small shares stay whole, and the others divide the rest of the room.
+	// Find the common size. Small groups stay whole, and the others divide the rest of the room.
 	sizes := make([]int, 0, len(l.shares))
 	for _, share := range l.shares {
 		sizes = append(sizes, len(share.records))
@@ -93,6 +95,7 @@ func (l *Log) shrink() {
 		sizes = sizes[1:]
 	}
 
+	// Cut the groups to that size.
 	l.kept = 0
 	for _, share := range l.shares {
 		share.cut(room / len(sizes))
@@ -102,6 +105,7 @@ func (l *Log) shrink() {
 		return
 	}
 
+	// Delete whole groups, beginning with the one whose first record is the oldest.
 	keys := slices.SortedFunc(maps.Keys(l.shares), func(a, b shareKey) int {
 		return cmp.Compare(recordTime(l.shares[a].records), recordTime(l.shares[b].records))
 	})
@@ -117,6 +121,8 @@ func (l *Log) Answer(q *Question) (a Answer) {
 	if q.Volume != l.volume {
 		return a
 	}
+
+	// A query that only ends a watch gets no requests.
 	if q.Query.End {
 		l.endWatch(q)
 		return Answer{Gateways: []Gateway{{Name: l.name, Since: l.begun.UTC()}}}
@@ -125,6 +131,8 @@ func (l *Log) Answer(q *Question) (a Answer) {
 	if q.Query.Cursor != "" {
 		return Answer{Gateways: []Gateway{{Name: l.name, Since: l.begun.UTC()}}}
 	}
+
+	// The records come from the kept failed and slow requests, or from the query's watch.
 	var queues [][]byte
 	since := l.begun
 	if q.Query.Watch == "" {
@@ -132,7 +140,7 @@ func (l *Log) Answer(q *Question) (a Answer) {
 	} else {
 		var records []byte
 		records, since = l.poll(q, &a)
-		if since.IsZero() {
+		if since.IsZero() { // there is no room for a new watch
 			return Answer{Full: true, Silent: []string{l.host + ": too many are watching"}}
 		}
 		queues = [][]byte{records}
@@ -170,7 +178,7 @@ func newestMatches(queues [][]byte, q *Question, omitted *int64) []*Request {
 	return found
 }
 
-// sharesOf returns the records of the accounts in a scope.
+// sharesOf returns the kept records of the accounts in a scope, in one slice for each group.
 func (l *Log) sharesOf(s *Scope) (queues [][]byte) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -200,6 +208,8 @@ func (q *queue) cut(size int) (dropped int64) {
 	for ; len(rest) > size && recordSize(rest) < len(rest); dropped++ {
 		rest = rest[recordSize(rest):]
 	}
+
+	// Copy the rest, to free the memory of dropped records or of a buffer that is much too large.
 	if dropped > 0 || cap(q.records) > 2*len(rest) {
 		q.records = bytes.Clone(rest)
 	}

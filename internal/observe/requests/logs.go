@@ -51,7 +51,7 @@ func CursorOf(log string, p Position) Cursor {
 }
 
 // In returns the cursor's position in the named log. isOpen is false if the search of that log has
-// ended.
+// ended. The empty cursor begins a search, so it is open for every log, at the zero position.
 func (c Cursor) In(log string) (_ Position, isOpen bool) {
 	for name, p := range c.all {
 		if name == log {
@@ -74,6 +74,8 @@ func (c Cursor) all(yield func(log string, p Position) bool) {
 	}
 }
 
+// parsePosition parses FILE:OFFSET, both in hexadecimal. It returns the zero position for a
+// malformed text.
 func parsePosition(text string) Position {
 	fileText, offsetText, _ := strings.Cut(text, ":")
 	file, err := strconv.ParseUint(fileText, 16, 64)
@@ -87,6 +89,7 @@ func parsePosition(text string) Position {
 	return Position{file, offset}
 }
 
+// with joins the cursors of different logs. Either may be empty.
 func (c Cursor) with(more Cursor) Cursor {
 	if c == "" || more == "" {
 		return c + more
@@ -114,6 +117,7 @@ func (q *Query) Check() error {
 // Customers learn neither the names of hosts, nor how many lines were lost. The cursor still tells
 // them how fast a log grows.
 func (a *Answer) finishLogs(q *Question) {
+	// A log that the cursor names, but that the answer lacks, was not searched to its end.
 	for name := range q.Query.Cursor.all {
 		if !slices.ContainsFunc(a.Logs, func(l LogReach) bool { return l.Name == name }) {
 			a.Silent = append(a.Silent, "a host stopped answering while its access log was searched")
@@ -145,6 +149,8 @@ func NewSelector(q *Question) *Selector { return &Selector{newMatcher(q), q} }
 // Select reports whether a request on a host belongs to the answer. If so, it removes what the
 // asker may not see.
 func (s *Selector) Select(r *Request, host string) bool {
+	// A line of an access log has only the account's id. Add its email address if the question
+	// knows it, so that the filter can match that.
 	if r.AccountID != 0 && r.AccountID == s.question.Named.AccountID {
 		r.Account = s.question.Named.Account
 	}
@@ -158,8 +164,9 @@ func (s *Selector) Select(r *Request, host string) bool {
 // logPrecision is the precision of the times in an access log in text format.
 const logPrecision = time.Millisecond
 
-// IsAskedFor reports whether the query asks for a request id or an access key. If it has the key in
-// its field User, that key must be r's.
+// IsAskedFor reports whether the query asks for r by a request id or an access key, rather than by
+// a general filter. It assumes that r is checked against the filter too. The field User counts only
+// if it is r's access key.
 func (s *Selector) IsAskedFor(r *Request) bool {
 	if s.ID != "" || s.AccessKey != "" {
 		return true

@@ -18,7 +18,7 @@ const (
 )
 
 // Query asks for requests. With Watch it asks for new requests, and otherwise for past ones that
-// were failed or slow.
+// failed or were slow.
 type Query struct {
 	Filter
 	Since time.Time `json:"since,omitzero" required:"false" doc:"Only requests that have ended since then."`
@@ -85,8 +85,10 @@ func (f *Filter) SetAddress(address string) {
 
 // Scope says whose requests somebody may see. The zero value sees none.
 type Scope struct {
-	Operator  bool   // may see all requests
-	Account   ID     // may see this account's requests; for an operator, it only says who owns a watch
+	Operator bool // may see all requests
+	// Account is the account whose requests may be seen. For an operator it only says who owns a
+	// watch.
+	Account   ID
 	User      ID     // if not 0, limits the account's requests to this user's
 	AccessKey string // if not empty, limits them further to the requests with this key
 }
@@ -132,15 +134,18 @@ type matcher struct {
 	fingerprints []string // the fingerprints of the access key in Filter.Key
 }
 
+// newMatcher returns the matcher for the filter and the scope of a question.
 func newMatcher(q *Question) matcher {
 	m := matcher{Filter: q.Query.Filter, scope: q.Scope, fingerprints: q.Fingerprints}
 	m.Operation = OperationOf(m.Operation)
-	if len(m.User) == 16 {
+	const idDigits = 16
+	if len(m.User) == idDigits {
 		_ = m.userID.UnmarshalText([]byte(m.User)) // if this fails, User is a name
 	}
 	return m
 }
 
+// matches reports whether a request is within the scope, and passes all fields of the filter.
 func (m *matcher) matches(r *Request) bool {
 	// Each line is one reason to reject the request.
 	switch {
@@ -166,6 +171,9 @@ func (m *matcher) isSender(s *Sender) bool {
 	if m.userID != 0 && hasID {
 		return true
 	}
+
+	// Otherwise it may be an access key, an email address, a user's name, ACCOUNT/NAME or
+	// NAME@ACCOUNT.
 	return m.hasKey(s, m.User) || strings.EqualFold(m.User, s.Account) || strings.EqualFold(m.User, s.User) ||
 		strings.EqualFold(m.User, s.String()) || strings.EqualFold(m.User, s.User+"@"+s.Account)
 }
@@ -175,10 +183,13 @@ func (m *matcher) hasKey(s *Sender, key string) bool {
 	if key == s.AccessKey || key == s.ParentKey {
 		return true
 	}
-	// A request with an unknown key has only that key's fingerprint.
+	// A request with an unknown key has only that key's fingerprint. The question has fingerprints
+	// only for one key, the result of m.Key.
 	return key == m.Key() && slices.Contains(m.fingerprints, s.Fingerprint)
 }
 
+// hasStatus reports whether want is the request's status (403), its class (4xx), or its error code
+// (AccessDenied).
 func (r *Request) hasStatus(want string) bool {
 	status := strconv.Itoa(r.Status)
 	return want == status || strings.EqualFold(want, status[:1]+"xx") || strings.EqualFold(want, r.Code)

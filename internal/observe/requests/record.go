@@ -31,6 +31,7 @@ func (r *Request) texts(w *Why) [21]*string {
 		&r.ParentKey, &r.Fingerprint, &r.Call, &r.Source}
 }
 
+// durations returns pointers to the durations that a record stores, in their order in the record.
 func (r *Request) durations() [8]*time.Duration {
 	s := &r.Spent
 	return [...]*time.Duration{&r.Duration, &r.FirstByte, &s.Limit, &s.Queue, &s.Held, &s.Client, &s.Keys, &s.Storage}
@@ -51,9 +52,14 @@ func appendRecord(b []byte, r *Request) []byte {
 	if r.Lasting {
 		flags |= isLasting
 	}
+
+	// The header begins with four bytes for the size, which are filled in at the end. The ids
+	// follow.
 	b = binary.LittleEndian.AppendUint64(append(b, 0, 0, 0, 0), uint64(r.Time.UnixNano()))
 	b = binary.LittleEndian.AppendUint64(b, uint64(r.AccountID))
 	b = binary.LittleEndian.AppendUint64(b, uint64(r.UserID))
+
+	// Numbers and durations are varints, and each string has its length before it.
 	for _, n := range [...]uint64{flags, uint64(r.Status), uint64(r.Received), uint64(r.Sent)} {
 		b = binary.AppendUvarint(b, n)
 	}
@@ -81,7 +87,9 @@ func readRecord(b []byte) *Request {
 	r := &Request{Time: time.Unix(0, recordTime(b))}
 	r.AccountID = ID(binary.LittleEndian.Uint64(b[headerBytes:]))
 	r.UserID = ID(binary.LittleEndian.Uint64(b[headerBytes+8:]))
-	at := headerBytes + 16
+	at := headerBytes + 16 // the offset after the two ids
+
+	// One copy of the record backs all strings of the result. next reads the next varint.
 	all := string(b)
 	next := func() uint64 {
 		n, size := binary.Uvarint(b[at:])

@@ -83,6 +83,7 @@ func ParseID(text string) (ID, error) {
 	return ID(n), err
 }
 
+// String returns the id as 16 hexadecimal digits.
 func (id ID) String() string {
 	var number [8]byte
 	var digits [16]byte
@@ -218,7 +219,10 @@ func (r *Request) showTo(q *Question, host string) {
 	for _, t := range r.texts(why) {
 		*t = redact.Text(*t)
 	}
-	if !s.Operator && r.ParentKey != q.Query.Key() { // the parent key may belong to another account
+
+	// Only operators see the names of hosts and services. Others see a parent key only if they have
+	// asked for it, because it may belong to another account.
+	if !s.Operator && r.ParentKey != q.Query.Key() {
 		r.ParentKey = ""
 	}
 	r.Host = host

@@ -18,11 +18,13 @@ var (
 	bob      = Sender{Account: "bob@example.com", AccountID: 0xb, UserID: 0xb, AccessKey: "BOB"}
 )
 
+// add records a request as if it had just ended.
 func add(l *Log, r Request) {
 	r.Time = time.Now().Add(-r.Duration)
 	l.Add(&r)
 }
 
+// ask returns the answer to a query as a client with the scope s would get it.
 func ask(l *Log, s Scope, q Query) Answer {
 	question := &Question{Query: q, Scope: s}
 	a := l.Answer(question)
@@ -30,6 +32,7 @@ func ask(l *Log, s Scope, q Query) Answer {
 	return a
 }
 
+// ids returns the ids of an answer's requests, separated by spaces.
 func ids(a Answer) string {
 	var all []string
 	for i := range a.Requests {
@@ -88,7 +91,7 @@ func TestSelection(t *testing.T) {
 	} {
 		l := NewLog("host", 0)
 		live := Query{Filter: tc.filter, Watch: "w"}
-		ask(l, tc.scope, live)
+		ask(l, tc.scope, live) // the first query starts the watch
 		fill(l)
 		if got := ids(ask(l, tc.scope, live)); got != tc.want {
 			t.Errorf("%+v watches %+v: got %q, want %q", tc.scope, tc.filter, got, tc.want)
@@ -106,7 +109,7 @@ func TestWatchOfLastingRequests(t *testing.T) {
 	t.Parallel()
 	l := NewLog("host", 0)
 	q := Query{Lasting: true, Watch: "w"}
-	ask(l, operator, q)
+	ask(l, operator, q) // the first query starts the watch
 	add(l, Request{ID: "1", Sender: ann, Operation: "GetObject", Status: 200})
 	add(l, Request{ID: "2", Sender: ann, Operation: "CreateBucket", Status: 200, Lasting: true})
 	a := ask(l, operator, q)
@@ -115,6 +118,9 @@ func TestWatchOfLastingRequests(t *testing.T) {
 	}
 }
 
+// TestLookBack asks for past requests. Of the six failed or slow ones in the last hour, a limit of
+// two must give the newest, and count the other four. A question for another volume must get
+// nothing.
 func TestLookBack(t *testing.T) {
 	t.Parallel()
 	l := NewLog("host", 0)
@@ -128,6 +134,9 @@ func TestLookBack(t *testing.T) {
 	}
 }
 
+// TestWhatIsShown checks who sees which details of a failure. An operator sees all reasons, hosts
+// and servers. An account sees only reasons that are not private, and a single user sees none.
+// Nobody sees secrets.
 func TestWhatIsShown(t *testing.T) {
 	t.Parallel()
 	l := NewLog("host7", 0)
@@ -151,9 +160,12 @@ func TestWhatIsShown(t *testing.T) {
 	}
 }
 
+// TestMemoryIsBoundedAndShared floods a log, first from one account and then from very many. The
+// log must stay within its memory, and the first flood must not displace other requests.
 func TestMemoryIsBoundedAndShared(t *testing.T) {
 	t.Parallel()
 	l := NewLog("host", 0)
+	// check verifies the count of kept bytes, the limit, and that no buffer is much too large.
 	check := func() {
 		t.Helper()
 		sum := 0
@@ -167,6 +179,8 @@ func TestMemoryIsBoundedAndShared(t *testing.T) {
 			t.Errorf("the records have %d bytes, and %d are counted", sum, l.kept)
 		}
 	}
+
+	// One account floods the log with errors, whose keys have many different lengths.
 	fill(l)
 	long := strings.Repeat("k", 1<<20)
 	for i := range 30000 {
@@ -177,6 +191,8 @@ func TestMemoryIsBoundedAndShared(t *testing.T) {
 		!strings.HasSuffix(got, "flood29999") {
 		t.Errorf("a flood has displaced other requests: %.100s", got)
 	}
+
+	// So many accounts have one error each that whole groups must be deleted.
 	for i := range 30000 {
 		add(l, Request{ID: fmt.Sprint(i), AccountID: ID(100 + i), Status: 403, Key: long[:100]})
 	}
@@ -186,11 +202,15 @@ func TestMemoryIsBoundedAndShared(t *testing.T) {
 	}
 }
 
+// TestWatcherThatDoesNotRead lets far more requests pass than a watch can queue. The watcher must
+// learn how many it has missed, and its rates must include them all.
 func TestWatcherThatDoesNotRead(t *testing.T) {
 	t.Parallel()
 	l := NewLog("host", 0)
 	q := Query{Watch: "w", Limit: MaxLimit}
 	own := Scope{Account: 0xa}
+
+	// An operator and an account start to watch. All requests come from another account.
 	begun := ask(l, operator, q).Gateways[0].Since
 	ask(l, own, q)
 	const n = 50000
@@ -201,6 +221,8 @@ func TestWatcherThatDoesNotRead(t *testing.T) {
 	if a.Omitted == 0 || int(a.Omitted)+len(a.Requests) != n || !a.Gateways[0].Since.Equal(begun) {
 		t.Errorf("got %d requests, and %d are missing", len(a.Requests), a.Omitted)
 	}
+
+	// The durations are spread evenly from 0 to 99 ms, and are rounded up by as much as 13 %.
 	load := a.Load
 	medianFits := 49 <= load.Median.Milliseconds() && load.Median.Milliseconds() <= 56
 	p95Fits := 94 <= load.P95.Milliseconds() && load.P95.Milliseconds() <= 107
@@ -213,6 +235,8 @@ func TestWatcherThatDoesNotRead(t *testing.T) {
 	if a := ask(l, operator, q); len(a.Requests) > 0 || !l.IsWatched() {
 		t.Errorf("got %d requests again", len(a.Requests))
 	}
+
+	// A request that ends after WatchFor makes the log drop the idle watches.
 	l.Add(&Request{Time: time.Now().Add(WatchFor + time.Second)})
 	if l.IsWatched() {
 		t.Error("a watch outlasts its watcher")
@@ -229,6 +253,8 @@ func takeWatches(l *Log, s Scope, n int) (admitted int) {
 	return admitted
 }
 
+// TestFurtherWatchersBlindNobody checks that a watch beyond the limit is refused, and does not
+// displace a running one. Only its owner can end a watch, and that makes room for another.
 func TestFurtherWatchersBlindNobody(t *testing.T) {
 	t.Parallel()
 	for _, scope := range []Scope{operator, {Account: 0xa}} {
@@ -256,20 +282,27 @@ func TestFurtherWatchersBlindNobody(t *testing.T) {
 	}
 }
 
+// TestWatchersLeaveRoomForOthers checks that those who open many watches cannot lock out others.
 func TestWatchersLeaveRoomForOthers(t *testing.T) {
 	t.Parallel()
 	l := NewLog("host", 0)
+
+	// The single users of an account must leave room for the account itself.
 	for i := range 100 {
 		takeWatches(l, Scope{Account: 1, AccessKey: fmt.Sprint(i)}, 10)
 	}
 	if n := takeWatches(l, Scope{Account: 1}, 10); n != watchesPerParty {
 		t.Errorf("an account's users leave its root user %d watches", n)
 	}
+
+	// Each further account must get at least one watch.
 	for i := range 100 {
 		if takeWatches(l, Scope{Account: ID(2 + i)}, 10) == 0 {
 			t.Fatalf("%d accounts lock out another", i)
 		}
 	}
+
+	// Finally the absolute limit is reached. The refusal must not name the host.
 	var last Answer
 	for i := range 1000 {
 		last = ask(l, Scope{Account: ID(200 + i)}, Query{Watch: "w"})
@@ -278,6 +311,8 @@ func TestWatchersLeaveRoomForOthers(t *testing.T) {
 		strings.Contains(last.Silent[0], "host") {
 		t.Errorf("accounts have %d watches, and the last gets %+v", len(l.watches), last)
 	}
+
+	// Operators have their own limit.
 	for i := range 10 {
 		if takeWatches(l, Scope{Operator: true, Account: ID(i)}, 10) == 0 {
 			t.Errorf("operator %d is locked out", i)
@@ -285,6 +320,8 @@ func TestWatchersLeaveRoomForOthers(t *testing.T) {
 	}
 }
 
+// TestGaps checks that each kind of gap in a watch is reported once: omitted requests, a host that
+// does not answer, and a gateway that has begun the watch anew.
 func TestGaps(t *testing.T) {
 	t.Parallel()
 	var gaps Gaps
@@ -338,12 +375,16 @@ func TestRecord(t *testing.T) {
 	}
 	fill(reflect.ValueOf(want))
 	want.Host = "" // a record has no host, because the Log adds it to each answer
+
+	// Encode an empty request and the full one, to check also that records can follow each other.
 	b := appendRecord(appendRecord(nil, &Request{}), want)
 	if got := readRecord(b[recordSize(b):]); !reflect.DeepEqual(got, want) || readRecord(b).Why != nil {
 		t.Errorf("got %+v\nwant %+v", got, want)
 	}
 }
 
+// TestTimes checks that the largest part of a request's time comes first, and that tiny parts are
+// left out.
 func TestTimes(t *testing.T) {
 	t.Parallel()
 	r := Request{Duration: 10 * time.Second, Spent: Spent{Queue: 900 * time.Millisecond, Client: time.Millisecond,

@@ -62,6 +62,8 @@ func (s *Search) Next(ctx context.Context) ([]Request, error) {
 	if err != nil {
 		return nil, err
 	}
+
+	// The first page has the requests from memory. Drop them when they recur in an access log.
 	page := slices.DeleteFunc(a.Requests, func(r Request) bool { return s.remembered[r.ID] })
 	if !s.begun {
 		s.Gateways = a.Gateways
@@ -71,6 +73,8 @@ func (s *Search) Next(ctx context.Context) ([]Request, error) {
 		}
 	}
 	s.begun = true
+
+	// Collect what the page says about missing hosts and about the logs.
 	s.Query.Cursor = a.Cursor
 	s.Silent = union(s.Silent, a.Silent)
 	s.Unlogged = union(s.Unlogged, a.Unlogged)
@@ -81,6 +85,7 @@ func (s *Search) Next(ctx context.Context) ([]Request, error) {
 	return page, nil
 }
 
+// union returns the strings of both lists, sorted and without duplicates.
 func union(a, b []string) []string {
 	return slices.Compact(slices.Sorted(slices.Values(append(a, b...))))
 }
@@ -90,11 +95,19 @@ func (s *Search) HasLogs() bool { return len(s.logs) > 0 }
 
 // Caveats returns sentences about what a finished search cannot know: how far back the logs reach,
 // and whose log is missing. They do not repeat Silent.
-func (s *Search) Caveats() []string { return s.notes(true) }
+func (s *Search) Caveats() []string {
+	const withReach = true
+	return s.notes(withReach)
+}
 
 // Gaps is like Caveats, but leaves out the sentences that say that the logs reach far enough.
-func (s *Search) Gaps() []string { return s.notes(false) }
+func (s *Search) Gaps() []string {
+	const withReach = false
+	return s.notes(withReach)
+}
 
+// notes returns sentences about logs that are too short, have lost lines, or are missing. With
+// withReach, it also says how far back the logs go if that is far enough.
 func (s *Search) notes(withReach bool) (notes []string) {
 	// The log that reaches back least comes first, so all logs reach at least as far as it does.
 	logs := slices.SortedFunc(maps.Values(s.logs), func(a, b LogReach) int {
@@ -111,12 +124,14 @@ func (s *Search) notes(withReach bool) (notes []string) {
 		switch {
 		case l.Since.After(s.since):
 			notes = append(notes, fmt.Sprintf("%s reaches back only to %s.", name, since))
-		case !withReach:
+		case !withReach: // this log reaches far enough, and the caller wants only gaps
 		case len(logs) == 1:
 			notes = append(notes, fmt.Sprintf("%s reaches back to %s.", name, since))
 		case i == 0:
 			notes = append(notes, fmt.Sprintf("All %d access logs reach back to %s.", len(logs), since))
 		}
+
+		// Customers get neither the host nor the true number of lost lines.
 		if l.Lost > 0 && l.Host != "" {
 			notes = append(notes, fmt.Sprintf("%s has lost lines in this time: %d.", name, l.Lost))
 		} else if l.Lost > 0 {
@@ -140,6 +155,8 @@ func WithOlderEndpoints(ask Ask) Ask {
 		if q.Cursor != "" || !hasNewFields {
 			return ask(ctx, q)
 		}
+
+		// Try the query as it is, unless the endpoint is already known to be old.
 		var refusal error
 		if !isOlder {
 			a, err := ask(ctx, q)
@@ -149,6 +166,7 @@ func WithOlderEndpoints(ask Ask) Ask {
 			refusal = err
 		}
 
+		// Ask without the new fields. An old endpoint accepts an access key in the field User.
 		older := *q
 		older.Log = false
 		older.AccessKey = ""

@@ -31,6 +31,7 @@ func collect(t *testing.T, s *Search) (ids string) {
 // access log, and one host stops answering after the first page.
 func TestSearchOfSeveralHosts(t *testing.T) {
 	t.Parallel()
+	// logged makes a request as an access log has it, and kept as a gateway has it in memory.
 	logged := func(id string, second int64) Request { return Request{ID: id, Time: time.Unix(second, 0)} }
 	kept := func(id string, second int64) Request {
 		return Request{ID: id, Time: time.Unix(second, 5), Why: new(Why), Spent: Spent{Storage: 1}}
@@ -38,6 +39,8 @@ func TestSearchOfSeveralHosts(t *testing.T) {
 	one := LogReach{Name: "1", Host: "one", Since: time.Unix(0, 0)}
 	two := LogReach{Name: "2", Host: "two"}
 	more := CursorOf("1", Position{1, 1}).with(CursorOf("2", Position{1, 0}))
+
+	// The second page lacks the log of host two.
 	pages := map[Cursor]Answer{
 		"": {Requests: []Request{logged("c", 3), logged("d", 4), kept("a", 1), kept("c", 3)}, Cursor: more,
 			Logs: []LogReach{one, two}, Unlogged: []string{"three: it keeps no access log"}},
@@ -49,6 +52,8 @@ func TestSearchOfSeveralHosts(t *testing.T) {
 			a.Finish(&Question{Query: *q, Scope: scope})
 			return a, q.Check()
 		}, Query{Limit: 1})
+
+		// Requests a and c must appear only once, in their copies from memory, which have a star.
 		got := collect(t, s)
 		caveats := strings.Join(s.Caveats(), " ")
 		if got != "a*c*db" || len(s.Silent) != 1 || !strings.Contains(caveats, "may be missing") {
@@ -62,6 +67,8 @@ func TestSearchOfSeveralHosts(t *testing.T) {
 	}
 }
 
+// TestImpossibleSearches checks that queries with contradicting fields or malformed cursors are
+// refused.
 func TestImpossibleSearches(t *testing.T) {
 	t.Parallel()
 	for _, q := range []Query{{Log: true, Watch: "w"}, {Cursor: "a:1:1"}, {Log: true, Cursor: "a"},
@@ -72,6 +79,8 @@ func TestImpossibleSearches(t *testing.T) {
 	}
 }
 
+// TestSearchAtOlderEndpoint searches by access key at an endpoint that refuses the newer fields.
+// The search must repeat the query in the old form, and be refused only once in two searches.
 func TestSearchAtOlderEndpoint(t *testing.T) {
 	t.Parallel()
 	refusals := 0
@@ -80,6 +89,7 @@ func TestSearchAtOlderEndpoint(t *testing.T) {
 			refusals++
 			return Answer{}, fault.New(fault.Invalid, "unexpected property")
 		}
+		// Only request a must remain: b matches by its user's name, and c is the refused query.
 		return Answer{Gateways: make([]Gateway, 1), Requests: []Request{{ID: "a", Sender: Sender{AccessKey: "web"}},
 			{ID: "b", Sender: Sender{User: "web", AccessKey: "other"}},
 			{ID: "c", Sender: Sender{AccessKey: "web"}, Operation: "Management", Status: 422}}}, nil

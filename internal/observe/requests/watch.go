@@ -26,10 +26,11 @@ const (
 // These limit the number of watches on one gateway. Operators and customers are counted separately,
 // so customers cannot crowd out operators.
 const (
-	watchesPerParty = 8 // the limit for one party
+	watchesPerParty = 8 // the limit for one party, such as the watchers of one account
 
-	// Once the number of watches reaches sharedBy..., only a party that has no watch yet gets one,
-	// up to the total of ofAll.... So parties with many watches cannot lock out the others.
+	// Once a gateway has as many watches as the first number of a pair, only a party that has no
+	// watch yet gets one. The second number is the absolute limit. So parties with many watches
+	// cannot lock out the others.
 	sharedByOperators, ofAllOperators = 16, 48
 	sharedByCustomers, ofAllCustomers = 64, 256
 )
@@ -82,6 +83,8 @@ func (w *watch) add(r *Request) {
 	if len(w.waiting.records) > maxBytes {
 		w.missed += w.waiting.cut(maxBytes - maxBytes/4)
 	}
+
+	// Count the request for the watcher's rates, even if its record is dropped later.
 	t := &w.tally
 	t.requests++
 	t.received += r.Received
@@ -107,6 +110,8 @@ func (l *Log) poll(q *Question, a *Answer) ([]byte, time.Time) {
 	if w == nil {
 		return nil, time.Time{}
 	}
+
+	// Hand out what was collected. With Keep, the records stay for the next query.
 	found := w.waiting.records
 	a.Omitted = w.missed
 	a.Load = w.tally.load(now.Sub(w.asked))
@@ -114,6 +119,8 @@ func (l *Log) poll(q *Question, a *Answer) ([]byte, time.Time) {
 		w.waiting = queue{}
 		w.missed = 0
 	}
+
+	// The next interval begins, with the filter of this query.
 	w.matcher = newMatcher(q)
 	w.asked = now
 	w.tally = tally{senders: map[Sender]int64{}, durations: map[int]int64{}}
@@ -135,10 +142,14 @@ func (l *Log) findWatch(q *Question, now time.Time) *watch {
 	return w
 }
 
+// isFor reports whether a question concerns w. The scope must match too, so that nobody can use
+// another's watch by its name.
 func (q *Question) isFor(w *watch) bool { return w.name == q.Query.Watch && w.scope == q.Scope }
 
-// hasRoomFor reports whether a party may start another watch.
+// hasRoomFor reports whether a group of watchers, such as those of one account, may start another
+// watch.
 func (l *Log) hasRoomFor(p party) bool {
+	// Count the group's own watches, and all watches of its class: operators or customers.
 	own := 0
 	all := 0
 	for _, w := range l.watches {
@@ -155,6 +166,8 @@ func (l *Log) hasRoomFor(p party) bool {
 		shared = sharedByOperators
 		most = ofAllOperators
 	}
+
+	// A group's first watch has a higher limit than its further ones.
 	if own == 0 {
 		return all < most
 	}
@@ -169,6 +182,8 @@ func (l *Log) endWatch(q *Question) {
 	l.watched.Store(len(l.watches) > 0)
 }
 
+// dropIdleWatches removes the watches that nobody has polled for WatchFor. The caller must have
+// locked l.mu.
 func (l *Log) dropIdleWatches(now time.Time) {
 	l.watches = slices.DeleteFunc(l.watches, func(w *watch) bool { return now.Sub(w.asked) > WatchFor })
 	if len(l.watches) == 0 {
@@ -176,11 +191,12 @@ func (l *Log) dropIdleWatches(now time.Time) {
 	}
 }
 
-func (t *tally) load(in time.Duration) Load {
-	if t.requests == 0 || in <= 0 {
+// load turns the counts into rates per second. elapsed is the time in which they were collected.
+func (t *tally) load(elapsed time.Duration) Load {
+	if t.requests == 0 || elapsed <= 0 {
 		return Load{}
 	}
-	rate := func(n int64) float64 { return float64(n) / in.Seconds() }
+	rate := func(n int64) float64 { return float64(n) / elapsed.Seconds() }
 	l := Load{Requests: rate(t.requests), Failed: rate(t.failed), Received: rate(t.received), Sent: rate(t.sent),
 		Senders: map[string]float64{}, Durations: t.durations}
 	for who, n := range t.senders {
