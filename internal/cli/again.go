@@ -16,6 +16,8 @@ func StartedAs() (path string, line []string, err error) {
 	if err != nil {
 		return "", nil, err
 	}
+
+	// Prefer the name on the command line, if it leads to the running executable.
 	if named, err := exec.LookPath(line[0]); err == nil && isSamePath(named, file) {
 		path, err = filepath.Abs(named)
 		return path, line, err
@@ -23,6 +25,7 @@ func StartedAs() (path string, line []string, err error) {
 	return file, line, nil
 }
 
+// isSamePath reports whether two paths lead to the same existing file.
 func isSamePath(a, b string) bool {
 	first, err := os.Stat(a)
 	if err != nil {

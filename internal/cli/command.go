@@ -69,6 +69,8 @@ func MainOf(root *cobra.Command, family func() []*cobra.Command) {
 		return
 	}
 
+	// A command that must end even if it hangs runs in a child process: see Detach. Only that child
+	// has a pipe for its exit code.
 	codePipe := takeCodePipe()
 	if codePipe == nil {
 		if code, ran := runDetached(root); ran {
@@ -94,7 +96,8 @@ func MainOf(root *cobra.Command, family func() []*cobra.Command) {
 
 // execute runs a command, prints its error, and returns the exit code.
 func execute(ctx context.Context, root *cobra.Command, family func() []*cobra.Command) int {
-	// Customers and other servers choose much of what commands print.
+	// Escape control characters in all output, because customers and other servers choose much of
+	// what commands print.
 	root.SetOut(escape.Writer(root.OutOrStdout()))
 	root.SetErr(escape.Writer(root.ErrOrStderr()))
 	root.SilenceUsage = true
@@ -119,6 +122,8 @@ func execute(ctx context.Context, root *cobra.Command, family func() []*cobra.Co
 	})
 	noteUnknownTopic(root, &unknown)
 
+	// Run the command. An unknown command shows in one of three ways: the help function or the
+	// command help has stored it, or cobra's error names it.
 	cmd, err := root.ExecuteContextC(ctx)
 	if unknown != "" && cmd.Name() == "help" {
 		cmd = root
@@ -145,6 +150,7 @@ func execute(ctx context.Context, root *cobra.Command, family func() []*cobra.Co
 		fmt.Fprint(root.ErrOrStderr(), self.explain(err.Error()), self.pagesIn(err.Error()))
 	}
 
+	// An error before the command has begun to run means wrong usage.
 	code := ExitFailed
 	var coded interface{ ExitCode() int }
 	switch {

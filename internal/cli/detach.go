@@ -56,6 +56,7 @@ func Detach(cmd *cobra.Command, limit time.Duration, code int) {
 // runDetached runs the command line in a child process if [Detach] was called for its command, and
 // returns the exit code. If ran is false, the caller must run the command itself.
 func runDetached(root *cobra.Command) (code int, ran bool) {
+	// Only Detach sets these annotations, so parsing fails for all other commands.
 	cmd, _, err := root.Find(os.Args[1:])
 	if err != nil {
 		return 0, false
@@ -77,6 +78,8 @@ func runDetached(root *cobra.Command) (code int, ran bool) {
 	if err != nil {
 		return 0, false
 	}
+
+	// Wait for the child's result. A command whose output could not be written has failed.
 	code, err = c.await(limit, signals)
 	printed := c.passOutputOn()
 	if err != nil {
@@ -106,6 +109,8 @@ type output struct {
 	text chan []byte
 }
 
+// startChild starts this program again with the same command line. The child writes its output and
+// its exit code to pipes, which goroutines of this process read.
 func startChild() (*child, error) {
 	c := &child{code: make(chan int, 1), reaped: make(chan struct{})}
 	stdout, err := c.collect(os.Stdout)
@@ -138,6 +143,8 @@ func startChild() (*child, error) {
 		return nil, err
 	}
 	c.process = cmd.Process
+
+	// One goroutine waits for the exit code, and another reaps the child.
 	go func() {
 		defer close(c.code)
 		var code [1]byte
@@ -177,7 +184,8 @@ func isSameFile(f, g *os.File) bool {
 	return err == nil && os.SameFile(a, b)
 }
 
-// await returns the exit code of the child, and passes signals on to it meanwhile.
+// await returns the exit code of the child, and passes signals on to it meanwhile. It kills the
+// child if there is no result within limit, or soon after a signal.
 func (c *child) await(limit time.Duration, signals <-chan os.Signal) (int, error) {
 	timeout := time.After(limit)
 	late := fmt.Errorf("there is no result after %v: does a mount hang?", limit)

@@ -18,13 +18,17 @@ import (
 // value says what the command does.
 const asDetached = "CLI_TEST_DETACHED"
 
+// detachedHangCode is the exit code of the detached test command if it gives no result.
 const detachedHangCode = 7
 
+// codedError is an error that chooses the exit code of its command.
 type codedError int
 
 func (e codedError) Error() string { return "failed" }
 func (e codedError) ExitCode() int { return int(e) }
 
+// init turns the test program into a detached command if the variable asDetached is set. The
+// command prints a line on each output, and then does what the variable says.
 func init() {
 	what := os.Getenv(asDetached)
 	if what == "" {
@@ -44,6 +48,7 @@ func init() {
 		case "hangs":
 			time.Sleep(time.Hour)
 		case "gets a signal":
+			// Signal the parent, which must pass the signal on to this process.
 			_ = syscall.Kill(os.Getppid(), syscall.SIGTERM)
 			<-cmd.Context().Done()
 			return codedError(6)
@@ -58,6 +63,9 @@ func init() {
 	Main(cmd)
 }
 
+// TestDetach runs a detached command that ends in various ways. The parent must pass on its output
+// in order, its exit code, inherited descriptors and signals. Without a result, it must exit with
+// the code given to Detach.
 func TestDetach(t *testing.T) {
 	t.Parallel()
 	self, err := os.Executable()
@@ -77,6 +85,7 @@ func TestDetach(t *testing.T) {
 	} {
 		t.Run(what, func(t *testing.T) {
 			t.Parallel()
+			// The pipe becomes the command's descriptor 3.
 			input, writer, err := os.Pipe()
 			if err != nil {
 				t.Fatal(err)

@@ -9,6 +9,8 @@ import (
 	"github.com/spf13/cobra"
 )
 
+// TestHelpNamesInstalledPages checks that the help names each page that it mentions once, and only
+// if the page is installed. Only the root command also names the start page.
 func TestHelpNamesInstalledPages(t *testing.T) {
 	t.Parallel()
 	prefix := t.TempDir()

@@ -71,6 +71,8 @@ func checkSwitches(cmd *cobra.Command, line []string) error {
 		if !slices.Contains([]string{"true", "false", "yes", "no", "on", "off"}, strings.ToLower(word)) {
 			continue
 		}
+
+		// The word looks like a boolean value. Check whether the word before it is a switch.
 		var flag *pflag.Flag
 		if long, ok := strings.CutPrefix(name, "--"); ok {
 			flag = cmd.Flags().Lookup(long)

@@ -12,6 +12,8 @@ import (
 	"github.com/spf13/cobra"
 )
 
+// TestFlagValues checks that flags are read by package parse: 0100 is decimal, 7d is a duration,
+// and yes is true. Wrong values must give its messages.
 func TestFlagValues(t *testing.T) {
 	t.Parallel()
 	for args, want := range map[string]string{
@@ -44,6 +46,8 @@ func TestFlagValues(t *testing.T) {
 	}
 }
 
+// TestWordAfterSwitch checks that a word such as "false" after a switch is refused. It is allowed
+// after "--", and if a file has that name, as the directory "no" has here.
 func TestWordAfterSwitch(t *testing.T) {
 	t.Chdir(t.TempDir())
 	if err := os.Mkdir("no", 0o700); err != nil {
@@ -66,6 +70,8 @@ func TestWordAfterSwitch(t *testing.T) {
 // start through Main, and none may have a kind of flag that parse.Flags leaves to pflag.
 func TestNoFlagEscapes(t *testing.T) {
 	t.Parallel()
+	// escapes matches the kinds of flags that package parse does not read, and the ways to run a
+	// command without Main.
 	escapes := regexp.MustCompile(`(?m)\.((Bool|Duration|Float\d+|U?[Ii]nt\d*)Slice|StringToInt\d*)(Var)?P?\(|` +
 		`Flags\(\)\.(Count|Time)|\.(Count|Time)(Var|P|VarP)\(|\.ExecuteC?\(\)|\.ExecuteContext|^\t"flag"$`)
 	programs := 0

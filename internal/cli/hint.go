@@ -52,6 +52,7 @@ var hintedOrForeign = regexp.MustCompile(`(?:^|[\s(=])(?:` +
 // callers must quote it, or add it only to the result.
 func Hint(text string) string { return self.hint(text) }
 
+// hint is [Hint], for a program that was started as p describes.
 func (p process) hint(text string) string {
 	var b strings.Builder
 	done := 0
@@ -83,6 +84,8 @@ func (p process) spell(command string) string {
 			return command
 		}
 	}
+
+	// Replace the word "ostor" by the way in which a shell finds the program.
 	return shortest("ostor", file) + strings.TrimPrefix(command, "ostor")
 }
 
@@ -92,10 +95,13 @@ func (p process) path(cmd *cobra.Command) string {
 	rest := strings.TrimPrefix(cmd.CommandPath(), program)
 	switch {
 	case program == "ostor" || links[program] != "":
-		return p.spell(program) + rest
+		return p.spell(program) + rest // the program is ostor itself, or a command such as "ostor ctl"
 	case program != filepath.Base(p.started):
-		return program + rest
+		return program + rest // the process was not started under the program's name
 	}
+
+	// The process was started under the program's name, which may be that of a link such as
+	// ostor-ctl.
 	for command, link := range links {
 		if link == program && p.file != "" {
 			return p.spell(command) + rest
@@ -105,7 +111,8 @@ func (p process) path(cmd *cobra.Command) string {
 }
 
 // canStart reports whether the first word of the command line is an executable that exists. It need
-// not be, because an agent gives its children the names of links that may not be installed.
+// not be, because an agent gives its children the names of symbolic links that may not be
+// installed.
 func (p process) canStart() bool {
 	_, err := exec.LookPath(p.started)
 	return err == nil
@@ -135,6 +142,7 @@ func shortest(name, file string) string {
 // explain returns a line "For ..., type: ..." for each command in a message that a shell would not
 // find. The message itself is not rewritten, because it may quote keys and file names.
 func (p process) explain(message string) (lines string) {
+	// If the PATH has this very program as "ostor", all commands work as they are written.
 	if found, err := exec.LookPath("ostor"); err == nil && parse.SamePath(found, p.file) {
 		return ""
 	}
@@ -148,8 +156,8 @@ func (p process) explain(message string) (lines string) {
 	return lines
 }
 
-// useLinkInHelp rewrites the help of a program that was started through a link, so that it says
-// "ostor-ctl" for "ostor ctl", for example.
+// useLinkInHelp rewrites the help of a program that was started through a symbolic link, so that it
+// says "ostor-ctl" for "ostor ctl", for example.
 func useLinkInHelp(cmd *cobra.Command) {
 	spell := func(command string) string {
 		if links[command] == cmd.Root().DisplayName() {

@@ -11,7 +11,8 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// install makes a directory with a program that prints its path and its arguments, and links to it.
+// install makes a directory with a program that prints its path and its arguments, and with
+// symbolic links to it. The directory's name has a space, so that it needs quotes.
 func install(t *testing.T, program string, links ...string) string {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "my bin")
@@ -32,6 +33,8 @@ func install(t *testing.T, program string, links ...string) string {
 // TestHintsRun checks that a hinted command starts the right program when it is pasted into a shell
 // in another directory.
 func TestHintsRun(t *testing.T) {
+	// The installations are: two with a link, one without, one under another name, and one that has
+	// only a program for a single command.
 	whole := install(t, "ostor", "ostor-ctl")
 	other := install(t, "ostor", "ostor-ctl")
 	lone := install(t, "ostor")
@@ -40,8 +43,8 @@ func TestHintsRun(t *testing.T) {
 	t.Chdir(whole)
 	for _, tc := range []struct {
 		process
-		path, command, runs string
-		short               bool
+		path, command, runs string // the PATH, the command to spell, and what the program must print
+		short               bool   // the spelling needs no directory
 	}{
 		{process{"ostor", whole + "/ostor"}, whole, "ostor ctl", whole + "/ostor ctl", true},
 		{process{"ostor", lone + "/ostor"}, lone, "ostor admin", lone + "/ostor admin", true},
@@ -68,6 +71,8 @@ func TestHintsRun(t *testing.T) {
 	}
 }
 
+// TestChildOfALoneProgram checks a process that an agent has started under the name of a symbolic
+// link that is not installed. Its usage must name a command that exists.
 func TestChildOfALoneProgram(t *testing.T) {
 	dir := install(t, "ostor")
 	t.Setenv("PATH", dir)
@@ -77,6 +82,8 @@ func TestChildOfALoneProgram(t *testing.T) {
 	}
 }
 
+// TestExplain checks that a message gets one line on how to type its command, and none if ostor is
+// on the PATH.
 func TestExplain(t *testing.T) {
 	dir := install(t, "ostor")
 	p := process{dir + "/ostor", dir + "/ostor"}
@@ -89,6 +96,8 @@ func TestExplain(t *testing.T) {
 	}
 }
 
+// TestHelpOfALink checks that a program started as ostor-ctl uses that name in its examples, but
+// leaves other commands as they are.
 func TestHelpOfALink(t *testing.T) {
 	t.Parallel()
 	for name, want := range map[string]string{"ostor-ctl": "ostor-ctl fsck; ostor admin apply",

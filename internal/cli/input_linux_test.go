@@ -17,6 +17,8 @@ import (
 // TestSignalWhileReading checks that a signal stops a command that is blocked reading a pipe.
 func TestSignalWhileReading(t *testing.T) {
 	t.Parallel()
+
+	// The test starts its own program again, as the command that reads the pipe.
 	if pipe := os.Getenv("OSTOR_TEST_PIPE"); pipe != "" {
 		root := &cobra.Command{Use: "child", RunE: func(*cobra.Command, []string) error {
 			_, err := parse.ReadFile(pipe, parse.SettingsLimit)

@@ -26,7 +26,7 @@ const ManualAnnotation = "manual-page"
 // tables.
 func WriteManual(cmd *cobra.Command, dir string) error {
 	if cmd.Annotations[ManualAnnotation] != "" {
-		return nil
+		return nil // an alias has no page of its own
 	}
 	for _, c := range documented(cmd) {
 		if err := WriteManual(c, dir); err != nil {
@@ -40,6 +40,7 @@ func WriteManual(cmd *cobra.Command, dir string) error {
 // the ones that cobra adds.
 func documented(cmd *cobra.Command) (list []*cobra.Command) {
 	for _, c := range cmd.Commands() {
+		// A command of Fold is hidden in the help too, but keeps its page.
 		isSecret := c.Hidden && c.Annotations[foldedAnnotation] == ""
 		if !isSecret && c.Name() != "help" && c.Name() != "completion" {
 			list = append(list, c)
@@ -48,6 +49,7 @@ func documented(cmd *cobra.Command) (list []*cobra.Command) {
 	return list
 }
 
+// manualName returns the name of a command's manual page, such as ostor-ctl-fsck.
 func manualName(c *cobra.Command) string {
 	return cmp.Or(c.Annotations[ManualAnnotation], strings.ReplaceAll(c.CommandPath(), " ", "-"))
 }
@@ -61,6 +63,8 @@ func manualPage(c *cobra.Command) string {
 	fmt.Fprintf(&b, "%s \\- %s\n", escapeRoff(manualName(c)), escapeRoff(c.Short))
 	section("SYNOPSIS")
 	fmt.Fprintf(&b, "%s\n", escapeRoff(c.UseLine()))
+
+	// The paragraph about exit codes moves from the description to its own section.
 	var codes []string
 	section("DESCRIPTION")
 	for _, p := range paragraphs(c.Long) {
@@ -116,10 +120,13 @@ func writeParagraph(b *strings.Builder, p string) {
 	b.WriteString(escapeRoff(p) + "\n")
 }
 
+// writeLines writes a text as troff, with its line breaks kept.
 func writeLines(b *strings.Builder, text string) {
 	fmt.Fprintf(b, ".nf\n%s\n.fi\n", escapeRoff(text))
 }
 
+// writeOption writes a flag as an entry of a troff list: its names, its value, its usage and its
+// default.
 func writeOption(b *strings.Builder, f *pflag.Flag) {
 	if f.Hidden {
 		return

@@ -31,13 +31,14 @@ func StoreIn(dir string) string {
 	return dir
 }
 
-// DirArg returns the store in the directory that a command was given, or in OSTOR_MOUNT.
+// DirArg returns the store in the directory that a command was given, or in OSTOR_MOUNT. args are
+// the command's arguments, of which there is at most one.
 func DirArg(args []string) (string, error) {
 	if len(args) == 1 {
 		return StoreIn(args[0]), nil
 	}
 	if dir, err := parse.Path(os.Getenv("OSTOR_MOUNT")); dir != "" || err != nil {
-		return StoreIn(dir), Usage(fault.Wrap(fault.Invalid, err, "OSTOR_MOUNT"))
+		return StoreIn(dir), Usage(fault.Wrap(fault.Invalid, err, "OSTOR_MOUNT")) // a nil err stays nil
 	}
 	return "", Usage(ErrNoDir)
 }
@@ -58,6 +59,8 @@ func TakeMount(cmd *cobra.Command) *cobra.Command {
 	if err := cmd.MarkFlagDirname(MountFlag); err != nil {
 		panic(err) // cannot happen: the flag was just defined
 	}
+
+	// Both the check of the arguments and the command itself must see the flag's value.
 	validate := cmd.Args
 	if validate == nil {
 		validate = cobra.ArbitraryArgs
@@ -72,6 +75,8 @@ func TakeMount(cmd *cobra.Command) *cobra.Command {
 const EmptyMountAnnotation = "empty-mount"
 
 // withMount returns a function that calls next with the value of --mount as the first argument.
+// validate is the command's own check of its arguments. It helps to tell whether they name a store
+// too.
 func withMount(validate, next func(*cobra.Command, []string) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		flag := cmd.Flag(MountFlag)
@@ -85,6 +90,8 @@ func withMount(validate, next func(*cobra.Command, []string) error) func(*cobra.
 			}
 			return Usage(fault.New(fault.Invalid, "--mount is empty: name the directory of the store"))
 		}
+
+		// Naming the same store twice is harmless.
 		if len(args) > 0 && parse.SamePath(args[0], mount) {
 			return next(cmd, args)
 		}
@@ -102,8 +109,8 @@ func withMount(validate, next func(*cobra.Command, []string) error) func(*cobra.
 	}
 }
 
-// OnlyDir accepts at most one argument, DIR. For more arguments, its error suggests other, which is
-// the usage of a similar command that takes two.
+// OnlyDir accepts at most one argument, DIR. If there are more, its error suggests a similar
+// command that takes two. other is the usage of that command.
 func OnlyDir(other string) cobra.PositionalArgs {
 	return func(_ *cobra.Command, args []string) error {
 		if len(args) > 1 {

@@ -15,6 +15,9 @@ import (
 // many threads.
 const asCommand = "CLI_TEST_THREADS"
 
+// init turns the test program into a command if the variable asCommand is set. The command ties up
+// 50 threads, and fails if it or any of its goroutines gets the main thread, whose id is the
+// process's.
 func init() {
 	if os.Getenv(asCommand) == "" {
 		return

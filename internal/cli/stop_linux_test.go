@@ -22,7 +22,7 @@ func TestSecondSignal(t *testing.T) {
 		signal syscall.Signal
 		want   string
 	}{
-		{syscall.SIGTERM, "exit status 7"},
+		{syscall.SIGTERM, "exit status 7"}, // the child exits with 7 when it has finished its stop
 		{syscall.SIGINT, "signal: interrupt"},
 	} {
 		cmd := exec.Command(os.Args[0], "-test.run=^TestSecondSignalChild$", "-test.count=1")
@@ -40,6 +40,7 @@ func TestSecondSignal(t *testing.T) {
 			t.Fatal(err)
 		}
 		lines := bufio.NewScanner(out)
+		// await reads the child's output up to the given line.
 		await := func(want string) {
 			t.Helper()
 			for lines.Scan() {
@@ -49,6 +50,8 @@ func TestSecondSignal(t *testing.T) {
 			}
 			t.Errorf("the process ended before it said %q", want)
 		}
+
+		// The first signal begins the stop.
 		await("ready")
 		_ = cmd.Process.Signal(syscall.SIGTERM)
 		await("stopping")
@@ -64,6 +67,8 @@ func TestSecondSignal(t *testing.T) {
 			_, _ = fmt.Fprintln(in, "go on") // fails if the process is gone, which await reports
 			await("going on")
 		}
+
+		// Read the output to its end, and then check how the process has ended.
 		for lines.Scan() {
 		}
 		_ = cmd.Wait()
@@ -73,7 +78,8 @@ func TestSecondSignal(t *testing.T) {
 	}
 }
 
-// TestSecondSignalChild is the child process that TestSecondSignal starts.
+// TestSecondSignalChild is the child process that TestSecondSignal starts. While it stops, it
+// answers one line of input for each signal, to show that it is still alive.
 func TestSecondSignalChild(t *testing.T) {
 	if os.Getenv("OSTOR_TEST_STOP") == "" {
 		return // not started by TestSecondSignal

@@ -50,10 +50,11 @@ func closest(word string, commands []*cobra.Command) (best []*cobra.Command, dis
 		d := parse.Distance(word, c.Name())
 		link := c.Annotations[ManualAnnotation]
 		if link != "" && strings.TrimPrefix(word, "ostor-") == strings.TrimPrefix(link, "ostor-") {
-			d = 0 // the word is the name of the command's link, such as ostor-s3-admin
+			d = 0 // the word names the command's symbolic link, such as ostor-s3-admin
 		}
-		// Two characters of the name must be right. Otherwise any short word would be close to
-		// "ns".
+
+		// At least two characters of the name must be right. Otherwise any short word would be
+		// close to "ns".
 		if d > maxTypos || d >= len(c.Name())-1 {
 			continue
 		}

@@ -16,6 +16,7 @@ func showSwitchesPlainly(root *cobra.Command) {
 	root.SetUsageTemplate(strings.ReplaceAll(root.UsageTemplate(), "Flags.FlagUsages", "Flags | flagUsages"))
 }
 
+// flagUsages is like the method FlagUsages of flags, but shows switches without [=true|false].
 func flagUsages(flags *pflag.FlagSet) string {
 	shown := pflag.NewFlagSet("", pflag.ContinueOnError)
 	shown.SortFlags = flags.SortFlags
