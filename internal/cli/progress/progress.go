@@ -1,6 +1,5 @@
 // Package progress shows on a terminal how far a long task has got, and when it will probably end.
-// It
-// writes nothing into a pipe, a file or the log of a service.
+// It writes nothing into a pipe, a file or the log of a service.
 //
 //	bar := progress.Start(os.Stderr, "copying", progress.Bytes)
 //	defer bar.Finish()
@@ -33,6 +32,7 @@ const (
 	Bytes Unit = true // shown as KiB, MiB and so on
 )
 
+// The templates of the bar's line: counting while the total is open, and known once it is final.
 const (
 	counting = pb.ProgressBarTemplate(`{{string . "title"}}  {{counters . "%s of at least %s" "%[1]s"}}  ` +
 		`{{speed . "%s/s" "-"}}`)
@@ -78,6 +78,7 @@ func IsTerminal(w io.Writer) bool {
 	return ok && term.IsTerminal(int(f.Fd()))
 }
 
+// start draws a bar on w, whether or not that is a terminal.
 func start(w io.Writer, title string, unit Unit) *Bar {
 	s := &screen{w: w}
 	b := counting.New(0).Set(pb.Terminal, true).SetWriter(s).Set(pb.Bytes, bool(unit)).Set(pb.CleanOnFinish, true)
@@ -140,11 +141,14 @@ func (b *Bar) Above(w io.Writer) io.Writer {
 	return &above{b.screen, w}
 }
 
+// above is the writer of [Bar.Above]. It shares the terminal with the bar.
 type above struct {
 	*screen
 	out io.Writer
 }
 
+// Write prints p in place of the bar. If p ends in the middle of a line, the bar stays away until
+// that line is complete.
 func (a *above) Write(p []byte) (int, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

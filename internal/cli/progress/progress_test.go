@@ -52,6 +52,8 @@ func TestBar(t *testing.T) {
 	t.Parallel()
 	var p syncBuffer
 	b := start(&p, "copying", Bytes)
+
+	// Each Write draws the bar: without a total, with a lower bound, and with the final total.
 	b.Add(1 << 20)
 	b.bar.Write()
 	b.SetTotal(8<<20, false)
@@ -99,6 +101,9 @@ func TestAbove(t *testing.T) {
 		b.bar.Write()
 	}
 	b.Finish()
+
+	// Keep what a terminal would show of each line: the text after the last carriage return, or
+	// after the K that ends the code for erasing a line. The third line is what remains of the bar.
 	var lines []string
 	for line := range strings.Lines(p.String()) {
 		lines = append(lines, line[strings.LastIndexAny(line, "\rK")+1:])
