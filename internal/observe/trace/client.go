@@ -38,6 +38,9 @@ func endpoint(setting string, env func(string) string) string {
 	if strings.EqualFold(env("OTEL_SDK_DISABLED"), "true") || exporter == "none" {
 		return ""
 	}
+
+	// The variable for traces has the whole URL. The other sources have a base URL, without the
+	// path.
 	base := cmp.Or(setting, env("OTEL_EXPORTER_OTLP_ENDPOINT"))
 	if full := env("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT"); full != "" && setting == "" {
 		return full
@@ -89,6 +92,7 @@ var _ otlptrace.Client = (*client)(nil)
 // newClient returns a client for the collector at the URL to. It takes its options from the
 // environment variables OTEL_EXPORTER_OTLP_*.
 func newClient(to string, env func(string) string, log *slog.Logger) (*client, error) {
+	// A variable for traces wins over the general one.
 	setting := func(name string) string {
 		return cmp.Or(env("OTEL_EXPORTER_OTLP_TRACES_"+name), env("OTEL_EXPORTER_OTLP_"+name))
 	}
@@ -101,6 +105,8 @@ func newClient(to string, env func(string) string, log *slog.Logger) (*client, e
 	}
 	c := &client{url: to, header: http.Header{"Content-Type": {"application/x-protobuf"}}, timeout: 10 * time.Second,
 		gzip: setting("COMPRESSION") == "gzip", log: log}
+
+	// The headers are NAME=VALUE pairs, separated by commas, with percent-encoded values.
 	for pair := range strings.SplitSeq(setting("HEADERS"), ",") {
 		name, value, _ := strings.Cut(pair, "=")
 		value, err := url.PathUnescape(strings.TrimSpace(value))
@@ -129,7 +135,8 @@ func newClient(to string, env func(string) string, log *slog.Logger) (*client, e
 	return c, nil
 }
 
-// collectorTLS reads the certificates for an https collector.
+// collectorTLS reads the certificates for an https collector. setting returns the value of the
+// environment variable OTEL_EXPORTER_OTLP_<name>.
 func collectorTLS(setting func(string) string) (*tls.Config, error) {
 	c := &tls.Config{}
 	if file := setting("CERTIFICATE"); file != "" {
@@ -171,6 +178,8 @@ func (c *client) UploadTraces(ctx context.Context, spans []*tracepb.ResourceSpan
 		}
 		return nil
 	}
+
+	// Count the lost spans. If they are the only ones so far, this is the first failure.
 	n := int64(0)
 	for _, r := range spans {
 		for _, s := range r.ScopeSpans {
@@ -184,6 +193,7 @@ func (c *client) UploadTraces(ctx context.Context, spans []*tracepb.ResourceSpan
 	return nil
 }
 
+// send posts spans to the collector. It gives up after the timeout, or when the tracer closes.
 func (c *client) send(ctx context.Context, spans []*tracepb.ResourceSpans) error {
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
@@ -218,7 +228,10 @@ func (c *client) send(ctx context.Context, spans []*tracepb.ResourceSpans) error
 	if err != nil {
 		return err
 	}
-	_, err = io.CopyN(io.Discard, answer.Body, 64<<10) // drain the body, so that the connection can be reused
+
+	// Drain up to 64 KiB of the body, so that the connection can be reused. A shorter body gives
+	// io.EOF, which is no failure.
+	_, err = io.CopyN(io.Discard, answer.Body, 64<<10)
 	_ = answer.Body.Close()
 	if answer.StatusCode/100 != 2 {
 		return fmt.Errorf("%s answers %s", c.url, answer.Status)

@@ -39,6 +39,7 @@ type spanContext struct {
 	span *Span
 }
 
+// Value returns the span for spanKey, and asks the parent context for all other keys.
 func (c spanContext) Value(key any) any {
 	if _, ok := key.(spanKey); ok {
 		return c.span
@@ -76,6 +77,8 @@ func StartLocal(ctx context.Context, name string) (context.Context, *Span) {
 	return s.start(ctx, name, otel.SpanKindInternal)
 }
 
+// start begins a step below s, and returns it with a context that carries it. If s is nil, it
+// returns ctx and nil.
 func (s *Span) start(ctx context.Context, name string, kind otel.SpanKind) (context.Context, *Span) {
 	if s == nil {
 		return ctx, nil
@@ -85,7 +88,7 @@ func (s *Span) start(ctx context.Context, name string, kind otel.SpanKind) (cont
 	return spanContext{ctx, child}, child
 }
 
-// child returns a new step, or nil if there are too many.
+// child returns a new step below s, or nil if the request has used up its maxSteps in this process.
 func (s *Span) child(name string, o ...otel.SpanStartOption) *Span {
 	if s.left.Add(-1) < 0 {
 		return nil
@@ -98,6 +101,7 @@ func (s *Span) Dropped() int64 {
 	if s == nil {
 		return 0
 	}
+	// The count of steps that are left goes below zero with each step that is refused.
 	return int64(max(0, -s.left.Load()))
 }
 
@@ -185,7 +189,8 @@ type Parent [ParentBytes]byte
 // ParentBytes is the length of a Parent.
 const ParentBytes = 24
 
-// Parent returns the identity of s.
+// Parent returns the ids of the trace and of s, with which another process can continue the trace.
+// It returns zero for a nil span.
 func (s *Span) Parent() (p Parent) {
 	if s != nil {
 		c := s.span.SpanContext()
@@ -260,5 +265,5 @@ func (io *IO) End() {
 			attribute.Float64("ostor.io.busy_ms", float64(io.busy)/float64(time.Millisecond)))
 		s.Ended(io.last)
 	}
-	io.count = 0
+	io.count = 0 // a second End adds no step
 }

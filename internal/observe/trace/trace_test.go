@@ -51,7 +51,8 @@ func TestOffCostsNothing(t *testing.T) {
 	off.Close()
 }
 
-// client returns the traceparent of a client that records its traces.
+// client returns the header traceparent of a client that records its trace. n is the id of both the
+// trace and the span.
 func client(n int) string { return fmt.Sprintf("00-%032x-%016x-01", n, n) }
 
 // TestSampling checks which requests are traced, and which of them continue the trace of the
@@ -60,12 +61,13 @@ func TestSampling(t *testing.T) {
 	const requests = 2000
 	for _, tc := range []struct {
 		sampler, arg, parent string
-		least, most, joined  int
+		least, most, joined  int // bounds on the traced requests, and the most that may join
 	}{
 		{"", "", "", requests, requests, 0},
 		{"always_off", "", client(1), 0, 0, 0},
 		{"parentbased_always_off", "", "", 0, 0, 0},
 		{"parentbased_always_off", "", client(1), 10, 100, 100},
+		// A last digit of 0 says that the client does not record the trace.
 		{"parentbased_always_off", "", strings.TrimSuffix(client(1), "1") + "0", 0, 0, 0},
 		{"parentbased_always_off", "", "nonsense", 0, 0, 0},
 		{"traceidratio", "0.1", client(1), requests / 20, requests / 5, 100},
@@ -117,6 +119,8 @@ func TestManySteps(t *testing.T) {
 		call.Past("wait", call.Now()).End(nil)
 		call.End(nil)
 	}
+
+	// The request may record 100 steps, and each recorded call adds at most one span in the callee.
 	if n := request.Dropped(); n < 900 {
 		t.Errorf("%d dropped steps", n)
 	}
@@ -128,8 +132,7 @@ func TestManySteps(t *testing.T) {
 }
 
 // TestLostCollector sends thousands of spans while the collector hangs, refuses them, or is
-// unreachable.
-// Requests must not wait, and the log must have one line.
+// unreachable. Requests must not wait, and the log must have one line.
 func TestLostCollector(t *testing.T) {
 	t.Setenv("OTEL_BSP_SCHEDULE_DELAY", "1")
 	end := make(chan struct{})
@@ -169,7 +172,7 @@ func TestSettings(t *testing.T) {
 	collector := tracetest.New(t)
 	for _, tc := range []struct {
 		name, setting string
-		env           []string
+		env           []string // pairs of a name, without OTEL_EXPORTER_OTLP_, and its value
 		sent          bool
 		log           string
 	}{
@@ -206,6 +209,8 @@ func TestSettings(t *testing.T) {
 			}
 		})
 	}
+
+	// These variables turn tracing off, even if ostor's own setting names a collector.
 	for _, off := range []string{"OTEL_SDK_DISABLED=true", "OTEL_TRACES_EXPORTER=none"} {
 		t.Run(off, func(t *testing.T) {
 			name, value, _ := strings.Cut(off, "=")

@@ -68,6 +68,8 @@ func New(o Options) *Tracer {
 	}
 	t := &Tracer{client: client, flushTime: cmp.Or(o.FlushTime, defaultFlushTime)}
 	t.ratio, t.joins = sampler(os.Getenv, o.Logger)
+
+	// Describe this process. The environment comes last, so that it overrides the options.
 	about, err := resource.New(context.Background(), resource.WithHost(), resource.WithTelemetrySDK(),
 		resource.WithAttributes(attribute.String("service.name", o.Service),
 			attribute.String("service.instance.id", o.Instance), attribute.String("service.version", o.Version)),
@@ -91,6 +93,8 @@ func (t *Tracer) Close() {
 		return
 	}
 	running.Add(-1)
+
+	// Shutdown sends the queued spans. The timer aborts that if it takes too long.
 	late := time.AfterFunc(t.flushTime, t.client.cancel)
 	defer late.Stop()
 	_ = t.provider.Shutdown(context.Background()) // the client has logged its errors
@@ -131,6 +135,9 @@ func (t *Tracer) Request(ctx context.Context, header http.Header) (context.Conte
 	traced := rand.Float64() < t.ratio
 	parent := context.Background()
 	var links []otel.Link
+
+	// If the client records a trace, continue it. Beyond the limit for such requests, only link to
+	// it.
 	hasClientTrace := len(header["Traceparent"]) > 0
 	if hasClientTrace && (traced || t.joins) {
 		c := otel.SpanContextFromContext(propagation.TraceContext{}.Extract(parent, propagation.HeaderCarrier(header)))
@@ -166,6 +173,8 @@ func (t *Tracer) Serve(ctx context.Context, parent Parent, name string) (context
 	if t == nil || parent == (Parent{}) {
 		return ctx, nil
 	}
+
+	// A Parent has 16 bytes for the id of the trace, and then the id of the span.
 	caller := otel.ContextWithRemoteSpanContext(context.Background(), otel.NewSpanContext(otel.SpanContextConfig{
 		TraceID: otel.TraceID(parent[:16]), SpanID: otel.SpanID(parent[16:]), TraceFlags: otel.FlagsSampled}))
 	s := t.span(caller, newBudget(), name, otel.WithSpanKind(otel.SpanKindServer))
@@ -173,11 +182,14 @@ func (t *Tracer) Serve(ctx context.Context, parent Parent, name string) (context
 	return spanContext{ctx, s}, s
 }
 
+// span begins a span below the one in parent. left counts the steps that its request may still
+// record in this process.
 func (t *Tracer) span(parent context.Context, left *atomic.Int32, name string, o ...otel.SpanStartOption) *Span {
 	own, span := t.tracer.Start(parent, name, o...)
 	return &Span{t: t, own: own, span: span, left: left}
 }
 
+// newBudget returns the counter of the steps that a new request may record in this process.
 func newBudget() *atomic.Int32 {
 	n := new(atomic.Int32)
 	n.Store(maxSteps)
