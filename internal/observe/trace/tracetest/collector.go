@@ -36,6 +36,7 @@ func (s Span) Trace() string { return hex.EncodeToString(s.TraceId) }
 // Took returns how long the step lasted.
 func (s Span) Took() time.Duration { return time.Duration(s.EndTimeUnixNano - s.StartTimeUnixNano) }
 
+// text returns the string value of the attribute with the given key, or "".
 func text(all []*commonpb.KeyValue, key string) string {
 	for _, a := range all {
 		if a.Key == key {
@@ -79,7 +80,7 @@ func (c *Collector) Spans() []Span {
 	return slices.Clone(c.spans)
 }
 
-// ServeHTTP implements http.Handler.
+// ServeHTTP receives a batch of spans. It fails the test if the request is not valid OTLP/HTTP.
 func (c *Collector) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body := io.Reader(r.Body)
 	var err error
@@ -101,6 +102,8 @@ func (c *Collector) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(http.StatusBadRequest)
 		return
 	}
+
+	// Keep the spans, and wake those who wait for more.
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, process := range data.ResourceSpans {
@@ -114,7 +117,8 @@ func (c *Collector) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	c.more = make(chan struct{})
 }
 
-// Wait waits until enough returns true for the received spans, and returns them.
+// Wait waits until enough returns true for the received spans, and returns them. After a minute it
+// fails the test, with what as the description of the missing spans.
 func (c *Collector) Wait(what string, enough func([]Span) bool) []Span {
 	c.t.Helper()
 	late := time.After(time.Minute)
