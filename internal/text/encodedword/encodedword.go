@@ -14,8 +14,7 @@ import (
 var capitals = strings.NewReplacer("=?UTF-8?q?", "=?UTF-8?Q?", "=?UTF-8?b?", "=?UTF-8?B?")
 
 // Encode returns the header value that carries a text. Printable ASCII stays as it is. A text that
-// is
-// not UTF-8 is read as Latin-1, in which many HTTP libraries send headers.
+// is not UTF-8 is read as Latin-1, in which many HTTP libraries send headers.
 func Encode(text string) string {
 	if !strings.ContainsFunc(text, needsEncoding) {
 		return text
@@ -29,7 +28,7 @@ func Encode(text string) string {
 	}
 
 	// Use the Q encoding if most characters need no encoding, and otherwise Base64.
-	plain := 0
+	plain := 0 // the characters that need no encoding, minus those that do
 	for _, r := range text {
 		if needsEncoding(r) {
 			plain--
@@ -74,4 +73,5 @@ func IsLiteral(text string) bool {
 
 func needsEncoding(r rune) bool { return r >= utf8.RuneSelf || isControl(r) }
 
+// isControl reports whether r is an ASCII control character other than the tab.
 func isControl(r rune) bool { return (r < ' ' && r != '\t') || r == 0x7f }

@@ -34,6 +34,9 @@ func TestDecode(t *testing.T) {
 			t.Errorf("Decode(%q) = %q, want %q", value, got, want)
 		}
 	}
+
+	// These values must stay: they are not encoded, are malformed, have an unknown character set,
+	// or decode to a text that would change when it is sent again.
 	for _, value := range []string{"Jörg", "J\xf6rg", "=?UTF-8?B?*?=", "=?UTF-8?Q?=FF?=", "=?KOI8-R?Q?=C1?=",
 		"=?UTF-8?Q?_a?=", "=?UTF-8?Q?=3D=3FUTF-8=3FQ=3Fa=3F=3D?="} {
 		if got := Decode(value); got != value {
