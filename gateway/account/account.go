@@ -17,20 +17,20 @@ import (
 type User struct {
 	ID       cluster.UserID
 	Email    string
-	System   bool // a system account: may use the management API
+	System   bool // marks a system account, which may use the management API
 	Disabled bool
 	Created  time.Time // UTC
 	Keys     []KeyPair // at most 2, in the order of creation
 	Accounts []KeySet  // the key sets, ascending by name
 	Limits   limits.Limits
 	Owner    cluster.UserID  // the account of an IAM user or role; 0 for a root user
-	Policy   json.RawMessage // nil = none
+	Policy   json.RawMessage // the policy that the operator has given to the user; nil = none
 	Groups   []string        // the operator groups, ascending
 	Trusts   []Trust         // who may get temporary keys of this user
 	Epoch    cluster.Epoch   // grows by one with each change of the user
 
-	// Roles make the user an administrator. They also limit a system account to what they allow.
-	// They are in ascending order.
+	// Roles lists the user's administrator roles in ascending order. A system account that has
+	// roles may do only what they allow.
 	Roles []entity.AdminRole
 }
 
@@ -41,7 +41,9 @@ type KeySet struct {
 	Disabled bool
 	Policy   json.RawMessage // a request needs both this policy and the user's to allow it; nil = none
 	Keys     []KeyPair       // at most 2
-	Label    *string         // the customer's name for the keys, which may be ""; nil = same as Name
+	// Label is the name that the customer has given to the keys, and may be empty. If it is nil,
+	// Name serves as the label.
+	Label *string
 }
 
 // KeyPair is an access key with its secret.
@@ -52,8 +54,8 @@ type KeyPair struct {
 	Secret    string // never logged; "" if the caller did not ask for it
 	Created   time.Time
 	Expires   time.Time // zero = never
-	Inactive  bool      // switched off, by the customer or the operator
-	Locked    bool      // the operator has switched the key off, and the customer cannot undo that
+	Inactive  bool      // the customer or the operator has disabled the key
+	Locked    bool      // the operator has disabled the key, and the customer cannot enable it
 }
 
 // Options configure [Accounts].
@@ -74,8 +76,9 @@ const MaxTTL = 5 * time.Second
 const MaxStale = 15 * time.Minute
 
 const (
-	// staleTimeout is the timeout of a read that can fall back on a stale result. It is longer than
-	// the time after which a server counts as unreachable, so that the next read fails at once.
+	// staleTimeout is the timeout of a read that can fall back on a stale cached result. It is long
+	// enough for a silent name server to be marked as unreachable, so that the next read fails at
+	// once.
 	staleTimeout = 1500 * time.Millisecond
 	// retryAfter is how long to wait before retrying a read that the name server did not answer.
 	retryAfter = time.Second
@@ -83,11 +86,13 @@ const (
 
 // Accounts is the database of all accounts and their users.
 type Accounts struct {
-	topology         cluster.Topology
-	sealer           sealer
-	now              func() time.Time
-	cache            lookupCache // credentials by access key
-	users            lookupCache // credentials by user id, without secrets; also cutoffs and sign-ins
+	topology cluster.Topology
+	sealer   sealer
+	now      func() time.Time
+	cache    lookupCache // credentials by access key
+	// users caches credentials without secrets by user id. It also caches cutoffs, and whether a
+	// session of the console has ended.
+	users            lookupCache
 	decoded          decodedUsers
 	policies         policyCache
 	rights           rightsCache
@@ -104,8 +109,9 @@ func OneKey(key []byte) func() ([][]byte, error) {
 	return func() ([][]byte, error) { return [][]byte{key}, nil }
 }
 
-// New returns the database in a volume's service bucket. It reads only the cluster keys. It returns
-// fault.Invalid for a key of a wrong length.
+// New returns the database of accounts that is stored in a volume's service bucket. It loads the
+// cluster keys, but reads no record yet. It returns fault.Invalid for a cluster key of a wrong
+// length.
 func New(o Options) (*Accounts, error) {
 	a := &Accounts{topology: o.Topology, now: o.Now}
 	a.sealer.load = o.Keys
@@ -131,8 +137,8 @@ func (a *Accounts) List(ctx context.Context) (users []User, err error) {
 	return users, nil
 }
 
-// Page returns up to limit users (0: 1000) whose ids are greater than after, ascending, and whether
-// there are more.
+// Page returns up to limit users (0 means 1000) whose ids are greater than after, ascending, and
+// whether there are more. If secrets is set, it also decrypts their secret keys.
 func (a *Accounts) Page(ctx context.Context, after cluster.UserID, limit int, secrets bool) (
 	users []User, more bool, err error) {
 	records, more, err := a.page(ctx, userName(after), limit)
@@ -227,12 +233,12 @@ func (u *userRecord) user() User {
 	user := User{ID: u.ID, Email: u.Email, System: u.System, Disabled: u.Disabled, Created: u.Created,
 		Keys: pairs(u.Keys), Limits: u.Limits, Owner: u.Account, Policy: u.Policy, Groups: u.Groups, Trusts: u.Trusts,
 		Roles: u.Roles, Epoch: u.epoch}
-	for _, h := range u.KeySets {
-		set := KeySet{Name: h.Name, Disabled: h.Disabled, Policy: h.Policy, Keys: pairs(h.Keys)}
-		if h.Notes != nil {
-			set.Label = new(h.Notes.Label)
+	for _, stored := range u.KeySets {
+		set := KeySet{Name: stored.Name, Disabled: stored.Disabled, Policy: stored.Policy, Keys: pairs(stored.Keys)}
+		if stored.Notes != nil {
+			set.Label = new(stored.Notes.Label)
 		}
-		user.Accounts = append(user.Accounts, set)
+		user.Accounts = append(user.Accounts, set) // despite its name, Accounts lists key sets
 	}
 	return user
 }
@@ -259,6 +265,7 @@ func (a *Accounts) withSecrets(u *userRecord) (User, error) {
 		return nil
 	}
 	err := fill(user.Keys, u.Keys)
+	// Despite its name, user.Accounts lists the key sets, in the same order as u.KeySets.
 	for i := range user.Accounts {
 		err = errors.Join(err, fill(user.Accounts[i].Keys, u.KeySets[i].Keys))
 	}

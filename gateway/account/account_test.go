@@ -32,10 +32,14 @@ var (
 	secretForm    = regexp.MustCompile(`^[A-Za-z0-9]{40}$`)
 )
 
+// TestUsers creates users, and finds them again by address, by id and in the list.
 func TestUsers(t *testing.T) {
 	t.Parallel()
 	f := newFake()
 	a := open(t, f)
+
+	// A new user has one generated key, which begins with the user's id in 16 hex digits. Its
+	// secret is stored only in encrypted form.
 	u := create(t, a, "User@Example.com")
 	if len(u.Keys) != 1 || u.System || u.Disabled {
 		t.Fatalf("created %+v", u)
@@ -87,12 +91,15 @@ func TestUsers(t *testing.T) {
 			t.Errorf("user %d is %v, want %v", i, all[i].ID, ids[i])
 		}
 	}
-	if _, err := a.Get(t.Context(), 1); !errors.Is(err, fault.NotFound) {
+	const unknownID = 1
+	if _, err := a.Get(t.Context(), unknownID); !errors.Is(err, fault.NotFound) {
 		t.Errorf("unknown user: %v", err)
 	}
 	if _, err := a.FindEmail(t.Context(), "nobody@example.com"); !errors.Is(err, fault.NotFound) {
 		t.Errorf("unknown address: %v", err)
 	}
+
+	// The credential of a system account says that it is one.
 	sys, err := a.Create(t.Context(), CreateOptions{Email: "root", System: true})
 	if err != nil || !sys.System {
 		t.Fatalf("system user: %+v, %v", sys, err)
@@ -102,10 +109,13 @@ func TestUsers(t *testing.T) {
 	}
 }
 
+// TestKeys generates, looks up and revokes the access keys of a user.
 func TestKeys(t *testing.T) {
 	t.Parallel()
 	a := open(t, newFake())
 	u := create(t, a, "u@example.com")
+
+	// A user can have two key pairs, and both work.
 	second, err := a.GenerateKey(t.Context(), u.ID)
 	if err != nil || !accessKeyForm.MatchString(second.AccessKey) || !secretForm.MatchString(second.Secret) ||
 		second.AccessKey == u.Keys[0].AccessKey {
@@ -120,6 +130,8 @@ func TestKeys(t *testing.T) {
 			t.Errorf("Lookup(%s): %+v, %v", k.AccessKey, c, err)
 		}
 	}
+
+	// Revoke the keys one after the other.
 	if err := a.RevokeKey(t.Context(), u.ID, u.Keys[0].AccessKey); err != nil {
 		t.Fatal(err)
 	}
@@ -138,7 +150,10 @@ func TestKeys(t *testing.T) {
 	if got, err := a.Get(t.Context(), u.ID); err != nil || len(got.Keys) != 0 {
 		t.Errorf("without keys: %+v, %v", got, err)
 	}
-	if err := a.SetDisabled(t.Context(), 99, true); !errors.Is(err, fault.NotFound) {
+
+	// An unknown user and malformed access keys are refused.
+	const unknownID = 99
+	if err := a.SetDisabled(t.Context(), unknownID, true); !errors.Is(err, fault.NotFound) {
 		t.Errorf("disable nobody: %v", err)
 	}
 	for _, bad := range []string{"", "x", strings.Repeat("0", 20), strings.ToUpper(second.AccessKey),
@@ -161,6 +176,8 @@ func TestReplaceLostKeys(t *testing.T) {
 	if _, err := old.GenerateKey(t.Context(), second.ID); err != nil {
 		t.Fatal(err)
 	}
+
+	// The cluster key is lost: a has another one, with which it makes a third user.
 	a, err := New(Options{Topology: f, Keys: OneKey(bytes.Repeat([]byte{9}, KeyBytes))})
 	if err != nil {
 		t.Fatal(err)
@@ -198,6 +215,7 @@ func TestConcurrentChanges(t *testing.T) {
 	f := newFake()
 	a, b := open(t, f), open(t, f) // two gateways
 	u := create(t, a, "u@example.com")
+	// The second gateway disables the user just before the first one stores a new key.
 	f.users.before = func() {
 		if err := b.SetDisabled(context.Background(), u.ID, true); err != nil {
 			t.Error(err)
@@ -284,6 +302,8 @@ func TestLookupSharesReads(t *testing.T) {
 		key := create(t, a, "u@example.com").Keys[0].AccessKey
 		before := f.users.readCount()
 		f.users.gate = make(chan struct{})
+
+		// The first request starts the read, which hangs at the gate. Twenty more requests join it.
 		gone, hangUp := context.WithCancel(t.Context())
 		first := make(chan error)
 		go func() {
@@ -299,6 +319,8 @@ func TestLookupSharesReads(t *testing.T) {
 			}()
 		}
 		synctest.Wait()
+
+		// The first client disconnects. The read must go on for the others.
 		hangUp()
 		if err := <-first; !errors.Is(err, fault.Unavailable) {
 			t.Errorf("the client that disconnected got %v", err)
@@ -360,6 +382,7 @@ func TestLookupErrors(t *testing.T) {
 	}
 }
 
+// TestDelete checks that a user is deleted only without buckets, and that no record is left.
 func TestDelete(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -386,7 +409,8 @@ func TestDelete(t *testing.T) {
 			t.Errorf("after the second refusal: %+v, %v", got, err)
 		}
 
-		// Without buckets, Delete succeeds, but only after it has waited for MaxTTL.
+		// Without buckets, Delete waits for MaxTTL. So it fails with a timeout of a second, and
+		// succeeds without one.
 		f.other.set(func() { f.other.buckets = nil })
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
@@ -424,22 +448,26 @@ func TestSeal(t *testing.T) {
 	if _, err := other.Lookup(t.Context(), u.Keys[0].AccessKey); !errors.Is(err, fault.Corrupt) {
 		t.Errorf("another cluster key, lookup: %v", err)
 	}
-	ur, err := a.read(t.Context(), u.ID)
+
+	// Copy the encrypted secret of u into the record of v.
+	source, err := a.read(t.Context(), u.ID)
 	if err != nil {
 		t.Fatal(err)
 	}
-	vr, err := a.read(t.Context(), v.ID)
+	target, err := a.read(t.Context(), v.ID)
 	if err != nil {
 		t.Fatal(err)
 	}
-	vr.Keys[0].SealedSecret = ur.Keys[0].SealedSecret
-	if err := a.apply(t.Context(), []cluster.RecordChange{{Name: userName(v.ID), Value: vr.encode(),
-		Expect: vr.epoch}}); err != nil {
+	target.Keys[0].SealedSecret = source.Keys[0].SealedSecret
+	if err := a.apply(t.Context(), []cluster.RecordChange{{Name: userName(v.ID), Value: target.encode(),
+		Expect: target.epoch}}); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := a.Get(t.Context(), v.ID); !errors.Is(err, fault.Corrupt) {
 		t.Errorf("a secret moved to another user: %v", err)
 	}
+
+	// A cluster key must have exactly KeyBytes.
 	for _, n := range []int{0, 16, 31, 33} {
 		if _, err := New(Options{Keys: OneKey(make([]byte, n))}); !errors.Is(err, fault.Invalid) {
 			t.Errorf("a key of %d bytes: %v", n, err)
@@ -464,8 +492,11 @@ func goldenUser() *userRecord {
 	return u
 }
 
+// TestGolden compares user records of the versions 1 to 3 with golden files, in both directions.
 func TestGolden(t *testing.T) {
 	t.Parallel()
+
+	// This user has the fields that need version 2.
 	newer := goldenUser()
 	newer.Limits = limits.Limits{
 		QuotaBytes: new(int64(1 << 40)), QuotaObjects: new(int64(5)), Get: new(0.5), BytesOut: new(int64(100)),
@@ -477,6 +508,8 @@ func TestGolden(t *testing.T) {
 	newer.Policy = json.RawMessage(`{"Statement":{"Effect":"Allow","Action":"s3:GetObject","Resource":"*"}}`)
 	newer.Trusts = []Trust{{User: "d866d9d114cc3d22"}, {Issuer: "https://login.example.com", Audience: "ostor",
 		Claims: map[string]string{"sub": "alice"}}}
+
+	// This user needs version 3, because their key set is disabled and has a policy.
 	newest := goldenUser()
 	newest.KeySets = []keySetRecord{{Name: "backup", Disabled: true, Policy: newer.Policy, Keys: []keyRecord{{
 		AccessKey: "Backup/Job=1", Created: newer.Created, SealedSecret: make([]byte, nonceBytes+minSecret+tagBytes)}}}}
@@ -522,7 +555,8 @@ func TestDecodeInvalidUser(t *testing.T) {
 	}
 }
 
-// FuzzDecodeUser gives the decoder any content after a correct header.
+// FuzzDecodeUser gives the decoder any content after a correct header. The content must be refused
+// as corrupt, or survive another round of encoding and decoding.
 func FuzzDecodeUser(f *testing.F) {
 	_, content, _ := strings.Cut(string(goldenUser().encode()), "\n")
 	f.Add(0, content)

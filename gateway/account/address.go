@@ -19,18 +19,18 @@ import (
 	"ostor/internal/text/escape"
 )
 
-// An e-mail address has many spellings: in other case, in another normal form of Unicode, or with
-// invisible characters. All of them name the same user. The name of a record keeps the spelling,
-// except for the case of ASCII letters. A volume may have several users with spellings of one
-// address, and each of them is found by their own spelling.
+// An e-mail address has many spellings, which differ in case, in the normal form of Unicode, or in
+// invisible characters. All of them name the same user. The name of the address's index record
+// keeps the spelling, except for the case of ASCII letters. A volume may still have several users
+// with spellings of one address. Each of them is then found by their own spelling.
 
 // ErrAmbiguousEmail is wrapped by the error that FindEmail returns if several users match an
 // address.
 var ErrAmbiguousEmail = errors.New("name one by its id")
 
-// FindEmail returns the user with an e-mail address, or fault.NotFound. Case, the normal form and
-// invisible characters do not matter. It returns fault.Invalid if several users have other
-// spellings of the address, and none has this one.
+// FindEmail returns the user who has an e-mail address, or fault.NotFound. Case, the Unicode normal
+// form and invisible characters do not matter. It returns fault.Invalid if nobody has exactly this
+// spelling of the address, and several users have other spellings.
 func (a *Accounts) FindEmail(ctx context.Context, email string) (User, error) {
 	id, err := a.FindEmailID(ctx, email)
 	if err != nil {
@@ -89,6 +89,8 @@ func (a *Accounts) usersWith(ctx context.Context, email string) (ids []cluster.U
 func (a *Accounts) otherSpellings(ctx context.Context, email string) (found []cluster.Record, err error) {
 	const pageSize = 100
 	want := folded(email)
+
+	// Find the ASCII spelling, if the address has one and it is not the given spelling.
 	if isASCII(want) && !isASCII(email) && len(want) <= maxEmailBytes {
 		if r, err := a.record(ctx, mailName(want)); err == nil {
 			found = append(found, r)
@@ -96,17 +98,20 @@ func (a *Accounts) otherSpellings(ctx context.Context, email string) (found []cl
 			return nil, err
 		}
 	}
+
+	// Find the other spellings, by trying each position i for their first non-ASCII byte.
 	after := "" // all names up to this one have been checked
 	for i := 0; i <= min(len(want), maxEmailBytes) && isASCII(want[:i]); i++ {
 		prefix := mailName(want[:i]) + "%"
+		// List pages until the listing has passed all names that begin with prefix.
 		for after < prefix || strings.HasPrefix(after, prefix) {
 			page, more, err := a.list(ctx, mailPrefix, max(after, prefix), pageSize)
 			if err != nil {
 				return nil, err
 			}
 			for _, r := range page {
-				has, err := url.PathUnescape(strings.TrimPrefix(r.Name, mailPrefix))
-				if err == nil && !isASCII(has) && folded(has) == want {
+				spelling, err := url.PathUnescape(strings.TrimPrefix(r.Name, mailPrefix))
+				if err == nil && !isASCII(spelling) && folded(spelling) == want {
 					found = append(found, r)
 				}
 				after = r.Name
@@ -122,14 +127,17 @@ func (a *Accounts) otherSpellings(ctx context.Context, email string) (found []cl
 // reserveEmail returns the changes that give an address to a new user, or fault.Exists. Applying
 // the changes fails if another user has taken any spelling of the address meanwhile.
 func (a *Accounts) reserveEmail(ctx context.Context, email string, id cluster.UserID) ([]cluster.RecordChange, error) {
+	// All spellings of the address share one record, which detects races between them. Read it
+	// before searching the spellings. Whoever takes a non-ASCII spelling after the search then
+	// changes this record's epoch, and our batch fails.
 	guard := cluster.RecordChange{Name: spelledName(email)}
-	// Read the guard record before searching the spellings. Whoever takes a non-ASCII spelling
-	// after the search then changes the guard's epoch, and our batch fails.
 	r, err := a.record(ctx, guard.Name)
 	if err != nil && !errors.Is(err, fault.NotFound) {
 		return nil, err
 	}
 	guard.Expect = r.Epoch
+	// Only a non-ASCII spelling creates the shared record. Once it exists, every spelling rewrites
+	// it.
 	if r.Epoch != 0 || !isASCII(email) {
 		guard.Value = encodeID(id)
 	}
@@ -141,8 +149,8 @@ func (a *Accounts) reserveEmail(ctx context.Context, email string, id cluster.Us
 	}
 	changes := []cluster.RecordChange{guard, {Name: mailName(email), Value: encodeID(id)}}
 	if ascii := folded(email); isASCII(ascii) && !isASCII(email) && len(ascii) <= maxEmailBytes {
-		// A new user with the ASCII spelling usually writes no guard record. So also expect that
-		// this spelling still has no record.
+		// Whoever takes the ASCII spelling meanwhile may not write the shared record. So the batch
+		// also demands that the ASCII spelling still has no index record.
 		changes = append(changes, cluster.RecordChange{Name: mailName(ascii)})
 	}
 	return changes, nil
@@ -180,7 +188,7 @@ func folded(email string) string {
 	}
 	return norm.NFKD.String(strings.Map(func(r rune) rune {
 		if unicode.In(r, unicode.Cf, unicode.Variation_Selector, unicode.Other_Default_Ignorable_Code_Point) {
-			return -1
+			return -1 // drop the invisible character
 		}
 		// Of all letters that differ only in case, such as Σ, ς and σ, take the lowest code point.
 		first := r

@@ -22,7 +22,7 @@ var innerAddress = regexp.MustCompile(`@(roles\.)?[0-9a-f]{16}$`)
 type Search struct {
 	Find  string // a part of the address, in any spelling
 	Inner bool   // include IAM users and roles, not only root users
-	After string // "" for the first page, or else the next that Search returned last
+	After string // "" for the first page; then the value next from the previous call of Accounts.Search
 	Limit int
 }
 
@@ -30,9 +30,9 @@ type Search struct {
 // ASCII letters. next is "" after the last page. A page can be short or empty although more pages
 // follow.
 //
-// Search walks the index of addresses, and skips the made-up addresses of IAM users and roles
-// without reading their records, unless Inner is set. So a root user whose address merely looks
-// made up is skipped too, unless Find is that whole address.
+// IAM users and roles have addresses that ostor makes up (see innerAddress). Unless s.Inner is set,
+// Search skips such addresses in the index, without reading the user's record. So it also skips a
+// root user whose address merely looks made up, unless s.Find is that whole address.
 func (a *Accounts) Search(ctx context.Context, s Search) (page []User, next string, _ error) {
 	s.Find = folded(s.Find)
 	after := s.After
@@ -45,7 +45,7 @@ func (a *Accounts) Search(ctx context.Context, s Search) (page []User, next stri
 			switch u, err := a.userAt(ctx, r, s); {
 			case err != nil:
 				return nil, "", err
-			case u != nil && len(page) == s.Limit:
+			case u != nil && len(page) == s.Limit: // the page is full, and this match will begin the next one
 				return page, after, nil
 			case u != nil:
 				page = append(page, u.user())
@@ -72,7 +72,8 @@ func (a *Accounts) userAt(ctx context.Context, r cluster.Record, s Search) (*use
 		return nil, nil
 	}
 	if address != s.Find {
-		// The made-up part of an address is not searched, unless Find is the whole address.
+		// Unless Find is the whole address, ignore the suffix "@<account id>" that ostor makes up
+		// for IAM users and roles.
 		name := innerAddress.ReplaceAllString(address, "")
 		if !strings.Contains(name, s.Find) {
 			return nil, nil
@@ -89,8 +90,8 @@ func (a *Accounts) userAt(ctx context.Context, r cluster.Record, s Search) (*use
 	switch u, err := a.read(ctx, id); {
 	case errors.Is(err, fault.NotFound): // the user was deleted after the index was read
 		return nil, nil
-	case err != nil || u.Account == 0 || s.Inner:
+	case err != nil || u.Account == 0 || s.Inner: // a root user has the Account 0
 		return u, err
 	}
-	return nil, nil
+	return nil, nil // an IAM user or role, but the search is only for root users
 }

@@ -9,7 +9,7 @@ import (
 	"ostor/internal/fault"
 )
 
-// spellings has lists of spellings of one address.
+// spellings lists several addresses, each in several spellings.
 var spellings = [][]string{
 	{"émile@x.com", "Émile@x.com", "E\u0301MILE@x.com", "\ufeffémile@x.com"},
 	{"bob@x.com", "\ufeffBob@x.com", "bob@x.com\u200b", "b\u00adob\u200d@x.com", "bob＠x.com"},
@@ -17,13 +17,14 @@ var spellings = [][]string{
 	{"οδός@x.gr", "ΟΔΌΣ@x.gr"},
 }
 
+// TestSpellingsNameOneUser creates a user with each spelling of an address. All spellings must find
+// that user, and none can be given to a second user.
 func TestSpellingsNameOneUser(t *testing.T) {
 	t.Parallel()
 	for _, all := range spellings {
 		for _, first := range all {
 			a := open(t, newFake())
-			// Add more than a page of other users, in the name ranges that the search reads and
-			// between them.
+			// Add other users, in the name ranges that the search reads and between them.
 			for i := range 8 {
 				create(t, a, fmt.Sprintf("%s%d@x.com", []string{"ä", "a", "bö", "emile"}[i%4], i))
 			}
@@ -38,6 +39,9 @@ func TestSpellingsNameOneUser(t *testing.T) {
 			}
 		}
 	}
+
+	// An accent makes another address. Invisible characters are removed before an address is
+	// stored.
 	a := open(t, newFake())
 	create(t, a, "émile@x.com")
 	if u := create(t, a, "\ufeffEmile@x.com\u202e"); u.Email != "Emile@x.com" {
@@ -54,6 +58,7 @@ func TestSpellingsAtOnce(t *testing.T) {
 			for _, second := range all {
 				f := newFake()
 				a := open(t, f)
+				// The first user is created just before the batch of the second one is applied.
 				f.users.before = func() { create(t, a, first) }
 				if _, err := a.Create(t.Context(), CreateOptions{Email: second}); !errors.Is(err, fault.Exists) {
 					t.Errorf("%+q during %+q: %v", first, second, err)

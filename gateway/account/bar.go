@@ -9,16 +9,18 @@ import (
 )
 
 // Person identifies somebody who uses an account through single sign-on. Both fields are known
-// without reading a record, so a person can be barred while the name server does not answer.
+// without reading a record, so [Accounts.Bar] can lock a person out even while the name server does
+// not answer.
 type Person struct {
 	Account string // the e-mail address of the account's root user
 	Link    string // who the person is at the identity provider: see entity.Details
 }
 
-// bars has the people whom this process refuses.
+// bars lists the users of single sign-on whose keys and sessions this process refuses.
 type bars struct {
-	mu       sync.RWMutex
-	accounts map[string][]string // the addresses of the accounts in which a person is barred, by link
+	mu sync.RWMutex
+	// accounts maps a person's Link to the addresses of the accounts that are closed to them.
+	accounts map[string][]string
 }
 
 var errBarred = fault.New(fault.Unavailable, "account: the rights of this user are being changed: try again")
@@ -48,6 +50,8 @@ func (b *bars) has(c *s3.Credential) bool {
 	return c.Profile != nil && c.Profile.Link != "" && b.find(c.Email, c.Profile.Link)
 }
 
+// find reports whether the person whom the identity provider knows as link is barred from the
+// account whose root user has the address email.
 func (b *bars) find(email, link string) bool {
 	b.mu.RLock()
 	defer b.mu.RUnlock()

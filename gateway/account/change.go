@@ -51,7 +51,7 @@ func (a *Accounts) Create(ctx context.Context, o CreateOptions) (User, error) {
 			return User{}, err
 		}
 
-		// The batch has the user, the records that index the user, and checks against races.
+		// Build the batch: the user's record, its index records, and changes that detect races.
 		changes, err := a.storeGroups(ctx, nil, u.Groups)
 		if err != nil {
 			return User{}, err
@@ -77,12 +77,14 @@ func (a *Accounts) Create(ctx context.Context, o CreateOptions) (User, error) {
 		err = a.apply(ctx, changes)
 		if err == nil {
 			a.forget(u.ID) // the cache may list the user's access keys as unknown
-			u.epoch = 1
+			u.epoch = 1    // the epoch of a new record
 			return a.withSecrets(u)
 		}
 		if !errors.Is(err, fault.Precondition) {
 			return User{}, fmt.Errorf("account: create user %s: %w", o.Email, err)
 		}
+
+		// The batch has lost a race. Give up only if another user has one of the access keys.
 		if err := a.sealer.refresh(ctx); err != nil { // the cluster key may have been replaced
 			return User{}, err
 		}
@@ -108,6 +110,8 @@ func (a *Accounts) rootFor(ctx context.Context, o *CreateOptions) (*userRecord, 
 		return nil, fault.New(fault.Invalid, "%s is a user in account %s: name that account", root.ID,
 			root.Account)
 	}
+
+	// The address serves as the new user's name, so no IAM user of the account may have that name.
 	_, err = a.record(ctx, nameIndex(o.Owner, entity.User, o.Email))
 	if err == nil {
 		return nil, fault.New(fault.Exists, "account: %s has a user with the name %s already", o.Owner, o.Email)
@@ -165,7 +169,7 @@ func (a *Accounts) SetDisabled(ctx context.Context, id cluster.UserID, disabled 
 	return err
 }
 
-// Delete removes a user without buckets and IAM users. It returns fault.NotEmpty for others.
+// Delete removes a user. It returns fault.NotEmpty if the user has buckets, IAM users or roles.
 //
 // Delete first disables the user and then waits for [MaxTTL]. After that every gateway refuses the
 // user's keys, so that no bucket and no IAM user can be made between the last check and the
@@ -182,8 +186,8 @@ func (a *Accounts) Delete(ctx context.Context, id cluster.UserID) error {
 	wasDisabled := false
 	wait := MaxTTL
 	_, err := a.change(ctx, id, cluster.AnyEpoch, func(u *userRecord) error {
-		// An IAM user owns nothing, so there is no need to wait. Waiting would also be slow,
-		// because a customer may have made thousands of users.
+		// Only IAM users and roles have details. They own nothing, so there is no need to wait.
+		// Waiting would also be slow, because a customer may have made thousands of users.
 		if u.Details != nil {
 			wait = 0
 		}
@@ -212,6 +216,8 @@ func (a *Accounts) Delete(ctx context.Context, id cluster.UserID) error {
 		}
 		return err
 	}
+
+	// Remove the user's record together with its index records.
 	for range maxTries {
 		u, err := a.read(ctx, id)
 		if err != nil {
@@ -297,7 +303,8 @@ func (a *Accounts) forget(id cluster.UserID) {
 // checkUnused asks every name server, and returns fault.NotEmpty when the user has a bucket or an
 // IAM user.
 func (a *Accounts) checkUnused(ctx context.Context, id cluster.UserID) error {
-	users, _, err := a.indexedUsers(ctx, inAccount(id), 0, 1)
+	const fromStart, limit = 0, 1
+	users, _, err := a.indexedUsers(ctx, inAccount(id), fromStart, limit)
 	if err != nil {
 		return err
 	}
@@ -336,11 +343,13 @@ func (a *Accounts) change(ctx context.Context, id cluster.UserID, expect cluster
 			return nil, errChanged(id)
 		}
 		u.sealingKey = a.sealer.newest()
-		before := u.indexNames()
+		indexesBefore := u.indexNames()
 		was := a.stateOf(u)
 		if err := f(u); err != nil {
 			return nil, err
 		}
+
+		// Build the batch: the user's record, the related records, and the changes of the indexes.
 		changes, err := a.storeGroups(ctx, was.groups, u.Groups)
 		if err != nil {
 			return nil, err
@@ -351,11 +360,11 @@ func (a *Accounts) change(ctx context.Context, id cluster.UserID, expect cluster
 		}
 		changes = append(changes, cluster.RecordChange{Name: userName(id), Value: u.encode(), Expect: u.epoch})
 		changes = append(changes, effects...)
-		after := u.indexNames()
-		for _, name := range without(after, before) {
+		indexesAfter := u.indexNames()
+		for _, name := range without(indexesAfter, indexesBefore) {
 			changes = append(changes, cluster.RecordChange{Name: name, Value: encodeID(id)})
 		}
-		for _, name := range without(before, after) {
+		for _, name := range without(indexesBefore, indexesAfter) {
 			changes = append(changes, removal(name))
 		}
 		err = a.apply(ctx, changes)
@@ -372,12 +381,12 @@ func (a *Accounts) change(ctx context.Context, id cluster.UserID, expect cluster
 		}
 
 		// The batch has lost a race. Retry, unless another user has taken one of the new keys.
-		if u.sealed { // the cluster key may have been replaced
+		if u.sealed { // f has encrypted a secret, with a cluster key that may have been replaced
 			if err := a.sealer.refresh(ctx); err != nil {
 				return nil, err
 			}
 		}
-		if err := a.checkFree(ctx, after, before); err != nil {
+		if err := a.checkFree(ctx, indexesAfter, indexesBefore); err != nil {
 			return nil, err
 		}
 	}

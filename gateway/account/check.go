@@ -26,12 +26,13 @@ func CheckPolicy(doc json.RawMessage) error {
 // and key sets would be too large to store. It asks no server and assumes the longest address and
 // key, so it may refuse a user who is just below a limit.
 func CheckFit(doc json.RawMessage, groups []Group, sets []NewKeySet) error {
+	// A time with milliseconds has the longest text that a record can store for a time.
 	longestTime := time.UnixMilli(1).UTC()
 	record := func(n NewKey) keyRecord {
 		return keyRecord{AccessKey: n.AccessKey, Created: longestTime, Expires: n.Expires,
 			SealedSecret: make([]byte, nonceBytes+len(n.Secret)+tagBytes)}
 	}
-	// JSON escapes quotes, so they take the most room.
+	// Build the largest possible user. JSON escapes quotes, so a text of quotes is the longest.
 	longest := strings.Repeat(`"`, maxAccessKey)
 	u := userRecord{ID: 1, Account: 1, Email: longest, Created: longestTime, Policy: doc,
 		Keys: []keyRecord{record(NewKey{AccessKey: longest, Secret: longest, Expires: longestTime})}}
@@ -44,6 +45,8 @@ func CheckFit(doc json.RawMessage, groups []Group, sets []NewKeySet) error {
 	if len(groups) > maxGroups || changeBytes > maxChangeBytes {
 		return fault.New(fault.TooLarge, "a user has at most %d groups, or fewer with long policies", maxGroups)
 	}
+
+	// Add the key sets, which are part of the user's own record.
 	for _, n := range sets {
 		set := keySetRecord{Name: n.Name, Disabled: n.Disabled, Policy: n.Policy}
 		for _, k := range n.Keys {

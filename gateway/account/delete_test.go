@@ -16,6 +16,8 @@ func TestFailedDeleteKeepsUserEnabled(t *testing.T) {
 		f := newFake()
 		a := open(t, f)
 		u := create(t, a, "u@example.com")
+		// The name server with the buckets goes down when Delete disables the user, after its first
+		// check.
 		f.users.before = func() { f.other.set(func() { f.other.down = fault.Unavailable }) }
 		if err := a.Delete(t.Context(), u.ID); !errors.Is(err, fault.Unavailable) {
 			t.Fatal(err)

@@ -19,6 +19,7 @@ type userState struct {
 	imported bool
 }
 
+// stateOf returns the state of a user. Call it before the record is modified.
 func (a *Accounts) stateOf(u *userRecord) userState {
 	return userState{u.keyStates(a.now()), u.Groups, u.Disabled, u.isImported()}
 }
@@ -32,12 +33,15 @@ func (a *Accounts) effectsOfChange(ctx context.Context, u *userRecord, was userS
 		return nil, err
 	}
 	changes = append(changes, u.lockChanges(u.allKeys())...)
+	// Enabling a user ends all their older temporary keys.
 	if was.disabled && !u.Disabled {
 		changes = append(changes, a.newCutoff(signOutsName(u.ID)))
 	}
+	// If the change has encrypted a secret, the batch must fail if that cluster key was retired.
 	if u.sealed {
 		changes = append(changes, u.sealingKey.guard())
 	}
+	// Only users who were imported from MinIO have policies to correct (imported.go).
 	if !was.imported {
 		return changes, nil
 	}
@@ -48,6 +52,7 @@ func (a *Accounts) effectsOfChange(ctx context.Context, u *userRecord, was userS
 // effectsOfDelete returns the changes of other records that belong in the batch that deletes a
 // user, except for the indexes.
 func (a *Accounts) effectsOfDelete(ctx context.Context, u *userRecord, was userState) ([]cluster.RecordChange, error) {
+	// No key remains, so the records of all keys go: cutoffs, times of last use, and locks.
 	changes, err := a.keyChanges(ctx, u, was.keys, nil)
 	changes = append(changes, u.lockChanges(nil)...)
 	return append(changes, removal(signOutsName(u.ID)), removal(spelledName(u.Email))), err

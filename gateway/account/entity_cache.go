@@ -38,6 +38,7 @@ func (t customerText) memory() int { return policy.Memory(t.text) + len(t.source
 // parse returns the parsed policy, from the cache if possible. It returns fault.Busy if the account
 // has spent its budget.
 func (c *customerPolicies) parse(t customerText, now time.Time) (*policy.Policy, error) {
+	// The first call of keep only looks the text up. The second one caches the parsed policy.
 	if p, err := c.keep(t, nil, now); p != nil || err != nil {
 		return p, err
 	}
@@ -53,6 +54,9 @@ func (c *customerPolicies) parse(t customerText, now time.Time) (*policy.Policy,
 func (c *customerPolicies) keep(t customerText, parsed *policy.Policy, now time.Time) (*policy.Policy, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
+	// Once a minute, drop the policies that no cached credential can refer to, and count the memory
+	// of the others again.
 	if c.swept.isDue(now) {
 		old := c.m
 		c.m = map[customerText]cachedPolicy{}
@@ -69,7 +73,7 @@ func (c *customerPolicies) keep(t customerText, parsed *policy.Policy, now time.
 		parsed = known
 	case c.spent[t.account] > policyBudget:
 		return nil, fault.New(fault.Busy, "account: account %s uses too many long policies", t.account)
-	case parsed == nil:
+	case parsed == nil: // the caller only looks the text up
 		return nil, nil
 	default:
 		c.spent[t.account] += t.memory()
@@ -81,6 +85,7 @@ func (c *customerPolicies) keep(t customerText, parsed *policy.Policy, now time.
 // sweeper says when a cache drops its outdated entries: once a minute.
 type sweeper struct{ last time.Time }
 
+// isDue reports whether it is time to drop outdated entries. If so, the next minute begins now.
 func (s *sweeper) isDue(now time.Time) bool {
 	due := s.last.IsZero() || now.Sub(s.last).Abs() >= time.Minute
 	if due {
@@ -92,22 +97,25 @@ func (s *sweeper) isDue(now time.Time) bool {
 // rightsCache caches the parsed policies of groups and managed policies, which many IAM users may
 // share.
 type rightsCache struct {
-	mu      sync.Mutex
-	m       map[rightsKey]rights
-	changes uint64 // counts the calls of forget, so that put can drop what was read before one
+	mu sync.Mutex
+	m  map[rightsKey]rights
+	// changes counts the calls of forget. put uses it to refuse what was read before such a call.
+	changes uint64
 	swept   sweeper
 }
 
 type rightsKey struct{ account, id entity.ID }
 
-// get returns the cached rights, or the zero value. Pass change to put after reading the entity.
+// get returns the cached rights, or the zero value. It also returns how often forget was called,
+// which the caller passes to put after reading the entity from the name server.
 func (c *rightsCache) get(k rightsKey) (r rights, change uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.m[k], c.changes
 }
 
-// put caches rights, unless forget was called since get returned change.
+// put caches rights. change is the count of forget calls that get returned. If forget was called
+// again since then, the rights may be outdated, and put does nothing.
 func (c *rightsCache) put(change uint64, k rightsKey, r rights) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -125,6 +133,7 @@ func (c *rightsCache) put(change uint64, k rightsKey, r rights) {
 	c.m[k] = r
 }
 
+// forget drops the cached rights of all entities in an account.
 func (c *rightsCache) forget(account entity.ID) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

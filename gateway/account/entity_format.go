@@ -58,8 +58,8 @@ func nameIndex(account entity.ID, k entity.Kind, name string) string {
 // useIndex returns the name prefix of the index records that list who uses a group or policy.
 func useIndex(account, used entity.ID) string { return iamName(account) + "use:" + used.String() + ":" }
 
-// The ways to use a group or policy. In a record's name, one of them follows the prefix from
-// useIndex.
+// An identity uses a policy as its permissions boundary, or gets rights from a group or policy. In
+// the name of an index record, one of these words follows the prefix from useIndex.
 const (
 	asBoundary = "boundary:"
 	asRights   = "rights:"
@@ -75,6 +75,7 @@ func linkIndex(account entity.ID, link string) string {
 
 // entityIndexes returns the names of the records by which an entity is found.
 func entityIndexes(account, id entity.ID, d *entity.Details) (names []string) {
+	// A user whom the operator has made (Provided) is found by address, not by name.
 	if !d.Provided {
 		names = append(names, nameIndex(account, d.Kind, d.Name))
 	}
@@ -123,14 +124,17 @@ func (u *userRecord) adopt(e *entity.Entity) {
 	switch {
 	case d.Kind == entity.Role:
 		u.Email = d.Name + "@roles." + u.Account.String()
-	case !d.Provided: // make an address up, so that a customer cannot take one that others need
+		// Unless the operator has made the user, make up an address. If customers could choose it,
+		// they could take addresses that others need.
+	case !d.Provided:
 		u.Email = d.Name + "@" + u.Account.String()
 	case reflect.DeepEqual(d, u.defaultDetails()):
 		u.Details = nil
 	}
 }
 
-// setDisabled disables or enables a user on behalf of the operator. A customer can't undo it.
+// setDisabled disables or enables a user on behalf of the operator. It clears Suspended, the mark
+// that the customer has disabled the user, so that a customer cannot undo the operator's decision.
 func (u *userRecord) setDisabled(disabled bool) {
 	u.Disabled = disabled
 	if u.Details != nil {

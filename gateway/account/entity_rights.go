@@ -30,14 +30,17 @@ func (a *Accounts) addCustomerRights(ctx context.Context, f *fetchResult, e *ent
 		c.Profile.Tags[entity.Fold(tag.Key)] = tag.Value
 	}
 	layers := c.Identity.Layers
-	// With several layers, the first has the operator's policies for the account. Their
-	// aws:username must not be a name that the customer can choose.
+	// If there are several layers, the first has the operator's policies for the account. In these
+	// policies, aws:username must not be a name that the customer can choose. So it is the root
+	// user's address, or the user's name if the operator has made the user (Provided).
 	if len(layers) > 1 {
 		layers[0].Username = c.Email
 		if e.Provided {
 			layers[0].Username = e.Name
 		}
 	}
+
+	// Add the inline policies of the user or role.
 	own, err := a.parseRights(e, f.read)
 	if err != nil {
 		return err
@@ -56,7 +59,7 @@ func (a *Accounts) addCustomerRights(ctx context.Context, f *fetchResult, e *ent
 		if err != nil {
 			return err
 		}
-		if r.suspended { // an empty layer allows nothing
+		if r.suspended { // a disabled group blocks its users, by an empty layer that allows nothing
 			c.Identity = c.Identity.With(policy.Layer{Of: "the disabled " + r.of})
 			return nil
 		}
@@ -68,6 +71,8 @@ func (a *Accounts) addCustomerRights(ctx context.Context, f *fetchResult, e *ent
 		layer.Policies = append(layer.Policies, r.policies...)
 		todo = append(todo, r.attached...)
 	}
+
+	// The permissions boundary, if there is one, becomes a layer of its own.
 	if e.Boundary == 0 {
 		return nil
 	}
@@ -89,15 +94,18 @@ type rights struct {
 	read      time.Time
 }
 
-// rightsOf returns the rights of a group or managed policy. If they come from the cache, it moves
-// f.read back to the time when they were read, so that the credential expires with its oldest part.
-// Otherwise the ages in the two caches could add up to more than [MaxTTL].
+// rightsOf returns the rights of a group or managed policy, for the credential that f is building.
+// If they come from the cache, it moves f.read back to the time when they were read, so that the
+// credential expires with its oldest part. Otherwise the ages of the cached rights and of the
+// cached credential could add up to more than [MaxTTL].
 func (a *Accounts) rightsOf(ctx context.Context, f *fetchResult, account, id entity.ID) (rights, error) {
 	now := a.now()
 	if e := entity.BuiltInByID(id); e != nil {
 		return a.parseRights(e, now)
 	}
 	r, change := a.rights.get(rightsKey{account, id})
+	// Use cached rights only for half of MaxTTL, so that the credential stays fresh for the other
+	// half.
 	if now.Sub(r.read) < MaxTTL/2 {
 		if r.read.Before(f.read) {
 			f.read = r.read
@@ -105,7 +113,7 @@ func (a *Accounts) rightsOf(ctx context.Context, f *fetchResult, account, id ent
 		return r, nil
 	}
 	record, err := a.record(ctx, entityName(account, id))
-	if errors.Is(err, fault.NotFound) { // it was detached and deleted after the user or group was read
+	if errors.Is(err, fault.NotFound) { // the entity was deleted after its user or group was read
 		return r, fault.New(fault.Busy, "account: the policies of account %s are being changed", account)
 	}
 	if err != nil {

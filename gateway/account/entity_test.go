@@ -9,10 +9,13 @@ import (
 	"ostor/internal/iam/entity"
 )
 
+// TestRightsFromBeforeAChangeAreNotKept checks that the cache refuses rights if their account has
+// changed between the cache miss and the end of the read.
 func TestRightsFromBeforeAChangeAreNotKept(t *testing.T) {
 	t.Parallel()
 	var c rightsCache
-	k := rightsKey{1, 2}
+	const account, group = 1, 2
+	k := rightsKey{account, group}
 	_, change := c.get(k)
 	c.forget(k.account)
 	c.put(change, k, rights{read: time.Now()})
@@ -21,6 +24,8 @@ func TestRightsFromBeforeAChangeAreNotKept(t *testing.T) {
 	}
 }
 
+// FuzzEntity gives the decoder any content after a correct header. An entity that it accepts must
+// survive another round of encoding and decoding.
 func FuzzEntity(f *testing.F) {
 	e := entity.BuiltIn()[0]
 	name := entityName(e.Owner, e.ID)

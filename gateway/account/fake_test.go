@@ -117,6 +117,7 @@ func (f *fakeNames) readCount() int {
 	return f.reads
 }
 
+// set runs a change of the fake's fields under its lock.
 func (f *fakeNames) set(change func()) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -138,6 +139,8 @@ func newFake() fakeTopology {
 	return fakeTopology{users: &fakeNames{records: map[string]cluster.Record{}}, other: &fakeNames{}}
 }
 
+// open returns a new Accounts on the fake name servers, as a newly started gateway has it. All of
+// them have the same cluster key.
 func open(t testing.TB, f fakeTopology) *Accounts {
 	t.Helper()
 	a, err := New(Options{Topology: f, Keys: OneKey([]byte("0123456789abcdef0123456789abcdef"))})
@@ -147,6 +150,7 @@ func open(t testing.TB, f fakeTopology) *Accounts {
 	return a
 }
 
+// create makes an account with one generated key.
 func create(t testing.TB, a *Accounts, email string) User {
 	t.Helper()
 	u, err := a.Create(t.Context(), CreateOptions{Email: email})

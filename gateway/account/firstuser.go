@@ -43,6 +43,8 @@ func (a *Accounts) userOf(ctx context.Context, r cluster.Record) (*userRecord, e
 	if err := a.readKeyLocks(ctx, u); err != nil {
 		return nil, err
 	}
+
+	// The first user of release 0.1.0 is a system account if no other user is older.
 	if !format1.MayBeFirstUser(r.Value) {
 		return u, nil
 	}
@@ -92,8 +94,10 @@ func (a *Accounts) settleFirstUser(ctx context.Context) error {
 		r, err = a.record(ctx, userName(id))
 	}
 	if err == nil && format1.MayBeFirstUser(r.Value) {
+		// Reading the user sets the flag System, so a change that does nothing stores it.
 		_, err = a.change(ctx, id, cluster.AnyEpoch, func(*userRecord) error { return nil })
 	}
+	// A missing or damaged record must not prevent the deletion of other users.
 	if errors.Is(err, fault.NotFound) || errors.Is(err, fault.Corrupt) {
 		return nil
 	}

@@ -15,6 +15,7 @@ import (
 	"ostor/internal/control/format1"
 )
 
+// TestUserOfFormat1 decodes a user record that release 0.1.0 has written.
 func TestUserOfFormat1(t *testing.T) {
 	t.Parallel()
 	b, err := os.ReadFile("../../internal/control/format1/testdata/golden/v1/user")
@@ -39,8 +40,13 @@ func createInFormat1(t *testing.T, f fakeTopology, emails ...string) (users []Us
 		if err != nil {
 			t.Fatal(err)
 		}
+
+		// Replace the record by the binary format of 0.1.0. It begins with the magic number, the
+		// version, the flags, the user's id and creation time, and the length of the address.
 		b := le.AppendUint64([]byte("OUSR\x01\x00\x00\x00"), uint64(u.ID))
 		b = le.AppendUint16(le.AppendUint64(b, uint64(u.Created.UnixMilli())), uint16(len(email)))
+		// Then come the number of keys (1), a zero byte, the address, and the key: the suffix of
+		// its access key, its creation time and its encrypted secret. A checksum ends the record.
 		b = append(b, "\x01\x00"+email+u.Keys[0].AccessKey[16:]...)
 		b = append(le.AppendUint64(b, uint64(u.Created.UnixMilli())), u.Keys[0].SealedSecret...)
 		r.Value = le.AppendUint32(b, checksum.CRC32C(b))
@@ -51,7 +57,7 @@ func createInFormat1(t *testing.T, f fakeTopology, emails ...string) (users []Us
 }
 
 // checkSystem checks that the keys of all users work on a newly started gateway, and that only the
-// user with the id want is a system account.
+// user with the id want is a system account. If want is 0, nobody may be one.
 func checkSystem(t *testing.T, f fakeTopology, want cluster.UserID) {
 	t.Helper()
 	users, err := open(t, f).List(t.Context())
@@ -67,6 +73,8 @@ func checkSystem(t *testing.T, f fakeTopology, want cluster.UserID) {
 	}
 }
 
+// TestFirstUserBecomesSystemUser checks that the first user of a volume from release 0.1.0 counts
+// as a system account, both before and after their record is rewritten in the current format.
 func TestFirstUserBecomesSystemUser(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -91,22 +99,28 @@ func TestFirstUserBecomesSystemUser(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		checkSystem(t, f, 0)
+		const nobody = 0
+		checkSystem(t, f, nobody)
 	})
 }
 
+// TestFirstUserBesideDamagedUser checks that the first user of a volume from release 0.1.0 is a
+// system account even if the record of another user is damaged.
 func TestFirstUserBesideDamagedUser(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFake()
 		users := createInFormat1(t, f, format1.FirstEmail, "b@x")
-		f.users.records[userName(users[1].ID)].Value[9]++
+		f.users.records[userName(users[1].ID)].Value[9]++ // damage one byte
 		if c, err := open(t, f).Lookup(t.Context(), users[0].Keys[0].AccessKey); err != nil || !c.System {
 			t.Errorf("system user: %t, %v", c.System, err)
 		}
 	})
 }
 
+// TestOtherUsersStayCustomers checks that a user of release 0.1.0 is no system account unless they
+// are the oldest user and have exactly the address format1.FirstEmail. Deleting the oldest user
+// must not change that.
 func TestOtherUsersStayCustomers(t *testing.T) {
 	t.Parallel()
 	for _, emails := range [][]string{
@@ -118,11 +132,12 @@ func TestOtherUsersStayCustomers(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				f := newFake()
 				users := createInFormat1(t, f, emails...)
-				checkSystem(t, f, 0)
+				const nobody = 0
+				checkSystem(t, f, nobody)
 				if err := open(t, f).Delete(t.Context(), users[0].ID); err != nil {
 					t.Fatal(err)
 				}
-				checkSystem(t, f, 0)
+				checkSystem(t, f, nobody)
 			})
 		})
 	}

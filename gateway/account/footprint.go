@@ -23,6 +23,8 @@ func (a *Accounts) Footprint(ctx context.Context, account, id cluster.UserID) (
 	if err == nil {
 		return u.entity(), u.footprint(), nil
 	}
+
+	// The id is not that of a user or role, so look among the other entities of the account.
 	if !errors.Is(err, fault.NotFound) || account == 0 {
 		return nil, nil, err
 	}
@@ -37,11 +39,11 @@ func (a *Accounts) Footprint(ctx context.Context, account, id cluster.UserID) (
 	return e, footprintOf(e), nil
 }
 
-// Effects returns what Commit would alter.
+// Effects returns which parts of which entities Commit would alter (see package footprint).
 func (t *Tx) Effects() ([]footprint.Effect, error) {
 	before, after := footprint.Print{}, footprint.Print{}
 	for _, s := range t.changed() {
-		if s.epoch != 0 {
+		if s.epoch != 0 { // the entity is stored already, and s.value is its stored record
 			if err := s.addFootprint(before, s.value); err != nil {
 				return nil, err
 			}
@@ -55,8 +57,9 @@ func (t *Tx) Effects() ([]footprint.Effect, error) {
 	return footprint.Effects(before, after), nil
 }
 
-// addFootprint adds to a print the digests of the entity in an encoded record. It decodes the
-// record instead of using s.e, so that the digests are the same as when the record is read later.
+// addFootprint decodes a record of the staged entity, and adds the digests of its parts to the map
+// to. It uses the record instead of s.e, so that the digests are the same as when the record is
+// read later.
 func (s *staged) addFootprint(to footprint.Print, record []byte) error {
 	if s.user != nil {
 		u, err := decodeUser(userName(s.e.ID), record)
@@ -74,7 +77,7 @@ func (s *staged) addFootprint(to footprint.Print, record []byte) error {
 	return nil
 }
 
-// thingOf returns how footprints identify an entity.
+// thingOf returns the identifier of an entity in package footprint.
 func thingOf(e *entity.Entity) footprint.Thing {
 	t := footprint.Thing{Kind: footprint.Kind(e.Kind), Account: e.Owner.String(), ID: e.ID.String()}
 	if e.IsRoot() {
@@ -87,7 +90,10 @@ func thingOf(e *entity.Entity) footprint.Thing {
 // keys.
 func footprintOf(e *entity.Entity) footprint.Print {
 	t := thingOf(e)
-	p := footprint.Of(t, true)
+	p := footprint.Of(t, true) // this digest only says that the entity exists
+
+	// add stores the digest of one part. item names an element if the part is a list, and is ""
+	// otherwise.
 	add := func(part, item string, value any) { p.Add(footprint.Spot{Thing: t, Part: part, Item: item}, value) }
 	add("name", "", e.Path+e.Name)
 	add(footprint.State, "", e.Disabled())
@@ -125,11 +131,14 @@ func (u *userRecord) footprint() footprint.Print {
 	p.Add(footprint.Spot{Thing: t, Part: "roles"}, u.Roles)
 	p.Add(footprint.Spot{Thing: t, Part: "limits"}, u.Limits)
 	p.Add(footprint.Spot{Thing: t, Part: footprint.Trusts}, u.Trusts)
+
+	// Add all access keys. The user's own keys are treated like a key set without a policy.
 	for _, set := range append([]keySetRecord{{Keys: u.Keys}}, u.KeySets...) {
 		for _, k := range set.Keys {
 			key := footprint.Thing{Kind: footprint.Key, Account: t.Account, ID: t.ID, Name: k.AccessKey}
 			p.Add(key.Whole(), k.Created.UnixMilli())
-			// A digest of the secret itself would let readers of the log guess a weak one.
+			// Hash the encrypted secret. A digest of the plain secret would let readers of the
+			// audit log guess a weak one.
 			p.Add(footprint.Spot{Thing: key, Part: footprint.Secret}, k.SealedSecret)
 			p.Add(footprint.Spot{Thing: key, Part: footprint.State}, k.Inactive || set.Disabled)
 			p.Add(footprint.Spot{Thing: key, Part: "policy"}, set.Policy)

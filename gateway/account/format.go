@@ -48,23 +48,25 @@ type userRecord struct {
 	Disabled bool           `json:"disabled"`
 	Created  time.Time      `json:"created"` // UTC, in milliseconds
 	Keys     []keyRecord    `json:"keys"`    // in the order of creation
-	// These fields need version 2 of the record.
+	// The fields from KeySets to Trusts need version 2 of the record.
 	KeySets []keySetRecord  `json:"accounts,omitempty"` // ascending by name
 	Limits  limits.Limits   `json:"limits,omitzero"`
 	Account cluster.UserID  `json:"owner,omitzero"`
 	Policy  json.RawMessage `json:"policy,omitempty"`
 	Groups  []string        `json:"groups,omitempty"` // ascending
 	Trusts  []Trust         `json:"trusts,omitempty"`
-	// This field needs version 4.
+	// Details needs version 4 of the record.
 	Details *entity.Details `json:"details,omitempty"` // only IAM users and roles have details
-	// This field needs version 5.
+	// Roles needs version 5 of the record.
 	Roles []entity.AdminRole `json:"admin_roles,omitempty"` // ascending
 
-	epoch  cluster.Epoch // the epoch at which the record was read
-	sealed bool          // a secret was sealed with sealingKey, so the batch needs sealingKey.guard()
+	epoch cluster.Epoch // the epoch at which the record was read
+	// sealed says that a secret was encrypted with sealingKey. The batch that stores the record
+	// must then include sealingKey.guard(), which fails if that cluster key was retired.
+	sealed bool
 
-	sealingKey  *clusterKey
-	storedLocks []string // the names of the stored lock records of the user's keys (key_lock.go)
+	sealingKey  *clusterKey // the cluster key that encrypts new secrets
+	storedLocks []string    // the names of the stored lock records of the user's keys (key_lock.go)
 }
 
 // keySetRecord is a key set: see [KeySet].
@@ -82,7 +84,7 @@ type keyRecord struct {
 	Created      time.Time `json:"created"`
 	Expires      time.Time `json:"expires,omitzero"`   // from version 2
 	Inactive     bool      `json:"inactive,omitempty"` // from version 4
-	SealedSecret []byte    `json:"sealed_secret"`      // encrypted by clusterKey.seal; a generated one has sealedBytes
+	SealedSecret []byte    `json:"sealed_secret"`      // encrypted with the cluster key: see clusterKey.seal
 
 	locked bool // the operator has disabled the key (key_lock.go)
 }
@@ -109,6 +111,7 @@ func (u *userRecord) version() int {
 		len(u.Trusts) > 0 {
 		return 2
 	}
+	// Version 1 knows only generated access keys and secrets, which never expire.
 	for i := range u.Keys {
 		k := &u.Keys[i]
 		if !k.Expires.IsZero() || userInKey(k.AccessKey) == 0 || len(k.SealedSecret) != sealedBytes {
@@ -138,7 +141,7 @@ func (u *userRecord) hasInactiveKey() bool {
 	return slices.ContainsFunc(u.allKeys(), func(k keyRecord) bool { return k.Inactive })
 }
 
-// setInactive switches all keys off or on.
+// setInactive disables all keys of the user if off is set, and otherwise enables them.
 func (u *userRecord) setInactive(off bool) {
 	for _, keys := range u.keyLists() {
 		for i := range *keys {
@@ -170,7 +173,8 @@ func (u *userRecord) key(accessKey string) (keySet *keySetRecord, k *keyRecord) 
 	return nil, nil
 }
 
-// keySet returns the index of a key set, and whether it exists.
+// keySet returns the index of the named key set in u.KeySets, and whether it exists. If it does
+// not, the index says where to insert it.
 func (u *userRecord) keySet(name string) (at int, found bool) {
 	return slices.BinarySearchFunc(u.KeySets, name, func(a keySetRecord, n string) int {
 		return strings.Compare(a.Name, n)
@@ -215,11 +219,12 @@ func (u *userRecord) indexNames() (names []string) {
 // userInKey returns the user id with which a generated access key begins. It returns 0 for other
 // access keys.
 func userInKey(accessKey string) cluster.UserID {
-	if len(accessKey) != 16+suffixBytes || strings.Trim(accessKey[16:], suffixAlphabet) != "" {
+	const idDigits = 16
+	if len(accessKey) != idDigits+suffixBytes || strings.Trim(accessKey[idDigits:], suffixAlphabet) != "" {
 		return 0
 	}
-	id, err := cluster.ParseID(accessKey[:16])
-	if err != nil || cluster.UserID(id).String() != accessKey[:16] {
+	id, err := cluster.ParseID(accessKey[:idDigits])
+	if err != nil || cluster.UserID(id).String() != accessKey[:idDigits] {
 		return 0
 	}
 	return cluster.UserID(id)
@@ -231,10 +236,14 @@ func decodeUser(name string, b []byte) (*userRecord, error) {
 	bad := func(what string) (*userRecord, error) {
 		return nil, fault.New(fault.Corrupt, "account: user record %s: %s", name, what)
 	}
+
+	// Convert a record of release 0.1.0 to the current format. Other records pass unchanged.
 	b, err := format1.Translate(b)
 	if err != nil {
 		return nil, fmt.Errorf("account: user record %s: %w", name, err)
 	}
+
+	// Try each version of the record in turn. After the loop, version is the one that has matched.
 	u := &userRecord{}
 	version := 0
 	err = control.ErrVersion
@@ -245,6 +254,8 @@ func decodeUser(name string, b []byte) (*userRecord, error) {
 	if err != nil {
 		return nil, fmt.Errorf("account: user record %s: %w", name, err)
 	}
+
+	// Check the fields of the user, then the access keys, and then the key sets.
 	u.Policy, err = compact(u.Policy)
 	if err != nil {
 		return bad("its policy is no JSON")
@@ -296,7 +307,7 @@ func decodeUser(name string, b []byte) (*userRecord, error) {
 	return u, nil
 }
 
-// checkName returns fault.Invalid for a name that would break a table or a URL.
+// checkName returns fault.Invalid for a name that would break a printed table or a URL.
 func checkName(s string) error {
 	if s == "" || len(s) > maxNameBytes || strings.Trim(s, nameAlphabet) != "" {
 		return fault.New(fault.Invalid, "the name of a key set has 1 to %d letters, digits or characters of -._@+",
@@ -313,7 +324,8 @@ const (
 	usedPrefix = directory + "used-" // when an access key was last used
 	keyPrefix  = directory + "key-"  // the owner of an access key that does not begin with a user id
 
-	spelledPrefix = directory + "spelled-" // guards the spellings of an address: see reserveEmail
+	// spelledPrefix begins the record that all spellings of an address share: see reserveEmail.
+	spelledPrefix = directory + "spelled-"
 
 	groupPrefix  = directory + "group-"
 	targetPrefix = directory + "target-"  // an event target
@@ -366,8 +378,8 @@ func keyRecordName(prefix, accessKey string) string {
 	return string(b)
 }
 
-// checkEmail returns fault.Invalid for an address that would break a table or a record. It does not
-// check the syntax, because the address only names the user and gets no mail.
+// checkEmail returns fault.Invalid for an address that would break a printed table or a record. It
+// does not check the syntax, because the address only names the user and gets no mail.
 func checkEmail(s string) error {
 	if s == "" || len(s) > maxEmailBytes || !utf8.ValidString(s) {
 		return fault.New(fault.Invalid, "an e-mail address has 1 to %d bytes of UTF-8", maxEmailBytes)

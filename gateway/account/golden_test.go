@@ -10,13 +10,14 @@ import (
 	"ostor/internal/testkit/goldentest"
 )
 
+// TestGoldenRecords compares each kind of record, with all its fields set, with a golden file.
 func TestGoldenRecords(t *testing.T) {
 	t.Parallel()
 	goldentest.Check(t, "group", control.Append(nil, groupKind, goldentest.Full[Group]()))
 	goldentest.Check(t, "entity", control.Append(nil, entityKind, goldentest.Full[entityRecord]()))
 	user := goldentest.Full[userRecord]()
 	goldentest.Check(t, "user-5", user.encode())
-	user.Roles = nil
+	user.Roles = nil // without roles, the record has version 4
 	goldentest.Check(t, "user-4", user.encode())
 	goldentest.Check(t, "sessions", control.Append(nil, sessionsKind, goldentest.Full[tokenKeys]()))
 	goldentest.Check(t, "sign-outs", control.Append(nil, signOutsKind, goldentest.Full[signOuts]()))
@@ -24,7 +25,8 @@ func TestGoldenRecords(t *testing.T) {
 	goldentest.Check(t, "defaults", control.Append(nil, defaultsKind, goldentest.Full[limits.Defaults]()))
 }
 
-// TestGoldenToken checks the fields of a session token, and how its key is derived.
+// TestGoldenToken checks the fields of a session token, and how its key is derived. It begins with
+// all fields set, and clears them step by step, to get the older forms of the token.
 func TestGoldenToken(t *testing.T) {
 	t.Parallel()
 	s := goldentest.Full[session]()
@@ -39,7 +41,7 @@ func TestGoldenToken(t *testing.T) {
 	checkToken(t, "token-role", s)
 	s.Name = ""
 	checkToken(t, "token-issued", s)
-	// Release 0.2.0 made tokens without these two fields.
+	// Release 0.2.0 made tokens without Issued and Web.
 	s.Issued = 0
 	s.Web = s3.WebIdentity{}
 	checkToken(t, "token", s)
@@ -67,8 +69,9 @@ func checkToken(t *testing.T, name string, s *session) {
 		got.Issued != s.Issued || got.Web != s.Web {
 		t.Errorf("the token opens as %+v", got)
 	}
+
 	// Changing the version byte must break the token. An older gateway accepts version 1, and would
-	// ignore the tags.
+	// ignore the tags. The XOR swaps the two versions.
 	token[0] ^= tokenVersion ^ roleTokenVersion
 	if openSession([][]byte{key}, token, "ASIA") != nil {
 		t.Errorf("%s opens as version %d", name, token[0])

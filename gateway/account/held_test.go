@@ -11,7 +11,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// holdable is a request that can be held. fakeNames does not call it.
+// holdable marks a request as one that the gateway can hold. The fake name server never calls its
+// methods.
 type holdable struct{ hold.Request }
 
 // TestHeldLookups lets the name server hang for a minute. A request that can be held and has no
@@ -21,6 +22,7 @@ func TestHeldLookups(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFake()
+		// Of these two gateways, only the first gets the key into its cache.
 		known, unknown := open(t, f), open(t, f)
 		u := create(t, known, "a@example.com")
 		key := u.Keys[0].AccessKey
@@ -28,6 +30,8 @@ func TestHeldLookups(t *testing.T) {
 		if _, err := known.Lookup(ctx, key); err != nil {
 			t.Fatal(err)
 		}
+
+		// The cached credential becomes stale, and the name server begins to hang.
 		time.Sleep(2 * MaxTTL)
 		f.users.gate = make(chan struct{})
 		if c, err := known.Lookup(ctx, key); err != nil || !c.Stale {
@@ -38,6 +42,9 @@ func TestHeldLookups(t *testing.T) {
 		if _, err := unknown.Lookup(leaving, key); fault.KindOf(err) != fault.Unavailable {
 			t.Errorf("the client that leaves: %v", err)
 		}
+
+		// These calls have nothing usable in the cache, or refuse a stale result, so they must
+		// wait.
 		var all sync.WaitGroup
 		for name, call := range map[string]func() (stale bool, err error){
 			"unknown key": func() (bool, error) {
@@ -66,6 +73,8 @@ func TestHeldLookups(t *testing.T) {
 		if c, err := known.Lookup(WithoutStale(t.Context()), key); err != nil || !c.Stale {
 			t.Errorf("a request that cannot be held: stale is %t, %v", c.Stale, err)
 		}
+
+		// The name server answers after a minute, long after the shared reads have timed out.
 		time.Sleep(time.Minute)
 		close(f.users.gate)
 		all.Wait()

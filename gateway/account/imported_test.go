@@ -25,12 +25,18 @@ func TestImportStaysCorrected(t *testing.T) {
 		},
 	} {
 		w := newTeam(t)
-		_, err := w.admin.PutGroup(t.Context(), "team", 0, imported)
+
+		// The user looks imported from MinIO, because their address is their first access key.
+		const mustBeNew = 0 // the epoch of a group that does not exist
+		_, err := w.admin.PutGroup(t.Context(), "team", mustBeNew, imported)
 		must.Succeed(t, err)
 		u, err := w.admin.Create(t.Context(), CreateOptions{Email: "app", Owner: w.root, Policy: imported,
 			Groups: []string{"team"}, Keys: []NewKey{{AccessKey: "app", Secret: "app's secret"}, {}}})
 		must.Succeed(t, err)
 		w.iamUser = u.ID
+
+		// check expects the policies of the user and of the group in their corrected form, in which
+		// s3:* does not include s3:PutBucketWebsite.
 		check := func(when string) {
 			c, err := open(t, w.fake).Identity(t.Context(), u.ID)
 			must.Succeed(t, err)

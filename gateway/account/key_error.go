@@ -16,7 +16,7 @@ type KeyError struct {
 	User    cluster.UserID // the owner of the key
 	Account cluster.UserID // the user's account; 0 = not known
 	Name    string         // the user's name; "" = not known
-	Parent  string         // the access key from which a temporary key stems; "" = none
+	Parent  string         // the access key that asked for the temporary key; "" = none
 	Locked  bool           // the operator has disabled the key, its user or its account
 }
 
@@ -35,8 +35,9 @@ func (u *userRecord) refuse(reason string) *KeyError {
 	return e
 }
 
-// ended turns an error that means the end of the session into a KeyError with the session's user
-// and a reason. It returns other errors unchanged.
+// ended explains why a temporary key does not work. If err says that the session's user or the
+// access key that asked for it is refused, it returns a KeyError with the session's user and a
+// reason. It returns other errors unchanged.
 func (s *session) ended(err error) error {
 	const ended = "The temporary key has ended with its access key or its user. "
 	if cause, ok := errors.AsType[*KeyError](err); ok {

@@ -17,6 +17,8 @@ func TestKeyErrors(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := open(t, newFake())
 		u := create(t, a, "u@example.com")
+		// want checks the error that the client sees, and a part of the reason that it does not
+		// see.
 		want := func(err error, reply *s3.Error, reason string) {
 			t.Helper()
 			e, ok := errors.AsType[*KeyError](err)
@@ -24,6 +26,9 @@ func TestKeyErrors(t *testing.T) {
 				t.Errorf("got %#v, want %q", err, reason)
 			}
 		}
+
+		// The access key expires after a minute, and its temporary key after an hour. The fake
+		// clock starts at midnight on 2000-01-01.
 		short, err := a.AddKey(t.Context(), u.ID, NewKey{Expires: time.Now().Add(time.Minute)})
 		if err != nil {
 			t.Fatal(err)

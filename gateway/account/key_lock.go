@@ -58,15 +58,17 @@ type Reissue struct {
 // ReissueKey revokes an access key, and gives its owner a new random key in the same batch. The new
 // key is in the same key set, so the same policies restrict it.
 //
-// A generated old key is deleted. A chosen one is kept as a disabled key, if there is room for it.
-// If it were deleted, the setting or file that declares it would create it again, with the same
-// secret.
+// The old key is deleted if ostor has generated it. If somebody has chosen it, it is kept as a
+// disabled key, provided that there is room. If a chosen key were deleted, the setting or file that
+// declares it would create it again, with the same secret.
 func (a *Accounts) ReissueKey(ctx context.Context, id cluster.UserID, r Reissue) (made KeyPair, err error) {
 	_, err = a.change(ctx, id, cluster.AnyEpoch, func(u *userRecord) error {
 		set, old := u.key(r.AccessKey)
 		if old == nil {
 			return errNoKey(id, r.AccessKey)
 		}
+
+		// The new key expires like the old one, unless the caller says otherwise.
 		n := NewKey{Expires: old.Expires}
 		if r.Expires != nil {
 			n.Expires = *r.Expires
@@ -96,12 +98,13 @@ func (a *Accounts) ReissueKey(ctx context.Context, id cluster.UserID, r Reissue)
 	return made, nil
 }
 
-// readKeyLocks reads the lock records of a user, and marks the locked keys. Only an inactive key
-// can be locked (rule 3 above), so it reads nothing if all keys are active.
+// readKeyLocks reads the lock records of a user, and marks the keys that the operator has locked. A
+// lock counts only while its key is inactive, so it reads nothing if all keys are active.
 func (a *Accounts) readKeyLocks(ctx context.Context, u *userRecord) error {
 	if !u.hasInactiveKey() {
 		return nil
 	}
+	// With an empty access key, keyLockName gives the prefix of all lock records of the user.
 	err := a.eachPage(ctx, keyLockName(u.ID, ""), func(page []cluster.Record) error {
 		for i := range page {
 			u.storedLocks = append(u.storedLocks, page[i].Name)
@@ -130,6 +133,7 @@ func (u *userRecord) lockChanges(keys []keyRecord) (changes []cluster.RecordChan
 		}
 	}
 	for _, name := range without(wanted, u.storedLocks) {
+		// Only the existence of a lock record matters, not its value.
 		changes = append(changes, cluster.RecordChange{Name: name, Value: []byte{1}, Expect: cluster.AnyEpoch})
 	}
 	for _, name := range without(u.storedLocks, wanted) {

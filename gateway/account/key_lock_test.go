@@ -25,6 +25,8 @@ func TestLockStaysWithItsKey(t *testing.T) {
 	if stored, err := a.read(ctx, u.ID); err != nil || stored.version() != 4 {
 		t.Fatalf("a gateway of 0.5.0 must be able to read the user: %v", err)
 	}
+
+	// Try to activate the locked key. That must work only if the lock is lifted too.
 	for _, unlock := range []bool{false, true} {
 		tx, err := a.Begin(ctx, u.ID)
 		must.Succeed(t, err)
@@ -43,6 +45,8 @@ func TestLockStaysWithItsKey(t *testing.T) {
 		_, err = a.Lookup(ctx, "two")
 		must.Succeed(t, err)
 	}
+
+	// Revoking a locked key removes its lock record.
 	must.Succeed(t, a.SetKeyDisabled(ctx, u.ID, "two", true))
 	must.Succeed(t, a.RevokeKey(ctx, u.ID, "two"))
 	for name := range f.users.records {
@@ -52,6 +56,8 @@ func TestLockStaysWithItsKey(t *testing.T) {
 	}
 }
 
+// TestReissueKey checks that a new key inherits the key set and the expiry of the key that it
+// replaces, and that the old key stops working.
 func TestReissueKey(t *testing.T) {
 	t.Parallel()
 	ctx := t.Context()
@@ -73,12 +79,14 @@ func TestReissueKey(t *testing.T) {
 	if _, err := a.FindKey(ctx, old); !errors.Is(err, fault.NotFound) {
 		t.Errorf("the old key: %v", err)
 	}
+
+	// The caller can override the expiry. The zero time means never.
 	made, err = a.ReissueKey(ctx, u.ID, Reissue{AccessKey: made.AccessKey, Expires: &time.Time{}})
 	if err != nil || !made.Expires.IsZero() {
 		t.Errorf("a permanent key expires at %v: %v", made.Expires, err)
 	}
 
-	// A chosen key is kept as a disabled key, so that nobody can create it again.
+	// A key that somebody has chosen is kept as a disabled key, so that nobody can create it again.
 	_, err = a.AddKeySet(ctx, u.ID, NewKeySet{Name: "old", Keys: []NewKey{{AccessKey: "chosen"}}})
 	must.Succeed(t, err)
 	_, err = a.ReissueKey(ctx, u.ID, Reissue{AccessKey: "chosen"})

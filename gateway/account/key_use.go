@@ -21,8 +21,8 @@ import (
 // store.
 type usedKeys struct {
 	mu      sync.RWMutex
-	m       map[string]int64 // the minute of the last noted use (see minuteOf), by access key
-	waiting []keyUse         // not stored yet
+	m       map[string]int64 // the minute of the latest use (see minuteOf), by access key
+	waiting []keyUse         // the uses that are not stored yet
 	storing bool             // a goroutine runs storeUsed
 	closed  bool
 	done    sync.WaitGroup
@@ -33,22 +33,25 @@ type keyUse struct {
 	at        time.Time
 }
 
+// minuteOf returns the number of the minute that contains t, counted since 1970.
 func minuteOf(t time.Time) int64 { return t.Unix() / 60 }
 
 // maxUsedChanges is the largest number of uses that are stored in one batch.
 const maxUsedChanges = 100
 
-// Used notes that an access key was used. The use is stored in the background, unless this process
-// has already noted the key in this minute.
+// Used records that an access key was used. The use is stored in the background, unless this
+// process has already seen the key in this minute.
 func (a *Accounts) Used(accessKey string) {
 	now := a.now()
 	minute := minuteOf(now)
 	a.used.mu.RLock()
-	noted := a.used.m[accessKey]
+	lastMinute := a.used.m[accessKey]
 	a.used.mu.RUnlock()
-	if noted == minute {
+	if lastMinute == minute {
 		return
 	}
+
+	// Check again under the write lock, and queue the use.
 	a.used.mu.Lock()
 	defer a.used.mu.Unlock()
 	if a.used.m[accessKey] == minute || a.used.closed {
@@ -70,7 +73,7 @@ func (a *Accounts) Used(accessKey string) {
 	}
 }
 
-// storeUsed stores the waiting uses.
+// storeUsed stores the queued uses of access keys in batches, until the queue is empty.
 func (a *Accounts) storeUsed() {
 	for {
 		a.used.mu.Lock()
@@ -154,6 +157,7 @@ func (a *Accounts) LastUses(ctx context.Context, after string, limit int) (
 	return uses, next, nil
 }
 
+// decodeUse returns the time of a key's last use, which its record has in milliseconds since 1970.
 func decodeUse(r cluster.Record) (time.Time, error) {
 	if len(r.Value) != 8 {
 		return time.Time{}, fault.New(fault.Corrupt, "account: record %s has %d bytes, want 8", r.Name, len(r.Value))

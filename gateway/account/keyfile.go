@@ -34,7 +34,7 @@ func LoadKey(m fsbackend.FS, name string) ([]byte, error) {
 // readKey reads a file that holds exactly one key. It returns fault.Corrupt when the file has
 // another length.
 func readKey(f fsbackend.File) ([]byte, error) {
-	b := make([]byte, KeyBytes+1)
+	b := make([]byte, KeyBytes+1) // the extra byte reveals a file that is too long
 	n, err := f.ReadUncachedAt(b, 0)
 	switch {
 	case err != nil && err != io.EOF:
@@ -46,8 +46,8 @@ func readKey(f fsbackend.File) ([]byte, error) {
 	return b[:KeyBytes], nil
 }
 
-// CreateKey makes a new cluster key in a file that does not exist. It returns fs.ErrExist when
-// another caller, on any host, has made that file. The key is durable when it returns nil.
+// CreateKey creates a file with a new cluster key. It returns fs.ErrExist when the file exists,
+// even if a caller on another host has made it. If it returns nil, the key is durable.
 func CreateKey(m fsbackend.FS, name string) error {
 	f, err := m.Create(name)
 	if err != nil {
@@ -118,8 +118,9 @@ func LoadOrCreateKey(m fsbackend.FS, name string) ([]byte, error) {
 		return LoadOrCreateKey(m, name)
 	}
 
-	// If the file has a whole key by now, another caller was faster. If it is short and we did not
-	// create it, its creator crashed before the key could be used, so it is safe to replace.
+	// If the file has a whole key by now, another caller was faster. If we have created the file,
+	// we write the key. Otherwise its creator crashed before the key could be used, so the short
+	// file is safe to replace.
 	switch size, err := f.Size(); {
 	case err != nil:
 		return nil, fmt.Errorf("account: cluster key: %w", err)
@@ -145,7 +146,7 @@ func LoadOrCreateKey(m fsbackend.FS, name string) ([]byte, error) {
 	return key, syncKey(m, name)
 }
 
-// hasName reports whether a name still leads to an open file.
+// hasName reports whether the open file f is still the file with this name.
 func hasName(m fsbackend.FS, f fsbackend.File, name string) (bool, error) {
 	named, err := m.OpenRead(name)
 	if err != nil {

@@ -22,7 +22,8 @@ func TestKeyOutlastsFailedCalls(t *testing.T) {
 				t.Fatal(err)
 			}
 			for _, skip := range []int{first, second} {
-				// Locking only pretends to succeed. Otherwise a delayed write would keep the file
+				// After skip changes, the next ones fail, but take effect at stuck.Release. Locking
+				// only pretends to succeed, because a delayed write would otherwise keep the file
 				// locked.
 				failing := faultfs.New(under, 1, faultfs.Rule{Ops: faultfs.Changes, Skip: skip, Stuck: stuck},
 					faultfs.Rule{Ops: faultfs.OpLock, Lie: true})

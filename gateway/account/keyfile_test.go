@@ -11,6 +11,7 @@ import (
 	"ostor/internal/fault"
 )
 
+// newMount returns a file system in memory with a durable, empty directory "control".
 func newMount(t *testing.T) *memfs.FS {
 	t.Helper()
 	m := memfs.New()
@@ -25,6 +26,8 @@ func newMount(t *testing.T) *memfs.FS {
 
 const keyName = "control/cluster.key"
 
+// TestKeyFile checks that the cluster key is created once, is durable, and is then loaded
+// unchanged.
 func TestKeyFile(t *testing.T) {
 	t.Parallel()
 	m := newMount(t)
@@ -48,8 +51,8 @@ func TestKeyFile(t *testing.T) {
 	}
 }
 
-// TestKeyFileOfCrash checks that LoadOrCreateKey replaces a short file, as a crash leaves it before
-// anybody has used the key. It must refuse a file that is too long.
+// TestKeyFileOfCrash checks that LoadOrCreateKey replaces a key file that is too short. A crash can
+// leave such a file, whose key nobody has used. A file that is too long must be refused.
 func TestKeyFileOfCrash(t *testing.T) {
 	t.Parallel()
 	for _, n := range []int{0, 1, KeyBytes - 1} {
@@ -85,6 +88,7 @@ func TestKeyFileOfCrash(t *testing.T) {
 	}
 }
 
+// writeFile creates the file of the cluster key with the content b.
 func writeFile(t *testing.T, m *memfs.FS, b []byte) {
 	t.Helper()
 	f, err := m.Create(keyName)

@@ -46,8 +46,7 @@ func isSecret(s string) bool {
 		utf8.ValidString(s) && !strings.ContainsFunc(s, unicode.IsControl)
 }
 
-// BLANK
-// IsGenerated reports whether an access key has the form of the keys that ostor makes.
+// IsGenerated reports whether an access key has the form of the permanent keys that ostor makes.
 func IsGenerated(accessKey string) bool { return userInKey(accessKey) != 0 }
 
 // Check returns fault.Invalid if the access key, the secret or the expiry is not allowed.
@@ -103,15 +102,16 @@ func (a *Accounts) AddKey(ctx context.Context, id cluster.UserID, n NewKey) (Key
 	return made, nil
 }
 
-// SetChosenKey replaces all of a user's own keys that have a chosen access key by n. The user's
-// generated keys and the keys of their key sets stay. It returns fault.TooLarge when the user has
-// two generated keys, which leave no room for n.
+// SetChosenKey gives a user the key n, and removes those of the user's own keys whose access key
+// somebody has chosen. Keys that ostor has generated stay, and so do the keys of key sets. It
+// returns fault.TooLarge when the user has two generated keys, which leave no room for n.
 func (a *Accounts) SetChosenKey(ctx context.Context, id cluster.UserID, n NewKey) error {
 	if err := n.Check(a.now()); err != nil {
 		return err
 	}
 	_, err := a.change(ctx, id, cluster.AnyEpoch, func(u *userRecord) error {
-		u.Keys = slices.DeleteFunc(u.Keys, func(k keyRecord) bool { return userInKey(k.AccessKey) == 0 })
+		isChosen := func(k keyRecord) bool { return userInKey(k.AccessKey) == 0 }
+		u.Keys = slices.DeleteFunc(u.Keys, isChosen)
 		_, err := a.addKey(u, &u.Keys, n)
 		return err
 	})
@@ -150,6 +150,7 @@ func (a *Accounts) HasKey(ctx context.Context, id cluster.UserID, n NewKey) (boo
 	if k == nil {
 		return false, errNoKey(id, n.AccessKey)
 	}
+	// A secret that cannot be decrypted is no error. It counts as another secret.
 	secret, err := a.secretOf(u, *k)
 	if err != nil && !errors.Is(err, fault.Corrupt) {
 		return false, err
@@ -182,7 +183,7 @@ func (a *Accounts) FindKey(ctx context.Context, accessKey string) (cluster.UserI
 // The caller must not modify the record.
 func (a *Accounts) userWithKey(ctx context.Context, accessKey string) (*userRecord, error) {
 	id := userInKey(accessKey)
-	if id == 0 {
+	if id == 0 { // somebody has chosen the access key, so an index record names its user
 		r, err := a.record(ctx, keyRecordName(keyPrefix, accessKey))
 		if err != nil {
 			return nil, err
@@ -277,6 +278,7 @@ func (a *Accounts) makeKey(u *userRecord, keys *[]keyRecord, n NewKey) KeyPair {
 		pair.Secret = randomText(secretBytes, secretAlphabet)
 	}
 	isTaken := func(k keyRecord) bool { return k.AccessKey == pair.AccessKey }
+	// Generate an access key if n has none, and repeat that until the user does not have it yet.
 	for pair.AccessKey == "" || slices.ContainsFunc(u.allKeys(), isTaken) {
 		pair.AccessKey = u.ID.String() + randomText(suffixBytes, suffixAlphabet)
 	}

@@ -29,12 +29,16 @@ func TestOwnKeys(t *testing.T) {
 	if err != nil || c.Secret != brought.Secret || c.UserID != uint64(u.ID) {
 		t.Errorf("lookup: %+v, %v", c, err)
 	}
+
+	// Nobody can add the key again. For u, the error may also say that u has two keys already.
 	for _, id := range []cluster.UserID{u.ID, v.ID} {
 		if _, err := a.AddKey(t.Context(), id, brought); !errors.Is(err, fault.Exists) &&
 			!errors.Is(err, fault.TooLarge) {
 			t.Errorf("the same key for user %s: %v", id, err)
 		}
 	}
+
+	// These keys are malformed, look like generated ones, or have expired.
 	for _, bad := range []NewKey{{AccessKey: "ab"}, {AccessKey: "a,b"}, {AccessKey: "a bcd"}, {AccessKey: "käse"},
 		{AccessKey: strings.Repeat("x", 129)}, {AccessKey: v.Keys[0].AccessKey[:16] + "ABCD"}, {Secret: "short"},
 		{Secret: "with\ta tab"}, {Expires: time.Now().Add(-time.Hour)}} {
@@ -53,6 +57,7 @@ func TestOwnKeys(t *testing.T) {
 	}
 }
 
+// TestKeySets follows a key set from its creation, over the expiry of a key, to its deletion.
 func TestKeySets(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -66,6 +71,8 @@ func TestKeySets(t *testing.T) {
 		if _, err := a.AddKeySet(t.Context(), u.ID, NewKeySet{Name: "backup"}); !errors.Is(err, fault.Exists) {
 			t.Errorf("twice: %v", err)
 		}
+
+		// The set has room for one more key. Despite its name, NewKey.Account names the key set.
 		own, err := a.AddKey(t.Context(), u.ID, NewKey{Account: "backup", AccessKey: "restic",
 			Expires: time.Now().Add(time.Hour)})
 		if err != nil || len(own.Secret) != secretBytes {
@@ -88,6 +95,8 @@ func TestKeySets(t *testing.T) {
 			got.Accounts[0].Keys[1].Secret != own.Secret {
 			t.Errorf("%+v, %v", got, err)
 		}
+
+		// The second key stops working exactly when it expires, even though it is cached.
 		time.Sleep(time.Hour - time.Second)
 		if _, err := a.Lookup(t.Context(), own.AccessKey); err != nil {
 			t.Errorf("before it expires: %v", err)
@@ -96,6 +105,8 @@ func TestKeySets(t *testing.T) {
 		if _, err := a.Lookup(t.Context(), own.AccessKey); !errors.Is(err, s3.ErrInvalidAccessKeyID) {
 			t.Errorf("expired: %v", err)
 		}
+
+		// The keys of a key set end with the set.
 		if err := a.DeleteKeySet(t.Context(), u.ID, "backup"); err != nil {
 			t.Fatal(err)
 		}
@@ -105,6 +116,9 @@ func TestKeySets(t *testing.T) {
 		if err := a.DeleteKeySet(t.Context(), u.ID, "backup"); !errors.Is(err, fault.NotFound) {
 			t.Errorf("deleted twice: %v", err)
 		}
+
+		// Deleting the user leaves no record behind, not even the index record of a chosen access
+		// key.
 		if _, err := a.AddKey(t.Context(), u.ID, NewKey{AccessKey: "mine"}); err != nil {
 			t.Fatal(err)
 		}
@@ -114,6 +128,7 @@ func TestKeySets(t *testing.T) {
 	})
 }
 
+// TestLastUse checks that the first use of a key in each minute is stored.
 func TestLastUse(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -129,6 +144,8 @@ func TestLastUse(t *testing.T) {
 			}
 		}
 		used(time.Time{})
+
+		// The fake clock starts at a full minute, so a second use after 59 s is not stored.
 		first := time.Now()
 		a.Used(key)
 		synctest.Wait()
@@ -160,6 +177,8 @@ func TestLastUse(t *testing.T) {
 	})
 }
 
+// TestLimits checks that a change of a user's limits needs the right epoch and valid values, and
+// shows in the list of users.
 func TestLimits(t *testing.T) {
 	t.Parallel()
 	a := open(t, newFake())
@@ -177,7 +196,8 @@ func TestLimits(t *testing.T) {
 	if _, err := a.Change(t.Context(), u.ID, cluster.AnyEpoch, Change{Limits: bad}); !errors.Is(err, fault.Invalid) {
 		t.Errorf("a negative quota: %v", err)
 	}
-	users, more, err := a.Page(t.Context(), 0, 1, false)
+	const fromStart, limit, withSecrets = 0, 1, false
+	users, more, err := a.Page(t.Context(), fromStart, limit, withSecrets)
 	if err != nil || more || len(users) != 1 || !reflect.DeepEqual(users[0].Limits, want) ||
 		users[0].Keys[0].Secret != "" {
 		t.Errorf("a page: %+v, %t, %v", users, more, err)
@@ -201,6 +221,8 @@ func TestWithoutNameServer(t *testing.T) {
 		if _, err := a.Change(t.Context(), u.ID, cluster.AnyEpoch, change); err != nil {
 			t.Fatal(err)
 		}
+		// checkKey looks a key up, and checks the error and whether the credential is marked as
+		// stale. A failed lookup is never marked.
 		checkKey := func(k KeyPair, stale bool, want error) {
 			t.Helper()
 			c, err := a.Lookup(t.Context(), k.AccessKey)
@@ -241,7 +263,7 @@ func TestWithoutNameServer(t *testing.T) {
 		time.Sleep(MaxStale / 2)
 		checkKey(u.Keys[0], stale, nil)
 		checkKey(short, fresh, fault.Unavailable) // this key has expired
-		time.Sleep(MaxStale / 2)
+		time.Sleep(MaxStale / 2)                  // by the end of this, the outage has lasted longer than MaxStale
 		checkKey(u.Keys[0], fresh, fault.Unavailable)
 		checkLimits(fault.Unavailable)
 

@@ -71,6 +71,7 @@ func (a *Accounts) ChangeKeySet(ctx context.Context, id cluster.UserID, name str
 		}
 		if c.Policy != nil {
 			u.KeySets[at].Policy = doc
+			// The new policy is not a translation of the MinIO policy that Source may hold.
 			if notes := u.KeySets[at].Notes; notes != nil {
 				notes.Source = ""
 			}

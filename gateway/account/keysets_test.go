@@ -101,6 +101,8 @@ func TestRestrictedKeySets(t *testing.T) {
 		t.Fatal(err)
 	}
 	key := app.Keys[0].AccessKey
+
+	// While the key set has no policy, its key can get a temporary key of another user.
 	before, err := a.CreateSession(ctx, NewSession{User: other.ID, Parent: key, Duration: time.Hour})
 	if err != nil {
 		t.Fatal(err)
@@ -165,6 +167,8 @@ func TestRestrictedKeySets(t *testing.T) {
 	if got, err := a.Describe(ctx, u.ID); err != nil || string(got.Accounts[0].Policy) != string(readOnly) {
 		t.Errorf("the policy is %s, %v", got.Accounts[0].Policy, err)
 	}
+
+	// An unknown key set and an unknown user are not found.
 	if err := a.ChangeKeySet(ctx, u.ID, "none", KeySetChange{}); !errors.Is(err, fault.NotFound) {
 		t.Error(err)
 	}

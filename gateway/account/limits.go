@@ -67,7 +67,7 @@ func (a *Accounts) ChangeDefaults(ctx context.Context, expect cluster.Epoch, use
 		err = a.apply(ctx, []cluster.RecordChange{
 			{Name: defaultsName, Expect: epoch, Value: control.Append(nil, defaultsKind, d)}})
 		if err == nil {
-			a.limits.forget(0)
+			a.limits.forget(0) // the id 0 stands for the default limits
 			return d, epoch + 1, nil
 		}
 		if !errors.Is(err, fault.Precondition) {
@@ -92,10 +92,12 @@ type limitCache struct {
 }
 
 type cachedLimits struct {
-	limits.Defaults           // a user's entry sets only User; the entry of the defaults also sets Bucket
-	err             error     // why the limits could not be read
-	freshUntil      time.Time // after this time, the limits are read again
-	staleUntil      time.Time // after this time, they are not used even if that read fails
+	// The entry of a user sets only Defaults.User. The entry of the default limits also sets
+	// Defaults.Bucket.
+	limits.Defaults
+	err        error     // why the limits could not be read
+	freshUntil time.Time // after this time, the limits are read again
+	staleUntil time.Time // after this time, the limits are not used even if they cannot be read
 }
 
 // forget makes the next request read the limits of a user again. The id 0 stands for the default
@@ -109,7 +111,7 @@ func (c *limitCache) forget(id cluster.UserID) {
 // get returns the defaults and the limits of a user.
 func (c *limitCache) get(id cluster.UserID) (defaults, own cachedLimits) {
 	c.mu.RLock()
-	defaults = c.m[0]
+	defaults = c.m[0] // the id 0 stands for the default limits
 	own = c.m[id]
 	c.mu.RUnlock()
 	return defaults, own
@@ -145,14 +147,16 @@ func makeRoom[K comparable, V any](m map[K]V, k K, limit int, outdated func(V) b
 func (a *Accounts) Limits(ctx context.Context, id cluster.UserID) (Effective, error) {
 	knownDefaults, knownOwn := a.limits.get(id)
 	now := a.now()
-	defaults, err := a.readLimits(ctx, 0, &knownDefaults, now, func(ctx context.Context) (limits.Defaults, error) {
-		d, _, err := a.Defaults(ctx)
-		// Ignore defaults that are damaged or of a newer format, or all requests would fail.
-		if errors.Is(err, fault.Corrupt) || fault.IsNewer(err) {
-			err = nil
-		}
-		return d, err
-	})
+	const defaultsID = 0 // the key of the default limits in the cache
+	defaults, err := a.readLimits(ctx, defaultsID, &knownDefaults, now,
+		func(ctx context.Context) (limits.Defaults, error) {
+			d, _, err := a.Defaults(ctx)
+			// Ignore defaults that are damaged or of a newer format, or all requests would fail.
+			if errors.Is(err, fault.Corrupt) || fault.IsNewer(err) {
+				err = nil
+			}
+			return d, err
+		})
 	if err != nil {
 		return Effective{}, err
 	}
@@ -166,24 +170,25 @@ func (a *Accounts) Limits(ctx context.Context, id cluster.UserID) (Effective, er
 		}
 		return limits.Defaults{User: u.Limits}, nil
 	})
+	// Where the user has no limit of their own, the default applies.
 	return Effective{own.User.Values(&defaults.User), defaults.Bucket}, err
 }
 
-// readLimits returns the cached limits old while they are fresh, and otherwise reads them. If the
-// name server is unreachable and old cannot stand in, a request that the gateway can hold waits for
-// the server.
+// readLimits returns the limits in the cache entry old while it is fresh, and otherwise calls read.
+// If the name server is unreachable and the entry is too old to use, a request that the gateway can
+// hold waits for the server.
 func (a *Accounts) readLimits(ctx context.Context, id cluster.UserID, old *cachedLimits, now time.Time,
 	read func(context.Context) (limits.Defaults, error)) (limits.Defaults, error) {
 	d, err := a.sharedLimits(ctx, id, old, now, read)
 	if isWorthWaiting(ctx, err) {
-		return read(ctx)
+		return read(ctx) // this read belongs to the request, so the gateway holds it
 	}
 	return d, err
 }
 
-// sharedLimits returns the cached limits old while they are fresh. Otherwise it reads and caches
-// the limits, with one read for all concurrent requests. If the read fails, it falls back on old
-// until old.staleUntil.
+// sharedLimits returns the limits in the cache entry old while it is fresh. Otherwise it reads and
+// caches the limits, with one read for all concurrent requests. If the read fails, it falls back on
+// the entry until old.staleUntil.
 func (a *Accounts) sharedLimits(ctx context.Context, id cluster.UserID, old *cachedLimits, now time.Time,
 	read func(context.Context) (limits.Defaults, error)) (limits.Defaults, error) {
 	if now.Before(old.freshUntil) {
@@ -194,6 +199,8 @@ func (a *Accounts) sharedLimits(ctx context.Context, id cluster.UserID, old *cac
 		defer cancel()
 		next := cachedLimits{freshUntil: now.Add(MaxTTL), staleUntil: now.Add(MaxTTL + MaxStale)}
 		next.Defaults, next.err = read(ctx)
+		// After a failure, keep the old limits while they may be used. Otherwise cache the error
+		// for a short time.
 		if next.err != nil {
 			next.staleUntil = old.staleUntil
 			if now.Before(old.staleUntil) {

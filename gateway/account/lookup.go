@@ -33,6 +33,7 @@ func (a *Accounts) Lookup(ctx context.Context, accessKey string) (s3.Credential,
 		}
 		c, err = a.fetchShared(ctx, &a.cache, accessKey, a.fetch)
 	}
+	// A user of single sign-on is refused while a change of their rights is not stored (see Bar).
 	if a.bars.has(&c) {
 		return s3.Credential{}, errBarred
 	}
@@ -56,6 +57,7 @@ func (a *Accounts) Identity(ctx context.Context, id cluster.UserID) (s3.Credenti
 			return a.credentialOf(ctx, u)
 		})
 	}
+	// A user of single sign-on is refused while a change of their rights is not stored (see Bar).
 	if a.bars.has(&c) {
 		return s3.Credential{}, errBarred
 	}
@@ -80,6 +82,7 @@ func wantsFresh(ctx context.Context) bool {
 	return ctx.Value(withoutStaleKey{}) != nil && hold.Of(ctx) != nil
 }
 
+// isTooOld reports whether a credential is stale, and the request must not use a stale one.
 func isTooOld(ctx context.Context, c *s3.Credential) bool { return c.Stale && wantsFresh(ctx) }
 
 // fetchResult is the result of reading a credential from the name server.
@@ -100,6 +103,9 @@ type fetcher func(ctx context.Context, key string) (fetchResult, error)
 func (a *Accounts) fetchShared(ctx context.Context, cache *lookupCache, accessKey string, fetch fetcher) (
 	s3.Credential, error) {
 	key := strings.Clone(accessKey)
+
+	// The name of the shared read includes the cache's count of changes. So a caller does not join
+	// a read that began before this process changed a user.
 	change := cache.lastChange()
 	done := cache.flight.DoChan(key+"/"+strconv.FormatUint(change, 36), func() (any, error) {
 		ctx, cancel := sharedContext(ctx, lookupTimeout)
@@ -107,7 +113,8 @@ func (a *Accounts) fetchShared(ctx context.Context, cache *lookupCache, accessKe
 		return a.lookup(ctx, cache, key, change, fetch)
 	})
 
-	// The channel slow stays nil, and never fires, if this request only waits for the shared read.
+	// The channel slow fires when this request should stop waiting and make a read of its own. It
+	// stays nil, and never fires, if the request only waits for the shared read.
 	var slow <-chan time.Time
 	_, hasStale := cache.stale(key, a.now())
 	canUseStale := hasStale && !wantsFresh(ctx)
@@ -124,6 +131,9 @@ func (a *Accounts) fetchShared(ctx context.Context, cache *lookupCache, accessKe
 	case <-ctx.Done():
 		return s3.Credential{}, fault.Wrap(fault.Unavailable, ctx.Err(), "account: look up access key")
 	}
+
+	// The shared read was slow, failed, or gave a stale result. Read with the request's own
+	// context.
 	return a.lookup(ctx, cache, key, change, fetch)
 }
 
@@ -146,8 +156,8 @@ func isWorthWaiting(ctx context.Context, err error) bool {
 }
 
 // lookup fetches the credential of a key, and caches the result. While the name server is
-// unreachable, it returns the last credential instead, marked as stale. change comes from
-// cache.lastChange.
+// unreachable, it returns the last credential instead, marked as stale. change is what
+// cache.lastChange returned before this call.
 func (a *Accounts) lookup(ctx context.Context, cache *lookupCache, key string, change uint64, fetch fetcher) (
 	s3.Credential, error) {
 	// Take the time before the read, because the record may change as soon as it has been read.
@@ -162,8 +172,12 @@ func (a *Accounts) lookup(ctx context.Context, cache *lookupCache, key string, c
 	f, err := fetch(ctx, key)
 	next := cached{credential: f.credential, err: err, freshUntil: now.Add(MaxTTL),
 		staleUntil: now.Add(MaxTTL + MaxStale)}
+
+	// Decide what to cache, and for how long.
 	switch {
 	case err == nil:
+		// The credential is only as fresh as its oldest part, and is not used after its key
+		// expires.
 		if f.read.Before(now) {
 			next.freshUntil = f.read.Add(MaxTTL)
 		}
@@ -171,7 +185,7 @@ func (a *Accounts) lookup(ctx context.Context, cache *lookupCache, key string, c
 			next.staleUntil = f.expires
 		}
 	case errors.Is(err, s3.ErrInvalidAccessKeyID): // a refusal is cached too
-	case canUseStale && isUnreachable(err):
+	case canUseStale && isUnreachable(err): // fall back on the last credential
 		next.credential = old.credential
 		next.err = nil
 		next.staleUntil = old.staleUntil
@@ -200,6 +214,8 @@ func (a *Accounts) fetch(ctx context.Context, key string) (f fetchResult, err er
 	if err != nil {
 		return f, err
 	}
+
+	// userWithKey has checked that the user has the key, so k is not nil.
 	keySet, k := u.key(key)
 	switch {
 	case k.locked:
@@ -275,7 +291,7 @@ func (a *Accounts) credentialOf(ctx context.Context, u *userRecord) (fetchResult
 			return f, err
 		}
 	}
-	a.noteLimits(root, now)
+	a.noteLimits(root, now) // cache the account's limits, since its record is at hand
 	switch {
 	case root.Disabled:
 		refused := u.refuse("The account " + root.Email + " is disabled.")
@@ -288,7 +304,7 @@ func (a *Accounts) credentialOf(ctx context.Context, u *userRecord) (fetchResult
 	}
 	f.credential = s3.Credential{UserID: uint64(root.ID), Email: root.Email, System: u.System}
 	if len(u.Roles) > 0 {
-		f.credential.System = false
+		f.credential.System = false // the roles limit even a system account
 		f.credential.AdminRoles = adminpolicy.LayerOf(u.Roles)
 	}
 
@@ -312,6 +328,8 @@ func (a *Accounts) credentialOf(ctx context.Context, u *userRecord) (fetchResult
 		}
 		f.credential.Identity = f.credential.Identity.With(layer)
 	}
+
+	// An IAM user or role with details also has the policies that the customer has given.
 	if u.Details != nil {
 		err := a.addCustomerRights(ctx, &f, u.entity())
 		f.credential.Profile.Link = u.Details.Link
@@ -332,7 +350,8 @@ type lookupCache struct {
 	mu      sync.RWMutex
 	valid   map[string]cached
 	invalid map[string]cached
-	changes uint64 // counts the calls of forget, so that put can drop what was read before one
+	// changes counts the calls of forget. put uses it to refuse what was read before such a call.
+	changes uint64
 	swept   sweeper
 }
 
@@ -340,12 +359,14 @@ type cached struct {
 	credential s3.Credential
 	err        error     // nil, or matches s3.ErrInvalidAccessKeyID
 	freshUntil time.Time // after this time, the credential is read again
-	staleUntil time.Time // after this time, it is not used even if the name server is unreachable
+	staleUntil time.Time // after this time, the credential is not used even as a stale one
 }
 
 // maxCached is the largest number of entries in one table of a cache.
 const maxCached = 32768
 
+// get returns the cached result of a lookup: a credential, or the error that refuses the key. The
+// boolean says whether the cache has a fresh result.
 func (c *lookupCache) get(key string, now time.Time) (s3.Credential, bool, error) {
 	c.mu.RLock()
 	e, ok := c.valid[key]
@@ -376,8 +397,8 @@ func (c *lookupCache) lastChange() uint64 {
 	return c.changes
 }
 
-// put caches the result of a read. It drops the result if forget was called since lastChange
-// returned change, because the result may then be outdated.
+// put caches the result of a read. change is what lastChange returned before the read. If forget
+// was called since then, the result may be outdated, and put does nothing.
 func (c *lookupCache) put(change uint64, key string, e cached) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -385,9 +406,12 @@ func (c *lookupCache) put(change uint64, key string, e cached) {
 		return
 	}
 	// Drop expired credentials even if the table is not full, because their policies may be large.
+	// The cache has no clock, so the time of the new entry's read stands in for the current time.
 	if now := e.freshUntil.Add(-MaxTTL); c.swept.isDue(now) {
 		maps.DeleteFunc(c.valid, func(_ string, old cached) bool { return old.staleUntil.Before(now) })
 	}
+
+	// Store the entry in the table for valid or for invalid keys, and remove it from the other one.
 	table := &c.valid
 	other := c.invalid
 	if e.err != nil {

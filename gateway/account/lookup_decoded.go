@@ -44,7 +44,8 @@ func (a *Accounts) sharedUserOf(ctx context.Context, r cluster.Record) (*userRec
 	if c.m == nil {
 		c.m = map[string]decodedUser{}
 	}
-	makeRoom(c.m, r.Name, maxDecoded, func(decodedUser) bool { return false })
+	neverOutdated := func(decodedUser) bool { return false }
+	makeRoom(c.m, r.Name, maxDecoded, neverOutdated)
 	c.m[r.Name] = decodedUser{string(r.Value), u}
 	return u, nil
 }

@@ -26,6 +26,7 @@ func (a *Accounts) ObjectKeyOf(ctx context.Context, id ObjectKeyID) ([]byte, err
 		if i := slices.IndexFunc(keys, func(k *clusterKey) bool { return k.id == id }); i >= 0 {
 			return keys[i].objects, nil
 		}
+		// The cluster key may be new. Reload the keys once, unless they were loaded a moment ago.
 		if reloaded || time.Since(loaded) < reloadEvery {
 			return nil, fault.New(fault.Corrupt, "account: the cluster key %x, which encrypts the object, is missing: "+
 				"restore control/cluster.key* from a copy", id)

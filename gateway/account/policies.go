@@ -43,13 +43,17 @@ func (a *Accounts) Policies(ctx context.Context, after string, limit int) (all [
 	return all, next, nil
 }
 
+// policiesIn returns the policies in the record of an operator group, a user, or another entity.
+// Other records have none.
 func policiesIn(r *cluster.Record) ([]StoredPolicy, error) {
 	_, rest, _ := strings.Cut(r.Name, ":")
 	switch {
 	case strings.HasPrefix(r.Name, groupPrefix):
 		g, err := decodeGroup(r)
-		// The group may have imported users, for whom its policy counts as a translation.
-		minio := isTranslation(g.Policy, true)
+		// Some users of the group may have been imported from MinIO, so judge the policy as it
+		// applies to them.
+		const imported = true
+		minio := isTranslation(g.Policy, imported)
 		return []StoredPolicy{{Kind: "group", Name: g.Name, Policy: g.Policy, MinIO: minio}}, err
 	case strings.HasPrefix(r.Name, userPrefix):
 		u, err := decodeUser(r.Name, r.Value)
@@ -62,13 +66,15 @@ func policiesIn(r *cluster.Record) ([]StoredPolicy, error) {
 		if err != nil {
 			return nil, err
 		}
-		return policiesOf(e, false), nil
+		const imported = false // only users are recognised as imported from MinIO
+		return policiesOf(e, imported), nil
 	}
 	return nil, nil
 }
 
-// isTranslation reports whether a policy counts as translated from MinIO, which its Id says. If
-// imported is set, it looks at the policy as it is corrected for an imported user.
+// isTranslation reports whether a policy counts as translated from MinIO, which the policy's field
+// Id says. If imported is set, it first corrects the policy, as for a user whom release 0.3.0 has
+// imported from MinIO.
 func isTranslation(doc []byte, imported bool) bool {
 	if imported {
 		doc = miniopolicy.CorrectImport(doc)
@@ -77,8 +83,9 @@ func isTranslation(doc []byte, imported bool) bool {
 }
 
 // policiesOf returns all policies of an entity, including those of its keys and all versions of a
-// managed policy.
+// managed policy. imported says that the entity is a user who was imported from MinIO.
 func policiesOf(e *entity.Entity, imported bool) (all []StoredPolicy) {
+	// add appends a policy unless it is empty. detail tells it from the entity's other policies.
 	add := func(kind, detail string, d entity.Document) {
 		if doc := []byte(d.Text); len(doc) > 0 {
 			all = append(all, StoredPolicy{Kind: kind, Account: e.Owner.String(), Policy: doc,

@@ -42,7 +42,7 @@ type Trust struct {
 // who has an account at an identity provider.
 func (t *Trust) Check() error {
 	texts := []string{t.Issuer, t.Audience}
-	selectsUsers := false // a claim is more than wildcards
+	selectsUsers := false // whether some claim has more than wildcards as its value
 	for name, value := range t.Claims {
 		texts = append(texts, name, value)
 		selectsUsers = selectsUsers || strings.Trim(value, "*?") != ""
@@ -51,6 +51,8 @@ func (t *Trust) Check() error {
 		}
 	}
 	tooLong := func(s string) bool { return len(s) > maxTrustText }
+
+	// A trust names either a user, or an identity provider.
 	if t.User != "" {
 		id, err := cluster.ParseID(t.User)
 		isUserID := err == nil && cluster.UserID(id).String() == t.User
@@ -244,14 +246,15 @@ func (a *Accounts) PutGroup(ctx context.Context, name string, expect cluster.Epo
 	return a.Group(ctx, name)
 }
 
-// DeleteGroup deletes a group without users. It returns fault.NotEmpty for others.
+// DeleteGroup deletes an operator group. It returns fault.NotEmpty if the group has users.
 func (a *Accounts) DeleteGroup(ctx context.Context, name string) error {
 	for range maxTries {
 		r, err := a.groupRecord(ctx, name)
 		if err != nil {
 			return err
 		}
-		users, _, err := a.indexedUsers(ctx, inGroup(name), 0, 1)
+		const fromStart, limit = 0, 1
+		users, _, err := a.indexedUsers(ctx, inGroup(name), fromStart, limit)
 		if err != nil {
 			return err
 		}
@@ -259,6 +262,7 @@ func (a *Accounts) DeleteGroup(ctx context.Context, name string) error {
 			return fault.New(fault.NotEmpty, "account: group %s has users, among them %s: remove them first", name,
 				users[0])
 		}
+		// A user who joins the group meanwhile raises its epoch, so that this deletion fails.
 		err = a.apply(ctx, []cluster.RecordChange{{Name: groupPrefix + name, Expect: r.Epoch}})
 		if !errors.Is(err, fault.Precondition) {
 			return err
@@ -267,8 +271,9 @@ func (a *Accounts) DeleteGroup(ctx context.Context, name string) error {
 	return errGaveUp("delete group " + name)
 }
 
-// storeGroups returns changes that rewrite, unchanged, the record of each group that a user joins.
-// That raises the group's epoch, so a concurrent DeleteGroup fails.
+// storeGroups returns changes that rewrite, unchanged, the record of each operator group that a
+// user joins. That raises the group's epoch, so a concurrent DeleteGroup fails. before and after
+// are the user's groups around the change.
 func (a *Accounts) storeGroups(ctx context.Context, before, after []string) (
 	changes []cluster.RecordChange, err error) {
 	for _, name := range after {
@@ -298,7 +303,8 @@ func (a *Accounts) Principals(ctx context.Context, account, after cluster.UserID
 
 // HasAdministrators reports whether a user in an account has the role of an administrator.
 func (a *Accounts) HasAdministrators(ctx context.Context, account cluster.UserID) (bool, error) {
-	ids, _, err := a.indexedUsers(ctx, administratorsIn(account), 0, 1)
+	const fromStart, limit = 0, 1
+	ids, _, err := a.indexedUsers(ctx, administratorsIn(account), fromStart, limit)
 	return len(ids) > 0, err
 }
 
@@ -348,8 +354,8 @@ type policyCache struct {
 	m  map[policyName]cachedPolicy
 }
 
-// policyName is the key of a policy in policyCache. The policy of one group can have two entries,
-// because it is corrected only for the group's imported users.
+// policyName is the key of a policy in policyCache. The policy of one operator group can have two
+// entries, because a corrected form of it applies to users who were imported from MinIO.
 type policyName struct {
 	record   string
 	imported bool // the policy is corrected with miniopolicy.CorrectImport
@@ -403,7 +409,8 @@ func (a *Accounts) layerOf(ctx context.Context, u *userRecord, now time.Time) (
 	l policy.Layer, read time.Time, err error) {
 	l = policy.Layer{Of: "user " + u.Email, Member: u.Account != 0}
 	read = now
-	// An account with administrator roles gets their policies, which allow nothing in S3 and IAM.
+	// A root user with administrator roles gets the policies of these roles, which allow nothing in
+	// S3 and IAM.
 	if len(u.Roles) > 0 && !l.Member {
 		l.Policies = adminpolicy.LayerOf(u.Roles).Policies
 	}
@@ -417,6 +424,8 @@ func (a *Accounts) layerOf(ctx context.Context, u *userRecord, now time.Time) (
 	for _, name := range u.Groups {
 		key := u.policyName(groupPrefix + name)
 		known := a.policies.get(key)
+		// Use a group's cached policy only for half of MaxTTL, so that the credential stays fresh
+		// for the other half.
 		if known.policy == nil || now.Sub(known.read) >= MaxTTL/2 {
 			g, err := a.Group(ctx, name)
 			if errors.Is(err, fault.NotFound) { // the user has left the group since the user's record was read
@@ -444,6 +453,7 @@ func (a *Accounts) forgetAll() {
 	a.policies.mu.Lock()
 	a.policies.m = nil
 	a.policies.mu.Unlock()
-	a.cache.forget(0)
-	a.users.forget(0)
+	const allUsers = 0
+	a.cache.forget(allUsers)
+	a.users.forget(allUsers)
 }

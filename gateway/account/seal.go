@@ -21,9 +21,9 @@ import (
 // KeyBytes is the length of a cluster key.
 const KeyBytes = 32
 
-// clusterKey encrypts secrets with AES-256-GCM. A sealed secret is a random nonce, the encrypted
-// secret and its tag. Random nonces are safe for 2^32 seals (NIST SP 800-38D, 8.3), and a cluster
-// makes some thousands.
+// clusterKey encrypts (seals) secrets with AES-256-GCM. A sealed secret is a random nonce, the
+// encrypted secret and its tag. Random nonces are safe for 2^32 encryptions (NIST SP 800-38D, 8.3),
+// and a cluster makes some thousands.
 //
 // The additional data of GCM are the name of the record and the access key. So a sealed secret
 // cannot be decrypted after it was copied to another user or access key.
@@ -35,6 +35,8 @@ type clusterKey struct {
 	logs    []byte // makes the fingerprints of access keys
 }
 
+// newClusterKey derives from the bytes of a cluster key its cipher, its id, and separate keys for
+// objects and for logs.
 func newClusterKey(key []byte) (*clusterKey, error) {
 	if len(key) != KeyBytes {
 		return nil, fault.New(fault.Invalid, "account: the cluster key has %d bytes, want %d", len(key), KeyBytes)
@@ -52,7 +54,8 @@ func newClusterKey(key []byte) (*clusterKey, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &clusterKey{aead, retiredPrefix + hex.EncodeToString(id[:8]), ObjectKeyID(id[:8]), objects, logs}, nil
+	retiredName := retiredPrefix + hex.EncodeToString(id[:8])
+	return &clusterKey{aead, retiredName, ObjectKeyID(id[:8]), objects, logs}, nil
 }
 
 func newGCM(key []byte) (cipher.AEAD, error) {
@@ -63,19 +66,22 @@ func newGCM(key []byte) (cipher.AEAD, error) {
 	return cipher.NewGCM(block)
 }
 
-// setSecret seals the secret of one of a user's keys. It notes that the batch which stores the user
-// must include sealingKey.guard().
+// setSecret encrypts a secret and stores it in k, one of the user's keys. It sets u.sealed, so that
+// the batch which stores the user fails if the cluster key has been retired meanwhile.
 func (u *userRecord) setSecret(k *keyRecord, secret string) {
 	k.SealedSecret = u.sealingKey.seal(secret, userName(u.ID), k.AccessKey)
 	u.sealed = true
 }
 
+// seal encrypts a secret, and binds it to the name of its record and to its access key. accessKey
+// is "" for a secret that belongs to no access key.
 func (k *clusterKey) seal(secret, name, accessKey string) []byte {
 	nonce := make([]byte, nonceBytes, nonceBytes+len(secret)+tagBytes)
 	rand.Read(nonce) // crypto/rand.Read never returns an error
 	return k.Seal(nonce, nonce, []byte(secret), []byte(name+accessKey))
 }
 
+// open decrypts a secret that seal has encrypted with the same cluster key, name and access key.
 func (k *clusterKey) open(sealed []byte, name, accessKey string) (secret string, ok bool) {
 	if len(sealed) < nonceBytes {
 		return "", false
@@ -84,9 +90,10 @@ func (k *clusterKey) open(sealed []byte, name, accessKey string) (secret string,
 	return string(b), err == nil
 }
 
-// guard returns a change that fails its batch if this cluster key was retired. Every batch that
-// stores a secret sealed with the key must include it. So even a very slow request cannot store a
-// secret under a key that has been replaced meanwhile.
+// guard returns a change that fails its batch if this cluster key was retired: it demands that the
+// record k.retired does not exist. Every batch that stores a secret encrypted with the key must
+// include it. So even a very slow request cannot store a secret under a key that has been replaced
+// meanwhile.
 func (k *clusterKey) guard() cluster.RecordChange { return cluster.RecordChange{Name: k.retired} }
 
 // sealer holds the cluster keys. It decrypts (opens) secrets with any of them, and encrypts (seals)
@@ -140,21 +147,22 @@ func (s *sealer) refresh(ctx context.Context) error {
 	}
 }
 
+// current returns the cluster keys, the oldest first, and when they were loaded.
 func (s *sealer) current() (keys []*clusterKey, loaded time.Time) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	return s.keys, s.loaded
 }
 
-// newest returns the key that seals new secrets. If a batch with that key's guard fails, call
-// refresh before retrying.
+// newest returns the cluster key that encrypts new secrets. If a batch that includes the key's
+// guard method fails, the key may have been retired, so call refresh before retrying.
 func (s *sealer) newest() *clusterKey {
 	keys, _ := s.current()
 	return keys[len(keys)-1]
 }
 
-// open decrypts a sealed secret. It returns fault.Corrupt when the secret was changed, or was
-// sealed under an unknown cluster key or for another access key.
+// open decrypts a secret with whichever cluster key fits. It returns fault.Corrupt when the secret
+// was changed, or was encrypted with an unknown cluster key or for another access key.
 func (s *sealer) open(sealed []byte, name, accessKey string) (string, error) {
 	for reloaded := false; ; reloaded = true {
 		keys, loaded := s.current()
@@ -163,6 +171,8 @@ func (s *sealer) open(sealed []byte, name, accessKey string) (string, error) {
 				return secret, nil
 			}
 		}
+
+		// The cluster key may be new. Reload the keys once, unless they were loaded a moment ago.
 		if reloaded || time.Since(loaded) < reloadEvery {
 			return "", fault.New(fault.Corrupt, "account: cannot decrypt a secret in record %s: it is damaged, or the "+
 				"cluster key was lost", name)

@@ -77,7 +77,7 @@ type NewSession struct {
 	Duration time.Duration
 	Web      s3.WebIdentity // the web identity that asks for the session; zero if an access key asks
 	Name     string         // the session name, if User is a role
-	SignedIn bool           // it is a session of the console, which [Accounts.SignOut] can end
+	SignedIn bool           // marks a session of the console, which [Accounts.SignOut] can end
 
 	// These fields are only for the session of a role.
 	Tags           []entity.Tag // replace the role's tags with the same keys
@@ -98,11 +98,13 @@ type session struct {
 	// SignedIn is when a session of the console began, in nanoseconds since 1970. It is 0 for other
 	// sessions.
 	SignedIn int64 `json:"signed_in,omitempty"`
-	// After is one more than the latest cutoff that existed when the token was made. A cutoff of
-	// After or later ends the session (session_end.go). It is 0 in tokens of 0.3.0.
+	// After is one nanosecond later than the latest cutoff that existed when the token was made. A
+	// cutoff at this time or later ends the session (session_end.go). Tokens of release 0.3.0 have
+	// 0 here.
 	After int64 `json:"after,omitempty"`
-	// ParentCreated distinguishes the parent from a key that was created again later with the same
-	// secret. It is in milliseconds since 1970, and 0 in tokens of 0.3.0.
+	// ParentCreated is when the access key that asked for the session was made, in milliseconds
+	// since 1970. It distinguishes that key from one that was created again later with the same
+	// secret. Tokens of release 0.3.0 have 0 here.
 	ParentCreated int64 `json:"parent_created,omitempty"`
 	// These fields need a token of version 2.
 	Tags           map[string]string `json:"tags,omitempty"` // by key in lower case
@@ -157,18 +159,19 @@ type sessionCache struct {
 	known  map[string]*session
 }
 
-// errRestricted refuses a session of another user to a key whose key set has a policy. That session
-// would escape the policy.
+// errRestricted is the error for an access key whose key set has a policy, and which asks for a
+// temporary key of another user. That temporary key would escape the policy.
 var errRestricted = s3.ErrAccessDenied.With("The access key has a policy of its own, so it cannot assume other roles.")
 
-// CreateSession makes a temporary key. It returns the errors of Lookup for the parent and the
-// user, and fault.TooLarge if tags and policy do not fit into a token.
+// CreateSession makes a temporary key. It returns the errors of Lookup if the access key n.Parent
+// or the user n.User is refused, and fault.TooLarge if tags and policy do not fit into a token.
 func (a *Accounts) CreateSession(ctx context.Context, n NewSession) (Temporary, error) {
 	s, err := a.newSession(ctx, &n)
 	if err != nil {
 		return Temporary{}, err
 	}
-	// Bypass the cache: the keys may just have been replaced in order to end all sessions.
+	// Get the keys that encrypt tokens. Bypass the cache, because they may just have been replaced
+	// in order to end all sessions.
 	keys, err := a.fetchTokenKeys(ctx)
 	if err == nil && len(keys) == 0 {
 		// This is the first session, so there is no key for tokens yet.
@@ -184,6 +187,8 @@ func (a *Accounts) CreateSession(ctx context.Context, n NewSession) (Temporary, 
 		return Temporary{}, fault.New(fault.Unavailable,
 			"account: the keys of session tokens are being replaced: try again")
 	}
+
+	// The token consists of its version, a salt, and the session, encrypted with the newest key.
 	t := Temporary{AccessKey: TemporaryPrefix + randomText(temporaryBytes, suffixAlphabet), Secret: s.Secret,
 		Expires: time.Unix(s.Expires, 0).UTC()}
 	b, err := json.Marshal(s)
@@ -227,6 +232,8 @@ func (a *Accounts) newSession(ctx context.Context, n *NewSession) (*session, err
 		s.Proof = proofOf(c.Secret)
 		s.ParentCreated = c.Issued.UnixMilli()
 	}
+
+	// Only a cutoff that is later than all existing ones will end this session.
 	cutoff, err := a.latestCutoff(ctx, s)
 	s.After = cutoff + 1
 	return s, err
@@ -251,14 +258,14 @@ func (s *session) describe(role s3.Profile) *s3.Profile {
 	return &role
 }
 
-// issued returns when the token was made. For a token of 0.2.0, which does not say, it returns the
-// earliest possible time.
+// issued returns when the token was made. A token of release 0.2.0 does not record that, so for it
+// the result is the earliest possible time.
 func (s *session) issued() time.Time {
 	return time.Unix(cmp.Or(s.Issued, s.Expires-int64(MaxSession/time.Second)), 0)
 }
 
-// proofOf returns the hash of a parent's secret that its tokens contain. If somebody creates the
-// same access key again with another secret, the tokens of the old key stay invalid.
+// proofOf hashes the secret of an access key that asks for a temporary key. The token contains this
+// hash, so it stays invalid if somebody creates the same access key again with another secret.
 func proofOf(secret string) []byte {
 	sum := sha256.Sum256([]byte("ostor session " + secret))
 	return sum[:8]
@@ -281,8 +288,8 @@ func tokenCipher(key, salt []byte, version byte) (cipher.AEAD, error) {
 
 // Session returns the credential of a temporary key. It returns s3.ErrInvalidToken for a token that
 // does not belong to the access key, and s3.ErrExpiredToken for an expired one. It returns the
-// errors of Lookup if the parent or the user is refused, or has been at any time since the token
-// was made.
+// errors of Lookup if the session's user or the access key that asked for it is refused, or has
+// been at any time since the token was made.
 func (a *Accounts) Session(ctx context.Context, accessKey, token string) (c s3.Credential, err error) {
 	s, err := a.openToken(ctx, accessKey, token)
 	if err != nil {
@@ -292,6 +299,8 @@ func (a *Accounts) Session(ctx context.Context, accessKey, token string) (c s3.C
 		return c, &KeyError{Err: s3.ErrExpiredToken, User: s.User, Parent: s.Parent,
 			Reason: "The temporary key expired at " + s3.ErrorTime(time.Unix(s.Expires, 0)) + "."}
 	}
+
+	// Start from the credential of the session's user, and turn it into that of a temporary key.
 	c, err = a.walk(ctx, s, func(who *s3.Credential) error { return a.checkCutoff(ctx, s, who) })
 	if err != nil {
 		return s3.Credential{}, s.ended(err)
@@ -303,6 +312,9 @@ func (a *Accounts) Session(ctx context.Context, accessKey, token string) (c s3.C
 	c.System = false
 	c.Issued = s.issued()
 	c.Web = s.Web
+
+	// Only a session of the console keeps administrator roles. It also ends when its user signs
+	// out.
 	if s.SignedIn == 0 {
 		c.AdminRoles = nil
 	} else {
@@ -315,6 +327,8 @@ func (a *Accounts) Session(ctx context.Context, accessKey, token string) (c s3.C
 	if c.Profile != nil && c.Profile.Role {
 		c.Profile = s.describe(*c.Profile)
 	}
+
+	// If the token has a policy, that policy must allow each request too.
 	if s.parsed != nil {
 		name := "the temporary key"
 		c.Identity = c.Identity.With(policy.Layer{Of: name, Kind: policy.SessionPolicy,
@@ -323,9 +337,9 @@ func (a *Accounts) Session(ctx context.Context, accessKey, token string) (c s3.C
 	return c, nil
 }
 
-// walk calls visit for each credential that a session depends on: first that of the parent, and
-// then that of the session's user, unless this user owns the parent. It returns the last
-// credential, or the first error.
+// walk calls visit for each credential that a session depends on. The first is that of the parent,
+// the access key that asked for the session. The second is that of the session's user, unless this
+// user owns the parent. It returns the last credential, or the first error.
 func (a *Accounts) walk(ctx context.Context, s *session, visit func(*s3.Credential) error) (
 	c s3.Credential, err error) {
 	if s.Parent != "" {
@@ -343,6 +357,9 @@ func (a *Accounts) walk(ctx context.Context, s *session, visit func(*s3.Credenti
 			return c, errRestricted
 		}
 	}
+
+	// The session has the rights of another user, but inherits the restrictions of its parent. If a
+	// web identity has asked for it, parent is the zero value.
 	parent := c
 	c, err = a.Identity(ctx, s.User)
 	if err != nil {
@@ -355,17 +372,17 @@ func (a *Accounts) walk(ctx context.Context, s *session, visit func(*s3.Credenti
 	return c, err
 }
 
-// wasMadeBy reports whether parent is the very key that asked for the session, and not a later key
-// with the same name (rule 2 above).
+// wasMadeBy reports whether parent is the very access key that asked for the session, and not a
+// later key with the same name.
 func (s *session) wasMadeBy(parent *s3.Credential) bool {
 	if !bytes.Equal(s.Proof, proofOf(parent.Secret)) {
 		return false
 	}
+	// Tokens of release 0.3.0 do not say when their parent was made.
 	return s.ParentCreated == 0 || s.ParentCreated == parent.Issued.UnixMilli()
 }
 
-// BLANK
-// openToken decrypts a token.
+// openToken returns the session in a token, from the cache or by decrypting the token.
 func (a *Accounts) openToken(ctx context.Context, accessKey, token string) (*session, error) {
 	keys, err := a.knownTokenKeys(ctx)
 	if err != nil {
@@ -380,6 +397,7 @@ func (a *Accounts) openToken(ctx context.Context, accessKey, token string) (*ses
 		return s, nil
 	}
 
+	// A token consists of a version byte, a salt, and the encrypted session.
 	b, err := base64.URLEncoding.DecodeString(token)
 	if err != nil || len(b) < 1+saltBytes+tagBytes {
 		return nil, s3.ErrInvalidToken
@@ -400,6 +418,8 @@ func (a *Accounts) openToken(ctx context.Context, accessKey, token string) (*ses
 			return nil, s3.ErrInvalidToken
 		}
 	}
+
+	// Cache the session for the next requests.
 	s.token = strings.Clone(token)
 	now := a.now().Unix()
 	a.sessions.mu.Lock()
@@ -414,13 +434,15 @@ func (a *Accounts) openToken(ctx context.Context, accessKey, token string) (*ses
 
 // openSession tries to decrypt a token with each of the keys. It returns nil if no key fits, or if
 // the content is invalid.
-func openSession(keys [][]byte, b []byte, accessKey string) *session {
+func openSession(keys [][]byte, token []byte, accessKey string) *session {
 	for _, key := range keys {
-		aead, err := tokenCipher(key, b[1:1+saltBytes], b[0])
+		version, salt := token[0], token[1:1+saltBytes]
+		aead, err := tokenCipher(key, salt, version)
 		if err != nil {
 			return nil
 		}
-		text, err := aead.Open(nil, make([]byte, nonceBytes), b[1+saltBytes:], []byte(accessKey))
+		zeroNonce, encrypted := make([]byte, nonceBytes), token[1+saltBytes:]
+		text, err := aead.Open(nil, zeroNonce, encrypted, []byte(accessKey))
 		if err != nil {
 			continue
 		}
@@ -452,6 +474,8 @@ func (a *Accounts) knownTokenKeys(ctx context.Context) ([][]byte, error) {
 	if isFresh || (isUsable && hasJustFailed) {
 		return keys, nil
 	}
+
+	// Concurrent requests share one read.
 	v, err, _ := a.sessions.flight.Do("", func() (any, error) {
 		ctx, cancel := sharedContext(ctx, staleTimeout)
 		defer cancel()
@@ -464,7 +488,7 @@ func (a *Accounts) knownTokenKeys(ctx context.Context) ([][]byte, error) {
 		return keys, nil
 	}
 	if isWorthWaiting(ctx, err) {
-		return a.fetchTokenKeys(ctx)
+		return a.fetchTokenKeys(ctx) // this read belongs to the request, so the gateway holds it
 	}
 	keys, _ = v.([][]byte)
 	return keys, err
@@ -479,7 +503,8 @@ func (a *Accounts) fetchTokenKeys(ctx context.Context) (keys [][]byte, err error
 		return nil, err
 	}
 	for _, k := range stored.Keys {
-		key, err := a.sealer.open(k.Sealed, sessionsName, "")
+		const noAccessKey = ""
+		key, err := a.sealer.open(k.Sealed, sessionsName, noAccessKey)
 		if err != nil {
 			return nil, err
 		}
@@ -487,6 +512,7 @@ func (a *Accounts) fetchTokenKeys(ctx context.Context) (keys [][]byte, err error
 	}
 	a.sessions.mu.Lock()
 	defer a.sessions.mu.Unlock()
+	// A slow read must not replace the result of one that began later.
 	if !now.Before(a.sessions.read) {
 		a.sessions.keys = keys
 		a.sessions.read = now
@@ -507,8 +533,8 @@ func (a *Accounts) readTokenKeys(ctx context.Context) (k tokenKeys, epoch cluste
 	if err := control.Decode(r.Value, sessionsKind, &k); err != nil {
 		return k, r.Epoch, fmt.Errorf("account: the keys of session tokens: %w", err)
 	}
-	// A key encrypts tokens until its successor is made, so its last token expires MaxSession
-	// later.
+	// The keys are stored newest first. A key encrypts tokens until its successor is made, so its
+	// last token expires MaxSession after that.
 	for i := 1; i < len(k.Keys); i++ {
 		if a.now().Sub(k.Keys[i-1].Made) > MaxSession {
 			k.Keys = k.Keys[:i]
@@ -517,9 +543,9 @@ func (a *Accounts) readTokenKeys(ctx context.Context) (k tokenKeys, epoch cluste
 	return k, r.Epoch, nil
 }
 
-// changeTokenKeys reads the record of token keys, and passes it to change with the newest cluster
-// key. If change returns true, it adds a new token key, seals all keys with that cluster key, and
-// stores the record. Otherwise it stores nothing.
+// changeTokenKeys reads the record of the keys that encrypt tokens, and passes it to change with
+// the newest cluster key. If change returns true, it adds a new token key, encrypts all token keys
+// with that cluster key, and stores the record. Otherwise it stores nothing.
 func (a *Accounts) changeTokenKeys(ctx context.Context, change func(k *tokenKeys, sealer *clusterKey) bool) error {
 	for range maxTries {
 		sealer := a.sealer.newest()
@@ -530,16 +556,20 @@ func (a *Accounts) changeTokenKeys(ctx context.Context, change func(k *tokenKeys
 		if !change(&k, sealer) {
 			return nil
 		}
+
+		const noAccessKey = ""
 		for i := range k.Keys {
-			key, err := a.sealer.open(k.Keys[i].Sealed, sessionsName, "")
+			key, err := a.sealer.open(k.Keys[i].Sealed, sessionsName, noAccessKey)
 			if err != nil {
 				return err
 			}
-			k.Keys[i].Sealed = sealer.seal(key, sessionsName, "")
+			k.Keys[i].Sealed = sealer.seal(key, sessionsName, noAccessKey)
 		}
 		key := make([]byte, KeyBytes)
 		rand.Read(key) // crypto/rand.Read never returns an error
-		k.Keys = append([]tokenKey{{a.recordTime(), sealer.seal(string(key), sessionsName, "")}}, k.Keys...)
+		k.Keys = append([]tokenKey{{a.recordTime(), sealer.seal(string(key), sessionsName, noAccessKey)}}, k.Keys...)
+
+		// sealer.guard() makes the batch fail if the cluster key has been retired meanwhile.
 		err = a.apply(ctx, []cluster.RecordChange{sealer.guard(),
 			{Name: sessionsName, Value: control.Append(nil, sessionsKind, k), Expect: epoch}})
 		if !errors.Is(err, fault.Precondition) {
@@ -559,8 +589,10 @@ func (a *Accounts) dropLostTokenKeys(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	const noAccessKey = ""
 	for i := range k.Keys {
-		if _, err := a.sealer.open(k.Keys[i].Sealed, sessionsName, ""); errors.Is(err, fault.Corrupt) {
+		if _, err := a.sealer.open(k.Keys[i].Sealed, sessionsName, noAccessKey); errors.Is(err, fault.Corrupt) {
+			// A change without a value deletes the record.
 			return a.apply(ctx, []cluster.RecordChange{{Name: sessionsName, Expect: epoch}})
 		}
 	}
@@ -592,7 +624,8 @@ func (a *Accounts) AdoptNewestKey(ctx context.Context, endSessions bool, progres
 		}
 	}
 
-	// Replace the key for tokens, unless the sessions stay and an earlier call has done it.
+	// Make a new key for tokens. If endSessions is set, it replaces all older ones. Otherwise it is
+	// needed only if the newest token key is still encrypted with an older cluster key.
 	if err := a.changeTokenKeys(ctx, func(k *tokenKeys, sealer *clusterKey) bool {
 		if endSessions {
 			k.Keys = nil

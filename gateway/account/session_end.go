@@ -23,8 +23,8 @@ import (
 //     Why when enabling: until then the tokens are refused anyway. And a gateway that has not yet
 //     seen that the user is disabled still makes tokens, which an earlier cutoff would miss.
 //
-//     Why for a secret: a token has a hash of its parent's secret, and that secret may be set
-//     again.
+//     Why for a secret: a token has a hash of the secret of the access key that asked for it, and
+//     would work again if that secret were set again.
 //
 //  2. A token records the latest cutoff that existed when it was made, and any later cutoff ends it
 //     for good.
@@ -44,14 +44,14 @@ func keyCutoffName(user cluster.UserID, accessKey string) string {
 }
 
 // newCutoff returns the change that stores the current time as a cutoff in the named record. It
-// belongs in the batch that enables a user or an access key (rule 1 above).
+// belongs in the batch that enables a user or an access key.
 func (a *Accounts) newCutoff(name string) cluster.RecordChange {
 	return cluster.RecordChange{Name: name, Expect: cluster.AnyEpoch,
 		Value: control.Append(nil, signOutsKind, signOuts{Enabled: a.now().UnixNano()})}
 }
 
-// keyStates maps each access key of a user to its sealed secret, or to nil if the key is disabled
-// or has expired.
+// keyStates maps each access key of a user to its encrypted secret, or to nil if the key is
+// disabled or has expired.
 type keyStates map[string][]byte
 
 func (u *userRecord) keyStates(now time.Time) keyStates {
@@ -64,7 +64,7 @@ func (u *userRecord) keyStates(now time.Time) keyStates {
 			}
 		}
 	}
-	add(u.Keys, false)
+	add(u.Keys, false) // the user's own keys are in no key set that could be disabled
 	for i := range u.KeySets {
 		add(u.KeySets[i].Keys, u.KeySets[i].Disabled)
 	}
@@ -85,6 +85,7 @@ func (a *Accounts) keyChanges(ctx context.Context, u *userRecord, before, after 
 	changes []cluster.RecordChange, _ error) {
 	removed := false
 	for key, old := range before {
+		// old and sealed are the encrypted secrets, or nil while the key is disabled or expired.
 		switch sealed, kept := after[key]; {
 		case !kept:
 			removed = true
@@ -97,8 +98,8 @@ func (a *Accounts) keyChanges(ctx context.Context, u *userRecord, before, after 
 	if !removed {
 		return changes, nil
 	}
-	// List the stored cutoffs, and remove only those. Few keys have one, and a batch has no room
-	// for a blind removal for every deleted key.
+	// Remove the cutoffs of the deleted keys. Few keys have one, and a batch has no room for a
+	// removal for every deleted key, so list the stored cutoffs first.
 	var kept []string
 	for key := range after {
 		kept = append(kept, keyCutoffName(u.ID, key))
@@ -114,8 +115,8 @@ func (a *Accounts) keyChanges(ctx context.Context, u *userRecord, before, after 
 	return changes, err
 }
 
-// sameSecret reports whether two sealed secrets decrypt to the same text. Comparing the bytes is
-// not enough, because they differ each time a secret is sealed. Replacing the cluster key would
+// sameSecret reports whether two encrypted secrets decrypt to the same text. Comparing the bytes is
+// not enough, because they differ each time a secret is encrypted. Replacing the cluster key would
 // then look like a change of every secret, and end all temporary keys.
 func (a *Accounts) sameSecret(u *userRecord, accessKey string, sealed, other []byte) bool {
 	if bytes.Equal(sealed, other) {
@@ -126,10 +127,13 @@ func (a *Accounts) sameSecret(u *userRecord, accessKey string, sealed, other []b
 	return firstErr == nil && secondErr == nil && first == second
 }
 
-// readCutoff returns the latest cutoff of a user, their root user and their permanent key, in
-// nanoseconds since 1970. It is 0 if there is none.
+// readCutoff returns the latest cutoff that applies to a credential: that of its root user, of its
+// IAM user or role, or of its permanent access key. The result is in nanoseconds since 1970, and 0
+// if there is no cutoff.
 func (a *Accounts) readCutoff(ctx context.Context, who *s3.Credential) (latest int64, _ error) {
 	user := senderOf(who)
+	// A user's cutoff is the field Enabled in the record of their sign-outs. The cutoff of an
+	// access key has a record of the same form.
 	names := []string{signOutsName(cluster.UserID(who.UserID))}
 	if who.Member != 0 {
 		names = append(names, signOutsName(user))
@@ -147,9 +151,9 @@ func (a *Accounts) readCutoff(ctx context.Context, who *s3.Credential) (latest i
 	return latest, nil
 }
 
-// checkCutoff returns s3.ErrInvalidAccessKeyID if a cutoff of the credential who has ended the
-// session. Cutoffs are cached like the results of Lookup. If it has to use a stale cutoff, it marks
-// who as stale.
+// checkCutoff returns s3.ErrInvalidAccessKeyID if the session has been ended by a cutoff that
+// applies to the given credential. Cutoffs are cached like the results of Lookup. If it has to use
+// a stale cutoff, it marks the credential as stale.
 func (a *Accounts) checkCutoff(ctx context.Context, s *session, who *s3.Credential) error {
 	key := senderOf(who).String() + " " + who.AccessKey
 	known, ok, err := a.users.get(key, a.now())
@@ -173,8 +177,9 @@ func (a *Accounts) checkCutoff(ctx context.Context, s *session, who *s3.Credenti
 	return nil
 }
 
-// endedBy reports whether a cutoff is later than the session. A token of 0.3.0 knows only the
-// second in which it was made, so every cutoff within that second ends it too.
+// endedBy reports whether a cutoff, in nanoseconds since 1970, ends the session. A token of release
+// 0.3.0 has no field After and knows only the second in which it was made, so every cutoff from the
+// start of that second on ends it.
 func (s *session) endedBy(cutoff int64) bool {
 	return cutoff >= cmp.Or(s.After, s.issued().UnixNano())
 }

@@ -11,9 +11,9 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// team is a fixture with two accounts. The account root has iamUser, who has the application key
-// chosen. The account host has role. Changes go through admin, a gateway whose clock is a minute
-// behind.
+// team is a fixture with two accounts, whose ids are root and host. The first has an IAM user,
+// whose application key is the variable chosen. The second has a role. Changes go through admin, a
+// gateway whose clock is a minute behind.
 type team struct {
 	*testing.T
 	fake                      fakeTopology
@@ -36,6 +36,7 @@ func newTeam(t *testing.T) *team {
 	return w
 }
 
+// add makes an entity in the account root, and returns its id.
 func (w *team) add(root entity.ID, k entity.Kind, name string) entity.ID {
 	tx, err := w.admin.Begin(w.Context(), root)
 	must.Succeed(w, err)
@@ -54,6 +55,7 @@ func (w *team) edit(change func(*Tx, *entity.Entity) error) error {
 	return tx.Commit(w.Context())
 }
 
+// editKey changes the IAM user's application key as a customer does.
 func (w *team) editKey(change func(*entity.Key)) error {
 	return w.edit(func(tx *Tx, e *entity.Entity) error {
 		k, _ := e.Key(chosen.AccessKey)
@@ -72,6 +74,7 @@ func (w *team) works(key Temporary) bool {
 	return err == nil
 }
 
+// pick returns a if first is true, and otherwise b.
 func pick[T any](first bool, a, b T) T {
 	if first {
 		return a
@@ -91,7 +94,7 @@ func TestEndedKeysStayEnded(t *testing.T) {
 		web              // a web identity's session of the role
 	)
 	for name, c := range map[string]struct {
-		ends   int
+		ends   int // the kinds of temporary keys that the toggle must end
 		toggle func(w *team, off bool) error
 	}{
 		"member": {own | role, func(w *team, off bool) error {
@@ -141,6 +144,7 @@ func TestEndedKeysStayEnded(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				w := newTeam(t)
+				// issue makes one temporary key of each kind.
 				issue := func() map[int]Temporary {
 					keys := map[int]Temporary{}
 					for kind, n := range map[int]NewSession{own: {User: w.iamUser, Parent: chosen.AccessKey},
@@ -163,6 +167,8 @@ func TestEndedKeysStayEnded(t *testing.T) {
 						}
 					}
 				}
+
+				// Temporary keys that are made afterwards must work.
 				for kind, key := range issue() {
 					if !w.works(key) {
 						t.Errorf("the new key %d is refused", kind)
@@ -178,6 +184,7 @@ func TestEndedKeysStayEnded(t *testing.T) {
 func TestCutoffsEndTokensOfReleases(t *testing.T) {
 	t.Parallel()
 	const second = int64(time.Second)
+	// Both tokens count as made in second 100. The second one says so only through its expiry.
 	for _, s := range []session{{Issued: 100}, {Expires: 100 + int64(MaxSession)/second}} {
 		for cutoff, want := range map[int64]bool{0: false, 100*second - 1: false, 100 * second: true} {
 			if s.endedBy(cutoff) != want {
@@ -187,6 +194,8 @@ func TestCutoffsEndTokensOfReleases(t *testing.T) {
 	}
 }
 
+// TestConsoleSessionEndsWithItsKey checks that a session of the console stays ended after the
+// access key with which it began was disabled and enabled again.
 func TestConsoleSessionEndsWithItsKey(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

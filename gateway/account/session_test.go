@@ -24,6 +24,7 @@ func (k *keyring) read() (keys [][]byte, err error) {
 	return keys, nil
 }
 
+// openWith is like open, but gets the cluster keys from the given function.
 func openWith(t *testing.T, f fakeTopology, keys func() ([][]byte, error)) *Accounts {
 	t.Helper()
 	a, err := New(Options{Topology: f, Keys: keys})
@@ -50,12 +51,15 @@ func TestAdoptNewestKey(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
+		// Add a second cluster key, and adopt it between the gateway's read of the user and its
+		// write.
 		files.n.Store(2)
 		admin := openWith(t, f, files.read)
-		// Replace the cluster key between the gateway's read of the user and its write.
+		const endSessions, keepSessions = true, false
 		f.users.set(func() {
 			f.users.before = func() {
-				if _, err := admin.AdoptNewestKey(t.Context(), false, func(int) {}); err != nil {
+				if _, err := admin.AdoptNewestKey(t.Context(), keepSessions, func(int) {}); err != nil {
 					t.Error(err)
 				}
 			}
@@ -65,6 +69,8 @@ func TestAdoptNewestKey(t *testing.T) {
 			t.Fatal(err)
 		}
 		v := create(t, gateway, "v@example.com")
+
+		// The second cluster key alone must decrypt all secrets.
 		newest := openWith(t, f, func() ([][]byte, error) {
 			all, err := files.read()
 			return all[1:], err
@@ -74,7 +80,7 @@ func TestAdoptNewestKey(t *testing.T) {
 				t.Errorf("with the new key alone: %v", err)
 			}
 		}
-		time.Sleep(2 * MaxTTL)
+		time.Sleep(2 * MaxTTL) // the gateway's cache expires
 		for _, key := range []string{u.Keys[0].AccessKey, made.AccessKey, v.Keys[0].AccessKey} {
 			if _, err := gateway.Lookup(t.Context(), key); err != nil {
 				t.Errorf("the gateway refuses %s: %v", key, err)
@@ -94,13 +100,13 @@ func TestAdoptNewestKey(t *testing.T) {
 		}
 		session(nil)
 		for range 3 { // repeating the call must not end the session either
-			if _, err := admin.AdoptNewestKey(t.Context(), false, func(int) {}); err != nil {
+			if _, err := admin.AdoptNewestKey(t.Context(), keepSessions, func(int) {}); err != nil {
 				t.Fatal(err)
 			}
 		}
 		time.Sleep(2 * MaxTTL)
 		session(nil)
-		if _, err := admin.AdoptNewestKey(t.Context(), true, func(int) {}); err != nil {
+		if _, err := admin.AdoptNewestKey(t.Context(), endSessions, func(int) {}); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(2 * MaxTTL)
@@ -123,10 +129,13 @@ func TestOldTokenKeyEnds(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		files.n.Store(2)
-		if _, err := a.AdoptNewestKey(t.Context(), false, func(int) {}); err != nil {
+		files.n.Store(2) // add a second cluster key
+		const endSessions = false
+		if _, err := a.AdoptNewestKey(t.Context(), endSessions, func(int) {}); err != nil {
 			t.Fatal(err)
 		}
+
+		// The token works until just before MaxSession has passed, and not after that.
 		for _, tc := range []struct {
 			after time.Duration
 			want  error
@@ -139,8 +148,9 @@ func TestOldTokenKeyEnds(t *testing.T) {
 	})
 }
 
-// TestSessionEnds checks that a temporary key ends with its parent, its parent's secret or its
-// expiry, but survives an outage of the name server.
+// TestSessionEnds checks that a temporary key ends when it expires, and when the access key that
+// asked for it is revoked or comes back with another secret. It must survive an outage of the name
+// server.
 func TestSessionEnds(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -174,6 +184,8 @@ func TestSessionEnds(t *testing.T) {
 		brought.Secret = "second-secret"
 		add(brought)
 		want("the parent has another secret", s3.ErrInvalidAccessKeyID)
+
+		// A new temporary key works on, from the cache, while the name server is down.
 		key, err = a.CreateSession(t.Context(), n)
 		if err != nil {
 			t.Fatal(err)

@@ -37,8 +37,9 @@ const maxSignOuts = 256
 
 func signOutsName(user cluster.UserID) string { return directory + "out-" + user.String() }
 
-// CheckSignIn returns s3.ErrInvalidAccessKeyID if the console session that who began at the given
-// time has been ended early. The result is cached like that of Lookup.
+// CheckSignIn returns s3.ErrInvalidAccessKeyID if a session of the console has been ended early.
+// The session is identified by its user's credential and the time at which it began. The result is
+// cached like that of Lookup.
 func (a *Accounts) CheckSignIn(ctx context.Context, who *s3.Credential, began time.Time) error {
 	user := senderOf(who)
 	at := began.UnixNano()
@@ -58,6 +59,7 @@ func (a *Accounts) CheckSignIn(ctx context.Context, who *s3.Credential, began ti
 		if err != nil {
 			return f, err
 		}
+		// The session has ended with all older ones, or by its own sign-out.
 		if at <= max(own.UpTo, cutoff) || slices.Contains(own.Ended, at) {
 			return f, s3.ErrInvalidAccessKeyID
 		}
@@ -66,14 +68,15 @@ func (a *Accounts) CheckSignIn(ctx context.Context, who *s3.Credential, began ti
 	return err
 }
 
-// SignOut ends the console session that who began at the given time. It takes effect at once in
-// this process, and on all gateways within [MaxTTL].
+// SignOut ends a session of the console, which is identified by its user's credential and the time
+// at which it began. It takes effect at once in this process, and on all gateways within [MaxTTL].
 func (a *Accounts) SignOut(ctx context.Context, who *s3.Credential, began time.Time) error {
 	return a.changeSignOuts(ctx, senderOf(who), func(s *signOuts) {
 		expired := a.now().Add(-MaxSession).UnixNano()
 		s.Ended = append(s.Ended, began.UnixNano())
 		slices.Sort(s.Ended)
-		// Fold the entries that are too many, or whose sessions have expired, into UpTo.
+		// Drop the oldest entries while the list is too long, or their sessions have expired.
+		// Raising UpTo keeps these sessions ended.
 		for len(s.Ended) > maxSignOuts || (len(s.Ended) > 0 && s.Ended[0] < expired) {
 			s.UpTo = max(s.UpTo, s.Ended[0])
 			s.Ended = s.Ended[1:]
@@ -86,6 +89,8 @@ func (a *Accounts) SignOutAll(ctx context.Context, user cluster.UserID) error {
 	return a.changeSignOuts(ctx, user, func(s *signOuts) { s.UpTo = max(s.UpTo, a.now().UnixNano()) })
 }
 
+// changeSignOuts applies change to the record of a user's sign-outs, and stores it. It retries if
+// the record has changed meanwhile.
 func (a *Accounts) changeSignOuts(ctx context.Context, user cluster.UserID, change func(*signOuts)) error {
 	defer a.users.forget(user)
 	for range maxTries {
@@ -103,6 +108,8 @@ func (a *Accounts) changeSignOuts(ctx context.Context, user cluster.UserID, chan
 	return errGaveUp("sign out")
 }
 
+// readSignOuts returns the named record of sign-outs and its epoch, or zero values if there is
+// none.
 func (a *Accounts) readSignOuts(ctx context.Context, name string) (s signOuts, _ cluster.Epoch, _ error) {
 	r, err := a.record(ctx, name)
 	if errors.Is(err, fault.NotFound) {

@@ -37,6 +37,8 @@ func TestSessionsEnd(t *testing.T) {
 			change(tx, e)
 			must(tx.Commit(ctx))
 		}
+		// signIn begins a session, and uses it on both gateways, so that both have it in their
+		// caches.
 		signIn := func() (Temporary, *s3.Credential) {
 			time.Sleep(time.Millisecond)
 			key, err := here.CreateSession(ctx, NewSession{User: iamUser, Duration: time.Hour, SignedIn: true})
@@ -76,6 +78,9 @@ func TestSessionsEnd(t *testing.T) {
 			other, _ := signIn()
 			key, who := signIn()
 			c.end(who)
+
+			// The first round of this loop checks at once, and the second one after MaxTTL.
+			// SignedIn is true only if the session still works.
 			for i, a := range []*Accounts{here, there} {
 				if _, err := a.Session(ctx, key.AccessKey, key.Token); !errors.Is(err, s3.ErrInvalidAccessKeyID) {
 					t.Errorf("%s, gateway %d: %v", c.name, i, err)
@@ -104,7 +109,8 @@ func TestSignOutUnderFaults(t *testing.T) {
 	a := open(t, f)
 	who := &s3.Credential{UserID: 1, Member: 2}
 	began := time.Now()
-	// signOutDuring signs out while other sign-outs make the given number of its tries fail.
+	// signOutDuring signs out, while other sign-outs make the given number of its tries fail. The
+	// other sessions are so old that they have expired.
 	signOutDuring := func(conflicts int) error {
 		var conflict func()
 		conflict = func() {
@@ -125,7 +131,7 @@ func TestSignOutUnderFaults(t *testing.T) {
 	if s, _, err := a.readSignOuts(ctx, signOutsName(2)); len(s.Ended) != 1 {
 		t.Errorf("the record keeps expired sessions: %v, %v", s, err)
 	}
-	clear(f.users.records[signOutsName(2)].Value)
+	clear(f.users.records[signOutsName(2)].Value) // damage the record
 	if open(t, f).CheckSignIn(ctx, who, began) == nil {
 		t.Error("a damaged record brings the session back")
 	}

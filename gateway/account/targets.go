@@ -17,7 +17,7 @@ type Target struct {
 	Name   string
 	URL    string
 	Secret string           // password or token; "" = none
-	Users  []cluster.UserID // whose buckets may send events to it; none = the buckets of all users
+	Users  []cluster.UserID // the accounts whose buckets may send events here; empty = all
 	Epoch  cluster.Epoch
 	Lost   error // why the secret cannot be decrypted; nil if it can
 }
@@ -59,6 +59,8 @@ func (a *Accounts) Targets(ctx context.Context) (targets []Target, err error) {
 	return targets, nil
 }
 
+// decodeTarget decodes the record of an event target. If the secret cannot be decrypted, it reports
+// that in t.Lost instead of failing.
 func (a *Accounts) decodeTarget(r *cluster.Record) (t Target, err error) {
 	var stored targetRecord
 	if err := control.Decode(r.Value, targetKind, &stored); err != nil {
@@ -69,7 +71,8 @@ func (a *Accounts) decodeTarget(r *cluster.Record) (t Target, err error) {
 	}
 	t = Target{Name: stored.Name, URL: stored.URL, Users: stored.Users, Epoch: r.Epoch}
 	if len(stored.SealedSecret) > 0 {
-		t.Secret, t.Lost = a.sealer.open(stored.SealedSecret, r.Name, "")
+		const noAccessKey = ""
+		t.Secret, t.Lost = a.sealer.open(stored.SealedSecret, r.Name, noAccessKey)
 	}
 	return t, nil
 }
@@ -110,8 +113,12 @@ func (a *Accounts) storeTarget(ctx context.Context, t Target, expect cluster.Epo
 		name := targetPrefix + t.Name
 		r := targetRecord{Name: t.Name, URL: t.URL, Users: t.Users}
 		if t.Secret != "" {
-			r.SealedSecret = sealer.seal(t.Secret, name, "")
+			const noAccessKey = ""
+			r.SealedSecret = sealer.seal(t.Secret, name, noAccessKey)
 		}
+
+		// sealer.guard() makes the batch fail if the cluster key has been retired. With AnyEpoch,
+		// that is the only possible conflict, and the only one that is retried.
 		err := a.apply(ctx, []cluster.RecordChange{sealer.guard(),
 			{Name: name, Value: control.Append(nil, targetKind, r), Expect: expect}})
 		if !errors.Is(err, fault.Precondition) || expect != cluster.AnyEpoch {
@@ -141,6 +148,8 @@ func (a *Accounts) resealTargets(ctx context.Context) error {
 		return err
 	}
 	for _, t := range targets {
+		// A damaged secret is skipped, like a missing one. Any other failure to decrypt is an
+		// error.
 		if t.Lost != nil && !errors.Is(t.Lost, fault.Corrupt) {
 			return t.Lost
 		}

@@ -8,6 +8,8 @@ import (
 	"ostor/internal/fault"
 )
 
+// TestTargets stores, replaces and deletes event targets, and checks their secrets under different
+// cluster keys.
 func TestTargets(t *testing.T) {
 	t.Parallel()
 	f := newFake()
@@ -27,9 +29,11 @@ func TestTargets(t *testing.T) {
 		t.Errorf("a name with a slash: %v", err)
 	}
 
+	// After a second cluster key is adopted, that key alone decrypts the secret.
 	files.n.Store(2)
 	admin := openWith(t, f, files.read)
-	if _, err := admin.AdoptNewestKey(t.Context(), false, func(int) {}); err != nil {
+	const endSessions = false
+	if _, err := admin.AdoptNewestKey(t.Context(), endSessions, func(int) {}); err != nil {
 		t.Fatal(err)
 	}
 	newest := openWith(t, f, func() ([][]byte, error) {

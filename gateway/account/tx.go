@@ -21,12 +21,14 @@ import (
 // The commits of an account are serialized, even across gateways (tx_commit.go). A Tx does not read
 // from a snapshot: it can see parts of a later commit, but then its own commit fails.
 type Tx struct {
-	a       *Accounts
-	root    *staged
-	epoch   cluster.Epoch
-	key     *clusterKey // seals new secrets
-	staged  map[entity.ID]*staged
-	scanned map[string]map[string]entity.ID // the ids in the indexes read so far, by prefix and rest of the name
+	a      *Accounts
+	root   *staged
+	epoch  cluster.Epoch // of the record that each commit in the account rewrites (see iamName)
+	key    *clusterKey   // encrypts new secrets
+	staged map[entity.ID]*staged
+	// scanned caches the indexes that were read so far. It maps an index's prefix, and then the
+	// rest of a record's name, to the id in that record.
+	scanned map[string]map[string]entity.ID
 }
 
 // staged is an entity that the transaction has read or made, with its changes so far.
@@ -35,7 +37,8 @@ type staged struct {
 	user    *userRecord // nil unless the entity is a user or a role
 	deleted bool
 
-	// foundBy caches its result in found, which is valid while the entity still matches foundAs.
+	// found caches the result of the method foundBy. It is valid while the entity's name, link and
+	// keys are those in foundAs.
 	found   []string
 	foundAs lookupFields
 
@@ -59,19 +62,22 @@ type lookupFields struct {
 // because each lookup asks all staged entities, which may be thousands. The names in the indexes of
 // groups and policies may be outdated.
 func (s *staged) foundBy() []string {
-	now := lookupFields{name: s.e.Name, link: s.e.Link, deleted: s.deleted}
+	current := lookupFields{name: s.e.Name, link: s.e.Link, deleted: s.deleted}
 	if len(s.e.Keys) > 0 {
-		now.keys = &s.e.Keys[0]
+		// Every change of the keys allocates a new list, so the address reveals a change.
+		current.keys = &s.e.Keys[0]
 	}
-	if now != s.foundAs {
+	if current != s.foundAs {
 		s.found = s.indexNames()
-		s.foundAs = now
+		s.foundAs = current
 	}
 	return s.found
 }
 
 // Begin starts a transaction. It returns fault.NotFound if there is no such account.
 func (a *Accounts) Begin(ctx context.Context, account cluster.UserID) (*Tx, error) {
+	// Every commit in the account rewrites this record. Read it first, so that our commit fails if
+	// another one happens during any of our reads.
 	r, err := a.record(ctx, iamName(account))
 	if err != nil && !errors.Is(err, fault.NotFound) {
 		return nil, err
@@ -125,12 +131,17 @@ func (t *Tx) ByID(ctx context.Context, id entity.ID) (*entity.Entity, error) {
 	if e := entity.BuiltInByID(id); e != nil {
 		return e, nil
 	}
+
+	// Try the id as that of an IAM user or role. For a user of another account, err is nil, so the
+	// second case returns nil, nil.
 	switch u, err := t.a.read(ctx, id); {
 	case err == nil && u.Account == t.root.e.ID:
 		return t.stage(&staged{e: u.entity(), user: u, epoch: u.epoch}).e, nil
 	case !errors.Is(err, fault.NotFound):
 		return nil, err
 	}
+
+	// No user has the id, so try the account's groups, policies and identity providers.
 	r, err := t.a.record(ctx, entityName(t.root.e.ID, id))
 	if err != nil {
 		return nil, unlessMissing(err)
@@ -146,7 +157,7 @@ func (t *Tx) ByID(ctx context.Context, id entity.ID) (*entity.Entity, error) {
 // user. A user whom the operator has made is not in the index of names, and is found by their
 // address instead.
 func (t *Tx) ByName(ctx context.Context, k entity.Kind, name string) (*entity.Entity, error) {
-	if len(name) > maxEmailBytes+1 {
+	if len(name) > maxEmailBytes+1 { // too long for any name or address
 		return nil, nil
 	}
 	e, err := t.byIndex(ctx, nameIndex(t.root.e.ID, k, name))
@@ -160,11 +171,13 @@ func (t *Tx) ByName(ctx context.Context, k entity.Kind, name string) (*entity.En
 	return e, nil
 }
 
-// ByLink returns the user with a single sign-on link, nil if there is none.
+// ByLink returns the user whom the identity provider of single sign-on knows as link, or nil if
+// there is none.
 func (t *Tx) ByLink(ctx context.Context, link string) (*entity.Entity, error) {
 	return t.byIndex(ctx, linkIndex(t.root.e.ID, link))
 }
 
+// byIndex returns the entity to which the named index record points, or nil if there is none.
 func (t *Tx) byIndex(ctx context.Context, name string) (*entity.Entity, error) {
 	id, err := t.indexed(ctx, name)
 	if id == 0 {
@@ -192,6 +205,8 @@ func (t *Tx) indexed(ctx context.Context, name string) (entity.ID, error) {
 			return id, nil
 		}
 	}
+
+	// An entity that this transaction has made or changed may have taken the name.
 	for id, s := range t.staged {
 		if slices.Contains(s.foundBy(), name) {
 			return id, nil
@@ -200,8 +215,9 @@ func (t *Tx) indexed(ctx context.Context, name string) (entity.ID, error) {
 	return 0, nil
 }
 
-// scanUntouched returns the ids in the stored index with the given prefix, except those of staged
-// entities. The keys of the map are the records' names without the prefix.
+// scanUntouched returns the ids in the stored index with the given prefix, except those of entities
+// that the transaction has read or made. The keys of the map are the records' names without the
+// prefix.
 func (t *Tx) scanUntouched(ctx context.Context, prefix string) (map[string]entity.ID, error) {
 	stored := t.scanned[prefix]
 	if stored == nil {
@@ -222,7 +238,8 @@ func (t *Tx) scanUntouched(ctx context.Context, prefix string) (map[string]entit
 	return ids, nil
 }
 
-// scan is like scanUntouched, but includes the staged entities in their current state.
+// scan returns the ids in the index with the given prefix, as it would be after a commit. The keys
+// of the map are the records' names without the prefix.
 func (t *Tx) scan(ctx context.Context, prefix string) (map[string]entity.ID, error) {
 	ids, err := t.scanUntouched(ctx, prefix)
 	if err != nil {
@@ -253,7 +270,8 @@ func (t *Tx) Count(ctx context.Context, k entity.Kind) (int, error) {
 	return len(principals) - roles, err
 }
 
-// Names returns the ids of the entities of a kind by their folded names, without the root user.
+// Names returns the ids of the entities of a kind, without the root user. The keys of the map are
+// their names, as entity.Fold returns them.
 func (t *Tx) Names(ctx context.Context, k entity.Kind) (map[string]entity.ID, error) {
 	named, err := t.scan(ctx, nameIndex(t.root.e.ID, k, ""))
 	if err != nil {
@@ -290,9 +308,9 @@ func (t *Tx) Names(ctx context.Context, k entity.Kind) (map[string]entity.ID, er
 	return ids, err
 }
 
-// IdentitiesOf returns who uses the group or policy with an id. rights has the members of the
-// group, or the identities to which the policy is attached. boundary has the users and roles whose
-// permissions boundary is the policy.
+// IdentitiesOf returns who uses the group or policy id. rights has the members of the group, or the
+// identities to which the policy is attached. boundary has the users and roles whose permissions
+// boundary is the policy.
 func (t *Tx) IdentitiesOf(ctx context.Context, id entity.ID) (rights, boundary []entity.ID, err error) {
 	all, err := t.scanUntouched(ctx, useIndex(t.root.e.ID, id))
 	for name, identity := range all {
@@ -302,6 +320,8 @@ func (t *Tx) IdentitiesOf(ctx context.Context, id entity.ID) (rights, boundary [
 			rights = append(rights, identity)
 		}
 	}
+
+	// The stored index may be outdated for entities of this transaction, so ask them directly.
 	for identity, s := range t.staged {
 		if s.deleted {
 			continue

@@ -57,7 +57,7 @@ import (
 func (t *Tx) Changes() (before, after map[string]json.RawMessage) {
 	before, after = map[string]json.RawMessage{}, map[string]json.RawMessage{}
 	for _, s := range t.changed() {
-		if s.epoch != 0 {
+		if s.epoch != 0 { // the entity is stored already
 			before[s.e.ARN()] = s.shown
 		}
 		if !s.deleted {
@@ -94,8 +94,9 @@ func (t *Tx) Commit(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	// A commit that makes an entity also rewrites the root user, who must be enabled (rule 4
-	// above).
+
+	// A commit that makes an entity (its epoch is 0) also rewrites the root user, who must be
+	// enabled. So nobody can delete the account meanwhile.
 	if slices.ContainsFunc(all, func(s *staged) bool { return s.epoch == 0 }) {
 		if t.root.e.Disabled() {
 			return fault.New(fault.Invalid, "user %s is disabled", t.root.e.ID)
@@ -103,7 +104,8 @@ func (t *Tx) Commit(ctx context.Context) error {
 		all = append(all, t.root)
 	}
 	err = t.a.apply(ctx, t.records(all, effects))
-	// Drop the cached rights even if the batch has failed (rule 6 above).
+	// Drop the cached rights even after an error: the batch may have taken effect and revoked a
+	// key.
 	t.a.rights.forget(t.root.e.ID)
 	t.a.forget(t.root.e.ID)
 	switch {
@@ -116,8 +118,8 @@ func (t *Tx) Commit(ctx context.Context) error {
 	return err
 }
 
-// effects returns the changes of other records that go with changing or deleting the users in all
-// (effects.go).
+// effects returns the changes of related records, such as cutoffs and key locks, that go with
+// changing or deleting the users among the given entities (effects.go).
 func (t *Tx) effects(ctx context.Context, all []*staged) (changes []cluster.RecordChange, _ error) {
 	for _, s := range all {
 		if s.user == nil {
@@ -176,9 +178,9 @@ func (u *userRecord) countedBytes(encoded []byte) int {
 	return len(active.encode())
 }
 
-// records returns the batch of a commit: the records of the entities in all, their indexes, and the
-// effects. The batch names each record only once, although several users may add the same guard to
-// the effects.
+// records returns the batch of a commit: the records of the given entities, their indexes, and the
+// effects. The batch names each record only once, although the effects of several users may include
+// the same check of the cluster key.
 func (t *Tx) records(all []*staged, effects []cluster.RecordChange) []cluster.RecordChange {
 	changes := map[string]cluster.RecordChange{}
 	for _, c := range effects {
@@ -187,6 +189,8 @@ func (t *Tx) records(all []*staged, effects []cluster.RecordChange) []cluster.Re
 	set := func(name string, value []byte, expect cluster.Epoch) {
 		changes[name] = cluster.RecordChange{Name: name, Value: value, Expect: expect}
 	}
+
+	// Every commit in the account rewrites this record, so of two concurrent commits one fails.
 	set(iamName(t.root.e.ID), []byte{1}, t.epoch)
 	// All removals come first, because a name or key may pass from one entity to another.
 	for _, s := range all {

@@ -24,28 +24,31 @@ type keyNotes struct {
 // entityKeys returns the keys of a user as IAM shows them: one list without secrets, in which each
 // application key has the settings of its key set.
 func (u *userRecord) entityKeys() (all []entity.Key) {
+	// add lists keys. k has the settings that they share, and k.Locked says that their key set is
+	// disabled.
 	add := func(k entity.Key, records []keyRecord) {
-		setDisabled := k.Locked
+		isSetDisabled := k.Locked
 		for _, r := range records {
 			k.AccessKey = r.AccessKey
 			k.Created = r.Created
 			k.Expires = r.Expires
 			k.Inactive = r.Inactive
-			k.Locked = setDisabled || r.locked
+			k.Locked = isSetDisabled || r.locked
 			all = append(all, k)
 		}
 	}
 	add(entity.Key{}, u.Keys)
-	for _, a := range u.KeySets {
-		notes := cmp.Or(a.Notes, &keyNotes{Label: a.Name})
-		add(entity.Key{Application: true, Label: notes.Label, Description: notes.Description, Locked: a.Disabled,
-			Policy: entity.Document{Text: string(a.Policy), Source: notes.Source}}, a.Keys)
+	for _, set := range u.KeySets {
+		notes := cmp.Or(set.Notes, &keyNotes{Label: set.Name})
+		add(entity.Key{Application: true, Label: notes.Label, Description: notes.Description, Locked: set.Disabled,
+			Policy: entity.Document{Text: string(set.Policy), Source: notes.Source}}, set.Keys)
 	}
 	return all
 }
 
 // ByKey returns the root user or the IAM user who has an access key, nil if there is none.
 func (t *Tx) ByKey(ctx context.Context, accessKey string) (e *entity.Entity, err error) {
+	// A generated access key begins with the id of its user. Other keys have an index record.
 	if id := userInKey(accessKey); id != 0 {
 		e, err = t.ByID(ctx, id)
 	} else if isAccessKey(accessKey) {
@@ -77,6 +80,8 @@ func (t *Tx) AddKey(ctx context.Context, user *entity.Entity, k entity.Key) (ent
 			return k, errTaken(k.AccessKey)
 		}
 	}
+
+	// Choose the list that gets the key: the user's own keys, or those of a new key set.
 	u := t.staged[user.ID].user
 	keys := &u.Keys
 	switch {
@@ -85,18 +90,20 @@ func (t *Tx) AddKey(ctx context.Context, user *entity.Entity, k entity.Key) (ent
 	case k.Application && len(u.KeySets) >= maxKeySets:
 		return k, fault.New(fault.TooLarge, "a user can have %d application keys: delete one first", maxKeySets)
 	case k.Application:
-		a := keySetRecord{Name: k.Label}
-		at, taken := u.keySet(a.Name)
-		for taken || checkName(a.Name) != nil {
-			a.Name = "key-" + randomText(suffixBytes, suffixAlphabet)
-			at, taken = u.keySet(a.Name)
+		set := keySetRecord{Name: k.Label}
+		at, taken := u.keySet(set.Name)
+		for taken || checkName(set.Name) != nil {
+			set.Name = "key-" + randomText(suffixBytes, suffixAlphabet)
+			at, taken = u.keySet(set.Name)
 		}
-		if err := a.describe(&k); err != nil {
+		if err := set.describe(&k); err != nil {
 			return k, err
 		}
-		u.KeySets = slices.Insert(u.KeySets, at, a)
+		u.KeySets = slices.Insert(u.KeySets, at, set)
 		keys = &u.KeySets[at].Keys
 	}
+
+	// Append the key to that list in the record, and update the entity from the record.
 	pair := t.a.makeKey(u, keys, n)
 	(*keys)[len(*keys)-1].Inactive = k.Inactive
 	user.Keys = u.entityKeys()
@@ -105,9 +112,9 @@ func (t *Tx) AddKey(ctx context.Context, user *entity.Entity, k entity.Key) (ent
 	return k, nil
 }
 
-// describe copies the policy, label and other settings of a key into its key set. It adds notes
-// only if they are needed, because notes require version 4 of the record, which gateways of 0.2.0
-// cannot read.
+// describe copies the policy, label and other settings of a key into its key set. It fills the
+// field Notes only if that is needed, because the field requires version 4 of the record, which
+// gateways of release 0.2.0 cannot read.
 func (a *keySetRecord) describe(k *entity.Key) error {
 	doc, err := checkPolicy(json.RawMessage(k.Policy.Text))
 	if err != nil {
@@ -140,8 +147,10 @@ func (t *Tx) SetKey(user *entity.Entity, k entity.Key) error {
 	if err := n.Check(t.a.now()); err != nil {
 		return err
 	}
-	// describe disables the whole key set if k.Locked is set. A lock on this key alone must not
-	// have that effect.
+
+	// k.Locked has two meanings: the operator has disabled this key, or its whole key set. describe
+	// takes it as the second. So if this key alone is locked, keep it inactive and leave the set as
+	// it is.
 	if r.locked && k.Locked {
 		k.Inactive = true
 		k.Locked = keySet != nil && keySet.Disabled
@@ -173,10 +182,11 @@ func (t *Tx) DeactivateKeys(user *entity.Entity) {
 // DeleteKey removes a key of a user. If it is the last key of a key set, it removes the set too.
 func (t *Tx) DeleteKey(user *entity.Entity, accessKey string) {
 	u := t.staged[user.ID].user
-	isIt := func(k keyRecord) bool { return k.AccessKey == accessKey }
-	u.KeySets = slices.DeleteFunc(u.KeySets, func(a keySetRecord) bool { return len(a.Keys) == 1 && isIt(a.Keys[0]) })
+	isKey := func(k keyRecord) bool { return k.AccessKey == accessKey }
+	hasOnlyThisKey := func(set keySetRecord) bool { return len(set.Keys) == 1 && isKey(set.Keys[0]) }
+	u.KeySets = slices.DeleteFunc(u.KeySets, hasOnlyThisKey)
 	for _, keys := range u.keyLists() {
-		*keys = slices.DeleteFunc(*keys, isIt)
+		*keys = slices.DeleteFunc(*keys, isKey)
 	}
 	user.Keys = u.entityKeys()
 }
