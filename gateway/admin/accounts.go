@@ -21,8 +21,9 @@ func (m *Manager) registerAccounts(api huma.API) {
 			users, next, err := m.Accounts.Search(ctx,
 				account.Search{Find: in.Find, Inner: in.Users, After: in.After, Limit: in.Limit})
 			page := UserPage{Users: []User{}, Next: next}
+			const withSecrets = false
 			for i := range users {
-				page.Users = append(page.Users, userOf(&users[i], false))
+				page.Users = append(page.Users, userOf(&users[i], withSecrets))
 			}
 			return &struct{ Body UserPage }{page}, err
 		})

@@ -107,6 +107,8 @@ func (m *Manager) admit(api huma.API) func(huma.Context, func(huma.Context)) {
 	}
 }
 
+// permitOperation returns an error unless the caller may do at least one of the operation's actions
+// on the bucket or user in the request's path.
 func (m *Manager) permitOperation(ctx huma.Context) error {
 	id := ctx.Operation().OperationID
 	// These operations name the account in their body, so they check the rights themselves.
@@ -149,6 +151,7 @@ type Rights struct {
 	Actions []may.Action `json:"actions"`
 }
 
+// registerOwnRights adds the operation that tells administrators which actions they may do.
 func (m *Manager) registerOwnRights(api huma.API) {
 	operation(api, "list-rights", http.MethodGet, "/rights", "List the actions that you may do", http.StatusOK,
 		func(ctx context.Context, in *struct {

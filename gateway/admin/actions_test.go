@@ -24,10 +24,12 @@ func TestEachOperationHasActions(t *testing.T) {
 			}
 			delete(unused, o.OperationID)
 			actions := actionsOf[o.OperationID]
+			// Every administrator may send such an operation, so it lists all actions.
 			if slices.Equal(actions, adminpolicy.Actions()) && o.Method == http.MethodGet {
 				continue
 			}
-			checkActions(t, o.OperationID, actions, o.Method != http.MethodGet && o.Path != RequestsPath)
+			changes := o.Method != http.MethodGet && o.Path != RequestsPath // that POST only reads
+			checkActions(t, o.OperationID, actions, changes)
 		}
 	}
 	for id := range unused {
@@ -40,6 +42,8 @@ func TestEachOperationHasActions(t *testing.T) {
 	}
 }
 
+// checkActions checks that an operation has actions, and that all of them are known. They must be
+// actions that change something if changes is set, and actions that only read otherwise.
 func checkActions(t *testing.T, operation string, actions []adminpolicy.Action, changes bool) {
 	t.Helper()
 	if len(actions) == 0 {

@@ -11,8 +11,8 @@ import (
 
 var rewrite = flag.Bool("rewrite", false, "write docs/openapi.yaml again")
 
-// TestDocument checks that docs/openapi.yaml matches the API. When the document changes, see to it
-// that each new operation and field has a name that generators of clients can use.
+// TestDocument checks that docs/openapi.yaml matches the API. Whoever rewrites the document should
+// check that client generators can use the name of each new operation and field.
 func TestDocument(t *testing.T) {
 	t.Parallel()
 	const name = "../../docs/openapi.yaml"

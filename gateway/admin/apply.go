@@ -32,7 +32,8 @@ func (m *Manager) registerApply(api huma.API) {
 		})
 }
 
-// operator implements declared.Operator.
+// operator makes the changes for package declared that only the operator may make. It implements
+// declared.Operator, checks the caller's rights, and writes the audit log.
 type operator struct{ m *Manager }
 
 func (p operator) Session(ctx context.Context, owner cluster.UserID) *iam.Session {
@@ -44,6 +45,7 @@ func (p operator) CreateAccount(ctx context.Context, email string, system bool) 
 		return err
 	}
 	return p.m.change(ctx, "create-user", email, p.m.userStateByEmail(email), func() error {
+		// The list of keys is empty but not nil, so the account gets no generated key.
 		o := account.CreateOptions{Email: email, System: system, Keys: []account.NewKey{}}
 		_, err := p.m.Accounts.Create(ctx, o)
 		return err
@@ -61,6 +63,7 @@ func (p operator) Bucket(ctx context.Context, name string) (cluster.Bucket, erro
 }
 
 func (p operator) CreateBucket(ctx context.Context, b cluster.Bucket) error {
+	// Every setting of a new bucket counts as a change from an empty bucket.
 	if err := p.m.permitBucketSettings(ctx, &cluster.Bucket{}, &b); err != nil {
 		return err
 	}

@@ -54,6 +54,8 @@ func (m *Manager) registerBackups(api huma.API) {
 		})
 }
 
+// readBackups reads what backups have recorded about themselves on the mount, and judges it as
+// ostor status does.
 func readBackups(mount fsbackend.FS) (BackupList, error) {
 	now := time.Now()
 	state, err := discovery.ReadBackupState(mount, now)

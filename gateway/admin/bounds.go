@@ -34,11 +34,11 @@ const (
 	maxDetailText = 300  // bytes in the location of a detail, and in its message
 )
 
-// bounded is a middleware that refuses requests that are too large. Requests that may exceed
-// usualBody, and do, run one at a time. next gets a copy of the request whose body is a [readBody],
-// and whose context is cancelled once the reply is written.
+// bounded is a middleware that refuses requests that are too large. Only the operation apply may
+// have a body beyond the bounds usualBody, and such requests run one at a time. next gets a copy of
+// the request whose body is a [readBody], and whose context is cancelled once the reply is written.
 func bounded(next http.Handler) http.Handler {
-	large := make(chan struct{}, 1)
+	large := make(chan struct{}, 1) // a semaphore that admits one large request
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if strings.Count(r.URL.RawQuery, "&") >= maxParameters {
 			refuse(w, http.StatusBadRequest, fmt.Sprintf("the query has more than %d parameters", maxParameters))
@@ -67,8 +67,10 @@ func bounded(next http.Handler) http.Handler {
 				return
 			}
 		}
-		ctx, answered := context.WithCancel(r.Context())
-		defer answered()
+
+		// Cancelling the context frees what the operation keeps until its reply is written.
+		ctx, cancel := context.WithCancel(r.Context())
+		defer cancel()
 		r = r.Clone(ctx)
 		setBody(r, doc)
 		next.ServeHTTP(w, r)
@@ -80,6 +82,9 @@ func (b bodyBounds) read(r *http.Request) ([]byte, error) {
 	if r.Body == nil {
 		return nil, nil
 	}
+
+	// Do not read a body whose declared length is too large. Otherwise read one byte more than is
+	// allowed, because the length may be unknown.
 	var doc bytes.Buffer
 	if r.ContentLength <= int64(b.bytes) {
 		doc.Grow(int(max(r.ContentLength, 0)) + bytes.MinRead)
@@ -103,6 +108,7 @@ type readBody struct {
 	doc []byte
 }
 
+// setBody makes doc the body of a request, as a [readBody].
 func setBody(r *http.Request, doc []byte) {
 	r.Body = readBody{io.NopCloser(bytes.NewReader(doc)), doc}
 	r.ContentLength = int64(len(doc))

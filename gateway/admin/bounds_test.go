@@ -11,13 +11,17 @@ import (
 	"ostor/internal/observe/requests"
 )
 
+// TestBounds sends requests that are too large or have too many mistakes. Each must get a short
+// reply with a 4xx status that names the reason.
 func TestBounds(t *testing.T) {
 	t.Parallel()
 	api := New(Options{}).Handler()
+	// statuses returns a body with a list of n+1 numbers.
 	statuses := func(n int) string { return `{"statuses":[1` + strings.Repeat(",1", n) + "]}" }
 	for _, c := range []struct{ target, body, want string }{
 		{RequestsPath, statuses(500_000), "more than 128 KiB"},
 		{RequestsPath, statuses(50_000), "more than 4000 values"},
+		// A zero byte after each character makes the body UTF-16.
 		{RequestsPath, strings.Join(strings.Split(statuses(20_000), ""), "\x00") + "\x00", "more than 4000 values"},
 		{RequestsPath, statuses(3000), "the first 20 mistakes follow"},
 		{RequestsPath, strings.Repeat("[", 1000), "nested more than 32 levels"},
@@ -38,6 +42,8 @@ func TestBounds(t *testing.T) {
 // watchers, and that it does not stay registered on the other gateways.
 func TestOneFullGatewayRefusesAWatcher(t *testing.T) {
 	t.Parallel()
+
+	// Of two gateways, one gets new watchers until it is full.
 	full, idle := requests.NewLog("full", 0), requests.NewLog("idle", 0)
 	filler := &requests.Question{Scope: requests.Scope{Operator: true}, Query: requests.Query{Watch: "w"}}
 	for !full.Answer(filler).Full {
@@ -89,10 +95,16 @@ func TestAccountHasOneLargeAnswerAtATime(t *testing.T) {
 				t.Errorf("%+v asks %s: %d %s", s, query, w.Code, w.Body)
 			}
 		}
+
+		// The answer to the empty query "{}" may be large. The slow client keeps one such answer
+		// open.
 		customer := requests.Scope{Account: 1}
 		slow := slowClient{httptest.NewRecorder(), make(chan struct{})}
 		go ask(slow, customer, "{}")
 		synctest.Wait()
+
+		// Its account gets no second large answer. Small answers, other accounts and operators
+		// still work.
 		want(http.StatusServiceUnavailable, customer, "{}")
 		want(http.StatusOK, customer, `{"limit":100}`)
 		want(http.StatusOK, customer, `{"watch":"w"}`)

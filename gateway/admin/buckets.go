@@ -68,11 +68,12 @@ func classUsage(u cluster.ClassUsage) ClassUsage {
 	return ClassUsage{u.Objects, u.Bytes, u.OldVersions, u.OldBytes, u.DeleteMarkers, u.Uploads, u.UploadBytes}
 }
 
+// usageOf converts the usage of a bucket or user to the form of the API.
 func usageOf(u *cluster.Usage) *Usage {
 	total := u.Total()
 	out := &Usage{ClassUsage: classUsage(total), TotalBytes: total.TotalBytes(), Classes: map[string]ClassUsage{},
 		LastHour: HourUsage{AverageBytes: u.ByteHours, PeakBytes: u.PeakBytes}}
-	if u.Hour != 0 {
+	if u.Hour != 0 { // Hour counts the hours since 1970
 		out.LastHour.Begin = time.Unix(u.Hour*3600, 0).UTC()
 	}
 	for i, c := range u.Classes {
@@ -101,14 +102,15 @@ type ListBucketsInput struct {
 
 // ListBuckets returns a page of buckets, with what they use.
 func (m *Manager) ListBuckets(ctx context.Context, in *ListBucketsInput) (page BucketPage, err error) {
-	return m.findBuckets(ctx, in, "")
+	const anyName = ""
+	return m.findBuckets(ctx, in, anyName)
 }
 
 // maxSearched bounds the number of buckets that one call of findBuckets examines.
 const maxSearched = 10_000
 
-// findBuckets is like ListBuckets, but returns only the buckets whose names contain part, ignoring
-// case.
+// findBuckets is like ListBuckets, but returns only the buckets whose names contain the text part,
+// ignoring case.
 func (m *Manager) findBuckets(ctx context.Context, in *ListBucketsInput, part string) (page BucketPage, err error) {
 	r := cluster.ListBucketsRequest{Prefix: in.Prefix, After: in.After}
 	if in.Owner != "" {
@@ -124,6 +126,8 @@ func (m *Manager) findBuckets(ctx context.Context, in *ListBucketsInput, part st
 		}
 		page.Total = &n
 	}
+
+	// A search may skip many buckets, so it lets the walk read large pages.
 	needed := in.Limit
 	part = strings.ToLower(part)
 	if part != "" {
@@ -133,6 +137,8 @@ func (m *Manager) findBuckets(ctx context.Context, in *ListBucketsInput, part st
 	if err != nil {
 		return page, err
 	}
+
+	// Collect matching buckets until the page is full, or the search has examined maxSearched.
 	page.Buckets = []Bucket{}
 	var ids []cluster.BucketID
 	last := "" // the name of the last bucket that was examined
@@ -179,9 +185,11 @@ func (m *Manager) readUsage(ctx context.Context, ids []cluster.BucketID) ([]clus
 	return used, err
 }
 
+// countBuckets returns how many buckets have the owner and the prefix in r. It ignores r.After.
 func (m *Manager) countBuckets(ctx context.Context, r cluster.ListBucketsRequest) (n int64, err error) {
 	r.After = ""
-	walk, err := cluster.WalkBuckets(m.Topology, r, 1<<20)
+	const expected = 1 << 20 // only a hint, which lets the walk read large pages
+	walk, err := cluster.WalkBuckets(m.Topology, r, expected)
 	for err == nil {
 		var b *cluster.Bucket
 		b, err = walk.Next(ctx)
@@ -195,6 +203,7 @@ func (m *Manager) countBuckets(ctx context.Context, r cluster.ListBucketsRequest
 
 var versioningNames = [...]string{"none", "enabled", "suspended"}
 
+// bucketOf converts a bucket to the form of the API, without its usage and its ACL.
 func bucketOf(b *cluster.Bucket) (out Bucket, err error) {
 	out = Bucket{Name: b.Name, ID: b.ID.String(), Owner: b.Owner.String(), Created: b.Created,
 		Versioning: versioningNames[b.Versioning]}
@@ -226,6 +235,8 @@ func (m *Manager) GetBucket(ctx context.Context, name string) (out Bucket, etag 
 	if err != nil {
 		return out, "", err
 	}
+
+	// Without an ACL, or if ACLs are disabled, only the owner has access.
 	grants := settings.ACL
 	if grants == nil || settings.Ownership == access.BucketOwnerEnforced {
 		grants = acl.Private(uint64(b.Owner))
@@ -233,7 +244,7 @@ func (m *Manager) GetBucket(ctx context.Context, name string) (out Bucket, etag 
 	out.ACL = []Grant{}
 	for _, g := range grants {
 		grantee := g.Grantee.Kind.URI()
-		if grantee == "" {
+		if grantee == "" { // the grantee is a user, not a group
 			grantee = cluster.UserID(g.Grantee.User).String()
 		}
 		out.ACL = append(out.ACL, Grant{grantee, g.Permission.String()})
@@ -248,6 +259,8 @@ func (m *Manager) GetBucket(ctx context.Context, name string) (out Bucket, etag 
 	return out, bucketETag(&b), nil
 }
 
+// readBucket reads the record of a bucket. It returns fault.NoBucket if there is no such bucket, or
+// if the name is invalid.
 func (m *Manager) readBucket(ctx context.Context, name string) (b cluster.Bucket, err error) {
 	if err := s3.CheckExistingBucketName(name); err != nil {
 		return b, fault.New(fault.NoBucket, "there is no bucket %q", name)
@@ -289,7 +302,9 @@ func (m *Manager) ChangeBucket(ctx context.Context, name, expect string, c *Buck
 	})
 }
 
+// changeBucket does the work of ChangeBucket, without the check of rights and the audit log.
 func (m *Manager) changeBucket(ctx context.Context, name, expect string, c *BucketChange) error {
+	// A new owner must be an account that is enabled.
 	var owner cluster.UserID
 	if c.Owner != nil {
 		var err error
@@ -313,6 +328,7 @@ func (m *Manager) changeBucket(ctx context.Context, name, expect string, c *Buck
 			return err
 		}
 		if c.Limits != nil {
+			// Damaged limits are no error, so that this change can replace them.
 			info, err := bucketOf(b)
 			if err != nil && !errors.Is(err, fault.Corrupt) {
 				return err
@@ -358,7 +374,8 @@ func (m *Manager) updateBucket(ctx context.Context, name string, change func(b *
 	return errBucketBusy(name)
 }
 
-// checkBucket returns fault.Precondition when a bucket does not have the expected ETag.
+// checkBucket returns fault.Precondition when a bucket does not have the ETag expect. Both "" and
+// "*" match every bucket.
 func checkBucket(b *cluster.Bucket, expect string) error {
 	if expect == "" || expect == "*" || expect == bucketETag(b) {
 		return nil
@@ -374,9 +391,13 @@ func withOwner(b *cluster.Bucket, owner cluster.UserID) ([]cluster.Attribute, er
 	if err != nil {
 		return nil, err
 	}
+
+	// Each former owner is listed once, and the new owner not at all.
 	former := slices.DeleteFunc(slices.Clone(s.FormerOwners),
 		func(f access.FormerOwner) bool { return f.User == owner || f.User == b.Owner })
 	former = append(former, access.FormerOwner{User: b.Owner, Until: time.Now().Add(access.OwnerMargin)})
+
+	// Setting an attribute to nil removes it.
 	attrs := cluster.SetAttribute(b.Attrs, cluster.AttrPolicy, nil)
 	attrs = cluster.SetAttribute(attrs, cluster.AttrPrincipals, nil)
 	attrs = cluster.SetAttribute(attrs, cluster.AttrACL, nil)
@@ -384,22 +405,26 @@ func withOwner(b *cluster.Bucket, owner cluster.UserID) ([]cluster.Attribute, er
 	return cluster.SetAttribute(attrs, cluster.AttrOwners, access.EncodeOwners(former)), nil
 }
 
-// DeleteBucket deletes a bucket with all versions and uploads. A bucket with object lock is refused
-// unless locked is set. When DeleteBucket returns, clients do not see the bucket any more. Garbage
-// collection frees the space later.
+// DeleteBucket deletes a bucket with all versions and uploads. expect is the ETag that the bucket
+// must have, or "" for any. A bucket with object lock is refused unless locked is set. When
+// DeleteBucket returns, clients do not see the bucket any more. Garbage collection frees the space
+// later.
 func (m *Manager) DeleteBucket(ctx context.Context, name, expect string, locked bool) error {
-	return m.deleteBucket(ctx, name, expect, locked, false)
+	const onlyEmpty = false
+	return m.deleteBucket(ctx, name, expect, locked, onlyEmpty)
 }
 
 // deleteBucket implements DeleteBucket. If onlyEmpty is set, it returns fault.NotEmpty for a bucket
 // with objects. It then deletes no object, so object lock does not matter.
 func (m *Manager) deleteBucket(ctx context.Context, name, expect string, locked, onlyEmpty bool) error {
-	if err := m.permitBucketDeletion(ctx, name, locked && !onlyEmpty); err != nil {
+	bypassesLock := locked && !onlyEmpty
+	if err := m.permitBucketDeletion(ctx, name, bypassesLock); err != nil {
 		return err
 	}
 	return m.change(ctx, "delete-bucket", name, m.bucketState(name), func() error {
 		for range changeTries {
-			b, err := m.deletable(ctx, name, expect, locked || onlyEmpty)
+			mayHaveLock := locked || onlyEmpty
+			b, err := m.deletable(ctx, name, expect, mayHaveLock)
 			if err != nil {
 				return err
 			}
@@ -415,7 +440,8 @@ func (m *Manager) deleteBucket(ctx context.Context, name, expect string, locked,
 			} else if err != nil {
 				return err
 			}
-			err = m.Options.DeleteBucket(ctx, b, !onlyEmpty)
+			withContent := !onlyEmpty
+			err = m.Options.DeleteBucket(ctx, b, withContent)
 			if fault.KindOf(err) == fault.Unavailable {
 				err = fault.Wrap(fault.Unavailable, err,
 					"if the deletion of bucket %s has begun, a gateway finishes it", name)
@@ -458,6 +484,7 @@ type bucketReply struct {
 	Body Bucket
 }
 
+// bucketReply reads a bucket, and returns it as a reply with its ETag.
 func (m *Manager) bucketReply(ctx context.Context, name string) (*bucketReply, error) {
 	b, etag, err := m.GetBucket(ctx, name)
 	return &bucketReply{etag, b}, err

@@ -107,11 +107,13 @@ func (m *Manager) registerBucketAccess(api huma.API) {
 		})
 }
 
+// bucketAccess collects the settings that say who can reach the objects of a bucket.
 func (m *Manager) bucketAccess(ctx context.Context, name string) (a BucketAccess, err error) {
 	b, err := m.readBucket(ctx, name)
 	if err != nil {
 		return a, err
 	}
+	// These attributes can be too large for the bucket's record, so fetch their whole values.
 	b, err = overflow.Whole(ctx, m.Topology, &b, cluster.AttrLifecycle, cluster.AttrReplication, cluster.AttrInventory)
 	if err != nil {
 		return a, err
@@ -120,6 +122,9 @@ func (m *Manager) bucketAccess(ctx context.Context, name string) (a BucketAccess
 	if err != nil {
 		return a, err
 	}
+
+	// Begin with the settings of the cluster. Lists are empty instead of nil, so that JSON has no
+	// null.
 	a = BucketAccess{BlockedByCluster: settings.On(discovery.SettingBlockPublic), BlockPublicAccess: []string{},
 		Encryption: BucketEncryption{Method: "none"}, Tags: map[string]string{}, CORS: []BucketCORS{},
 		Replication: []BucketReplication{}, Events: []BucketEvents{}, Inventories: []BucketInventory{},
@@ -144,6 +149,7 @@ func (a *BucketAccess) readRights(b *cluster.Bucket) error {
 	if err != nil {
 		return err
 	}
+	// The names are in the order of their bits in s.Block, from BlockPublicACLs on.
 	for i, name := range []string{"BlockPublicAcls", "IgnorePublicAcls", "BlockPublicPolicy", "RestrictPublicBuckets"} {
 		if s.Block.Has(access.BlockPublicACLs << i) {
 			a.BlockPublicAccess = append(a.BlockPublicAccess, name)
@@ -201,6 +207,8 @@ func (a *BucketAccess) read(b *cluster.Bucket, attr cluster.Attribute) error {
 	return nil
 }
 
+// readEncryption fills in the bucket's default encryption. If the bucket has chosen no method, that
+// of the cluster stays.
 func (a *BucketAccess) readEncryption(value []byte) error {
 	e, err := bucketconf.DecodeEncryption(value)
 	switch e.Method {
@@ -218,6 +226,7 @@ func (a *BucketAccess) readWebsite(value []byte) error {
 	if err != nil {
 		return err
 	}
+	// Each part of the configuration is optional. orZero turns a missing one into its zero value.
 	a.Website = &BucketWebsite{Index: orZero(w.IndexDocument).Suffix, Error: orZero(orZero(w.ErrorDocument).Key),
 		RedirectTo: orZero(orZero(w.RedirectAllRequestsTo).HostName), Rules: len(orZero(w.RoutingRules).RoutingRule)}
 	return nil
@@ -242,10 +251,12 @@ func (a *BucketAccess) readReplication(value []byte) error {
 	for i := range conf.Rules {
 		r := &conf.Rules[i]
 		filter := orZero(r.Filter)
-		to := r.To.BucketName()
+		destination := r.To.BucketName()
+		// A rule can have its prefix in three places: in itself, in its filter, or in the filter's
+		// And.
 		prefix := orZero(cmp.Or(r.Prefix, filter.Prefix, orZero(filter.And).Prefix))
 		a.Replication = append(a.Replication, BucketReplication{ID: r.ID, Enabled: r.Status == "Enabled",
-			Prefix: prefix, Bucket: to, Endpoint: conf.Targets[to].Endpoint})
+			Prefix: prefix, Bucket: destination, Endpoint: conf.Targets[destination].Endpoint})
 	}
 	return nil
 }

@@ -40,6 +40,7 @@ type trackedState struct {
 	print footprint.Print // the digests from which the effects of the change are computed
 }
 
+// valueOf returns what the audit log shows of the result of a stateFunc.
 func valueOf(found any) any {
 	if s, ok := found.(trackedState); ok {
 		return s.value
@@ -47,6 +48,7 @@ func valueOf(found any) any {
 	return found
 }
 
+// printOf returns the digests in the result of a stateFunc, or nil if it is no trackedState.
 func printOf(found any) footprint.Print {
 	s, _ := found.(trackedState)
 	return s.print
@@ -55,9 +57,9 @@ func printOf(found any) footprint.Print {
 // stateTimeout bounds the time for reading the state after a change.
 const stateTimeout = 5 * time.Second
 
-// change calls do between two lines of the audit log. The second line has the states that now
-// returns before and after the call.
-func (m *Manager) change(ctx context.Context, action, subject string, now stateFunc, do func() error) error {
+// change calls do, and writes one entry to the audit log before the call and one after it. The
+// second entry has the states that readState returns before and after the call.
+func (m *Manager) change(ctx context.Context, action, subject string, readState stateFunc, do func() error) error {
 	if m.Audit == nil {
 		return do()
 	}
@@ -69,8 +71,9 @@ func (m *Manager) change(ctx context.Context, action, subject string, now stateF
 		return err
 	}
 
-	// The change goes ahead if the thing is missing or damaged, because it may create or repair it.
-	before, err := now(ctx)
+	// The change goes ahead if its subject is missing or damaged, because it may create or repair
+	// that.
+	before, err := readState(ctx)
 	if err != nil {
 		before = nil
 		if !isMissing(err) && !errors.Is(err, fault.Corrupt) {
@@ -84,11 +87,12 @@ func (m *Manager) change(ctx context.Context, action, subject string, now stateF
 	// Read the new state even if the client has disconnected.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stateTimeout)
 	defer cancel()
-	after, readErr := now(ctx)
+	after, readErr := readState(ctx)
 	if readErr != nil {
 		after = nil
 	}
 	change.Effects = footprint.Effects(printOf(before), printOf(after))
+	// If the new state cannot be read, record that the effects of the change are unknown.
 	if readErr != nil && !isMissing(readErr) {
 		change.Effects = []footprint.Effect{{Spot: footprint.Thing{Kind: footprint.Unknown}.Whole()}}
 	}
@@ -103,8 +107,9 @@ func (m *Manager) userState(id cluster.UserID) stateFunc {
 		if err != nil {
 			return nil, err
 		}
-		_, p, err := m.Accounts.Footprint(ctx, 0, id)
-		return trackedState{userOf(&u, false), p}, err
+		const anyAccount, withSecrets = 0, false // a user is found without the id of their account
+		_, digests, err := m.Accounts.Footprint(ctx, anyAccount, id)
+		return trackedState{userOf(&u, withSecrets), digests}, err
 	}
 }
 
@@ -169,6 +174,7 @@ func (m *Manager) changeGroup(ctx context.Context, action, name string, do func(
 	return m.change(ctx, action, name, m.groupState(name), do)
 }
 
+// groupState returns the function that reads an operator group for the audit log.
 func (m *Manager) groupState(name string) stateFunc {
 	return func(ctx context.Context) (any, error) {
 		g, err := m.Accounts.Group(ctx, name)
@@ -204,7 +210,8 @@ func (m *Manager) DeleteUser(ctx context.Context, id cluster.UserID) error {
 func (m *Manager) AddKey(ctx context.Context, id cluster.UserID, n *NewKey) (k Key, err error) {
 	err = m.changeUser(ctx, "create-key", id, func() error {
 		made, err := m.Accounts.AddKey(ctx, id, n.options())
-		k = keyOf(&made, true)
+		const withSecret = true
+		k = keyOf(&made, withSecret)
 		return err
 	})
 	return k, err
@@ -229,13 +236,14 @@ func (m *Manager) AddAccount(ctx context.Context, id cluster.UserID, n *NewAccou
 	err = m.changeUser(ctx, "create-account", id, func() error {
 		made, err := m.Accounts.AddKeySet(ctx, id, account.NewKeySet{Name: n.Name, Disabled: n.Disabled,
 			Policy: n.Policy, Keys: newKeys(n.Keys)})
-		a = accountOf(&made, true)
+		const withSecrets = true
+		a = accountOf(&made, withSecrets)
 		return err
 	})
 	return a, err
 }
 
-// Account returns a key set of a user.
+// Account returns a key set of a user. The API calls key sets accounts.
 func (m *Manager) Account(ctx context.Context, id cluster.UserID, name string) (Account, error) {
 	u, err := m.read(ctx, id)
 	if err != nil {
@@ -249,7 +257,7 @@ func (m *Manager) Account(ctx context.Context, id cluster.UserID, name string) (
 	return Account{}, fault.New(fault.NotFound, "user %s has no account %q", id, name)
 }
 
-// ChangeAccount changes a key set, and returns it.
+// ChangeAccount changes a key set, which the API calls an account, and returns it.
 func (m *Manager) ChangeAccount(ctx context.Context, id cluster.UserID, name string, c *AccountChange) (
 	Account, error) {
 	if err := m.permit(ctx, m.aboutUser(id), c.action()); err != nil {
@@ -264,7 +272,7 @@ func (m *Manager) ChangeAccount(ctx context.Context, id cluster.UserID, name str
 	return m.Account(ctx, id, name)
 }
 
-// DeleteAccount deletes a key set with its keys.
+// DeleteAccount deletes a key set, which the API calls an account, with its keys.
 func (m *Manager) DeleteAccount(ctx context.Context, id cluster.UserID, name string) error {
 	return m.changeUser(ctx, "delete-account", id, func() error { return m.Accounts.DeleteKeySet(ctx, id, name) })
 }
@@ -275,13 +283,15 @@ func (m *Manager) ChangeDefaults(ctx context.Context, expect cluster.Epoch, c *D
 	if err := m.permit(ctx, aboutStore, adminpolicy.SetDefaultLimits); err != nil {
 		return d, epoch, err
 	}
-	err = m.change(ctx, "change-defaults", "", m.defaultsState, func() (err error) {
+	const noSubject = ""
+	err = m.change(ctx, "change-defaults", noSubject, m.defaultsState, func() (err error) {
 		d, epoch, err = m.Accounts.ChangeDefaults(ctx, expect, c.User, c.Bucket)
 		return err
 	})
 	return d, epoch, err
 }
 
+// defaultsState reads the default limits for the audit log.
 func (m *Manager) defaultsState(ctx context.Context) (any, error) {
 	d, _, err := m.Accounts.Defaults(ctx)
 	return trackedState{d, footprint.Of(footprint.Thing{Kind: footprint.Defaults}, []any{d})}, err
@@ -289,8 +299,8 @@ func (m *Manager) defaultsState(ctx context.Context) (any, error) {
 
 // DeleteTraffic deletes the traffic counters of the period with this name.
 func (m *Manager) DeleteTraffic(ctx context.Context, name string) error {
-	nothing := func(context.Context) (any, error) { return nil, nil }
-	return m.change(ctx, "delete-traffic", name, nothing, func() error { return m.Traffic.Delete(name) })
+	noState := func(context.Context) (any, error) { return nil, nil }
+	return m.change(ctx, "delete-traffic", name, noState, func() error { return m.Traffic.Delete(name) })
 }
 
 // ChangeSettings changes settings of the cluster.
@@ -299,7 +309,8 @@ func (m *Manager) ChangeSettings(ctx context.Context, changes ...discovery.Setti
 	for _, c := range changes {
 		names = append(names, c.Key)
 	}
-	return m.change(ctx, "change-settings", "", m.settingsState(names...), func() error {
+	const noSubject = ""
+	return m.change(ctx, "change-settings", noSubject, m.settingsState(names...), func() error {
 		_, err := m.Settings.PutSettings(changes...)
 		return err
 	})
@@ -310,7 +321,9 @@ func (m *Manager) settingsState(names ...string) stateFunc {
 	return func(context.Context) (any, error) {
 		s, err := m.Settings.LoadSettings()
 		values := map[string]string{}
-		p := footprint.Print{}
+		digests := footprint.Print{}
+
+		// Besides its own settings, the cluster has values for the settings of its hosts.
 		all := s.All()
 		for _, row := range settings.Where((*settings.Setting).IsShared) {
 			all = append(all, discovery.Setting{Key: row.Name, Value: row.Shown(s.ForHosts()[row.Name])})
@@ -318,10 +331,10 @@ func (m *Manager) settingsState(names ...string) stateFunc {
 		for _, setting := range all {
 			if slices.Contains(names, setting.Key) {
 				values[setting.Key] = setting.Value
-				p.Add(footprint.Thing{Kind: footprint.Setting, Name: setting.Key}.Whole(), setting.Value)
+				digests.Add(footprint.Thing{Kind: footprint.Setting, Name: setting.Key}.Whole(), setting.Value)
 			}
 		}
-		return trackedState{values, p}, err
+		return trackedState{values, digests}, err
 	}
 }
 

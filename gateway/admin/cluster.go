@@ -40,7 +40,7 @@ type settingText string
 // UnmarshalJSON implements json.Unmarshaler.
 func (t *settingText) UnmarshalJSON(b []byte) error {
 	*t = settingText(b)
-	if b[0] != '"' {
+	if b[0] != '"' { // a number keeps its text, and a string loses its quotes below
 		return nil
 	}
 	return json.Unmarshal(b, (*string)(t))
@@ -65,6 +65,8 @@ func (m *Manager) ListSettings() (list SettingList, err error) {
 	return list, nil
 }
 
+// registerCluster adds the operations for the volume's id, the settings, the default limits, and
+// the usage of a user.
 func (m *Manager) registerCluster(api huma.API) {
 	operation(api, "get-info", http.MethodGet, "/info", "What answers here", http.StatusOK,
 		func(context.Context, *empty) (*struct{ Body Info }, error) {

@@ -19,7 +19,8 @@ type Config struct {
 	Silent   []string        `json:"silent" doc:"Hosts that are stopped, or too old to take settings from the cluster."`
 }
 
-// ConfigSetting is a setting of the cluster, or one that the cluster makes for its hosts.
+// ConfigSetting is a setting of the cluster itself, or a setting of hosts for which the cluster can
+// give a value.
 type ConfigSetting struct {
 	Name    string   `json:"name"`
 	Value   string   `json:"value" doc:"The cluster's value, or else the default. Secrets in a URL are hidden."`
@@ -55,7 +56,7 @@ func (t *configText) UnmarshalJSON(b []byte) error {
 	case '[', '{':
 		return fault.New(fault.Invalid, "write a value as a string, with commas between the items of a list")
 	}
-	*t = configText(b)
+	*t = configText(b) // a number or a boolean keeps its text
 	return nil
 }
 
@@ -110,6 +111,8 @@ func (m *Manager) ReadConfig(ctx context.Context) (Config, error) {
 	return config, nil
 }
 
+// describeSetting returns a setting as the API shows it: its definition from row, and its current
+// value and the hosts that differ from state.
 func describeSetting(row *settings.Setting, state *stored.State) ConfigSetting {
 	value, isSet := state.Value(row)
 	s := ConfigSetting{
@@ -148,7 +151,8 @@ func (m *Manager) ChangeConfig(ctx context.Context, c stored.Change) error {
 			names[i] = row.Name
 		}
 	}
-	return m.change(ctx, "change-settings", "", m.settingsState(names...), func() error {
+	const noSubject = ""
+	return m.change(ctx, "change-settings", noSubject, m.settingsState(names...), func() error {
 		checked, err := m.Config.Check(c)
 		if err != nil {
 			return err

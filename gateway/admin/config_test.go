@@ -26,6 +26,8 @@ func expectReply(t *testing.T, m *Manager, method, path, body string, status int
 	}
 }
 
+// TestConfigRoutes sets, unsets and reads settings through the API. A change with one bad setting
+// must store none of its settings.
 func TestConfigRoutes(t *testing.T) {
 	t.Parallel()
 	m := New(Options{Config: &stored.Store{FS: must.Get(fsbackend.NewOS(t.TempDir()))}})
@@ -38,10 +40,13 @@ func TestConfigRoutes(t *testing.T) {
 	change(`{"region":"eu","profile":"quick"}`, 400, "want auto, test, fast, default or safe")
 	change(`{"region":"eu","kms":"https://vault.example"}`, 409, "run ostor config set on a host")
 	change(`{}`, 400, "at least one setting")
+
+	// Neither refused change has set the region, and the first change is still in effect.
 	expectReply(t, m, "GET", "/config", "", 200, `"name":"region","value":"","isSet":false`)
 	expectReply(t, m, "GET", "/config", "", 200, `"name":"log-json","value":"true","isSet":true`)
 }
 
+// TestMaintenanceRoutes announces the maintenance of a host by its name, and ends it by its id.
 func TestMaintenanceRoutes(t *testing.T) {
 	t.Parallel()
 	const host = cluster.HostID(7)

@@ -15,7 +15,7 @@ import (
 // deleteUser deletes a user or an account. The usage history of an account outlives it. So the
 // account's address is stored first, and people can still find the history by that address.
 func (m *Manager) deleteUser(ctx context.Context, id cluster.UserID) error {
-	if u, err := m.Accounts.Describe(ctx, id); err == nil && u.Owner == 0 {
+	if u, err := m.Accounts.Describe(ctx, id); err == nil && u.Owner == 0 { // only an account has no owner
 		record := history.DeletedAccount{ID: id, Address: u.Email, Deleted: time.Now().UTC().Truncate(time.Second)}
 		if err := record.Store(ctx, m.Topology); err != nil {
 			return err
@@ -27,6 +27,7 @@ func (m *Manager) deleteUser(ctx context.Context, id cluster.UserID) error {
 // findDeleted returns the deleted account that a text names by its address, id or ARN. It returns
 // fault.NotFound, or fault.Invalid with the candidates if several accounts have had the address.
 func (m *Manager) findDeleted(ctx context.Context, text string) (Who, error) {
+	// Reduce an ARN to the id of its account. ids is empty if the text has no id.
 	ids, err := byID(ctx, strings.TrimSuffix(strings.TrimPrefix(text, "arn:aws:iam::"), ":root"))
 	if err != nil {
 		return Who{}, err
@@ -65,14 +66,15 @@ func (m *Manager) findDeleted(ctx context.Context, text string) (Who, error) {
 		len(found), text, strings.Join(candidates, ", "))
 }
 
-// checkKnown returns fault.NotFound unless a user exists, or was an account that has been deleted.
+// checkKnown returns fault.NotFound unless id belongs to an existing user, or to an account that
+// has been deleted.
 func (m *Manager) checkKnown(ctx context.Context, id cluster.UserID) error {
 	_, err := m.Accounts.Describe(ctx, id)
 	if !isMissing(err) {
 		return err
 	}
-	if _, other := (history.Reader{Topology: m.Topology}).DeletedAccount(ctx, id); !isMissing(other) {
-		return other
+	if _, deletedErr := (history.Reader{Topology: m.Topology}).DeletedAccount(ctx, id); !isMissing(deletedErr) {
+		return deletedErr // nil if there is such a deleted account
 	}
 	return err
 }

@@ -19,6 +19,9 @@ func (m *Manager) explain(ctx context.Context, q *Question) (Explanation, error)
 	if at < 0 {
 		return m.Explain(ctx, q)
 	}
+
+	// It is an action of the management API. Find the caller and the resource, and check the
+	// caller's rights as a real request would.
 	denied := Explanation{Rule: "IdentityDenies"}
 	who, err := m.credentialOf(ctx, q)
 	if errors.Is(err, s3.ErrInvalidAccessKeyID) {
@@ -45,6 +48,8 @@ func (m *Manager) explain(ctx context.Context, q *Question) (Explanation, error)
 		Reason: "the caller is an administrator, and neither a role nor a policy refuses it"}, nil
 }
 
+// credentialOf returns the credential of the access key in a question, or else that of its user. It
+// returns s3.ErrInvalidAccessKeyID for an anonymous caller.
 func (m *Manager) credentialOf(ctx context.Context, q *Question) (s3.Credential, error) {
 	switch {
 	case q.User == 0:
@@ -66,10 +71,13 @@ func (m *Manager) aboutResource(ctx context.Context, text string) (subject, erro
 			return m.aboutBucket(strings.TrimSuffix(name, "/")), nil
 		}
 	}
+
+	// A plain name is a bucket if such a bucket exists. Otherwise it names an account or a user.
 	if _, err := m.readBucket(ctx, text); !isMissing(err) {
 		return m.aboutBucket(text), err
 	}
-	w, err := m.FindWho(ctx, text, 0)
+	const anyAccount = 0
+	w, err := m.FindWho(ctx, text, anyAccount)
 	if err != nil {
 		return nil, fault.Wrap(fault.KindOf(err), err, "the resource is no bucket")
 	}

@@ -67,6 +67,8 @@ func (m *Manager) registerFailedCopies(api huma.API) {
 		})
 }
 
+// findFailedCopies reads the named bucket, and searches one page of its versions for failed
+// replications.
 func (m *Manager) findFailedCopies(ctx context.Context, name string, q *CopyQuery) (
 	b cluster.Bucket, page FailedCopyPage, err error) {
 	if m.FailedCopies == nil || m.RetryCopies == nil {
@@ -79,8 +81,8 @@ func (m *Manager) findFailedCopies(ctx context.Context, name string, q *CopyQuer
 	return b, page, err
 }
 
-// retryFailedCopies retries the failed replications in one page of versions. A page without any
-// gets no entry in the audit log.
+// retryFailedCopies retries the failed replications in one page of versions. If the page has none,
+// nothing is written to the audit log.
 func (m *Manager) retryFailedCopies(ctx context.Context, name string, q *CopyQuery) (page RetryPage, err error) {
 	b, found, err := m.findFailedCopies(ctx, name, q)
 	if err == nil && len(found.Copies) > 0 {

@@ -37,12 +37,13 @@ type UsagePoint struct {
 	StorageSize int64 `json:"storageTotalBytes,omitempty" doc:"The same for its size."`
 }
 
-// row returns the point as a row of a CSV file. storage adds the columns of the file system.
+// row returns the point as a row of a CSV file. If storage is set, the row includes the used and
+// the total bytes of the file system.
 func (p *UsagePoint) row(storage bool) []string {
 	row := []string{p.Time.Format(time.RFC3339)}
 	numbers := []int64{p.Bytes, p.Objects, p.Requests, p.BytesIn, p.BytesOut, p.StorageUsed, p.StorageSize}
 	if !storage {
-		numbers = numbers[:5]
+		numbers = numbers[:5] // without StorageUsed and StorageSize
 	}
 	for _, n := range numbers {
 		row = append(row, strconv.FormatInt(n, 10))
@@ -50,14 +51,14 @@ func (p *UsagePoint) row(storage bool) []string {
 	return row
 }
 
-// WriteCSV writes the points as CSV, with a header row. storage adds the columns of the file
-// system.
+// WriteCSV writes the points as CSV, with a header row. If storage is set, it includes the used and
+// the total bytes of the file system.
 func (h *UsageHistory) WriteCSV(w io.Writer, storage bool) error {
 	out := csv.NewWriter(w)
 	names := []string{"time", "bytes", "objects", "requests", "bytesIn", "bytesOut", "storageUsedBytes",
 		"storageTotalBytes"}
 	if !storage {
-		names = names[:6]
+		names = names[:6] // without the last two
 	}
 	_ = out.Write(names) // out.Error below reports a failed write
 	for i := range h.Points {
@@ -79,8 +80,11 @@ type UsageQuery struct {
 // ones.
 const hourlyDays = 7
 
+// registerHistory adds the operation get-usage-history. Its reply is JSON or CSV, so the operation
+// writes the body itself, and declares the schemas of both forms.
 func (m *Manager) registerHistory(api huma.API) {
-	schema := api.OpenAPI().Components.Schemas.Schema(reflect.TypeFor[UsageHistory](), true, "")
+	const allowRef, nameHint = true, ""
+	schema := api.OpenAPI().Components.Schemas.Schema(reflect.TypeFor[UsageHistory](), allowRef, nameHint)
 	text := &huma.Schema{Type: huma.TypeString}
 	operation(api, "get-usage-history", http.MethodGet, "/usage-history",
 		"Stored bytes, objects, requests and traffic over time: by hour for up to 7 days, otherwise by day",
@@ -112,6 +116,7 @@ func (m *Manager) registerHistory(api huma.API) {
 
 // UsageHistory returns the usage of a user, a bucket or the volume over time.
 func (m *Manager) UsageHistory(ctx context.Context, q *UsageQuery) (h UsageHistory, err error) {
+	// By default, the range is the last 30 days.
 	now := time.Now()
 	to := q.To
 	from := q.From
@@ -125,6 +130,8 @@ func (m *Manager) UsageHistory(ctx context.Context, q *UsageQuery) (h UsageHisto
 		return h, fault.New(fault.Invalid, "from is %s, which is not before %s", from.Format(time.RFC3339),
 			to.Format(time.RFC3339))
 	}
+
+	// A short and recent range gets a point for each hour. Others get one for each day.
 	step := 24 * time.Hour
 	h = UsageHistory{Step: "day", Points: []UsagePoint{}}
 	isShort := to.Sub(from) <= hourlyDays*step
@@ -137,22 +144,24 @@ func (m *Manager) UsageHistory(ctx context.Context, q *UsageQuery) (h UsageHisto
 	// adjacent ranges share no point.
 	from = from.Add(step - 1).Truncate(step)
 	to = to.Add(step - 1).Truncate(step)
-	s, storage, err := m.series(ctx, q)
+
+	usage, storage, err := m.series(ctx, q)
 	if err != nil {
 		return h, err
 	}
-	last, err := history.Reader{Topology: m.Topology}.LastHour(ctx)
+	// lastHour is the last hour that was recorded, counted from 1970. The history ends with it.
+	lastHour, err := history.Reader{Topology: m.Topology}.LastHour(ctx)
 	if err != nil {
 		return h, err
 	}
-	if last > 0 {
-		h.Until = time.Unix((last+1)*3600, 0).UTC()
+	if lastHour > 0 {
+		h.Until = time.Unix((lastHour+1)*3600, 0).UTC()
 	}
-	for _, p := range s.Samples(from, to, step, last) {
+	for _, p := range usage.Samples(from, to, step, lastHour) {
 		h.Points = append(h.Points, UsagePoint{Time: p.Begin, Bytes: p.Bytes, Objects: p.Objects, Requests: p.Requests,
 			BytesIn: p.In, BytesOut: p.Out})
 	}
-	return h.withStorage(storage.Samples(from, to, step, last)), nil
+	return h.withStorage(storage.Samples(from, to, step, lastHour)), nil
 }
 
 // withStorage merges the samples of the file system into the points, by time. Either list may have
@@ -160,17 +169,20 @@ func (m *Manager) UsageHistory(ctx context.Context, q *UsageQuery) (h UsageHisto
 func (h UsageHistory) withStorage(storage []history.Sample) UsageHistory {
 	all := []UsagePoint{}
 	for _, p := range storage {
+		// Copy the points that are earlier than this sample.
 		for len(h.Points) > 0 && h.Points[0].Time.Before(p.Begin) {
 			all = append(all, h.Points[0])
 			h.Points = h.Points[1:]
 		}
+		// Add the sample to the point of the same time, or else to a new point.
 		u := UsagePoint{Time: p.Begin}
 		if len(h.Points) > 0 && h.Points[0].Time.Equal(p.Begin) {
 			u = h.Points[0]
 			h.Points = h.Points[1:]
 		}
 		u.StorageUsed = p.Bytes
-		u.StorageSize = p.Objects // the history of the storage keeps its size in this field
+		// The history of the file system stores the total size in the field Objects.
+		u.StorageSize = p.Objects
 		all = append(all, u)
 	}
 	h.Points = append(all, h.Points...)
@@ -190,8 +202,7 @@ func (m *Manager) series(ctx context.Context, q *UsageQuery) (s, storage history
 			return s, storage, err
 		}
 		s, err = r.User(ctx, id)
-		// Check that the user exists only if there is no history, because a deleted user keeps
-		// theirs.
+		// A deleted account keeps its history, so check the id only if there is no history.
 		if err == nil && len(s.Points) == 0 {
 			err = m.checkKnown(ctx, id)
 		}
@@ -215,7 +226,8 @@ func (m *Manager) series(ctx context.Context, q *UsageQuery) (s, storage history
 	return s, storage, err
 }
 
-// forecast estimates when the storage will be full.
+// forecast estimates when the storage will be full, and sets c.FullAt and c.GrowthPerDay. It leaves
+// them unset if it has no estimate.
 func (m *Manager) forecast(ctx context.Context, c *Capacity) {
 	ctx, cancel := context.WithTimeout(ctx, clusterWait)
 	defer cancel()

@@ -64,6 +64,8 @@ func (m *Manager) registerKeys(api huma.API) {
 	m.registerKeyPast(api)
 }
 
+// setKeyDisabled disables or enables an access key, with an entry in the audit log. Disabling needs
+// the right to revoke keys, and enabling the right to create them.
 func (m *Manager) setKeyDisabled(ctx context.Context, p KeyPath, disabled bool) error {
 	id, err := p.id()
 	if err != nil {
@@ -83,6 +85,7 @@ func (m *Manager) setKeyDisabled(ctx context.Context, p KeyPath, disabled bool) 
 	})
 }
 
+// reissueKey revokes an access key, and returns the new key that replaces it, with its secret.
 func (m *Manager) reissueKey(ctx context.Context, p KeyPath, r KeyReissue) (k Key, err error) {
 	id, err := p.id()
 	if err != nil {
@@ -92,11 +95,12 @@ func (m *Manager) reissueKey(ctx context.Context, p KeyPath, r KeyReissue) (k Ke
 		return k, fault.New(fault.Invalid, "name only one of expires and permanent")
 	}
 	if r.Permanent {
-		r.Expires = &time.Time{}
+		r.Expires = &time.Time{} // the zero time means never, whereas nil keeps the old expiry
 	}
 	err = m.changeUser(ctx, "reissue-key", id, func() error {
 		made, err := m.Accounts.ReissueKey(ctx, id, account.Reissue{AccessKey: p.Key, Expires: r.Expires})
-		k = keyOf(&made, true)
+		const withSecret = true
+		k = keyOf(&made, withSecret)
 		return err
 	})
 	return k, err

@@ -65,6 +65,7 @@ type KeyName struct {
 	Key string `path:"key" maxLength:"128"`
 }
 
+// registerKeyPast adds the operations that search the logs for the past of an access key.
 func (m *Manager) registerKeyPast(api huma.API) {
 	operation(api, "get-key-history", http.MethodGet, "/keys/{key}/history",
 		"Say who has made and deleted an access key. It reads the whole audit log.", http.StatusOK,
@@ -134,14 +135,16 @@ func (p *auditReader) ownerOf(key string) (string, error) {
 		account.ShownKey(key))
 }
 
-// who returns the names of the user with an id, even of a deleted user. If the name is not known
-// any more, it returns the id in its place.
+// who returns the names of a user, even of a deleted one. text is the user's id. If the name is not
+// known any more, it returns the id in its place.
 func (p *auditReader) who(text string) Who {
 	if id, err := userID(text); err == nil {
 		if w, err := p.m.Who(p.ctx, id); err == nil {
 			return w
 		}
 	}
+
+	// The user cannot be read, so take the names from the audit log.
 	e := p.known.Entity(text)
 	switch {
 	case e == nil:
@@ -153,6 +156,8 @@ func (p *auditReader) who(text string) Who {
 		Role: e.Kind == entity.Role}
 }
 
+// event returns when and by whom the change in an entry of the audit log was made, or nil for a nil
+// entry.
 func (p *auditReader) event(e *audit.Entry) *KeyEvent {
 	if e == nil {
 		return nil
@@ -164,6 +169,8 @@ func (p *auditReader) event(e *audit.Entry) *KeyEvent {
 	return &KeyEvent{Time: e.Time, By: by, AccessKey: e.AccessKey, ParentKey: e.ParentKey}
 }
 
+// keyHistory reads the whole audit log, to find the owner of an access key, and who has made and
+// deleted the key.
 func (m *Manager) keyHistory(ctx context.Context, key string) (h KeyHistory, _ error) {
 	p := &auditReader{m: m, ctx: ctx}
 	if err := p.each(p.known.Add); err != nil {
@@ -183,10 +190,14 @@ func (m *Manager) keyHistory(ctx context.Context, key string) (h KeyHistory, _ e
 	return h, nil
 }
 
+// leftovers lists the changes that are still in effect, and that were made since the given time
+// with an access key, or with keys and users that stem from it.
 func (m *Manager) leftovers(ctx context.Context, key string, since time.Time) (Leftovers, error) {
 	p := &auditReader{m: m, ctx: ctx}
 	l := Leftovers{Items: []Leftover{}, Warnings: []string{}}
-	// keyless has, by user, the time of their last change that was logged without an access key.
+
+	// Read the audit log once, to learn its keys and entities. Older releases logged changes
+	// without their access key. keyless has the time of the last such change of each user.
 	keyless := map[string]time.Time{}
 	err := p.each(func(e *audit.Entry) {
 		p.known.Add(e)
@@ -198,8 +209,8 @@ func (m *Manager) leftovers(ctx context.Context, key string, since time.Time) (L
 		return l, err
 	}
 
-	// Find the changes of the key and of the keys that stem from it, and keep those still in
-	// effect.
+	// Find the changes made with the key, and with the keys that stem from it. Keep those that are
+	// still in effect.
 	owner, err := p.ownerOf(key)
 	if err != nil {
 		return l, err
@@ -220,6 +231,8 @@ func (m *Manager) leftovers(ctx context.Context, key string, since time.Time) (L
 		l.Items = append(l.Items, described)
 	}
 	l.Keys = trail.Keys()
+
+	// Warn of everything that may make the list incomplete.
 	warn := func(format string, values ...any) { l.Warnings = append(l.Warnings, fmt.Sprintf(format, values...)) }
 	if last, ok := keyless[owner]; ok {
 		warn("Until %s, a release before 0.6.0 has logged changes by %s without their key: see ostor audit "+
@@ -239,8 +252,11 @@ func (m *Manager) leftovers(ctx context.Context, key string, since time.Time) (L
 	return l, err
 }
 
-// describe converts an item into a Leftover, with names in place of ids.
+// describe converts a change that is still in effect to the form of the API, with names in place of
+// ids.
 func (p *auditReader) describe(item *leftover.Item) (Leftover, error) {
+	// Now, Was and Is hold digests. An empty digest means that the part does not exist. The part
+	// State exists only while something is disabled.
 	l := Leftover{Kind: string(item.Kind), Name: item.Name, ID: item.ID, Part: item.Part, Item: item.Item,
 		Change: "changed", ChangedSince: item.ChangedSince, KeyEvent: *p.event(item.Last),
 		Disabled: item.Now[footprint.Spot{Thing: item.Thing, Part: footprint.State}] != ""}
@@ -249,8 +265,10 @@ func (p *auditReader) describe(item *leftover.Item) (Leftover, error) {
 	} else if item.Is == "" {
 		l.Change = "removed"
 	}
+
+	// Fill in the names. Which ones there are depends on the kind of thing that was changed.
 	switch {
-	case item.Account == "":
+	case item.Account == "": // it is no part of an account's IAM, and has its name already
 		return l, nil
 	case item.Kind == footprint.Key:
 		l.Owner = p.who(item.ID).String()
@@ -259,6 +277,8 @@ func (p *auditReader) describe(item *leftover.Item) (Leftover, error) {
 		l.Name = p.who(item.ID).Account
 		return l, nil
 	}
+
+	// It is another entity of an account. item.Item may be the id of a group or a policy.
 	var err error
 	l.Owner = p.who(item.Account).Account
 	l.Name, l.ARN, err = p.namesOfEntity(item.Account, item.ID)
@@ -292,6 +312,7 @@ func (p *auditReader) namesOfEntity(owner, id string) (name, arn string, _ error
 	return id, "", nil
 }
 
+// readEntity returns an entity and the digests of its parts. owner is the id of its account.
 func (m *Manager) readEntity(ctx context.Context, owner, id string) (*entity.Entity, footprint.Print, error) {
 	accountID, err := cluster.ParseID(owner)
 	if err != nil {
@@ -304,28 +325,28 @@ func (m *Manager) readEntity(ctx context.Context, owner, id string) (*entity.Ent
 	return m.Accounts.Footprint(ctx, cluster.UserID(accountID), cluster.UserID(entityID))
 }
 
-// footprintOf returns the current digests of a thing's parts. They are empty if the thing has been
-// deleted.
+// footprintOf returns the current digests of the parts of a bucket, setting, entity or other thing
+// that the audit log tracks. They are empty if the thing has been deleted.
 func (m *Manager) footprintOf(ctx context.Context, t footprint.Thing) (footprint.Print, error) {
-	var now stateFunc
+	var readState stateFunc
 	switch t.Kind {
 	case footprint.Bucket:
-		now = m.bucketState(t.Name)
+		readState = m.bucketState(t.Name)
 	case footprint.OperatorGroup:
-		now = m.groupState(t.Name)
+		readState = m.groupState(t.Name)
 	case footprint.Target:
-		now = m.targetState(t.Name)
+		readState = m.targetState(t.Name)
 	case footprint.Setting:
-		now = m.settingsState(t.Name)
+		readState = m.settingsState(t.Name)
 	case footprint.Defaults:
-		now = m.defaultsState
+		readState = m.defaultsState
 	default:
-		now = func(ctx context.Context) (any, error) {
+		readState = func(ctx context.Context) (any, error) {
 			_, p, err := m.readEntity(ctx, t.Account, t.ID)
 			return trackedState{print: p}, err
 		}
 	}
-	found, err := now(ctx)
+	found, err := readState(ctx)
 	if isMissing(err) {
 		return nil, nil
 	}

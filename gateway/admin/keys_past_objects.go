@@ -20,10 +20,10 @@ import (
 // requests.Request.Lasting.
 
 const (
-	// maxLasting bounds the objects and buckets that one request for leftovers examines.
+	// maxLasting bounds how many objects and buckets are examined for the leftovers of one key.
 	maxLasting = 1000
-	// maxSearchedKeys bounds the keys and users to search for. Each costs a search of all access
-	// logs.
+	// maxSearchedKeys bounds how many access keys and users are searched for in the access logs.
+	// Each costs a search of all logs.
 	maxSearchedKeys = 100
 	// maxVersions bounds the versions that are examined for one object.
 	maxVersions = 100
@@ -54,13 +54,14 @@ func (p *auditReader) addFromAccessLogs(l *Leftovers, users []string, since time
 			return err
 		}
 		event := KeyEvent{Time: r.Time.UTC(), By: r.Sender.String(), AccessKey: r.AccessKey, ParentKey: r.ParentKey}
-		if r.Key == "" {
+		if r.Key == "" { // the request names no object, so it has created the bucket
 			l.addBucket(&b, r, event)
 			continue
 		}
-		// If redaction would hide a character appended to the name, it may have cut the name in the
-		// log.
-		if whole := r.Key + "x"; redact.Text(whole) != whole {
+		// The access log cuts the name of an object where a secret seems to begin. Such a name
+		// cannot be looked up. Recognize it by appending a character, which redaction would hide
+		// too.
+		if longer := r.Key + "x"; redact.Text(longer) != longer {
 			l.Warnings = append(l.Warnings, "The access log hides the end of a name, so check these objects yourself: "+
 				r.Bucket+"/"+r.Key)
 			continue
@@ -77,9 +78,9 @@ func (p *auditReader) addFromAccessLogs(l *Leftovers, users []string, since time
 const noAccessLog = "No access log was searched, so new buckets and the ACLs and locks of objects are missing. " +
 	"The setting access-log turns it on."
 
-// lastingRequests searches the access logs for requests with lasting effects. It returns one
-// request for each bucket and object, the oldest first. If the result may be incomplete, it adds
-// warnings to l.
+// lastingRequests searches the access logs for requests whose effects remain after their key is
+// revoked. It returns one request for each bucket and object, the oldest first. If the result may
+// be incomplete, it adds warnings to l.
 func (p *auditReader) lastingRequests(l *Leftovers, users []string, since time.Time) (
 	found []requests.Request, _ error) {
 	ask := func(ctx context.Context, q *requests.Query) (requests.Answer, error) {
@@ -88,7 +89,7 @@ func (p *auditReader) lastingRequests(l *Leftovers, users []string, since time.T
 	if since.IsZero() {
 		since = time.Unix(0, 0)
 	}
-	seen := map[[2]string]bool{}
+	seen := map[[2]string]bool{} // by bucket and object key
 	var filters []requests.Filter
 	for _, key := range l.Keys {
 		filters = append(filters, requests.Filter{AccessKey: key, Lasting: true})
@@ -96,6 +97,8 @@ func (p *auditReader) lastingRequests(l *Leftovers, users []string, since time.T
 	for _, id := range users {
 		filters = append(filters, requests.Filter{User: id, Lasting: true})
 	}
+
+	// Search once for each access key and user, until more than maxLasting requests are found.
 	complete := len(filters) <= maxSearchedKeys
 	for _, filter := range filters[:min(len(filters), maxSearchedKeys)] {
 		s := requests.NewSearch(ask, requests.Query{Filter: filter, Since: since})
@@ -156,8 +159,8 @@ func (l *Leftovers) addBucket(b *cluster.Bucket, r *requests.Request, event KeyE
 	}
 }
 
-// leftOnObject returns up to three items for an object: for its ACL, its retention and its legal
-// hold. Each item names the newest version that has this setting.
+// leftOnObject returns up to three leftovers for an object: for its ACL, its retention and its
+// legal hold. Each of them names the newest version that has this setting.
 func (p *auditReader) leftOnObject(b *cluster.Bucket, key string, event KeyEvent) (items []Leftover, _ error) {
 	page, err := listing.Versions(p.ctx, p.m.Topology,
 		cluster.ListVersionsRequest{Bucket: b.ID, Prefix: key, Limit: maxVersions})

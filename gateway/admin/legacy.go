@@ -71,7 +71,8 @@ func (m *Manager) ServeLegacy(ctx context.Context, resource, method string, q Qu
 // full, the client gets an error document instead of a truncated reply.
 const replyBuffer = 64 << 10
 
-// list writes a JSON list. next returns the items of the next page, and whether there are more.
+// list writes a JSON object whose only field has the given name and holds a list. It calls next for
+// each page of items, until next reports that there are no more.
 func list[T any](w *bufio.Writer, name string, next func() (items []T, more bool, err error)) error {
 	fmt.Fprintf(w, "{%q:[", name)
 	separator := ""
@@ -107,6 +108,7 @@ func (q *Legacy) get(name string) string {
 	return v
 }
 
+// write writes v as JSON, without escaping the characters of HTML.
 func write(w io.Writer, v any) error {
 	e := json.NewEncoder(w)
 	e.SetEscapeHTML(false)
@@ -129,6 +131,7 @@ func (q *Legacy) user(ctx context.Context) (cluster.UserID, error) {
 	return 0, nil
 }
 
+// requireUser is like user, but returns fault.Invalid if the request names no user.
 func (q *Legacy) requireUser(ctx context.Context) (cluster.UserID, error) {
 	id, err := q.user(ctx)
 	if err == nil && id == 0 {
@@ -213,6 +216,8 @@ func legacyUserWithKeys(u *User) LegacyUser {
 	return out
 }
 
+// getUsers serves GET ?ostor-users. It shows the user whom the request names, or else lists all
+// users. The parameter space adds the storage that the user uses.
 func (q *Legacy) getUsers(ctx context.Context, w *bufio.Writer) error {
 	id, err := q.user(ctx)
 	if err != nil {
@@ -260,6 +265,8 @@ func (q *Legacy) listUsers(ctx context.Context, w *bufio.Writer) error {
 	})
 }
 
+// putUser serves PUT ?ostor-users. It creates an account, unless a parameter asks for a change of
+// an existing user.
 func (q *Legacy) putUser(ctx context.Context, w *bufio.Writer) error {
 	if q.has("genKey") || q.has("revokeKey") || q.has("disable") || q.has("enable") {
 		return q.changeUser(ctx, w)
@@ -268,11 +275,14 @@ func (q *Legacy) putUser(ctx context.Context, w *bufio.Writer) error {
 	if err != nil {
 		return err
 	}
-	made := userOf(&u, true)
+	const withSecrets = true
+	made := userOf(&u, withSecrets)
 	keys := LegacyKeys(made.Keys)
 	return write(w, LegacyUser{UserEmail: u.Email, UserID: made.ID, AWSAccessKeys: &keys})
 }
 
+// changeUser revokes a key of a user, disables or enables the user, or generates a key, as the
+// parameters say. Only a new key gets a reply with a body.
 func (q *Legacy) changeUser(ctx context.Context, w *bufio.Writer) error {
 	id, err := q.requireUser(ctx)
 	if err != nil {
@@ -300,16 +310,16 @@ func (q *Legacy) changeUser(ctx context.Context, w *bufio.Writer) error {
 		return err
 	}
 	u := userOf(&found, q.manager.Secrets())
-	show := func(keys []Key) {
+	addSecret := func(keys []Key) {
 		for i := range keys {
 			if keys[i].AccessKey == made.AccessKey {
 				keys[i].SecretKey = made.SecretKey
 			}
 		}
 	}
-	show(u.Keys)
-	for i := range u.Accounts {
-		show(u.Accounts[i].Keys)
+	addSecret(u.Keys)
+	for i := range u.Accounts { // these are the user's key sets
+		addSecret(u.Accounts[i].Keys)
 	}
 	return write(w, legacyUserWithKeys(&u))
 }
@@ -322,6 +332,7 @@ func (q *Legacy) deleteUser(ctx context.Context, _ *bufio.Writer) error {
 	return q.manager.DeleteUser(ctx, id)
 }
 
+// addAccount adds a key set, which the older API calls an account, to a user.
 func (q *Legacy) addAccount(ctx context.Context, w *bufio.Writer) error {
 	id, err := q.requireUser(ctx)
 	if err != nil {
@@ -334,6 +345,7 @@ func (q *Legacy) addAccount(ctx context.Context, w *bufio.Writer) error {
 	return write(w, LegacyOwner{a.Name, LegacyKeys(a.Keys)})
 }
 
+// deleteAccount deletes a key set, which the older API calls an account.
 func (q *Legacy) deleteAccount(ctx context.Context, _ *bufio.Writer) error {
 	id, err := q.requireUser(ctx)
 	if err != nil {
@@ -363,6 +375,8 @@ type legacySize struct {
 var errNoUsage = fault.New(fault.Unavailable,
 	"a name server does not say at the moment what the buckets use: try again later")
 
+// getBuckets serves GET ?ostor-buckets. It lists the buckets of one user or of all, with their
+// sizes. The parameter storage_class limits the sizes to one class.
 func (q *Legacy) getBuckets(ctx context.Context, w *bufio.Writer) error {
 	id, err := q.user(ctx)
 	if err != nil {
@@ -386,8 +400,8 @@ func (q *Legacy) getBuckets(ctx context.Context, w *bufio.Writer) error {
 			if u == nil { // fail, or the bucket would be billed as empty
 				return nil, false, errNoUsage
 			}
-			size := legacySize{u.TotalBytes, &u.LastHour.PeakBytes, &u.LastHour.AverageBytes,
-				max(u.LastHour.Begin.Unix(), 0) / 3600}
+			lastHour := max(u.LastHour.Begin.Unix(), 0) / 3600 // in hours since 1970; 0 if there is none
+			size := legacySize{u.TotalBytes, &u.LastHour.PeakBytes, &u.LastHour.AverageBytes, lastHour}
 			if byClass {
 				c := u.Classes[class]
 				size = legacySize{Current: c.Bytes + c.OldBytes + c.UploadBytes, Hour: size.Hour}
@@ -400,7 +414,8 @@ func (q *Legacy) getBuckets(ctx context.Context, w *bufio.Writer) error {
 	})
 }
 
-// limitScope says whose limits a request is about: those of a user, of a bucket, or the defaults.
+// limitScope says whose limits a request is about: those of a user, or of a bucket. If it names
+// neither, it stands for the default limits of the given kind.
 type limitScope struct {
 	kind   string // "user" or "bucket"
 	user   cluster.UserID
@@ -409,6 +424,7 @@ type limitScope struct {
 
 // limitScope returns whose limits the parameters of the request name.
 func (q *Legacy) limitScope(ctx context.Context) (l limitScope, err error) {
+	// Exactly one parameter must say whose limits are meant.
 	named := 0
 	for _, name := range []string{"emailAddress", "id", "bucket", "default"} {
 		value, given := q.Lookup(name)
@@ -438,7 +454,8 @@ func (q *Legacy) limitScope(ctx context.Context) (l limitScope, err error) {
 	return l, nil
 }
 
-// limitsOf returns the limits that apply.
+// limitsOf returns the limits that apply to a user or bucket, with the defaults filled in. For a
+// scope that names neither, it returns the default limits themselves.
 func (m *Manager) limitsOf(ctx context.Context, of limitScope) (v limits.Values, err error) {
 	d, _, err := m.Accounts.Defaults(ctx)
 	if err != nil {
@@ -461,10 +478,12 @@ func (m *Manager) limitsOf(ctx context.Context, of limitScope) (v limits.Values,
 	return d.User.Values(&limits.Limits{}), nil
 }
 
+// changeLimits changes the limits of a bucket or a user, or else the defaults for buckets or users.
 func (m *Manager) changeLimits(ctx context.Context, of limitScope, c limits.Change) (err error) {
 	switch {
 	case of.bucket != "":
-		err = m.ChangeBucket(ctx, of.bucket, "", &BucketChange{Limits: c})
+		const anyETag = ""
+		err = m.ChangeBucket(ctx, of.bucket, anyETag, &BucketChange{Limits: c})
 	case of.user != 0:
 		_, err = m.ChangeUser(ctx, of.user, cluster.AnyEpoch, &UserChange{Limits: c})
 	case of.kind == "bucket":
@@ -526,6 +545,8 @@ func (q *Legacy) putLimits(ctx context.Context, _ *bufio.Writer) error {
 		}
 		return q.manager.changeLimits(ctx, of, c)
 	}
+
+	// The request sets several limits. Each is a parameter of its own.
 	names := limits.Names[kind]
 	if names == nil {
 		return fault.New(fault.Invalid, "say what to limit: ops or bandwidth")
@@ -535,7 +556,7 @@ func (q *Legacy) putLimits(ctx context.Context, _ *bufio.Writer) error {
 		text, ok := q.Lookup(name)
 		if !ok {
 			if kind == "ops" {
-				c[field] = nil
+				c[field] = nil // a limit of operations that is not given goes back to its default
 			}
 			continue
 		}
@@ -562,6 +583,7 @@ func (q *Legacy) deleteLimits(ctx context.Context, _ *bufio.Writer) error {
 // gigabyte is the unit of quotas in the older API.
 const gigabyte = 1_000_000_000
 
+// getQuota serves GET ?ostor-quotas. It rounds the quota up to whole gigabytes.
 func (q *Legacy) getQuota(ctx context.Context, w *bufio.Writer) error {
 	of, now, err := q.limits(ctx)
 	if err != nil {
@@ -591,15 +613,16 @@ func (q *Legacy) deleteQuota(ctx context.Context, _ *bufio.Writer) error {
 	return q.manager.changeLimits(ctx, of, limits.NoQuota)
 }
 
+// getSettings serves GET ?ostor-settings. It shows the setting in the parameter name, or else all.
 func (q *Legacy) getSettings(_ context.Context, w *bufio.Writer) error {
 	list, err := q.manager.ListSettings()
 	if err != nil {
 		return err
 	}
-	name, one := q.Lookup("name")
+	name, onlyOne := q.Lookup("name")
 	out := map[string]string{}
 	for _, s := range list.Settings {
-		if !one || s.Name == name {
+		if !onlyOne || s.Name == name {
 			out[s.Name] = strconv.Itoa(s.Value)
 		}
 	}

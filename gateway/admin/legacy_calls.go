@@ -8,9 +8,9 @@ import (
 	may "ostor/internal/iam/adminpolicy"
 )
 
-// legacyCall implements one HTTP method of a resource of the older API. To be admitted, the caller
-// needs at least one of actions on the subject that about returns. If there are several actions,
-// serve checks the exact one.
+// legacyCall implements one HTTP method of a resource of the older API. The field about returns the
+// user or bucket that the request concerns. To be admitted, the caller must be allowed at least one
+// of the actions on it. If there are several actions, serve checks the exact one.
 type legacyCall struct {
 	serve   func(*Legacy, context.Context, *bufio.Writer) error
 	about   func(*Legacy) subject
@@ -58,6 +58,7 @@ var (
 	changingLimits = []may.Action{may.SetLimits, may.SetDefaultLimits}
 )
 
+// wholeStore is the subject of the requests that concern no single user or bucket.
 func wholeStore(*Legacy) subject { return aboutStore }
 
 // namedUser returns the user that the parameters name as the subject of the request. If they name
@@ -73,8 +74,8 @@ func namedUser(q *Legacy) subject {
 	}
 }
 
-// namedLimited returns the user or bucket whose limits a request names as its subject. Like
-// namedUser, it falls back on the whole store.
+// namedLimited returns the user or bucket whose limits a request names as the subject of the
+// request. If it names neither, the subject is the whole store.
 func namedLimited(q *Legacy) subject {
 	return func(ctx context.Context) (may.Target, error) {
 		of, err := q.limitScope(ctx)
@@ -94,6 +95,8 @@ func unlessClientError(err error) error {
 	return err
 }
 
+// aboutLimited returns the subject against which a request about limits is authorized: the bucket,
+// the user, or the whole store for the default limits.
 func (m *Manager) aboutLimited(of limitScope) subject {
 	switch {
 	case of.bucket != "":

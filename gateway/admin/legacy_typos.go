@@ -9,7 +9,7 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// legacyParameters are the parameters of each resource.
+// legacyParameters lists the parameters of each resource of the older API, separated by spaces.
 var legacyParameters = map[string]string{
 	"ostor-users":    "emailAddress id space genKey revokeKey disable enable accountName",
 	"ostor-accounts": "emailAddress id accountName",
@@ -52,6 +52,7 @@ func (q *Legacy) checkOneChange() error {
 		return fault.New(fault.Invalid, "%s and %s are both given: make one change after the other", given[0], given[1])
 	}
 	for _, name := range given {
+		// The value of revokeKey is an access key, not a boolean.
 		if on, err := parse.Bool(q.get(name)); err == nil && !on && name != "revokeKey" {
 			return fault.New(fault.Invalid, "%s is %q: write it without a value, or leave it out", name, q.get(name))
 		}
@@ -63,6 +64,8 @@ func (q *Legacy) checkOneChange() error {
 func (q *Legacy) checkOneKind() error {
 	for kind, other := range map[string]string{"ops": "bandwidth", "bandwidth": "ops"} {
 		for name := range limits.Names[other] {
+			// The parameter default also selects the default limits, so it may come with either
+			// kind.
 			if q.has(kind) && !q.has(other) && q.has(name) && name != "default" {
 				return fault.New(fault.Invalid, "%s is a limit of %s, not of %s: set it in another request", name,
 					other, kind)

@@ -57,7 +57,7 @@ func (m *Manager) currentLoad(ctx context.Context) (ClusterLoad, error) {
 		return ClusterLoad{}, ctx.Err()
 	case err != nil:
 		return ClusterLoad{}, err
-	case load.Time.IsZero() || age >= clusterUnknown:
+	case load.Time.IsZero() || age >= clusterUnknown: // there is no measurement, or none that is recent
 		return ClusterLoad{}, errHangs
 	}
 	return load, nil

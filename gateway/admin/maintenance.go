@@ -52,7 +52,7 @@ func (m *Manager) registerMaintenance(api huma.API) {
 		})
 }
 
-// findHost returns the host of the cluster that has a name or an id.
+// findHost returns the host of the cluster whose name or id is text.
 func (m *Manager) findHost(ctx context.Context, text string) (id cluster.HostID, name string, _ error) {
 	c, err := m.DescribeCluster(ctx)
 	if err != nil {
@@ -96,6 +96,8 @@ func (m *Manager) EndMaintenance(ctx context.Context, host cluster.HostID, name 
 		func() error { return maintenance.End(m.Mount, host) })
 }
 
+// changeMaintenance calls do, and records the change of the host's maintenance in the audit log.
+// name is the host's name, or "" if that is not known.
 func (m *Manager) changeMaintenance(ctx context.Context, action string, host cluster.HostID, name string,
 	do func() error) error {
 	if m.Mount == nil {
@@ -109,6 +111,6 @@ func (m *Manager) changeMaintenance(ctx context.Context, action string, host clu
 		ends, err := maintenance.Read(m.Mount, time.Now())
 		return trackedState{value: Maintenance{Host: host.String(), HostName: name, Until: ends[host].UTC()}}, err
 	}
-	defer m.cluster.expire()
+	defer m.cluster.expire() // the cached description of the cluster lacks this change
 	return m.change(ctx, action, subject, state, do)
 }

@@ -45,16 +45,16 @@ type Options struct {
 	Traffic  traffic.Periods
 	Mount    fsbackend.FS // the store, with the records of backups and maintenance; nil = not supported
 	// Cluster describes the cluster. It may be slow, and hangs if the mount does. Package daemon
-	// implements it. nil = not supported
+	// implements it. If it is nil, the operation is not supported.
 	Cluster func(ctx context.Context) (Cluster, error)
-	// Jobs lists the background jobs of the cluster. It hangs if the mount does. nil = not
-	// supported
+	// Jobs lists the background jobs of the cluster. It hangs if the mount does. If it is nil, the
+	// operation is not supported.
 	Jobs func(ctx context.Context) (JobList, error)
 	// Load measures the current load of the hosts. It hangs if the mount does. The Manager never
-	// calls it concurrently. nil = not supported
+	// calls it concurrently. If it is nil, the operation is not supported.
 	Load func(ctx context.Context) (ClusterLoad, error)
 	// Requests asks all gateways for the requests that they have answered. It returns within some
-	// seconds, even if the mount hangs. nil = not supported
+	// seconds, even if the mount hangs. If it is nil, the operation is not supported.
 	Requests func(ctx context.Context, q *requests.Question) (requests.Answer, error)
 	// DeleteBucket deletes a bucket, with its content if force is set. Package intent implements
 	// it.
@@ -68,8 +68,9 @@ type Options struct {
 	// objects. Package gateway implements both.
 	WithTarget   func(ctx context.Context, b *cluster.Bucket, t *ReplicationTarget) ([]byte, error)
 	ReplicateOld func(ctx context.Context, b *cluster.Bucket, after string) (ReplicationPage, error)
-	// FailedCopies searches a page of versions for failed replications, and RetryCopies replicates
-	// the versions that it has found again. Package gateway implements both. nil = not supported
+	// FailedCopies searches a page of versions for failed replications. RetryCopies then starts
+	// their replication again. Package gateway implements both. If they are nil, the operations are
+	// not supported.
 	FailedCopies func(ctx context.Context, b *cluster.Bucket, q *CopyQuery) (FailedCopyPage, error)
 	RetryCopies  func(ctx context.Context, b *cluster.Bucket, found []FailedCopy) (RetryPage, error)
 
@@ -77,7 +78,7 @@ type Options struct {
 
 	Audit *audit.Log // records all changes; nil = no audit log
 	// Secrets reports whether replies include the secrets of existing keys, not only of new ones.
-	// nil = they do not
+	// If it is nil, they do not.
 	Secrets func() bool
 }
 
@@ -116,6 +117,8 @@ func (m *Manager) register(mux *http.ServeMux) huma.API {
 		"requests, with signature version 4 and the keys of an administrator. Limits, expires, from and to may " +
 		"also be strings as for the commands, such as 10GB, 30d or 2026-12-31."
 	c.Info.License = &huma.License{Name: "Apache 2.0", Identifier: "Apache-2.0"}
+	// Turn off huma's page of documentation, its endpoint for schemas, and the links to that
+	// endpoint in replies.
 	c.DocsPath = ""
 	c.SchemasPath = ""
 	c.CreateHooks = nil
@@ -166,10 +169,12 @@ func refuseVersion(api huma.API) func(huma.Context, func(huma.Context)) {
 }
 
 // operation registers one operation of the API. Its id is also its name in the audit log, and must
-// be listed in actionsOf.
+// be listed in actionsOf. status is the HTTP status of a success. The functions in more can adjust
+// the definition of the operation.
 func operation[I, O any](api huma.API, id, method, path, summary string, status int,
 	do func(ctx context.Context, in *I) (*O, error), more ...func(*huma.Operation)) {
 	var middlewares huma.Middlewares
+	// Only an input that embeds Version has the method epoch. All other operations refuse If-Match.
 	if _, versioned := any(new(I)).(interface{ epoch() (cluster.Epoch, error) }); !versioned {
 		middlewares = append(middlewares, refuseVersion(api))
 	}
@@ -199,6 +204,7 @@ func WithCause(ctx context.Context, cause *error) context.Context {
 	return context.WithValue(ctx, causeKey{}, cause)
 }
 
+// noteCause hands the error of a request to a caller that has asked for it with WithCause.
 func noteCause(ctx context.Context, err error) {
 	if cause, ok := ctx.Value(causeKey{}).(*error); ok {
 		*cause = err

@@ -25,9 +25,9 @@ type latest[T any] struct {
 }
 
 // get returns the cached result of read if it is younger than clusterAge. Otherwise it starts a
-// read and waits for a limited time. If the read is slow or fails, get returns the last result. age
-// is the age of the returned result. If there has never been one, value is zero, and age is the
-// time since the read began.
+// read and waits for a limited time. If the read is slow, get returns the last good result. If it
+// fails, get returns that result together with the error. age is the age of the returned result. If
+// there has never been one, value is zero, and age is the time since the read began.
 func (l *latest[T]) get(ctx context.Context, read func(context.Context) (T, error)) (value T, age time.Duration,
 	err error) {
 	l.mu.Lock()
@@ -49,6 +49,8 @@ func (l *latest[T]) get(ctx context.Context, read func(context.Context) (T, erro
 	}
 	timer := time.NewTimer(time.Until(l.begun.Add(wait)))
 	defer timer.Stop()
+
+	// Wait without the lock, because the read needs it to store its result.
 	done := l.running
 	l.mu.Unlock()
 	select {
@@ -73,6 +75,7 @@ func (l *latest[T]) expire() {
 	l.expired = true
 }
 
+// read calls the function read, stores its result, and wakes the callers of get that wait for it.
 func (l *latest[T]) read(ctx context.Context, read func(context.Context) (T, error)) {
 	value, err := read(ctx)
 	l.mu.Lock()
@@ -107,6 +110,8 @@ func readMountWithin[T any](ctx context.Context, m *Manager, wait time.Duration,
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	done := make(chan result, 1)
+
+	// m.mountReads is a semaphore. A read that hangs keeps its share of it after the timeout.
 	select {
 	case m.mountReads <- struct{}{}:
 		go func() {

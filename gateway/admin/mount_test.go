@@ -23,23 +23,26 @@ func TestHangingMount(t *testing.T) {
 			<-hang
 			return Cluster{Time: time.Now(), State: "well", Hosts: []Host{{ID: "1"}}}, failure
 		}})
-		// ask checks the state and the number of hosts in a description, and that it comes within
-		// most.
-		ask := func(state string, hosts int, most time.Duration) {
+		// ask gets a description of the cluster, and checks its state, its number of hosts, and
+		// that it takes at most maxWait.
+		ask := func(state string, hosts int, maxWait time.Duration) {
 			t.Helper()
 			begun := time.Now()
 			c, err := m.DescribeCluster(t.Context())
-			if err != nil || c.State != state || len(c.Hosts) != hosts || time.Since(begun) > most {
-				t.Errorf("%+v after %v, %v; want state %s after %v", c, time.Since(begun), err, state, most)
+			if err != nil || c.State != state || len(c.Hosts) != hosts || time.Since(begun) > maxWait {
+				t.Errorf("%+v after %v, %v; want state %s after %v", c, time.Since(begun), err, state, maxWait)
 			}
 		}
-		ask(StateUnknown, 0, clusterFirst)
-		ask(StateUnknown, 0, 0)
+		const noHosts, oneHost, atOnce = 0, 1, 0
+
+		// The mount hangs from the start. Only the first request waits for it.
+		ask(StateUnknown, noHosts, clusterFirst)
+		ask(StateUnknown, noHosts, atOnce)
 		close(hang)
 		synctest.Wait()
 		time.Sleep(clusterAge) // the age of a description counts from the start of its read
-		ask("well", 1, 0)
-		ask("well", 1, 0)
+		ask("well", oneHost, atOnce)
+		ask("well", oneHost, atOnce) // this one comes from the cache
 		if reads != 2 {
 			t.Errorf("it was read %d times, want 2", reads)
 		}
@@ -47,18 +50,18 @@ func TestHangingMount(t *testing.T) {
 		// While the mount hangs again, requests get the last description until that is too old.
 		hang = make(chan struct{})
 		time.Sleep(clusterAge)
-		ask("well", 1, clusterWait)
+		ask("well", oneHost, clusterWait)
 		time.Sleep(clusterUnknown)
-		ask(StateUnknown, 1, 0)
+		ask(StateUnknown, oneHost, atOnce)
 		close(hang)
 		synctest.Wait()
 
 		// A mount that fails makes the state unknown at once.
 		time.Sleep(clusterAge)
 		failure = errors.New("input/output error")
-		ask(StateUnknown, 1, 0)
+		ask(StateUnknown, oneHost, atOnce)
 		failure = nil
-		ask("well", 1, 0)
+		ask("well", oneHost, atOnce)
 
 		// Hanging reads use up the limit of readMount, until the mount answers.
 		hang = make(chan struct{})

@@ -65,8 +65,8 @@ func UserName(address, accountID string) (name string, role bool) {
 	return strings.TrimSuffix(address, "@"+accountID), false
 }
 
-// Who returns the names of the account, user or role with an id, or fault.NotFound. It reads at
-// most two records.
+// Who returns the names of the account, user or role that has the given id, or fault.NotFound. It
+// reads at most two records.
 func (m *Manager) Who(ctx context.Context, id cluster.UserID) (Who, error) {
 	u, err := m.Accounts.Describe(ctx, id)
 	if err != nil {
@@ -79,7 +79,8 @@ func (m *Manager) Who(ctx context.Context, id cluster.UserID) (Who, error) {
 			return Who{}, err
 		}
 	}
-	return new(userOf(&u, false)).Who(address), nil
+	const withSecrets = false
+	return new(userOf(&u, withSecrets)).Who(address), nil
 }
 
 // FindWho returns the account, user or role that a text names: by id, e-mail address, access key or
@@ -92,6 +93,7 @@ func (m *Manager) Who(ctx context.Context, id cluster.UserID) (Who, error) {
 // that looks like a mistyped address. So a name or key with an @ matches only together with its
 // account.
 func (m *Manager) FindWho(ctx context.Context, text string, within cluster.UserID) (Who, error) {
+	// Try the forms in the order of their priority. The first one with a match decides.
 	for _, by := range []struct {
 		find   func(context.Context, string) ([]cluster.UserID, error)
 		chosen bool // customers choose the texts that find matches
@@ -105,6 +107,9 @@ func (m *Manager) FindWho(ctx context.Context, text string, within cluster.UserI
 			return Who{}, err
 		}
 		found = slices.DeleteFunc(found, func(w Who) bool { return within != 0 && w.AccountID != within.String() })
+
+		// A text with an @ may be a mistyped address. It matches a name or key only if it includes
+		// the account too.
 		if by.chosen && len(found) > 0 && strings.Contains(text, "@") {
 			other := found[0]
 			found = slices.DeleteFunc(found, func(w Who) bool { return !w.IsQualified(text) })
@@ -128,8 +133,8 @@ func (m *Manager) FindWho(ctx context.Context, text string, within cluster.UserI
 // paste such a candidate.
 var withID = regexp.MustCompile(` \(id ([0-9a-f]{16})\)$`)
 
-// byID returns the id in a text, if it has one with all 16 digits. It does not check that the user
-// exists.
+// byID returns the user id that a text is, or that it ends with in the form " (id ...)". The id
+// must have all 16 digits. It does not check that the user exists.
 func byID(_ context.Context, text string) ([]cluster.UserID, error) {
 	if m := withID.FindStringSubmatch(text); m != nil {
 		text = m[1]
@@ -150,6 +155,7 @@ func (m *Manager) byAddress(ctx context.Context, text string) ([]cluster.UserID,
 	return []cluster.UserID{id}, err
 }
 
+// byKeyOrName returns the users and roles whose name is text, and the user whose access key it is.
 func (m *Manager) byKeyOrName(ctx context.Context, text string) ([]cluster.UserID, error) {
 	// An ARN never counts as a key or name. A customer could choose the ARN of a deleted user as a
 	// key.
@@ -175,6 +181,7 @@ func (m *Manager) byName(ctx context.Context, text string) (ids []cluster.UserID
 	// Search for the bare name, which is part of both ACCOUNT/NAME and NAME@ACCOUNT.
 	part, _, _ := strings.Cut(text[strings.LastIndex(text, "/")+1:], "@")
 	s := account.Search{Find: part, Inner: true, Limit: 1000}
+	// An empty name finds nobody. Otherwise search page by page, until no next page is named.
 	for more := part != ""; more; more = s.After != "" {
 		users, next, err := m.Accounts.Search(ctx, s)
 		if err != nil {
@@ -205,6 +212,8 @@ func (m *Manager) isNamed(ctx context.Context, u *account.User, text string) (bo
 	if text == name {
 		return true, nil
 	}
+
+	// The text may be ACCOUNT/NAME or NAME@ACCOUNT, with the account's id or address.
 	owner, qualified := strings.CutSuffix(text, "/"+name)
 	if !qualified {
 		owner, qualified = strings.CutPrefix(text, name+"@")
@@ -234,6 +243,7 @@ func (m *Manager) existing(ctx context.Context, ids []cluster.UserID) ([]Who, er
 	return found, nil
 }
 
+// errAmbiguous returns the error for a text that names several users. It lists some of them.
 func errAmbiguous(text string, found []Who) error {
 	const shown = 10
 	var names []string
@@ -264,7 +274,8 @@ func (m *Manager) registerNames(api huma.API) {
 				w, err := m.findDeleted(ctx, in.Is)
 				return &struct{ Body Who }{w}, err
 			}
-			w, err := m.FindWho(ctx, in.Is, 0)
+			const anyAccount = 0
+			w, err := m.FindWho(ctx, in.Is, anyAccount)
 			return &struct{ Body Who }{w}, err
 		})
 	operation(api, "list-names", http.MethodGet, "/names", "Get the names of accounts and users", http.StatusOK,

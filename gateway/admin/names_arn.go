@@ -26,7 +26,7 @@ func (m *Manager) byARN(ctx context.Context, text string) ([]cluster.UserID, err
 	if kind == "assumed-role/" {
 		name, _, _ = strings.Cut(name, "/") // drop the session name, which follows the role's name
 	}
-	name = name[strings.LastIndex(name, "/")+1:]
+	name = name[strings.LastIndex(name, "/")+1:] // drop the path
 
 	// ostor also prints ARNs with an id in place of the name. Try the id first, because a customer
 	// could choose a name that looks like an id.
@@ -44,11 +44,12 @@ func (m *Manager) byARN(ctx context.Context, text string) ([]cluster.UserID, err
 			return ids, nil
 		}
 	}
-	return m.byNameIn(ctx, owner, kind == "user/", name)
+	isUser := kind == "user/"
+	return m.byNameIn(ctx, owner, isUser, name)
 }
 
-// byNameIn returns the user with a name, or the role if isUser is false. owner is the id of the
-// account to search.
+// byNameIn returns the IAM user with the given name, or the role if isUser is false. owner is the
+// id of the account to search.
 func (m *Manager) byNameIn(ctx context.Context, owner string, isUser bool, name string) ([]cluster.UserID, error) {
 	accounts, err := byID(ctx, owner)
 	if err != nil || len(accounts) == 0 {

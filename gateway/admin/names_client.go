@@ -14,7 +14,8 @@ import (
 
 // FindWho is [Manager.FindWho] through the API.
 func FindWho(ctx context.Context, send Sender, text string) (Who, error) {
-	w, _, err := Call[Who](ctx, send, http.MethodGet, "/who?is="+url.QueryEscape(text), "", nil)
+	const anyETag = ""
+	w, _, err := Call[Who](ctx, send, http.MethodGet, "/who?is="+url.QueryEscape(text), anyETag, nil)
 	if errors.Is(err, fault.NotFound) && LacksRoute(err) {
 		err = fault.New(fault.NotFound, "the endpoint does not look up names: it is no S3 endpoint of ostor, or it "+
 			"runs a release before 0.5.0, for which there is ostor admin")
@@ -29,12 +30,14 @@ func FindWhoOrDeleted(ctx context.Context, send Sender, text string) (Who, error
 	if !errors.Is(err, fault.NotFound) {
 		return w, err
 	}
-	deleted, _, other := Call[Who](ctx, send, http.MethodGet, "/who?deleted=true&is="+url.QueryEscape(text), "", nil)
-	// An endpoint of 0.5.0 refuses the parameter deleted. Treat that as not found.
-	if errors.Is(other, fault.NotFound) || refusesAt(other, "query.deleted") {
+	const anyETag = ""
+	path := "/who?deleted=true&is=" + url.QueryEscape(text)
+	deleted, _, deletedErr := Call[Who](ctx, send, http.MethodGet, path, anyETag, nil)
+	// An endpoint of release 0.5.0 refuses the parameter "deleted". Treat that as not found.
+	if errors.Is(deletedErr, fault.NotFound) || refusesAt(deletedErr, "query.deleted") {
 		return w, err
 	}
-	return deleted, other
+	return deleted, deletedErr
 }
 
 // Names has the names of accounts and users by id. An id that does not exist has the zero Who.
@@ -51,11 +54,13 @@ func (n Names) Learn(ctx context.Context, send Sender, ids ...string) error {
 		}
 	}
 	slices.Sort(missing)
-	for some := range slices.Chunk(slices.Compact(missing), 100) {
-		list, _, err := Call[WhoList](ctx, send, http.MethodGet, "/names?ids="+strings.Join(some, ","), "", nil)
+	const idsPerCall, anyETag = 100, ""
+	for some := range slices.Chunk(slices.Compact(missing), idsPerCall) {
+		list, _, err := Call[WhoList](ctx, send, http.MethodGet, "/names?ids="+strings.Join(some, ","), anyETag, nil)
 		if err != nil {
 			return err
 		}
+		// Remember even the ids that do not exist, so that they are not asked for again.
 		for _, id := range some {
 			n[id] = Who{}
 		}

@@ -61,11 +61,15 @@ func describe(api *huma.OpenAPI) {
 			}
 		}
 	}
+
+	// Add the descriptions that are too long for a struct tag.
 	for name, fields := range details {
 		for field, text := range fields {
 			schemas.Map()[name].Properties[field].Description = text
 		}
 	}
+
+	// Allow unknown fields in the schemas that only replies use.
 	for name, s := range schemas.Map() {
 		if !requests["#/components/schemas/"+name] {
 			s.AdditionalProperties = nil

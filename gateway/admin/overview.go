@@ -214,24 +214,26 @@ func (m *Manager) DescribeCluster(ctx context.Context) (Cluster, error) {
 	if ctx.Err() != nil {
 		return c, ctx.Err()
 	}
-	var silence health.Problem
+
+	// If the description is missing or too old, the reason for that becomes the only problem.
+	var problem health.Problem
 	switch {
 	case err != nil:
-		silence = health.StoreUnreadable(health.Environment{}, err)
+		problem = health.StoreUnreadable(health.Environment{}, err)
 	case c.Time.IsZero() || age >= clusterUnknown:
-		silence = health.MountHangs(health.Environment{},
+		problem = health.MountHangs(health.Environment{},
 			fmt.Errorf("the storage has not answered for %v: does the mount hang?", age.Round(time.Second)))
 	case c.State == health.Well && age >= clusterDoubt:
-		silence = health.StatusLate()
+		problem = health.StatusLate()
 	default:
 		return c, nil
 	}
-	if c.Time.IsZero() {
+	if c.Time.IsZero() { // there has never been a description
 		c = Cluster{Time: time.Now().UTC(), Hosts: []Host{}, Services: []Service{},
 			Work: Work{Removals: []string{}, SlotMoves: []SlotMove{}}}
 	}
-	c.State = silence.State()
-	c.Problems = ProblemsOf([]health.Problem{silence})
+	c.State = problem.State()
+	c.Problems = ProblemsOf([]health.Problem{problem})
 	c.Notes = nil
 	return c, nil
 }

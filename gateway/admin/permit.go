@@ -34,7 +34,7 @@ func limitedCaller(ctx context.Context) (c adminpolicy.Caller, limited bool) {
 	return c, limited
 }
 
-// IsRefusal reports whether an error says that an administrator lacks an action.
+// IsRefusal reports whether an error says that an administrator is not allowed an action.
 func IsRefusal(err error) bool {
 	_, is := errors.AsType[*adminpolicy.Refusal](err)
 	return is
@@ -90,8 +90,8 @@ func permitted(ctx context.Context, about subject) ([]adminpolicy.Action, error)
 	return slices.DeleteFunc(adminpolicy.Actions(), isRefused), nil
 }
 
-// SessionIn returns an IAM session in which the caller administers the account with an id. The
-// session checks each change against the caller's policies.
+// SessionIn returns an IAM session in which the caller administers the account id. The session
+// checks each change against the caller's policies.
 func (m *Manager) SessionIn(ctx context.Context, id cluster.UserID) *iam.Session {
 	who, _ := ctx.Value(callerKey{}).(audit.Entry)
 	permit := func(a adminpolicy.Action, to cluster.UserID) error { return m.permit(ctx, m.aboutEntity(id, to), a) }
@@ -104,6 +104,7 @@ func (m *Manager) SessionIn(ctx context.Context, id cluster.UserID) *iam.Session
 // exists.
 type subject func(context.Context) (adminpolicy.Target, error)
 
+// aboutStore is the subject of a request that concerns the whole store, which is the zero target.
 func aboutStore(context.Context) (adminpolicy.Target, error) { return adminpolicy.Target{}, nil }
 
 // aboutUser returns the subject for an account, or for a user or role in an account.
@@ -124,6 +125,8 @@ func (m *Manager) aboutUser(id cluster.UserID) subject {
 			target.Administrator = target.Administrator || has
 			return target, err
 		}
+
+		// An IAM user or role also counts as an administrator if their account does.
 		root, err := m.aboutUser(u.Owner)(ctx)
 		if err != nil {
 			return adminpolicy.Target{}, err
@@ -142,6 +145,7 @@ func (m *Manager) aboutEntity(account, id cluster.UserID) subject {
 		if err != nil || target.Account == account {
 			return target, err
 		}
+		// id is no user or role of this account.
 		return m.aboutUser(account)(ctx)
 	}
 }
@@ -185,8 +189,9 @@ func (m *Manager) permitNewUser(ctx context.Context, n *NewUser) error {
 	if n.Policy != nil || len(n.Groups) > 0 {
 		actions = append(actions, adminpolicy.PutAccountPolicy)
 	}
-	// The first account's address counts as a privilege, because the settings root-user and
-	// default-buckets apply to whoever has it.
+	// Creating an account with the address of the store's first account needs the same action as
+	// creating an administrator. The settings root-user and default-buckets apply to whoever has
+	// that address.
 	if n.System || len(n.Roles) > 0 || account.IsFirstAddress(n.Email) {
 		actions = append(actions, adminpolicy.ManageAdministrators)
 	}
@@ -266,12 +271,15 @@ func (m *Manager) permitBucketDeletion(ctx context.Context, name string, locked 
 	return m.permit(ctx, m.aboutBucket(name), actions...)
 }
 
-// permitApply admits a caller to apply only if they may read the account, and change something in
-// it. Each step of apply then checks the action that it needs.
+// permitApply authorizes the operation apply for the account with the given address. The caller
+// must be allowed to read the account, and to change something in it. Each step of the operation
+// later checks the action that it needs.
 func (m *Manager) permitApply(ctx context.Context, address string) error {
 	if _, limited := limitedCaller(ctx); !limited {
 		return nil
 	}
+
+	// If the account does not exist yet, the caller needs these rights on the whole store.
 	about := subject(aboutStore)
 	id, err := m.Accounts.FindEmailID(ctx, address)
 	if err == nil {
@@ -285,8 +293,8 @@ func (m *Manager) permitApply(ctx context.Context, address string) error {
 	return m.permit(ctx, about, adminpolicy.GetAccount)
 }
 
-// permitBucketSettings checks that the caller may make the changes between two states of a bucket,
-// when apply creates or updates it.
+// permitBucketSettings checks that the caller may make the changes between two states of a bucket.
+// It serves the operation apply. For a new bucket, before is the zero value.
 func (m *Manager) permitBucketSettings(ctx context.Context, before, after *cluster.Bucket) error {
 	var actions []adminpolicy.Action
 	if before.ID != after.ID || before.Versioning != after.Versioning {

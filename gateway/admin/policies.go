@@ -75,6 +75,8 @@ func (m *Manager) storedPolicies(ctx context.Context, after string, limit int) (
 	return all, next, nil
 }
 
+// warnings returns the parts of a stored policy that do not work as they are written. If the policy
+// cannot be parsed, the error is the only warning.
 func warnings(stored *account.StoredPolicy) []string {
 	parse := policy.ParseCustomer
 	switch stored.Kind {

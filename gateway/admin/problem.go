@@ -63,6 +63,8 @@ func problem(status int, text []byte) error {
 	return &fault.Error{Kind: kind, Err: decodeProblem(status, text)}
 }
 
+// decodeProblem decodes the body of an error reply (RFC 9457). A body in another form comes from
+// some other server, such as a proxy.
 func decodeProblem(status int, text []byte) *replyError {
 	var p struct {
 		Type, Detail string

@@ -20,7 +20,7 @@ const maxAskers = 4
 
 // An answer that lists more than smallAnswer requests uses megabytes of memory until its client has
 // read it. A gateway makes at most largeAnswers of these at a time for customers, and only one for
-// each account. All operators together get one more.
+// each account. Besides those, it makes one at a time for operators.
 const (
 	smallAnswer  = 100
 	largeAnswers = 4
@@ -38,6 +38,7 @@ func (m *Manager) registerRequests(api huma.API) {
 		"Failed and slow requests, the access logs, or all while you watch. Customers see only their own",
 		http.StatusOK,
 		func(ctx context.Context, in *struct{ Body requests.Query }) (*struct{ Body requests.Answer }, error) {
+			// A caller without a scope is an operator, who may see all requests.
 			scope, limited := ctx.Value(scopeKey{}).(requests.Scope)
 			scope.Operator = scope.Operator || !limited
 			if err := m.awaitLargeAnswer(ctx, &in.Body, scope); err != nil {
@@ -48,9 +49,9 @@ func (m *Manager) registerRequests(api huma.API) {
 		}, func(o *huma.Operation) { o.Errors = append(o.Errors, http.StatusTooManyRequests) })
 }
 
-// awaitLargeAnswer waits for m.largeAnswers if the answer to a query may be large. The query counts
-// against that limit until ctx is done. A watch is exempt, because the gateways keep its answers
-// small.
+// awaitLargeAnswer limits how many large answers are in memory. If the answer to a query may be
+// large, it waits until m.largeAnswers admits the query, which then counts against that limit until
+// ctx is done. A query that watches live requests is exempt, because its answers are small.
 func (m *Manager) awaitLargeAnswer(ctx context.Context, q *requests.Query, s requests.Scope) error {
 	if q.Watch != "" || q.Most() <= smallAnswer {
 		return nil
@@ -73,6 +74,8 @@ func (m *Manager) AskRequests(ctx context.Context, q *requests.Query, s requests
 	if err := q.Check(); err != nil {
 		return a, err
 	}
+
+	// Customers take turns: m.askers is a semaphore for their queries.
 	if !s.Operator {
 		waiting, cancel := context.WithTimeout(ctx, mountWait)
 		defer cancel()
@@ -91,8 +94,8 @@ func (m *Manager) AskRequests(ctx context.Context, q *requests.Query, s requests
 	if err != nil {
 		return a, err
 	}
-	// A gateway has too many watchers. End the watch on the other gateways too, because a watcher
-	// must get the requests of all gateways or of none.
+	// If one gateway has too many watchers, end the watch on the other gateways too. A watcher must
+	// get the requests of all gateways or of none.
 	if a.Full {
 		requests.EndWatch(ctx, q.Watch, func(ctx context.Context, end *requests.Query) (requests.Answer, error) {
 			return m.Requests(ctx, &requests.Question{Query: *end, Scope: s, Volume: question.Volume})

@@ -10,7 +10,7 @@ import (
 // answerLimiter limits how many large answers are made at a time. The zero value is ready for use.
 type answerLimiter struct {
 	mu        sync.Mutex
-	taken     map[requests.ID]bool // who has a large answer, by account; 0 stands for all operators
+	taken     map[requests.ID]bool // the accounts that have a large answer; 0 stands for all operators
 	customers int
 	freed     chan struct{} // closed by the next release; nil = nobody waits
 }
@@ -35,8 +35,8 @@ func (p *answerLimiter) acquire(ctx context.Context, s requests.Scope) (release 
 	}
 }
 
-// try admits a large answer for owner and returns nil. If a limit is reached, it returns a channel
-// that is closed when it is worth trying again.
+// try admits a large answer for the account owner, or for an operator if owner is 0, and returns
+// nil. If a limit is reached, it returns a channel that is closed when it is worth trying again.
 func (p *answerLimiter) try(owner requests.ID) <-chan struct{} {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -58,6 +58,7 @@ func (p *answerLimiter) try(owner requests.ID) <-chan struct{} {
 	return nil
 }
 
+// release ends the large answer that try has admitted for owner, and wakes all who wait.
 func (p *answerLimiter) release(owner requests.ID) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -11,26 +11,33 @@ import (
 // get largeAnswers, and that operators get one more.
 func TestLimitOfLargeAnswers(t *testing.T) {
 	t.Parallel()
-	var p answerLimiter
-	brief, cancel := context.WithCancel(t.Context())
+	var limiter answerLimiter
+
+	// With a cancelled context, acquire fails instead of waiting.
+	cancelled, cancel := context.WithCancel(t.Context())
 	cancel()
+	const admitted, refused = true, false
 	want := func(s requests.Scope, free bool) func() {
 		t.Helper()
-		release, ok := p.acquire(brief, s)
+		release, ok := limiter.acquire(cancelled, s)
 		if ok != free {
 			t.Fatalf("%+v is admitted: %v", s, ok)
 		}
 		return release
 	}
-	release := want(requests.Scope{Account: 4}, true)
-	want(requests.Scope{Account: 4}, false)
+	release := want(requests.Scope{Account: 4}, admitted)
+	want(requests.Scope{Account: 4}, refused)
+
+	// Three more accounts reach the limit for customers, which does not apply to an operator.
 	for _, account := range []requests.ID{8, 12, 16} {
-		want(requests.Scope{Account: account}, true)
+		want(requests.Scope{Account: account}, admitted)
 	}
-	want(requests.Scope{Account: 1}, false)
-	want(requests.Scope{Account: 4, Operator: true}, true)
+	want(requests.Scope{Account: 1}, refused)
+	want(requests.Scope{Account: 4, Operator: true}, admitted)
+
+	// A release lets a waiting account in.
 	go release()
-	if _, ok := p.acquire(t.Context(), requests.Scope{Account: 1}); !ok {
+	if _, ok := limiter.acquire(t.Context(), requests.Scope{Account: 1}); !ok {
 		t.Error("a large answer that was released still counts")
 	}
 }

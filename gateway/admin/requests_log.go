@@ -19,7 +19,8 @@ import (
 // also search the logs while the name servers are down.
 const namesWait = 2 * time.Second
 
-// prepareQuestion adds what the hosts need to recognize the key and the user of a query.
+// prepareQuestion adds to a search for requests what the hosts need to recognize its access key and
+// its user in their logs.
 func (m *Manager) prepareQuestion(ctx context.Context, q *requests.Question) error {
 	f := &q.Query.Filter
 	if q.Scope.Operator && f.Key() != "" { // only operators see requests with unknown keys
@@ -32,12 +33,13 @@ func (m *Manager) prepareQuestion(ctx context.Context, q *requests.Question) err
 		}
 		q.Named = account
 	}
-	f.User = cmp.Or(f.User, f.AccessKey) // a gateway of 0.5.0 looks for an access key only in the filter User
+	// A gateway of release 0.5.0 looks for an access key only in the filter User.
+	f.User = cmp.Or(f.User, f.AccessKey)
 	return nil
 }
 
-// namedAccount returns the account whose address may appear in the question's filter User. For a
-// customer, that is their own account.
+// namedAccount looks up the account whose e-mail address is part of the user that a search asks
+// for. The access logs have only the account's id. For a customer, it returns their own account.
 func (m *Manager) namedAccount(ctx context.Context, q *requests.Question) (requests.Sender, error) {
 	ctx, cancel := context.WithTimeout(hold.Without(ctx), namesWait)
 	defer cancel()
@@ -49,7 +51,8 @@ func (m *Manager) namedAccount(ctx context.Context, q *requests.Question) (reque
 	// ACCOUNT/NAME or NAME@ACCOUNT.
 	text := q.Query.User
 	_, afterName, _ := strings.Cut(text, "@")
-	for _, address := range []string{text, text[:max(strings.LastIndex(text, "/"), 0)], afterName} {
+	beforeSlash := text[:max(strings.LastIndex(text, "/"), 0)]
+	for _, address := range []string{text, beforeSlash, afterName} {
 		if !strings.Contains(address, "@") {
 			continue
 		}

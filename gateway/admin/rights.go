@@ -43,6 +43,7 @@ type GroupPath struct {
 // Anonymous stands in place of a user id, to ask about requests without a signature.
 const Anonymous = "anonymous"
 
+// registerRights adds the operations for operator groups, and the one that explains a decision.
 func (m *Manager) registerRights(api huma.API) {
 	type groupReply struct {
 		ETag string `header:"ETag"`

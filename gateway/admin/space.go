@@ -43,18 +43,19 @@ func (s *Space) Lines(format func(int64) string) (lines []SpaceLine) {
 			lines = append(lines, SpaceLine{name, format(*n), remark})
 		}
 	}
-	waiting := ""
-	overhead := "names, logs, reserves and padding"
-	if s.MoreWaiting {
-		waiting = "at least"
-		overhead = "at most"
+	waitingRemark := ""
+	overheadRemark := "names, logs, reserves and padding"
+	if s.MoreWaiting { // a part of the overhead may really be waiting to be freed
+		waitingRemark = "at least"
+		overheadRemark = "at most"
 	}
-	add("current objects", s.Current, "")
-	add("old versions", s.Old, "")
-	add("unfinished uploads", s.Uploads, "")
-	add("trash", s.Trash, "")
-	add("waiting to be freed", s.Waiting, waiting)
-	add("overhead", s.Overhead, overhead)
+	const noRemark = ""
+	add("current objects", s.Current, noRemark)
+	add("old versions", s.Old, noRemark)
+	add("unfinished uploads", s.Uploads, noRemark)
+	add("trash", s.Trash, noRemark)
+	add("waiting to be freed", s.Waiting, waitingRemark)
+	add("overhead", s.Overhead, overheadRemark)
 	if s.Holes != nil && *s.Holes > 0 {
 		add("holes", s.Holes, "free on the disks, but du and quotas count them")
 	}

@@ -30,6 +30,8 @@ func respelled(next http.Handler) http.Handler {
 	})
 }
 
+// respellQuery rewrites the times and booleans in a request's query, such as "7d" and "no", into
+// the form of the schema.
 func respellQuery(r *http.Request, now time.Time) error {
 	// Escape semicolons, because net/url drops a parameter that contains one.
 	r.URL.RawQuery = strings.ReplaceAll(r.URL.RawQuery, ";", "%3B")
@@ -58,6 +60,8 @@ func respellQuery(r *http.Request, now time.Time) error {
 	return nil
 }
 
+// respellBody rewrites the limits and expiries in a request's JSON body, such as "10GB" and "30d",
+// into the form of the schema.
 func respellBody(r *http.Request, now time.Time) error {
 	body, _ := r.Body.(readBody)
 	if len(body.doc) == 0 { // the operation itself checks whether it needs a body
@@ -71,7 +75,7 @@ func respellBody(r *http.Request, now time.Time) error {
 	if err != nil {
 		return fault.Wrap(fault.Invalid, err, "the body")
 	}
-	if s.copied > 0 {
+	if s.copied > 0 { // a value was replaced, so complete the new body
 		s.doc = append(s.out, s.doc[s.copied:]...)
 	}
 	setBody(r, s.doc)
@@ -109,9 +113,9 @@ func (s *speller) members(parent parse.JSON) error {
 	return nil
 }
 
-// value rewrites v if it is a limit or an expiry that is written as text. in is the name of the
+// value rewrites v if it is a limit or an expiry that is written as text. parent is the name of the
 // object that contains v.
-func (s *speller) value(in string, v parse.JSON) error {
+func (s *speller) value(parent string, v parse.JSON) error {
 	raw := s.doc[v.Start:v.End]
 	isNumber := raw[0] == '-' || (raw[0] >= '0' && raw[0] <= '9')
 	if isNumber {
@@ -127,12 +131,13 @@ func (s *speller) value(in string, v parse.JSON) error {
 		return err
 	}
 	switch {
-	case in == "limits" || in == "user" || in == "bucket":
+	case parent == "limits" || parent == "user" || parent == "bucket": // these objects hold limits
 		c := limits.Change{}
-		if err := c.SetText(v.Name, text, 1); err != nil {
+		const defaultUnit = 1 // a size without a unit is in bytes
+		if err := c.SetText(v.Name, text, defaultUnit); err != nil {
 			return err
 		}
-		value := "null"
+		value := "null" // which brings the default back
 		if n := c[v.Name]; n != nil {
 			value = strconv.FormatFloat(*n, 'f', -1, 64)
 		}
@@ -147,6 +152,7 @@ func (s *speller) value(in string, v parse.JSON) error {
 	return nil
 }
 
+// replace copies the body up to v into s.out, and appends the text with in place of v.
 func (s *speller) replace(v parse.JSON, with string) {
 	s.out = append(append(s.out, s.doc[s.copied:v.Start]...), with...)
 	s.copied = v.End

@@ -12,6 +12,8 @@ import (
 	"testing/synctest"
 )
 
+// TestRespelled checks that times, booleans and limits as people type them are rewritten into the
+// form of the schema, and that the rest of a request stays as it is.
 func TestRespelled(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) { // the fake clock starts at 2000-01-01
@@ -62,6 +64,7 @@ func TestRefusedBodies(t *testing.T) {
 	}
 }
 
+// parameters implements Query, with the optional method Names.
 type parameters url.Values
 
 func (p parameters) Lookup(name string) (string, bool) {
@@ -69,6 +72,8 @@ func (p parameters) Lookup(name string) (string, bool) {
 }
 func (p parameters) Names() []string { return slices.Collect(maps.Keys(p)) }
 
+// TestLegacyTypos checks that the older API refuses misspelt and contradictory parameters, but
+// accepts unknown ones that resemble none of its own.
 func TestLegacyTypos(t *testing.T) {
 	t.Parallel()
 	for resource := range legacyCalls {
@@ -76,6 +81,8 @@ func TestLegacyTypos(t *testing.T) {
 			t.Errorf("%s has no list of parameters", resource)
 		}
 	}
+
+	// Each query maps to a part of the expected error, or to "" if it is accepted.
 	for query, want := range map[string]string{
 		"ostor-buckets&emailAdress=a":          "emailAddress",
 		"ostor-buckets&ID=1":                   "mean id",

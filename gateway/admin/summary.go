@@ -60,7 +60,7 @@ func (m *Manager) summarize(ctx context.Context, q *summaryQuery) (s UsageSummar
 		var counter census.Counter
 		err := counter.AddAll(ctx, m.Topology, func(ids []cluster.BucketID) ([]cluster.Usage, error) {
 			used, err := m.readUsage(ctx, ids)
-			if used == nil {
+			if used == nil { // a name server cannot report the usage, so count these buckets as empty
 				used = make([]cluster.Usage, len(ids))
 				s.Incomplete = true
 			}
@@ -69,11 +69,11 @@ func (m *Manager) summarize(ctx context.Context, q *summaryQuery) (s UsageSummar
 		if err != nil {
 			return s, err
 		}
-		accounts := census.Top
+		maxAccounts := census.Top
 		if q.All {
-			accounts = math.MaxInt
+			maxAccounts = math.MaxInt
 		}
-		c = counter.Result(time.Now(), accounts)
+		c = counter.Result(time.Now(), maxAccounts)
 	}
 	s.Counted = c.Time
 	s.Total = consumerOf(&c.Total)

@@ -39,6 +39,8 @@ type TargetPath struct {
 	Target string `path:"target"`
 }
 
+// targetOf converts an event target to the form of the API, without its secret. A secret that
+// cannot be decrypted (t.Lost) still counts for HasSecret.
 func targetOf(t *account.Target) Target {
 	out := Target{Name: t.Name, ARN: "arn:aws:sns:::" + t.Name, URL: t.URL, HasSecret: t.Secret != "" || t.Lost != nil}
 	for _, id := range t.Users {
@@ -87,6 +89,7 @@ func (m *Manager) changeTarget(ctx context.Context, action, name string, do func
 	return m.change(ctx, action, name, m.targetState(name), do)
 }
 
+// targetState returns the function that reads an event target for the audit log.
 func (m *Manager) targetState(name string) stateFunc {
 	return func(ctx context.Context) (any, error) {
 		t, err := m.Accounts.Target(ctx, name)

@@ -79,14 +79,14 @@ func (m *Manager) registerTraffic(api huma.API) {
 		func(_ context.Context, in *namePath) (*struct{ Body PeriodTraffic }, error) {
 			p, err := m.Traffic.Read(in.Name)
 			out := PeriodTraffic{Period: periodOf(&p), Items: []Traffic{}}
-			for _, i := range p.Items {
-				t := Traffic{Bucket: i.Bucket, Get: i.Get, Put: i.Put, List: i.List, Delete: i.Delete, Other: i.Other,
-					BytesIn: i.In, BytesOut: i.Out}
-				if i.Created != 0 {
-					t.BucketCreated = time.Unix(i.Created, 0).UTC()
+			for _, item := range p.Items {
+				t := Traffic{Bucket: item.Bucket, Get: item.Get, Put: item.Put, List: item.List, Delete: item.Delete,
+					Other: item.Other, BytesIn: item.In, BytesOut: item.Out}
+				if item.Created != 0 {
+					t.BucketCreated = time.Unix(item.Created, 0).UTC()
 				}
-				if i.User != 0 {
-					t.User = i.User.String()
+				if item.User != 0 {
+					t.User = item.User.String()
 				}
 				out.Items = append(out.Items, t)
 			}
@@ -133,26 +133,28 @@ type legacyTrafficItem struct {
 // API.
 const maxLegacyPeriods = 10_000
 
+// getUsage serves GET ?ostor-usage. It shows the traffic in the period that the parameter obj
+// names. Without that parameter, it lists the names of the periods that are over.
 func (q *Legacy) getUsage(_ context.Context, w *bufio.Writer) error {
-	if name, one := q.Lookup("obj"); one {
+	if name, given := q.Lookup("obj"); given {
 		p, err := q.manager.Traffic.Read(name)
 		if err != nil {
 			return err
 		}
 		out := legacyTraffic{Version: 1, Service: p.Gateway.String(), Start: p.Start.Unix(),
 			Period: int64(p.Length.Seconds()), Number: len(p.Items), Items: []legacyTrafficItem{}}
-		for _, i := range p.Items {
-			var x legacyTrafficItem
-			x.Key.Bucket = i.Bucket
-			x.Key.Epoch = i.Created
-			x.Key.User = i.User.String()
-			x.Counters.Ops.Put = i.Put
-			x.Counters.Ops.Get = i.Get
-			x.Counters.Ops.List = i.List
-			x.Counters.Ops.Other = i.Delete + i.Other
-			x.Counters.Net.Uploaded = i.In
-			x.Counters.Net.Downloaded = i.Out
-			out.Items = append(out.Items, x)
+		for _, counts := range p.Items {
+			var item legacyTrafficItem
+			item.Key.Bucket = counts.Bucket
+			item.Key.Epoch = counts.Created
+			item.Key.User = counts.User.String()
+			item.Counters.Ops.Put = counts.Put
+			item.Counters.Ops.Get = counts.Get
+			item.Counters.Ops.List = counts.List
+			item.Counters.Ops.Other = counts.Delete + counts.Other
+			item.Counters.Net.Uploaded = counts.In
+			item.Counters.Net.Downloaded = counts.Out
+			out.Items = append(out.Items, item)
 		}
 		return write(w, out)
 	}
@@ -164,7 +166,8 @@ func (q *Legacy) getUsage(_ context.Context, w *bufio.Writer) error {
 		}
 		limit = min(n, limit)
 	}
-	all, more, err := q.manager.Traffic.List(q.get("after"), limit, true)
+	const onlyOver = true
+	all, more, err := q.manager.Traffic.List(q.get("after"), limit, onlyOver)
 	if err != nil {
 		return err
 	}
@@ -179,6 +182,8 @@ func (q *Legacy) getUsage(_ context.Context, w *bufio.Writer) error {
 	}{len(names), more, names})
 }
 
+// deleteUsage serves DELETE ?ostor-usage. It deletes the traffic counters of the period that the
+// parameter obj names.
 func (q *Legacy) deleteUsage(ctx context.Context, _ *bufio.Writer) error {
 	return q.manager.DeleteTraffic(ctx, q.get("obj"))
 }

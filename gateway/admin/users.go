@@ -37,7 +37,8 @@ type User struct {
 	Roles []adminpolicy.Role `json:"roles,omitempty" doc:"The user may use this API only as far as these roles allow."`
 }
 
-// OwnerID returns the owner as the older API and the commands show it.
+// OwnerID returns the id of the user's account as the older API and the commands show it. For a
+// root user, that is all zeros.
 func (u *User) OwnerID() string { return cmp.Or(u.Owner, noOwner) }
 
 // Account is a key set of a user, despite its name: a named set of application keys.
@@ -66,6 +67,8 @@ type UserPage struct {
 	Next  string `json:"next,omitempty" doc:"If there are more: the value of after for the next page."`
 }
 
+// userOf converts a user to the form of the API. It includes the secret keys only if secrets is
+// set.
 func userOf(u *account.User, secrets bool) User {
 	out := User{ID: u.ID.String(), Email: u.Email, Disabled: u.Disabled, System: u.System, Created: u.Created,
 		Keys: keysOf(u.Keys, secrets), Accounts: []Account{}, Limits: u.Limits,
@@ -74,12 +77,13 @@ func userOf(u *account.User, secrets bool) User {
 	if u.Owner != 0 {
 		out.Owner = u.Owner.String()
 	}
-	for _, a := range u.Accounts {
-		out.Accounts = append(out.Accounts, accountOf(&a, secrets))
+	for _, keySet := range u.Accounts {
+		out.Accounts = append(out.Accounts, accountOf(&keySet, secrets))
 	}
 	return out
 }
 
+// accountOf converts a key set to the form of the API, which calls it an account.
 func accountOf(a *account.KeySet, secrets bool) Account {
 	return Account{Name: a.Name, Label: a.Label, Disabled: a.Disabled, Policy: a.Policy, Keys: keysOf(a.Keys, secrets)}
 }
@@ -92,6 +96,8 @@ func keysOf(keys []account.KeyPair, secrets bool) []Key {
 	return all
 }
 
+// keyOf converts a key pair to the form of the API. It includes the secret key only if secret is
+// set.
 func keyOf(k *account.KeyPair, secret bool) Key {
 	out := Key{AccessKey: k.AccessKey, Created: k.Created, Inactive: k.Inactive, Disabled: k.Locked}
 	if secret {
@@ -172,6 +178,8 @@ func (m *Manager) ListUsers(ctx context.Context, in *ListUsersInput) (page UserP
 		}
 		return page, err
 	}
+
+	// Otherwise list a page of a group's users, of an account's users, or of all users.
 	var after cluster.UserID
 	if in.After != "" {
 		after, err = userID(in.After)
@@ -185,9 +193,9 @@ func (m *Manager) ListUsers(ctx context.Context, in *ListUsersInput) (page UserP
 	case in.Group != "":
 		users, more, err = m.Accounts.UsersIn(ctx, in.Group, after, in.Limit, m.Secrets())
 	case in.Owner != "":
-		owner, oerr := userID(in.Owner)
-		if oerr != nil {
-			return page, oerr
+		owner, ownerErr := userID(in.Owner)
+		if ownerErr != nil {
+			return page, ownerErr
 		}
 		users, more, err = m.Accounts.Principals(ctx, owner, after, in.Limit, m.Secrets())
 	default:
@@ -277,8 +285,8 @@ type AccountChange struct {
 // addLastUse fills in when each key of a user was last used.
 func (m *Manager) addLastUse(ctx context.Context, u *User) error {
 	keyLists := [][]Key{u.Keys}
-	for _, a := range u.Accounts {
-		keyLists = append(keyLists, a.Keys)
+	for _, keySet := range u.Accounts {
+		keyLists = append(keyLists, keySet.Keys)
 	}
 	for _, keys := range keyLists {
 		for i := range keys {
@@ -305,7 +313,10 @@ type (
 	accountReply struct{ Body Account }
 )
 
+// registerUsers adds the operations for users, their keys, and their key sets, which the API calls
+// accounts.
 func (m *Manager) registerUsers(api huma.API) {
+	const keysAreNew, keysAreOld = true, false // the reply includes the secrets of new keys
 	operation(api, "list-users", http.MethodGet, "/users", "List users", http.StatusOK,
 		func(ctx context.Context, in *ListUsersInput) (*struct{ Body UserPage }, error) {
 			page, err := m.ListUsers(ctx, in)
@@ -314,7 +325,7 @@ func (m *Manager) registerUsers(api huma.API) {
 	operation(api, "create-user", http.MethodPost, "/users", "Create a user with a key", http.StatusCreated,
 		func(ctx context.Context, in *struct{ Body NewUser }) (*userReply, error) {
 			u, err := m.CreateUser(ctx, &in.Body)
-			return m.reply(&u, true), err
+			return m.reply(&u, keysAreNew), err
 		})
 	operation(api, "get-user", http.MethodGet, "/users/{user}", "Get a user", http.StatusOK,
 		func(ctx context.Context, in *UserPath) (*userReply, error) {
@@ -326,7 +337,7 @@ func (m *Manager) registerUsers(api huma.API) {
 			if err != nil {
 				return nil, err
 			}
-			out := m.reply(&u, false)
+			out := m.reply(&u, keysAreOld)
 			return out, m.addLastUse(ctx, &out.Body)
 		})
 	operation(api, "change-user", http.MethodPatch, "/users/{user}", "Change a user", http.StatusOK,
@@ -344,7 +355,7 @@ func (m *Manager) registerUsers(api huma.API) {
 				return nil, err
 			}
 			u, err := m.ChangeUser(ctx, id, expect, &in.Body)
-			return m.reply(&u, false), err
+			return m.reply(&u, keysAreOld), err
 		})
 	action(api, "delete-user", http.MethodDelete, "/users/{user}",
 		"Delete a user, or an account without buckets and users. It takes some seconds.",

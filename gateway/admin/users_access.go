@@ -64,16 +64,17 @@ func (m *Manager) registerUserAccess(api huma.API) {
 		})
 }
 
+// userAccess collects the policies, groups and trusts of a root user, an IAM user or a role.
 func (m *Manager) userAccess(ctx context.Context, id cluster.UserID) (UserAccess, error) {
 	u, err := m.Accounts.Describe(ctx, id)
 	if err != nil {
 		return UserAccess{}, err
 	}
-	owner := u.Owner
-	if owner == 0 {
-		owner = id
+	accountID := u.Owner
+	if accountID == 0 { // a root user has the id of the account
+		accountID = id
 	}
-	tx, err := m.Accounts.Begin(ctx, owner) // the transaction only reads, and is never committed
+	tx, err := m.Accounts.Begin(ctx, accountID) // the transaction only reads, and is never committed
 	if err != nil {
 		return UserAccess{}, err
 	}
@@ -87,6 +88,8 @@ func (m *Manager) userAccess(ctx context.Context, id cluster.UserID) (UserAccess
 	r := accessReader{accounts: m.Accounts, tx: tx, UserAccess: accessOf(e)}
 	r.Limits = u.Limits
 	r.Trusts = append([]account.Trust{}, u.Trusts...)
+
+	// The operator's policies for the account apply to everybody in it.
 	if err := r.readOperator(ctx, tx.Root()); err != nil {
 		return UserAccess{}, err
 	}
@@ -175,6 +178,7 @@ func (r *accessReader) readPrincipal(ctx context.Context, e *entity.Entity) erro
 	return nil
 }
 
+// addKeys adds the policies of a user's application keys.
 func (r *accessReader) addKeys(e *entity.Entity) {
 	for i := range e.Keys {
 		r.add(HeldPolicy{Kind: "key", Name: e.Keys[i].AccessKey}, e.Keys[i].Policy.Text)
@@ -216,7 +220,7 @@ func (r *accessReader) readAccount(ctx context.Context) error {
 		for _, name := range slices.Sorted(maps.Keys(ids)) {
 			e, err := r.tx.ByID(ctx, ids[name])
 			switch {
-			case e == nil:
+			case e == nil: // it was deleted meanwhile, or err is set
 			case kind == entity.Group:
 				_, err = r.addGroup(ctx, e)
 			case kind == entity.Policy:

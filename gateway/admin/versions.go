@@ -84,6 +84,7 @@ func (m *Manager) registerVersions(api huma.API) {
 		})
 }
 
+// findLocks counts the versions in one page of a bucket that object lock protects.
 func (m *Manager) findLocks(ctx context.Context, in *VersionsPath) (page LockPage, err error) {
 	b, err := m.readBucket(ctx, in.Bucket)
 	if err != nil {
@@ -142,7 +143,7 @@ const deleteWorkers = 32
 // atomically with its removal, so a lock that is set after the listing still protects it. As with
 // the deletion of a whole bucket, no event is sent and nothing is replicated.
 func (m *Manager) deleteVersions(ctx context.Context, in *VersionsPath, expect string) (page DeletedPage, err error) {
-	const withObjectLock = true // the name server protects each locked version
+	const withObjectLock = true // such a bucket is allowed, since the name server protects locked versions
 	b, err := m.deletable(ctx, in.Bucket, expect, withObjectLock)
 	if err != nil {
 		return page, err
@@ -160,7 +161,7 @@ func (m *Manager) deleteVersions(ctx context.Context, in *VersionsPath, expect s
 			switch {
 			case err == nil:
 				deleted.Add(1)
-			case errors.Is(err, fault.Denied):
+			case errors.Is(err, fault.Denied): // object lock protects the version
 				protected.Add(1)
 			default:
 				return err
@@ -172,12 +173,13 @@ func (m *Manager) deleteVersions(ctx context.Context, in *VersionsPath, expect s
 	return DeletedPage{deleted.Load(), protected.Load(), next}, err
 }
 
+// deleteVersion deletes one version for good. It returns fault.Denied if object lock protects it.
 func (m *Manager) deleteVersion(ctx context.Context, b *cluster.Bucket, e *cluster.Entry) error {
-	keys, err := m.Topology.KeysFor(b.ID, e.Key)
+	ns, err := m.Topology.KeysFor(b.ID, e.Key)
 	if err != nil {
 		return err
 	}
-	_, err = keys.DeleteEntry(ctx, cluster.DeleteEntryRequest{Versioning: b.Versioning,
+	_, err = ns.DeleteEntry(ctx, cluster.DeleteEntryRequest{Versioning: b.Versioning,
 		LookupRequest: cluster.LookupRequest{Bucket: b.ID, Key: e.Key, Version: e.Version}})
 	return err
 }
