@@ -25,10 +25,10 @@ const serviceLogs = "/var/log/ostor"
 // accessLogPath returns the file of the access log of a store. It returns "-" for standard error,
 // and "" if there is no log.
 //
-// If the settings give the log a size but no file, the file has a default. Under systemd it is in
-// the unit's log directory. A server that somebody starts by hand may not write there, so it uses
-// the host-local directory. Several stores may share that directory, so the name has a tag of the
-// store.
+// If the settings give the log a size limit but no file, a default file is used. Under systemd it
+// is in the unit's log directory. A server that somebody starts by hand may not write there, so it
+// uses the host-local directory. Several stores may share that directory, so the file's name
+// includes a tag that identifies the store.
 func (c *Config) accessLogPath(store string) string {
 	if c.AccessLog != "" || c.accessLogMiB() == 0 {
 		return c.AccessLog
@@ -50,19 +50,24 @@ func (c *Config) accessLogMiB() int64 {
 
 // checkAccessLog returns an error if a gateway could not start because it cannot write its access
 // log. A log with a size limit is on by default, so it never prevents a start and is not checked.
+// dir is the ostor directory, or "" if it is not known.
 func (c *Config) checkAccessLog(log *slog.Logger, dir string) error {
 	if c.AccessLog == "" || c.AccessLog == "-" || c.AccessLogSize > 0 {
 		return nil
 	}
+	// The log may be in a directory that does not exist yet, if the start will create it.
 	madeAtStart := []string{dir, c.Local, c.Run}
-	if dir == "" { // The settings are for a systemd unit that has not started yet.
+	// Without dir, the settings are for a systemd unit that has not started yet.
+	if dir == "" {
 		madeAtStart = append(madeAtStart, serviceLogs)
 	}
+	// If the log's file system hangs, only warn.
 	err := stall.Do(c.AccessLog, func() error { return canWrite(c.AccessLog, madeAtStart...) })
 	return fault.Wrap(fault.Invalid, stall.Optional(log, "access-log", err), "--access-log")
 }
 
-// logFile describes the access log of this process.
+// logFile describes the access log of this process. The Name of the result is a hash of the host's
+// id and the path, so it identifies the file within the cluster.
 func (e *Env) logFile() requests.LogFile {
 	// Abs fails only if the process has no working directory.
 	path, _ := filepath.Abs(e.Config.accessLogPath(e.Path))
@@ -94,8 +99,8 @@ func (c *Config) logsToFile(store string) bool {
 	return path != "" && path != accesslog.Stderr
 }
 
-// withRequests returns a handler that answers REQUESTS for the gateways of this host, and passes
-// all other calls to h.
+// withRequests returns a handler that answers the call REQUESTS, which asks for the S3 requests
+// that the gateways of this host have answered. It passes all other calls to h.
 func (e *Env) withRequests(h rpc.Handler) rpc.Handler {
 	return func(ctx context.Context, c *rpc.Call) error {
 		if c.Op != wire.OpRequests {

@@ -12,6 +12,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
+// TestAccessLogPath checks which file the settings and systemd's LOGS_DIRECTORY choose for the
+// access log.
 func TestAccessLogPath(t *testing.T) {
 	for _, tc := range []struct {
 		config     Config
@@ -36,21 +38,27 @@ func TestAccessLogPath(t *testing.T) {
 // once the file can be created.
 func TestImpossibleAccessLog(t *testing.T) {
 	t.Parallel()
+	// A regular file is in the place of the log's directory.
 	obstacle := filepath.Join(t.TempDir(), "file")
 	log := slog.New(slog.DiscardHandler)
 	must.Succeed(t, os.WriteFile(obstacle, nil, 0o600))
 	c := Config{AccessLog: filepath.Join(obstacle, "logs", "access.log")}
-	if _, err := c.openAccessLog(log, "", 1); err == nil || !strings.Contains(err.Error(), "--access-log") {
+	const noStore, volume = "", 1
+	if _, err := c.openAccessLog(log, noStore, volume); err == nil || !strings.Contains(err.Error(), "--access-log") {
 		t.Errorf("an impossible file: %v", err)
 	}
+
+	// With a size limit, the log opens, and reports the line that it cannot write.
 	c.AccessLogSize = 1
 	must.Succeed(t, c.checkAccessLog(log, "/store"))
-	l, err := c.openAccessLog(log, "", 1)
+	l, err := c.openAccessLog(log, noStore, volume)
 	must.Succeed(t, err)
 	l.Lines.Add(new(accesslog.Entry))
 	if l.Flush() == nil || l.Trouble() == nil {
 		t.Error("the lost line is not reported")
 	}
+
+	// Once the file can be created, it says how many lines were lost.
 	must.Succeed(t, os.Remove(obstacle))
 	l.Lines.Add(new(accesslog.Entry))
 	must.Succeed(t, l.Close())

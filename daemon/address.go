@@ -23,8 +23,8 @@ const maxSocketPath = 100
 
 // rpcAddress returns the address at which this process answers calls, and the TLS configuration for
 // that address. The address is the host and port of --rpc, or else a unix socket with the given
-// name, which only this user can open. A port needs TLS even on loopback, because any user of the
-// host can connect to it.
+// name. Only this user can open that socket, so it has no TLS. A port needs TLS even on loopback,
+// because any user of the host can connect to it.
 func (e *Env) rpcAddress(socket string) (string, *tls.Config, error) {
 	if e.Config.RPC == "unix" || e.Config.RPC == "" {
 		addr, err := e.Host.socketAddress(socket)
@@ -91,6 +91,7 @@ func (h *Host) removeDeadSockets(ctx context.Context, prefix string) {
 			continue
 		}
 		path := filepath.Join(h.Run, f.Name())
+		// A socket is dead if it refuses a connection.
 		if c, err := new(net.Dialer).DialContext(ctx, "unix", path); err == nil {
 			_ = c.Close()
 		} else if errors.Is(err, syscall.ECONNREFUSED) {
@@ -120,10 +121,11 @@ func (c *Config) TLS() (_ *tls.Config, err error) {
 	if !pool.AppendCertsFromPEM(pem) {
 		return nil, fault.New(fault.Invalid, "--tls-ca %s holds no certificate", c.TLSCA)
 	}
-	// Also trust the cluster's own certificate authority. A host that still uses the operator's
-	// certificates must work with hosts that got theirs when they were added to the cluster.
-	if member := filepath.Join(c.localDir(), memberAuthorityFile); member != c.TLSCA {
-		if pem, err := parse.PEMFile(member); err == nil {
+	// Also trust the cluster's own certificate authority, if this host has its file. A host that
+	// still uses the operator's certificates must work with hosts that got theirs when they were
+	// added to the cluster.
+	if clusterCA := filepath.Join(c.localDir(), memberAuthorityFile); clusterCA != c.TLSCA {
+		if pem, err := parse.PEMFile(clusterCA); err == nil {
 			pool.AppendCertsFromPEM(pem)
 		}
 	}

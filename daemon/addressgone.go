@@ -21,6 +21,7 @@ func IsForeignAddress(address string) bool {
 	if net.ParseIP(host) == nil {
 		return false
 	}
+	// Try to listen on any free port of the IP address.
 	l, err := new(net.ListenConfig).Listen(context.Background(), "tcp", net.JoinHostPort(host, "0"))
 	if err == nil {
 		_ = l.Close()
@@ -61,8 +62,9 @@ func (e *Env) joinedAddress() string {
 	return m.Address
 }
 
-// watchAddress calls checkAddress at once, and again whenever the host loses its address or gets it
-// back.
+// watchAddress calls checkAddress at once, and returns its error. It then starts a job that polls
+// at the interval every, and calls checkAddress again whenever the host loses its address or gets
+// it back.
 func (e *Env) watchAddress(ctx context.Context, every time.Duration) error {
 	address := e.joinedAddress()
 	if err := e.checkAddress(); err != nil || address == "" {
@@ -71,7 +73,7 @@ func (e *Env) watchAddress(ctx context.Context, every time.Duration) error {
 	wasGone := false
 	e.processJobs().Start(ctx, worker.Job{Name: "address-watch", First: every,
 		Run: worker.Every(every, func(context.Context) error {
-			if IsForeignAddress(address) == wasGone {
+			if isUnchanged := IsForeignAddress(address) == wasGone; isUnchanged {
 				return nil
 			}
 			err := e.checkAddress()

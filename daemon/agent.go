@@ -33,7 +33,7 @@ import (
 // the id of its host.
 const (
 	opHeartbeat     = 1 // The reply is the agent's last heartbeat.
-	opOverwrite     = 2 // Calls agent.Agent.Overwrite. The request is the id of the caller's host and a number.
+	opOverwrite     = 2 // Calls agent.Agent.Overwrite. The request has the caller's host id and the number to write.
 	opReach         = 3 // Tests the connection. The request and the reply are empty.
 	opOffer         = 4 // Calls agent.Agent.Accept. The request is the id of a service.
 	opRestart       = 5 // The request is a restart.Request and the reply a restart.Reply, both in JSON.
@@ -44,8 +44,8 @@ const (
 )
 
 // RunAgent runs the agent of this host. It returns when ctx has ended and all services are stopped.
-// It also returns when ostor cluster restart asks for a restart. It does not start the next process
-// then: only [AgentProcess.End] does that.
+// It also returns when ostor cluster restart asks for a restart, but does not start the agent's
+// next process. Only [AgentProcess.End] does that.
 func RunAgent(ctx context.Context, p *Process) error {
 	return (&AgentProcess{gateways: gatewayLinks{inherited: &listeners.Set{}}}).Run(ctx, p)
 }
@@ -53,10 +53,12 @@ func RunAgent(ctx context.Context, p *Process) error {
 // Run is like RunAgent, but uses the sockets that BeginAgent has inherited, and prepares a restart
 // for [AgentProcess.End].
 func (ap *AgentProcess) Run(ctx context.Context, p *Process) (err error) {
-	// Check the settings, the host and the mount before anything starts.
+	// In a cluster, listen on the address with which this host has joined, unless --rpc names one.
 	if m, err := ReadMembership(p.Config.Local); err == nil && p.Config.RPC == "unix" {
 		p.Config.RPC = m.Address
 	}
+
+	// Check the settings, the host and the mount before anything starts.
 	addr, security, err := p.rpcAddress(fmt.Sprintf("agent-%d.sock", os.Getpid()))
 	if err != nil {
 		return wrongSettings(err)
@@ -132,16 +134,19 @@ func (ap *AgentProcess) Run(ctx context.Context, p *Process) (err error) {
 	served := make(chan error, 1)
 	go func() { served <- server.Serve(l) }()
 
-	// Start the background jobs. The relay ends with ctx, unless the mount hangs.
+	// Start the background jobs. They end with ctx, unless the mount hangs.
 	p.processJobs().Start(ctx, p.relayJob(&relayFailures))
 	fencer.start(ctx)
 	withdrawSettings := p.reportSettings(ctx, printableName(p.Config.HostName()))
 	defer withdrawSettings()
 
+	// Announce that the agent is ready, and run it until it stops.
 	fmt.Println("ready", addr)
 	ap.answers.Store(true)
 	p.publishNotes()
 	err = host.run(ctx)
+
+	// Give the running calls a second to finish, and remove the socket.
 	closing, cancelClose := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 	defer cancelClose()
 	err = errors.Join(err, server.Close(closing), <-served)
@@ -192,17 +197,20 @@ func (e *Env) Probe(ctx context.Context) error {
 	if err := e.awaitSpace(ctx, dir, e.Log); err != nil {
 		return err
 	}
-	for _, f := range agent.Probe(e.FS, dir, "probe") {
+	for _, feature := range agent.Probe(e.FS, dir, "probe") {
 		switch {
-		case f.Err == nil:
-			e.Log.Debug("the mount supports a feature", "feature", f.What)
-		case f.Required && errors.Is(f.Err, fault.NotSupported):
-			return wrongSettings(fault.Wrap(fault.NotSupported, f.Err, "the mount lacks %s: %s", f.What, f.Without))
-		// The error is not marked as a wrong setting, because the mount may work at the next start.
-		case f.Required:
-			return fault.Wrap(fault.NotSupported, f.Err, "the mount lacks %s: %s", f.What, f.Without)
+		case feature.Err == nil:
+			e.Log.Debug("the mount supports a feature", "feature", feature.What)
+		case feature.Required && errors.Is(feature.Err, fault.NotSupported):
+			return wrongSettings(fault.Wrap(fault.NotSupported, feature.Err, "the mount lacks %s: %s",
+				feature.What, feature.Without))
+		case feature.Required:
+			// The test has failed for another reason, and may pass at the next start. So the error
+			// is not marked as a wrong setting.
+			return fault.Wrap(fault.NotSupported, feature.Err, "the mount lacks %s: %s", feature.What, feature.Without)
 		default:
-			e.Log.Warn("the mount lacks a feature", "feature", f.What, "consequence", f.Without, logkey.Error, f.Err)
+			e.Log.Warn("the mount lacks a feature", "feature", feature.What, "consequence", feature.Without,
+				logkey.Error, feature.Err)
 		}
 	}
 	return nil
@@ -210,6 +218,7 @@ func (e *Env) Probe(ctx context.Context) error {
 
 // answerAgents returns the handler for the calls of other hosts' agents.
 func answerAgents(a *agent.Agent) rpc.Handler {
+	const idBytes = 8
 	return func(ctx context.Context, c *rpc.Call) error {
 		switch {
 		case c.Op == opHeartbeat:
@@ -231,7 +240,7 @@ func answerAgents(a *agent.Agent) rpc.Handler {
 		case c.Op == opCede && len(c.Request) == pairBytes:
 			id, to := pairOf(c.Request)
 			return a.Cede(cluster.ServiceID(id), cluster.HostID(to))
-		case c.Op == opOffer && len(c.Request) == 8:
+		case c.Op == opOffer && len(c.Request) == idBytes:
 			return a.Accept(ctx, cluster.ServiceID(binary.LittleEndian.Uint64(c.Request)))
 		}
 		return fault.New(fault.NotSupported, "agents have no call %d with %d bytes", c.Op, len(c.Request))
@@ -247,7 +256,8 @@ func (p *Process) pingAgent(ctx context.Context, last discovery.Heartbeat) (h di
 	return discovery.DecodeHeartbeat(b)
 }
 
-// reachAgent implements agent.Options.Reach.
+// reachAgent tests whether another host's agent answers. It returns agent.ErrNotCalled if the call
+// fails for a reason on this host. It implements agent.Options.Reach.
 func (p *Process) reachAgent(ctx context.Context, last discovery.Heartbeat) error {
 	// The TLS files can be unusable for a moment, for example while somebody replaces them. That
 	// says nothing about the other host.
@@ -255,6 +265,7 @@ func (p *Process) reachAgent(ctx context.Context, last discovery.Heartbeat) erro
 		return errors.Join(agent.ErrNotCalled, err)
 	}
 	_, err := p.Config.callAgent(ctx, last, opReach, nil)
+	// These errors mean that this host has run out of file descriptors.
 	if errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) {
 		return errors.Join(agent.ErrNotCalled, err)
 	}
@@ -298,7 +309,8 @@ func (p *Process) askOverwrite(ctx context.Context, last discovery.Heartbeat, n 
 	return err
 }
 
-// offerService implements agent.Options.Offer.
+// offerService asks another host's agent to start a service that this host has released. It
+// implements agent.Options.Offer.
 func (p *Process) offerService(ctx context.Context, last discovery.Heartbeat, id cluster.ServiceID) error {
 	_, err := p.Config.callAgent(ctx, last, opOffer, binary.LittleEndian.AppendUint64(nil, uint64(id)))
 	return err
@@ -324,8 +336,8 @@ func (c *Config) agentClient(host cluster.HostID, address string) (*rpc.Client, 
 		Address: address, Service: uint64(host), Generation: agentGeneration, TLS: security}), nil
 }
 
-// gatewayID returns the id of the n-th gateway of a host. It consists of the upper 48 bits of the
-// host's id, followed by n in the lowest byte.
+// gatewayID returns the id of the n-th gateway of a host, counted from 0. Below the type of the
+// service, the id has the upper 48 bits of the host's id, and then n in the lowest byte.
 func gatewayID(h cluster.HostID, n int) cluster.ServiceID {
 	hostBits := (uint64(h) >> 8) &^ 0xff
 	return cluster.NewServiceID(cluster.TypeGateway, hostBits|uint64(n))

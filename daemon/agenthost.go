@@ -36,8 +36,8 @@ const CheckFlag = "check-beside"
 // operator. The cause follows the prefix.
 const NotServing = "not serving: "
 
-// The start of an agent may take startUnits times N, plus startSlack, where N is the time unit of
-// the lease profile. That is enough for a takeover from hosts that are down.
+// An agent may take startUnits*N + startSlack to start, where N is the time unit of the lease
+// profile. That is enough for a takeover from hosts that are down.
 const (
 	startUnits = 24
 	startSlack = 30 * time.Second
@@ -58,6 +58,7 @@ func (h *agentHost) run(ctx context.Context) error {
 	running, stop := context.WithCancel(ctx)
 	var failedStart error
 	var helpers sync.WaitGroup
+	// One helper stops the agent if its start fails, and the other if a restart is requested.
 	helpers.Go(func() {
 		failedStart = h.reportStart(running)
 		if failedStart != nil {
@@ -82,7 +83,8 @@ func (h *agentHost) run(ctx context.Context) error {
 	return errors.Join(failedStart, err)
 }
 
-// State implements restart.Host.
+// State reports whether this host is starting, failing or serving. It serves once its agent waits
+// for nothing and all its gateways are ready. State implements restart.Host.
 func (h *agentHost) State(ctx context.Context) restart.State {
 	r := h.agent.Readiness()
 	state := restart.State{Phase: restart.Starting, Reason: r.Waiting, Away: len(r.Away)}
@@ -120,8 +122,8 @@ func isReady(ctx context.Context, url string) bool {
 	return resp.StatusCode == http.StatusOK
 }
 
-// reportStart notifies systemd when the host serves. Until then, it shows in the unit's status what
-// the host waits for.
+// reportStart notifies systemd when the host has begun to serve. Until then, it shows in the unit's
+// status what the host waits for.
 //
 // If the host does not begin to serve, systemctl start must fail, so that a script that loops over
 // the hosts stops. But the agent should run all the same, because its servers may work and the
@@ -139,11 +141,16 @@ func (h *agentHost) reportStart(ctx context.Context) error {
 			shown = text
 			systemd.Status(text)
 		}
+
+		// The start is complete when this host serves, all servers of the cluster run somewhere,
+		// and the host's heartbeat no longer shows a service as starting.
 		readiness := h.agent.Readiness()
 		isComplete := state.Phase == restart.Serving && state.Away == 0 && !readiness.Unpublished
 		isOverdue := time.Since(began) >= startUnits*readiness.Unit+startSlack
 		isFailing := state.Phase == restart.Failing
 		isStartOver := isComplete || isOverdue || isFailing
+
+		// Give systemd the result of the start, once. After that, the loop only updates the status.
 		if !started && isStartOver {
 			if state.Phase != restart.Serving && h.leaveFailedStart() {
 				return exitError{errors.New("this host does not serve: " + state.Reason), exitNotServing}
@@ -161,8 +168,8 @@ func (h *agentHost) reportStart(ctx context.Context) error {
 }
 
 // leaveFailedStart reports whether this process should exit to make systemctl start fail. That is
-// so if systemd has started it, and no previous process has left a note. It then writes a note, so
-// that the next process keeps running.
+// so if systemd has started it, and no previous process of the agent has left an agentNote. Before
+// it returns true, it writes such a note, which tells the next process to keep running.
 func (h *agentHost) leaveFailedStart() bool {
 	underSystemd := agentNoteFile() != ""
 	isFirstProcess := h.before == agentNote{}
@@ -185,8 +192,9 @@ func statusText(s restart.State) string {
 	return "serving"
 }
 
-// Check implements restart.Host. It lets the program that a restart would start check the settings,
-// because that program may be newer than the running one.
+// Check returns an error if the agent could not start again with its current settings. It runs the
+// program that a restart would start with CheckFlag, because that program may be newer than the
+// running one. Check implements restart.Host.
 func (h *agentHost) Check(ctx context.Context) error {
 	if h.program == "" {
 		return errors.New("the agent cannot find its own program")
@@ -200,6 +208,7 @@ func (h *agentHost) Check(ctx context.Context) error {
 	if err == nil {
 		return nil
 	}
+	// Return the program's own error message, without the program's name in front.
 	const name = "ostor-agentd"
 	return errors.New(strings.TrimPrefix(errorLine(string(out), name, err), name+": "))
 }
@@ -220,10 +229,11 @@ func (h *agentHost) ownPorts() (ports []string) {
 	return ports
 }
 
-// Restart implements restart.Host.
+// Restart asks the running agent to restart in the name of an operator. It implements restart.Host.
 func (h *agentHost) Restart(operator string) { h.requested <- operator }
 
-// prepareRestart drains the gateways and takes their sockets.
+// prepareRestart drains the gateways, and collects their listening sockets for the agent's next
+// process. It sets h.next, which makes AgentProcess.End start that process.
 func (h *agentHost) prepareRestart(ctx context.Context, operator string) {
 	h.env.Log.Info("restarting for ostor cluster restart", "operator", operator)
 	systemd.Status("restarting for " + operator)

@@ -45,11 +45,11 @@ type AgentProcess struct {
 	commandLine []string // the command line of this process, which a restart uses again
 	gateways    gatewayLinks
 
-	// before is the note that the agent's previous process has left. It is zero if there is none.
+	// before is the state that the agent's previous process has left. It is zero if there is none.
 	before agentNote
 
-	// next is the note for the agent's next process. It is nil unless this process ends for a
-	// restart.
+	// next is the state to pass to the agent's next process. It is nil unless this process ends for
+	// a restart.
 	next *agentNote
 
 	// answers is set once this process answers the calls of ostor cluster restart.
@@ -60,14 +60,15 @@ type AgentProcess struct {
 // environment variable or in a file of the unit's runtime directory. The successor reads it once
 // and removes it.
 type agentNote struct {
-	// Store and Host say where to publish the error of a failed start, for ostor cluster restart.
-	// They are in the note because the next process may be unable to read its settings.
+	// Store and Host say where the next process publishes its error if it cannot start, so that
+	// ostor cluster restart can show it. That process may be unable to read them from its settings.
 	Store string         `json:"store,omitempty"`
 	Host  cluster.HostID `json:"host,omitempty"`
 	// FailedStart says that systemd already knows that the host does not serve.
 	FailedStart bool `json:"failed_start,omitempty"`
 }
 
+// noteVariable is the environment variable that carries an agentNote across an exec.
 const noteVariable = "_OSTOR_AGENT_NOTE"
 
 // agentNoteFile returns the file that carries an agentNote, or "" if systemd has not started this
@@ -80,12 +81,14 @@ func agentNoteFile() string {
 	return filepath.Join(dir, "agent.note")
 }
 
-// BeginAgent picks up the sockets and the note that the agent's previous process has left. Call it
-// at the very beginning of the process, and call End at its very end.
+// BeginAgent picks up the listening sockets and the state that the agent's previous process has
+// left. Call it at the very beginning of the process, and call End at its very end.
 func BeginAgent() *AgentProcess {
 	ap := &AgentProcess{gateways: gatewayLinks{inherited: listeners.Inherited()}}
 	// If the program cannot be found, program stays empty, and a later restart reports that.
 	ap.program, ap.commandLine, _ = cli.StartedAs()
+
+	// The agentNote is in a variable after an exec, and in a file after a restart by systemd.
 	text := []byte(os.Getenv(noteVariable))
 	_ = os.Unsetenv(noteVariable) // Unsetenv fails only for an invalid name.
 	if file := agentNoteFile(); file != "" && len(text) == 0 {
@@ -105,17 +108,20 @@ func (ap *AgentProcess) End(ctx context.Context, err error) error {
 	if ap.next != nil && ctx.Err() == nil {
 		return ap.startNext(err)
 	}
+	// If the agent has failed before it answered calls, a waiting ostor cluster restart can learn
+	// the error only from the mount.
 	if err != nil && !ap.answers.Load() {
 		ap.before.publishError(err)
 	}
 	return err
 }
 
-// startNext passes the note and the gateways' sockets to the agent's next process. stopError is the
+// startNext passes ap.next and the gateways' sockets to the agent's next process. stopError is the
 // result of this process.
 func (ap *AgentProcess) startNext(stopError error) error {
 	if systemd.HasStore() {
-		// The restart must go on after an error, although clients may then notice it.
+		// systemd keeps the sockets, and starts the next process after exitRestart. Exit with that
+		// code even after an error, although clients may then notice the restart.
 		err := errors.Join(stopError, ap.next.write(), ap.gateways.kept.Store())
 		return exitError{errors.Join(errors.New("ending for a restart"), err), exitRestart}
 	}
@@ -123,11 +129,13 @@ func (ap *AgentProcess) startNext(stopError error) error {
 	if err != nil {
 		return err
 	}
+	// Exec returns only if it fails.
 	err = ap.gateways.kept.Exec(ap.program, ap.commandLine, append(os.Environ(), noteVariable+"="+string(text)))
 	ap.next.publishError(err)
 	return errors.Join(stopError, err)
 }
 
+// write saves n in the unit's runtime directory, for the agent's next process.
 func (n agentNote) write() error {
 	text, err := json.Marshal(n)
 	if err != nil {
@@ -137,8 +145,8 @@ func (n agentNote) write() error {
 }
 
 // publishError records on the mount why the agent cannot start, for a waiting ostor cluster
-// restart. It does nothing if the note is not from such a restart. If the write fails, the command
-// runs into its timeout.
+// restart. It does nothing if n was not made for such a restart. An error of the write is ignored:
+// that command then runs into its timeout.
 func (n agentNote) publishError(cause error) {
 	if n.Store == "" {
 		return

@@ -16,14 +16,17 @@ import (
 type alarms struct {
 	env     *Env
 	keys    *keyservice.Monitor
-	targets func() []string // the names of the event targets that fail
+	targets func() []string // returns the names of the event targets that fail
 
 	jobs   worker.Group
 	raised []discovery.Alarm // the alarms that this gateway has put on the mount
-	begun  bool              // true after the first call of toEnd
+	begun  bool              // true once toEnd has listed the alarms of earlier processes
 	failed error             // why the last call of replace could not change the mount
 }
 
+// startAlarms starts the job that publishes a gateway's alarms, at regular intervals and whenever
+// the state of the key management service changes. targets returns the names of the event targets
+// that fail.
 func startAlarms(e *Env, keys *keyservice.Monitor, targets func() []string) *alarms {
 	a := &alarms{env: e, keys: keys, targets: targets}
 	a.jobs.Start(context.Background(), worker.Job{Name: "alarms", Wake: keys.Changed(),
@@ -58,6 +61,8 @@ func (a *alarms) toEnd() []discovery.Alarm {
 	})
 }
 
+// problems returns the gateway's current problems with the key management service and with event
+// targets.
 func (a *alarms) problems() (all []discovery.GatewayProblem) {
 	if p := a.keys.Problem(); p != "" {
 		all = append(all, p)
@@ -69,11 +74,13 @@ func (a *alarms) problems() (all []discovery.GatewayProblem) {
 }
 
 // replace raises an alarm for each problem, and then clears the old alarms. It returns the new
-// alarms. An old alarm that cannot be cleared expires after some minutes.
+// alarms, and leaves any error in a.failed. An old alarm that cannot be cleared expires after some
+// minutes.
 func (a *alarms) replace(old []discovery.Alarm, problems []discovery.GatewayProblem) (raised []discovery.Alarm) {
 	var err error
 	for _, p := range problems {
-		alarm := discovery.Alarm{Host: a.env.Host.ID, Time: time.Unix(time.Now().Unix(), 0), Problem: p}
+		wholeSecond := time.Unix(time.Now().Unix(), 0)
+		alarm := discovery.Alarm{Host: a.env.Host.ID, Time: wholeSecond, Problem: p}
 		raised = append(raised, alarm)
 		err = errors.Join(err, alarm.Raise(a.env.FS))
 	}

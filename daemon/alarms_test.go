@@ -20,6 +20,7 @@ func TestAlarmsOfTargets(t *testing.T) {
 	a := &alarms{env: &Env{FS: fsys, Host: &Host{ID: 1}, Log: slog.New(slog.DiscardHandler)},
 		keys:    new(keyservice.Monitor),
 		targets: func() []string { return []string{"a.b"} }}
+	// Raise the same problem twice. The second alarm must replace the first.
 	raised := a.replace(a.replace(nil, a.problems()), a.problems())
 	if got, err := discovery.Alarms(fsys); err != nil || len(got) != 1 || got[0].Problem.Target() != "a.b" {
 		t.Errorf("got %+v, %v", got, err)

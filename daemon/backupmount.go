@@ -11,6 +11,7 @@ import (
 // point, while the existing backups stay out of sight.
 func CheckBackupDir(c Config, dir string) error { return checkBackupDir(c.Local, dir, systemTables) }
 
+// checkBackupDir is CheckBackupDir with the given host-local directory and mount tables.
 func checkBackupDir(local, dir string, t mountTables) error {
 	missing, err := missingMount(local, dir, t)
 	if missing == "" {
@@ -20,7 +21,8 @@ func checkBackupDir(local, dir string, t mountTables) error {
 		"choose another directory", dir, missing)
 }
 
-// RememberBackupDir notes on which file system the backups of this host are, for CheckBackupDir.
+// RememberBackupDir records in the host-local directory on which file system the backups in dir
+// are, for CheckBackupDir.
 func RememberBackupDir(c Config, dir string) error { return rememberStore(c.Local, dir, systemTables) }
 
 // KnowsBackupDir reports whether RememberBackupDir was called for dir on this host.
@@ -46,14 +48,15 @@ func CheckRestoreMount(c Config, dir string) error {
 		"it, add --new", missing, dir)
 }
 
-// missingMount returns the mount point on which the file system of dir is missing, or "" if nothing
-// is missing. It expects the mount point that this host has remembered for dir. If it remembers
-// none, it expects the mount points above dir that fstab and systemd's units configure.
+// missingMount returns the mount point on which the file system of dir should be mounted but is
+// not, or "" if nothing is missing. local is the host-local directory.
 func missingMount(local, dir string, t mountTables) (string, error) {
 	dir, mounted, err := t.locate(dir)
 	if err != nil {
 		return "", err
 	}
+
+	// If this host has remembered a mount point for dir, only that one counts.
 	missing, err := servedMount(local, dir)
 	if err != nil {
 		return "", err
@@ -61,6 +64,9 @@ func missingMount(local, dir string, t mountTables) (string, error) {
 	if slices.Contains(mounted, missing) {
 		return "", nil
 	}
+
+	// If it has remembered none, look for a mount point above dir that fstab or a unit of systemd
+	// configures, and that is not mounted.
 	for _, m := range t.expected() {
 		if missing == "" && within(dir, m.point) && !slices.Contains(mounted, m.point) {
 			missing = m.point

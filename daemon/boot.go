@@ -35,6 +35,7 @@ func registerBoot(fsys fsbackend.FS, hostDir, local, path string, log *slog.Logg
 	if err != nil {
 		return 0, fmt.Errorf("number this boot of the host: %w", err)
 	}
+	// Save the number, unless it is saved already. UnknownBoot must never be remembered.
 	if boot == last || boot.Number == lease.UnknownBoot {
 		return boot.Number, nil
 	}
@@ -42,13 +43,15 @@ func registerBoot(fsys fsbackend.FS, hostDir, local, path string, log *slog.Logg
 	if err == nil {
 		err = atomicfile.Replace(name, fmt.Appendf(nil, "%d %s\n", boot.Number, boot.ID), 0o600)
 	}
-	// The write can fail, for example on a full disk. The next process then tries again.
+	// Only warn if the write fails, for example on a full disk. The next process tries again.
 	if err != nil {
 		log.Warn("cannot note the number of this boot of the host", logkey.Error, err)
 	}
 	return boot.Number, nil
 }
 
+// readBoot reads the boot that registerBoot has saved in a host-local file. It returns the zero
+// value if the file does not exist.
 func readBoot(name string) (b lease.Boot, err error) {
 	text, err := os.ReadFile(name)
 	if errors.Is(err, fs.ErrNotExist) {

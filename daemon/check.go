@@ -34,6 +34,7 @@ import (
 // process runs name servers or object servers. listens maps the names of settings to the addresses
 // of the gateways and of the console. CheckHost adds the addresses for RPC and metrics to it.
 func (c *Config) CheckHost(log *slog.Logger, dir string, services bool, listens map[string][]string) error {
+	// Check the host-local directory, the run directory and the TLS files.
 	if err := errors.Join(RefuseMinIO(c.Local), canMakeDir(c.Local)); err != nil {
 		return fault.Wrap(fault.Invalid, err, "--local-dir")
 	}
@@ -50,6 +51,8 @@ func (c *Config) CheckHost(log *slog.Logger, dir string, services bool, listens 
 	if err != nil {
 		return err
 	}
+
+	// Check the address for calls between services. The socket's name is as long as a real one.
 	if services {
 		e := &Env{Config: *c, Host: &Host{Run: c.Run}}
 		addr, _, err := e.rpcAddress(fmt.Sprintf("%016x-1-%d.sock", 0, os.Getpid()))
@@ -67,6 +70,8 @@ func (c *Config) CheckHost(log *slog.Logger, dir string, services bool, listens 
 			listens["rpc"] = []string{tcp}
 		}
 	}
+
+	// Check the address of the metrics, and for a port also their token.
 	if socket, ok := strings.CutPrefix(c.Metrics, "unix:"); ok {
 		err := stall.Do(socket, func() error { return canWrite(socket, dir, c.Local, c.Run) })
 		if stall.Optional(log, "metrics", err) != nil {
@@ -104,6 +109,7 @@ func (c *Config) CheckGateway(log *slog.Logger, dir string) error {
 // allows the host-local directory, the run directory, and empty directories that are named like
 // default buckets. With bucketDirs, it allows every empty directory that can become a bucket.
 func (c *Config) CheckContent(dir string, bucketDirs bool) error {
+	// Collect the names at the top of dir that belong to ostor or are allowed.
 	allowed := []string{c.Local, c.Run}
 	for _, name := range BucketDirs(dir) {
 		if bucketDirs || slices.Contains(c.DefaultBuckets, name) {
@@ -121,6 +127,8 @@ func (c *Config) CheckContent(dir string, bucketDirs bool) error {
 			own = append(own, first)
 		}
 	}
+
+	// Look for an entry with any other name.
 	foreign := ""
 	for _, e := range entries {
 		switch name := e.Name(); {
@@ -141,7 +149,8 @@ func (c *Config) CheckContent(dir string, bucketDirs bool) error {
 		dir, foreign)
 }
 
-// CheckFirstSteps returns the error in the settings of the first user and the default buckets.
+// CheckFirstSteps returns an error if the settings for the first user or for the default buckets
+// are wrong.
 func (c *Config) CheckFirstSteps() error {
 	if _, err := c.RootKey(); err != nil {
 		return err
@@ -153,7 +162,7 @@ func (c *Config) CheckFirstSteps() error {
 // checkListens returns an error if this host cannot listen on one of the addresses, or if two of
 // them collide. listens has the addresses by the names of their settings.
 func checkListens(log *slog.Logger, listens map[string][]string) error {
-	taken := map[*net.TCPAddr]string{}
+	taken := map[*net.TCPAddr]string{} // the addresses checked so far, with the names of their settings
 	for _, name := range []string{"listen", "gateway", "console", "metrics", "rpc"} {
 		for _, text := range listens[name] {
 			at, err := canListen(text)
@@ -168,6 +177,8 @@ func checkListens(log *slog.Logger, listens map[string][]string) error {
 				log.Warn("this user may listen on a port only in a systemd unit with CAP_NET_BIND_SERVICE",
 					"setting", name)
 			}
+			// Two addresses collide if they have the same port, and either the same IP address or a
+			// wildcard. Port 0 stands for any free port.
 			for other, setting := range taken {
 				overlap := other.IP.Equal(at.IP) || slices.ContainsFunc([]net.IP{other.IP, at.IP}, net.IP.IsUnspecified)
 				if at.Port != 0 && at.Port == other.Port && overlap {
@@ -246,9 +257,10 @@ func canMakeDir(path string) error {
 	return err
 }
 
-// canWrite returns nil if this user can write or create the file at path. It assumes that the
-// directories in made exist, with their parents, because a start creates them.
+// canWrite returns nil if this user can write or create the file at path. made lists directories
+// that a start will create. canWrite treats them and their parents as if they existed.
 func canWrite(path string, made ...string) error {
+	// isMade reports whether dir is one of those directories, or a parent of one.
 	isMade := func(dir string) bool {
 		return slices.ContainsFunc(made, func(m string) bool {
 			_, below := NameBelow(dir, m)

@@ -6,6 +6,8 @@ import (
 	"testing"
 )
 
+// TestUnitMayBind checks which lines in a drop-in of a systemd unit count as permission to bind low
+// ports.
 func TestUnitMayBind(t *testing.T) {
 	t.Parallel()
 	for line, want := range map[string]bool{"AmbientCapabilities=CAP_CHOWN CAP_NET_BIND_SERVICE": true,

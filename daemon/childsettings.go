@@ -13,8 +13,8 @@ import (
 )
 
 // An agent passes all its settings to its children, so a child runs with the agent's values even if
-// a file or the cluster has changed since. It passes them as environment variables, for two
-// reasons. Arguments would show secrets in the list of processes. And a program of another release
+// a file or the cluster has changed since. The settings travel as environment variables, because
+// arguments would show secrets in the list of processes, and because a program of another release
 // refuses a flag that it does not know. The arguments have only what distinguishes one child from
 // another, which also helps in the list of processes.
 
@@ -42,22 +42,25 @@ func (r *runner) args(s agent.Start) ([]string, error) {
 		"--takeover="+strconv.FormatBool(s.Takeover), "--over", fmt.Sprint(uint64(s.Over))), nil
 }
 
-// variables returns the settings of the agent as entries of the environment.
+// variables returns the settings of the agent as environment variables for a child, in the form
+// NAME=value.
 func (r *runner) variables() []string {
+	// Adjust a copy of the settings: the child gets the current log level and the resolved access
+	// log, but none of the addresses on which the agent itself listens.
 	c := r.env.Config
 	if r.level != nil {
 		c.Log = strings.ToLower(r.level.Level().String())
 	}
 	c.AccessLog = r.env.Config.accessLogPath(r.env.Path)
 	c.AccessLogSize = r.env.Config.accessLogMiB()
-	c.RPC = Defaults().RPC // The agent itself listens on the configured address.
+	c.RPC = Defaults().RPC
 	c.Metrics = ""
 
 	fields := settings.FieldsOf(&c)
 	all := []string{settings.FromAgentVariable + "=1"}
 	for _, s := range settings.UsedBy(settings.Agentd) {
-		// If the passphrase in a configuration file is ambiguous, do not pass one reading of it on.
-		// The child must read the line from the file itself.
+		// Leave out a passphrase that is ambiguous in the configuration file. The child reads it
+		// from that file itself, so that it sees all possible meanings.
 		if s.Name == "backup-passphrase" && c.UnclearPassphrase != nil {
 			continue
 		}

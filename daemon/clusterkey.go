@@ -36,6 +36,8 @@ type keyPresence struct {
 	missing atomic.Bool
 }
 
+// newKeyPresence returns a keyPresence that tries to load the cluster keys for each reading of its
+// metric.
 func newKeyPresence(e *Env) *keyPresence {
 	w := new(keyPresence)
 	w.Read = func() ([]metrics.Sample, error) {
@@ -48,6 +50,8 @@ func newKeyPresence(e *Env) *keyPresence {
 	return w
 }
 
+// isMissing starts a new check, waits briefly for it, and reports whether the cluster key is
+// missing or damaged.
 func (w *keyPresence) isMissing() bool {
 	w.Await()
 	return w.missing.Load()
@@ -100,9 +104,9 @@ func RotateClusterKey(ctx context.Context, c Config, dir string, endSessions boo
 }
 
 // ReplaceClusterKey makes a new cluster key for a volume whose key is lost. Nobody can read the
-// secrets that the lost key sealed, so their users get new key pairs. It returns these users. The
-// name servers must be stopped. With --cluster-key, the new key is in the files of that flag. After
-// an interruption, the next call continues with the same key.
+// secrets that the lost key encrypted, so their users get new key pairs. It returns these users.
+// The name servers must be stopped. With --cluster-key, the new key is in the files of that flag.
+// After an interruption, the next call continues with the same key.
 func ReplaceClusterKey(ctx context.Context, e *Env, v discovery.Volume) ([]account.User, error) {
 	if err := refuseIfRescued(e.FS, KeyFile); err != nil {
 		return nil, err

@@ -60,8 +60,9 @@ type Config struct {
 	ImportMove bool `mapstructure:"import-move"` // remove each object from the drive after its copy
 
 	// Settings for the calls between services.
-	RPC     string `mapstructure:"rpc"`      // "unix" or host:port
-	TLSCert string `mapstructure:"tls-cert"` // PEM files of mutual TLS
+	RPC string `mapstructure:"rpc"` // "unix" or host:port
+	// TLSCert, TLSKey and TLSCA are the PEM files for mutual TLS.
+	TLSCert string `mapstructure:"tls-cert"`
 	TLSKey  string `mapstructure:"tls-key"`
 	TLSCA   string `mapstructure:"tls-ca"`
 
@@ -104,8 +105,8 @@ type Config struct {
 	Region    string   `mapstructure:"region"`        // the only S3 region; "" = all are accepted
 	AccessLog string   `mapstructure:"access-log"`    // file of the access log; "-" = standard error, "" = none
 	AuditHook string   `mapstructure:"audit-webhook"` // URL that gets the lines of the audit log; "" = none
-	// AccessLogSize bounds the access log, in MiB. With a size, AccessLog has a default: see
-	// accessLogPath. 0 = ostor does not rotate the file.
+	// AccessLogSize is the size limit of the access log, in MiB. With a limit, an empty AccessLog
+	// stands for a default file (see accessLogPath). With 0, ostor does not rotate the file.
 	AccessLogSize int64 `mapstructure:"access-log-size"`
 	// NoAccessLog is true if access-log says "off", as opposed to being unset. It is no setting of
 	// its own.
@@ -115,15 +116,16 @@ type Config struct {
 	// HoldFor is how long a request waits for a service that moves or pauses. 0 = requests do not
 	// wait.
 	HoldFor time.Duration `mapstructure:"hold-for"`
-	// MountReads says of which object servers a gateway reads the pool files directly: "own-host"
-	// or "all-hosts". With any other value, the kind of file system decides.
+	// MountReads selects the object servers whose pool files a gateway reads directly from the
+	// mount: "own-host" or "all-hosts". With any other value, the kind of file system decides.
 	MountReads string `mapstructure:"mount-reads"`
 	// ShutdownDelay is how long a gateway of a cluster still serves after it was asked to stop.
 	ShutdownDelay time.Duration `mapstructure:"shutdown-delay"`
 	// Websites are the base domains of websites.
 	Websites []string `mapstructure:"website-domain"`
 
-	// With false, a feature is off on this host, whatever the cluster's settings say. nil = true.
+	// Switches of features. false turns a feature off on this host, whatever the cluster's settings
+	// say. nil counts as true.
 	SigV2       *bool `mapstructure:"sigv2"`        // signature version 2
 	DefaultCORS *bool `mapstructure:"default-cors"` // buckets without a CORS configuration allow all origins
 
@@ -162,7 +164,8 @@ type Config struct {
 	Sources settings.Sources `mapstructure:"-"`
 }
 
-// Unclear is a value in a configuration file that programs read in different ways.
+// Unclear describes an ambiguous value in a configuration file, which different programs would
+// parse differently.
 type Unclear struct {
 	Where    string   // the setting and its file
 	Readings []string // what the author of the file may have meant, the literal text first
@@ -181,8 +184,9 @@ func Defaults() Config {
 	return c
 }
 
-// Complete checks the settings and fills in the directories that depend on the user. A program
-// without host-local files (local is false) needs no home directory.
+// Complete checks the settings and fills in the directories that depend on the user. local says
+// whether the program uses host-local files. If it does not, Local may stay empty, so the user
+// needs no home directory.
 func (c *Config) Complete(local bool) (err error) {
 	if c.Local == "" && local {
 		c.Local, err = LocalDir()
@@ -192,6 +196,8 @@ func (c *Config) Complete(local bool) (err error) {
 	}
 	c.Local = drivestore.LocalDir(c.Local)
 	c.useMembership()
+
+	// Choose the directory for unix sockets.
 	uid := os.Getuid()
 	if c.Run == "" {
 		service, _, _ := strings.Cut(os.Getenv("RUNTIME_DIRECTORY"), ":") // systemd sets this variable.
@@ -212,6 +218,8 @@ func (c *Config) Complete(local bool) (err error) {
 	if err != nil {
 		return fault.Wrap(fault.Invalid, err, "--run-dir")
 	}
+
+	// Check the range of each setting, and then the settings that have a syntax of their own.
 	fields := settings.FieldsOf(c)
 	for _, s := range settings.Where((*settings.Setting).OfHost) {
 		if err := s.CheckRange(fields.Get(s)); err != nil {
@@ -255,8 +263,9 @@ func isHTTPOrigin(text string) bool {
 	return isHTTP && u.Host != "" && !hasPath
 }
 
-// autoProfile is the lease profile that has the same times as the profile "default". In a cluster,
-// it also uses short leases if the mount suits them, and detects lost hosts over the network.
+// autoProfile is the name of the lease profile "auto", which has the same times as the profile
+// "default". In a cluster, it also uses short leases if the mount suits them, and detects lost
+// hosts over the network.
 const autoProfile = "auto"
 
 // LeaseProfile returns the lease profile that Config.Profile names.
@@ -275,6 +284,7 @@ func (c *Config) LeaseProfile() (lease.Profile, error) {
 		c.Profile)
 }
 
+// level parses the log level in the settings.
 func (c *Config) level() (level slog.Level, err error) {
 	if err := level.UnmarshalText([]byte(c.Log)); err != nil {
 		return level, fault.New(fault.Invalid, "--log is %q: want debug, info, warn or error", c.Log)

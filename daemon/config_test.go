@@ -13,7 +13,7 @@ func TestDefaultHoldOutlastsTakeover(t *testing.T) {
 	c := Defaults()
 	profile, err := c.LeaseProfile()
 	must.Succeed(t, err)
-	takeover := 15 * profile.N // fuse.BenchmarkBoundLossOfAHost fails if a takeover needs more
+	takeover := 15 * profile.N // fuse.BenchmarkBoundLossOfAHost enforces this bound on a takeover.
 	if c.HoldFor <= takeover {
 		t.Errorf("requests are held for %s, but a takeover can take %s", c.HoldFor, takeover)
 	}

@@ -29,15 +29,14 @@ import (
 const NoConsole = "none"
 
 // ServeConsole serves the web console on the address of the settings, and returns its URL. It
-// returns "" if there is none. With shared, all gateways of a host serve the same console: the
-// kernel gives each connection to one of them.
+// returns "" if the settings ask for no console. With shared, all gateways of a host listen on the
+// same port, and the kernel gives each connection to one of them.
 func (g *Gateway) ServeConsole(c *Config, shared bool) (string, error) {
 	if c.Console == "" || c.Console == NoConsole {
 		return "", nil
 	}
 	loading := g.files.signOn
-	// The gateway has usually read the sign-on file already, but c may be another Config than the
-	// gateway's.
+	// Reuse the gateway's read of the sign-on file, unless there was none, or c names another file.
 	if loading == nil || c.SignOn != g.files.signOnFile {
 		var err error
 		loading, err = c.loadSignOn(g.log)
@@ -64,35 +63,35 @@ func (g *Gateway) ServeConsole(c *Config, shared bool) (string, error) {
 	return scheme + "://" + l.Addr().String(), nil
 }
 
-// newConsole returns the handler of the console. loading is the pending read of the single
-// sign-on's file, or nil if there is no single sign-on. While that read hangs, the console runs
-// without single sign-on, so people can sign in only with keys.
+// newConsole returns the handler of the console. loading is the pending read of the file that
+// configures single sign-on, or nil if there is no such file. While that read hangs, the console
+// runs without single sign-on, so people can sign in only with keys.
 func (g *Gateway) newConsole(c *Config, loading *stall.Pending[*sso.Config]) http.Handler {
 	o := console.Options{Gateway: g.handler, Accounts: g.accounts, Region: cmp.Or(c.Region, sigv4.DefaultRegion),
 		Endpoint: g.endpointFor(c), EndpointSource: g.endpointSource(c), Logger: g.log}
 	if loading == nil {
 		return console.New(o)
 	}
-	m := g.handler.Management()
+	management := g.handler.Management()
 	file := c.SignOn
-	signOn := sso.Options{Accounts: g.accounts, IAM: m.Tenants, Logger: g.log}
+	signOn := sso.Options{Accounts: g.accounts, IAM: management.Tenants, Logger: g.log}
 	if c.Local != "" {
-		signOn.Dir = filepath.Join(c.Local, "sign-on-"+m.Volume.String())
+		signOn.Dir = filepath.Join(c.Local, "sign-on-"+management.Volume.String())
 	}
 
 	// Start with a console without single sign-on, and replace it once the file has been read.
 	var current atomic.Pointer[console.Console]
 	current.Store(console.New(o))
 	ctx, cancel := context.WithCancel(context.Background())
-	var late sync.WaitGroup
+	var background sync.WaitGroup
 	g.endSignOn = func() {
 		cancel()
-		late.Wait()
+		background.Wait()
 		if o.SignOn != nil {
 			o.SignOn.Close()
 		}
 	}
-	add := func() {
+	addSignOn := func() {
 		signOn.Config = g.awaitSignOn(ctx, file, loading)
 		if signOn.Config != nil {
 			o.SignOn = sso.New(signOn)
@@ -100,9 +99,9 @@ func (g *Gateway) newConsole(c *Config, loading *stall.Pending[*sso.Config]) htt
 		}
 	}
 	if loading.Succeeded() {
-		add()
+		addSignOn()
 	} else {
-		late.Go(add)
+		background.Go(addSignOn)
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { current.Load().ServeHTTP(w, r) })
 }
@@ -133,7 +132,9 @@ func (g *Gateway) awaitSignOn(ctx context.Context, file string, loading *stall.P
 	}
 }
 
-// endpointFor returns the function that says where a user's browser reaches S3.
+// endpointFor returns the function that says at which URL a user's browser reaches S3. That is the
+// setting public-url, or the URL of this host's nginx, or else the host name of the browser's
+// request with the gateway's port.
 func (g *Gateway) endpointFor(c *Config) func(r *http.Request) string {
 	if c.PublicURL != "" {
 		public := strings.TrimSuffix(c.PublicURL, "/")
@@ -162,6 +163,9 @@ func (g *Gateway) endpointSource(c *Config) func(r *http.Request) console.Endpoi
 		if c.PublicURL != "" || front.URL != "" {
 			return console.EndpointConfigured
 		}
+		// The URL is a guess from the browser's request. It can be right only if S3 listens on the
+		// IP address at which the request has arrived, and accepts path-style requests for its host
+		// name.
 		local, ok := r.Context().Value(http.LocalAddrContextKey).(net.Addr)
 		if !ok {
 			return console.EndpointWrong

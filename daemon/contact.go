@@ -14,9 +14,9 @@ import (
 	"ostor/internal/rpc"
 )
 
-// contactConns are the connections over which an agent exchanges reports with other agents. They
-// stay open, because a handshake twice a second would cost far more than the calls. Also, one lost
-// packet would delay a new connection for a whole second.
+// contactConns are the connections over which agents tell each other which hosts they do not hear
+// (contact.Report). The connections stay open, because a handshake twice a second would cost far
+// more than the calls. Also, one lost packet would delay a new connection for a whole second.
 type contactConns struct {
 	config *Config
 	round  time.Duration // time between two rounds of calls (contact.Round)
@@ -33,13 +33,14 @@ type contactPeer struct {
 
 type contactConn struct {
 	client *rpc.Client
-	used   time.Time
+	used   time.Time // when the last call began
 }
 
 // contactIdleFor is the time without a call after which a connection is closed.
 const contactIdleFor = 5 * time.Minute
 
-// call implements agent.Options.Contact.
+// call sends this host's report to another host's agent, and returns the report of that agent. An
+// agent that does not know the call yields an empty report. call implements agent.Options.Contact.
 func (l *contactConns) call(ctx context.Context, last discovery.Heartbeat, own contact.Report) (contact.Report, error) {
 	request, err := own.Encode()
 	if err != nil {
@@ -50,6 +51,8 @@ func (l *contactConns) call(ctx context.Context, last discovery.Heartbeat, own c
 	if err != nil {
 		return contact.Report{}, err
 	}
+	// A call on an existing connection gets a short timeout, because after a brief outage a new
+	// connection is quicker than the retransmissions of TCP.
 	if !isNew {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, contact.CallLimit*l.round)
@@ -93,6 +96,7 @@ func (l *contactConns) clientOf(peer contactPeer) (_ *rpc.Client, isNew bool, _ 
 	return client, true, nil
 }
 
+// closeWhere closes and forgets the connections for which isDue returns true.
 func (l *contactConns) closeWhere(isDue func(contactPeer, *contactConn) bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -106,7 +110,7 @@ func (l *contactConns) closeWhere(isDue func(contactPeer, *contactConn) bool) {
 
 func (l *contactConns) close() { l.closeWhere(func(contactPeer, *contactConn) bool { return true }) }
 
-// answerContact answers the call opContact.
+// answerContact gives the report of another host's agent to a, and replies with a's own report.
 func answerContact(a *agent.Agent, c *rpc.Call) error {
 	from, err := contact.Decode(c.Request)
 	if err != nil {

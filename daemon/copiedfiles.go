@@ -25,19 +25,23 @@ func (e *Env) findFileIdentity(id cluster.ServiceID) (now discovery.FileIdentity
 	if err := unix.Lstat(filepath.Join(e.Path, discovery.VolumeFile(id)), &st); err != nil {
 		return now, false, err
 	}
+
+	// Compare the identity that the files have with the stored one.
 	now = discovery.FileIdentity{Inode: st.Ino, Changed: st.Ctim.Nano()}
-	noted, err := discovery.ReadFileIdentity(e.FS, id)
+	stored, err := discovery.ReadFileIdentity(e.FS, id)
 	switch {
 	case fault.KindOf(err) == fault.NotFound:
 		return now, true, nil
 	case err != nil:
 		return now, false, err
-	case !now.IsCopyOf(noted):
-		return noted, false, nil
+	case !now.IsCopyOf(stored):
+		return stored, false, nil
 	}
-	s, err := lease.ReadStatus(e.FS, discovery.ServiceDir(id), lease.Status{})
-	// A copy of a released service is complete. Any other copy may be inconsistent.
-	now.Suspect = noted.Suspect || !s.Released
+
+	// The files are a copy. It is complete if the service had stopped cleanly, and suspect
+	// otherwise.
+	status, err := lease.ReadStatus(e.FS, discovery.ServiceDir(id), lease.Status{})
+	now.Suspect = stored.Suspect || !status.Released
 	return now, true, err
 }
 
@@ -51,8 +55,8 @@ func (e *Env) IsCopy(id cluster.ServiceID) bool {
 // IsUnservedCopy reports whether the files of a service were copied while it ran, and have had no
 // owner since.
 func (e *Env) IsUnservedCopy(id cluster.ServiceID) bool {
-	o, changed, err := e.findFileIdentity(id)
-	return err == nil && changed && o.Suspect
+	identity, changed, err := e.findFileIdentity(id)
+	return err == nil && changed && identity.Suspect
 }
 
 // noteFileIdentity stores the file identity of a service that this process owns. o, changed and err

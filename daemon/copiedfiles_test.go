@@ -39,6 +39,7 @@ func TestCopiedFiles(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	const released, killed = true, false
 	// own claims the name server, and reports whether that has logged the warning. With stop, it
 	// then releases the lease. Otherwise it leaves the service as a killed process would.
 	own := func(e *Env, stop bool) (warned bool) {
@@ -68,17 +69,20 @@ func TestCopiedFiles(t *testing.T) {
 		}
 		return env(dir)
 	}
-	for _, stop := range []bool{true, false, true} {
+
+	// The original is no copy, however its last owner has ended. A copy after a release is
+	// complete.
+	for _, stop := range []bool{released, killed, released} {
 		if own(e, stop) {
 			t.Errorf("the original is taken for a copy:\n%s", log.String())
 		}
 	}
-	if own(copied("stopped"), true) {
+	if own(copied("stopped"), released) {
 		t.Errorf("a copy of a stopped service is suspected:\n%s", log.String())
 	}
 	// Leave the original without a release, so that later copies look like those of a running
 	// service.
-	if own(e, false) {
+	if own(e, killed) {
 		t.Error(log.String())
 	}
 
@@ -100,21 +104,21 @@ func TestCopiedFiles(t *testing.T) {
 	if said := log.String(); !strings.Contains(said, "cannot mark") || strings.Contains(said, "cannot check") {
 		t.Errorf("the mark cannot be written, and the log says:\n%s", said)
 	}
-	if !own(e, true) { // own also checks that this start has written the loss record.
+	if !own(e, released) { // own also checks that this start has written the loss record.
 		t.Errorf("the next start has forgotten the copy:\n%s", log.String())
 	}
 
 	// The warning survives a clean stop. Only TrustCopies clears it.
 	e = copied("running")
 	for range 2 {
-		if !own(e, true) {
+		if !own(e, released) {
 			t.Errorf("no word about the copy of a running service:\n%s", log.String())
 		}
 	}
 	if err := e.TrustCopies(v); err != nil {
 		t.Fatal(err)
 	}
-	if own(e, true) {
+	if own(e, released) {
 		t.Errorf("after the check:\n%s", log.String())
 	}
 }

@@ -26,6 +26,9 @@ func TestDescribe(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
+	// host1 runs the name server, and has a fresh heartbeat. host2 runs the first object server,
+	// and its heartbeat is a minute old.
 	for i, id := range []cluster.ServiceID{v.Names[0], v.Objects()[0]} {
 		b := discovery.Heartbeat{Host: cluster.HostID(i + 1), Boot: 1, Seq: 1, Hostname: fmt.Sprint("host", i+1),
 			Wall: time.Now().Add(-time.Duration(i) * time.Minute),
@@ -36,6 +39,8 @@ func TestDescribe(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
+	// Ask for the overview, without waiting long for the silent host.
 	c := Defaults()
 	c.Run = t.TempDir()
 	running, err := FindRunning(c, dir)

@@ -24,7 +24,7 @@
 // processes.
 //
 // A goroutine that reads the mount for a metric, or watches the mount, ends when its context ends
-// or its read returns. Nothing waits for such a goroutine, because a mount can hang. Nothing waits
-// for the files that serving does not need either, such as the access log: package stall puts a
-// timeout on their use.
+// or its read returns. Nothing waits for such a goroutine, because a mount can hang. A file that
+// serving does not need, such as the access log, can hang too. Package stall puts a timeout on each
+// use of such a file.
 package daemon

@@ -53,7 +53,7 @@ type Env struct {
 	// failed. The process should end without writing anything more.
 	OnLost func(error)
 
-	sockets *GatewaySockets // nil unless this process is one gateway
+	sockets *GatewaySockets // the listening sockets; nil unless this process runs only a gateway
 
 	// Restores is set by the command that restores all name servers of a volume. Only that command
 	// may open these servers before the restore is finished (discovery.CheckRestored).
@@ -87,9 +87,9 @@ type Env struct {
 	// facts collects what this process reports to ostor status. It is nil before ServeMetrics.
 	facts *report.Sources
 
-	// jobMetrics is a smaller form of metrics, for callers that only want the background jobs. It
-	// lacks the thousands of counters of a gateway's buckets and users. jobRegistry has the part of
-	// jobMetrics that comes from this process.
+	// jobMetrics gathers a subset of the metrics, for callers that only want the background jobs.
+	// It lacks the thousands of counters of a gateway's buckets and users. jobRegistry has the part
+	// of jobMetrics that comes from this process.
 	jobMetrics  prometheus.Gatherer
 	jobRegistry *prometheus.Registry
 
@@ -104,7 +104,8 @@ type Env struct {
 	verdict   mounts.Verdict // says whether the mount of Path is safe
 	inCluster bool           // true if the Env belongs to a Process, which serves a part of a cluster
 
-	// pausesUntil is the context that SurvivePauses was given, or nil.
+	// pausesUntil ends when the process begins to stop. Until then, leases may lapse. It is nil
+	// unless SurvivePauses was called.
 	pausesUntil context.Context
 
 	// started wakes the job of TuneRuntime whenever a service has started. Its capacity is 1.
@@ -132,8 +133,8 @@ func OpenEnv(c Config, path string, log *slog.Logger) (_ *Env, err error) {
 		return nil, err
 	}
 	counted, counters := fsbackend.Count(osfs)
-	hosts := discovery.HostsDir + "/" + host.ID.String()
-	if err := makeDirs(counted, "control", discovery.HostsDir, hosts); err != nil {
+	hostDir := discovery.HostsDir + "/" + host.ID.String()
+	if err := makeDirs(counted, "control", discovery.HostsDir, hostDir); err != nil {
 		return nil, err
 	}
 	e := &Env{Config: c, Path: path, FS: counted, Mount: counters, Host: host, Log: log,
@@ -142,10 +143,12 @@ func OpenEnv(c Config, path string, log *slog.Logger) (_ *Env, err error) {
 	if err := e.checkClusterSettings(); err != nil {
 		return nil, err
 	}
+
+	// Correct the modes of secret files while the boot is being registered.
 	var secrets sync.WaitGroup
 	secrets.Go(e.protectSecrets)
 	defer secrets.Wait()
-	e.Boot, err = registerBoot(counted, hosts, c.Local, path, log)
+	e.Boot, err = registerBoot(counted, hostDir, c.Local, path, log)
 	if err != nil {
 		return nil, err
 	}
@@ -174,6 +177,7 @@ func makeDirs(fs fsbackend.FS, dirs ...string) error {
 			continue
 		}
 		parent := filepath.Dir(d)
+		// An FS calls its root "".
 		if parent == "." {
 			parent = ""
 		}
@@ -198,7 +202,7 @@ func (e *Env) Own(ctx context.Context, id cluster.ServiceID) (*lease.Lease, erro
 	return e.own(ctx, id, past)
 }
 
-// check verifies that a service may start, and returns its past: its volume, and the last
+// check verifies that a service may start, and returns its history: its volume, and the last
 // generation that has served.
 func (e *Env) check(id cluster.ServiceID) (discovery.ServiceHistory, error) {
 	if e.Restores {
@@ -207,7 +211,8 @@ func (e *Env) check(id cluster.ServiceID) (discovery.ServiceHistory, error) {
 	return discovery.CheckService(e.FS, id)
 }
 
-// own is Own for a caller that has read the service's past.
+// own is Own for a caller that has read the service's history. It hands out a lease from OwnAll if
+// there is one.
 func (e *Env) own(ctx context.Context, id cluster.ServiceID, past discovery.ServiceHistory) (*lease.Lease, error) {
 	if l := e.owned[id]; l != nil {
 		delete(e.owned, id)
@@ -256,8 +261,9 @@ func (e *Env) DropOwned(ctx context.Context) (err error) {
 	return err
 }
 
-// acquire returns a lease for the present files of a service. On a full disk, it resumes the last
-// generation if it can, because a new generation needs new files.
+// acquire returns a lease for a service that keeps its existing files. It normally claims a new
+// generation. On a full disk it resumes the last generation if it can, because a new one needs new
+// files.
 func (e *Env) acquire(ctx context.Context, id cluster.ServiceID, past discovery.ServiceHistory) (*lease.Lease, error) {
 	if dir := discovery.ServiceDir(id); e.onFullDisk(dir) {
 		e.makeRoomToResume(dir)
@@ -272,6 +278,7 @@ func (e *Env) acquire(ctx context.Context, id cluster.ServiceID, past discovery.
 // claim claims a new generation of a service and returns its lease. It first makes sure that the
 // storage has room for the claim.
 func (e *Env) claim(ctx context.Context, id cluster.ServiceID, past discovery.ServiceHistory) (*lease.Lease, error) {
+	// If the storage is nearly full, free some space by shrinking the reserve of a service.
 	if space, ok := fsbackend.SpaceOf(e.FS); ok && space.FreeBytes < startBytes {
 		e.borrow(discovery.ServiceDir(id))
 	}
@@ -290,6 +297,8 @@ func (e *Env) acquireBy(ctx context.Context, id cluster.ServiceID, past discover
 		return nil, err
 	}
 	log := e.Log.With(logkey.Service, id.String())
+	// Check for copied files first, because that check reads whether the last owner has released
+	// the service.
 	identity, changed, identityErr := e.findFileIdentity(id)
 	hostname, _ := os.Hostname()
 	l, err := lease.Acquire(ctx, lease.Options{
@@ -303,10 +312,12 @@ func (e *Env) acquireBy(ctx context.Context, id cluster.ServiceID, past discover
 	if err != nil {
 		return nil, fmt.Errorf("service %s: %w", id, err)
 	}
+	// Once the process begins to stop, a lapsed lease must not keep it waiting.
 	if e.pausesUntil != nil {
 		context.AfterFunc(e.pausesUntil, l.Hurry)
 	}
-	// Check again, because a restore can have begun while this process waited for the lease.
+	// Check for an unfinished restore again, because one can have begun while this process waited
+	// for the lease.
 	if !e.Restores {
 		if err := discovery.CheckRestored(e.FS, past.Volume); err != nil {
 			return nil, errors.Join(err, l.Abandon(ctx, err))
@@ -323,6 +334,7 @@ func (e *Env) hasShortLeases() bool {
 	return e.inCluster && e.Config.Profile == autoProfile && !e.verdict.MayCacheListings()
 }
 
+// lost logs that this process no longer owns a service, and calls OnLost.
 func (e *Env) lost(id cluster.ServiceID, err error) {
 	e.Log.Error("ownership lost", logkey.Service, id.String(), logkey.Error, err)
 	if e.OnLost != nil {

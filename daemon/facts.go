@@ -52,6 +52,8 @@ func storeFacts(id cluster.ServiceID, s store.Stats) health.Store {
 	return health.Store{Service: id, Damaged: s.Damaged || s.Tree.Damaged, Failed: s.Failed, Full: s.NoSpace}
 }
 
+// gatewayFacts returns a function that adds the facts about a gateway: its connectivity, a missing
+// cluster key, the services for which it holds requests, and its failing jobs.
 func (e *Env) gatewayFacts(g *Gateway, t *discovery.Topology, key *keyPresence) func(*health.Process) {
 	return func(p *health.Process) {
 		p.Gateway = &health.Gateway{ID: gatewayID(e.Host.ID, 0), CutOff: t.Connectivity() != discovery.Connected,
@@ -65,6 +67,8 @@ func (e *Env) gatewayFacts(g *Gateway, t *discovery.Topology, key *keyPresence) 
 	}
 }
 
+// agentFacts returns a function that adds the facts about an agent. If the operator accepts an
+// unsafe mount, the facts do not say that the mount hides the overwrites of other hosts.
 func (e *Env) agentFacts(a *agent.Agent) func(*health.Process) {
 	return func(p *health.Process) {
 		p.Agent = new(a.Facts())

@@ -19,8 +19,8 @@ type fencer struct {
 	env *Env
 
 	mu     sync.Mutex
-	client contact.CephClient
-	ready  bool
+	client contact.CephClient // the CephFS client of this host's mount
+	ready  bool               // true if fencing is configured, and its last check has passed
 }
 
 // Intervals of the job that checks whether this host could fence.
@@ -41,6 +41,8 @@ func (f *fencer) Client() contact.CephClient {
 	return f.client
 }
 
+// Fence cuts a lost host off, with the program of the setting fence-command, or else with the
+// blocklist of Ceph.
 func (f *fencer) Fence(ctx context.Context, t fence.Target) error {
 	if program := f.env.Config.FenceCommand; program != "" {
 		return fence.Command{Program: program}.Fence(ctx, t)
@@ -55,6 +57,7 @@ func (f *fencer) isWanted() bool { return f.env.Config.Fence || f.env.Config.Fen
 // start starts the job that checks whether this host could fence. A failed check appears in ostor
 // status, so that the operator learns of a wrong key before a host is lost.
 func (f *fencer) start(ctx context.Context) {
+	// On CephFS the job runs even without fencing, because it also looks up the mount's client.
 	if !f.isWanted() && !fsbackend.OnCephFS(f.env.FS) {
 		return
 	}
@@ -106,6 +109,8 @@ func (f *fencer) findClient(ctx context.Context) error {
 		client.Address = known.Address
 	}
 	f.setClient(client)
+
+	// Only a host that fences with the blocklist asks Ceph for the client's address.
 	if !f.env.Config.Fence {
 		return nil
 	}

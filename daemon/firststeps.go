@@ -34,7 +34,8 @@ func (c *Config) RootKey() (k account.NewKey, err error) {
 	return k, fault.Wrap(fault.Invalid, k.Check(time.Now()), "root-user and root-password")
 }
 
-// textOrFile returns the value of a setting that can also be in a file.
+// textOrFile returns the value of the setting name, which is given either as text or in a file.
+// Giving both is an error.
 func textOrFile(name, text, file string) (string, error) {
 	switch {
 	case file == "":
@@ -49,8 +50,9 @@ func textOrFile(name, text, file string) (string, error) {
 	return text, fault.Wrap(fault.Invalid, err, "read %s-file", name)
 }
 
-// MakeBuckets makes the default buckets that do not exist yet. They belong to owner. A name may end
-// with :download, :upload or :public. A bucket that exists keeps its policy.
+// MakeBuckets makes the default buckets that do not exist yet. They belong to owner. A name in the
+// setting may end with :download, :upload or :public, which gives the new bucket a policy for
+// anonymous clients. A bucket that exists keeps its policy.
 func (c *Config) MakeBuckets(ctx context.Context, t *discovery.Topology, owner cluster.UserID) error {
 	buckets, err := c.defaultBuckets()
 	if err != nil {
@@ -120,6 +122,7 @@ func anonymousPolicy(bucket, word string) ([]cluster.Attribute, error) {
 		return nil, fault.New(fault.Invalid, "default-buckets: %s has the policy %q: want none, download, upload or "+
 			"public", bucket, word)
 	}
+	// The policy has one statement for the bucket, and one for its objects.
 	doc := fmt.Appendf(nil, `{"Version":"2012-10-17","Statement":[`+statement+","+statement+`]}`,
 		`"s3:GetBucketLocation",`+onBucket, bucket, onObjects, bucket+"/*")
 	return []cluster.Attribute{{ID: cluster.AttrPolicy, Value: doc}}, nil
@@ -136,6 +139,7 @@ func (e *Env) WatchBucketDirs(ctx context.Context, t *discovery.Topology, accoun
 		if err != nil {
 			return err
 		}
+		// Make the bucket as if it were the only default bucket.
 		c := Config{Region: e.Config.Region, DefaultBuckets: []string{name}}
 		return c.MakeBuckets(ctx, t, u.ID)
 	}
@@ -146,6 +150,7 @@ func (e *Env) WatchBucketDirs(ctx context.Context, t *discovery.Topology, accoun
 		}
 		return fault.KindOf(err) == fault.NoBucket
 	}
+	// A directory is in use if one of ostor's own paths is in it.
 	o.IsInUse = func(dir string) bool {
 		c := &e.Config
 		paths := []string{c.Local, c.Run, c.BackupDir, c.accessLogPath(e.Path)}

@@ -7,6 +7,7 @@ import (
 	"testing"
 )
 
+// TestRootKeyErrors checks the error messages for wrong settings of the first user's key pair.
 func TestRootKeyErrors(t *testing.T) {
 	t.Parallel()
 	empty := filepath.Join(t.TempDir(), "empty")

@@ -40,6 +40,8 @@ func (e *Env) GrowClass(ctx context.Context, t *discovery.Topology, s *Service) 
 	<-ctx.Done()
 }
 
+// grower returns the maintain.Grower with which the object server s adds servers to its storage
+// class. It reads the size of s directly, and asks the other servers over RPC.
 func (e *Env) grower(t *discovery.Topology, s *Service) *maintain.Grower {
 	return &maintain.Grower{FS: e.FS, Topology: t, Self: s.ID, Log: s.log, Client: e.configurationClient,
 		Size: func(ctx context.Context, id cluster.ServiceID) (int64, error) {
@@ -90,13 +92,13 @@ func WithoutRepeats(tell func(string)) func(string) {
 // BalanceReport is the result of BalanceSlots.
 type BalanceReport struct {
 	Moves, Slots int
-	Longest      time.Duration // the longest time for which nobody answered for moved slots
+	Longest      time.Duration // the longest time for which no server served the slots of a move
 }
 
 // BalanceSlots moves slots until all name servers of a volume have about the same number, and
-// servers that are leaving have none. If only is not empty, just the servers in it get their share.
-// It makes one move after the other, while clients work. After an interruption, the next call
-// continues.
+// servers that are leaving have none. If the list only is not empty, just the servers in it get
+// their share. It makes one move after the other, while clients work. After an interruption, the
+// next call continues.
 func (e *Env) BalanceSlots(ctx context.Context, volume cluster.ServiceID, only []cluster.ServiceID,
 	progress func(string)) (BalanceReport, error) {
 	r, err := e.maintenance().BalanceSlots(ctx, volume, only, progress)

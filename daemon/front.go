@@ -68,6 +68,8 @@ func (e *Env) front() (func() *gateway.Front, error) {
 	r := &reloaded[gateway.Front]{files: []string{name}, failed: func(err error) {
 		e.Log.Warn("the file about nginx is unusable: the former one stays in use", logkey.Error, err)
 	}}
+
+	// r.read combines the settings with the file about nginx, if that file exists.
 	r.read = func() (*gateway.Front, error) {
 		trusted, err := proxies.Parse(e.Config.Proxies, e.Config.ProxyHeader)
 		if err != nil {
@@ -120,6 +122,7 @@ func (c *Config) https(log *slog.Logger) (*tls.Config, error) {
 // come from the cluster's configuration, or else from --gateway. volume selects the gateways of one
 // volume. It may be "" if only one volume has gateways on this host.
 func GatewaysOfHost(c Config, volume string) ([]string, error) {
+	// Collect the addresses of this host's gateways from the cluster's configuration, by volume.
 	all := map[cluster.ServiceID][]string{}
 	if m, err := ReadMembership(c.Local); err == nil && m.Mount != "" {
 		host, err := OpenHost(c)
@@ -143,6 +146,8 @@ func GatewaysOfHost(c Config, volume string) ([]string, error) {
 	if len(c.Gateways) > 0 && len(all) == 0 {
 		return c.Gateways, nil
 	}
+
+	// Select the volume.
 	ids := slices.Sorted(maps.Keys(all))
 	switch {
 	case volume != "":

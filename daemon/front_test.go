@@ -37,6 +37,8 @@ func TestHTTPSReload(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// serves waits until the files are due for a check, and then expects the certificate with this
+	// common name.
 	serves := func(want string) {
 		t.Helper()
 		time.Sleep(reloadCheck + 10*time.Millisecond)
@@ -71,6 +73,8 @@ func TestHostProxy(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		// client returns the address that the gateway takes for the client of a request from this
+		// host, which names other clients in two headers.
 		client := func() string {
 			r := httptest.NewRequest("GET", "/", nil)
 			r.RemoteAddr = "127.0.0.1:1"
@@ -104,6 +108,7 @@ func TestHostProxy(t *testing.T) {
 func TestHTTPSFromWindows(t *testing.T) {
 	t.Parallel()
 	cert, key := newCA(t, t.TempDir()).issue(t, "one")
+	// Convert both files, and put the certificate into its file twice, as a chain.
 	for file, times := range map[string]int{cert: 2, key: 1} {
 		b, err := os.ReadFile(file)
 		if err != nil {

@@ -54,7 +54,7 @@ type Gateway struct {
 	keys      *keyservice.Monitor
 	alarms    *alarms
 	watch     *fileWatch
-	endSignOn func() // ends the single sign-on of the console
+	endSignOn func() // stops the background work for the console's single sign-on
 	files     *gatewayFiles
 	sockets   *GatewaySockets // may be nil
 
@@ -101,7 +101,7 @@ func StartGateway(e *Env, t *discovery.Topology, accounts *account.Accounts, l n
 	}
 
 	// Open the logs that the handler writes to, and build the handler.
-	id := cluster.NewServiceID(cluster.TypeGateway, uint64(e.Host.ID)>>8)
+	id := cluster.NewServiceID(cluster.TypeGateway, uint64(e.Host.ID)>>8) // An id has room for 56 of the host's bits.
 	counted := traffic.Open(traffic.Options{FS: e.FS, Gateway: id, Period: trafficPeriod, Logger: e.Log,
 		On: func() bool { return t.Settings().On(discovery.SettingUsage) },
 		Keep: func() time.Duration {
@@ -173,8 +173,8 @@ func StartGateway(e *Env, t *discovery.Topology, accounts *account.Accounts, l n
 		g.Open = func() {}
 	}
 
-	// Report the gateway's state and its jobs. A jobs.Collector describes no metric, so its
-	// registration cannot collide and panic.
+	// Export the gateway's facts and its jobs. MustRegister cannot panic here, because a
+	// jobs.Collector describes no metric that could collide with another.
 	e.facts.Add(e.gatewayFacts(g, t, clusterKey))
 	reg.MustRegister(jobs.Collector{Jobs: g.Jobs})
 	if e.jobRegistry != nil && e.Host != nil {
@@ -221,12 +221,12 @@ func (s ClusterSettings) PutSettings(changes ...discovery.Setting) (discovery.Se
 const trafficPeriod = 30 * time.Minute
 
 // mountLostAfter returns how long a gateway still counts as ready while its mount does not answer.
-// That is as long as a lease is valid. If the whole file system hangs, no service may answer after
-// this time, so clients gain nothing from another gateway before then. If only this host has lost
-// the mount, other hosts then start the services that ran here.
+// That is as long as a lease is valid, because until then clients would gain nothing from another
+// gateway. Afterwards, either the whole file system hangs and no service may answer, or only this
+// host has lost the mount, and other hosts start the services that ran here.
 func mountLostAfter(p lease.Profile) time.Duration {
-	// A poll of the mount can take this long on a busy host. That matters only with a very short
-	// lease.
+	// A poll of the mount can take this long on a busy host, so it is the lower bound for very
+	// short leases.
 	const slowPoll = 5 * time.Second
 	return max(p.Validity(), slowPoll)
 }
@@ -246,6 +246,8 @@ func (g *Gateway) Shutdown(ctx context.Context) error {
 		defer cancel()
 	}
 	err := g.Server.Shutdown(serving)
+
+	// Close the rest in a goroutine, because it writes to the mount, which may hang.
 	stored := make(chan struct{})
 	go func() {
 		defer close(stored)

@@ -11,8 +11,9 @@ import (
 	"ostor/internal/iam/sso"
 )
 
-// gatewayFiles is what a gateway reads from the files that its settings name. It is kept from the
-// check of the settings until the start, because a file may be a pipe, which can be read only once.
+// gatewayFiles is what a gateway reads from the files that its settings name. The result is kept
+// from the check of the settings until the start, because a file may be a pipe, which can be read
+// only once.
 type gatewayFiles struct {
 	front  func() *gateway.Front
 	https  *tls.Config // nil if the gateway serves plain HTTP
@@ -29,6 +30,8 @@ func (e *Env) ReadGatewayFiles() (err error) {
 	return err
 }
 
+// gatewayFiles reads and checks the files that a gateway needs, unless ReadGatewayFiles has done so
+// already.
 func (e *Env) gatewayFiles() (_ *gatewayFiles, err error) {
 	if e.files != nil {
 		return e.files, nil
@@ -52,6 +55,8 @@ func (e *Env) gatewayFiles() (_ *gatewayFiles, err error) {
 	if err != nil {
 		return nil, err
 	}
+
+	// Only check the key management service and the cluster key here. The start reads them again.
 	if _, err := e.kms(); err != nil {
 		return nil, err
 	}
@@ -74,6 +79,7 @@ func (c *Config) loadSignOn(log *slog.Logger) (*stall.Pending[*sso.Config], erro
 	return loading, wrongSettings(fault.Wrap(fault.Invalid, stall.Optional(log, "sign-on", err), "--sign-on"))
 }
 
+// beginSignOn starts to read the configuration of single sign-on in the background.
 func beginSignOn(file string) *stall.Pending[*sso.Config] {
 	return stall.Begin(file, func() (*sso.Config, error) { return sso.Load(file) })
 }

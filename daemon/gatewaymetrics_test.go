@@ -32,7 +32,8 @@ func TestCertificateEnd(t *testing.T) {
 	}
 	for _, name := range []string{cert, keyFirst} {
 		end := metricstest.Values(t, metrics.Certificates{S3: name})["ostor_certificate_end_seconds"]
-		if end < before || end > before+600 {
+		const slackSeconds = 600
+		if end < before || end > before+slackSeconds {
 			t.Errorf("%s is for an hour and ends at %v, want about %v", name, end, before)
 		}
 	}

@@ -31,7 +31,7 @@ const quietLimit = time.Minute
 // for a restart. It is not safe for concurrent use.
 type GatewaySockets struct {
 	inherited *listeners.Set
-	agent     *listeners.Link // nil = no agent has started this gateway
+	agent     *listeners.Link // the link to the agent; nil if no agent has started this gateway
 	listeners map[string]net.Listener
 }
 
@@ -48,7 +48,8 @@ func (s *GatewaySockets) ListenS3(address string) (net.Listener, error) {
 	return s.listen(net.ListenConfig{}, s3Socket, address)
 }
 
-// listen returns an inherited socket or a new one. s may be nil.
+// listen returns the inherited socket with this kind and address, or else a new one. It remembers
+// the listener, so that Serve can send it to the agent. s may be nil.
 func (s *GatewaySockets) listen(config net.ListenConfig, kind, address string) (net.Listener, error) {
 	if s == nil {
 		return config.Listen(context.Background(), "tcp", address)
@@ -60,8 +61,9 @@ func (s *GatewaySockets) listen(config net.ListenConfig, kind, address string) (
 	return l, err
 }
 
-// Serve returns when ctx has ended. If the agent announces its restart before that, Serve drains
-// the gateway and sends its sockets.
+// Serve blocks until ctx has ended. If the agent announces its restart before that, Serve drains
+// the gateway, waits up to quietLimit for the running requests, and sends the listening sockets to
+// the agent.
 func (s *GatewaySockets) Serve(ctx context.Context, g *Gateway) {
 	// Close the inherited sockets that nobody has taken, such as that of a console which is
 	// switched off.

@@ -11,8 +11,8 @@ const (
 	// prepareTimeout bounds the part of a handover in which the service still answers. It includes
 	// drainTimeout for uploads.
 	prepareTimeout = 20 * time.Second
-	// If a checkpoint takes no longer than quickCheckpoint, another one would not shorten the log
-	// any further.
+	// quickCheckpoint is the duration of a checkpoint that is quick enough: another one would not
+	// shorten the log any further.
 	quickCheckpoint = 100 * time.Millisecond
 	// abortCallsAfter is how long running calls may go on once the service takes no new ones.
 	abortCallsAfter = 200 * time.Millisecond
@@ -49,18 +49,18 @@ func (s *Service) prepareHandOver(ctx context.Context) {
 	defer cancel()
 	uploads, cancelUploads := context.WithTimeout(ctx, drainTimeout)
 	defer cancelUploads()
-	for last := prepareTimeout; ; {
+	for previous := prepareTimeout; ; {
 		s.rpc.AwaitUploads(uploads)
 		began := time.Now()
-		if err := s.prepare(ctx); err != nil {
+		if err := s.prepare(ctx); err != nil { // prepare makes the checkpoint.
 			s.log.Info("the service stops without a checkpoint", logkey.Error, err)
 			return
 		}
 		took := time.Since(began)
-		hasStoppedImproving := took > last*3/4
+		hasStoppedImproving := took > previous*3/4
 		if took <= quickCheckpoint || hasStoppedImproving {
 			return
 		}
-		last = took
+		previous = took
 	}
 }

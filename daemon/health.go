@@ -27,8 +27,9 @@ const AskFor = report.AskFor
 // silent.
 const HeartbeatWait = 7 * time.Second
 
-// Inquiry returns an inquiry that asks all processes of the cluster for their state. If seen is not
-// nil, it is called with their metrics after each round of questions.
+// Inquiry returns an inquiry that asks all processes of the cluster for their state. wait is how
+// long it waits for the next heartbeat of a host that seems to be silent. If seen is not nil, it is
+// called with the metrics of the processes after each round of questions.
 func (e *Env) Inquiry(wait time.Duration, seen func([]HostMetrics)) agent.Inquiry {
 	ask := func(ctx context.Context, beats []discovery.Heartbeat) []agent.Answer {
 		answers, replies := report.Ask(ctx, e.liveCluster(), beats)
@@ -40,11 +41,12 @@ func (e *Env) Inquiry(wait time.Duration, seen func([]HostMetrics)) agent.Inquir
 	return agent.Inquiry{Supervisor: e.Supervisor(), Dir: e.Path, Wait: wait, Ask: ask, AskReplicas: e.askReplicas}
 }
 
+// askReplicas calls the replicas of the configuration service in s, and returns their errors.
 func (e *Env) askReplicas(ctx context.Context, s *configuration.State) []error {
 	security, err := MemberTLS(e.Config.Local)
 	if err != nil || security == nil {
-		// Without certificates this host cannot ask the agents either, and the inquiry reports
-		// that.
+		// Report nothing here. Without certificates this host cannot ask the agents either, and the
+		// inquiry reports that.
 		return nil
 	}
 	return report.AskReplicas(ctx, security, s)

@@ -60,7 +60,10 @@ func RemoveHostID(local string) error { return os.RemoveAll(filepath.Join(local,
 // hostID reads the id in a file, or creates it with a random id. Several processes may start at
 // once: one of them creates the file, and the others read it.
 func hostID(name string) (cluster.HostID, error) {
-	for range 3 {
+	// A file that was just created is read in the next attempt, because another process may have
+	// been quicker.
+	const attempts = 3
+	for range attempts {
 		if id, err := readHostID(name); !errors.Is(err, fs.ErrNotExist) {
 			return id, err
 		}
@@ -114,7 +117,8 @@ func MakeDir(path string) error {
 	// sync.
 	err = fsbackend.SyncHostDir(parent)
 	if errors.Is(err, fs.ErrPermission) {
-		return nil // Another user, who owns the parent, has made the directory for this one.
+		// This user cannot sync a parent that belongs to another user, who has made the directory.
+		return nil
 	}
 	return err
 }

@@ -20,6 +20,7 @@ import (
 // address of this host in the cluster. Outside of a cluster, the metrics and the console get the
 // address on which the host serves S3, and the settings for S3 itself stay as they are.
 func (c *Config) completePorts() {
+	// complete also records the setting's name in Sources, to show that it had only a port.
 	complete := func(name, host string, address *string) {
 		if settings.IsPort(*address) {
 			c.Sources.Ports = append(c.Sources.Ports, name)
@@ -70,7 +71,8 @@ func (c *Config) clusterAddress() string {
 
 // checkClusterSettings keeps a server from running without the settings of its cluster. A process
 // reads these settings before it opens the store. If they were unreadable then, but exist now, the
-// file system was mounted in between, and the process must start again.
+// file system was mounted in between. checkClusterSettings then returns an error, so that the
+// process is started again.
 func (e *Env) checkClusterSettings() error {
 	if !e.Config.Sources.Unread {
 		return nil
@@ -95,6 +97,7 @@ const s3KeyVariable = "AWS_ACCESS_KEY_ID"
 func (p *Process) reportSettings(ctx context.Context, hostname string) (withdraw func()) {
 	report := stored.Report{Host: p.Host.ID, Name: hostname,
 		Settings: stored.Describe(settings.FieldsOf(&p.Config), p.Config.Sources)}
+	// If the key for backups in S3 comes from the environment, report the name of its variable.
 	if strings.Contains(p.Config.BackupDir, "://") && os.Getenv(s3KeyVariable) != "" {
 		report.Variables = []string{s3KeyVariable}
 	}

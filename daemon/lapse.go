@@ -31,11 +31,12 @@ func (e *Env) WatchLapse(ctx context.Context, s *Service) error {
 // checks in a row, while the mount answers.
 func lapseJob(l *lease.Lease, fsys fsbackend.FS, p lease.Profile) worker.Job {
 	mount := &discovery.MountProbe{FS: fsys}
-	stuck := 0
+	stuck := 0 // the number of such checks so far
 	return worker.Job{Name: "lease-watch", First: p.Renewal(), Run: func(ctx context.Context) (time.Duration, error) {
 		ctx, cancel := context.WithTimeout(ctx, p.Renewal())
 		defer cancel()
 		stuck++
+		// Begin to count again if the lease is valid, or if the whole mount hangs.
 		if !l.Lapsed() || mount.Probe(ctx) != nil {
 			stuck = 0
 		}

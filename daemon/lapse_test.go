@@ -20,6 +20,7 @@ func TestLapseWatch(t *testing.T) {
 	t.Parallel()
 	const dir = "services/0800000000000000"
 	const hang = 10 * time.Minute
+	// The keys say whose listings hang. "" matches all directories.
 	for names, wantLost := range map[string]bool{"": false, dir + "/gen": true} {
 		synctest.Test(t, func(t *testing.T) {
 			fsys := faultfs.New(memfs.New(), 1)
@@ -35,10 +36,15 @@ func TestLapseWatch(t *testing.T) {
 			var jobs worker.Group
 			jobs.Start(context.Background(), lapseJob(l, fsys, lease.Default))
 			fsys.Add(faultfs.Rule{Ops: faultfs.OpList, Name: names, Delay: hang})
+
+			// A minute is longer than the watch needs to give up on a lapsed lease.
 			time.Sleep(time.Minute)
 			if lost.Load() != wantLost {
 				t.Errorf("listings of %q hang: the service has ended: %t", names, lost.Load())
 			}
+
+			// Let the delayed listings end. A service that has survived must have a valid lease
+			// again.
 			fsys.Clear()
 			time.Sleep(2 * hang)
 			if (l.Check() != nil) != wantLost {

@@ -8,6 +8,8 @@ import (
 	"ostor/internal/text/escape"
 )
 
+// TestLogsArePlain checks that both log formats escape control characters and other invisible ones,
+// and keep ordinary letters outside of ASCII.
 func TestLogsArePlain(t *testing.T) {
 	t.Parallel()
 	for _, asJSON := range []bool{false, true} {

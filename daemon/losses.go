@@ -39,6 +39,8 @@ func RecheckLosses(ctx context.Context, c Config, fsys fsbackend.FS) error {
 	return err
 }
 
+// recheckLosses is RecheckLosses for one volume. It calls no server if the volume has no loss
+// records.
 func (e *Env) recheckLosses(ctx context.Context, volume cluster.ServiceID) error {
 	lossDir := lossDirOf(e.FS, volume)
 	if all, err := lossDir.List(); err != nil || len(all) == 0 {
@@ -52,8 +54,8 @@ func (e *Env) recheckLosses(ctx context.Context, volume cluster.ServiceID) error
 	return errors.Join(err, t.Close())
 }
 
-// ObjectKey returns a function for fsck.Options. That function looks up, by its id, a key that
-// encrypts the keys of objects.
+// ObjectKey returns a function for fsck.Options. Given the id of an outer key, which encrypts the
+// keys of objects, that function returns the outer key.
 func (e *Env) ObjectKey() func(context.Context, [8]byte) ([]byte, error) {
 	open := sync.OnceValues(func() (*account.Accounts, error) { return OpenAccounts(e.FS, e.Config, nil) })
 	return func(ctx context.Context, id [8]byte) ([]byte, error) {
@@ -73,6 +75,7 @@ func (e *Env) MarkRestored(id cluster.ServiceID) error { return e.recordLoss(los
 // recordLoss adds a loss record for a service. It works even if the files of that service are lost.
 func (e *Env) recordLoss(kind loss.Kind, id cluster.ServiceID) error {
 	past, err := discovery.CheckFiles(e.FS, id)
+	// CheckFiles returns the service's volume even together with an error about its files.
 	if past.Volume == 0 {
 		return err
 	}

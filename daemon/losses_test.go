@@ -16,6 +16,8 @@ import (
 	"ostor/objserver"
 )
 
+// volumeInMemory returns a volume with one name server and one object server on a file system in
+// memory, and an Env for it.
 func volumeInMemory(t *testing.T) (*Env, discovery.Volume) {
 	t.Helper()
 	e := &Env{FS: memfs.New(), Log: slog.New(slog.DiscardHandler)}
@@ -58,6 +60,7 @@ func TestDamageIsCounted(t *testing.T) {
 	e, v := volumeInMemory(t)
 	e.Host = &Host{ID: 1}
 	scrub := e.NewDamageLog(v.ID, v.Objects()[0])
+	// want checks that the metric counts n lost objects.
 	want := func(when string, n int) {
 		t.Helper()
 		c := exporter.Losses(lossDirOf(e.FS, v.ID), silentServers{})
@@ -66,12 +69,13 @@ func TestDamageIsCounted(t *testing.T) {
 			t.Errorf("%s: %v objects are lost, want %d", when, lost, n)
 		}
 	}
+	const complete, failed = true, false
 	scrub.ScrubFound(objserver.Damage{Object: cluster.NewObjectID()})
 	want("during the scrub", 1)
-	scrub.ScrubEnded(true)
+	scrub.ScrubEnded(complete)
 	want("after the scrub", 1)
-	scrub.ScrubEnded(false)
+	scrub.ScrubEnded(failed)
 	want("after a scrub that failed", 1)
-	scrub.ScrubEnded(true)
+	scrub.ScrubEnded(complete)
 	want("after a scrub without damage", 0)
 }

@@ -47,7 +47,8 @@ func TestManualMetrics(t *testing.T) {
 	reg := registryOfAllRoles(t)
 	named := metricsInSource(t)
 	var all map[string]documented
-	// Some collectors export nothing until the mount has answered.
+	// Wait until the registry has all metrics of the source. Some collectors export nothing until
+	// the mount has answered.
 	for end := time.Now().Add(time.Minute); ; time.Sleep(100 * time.Millisecond) {
 		all = metricsOf(t, reg)
 		missing := slices.DeleteFunc(slices.Clone(named), func(name string) bool { return all[name].help != "" })
@@ -58,6 +59,8 @@ func TestManualMetrics(t *testing.T) {
 			t.Fatalf("registryOfAllRoles does not export %v", missing)
 		}
 	}
+
+	// Build the table that the manual must have.
 	rows := [][]string{{"metric", "meaning"}}
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		m := all[name]
@@ -146,16 +149,18 @@ func metricsOf(t *testing.T, reg *prometheus.Registry) map[string]documented {
 	reg.Describe(descriptions)
 	close(descriptions)
 	for d := range descriptions {
-		m := description.FindStringSubmatch(d.String())
-		if m == nil {
+		match := description.FindStringSubmatch(d.String()) // The groups are the name, the help and the labels.
+		if match == nil {
 			t.Fatalf("cannot read %s", d)
 		}
-		help, err := strconv.Unquote(m[2])
+		help, err := strconv.Unquote(match[2])
 		if err != nil {
 			t.Fatal(err)
 		}
-		all[m[1]] = documented{help: help, labels: strings.Fields(strings.ReplaceAll(m[3], ",", " "))}
+		all[match[1]] = documented{help: help, labels: strings.Fields(strings.ReplaceAll(match[3], ",", " "))}
 	}
+
+	// Add what the series show. The manual does not list the labels for the service and the volume.
 	families, err := report.WithoutFacts(jobs.WithoutDetails(reg)).Gather()
 	if err != nil {
 		t.Fatal(err)

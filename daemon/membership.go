@@ -69,6 +69,7 @@ func ReadMembership(local string) (m Membership, err error) {
 	if err == nil {
 		err = fault.Wrap(fault.Corrupt, json.Unmarshal(b, &m), "%s", name)
 	}
+	// HasSystemName is not in the JSON. It is stored as the existence of a file.
 	_, statErr := os.Stat(filepath.Join(local, systemNameFile))
 	m.HasSystemName = err == nil && statErr == nil
 	return m, err
@@ -128,8 +129,9 @@ func IsOfCluster(dir string, s *configuration.State) bool {
 	return err == nil && s != nil && string(b) == s.Authority.Certificate
 }
 
-// checkMembership returns an error if this host is a member of a lost cluster, and another store
-// was restored into the same directory. The agent must not run then, because the hosts of the new
+// checkMembership returns an error if this host is a member of a cluster, but its ostor directory
+// does not have that cluster's store. That happens if the cluster was lost, and its store was
+// restored into the same directory. The agent must not run then, because the hosts of the new
 // cluster could not reach the services that it takes.
 func (e *Env) checkMembership() error {
 	m, err := ReadMembership(e.Config.Local)
@@ -143,6 +145,8 @@ func (e *Env) checkMembership() error {
 		return fault.New(fault.Unavailable, "the store belongs to a new cluster: run ostor cluster join %s",
 			cli.Quote(e.Path))
 	}
+	// Without a cluster's configuration and without its storage, the directory belongs to no
+	// cluster at all.
 	if _, storageErr := OpenStorage(e.Path); errors.Is(err, fault.NotFound) && errors.Is(storageErr, fault.NotFound) {
 		return fault.New(fault.Unavailable, "%s belongs to no cluster: mount its file system, or after a restore, "+
 			"run ostor cluster create %[1]s", cli.Quote(e.Path))
@@ -173,6 +177,7 @@ func WriteMembership(local string, m Membership, k cfgd.HostKey) error {
 	return nil
 }
 
+// noteSystemName stores Membership.HasSystemName by creating or removing an empty file.
 func noteSystemName(local string, hasSystemName bool) error {
 	name := filepath.Join(local, systemNameFile)
 	if hasSystemName {
@@ -181,7 +186,8 @@ func noteSystemName(local string, hasSystemName bool) error {
 	return os.RemoveAll(name)
 }
 
-// useMembership sets the TLS files of a member, unless other ones are configured.
+// useMembership sets the TLS files to those that this host got when it was added to a cluster,
+// unless other ones are configured.
 func (c *Config) useMembership() {
 	if c.TLSCert != "" || c.TLSKey != "" || c.TLSCA != "" {
 		return

@@ -17,8 +17,9 @@ func (e *Env) TuneRuntime() (stop func()) {
 
 func (c *Config) memoryLimit() int64 { return goruntime.MemoryLimit(c.Memory << 20) }
 
-// readCacheBytes returns the size of the cache for large objects that were read. The default is
-// small, because each of the many processes of a host has such a cache.
+// readCacheBytes returns the size of the cache for large objects that were read. It is a quarter of
+// the setting memory. Without that setting it is an eighth of the memory limit, and at most 256
+// MiB, because each of the many processes of a host has such a cache.
 func (c *Config) readCacheBytes() int64 {
 	if c.Memory == 0 {
 		return min(max(c.memoryLimit()/8, goruntime.LeastMemory/4), 256<<20)

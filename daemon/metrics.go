@@ -50,6 +50,7 @@ const maxMetricsConns = 64
 // /metrics and /targets at the address Config.Metrics. If that is empty, the metrics are available
 // only through LiveMetrics.
 func ServeMetrics(e *Env, reg *prometheus.Registry) (*Metrics, error) {
+	// Register the collectors, which the RPC calls for metrics need even without a listener.
 	m := &Metrics{reg: reg}
 	e.facts = new(report.Sources)
 	e.facts.Add(e.processFacts)
@@ -67,8 +68,8 @@ func ServeMetrics(e *Env, reg *prometheus.Registry) (*Metrics, error) {
 		return m, nil
 	}
 
-	// Build the handler. The verdict of ostor status has a registry of its own, because its
-	// collector reads e.metrics.
+	// Build the handler. The collector for the verdict of ostor status reads e.metrics, so it needs
+	// a registry of its own.
 	limits := promhttp.HandlerOpts{MaxRequestsInFlight: 4, Timeout: 10 * time.Second}
 	status := prometheus.NewRegistry()
 	if e.FS != nil {
@@ -77,11 +78,13 @@ func ServeMetrics(e *Env, reg *prometheus.Registry) (*Metrics, error) {
 	public := report.WithoutFacts(jobs.WithoutDetails(e.metrics))
 	handler := promhttp.HandlerFor(prometheus.Gatherers{public, status}, limits)
 	mux := http.NewServeMux()
-	// A unix socket needs no token, because only the user of this process can open it.
+	// On a unix socket, the agent of this host can also get the complete or the brief metrics. The
+	// socket needs no token, because only the user of this process can open it.
 	if strings.HasPrefix(addr, "unix:") {
 		brief := promhttp.HandlerFor(e.facts.Brief(e.metrics), promhttp.HandlerOpts{Timeout: limits.Timeout})
 		handler = metrics.ForAgent(promhttp.HandlerFor(e.metrics, limits), brief, handler)
 	} else {
+		// On a port, the token protects both /metrics and /targets.
 		targets := exporter.Targets{Path: e.Path, Metrics: addr, Log: e.Log}
 		if e.inCluster {
 			targets.FS = e.FS
@@ -184,6 +187,8 @@ func (m *Metrics) Close() error {
 	return nil
 }
 
+// shutdown gives running requests a moment to finish, closes the server, and waits for its
+// goroutine. The empty result is there because stall.Begin wants one.
 func (m *Metrics) shutdown() (struct{}, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 1500*time.Millisecond)
 	defer cancel()
@@ -230,6 +235,8 @@ func (e *Env) withMetrics(h rpc.Handler) rpc.Handler {
 		if c.Op != wire.OpMetrics || e.metrics == nil {
 			return h(ctx, c)
 		}
+		// The request selects the metrics. Questions for the jobs and surveys of ostor status are
+		// answered from smaller sets, which are cheaper to gather.
 		if string(c.Request) == jobs.Details {
 			return live.Write(c, e.jobMetrics, jobs.Details)
 		}

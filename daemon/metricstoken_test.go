@@ -49,6 +49,8 @@ func TestMetricsToken(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = m.Close() }()
+	// ask requests the metrics with a header Authorization, and expects the status want. Only a
+	// reply with 200 may have metrics.
 	ask := func(authorization string, want int) {
 		t.Helper()
 		r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+m.server.Addr+"/metrics", http.NoBody)
@@ -74,7 +76,8 @@ func TestMetricsToken(t *testing.T) {
 		ask(wrong, http.StatusUnauthorized)
 	}
 
-	// The server follows changes of the file.
+	// The server follows changes of the file. It ignores a byte order mark, and stops serving when
+	// all users can read the file.
 	write("other", 0o600)
 	ask("Bearer secret", http.StatusUnauthorized)
 	ask("Bearer other", http.StatusOK)

@@ -50,6 +50,7 @@ func IsStore(dir string) error {
 // unfinished restore, and a store that has moved.
 func CheckMount(c Config, dir string) error { return checkMount(c, dir, systemTables) }
 
+// checkMount is CheckMount with the given mount tables.
 func checkMount(c Config, dir string, t mountTables) error {
 	if isBeingRestored(dir) {
 		return errRestoring
@@ -68,6 +69,9 @@ func checkMount(c Config, dir string, t mountTables) error {
 	if err != nil {
 		return err
 	}
+
+	// If this host has served a store in dir, its file system must be mounted, and the store must
+	// still be there.
 	lastMount, err := servedMount(c.Local, dir)
 	switch {
 	case err != nil:
@@ -81,6 +85,8 @@ func checkMount(c Config, dir string, t mountTables) error {
 	case lastMount != "":
 		return nil
 	}
+
+	// Otherwise, each file system that is configured above dir must be mounted.
 	for _, m := range t.expected() {
 		if within(dir, m.point) && !slices.Contains(mounted, m.point) {
 			return fault.New(fault.Unavailable, "%s expects a file system on %s, which is not mounted: mount it; "+
@@ -198,8 +204,8 @@ func servedMount(local, path string) (string, error) {
 	return strings.TrimSuffix(string(point), "\n"), nil
 }
 
-// rememberStore notes that this host serves the store. Only CheckMount uses the note, so a failure
-// is logged and not returned.
+// rememberStore records in the host-local directory that this host serves the store. Only
+// CheckMount uses the record, so a failure is logged and not returned.
 func (e *Env) rememberStore() {
 	if err := rememberStore(e.Config.Local, e.Path, systemTables); err != nil {
 		e.Log.Warn("cannot note the served store; a missing mount will go unnoticed", logkey.Error, err)
@@ -217,18 +223,19 @@ func rememberStore(local, dir string, t mountTables) error {
 	if err != nil {
 		return err
 	}
-	on := "/"
+	// dir is on the file system with the longest mount point above it.
+	point := "/"
 	for _, m := range mounted {
-		if within(dir, m.Point) && len(m.Point) > len(on) && !isSelfBind(m, mounted) {
-			on = m.Point
+		if within(dir, m.Point) && len(m.Point) > len(point) && !isSelfBind(m, mounted) {
+			point = m.Point
 		}
 	}
-	if last, err := servedMount(local, dir); err == nil && last == on {
+	if last, err := servedMount(local, dir); err == nil && last == point {
 		return nil
 	}
 	name := servedFile(local, dir)
 	if err := MakeDir(filepath.Dir(name)); err != nil {
 		return err
 	}
-	return atomicfile.Replace(name, []byte(on+"\n"), 0o600)
+	return atomicfile.Replace(name, []byte(point+"\n"), 0o600)
 }

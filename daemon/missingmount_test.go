@@ -14,14 +14,15 @@ import (
 func TestCheckMount(t *testing.T) {
 	t.Parallel()
 	const root = "22 1 8:1 / / rw - ext4 /dev/sda1 rw\n"
+	// In the table, MNT stands for a mount point in the test's directory, and the store is MNT/s3.
 	for _, tc := range []struct {
 		name    string
 		served  string // the mounts when this host served a store in MNT/s3; "" = it never did
-		store   bool   // MNT/s3 holds a store
-		mounted string
-		fstab   string
-		unit    string
-		want    string // in the error; "" = allowed
+		store   bool   // whether MNT/s3 holds a store
+		mounted string // the current mounts besides the root
+		fstab   string // the content of fstab
+		unit    string // the content of a mount unit of systemd
+		want    string // a part of the expected error; "" = no error
 	}{
 		{name: "nothing known"},
 		{name: "a mount is missing", fstab: "# /dev/x MNT ext4\n/dev/y /other ext4\ncluster  MNT  fuse  noauto  0 0\n",
@@ -55,6 +56,8 @@ func TestCheckMount(t *testing.T) {
 			}
 			tables := mountTables{filepath.Join(dir, "mountinfo"), filepath.Join(dir, "fstab"), dir}
 			disk := filepath.Join(dir, "big disk")
+			// write writes a file with the real path in place of MNT. That path has a space, which
+			// all files but systemd's units escape.
 			write := func(name, text string) {
 				t.Helper()
 				if !strings.HasSuffix(name, ".mount") {
@@ -129,7 +132,9 @@ func TestCheckBackupDir(t *testing.T) {
 	const root = "22 1 8:1 / / rw - ext4 /dev/sda1 rw\n"
 	const disk = "23 22 0:5 / /backup rw - ext4 /dev/b rw\n"
 	for _, tc := range []struct {
-		name, before, now, fstab string // before: the mounts at the last backup; "" = there was none
+		// before and now are the mounts at the last backup and at present. before is "" if there
+		// was no backup.
+		name, before, now, fstab string
 		missing                  bool
 	}{
 		{name: "nothing known", now: root},

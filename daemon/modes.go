@@ -16,8 +16,8 @@ import (
 	"ostor/internal/observe/logkey"
 )
 
-// Files on a volume can lose their modes: through the fsGroup of Kubernetes, through chmod -R, or
-// in a copy. ostor then restores the modes of files that must be private, if the files are its own.
+// Files can lose their modes: through the fsGroup of Kubernetes, through chmod -R, or in a copy.
+// ostor then restores the modes of those of its own files that must be private.
 
 // privateDir makes sure that dir exists and that only this user can enter it, because others could
 // use the sockets in it. It refuses a directory that belongs to another user. As an exception, root
@@ -38,7 +38,7 @@ func privateDir(dir string) error {
 	case !mayTrust(st):
 		return fault.Wrap(fault.Invalid, fs.ErrPermission,
 			"the directory for sockets, %s, must belong to this user; choose another with --run-dir", dir)
-	case st.Mode().Perm()&0o077 == 0:
+	case st.Mode().Perm()&0o077 == 0: // The directory is private already.
 		return nil
 	}
 	if err := restrictRunDir(dir, st); err != nil {
@@ -79,6 +79,7 @@ func restrictRunDir(dir string, seen fs.FileInfo) error {
 	if err := chmod(root, ".", 0o700); err != nil {
 		return err
 	}
+	// Some file systems accept a chmod and ignore it.
 	if st, err := root.Stat("."); err != nil || st.Mode().Perm()&0o077 != 0 {
 		return errors.New("its file system keeps no modes")
 	}
@@ -100,7 +101,7 @@ func onlyOurSockets(dir *os.Root) error {
 	for _, e := range entries {
 		st, err := dir.Lstat(e.Name())
 		switch {
-		case errors.Is(err, fs.ErrNotExist), fsbackend.IsClutter(e.Name()):
+		case errors.Is(err, fs.ErrNotExist), fsbackend.IsClutter(e.Name()): // Ignore these entries.
 		case err != nil:
 			return err
 		case !mayTrust(st) && userOf(st) != 0:
@@ -133,7 +134,8 @@ func (e *Env) protectSecrets() {
 	}
 }
 
-// NameBelow returns the name of a file relative to dir, if it lies below dir.
+// NameBelow returns the name of file relative to dir, and reports whether file is dir or lies below
+// it.
 func NameBelow(dir, file string) (string, bool) {
 	absDir, dirErr := filepath.Abs(dir)
 	absFile, fileErr := filepath.Abs(file)
@@ -141,7 +143,8 @@ func NameBelow(dir, file string) (string, bool) {
 	return name, file != "" && errors.Join(dirErr, fileErr, err) == nil && filepath.IsLocal(name)
 }
 
-// protectSecret is protectSecrets for one file. It follows no symbolic link that leads out of dir.
+// protectSecret removes the permissions of other users from the regular file name in dir, and logs
+// a warning. It follows no symbolic link that leads out of dir.
 func protectSecret(dir, name string, log *slog.Logger) {
 	root, err := os.OpenRoot(dir)
 	if err != nil {

@@ -31,6 +31,7 @@ func TestOpenRunDir(t *testing.T) {
 		"a link":           {func(dir string) error { return os.Symlink("/", filepath.Join(dir, "a.sock")) }, false},
 		"like /tmp":        {func(dir string) error { return os.Chmod(dir, 0o777|fs.ModeSticky) }, false},
 	}
+	// Only root can give files to another user. 4711 is an arbitrary one.
 	if os.Geteuid() == 0 {
 		examples["a socket of another user"] = example{func(dir string) error {
 			return errors.Join(socket(dir), os.Lchown(filepath.Join(dir, "a.sock"), 4711, 4711))

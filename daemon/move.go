@@ -54,8 +54,9 @@ var errStoppedForMove = lostError{errors.New("the agent has stopped for the last
 // withMove adds the steps of a move to the calls that an agent answers.
 func (p *Process) withMove(a *agent.Agent, next rpc.Handler) rpc.Handler {
 	return func(ctx context.Context, c *rpc.Call) error {
+		const idBytes = 8 // Each step has a service id as its request.
 		step := MoveStep(c.Op)
-		if step < CheckMove || step > StopAgent || len(c.Request) != 8 {
+		if step < CheckMove || step > StopAgent || len(c.Request) != idBytes {
 			return next(ctx, c)
 		}
 		record, stage, err := move.Read(p.FS)
@@ -71,6 +72,7 @@ func (p *Process) withMove(a *agent.Agent, next rpc.Handler) rpc.Handler {
 		case step == SealServer:
 			a.HandOver(cluster.ServiceID(binary.LittleEndian.Uint64(c.Request)))
 		case step == StopGateways:
+			// Stop the agent after a while even if StopAgent never comes.
 			defer func() { time.AfterFunc(gatewaysStoppedFor, func() { (*p.stop)(errStoppedForMove) }) }()
 			return a.StopGateways(ctx)
 		case step == StopAgent:
@@ -87,6 +89,7 @@ func (p *Process) checkDestination(record move.Record) error {
 			"OSTOR_MOUNT: remove that, and restart the agent")
 	}
 	err := withDir(record.To, func(dir fsbackend.FS) error {
+		// The new directory must show the record of this very move.
 		arrival, err := move.Arrival(dir)
 		if err != nil {
 			return err
@@ -94,6 +97,8 @@ func (p *Process) checkDestination(record move.Record) error {
 		if arrival != record {
 			return errors.New("it has other files there")
 		}
+
+		// Its mount must have the features that safety needs.
 		scratch := "._probe-" + p.Host.ID.String() // A store ignores names that begin with "._".
 		if err := dir.MkdirAll(scratch); err != nil {
 			return err
@@ -125,7 +130,7 @@ func FollowMove(ctx context.Context, log *slog.Logger) error {
 	if err != nil {
 		return nil //nolint:nilerr // without that directory there is no membership
 	}
-	logged := ""
+	logged := "" // the last obstacle that was logged
 	for {
 		next, obstacle := nextDirectory(memberMount())
 		switch {
@@ -158,6 +163,8 @@ func nextDirectory(dir string) (string, error) {
 	case move.Stopped:
 		return "", CheckNotMoved(dir)
 	}
+
+	// The store has left dir. Its new directory must be mounted here, and show the same move.
 	err := withDir(record.To, func(next fsbackend.FS) error {
 		if arrival, err := move.Arrival(next); err != nil || arrival != record {
 			return errors.Join(err, errors.New("it has not this store"))

@@ -32,23 +32,28 @@ type movingStore struct {
 // go to a small pool file, which the janitor merges at an unpredictable moment.
 const movedObjectBytes = 256 << 10
 
+// newMovingStore returns a store with a stopped object server, and an empty target for its move.
 func newMovingStore(t *testing.T) *movingStore {
 	s := newStoppedService(t, cluster.TypeObject)
 	m := &movingStore{stoppedService: s, source: s.fsys, target: memfs.New()}
 	// A real store has a file identity. Files in memory have no inodes, so the server cannot write
 	// it, and the test does.
-	must.Succeed(t, discovery.PublishFileIdentity(m.source, m.id, 1, discovery.FileIdentity{Inode: 1, Changed: 1}))
+	const host = 1
+	must.Succeed(t, discovery.PublishFileIdentity(m.source, m.id, host, discovery.FileIdentity{Inode: 1, Changed: 1}))
 	return m
 }
 
+// contentOfMoved returns the bytes of a test object, which repeat its id.
 func contentOfMoved(id cluster.ObjectID) []byte {
 	return bytes.Repeat([]byte(id.String()), movedObjectBytes/len(id.String()))
 }
 
-// run starts the server in a store, reads all objects, stores n more, and stops the server.
+// run starts the object server in a store, verifies all objects so far, stores n more, and stops
+// the server.
 func (m *movingStore) run(store fsbackend.FS, n int) {
 	m.Helper()
-	service, err := m.start(m.Context(), m.on(1, store))
+	const host = 1
+	service, err := m.start(m.Context(), m.on(host, store))
 	must.Succeed(m.T, err)
 	for _, id := range m.objects {
 		var got bytes.Buffer
@@ -75,10 +80,12 @@ func withMove(source, target fsbackend.FS, step func(*move.Move) error) error {
 	return errors.Join(step(mv), mv.Close())
 }
 
-// copySealed seals the files of the server by a restart, and copies them.
+// copySealed runs one pass of the move. It restarts the server, which seals its present files, and
+// then copies these files to the target.
 func (m *movingStore) copySealed() (copied move.Copied) {
 	m.Helper()
 	must.Succeed(m.T, withMove(m.source, m.target, func(mv *move.Move) (err error) {
+		// Restart without storing any object.
 		m.run(m.source, 0)
 		copied, err = mv.CopySealed(m.Context(), nil, nil)
 		return err
@@ -104,6 +111,7 @@ func finishMove(ctx context.Context, source, target fsbackend.FS) (copied move.C
 	return copied, err
 }
 
+// hasVolumes reports whether fsys has the directory volumes, which makes it a store.
 func hasVolumes(fsys fsbackend.FS) bool {
 	found, _ := fsbackend.Exists(fsys, "volumes")
 	return found
@@ -113,6 +121,8 @@ func hasVolumes(fsys fsbackend.FS) bool {
 // a large store as for a small one.
 func TestLastStepOfAMoveDoesNotGrow(t *testing.T) {
 	t.Parallel()
+	// lastStep moves a store with some objects, and returns how many bytes the last step has
+	// copied.
 	lastStep := func(objects int) int64 {
 		m := newMovingStore(t)
 		m.run(m.source, objects)
@@ -128,6 +138,8 @@ func TestLastStepOfAMoveDoesNotGrow(t *testing.T) {
 				t.Errorf("the second copy of %d unchanged objects has %d bytes", objects, again.Bytes)
 			}
 		}
+
+		// Store two more objects for the last step, and check that the moved store works.
 		m.run(m.source, 2)
 		copied, err := finishMove(t.Context(), m.source, m.target)
 		must.Succeed(t, err)
@@ -148,10 +160,13 @@ func TestMoveKeepsTheRedundancy(t *testing.T) {
 	t.Parallel()
 	const two, three = "replicas=2", "replicas=3"
 	const ofFileSystem = "" // The copy gets no attributes, so the file system's default applies.
+	// Each pair has the attributes that the operator wants in the first pass and in the last step.
 	for _, wishes := range [][2]string{{two, two}, {two, three}, {ofFileSystem, two}, {two, ofFileSystem}} {
 		m := newMovingStore(t)
 		m.run(m.source, 3)
-		given := "" // the attributes that the copy's directory has got last
+		given := "" // the attributes that were last set on the copy's directory
+		// open opens the move with these attributes on record for the server. They must be set on
+		// the copy's directory while it is still empty.
 		open := func(wish string) *move.Move {
 			must.Succeed(t, discovery.RecordAttributes(m.source, m.id, 1, cmp.Or(wish, two)))
 			o := move.Options{From: "/old", To: "/new", Source: m.source, Target: m.target}
@@ -208,6 +223,7 @@ func TestMoveKnowsTheDirectories(t *testing.T) {
 // lost.
 func TestMoveSurvivesPowerCuts(t *testing.T) {
 	t.Parallel()
+	// A quick test interrupts only every fifth write.
 	step := longtest.Size(t, 5, 1)
 	for _, failing := range []string{"source", "target"} {
 		first := newMovingStore(t)
@@ -215,6 +231,8 @@ func TestMoveSurvivesPowerCuts(t *testing.T) {
 		first.copySealed()
 		first.run(first.source, 2)
 		for n := 1; ; n += step {
+			// Run the last step on clones of both sides. On one side, the n-th change and all later
+			// ones fail.
 			m := *first
 			m.source = first.source.CrashClone(memfs.Everything)
 			m.target = first.target.CrashClone(memfs.Everything)
@@ -225,11 +243,15 @@ func TestMoveSurvivesPowerCuts(t *testing.T) {
 			if broken.Fired() == 0 {
 				break
 			}
+
+			// Cut the power, which keeps a random part of the writes that are not synced.
 			m.source = m.source.CrashClone(memfs.Some(uint64(n)))
 			m.target = m.target.CrashClone(memfs.Some(uint64(n)))
 			if hasVolumes(m.source) && hasVolumes(m.target) {
 				t.Fatalf("after change %d of the %s, both directories are stores", n, failing)
 			}
+
+			// Repeat the move, and verify the objects after another power cut.
 			if _, stage, _ := move.Read(m.source); stage != move.Done {
 				must.Succeed(t, withMove(m.source, m.target, (*move.Move).Resume))
 				m.run(m.source, 1)
@@ -249,6 +271,8 @@ func TestMoveSurvivesPowerCuts(t *testing.T) {
 // checks that the move fails, and that the old store stays in place.
 func TestMoveKeepsTheOldStoreAfterAFault(t *testing.T) {
 	t.Parallel()
+	// A rule with Delay and Then does not fail the operation. It only calls Then in the middle of
+	// the move.
 	for name, c := range map[string]struct {
 		rule   func(*movingStore) faultfs.Rule // returns the fault to inject into the target
 		wanted fault.Kind
@@ -280,6 +304,8 @@ func TestMoveKeepsTheOldStoreAfterAFault(t *testing.T) {
 			if !errors.Is(err, c.wanted) || !strings.Contains(err.Error(), c.says) {
 				t.Fatalf("got %v, want %v with %q", err, c.wanted, c.says)
 			}
+
+			// Cancelling the move must empty the target.
 			deleted, err := move.Cancel(t.Context(), m.source, m.target)
 			left, _ := m.target.List("")
 			if err != nil || !deleted || len(left) > 0 || !hasVolumes(m.source) {

@@ -24,6 +24,8 @@ type servedObject struct {
 	data    []byte
 }
 
+// serveObject starts an object server on a port with TLS, and stores an object of a little over 1
+// MiB.
 func serveObject(t *testing.T) *servedObject {
 	dir := shortdir.New(t)
 	certs := newCA(t, filepath.Join(dir, "ca"))
@@ -53,6 +55,7 @@ func (s *servedObject) gateway(change func(*Config)) (*Env, *discovery.Topology)
 	return e, topology
 }
 
+// read reads the object through a topology, and checks its bytes.
 func (s *servedObject) read(topology *discovery.Topology) {
 	s.t.Helper()
 	var got bytes.Buffer
@@ -90,6 +93,7 @@ func TestWhoReadsTheFiles(t *testing.T) {
 		if hasReadFiles := read >= int64(len(s.data)); hasReadFiles != test.readsFiles {
 			t.Errorf("%+v: the gateway read %d bytes of the files", test, read)
 		}
+		// PlaceNear finds only object servers of the gateway's own host.
 		if _, found := topology.PlaceNear(cluster.StandardClass, 0); found != test.sameHost {
 			t.Errorf("%+v: the gateway has a server on its host: %v", test, found)
 		}

@@ -52,6 +52,7 @@ func (s *Service) addresses() []string {
 func (h *Host) objectServers() (ids []cluster.ServiceID) {
 	files, _ := os.ReadDir(h.Run) // An unreadable directory counts as empty.
 	for _, f := range files {
+		// The name of a server's socket begins with its id and a hyphen.
 		text, _, isServer := strings.Cut(f.Name(), "-")
 		id, err := cluster.ParseID(text)
 		if isServer && err == nil && cluster.ServiceID(id).Type() == cluster.TypeObject {
@@ -82,6 +83,7 @@ func (e *Env) readsFilesOfOtherHosts() bool {
 // cannot use the socket, such as one in another container, calls the port.
 func dialCheapest[C client](ctx context.Context, e *Env, o discovery.Owner, opts rpc.ClientOptions,
 	connect func(context.Context, rpc.ClientOptions) (C, error)) (C, error) {
+	// A server's second address, if it has one, is its unix socket.
 	if e.isHere(o) && len(o.Addresses) > 1 {
 		opts.Address = o.Addresses[1]
 		c, err := connect(ctx, opts)

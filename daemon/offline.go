@@ -39,8 +39,8 @@ func (e *Env) withLease(ctx context.Context, id cluster.ServiceID, fn func(l *le
 }
 
 // WithLostLease owns a service while fn runs, for a command that restores the service's directory
-// or gives it up. The present files of the service may be missing or damaged. The lease gets a
-// higher generation than after.
+// or gives it up. The present files of the service may be missing or damaged. The lease's
+// generation is higher than the argument after.
 func (e *Env) WithLostLease(ctx context.Context, id cluster.ServiceID, after cluster.Generation,
 	fn func(*lease.Lease) error) error {
 	past, err := discovery.CheckFiles(e.FS, id)
@@ -138,6 +138,8 @@ func (e *Env) LeftObjects(ctx context.Context, id cluster.ServiceID, limit int) 
 	return n, endLease(ctx, l, err)
 }
 
+// objectOptions returns the options for a command that opens an object server and serves no
+// requests. The negative intervals switch the janitor and the scrub off.
 func (e *Env) objectOptions(id cluster.ServiceID, l *lease.Lease) objserver.Options {
 	return objserver.Options{FS: e.FS, Dir: discovery.ServiceDir(id), Owner: l, ID: id, Logger: e.Log,
 		JanitorEvery: -1, ScrubEvery: -1}
@@ -152,8 +154,9 @@ func (e *Env) AcceptLoss(ctx context.Context, id cluster.ServiceID) error {
 		return err
 	}
 
-	// First try to open the service with the files that it has. If a rebuild has kept old
-	// generations because it had to leave something out, it is enough to give those up.
+	// First try to open the service with the files that it has. A rebuild that had to leave
+	// something out keeps the old generations. In that case it is enough to give those up.
+	const namesLost, noNamesLost = true, false
 	err := e.withLease(ctx, id, func(l *lease.Lease, served uint64) error {
 		kept, err := store.KeepsOld(e.FS, dir)
 		if err != nil {
@@ -163,9 +166,9 @@ func (e *Env) AcceptLoss(ctx context.Context, id cluster.ServiceID) error {
 			if err := store.AcceptLoss(e.FS, dir); err != nil {
 				return err
 			}
-			return e.openAndClose(ctx, id, l, served, false)
+			return e.openAndClose(ctx, id, l, served, noNamesLost)
 		}
-		if err := e.openAndClose(ctx, id, l, served, false); err != nil {
+		if err := e.openAndClose(ctx, id, l, served, noNamesLost); err != nil {
 			return err
 		}
 		return errNothingMissing
@@ -182,7 +185,8 @@ func (e *Env) AcceptLoss(ctx context.Context, id cluster.ServiceID) error {
 
 	// Files are missing or damaged. Claim the service without them, and start from what is left.
 	e.Log.Warn("an administrator accepts the loss of files", logkey.Error, err)
-	err = e.WithLostLease(ctx, id, 0, func(l *lease.Lease) error {
+	const noGeneration = 0
+	err = e.WithLostLease(ctx, id, noGeneration, func(l *lease.Lease) error {
 		if err := store.AcceptLoss(e.FS, dir); err != nil {
 			return err
 		}
@@ -191,7 +195,7 @@ func (e *Env) AcceptLoss(ctx context.Context, id cluster.ServiceID) error {
 				return err
 			}
 		}
-		return e.openAndClose(ctx, id, l, 0, true)
+		return e.openAndClose(ctx, id, l, noGeneration, namesLost)
 	})
 	if errors.Is(err, fault.Corrupt) {
 		return fmt.Errorf("the remaining files in %s are damaged, too: restore a backup of a name server, "+
@@ -230,7 +234,8 @@ func (e *Env) openAndClose(ctx context.Context, id cluster.ServiceID, l *lease.L
 	return errors.Join(err, closeServer(ctx, l, s))
 }
 
-// hasLinks reports whether a name server may have a name that refers to an object.
+// hasLinks reports whether a name server may have a name that refers to an object. It stops at the
+// first link. It also returns true if the links cannot be read.
 func hasLinks(ctx context.Context, s *nameserver.Server) bool {
 	found := errors.New("there is one")
 	return s.EachLink(ctx, func(cluster.ServiceID, cluster.Referrer, int64) error { return found }) != nil

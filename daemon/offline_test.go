@@ -12,9 +12,9 @@ import (
 	"ostor/fsbackend/store"
 )
 
-// TestFailedAcceptLossKeepsMarks lets AcceptLoss fail when it looks for kept generations. It checks
-// that the log's high-water mark stays, because nothing else keeps a service with a truncated log
-// from starting.
+// TestFailedAcceptLossKeepsMarks lets AcceptLoss fail when it checks whether a rebuild has kept old
+// generations. The file that says how far the log is durable, its high-water mark, must survive
+// that. Nothing else keeps a service with a truncated log from starting.
 func TestFailedAcceptLossKeepsMarks(t *testing.T) {
 	t.Parallel()
 	e := testHost(t, t.TempDir(), filepath.Join(t.TempDir(), "local"))
@@ -32,6 +32,8 @@ func TestFailedAcceptLossKeepsMarks(t *testing.T) {
 	if err := s.Stop(t.Context()); err != nil {
 		t.Fatal(err)
 	}
+
+	// Create a high-water mark in the first generation.
 	mark := fsbackend.GenerationDir(discovery.ServiceDir(id), 1) + "/durable-00000000000000001000"
 	f, err := e.FS.Create(mark)
 	if err != nil {

@@ -41,8 +41,9 @@ func ExplainOwner(err error, c Config, dir string) error {
 	return &ownerError{err, advice}
 }
 
-// AddSentence appends a sentence to the message of an error. A message with several lines ends with
-// a command. There the sentence gets a line of its own, so that the command can be copied.
+// AddSentence appends a sentence to the message of an error. If the message has several lines, its
+// last line is a command. The sentence then gets a line of its own, so that the command can be
+// copied.
 func AddSentence(err error, sentence string) error {
 	if strings.Contains(err.Error(), "\n") {
 		return fmt.Errorf("%w\n%s", err, sentence)
@@ -53,11 +54,12 @@ func AddSentence(err error, sentence string) error {
 // ownerAdvice returns advice with the commands that give dirs to a user and a group. It returns ""
 // if no other user's ownership is in the way.
 func ownerAdvice(user, group int, dirs ...string) string {
-	var found []string
+	var found []string // the directories that have a command already
 	commands := ""
-	other := -1
+	other := -1 // the user whose ownership is in the way
 	for _, dir := range dirs {
 		abs, err := filepath.Abs(dir)
+		// Skip a directory that an earlier command covers.
 		if dir == "" || err != nil || slices.ContainsFunc(found, func(d string) bool { return within(abs, d) }) {
 			continue
 		}
@@ -70,6 +72,8 @@ func ownerAdvice(user, group int, dirs ...string) string {
 			}
 			continue
 		}
+
+		// An existing directory needs a chown if it has any file of another user.
 		if target, err := filepath.EvalSymlinks(abs); err == nil {
 			abs = target // chown -R does not follow a link, so name its target.
 		}

@@ -39,7 +39,8 @@ type Process struct {
 	Registry *prometheus.Registry
 	Metrics  *Metrics
 
-	// FollowsMoves says that the next start of this agent calls FollowMove.
+	// FollowsMoves says that the next start of this agent calls FollowMove, and so finds a store
+	// that ostor cluster move has given another directory.
 	FollowsMoves bool
 
 	// stop cancels the context of Run. It is a pointer, because a field of function type would keep
@@ -61,6 +62,8 @@ func Run(ctx context.Context, c Config, dir string, log *slog.Logger,
 	if err != nil {
 		return err
 	}
+
+	// Open the store, and serve the metrics.
 	env, err := OpenEnv(c, dir, log)
 	if err != nil {
 		return err
@@ -84,7 +87,7 @@ func Run(ctx context.Context, c Config, dir string, log *slog.Logger,
 	}
 	defer func() { err = errors.Join(err, p.Metrics.Close()) }()
 
-	// Stop when the mount is replaced. The watch uses the context running, which outlasts ctx, so
+	// Stop when the mount is replaced. The watch has a context of its own, which outlasts ctx, so
 	// that it also notices a mount that hangs during the stop.
 	running, ended := context.WithCancel(context.WithoutCancel(ctx))
 	defer ended()
@@ -92,6 +95,8 @@ func Run(ctx context.Context, c Config, dir string, log *slog.Logger,
 	defer stop(nil)
 	p.stop = &stop
 	mount.watch(running, env.processJobs(), env.FS, profile.N, func(err error) {
+		// Exit at once if a restore has begun, because a clean stop would write into the restored
+		// store. Otherwise stop cleanly, and exit only if the old mount hangs.
 		if errors.Is(err, errRestoredOver) {
 			env.OnLost(err)
 		}
@@ -99,6 +104,8 @@ func Run(ctx context.Context, c Config, dir string, log *slog.Logger,
 		whenHung(running, env.FS, 2*profile.N, func() { env.OnLost(err) })
 	})
 	env.SurvivePauses(ctx)
+
+	// Run the servers. If they were stopped for a move or a new mount, return that as the error.
 	err = run(ctx, p)
 	if errors.Is(context.Cause(ctx), errStoppedForMove) {
 		return errors.Join(errStoppedForMove, err)

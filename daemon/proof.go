@@ -8,9 +8,10 @@ import (
 	"ostor/fsbackend"
 )
 
-// HasProof implements cfgd.Options.HasProof. It looks for the proof only in the store with which
-// this host was added to the cluster. Other mounts may belong to local users, who could imitate a
-// store there.
+// HasProof reports whether the store has the file with which a joining host proves that it can
+// write there. It looks only in the store with which this host was added to the cluster, because
+// other mounts may belong to local users, who could imitate a store. It implements
+// cfgd.Options.HasProof.
 func HasProof(ctx context.Context, s *configuration.State, name string) bool {
 	path := memberMount()
 	if path == "" {

@@ -13,21 +13,23 @@ import (
 	"ostor/internal/observe/logkey"
 )
 
-// publishServed records in the volume that the current generation of a service serves. For a
-// resumed generation the record is optional: it writes the same files as an earlier generation,
-// whose record is enough.
+// publishServed records in the volume that the current generation of a service serves. If this
+// process has resumed an existing generation on a full disk, the record is optional. That
+// generation writes the same files as an earlier one, whose record is enough.
 func (e *Env) publishServed(s *Service) error {
-	g := cluster.Generation(s.lease.Generation())
-	publish := func() error { return discovery.PublishServed(e.FS, s.past.Volume, s.ID, g) }
-	if s.lease.Resumed() == 0 {
+	generation := cluster.Generation(s.lease.Generation())
+	publish := func() error { return discovery.PublishServed(e.FS, s.past.Volume, s.ID, generation) }
+	if hasOwnClaim := s.lease.Resumed() == 0; hasOwnClaim {
 		return e.withRoom(discovery.ServiceDir(s.ID), publish)
 	}
+
+	// The generation was resumed.
 	prior, _ := s.lease.Inherits()
-	if prior != uint64(g) {
+	if prior != uint64(generation) {
 		// This generation has no manifest of its own, but a record would promise one.
 		return nil
 	}
-	if s.past.Generation == g {
+	if s.past.Generation == generation {
 		return nil // The record exists already.
 	}
 	if err := publish(); !errors.Is(err, fault.NoSpace) && !errors.Is(err, fs.ErrExist) {
@@ -72,6 +74,8 @@ func (e *Env) publishAddress(s *Service) error {
 			}
 			return worker.Done, nil
 		}})
+
+	// Stop the job before the server closes.
 	closeServer := s.close
 	s.close = func(ctx context.Context) error {
 		stop()

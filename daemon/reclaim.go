@@ -12,12 +12,13 @@ import (
 )
 
 // A process that connects to a server has just read the server's address from its directory. On
-// CephFS, the host of that process then has a capability on the directory. If that host were lost,
-// the capability would block the server's next change of the directory. The engine reclaims such
-// capabilities every few seconds. This file reclaims them right after each new connection, so that
-// a host that is lost a moment later blocks nothing.
+// CephFS, the host of that process then has a capability on the directory, which is the right to
+// cache it. If that host were lost, the capability would block the server's next change of the
+// directory. The engine reclaims such capabilities every few seconds. This file reclaims them right
+// after each new connection, so that a host that is lost a moment later blocks nothing.
 
-// reclaimPause is the shortest time between two reclaims, each of which changes the directory.
+// reclaimPause is the shortest time between two reclaims of a directory's CephFS capabilities. Each
+// reclaim changes the directory.
 const reclaimPause = 250 * time.Millisecond
 
 // notifyingListener wakes a channel after each new connection.
@@ -34,9 +35,10 @@ func (l notifyingListener) Accept() (net.Conn, error) {
 	return c, err
 }
 
-// reclaimAfterConnections wraps l, so that each new connection makes the service reclaim its
-// directory on CephFS. The goroutine for that ends when the service has stopped listening, and its
-// last call to the mount has returned.
+// reclaimAfterConnections wraps l, so that after each new connection the service takes back the
+// CephFS capabilities that other hosts have on its directory. On other file systems it returns l
+// itself. The goroutine for that work ends when the service has stopped listening, and its last
+// call to the mount has returned.
 func (s *Service) reclaimAfterConnections(fsys fsbackend.FS, l net.Listener) net.Listener {
 	if !fsbackend.OnCephFS(fsys) {
 		return l

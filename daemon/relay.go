@@ -17,8 +17,8 @@ import (
 )
 
 // An agent relays the newest state of the configuration service to its storage. If no replica is
-// known to mount that storage, the agent does so every relayEvery. Otherwise it does so only in one
-// of relaySeldom rounds, in case the last such replica was lost.
+// known to mount that storage, the agent does so once per relayEvery. Otherwise it does so only
+// once per relaySeldom such intervals, in case the last replica that mounts the storage was lost.
 const (
 	relayEvery  = 30 * time.Second
 	relaySeldom = 20
@@ -49,7 +49,8 @@ func (e *Env) relayJob(failures *atomic.Int64) worker.Job {
 		})}
 }
 
-// needsRelay reports whether no replica is on a host that mounts the storage of this host.
+// needsRelay reports whether the host self must copy the configuration to its storage, because no
+// replica of the configuration service is on a host that mounts that storage.
 func needsRelay(s *configuration.State, self cluster.HostID) bool {
 	h, found := s.Host(self)
 	return found && !slices.ContainsFunc(s.Replicas, func(r configuration.Replica) bool {
@@ -58,6 +59,8 @@ func needsRelay(s *configuration.State, self cluster.HostID) bool {
 	})
 }
 
+// relay fetches the newest configuration from the replicas that s names, and publishes it on this
+// host's storage.
 func (e *Env) relay(ctx context.Context, s *configuration.State) error {
 	c, err := e.configurationClient(s)
 	if err != nil || c == nil {
@@ -78,7 +81,9 @@ func (e *Env) configurationClient(s *configuration.State) (*cfgd.Client, error) 
 		return nil, err
 	}
 	c := &cfgd.Client{Security: security}
-	if b, err := fsbackend.ReadFile(e.FS, serviceNameFile, 1<<10); err == nil {
+	// Try the address that is recorded in the storage first, and then each replica.
+	const maxAddressBytes = 1 << 10
+	if b, err := fsbackend.ReadFile(e.FS, serviceNameFile, maxAddressBytes); err == nil {
 		c.Addresses = append(c.Addresses, cfgd.WithPort(strings.TrimSpace(string(b))))
 	}
 	for _, r := range s.Replicas {

@@ -18,7 +18,7 @@ const reloadCheck = time.Second
 type reloaded[T any] struct {
 	files  []string
 	read   func() (*T, error)
-	failed func(error) // called when the files have become unusable. The value stays as it was
+	failed func(error) // called when the files have become unusable, and the old value stays
 	now    func() time.Time
 
 	value   atomic.Pointer[T]
@@ -46,6 +46,8 @@ func (r *reloaded[T]) get() *T {
 	age := int64(r.now().Sub(r.begin))
 	if age-r.checked.Load() >= int64(reloadCheck) && r.mu.TryLock() {
 		r.checked.Store(age)
+		// The refresh runs in another goroutine, and the wait for it has a timeout. A refresh that
+		// hangs keeps the lock, so that no second one starts.
 		_, _ = stall.Begin(r.files[0], func() (struct{}, error) {
 			defer r.mu.Unlock()
 			r.refresh()
@@ -86,6 +88,8 @@ func (r *reloaded[T]) statFiles() []os.FileInfo {
 // sameFiles reports whether two results of statFiles show no change.
 func sameFiles(a, b []os.FileInfo) bool { return slices.EqualFunc(a, b, sameFile) }
 
+// sameFile reports whether a and b describe the same file with the same size and time of
+// modification. nil stands for a missing file.
 func sameFile(a, b os.FileInfo) bool {
 	if a == nil || b == nil {
 		return a == nil && b == nil

@@ -35,6 +35,8 @@ func TestReloadAfterFailure(t *testing.T) {
 	if err := r.open(); err != nil {
 		t.Fatal(err)
 	}
+
+	// The file changes. Two reads fail, and the third succeeds without another change of the file.
 	write("newer")
 	for _, denied = range []bool{true, true, false} {
 		now = now.Add(reloadCheck)

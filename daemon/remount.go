@@ -23,9 +23,9 @@ import (
 // and never works again. So a process ends when it finds a new mount, and its supervisor starts it
 // on that mount.
 //
-// The process ends even if the old mount still works, because its open files would keep that mount
-// from ever going away. If the old mount hangs, nothing but this watch ends the process, because a
-// lapsed lease waits for ever.
+// A process ends after a remount even if the old mount still works, because its open files would
+// keep that mount from ever going away. If the old mount hangs, only the watch of the mount ends
+// the process, because a lapsed lease waits for ever.
 
 // remountChecks is how many checks in a row must see a new mount before a process ends. There is
 // one check every N, the time unit of the lease profile.
@@ -34,7 +34,7 @@ const remountChecks = 4
 // mountPoint is the mount that a process found when it started.
 type mountPoint struct {
 	volumes string // path of the directory volumes, which every cluster has
-	real    string // the path in volumes, without symbolic links
+	real    string // the same path as volumes, without symbolic links
 	device  uint64 // device number of the mount
 	table   string // the file that lists the current mounts
 }
@@ -100,7 +100,8 @@ func (m mountPoint) state(opened fsbackend.FS) mountState {
 	if device != m.device {
 		return mountReplaced
 	}
-	// Stat needs a free file descriptor. A lack of descriptors says nothing about the mount.
+	// The device is the same, so test whether the opened directory still works. A Stat that fails
+	// for lack of file descriptors says nothing about the mount.
 	_, err = opened.Stat("volumes")
 	lacksDescriptors := errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
 	if err != nil && !lacksDescriptors {
@@ -123,15 +124,17 @@ func (m mountPoint) mounts() string {
 	return found.String()
 }
 
-// awaitState calls state in a goroutine, because the mount may hang for ever. While it waits, it
-// polls the mount table, and calls state again if the mounts of the path have changed. In this way
-// a hanging mount blocks at most two goroutines, and does not hide the mount that replaces it.
-// mounts points to the last result of m.mounts, and is kept up to date.
+// awaitState returns the result of m.state. It runs that call in a goroutine, because the mount may
+// hang for ever. While it waits, it polls the mount table, and starts another call if the mounts of
+// the path have changed. In this way a hanging mount blocks at most two goroutines, and does not
+// hide the mount that replaces it. mounts points to the last result of m.mounts, and is kept up to
+// date.
 func (m mountPoint) awaitState(ctx context.Context, opened fsbackend.FS, every time.Duration,
 	mounts *string) mountState {
 	for {
 		answer := make(chan mountState, 1)
 		go func() { answer <- m.state(opened) }()
+		// Wait for the answer as long as the mounts stay the same.
 		for before := *mounts; *mounts == before; *mounts = m.mounts() {
 			select {
 			case state := <-answer:
@@ -148,12 +151,13 @@ func (m mountPoint) awaitState(ctx context.Context, opened fsbackend.FS, every t
 // exit at once, because a clean stop would write into the restored store.
 var errRestoredOver = errors.New("the store is gone, and a restore has begun in its directory")
 
-// watch calls onReplaced once when the mount is replaced, with an error for the user. The job ends
-// then, or with ctx.
+// watch starts a job that checks the mount at the interval every. When the mount is replaced, or a
+// restore has begun, the job calls onReplaced with an error for the user, and ends. It also ends
+// with ctx.
 func (m mountPoint) watch(ctx context.Context, jobs *worker.Group, opened fsbackend.FS, every time.Duration,
 	onReplaced func(error)) {
 	mounts := m.mounts()
-	seen := 0
+	seen := 0 // the number of checks in a row that have seen a new mount
 	jobs.Start(ctx, worker.Job{Name: "mount-watch", First: every,
 		Run: func(ctx context.Context) (time.Duration, error) {
 			switch m.awaitState(ctx, opened, every, &mounts) {
@@ -185,13 +189,14 @@ func (e *Env) WatchMount(ctx context.Context, onReplaced func(error)) error {
 	if err != nil {
 		return err
 	}
+	// Watch the resolved path, so that a changed link does not count as a new mount.
 	m.volumes = m.real
 	m.watch(ctx, e.processJobs(), e.FS, profile.N, onReplaced)
 	return nil
 }
 
-// whenHung keeps probing the mount opened, and calls hung as soon as a probe takes longer than
-// timeout. It returns when ctx has ended, unless the mount hangs.
+// whenHung keeps probing the mount of the directory opened, and calls hung as soon as a probe takes
+// longer than timeout. It returns when ctx has ended, unless the mount hangs.
 func whenHung(ctx context.Context, opened fsbackend.FS, timeout time.Duration, hung func()) {
 	for pause.For(ctx, timeout/4) == nil {
 		timer := time.AfterFunc(timeout, hung)

@@ -64,6 +64,8 @@ func TestMountReplaced(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
+	// Neither the unchanged mount nor a lack of file descriptors counts as a replacement.
 	if m.state(opened) != mountKept {
 		t.Error("replaced, and nothing has happened")
 	}
@@ -73,7 +75,8 @@ func TestMountReplaced(t *testing.T) {
 		}
 	}
 
-	// Remove the old directory, so that its open descriptor stops working.
+	// Remove the old directory, so that its open descriptor stops working. The mount counts as
+	// replaced only once the path leads to a store again.
 	if err := os.RemoveAll(filepath.Join(tmp, "old")); err != nil {
 		t.Fatal(err)
 	}
@@ -116,6 +119,8 @@ func TestMountWatch(t *testing.T) {
 		t.Fatal(err)
 	}
 	synctest.Test(t, func(t *testing.T) {
+		// Both watches check once a second. The second one expects another device, as after a
+		// remount.
 		same := watched(t, m, opened)
 		m.device++
 		ctx := watched(t, m, opened)
@@ -149,6 +154,9 @@ func TestRestoreEndsSurvivors(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
+	// Turn the store into a directory with an unfinished restore. The first check, after a second,
+	// must notice that.
 	if err := os.Rename(volumes, filepath.Join(dir, discovery.UnfinishedRestore)); err != nil {
 		t.Fatal(err)
 	}
@@ -159,6 +167,8 @@ func TestRestoreEndsSurvivors(t *testing.T) {
 			t.Errorf("after one check: %v", err)
 		}
 	})
+
+	// No process may start there, even when the restore has brought the volumes back.
 	if err := os.Mkdir(volumes, 0o700); err != nil {
 		t.Fatal(err)
 	}
@@ -170,7 +180,8 @@ func TestRestoreEndsSurvivors(t *testing.T) {
 	}
 }
 
-// watched returns a context that ends when a watch finds the mount replaced.
+// watched returns a context that ends when a watch finds the mount replaced. The watch checks once
+// a second.
 func watched(t *testing.T, m mountPoint, opened fsbackend.FS) context.Context {
 	ctx, cancel := context.WithCancelCause(t.Context())
 	m.watch(ctx, new(worker.Group), opened, time.Second, cancel)
@@ -212,12 +223,16 @@ func TestHungMountReplaced(t *testing.T) {
 	m.table = filepath.Join(tmp, "mountinfo")
 	point := strings.ReplaceAll(filepath.Dir(m.real), " ", `\040`)
 	synctest.Test(t, func(t *testing.T) {
+		// mount writes a mount table with the root and the given lines.
 		mount := func(lines string) {
 			t.Helper()
 			if err := os.WriteFile(m.table, []byte("1 1 8:1 / / rw - ext4 disk rw\n"+lines), 0o600); err != nil {
 				t.Fatal(err)
 			}
 		}
+
+		// The mount hangs. An unrelated new mount must not end the process, or start a second
+		// check.
 		old := "2 1 0:50 / " + point + " rw - fuse fs rw\n"
 		mount(old)
 		hung := &hungFS{FS: opened, over: t.Context().Done()}
@@ -255,7 +270,7 @@ func TestHungMountReplaced(t *testing.T) {
 			t.Fatal(err)
 		}
 		mount("5 1 0:53 / " + point + " rw - fuse fs rw\n")
-		time.Sleep(7 * time.Second)
+		time.Sleep(7 * time.Second) // This is enough for remountChecks checks, one in each second.
 		var lost lostError
 		if !errors.As(context.Cause(ctx), &lost) {
 			t.Errorf("a new mount: %v", context.Cause(ctx))

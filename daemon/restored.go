@@ -63,9 +63,11 @@ func MakeRestoreDir(dir string) error {
 		dir += "/"
 		st, err = os.Lstat(dir)
 	}
+	// Give away only a directory of root, and none that all users share, such as /tmp.
 	if err == nil && userOf(st) == 0 && st.Mode()&fs.ModeSticky == 0 {
+		const sameGroup = -1
 		// Ignore an error: a file system without owners refuses the call, and does not need it.
-		_ = os.Lchown(dir, user, -1)
+		_ = os.Lchown(dir, user, sameGroup)
 	}
 	return err
 }

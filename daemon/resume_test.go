@@ -35,6 +35,8 @@ func TestResumedAndNotOpened(t *testing.T) {
 	}
 	s.lease.Close() // Close the lease without a release, as a kill would.
 	s.Stop(t.Context())
+
+	// Acquire the lease on a full disk, which resumes generation 1, and drop it unused.
 	e.FS = fullDisk{e.FS}
 	if err := e.OwnAll(t.Context(), []cluster.ServiceID{id}); err != nil {
 		t.Fatal(err)

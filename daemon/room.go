@@ -83,8 +83,8 @@ func (e *Env) borrow(dir string) bool {
 // process made it.
 //
 // On a full storage, awaitSpace first takes space from the reserves of the services. If that does
-// not help, it returns fault.NoSpace. With Env.AwaitSpace, it instead tries again every N, the time
-// unit of the lease profile.
+// not help, it returns fault.NoSpace. With Env.AwaitSpace, it instead keeps trying, at intervals of
+// the lease profile's time unit N.
 func (e *Env) awaitSpace(ctx context.Context, dir string, log *slog.Logger) error {
 	profile, err := e.Config.LeaseProfile()
 	if err != nil {
@@ -93,6 +93,7 @@ func (e *Env) awaitSpace(ctx context.Context, dir string, log *slog.Logger) erro
 	for waited := false; ; waited = true {
 		try := func() error { return discovery.TryRoom(e.FS, dir, e.Host.ID) }
 		var err error
+		// Only the first attempt may take space from the reserves.
 		if waited {
 			err = try()
 		} else {

@@ -45,6 +45,7 @@ type runner struct {
 
 var _ agent.Runner = (*runner)(nil)
 
+// newRunner returns a runner that has found the program for each type of service.
 func newRunner(e *Env) (*runner, error) {
 	r := &runner{env: e, level: loglevel.Of(e.Log), programs: map[cluster.ServiceType]string{},
 		metrics: metrics.NewChildren(e.Host.Run)}
@@ -76,7 +77,8 @@ func nameCommand(cmd *exec.Cmd, t cluster.ServiceType) {
 	cmd.Args[0] = filepath.Join(filepath.Dir(cmd.Path), programs[t])
 }
 
-// Start implements agent.Runner.
+// Start starts the child process for a service, and a goroutine that follows its output. It
+// implements agent.Runner.
 func (r *runner) Start(s agent.Start) (agent.Process, error) {
 	args, err := r.args(s)
 	if err != nil {
@@ -108,6 +110,8 @@ func (r *runner) Start(s agent.Start) (agent.Process, error) {
 		}
 		defer started()
 	}
+
+	// Start the process. The two connections to the agent are closed when it has ended.
 	out, err := c.cmd.StdoutPipe()
 	if err == nil {
 		// A backup in this agent may hang in a file, which the child must not inherit.
@@ -127,7 +131,8 @@ func (r *runner) Start(s agent.Start) (agent.Process, error) {
 	return c, nil
 }
 
-// Try implements agent.Runner.
+// Try finds out whether this host can start a service, by running its program with --dry-run. It
+// implements agent.Runner.
 func (r *runner) Try(ctx context.Context, id cluster.ServiceID) error {
 	args, err := r.args(agent.Start{Service: id})
 	if err != nil {
@@ -136,8 +141,8 @@ func (r *runner) Try(ctx context.Context, id cluster.ServiceID) error {
 	cmd := exec.CommandContext(ctx, r.programs[id.Type()], append(args, "--metrics", "", "--dry-run")...)
 	nameCommand(cmd, id.Type())
 	cmd.Env = append(os.Environ(), r.variables()...)
-	// Mark the process as a child, so that it treats the configuration files as a child of Start
-	// does.
+	// Mark the process as the child of an agent, so that it treats the configuration files in the
+	// same way as a real service does.
 	cmd.Env = append(cmd.Env, loglevel.ChildEnv)
 	cmd.SysProcAttr = childAttributes(syscall.SIGKILL)
 	cmd.WaitDelay = time.Second
@@ -152,8 +157,8 @@ func (r *runner) Try(ctx context.Context, id cluster.ServiceID) error {
 	return nil
 }
 
-// errorLine returns the line of a command's output that says why it failed, or err when there is
-// none.
+// errorLine returns the line of a command's output that says why it failed, which begins with the
+// command's name. If there is no such line, it makes one from err.
 func errorLine(output, name string, err error) string {
 	for line := range strings.Lines(output) {
 		if strings.HasPrefix(line, name+": ") {
@@ -213,7 +218,8 @@ func (c *child) follow(out io.Reader) {
 		_, _ = io.Copy(io.Discard, out)
 		return outcomeOf(c.cmd.Wait()), nil
 	})
-	// Without the line of TellAgent, wait for the exit without a timeout.
+	// If the process has not announced its end, wait for its exit without a timeout. Otherwise wait
+	// only briefly, in exit.Wait.
 	if last == "" {
 		<-exit.Done()
 	}
@@ -245,6 +251,7 @@ func (c *child) readLines(out io.Reader) string {
 	return ""
 }
 
+// outcomeOf converts the result of exec.Cmd.Wait into the outcome of a child.
 func outcomeOf(err error) agent.Outcome {
 	if err == nil {
 		return agent.Outcome{Clean: true, Text: "exit code 0"}
@@ -264,11 +271,13 @@ func (c *child) Kill()                  { _ = c.cmd.Process.Kill() }
 // Outcome implements agent.Process.
 func (c *child) Outcome() agent.Outcome { return c.outcome }
 
-// Ping implements agent.Process. Any reply shows that the process is alive, even one that refuses
-// the call because of a wrong generation. So Ping need not read the generation from the mount,
-// which may hang. It learns the generation from the first refusal, and later pings share one
-// connection.
+// Ping checks whether the process is alive. It implements agent.Process.
+//
+// Any reply shows that, even one that refuses the call because of a wrong generation. So Ping need
+// not read a server's generation from the mount, which may hang. It learns the generation from the
+// first refusal, and later pings share one connection.
 func (c *child) Ping(ctx context.Context) error {
+	// A gateway is asked over HTTP.
 	if c.id.Type() == cluster.TypeGateway {
 		req, err := http.NewRequestWithContext(ctx, http.MethodHead, c.addr+"/-/healthy", http.NoBody)
 		if err != nil {
@@ -280,6 +289,8 @@ func (c *child) Ping(ctx context.Context) error {
 		}
 		return resp.Body.Close()
 	}
+
+	// A server is asked over RPC. The first ping only guesses its generation.
 	c.mu.Lock()
 	client := c.client
 	c.mu.Unlock()
@@ -291,6 +302,7 @@ func (c *child) Ping(ctx context.Context) error {
 		}
 	}
 	err := client.Ping(ctx)
+	// A server that refuses the call, for too many connections or for the generation, is alive.
 	if errors.Is(err, rpc.ErrFull) {
 		return nil
 	}

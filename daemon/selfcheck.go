@@ -74,6 +74,8 @@ func checkCertificate(security *tls.Config, address string) error {
 			now.Format(time.DateTime),
 		)
 	}
+
+	// Verify the chain for both uses, because a host is a server and a client.
 	intermediates := x509.NewCertPool()
 	for _, der := range security.Certificates[0].Certificate[1:] {
 		if c, err := x509.ParseCertificate(der); err == nil {

@@ -71,6 +71,8 @@ func TestAgentChecksItself(t *testing.T) {
 	}
 }
 
+// mustTLS returns the configuration for mutual TLS with a certificate and its key, which trusts the
+// CA a.
 func mustTLS(t *testing.T, a *ca, cert, key string) *tls.Config {
 	t.Helper()
 	c := Config{TLSCert: cert, TLSKey: key, TLSCA: a.ca}
@@ -86,7 +88,8 @@ func mustTLS(t *testing.T, a *ca, cert, key string) *tls.Config {
 func TestWrongKindOfFile(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	if _, err := (&Config{AccessLog: dir}).openAccessLog(nil, "", 1); !errors.As(err, new(settingsError)) {
+	const noStore, volume = "", 1
+	if _, err := (&Config{AccessLog: dir}).openAccessLog(nil, noStore, volume); !errors.As(err, new(settingsError)) {
 		t.Errorf("a directory as the access log: %v", err)
 	}
 	for token, wrong := range map[string]bool{dir: true, "/dev/zero": true, dir + "/missing": false} {

@@ -6,6 +6,8 @@ import (
 	"testing"
 )
 
+// TestAddSentenceLeavesACommandAlone checks that a sentence gets a line of its own after an error
+// that ends with a command.
 func TestAddSentenceLeavesACommandAlone(t *testing.T) {
 	t.Parallel()
 	for cause, want := range map[error]string{

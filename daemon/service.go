@@ -43,8 +43,8 @@ type Service struct {
 	Bytes cluster.ObjectServer // nil for a name server
 	Addr  string               // unix:/path or tcp:host:port
 
-	localAddr string // the unix socket of a server that also has a port; else ""
-	past      discovery.ServiceHistory
+	localAddr string                   // the unix socket of a server that also has a port; else ""
+	past      discovery.ServiceHistory // the service's volume, and its last generation that has served
 	lease     *lease.Lease
 	exporter  exporter.Server
 	collect   func(chan<- prometheus.Metric) // sends the statistics of the server
@@ -70,20 +70,22 @@ func (s *Service) Jobs() []worker.Status {
 	return slices.Concat(s.serverJobs(), s.jobs.Status(), s.watch.status())
 }
 
-// stallFor is how long a request waits for a checkpoint. After that, the client gets 503 with the
-// header Retry-After.
+// stallFor is how long an update waits for a checkpoint that makes room for it. After that, the
+// client gets 503 with the header Retry-After.
 const stallFor = time.Second
 
 // StartName acquires the lease of a name server, opens the server and answers calls at its address.
 // The server uses t to find its partners, and the object servers whose garbage it collects.
 func StartName(ctx context.Context, e *Env, id cluster.ServiceID, t *discovery.Topology) (*Service, error) {
 	return e.start(ctx, id, cluster.TypeName, func(s *Service, dir string) (rpc.Handler, error) {
+		// Open the server.
 		lifecycle := nameserver.LifecycleOf(t)
 		if e.Passive {
 			lifecycle = nil
 		}
 		partners := nameserver.PartnersOf(t, id)
 		if partners != nil {
+			// Only some mounts show at once the files that other hosts create.
 			partners.FreshNames = e.inCluster && !e.verdict.MayCacheListings()
 		}
 		srv, err := nameserver.Open(ctx, nameserver.Options{
@@ -102,6 +104,8 @@ func StartName(ctx context.Context, e *Env, id cluster.ServiceID, t *discovery.T
 				s.log.Warn("cannot record unconfirmed names for ostor status", logkey.Error, err)
 			}
 		}
+
+		// Connect the server to the Service, with a wrapper that measures the latencies.
 		names, latencies := s.exporter.TimeNames(srv)
 		s.latencies = latencies
 		s.Name = names
@@ -112,6 +116,9 @@ func StartName(ctx context.Context, e *Env, id cluster.ServiceID, t *discovery.T
 		s.fileChecks = append(s.fileChecks, engineCheck(id, srv.WatchFiles().Check), e.volumeCheck(s, t))
 		s.collect = func(ch chan<- prometheus.Metric) { s.exporter.CollectName(ch, new(srv.Stats()), s.backups.Load()) }
 		s.storeStats = func() store.Stats { return srv.Stats().Store }
+
+		// Build the RPC handler. It also answers checks and backups, and counts the finished
+		// backups.
 		handler := rpc.WithCheck(namerpc.Handler(names), wire.OpCheck, func(ctx context.Context) error {
 			if err := srv.Check(ctx); err != nil {
 				return err
@@ -129,8 +136,8 @@ func StartName(ctx context.Context, e *Env, id cluster.ServiceID, t *discovery.T
 	})
 }
 
-// lostChanges returns the error with which a check of a name server reports n dropped events. It
-// returns nil if n is 0.
+// lostChanges returns the error with which a check of a name server reports that n event
+// notifications were dropped. It returns nil if n is 0.
 func lostChanges(n uint64) error {
 	if n == 0 {
 		return nil
@@ -163,6 +170,8 @@ func StartObject(ctx context.Context, e *Env, id cluster.ServiceID) (*Service, e
 		if err != nil {
 			return nil, err
 		}
+
+		// Connect the server to the Service, with a wrapper that measures the latencies.
 		objects, latencies := s.exporter.TimeObjects(srv)
 		s.latencies = latencies
 		s.Bytes = objects
@@ -188,8 +197,8 @@ func orNone(d time.Duration) time.Duration {
 	return d
 }
 
-// orphanCountAge is how old another object server's count of orphans may be. Each server counts
-// once a day.
+// orphanCountAge is the age up to which another object server's count of orphans is used. Each
+// server counts once a day.
 const orphanCountAge = 3 * 24 * time.Hour
 
 // countOrphans returns the function for objserver.Options.Tally. That function publishes this
@@ -212,6 +221,8 @@ func (e *Env) start(ctx context.Context, id cluster.ServiceID, want cluster.Serv
 	if id.Type() != want {
 		return nil, fault.New(fault.Invalid, "service %s is of type %s, not %s", id, id.Type(), want)
 	}
+
+	// Become the owner, and open the server.
 	dir := discovery.ServiceDir(id)
 	s := &Service{ID: id, log: e.Log.With(logkey.Service, id.String())}
 	s.past, err = e.check(id)
@@ -253,6 +264,8 @@ func (e *Env) start(ctx context.Context, id cluster.ServiceID, want cluster.Serv
 	if err := e.publishHost(s); err != nil {
 		return nil, err
 	}
+
+	// The service is running. The remaining steps cannot fail.
 	e.rememberStore()
 	e.watchService(s)
 	s.lease.RemoveOldClaims()
@@ -293,6 +306,8 @@ func (s *Service) listen(ctx context.Context, e *Env, handler rpc.Handler) error
 	}
 	var serving sync.WaitGroup
 	serving.Go(func() { s.serve(s.reclaimAfterConnections(e.FS, l)) })
+	// A server with TLS listens on a port. It gets a unix socket too, for the processes of this
+	// host.
 	if security != nil {
 		if local := s.listenLocal(ctx, e.Host); local != nil {
 			serving.Go(func() { s.serve(local) })

@@ -18,17 +18,18 @@ import (
 	"ostor/internal/fault"
 )
 
+// fullWarning is what awaitSpace logs when it begins to wait.
 const fullWarning = "the storage is full: waiting for free space"
 
 // TestAwaitSpace checks that a service waits on a full storage until there is room or it is
 // stopped, and that a tool does not wait.
 func TestAwaitSpace(t *testing.T) {
 	t.Parallel()
-	full := 10 * lease.Default.N
+	full := 10 * lease.Default.N // how long the storage is full
 	for _, tc := range []struct {
 		name  string
 		tool  bool
-		limit time.Duration // when the signal comes
+		limit time.Duration // when the context ends
 		want  error
 		took  time.Duration
 	}{
@@ -43,6 +44,8 @@ func TestAwaitSpace(t *testing.T) {
 				if err := fsys.MkdirAll("s"); err != nil {
 					t.Fatal(err)
 				}
+				// A capacity of 1 byte leaves no room, and 0 means no limit. The room comes just
+				// before a poll.
 				fsys.SetCapacity(1)
 				time.AfterFunc(full-1, func() { fsys.SetCapacity(0) })
 				var log bytes.Buffer
@@ -66,8 +69,8 @@ func TestAwaitSpace(t *testing.T) {
 	}
 }
 
-// TestStartOnFullStorage checks that a service makes no claim until its storage has room. A torn
-// claim would end the old owner for nothing.
+// TestStartOnFullStorage checks that a service makes no claim until its storage has room. A claim
+// that cannot be written completely would end the old owner for nothing.
 func TestStartOnFullStorage(t *testing.T) {
 	t.Parallel()
 	e := testHost(t, t.TempDir(), filepath.Join(t.TempDir(), "local"))
@@ -77,6 +80,8 @@ func TestStartOnFullStorage(t *testing.T) {
 		t.Fatal(err)
 	}
 	id := v.Objects()[0]
+	// The first two writes find the storage full: one fails the start of a tool, and one makes a
+	// server wait.
 	mount := faultfs.New(e.FS, 1, faultfs.Rule{Ops: faultfs.OpWrite, Count: 2, Err: fault.NoSpace})
 	e.FS = mount
 	if _, err := StartObject(t.Context(), e, id); !errors.Is(err, fault.NoSpace) {
@@ -90,6 +95,7 @@ func TestStartOnFullStorage(t *testing.T) {
 	if g := s.lease.Generation(); g != 1 || mount.Fired() != 2 {
 		t.Errorf("serves in generation %d after %d failed writes, want 1 after 2", g, mount.Fired())
 	}
+	// The files that have tested for room must be gone.
 	names, err := e.FS.List(discovery.ServiceDir(id))
 	if err != nil || strings.Contains(strings.Join(names, " "), "room") {
 		t.Errorf("the directory holds %q, %v", names, err)

@@ -46,6 +46,8 @@ func TestStepsOfStart(t *testing.T) {
 					id = v.Objects()[0]
 				}
 				var last cluster.ObjectID
+				// Each generation starts on a new host. The first one creates the files, so the
+				// limit does not apply to it.
 				for g := 1; g <= generations; g++ {
 					e.Host = &Host{ID: cluster.HostID(g), Local: memfs.New()}
 					mount.Add(faultfs.Rule{Ops: tc.ops, Delay: tick})
@@ -68,8 +70,8 @@ func TestStepsOfStart(t *testing.T) {
 	}
 }
 
-// readAndCreate reads the object of the former owner, if there is one, and leaves a new object in a
-// pool file.
+// readAndCreate verifies the object former, which an earlier owner has stored, unless that id is
+// zero. It then stores a new object that is large enough for a pool file, and returns its id.
 func readAndCreate(t *testing.T, server cluster.ObjectServer, former cluster.ObjectID) cluster.ObjectID {
 	t.Helper()
 	content := bytes.Repeat([]byte("ostor"), 20<<10)

@@ -53,7 +53,7 @@ type fileWatch struct {
 	failures int // number of failed checks in a row
 
 	mu      sync.Mutex
-	trouble error
+	trouble error // the damage that status reports; nil if there is none
 }
 
 // startFileWatch starts a watch that runs its first check after the time first. The watch ends with
@@ -77,6 +77,7 @@ func (w *fileWatch) round(ctx context.Context) (time.Duration, error) {
 		return w.every, nil
 	}
 	w.failures++
+	// After a first failure, check again soon. Report the damage only if it is still there.
 	if w.failures == 1 {
 		w.log.Warn("a file that the next start needs seems to be damaged", logkey.Error, err)
 		return recheckAfter, err
@@ -105,7 +106,8 @@ func (w *fileWatch) status() []worker.Status {
 // stop stops the watch. It waits for a running check, so it blocks while the mount hangs.
 func (w *fileWatch) stop() { w.jobs.Stop() }
 
-// mountFiles rescues damaged start files on the mount, whose right content the process knows.
+// mountFiles saves rescue copies of damaged files on the mount that the next start needs, and whose
+// right content this process knows.
 type mountFiles struct {
 	env    *Env
 	logged map[string]bool // files whose damage is in the log
@@ -121,6 +123,8 @@ func (m *mountFiles) rescue(files []discovery.StartFile, mayWrite func() error) 
 	return errs
 }
 
+// rescueOne saves a copy of the right content of f if the file is damaged. It logs the damage only
+// once.
 func (m *mountFiles) rescueOne(f discovery.StartFile, mayWrite func() error) error {
 	e := m.env
 	damage, err := f.Damage(e.FS)
@@ -165,6 +169,8 @@ func (e *Env) watchService(s *Service) {
 			}
 			return errs
 		})
+
+	// Stop the watch before the server closes.
 	closeServer := s.close
 	s.close = func(ctx context.Context) error {
 		s.watch.stop()
@@ -216,9 +222,9 @@ func (e *Env) volumeCheck(s *Service, t *discovery.Topology) func(context.Contex
 	}
 }
 
-// CheckStartFiles returns the damaged start files of a running store, which the servers' own checks
-// do not find. It reports what the running processes have found so far, and also checks the
-// settings and the cluster keys itself.
+// CheckStartFiles returns the damage in files that a running store needs only for its next start,
+// and that the servers' own checks therefore do not find. It reports what the running processes
+// have found so far, and also checks the settings and the cluster keys itself.
 func (e *Env) CheckStartFiles(ctx context.Context, volume cluster.ServiceID) (problems []error) {
 	add := func(err error) {
 		if err != nil {
@@ -236,7 +242,8 @@ func (e *Env) CheckStartFiles(ctx context.Context, volume cluster.ServiceID) (pr
 		add(keepRunning(err))
 		add(keepRunning(e.checkClusterKeys(ctx, volume)))
 	}
-	// Ignore the error: the check of the servers has already reported those that do not answer.
+	// Add the damage that processes report as a failing job. Ignore the error, because the check of
+	// the servers has already reported those that do not answer.
 	jobs, _ := e.Jobs(ctx)
 	for _, j := range jobs.Jobs {
 		if j.Name == startFilesJob && j.State == worker.StateFailing {
@@ -246,7 +253,8 @@ func (e *Env) CheckStartFiles(ctx context.Context, volume cluster.ServiceID) (pr
 	return problems
 }
 
-// keepRunning adds advice to damage that no process has found yet.
+// keepRunning adds to an error about a damaged file the advice to keep ostor running, so that a
+// process can find the damage and save the right content. It returns nil for nil.
 func keepRunning(err error) error {
 	if err == nil {
 		return nil

@@ -41,6 +41,7 @@ type hostFiles struct {
 func (e *Env) startFilesOfHost() []*hostFiles {
 	c := e.Config
 	local := func(name string) string { return filepath.Join(c.Local, name) }
+	// The host's id and the record of its last boot are always needed.
 	id := local(hostIDFile)
 	all := []*hostFiles{
 		{paths: []string{id}, saves: true, known: map[string][]byte{id: []byte(e.Host.ID.String() + "\n")},
@@ -53,6 +54,9 @@ func (e *Env) startFilesOfHost() []*hostFiles {
 			return err
 		}})
 	}
+
+	// The TLS files come either from the membership of a cluster, or from the operator. ostor saves
+	// copies only of its own files.
 	switch c.TLSCert {
 	case "":
 	case local(memberIdentity):
@@ -67,6 +71,7 @@ func (e *Env) startFilesOfHost() []*hostFiles {
 	return all
 }
 
+// hasHostID returns an error unless the file name has the host id want.
 func hasHostID(name string, want cluster.HostID) error {
 	id, err := readHostID(name)
 	if err == nil && id != want {
@@ -75,6 +80,8 @@ func hasHostID(name string, want cluster.HostID) error {
 	return err
 }
 
+// checkMemberFiles returns an error unless this host's membership can be read, and its certificate
+// is valid for the address with which it has joined.
 func (c *Config) checkMemberFiles() error {
 	m, err := ReadMembership(c.Local)
 	if err != nil {
@@ -87,8 +94,8 @@ func (c *Config) checkMemberFiles() error {
 	return checkCertificate(security, m.Address)
 }
 
-// startFilesOfGateway returns the files of settings that a gateway needs for its start, although it
-// goes on when they become unusable.
+// startFilesOfGateway returns the files that a gateway needs for its start, but can do without once
+// it runs: those for HTTPS and for single sign-on.
 func (e *Env) startFilesOfGateway() (all []*hostFiles) {
 	c := e.Config
 	if c.HTTPSCert != "" {
@@ -110,7 +117,8 @@ func (e *Env) startFilesOfGateway() (all []*hostFiles) {
 func (e *Env) watchGateway(t cluster.Topology) *fileWatch {
 	keys := e.newKeyWatch(t)
 	files := slices.Concat(e.startFilesOfHost(), e.startFilesOfGateway())
-	return startFileWatch(context.Background(), e.Log, 0, hostFilesEvery, func(ctx context.Context) error {
+	const atOnce = 0
+	return startFileWatch(context.Background(), e.Log, atOnce, hostFilesEvery, func(ctx context.Context) error {
 		return errors.Join(checkAll(files), keys.check(ctx))
 	})
 }
@@ -120,11 +128,13 @@ func (e *Env) watchGateway(t cluster.Topology) *fileWatch {
 // hang.
 func (p *Process) WatchHostFiles(ctx context.Context) {
 	files := p.startFilesOfHost()
-	w := startFileWatch(ctx, p.Log, 0, hostFilesEvery, func(context.Context) error { return checkAll(files) })
+	const atOnce = 0
+	w := startFileWatch(ctx, p.Log, atOnce, hostFilesEvery, func(context.Context) error { return checkAll(files) })
 	p.Registry.MustRegister(jobs.Collector{Jobs: w.status})
 	p.jobRegistry.MustRegister(jobs.Collector{Jobs: w.status})
 }
 
+// checkAll checks several groups of host files, and joins their errors.
 func checkAll(all []*hostFiles) (errs error) {
 	for _, h := range all {
 		// A file that hangs is not damage, because it does not keep a process from starting.
@@ -180,6 +190,7 @@ func (h *hostFiles) read() (map[string][]byte, error) {
 	return contents, nil
 }
 
+// verify returns an error unless the changed files are valid.
 func (h *hostFiles) verify() error {
 	if h.validate == nil {
 		return fault.New(fault.Corrupt, "it must never change")
@@ -187,8 +198,8 @@ func (h *hostFiles) verify() error {
 	return stall.Do(h.paths[0], h.validate)
 }
 
-// report returns an error for each file that differs from its last good content. It also saves that
-// content, if h.saves is set.
+// report returns an error for each file whose content in now differs from its last good content.
+// cause says why the files are invalid. If h.saves is set, report also saves the good content.
 func (h *hostFiles) report(now map[string][]byte, cause error) (errs error) {
 	for _, name := range slices.Sorted(maps.Keys(h.known)) {
 		content, exists := now[name]
@@ -227,6 +238,7 @@ func (h *hostFiles) save(name string) string {
 	return "ostor has saved the right content. On that host, run mv " + cli.Quote(good) + " " + cli.Quote(name)
 }
 
+// removeCopies removes the rescue copies that this process has written.
 func (h *hostFiles) removeCopies() error {
 	for _, good := range h.saved {
 		if err := stall.Do(good, func() error { return os.RemoveAll(good) }); err != nil {

@@ -42,9 +42,11 @@ func (e *Env) newKeyWatch(t cluster.Topology) *keyWatch {
 	return w
 }
 
+// check looks for damage in the files of the cluster keys, and saves copies of the right content.
 func (w *keyWatch) check(ctx context.Context) error {
 	w.readNewKeys()
 	errs := w.prove(ctx)
+	// The keys are either in files of this host, or on the mount.
 	if w.env.Config.Key != "" {
 		return errors.Join(errs, checkAll(w.local))
 	}
@@ -52,7 +54,8 @@ func (w *keyWatch) check(ctx context.Context) error {
 	for name, content := range w.proven {
 		files = append(files, discovery.StartFile{Name: path.Join(path.Dir(KeyFile), name), Content: content})
 	}
-	return errors.Join(errs, w.mount.rescue(files, func() error { return nil }))
+	mayAlwaysWrite := func() error { return nil } // A gateway has no lease that it could lose.
+	return errors.Join(errs, w.mount.rescue(files, mayAlwaysWrite))
 }
 
 // readNewKeys adds the key files that the watch has not seen before to w.unproven. It ignores
@@ -62,6 +65,7 @@ func (w *keyWatch) readNewKeys() {
 	for name, content := range files {
 		_, isProven := w.proven[name]
 		_, isRead := w.unproven[name]
+		// A file that ends with .ready is an empty marker, which says that a key is durable.
 		isWhole := len(content) == account.KeyBytes || path.Ext(name) == ".ready"
 		if isWhole && !isProven && !isRead {
 			w.unproven[name] = content
@@ -69,6 +73,7 @@ func (w *keyWatch) readNewKeys() {
 	}
 }
 
+// readFiles returns the contents of the key files by their names.
 func (w *keyWatch) readFiles() (map[string][]byte, error) {
 	store := w.env.Config.keyStore(w.env.FS)
 	if store.Local == "" {
@@ -89,6 +94,7 @@ func (w *keyWatch) prove(ctx context.Context) error {
 	if len(w.unproven) == 0 {
 		return nil
 	}
+	// Try all keys together, without the empty marker files.
 	keys := slices.Concat(slices.Collect(maps.Values(w.proven)), slices.Collect(maps.Values(w.unproven)))
 	keys = slices.DeleteFunc(keys, func(key []byte) bool { return len(key) != account.KeyBytes })
 	err := openSomeSecret(ctx, w.topology, keys)
@@ -99,6 +105,8 @@ func (w *keyWatch) prove(ctx context.Context) error {
 	if err != nil {
 		return nil //nolint:nilerr // ostor status reports name servers that do not answer
 	}
+
+	// The new keys are right. Those in files of this host are watched like other host files.
 	for name, content := range w.unproven {
 		w.proven[name] = content
 		if local := w.env.Config.Key; local != "" {
@@ -119,6 +127,7 @@ var errWrongKeys = fault.New(fault.Corrupt, "the files of the cluster key (%s, o
 func openSomeSecret(ctx context.Context, t cluster.Topology, keys [][]byte) error {
 	const someUsers = 16
 	const timeout = 5 * time.Second
+	// Fail at once if a name server is moving, instead of holding the calls.
 	ctx, cancel := context.WithTimeout(hold.Without(ctx), timeout)
 	defer cancel()
 	accounts, err := account.New(account.Options{Topology: t, Keys: func() ([][]byte, error) { return keys, nil }})
@@ -126,7 +135,8 @@ func openSomeSecret(ctx context.Context, t cluster.Topology, keys [][]byte) erro
 		return err
 	}
 	defer accounts.Close()
-	users, _, err := accounts.Page(ctx, 0, someUsers, false)
+	const fromStart, withSecrets = 0, false
+	users, _, err := accounts.Page(ctx, fromStart, someUsers, withSecrets)
 	if err != nil {
 		return err
 	}
@@ -135,13 +145,14 @@ func openSomeSecret(ctx context.Context, t cluster.Topology, keys [][]byte) erro
 		if len(listed.Keys) == 0 {
 			continue
 		}
+		// Get decrypts the user's secrets.
 		_, err := accounts.Get(ctx, listed.ID)
 		switch {
 		case errors.Is(err, fault.Corrupt):
 			result = errWrongKeys
-		// A nil error ends the search too: one decrypted secret is enough. Skip a user who was
-		// deleted meanwhile.
 		case !errors.Is(err, fault.NotFound):
+			// err is nil if a secret was decrypted, which is proof enough. The search only goes on
+			// after a user who was deleted meanwhile.
 			return err
 		}
 	}

@@ -54,6 +54,7 @@ func newWatchedStore(t *testing.T, localKey bool) *watchedStore {
 	e := s.host()
 	v, err := InitVolume(e.FS, e.Config)
 	must.Succeed(s, err)
+	// A change that changes nothing still gives the descriptor its second epoch.
 	_, err = discovery.ChangeVolume(e.FS, v.ID, func(*discovery.Volume) error { return nil })
 	must.Succeed(s, err)
 	_, err = discovery.PutSettings(e.FS, discovery.Setting{Key: discovery.SettingBlockPublic, Value: "1"})
@@ -69,6 +70,7 @@ func newWatchedStore(t *testing.T, localKey bool) *watchedStore {
 
 func (s *watchedStore) path(name string) string { return filepath.Join(s.root, name) }
 
+// host opens the store as a new process of its host would.
 func (s *watchedStore) host() *Env {
 	e := testHost(s.T, s.path("store"), s.path("local"))
 	e.Config.Key = s.key
@@ -148,6 +150,7 @@ func (s *watchedStore) check() (rescued []discovery.Rescued, trouble string) {
 	return rescued, trouble
 }
 
+// wantNoReport runs the file watches, and fails if they find any damage.
 func (s *watchedStore) wantNoReport() {
 	s.Helper()
 	if rescued, trouble := s.check(); len(rescued) > 0 || trouble != "" {
@@ -187,6 +190,7 @@ func (s *watchedStore) followAdvice(rescued []discovery.Rescued, trouble string)
 		must.Succeed(s, err)
 	}
 	_, command, found := strings.Cut(trouble, " run mv ")
+	// The command has two names, which may be quoted: the copy and the damaged file.
 	if found {
 		names := strings.Fields(strings.ReplaceAll(command, "'", ""))
 		must.Succeed(s, os.Rename(names[0], names[1]))
@@ -199,6 +203,7 @@ func (s *watchedStore) files() (patterns []string) {
 	must.Succeed(s, fs.WalkDir(os.DirFS(s.root), ".", func(name string, d fs.DirEntry, err error) error {
 		if err == nil && d.Type().IsRegular() {
 			name = strings.ReplaceAll(name, s.env.Host.ID.String(), "*")
+			// The files in these directories have names that differ too.
 			if dir := filepath.Dir(name); filepath.Dir(dir) == "local" || dir == "store/control/changes" {
 				name = dir + "/*"
 			}
@@ -218,14 +223,16 @@ var damages = map[string]func(name string) error{
 		if err != nil {
 			return err
 		}
+		const offset = 14
 		var b [1]byte
-		if n, _ := f.ReadAt(b[:], 14); n == 1 {
-			_, err = f.WriteAt([]byte{b[0] ^ 1}, 14)
+		if n, _ := f.ReadAt(b[:], offset); n == 1 {
+			_, err = f.WriteAt([]byte{b[0] ^ 1}, offset)
 		}
 		return errors.Join(err, f.Close())
 	},
 }
 
+// damage damages all files that match a pattern. how is a key of damages.
 func (s *watchedStore) damage(pattern, how string) {
 	names, err := filepath.Glob(s.path(pattern))
 	must.Succeed(s, err)
@@ -243,7 +250,8 @@ const (
 // running store saves a copy, with which the store starts again.
 func TestDamagedStartFilesCanBePutBack(t *testing.T) {
 	t.Parallel()
-	s := newWatchedStore(t, false)
+	const localKey = false
+	s := newWatchedStore(t, localKey)
 	for _, pattern := range []string{"store/control/cluster.key", "store/control/settings/*", "local/host-id",
 		volumeDir + "0000000002", nameServerDir + "volume", nameServerDir + "gen/0000000002/manifest",
 		nameServerDir + "gen/0000000002/owner"} {
@@ -255,6 +263,8 @@ func TestDamagedStartFilesCanBePutBack(t *testing.T) {
 			s.wantNoReport()
 		}
 	}
+
+	// These files get only one kind of damage.
 	for pattern, how := range map[string]string{volumeDir + "served/*": "removed",
 		nameServerDir + "gen/0000000002.claim": "flipped"} {
 		s.damage(pattern, how)
@@ -270,16 +280,19 @@ func TestDamagedStartFilesCanBePutBack(t *testing.T) {
 func TestDamageOfEachFile(t *testing.T) {
 	longtest.Only(t, "starts a store three times for each of its files")
 	t.Parallel()
-	for _, pattern := range newWatchedStore(t, false).files() {
+	const localKey = false
+	for _, pattern := range newWatchedStore(t, localKey).files() {
 		for how := range damages {
 			if strings.HasSuffix(pattern, ".claim") && how == "removed" {
 				continue // Without its claim, the lease ends the service.
 			}
 			t.Run(strings.ReplaceAll(pattern, "*", "X")+" "+how, func(t *testing.T) {
 				t.Parallel()
-				s := newWatchedStore(t, false)
+				s := newWatchedStore(t, localKey)
 				s.damage(pattern, how)
 				rescued, trouble := s.check()
+				// If damage is reported without a copy, the report must name the file and advise a
+				// backup.
 				if !s.followAdvice(rescued, trouble) && trouble != "" {
 					if !strings.Contains(trouble, filepath.Base(pattern)) || !strings.Contains(trouble, "backup") {
 						t.Errorf("the report lacks the file or the advice: %s", trouble)
@@ -296,12 +309,16 @@ func TestDamageOfEachFile(t *testing.T) {
 // reported, blocks a replacement of the key, and can still be restored after a restart.
 func TestRescuedKeyOutlastsItsProcess(t *testing.T) {
 	t.Parallel()
-	s := newWatchedStore(t, false)
+	const localKey = false
+	s := newWatchedStore(t, localKey)
 	s.damage("store/control/cluster.key", "flipped")
 	volume := s.topology.Volume()
 	if err := s.env.checkClusterKeys(t.Context(), volume.ID); !errors.Is(err, errWrongKeys) {
 		t.Errorf("fsck before the first check: %v", err)
 	}
+
+	// Once the watches have saved a copy, the status advises to restore it, and a new key is
+	// refused.
 	s.check()
 	health, err := agent.ReadHealth(t.Context(), s.env.FS, volume.Created, 0)
 	must.Succeed(s, err)
@@ -327,9 +344,12 @@ func TestRescuedKeyOutlastsItsProcess(t *testing.T) {
 	s.wantRestart()
 }
 
+// TestMissingDescriptorGetsNoNewVolume checks that InitVolume refuses a store whose descriptor is
+// missing but has a rescued copy.
 func TestMissingDescriptorGetsNoNewVolume(t *testing.T) {
 	t.Parallel()
-	s := newWatchedStore(t, false)
+	const localKey = false
+	s := newWatchedStore(t, localKey)
 	s.damage(volumeDir+"0*", "removed")
 	rescued, _ := s.check()
 	if _, err := InitVolume(s.env.FS, s.env.Config); !errors.Is(err, fault.Exists) {
@@ -339,9 +359,12 @@ func TestMissingDescriptorGetsNoNewVolume(t *testing.T) {
 	s.wantRestart()
 }
 
+// TestLocalKeyStaysOffTheMount damages a cluster key that is a file of the host. It checks that the
+// copy is saved on the host and not on the mount, and that the advice brings the key back.
 func TestLocalKeyStaysOffTheMount(t *testing.T) {
 	t.Parallel()
-	s := newWatchedStore(t, true)
+	const localKey = true
+	s := newWatchedStore(t, localKey)
 	key, err := os.ReadFile(s.key)
 	must.Succeed(s, err)
 	s.damage("cluster.key", "flipped")
@@ -359,12 +382,13 @@ func TestLocalKeyStaysOffTheMount(t *testing.T) {
 // watches report no damage.
 func TestChangesAreNoDamage(t *testing.T) {
 	t.Parallel()
-	s := newWatchedStore(t, false)
+	const localKey, endSessions = false, false
+	s := newWatchedStore(t, localKey)
 	e := s.env
 	volume := s.topology.Volume().ID
 	c := e.Config
 	c.Log = "error"
-	must.Succeed(s, RotateClusterKey(t.Context(), c, e.Path, false, func(string) {}))
+	must.Succeed(s, RotateClusterKey(t.Context(), c, e.Path, endSessions, func(string) {}))
 	for range 12 { // Make more epochs than are kept, so that old files are removed.
 		_, err := discovery.ChangeVolume(e.FS, volume, func(*discovery.Volume) error { return nil })
 		must.Succeed(s, err)
@@ -402,9 +426,12 @@ func TestChangesAreNoDamage(t *testing.T) {
 	}
 }
 
+// TestRemovedStoreGetsNoCopies checks that the watches write no rescue copies into the directory of
+// a store that was removed as a whole.
 func TestRemovedStoreGetsNoCopies(t *testing.T) {
 	t.Parallel()
-	s := newWatchedStore(t, false)
+	const localKey = false
+	s := newWatchedStore(t, localKey)
 	for _, dir := range []string{"control", "services", "volumes"} {
 		must.Succeed(s, os.Rename(s.path("store/"+dir), s.path(dir)))
 	}

@@ -30,6 +30,8 @@ type stoppedService struct {
 	object cluster.ObjectID // the newest object, if the service is an object server
 }
 
+// newStoppedService creates a volume in memory, and runs its server of the given type once on host
+// 1.
 func newStoppedService(t *testing.T, kind cluster.ServiceType) *stoppedService {
 	e, v := volumeInMemory(t)
 	run := shortdir.New(t)
@@ -52,6 +54,7 @@ func (s *stoppedService) on(host cluster.HostID, fsys fsbackend.FS) *Env {
 	return &e
 }
 
+// start starts the service in e, with small buffers and an RPC handler that does nothing.
 func (s *stoppedService) start(ctx context.Context, e *Env) (*Service, error) {
 	return e.start(ctx, s.id, s.id.Type(), func(service *Service, _ string) (rpc.Handler, error) {
 		return func(context.Context, *rpc.Call) error { return nil }, openSmall(ctx, e.FS, service)
@@ -81,10 +84,12 @@ func (s stoppedService) wantQuickRestart(fsys *memfs.FS, host cluster.HostID, wh
 	if status, err := lease.ReadStatus(fsys, discovery.ServiceDir(s.id), lease.Status{}); !status.Released {
 		s.Fatalf("%s, generation %d has no release (%v)", when, status.Generation, err)
 	}
+	// The receiver is a copy, and other is a second one, because serve remembers the newest object.
+	const otherHost = 9
 	other := s
-	other.serve(s.on(9, fsys.CrashClone(memfs.Nothing)))
+	other.serve(s.on(otherHost, fsys.CrashClone(memfs.Nothing)))
 	s.serve(s.on(host, fsys))
-	s.serve(s.on(9, fsys.CrashClone(memfs.Nothing)))
+	s.serve(s.on(otherHost, fsys.CrashClone(memfs.Nothing)))
 }
 
 // eachStart runs test for both types of server, each on the host that served last and on another
@@ -112,10 +117,11 @@ func (s *stoppedService) stopAtEachOperation(host cluster.HostID, run func(conte
 	for n := 0; ; n += step {
 		fsys := s.fsys.CrashClone(memfs.Nothing)
 		ctx, stop := context.WithCancel(s.Context())
+		// The rule cancels ctx after n operations, and fails none of them.
 		mount := faultfs.New(fsys, 1, faultfs.Rule{Skip: n, Count: 1, Delay: 1, Then: stop})
 		err := run(ctx, s.on(host, mount))
 		stop()
-		if mount.Fired() == 0 {
+		if mount.Fired() == 0 { // The run has ended before operation n.
 			return
 		}
 		if err != nil && !errors.Is(err, context.Canceled) {
@@ -125,6 +131,8 @@ func (s *stoppedService) stopAtEachOperation(host cluster.HostID, run func(conte
 	}
 }
 
+// TestStopAtEachStepOfAStart checks that a service whose start is cancelled at any point can start
+// again at once.
 func TestStopAtEachStepOfAStart(t *testing.T) {
 	eachStart(t, func(s *stoppedService, host cluster.HostID) {
 		s.stopAtEachOperation(host, func(ctx context.Context, e *Env) error {
@@ -137,6 +145,8 @@ func TestStopAtEachStepOfAStart(t *testing.T) {
 	})
 }
 
+// TestStopAtEachStepOfACommand checks that a service can start at once after a command that had
+// opened it was cancelled at any point.
 func TestStopAtEachStepOfACommand(t *testing.T) {
 	longtest.Only(t, "opens services with their full sizes some thousand times")
 	eachStart(t, func(s *stoppedService, host cluster.HostID) {
@@ -177,6 +187,8 @@ func (s *stoppedService) command(ctx context.Context, e *Env) error {
 	return e.WithObject(ctx, s.id, func(*objserver.Server) error { return ctx.Err() })
 }
 
+// TestFailedStartReleases checks that a start or a command that fails still releases the service,
+// so that the next start need not wait.
 func TestFailedStartReleases(t *testing.T) {
 	eachStart(t, func(s *stoppedService, host cluster.HostID) {
 		for name, fail := range map[string]func(*Env) error{

@@ -51,6 +51,8 @@ func TestCutOffStopReleases(t *testing.T) {
 	if err := s.Name.ApplyRecords(t.Context(), []cluster.RecordChange{{Name: "/u/1", Value: []byte("x")}}); err != nil {
 		t.Fatal(err)
 	}
+
+	// Stop the server with a context that has ended already.
 	late, cancel := context.WithCancel(t.Context())
 	cancel()
 	// A quick stop may succeed before it notices the cancelled context.
@@ -58,7 +60,8 @@ func TestCutOffStopReleases(t *testing.T) {
 		t.Errorf("stopped without time: got %v", err)
 	}
 	s = start(second)
-	if list, _, err := s.Name.ListRecords(t.Context(), "/u/", "", 10); err != nil || len(list) != 1 {
+	const fromStart, limit = "", 10
+	if list, _, err := s.Name.ListRecords(t.Context(), "/u/", fromStart, limit); err != nil || len(list) != 1 {
 		t.Errorf("%d records on the other host, %v; want 1", len(list), err)
 	}
 	if err := s.Stop(context.Background()); err != nil {
@@ -115,6 +118,7 @@ func TestHandOver(t *testing.T) {
 	must(err)
 	defer c.Close()
 	content := bytes.Repeat([]byte("large"), 1<<20)
+	// create uploads the first size bytes of content. The upload finishes when the reader end does.
 	create := func(object cluster.ObjectID, size int, end io.Reader) error {
 		_, err := c.CreateObject(ctx, object, int64(size), io.MultiReader(bytes.NewReader(content[:size]), end))
 		return err
@@ -124,6 +128,7 @@ func TestHandOver(t *testing.T) {
 	late := cluster.NewObjectID()
 	must(create(old, len(content), http.NoBody))
 
+	// Begin the handover while a download and an upload are blocked.
 	reader := newGate()
 	body := newGate()
 	downloaded := make(chan error)
@@ -137,6 +142,8 @@ func TestHandOver(t *testing.T) {
 	// Wait long enough to show that no call is aborted or refused while the upload runs.
 	time.Sleep(2 * abortCallsAfter)
 	must(create(late, 100, http.NoBody))
+
+	// Once the upload is done, the handover ends, although the download is still blocked.
 	close(body.open)
 	must(<-uploaded)
 	must(<-stopped)
@@ -145,6 +152,7 @@ func TestHandOver(t *testing.T) {
 		t.Errorf("the download ends with %v", err)
 	}
 
+	// The second host must have all three objects.
 	s, err = StartObject(ctx, second, id)
 	must(err)
 	for object, size := range map[cluster.ObjectID]int{old: len(content), slow: len(content), late: 100} {

@@ -76,7 +76,7 @@ func onMount[T any](ctx context.Context, point string, f func() T) (result T, ok
 	stored, _ := mountLocks.LoadOrStore(point, make(chan struct{}, 1))
 	lock := stored.(chan struct{})
 	select {
-	case lock <- struct{}{}:
+	case lock <- struct{}{}: // This takes the lock, which the goroutine below releases.
 	case <-ctx.Done():
 		return result, false
 	}
@@ -108,6 +108,7 @@ func findStorages(ctx context.Context) ([]MountedStorage, error) {
 	if err != nil {
 		return nil, err
 	}
+	// Leave out the root and the mounts of the system.
 	points = slices.DeleteFunc(points, func(p string) bool {
 		return p == "/" || slices.ContainsFunc([]string{"/proc", "/sys", "/dev", "/run", "/boot"},
 			func(d string) bool { return within(p, d) })
@@ -181,8 +182,8 @@ func PublishConfiguration(ctx context.Context, s *configuration.State) (newest *
 	// An old copy of a storage can still be mounted, with the same URI, and belong to a former
 	// cluster. It refuses the configuration with fault.Exists. Report that only if no other
 	// directory with this URI was found.
-	taken := map[string]bool{}
-	copies := map[string]error{}
+	taken := map[string]bool{}   // the URIs with a directory that is no such copy
+	copies := map[string]error{} // the refusals of the copies, by URI
 	for _, m := range mounted {
 		if !slices.ContainsFunc(s.Storages, func(t configuration.Storage) bool { return t.URI == m.URI }) {
 			continue
@@ -219,6 +220,7 @@ type published struct {
 	err    error
 }
 
+// publishOn writes the configuration s to the storage in the directory path.
 func publishOn(path string, s *configuration.State) (p published) {
 	fsys, err := fsbackend.NewOS(path)
 	if err != nil {

@@ -79,6 +79,7 @@ func TestServicesOverTLS(t *testing.T) {
 	}
 	running = append(running, nsrv)
 
+	// With a certificate of the CA, both servers answer.
 	put := func(ctx context.Context, top cluster.Topology) error {
 		o, err := top.ObjectServer(v.Objects()[0])
 		if err != nil {
@@ -106,10 +107,13 @@ func TestServicesOverTLS(t *testing.T) {
 		!strings.Contains(err.Error(), "--tls-cert") {
 		t.Errorf("a command without certificates: got %v", err)
 	}
-	if err := greeting(t, osrv.Addr, mustTLS(t, certs, c.TLSCert, c.TLSKey), true); err != nil {
+
+	// The handshake itself needs a client certificate.
+	const withCertificate, withoutCertificate = true, false
+	if err := greeting(t, osrv.Addr, mustTLS(t, certs, c.TLSCert, c.TLSKey), withCertificate); err != nil {
 		t.Errorf("a handshake with a certificate: %v", err)
 	}
-	if err := greeting(t, osrv.Addr, mustTLS(t, certs, c.TLSCert, c.TLSKey), false); err == nil {
+	if err := greeting(t, osrv.Addr, mustTLS(t, certs, c.TLSCert, c.TLSKey), withoutCertificate); err == nil {
 		t.Error("the object server accepts a connection without a certificate")
 	}
 
@@ -193,11 +197,13 @@ func TestAddressNeedsTLS(t *testing.T) {
 
 // ca issues certificates for 127.0.0.1.
 type ca struct {
-	dir, ca string
+	dir, ca string // the directory for the files, and the file with the CA's certificate
 	cert    *x509.Certificate
 	key     *ecdsa.PrivateKey
 }
 
+// newCA creates a certificate authority that is valid for an hour, and writes its certificate to
+// dir.
 func newCA(t *testing.T, dir string) *ca {
 	t.Helper()
 	if err := os.MkdirAll(dir, 0o700); err != nil {
@@ -256,6 +262,8 @@ func (a *ca) issueFor(t *testing.T, name string, uris ...*url.URL) (cert, key st
 	return a.write(t, name+".pem", "CERTIFICATE", der), a.write(t, name+".key", "EC PRIVATE KEY", kder)
 }
 
+// write saves der as a PEM block of the given kind in the CA's directory, and returns the file's
+// path.
 func (a *ca) write(t *testing.T, name, kind string, der []byte) string {
 	t.Helper()
 	path := filepath.Join(a.dir, name)

@@ -54,6 +54,9 @@ func TestTwoInstancesOnOneDirectory(t *testing.T) {
 	record := func(n int) cluster.RecordChange {
 		return cluster.RecordChange{Name: fmt.Sprintf("/u/%d", n), Value: []byte("x")}
 	}
+
+	// Instances 2 to 4 try to start, on the same host, on another one, and on the same again. After
+	// each attempt, the first instance must still own its services and store a record.
 	for n, e := range []*Env{env("one"), env("two"), env("one")} {
 		second, err := start(e)
 		if err == nil {
@@ -75,6 +78,8 @@ func TestTwoInstancesOnOneDirectory(t *testing.T) {
 			t.Fatalf("the first instance after instance %d tried: %v", n+2, err)
 		}
 	}
+
+	// After a clean stop, the other host starts, and finds the three records.
 	if err := StopAll(context.Background(), running); err != nil {
 		t.Fatal(err)
 	}
@@ -82,7 +87,8 @@ func TestTwoInstancesOnOneDirectory(t *testing.T) {
 	if err != nil {
 		t.Fatalf("after the first instance has ended: %v", err)
 	}
-	if list, _, err := running[0].Name.ListRecords(t.Context(), "/u/", "", 10); err != nil || len(list) != 3 {
+	const fromStart, limit = "", 10
+	if list, _, err := running[0].Name.ListRecords(t.Context(), "/u/", fromStart, limit); err != nil || len(list) != 3 {
 		t.Errorf("%d records, %v", len(list), err)
 	}
 	if err := StopAll(context.Background(), running); err != nil {
@@ -90,7 +96,7 @@ func TestTwoInstancesOnOneDirectory(t *testing.T) {
 	}
 }
 
-// testHost opens an ostor directory as a host whose own files lie at local.
+// testHost opens the ostor directory dir as the host whose host-local directory is local.
 func testHost(t *testing.T, dir, local string) *Env {
 	t.Helper()
 	run := shortdir.New(t)

@@ -9,9 +9,9 @@ import (
 	"ostor/internal/observe/metrics"
 )
 
-// A server starts on a mount that package mounts knows to be unsafe, because released versions did.
-// It warns at each start, and exports the hazards for ostor status. The setting accept-unsafe-mount
-// ends the problem in the status, but not the warning.
+// A server starts even on a mount that package mounts knows to be unsafe, because released versions
+// do so. It warns at each start, and exports the hazards for ostor status. With the setting
+// accept-unsafe-mount, the status shows no problem, but the warning stays.
 
 // WarnOfMount logs what is known against the file system of the store. [Run] calls it.
 func (e *Env) WarnOfMount() {
@@ -32,7 +32,9 @@ func (e *Env) WarnOfMount() {
 // People choose that for tests, so it is no problem.
 func (e *Env) isThrowaway(h mounts.Hazard) bool { return h.Risk == mounts.LostAtReboot && !e.inCluster }
 
-// noTakeover returns lease.Options.NoTakeover.
+// noTakeover returns the reason why this process must not take a service over from another host, or
+// nil if it may. A mount with stale listings is such a reason, unless the operator accepts it. The
+// result is for lease.Options.NoTakeover.
 func (e *Env) noTakeover() error {
 	h, found := e.verdict.Find(mounts.StaleListings)
 	if !found || e.Config.AcceptUnsafeMount {
@@ -53,7 +55,7 @@ func (hazardCollector) Describe(chan<- *prometheus.Desc) {}
 
 // Collect implements prometheus.Collector.
 func (c hazardCollector) Collect(ch chan<- prometheus.Metric) {
-	if loglevel.IsChild() { // its agent reports the mount
+	if loglevel.IsChild() { // The agent reports the mount for its children.
 		return
 	}
 	var all []metrics.Sample

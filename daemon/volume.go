@@ -37,8 +37,8 @@ func InitVolume(fs fsbackend.FS, c Config, taken ...cluster.ServiceID) (discover
 	return InitVolumeWith(fs, c, discovery.VolumeSpec{Taken: taken})
 }
 
-// InitVolumeWith is InitVolume with all settings of a volume. The numbers of servers come from
-// c.
+// InitVolumeWith is InitVolume with a complete specification of the volume. Only the numbers of
+// servers come from c.
 func InitVolumeWith(fs fsbackend.FS, c Config, spec discovery.VolumeSpec) (discovery.Volume, error) {
 	if err := makeDirs(fs, "control", "volumes", "services"); err != nil {
 		return discovery.Volume{}, err
@@ -63,7 +63,7 @@ func InitVolumeWith(fs fsbackend.FS, c Config, spec discovery.VolumeSpec) (disco
 	return discovery.CreateVolume(fs, spec)
 }
 
-// FindVolume returns the volume with an id, or the only one when id is "".
+// FindVolume returns the volume that has the given id, or the only volume if id is "".
 func FindVolume(fs fsbackend.FS, id string) (discovery.Volume, error) {
 	if id != "" {
 		n, err := cluster.ParseID(id)
@@ -91,8 +91,8 @@ func FindVolume(fs fsbackend.FS, id string) (discovery.Volume, error) {
 		"there are %d volumes, choose one with --volume: %s", len(all), strings.Join(ids, ", "))
 }
 
-// GatewayVolume returns the volume with an id, or the first volume if id is "". In this way, a
-// gateway without --volume keeps serving the same volume after a second one was created.
+// GatewayVolume returns the volume that has the given id, or the first volume if id is "". In this
+// way, a gateway without --volume keeps serving the same volume after a second one was created.
 func GatewayVolume(fs fsbackend.FS, id string) (discovery.Volume, error) {
 	if all, err := discovery.Volumes(fs); id == "" && err == nil && len(all) > 1 {
 		return discovery.LoadVolume(fs, all[0])
@@ -109,12 +109,16 @@ const (
 
 // Topology finds the services of a volume through its directories and calls them over RPC. Add the
 // servers of this process with SetLocalName and SetLocalObject.
-func (e *Env) Topology(v discovery.Volume) (*discovery.Topology, error) { return e.topology(v, false) }
+func (e *Env) Topology(v discovery.Volume) (*discovery.Topology, error) {
+	const relaxed = false
+	return e.topology(v, relaxed)
+}
 
 // ServerTopology is Topology for a process with one name server or object server. It polls the
 // mount less often, because a cluster has many such processes.
 func (e *Env) ServerTopology(v discovery.Volume) (*discovery.Topology, error) {
-	return e.topology(v, true)
+	const relaxed = true
+	return e.topology(v, relaxed)
 }
 
 // topology implements Topology, or ServerTopology if relaxed is true.
@@ -137,8 +141,8 @@ func (e *Env) topology(v discovery.Volume, relaxed bool) (*discovery.Topology, e
 		DialObject: func(ctx context.Context, o discovery.Owner, id cluster.ServiceID) (cluster.ObjectServer, error) {
 			c, err := dialCheapest(ctx, e, o, options(o, id), objrpc.Dial)
 			// Choose how to read from the server: directly from its pool files where that is
-			// possible, or else over RPC through the read cache. A server's topology uses plain RPC
-			// for other hosts.
+			// possible, or else over RPC through the read cache. A relaxed topology calls servers
+			// on other hosts without that cache.
 			switch {
 			case err != nil || e.Host == nil:
 				return c, err
