@@ -43,6 +43,7 @@ type volume struct {
 	keys    map[string][]byte
 }
 
+// newVolume starts a volume with the given number of name servers, and gives each 2000 records.
 func newVolume(t *testing.T, names int) *volume {
 	t.Helper()
 	c := testcluster.Start(t, testcluster.Options{Names: names, Standalone: true, FakeObjects: clustertest.NewLinks()})
@@ -83,6 +84,7 @@ func (v *volume) run(ctx context.Context, keep time.Duration) (Report, error) {
 		Keys:   v.keys,
 		Now:    func() time.Time { return v.now },
 		Backup: func(ctx context.Context, id cluster.ServiceID, base nameserver.BackupID, w io.Writer) error {
+			// A failing name server sends its first n bytes, and then loses the connection.
 			if n, ok := v.fail[id]; ok {
 				_, _ = v.servers.Name(id).BackupSince(ctx, id, base, writerFunc(func(b []byte) (int, error) {
 					k, _ := w.Write(b[:min(n, len(b))])
@@ -100,6 +102,7 @@ func (v *volume) run(ctx context.Context, keep time.Duration) (Report, error) {
 	}, v.now.Add(-keep), func(int) {})
 }
 
+// mustRun makes a backup that must succeed, and prunes nothing.
 func (v *volume) mustRun() Report {
 	v.Helper()
 	r, err := v.run(v.Context(), 1000*day)
@@ -181,6 +184,7 @@ func TestEveryDay(t *testing.T) {
 		for _, id := range v.desc.Names {
 			v.change(id, 1+v.rng.IntN(1500), v.rng.IntN(100))
 		}
+		// Each of the three events has a chance of 1 in 8.
 		event := v.rng.IntN(8)
 		ctx, cancel := context.WithCancel(t.Context())
 		clear(v.fail)
@@ -191,6 +195,7 @@ func TestEveryDay(t *testing.T) {
 		case runIsCancelled:
 			cancel()
 		case lastRunWasKilled:
+			// Leave the files of a killed run behind.
 			junk := filepath.Join(v.path, unfinished)
 			err := errors.Join(os.Mkdir(junk, 0o700), os.WriteFile(junk+"/0800000000000000.all", nil, 0o600))
 			if err != nil {
@@ -204,6 +209,8 @@ func TestEveryDay(t *testing.T) {
 		if wantError != (err != nil) || wantFailedServer != (len(r.Failed) == 1) {
 			t.Fatalf("event %d: %v, %v", event, err, r.Failed)
 		}
+
+		// Remember what the run has saved.
 		if event != runIsCancelled {
 			if r.Point.Time.Before(v.now) {
 				t.Fatalf("a backup from %s is said to be from %s", v.now, r.Point.Time)
@@ -224,6 +231,8 @@ func TestEveryDay(t *testing.T) {
 	if n := len(d.Points()); n > 24 {
 		t.Errorf("%d points in time are left", n)
 	}
+
+	// Restore to times all over the last 15 days, and compare with what the runs had saved by then.
 	for age := time.Duration(0); age < keep; age += 7 * time.Hour {
 		at := v.now.Add(-day - age)
 		want := map[cluster.ServiceID]string{}
@@ -265,7 +274,8 @@ func TestOldBackups(t *testing.T) {
 	one := v.desc.Names[0]
 	other := v.desc.Names[1]
 	var points []Point
-	has := map[int]string{}
+	has := map[int]string{} // the state of the server one at each point
+	// Make the points 0 to 5. Point 2 lacks the server other, and point 3 lacks the server one.
 	for i := range 6 {
 		clear(v.fail)
 		switch i {
@@ -288,6 +298,9 @@ func TestOldBackups(t *testing.T) {
 	if _, err := v.run(t.Context(), 20*day); err != nil {
 		t.Fatal(err)
 	}
+
+	// Only point 0 is removed. Point 1 is the newest complete one before the limit, and point 2 has
+	// the newest backup of the server one.
 	d := v.open()
 	if n := len(d.Points()); n != 6 || !d.Points()[0].Time.Equal(points[1].Time) {
 		t.Errorf("%d points in time are left, the first is %s", n, d.Points()[0].Time)
@@ -307,6 +320,8 @@ func TestWrongClock(t *testing.T) {
 	t.Parallel()
 	v := newVolume(t, 1)
 	const keep = 30 * day
+	// run makes a backup, which must remove nothing. wrong says whether it must report a wrong
+	// clock.
 	run := func(wrong bool) {
 		t.Helper()
 		r, err := v.run(t.Context(), keep)
@@ -354,6 +369,7 @@ func TestFullFileSystem(t *testing.T) {
 			Volume: func() (discovery.Volume, error) { return v.desc, nil },
 			Now:    func() time.Time { return v.now },
 			Backup: func(ctx context.Context, id cluster.ServiceID, base nameserver.BackupID, w io.Writer) error {
+				// The file system is full until a point has been removed.
 				if len(v.open().Points()) == len(before) {
 					return full
 				}
@@ -362,6 +378,8 @@ func TestFullFileSystem(t *testing.T) {
 			},
 		}, v.now.Add(-keep), func(int) {})
 	}
+
+	// With 100 days no backup has expired. With 10 days, one can go.
 	_, err := run(100 * day)
 	if !errors.Is(err, fault.NoSpace) || !strings.Contains(err.Error(), "--backup-keep") {
 		t.Errorf("a full file system: %v", err)
@@ -415,7 +433,8 @@ func TestDamagedFile(t *testing.T) {
 		d := v.open()
 		_, states, err := d.All(v.now)
 		if err == nil { // Some damage shows only when the whole file is read.
-			_, err = d.Verify(t.Context(), &states[0], 0, func(int) {})
+			const allServers = 0
+			_, err = d.Verify(t.Context(), &states[0], allServers, func(int) {})
 		}
 		wantPossible(what, err)
 		if _, _, err := v.open().All(points[1].Time); err != nil {
@@ -458,6 +477,7 @@ func TestRemovedFile(t *testing.T) {
 func TestMovedNames(t *testing.T) {
 	t.Parallel()
 	v := newVolume(t, 2)
+	// From the second call on, the descriptor shows that slot 0 has moved to the other name server.
 	asked := 0
 	volume := func() (discovery.Volume, error) {
 		asked++
@@ -480,6 +500,8 @@ func TestMovedNames(t *testing.T) {
 	if len(points) != 2 || points[0].Volume != nil || points[1].Files[0].Base != points[0].Files[0].ID {
 		t.Errorf("%+v", points)
 	}
+
+	// The same directory must refuse another volume.
 	other := v.desc
 	other.ID++
 	volume = func() (discovery.Volume, error) { return other, nil }
@@ -515,6 +537,7 @@ func TestKeysStay(t *testing.T) {
 func TestOneRunAtATime(t *testing.T) {
 	t.Parallel()
 	v := newVolume(t, 1)
+	// Try a second run and a restore from inside a running backup.
 	_, err := Run(t.Context(), v.path, Source{
 		Volume: func() (discovery.Volume, error) { return v.desc, nil },
 		Backup: func(ctx context.Context, id cluster.ServiceID, base nameserver.BackupID, w io.Writer) error {

@@ -61,7 +61,7 @@ type File struct {
 	Path  string
 	Err   error // why the file cannot be used; nil if no damage is known
 
-	time time.Time // the time of the point that has the file
+	time time.Time // the time of the point that this file belongs to
 	read bool      // true once readChains has verified all bytes of the file
 }
 
@@ -163,8 +163,8 @@ func readPoint(dir string, t time.Time) (p Point, err error) {
 	return p, nil
 }
 
-// noteMissing adds a File with Err set for each name server that is in the descriptor but has no
-// file.
+// noteMissing adds a File with Err set to p for each name server that is in the descriptor but has
+// no file.
 func (p *Point) noteMissing() {
 	if p.Volume == nil {
 		return
@@ -199,6 +199,8 @@ func readFile(path string, t time.Time) File {
 	return f
 }
 
+// readHeader fills in the header and the size of f from its file. It returns fault.Corrupt if the
+// file is truncated.
 func (f *File) readHeader() (err error) {
 	r, err := os.Open(f.Path)
 	if err != nil {
@@ -248,7 +250,8 @@ func (d *Dir) chain(f *File) ([]*File, error) {
 		base := d.byID[f.Base]
 		if base == nil || !base.time.Before(f.time) {
 			// The base may only seem to be missing, because a newer ostor wrote it and its id
-			// cannot be read. Report that instead of damage.
+			// cannot be read. If the last backup before f is such a file, report that instead of
+			// damage.
 			if before := d.newest(f.Service, f.time.Add(-1)); before != nil && fault.IsNewer(before.Err) {
 				return nil, before.Err
 			}
@@ -270,6 +273,7 @@ func (d *Dir) newest(id cluster.ServiceID, at time.Time) *File {
 	return nil
 }
 
+// file returns the backup of a name server in this point, or nil.
 func (p *Point) file(id cluster.ServiceID) *File {
 	at, found := slices.BinarySearchFunc(p.Files, id,
 		func(f File, id cluster.ServiceID) int { return cmp.Compare(f.Service, id) })
@@ -336,6 +340,8 @@ func (d *Dir) prune(ctx context.Context, limit time.Time, period time.Duration) 
 	if err := ctx.Err(); err != nil {
 		return 0, err
 	}
+
+	// Remove the obsolete points.
 	gone := filepath.Join(d.path, unfinished)
 	if err := os.RemoveAll(gone); err != nil {
 		return 0, fmt.Errorf("backups: %w", err)
@@ -359,10 +365,10 @@ func (d *Dir) prune(ctx context.Context, limit time.Time, period time.Duration) 
 	return removed, fsbackend.SyncHostDir(d.path)
 }
 
-// needed returns the directories of the points in time that must stay. It also returns the
-// fallbacks, which are the newest usable backups before the limit. They take the place of all older
-// backups. There are fallbacks of two kinds: all files of the newest complete point, and the newest
-// usable file of each name server.
+// needed returns the directories of the points in time that must stay when those before limit are
+// pruned. It also returns the fallbacks, which are the newest usable backups before the limit, and
+// take the place of all older ones. There are fallbacks of two kinds: all files of the newest
+// complete point, and the newest usable file of each name server.
 func (d *Dir) needed(limit time.Time) (needed map[string]bool, fallbacks []*File) {
 	needed = make(map[string]bool)
 	foundComplete := false                          // whether a complete point before the limit was seen
@@ -386,6 +392,7 @@ func (d *Dir) needed(limit time.Time) (needed map[string]bool, fallbacks []*File
 			if err != nil && !foundComplete {
 				needed[p.dir] = true
 			}
+			// A backup that stays needs all files on which it builds.
 			if !isOld || isFallback {
 				for _, part := range chain {
 					needed[filepath.Dir(part.Path)] = true

@@ -49,10 +49,11 @@ func Lock(path string) (release func(), err error) {
 // to the name server whose file has it. If a file is missing or damaged, the error says which other
 // times can be restored.
 func (d *Dir) All(at time.Time) (*Point, []State, error) {
+	const allServers = 0
 	for i := len(d.points) - 1; i >= 0; i-- {
 		p := &d.points[i]
 		if p.Newer != nil && !p.Time.After(at) {
-			return nil, nil, d.withPossibleTimes(p.Newer, 0)
+			return nil, nil, d.withPossibleTimes(p.Newer, allServers)
 		}
 		if p.Volume == nil || p.Time.After(at) {
 			continue
@@ -61,12 +62,12 @@ func (d *Dir) All(at time.Time) (*Point, []State, error) {
 		for j := range p.Files {
 			s, err := d.state(&p.Files[j])
 			if err != nil {
-				return nil, nil, d.withPossibleTimes(err, 0)
+				return nil, nil, d.withPossibleTimes(err, allServers)
 			}
 			states = append(states, s)
 		}
-		// Correct the descriptor by what the files have. Release 0.2.0 stored it uncorrected, so it
-		// may be behind a move of slots.
+		// Correct the descriptor by the slots that the files really have. Release 0.2.0 stores it
+		// uncorrected, so it may not show the latest move of slots.
 		owners, err := d.owners(p.Files, p.Volume)
 		if err == nil {
 			err = p.Volume.SetOwners(owners)
@@ -78,7 +79,7 @@ func (d *Dir) All(at time.Time) (*Point, []State, error) {
 	}
 	err := fault.New(fault.NotFound, "%s has no backup of all name servers up to %s", d.path,
 		at.UTC().Format(time.RFC3339))
-	return nil, nil, d.withPossibleTimes(err, 0)
+	return nil, nil, d.withPossibleTimes(err, allServers)
 }
 
 // One returns the newest state of a name server that is not later than at.
@@ -103,6 +104,8 @@ func (d *Dir) state(f *File) (s State, err error) {
 	for _, f := range s.files {
 		s.Bytes += f.Bytes
 	}
+	// Take the descriptor from the point of f. It is an error if a newer ostor wrote a part of that
+	// point.
 	for i := range d.points {
 		if d.points[i].Time.Equal(f.time) {
 			s.Volume = d.points[i].Volume
@@ -123,13 +126,14 @@ func (d *Dir) usable(p *Point) error {
 	return nil
 }
 
-// mostTimes is the largest number of times that an error message lists.
+// mostTimes is how many possible points in time an error message lists at most.
 const mostTimes = 8
 
 // withPossibleTimes adds to an error the times to which the name server id can be restored. If id
 // is 0, it adds the times to which all name servers can be restored together.
 func (d *Dir) withPossibleTimes(err error, id cluster.ServiceID) error {
 	var times []string
+	// Collect the times, the newest first.
 	for i := range d.points {
 		p := &d.points[len(d.points)-1-i]
 		if f := p.file(id); f != nil {
@@ -216,6 +220,8 @@ func (d *Dir) Verify(ctx context.Context, s *State, id cluster.ServiceID, progre
 	}
 	defer r.Close()
 	h, err = nameserver.ReadBackup(r, func(k, v []byte) error {
+		// Of the errors in single records, report only those that say that a newer ostor wrote
+		// them.
 		if err := nameserver.Verify(k, v); fault.IsNewer(err) {
 			return fmt.Errorf("the backup of %s: %w", s.Time.Format(time.RFC3339), err)
 		}
@@ -236,6 +242,7 @@ func (d *Dir) Verify(ctx context.Context, s *State, id cluster.ServiceID, progre
 	return h, d.withPossibleTimes(err, id)
 }
 
+// verifyFile reads the whole backup in a file, and returns an error if it is damaged.
 func verifyFile(path string) error {
 	f, err := os.Open(path)
 	if err != nil {

@@ -65,6 +65,7 @@ func Run(ctx context.Context, path string, src Source, keepSince time.Time, prog
 	if src.Now == nil {
 		src.Now = time.Now
 	}
+	// Check the directory before a lock file is created in it.
 	if _, err := Open(path); err != nil {
 		return r, err
 	}
@@ -106,8 +107,8 @@ func Run(ctx context.Context, path string, src Source, keepSince time.Time, prog
 }
 
 // addStable saves the cluster's keys and adds a point in time. If names move between name servers
-// during an attempt, that point is incomplete, and addStable adds another one, up to mostMoves
-// times. full reports that the file system is full.
+// during an attempt, that point is incomplete, and addStable adds another one. It makes up to
+// mostMoves attempts. full reports that the file system is full.
 func (d *Dir) addStable(ctx context.Context, src Source, progress func(int)) (r Report, full bool, err error) {
 	if err := d.saveKeys(src.Keys, src.Now()); err != nil {
 		return r, isFull(err), fmt.Errorf("backups: save the cluster's keys: %w", err)
@@ -119,6 +120,7 @@ func (d *Dir) addStable(ctx context.Context, src Source, progress func(int)) (r 
 			// The damaged files are marked now, so a second attempt does not build on them.
 			r, err = d.add(ctx, src, isLastTry, progress)
 		}
+		// Try again only if a move is what has left the point without a descriptor.
 		if err != nil || r.Point.Volume != nil || len(r.Failed) > 0 {
 			break
 		}
@@ -133,8 +135,8 @@ func (d *Dir) addStable(ctx context.Context, src Source, progress func(int)) (r 
 
 var errUnreadable = errors.New("the new backup cannot be read back")
 
-// add makes one point in time. last says that there will be no other attempt, so slots that no file
-// has are reported in Report.Failed.
+// add makes one point in time. last says that there will be no other attempt. In that case, a name
+// server whose slots are in no file is reported in Report.Failed.
 func (d *Dir) add(ctx context.Context, src Source, last bool, progress func(int)) (r Report, err error) {
 	before, err := src.Volume()
 	if err != nil {
@@ -154,8 +156,8 @@ func (d *Dir) add(ctx context.Context, src Source, last bool, progress func(int)
 
 	// Back up all name servers in parallel.
 	r.Failed = make(map[cluster.ServiceID]error)
-	var mu sync.Mutex // guards taken and r.Failed
-	var taken time.Time
+	var mu sync.Mutex   // guards taken and r.Failed
+	var taken time.Time // when the last of the backups began
 	var wg sync.WaitGroup
 	for _, id := range before.Names {
 		wg.Go(func() {
@@ -233,8 +235,9 @@ func (d *Dir) addVolume(dir string, v discovery.Volume) (lacking map[cluster.Ser
 	return lacking, nil
 }
 
-// publish gives a complete directory its final name. That name is the time taken, rounded up to a
-// second, or else one second after the newest existing point.
+// publish renames the finished directory dir to the name of its point in time, and adds the point
+// to d. The time of the point is taken, rounded up to a second. If that is not later than the
+// newest existing point, it is one second after that point.
 func (d *Dir) publish(dir string, taken time.Time) (p Point, err error) {
 	// Give the files to the owner of the backups, because root may be running the command.
 	if err := fsbackend.InheritOwner(dir); err != nil {
@@ -263,8 +266,8 @@ func (d *Dir) publish(dir string, taken time.Time) (p Point, err error) {
 	return p, err
 }
 
-// addFile writes the backup of one name server, and verifies it. taken is the time of its first
-// bytes, so it is not earlier than the state in the backup.
+// addFile writes the backup of one name server into dir, and verifies it. taken is the time at
+// which its first bytes arrived, so it is not earlier than the state in the backup.
 func (d *Dir) addFile(ctx context.Context, dir string, id cluster.ServiceID, src Source, progress func(int)) (
 	taken time.Time, err error) {
 	f, err := os.OpenFile(filepath.Join(dir, id.String()), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
@@ -292,6 +295,7 @@ func (d *Dir) addFile(ctx context.Context, dir string, id cluster.ServiceID, src
 		return taken, err
 	}
 
+	// Check that the right backup has arrived, and name the file after its kind.
 	isIncremental := report.Base != (nameserver.BackupID{})
 	hasWrongBase := isIncremental && report.Base != base
 	if report.Service != id || hasWrongBase {
@@ -360,17 +364,18 @@ func (d *Dir) saveKeys(keys map[string][]byte, now time.Time) error {
 		if err == nil && bytes.Equal(old, key) {
 			continue
 		}
+		// The file has another key. Save that key before it is overwritten.
 		if err == nil {
-			away := filepath.Join(d.path, replacedKeys)
-			err = fsbackend.MakeHostDir(away)
+			replacedDir := filepath.Join(d.path, replacedKeys)
+			err = fsbackend.MakeHostDir(replacedDir)
 			if errors.Is(err, fs.ErrExist) {
 				err = nil
 			}
 			if err == nil {
-				err = keepKey(filepath.Join(away, name+"."+now.UTC().Format(timeLayout)), old)
+				err = keepKey(filepath.Join(replacedDir, name+"."+now.UTC().Format(timeLayout)), old)
 			}
 			if err == nil {
-				err = fsbackend.InheritOwner(away)
+				err = fsbackend.InheritOwner(replacedDir)
 			}
 		}
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -54,15 +54,18 @@ func (d *Dir) slotsOf(f *File) (*cluster.SlotReport, error) {
 	return nil, fault.New(fault.Corrupt, "%s needs an earlier backup", chain[0].Path)
 }
 
-// OneIn is like One, for a restore into a volume whose current descriptor is now. If slots have
-// moved to the name server since the backup, State.Moved takes their names from the other files of
-// the same point in time. OneIn verifies these files, and counts the slots of damaged files as
-// incomplete.
+// OneIn is like One, for a restore into a volume. The argument now is the current descriptor of
+// that volume. If slots have moved to the name server since the backup, State.Moved takes their
+// names from the other files of the same point in time. OneIn verifies these files, and counts the
+// slots of damaged files as incomplete.
 func (d *Dir) OneIn(ctx context.Context, now *discovery.Volume, id cluster.ServiceID, at time.Time) (State, error) {
 	s, err := d.One(id, at)
 	if err != nil {
 		return s, err
 	}
+
+	// Find out who had which slots at the time of the backup. Without a descriptor of that time,
+	// use the current one.
 	p := &d.points[slices.IndexFunc(d.points, func(p Point) bool { return p.Time.Equal(s.Time) })]
 	then := p.Volume
 	if then == nil {
@@ -86,11 +89,13 @@ func (d *Dir) OneIn(ctx context.Context, now *discovery.Volume, id cluster.Servi
 	return s, err
 }
 
-// AllIn is like All, for a restore into a volume whose current descriptor is now. If a name server
-// was removed since the backup, the returned descriptor gives its slots to a name server that still
-// exists. The State.Moved of that server has the names of these slots.
+// AllIn is like All, for a restore into a volume. The argument now is the current descriptor of
+// that volume. If a name server was removed since the backup, the returned descriptor gives its
+// slots to a name server that still exists. The State.Moved of that server has the names of these
+// slots.
 func (d *Dir) AllIn(now *discovery.Volume, at time.Time) (*Point, []State, error) {
 	p, states, err := d.All(at)
+	// The result of All needs no change if it is of another volume, or can be restored as it is.
 	if err != nil || p.Volume.ID != now.ID || now.CanRestoreSlots(p.Volume) == nil {
 		return p, states, err
 	}
@@ -105,6 +110,7 @@ func (d *Dir) AllIn(now *discovery.Volume, at time.Time) (*Point, []State, error
 	if heir < 0 {
 		return nil, nil, now.CanRestoreSlots(p.Volume)
 	}
+	// Change only copies, because owners and p must keep describing the backup.
 	table := *owners
 	v := *p.Volume
 	point := *p
@@ -117,6 +123,8 @@ func (d *Dir) AllIn(now *discovery.Volume, at time.Time) (*Point, []State, error
 		return nil, nil, err
 	}
 	point.Volume = &v
+
+	// The heir reads the names of the inherited slots from the files of the removed servers.
 	i := slices.IndexFunc(p.Files, func(f File) bool { return f.Service == v.Names[heir] })
 	err = states[i].borrow(v.Names[heir], &v, p, owners, func(f *File) (*State, error) {
 		other, err := d.state(f)

@@ -39,6 +39,7 @@ type move struct {
 	files         [moments][2][]byte
 }
 
+// movedKey returns the bucket and the key of the i-th test object.
 func movedKey(i int) (cluster.BucketID, string) { return cluster.BucketID(1 + i), "dir/key" }
 
 // newMove runs a move between two name servers, and backs both up at each stage.
@@ -55,6 +56,9 @@ func newMove(t *testing.T) *move {
 			m.files[moment][i] = b.Bytes()
 		}
 	}
+
+	// The hooks take backups before and after the receiver takes the slots, and delay the
+	// publication of the move.
 	mayPublish := make(chan struct{})
 	interrupt := func(o *nameserver.Options) {
 		o.Partners = nil
@@ -85,6 +89,9 @@ func newMove(t *testing.T) *move {
 			Entry: cluster.Entry{Key: key, Size: 1, ETag: "x"}}, []byte{byte(i)})
 		must.Succeed(t, err)
 	}
+
+	// Run the move. Wait until the source has given the slots up, and then until both servers have
+	// finished.
 	backUp(beforeMove)
 	must.Succeed(t, c.Names[0].MoveSlots(ctx, v.KeySlotsOf(v.Names[0]), v.Names[1]))
 	for c.Names[0].SlotReport().Lacks.Empty() {
@@ -123,8 +130,9 @@ func (m *move) run(source, receiver int) (*Dir, Report) {
 	return d, r
 }
 
-// restore restores a name server as a command does, starts it in the volume v, and counts its keys.
-// lacks says whether the restore has reported missing slots.
+// restore restores the state s of a name server as a command does, starts the server in the volume
+// v, and counts the test's keys that it has. lacks says whether the restore has reported missing
+// slots.
 func (m *move) restore(v *discovery.Volume, id cluster.ServiceID, s *State) (keys int, lacks bool) {
 	m.Helper()
 	ctx := m.Context()
@@ -143,6 +151,7 @@ func (m *move) restore(v *discovery.Volume, id cluster.ServiceID, s *State) (key
 	must.Succeed(m, c.StartAll(ctx))
 	must.Succeed(m, errors.Join(c.Names[0].BuildLinks(ctx), c.Names[0].Check(ctx), c.Abandon()))
 
+	// Start the server again, with its slots, and read the keys.
 	moves = &nameserver.Moves{Self: id, Placement: v.BucketSlots, Assigned: func() cluster.SlotSet { return slots }}
 	must.Succeed(m, c.StartAll(ctx))
 	for i := range movedKeys {
@@ -155,7 +164,8 @@ func (m *move) restore(v *discovery.Volume, id cluster.ServiceID, s *State) (key
 	return keys, r.Lacks.Overlaps(&slots)
 }
 
-// restoreAll returns the number of keys after a restore of all name servers.
+// restoreAll restores the newest point of all name servers, and returns the number of keys that
+// they have. lacks says whether any of them has reported missing slots.
 func (m *move) restoreAll(d *Dir) (keys int, lacks bool) {
 	m.Helper()
 	p, states, err := d.All(time.Now().Add(day))
@@ -173,6 +183,7 @@ func (m *move) restoreAll(d *Dir) (keys int, lacks bool) {
 func TestBackupDuringMove(t *testing.T) {
 	t.Parallel()
 	recorded := newMove(t)
+	// Each pair has the stages at which the source and the receiver are backed up.
 	for _, at := range [][2]int{{beforeMove, beforeMove}, {beforeMove, copying}, {copying, copying}, {copying, ended},
 		{ended, copying}, {ended, taken}, {swept, beforeMove}, {swept, copying}, {swept, ended}, {swept, swept}} {
 		t.Run(fmt.Sprint(at), func(t *testing.T) {

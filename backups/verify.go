@@ -54,8 +54,8 @@ func (d *Dir) readUnfinished(ctx context.Context, dir string, written int) error
 	return d.readChains(ctx, files)
 }
 
-// afterAll is the time that an unfinished point has. It is far in the future, so that the point is
-// later than all files on which it builds.
+// afterAll stands in for the time of an unfinished point. It is far in the future, so that the
+// point is later than all files on which it builds.
 var afterAll = time.Unix(1<<40, 0)
 
 // checkPresent returns an error unless path still has the new point in time p, the earlier files on
@@ -92,6 +92,7 @@ const surveyBytes = 256 << 20
 // files.
 func (d *Dir) Survey() []Point {
 	left := int64(surveyBytes)
+	// Verify the newest files, as far as the limit allows.
 	for _, p := range slices.Backward(d.points) {
 		for i := range p.Files {
 			if f := &p.Files[i]; f.Err == nil && f.Bytes <= left {
@@ -100,6 +101,8 @@ func (d *Dir) Survey() []Point {
 			}
 		}
 	}
+
+	// Mark the files that build on a damaged one.
 	for _, p := range d.points {
 		for i := range p.Files {
 			f := &p.Files[i]
@@ -111,8 +114,8 @@ func (d *Dir) Survey() []Point {
 	return d.points
 }
 
-// IsOwn reports whether an entry in a directory of backups belongs to this package, and so contains
-// names or keys.
+// IsOwn reports whether an entry in a directory of backups was made by this package, and has
+// backups of names or cluster keys in it.
 func IsOwn(e fs.DirEntry) bool {
 	_, err := time.Parse(timeLayout, e.Name())
 	return err == nil || e.Name() == unfinished || e.Name() == replacedKeys ||

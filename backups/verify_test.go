@@ -17,6 +17,7 @@ import (
 	"ostor/nameserver"
 )
 
+// flip changes one bit in the middle of a file.
 func flip(name string) error {
 	b, err := os.ReadFile(name)
 	if err != nil {
@@ -26,6 +27,7 @@ func flip(name string) error {
 	return os.WriteFile(name, b, 0o600)
 }
 
+// harms has the ways in which the tests damage a file, by their names.
 var harms = map[string]func(string) error{"flipped": flip, "removed": os.Remove,
 	"truncated": func(name string) error { return os.Truncate(name, 1000) }}
 
@@ -72,12 +74,15 @@ func TestSuccessCanBeRestored(t *testing.T) {
 		if _, states, err := v.open().All(v.now.Add(day)); err != nil || v.restored(states[0]) != v.state(id) {
 			t.Errorf("%s: %v", what, err)
 		}
+		// The first two points depend on the damaged file, and the new one does not.
 		if p := v.open().Survey(); p[0].Files[0].Err == nil || p[1].Files[0].Err == nil || p[2].Files[0].Err != nil {
 			t.Errorf("%s: the survey is %+v", what, p)
 		}
 	}
 }
 
+// TestFilesVanishDuringRun removes files of the directory while a backup runs, and checks that the
+// run does not report success.
 func TestFilesVanishDuringRun(t *testing.T) {
 	t.Parallel()
 	for _, pattern := range []string{"*", "cluster.key", unfinished + "/*"} {
@@ -130,12 +135,15 @@ func TestLastGoodBackupStays(t *testing.T) {
 		v := newVolume(t, 1)
 		want := v.state(v.desc.Names[0])
 		first := v.mustRun().Point
+		// Make two later backups, and damage both.
 		for range 2 {
 			v.now = v.now.Add(8 * day) // After more than a week, the next backup is a full one.
 			if err := harm(v.mustRun().Point.Files[0].Path); err != nil {
 				t.Fatal(err)
 			}
 		}
+
+		// All three have expired when the disk is full, but the first must stay.
 		v.now = v.now.Add(8 * day)
 		_, err := v.runAfter(day, func() error { return &fs.PathError{Op: "write", Path: "x", Err: syscall.ENOSPC} })
 		if !errors.Is(err, fault.NoSpace) {
@@ -144,6 +152,8 @@ func TestLastGoodBackupStays(t *testing.T) {
 		if _, states, err := v.open().All(first.Time); err != nil || v.restored(states[0]) != want {
 			t.Errorf("%s: %v", what, err)
 		}
+
+		// Once there are good backups again, the old ones go.
 		for range 2 {
 			v.now = v.now.Add(day)
 			if _, err := v.run(t.Context(), 20*time.Hour); err != nil {
