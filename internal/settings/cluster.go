@@ -42,6 +42,7 @@ func (s *Setting) Stored(text string) (string, error) {
 	return stored, fault.Wrap(fault.Invalid, err, "%s", s.Name)
 }
 
+// stored is Stored without the setting's name in the errors.
 func (s *Setting) stored(text string) (string, error) {
 	if !s.OfCluster() {
 		return "", s.errOfHost()
@@ -68,7 +69,8 @@ func (s *Setting) stored(text string) (string, error) {
 	return v.Text, nil
 }
 
-// errOfHost returns the error for an attempt to set a setting of hosts for the whole cluster.
+// errOfHost returns the error for an attempt to give the whole cluster a setting that each host
+// must set itself.
 func (s *Setting) errOfHost() error {
 	what := "each host has its own value"
 	if s.Hide == HideValue {

@@ -20,6 +20,7 @@ func FieldsOf[T any](config *T) Fields {
 	return f
 }
 
+// of returns the field of a setting. It panics if there is none.
 func (f Fields) of(s *Setting) reflect.Value {
 	field, found := f.byName[s.Name]
 	invariant.Assert(found, "daemon.Config has no field with the tag mapstructure:%q", s.Name)

@@ -24,9 +24,9 @@ func ClusterSettingFor(name string) *Setting {
 	return nil
 }
 
-// Similar returns the name in names that somebody probably meant by wrong. It prefers the name with
-// the fewest differing letters. If none is close, it takes the longest name that has more or fewer
-// words at its end.
+// Similar returns the name in names that somebody probably meant by the misspelled name wrong. It
+// prefers the name with the fewest differing letters. If none is close, it takes the longest name
+// that differs from wrong only by more or fewer words at its end.
 func Similar(wrong string, names []string) (meant string, ok bool) {
 	const tooFar = 3 // an edit distance
 	best := tooFar

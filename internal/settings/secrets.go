@@ -48,7 +48,8 @@ func (s *Setting) Shown(text string) string {
 
 // HasCredentials reports whether a value is a URL with a user or a query.
 func HasCredentials(text string) bool {
-	return strings.Contains(text, "://") && withoutCredentials(text, false) != text
+	const hidePath = false
+	return strings.Contains(text, "://") && withoutCredentials(text, hidePath) != text
 }
 
 func exists(path string) bool {
@@ -59,6 +60,7 @@ func exists(path string) bool {
 // withoutCredentials hides the user and the query of a URL. With hidePath, it hides the path too.
 // It does not use package url, which would mistake a password with a slash for a port and a path.
 func withoutCredentials(url string, hidePath bool) string {
+	// Move the scheme and the hidden user from url to shown.
 	shown := ""
 	if at := strings.Index(url, "://"); at >= 0 && !strings.ContainsAny(url[:at], ":/?#@") {
 		schemeEnd := at + len("://")
@@ -74,6 +76,8 @@ func withoutCredentials(url string, hidePath bool) string {
 		shown += Hidden + "@"
 		url = url[at+1:]
 	}
+
+	// Hide everything after the character that begins the query, the fragment or a secret path.
 	ends := "?#"
 	if hidePath {
 		ends += "/"

@@ -30,8 +30,8 @@ type Setting struct {
 	Scope Scope
 	// Equal says that all hosts should have the same value. ostor status names hosts that differ.
 	Equal bool
-	// EqualIf names another setting. If it is not empty, Equal applies only while some host has set
-	// that other setting.
+	// EqualIf names another setting. If it is not empty, hosts need the same value of this setting
+	// only while some host has set that other one.
 	EqualIf string
 	// Reloads says that a change applies without a restart.
 	Reloads bool
@@ -41,8 +41,9 @@ type Setting struct {
 	// would show, and for the settings that container images pass as variables.
 	NoFlag bool
 	Hide   Hiding
-	// SecretFor names the setting whose feature uses this secret. If the cluster has a value for
-	// that setting, and all its hosts have this secret, a new host cannot join without the secret.
+	// SecretFor is for a setting that is a secret. It names the setting whose feature uses the
+	// secret. If the cluster has a value for that setting, and all its hosts have the secret, a new
+	// host cannot join without it.
 	SecretFor string
 
 	// Help is one phrase that begins with a small letter and has no full stop at its end. A word in
@@ -104,12 +105,12 @@ func Where(fits func(*Setting) bool) []*Setting {
 	return slices.DeleteFunc(All(), func(s *Setting) bool { return !fits(s) })
 }
 
-// UsedBy returns the settings of a program, ascending by name.
+// UsedBy returns the settings that a program uses, sorted by name.
 func UsedBy(program Programs) []*Setting {
 	return Where(func(s *Setting) bool { return s.UsedBy&program != 0 })
 }
 
-// Find returns the setting with a name, or nil.
+// Find returns the setting that has the given name, or nil.
 func Find(name string) *Setting {
 	at, found := slices.BinarySearchFunc(sorted, name, func(s *Setting, name string) int {
 		return strings.Compare(s.Name, name)

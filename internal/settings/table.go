@@ -324,7 +324,8 @@ var table = []*Setting{
 	},
 
 	// Settings for backups. If one host makes the backups with a systemd timer, the other hosts
-	// need none of these. So the hosts must agree on most of them only if backup-every is set.
+	// need none of these settings. So most of them must be equal on all hosts only if backup-every
+	// is set.
 	{
 		Name: "backup-dir", Type: SidePath, Example: "/backup/ostor",
 		Scope: SharedByCommand, Equal: true, UsedBy: ObjectServers, Hide: HideCredentials,

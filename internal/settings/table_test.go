@@ -35,6 +35,8 @@ func TestRows(t *testing.T) {
 		}
 		isFileOrReceiver := s.Type == Path || s.Type == SidePath || s.Type == Webhook
 		if isFileOrReceiver && s.Scope == Shared {
+			// The management API, which needs only an access key, can change a setting with the
+			// scope Shared.
 			mistake("a key must not choose a file or a receiver for the hosts: use SharedByCommand")
 		}
 		if s.Scope == Cluster && !s.Reloads {
@@ -82,6 +84,7 @@ func TestStored(t *testing.T) {
 		{"region", "a\nb", "!line break"},
 		{"region", "a\x00b", "!cannot be printed"},
 
+		// Addresses must work on every host.
 		{"metrics", "09110", "9110"},
 		{"metrics", ":9110", ":9110"},
 		{"metrics", "127.0.0.1:9110", "127.0.0.1:9110"},
@@ -93,6 +96,8 @@ func TestStored(t *testing.T) {
 		{"metrics", "99999", "!no port"},
 		{"metrics", "443", "!from 1024 on"},
 
+		// Paths must be absolute. Secrets, which are "hush" here, and the settings of single hosts
+		// are refused.
 		{"backup-dir", "/backup/ostor", "/backup/ostor"},
 		{"backup-dir", "s3://backups/ostor", "s3://backups/ostor"},
 		{"backup-dir", "backups", "!whole path"},
@@ -106,6 +111,7 @@ func TestStored(t *testing.T) {
 		{"local-dir", "/var/lib/ostor", "!each host has its own"},
 		{"listen", "9000", "!each host has its own"},
 
+		// Settings with the scope Cluster are stored as plain numbers.
 		{"ostor.sigv2.enabled", "off", "0"},
 		{"OS.max_size", "2TB", "2000"},
 		{"ostor.usage.days", "36h", "!want a whole number from 1 to 3660 days"},

@@ -42,8 +42,8 @@ var (
 	// Password is a text whose leading and trailing white space is kept.
 	Password = textType("text", func(text string) (string, error) { return text, nil })
 	Path     = textType("path", parse.Path)
-	// SidePath is a path that serving does not need, so a start goes on if its file system hangs.
-	// It can also be a URL.
+	// SidePath is the path of a file that a server can run without, so a start goes on if its file
+	// system hangs. The value can also be a URL.
 	SidePath = textType("path", sidePath)
 	// Address is where a server listens. A port alone stands for the address of the host.
 	Address = textType("address", address)
@@ -76,6 +76,8 @@ var (
 
 var inMiB = Type{Name: "size", Form: FormNumber, Unit: " MiB", suffix: "MiB"}
 
+// textType returns a type whose values are texts. read checks a text, and returns its usual
+// spelling.
 func textType(name string, read func(string) (string, error)) *Type {
 	return &Type{Name: name, Form: FormText, parse: func(text string) (Value, error) {
 		text, err := read(text)
@@ -83,6 +85,7 @@ func textType(name string, read func(string) (string, error)) *Type {
 	}}
 }
 
+// listType returns a type whose values are lists. check checks one item, and may be nil.
 func listType(check func(item string) error) *Type {
 	t := &Type{Name: "list", Form: FormList, check: check}
 	t.parse = func(text string) (Value, error) { return t.list(strings.Split(text, ",")) }
@@ -106,6 +109,7 @@ func (t *Type) list(items []string) (v Value, err error) {
 	return v, err
 }
 
+// numberType completes t with a parser. read converts a text to a number in the unit of t.
 func numberType(t Type, read func(string) (int64, error)) *Type {
 	t.parse = func(text string) (Value, error) {
 		n, err := read(text)
@@ -135,6 +139,7 @@ func (t *Type) digits(n int64) string {
 	return strconv.FormatInt(n, 10)
 }
 
+// onOrOff parses a switch, and returns 1 for on and 0 for off.
 func onOrOff(text string) (int64, error) {
 	on, err := parse.Bool(text)
 	if on {
@@ -143,6 +148,7 @@ func onOrOff(text string) (int64, error) {
 	return 0, err
 }
 
+// notNegative parses a whole number that is not negative and fits into an int64.
 func notNegative(text string) (int64, error) {
 	if _, err := parse.Whole[uint64](text); err != nil {
 		return 0, err
@@ -150,6 +156,7 @@ func notNegative(text string) (int64, error) {
 	return parse.Whole[int64](text)
 }
 
+// sizeIn returns a parser that reads a size as a number of the given unit.
 func sizeIn(unit parse.Unit) func(string) (int64, error) {
 	return func(text string) (int64, error) { return parse.SizeIn(text, unit) }
 }
@@ -189,6 +196,7 @@ func sidePath(text string) (string, error) {
 // when the server tries to listen.
 func address(text string) (string, error) {
 	text = parse.Trim(text)
+	// A port alone gets its usual spelling, without leading zeros.
 	if port, err := parse.Whole[uint16](text); err == nil {
 		return strconv.Itoa(int(port)), nil
 	}
@@ -221,12 +229,14 @@ func isHTTPURL(text string) bool {
 	return u.Scheme == "http" || u.Scheme == "https"
 }
 
+// age checks the text of an age such as 30d, and returns it without surrounding space.
 func age(text string) (string, error) {
 	text = parse.Trim(text)
 	_, err := parse.Past(text, time.Now())
 	return text, err
 }
 
+// rate checks the text of a transfer rate such as 50MiB, and returns it without surrounding space.
 func rate(text string) (string, error) {
 	_, err := parse.Rate(text)
 	return parse.Trim(text), err

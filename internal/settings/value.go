@@ -37,8 +37,8 @@ func (s *Setting) parseText(text string) (Value, error) {
 	switch {
 	case line == "":
 		return Value{}, nil
-	// A setting without an example takes any text. The checks below are for settings that name
-	// something, such as a file.
+	// A setting without an example takes any text. The other cases are for settings that name
+	// something, such as a file, where a word like "true" is probably a mistake.
 	case s.Example == "":
 		return s.Type.parse(line)
 	case s.Type == Age && parse.Trim(line) == "0":
@@ -52,6 +52,7 @@ func (s *Setting) parseText(text string) (Value, error) {
 	return s.Type.parse(text)
 }
 
+// isOn reports whether text is one of the words with which people switch something on.
 func isOn(text string) bool {
 	return slices.Contains([]string{"true", "yes", "on", "1"}, strings.ToLower(parse.Trim(text)))
 }

@@ -36,6 +36,8 @@ func (st *Store) Check(c Change) (discovery.SettingsChange, error) {
 	if err != nil {
 		return checked, err
 	}
+
+	// Apply the change to a copy of the state, and check the settings that depend on each other.
 	before, err := Read(st.FS)
 	if err != nil {
 		return checked, err
@@ -67,6 +69,7 @@ func Names(c discovery.SettingsChange) []string {
 	return slices.Sorted(slices.Values(slices.AppendSeq(slices.Clone(c.Unset), maps.Keys(c.Set))))
 }
 
+// touches reports whether a change sets or unsets the setting name.
 func touches(c discovery.SettingsChange, name string) bool { return slices.Contains(Names(c), name) }
 
 // checkEach checks each setting of a change by itself.
@@ -122,7 +125,8 @@ func Find(name string) (*settings.Setting, error) {
 		return ofCluster, nil
 	}
 	if row != nil {
-		// Stored returns the error that says where to set a setting of hosts.
+		// The setting exists, but only for single hosts. Stored refuses any value for it, with an
+		// error that says where to set it.
 		_, err := row.Stored("")
 		return nil, err
 	}
@@ -141,6 +145,9 @@ func (s *State) checkNeeds(row *settings.Setting) error {
 	if _, isSet := s.Value(settings.Get(row.Needs)); isSet {
 		return nil
 	}
+
+	// The cluster lacks the needed setting. So neither the cluster, nor a host that gets the needed
+	// setting from the cluster, may use this one.
 	preset := row.DefaultValue().Text
 	if text, _ := s.Value(row); text != preset {
 		return fault.New(fault.Invalid, "%s needs %s: the cluster must have both, or neither", row.Name, row.Needs)
@@ -156,13 +163,17 @@ func (s *State) checkNeeds(row *settings.Setting) error {
 	return nil
 }
 
-// checkPort returns an error if another part of ostor listens on the port that a setting has.
+// checkPort returns an error if another part of ostor listens on the port that the cluster has set
+// for the address setting row.
 func (s *State) checkPort(row *settings.Setting) error {
 	text, _ := s.Value(row)
 	port := settings.PortOf(text)
 	if port == "" {
 		return nil
 	}
+
+	// Add the ports of the other address settings: the cluster's value, and the value of each host
+	// that does not take the cluster's.
 	taken := maps.Clone(s.ports)
 	for _, other := range settings.Where((*settings.Setting).IsShared) {
 		if other == row || other.Type != settings.Address {

@@ -27,7 +27,8 @@ var reportKind = control.Kind{Name: "host-settings", Version: 1}
 type Report struct {
 	Host cluster.HostID `json:"host"`
 	Name string         `json:"hostname"`
-	// Settings has each setting that can be shared, or that should be equal on all hosts.
+	// Settings has, by name, each setting that the cluster can set for its hosts, or that should be
+	// equal on all hosts.
 	Settings map[string]Running `json:"settings"`
 	// Variables has the names of the agent's environment variables that hold a secret but are not
 	// settings of ostor.
@@ -68,6 +69,7 @@ func (r *Report) Publish(fsys fsbackend.FS, now time.Time) error {
 	if err != nil {
 		return err
 	}
+	// The number in the name is the time, but it must grow even if the clock has gone back.
 	next := uint64(now.UnixMicro())
 	if len(old) > 0 {
 		next = max(next, slices.Max(old)+1)
@@ -93,6 +95,7 @@ func Withdraw(fsys fsbackend.FS, host cluster.HostID) error {
 	return removeReports(fsys, host, numbers)
 }
 
+// removeReports removes the reports of a host that have the given numbers.
 func removeReports(fsys fsbackend.FS, host cluster.HostID, numbers []uint64) error {
 	for _, n := range numbers {
 		if err := fsys.Remove(reportFile(host, n)); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -140,7 +143,8 @@ func readReport(fsys fsbackend.FS, host cluster.HostID) (*Report, error) {
 	return nil, nil
 }
 
-// Append adds the file of the report (internal/control/FORMAT.md, "host-settings") to b.
+// Append appends the report to b, encoded as a control file of the kind "host-settings"
+// (internal/control/FORMAT.md).
 func (r *Report) Append(b []byte) []byte { return control.Append(b, reportKind, r) }
 
 // DecodeReport decodes the output of Append. It returns the errors of [control.Decode], and

@@ -18,8 +18,9 @@ import (
 type State struct {
 	Settings discovery.Settings
 	Reports  Hosts // sorted by host name
-	// Silent has the names of the cluster's hosts that have no report. The agent of such a host is
-	// stopped, or is of an older release, which ignores the values that the cluster sets for hosts.
+	// Silent has the names of the cluster's hosts that have published no report of their settings.
+	// The agent of such a host is stopped, or is of an older release, which ignores the values that
+	// the cluster sets for hosts.
 	Silent []string
 	// WithoutGateway has the hosts that run no gateway, if the caller knows them. They may differ
 	// in the settings that only gateways use.
@@ -55,7 +56,7 @@ func (h Hosts) sortByName() {
 
 // Read reads the settings of a cluster and the reports of its hosts.
 func Read(fsys fsbackend.FS) (*State, error) {
-	made, err := discovery.LoadSettings(fsys)
+	shared, err := discovery.LoadSettings(fsys)
 	if err != nil {
 		return nil, err
 	}
@@ -63,7 +64,7 @@ func Read(fsys fsbackend.FS) (*State, error) {
 	if err != nil {
 		return nil, err
 	}
-	s, err := ReadHosts(fsys, made, hosts)
+	s, err := ReadHosts(fsys, shared, hosts)
 	if err != nil {
 		return nil, err
 	}
@@ -76,8 +77,8 @@ func Read(fsys fsbackend.FS) (*State, error) {
 
 // ReadHosts is like Read, for a caller that has already loaded the settings and the list of hosts.
 // It leaves State.Silent empty.
-func ReadHosts(fsys fsbackend.FS, made discovery.Settings, hosts []cluster.HostID) (*State, error) {
-	s := &State{Settings: made, ports: map[string]string{}}
+func ReadHosts(fsys fsbackend.FS, shared discovery.Settings, hosts []cluster.HostID) (*State, error) {
+	s := &State{Settings: shared, ports: map[string]string{}}
 	for _, host := range hosts {
 		r, err := readReport(fsys, host)
 		if err != nil {
@@ -92,8 +93,9 @@ func ReadHosts(fsys fsbackend.FS, made discovery.Settings, hosts []cluster.HostI
 	return s, nil
 }
 
-// readConfiguration adds the host names, the silent hosts and the used ports from the cluster's
-// configuration. It does nothing if that configuration is missing or damaged.
+// readConfiguration adds to s what the cluster's configuration says: the names of the hosts, which
+// of them have no report, and the ports in use. It does nothing if that configuration is missing or
+// damaged.
 func (s *State) readConfiguration(fsys fsbackend.FS) error {
 	plan, err := discovery.LoadConfiguration(fsys)
 	if errors.Is(err, fault.NotFound) || errors.Is(err, fault.Corrupt) {
@@ -172,6 +174,7 @@ func (s *State) waits(r *Report, row *settings.Setting) bool {
 	case settings.FromDefault:
 		return isSet && running.Value != shared
 	default:
+		// The host has its own value, which a restart would not change.
 		return false
 	}
 }
@@ -207,7 +210,7 @@ type Difference struct {
 
 // Group has the hosts with the same value.
 type Group struct {
-	Value string // as it may be shown; "" = none
+	Value string // the value without its secret parts; "" if the setting is unset or off
 	Hosts Hosts
 	Own   Hosts // the hosts in Hosts that have set the value themselves
 }
@@ -265,7 +268,7 @@ func (s *State) groups(row *settings.Setting) (groups []Group) {
 }
 
 // essence returns the part of a value that should be equal on all hosts. For a secret or an
-// address, that is only whether it is set.
+// address, that is only whether it is set. The order of a list does not count.
 func essence(row *settings.Setting, text string) string {
 	switch {
 	case text == "", row.CanBeOff && text == "off":

@@ -17,11 +17,14 @@ import (
 	"ostor/internal/testkit/must"
 )
 
+// own, shared and preset return a value that comes from the host, from the cluster and from the
+// default.
 func own(value string) Running    { return Running{value, settings.FromHost} }
 func shared(value string) Running { return Running{value, settings.FromCluster} }
 func preset(value string) Running { return Running{value, settings.FromDefault} }
 
-// newStore returns a store with some settings, and with hosts h1, h2 and so on.
+// newStore returns a store in which the cluster has the given values. Each map in hosts is the
+// report of one host, and the hosts are called h1, h2 and so on.
 func newStore(t *testing.T, values map[string]string, hosts ...map[string]Running) *Store {
 	t.Helper()
 	fsys, err := fsbackend.NewOS(t.TempDir())
@@ -37,13 +40,13 @@ func newStore(t *testing.T, values map[string]string, hosts ...map[string]Runnin
 }
 
 // TestCompareHosts checks which hosts count as different in a setting, and which need a restart.
-// differ has "{value [hosts] [hosts with their own value]}" for each group of hosts.
 func TestCompareHosts(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
-		what, name, cluster string
-		hosts               []Running
-		differ, wait        string
+		what, name, cluster string    // the case, the setting, and the cluster's value for it
+		hosts               []Running // the values with which h1, h2 and so on run
+		differ              string    // "{value [hosts] [hosts with their own value]}" for each group
+		wait                string    // the hosts that need a restart
 	}{
 		{"equal", "profile", "", []Running{preset("auto"), own("auto")}, "", ""},
 		{"one host has its own", "profile", "", []Running{own("fast"), preset("auto"), preset("auto")},
@@ -66,6 +69,7 @@ func TestCompareHosts(t *testing.T) {
 	} {
 		var hosts []map[string]Running
 		for _, running := range tc.hosts {
+			// With backup-every, the settings for backups must be equal too.
 			hosts = append(hosts, map[string]Running{tc.name: running, "backup-every": own("1h")})
 		}
 		state, err := Read(newStore(t, map[string]string{tc.name: tc.cluster}, hosts...).FS)
@@ -107,6 +111,8 @@ func TestBackupsByTimer(t *testing.T) {
 	}
 }
 
+// TestHostWithoutGateway checks that a host without a gateway may differ in a setting that only
+// gateways use, such as region.
 func TestHostWithoutGateway(t *testing.T) {
 	t.Parallel()
 	state, err := Read(newStore(t, nil, map[string]Running{"region": own("eu"), "profile": own("fast")},
@@ -118,6 +124,8 @@ func TestHostWithoutGateway(t *testing.T) {
 	}
 }
 
+// TestCheck checks which changes of the cluster's settings Store.Check accepts, and how it explains
+// a refusal.
 func TestCheck(t *testing.T) {
 	t.Parallel()
 	type set = map[string]string
@@ -153,8 +161,8 @@ func TestCheck(t *testing.T) {
 	}
 }
 
-// TestKeyIsNotEnough checks that the management API cannot make a host send its files away, or lose
-// its backups and logs.
+// TestKeyIsNotEnough checks that the management API, for which an access key is enough, cannot
+// change the settings with which a host would send its files away, or lose its backups and logs.
 func TestKeyIsNotEnough(t *testing.T) {
 	t.Parallel()
 	store := newStore(t, nil)
@@ -170,8 +178,9 @@ func TestKeyIsNotEnough(t *testing.T) {
 	}
 }
 
-// TestLongValue checks that a value for hosts can be longer than earlier releases allow for one
-// key. It also checks that such values do not appear among the cluster's own settings.
+// TestLongValue checks that a value that the cluster sets for its hosts can be longer than earlier
+// releases allow for one entry of the settings file. It also checks that such values do not appear
+// among the settings with the scope Cluster.
 func TestLongValue(t *testing.T) {
 	t.Parallel()
 	long := "/" + strings.Repeat("ü", 400)
@@ -205,11 +214,14 @@ func TestReplaceReport(t *testing.T) {
 var sample = &Report{Host: 0x1234, Name: "host1", Variables: []string{"AWS_ACCESS_KEY_ID"},
 	Settings: map[string]Running{"metrics": shared("9110"), "profile": own("fast"), "region": preset("")}}
 
+// TestGoldenReport checks that the encoding of a report matches its golden file.
 func TestGoldenReport(t *testing.T) {
 	t.Parallel()
 	goldentest.Check(t, "host-settings", sample.Append(nil))
 }
 
+// FuzzDecodeReport checks that DecodeReport never panics, and that a report that it accepts can be
+// encoded and decoded again.
 func FuzzDecodeReport(f *testing.F) {
 	f.Add(sample.Append(nil))
 	f.Fuzz(func(t *testing.T, b []byte) {
