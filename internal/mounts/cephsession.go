@@ -25,6 +25,7 @@ const cephCommand = "ceph fs get NAME | grep session_timeout"
 // with ceph-fuse, it logs a command with which an administrator can check it.
 func LogCephSession(log *slog.Logger) { logCephFS(log, cephMaps) }
 
+// logCephFS is LogCephSession for the files that match the pattern maps.
 func logCephFS(log *slog.Logger, maps string) {
 	longest := time.Duration(0)
 	files, _ := filepath.Glob(maps) // Glob fails only for an invalid pattern.
@@ -33,7 +34,7 @@ func logCephFS(log *slog.Logger, maps string) {
 	}
 	const text = "CephFS blocks the other hosts for session_timeout after the client of a host died"
 	switch {
-	case longest == 0:
+	case longest == 0: // No file could be read.
 		log.Info(text, "recommended", longestSession.String(), "check", cephCommand)
 	case longest > longestSession:
 		log.Warn(text, "session_timeout", longest.String(), "recommended", longestSession.String())

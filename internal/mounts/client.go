@@ -50,7 +50,8 @@ func (m mount) isOwner(file string) bool {
 	return err == nil && m.Has(fmt.Sprintf("user_id=%d", info.Sys().(*syscall.Stat_t).Uid))
 }
 
-// isNamedIn reports whether the words of a command line have the mount point.
+// isNamedIn reports whether the words of a command line name the mount point, with or without a
+// trailing slash. A mount point with spaces spans several words.
 func (m mount) isNamedIn(words []string) bool {
 	line := " " + strings.Join(words, " ") + " "
 	point := " " + strings.Join(splitWords(m.Point), " ")
@@ -92,8 +93,8 @@ func switchedOn(program, option string) func(mount) bool {
 	}
 }
 
-// sshfsCaches is true unless the command line of sshfs turns its cache off. sshfs 2 calls the
-// option "cache".
+// sshfsCaches reports whether an sshfs mount caches listings. That is so unless its command line
+// turns the option dir_cache off, which sshfs 2 calls "cache".
 func sshfsCaches(m mount) bool {
 	words := m.clientArguments("sshfs")
 	for _, option := range []string{"dir_cache", "cache"} {

@@ -16,8 +16,8 @@ type FileSystem struct {
 	// FreshListings is set if a listing always shows the names that other hosts have just made,
 	// unless one of the hazards says otherwise. That holds for every local file system.
 	FreshListings bool
-	// BlocksFiles is set if the loss of a host can block files for so long that a takeover takes
-	// longer than the default of the setting hold-for.
+	// BlocksFiles is set if the loss of a host can block its files for so long that a takeover
+	// outlasts the time for which gateways hold requests by default (the setting hold-for).
 	BlocksFiles bool
 
 	Hazards []Hazard
@@ -81,7 +81,8 @@ type Verdict struct {
 	// Type is the type of the file system. It is "" on a system without a mount table, such as
 	// macOS.
 	Type string
-	// FileSystem has only the hazards that apply to this mount.
+	// FileSystem is the row of the table for this type, reduced to the hazards that apply to this
+	// mount.
 	FileSystem
 
 	id string // the id of the mount in the kernel's mount table
@@ -102,6 +103,8 @@ func (v Verdict) Again() Verdict {
 	return judge(mount{Mount: m, proc: "/proc"})
 }
 
+// judge returns the verdict on a mount. A type that is not in the table counts as untested, and as
+// one that may cache listings.
 func judge(m mount) Verdict {
 	v := Verdict{Type: m.Type, Name: m.Type, Basis: Untested, id: m.ID}
 	for _, f := range FileSystems {

@@ -96,6 +96,8 @@ func TestHazards(t *testing.T) {
 	}
 }
 
+// TestUntested checks which types of file systems count as untested, and that a system without a
+// mount table gets no warning.
 func TestUntested(t *testing.T) {
 	t.Parallel()
 	for kind, want := range map[string]bool{"xfs": false, "nfs4": false, "lustre": true, "9p": true} {
@@ -127,6 +129,8 @@ func TestTableIsUnambiguous(t *testing.T) {
 	}
 }
 
+// TestManualFileSystems checks that the manual's tables of file systems and of hazards match
+// FileSystems.
 func TestManualFileSystems(t *testing.T) {
 	t.Parallel()
 	systems := [][]string{{"file system", "types", "basis", "hazards", "what you must check yourself"}}
