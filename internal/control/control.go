@@ -42,7 +42,7 @@ var (
 
 const (
 	magic       = "ostor "
-	noSum       = "00000000" // stands in the header until the checksum is known
+	noSum       = "00000000" // the placeholder in the header until the checksum is known
 	headerField = " crc32c "
 	end         = "\n}\n" // ends each file; indented JSON has this line nowhere else
 )
@@ -50,6 +50,7 @@ const (
 // Append adds a control file with the fields of v to b. v must be a struct that encoding/json can
 // encode.
 func Append(b []byte, k Kind, v any) []byte {
+	// Write the header with a placeholder for the checksum, then the JSON, and last the checksum.
 	start := len(b)
 	buf := bytes.NewBuffer(fmt.Appendf(b, "%s%s v%d%s", magic, k.Name, k.Version, headerField))
 	at := buf.Len() - start // the offset of the checksum in the file
@@ -79,6 +80,8 @@ func Decode(b []byte, k Kind, v any) error {
 	case !bytes.HasPrefix(b, []byte(magic)[:min(len(b), len(magic))]):
 		return ErrKind
 	}
+
+	// The first line is the header, which ends with the checksum of the rest of the file.
 	line, content, _ := bytes.Cut(b, []byte("\n"))
 	header, sum, _ := strings.Cut(string(line), headerField)
 	at := len(header) + len(headerField)
@@ -94,6 +97,8 @@ func Decode(b []byte, k Kind, v any) error {
 	if !intact {
 		return ErrChecksum
 	}
+
+	// The content must be exactly one JSON value.
 	d := json.NewDecoder(bytes.NewReader(content))
 	d.DisallowUnknownFields()
 	if err := d.Decode(v); err != nil {
@@ -105,17 +110,19 @@ func Decode(b []byte, k Kind, v any) error {
 	return nil
 }
 
-// otherKind returns the error for an intact file of an unexpected kind or version. is has the kind
-// and the version from the file's header, such as "owner v2".
-func otherKind(is string, want Kind) error {
-	name, version, _ := strings.Cut(is, " v")
+// otherKind returns the error for an intact file of an unexpected kind or version. found has the
+// kind and the version from the file's header, such as "owner v2".
+func otherKind(found string, want Kind) error {
+	name, version, _ := strings.Cut(found, " v")
 	if name != want.Name {
-		return fmt.Errorf("it is %s, want %s v%d: %w", is, want.Name, want.Version, ErrKind)
+		return fmt.Errorf("it is %s, want %s v%d: %w", found, want.Name, want.Version, ErrKind)
 	}
+	// The header differs from the expected one, so the wanted version can only be misspelled, as in
+	// "v01".
 	if n, err := strconv.Atoi(version); err != nil || n < 1 || n == want.Version {
-		return fmt.Errorf("it is %s: %w", is, ErrContent)
+		return fmt.Errorf("it is %s: %w", found, ErrContent)
 	}
-	return fmt.Errorf("it is %s: %w", is, ErrVersion)
+	return fmt.Errorf("it is %s: %w", found, ErrVersion)
 }
 
 // sumOf returns the CRC32C of the control file b as eight hex digits. It leaves out the eight bytes

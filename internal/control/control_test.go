@@ -30,6 +30,8 @@ func aSample() sample {
 		"a <note> & more"}
 }
 
+// TestGolden checks that a sample encodes to its golden file, and that this file decodes to the
+// sample.
 func TestGolden(t *testing.T) {
 	t.Parallel()
 	got := Append([]byte("before"), sampleKind, aSample())
@@ -53,6 +55,7 @@ func TestGolden(t *testing.T) {
 	}
 }
 
+// TestDecodeErrors checks which error Decode returns for each kind of wrong file.
 func TestDecodeErrors(t *testing.T) {
 	t.Parallel()
 	good := Append(nil, sampleKind, aSample())

@@ -35,7 +35,9 @@ type class struct {
 	Servers []string `json:"object_servers"`
 }
 
+// readVolume reads a volume descriptor of release 0.1.0, or a [Fence]. FORMAT.md has the layout.
 func readVolume(b []byte) (any, error) {
+	// The header has the length of the file, so a truncated file can be told from a damaged one.
 	if len(b) < lengthAt+4 || uint64(len(b)) < uint64(binary.LittleEndian.Uint32(b[lengthAt:])) {
 		return nil, control.ErrCut
 	}
@@ -43,6 +45,8 @@ func readVolume(b []byte) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+
+	// Read the header.
 	r.bytes(8) // magic
 	if version := r.uint32(); version != fenceVersion {
 		r.version(uint64(version))
@@ -52,6 +56,8 @@ func readVolume(b []byte) (any, error) {
 	names := r.count(maxServers)
 	classes := r.count(maxClasses)
 	r.check(r.uint16() == slots && r.uint16() == 0, "number of slots")
+
+	// Read the name servers, and the slot table, which becomes rows of numbers.
 	v.Names = r.ids(names)
 	table := make([]string, slots)
 	for i := range table {
@@ -60,6 +66,8 @@ func readVolume(b []byte) (any, error) {
 	for row := range slices.Chunk(table, slotsPerRow) {
 		v.Slots = append(v.Slots, strings.Join(row, " "))
 	}
+
+	// Each storage class has its number, reserved bytes that must be zero, and its object servers.
 	for range classes {
 		number := r.uint8()
 		zero := r.uint8()
@@ -70,11 +78,12 @@ func readVolume(b []byte) (any, error) {
 	return v, r.end()
 }
 
+// The flags and the sizes of fields in a user record.
 const (
 	userSystem   = 1 << 0
 	userDisabled = 1 << 1
 	maxEmail     = 254
-	suffixBytes  = 4
+	suffixBytes  = 4            // the part of an access key that follows the user's id
 	sealedBytes  = 12 + 40 + 16 // the nonce, the encrypted secret and the authentication tag
 )
 
@@ -95,6 +104,7 @@ type key struct {
 
 func readUser(b []byte) (any, error) { return parseUser(b) }
 
+// parseUser reads a user record of release 0.1.0. FORMAT.md has the layout.
 func parseUser(b []byte) (user, error) {
 	r, err := newFields(b)
 	if err != nil {
@@ -106,6 +116,7 @@ func parseUser(b []byte) (user, error) {
 	u := user{ID: r.id(), Created: r.time(), System: flags&userSystem != 0, Disabled: flags&userDisabled != 0}
 	emailBytes := r.count(maxEmail)
 	keys := r.uint8()
+	// A reserved byte and all unknown flags must be zero.
 	r.check(r.uint8() == 0 && flags&^(userSystem|userDisabled) == 0, "flags")
 	u.Email = r.text(emailBytes)
 	for range keys {
@@ -115,7 +126,7 @@ func parseUser(b []byte) (user, error) {
 }
 
 const (
-	deleteBucket  = 1
+	deleteBucket  = 1 // the code of the only operation that an intent can have
 	maxBucketName = 255
 )
 
@@ -129,6 +140,7 @@ type intent struct {
 	Takeovers uint32    `json:"takeovers"`
 }
 
+// readIntent reads an intent of release 0.1.0. FORMAT.md has the layout.
 func readIntent(b []byte) (any, error) {
 	r, err := newFields(b)
 	if err != nil {
@@ -168,6 +180,7 @@ func (r *fields) end() error {
 	return r.err
 }
 
+// bytes reads the next n bytes. If fewer are left, it records an error and returns zeros.
 func (r *fields) bytes(n int) []byte {
 	if n > len(r.rest) {
 		r.check(false, "length")
@@ -184,7 +197,7 @@ func (r *fields) uint32() uint32 { return binary.LittleEndian.Uint32(r.bytes(4))
 func (r *fields) uint64() uint64 { return binary.LittleEndian.Uint64(r.bytes(8)) }
 func (r *fields) id() string     { return fmt.Sprintf("%016x", r.uint64()) }
 
-// count reads a number of two bytes, which is at most limit.
+// count reads a number of two bytes. If that is above limit, it records an error and returns limit.
 func (r *fields) count(limit int) int {
 	n := int(r.uint16())
 	r.check(n <= limit, "count")
@@ -199,12 +212,14 @@ func (r *fields) ids(n int) []string {
 	return all
 }
 
+// text reads n bytes, which must be valid UTF-8.
 func (r *fields) text(n int) string {
 	b := r.bytes(n)
 	r.check(utf8.Valid(b), "text")
 	return string(b)
 }
 
+// time reads a time in milliseconds since 1970.
 func (r *fields) time() time.Time {
 	t, ok := timeOf(int64(r.uint64()))
 	r.check(ok, "time")

@@ -40,6 +40,8 @@ func decode(b []byte, kind string) error {
 
 // withSum returns a copy of a file of 0.1.0 whose checksum is corrected to fit its content.
 func withSum(b []byte) []byte {
+	// A text file begins with "ostor-" and ends with a checksum line. A binary file has its
+	// checksum in the last four bytes.
 	if at := bytes.LastIndex(b, []byte("crc32c ")); at >= 0 && b[0] == 'o' {
 		return fmt.Appendf(slices.Clone(b[:at]), "crc32c %08x\n", checksum.CRC32C(b[:at]))
 	}
@@ -47,6 +49,8 @@ func withSum(b []byte) []byte {
 	return binary.LittleEndian.AppendUint32(body, checksum.CRC32C(body))
 }
 
+// TestGoldenFiles checks that each file of release 0.1.0 translates to its kind and to no other,
+// and that a second translation changes nothing.
 func TestGoldenFiles(t *testing.T) {
 	t.Parallel()
 	for name, kind := range goldenKinds {
@@ -64,15 +68,18 @@ func TestGoldenFiles(t *testing.T) {
 	}
 }
 
+// TestFence checks the descriptor that keeps release 0.1.0 out of a volume against its golden file,
+// and which descriptors need it.
 func TestFence(t *testing.T) {
 	t.Parallel()
 	volume := golden(t, "volume")
 	fence := golden(t, "fence")
-	if !bytes.Equal(Fence(volume, 2), fence) || !bytes.Equal(Fence(fence, 2), fence) {
+	const epoch = 2
+	if !bytes.Equal(Fence(volume, epoch), fence) || !bytes.Equal(Fence(fence, epoch), fence) {
 		t.Error("the fence differs from the golden file")
 	}
 	current, _ := Translate(volume)
-	if !NeedsFence(volume) || NeedsFence(fence) || NeedsFence(current) || Fence(current, 2) != nil {
+	if !NeedsFence(volume) || NeedsFence(fence) || NeedsFence(current) || Fence(current, epoch) != nil {
 		t.Error("only a descriptor of version 1 needs a fence")
 	}
 }
@@ -82,6 +89,7 @@ func TestDamage(t *testing.T) {
 	t.Parallel()
 	for name, kind := range goldenKinds {
 		b := golden(t, name)
+		// Try each of the first 100 offsets, and then take growing steps.
 		for at := 1; at < len(b); at += 1 + at/100 {
 			flipped := slices.Clone(b)
 			flipped[at] ^= 0x10
@@ -101,6 +109,8 @@ func TestDamage(t *testing.T) {
 	}
 }
 
+// TestImpossibleContent replaces some bytes in a golden file and corrects its checksum. It checks
+// that Translate still refuses the file, with the right error.
 func TestImpossibleContent(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
@@ -139,7 +149,7 @@ func FuzzTranslate(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
 		for _, b := range [][]byte{b, withSum(b)} {
-			MayBeFirstUser(b)
+			MayBeFirstUser(b) // It must not panic.
 			_, err := Translate(b)
 			switch kind := Kind(b); {
 			case err != nil && !errors.Is(err, fault.Corrupt) && !errors.Is(err, control.ErrVersion):

@@ -17,6 +17,7 @@ type owner struct {
 	Addresses  []string `json:"addresses"`
 }
 
+// readOwner reads the file of release 0.1.0 that names the owner of a service and its addresses.
 func readOwner(b []byte) (any, error) {
 	r, err := newLines(b)
 	if err != nil {
@@ -45,6 +46,7 @@ type running struct {
 	Uptime    uint64 `json:"uptime_seconds"`
 }
 
+// readHeartbeat reads a host's heartbeat of release 0.1.0.
 func readHeartbeat(b []byte) (any, error) {
 	r, err := newLines(b)
 	if err != nil {
@@ -58,6 +60,7 @@ func readHeartbeat(b []byte) (any, error) {
 	h.Hostname = optional(r.one("name"))
 	h.Addresses = r.all("address")
 	for _, line := range r.all("service") {
+		// The words are the service, its condition, its uptime, its restarts and its address.
 		words := strings.Split(line, " ")
 		if len(words) != 5 {
 			return nil, impossible("service")
@@ -81,6 +84,7 @@ type settings struct {
 	Settings map[string]string `json:"settings"`
 }
 
+// readSettings reads the cluster's settings of release 0.1.0: an epoch, and lines "set KEY=VALUE".
 func readSettings(b []byte) (any, error) {
 	r, err := newLines(b)
 	if err != nil {
@@ -158,12 +162,14 @@ func (r *lines) one(name string) string {
 	return strings.Join(values, "")
 }
 
+// number parses a decimal number, and records an error if value is none.
 func (r *lines) number(value string) uint64 {
 	n, err := strconv.ParseUint(value, 10, 64)
 	r.check(err == nil, "number")
 	return n
 }
 
+// time parses a time in milliseconds since 1970, and records an error if value is none.
 func (r *lines) time(value string) time.Time {
 	milliseconds, err := strconv.ParseInt(value, 10, 64)
 	t, ok := timeOf(milliseconds)
