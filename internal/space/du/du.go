@@ -30,11 +30,12 @@ type Meter struct {
 	FS   fsbackend.FS
 	Dir  string
 	Life context.Context // a running measurement stops when this context ends
-	// Except returns the paths that are left out. It may be nil.
+	// Except returns the paths that the measurement leaves out. It may be nil.
 	Except func() (map[string]bool, error)
 	// Expected returns how much space the files should take at this moment, apart from a constant
 	// overhead. The meter adds the change of this figure to an earlier measurement, to bring it up
-	// to date. sparse is Reading.Sparse of that measurement. Expected may be nil.
+	// to date. The argument says whether that measurement has found sparse files. Expected may be
+	// nil.
 	Expected func(sparse bool) int64
 
 	mu      sync.Mutex
@@ -65,6 +66,7 @@ type walk struct {
 // answers from the last measurement, and renews that in the background from time to time. It
 // returns fault.Busy if no measurement has finished yet.
 func (m *Meter) Read(ctx context.Context) (Reading, error) {
+	// Start a measurement if one is due, and none is running.
 	m.mu.Lock()
 	last := m.last
 	small := last == nil || last.files <= fewFiles
@@ -75,6 +77,8 @@ func (m *Meter) Read(ctx context.Context) (Reading, error) {
 	}
 	w := m.running
 	m.mu.Unlock()
+
+	// Wait for it only if the directory is small, or was never measured.
 	if small {
 		select {
 		case <-w.done:
@@ -82,6 +86,8 @@ func (m *Meter) Read(ctx context.Context) (Reading, error) {
 		case <-ctx.Done():
 		}
 	}
+
+	// Otherwise answer from the last measurement, corrected by the expected change since then.
 	if last == nil {
 		return Reading{}, fault.New(fault.Busy, "the server is still measuring its files: try again later")
 	}
@@ -93,12 +99,13 @@ func (m *Meter) Read(ctx context.Context) (Reading, error) {
 	return r, nil
 }
 
-// hasRested reports whether enough time has passed since w to begin the next measurement.
+// hasRested reports whether the pause after the measurement w is long enough to begin the next one.
 func (w *walk) hasRested() bool {
 	took := w.ended.Sub(w.begun)
 	return time.Since(w.ended) > rest*took
 }
 
+// run makes the measurement w, and stores it as the last one if it succeeds.
 func (m *Meter) run(w *walk) {
 	defer close(w.done)
 	w.err = m.measure(w)
@@ -111,6 +118,7 @@ func (m *Meter) run(w *walk) {
 	}
 }
 
+// measure fills in w with the space of the meter's directory.
 func (m *Meter) measure(w *walk) (err error) {
 	var except map[string]bool
 	if m.Except != nil {

@@ -40,8 +40,11 @@ func TestMeter(t *testing.T) {
 	t.Parallel()
 	dir := &flat{files: 3}
 	expected := int64(500)
+	// The file "0" is left out, so n files count as 10*(n-1) bytes.
 	m := Meter{FS: dir, Life: t.Context(), Expected: func(bool) int64 { return expected },
 		Except: func() (map[string]bool, error) { return map[string]bool{"0": true}, nil }}
+	// want expects a reading of so many bytes. fresh says whether it must come from a new
+	// measurement.
 	want := func(when string, bytes int64, fresh bool) {
 		t.Helper()
 		if r, err := m.Read(t.Context()); err != nil || r.Bytes != bytes || (r.Age == 0) != fresh || r.Sparse {
@@ -55,12 +58,14 @@ func TestMeter(t *testing.T) {
 		t.Errorf("before the first measurement: %+v, %v", r, err)
 	}
 	dir.hang.Unlock()
-	want("few files", 20, true)
+	const fresh, estimated = true, false
+	want("few files", 20, fresh)
 	dir.files = 2*fewFiles + 1
-	want("they have become many", 20*fewFiles, true)
+	want("they have become many", 20*fewFiles, fresh)
 
+	// While listings hang, the answer is the last measurement plus the change of Expected.
 	dir.hang.Lock()
 	defer dir.hang.Unlock()
 	expected += 7
-	want("a reader does not wait for many files", 20*fewFiles+7, false)
+	want("a reader does not wait for many files", 20*fewFiles+7, estimated)
 }

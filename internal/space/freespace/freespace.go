@@ -29,6 +29,8 @@ func Of(dir string) (free, size uint64, err error) {
 	if mounts.Judge(dir).Scheme != "cephfs" {
 		return free, size, nil
 	}
+
+	// Look for quotas along the real path of the directory.
 	dir, err = filepath.Abs(dir)
 	if err != nil {
 		return 0, 0, err

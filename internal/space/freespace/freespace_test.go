@@ -2,6 +2,8 @@ package freespace
 
 import "testing"
 
+// TestCephQuotas checks that the quota with the least room counts, among those on a directory and
+// above it. The file system itself has 500 of 1000 bytes free.
 func TestCephQuotas(t *testing.T) {
 	t.Parallel()
 	quotas := map[string]map[string]uint64{

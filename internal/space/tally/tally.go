@@ -36,9 +36,9 @@ type count[T any] struct {
 
 	mu  sync.Mutex
 	sum T
-	// early collects the changes, by the LSN of their log record, until the snapshot is taken. Only
-	// then is it known which of them the snapshot already contains. That takes about one commit.
-	// Afterwards early is nil.
+	// early collects the changes that arrive before the snapshot is taken, by the LSN of their log
+	// record. Only the snapshot's LSN shows which of them it already contains. Taking the snapshot
+	// needs about as long as one commit, and afterwards early is nil.
 	early map[uint64][]T
 }
 
@@ -60,9 +60,9 @@ func (t *Tally[T]) Change(tx *store.Tx, change T) {
 	})
 }
 
-// Get returns the sum. It counts from scratch if epoch differs from the epoch of the last call. So
-// a caller changes the epoch when entries have changed without a call of Change. If ctx ends before
-// the count is done, Get returns fault.Busy, and the count goes on.
+// Get returns the sum. It counts from scratch if the argument epoch differs from that of the last
+// call. So a caller passes another value when entries have changed without a call of Change. If ctx
+// ends before the count is done, Get returns fault.Busy, and the count goes on.
 func (t *Tally[T]) Get(ctx context.Context, epoch any) (sum T, err error) {
 	t.mu.Lock()
 	c := t.current.Load()
@@ -99,7 +99,8 @@ func (t *Tally[T]) run(c *count[T]) {
 	}
 }
 
-// countFrom adds the early changes that the snapshot lacks to c, and then the sum in the snapshot.
+// countFrom completes the sum of c. It adds the changes in c.early that are newer than the
+// snapshot, and then the sum of the entries in the snapshot.
 func (t *Tally[T]) countFrom(c *count[T], sn *store.Snapshot) error {
 	c.mu.Lock()
 	for lsn, changes := range c.early {

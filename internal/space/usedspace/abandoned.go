@@ -18,6 +18,8 @@ const (
 	someAbandoned = 10 << 20
 )
 
+// isMuchSpace reports whether so many bytes of abandoned uploads are worth a notice in a store with
+// so many bytes of contents.
 func isMuchSpace(abandoned, contents int64) bool {
 	if abandoned >= muchAbandoned {
 		return true
@@ -52,6 +54,7 @@ func (store Store) noticeAbandoned(ctx context.Context, ids []cluster.ServiceID,
 	return abandonedNotices(counts, usage.TotalBytes(), store.Path)
 }
 
+// countAbandoned asks one name server for its abandoned uploads.
 func (store Store) countAbandoned(ctx context.Context, id cluster.ServiceID) (cluster.AbandonedUploads, error) {
 	c, err := store.DialName(ctx, id)
 	if err != nil {
@@ -61,7 +64,8 @@ func (store Store) countAbandoned(ctx context.Context, id cluster.ServiceID) (cl
 	return c.CountAbandoned(ctx)
 }
 
-// abandonedNotices adds up the counts of the name servers, for the store in dir.
+// abandonedNotices adds up the counts of the name servers, and returns a notice if the abandoned
+// uploads take much space. contents is the size of all contents of the store in dir.
 func abandonedNotices(counts []cluster.AbandonedUploads, contents int64, dir string) []admin.Notice {
 	var sum cluster.AbandonedUploads
 	for _, n := range counts {

@@ -7,6 +7,7 @@ import (
 	"ostor/internal/cluster"
 )
 
+// TestAbandonedNotices checks from which size abandoned uploads get a notice, and what it says.
 func TestAbandonedNotices(t *testing.T) {
 	t.Parallel()
 	const mib = 1 << 20

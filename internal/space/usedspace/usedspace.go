@@ -44,6 +44,9 @@ func (store Store) Ask(ctx context.Context) admin.Space {
 	if err != nil {
 		return admin.Space{Notes: []string{err.Error()}}
 	}
+
+	// The name servers share the limit on the garbage that they list. Only the first one measures
+	// the files that belong to no server.
 	names, nameErr := askServers(ctx, "name server", nameIDs,
 		func(ctx context.Context, id cluster.ServiceID) (cluster.NameSpace, error) {
 			c, err := store.DialName(ctx, id)
@@ -87,7 +90,9 @@ func (store Store) Ask(ctx context.Context) admin.Space {
 	return s
 }
 
-// askServers returns the answers of all servers, or an error that explains the first failure.
+// askServers calls ask for all servers in parallel, and returns the answers in the order of ids. If
+// any server fails, it returns only an error that explains the first failure. kind is the type of
+// the servers, for that error.
 func askServers[T any](ctx context.Context, kind string, ids []cluster.ServiceID,
 	ask func(context.Context, cluster.ServiceID) (T, error)) ([]T, error) {
 	ctx, cancel := context.WithTimeout(ctx, spaceTimeout)
@@ -123,8 +128,8 @@ func askServers[T any](ctx context.Context, kind string, ids []cluster.ServiceID
 // all servers of its type have answered. The overhead is the part of the files that no other figure
 // explains.
 func addUpSpace(names []cluster.NameSpace, objects []cluster.ObjectSpace) (s admin.Space) {
-	var named cluster.ClassUsage
-	var all cluster.ObjectSpace
+	var named cluster.ClassUsage // the sum of the contents that the name servers know
+	var all cluster.ObjectSpace  // the sum of the object servers' figures, with the files of all servers
 	addServer := func(f cluster.Files, moreGarbage bool) {
 		all.Files = cluster.Files{Bytes: all.Files.Bytes + f.Bytes, Age: max(all.Files.Age, f.Age)}
 		all.MoreGarbage = all.MoreGarbage || moreGarbage
@@ -144,7 +149,8 @@ func addUpSpace(names []cluster.NameSpace, objects []cluster.ObjectSpace) (s adm
 		all.Holes += o.Holes
 	}
 
-	// The sum can be negative, because a short copy can keep a whole block of its deleted source.
+	// Set the figures that need only one type of server. The sum of shared bytes can be negative,
+	// because a short copy can keep a whole block of its deleted source.
 	shared := max(0, all.Shared)
 	if names != nil {
 		s.Current = &named.Bytes
@@ -159,6 +165,7 @@ func addUpSpace(names []cluster.NameSpace, objects []cluster.ObjectSpace) (s adm
 		return s
 	}
 
+	// The other figures need both types.
 	s.MoreWaiting = all.MoreGarbage
 	if s.MoreWaiting {
 		// There is more garbage than the servers could list, so estimate a lower bound for it.
