@@ -7,6 +7,7 @@ import (
 	"testing"
 )
 
+// TestKinds checks which kind KindOf finds in a chain of errors, and that errors.Is agrees.
 func TestKinds(t *testing.T) {
 	wrapped := fmt.Errorf("ns: create: %w", New(Precondition, "ETag is %s", "x"))
 	tests := []struct {
@@ -27,6 +28,7 @@ func TestKinds(t *testing.T) {
 			if got := KindOf(tc.err); got != tc.want {
 				t.Errorf("KindOf(%v) = %v, want %v", tc.err, got, tc.want)
 			}
+			// Only KindOf gives an expired context a kind. errors.Is does not.
 			if tc.want != Other && tc.name != "deadline" && !errors.Is(tc.err, tc.want) {
 				t.Errorf("errors.Is(%v, %v) = false", tc.err, tc.want)
 			}

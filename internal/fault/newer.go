@@ -32,6 +32,7 @@ func UnknownVersion[V uint8 | uint16 | uint32 | int](what string, version V) err
 // knows. Tables are named by letters, so a letter means a table of a newer ostor, and any other
 // byte is damage.
 func UnknownTable(tag byte) error {
+	// Setting the bit 0x20 turns an ASCII letter into lower case.
 	if lower := tag | 0x20; 'a' <= lower && lower <= 'z' {
 		return fmt.Errorf("unknown table %q: %w", tag, ErrNewer)
 	}
@@ -42,8 +43,9 @@ func UnknownTable(tag byte) error {
 // limit, most random bytes count as damage, and not as data of a newer ostor.
 const maxValueVersion = 99
 
-// CheckValue returns the error of [Newer] if the version in the first byte of a value is higher
-// than newest.
+// CheckValue returns the error of [Newer] if the first byte of a value is a version that is higher
+// than newest, the highest one that this program knows. A byte above maxValueVersion is no version,
+// and gives nil.
 func CheckValue(what string, value []byte, newest byte) error {
 	if len(value) > 0 && newest < value[0] && value[0] <= maxValueVersion {
 		return Newer(what, value[0])

@@ -23,7 +23,7 @@ type tagged struct {
 func (t *tagged) Unwrap() error        { return t.error }
 func (t *tagged) Is(target error) bool { return errors.Is(t.tag, target) }
 
-// Lock is the cause of a refusal by object lock. Its text names the lock, as in "the version is
+// Lock is the cause of a refusal by S3 Object Lock. Its text names the lock, as in "the version is
 // under a legal hold". It travels over RPC.
 type Lock string
 

@@ -6,6 +6,8 @@ import (
 	"testing"
 )
 
+// TestTag checks that errors.Is finds a tag and the errors that the tag wraps, and that tagging
+// changes neither the kind nor the text.
 func TestTag(t *testing.T) {
 	t.Parallel()
 	class := errors.New("class")
