@@ -33,6 +33,8 @@ func TestFirstUserStaysNew(t *testing.T) {
 	if exit, ok := errors.AsType[*exec.ExitError](err); !ok || exit.Exited() {
 		t.Fatalf("want a killed start: %v\n%s", err, out)
 	}
+
+	// Three more starts fail, each for another reason.
 	for cause, spoil := range map[string]func(*Options, *daemon.Config){
 		"a bad --kms file": func(_ *Options, c *daemon.Config) { c.KMS = filepath.Join(dir, "none") },
 		"a bad --console":  func(_ *Options, c *daemon.Config) { c.Console = "127.0.0.1:70000" },
@@ -47,6 +49,8 @@ func TestFirstUserStaysNew(t *testing.T) {
 			t.Fatalf("it starts with %s: %v", cause, s3.Close())
 		}
 	}
+
+	// The user is new for the first start that succeeds, and not for the second.
 	for _, want := range []bool{true, false} {
 		c := oneVolume(t, dir)
 		s3, err := Start(t.Context(), Options{Dir: dir, Config: &c})

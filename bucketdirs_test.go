@@ -64,6 +64,8 @@ func TestBucketDirs(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+		// wants sends a request for each bucket, and expects the error code want, or success for
+		// "".
 		wants := func(want, method string, buckets ...string) {
 			t.Helper()
 			for _, bucket := range buckets {
@@ -84,12 +86,15 @@ func TestBucketDirs(t *testing.T) {
 			}
 		}
 
+		// Empty directories become buckets at the start, also one with only a .gitkeep. The
+		// directory of the access log does not.
 		mkdir("first", "logs", "in-git")
 		if err := os.WriteFile(dir+"/in-git/.gitkeep", nil, 0o600); err != nil {
 			t.Fatal(err)
 		}
 		start()
 		wants("", "GET", "first", "in-git")
+		// In a drive, a directory that MinIO knows as a bucket must be left alone.
 		if store != "" {
 			mkdir(".minio.sys/buckets/known", "known")
 		}
@@ -107,6 +112,7 @@ func TestBucketDirs(t *testing.T) {
 			t.Errorf("store %q: only the directories that a drive had must stay", store)
 		}
 
+		// Deleted buckets stay deleted after a restart, but a new directory can bring one back.
 		start()
 		wants("NoSuchBucket", "GET", "first", "later--table-s3")
 		awaitBucket("later--table-s3")

@@ -26,6 +26,8 @@ func TestFirstUser(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// check looks up the keys as a new start would, and expects the access key want, or "" for
+	// none.
 	check := func(state, want string) {
 		t.Helper()
 		var again Server

@@ -36,10 +36,12 @@ func (h uniqueKeys) Handle(_ context.Context, r slog.Record) error {
 		attrs = append(attrs, a)
 		return true
 	})
-	h.WithAttrs(attrs)
+	h.WithAttrs(attrs) // It is called only for its check of the keys.
 	return nil
 }
 
+// TestLogRepeatsNoAttribute checks that no log line of a start and a stop has the same attribute
+// twice.
 func TestLogRepeatsNoAttribute(t *testing.T) {
 	t.Parallel()
 	c := storetest.Config(t)

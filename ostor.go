@@ -84,7 +84,7 @@ type Server struct {
 	Volume               string // id of the served volume
 	NewVolume            bool   // this start made the volume
 
-	unannounced discovery.UnannouncedUser
+	unannounced discovery.UnannouncedUser // the marker that says that FirstUser's keys were not shown yet
 
 	env      *daemon.Env
 	services []*daemon.Service
@@ -97,7 +97,7 @@ type Server struct {
 	unschedule func() // stops the scheduled backups
 	unwatch    func() // stops the watch of Options.BucketDirs
 
-	hurry     context.CancelFunc // after a call, nothing waits long for a mount that hangs
+	hurry     context.CancelFunc // makes the leases end instead of waiting for a mount that hangs
 	running   context.Context    // ends when Shutdown has stopped the gateway
 	stop      context.CancelFunc // cancels running
 	mu        sync.Mutex         // guards services after Start
@@ -110,7 +110,8 @@ func Start(ctx context.Context, o Options) (s *Server, err error) {
 	if o.Config != nil {
 		c = *o.Config
 	}
-	if err := c.Complete(true); err != nil {
+	const hasLocalFiles = true
+	if err := c.Complete(hasLocalFiles); err != nil {
 		return nil, err
 	}
 	if o.Listen == "" {
@@ -147,6 +148,8 @@ func Start(ctx context.Context, o Options) (s *Server, err error) {
 	// From here on, a failure must stop what has been started.
 	s = &Server{env: env, untune: func() {}, untrace: func() {}, unschedule: func() {}, unwatch: func() {}}
 	s.running, s.stop = context.WithCancel(context.WithoutCancel(ctx))
+	// Leases survive a pause of the mount until hurry is called: by Shutdown, after a remount, or
+	// if ctx ends during the start.
 	graceful, hurry := context.WithCancel(s.running)
 	s.hurry = hurry
 	env.SurvivePauses(graceful)
@@ -173,6 +176,8 @@ func Start(ctx context.Context, o Options) (s *Server, err error) {
 			_ = l.Close()
 		}
 	}()
+
+	// Start the metrics, the servers and the gateway, and announce the endpoint.
 	registry := prometheus.NewRegistry()
 	s.metrics, err = daemon.ServeMetrics(env, registry)
 	if err != nil {
@@ -191,6 +196,8 @@ func Start(ctx context.Context, o Options) (s *Server, err error) {
 	if err != nil {
 		return s, err
 	}
+
+	// Start the background work.
 	s.unschedule = schedule.Start(s.running, env)
 	for _, service := range slices.Clone(s.services) {
 		s.followers.Go(func() { s.stopWhenRemoved(service) })
@@ -198,9 +205,9 @@ func Start(ctx context.Context, o Options) (s *Server, err error) {
 	return s, nil
 }
 
-// announce calls tell, which may be nil. The first user stops being new only after that call.
-// Otherwise a start that fails or is killed would use up the one occasion on which the secret key
-// is shown.
+// announce sets s.NewUser, and calls tell, which is Options.Announce and may be nil. The first user
+// stops being new only after that call. Otherwise a start that fails or is killed would use up the
+// one occasion on which the secret key is shown.
 func (s *Server) announce(tell func(*Server) error) (err error) {
 	s.NewUser, err = s.unannounced.IsSet()
 	if err != nil {
@@ -234,6 +241,7 @@ func (s *Server) stopWhenRemoved(service *daemon.Service) {
 	if s.running.Err() != nil { // The server is shutting down, and Shutdown stops the service.
 		return
 	}
+	// Take the server out of the topology before it stops.
 	if service.Name != nil {
 		s.topology.SetLocalName(service.ID, nil)
 	} else {
@@ -275,6 +283,7 @@ func (s *Server) startServices(ctx context.Context) error {
 		return err
 	}
 
+	// The settings ns and os apply only to a new volume, so warn if they ask for something else.
 	c := &e.Config
 	wantsOtherNames := c.Names > 1 && c.Names != len(v.Names)
 	wantsMoreObjects := c.Objects > 1 && c.Objects > len(v.Objects())
@@ -293,6 +302,8 @@ func (s *Server) startServices(ctx context.Context) error {
 	}
 	e.Names = s.topology.NameServers
 	e.Backups = backup.NewFinder(e)
+
+	// Acquire all leases in parallel, and then start the servers one by one.
 	if err := e.OwnAll(ctx, append(v.Objects(), v.Names...)); err != nil {
 		return err
 	}
@@ -319,7 +330,8 @@ func (s *Server) loseMount(err error) {
 	}
 }
 
-// startGateway serves S3 on l.
+// startGateway sets up the first user and the default buckets, and serves S3 on l. It also starts
+// the console.
 func (s *Server) startGateway(ctx context.Context, l net.Listener, registry prometheus.Registerer, o *Options) error {
 	accounts, err := daemon.OpenAccounts(s.env.FS, s.env.Config, s.topology)
 	if err != nil {
@@ -332,6 +344,9 @@ func (s *Server) startGateway(ctx context.Context, l net.Listener, registry prom
 	if err := s.findKeys(ctx, accounts); err != nil {
 		return err
 	}
+
+	// The buckets must exist before clients are let in. With Fill, they are made after it, while
+	// the gateway is still closed.
 	firstBuckets := func() error {
 		err := makeBuckets()
 		if err == nil && o.BucketDirs {
@@ -358,7 +373,8 @@ func (s *Server) startGateway(ctx context.Context, l net.Listener, registry prom
 		}
 		s.gateway.Open()
 	}
-	s.Console, err = s.gateway.ServeConsole(&s.env.Config, false)
+	const sharedPort = false
+	s.Console, err = s.gateway.ServeConsole(&s.env.Config, sharedPort)
 	return err
 }
 
@@ -368,7 +384,8 @@ func (s *Server) findKeys(ctx context.Context, accounts *account.Accounts) error
 	u, err := accounts.FindEmail(ctx, FirstUser)
 	if errors.Is(err, fault.NotFound) {
 		var others []account.User
-		others, _, err = accounts.Page(ctx, 0, 1, false)
+		const fromStart, limit, withSecrets = 0, 1, false
+		others, _, err = accounts.Page(ctx, fromStart, limit, withSecrets)
 		if err != nil || len(others) > 0 {
 			// If there are other users, an administrator has deleted the first one. Do not create
 			// it again.
@@ -387,6 +404,8 @@ func (s *Server) findKeys(ctx context.Context, accounts *account.Accounts) error
 	return nil
 }
 
+// makeFirstUser creates FirstUser as a system account. It first records that the user's keys have
+// not been shown yet.
 func (s *Server) makeFirstUser(ctx context.Context, accounts *account.Accounts) (account.User, error) {
 	if err := s.unannounced.Set(); err != nil {
 		return account.User{}, err
@@ -404,6 +423,7 @@ func (s *Server) Close() error {
 
 // Shutdown is like Close, but gives up when ctx ends.
 func (s *Server) Shutdown(ctx context.Context) (err error) {
+	// Stop the gateway first, because its running requests need the servers.
 	s.hurry()
 	s.unschedule()
 	s.unwatch()

@@ -60,10 +60,14 @@ func TestStartWithoutItsFiles(t *testing.T) {
 	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
 		t.Errorf("%v was made in its place, %v", left, err)
 	}
+
+	// With --new, the empty directory gets a new store.
 	c.New = true
 	if fresh, err := serve(); err != nil || !fresh {
 		t.Errorf("with --new: fresh %t, %v", fresh, err)
 	}
+
+	// When the first store is back, it is served without --new.
 	if err := os.RemoveAll(dir); err != nil {
 		t.Fatal(err)
 	}
@@ -76,6 +80,7 @@ func TestStartWithoutItsFiles(t *testing.T) {
 	}
 }
 
+// TestCheckContent checks which entries a directory may have if it is to be served as a store.
 func TestCheckContent(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
@@ -96,7 +101,8 @@ func TestCheckContent(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			if err := new(daemon.Config).CheckContent(dir, false); (err == nil) != tc.ok {
+			const bucketDirs = false
+			if err := new(daemon.Config).CheckContent(dir, bucketDirs); (err == nil) != tc.ok {
 				t.Errorf("got %v", err)
 			}
 		})

@@ -26,6 +26,8 @@ func (s *Server) applyRootKey(ctx context.Context, accounts *account.Accounts) (
 	if parse.Unexpanded(key.Secret) {
 		s.env.Log.Warn("root-password looks like an unexpanded variable, which everybody can guess")
 	}
+
+	// Find or create the user.
 	u, err := accounts.FindEmail(ctx, FirstUser)
 	made := errors.Is(err, fault.NotFound)
 	if made {
@@ -34,6 +36,8 @@ func (s *Server) applyRootKey(ctx context.Context, accounts *account.Accounts) (
 	if err != nil {
 		return nil, fmt.Errorf("find the first user: %w", err)
 	}
+
+	// Set the key, unless the user has it already.
 	if isLocked(u, key) {
 		s.env.Log.Warn("the key of root-user stays disabled: change root-password, or run ostor key enable")
 	} else if key.AccessKey != "" && !hasKey(u, key) {
@@ -62,14 +66,15 @@ func (s *Server) applyRootKey(ctx context.Context, accounts *account.Accounts) (
 	}, nil
 }
 
-// isLocked reports whether the operator has disabled a key pair of u. The key may have leaked, so a
-// restart must not enable it again.
+// isLocked reports whether u has the key pair key, and the operator has disabled it. The key may
+// have leaked, so a restart must not enable it again.
 func isLocked(u account.User, key account.NewKey) bool {
 	return slices.ContainsFunc(u.Keys, func(k account.KeyPair) bool {
 		return k.AccessKey == key.AccessKey && k.Secret == key.Secret && k.Locked
 	})
 }
 
+// hasKey reports whether u has the key pair key, and that pair is active.
 func hasKey(u account.User, key account.NewKey) bool {
 	for _, k := range u.Keys {
 		if k.AccessKey == key.AccessKey && k.Secret == key.Secret && !k.Inactive {

@@ -24,13 +24,14 @@ func TestRootKey(t *testing.T) {
 	if err := os.WriteFile(file, []byte("second-secret\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	// works checks whether a key pair is accepted, and that an accepted one sees the default
-	// buckets.
+	// works checks that a key pair is accepted if want is true, and refused otherwise. An accepted
+	// pair must see the default buckets.
 	works := func(s *Server, key, secret string, want bool) {
 		t.Helper()
 		client := &s3api.Client{Endpoint: s.Endpoint, Region: c.Region, Send: testhttp.Client.Do,
 			Keys: s3client.Keys{AccessKey: key, SecretKey: secret}}
-		got, err := client.ListBuckets(t.Context(), "", "", 100)
+		const limit = 100
+		got, err := client.ListBuckets(t.Context(), "", "", limit)
 		if (err == nil) != want {
 			t.Errorf("%s, %s: %v, want success: %t", key, secret, err, want)
 		}
@@ -54,6 +55,9 @@ func TestRootKey(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
+	// The first start gives the new user exactly the chosen key. The test then adds a generated
+	// one.
 	var generated account.KeyPair
 	start(func() {
 		c.RootUser = "root"
@@ -120,6 +124,8 @@ func TestRootKey(t *testing.T) {
 	})
 }
 
+// TestGuessableRootPassword checks that a password that looks like an unexpanded variable causes a
+// warning, and that the log never shows the password.
 func TestGuessableRootPassword(t *testing.T) {
 	t.Parallel()
 	for password, warns := range map[string]bool{"${ROOT_PASSWORD}": true, "$upersecret": false} {

@@ -21,6 +21,7 @@ func TestMistakesInFiles(t *testing.T) {
 	if err := os.WriteFile(wrong, []byte("isuer: a\nb\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
+	// Each file maps to whether it is a wrong setting, which gets the exit code 2.
 	files := map[string]bool{wrong: true, "/dev/zero": true, t.TempDir(): true, wrong + ".missing": false}
 	for flag, set := range map[string]func(c *daemon.Config, file string){
 		"--sign-on": func(c *daemon.Config, file string) { c.SignOn = file },
