@@ -17,7 +17,7 @@ type backlog struct {
 	mu       sync.Mutex
 	underWay int       // bytes whose read or write has begun, and has not ended
 	rate     float64   // moving average of the throughput, in bytes per second
-	at       time.Time // when rate was last updated
+	at       time.Time // when the moving average of the throughput was last updated
 }
 
 const (
@@ -34,12 +34,14 @@ func (b *backlog) hasRoom() bool {
 	return float64(b.underWay) < minBacklog+b.rate*backlogTime.Seconds()
 }
 
+// begin adds a read or write of the given size to the backlog. The caller must call end after it.
 func (b *backlog) begin(bytes int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.underWay += bytes
 }
 
+// end removes a finished read or write from the backlog, and counts its bytes for the throughput.
 func (b *backlog) end(bytes int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -16,7 +16,9 @@ func TestNarrowMount(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "uploads 72 MiB")
 	synctest.Test(t, func(t *testing.T) {
-		link := make(chan struct{}, 1) // the mount serves one read or write at a time
+		// Each read or write holds link as a lock for 100 ms. With pieces of 1 MiB, that makes 10
+		// MiB/s.
+		link := make(chan struct{}, 1)
 		longest := time.Duration(0)
 		opts := testOptions(faultfs.New(newFS(t), 1, faultfs.Rule{
 			Ops: faultfs.OpRead | faultfs.OpWrite, Name: "pool-*", Delay: 1, Then: func() {
@@ -30,6 +32,7 @@ func TestNarrowMount(t *testing.T) {
 		s := openChecked(t, opts)
 		data := content(1, 72<<20)
 		wantBytes(t, s, create(t, s, data), data)
+		// Calls must have queued up, but none may have come close to the timeout.
 		if longest < time.Second || longest >= mountTimeout-time.Second/2 {
 			t.Errorf("the longest wait was %v", longest)
 		}

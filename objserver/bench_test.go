@@ -54,6 +54,7 @@ func parallel(b *testing.B, n int, op func(i int64) error) {
 	start := cpu()
 	for range n {
 		wg.Go(func() {
+			// Each goroutine takes the next number, from 1 to b.N.
 			for i := next.Add(1); i <= int64(b.N); i = next.Add(1) {
 				if err := op(i); err != nil {
 					b.Error(err)
@@ -67,6 +68,8 @@ func parallel(b *testing.B, n int, op func(i int64) error) {
 	b.ReportMetric(float64((cpu()-start).Nanoseconds())/1000/float64(b.N), "cpu-us/op")
 }
 
+// BenchmarkCreate measures uploads of several sizes by several numbers of writers, and the syncs
+// that each upload needs.
 func BenchmarkCreate(b *testing.B) {
 	for _, size := range []int{4 << 10, 64 << 10, 1 << 20, 16 << 20} {
 		for _, writers := range []int{1, 16, 64} {
@@ -90,6 +93,7 @@ func BenchmarkCreate(b *testing.B) {
 	}
 }
 
+// BenchmarkRead measures 16 concurrent readers of objects whose payloads are in their blocks.
 func BenchmarkRead(b *testing.B) {
 	for _, size := range []int{4 << 10, 64 << 10, 1 << 20, 16 << 20} {
 		b.Run(fmt.Sprintf("%dKiB", size>>10), func(b *testing.B) {
@@ -112,9 +116,12 @@ func BenchmarkRead(b *testing.B) {
 	}
 }
 
+// BenchmarkDelete measures 16 goroutines that each delete one small object at a time.
 func BenchmarkDelete(b *testing.B) {
 	s := diskServer(b)
 	ids := make([]cluster.ObjectID, b.N)
+
+	// Create b.N objects first, which is not timed.
 	var next atomic.Int64
 	data := content(1, 4096)
 	var wg sync.WaitGroup
@@ -140,6 +147,8 @@ func TestMemory(t *testing.T) {
 	debug.FreeOSMemory()
 	var before runtime.MemStats
 	runtime.ReadMemStats(&before)
+
+	// Sample the heap in the background, and keep its peak.
 	var peak atomic.Uint64
 	stop := make(chan struct{})
 	var watch sync.WaitGroup
@@ -155,6 +164,8 @@ func TestMemory(t *testing.T) {
 			}
 		}
 	})
+
+	// Write, read and delete the objects, whose bytes are generated on the fly.
 	const size = 20 << 20
 	var wg sync.WaitGroup
 	for range 16 {

@@ -22,6 +22,8 @@ type buffers struct {
 	small    sync.Pool
 }
 
+// newBuffers returns buffers whose 1 MiB buffers take at most budget bytes, but at least one of
+// them is allowed. A quarter of them is reserved for calls that have no buffer yet.
 func newBuffers(budget int64) *buffers {
 	b := &buffers{reserved: budget / bigBuffer / 4}
 	b.left.Store(max(1, budget/bigBuffer))
@@ -36,19 +38,22 @@ func newBuffers(budget int64) *buffers {
 // KiB.
 func (b *buffers) get(n int64) *[]byte {
 	if n > smallBuffer {
-		if p := b.tryBig(0); p != nil {
+		const keepNone = 0 // a call's first buffer may be one of the reserved ones
+		if p := b.tryBig(keepNone); p != nil {
 			return p
 		}
 	}
 	return b.small.Get().(*[]byte)
 }
 
-// trySpare returns a further buffer of 1 MiB for a call that has some already, or nil.
+// trySpare returns a further buffer of 1 MiB for a call that has one already. It returns nil if the
+// budget has none to spare.
 func (b *buffers) trySpare() *[]byte { return b.tryBig(b.reserved) }
 
 // tryBig returns a buffer of 1 MiB. It returns nil if fewer than keep buffers would be left in the
 // budget, or if there is no memory.
 func (b *buffers) tryBig(keep int64) *[]byte {
+	// Take one buffer from the budget first, and give it back if no buffer is handed out.
 	if b.left.Add(-1) >= keep {
 		if f := frames.Alloc(); f != nil {
 			return new(f[:])
@@ -65,6 +70,7 @@ func (b *buffers) detach(p *[]byte) *frames.Frame {
 	return (*frames.Frame)(*p)
 }
 
+// put gives back a buffer from get, trySpare or tryBig.
 func (b *buffers) put(p *[]byte) {
 	if len(*p) == smallBuffer {
 		b.small.Put(p)

@@ -29,7 +29,7 @@ const maxProblems = 100
 // Check verifies the object tree and the headers in the pool files:
 //
 //   - every record can be decoded, and the extents of each object hold all its bytes
-//   - every block in use belongs to exactly one object, and is busy in memory
+//   - every block in use belongs to exactly one object, and the pools know that it is not free
 //   - the clones of an object are those that its clones record counts
 //   - the region records match the objects
 //   - the header of every block describes the object that the block belongs to
@@ -45,12 +45,15 @@ func (s *Server) Scrub(ctx context.Context) error { return s.check(ctx, &checker
 // FindDamage runs Check, or Scrub if payloads is set. It also returns all objects that need a
 // Repair: those with a damaged block, and those with a block in a damaged file.
 func (s *Server) FindDamage(ctx context.Context, payloads bool) (damaged []cluster.ObjectID, problems error) {
+	// The check adds the objects with a damaged block to found.
 	found := map[cluster.ObjectID]bool{}
 	problems = s.check(ctx, &checker{payloads: payloads, allSuspects: true, damaged: found})
+
+	// Add the objects in damaged files, batch by batch. After the last batch, the cursor is zero.
 	files := s.pools.DamagedFiles()
-	for after, more := (cluster.ObjectID{}), len(files) > 0; more; more = !after.IsZero() {
+	for cursor, more := (cluster.ObjectID{}), len(files) > 0; more; more = !cursor.IsZero() {
 		var err error
-		damaged, after, err = s.objectsIn(ctx, files, after)
+		damaged, cursor, err = s.objectsIn(ctx, files, cursor)
 		if err != nil {
 			return nil, errors.Join(problems, err)
 		}
@@ -79,18 +82,20 @@ func (s *Server) WithClones(ids []cluster.ObjectID) (map[cluster.ObjectID]bool, 
 	})
 }
 
-// check runs c on a snapshot of the server, and checks the store at the same time. The caller has
-// set the options of c.
+// check runs the checker on a snapshot of the records, while the engine checks its own files. The
+// caller has set only the fields of c that select what is checked.
 func (s *Server) check(ctx context.Context, c *checker) error {
 	if err := s.enter(); err != nil {
 		return err
 	}
 	defer s.leave()
-	// Defer frees before taking the snapshot, so that the blocks that it shows in use stay busy.
+	// Postpone the freeing of blocks before taking the snapshot, so that no block that it shows in
+	// use is reused during the check.
 	release := s.pools.DeferFrees()
 	defer release()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+	// Cancel the check when the server begins to close.
 	defer context.AfterFunc(s.closing, cancel)()
 	return s.store.View(func(sn *store.Snapshot) error {
 		storeErr := make(chan error, 1)
@@ -103,6 +108,8 @@ func (s *Server) check(ctx context.Context, c *checker) error {
 		if err := <-storeErr; err != nil {
 			return fmt.Errorf("objserver: store: %w", err)
 		}
+		// Data of a newer ostor may look like damage, so its error is returned instead of the
+		// problems.
 		if err := cmp.Or(c.newer, err); err != nil {
 			return err
 		}
@@ -119,17 +126,20 @@ func (s *Server) check(ctx context.Context, c *checker) error {
 //
 // Its methods pass the damage that they find to report. They return only errors that end the check.
 type checker struct {
-	s           *Server
-	sn          *store.Snapshot
-	blocks      bool // compare the records with the busy set and the block headers, too
-	payloads    bool // read and verify payloads, too
-	allSuspects bool // examine all suspect regions, even after maxProblems were found
+	s  *Server
+	sn *store.Snapshot
+	// blocks says that the check also looks at the blocks: they must not be free in the pools, and
+	// their headers must match the records.
+	blocks      bool
+	payloads    bool // the check also reads and verifies the payloads
+	allSuspects bool // examine every region with a mismatch, even after maxProblems problems
 
-	from, to *pools.RegionID // only the regions in [from, to) are added up; nil = no limit
+	// The check covers only the regions of pool files in [from, to). A nil bound is no limit.
+	from, to *pools.RegionID
 
 	// Sums over the object records, to be compared with other records.
 	regions       *regionSums
-	pending       atomic.Int64 // pending payloads
+	pending       atomic.Int64 // the number of objects whose payload the sweep has not written yet
 	continuations atomic.Int64
 	cloneKeys     atomic.Int64 // the number of keys with prefixClone that the objects need
 
@@ -149,7 +159,8 @@ type checker struct {
 }
 
 const (
-	// maxSuspects is how many suspect regions are examined in one pass over all objects.
+	// maxSuspects is how many regions that do not match the object records are examined in one pass
+	// over all objects.
 	maxSuspects = 4 * maxProblems
 
 	// A check keeps freed blocks from being reused. It gives up when more than maxDeferred blocks
@@ -157,6 +168,8 @@ const (
 	maxDeferred = 1 << 22
 )
 
+// report records a problem, unless maxProblems are known already. An error about data of a newer
+// ostor is no problem, and goes to c.newer.
 func (c *checker) report(err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -181,6 +194,8 @@ func (c *checker) reportf(kind fault.Kind, format string, args ...any) {
 	c.report(fault.New(kind, "objserver: check: "+format, args...))
 }
 
+// run does all steps of the check. The damage that it finds goes to c.problems, and is not
+// returned.
 func (c *checker) run(ctx context.Context) error {
 	for _, err := range c.s.pools.Damaged() {
 		c.report(err)
@@ -223,6 +238,7 @@ func (c *checker) checkObjects(ctx context.Context) error {
 		}
 		return nil
 	})
+	// Each continuation in the tree must be one that an object record calls for.
 	if got, want := continuations.Load(), c.continuations.Load(); err == nil && got != want {
 		c.reportf(fault.Corrupt, "there are %d continuations, but the objects need %d", got, want)
 	}
@@ -245,12 +261,15 @@ func (c *checker) eachObject(ctx context.Context, fn func(key, value []byte) err
 		})
 }
 
-// interrupted returns an error when the check must end.
+// interrupted returns an error when the check must end: too many freed blocks wait for their reuse,
+// ctx has ended, or the server is closing. If the check runs in time slices, it also waits here for
+// the next one.
 func (c *checker) interrupted(ctx context.Context) error {
 	if n := c.s.pools.Deferred(); c.blocks && n > maxDeferred {
 		return fault.New(fault.Unavailable,
 			"objserver: check: clients have deleted %d blocks meanwhile, which must be reused now: try again later", n)
 	}
+	// Count one unit of work.
 	if err := timeslice.Wait(ctx, 1); err != nil {
 		return err
 	}
@@ -259,6 +278,7 @@ func (c *checker) interrupted(ctx context.Context) error {
 
 // hasRegion reports whether a region is in the range [c.from, c.to) that this pass checks.
 func (c *checker) hasRegion(id pools.RegionID) bool {
+	// Regions are ordered as the keys of their records.
 	before := func(limit *pools.RegionID) bool {
 		var a, b [regionKeyBytes]byte
 		return bytes.Compare(appendRegionKey(a[:0], id), appendRegionKey(b[:0], *limit)) < 0
@@ -269,7 +289,8 @@ func (c *checker) hasRegion(id pools.RegionID) bool {
 	return c.to == nil || before(c.to)
 }
 
-// decode decodes an object record and reads its continuations.
+// decode decodes an object record, and reads the continuations, which hold the extents of a large
+// object. It returns the whole record and all its extents.
 func (c *checker) decode(id cluster.ObjectID, value []byte) (o objectRecord, list []extent, err error) {
 	h, inline, err := decodeHead(value)
 	if err != nil {
@@ -295,6 +316,8 @@ func (c *checker) checkObject(id cluster.ObjectID, value []byte, hasPending bool
 		return nil
 	}
 	c.continuations.Add(int64(o.head.continuations()))
+
+	// If the sweep has not written the payload to its blocks yet, verify the copy in the engine.
 	var pending []byte
 	if o.head.Small && hasPending {
 		pending, err = loadPending(c.sn, id, o.extentData[0])
@@ -313,6 +336,9 @@ func (c *checker) checkObject(id cluster.ObjectID, value []byte, hasPending bool
 			return err
 		}
 	}
+
+	// Each block must be in the pool that the size of the object calls for. Add it to the sum of
+	// its region, unless it was freed, or another pass covers that region.
 	split := o.head.split()
 	for i, e := range list {
 		if i >= len(split) || split[i] != e.Addr.Pool {
@@ -338,8 +364,10 @@ func (c *checker) checkObject(id cluster.ObjectID, value []byte, hasPending bool
 	return nil
 }
 
-// checkSharing verifies what the records of a clone and of its origin say about each other.
+// checkSharing verifies what the records of a clone and of its origin say about each other. o is
+// the record of either, and list has its extents.
 func (c *checker) checkSharing(o *objectRecord, list []extent) error {
+	// A clone must be listed under its origin.
 	if o.head.Sharing == isClone {
 		_, ok, err := c.sn.Get(appendCloneKey(nil, o.head.Origin.Object, o.id))
 		if err == nil && !ok {
@@ -347,6 +375,8 @@ func (c *checker) checkSharing(o *objectRecord, list []extent) error {
 		}
 		return err
 	}
+
+	// The object is an origin, whose clones record says how many clones need each block.
 	got, err := loadClones(c.sn, o.id, o.head)
 	if err != nil {
 		c.report(err)
@@ -377,11 +407,12 @@ func (c *checker) checkSharing(o *objectRecord, list []extent) error {
 	if err != nil {
 		return err
 	}
-	c.cloneKeys.Add(1 + int64(want.total))
+	c.cloneKeys.Add(1 + int64(want.total)) // one key for the clones record, and one for each clone
 	if got.total != want.total || !slices.Equal(got.needs, want.needs) || want.total == 0 {
 		c.reportf(fault.Corrupt, "the clones record of object %v is %+v, but should be %+v", o.id, got, want)
 	}
 
+	// A block must be freed exactly if the origin was deleted and no clone needs the block.
 	for i, e := range list {
 		shouldBeFreed := o.head.Sharing == isDeleted && want.needs[i] == 0
 		if e.isFreed() != shouldBeFreed {
@@ -430,16 +461,18 @@ func (c *checker) checkFiles(ctx context.Context) error {
 // records.
 func (c *checker) checkRegion(ctx context.Context, id pools.RegionID, sum *regionSum) (fits bool, err error) {
 	blocks := sum.written(id)
-	before := func(int) error { return c.interrupted(ctx) }
-	headers, err := c.s.pools.ReadHeaders(blocks, before)
+	beforeRead := func(int) error { return c.interrupted(ctx) }
+	headers, err := c.s.pools.ReadHeaders(blocks, beforeRead)
 	if err != nil {
 		return false, err
 	}
-	left := sum.headers
+
+	// The hashes of the headers in the file must add up to those of the expected headers.
+	difference := sum.headers
 	for i := range headers {
-		left -= c.regions.hashHeader(blocks[i], &headers[i])
+		difference -= c.regions.hashHeader(blocks[i], &headers[i])
 	}
-	if left != 0 {
+	if difference != 0 {
 		return false, nil
 	}
 
@@ -464,9 +497,11 @@ func (c *checker) checkRegion(ctx context.Context, id pools.RegionID, sum *regio
 				CRCs: binary.LittleEndian.AppendUint32(nil, h.CRC)})
 			continue
 		}
-		if err := before(0); err != nil {
+		if err := beforeRead(0); err != nil {
 			return false, err
 		}
+		// ReadSums is called only to verify the payload. The checksums that it yields are not
+		// needed.
 		var whole uint32
 		sums, err = c.s.pools.ReadSums(sums[:0], &whole, blocks[i], h, *buf)
 		if err != nil {
@@ -474,7 +509,7 @@ func (c *checker) checkRegion(ctx context.Context, id pools.RegionID, sum *regio
 		}
 	}
 	fits = true
-	err = c.s.pools.ReadBlocks(oneChunk, *buf, before, func(run []pools.Loaded) error {
+	err = c.s.pools.ReadBlocks(oneChunk, *buf, beforeRead, func(run []pools.Loaded) error {
 		for _, l := range run {
 			fits = fits && l.Err == nil
 		}
@@ -483,9 +518,10 @@ func (c *checker) checkRegion(ctx context.Context, id pools.RegionID, sum *regio
 	return fits, err
 }
 
-// examineSuspects verifies each object with a block in a suspect region, and reports what is wrong.
-// Each pass over all objects examines up to maxSuspects regions. It makes no further pass once
-// maxProblems are known, unless c.allSuspects is set.
+// examineSuspects verifies each object with a block in a suspect region, one that does not match
+// the object records, and reports what is wrong. Each pass over all objects examines up to
+// maxSuspects regions. It makes no further pass once maxProblems are known, unless c.allSuspects is
+// set.
 func (c *checker) examineSuspects(ctx context.Context) error {
 	for some := range slices.Chunk(c.suspects, maxSuspects) {
 		if len(c.problems) >= maxProblems && !c.allSuspects {
@@ -496,7 +532,7 @@ func (c *checker) examineSuspects(ctx context.Context) error {
 			suspected[id] = true
 		}
 		err := c.eachObject(ctx, func(key, value []byte) error {
-			if len(key) != objectKeyBytes {
+			if len(key) != objectKeyBytes { // a continuation is read together with its object record
 				return nil
 			}
 			o, list, err := c.decode(cluster.ObjectID(key[1:]), value)
@@ -505,9 +541,11 @@ func (c *checker) examineSuspects(ctx context.Context) error {
 			}
 			for i, e := range list {
 				id, bit, err := c.s.pools.Region(e.Addr)
+				// Skip blocks in other regions, and blocks that are freed or not written yet.
 				if e.isFreed() || err != nil || !suspected[id] || c.regions.regions[id].isPending(bit) {
 					continue
 				}
+				// With the flag Early, an interrupted upload may never have written the headers.
 				if !o.head.Early {
 					c.checkHeader(o.id, o.head, i, e)
 				}
@@ -567,12 +605,16 @@ func (c *checker) checkPayload(ctx context.Context, o *objectRecord, e extent) e
 			return err
 		}
 		b := (*buf)[:min(int64(len(*buf)), e.Length-off)]
-		if err := c.s.pools.Read(e.Addr, id, off, b, e.CRCs[off/pools.ChunkBytes*4:]); err != nil {
+		crcs := e.CRCs[off/pools.ChunkBytes*4:] // each chunk has a checksum of 4 bytes
+		if err := c.s.pools.Read(e.Addr, id, off, b, crcs); err != nil {
 			c.reportBlock(id, err)
 			return nil
 		}
 		off += int64(len(b))
 	}
+
+	// Compare the checksum in the header, unless the flag Early says that the header may never have
+	// been written.
 	expected := func(h pools.Header) bool { return h.CRC == crc || o.head.Early }
 	if h, ok, err := c.s.pools.Header(e.Addr, expected); err == nil && ok && !expected(h) {
 		c.reportBlock(id, fault.New(fault.Corrupt, "objserver: check: block %v of object %v has crc %08x, but its "+
@@ -629,14 +671,16 @@ func (c *checker) checkTrash() error {
 	return err
 }
 
-// hasPending reports whether there are pending payloads. Most stopped servers have none.
+// hasPending reports whether the snapshot has payloads that the sweep has not written to their
+// blocks yet. Most stopped servers have none.
 func (c *checker) hasPending() (bool, error) {
 	it := c.sn.Iter(PayloadRange())
 	defer it.Close()
 	return it.Next(), it.Err()
 }
 
-// checkPending verifies that every pending payload belongs to an object.
+// checkPending verifies that every payload that waits for the sweep belongs to an object. It
+// compares their number with the number that checkObjects has found.
 func (c *checker) checkPending() error {
 	it := c.sn.Iter(PayloadRange())
 	defer it.Close()

@@ -20,7 +20,8 @@ import (
 var _ cluster.ObjectChecker = (*Server)(nil)
 
 const (
-	// regionsPerPass is for how many regions a check keeps sums in memory. They take about 50 MiB.
+	// regionsPerPass is the number of regions that one pass of a check covers. What the check keeps
+	// in memory for them takes about 50 MiB.
 	regionsPerPass = 1 << 17
 
 	// lookupsAtOnce is how many objects ObjectSizes looks up concurrently. On a cluster mount, each
@@ -50,6 +51,8 @@ func (s *Server) CheckPart(ctx context.Context, r cluster.CheckPartRequest) (clu
 	return cluster.NewCheckPartReply(entries, problems), err
 }
 
+// checkPart checks either the files or the records of the server, as part says. It returns the
+// damage that it has found as problems, up to maxProblems.
 func (s *Server) checkPart(ctx context.Context, part cluster.CheckedPart) (problems []error, err error) {
 	if err := s.enter(); err != nil {
 		return nil, err
@@ -57,6 +60,7 @@ func (s *Server) checkPart(ctx context.Context, part cluster.CheckedPart) (probl
 	defer s.leave()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+	// Cancel the check when the server begins to close.
 	defer context.AfterFunc(s.closing, cancel)()
 	switch part {
 	case cluster.CheckFiles:
@@ -88,9 +92,11 @@ func (s *Server) checkAllFiles(ctx context.Context) ([]error, error) {
 // checkRecords compares the records with each other, in passes. Each pass has its own snapshot, and
 // adds up the blocks of at most maxRegions regions.
 func (s *Server) checkRecords(ctx context.Context, maxRegions int) (problems []error, err error) {
+	// Each pass begins at the region where the previous one has ended. The last pass has a nil end.
 	for from := new(pools.RegionID); from != nil && len(problems) < maxProblems; {
 		c := &checker{s: s, regions: newRegionSums(s.pools), from: from}
-		// Defer frees until Layout has been called, so that it knows all files of the snapshot.
+		// Postpone the freeing of blocks until the layout of the pool files is copied, so that no
+		// file that the snapshot refers to is removed before that.
 		release := s.pools.DeferFrees()
 		err := s.store.View(func(sn *store.Snapshot) error {
 			c.sn = sn
@@ -104,7 +110,7 @@ func (s *Server) checkRecords(ctx context.Context, maxRegions int) (problems []e
 			}
 			return c.checkOtherRecords()
 		})
-		release()
+		release() // View may have failed without calling the function
 		if c.newer != nil {
 			return nil, c.newer
 		}
@@ -139,9 +145,10 @@ func (s *Server) CheckBlocks(ctx context.Context, r cluster.CheckBlocksRequest) 
 		return cluster.CheckBlocksReply{}, fault.New(fault.Invalid, "an object has no block %d", r.From.Block)
 	}
 	c := blockChecker{s: s, request: r, reply: cluster.CheckBlocksReply{Next: r.From}}
+	// Work until the time slice is over, damage is found, or all objects are checked.
 	for begun := time.Now(); ; {
 		step := c.checkNextObjects
-		if c.reply.Next.Block > 0 {
+		if c.reply.Next.Block > 0 { // the cursor is in the middle of a large object
 			step = c.checkLargeObject
 		}
 		err := step(ctx)
@@ -165,10 +172,11 @@ func (c *blockChecker) checkNextObjects(ctx context.Context) error {
 	var seen, blocks int
 	var bytes int64
 	large := false
-	first := len(c.reply.Objects)
+	firstNew := len(c.reply.Objects) // the index in the reply of the first object of this batch
+	// An object that is younger than this may still get its name, and so is no orphan.
 	orphanCutoff := time.Now().Add(-c.request.OrphanAge).UnixMilli()
 
-	// Choose the objects.
+	// Choose the objects. The check is done, unless the batch is full before the last object.
 	c.reply.Done = true
 	err := c.s.eachHead(ctx, c.reply.Next.Object, func(id cluster.ObjectID, h *head) bool {
 		enoughRecords := seen >= scrubBatch || blocks >= 2*scrubBatch
@@ -197,7 +205,7 @@ func (c *blockChecker) checkNextObjects(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := c.exemptTrash(c.reply.Objects[first:]); err != nil {
+	if err := c.exemptTrash(c.reply.Objects[firstNew:]); err != nil {
 		return err
 	}
 
@@ -227,7 +235,8 @@ func (c *blockChecker) exemptTrash(objects []cluster.CheckedObject) error {
 	if len(objects) == 0 {
 		return nil
 	}
-	trash, err := c.s.selectTrash(objects[0].ID, objects[len(objects)-1].ID, 0, nil)
+	const noLimit = 0
+	trash, err := c.s.selectTrash(objects[0].ID, objects[len(objects)-1].ID, noLimit, nil)
 	for _, t := range trash {
 		if i := slices.IndexFunc(objects, func(o cluster.CheckedObject) bool { return o.ID == t.Object }); i >= 0 {
 			objects[i].NeedsName = false
@@ -241,6 +250,8 @@ func (c *blockChecker) checkLargeObject(ctx context.Context) error {
 	at := &c.reply.Next
 	n, err := c.scrubBlocks(ctx, at.Object, int(at.Block))
 	at.Block += int32(n)
+	// The object is finished if no block was left, or if one has failed. Block 0 lets the check go
+	// on with the next object.
 	if n == 0 || err != nil {
 		at.Block = 0
 	}
@@ -259,6 +270,7 @@ func (c *blockChecker) checkHeaders(ctx context.Context, blocks []scrubbedBlock,
 		return err
 	}
 	for i, b := range blocks {
+		// If a header differs, verifyHeader reads it again and describes the damage.
 		if want := expectedHeader(b.record, b.i, b.extent); errs[b.object] == nil && headers[i] != want {
 			errs[b.object] = c.s.verifyHeader(b.record, b.extent, want)
 		}

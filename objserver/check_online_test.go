@@ -22,15 +22,17 @@ func TestCheckOutlivesFiles(t *testing.T) {
 	for i := range 1100 { // enough objects that timeslice.Wait pauses the check
 		ids = append(ids, create(t, s, content(i, 100)))
 	}
-	var work timeslice.Table[int, []error]
-	records := func(ctx context.Context) ([]error, error) { return s.checkRecords(ctx, regionsPerPass) }
 	// Start the check with time slices of zero, until it has paused in the middle of its snapshot.
+	var work timeslice.Table[int, []error]
+	const key, noTime = 0, 0
+	records := func(ctx context.Context) ([]error, error) { return s.checkRecords(ctx, regionsPerPass) }
 	for read := int64(0); read == 0; {
-		read, _, _ = work.Give(t.Context(), 0, 0, records)
+		read, _, _ = work.Give(t.Context(), key, noTime, records)
 	}
 	must.Succeed(t, s.DeleteObjects(t.Context(), ids))
 
-	// The store may have begun a checkpoint by itself, whose sweep keeps the freed blocks busy.
+	// The engine may have begun a checkpoint by itself, whose sweep delays the freeing of blocks.
+	// So wait for a checkpoint before the janitor removes the files.
 	must.Succeed(t, s.Checkpoint(t.Context()))
 	must.Succeed(t, s.Collect(t.Context()))
 	if files := s.pools.Files(); len(files) > 0 {
@@ -38,7 +40,7 @@ func TestCheckOutlivesFiles(t *testing.T) {
 	}
 
 	// Let the check finish.
-	read, problems, err := work.Give(t.Context(), 0, time.Hour, records)
+	read, problems, err := work.Give(t.Context(), key, time.Hour, records)
 	if err != nil || len(*problems) > 0 || read != int64(len(ids)) {
 		t.Errorf("%d records: %v, %v", read, problems, err)
 	}
@@ -49,7 +51,7 @@ func TestCheckOutlivesFiles(t *testing.T) {
 func TestCheckInPasses(t *testing.T) {
 	t.Parallel()
 	s := openChecked(t, testOptions(newFS(t), &fake.Owner{Gen: 1}))
-	for i := range 40 {
+	for i := range 40 { // four sizes, which fill regions in several pools
 		create(t, s, content(i, 3000<<(i%4)))
 	}
 	records := map[string][]byte{}
@@ -73,7 +75,8 @@ func TestCheckInPasses(t *testing.T) {
 	}
 	for key, value := range records {
 		update(func(tx *store.Tx) { tx.Delete([]byte(key)) })
-		if problems, err := s.checkRecords(t.Context(), 2); err != nil || len(problems) != 1 {
+		const maxRegions = 2
+		if problems, err := s.checkRecords(t.Context(), maxRegions); err != nil || len(problems) != 1 {
 			t.Errorf("without %x: %v, %v", key, problems, err)
 		}
 		update(func(tx *store.Tx) { tx.Put([]byte(key), value) })

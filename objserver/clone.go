@@ -43,7 +43,7 @@ type sharing uint8
 const (
 	notShared sharing = iota
 	isClone           // the object's bytes are in the blocks of its origin
-	isOrigin          // clones need some of the object's blocks
+	isOrigin          // the object is the origin of clones, which need some of its blocks
 	isDeleted         // the object was deleted, but clones still need some of its blocks
 )
 
@@ -61,6 +61,8 @@ const (
 	originBytes = 48
 )
 
+// append appends the encoding of o to b. It has originBytes bytes, and ends with 4 bytes of
+// padding.
 func (o origin) append(b []byte) []byte {
 	b = append(append(b, originMagic...), o.Object[:]...)
 	b = binary.LittleEndian.AppendUint64(b, uint64(o.Offset))
@@ -71,6 +73,8 @@ func (o origin) append(b []byte) []byte {
 
 // decodeOrigin decodes the origin at the start of b.
 func decodeOrigin(b []byte) (o origin, rest []byte, err error) {
+	// The layout is: magic (8 bytes), object id (16), offset (8), size (8), checksum (4), zeros
+	// (4).
 	if len(b) < originBytes || string(b[:8]) != originMagic || [4]byte(b[44:]) != [4]byte{} {
 		return o, nil, fault.New(fault.Corrupt, "the origin of a clone is invalid, or has only %d bytes", len(b))
 	}
@@ -87,20 +91,20 @@ func decodeOrigin(b []byte) (o origin, rest []byte, err error) {
 // blocks returns the indexes [first, end) of the origin's blocks that the clone needs. h is the
 // origin's head.
 func (o origin) blocks(h head) (first, end int) {
-	at := int64(0)
-	for i, k := range h.split() {
-		if at < o.Offset+o.Size {
+	pos := int64(0) // an offset in the origin: the start of block i, and then its end
+	for i, pool := range h.split() {
+		if pos < o.Offset+o.Size { // the block begins before the clone ends
 			end = i + 1
 		}
-		at += k.BlockBytes()
-		if at <= o.Offset {
+		pos += pool.BlockBytes()
+		if pos <= o.Offset { // the block ends before the clone begins
 			first = i + 1
 		}
 	}
 	return first, end
 }
 
-// clones is the clones record of an origin.
+// clones is the clones record of an origin. It counts the clones that share the origin's blocks.
 type clones struct {
 	total uint32
 	needs []uint32 // how many clones need each block
@@ -108,6 +112,8 @@ type clones struct {
 
 const clonesVersion = 1
 
+// encode returns the stored form of the record: the version, the total, and the count of each
+// block, in 4 bytes each.
 func (c *clones) encode() []byte {
 	b := binary.LittleEndian.AppendUint32([]byte{clonesVersion, 0, 0, 0}, c.total)
 	for _, n := range c.needs {
@@ -116,6 +122,8 @@ func (c *clones) encode() []byte {
 	return b
 }
 
+// decodeClones decodes a clones record: the version, the total number of clones, and the count of
+// each block, in 4 bytes each.
 func decodeClones(v []byte) (c clones, err error) {
 	if len(v) < 8 || len(v)%4 != 0 || [4]byte(v) != [4]byte{clonesVersion} {
 		return c, fault.Undecodable("the clones record", v, clonesVersion)
@@ -148,7 +156,8 @@ func (c *clones) add(first, end int, n int32) error {
 	return nil
 }
 
-// loadClones reads the clones record of an origin.
+// loadClones reads the clones record of the object id, whose head is h. An object without clones
+// has no such record, and gets one whose counts are all zero.
 func loadClones(g getter, id cluster.ObjectID, h head) (c clones, err error) {
 	if h.Sharing == notShared {
 		return clones{needs: make([]uint32, h.Extents)}, nil
@@ -181,7 +190,8 @@ func (s *Server) CloneObject(ctx context.Context, id, from cluster.ObjectID, off
 		return cluster.ObjectInfo{}, fault.New(fault.Invalid, "objserver: a clone of object %v has no id", from)
 	}
 
-	// 1. Find the bytes. Copy them if there are few.
+	// 1. Find the bytes. Copy them if there are few, or if their object is small, so that they may
+	//    not be in its blocks yet.
 	var loc location
 	pin, err := s.locate(ctx, &loc, from, offset, length)
 	defer s.unpin(pin)
@@ -196,7 +206,7 @@ func (s *Server) CloneObject(ctx context.Context, id, from cluster.ObjectID, off
 		return s.CreateObject(ctx, id, length, &b)
 	}
 
-	// 2. Compute their checksum.
+	// 2. Compute their checksum, unless they are the whole source, whose checksum is known.
 	o := origin{Object: loc.id, Offset: loc.offset, Size: length, CRC: loc.info.CRC32C}
 	if length < loc.info.Size {
 		o.CRC, err = s.rangeCRC(ctx, &loc, length)
@@ -217,6 +227,7 @@ func (s *Server) CloneObject(ctx context.Context, id, from cluster.ObjectID, off
 // object from, does not exist. A rebuild passes a zero from, which skips that check.
 func (s *Server) commitClone(ctx context.Context, id, from cluster.ObjectID, o origin, created time.Time) (
 	cluster.ObjectInfo, error) {
+	// The clone is stored as a small object, whose payload is the encoded description o.
 	data := o.append(nil)
 	rec, err := s.buildSmall(data, created)
 	if err != nil {
@@ -240,7 +251,7 @@ func (s *Server) rangeCRC(ctx context.Context, loc *location, length int64) (crc
 			return 0, err
 		}
 		sum := binary.LittleEndian.Uint32(p.crcs)
-		if p.take < p.length {
+		if p.take < p.length { // the range has only a part of this chunk, so read that part
 			if err := s.interrupted(ctx); err != nil {
 				return 0, err
 			}
@@ -255,8 +266,9 @@ func (s *Server) rangeCRC(ctx context.Context, loc *location, length int64) (crc
 	return crc, nil
 }
 
-// addClone enters a new clone into the records of its origin. It returns fault.NotFound when the
-// source is gone, or the origin does not have the bytes any more.
+// addClone enters the new clone id into the records of its origin. from is the object from which
+// the clone is made, its source. addClone returns fault.NotFound when the source is gone, or the
+// origin does not have the bytes any more.
 func addClone(tx putter, id, from cluster.ObjectID, o origin) error {
 	sources, err := sourcesOf(tx, from)
 	if err != nil {
@@ -275,9 +287,12 @@ func addClone(tx putter, id, from cluster.ObjectID, o origin) error {
 		return err
 	}
 	first, end := o.blocks(h)
+	// A deleted origin has freed each block that no clone needed.
 	if h.Sharing == isDeleted && slices.Contains(c.needs[first:end], 0) {
 		return errNotFound(o.Object)
 	}
+
+	// Count the clone, list it under the origin, and mark the origin as shared.
 	if err := c.add(first, end, 1); err != nil {
 		return err
 	}
@@ -300,6 +315,8 @@ func removeClone(tx putter, batch *regionBatch, id cluster.ObjectID, o origin) (
 	if err != nil {
 		return freed, err
 	}
+
+	// Subtract the clone from the counts of the blocks that it needs.
 	c, err := loadClones(tx, o.Object, h)
 	if err != nil {
 		return freed, err
@@ -308,6 +325,8 @@ func removeClone(tx putter, batch *regionBatch, id cluster.ObjectID, o origin) (
 	if err := c.add(first, end, -1); err != nil {
 		return freed, err
 	}
+
+	// If blocks of a deleted origin become free, load its whole record for their addresses.
 	record := objectRecord{o.Object, h, [][]byte{inline}}
 	var list []extent
 	frees := h.Sharing == isDeleted && slices.Contains(c.needs[first:end], 0)
@@ -385,7 +404,8 @@ func (o *objectRecord) free(tx putter, batch *regionBatch, list []extent, c clon
 // putDeleted writes the record of a deleted object that has clones. It removes the addresses of the
 // blocks that no clone needs.
 func (o *objectRecord) putDeleted(tx putter, list []extent, needs []uint32) {
-	// list and needs advance through the extents, over all parts of the record.
+	// Walk through the encoded extents in all parts of the record. list[0] and needs[0] always
+	// belong to the extent at the offset at. An address of zeros marks a block as freed.
 	for n, part := range o.extentData {
 		changed := bytes.Clone(part)
 		at := 0
@@ -395,6 +415,7 @@ func (o *objectRecord) putDeleted(tx putter, list []extent, needs []uint32) {
 			}
 			at += extentBytes + len(list[0].CRCs)
 		}
+		// Without continuations, the extents are stored behind the head, and putHead writes them.
 		if o.head.continuations() == 0 {
 			o.extentData = [][]byte{changed}
 		} else if !bytes.Equal(changed, part) {
@@ -418,8 +439,12 @@ func (s *Server) clonesOf(id cluster.ObjectID) (clones []cluster.ObjectID, err e
 
 // eachClone calls fn for the clones of an object until fn returns false.
 func eachClone(sn *store.Snapshot, origin cluster.ObjectID, fn func(cluster.ObjectID) bool) error {
-	it := sn.Iter(appendCloneKey(nil, origin, cluster.ObjectID{}), append(appendCloneKey(nil, origin, lastObject), 0))
+	// The upper bound is exclusive, so a zero byte is appended to the highest possible key.
+	lo := appendCloneKey(nil, origin, cluster.ObjectID{})
+	hi := append(appendCloneKey(nil, origin, lastObject), 0)
+	it := sn.Iter(lo, hi)
 	defer it.Close()
+	// Each key ends with the id of a clone.
 	for it.Next() && fn(cluster.ObjectID(it.Key()[clonesKeyBytes:])) {
 	}
 	return it.Err()

@@ -10,7 +10,7 @@ import (
 // clone of a clone has a sources record with the id and range of its source. Only repairs read that
 // record, and a rebuild drops it.
 
-// formerSource is a clone from which another one was made.
+// formerSource is a clone from which another clone was made. It may have been deleted since.
 type formerSource struct {
 	id cluster.ObjectID
 	origin
@@ -22,9 +22,10 @@ const (
 	maxSources     = 4 // a sources record keeps only this many of the newest sources
 )
 
-// sourcesOf returns the sources record for a new clone of the object from. The record is empty if
-// from is zero, or is not a clone itself. sourcesOf returns fault.NotFound if the object does not
-// exist, as invariant 7 in clone.go requires.
+// sourcesOf returns the sources record for a new clone of the object from: from itself, followed by
+// the clones from which it was made. The record is empty if from is zero, or is not a clone itself.
+// sourcesOf returns fault.NotFound if the object does not exist, because no clone may be made of a
+// deleted object.
 func sourcesOf(g getter, from cluster.ObjectID) ([]byte, error) {
 	if from.IsZero() {
 		return nil, nil
@@ -45,6 +46,7 @@ func sourcesOf(g getter, from cluster.ObjectID) ([]byte, error) {
 	return encodeSources(append([]formerSource{{from, h.Origin}}, earlier...)), nil
 }
 
+// loadSources returns the clones from which a clone was made, the newest first.
 func loadSources(g getter, origin, clone cluster.ObjectID) ([]formerSource, error) {
 	v, _, err := g.Get(appendCloneKey(nil, origin, clone))
 	if err != nil {
@@ -53,6 +55,7 @@ func loadSources(g getter, origin, clone cluster.ObjectID) ([]formerSource, erro
 	return decodeSources(v)
 }
 
+// encodeSources returns a sources record with the first maxSources elements of all.
 func encodeSources(all []formerSource) []byte {
 	b := []byte{sourcesVersion}
 	for _, s := range all[:min(len(all), maxSources)] {
@@ -61,6 +64,8 @@ func encodeSources(all []formerSource) []byte {
 	return b
 }
 
+// decodeSources decodes a sources record: a version byte, followed by the id and the origin of each
+// source. An empty value has no sources.
 func decodeSources(v []byte) (all []formerSource, err error) {
 	if len(v) == 0 {
 		return nil, nil

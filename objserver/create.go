@@ -31,6 +31,7 @@ func (s *Server) CreateObject(ctx context.Context, id cluster.ObjectID, size int
 		info, err = s.createLarge(ctx, id, size, body)
 	}
 	if err != nil {
+		// On a full file system, let the orphan job make room by deleting objects from the trash.
 		if errors.Is(err, fault.NoSpace) && s.trashed.Load() > 0 {
 			s.askTrash(s.outOfSpace)
 		}
@@ -41,8 +42,8 @@ func (s *Server) CreateObject(ctx context.Context, id cluster.ObjectID, size int
 	return info, nil
 }
 
-// createSmall commits the payload together with the record. The store keeps data until the next
-// sweep, so the payload is copied only once.
+// createSmall creates an object whose payload is committed together with its record. The engine
+// keeps the buffer until the next sweep writes it to blocks, so the payload is copied only once.
 func (s *Server) createSmall(ctx context.Context, id cluster.ObjectID, size int64,
 	body io.Reader) (cluster.ObjectInfo, error) {
 	data := make([]byte, size)
@@ -56,9 +57,11 @@ func (s *Server) createSmall(ctx context.Context, id cluster.ObjectID, size int6
 	return s.commitNew(ctx, id, rec, data)
 }
 
-// buildSmall reserves blocks for a pending payload, and returns the record of its object.
+// buildSmall reserves blocks for a payload that the sweep will write later, and returns the record
+// of its object.
 func (s *Server) buildSmall(data []byte, created time.Time) (*recordBuilder, error) {
-	return s.buildWhole(data, true, created, func(pools.Payload) {})
+	const pending = true
+	return s.buildWhole(data, pending, created, func(pools.Payload) {})
 }
 
 // buildWhole reserves blocks for a payload in memory, and returns the record of its object. pending
@@ -68,20 +71,21 @@ func (s *Server) buildWhole(data []byte, pending bool, created time.Time,
 	placed func(pools.Payload)) (*recordBuilder, error) {
 	size := int64(len(data))
 	done := int64(0)
-	var room [4]pools.Pool
-	split := pools.Split(room[:0], size)
+	var room [4]pools.Pool               // saves an allocation
+	split := pools.Split(room[:0], size) // the pool of each block
 	rec := newRecordBuilder(size, pending, created, len(split))
-	for i, k := range split {
-		a, err := s.pools.Reserve(k)
+	for i, pool := range split {
+		addr, err := s.pools.Reserve(pool)
 		if err != nil {
 			s.pools.Free(rec.addrs...)
 			return nil, err
 		}
-		rec.addBlock(a)
-		block := data[done:min(size, done+k.BlockBytes())]
+		rec.addBlock(addr)
+		block := data[done:min(size, done+pool.BlockBytes())]
+		const emptyCRC = 0 // the checksum of a block without bytes, which addPayload continues
 		header := pools.Header{SizeBytes: size, Offset: done, Part: uint32(i), Length: uint32(len(block)),
-			CRC: rec.addPayload(0, block)}
-		placed(pools.Payload{Addr: a, Header: header, Data: block})
+			CRC: rec.addPayload(emptyCRC, block)}
+		placed(pools.Payload{Addr: addr, Header: header, Data: block})
 		done += int64(len(block))
 	}
 	return rec, nil
@@ -114,8 +118,9 @@ func errExists(id cluster.ObjectID) error {
 	return fault.New(fault.Exists, "objserver: object %v exists", id)
 }
 
-// commitNew commits the record of a new object, whose blocks the caller has reserved. data is the
-// payload, which becomes pending, or nil when the payload is durable in the blocks.
+// commitNew commits the record of a new object, whose blocks the caller has reserved. data is a
+// payload that is committed with the record, for the sweep to write later. It is nil when the
+// payload is already durable in the blocks.
 //
 // After an error the blocks are free again, unless the store has failed and the object may exist.
 func (s *Server) commitNew(ctx context.Context, id cluster.ObjectID, rec *recordBuilder,
@@ -135,16 +140,21 @@ func (s *Server) commitNew(ctx context.Context, id cluster.ObjectID, rec *record
 		if ok {
 			return errExists(id)
 		}
+
+		// Mark the blocks as in use in their region records.
 		batch := newRegionBatch(s.pools, tx)
 		left := rec.head.Size
 		for i, a := range rec.addrs {
 			n := min(left, a.Pool.BlockBytes())
-			if err := batch.add(a, n, i == 0); err != nil {
+			isFirstBlock := i == 0
+			if err := batch.add(a, n, isFirstBlock); err != nil {
 				return err
 			}
 			left -= n
 		}
 		batch.flush()
+
+		// Enter a clone into the records of its origin, and count the space that it saves.
 		if rec.head.Sharing == isClone {
 			if err := addClone(tx, id, rec.source, rec.head.Origin); err != nil {
 				return err
@@ -165,9 +175,9 @@ func (s *Server) commitNew(ctx context.Context, id cluster.ObjectID, rec *record
 	return rec.head.info(), nil
 }
 
-// commitBlocks commits a batch in which records refer to reserved blocks for the first time. After
-// an error it calls free, unless the batch may be in the log. In that case the blocks must stay
-// busy, because a recovery may still apply the batch.
+// commitBlocks commits the transaction fn, in which records refer to reserved blocks for the first
+// time. After an error it calls free, unless the transaction may be in the log. In that case the
+// blocks must stay reserved, because a recovery may still apply it.
 func (s *Server) commitBlocks(ctx context.Context, free func(), fn func(*store.Tx) error) error {
 	mayBeLogged := false
 	wait, err := s.store.Submit(func(tx *store.Tx) error {

@@ -35,16 +35,22 @@ func (s *Server) createLarge(ctx context.Context, id cluster.ObjectID, size int6
 		return cluster.ObjectInfo{}, err
 	}
 	if s.isMedium(size) {
-		if buf := s.bufs.tryBig(0); buf != nil {
+		const keepNone = 0 // this call may take the last buffer of the budget
+		if buf := s.bufs.tryBig(keepNone); buf != nil {
 			return s.createMedium(ctx, id, size, body, buf)
 		}
 	}
+
+	// Decide how the object is split into blocks. A striped object ends in blocks of different
+	// files, which are written at the same time.
 	shape := head{Size: size, Striped: size >= minStriped && s.stripes.payOff()}
 	split := shape.split()
-	rec := newRecordBuilder(size, false, time.Now(), len(split))
+	const pending = false // the payload is not committed with the record
+	rec := newRecordBuilder(size, pending, time.Now(), len(split))
 	rec.head.Striped = shape.Striped
 	w := &largeWriter{s: s, rec: rec, out: s.pools.NewWriter(), id: id, left: size,
 		io: trace.Of(ctx).IO("write pool files")}
+	// In the end, subtract the bytes that flushIfDue has counted as arriving.
 	defer func() { s.space.arriving.Add(w.left - size) }()
 
 	// Write the blocks. commitEarly writes the headers of a striped object later.
@@ -63,7 +69,7 @@ func (s *Server) createLarge(ctx context.Context, id cluster.ObjectID, size int6
 	if err == nil {
 		err = w.out.Sync()
 	}
-	if w.flush != nil {
+	if w.flush != nil { // a background sync may still be running
 		<-w.flush
 	}
 	sync.End(err)
@@ -95,8 +101,8 @@ type largeWriter struct {
 	out   *pools.Writer
 	id    cluster.ObjectID
 	left  int64           // bytes whose write has not begun
-	dirty int64           // bytes since the last flush
-	flush <-chan struct{} // closed when the last flush has ended; nil if there was none
+	dirty int64           // bytes written since the last background sync began
+	flush <-chan struct{} // closed when the last background sync has ended; nil if there was none
 	io    *trace.IO       // records the writes in the request's trace; nil if there is no trace
 
 	fastest atomic.Int64 // duration of the fastest write of a whole big buffer; 0 if there was none
@@ -105,24 +111,25 @@ type largeWriter struct {
 	ended   chan error // gets the results of background writes; nil until the first one starts
 }
 
-// write writes the body, and returns the headers of its blocks. Some writes may still run.
+// write writes the body to new blocks, one in each pool of split, and returns their headers. Some
+// writes may still be running when it returns.
 func (w *largeWriter) write(ctx context.Context, split []pools.Pool, body io.Reader) ([]pools.BlockHeader, error) {
 	headers := make([]pools.BlockHeader, len(split))
 	size := w.rec.head.Size
 	done := int64(0)
-	for i, k := range split {
-		a, started, err := w.reserve(k)
+	for i, pool := range split {
+		addr, started, err := w.reserve(pool)
 		if err != nil {
 			return nil, err
 		}
-		w.rec.addBlock(a)
-		length := min(size-done, k.BlockBytes())
-		crc, err := w.writeBlock(ctx, a, length, body)
-		started()
+		w.rec.addBlock(addr)
+		length := min(size-done, pool.BlockBytes())
+		crc, err := w.writeBlock(ctx, addr, length, body)
+		started() // tell the pools that all writes of the block have been started
 		if err != nil {
 			return nil, err
 		}
-		headers[i] = pools.BlockHeader{Addr: a, Header: pools.Header{
+		headers[i] = pools.BlockHeader{Addr: addr, Header: pools.Header{
 			Object: w.id, SizeBytes: size, Offset: done, Part: uint32(i), Length: uint32(length), CRC: crc}}
 		done += length
 	}
@@ -163,6 +170,7 @@ func (w *largeWriter) writeBlock(ctx context.Context, a pools.Addr, length int64
 			return 0, err
 		}
 		crc = w.rec.addPayload(crc, b)
+		// writePiece takes over the buffer, and gives it back when the write has ended.
 		if err := w.writePiece(a, off, buf, len(b)); err != nil {
 			return 0, err
 		}
@@ -174,8 +182,11 @@ func (w *largeWriter) writeBlock(ctx context.Context, a pools.Addr, length int64
 
 // nextBuffer returns a buffer for up to n bytes. It waits only for writes of this upload.
 func (w *largeWriter) nextBuffer(n int64) (*[]byte, error) {
+	// While writes of this upload are running, take a further buffer only if another concurrent
+	// write is allowed. Otherwise wait for a write to end, which gives its buffer back.
 	for w.running > 0 {
-		if len(w.ended) == 0 && w.running < maxWrites && w.s.writing.hasRoom() {
+		noneHasEnded := len(w.ended) == 0
+		if noneHasEnded && w.running < maxWrites && w.s.writing.hasRoom() {
 			if buf := w.s.bufs.trySpare(); buf != nil {
 				return buf, nil
 			}
@@ -187,10 +198,12 @@ func (w *largeWriter) nextBuffer(n int64) (*[]byte, error) {
 	return w.s.bufs.get(n), nil
 }
 
-// writePiece writes the first n bytes of buf, and then gives buf back. On a slow mount it only
-// starts the write.
+// writePiece writes the first n bytes of buf at the offset off of a block, and then gives buf back.
+// On a slow mount it only starts the write, and waitOne returns the result.
 func (w *largeWriter) writePiece(a pools.Addr, off int64, buf *[]byte, n int) error {
 	begun := time.Now()
+	// written runs after the write. It records the duration, from which the server learns how fast
+	// its mount is, and gives the buffer back.
 	written := func() {
 		w.io.Add(begun, n)
 		took := time.Since(begun)
@@ -202,10 +215,14 @@ func (w *largeWriter) writePiece(a pools.Addr, off int64, buf *[]byte, n int) er
 		}
 		w.s.bufs.put(buf)
 	}
+
+	// Write in this goroutine if the mount is fast, or only copies to a cache of its own.
 	if !w.s.writes.slow() || w.mountFlushes() {
 		defer written()
 		return w.out.WriteBlock(a, off, (*buf)[:n])
 	}
+
+	// Otherwise write in the background.
 	if w.ended == nil {
 		w.ended = make(chan error, maxWrites)
 	}
@@ -219,11 +236,13 @@ func (w *largeWriter) writePiece(a pools.Addr, off int64, buf *[]byte, n int) er
 	return nil
 }
 
+// waitOne waits until one of the background writes has ended, and returns its error.
 func (w *largeWriter) waitOne() error {
 	w.running--
 	return <-w.ended
 }
 
+// waitAll waits until all background writes have ended, and returns the first error.
 func (w *largeWriter) waitAll() (first error) {
 	for w.running > 0 {
 		if err := w.waitOne(); first == nil {
@@ -246,7 +265,7 @@ func (w *largeWriter) flushIfDue(n int) {
 	if w.flush != nil {
 		select {
 		case <-w.flush:
-		default:
+		default: // the previous sync is still running
 			return
 		}
 	}

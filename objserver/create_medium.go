@@ -10,8 +10,9 @@ import (
 	"ostor/pools"
 )
 
-// isMedium reports whether an object should be stored with createMedium. Where a write waits for
-// the mount's servers, objects that need a block of 1 MiB do not qualify, because such blocks are
+// isMedium reports whether an object should be received completely before it is written, as
+// createMedium does. On ceph-fuse, that is so up to 1 MiB. On other mounts whose files take one
+// write at a time, objects that need a block of 1 MiB do not qualify, because such blocks are
 // written faster in different files.
 func (s *Server) isMedium(size int64) bool {
 	if s.mount.cephFUSE != nil {
@@ -40,7 +41,8 @@ func (s *Server) writeMedium(ctx context.Context, id cluster.ObjectID, data []by
 		return nil, err
 	}
 	var items []pools.Payload
-	rec, err := s.buildWhole(data, false, time.Now(), func(item pools.Payload) {
+	const pending = false // the payload is not committed with the record
+	rec, err := s.buildWhole(data, pending, time.Now(), func(item pools.Payload) {
 		item.Header.Object = id
 		items = append(items, item)
 	})

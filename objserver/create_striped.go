@@ -19,10 +19,11 @@ import (
 // A crash in step 2 can leave an object without headers. That object was never acknowledged, so it
 // is garbage, and no rebuild needs it. The flag head.Early distinguishes it from a damaged object.
 
+// minStriped is the size of the smallest object that may be striped.
 const minStriped = 2 << 20
 
-// commitEarly is commitNew for a striped object whose payload is durable. It also makes the headers
-// durable.
+// commitEarly commits the record of a striped object, whose payload is durable. It does not wait
+// for the headers of the blocks first, but writes and syncs them at the same time.
 func (s *Server) commitEarly(ctx context.Context, w *largeWriter, headers []pools.BlockHeader) (
 	cluster.ObjectInfo, error) {
 	// If the commit fails, it frees the blocks. The pin delays that until the headers are written.
@@ -35,7 +36,7 @@ func (s *Server) commitEarly(ctx context.Context, w *largeWriter, headers []pool
 		}
 		written <- err
 	}()
-	w.rec.head.Early = true
+	w.rec.head.Early = true // tells checks that the headers may be missing
 	info, err := s.commitNew(ctx, w.id, w.rec, nil)
 	headerErr := <-written
 	s.pins.release(w.id, pin)

@@ -21,8 +21,8 @@ const (
 
 // stuckRegion is a region that could not be emptied.
 type stuckRegion struct {
-	until time.Time     // when to try again
-	wait  time.Duration // the length of the present pause
+	until time.Time     // when the janitor may try to empty the region again
+	wait  time.Duration // the length of the present pause between two attempts
 	due   bool          // forgetStuck has already reported that the pause is over
 }
 
@@ -30,26 +30,26 @@ type stuckRegion struct {
 // one of an earlier generation, and one of the home generation. It returns false if there is no
 // such region. Other calls are not blocked.
 func (s *Server) defragment(ctx context.Context) (found bool, err error) {
-	old, err := s.emptyOldRegion(ctx)
+	foundOld, err := s.emptyOldRegion(ctx)
 	if err != nil && !errors.Is(err, fault.NoSpace) {
 		return false, err
 	}
-	// Emptying a home region needs only free blocks of existing files. So try it even if the file
-	// system is full, where it can make room.
-	home, homeErr := s.emptyHomeRegion(ctx)
-	if home {
+	// Emptying a region of the home generation needs only free blocks of existing files. So try it
+	// even if the file system is full, where it can make room.
+	foundHome, homeErr := s.emptyHomeRegion(ctx)
+	if foundHome {
 		err = homeErr
 	}
-	return old || home, err
+	return foundOld || foundHome, err
 }
 
 // emptyHomeRegion moves the objects of one region of the home generation to free blocks at lower
 // addresses. Successive calls go through the pools in round-robin order.
 func (s *Server) emptyHomeRegion(ctx context.Context) (found bool, err error) {
 	for range pools.PoolCount {
-		k := s.janitor.next
-		s.janitor.next = (k + 1) % pools.PoolCount
-		region, busy, ok := s.pools.BeginDrain(k, s.isStuck)
+		pool := s.janitor.next
+		s.janitor.next = (pool + 1) % pools.PoolCount
+		region, busy, ok := s.pools.BeginDrain(pool, s.isStuck)
 		if !ok {
 			continue
 		}
@@ -61,7 +61,9 @@ func (s *Server) emptyHomeRegion(ctx context.Context) (found bool, err error) {
 			return a, nil
 		})
 		s.pools.EndDrain(region)
-		if err == nil && s.isStuck(region) && k.BlockBytes() <= MaxSmallBytes {
+		// If a region of small blocks could not be emptied, their payloads may still wait for the
+		// sweep. Write them, so that the next attempt can move them.
+		if err == nil && s.isStuck(region) && pool.BlockBytes() <= MaxSmallBytes {
 			err = s.sweepForMove(ctx)
 		}
 		return true, err
@@ -83,6 +85,8 @@ func (s *Server) sweepForMove(ctx context.Context) error {
 // emptyOldRegion empties a region of an earlier generation, into files of the home generation.
 func (s *Server) emptyOldRegion(ctx context.Context) (found bool, err error) {
 	j := &s.janitor
+	// j.old is the queue of regions to empty. Refill it, without those on which an attempt has
+	// failed lately.
 	if len(j.old) == 0 {
 		j.old = slices.DeleteFunc(s.pools.OldRegions(), s.isStuck)
 	}
@@ -100,6 +104,7 @@ func (s *Server) emptyOldRegion(ctx context.Context) (found bool, err error) {
 // returns. Blocks that cannot be read stay.
 func (s *Server) emptyRegion(ctx context.Context, region pools.RegionID, busy []pools.Addr,
 	reserve func(pools.Pool) (pools.Addr, error)) error {
+	// The headers of the blocks say which objects they belong to.
 	headers, err := s.pools.ReadHeaders(busy, func(int) error { return s.interrupted(ctx) })
 	if err != nil {
 		return err
@@ -111,10 +116,15 @@ func (s *Server) emptyRegion(ctx context.Context, region pools.RegionID, busy []
 		}
 	}
 	slices.SortFunc(ids, compareIDs)
+
+	// Move only those blocks of the objects that are in the list busy, which is sorted.
 	err = s.move(ctx, slices.Compact(ids), relocation{reserve: reserve, shouldMove: func(a pools.Addr) bool {
 		_, found := slices.BinarySearchFunc(busy, a, pools.Addr.Compare)
 		return found
 	}})
+
+	// If a block is still in use, leave the region alone for a pause that doubles with each
+	// attempt.
 	if slices.ContainsFunc(busy, s.pools.Busy) {
 		wait := min(max(minStuck, 2*s.janitor.stuck[region].wait), maxStuck)
 		s.janitor.stuck[region] = stuckRegion{until: time.Now().Add(wait), wait: wait}
@@ -127,14 +137,15 @@ func (s *Server) emptyRegion(ctx context.Context, region pools.RegionID, busy []
 	return err
 }
 
+// isStuck reports whether the janitor must skip a region, because it has lately failed to empty it.
 func (s *Server) isStuck(id pools.RegionID) bool {
 	r, ok := s.janitor.stuck[id]
 	return ok && time.Now().Before(r.until)
 }
 
-// forgetStuck reports whether the pause of some stuck region has ended since the last call. It also
-// forgets the regions whose pause ended more than maxStuck ago. No new attempt has failed on them,
-// so they have changed.
+// forgetStuck looks at the regions that the janitor could not empty, and reports whether one of
+// them has become due for another attempt since the last call. It also forgets those that became
+// due more than maxStuck ago. No new attempt has failed on them, so they have changed.
 func (s *Server) forgetStuck(now time.Time) (due bool) {
 	for id, r := range s.janitor.stuck {
 		if !r.due && now.After(r.until) {

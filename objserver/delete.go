@@ -14,8 +14,8 @@ import (
 
 // The limits of one transaction, so that other transactions do not have to wait long.
 const (
-	deleteBatch   = 128  // objects
-	deleteExtents = 2048 // blocks
+	deleteBatch   = 128  // the most objects that one transaction deletes
+	deleteExtents = 2048 // a transaction that has freed this many blocks deletes no further object
 )
 
 // deletedObject is an object that a transaction has deleted.
@@ -72,9 +72,10 @@ func (s *Server) deleteSome(ctx context.Context, ids []cluster.ObjectID,
 	var gone []deletedObject
 	var notInUse int
 	wait, err := s.store.Submit(func(tx *store.Tx) error {
-		tx.Frees()
+		tx.Frees() // the transaction frees space, so it is accepted on a full disk
 		batch := newRegionBatch(s.pools, tx)
 		blocks := 0
+		// The engine may run this function several times, so drop the results of an earlier run.
 		gone = nil
 		damaged = nil
 		for n = 0; n < len(ids) && blocks < deleteExtents; n++ {
@@ -85,15 +86,15 @@ func (s *Server) deleteSome(ctx context.Context, ids []cluster.ObjectID,
 					continue
 				}
 			}
-			r, ok, err := s.deleteOne(tx, batch, ids[n])
+			deleted, ok, err := s.deleteOne(tx, batch, ids[n])
 			switch {
 			case fault.KindOf(err) == fault.Corrupt:
 				damaged = errors.Join(damaged, err)
 			case err != nil:
 				return err
 			case ok:
-				gone = append(gone, r)
-				blocks += len(r.freed[0].addrs) + len(r.freed[1].addrs)
+				gone = append(gone, deleted)
+				blocks += len(deleted.freed[0].addrs) + len(deleted.freed[1].addrs)
 			}
 		}
 		batch.flush()
@@ -112,20 +113,20 @@ func (s *Server) deleteSome(ctx context.Context, ids []cluster.ObjectID,
 
 	// Now the blocks may be reused: the batch is durable, and the store has checked the lease after
 	// that.
-	for _, r := range gone {
+	for _, deleted := range gone {
 		s.objects.Add(-1)
-		if r.trashed {
+		if deleted.trashed {
 			s.trashed.Add(-1)
-			s.trashedBytes.Add(-r.size)
+			s.trashedBytes.Add(-deleted.size)
 		}
-		for _, f := range r.freed {
+		for _, f := range deleted.freed {
 			if len(f.addrs) > 0 {
 				s.pins.afterReaders(f.owner, func() { s.pools.Free(f.addrs...) })
 			}
 			s.liveBytes.Add(-f.bytes)
 		}
 		if onDeleted != nil {
-			onDeleted(r)
+			onDeleted(deleted)
 		}
 	}
 	s.n.deletes.Add(int64(len(gone)))
@@ -136,6 +137,7 @@ func (s *Server) deleteSome(ctx context.Context, ids []cluster.ObjectID,
 // nothing.
 func (s *Server) deleteOne(tx *store.Tx, batch *regionBatch,
 	id cluster.ObjectID) (r deletedObject, ok bool, err error) {
+	const ownBlocks, originBlocks = 0, 1 // the indexes of r.freed
 	// 1. Read everything. If a page of the tree is damaged, the object must stay as it is, because
 	// the caller will try again.
 	o, ok, err := loadRecord(tx, id)
@@ -162,7 +164,7 @@ func (s *Server) deleteOne(tx *store.Tx, batch *regionBatch,
 	var c clones
 	switch o.head.Sharing {
 	case isClone:
-		r.freed[1], err = removeClone(tx, batch, id, o.head.Origin)
+		r.freed[originBlocks], err = removeClone(tx, batch, id, o.head.Origin)
 	case isOrigin:
 		c, err = loadClones(tx, id, o.head)
 	}
@@ -178,17 +180,20 @@ func (s *Server) deleteOne(tx *store.Tx, batch *regionBatch,
 		tx.Delete(appendTrashKey(nil, id))
 	}
 	shared := o.head.Sharing // o.free may change this field
-	r.freed[0], err = o.free(tx, batch, list, c)
+	r.freed[ownBlocks], err = o.free(tx, batch, list, c)
+
+	// The space that clones save shrinks by those bytes of the object whose blocks stay in use.
 	switch shared {
 	case isClone:
-		s.space.shared.Change(tx, r.freed[1].bytes-r.size)
+		s.space.shared.Change(tx, r.freed[originBlocks].bytes-r.size)
 	case isOrigin:
-		s.space.shared.Change(tx, r.freed[0].bytes-r.size)
+		s.space.shared.Change(tx, r.freed[ownBlocks].bytes-r.size)
 	}
 	return r, err == nil, err
 }
 
-// pendingKey returns the key of the pending payload of an object, or nil if there is none.
+// pendingKey returns the key under which the engine keeps the payload of a small object until the
+// sweep. It returns nil if the payload is in blocks.
 func pendingKey(g getter, o *objectRecord) ([]byte, error) {
 	if !o.head.Small || o.head.continuations() > 0 {
 		return nil, nil
@@ -197,6 +202,7 @@ func pendingKey(g getter, o *objectRecord) ([]byte, error) {
 	if err != nil || v == nil {
 		return nil, err
 	}
+	// The key contains the generation of the object's first block.
 	e, _, err := decodeExtent(o.extentData[0], o.head.Size)
 	if err != nil {
 		return nil, fault.Wrap(fault.KindOf(err), err, "object %v", o.id)

@@ -19,7 +19,7 @@ type Record struct {
 	Blocks  []Block            // blocks of an object record or continuation, in the order of the object
 	Region  *pools.RegionID    // region of a region record, else nil
 	InUse   pools.RegionRecord // the content of a region record
-	Payload bool               // the record is a pending payload, so its object's blocks are not written yet
+	Payload bool               // the record is the payload of an object whose blocks are not written yet
 }
 
 // Block is one block of an object.
@@ -36,9 +36,10 @@ type Block struct {
 type Decoder struct {
 	NoText bool // leave Record.Text of objects empty, which is many times faster
 
+	// These fields describe the object whose record was decoded last.
 	id   cluster.ObjectID
 	head head
-	next Block // Part and Offset of the next extent
+	next Block // Part and Offset of the object's next extent
 }
 
 // Decode decodes one record. It returns fault.Corrupt when the record is invalid, and
@@ -102,6 +103,8 @@ func (d *Decoder) Decode(key, value []byte) (r Record, err error) {
 		r.Text = fmt.Sprintf("pending payload of object %v for files of generation %d: %d bytes", id, g, len(value))
 		return r, err
 	case prefixLast:
+		// The key has the prefix, a generation (8 bytes) and a pool (1). The value is a file
+		// number.
 		if len(key) != lastKeyBytes || len(value) != 4 || key[9] >= pools.PoolCount {
 			return invalid("last file")
 		}
@@ -112,10 +115,11 @@ func (d *Decoder) Decode(key, value []byte) (r Record, err error) {
 	return r, fault.UnknownTable(key[0])
 }
 
+// object decodes an object record, and remembers its head for the continuations that may follow.
 func (d *Decoder) object(key, value []byte) (r Record, err error) {
 	h, rest, err := decodeHead(value)
 	if err != nil {
-		*d = Decoder{NoText: d.NoText}
+		*d = Decoder{NoText: d.NoText} // forget the previous object
 		return r, err
 	}
 	*d = Decoder{NoText: d.NoText, id: cluster.ObjectID(key[1:]), head: h}
@@ -147,6 +151,8 @@ func (d *Decoder) object(key, value []byte) (r Record, err error) {
 		r.Text = text + fmt.Sprintf(" in %d continuations", h.continuations())
 		return r, nil
 	}
+
+	// Without continuations, all extents follow the head, and must add up to what it says.
 	r.Blocks, err = d.extents(rest)
 	extentsMatchHead := d.next.Offset == h.Size && d.next.Part == h.Extents
 	if err == nil && !extentsMatchHead {
@@ -159,6 +165,9 @@ func (d *Decoder) object(key, value []byte) (r Record, err error) {
 	return r, err
 }
 
+// continuation decodes a record with further extents of a large object. That is possible only if
+// the decoder has just seen the object's head and the earlier continuations. Otherwise the result
+// has no blocks.
 func (d *Decoder) continuation(key, value []byte) (r Record, err error) {
 	r.Object = cluster.ObjectID(key[1:])
 	n := int(binary.BigEndian.Uint16(key[objectKeyBytes:]))
@@ -196,5 +205,6 @@ func formatBlocks(blocks []Block) string {
 	return s.String()
 }
 
-// PayloadRange returns the bounds [from, to) of the keys of pending payloads.
+// PayloadRange returns the bounds [from, to) of the keys under which the engine keeps the payloads
+// of small objects until they are written to blocks.
 func PayloadRange() (from, to []byte) { return []byte{prefixPayload}, []byte{prefixPayload + 1} }

@@ -39,6 +39,9 @@ func (d *Distant) ReadObject(ctx context.Context, id cluster.ObjectID, offset, l
 	if offset < 0 || length > info.Size-offset { // let the server report the invalid range
 		return d.Remote.ReadObject(ctx, id, offset, length, w)
 	}
+
+	// Send each frame that the cache has from there. Let the server send the gaps between them to
+	// r, which passes the bytes on to the client and caches them.
 	r := &repeatedRead{cache: d.cache, id: id, info: info, at: offset, end: offset + length, client: w}
 	defer r.dropFrame()
 	for r.at < r.end && err == nil {
@@ -61,7 +64,7 @@ type repeatedRead struct {
 	info    cluster.ObjectInfo
 	at, end int64 // the part of the range that is not sent yet, as offsets in the object
 	client  io.Writer
-	filling *frame // the frame that gets the next bytes; nil if they are not cached
+	filling *frame // the cache frame that gets the bytes from the server; nil if they are not cached
 }
 
 // keyAt returns the key of the frame that contains the byte at an offset of the object.
@@ -72,7 +75,8 @@ func (r *repeatedRead) keyAt(offset int64) frameKey {
 // frameEnd returns where the current frame ends in the object.
 func (r *repeatedRead) frameEnd() int64 { return min(r.keyAt(r.at).offset+frameBytes, r.info.Size) }
 
-// nextCached returns where the next frame of the cache begins, or the end of the range.
+// nextCached returns the offset in the object of the next frame that is in the cache, after the
+// current one. If the range has no such frame, it returns the end of the range.
 func (r *repeatedRead) nextCached() int64 {
 	at := r.frameEnd()
 	for at < r.end && !r.cache.has(r.keyAt(at)) {
@@ -81,6 +85,7 @@ func (r *repeatedRead) nextCached() int64 {
 	return min(at, r.end)
 }
 
+// sendCached sends the client the bytes that it wants from the cached frame f, and releases f.
 func (r *repeatedRead) sendCached(f *frame) error {
 	defer r.cache.release(f)
 	data := f.data.Range(int(r.at%frameBytes), int(min(r.frameEnd(), r.end)-r.at))
@@ -103,6 +108,8 @@ func (r *repeatedRead) Write(p []byte) (int, error) {
 // fill advances the read by p, which lies within the current frame. If that frame is being cached,
 // fill copies p to it, and adds it to the cache once it is complete.
 func (r *repeatedRead) fill(p []byte) {
+	// Begin to cache a frame only at its first byte, if the range covers it, and it is not too
+	// short.
 	end := r.frameEnd()
 	readsWholeFrame := r.at%frameBytes == 0 && end <= r.end
 	if readsWholeFrame && end-r.at >= minFrameBytes {
@@ -114,6 +121,7 @@ func (r *repeatedRead) fill(p []byte) {
 	}
 	r.at += int64(len(p))
 	if f != nil && r.at == end {
+		// The server has verified these bytes before it sent them.
 		r.cache.keep(f, verified.ByServer(f.memory[:end-f.key.offset]))
 		r.dropFrame()
 	}
@@ -125,7 +133,8 @@ func (r *repeatedRead) beginFrame() {
 	if memory == nil {
 		return
 	}
-	r.filling = r.cache.admit(r.keyAt(r.at), true)
+	const readBefore = true // only repeated reads get here
+	r.filling = r.cache.admit(r.keyAt(r.at), readBefore)
 	if r.filling == nil {
 		frames.Free(memory)
 		return
@@ -133,6 +142,7 @@ func (r *repeatedRead) beginFrame() {
 	r.filling.memory = memory
 }
 
+// dropFrame releases the frame that is being filled, if there is one.
 func (r *repeatedRead) dropFrame() {
 	if r.filling != nil {
 		r.cache.release(r.filling)

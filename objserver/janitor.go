@@ -20,8 +20,8 @@ import (
 
 const (
 	idleRounds = 3   // number of rounds for which an empty file is kept for new objects
-	roundHoles = 256 // largest number of holes per round
-	fewHoles   = 32  // roundHoles while objects are being moved, which may make small holes needless
+	roundHoles = 256 // the most holes that one round of the janitor punches
+	fewHoles   = 32  // replaces roundHoles while objects are moved, which may make small holes needless
 	roundFiles = 16  // largest number of files that a round truncates, or that it unlinks
 
 	// When the file system has less free space than lowSpaceBytes, the janitor gives back the space
@@ -41,12 +41,16 @@ const (
 	// A round that has punched holes for punchTimeSlice begins no further hole.
 	punchTimeSlice = 100 * time.Millisecond
 
-	payloadBatch = 4 * moveObjects // pending payloads of earlier generations moved per round
+	// payloadBatch is how many payloads that earlier generations have not swept are written to new
+	// blocks in one round.
+	payloadBatch = 4 * moveObjects
 )
 
 // janitor is the state of the janitor between two rounds. Server.janitorMu guards it.
 type janitor struct {
-	payloadsMoved bool   // moveOldPayloads has passed all pending payloads of earlier generations
+	// payloadsMoved says that moveOldPayloads has dealt with all payloads that earlier generations
+	// have not swept.
+	payloadsMoved bool
 	payloadsFrom  []byte // the key at which moveOldPayloads continues
 
 	aged    time.Time // when Pools.Age was last called
@@ -57,7 +61,7 @@ type janitor struct {
 	old       []pools.RegionID // regions of earlier generations to be emptied
 	next      pools.Pool       // the pool in which emptyHomeRegion looks first
 	stuck     map[pools.RegionID]stuckRegion
-	onlyHoles bool // the last round has left holes to punch, and has moved nothing
+	onlyHoles bool // the last round has moved no object, but has more holes to punch
 
 	punchedAll bool  // the last pass of relieveFullDisk has punched all free blocks
 	punchedAt  int64 // the value of Pools.Freed at the last pass of relieveFullDisk
@@ -75,6 +79,8 @@ func (s *Server) janitorJob() worker.Job {
 		before := requests
 		more, err := s.janitorRound(ctx, idleRounds)
 		requests = s.load()
+
+		// There is more to do. Rest only briefly if no client has come, or if the disk is full.
 		if err == nil && more {
 			noClients := requests == before
 			if noClients || s.store.Room() != nil {
@@ -82,6 +88,8 @@ func (s *Server) janitorJob() worker.Job {
 			}
 			return max(minRest, restRatio*time.Since(begin)), nil
 		}
+
+		// The work is done for now, or the round has failed.
 		switch {
 		case err == nil, s.interrupted(ctx) != nil, fault.KindOf(err) == fault.Busy:
 			return s.opts.JanitorEvery, nil //nolint:nilerr // requests come first
@@ -113,7 +121,8 @@ func (s *Server) Collect(ctx context.Context) error {
 	}
 	defer s.leave()
 	for {
-		if more, err := s.janitorRound(ctx, 1); !more || err != nil {
+		const idle = 1 // unlink files as soon as they are empty, and spare no region
+		if more, err := s.janitorRound(ctx, idle); !more || err != nil {
 			return err
 		}
 	}
@@ -125,11 +134,15 @@ func (s *Server) Collect(ctx context.Context) error {
 //
 // A round does nothing if the last rounds found nothing to do, and nothing has changed since then.
 func (s *Server) janitorRound(ctx context.Context, idle int) (more bool, err error) {
+	// The channel janitorMu is a lock, so that only one round runs at a time.
 	s.janitorMu <- struct{}{}
 	defer func() { <-s.janitorMu }()
 	if err := s.pools.Err(); err != nil {
 		return false, err
 	}
+
+	// j.quiet counts the rounds in a row without work. It starts again when objects were created,
+	// blocks were freed, or a region that could not be emptied is due for another attempt.
 	j := &s.janitor
 	defer func() {
 		if more || err != nil {
@@ -143,6 +156,8 @@ func (s *Server) janitorRound(ctx context.Context, idle int) (more bool, err err
 		j.changes = changes
 		j.quiet = 0
 	}
+
+	// On a full disk, punching holes comes before all other work.
 	if holes, err := s.relieveFullDisk(ctx, freed, idle); holes > 0 || err != nil {
 		return holes > 0, err
 	}
@@ -150,15 +165,16 @@ func (s *Server) janitorRound(ctx context.Context, idle int) (more bool, err err
 		return false, nil
 	}
 
-	// 1. Find blocks for the pending payloads of earlier generations.
+	// 1. Find blocks for the payloads that earlier generations have not swept.
 	if !j.payloadsMoved {
 		j.payloadsMoved, err = s.moveOldPayloads(ctx)
 		if j.payloadsMoved && s.n.moved.Load() > 0 {
-			s.store.Tidy()
+			s.store.Tidy() // the old logs that had these payloads can be removed
 		}
 		if fault.KindOf(err) != fault.NoSpace { // after NoSpace go on, because the next steps may make room
 			return true, err
 		}
+		// Return the NoSpace error in the end, unless a later step fails.
 		defer func(full error) { err = cmp.Or(err, full) }(err)
 	}
 
@@ -168,7 +184,7 @@ func (s *Server) janitorRound(ctx context.Context, idle int) (more bool, err err
 		s.pools.Age()
 		j.aged = now
 	}
-	if idle == 1 {
+	if idle == 1 { // Collect spares no region
 		s.pools.Age()
 		s.pools.Age()
 	}
@@ -176,7 +192,7 @@ func (s *Server) janitorRound(ctx context.Context, idle int) (more bool, err err
 	// 3. Give the space of empty files and free blocks back to the file system.
 	empty := s.pools.RetireEmpty(idle)
 	n := min(len(empty), roundFiles)
-	s.pools.Unretire(empty[n:])
+	s.pools.Unretire(empty[n:]) // the other empty files are left for later rounds
 	if err := s.unlink(ctx, empty[:n]); err != nil || n < len(empty) {
 		return true, err
 	}
@@ -197,14 +213,17 @@ func (s *Server) janitorRound(ctx context.Context, idle int) (more bool, err err
 
 var errTimeSliceOver = errors.New("objserver: the turn for holes is over")
 
-// punchSpare punches the holes of one round, and reports whether there may be more. It stops after
-// punchTimeSlice, because a disk may serve no other request while it discards blocks.
+// punchSpare punches holes over free blocks, as many as one round of the janitor may, and reports
+// whether there may be more. It stops after punchTimeSlice, because a disk may serve no other
+// request while it discards blocks.
 func (s *Server) punchSpare(ctx context.Context) (more bool, _ error) {
+	// Punch fewer holes while objects are being moved, which may make small holes needless.
 	limit := fewHoles
 	if s.janitor.onlyHoles {
 		limit = roundHoles
 	}
 	var first time.Time
+	// The callback runs before each hole. The time slice begins with the first one.
 	holes, err := s.pools.PunchSpare(ctx, limit, func() error {
 		if first.IsZero() {
 			first = time.Now()
@@ -220,7 +239,8 @@ func (s *Server) punchSpare(ctx context.Context) (more bool, _ error) {
 }
 
 // relieveFullDisk gives the space of free blocks back if the file system is full, or nearly so. It
-// returns the number of holes. freed is the value of Pools.Freed.
+// returns the number of holes that it has punched. freed is the number of blocks freed so far
+// (Pools.Freed). After idle rounds without work, it looks at the free space only now and then.
 func (s *Server) relieveFullDisk(ctx context.Context, freed int64, idle int) (holes int, err error) {
 	j := &s.janitor
 	nothingToPunch := j.punchedAll && j.punchedAt == freed
@@ -228,6 +248,7 @@ func (s *Server) relieveFullDisk(ctx context.Context, freed int64, idle int) (ho
 	if nothingToPunch || skipWhileIdle {
 		return 0, nil
 	}
+	// Even if the engine still has room, go on if the file system is known to be nearly full.
 	if s.store.Room() == nil {
 		if space, ok := fsbackend.SpaceOf(s.opts.FS); !ok || space.FreeBytes >= lowSpaceBytes {
 			return 0, nil
@@ -239,7 +260,8 @@ func (s *Server) relieveFullDisk(ctx context.Context, freed int64, idle int) (ho
 	return holes, err
 }
 
-// unlink removes retired pool files.
+// unlink removes pool files that Pools.RetireEmpty has returned. After an error, it hands the files
+// that it has not reached back to the pools.
 func (s *Server) unlink(ctx context.Context, files []pools.FileID) error {
 	if len(files) == 0 {
 		return nil
@@ -247,7 +269,7 @@ func (s *Server) unlink(ctx context.Context, files []pools.FileID) error {
 
 	// 1. Record that the numbers of these files must not be used again.
 	err := s.store.Update(context.WithoutCancel(ctx), func(tx *store.Tx) error {
-		tx.Frees()
+		tx.Frees() // the transaction leads to free space, so it is accepted on a full disk
 		for _, f := range files {
 			if err := noRegion(tx, f); err != nil {
 				return err
@@ -255,6 +277,7 @@ func (s *Server) unlink(ctx context.Context, files []pools.FileID) error {
 			if f.Generation != s.home { // only the home generation gets new files
 				continue
 			}
+			// The record has the highest number of an unlinked file of the pool, in 4 bytes.
 			key := appendLastKey(nil, f.Generation, f.Pool)
 			v, ok, err := tx.Get(key)
 			if err != nil {
@@ -283,6 +306,8 @@ func (s *Server) unlink(ctx context.Context, files []pools.FileID) error {
 		}
 		s.log.Debug("unlinked empty pool file", logkey.File, f.String())
 	}
+
+	// The directory of an earlier generation may be needless now. Let the engine remove it.
 	if slices.ContainsFunc(files, func(f pools.FileID) bool { return f.Generation != s.home }) {
 		s.store.Tidy()
 	}
@@ -303,10 +328,12 @@ func noRegion(tx *store.Tx, f pools.FileID) error {
 	return it.Err()
 }
 
-// moveOldPayloads writes the next pending payloads of earlier generations to new blocks. Their own
-// blocks are in files that cannot be written any more. done says that no such payloads are left.
+// moveOldPayloads writes the next batch of payloads that earlier generations have not swept to new
+// blocks. Their own blocks are in files that cannot be written any more. done says that no such
+// payloads are left.
 func (s *Server) moveOldPayloads(ctx context.Context) (done bool, err error) {
 	var ids []cluster.ObjectID
+	// next is where the next call continues: behind all payloads, unless the batch gets full.
 	next := []byte{prefixPayload + 1}
 	err = s.store.View(func(sn *store.Snapshot) error {
 		it := sn.Iter(s.janitor.payloadsFrom, next)

@@ -13,7 +13,8 @@ import (
 // once.
 
 const (
-	crowdedGenerations = 4                      // see isCrowded
+	// If this many recent generations have left files to merge, the janitor begins without delay.
+	crowdedGenerations = 4
 	catchUpTime        = 500 * time.Millisecond // the timeout of each step of catchUp
 )
 
@@ -32,6 +33,7 @@ func (s *Server) isCrowded() bool {
 // catchUp merges the files of recent generations before the server answers, if there are many. It
 // does so only on a local disk, because on a cluster mount it would delay a failover too much.
 func (s *Server) catchUp(ctx context.Context) {
+	// A negative JanitorEvery turns the janitor off, and Room fails on a full disk.
 	if !fsbackend.OnLocalDisk(s.opts.FS) || s.opts.JanitorEvery < 0 || s.store.Room() != nil || !s.isCrowded() {
 		return
 	}
@@ -42,7 +44,8 @@ func (s *Server) catchUp(ctx context.Context) {
 	}
 }
 
-// firstRound returns the time until the first round of the janitor.
+// firstRound returns the time until the first round of the janitor. It does not wait if many recent
+// generations have left files to merge.
 func (s *Server) firstRound() time.Duration {
 	if s.isCrowded() {
 		return 0

@@ -29,13 +29,13 @@ import (
 // and for the objects that Locate cannot describe.
 const (
 	pinFor       = 15 * time.Second // how long a pin lasts after Locate, Pin or RenewPin
-	readWithin   = 10 * time.Second // how long a Neighbour relies on a pin; shorter than pinFor
-	renewAfter   = 2 * time.Second  // how often a Neighbour renews a pin
-	mountTimeout = 5 * time.Second  // a Neighbour waits this long for the mount, as it would for a server
+	readWithin   = 10 * time.Second // how long a gateway reads under a pin; shorter than pinFor
+	renewAfter   = 2 * time.Second  // how often a gateway that reads the files renews its pin
+	mountTimeout = 5 * time.Second  // a gateway waits this long for the mount, as it would for a server
 	maxLocated   = 1 << 18          // the most ranges that a server pins at the same time
-	minNear      = 16<<10 + 1       // the server sends shorter ranges itself, together with others
-	maxNear      = 64 << 20         // longer ranges need Pin instead of Locate
-	nearBuffers  = 48 << 20
+	minNear      = 16<<10 + 1       // a gateway reads only ranges of at least this length from the files
+	maxNear      = 64 << 20         // for a longer range, a gateway calls Pin instead of Locate
+	nearBuffers  = 48 << 20         // the memory for the read buffers of NewNeighbours
 
 	// After a Neighbour has failed to read the files, it lets the server send everything for this
 	// long. The failure may be permanent, if this process has no access to the files.
@@ -58,12 +58,14 @@ func (s *Server) Locate(ctx context.Context, id cluster.ObjectID, offset, length
 		loc.head.Hollow = false
 		return append(loc.head.append(nil), loc.extents.b...)
 	}
+	// The pin is never renewed, and ends by a timer.
 	return s.lend(ctx, id, offset, length, record, func(release func()) { time.AfterFunc(pinFor+s.pinLonger, release) })
 }
 
-// lend pins a range for another process, and returns the description of its blocks that describe
-// makes. It passes keep the function that releases the pin. If the range cannot be described, or
-// too many are pinned, lend returns nil and keeps no pin.
+// lend pins a range of an object for another process, and returns a description of its blocks,
+// which the callback describe makes. The callback keep gets the function that releases the pin, and
+// must see to it that it is called. If the range cannot be described, or too many are pinned, lend
+// returns nil and keeps no pin.
 func (s *Server) lend(ctx context.Context, id cluster.ObjectID, offset, length int64,
 	describe func(*location) []byte, keep func(release func())) ([]byte, error) {
 	if err := s.enter(); err != nil {
@@ -80,14 +82,14 @@ func (s *Server) lend(ctx context.Context, id cluster.ObjectID, offset, length i
 		s.located.Add(-1)
 	}
 	var record []byte
-	if err == nil && loc.pending == nil {
+	if err == nil && loc.pending == nil { // a pending payload is not in the files yet
 		record = describe(&loc)
 	}
 	if fault.KindOf(err) == fault.Corrupt {
 		s.n.corrupt.Add(1)
 	}
-	// Check err even though there may be a location: View can call its function and fail
-	// afterwards, because the lease has ended.
+	// Count the pin, which release undoes. Check err even though there may be a location: the
+	// lookup can fill it in and fail afterwards, because the lease has ended.
 	if s.located.Add(1) > maxLocated || record == nil || err != nil {
 		release()
 		return nil, err
@@ -116,7 +118,7 @@ type Neighbours struct {
 
 // NewNeighbours returns Neighbours that find the files in fs, the mount of the cluster.
 func NewNeighbours(fs fsbackend.FS) *Neighbours {
-	return NewNeighboursWith(fs, nearBuffers, NewReadCache(0))
+	return NewNeighboursWith(fs, nearBuffers, NewReadCache(0)) // a cache of 0 bytes keeps nothing
 }
 
 // NewNeighboursWith is NewNeighbours with the BufferBytes and the ReadCache of [Options].
@@ -130,7 +132,7 @@ type Neighbour struct {
 	Remote
 	files  *pools.Reader
 	reader reader
-	within time.Duration // readWithin, except in tests
+	within time.Duration // how long a read may rely on a pin: readWithin, except in tests
 
 	// otherHost says that the server runs on another host. Its mount may then answer while the
 	// mount of this process hangs.
@@ -159,27 +161,32 @@ func (n *Neighbour) Close() error {
 	return n.Remote.Close()
 }
 
-// ReadObject implements cluster.ObjectServer.
+// ReadObject implements cluster.ObjectServer. It reads the range from the server's files if it can,
+// and otherwise lets the server send it.
 func (n *Neighbour) ReadObject(ctx context.Context, id cluster.ObjectID, offset, length int64, w io.Writer) error {
 	begin := time.Now()
 	failedLately := begin.UnixNano()-n.failed.Load() < int64(tryAgainAfter)
 	if length < minNear || failedLately {
 		return n.Remote.ReadObject(ctx, id, offset, length, w)
 	}
-	l := loan{n: n, since: begin}
-	defer l.end()
-	loc, err := l.begin(ctx, id, offset, length)
+
+	// Ask the server to pin the blocks, and to say where they are.
+	lent := loan{n: n, since: begin}
+	defer lent.end()
+	loc, err := lent.begin(ctx, id, offset, length)
 	// NotSupported means that the server has another version. It can still send the bytes itself.
 	if err != nil && !errors.Is(err, fault.NotSupported) {
 		return err
 	}
-	c := &cluster.ClientWriter{W: w}
+
+	// Read the files. client counts the bytes that are sent, and remembers an error of w.
+	client := &cluster.ClientWriter{W: w}
 	if err == nil && loc != nil {
 		r := n.reader.rangeReader(loc, length)
 		r.trace(ctx)
 		defer r.io.End()
-		err := r.run(ctx, c, l.check)
-		if err == nil || c.Err != nil || ctx.Err() != nil {
+		err := r.run(ctx, client, lent.check)
+		if err == nil || client.Err != nil || ctx.Err() != nil {
 			return err
 		}
 		// Stop reading the files for a while, unless only the pin has expired, or one block is
@@ -192,7 +199,9 @@ func (n *Neighbour) ReadObject(ctx context.Context, id cluster.ObjectID, offset,
 			return err
 		}
 	}
-	return n.Remote.ReadObject(ctx, id, offset+c.N, length-c.N, w)
+
+	// Let the server send what the client has not got yet.
+	return n.Remote.ReadObject(ctx, id, offset+client.N, length-client.N, w)
 }
 
 // ReadObjects implements cluster.BatchReader.
@@ -206,13 +215,14 @@ type loan struct {
 	since time.Time // a moment before the server pinned the blocks
 
 	// These fields are only used for a pin from Server.Pin, which is renewed.
-	renewed atomic.Int64 // when the last successful renewal began, as a time.Duration after since
+	renewed atomic.Int64 // when the last successful renewal began, as the time elapsed from l.since
 	stop    func()       // ends the renewals, and waits for them
 }
 
 // begin asks the server to pin a range, and returns its location. It returns nil and no error if
 // only the server can read the range.
 func (l *loan) begin(ctx context.Context, id cluster.ObjectID, offset, length int64) (*location, error) {
+	// For a short range, try Locate, whose pin needs no renewal.
 	if length <= maxNear {
 		record, err := l.n.Locate(ctx, id, offset, length)
 		if err != nil {
@@ -223,6 +233,9 @@ func (l *loan) begin(ctx context.Context, id cluster.ObjectID, offset, length in
 			return &location{id: id, offset: offset, head: h, extents: extentIterator{size: h.Size, b: extents}}, err
 		}
 	}
+
+	// Otherwise use Pin and keep renewing it, if the server offers that and the range is large
+	// enough.
 	pinner, ok := l.n.Remote.(cluster.Pinner)
 	if !ok || length < bigBuffer {
 		return nil, nil
@@ -241,6 +254,7 @@ func (l *loan) begin(ctx context.Context, id cluster.ObjectID, offset, length in
 func (l *loan) renew(ctx context.Context, pinner cluster.Pinner, pinID cluster.PinID) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	stopTimer := pause.Every(renewAfter, func() {
+		// Take the time before the call, so that the pin never seems to last longer than it does.
 		if at := time.Since(l.since); ctx.Err() == nil && pinner.RenewPin(ctx, pinID) == nil {
 			l.renewed.Store(int64(at))
 		}
@@ -251,6 +265,7 @@ func (l *loan) renew(ctx context.Context, pinner cluster.Pinner, pinID cluster.P
 	}
 }
 
+// end stops the renewals of the pin, if there are any. The pin then expires on the server.
 func (l *loan) end() {
 	if l.stop != nil {
 		l.stop()
@@ -261,7 +276,8 @@ var errLoanEnded = errors.New("the blocks are not pinned any more")
 
 // check returns an error when the read must end, because the pin may expire soon or ctx has ended.
 func (l *loan) check(ctx context.Context) error {
-	if time.Since(l.since)-time.Duration(l.renewed.Load()) >= l.n.within {
+	sinceRenewal := time.Since(l.since) - time.Duration(l.renewed.Load())
+	if sinceRenewal >= l.n.within {
 		return errLoanEnded
 	}
 	return context.Cause(ctx)

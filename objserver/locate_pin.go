@@ -36,6 +36,7 @@ type pinTimers struct {
 	timers map[cluster.PinID]*time.Timer
 }
 
+// add starts the timer of a pin, which calls release after d unless the pin is renewed.
 func (p *pinTimers) add(id cluster.PinID, d time.Duration, release func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -79,15 +80,18 @@ func (l *location) encode() []byte {
 	return b
 }
 
+// decodeLocation decodes the result of location.encode.
 func decodeLocation(b []byte) (*location, error) {
 	if len(b) < locationBytes {
 		return nil, fault.New(fault.Invalid, "objserver: a location of %d bytes", len(b))
 	}
+	// The id of the object comes first, and the extents come last.
+	const atRangeOffset, atExtentsOffset, atSize, atCreated, atCRC = 16, 24, 32, 40, 48
 	le := binary.LittleEndian
 	number := func(at int) int64 { return int64(le.Uint64(b[at:])) }
-	l := &location{id: cluster.ObjectID(b), offset: number(16),
-		head: head{Size: number(32), CreatedMs: number(40), CRC: le.Uint32(b[48:])}}
-	l.extents = extentIterator{size: l.head.Size, offset: number(24), b: b[locationBytes:]}
+	l := &location{id: cluster.ObjectID(b), offset: number(atRangeOffset),
+		head: head{Size: number(atSize), CreatedMs: number(atCreated), CRC: le.Uint32(b[atCRC:])}}
+	l.extents = extentIterator{size: l.head.Size, offset: number(atExtentsOffset), b: b[locationBytes:]}
 	if l.extents.offset < 0 || l.extents.offset > l.offset || l.offset >= l.head.Size {
 		return nil, fault.New(fault.Invalid, "objserver: a location outside of its object")
 	}

@@ -24,24 +24,25 @@ var errNoRoom = errors.New("objserver: no free block to move to")
 type relocation struct {
 	shouldMove     func(pools.Addr) bool
 	reserve        func(pools.Pool) (pools.Addr, error) // returns a block to move to, or errNoRoom
-	includePending bool                                 // also move objects whose payload is pending
+	includePending bool                                 // also move objects that the sweep has not written yet
 }
 
 // movedObject is an object of which some blocks are moved.
 type movedObject struct {
 	objectRecord
-	pending []byte // the pending payload, or nil if the payload is in blocks
+	pending []byte // the payload if the sweep has not written it to blocks yet, or else nil
 	list    []extent
 	to      []pools.Addr // the new address of each extent, or zero if the extent stays
 	skip    bool         // the object stays, because there is no room, a block is damaged, or it has changed
 }
 
-// movedBlock is extent i of an object.
+// movedBlock is one block of an object that is moved. i is its index among the object's extents.
 type movedBlock struct {
 	*movedObject
 	i int
 }
 
+// from returns the extent of the block as it is before the move.
 func (b movedBlock) from() extent { return b.list[b.i] }
 
 // header returns the header of the new block.
@@ -100,7 +101,7 @@ func (s *Server) moveSome(ctx context.Context, ids []cluster.ObjectID, to reloca
 	for _, b := range blocks {
 		a, err := to.reserve(b.from().Addr.Pool)
 		if errors.Is(err, errNoRoom) {
-			b.skip = true
+			b.skip = true // the block's whole object stays where it is
 			full = err
 			continue
 		}
@@ -118,7 +119,7 @@ func (s *Server) moveSome(ctx context.Context, ids []cluster.ObjectID, to reloca
 		return 0, err
 	}
 
-	// 4. Change the records.
+	// 4. Change the records, and free the blocks that are not needed any more.
 	if err := s.commitMoves(ctx, objects, reserved); err != nil {
 		return 0, err
 	}
@@ -128,9 +129,10 @@ func (s *Server) moveSome(ctx context.Context, ids []cluster.ObjectID, to reloca
 	return n, full
 }
 
-// loadObjects reads the records of the first n objects in ids, as many as moveExtents allows. It
-// leaves out objects that do not exist or have a damaged record, and objects with a pending payload
-// unless includePending is set.
+// loadObjects reads the records of objects from the start of ids, until they have more than
+// moveExtents blocks. n is the number of ids that it has dealt with. It leaves out objects that do
+// not exist or have a damaged record. Unless includePending is set, it also leaves out those that
+// the sweep has not written yet.
 func (s *Server) loadObjects(ids []cluster.ObjectID, includePending bool) (objects []*movedObject, n int, err error) {
 	err = s.store.View(func(sn *store.Snapshot) error {
 		extents := 0
@@ -145,10 +147,12 @@ func (s *Server) loadObjects(ids []cluster.ObjectID, includePending bool) (objec
 			}
 			o := &movedObject{objectRecord: record}
 			extents += o.head.Extents
-			if extents > moveExtents && n > 0 {
+			if extents > moveExtents && n > 0 { // the first object is taken whatever its size
 				return nil
 			}
 			n++
+
+			// The payload of a small object may still be in the engine, waiting for the sweep.
 			if o.head.Small && o.head.continuations() == 0 {
 				o.pending, err = loadPending(sn, id, o.extentData[0])
 				if err != nil {
@@ -185,7 +189,7 @@ func (s *Server) copyBlocks(ctx context.Context, blocks []movedBlock) error {
 		e := b.from()
 		switch {
 		case b.skip:
-		case b.pending != nil:
+		case b.pending != nil: // the payload is in memory, so there is nothing to read
 			data := b.pending[e.Offset:][:e.Length]
 			pending = append(pending, pools.Payload{Data: data, BlockHeader: b.header()})
 		case e.Length <= int64(len(*buf)):
@@ -224,6 +228,8 @@ func (s *Server) copyBlocks(ctx context.Context, blocks []movedBlock) error {
 	if err != nil {
 		return err
 	}
+
+	// Write the payloads from memory and the headers of the large blocks, and sync everything.
 	if err := out.WritePayloads(ctx, pending); err != nil {
 		return err
 	}
@@ -233,13 +239,14 @@ func (s *Server) copyBlocks(ctx context.Context, blocks []movedBlock) error {
 	return out.Sync()
 }
 
-// copyLarge copies a block that is larger than buf.
+// copyLarge copies the payload of a block that is larger than buf, and verifies it on the way.
 func (s *Server) copyLarge(ctx context.Context, b movedBlock, buf []byte, out *pools.Writer) error {
 	e := b.from()
 	for off := int64(0); off < e.Length; off += int64(len(buf)) {
 		if err := s.interrupted(ctx); err != nil {
 			return err
 		}
+		// e.CRCs has 4 bytes for each chunk.
 		piece, err := s.pools.Load(pools.Cached, e.Addr, b.id, off, buf[:min(int64(len(buf)), e.Length-off)],
 			e.CRCs[off/pools.ChunkBytes*4:])
 		if err != nil {
@@ -258,17 +265,21 @@ func (s *Server) copyLarge(ctx context.Context, b movedBlock, buf []byte, out *p
 func (s *Server) commitMoves(ctx context.Context, objects []*movedObject, reserved []pools.Addr) error {
 	copied := slices.DeleteFunc(slices.Clone(objects), func(o *movedObject) bool { return o.skip || !o.moves() })
 	return s.commitBlocks(ctx, func() { s.pools.Free(reserved...) }, func(tx *store.Tx) error {
-		tx.Frees() // the old blocks become free, and they are larger than this batch
+		tx.Frees() // accept this on a full disk, because it frees more space than it takes
 		batch := newRegionBatch(s.pools, tx)
 		for _, o := range copied {
-			now, ok, err := loadRecord(tx, o.id)
+			// Skip an object that was deleted or changed since its blocks were copied.
+			current, ok, err := loadRecord(tx, o.id)
 			if err != nil {
 				return err
 			}
-			o.skip = !ok || !now.equal(&o.objectRecord)
+			o.skip = !ok || !current.equal(&o.objectRecord)
 			if o.skip {
 				continue
 			}
+
+			// Skip it too unless each block that moves is in use. A zero o.to[i] means that block i
+			// stays.
 			for i, e := range o.list {
 				if o.to[i] != (pools.Addr{}) && !batch.inUse(e.Addr) {
 					// The region record is damaged, which Check reports, or it cannot be read now.
@@ -279,6 +290,8 @@ func (s *Server) commitMoves(ctx context.Context, objects []*movedObject, reserv
 			if o.skip {
 				continue
 			}
+
+			// In the region records, replace each old block by its new one.
 			for i, e := range o.list {
 				if o.to[i] == (pools.Addr{}) {
 					continue
@@ -290,7 +303,10 @@ func (s *Server) commitMoves(ctx context.Context, objects []*movedObject, reserv
 					return err
 				}
 			}
-			pending, err := pendingKey(tx, &now)
+
+			// If the payload was waiting for the sweep, it is in blocks now. Drop the engine's
+			// copy.
+			pending, err := pendingKey(tx, &current)
 			if err != nil {
 				return err
 			}
@@ -325,6 +341,8 @@ func (o *movedObject) relocated() *recordBuilder {
 // them any more, or the new ones if the object was skipped.
 func (o *movedObject) release(s *Server) {
 	var unused []pools.Addr
+	// o.to has the new address of each block that was to move, and zero for the others. If the move
+	// has happened, the unused block is the old one.
 	for i, a := range o.to {
 		if a != (pools.Addr{}) && !o.skip {
 			a = o.list[i].Addr

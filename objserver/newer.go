@@ -22,6 +22,8 @@ func FindNewer(ctx context.Context, fsys fsbackend.FS, dir string) error {
 	if err != nil {
 		return err
 	}
+
+	// Look at the headers in the pool files of all generations.
 	generations, _ := fsys.List(path.Join(dir, fsbackend.GenDir)) // ignore the error, as all damage
 	for _, g := range generations {
 		gen := path.Join(dir, fsbackend.GenDir, g)
@@ -33,7 +35,8 @@ func FindNewer(ctx context.Context, fsys fsbackend.FS, dir string) error {
 			if !strings.HasPrefix(name, "pool-") {
 				continue
 			}
-			_, err := pools.Inspect(ctx, fsys, path.Join(gen, name), false, func(in pools.Inspected) error {
+			const readPayloads = false
+			_, err := pools.Inspect(ctx, fsys, path.Join(gen, name), readPayloads, func(in pools.Inspected) error {
 				if fault.IsNewer(in.Err) {
 					return in.Err
 				}

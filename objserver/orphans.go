@@ -36,8 +36,9 @@ const (
 	orphanBatch = 1 << 16 // objects that are compared with the lists of the name servers at a time
 	maxOrphans  = 1 << 20 // the most orphans that one pass puts into the trash; further passes follow
 
-	// A search believes in up to plausibleOrphans orphans, or in one of plausibleShare objects if
-	// that is more. Beyond that it keeps all of them (rule 3 above).
+	// A search accepts up to plausibleOrphans orphans, or one in plausibleShare of the examined
+	// objects if that is more. If it finds more, a name server has probably lost names, so it puts
+	// none of them into the trash.
 	plausibleOrphans = 10
 	plausibleShare   = 10
 
@@ -52,12 +53,13 @@ const (
 	firstSearchDelay = 10 * time.Minute // from Open to the first search
 	searchRetry      = time.Hour        // pause after a search that failed
 	fullSearchEvery  = 30 * 24 * time.Hour
-	restFactor       = 4 // after each batch the search rests for this many times its duration
+	restFactor       = 4 // after each batch, the search rests this many times as long as the batch took
 	maxRest          = time.Minute
 	deletePause      = 50 * time.Millisecond // between two transactions that delete orphans
 
-	// answerMaxAge is how old an answer of the name servers may be when a deletion begins. The
-	// other half of UnknownFor is for the deletion itself.
+	// answerMaxAge is how old the name servers' answer that an object is unknown may be when its
+	// deletion begins. The answer is valid for cluster.UnknownFor, whose other half is left for the
+	// deletion itself.
 	answerMaxAge = cluster.UnknownFor / 2
 )
 
@@ -78,14 +80,19 @@ type OrphanReport struct {
 // servers of the volume change. It returns fault.Precondition when there are too many orphans to be
 // plausible.
 func (s *Server) FreeOrphans(ctx context.Context) (OrphanReport, error) {
-	return s.freeOrphans(ctx, true)
+	const all = true // examine every object, not only the new ones
+	return s.freeOrphans(ctx, all)
 }
 
 // freeOrphans is FreeOrphans. If all is not set, it examines only objects that no earlier search
 // has examined, unless it is time to examine all of them.
 func (s *Server) freeOrphans(ctx context.Context, all bool) (r OrphanReport, err error) {
+	// The channel orphansMu is a lock, so that only one search runs at a time.
 	s.orphansMu <- struct{}{}
 	defer func() { <-s.orphansMu }()
+
+	// Start again from the first object if names may have been lost since the last search of all
+	// objects, or if that was long ago.
 	last, err := s.loadSearchState()
 	if err != nil {
 		return r, err
@@ -114,6 +121,8 @@ func (s *Server) freeOrphans(ctx context.Context, all bool) (r OrphanReport, err
 			s.n.orphansKept.Add(r.Kept)
 			return r, err
 		}
+
+		// Objects that have a name again leave the trash, and the new orphans enter it.
 		if err := s.returnFromTrash(ctx, found.known, &r); err != nil {
 			return r, err
 		}
@@ -135,15 +144,18 @@ func (s *Server) freeOrphans(ctx context.Context, all bool) (r OrphanReport, err
 	// Delete the objects whose time in the trash is over.
 	now = time.Now()
 	due := func(t cluster.TrashedObject) bool { return !now.Before(t.Since.Add(s.opts.TrashFor)) }
-	return r, s.deleteTrashed(ctx, 0, due, &r)
+	const noByteLimit = 0
+	return r, s.deleteTrashed(ctx, noByteLimit, due, &r)
 }
 
 // CountOrphans counts the orphans. notTrashed is the number of those that are not in the trash yet.
 // It changes nothing.
 func (s *Server) CountOrphans(ctx context.Context) (c cluster.OrphanCount, notTrashed int64, err error) {
+	// The channel orphansMu is a lock, so that only one search runs at a time.
 	s.orphansMu <- struct{}{}
 	defer func() { <-s.orphansMu }()
-	found, err := s.searchOrphans(ctx, cluster.ObjectID{}, true)
+	const all = true
+	found, err := s.searchOrphans(ctx, cluster.ObjectID{}, all)
 	return found.OrphanCount, int64(len(found.newOrphans)), err
 }
 
@@ -162,21 +174,22 @@ func (s *Server) searchOrphans(ctx context.Context, after cluster.ObjectID, all 
 	if s.opts.Names == nil {
 		return found, fault.New(fault.NotSupported, "objserver: the name servers are not known")
 	}
-	before := time.Now().Add(-s.opts.OrphanAge).UnixMilli()
+	cutoffMs := time.Now().Add(-s.opts.OrphanAge).UnixMilli() // younger objects are not examined
 	found.through = after
-	skipped := false // an object was too young
+	skipped := false // an object was too young, so found.through must not advance any further
 	for {
+		// List the next batch of objects that are old enough.
 		from := after
 		ids := make([]cluster.ObjectID, 0, 1024)
 		sizes := make(map[cluster.ObjectID]int64)
 		seen := 0
 		err := s.Objects(ctx, after, func(id cluster.ObjectID, size, createdMs int64) bool {
-			if !all && id.Made().UnixMilli() > before {
+			if !all && id.Made().UnixMilli() > cutoffMs {
 				return false
 			}
 			after = id
 			seen++
-			if createdMs <= before {
+			if createdMs <= cutoffMs {
 				ids = append(ids, id)
 				sizes[id] = size
 			} else {
@@ -190,13 +203,15 @@ func (s *Server) searchOrphans(ctx context.Context, after cluster.ObjectID, all 
 		if err != nil || seen == 0 {
 			return found, err
 		}
+
+		// Ask the name servers about them, and then rest in proportion to the time that this took.
 		begun := time.Now()
 		if err := s.searchBatch(ctx, from, after, ids, sizes, &found); err != nil {
 			return found, err
 		}
 		rest := min(restFactor*time.Since(begun), maxRest)
 		if s.opts.OrphanEvery < 0 {
-			rest = 0 // a tool is waiting for the result
+			rest = 0 // there are no regular searches, so a tool is waiting for the result
 		}
 		if err := s.restBetweenBatches(ctx, rest); err != nil {
 			return found, err
@@ -237,11 +252,12 @@ func (s *Server) logTrashError(ctx context.Context, err error) {
 	}
 }
 
-// searchBatch compares ids with the names of all name servers, and adds the result to found. ids
-// are the objects after from, up to and including to, that are old enough. They are in order.
+// searchBatch finds the orphans among ids, and adds them to found. ids is sorted, and has the
+// objects with ids in (from, to] that are old enough to be examined.
 func (s *Server) searchBatch(ctx context.Context, from, to cluster.ObjectID, ids []cluster.ObjectID,
 	sizes map[cluster.ObjectID]int64, found *orphanSearch) error {
-	list, err := s.selectTrash(from, to, 0, nil)
+	const noLimit = 0
+	list, err := s.selectTrash(from, to, noLimit, nil)
 	if err != nil {
 		return err
 	}
@@ -253,6 +269,8 @@ func (s *Server) searchBatch(ctx context.Context, from, to cluster.ObjectID, ids
 	ids = slices.DeleteFunc(ids, func(id cluster.ObjectID) bool { return inTrash[id].State == cluster.TrashKept })
 	found.Examined += int64(len(ids))
 	s.n.orphansExamined.Add(int64(len(ids)))
+
+	// Compare ids with the lists of the name servers, and then ask about those that no list has.
 	unlisted, err := s.unlisted(ctx, from, to, ids)
 	if err != nil {
 		return err
@@ -261,6 +279,8 @@ func (s *Server) searchBatch(ctx context.Context, from, to cluster.ObjectID, ids
 	if err != nil {
 		return err
 	}
+
+	// Decide which state the orphans get in the trash.
 	state := cluster.TrashFound
 	if s.opts.BelieveOrphans {
 		state = cluster.TrashBelieved
@@ -275,6 +295,8 @@ func (s *Server) searchBatch(ctx context.Context, from, to cluster.ObjectID, ids
 		if !trashed {
 			t = cluster.TrashedObject{Object: id, Size: sizes[id], Since: time.Now()}
 		}
+		// An orphan needs a trash record if it has none (state 0), or if its state rises from
+		// TrashFound to TrashBelieved.
 		if t.State < state && len(found.newOrphans) < maxOrphans {
 			t.State = state
 			found.newOrphans = append(found.newOrphans, t)
@@ -290,8 +312,8 @@ func (s *Server) searchBatch(ctx context.Context, from, to cluster.ObjectID, ids
 	return nil
 }
 
-// checkPlausible returns fault.Precondition when there are too many orphans, on this server or in
-// the whole volume (rule 3 at the top of this file).
+// checkPlausible returns fault.Precondition when there are so many orphans, on this server or in
+// the whole volume, that a name server has probably lost names. here is the count of this server.
 func (s *Server) checkPlausible(ctx context.Context, here cluster.OrphanCount) error {
 	if s.opts.BelieveOrphans {
 		return nil
@@ -314,10 +336,10 @@ func (s *Server) checkPlausible(ctx context.Context, here cluster.OrphanCount) e
 	return nil
 }
 
-// unlisted returns the elements of ids that no name server lists. They may be orphans. ids are
-// objects after from, up to and including to, in order. Each name server sends only the objects
-// that it knows in this range. So the cost depends on the number of objects, and hardly on the
-// number of name servers.
+// unlisted returns the elements of ids that no name server lists. They may be orphans. ids is
+// sorted, and lies in the range (from, to]. Each name server sends only the objects that it knows
+// in this range. So the cost depends on the number of objects, and hardly on the number of name
+// servers.
 func (s *Server) unlisted(ctx context.Context, from, to cluster.ObjectID, ids []cluster.ObjectID) (
 	[]cluster.ObjectID, error) {
 	names, err := s.opts.Names()
@@ -331,6 +353,8 @@ func (s *Server) unlisted(ctx context.Context, from, to cluster.ObjectID, ids []
 			if err != nil {
 				return nil, err
 			}
+			// Remove the objects of this page from ids. Both lists are sorted, so one pass is
+			// enough.
 			listed := page.Objects
 			next := 0 // index in listed
 			ids = slices.DeleteFunc(ids, func(id cluster.ObjectID) bool {
@@ -339,7 +363,7 @@ func (s *Server) unlisted(ctx context.Context, from, to cluster.ObjectID, ids []
 				}
 				return next < len(listed) && listed[next] == id
 			})
-			more = len(listed) >= cluster.MaxListLinks
+			more = len(listed) >= cluster.MaxListLinks // a full page may be followed by another
 			if more {
 				after = listed[len(listed)-1]
 			}
@@ -373,6 +397,7 @@ func (s *Server) nameIndexes(ctx context.Context) (sum uint64, err error) {
 	}
 	names, err := s.opts.Names()
 	for _, ns := range names {
+		// Ask for an empty range of ids, because only the Index of the answer is needed.
 		p, err := s.listLinks(ctx, ns, cluster.ObjectID{}, cluster.ObjectID{})
 		if err != nil {
 			return 0, err
@@ -393,6 +418,8 @@ func (s *Server) unknownToAll(ctx context.Context, ids []cluster.ObjectID) ([]cl
 	}
 	ctx, cancel := context.WithTimeout(ctx, answerMaxAge)
 	defer cancel()
+
+	// Ask each name server only about the objects that the previous ones did not know.
 	for _, ns := range names {
 		if len(ids) == 0 {
 			return nil, nil
@@ -409,11 +436,13 @@ func (s *Server) unknownToAll(ctx context.Context, ids []cluster.ObjectID) ([]cl
 		}
 		ids = unknown
 	}
-	now, err := s.opts.Names()
+
+	// A name server that has joined meanwhile was not asked, so the set must still be the same.
+	namesNow, err := s.opts.Names()
 	if err != nil {
 		return nil, err
 	}
-	if !slices.Equal(now, names) {
+	if !slices.Equal(namesNow, names) {
 		return nil, fault.New(fault.Unavailable,
 			"objserver: the name servers of the volume changed during the search for orphans")
 	}
@@ -439,8 +468,9 @@ func (s *Server) sleep(ctx context.Context, d time.Duration) error {
 func (s *Server) orphanJob() worker.Job {
 	first := min(firstSearchDelay, s.opts.OrphanEvery)
 	due := time.Now().Add(first)     // when the next search begins
-	var failed atomic.Pointer[error] // the result of the last search
+	var failed atomic.Pointer[error] // points to the error of the last search, which may be nil
 	round := func(ctx context.Context) (time.Duration, error) {
+		// The job also runs when it is woken for the trash, so a search is not always due.
 		err := s.serveTrash(ctx)
 		if !time.Now().Before(due) {
 			next, searchErr := s.searchAndLog(ctx)
@@ -470,6 +500,7 @@ func (s *Server) askTrash(request chan struct{}) {
 
 // serveTrash answers a waiting request to delete objects from the trash.
 func (s *Server) serveTrash(ctx context.Context) (err error) {
+	// The channel orphansMu is a lock: a send takes it, and a receive releases it.
 	select {
 	case <-s.emptyRequested:
 		s.orphansMu <- struct{}{}
@@ -482,6 +513,8 @@ func (s *Server) serveTrash(ctx context.Context) (err error) {
 		err = s.makeRoom(ctx)
 		<-s.orphansMu
 		s.logTrashError(ctx, err)
+		// Rest, because a full disk makes one request after the other, and each asks all name
+		// servers.
 		_ = s.sleep(ctx, max(roomEvery, min(restFactor*time.Since(begun), maxRest)))
 	default:
 		return nil
@@ -490,15 +523,17 @@ func (s *Server) serveTrash(ctx context.Context) (err error) {
 	return err
 }
 
-// searchAndLog does a regular search, and returns the time until the next one.
+// searchAndLog does a regular search for orphans, logs its outcome, and returns the time until the
+// next one.
 func (s *Server) searchAndLog(ctx context.Context) (next time.Duration, err error) {
 	begun := time.Now()
-	r, err := s.freeOrphans(ctx, false)
+	const all = false // examine only the new objects, unless a search of all objects is due
+	r, err := s.freeOrphans(ctx, all)
 	if err == nil {
 		s.uncountedSince = time.Time{}
 	}
 	switch {
-	case s.interrupted(ctx) != nil:
+	case s.interrupted(ctx) != nil: // the server is stopping, which is not worth a message
 	case fault.KindOf(err) == fault.Precondition:
 		s.log.Error("too many orphans, none was put into the trash", logkey.Count, r.Kept, logkey.Error, err.Error())
 	case errors.Is(err, cluster.ErrNotCounted):
@@ -514,6 +549,7 @@ func (s *Server) searchAndLog(ctx context.Context) (next time.Duration, err erro
 		return min(searchRetry, s.opts.OrphanEvery), err
 	case err != nil:
 		s.log.Warn("search for orphans failed, will be repeated", logkey.Error, err.Error())
+		// If a server was unreachable, try again sooner.
 		if errors.Is(err, fault.Unavailable) || errors.Is(err, context.DeadlineExceeded) {
 			return min(max(outageRetry, time.Since(begun)), searchRetry, s.opts.OrphanEvery), err
 		}

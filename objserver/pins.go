@@ -30,13 +30,15 @@ type pinShard struct {
 // readerGroup is a group of readers of one object.
 type readerGroup struct {
 	readers int
-	waiters []*waiter    // if there are any, the group is closed: new readers form another group
-	older   *readerGroup // the next older group that has readers; all older groups are closed
+	// waiters has the calls of afterReaders that wait for this group. Once there is one, the group
+	// is closed, and new readers form another group.
+	waiters []*waiter
+	older   *readerGroup // the next older group of the same object that still has readers
 }
 
 // waiter is a call of afterReaders whose function has not run yet.
 type waiter struct {
-	groups int // number of groups that still have readers. Guarded by pinShard.mu.
+	groups int // how many groups of readers the call still waits for; guarded by pinShard.mu
 	fn     func()
 }
 
@@ -49,58 +51,69 @@ func newPins() *pins {
 	return p
 }
 
+// shard returns the shard of an object, which is chosen by the last byte of its id.
 func (p *pins) shard(id cluster.ObjectID) *pinShard { return &p.shards[id[15]%64] }
 
 // acquire pins an object. The result must be passed to release.
 func (p *pins) acquire(id cluster.ObjectID) *readerGroup {
-	s := p.shard(id)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	n := s.m[id]
-	if n == nil || len(n.waiters) > 0 {
+	shard := p.shard(id)
+	shard.mu.Lock()
+	defer shard.mu.Unlock()
+
+	// Join the newest group of readers. If somebody already waits for that group to end, start a
+	// new one, so that the wait does not get longer.
+	group := shard.m[id]
+	if group == nil || len(group.waiters) > 0 {
 		newest := p.pool.Get().(*readerGroup)
-		newest.older = n
-		n = newest
-		s.m[id] = n
+		newest.older = group
+		group = newest
+		shard.m[id] = group
 	}
-	n.readers++
-	return n
+	group.readers++
+	return group
 }
 
-func (p *pins) release(id cluster.ObjectID, n *readerGroup) {
-	s := p.shard(id)
-	s.mu.Lock()
-	n.readers--
-	if n.readers > 0 {
-		s.mu.Unlock()
+// release ends a pin. group is the result of acquire. If this was the last reader that a call of
+// afterReaders waited for, release runs the function of that call.
+func (p *pins) release(id cluster.ObjectID, group *readerGroup) {
+	shard := p.shard(id)
+	shard.mu.Lock()
+	group.readers--
+	if group.readers > 0 {
+		shard.mu.Unlock()
 		return
 	}
-	s.unlink(id, n)
+
+	// The group has ended. Find the waiters for which it was the last one.
+	shard.unlink(id, group)
 	var due []*waiter
-	for _, w := range n.waiters {
+	for _, w := range group.waiters {
 		w.groups--
 		if w.groups == 0 {
 			due = append(due, w)
 		}
 	}
-	s.mu.Unlock()
-	*n = readerGroup{}
-	p.pool.Put(n)
+	shard.mu.Unlock()
+
+	// Recycle the group, and run the waiters' functions without the lock.
+	*group = readerGroup{}
+	p.pool.Put(group)
 	for _, w := range due {
 		w.fn()
 	}
 }
 
 // unlink removes a group without readers from the list of its object. The caller holds mu.
-func (s *pinShard) unlink(id cluster.ObjectID, n *readerGroup) {
-	newest := s.m[id]
-	if newest != n {
-		for newest.older != n {
-			newest = newest.older
+func (s *pinShard) unlink(id cluster.ObjectID, group *readerGroup) {
+	// The list runs from the newest group, which is in the map, to the oldest.
+	node := s.m[id]
+	if node != group {
+		for node.older != group {
+			node = node.older
 		}
-		newest.older = n.older
-	} else if n.older != nil {
-		s.m[id] = n.older
+		node.older = group.older
+	} else if group.older != nil {
+		s.m[id] = group.older
 	} else {
 		delete(s.m, id)
 	}
@@ -109,19 +122,22 @@ func (s *pinShard) unlink(id cluster.ObjectID, n *readerGroup) {
 // afterReaders calls fn when all readers that have pinned the object so far have released it. If
 // there are none, it calls fn immediately.
 func (p *pins) afterReaders(id cluster.ObjectID, fn func()) {
-	s := p.shard(id)
-	s.mu.Lock()
-	n := s.m[id]
-	if n == nil {
-		s.mu.Unlock()
+	shard := p.shard(id)
+	shard.mu.Lock()
+	group := shard.m[id]
+	if group == nil {
+		shard.mu.Unlock()
 		fn()
 		return
 	}
-	for w := (&waiter{fn: fn}); n != nil; n = n.older {
-		n.waiters = append(n.waiters, w)
+
+	// Wait for every group of readers, from the newest to the oldest. release calls fn after the
+	// last.
+	for w := (&waiter{fn: fn}); group != nil; group = group.older {
+		group.waiters = append(group.waiters, w)
 		w.groups++
 	}
-	s.mu.Unlock()
+	shard.mu.Unlock()
 }
 
 // count returns the number of objects that are being read.

@@ -28,6 +28,7 @@ func (s *Server) ReadObject(ctx context.Context, id cluster.ObjectID, offset, le
 	}
 	err := s.readStored(ctx, id, offset, length, w)
 	if err != nil && s.repairs.isOn() {
+		// If the read has met damage, continue it with bytes from a backup.
 		err = s.repairs.readOn(ctx, id, offset, length, w, err)
 	}
 	if fault.KindOf(err) == fault.Corrupt {
@@ -45,6 +46,8 @@ func (s *Server) readStored(ctx context.Context, id cluster.ObjectID, offset, le
 		return err
 	}
 	s.n.reads.Add(1)
+
+	// The payload of a small object may still be in the engine, waiting for the sweep.
 	if loc.pending != nil {
 		payload, err := loadPayload(loc.pending, id, loc.head)
 		if err != nil {
@@ -52,6 +55,9 @@ func (s *Server) readStored(ctx context.Context, id cluster.ObjectID, offset, le
 		}
 		return s.write(w, payload.Range(int(offset), int(length)))
 	}
+
+	// Otherwise read the blocks. If one cannot be read, add to the error where the read has
+	// stopped, so that a repair can continue it.
 	r := s.rangeReader(&loc, length)
 	r.trace(ctx)
 	defer r.io.End()
@@ -74,6 +80,7 @@ func (s *Server) StatObject(ctx context.Context, id cluster.ObjectID) (cluster.O
 	return s.stat(id)
 }
 
+// stat returns the size and checksum of an object, or fault.NotFound.
 func (s *Server) stat(id cluster.ObjectID) (info cluster.ObjectInfo, err error) {
 	err = s.store.View(func(sn *store.Snapshot) error {
 		h, _, ok, err := loadExisting(sn, id)
@@ -104,15 +111,15 @@ func (s *Server) eachHead(ctx context.Context, after cluster.ObjectID,
 	}
 	defer s.leave()
 	return s.store.View(func(sn *store.Snapshot) error {
-		// The three bytes 0xff skip the continuations of the object after, whose keys have two more
-		// bytes.
+		// Start behind all records of the given id. The keys of its continuations have two more
+		// bytes than the key of its object record, so three bytes 0xff skip them.
 		it := sn.Iter(append(appendObjectKey(nil, after), 0xff, 0xff, 0xff), []byte{prefixObject + 1})
 		defer it.Close()
 		for it.Next() {
 			if err := s.interrupted(ctx); err != nil {
 				return err
 			}
-			if len(it.Key()) != objectKeyBytes {
+			if len(it.Key()) != objectKeyBytes { // skip continuations
 				continue
 			}
 			h, _, err := decodeHead(it.Value())
@@ -134,13 +141,14 @@ func (s *Server) EachObject(ctx context.Context, fn func(id cluster.ObjectID, si
 	}
 	defer s.leave()
 	return s.store.View(func(sn *store.Snapshot) error {
-		return sn.EachRange(ctx, []byte{prefixObject}, []byte{prefixObject + 1}, 0,
+		const onePerProcessor = 0
+		return sn.EachRange(ctx, []byte{prefixObject}, []byte{prefixObject + 1}, onePerProcessor,
 			func(ctx context.Context, it *store.Iter) error {
 				for it.Next() {
 					if err := s.interrupted(ctx); err != nil {
 						return err
 					}
-					if len(it.Key()) != objectKeyBytes {
+					if len(it.Key()) != objectKeyBytes { // skip continuations
 						continue
 					}
 					h, _, err := decodeHead(it.Value())
@@ -160,16 +168,17 @@ func errNotFound(id cluster.ObjectID) error {
 	return fault.New(fault.NotFound, "objserver: no object %v", id)
 }
 
-// location says where the bytes of a range are: in the pending payload, or in blocks.
+// location says where the bytes of a range of an object are: in blocks, or in a payload that the
+// engine keeps until the sweep.
 type location struct {
 	info cluster.ObjectInfo // describes the object that was looked up
 
 	// The other fields are about the object that owns the blocks. For a clone, that is its origin.
 	id      cluster.ObjectID
-	offset  int64 // where the range begins in the object id
+	offset  int64 // where the range begins in the object that owns the blocks
 	head    head
-	pending []byte         // the object's pending payload, or nil if the payload is in blocks
-	extents extentIterator // starts at or before the range
+	pending []byte         // the payload if it waits for the sweep, or nil if it is in blocks
+	extents extentIterator // yields the object's extents, from one at or before the range
 }
 
 // find fills in the location of a range. It returns fault.NotFound when the object does not exist,
@@ -195,7 +204,8 @@ func (l *location) find(g getter, id cluster.ObjectID, offset, length int64) err
 	return l.findBlocks(g, id, h, inline, offset, length)
 }
 
-// findInOrigin is find for a clone whose origin is pinned.
+// findInOrigin fills in the location of a range of a clone, in the blocks of its origin. The caller
+// has pinned the origin.
 func (l *location) findInOrigin(g getter, id cluster.ObjectID, offset, length int64) error {
 	// Look up the clone again, because it may have been deleted before its origin was pinned.
 	err := l.find(g, id, offset, length)
@@ -216,7 +226,7 @@ func (l *location) findInOrigin(g getter, id cluster.ObjectID, offset, length in
 }
 
 // findBlocks fills in the location of a range of the object id, which owns its blocks and so is not
-// a clone.
+// a clone. h is the head of its record, and inline is the rest of that record.
 func (l *location) findBlocks(
 	g getter, id cluster.ObjectID, h head, inline []byte, offset, length int64,
 ) (err error) {
@@ -224,6 +234,9 @@ func (l *location) findBlocks(
 	l.offset = offset
 	l.head = h
 	l.extents = extentIterator{size: h.Size, b: inline}
+
+	// The extents of a large object are in further records, its continuations. Load only those that
+	// cover the range.
 	if n := h.continuations(); n > 0 {
 		var first int
 		first, l.extents.offset = h.continuationOf(offset)
@@ -231,7 +244,7 @@ func (l *location) findBlocks(
 		l.extents.more, err = loadContinuations(g, id, first, min(last, n-1))
 		return err
 	}
-	if h.Small {
+	if h.Small { // the payload may still wait for the sweep
 		l.pending, err = loadPending(g, id, inline)
 	}
 	return err
@@ -248,8 +261,9 @@ type pin struct {
 func (s *Server) locate(ctx context.Context, loc *location, id cluster.ObjectID, offset, length int64) (
 	p pin, err error) {
 	p.id = id
-	p.readers = s.pins.acquire(id) // pins requires this before the record is read
+	p.readers = s.pins.acquire(id) // pin before reading the record, so that its blocks stay valid
 	err = s.store.ViewFor(ctx, func(sn *store.Snapshot) error { return loc.find(sn, id, offset, length) })
+	// The bytes of a clone are in the blocks of its origin, so pin that too, and look there.
 	if err == nil && loc.head.Sharing == isClone {
 		p.origin = loc.head.Origin.Object
 		p.originReaders = s.pins.acquire(p.origin)
@@ -258,6 +272,7 @@ func (s *Server) locate(ctx context.Context, loc *location, id cluster.ObjectID,
 	return p, err
 }
 
+// unpin releases a pin that locate has returned.
 func (s *Server) unpin(p pin) {
 	s.pins.release(p.id, p.readers)
 	if p.originReaders != nil {
@@ -265,23 +280,23 @@ func (s *Server) unpin(p pin) {
 	}
 }
 
-// loadPending returns the pending payload of a small object, or nil when the payload is in its
-// blocks. inline has the extents of the object. The payload's key contains the generation of the
-// first extent.
+// loadPending returns the payload of a small object that the engine keeps until the sweep, or nil
+// when the payload is in its blocks. inline has the encoded extents of the object.
 func loadPending(g getter, id cluster.ObjectID, inline []byte) ([]byte, error) {
 	if len(inline) < extentBytes {
 		return nil, fault.New(fault.Corrupt, "object %v: %d bytes of extents", id, len(inline))
 	}
 	var key [payloadKeyBytes]byte
-	v, ok, err := g.Get(appendPayloadKey(key[:0], binary.LittleEndian.Uint64(inline), id))
+	generation := binary.LittleEndian.Uint64(inline) // an extent begins with the generation of its file
+	v, ok, err := g.Get(appendPayloadKey(key[:0], generation, id))
 	if err != nil || !ok {
 		return nil, err
 	}
 	return v, nil
 }
 
-// loadPayload verifies a pending payload against the size and checksum of its object, and returns
-// the verified bytes.
+// loadPayload verifies a payload that waits for the sweep against the size and checksum of its
+// object, and returns the verified bytes.
 func loadPayload(payload []byte, id cluster.ObjectID, h head) (verified.Bytes, error) {
 	data, wrong := verified.Whole(payload, h.CRC)
 	if wrong != nil || int64(len(payload)) != h.Size {
@@ -292,7 +307,8 @@ func loadPayload(payload []byte, id cluster.ObjectID, h head) (verified.Bytes, e
 	return data, nil
 }
 
-// verifyPayload is loadPayload for callers that do not need the bytes.
+// verifyPayload returns fault.Corrupt unless a payload has the size and checksum in its object's
+// head.
 func verifyPayload(payload []byte, id cluster.ObjectID, h head) error {
 	_, err := loadPayload(payload, id, h)
 	return err
@@ -336,7 +352,7 @@ type piece struct {
 	crcs       []byte
 	skip, take int // the client wants take bytes, which begin skip bytes into the piece
 	cache      pools.Cache
-	inSpan     *spanRead // nil if the piece is not part of a span (read_span.go)
+	inSpan     *spanRead // set if the piece is one of several that ceph-fuse should see in order
 }
 
 // rangeReader writes one range of an object to a client.
@@ -347,9 +363,9 @@ type rangeReader struct {
 	current extent
 	at, end int64 // the part of the range that is not fetched yet, as offsets in the object
 	sent    int64 // the offset in the object up to which run has written the range
-	failed  bool  // run has stopped because it could not read the bytes at the offset sent
+	failed  bool  // run has stopped because it could not read a block, not because of the client
 
-	span      *span         // the span of the last piece, or nil
+	span      *span         // on ceph-fuse, the row of adjacent blocks that is being read, or nil
 	lastWrite time.Duration // how long the client took to accept the last piece
 }
 
@@ -363,6 +379,7 @@ type source struct {
 // trace lets the trace of a request show the reads of blocks. The caller must end r.io.
 func (r *rangeReader) trace(ctx context.Context) { r.io = trace.Of(ctx).IO("read pool files") }
 
+// rangeReader returns a reader for length bytes, beginning at loc.
 func (r *reader) rangeReader(loc *location, length int64) rangeReader {
 	return rangeReader{
 		source: source{reader: r, id: loc.id}, head: loc.head, extents: loc.extents,
@@ -370,7 +387,7 @@ func (r *reader) rangeReader(loc *location, length int64) rangeReader {
 	}
 }
 
-// findExtent sets current to the extent that has the next byte.
+// findExtent advances r.current to the extent that has the next byte to read, the one at r.at.
 func (r *rangeReader) findExtent() error {
 	for r.at >= r.current.Offset+r.current.Length {
 		e, ok, err := r.extents.next()
@@ -401,12 +418,13 @@ func (r *rangeReader) next(limit int64) (p piece, err error) {
 	frameEnd := min(frameBegin+frameBytes, r.current.Length)
 	stop := min(r.end-r.current.Offset, frameEnd)
 
-	// Only whole chunks can be verified, so round both ends outwards.
+	// Only whole chunks can be verified, so round both ends outwards. Then p.skip and p.take say
+	// which bytes of the piece the client wants.
 	p.addr = r.current.Addr
 	p.off = begin &^ (pools.ChunkBytes - 1)
 	chunksEnd := min((stop+pools.ChunkBytes-1)&^(pools.ChunkBytes-1), frameEnd)
 	p.length = int(min(chunksEnd-p.off, limit))
-	p.crcs = r.current.CRCs[p.off/pools.ChunkBytes*4:]
+	p.crcs = r.current.CRCs[p.off/pools.ChunkBytes*4:] // each chunk has a checksum of 4 bytes
 	p.skip = int(begin - p.off)
 	p.take = int(min(stop, p.off+int64(p.length)) - begin)
 	r.at += int64(p.take)

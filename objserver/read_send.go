@@ -31,9 +31,9 @@ type fetch struct {
 	buf   *[]byte
 	frame *frame
 
-	span    *span           // the span that the read belongs to, or nil
-	fills   bool            // the frame is new, and the read fills it
-	result  readResult      // if the frame was already cached, only data is set
+	span    *span           // on ceph-fuse, the row of adjacent blocks that is read, or nil
+	fills   bool            // the read fills a new frame for the read cache
+	result  readResult      // for a frame from the read cache, only result.data is set
 	running chan readResult // gets the result if another goroutine reads; capacity 1
 }
 
@@ -45,9 +45,11 @@ type readResult struct {
 
 // run writes the range to w. While the bytes come from memory, it reads one piece after the other.
 // When the mount is slower than the client, other goroutines read the next pieces, as far as the
-// window and the spare buffers allow. It calls interrupted between pieces, and stops if that
-// returns an error.
+// read-ahead window and the spare buffers allow. It calls interrupted between pieces, and stops if
+// that returns an error.
 func (r *rangeReader) run(ctx context.Context, w io.Writer, interrupted func(context.Context) error) error {
+	// Only a large range reads ahead. It begins with the window that ctx carries, but with at least
+	// the initial window if the last large read had to wait for the mount.
 	var window readahead.Window
 	if r.end-r.at > smallBuffer {
 		r.mount.transfers.Add(1)
@@ -57,7 +59,7 @@ func (r *rangeReader) run(ctx context.Context, w io.Writer, interrupted func(con
 			window = max(window, readahead.Start)
 		}
 	}
-	queue := make([]fetch, 0, 1)
+	queue := make([]fetch, 0, 1) // the fetches that have begun and are not sent yet, the oldest first
 	defer func() { r.abandon(queue) }()
 	r.sent = r.at
 	for first := true; ; first = false {
@@ -109,6 +111,8 @@ func (r *rangeReader) run(ctx context.Context, w io.Writer, interrupted func(con
 	}
 }
 
+// mayReadAhead reports whether another piece may be fetched before the earlier ones are sent. The
+// bytes that are not sent yet must be fewer than the window, and the mount must not be overloaded.
 func (r *rangeReader) mayReadAhead(window readahead.Window) bool {
 	if r.span != nil {
 		window = min(window, readahead.Start) // ceph-fuse reads ahead itself
@@ -128,7 +132,7 @@ func (r *rangeReader) begin(overlap, ahead bool) (f fetch, ok bool, err error) {
 		return f, true, nil
 	}
 
-	// Get a buffer.
+	// Get a buffer. A read ahead takes one only if the budget can spare it.
 	if !ahead {
 		chunkBegin := r.at &^ (pools.ChunkBytes - 1)
 		f.buf = r.bufs.get(r.end - chunkBegin)
@@ -145,17 +149,20 @@ func (r *rangeReader) begin(overlap, ahead bool) (f fetch, ok bool, err error) {
 	cache := pools.Cached
 	if skip, length := r.restOfFrame(); len(b) == frameBytes && min(length, r.end-r.at) >= minFrameBytes {
 		key := r.frameKey(r.at - skip)
-		again := r.cache.seenBefore(key)
-		if !again || r.mount.isFast() || r.mount.cephFUSE != nil {
+		readBefore := r.cache.seenBefore(key)
+		if !readBefore || r.mount.isFast() || r.mount.cephFUSE != nil {
 			cache = pools.Direct
 		}
 		// On ceph-fuse, cache a frame only at its second read, because new memory costs CPU time.
 		readsWholeFrame := skip == 0 && length <= r.end-r.at
-		worthCaching := again || r.mount.cephFUSE == nil
+		worthCaching := readBefore || r.mount.cephFUSE == nil
 		if readsWholeFrame && worthCaching {
-			f.frame = r.cache.admit(key, again)
+			f.frame = r.cache.admit(key, readBefore)
 		}
 	}
+
+	// A new frame takes over the buffer. A read that this goroutine does from the page cache is
+	// kept short, so that its bytes stay in the processor's cache.
 	if f.frame != nil {
 		f.frame.memory = r.bufs.detach(f.buf)
 		f.buf = nil
@@ -188,7 +195,8 @@ func (r *rangeReader) begin(overlap, ahead bool) (f fetch, ok bool, err error) {
 	return f, true, nil
 }
 
-// cached takes the next bytes of the range from the cache, if it has their frame.
+// cached takes the next bytes of the range from the read cache. If the cache lacks their frame, it
+// returns a zero fetch.
 func (r *rangeReader) cached() fetch {
 	if r.head.Size < minFrameBytes {
 		return fetch{}
@@ -217,12 +225,16 @@ func (r *rangeReader) restOfFrame() (before, left int64) {
 	return before, min(frameBytes-before, r.current.Length-at)
 }
 
+// frameKey returns the cache key of the frame that begins at an offset of the object.
 func (r *rangeReader) frameKey(offset int64) frameKey {
 	return frameKey{object: r.id, created: r.head.CreatedMs, size: r.head.Size, crc: r.head.CRC, offset: offset}
 }
 
 // readPiece reads a piece into the start of b, and verifies it.
 func (s source) readPiece(p piece, b []byte) readResult {
+	// Choose how to read. On ceph-fuse, the pieces of a span, a row of adjacent blocks, are read in
+	// order, so that it reads ahead. Other reads through the page cache go backwards, so that it
+	// does not.
 	read := p.cache.ReadFunc()
 	if p.inSpan != nil {
 		read = p.inSpan.readAt
@@ -231,6 +243,8 @@ func (s source) readPiece(p piece, b []byte) readResult {
 	} else if p.cache == pools.Cached && s.mount.cephFUSE != nil {
 		read = readBackwards
 	}
+
+	// Read, and measure the speed of direct reads.
 	begin := time.Now()
 	if p.cache == pools.Direct {
 		s.mount.begin(begin)
@@ -240,6 +254,9 @@ func (s source) readPiece(p piece, b []byte) readResult {
 		s.mount.end(p.length)
 	}
 	s.io.Add(begin, p.length)
+
+	// Remember whether large reads wait for the mount, so that the next download reads ahead at
+	// once.
 	took := s.mount.latency(time.Since(begin))
 	if p.length > smallBuffer {
 		s.wasSlow.Store(took >= readahead.Slow)
@@ -258,10 +275,11 @@ func (s source) readInBackground(p piece, b []byte, done chan<- readResult) {
 // treat it like a timeout of the server.
 var errNoAnswer = fault.Wrap(fault.Unavailable, os.ErrDeadlineExceeded, "objserver: read: the mount does not answer")
 
-// await waits until the bytes of a fetch are verified.
+// await waits until the bytes of a fetch are read and verified. If they fill a new frame, it adds
+// that to the read cache. It returns errNoAnswer if the read takes longer than r.timeout.
 func (r *reader) await(f *fetch) error {
 	if f.running != nil {
-		var late <-chan time.Time
+		var late <-chan time.Time // stays nil, and never fires, if no timeout is needed
 		if r.timeout > 0 && len(f.running) == 0 {
 			timer := time.NewTimer(r.timeout)
 			defer timer.Stop()

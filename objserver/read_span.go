@@ -19,34 +19,36 @@ import (
 // run when ceph-fuse has asked for the whole span. This only affects the cost of a download, and
 // never which bytes it gets.
 const (
-	cephRequest = 128 << 10
-	minSpan     = 2 << 20 // a shorter span saves less than opening its descriptor costs
+	cephRequest = 128 << 10 // the size of one request of ceph-fuse to Ceph's servers
+	minSpan     = 2 << 20   // shorter rows of adjacent blocks are not worth opening a descriptor
 	maxSpan     = 32 << 20
 
-	// spanBytes limits the total size of all spans. The cache of ceph-fuse has 200 MiB, and must
-	// keep the bytes that it has read ahead until a download reads them. On average these are a
-	// third of each span.
+	// spanBytes limits the total size of the spans, the rows of adjacent blocks, that downloads are
+	// reading. The cache of ceph-fuse has 200 MiB, and must keep the bytes that it has read ahead
+	// until a download reads them. On average these are a third of each span.
 	spanBytes = 192 << 20
 
-	// A client that takes slowPiece or longer for one piece gets no new span, because its bytes
-	// would stay in the cache of ceph-fuse for long.
+	// If a client takes slowPiece or longer to accept one piece, ceph-fuse is not made to read
+	// further blocks ahead for it, because their bytes would stay in its cache for long.
 	slowPiece = 200 * time.Millisecond
 )
 
-// spanBudget is shared by the servers of a process, because they share the mount.
+// spanBudget limits the bytes that downloads let ceph-fuse read ahead. The servers of a process
+// share it, because they share the mount.
 var spanBudget = semaphore.NewWeighted(spanBytes)
 
-// span is a part of a download whose blocks are adjacent.
+// span is a part of a download whose blocks are adjacent in one file. On ceph-fuse it is read in
+// order through a descriptor of its own, so that ceph-fuse reads it ahead.
 type span struct {
 	begin, end int64         // offsets in the object
-	users      int           // reference count: each fetch, and the rangeReader while it is in the span
+	users      int           // the references to the span: one per fetch, and one from the rangeReader
 	last       chan struct{} // closed when the newest read has ended; nil if none has begun
 
 	// The reads of a span run one after the other, so these fields need no lock.
 	fs     fsbackend.FS
 	file   fsbackend.File // nil until the first read
 	next   int64          // the offset in the file at which the last read has ended
-	runEnd int64          // the offset in the file at which the present run is broken off
+	runEnd int64          // the offset in the file at which the present sequence of reads must end
 }
 
 // spanRead is the read of one piece of a span. It waits for the read of the piece before it.
@@ -56,9 +58,9 @@ type spanRead struct {
 	after, done chan struct{} // closed when the previous read has ended, and when this read has
 }
 
-// joinSpan adds the piece that begins at an offset of the object to the current span, or to a new
-// span. The piece lies in the current extent. joinSpan returns nil if the piece is read without a
-// span.
+// joinSpan adds the piece that begins at an offset of the object to the current span, the row of
+// adjacent blocks that ceph-fuse reads ahead, or to a new span. The piece lies in the current
+// extent. joinSpan returns nil if the piece is read without a span.
 func (r *rangeReader) joinSpan(at int64) *spanRead {
 	if r.span != nil && at >= r.span.end {
 		r.leaveSpan(r.span)
@@ -70,15 +72,19 @@ func (r *rangeReader) joinSpan(at int64) *spanRead {
 			return nil
 		}
 	}
-	inSpan := &spanRead{r.span, r.span.end - at, r.span.last, make(chan struct{})}
+
+	// Chain the read behind the previous one of the span, so that they run in order.
+	bytesLeft := r.span.end - at
+	previousDone := r.span.last
+	inSpan := &spanRead{r.span, bytesLeft, previousDone, make(chan struct{})}
 	r.span.last = inSpan.done
 	r.span.users++
 	return inSpan
 }
 
-// newSpan returns a span that begins at an offset of the object. The span covers the adjacent
-// blocks, or only the current block if the budget is short. newSpan returns nil if a span is not
-// worthwhile, or does not fit into the budget.
+// newSpan returns a span, a row of blocks for ceph-fuse to read ahead, that begins at an offset of
+// the object. It covers the adjacent blocks, or only the current block if spanBudget is short.
+// newSpan returns nil if a span is not worthwhile, or does not fit into spanBudget.
 func (r *rangeReader) newSpan(at int64) *span {
 	if r.mount.cephFUSE == nil || r.lastWrite >= slowPiece {
 		return nil
@@ -92,10 +98,11 @@ func (r *rangeReader) newSpan(at int64) *span {
 	return nil
 }
 
-// adjacentEnd returns the offset in the object at which the row of adjacent blocks ends that begins
-// with the current block. It stops at the end of the range, and before a span from at would exceed
-// maxSpan.
+// adjacentEnd follows the blocks that lie side by side in one file, beginning with the current
+// block, and returns the offset in the object at which they end. It stops at the end of the range,
+// and before the distance from the offset at would exceed maxSpan.
 func (r *rangeReader) adjacentEnd(at int64) int64 {
+	// rest is a copy of the iterator, so looking ahead does not advance r.extents.
 	for last, rest := r.current, r.extents; ; {
 		end := last.Offset + last.Length
 		if end >= r.end {
@@ -130,6 +137,8 @@ func (r *reader) leaveSpan(s *span) {
 	}
 }
 
+// close waits for the last read of the span, closes its descriptor, and returns its bytes to
+// spanBudget.
 func (s *span) close() {
 	<-s.last
 	if s.file != nil {
@@ -145,7 +154,8 @@ func (s *spanRead) wait() {
 	}
 }
 
-// readAt is a fsbackend.ReadFunc that reads through the span's own descriptor, in runs. If it
+// readAt is a fsbackend.ReadFunc that reads through the span's own descriptor. It reads in runs,
+// sequences of consecutive reads whose length determines how far ceph-fuse reads ahead. If it
 // cannot open the file, it uses the shared descriptor.
 func (s *spanRead) readAt(shared fsbackend.File, b []byte, off int64) (n int, err error) {
 	if s.file == nil {
@@ -157,6 +167,7 @@ func (s *spanRead) readAt(shared fsbackend.File, b []byte, off int64) (n int, er
 	}
 	for n < len(b) && err == nil {
 		at := off + int64(n)
+		// Begin a new run if this read does not continue the last one, or if the run is complete.
 		if at != s.next || at == s.runEnd {
 			s.beginRun(at, s.left-int64(n))
 		}
@@ -168,16 +179,17 @@ func (s *spanRead) readAt(shared fsbackend.File, b []byte, off int64) (n int, er
 	return n, err
 }
 
-// beginRun plans the longest run from the offset at that makes ceph-fuse read no more than left
-// bytes. If the new run would continue the previous one, beginRun breaks the sequence by reading a
-// byte of the previous run again.
+// beginRun plans a run, a sequence of consecutive reads from the offset at. After a run of 2^n
+// bytes, ceph-fuse has read about twice as many, so beginRun chooses the longest run that makes it
+// read no more than left bytes. If the new run would continue the previous one, beginRun breaks the
+// sequence by reading a byte of the previous run again.
 func (s *span) beginRun(at, left int64) {
 	// Reading the byte at-1 starts a new sequence, which the run continues. After reading the byte
 	// at-2, the next request continues no sequence, so ceph-fuse reads nothing ahead.
 	length := int64(cephRequest)
 	back := int64(2)
 	if left >= 2*cephRequest {
-		length = 1 << (bits.Len64(uint64(left)) - 2)
+		length = 1 << (bits.Len64(uint64(left)) - 2) // the largest power of two that is at most left/2
 		back = 1
 	}
 	if at == s.next {

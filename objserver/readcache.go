@@ -30,7 +30,8 @@ const (
 	keepPerFrame = 40 * time.Millisecond
 	forgetEvery  = 2 * time.Second
 
-	// seenSets is the length of ReadCache.seen. That is enough to remember reads of about 64 GiB.
+	// seenSets is the number of sets in the table of recently read frames, ReadCache.seen. That is
+	// enough to remember reads of about 64 GiB.
 	seenSets = 1 << 14
 )
 
@@ -57,10 +58,10 @@ type ReadCache struct {
 	// a hash selects the set, and another part is stored. A set has several entries, because
 	// otherwise two frames that are read alternately would evict each other.
 	seen    [][4]uint32
-	room    int // how many frames may be added; negative if Yield has taken more than was free
+	room    int // how many more frames fit; negative if Yield has taken more memory than was free
 	frames  map[frameKey]*list.Element
 	order   list.List // has *frame values, the most recently read first
-	forgets bool      // a timer will call forget
+	forgets bool      // a timer is running that will evict the expired frames
 }
 
 // frameKey identifies bytes that never change. Object and offset are not enough, because an id may
@@ -68,12 +69,13 @@ type ReadCache struct {
 // checksum.
 type frameKey struct {
 	object  cluster.ObjectID
-	created int64
-	size    int64
-	crc     uint32
-	offset  int64 // where the frame begins in the object
+	created int64  // when the object was created, as Unix time in ms
+	size    int64  // the size of the whole object
+	crc     uint32 // the checksum of the whole object
+	offset  int64  // where the frame begins in the object
 }
 
+// frame is up to 1 MiB of an object, which is in the read cache or is being read for it.
 type frame struct {
 	key     frameKey
 	memory  *frames.Frame
@@ -112,6 +114,8 @@ func (c *ReadCache) has(key frameKey) bool {
 	return c.frames[key] != nil
 }
 
+// release ends the use of a frame from get or admit. It frees the frame if the cache has not kept
+// it.
 func (c *ReadCache) release(f *frame) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -121,23 +125,30 @@ func (c *ReadCache) release(f *frame) {
 	}
 }
 
-// admit returns a new frame if the cache wants it, and otherwise nil. It is called before the frame
-// is read from its file. again is the result of seenBefore.
+// admit decides whether the cache wants a frame that is about to be read from its file. If so, it
+// reserves room and returns an empty frame, and otherwise nil. readBefore says that the same bytes
+// were read lately.
 //
-// The caller gives the new frame memory and fills it. It calls keep if the bytes are right, and
-// release in any case.
-func (c *ReadCache) admit(key frameKey, again bool) *frame {
+// The caller gives the new frame memory and fills it. Then the caller must call keep if the bytes
+// are right, and release in any case.
+func (c *ReadCache) admit(key frameKey, readBefore bool) *frame {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	fitsWithoutEviction := c.room > 0 && key.size <= c.budget
-	if !again && !fitsWithoutEviction {
+
+	// At its first read, a frame is wanted only if it evicts nothing, and if the cache is large
+	// enough for its whole object. c.room is the number of frames that still fit.
+	objectSize := key.size
+	wantedAtFirstRead := c.room > 0 && objectSize <= c.budget
+	if !readBefore && !wantedAtFirstRead {
 		return nil
 	}
+
+	// If the cache is full, evict a frame that nobody has read for replaceAfter, or else give up.
 	if c.room <= 0 && !c.remove(time.Now().Add(-replaceAfter)) {
 		return nil
 	}
 	c.room--
-	return &frame{key: key, readers: 1}
+	return &frame{key: key, readers: 1} // the caller is its first reader
 }
 
 // seenBefore reports whether a frame was read lately, and notes that it is read now.
@@ -147,20 +158,25 @@ func (c *ReadCache) seenBefore(key frameKey) bool {
 	if c.seen == nil {
 		c.seen = make([][4]uint32, seenSets)
 	}
-	h := maphash.Comparable(c.seed, key)
-	last := c.seen[h%uint64(len(c.seen))][:]
-	tag := uint32(h >> 32)
-	if slices.Contains(last, tag) {
+
+	// The low bits of the hash select a set, and its high half is the tag that stands for the
+	// frame.
+	hash := maphash.Comparable(c.seed, key)
+	set := c.seen[hash%uint64(len(c.seen))][:]
+	tag := uint32(hash >> 32)
+	if slices.Contains(set, tag) {
 		return true
 	}
-	copy(last[1:], last)
-	last[0] = tag
+
+	// Insert the tag at the front, which pushes the oldest one out of the set.
+	copy(set[1:], set)
+	set[0] = tag
 	return false
 }
 
 // keep adds a frame from admit to the cache. data is the verified content of the frame's memory.
 func (c *ReadCache) keep(f *frame, data verified.Bytes) {
-	frames.Freeze(f.memory)
+	frames.Freeze(f.memory) // the bytes will not change any more, so sockets may send them without a copy
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.frames[f.key] != nil {
@@ -170,6 +186,8 @@ func (c *ReadCache) keep(f *frame, data verified.Bytes) {
 	f.kept = true
 	f.read = time.Now()
 	c.frames[f.key] = c.order.PushFront(f)
+
+	// Start the timer that evicts expired frames, unless it is running.
 	if !c.forgets {
 		c.forgets = true
 		time.AfterFunc(c.forgetAfter, c.forget)
@@ -188,9 +206,10 @@ func (c *ReadCache) Yield(bytes int64) {
 	}
 }
 
-// remove evicts the frame that oldest returns. It returns false if there is none.
-func (c *ReadCache) remove(before time.Time) bool {
-	e := c.oldest(before)
+// remove evicts the least recently read frame that nobody is reading now, unless it was read after
+// notReadSince. It reports whether it has evicted a frame.
+func (c *ReadCache) remove(notReadSince time.Time) bool {
+	e := c.oldest(notReadSince)
 	if e == nil {
 		return false
 	}
@@ -200,17 +219,18 @@ func (c *ReadCache) remove(before time.Time) bool {
 	return true
 }
 
+// free frees the memory of a frame, which makes room for another one. The caller holds mu.
 func (c *ReadCache) free(f *frame) {
 	frames.Free(f.memory)
 	c.room++
 }
 
 // oldest returns the least recently read frame that nobody is reading now. It returns nil if there
-// is none, or if that frame was read later than before.
-func (c *ReadCache) oldest(before time.Time) *list.Element {
+// is none, or if that frame was read after notReadSince.
+func (c *ReadCache) oldest(notReadSince time.Time) *list.Element {
 	for e := c.order.Back(); e != nil; e = e.Prev() {
 		f := e.Value.(*frame)
-		if f.read.After(before) {
+		if f.read.After(notReadSince) {
 			return nil
 		}
 		if f.readers == 0 {

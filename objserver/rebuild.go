@@ -47,13 +47,13 @@ type RebuildReport struct {
 	Objects, Bytes int64 // objects that were recovered
 	Logged         int64 // recovered objects whose payload was only in the log or the old tree
 	Unnamed        int64 // headers of objects that nothing refers to. Most of them were deleted.
-	Spare          int64 // headers of recovered objects that were not needed. Most of their blocks were moved.
+	Spare          int64 // headers of recovered objects that were not needed, mostly because the block was moved
 	Unfinished     int64 // incomplete objects that only a guard refers to. Their upload did not end.
 	Conflicts      int64 // lost objects for which two different payloads were found
 	Unreadable     int64 // damaged records, pages and files of the old log and tree
 	Lost           []LostObject
 	Damaged        []error // the damage found in pool files, up to 1000 errors
-	Kept           bool    // files of earlier generations are kept: see store.KeepOld
+	Kept           bool    // the files of earlier generations stay, for another rebuild (store.KeepOld)
 }
 
 const (
@@ -68,8 +68,9 @@ type RebuildOptions struct {
 	// Wanted has every object that something on a name server refers to, with its size. The size is
 	// 0 if only a guard refers to the object. Then it may be incomplete.
 	Wanted map[cluster.ObjectID]int64
-	// Sums has the result of Server.DeletedSums for the old tree. An object whose blocks give
-	// another checksum counts as lost. That happens if a repair of 0.4.0 has changed its bytes,
+	// Sums has the checksums from the uploads of deleted objects that still have clones, as
+	// Server.DeletedSums returns them for the old tree. An object whose blocks give another
+	// checksum counts as lost. That happens if a repair of release 0.4.0 has changed its bytes,
 	// because that release does not mark blocks as hollow.
 	Sums map[cluster.ObjectID]uint32
 	// SkipUnreadable treats blocks that the file system cannot read as lost. If it is not set, such
@@ -96,18 +97,23 @@ func Rebuild(ctx context.Context, opts RebuildOptions) (RebuildReport, error) {
 	if err := FindNewer(ctx, opts.FS, opts.Dir); err != nil {
 		return RebuildReport{}, fmt.Errorf("objserver: rebuild: %w", err)
 	}
+
+	// Open an empty engine in the new generation, and the existing pool files with no block in use.
 	s := newServer(ctx, opts.Options)
 	defer s.stop()
 	s.home = opts.Owner.Generation()
-	so := s.storeOptions()
-	so.Anew = true
-	st, err := store.Open(ctx, so)
+	storeOpts := s.storeOptions()
+	storeOpts.Anew = true
+	st, err := store.Open(ctx, storeOpts)
 	if err != nil {
 		return RebuildReport{}, err
 	}
 	s.store = st
-	s.pools, err = pools.Open(ctx, s.poolOptions(), func(func(pools.RegionID, pools.RegionRecord) bool) {})
+	noRegionRecords := func(func(pools.RegionID, pools.RegionRecord) bool) {}
+	s.pools, err = pools.Open(ctx, s.poolOptions(), noRegionRecords)
 	close(s.poolsReady)
+
+	// Rebuild the records, and close the engine whatever the outcome.
 	r := &rebuild{s: s, opts: opts}
 	if err == nil {
 		err = r.run(ctx)
@@ -128,9 +134,9 @@ type rebuild struct {
 	opts       RebuildOptions
 	report     RebuildReport
 	ids        []cluster.ObjectID // wanted objects, in order
-	candidates []candidate        // blocks of wanted objects, in the order of ids and parts
+	candidates []candidate        // the blocks that were found for wanted objects, sorted by object and part
 	missing    map[cluster.ObjectID]error
-	clones     map[cluster.ObjectID]origin // missing objects that are clones
+	clones     map[cluster.ObjectID]origin // the wanted objects that are clones, and where their bytes are
 	regions    *regionSums
 
 	batch      []rebuiltObject // objects whose records are not written yet
@@ -149,6 +155,7 @@ type rebuiltObject struct {
 	rec *recordBuilder
 }
 
+// run recovers the wanted objects into the new tree, fills in r.report, and puts the tree into use.
 func (r *rebuild) run(ctx context.Context) error {
 	r.ids = slices.SortedFunc(maps.Keys(r.opts.Wanted), compareIDs)
 	r.missing = make(map[cluster.ObjectID]error)
@@ -168,7 +175,8 @@ func (r *rebuild) run(ctx context.Context) error {
 		return err
 	}
 
-	// 3. Look for the missing objects in the old log and tree.
+	// 3. Look for the missing objects in the old log and tree. Then restore the clones and the
+	//    trash.
 	if err := r.salvage(ctx); err != nil {
 		return err
 	}
@@ -181,7 +189,7 @@ func (r *rebuild) run(ctx context.Context) error {
 
 	// 4. Report the losses, and make the new generation valid.
 	for id, err := range r.missing {
-		if r.opts.Wanted[id] == 0 {
+		if r.opts.Wanted[id] == 0 { // only a guard refers to the object, so its upload did not end
 			r.report.Unfinished++
 			continue
 		}
@@ -206,7 +214,8 @@ func (r *rebuild) reportDamage(err error) {
 	}
 }
 
-// readHeaders finds the blocks of wanted objects, in all pool files.
+// readHeaders reads the headers in all pool files, and adds the blocks of the objects in r.ids to
+// r.candidates. It sorts them by object and part.
 func (r *rebuild) readHeaders(ctx context.Context) error {
 	for _, id := range r.s.pools.Files() {
 		r.report.Files++
@@ -263,21 +272,27 @@ func (r *rebuild) syncFile(name string) error {
 
 // assembleObjects creates every wanted object whose blocks are all found.
 func (r *rebuild) assembleObjects(ctx context.Context) error {
-	at := 0
+	next := 0 // the index of the first candidate that no object has taken yet
 	for i, id := range r.ids {
 		if err := r.s.interrupted(ctx); err != nil {
 			return err
 		}
-		from := at
-		for at < len(r.candidates) && r.candidates[at].object == i {
-			at++
+
+		// The candidates are sorted by object, so the blocks of this one are
+		// r.candidates[from:next].
+		from := next
+		for next < len(r.candidates) && r.candidates[next].object == i {
+			next++
 		}
-		if o, ok := r.findOrigin(r.opts.Wanted[id], r.candidates[from:at]); ok {
+
+		// A clone counts as missing until restoreClones has made it again.
+		if o, ok := r.findOrigin(r.opts.Wanted[id], r.candidates[from:next]); ok {
 			r.clones[id] = o
 			r.missing[id] = fault.New(fault.Corrupt, "it is a clone of object %v", o.Object)
 			continue
 		}
-		rec, err := r.assemble(id, r.opts.Wanted[id], r.candidates[from:at], false)
+		const partial = false // every block must be found
+		rec, err := r.assemble(id, r.opts.Wanted[id], r.candidates[from:next], partial)
 		switch {
 		case fault.KindOf(err) == fault.Corrupt:
 			r.missing[id] = err
@@ -285,7 +300,7 @@ func (r *rebuild) assembleObjects(ctx context.Context) error {
 		case err != nil:
 			return err
 		}
-		r.report.Spare += int64(at - from - len(rec.addrs))
+		r.report.Spare += int64(next - from - len(rec.addrs)) // the candidates that were not used
 		if err := r.addObject(ctx, id, rec); err != nil {
 			return err
 		}
@@ -308,14 +323,15 @@ func (r *rebuild) assemble(id cluster.ObjectID, size int64, found []candidate, p
 	if size < minStriped {
 		return r.assembleAs(id, head{Size: size}, found, partial)
 	}
-	// Headers do not say whether the object is striped, so first try the split for which more bytes
-	// were found. Both splits have headers only if an id was used again after its first upload had
-	// failed.
+	// An object of this size may be split into blocks in two ways, plain or striped, and the
+	// headers do not say which. So first try the split for which more bytes were found. Both splits
+	// have headers only if an id was used again after its first upload had failed.
 	splits := []head{{Size: size}, {Size: size, Striped: true}}
 	if coveredBytes(splits[1], found) > coveredBytes(splits[0], found) {
 		slices.Reverse(splits)
 	}
 	rec, err := r.assembleAs(id, splits[0], found, partial)
+	// If that fails, try the other split, provided that blocks were found for all its bytes.
 	if fault.KindOf(err) == fault.Corrupt && coveredBytes(splits[1], found) == size {
 		if other, err := r.assembleAs(id, splits[1], found, partial); fault.KindOf(err) != fault.Corrupt {
 			return other, err
@@ -324,8 +340,8 @@ func (r *rebuild) assemble(id cluster.ObjectID, size int64, found []candidate, p
 	return rec, err
 }
 
-// coveredBytes returns for how many bytes of an object a candidate exists, if the object is split
-// into blocks as h says.
+// coveredBytes returns how many bytes of an object the blocks in found cover, if the object is
+// split into blocks as h says.
 func coveredBytes(h head, found []candidate) (n int64) {
 	for b := range wantedBlocks(h, found) {
 		if len(b.fitting)+len(b.hollow) > 0 {
@@ -335,24 +351,25 @@ func coveredBytes(h head, found []candidate) (n int64) {
 	return n
 }
 
-// wantedBlock is a block that an object needs, with the candidates that claim to be it.
+// wantedBlock is a block that an object needs, with the blocks on disk whose headers describe it.
 type wantedBlock struct {
 	pool           pools.Pool
 	offset, length int64
 	fitting        []candidate
-	hollow         []candidate // candidates that would fit, but are hollow
+	hollow         []candidate // blocks whose headers fit, but in which a repair has written zeros
 }
 
-// wantedBlocks yields the blocks of an object in order. found is in the order of the parts.
+// wantedBlocks yields, in order, the blocks that an object with the head h needs, each with those
+// of the found blocks whose headers describe it. found is sorted by part.
 func wantedBlocks(h head, found []candidate) iter.Seq[wantedBlock] {
 	return func(yield func(wantedBlock) bool) {
 		offset := int64(0)
 		found := found
-		for part, k := range h.split() {
-			b := wantedBlock{pool: k, offset: offset, length: min(h.Size-offset, k.BlockBytes())}
+		for part, pool := range h.split() {
+			b := wantedBlock{pool: pool, offset: offset, length: min(h.Size-offset, pool.BlockBytes())}
 			for ; len(found) > 0 && int(found[0].header.Part) <= part; found = found[1:] {
 				c := found[0]
-				fits := c.addr.Pool == k && int(c.header.Part) == part && c.header.SizeBytes == h.Size &&
+				fits := c.addr.Pool == pool && int(c.header.Part) == part && c.header.SizeBytes == h.Size &&
 					c.header.Offset == offset && int64(c.header.Length) == b.length
 				if fits && c.header.Hollow {
 					b.hollow = append(b.hollow, c)
@@ -368,9 +385,12 @@ func wantedBlocks(h head, found []candidate) iter.Seq[wantedBlock] {
 	}
 }
 
-// assembleAs is assemble for the size and the split of h.
+// assembleAs builds the record of an object from the blocks that were found, for the size and the
+// split into blocks that h gives. partial is for a deleted origin, of which only clones need bytes:
+// its blocks may be hollow or missing.
 func (r *rebuild) assembleAs(id cluster.ObjectID, h head, found []candidate, partial bool) (*recordBuilder, error) {
-	rec := newRecordBuilder(h.Size, false, createdAt(id), len(h.split()))
+	const pending = false // the payload is in the blocks
+	rec := newRecordBuilder(h.Size, pending, createdAt(id), len(h.split()))
 	rec.head.Striped = h.Striped
 	for b := range wantedBlocks(h, found) {
 		err := r.chooseBlock(rec, b.fitting)
@@ -391,6 +411,9 @@ func (r *rebuild) assembleAs(id cluster.ObjectID, h head, found []candidate, par
 				len(rec.addrs)+1, rec.head.Extents, b.offset, b.offset+b.length)
 		}
 	}
+
+	// If the checksum from the upload is known, a whole object must have it. Otherwise a repair has
+	// replaced some of its bytes by zeros.
 	if sum, known := r.opts.Sums[id]; known && partial {
 		rec.head.CRC = sum // keep the checksum of the upload for the next rebuild
 	} else if known && sum != rec.head.CRC {
@@ -402,9 +425,9 @@ func (r *rebuild) assembleAs(id cluster.ObjectID, h head, found []candidate, par
 var errHollow = fault.New(fault.Corrupt, "it was damaged after its deletion, and a repair has kept only what "+
 	"its copies need")
 
-// chooseHollow is chooseBlock for hollow blocks, but it takes the first intact one without looking
-// for conflicts. The blocks of two repairs may differ, but both have the bytes of the clones that
-// still exist.
+// chooseHollow adds the first intact one of some hollow blocks to a record. Unlike chooseBlock, it
+// does not look for conflicts. The blocks of two repairs may differ, but both have the bytes of the
+// clones that still exist.
 func (r *rebuild) chooseHollow(rec *recordBuilder, candidates []candidate) error {
 	for i := range candidates {
 		if err := r.chooseBlock(rec, candidates[i:i+1]); fault.KindOf(err) != fault.Corrupt {
@@ -414,9 +437,9 @@ func (r *rebuild) chooseHollow(rec *recordBuilder, candidates []candidate) error
 	return errHollow
 }
 
-// chooseBlock adds the next block to a record. All candidates claim to be this block. It takes the
-// first one whose payload matches its checksum. It returns errConflict when another candidate has a
-// different valid payload.
+// chooseBlock adds the next block to a record. The candidates are the blocks on disk whose headers
+// describe that block. It takes the first one whose payload matches its checksum. It returns
+// errConflict when another candidate has a different valid payload.
 func (r *rebuild) chooseBlock(rec *recordBuilder, candidates []candidate) (err error) {
 	if len(candidates) == 0 {
 		return fault.New(fault.Corrupt, "no header describes it: it was never written, or its header is damaged")
@@ -424,24 +447,25 @@ func (r *rebuild) chooseBlock(rec *recordBuilder, candidates []candidate) (err e
 	buf := r.s.bufs.get(bigBuffer)
 	defer r.s.bufs.put(buf)
 	var chosen *candidate
-	var sums []byte
+	var sums []byte  // the checksums of the chosen block's chunks
 	var whole uint32 // checksum of the object up to the end of this block
 	for _, c := range candidates {
 		if chosen != nil && c.header.CRC == chosen.header.CRC {
 			continue // a copy of the same payload
 		}
+		// ReadSums verifies the payload, and continues the object's checksum over it.
 		crc := rec.head.CRC
-		b, readErr := r.s.pools.ReadSums(nil, &crc, c.addr, c.header, *buf)
+		chunkSums, readErr := r.s.pools.ReadSums(nil, &crc, c.addr, c.header, *buf)
 		switch {
 		case readErr == nil && chosen != nil:
 			return fault.Wrap(fault.Corrupt, errConflict, "blocks %v and %v", chosen.addr, c.addr)
 		case readErr == nil:
 			chosen = &c
-			sums = b
+			sums = chunkSums
 			whole = crc
 		case fault.KindOf(readErr) == fault.Corrupt,
 			r.opts.SkipUnreadable && fault.KindOf(readErr) == fault.Unavailable:
-			err = cmp.Or(err, readErr)
+			err = cmp.Or(err, readErr) // another candidate may be intact
 		default:
 			return readErr
 		}
@@ -454,8 +478,8 @@ func (r *rebuild) chooseBlock(rec *recordBuilder, candidates []candidate) (err e
 	return nil
 }
 
-// createdAt returns the time when an object was created, according to its id. Headers do not
-// contain it.
+// createdAt returns the time when an object was created, according to its id, because the headers
+// of blocks do not have that time. The result is never in the future.
 func createdAt(id cluster.ObjectID) time.Time {
 	if now := time.Now(); id.Made().After(now) {
 		return now
@@ -465,6 +489,7 @@ func createdAt(id cluster.ObjectID) time.Time {
 
 // addObject adds an object to the batch, and writes the batch when it is large enough.
 func (r *rebuild) addObject(ctx context.Context, id cluster.ObjectID, rec *recordBuilder) error {
+	// Add the object's blocks to the sums from which the region records are written.
 	left := rec.head.Size
 	for i, a := range rec.addrs {
 		e := extent{Addr: a, Length: min(left, a.Pool.BlockBytes())}
@@ -472,8 +497,9 @@ func (r *rebuild) addObject(ctx context.Context, id cluster.ObjectID, rec *recor
 		if e.isFreed() {
 			continue
 		}
-		// This cannot fail, because the header of a block names one object.
-		if err := r.regions.add(id, i == 0, e, nil); err != nil {
+		// No other object can have this block, because its header names this one.
+		isFirstBlock := i == 0
+		if err := r.regions.add(id, isFirstBlock, e, nil); err != nil {
 			return err
 		}
 	}
@@ -487,7 +513,7 @@ func (r *rebuild) addObject(ctx context.Context, id cluster.ObjectID, rec *recor
 	return r.writeRecords(ctx)
 }
 
-// writeRecords writes the batch.
+// writeRecords writes the records of the objects in r.batch in one transaction, and empties it.
 func (r *rebuild) writeRecords(ctx context.Context) error {
 	batch := r.batch
 	r.batch = nil
@@ -528,6 +554,7 @@ func (r *rebuild) salvage(ctx context.Context) error {
 	if len(r.missing) == 0 {
 		return nil
 	}
+	// Salvage passes every record that it can still read. Look for the payloads of missing objects.
 	lost, err := store.Salvage(ctx, r.opts.FS, r.opts.Dir, r.s.home, func(key, value []byte) error {
 		if key[0] != prefixPayload {
 			return nil
@@ -539,15 +566,20 @@ func (r *rebuild) salvage(ctx context.Context) error {
 		if _, ok := r.missing[id]; !ok {
 			return nil
 		}
-		want := r.opts.Wanted[id]
-		if o, ok := originOf(value, want); ok {
+		wantSize := r.opts.Wanted[id] // 0 if the size is unknown
+
+		// The payload of a clone only says where its bytes are. restoreClones makes the clone
+		// later.
+		if o, ok := originOf(value, wantSize); ok {
 			r.clones[id] = o
 			return nil
 		}
-		wrongSize := want != 0 && want != int64(len(value))
+		wrongSize := wantSize != 0 && wantSize != int64(len(value))
 		if len(value) == 0 || wrongSize {
 			return nil
 		}
+
+		// Store the payload as a new small object.
 		data := bytes.Clone(value)
 		rec, err := r.s.buildSmall(data, createdAt(id))
 		if err != nil {

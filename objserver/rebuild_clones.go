@@ -23,9 +23,11 @@ func (s *Server) DeletedSums(ctx context.Context) (map[cluster.ObjectID]uint32, 
 			return true
 		}
 		var loaded []*movedObject
-		loaded, _, failed = s.loadObjects([]cluster.ObjectID{id}, false)
-		// Skip an object that an earlier rebuild has restored with a block missing. That rebuild
-		// could not compute the checksum, and the next one may find the block.
+		const includePending = false
+		loaded, _, failed = s.loadObjects([]cluster.ObjectID{id}, includePending)
+		// Skip an object that an earlier rebuild has restored with a block missing, which it
+		// records as freed, with checksums of zero. That rebuild could not compute the object's
+		// checksum, and the next one may find the block.
 		wasMissed := func(e extent) bool { return e.isFreed() && slices.Max(e.CRCs) == 0 }
 		if len(loaded) > 0 && !slices.ContainsFunc(loaded[0].list, wasMissed) {
 			sums[id] = h.CRC
@@ -35,27 +37,29 @@ func (s *Server) DeletedSums(ctx context.Context) (map[cluster.ObjectID]uint32, 
 	return sums, cmp.Or(err, failed)
 }
 
-// originOf decodes the payload of a clone's own block. wanted is the size of the object, or 0 if
-// that is unknown. ok is false if the payload does not describe a clone of that size.
-func originOf(payload []byte, wanted int64) (o origin, ok bool) {
+// originOf decodes the payload of a clone's own block, which says where the clone's bytes are.
+// wantSize is the size of the object, or 0 if that is unknown. ok is false if the payload does not
+// describe a clone of that size.
+func originOf(payload []byte, wantSize int64) (o origin, ok bool) {
 	o, rest, err := decodeOrigin(payload)
-	sizeFits := wanted == o.Size || wanted == 0
+	sizeFits := wantSize == o.Size || wantSize == 0
 	return o, err == nil && len(rest) == 0 && sizeFits
 }
 
-// findOrigin looks among the blocks that were found for an object for the own block of a clone, and
-// returns the origin from it. ok is false if there is no such block.
-func (r *rebuild) findOrigin(wanted int64, found []candidate) (o origin, ok bool) {
+// findOrigin finds out whether an object is a clone. It is if one of the blocks in found has a
+// payload that says where the object's bytes are, and findOrigin then returns that description.
+// wantSize is the size of the object, or 0 if that is unknown.
+func (r *rebuild) findOrigin(wantSize int64, found []candidate) (o origin, ok bool) {
 	for _, c := range found {
 		if c.header.SizeBytes != originBytes || c.header.Length != originBytes {
 			continue
 		}
 		var payload [originBytes]byte
-		sum := binary.LittleEndian.AppendUint32(nil, c.header.CRC)
+		sum := binary.LittleEndian.AppendUint32(nil, c.header.CRC) // the payload is a single chunk
 		if r.s.pools.Read(c.addr, c.header.Object, 0, payload[:], sum) != nil {
 			continue // assemble will report the unreadable block
 		}
-		o, ok = originOf(payload[:], wanted)
+		o, ok = originOf(payload[:], wantSize)
 		if ok {
 			return o, true
 		}
@@ -63,7 +67,8 @@ func (r *rebuild) findOrigin(wanted int64, found []candidate) (o origin, ok bool
 	return o, false
 }
 
-// restoreClones makes the missing clones again.
+// restoreClones recreates the clones in r.clones. Origins that had been deleted are restored for
+// that purpose, and are deleted again in the end.
 func (r *rebuild) restoreClones(ctx context.Context) error {
 	if len(r.clones) == 0 {
 		return nil
@@ -87,7 +92,8 @@ func (r *rebuild) restoreClones(ctx context.Context) error {
 	return r.s.DeleteObjects(ctx, deleted)
 }
 
-// restoreClone makes one clone again.
+// restoreClone recreates the clone id, if the bytes of its origin that o describes still have the
+// clone's checksum.
 func (r *rebuild) restoreClone(ctx context.Context, id cluster.ObjectID, o origin) error {
 	var loc location
 	pin, err := r.s.locate(ctx, &loc, o.Object, o.Offset, o.Size)
@@ -102,13 +108,15 @@ func (r *rebuild) restoreClone(ctx context.Context, id cluster.ObjectID, o origi
 	if err != nil {
 		return err
 	}
-	_, err = r.s.commitClone(ctx, id, cluster.ObjectID{}, o, createdAt(id))
+	noSource := cluster.ObjectID{} // skips the check that the source of the clone still exists
+	_, err = r.s.commitClone(ctx, id, noSource, o, createdAt(id))
 	return err
 }
 
 // restoreOrigins creates the objects that clones need, but that have no name any more. Some of
 // their blocks may be missing. The caller deletes these objects when it has made the clones.
 func (r *rebuild) restoreOrigins(ctx context.Context) (deleted []cluster.ObjectID, err error) {
+	// Find the origins that the new tree lacks.
 	origins := make(map[cluster.ObjectID]bool)
 	err = r.s.store.View(func(sn *store.Snapshot) error {
 		for _, o := range r.clones {
@@ -133,13 +141,17 @@ func (r *rebuild) restoreOrigins(ctx context.Context) (deleted []cluster.ObjectI
 	if err := r.readHeaders(ctx); err != nil {
 		return nil, err
 	}
+
+	// Build a record for each origin. Its blocks are the next n candidates, which are sorted by
+	// object.
 	for found := r.candidates; len(found) > 0; {
 		n := 1
 		for n < len(found) && found[n].object == found[0].object {
 			n++
 		}
 		id := r.ids[found[0].object]
-		rec, err := r.assemble(id, 0, found[:n], true)
+		const unknownSize, partial = 0, true
+		rec, err := r.assemble(id, unknownSize, found[:n], partial)
 		found = found[n:]
 		if fault.KindOf(err) == fault.Corrupt {
 			continue

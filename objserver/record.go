@@ -20,23 +20,24 @@ const (
 	headBytes   = 32
 	extentBytes = 20 // the size of an extent without its checksums, which take 4 bytes for each chunk
 
-	extentAddrBytes = 16 // the start of an extent: its address without the pool
+	extentAddrBytes = 16 // the length of an extent's address, without the pool
 
-	// continuationExtents is how many extents one record holds. With their checksums, 60 full
-	// blocks of 8 MiB take 31,920 bytes. That fits a value of the store, and a read of a huge
-	// object only needs some of its continuations.
+	// continuationExtents is how many extents one record holds. An object with more has them in
+	// further records, its continuations. With their checksums, 60 full blocks of 8 MiB take 31,920
+	// bytes. That fits a value of the engine, and a read of a huge object only needs some of its
+	// continuations.
 	continuationExtents = 60
 
 	maxExtents = cluster.MaxStoredBytes/pools.MaxBlockBytes + 3
 
-	flagSmall   = 1 // the payload was committed with the record, and may still be pending
-	flagEarly   = 2 // see head.Early; only striped objects have this flag
+	flagSmall   = 1 // the payload was committed with the record, and may not be in its blocks yet
+	flagEarly   = 2 // the headers of a striped object's blocks may be missing (head.Early)
 	flagStriped = 4 // the object is striped; only records of hollowVersion have this flag
 
-	extentOffHollow = 17
+	extentOffHollow = 17 // the offset of the hollow flag in an encoded extent
 )
 
-// Offsets in a head.
+// The offsets of the fields in the encoded head, the fixed part of an object record.
 const (
 	headOffVersion = 0
 	headOffFlags   = 1
@@ -59,13 +60,13 @@ const (
 
 // head is the fixed part of an object record.
 type head struct {
-	Small     bool
+	Small     bool // the payload was committed with the record, for the sweep to write
 	CRC       uint32
 	Size      int64
 	CreatedMs int64 // Unix time
 	Extents   int
 
-	Striped bool // the object ends in stripes
+	Striped bool // the last bytes are spread over blocks in different files
 	// Early says that the record was committed while the headers of the blocks were being written.
 	// So the headers may be missing if the object was never acknowledged.
 	Early bool
@@ -86,7 +87,7 @@ func (h *head) info() cluster.ObjectInfo {
 	return cluster.ObjectInfo{Size: h.Size, CRC32C: h.CRC}
 }
 
-// split returns the pools of the blocks.
+// split returns the pool of each block of the object, in order.
 func (h *head) split() []pools.Pool {
 	if h.Striped {
 		return pools.SplitStriped(nil, h.Size)
@@ -94,8 +95,9 @@ func (h *head) split() []pools.Pool {
 	return pools.Split(nil, h.Size)
 }
 
-// continuationOf returns the continuation that has the byte at offset, and where that continuation
-// begins in the object.
+// continuationOf returns the number of the record whose extents cover the byte at offset, for an
+// object whose extents fill several records, its continuations. begin is the offset in the object
+// at which that record's extents begin.
 func (h *head) continuationOf(offset int64) (n int, begin int64) {
 	at := int64(0)
 	for i, k := range h.split() {
@@ -111,7 +113,8 @@ func (h *head) continuationOf(offset int64) (n int, begin int64) {
 	return n, begin
 }
 
-// continuations returns the number of continuations. If it is 0, the extents follow the head.
+// continuations returns the number of further records that hold the object's extents. It is 0 if
+// they are few enough to follow the head in the object record itself.
 func (h head) continuations() int {
 	if h.Extents <= continuationExtents {
 		return 0
@@ -119,7 +122,10 @@ func (h head) continuations() int {
 	return (h.Extents + continuationExtents - 1) / continuationExtents
 }
 
+// append appends the encoded head to b, followed by the origin if the object is a clone.
 func (h head) append(b []byte) []byte {
+	// Use the lowest version that can express the head, so that older releases can read it if
+	// possible. Small and Early are never both set.
 	version := byte(recordVersion)
 	flags := byte(0)
 	if h.Striped {
@@ -157,11 +163,16 @@ func decodeHead(b []byte) (h head, rest []byte, err error) {
 		return h, nil, fault.Undecodable("the object record", b, hollowVersion)
 	}
 	le := binary.LittleEndian
+
+	// Version 2 means that the object is striped. Version 3, for hollow blocks, has a flag for
+	// that.
 	hollow := b[headOffVersion] == hollowVersion
 	striped := b[headOffVersion] == stripedVersion
 	if hollow {
 		striped = b[headOffFlags]&flagStriped != 0
 	}
+
+	// A flag that such a record cannot have in this release must come from a newer one.
 	knownFlags := byte(flagSmall)
 	mostExtents := int(maxExtents)
 	if striped {
@@ -194,6 +205,7 @@ func decodeHead(b []byte) (h head, rest []byte, err error) {
 		}
 	}
 
+	// Validate the fields. Extents must follow the head exactly if there are no continuations.
 	fieldsOK := h.Sharing <= isDeleted && b[headOffZero] == 0 && le.Uint32(b[headOffZero2:]) == 0
 	sizeOK := 1 <= h.Size && h.Size <= cluster.MaxStoredBytes && 1 <= h.Extents && h.Extents <= mostExtents
 	extentsFollow := len(rest) > 0
@@ -218,6 +230,8 @@ type extent struct {
 // the block. A freed block has the file number 0, and real file numbers begin at 1.
 func (e *extent) isFreed() bool { return e.Addr.Number == 0 }
 
+// appendExtent appends the fixed part of an extent: the address, a cleared hollow flag, and two
+// bytes of padding. The checksums must follow.
 func appendExtent(b []byte, a pools.Addr) []byte {
 	b = binary.LittleEndian.AppendUint64(b, a.Generation)
 	b = binary.LittleEndian.AppendUint32(b, a.Number)
@@ -228,6 +242,8 @@ func appendExtent(b []byte, a pools.Addr) []byte {
 // decodeExtent decodes the extent at the start of b. left is the size of the object without the
 // extents before this one.
 func decodeExtent(b []byte, left int64) (e extent, rest []byte, err error) {
+	// The layout is: generation (8 bytes), file number (4), block (4), pool (1), hollow flag (1),
+	// zeros (2), and a checksum of 4 bytes for each chunk.
 	if len(b) < extentBytes || b[16] >= pools.PoolCount || b[extentOffHollow] > 1 || b[18]|b[19] != 0 {
 		return e, nil, fault.New(fault.Corrupt, "extent is invalid, or has only %d bytes", len(b))
 	}
@@ -285,8 +301,9 @@ type objectRecord struct {
 	extentData [][]byte // encoded extents: one slice from behind the head, or one for each continuation
 }
 
-// loadHead reads the head of an object. ok is false when the object does not exist. inline is the
-// remainder of the record: the extents, if there are no continuations.
+// loadHead reads the fixed part of an object's record. ok is false when the object does not exist.
+// inline is the remainder of the record: the encoded extents, unless they are so many that they
+// have records of their own.
 func loadHead(g getter, id cluster.ObjectID) (h head, inline []byte, ok bool, err error) {
 	var key [objectKeyBytes]byte
 	v, ok, err := g.Get(appendObjectKey(key[:0], id))
@@ -307,7 +324,8 @@ func loadExisting(g getter, id cluster.ObjectID) (h head, inline []byte, ok bool
 	return h, inline, ok && h.Sharing != isDeleted, err
 }
 
-// loadContinuations reads the continuations from first to last of an object.
+// loadContinuations reads the records with the extents of a large object, from number first up to
+// and including number last.
 func loadContinuations(g getter, id cluster.ObjectID, first, last int) (parts [][]byte, err error) {
 	var key [continuationKeyBytes]byte
 	for n := first; n <= last; n++ {
@@ -374,12 +392,15 @@ type recordBuilder struct {
 	source cluster.ObjectID
 }
 
+// newRecordBuilder begins the record of an object that has size bytes in the given number of
+// extents. small says that the payload is committed with the record.
 func newRecordBuilder(size int64, small bool, now time.Time, extents int) *recordBuilder {
-	n := extents*extentBytes + 4*(int(size/pools.ChunkBytes)+extents)
+	// Each chunk has a checksum of 4 bytes, and each extent may end with a partial chunk.
+	encodedBytes := extents*extentBytes + 4*(int(size/pools.ChunkBytes)+extents)
 	rec := &recordBuilder{head: head{Small: small, Size: size, CreatedMs: now.UnixMilli(), Extents: extents}}
 	rec.addrs = make([]pools.Addr, 0, extents)
 	rec.starts = make([]int, 0, extents)
-	rec.extents = make([]byte, 0, n)
+	rec.extents = make([]byte, 0, encodedBytes)
 	return rec
 }
 
@@ -394,6 +415,7 @@ func (rec *recordBuilder) addBlock(a pools.Addr) {
 func (rec *recordBuilder) addExtent(e extent) {
 	rec.addBlock(e.Addr)
 	if e.Hollow {
+		// Set the flag in the extent that addBlock has just appended.
 		rec.extents[len(rec.extents)-extentBytes+extentOffHollow] = 1
 		rec.head.Hollow = true
 	}
@@ -407,6 +429,7 @@ func (rec *recordBuilder) addChecksum(crc uint32) {
 
 // put writes the record and its continuations.
 func (rec *recordBuilder) put(tx putter, id cluster.ObjectID) {
+	// Key and value share one allocation. A few extents follow the head in the same value.
 	b := make([]byte, 0, objectKeyBytes+headBytes+len(rec.extents))
 	b = appendObjectKey(b, id)
 	b = rec.head.append(b)
@@ -414,6 +437,8 @@ func (rec *recordBuilder) put(tx putter, id cluster.ObjectID) {
 		b = append(b, rec.extents...)
 	}
 	tx.Put(b[:objectKeyBytes:objectKeyBytes], b[objectKeyBytes:])
+
+	// More extents go into further records, with continuationExtents in each.
 	for n := range rec.head.continuations() {
 		from, to := rec.starts[n*continuationExtents], len(rec.extents)
 		if (n+1)*continuationExtents < len(rec.starts) {

@@ -20,13 +20,13 @@ type regionBatch struct {
 	tx       putter
 	entries  []regionEntry
 	room     [4]regionEntry // the initial storage of entries, which saves an allocation
-	notInUse int            // blocks to remove that were not in use, although an object record refers to them
+	notInUse int            // counts blocks to be freed whose region record is damaged or says they are free
 }
 
 type regionEntry struct {
 	id     pools.RegionID
 	record pools.RegionRecord
-	stored bool // the store has a record
+	stored bool // the region had a record before this transaction
 }
 
 func newRegionBatch(p *pools.Pools, tx putter) *regionBatch {
@@ -35,7 +35,8 @@ func newRegionBatch(p *pools.Pools, tx putter) *regionBatch {
 	return b
 }
 
-// entry returns the entry of a block's region, and the number of the block in the region.
+// entry returns the batch's copy of the record of a block's region, and the number of the block in
+// the region.
 func (b *regionBatch) entry(a pools.Addr) (*regionEntry, uint32, error) {
 	id, bit, err := b.pools.Region(a)
 	if err != nil {
@@ -46,6 +47,8 @@ func (b *regionBatch) entry(a pools.Addr) (*regionEntry, uint32, error) {
 			return &b.entries[i], bit, nil
 		}
 	}
+
+	// The batch does not have the region yet. Read its record, or begin an empty one.
 	var key [regionKeyBytes]byte
 	v, ok, err := b.tx.Get(appendRegionKey(key[:0], id))
 	if err != nil {
@@ -57,7 +60,7 @@ func (b *regionBatch) entry(a pools.Addr) (*regionEntry, uint32, error) {
 		if err != nil {
 			return nil, 0, fault.Wrap(fault.Corrupt, err, "region %v/%d", id.FileID, id.Region)
 		}
-		e.record.Mask = bytes.Clone(e.record.Mask)
+		e.record.Mask = bytes.Clone(e.record.Mask) // the copy will be changed
 	} else {
 		e.record, err = b.pools.NewRecord(id)
 		if err != nil {
@@ -92,10 +95,12 @@ func (b *regionBatch) inUse(a pools.Addr) bool {
 	return err == nil && e.record.Has(bit)
 }
 
-// remove marks a block as not in use, and reports whether it was in use. If it was not, or if its
-// region record is damaged, the caller must not free the block. remove then only increments
-// b.notInUse and returns no error, so that the object can still be deleted. Check reports such
-// blocks. Errors are never fault.Corrupt.
+// remove marks a block as not in use, and reports whether it was in use. length is its payload, and
+// first says that its object is counted in this region.
+//
+// If the block was not in use, or if its region record is damaged, the caller must not free it.
+// remove then only increments b.notInUse and returns no error, so that the object can still be
+// deleted. Check reports such blocks. Errors are never fault.Corrupt.
 func (b *regionBatch) remove(a pools.Addr, length int64, first bool) (removed bool, err error) {
 	e, bit, err := b.entry(a)
 	switch {
@@ -131,13 +136,16 @@ func (b *regionBatch) uncount(a pools.Addr) error {
 	return err
 }
 
-// flush writes the records.
+// flush writes the changed region records to the transaction. It deletes those of regions that have
+// no block in use any more.
 func (b *regionBatch) flush() {
 	for i := range b.entries {
 		e := &b.entries[i]
 		switch {
 		case e.record.Used() > 0:
-			buf := make([]byte, 0, regionKeyBytes+13+len(e.record.Mask))
+			// Key and value share one allocation.
+			const fixedBytes = 13 // the size of a region record without its mask
+			buf := make([]byte, 0, regionKeyBytes+fixedBytes+len(e.record.Mask))
 			buf = appendRegionKey(buf, e.id)
 			buf = e.record.Append(buf)
 			b.tx.Put(buf[:regionKeyBytes:regionKeyBytes], buf[regionKeyBytes:])
@@ -158,13 +166,15 @@ type regionSums struct {
 	regions map[pools.RegionID]*regionSum
 }
 
+// regionSum is what the object records say about one region.
 type regionSum struct {
 	mu     sync.Mutex
 	first  uint32 // the number of the region's first block in its file
 	record pools.RegionRecord
 	// headers is the sum of the hashes of the headers that the blocks should have.
 	headers uint64
-	// pending has a bit for each block whose payload and header are not written yet. nil = none.
+	// pending has a bit for each block whose payload and header are not written yet. It is nil if
+	// there is no such block.
 	pending []byte
 }
 
@@ -172,7 +182,7 @@ func newRegionSums(p *pools.Pools) *regionSums {
 	return &regionSums{pools: p, seed: maphash.MakeSeed(), regions: make(map[pools.RegionID]*regionSum)}
 }
 
-// region returns the sum of a region.
+// region returns the sum of a region, and adds an empty one if there is none yet.
 func (r *regionSums) region(id pools.RegionID) (*regionSum, error) {
 	r.mu.RLock()
 	sum := r.regions[id]
@@ -210,12 +220,15 @@ func (r *regionSums) add(id cluster.ObjectID, first bool, e extent, want *pools.
 	}
 	sum.mu.Lock()
 	defer sum.mu.Unlock()
-	// Add the hash even if the block belongs to two objects, so that the region becomes a suspect.
+	// Add the hash even if the block belongs to two objects, so that the comparison with the file
+	// fails, and the region is examined.
 	sum.headers += hash
 	record := &sum.record
 	if int(bit/8) >= len(record.Mask) || record.Has(bit) {
 		return fault.New(fault.Corrupt, "objserver: block %v of object %v also belongs to another object", e.Addr, id)
 	}
+
+	// Enter the block into the record that the region should have.
 	sum.first = e.Addr.Block - bit
 	record.Mask[bit/8] |= 1 << (bit % 8)
 	record.LiveBytes += uint64(e.Length)
@@ -254,7 +267,7 @@ func (r *regionSum) isPending(bit uint32) bool {
 	return int(bit/8) < len(r.pending) && r.pending[bit/8]&(1<<(bit%8)) != 0
 }
 
-// hashHeader returns the hash of the header of a block.
+// hashHeader returns a hash of all fields of a block's header, and of the block's number.
 func (r *regionSums) hashHeader(a pools.Addr, h *pools.Header) uint64 {
 	var b [64]byte
 	copy(b[:], h.Object[:])

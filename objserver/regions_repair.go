@@ -18,7 +18,7 @@ const repairBatch = 256
 // number. Blocks that belong to no object become free, and blocks that belong to one are in use.
 //
 // No other call may run at the same time. The caller must then close the server and open it again,
-// because the busy set in memory may be wrong.
+// because the pools in memory may be wrong about which blocks are free.
 //
 // When an object record cannot be decoded, its blocks are not known. Then RepairRegions changes
 // nothing and returns fault.Corrupt, or fault.NotSupported for a record of a newer ostor.
@@ -27,7 +27,8 @@ func (s *Server) RepairRegions(ctx context.Context) (n int, err error) {
 		return 0, err
 	}
 	defer s.leave()
-	s.janitorMu <- struct{}{} // the janitor must not unlink files with blocks in use
+	// Take the janitor's lock, which is a channel, so that it unlinks no file with blocks in use.
+	s.janitorMu <- struct{}{}
 	defer func() { <-s.janitorMu }()
 	changes, err := s.wrongRegions(ctx)
 	if err != nil {
@@ -75,6 +76,7 @@ type regionChange struct {
 // wrongRegions returns the corrections of all region records that do not match the object records.
 func (s *Server) wrongRegions(ctx context.Context) (changes []regionChange, err error) {
 	err = s.store.View(func(sn *store.Snapshot) error {
+		// Compute from the object records what the region records should be.
 		c := &checker{s: s, sn: sn, regions: newRegionSums(s.pools)}
 		if err := c.checkObjects(ctx); err != nil || c.newer != nil {
 			return cmp.Or(c.newer, err)
@@ -84,6 +86,8 @@ func (s *Server) wrongRegions(ctx context.Context) (changes []regionChange, err 
 				return fault.Wrap(fault.Corrupt, err, "objserver: repair")
 			}
 		}
+
+		// Compare that with the stored records. The regions that remain in missing have no record.
 		missing := c.regions.regions
 		var failed error
 		for id, got := range regionRecords(sn, &failed) {

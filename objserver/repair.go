@@ -64,8 +64,9 @@ type Repair struct {
 
 	Files []string // the files in which damage was found
 
-	// Readable has the objects through which clients read the bytes: the object and its clones. It
-	// is empty if the object is a clone, because clients never read a clone's own block.
+	// Readable has the objects through which clients read the damaged bytes: the object and its
+	// clones. It is empty if the damaged object is itself a clone, because its own block only says
+	// where its bytes are, and clients never read that.
 	Readable []cluster.ObjectID
 
 	Names []cluster.ObjectName // the names of the object and of its clones
@@ -91,6 +92,7 @@ var ErrOvertaken = fault.New(fault.Stale, "the object was moved or deleted meanw
 // For each object that stays damaged, and of which no name server knows a name, it returns the ids
 // of the object and its clones.
 func (s *Server) Repair(ctx context.Context, ids []cluster.ObjectID) (unnamed [][]cluster.ObjectID, _ error) {
+	// The bytes of a clone are in the blocks of its origin, so examine the origins too.
 	err := s.repairs.repair(ctx, s.withOrigins(ids), func(r *Repair) {
 		if r.Failure != nil && r.unnamed {
 			unnamed = append(unnamed, r.Readable)
@@ -142,7 +144,7 @@ func (r *repairer) repair(ctx context.Context, ids []cluster.ObjectID, done func
 type repairRun struct {
 	*repairer
 	since time.Time // when the call began
-	pacer scrubber  // only used to throttle the reads
+	pacer scrubber  // a scrubber whose rate limit throttles the reads; it scrubs nothing
 	block []byte    // a buffer for the payload of one block
 
 	// These fields belong to the current batch.
@@ -158,6 +160,9 @@ func (r *repairRun) batch(ctx context.Context, ids []cluster.ObjectID) (repairs 
 	r.out = s.pools.NewWriter()
 	r.reserved = nil
 	r.moved = nil
+
+	// Copy the damaged blocks of one object after the other, until the batch is full or its time is
+	// over. The objects stay pinned until the batch ends.
 	var begun []*Repair // begun[i] is the repair of r.moved[i]
 	for start := time.Now(); n < min(len(ids), moveObjects) && time.Since(start) < repairTime; n++ {
 		pin := s.pins.acquire(ids[n])
@@ -167,7 +172,7 @@ func (r *repairRun) batch(ctx context.Context, ids []cluster.ObjectID) (repairs 
 			s.pools.Free(r.reserved...)
 			return nil, 0, err
 		}
-		if o == nil {
+		if o == nil { // the object is gone, or its record is damaged
 			r.forget(ids[n])
 			continue
 		}
@@ -177,6 +182,8 @@ func (r *repairRun) batch(ctx context.Context, ids []cluster.ObjectID) (repairs 
 			begun = append(begun, repair)
 		}
 	}
+
+	// Switch the records to the new blocks, and report the outcomes to the log.
 	r.nameBuckets(ctx, repairs)
 	if len(begun) > 0 {
 		if err := r.commit(ctx, begun); err != nil {
@@ -187,7 +194,8 @@ func (r *repairRun) batch(ctx context.Context, ids []cluster.ObjectID) (repairs 
 	return repairs, n, nil
 }
 
-// commit makes the new blocks durable, and then changes the records.
+// commit makes the new blocks durable, and then changes the records to refer to them. begun[i] is
+// the repair of r.moved[i], and gets a Failure if the record was not changed.
 func (r *repairRun) commit(ctx context.Context, begun []*Repair) error {
 	if err := r.out.Sync(); err != nil {
 		r.s.pools.Free(r.reserved...)
@@ -201,6 +209,9 @@ func (r *repairRun) commit(ctx context.Context, begun []*Repair) error {
 		r.Log.End(ctx, begun)
 		return err
 	}
+
+	// Free the blocks that are not needed any more. commitMoves has skipped the objects that were
+	// moved or deleted meanwhile.
 	for i, o := range r.moved {
 		o.release(r.s)
 		if o.skip {
@@ -213,7 +224,8 @@ func (r *repairRun) commit(ctx context.Context, begun []*Repair) error {
 // copyObject writes the right bytes of an object's damaged blocks to new blocks. The caller has
 // pinned the object. The result is nil if the object does not exist, or if its record is damaged.
 func (r *repairRun) copyObject(ctx context.Context, id cluster.ObjectID) (*movedObject, *Repair, error) {
-	loaded, _, err := r.s.loadObjects([]cluster.ObjectID{id}, true)
+	const includePending = true
+	loaded, _, err := r.s.loadObjects([]cluster.ObjectID{id}, includePending)
 	if err != nil || len(loaded) == 0 {
 		return nil, nil, err
 	}
@@ -221,8 +233,8 @@ func (r *repairRun) copyObject(ctx context.Context, id cluster.ObjectID) (*moved
 	c := &copies{repairer: r.repairer, record: &o.objectRecord, since: r.since}
 	repair := &Repair{Object: id}
 
-	// A pending payload must move with all its blocks, or with none. So if one of its blocks is in
-	// a damaged file, all of them count as damaged.
+	// A payload that waits for the sweep must move with all its blocks, or with none. So if one of
+	// its blocks is in a damaged file, all of them count as damaged.
 	var pending verified.Bytes
 	var fileDamage error
 	if o.pending != nil {
@@ -237,6 +249,8 @@ func (r *repairRun) copyObject(ctx context.Context, id cluster.ObjectID) (*moved
 			}
 		}
 	}
+
+	// Get the right bytes of each block. If it is damaged and they were found, write a new block.
 	for i, e := range o.list {
 		if e.isFreed() {
 			continue
@@ -279,6 +293,8 @@ func (r *Repair) add(file string, damage, failure error) {
 	if !slices.Contains(r.Files, file) {
 		r.Files = append(r.Files, file)
 	}
+
+	// Report the first damage, unless a later one is the first that cannot be repaired.
 	isFirstDamage := r.Err == nil
 	isFirstFailure := failure != nil && r.Failure == nil
 	if isFirstDamage || isFirstFailure {
@@ -301,10 +317,14 @@ func (r *repairRun) examine(ctx context.Context, c *copies, b movedBlock) (
 	if int64(cap(r.block)) < e.Addr.Pool.BlockBytes() {
 		r.block = fsbackend.AlignedBuffer(int(e.Addr.Pool.BlockBytes()))
 	}
+
+	// Read the payload, with damaged chunks replaced from the backups.
 	data, damage, failure = c.read(ctx, e, 0, r.block[:e.Length])
 	if damage != nil || failure != nil {
 		return data, damage, failure
 	}
+
+	// The payload is intact, but the block must still move if its file or its header is damaged.
 	if damage := s.pools.FileDamage(e.Addr.FileID); damage != nil {
 		return data, damage, nil
 	}
@@ -315,8 +335,9 @@ func (r *repairRun) examine(ctx context.Context, c *copies, b movedBlock) (
 	return data, err, nil
 }
 
-// write writes a payload and its header to a new block. It refuses to change the checksums, unless
-// the object was deleted. Then it marks the block as hollow (rule 3 at the top of this file).
+// write writes a repaired payload and its header to a new block. Missing bytes are written as
+// zeros, which changes the checksums. That is allowed only for a deleted object, whose block is
+// then marked as hollow.
 func (r *repairRun) write(b movedBlock, payload *verified.Patch) error {
 	e := &b.list[b.i]
 	data, sums := payload.Padded()

@@ -27,8 +27,8 @@ import (
 // block is repaired with zeros in the place of these bytes, and is hollow from then on: its record
 // and its header say so. A deleted object can still be read in two ways, and both refuse the zeros:
 //
-//   - A read that began before the deletion has the old addresses and checksums. It gets no patch
-//     (repair_read.go).
+//   - A read that began before the deletion has the old addresses and checksums. It gets no bytes
+//     from a repair (repair_read.go).
 //   - A rebuild brings the object back if its name was restored. It takes hollow blocks only for
 //     clones, and compares each clone with its checksum (rebuild.go).
 
@@ -46,31 +46,32 @@ var (
 type copies struct {
 	*repairer
 	record *objectRecord
-	since  time.Time
+	since  time.Time // when the repair or the fetch for a read began
 	// forRead is set if a client's read needs the bytes. The backups are then searched even if the
 	// object has no name, because the client may have looked it up just before it lost its name.
 	forRead bool
 
-	shares   []*share // nil until listShares has been called
-	complete bool     // shares includes all clones of the object
-	namesErr error    // if set, a name server did not answer, so shares may lack names
+	shares   []*share // the objects whose backups may have the bytes; nil until listShares has run
+	complete bool     // c.shares has every clone of the damaged object
+	namesErr error    // set if a name server did not answer, so that names of c.shares may be missing
 	bytes    int64    // how many bytes the backups have supplied
 }
 
 // share is an object whose backup may have a range of the damaged object's bytes. It is the damaged
-// object itself, one of its clones, or a former source of a clone.
+// object itself, one of its clones, or an earlier clone from which one of these was made.
 type share struct {
-	cluster.Sought // its field Anywhere says how far the last search went
+	cluster.Sought // what to look for; Anywhere says that the last search was not only by name
 
-	offset  int64               // where the share's bytes begin in the damaged object
-	deleted bool                // nobody needs the share's bytes, but a backup may have them
+	offset  int64               // where this object's bytes begin in the damaged object
+	deleted bool                // nobody reads this object any more, but a backup may have it
 	saved   cluster.SavedObject // the copy in a backup; nil until Backups.Find has found one
 	err     error               // why the copy was not found, or cannot be read
 }
 
 // read reads len(buf) bytes from the offset off of a block, and takes damaged chunks from the
-// backups. damage is the first damage that it has met, and failure says why bytes are missing. The
-// patch has gaps after a failure, and where nobody needs the bytes.
+// backups. patch gets the bytes that are verified. It has gaps after a failure, and where nobody
+// needs the bytes. damage is the first damage that read has met, and failure says why bytes are
+// missing.
 func (c *copies) read(ctx context.Context, e extent, off int64, buf []byte) (
 	patch *verified.Patch, damage, failure error) {
 	// Bypass the page cache, which may have the right bytes while the disk has lost them.
@@ -79,7 +80,7 @@ func (c *copies) read(ctx context.Context, e extent, off int64, buf []byte) (
 		return c.s.pools.Load(pools.Direct, e.Addr, c.record.id, off, b, e.CRCs[off/pools.ChunkBytes*4:])
 	}
 	whole, damage := load(0, buf)
-	if !isDamage(damage) {
+	if !isDamage(damage) { // the read has succeeded, or has failed for another reason than damage
 		return verified.PatchOf(whole), nil, damage
 	}
 
@@ -90,7 +91,7 @@ func (c *copies) read(ctx context.Context, e extent, off int64, buf []byte) (
 		clear(b) // if the file is missing, b would keep the bytes of another object
 		data, err := load(at, b)
 		if isDamage(err) {
-			sum := binary.LittleEndian.Uint32(e.CRCs[(off+int64(at))/pools.ChunkBytes*4:])
+			sum := binary.LittleEndian.Uint32(e.CRCs[(off+int64(at))/pools.ChunkBytes*4:]) // 4 bytes per chunk
 			err = c.fill(ctx, &chunk{guess: b, offset: e.Offset + off + int64(at), sum: sum, hollow: e.Hollow,
 				patch: patch, at: at})
 		} else if err == nil {
@@ -115,20 +116,20 @@ type chunk struct {
 	// hollow says that the block is hollow. Then sum may cover zeros where a backup has real bytes.
 	hollow bool
 
-	patch *verified.Patch // gets the bytes that are verified
-	at    int             // where the chunk begins in patch
+	patch *verified.Patch // the buffer that collects the verified bytes of all chunks
+	at    int             // where the chunk begins in the buffer patch
 }
 
-// partOf returns the range of the chunk that a share covers. n is zero or negative if they do not
-// overlap.
+// partOf returns the range of the chunk that lies within the object s, as an offset in the chunk
+// and a length. n is zero or negative if they do not overlap.
 func (k *chunk) partOf(s *share) (from, n int) {
 	begin := max(k.offset, s.offset)
 	end := min(k.offset+int64(len(k.guess)), s.offset+s.Size)
 	return int(begin - k.offset), int(end - begin)
 }
 
-// acceptIfRight reports whether the guess has the chunk's checksum. If so, it puts the guess into
-// the patch.
+// acceptIfRight reports whether the bytes in k.guess have the chunk's checksum. If so, it adds them
+// to the verified bytes in k.patch.
 func (k *chunk) acceptIfRight() bool {
 	data, wrong := verified.Whole(k.guess, k.sum)
 	if wrong == nil {
@@ -137,8 +138,8 @@ func (k *chunk) acceptIfRight() bool {
 	return wrong == nil
 }
 
-// fill puts the right bytes of a damaged chunk into its patch. It fails unless it finds all bytes
-// that somebody needs.
+// fill finds the right bytes of a damaged chunk, and adds them to the verified bytes in k.patch. It
+// fails unless it finds all bytes that somebody needs.
 func (c *copies) fill(ctx context.Context, k *chunk) (failure error) {
 	// The payload of a clone's own block repeats a part of its record, so it needs no backup.
 	if h := &c.record.head; h.Sharing == isClone {
@@ -148,6 +149,9 @@ func (c *copies) fill(ctx context.Context, k *chunk) (failure error) {
 		}
 		return nil
 	}
+
+	// List the objects whose backups may have the bytes: this one and its clones. If the object was
+	// deleted, its clones may need no byte of this chunk.
 	if err := c.listShares(ctx); err != nil {
 		return err
 	}
@@ -155,7 +159,7 @@ func (c *copies) fill(ctx context.Context, k *chunk) (failure error) {
 		return nil
 	}
 
-	// First search under the names of the shares, and then anywhere in the backups, which is
+	// First search the backups under the names of these objects, and then anywhere, which is
 	// slower.
 	for _, anywhere := range []bool{false, true} {
 		for _, s := range c.shares {
@@ -177,8 +181,8 @@ func (c *copies) fill(ctx context.Context, k *chunk) (failure error) {
 	return cmp.Or(c.namesErr, failure, errNotSaved)
 }
 
-// servesClones reports whether the object was deleted, and the patch has all bytes of the chunk
-// that its clones need.
+// servesClones reports whether a damaged chunk needs no more repair, because its object was
+// deleted, and all bytes that the object's clones need have been verified.
 func (c *copies) servesClones(k *chunk) bool {
 	if c.record.head.Sharing != isDeleted || !c.complete {
 		return false
@@ -193,32 +197,33 @@ func (c *copies) servesClones(k *chunk) bool {
 
 // preferTemporary chooses which of two failures to report. It prefers a temporary failure to the
 // answer that the backups lack the bytes. Among temporary failures, it prefers that of a backup to
-// errUnnamed. a may be nil.
-func preferTemporary(a, b error) error {
-	if a == nil || isAbsent(a) {
-		return b
+// errUnnamed. earlier may be nil.
+func preferTemporary(earlier, later error) error {
+	if earlier == nil || isAbsent(earlier) {
+		return later
 	}
-	if errors.Is(a, errUnnamed) && !isAbsent(b) {
-		return b
+	if errors.Is(earlier, errUnnamed) && !isAbsent(later) {
+		return later
 	}
-	return a
+	return earlier
 }
 
 // isAbsent reports whether the backups have answered, and lack the bytes for now.
 func isAbsent(failure error) bool { return fault.KindOf(failure) == fault.NotFound }
 
-// fetch reads the part of a chunk that a share covers from the share's copy in a backup.
+// fetch reads the part of a damaged chunk that lies within the object s from a backup of s, into
+// k.guess. anywhere allows searching the backups beyond the names of s.
 func (c *copies) fetch(ctx context.Context, s *share, k *chunk, anywhere bool) error {
 	if err := c.find(ctx, s, anywhere); err != nil {
 		return err
 	}
 	from, n := k.partOf(s)
-	offset := k.offset + int64(from) - s.offset
+	offset := k.offset + int64(from) - s.offset // where that part begins in s
 	source, sum := cluster.VerifiedOf(s.saved)
 
-	// A copy with the share's checksum vouches for its bytes, so they go straight into the patch.
-	// That is only needed if the chunk's own checksum cannot verify them, because the copy has only
-	// a part of the chunk, or the chunk is hollow.
+	// If the whole backup of s has the checksum of s, its bytes count as verified, and go straight
+	// into k.patch. That is only needed if the chunk's own checksum cannot verify them, because s
+	// has only a part of the chunk, or the chunk is hollow.
 	isVerifiedCopy := source != nil && sum == s.CRC32C
 	chunkSumDecides := n >= len(k.guess) && !k.hollow
 	vouches := isVerifiedCopy && !chunkSumDecides
@@ -236,18 +241,20 @@ func (c *copies) fetch(ctx context.Context, s *share, k *chunk, anywhere bool) e
 	if err == nil {
 		c.bytes += int64(n)
 	} else if !isAbsent(err) {
-		s.err = err
+		s.err = err // do not read this backup again for other chunks
 	}
 	return err
 }
 
-// find looks for the copy of a share in the backups, and stores the result in s. It searches a
-// second time only if the copy was not found under its names, and may now be sought anywhere. So it
+// find looks for a backup of the object s, and stores the result in s. It searches a second time
+// only if the backup was not found under the object's names, and may now be sought anywhere. So it
 // does not retry after a temporary error.
 func (c *copies) find(ctx context.Context, s *share, anywhere bool) error {
 	if c.Backups == nil {
 		return errNoBackups
 	}
+	// If neither the damaged object nor a clone has a name, search only for a client that is
+	// reading.
 	hasName := func(s *share) bool { return len(s.Names) > 0 }
 	if !c.forRead && !slices.ContainsFunc(c.shares, hasName) {
 		return errUnnamed
@@ -264,7 +271,8 @@ func (c *copies) find(ctx context.Context, s *share, anywhere bool) error {
 	return s.err
 }
 
-// listShares sets c.shares and looks up their names, unless it has done so before.
+// listShares sets c.shares to the objects whose backups may have the damaged bytes, and looks up
+// their names. It does nothing if it has done so before.
 func (c *copies) listShares(ctx context.Context) error {
 	if c.shares != nil {
 		return nil
@@ -278,8 +286,9 @@ func (c *copies) listShares(ctx context.Context) error {
 	return nil
 }
 
-// loadShares returns the object, its clones, and the former sources of these clones
-// (clone_sources.go). It sets c.complete.
+// loadShares returns the objects whose backups may have the damaged bytes: the object, its clones,
+// and the earlier clones from which these were made. It sets c.complete if it could list all
+// clones.
 func (c *copies) loadShares() (shares []*share, err error) {
 	added := map[cluster.ObjectID]bool{}
 	add := func(id cluster.ObjectID, info cluster.ObjectInfo, offset int64, deleted bool) {
@@ -289,15 +298,19 @@ func (c *copies) loadShares() (shares []*share, err error) {
 			added[id] = true
 		}
 	}
+	// The object itself has all bytes, from offset 0.
 	add(c.record.id, c.record.head.info(), 0, c.record.head.Sharing == isDeleted)
 	c.complete = true
+
+	// Add its clones, until there are too many or a record cannot be read.
 	var former []formerSource
 	err = c.s.store.View(func(sn *store.Snapshot) error {
 		return eachClone(sn, c.record.id, func(id cluster.ObjectID) bool {
 			h, _, ok, _ := loadHead(sn, id) // ignore a damaged record, which Check reports
 			c.complete = c.complete && ok && len(shares) < cluster.MaxFindLinks
 			if c.complete {
-				add(id, h.info(), h.Origin.Offset, false)
+				const deleted = false
+				add(id, h.info(), h.Origin.Offset, deleted)
 				sources, _ := loadSources(sn, c.record.id, id) // sources are only hints, so ignore an error
 				former = append(former, sources...)
 			}
@@ -305,12 +318,14 @@ func (c *copies) loadShares() (shares []*share, err error) {
 		})
 	})
 	for _, s := range former {
-		add(s.id, cluster.ObjectInfo{Size: s.Size, CRC32C: s.CRC}, s.Offset, true)
+		const deleted = true // add skips a source that it already has as an existing clone
+		add(s.id, cluster.ObjectInfo{Size: s.Size, CRC32C: s.CRC}, s.Offset, deleted)
 	}
 	return shares, err
 }
 
-// describe fills in the names of a repair, the objects that it affects, and the bytes from backups.
+// describe completes the report r of a repair: the objects that it affects, their names, and how
+// many bytes came from backups.
 func (c *copies) describe(ctx context.Context, r *Repair) (err error) {
 	if c.record.head.Sharing != isClone { // damage to a clone's own block affects no reader
 		r.Readable, err = c.s.clonesOf(r.Object)
@@ -319,7 +334,7 @@ func (c *copies) describe(ctx context.Context, r *Repair) (err error) {
 		}
 		r.Readable = slices.Insert(r.Readable, 0, r.Object)
 	}
-	if r.Err == nil {
+	if r.Err == nil { // the object was intact
 		return nil
 	}
 	if err := c.listShares(ctx); err != nil {

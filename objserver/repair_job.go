@@ -35,8 +35,8 @@ const (
 	// written.
 	checkFilesEvery = 10 * time.Second
 
-	// firstRound delays the job, because the name servers of the process start after the object
-	// server.
+	// firstRound is how long the repair job waits after Open, because the name servers of the
+	// process start after the object server.
 	firstRound = 100 * time.Millisecond
 
 	// scanRecords is how many records one round reads in its search for the objects in damaged
@@ -47,9 +47,12 @@ const (
 // repairer repairs the objects of a server.
 type repairer struct {
 	RepairOptions
-	s       *Server
-	wake    chan struct{}       // capacity 1: there is work for the job
-	waiting *semaphore.Weighted // limits the reads that wait for a patch or for a repair
+	s    *Server
+	wake chan struct{} // a send wakes the repair job; capacity 1
+
+	// waiting limits how many reads of damaged objects may wait at the same time, either for the
+	// right bytes from a backup or for the repair on disk.
+	waiting *semaphore.Weighted
 
 	repaired atomic.Int64 // the number of objects repaired since Open
 	scanning atomic.Bool  // the job is moving objects out of damaged files
@@ -57,17 +60,17 @@ type repairer struct {
 	mu         sync.Mutex
 	queue      map[cluster.ObjectID]chan struct{} // objects to repair; each channel is closed after the attempt
 	unrepaired map[cluster.ObjectID]unrepaired
-	patches    []*patch // the oldest first
-	newFailure bool     // an object has failed for the first time, or in another way
+	patches    []*patch // recent fetches of the right bytes for reads, the oldest first
+	newFailure bool     // a repair has failed for the first time, or in another way than before
 
 	// Only the job's goroutine uses these fields, so they need no lock.
-	begun   bool             // the first round has queued the objects that the log knows as damaged
+	begun   bool             // the objects that the RepairLog knows as damaged have been queued
 	calls   int64            // the reads and writes of pool files, as of the last check for missing files
 	checked time.Time        // when the job last checked for missing files
 	files   []pools.FileID   // the damaged files that still have busy blocks
 	scanned cluster.ObjectID // the scan for objects in damaged files continues after this id
-	rescan  alarm
-	retry   alarm
+	rescan  alarm            // rings when the scan for objects in damaged files is to be repeated
+	retry   alarm            // rings when the failed repairs are to be tried again
 }
 
 // unrepaired is an object whose last repair has failed.
@@ -123,7 +126,8 @@ func (r *repairer) isOn() bool { return r != nil && !r.Manual }
 
 // ask queues an object for a repair. An object whose last repair has failed is only queued if
 // retryFailed is set. ask returns a channel that is closed after the attempt. It returns nil if the
-// object is not in the queue, or if a scan may delay the attempt.
+// object is not in the queue, or if the job is busy emptying damaged files, which may delay the
+// attempt.
 func (r *repairer) ask(id cluster.ObjectID, retryFailed bool) <-chan struct{} {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -139,6 +143,7 @@ func (r *repairer) ask(id cluster.ObjectID, retryFailed bool) <-chan struct{} {
 	return r.queue[id]
 }
 
+// job returns the background job that repairs damaged objects.
 func (r *repairer) job() worker.Job {
 	return worker.Job{Name: "repair", First: firstRound, Wake: r.wake, Run: r.round,
 		Retry: worker.Backoff{First: time.Second, Max: time.Minute},
@@ -153,26 +158,34 @@ func (r *repairer) job() worker.Job {
 // round repairs the queued objects, and some objects in damaged files. It returns the time until
 // the next round.
 func (r *repairer) round(ctx context.Context) (time.Duration, error) {
+	const retryFailed = true // queue objects even if their last repair has failed
+
+	// In the first round, queue the objects that are known to be damaged.
 	if !r.begun {
 		r.begun = true
 		for _, id := range r.s.withOrigins(r.Log.Damaged()) {
-			r.ask(id, true)
+			r.ask(id, retryFailed)
 		}
 	}
+
+	// Repair the queued objects, and also those that have failed before if their retry is due.
 	isRetry := r.retry.rings()
 	begun := time.Now()
 	if isRetry {
 		ids, _ := r.retriable()
 		for _, id := range ids {
-			r.ask(id, true)
+			r.ask(id, retryFailed)
 		}
 	}
 	if err := r.repairQueue(ctx); err != nil {
 		return 0, err
 	}
 	if isRetry {
-		r.retry.least = retryShare * time.Since(begun)
+		r.retry.least = retryShare * time.Since(begun) // slow retries get longer pauses
 	}
+
+	// While objects are being moved out of damaged files, the next round follows at once. Otherwise
+	// it comes with the next check of the files, retry or repeated scan.
 	r.checkFiles()
 	if r.scanning.Load() {
 		return 0, r.scan(ctx)
@@ -180,10 +193,12 @@ func (r *repairer) round(ctx context.Context) (time.Duration, error) {
 	return min(checkFilesEvery, r.setRetry(), r.rescan.set(len(r.files) > 0)), nil
 }
 
-// setRetry returns the time until the failed repairs are tried again. A new failure resets the
-// backoff, so that it does not have to wait for the long pause of an old failure.
+// setRetry schedules the next try of the failed repairs, and returns the time until then. A new
+// failure resets the backoff, so that it does not have to wait for the long pause of an old
+// failure.
 func (r *repairer) setRetry() time.Duration {
 	ids, trouble := r.retriable()
+	// The pauses may grow longer if the backups merely lack the bytes than if a backup is failing.
 	r.retry.pauses.Max = retryAbsent
 	if trouble != nil {
 		r.retry.pauses.Max = retryFailing
@@ -191,7 +206,7 @@ func (r *repairer) setRetry() time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.newFailure && time.Until(r.retry.at) > max(r.retry.pauses.First, r.retry.least) {
-		r.retry.set(false)
+		r.retry.set(false) // clear the alarm, and reset its backoff
 	}
 	r.newFailure = false
 	return r.retry.set(len(ids) > 0)
@@ -203,7 +218,7 @@ func (r *repairer) retriable() (ids []cluster.ObjectID, trouble error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for id, u := range r.unrepaired {
-		if errors.Is(u.failure, errNoBackups) || errors.Is(u.failure, errNoRecord) {
+		if errors.Is(u.failure, errNoBackups) || errors.Is(u.failure, errNoRecord) { // a retry cannot help
 			continue
 		}
 		ids = append(ids, id)
@@ -224,7 +239,7 @@ func isRoutine(failure error) bool {
 // objects stay in the queue.
 func (r *repairer) repairQueue(ctx context.Context) error {
 	r.mu.Lock()
-	r.dropPatches()
+	r.dropPatches() // free the expired bytes that were fetched for reads
 	ids := slices.SortedFunc(maps.Keys(r.queue), compareIDs)
 	r.mu.Unlock()
 	if len(ids) == 0 {
@@ -247,12 +262,16 @@ func (r *repairer) repairQueue(ctx context.Context) error {
 // upload may have been under way, or the backup may have been unreachable.
 func (r *repairer) checkFiles() {
 	st := r.s.pools.Stats()
+	// Look for missing files only now and then, and only if files were read or written meanwhile.
 	if calls := st.Preads + st.Pwrites; calls != r.calls && time.Since(r.checked) >= checkFilesEvery {
 		if r.s.pools.FindMissing() == nil { // ignore an error, because other calls report a failing mount
 			r.calls = calls
 		}
 		r.checked = time.Now()
 	}
+
+	// A newly damaged file restarts the scan from the first object, and resets the pauses between
+	// scans.
 	files := r.s.pools.DamagedFiles()
 	if slices.ContainsFunc(files, func(f pools.FileID) bool { return !slices.Contains(r.files, f) }) {
 		r.rescan.set(false)
@@ -264,7 +283,8 @@ func (r *repairer) checkFiles() {
 	r.files = files
 }
 
-// scan repairs the next objects with blocks in damaged files.
+// scan repairs the next batch of objects with blocks in damaged files. It clears r.scanning after
+// the last batch.
 func (r *repairer) scan(ctx context.Context) error {
 	ids, last, err := r.s.objectsIn(ctx, r.files, r.scanned)
 	if err != nil {
@@ -287,13 +307,13 @@ func (s *Server) objectsIn(ctx context.Context, files []pools.FileID, after clus
 		return found
 	}
 	err = s.store.View(func(sn *store.Snapshot) error {
-		// The three bytes 0xff skip the continuations of the object after, whose keys have two more
-		// bytes.
+		// Start behind all records of the given id. The keys of its continuations have two more
+		// bytes than the key of its object record, so three bytes 0xff skip them.
 		it := sn.Iter(append(appendObjectKey(nil, after), 0xff, 0xff, 0xff), []byte{prefixObject + 1})
 		defer it.Close()
 		d := Decoder{NoText: true}
 		for n := 0; len(files) > 0 && it.Next(); n++ {
-			if len(it.Key()) == objectKeyBytes {
+			if len(it.Key()) == objectKeyBytes { // end a batch only between two objects
 				if n >= scanRecords || len(ids) >= moveObjects {
 					return s.interrupted(ctx)
 				}
@@ -304,14 +324,15 @@ func (s *Server) objectsIn(ctx context.Context, files []pools.FileID, after clus
 				ids = append(ids, record.Object)
 			}
 		}
-		last = cluster.ObjectID{}
+		last = cluster.ObjectID{} // all objects have been searched
 		return it.Err()
 	})
 	return ids, last, err
 }
 
-// settle updates r.unrepaired with the outcomes of a batch, and returns the repairs that
-// RepairLog.End should get. begun has the repairs that RepairLog.Begin has got.
+// settle updates r.unrepaired with the outcomes of a batch of repairs, and returns those that
+// should be reported to RepairLog.End. begun has the repairs that were passed to RepairLog.Begin,
+// which must always be reported.
 func (r *repairer) settle(repairs, begun []*Repair) (news []*Repair) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -325,12 +346,14 @@ func (r *repairer) settle(repairs, begun []*Repair) (news []*Repair) {
 		}
 		if repair.Failure == nil {
 			delete(r.unrepaired, repair.Object)
-			if repair.Err != nil {
+			if repair.Err != nil { // there was damage, and it is gone
 				r.repaired.Add(1)
 			}
 			continue
 		}
 
+		// Remember the failure. It is the same as before if both times the backups lacked the
+		// bytes, or both times something else went wrong.
 		before, known := r.unrepaired[repair.Object]
 		failsAsBefore := known && isAbsent(before.failure) == isAbsent(repair.Failure)
 		loggedBefore := before.logged && failsAsBefore
@@ -355,6 +378,7 @@ func (r *repairer) remember(id cluster.ObjectID, failure error, logged bool) boo
 	return true
 }
 
+// forget drops the record of an object's failed repair, if there is one.
 func (r *repairer) forget(id cluster.ObjectID) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -372,9 +396,14 @@ func (r *repairer) afterScrub(ctx context.Context, damaged []Damage) []Damage {
 	for i, d := range damaged {
 		ids[i] = d.Object
 	}
+
+	// Repair the objects, and drop those that are intact afterwards.
 	intact := map[cluster.ObjectID]bool{}
 	err := r.repair(ctx, ids, func(done *Repair) { intact[done.Object] = done.Failure == nil })
 	damaged = slices.DeleteFunc(damaged, func(d Damage) bool { return intact[d.Object] })
+
+	// An object that the repair did not examine has a damaged record, unless the repair has failed
+	// as a whole.
 	for _, d := range damaged {
 		if _, examined := intact[d.Object]; examined {
 			continue
@@ -383,7 +412,8 @@ func (r *repairer) afterScrub(ctx context.Context, damaged []Damage) []Damage {
 		r.remember(d.Object, errNoRecord, false)
 		r.mu.Unlock()
 		if err != nil {
-			r.ask(d.Object, true) // let the job retry, and show the error in its status
+			const retryFailed = true
+			r.ask(d.Object, retryFailed) // let the job retry, and show the error in its status
 		}
 	}
 	return damaged
@@ -398,8 +428,9 @@ func (r *repairer) beforeScrub(ctx context.Context) {
 	}
 }
 
-// scrubbed is called after a complete scrub. It forgets the failures from before the scrub began.
-// The scrub has not found that damage again, so the objects were deleted.
+// scrubbed is called after a complete scrub, with the time at which it began. It forgets the failed
+// repairs from before that time. The scrub would have renewed them if the damage were still there,
+// so these objects were deleted.
 func (r *repairer) scrubbed(begun time.Time) {
 	if !r.isOn() {
 		return
@@ -418,7 +449,7 @@ func (r *repairer) count(st *Stats) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	st.Repaired = r.repaired.Load()
-	if st.Repaired > 0 && len(r.unrepaired) < maxRemembered {
+	if st.Repaired > 0 && len(r.unrepaired) < maxRemembered { // if the map is full, it may lack objects
 		st.DamagedObjects = min(st.DamagedObjects, int64(len(r.unrepaired)))
 	}
 }

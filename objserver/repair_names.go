@@ -9,8 +9,9 @@ import (
 	"ostor/internal/cluster"
 )
 
-// findNames asks one name server after the other for the names of the shares that were not deleted.
-// It returns errNamesUnreachable if a name is missing, and some name server did not answer.
+// findNames asks one name server after the other for the names of the objects in c.shares, except
+// for the deleted ones. It returns errNamesUnreachable if a name is missing, and some name server
+// did not answer.
 func (c *copies) findNames(ctx context.Context) (failure error) {
 	if c.s.opts.Names == nil {
 		return nil
@@ -54,11 +55,11 @@ func (c *copies) findNames(ctx context.Context) (failure error) {
 // server. It leaves out the details that it cannot find.
 func NameOf(ctx context.Context, ns cluster.Keys, h cluster.Referrer) cluster.ObjectName {
 	name := cluster.ObjectName{LinkHolder: h}
-	// isIn reports whether an entry or one of its parts links to the object. If so, it fills in
+	// fillFrom reports whether an entry or one of its parts links to the object. If so, it fills in
 	// name.
-	isIn := func(e *cluster.Entry, parts []cluster.Part) bool {
-		for l, content := range cluster.Contents(e, parts) {
-			if l.Object == h.Object {
+	fillFrom := func(e *cluster.Entry, parts []cluster.Part) bool {
+		for link, content := range cluster.Contents(e, parts) {
+			if link.Object == h.Object {
 				name.Version = e.Version
 				name.Null = e.Null
 				name.ETag = e.ETag
@@ -71,14 +72,14 @@ func NameOf(ctx context.Context, ns cluster.Keys, h cluster.Referrer) cluster.Ob
 		return false
 	}
 	first, parts := versionWith(ctx, ns, h, h.Version)
-	if isIn(first, parts) {
+	if fillFrom(first, parts) {
 		return name
 	}
 
 	// The referrer of a part does not say which version or upload has the part, so search them all.
 	lister, canList := ns.(cluster.NameServer)
-	if h.Part > 0 && canList && !inUploads(ctx, lister, h, isIn) {
-		inVersions(ctx, lister, h, first.Version, isIn)
+	if h.Part > 0 && canList && !inUploads(ctx, lister, h, fillFrom) {
+		inVersions(ctx, lister, h, first.Version, fillFrom)
 	}
 	return name
 }
@@ -88,8 +89,10 @@ func NameOf(ctx context.Context, ns cluster.Keys, h cluster.Referrer) cluster.Ob
 func versionWith(ctx context.Context, ns cluster.Keys, h cluster.Referrer, v cluster.VersionID) (
 	_ *cluster.Entry, parts []cluster.Part) {
 	e, err := ns.Lookup(ctx, cluster.LookupRequest{Bucket: h.Bucket, Key: h.Key, Version: v})
+	// Page through the parts until a page reaches the number of the referrer's part.
 	for offset := int64(0); err == nil && e.PartCount > 0 && offset < e.Size; {
-		parts, err = ns.Parts(ctx, h.Bucket, h.Key, e.Table, offset, 0)
+		const defaultLimit = 0
+		parts, err = ns.Parts(ctx, h.Bucket, h.Key, e.Table, offset, defaultLimit)
 		if len(parts) == 0 || parts[len(parts)-1].Number >= h.Part {
 			break
 		}
@@ -113,7 +116,8 @@ func inUploads(ctx context.Context, ns cluster.NameServer, h cluster.Referrer,
 		if err != nil {
 			return false
 		}
-		parts, _, _ := ns.ListParts(ctx, h.Bucket, h.Key, u.ID, h.Part-1, 1)
+		const limit = 1 // list only the referrer's part, the first one after h.Part-1
+		parts, _, _ := ns.ListParts(ctx, h.Bucket, h.Key, u.ID, h.Part-1, limit)
 		return isIn(&cluster.Entry{Modified: u.Initiated, Encrypted: u.Template.Encrypted}, parts)
 	})
 }
@@ -128,14 +132,14 @@ func inVersions(ctx context.Context, ns cluster.NameServer, h cluster.Referrer, 
 	})
 }
 
-// names returns the names of all shares. The log shows only the first name, so names for which a
-// version or upload was found come first. The other names are typically those of the parts of a
-// deleted object, which remain until the garbage is collected.
+// names returns the names of the damaged object and of its clones. The log shows only the first
+// name, so names for which a version or upload was found come first. The other names are typically
+// those of the parts of a deleted object, which remain until the garbage is collected.
 func (c *copies) names() []cluster.ObjectName {
 	var found, others []cluster.ObjectName
 	for _, s := range c.shares {
 		for _, name := range s.Names {
-			if name.Modified.IsZero() {
+			if name.Modified.IsZero() { // no version or upload was found for this name
 				others = append(others, name)
 			} else {
 				found = append(found, name)
@@ -149,7 +153,8 @@ func (c *copies) names() []cluster.ObjectName {
 // there can be millions.
 const bucketsTime = 2 * time.Second
 
-// nameBuckets fills in the names of buckets, as far as it finds them.
+// nameBuckets fills in the bucket names in the Names of repairs, which have only bucket ids so far.
+// It leaves out those that it does not find within bucketsTime.
 func (r *repairer) nameBuckets(ctx context.Context, repairs []*Repair) {
 	wanted := map[cluster.BucketID][]*cluster.ObjectName{}
 	for _, repair := range repairs {

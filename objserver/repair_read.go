@@ -14,8 +14,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// A read that meets damage continues with a patch, which has the right bytes of one frame in
-// memory. Rules:
+// A read that meets damage continues with a patch: the right bytes of one frame, which are fetched
+// from a backup and kept in memory. Rules:
 //
 //  1. A read does not depend on the repair on disk.
 //
@@ -33,14 +33,14 @@ import (
 //     that record may have zeros for its bytes.
 
 const (
-	maxPatches   = 8
-	maxWaiting   = 16 // the most reads that wait for a patch or a repair at the same time
-	patchWait    = time.Second
-	patchTimeout = 2 * time.Minute
+	maxPatches   = 8               // the most frames with right bytes that are kept, or being fetched, for reads
+	maxWaiting   = 16              // the most reads that wait for a backup or for a repair at the same time
+	patchWait    = time.Second     // how long a read waits for the right bytes of a frame
+	patchTimeout = 2 * time.Minute // how long the fetch of a frame's right bytes may take
 
-	// A patch is cached for keepPatch, because the next read may need the same frame. The failure
-	// of a fetch is cached for keepFailure, and only if a read has got fault.Repairing and will
-	// retry.
+	// The right bytes of a damaged frame stay in memory for keepPatch, because the next read may
+	// need them too. A failure to fetch them is remembered for keepFailure, and only if a read has
+	// got fault.Repairing and will retry.
 	keepPatch   = 10 * time.Second
 	keepFailure = 2 * time.Second
 )
@@ -60,17 +60,20 @@ func (u *unreadable) Unwrap() error { return u.error }
 // unreadable wraps the error of a read in an *unreadable, if it is damage to a block. sent is the
 // offset in the object up to which the client has got its bytes.
 func (s *Server) unreadable(loc *location, sent int64, err error) error {
+	// This reader reads nothing. It only serves to find the frame in which the read has stopped.
 	r := s.rangeReader(loc, 0)
 	r.at = sent
 	if !isDamage(err) || r.findExtent() != nil {
 		return err
 	}
 	skip, _ := r.restOfFrame()
-	return &unreadable{err, sent - loc.offset, r.frameKey(sent - skip), skip}
+	sentBytes := sent - loc.offset
+	return &unreadable{err, sentBytes, r.frameKey(sent - skip), skip}
 }
 
-// readOn continues a read that has failed with err. As long as the errors are damage, it sends the
-// damaged frame from a patch, and reads the rest from the blocks again.
+// readOn continues a read that has failed with err. As long as the errors are damage, it gets the
+// right bytes of the damaged frame from a backup, sends them, and reads the rest from the blocks
+// again.
 func (r *repairer) readOn(ctx context.Context, id cluster.ObjectID, offset, length int64, w io.Writer,
 	err error) error {
 	var repaired <-chan struct{}
@@ -80,6 +83,8 @@ func (r *repairer) readOn(ctx context.Context, id cluster.ObjectID, offset, leng
 		if !ok {
 			return err
 		}
+
+		// Get the right bytes of the damaged frame.
 		frame, failure := r.patch(ctx, u.frame)
 		if errors.Is(failure, fault.Repairing) {
 			return failure
@@ -87,14 +92,21 @@ func (r *repairer) readOn(ctx context.Context, id cluster.ObjectID, offset, leng
 		if errors.Is(failure, ErrOvertaken) {
 			return errNotFound(id)
 		}
-		// The patch is only valid if the object still exists (rule 3 at the top of this file).
+		// These bytes are only valid if the object still exists. If it was deleted meanwhile, a
+		// repair may have replaced them by zeros.
 		if _, err := r.s.stat(id); err != nil {
 			return err
 		}
-		repaired = r.ask(u.frame.object, failure == nil)
+
+		// Ask for the repair on disk. If the bytes were found, even a repair that has failed is
+		// worth a retry.
+		retryFailed := failure == nil
+		repaired = r.ask(u.frame.object, retryFailed)
 		if frame == nil {
 			return r.explain(u.error, failure)
 		}
+
+		// Send the part of the frame that the client wants, and continue behind it.
 		data, ok := frame.Range(int(u.skip), int(min(int64(frame.Len())-u.skip, length-u.sent)))
 		if !ok { // the failure of the fetch matters only if these bytes are missing
 			return r.explain(u.error, cmp.Or(failure, errNotSaved))
@@ -114,7 +126,7 @@ func (r *repairer) readOn(ctx context.Context, id cluster.ObjectID, offset, leng
 	return nil
 }
 
-// explain returns the error of a read whose damage remains.
+// explain returns the error for a read whose damage could not be repaired. failure says why not.
 func (r *repairer) explain(damage, failure error) error {
 	// If the lease is lost, there may be no damage. A new owner may have moved the object, and
 	// removed its file.
@@ -127,10 +139,11 @@ func (r *repairer) explain(damage, failure error) error {
 	return fault.Wrap(fault.KindOf(damage), damage, "cannot repair: %v", failure)
 }
 
-// awaitRepair gives the repair a moment after the client has its bytes. So a server that stops next
-// has usually finished it, and clients cannot find damage much faster than it is repaired.
+// awaitRepair lets a read wait briefly for the repair on disk, after the client has got its bytes.
+// The channel repaired is closed after the attempt, and may be nil. So a server that stops next has
+// usually finished the repair, and clients cannot find damage much faster than it is repaired.
 func (r *repairer) awaitRepair(repaired <-chan struct{}) {
-	if repaired == nil || !r.waiting.TryAcquire(1) {
+	if repaired == nil || !r.waiting.TryAcquire(1) { // do not wait if too many reads are waiting
 		return
 	}
 	defer r.waiting.Release(1)
@@ -141,7 +154,8 @@ func (r *repairer) awaitRepair(repaired <-chan struct{}) {
 	}
 }
 
-// patch is the fetch of the right bytes of one frame. It may be running, or have ended.
+// patch is a fetch of the right bytes of one damaged frame from the backups, with its result. The
+// fetch may be running, or have ended.
 type patch struct {
 	frame frameKey
 	done  chan struct{} // closed when data and err are set
@@ -153,9 +167,9 @@ type patch struct {
 	until   time.Time // when the result expires; zero while the fetch is running
 }
 
-// patch returns the right bytes of a frame, which the caller must not change. The error says why
-// some bytes are missing, and the result is nil if all are. patch returns errRepairing if the fetch
-// has not ended in time.
+// patch returns the right bytes of a damaged frame, which it fetches from the backups or has in
+// memory. The caller must not change them. The error says why some bytes are missing, and the
+// result is nil if all are. patch returns errRepairing if the fetch has not ended in time.
 func (r *repairer) patch(ctx context.Context, frame frameKey) (*verified.Patch, error) {
 	if r.Backups == nil {
 		return nil, errNoBackups
@@ -164,6 +178,8 @@ func (r *repairer) patch(ctx context.Context, frame frameKey) (*verified.Patch, 
 	if p == nil {
 		return nil, errRepairing
 	}
+
+	// Wait briefly for the fetch, unless too many reads are waiting already.
 	if r.waiting.TryAcquire(1) {
 		select {
 		case <-p.done:
@@ -174,15 +190,16 @@ func (r *repairer) patch(ctx context.Context, frame frameKey) (*verified.Patch, 
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if p.until.IsZero() {
+	if p.until.IsZero() { // the fetch is still running
 		p.awaited = true
 		return nil, errRepairing
 	}
 	return p.data, p.err
 }
 
-// findPatch returns the patch of a frame, and starts its fetch if there is none yet. It returns nil
-// if maxPatches fetches are running, or if the server is closed.
+// findPatch returns the running or finished fetch of a damaged frame's right bytes, and starts one
+// if there is none yet. It returns nil if maxPatches fetches are running, or if the server is
+// closed.
 func (r *repairer) findPatch(frame frameKey) *patch {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -190,6 +207,9 @@ func (r *repairer) findPatch(frame frameKey) *patch {
 	if i := slices.IndexFunc(r.patches, func(p *patch) bool { return p.frame == frame }); i >= 0 {
 		return r.patches[i]
 	}
+
+	// If the list is full, drop the oldest fetch that has ended. Only such a fetch has an expiry
+	// time.
 	if len(r.patches) == maxPatches {
 		oldest := slices.IndexFunc(r.patches, func(p *patch) bool { return !p.until.IsZero() })
 		if oldest < 0 {
@@ -209,13 +229,14 @@ func (r *repairer) findPatch(frame frameKey) *patch {
 	return p
 }
 
-// dropPatches drops the patches that have expired. The caller holds mu.
+// dropPatches drops the finished fetches whose results have expired. The caller holds mu.
 func (r *repairer) dropPatches() {
 	now := time.Now()
 	r.patches = slices.DeleteFunc(r.patches, func(p *patch) bool { return !p.until.IsZero() && !now.Before(p.until) })
 }
 
-// finish fetches the bytes of a patch, stores the result, and wakes the reads that wait for it.
+// finish runs the fetch p: it gets the right bytes of a damaged frame, stores the result in p, and
+// wakes the reads that wait for it.
 func (r *repairer) finish(p *patch) {
 	ctx, cancel := context.WithTimeout(r.s.closing, patchTimeout)
 	defer cancel()
@@ -225,8 +246,13 @@ func (r *repairer) finish(p *patch) {
 		err = errRepairing
 	}
 	if err == nil {
-		r.ask(p.frame.object, true) // repair the object even if no read comes back for the patch
+		// Repair the object on disk, even if no read comes back for the bytes.
+		const retryFailed = true
+		r.ask(p.frame.object, retryFailed)
 	}
+
+	// Keep the bytes for further reads. A failure expires at once, unless it is final and a read
+	// will come back for it.
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	p.data = data
@@ -241,10 +267,16 @@ func (r *repairer) finish(p *patch) {
 	close(p.done)
 }
 
-// fetch returns the right bytes of a frame. After an error it may return some of them.
+// fetch returns the right bytes of a frame: intact chunks from the disk, and the others from the
+// backups. After an error it may return some of them.
 func (r *repairer) fetch(ctx context.Context, frame frameKey) (*verified.Patch, error) {
+	// Pin the object now, and release it on return.
 	defer r.s.pins.release(frame.object, r.s.pins.acquire(frame.object))
-	loaded, _, err := r.s.loadObjects([]cluster.ObjectID{frame.object}, false)
+
+	// Find the block that has the frame. The object may have been deleted or replaced since the
+	// read.
+	const includePending = false
+	loaded, _, err := r.s.loadObjects([]cluster.ObjectID{frame.object}, includePending)
 	if err != nil || len(loaded) == 0 {
 		return nil, cmp.Or(err, ErrOvertaken)
 	}
@@ -253,6 +285,8 @@ func (r *repairer) fetch(ctx context.Context, frame frameKey) (*verified.Patch, 
 	if i < 0 || o.list[i].isFreed() || o.head.CreatedMs != frame.created || o.head.CRC != frame.crc {
 		return nil, ErrOvertaken
 	}
+
+	// Read the frame into a buffer that is aligned for direct I/O.
 	e := o.list[i]
 	off := frame.offset - e.Offset
 	buf := fsbackend.AlignedBuffer(int(min(e.Addr.Pool.BlockBytes(), frameBytes)))[:min(e.Length-off, frameBytes)]

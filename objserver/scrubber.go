@@ -19,18 +19,18 @@ import (
 )
 
 const (
-	scrubBatch    = 1024                  // objects listed at a time
-	scrubTogether = 1 << 20               // objects up to this size are read together
-	scrubPinned   = 64 << 20              // bytes that are read while their objects are pinned
+	scrubBatch    = 1024                  // how many objects a scrub lists at a time
+	scrubTogether = 1 << 20               // a scrub reads objects up to this size together with others
+	scrubPinned   = 64 << 20              // the most bytes that a scrub reads under one pin
 	scrubErrors   = 16                    // a scrub fails after this many consecutive errors that are not damage
 	scrubDelay    = time.Minute           // from Open to the first scrub
-	scrubMinSleep = 20 * time.Millisecond // throttle adds up shorter waits instead of sleeping
+	scrubMinSleep = 20 * time.Millisecond // a scrub adds up shorter pauses instead of sleeping for each
 )
 
 // Damage describes an object that cannot be read completely.
 type Damage struct {
 	Object cluster.ObjectID
-	File   string // the file with the first damage, as a path in Options.FS; "" if it is in the object tree
+	File   string // the path in Options.FS of the first damage; "" if it is in the object tree
 	Offset int64  // where the damage is in File
 	Err    error
 	// Holders has the referrers: the names of the object and of its clones, up to 1000. It is nil
@@ -110,13 +110,15 @@ func (p *scrubber) scrubRange(ctx context.Context, after, last cluster.ObjectID)
 		var damaged []Damage
 		for _, id := range ids {
 			var err error
-			if len(small) > 0 && id == small[0] {
+			if len(small) > 0 && id == small[0] { // small is in the same order as ids
 				err = errs[0]
 				small = small[1:]
 				errs = errs[1:]
 			} else {
 				err = p.scrubObject(ctx, id)
 			}
+
+			// Errors other than corruption count as damage too, but many in a row end the scrub.
 			switch {
 			case err == nil:
 				p.failed = 0
@@ -157,6 +159,8 @@ func (p *scrubber) reportDamaged(ctx context.Context, damaged []Damage) {
 	}
 	p.r.Damaged += int64(len(damaged))
 	p.s.n.scrubDamaged.Add(int64(len(damaged)))
+
+	// The names of an object's clones are affected too, so look them up as well.
 	var ids []cluster.ObjectID
 	object := make(map[cluster.ObjectID]int) // maps an object, and each of its clones, to its index in damaged
 	for i := range damaged {
@@ -236,8 +240,8 @@ func (p *scrubber) withBlocks(ctx context.Context, ids []cluster.ObjectID,
 	return errs, verify(ctx, blocks, errs)
 }
 
-// blocksOf returns the blocks of an object, which has the index n in its batch. If the payload is
-// pending, it verifies the payload instead.
+// blocksOf returns the blocks of an object, which has the index n in its batch. If the payload
+// still waits for the sweep, it verifies that payload instead, and returns no blocks.
 func (p *scrubber) blocksOf(sn *store.Snapshot, id cluster.ObjectID, n int) (blocks []scrubbedBlock, err error) {
 	o, ok, err := loadRecord(sn, id)
 	if err != nil || !ok {
@@ -271,6 +275,8 @@ func (p *scrubber) scrubTogether(ctx context.Context, blocks []scrubbedBlock, er
 	before := func(bytes int) error { return p.throttle(ctx, bytes) }
 	var stored []pools.Stored
 	var addrs []pools.Addr
+
+	// Collect the blocks that fit into buf, and verify the others one by one.
 	var which []scrubbedBlock // which[i] is the block of stored[i] and addrs[i]
 	for _, b := range blocks {
 		if b.Length > int64(len(*buf)) { // buf is too small only if other calls have used up the big buffers
@@ -302,7 +308,7 @@ func (p *scrubber) scrubTogether(ctx context.Context, blocks []scrubbedBlock, er
 		return err
 	}
 
-	// Verify the headers. verifyHeader reads a header that differs again, and describes the damage.
+	// Verify the headers. If one differs, verifyHeader reads it again and describes the damage.
 	headers, err := s.pools.ReadHeaders(addrs, before)
 	if err != nil {
 		return err
@@ -335,6 +341,8 @@ func (p *scrubber) scrubBlocks(ctx context.Context, id cluster.ObjectID, first i
 		return 0, err
 	}
 	defer s.leave()
+
+	// Pin the object, and read its record, and its payload if that still waits for the sweep.
 	pin := s.pins.acquire(id)
 	defer s.pins.release(id, pin)
 	var o objectRecord
@@ -358,6 +366,8 @@ func (p *scrubber) scrubBlocks(ctx context.Context, id cluster.ObjectID, first i
 		p.r.Bytes += int64(len(payload))
 		return 0, verifyPayload(payload, id, o.head)
 	}
+
+	// Verify at least one block, and then as many as scrubPinned allows under this pin.
 	for read := int64(0); first+n < len(list); n++ {
 		e := list[first+n]
 		if e.isFreed() {
@@ -384,13 +394,16 @@ func (p *scrubber) scrubBlock(ctx context.Context, o *objectRecord, i int, e ext
 		if err := p.throttle(ctx, len(b)); err != nil {
 			return err
 		}
-		if err := s.pools.Read(e.Addr, o.id, off, b, e.CRCs[off/pools.ChunkBytes*4:]); err != nil {
+		crcs := e.CRCs[off/pools.ChunkBytes*4:] // each chunk has a checksum of 4 bytes
+		if err := s.pools.Read(e.Addr, o.id, off, b, crcs); err != nil {
 			return err
 		}
 		off += int64(len(b))
 		p.r.Bytes += int64(len(b))
 		s.n.scrubbedBytes.Add(int64(len(b)))
 	}
+
+	// Reading the header counts as one more read, without bytes.
 	if err := p.throttle(ctx, 0); err != nil {
 		return err
 	}
@@ -399,7 +412,7 @@ func (p *scrubber) scrubBlock(ctx context.Context, o *objectRecord, i int, e ext
 
 // verifyHeader returns fault.Corrupt if a block does not have the header want.
 func (s *Server) verifyHeader(o *objectRecord, e extent, want pools.Header) error {
-	if o.head.Early {
+	if o.head.Early { // an interrupted upload may never have written the headers
 		return nil
 	}
 	h, ok, err := s.pools.Header(e.Addr, func(h pools.Header) bool { return h == want })
@@ -446,11 +459,12 @@ func (p *scrubber) throttle(ctx context.Context, n int) error {
 	return p.s.interrupted(ctx)
 }
 
-// scrubJob scrubs all objects at regular intervals. Each scrub begins at a random object.
-// Otherwise, frequent restarts would prevent that the newest objects are ever scrubbed.
+// scrubJob returns the background job that scrubs all objects at regular intervals. Each scrub
+// begins at a random object. Otherwise the newest objects might never be scrubbed on a server that
+// restarts often.
 func (s *Server) scrubJob() worker.Job {
-	// Both are set when a scrub begins: before to the number of objects scrubbed so far, and total
-	// to the number of existing objects.
+	// These two give the progress for the report. When a scrub begins, before is set to the number
+	// of objects that earlier scrubs have read, and total to the number of existing objects.
 	var before, total atomic.Int64
 	scrub := func(ctx context.Context) error {
 		begin := time.Now()
@@ -462,7 +476,7 @@ func (s *Server) scrubJob() worker.Job {
 			s.opts.ScrubEnded(err == nil)
 		}
 		switch {
-		case s.interrupted(ctx) != nil:
+		case s.interrupted(ctx) != nil: // the server is stopping, which is not worth a message
 		case err != nil:
 			s.log.Error("scrub failed, will be repeated", logkey.Error, err.Error())
 		default:
@@ -484,6 +498,8 @@ func (s *Server) scrubJob() worker.Job {
 		}}
 }
 
+// foundDamage logs a damaged object that a regular scrub has found, and passes it to
+// Options.ScrubFound.
 func (s *Server) foundDamage(d Damage) {
 	s.logDamage(d)
 	if s.opts.ScrubFound != nil {
@@ -507,6 +523,7 @@ func (s *Server) logDamage(d Damage) {
 // there are no objects. It uses that ids begin with the time of their creation.
 func (s *Server) randomStart() (id cluster.ObjectID) {
 	var oldest cluster.ObjectID
+	// id is still zero, so the listing begins with the oldest object.
 	err := s.Objects(s.closing, id, func(first cluster.ObjectID, _, _ int64) bool {
 		oldest = first
 		return false

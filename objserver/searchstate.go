@@ -17,7 +17,7 @@ import (
 type searchState struct {
 	through cluster.ObjectID // every object up to this one was examined
 	full    time.Time        // when the last search of all objects began; zero: never
-	names   uint64           // the result of nameIndexes when the last search of all objects began
+	names   uint64           // the result of nameIndexes at the last full search; a change requires a new one
 }
 
 const (
@@ -33,6 +33,8 @@ func (st searchState) encode() []byte {
 	return binary.LittleEndian.AppendUint64(b, st.names)
 }
 
+// decodeSearchState decodes the stored form of a searchState: the version (1 byte), through (16),
+// full as Unix time in ms (8), and names (8).
 func decodeSearchState(v []byte) (st searchState, err error) {
 	if len(v) != searchBytes || v[0] != searchVersion {
 		return st, fault.Undecodable("the search state", v, searchVersion)
@@ -43,8 +45,8 @@ func decodeSearchState(v []byte) (st searchState, err error) {
 	return st, nil
 }
 
-// loadSearchState returns a zero state if there is none, or if it cannot be decoded. Then the next
-// search examines all objects.
+// loadSearchState returns how far the searches for orphans have come. It returns a zero state if
+// there is none, or if it is damaged. Then the next search examines all objects.
 func (s *Server) loadSearchState() (st searchState, err error) {
 	err = s.store.View(func(sn *store.Snapshot) error {
 		v, ok, err := sn.Get(searchKey)

@@ -24,8 +24,8 @@ import (
 
 var _ cluster.ObjectServer = (*Server)(nil)
 
-// MaxSmallBytes is the largest possible Options.SmallBytes. After a crash a pending payload may
-// become a value of the tree, so it must fit there.
+// MaxSmallBytes is the largest possible Options.SmallBytes. After a crash, a payload that the sweep
+// has not written yet may become a value of the tree, so it must fit there.
 const MaxSmallBytes = store.MaxValueBytes
 
 // Options configures an object server. EnsureDefaults replaces zeros by the defaults.
@@ -114,13 +114,13 @@ func (o *Options) Validate() error {
 type Server struct {
 	opts    Options
 	log     *slog.Logger
-	home    uint64 // home generation
+	home    uint64 // the home generation, whose files this server writes
 	store   *store.Store
 	pools   *pools.Pools
 	pins    *pins
-	writes  writeGauge
-	writing backlog
-	stripes stripeGauge
+	writes  writeGauge  // tells whether writes to the mount are slow
+	writing backlog     // limits the concurrent writes of uploads
+	stripes stripeGauge // decides whether new objects are spread over several files
 	space   space
 	repairs *repairer // nil without Options.Repairs
 	reader
@@ -132,21 +132,27 @@ type Server struct {
 	poolsReady chan struct{} // closed when pools is set, or when Open has failed
 	jobs       worker.Group
 
-	janitorMu chan struct{} // lock, capacity 1: held during a round of the janitor. Guards janitor.
+	// janitorMu is a channel of capacity 1 that serves as a lock. It is held during a round of the
+	// janitor, and guards the field janitor.
+	janitorMu chan struct{}
 	janitor   janitor
 
-	orphansMu      chan struct{} // lock, capacity 1: held during a search for orphans
-	uncountedSince time.Time     // since when searches wait for the counts of other servers; only orphanJob uses it
-	emptyRequested chan struct{} // capacity 1: an administrator wants the trash to be emptied
-	outOfSpace     chan struct{} // capacity 1: a write found the file system full
-	wakeOrphans    chan struct{} // capacity 1: emptyRequested or outOfSpace has a request
+	// orphansMu is a channel of capacity 1 that serves as a lock. It is held during a search for
+	// orphans, and while objects are deleted from the trash.
+	orphansMu chan struct{}
+	// uncountedSince is when searches for orphans began to wait for the orphan counts of other
+	// object servers. Only the orphan job uses it.
+	uncountedSince time.Time
+	emptyRequested chan struct{} // signals that an administrator wants the trash emptied; capacity 1
+	outOfSpace     chan struct{} // signals that a write found the file system full; capacity 1
+	wakeOrphans    chan struct{} // wakes the orphan job for a request about the trash; capacity 1
 	trashed        atomic.Int64  // objects in the trash; may be too large during a transaction, never too small
 	trashedBytes   atomic.Int64
 
 	located            atomic.Int64 // ranges that Locate and Pin have pinned
 	pinTimers          pinTimers
-	pinLonger          time.Duration // tests add this to pinFor
-	objects, liveBytes atomic.Int64  // sums over the region records
+	pinLonger          time.Duration // tests add this to the time for which a pin lasts
+	objects, liveBytes atomic.Int64  // the number of objects, and the payload in all blocks in use
 	n                  counters
 
 	checks timeslice.Table[cluster.CheckPartRequest, []error]
@@ -224,6 +230,8 @@ func newServer(ctx context.Context, opts Options) *Server {
 	return s
 }
 
+// storeOptions returns the options of the engine. It keeps the payloads of small objects out of the
+// tree, and passes them to Server.sweep at each checkpoint.
 func (s *Server) storeOptions() store.Options {
 	o := &s.opts
 	return store.Options{
@@ -253,9 +261,12 @@ func homeGeneration(opts Options) (uint64, error) {
 // written to their blocks any more. They stay in the tree until the janitor has found other blocks
 // for them.
 func (s *Server) isVolatile(key []byte) bool {
+	// In the key of a payload, the generation follows the prefix.
 	return key[0] == prefixPayload && len(key) == payloadKeyBytes && binary.BigEndian.Uint64(key[1:]) == s.home
 }
 
+// openPools opens the pool files, and tells them which blocks the region records have in use. It
+// also counts the objects and their bytes.
 func (s *Server) openPools(ctx context.Context) error {
 	if got := s.store.Home(); got != s.home {
 		return fault.New(fault.Internal, "objserver: home generation is %d in the store, but %d in the pools",
@@ -263,6 +274,8 @@ func (s *Server) openPools(ctx context.Context) error {
 	}
 	sn := s.store.Snapshot()
 	defer sn.Close()
+
+	// Read the highest number of an unlinked file for each pool, so that no number is used again.
 	var lastUnlinked [pools.PoolCount]uint32
 	for k := range lastUnlinked {
 		v, ok, err := sn.Get(appendLastKey(nil, s.home, pools.Pool(k)))
@@ -273,6 +286,8 @@ func (s *Server) openPools(ctx context.Context) error {
 			lastUnlinked[k] = binary.LittleEndian.Uint32(v)
 		}
 	}
+
+	// pools.Open iterates over the region records. Add up the server's totals on the way.
 	var recordErr error
 	records := func(yield func(pools.RegionID, pools.RegionRecord) bool) {
 		for id, r := range regionRecords(sn, &recordErr) {
@@ -354,7 +369,8 @@ func (s *Server) leave() { s.calls.Release(1) }
 func (s *Server) Close(ctx context.Context) error {
 	s.stop()
 	s.store.StopWaiting()
-	// Try without ctx first. Acquire fails if ctx has ended, even if no call is running.
+	// Wait for the running calls by taking the whole semaphore. Try without ctx first, because
+	// Acquire fails if ctx has ended, even if no call is running.
 	if !s.calls.TryAcquire(maxCalls) {
 		if err := s.calls.Acquire(ctx, maxCalls); err != nil {
 			return err
@@ -380,7 +396,8 @@ const jobsEndWithin = time.Second
 // PrepareClose does the slow part of Close while requests go on. It ends the background jobs, and
 // makes the last checkpoint: see store.PrepareClose.
 func (s *Server) PrepareClose(ctx context.Context) error {
-	// This goroutine may outlive the call. Close waits for the jobs too.
+	// Wait until the jobs have stopped, but at most for jobsEndWithin. The goroutine may outlive
+	// this call, because Close waits for the jobs too.
 	ending, ended := context.WithTimeout(ctx, jobsEndWithin)
 	go func() {
 		defer ended()
@@ -390,7 +407,8 @@ func (s *Server) PrepareClose(ctx context.Context) error {
 	return s.store.PrepareClose(ctx)
 }
 
-// Checkpoint writes all pending payloads to their blocks, and all records to the tree.
+// Checkpoint writes all payloads that wait for the sweep to their blocks, and all records to the
+// tree.
 func (s *Server) Checkpoint(ctx context.Context) error {
 	if err := s.enter(); err != nil {
 		return err

@@ -25,6 +25,7 @@ type space struct {
 	arriving atomic.Int64 // bytes that running calls of createLarge have written
 }
 
+// initSpace sets up the count of the bytes that clones share, and the measurement of the files.
 func (s *Server) initSpace() {
 	s.space = space{
 		shared: tally.Tally[int64]{Store: s.store, View: s.viewAsCall, Count: s.countShared,
@@ -46,6 +47,8 @@ func (s *Server) ObjectSpace(ctx context.Context, garbage []cluster.ObjectID) (c
 		more            bool
 		work            errgroup.Group
 	)
+
+	// Measure the files, the bytes that clones share, and the garbage at the same time.
 	work.Go(func() (err error) {
 		files, err = s.space.files.Read(ctx)
 		return err
@@ -66,8 +69,9 @@ func (s *Server) ObjectSpace(ctx context.Context, garbage []cluster.ObjectID) (c
 	r.Shared = shared
 	r.Garbage = deleted
 	r.MoreGarbage = more
-	// Spare cannot exceed what the files have beyond the other figures. The sum over the free
-	// blocks can, because the end of a block may never have been written.
+	// Spare, the space in free blocks, cannot exceed what the files take beyond the other figures.
+	// The sum over the free blocks may be larger, because the end of a block may never have been
+	// written.
 	r.Spare = max(0, min(r.Spare, r.Files.Bytes-r.Live-r.Arriving-r.Holes))
 
 	// Some holes may keep their space in the file system. du does not show that space, but df does.
@@ -130,6 +134,7 @@ func (s *Server) countShared(sn *store.Snapshot) (shared int64, err error) {
 		if o.head.Sharing == isClone {
 			shared += o.head.Origin.Size
 		}
+		// The blocks that a deleted origin keeps for its clones are not saved space.
 		if o.head.Sharing != isDeleted {
 			continue
 		}

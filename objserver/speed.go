@@ -35,8 +35,10 @@ const (
 	slowLevel = 2
 )
 
+// slow reports whether the recent writes to the mount were mostly slow.
 func (g *writeGauge) slow() bool { return g.level.Load() >= slowLevel }
 
+// observe counts one write, which took the given time, as slow or as fast.
 func (g *writeGauge) observe(took time.Duration) {
 	if took >= slowWrite {
 		g.level.Store(min(g.level.Load()+1, 2*slowLevel))
@@ -45,17 +47,20 @@ func (g *writeGauge) observe(took time.Duration) {
 	}
 }
 
-// stripeGauge decides whether to stripe new objects.
+// stripeGauge decides whether to stripe new objects: to spread their last bytes over several files,
+// which are written at the same time.
 type stripeGauge struct {
-	mayPay bool // a file on this mount takes one write at a time, and each write is a round trip
-	slow   atomic.Bool
-	noRoom expiringFlag
+	mayPay bool         // stripes can help: each file takes one write at a time, and each is a round trip
+	slow   atomic.Bool  // the fastest write of the last large upload took stripeWait or longer
+	noRoom expiringFlag // a striped upload has lately found the file system full
 }
 
-// If a write takes stripeWait or longer, stripes save more time than their additional syncs cost.
+// If a write takes stripeWait or longer, spreading an object over several files saves more time
+// than the additional syncs cost.
 const stripeWait = 2 * time.Millisecond
 
-// payOff reports whether stripes pay off now.
+// payOff reports whether new objects should be striped now: writes are slow, and no striped upload
+// has lately found the file system full.
 func (g *stripeGauge) payOff() bool { return g.slow.Load() && !g.noRoom.isSet() }
 
 // foundNoRoom notes that an upload has found the file system full. If that upload was striped, the
@@ -77,12 +82,12 @@ func (g *stripeGauge) observe(fastest time.Duration) (begun bool) {
 		return false
 	}
 	slow := fastest >= stripeWait
-	return !g.slow.Swap(slow) && slow
+	return !g.slow.Swap(slow) && slow // writes were fast before, and are slow now
 }
 
 const (
-	// fastDisk is the rate from which a disk serves repeated reads itself, in bytes per second.
-	// Most SSDs reach it, and no hard disk does.
+	// fastDisk is the rate, in bytes per second, from which repeated reads go to the disk instead
+	// of the page cache. Most SSDs reach it, and no hard disk does.
 	fastDisk = 300 << 20
 	// sampleTime is the reading time over which the rate is averaged. It must not be short, because
 	// even a fast disk has short stalls.
@@ -93,7 +98,7 @@ const (
 // the page cache. That is so only for a fast local disk. There a direct read takes less CPU time
 // than a copy out of the page cache, but a network and its servers take more.
 type mountSpeed struct {
-	local        bool
+	local        bool         // the mount is a local disk
 	queuesWrites bool         // a file takes one write or sync at a time
 	cephFUSE     fsbackend.FS // the mount if it is one of ceph-fuse, or nil
 	transfers    atomic.Int32 // large reads of clients that are under way
@@ -102,8 +107,8 @@ type mountSpeed struct {
 	mu      sync.Mutex
 	running int           // the number of direct reads under way
 	since   time.Time     // the moment up to which busy has been updated
-	busy    time.Duration // the time in this sample during which a direct read was running
-	bytes   int           // the bytes that direct reads have read in this sample
+	busy    time.Duration // for how long at least one direct read was running, since the last measurement
+	bytes   int           // the bytes that direct reads have read since the last measurement
 }
 
 func speedOf(fs fsbackend.FS) *mountSpeed {
@@ -114,11 +119,12 @@ func speedOf(fs fsbackend.FS) *mountSpeed {
 	return m
 }
 
+// isFast reports whether the mount is a local disk that was not found to be slow lately.
 func (m *mountSpeed) isFast() bool { return m.local && !m.slow.isSet() }
 
-// latency returns how much of the duration of a read could be hidden by reading ahead. On a local
-// disk, a read spends the rest of its time in the queue behind other transfers, and reading ahead
-// would only make that queue longer.
+// latency returns how much of the duration of a read could be hidden by reading ahead. For a
+// network mount, that is all of it. A local disk is shared by all running transfers, so only this
+// one's share counts: the rest is time in the queue, which reading ahead would only make longer.
 func (m *mountSpeed) latency(took time.Duration) time.Duration {
 	if !m.local {
 		return took
@@ -149,6 +155,8 @@ func (m *mountSpeed) end(bytes int) {
 	if m.busy < sampleTime {
 		return
 	}
+
+	// A sample is complete. Compare its rate with that of a fast disk, and begin the next one.
 	if float64(m.bytes) < fastDisk*m.busy.Seconds() {
 		m.slow.set()
 	}

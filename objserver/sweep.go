@@ -8,13 +8,15 @@ import (
 	"ostor/pools"
 )
 
-// sweep writes the pending payloads of a checkpoint to their blocks. The store calls it.
+// sweep writes the payloads of small objects to their blocks. The engine calls it during a
+// checkpoint, and passes the payloads as entries.
 //
 // An object may be deleted after the checkpoint began, and another object may get its blocks. So
-// sweep first defers frees. Then it looks up each object in the newest durable state. It skips
-// objects that do not exist any more. The blocks of the other objects are not reused until the
-// sweep ends, even if these objects are deleted meanwhile.
+// sweep first postpones the freeing of blocks. Then it looks up each object in the newest durable
+// state. It skips objects that do not exist any more. The blocks of the other objects are not
+// reused until the sweep ends, even if these objects are deleted meanwhile.
 func (s *Server) sweep(ctx context.Context, _ uint64, entries iter.Seq2[[]byte, []byte]) error {
+	// The engine is opened before the pools, so wait for them.
 	select {
 	case <-s.poolsReady:
 	case <-ctx.Done():
@@ -44,9 +46,11 @@ func (s *Server) sweep(ctx context.Context, _ uint64, entries iter.Seq2[[]byte, 
 			return fault.New(fault.Internal, "objserver: pending payload of object %v has %d bytes instead of %d",
 				id, len(payload), h.Size)
 		}
-		x := extentIterator{size: h.Size, b: inline}
+
+		// Cut the payload into the object's blocks, each with its header.
+		extents := extentIterator{size: h.Size, b: inline}
 		for part := 0; ; part++ {
-			e, ok, err := x.next()
+			e, ok, err := extents.next()
 			if err != nil {
 				return err
 			}

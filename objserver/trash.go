@@ -29,17 +29,19 @@ import (
 const (
 	trashVersion  = 1
 	trashKeyBytes = 1 + 16
-	trashBytes    = 18
+	trashBytes    = 18 // the size of the value of a trash record
 
-	trashChunk = 256              // objects per transaction
+	trashChunk = 256              // the most objects in the trash that one transaction changes
 	roomBytes  = 1 << 30          // how much makeRoom deletes from the trash when the file system is full
-	roomEvery  = 10 * time.Second // the shortest pause after serveTrash has called makeRoom
+	roomEvery  = 10 * time.Second // the shortest pause between two deletions for a full file system
 )
 
 func appendTrashKey(b []byte, id cluster.ObjectID) []byte {
 	return append(append(b, prefixTrash), id[:]...)
 }
 
+// encodeTrashed returns the value of a trash record: the version, the state, the time since when
+// the object is in the trash, and its size.
 func encodeTrashed(t cluster.TrashedObject) []byte {
 	b := binary.LittleEndian.AppendUint64([]byte{trashVersion, byte(t.State)}, uint64(trashedMs(t)))
 	return binary.LittleEndian.AppendUint64(b, uint64(t.Size))
@@ -53,6 +55,8 @@ func trashedMs(t cluster.TrashedObject) int64 {
 	return t.Since.UnixMilli()
 }
 
+// decodeTrashed decodes the key and value of a trash record. The value has the version (1 byte),
+// the state (1), a Unix time in ms (8), and the object's size (8).
 func decodeTrashed(k, v []byte) (t cluster.TrashedObject, err error) {
 	if len(k) != trashKeyBytes || k[0] != prefixTrash || len(v) != trashBytes || v[0] != trashVersion {
 		return t, fault.Undecodable(fmt.Sprintf("the trash record with key %x", k), v, trashVersion)
@@ -72,6 +76,7 @@ func decodeTrashed(k, v []byte) (t cluster.TrashedObject, err error) {
 // eachTrashed calls fn for the objects in the trash from first to last, in order, until fn returns
 // false.
 func eachTrashed(sn *store.Snapshot, first, last cluster.ObjectID, fn func(cluster.TrashedObject) bool) error {
+	// The upper bound is exclusive, so a zero byte is appended to the key of last.
 	it := sn.Iter(appendTrashKey(nil, first), append(appendTrashKey(nil, last), 0))
 	defer it.Close()
 	for it.Next() {
@@ -86,6 +91,7 @@ func eachTrashed(sn *store.Snapshot, first, last cluster.ObjectID, fn func(clust
 	return it.Err()
 }
 
+// lastObject is the highest possible object id.
 var lastObject = cluster.ObjectID(bytes.Repeat([]byte{0xff}, 16))
 
 // countTrash sets s.trashed and s.trashedBytes.
@@ -117,11 +123,12 @@ func (s *Server) selectTrash(first, last cluster.ObjectID, limit int,
 	return list, err
 }
 
-// putInTrash puts objects into the trash, or changes their trash records. It returns the number of
-// objects, without those that do not exist any more.
+// putInTrash puts objects into the trash, or changes their trash records. It skips objects that do
+// not exist any more, and returns the number of the others.
 func (s *Server) putInTrash(ctx context.Context, list []cluster.TrashedObject) (n int64, err error) {
 	for chunk := range slices.Chunk(list, trashChunk) {
-		// s.trashed must grow before the transaction ends, because isTrashed relies on it.
+		// s.trashed must grow before the transaction ends, because a deletion looks for a trash
+		// record only if that count is not zero.
 		var added, addedBytes, done int64
 		err := s.store.Update(context.WithoutCancel(ctx), func(tx *store.Tx) error {
 			// The store may run this function several times. Undo the counts of an earlier run.
@@ -174,6 +181,7 @@ func (s *Server) removeFromTrash(ctx context.Context, list []cluster.TrashedObje
 	for chunk := range slices.Chunk(list, trashChunk) {
 		var removed, removedBytes int64
 		err := s.store.Update(context.WithoutCancel(ctx), func(tx *store.Tx) error {
+			// The engine may run this function several times, so count from zero.
 			removed = 0
 			removedBytes = 0
 			for _, t := range chunk {
@@ -198,7 +206,7 @@ func (s *Server) removeFromTrash(ctx context.Context, list []cluster.TrashedObje
 	return nil
 }
 
-// isDeletable reports whether an object is in the trash, and was not restored.
+// isDeletable reports whether an object is in the trash, and no administrator has restored it.
 func isDeletable(tx *store.Tx, id cluster.ObjectID) (bool, error) {
 	key := appendTrashKey(nil, id)
 	v, ok, err := tx.Get(key)
@@ -227,12 +235,15 @@ func (s *Server) ListTrash(_ context.Context, after cluster.ObjectID, limit int)
 	if limit <= 0 || limit > cluster.MaxTrashPage {
 		limit = cluster.MaxTrashPage
 	}
+	// selectTrash includes the first id of its range, so leave that one out.
 	return s.selectTrash(after, lastObject, limit, func(t cluster.TrashedObject) bool { return t.Object != after })
 }
 
 // RestoreTrash implements cluster.Trash.
 func (s *Server) RestoreTrash(ctx context.Context, ids []cluster.ObjectID) (int64, error) {
 	return s.updateTrash(ctx, ids, func(t *cluster.TrashedObject) bool {
+		// The record stays, with a state that keeps later searches from taking the object for an
+		// orphan.
 		t.State = cluster.TrashKept
 		t.Since = time.Now()
 		return true
@@ -242,11 +253,12 @@ func (s *Server) RestoreTrash(ctx context.Context, ids []cluster.ObjectID) (int6
 // EmptyTrash implements cluster.Trash.
 func (s *Server) EmptyTrash(ctx context.Context, ids []cluster.ObjectID) (int64, error) {
 	n, err := s.updateTrash(ctx, ids, func(t *cluster.TrashedObject) bool {
+		// An object that an administrator has restored is deleted only if it is named explicitly.
 		if t.State == cluster.TrashKept && len(ids) == 0 {
 			return false
 		}
 		t.State = cluster.TrashBelieved
-		t.Since = time.Time{}
+		t.Since = time.Time{} // a zero time makes the deletion due now
 		return true
 	})
 	if n > 0 {
@@ -267,12 +279,15 @@ func (s *Server) updateTrash(ctx context.Context, ids []cluster.ObjectID,
 	slices.SortFunc(ids, compareIDs)
 	var after cluster.ObjectID
 	for {
-		behind := func(t cluster.TrashedObject) bool { return t.Object != after }
-		list, err := s.selectTrash(after, lastObject, cluster.MaxTrashPage, behind)
+		// Read the next page of the trash. selectTrash includes the first id of its range.
+		isNew := func(t cluster.TrashedObject) bool { return t.Object != after }
+		list, err := s.selectTrash(after, lastObject, cluster.MaxTrashPage, isNew)
 		if err != nil || len(list) == 0 {
 			return n, err
 		}
 		after = list[len(list)-1].Object
+
+		// Change the selected records, and write them back.
 		var changed []cluster.TrashedObject
 		for _, t := range list {
 			if len(ids) > 0 {
@@ -293,12 +308,13 @@ func (s *Server) updateTrash(ctx context.Context, ids []cluster.ObjectID,
 }
 
 // deleteTrashed deletes the objects in the trash for which due returns true, beginning with the
-// oldest ids. It stops when the deleted payload has enough bytes; 0 means no limit. If a name
-// server knows an object, the object leaves the trash instead.
+// oldest ids, and counts them in r. It stops when it has freed at least enough bytes; 0 means no
+// limit. If a name server knows an object, the object leaves the trash instead.
 func (s *Server) deleteTrashed(ctx context.Context, enough int64, due func(cluster.TrashedObject) bool,
 	r *OrphanReport) error {
 	var after cluster.ObjectID
 	for {
+		// Select the next batch.
 		list, err := s.selectTrash(after, lastObject, orphanBatch, func(t cluster.TrashedObject) bool {
 			return t.Object != after && t.State != cluster.TrashKept && due(t)
 		})
@@ -306,6 +322,8 @@ func (s *Server) deleteTrashed(ctx context.Context, enough int64, due func(clust
 			return err
 		}
 		after = list[len(list)-1].Object
+
+		// Ask the name servers again. The objects that one of them knows leave the trash.
 		ids := make([]cluster.ObjectID, len(list))
 		for i, t := range list {
 			ids[i] = t.Object
@@ -326,6 +344,8 @@ func (s *Server) deleteTrashed(ctx context.Context, enough int64, due func(clust
 		if err := s.returnFromTrash(ctx, known, r); err != nil {
 			return err
 		}
+
+		// Delete the others in small transactions, with pauses between them.
 		for chunk := range slices.Chunk(list, trashChunk) {
 			if err := s.deleteOrphans(ctx, chunk, begun, r); err != nil {
 				return err
@@ -352,7 +372,8 @@ func (s *Server) deleteOrphans(ctx context.Context, chunk []cluster.TrashedObjec
 	// any length of time. Use both the monotonic and the wall clock, because the monotonic clock
 	// stops while a machine is suspended.
 	mayDelete := func(tx *store.Tx, id cluster.ObjectID) (bool, error) {
-		if max(time.Since(asked), time.Since(asked.Round(0))) > answerMaxAge {
+		byWallClock := asked.Round(0) // without the monotonic reading
+		if max(time.Since(asked), time.Since(byWallClock)) > answerMaxAge {
 			return false, fault.New(fault.Unavailable,
 				"objserver: the answers of the name servers about orphans are too old")
 		}
@@ -385,7 +406,9 @@ func (s *Server) returnFromTrash(ctx context.Context, known []cluster.TrashedObj
 // orphansMu.
 func (s *Server) emptyTrash(ctx context.Context) error {
 	var r OrphanReport
-	return s.deleteTrashed(ctx, 0, func(t cluster.TrashedObject) bool { return t.Since.IsZero() }, &r)
+	const noByteLimit = 0
+	// EmptyTrash marks these objects with a zero time.
+	return s.deleteTrashed(ctx, noByteLimit, func(t cluster.TrashedObject) bool { return t.Since.IsZero() }, &r)
 }
 
 // makeRoom deletes objects from the trash because a write found the file system full. The caller
