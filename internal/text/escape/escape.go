@@ -19,7 +19,10 @@ import (
 
 // Line returns s as a part of one line. Line breaks and tabs are escaped too, so that s cannot pose
 // as another line or another column.
-func Line(s string) string { return escape(s, "") }
+func Line(s string) string {
+	const keepNothing = ""
+	return escape(s, keepNothing)
+}
 
 // Text is like Line, but keeps line feeds and tabs. It is for text that ostor has laid out itself,
 // and whose untrusted parts have gone through Line. JSON from encoding/json keeps its meaning.
@@ -34,7 +37,7 @@ func Sprintf(format string, args ...any) string {
 	wrapped := make([]any, len(args))
 	for i, a := range args {
 		// Do not wrap an int, because fmt needs a plain int as the width in %*s.
-		if _, width := a.(int); width {
+		if _, isInt := a.(int); isInt {
 			wrapped[i] = a
 		} else {
 			wrapped[i] = argument{a}
@@ -64,12 +67,14 @@ func Raw(w io.Writer) io.Writer {
 	return w
 }
 
+// writer is the result of [Writer].
 type writer struct {
 	mu      sync.Mutex
 	to      io.Writer
 	partial string // the first bytes of an incomplete character from the last write
 }
 
+// Write escapes p, and passes it on in one write.
 func (w *writer) Write(p []byte) (int, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -77,6 +82,7 @@ func (w *writer) Write(p []byte) (int, error) {
 		return w.to.Write(p)
 	}
 	s := w.partial + string(p)
+
 	// Keep an incomplete character at the end for the next write.
 	end := len(s)
 	for i := max(end-utf8.UTFMax+1, 0); i < end; i++ {
@@ -91,6 +97,7 @@ func (w *writer) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
+// isPlainASCII reports whether p has only printable ASCII and line feeds, which need no escapes.
 func isPlainASCII(p []byte) bool {
 	for _, c := range p {
 		isPrintable := ' ' <= c && c <= '~'
@@ -108,6 +115,8 @@ func Word(s string) string {
 	if s != "" && strings.Trim(s, harmless) == "" {
 		return s
 	}
+
+	// Single quotes are enough if the word has no hidden characters.
 	if Line(s) == s {
 		return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
 	}
@@ -124,7 +133,8 @@ func Word(s string) string {
 	return "$'" + b.String() + "'"
 }
 
-// Hidden reports whether Line escapes r.
+// Hidden reports whether Line escapes r, because it is a control or format character, or separates
+// lines or paragraphs.
 func Hidden(r rune) bool {
 	switch r {
 	case '\u200c', '\u200d', '\u180e': // Persian, Indic and Mongolian words and emoji need these joiners
@@ -134,7 +144,8 @@ func Hidden(r rune) bool {
 		!unicode.Is(unicode.Prepended_Concatenation_Mark, r) // visible signs of Arabic numbers
 }
 
-// escape replaces the hidden characters of s, except those in keep.
+// escape replaces the characters of s for which [Hidden] is true, and bytes that are not UTF-8, by
+// escapes. It spares the characters in keep.
 func escape(s, keep string) string {
 	var b strings.Builder
 	copied := 0 // b has the result for s[:copied]
@@ -148,6 +159,8 @@ func escape(s, keep string) string {
 		if !needsEscape {
 			continue
 		}
+
+		// Copy the ordinary text before the character, and then write its escape.
 		b.WriteString(s[copied:i])
 		copied = i + size
 		switch {

@@ -8,6 +8,7 @@ import (
 	"testing"
 )
 
+// lines maps texts to what Line must make of them.
 var lines = map[string]string{
 	"":                          "",
 	`a b\c "d"`:                 `a b\c "d"`,
@@ -21,6 +22,7 @@ var lines = map[string]string{
 	"it's $(id)\n\\n1":          `it's $(id)\n\n1`,
 }
 
+// TestLine checks the escapes, and that escaping twice changes nothing.
 func TestLine(t *testing.T) {
 	for in, want := range lines {
 		if got := Line(in); got != want || Line(got) != got {
@@ -29,6 +31,8 @@ func TestLine(t *testing.T) {
 	}
 }
 
+// TestPrintfKeepsOnlyItsOwnLayout checks that tabs and line breaks in the format stay, while those
+// in arguments are escaped. Widths and verbs must work as usual.
 func TestPrintfKeepsOnlyItsOwnLayout(t *testing.T) {
 	var b strings.Builder
 	Printf(&b, "%-*s|\t%v %5.1f %q %v\n", 3, "a", errors.New("x\ny"), 1.25, "\t", []string{"\x1b"})
@@ -50,6 +54,8 @@ func TestWriterKeepsTheMeaningOfJSON(t *testing.T) {
 	}
 }
 
+// TestShellReadsWords lets bash print each quoted text. It must print the original, although the
+// command itself has no character that needs an escape.
 func TestShellReadsWords(t *testing.T) {
 	if _, err := exec.LookPath("bash"); err != nil {
 		t.Skip("no bash")
@@ -66,6 +72,8 @@ func TestShellReadsWords(t *testing.T) {
 	}
 }
 
+// TestWriterJoinsCharacters writes a text byte by byte. Characters of several bytes must arrive
+// whole, and an incomplete one must be escaped. What goes through Raw must not be escaped.
 func TestWriterJoinsCharacters(t *testing.T) {
 	var b strings.Builder
 	w := Writer(&b)

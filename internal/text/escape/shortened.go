@@ -10,5 +10,7 @@ func Shortened(text string, maxBytes int) string {
 		return text
 	}
 	half := max(maxBytes-len(gap), 0) / 2
+
+	// The cuts may split characters, whose remains are dropped.
 	return strings.ToValidUTF8(text[:half]+gap+text[len(text)-half:], "")
 }
