@@ -28,6 +28,8 @@ func ByName(name string) string {
 //go:embed types.txt
 var table string
 
+// byExtension returns a map from each extension, without its dot, to its media type. It parses
+// table at the first call.
 var byExtension = sync.OnceValue(func() map[string]string {
 	types := map[string]string{}
 	top := ""

@@ -19,6 +19,8 @@ func TestByName(t *testing.T) {
 			t.Errorf("%q: got %s, want %s", name, got, want)
 		}
 	}
+
+	// Every entry of the table must be well-formed.
 	for extension, kind := range byExtension() {
 		if parsed, _, err := mime.ParseMediaType(kind); err != nil || parsed == "" || extension == "" {
 			t.Errorf("%q has the type %q: %v", extension, kind, err)
