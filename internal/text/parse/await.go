@@ -31,6 +31,8 @@ func Await[T any](name string, read func() (T, error)) (none T, _ error) {
 		value, err = read()
 		done <- err
 	}()
+
+	// Wait without a timeout until the process is asked to exit, and then only for gracePeriod.
 	select {
 	case err := <-done:
 		return value, err

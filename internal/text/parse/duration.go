@@ -33,9 +33,10 @@ func Duration(text string) (time.Duration, error) {
 	return DurationIn(text, time.Second)
 }
 
-// DurationIn is like Duration, but accepts a number without a unit, which counts in the unit bare.
-// It is for values whose name states a unit.
+// DurationIn is like Duration, but accepts a number without a unit. Such a number counts in the
+// unit that the argument bare gives. It is for values whose name states a unit.
 func DurationIn(text string, bare time.Duration) (time.Duration, error) {
+	// Compute the exact number of nanoseconds.
 	total, isBare := number(text)
 	if isBare {
 		total.Mul(total, big.NewRat(int64(bare), 1))
@@ -67,21 +68,25 @@ func sumOfParts(text string) (*big.Rat, error) {
 	}
 	total := new(big.Rat)
 	for {
+		// The match has three elements: the whole part, its number and its unit.
 		part := durationPart.FindStringSubmatch(rest)
 		missesUnitInside := part != nil && part[2] == "" && len(part[0]) < len(rest)
 		if part == nil || missesUnitInside || len(rest) > maxNumberBytes {
 			return nil, refuse(text, "is not a duration; write one such as 90s, 1h30m or 7d")
 		}
-		unit, known := timeUnits[strings.ToLower(part[2])]
+
+		symbol := part[2]
+		unit, known := timeUnits[strings.ToLower(symbol)]
 		switch {
-		case part[2] == "":
+		case symbol == "":
 			return nil, refuse(text, "ends without a unit; write a duration such as 90s, 1h30m or 7d")
-		case part[2] == "M":
+		case symbol == "M":
 			return nil, refuse(text, "may mean minutes or months; write minutes as in 30m, and months as in 30d")
 		case !known:
 			return nil, refuse(text, "has the unknown unit %.20q; write ms, s, m, h, d or w, as in 1h30m or 365d",
-				part[2])
+				symbol)
 		}
+
 		n, _ := number(part[1])
 		total.Add(total, n.Mul(n, big.NewRat(int64(unit), 1)))
 		rest = rest[len(part[0]):]
@@ -100,6 +105,8 @@ func FormatDuration(d time.Duration) string {
 	if d > 0 && d%Day == 0 {
 		return strconv.FormatInt(int64(d/Day), 10) + "d"
 	}
+
+	// Drop the zeros at the end of a text such as 1h0m0s.
 	text := d.String()
 	if strings.HasSuffix(text, "m0s") {
 		text = strings.TrimSuffix(text, "0s")

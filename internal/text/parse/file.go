@@ -62,6 +62,8 @@ func ReadInput(name string, stdin io.Reader, limit Limit) ([]byte, error) {
 	return Await(Stdin, func() ([]byte, error) { return limit.read(Stdin, stdin) })
 }
 
+// read returns all bytes of r, or fault.TooLarge if they exceed the limit. name names the input in
+// that error.
 func (l Limit) read(name string, r io.Reader) ([]byte, error) {
 	b, err := io.ReadAll(io.LimitReader(r, l.Bytes+1))
 	if err != nil {

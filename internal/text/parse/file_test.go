@@ -10,6 +10,8 @@ import (
 	"ostor/internal/fault"
 )
 
+// TestReadInput checks that an input may be as large as its limit. The errors for larger, endless
+// and unreadable inputs must name the input.
 func TestReadInput(t *testing.T) {
 	t.Parallel()
 	limit := Limit{4, "a word"}
@@ -32,6 +34,7 @@ func TestReadInput(t *testing.T) {
 	}
 }
 
+// TestDistanceOfLongWords checks that a word of a million letters gets the right distance.
 func TestDistanceOfLongWords(t *testing.T) {
 	t.Parallel()
 	long := strings.Repeat("a", 1<<20)

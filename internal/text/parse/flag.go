@@ -13,12 +13,15 @@ import (
 // calls it for all flags of each program.
 func Flags(set *pflag.FlagSet) {
 	set.VisitAll(func(f *pflag.Flag) {
+		// A list of strings only gets a check for line breaks.
 		if list, ok := f.Value.(listValue); ok && f.Value.Type() == "stringSlice" && !IsFlag(f) {
 			f.Value = oneLine{list}
 			if f.DefValue == "[]" {
 				f.DefValue = "" // so that the help shows no default
 			}
 		}
+
+		// Numbers, booleans and durations are parsed by this package, and then handed to pflag.
 		respell, known := spellings[f.Value.Type()]
 		if !known || IsFlag(f) {
 			return
@@ -65,6 +68,7 @@ type respelled struct {
 	respell func(string) (string, error)
 }
 
+// Set implements pflag.Value.
 func (v respelled) Set(text string) error {
 	text, err := v.respell(text)
 	if err != nil {
@@ -73,6 +77,7 @@ func (v respelled) Set(text string) error {
 	return v.Value.Set(text)
 }
 
+// listValue is the value of a flag that takes a list.
 type listValue interface {
 	pflag.Value
 	pflag.SliceValue
@@ -82,6 +87,7 @@ type listValue interface {
 // silently drop all lines but the first.
 type oneLine struct{ listValue }
 
+// Set implements pflag.Value. It ignores line ends at the end of the text.
 func (v oneLine) Set(text string) error {
 	text = Line(text)
 	if strings.ContainsAny(text, "\r\n") {

@@ -44,6 +44,8 @@ const maxJSONDepth = 32
 // Decoders take memory for each value, so call it first for a document from the network. It takes
 // no memory itself, and leaves mistakes in the syntax to the decoder.
 func CheckJSONSize(doc []byte, maxValues int) error {
+	// Count one value for the document, and one more for each comma and each opening bracket
+	// outside of strings.
 	values := 1
 	depth := 0
 	inString := false
@@ -52,7 +54,7 @@ func CheckJSONSize(doc []byte, maxValues int) error {
 		case c == '"':
 			inString = !inString
 		case inString && c == '\\':
-			i++
+			i++ // skip the escaped character
 		case inString:
 		case c == ',':
 			values++
@@ -78,6 +80,8 @@ func jsonValue(doc []byte, d *json.Decoder) (JSON, error) {
 	rest := bytes.TrimLeft(doc[d.InputOffset():], " \t\r\n,:")
 	v := JSON{Start: len(doc) - len(rest)}
 	first, err := d.Token()
+
+	// An opening bracket begins an object or an array. Read its members or elements.
 	if _, nested := first.(json.Delim); nested {
 		seen := map[string]bool{}
 		for d.More() {
@@ -110,6 +114,7 @@ func jsonValue(doc []byte, d *json.Decoder) (JSON, error) {
 // often make, cause says how to mend it, and otherwise cause is empty.
 func JSONMistake(doc []byte) (offset int, cause string, found bool) {
 	if !utf8.Valid(doc) {
+		// Find the first byte that is not UTF-8.
 		for offset < len(doc) {
 			r, size := utf8.DecodeRune(doc[offset:])
 			if r == utf8.RuneError && size == 1 {
@@ -122,6 +127,8 @@ func JSONMistake(doc []byte) (offset int, cause string, found bool) {
 	if json.Valid(doc) {
 		return 0, "", false
 	}
+
+	// Let the decoder find the mistake.
 	e, ok := errors.AsType[*json.SyntaxError](json.Unmarshal(doc, new(json.RawMessage)))
 	if !ok || len(bytes.TrimSpace(doc)) == 0 {
 		return 0, "", true

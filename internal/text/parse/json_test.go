@@ -30,6 +30,7 @@ func TestJSONErrors(t *testing.T) {
 	}
 }
 
+// TestJSONPlaces checks the name of each value, and that its offsets enclose exactly its text.
 func TestJSONPlaces(t *testing.T) {
 	const doc = ` {"a" : [1e999, {"a": "x"}], "b": null}`
 	v, err := ParseJSON([]byte(doc))
@@ -45,6 +46,8 @@ func TestJSONPlaces(t *testing.T) {
 	}
 }
 
+// TestCheckJSONSize checks a limit of five values, for which commas and brackets inside strings
+// must not count, and the limit on the depth.
 func TestCheckJSONSize(t *testing.T) {
 	t.Parallel()
 	for doc, fits := range map[string]bool{

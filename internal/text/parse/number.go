@@ -19,6 +19,7 @@ func Whole[T Integer](text string) (T, error) {
 	switch {
 	case !ok:
 		return 0, refuse(text, "is not a whole number; write only digits, such as 1000")
+		// A text such as 1.000 is refused too, because it may mean one or a thousand.
 	case !n.IsInt() || thousands.MatchString(Trim(text)):
 		return 0, refuse(text, "is not a whole number; write one without a point, such as 2 or 1000")
 	}
@@ -41,6 +42,8 @@ func Whole[T Integer](text string) (T, error) {
 func Between[T Integer](text string, low, high T) (T, error) {
 	n, err := Whole[T](text)
 	_, isNumber := number(text)
+
+	// Any number that is not allowed gets an error that names the bounds.
 	isAllowed := err == nil && low <= n && n <= high
 	if isNumber && !isAllowed {
 		return 0, refuse(text, "is not allowed; write a whole number from %d to %d", low, high)
@@ -94,7 +97,7 @@ var (
 func number(text string) (*big.Rat, bool) {
 	text = Trim(text)
 	switch {
-	case len(text) > maxNumberBytes:
+	case len(text) > maxNumberBytes: // too long to be parsed
 	case decimalNumber.MatchString(text):
 		return new(big.Rat).SetString(strings.ReplaceAll(text, "_", ""))
 	case otherBase.MatchString(text):

@@ -30,6 +30,8 @@ func check[T any](t *testing.T, read func(string) (T, error), cases map[string]s
 			}
 			continue
 		}
+
+		// Each error must also give advice, which follows a semicolon.
 		hasCause := errors.Is(err, fault.Invalid) && strings.Contains(err.Error(), cause)
 		if !hasCause || !strings.Contains(err.Error(), "; ") {
 			t.Errorf("%q: got %v, %v; want an error with %q and advice", text, got, err, cause)
@@ -68,6 +70,8 @@ func TestSizes(t *testing.T) {
 	check(t, func(s string) (int64, error) { return SizeIn(s, MiB) }, map[string]string{
 		"512": "512", "0512": "512", "2G": "2048", "512m": "512", "1.5GiB": "1536", "1GB": "954", "0": "0",
 		"1.5": "!whole number of MiB", "512K": "!at least 1MiB", "1e30": "!too large"})
+
+	// Size must read what FormatSize prints, without a loss.
 	for _, n := range []int64{0, 1, 1000, 1024, 1536, 1e10, 10 << 30, 1<<63 - 1} {
 		if got, err := Size(FormatSize(n), GB); got != n || err != nil {
 			t.Errorf("%d is printed as %s, which is %d, %v", n, FormatSize(n), got, err)
@@ -121,6 +125,8 @@ func encodings(text string) map[string][]byte {
 	}
 }
 
+// TestSecrets checks that a secret is read correctly in each encoding, from a file and line by
+// line.
 func TestSecrets(t *testing.T) {
 	t.Parallel()
 	// In UTF-16, this secret contains the byte of a line feed.
@@ -132,6 +138,8 @@ func TestSecrets(t *testing.T) {
 			t.Errorf("a file in %s: got %q, %v", name, got, err)
 		}
 	}
+
+	// Lines keeps the spaces around a secret, and needs no line end after the last one.
 	for name, b := range encodings(secret + "\r\n " + secret + " \n" + secret) {
 		lines := NewLines(strings.NewReader(string(b)))
 		for _, want := range []string{secret, " " + secret + " ", secret} {
@@ -143,6 +151,8 @@ func TestSecrets(t *testing.T) {
 			t.Errorf("after the lines in %s: %v", name, err)
 		}
 	}
+
+	// UTF-16 without a mark and UTF-32 are converted. Latin-1 and broken UTF-16 stay as they are.
 	for raw, want := range map[string]string{
 		"a\x00b\x00\n\x00": "ab", "\xff\xfe\x00\x00a\x00\x00\x00": "a", "gr\xfcn\n": "gr\xfcn",
 		"\xff\xfeabc": "\xff\xfeabc",
@@ -155,6 +165,8 @@ func TestSecrets(t *testing.T) {
 	check(t, SecretFile, map[string]string{file: "!is empty", "/dev/zero": "!larger than"})
 }
 
+// TestFlags checks that the flags of a set take this package's spellings, that a list refuses
+// several lines, and that the help shows only defaults that are not zero.
 func TestFlags(t *testing.T) {
 	t.Parallel()
 	set := pflag.NewFlagSet("", pflag.ContinueOnError)
@@ -164,7 +176,7 @@ func TestFlags(t *testing.T) {
 	off := set.Bool("off", true, "")
 	list := set.StringSlice("list", nil, "")
 	Flags(set)
-	Flags(set)
+	Flags(set) // a second call must change nothing
 	help := set.FlagUsages()
 	err := set.Parse(strings.Fields("--n 0100 --b --off=no --d 1d"))
 	if err != nil || *n != 100 || !*b || *off || *d != Day {
@@ -180,6 +192,8 @@ func TestFlags(t *testing.T) {
 	}
 }
 
+// TestPath checks that a path is cleaned and that ~/ is expanded, unless a file has exactly the
+// given name.
 func TestPath(t *testing.T) {
 	t.Chdir(t.TempDir())
 	t.Setenv("HOME", "/home/somebody")
@@ -191,6 +205,8 @@ func TestPath(t *testing.T) {
 	check(t, Path, map[string]string{"~/s3": "!HOME is not set"})
 }
 
+// TestUnexpanded checks that placeholders of shells and templates are recognised, but that random
+// secrets with similar characters are not.
 func TestUnexpanded(t *testing.T) {
 	t.Parallel()
 	for _, secret := range []string{"$APP", "${APP}", "${{ secrets.APP }}", `"${APP_SECRET}"`, "'$APP'", "$app_secret",

@@ -43,6 +43,8 @@ func RealPath(path string) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
+	// If the path does not exist, resolve its parent and append the last name.
 	real, err := filepath.EvalSymlinks(path)
 	if !errors.Is(err, fs.ErrNotExist) || path == "/" {
 		return real, err
@@ -53,18 +55,23 @@ func RealPath(path string) (string, error) {
 
 // IsBelow reports whether dir is parent or lies inside it, after resolving symbolic links.
 func IsBelow(dir, parent string) bool {
-	dir, err := RealPath(dir)
-	parent, perr := RealPath(parent)
-	return err == nil && perr == nil && strings.HasPrefix(dir+"/", strings.TrimSuffix(parent, "/")+"/")
+	dir, dirErr := RealPath(dir)
+	parent, parentErr := RealPath(parent)
+
+	// The slashes at the ends keep /ab from counting as below /a.
+	return dirErr == nil && parentErr == nil && strings.HasPrefix(dir+"/", strings.TrimSuffix(parent, "/")+"/")
 }
 
 // SamePath reports whether two paths lead to the same file, or would if it existed.
 func SamePath(a, b string) bool {
+	// Equal absolute paths need not exist.
 	absA, errA := filepath.Abs(a)
 	absB, errB := filepath.Abs(b)
 	if a != "" && b != "" && errA == nil && errB == nil && absA == absB {
 		return true
 	}
+
+	// Different paths can still lead to one file, for example through a symbolic link.
 	first, errA := os.Stat(a)
 	second, errB := os.Stat(b)
 	return errA == nil && errB == nil && os.SameFile(first, second)

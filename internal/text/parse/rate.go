@@ -16,7 +16,7 @@ func Rate(text string) (int64, error) {
 	}
 	bytes, err := Size(strings.TrimSuffix(Trim(text), "/s"), MiB)
 	if err == nil && bytes == 0 {
-		return -1, nil
+		return -1, nil // a rate of 0 also means no limit
 	}
 	return bytes, err
 }

@@ -51,10 +51,10 @@ func (u Unit) String() string {
 // ErrNoSize is wrapped in the error for a text that does not begin with a number.
 var ErrNoSize = errors.New("not a size")
 
-// Size reads a size such as 10GB, 10 GiB or 1.5T, and returns it in bytes. A number without a unit
-// counts in the unit bare. A unit of a single letter is binary if bare is binary: 1G is 1 GiB if
-// bare is MiB, and 1 GB if bare is GB or Byte. A size cannot be negative. A tiny size is refused
-// and not rounded to 0, because 0 often means no limit.
+// Size reads a size such as 10GB, 10 GiB or 1.5T, and returns it in bytes. The argument bare is the
+// unit of a number that is written without one. A unit of a single letter is binary if bare is
+// binary: 1G is 1 GiB if bare is MiB, and 1 GB if bare is GB or Byte. A size cannot be negative. A
+// tiny size is refused and not rounded to 0, because 0 often means no limit.
 func Size(text string, bare Unit) (int64, error) {
 	bytes, _, err := size(text, bare)
 	if err != nil {
@@ -73,7 +73,9 @@ func SizeIn(text string, unit Unit) (int64, error) {
 	}
 	if isBare {
 		_, err := Whole[int64](text)
-		isHuge := bytes.Cmp(big.NewRat(1<<62, 1)) >= 0 // left to inUnits, which reports a size that is too large
+
+		// A huge number is left to inUnits, whose error says that the size is too large.
+		isHuge := bytes.Cmp(big.NewRat(1<<62, 1)) >= 0
 		if err != nil && !isHuge {
 			return 0, refuse(text, "is not a whole number of %s; write one such as 512, or a size such as 1.5GiB", unit)
 		}
@@ -81,11 +83,13 @@ func SizeIn(text string, unit Unit) (int64, error) {
 	return inUnits(text, bytes, unit)
 }
 
-// size parses a text as an exact number of bytes. isBare reports that the text has no unit.
+// size parses a text as an exact number of bytes. bare is the unit of a number that is written
+// without one, and isBare reports that case.
 func size(text string, bare Unit) (bytes *big.Rat, isBare bool, err error) {
 	unit := bare
 	n, isBare := number(text)
 	if !isBare {
+		// The letters at the end are the unit.
 		amount := strings.TrimRightFunc(Trim(text), unicode.IsLetter)
 		var ok bool
 		n, ok = number(amount)
@@ -106,6 +110,8 @@ func size(text string, bare Unit) (bytes *big.Rat, isBare bool, err error) {
 	return n.Mul(n, big.NewRat(int64(unit), 1)), isBare, nil
 }
 
+// unitOf returns the unit for a symbol such as MB or GiB, in any letter case. A single letter such
+// as G is binary if the default unit bare is binary, and otherwise decimal.
 func unitOf(symbol string, bare Unit) (Unit, bool) {
 	symbol = strings.ToLower(symbol)
 	if symbol == "b" || symbol == "byte" || symbol == "bytes" {

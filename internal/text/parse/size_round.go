@@ -21,25 +21,29 @@ var (
 	ColumnSize = Rounding{base: 1024, units: binaryUnits, column: true}
 )
 
-// Format returns the text of a size.
+// Format returns a size as a rounded number with its unit, such as "1.5 GB".
 func (r Rounding) Format(bytes int64) string {
 	if float64(bytes) < r.base && !r.column {
 		return fmt.Sprintf("%d B", bytes)
 	}
-	v := float64(bytes) / r.base
-	unit := 1
+
+	// Find the unit in which the number has at most three digits before the point.
+	value := float64(bytes) / r.base
+	unit := 1      // an index into r.units, whose first is B
 	limit := 999.5 // a larger value would be rounded to four digits
 	if r.column {
 		limit = 1000
 	}
-	for ; v >= limit && unit < len(r.units)-1; unit++ {
-		v /= r.base
+	for ; value >= limit && unit < len(r.units)-1; unit++ {
+		value /= r.base
 	}
+
+	// Outside of tables, a number with three digits needs no decimal.
 	decimals := 0
-	if v < 99.95 || r.column {
+	if value < 99.95 || r.column {
 		decimals = 1
 	}
-	return fmt.Sprintf("%.*f %s", decimals, v, r.units[unit])
+	return fmt.Sprintf("%.*f %s", decimals, value, r.units[unit])
 }
 
 // Format returns a size in this unit, with one decimal.

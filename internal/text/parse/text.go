@@ -20,6 +20,8 @@ const byteOrderMark = '\ufeff'
 // Text returns the content of a text file in UTF-8, without a byte order mark. It converts UTF-16
 // and UTF-32. All other bytes stay as they are, including line ends and invalid UTF-8.
 func Text(b []byte) []byte {
+	// Try UTF-32 before UTF-16, each in both byte orders. width is the size of a code unit in
+	// bytes.
 	for _, width := range []int{4, 2} {
 		for _, order := range []binary.ByteOrder{binary.LittleEndian, binary.BigEndian} {
 			if text, ok := fromWide(b, width, order); ok {
@@ -27,6 +29,8 @@ func Text(b []byte) []byte {
 			}
 		}
 	}
+
+	// The text is not wide, so only the marks of UTF-8 must go.
 	for bytes.HasPrefix(b, []byte(string(byteOrderMark))) {
 		b = b[utf8.RuneLen(byteOrderMark):]
 	}
@@ -40,6 +44,8 @@ func fromWide(b []byte, width int, order binary.ByteOrder) (text []byte, ok bool
 	if len(b) == 0 || len(b)%width != 0 {
 		return nil, false
 	}
+
+	// next takes one code unit from b.
 	next := func() (r rune) {
 		if width == 4 {
 			r = rune(order.Uint32(b))
@@ -55,12 +61,17 @@ func fromWide(b []byte, width int, order binary.ByteOrder) (text []byte, ok bool
 		if len(text) == 0 && r == byteOrderMark {
 			hasMark = true
 		}
+
+		// UTF-16 writes some characters as a pair of surrogates.
 		if width == 2 && utf16.IsSurrogate(r) && len(b) > 0 {
 			r = utf16.DecodeRune(r, next())
 			if r == unicode.ReplacementChar {
 				return nil, false
 			}
 		}
+
+		// Without a byte order mark, other bytes could pass for wide text by chance, so only
+		// Latin-1 is accepted then.
 		if r == 0 || !utf8.ValidRune(r) {
 			return nil, false
 		}
@@ -128,7 +139,9 @@ func NewLines(r io.Reader) *Lines { return &Lines{r: r} }
 // space stays. The last line needs no line end. After the last line, Next returns io.EOF.
 func (l *Lines) Next() (string, error) { return Await(Stdin, l.next) }
 
+// next is Next without the goroutine that lets a signal end the wait.
 func (l *Lines) next() (string, error) {
+	// Read byte by byte, so that nothing beyond the line is consumed.
 	var line []byte
 	b := make([]byte, 1)
 	for !l.complete(line) {
@@ -148,9 +161,9 @@ func (l *Lines) next() (string, error) {
 	// Give each UTF-16 line a byte order mark. Text needs one to decode more than Latin-1, and the
 	// input has one only on its first line.
 	if len(l.newline) == 2 {
-		bom := []byte{0xfe, 0xff}
+		bom := []byte{0xfe, 0xff} // big endian
 		if l.newline[0] == '\n' {
-			bom = []byte{0xff, 0xfe}
+			bom = []byte{0xff, 0xfe} // little endian
 		}
 		line = append(bom, line...)
 	}
@@ -172,6 +185,8 @@ func (l *Lines) complete(line []byte) bool {
 			l.newline = []byte{'\n'}
 		}
 	}
+
+	// In UTF-16, the line feed must be a whole code unit, and not parts of two.
 	return len(line)%len(l.newline) == 0 && bytes.HasSuffix(line, l.newline)
 }
 

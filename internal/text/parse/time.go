@@ -25,6 +25,8 @@ func Time(text string) (time.Time, error) {
 	clock := m[2]
 	seconds := m[3]
 	zone := m[4]
+
+	// Bring the parts into the one layout that time.Parse gets below.
 	switch {
 	case clock == "":
 		clock = "00:00"
@@ -73,11 +75,15 @@ func Past(text string, now time.Time) (time.Time, error) {
 	if word := strings.ToLower(Trim(text)); word == "now" || word == "just now" {
 		return now.UTC(), nil
 	}
-	return relative(strings.TrimSuffix(text, " ago"), now, -1)
+	const backwards = -1
+	return relative(strings.TrimSuffix(text, " ago"), now, backwards)
 }
 
 // Future reads a time as [Time] does, or a duration after now, such as 24h or 30d.
-func Future(text string, now time.Time) (time.Time, error) { return relative(text, now, 1) }
+func Future(text string, now time.Time) (time.Time, error) {
+	const forwards = 1
+	return relative(text, now, forwards)
+}
 
 // likeDuration matches a text that seems to be meant as a duration, even a malformed one, and not
 // as a date.
@@ -88,6 +94,8 @@ func relative(text string, now time.Time, direction time.Duration) (time.Time, e
 	if moment.MatchString(inDigits(text)) {
 		return Time(text)
 	}
+
+	// A bare number such as 20261201 may be meant as a date, so its error names both forms.
 	n, isBare := number(text)
 	lacksUnit := isBare && n.Sign() != 0
 	if !likeDuration.MatchString(Trim(text)) || lacksUnit {
