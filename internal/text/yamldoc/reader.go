@@ -31,7 +31,8 @@ const maxMistakes = 20
 // resolved before that function is called.
 type Fields map[string]func(*yaml.Node)
 
-// Object reads a mapping. Each of its keys must be a field in one of the parts.
+// Object reads a YAML mapping, and calls the function of each field that it has. The known fields
+// are those of all parts together. Any other key is recorded as a mistake.
 func (r *Reader) Object(n *yaml.Node, parts ...Fields) {
 	known := Fields{}
 	for _, part := range parts {
@@ -41,6 +42,8 @@ func (r *Reader) Object(n *yaml.Node, parts ...Fields) {
 		r.Fail(n.Line, "want fields, each with a colon and a space: %s", known)
 		return
 	}
+
+	// The content alternates between keys and values.
 	var seen []string
 	for pair := range slices.Chunk(n.Content, 2) {
 		key := pair[0].Value
@@ -97,6 +100,8 @@ func Value[T any](r *Reader, to *T, read func(string) (T, error)) func(*yaml.Nod
 	}
 }
 
+// text returns the trimmed text of a node, after r.Text has seen it. It fails unless the node is a
+// single value without a tag.
 func (r *Reader) text(n *yaml.Node) (string, error) {
 	switch text := parse.Trim(n.Value); {
 	case n.Kind != yaml.ScalarNode:
@@ -112,7 +117,7 @@ func (r *Reader) text(n *yaml.Node) (string, error) {
 	}
 }
 
-// Fail records a mistake in the given line.
+// Fail records a mistake in the given line of the file.
 func (r *Reader) Fail(line int, format string, args ...any) {
 	r.count++
 	if r.count <= maxMistakes {

@@ -35,9 +35,13 @@ func Parse(text []byte) (root *yaml.Node, err error) {
 	if countSigns(text) > maxValues {
 		return nil, fmt.Errorf("it has more than %d keys, items and comments, the limit for YAML", maxValues)
 	}
+
+	// JSON is almost YAML. Rewrite the tabs and strings that the parser would refuse.
 	if json.Valid(text) && utf8.Valid(text) {
 		text = jsonToken.ReplaceAllFunc(text, respell)
 	}
+
+	// Read all documents. Exactly one of them may have content.
 	c := checker{sizes: map[*yaml.Node]int{}}
 	decoder := yaml.NewDecoder(bytes.NewReader(text))
 	for {
@@ -83,6 +87,7 @@ func countSigns(text []byte) (signs int) {
 	return signs
 }
 
+// jsonToken matches a string of JSON, or a tab outside of one.
 var jsonToken = regexp.MustCompile(`"(?:[^"\\]|\\.)*"|\t`)
 
 // respell rewrites a token of jsonToken so that package yaml accepts it. That package refuses tabs,
@@ -90,20 +95,25 @@ var jsonToken = regexp.MustCompile(`"(?:[^"\\]|\\.)*"|\t`)
 func respell(token []byte) []byte {
 	var s string
 	if json.Unmarshal(token, &s) != nil {
-		return []byte(" ")
+		return []byte(" ") // the token is a tab
 	}
 	return strconv.AppendQuote(nil, s)
 }
 
+// bareVariable matches an unquoted ${NAME} between brackets or braces, where YAML takes its brace
+// for syntax.
 var bareVariable = regexp.MustCompile(`[\[{,]\s*([\w-]+:\s+)?[\w./-]*\$\{`)
 
 // ErrNoBreakSpace is wrapped in the error about a no-break space. Such a space comes with text that
 // is copied from a web page, and editors do not show it.
 var ErrNoBreakSpace = errors.New("a no-break space (U+00A0); write a plain one")
 
-// explainSyntax names the likely cause of an error of package yaml.
+// explainSyntax returns an error that names the likely cause of a syntax error. text is the
+// document, and message is the error of package yaml.
 func explainSyntax(text, message string) error {
-	alias, unknown := strings.CutPrefix(strings.TrimSuffix(message, "' referenced"), "yaml: unknown anchor '")
+	alias, isUnknownAlias := strings.CutPrefix(strings.TrimSuffix(message, "' referenced"), "yaml: unknown anchor '")
+
+	// Look for the first line with a common mistake.
 	number := 0
 	for line := range strings.Lines(text) {
 		number++
@@ -117,7 +127,7 @@ func explainSyntax(text, message string) error {
 			return fmt.Errorf("line %d has %w", number, ErrNoBreakSpace)
 		case strings.Contains(message, "expected ','") && bareVariable.MatchString(code):
 			return mistake(number, `between { } or [ ], put a value with a variable in quotes, as in "${NAME}"`)
-		case unknown && strings.Contains(line, "*"+alias):
+		case isUnknownAlias && strings.Contains(line, "*"+alias):
 			// Do not pass on the parser's message. It quotes the alias, which may really be a
 			// secret.
 			return mistake(number, "this alias has no anchor; put a value that begins with * in quotes")
@@ -139,8 +149,9 @@ type checker struct {
 // aliases expanded.
 func (c *checker) check(n *yaml.Node) (size int, err error) {
 	if n.Kind == yaml.AliasNode {
-		size, ended := c.sizes[n.Alias]
-		if !ended {
+		// The size of the anchored node is not known yet if the alias lies inside that node.
+		size, isComplete := c.sizes[n.Alias]
+		if !isComplete {
 			return 0, mistake(n.Line, "the value of this alias contains itself")
 		}
 		c.repeated += size
@@ -169,6 +180,8 @@ func (c *checker) check(n *yaml.Node) (size int, err error) {
 // flatten checks the keys of a mapping, and replaces the merge key << by the keys that it brings
 // in. The mapping's own keys win over merged ones, and earlier merged keys win over later ones.
 func (c *checker) flatten(n *yaml.Node) error {
+	// Collect the mapping's own pairs, and the mappings that << names. lines has the line of each
+	// key.
 	var content, merged []*yaml.Node
 	lines := map[string]int{}
 	for pair := range slices.Chunk(n.Content, 2) {
@@ -187,6 +200,8 @@ func (c *checker) flatten(n *yaml.Node) error {
 		}
 		lines[key.Value] = line
 	}
+
+	// Add the merged pairs whose keys are not there yet.
 	for _, from := range merged {
 		if from.Kind != yaml.MappingNode {
 			return mistake(lines["<<"], "<< wants keys with their values, as in <<: *name")
@@ -233,6 +248,7 @@ func IsNull(n *yaml.Node) bool { return n.ShortTag() == "!!null" }
 // removed it from the value.
 func HasTag(n *yaml.Node) bool { return !strings.HasPrefix(n.ShortTag(), "!!") }
 
+// mistake returns an error whose text begins with the number of a line.
 func mistake(line int, format string, args ...any) error {
 	return fmt.Errorf("line %d: %s", line, fmt.Sprintf(format, args...))
 }

@@ -33,6 +33,9 @@ func lines(format string, count int) string {
 	return b.String()
 }
 
+// TestParse gives Parse a document, and compares the beginning of its result or its error. The
+// cases cover merges and aliases, common mistakes, and documents that would exhaust the memory. No
+// error may quote the possible secret "hush".
 func TestParse(t *testing.T) {
 	t.Parallel()
 	for _, tc := range [][2]string{
