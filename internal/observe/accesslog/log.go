@@ -49,7 +49,7 @@ func Start(o Options) (Log, error) {
 	opening := stall.Begin(o.Path, func() (*File, error) { return Open(o.Path, o.Size) })
 	_, err := opening.Wait()
 	isFull := errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
-	failed := stall.Optional(o.Logger, "access-log", err) != nil // nil for a file system that hangs
+	failed := stall.Optional(o.Logger, "access-log", err) != nil // false for a file system that hangs
 	if failed && o.Size == 0 && !isFull {
 		return Log{}, err
 	}
