@@ -16,9 +16,9 @@ type Action struct {
 	VersionName string         // name for a request with a versionId; "" = Name
 	BucketACL   acl.Permission // permission of the bucket's ACL that allows the action; 0 = none
 	ObjectACL   acl.Permission // permission of the object's ACL that allows the action; 0 = none
-	Initiator   bool           // the user that started the multipart upload may do it too
-	OwnerAlways bool           // the bucket's owner may do it, even if the policy denies it
-	SignedOnly  bool           // no policy and no ACL allows it to anonymous callers
+	Initiator   bool           // whoever started the multipart upload may do the action too
+	OwnerAlways bool           // the bucket's owner may do the action, even if the policy denies it
+	SignedOnly  bool           // no policy and no ACL allows the action to anonymous callers
 }
 
 // NameFor returns the name of the action for a request with or without a versionId.
@@ -40,7 +40,7 @@ const Inventories = "s3.amazonaws.com"
 type Caller struct {
 	User      cluster.UserID // the account; for an IAM user, the account that they belong to
 	Anonymous bool           // if set, User is 0
-	Service   string         // such as LogDelivery, in which case User is 0; "" for a user
+	Service   string         // set if a service such as LogDelivery calls; User is then 0
 
 	Member   cluster.UserID   // the IAM user or role that sends the request; 0 for the root user
 	Identity *policy.Identity // the caller's policies; nil = none, so only the bucket decides
@@ -85,8 +85,8 @@ type Request struct {
 	Why Why // set by Decide
 }
 
-// Why has the details of a refusal. They are noted while the policies decide, so that explaining a
-// refusal does not evaluate a policy again.
+// Why has the details of a refusal. They are recorded while the policies decide, so that explaining
+// a refusal does not evaluate a policy again.
 type Why struct {
 	Identity   policy.Reason    // what the caller's policies said
 	Denier     policy.Statement // the statement of the bucket policy that denies the request
@@ -129,12 +129,15 @@ type Decision struct {
 	Rule   Rule
 }
 
-// Decide applies the rules in their order. The first that applies decides.
+// Decide applies the rules in the order that the package comment lists. The first that applies
+// decides.
 func Decide(r *Request) Decision {
 	r.Why = Why{}
 	if r.Caller.Anonymous && r.Action.SignedOnly {
 		return Decision{Denied, NeedsSignature}
 	}
+
+	// Ask the caller's own policies. A caller without any is not restricted by them.
 	identity := policy.Allow
 	if r.Caller.Identity != nil {
 		identity, r.Why.Identity = r.AskIdentity()
@@ -142,15 +145,18 @@ func Decide(r *Request) Decision {
 	if identity == policy.Deny {
 		return Decision{Denied, IdentityDenies}
 	}
-	owner := r.Caller.is(r.Owner)
-	if owner && r.Action.OwnerAlways && r.Caller.Member == 0 {
+	isOwner := r.Caller.is(r.Owner) // also true for the IAM users of the bucket's account
+	if isOwner && r.Action.OwnerAlways && r.Caller.Member == 0 {
 		return Decision{Allowed, OwnerManagesPolicy}
 	}
+
+	// Ask the bucket policy.
 	user, ownerOfUser := r.Caller.PolicyIDs()
 	if identity == policy.None {
 		// The caller's policies are silent. In a bucket of their own account, the bucket policy can
 		// allow the request instead. It must allow it to this user, not merely to the account.
-		bucketAllowsUser := owner && r.askPolicy(user, "") == policy.Allow
+		const noAccount = ""
+		bucketAllowsUser := isOwner && r.askPolicy(user, noAccount) == policy.Allow
 		if !bucketAllowsUser {
 			return Decision{Denied, IdentityDenies}
 		}
@@ -161,10 +167,12 @@ func Decide(r *Request) Decision {
 	case policy.Allow:
 		return Decision{Allowed, PolicyAllows}
 	}
+
+	// The bucket policy is silent, so ACLs and ownership decide.
 	if r.Settings.Ownership != BucketOwnerEnforced {
-		return decideByACL(r, owner)
+		return decideByACL(r, isOwner)
 	}
-	if owner {
+	if isOwner {
 		return Decision{Allowed, BucketOwner}
 	}
 	return decideByInitiator(r)
@@ -187,10 +195,11 @@ func (r *Request) AskIdentity() (policy.Decision, policy.Reason) {
 	return r.Caller.Identity.Decide(&q)
 }
 
-// ConditionFor returns the condition values that the bucket policy p may see. Usually these are the
-// values of [Caller.BucketCondition], which hide the caller's address from other accounts. If p
-// contains the caller's whole address, its author knows the address already, and nothing is hidden.
-// This exception is not made for IAM users, because their account can give them any free address.
+// ConditionFor returns the condition values that the bucket policy p may see. owner is the bucket's
+// owner. Usually the result is that of [Caller.BucketCondition], which hides the caller's e-mail
+// address from other accounts. If p contains the caller's whole address, its author knows the
+// address already, and nothing is hidden. This exception is not made for IAM users, because their
+// account can give them any free address.
 func (c Caller) ConditionFor(p *policy.Policy, owner cluster.UserID, values func(string) []string,
 ) func(string) []string {
 	isOtherRootUser := c.User != 0 && c.User != owner && c.Member == 0
@@ -202,13 +211,13 @@ func (c Caller) ConditionFor(p *policy.Policy, owner cluster.UserID, values func
 	return c.BucketCondition(owner, values)
 }
 
-// BucketCondition returns the condition values that any bucket policy may see. If the bucket
-// belongs to another account, it hides three kinds of values.
+// BucketCondition returns the condition values that any bucket policy may see. owner is the
+// bucket's owner. If that is not the caller's account, three kinds of values are hidden.
 //
-// aws:username is an e-mail address. The bucket's owner could guess it letter by letter, because a
-// matching condition changes the reply and the access log. The subject of a web identity is hidden
-// for the same reason. The caller's tags are hidden because they prove nothing to another account:
-// any customer can set them.
+// The first is aws:username, which is an e-mail address. The bucket's owner could guess it letter
+// by letter, because a matching condition changes the reply and the access log. The subject of a
+// web identity is hidden for the same reason. The caller's tags are hidden because they prove
+// nothing to another account: any customer can set them.
 func (c Caller) BucketCondition(owner cluster.UserID, values func(string) []string) func(string) []string {
 	if c.User == owner || values == nil {
 		return values
@@ -242,14 +251,16 @@ func (r *Request) askPolicy(user, owner string) policy.Decision {
 	return d
 }
 
-// decideByACL decides in a bucket where ACLs count, when the policy says nothing.
-func decideByACL(r *Request, owner bool) Decision {
+// decideByACL decides in a bucket where ACLs count, when the policy says nothing. isOwner says
+// whether the caller belongs to the account that owns the bucket.
+func decideByACL(r *Request, isOwner bool) Decision {
 	a := &r.Action
 	listsOrWrites := a.BucketACL == acl.Read || a.BucketACL == acl.Write
-	if owner && r.Settings.emptyACL() && listsOrWrites {
+	if isOwner && r.Settings.emptyACL() && listsOrWrites {
 		return Decision{Denied, EmptyACL}
 	}
-	if owner && a.ObjectACL == 0 {
+	// The bucket's owner may do every action for which the ACL of an object does not matter.
+	if isOwner && a.ObjectACL == 0 {
 		return Decision{Allowed, BucketOwner}
 	}
 	if r.bucketACLAllows() {
@@ -279,6 +290,8 @@ func (r *Request) bucketACLAllows() bool {
 	return grants.Allows(caller, r.Action.BucketACL)
 }
 
+// decideByInitiator is the last rule. An action on a multipart upload may still be allowed to
+// whoever has started the upload. Everything else is denied.
 func decideByInitiator(r *Request) Decision {
 	if r.Action.Initiator && !r.Caller.Anonymous {
 		return Decision{AskUpload, UploadInitiator}
@@ -293,8 +306,9 @@ type Object struct {
 	Written time.Time
 }
 
-// DecideObject finishes a decision with the effect AskObject. An owner can always read and write
-// the ACL, so that they cannot lock themselves out.
+// DecideObject finishes a decision with the effect AskObject. p is the permission that the action
+// needs. The owner of an object can always read and write its ACL, so that they cannot lock
+// themselves out.
 func DecideObject(caller Caller, s *Settings, p acl.Permission, o *Object) Decision {
 	isOwner := caller.is(s.ObjectOwner(o.Owner, o.Written))
 	isPrivate := o.ACL == nil

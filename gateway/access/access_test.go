@@ -30,6 +30,7 @@ var (
 	unnamed      = Action{}
 )
 
+// canned returns the canned ACL with the given name, for a bucket of the user owner.
 func canned(t *testing.T, name string) acl.ACL {
 	t.Helper()
 	a, err := acl.CannedBucket(name, uint64(owner))
@@ -46,6 +47,8 @@ func statement(t *testing.T, effect, action string) *policy.Policy {
 	return statementFor(t, effect, `"Principal":"*"`, action)
 }
 
+// statementFor is like statement, but the statement applies to principal, which is a whole JSON
+// member such as "Principal":"*".
 func statementFor(t *testing.T, effect, principal, action string) *policy.Policy {
 	t.Helper()
 	p, err := policy.Parse([]byte(`{"Statement":{"Effect":"`+effect+`",`+principal+`,"Action":"`+action+
@@ -180,6 +183,8 @@ func TestRules(t *testing.T) {
 func TestIAMUsers(t *testing.T) {
 	t.Parallel()
 	const member cluster.UserID = 7
+	// layer returns an IAM user's policy of one statement. Its argument is the JSON of the effect
+	// and the action.
 	layer := func(statement string) *policy.Identity {
 		p, err := policy.ParseIdentity([]byte(`{"Statement":{"Effect":` + statement + `,"Resource":"*"}}`))
 		if err != nil {
@@ -187,7 +192,8 @@ func TestIAMUsers(t *testing.T) {
 		}
 		return (&policy.Identity{}).With(policy.Layer{Member: true, Policies: []policy.Named{{Policy: p}}})
 	}
-	names := func(user cluster.UserID) *policy.Policy {
+	// allowing returns a bucket policy that allows everything to one user or account.
+	allowing := func(user cluster.UserID) *policy.Policy {
 		return statementFor(t, "Allow", `"Principal":{"AWS":"`+user.String()+`"}`, "s3:*")
 	}
 	all := layer(`"Allow","Action":"s3:*"`)
@@ -195,7 +201,7 @@ func TestIAMUsers(t *testing.T) {
 	noTags := layer(`"Deny","Action":"s3:GetObjectTagging"`)
 	for _, tc := range []struct {
 		name     string
-		of       cluster.UserID
+		of       cluster.UserID // the account of the IAM user
 		identity *policy.Identity
 		action   Action
 		settings Settings
@@ -203,15 +209,15 @@ func TestIAMUsers(t *testing.T) {
 	}{
 		{"the member's policies allow it", owner, all, getTags, Settings{}, Decision{Allowed, BucketOwner}},
 		{"they are silent", owner, read, getTags, Settings{}, Decision{Denied, IdentityDenies}},
-		{"the bucket names the member", owner, read, getTags, Settings{Policy: names(member)}, Decision{Allowed,
+		{"the bucket names the member", owner, read, getTags, Settings{Policy: allowing(member)}, Decision{Allowed,
 			PolicyAllows}},
-		{"the bucket names the member's owner", owner, read, getTags, Settings{Policy: names(owner)},
+		{"the bucket names the member's owner", owner, read, getTags, Settings{Policy: allowing(owner)},
 			Decision{Denied, IdentityDenies}},
-		{"a bucket of others names the member", friend, read, getTags, Settings{Policy: names(member)},
+		{"a bucket of others names the member", friend, read, getTags, Settings{Policy: allowing(member)},
 			Decision{Denied, IdentityDenies}},
-		{"a bucket of others names the member's owner", friend, all, getTags, Settings{Policy: names(friend)},
+		{"a bucket of others names the member's owner", friend, all, getTags, Settings{Policy: allowing(friend)},
 			Decision{Allowed, PolicyAllows}},
-		{"the member's policies deny it", owner, noTags, getTags, Settings{Policy: names(member)},
+		{"the member's policies deny it", owner, noTags, getTags, Settings{Policy: allowing(member)},
 			Decision{Denied, IdentityDenies}},
 		{"only the owner is never locked out", owner, all, putPolicy, Settings{Policy: statement(t, "Deny", "*")},
 			Decision{Denied, PolicyDenies}},
@@ -225,7 +231,8 @@ func TestIAMUsers(t *testing.T) {
 }
 
 // TestFormerOwners checks that the objects that a former owner wrote before the bucket's transfer
-// belong to the present owner, and so do their grants to the former owner.
+// belong to the present owner. The ACL grants of these objects pass from the former owner to the
+// present one too.
 func TestFormerOwners(t *testing.T) {
 	t.Parallel()
 	until := time.UnixMilli(1_700_000_000_000)
@@ -249,6 +256,7 @@ func TestFormerOwners(t *testing.T) {
 		if got := s.ObjectOwner(tc.writer, tc.written); got != tc.want {
 			t.Errorf("%+v: the owner is %v", tc, got)
 		}
+		// to returns an ACL that lets one user and everybody read.
 		to := func(user cluster.UserID) acl.ACL {
 			return acl.ACL{{Grantee: acl.Grantee{Kind: acl.User, User: uint64(user)}, Permission: acl.Read}, everybody}
 		}
@@ -265,6 +273,8 @@ func TestFormerOwners(t *testing.T) {
 	}
 }
 
+// TestIsPublic checks that a public ACL or policy makes a bucket public, unless another setting
+// disables it.
 func TestIsPublic(t *testing.T) {
 	t.Parallel()
 	public := canned(t, "public-read")
@@ -310,9 +320,10 @@ func TestPolicyCanAllow(t *testing.T) {
 // contains their whole address.
 func TestNamesStayHidden(t *testing.T) {
 	t.Parallel()
-	named := func(doc string) *policy.Policy {
+	// named returns a bucket policy that allows everything if aws:username matches the pattern.
+	named := func(pattern string) *policy.Policy {
 		p, err := policy.Parse([]byte(`{"Statement":{"Effect":"Allow","Principal":"*","Action":"s3:*",
-			"Resource":"arn:aws:s3:::box/*","Condition":{"StringLike":{"aws:username":"`+doc+`"}}}}`), "box")
+			"Resource":"arn:aws:s3:::box/*","Condition":{"StringLike":{"aws:username":"`+pattern+`"}}}}`), "box")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -320,7 +331,7 @@ func TestNamesStayHidden(t *testing.T) {
 	}
 	for _, tc := range []struct {
 		caller Caller
-		name   string
+		name   string // the pattern in the policy; every caller has the address a@example.com
 		want   Effect
 	}{
 		{Caller{User: owner}, "a*", Allowed}, {Caller{User: owner, Member: 7}, "a*", Allowed},
@@ -399,6 +410,7 @@ func TestVersions(t *testing.T) {
 	}
 }
 
+// TestDecideObject checks who may use an object of the user owner, depending on the object's ACL.
 func TestDecideObject(t *testing.T) {
 	t.Parallel()
 	public := canned(t, "public-read")
@@ -424,6 +436,8 @@ func TestDecideObject(t *testing.T) {
 			t.Errorf("%s: got %v, want %v", tc.name, got, tc.want)
 		}
 	}
+
+	// Anonymous callers and services have the id 0, but do not own an object whose owner is 0.
 	for _, c := range []Caller{{Anonymous: true}, {Service: LogDelivery}} {
 		if d := DecideObject(c, &Settings{}, acl.Read, &Object{}); d.Effect != Denied {
 			t.Errorf("%+v is taken for user 0: %v", c, d)
@@ -431,6 +445,8 @@ func TestDecideObject(t *testing.T) {
 	}
 }
 
+// TestDecideUpload checks that the rule for multipart uploads allows only the user who started the
+// upload, here friend.
 func TestDecideUpload(t *testing.T) {
 	t.Parallel()
 	for caller, want := range map[Caller]Effect{{User: friend}: Allowed, {User: owner}: Denied,
@@ -485,6 +501,8 @@ func TestNoSettings(t *testing.T) {
 // TestSettingBytes checks that the attributes have the bytes that gateway/FORMAT.md describes.
 func TestSettingBytes(t *testing.T) {
 	t.Parallel()
+
+	// The ids 7, 8 and 10 are the ownership, the public access block, and who pays.
 	b := &cluster.Bucket{Name: "box", Attrs: []cluster.Attribute{
 		{ID: 7, Value: []byte{1, 2}}, {ID: 8, Value: []byte{1, 0b1010}}, {ID: 10, Value: []byte{1, 1}},
 		{ID: cluster.AttrACL, Value: canned(t, "private").Encode()},

@@ -15,6 +15,7 @@ func EncodePrincipals(ids map[string]string) []byte {
 	return append([]byte{settingVersion}, b...)
 }
 
+// decodePrincipals decodes what EncodePrincipals has written: a version byte, and then JSON.
 func decodePrincipals(b []byte) (ids map[string]string, err error) {
 	if len(b) == 0 || b[0] != settingVersion || json.Unmarshal(b[1:], &ids) != nil {
 		return nil, undecodable(b)

@@ -35,8 +35,9 @@ type FormerOwner struct {
 }
 
 // OwnerMargin is how long after the transfer of a bucket the former owner's writes still count as
-// the new owner's (FormerOwner.Until). It covers the second for which gateways may use the cached
-// old record of the bucket, plus the time for short uploads that began under that record to finish.
+// the new owner's (FormerOwner.Until). Gateways may use their cached record of the bucket for one
+// more second. The margin covers that second, plus the time that a short upload from that second
+// needs to finish.
 const OwnerMargin = time.Second + cluster.LongUpload
 
 // ObjectOwner returns who owns an object that writer wrote at a given time. That is the writer,
@@ -65,8 +66,8 @@ func (s *Settings) ObjectGrants(list acl.ACL, written time.Time) acl.ACL {
 	return list
 }
 
-// Settle stores the effective owner and ACL of an object in its entry. Afterwards they do not
-// depend on when the object was written.
+// Settle stores the effective owner and ACL of an object in its entry, taking transfers of the
+// bucket into account. Afterwards they do not depend on when the object was written.
 func (s *Settings) Settle(e *cluster.Entry, written time.Time) error {
 	e.Owner = s.ObjectOwner(e.Owner, written)
 	stored := cluster.GetAttribute(e.Attrs, cluster.AttrACL)
@@ -97,7 +98,7 @@ var ownershipNames = [...]string{"ObjectWriter", "BucketOwnerPreferred", "Bucket
 
 func (o Ownership) String() string { return ownershipNames[o] }
 
-// ParseOwnership returns the ownership with a name, and whether there is one.
+// ParseOwnership returns the ownership that has the given name, and whether there is one.
 func ParseOwnership(name string) (Ownership, bool) {
 	for i := range ownershipNames {
 		if name == ownershipNames[i] {
@@ -153,17 +154,22 @@ func EncodeOwners(former []FormerOwner) []byte {
 	return b
 }
 
+// decodeOwners decodes what EncodeOwners has written: a version byte, and then an id and a time of
+// 8 bytes each for every former owner.
 func decodeOwners(b []byte) (former []FormerOwner, err error) {
-	if len(b)%16 != 1 || b[0] != settingVersion {
+	const versionBytes, ownerBytes = 1, 16
+	if len(b)%ownerBytes != versionBytes || b[0] != settingVersion {
 		return nil, undecodable(b)
 	}
-	for b = b[1:]; len(b) > 0; b = b[16:] {
+	for b = b[versionBytes:]; len(b) > 0; b = b[ownerBytes:] {
 		former = append(former, FormerOwner{cluster.UserID(binary.LittleEndian.Uint64(b)),
 			time.UnixMilli(int64(binary.LittleEndian.Uint64(b[8:])))})
 	}
 	return former, nil
 }
 
+// undecodable returns the error for the value of an attribute that is damaged, or has a newer
+// version.
 func undecodable(value []byte) error {
 	return fault.Undecodable(fmt.Sprintf("value %x", value), value, settingVersion)
 }
@@ -208,7 +214,7 @@ func ParseSettings(b *cluster.Bucket) (*Settings, error) {
 			if err != nil {
 				return nil, damaged("the principals", err)
 			}
-		case cluster.AttrOwnership:
+		case cluster.AttrOwnership: // the value is a version byte and one byte of content
 			if len(v) != 2 || v[0] != settingVersion || int(v[1]) >= len(ownershipNames) {
 				return nil, damaged("the ownership", undecodable(v))
 			}
@@ -236,6 +242,8 @@ func ParseSettings(b *cluster.Bucket) (*Settings, error) {
 			s.owner = b.Owner
 		}
 	}
+
+	// Tie the names in the policy to the IAM users who had them when the policy was set.
 	if s.Policy != nil && principals != nil {
 		s.Policy = s.Policy.Bind(principals)
 	}
@@ -245,7 +253,8 @@ func ParseSettings(b *cluster.Bucket) (*Settings, error) {
 // PolicyCanAllow reports whether the policy can allow the caller an action on some object.
 func (s *Settings) PolicyCanAllow(caller Caller, a Action) bool {
 	user, owner := caller.PolicyIDs()
-	return s.Policy.Grants(user, owner, a.NameFor(false)) || s.Policy.Grants(user, owner, a.NameFor(true))
+	const versioned = true
+	return s.Policy.Grants(user, owner, a.NameFor(!versioned)) || s.Policy.Grants(user, owner, a.NameFor(versioned))
 }
 
 // Public reports whether the bucket's policy or ACL allows something to everybody. It ignores
