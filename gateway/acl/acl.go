@@ -37,9 +37,10 @@ func (p Permission) String() string {
 	return ""
 }
 
-// ParsePermission returns the permission with a name of the S3 API, such as READ_ACP. It returns
-// ErrMalformed for other names.
+// ParsePermission returns the permission that has the given name in the S3 API, such as READ_ACP.
+// It returns ErrMalformed for other names.
 func ParsePermission(s string) (Permission, error) {
+	// Skip the empty name at index 0, which is no permission.
 	if i := slices.Index(permissionNames[1:], s); i >= 0 {
 		return Permission(i + 1), nil
 	}
@@ -74,7 +75,7 @@ func (k Kind) URI() string {
 	return groupPrefix + groupNames[k]
 }
 
-// ParseGroup returns the group with a URI. It returns ErrGroup for other URIs.
+// ParseGroup returns the group that has the given URI. It returns ErrGroup for other URIs.
 func ParseGroup(uri string) (Kind, error) {
 	for k := AllUsers; int(k) < len(groupNames); k++ {
 		if uri == k.URI() {
@@ -167,7 +168,7 @@ func (a ACL) Public() bool {
 	})
 }
 
-// Only reports whether all grants are for one user.
+// Only reports whether the ACL has grants for nobody but the given user.
 func (a ACL) Only(user uint64) bool {
 	return !slices.ContainsFunc(a, func(g Grant) bool { return g.Grantee != Grantee{User, user} })
 }
@@ -188,7 +189,7 @@ func CannedObject(name string, owner, bucketOwner uint64) (ACL, error) {
 			a = append(a, Grant{Grantee{User, bucketOwner}, FullControl})
 		}
 		return a, nil
-	case "log-delivery-write":
+	case "log-delivery-write": // only buckets can have this ACL
 		return nil, ErrCanned
 	}
 	return CannedBucket(name, owner)
@@ -268,6 +269,8 @@ func ParseHeader(v string) ([]Named, error) {
 		if len(out) > MaxGrants {
 			return nil, ErrTooMany
 		}
+
+		// What follows is the end, or a comma and the next grantee.
 		after = strings.TrimSpace(after)
 		if after == "" {
 			return out, nil

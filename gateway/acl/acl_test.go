@@ -27,6 +27,7 @@ var lists = map[string]ACL{
 	},
 }
 
+// TestGolden compares the encoding of ACLs with golden files, in both directions.
 func TestGolden(t *testing.T) {
 	t.Parallel()
 	for name, list := range lists {
@@ -55,9 +56,14 @@ func TestGolden(t *testing.T) {
 	}
 }
 
+// TestDecodeRefuses damages an encoded ACL in many ways, and expects ErrMalformed each time.
 func TestDecodeRefuses(t *testing.T) {
 	t.Parallel()
 	good := lists["every"].Encode()
+
+	// The header has the version, a zero byte, and from byte 2 the number of grants. Each grant has
+	// 10 bytes, and begins with its kind and its permission. The first grant is at byte 4. The
+	// third one is at byte 24, and is for user 0.
 	for name, change := range map[string]func(b []byte) []byte{
 		"nothing": func([]byte) []byte { return nil },
 		"version 2": func(b []byte) []byte {
@@ -125,6 +131,7 @@ func TestMostGrants(t *testing.T) {
 	}
 }
 
+// FuzzDecode checks that whatever Decode accepts is encoded as the same bytes again.
 func FuzzDecode(f *testing.F) {
 	for _, list := range lists {
 		f.Add(list.Encode())
@@ -147,6 +154,7 @@ func FuzzParseHeader(f *testing.F) {
 	f.Add(`id=x,`)
 	f.Fuzz(func(t *testing.T, v string) {
 		named, err := ParseHeader(v)
+		// The result is either an error, or 1 to MaxGrants grantees.
 		if (err == nil) == (len(named) == 0) || len(named) > MaxGrants {
 			t.Fatalf("%q: %d grantees, error %v", v, len(named), err)
 		}
@@ -159,6 +167,7 @@ func FuzzParseHeader(f *testing.F) {
 	})
 }
 
+// TestAllows checks every permission of four callers under each kind of grant.
 func TestAllows(t *testing.T) {
 	t.Parallel()
 	callers := map[string]Caller{"owner": {User: owner, Authenticated: true},
@@ -190,6 +199,8 @@ func TestAllows(t *testing.T) {
 				if got, want := tc.list.Allows(c, p), slices.Contains(tc.want[who], p); got != want {
 					t.Errorf("%s: %s has %s: got %v, want %v", tc.name, who, p, got, want)
 				}
+				// In this table, a public ACL has no other grants. So it allows nothing if public
+				// grants are ignored.
 				c.PublicIgnored = true
 				if tc.list.Public() && tc.list.Allows(c, p) {
 					t.Errorf("%s: %s has %s though public grants are ignored", tc.name, who, p)
@@ -200,6 +211,7 @@ func TestAllows(t *testing.T) {
 	}
 }
 
+// TestCanned checks the grants that each canned ACL stands for, in a bucket and in an object.
 func TestCanned(t *testing.T) {
 	t.Parallel()
 	own := Grant{Grantee{User, owner}, FullControl}
@@ -241,6 +253,8 @@ func TestCanned(t *testing.T) {
 			t.Errorf("%q: IsPrivate is %v", tc.name, bucket.IsPrivate(owner))
 		}
 	}
+
+	// If the bucket's owner also owns the object, these two names add no grant.
 	for _, name := range []string{"bucket-owner-read", "bucket-owner-full-control"} {
 		if same, err := CannedObject(name, owner, owner); err != nil || !same.IsPrivate(owner) {
 			t.Errorf("%s of an owner's own object: %v, %v", name, same, err)
@@ -280,6 +294,8 @@ func TestParseHeader(t *testing.T) {
 	}
 }
 
+// TestNames checks that permissions and groups are parsed back from their names, and that invalid
+// values and names are refused.
 func TestNames(t *testing.T) {
 	t.Parallel()
 	for p := Read; p <= FullControl; p++ {

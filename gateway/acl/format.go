@@ -13,7 +13,8 @@ const (
 	grantBytes    = 10
 )
 
-// These two constants compile only if the largest ACL has exactly 1004 bytes.
+// These two constants check at compile time that the largest ACL has exactly 1004 bytes: otherwise
+// one of them would be a negative uint.
 const _ = uint(headerBytes + MaxGrants*grantBytes - 1004)
 const _ = uint(1004 - headerBytes - MaxGrants*grantBytes)
 
@@ -22,7 +23,7 @@ const _ = uint(1004 - headerBytes - MaxGrants*grantBytes)
 func (a ACL) Encode() []byte {
 	a = a[:min(len(a), MaxGrants)]
 	b := make([]byte, 0, headerBytes+len(a)*grantBytes)
-	b = append(b, formatVersion, 0)
+	b = append(b, formatVersion, 0) // the second byte is reserved
 	b = binary.LittleEndian.AppendUint16(b, uint16(len(a)))
 	for _, g := range a {
 		b = append(b, byte(g.Grantee.Kind), byte(g.Permission))
@@ -37,6 +38,8 @@ func Decode(b []byte) (ACL, error) {
 	if err := fault.CheckValue("the ACL", b, formatVersion); err != nil {
 		return nil, newerError{err}
 	}
+
+	// The header has the version, a zero byte, and the number of grants.
 	if len(b) < headerBytes || b[0] != formatVersion || b[1] != 0 {
 		return nil, ErrMalformed
 	}
@@ -44,10 +47,13 @@ func Decode(b []byte) (ACL, error) {
 	if n > MaxGrants || len(b) != headerBytes+n*grantBytes {
 		return nil, ErrMalformed
 	}
+
+	// Each grant has the kind of its grantee, the permission, and the id of a user, which is 0 for
+	// a group.
 	a := make(ACL, n)
 	for i := range a {
-		f := b[headerBytes+i*grantBytes:]
-		g := Grant{Grantee{Kind(f[0]), binary.LittleEndian.Uint64(f[2:])}, Permission(f[1])}
+		raw := b[headerBytes+i*grantBytes:]
+		g := Grant{Grantee{Kind(raw[0]), binary.LittleEndian.Uint64(raw[2:])}, Permission(raw[1])}
 		isKnownPermission := g.Permission >= Read && g.Permission <= FullControl
 		isKnownKind := g.Grantee.Kind >= User && g.Grantee.Kind <= LogDelivery
 		if !isKnownPermission || !isKnownKind {
