@@ -75,14 +75,14 @@ type Log struct {
 	log  *slog.Logger
 	now  func() time.Time
 
-	writeLock chan struct{} // capacity 1: held while a line is written
+	writeLock chan struct{} // a channel of capacity 1 as a mutex, so that waiting for it can time out
 	begun     atomic.Int64  // when the running write began, in nanoseconds since 1970; 0 = none runs
 	tail      tail          // guarded by writeLock
 	unsettled *pendingWrite // a failed write that may still happen, or nil; guarded by writeLock
 
-	mu      sync.Mutex           // guards the rest; never held during I/O
+	mu      sync.Mutex           // guards refused and skipped; never held during I/O
 	refused map[string]time.Time // by user: when a refused request last got a line
-	skipped int64                // the refused requests that got no line since then
+	skipped int64                // the refused requests without a line, since the last one with a line
 }
 
 // New returns the log of a host. If send is not nil, it is called with each line after the line was
@@ -120,7 +120,8 @@ func (l *Log) Start(ctx context.Context, e Entry) (*Change, error) {
 	return &Change{log: l, ctx: ctx, entry: e}, nil
 }
 
-// End stores the second line of the change.
+// End stores the second line of the change. before and after are the states of what was changed, or
+// nil. failure is the error of the change, or nil if it has succeeded.
 func (c *Change) End(before, after any, failure error) {
 	e := c.entry
 	e.State = Done
@@ -130,11 +131,11 @@ func (c *Change) End(before, after any, failure error) {
 		e.Error = escape.Shortened(failure.Error(), maxText)
 		after = nil
 	}
-	var berr, aerr error
-	e.Before, berr = content(before)
-	e.After, aerr = content(after)
+	var beforeErr, afterErr error
+	e.Before, beforeErr = content(before)
+	e.After, afterErr = content(after)
 	// Write the line even if its states could not be encoded, because that is better than no line.
-	if err := errors.Join(berr, aerr, c.log.write(detached(c.ctx), e)); err != nil {
+	if err := errors.Join(beforeErr, afterErr, c.log.write(detached(c.ctx), e)); err != nil {
 		c.log.failed(&e, err) // only log it: the change was made, and the client must get its result
 	}
 }
@@ -179,11 +180,13 @@ func (l *Log) Add(ctx context.Context, entries ...Entry) error {
 // hangs.
 func detached(ctx context.Context) context.Context { return context.WithoutCancel(hold.Without(ctx)) }
 
+// failed reports in the log of the process that a line of the audit log could not be written.
 func (l *Log) failed(e *Entry, err error) {
 	l.log.Error("the audit log lacks a line about a change", "action", e.Action, "subject", e.Subject,
 		"user", e.User, "state", e.State, logkey.Error, err)
 }
 
+// content encodes the state before or after a change as JSON. It returns nil for nil.
 func content(v any) (json.RawMessage, error) {
 	if v == nil {
 		return nil, nil
@@ -228,6 +231,7 @@ func (l *Log) Refuse(ctx context.Context, e Entry) {
 	e.ID = cluster.NewObjectID().String()
 	e.State = Refused
 	if err := l.write(detached(ctx), e); err != nil {
+		// The line is lost, so the next one counts this request and those that it was to report.
 		l.mu.Lock()
 		l.skipped += e.Skipped + 1
 		l.mu.Unlock()
@@ -262,6 +266,8 @@ func (l *Log) write(ctx context.Context, entries ...Entry) error {
 	}
 	ctx, cancel := held.ForMount(ctx, wait)
 	defer cancel()
+
+	// l.writeLock is a channel that serves as a mutex, so that the wait for it can be given up.
 	select {
 	case l.writeLock <- struct{}{}:
 	case <-ctx.Done():
@@ -322,6 +328,8 @@ func (l *Log) append(entries []Entry) (lines [][]byte, err error) {
 	}
 	defer func() { err = errors.Join(err, lock.Close()) }()
 	now := l.now().UTC().Truncate(time.Millisecond)
+
+	// First repeat any failed write that may still take effect. Then find the end of the log.
 	pending, err := l.open(pendingName)
 	if err != nil {
 		return nil, err
@@ -333,6 +341,8 @@ func (l *Log) append(entries []Entry) (lines [][]byte, err error) {
 	if err := l.findTail(now.Format(monthForm) + extension); err != nil {
 		return nil, errors.Join(err, l.tail.close())
 	}
+
+	// Encode the lines, each with the hash of the one before, and write them all at once.
 	var all []byte
 	previous := l.tail.previous
 	for _, e := range entries {
@@ -372,6 +382,8 @@ func (l *Log) findTail(month string) error {
 	if len(names) > 0 {
 		name = max(name, names[len(names)-1])
 	}
+
+	// If the file still has the size that we know, nobody else has written.
 	if t := &l.tail; t.file != nil && t.name == name && slices.Contains(names, name) {
 		info, err := l.fs.Stat(path.Join(l.dir(), name))
 		if err == nil && info.Size == t.end {
@@ -398,7 +410,7 @@ func (l *Log) findTail(month string) error {
 			return err
 		}
 	}
-	if l.tail.file == nil {
+	if l.tail.file == nil { // the month has no file yet
 		if _, err := l.openTail(name); err != nil {
 			return err
 		}
@@ -409,9 +421,9 @@ func (l *Log) findTail(month string) error {
 	return nil
 }
 
-// openTail opens the newest file and returns its last whole line. If a crash has left a partial
-// line after that, it overwrites the partial line with spaces. It does not truncate the file: a
-// truncation that fails may still happen later, and would then cut off new lines.
+// openTail opens the newest file, makes it l.tail, and returns its last whole line. If a crash has
+// left a partial line after that, it overwrites the partial line with spaces. It does not truncate
+// the file: a truncation that fails may still happen later, and would then cut off new lines.
 func (l *Log) openTail(name string) (last []byte, err error) {
 	t := &l.tail
 	t.name = name
@@ -435,7 +447,7 @@ func (l *Log) openTail(name string) (last []byte, err error) {
 // Close closes the file. It waits for a line that is being written, but not for a mount that hangs.
 func (l *Log) Close() error {
 	select {
-	case l.writeLock <- struct{}{}:
+	case l.writeLock <- struct{}{}: // takes the lock for writing, which is a channel
 		defer func() { <-l.writeLock }()
 		return l.tail.close()
 	case <-time.After(writeTimeout):
@@ -455,6 +467,7 @@ func (l *Log) lock() (f fsbackend.File, err error) {
 		if err == nil {
 			return f, nil
 		}
+		// fault.Exists means that another process has the lock.
 		if !errors.Is(err, fault.Exists) || try == lockTries {
 			return nil, errors.Join(err, f.Close())
 		}
@@ -479,6 +492,8 @@ func (l *Log) open(name string) (fsbackend.File, error) {
 	if err != nil {
 		return nil, err
 	}
+
+	// Make the new name durable, and the directories above it, which may be new too.
 	if err := errors.Join(l.fs.SyncDir(""), l.fs.SyncDir(Dir), l.fs.SyncDir(l.dir())); err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
@@ -490,6 +505,7 @@ func hash(line []byte) string {
 	return hex.EncodeToString(sum[:])
 }
 
+// lastLine returns the last whole line in one of this host's files, or nil if it has none.
 func (l *Log) lastLine(name string) (line []byte, err error) {
 	f, err := l.fs.OpenRead(path.Join(l.dir(), name))
 	if err != nil {
@@ -511,6 +527,8 @@ func lastLine(f fsbackend.File) (end int64, line []byte, err error) {
 	if err != nil {
 		return 0, nil, err
 	}
+
+	// Search backwards in a window at the end of the file, which grows until it has a valid line.
 	for window := int64(64 << 10); ; window *= 8 {
 		begin := max(0, size-window)
 		b := make([]byte, size-begin)

@@ -24,6 +24,7 @@ import (
 	"ostor/internal/fault"
 )
 
+// read returns all entries of the log, and the error if its hash chain is broken.
 func read(t *testing.T, fsys fsbackend.FS) (entries []Entry, err error) {
 	t.Helper()
 	_, err = Read(fsys, func(_ string, e *Entry) error {
@@ -37,7 +38,8 @@ func read(t *testing.T, fsys fsbackend.FS) (entries []Entry, err error) {
 func TestChain(t *testing.T) {
 	t.Parallel()
 	fsys := memfs.New()
-	l := New(fsys, 1, nil, slog.New(slog.DiscardHandler))
+	const host = 1
+	l := New(fsys, host, nil, slog.New(slog.DiscardHandler))
 	now := time.Date(2026, 12, 31, 23, 59, 0, 0, time.UTC)
 	l.now = func() time.Time { return now }
 	change := func(subject string, failure error) {
@@ -51,6 +53,9 @@ func TestChain(t *testing.T) {
 	change("a", nil)
 	now = now.Add(time.Hour) // the next month has another file
 	change("b", errors.New("no"))
+
+	// Of five refusals at one moment, only the first gets a line. The refusal of another user
+	// reports the other four.
 	for range 5 {
 		l.Refuse(t.Context(), Entry{Action: "list-users"})
 	}
@@ -97,7 +102,8 @@ func TestChain(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			// A log without its very first line looks like one whose old files were removed.
+			// Removing the very first line may go unnoticed, because the log then looks like one
+			// whose old files were removed.
 			mayPass := month == "2026-12" && what == "removed"
 			if _, err := read(t, damaged); !errors.Is(err, fault.Corrupt) && !mayPass {
 				t.Errorf("%s: a line is %s: %v", month, what, err)
@@ -111,12 +117,15 @@ func TestChain(t *testing.T) {
 func TestOldFiles(t *testing.T) {
 	t.Parallel()
 	fsys := memfs.New()
-	l := New(fsys, 1, nil, slog.New(slog.DiscardHandler))
+	const host = 1
+	l := New(fsys, host, nil, slog.New(slog.DiscardHandler))
 	now := time.Date(2026, 12, 31, 23, 59, 0, 0, time.UTC)
 	l.now = func() time.Time { return now }
-	last := ""
-	for _, month := range []time.Duration{0, 24 * time.Hour, -24 * time.Hour} {
-		now = now.Add(month)
+
+	// Write a line in December, one in January, and one after the clock is set back to December.
+	firstHash := ""
+	for _, jump := range []time.Duration{0, 24 * time.Hour, -24 * time.Hour} {
+		now = now.Add(jump)
 		if _, err := l.Begin(t.Context(), Entry{Action: "x"}); err != nil {
 			t.Fatal(err)
 		}
@@ -124,16 +133,18 @@ func TestOldFiles(t *testing.T) {
 		if err != nil || len(chains) != 1 || chains[0].First != "" {
 			t.Fatal(chains, err)
 		}
-		if last == "" {
-			last = chains[0].Last
+		if firstHash == "" {
+			firstHash = chains[0].Last
 		}
 	}
+
+	// The last two lines are in January's file, and still name the hash of the removed line.
 	if err := fsys.Remove(l.dir() + "/2026-12" + extension); err != nil {
 		t.Fatal(err)
 	}
 	chains, err := Read(fsys, func(string, *Entry) error { return nil })
-	if err != nil || chains[0].Lines != 2 || chains[0].First != last {
-		t.Errorf("%+v, %v; want 2 lines after %s", chains, err, last)
+	if err != nil || chains[0].Lines != 2 || chains[0].First != firstHash {
+		t.Errorf("%+v, %v; want 2 lines after %s", chains, err, firstHash)
 	}
 }
 
@@ -142,7 +153,10 @@ func TestOldFiles(t *testing.T) {
 func TestTornLine(t *testing.T) {
 	t.Parallel()
 	fsys := memfs.New()
-	l := New(fsys, 1, nil, slog.New(slog.DiscardHandler))
+	const host = 1
+	l := New(fsys, host, nil, slog.New(slog.DiscardHandler))
+
+	// add writes a line, and checks that the log then has want entries.
 	add := func(want int) {
 		t.Helper()
 		if _, err := l.Begin(t.Context(), Entry{Action: "x"}); err != nil {
@@ -177,7 +191,8 @@ func TestHangingMount(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		fsys := &hanging{FS: memfs.New(), until: make(chan struct{})}
-		l := New(fsys, 1, nil, slog.New(slog.DiscardHandler))
+		const host = 1
+		l := New(fsys, host, nil, slog.New(slog.DiscardHandler))
 		for i, want := range []time.Duration{writeTimeout, 0, 0} {
 			begun := time.Now()
 			if _, err := l.Begin(t.Context(), Entry{Action: "x"}); !errors.Is(err, fault.Unavailable) {
@@ -188,6 +203,8 @@ func TestHangingMount(t *testing.T) {
 			}
 			time.Sleep(time.Millisecond)
 		}
+
+		// Once the file system answers, writes work again.
 		close(fsys.until)
 		synctest.Wait()
 		if _, err := l.Begin(t.Context(), Entry{Action: "x"}); err != nil {
@@ -202,24 +219,35 @@ func TestHeldForTheMount(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		fsys := &hanging{FS: memfs.New(), until: make(chan struct{})}
-		l := New(fsys, 1, nil, slog.New(slog.DiscardHandler))
-		queue := fair.New(1, 1<<30)
-		room := held.NewRoom(held.Options{Limit: 50 * time.Second, Queue: queue, Memory: 1 << 30, Most: 100,
+		const host = 1
+		l := New(fsys, host, nil, slog.New(slog.DiscardHandler))
+
+		// Set up what a gateway needs to hold requests. It knows that the mount is stalled, so it
+		// holds them for longer than Limit.
+		const maxRunning, memory = 1, 1 << 30
+		const stalled, cutOff = true, false
+		queue := fair.New(maxRunning, memory)
+		room := held.NewRoom(held.Options{Limit: 50 * time.Second, Queue: queue, Memory: memory, Most: 100,
 			HungUp:       func(context.Context) bool { return false },
-			Connectivity: func() (_, _ bool) { return true, false }})
+			Connectivity: func() (_, _ bool) { return stalled, cutOff }})
+
+		// Two requests arrive 40 s apart. So the second one finds a write that has hung for much
+		// longer than writeTimeout.
 		var all sync.WaitGroup
 		for range 2 {
 			all.Go(func() {
 				var r held.Request
 				var permit fair.Permit
-				ctx := room.Admit(t.Context(), &r, &permit, false)
+				const usesTLS = false
+				ctx := room.Admit(t.Context(), &r, &permit, usesTLS)
 				if err := permit.Enter(ctx, queue, fair.Sender{}, fair.Reads); err != nil {
 					t.Error(err)
 				}
 				if _, err := l.Begin(ctx, Entry{Action: "x"}); err != nil {
 					t.Error(err)
 				}
-				r.Finish(false, false)
+				const unavailable, clientLeft = false, false
+				r.Finish(unavailable, clientLeft)
 			})
 			time.Sleep(40 * time.Second)
 		}
@@ -247,9 +275,12 @@ func TestProcesses(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
+	// Each Log stands for a process. Together they write 4 * 20 changes of two lines each.
+	const host = 1
 	var work sync.WaitGroup
 	for range 4 {
-		l := New(fsys, 1, nil, slog.New(slog.DiscardHandler))
+		l := New(fsys, host, nil, slog.New(slog.DiscardHandler))
 		work.Go(func() {
 			for range 20 {
 				end, err := l.Begin(t.Context(), Entry{Action: "x"})
@@ -262,7 +293,9 @@ func TestProcesses(t *testing.T) {
 		})
 	}
 	work.Wait()
-	l := New(fsys, 1, nil, slog.New(slog.DiscardHandler))
+
+	// Append the beginning of a line, as a dying process leaves it. A new process must write on.
+	l := New(fsys, host, nil, slog.New(slog.DiscardHandler))
 	name := l.dir() + "/" + time.Now().UTC().Format(monthForm) + extension
 	f, err := fsys.Open(name)
 	if err != nil {
@@ -284,11 +317,13 @@ func TestProcesses(t *testing.T) {
 	}
 }
 
+// TestWebhook checks that both lines of a change reach the webhook in order and with the token,
+// although its first request fails.
 func TestWebhook(t *testing.T) {
 	t.Parallel()
 	var mu sync.Mutex
 	var got []string
-	fail := 1
+	fail := 1 // how many requests the server still fails
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		mu.Lock()
 		defer mu.Unlock()
@@ -308,13 +343,14 @@ func TestWebhook(t *testing.T) {
 		t.Fatal(err)
 	}
 	end(nil, nil, nil)
-	hook.Close()
+	hook.Close() // waits until the queued lines are sent
 	if len(got) != 2 || !strings.Contains(got[0], `"begun"`) || !strings.Contains(got[1], `"done"`) {
 		t.Errorf("got %q", got)
 	}
 }
 
-// TestWebhookRefuses checks that the job does not look healthy while its entries are lost.
+// TestWebhookRefuses checks that the background job counts as failing after the URL has rejected a
+// line, and recovers with the next line that is accepted.
 func TestWebhookRefuses(t *testing.T) {
 	t.Parallel()
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -323,7 +359,8 @@ func TestWebhookRefuses(t *testing.T) {
 		}
 	}))
 	defer s.Close()
-	hook := NewWebhook(s.URL, "", slog.New(slog.DiscardHandler))
+	const noToken = ""
+	hook := NewWebhook(s.URL, noToken, slog.New(slog.DiscardHandler))
 	defer hook.Close()
 	for _, step := range []struct {
 		line string
@@ -334,6 +371,7 @@ func TestWebhookRefuses(t *testing.T) {
 		for ; job.State != step.want; job = hook.Jobs()[0] {
 			time.Sleep(time.Millisecond)
 		}
+		// The last error stays visible even after the job has recovered.
 		if !strings.Contains(job.LastError, "400") {
 			t.Errorf("after the line %q: %+v", step.line, job)
 		}
@@ -344,7 +382,8 @@ func TestWebhookRefuses(t *testing.T) {
 func TestCost(t *testing.T) {
 	t.Parallel()
 	fsys, counted := fsbackend.Count(memfs.New())
-	l := New(fsys, 1, nil, slog.New(slog.DiscardHandler))
+	const host = 1
+	l := New(fsys, host, nil, slog.New(slog.DiscardHandler))
 	change := func() {
 		end, err := l.Begin(t.Context(), Entry{Action: "change-user"})
 		if err != nil {
@@ -359,13 +398,13 @@ func TestCost(t *testing.T) {
 		}
 		return n
 	}
-	change()
+	change() // the first change also creates the files, so it is not counted
 	before := total()
-	const changes = 10
+	const changes, linesPerChange = 10, 2
 	for range changes {
 		change()
 	}
-	if n := (total() - before) / changes / 2; n > 7 {
+	if n := (total() - before) / changes / linesPerChange; n > 7 {
 		t.Errorf("a line needs %d operations, want 7: open the lock and pending, list, stat, write twice, sync", n)
 	}
 }

@@ -14,9 +14,10 @@ import (
 // be written.
 func TestFullDisk(t *testing.T) {
 	t.Parallel()
-	full := faultfs.New(memfs.New(), 1)
-	full.SetBudget(0)
-	l := New(full, 1, nil, slog.New(slog.DiscardHandler))
+	const seed, host = 1, 1
+	full := faultfs.New(memfs.New(), seed)
+	full.SetBudget(0) // no space is left
+	l := New(full, host, nil, slog.New(slog.DiscardHandler))
 	for action, want := range map[string]error{"delete-bucket": nil, "disable-key": nil, "enable-key": fault.NoSpace,
 		"create-key": fault.NoSpace} {
 		if _, err := l.Start(t.Context(), Entry{Action: action}); !errors.Is(err, want) {

@@ -18,6 +18,8 @@ func TestGolden(t *testing.T) {
 	checkGolden(t, "lines", *e)
 }
 
+// checkGolden encodes an entry as the two linked lines of a change, and compares them with the
+// named golden file.
 func checkGolden(t *testing.T, name string, e Entry) {
 	t.Helper()
 	var lines []byte

@@ -12,8 +12,8 @@ import (
 )
 
 // TestFailedCallsLandLate lets each modifying file operation fail in turn, including the one that
-// blanks a torn line. The failed call takes effect late, after the same or another process has
-// written more lines. No acknowledged line may be lost.
+// overwrites a partial line with spaces. The failed call takes effect late, after the same or
+// another process has written more lines. No acknowledged line may be lost.
 func TestFailedCallsLandLate(t *testing.T) {
 	t.Parallel()
 	for _, next := range []string{"same", "another"} {
@@ -26,28 +26,36 @@ func TestFailedCallsLandLate(t *testing.T) {
 	}
 }
 
-// landLate runs one case of TestFailedCallsLandLate. The call after skip others fails, and takes
-// effect after delay more lines.
+// landLate runs one case of TestFailedCallsLandLate. The first skip modifying calls succeed, and
+// the next one fails. It takes effect after delay more lines, which a new process writes if
+// changeProcess is set.
 func landLate(t *testing.T, skip, delay int, changeProcess bool) {
-	mount := faultfs.New(memfs.New(), 1)
-	l := New(mount, 1, nil, slog.New(slog.DiscardHandler))
+	const seed, host = 1, 1
+	mount := faultfs.New(memfs.New(), seed)
+	l := New(mount, host, nil, slog.New(slog.DiscardHandler))
 	var acknowledged []string
 	add := func(action string) {
 		if _, err := l.Begin(t.Context(), Entry{Action: action}); err == nil {
 			acknowledged = append(acknowledged, action)
 		}
 	}
+
+	// Begin with a whole line and a partial one, as a crash leaves it.
 	add("first")
 	if _, err := l.tail.file.WriteAt([]byte(`{"time":"2026-`), l.tail.end); err != nil {
 		t.Fatal(err)
 	}
+
+	// Write lines until the chosen call has failed.
 	stuck := new(faultfs.Stuck)
 	mount.Add(faultfs.Rule{Ops: faultfs.Changes, Skip: skip, Count: 1, Stuck: stuck})
 	for stuck.Delayed() == 0 {
 		add("before")
 	}
+
+	// Write more lines, and then let the failed call take effect.
 	if changeProcess {
-		l = New(mount, 1, nil, slog.New(slog.DiscardHandler))
+		l = New(mount, host, nil, slog.New(slog.DiscardHandler))
 	}
 	for _, action := range []string{"a", "a longer one"}[:delay] {
 		add(action)
@@ -69,7 +77,7 @@ func landLate(t *testing.T, skip, delay int, changeProcess bool) {
 // log.
 func TestUselessRecords(t *testing.T) {
 	t.Parallel()
-	const line = `"eyJhY3Rpb24iOiJ5In0K"` // {"action":"y"}
+	const line = `"eyJhY3Rpb24iOiJ5In0K"` // {"action":"y"} in base64
 	for name, record := range map[string]string{
 		"torn":             `{"file":"%s","offs`,
 		"over other lines": `{"file":"%s","offset":0,"lines":` + line + `}`,
@@ -79,10 +87,13 @@ func TestUselessRecords(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			fsys := memfs.New()
-			l := New(fsys, 1, nil, slog.New(slog.DiscardHandler))
+			const host = 1
+			l := New(fsys, host, nil, slog.New(slog.DiscardHandler))
 			if err := l.Add(t.Context(), Entry{Action: "x"}); err != nil {
 				t.Fatal(err)
 			}
+
+			// Plant the record. The next write must ignore it, and empty the file.
 			pending, err := l.open(pendingName)
 			if err != nil {
 				t.Fatal(err)

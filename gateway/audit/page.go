@@ -21,7 +21,7 @@ type Query struct {
 	From, To time.Time // From <= Time < To; zero = no limit
 	User     string    // id of the user that sent the request; "" = anybody
 	Action   string    // such as change-user; "" = all
-	Text     string    // must occur in the entry or its states, ignoring case
+	Text     string    // must occur in the entry's JSON, ignoring case
 	Limit    int       // the most entries in the page
 	Next     string    // Page.Next of the page before; "" = begin with the newest entry
 
@@ -44,7 +44,8 @@ type PageEntry struct {
 
 const (
 	pageChunk = 64 << 10 // how many bytes are read at a time
-	maxScan   = 8 << 20  // the most bytes that a page reads, besides the first line of each host
+	// maxScan is the most bytes that are read for a page, besides the first line of each host.
+	maxScan = 8 << 20
 	// maxClockSetback is how far the clock of a host is assumed to be set back at most. Lines are
 	// in the order in which they were written, so their times can be out of order by this much.
 	maxClockSetback = time.Hour
@@ -74,14 +75,14 @@ func ReadPage(fsys fsbackend.FS, q Query) (p Page, err error) {
 	}
 
 	// Merge the logs of the hosts by time.
-	before := scanned(logs)
+	scannedAtStart := scanned(logs)
 	for consumed := false; ; consumed = true {
 		newest := newestOf(logs)
 		if newest == nil {
 			return p, nil
 		}
 		// Each page consumes at least one line, however long, so that paging makes progress.
-		hasScannedEnough := consumed && scanned(logs)-before > maxScan
+		hasScannedEnough := consumed && scanned(logs)-scannedAtStart > maxScan
 		if len(p.Entries) == q.Limit || hasScannedEnough {
 			p.Next = c.encode(logs)
 			return p, nil
@@ -172,6 +173,8 @@ type position struct {
 	End  int64  `json:"o"`
 }
 
+// decodeCursor decodes the value Page.Next. For "", it returns the zero cursor, which stands for
+// the first page.
 func decodeCursor(text string) (c cursor, err error) {
 	if text == "" {
 		return c, nil
@@ -186,6 +189,8 @@ func decodeCursor(text string) (c cursor, err error) {
 	return c, nil
 }
 
+// encode returns the value of Page.Next with which the next page continues at the current line of
+// each reader.
 func (c *cursor) encode(logs []*backwardReader) string {
 	next := cursor{Hosts: map[string]position{}, Ended: c.Ended}
 	for _, l := range logs {
@@ -205,8 +210,8 @@ func (c *cursor) encode(logs []*backwardReader) string {
 func (c *cursor) belongsInPage(e *Entry) bool {
 	switch e.State {
 	case Done, Failed:
-		// Bound the list by dropping the oldest id. Its first line is probably missing from the
-		// log.
+		// Bound the list by dropping its oldest id. The first line of that change is probably
+		// missing from the log.
 		if len(c.Ended) == maxPending {
 			c.Ended = c.Ended[1:]
 		}
@@ -242,9 +247,9 @@ func (l *backwardReader) close() {
 	}
 }
 
-// begin moves to the first line to read: the one at the cursor's position, or else about the last
-// one before q.To. It skips the files of months before q.From, because no line is from a later
-// month than its file's name.
+// begin moves to the first line to read. at has the position of each host from the cursor, and is
+// nil for the first page. That page begins at about the last line before q.To. begin skips the
+// files of months before q.From, because no line is from a later month than its file's name.
 func (l *backwardReader) begin(q *Query, at map[string]position) error {
 	start, known := at[l.host]
 	if at != nil && !known {
@@ -264,6 +269,8 @@ func (l *backwardReader) begin(q *Query, at map[string]position) error {
 	if len(l.files) == 0 {
 		return nil
 	}
+
+	// Open the newest file at its end, and move back to where the reading begins.
 	if err := l.open(); err != nil {
 		return err
 	}
@@ -291,10 +298,11 @@ func (l *backwardReader) open() (err error) {
 	return err
 }
 
-// seek skips lines from the time to onwards, by a binary search in the open file. It moves l.off
-// back, but never past a line that is older than to.
+// seek skips the lines at the end of the open file whose time is to or later, by a binary search.
+// It moves l.off back, but never past a line that is older than to.
 func (l *backwardReader) seek(to time.Time) error {
 	buf := make([]byte, pageChunk)
+	// Halve the range from begin to l.off until it has only a few chunks.
 	for begin := int64(0); l.off-begin > 4*pageChunk; {
 		middle := (begin + l.off) / 2
 		// Bypass the cache, because other hosts write to their files.
@@ -303,6 +311,8 @@ func (l *backwardReader) seek(to time.Time) error {
 			return err
 		}
 		l.read += int64(n)
+
+		// The first whole line after the middle says in which half to go on.
 		lines := bytes.SplitAfter(buf[:n], []byte("\n"))
 		at := middle
 		found := false
@@ -330,6 +340,7 @@ func (l *backwardReader) seek(to time.Time) error {
 // power cut can leave.
 func (l *backwardReader) advance() error {
 	for l.line = nil; len(l.files) > 0; {
+		// Take the last whole line from the buffer, if it has one.
 		end := bytes.LastIndexByte(l.buf, '\n') + 1 // leaves out a line that is still being written
 		begin := bytes.LastIndexByte(l.buf[:max(end-1, 0)], '\n') + 1
 		isFirstLineOfFile := end > 0 && l.off == 0
@@ -346,6 +357,8 @@ func (l *backwardReader) advance() error {
 			}
 			continue
 		}
+
+		// Otherwise read more of this file, or go on with the file of the month before.
 		if l.off > 0 {
 			if err := l.more(); err != nil {
 				return err

@@ -28,6 +28,9 @@ func TestPages(t *testing.T) {
 		l.now = func() time.Time { return now }
 		logs = append(logs, l)
 	}
+
+	// Write 400 changes, two hours apart, and spread them unevenly over the hosts. The padding
+	// makes the files longer than one read.
 	padding := strings.Repeat("x", 3000)
 	for i := range 400 {
 		now = now.Add(2 * time.Hour)
@@ -43,7 +46,9 @@ func TestPages(t *testing.T) {
 			end(nil, map[string]string{"x": padding}, nil)
 		}
 	}
-	var all []PageEntry // the expected entries, with one for each change
+
+	// Collect the expected entries. The second line of a change replaces its first one.
+	var all []PageEntry
 	if _, err := Read(fsys, func(host string, e *Entry) error {
 		if n := len(all); e.State == Done && all[n-1].ID == e.ID {
 			all = all[:n-1]
@@ -96,6 +101,8 @@ func TestPages(t *testing.T) {
 			}
 		}
 	}
+
+	// Invalid cursors are refused. "e30" is {} in base64, which names no hosts.
 	for _, next := range []string{"x", "e30"} {
 		if _, err := ReadPage(fsys, Query{Limit: 1, Next: next}); !errors.Is(err, fault.Invalid) {
 			t.Errorf("next page %q: %v", next, err)
@@ -109,7 +116,8 @@ func TestPageIsBounded(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "writes and searches 25 MB")
 	fsys := memfs.New()
-	l := New(fsys, 1, nil, slog.New(slog.DiscardHandler))
+	const host = 1
+	l := New(fsys, host, nil, slog.New(slog.DiscardHandler))
 	for range 50 {
 		end, err := l.Begin(t.Context(), Entry{Action: "x"})
 		if err != nil {

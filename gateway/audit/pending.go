@@ -14,8 +14,8 @@ const pendingName = "pending"
 
 // pendingWrite is a write of lines that has not succeeded yet. On a shared mount, a write that
 // fails may still happen later, and would then overwrite the lines that were written at its offset
-// since. So the next process of the host that writes first repeats the write, with the same bytes
-// at the same offset. The late write then changes nothing.
+// since. So before any process of the host writes new lines, it repeats the failed write, with the
+// same bytes at the same offset. The late write then changes nothing.
 //
 // To tell the other processes, the file pendingName has the write as one line of JSON. The file is
 // empty at other times.
@@ -25,14 +25,15 @@ type pendingWrite struct {
 	Lines  []byte `json:"lines"`
 }
 
-// writeLines adds lines to the tail, durably.
+// writeLines appends lines to the newest file, durably. It first records the write in the file
+// pending, so that the next writer can repeat it if it fails.
 func (l *Log) writeLines(pending fsbackend.File, lines []byte) error {
 	w := &pendingWrite{File: l.tail.name, Offset: l.tail.end, Lines: lines}
 	record, err := encode(w)
 	if err != nil {
 		return err
 	}
-	// This needs no sync, because only processes of this host read it.
+	// The record needs no sync, because only processes of this host read it.
 	if _, err := pending.WriteAt(append(record, '\n'), 0); err != nil {
 		return err
 	}
@@ -53,8 +54,8 @@ func (w *pendingWrite) writeTo(f fsbackend.File) error {
 }
 
 // finishPending repeats the failed writes that may still happen: the one that this process
-// remembers, and the one recorded in the file. The file alone is not enough, because a delayed
-// earlier change of that file can erase the record.
+// remembers, and the one recorded in the file pending. That file alone is not enough, because an
+// earlier change of it may take effect late, and erase the record.
 func (l *Log) finishPending(pending fsbackend.File) error {
 	if err := l.repeat(l.unsettled); err != nil {
 		return err
@@ -125,6 +126,7 @@ func (w *pendingWrite) fits(f fsbackend.File) (bool, error) {
 	if _, err := f.ReadUncachedAt(found, w.Offset); err != nil && err != io.EOF {
 		return false, err
 	}
+	// Each byte must be that of the write already, or still be unwritten, which reads as 0.
 	for i, b := range found {
 		if b != 0 && b != w.Lines[i] {
 			return false, nil

@@ -43,7 +43,8 @@ func Read(fsys fsbackend.FS, fn func(host string, e *Entry) error) (chains []*Ch
 		return nil, err
 	}
 
-	// advance[i] reads the next line of host i into next[i]. It collects damage instead of failing.
+	// advance[i] reads the next line of host i into next[i]. It does not fail if the log is
+	// damaged, but adds the error to the list damage.
 	var damage []error
 	next := make([]*Entry, len(hosts)) // the next line of each host
 	advance := make([]func() error, len(hosts))
@@ -72,22 +73,22 @@ func Read(fsys fsbackend.FS, fn func(host string, e *Entry) error) (chains []*Ch
 
 	// Merge the logs of the hosts by time.
 	for {
-		first := -1
+		oldest := -1 // the index of the host whose next line is the oldest
 		for i, e := range next {
 			if e == nil {
 				continue
 			}
-			if first < 0 || e.Time.Before(next[first].Time) {
-				first = i
+			if oldest < 0 || e.Time.Before(next[oldest].Time) {
+				oldest = i
 			}
 		}
-		if first < 0 {
+		if oldest < 0 {
 			return chains, errors.Join(damage...)
 		}
-		if err := fn(hosts[first], next[first]); err != nil {
+		if err := fn(hosts[oldest], next[oldest]); err != nil {
 			return chains, err
 		}
-		if err := advance[first](); err != nil {
+		if err := advance[oldest](); err != nil {
 			return chains, err
 		}
 	}
@@ -124,7 +125,7 @@ func (c *Chain) file(fsys fsbackend.FS, name string, yield func(*Entry, error) b
 		return yield(nil, err)
 	}
 	defer func() { _ = f.Close() }()
-	var rest []byte
+	var rest []byte // the bytes that were read, but not yet split into lines
 	buf := make([]byte, 64<<10)
 	for off, number := int64(0), 1; ; {
 		// Bypass the cache, because other hosts write to their files.
@@ -142,7 +143,7 @@ func (c *Chain) file(fsys fsbackend.FS, name string, yield func(*Entry, error) b
 			rest = after
 			e := new(Entry)
 			if json.Unmarshal(line, e) == nil {
-				if c.Lines == 0 {
+				if c.Lines == 0 { // the chain begins here, since older files may have been removed
 					c.First = e.Previous
 					c.Last = e.Previous
 				}

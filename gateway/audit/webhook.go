@@ -23,11 +23,13 @@ type Webhook struct {
 	client *webhook.Client
 	log    *slog.Logger
 	jobs   worker.Group
-	wake   chan struct{} // capacity 1: there is a line, or Close was called
+	wake   chan struct{} // wakes the job when there is a line, or Close was called
 	next   []byte        // the line that the job tries to send; nil = none
 
-	sent    atomic.Int64
-	refused atomic.Pointer[error] // why the URL has rejected the last line for good; nil if it accepted it
+	sent atomic.Int64
+	// refused says why the URL has rejected the last line for good. It is nil if that line was
+	// accepted.
+	refused atomic.Pointer[error]
 
 	mu     sync.Mutex
 	closed bool
@@ -52,6 +54,7 @@ func NewWebhook(url, token string, log *slog.Logger) *Webhook {
 	return w
 }
 
+// report returns how many lines the job has sent. A rejection of the last line counts as trouble.
 func (w *Webhook) report() worker.Report {
 	report := worker.Count(w.sent.Load(), "entries")
 	if err := w.refused.Load(); err != nil {
@@ -72,7 +75,7 @@ func (w *Webhook) Send(line []byte) {
 		case w.lines <- bytes.Clone(line):
 			pause.Wake(w.wake)
 			return
-		default:
+		default: // the queue is full
 		}
 	}
 	w.log.Error("an entry of the audit log is not sent to the webhook, which does not answer")
@@ -93,8 +96,9 @@ func (w *Webhook) Close() {
 	w.client.Close()
 }
 
-// sendNext sends the oldest queued line. After a temporary error it keeps the line for a retry. It
-// drops a line that the URL rejects as invalid.
+// sendNext is one round of the background job: it sends the oldest queued line, and returns the
+// time until the next round. After a temporary error it keeps the line for a retry. It drops a line
+// that the URL rejects as invalid.
 func (w *Webhook) sendNext(ctx context.Context) (time.Duration, error) {
 	if w.next == nil {
 		select {
