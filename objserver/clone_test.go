@@ -20,8 +20,11 @@ import (
 	"ostor/pools"
 )
 
+// TestGoldenClones checks the stored form of the three records that clones involve.
 func TestGoldenClones(t *testing.T) {
 	t.Parallel()
+
+	// Check the object record of a clone.
 	o := origin{Object: goldenID(), Offset: 70_000, Size: 1 << 30, CRC: 0xcafef00d}
 	clone := recordOf(originBytes)
 	clone.head.Sharing = isClone
@@ -33,12 +36,14 @@ func TestGoldenClones(t *testing.T) {
 		t.Errorf("clone: got %+v, %v, %v", got.head, ok, err)
 	}
 
+	// Check the record that counts the clones of an origin.
 	c := clones{total: 3, needs: []uint32{1, 3, 0}}
 	golden(t, "clones", c.encode())
 	if got, err := decodeClones(c.encode()); err != nil || got.total != 3 || !slices.Equal(got.needs, c.needs) {
 		t.Errorf("clones: got %+v, %v", got, err)
 	}
 
+	// Check the object record of a deleted origin, of which clones need only the second block.
 	deleted := recordOf(20<<20 + 129<<10)
 	tx = mapTx{}
 	deleted.put(tx, goldenID())
@@ -69,7 +74,8 @@ func TestLargeClones(t *testing.T) {
 	// The payload is never written, because the records are what matters here.
 	const size = cluster.MaxPutBytes - 12345
 	split := pools.Split(nil, size)
-	rec := newRecordBuilder(size, false, time.Now(), len(split))
+	const pending = false
+	rec := newRecordBuilder(size, pending, time.Now(), len(split))
 	left := int64(size)
 	for _, k := range split {
 		a, err := s.pools.Reserve(k)
@@ -95,6 +101,8 @@ func TestLargeClones(t *testing.T) {
 
 	ids := []cluster.ObjectID{from}
 	// checkShared verifies the running sum of the shared bytes, and also a fresh count of them.
+	// Both must equal the sizes of all objects, less the bytes in blocks other than the clones'
+	// own.
 	checkShared := func() {
 		t.Helper()
 		sn := s.store.Snapshot()
@@ -113,6 +121,8 @@ func TestLargeClones(t *testing.T) {
 		}
 	}
 	checkShared()
+
+	// Make 60 clones of random ranges of whole chunks. The first one covers the whole object.
 	for i := range 60 {
 		id := newID()
 		offset := rng.Int64N(size/pools.ChunkBytes-1) * pools.ChunkBytes // CloneObject does not read whole chunks
@@ -128,6 +138,8 @@ func TestLargeClones(t *testing.T) {
 		}
 		ids = append(ids, id)
 	}
+
+	// Delete a few objects at a time. After each step, only needed blocks may be allocated.
 	rng.Shuffle(len(ids), func(i, j int) { ids[i], ids[j] = ids[j], ids[i] })
 	for len(ids) > 0 {
 		n := 1 + rng.IntN(min(4, len(ids)))
@@ -159,6 +171,8 @@ func TestDeleteCloneInDamagedTree(t *testing.T) {
 	t.Parallel()
 	fs := newFS(t)
 	s := open(t, testOptions(fs, &fake.Owner{Gen: 1}))
+
+	// Make two clones of one object, and delete that origin.
 	data := content(1, 200_000)
 	from := cluster.ObjectID{1}
 	deleted := cluster.ObjectID{50}
@@ -181,13 +195,14 @@ func TestDeleteCloneInDamagedTree(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	// After a crash, the next generation writes the pending payloads to its tree.
+	// After a crash, the next generation writes the payloads that were not swept to its tree.
 	fs = fs.CrashClone(memfs.Everything)
 	s = open(t, testOptions(fs, &fake.Owner{Gen: 2}))
 	if err := errors.Join(s.Checkpoint(t.Context()), s.Close(t.Context())); err != nil {
 		t.Fatal(err)
 	}
 
+	// try deletes one clone twice on a copy with a damaged page, and then reads the other clone.
 	refused := 0
 	try := func(fs *memfs.FS, page int64) {
 		s, err := Open(t.Context(), testOptions(fs, &fake.Owner{Gen: 3}))
@@ -249,6 +264,8 @@ func TestCloneChecks(t *testing.T) {
 			id := clone(t, s, from, 0, data)
 			clone(t, s, from, 0, data)
 			check(t, s)
+
+			// from is the origin, and id is one of its two clones.
 			err := s.store.Update(t.Context(), func(tx *store.Tx) error {
 				damage(tx, from, id)
 				return nil
@@ -276,6 +293,8 @@ func TestRepairWithClones(t *testing.T) {
 		t.Fatal(err)
 	}
 	check(t, s)
+
+	// Delete all region records, and repair them.
 	err := s.store.Update(t.Context(), func(tx *store.Tx) error {
 		it := tx.Iter([]byte{prefixRegion}, []byte{prefixRegion + 1})
 		defer it.Close()
@@ -293,6 +312,8 @@ func TestRepairWithClones(t *testing.T) {
 	if err := s.Close(t.Context()); err != nil {
 		t.Fatal(err)
 	}
+
+	// After a restart, a new object must not overwrite the blocks that the clone needs.
 	s = openChecked(t, testOptions(fs, &fake.Owner{Gen: 2}))
 	create(t, s, content(2, 3<<20))
 	wantBytes(t, s, id, data[100_000:300_000])
@@ -312,6 +333,9 @@ func TestDamageOfClones(t *testing.T) {
 	if err := s.DeleteObjects(t.Context(), []cluster.ObjectID{from}); err != nil {
 		t.Fatal(err)
 	}
+
+	// Damage the first block. The name server has a name for every id, so the report must have two:
+	// those of the origin and of the clone.
 	flip(t, fs, block.Name(testDir), tiny(0).BlockOffset(block.Pool, block.Block)+1000)
 	names := &allReferenced{}
 	s.opts.Names = func() ([]cluster.NameServer, error) { return []cluster.NameServer{names}, nil }

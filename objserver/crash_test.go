@@ -29,9 +29,9 @@ import (
 type fate uint8
 
 const (
-	creating fate = iota // exists completely, or not at all
+	creating fate = iota // the create was not acknowledged: the object exists completely, or not at all
 	live                 // the create was acknowledged
-	deleting             // exists completely, or not at all
+	deleting             // the delete was not acknowledged: the object exists completely, or not at all
 	gone                 // the delete was acknowledged
 )
 
@@ -39,7 +39,7 @@ const (
 type modelObject struct {
 	seed, size int
 	fate       fate
-	from       int // for a clone, where its bytes begin in the content of seed
+	from       int // for a clone, the offset of its bytes in the content that seed generates
 }
 
 func (p modelObject) bytes() []byte { return content(p.seed, p.from+p.size)[p.from:] }
@@ -58,6 +58,7 @@ func (h *history) set(id cluster.ObjectID, p modelObject) {
 	h.objects[id] = p
 }
 
+// now returns a copy of the present state of all objects.
 func (h *history) now() map[cluster.ObjectID]modelObject {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -68,6 +69,7 @@ func (h *history) now() map[cluster.ObjectID]modelObject {
 // content of a new object.
 func (h *history) step(s *Server, rng *rand.Rand, n int) error {
 	ctx := context.Background()
+	// pick returns any object that exists for certain.
 	pick := func() (cluster.ObjectID, modelObject, bool) {
 		for id, p := range h.now() {
 			if p.fate == live {
@@ -76,6 +78,8 @@ func (h *history) step(s *Server, rng *rand.Rand, n int) error {
 		}
 		return cluster.ObjectID{}, modelObject{}, false
 	}
+
+	// Each change is recorded as unacknowledged before the call, and as acknowledged after it.
 	switch k := rng.IntN(24); {
 	case k >= 20: // clone an object
 		from, p, ok := pick()
@@ -88,7 +92,7 @@ func (h *history) step(s *Server, rng *rand.Rand, n int) error {
 			return nil
 		}
 		offset := 0
-		if rng.IntN(2) == 0 {
+		if rng.IntN(2) == 0 { // clone only a part, half of the time
 			offset = rng.IntN(p.size)
 			p.size = 1 + rng.IntN(p.size-offset)
 			p.from += offset
@@ -102,7 +106,7 @@ func (h *history) step(s *Server, rng *rand.Rand, n int) error {
 		p.fate = live
 		h.set(id, p)
 	case k < 12: // create an object
-		p := modelObject{seed: n, size: 1 + rng.IntN(1<<(1+rng.IntN(18))), fate: creating}
+		p := modelObject{seed: n, size: 1 + rng.IntN(1<<(1+rng.IntN(18))), fate: creating} // up to 256 KiB
 		id := cluster.NewObjectID()
 		h.set(id, p)
 		if _, err := s.CreateObject(ctx, id, int64(p.size), bytes.NewReader(p.bytes())); err != nil {
@@ -161,6 +165,8 @@ func compareObjects(s *Server, objects map[cluster.ObjectID]modelObject) error {
 		err := s.ReadObject(context.Background(), id, 0, int64(p.size), &b)
 		missing := errors.Is(err, fault.NotFound)
 		intact := err == nil && bytes.Equal(b.Bytes(), p.bytes())
+		// An object may be intact unless its deletion was acknowledged. It may be missing unless it
+		// must exist.
 		switch {
 		case intact && p.fate != gone:
 		case missing && p.fate != live:
@@ -202,6 +208,9 @@ func TestCrashEverywhere(t *testing.T) {
 		fs      = newFS(t)
 		h       = newHistory()
 	)
+	// hook returns a callback for syncs, which records a crash at that moment. The crashes take
+	// turns in which unsynced writes they keep. Each also gets a pseudo-random earlier state for
+	// the cache.
 	hook := func(when string) func(op, name string) {
 		return func(op, name string) {
 			mu.Lock()
@@ -237,7 +246,7 @@ func TestCrashEverywhere(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	// Recover from each crash. Every fourth server gets a second life.
+	// Recover from each crash. Only every fourth recovered server goes on working.
 	for i, c := range crashes {
 		s := open(t, crashOptions(stalefs.Old(c.fs, c.earlier), &fake.Owner{Gen: 2}))
 		verify(t, s, c.objects, c.what)
@@ -258,7 +267,8 @@ func TestCrashEverywhere(t *testing.T) {
 			h.objects[id] = p
 		}
 		for n := range 12 {
-			if err := h.step(s, rng, 10_000+n); err != nil {
+			const firstSeed = 10_000 // differs from the seeds of the objects before the crash
+			if err := h.step(s, rng, firstSeed+n); err != nil {
 				t.Fatalf("%s, second life: %v", c.what, err)
 			}
 		}
@@ -284,17 +294,20 @@ func TestCrashEverywhere(t *testing.T) {
 func TestFailEverywhere(t *testing.T) {
 	t.Parallel()
 	seed := testseed.New(t)
+	// The failing operation either has no effect, or takes effect in part.
 	for _, land := range []faultfs.Land{faultfs.None, faultfs.Torn} {
 		stride := 1 // every operation
 		if land == faultfs.Torn {
 			stride = 7
 		}
 		fired := 0
-		try := longtest.Sample(t, 21/stride)
+		try := longtest.Sample(t, 21/stride) // a quick run tries about every 21st operation
 		for n := 1; ; n += stride {
 			if !try() {
 				continue
 			}
+
+			// Run up to 60 random steps on a file system whose n-th change fails.
 			mem := newFS(t)
 			ffs := faultfs.New(mem, uint64(n), faultfs.Rule{Ops: faultfs.Changes, Skip: n - 1, Count: 1, Land: land})
 			h := newHistory()
@@ -341,6 +354,8 @@ func TestReadErrors(t *testing.T) {
 	ffs := faultfs.New(newFS(t), 1)
 	s := openChecked(t, testOptions(ffs, &fake.Owner{Gen: 1}))
 	id := create(t, s, content(1, 3<<20))
+
+	// The second read of the file fails with EIO. The bytes sent before must be right.
 	ffs.Add(faultfs.Rule{Ops: faultfs.OpRead, Name: "pool-*", Skip: 1, Count: 1})
 	var b bytes.Buffer
 	err := s.ReadObject(t.Context(), id, 0, 3<<20, &b)
@@ -349,8 +364,9 @@ func TestReadErrors(t *testing.T) {
 		t.Errorf("got %v after %d bytes", err, b.Len())
 	}
 	wantBytes(t, s, id, content(1, 3<<20))
-	// A bit that flips while data is read must be detected. If it flips only once, the second read
-	// succeeds.
+
+	// A bit that flips while data is read must be detected. If it flips only once, the server reads
+	// again and succeeds. If it flips both times, the call fails without sending a byte.
 	ffs.Add(faultfs.Rule{Ops: faultfs.OpRead, Name: "pool-*", Count: 1, Flip: 1})
 	wantBytes(t, s, id, content(1, 3<<20))
 	ffs.Add(faultfs.Rule{Ops: faultfs.OpRead, Name: "pool-*", Count: 2, Flip: 1})
@@ -375,12 +391,16 @@ func TestFailedSync(t *testing.T) {
 		o := &fake.Owner{Gen: 1}
 		s := open(t, testOptions(ffs, o))
 		kept := create(t, s, content(1, 2<<20))
+
+		// An upload that meets the fault fails, and makes the server call Owner.Fail.
 		ffs.Add(rule)
 		id := cluster.NewObjectID()
 		_, err := s.CreateObject(t.Context(), id, 2<<20, bytes.NewReader(content(2, 2<<20)))
 		if !errors.Is(err, fault.Unavailable) || o.Failure() == nil {
 			t.Errorf("create: %v, Owner.Fail got %v", err, o.Failure())
 		}
+
+		// The server stays failed, although the file system works again.
 		ffs.Clear()
 		if err := s.ReadObject(t.Context(), kept, 0, 10, &bytes.Buffer{}); !errors.Is(err, fault.Unavailable) {
 			t.Errorf("read: %v", err)
@@ -388,6 +408,8 @@ func TestFailedSync(t *testing.T) {
 		if err := s.Close(t.Context()); err == nil {
 			t.Error("Close returned nil, so the lease would be released")
 		}
+
+		// The next owner has the first object, and not the failed one.
 		s = openChecked(t, testOptions(mem, &fake.Owner{Gen: 2}))
 		wantBytes(t, s, kept, content(1, 2<<20))
 		if _, err := s.StatObject(t.Context(), id); !errors.Is(err, fault.NotFound) {
@@ -411,6 +433,9 @@ func TestFullDisk(t *testing.T) {
 	if err := s.Checkpoint(ctx); err != nil {
 		t.Fatal(err)
 	}
+
+	// Leave 2 MiB free, and create objects until one is refused. The first objects must stay
+	// readable.
 	fs.SetCapacity(fs.Used() + 2<<20)
 	for _, size := range []int{300_000, 3000} { // one size goes straight to blocks, and one through the log
 		full := false
@@ -441,7 +466,7 @@ func TestFullDisk(t *testing.T) {
 	if err := s.DeleteObjects(ctx, extra[:len(extra)/2]); err != nil {
 		t.Errorf("delete on a full file system: %v", err)
 	}
-	fs.SetCapacity(0)
+	fs.SetCapacity(0) // 0 removes the limit
 	if o.Failure() != nil {
 		t.Fatalf("the server called Owner.Fail because of a full file system: %v", o.Failure())
 	}
@@ -474,6 +499,8 @@ func TestCloseWhileFull(t *testing.T) {
 	fsys := newFS(t)
 	s := open(t, testOptions(fsys, &fake.Owner{Gen: 1}))
 	create(t, s, []byte("abc")) // creates the pool file
+
+	// Start a create that finds the file system full, and wait until the engine has noticed that.
 	fsys.SetRefusing(true)
 	created := make(chan error)
 	go func() {
@@ -483,6 +510,8 @@ func TestCloseWhileFull(t *testing.T) {
 	for s.store.Room() == nil {
 		time.Sleep(time.Millisecond)
 	}
+
+	// Close must return with an error, and end the create.
 	if err := s.Close(t.Context()); err == nil {
 		t.Error("Close returned nil, so the lease would be released")
 	}
@@ -507,6 +536,8 @@ func TestLateWrites(t *testing.T) {
 	for i := range 30 {
 		ids = append(ids, create(t, s1, content(i, 1+i*500)))
 	}
+
+	// Start a checkpoint of the first server, whose writes to pool files hang.
 	ffs.Add(faultfs.Rule{Ops: faultfs.OpWrite, Name: "pool-*", Stuck: stuck})
 	var swept atomic.Bool
 	done := make(chan struct{})
@@ -516,6 +547,8 @@ func TestLateWrites(t *testing.T) {
 		swept.Store(true)
 	}()
 	stuck.Wait(1) // the sweep hangs in its first write
+
+	// The second server takes over, deletes and creates objects, and gives space back.
 	s2 := openChecked(t, crashOptions(mem, &fake.Owner{Gen: 2}))
 	if err := s2.DeleteObjects(t.Context(), ids[:10]); err != nil {
 		t.Fatal(err)
@@ -527,11 +560,15 @@ func TestLateWrites(t *testing.T) {
 	if err := s2.Collect(t.Context()); err != nil {
 		t.Fatal(err)
 	}
+
+	// Let the writes of the first server land.
 	o1.Lose()
 	ffs.Clear()
 	stuck.Release()
 	<-done
 	_ = s1.Close(t.Context())
+
+	// All objects of the second server must be intact, also after more work of its janitor.
 	if err := s2.Checkpoint(t.Context()); err != nil {
 		t.Fatal(err)
 	}

@@ -19,7 +19,8 @@ import (
 	"ostor/internal/testkit/testseed"
 )
 
-// unevenMount makes the writes of pool files end in another order than they began.
+// unevenMount returns fault rules with which the writes of pool files end in another order than
+// they began. If then is not nil, it is called after each write and sync.
 func unevenMount(then func()) []faultfs.Rule {
 	const ops = faultfs.OpWrite | faultfs.OpDatasync
 	return []faultfs.Rule{
@@ -36,6 +37,7 @@ func TestOverlappingWritesFail(t *testing.T) {
 	seed := testseed.New(t)
 	data := content(1, 16<<20)
 	for cause, kind := range map[error]fault.Kind{syscall.ENOSPC: fault.NoSpace, syscall.EIO: fault.Unavailable} {
+		// Fail operation number n, until the upload has too few operations for the fault to fire.
 		for n, fired := 0, true; fired; n++ {
 			fired = false
 			synctest.Test(t, func(t *testing.T) {
@@ -49,6 +51,7 @@ func TestOverlappingWritesFail(t *testing.T) {
 				id := cluster.NewObjectID()
 				buffers := s.bufs.left.Load()
 				_, err := s.CreateObject(t.Context(), id, int64(len(data)), bytes.NewReader(data))
+				// Each running write holds a buffer, so all buffers must be back.
 				if left := s.bufs.left.Load(); left != buffers {
 					t.Errorf("%v at %d: %d writes still run", cause, n, buffers-left)
 				}
@@ -75,6 +78,9 @@ func TestOverlappingWritesPowerCut(t *testing.T) {
 		disk := newFS(t)
 		fs := faultfs.New(disk, seed)
 		s := openChecked(t, testOptions(fs, &fake.Owner{Gen: 1}))
+
+		// After each write and sync, keep two crashed copies: with all unsynced writes, and with
+		// none.
 		var mu sync.Mutex
 		var cuts []*memfs.FS
 		cut := func() {
@@ -86,8 +92,10 @@ func TestOverlappingWritesPowerCut(t *testing.T) {
 		id := create(t, s, data)
 		acknowledged := disk.CrashClone(memfs.Nothing)
 		fs.Clear()
-		time.Sleep(time.Second)
+		time.Sleep(time.Second) // let the delayed background operations end
 		synctest.Wait()
+
+		// In each copy the object must be whole, unless it is missing and was not acknowledged yet.
 		for _, cut := range append(cuts, acknowledged) {
 			after := open(t, testOptions(cut, &fake.Owner{Gen: 2}))
 			if _, err := after.StatObject(t.Context(), id); cut == acknowledged || !errors.Is(err, fault.NotFound) {
@@ -110,10 +118,14 @@ func TestSpreadBlocks(t *testing.T) {
 		s := openChecked(t, testOptions(faultfs.New(newFS(t), 1, unevenMount(nil)...), &fake.Owner{Gen: 1}))
 		data := content(1, 24<<20)
 		id := create(t, s, data)
+
+		// The second upload announces 4 MiB, but has only 3. It must give all buffers back.
 		_, err := s.CreateObject(t.Context(), cluster.NewObjectID(), 4<<20, bytes.NewReader(data[:3<<20]))
 		if !errors.Is(err, fault.Truncated) || s.bufs.left.Load() != s.opts.BufferBytes/bigBuffer {
 			t.Errorf("a short body: %v, and %d buffers are free", err, s.bufs.left.Load())
 		}
+
+		// The first upload has three blocks of 8 MiB, which the janitor must leave in their files.
 		if err := s.Collect(t.Context()); err != nil {
 			t.Fatal(err)
 		}

@@ -16,7 +16,8 @@ import (
 	"ostor/internal/testkit/fake"
 )
 
-// TestMediumObjectsAreDurable rebuilds each object from what was durable at its reply.
+// TestMediumObjectsAreDurable uploads objects below 1 MiB concurrently, so that they share syncs. A
+// rebuild must find each object in what was durable when its upload returned.
 func TestMediumObjectsAreDurable(t *testing.T) {
 	withStripes(t, func(t *testing.T, s stripedSite) {
 		sizes := []int{64<<10 + 1, 100_000, 250_000, 256 << 10, 256 << 10, 700_001, 896 << 10}
@@ -32,7 +33,9 @@ func TestMediumObjectsAreDurable(t *testing.T) {
 		clients.Wait()
 		for i, size := range sizes {
 			destroy(t, crashed[i], "tree", "log", "manifest")
-			if r := rebuildOf(t, crashed[i], 2, map[cluster.ObjectID]int64{ids[i]: int64(size)}); len(r.Lost) > 0 {
+			const generation = 2
+			wanted := map[cluster.ObjectID]int64{ids[i]: int64(size)}
+			if r := rebuildOf(t, crashed[i], generation, wanted); len(r.Lost) > 0 {
 				t.Fatalf("%d bytes: %v", size, r.Lost)
 			}
 			wantBytes(t, openChecked(t, testOptions(crashed[i], &fake.Owner{Gen: 3})), ids[i], content(i, size))
@@ -46,6 +49,8 @@ func TestMediumObjectsShareSyncs(t *testing.T) {
 	onCeph(t, func(t *testing.T, s *Server, _ *likeCeph, faults *faultfs.FS) {
 		faults.Add(faultfs.Rule{Ops: faultfs.Syncs, Delay: roundTrip})
 		data := content(1, 128<<10)
+
+		// Eight clients begin one after the other, and upload 20 objects each.
 		var clients sync.WaitGroup
 		for i := range 8 {
 			clients.Go(func() {
@@ -57,11 +62,11 @@ func TestMediumObjectsShareSyncs(t *testing.T) {
 			})
 		}
 		clients.Wait()
-		if syncs := s.pools.Stats().Datasyncs; syncs > 48 { // about 80 if groups did not wait for members
+		if syncs := s.pools.Stats().Datasyncs; syncs > 48 { // about 80 if a sync did not wait for further uploads
 			t.Errorf("20 rounds of 8 clients took %d syncs", syncs)
 		}
 
-		// After some uploads of a single client, groups stop waiting for other members.
+		// After some uploads of a single client, a sync stops waiting for further uploads.
 		for range 10 {
 			create(t, s, data)
 		}
@@ -73,13 +78,14 @@ func TestMediumObjectsShareSyncs(t *testing.T) {
 	})
 }
 
-// TestMediumObjectsOnFullDisk checks that all uploads of a group get its error, and that the next
-// group works.
+// TestMediumObjectsOnFullDisk checks that all uploads that share a write or a sync get its error,
+// and that the next upload works.
 func TestMediumObjectsOnFullDisk(t *testing.T) {
 	onCeph(t, func(t *testing.T, s *Server, _ *likeCeph, faults *faultfs.FS) {
 		data := content(1, 200_000)
 		create(t, s, data)
 		for _, op := range []faultfs.Op{faultfs.OpWrite, faultfs.Syncs} {
+			// Pool 5 has the blocks of 128 KiB, of which each upload needs one.
 			faults.Add(faultfs.Rule{Ops: op, Name: "pool-05*", Err: syscall.ENOSPC, Delay: roundTrip})
 			var refused atomic.Int32
 			var clients sync.WaitGroup

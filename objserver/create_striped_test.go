@@ -42,13 +42,16 @@ func (s stripedSite) inject(r faultfs.Rule) {
 	s.faults.Add(slowWrites)
 }
 
-// withStripes runs a test with a stripedSite, in simulated time.
+// withStripes runs a test in simulated time, with a server whose mount is so slow that it stripes
+// large uploads over several files.
 func withStripes(t *testing.T, test func(t *testing.T, s stripedSite)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		disk := newFS(t)
 		faults := faultfs.New(disk, 1, slowWrites)
 		s := stripedSite{openChecked(t, testOptions(likeFUSE{faults}, &fake.Owner{Gen: 1})), disk, faults}
+
+		// The first upload is not striped, but shows the server that writes are slow.
 		first := create(t, s.Server, content(0, minStriped))
 		if s.headOf(t, first).Striped {
 			t.Error("an object is striped before any write was slow")
@@ -63,7 +66,7 @@ func withStripes(t *testing.T, test func(t *testing.T, s stripedSite)) {
 // headOf returns the head of an object, after lazy updates have become durable.
 func (s stripedSite) headOf(t *testing.T, id cluster.ObjectID) (h head) {
 	t.Helper()
-	time.Sleep(time.Second)
+	time.Sleep(time.Second) // the flag Early is cleared by a lazy update
 	if err := s.store.View(func(sn *store.Snapshot) (err error) {
 		h, _, _, err = loadHead(sn, id)
 		return err
@@ -85,6 +88,7 @@ func TestStripes(t *testing.T) {
 			}
 			wantBytes(t, s.Server, id, data)
 
+			// In the crashed copy, remove the tree and the log, and rebuild from the pool files.
 			destroy(t, crashed, "tree", "log", "manifest")
 			if r := rebuildOf(t, crashed, 2, map[cluster.ObjectID]int64{id: int64(size)}); len(r.Lost) > 0 {
 				t.Fatalf("%d bytes: %v", size, r.Lost)
@@ -94,6 +98,8 @@ func TestStripes(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+
+		// Make the mount fast. One upload shows that to the server, so the next is not striped.
 		s.faults.Clear()
 		create(t, s.Server, content(8, minStriped))
 		if s.headOf(t, create(t, s.Server, content(9, minStriped))).Striped {
@@ -111,7 +117,7 @@ func TestWaitsOfStripes(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		time.Sleep(time.Second)
+		time.Sleep(time.Second) // let background writes end, so that they do not delay the upload
 		begin := time.Now()
 		create(t, s.Server, content(1, 8<<20))
 		if waits := time.Since(begin) / roundTrip; waits != 4 {
@@ -134,9 +140,12 @@ func TestCloneOfStripes(t *testing.T) {
 		if got := s.Stats().LiveBytes; got != 4<<20+originBytes {
 			t.Errorf("%d bytes are left, want four stripes and the clone", got)
 		}
+
+		// A new object reuses the freed blocks, which must not change the clone.
 		create(t, s.Server, content(2, 16<<20))
 		wantBytes(t, s.Server, id, data[from:to])
 
+		// Rebuild from the pool files alone.
 		if err := s.Checkpoint(t.Context()); err != nil {
 			t.Fatal(err)
 		}
@@ -164,6 +173,8 @@ func TestCrashInStripes(t *testing.T) {
 				t.Error(err)
 			}
 		})
+
+		// Keep crashed copies of the disk from the middle of each round trip.
 		var crashes []*memfs.FS
 		time.Sleep(roundTrip / 2)
 		for i := range uint64(11) {
@@ -171,6 +182,8 @@ func TestCrashInStripes(t *testing.T) {
 			time.Sleep(roundTrip)
 		}
 		upload.Wait()
+
+		// Count the crashes after which the object exists without its headers.
 		withoutHeaders := 0
 		for _, crashed := range crashes {
 			next := openChecked(t, testOptions(crashed, &fake.Owner{Gen: 2}))
@@ -197,12 +210,14 @@ func TestDamagedStripeHeader(t *testing.T) {
 	withStripes(t, func(t *testing.T, s stripedSite) {
 		id := create(t, s.Server, content(1, 3<<20))
 		s.headOf(t, id) // wait until the flag Early is cleared
-		a := blocksOf(t, s.Server, id)[1]
-		flip(t, s.disk, a.Name(testDir), s.pools.HeaderOffset(a)+9)
+
+		// Damage one byte in the header of the second block. The check must report that.
+		addr := blocksOf(t, s.Server, id)[1]
+		flip(t, s.disk, addr.Name(testDir), s.pools.HeaderOffset(addr)+9)
 		if err := s.Check(t.Context()); err == nil || !strings.Contains(err.Error(), "header") {
 			t.Errorf("check: %v", err)
 		}
-		flip(t, s.disk, a.Name(testDir), s.pools.HeaderOffset(a)+9) // undo the damage for the final check
+		flip(t, s.disk, addr.Name(testDir), s.pools.HeaderOffset(addr)+9) // undo the damage for the final check
 	})
 }
 
@@ -210,6 +225,7 @@ func TestDamagedStripeHeader(t *testing.T) {
 // leave no object.
 func TestStripesWithoutRoom(t *testing.T) {
 	withStripes(t, func(t *testing.T, s stripedSite) {
+		// The first three writes are the stripes of 1 MiB, and the fourth is a header.
 		s.inject(faultfs.Rule{Ops: faultfs.OpWrite, Name: "pool-*", Skip: 3, Count: 1, Err: syscall.ENOSPC})
 		id := cluster.NewObjectID()
 		_, err := s.CreateObject(t.Context(), id, 3<<20, bytes.NewReader(content(1, 3<<20)))
@@ -225,6 +241,7 @@ func TestStripesWithoutRoom(t *testing.T) {
 // there is room again.
 func TestStripesOnFullDisk(t *testing.T) {
 	withStripes(t, func(t *testing.T, s stripedSite) {
+		// Writes to pool 8, which has the stripes, fail for lack of space.
 		s.inject(faultfs.Rule{Ops: faultfs.OpWrite, Name: "pool-08.*", Err: syscall.ENOSPC})
 		data := content(1, minStriped)
 		_, err := s.CreateObject(t.Context(), cluster.NewObjectID(), minStriped, bytes.NewReader(data))
@@ -232,6 +249,8 @@ func TestStripesOnFullDisk(t *testing.T) {
 			t.Fatal(err)
 		}
 		wantBytes(t, s.Server, create(t, s.Server, data), data)
+
+		// Make room, and wait until the server has forgotten the failure, which takes flagLasts.
 		s.inject(slowWrites)
 		time.Sleep(time.Minute)
 		if !s.headOf(t, create(t, s.Server, data)).Striped {
@@ -249,6 +268,8 @@ func TestStripesInContinuations(t *testing.T) {
 		tx := mapTx{}
 		rec.put(tx, goldenID())
 		offset := int64(0)
+		// Find the range from the start of each block to the end of the object. Its first piece
+		// must begin that block, and its last byte must be in the last block.
 		for _, a := range rec.addrs {
 			var loc location
 			if err := loc.find(tx, goldenID(), offset, size-offset); err != nil {
@@ -267,6 +288,8 @@ func TestStripesInContinuations(t *testing.T) {
 	}
 }
 
+// TestGoldenStripes checks the stored form of a striped object's record, and the split into blocks
+// that it implies.
 func TestGoldenStripes(t *testing.T) {
 	t.Parallel()
 	rec := recordLike(head{Size: 26<<20 + 129<<10, Striped: true, Early: true})
@@ -276,6 +299,7 @@ func TestGoldenStripes(t *testing.T) {
 	if got, ok, err := loadRecord(tx, goldenID()); err != nil || !ok || got.head != rec.head {
 		t.Errorf("got %+v, %v, %v", got.head, ok, err)
 	}
+	// The object has one block of 8 MiB, 18 stripes of 1 MiB, and blocks of 128 KiB and 4 KiB.
 	want := slices.Concat([]pools.Pool{11}, slices.Repeat([]pools.Pool{pools.StripePool}, 18), []pools.Pool{5, 0})
 	if got := rec.head.split(); !slices.Equal(got, want) {
 		t.Errorf("the blocks are in the pools %v, want %v", got, want)

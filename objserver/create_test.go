@@ -20,6 +20,8 @@ func TestAbandonedCreate(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := openChecked(t, testOptions(newFS(t), &fake.Owner{Gen: 1}))
+
+		// Block the engine with another transaction for a minute.
 		unblock := make(chan struct{})
 		time.AfterFunc(time.Minute, func() { close(unblock) })
 		go func() {
@@ -29,6 +31,8 @@ func TestAbandonedCreate(t *testing.T) {
 			})
 		}()
 		synctest.Wait()
+
+		// The client gives up after 5 s. Neither an object nor a reserved block may remain.
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 		defer cancel()
 		id := cluster.NewObjectID()

@@ -30,9 +30,9 @@ func TestCorruptBlock(t *testing.T) {
 	}
 	for _, tc := range []struct {
 		id   cluster.ObjectID
-		n    int
+		n    int // the seed of the object's content
 		size int
-		at   int64
+		at   int64 // the offset of the damaged byte
 	}{{small, 1, 3000, 2999}, {large, 2, 3 << 20, 2<<20 + 5}} {
 		file := flip(tc.id, tc.at)
 		var b bytes.Buffer
@@ -75,6 +75,8 @@ func TestDamagedRecord(t *testing.T) {
 	s := open(t, testOptions(newFS(t), &fake.Owner{Gen: 1}))
 	ids := []cluster.ObjectID{create(t, s, content(1, 3000)), create(t, s, content(2, 100_000)),
 		create(t, s, content(3, 3000))}
+
+	// Replace the record of the second object by bytes that cannot be decoded.
 	err := s.store.Update(t.Context(), func(tx *store.Tx) error {
 		tx.Put(appendObjectKey(nil, ids[1]), []byte{1, 2, 3})
 		return nil
@@ -95,7 +97,8 @@ func TestDamagedRecord(t *testing.T) {
 	}
 }
 
-// flipBit changes one bit of an object in its block, and returns the name of the file.
+// flipBit changes one bit of the byte at the offset at of an object, in its pool file in fs, and
+// returns the name of that file. The server must use the layout tiny.
 func flipBit(t *testing.T, fs fsbackend.FS, s *Server, id cluster.ObjectID, at int64) string {
 	t.Helper()
 	sn := s.store.Snapshot()

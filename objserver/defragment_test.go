@@ -52,6 +52,8 @@ func TestDefragment(t *testing.T) {
 	const size = 256 << 10
 	left := createSparse(t, s, rand.New(rand.NewPCG(testseed.New(t), 1)), size, 128)
 	before := fs.Used()
+
+	// Run the janitor until a run moves nothing more.
 	moved := int64(-1)
 	rounds := 0
 	for ; moved != s.Stats().Moved; rounds++ {
@@ -85,6 +87,8 @@ func TestDefragmentCrash(t *testing.T) {
 	fs := newFS(t)
 	s := openChecked(t, defragOptions(fs, 1))
 	left := createSparse(t, s, rand.New(rand.NewPCG(seed, 2)), 60_000, 64)
+
+	// At each sync, keep a crashed copy with none, all or some of the unsynced writes.
 	var mu sync.Mutex // the log also syncs in the background
 	var crashes []*memfs.FS
 	hook := func(_, _ string) {
@@ -106,6 +110,8 @@ func TestDefragmentCrash(t *testing.T) {
 	if s.Stats().EmptiedRegions == 0 {
 		t.Fatal("no region was emptied")
 	}
+
+	// Each copy must recover with all remaining objects.
 	mu.Lock()
 	defer mu.Unlock()
 	for i, c := range crashes {
@@ -128,13 +134,16 @@ func TestDefragmentBesideDamage(t *testing.T) {
 	t.Parallel()
 	st := &orphanSite{t: t, fs: newFS(t)}
 	st.s = open(t, testOptions(st.fs, &fake.Owner{Gen: 1}))
-	st.s.opts.SmallBytes = -1
+	st.s.opts.SmallBytes = -1 // write payloads directly to blocks
 	var ids []cluster.ObjectID
 	for i := range 48 {
 		ids = append(ids, create(t, st.s, content(i, 4096)))
 	}
+
+	// Delete all objects but four, and damage the payload of the first of these.
 	keep := []cluster.ObjectID{ids[25], ids[33], ids[41], ids[42]} // the first object is alone in its region
-	damage(t, st, keep[0], false)
+	const inHeader = false
+	damage(t, st, keep[0], inHeader)
 	var gone []cluster.ObjectID
 	for i, id := range ids {
 		if i != 25 && i != 33 && i != 41 && i != 42 {
@@ -144,6 +153,8 @@ func TestDefragmentBesideDamage(t *testing.T) {
 	if err := st.s.DeleteObjects(t.Context(), gone); err != nil {
 		t.Fatal(err)
 	}
+
+	// The janitor must move intact objects, and must not make the damaged one look intact.
 	for range 8 {
 		if err := st.s.Collect(t.Context()); err != nil {
 			t.Fatal(err)

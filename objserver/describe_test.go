@@ -27,24 +27,29 @@ func TestDecoderFollowsContinuations(t *testing.T) {
 	t.Parallel()
 	const blocks = 131
 	size := int64(blocks-1)*pools.MaxBlockBytes + 70<<10
-	d := newRecordBuilder(size, false, time.UnixMilli(5), blocks)
+
+	// Build the records: all blocks have 8 MiB of payload, except for the last one.
+	const pending = false
+	builder := newRecordBuilder(size, pending, time.UnixMilli(5), blocks)
 	for i := range blocks {
 		n := int64(pools.MaxBlockBytes)
 		if i == blocks-1 {
 			n = 70 << 10
 		}
-		d.addBlock(pools.Addr{FileID: pools.FileID{Generation: 3, Pool: pools.PoolCount - 1, Number: 1},
+		builder.addBlock(pools.Addr{FileID: pools.FileID{Generation: 3, Pool: pools.PoolCount - 1, Number: 1},
 			Block: uint32(i)})
 		for range pools.Chunks(n) {
-			d.addChecksum(1)
+			builder.addChecksum(1)
 		}
 	}
 	var k recorder
 	id := cluster.ObjectID{1, 2, 3}
-	d.put(&k, id)
+	builder.put(&k, id)
 	if len(k.keys) != 4 {
 		t.Fatalf("%d records, want a head and 3 continuations", len(k.keys))
 	}
+
+	// Decoded in order, the records must yield all blocks.
 	var dec Decoder
 	var got []Block
 	for i := range k.keys {
@@ -67,6 +72,8 @@ func TestDecoderFollowsContinuations(t *testing.T) {
 			t.Errorf("block %d: %+v", i, b)
 		}
 	}
+
+	// A decoder that has not seen the head can only describe a continuation.
 	var alone Decoder
 	if r, err := alone.Decode(k.keys[2], k.values[2]); err != nil ||
 		!strings.Contains(r.Text, "head was not read before") || r.Blocks != nil {
@@ -81,6 +88,8 @@ func TestDecoderSurvivesAnything(t *testing.T) {
 	tags := []byte{prefixLast, prefixObject, prefixRegion, prefixPayload, prefixSearch, 'x'}
 	lengths := []int{0, 1, lastKeyBytes, objectKeyBytes, continuationKeyBytes, regionKeyBytes, payloadKeyBytes}
 	for range 20000 {
+		// Use small byte values, and known prefixes and key lengths, so that many records get past
+		// the first checks.
 		key := make([]byte, lengths[r.IntN(len(lengths))])
 		value := make([]byte, r.IntN(100))
 		for i := range value {

@@ -16,7 +16,8 @@ import (
 	"ostor/internal/testkit/testseed"
 )
 
-// farServer has one object, and counts the bytes that it sends.
+// farServer imitates an object server on another host. It has one object, and counts the bytes that
+// it sends.
 type farServer struct {
 	Remote
 	data       []byte // nil = the object was deleted
@@ -67,6 +68,8 @@ func (s *farServer) readThrough(t *testing.T, d *Distant, offset, length int64) 
 func TestRepeatedReadsStopCrossing(t *testing.T) {
 	t.Parallel()
 	const size = 3*frameBytes + minFrameBytes
+	// budget is the size of the cache, and third is how many bytes the third read takes from the
+	// server.
 	for name, test := range map[string]struct{ budget, third int64 }{
 		"the object fits":    {8 * frameBytes, 0},
 		"a part of it fits":  {2 * frameBytes, size - 2*frameBytes},
@@ -82,6 +85,9 @@ func TestRepeatedReadsStopCrossing(t *testing.T) {
 	}
 }
 
+// TestDistantRanges reads random ranges through a cache that is smaller than the object. It reads
+// three times from each offset, because only repeated reads use the cache. readThrough compares the
+// bytes.
 func TestDistantRanges(t *testing.T) {
 	t.Parallel()
 	const size = 5*frameBytes + 12345
@@ -104,8 +110,9 @@ func TestDistantKeepsNothingWrong(t *testing.T) {
 	s := newFarServer(size)
 	d := NewDistant(s, NewReadCache(size))
 	read := func() error { return d.ReadObject(t.Context(), cluster.ObjectID{1}, 0, size, io.Discard) }
-	s.readThrough(t, d, 0, size)
+	s.readThrough(t, d, 0, size) // only the reads after this one use the cache
 
+	// The connection breaks in the middle of the second frame. Only the first may be cached.
 	s.breakAfter = s.sent + frameBytes*3/2 - 100_000
 	if err := read(); !errors.Is(err, fault.Unavailable) {
 		t.Fatalf("a broken connection: %v", err)
@@ -132,6 +139,7 @@ func TestCacheYieldsToUploads(t *testing.T) {
 	s := newFarServer(size)
 	cache := NewReadCache(size)
 	d := NewDistant(s, cache)
+	// In each step, the cache gives up yield more bytes, and must hold kept bytes after two reads.
 	for _, step := range []struct{ yield, kept int64 }{
 		{0, size}, {3 * frameBytes, frameBytes}, {3 * frameBytes, 0}, {-6 * frameBytes, size},
 	} {

@@ -33,11 +33,13 @@ func TestHolesFreeExtents(t *testing.T) {
 	}
 }
 
-// TestSharedExtents deletes every second object of a file that has one extent, as ostor 0.5.0 has
-// written it. The holes must count as used space until the janitor has moved the other objects.
+// TestSharedExtents deletes every second object of a pool file that is a single extent of the file
+// system, as ostor 0.5.0 has written it. Holes free nothing there, so they must count as used space
+// until the janitor has moved the other objects.
 func TestSharedExtents(t *testing.T) {
 	t.Parallel()
 	const count, size = 64, 64 << 10
+	// The second server either begins new files, or inherits those of the first.
 	for _, next := range []*fake.Owner{{Gen: 2}, {Gen: 2, Prior: 1}} {
 		disk := cowfs.New(newFS(t), cowfs.Options{WholeExtents: true})
 		options := func(o *fake.Owner) Options {
@@ -58,6 +60,7 @@ func TestSharedExtents(t *testing.T) {
 		}
 		disk.MergeExtents(old)
 
+		// Delete half of the objects, and punch holes. Their space must still show as spare.
 		s = openChecked(t, options(next))
 		var gone []cluster.ObjectID
 		for id, i := range left {
@@ -75,6 +78,8 @@ func TestSharedExtents(t *testing.T) {
 		if space, err := s.ObjectSpace(t.Context(), nil); err != nil || space.Spare != count/2*size {
 			t.Errorf("before the move: %+v, %v; want %d spare bytes", space, err, count/2*size)
 		}
+
+		// The janitor moves the other objects, which frees the whole extent.
 		if err := s.Collect(t.Context()); err != nil {
 			t.Fatal(err)
 		}

@@ -21,6 +21,8 @@ func TestRebuildAfterTool(t *testing.T) {
 	for range 5 {
 		wanted[create(t, s, data)] = int64(len(data))
 	}
+
+	// Crash, and start two more generations, which run no janitor.
 	fs = fs.CrashClone(memfs.Everything)
 	for _, next := range []*fake.Owner{{Gen: 2}, {Gen: 3, Prior: 2}} {
 		if err := s.Close(t.Context()); err != nil {
@@ -28,12 +30,16 @@ func TestRebuildAfterTool(t *testing.T) {
 		}
 		s = open(t, testOptions(fs, next))
 	}
+
+	// In a copy without the tree, a rebuild must find the payloads in the old log.
 	lost := fs.CrashClone(memfs.Everything)
 	destroy(t, lost, "tree-")
-	if r := rebuildOf(t, lost, 4, wanted); r.Objects != 5 || len(r.Lost) != 0 {
+	const generation = 4
+	if r := rebuildOf(t, lost, generation, wanted); r.Objects != 5 || len(r.Lost) != 0 {
 		t.Errorf("the rebuild found %d of 5 objects: %v", r.Objects, r.Lost)
 	}
 
+	// Once the janitor has written the payloads to blocks, the old log must be removed.
 	if err := s.Collect(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -80,6 +86,8 @@ func TestFullDiskGetsFreeBlocks(t *testing.T) {
 		if freed := before - allocated(); freed != 2*size {
 			t.Errorf("%d bytes came back, want %d", freed, 2*size)
 		}
+
+		// These objects get the blocks that have just become holes.
 		ids[1] = create(t, s, data)
 		ids[4] = create(t, s, data)
 	}

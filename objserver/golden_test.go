@@ -8,6 +8,7 @@ import (
 	"ostor/internal/testkit/goldentest"
 )
 
+// TestGoldenTrash checks the stored form of a trash record.
 func TestGoldenTrash(t *testing.T) {
 	t.Parallel()
 	want := cluster.TrashedObject{Object: goldenID(), State: cluster.TrashKept, Size: 5000,

@@ -22,6 +22,9 @@ func TestHiddenBlocksSurvive(t *testing.T) {
 		const size = 256 << 10
 		ctx := t.Context()
 		fs := newFS(t)
+
+		// Create an object in the block of a deleted one. The copy named earlier still has the
+		// deleted object's bytes.
 		s := open(t, testOptions(fs, &fake.Owner{Gen: 1}))
 		deleted := create(t, s, content(1, size))
 		earlier := fs.CrashClone(memfs.Everything)
@@ -30,6 +33,7 @@ func TestHiddenBlocksSurvive(t *testing.T) {
 		id := create(t, s, content(2, size))
 		must.Succeed(t, s.Close(ctx))
 
+		// For an hour, the next host sees the pool files as they were in that copy.
 		mount := &hidingfs.Mount{FS: fs, Earlier: earlier, Prefix: "pool-", Until: time.Now().Add(time.Hour)}
 		s = openChecked(t, testOptions(mount, &fake.Owner{Gen: 2}))
 		report, err := s.ScrubObjects(ctx, cluster.ObjectID{}, ScrubPace{}, func(Damage) {})
@@ -42,6 +46,7 @@ func TestHiddenBlocksSurvive(t *testing.T) {
 			t.Errorf("read of the hidden block: got %v, want damage", err)
 		}
 
+		// When the host sees the real bytes again, the object must be intact.
 		time.Sleep(time.Hour)
 		wantBytes(t, s, id, content(2, size))
 	})

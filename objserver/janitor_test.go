@@ -32,6 +32,7 @@ const (
 
 var holeKinds = []holeKind{shownHoles, hiddenHoles, noHoles}
 
+// mount wraps fs, so that it treats holes in this way.
 func (k holeKind) mount(fs *memfs.FS) *callCounter {
 	return &callCounter{FS: fs, noHoles: k == noHoles, lengths: k != shownHoles}
 }
@@ -59,6 +60,8 @@ func TestIdleSpace(t *testing.T) {
 	}
 }
 
+// testIdleSpace is one case of TestIdleSpace. If killed is set, the server crashes after the
+// deletions, and its successor must give the space back.
 func testIdleSpace(t *testing.T, kind holeKind, killed bool, percent int) {
 	rng := rand.New(rand.NewPCG(testseed.New(t), 1))
 	fs := newFS(t)
@@ -95,6 +98,8 @@ func testIdleSpace(t *testing.T, kind holeKind, killed bool, percent int) {
 	// bytes.
 	shown := float64(poolBytes(t, kind.mount(fs))) / float64(live)
 	stored := float64(poolBytes(t, fs)) / float64(live)
+	// The limits are factors of the live bytes: first for the shown space, and then for the used
+	// one.
 	most := map[holeKind][2]float64{shownHoles: {1.1, 1.1}, hiddenHoles: {2.2, 1.1}, noHoles: {1.25, 1.25}}[kind]
 	if shown > most[0] || stored > most[1] {
 		t.Errorf("the files show %.2f and take %.2f of the live bytes, want at most %v", shown, stored, most)
@@ -119,14 +124,17 @@ func TestPendingPayloadAtTheEnd(t *testing.T) {
 		const size = 64 << 10
 		mount := noHoles.mount(newFS(t))
 		opts := spaceOptions(mount, 1)
-		opts.JanitorEvery = 0
+		opts.JanitorEvery = 0 // the janitor runs at its default interval
 		s := openChecked(t, opts)
+
+		// Create 40 objects, and one more behind them whose payload waits for the sweep. Delete the
+		// 40.
 		gone := slices.Collect(maps.Keys(keepSome(t, s, 40, size, func() bool { return true })))
 		last := create(t, s, content(1, size))
 		if err := s.DeleteObjects(t.Context(), gone); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(time.Minute)
+		time.Sleep(time.Minute) // give the janitor time to make a checkpoint, and to move the object
 		if got := poolBytes(t, mount); got > 3*size {
 			t.Errorf("the file has %d blocks for one object", got/size)
 		}
@@ -146,6 +154,8 @@ func TestFilesAfterManyKills(t *testing.T) {
 		for range 4 {
 			ids = append(ids, create(t, s, content(len(ids), 128<<10)))
 		}
+
+		// Every fourth generation runs its janitor, which must leave at most two files.
 		if generation%4 == 0 {
 			collect(t, s)
 			if files := s.pools.Files(); len(files) > 2 {
@@ -169,14 +179,19 @@ func TestSlowHolesYield(t *testing.T) {
 		mount := faultfs.New(newFS(t), 1)
 		mount.Add(faultfs.Rule{Ops: faultfs.OpPunch, Delay: holeTime})
 		opts := spaceOptions(mount, 1)
-		opts.JanitorEvery = 0
+		opts.JanitorEvery = 0 // the janitor runs at its default interval
 		s := openChecked(t, opts)
+
+		// Delete every second object, so that the janitor has 300 holes to punch.
 		keep := false
 		left := keepSome(t, s, 600, size, func() bool {
 			keep = !keep
 			return keep
 		})
 		id := slices.Collect(maps.Keys(left))[0]
+
+		// shareBeside calls client again and again for 3 s, and returns the share of that time that
+		// went into holes.
 		shareBeside := func(client func()) float64 {
 			begin := time.Now()
 			before := s.Stats().Pools.PunchedRegions
@@ -199,7 +214,8 @@ func TestSlowHolesYield(t *testing.T) {
 	})
 }
 
-// TestShortLives checks that servers which end before their first round leave few files.
+// TestShortLives checks that servers which end before the first round of their janitor leave few
+// files, because Open merges them.
 func TestShortLives(t *testing.T) {
 	t.Parallel()
 	fs, err := fsbackend.NewOS(t.TempDir())
@@ -240,13 +256,14 @@ func TestInterruptedMerges(t *testing.T) {
 	const usedPools, rounds = 7, 5
 	fs := newFS(t)
 	var ids []cluster.ObjectID
-	object := func(i int) []byte { return content(i, 4000<<(i%usedPools)) }
+	object := func(i int) []byte { return content(i, 4000<<(i%usedPools)) } // one size for each pool
 	for generation := uint64(1); generation <= 20; generation++ {
 		opts := testOptions(fs, &fake.Owner{Gen: generation})
 		opts.Geometry = nil
 		s := open(t, opts)
 		for range rounds {
-			if _, err := s.janitorRound(t.Context(), 1); err != nil {
+			const idle = 1 // unlink files as soon as they are empty, as Collect does
+			if _, err := s.janitorRound(t.Context(), idle); err != nil {
 				t.Fatal(err)
 			}
 		}

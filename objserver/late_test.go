@@ -56,6 +56,7 @@ type lateServer struct {
 	released   bool
 }
 
+// Start opens the server in the next generation. It inherits the files after a clean stop.
 func (l *lateServer) Start(mount fsbackend.FS) (err error) {
 	own := &fake.Owner{Gen: l.generation + 1}
 	if l.released {
@@ -67,8 +68,9 @@ func (l *lateServer) Start(mount fsbackend.FS) (err error) {
 	return err
 }
 
-// Work frees blocks in the middle and at the end of a file, and a whole file. The next round needs
-// blocks of the same sizes.
+// Work does one round of changes. It frees blocks in the middle and at the end of a file, and a
+// whole file, and lets the janitor give their space back. The next round needs blocks of the same
+// sizes.
 func (l *lateServer) Work(int) error {
 	var doomed []cluster.ObjectID
 	for i, size := range []int{32 << 10, 32 << 10, 32 << 10, 32 << 10, 4 << 10, 4 << 10, 4 << 10} {
@@ -104,6 +106,7 @@ func (l *lateServer) Work(int) error {
 	return l.s.Collect(l.t.Context())
 }
 
+// create creates an object of the given size, and records it in the history.
 func (l *lateServer) create(size int) (cluster.ObjectID, error) {
 	l.seeds++
 	id := cluster.NewObjectID()
@@ -117,6 +120,7 @@ func (l *lateServer) create(size int) (cluster.ObjectID, error) {
 	return id, nil
 }
 
+// setFate records in the history that the objects have reached the state f.
 func (l *lateServer) setFate(ids []cluster.ObjectID, f fate) {
 	all := l.h.now()
 	for _, id := range ids {

@@ -22,6 +22,9 @@ func TestPin(t *testing.T) {
 		origin := create(t, s, whole)
 		data := whole[777:]
 		id := clone(t, s, origin, 777, data)
+
+		// read reads the clone from offset 5 through a new Neighbour, and returns how many bytes
+		// the server has sent itself. beforeWrite runs before each write to the client.
 		read := func(beforeWrite func()) (fromServer int64) {
 			n, r := connect(t, s, fs)
 			c := &slowClient{before: beforeWrite}
@@ -32,7 +35,8 @@ func TestPin(t *testing.T) {
 			return r.sent.Load()
 		}
 
-		// The pin expires before its first renewal, as it would after a restart of the server.
+		// The pin expires after a second, before its first renewal, as it would after a restart of
+		// the server. The Neighbour reads only from the first MiB itself.
 		s.pinLonger = time.Second - pinFor
 		if n := read(func() { time.Sleep(2 * pinFor) }); n != 3<<20 {
 			t.Errorf("after the pin had expired, the server sent %d bytes", n)
@@ -61,6 +65,9 @@ func TestLocationOfHugeObject(t *testing.T) {
 	t.Parallel()
 	const continuationBytes = continuationExtents * pools.MaxBlockBytes
 	const size, offset = 3 * continuationBytes, 2*continuationBytes - 1
+
+	// The object has three continuations. The location has the extents of the last two, and begins
+	// at the last byte of the first of these.
 	from := location{id: cluster.NewObjectID(), offset: offset, head: head{Size: size, CRC: 7, CreatedMs: 9},
 		extents: extentIterator{size: size, offset: continuationBytes, more: make([][]byte, 2)}}
 	for i := range uint32(2 * continuationExtents) {
@@ -72,12 +79,16 @@ func TestLocationOfHugeObject(t *testing.T) {
 	if err != nil || got.id != from.id || got.head != from.head {
 		t.Fatalf("got %+v, %v", got, err)
 	}
+
+	// A range of two bytes has one byte on each side of the boundary.
 	r := new(reader).rangeReader(got, 2)
 	for _, block := range []uint32{continuationExtents - 1, continuationExtents} {
 		if p, err := r.next(bigBuffer); err != nil || p.addr.Block != block || p.take != 1 {
 			t.Errorf("got %d bytes of block %d and %v, want one of block %d", p.take, p.addr.Block, err, block)
 		}
 	}
+
+	// Locations that are too short, or lie outside of their object, must be refused.
 	for _, bad := range [][]byte{nil, make([]byte, locationBytes), bytes.Repeat([]byte{0xff}, 99)} {
 		if _, err := decodeLocation(bad); err == nil {
 			t.Errorf("%x was accepted", bad)

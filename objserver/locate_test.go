@@ -42,6 +42,8 @@ func connect(t *testing.T, s *Server, fs fsbackend.FS) (*Neighbour, *remote) {
 	return n, r
 }
 
+// TestNeighbourConformance runs the contract of an object server through a Neighbour, which reads
+// the server's files itself.
 func TestNeighbourConformance(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "runs the contract a second time")
@@ -83,30 +85,31 @@ func TestNeighbour(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fs := newFS(t)
 		s := openChecked(t, testOptions(fs, &fake.Owner{Gen: 1}))
-		n, r := connect(t, s, fs)
+		neighbour, server := connect(t, s, fs)
 		data := content(1, 3<<20)
 		id := create(t, s, data)
-		c := &slowClient{}
-		c.before = func() {
+		client := &slowClient{}
+		client.before = func() {
 			time.Sleep(time.Second)
-			if c.Len() == 0 {
+			if client.Len() == 0 {
 				if err := s.DeleteObjects(t.Context(), []cluster.ObjectID{id}); err != nil {
 					t.Error(err)
 				}
 			}
-			create(t, s, content(2+c.Len(), 3<<20))
+			create(t, s, content(2+client.Len(), 3<<20))
 		}
-		err := n.ReadObject(t.Context(), id, 0, int64(len(data)), c)
-		if err != nil || !bytes.Equal(c.Bytes(), data) || r.sent.Load() > 0 {
-			t.Errorf("%d bytes, %d of them from the server: %v", c.Len(), r.sent.Load(), err)
+		err := neighbour.ReadObject(t.Context(), id, 0, int64(len(data)), client)
+		if err != nil || !bytes.Equal(client.Bytes(), data) || server.sent.Load() > 0 {
+			t.Errorf("%d bytes, %d of them from the server: %v", client.Len(), server.sent.Load(), err)
 		}
 		time.Sleep(pinFor)
 		synctest.Wait() // let the pin expire, or the final check of the server would report it
 	})
 }
 
-// TestNeighbourGivesUp lets the server send the rest when the client is too slow, and when this
-// process sees wrong bytes.
+// TestNeighbourGivesUp checks that a Neighbour, which reads a server's files itself, lets the
+// server send the rest in two cases: the client is so slow that the pin may expire, or the files
+// seem to have wrong bytes.
 func TestNeighbourGivesUp(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -114,11 +117,13 @@ func TestNeighbourGivesUp(t *testing.T) {
 		s := openChecked(t, testOptions(fs, &fake.Owner{Gen: 1}))
 		data := content(1, 3<<20)
 		id := create(t, s, data)
+
+		// Only a copy of the file system is damaged, so the server can still read the object.
 		damaged := fs.CrashClone(memfs.Everything)
 		flipBit(t, damaged, s, id, 2<<20)
 		for name, test := range map[string]struct {
 			fs   fsbackend.FS
-			slow time.Duration
+			slow time.Duration // the client's pause before each write; two of 6 s exceed readWithin
 		}{"slow client": {fs, 6 * time.Second}, "wrong bytes": {damaged, 0}} {
 			n, r := connect(t, s, test.fs)
 			c := &slowClient{before: func() { time.Sleep(test.slow) }}
@@ -130,7 +135,7 @@ func TestNeighbourGivesUp(t *testing.T) {
 				t.Errorf("%s: the server sent %d bytes, want a part", name, sent)
 			}
 		}
-		time.Sleep(pinFor)
+		time.Sleep(pinFor) // let the pins expire, or the final check of the server would report them
 	})
 }
 
@@ -175,12 +180,14 @@ func TestNeighbourOnHungMount(t *testing.T) {
 		if err := n.ReadObject(t.Context(), id, 0, 3<<20, io.Discard); err != nil || r.sent.Load() != 3<<20 {
 			t.Errorf("the next read: the server sent %d bytes: %v", r.sent.Load(), err)
 		}
+
+		// When the mount answers again, the abandoned reads must give their buffers back.
 		close(hung.answers)
 		synctest.Wait()
 		if left := n.reader.bufs.left.Load(); left != free {
 			t.Errorf("%d of %d buffers came back", left, free)
 		}
-		time.Sleep(pinFor)
+		time.Sleep(pinFor) // let the pin expire, or the final check of the server would report it
 	})
 }
 
@@ -199,6 +206,6 @@ func TestOtherHostOnHungMount(t *testing.T) {
 			t.Errorf("the server sent %d bytes: %v", r.sent.Load(), err)
 		}
 		close(hung.answers)
-		time.Sleep(pinFor)
+		time.Sleep(pinFor) // let the pin expire, or the final check of the server would report it
 	})
 }

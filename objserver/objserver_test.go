@@ -28,6 +28,7 @@ const (
 	testDir = "services/1000000000000001"
 )
 
+// newFS returns a file system in memory, on which the directories of the test service are durable.
 func newFS(t testing.TB) *memfs.FS {
 	t.Helper()
 	fs := memfs.New()
@@ -48,7 +49,8 @@ func tiny(pools.Pool) pools.Geometry { return pools.Geometry{BlocksPerRegion: 8,
 
 func quiet() *slog.Logger { return slog.New(slog.NewTextHandler(io.Discard, nil)) }
 
-// testOptions returns options for a small server with frequent checkpoints and small files.
+// testOptions returns options for a small server with frequent checkpoints and small files. Neither
+// its janitor nor its scrub runs by itself.
 func testOptions(fs fsbackend.FS, o *fake.Owner) Options {
 	return Options{
 		FS: fs, Dir: testDir, Owner: o, ID: testID, Geometry: tiny, Logger: quiet(),
@@ -85,10 +87,12 @@ func check(t testing.TB, s *Server) {
 	if err := s.Scrub(context.Background()); err != nil {
 		t.Errorf("check: %v", err)
 	}
+
+	// Compute from the objects what the stats should say.
 	var want, objects, live int64
 	needed := neededBlocks(t, s)
-	for _, sizes := range needed {
-		for _, b := range sizes {
+	for _, blocks := range needed {
+		for _, b := range blocks {
 			want += b.pool.BlockBytes()
 			live += b.length
 		}
@@ -137,6 +141,7 @@ func neededBlocks(t testing.TB, s *Server) map[cluster.ObjectID]map[int]neededBl
 		t.Fatal(err)
 	}
 	needed := make(map[cluster.ObjectID]map[int]neededBlock)
+	// add marks those blocks of an object as needed that overlap the range [from, to).
 	add := func(id cluster.ObjectID, from, to int64) {
 		if needed[id] == nil {
 			needed[id] = make(map[int]neededBlock)
@@ -151,6 +156,8 @@ func neededBlocks(t testing.TB, s *Server) map[cluster.ObjectID]map[int]neededBl
 			at = next
 		}
 	}
+
+	// An existing object needs all its own blocks, and a clone also needs a range of its origin.
 	for id, h := range heads {
 		if h.Sharing != isDeleted {
 			add(id, 0, h.Size)
@@ -179,7 +186,7 @@ func TestCloseLate(t *testing.T) {
 	wantBytes(t, s, id, content(1, 5000))
 }
 
-// content returns the payload of object n.
+// content returns size bytes of test data, which depend on the seed n.
 func content(n, size int) []byte { return clustertest.Content(n, size) }
 
 // clone clones len(data) bytes at an offset of an object. data is what the clone must contain.
@@ -196,6 +203,7 @@ func clone(t testing.TB, s *Server, from cluster.ObjectID, offset int, data []by
 	return id
 }
 
+// create stores data as a new object, and returns its id.
 func create(t testing.TB, s *Server, data []byte) cluster.ObjectID {
 	t.Helper()
 	id := cluster.NewObjectID()
@@ -205,6 +213,7 @@ func create(t testing.TB, s *Server, data []byte) cluster.ObjectID {
 	return id
 }
 
+// wantBytes reads an object, and ends the test unless it has the bytes want.
 func wantBytes(t testing.TB, s *Server, id cluster.ObjectID, want []byte) {
 	t.Helper()
 	b := bytes.NewBuffer(make([]byte, 0, len(want))) // growing the buffer would cost more than the read
@@ -215,11 +224,13 @@ func wantBytes(t testing.TB, s *Server, id cluster.ObjectID, want []byte) {
 	}
 }
 
+// TestConformance runs the contract of an object server twice: with small payloads in the log, and
+// with all payloads written straight to blocks.
 func TestConformance(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		name  string
-		small int64
+		small int64 // Options.SmallBytes: 0 is the default, and -1 puts no payload in the log
 	}{{"small payloads logged", 0}, {"all payloads direct", -1}} {
 		t.Run(tc.name, func(t *testing.T) {
 			if tc.small < 0 {
@@ -254,12 +265,16 @@ func TestReopen(t *testing.T) {
 	if err := s.Close(t.Context()); err != nil {
 		t.Fatal(err)
 	}
+
+	// A closed server refuses calls, and may be closed again.
 	if _, err := s.StatObject(t.Context(), ids[0]); !errors.Is(err, fault.Unavailable) {
 		t.Errorf("after close: %v", err)
 	}
 	if err := s.Close(t.Context()); err != nil {
 		t.Errorf("close again: %v", err)
 	}
+
+	// verify opens the server for the owner o, and checks the objects and the deletion.
 	verify := func(o *fake.Owner) *Server {
 		t.Helper()
 		s := open(t, testOptions(fs, o))
@@ -292,8 +307,8 @@ func TestReopen(t *testing.T) {
 	}
 }
 
-// TestOldPayloads kills servers that have pending payloads. The next generation keeps the payloads
-// in its tree at first, and then moves them to its own blocks.
+// TestOldPayloads kills servers whose small objects the sweep has not written yet. The next
+// generation keeps the payloads in its tree at first, and then moves them to its own blocks.
 func TestOldPayloads(t *testing.T) {
 	t.Parallel()
 	fs := newFS(t)
@@ -306,6 +321,7 @@ func TestOldPayloads(t *testing.T) {
 		ids = append(ids, create(t, s, content(i, 1+i*97%20_000)))
 	}
 	ids = append(ids, create(t, s, content(n, 64<<10)))
+	// size returns the size with which object i was created.
 	size := func(i int) int {
 		if i == n {
 			return 64 << 10
@@ -322,6 +338,9 @@ func TestOldPayloads(t *testing.T) {
 		}
 		check(t, s)
 	}
+
+	// Delete 50 objects. The janitor must move all others, and remove the files of the killed
+	// servers.
 	if err := s.DeleteObjects(t.Context(), ids[:50]); err != nil {
 		t.Fatal(err)
 	}
@@ -341,6 +360,8 @@ func TestOldPayloads(t *testing.T) {
 			t.Errorf("pool %d: %d files of earlier generations remain", k, ps.OldFiles)
 		}
 	}
+
+	// The moved objects must survive a crash that loses all unsynced writes.
 	fs = fs.CrashClone(memfs.Keep{})
 	s = openChecked(t, testOptions(fs, &fake.Owner{Gen: 9}))
 	for i, id := range ids[50:] {
@@ -361,6 +382,8 @@ func TestEvacuate(t *testing.T) {
 		ids = append(ids, create(t, s, content(i, 1<<20)))
 	}
 	big := create(t, s, content(100, 75<<20))
+
+	// Of the 40 objects of 1 MiB, keep only numbers 13 to 15.
 	if err := s.DeleteObjects(t.Context(), append(ids[:13:13], ids[16:]...)); err != nil {
 		t.Fatal(err)
 	}
@@ -392,7 +415,7 @@ func TestEvacuate(t *testing.T) {
 		wantBytes(t, s, id, content(13+i, 1<<20))
 	}
 	wantBytes(t, s, big, content(100, 75<<20))
-	if ps := s.Stats().Pools.Pools[8]; ps.OldFiles != 0 {
+	if ps := s.Stats().Pools.Pools[8]; ps.OldFiles != 0 { // pool 8 has the blocks of 1 MiB
 		t.Errorf("%d old files with 1 MiB blocks remain", ps.OldFiles)
 	}
 	if got := fs.Used(); got > used-30<<20 {
@@ -417,9 +440,12 @@ func TestSpaceComesBack(t *testing.T) {
 		}
 		after[min(round/2, 1)] = s.Stats().Pools.FilesMade
 	}
-	if after[1] > after[0]+12 {
+	if after[1] > after[0]+12 { // the later rounds may add a few files, but must reuse most
 		t.Errorf("%d files were created up to the second round, and %d up to the last", after[0], after[1])
 	}
+
+	// With all objects deleted, the janitor must remove every file. The next object needs a new
+	// one.
 	if err := s.Checkpoint(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -449,20 +475,23 @@ func TestPins(t *testing.T) {
 	if freed != 1 {
 		t.Error("not freed immediately, although there are no readers")
 	}
-	a := p.acquire(id)
-	b := p.acquire(id)
+
+	// The next free waits for two readers. A third reader comes after it, and delays only the last
+	// free, which adds 10 so that the two can be told apart.
+	first := p.acquire(id)
+	second := p.acquire(id)
 	p.afterReaders(id, func() { freed++ })
-	c := p.acquire(id)
+	late := p.acquire(id)
 	p.afterReaders(id, func() { freed += 10 })
-	p.release(id, a)
+	p.release(id, first)
 	if freed != 1 {
 		t.Error("freed before the last earlier reader has ended")
 	}
-	p.release(id, b)
+	p.release(id, second)
 	if freed != 2 {
 		t.Error("not freed after the last earlier reader has ended")
 	}
-	p.release(id, c)
+	p.release(id, late)
 	if freed != 12 || p.count() != 0 {
 		t.Errorf("freed %d, %d groups remain", freed, p.count())
 	}
@@ -483,6 +512,9 @@ func TestPinsLateLookUp(t *testing.T) {
 			t.Errorf("freed %v, want %v", freed, want)
 		}
 	}
+
+	// The early reader may know the blocks of all later changes, so nothing is freed before it
+	// ends.
 	early := p.acquire(id)
 	p.afterReaders(id, free("moved"))
 	later := p.acquire(id)
@@ -494,6 +526,8 @@ func TestPinsLateLookUp(t *testing.T) {
 	want()
 	p.release(id, early)
 	want("moved", "moved again", "deleted")
+
+	// The latest reader came after those changes, and delays only the next one.
 	p.afterReaders(id, free("made anew and deleted"))
 	p.release(id, latest)
 	want("moved", "moved again", "deleted", "made anew and deleted")
@@ -542,6 +576,9 @@ func TestManyExtents(t *testing.T) {
 	if _, err := s.CreateObject(t.Context(), id, size, io.LimitReader(&pattern{}, size)); err != nil {
 		t.Fatal(err)
 	}
+
+	// Read 10 bytes at several offsets. The second continuation begins at 480 MiB, so one range
+	// crosses that boundary, and needs two chunks.
 	for _, at := range []int64{0, 479<<20 + 1<<20 - 5, 480 << 20, 489 << 20, size - 10} {
 		var b bytes.Buffer
 		before := s.Stats().Pools
@@ -577,6 +614,8 @@ func (p *pattern) Read(b []byte) (int, error) {
 	return len(b), nil
 }
 
+// patternByte returns the byte at position i of a pattern. It mixes four bytes of i, so that bytes
+// from a wrong offset are noticed.
 func patternByte(i int64) byte { return byte(i) ^ byte(i>>8) ^ byte(i>>16)*3 ^ byte(i>>24)*7 }
 
 // patternChecker is a writer that fails unless it gets the bytes of pattern.

@@ -51,6 +51,7 @@ func searchSite(b *testing.B, n int) (s *Server, reads func() int64) {
 	if err := nameFS.MkdirAll(nameDir); err != nil {
 		b.Fatal(err)
 	}
+	// The background jobs are off, and a negative OrphanAge makes every object old enough.
 	opts := Options{FS: objectFS, Dir: testDir, Owner: &fake.Owner{Gen: 1}, ID: testID, Logger: quiet(),
 		JanitorEvery: -1, ScrubEvery: -1, OrphanEvery: -1, OrphanAge: -time.Minute}
 	var ns *nameserver.Server
@@ -68,6 +69,9 @@ func searchSite(b *testing.B, n int) (s *Server, reads func() int64) {
 	if err := ns.ConfirmNames(ctx); err != nil {
 		b.Fatal(err)
 	}
+
+	// Each writer takes every 50th object. It names them, and writes their records in batches of
+	// 100.
 	const writers = 50
 	var wg sync.WaitGroup
 	for w := range writers {
@@ -99,7 +103,8 @@ func searchSite(b *testing.B, n int) (s *Server, reads func() int64) {
 	return s, func() int64 { return objectReads.Reads.Load() + nameReads.Reads.Load() }
 }
 
-// nameObject gives a name to a new object.
+// nameObject creates an entry under key that links to a new object id, and returns that id. It does
+// not create the object.
 func nameObject(b *testing.B, ns *nameserver.Server, key string) cluster.ObjectID {
 	l := cluster.Link{Server: testID, Object: cluster.NewObjectID()}
 	g := cluster.Guard{Bucket: 1, Key: key, Content: l, Timeout: time.Hour}

@@ -54,10 +54,11 @@ type orphanSite struct {
 	s     *Server
 	names []cluster.NameServer
 	on    []*memfs.FS  // on[i] is the file system of names[i]
-	lapse atomic.Int64 // how long the next check of the object server's lease takes, in ns
+	lapse atomic.Int64 // the next check of the object server's lease sleeps this many ns
 }
 
-// orphanOptions returns options with which every object is old enough to be an orphan.
+// orphanOptions returns options with which every object is old enough to be an orphan. Only a call
+// of FreeOrphans searches, and it deletes the orphans at once.
 func orphanOptions(fs *memfs.FS, generation uint64) Options {
 	o := testOptions(fs, &fake.Owner{Gen: generation})
 	o.OrphanAge = -time.Minute
@@ -66,6 +67,7 @@ func orphanOptions(fs *memfs.FS, generation uint64) Options {
 	return o
 }
 
+// newOrphanSite returns an object server with the given number of name servers.
 func newOrphanSite(t testing.TB, names int) *orphanSite {
 	st := &orphanSite{t: t, fs: newFS(t)}
 	opts := orphanOptions(st.fs, 1)
@@ -99,6 +101,7 @@ func upload(ctx context.Context, s *Server, ns cluster.NameServer, key string, d
 	return l.Object, err
 }
 
+// upload stores content(n, 5000+n) under key, on a name server that n selects.
 func (st *orphanSite) upload(n int, key string) cluster.ObjectID {
 	st.t.Helper()
 	id, err := upload(context.Background(), st.s, st.names[n%len(st.names)], key, content(n, 5000+n))
@@ -108,6 +111,7 @@ func (st *orphanSite) upload(n int, key string) cluster.ObjectID {
 	return id
 }
 
+// free runs a search of all objects for orphans, which must succeed.
 func (st *orphanSite) free() OrphanReport {
 	st.t.Helper()
 	r, err := st.s.FreeOrphans(context.Background())
@@ -131,6 +135,8 @@ func exists(t testing.TB, s *Server, id cluster.ObjectID) bool {
 func TestOrphans(t *testing.T) {
 	t.Parallel()
 	st := newOrphanSite(t, 2)
+
+	// Create 20 objects with a name, one with only a guard, and two orphans.
 	var named []cluster.ObjectID
 	for i := range 20 {
 		named = append(named, st.upload(i, "k"+string(rune('a'+i))))
@@ -141,13 +147,17 @@ func TestOrphans(t *testing.T) {
 		t.Fatal(err)
 	}
 	orphans := []cluster.ObjectID{create(t, st.s, content(51, 10)), create(t, st.s, content(52, 200_000))}
-	c, fresh, err := st.s.CountOrphans(t.Context())
-	if err != nil || c != (cluster.OrphanCount{Examined: 23, Unknown: 2}) || fresh != 2 {
-		t.Errorf("counted: %+v, %d, %v", c, fresh, err)
+
+	// CountOrphans must find the orphans, and delete nothing.
+	count, notTrashed, err := st.s.CountOrphans(t.Context())
+	if err != nil || count != (cluster.OrphanCount{Examined: 23, Unknown: 2}) || notTrashed != 2 {
+		t.Errorf("counted: %+v, %d, %v", count, notTrashed, err)
 	}
 	if !exists(t, st.s, orphans[0]) {
 		t.Fatal("CountOrphans deleted an object")
 	}
+
+	// FreeOrphans must delete the two orphans, and nothing else.
 	if r := st.free(); r != (OrphanReport{Examined: 23, Trashed: 2, Freed: 2, FreedBytes: 200_010}) {
 		t.Errorf("got %+v", r)
 	}
@@ -205,6 +215,9 @@ func TestOrphansUncertain(t *testing.T) {
 	t.Parallel()
 	st := newOrphanSite(t, 2)
 	id := create(t, st.s, content(1, 10))
+
+	// In each case, the second name server is replaced by one that fails, or that adds a server to
+	// the volume when it has answered.
 	whole := st.names
 	for _, tc := range []struct {
 		name string
@@ -236,6 +249,9 @@ func TestOrphansRace(t *testing.T) {
 	st := newOrphanSite(t, 2)
 	rng := rand.New(rand.NewPCG(testseed.New(t), 3))
 	seeds := []uint64{rng.Uint64(), rng.Uint64(), rng.Uint64(), rng.Uint64()}
+
+	// Four writers each overwrite five keys of their own. A key always goes to the same name
+	// server.
 	var wg sync.WaitGroup
 	for w, seed := range seeds {
 		wg.Go(func() {
@@ -260,6 +276,8 @@ func TestOrphansRace(t *testing.T) {
 			}
 		})
 	}
+
+	// Search again and again until the writers have ended, and once more after that.
 	stop := make(chan struct{})
 	go func() {
 		wg.Wait()
@@ -275,6 +293,8 @@ func TestOrphansRace(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
+	// Every name must still have its object.
 	for _, ns := range st.names {
 		page, err := ns.List(context.Background(), cluster.ListRequest{Bucket: 1})
 		if err != nil {
@@ -294,6 +314,8 @@ func TestOrphansRace(t *testing.T) {
 func TestOrphansCrash(t *testing.T) {
 	t.Parallel()
 	seed := testseed.New(t)
+	// The power is cut when the name server has answered. If late is set, the cut after the
+	// deletion is used instead.
 	for _, late := range []bool{false, true} {
 		st := newOrphanSite(t, 1)
 		id := st.upload(3, "kept")
@@ -321,7 +343,7 @@ func TestOrphansCrash(t *testing.T) {
 		opts.Names = func() ([]cluster.NameServer, error) { return after.names, nil }
 		after.s = openChecked(t, opts)
 		after.names = []cluster.NameServer{openNames(t, names, 2, onlyServer{after.s})}
-		want := int64(1)
+		want := int64(1) // the search must delete the orphan, unless that was done before the crash
 		if late {
 			want = 0
 		}
@@ -341,6 +363,8 @@ func TestOrphansEmptyNameServer(t *testing.T) {
 	for i := range 506 {
 		ids = append(ids, st.upload(i, fmt.Sprint("k", i)))
 	}
+
+	// Search with an empty name server in the place of the real one. Nothing may be deleted.
 	real := st.names[0]
 	st.names = []cluster.NameServer{openNames(t, memfs.New(), 1, onlyServer{st.s})}
 	r, err := st.s.FreeOrphans(t.Context())
@@ -373,6 +397,9 @@ func TestPrepareCloseDuringSearch(t *testing.T) {
 				if byCaller {
 					go func() { _, _ = s.FreeOrphans(call) }()
 				}
+
+				// Wait until the regular search is due. One search must then hang in the name
+				// server.
 				time.Sleep(opts.OrphanEvery + time.Second)
 				if n := ns.waiting.Load(); n != 1 {
 					t.Fatalf("%d searches run, want 1", n)
@@ -381,6 +408,7 @@ func TestPrepareCloseDuringSearch(t *testing.T) {
 				if err := s.PrepareClose(t.Context()); err != nil || time.Since(began) > jobsEndWithin {
 					t.Errorf("PrepareClose returned %v after %v", err, time.Since(began))
 				}
+				// Only the search of a caller goes on.
 				if runs := ns.waiting.Load() == 1; runs != byCaller {
 					t.Errorf("a search runs: %v, want %v", runs, byCaller)
 				}

@@ -15,6 +15,7 @@ import (
 // TestRandom compares the results of random operations, restarts and crashes with a model.
 func TestRandom(t *testing.T) {
 	t.Parallel()
+	// A quick run tries only one way in which the mount treats holes, chosen by the seed.
 	one := holeKinds[testseed.New(t)%uint64(len(holeKinds))]
 	for _, kind := range holeKinds {
 		if kind == one || longtest.On(t) {
@@ -23,6 +24,7 @@ func TestRandom(t *testing.T) {
 	}
 }
 
+// testRandom runs TestRandom on a mount that treats holes as kind says.
 func testRandom(t *testing.T, kind holeKind) {
 	seed := testseed.New(t)
 	rng := rand.New(rand.NewPCG(seed, 1))
@@ -31,6 +33,7 @@ func testRandom(t *testing.T, kind holeKind) {
 	s := open(t, testOptions(kind.mount(fs), &fake.Owner{Gen: generation}))
 	clones := 0
 	model := map[cluster.ObjectID]modelObject{}
+	// pick returns any object of the model.
 	pick := func() (cluster.ObjectID, modelObject, bool) {
 		for id, o := range model {
 			return id, o, true
@@ -40,11 +43,11 @@ func testRandom(t *testing.T, kind holeKind) {
 	for i := range longtest.Size(t, 400, 1200) {
 		switch n := rng.IntN(100); {
 		case n < 30: // create an object
-			o := modelObject{seed: i, size: 1 + rng.IntN(1<<(1+rng.IntN(21)))}
+			o := modelObject{seed: i, size: 1 + rng.IntN(1<<(1+rng.IntN(21)))} // up to 2 MiB
 			model[create(t, s, o.bytes())] = o
 		case n < 45: // clone an object
 			if from, o, ok := pick(); ok {
-				offset := rng.IntN(2) * rng.IntN(o.size)
+				offset := rng.IntN(2) * rng.IntN(o.size) // 0 in half of the cases
 				o.size = 1 + rng.IntN(o.size-offset)
 				o.from += offset
 				model[clone(t, s, from, offset, o.bytes())] = o

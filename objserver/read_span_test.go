@@ -27,7 +27,7 @@ type likeCeph struct {
 
 	mu               sync.Mutex
 	cached           map[cephPage]bool
-	ops, bytes, open int64
+	ops, bytes, open int64 // the requests to OSDs, their bytes, and the open pool files
 }
 
 type cephPage struct {
@@ -78,6 +78,7 @@ func (f *cephFile) ReadAt(p []byte, off int64) (int, error) {
 		f.next = min(end, at+cephRequest)
 		f.fetch(at, f.next)
 		if !follows {
+			// A request that is not sequential ends the read-ahead.
 			f.ahead = 0
 			f.window = 0
 		} else if f.next >= f.ahead-f.window/2 {
@@ -111,8 +112,9 @@ func (f *cephFile) Close() error {
 	return f.File.Close()
 }
 
-// onCeph runs a test on a simulated ceph-fuse, and then checks that all spans have been closed.
-// Such tests are not parallel, because they share spanBudget.
+// onCeph runs a test on a simulated ceph-fuse, and then checks that all downloads have returned
+// their share of spanBudget, which limits the read-ahead. Such tests are not parallel, because they
+// share that budget.
 func onCeph(t *testing.T, test func(*testing.T, *Server, *likeCeph, *faultfs.FS)) {
 	synctest.Test(t, func(t *testing.T) {
 		faults := faultfs.New(newFS(t), 1)
@@ -122,7 +124,7 @@ func onCeph(t *testing.T, test func(*testing.T, *Server, *likeCeph, *faultfs.FS)
 		opts.Geometry = nil
 		test(t, openChecked(t, opts), fs, faults)
 		faults.Clear()
-		time.Sleep(time.Minute)
+		time.Sleep(time.Minute) // let delayed reads end, so that they return their share of the budget
 		if !spanBudget.TryAcquire(spanBytes) {
 			t.Fatal("a span has kept its budget")
 		}
@@ -130,12 +132,16 @@ func onCeph(t *testing.T, test func(*testing.T, *Server, *likeCeph, *faultfs.FS)
 	})
 }
 
+// TestSpansNeedFewReadsAndWasteNone checks that downloads on ceph-fuse cause few requests to Ceph's
+// servers, and hardly any read-ahead beyond their range.
 func TestSpansNeedFewReadsAndWasteNone(t *testing.T) {
 	longtest.OrRace(t, "reads an object of 40 MiB many times")
 	onCeph(t, func(t *testing.T, s *Server, fs *likeCeph, faults *faultfs.FS) {
 		data := content(1, 40<<20)
 		id := create(t, s, data)
 		faults.Add(faultfs.Rule{Ops: faultfs.OpRead, Delay: roundTrip}) // make the reads slow, so that they overlap
+		// ops is the most requests that the range may need, and waste the most bytes read beyond
+		// it.
 		for _, c := range []struct{ offset, length, ops, waste int64 }{
 			{0, 256 << 10, 2, 0},
 			{0, 2 << 20, 6, cephRequest},
@@ -157,8 +163,8 @@ func TestSpansNeedFewReadsAndWasteNone(t *testing.T) {
 	})
 }
 
-// TestSpansWithFaults injects faults into the reads of a span, for a server and for a Neighbour. A
-// client must get all bytes, or an error after some right ones.
+// TestSpansWithFaults injects faults into a large download on ceph-fuse, which is read by a server
+// or by a Neighbour. A client must get all bytes, or an error after some right ones.
 func TestSpansWithFaults(t *testing.T) {
 	onCeph(t, func(t *testing.T, s *Server, fs *likeCeph, faults *faultfs.FS) {
 		data := content(1, 11<<20+5)
@@ -174,7 +180,7 @@ func TestSpansWithFaults(t *testing.T) {
 				"damage":         {faultfs.Rule{Ops: faultfs.OpRead, Skip: 2, Flip: 1}, fault.Corrupt},
 				"a failing read": {faultfs.Rule{Ops: faultfs.OpRead, Skip: 2}, fault.Unavailable},
 			} {
-				time.Sleep(tryAgainAfter)
+				time.Sleep(tryAgainAfter) // after a failure, the Neighbour avoids the files for this long
 				faults.Clear()
 				c.rule.Name = "pool-*"
 				faults.Add(c.rule)
@@ -187,6 +193,8 @@ func TestSpansWithFaults(t *testing.T) {
 				}
 			}
 		}
+
+		// If one read hangs, the Neighbour must give up after mountTimeout.
 		time.Sleep(tryAgainAfter)
 		faults.Clear()
 		faults.Add(faultfs.Rule{Ops: faultfs.OpRead, Skip: 2, Count: 1, Delay: 4 * mountTimeout})
@@ -198,8 +206,8 @@ func TestSpansWithFaults(t *testing.T) {
 	})
 }
 
-// TestSpansAreBounded checks that stalled clients get no more spans than spanBudget allows, and
-// that another read still works.
+// TestSpansAreBounded checks that stalled clients cannot make ceph-fuse read further ahead than
+// spanBudget allows, and that another read still works.
 func TestSpansAreBounded(t *testing.T) {
 	onCeph(t, func(t *testing.T, s *Server, fs *likeCeph, _ *faultfs.FS) {
 		data := content(1, 16<<20)
@@ -211,6 +219,8 @@ func TestSpansAreBounded(t *testing.T) {
 			clients.Go(func() { _ = s.ReadObject(ctx, id, 0, 16<<20, &slowClient{before: func() { <-ctx.Done() }}) })
 		}
 		synctest.Wait()
+		// Each span, a download that is read ahead, has a descriptor of its own, and takes 16 MiB
+		// of the budget.
 		if spans := fs.reset() - open; spans != spanBytes/(16<<20) {
 			t.Errorf("20 stalled clients have %d spans", spans)
 		}
@@ -220,10 +230,12 @@ func TestSpansAreBounded(t *testing.T) {
 	})
 }
 
+// TestUploadToCephSyncsOnce checks that a large upload to a slow ceph-fuse stays in one file, and
+// syncs that file only once.
 func TestUploadToCephSyncsOnce(t *testing.T) {
 	onCeph(t, func(t *testing.T, s *Server, _ *likeCeph, faults *faultfs.FS) {
 		faults.Add(slowWrites)
-		create(t, s, content(1, 8<<20))
+		create(t, s, content(1, 8<<20)) // creates the pool file, and shows the server that writes are slow
 		before := s.pools.Stats().Datasyncs
 		create(t, s, content(2, 48<<20))
 		syncs := s.pools.Stats().Datasyncs - before

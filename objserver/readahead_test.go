@@ -23,11 +23,12 @@ func TestReadAhead(t *testing.T) {
 	t.Parallel()
 	data := content(1, 9<<20+12345)
 	size := int64(len(data))
+	// Each range is an offset and a length.
 	ranges := [][2]int64{{0, size}, {1, size - 1}, {pools.ChunkBytes - 1, 3 << 20}, {4<<20 + 77, 5 << 20},
 		{0, pieceBytes}, {pieceBytes - 1, pieceBytes + 2}, {size - 1, 1}}
 	for _, c := range []struct {
-		delay          time.Duration
-		buffers, cache int64
+		delay          time.Duration // how long each read of the mount takes
+		buffers, cache int64         // the number of big buffers, and of frames in the read cache
 	}{{1, 48, 0}, {roundTrip, 48, 0}, {roundTrip, 2, 0}, {roundTrip, 48, 4}} {
 		synctest.Test(t, func(t *testing.T) {
 			disk := newFS(t)
@@ -37,12 +38,16 @@ func TestReadAhead(t *testing.T) {
 			opts.ReadCache = NewReadCache(c.cache * frameBytes)
 			s := openChecked(t, opts)
 			id := create(t, s, data)
+
+			// Clients disconnect after various numbers of bytes.
 			gone := errors.New("client is gone")
 			for _, after := range []int{0, 1, 100 << 10, 4 << 20} {
 				if err := s.ReadObject(t.Context(), id, 0, size, &failingWriter{after, gone}); !errors.Is(err, gone) {
 					t.Errorf("%v: client that disconnects after %d bytes: %v", c, after, err)
 				}
 			}
+
+			// A range may read at most a part of a chunk too much at each end.
 			for _, r := range ranges {
 				before := s.Stats().Pools.ReadBytes
 				var got bytes.Buffer
@@ -55,6 +60,8 @@ func TestReadAhead(t *testing.T) {
 				}
 			}
 
+			// With damage, the client must get exactly the bytes before it. The second flip undoes
+			// it.
 			const damagedAt = 7 << 20
 			flipBit(t, disk, s, id, damagedAt)
 			var got bytes.Buffer
@@ -64,6 +71,7 @@ func TestReadAhead(t *testing.T) {
 			}
 			flipBit(t, disk, s, id, damagedAt)
 
+			// When the cached frames have expired, all buffers and frames must be free.
 			time.Sleep(2 * s.cache.forgetAfter)
 			synctest.Wait()
 			if left := s.bufs.left.Load(); left != c.buffers || s.cache.room != int(c.cache) {
@@ -82,12 +90,17 @@ func TestSlowReader(t *testing.T) {
 		fs := faultfs.New(newFS(t), 1, faultfs.Rule{Ops: faultfs.OpRead, Delay: roundTrip})
 		s := openChecked(t, testOptions(fs, &fake.Owner{Gen: 1}))
 		id := create(t, s, content(1, size))
+
+		// The first read shows the server that the mount is slow, so the second begins to read
+		// ahead.
 		if err := s.ReadObject(t.Context(), id, 0, size, io.Discard); err != nil {
 			t.Fatal(err)
 		}
 		c := &slowClient{}
 		c.before = func() {
 			time.Sleep(time.Second)
+			// Subtract the first read. The second may be ahead by the initial window, or by one
+			// piece.
 			if read := s.Stats().Pools.ReadBytes - size; read > max(int64(readahead.Start), int64(c.Len())+pieceBytes) {
 				t.Errorf("%d bytes were read when the client had %d", read, c.Len())
 			}

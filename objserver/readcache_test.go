@@ -17,7 +17,8 @@ import (
 	"ostor/internal/testkit/testseed"
 )
 
-// withReadCache runs a test of a server whose cache has room for some frames, in simulated time.
+// withReadCache runs a test in simulated time, with a server whose read cache has room for the
+// given number of frames.
 func withReadCache(t *testing.T, frames int64, test func(t *testing.T, fs *memfs.FS, s *Server)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -59,6 +60,8 @@ func TestReadCache(t *testing.T) {
 			if n := after.Pools.Preads - before.Pools.Preads; n > 3 {
 				t.Errorf("reading %d bytes again took %d reads", size, n)
 			}
+
+			// Each range is an offset and a length.
 			ranges := [][2]int{{1, size - 1}, {size - 1, 1}, {frameBytes / 2, size - frameBytes/2}, {size / 3, 70_000}}
 			for _, r := range ranges {
 				var b bytes.Buffer
@@ -80,11 +83,13 @@ func TestReadCacheDamage(t *testing.T) {
 		id := create(t, s, data)
 		readTwice(t, s, id, data)
 		flipBit(t, fs, s, id, damagedAt)
-		wantBytes(t, s, id, data)
+		wantBytes(t, s, id, data) // the cache still has the right bytes
 
 		time.Sleep(2 * replaceAfter)
 		other := content(2, 4<<20)
 		readTwice(t, s, create(t, s, other), other) // this object replaces all cached frames
+
+		// Both the first read and a repeated one must stop at the damage.
 		for range 2 {
 			var b bytes.Buffer
 			err := s.ReadObject(t.Context(), id, 0, int64(len(data)), &b)
@@ -113,9 +118,12 @@ func TestReadCacheBudget(t *testing.T) {
 				}
 			}
 		}
+		// In each round but the first, the same four frames come from the cache.
 		if got, want := s.Stats().CachedBytes, int64((rounds-1)*4*frameBytes); got != want {
 			t.Errorf("%d bytes came from the cache, want %d", got, want)
 		}
+
+		// Frames that were just read must not expire, but all must after a time without reads.
 		s.opts.ReadCache.forget()
 		if n := s.opts.ReadCache.Bytes(); n != 4*frameBytes {
 			t.Errorf("the cache forgot frames that were just read: it has %d bytes", n)
@@ -131,11 +139,11 @@ func TestReadCacheBudget(t *testing.T) {
 // even if that has not been read for a while.
 func TestReadCacheScan(t *testing.T) {
 	withReadCache(t, 4, func(t *testing.T, _ *memfs.FS, s *Server) {
-		s.cache.forgetAfter = time.Hour
+		s.cache.forgetAfter = time.Hour // no frame expires during the test
 		data := content(1, 4<<20)
 		id := create(t, s, data)
 		wantBytes(t, s, id, data)
-		time.Sleep(2 * replaceAfter)
+		time.Sleep(2 * replaceAfter) // after this, the cached frames may be evicted
 		other := content(2, 4<<20)
 		wantBytes(t, s, create(t, s, other), other)
 		wantBytes(t, s, id, data)
@@ -208,6 +216,8 @@ func TestReadCacheSlowClient(t *testing.T) {
 		if s.Stats().Pools.ReadBytes != before {
 			t.Error("the slow client does not read from the cache")
 		}
+
+		// While the slow client holds its frame, other objects replace each other in the cache.
 		for i := range 4 {
 			time.Sleep(replaceAfter + time.Second)
 			other := content(i+1, 1<<20)

@@ -70,7 +70,8 @@ func flip(t testing.TB, fs *memfs.FS, name string, off int64) {
 	}
 }
 
-// wantedOf returns the objects of a history that name servers would refer to.
+// wantedOf returns the objects of a history that name servers would refer to, with their sizes, as
+// RebuildOptions.Wanted has them.
 func wantedOf(objects map[cluster.ObjectID]modelObject) map[cluster.ObjectID]int64 {
 	m := map[cluster.ObjectID]int64{}
 	for id, p := range objects {
@@ -84,6 +85,8 @@ func wantedOf(objects map[cluster.ObjectID]modelObject) map[cluster.ObjectID]int
 	return m
 }
 
+// rebuildOf rebuilds the server on fs in the given generation, which must succeed. wanted has the
+// objects to recover, with their sizes.
 func rebuildOf(t testing.TB, fs fsbackend.FS, generation uint64, wanted map[cluster.ObjectID]int64) RebuildReport {
 	t.Helper()
 	r, err := Rebuild(t.Context(), RebuildOptions{Options: crashOptions(fs, &fake.Owner{Gen: generation}),
@@ -95,8 +98,9 @@ func rebuildOf(t testing.TB, fs fsbackend.FS, generation uint64, wanted map[clus
 }
 
 // usedServer runs a server for three generations, and leaves the last one open, so that a copy of
-// fs looks like a crash. It leaves objects of all sizes. Some objects were deleted or moved, and
-// some payloads are only in the log. It returns the history and the next generation.
+// fs looks like a crash. Each generation does the given number of random steps, and creates one
+// object of each of sizes. Some objects were deleted or moved, and some payloads are only in the
+// log. It returns the history and the next generation.
 func usedServer(t testing.TB, fs *memfs.FS, seed uint64, steps int, sizes ...int) (h *history, next uint64) {
 	t.Helper()
 	h = newHistory()
@@ -105,7 +109,7 @@ func usedServer(t testing.TB, fs *memfs.FS, seed uint64, steps int, sizes ...int
 	for next = 1; next <= 3; next++ {
 		s = open(t, crashOptions(fs, &fake.Owner{Gen: next}))
 		for i := range steps {
-			if err := h.step(s, rng, int(next)*1_000_000+i); err != nil {
+			if err := h.step(s, rng, int(next)*1_000_000+i); err != nil { // a unique content seed
 				t.Fatal(err)
 			}
 		}
@@ -149,6 +153,7 @@ func TestRebuild(t *testing.T) {
 		name    string
 		destroy []string
 	}{
+		// The file "roots" is the ring that holds the roots of the tree.
 		{"tree and ring", []string{"tree-", "roots"}},
 		{"tree, ring and manifest", []string{"tree-", "roots", "manifest"}},
 		{"manifest", []string{"manifest"}},
@@ -161,6 +166,8 @@ func TestRebuild(t *testing.T) {
 			t.Parallel()
 			fs := origin.CrashClone(memfs.Some(seed))
 			destroy(t, fs, tc.destroy...)
+
+			// Without these files, Open must fail with an error that asks for a rebuild.
 			if len(tc.destroy) > 0 {
 				s, err := Open(t.Context(), crashOptions(fs, &fake.Owner{Gen: next}))
 				if err == nil {
@@ -171,6 +178,9 @@ func TestRebuild(t *testing.T) {
 					t.Fatalf("without %v, Open does not miss its tree: %v", tc.destroy, err)
 				}
 			}
+
+			// The rebuild must lose nothing. It must meet headers of deleted objects, and payloads
+			// that are only in the log.
 			r := rebuildOf(t, fs, next+1, wantedOf(objects))
 			if len(r.Lost) > 0 || len(r.Damaged) > 0 || r.Unnamed == 0 || r.Logged == 0 {
 				t.Fatalf("%+v", r)
@@ -243,6 +253,8 @@ func TestRebuildCrash(t *testing.T) {
 	if os.Getenv("OSTOR_CRASH") == "long" {
 		stride = 1
 	}
+
+	// hook returns a callback for syncs, which keeps a crashed copy at every stride-th point.
 	hook := func(when string) func(op, name string) {
 		return func(op, name string) {
 			mu.Lock()
@@ -282,6 +294,8 @@ func TestRebuildCrash(t *testing.T) {
 		case !NoTree(err):
 			t.Fatalf("%s: %v", c.what, err)
 		}
+		// Rebuild again after every third crash from which the server has recovered, and after all
+		// others. A quick run takes a sample of these.
 		if i%3 > 0 && err == nil {
 			continue
 		}
@@ -333,6 +347,7 @@ func TestRebuildDamage(t *testing.T) {
 	geo := tiny(0)
 	flip(t, crashed, header.Name(testDir), geo.HeaderOffset(header.Pool, header.Block)+5)
 	flip(t, crashed, payload.Name(testDir), geo.BlockOffset(payload.Pool, payload.Block)+31_000)
+	// Find the log record of object 25 by its payload.
 	marker := content(25, 2000)
 	damaged := false
 	eachFile(t, crashed, func(dir, name string) {
@@ -356,6 +371,8 @@ func TestRebuildDamage(t *testing.T) {
 	if !damaged {
 		t.Fatal("the payload is not in the log")
 	}
+
+	// The rebuild must lose these three objects, and say why.
 	destroy(t, crashed, "tree-", "roots", "manifest")
 	r := rebuildOf(t, crashed, 2, wanted)
 	lost := map[cluster.ObjectID]string{}
@@ -370,6 +387,8 @@ func TestRebuildDamage(t *testing.T) {
 	if len(r.Damaged) != 1 || !errors.As(r.Damaged[0], &c) || c.Offset != geo.HeaderOffset(header.Pool, header.Block) {
 		t.Errorf("damaged headers: %v", r.Damaged)
 	}
+
+	// All other objects must be intact.
 	s = openChecked(t, crashOptions(crashed, &fake.Owner{Gen: 3, Prior: 2}))
 	for i, id := range ids {
 		if lost[id] == "" {
@@ -380,6 +399,7 @@ func TestRebuildDamage(t *testing.T) {
 	}
 }
 
+// blocksOf returns the addresses of an object's blocks, in the order of the object.
 func blocksOf(t testing.TB, s *Server, id cluster.ObjectID) (addrs []pools.Addr) {
 	t.Helper()
 	err := s.store.View(func(sn *store.Snapshot) error {
@@ -405,7 +425,7 @@ func TestRebuildConflict(t *testing.T) {
 	t.Parallel()
 	fs := newFS(t)
 	opts := crashOptions(fs, &fake.Owner{Gen: 1})
-	opts.SmallBytes = -1
+	opts.SmallBytes = -1 // write payloads directly to blocks
 	s := open(t, opts)
 	wanted := map[cluster.ObjectID]int64{}
 	var ids []cluster.ObjectID
@@ -413,8 +433,11 @@ func TestRebuildConflict(t *testing.T) {
 		ids = append(ids, create(t, s, content(i, 5000)))
 		wanted[ids[i]] = 5000
 	}
+
+	// Write a second block with a valid header for each object.
 	for i, id := range ids {
-		a, err := s.pools.Reserve(1)
+		const poolOf8KiB = 1
+		a, err := s.pools.Reserve(poolOf8KiB)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -428,6 +451,8 @@ func TestRebuildConflict(t *testing.T) {
 	if err := s.Close(t.Context()); err != nil {
 		t.Fatal(err)
 	}
+
+	// The first object is recovered, with one spare block. The second is lost in a conflict.
 	r := rebuildOf(t, fs, 2, wanted)
 	if r.Conflicts != 1 || len(r.Lost) != 1 || r.Lost[0].Object != ids[1] || r.Objects != 1 || r.Spare != 1 {
 		t.Fatalf("%+v", r)
@@ -451,6 +476,8 @@ func TestRebuildAgain(t *testing.T) {
 	}
 	block := blocksOf(t, s, unreadable)[0]
 	_ = s.Close(t.Context())
+
+	// Lose the tree, and damage a block. The first rebuild loses the object of that block.
 	at := tiny(0).BlockOffset(block.Pool, block.Block) + 100
 	destroy(t, fs, "tree-", "roots", "manifest")
 	flip(t, fs, block.Name(testDir), at)
@@ -475,12 +502,16 @@ func TestRebuildAgain(t *testing.T) {
 		}
 	}
 	serve(3)
+
+	// Undo the damage. The second rebuild must find the object in the old file.
 	flip(t, fs, block.Name(testDir), at) // the file can be read again
 	if r := rebuildOf(t, fs, 4, map[cluster.ObjectID]int64{unreadable: 40_000}); len(r.Lost) != 0 {
 		t.Fatalf("lost %v after the file could be read again", r.Lost)
 	}
 	s = open(t, crashOptions(fs, &fake.Owner{Gen: 5}))
 	wantBytes(t, s, unreadable, content(1, 40_000))
+
+	// Delete the object. Once the loss is accepted, the janitor must remove the old file.
 	err := errors.Join(s.DeleteObjects(t.Context(), []cluster.ObjectID{unreadable}), s.Close(t.Context()))
 	if err != nil {
 		t.Fatal(err)

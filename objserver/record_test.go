@@ -32,25 +32,26 @@ func (m mapTx) Delete(key []byte)     { delete(m, string(key)) }
 // recordOf returns the record of an object with invented blocks and checksums.
 func recordOf(size int64) *recordBuilder { return recordLike(head{Size: size}) }
 
-// recordLike is recordOf for the size and the split of h.
+// recordLike returns the record of an object with invented blocks and checksums. It takes the size
+// and the flags Striped and Early from h.
 func recordLike(h head) *recordBuilder {
 	size := h.Size
 	split := h.split()
-	d := newRecordBuilder(size, size <= MaxSmallBytes, time.UnixMilli(1_700_000_000_123), len(split))
-	d.head.CRC = 0xcafef00d
-	d.head.Striped = h.Striped
-	d.head.Early = h.Early
+	rec := newRecordBuilder(size, size <= MaxSmallBytes, time.UnixMilli(1_700_000_000_123), len(split))
+	rec.head.CRC = 0xcafef00d
+	rec.head.Striped = h.Striped
+	rec.head.Early = h.Early
 	left := size
-	for i, k := range split {
-		d.addBlock(pools.Addr{FileID: pools.FileID{Generation: 42, Pool: k, Number: uint32(i/100 + 1)},
+	for i, pool := range split {
+		rec.addBlock(pools.Addr{FileID: pools.FileID{Generation: 42, Pool: pool, Number: uint32(i/100 + 1)},
 			Block: uint32(i * 3)})
-		n := min(left, k.BlockBytes())
-		for c := range pools.Chunks(n) {
-			d.addChecksum(uint32(i<<16 | c))
+		n := min(left, pool.BlockBytes())
+		for chunk := range pools.Chunks(n) {
+			rec.addChecksum(uint32(i<<16 | chunk)) // the checksum tells its block and its chunk
 		}
 		left -= n
 	}
-	return d
+	return rec
 }
 
 func goldenID() cluster.ObjectID {
@@ -58,11 +59,14 @@ func goldenID() cluster.ObjectID {
 	return id
 }
 
+// golden compares got with a golden file of format version 1.
 func golden(t *testing.T, name string, got []byte) {
 	t.Helper()
 	goldenOf(t, "v1", name, got)
 }
 
+// goldenOf compares got with the golden file of that name for a format version. With the flag
+// -rewrite, it writes the file first.
 func goldenOf(t *testing.T, version, name string, got []byte) {
 	t.Helper()
 	path := filepath.Join("testdata", "golden", version, name)
@@ -80,6 +84,8 @@ func goldenOf(t *testing.T, version, name string, got []byte) {
 	}
 }
 
+// TestGolden checks the stored form of object records, of the state of the orphan search, and of
+// the keys. The numbers in them are arbitrary.
 func TestGolden(t *testing.T) {
 	t.Parallel()
 	for name, size := range map[string]int64{"small": 5000, "inline": 20<<20 + 129<<10} {
@@ -110,6 +116,8 @@ func TestGolden(t *testing.T) {
 	}
 }
 
+// TestRecordRoundTrip writes, loads and removes the records of objects of many sizes, especially
+// those near the boundaries of continuations.
 func TestRecordRoundTrip(t *testing.T) {
 	t.Parallel()
 	rng := rand.New(rand.NewPCG(testseed.New(t), 4))
@@ -128,6 +136,7 @@ func TestRecordRoundTrip(t *testing.T) {
 		tx := mapTx{}
 		d := recordOf(size)
 		d.put(tx, goldenID())
+		// No value may be too large for the engine.
 		for k, v := range tx {
 			if len(v) > 32<<10 {
 				t.Fatalf("size %d: value of %d bytes under %x", size, len(v), k)
@@ -142,6 +151,7 @@ func TestRecordRoundTrip(t *testing.T) {
 			t.Fatalf("size %d: %d extents, %v", size, len(list), err)
 		}
 		for i, e := range list {
+			// recordOf puts the index of the block into the third byte of each checksum.
 			if e.Addr != d.addrs[i] || len(e.CRCs) != 4*pools.Chunks(e.Length) || e.CRCs[2] != byte(i) {
 				t.Fatalf("size %d: extent %d: %+v", size, i, e)
 			}
@@ -159,6 +169,8 @@ func TestRecordRoundTrip(t *testing.T) {
 		if err != nil || !isLastByte || p.length > pools.ChunkBytes {
 			t.Fatalf("size %d: last byte: %+v, %v", size, p, err)
 		}
+
+		// Removing the object must remove its continuations too.
 		o.remove(tx)
 		if len(tx) != 0 {
 			t.Fatalf("size %d: %d records remain", size, len(tx))
@@ -170,6 +182,8 @@ func TestRecordRoundTrip(t *testing.T) {
 // must not panic.
 func TestRecordDamage(t *testing.T) {
 	t.Parallel()
+
+	// Let a large object lack one of its continuations.
 	tx := mapTx{}
 	recordOf(700<<20).put(tx, goldenID())
 	key := string(appendContinuationKey(nil, goldenID(), 1))
@@ -177,6 +191,8 @@ func TestRecordDamage(t *testing.T) {
 	if _, _, err := loadRecord(tx, goldenID()); !errors.Is(err, fault.Corrupt) {
 		t.Errorf("without a continuation: %v", err)
 	}
+
+	// Cut the record of a smaller object off at every length.
 	tx = mapTx{}
 	recordOf(3<<20+5).put(tx, goldenID())
 	key = string(appendObjectKey(nil, goldenID()))
@@ -207,6 +223,8 @@ func TestRecordDamage(t *testing.T) {
 	}
 }
 
+// FuzzRecord decodes arbitrary object records, and splits arbitrary ranges of them into reads.
+// Nothing may panic, and each read must lie within its bytes and checksums.
 func FuzzRecord(f *testing.F) {
 	for _, size := range []int64{5000, 20<<20 + 129<<10, 600 << 20} {
 		tx := mapTx{}

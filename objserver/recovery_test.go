@@ -37,6 +37,8 @@ func TestRecoveryTime(t *testing.T) {
 
 const recoveryLog = 1 << 30
 
+// recoveryOptions returns options for a server in the real directory dir, with a log of 1 GiB and a
+// memtable of the given size.
 func recoveryOptions(t testing.TB, dir string, generation uint64, memtable int64) Options {
 	t.Helper()
 	fs, err := fsbackend.NewOS(dir)
@@ -47,6 +49,7 @@ func recoveryOptions(t testing.TB, dir string, generation uint64, memtable int64
 		MemtableBytes: memtable, JanitorEvery: -1, ScrubEvery: -1, Logger: quiet()}
 }
 
+// recoveryTime is one case of TestRecoveryTime, for a memtable of the given size.
 func recoveryTime(t *testing.T, memtable int64) {
 	dir := t.TempDir()
 	if err := os.MkdirAll(dir+"/"+testDir+"/"+fsbackend.GenDir, 0o700); err != nil {
@@ -64,6 +67,8 @@ func recoveryTime(t *testing.T, memtable int64) {
 	if err := child.Start(); err != nil {
 		t.Fatal(err)
 	}
+
+	// When the child has filled the server, it prints the id of its last object. Kill it then.
 	var last cluster.ObjectID
 	lines := bufio.NewScanner(out)
 	for lines.Scan() {
@@ -81,6 +86,8 @@ func recoveryTime(t *testing.T, memtable int64) {
 	if last.IsZero() {
 		t.Fatal("the child did not fill the server")
 	}
+
+	// Measure the time from Open to the first reply.
 	opts := recoveryOptions(t, dir, 2, memtable)
 	begin := time.Now()
 	cpu := cpuTime(t)
@@ -116,6 +123,9 @@ func TestRecoveryChild(t *testing.T) {
 		}
 	}
 	s := open(t, recoveryOptions(t, dir, 1, memtable))
+
+	// Create small objects until there are enough, and the log is full. Check that every 500
+	// objects.
 	var n atomic.Int64
 	var full atomic.Bool
 	var mu sync.Mutex

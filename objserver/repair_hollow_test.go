@@ -15,8 +15,8 @@ import (
 	"ostor/pools"
 )
 
-// film is a test object in one block. Its clone, clip, begins and ends inside chunks. The backups
-// have only the clone.
+// film is a test object of 2 MiB in one block. It has a clone, clip, whose range begins and ends
+// inside chunks. The backups have only the clone.
 type film struct {
 	*repairRig
 	id, clip cluster.ObjectID
@@ -26,6 +26,7 @@ type film struct {
 
 const filmBytes, clipFrom, clipTo = 2 << 20, 100_000, 700_000
 
+// film creates an object and a clone of a part of it, and puts only the clone into the backups.
 func (c *repairRig) film() *film {
 	f := &film{repairRig: c, data: content(1, filmBytes)}
 	f.id = create(c.T, c.s, f.data)
@@ -40,6 +41,7 @@ func (f *film) delete(id cluster.ObjectID) {
 	must.Succeed(f, f.s.DeleteObjects(f.Context(), []cluster.ObjectID{id}))
 }
 
+// repair repairs the origin f.id, which must succeed.
 func (f *film) repair() {
 	f.Helper()
 	_, err := f.s.Repair(f.Context(), []cluster.ObjectID{f.id})
@@ -61,6 +63,8 @@ func (f *film) rebuildAll(sums map[cluster.ObjectID]uint32) (lost []cluster.Obje
 	check(f.T, f.s)
 	must.Succeed(f, f.s.Close(f.Context()))
 	f.gen++
+
+	// Rebuild in the next generation, and start a server that inherits its files.
 	opts := RebuildOptions{Options: testOptions(f.fs, &fake.Owner{Gen: f.gen}), Sums: sums,
 		Wanted: f.sizes}
 	report, err := Rebuild(f.Context(), opts)
@@ -71,6 +75,8 @@ func (f *film) rebuildAll(sums map[cluster.ObjectID]uint32) (lost []cluster.Obje
 		lost = append(lost, l.Object)
 		f.fails(l.Object, 1, fault.NotFound)
 	}
+
+	// Empty the backups, so that no repair can hide a loss.
 	f.saved.Clear()
 	wantBytes(f.T, f.s, f.clip, f.data[clipFrom:clipTo])
 	return lost
@@ -79,6 +85,8 @@ func (f *film) rebuildAll(sums map[cluster.ObjectID]uint32) (lost []cluster.Obje
 // TestRepairedObjectDoesNotComeBackWrong repairs a deleted object in ways that leave a hollow
 // block. A rebuild must report that object as lost, instead of restoring it with zeros.
 func TestRepairedObjectDoesNotComeBackWrong(t *testing.T) {
+	// Each case damages the deleted origin in bytes that its clone, and so the backups, do not
+	// have.
 	for name, harm := range map[string]func(*film){
 		"outside of the clone": func(f *film) { f.flip(f.id, 1_500_000) },
 		"beside the clone":     func(f *film) { f.flip(f.id, clipFrom-1, clipTo) },
@@ -112,7 +120,7 @@ func TestRepairedObjectDoesNotComeBackWrong(t *testing.T) {
 				f.delete(f.id)
 				harm(f)
 				f.repair()
-				for range 2 {
+				for range 2 { // the second rebuild starts from the result of the first
 					if lost := f.rebuildAll(nil); len(lost) != 1 || lost[0] != f.id {
 						c.Errorf("the rebuild has lost %v, want %v", lost, f.id)
 					}
@@ -127,12 +135,16 @@ func TestRepairedObjectDoesNotComeBackWrong(t *testing.T) {
 func TestCloneOfTheZerosDoesNotComeBack(t *testing.T) {
 	withRepairRig(t, func(c *repairRig) {
 		f := c.film()
+		// The second clone has the second MiB, which is damaged after both it and the origin are
+		// deleted.
 		other := clone(c.T, c.s, f.id, 1<<20, f.data[1<<20:])
 		must.Succeed(c, c.s.Checkpoint(c.Context()))
 		f.delete(f.id)
 		f.delete(other)
 		c.flip(f.id, 1_500_000)
 		f.repair()
+
+		// Let the rebuild look for the deleted clone too. It must lose that clone and the origin.
 		f.sizes[other] = 1 << 20
 		if lost := f.rebuildAll(nil); len(lost) != 2 {
 			c.Errorf("the rebuild has lost only %v", lost)
@@ -161,6 +173,9 @@ func TestRepairOf040DoesNotComeBack(t *testing.T) {
 		f := c.film()
 		f.delete(f.id)
 		c.flip(f.id, 1_500_000)
+
+		// Do the steps of a repair by hand, and clear the hollow flag in the record and in the
+		// header.
 		run := &repairRun{repairer: c.s.repairs, out: c.s.pools.NewWriter(), pacer: scrubber{s: c.s}}
 		o, repair, err := run.copyObject(c.Context(), f.id)
 		must.Succeed(c, err)
@@ -220,10 +235,10 @@ func TestCloneOfAnUnsavedObject(t *testing.T) {
 		f := c.film()
 		c.flip(f.id, 5, clipFrom-1, clipFrom+1, clipTo)
 		wantBytes(c.T, c.s, f.clip, f.data[clipFrom:clipTo])
-		time.Sleep(time.Minute)
+		time.Sleep(time.Minute) // let the repair job try, and fail
 		c.fails(f.id, clipFrom, fault.Corrupt)
 		f.delete(f.id)
-		time.Sleep(retryAbsent)
+		time.Sleep(retryAbsent) // the failed repair is retried within this time
 		c.wantRepaired(1)
 	})
 }
@@ -232,8 +247,8 @@ func TestCloneOfAnUnsavedObject(t *testing.T) {
 // new failure does not inherit the long pause of an old one.
 func TestRetries(t *testing.T) {
 	for name, tc := range map[string]struct {
-		answer    fault.Kind
-		away, lag time.Duration
+		answer    fault.Kind    // the error with which the backups answer for a while
+		away, lag time.Duration // how long the backups fail, and how soon the repair must follow
 	}{
 		"away for a day":        {fault.Unavailable, 24 * time.Hour, retryFailing},
 		"another one for a day": {fault.NotFound, 24 * time.Hour, retryAbsent},
@@ -244,16 +259,20 @@ func TestRetries(t *testing.T) {
 		}
 		t.Run(name, func(t *testing.T) {
 			withRepairRig(t, func(c *repairRig) {
+				// An object without a backup fails for an hour, so that the pauses between retries
+				// grow long.
 				lost := create(c.T, c.s, content(1, 300_000))
 				id := c.put(content(2, 9000))
 				c.flip(lost, 5)
 				c.fails(lost, 9, fault.Corrupt)
 				time.Sleep(time.Hour + 30*time.Second)
+
+				// The backups fail for the second object too, but only for a while.
 				c.flip(id, 5)
 				c.onFind(func(context.Context) error { return fault.New(tc.answer, "no") })
 				c.fails(id, 9000, fault.Corrupt)
 				time.Sleep(tc.away)
-				c.finding.Store(nil)
+				c.finding.Store(nil) // the backups answer again
 				time.Sleep(tc.lag)
 				if c.s.Stats().Repaired != 1 {
 					c.Errorf("no repair within %v", tc.lag)
@@ -263,12 +282,16 @@ func TestRetries(t *testing.T) {
 	}
 }
 
+// TestGoldenHollow checks the stored form of the record of a deleted object with a hollow block,
+// both without stripes and with them.
 func TestGoldenHollow(t *testing.T) {
 	t.Parallel()
 	for name, striped := range map[string]bool{"split-hollow": false, "striped-hollow": true} {
 		tx := mapTx{}
 		recordLike(head{Size: 26<<20 + 129<<10, Striped: striped}).put(tx, goldenID())
 		record, _, _ := loadRecord(tx, goldenID())
+
+		// Write the record again as a repair would, with the second block hollow.
 		o := &movedObject{objectRecord: record}
 		o.list, _ = o.extents()
 		o.head.Sharing = isDeleted
@@ -276,6 +299,8 @@ func TestGoldenHollow(t *testing.T) {
 		o.to = make([]pools.Addr, len(o.list))
 		o.relocated().put(tx, goldenID())
 		goldenOf(t, "v3", name, tx[string(appendObjectKey(nil, goldenID()))])
+
+		// The record must be loaded with the hollow flag in its head, and in that block only.
 		got, _, err := loadRecord(tx, goldenID())
 		o.head.Hollow = true
 		if err != nil || got.head != o.head {

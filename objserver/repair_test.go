@@ -42,13 +42,14 @@ type repairRig struct {
 	outcomes []Repair
 }
 
-// withRepairRig runs a test in simulated time.
+// withRepairRig runs a test in simulated time, with a server that repairs from simulated backups.
 func withRepairRig(t *testing.T, test func(*repairRig)) {
 	t.Helper()
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := &repairRig{T: t, fs: newFS(t)}
-		c.start(0)
+		const inheritNothing = 0
+		c.start(inheritNothing)
 		defer func() { _ = c.s.Close(context.Background()) }()
 		test(c)
 	})
@@ -66,12 +67,13 @@ func (c *repairRig) start(inherit uint64) {
 	c.s = open(c.T, opts)
 }
 
+// restart stops the server cleanly, and starts the next generation, which inherits its files.
 func (c *repairRig) restart() {
 	must.Succeed(c, c.s.Close(c.Context()))
 	c.start(c.gen)
 }
 
-// put makes an object that the backups have.
+// put creates an object, adds it to the backups, and makes sure that its payload is in its blocks.
 func (c *repairRig) put(data []byte) cluster.ObjectID {
 	id := create(c.T, c.s, data)
 	c.saved.Store(id, data)
@@ -79,6 +81,7 @@ func (c *repairRig) put(data []byte) cluster.ObjectID {
 	return id
 }
 
+// flip damages the bytes at the given offsets of an object, and returns the file of the last one.
 func (c *repairRig) flip(id cluster.ObjectID, at ...int64) (file string) {
 	for _, at := range at {
 		file = flipBit(c.T, c.fs, c.s, id, at)
@@ -87,12 +90,14 @@ func (c *repairRig) flip(id cluster.ObjectID, at ...int64) (file string) {
 }
 
 func (c *repairRig) firstBlock(id cluster.ObjectID) pools.Addr {
-	loaded, _, err := c.s.loadObjects([]cluster.ObjectID{id}, true)
+	const includePending = true
+	loaded, _, err := c.s.loadObjects([]cluster.ObjectID{id}, includePending)
 	must.Succeed(c, err)
 	return loaded[0].list[0].Addr
 }
 
-// wantRepaired waits for the repairs, and checks that the disk has no damage left.
+// wantRepaired gives the repair job a minute. Then it checks that the disk has no damage left, and
+// that the given number of objects were repaired since the server was opened.
 func (c *repairRig) wantRepaired(repaired int64) {
 	c.Helper()
 	time.Sleep(time.Minute)
@@ -102,6 +107,7 @@ func (c *repairRig) wantRepaired(repaired int64) {
 	}
 }
 
+// lastOutcome returns the last repair of a damaged object that was reported to the log.
 func (c *repairRig) lastOutcome() Repair {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -141,12 +147,15 @@ func (c *repairRig) Find(ctx context.Context, s cluster.Sought) (cluster.SavedOb
 	return nil, fault.New(fault.NotFound, "not saved")
 }
 
+// onFind makes each search of the backups call f first, and fail with its error if there is one.
 func (c *repairRig) onFind(f func(context.Context) error) { c.finding.Store(&f) }
 
+// savedBytes is the copy of an object in the simulated backups.
 type savedBytes []byte
 
 func (b savedBytes) CRC32C() (uint32, bool) { return checksum.CRC32C(b), true }
 
+// Load returns at most 10,000 bytes at a time, so that callers must cope with short reads.
 func (b savedBytes) Load(_ context.Context, offset int64, n int) (verified.Bytes, error) {
 	all, _ := verified.Whole(b, checksum.CRC32C(b))
 	return all.Range(int(offset), min(n, 10_000)), nil
@@ -170,6 +179,7 @@ func (c *repairRig) End(_ context.Context, repairs []*Repair) {
 	}
 }
 
+// fails checks that a read of the first size bytes of an object fails with the given kind of error.
 func (c *repairRig) fails(id cluster.ObjectID, size int, kind fault.Kind) {
 	c.Helper()
 	if err := c.s.ReadObject(c.Context(), id, 0, int64(size), io.Discard); fault.KindOf(err) != kind {
@@ -181,8 +191,8 @@ func (c *repairRig) fails(id cluster.ObjectID, size int, kind fault.Kind) {
 func TestReadRepairs(t *testing.T) {
 	withRepairRig(t, func(c *repairRig) {
 		for i, tc := range []struct {
-			size, from, length int
-			flips              []int64
+			size, from, length int     // the size of the object, and the range that is read
+			flips              []int64 // the offsets of the damaged bytes
 		}{
 			{1, 0, 1, []int64{0}},
 			{5000, 4999, 1, []int64{7}},
@@ -218,7 +228,7 @@ func TestWrongBackupRepairsNothing(t *testing.T) {
 		file := c.flip(id, 100_000)
 		before := c.firstBlock(id)
 		c.fails(id, 300_000, fault.Corrupt)
-		time.Sleep(time.Hour)
+		time.Sleep(time.Hour) // let the repair be retried many times
 		r := c.lastOutcome()
 		loggedAsNewAgain := slices.ContainsFunc(c.outcomes[1:], func(r Repair) bool { return !r.Again })
 		if r.Failure == nil || r.File != file || c.firstBlock(id) != before {
@@ -227,6 +237,8 @@ func TestWrongBackupRepairsNothing(t *testing.T) {
 		if loggedAsNewAgain || len(c.outcomes) > 20 {
 			c.Errorf("the log has %+v", c.outcomes)
 		}
+
+		// With the right backup, the object is read and repaired.
 		c.saved.Store(id, content(1, 300_000))
 		wantBytes(c.T, c.s, id, content(1, 300_000))
 		c.wantRepaired(1)
@@ -246,10 +258,12 @@ func TestRepairOfClones(t *testing.T) {
 		c.flip(origin, 200_000)
 		c.flip(id, 3) // damage the clone's own block
 		wantBytes(c.T, c.s, id, part)
+		// The read has found the damage of the origin. Only a scrub reads the clone's own block.
 		_, err := c.s.ScrubObjects(c.Context(), cluster.ObjectID{}, ScrubPace{}, func(d Damage) { c.Error(d) })
 		must.Succeed(c, err)
 		c.wantRepaired(2)
 
+		// Delete the origin, and lose its file. While the clone's backup is wrong, reads must fail.
 		unsaved := clone(c.T, c.s, id, 1000, part[1000:300_000])
 		file := c.firstBlock(origin).Name(testDir)
 		must.Succeed(c, c.s.DeleteObjects(c.Context(), []cluster.ObjectID{origin}))
@@ -258,9 +272,13 @@ func TestRepairOfClones(t *testing.T) {
 		must.Succeed(c, c.fs.Remove(file))
 		c.restart()
 		c.fails(id, len(part), fault.Corrupt)
+
+		// With the right backup, even a clone that has no backup itself can be read.
 		c.saved.Store(id, part)
 		wantBytes(c.T, c.s, unsaved, part[1000:300_000])
 		c.wantRepaired(1)
+
+		// After the repair, the clone can be read and cloned without any backup.
 		c.saved.Clear()
 		wantBytes(c.T, c.s, id, part)
 		wantBytes(c.T, c.s, clone(c.T, c.s, id, 5, part[5:]), part[5:])
@@ -272,6 +290,7 @@ func TestRepairOfClones(t *testing.T) {
 func TestRepairNamesWhatExists(t *testing.T) {
 	withRepairRig(t, func(c *repairRig) {
 		data := content(1, 200_000)
+		// Both objects have a referrer, but only the clone's key has a version on the name server.
 		deleted := c.put(data)
 		moved := clone(c.T, c.s, deleted, 0, data)
 		c.current.Store(moved.String(), cluster.Entry{Modified: time.Now(), Content: cluster.Link{Object: moved}})
@@ -294,6 +313,8 @@ func TestSlowBackup(t *testing.T) {
 			ids = append(ids, c.put(content(i, 9000)))
 			c.flip(ids[i], 5)
 		}
+
+		// Each search of the backups takes 20 s. Count how many run at the same time.
 		var running, most atomic.Int32
 		c.onFind(func(context.Context) error {
 			most.Store(max(most.Load(), running.Add(1)))
@@ -301,6 +322,8 @@ func TestSlowBackup(t *testing.T) {
 			time.Sleep(20 * time.Second)
 			return nil
 		})
+
+		// Each damaged object gets a reader, which retries on fault.Repairing, as a gateway does.
 		var readers sync.WaitGroup
 		for i, id := range ids {
 			readers.Go(func() {
@@ -327,25 +350,27 @@ func TestSlowBackup(t *testing.T) {
 			c.Error("an intact object has waited")
 		}
 		readers.Wait()
-		time.Sleep(time.Hour)
-		if most.Load() > maxPatches+1 {
+		time.Sleep(time.Hour)           // let the repair job finish, which searches the slow backups too
+		if most.Load() > maxPatches+1 { // the fetches for reads, and one for the repair job
 			c.Errorf("%d fetches ran together", most.Load())
 		}
 		c.wantRepaired(int64(len(ids)))
 	})
 }
 
+// TestRepairWhenTheBackupIsBack checks that the repair job reports an unreachable backup and keeps
+// trying, and that it repairs the object when the backup answers again.
 func TestRepairWhenTheBackupIsBack(t *testing.T) {
 	withRepairRig(t, func(c *repairRig) {
 		id := c.put(content(1, 9000))
 		c.flip(id, 5)
 		c.onFind(func(context.Context) error { return fault.New(fault.Unavailable, "away") })
 		c.fails(id, 9000, fault.Corrupt)
-		time.Sleep(10 * time.Second)
+		time.Sleep(10 * time.Second) // let the job retry a few times
 		if st := c.s.Jobs()[0]; st.Name != "repair" || st.LastError != "away" || !c.lastOutcome().Again {
 			c.Errorf("the job is %+v, and the log has %+v", st, c.lastOutcome())
 		}
-		c.finding.Store(nil)
+		c.finding.Store(nil) // the backups answer again
 		c.wantRepaired(1)
 	})
 }
@@ -372,6 +397,8 @@ func TestReadOnAFullDiskOrBadSector(t *testing.T) {
 	withRepairRig(t, func(c *repairRig) {
 		id := c.put(content(1, 300_000))
 		c.flip(id, 5)
+
+		// While pool files cannot be written, the read succeeds, but the repair must wait.
 		c.disk.Add(faultfs.Rule{Ops: faultfs.OpWrite, Name: "pool-*", Err: syscall.ENOSPC})
 		wantBytes(c.T, c.s, id, content(1, 300_000))
 		time.Sleep(30 * time.Second)
@@ -381,6 +408,7 @@ func TestReadOnAFullDiskOrBadSector(t *testing.T) {
 		c.disk.Clear()
 		c.wantRepaired(1)
 
+		// Let all reads of the object's file fail with EIO.
 		c.disk.Add(faultfs.Rule{Ops: faultfs.OpRead, Name: c.firstBlock(id).Name(testDir)})
 		// The read error covers the whole file. Clear it at the next write, so that the new block
 		// is not in the bad sector.
@@ -420,7 +448,10 @@ func TestLostPoolFile(t *testing.T) {
 					ids = append(ids, c.put(content(i, 4000)))
 				}
 				lose(c, c.firstBlock(ids[0]).Name(testDir))
-				ids = append(ids, create(c.T, c.s, content(10, 4000))) // this payload stays pending
+				ids = append(ids, create(c.T, c.s, content(10, 4000))) // this payload waits for the sweep
+
+				// Give the repair job a minute. After that, a restarted server without backups must
+				// have all objects, and must need no repair.
 				time.Sleep(time.Minute)
 				must.Succeed(c, c.s.Checkpoint(c.Context()))
 				c.saved.Clear()
@@ -434,6 +465,8 @@ func TestLostPoolFile(t *testing.T) {
 	}
 }
 
+// TestScrubRepairsAHeader checks that the scrub repairs a block with a damaged header, which needs
+// no backup.
 func TestScrubRepairsAHeader(t *testing.T) {
 	withRepairRig(t, func(c *repairRig) {
 		id := c.put(content(1, 9<<20))
@@ -453,6 +486,9 @@ func TestPowerCutDuringARepair(t *testing.T) {
 		data := content(1, 1<<20+5000)
 		id := c.put(data)
 		c.flip(id, 5, 1<<20+7)
+
+		// Keep crashed copies of the disk before and after each sync, while a read causes the
+		// repair.
 		var cuts []*memfs.FS
 		var mu sync.Mutex
 		cut := func(string, string) {
@@ -469,11 +505,15 @@ func TestPowerCutDuringARepair(t *testing.T) {
 		if len(cuts) < 8 {
 			c.Fatalf("only %d cuts", len(cuts))
 		}
+
+		// Start generation 2 on each copy. It must read the object, and have no damage after a
+		// minute.
 		for _, fs := range cuts {
 			must.Succeed(c, c.s.Close(c.Context()))
 			c.fs = fs
 			c.gen = 1
-			c.start(0)
+			const inheritNothing = 0
+			c.start(inheritNothing)
 			wantBytes(c.T, c.s, id, data)
 			time.Sleep(time.Minute)
 			check(c.T, c.s)

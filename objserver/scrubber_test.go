@@ -79,7 +79,8 @@ func TestScrubLocates(t *testing.T) {
 		if i%2 == 1 && i < 6 {
 			continue
 		}
-		file, off := damage(t, st, id, i == 2)
+		inHeader := i == 2
+		file, off := damage(t, st, id, inHeader)
 		h, err := st.s.findReferrers(t.Context(), []cluster.ObjectID{id})
 		if err != nil {
 			t.Fatal(err)
@@ -90,6 +91,8 @@ func TestScrubLocates(t *testing.T) {
 		}
 		want[id] = position{file, off, key}
 	}
+
+	// Begin the scrub before the first object, in the middle, and behind the last one.
 	for _, from := range []cluster.ObjectID{{}, ids[3], {0xff}} {
 		got := map[cluster.ObjectID]position{}
 		r, err := st.s.ScrubObjects(t.Context(), from, ScrubPace{}, func(d Damage) {
@@ -136,6 +139,8 @@ func TestScrubInBackground(t *testing.T) {
 		opts.ScrubRate = 1 << 20
 		s := open(t, opts)
 		create(t, s, content(1, 10<<20))
+
+		// The scrub begins after scrubDelay, and needs 10 s for 10 MiB.
 		begun := time.Now()
 		if err := s.sleep(t.Context(), scrubDelay+9*time.Second); err != nil {
 			t.Fatal(err)
@@ -164,6 +169,8 @@ func TestScrubWhileChanging(t *testing.T) {
 	opts := testOptions(newFS(t), &fake.Owner{Gen: 1})
 	opts.Geometry = func(pools.Pool) pools.Geometry { return pools.Geometry{BlocksPerRegion: 8, Regions: 4} }
 	s := openChecked(t, opts)
+
+	// Scrub again and again in the background.
 	stop := make(chan struct{})
 	done := make(chan error, 1)
 	go func() {
@@ -183,6 +190,8 @@ func TestScrubWhileChanging(t *testing.T) {
 			}
 		}
 	}()
+
+	// Meanwhile create objects, delete the oldest ones, and run the janitor from time to time.
 	var ids []cluster.ObjectID
 	for i := range 150 {
 		ids = append(ids, create(t, s, content(i, 1+i*1777%300_000)))
@@ -204,7 +213,8 @@ func TestScrubWhileChanging(t *testing.T) {
 	}
 }
 
-// TestScrubTogether counts the reads of a scrub of small objects.
+// TestScrubTogether checks that a scrub of many small objects needs few calls to the mount, because
+// it reads adjacent blocks together.
 func TestScrubTogether(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "counts what one goroutine does with many objects")

@@ -52,6 +52,7 @@ func TestRegularSearch(t *testing.T) {
 		names[i] = &counting{NameServer: st.names[i]}
 		st.names[i] = names[i]
 	}
+	// upload stores n objects with names, whose ids are greater than all earlier ones.
 	upload := func(first, n int) {
 		nextMillisecond()
 		for i := range n {
@@ -66,7 +67,8 @@ func TestRegularSearch(t *testing.T) {
 			c.listed = 0
 			c.asked = 0
 		}
-		r, err := s.freeOrphans(t.Context(), false)
+		const all = false // do a regular search
+		r, err := s.freeOrphans(t.Context(), all)
 		gotListed := names[0].listed + names[1].listed
 		gotAsked := names[0].asked + names[1].asked
 		if err != nil || r.Examined != examined || r.Trashed != trashed || gotListed != listed || gotAsked != asked {
@@ -74,12 +76,14 @@ func TestRegularSearch(t *testing.T) {
 				r, gotListed, gotAsked, err, examined, listed, asked)
 		}
 	}
+
+	// The numbers of each search are: examined, listed, asked about, put into the trash.
 	upload(0, 100)
 	search(st.s, 100, 100, 0, 0) // the first search examines all objects
 	search(st.s, 0, 0, 0, 0)
 	upload(100, 20)
-	create(t, st.s, content(1, 10))
-	search(st.s, 21, 20, 2, 1) // each name server is asked about the orphan
+	create(t, st.s, content(1, 10)) // this object has no name, and so is an orphan
+	search(st.s, 21, 20, 2, 1)      // each name server is asked about the orphan
 	search(st.s, 0, 0, 0, 0)
 
 	// After a restart, the search continues where the last one has ended.
@@ -115,9 +119,11 @@ func TestRegularSearch(t *testing.T) {
 func TestSearchAgain(t *testing.T) {
 	t.Parallel()
 	st := newOrphanSite(t, 1)
+	// search runs a regular search, which must examine want objects.
 	search := func(want int64) error {
 		t.Helper()
-		r, err := st.s.freeOrphans(t.Context(), false)
+		const all = false
+		r, err := st.s.freeOrphans(t.Context(), all)
 		if r.Examined != want {
 			t.Errorf("%+v, %v; want %d examined", r, err, want)
 		}
@@ -126,11 +132,15 @@ func TestSearchAgain(t *testing.T) {
 	if err := search(0); err != nil {
 		t.Fatal(err)
 	}
+
+	// An object that is too young is not examined.
 	st.upload(1, "a")
 	st.s.opts.OrphanAge = time.Hour
 	if err := search(0); err != nil {
 		t.Fatal(err)
 	}
+
+	// Let all objects be old enough. 11 orphans among 12 objects are too many, in each search.
 	st.s.opts.OrphanAge = -time.Minute
 	for i := range 11 {
 		create(t, st.s, content(i, 10))
@@ -140,6 +150,9 @@ func TestSearchAgain(t *testing.T) {
 			t.Errorf("with 11 orphans: %v", err)
 		}
 	}
+
+	// Among 110 objects, 11 orphans are plausible. They are deleted, and nothing is left to
+	// examine.
 	nextMillisecond()
 	for i := range 98 {
 		st.upload(i, fmt.Sprint("k", i))

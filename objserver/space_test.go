@@ -117,8 +117,8 @@ func spaceOptions(fs fsbackend.FS, generation uint64) Options {
 	return opts
 }
 
-// keepSome creates n objects of a size, and then deletes those for which keep returned false. It
-// returns the others, with the numbers of their content.
+// keepSome creates n objects of a size, makes a checkpoint, and then deletes those for which keep
+// returned false. It returns the others, with the seeds of their content.
 func keepSome(t testing.TB, s *Server, n, size int, keep func() bool) map[cluster.ObjectID]int {
 	t.Helper()
 	left := map[cluster.ObjectID]int{}
@@ -154,6 +154,8 @@ func TestMoveTogether(t *testing.T) {
 			counted = &callCounter{FS: fs.CrashClone(memfs.Nothing)}
 			s = open(t, spaceOptions(counted, 2))
 		}
+
+		// A quarter of the objects is left. Count the calls and syncs while the janitor moves them.
 		counted.calls.Store(0)
 		var syncs atomic.Int64
 		counted.FS.(*memfs.FS).OnSync(func(_, _ string) { syncs.Add(1) })
@@ -174,6 +176,8 @@ func TestMoveTogether(t *testing.T) {
 			wantBytes(t, s, id, content(n, 1000))
 		}
 		check(t, s)
+
+		// After a few rounds without work, the janitor must make no more calls.
 		if err := s.Checkpoint(t.Context()); err != nil { // finish the store's work, so that it makes no calls either
 			t.Fatal(err)
 		}
@@ -203,8 +207,8 @@ func TestSpaceAfterKill(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "one goroutine writes 100 MiB")
 	for _, tc := range []struct {
-		size, n int
-		copies  bool
+		size, n int  // the size and the number of the objects
+		copies  bool // the janitor may move objects of this size
 	}{{3000, 3000, true}, {64 << 10, 512, false}, {8 << 20, 8, false}} {
 		options := func(fs *memfs.FS, generation uint64) Options {
 			opts := spaceOptions(fs, generation)
@@ -236,7 +240,7 @@ func TestSpaceAfterKill(t *testing.T) {
 		t.Logf("objects of %d bytes: %d bytes were deleted, %d came back, %d objects moved", tc.size, freed, got,
 			s.Stats().Moved)
 		copiedInVain := !tc.copies && s.Stats().Moved > 0
-		if got < freed*8/10 || copiedInVain {
+		if got < freed*8/10 || copiedInVain { // at least 80 % of the deleted bytes must come back
 			t.Errorf("objects of %d bytes: %d bytes were deleted, but %d came back, and %d objects moved",
 				tc.size, freed, got, s.Stats().Moved)
 		}
@@ -305,15 +309,20 @@ func TestSpaceAfterKillCrash(t *testing.T) {
 		o.Geometry = func(pools.Pool) pools.Geometry { return pools.Geometry{BlocksPerRegion: 16, Regions: 4} }
 		return o
 	}
+
+	// The first server leaves sparse files of two object sizes, and payloads that were not swept.
 	s := open(t, opts(fs, 1))
 	left := keepSome(t, s, 100, 70_000, func() bool { return rng.IntN(3) > 0 })
 	small := keepSome(t, s, 120, 2000, func() bool { return rng.IntN(3) > 0 })
-	pending := keepSome(t, s, 0, 2000, nil)
-	for i := range 40 { // payloads that are only in the log
+	pending := keepSome(t, s, 0, 2000, nil) // creates no object, and returns an empty map
+	for i := range 40 {                     // payloads that are only in the log
 		pending[create(t, s, content(i, 5000))] = i
 	}
 	fs = fs.CrashClone(memfs.Nothing)
 	s = open(t, opts(fs, 2))
+
+	// While the second server cleans up, keep a crashed copy at each sync, with none, all or some
+	// of the unsynced writes.
 	var mu sync.Mutex // the log also syncs in the background
 	var crashes []*memfs.FS
 	hook := func(_, _ string) {
@@ -336,6 +345,8 @@ func TestSpaceAfterKillCrash(t *testing.T) {
 	if st := s.Stats(); st.Moved == 0 || st.Pools.PunchedRegions == 0 {
 		t.Fatalf("%d objects were moved, and %d holes were made", st.Moved, st.Pools.PunchedRegions)
 	}
+
+	// Each copy must recover with all objects. A quick run tries every fourth.
 	mu.Lock()
 	defer mu.Unlock()
 	for i, c := range crashes {

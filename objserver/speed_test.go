@@ -39,9 +39,9 @@ func TestDirectReads(t *testing.T) {
 	t.Parallel()
 	const size = 4<<20 + 700_001 // the object ends with a block of 512 KiB and two small blocks
 	for name, c := range map[string]struct {
-		local       bool
-		delay       time.Duration
-		directAgain bool
+		local       bool          // the mount is a local disk
+		delay       time.Duration // how long each direct read takes
+		directAgain bool          // the second read bypasses the page cache too
 	}{
 		"network":   {false, time.Millisecond, false},
 		"fast disk": {true, time.Millisecond, true},
@@ -58,9 +58,13 @@ func TestDirectReads(t *testing.T) {
 			wantBytes(t, s, id, data)
 			second := fs.bytes.Swap(0)
 			directAgain := second == first
+			// The first read is direct for all but the two small blocks.
 			if first != 4<<20+512<<10 || directAgain != c.directAgain {
 				t.Errorf("%s: %d bytes were read directly, and then %d", name, first, second)
 			}
+
+			// After flagLasts, even a slow local disk counts as fast again, so that it is measured
+			// anew.
 			time.Sleep(flagLasts)
 			if s.mount.isFast() != c.local {
 				t.Errorf("%s: the speed is not measured again", name)

@@ -29,8 +29,8 @@ func TestDeleteDuringSweep(t *testing.T) {
 	entered := make(chan struct{})
 	leave := make(chan struct{})
 	fs.onWrite.Store(func(name string, n int) {
-		if bytes.Contains([]byte(name), []byte("pool-00.")) && n > headersOf16 {
-			fs.onWrite.Store(func(string, int) {})
+		if bytes.Contains([]byte(name), []byte("pool-00.")) && n > headersOf16 { // pool 0 has the 4 KiB blocks
+			fs.onWrite.Store(func(string, int) {}) // block only once
 			close(entered)
 			<-leave
 		}
@@ -38,6 +38,8 @@ func TestDeleteDuringSweep(t *testing.T) {
 	done := make(chan error, 1)
 	go func() { done <- s.Checkpoint(context.Background()) }()
 	<-entered
+
+	// While the sweep waits, the blocks of deleted objects must not become free.
 	if err := s.DeleteObjects(t.Context(), ids); err != nil {
 		t.Fatal(err)
 	}
@@ -49,6 +51,8 @@ func TestDeleteDuringSweep(t *testing.T) {
 	for i := range 20 {
 		others = append(others, create(t, s, content(100+i, 129<<10)))
 	}
+
+	// Let the sweep finish. The new objects must be intact, and the deleted blocks must be free.
 	close(leave)
 	if err := <-done; err != nil {
 		t.Fatal(err)
@@ -61,6 +65,7 @@ func TestDeleteDuringSweep(t *testing.T) {
 	}
 }
 
+// headersOf16 is the size of 16 block headers.
 const headersOf16 = 16 * 64
 
 // gateFS calls a function before each write.

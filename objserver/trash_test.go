@@ -31,9 +31,9 @@ func (forgetful) ListLinks(context.Context, cluster.ServiceID, cluster.ObjectID,
 func TestUnfinishedSearch(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
-		cause error
-		fails bool
-		next  time.Duration
+		cause error         // the error with which the search ends
+		fails bool          // the orphan job counts the search as failed
+		next  time.Duration // the time until the next search
 	}{
 		{fault.Wrap(fault.Unavailable, cluster.ErrNotCounted, "a new server"), false, time.Hour},
 		{fault.New(fault.Unavailable, "a takeover"), true, 30 * time.Second},
@@ -52,6 +52,8 @@ func TestUnfinishedSearch(t *testing.T) {
 		if s.Stats().Objects != 1 {
 			t.Errorf("%v: the orphan was freed", tc.cause)
 		}
+
+		// Once the wait for other servers has lasted countTimeout, every cause is a failure.
 		s.uncountedSince = s.uncountedSince.Add(-countTimeout)
 		if _, err := s.searchAndLog(t.Context()); !errors.Is(err, tc.cause) {
 			t.Errorf("%v: got %v after three days", tc.cause, err)
@@ -65,9 +67,9 @@ func TestTooManyUnknown(t *testing.T) {
 	t.Parallel()
 	away := fault.New(fault.Unavailable, "an object server has not counted")
 	for _, tc := range []struct {
-		objects, orphans int
-		others           cluster.OrphanCount
-		tally            error
+		objects, orphans int                 // how many objects this server has, and how many are orphans
+		others           cluster.OrphanCount // the counts of the volume's other object servers
+		tally            error               // the error of asking the other servers for their counts
 		want             error
 	}{
 		{objects: 3, orphans: 3},
@@ -97,6 +99,8 @@ func TestTooManyUnknown(t *testing.T) {
 		if (err == nil) != (tc.want == nil) || !errors.Is(err, tc.want) {
 			t.Errorf("%+v: %v", tc, err)
 		}
+
+		// Either all orphans are deleted, or none.
 		freed := 0
 		if tc.want == nil {
 			freed = tc.orphans
@@ -118,9 +122,11 @@ func trashSite(t *testing.T) (*orphanSite, cluster.ObjectID) {
 	return st, create(t, st.s, content(100, 5000))
 }
 
+// trash returns the objects in the trash.
 func (st *orphanSite) trash() []cluster.TrashedObject {
 	st.t.Helper()
-	list, err := st.s.ListTrash(context.Background(), cluster.ObjectID{}, 0)
+	const defaultLimit = 0
+	list, err := st.s.ListTrash(context.Background(), cluster.ObjectID{}, defaultLimit)
 	if err != nil {
 		st.t.Fatal(err)
 	}
@@ -132,6 +138,8 @@ func (st *orphanSite) trash() []cluster.TrashedObject {
 func TestTrash(t *testing.T) {
 	t.Parallel()
 	st, id := trashSite(t)
+
+	// The search puts the orphan into the trash, where it can still be read.
 	if r := st.free(); r != (OrphanReport{Examined: 31, Trashed: 1}) {
 		t.Errorf("%+v", r)
 	}
@@ -144,8 +152,8 @@ func TestTrash(t *testing.T) {
 	if got.Object != id || got.Size != 5000 || got.State != cluster.TrashFound || time.Since(got.Since) > time.Hour {
 		t.Errorf("trash: %+v", list)
 	}
-	if c, fresh, err := st.s.CountOrphans(t.Context()); err != nil || c.Unknown != 1 || fresh != 0 {
-		t.Errorf("counted %+v, %d, %v", c, fresh, err)
+	if c, notTrashed, err := st.s.CountOrphans(t.Context()); err != nil || c.Unknown != 1 || notTrashed != 0 {
+		t.Errorf("counted %+v, %d, %v", c, notTrashed, err)
 	}
 
 	// Restart the server after a crash.
@@ -157,9 +165,12 @@ func TestTrash(t *testing.T) {
 		after.s.Stats().TrashedBytes != 5000 {
 		t.Errorf("after a restart: %+v, %+v", r, after.s.Stats())
 	}
-	if got := after.s.blockSpace(true); got.Trash != 5000 {
+	const sparse = true
+	if got := after.s.blockSpace(sparse); got.Trash != 5000 {
 		t.Errorf("the space after a restart: %+v", got)
 	}
+
+	// With a negative TrashFor, the time in the trash is over.
 	after.s.opts.TrashFor = -1
 	if r := after.free(); r != (OrphanReport{Examined: 31, Freed: 1, FreedBytes: 5000}) || exists(t, after.s, id) ||
 		len(after.trash()) != 0 {
@@ -173,6 +184,9 @@ func TestTrashKnownAgain(t *testing.T) {
 	t.Parallel()
 	for _, over := range []bool{false, true} {
 		st, id := trashSite(t)
+
+		// The name server forgets all names, and an administrator confirms that all 31 objects are
+		// orphans.
 		whole := st.names
 		st.names = []cluster.NameServer{forgetful{whole[0]}}
 		st.s.opts.BelieveOrphans = true
@@ -184,6 +198,8 @@ func TestTrashKnownAgain(t *testing.T) {
 		if r := st.free(); r != (OrphanReport{Examined: 31}) {
 			t.Errorf("%+v", r)
 		}
+
+		// The names are back. If over is set, the time in the trash has ended too.
 		st.names = whole
 		if over {
 			st.s.opts.TrashFor = -1
@@ -209,7 +225,10 @@ func TestTrashByHand(t *testing.T) {
 	t.Parallel()
 	st, id := trashSite(t)
 	other := create(t, st.s, content(101, 10))
-	st.free()
+	st.free() // puts both orphans into the trash
+
+	// Restore one of them. The unknown id is ignored, and emptying the trash deletes only the
+	// other.
 	if n, err := st.s.RestoreTrash(t.Context(), []cluster.ObjectID{id, cluster.NewObjectID()}); n != 1 || err != nil {
 		t.Errorf("restored %d, %v", n, err)
 	}
@@ -220,6 +239,8 @@ func TestTrashByHand(t *testing.T) {
 		!exists(t, st.s, id) {
 		t.Errorf("%+v", r)
 	}
+
+	// The restored object stays even when its time is over, until it is deleted by its id.
 	st.s.opts.TrashFor = -1
 	if r := st.free(); r.Freed != 0 || !exists(t, st.s, id) {
 		t.Errorf("after the restore: %+v", r)
@@ -251,18 +272,21 @@ func TestTrashRestoredLate(t *testing.T) {
 	t.Parallel()
 	st, id := trashSite(t)
 	other := create(t, st.s, content(101, 10))
-	st.free()
+	st.free() // puts both orphans into the trash
 	st.s.opts.TrashFor = -1
+
+	// Restore one of them when the name server has answered, which is just before the deletion.
 	st.names = []cluster.NameServer{&restorer{st.names[0], func() {
 		if n, err := st.s.RestoreTrash(t.Context(), []cluster.ObjectID{id}); n != 1 || err != nil {
 			t.Errorf("restored %d, %v", n, err)
 		}
 	}}}
 	var r OrphanReport
-	st.s.orphansMu <- struct{}{}
+	st.s.orphansMu <- struct{}{} // take the lock, as a search does
 	defer func() { <-st.s.orphansMu }()
 	all := func(cluster.TrashedObject) bool { return true }
-	err := st.s.deleteTrashed(t.Context(), 0, all, &r)
+	const noByteLimit = 0
+	err := st.s.deleteTrashed(t.Context(), noByteLimit, all, &r)
 	if err != nil || r != (OrphanReport{Freed: 1, FreedBytes: 10}) {
 		t.Errorf("%+v, %v", r, err)
 	}
@@ -276,9 +300,11 @@ func TestTrashRestoredLate(t *testing.T) {
 func TestTrashEmptiedDuringSearch(t *testing.T) {
 	t.Parallel()
 	st, id := trashSite(t)
-	st.free()
+	st.free()                    // puts the orphan into the trash
 	st.s.orphansMu <- struct{}{} // hold the lock, as a running search does
 	defer func() { <-st.s.orphansMu }()
+
+	// The search rests for an hour between two batches. It must serve the request meanwhile.
 	ctx, cancel := context.WithCancel(t.Context())
 	rested := make(chan error)
 	go func() { rested <- st.s.restBetweenBatches(ctx, time.Hour) }()
@@ -298,7 +324,7 @@ func TestTrashEmptiedDuringSearch(t *testing.T) {
 func TestTrashDeletedByName(t *testing.T) {
 	t.Parallel()
 	st, id := trashSite(t)
-	st.free()
+	st.free() // puts the orphan into the trash
 	if err := st.s.DeleteObjects(t.Context(), []cluster.ObjectID{id}); err != nil {
 		t.Fatal(err)
 	}
@@ -323,13 +349,15 @@ func TestTrashMakesRoom(t *testing.T) {
 		t.Fatal(err)
 	}
 	names = []cluster.NameServer{ns}
+
+	// Put an orphan of 8 MiB into the trash, and then make the file system full.
 	data := content(1, 8<<20)
 	id := create(t, s, data)
 	if r, err := s.FreeOrphans(t.Context()); err != nil || r.Trashed != 1 {
 		t.Fatalf("%+v, %v", r, err)
 	}
 	fs.SetCapacity(1)
-	defer fs.SetCapacity(0)
+	defer fs.SetCapacity(0) // 0 removes the limit
 
 	// Upload until the file system has been full, and then until an upload succeeds again.
 	for full, deadline := false, time.Now().Add(time.Minute); ; {
@@ -361,14 +389,17 @@ func TestTrashAfterALapse(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		st, id := trashSite(t)
 		time.Sleep(time.Second)
-		st.free()
+		st.free() // puts the orphan into the trash
+
+		// After the name server has answered, the next check of the lease takes UnknownFor.
 		st.names = []cluster.NameServer{&restorer{st.names[0], func() {
 			st.lapse.Store(int64(cluster.UnknownFor))
 		}}}
-		st.s.orphansMu <- struct{}{}
+		st.s.orphansMu <- struct{}{} // take the lock, as a search does
 		defer func() { <-st.s.orphansMu }()
 		all := func(cluster.TrashedObject) bool { return true }
-		err := st.s.deleteTrashed(t.Context(), 0, all, &OrphanReport{})
+		const noByteLimit = 0
+		err := st.s.deleteTrashed(t.Context(), noByteLimit, all, &OrphanReport{})
 		if !errors.Is(err, fault.Unavailable) || !exists(t, st.s, id) {
 			t.Errorf("got %v, and the orphan exists: %t", err, exists(t, st.s, id))
 		}
