@@ -34,8 +34,8 @@ func Dial(ctx context.Context, opts rpc.ClientOptions) (*Client, error) {
 	return &Client{wire.ObjectServer{To: caller{c}}, c}, nil
 }
 
-// caller makes downloads with DownloadPart, so that they end early with rpc.ErrSlow when their
-// reader is slow.
+// caller is an rpc.Client whose downloads end early with rpc.ErrSlow when their reader is slow,
+// because it makes them with DownloadPart.
 type caller struct{ *rpc.Client }
 
 func (c caller) Download(ctx context.Context, op uint16, request []byte, w io.Writer, size int64, reply []byte) (
@@ -44,6 +44,7 @@ func (c caller) Download(ctx context.Context, op uint16, request []byte, w io.Wr
 }
 
 const (
+	// pieceBytes is how much is fetched at a time for a slow reader.
 	pieceBytes = 128 << 10
 	// steadyBytes is how much a reader that was slow must take without a long pause before it gets
 	// a connection for itself again. It is well above the few MiB that the buffers between the
@@ -55,10 +56,12 @@ const (
 
 var pieces = sync.Pool{New: func() any { return new([pieceBytes]byte) }}
 
-// ReadObject implements cluster.ObjectServer. If there are too many slow readers, it gives up the
-// connection and reads the rest in pieces. While w takes a piece, it needs no connection, so slow
-// S3 clients do not delay the others. But such a read fails if the object is deleted meanwhile.
+// ReadObject implements cluster.ObjectServer. If w is slow, and too many slow readers hold
+// connections already, it gives up the connection and fetches the rest in pieces. No connection is
+// needed while w takes a piece, so slow S3 clients do not delay the others. But such a read fails
+// if the object is deleted meanwhile.
 func (c *Client) ReadObject(ctx context.Context, id cluster.ObjectID, offset, length int64, w io.Writer) error {
+	// Stream the range while w keeps up, and fetch it in pieces while w is slow.
 	for {
 		n, err := c.ReadSome(ctx, id, offset, length, w)
 		if !errors.Is(err, rpc.ErrSlow) {
@@ -75,8 +78,9 @@ func (c *Client) ReadObject(ctx context.Context, id cluster.ObjectID, offset, le
 	}
 }
 
-// readPieces writes a range to w in pieces, until w was steady for steadyBytes. It returns how many
-// bytes it has written.
+// readPieces fetches a range piece by piece, and writes it to w. It returns early when w has taken
+// steadyBytes without a long pause, and so is worth a stream again. It returns how many bytes it
+// has written.
 func (c *Client) readPieces(ctx context.Context, id cluster.ObjectID, offset, length int64, w io.Writer) (
 	done int64, err error) {
 	buf := pieces.Get().(*[pieceBytes]byte)

@@ -26,7 +26,8 @@ import (
 
 const id = cluster.ServiceID(0x1000000000000001)
 
-// serve returns a client of srv, connected by a socket of the given type.
+// serve returns a client of srv, connected by a socket of the network "unix" or "tcp". The
+// functions in change adjust the client's options.
 func serve(t testing.TB, srv cluster.ObjectServer, network string, change ...func(*rpc.ClientOptions)) *objrpc.Client {
 	t.Helper()
 	tls := rpctest.NewAuthority(t).Config(t)
@@ -63,6 +64,7 @@ func serve(t testing.TB, srv cluster.ObjectServer, network string, change ...fun
 	return c
 }
 
+// newServer starts a real object server, whose janitor does not run by itself.
 func newServer(t testing.TB) *objserver.Server {
 	t.Helper()
 	c := testcluster.New(t, testcluster.Options{Object: func(o *objserver.Options) { o.JanitorEvery = -1 }})
@@ -158,6 +160,8 @@ func (null) ReadObject(_ context.Context, _ cluster.ObjectID, _, length int64, w
 	return nil
 }
 
+// BenchmarkSmall measures the cost of the calls for objects of 4 KiB, with a server that stores
+// nothing.
 func BenchmarkSmall(b *testing.B) {
 	c := serve(b, null{}, "unix")
 	b.Run("create 4 KiB", func(b *testing.B) {
@@ -192,6 +196,8 @@ func TestSlowReaders(t *testing.T) {
 	if _, err := c.CreateObject(t.Context(), oid, int64(len(content)), bytes.NewReader(content)); err != nil {
 		t.Fatal(err)
 	}
+
+	// Start the slow readers, and wait until each has stopped after its first MiB.
 	release := make(chan struct{})
 	var slow sync.WaitGroup
 	stopped := make(chan struct{}, readers)
@@ -211,6 +217,8 @@ func TestSlowReaders(t *testing.T) {
 			t.Fatal("slow readers wait for the connections of others")
 		}
 	}
+
+	// A fast reader must get its bytes while all the others are stopped.
 	var got bytes.Buffer
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
@@ -221,7 +229,8 @@ func TestSlowReaders(t *testing.T) {
 	slow.Wait()
 }
 
-// pausingWriter stops after 1 MiB until release is closed.
+// pausingWriter pauses when it reaches 1 MiB: it sends on stopped, and waits until release is
+// closed.
 type pausingWriter struct {
 	got              bytes.Buffer
 	stopped, release chan struct{}

@@ -40,6 +40,9 @@ func TestReaderOutlastsTheServer(t *testing.T) {
 	if _, err := srv.CreateObject(t.Context(), oid, int64(len(content)), bytes.NewReader(content)); err != nil {
 		t.Fatal(err)
 	}
+
+	// The reader pauses after 1 MiB. The server's stream times out a second later, and that failure
+	// releases the reader.
 	w := &pausingWriter{stopped: make(chan struct{}, 1), release: make(chan struct{})}
 	s := rpc.NewServer(rpc.ServerOptions{StreamTimeout: time.Second})
 	defer func() { _ = s.Close(context.Background()) }()
