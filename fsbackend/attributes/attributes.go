@@ -50,6 +50,7 @@ const (
 
 // Parse reads attributes. It returns fault.Invalid for unknown, repeated and contradictory ones.
 func Parse(text string) (a Attributes, err error) {
+	// The items have the form KEY=VALUE, and are separated by commas or blanks.
 	seen := map[string]bool{}
 	for _, item := range strings.FieldsFunc(text, func(r rune) bool { return r == ',' || r == ' ' || r == '\t' }) {
 		key, value, _ := strings.Cut(item, "=")
@@ -62,6 +63,8 @@ func Parse(text string) (a Attributes, err error) {
 				"failure-domain=%s, tier=0..%d or policy=NAME", item, strings.Join(domains, "|"), maxTier)
 		}
 	}
+
+	// Check the combination.
 	switch {
 	case len(seen) == 0:
 		return a, fault.New(fault.Invalid, "no attributes: give for example replicas=3")
@@ -76,7 +79,7 @@ func Parse(text string) (a Attributes, err error) {
 // set parses one attribute and stores it in a. It returns false if the attribute is invalid.
 func (a *Attributes) set(key, value string) bool {
 	switch key {
-	case "replicas":
+	case "replicas": // N or N:MIN
 		replicas, least, hasLeast := strings.Cut(value, ":")
 		a.Replicas = number(replicas, 1, maxReplicas)
 		if hasLeast {
@@ -84,7 +87,7 @@ func (a *Attributes) set(key, value string) bool {
 			return a.Replicas > 0 && a.MinReplicas > 0
 		}
 		return a.Replicas > 0
-	case "encoding":
+	case "encoding": // M+N or M+N/X, where X pieces may be missing during a write
 		code, missing, hasMissing := strings.Cut(value, "/")
 		data, parity, _ := strings.Cut(code, "+")
 		a.Data = number(data, 1, maxPieces)
@@ -95,7 +98,7 @@ func (a *Attributes) set(key, value string) bool {
 			return a.Data > 0 && a.Parity > 0 && n >= 0
 		}
 		return a.Data > 0 && a.Parity > 0
-	case "failure-domain":
+	case "failure-domain": // a name, or its index in domains
 		if n := number(value, 0, len(domains)-1); n >= 0 {
 			value = domains[n]
 		}
@@ -106,6 +109,7 @@ func (a *Attributes) set(key, value string) bool {
 		return number(value, 0, maxTier) >= 0
 	case "policy":
 		a.Policy = value
+		// A name that begins with "-" would be taken for an option by the file system's tools.
 		return value != "" && len(value) <= maxPolicy && !strings.HasPrefix(value, "-")
 	}
 	return false
@@ -128,6 +132,7 @@ func (a Attributes) With(change Attributes) Attributes {
 	if a.Policy != "" || change.Policy != "" {
 		return change
 	}
+	// Replicas and an erasure code exclude each other, so a change of either replaces both.
 	if change.Replicas > 0 || change.Data > 0 {
 		a.Replicas = change.Replicas
 		a.MinReplicas = change.MinReplicas
@@ -140,7 +145,7 @@ func (a Attributes) With(change Attributes) Attributes {
 	return a
 }
 
-// list returns the attributes as KEY=VALUE.
+// list returns one string of the form KEY=VALUE for each attribute that is set.
 func (a Attributes) list() (items []string) {
 	if a.FailureDomain != "" {
 		items = append(items, "failure-domain="+a.FailureDomain)

@@ -11,6 +11,8 @@ import (
 	"ostor/internal/fault"
 )
 
+// TestParse checks that valid attributes are printed in their canonical form, which parses to the
+// same value again, and that invalid ones are refused.
 func TestParse(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
@@ -100,6 +102,8 @@ func TestCephPools(t *testing.T) {
   echo '{"crush-failure-domain":"host","k":"5","m":"2","plugin":"jerasure"}';;
 *) echo "unexpected: $*" >&2; exit 1;;
 esac`)
+
+	// want is the name of the chosen pool, or a part of the error if none can be chosen.
 	for text, want := range map[string]string{
 		"replicas=2":                            "data",
 		"replicas=2,failure-domain=host":        "no data pool",
@@ -130,8 +134,8 @@ esac`)
 		}
 	}
 
-	// The files are in the pool "three". want is a part of the error, or "" if the change is
-	// accepted.
+	// Check changes for files that are in the pool "three". want is a part of the error, or "" if
+	// the change is accepted.
 	for text, want := range map[string]string{"replicas=3": "", "tier=0,replicas=3,failure-domain=host": "",
 		"replicas=2": "ceph osd pool set three size N", "policy=three": "", "policy=data": "can't move files"} {
 		a, err := Parse(text)
@@ -150,6 +154,7 @@ esac`)
 // TestVirtuozzoStorage checks how a fake vstorage command is called, and that attributes which it
 // does not apply are reported.
 func TestVirtuozzoStorage(t *testing.T) {
+	// The fake logs its arguments in the file "calls", and always shows the same attributes.
 	dir := tool(t, "vstorage", `echo "$@" >> $(dirname $0)/calls
 case "$*" in
 */missing*) echo "no such directory"; exit 1;;
@@ -172,6 +177,8 @@ esac`)
 	if err != nil || !strings.HasPrefix(string(b), want) {
 		t.Errorf("called with %s, %v", b, err)
 	}
+
+	// These attributes differ from those that the fake shows, so Set must fail.
 	for _, text := range []string{"replicas=2", "replicas=3:1", "tier=0", "failure-domain=rack"} {
 		s.Attributes, err = Parse(text)
 		if err != nil {

@@ -18,8 +18,8 @@ type cephPool struct {
 	domain          int // the failure domain, as an index in domains; -1 if it is unknown
 }
 
-// findPool returns the data pool that has the attributes. It asks the monitors, as the ceph command
-// does.
+// findPool returns the name of the one data pool of CephFS that has the attributes. It gets the
+// list of pools from the ceph command.
 func findPool(ctx context.Context, a Attributes) (string, error) {
 	pools, err := readPools(ctx)
 	if err != nil {
@@ -29,7 +29,8 @@ func findPool(ctx context.Context, a Attributes) (string, error) {
 	return choosePool(pools, a)
 }
 
-// checkPool returns an error if a data pool does not have the attributes.
+// checkPool returns an error if the named data pool, which holds a directory's files, does not have
+// the attributes a. The error tells the administrator what to do.
 func checkPool(ctx context.Context, name string, a Attributes) error {
 	if a.Policy != "" && a.Policy != name {
 		return fault.New(fault.NotSupported, "CephFS can't move files from data pool %s to %s: make another storage "+
@@ -76,7 +77,7 @@ func choosePool(pools []cephPool, a Attributes) (string, error) {
 // has reports whether a pool has the attributes. A larger failure domain than the wanted one is
 // accepted too.
 func (p *cephPool) has(a Attributes) bool {
-	hasReplicas := p.data <= 0 && p.replicas == a.Replicas
+	hasReplicas := p.data <= 0 && p.replicas == a.Replicas // p.data is 0 in a replicated pool.
 	hasEncoding := p.data == a.Data && p.parity == a.Parity
 	switch {
 	case a.Replicas > 0 && !hasReplicas,
@@ -88,12 +89,13 @@ func (p *cephPool) has(a Attributes) bool {
 	return a.FailureDomain == "" || p.domain >= slices.Index(domains, a.FailureDomain)
 }
 
+// String returns the pool's name and its attributes, for messages.
 func (p *cephPool) String() string {
 	copies := fmt.Sprintf("replicas=%d:%d", p.replicas, p.least)
 	if p.data > 0 {
 		copies = fmt.Sprintf("encoding=%d+%d/%d", p.data, p.parity, p.replicas-p.least)
 	}
-	if p.domain < 0 {
+	if p.domain < 0 { // The failure domain is unknown.
 		return p.name + " with " + copies
 	}
 	return p.name + " with " + copies + ",failure-domain=" + domains[p.domain]
@@ -101,6 +103,7 @@ func (p *cephPool) String() string {
 
 // readPools returns the data pools of all file systems of the cluster.
 func readPools(ctx context.Context) (list []cephPool, err error) {
+	// Find out which pools hold the data of a file system.
 	var systems []struct {
 		Pools []string `json:"data_pools"`
 	}
@@ -111,6 +114,8 @@ func readPools(ctx context.Context) (list []cephPool, err error) {
 	for _, s := range systems {
 		data = append(data, s.Pools...)
 	}
+
+	// Get the CRUSH rules, which define the failure domains, and the details of all pools.
 	var rules []cephRule
 	if err := askCeph(ctx, &rules, "osd", "crush", "rule", "dump"); err != nil {
 		return nil, err
@@ -125,12 +130,15 @@ func readPools(ctx context.Context) (list []cephPool, err error) {
 	if err := askCeph(ctx, &pools, "osd", "pool", "ls", "detail"); err != nil {
 		return nil, err
 	}
+
+	// Describe each data pool.
 	for _, p := range pools {
 		if !slices.Contains(data, p.Name) {
 			continue
 		}
 		c := cephPool{name: p.Name, replicas: p.Size, least: p.Least, domain: domainOf(rules, p.Rule)}
 		if p.Profile != "" {
+			// The pool has an erasure code. Its profile has the number of data pieces.
 			var profile struct {
 				Data int `json:"k,string"`
 			}
@@ -172,7 +180,7 @@ func domainOf(rules []cephRule, id int) int {
 			continue
 		}
 		for _, s := range slices.Backward(r.Steps) {
-			if s.Type == "osd" {
+			if s.Type == "osd" { // An OSD is one disk, and domains[0] is "disk".
 				return 0
 			}
 			if n := slices.Index(domains, s.Type); n >= 0 {

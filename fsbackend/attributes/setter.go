@@ -23,8 +23,9 @@ type Setter struct {
 	set        func(ctx context.Context, dir string) error
 
 	// change is like set, but also changes the files that are in the directory already. It is nil
-	// if the file system cannot do that. Then instead holds advice for the administrator.
-	change  func(ctx context.Context, dir string) error
+	// if the file system cannot do that.
+	change func(ctx context.Context, dir string) error
+	// instead tells the administrator what to do if change is nil.
 	instead string
 }
 
@@ -36,6 +37,8 @@ const commandTimeout = 30 * time.Second
 // attributes. The message then says what to do instead.
 func NewSetter(ctx context.Context, root string, a Attributes) (*Setter, error) {
 	s := &Setter{Attributes: a}
+
+	// Set s up for the kind of file system that root is on.
 	var err error
 	switch mount := mounts.Judge(root); {
 	case mount.Scheme == "vstorage":
@@ -66,6 +69,7 @@ func NewChanger(ctx context.Context, root string, a Attributes) (*Setter, error)
 		return NewSetter(ctx, root, a)
 	}
 	return &Setter{Attributes: a, change: func(ctx context.Context, dir string) error {
+		// This extended attribute has the name of the directory's data pool.
 		pool := make([]byte, maxPolicy)
 		n, err := unix.Getxattr(dir, "ceph.dir.layout.pool", pool)
 		if err != nil {
@@ -75,7 +79,7 @@ func NewChanger(ctx context.Context, root string, a Attributes) (*Setter, error)
 	}}, nil
 }
 
-// try calls set with a new directory below root, and removes the directory.
+// try makes a temporary directory below root, calls set for it, and removes it again.
 func try(root string, set func(dir string) error) error {
 	dir, err := os.MkdirTemp(root, ".attributes-")
 	if err != nil {
@@ -124,7 +128,8 @@ func run(ctx context.Context, name string, args ...string) (string, error) {
 	return out.String(), nil
 }
 
-// refusePolicy returns an error if the attributes have a policy, which the named file system lacks.
+// refusePolicy returns an error if the attributes include a policy. It is called for file systems
+// that have no policies. system is the file system's name, for the message.
 func (s *Setter) refusePolicy(system string) error {
 	if s.Attributes.Policy != "" {
 		return fault.New(fault.NotSupported, "%s has no named policies: give replicas, failure-domain and tier", system)
@@ -141,6 +146,7 @@ func (s *Setter) vstorage() error {
 				return err
 			}
 		}
+		// Read the attributes back, because vstorage may accept one without applying it.
 		shown, err := run(ctx, "vstorage", "get-attr", dir)
 		if err != nil {
 			return err
@@ -154,13 +160,14 @@ func (s *Setter) vstorage() error {
 // compare returns an error if the output of "vstorage get-attr" contradicts a. Some versions of
 // vstorage do not show every attribute. An attribute that is not shown counts as correct.
 func (a Attributes) compare(shown string) error {
+	// Parse the lines that are attributes. The method set ignores the others.
 	var has Attributes
 	for line := range strings.Lines(shown) {
 		key, value, _ := strings.Cut(strings.TrimSpace(line), "=")
 		has.set(key, value)
 	}
 
-	// Ignore the minimums that a leaves to the file system.
+	// If a does not specify a minimum, the file system may choose any.
 	if a.MinReplicas == 0 {
 		has.MinReplicas = 0
 	}
@@ -168,6 +175,7 @@ func (a Attributes) compare(shown string) error {
 		has.MinPieces = 0
 	}
 
+	// An attribute is wrong if it is both wanted and shown, but with different values.
 	sameReplicas := has.Replicas == a.Replicas && has.MinReplicas == a.MinReplicas
 	sameEncoding := has.Data == a.Data && has.Parity == a.Parity && has.MinPieces == a.MinPieces
 	wrongReplicas := a.Replicas > 0 && has.Replicas > 0 && !sameReplicas
@@ -205,6 +213,8 @@ func (s *Setter) simulator() error {
 // determines the number of copies, the failure domain and the disks.
 func (s *Setter) ceph(ctx context.Context) error {
 	s.instead = "change the data pool with ceph osd pool set POOL size N"
+
+	// A policy names the pool. Without one, look for the pool that has the attributes.
 	pool := s.Attributes.Policy
 	if pool == "" {
 		var err error
@@ -237,24 +247,29 @@ func (s *Setter) moosefs(ctx context.Context, root string) error {
 	switch {
 	case a.Policy != "":
 		classes = []string{a.Policy}
+	// The built-in classes offer only a plain number of copies, on different hosts of tier 0.
 	case a.Data > 0, a.MinReplicas > 0, a.Tier != "" && a.Tier != "0", a.Replicas == 0,
 		slices.Index(domains, a.FailureDomain) > slices.Index(domains, "host"):
 		return fault.New(fault.NotSupported,
 			"MooseFS needs a storage class for %s: make one with mfsscadmin, and give "+
 				"policy=NAME. Without one, only replicas=N is possible, with failure-domain=host and tier=0", a)
 	}
+
+	// use returns a function that gives a directory the storage class.
 	use := func(class string, options ...string) func(context.Context, string) error {
 		return func(ctx context.Context, dir string) error {
 			_, err := run(ctx, "mfssetsclass", append(options, class, filepath.Clean(dir))...)
 			return err
 		}
 	}
+
+	// Take the first class that MooseFS accepts for a temporary directory.
 	var err error
 	for _, class := range classes {
 		err = try(root, func(dir string) error { return use(class)(ctx, dir) })
 		if err == nil {
 			s.set = use(class)
-			s.change = use(class, "-r")
+			s.change = use(class, "-r") // -r includes the directory's contents.
 			return nil
 		}
 	}
