@@ -13,6 +13,7 @@ import (
 //
 // The choice is made once. A later EPERM could also mean that one file is forbidden.
 func chooseOpener(root int) opener {
+	// Try openat2 once, on the root directory itself.
 	fd, err := retryInterrupted(func() (int, error) { return openAtOnce(root, ".", openDirFlags, 0) })
 	if err != nil {
 		return openInSteps
@@ -51,6 +52,7 @@ func openInSteps(root int, name string, flags int, mode uint32) (int, error) {
 	return openInSteps(dir, rest, flags, mode)
 }
 
+// isLink reports whether name is a symbolic link in the directory with the descriptor dir.
 func isLink(dir int, name string) bool {
 	var st unix.Stat_t
 	if unix.Fstatat(dir, name, &st, unix.AT_SYMLINK_NOFOLLOW) != nil {

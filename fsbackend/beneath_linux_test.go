@@ -11,19 +11,22 @@ import (
 	"ostor/internal/testkit/seccomptest"
 )
 
-// TestWithoutNewSystemCalls checks that the FS keeps its promises where openat2 and fallocate are
-// refused.
+// TestWithoutNewSystemCalls runs other tests of the FS again, under a seccomp filter that refuses
+// openat2 and fallocate.
 func TestWithoutNewSystemCalls(t *testing.T) {
 	t.Parallel()
 	seccomptest.Run(t, "TestConformance", "TestNewOSRoot", "TestSymbolicLinks", "TestFIFO", "TestModes",
 		"TestOpeners")
 }
 
-// TestOpeners checks that both openers refuse the same names with the same errors.
+// TestOpeners checks that the opener chosen for this kernel and the fallback openInSteps refuse the
+// same names with the same errors. Neither may follow a symbolic link.
 func TestOpeners(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	outside := t.TempDir()
+	// Make a file, and three symbolic links: one that stays in the tree, one that leaves it, and
+	// one whose target is missing.
 	if err := errors.Join(os.MkdirAll(filepath.Join(dir, "a/b"), 0o700),
 		os.WriteFile(filepath.Join(dir, "a/b/file"), nil, 0o600),
 		os.WriteFile(filepath.Join(outside, "file"), nil, 0o600),

@@ -10,6 +10,7 @@ package fsbackend
 //     ceph-fuse, and ceph-fuse must drop these pages when another host writes the file. The read
 //     and ceph-fuse can then deadlock.
 
+// cephFUSE is the type of a ceph-fuse mount in /proc/self/mountinfo.
 const cephFUSE = "fuse.ceph-fuse"
 
 // OnCephFUSE reports whether fsys is on a mount of ceph-fuse. An FS that has its own method
@@ -18,6 +19,6 @@ func OnCephFUSE(fsys FS) bool {
 	if f, ok := fsys.(interface{ OnCephFUSE() bool }); ok {
 		return f.OnCephFUSE()
 	}
-	o := osOf(fsys)
-	return o != nil && o.kind == cephFUSE
+	mount := osOf(fsys)
+	return mount != nil && mount.kind == cephFUSE
 }

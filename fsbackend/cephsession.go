@@ -8,6 +8,7 @@ import "golang.org/x/sys/unix"
 // of that, and other hosts may change the cached directories at once. So code that draws a
 // conclusion from a missing name must first confirm that the session is still alive.
 
+// cephKernel is the type that /proc/self/mountinfo shows for the kernel's client of CephFS.
 const cephKernel = "ceph"
 
 // sessionAttribute is an extended attribute of every directory on CephFS. Both the kernel client
@@ -22,7 +23,7 @@ type SessionConfirmer interface {
 }
 
 // OnCephFS reports whether fsys is on a mount of CephFS, through the kernel or through ceph-fuse.
-// There, a lost host blocks changes of each directory that it has looked into.
+// On CephFS, a lost host blocks changes of each directory that it has looked into.
 func OnCephFS(fsys FS) bool { return confirmerOf(fsys) != nil }
 
 // ConfirmSession returns when the metadata server of CephFS has answered a question about a
@@ -59,14 +60,15 @@ func confirmerOf(fsys FS) SessionConfirmer {
 // cephSession is the session of a real mount of CephFS.
 type cephSession struct{ mount *osFS }
 
-// ConfirmSession implements [SessionConfirmer].
+// ConfirmSession implements [SessionConfirmer]. It reads an attribute of the directory that the
+// client never caches, so the metadata server must answer.
 func (s cephSession) ConfirmSession(dir string) error {
 	fd, err := s.mount.openat(dir, unix.O_RDONLY|unix.O_DIRECTORY, 0)
 	if err != nil {
 		return pathError("open", dir, err)
 	}
 	defer func() { _ = unix.Close(fd) }()
-	var value [32]byte // The attribute's value is a decimal number.
+	var value [32]byte // The value, a decimal number, is not used.
 	err = retry(func() error {
 		_, err := unix.Fgetxattr(fd, sessionAttribute, value[:])
 		return err

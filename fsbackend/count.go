@@ -66,6 +66,7 @@ func (f *countFS) SyncDir(dir string) error {
 	return f.c.countError(f.FS.SyncDir(dir))
 }
 
+// countError counts a failed call if err is not nil. It returns err unchanged.
 func (c *Counters) countError(err error) error {
 	if err != nil {
 		c.Errors.Add(1)
@@ -103,6 +104,7 @@ func (f *countFile) ReadDirectAt(p []byte, off int64) (int, error) {
 	return n, err
 }
 
+// countRead counts a read of n bytes that started at the time begun and has just ended.
 func (c *Counters) countRead(n int, begun time.Time) {
 	c.Reads.Add(1)
 	c.ReadNanos.Add(int64(time.Since(begun)))

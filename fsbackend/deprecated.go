@@ -1,6 +1,7 @@
 package fsbackend
 
-// These names are in the API of a release, so other programs may use them. ostor does not.
+// ostor does not use the names in this file. They are kept because they are in the API of a
+// release, so other programs may use them.
 
 // Lacks is the former name of [HasNoRoomFor].
 //

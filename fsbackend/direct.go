@@ -50,8 +50,8 @@ func ReadDirectAt(f File, p []byte, off int64) (n int, err error) {
 
 // OnLocalDisk reports whether fsys is known to be on a block device of this host.
 func OnLocalDisk(fsys FS) bool {
-	o := osOf(fsys)
-	return o != nil && slices.Contains([]string{"ext4", "xfs", "btrfs", "f2fs", "overlay"}, o.kind)
+	mount := osOf(fsys)
+	return mount != nil && slices.Contains([]string{"ext4", "xfs", "btrfs", "f2fs", "overlay"}, mount.kind)
 }
 
 // QueuesWrites reports whether a file of fsys takes only one write or sync at a time. That is true
@@ -61,8 +61,8 @@ func QueuesWrites(fsys FS) bool {
 	if f, ok := fsys.(interface{ QueuesWrites() bool }); ok {
 		return f.QueuesWrites()
 	}
-	o := osOf(fsys)
-	return o != nil && strings.HasPrefix(o.kind, "fuse")
+	mount := osOf(fsys)
+	return mount != nil && strings.HasPrefix(mount.kind, "fuse")
 }
 
 // CacheHidesDirectWrites reports whether a buffered read on this mount has returned old bytes after
@@ -70,8 +70,8 @@ func QueuesWrites(fsys FS) bool {
 // direct write of a file checks for this fault, so the answer is only meaningful after a direct
 // write.
 func CacheHidesDirectWrites(fsys FS) bool {
-	o := osOf(fsys)
-	return o != nil && o.staleAfterDirect.Load()
+	mount := osOf(fsys)
+	return mount != nil && mount.staleAfterDirect.Load()
 }
 
 // osOf returns the FS of the operating system that fsys is or wraps, or nil.
@@ -90,6 +90,7 @@ func osOf(fsys FS) *osFS {
 
 // AlignedBuffer returns n zero bytes whose address is a multiple of DirectAlign.
 func AlignedBuffer(n int) []byte {
+	// Allocate more than needed, and skip the bytes before the first aligned address.
 	b := make([]byte, n+DirectAlign)
 	pastBoundary := int(uintptr(unsafe.Pointer(unsafe.SliceData(b))) % DirectAlign)
 	skip := (DirectAlign - pastBoundary) % DirectAlign

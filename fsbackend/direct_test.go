@@ -21,6 +21,8 @@ func TestWriteDirectAt(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
+	// want is the expected content of the file. write performs a write and records it there.
 	want := make([]byte, 64<<10)
 	write := func(writeAt func([]byte, int64) (int, error), b []byte, off int) {
 		t.Helper()
@@ -35,6 +37,8 @@ func TestWriteDirectAt(t *testing.T) {
 		t.Fatalf("AlignedBuffer returned address %#x", a)
 	}
 	fill := func(b []byte, v byte) []byte { return append(b[:0], bytes.Repeat([]byte{v}, len(b))...) }
+
+	// Each of the six writes has its own byte value, so that a lost write shows.
 	write(f.WriteAt, fill(make([]byte, 64<<10), 1), 0)
 	write(direct, fill(big, 2), 8<<10)
 	write(f.WriteAt, fill(make([]byte, 5000), 3), 20<<10) // buffered, over a direct write
@@ -44,6 +48,8 @@ func TestWriteDirectAt(t *testing.T) {
 	if err := f.Datasync(); err != nil {
 		t.Fatal(err)
 	}
+
+	// Read the file back through the same descriptor and through a new one.
 	got := make([]byte, len(want))
 	if _, err := f.ReadAt(got, 0); err != nil || !bytes.Equal(got, want) {
 		t.Errorf("the same descriptor reads other bytes (%v)", err)
@@ -78,7 +84,7 @@ func TestReadUncachedAt(t *testing.T) {
 	defer f.Close()
 	want := make([]byte, 3<<20+1234)
 	for i := range want {
-		want[i] = byte(i * i >> 7)
+		want[i] = byte(i * i >> 7) // an arbitrary pattern
 	}
 	// The write is not synced, because uncached reads must see dirty pages too.
 	if _, err := f.WriteAt(want, 0); err != nil {
@@ -92,10 +98,11 @@ func TestReadUncachedAt(t *testing.T) {
 		uncached := make([]byte, r.n)
 		cached := make([]byte, r.n)
 		n, err := f.ReadUncachedAt(uncached, int64(r.off))
-		m, _ := f.ReadAt(cached, int64(r.off))
+		wantN, _ := f.ReadAt(cached, int64(r.off))
+		// A read must return io.EOF exactly if it is short.
 		isShort := n < r.n
-		if n != m || !bytes.Equal(uncached[:n], cached[:m]) || isShort != errors.Is(err, io.EOF) {
-			t.Errorf("%d bytes at %d: got %d, %v; ReadAt returns %d", r.n, r.off, n, err, m)
+		if n != wantN || !bytes.Equal(uncached[:n], cached[:wantN]) || isShort != errors.Is(err, io.EOF) {
+			t.Errorf("%d bytes at %d: got %d, %v; ReadAt returns %d", r.n, r.off, n, err, wantN)
 		}
 	}
 	if _, err := f.ReadUncachedAt(make([]byte, 1), -1); err == nil {

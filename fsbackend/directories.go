@@ -25,6 +25,7 @@ func RemoveAll(ctx context.Context, fsys FS, name string) error {
 	if err != nil {
 		return unlessMissing(err)
 	}
+	// Empty a directory first.
 	if info.Dir && !info.Link {
 		names, err := ListIfExists(fsys, name)
 		if err != nil {

@@ -10,6 +10,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
+// TestRemoveAll checks that RemoveAll stops when its context is cancelled, and that it otherwise
+// removes a whole tree and accepts a missing one.
 func TestRemoveAll(t *testing.T) {
 	t.Parallel()
 	fsys := memfs.New()

@@ -13,7 +13,8 @@ type Extents interface {
 	// of the file. write must write only to the piece with this index. All pieces are pieceBytes
 	// long.
 	Isolate(index, pieceBytes int64, write func() error) error
-	// Mark records that the file is written apart. A copy of the file does not count as marked.
+	// Mark records that each piece of the file has its own extent. A copy of the file does not
+	// count as marked.
 	Mark() error
 	// Marked reports whether Mark was called for the file, by any process.
 	Marked() bool
@@ -33,9 +34,9 @@ func extentsOf(f File) Extents {
 	}
 }
 
-// WriteApart writes p at off, so that a hole in any aligned piece of pieceBytes frees the space of
-// that piece. writeAt is File.WriteAt or WriteDirectAt. On btrfs it is called once for each piece,
-// and on other file systems only once.
+// WriteApart writes p at off in such a way that each aligned piece of pieceBytes can be freed on
+// its own later, by punching a hole. writeAt is File.WriteAt or WriteDirectAt. On btrfs, writeAt is
+// called once for each piece. On other file systems it is called once for all of p.
 func WriteApart(f File, writeAt func(File, []byte, int64) (int, error), p []byte, off, pieceBytes int64) error {
 	extents := extentsOf(f)
 	if extents == nil {
@@ -43,6 +44,7 @@ func WriteApart(f File, writeAt func(File, []byte, int64) (int, error), p []byte
 		return err
 	}
 	for len(p) > 0 {
+		// Write up to the end of the piece that contains off.
 		n := min(int64(len(p)), pieceBytes-off%pieceBytes)
 		// The closure uses copies, because capturing p and off would make every call of WriteApart
 		// allocate them on the heap.
@@ -61,9 +63,9 @@ func WriteApart(f File, writeAt func(File, []byte, int64) (int, error), p []byte
 	return nil
 }
 
-// MarkApart records that an empty file will get its space piece by piece, from WriteApart or from
-// one Allocate for each piece. It ignores errors: without the mark, SharesExtents is only more
-// cautious than necessary.
+// MarkApart records that each piece of a new, empty file will have its own extent, because the file
+// gets its space from WriteApart or from one Allocate for each piece. MarkApart ignores errors: a
+// missing mark only makes SharesExtents more cautious than necessary.
 func MarkApart(f File) {
 	if extents := extentsOf(f); extents != nil {
 		_ = extents.Mark()

@@ -1,4 +1,4 @@
 package fsbackend
 
-// newExtents returns nil, because APFS frees any part of a file.
+// newExtents returns nil. APFS can free arbitrary ranges of a file, so extents need no control.
 func newExtents(*osFile) Extents { return nil }

@@ -26,9 +26,10 @@ type btrfsExtents struct {
 	borders [32]sync.Mutex
 }
 
-// newExtents returns the Extents of a file, or nil if its file system frees any part of a file.
+// newExtents returns the Extents of a file on btrfs. It returns nil on all other file systems,
+// which can free arbitrary ranges of a file and so need no control of extents.
 func newExtents(f *osFile) Extents {
-	if f.h.fs.kind != "btrfs" {
+	if mount := f.h.fs; mount.kind != "btrfs" {
 		return nil
 	}
 	return &btrfsExtents{f: f}
@@ -38,6 +39,8 @@ func newExtents(f *osFile) Extents {
 // That gives the piece its own extent, because btrfs makes one extent of the dirty pages that are
 // adjacent when the writeback starts.
 func (e *btrfsExtents) Isolate(index, pieceBytes int64, write func() error) error {
+	// Lock the borders to the previous and the next piece. The lower index comes first, which
+	// prevents deadlocks.
 	count := int64(len(e.borders))
 	before := index % count
 	after := (index + 1) % count
@@ -45,6 +48,8 @@ func (e *btrfsExtents) Isolate(index, pieceBytes int64, write func() error) erro
 		e.borders[border].Lock()
 		defer e.borders[border].Unlock()
 	}
+
+	// Write the piece and start its writeback, while the neighbours have to wait.
 	if err := write(); err != nil {
 		return err
 	}
@@ -58,6 +63,7 @@ func (e *btrfsExtents) Isolate(index, pieceBytes int64, write func() error) erro
 	return err
 }
 
+// Mark stores the file's inode number in the extended attribute apartAttribute.
 func (e *btrfsExtents) Mark() error {
 	return e.call("set attribute", func(fd int) error {
 		inode, err := inodeNumber(fd)
@@ -68,6 +74,8 @@ func (e *btrfsExtents) Mark() error {
 	})
 }
 
+// Marked reports whether the extended attribute apartAttribute holds this file's inode number. In a
+// copy of a marked file, it holds the number of the original.
 func (e *btrfsExtents) Marked() (marked bool) {
 	// After an error, the file counts as not marked.
 	_ = e.call("get attribute", func(fd int) error {
@@ -83,10 +91,12 @@ func (e *btrfsExtents) Marked() (marked bool) {
 	return marked
 }
 
+// call runs a system call on the file's descriptor. op names the operation in errors.
 func (e *btrfsExtents) call(op string, do func(fd int) error) error {
 	return e.f.change(func(h *osHandle) error { return h.call(op, do) })
 }
 
+// inodeNumber returns the inode number of an open file as a decimal string.
 func inodeNumber(fd int) (string, error) {
 	var st unix.Stat_t
 	err := unix.Fstat(fd, &st)

@@ -23,13 +23,14 @@ type finalFS struct {
 }
 
 type finalDir struct {
-	lock   chan struct{} // holds a token while SyncDir runs; guards failed
+	lock   chan struct{} // a mutex that is held while SyncDir runs; guards failed
 	failed error         // returned by every further SyncDir; nil until a SyncDir has failed for good
 }
 
 // Unwrap returns the FS that does the operations.
 func (f *finalFS) Unwrap() FS { return f.FS }
 
+// SyncDir syncs the directory, or returns the error with which an earlier sync of it has failed.
 func (f *finalFS) SyncDir(dir string) error {
 	f.mu.Lock()
 	d := f.dirs[dir]
@@ -38,12 +39,15 @@ func (f *finalFS) SyncDir(dir string) error {
 		f.dirs[dir] = d
 	}
 	f.mu.Unlock()
+
+	// The channel is the directory's mutex: a send locks it, and a receive unlocks it.
 	d.lock <- struct{}{}
 	defer func() { <-d.lock }()
 	if d.failed != nil {
 		return d.failed
 	}
 	err := f.FS.SyncDir(dir)
+	// Remember a failure for all later calls, unless the disk was only full.
 	if err != nil && !errors.Is(err, fault.NoSpace) {
 		d.failed = err
 	}

@@ -19,6 +19,8 @@ type reportsOnce struct {
 	lost error
 }
 
+// SyncDir returns the error r.lost after a delay of one second, and forgets it. Without such an
+// error, it succeeds at once.
 func (r *reportsOnce) SyncDir(string) error {
 	err := r.lost
 	r.lost = nil
@@ -35,6 +37,8 @@ func TestFinalDirSyncs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		under := &reportsOnce{FS: memfs.New(), lost: syscall.EIO}
 		f := fsbackend.FinalDirSyncs(under)
+
+		// The mount reports the lost name only once, but both concurrent calls must fail.
 		errs := make(chan error, 2)
 		for range 2 {
 			go func() { errs <- f.SyncDir("a") }()
@@ -47,6 +51,8 @@ func TestFinalDirSyncs(t *testing.T) {
 		if err := f.SyncDir("b"); err != nil {
 			t.Errorf("sync of another directory: %v", err)
 		}
+
+		// A sync that has failed on a full disk may succeed later.
 		under.lost = fault.NoSpace
 		if err := f.SyncDir("b"); !errors.Is(err, fault.NoSpace) {
 			t.Errorf("sync on a full disk: %v", err)
@@ -66,6 +72,7 @@ func TestFinalDirSyncsApart(t *testing.T) {
 		slow := make(chan error)
 		go func() { slow <- f.SyncDir("a") }()
 		synctest.Wait()
+		// The sync of "a" is asleep. The sync of "b" must take no time on the fake clock.
 		begin := time.Now()
 		if err := f.SyncDir("b"); err != nil || time.Since(begin) > 0 {
 			t.Errorf("another directory: %v after %v", err, time.Since(begin))

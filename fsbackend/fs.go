@@ -14,9 +14,9 @@ type FS interface {
 	// OpenRead opens an existing file for reading. Writes to it fail.
 	OpenRead(name string) (File, error)
 
-	// Rename gives the file from the name to, and replaces any file with that name. On this mount
+	// Rename changes the name of a file, and replaces any file that has the new name. On this mount
 	// the change is atomic. Another mount may see the old state for seconds, so use Rename only for
-	// files that no other host reads. It is durable after SyncDir of both directories.
+	// files that no other host reads. The change is durable after SyncDir of both directories.
 	Rename(from, to string) error
 
 	// Remove removes a file or an empty directory. Open descriptors of the file continue to work on

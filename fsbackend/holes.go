@@ -10,6 +10,7 @@ import (
 // a hole. Holes within a file are found only on a local disk, because elsewhere each call could
 // cost a round trip. A hole is no proof of damage, because a file system may store zeros as a hole.
 func NextHole(file File, off int64) (int64, error) {
+	// Strip all wrappers, because only a file of the operating system can seek a hole.
 	for {
 		wrapper, wraps := file.(interface{ Unwrap() File })
 		if !wraps {
@@ -22,6 +23,7 @@ func NextHole(file File, off int64) (int64, error) {
 			return hole, nil
 		}
 	}
+	// The holes within the file are unknown, so report its end.
 	size, err := file.Size()
 	return max(size, off), err
 }
@@ -32,7 +34,7 @@ func NextHole(file File, off int64) (int64, error) {
 func (f *osFile) seekHole(off int64) (hole int64, known bool) {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
-	if !OnLocalDisk(f.h.fs) {
+	if mount := f.h.fs; !OnLocalDisk(mount) {
 		return 0, false
 	}
 	err := f.h.call("seek", func(fd int) (err error) {

@@ -22,6 +22,7 @@ func TestOwnerPlantsLinks(t *testing.T) {
 	const user = 4711
 	dir := t.TempDir()
 	outside := t.TempDir()
+	// The user's directory has a tree, and a link to a directory outside that belongs to root.
 	if err := errors.Join(os.Chown(dir, user, user), os.MkdirAll(dir+"/tree/d", 0o700),
 		os.WriteFile(dir+"/tree/d/file", nil, 0o600), os.WriteFile(outside+"/file", nil, 0o600),
 		os.Symlink(outside, dir+"/link")); err != nil {
@@ -32,14 +33,18 @@ func TestOwnerPlantsLinks(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = inside.Close() }()
+
+	// In the background, keep exchanging a directory of the tree with the link.
 	swaps := longtest.Size(t, 2000, 20_000)
 	done := make(chan bool)
 	go func() {
 		defer close(done)
-		for range swaps { // Swap the directory and the link.
+		for range swaps {
 			_ = unix.Renameat2(unix.AT_FDCWD, dir+"/tree/d", unix.AT_FDCWD, dir+"/link", unix.RENAME_EXCHANGE)
 		}
 	}()
+
+	// Meanwhile, give the tree to the user again and again.
 	for running := true; running; {
 		select {
 		case <-done:

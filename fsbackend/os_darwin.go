@@ -20,7 +20,8 @@ func chooseOpener(int) opener {
 }
 
 // checkMount refuses network file systems. Their caches cannot be bypassed on macOS, so
-// ReadUncachedAt could return old bytes of a file that another host has written.
+// ReadUncachedAt could return old bytes of a file that another host has written. Local disks need
+// no additional open flags for writing, so writeFlags is always 0.
 func checkMount(root int, _ string) (writeFlags int, err error) {
 	var st unix.Statfs_t
 	if err := retry(func() error { return unix.Fstatfs(root, &st) }); err != nil {
@@ -54,6 +55,7 @@ func dropCache(int, int64, int64) error { return nil }
 // openDirect opens the file of descriptor fd a second time and turns off caching for the new
 // descriptor (F_NOCACHE). It opens the file by name, and fails when the name leads to another file.
 func openDirect(f *osHandle, fd int) (int, error) {
+	// Open the name again, with the same access mode.
 	flags := unix.O_RDONLY
 	if f.writable {
 		flags = f.fs.writeFlags
@@ -62,6 +64,8 @@ func openDirect(f *osHandle, fd int) (int, error) {
 	if err != nil {
 		return -1, err
 	}
+
+	// Check that the name still leads to the same file. If so, turn off caching.
 	var want, got unix.Stat_t
 	err = unix.Fstat(fd, &want)
 	if err == nil {
@@ -81,9 +85,10 @@ func openDirect(f *osHandle, fd int) (int, error) {
 	return direct, nil
 }
 
-// asUser is not available on macOS. So root creates a new file or directory as itself, and then
-// changes its owner.
+// asUser would create a file or directory with the ids of another user, but that is not supported
+// on macOS. There, root creates the name as itself, and then changes its owner.
 func asUser(int, int, func() error) error { return errors.ErrUnsupported }
 
-// bypassPageCache is never called on macOS. Only ceph-fuse needs it, and checkMount refuses that.
+// bypassPageCache is never called on macOS. Only mounts of ceph-fuse need it, and checkMount
+// refuses such mounts.
 func bypassPageCache(int) error { return unix.ENOTSUP }

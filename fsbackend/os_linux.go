@@ -26,6 +26,8 @@ func checkMount(_ int, kind string) (writeFlags int, err error) {
 
 func (f *osHandle) Datasync() error { return f.call("fdatasync", unix.Fdatasync) }
 
+// allocate reserves space for a range of the file, and extends the file if the range ends beyond
+// its end.
 func allocate(fd int, off, length int64) error { return fallocate(fd, 0, off, length) }
 
 func punchHole(fd int, off, length int64) error {
@@ -55,6 +57,7 @@ func openDirect(_ *osHandle, fd int) (int, error) {
 	if err != nil {
 		return -1, err
 	}
+	// The new descriptor keeps the access mode and the O_DSYNC flag of fd.
 	mode = mode&(unix.O_ACCMODE|unix.O_DSYNC) | unix.O_DIRECT | unix.O_CLOEXEC
 	return unix.Open(fmt.Sprintf("/proc/self/fd/%d", fd), mode, 0)
 }

@@ -27,6 +27,8 @@ func mountSmall(t *testing.T) FS {
 	return fsys
 }
 
+// TestNoSpace checks that a write and an allocation of 1 MiB fail with fault.NoSpace on a file
+// system of 64 KiB.
 func TestNoSpace(t *testing.T) {
 	t.Parallel()
 	f, err := mountSmall(t).Create("a")
@@ -56,6 +58,8 @@ func TestReopenAfterNoSpace(t *testing.T) {
 		t.Cleanup(func() { _ = f.Close() })
 		return f.(*osFile)
 	}
+
+	// Write one page to an ordinary file and to a locked file.
 	page := bytes.Repeat([]byte{7}, 4<<10)
 	filler := create("filler")
 	f := create("a")
@@ -87,6 +91,8 @@ func TestReopenAfterNoSpace(t *testing.T) {
 	}
 	_ = filler.Close()
 
+	// Repeat the refused writes while other goroutines read. The ordinary file must get a new
+	// handle, and the locked file must keep its old one.
 	var readers sync.WaitGroup
 	for range 4 {
 		readers.Go(func() {

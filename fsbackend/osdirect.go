@@ -19,9 +19,10 @@ type directFile struct {
 	disabled atomic.Bool // The file is closed, or the mount does not support direct I/O.
 	visible  atomic.Bool // A buffered read has seen a direct write of this file.
 
-	// end is the furthest offset up to which this handle has written, allocated or truncated the
-	// file. sawEnd is set once a read has hit the end of the file. From then on, the file is known
-	// to be no longer than end, so a write at or after end appends.
+	// These two fields tell whether a write appends. end is the furthest offset up to which this
+	// handle has written, allocated or truncated the file. sawEnd is set once a read has hit the
+	// end of the file. From then on, the file is known to be no longer than end, so a write at or
+	// after end appends.
 	sawEnd atomic.Bool
 	end    atomic.Int64
 }
@@ -42,11 +43,12 @@ func (d *directFile) grow(end int64) (before int64) {
 //   - The cache does not show a direct write. Later buffered reads on the same host could return
 //     the old bytes forever.
 func (f *osHandle) WriteDirectAt(p []byte, off int64) (int, error) {
+	// Write through the cache if p is not aligned, or if direct writes are unsafe on this mount.
 	if !isAligned(p, off) || f.fs.kind == cephFUSE || f.fs.staleAfterDirect.Load() {
 		return f.WriteAt(p, off)
 	}
 	d := f.direct.get(f)
-	if d == nil {
+	if d == nil { // The file has no descriptor for direct I/O.
 		return f.WriteAt(p, off)
 	}
 	// Check that the cache shows direct writes, unless that is proven already. An appending write
@@ -79,6 +81,8 @@ func (f *osHandle) writeDirect(d *os.File, p []byte, off int64) (int, error) {
 // because each check costs a round trip.
 func (f *osHandle) writeDirectChecked(d *os.File, p []byte, off int64) (int, error) {
 	var before, after [DirectAlign]byte
+	// Read the first page, so that it is cached. If that fails, or if the page has the new bytes
+	// already, write without the check.
 	if _, err := f.f.ReadAt(before[:], off); err != nil || bytes.Equal(before[:], p[:DirectAlign]) {
 		if errors.Is(err, io.EOF) {
 			f.direct.sawEnd.Store(true)
@@ -89,15 +93,21 @@ func (f *osHandle) writeDirectChecked(d *os.File, p []byte, off int64) (int, err
 	if err != nil {
 		return n, err
 	}
+
+	// Read the page through the cache again. It must have the new bytes.
 	if _, err := f.f.ReadAt(after[:], off); err == nil && bytes.Equal(after[:], p[:DirectAlign]) {
 		f.direct.visible.Store(true)
 		return n, nil
 	}
+
+	// The cache has not shown the write. Make all further writes on this mount buffered, and repeat
+	// this one through the cache.
 	f.fs.staleAfterDirect.Store(true)
 	return f.WriteAt(p, off)
 }
 
-// ReadDirectAt implements [DirectReader].
+// ReadDirectAt implements [DirectReader]. It reads through the cache if p or off is not aligned, or
+// if the file has no descriptor for direct I/O.
 func (f *osHandle) ReadDirectAt(p []byte, off int64) (int, error) {
 	if !isAligned(p, off) {
 		return f.ReadAt(p, off)
@@ -109,6 +119,7 @@ func (f *osHandle) ReadDirectAt(p []byte, off int64) (int, error) {
 	n, err := readAtLeast(d, p, off, len(p))
 	switch {
 	case errors.Is(err, unix.EINVAL) || errors.Is(err, os.ErrClosed):
+		// The mount refuses direct reads, or the descriptor is closed. Use the cache from here on.
 		f.direct.disabled.Store(true)
 		return f.ReadAt(p, off)
 	case err == nil && n < len(p):
@@ -154,12 +165,14 @@ func (f *osHandle) ReadUncachedAt(p []byte, off int64) (n int, err error) {
 		b := (*buf)[:wholePages]
 		got, err := readAtLeast(d, b, at-int64(skip), skip+want)
 		if errors.Is(err, unix.EINVAL) {
+			// The mount refuses direct reads.
 			f.direct.disabled.Store(true)
 			return f.ReadAt(p, off)
 		}
 		if err != nil {
 			return n, pathError("read uncached", f.name, err)
 		}
+		// Leave out the bytes that were read only for alignment.
 		n += copy(p[n:n+want], b[min(skip, got):got])
 		if got < skip+want {
 			return n, io.EOF
@@ -175,7 +188,7 @@ func readAtLeast(f *os.File, b []byte, off int64, want int) (n int, err error) {
 	if err != nil {
 		return 0, err
 	}
-	closed := raw.Control(func(fd uintptr) {
+	controlErr := raw.Control(func(fd uintptr) {
 		for n < want {
 			var got int
 			got, err = retryInterrupted(func() (int, error) { return unix.Pread(int(fd), b[n:], off+int64(n)) })
@@ -190,13 +203,14 @@ func readAtLeast(f *os.File, b []byte, off int64, want int) (n int, err error) {
 			}
 		}
 	})
-	if closed != nil {
+	if controlErr != nil { // Control fails only if the file is closed.
 		return 0, os.ErrClosed
 	}
 	return n, err
 }
 
-// get returns the descriptor for direct I/O, or nil when there is none.
+// get returns the descriptor for direct I/O, which it opens on the first call. It returns nil if
+// the file is closed, or if the mount does not support direct I/O.
 func (d *directFile) get(f *osHandle) *os.File {
 	if d.disabled.Load() {
 		return nil
@@ -206,6 +220,7 @@ func (d *directFile) get(f *osHandle) *os.File {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	// Check again, because another goroutine may have opened or closed the descriptor meanwhile.
 	if h := d.open.Load(); h != nil || d.disabled.Load() {
 		return h
 	}
@@ -223,6 +238,7 @@ func (d *directFile) get(f *osHandle) *os.File {
 	return h
 }
 
+// close closes the descriptor for direct I/O, and keeps it from being opened again.
 func (d *directFile) close() {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -11,8 +11,9 @@ import (
 // osFile is an open file. After a write or sync was refused for lack of space, the next write first
 // replaces the descriptors of the file.
 //
-// MooseFS needs this. A descriptor that was refused once is refused forever, even when there is
-// space again. So is every descriptor that was opened while the first one was open.
+// MooseFS needs this. Once it has refused a write through a descriptor, it refuses all further
+// ones, even when there is space again. It also refuses every other descriptor of the file that was
+// opened while the refused one was open.
 type osFile struct {
 	name    string
 	extents Extents     // nil on most file systems
@@ -28,6 +29,8 @@ type osFile struct {
 	closed bool
 }
 
+// newOSFile takes the result of opening a handle. It wraps the handle in a File, or passes the
+// error on.
 func newOSFile(h *osHandle, err error) (File, error) {
 	if err != nil {
 		return nil, err
@@ -70,6 +73,8 @@ func (f *osFile) WriteDirectAt(p []byte, off int64) (int, error) {
 	return f.write(p, off, (*osHandle).WriteDirectAt)
 }
 
+// write calls writeAt on the file's handle. If an earlier write or sync was refused for lack of
+// space, it first reopens the file, because MooseFS would refuse the old descriptors forever.
 func (f *osFile) write(p []byte, off int64, writeAt func(*osHandle, []byte, int64) (int, error)) (int, error) {
 	if f.refused.Load() {
 		f.reopen()
@@ -109,8 +114,8 @@ func (f *osFile) change(do func(*osHandle) error) error {
 	return err
 }
 
-// reopen closes the descriptors and opens the file again. If that fails, reads and writes fail
-// until a later write reopens the file.
+// reopen replaces the file's descriptors after a write or sync was refused for lack of space. If
+// the file cannot be opened again, reads and writes fail until a later write reopens it.
 func (f *osFile) reopen() {
 	f.writes.Lock()
 	defer f.writes.Unlock()
@@ -118,6 +123,7 @@ func (f *osFile) reopen() {
 		return // Another write has reopened the file, or the file is closed.
 	}
 	if f.locked {
+		// Keep the descriptors, because closing them would release the file's advisory lock.
 		f.refused.Store(false)
 		return
 	}
@@ -127,7 +133,8 @@ func (f *osFile) reopen() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	_ = f.h.Close() // Close would only report the lack of space again.
-	h, err := f.h.fs.open(f.name, f.h.writable)
+	mount := f.h.fs
+	h, err := mount.open(f.name, f.h.writable)
 	if err == nil {
 		f.h = h
 		f.refused.Store(false)
@@ -140,8 +147,11 @@ func (f *osFile) Size() (int64, error) {
 	return f.h.Size()
 }
 
+// Lock takes the file's advisory lock. It records a success, so that reopen does not lose the lock
+// by closing the descriptors.
 func (f *osFile) Lock() error {
-	defer f.exclude()()
+	endExclusion := f.exclude()
+	defer endExclusion()
 	err := f.h.Lock()
 	if err == nil {
 		f.locked = true
@@ -149,8 +159,10 @@ func (f *osFile) Lock() error {
 	return err
 }
 
+// Close waits for the operations in progress, and closes the file's descriptors.
 func (f *osFile) Close() error {
-	defer f.exclude()()
+	endExclusion := f.exclude()
+	defer endExclusion()
 	f.closed = true
 	err := f.h.Close()
 	if f.refused.Load() && errors.Is(err, fault.NoSpace) {

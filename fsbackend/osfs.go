@@ -55,6 +55,8 @@ func NewOS(root string) (FS, error) {
 	}
 	o := &osFS{root: os.NewFile(uintptr(fd), root), path: root, openBeneath: chooseOpener(fd),
 		kind: mountinfo.OfDescriptor(fd).Type}
+
+	// Some mounts are refused, and some need additional flags to write safely.
 	syncFlags, err := checkMount(fd, o.kind)
 	if err != nil {
 		return nil, pathError("use", root, err)
@@ -74,7 +76,8 @@ func NewOS(root string) (FS, error) {
 // when the type is unknown, which it always is on macOS.
 func TypeOf(path string) string { return mountinfo.Of(path).Type }
 
-// ValidName reports whether name follows the rules of the package comment.
+// ValidName reports whether name is a valid name in an FS: "" for the root, or a slash-separated
+// relative path without NUL bytes and without empty, "." or ".." parts.
 func ValidName(name string) bool {
 	if name == "" {
 		return true // "" is the root directory.
@@ -127,6 +130,7 @@ func (o *osFS) openat(name string, flags int, mode uint32) (int, error) {
 	if name == "" {
 		name = "."
 	}
+	// Keep the garbage collector from closing the root's descriptor during the call.
 	defer runtime.KeepAlive(o)
 	return retryInterrupted(func() (int, error) { return o.openBeneath(int(o.root.Fd()), name, flags, mode) })
 }
@@ -146,6 +150,8 @@ func (o *osFS) inParent(name string, do func(dirfd int, base string) error) erro
 	return err
 }
 
+// Create implements FS. If this process runs as root, the file gets the owner of the FS's root
+// directory.
 func (o *osFS) Create(name string) (File, error) {
 	if name == "" {
 		return nil, pathError("create", name, unix.EINVAL)
@@ -160,11 +166,14 @@ func (o *osFS) Create(name string) (File, error) {
 	if err != nil {
 		return nil, pathError("create", name, err)
 	}
-	return newOSFile(o.newHandle(fd, name, true))
+	const writable = true
+	return newOSFile(o.newHandle(fd, name, writable))
 }
 
+// Open opens an existing file for reading and writing.
 func (o *osFS) Open(name string) (File, error) { return newOSFile(o.open(name, true)) }
 
+// OpenRead opens an existing file for reading only.
 func (o *osFS) OpenRead(name string) (File, error) { return newOSFile(o.open(name, false)) }
 
 // open opens a regular file. It opens without blocking and then checks the type. So it refuses a
@@ -208,12 +217,13 @@ func (o *osFS) Rename(from, to string) error {
 
 func (o *osFS) Remove(name string) error {
 	err := o.inParent(name, func(dir int, base string) error {
+		// Try to remove the name as a file first.
 		err := unix.Unlinkat(dir, base, 0)
 		if err != unix.EISDIR && err != unix.EPERM {
 			return err
 		}
 		// The name may be a directory, for which Linux returns EISDIR and macOS EPERM. If it turns
-		// out to be none, the first error is the right one.
+		// out not to be a directory, the first error is the right one.
 		if e := unix.Unlinkat(dir, base, unix.AT_REMOVEDIR); e != unix.ENOTDIR {
 			return e
 		}
@@ -226,7 +236,7 @@ func (o *osFS) MkdirAll(name string) error {
 	if !ValidName(name) {
 		return pathError("mkdir", name, unix.EINVAL)
 	}
-	if name != "" {
+	if name != "" { // "" is the root, which always exists.
 		err := o.mkdir(name)
 		if parent := path.Dir(name); err != nil && parent != "." {
 			// A parent may be missing. Make the parents, and try again.
@@ -258,8 +268,8 @@ func (o *osFS) mkdir(name string) error {
 		if err != unix.EEXIST {
 			return err
 		}
-		// The directory exists. If root made it, that process may have been killed before it
-		// changed the owner, or may not have got that far yet.
+		// The directory exists. A process of root may have made it without changing its owner yet,
+		// or may have been killed before that step. So finish the change of owner here.
 		if user, group, ok := o.heir(); ok {
 			_ = giveEmptyDir(dir, base, user, group)
 		}
@@ -293,6 +303,8 @@ func (o *osFS) Stat(name string) (Info, error) {
 	var st unix.Stat_t
 	var err error
 	if name == "" {
+		// "" is the root, which has no parent in the FS. KeepAlive keeps the garbage collector from
+		// closing the root's descriptor during the call.
 		err = retry(func() error { return unix.Fstat(int(o.root.Fd()), &st) })
 		runtime.KeepAlive(o)
 	} else {

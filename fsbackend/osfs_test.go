@@ -13,6 +13,7 @@ import (
 	"ostor/fsbackend/fstest"
 )
 
+// newOS returns an FS on a new temporary directory, and the path of that directory.
 func newOS(t *testing.T) (fsbackend.FS, string) {
 	t.Helper()
 	dir := t.TempDir()
@@ -40,6 +41,7 @@ func TestConformanceCounted(t *testing.T) {
 	})
 }
 
+// TestConformanceFinal runs the conformance suite on an FS that is wrapped by FinalDirSyncs.
 func TestConformanceFinal(t *testing.T) {
 	t.Parallel()
 	fstest.Run(t, func(t *testing.T) fsbackend.FS {
@@ -48,6 +50,8 @@ func TestConformanceFinal(t *testing.T) {
 	})
 }
 
+// TestNewOSRoot checks that NewOS refuses a missing path or a file as its root, and accepts a
+// symbolic link to a directory.
 func TestNewOSRoot(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -74,6 +78,8 @@ func TestNewOSRoot(t *testing.T) {
 func TestSymbolicLinks(t *testing.T) {
 	t.Parallel()
 	f, dir := newOS(t)
+
+	// Make a secret file outside the root and one inside, and links of every kind in the root.
 	outside := t.TempDir()
 	secret := filepath.Join(outside, "secret")
 	if err := os.WriteFile(secret, []byte("secret"), 0o600); err != nil {
@@ -93,6 +99,8 @@ func TestSymbolicLinks(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
+	// Each operation must fail for a link, and for a name below a link.
 	for _, name := range []string{
 		"file", "dir", "inside", "up", "dangling", "proc", "dir/secret", "inside/secret", "dir/made",
 	} {
@@ -126,13 +134,17 @@ func TestSymbolicLinks(t *testing.T) {
 			t.Errorf("Rename to %s followed a link", name)
 		}
 	}
+
+	// Stat and Remove act on the link itself.
 	in, err := f.Stat("file")
 	if err != nil || !in.Link || in.Dir {
 		t.Errorf("Stat of a link: %+v, %v", in, err)
 	}
-	if err := f.Remove("file"); err != nil { // removes the link itself
+	if err := f.Remove("file"); err != nil {
 		t.Error(err)
 	}
+
+	// Nothing outside the root may have changed.
 	if b, err := os.ReadFile(secret); err != nil || string(b) != "secret" {
 		t.Errorf("the file outside of the root: %q, %v", b, err)
 	}
@@ -156,6 +168,7 @@ func TestFIFO(t *testing.T) {
 	}
 }
 
+// TestModes checks that only the owner can access new directories and files.
 func TestModes(t *testing.T) {
 	t.Parallel()
 	f, dir := newOS(t)
@@ -175,6 +188,7 @@ func TestModes(t *testing.T) {
 	}
 }
 
+// TestCount makes a few calls through a counting FS, and checks the counters.
 func TestCount(t *testing.T) {
 	t.Parallel()
 	inner, _ := newOS(t)
@@ -185,12 +199,12 @@ func TestCount(t *testing.T) {
 	}
 	_, _ = h.WriteAt(make([]byte, 100), 0)
 	_, _ = h.WriteAt(make([]byte, 50), 100)
-	_, _ = h.ReadAt(make([]byte, 1000), 0)
+	_, _ = h.ReadAt(make([]byte, 1000), 0) // This reads the 150 bytes that the file has.
 	_ = h.Datasync()
 	_ = h.Sync()
 	_ = f.SyncDir("")
 	_ = h.Close()
-	_ = h.Datasync()
+	_ = h.Datasync() // This fails, because the file is closed.
 	for _, tc := range []struct {
 		name    string
 		counter *atomic.Int64
@@ -224,6 +238,8 @@ func TestOwners(t *testing.T) {
 	if err := os.Chown(dir, user, user); err != nil {
 		t.Fatal(err)
 	}
+
+	// Create names through the FS. Also create a tree directly, and pass it to InheritOwner.
 	h, err := f.Create("file")
 	err = errors.Join(err, h.Close(), f.MkdirAll("a/b"), os.Mkdir(dir+"/tree", 0o700),
 		os.WriteFile(dir+"/tree/file", nil, 0o600), fsbackend.InheritOwner(dir+"/tree"))

@@ -23,6 +23,7 @@ type osHandle struct {
 	direct   directFile
 }
 
+// newHandle wraps the open descriptor fd in a handle. It closes fd if that fails.
 func (o *osFS) newHandle(fd int, name string, writable bool) (*osHandle, error) {
 	f := os.NewFile(uintptr(fd), name)
 	raw, err := f.SyscallConn()
@@ -36,13 +37,14 @@ func (o *osFS) newHandle(fd int, name string, writable bool) (*osHandle, error) 
 	return &osHandle{fs: o, f: f, raw: raw, name: name, writable: writable}, nil
 }
 
-// call runs a system call on the descriptor.
+// call runs a system call on the descriptor, and repeats it if a signal interrupts it. op names the
+// operation in errors.
 func (f *osHandle) call(op string, do func(fd int) error) error {
 	var err error
-	closed := f.raw.Control(func(fd uintptr) {
+	controlErr := f.raw.Control(func(fd uintptr) {
 		err = retry(func() error { return do(int(fd)) })
 	})
-	if closed != nil {
+	if controlErr != nil { // Control fails only if the file is closed.
 		err = fs.ErrClosed
 	}
 	return pathError(op, f.name, err)
@@ -58,6 +60,7 @@ func (f *osHandle) ReadAt(p []byte, off int64) (int, error) {
 }
 
 func (f *osHandle) WriteAt(p []byte, off int64) (int, error) {
+	// Record how far the file may reach, so that direct writes know whether they append.
 	f.direct.grow(off + int64(len(p)))
 	n, err := f.f.WriteAt(p, off)
 	return n, pathError("write", f.name, err)
@@ -72,11 +75,13 @@ func (f *osHandle) Size() (int64, error) {
 }
 
 func (f *osHandle) Truncate(size int64) error {
+	// Record how far the file may reach, so that direct writes know whether they append.
 	f.direct.grow(size)
 	return f.call("truncate", func(fd int) error { return unix.Ftruncate(fd, size) })
 }
 
 func (f *osHandle) Allocate(off, length int64) error {
+	// Record how far the file may reach, so that direct writes know whether they append.
 	f.direct.grow(off + length)
 	return f.call("allocate", func(fd int) error { return allocate(fd, off, length) })
 }
@@ -90,6 +95,7 @@ func (f *osHandle) PunchHole(off, length int64) error {
 func (f *osHandle) Lock() error {
 	err := f.call("lock", func(fd int) error { return unix.Flock(fd, unix.LOCK_EX|unix.LOCK_NB) })
 	if errors.Is(err, unix.EWOULDBLOCK) {
+		// Another open file holds the lock.
 		return fault.Wrap(fault.Exists, err, "")
 	}
 	return err

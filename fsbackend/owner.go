@@ -33,7 +33,7 @@ func InheritOwner(path string) error {
 	}
 	defer func() { _ = dir.Close() }()
 	user, group, err := owner(dir, ".")
-	if err != nil || user == 0 {
+	if err != nil || user == 0 { // If the directory belongs to root, there is nothing to change.
 		return err
 	}
 	return giveTree(dir, filepath.Base(path), user, group)
@@ -47,15 +47,16 @@ func ChownDir(path string, names []string, user int) error {
 		return err
 	}
 	defer func() { _ = dir.Close() }()
+	const keepGroup = -1
 	for _, name := range names {
-		if err := giveTree(dir, name, user, -1); err != nil {
+		if err := giveTree(dir, name, user, keepGroup); err != nil {
 			return err
 		}
 	}
 	if current, _, err := owner(dir, "."); err != nil || current == user {
 		return err
 	}
-	return dir.Lchown(".", user, -1)
+	return dir.Lchown(".", user, keepGroup)
 }
 
 // giveTree changes the owner of top and of everything below it. It skips files that disappear
@@ -78,6 +79,7 @@ func giveTree(dir *os.Root, top string, user, group int) error {
 	})
 }
 
+// owner returns the user and group ids of a name in dir. It does not follow a symbolic link.
 func owner(dir *os.Root, name string) (user, group int, err error) {
 	info, err := dir.Lstat(name)
 	if err != nil {
@@ -93,7 +95,8 @@ func MakeHostDir(path string) error {
 	return makeOnHost("mkdir", path, func(dir int, name string) error { return unix.Mkdirat(dir, name, 0o700) })
 }
 
-// MakeHostFile is MakeHostDir for an empty file (0600).
+// MakeHostFile makes an empty file (0600) outside the mount, and fails if the name exists. If this
+// process runs as root, the file gets the owner of its directory.
 func MakeHostFile(path string) error {
 	return makeOnHost("create", path, func(dir int, name string) error {
 		fd, err := unix.Openat(dir, name, unix.O_WRONLY|unix.O_CREAT|unix.O_EXCL|unix.O_CLOEXEC, 0o600)
@@ -136,6 +139,7 @@ func makeOnHost(op, path string, makeAt func(dir int, name string) error) error 
 	}
 	user, group, ok := heirIn(filepath.Dir(path))
 	if !ok {
+		// No change of owner is needed.
 		return create(unix.AT_FDCWD, path)
 	}
 	// Open the parent as root, because the new owner may not be allowed to reach it by its path.
@@ -144,8 +148,9 @@ func makeOnHost(op, path string, makeAt func(dir int, name string) error) error 
 		return &fs.PathError{Op: op, Path: path, Err: err}
 	}
 	defer func() { _ = unix.Close(parent) }()
-	return createFor(user, group, func() error { return create(parent, filepath.Base(path)) },
-		func() error { return InheritOwner(path) })
+	createInParent := func() error { return create(parent, filepath.Base(path)) }
+	chown := func() error { return InheritOwner(path) }
+	return createFor(user, group, createInParent, chown)
 }
 
 // heirIn returns the owner that new names in dir must get, which is the owner of dir. ok is true
@@ -158,10 +163,10 @@ func heirIn(dir string) (user, group int, ok bool) {
 	return int(st.Uid), int(st.Gid), st.Uid != 0
 }
 
-// FinishHostDir gives an empty directory of root the owner of its parent. That completes a
-// MakeHostDir that has created the directory as root, but was killed before it changed the owner,
-// or is still running in another process. Call it before the first use of a directory that only
-// ostor makes.
+// FinishHostDir gives a directory the owner of its parent, if the directory is empty and belongs to
+// the user root. That completes a MakeHostDir that has created the directory as root, but was
+// killed before it changed the owner, or is still running in another process. Call it before the
+// first use of a directory that only ostor makes.
 func FinishHostDir(path string) error {
 	user, group, ok := heirIn(filepath.Dir(path))
 	if !ok {
@@ -174,8 +179,8 @@ func FinishHostDir(path string) error {
 }
 
 // giveEmptyDir makes user the owner of name if that is an empty directory that belongs to root. It
-// leaves anything else alone. The user could remove an empty directory and make a new one anyway,
-// so they gain nothing by renaming one of root's directories to this name.
+// leaves anything else alone. This is safe even if the user has renamed one of root's directories
+// to this name, because the user could have replaced an empty directory with a new one anyway.
 func giveEmptyDir(dir int, name string, user, group int) error {
 	fd, err := retryInterrupted(func() (int, error) {
 		return unix.Openat(dir, name, unix.O_RDONLY|unix.O_DIRECTORY|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
@@ -186,10 +191,13 @@ func giveEmptyDir(dir int, name string, user, group int) error {
 	}
 	f := os.NewFile(uintptr(fd), name)
 	defer func() { _ = f.Close() }()
+
+	// Stop unless the directory belongs to root.
 	var st unix.Stat_t
 	if err := retry(func() error { return unix.Fstat(fd, &st) }); err != nil || st.Uid != 0 {
 		return err
 	}
+	// Stop unless the directory is empty, in which case reading a name returns io.EOF.
 	if _, err := f.Readdirnames(1); !errors.Is(err, io.EOF) {
 		return err
 	}
@@ -202,6 +210,7 @@ func giveEmptyDir(dir int, name string, user, group int) error {
 func (o *osFS) createForOwner(create func() error, chown func(user, group int) error) error {
 	user, group, ok := o.heir()
 	if !ok {
+		// No change of owner is needed.
 		return create()
 	}
 	return createFor(user, group, create, func() error {
@@ -210,8 +219,9 @@ func (o *osFS) createForOwner(create func() error, chown func(user, group int) e
 	})
 }
 
-// heir returns the owner that new names in this FS must get. It is heirIn for the FS's root
-// directory.
+// heir returns the owner that new names in this FS must get, which is the owner of the FS's root
+// directory. ok is true only if this process runs as root and that directory belongs to another
+// user.
 func (o *osFS) heir() (user, group int, ok bool) {
 	var st unix.Stat_t
 	if os.Geteuid() != 0 || unix.Fstat(int(o.root.Fd()), &st) != nil {
@@ -222,7 +232,7 @@ func (o *osFS) heir() (user, group int, ok bool) {
 
 // createFor lets root call create as another user, so that the name never belongs to root, even if
 // the process is killed. Where only root may create the name, as on a FUSE mount that admits nobody
-// else, createFor calls create as root and then giveAway.
+// else, createFor calls create as root, and then giveAway to change the owner.
 func createFor(user, group int, create, giveAway func() error) error {
 	if err := asUser(user, group, create); err == nil || errors.Is(err, fs.ErrExist) {
 		return err

@@ -25,6 +25,8 @@ func asUser(user, group int, create func() error) error {
 		go func() { done <- asUser(user, group, create) }()
 		return <-done
 	}
+
+	// Switch this thread to the user's ids, and back to those of root at the end.
 	defer setFileIDs(0, unix.Getegid())
 	if !setFileIDs(user, group) {
 		return errors.ErrUnsupported
@@ -37,6 +39,8 @@ func asUser(user, group int, create func() error) error {
 func setFileIDs(user, group int) bool {
 	changingUser.Lock()
 	defer changingUser.Unlock()
+	// The kernel clears the process's flag "dumpable" when a thread changes its ids. Restore it
+	// afterwards.
 	if dumpable, _ := unix.PrctlRetInt(unix.PR_GET_DUMPABLE, 0, 0, 0, 0); dumpable == 1 {
 		defer func() { _ = unix.Prctl(unix.PR_SET_DUMPABLE, 1, 0, 0, 0) }()
 	}

@@ -13,7 +13,8 @@ import (
 
 const someUser = 4711
 
-// creators are the ways in which root makes the name "new" in a directory.
+// creators are the functions with which the user root can create a file or directory. Each creates
+// the name "new" in dir, which is also the root of f.
 var creators = map[string]func(f FS, dir string) error{
 	"MakeHostDir":  func(_ FS, dir string) error { return MakeHostDir(filepath.Join(dir, "new")) },
 	"MakeHostFile": func(_ FS, dir string) error { return MakeHostFile(filepath.Join(dir, "new")) },
@@ -48,6 +49,8 @@ func makeForUser(t *testing.T, creator func(FS, string) error, mode fs.FileMode)
 	if err != nil {
 		t.Fatal(err)
 	}
+
+	// Watch for changes of attributes in the directory. A chown is such a change.
 	watch, err := unix.InotifyInit1(unix.IN_NONBLOCK | unix.IN_CLOEXEC)
 	if err != nil {
 		t.Fatal(err)
@@ -66,6 +69,8 @@ func makeForUser(t *testing.T, creator func(FS, string) error, mode fs.FileMode)
 	if st := info.Sys().(*syscall.Stat_t); st.Uid != someUser || st.Gid != someUser {
 		t.Errorf("it belongs to %d:%d", st.Uid, st.Gid)
 	}
+
+	// The read does not block. It returns bytes only if there was an event.
 	n, _ := unix.Read(watch, make([]byte, 4096))
 	return n > 0
 }
@@ -76,9 +81,10 @@ func makeForUser(t *testing.T, creator func(FS, string) error, mode fs.FileMode)
 func TestAppearsWithOwner(t *testing.T) {
 	for name, creator := range creators {
 		t.Run(name, func(t *testing.T) {
-			if makeForUser(t, creator, 0o700) {
+			if wasChowned := makeForUser(t, creator, 0o700); wasChowned {
 				t.Error("it belonged to root at first")
 			}
+			// Changing a thread's ids clears this flag, so the creator must have restored it.
 			if dumpable, err := unix.PrctlRetInt(unix.PR_GET_DUMPABLE, 0, 0, 0, 0); dumpable != 1 {
 				t.Errorf("the process is not dumpable: %v", err)
 			}
@@ -91,7 +97,8 @@ func TestAppearsWithOwner(t *testing.T) {
 func TestOwnerMayNotWrite(t *testing.T) {
 	for name, creator := range creators {
 		t.Run(name, func(t *testing.T) {
-			if !makeForUser(t, creator, 0o500) {
+			const readOnly = 0o500
+			if wasChowned := makeForUser(t, creator, readOnly); !wasChowned {
 				t.Error("the user has written into a directory that forbids it")
 			}
 		})
@@ -118,7 +125,9 @@ func TestSecondStepIsTakenLater(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		// Only the empty directory may change its owner. The others stay with root (uid 0).
 		for found, want := range map[string]uint32{"empty": someUser, "full": 0, "link": 0} {
+			// MkdirAll fails for the link, because it never follows one.
 			if err := use(f, dir, found); err != nil && found != "link" {
 				t.Errorf("%s(%s): %v", name, found, err)
 			}

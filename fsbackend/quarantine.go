@@ -55,7 +55,7 @@ type Quarantine struct {
 	ranges map[string][]span // for each file, the bytes that a late call may still change
 }
 
-// span is the bytes from off to end-1 of a file.
+// span is a range of bytes in a file. It includes off and excludes end.
 type span struct{ off, end int64 }
 
 var wholeFile = span{0, math.MaxInt64}
@@ -80,7 +80,7 @@ func (q *Quarantine) Err() error {
 	return nil
 }
 
-// Create implements FS.
+// Create implements FS. It refuses a name that a call in doubt may still remove or replace.
 func (q *Quarantine) Create(name string) (File, error) {
 	if err := q.checkNames(name); err != nil {
 		return nil, err
@@ -92,7 +92,7 @@ func (q *Quarantine) Create(name string) (File, error) {
 	return &quarantineFile{File: f, q: q, name: name}, nil
 }
 
-// Open implements FS.
+// Open implements FS. The returned file refuses writes that a call in doubt could destroy.
 func (q *Quarantine) Open(name string) (File, error) {
 	f, err := q.FS.Open(name)
 	if err != nil {
@@ -101,7 +101,8 @@ func (q *Quarantine) Open(name string) (File, error) {
 	return &quarantineFile{File: f, q: q, name: name}, nil
 }
 
-// Rename implements FS. It also refuses a file whose bytes may still change.
+// Rename implements FS. It refuses if a call in doubt may still remove or replace one of the names,
+// or change the bytes of the file.
 func (q *Quarantine) Rename(from, to string) error {
 	if err := q.checkNames(to); err != nil {
 		return err
@@ -112,10 +113,10 @@ func (q *Quarantine) Rename(from, to string) error {
 	return q.noteNames(q.FS.Rename(from, to), from, to)
 }
 
-// Remove implements FS.
+// Remove implements FS. If the removal is in doubt, any new use of the name is refused afterwards.
 func (q *Quarantine) Remove(name string) error { return q.noteNames(q.FS.Remove(name), name) }
 
-// MkdirAll implements FS.
+// MkdirAll implements FS. It refuses a name that a call in doubt may still remove or replace.
 func (q *Quarantine) MkdirAll(name string) error {
 	if err := q.checkNames(name); err != nil {
 		return err
@@ -123,7 +124,7 @@ func (q *Quarantine) MkdirAll(name string) error {
 	return q.noteNames(q.FS.MkdirAll(name))
 }
 
-// SyncDir implements FS.
+// SyncDir implements FS. A SyncDir in doubt is recorded for Err, but causes no refusal.
 func (q *Quarantine) SyncDir(dir string) error { return q.noteNames(q.FS.SyncDir(dir)) }
 
 // noteNames records a failed call if err leaves it in doubt. names are those that the call would
@@ -159,7 +160,7 @@ func (q *Quarantine) noteRange(err error, name string, s span) error {
 
 // checkNames returns an error if a name, or a directory above it, may still be removed or replaced.
 func (q *Quarantine) checkNames(name string) error {
-	if q.first.Load() == nil {
+	if q.first.Load() == nil { // No call is in doubt.
 		return nil
 	}
 	q.mu.RLock()
@@ -175,7 +176,7 @@ func (q *Quarantine) checkNames(name string) error {
 // checkRange returns an error if a call in doubt may still change bytes of s, or remove or replace
 // the file.
 func (q *Quarantine) checkRange(name string, s span) error {
-	if q.first.Load() == nil {
+	if q.first.Load() == nil { // No call is in doubt.
 		return nil
 	}
 	if err := q.checkNames(name); err != nil {
@@ -184,7 +185,7 @@ func (q *Quarantine) checkRange(name string, s span) error {
 	q.mu.RLock()
 	defer q.mu.RUnlock()
 	for _, doubtful := range q.ranges[name] {
-		if s.off < doubtful.end && doubtful.off < s.end {
+		if overlaps := s.off < doubtful.end && doubtful.off < s.end; overlaps {
 			return errInDoubt(name)
 		}
 	}
@@ -220,6 +221,8 @@ func (f *quarantineFile) WriteDirectAt(p []byte, off int64) (int, error) {
 	return f.write(WriteDirectAt, p, off)
 }
 
+// write calls writeAt, unless a call in doubt could destroy the bytes. If the write itself ends in
+// doubt, its range is recorded, and later writes to that range are refused.
 func (f *quarantineFile) write(writeAt func(File, []byte, int64) (int, error), p []byte, off int64) (int, error) {
 	s := span{off, off + int64(len(p))}
 	if err := f.q.checkRange(f.name, s); err != nil {
@@ -229,18 +232,24 @@ func (f *quarantineFile) write(writeAt func(File, []byte, int64) (int, error), p
 	return n, f.q.noteRange(err, f.name, s)
 }
 
+// Datasync implements File. If the sync ends in doubt, all later writes to the file are refused.
 func (f *quarantineFile) Datasync() error { return f.q.noteRange(f.File.Datasync(), f.name, wholeFile) }
 
+// Sync implements File. If the sync ends in doubt, all later writes to the file are refused.
 func (f *quarantineFile) Sync() error { return f.q.noteRange(f.File.Sync(), f.name, wholeFile) }
 
+// Truncate implements File. If the call ends in doubt, later writes beyond size are refused.
 func (f *quarantineFile) Truncate(size int64) error {
 	return f.q.noteRange(f.File.Truncate(size), f.name, span{size, math.MaxInt64})
 }
 
+// Allocate implements File. A late allocation destroys nothing, so a call in doubt is recorded
+// without a name or a range, and causes no refusal.
 func (f *quarantineFile) Allocate(off, length int64) error {
 	return f.q.noteNames(f.File.Allocate(off, length))
 }
 
+// PunchHole implements File. If the call ends in doubt, later writes to its range are refused.
 func (f *quarantineFile) PunchHole(off, length int64) error {
 	return f.q.noteRange(f.File.PunchHole(off, length), f.name, span{off, off + length})
 }

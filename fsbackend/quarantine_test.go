@@ -22,6 +22,8 @@ func TestQuarantineConforms(t *testing.T) {
 	})
 }
 
+// TestMayStillHappen checks that I/O errors and unknown errors leave a call in doubt, whereas
+// success and refusals do not.
 func TestMayStillHappen(t *testing.T) {
 	t.Parallel()
 	for _, err := range []error{syscall.EIO, syscall.ETIMEDOUT, syscall.ENOTCONN, syscall.ESTALE, syscall.EROFS,
@@ -44,6 +46,7 @@ func TestMayStillHappen(t *testing.T) {
 func TestQuarantine(t *testing.T) {
 	t.Parallel()
 	type change func(fsbackend.FS, fsbackend.File) error
+	// write returns a change that writes 10 bytes at off.
 	write := func(off int64) change {
 		return func(_ fsbackend.FS, f fsbackend.File) error {
 			_, err := fsbackend.WriteDirectAt(f, make([]byte, 10), off)
@@ -56,6 +59,9 @@ func TestQuarantine(t *testing.T) {
 			return err
 		}
 	}
+
+	// These uses are tried after the failure. The names of the three writes say where they are
+	// relative to the bytes 10 to 19, which the failed write and the failed punch would change.
 	uses := []struct {
 		name string
 		do   change
@@ -64,10 +70,11 @@ func TestQuarantine(t *testing.T) {
 		{"below", create("e/new")},
 		{"rename", func(m fsbackend.FS, _ fsbackend.File) error { return m.Rename("d/file", "d/moved") }},
 	}
+	// wholeFile lists the uses that are refused if all of the file is in doubt.
 	wholeFile := []string{"before", "within", "after", "rename"}
 	for name, tc := range map[string]struct {
-		fails   change
-		refused []string
+		fails   change   // the change that the mount lets fail
+		refused []string // the uses that must be refused while that change is in doubt
 	}{
 		"write": {write(10), []string{"within", "rename"}},
 		"punch": {func(_ fsbackend.FS, f fsbackend.File) error { return f.PunchHole(10, 10) },
@@ -86,7 +93,8 @@ func TestQuarantine(t *testing.T) {
 		"sync dir": {func(m fsbackend.FS, _ fsbackend.File) error { return m.SyncDir("d") }, nil},
 	} {
 		for _, failure := range []error{syscall.EIO, syscall.ENOSPC} {
-			mount := faultfs.New(memfs.New(), 1)
+			const seed = 1
+			mount := faultfs.New(memfs.New(), seed)
 			q := fsbackend.NewQuarantine(mount)
 			if err := errors.Join(q.MkdirAll("d"), q.MkdirAll("e")); err != nil {
 				t.Fatal(err)
@@ -95,11 +103,14 @@ func TestQuarantine(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
+			// Let the next call of the mount fail.
 			mount.Add(faultfs.Rule{Count: 1, Err: failure})
 			if err := tc.fails(q, f); !errors.Is(err, failure) {
 				t.Fatalf("%s: got %v, want %v", name, err, failure)
 			}
 			inDoubt := failure == syscall.EIO
+			// Wrapping q again must return q itself, which knows of the failure.
 			if err := fsbackend.NewQuarantine(q).Err(); (err != nil) != inDoubt {
 				t.Errorf("%s with %v: Err returns %v", name, failure, err)
 			}

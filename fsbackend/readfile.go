@@ -50,15 +50,18 @@ func ReadVerified[T any](read func(ReadFunc) (T, error)) (T, error) {
 	return ReadVerifiedBy(File.ReadAt, read)
 }
 
-// ReadVerifiedBy is like ReadVerified, but the first attempt reads with the function first.
+// ReadVerifiedBy is like ReadVerified, but its first attempt uses the given ReadFunc instead of
+// File.ReadAt.
 func ReadVerifiedBy[T any](first ReadFunc, read func(ReadFunc) (T, error)) (T, error) {
 	v, err := read(first)
 	if err == nil || !errors.Is(err, fault.Corrupt) {
 		return v, err
 	}
+	// The cache may have returned old bytes, so read again without it.
 	if uncached, e := read(File.ReadUncachedAt); e == nil || !errors.Is(e, fault.Corrupt) {
 		return uncached, e
 	}
+	// Both attempts have found damage. Report the first error.
 	return v, err
 }
 

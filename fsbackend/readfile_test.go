@@ -21,8 +21,8 @@ func TestReadVerified(t *testing.T) {
 	}
 	defer f.Close()
 	for _, tc := range []struct {
-		first, second, want error
-		reads               int
+		first, second, want error // the results of the two attempts, and of ReadVerified
+		reads               int   // the number of attempts that must be made
 	}{
 		{nil, nil, nil, 1},
 		{broken, nil, broken, 1},

@@ -7,6 +7,8 @@ import (
 	"ostor/fsbackend/fstest/memfs"
 )
 
+// TestSameFile checks that a file that is opened twice counts as the same file, and that a new file
+// with the name of a removed one does not.
 func TestSameFile(t *testing.T) {
 	t.Parallel()
 	disk, err := fsbackend.NewOS(t.TempDir())
@@ -15,6 +17,7 @@ func TestSameFile(t *testing.T) {
 	}
 	counted, _ := fsbackend.Count(disk)
 	for name, fsys := range map[string]fsbackend.FS{"disk": disk, "counted": counted, "memory": memfs.New()} {
+		// keep returns a file that was just opened, and keeps it open until the test ends.
 		keep := func(f fsbackend.File, err error) fsbackend.File {
 			if err != nil {
 				t.Fatal(err)

@@ -24,8 +24,8 @@ type Space struct {
 	CopyOnWrite bool
 }
 
-// OfThisKernel reports whether the file system is known to belong to this host alone. That is not
-// so for any network or FUSE mount.
+// OfThisKernel reports whether the file system is known to be local, so that no other host can use
+// it. It returns false for all network and FUSE mounts.
 func (s Space) OfThisKernel() bool { return s.Local || s.CopyOnWrite }
 
 // SpaceOf returns the free space of the file system that fsys is on. ok is false if that is
@@ -65,20 +65,22 @@ func (o *osFS) Space() (Space, bool) {
 }
 
 // overwriteBytes is the space that large allocations must leave free on a copy-on-write file
-// system, so that logs can still be written.
+// system. Such a file system needs free space even to overwrite the bytes of a log.
 const overwriteBytes = 1 << 20
 
-// HasNoRoomFor reports whether fsys is on a local file system that has no room for this number of
-// new bytes. Call it before a large allocation that is retried often: each failed try takes the
-// last free bytes for a moment, so that smaller writes fail too.
+// HasNoRoomFor reports whether an allocation of the given size would fail for lack of space. It
+// judges only local file systems, and returns false for all others.
+//
+// Call it before a large allocation that is retried often. A failing allocation occupies the last
+// free bytes for a moment, which makes smaller writes fail too.
 func HasNoRoomFor(fsys FS, bytes int64) bool {
 	s, ok := SpaceOf(fsys)
 	switch {
 	case !ok:
 		return false
 	case s.CopyOnWrite && bytes > overwriteBytes:
-		// Only large allocations are judged here. A small one may fit into space that was just
-		// freed, and that FreeBytes does not show yet.
+		// A large allocation must leave room for overwriting. A small one is never refused here,
+		// because it may fit into space that was just freed and that FreeBytes does not show yet.
 		return s.FreeBytes < uint64(bytes+overwriteBytes)
 	}
 	return s.Local && s.FreeBytes < uint64(bytes)

@@ -9,12 +9,13 @@ import (
 
 // SyncDirs is SyncDir for several directories at the same time.
 func SyncDirs(fsys FS, dirs ...string) error {
-	return together.Each(len(dirs), len(dirs), func(i int) error { return fsys.SyncDir(dirs[i]) })
+	concurrency := len(dirs)
+	return together.Each(len(dirs), concurrency, func(i int) error { return fsys.SyncDir(dirs[i]) })
 }
 
-// SyncRemovals is SyncDir after files were removed from the directory of a generation. It returns
-// nil when the directory is gone: several packages have files in it, and package store removes it
-// as soon as the last of them is removed.
+// SyncRemovals makes the removal of files from a generation's directory durable. Unlike SyncDir, it
+// returns nil if the directory is gone. That can happen because several packages have files in the
+// directory, and package store removes it as soon as it is empty.
 func SyncRemovals(fsys FS, dir string) error {
 	if err := fsys.SyncDir(dir); !errors.Is(err, fs.ErrNotExist) {
 		return err

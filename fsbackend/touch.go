@@ -12,6 +12,7 @@ func Touch(fsys FS, name string) error {
 	if err == nil {
 		err = f.Close()
 	}
+	// If the file exists, another caller has created it, or a crash has left it behind.
 	if err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}

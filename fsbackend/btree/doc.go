@@ -24,13 +24,14 @@
 //
 // # Space
 //
-// Free pages are reused. When there are more of them than checkpoints need, [Tree.Trim] gives their
-// space back to the file system by punching large holes. [Tree.Shrink] also punches single pages.
-// [Tree.Compact] empties files that still waste space, and packs leaves after many deletions.
+// Free pages are reused. When there are more of them than checkpoints (calls of Apply) need,
+// [Tree.Trim] gives their space back to the file system by punching large holes. [Tree.Shrink] also
+// punches single pages. [Tree.Compact] empties files that still waste space, and packs leaves after
+// many deletions.
 //
 // Each file of the home generation has a map page with one bit for each page, which is set when the
-// durable root reaches the page. A checkpoint writes the maps of the files that it changed, and the
-// short directory of files.
+// durable root reaches the page. Such a page is called live. A checkpoint writes the maps of the
+// files that it changed, and the directory, which is a short list of the tree's files.
 //
 // Maps are used because the alternatives cost more. A freelist would grow with the free space, and
 // each checkpoint would write it again. Computing the free pages at Open would mean reading every
