@@ -80,14 +80,15 @@ type grantsXML struct {
 func (in *grantsXML) parse() (out []GivenGrant, ok bool) {
 	for i := range in.Grants {
 		g := &in.Grants[i]
-		n := GivenGrant{ID: g.Grantee.ID, Email: g.Grantee.Email, URI: g.Grantee.URI, Permission: g.Permission}
+		grant := GivenGrant{ID: g.Grantee.ID, Email: g.Grantee.Email, URI: g.Grantee.URI, Permission: g.Permission}
+		// Derive the xsi:type from the one element that names the grantee.
 		kind := ""
 		for _, f := range []struct{ value, kind string }{
-			{n.ID, "CanonicalUser"}, {n.Email, "AmazonCustomerByEmail"}, {n.URI, "Group"},
+			{grant.ID, "CanonicalUser"}, {grant.Email, "AmazonCustomerByEmail"}, {grant.URI, "Group"},
 		} {
 			switch {
 			case f.value == "":
-			case kind != "":
+			case kind != "": // an earlier element has named the grantee already
 				return nil, false
 			default:
 				kind = f.kind
@@ -99,7 +100,7 @@ func (in *grantsXML) parse() (out []GivenGrant, ok bool) {
 		if g.Grantee.Type != "" && g.Grantee.Type != kind {
 			return nil, false
 		}
-		out = append(out, n)
+		out = append(out, grant)
 	}
 	return out, true
 }

@@ -17,8 +17,8 @@ type XML struct {
 	send func([]byte)
 }
 
-// maxXMLBuffer is the size at which the buffer is flushed, so that a large document is sent in
-// pieces. A listing can have 6 MB.
+// maxXMLBuffer is the size at which the buffer is flushed, so that a large document, such as a
+// listing of 6 MB, is sent in pieces.
 const maxXMLBuffer = 100 << 10
 
 // Reset starts a new document in the same buffer. Whenever the buffer is full, XML passes its bytes
@@ -29,8 +29,8 @@ func (x *XML) Reset(send func([]byte)) {
 	x.send = send
 }
 
-// Bytes returns the document so far, without what was sent. It is valid until the next call of a
-// method.
+// Bytes returns the part of the document that has not been sent yet. The slice is valid until the
+// next call of a method of x.
 func (x *XML) Bytes() []byte { return x.b }
 
 // sendFull sends the buffer when it is full.
@@ -153,13 +153,14 @@ func appendDigits(b []byte, v, n int) []byte {
 	return append(b, d[:n]...)
 }
 
-// appendText appends s as escaped character data. Control characters become character references,
-// even those that XML 1.0 forbids. S3 does the same, and clients whose keys have such characters
-// ask for encoding-type=url. Bytes that are not UTF-8 become U+FFFD.
+// appendText appends s as escaped character data. Bytes that are not UTF-8 become U+FFFD. As in S3,
+// control characters become character references, even those that XML 1.0 forbids. A client that
+// cannot parse such references in keys must ask for encoding-type=url.
 func appendText(b []byte, s string) []byte {
 	from := 0 // s[from:i] needs no escaping, and has not been appended yet
 	for i := 0; i < len(s); {
 		c := s[i]
+		// Outside of ASCII, only bytes that are not valid UTF-8 are replaced.
 		if c >= utf8.RuneSelf {
 			r, n := utf8.DecodeRuneInString(s[i:])
 			if r == utf8.RuneError && n == 1 {
@@ -206,17 +207,17 @@ var textSafe = func() (t [utf8.RuneSelf]bool) {
 // unreserved characters of RFC 3986. A client gets the name back whether it decodes the result as a
 // path or as a query, in which "+" would mean a space.
 func URLEncode(s string) string {
-	n := 0
+	escapes := 0
 	for i := range len(s) {
 		if !urlSafe[s[i]] {
-			n++
+			escapes++
 		}
 	}
-	if n == 0 {
+	if escapes == 0 {
 		return s
 	}
 	const hexDigits = "0123456789ABCDEF"
-	b := make([]byte, 0, len(s)+2*n)
+	b := make([]byte, 0, len(s)+2*escapes)
 	for i := range len(s) {
 		if c := s[i]; urlSafe[c] {
 			b = append(b, c)

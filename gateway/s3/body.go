@@ -43,21 +43,22 @@ type Body struct {
 	algorithm ChecksumAlgorithm // the algorithm of the checksums in want and value
 	md5       hash.Hash         // nil if the ETag is random; see RandomETag
 	sha256    hash.Hash         // nil if neither the signature nor the checksum needs SHA-256
-	other     hash.Hash         // computes a checksum that is no CRC, MD5 or SHA-256; see newHash
+	other     hash.Hash         // computes the checksum, unless that is a CRC, MD5 or SHA-256
 	crc32     uint32
 	crc64     uint64
 
-	sumMD5    [md5.Size]byte // random bytes when md5 is nil
+	sumMD5    [md5.Size]byte // random bytes if the ETag is random
 	sumSHA256 [sha256.Size]byte
 	value     []byte // the computed checksum
 
-	// owesMD5 is set if finish has not filled sumMD5, because no check needs it. ETag then computes
-	// the sum, so the caller can store the last bytes while they are still being hashed.
+	// owesMD5 is set if no check needed the MD5, so that sumMD5 is still empty at the end of the
+	// body. The method ETag then computes the sum. That lets the caller store the last bytes while
+	// they are still being hashed.
 	owesMD5 bool
 }
 
-// BodyOptions describes a body. [OpenBody] fills them from a request. For a form, the gateway fills
-// them itself.
+// BodyOptions describes a body. [OpenBody] fills the options from a request. For a browser upload
+// with a POST form, the gateway fills them itself.
 type BodyOptions struct {
 	Size    int64 // the length of the decoded body, which must be known
 	Payload PayloadMode
@@ -83,6 +84,7 @@ func NewBody(src io.Reader, o BodyOptions) *Body {
 		b.hasMD5 = true
 		copy(b.wantMD5[:], o.MD5)
 	}
+	// An aws-chunked body is read through a decoder, which also verifies the signatures of chunks.
 	if o.Payload.Chunked() {
 		c := &chunkReader{
 			src: bufio.NewReader(src), verify: o.Chunks, want: o.Size,
@@ -101,7 +103,8 @@ func NewBody(src io.Reader, o BodyOptions) *Body {
 	return b
 }
 
-// startHashes creates the hashes that the signature and the checksum need, unless they exist.
+// startHashes creates the hashes that the signature and the checksum need. It keeps the hashes that
+// exist already.
 func (b *Body) startHashes() {
 	needsSHA256 := b.payload == PayloadHashed || b.algorithm == ChecksumSHA256
 	if needsSHA256 && b.sha256 == nil {
@@ -121,6 +124,7 @@ func (b *Body) startHashes() {
 // ErrMalformedTrailer.
 func OpenBody(r *http.Request, sig *Signature, maxBytes int64) (*Body, error) {
 	var o BodyOptions
+	// Find out how the payload is signed and encoded.
 	if sig != nil {
 		o.Payload = sig.Payload
 		o.SHA256 = sig.SHA256
@@ -139,6 +143,7 @@ func OpenBody(r *http.Request, sig *Signature, maxBytes int64) (*Body, error) {
 			"Signature Version 4 in the Authorization header.")
 	}
 
+	// Determine the length of the decoded body.
 	o.Size = r.ContentLength
 	if o.Payload.Chunked() {
 		var err error
@@ -156,6 +161,7 @@ func OpenBody(r *http.Request, sig *Signature, maxBytes int64) (*Body, error) {
 		return nil, TooLarge(o.Size, maxBytes)
 	}
 
+	// Read the digests that the client wants to have verified.
 	if v, ok := r.Header["Content-Md5"]; ok {
 		sum, err := base64.StdEncoding.Strict().DecodeString(v[0])
 		if err != nil || len(sum) != md5.Size || len(v) != 1 {
@@ -213,6 +219,7 @@ func ContentEncoding(h http.Header) string {
 // readChecksum reads the checksum that the client sends: one x-amz-checksum-* header, or a trailer
 // that x-amz-trailer announces. x-amz-sdk-checksum-algorithm must name the same algorithm.
 func (o *BodyOptions) readChecksum(h http.Header) error {
+	// Look for a checksum in a header.
 	found := false
 	for name, v := range h {
 		if !strings.HasPrefix(name, "X-Amz-Checksum-") {
@@ -241,6 +248,7 @@ func (o *BodyOptions) readChecksum(h http.Header) error {
 		o.Checksum = c
 	}
 
+	// Look for the announcement of a checksum in a trailer.
 	if v, ok := h["X-Amz-Trailer"]; ok {
 		if !o.Payload.Trailing() {
 			return ErrInvalidRequest.With("x-amz-trailer needs a payload with a trailer.")
@@ -258,12 +266,14 @@ func (o *BodyOptions) readChecksum(h http.Header) error {
 		return ErrMalformedTrailer.With("The payload has a trailer that x-amz-trailer does not announce.")
 	}
 
+	// If the SDK names an algorithm, it must be that of the header or trailer.
 	if v := h.Get("X-Amz-Sdk-Checksum-Algorithm"); v != "" {
 		a, err := ParseChecksumAlgorithm(v)
 		if err != nil {
 			return err
 		}
-		given := max(o.Checksum.Algorithm, o.Trailer) // at most one of the two is set
+		// At most one of the two is set, and ChecksumNone is 0, so max selects the one that is set.
+		given := max(o.Checksum.Algorithm, o.Trailer)
 		switch {
 		case given == ChecksumNone:
 			return ErrInvalidRequest.With("x-amz-sdk-checksum-algorithm specified, but no corresponding " +
@@ -278,8 +288,8 @@ func (o *BodyOptions) readChecksum(h http.Header) error {
 // Size returns the length of the decoded body. It is known before anything is read.
 func (b *Body) Size() int64 { return b.size }
 
-// Digested reports whether the client sent a Content-MD5 or a checksum. Some operations require
-// one.
+// Digested reports whether the client sent a Content-MD5 or a checksum. Some operations are refused
+// if both are missing.
 func (b *Body) Digested() bool {
 	hasChecksumTrailer := b.chunks != nil && b.chunks.announce != ChecksumNone
 	return b.hasMD5 || b.want != nil || hasChecksumTrailer
@@ -312,12 +322,14 @@ func (b *Body) RandomETag() {
 	}
 }
 
+// verifiesMD5 reports whether the MD5 of the body is needed for a Content-MD5 or a checksum.
 func (b *Body) verifiesMD5() bool { return b.hasMD5 || b.algorithm == ChecksumMD5 }
 
 // UseMD5 makes the Body compute its MD5 with h, which must be an unused hash. UseMD5 does nothing
 // if bytes have been read already, or if the Body needs no MD5.
 func (b *Body) UseMD5(h hash.Hash) {
-	if b.md5 != nil && b.left == b.size {
+	nothingRead := b.left == b.size
+	if b.md5 != nil && nothingRead {
 		b.md5 = h
 	}
 }
@@ -400,7 +412,9 @@ func (b *Body) hash(p []byte) {
 
 // finish does all checks after the last byte of the content. It returns io.EOF when they succeed.
 func (b *Body) finish() error {
-	if b.chunks != nil { // read the last chunk and the trailer
+	// An aws-chunked body ends with an empty chunk and perhaps a trailer. One more Read makes the
+	// decoder consume and verify them, and must return io.EOF.
+	if b.chunks != nil {
 		var one [1]byte
 		_, err := b.src.Read(one[:])
 		if err == nil {
@@ -420,11 +434,11 @@ func (b *Body) finish() error {
 
 	// Compute the sums.
 	switch {
-	case b.md5 == nil:
+	case b.md5 == nil: // the ETag is random
 		rand.Read(b.sumMD5[:]) // never fails
 	case b.verifiesMD5():
 		b.md5.Sum(b.sumMD5[:0])
-	default:
+	default: // only the ETag needs the MD5, so the method ETag computes it
 		b.owesMD5 = true
 	}
 	if b.sha256 != nil {
@@ -462,8 +476,8 @@ func (b *Body) finish() error {
 	return io.EOF
 }
 
-// ETag returns the ETag of an object with this body, without quotes: its MD5 in hex, or a random
-// ETag.
+// ETag returns the ETag of an object with this body, without quotes. That is the MD5 of the body in
+// hex, unless [Body.RandomETag] has made the ETag random.
 func (b *Body) ETag() string {
 	sum := b.sumMD5[:]
 	if b.owesMD5 {

@@ -40,8 +40,8 @@ func (r *ListBucketsResult) Write(x *XML) {
 	x.Close("ListAllMyBucketsResult")
 }
 
-// CreateBucketConfiguration is the request body of CreateBucket. This server does not support
-// Location and Bucket. They are here so that the gateway can refuse them.
+// CreateBucketConfiguration is the request body of CreateBucket. This server does not support the
+// elements Location and Bucket. They are decoded only so that the gateway can refuse them.
 type CreateBucketConfiguration struct {
 	LocationConstraint string    `xml:"LocationConstraint"`
 	Location           *struct{} `xml:"Location"`

@@ -29,7 +29,7 @@ const (
 	ChecksumCRC64NVME
 	ChecksumSHA1
 	ChecksumSHA256
-	ChecksumMD5 // x-amz-checksum-md5; the header Content-MD5 is not stored
+	ChecksumMD5 // from x-amz-checksum-md5, not from Content-MD5, which is not stored
 	ChecksumSHA512
 	ChecksumXXHASH3 // XXH3 with 64 bits
 	ChecksumXXHASH64
@@ -107,6 +107,8 @@ func ChecksumOfHeader(name string) (a ChecksumAlgorithm, ok bool) {
 	return ChecksumNone, false
 }
 
+// checksumOfElement returns the algorithm that belongs to an XML element such as ChecksumCRC32. ok
+// is false for any other name.
 func checksumOfElement(name string) (a ChecksumAlgorithm, ok bool) {
 	for a := ChecksumCRC32; int(a) < len(checksums); a++ {
 		if name == checksums[a].element {
@@ -147,11 +149,13 @@ func (c Checksum) Type() string {
 func ParseChecksum(a ChecksumAlgorithm, text string) (c Checksum, parts int, err error) {
 	b64, digits, composite := strings.Cut(text, "-")
 	if composite {
+		const maxParts = 10000
 		parts, err = strconv.Atoi(digits)
-		if err != nil || parts < 1 || parts > 10000 || hasSign(digits) || digits[0] == '0' {
+		if err != nil || parts < 1 || parts > maxParts || hasSign(digits) || digits[0] == '0' {
 			return Checksum{}, 0, invalidChecksum(a)
 		}
 	}
+	// Even the strict decoder skips line breaks, so they are refused separately.
 	v, err := base64.StdEncoding.Strict().DecodeString(b64)
 	if err != nil || a == ChecksumNone || len(v) != a.Size() || strings.ContainsAny(b64, "\r\n") {
 		return Checksum{}, 0, invalidChecksum(a)
@@ -241,6 +245,8 @@ func CombineChecksums(a ChecksumAlgorithm, composite bool, parts []PartChecksum)
 		c.Composite = true
 		return c, nil
 	}
+
+	// The checksum of the whole content is wanted. Extend the CRC by one part after the other.
 	switch a {
 	case ChecksumCRC32, ChecksumCRC32C:
 		poly := uint32(crc32.IEEE)

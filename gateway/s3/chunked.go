@@ -31,7 +31,7 @@ type chunkReader struct {
 	src    *bufio.Reader
 	verify ChunkVerifier // nil when the chunks are not signed
 	sha    hash.Hash     // hashes the data of the current chunk; nil when the chunks are not signed
-	want   int64         // decoded bytes that are still to come
+	want   int64         // decoded bytes of the whole body that are still to come
 	left   int64         // unread bytes of the current chunk
 
 	trailer  bool                  // a trailer may follow
@@ -56,6 +56,7 @@ func malformedChunk(what string) error {
 // Read implements io.Reader. It returns io.EOF only after it has verified the whole body: see
 // invariant 1 of chunkReader.
 func (c *chunkReader) Read(p []byte) (int, error) {
+	// Between two chunks, read the first line of the next one.
 	if c.left == 0 {
 		size, err := c.header()
 		if err != nil {
@@ -76,6 +77,8 @@ func (c *chunkReader) Read(p []byte) (int, error) {
 		c.left = size
 		c.size = size
 	}
+
+	// Read data of the current chunk, and verify the chunk after its last byte.
 	n, err := c.src.Read(p[:min(int64(len(p)), c.left)])
 	if err != nil {
 		return 0, bodyError(err)
@@ -93,6 +96,7 @@ func (c *chunkReader) Read(p []byte) (int, error) {
 
 // header reads the first line of a chunk and returns the size of the chunk.
 func (c *chunkReader) header() (int64, error) {
+	// The data of the previous chunk is followed by a CRLF, which has not been read yet.
 	if c.chunks > 0 {
 		if err := c.newline("a chunk is longer than its size"); err != nil {
 			return 0, err
@@ -104,7 +108,8 @@ func (c *chunkReader) header() (int64, error) {
 		return 0, err
 	}
 	digits, extension, extended := strings.Cut(line, ";")
-	size, err := strconv.ParseUint(digits, 16, 63)
+	const sizeBits = 63 // so that the size fits into an int64
+	size, err := strconv.ParseUint(digits, 16, sizeBits)
 	switch {
 	case errors.Is(err, strconv.ErrRange):
 		return 0, malformedChunk("a chunk's size is too large")
@@ -117,6 +122,8 @@ func (c *chunkReader) header() (int64, error) {
 		}
 		return int64(size), nil
 	}
+
+	// Keep the signature of the chunk until its data has been hashed.
 	signature, ok := strings.CutPrefix(extension, "chunk-signature=")
 	if !ok {
 		return 0, malformedChunk("a chunk has no signature")
@@ -144,6 +151,7 @@ func (c *chunkReader) checkChunk() error {
 // end reads the rest of the body after the line of the last chunk. It returns io.EOF when
 // everything is right.
 func (c *chunkReader) end() error {
+	// The last chunk has no data, but in a signed body it has a signature.
 	if err := c.checkChunk(); err != nil {
 		return err
 	}
@@ -162,6 +170,7 @@ func (c *chunkReader) end() error {
 		return err
 	}
 
+	// The source must end here.
 	_, err = c.src.ReadByte()
 	if err == nil {
 		return malformedChunk("there is something after its end")
@@ -176,7 +185,8 @@ func (c *chunkReader) end() error {
 // empty, unsigned body and its checksum.
 func (c *chunkReader) skipSecondEnd() {
 	const again = "\r\n0\r\n"
-	if c.chunks != 1 || c.verify != nil || c.announce == ChecksumNone {
+	isEmptyBody := c.chunks == 1 // the chunk of size 0 was the first one
+	if !isEmptyBody || c.verify != nil || c.announce == ChecksumNone {
 		return
 	}
 	if b, err := c.src.Peek(len(again)); err == nil && string(b) == again {
@@ -204,6 +214,7 @@ func (c *chunkReader) readTrailer() error {
 			return ErrSignatureDoesNotMatch.With("The signature of the trailer does not match.")
 		}
 	}
+	// An empty line must end the trailer.
 	line, err := c.line()
 	if line != "" {
 		return ErrMalformedTrailer.With("The trailer has a field that x-amz-trailer did not announce, or has it twice.")
@@ -237,13 +248,15 @@ func (c *chunkReader) line() (string, error) {
 		return "", bodyError(err)
 	}
 	line, ok := strings.CutSuffix(string(b), "\r\n")
+	// A line that ends with a bare LF is valid only if a CRLF follows at once.
 	if !ok {
 		err = c.newline("a line does not end with CR LF")
 	}
 	return line, err
 }
 
-// newline reads a CRLF. If something else comes, it returns an error with the explanation what.
+// newline reads a CRLF. If other bytes come, it returns an error that has the argument as its
+// explanation.
 func (c *chunkReader) newline(what string) error {
 	b, err := c.src.Peek(2)
 	if err != nil {
@@ -256,7 +269,7 @@ func (c *chunkReader) newline(what string) error {
 	return err
 }
 
-// timeout is the method that net.Error and os.ErrDeadlineExceeded have in common.
+// timeout is implemented by both net.Error and os.ErrDeadlineExceeded.
 type timeout interface{ Timeout() bool }
 
 // bodyError returns the S3 error for a body that could not be read to its end.

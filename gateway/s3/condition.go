@@ -9,7 +9,7 @@ import (
 // Conditions are the headers that make a request depend on the state of the object. The zero value
 // has no conditions.
 type Conditions struct {
-	IfMatch           string    // "*" or ETags separated by commas, as sent; empty if the header is missing
+	IfMatch           string    // "*" or a list of ETags, as sent; empty if the header is missing
 	IfNoneMatch       string    // "*" or ETags, in the same form as IfMatch
 	IfModifiedSince   time.Time // zero if the header is missing or not a date
 	IfUnmodifiedSince time.Time // zero if the header is missing or not a date
@@ -90,6 +90,7 @@ func RangeHolds(h http.Header, etag string, modified time.Time) bool {
 	if !ok {
 		return true
 	}
+	// A weak ETag, which begins with "W/", never matches in a strong comparison.
 	if len(v) != 1 || strings.HasPrefix(v[0], "W/") {
 		return false
 	}

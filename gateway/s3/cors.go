@@ -43,7 +43,8 @@ func (c *CORSConfiguration) Check() error {
 	if len(c.Rules) == 0 || len(c.Rules) > maxCORSRules {
 		return MalformedXML("A bucket can have 1 to 100 elements CORSRule.")
 	}
-	// A pattern that no origin can match is refused only if all patterns are like that.
+	// An AllowedOrigin that can never match is tolerated, as long as the configuration has another
+	// one that can.
 	anyOriginCanMatch := false
 	for i := range c.Rules {
 		r := &c.Rules[i]
@@ -91,6 +92,7 @@ func (c *CORSConfiguration) Check() error {
 		}
 	}
 	if !anyOriginCanMatch {
+		// All patterns are faulty, so report the fault of the first one.
 		return checkOrigin(c.Rules[0].Origins[0])
 	}
 	return nil
@@ -136,6 +138,8 @@ func matchOrigin(pattern, origin string) bool {
 	if !ok || !strings.Contains(pattern, "://") {
 		return false
 	}
+
+	// Try again in lower case, and without a final "/" or "/*" after the host.
 	pattern = strings.ToLower(pattern)
 	if strings.Count(pattern, "/") > len("//") {
 		pattern = strings.TrimSuffix(strings.TrimSuffix(pattern, "/*"), "/")

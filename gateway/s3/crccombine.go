@@ -17,6 +17,8 @@ type crcField[T uint32 | uint64] struct {
 	powers [48]T
 }
 
+// newCRCField returns the crcField for the reflected polynomial of a CRC. It computes the table of
+// powers by repeated squaring.
 func newCRCField[T uint32 | uint64](poly T) *crcField[T] {
 	highestBit := ^(^T(0) >> 1)
 	f := &crcField[T]{poly: poly, one: highestBit}
@@ -30,23 +32,26 @@ func newCRCField[T uint32 | uint64](poly T) *crcField[T] {
 
 // multiply returns a·b modulo the polynomial.
 func (f *crcField[T]) multiply(a, b T) T {
-	var p T
+	var product T
+	// Go through the coefficients of a, from x^0 upwards, and add b wherever one is set.
 	for ; a != 0; a <<= 1 {
 		if a&f.one != 0 {
-			p ^= b
+			product ^= b
 		}
+		// Multiply b by x, and reduce it modulo the polynomial.
 		carry := b & 1
 		b >>= 1
 		if carry != 0 {
 			b ^= f.poly
 		}
 	}
-	return p
+	return product
 }
 
 // combine returns the CRC of A followed by B. a is the CRC of A, b is the CRC of B, and length is
 // the length of B in bytes. The CRC of no bytes is 0.
 func (f *crcField[T]) combine(a, b T, length int64) T {
+	// Multiply a by x^(8·length), with one factor for each bit that is set in length.
 	for i := 0; length > 0 && i < len(f.powers); i++ {
 		if length&1 != 0 {
 			a = f.multiply(a, f.powers[i])

@@ -8,19 +8,20 @@ import (
 	"strings"
 )
 
-// These limits apply to a request document however few bytes it has. A limit on bytes is not
-// enough, because a short element or attribute takes twenty times its bytes in memory.
+// These limits apply to a request document in addition to the limit on its bytes. That limit alone
+// does not bound the memory well, because a short element or attribute takes twenty times its bytes
+// in memory.
 const (
 	// maxXMLDepth limits the nesting of elements. The deepest documents of S3, with replication or
 	// lifecycle rules, have 7 levels.
 	maxXMLDepth = 16
 
-	// maxXMLItems limits the number of elements, attributes and comments. A list of 10,000 parts
-	// with two checksums each has 50,001.
+	// maxXMLItems limits the number of elements, attributes and comments. It is enough for a list
+	// of 10,000 parts with two checksums each, which has 50,001 elements.
 	maxXMLItems = 50_010
 
-	// maxXMLChildren limits the children of one element. S3 allows 1,000 rules or keys in a
-	// document, and a few settings beside them.
+	// maxXMLChildren limits the children of one element. It is enough for the 1,000 rules or keys
+	// that S3 allows in a document, and a few settings beside them.
 	maxXMLChildren = 1100
 
 	// maxXMLToken limits the bytes of one tag or text. It is enough for a key in which all
@@ -74,9 +75,11 @@ func DecodeXML(r io.Reader, maxBytes int64, v any) error {
 		if src.err != nil {
 			return src.err
 		}
-		return malformedAt(1, "%s", err)
+		const firstLine = 1
+		return malformedAt(firstLine, "%s", err)
 	}
 
+	// Set up the checks: the limits, and the schema if the type of v has one.
 	guard := &xmlGuard{src: tokenLimit{r: text}, rootChildren: maxXMLChildren, mostItems: maxXMLItems}
 	guard.in = xml.NewDecoder(&guard.src)
 	if m, ok := v.(manyChildren); ok {
@@ -94,6 +97,8 @@ func DecodeXML(r io.Reader, maxBytes int64, v any) error {
 	for err == nil { // check what follows the root element
 		_, err = guard.Token()
 	}
+
+	// Translate the outcome into an S3 error. io.EOF means that the whole document was valid.
 	switch {
 	case src.err != nil: // a read error is the real cause of any error of the parser
 		return src.err
@@ -131,8 +136,10 @@ type xmlGuard struct {
 	open  [maxXMLDepth + 1]openElement // the stack of open elements; open[0] stands for the document
 	depth int                          // the index of the innermost open element
 	items int                          // the elements, attributes and comments so far
-	next  xml.Token                    // an end tag that waits while Token returns the element's respelled value
-	value []byte                       // the text of the innermost element so far, if the schema checks that text
+	// next is an end tag that Token returns in its next call, because it first had to return the
+	// normalized text of the element.
+	next  xml.Token
+	value []byte // the text of the innermost element so far, if the schema checks that text
 }
 
 // openElement is an element whose end has not come yet.
@@ -162,8 +169,9 @@ func (g *xmlGuard) Token() (xml.Token, error) {
 	case xml.StartElement:
 		err = g.start(t, line)
 	case xml.EndElement:
-		// The text method has kept back a time or an ETag. Return that value in its usual spelling,
-		// and return the end tag in the next call.
+		// The text of an element with a time or an ETag has been collected in g.value instead of
+		// being passed on. Return that value in its usual spelling, and return the end tag in the
+		// next call.
 		if e := g.open[g.depth].schema; e != nil && e.isRespelled() {
 			tok = xml.CharData(e.respell(string(g.value)))
 			g.next = t
@@ -190,19 +198,19 @@ func (g *xmlGuard) Token() (xml.Token, error) {
 // start checks a start tag against the limits and the schema, and opens its element.
 func (g *xmlGuard) start(t xml.StartElement, line int) error {
 	parent := &g.open[g.depth]
-	most := maxXMLChildren
-	if g.depth == 1 {
-		most = g.rootChildren
+	childLimit := maxXMLChildren
+	if g.depth == 1 { // the parent is the root element
+		childLimit = g.rootChildren
 	}
 	if parent.schema != nil {
-		most = max(most, parent.schema.mostChildren)
+		childLimit = max(childLimit, parent.schema.mostChildren)
 	}
 	parent.children++
 	switch {
 	case g.depth == 0 && parent.children > 1:
 		return malformedAt(line, "%s follows the end of the document", shortened(t.Name.Local))
-	case parent.children > most:
-		return malformedAt(line, "%s has more than %d elements", shortened(parent.name.Local), most)
+	case parent.children > childLimit:
+		return malformedAt(line, "%s has more than %d elements", shortened(parent.name.Local), childLimit)
 	case g.depth == maxXMLDepth:
 		return malformedAt(line, "the document has more than %d levels", maxXMLDepth)
 	}
@@ -226,13 +234,13 @@ func (g *xmlGuard) schemaOf(t xml.StartElement, line int) (e *element, err error
 	name := t.Name.Local
 	isRoot := g.depth == 0
 	switch {
-	case g.root == nil:
+	case g.root == nil: // the document has no schema
 		return nil, nil
 	case isRoot && !g.root.takesName(name):
 		return nil, g.wrongRoot(name, line)
 	case isRoot:
 		e = g.root
-	case parent.schema == nil:
+	case parent.schema == nil: // the parent is not checked, so its children are not either
 		return nil, nil
 	default:
 		e, err = parent.schema.enter(name, line, &parent.seen)
@@ -281,8 +289,8 @@ func (g *xmlGuard) end(t xml.EndElement, line int) error {
 	if e.schema == nil {
 		return nil
 	}
-	// An empty root must have the right name, because it can mean something: an empty Retention
-	// removes the retention.
+	// A root element with an unknown name is tolerated only if it has children. An empty root must
+	// have the right name, because it can mean something: an empty Retention removes the retention.
 	if g.depth == 0 && e.children == 0 && !g.root.isNamed(e.name.Local) {
 		return g.wrongRoot(e.name.Local, e.line)
 	}
@@ -291,6 +299,8 @@ func (g *xmlGuard) end(t xml.EndElement, line int) error {
 	if e.comma && e.children == 0 {
 		return malformedAt(e.line, `%s has the text "," outside of an element. %s`, e.schema.name, e.schema.advice(""))
 	}
+
+	// Let the schema check the text and the children of the element.
 	value := g.value
 	if !e.schema.keepsSpace() {
 		value = bytes.Trim(value, xmlSpace)
@@ -309,9 +319,9 @@ func (g *xmlGuard) text(t xml.CharData, line int) (xml.CharData, error) {
 	e := g.open[g.depth].schema
 	trimmed := bytes.Trim(t, xmlSpace)
 	switch {
-	case g.depth > 0 && e == nil:
+	case g.depth > 0 && e == nil: // the element is not checked
 		return t, nil
-	case g.depth > 0 && e.content == contentText:
+	case g.depth > 0 && e.content == contentText: // the element may have any text
 		return t, nil
 	case g.depth > 0 && e.content != contentGroup: // collect the value, to check it at the end tag
 		g.value = append(g.value, t...)
@@ -322,7 +332,8 @@ func (g *xmlGuard) text(t xml.CharData, line int) (xml.CharData, error) {
 			return nil, nil
 		}
 		return trimmed, nil
-	case len(trimmed) == 0, strings.Trim(separators.Replace(string(trimmed)), xmlSpace) == "": // only separators
+	// Between elements, white space and stray separators are tolerated.
+	case len(trimmed) == 0, strings.Trim(separators.Replace(string(trimmed)), xmlSpace) == "":
 		if bytes.ContainsRune(trimmed, ',') {
 			g.open[g.depth].comma = true
 		}
@@ -352,7 +363,7 @@ func (g *xmlGuard) finish(line int) error {
 	switch e := &g.open[g.depth]; {
 	case g.depth > 0:
 		return malformedAt(line, "the document ends, but %s of line %d is still open", shortened(e.name.Local), e.line)
-	case e.children == 0:
+	case e.children == 0: // e stands for the document itself
 		return malformedAt(line, "the document has no element")
 	}
 	return io.EOF
@@ -366,6 +377,7 @@ type tokenLimit struct {
 	left int // bytes that the parser may read before its next token
 }
 
+// Read implements io.Reader. It fails once the current token has used up its bytes.
 func (l *tokenLimit) Read(p []byte) (int, error) {
 	n, err := l.r.Read(p)
 	l.left -= n
@@ -383,6 +395,8 @@ type xmlSource struct {
 	err  error // an error of r other than io.EOF, or ErrMaxMessageLengthExceeded
 }
 
+// Read implements io.Reader. It fails with ErrMaxMessageLengthExceeded when the document has more
+// bytes than allowed.
 func (s *xmlSource) Read(p []byte) (int, error) {
 	if s.err != nil {
 		return 0, s.err

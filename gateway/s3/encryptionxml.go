@@ -21,7 +21,7 @@ type EncryptionRule struct {
 }
 
 // WriteBucketEncryption writes the reply of GetBucketEncryption. algorithm is "" when the bucket
-// has no default.
+// has no default. blocked is the EncryptionType that the reply lists under BlockedEncryptionTypes.
 func WriteBucketEncryption(x *XML, algorithm, keyID string, bucketKey bool, blocked string) {
 	x.Begin("ServerSideEncryptionConfiguration")
 	x.Open("Rule")

@@ -47,10 +47,10 @@ func DetailsOf(err error) []Detail {
 	return nil
 }
 
-// Sizes returns two details for an error about a size: the actual size in an element called name,
-// and the allowed bytes in an element called limit.
-func Sizes(name string, size int64, limit string, bytes int64) []Detail {
-	return []Detail{{name, strconv.FormatInt(size, 10)}, {limit, strconv.FormatInt(bytes, 10)}}
+// Sizes returns two details for an error about a size: the actual size in an element called
+// sizeName, and the allowed size in an element called limitName.
+func Sizes(sizeName string, size int64, limitName string, limit int64) []Detail {
+	return []Detail{{sizeName, strconv.FormatInt(size, 10)}, {limitName, strconv.FormatInt(limit, 10)}}
 }
 
 // TooLarge returns ErrEntityTooLarge for an object or part of size bytes.
@@ -64,10 +64,10 @@ func BadArgument(name, value, message string) error {
 	return Explain(ErrInvalidArgument.With(message), Detail{"ArgumentName", name}, Detail{"ArgumentValue", value})
 }
 
-// SignatureDetails shows a client with a wrong signature the text that it should have signed.
-// canonical is nil for version 2, and when the client must not see it. Texts with a security token
-// or a customer's encryption key are left out, although the client sent them, because error
-// documents end up in logs.
+// SignatureDetails returns the details that show a client with a wrong signature the text that it
+// should have signed. canonical is the canonical request. It is nil for Signature Version 2, and
+// when the client must not see it. Texts with a security token or a customer's encryption key are
+// left out, although the client sent them, because error documents end up in logs.
 func SignatureDetails(accessKey, provided string, toSign, canonical []byte) []Detail {
 	text, octets := signedText(toSign)
 	request, requestOctets := signedText(canonical)
@@ -82,6 +82,7 @@ func signedText(b []byte) (text, octets string) {
 		bytes.Contains(lower, []byte("encryption-customer-key")) {
 		return "", ""
 	}
+	// The hex dump takes three characters for each byte.
 	b = b[:min(len(b), maxDetailBytes/3)]
 	return string(b), fmt.Sprintf("% x", b)
 }

@@ -12,8 +12,8 @@ import (
 // hex. The ETag of a multipart object is the MD5 of the raw MD5s of its parts, a dash, and the
 // number of parts.
 //
-// A random ETag is 16 random bytes in hex and randomSuffix. It looks like the ETag of a multipart
-// object with one part, so clients do not take it for an MD5. MinIO uses the same form.
+// A random ETag is 16 random bytes in hex, followed by randomSuffix. It looks like the ETag of a
+// multipart object with one part, so clients do not take it for an MD5. MinIO uses the same form.
 const randomSuffix = "-1"
 
 // RandomETag returns a new random ETag.

@@ -24,8 +24,9 @@ const (
 type Form struct {
 	Fields   []FormField // the fields before the file, in order
 	FileName string      // the name of the uploaded file, without directories
-
-	// Size is the length of the file, provided that it is the last field, and that the form ends
+	// Size is the length of the file, provided that the file is the last field, and that the form
+	// ends with the closing boundary and CRLF. It is -1 if the request has no length, or if the
+	// file is not larger than the parameter small of [OpenForm].
 	// with the closing boundary and CRLF. It is -1 for a small file, or a form without a length.
 	Size int64
 
@@ -57,7 +58,7 @@ func (f *Form) ExpandFileName() error {
 	left := maxFormFields
 	for i := range f.Fields {
 		switch v := &f.Fields[i]; v.Name {
-		case "policy", "signature", "x-amz-signature":
+		case "policy", "signature", "x-amz-signature": // these fields stay as the client sent them
 		default:
 			left -= len(v.Value) + strings.Count(v.Value, variable)*len(f.FileName)
 			if left < 0 {
@@ -90,17 +91,20 @@ func OpenForm(contentType string, length int64, body io.Reader, small int64) (*F
 	if err != nil {
 		return nil, bodyError(err)
 	}
+	// Without the length of the request, the size of the file stays unknown.
 	if length < 0 {
 		return f, nil
 	}
 
 	// Estimate the size of the file: assume that only the closing boundary line follows it.
 	f.rest = length - f.read()
-	lineEnding := bytes.IndexByte(f.delim, '-') // 2 for CRLF, 1 for LF
+	// The delimiter begins with a line ending, so its first dash is at 2 for CRLF and at 1 for LF.
+	lineEnding := bytes.IndexByte(f.delim, '-')
 	closingLine := len(f.delim) + len("--") + lineEnding
 	if size := f.rest - int64(closingLine); size > small {
 		f.Size = size
 	}
+	// The request must have room for the closing boundary.
 	if f.rest < int64(len(f.delim)+len("--")) {
 		return nil, ErrMalformedPOSTRequest
 	}
@@ -109,14 +113,15 @@ func OpenForm(contentType string, length int64, body io.Reader, small int64) (*F
 
 // readFields reads the form up to the first byte of the file.
 func (f *Form) readFields() error {
+	// Skip any preamble, up to the first line with the boundary.
 	boundary := string(f.delim[len("\r\n"):])
-	for line := ""; line != boundary; { // skip a preamble
+	for line := ""; line != boundary; {
 		raw, err := f.rawLine()
 		if err != nil {
 			return err
 		}
 		line = strings.TrimRight(strings.TrimPrefix(raw, byteOrderMark), " \t\r\n")
-		if line == boundary+"--" {
+		if line == boundary+"--" { // the form ends before its first field
 			return ErrIncorrectNumberOfFilesInPost
 		}
 		// Some scripts end their lines with LF alone. The delimiter then has no CR.
@@ -138,7 +143,7 @@ func (f *Form) readFields() error {
 		if err := f.add(name, value); err != nil {
 			return err
 		}
-		if last {
+		if last { // the form ends without a file
 			return ErrIncorrectNumberOfFilesInPost
 		}
 	}
@@ -151,7 +156,8 @@ func formBoundary(contentType string) (string, error) {
 	}
 	kind, params := headerParameters(contentType)
 	boundary := params["boundary"]
-	if kind != "multipart/form-data" || boundary == "" || len(boundary) > 200 {
+	const maxBoundaryBytes = 200
+	if kind != "multipart/form-data" || boundary == "" || len(boundary) > maxBoundaryBytes {
 		return "", ErrRequestIsNotMultiPartContent
 	}
 	return boundary, nil
@@ -171,6 +177,7 @@ var looseParameter = regexp.MustCompile(`^\s*([^=;\s]+)\s*=\s*(?:"(.*?)"\s*(?:;|
 // values with spaces, "=" or "/", and file names with quotes that are not escaped.
 func headerParameters(header string) (kind string, params map[string]string) {
 	kind, params, err := mime.ParseMediaType(header)
+	// end is the end of the first word, or -1 if no parameters follow.
 	end := strings.IndexAny(header, ";,")
 	if err == nil || end < 0 {
 		return kind, params
@@ -274,6 +281,7 @@ func (f *Form) partHeader() (name string, err error) {
 // value reads the content of a field and the delimiter after it. last reports whether the form ends
 // there.
 func (f *Form) value() (v string, last bool, err error) {
+	// Collect bytes until they end with the delimiter.
 	b := make([]byte, 0, 128)
 	for {
 		c, err := f.src.ReadByte()
@@ -287,11 +295,12 @@ func (f *Form) value() (v string, last bool, err error) {
 		if !bytes.HasSuffix(b, f.delim) {
 			continue
 		}
-		// If the first line of the form has ended with LF, but the first field ends with CRLF, that
-		// line was an exception. The delimiter then gets its CR back.
+		// The delimiter has no CR if the first boundary line ended with a bare LF. But if the first
+		// field ends with CRLF, the form uses CRLF after all, so put the CR back.
 		if f.delim[0] == '\n' && len(f.Fields) == 0 && bytes.HasSuffix(b[:len(b)-len(f.delim)], []byte("\r")) {
 			f.delim = append([]byte("\r"), f.delim...)
 		}
+		// The rest of the boundary line is "--" at the end of the form, and otherwise empty.
 		rest, err := f.line()
 		if err != nil {
 			return "", false, err

@@ -6,8 +6,8 @@ import (
 	"io"
 )
 
-// MaxFormEnd limits the bytes that may follow the file of a form. They can be an epilogue and more
-// fields, which are ignored.
+// MaxFormEnd limits the bytes that may follow the file of a form, such as an epilogue or more
+// fields. These bytes are ignored.
 const MaxFormEnd = 1 << 20
 
 const formBuffer = 32 << 10
@@ -26,6 +26,7 @@ var (
 //
 // Its errors are ErrMalformedPOSTRequest, ErrIncompleteBody and ErrRequestTimeout.
 func (f *Form) Content() io.Reader {
+	// A short form gets a smaller buffer, which still has room to peek at a closing boundary.
 	size := int64(formBuffer)
 	if f.length >= 0 {
 		size = min(size, f.rest+int64(len(f.delim)+len("--")))
@@ -42,6 +43,7 @@ type formContent struct {
 	err   error // what Read returns once the ready bytes are used up
 }
 
+// Read implements io.Reader. It returns only bytes that scan has found to belong to the file.
 func (r *formContent) Read(p []byte) (int, error) {
 	for r.ready == 0 && r.err == nil {
 		r.ready, r.err = r.scan()
@@ -58,7 +60,7 @@ func (r *formContent) Read(p []byte) (int, error) {
 }
 
 // scan returns how many of the next bytes belong to the file. At the end of the file it reads the
-// rest of the form.
+// rest of the form, and returns io.EOF if the request is complete.
 func (r *formContent) scan() (int, error) {
 	delim := r.f.delim
 	if _, err := r.src.Peek(len(delim) + len("--")); err != nil {
@@ -76,12 +78,15 @@ func (r *formContent) scan() (int, error) {
 	after := b[len(delim):]
 	closing := bytes.HasPrefix(after, []byte("--"))
 	if !closing && !bytes.ContainsAny(after[:1], " \t\r\n") {
-		return 1, nil // a line of the file that only begins like the boundary
+		// This line of the file only begins like the boundary. Pass on one byte, so that the next
+		// search starts behind this false match.
+		return 1, nil
 	}
 	_, _ = r.src.Discard(len(delim)) // cannot fail: the delimiter is in the buffer
 
-	// In a form whose lines end with LF, the file may end with CR. If the boundary line ends with
-	// CRLF, that CR may be a part of a line ending and not of the file.
+	// Here the form's lines end with LF, and the byte before the delimiter is a CR. If the boundary
+	// line ends with CRLF, it is not clear whether that CR belongs to the file or to a line ending,
+	// so the form is refused.
 	if delim[0] == '\n' && r.last == '\r' {
 		end, err := r.src.Peek(len("--\r"))
 		if err != nil && !r.complete(err) {
@@ -107,6 +112,7 @@ func (r *formContent) scan() (int, error) {
 
 // skipEnd reads what follows the file, and returns io.EOF if the request is complete.
 func (r *formContent) skipEnd() error {
+	// Discard returns no error only if more than MaxFormEnd bytes follow.
 	switch _, err := r.src.Discard(MaxFormEnd + 1); {
 	case err == nil:
 		return errFormEnd
@@ -117,7 +123,8 @@ func (r *formContent) skipEnd() error {
 	}
 }
 
-// complete reports whether err is the regular end of the request.
+// complete reports whether err is the regular end of the request: io.EOF, after at least as many
+// bytes as the request has announced.
 func (r *formContent) complete(err error) bool { return err == io.EOF && r.f.from.n >= r.f.length }
 
 // cutOff returns the error for a form that ends within its file.
@@ -132,8 +139,8 @@ func (r *formContent) cutOff(err error) error {
 // Size, because up to MaxFormEnd bytes may follow the file.
 func (f *Form) LeastSize() int64 { return max(f.Size-MaxFormEnd, 0) }
 
-// ReadFile reads the file of a form whose Size is -1. It returns ErrMissingContentLength if the
-// form has no length.
+// ReadFile reads the file of a form into memory. It is meant for a small file, for which the Size
+// of the form is -1. It returns ErrMissingContentLength if the request has no length.
 func (f *Form) ReadFile() ([]byte, error) {
 	if f.length < 0 {
 		return nil, ErrMissingContentLength
@@ -155,6 +162,7 @@ type sizedFile struct {
 	left    int64
 }
 
+// Read implements io.Reader. It fails if the file ends before or after the expected size.
 func (r *sizedFile) Read(p []byte) (int, error) {
 	n, err := r.content.Read(p[:max(min(int64(len(p)), r.left), 0)])
 	r.left -= int64(n)
@@ -170,10 +178,10 @@ func (r *sizedFile) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// Extend is for content whose size is not known in advance. The Body must have been opened with the
-// size 0. Extend returns a reader that passes all bytes of src through the hashes of the Body, and
-// the caller reads from that reader instead of the Body. The reader returns io.EOF only when all
-// checks have succeeded. After that, Size and the results of the Body are valid.
+// Extend lets a Body verify content whose size is not known in advance. The Body must have been
+// opened with the size 0. Extend returns a reader that passes all bytes of src through the hashes
+// of the Body, and the caller reads from that reader instead of the Body. The reader returns io.EOF
+// only when all checks have succeeded. After that, Size and the results of the Body are valid.
 func (b *Body) Extend(src io.Reader) io.Reader { return &extendedBody{b, src} }
 
 type extendedBody struct {
@@ -181,6 +189,8 @@ type extendedBody struct {
 	src  io.Reader
 }
 
+// Read implements io.Reader. It adds the bytes to the hashes and the size of the Body, and runs the
+// checks of the Body at the end of the source.
 func (r *extendedBody) Read(p []byte) (int, error) {
 	b := r.body
 	if b.err != nil {

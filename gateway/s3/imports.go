@@ -14,11 +14,12 @@ var importedHeaders = []string{"Cache-Control", "Content-Disposition", "Content-
 	"Content-Type", "Expires", "X-Amz-Website-Redirect-Location", "X-Amz-Object-Lock-Mode",
 	"X-Amz-Object-Lock-Retain-Until-Date", "X-Amz-Object-Lock-Legal-Hold"}
 
-// IsImported reports whether an import keeps a header of an object, given by its canonical name.
+// IsImported reports whether a header is kept when an object is imported from another store. name
+// is the canonical name of the header.
 func IsImported(name string) bool {
 	for _, prefix := range []string{"X-Amz-Meta-", "X-Minio-Meta-"} {
 		if strings.HasPrefix(name, prefix) {
-			return name != prefix
+			return name != prefix // user metadata needs a name after the prefix
 		}
 	}
 	return slices.Contains(importedHeaders, name)

@@ -6,8 +6,9 @@ import (
 	"time"
 )
 
-// ListHead is the head of a listing of objects, before its entries (API reference: ListObjects,
-// ListObjectsV2). Its keys and prefixes are plain text, which Begin encodes if URLEncode is set.
+// ListHead has the elements that precede the entries in a listing of objects (API reference:
+// ListObjects, ListObjectsV2). Its keys and prefixes are plain text, which Begin encodes if
+// URLEncode is set.
 type ListHead struct {
 	Bucket    string
 	Prefix    string
@@ -56,7 +57,8 @@ func (h *ListHead) Begin(x *XML) {
 
 // encodesPrefix reports whether the element Prefix of the reply is URL-encoded. S3 documents that
 // encoding-type=url encodes it. But in version 1 of the listing, botocore and the clients that use
-// it do not decode the prefix. So version 1 encodes the prefix only if that is necessary.
+// it do not decode the prefix. So version 1 encodes only a prefix that decoding would change, or
+// that XML cannot carry.
 func (h *ListHead) encodesPrefix() bool {
 	if !h.URLEncode {
 		return false
@@ -78,7 +80,7 @@ func (x *XML) Name(element, name string, encode bool) {
 	x.Text(element, name)
 }
 
-// optionalName is Name, and writes nothing for an empty name.
+// optionalName is like [XML.Name], but writes nothing for an empty name.
 func (x *XML) optionalName(element, name string, encode bool) {
 	if name != "" {
 		x.Name(element, name, encode)
@@ -105,8 +107,9 @@ type Owner struct {
 	DisplayName string // left out of the reply if empty
 }
 
-// Object writes one Contents element. A listing has up to a thousand of them, so for speed Object
-// appends adjacent tags as one string instead of calling Open and Close.
+// Object writes one Contents element. With encode, the key is URL-encoded. A listing has up to a
+// thousand such elements, so for speed Object appends adjacent tags as one string instead of
+// calling Open and Close.
 func (x *XML) Object(o *ListedObject, encode bool) {
 	key := o.Key
 	if encode {
@@ -155,7 +158,7 @@ func (x *XML) Owner(element string, o Owner) {
 	x.Close(element)
 }
 
-// CommonPrefix writes one CommonPrefixes element.
+// CommonPrefix writes one CommonPrefixes element. With encode, the prefix is URL-encoded.
 func (x *XML) CommonPrefix(prefix string, encode bool) {
 	x.Open("CommonPrefixes")
 	x.Name("Prefix", prefix, encode)

@@ -42,7 +42,7 @@ func (c *LockConfiguration) Check() error {
 		return ErrMalformedXML
 	}
 	hasDays, hasYears := d.Days != nil, d.Years != nil
-	if hasDays == hasYears { // the retention needs exactly one of them
+	if hasDays == hasYears { // exactly one of Days and Years must be set
 		return ErrMalformedXML
 	}
 	period := d.Days

@@ -9,8 +9,8 @@ type BucketLogging struct {
 	Grants         []Grant // the ACL of the log objects; used only for replies
 }
 
-// LogKeyFormat is the form of the names of log objects. Its numbers are stored, so new formats must
-// be added at the end.
+// LogKeyFormat is the form of the names of log objects. Buckets store the format as its number, so
+// new formats must be added at the end.
 type LogKeyFormat uint8
 
 // The formats of the names of log objects.
@@ -70,8 +70,9 @@ type BucketLoggingStatus struct {
 	} `xml:"LoggingEnabled"`
 }
 
-// Parse returns the logging that the document asks for, nil for none. It returns ErrMalformedXML
-// when an element is missing or has a wrong value.
+// Parse returns the logging that the document asks for, and the grants for the log objects. l is
+// nil if the document switches logging off. Parse returns ErrMalformedXML when an element is
+// missing or has a wrong value.
 func (d *BucketLoggingStatus) Parse() (l *BucketLogging, grants []GivenGrant, err error) {
 	in := d.Enabled
 	if in == nil {
@@ -90,7 +91,7 @@ func (d *BucketLoggingStatus) Parse() (l *BucketLogging, grants []GivenGrant, er
 	}
 	if f := in.Format; f != nil {
 		switch {
-		case (f.Simple == nil) == (f.Partitioned == nil): // the format needs exactly one of the two
+		case (f.Simple == nil) == (f.Partitioned == nil): // both formats are given, or neither
 			return nil, nil, ErrMalformedXML
 		case f.Simple != nil:
 			l.KeyFormat = LogKeySimple

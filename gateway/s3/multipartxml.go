@@ -43,7 +43,8 @@ func (p *CompletedPart) Checksum() (Checksum, error) {
 			continue
 		}
 		c, _, err := ParseChecksum(a, e.Text)
-		if err != nil || sum.Algorithm != ChecksumNone {
+		isSecondChecksum := sum.Algorithm != ChecksumNone
+		if err != nil || isSecondChecksum {
 			return Checksum{}, ErrInvalidPart
 		}
 		sum = c
@@ -177,7 +178,7 @@ type ListUploadsResult struct {
 	Bucket         string
 	KeyMarker      string
 	UploadIDMarker string
-	NextKeyMarker  string // with NextUploadID, names where this page ends; also set on the last page
+	NextKeyMarker  string // the key at which this page ends; also set on the last page
 	NextUploadID   string
 	Prefix         string
 	Delimiter      string

@@ -11,20 +11,19 @@ const (
 	// MaxKeyBytes limits the length of a key in bytes of UTF-8.
 	MaxKeyBytes = 1024
 
-	// MaxMetadataBytes limits the user metadata of an object. The values count, and the names
-	// without their prefix x-amz-meta-.
+	// MaxMetadataBytes limits the user metadata of an object: the sum of the lengths of its values,
+	// and of its names without the prefix x-amz-meta-.
 	MaxMetadataBytes = 2 << 10
 
 	// MaxFields limits the number of signed headers of a request, and the number of its query
-	// parameters. Amazon allows 8 KB of headers, so no more fit into a request there.
+	// parameters. Amazon allows 8 KB of headers, into which no more than that many fit.
 	MaxFields = 512
 )
 
 // CheckBucketName returns ErrInvalidBucketName when a new bucket must not have the name s. A name
 // has 3 to 63 bytes and consists of parts between periods. A part has lower-case letters, digits,
-// hyphens and underscores, and begins and ends with a letter or digit. The name must not look like
-// an IPv4 address, and must not have a prefix or suffix that S3 reserves. Amazon S3 does not allow
-// underscores.
+// hyphens and, unlike at Amazon S3, underscores. It begins and ends with a letter or digit. The
+// name must not look like an IPv4 address, and must not have a prefix or suffix that S3 reserves.
 func CheckBucketName(s string) error {
 	if reservedBucketName(s) {
 		return ErrInvalidBucketName
@@ -32,8 +31,8 @@ func CheckBucketName(s string) error {
 	return CheckMinIOBucketName(s)
 }
 
-// CheckMinIOBucketName is [CheckBucketName] without the reserved prefixes and suffixes, which MinIO
-// lets its clients use.
+// CheckMinIOBucketName is like [CheckBucketName], but accepts the prefixes and suffixes that S3
+// reserves, as MinIO does.
 func CheckMinIOBucketName(s string) error {
 	if len(s) < 3 || len(s) > 63 || looksLikeIPv4(s) {
 		return ErrInvalidBucketName
@@ -164,8 +163,8 @@ const ReplicaHeader = "X-Ostor-Replica"
 // NullVersion is the id of a version that was written without versioning.
 const NullVersion = "null"
 
-// KeepACLHeader makes an upload or a copy fail if its ACL would be ignored. ostor ignores an ACL
-// that the caller may not set, if the caller's policies were translated from MinIO. The value of
+// KeepACLHeader makes an upload or a copy fail if its ACL would be ignored. That happens to a
+// caller whose policies were translated from MinIO and do not allow setting the ACL. The value of
 // the header does not matter.
 const KeepACLHeader = "X-Ostor-Keep-Acl"
 
@@ -179,14 +178,14 @@ const (
 	// ImportVersionHeader has the id that the version has in the other store, or "null".
 	ImportVersionHeader = "X-Ostor-Import-Version"
 	// ImportOrderHeader has the time by which the version is sorted among the versions of its key.
-	// It can differ from the version's own time: at Amazon S3, a version has the time at which its
-	// upload began.
+	// That can differ from the time in ImportHeader, because Amazon S3 dates a version by the
+	// beginning of its upload.
 	ImportOrderHeader = "X-Ostor-Import-Order"
 	// ImportETagHeader has the ETag that the version has in the other store.
 	ImportETagHeader = "X-Ostor-Import-Etag"
 )
 
-// Other headers of replicas. They must be signed, too.
+// Further headers of replication. In a request they must be signed, like ReplicaHeader.
 const (
 	// ReplicaOfHeader has the bucket and the version id of the original: BUCKET/ID.
 	ReplicaOfHeader = "X-Ostor-Replica-Of"
@@ -225,7 +224,8 @@ func Shown(name string) string {
 	}, strings.ToValidUTF8(name, "\ufffd"))
 }
 
-// CheckRulePrefix refuses the prefix of a rule if no key can begin with it.
+// CheckRulePrefix refuses the Prefix of a rule in a bucket's configuration if it is longer than any
+// key.
 func CheckRulePrefix(prefix string) error {
 	if len(prefix) > MaxKeyBytes {
 		return ErrInvalidRequest.With("The Prefix is longer than any key, which has at most 1024 bytes.")

@@ -28,7 +28,7 @@ type postCondition struct {
 	shown  string // the field as the policy spells it, for error messages
 	prefix bool   // the operator is starts-with; otherwise it is eq
 	length bool   // the condition is a content-length-range whose bounds are not numbers
-	never  bool   // the condition names no field, so it always fails
+	never  bool   // the condition always fails, because it names no field with "$"
 }
 
 // String returns the condition as error messages show it.
@@ -50,7 +50,7 @@ func (c *postCondition) holds(v string) bool {
 		return false
 	case !c.prefix:
 		return v == c.value
-	case c.field != "content-type":
+	case c.field != "content-type": // the operator is starts-with
 		return strings.HasPrefix(v, c.value)
 	}
 	// Content-Type may be a list such as "image/png, image/gif": each value is checked.
@@ -89,11 +89,16 @@ func seemsCondition(name string, value json.RawMessage) bool {
 // ParsePostPolicy reads a policy in base64. It returns ErrInvalidPolicyDocument when the policy is
 // not valid. The names of its elements are case-sensitive. The names of fields and operators are
 // not.
+//
+// maxBytes is the largest file that the result allows. A content-length-range can lower it.
 func ParsePostPolicy(encoded string, maxBytes int64) (*PostPolicy, error) {
 	text, err := base64.RawStdEncoding.DecodeString(plainBase64.Replace(encoded))
 	if err != nil {
 		return nil, badPolicy("not base64.")
 	}
+
+	// Turn the policy into standard JSON and decode it. ParseJSON runs first, because its error
+	// says what is wrong.
 	var doc map[string]json.RawMessage
 	text = strictJSON(parse.Text(text))
 	if _, err := parse.ParseJSON(text); err != nil {
@@ -118,6 +123,7 @@ func ParsePostPolicy(encoded string, maxBytes int64) (*PostPolicy, error) {
 	if json.Unmarshal(doc["conditions"], &conditions) != nil || conditions == nil {
 		return nil, badPolicy("Policy missing conditions.")
 	}
+	// A condition outside of the list would not be enforced, so it is refused.
 	for name, value := range doc {
 		if name != "expiration" && name != "conditions" && seemsCondition(name, value) {
 			return nil, badPolicy("Unexpected: " + strconv.Quote(name) + ".")
@@ -159,6 +165,7 @@ func strictJSON(policy []byte) []byte {
 		case token[0] == '[' || token[0] == '{' || bytes.Count(token, []byte(",")) > 1:
 			return token // no item precedes the comma, so the JSON parser will refuse it
 		}
+		// The comma follows the last item of a list or object, so blank it out.
 		return bytes.Replace(token, []byte(","), []byte(" "), 1)
 	})
 }
@@ -166,6 +173,7 @@ func strictJSON(policy []byte) []byte {
 // addCondition parses and adds one condition, which is {"field": "value"} or a list of an operator
 // and two operands.
 func (p *PostPolicy) addCondition(raw json.RawMessage) error {
+	// The form {"field": "value"} demands that the field has exactly this value.
 	var object map[string]any
 	if json.Unmarshal(raw, &object) == nil {
 		if len(object) != 1 {
@@ -181,6 +189,7 @@ func (p *PostPolicy) addCondition(raw json.RawMessage) error {
 		return nil
 	}
 
+	// The other form is ["operator", operand, operand].
 	var list []any
 	if json.Unmarshal(raw, &list) != nil || len(list) != 3 {
 		return badPolicy("Invalid condition: want an object of strings or a list of three.")
@@ -196,6 +205,7 @@ func (p *PostPolicy) addCondition(raw json.RawMessage) error {
 	if !fieldIsString || !valueIsString || !isKnownOp {
 		return badPolicy("Invalid condition of " + strconv.Quote(op) + ".")
 	}
+	// The name of a field begins with "$". A condition without it is accepted, but always fails.
 	name, hasDollar := strings.CutPrefix(field, "$")
 	p.conditions = append(p.conditions, postCondition{
 		field: strings.ToLower(name), value: value, shown: field, prefix: isPrefix, never: !hasDollar,
@@ -203,8 +213,8 @@ func (p *PostPolicy) addCondition(raw json.RawMessage) error {
 	return nil
 }
 
-// addRange adds a content-length-range. As in S3, a range whose bounds are strings but no valid
-// numbers becomes a condition that always fails.
+// addRange adds a content-length-range. If its bounds are strings that are not valid numbers, the
+// range becomes a condition that always fails, as in S3.
 func (p *PostPolicy) addRange(from, to any) error {
 	lo, fromIsNumber := policyNumber(from)
 	hi, toIsNumber := policyNumber(to)
@@ -218,6 +228,7 @@ func (p *PostPolicy) addRange(from, to any) error {
 	if !fromIsString || !toIsString {
 		return badPolicy("content-length-range needs two numbers.")
 	}
+	// The two bounds are kept in shown and value only for the error message.
 	p.conditions = append(p.conditions, postCondition{shown: fromText, value: toText, length: true, never: true})
 	return nil
 }
@@ -254,6 +265,8 @@ func (p *PostPolicy) Check(fields []FormField, now time.Time) error {
 	for i := range fields {
 		values[fields[i].Name] = fields[i].Value
 	}
+
+	// Each condition must hold. A missing field counts as empty.
 	named := make(map[string]bool, len(p.conditions))
 	for i := range p.conditions {
 		c := &p.conditions[i]
@@ -262,6 +275,8 @@ func (p *PostPolicy) Check(fields []FormField, now time.Time) error {
 			return policyFailed("Policy Condition failed: " + c.String())
 		}
 	}
+
+	// Each field of the form must be covered by a condition, or be one of the exceptions.
 	for i := range fields {
 		switch name := fields[i].Name; name {
 		case "signature", "x-amz-signature", "awsaccesskeyid", "policy":

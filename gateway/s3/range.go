@@ -37,6 +37,8 @@ func ParseRange(header string, size int64) (r Range, ok bool, err error) {
 		n = min(n, size)
 		return Range{size - n, n}, true, nil
 	}
+
+	// The range is "from-to", or "from-" for all bytes up to the end.
 	from, valid := parseOffset(first)
 	if !valid {
 		return Range{}, false, nil
@@ -57,8 +59,8 @@ func ParseRange(header string, size int64) (r Range, ok bool, err error) {
 
 // ParseCopyRange reads an x-amz-copy-source-range header for a source of size bytes. The header
 // must be "bytes=first-last" (UploadPartCopy). It returns ErrInvalidArgument when the header is
-// malformed, and the code of ErrInvalidRange with the status 400 when the range does not lie within
-// the source.
+// malformed. When the range does not lie within the source, the error has the code of
+// ErrInvalidRange, but the status 400.
 func ParseCopyRange(header string, size int64) (Range, error) {
 	spec, hasUnit := strings.CutPrefix(header, "bytes=")
 	first, last, hasDash := strings.Cut(spec, "-")
@@ -81,7 +83,8 @@ func ParseCopyRange(header string, size int64) (Range, error) {
 // times maxOffset still fits into an int64.
 const maxOffset = 1 << 59
 
-// parseOffset reads a decimal number of any length. It accepts only digits.
+// parseOffset reads a decimal number of any length. It accepts only digits. For a number above
+// maxOffset it returns maxOffset.
 func parseOffset(s string) (int64, bool) {
 	if s == "" {
 		return 0, false
@@ -89,11 +92,11 @@ func parseOffset(s string) (int64, bool) {
 	var n int64
 	over := false
 	for i := 0; i < len(s); i++ {
-		c := s[i] - '0'
-		if c > 9 {
+		digit := s[i] - '0' // a byte below '0' wraps around to a large value
+		if digit > 9 {
 			return 0, false
 		}
-		n = n*10 + int64(c)
+		n = n*10 + int64(digit)
 		if n > maxOffset {
 			n = maxOffset / 10 // keeps n from overflowing while the other digits are checked
 			over = true

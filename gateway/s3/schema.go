@@ -27,8 +27,8 @@ type element struct {
 	mostChildren int // limits the children of a group; 0 means maxXMLChildren
 	mostItems    int // in a root, limits the items of the document; 0 means maxXMLItems
 
-	aliases    []string // other names that a root may have
-	exact      bool     // this root does not accept an unknown name; see takesName
+	aliases    []string // other names that a root element may have
+	exact      bool     // this root element is refused under any name but its own and its aliases
 	attributes bool     // the element may have attributes
 	lenient    bool     // this group ignores unknown children, because none can change its meaning
 	emptyIsOK  bool     // this number, boolean or time may be empty, because that does no harm
@@ -87,7 +87,7 @@ func (e element) many() element {
 	return e
 }
 
-// alias gives a root other names that it accepts.
+// alias lets a root element have the given names besides its own.
 func (e element) alias(names ...string) element {
 	e.aliases = names
 	return e
@@ -98,7 +98,7 @@ func (e element) withAttributes() element {
 	return e
 }
 
-// exactly makes a root refuse unknown names.
+// exactly makes a root element refuse any name but its own and its aliases.
 func (e element) exactly() element {
 	e.exact = true
 	return e
@@ -134,13 +134,14 @@ func (e element) notEmpty(err *Error) element {
 	return e
 }
 
+// isNamed reports whether name is the name of e, or one of its aliases.
 func (e *element) isNamed(name string) bool {
 	return name == e.name || slices.Contains(e.aliases, name)
 }
 
-// takesName reports whether the root e is accepted under a name. Libraries name roots after their
-// own types, so unknown names are accepted, unless e is exact. The names of other S3 documents are
-// refused, because the client has sent such a document to the wrong operation.
+// takesName reports whether the root element e is accepted under a name. Libraries name the root
+// after their own types, so unknown names are accepted, unless e.exact is set. The names of other
+// S3 documents are refused, because the client has sent such a document to the wrong operation.
 func (e *element) takesName(name string) bool {
 	if e.isNamed(name) {
 		return true
@@ -184,6 +185,7 @@ func (e *element) index(name string) int {
 // enter checks that e may have a child with the given name, adds the child to seen, and returns its
 // schema. It returns nil and no error for a child that is ignored. line is for error messages.
 func (e *element) enter(name string, line int, seen *childSet) (*element, error) {
+	// Only a group can have children.
 	switch e.content {
 	case contentGroup:
 	case contentRefused:
@@ -193,8 +195,8 @@ func (e *element) enter(name string, line int, seen *childSet) (*element, error)
 	}
 	i := e.index(name)
 	if i < 0 {
-		// Even a lenient group refuses a known name in the wrong case, which the decoder would
-		// drop.
+		// The child is unknown. A lenient group ignores it, unless it is a known name in the wrong
+		// case: the decoder would silently drop a value that the client meant to give.
 		differsInCase := func(c element) bool { return strings.EqualFold(c.name, name) }
 		if e.lenient && !slices.ContainsFunc(e.children, differsInCase) {
 			return nil, nil
@@ -205,6 +207,7 @@ func (e *element) enter(name string, line int, seen *childSet) (*element, error)
 	if seen.has(i) && !child.repeats {
 		return nil, malformedAt(line, "%s is repeated. %s takes only one", name, e.name)
 	}
+	// Refuse the child if a sibling that excludes it has been seen.
 	for _, c := range e.choices {
 		if other := e.chosen(c, *seen); other != "" && slices.Contains(c.names, name) {
 			return nil, malformedAt(line, "%s has both %s and %s. It takes only one of %s", e.name, other, name,
@@ -225,12 +228,14 @@ func (e *element) chosen(c choice, seen childSet) string {
 	return ""
 }
 
-// advice says what to write in place of an unknown child.
+// advice returns the hint of an error message about an unknown child of e. The hint names the right
+// spelling if only the case is wrong, and otherwise the children that e takes. unknown is "" for
+// stray text.
 func (e *element) advice(unknown string) string {
 	var names []string
 	for i := range e.children {
 		switch c := &e.children[i]; {
-		case c.content == contentRefused:
+		case c.content == contentRefused: // unsupported elements are not suggested
 		case strings.EqualFold(c.name, unknown):
 			return "Write " + c.name
 		default:
@@ -289,6 +294,7 @@ func (e *element) wantedFor(value string) string {
 	switch e.content {
 	case contentEnum:
 		if !slices.Contains(e.values, value) {
+			// List the valid values, except the empty one.
 			return listed(slices.DeleteFunc(slices.Clone(e.values), func(v string) bool { return v == "" }))
 		}
 	case contentInt32:
@@ -319,7 +325,8 @@ func (e *element) isRespelled() bool { return e.content == contentTime || e.cont
 // twice for XML. Amazon ignores any number of quotes.
 var etagQuotes = strings.NewReplacer(`\"`, "", `"`, "", "&quot;", "", "&#34;", "")
 
-// respell returns a time or an ETag in its usual spelling.
+// respell returns a time in the format of RFC 3339, or an ETag without surplus or escaped quotes.
+// An empty value stays as it is.
 func (e *element) respell(value string) string {
 	switch {
 	case value == "":
@@ -349,6 +356,7 @@ func MalformedXML(cause string) error {
 	return ErrMalformedXML.With(ErrMalformedXML.Message + " " + cause)
 }
 
+// malformedAt returns ErrMalformedXML with the line of the document and a formatted cause.
 func malformedAt(line int, format string, args ...any) error {
 	return MalformedXML(fmt.Sprintf("In line %d: %s.", line, fmt.Sprintf(format, args...)))
 }

@@ -117,6 +117,7 @@ func onlyMinIO(advice string) *Error {
 	return ErrMalformedXML.With("It is an extension of MinIO. " + advice)
 }
 
+// byName maps the names of root elements to their schemas.
 func byName(roots ...element) map[string]*element {
 	all := make(map[string]*element, len(roots))
 	for i := range roots {
@@ -133,6 +134,7 @@ func grantsElement(name string) element {
 		enumOf("Permission", "FULL_CONTROL", "READ", "WRITE", "READ_ACP", "WRITE_ACP").must()).many())
 }
 
+// lifecycleSchema returns the schema of the request body of PutBucketLifecycleConfiguration.
 func lifecycleSchema() element {
 	prefix := textOf("Prefix")
 	greater := int64Of("ObjectSizeGreaterThan")
@@ -142,6 +144,8 @@ func lifecycleSchema() element {
 	class := textOf("StorageClass")
 	noncurrentDays := int32Of("NoncurrentDays").must()
 	newer := int32Of("NewerNoncurrentVersions")
+
+	// These are the errors for elements that only MinIO supports.
 	allVersions := onlyMinIO("NoncurrentVersionExpiration deletes old versions.")
 	compression := onlyMinIO("ostor does not compress objects.")
 	rule := group("Rule", textOf("ID"), statusElement, prefix,
@@ -157,10 +161,11 @@ func lifecycleSchema() element {
 		refusedOf("DelMarkerExpiration", allVersions), refusedOf("AllVersionsExpiration", allVersions),
 		refusedOf("Compression", compression), refusedOf("NoncurrentVersionCompression", compression))
 	return group("LifecycleConfiguration", rule.must().many(),
-		textOf("ExpiryUpdatedAt"), // MinIO notes when the rules were changed
+		textOf("ExpiryUpdatedAt"), // in this element MinIO records when the rules were changed
 	).alias("BucketLifecycleConfiguration").withItems(maxRulesItems)
 }
 
+// replicationSchema returns the schema of the request body of PutBucketReplication.
 func replicationSchema() element {
 	minutes := int32Of("Minutes")
 	rule := group("Rule", textOf("ID"), int64Of("Priority").orEmpty(), statusElement, textOf("Prefix"),
@@ -181,8 +186,11 @@ func replicationSchema() element {
 		withItems(maxRulesItems)
 }
 
+// notificationSchema returns the schema of the request body of PutBucketNotificationConfiguration.
 func notificationSchema() element {
 	onlyCeph := ErrMalformedXML.With("It is an extension of Ceph. ostor filters events by prefix and suffix.")
+	// rule returns the schema of an element such as TopicConfiguration, for the target "Topic".
+	// more has the children that only this kind of target takes.
 	rule := func(target string, more ...element) element {
 		return group(target+"Configuration", append(more, textOf("Id"), textOf(target).must(),
 			textOf("Event").must().many(),
@@ -221,9 +229,11 @@ func inventorySchema() element {
 			"ObjectAccessControlList", "ObjectOwner", "LifecycleExpirationDate").many()))
 }
 
+// completeSchema returns the schema of the request body of CompleteMultipartUpload.
 func completeSchema() element {
 	part := group("Part", int32Of("PartNumber").must(), etagOf("ETag").must()).
-		withOthers() // clients send back what ListParts or UploadPart has answered
+		withOthers() // clients also send back other elements of ListParts or UploadPart
+	// A part may have the checksum element of any algorithm.
 	for _, c := range checksums[ChecksumCRC32:] {
 		part.children = append(part.children, textOf(c.element))
 	}

@@ -48,9 +48,9 @@ type Profile struct {
 	ARN, Name string
 	Role      bool
 	OwnKeys   bool              // this user may manage their own application keys without a policy for that
-	Link      string            // who this user is at the identity provider of single sign-on
+	Link      string            // the user's identity at the provider of single sign-on
 	Session   string            // for a role, the name that the caller has given to the session
-	Tags      map[string]string // with keys in lower case; a session's tags replace the tags of its role
+	Tags      map[string]string // keys are in lower case; a session's tags replace the tags of its role
 
 	SourceIdentity string // for a role, the source identity of the session
 }
@@ -63,8 +63,9 @@ type WebIdentity struct {
 }
 
 // Lookup returns the credential of an access key. It returns ErrInvalidAccessKeyID when the key
-// does not exist or must not be used. The verifier then does the same work as for a known key
-// before it fails with this error. After any other error, the verifier returns that error at once.
+// does not exist or must not be used. The verifier of the signature then does the same work as for
+// a known key before it fails, so that its timing does not reveal which keys exist. The verifier
+// returns any other error at once.
 type Lookup func(ctx context.Context, accessKey string) (Credential, error)
 
 // Signature is the verified signature of a request. Packages sigv4 and sigv2 return it. It proves
@@ -85,6 +86,7 @@ type Signature struct {
 // formats of HTTP, RFC 822 with a numeric zone ("-0000", as `date -R` prints it), and ISO 8601 in
 // its short form (20060102T150405Z) and its long one.
 func ParseDate(s string) (time.Time, error) {
+	// Try the formats of HTTP first, and then each further layout until one fits.
 	t, err := http.ParseTime(s)
 	for _, layout := range [...]string{
 		time.RFC1123Z, "Mon, _2 Jan 2006 15:04:05 -0700", "Mon, _2 Jan 2006 15:04:05 MST", "20060102T150405Z",
@@ -140,6 +142,8 @@ func ParsePayload(v string) (m PayloadMode, sum [sha256.Size]byte, err error) {
 	case "STREAMING-AWS4-ECDSA-P256-SHA256-PAYLOAD", "STREAMING-AWS4-ECDSA-P256-SHA256-PAYLOAD-TRAILER":
 		return 0, sum, ErrNotImplemented.With("SigV4A is not implemented.")
 	}
+
+	// Any other value must be the SHA-256 of the body in hex.
 	var text [2 * sha256.Size]byte
 	if len(v) == len(text) {
 		copy(text[:], v)

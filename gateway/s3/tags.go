@@ -46,7 +46,7 @@ func CheckTags(tags []Tag, limit int) error {
 			return ErrInvalidTag.With("The TagKey you have provided is invalid")
 		case utf8.RuneCountInString(t.Value) > maxTagValue || !tagText(t.Value):
 			return ErrInvalidTag.With("The TagValue you have provided is invalid")
-		case len(t.Key) >= 4 && strings.EqualFold(t.Key[:4], "aws:"):
+		case len(t.Key) >= len("aws:") && strings.EqualFold(t.Key[:len("aws:")], "aws:"):
 			return ErrInvalidTag.With("System tags cannot be added/updated by requester")
 		}
 		for j := range tags[:i] {
@@ -96,8 +96,9 @@ func ParseTagging(v string) ([]Tag, error) {
 	return tags, CheckTags(tags, MaxObjectTags)
 }
 
-// parseTag reads one key=value of a query. A second "=" is a part of the value, unless that makes
-// the value invalid: then the pair is several tags with a wrong separator, as in a=1,b=2.
+// parseTag reads one key=value of a query. A second "=" is a part of the value. But if such a value
+// has characters that tags may not have, ok is false: the pair is probably several tags with a
+// wrong separator, as in a=1,b=2.
 func parseTag(pair string) (_ Tag, ok bool) {
 	escapedKey, escapedValue, _ := strings.Cut(pair, "=")
 	key, err := url.QueryUnescape(escapedKey)

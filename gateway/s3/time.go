@@ -25,11 +25,13 @@ func ParseISOTime(text string) (time.Time, bool) {
 	if m == nil {
 		return time.Time{}, false
 	}
-	// Only the groups of one format have matched. The groups of the other format are empty.
+	// Groups 1 to 3 belong to the extended format, and groups 4 to 6 to the basic format. Only one
+	// format has matched, so the groups of the other one are empty.
 	day := strings.ReplaceAll(m[1]+m[4], "-", "")
 	clock := strings.ReplaceAll(m[2]+m[3]+m[5]+m[6], ":", "")
 	clock += "000000"[min(len(clock), 6):] // pad to hhmmss
-	return parseInZone("20060102150405", day+clock, m[7])
+	zone := m[7]
+	return parseInZone("20060102150405", day+clock, zone)
 }
 
 // mailTime matches a date of RFC 822 in upper case. The weekday and the zone are optional, because
@@ -44,7 +46,9 @@ func ParseConditionTime(text string) (time.Time, bool) {
 		return t, true
 	}
 	if m := mailTime.FindStringSubmatch(strings.ToUpper(strings.TrimSpace(text))); m != nil {
-		return parseInZone("2 Jan 2006 15:04:05", strings.Join(m[1:5], " "), m[5])
+		dateAndTime := strings.Join(m[1:5], " ")
+		zone := m[5]
+		return parseInZone("2 Jan 2006 15:04:05", dateAndTime, zone)
 	}
 	for _, obsolete := range [...]string{"Monday, 02-Jan-06 15:04:05 GMT", time.ANSIC} {
 		if t, err := time.Parse(obsolete, text); err == nil {
@@ -64,6 +68,7 @@ var zoneOffsets = map[string]string{
 // parseInZone reads a time whose zone is a name, or an offset such as +01, +01:00 or GMT+0100. The
 // result is in UTC.
 func parseInZone(layout, text, zone string) (time.Time, bool) {
+	// Bring the zone into the form +hhmm.
 	offset, named := zoneOffsets[zone]
 	if !named {
 		offset = strings.Replace(strings.TrimPrefix(zone, "GMT"), ":", "", 1)

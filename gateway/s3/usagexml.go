@@ -26,6 +26,8 @@ type UsageResult struct {
 func (r *UsageResult) Write(x *XML) {
 	x.Begin("Usage")
 	x.Empty("Entries") // Ceph has statistics of requests here; ostor counts them elsewhere
+
+	// The summary has the totals of the listed buckets.
 	var all, rounded, objects int64
 	for i := range r.Buckets {
 		b := &r.Buckets[i]
@@ -41,6 +43,8 @@ func (r *UsageResult) Write(x *XML) {
 	x.Int("TotalBytesRounded", rounded)
 	x.Int("TotalEntries", objects)
 	x.Close("Summary")
+
+	// Each bucket gets an entry of its own.
 	x.Open("CapacityUsed")
 	x.Open("User")
 	x.Open("Buckets")

@@ -6,8 +6,8 @@ type VersioningConfiguration struct {
 	MFADelete string `xml:"MfaDelete"`
 }
 
-// VersionsHead is the head of the reply of ListObjectVersions, before its entries. Its keys and
-// prefixes are plain text, which Begin encodes if URLEncode is set.
+// VersionsHead has the elements that precede the entries in the reply of ListObjectVersions. Its
+// keys and prefixes are plain text, which Begin encodes if URLEncode is set.
 type VersionsHead struct {
 	Bucket            string
 	Prefix            string
@@ -50,7 +50,7 @@ type ListedVersion struct {
 	DeleteMarker bool
 }
 
-// Version writes one Version or DeleteMarker element.
+// Version writes one Version or DeleteMarker element. With encode, the key is URL-encoded.
 func (x *XML) Version(v *ListedVersion, encode bool) {
 	element := "Version"
 	if v.DeleteMarker {

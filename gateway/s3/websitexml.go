@@ -65,6 +65,7 @@ const maxRoutingRules = 50
 // Check returns ErrMalformedXML, ErrInvalidArgument or ErrInvalidRequest, with the messages of S3,
 // when the configuration is not valid.
 func (w *WebsiteConfiguration) Check() error {
+	// A website that redirects all requests can have no other settings.
 	if all := w.RedirectAllRequestsTo; all != nil {
 		switch {
 		case w.IndexDocument != nil || w.ErrorDocument != nil || w.RoutingRules != nil:
@@ -81,6 +82,8 @@ func (w *WebsiteConfiguration) Check() error {
 		}
 		return checkProtocol(all.Protocol)
 	}
+
+	// Any other website needs an index document. The error document and the rules are optional.
 	if w.IndexDocument == nil {
 		return BadArgument("IndexDocument", "null",
 			"A value for IndexDocument Suffix must be provided if RedirectAllRequestsTo is empty")
@@ -129,12 +132,14 @@ func checkHostName(name *string) error {
 	if name == nil {
 		return nil
 	}
+	// In a URL, the first slash stands between a colon and a second slash.
 	if host, rest, _ := strings.Cut(*name, "/"); strings.HasSuffix(host, ":") && strings.HasPrefix(rest, "/") {
 		return ErrInvalidRequest.With("The HostName cannot begin with a protocol. Give that in the element Protocol.")
 	}
 	return nil
 }
 
+// check returns an error if the redirect or the condition of the rule is not valid.
 func (r *RoutingRule) check() error {
 	to := r.Redirect
 	if to == nil {
@@ -187,14 +192,15 @@ func (r *Redirect) Code() int {
 	return n
 }
 
-// Rule returns the first rule for a key, or nil. status is the status of the error that the request
-// got, or 0 before the object is looked up.
+// Rule returns the first routing rule that applies to a request for key, or nil. status is the
+// status of the error that the request got, or 0 before the object is looked up.
 func (w *WebsiteConfiguration) Rule(key string, status int) *RoutingRule {
 	if w.RoutingRules == nil {
 		return nil
 	}
 	for i := range w.RoutingRules.RoutingRule {
 		r := &w.RoutingRules.RoutingRule[i]
+		// A rule without a status applies only before the object is looked up, when status is 0.
 		want := 0
 		if r.Condition != nil && r.Condition.Status != nil {
 			want, _ = strconv.Atoi(*r.Condition.Status)
@@ -206,6 +212,7 @@ func (w *WebsiteConfiguration) Rule(key string, status int) *RoutingRule {
 	return nil
 }
 
+// prefix returns the prefix of the keys to which the rule applies, or "" for all keys.
 func (r *RoutingRule) prefix() string {
 	if r.Condition == nil || r.Condition.KeyPrefix == nil {
 		return ""

@@ -39,11 +39,12 @@ var unicodeNames = []string{
 }
 
 // xmlText returns a reader of the document in UTF-8, without its byte order mark and its
-// declaration. Line numbers do not change. After an error, r must return an error again from each
-// later Read.
+// declaration. Line numbers do not change. xmlText ignores errors while it peeks, so once r has
+// failed, it must return an error from each later Read too.
 func xmlText(r io.Reader) (io.Reader, error) {
+	// The first bytes can show a Unicode encoding. UTF-16 and UTF-32 are converted to UTF-8.
 	in := bufio.NewReaderSize(r, maxDeclaration)
-	head, _ := in.Peek(maxDeclaration) // a read error comes again when the parser reads
+	head, _ := in.Peek(maxDeclaration) // if r fails here, it fails again when the parser reads
 	isUnicode := false                 // set if the first bytes show the encoding, whatever the declaration says
 	switch {
 	case bytes.HasPrefix(head, []byte(byteOrderMark)):
@@ -58,6 +59,7 @@ func xmlText(r io.Reader) (io.Reader, error) {
 		isUnicode = true
 	}
 
+	// Read the version and the encoding from the declaration, if there is one.
 	head, _ = in.Peek(maxDeclaration)
 	declaration := string(xmlDeclaration.Find(head))
 	if declaration == "" {
@@ -72,7 +74,7 @@ func xmlText(r io.Reader) (io.Reader, error) {
 	if m := xmlEncoding.FindStringSubmatch(declaration); m != nil {
 		charset = plainName(m[1])
 	}
-	// Replace the declaration by its line breaks.
+	// Replace the declaration by its line breaks, so that error messages name the right lines.
 	lines := strings.Repeat("\n", strings.Count(declaration, "\n"))
 	_, _ = in.Discard(len(declaration)) // cannot fail: Peek has buffered the bytes
 	text := io.MultiReader(strings.NewReader(lines), in)
@@ -97,6 +99,8 @@ func isUTF16Or32(head []byte) bool {
 // charmapNamed returns the single-byte encoding with the given name, or nil. The name must be a
 // result of plainName.
 func charmapNamed(name string) *charmap.Charmap {
+	// Translate common aliases to the names that package charmap uses, such as cp1252 to
+	// windows1252.
 	name = strings.NewReplacer("latin1", "iso88591", "cp125", "windows125").Replace(name)
 	for _, e := range charmap.All {
 		if table, ok := e.(*charmap.Charmap); ok && plainName(table.String()) == name {
