@@ -40,6 +40,8 @@ func (c causes) Enabled(ctx context.Context, level slog.Level) bool {
 
 func (c causes) WithAttrs(attrs []slog.Attr) slog.Handler { return causes{c.Handler.WithAttrs(attrs)} }
 
+// Handle stores the error of a record "request failed" in the request's lastCause, and passes every
+// record on.
 func (c causes) Handle(ctx context.Context, r slog.Record) error {
 	if cause, ok := ctx.Value(causeKey{}).(*lastCause); ok && r.Message == "request failed" {
 		for a := range r.Attrs {

@@ -22,6 +22,7 @@ const maxAsked = 24
 func (s *service) client(ctx context.Context) {
 	w := s.w
 	for w.sleep(w.duration(unit / 2)) {
+		// Choose a process that serves and does not have too many unfinished requests.
 		var serving []*process
 		for _, p := range s.living() {
 			if p.serving.Load() && p.asked.Load() < maxAsked {
@@ -36,15 +37,17 @@ func (s *service) client(ctx context.Context) {
 			p = serving[w.below(len(serving))]
 		}
 
+		// Choose the operation. A plain store gets kind and key, and an object server gets
+		// kindOfObject. An operation that is listed more often is more likely.
 		kind := [...]opKind{opPut, opPut, opPut, opDelete, opSwap, opGet, opGet, opGet, opGet}[w.below(9)]
 		key := w.below(keysPerService)
 		if w.chance(0.5) {
-			// Two keys are hot. The others are read long after they were written.
+			// Two keys get most of the requests. The others are read long after they were written.
 			key = w.below(2)
 		}
 		kindOfObject := [...]opKind{opPut, opPut, opPut, opErase, opGet, opGet, opGet, opGet, opGet}[w.below(9)]
 
-		// Wait for the reply for at most one unit. A slower request goes on in the background.
+		// Wait for the reply for at most N. A slower request goes on in the background.
 		done := make(chan struct{})
 		p.asked.Add(1)
 		w.spawn(func() {
@@ -71,7 +74,9 @@ func (s *service) request(ctx context.Context, p *process, kind opKind, key int)
 	w.n.ops.Add(1)
 	op := w.hist.begin(s.id*keysPerService+key, kind)
 	if p.pause() != nil || !p.admit() {
-		w.hist.fail(op, true)
+		// The process is dead or has stopped serving, so the request has not begun.
+		const hadNoEffect = true
+		w.hist.fail(op, hadNoEffect)
 		return
 	}
 	defer p.running.Add(-1)
@@ -90,7 +95,8 @@ func (s *service) request(ctx context.Context, p *process, kind opKind, key int)
 	}
 	if err != nil {
 		p.checkDamage(err, "a request")
-		w.hist.fail(op, kind == opGet)
+		hadNoEffect := kind == opGet // a failed write may still have happened
+		w.hist.fail(op, hadNoEffect)
 		return
 	}
 	s.replied(op, kind, found)
@@ -109,7 +115,8 @@ func (s *service) replied(op int, kind opKind, found int64) {
 	s.checkOwners()
 }
 
-// change does a put, delete or swap. A swap returns the old value.
+// change commits a put, delete or swap of a key in the store of process p, and waits until it is
+// durable. value is the number of the write. A swap returns the old value.
 func (s *service) change(ctx context.Context, p *process, kind opKind, key int, value int64) (found int64, err error) {
 	if !p.lockWriter() {
 		return 0, errDead
@@ -140,7 +147,10 @@ func (s *service) change(ctx context.Context, p *process, kind opKind, key int, 
 	return found, wait(ctx)
 }
 
+// liveKey returns the key in the store under which a put writes its value.
 func liveKey(key int) []byte { return fmt.Appendf(nil, "key/%03d", key) }
+
+// deadKey returns the key in the store under which a delete leaves its tombstone.
 func deadKey(key int) []byte { return fmt.Appendf(nil, "tomb/%03d", key) }
 
 // encode returns the bytes of a value: its number and a filling that depends on the number.
@@ -149,6 +159,8 @@ func encode(value int64) []byte {
 	return append(append(b, '.'), bytes.Repeat([]byte{byte(value)}, 100+int(value*37%1400))...)
 }
 
+// decode returns the number of a value. It returns fault.Corrupt unless b is exactly what encode
+// makes of that number.
 func decode(b []byte) (int64, error) {
 	digits, _, _ := bytes.Cut(b, []byte("."))
 	value, err := strconv.ParseInt(string(digits), 10, 64)

@@ -44,7 +44,8 @@ const (
 	trashFor = 2 * unit
 )
 
-// holdFor is how long gateways hold a request, in the runs where they do. It outlasts all faults.
+// holdFor is how long a gateway lets a request wait for an unavailable service, in the runs where
+// gateways hold requests. It outlasts all faults.
 const holdFor = (clusterUnits + 50) * unit
 
 // holds reports whether the gateways of a run hold requests. A gateway that stays alive must then
@@ -70,7 +71,7 @@ type volume struct {
 	records recordHistory
 	events  eventHistory
 
-	aliases   sync.Map // the alias of each clone by ObjectID; only for the mutant cloneIsAlias
+	aliases   sync.Map // the origin of each clone by ObjectID; only for the mutant cloneIsAlias
 	stored    int64    // how many objects the object servers have at the end
 	converged bool     // checkConverged has run to its end
 
@@ -86,6 +87,7 @@ type liveGateway struct {
 	topo     *reporter
 }
 
+// wallClock returns the time of day on the name servers, which the run can move ahead.
 func (w *world) wallClock() time.Time { return time.Now().Add(time.Duration(w.site.skew.Load())) }
 
 // newClusterWorld returns a world with an empty volume. Nothing runs yet.
@@ -98,6 +100,8 @@ func newClusterWorld(s settings) *world {
 	w.site.records = recordHistory{highest: make(map[string]cluster.Epoch),
 		made: make(map[string]map[cluster.Epoch]bool)}
 	w.net = &network{w: w, listeners: make(map[string]*listener)}
+
+	// Create the volume, with a short day for lifecycle rules.
 	day := discovery.Setting{Key: discovery.SettingLifecycleDay, Value: strconv.Itoa(lifecycleDay)}
 	if _, err := discovery.PutSettings(w.storage.fs, day); err != nil {
 		panic(err)
@@ -114,6 +118,8 @@ func newClusterWorld(s settings) *world {
 		panic(err)
 	}
 	w.site.volume = v
+
+	// Replace the services that newWorld has made with those of the volume.
 	w.svcs = nil
 	for _, id := range append(append([]cluster.ServiceID(nil), v.Objects()...), v.Names...) {
 		w.svcs = append(w.svcs, &service{w: w, id: len(w.svcs), sid: id, dir: discovery.ServiceDir(id),
@@ -153,6 +159,8 @@ func (p *process) openCluster(l *lease.Lease) (err error) {
 	if err != nil {
 		return err
 	}
+
+	// Open the server with small buffers and files, so that a short run fills them.
 	var handler rpc.Handler
 	if id.Type() == cluster.TypeName {
 		p.names, err = nameserver.Open(p.ctx, nameserver.Options{FS: p.fs, Dir: p.s.dir, Owner: owner{l, p},
@@ -187,6 +195,8 @@ func (p *process) openCluster(l *lease.Lease) (err error) {
 		p.engine = p.objects
 		handler = objrpc.Handler(p.mutateObjectServer(p.objects))
 	}
+
+	// Record that this generation has served, and begin to answer calls.
 	if err := discovery.PublishServed(p.fs, p.w.site.volume.ID, id, cluster.Generation(p.gen.Load())); err != nil {
 		return err
 	}
@@ -198,6 +208,8 @@ func (p *process) openCluster(l *lease.Lease) (err error) {
 		return err
 	}
 	p.w.spawn(func() { _ = p.rpc.Serve(ln) })
+
+	// Tell the other processes where the service runs.
 	if err := discovery.PublishHost(p.fs, p.s.dir, cluster.HostID(p.h.id)); err != nil {
 		return err
 	}
@@ -219,8 +231,8 @@ type nameEngine struct{ *nameserver.Server }
 
 func (e nameEngine) Checkpoint(ctx context.Context) error { return e.Flush(ctx) }
 
-// keepGateway runs a gateway on the host, and starts it again whenever it has died. at points to
-// the running gateway.
+// keepGateway runs a gateway on the host, and starts it again whenever it has died. While a gateway
+// runs, it is stored in the parameter at.
 func (h *host) keepGateway(ctx context.Context, at *atomic.Pointer[liveGateway]) {
 	w := h.w
 	for w.sleep(unit / 4) {
@@ -230,6 +242,8 @@ func (h *host) keepGateway(ctx context.Context, at *atomic.Pointer[liveGateway])
 		if !up || h.frozenFor() > 0 || h.mountCut() > 0 {
 			continue
 		}
+		// A gateway has no lease and no directory. It gets a dummy service because every process
+		// needs one.
 		s := &service{w: w, id: 100 + int(h.id), ended: make(map[uint64]*process)}
 		p := &process{w: w, h: h, s: s, dead: make(chan struct{}), stopping: make(chan struct{}),
 			writerLock: make(chan struct{}, 1)}
@@ -241,7 +255,8 @@ func (h *host) keepGateway(ctx context.Context, at *atomic.Pointer[liveGateway])
 	}
 }
 
-// runGateway runs a gateway in process p, until p dies or the run ends.
+// runGateway runs a gateway in process p, until p dies or the run ends. Meanwhile, clients find the
+// gateway in the parameter at.
 func (h *host) runGateway(p *process, at *atomic.Pointer[liveGateway]) {
 	w := h.w
 	topo, err := p.topology()
@@ -263,6 +278,8 @@ func (h *host) runGateway(p *process, at *atomic.Pointer[liveGateway]) {
 	if err != nil {
 		panic(err)
 	}
+
+	// Register the process with its host, so that faults can hit it.
 	h.mu.Lock()
 	if !h.up {
 		h.mu.Unlock()
@@ -270,6 +287,8 @@ func (h *host) runGateway(p *process, at *atomic.Pointer[liveGateway]) {
 	}
 	h.gateway = p
 	h.mu.Unlock()
+
+	// Start the background tasks that deliver events, and then serve.
 	for _, r := range g.Changes() {
 		r.Start()
 		defer func() { r.Close(p.ctx) }() // p is dead by then, so its context is cancelled
@@ -295,13 +314,15 @@ func simulateCluster(t *testing.T, s settings) *world {
 		// first, which can outlive their requests.
 		time.Sleep(time.Minute)
 	})
-	// A mutant that is already noticed needs no check of its history.
+	// Check the history, unless the run has a mutant and has noticed it already.
 	if len(w.bad) == 0 || s.mutant == "" {
 		began := time.Now()
 		bad, unchecked := w.site.s3.check()
 		w.logf("the history was checked in %v", time.Since(began))
 		w.bad = append(w.bad, bad...)
 		w.n.unchecked.Add(int64(unchecked))
+
+		// Count the checked operations by kind, for the report.
 	}
 	w.kinds = make(map[string]int)
 	for i := range w.site.s3.ops {
@@ -328,6 +349,8 @@ func (w *world) runCluster(ctx context.Context) {
 		w.spawn(func() { h.keepGateway(ctx, &w.site.gateways[h.id-1]) })
 	}
 	if w.setUpBuckets() {
+		// The faults begin here, and last as long as the settings say. busy counts the S3 clients
+		// and the two goroutines that change records, until they have finished.
 		w.setEnd(time.Now().Add(end.Sub(w.start)))
 		var busy atomic.Int64
 		for i := range clients {
@@ -346,6 +369,8 @@ func (w *world) runCluster(ctx context.Context) {
 			})
 		}
 		w.inject()
+
+		// Wait for the end of the calm time, and then for the last requests.
 		if w.sleep(time.Until(w.end().Add(calm))) {
 			for busy.Load() > 0 && w.sleep(unit) {
 			}
@@ -366,6 +391,8 @@ func (w *world) pickGateway() *liveGateway {
 	if woken := w.justWoken(); woken >= 0 && w.chance(0.5) {
 		first = woken
 	}
+
+	// Take the first running gateway from there on. Runs with hintSleeps skip frozen gateways.
 	for i := range w.site.gateways {
 		d := w.site.gateways[(first+i)%len(w.site.gateways)].Load()
 		if d == nil {
@@ -384,6 +411,7 @@ func TestCluster(t *testing.T) {
 	if *seedFlag != 0 {
 		t.Skip("replaying a run of another kind")
 	}
+	// The flag -cluster-seed replays one run, and prints its trace.
 	if *clusterFlag != 0 {
 		w := simulateCluster(t, settings{seed: *clusterFlag, hosts: 3, faults: time.Duration(*unitsFlag) * unit,
 			mutant: mutantNamed(*mutantFlag), hint: hintOf(*clusterFlag, hint(*hintFlag)), trace: true})

@@ -53,6 +53,7 @@ func (p *process) mutateNameServer(ns cluster.NameServer) cluster.NameServer {
 // happened.
 type forgetful struct{ *nameserver.Server }
 
+// Settle returns an empty receipt, whatever the real server has found out.
 func (f forgetful) Settle(ctx context.Context, t cluster.Ticket) (cluster.Receipt, error) {
 	_, err := f.Server.Settle(ctx, t)
 	return cluster.Receipt{}, err
@@ -73,8 +74,8 @@ func (p *process) mutateObjectServer(os *objserver.Server) cluster.ObjectServer 
 	return os
 }
 
-// CloneObject makes a clone, and notes it as an alias. ReadObject then reads the original instead,
-// which fails once the original is deleted.
+// CloneObject makes a clone, and records its origin. ReadObject then reads the origin instead,
+// which fails once the origin is deleted.
 func (m *mutantObjects) CloneObject(ctx context.Context, id, from cluster.ObjectID, offset, length int64) (
 	cluster.ObjectInfo, error) {
 	info, err := m.Server.CloneObject(ctx, id, from, offset, length)
@@ -84,11 +85,13 @@ func (m *mutantObjects) CloneObject(ctx context.Context, id, from cluster.Object
 	return info, err
 }
 
+// alias says that a clone has the bytes of another object, from an offset on.
 type alias struct {
 	of     cluster.ObjectID
 	offset int64
 }
 
+// ReadObject reads the origin of a clone instead of the clone. The origin may be a clone too.
 func (m *mutantObjects) ReadObject(ctx context.Context, id cluster.ObjectID, offset, length int64, w io.Writer) error {
 	for {
 		a, ok := m.w.site.aliases.Load(id)
@@ -109,6 +112,7 @@ func (p *process) partners() *nameserver.Partners {
 	// Most mounts show the new file names of other hosts at once, so most runs rely on that.
 	all.FreshNames = p.w.seed%4 != 3
 	if send := all.Replicate; p.w.is(backupNotAsked) {
+		// The mutant does not ask its partner whether that is still its backup, and assumes a yes.
 		type reply = cluster.ReplicaReply
 		all.Replicate = func(ctx context.Context, to cluster.ServiceID, m cluster.ReplicaMessage) (reply, error) {
 			if m.Kind == cluster.ReplicaFollow {
@@ -132,6 +136,8 @@ func (m *mutantNames) free(ctx context.Context, links ...cluster.Link) {
 	}
 }
 
+// DropGuard, for the mutant dropWithoutLooking, first frees the guarded objects, even if a name
+// refers to them.
 func (m *mutantNames) DropGuard(ctx context.Context, links []cluster.Link) error {
 	if m.p.w.is(dropWithoutLooking) {
 		m.free(ctx, links...)
@@ -139,8 +145,11 @@ func (m *mutantNames) DropGuard(ctx context.Context, links []cluster.Link) error
 	return m.NameServer.DropGuard(ctx, links)
 }
 
+// CreateEntry stores an entry, with the fault of the mutant conditionChecked or guardMadeAgain.
 func (m *mutantNames) CreateEntry(ctx context.Context, r cluster.CreateEntryRequest) (cluster.Entry, error) {
 	isConditional := r.Condition.IfMatch != "" || r.Condition.IfNoneMatch != ""
+	// This mutant checks the condition in a call of its own, and then writes without one. Another
+	// write can come in between.
 	if m.p.w.is(conditionChecked) && isConditional {
 		e, err := m.Lookup(ctx, cluster.LookupRequest{Bucket: r.Bucket, Key: r.Entry.Key})
 		exists := err == nil && !e.DeleteMarker
@@ -153,6 +162,8 @@ func (m *mutantNames) CreateEntry(ctx context.Context, r cluster.CreateEntryRequ
 		r.Condition = cluster.Condition{}
 	}
 	e, err := m.NameServer.CreateEntry(ctx, r)
+	// This mutant replaces an expired guard and tries again, although the bytes may have been
+	// freed.
 	if m.p.w.is(guardMadeAgain) && fault.KindOf(err) == fault.GuardGone {
 		g := cluster.Guard{Bucket: r.Bucket, Key: r.Entry.Key, Content: r.Entry.Content, Timeout: time.Hour}
 		if err := m.Guard(ctx, g); err != nil {
@@ -163,6 +174,8 @@ func (m *mutantNames) CreateEntry(ctx context.Context, r cluster.CreateEntryRequ
 	return e, err
 }
 
+// TakeChanges, for the mutant takenIsFinished, removes the changes from their queue as it hands
+// them out. Their events are then lost if the gateway fails to deliver them.
 func (m *mutantNames) TakeChanges(ctx context.Context, r cluster.TakeChangesRequest) ([]cluster.Change, error) {
 	all, err := m.NameServer.TakeChanges(ctx, r)
 	if err != nil || len(all) == 0 || !m.p.w.is(takenIsFinished) {
@@ -176,9 +189,12 @@ func (m *mutantNames) TakeChanges(ctx context.Context, r cluster.TakeChangesRequ
 	return all, err
 }
 
+// AbortUpload, for the mutant abortFreesFirst, frees the parts before the abort, although a
+// concurrent completion may still win.
 func (m *mutantNames) AbortUpload(ctx context.Context, bucket cluster.BucketID, key string, id cluster.UploadID) error {
 	if m.p.w.is(abortFreesFirst) {
-		parts, _, _ := m.ListParts(ctx, bucket, key, id, 0, 0)
+		const fromStart, defaultLimit = 0, 0
+		parts, _, _ := m.ListParts(ctx, bucket, key, id, fromStart, defaultLimit)
 		for i := range parts {
 			m.free(ctx, parts[i].Content)
 		}
@@ -186,6 +202,7 @@ func (m *mutantNames) AbortUpload(ctx context.Context, bucket cluster.BucketID, 
 	return m.NameServer.AbortUpload(ctx, bucket, key, id)
 }
 
+// DeleteEntry, for the mutant deleteFreesFirst, frees the object while its name still exists.
 func (m *mutantNames) DeleteEntry(ctx context.Context, r cluster.DeleteEntryRequest) (cluster.Deleted, error) {
 	if m.p.w.is(deleteFreesFirst) && r.Versioning == cluster.Unversioned {
 		if e, err := m.Lookup(ctx, cluster.LookupRequest{Bucket: r.Bucket, Key: r.Key}); err == nil {
@@ -200,8 +217,8 @@ var clusterMutants = []struct {
 	name  string
 	hint  hint   // the hint that helps to notice the mutant
 	seed  uint64 // the seed of the first run
-	runs  int    // it must be noticed within this many runs; 0 = too rare for a limit
-	quick bool   // it is tried even without OSTOR_CRASH=long
+	runs  int    // the mutant must be noticed within this many runs; 0 = too rare for a limit
+	quick bool   // the mutant is tried even without OSTOR_CRASH=long
 }{
 	{replyBeforeDurable, hintWrites, 1, 20, false},
 	{dropWithoutLooking, hintBreaks, 1, 20, false},
@@ -251,6 +268,7 @@ func TestLostWriteIsNotExcused(t *testing.T) {
 		t.Skip("replaying one seed")
 	}
 	s := settings{hosts: 3, faults: clusterUnits * unit, mutant: guardMadeAgain, hint: hintLate}
+	// Try the seeds whose gateways hold requests, until one run reports a name for freed bytes.
 	for s.seed = 1; s.seed <= 60; s.seed++ {
 		if !s.holds() {
 			continue

@@ -20,6 +20,7 @@ import (
 // owner. Garbage collection must leave only objects that have a name, and all invariants of the
 // servers must hold. The caller then stops everything and runs fsck.
 func (w *world) checkConverged(ctx context.Context) {
+	// Find the one owner of each service.
 	var live []*process
 	for _, s := range w.svcs {
 		var owners []*process
@@ -35,6 +36,7 @@ func (w *world) checkConverged(ctx context.Context) {
 		live = append(live, owners[0])
 	}
 
+	// Read and list all keys once more, so that the history has their final state.
 	c := &s3client{w: w, rnd: newRand(w.seed)}
 	for key := range allKeys {
 		w.checkExpired(key, c.get(key))
@@ -52,6 +54,8 @@ func (w *world) checkConverged(ctx context.Context) {
 	for key := range allKeys {
 		c.get(key) // the collection must have kept the objects in use
 	}
+
+	// Wait for the last events and moves of slots, and let each server check itself.
 	w.checkEvents()
 	w.endMoves(ctx, live)
 	for _, p := range live {
@@ -59,6 +63,8 @@ func (w *world) checkConverged(ctx context.Context) {
 			w.violation("%v: check: %v", p, err)
 		}
 	}
+
+	// Count the stored objects, for a comparison with what fsck finds.
 	for _, p := range live {
 		if p.objects != nil {
 			w.site.stored += p.objects.Stats().Objects
@@ -79,6 +85,8 @@ func (w *world) collect(ctx context.Context, live []*process) (err error) {
 			return nil
 		}
 	}
+
+	// Wait until the objects without a name are old enough to count as orphans.
 	if !w.sleep(2 * orphanAge) {
 		return nil
 	}
@@ -101,6 +109,8 @@ func (w *world) collect(ctx context.Context, live []*process) (err error) {
 // fsck checks the volume as a power cut at the end of the run would leave it. It also checks that
 // no garbage is left: there must be as many objects as links.
 func (w *world) fsck(ctx context.Context) {
+	// fsck gets a copy of the storage without its unsynced data, and takes each service over from a
+	// new host.
 	fs := w.storage.fs.CrashClone(memfs.Nothing)
 	local := memfs.New()
 	clock := fake.RunningClock()

@@ -18,9 +18,12 @@ type reporter struct {
 	missed atomic.Int64
 }
 
+// KeepDownloads sends a gateway's list of running downloads to a name server. It counts the list as
+// missed if the call fails, or takes more than half of garbageDelay.
 func (r *reporter) KeepDownloads(ctx context.Context, server cluster.ServiceID, l cluster.DownloadList) error {
 	late := time.AfterFunc(garbageDelay/2, func() { r.missed.Add(1) })
 	err := r.Topology.KeepDownloads(ctx, server, l)
+	// Stop returns false if the timer has fired, and so has counted this list already.
 	if late.Stop() && err != nil {
 		r.missed.Add(1)
 	}

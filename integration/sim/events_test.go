@@ -26,6 +26,7 @@ type eventHistory struct {
 	twice    int               // how many events have arrived again
 }
 
+// heardChange identifies a change whose event has arrived. key includes the bucket.
 type heardChange struct {
 	key string
 	id  cluster.VersionID
@@ -38,7 +39,7 @@ func (h *eventHistory) init() {
 	h.writes = map[string]string{}
 }
 
-// expect notes that a successful request must cause an event, if it is a PUT of an object or a
+// expect records that a successful request must cause an event, if it is a PUT of an object or a
 // DELETE in the bucket with versions. Other requests do not always cause one.
 func (h *eventHistory) expect(method, target string, header http.Header) {
 	putsObject := method == http.MethodPut && strings.Count(target, "/") > 1
@@ -75,6 +76,8 @@ type eventSink struct{ p *process }
 func (eventSink) Wants(*cluster.Bucket, string, string) bool { return true }
 func (eventSink) Active() bool                               { return true }
 
+// Deliver adds the events of the changes to the history, in order. While there are faults, it fails
+// one delivery in ten, and is slow.
 func (l eventSink) Deliver(_ context.Context, b *cluster.Bucket, all []cluster.Change) (notes [][]byte, err error) {
 	w := l.p.w
 	for i := range all {
@@ -104,6 +107,7 @@ func (w *world) hear(bucket string, c *cluster.Change) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	key := bucket + "/" + c.Key
+	// An event may arrive more than once. Only its first arrival must be in order.
 	if h.heard[heardChange{key, c.ID}] {
 		h.twice++
 		return nil
@@ -119,7 +123,8 @@ func (w *world) hear(bucket string, c *cluster.Change) error {
 	return nil
 }
 
-// wantEvents turns on the events of a bucket. It retries, and reports whether it has succeeded.
+// wantEvents turns on the notifications of a bucket, through the topology of any gateway. It tries
+// up to 60 times, and reports whether it has succeeded.
 func (w *world) wantEvents(bucket string) bool {
 	for range 60 {
 		if d := w.pickGateway(); d != nil {

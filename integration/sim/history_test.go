@@ -46,6 +46,7 @@ type history struct {
 	ops   []operation
 }
 
+// begin records the call of an operation, and returns its index in the history.
 func (h *history) begin(key int, kind opKind) int {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -58,6 +59,7 @@ func (h *history) begin(key int, kind opKind) int {
 // each key.
 func (h *history) value(op int) int64 { return int64(op) + 1 }
 
+// done records that an operation has returned. found is the value that it has seen, if it reads.
 func (h *history) done(op int, found int64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -105,7 +107,8 @@ type step struct {
 // reads reports whether an operation with the result found has seen a value. A swap without a reply
 // has the result -1, because nobody knows what it has seen.
 func (s step) reads(found int64) bool {
-	return s.kind == opGet || (s.kind == opSwap && found >= 0)
+	swapHasReply := s.kind == opSwap && found >= 0
+	return s.kind == opGet || swapHasReply
 }
 
 // check returns the errors in the history, and the number of keys for which porcupine gave up.
@@ -113,6 +116,7 @@ func (s step) reads(found int64) bool {
 // The function zones first checks each key as a register, which is exact and fast. Then porcupine
 // checks that a swap is atomic. It can need exponential time when many requests run at once.
 func (h *history) check() (bad []string, unchecked int) {
+	// Every value that was read must have been written to that key.
 	seen := make(map[int64]int64) // value -> earliest return of an operation that has seen it
 	byKey := make(map[int][]int)
 	for i := range h.ops {
@@ -134,6 +138,7 @@ func (h *history) check() (bad []string, unchecked int) {
 		return bad, 0
 	}
 
+	// Check the operations of each key on their own.
 	for key, ops := range byKey {
 		var list []porcupine.Operation
 		for _, i := range ops {
@@ -153,7 +158,7 @@ func (h *history) check() (bad []string, unchecked int) {
 					continue
 				}
 				ret = at
-				found = -1
+				found = -1 // nobody knows what the operation has seen
 			}
 			if ret < o.call {
 				return append(bad, fmt.Sprintf("key %d: value %d was seen before it was written", key, h.value(i))), 0
@@ -162,8 +167,8 @@ func (h *history) check() (bad []string, unchecked int) {
 				Output: found, Return: ret})
 		}
 
-		// zones needs unique values. The keys of objects lack them, because an erase restores the
-		// initial value.
+		// The function zones needs unique values. The keys of objects lack them, because an erase
+		// restores the initial value.
 		if key < firstObjectKey {
 			if v := zones(list); v != "" {
 				bad = append(bad, fmt.Sprintf("key %d is not linearizable: %s", key, v))
@@ -201,6 +206,8 @@ type zone struct{ from, to, value int64 }
 // if the history is linearizable. That is so if and only if no two forward zones overlap, and no
 // forward zone contains a backward zone (Gibbons and Korach, Testing Shared Memories, 1997).
 func zones(list []porcupine.Operation) string {
+	// Collect the first return and the last call for each value. The initial value 0 counts as
+	// written before all operations.
 	type span struct{ firstReturn, lastCall int64 }
 	spans := map[int64]span{0: {-1, -1}}
 	add := func(value int64, o *porcupine.Operation) {
@@ -221,6 +228,8 @@ func zones(list []porcupine.Operation) string {
 			add(found, o)
 		}
 	}
+
+	// Make a forward or a backward zone of each value.
 	var forward, backward []zone
 	for v, s := range spans {
 		if s.firstReturn < s.lastCall {
@@ -253,6 +262,7 @@ func zones(list []porcupine.Operation) string {
 func TestHistoryFindsLoss(t *testing.T) {
 	t.Parallel()
 	var h history
+	// All operations are on key 1. write records an acknowledged write, and returns its value.
 	write := func(kind opKind) int64 {
 		op := h.begin(1, kind)
 		h.done(op, 0)
@@ -272,6 +282,8 @@ func TestHistoryFindsLoss(t *testing.T) {
 	if bad, _ := h.check(); len(bad) != 0 {
 		t.Fatalf("a late write without a reply: got %v", bad)
 	}
+
+	// A read of the first value, which was deleted, is an error.
 	get = h.begin(1, opGet)
 	h.done(get, a)
 	if bad, _ := h.check(); len(bad) == 0 {

@@ -20,7 +20,7 @@ type host struct {
 	base  time.Duration // what the host's clock shows at the start of the run
 	local *memfs.FS
 
-	endsAtDeadline bool // the host runs 0.3.0, whose leases end at their deadline instead of lapsing
+	endsAtDeadline bool // the host runs release 0.3.0, whose leases end at their deadline
 	short          bool // the host takes short leases
 
 	cache stalefs.Cache // the page cache of the host's mount
@@ -28,19 +28,20 @@ type host struct {
 	mu       sync.Mutex // guards the following fields
 	up       bool
 	boot     uint64
-	frozen   time.Time     // the host is frozen until then
-	cut      time.Time     // the mount is lost until then
-	isolated time.Time     // other hosts get no answers to pings until then
-	slow     time.Time     // I/O is slow until then
+	frozen   time.Time     // when the host's freeze ends
+	cut      time.Time     // when the host gets its mount back
+	isolated time.Time     // when the host can be reached over the network again
+	slow     time.Time     // when the host's I/O stops being slow
 	stolen   time.Duration // how much time the clock has missed; only for the mutant clockStops
 	procs    map[*service]*process
-	evicted  time.Time              // the mount shows cached listings until then; see evict
+	evicted  time.Time              // when the host's eviction from the mount ends; see evict
 	wakes    time.Time              // when the host's last suspension ends
 	slept    time.Duration          // the total time of the host's suspensions
 	gateway  *process               // the process of the host's gateway
 	seen     map[*service]time.Time // when each service last showed signs of life on another host
 }
 
+// dir returns the directory on the mount in which the host registers its boots.
 func (h *host) dir() string { return fmt.Sprintf("control/hosts/%016x", h.id) }
 
 // registerBoot records a new boot of the host on the mount, as lease.RegisterBoot does with the
@@ -63,6 +64,7 @@ func (h *host) registerBoot() {
 	if err != nil {
 		panic(err)
 	}
+	// A host boots with an empty page cache.
 	h.cache.Clear()
 }
 
@@ -81,12 +83,14 @@ func (h *host) mountCut() time.Duration {
 	return time.Until(h.cut)
 }
 
+// slowUntil returns the time until which the host's I/O is slow.
 func (h *host) slowUntil() time.Time {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.slow
 }
 
+// frozenFor returns for how much longer the host is frozen. It is not positive while the host runs.
 func (h *host) frozenFor() time.Duration {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -109,6 +113,7 @@ func (h *host) freeze(d time.Duration) {
 	if !until.After(h.frozen) {
 		return
 	}
+	// For this mutant, the host's clock misses the time by which the freeze gets longer.
 	if h.w.is(clockStops) {
 		h.stolen += time.Duration(float64(d-max(time.Until(h.frozen), 0)) * h.rate)
 	}
@@ -137,6 +142,8 @@ func (h *host) crash(d time.Duration) {
 	for _, p := range procs {
 		p.kill("its host crashed")
 	}
+
+	// Stay down for d, and then boot. A boot ends any freeze or suspension.
 	time.Sleep(d)
 	h.registerBoot()
 	h.mu.Lock()
@@ -157,6 +164,7 @@ func (h *host) agent(ctx context.Context, s *service) {
 		if h.frozenFor() > 0 || h.mountCut() > 0 {
 			continue
 		}
+		// There is nothing to do if the host is down, or runs a process of the service already.
 		h.mu.Lock()
 		busy := h.procs[s] != nil
 		up := h.up
@@ -185,14 +193,14 @@ func (h *host) agent(ctx context.Context, s *service) {
 			wantsService = true
 		}
 
-		// Now and then, suspect an owner that is alive.
+		// Now and then, take a live owner for dead, and try to take its service over.
 		suspicionChance := 0.004 * w.faultRate
 		if w.hint == hintFreezes || w.hint == hintShort {
 			suspicionChance = 0.03
 		}
 		if claimsRace {
-			// Join a suspicion that another host has just raised. Then raise no new one until a
-			// claimer has had time to finish its wait.
+			// If another host has just suspected the owner, claim the service too. Then raise no
+			// new suspicion for 14N, so that the winner can finish its wait for the owner's lease.
 			suspicionChance = 0
 			switch since := time.Since(time.Unix(0, s.suspected.Load())); {
 			case since < 7*unit/10:
@@ -219,6 +227,7 @@ func (h *host) agent(ctx context.Context, s *service) {
 		if !wantsService {
 			continue
 		}
+		// Hesitate at random, so that the hosts do not always claim at the same time.
 		if claimsRace || w.chance(0.5) {
 			h.start(ctx, s, silent)
 		}
@@ -250,6 +259,8 @@ func (h *host) readAll(dir string) {
 	h.readBelow(dir)
 }
 
+// readBelow reads every file below dir into the host's cache. The caller holds the lock of the
+// storage.
 func (h *host) readBelow(dir string) {
 	s := h.w.storage
 	names, err := s.fs.List(dir)
@@ -260,6 +271,7 @@ func (h *host) readBelow(dir string) {
 		name = dir + "/" + name
 		f, err := s.fs.OpenRead(name)
 		if err != nil {
+			// The name may be a directory.
 			h.readBelow(name)
 			continue
 		}
@@ -295,6 +307,7 @@ func (h *host) start(ctx context.Context, s *service, silent time.Duration) {
 // pauseAll freezes all hosts, or stalls the mount on all of them, so that nobody takes over. The
 // pause is shorter than a renewal, about as long as a lease or a successor's wait, or much longer.
 func (w *world) pauseAll() {
+	// Choose a range between two neighbouring limits, and a length within it.
 	limits := [...]time.Duration{0, 2 * unit, 6 * unit, 9 * unit, 12 * unit, 50 * unit}
 	i := w.below(len(limits) - 1)
 	stall := w.chance(0.5)
@@ -342,6 +355,8 @@ func (w *world) inject() {
 			h.freeze(d)
 		})
 		every(60*unit, func() { h.crash(w.fault(20 * unit)) })
+
+		// Some hints add faults of their own, or make a fault more frequent.
 		if w.hint == hintReboots {
 			every(12*unit, func() { h.crash(w.fault(unit / 2)) })
 		}
@@ -363,6 +378,8 @@ func (w *world) inject() {
 				}
 			})
 		}
+
+		// In every run, services and gateways are killed, and services are stopped cleanly.
 		every(40*unit, func() {
 			if p := some(); p != nil {
 				p.kill("kill -9")
@@ -398,7 +415,8 @@ func (w *world) inject() {
 			}
 			h.mu.Unlock()
 		})
-		// A backup fills the host's cache with content that will go stale.
+		// A backup program reads all files, and so fills the host's cache with content that will go
+		// stale.
 		every(15*unit, func() { h.readAll("services") })
 		every(30*unit, func() { // the host's I/O is slow
 			d := w.fault(6 * unit)
@@ -407,6 +425,9 @@ func (w *world) inject() {
 			h.mu.Unlock()
 		})
 	}
+
+	// The remaining faults concern the whole world. Pauses come about every 25N, at any rate of
+	// faults.
 	if w.pauses {
 		every(time.Duration(w.faultRate*float64(25*unit)), w.pauseAll)
 	}
@@ -414,6 +435,7 @@ func (w *world) inject() {
 		w.spawn(w.sleeper)
 	}
 	if w.site != nil {
+		// In a cluster, the name servers move slots.
 		mean := 20 * unit
 		if w.hint == hintMoves {
 			mean = 2 * unit
@@ -437,6 +459,7 @@ func (w *world) inject() {
 			w.storage.powerCut(uint64(w.below(1 << 30)))
 		})
 	}
+	// The disk fills up. In half of the cases it accepts writes, and drops them at the sync.
 	every(60*unit, func() {
 		d := w.fault(5 * unit)
 		drops := w.chance(0.5)

@@ -37,7 +37,7 @@ type site struct {
 	local  map[uint64]*memfs.FS
 	want   map[cluster.ObjectID][]byte // acknowledged objects
 	gone   []cluster.ObjectID          // objects that must not exist: deleted, or never acknowledged
-	number int
+	number int                         // how many objects the test has tried to create
 }
 
 func newSite(t *testing.T) *site {
@@ -92,6 +92,7 @@ func (s *site) start(host uint64, fsys fsbackend.FS) (*server, error) {
 	return &server{srv, l, fsys}, nil
 }
 
+// mustStart is like start, but fails the test on an error.
 func (s *site) mustStart(host uint64, fsys fsbackend.FS) *server {
 	s.t.Helper()
 	srv, err := s.start(host, fsys)
@@ -101,7 +102,7 @@ func (s *site) mustStart(host uint64, fsys fsbackend.FS) *server {
 	return srv
 }
 
-// die stops a server as an error does: it leaves no release.
+// die stops a server as a fatal error does, without writing the release that marks a clean stop.
 func (s *site) die(srv *server) {
 	srv.lease.Fail(errors.New("test"))
 	_ = srv.lease.Close()
@@ -116,6 +117,8 @@ func (s *site) stop(srv *server) {
 	}
 }
 
+// create stores a new object with unique content. If the server acknowledges it, verify expects it
+// from then on.
 func (s *site) create(srv *server, size int) (cluster.ObjectID, error) {
 	s.number++
 	id := cluster.NewObjectID()
@@ -185,6 +188,7 @@ func TestLateWriteAfterTakeover(t *testing.T) {
 		ops        faultfs.Op
 		provoke    func(s *site, srv *server) // causes such writes; nil = starting the server causes them
 	}
+	// These three functions cause writes. Each expects an error, because its writes are delayed.
 	create := func(size int) func(*site, *server) {
 		return func(s *site, srv *server) {
 			for range 3 {
@@ -225,6 +229,9 @@ func TestLateWriteAfterTakeover(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				s := newSite(t)
+
+				// The first owner stores objects. Then its writes of this kind are delayed, and it
+				// dies.
 				stuck := new(faultfs.Stuck)
 				rule := faultfs.Rule{Ops: k.ops, Name: k.glob, Stuck: stuck}
 				old := faultfs.New(s.mount, 1)
@@ -235,11 +242,13 @@ func TestLateWriteAfterTakeover(t *testing.T) {
 					k.provoke(s, first)
 				}
 				s.die(first)
-				// These writes happen during a start, so let a second owner start and hang in them.
+				// Writes that no function provokes happen during a start. So start the service
+				// again on host 1, with those writes delayed.
 				if k.provoke == nil {
 					old.Add(rule)
 					srv, err := s.start(1, old)
 					if err == nil {
+						// The start may succeed only if the delayed calls are removals.
 						if k.ops != faultfs.OpRemove {
 							t.Error("a server started before its write")
 						}
@@ -256,6 +265,7 @@ func TestLateWriteAfterTakeover(t *testing.T) {
 					t.Fatal("no write is delayed, so this test checks nothing")
 				}
 
+				// Host 2 takes over and works, before and after the delayed writes land.
 				second := s.mustStart(2, s.mount)
 				s.verify(second, "after the takeover")
 				s.fill(second)
@@ -330,9 +340,11 @@ func TestWallClockJumps(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	first := acquire(t, 1, nil) // with today's date
+	first := acquire(t, 1, nil) // a nil clock is the real one, and the date is today's
 	serve(t, first)
 	_ = first.Close() // host 2 has no proof of this exit, so it must wait
+
+	// The wall clock of synctest begins in the year 2000.
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
 		if began.Year() != 2000 {
@@ -349,6 +361,8 @@ func TestWallClockJumps(t *testing.T) {
 		if err := second.Check(); err != nil {
 			t.Error(err)
 		}
+
+		// The next process on the same host can prove that this one has exited, and need not wait.
 		_ = second.Close()
 		now := time.Now()
 		third := acquire(t, 2, uptime)
@@ -360,6 +374,8 @@ func TestWallClockJumps(t *testing.T) {
 			t.Error(err)
 		}
 	})
+
+	// Back at today's date, host 1 finds the release, and need not wait either.
 	now := time.Now()
 	fourth := acquire(t, 1, nil)
 	defer fourth.Close()

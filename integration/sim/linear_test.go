@@ -25,7 +25,7 @@ type linearizable struct {
 	lazy bool
 
 	open    [64]*s3op // the operations that were called and have not returned yet
-	slots   uint64    // bit i is set if open[i] is in use
+	slots   uint64    // bit i is set if open[i] holds a running operation
 	unsure  []*s3op   // the unanswered writes so far, at most 64
 	configs []config
 }
@@ -56,6 +56,7 @@ const (
 // check returns the verdict on the history of one key. Unless the history fits, it also returns the
 // operation at which the search has stopped.
 func (l *linearizable) check(initial any, ops []*s3op) (verdict, *s3op) {
+	// Sort the calls and returns of all operations by time.
 	type event struct {
 		at int64
 		o  *s3op
@@ -70,17 +71,17 @@ func (l *linearizable) check(initial any, ops []*s3op) (verdict, *s3op) {
 	slices.SortStableFunc(events, func(a, b event) int { return cmp.Compare(a.at, b.at) })
 
 	l.configs = []config{{state: initial}}
-	slot := make(map[*s3op]int)
+	slot := make(map[*s3op]int) // the index of each operation in l.open
 	for _, e := range events {
 		i, called := slot[e.o]
 		switch {
 		case !called && e.o.ret == noReply: // an unanswered write begins
-			slot[e.o] = -1
+			slot[e.o] = -1 // such a write never returns, so it needs no index
 			if len(l.unsure) == 64 {
 				return tooHard, e.o
 			}
 			l.unsure = append(l.unsure, e.o)
-		case !called: // another operation begins, and gets the first free slot
+		case !called: // another operation begins, and gets the first free index in l.open
 			i = bits.TrailingZeros64(^l.slots)
 			if i == len(l.open) {
 				return tooHard, e.o
@@ -88,7 +89,7 @@ func (l *linearizable) check(initial any, ops []*s3op) (verdict, *s3op) {
 			l.slots |= 1 << i
 			l.open[i] = e.o
 			slot[e.o] = i
-		default: // an operation returns, and frees its slot
+		default: // an operation returns, so it must have happened, and its index becomes free
 			if !l.settle(i) {
 				return tooHard, e.o
 			}
@@ -211,11 +212,13 @@ func fewest(all []config) (kept []config) {
 	return kept
 }
 
+// reads reports whether operations of this kind only read.
 func (k s3kind) reads() bool { return k == s3Get || k == s3Seen || k == s3NotSeen || k == s3GetVersion }
 
 // TestLinearizable checks the verdicts of the checker on small histories, correct and wrong.
 func TestLinearizable(t *testing.T) {
 	t.Parallel()
+	// The operations are on one key. An operation that returns at the time open never gets a reply.
 	open := int64(noReply)
 	for _, tc := range []struct {
 		name string
@@ -273,6 +276,7 @@ func TestLinearizable(t *testing.T) {
 		}, doesNotFit},
 		{"copy of it", []s3op{{kind: s3Put, id: 1, call: 1, ret: 2}, {kind: s3Seen, out: 7, call: 5, ret: 6}}, fits},
 	} {
+		// Write 1 has the content 7, and write 2 has the content 8.
 		h := &s3history{contents: map[int64]int64{1: 7, 2: 8}}
 		var ops []*s3op
 		for i := range tc.ops {
@@ -282,6 +286,9 @@ func TestLinearizable(t *testing.T) {
 			t.Errorf("%s: got %d, want %d", tc.name, got, tc.want)
 		}
 	}
+
+	// In a bucket with versions, deleting the newest version uncovers the delete marker below it.
+	// The oldest version can still be read by its id.
 	h := &s3history{contents: map[int64]int64{1: 7, 2: 8}}
 	back := []s3op{
 		{kind: s3Put, id: 1, call: 1, ret: 2},

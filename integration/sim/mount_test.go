@@ -36,6 +36,7 @@ func (s *storage) room(name string) error {
 	return nil
 }
 
+// noSpace returns the error of a write to a full disk.
 func noSpace(name string) error {
 	return &fault.Error{Kind: fault.NoSpace, Err: &fs.PathError{Op: "write", Path: name, Err: syscall.ENOSPC}}
 }
@@ -44,7 +45,8 @@ func noSpace(name string) error {
 func (s *storage) powerCut(seed uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.powerCutLocked(seed, "")
+	const anyOutcome = ""
+	s.powerCutLocked(seed, anyOutcome)
 }
 
 // powerCutLocked is powerCut for a caller that holds mu. Unless name is "", it tries up to eight
@@ -139,12 +141,14 @@ func (p *process) landLate(land func() error) {
 	if w.chance(0.25) {
 		return
 	}
+	// The operation takes effect in the background, once the host has its mount.
 	w.wg.Add(1)
 	go func() {
 		defer w.wg.Done()
 		time.Sleep(w.duration(20 * unit))
 		time.Sleep(max(p.h.mountCut(), 0))
 		w.n.late.Add(1)
+		// Count separately the operations that land after a successor has begun to serve.
 		if p.s.newest.Load() > p.gen.Load() {
 			w.n.lateAfter.Add(1)
 		}
@@ -166,7 +170,8 @@ func (m *procFS) readOnly(do func(under *memfs.FS) error) error {
 	return do(s.fs)
 }
 
-// touch records an unsynced change in a directory.
+// touch records that a directory has an unsynced change. epoch is the number of power cuts so far,
+// by which SyncDir finds out whether there has been another since.
 func (m *procFS) touch(dir string, epoch int) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -175,8 +180,8 @@ func (m *procFS) touch(dir string, epoch int) {
 	}
 }
 
-// changeNames is change for an operation that adds or removes names. It notes that dirs need a
-// sync.
+// changeNames runs an operation that adds or removes file names, with the delays and faults of the
+// method change. It records that dirs need a sync.
 func (m *procFS) changeNames(dirs []string, do func(under *memfs.FS) error) error {
 	return m.change(func() error {
 		s := m.p.w.storage
@@ -192,6 +197,7 @@ func (m *procFS) changeNames(dirs []string, do func(under *memfs.FS) error) erro
 	})
 }
 
+// parent returns the directory of a name, or "" for the root of the mount.
 func parent(name string) string {
 	if d := path.Dir(name); d != "." {
 		return d
@@ -203,11 +209,14 @@ func parent(name string) string {
 func (m *procFS) Create(name string) (fsbackend.File, error) {
 	f := &simFile{m: m, name: name, writable: true, dirty: -1}
 	w := m.p.w
+
+	// Decide whether the storage loses power.
 	cutChance := 0.02 * w.faultRate
 	if w.hint == hintCuts {
 		cutChance = 0.3
 	}
-	// If another process has stopped before syncing a lower claim, aim at losing that claim.
+	// If another process is frozen with an unsynced claim of a lower generation, choose a power cut
+	// that loses that claim.
 	claim := strings.HasSuffix(name, claimSuffix)
 	lost := ""
 	if stopped := m.p.s.stoppedClaimer(); claim && stopped != nil && stopped.claim < name {
@@ -230,6 +239,7 @@ func (m *procFS) Create(name string) (fsbackend.File, error) {
 			return err
 		}
 		f.under, err = under.Create(name)
+		// Give the new file its id, which works like an inode number.
 		if s := w.storage; err == nil {
 			s.next++
 			s.ids[name] = s.next
@@ -247,6 +257,8 @@ func (m *procFS) Create(name string) (fsbackend.File, error) {
 	return f, nil
 }
 
+// open opens an existing file. For the mutant proofOfLastOnly, a missing manifest may seem to
+// exist.
 func (m *procFS) open(name string, writable bool) (fsbackend.File, error) {
 	f := &simFile{m: m, name: name, writable: writable, dirty: -1}
 	err := m.readOnly(func(under *memfs.FS) (err error) {
@@ -263,8 +275,9 @@ func (m *procFS) open(name string, writable bool) (fsbackend.File, error) {
 	return f, nil
 }
 
-// fakesManifests reports whether the mutant proofOfLastOnly is acquiring its lease. Every
-// generation then seems to have a manifest, so the lease asks for a proof of the last one only.
+// fakesManifests reports whether the run has the mutant proofOfLastOnly, and the process is still
+// acquiring its lease. Every generation then seems to have a manifest, so the lease wants a proof
+// of the owner's end only for the last generation.
 func (m *procFS) fakesManifests() bool { return m.p.w.is(proofOfLastOnly) && !m.p.acquired.Load() }
 
 func (m *procFS) Open(name string) (fsbackend.File, error)     { return m.open(name, true) }
@@ -283,6 +296,7 @@ func (m *procFS) Remove(name string) error {
 }
 
 func (m *procFS) MkdirAll(name string) error {
+	// Every directory above the new one may get a new name, and then needs a sync.
 	var dirs []string
 	for d := name; d != ""; d = parent(d) {
 		dirs = append(dirs, parent(d))
@@ -290,6 +304,7 @@ func (m *procFS) MkdirAll(name string) error {
 	return m.changeNames(dirs, func(under *memfs.FS) error { return under.MkdirAll(name) })
 }
 
+// List returns the names in a directory, as the run's mutant lets the process see them.
 func (m *procFS) List(dir string) (names []string, err error) {
 	do := func() error {
 		return m.readOnly(func(under *memfs.FS) (err error) {
@@ -297,8 +312,8 @@ func (m *procFS) List(dir string) (names []string, err error) {
 			return err
 		})
 	}
-	// Only leases list the claims, and they hold no mutex meanwhile. So that listing can take time
-	// and fail, as a change does.
+	// Listing the directory of the claims can take time and fail, as a change does. That is
+	// possible because only leases list it, and they hold no mutex meanwhile.
 	if strings.HasSuffix(dir, "/"+fsbackend.GenDir) {
 		err = m.change(do)
 	} else {
@@ -318,8 +333,11 @@ func (m *procFS) Stat(name string) (in fsbackend.Info, err error) {
 	return in, err
 }
 
-// SyncDir fails if a power cut has lost changes of the directory.
+// SyncDir makes the names in a directory durable. It fails if there was a power cut since this
+// process made an unsynced change there.
 func (m *procFS) SyncDir(dir string) error {
+	// Syncing this directory makes a claim durable. Runs with hintClaims may freeze the process
+	// first.
 	if strings.HasSuffix(dir, "/"+fsbackend.GenDir) {
 		m.p.stopBeforeClaim()
 	}
@@ -335,8 +353,9 @@ func (m *procFS) SyncDir(dir string) error {
 			return &fs.PathError{Op: "sync directory", Path: dir, Err: syscall.EIO}
 		}
 
-		// Leave the claim of a stopped claimer unsynced. Compare its id too, because after a power
-		// cut another process may have made a claim with the same name.
+		// Sync all names, except the claim of another process that stopBeforeClaim has frozen.
+		// Compare the file's id too, because after a power cut a third process may have made a
+		// claim with the same name.
 		stopped := m.p.s.stoppedClaimer()
 		err := s.fs.SyncNames(dir, func(name string) bool {
 			if stopped == nil || stopped == m.p {
@@ -345,6 +364,7 @@ func (m *procFS) SyncDir(dir string) error {
 			name = path.Join(dir, name)
 			return name != stopped.claim || s.ids[name] != stopped.inode
 		})
+		// A faked manifest may be in a directory that does not exist.
 		if errors.Is(err, fs.ErrNotExist) && m.fakesManifests() {
 			return nil
 		}
@@ -354,13 +374,13 @@ func (m *procFS) SyncDir(dir string) error {
 
 // simFile is an open file of a procFS. The lock of the storage guards its fields.
 type simFile struct {
-	m        *procFS
+	m        *procFS // the mount of the process that has opened the file
 	name     string
 	writable bool
-	under    fsbackend.File
-	epoch    int    // the storage's epoch in which under was opened
-	id       uint64 // the file's id in storage.ids
-	dirty    int    // the storage's epoch at the first unsynced write; -1 = none
+	under    fsbackend.File // the file in the storage's memfs
+	epoch    int            // the storage's epoch in which under was opened
+	id       uint64         // the file's id in storage.ids
+	dirty    int            // the storage's epoch at the first unsynced write; -1 = none
 	closed   bool
 	refused  bool // the last sync failed because the disk was full
 }
@@ -391,7 +411,8 @@ func (f *simFile) reopen() (err error) {
 	return nil
 }
 
-// at calls do with the lock of the storage, after it has brought f.under up to date.
+// at calls do with the lock of the storage held. It first reopens the underlying file, if a power
+// cut has replaced that.
 func (f *simFile) at(do func() error) error {
 	s := f.m.p.w.storage
 	s.mu.Lock()
@@ -408,14 +429,16 @@ func (f *simFile) at(do func() error) error {
 
 func (f *simFile) Name() string { return f.name }
 
+// ReadAt reads through the page cache of the host, and so can return stale bytes.
 func (f *simFile) ReadAt(b []byte, off int64) (n int, err error) {
 	p := f.m.p
 	if p.isDead() {
 		return 0, errDead
 	}
-	// Some reads take time and can fail, as a change does. That is not possible while a service
-	// outside of a cluster serves: see readOnly.
-	mayWait := !p.serving.Load() || p.s.sid != 0
+	// One read in five gets the delays and faults of a change. Outside of a cluster, a service that
+	// serves is exempt: it may hold a mutex, and waiting for that would stop the clock of synctest.
+	isInCluster := p.s.sid != 0
+	mayWait := !p.serving.Load() || isInCluster
 	if p.w.chance(0.2) && mayWait {
 		if err := f.m.change(func() error { return nil }); err != nil {
 			if errors.Is(err, syscall.EIO) {
@@ -431,6 +454,8 @@ func (f *simFile) ReadAt(b []byte, off int64) (n int, err error) {
 	return n, err
 }
 
+// ReadUncachedAt reads the current bytes from the storage. Two mutants make it read through the
+// host's cache instead.
 func (f *simFile) ReadUncachedAt(b []byte, off int64) (n int, err error) {
 	p := f.m.p
 	trustsPoolCache := p.w.is(noSecondLook) && strings.HasPrefix(path.Base(f.name), "pool-")
@@ -453,12 +478,14 @@ func (f *simFile) WriteDirectAt(b []byte, off int64) (int, error) { return f.wri
 // WriteAt lets large writes to pool files bypass the cache, as a real server does. The threshold is
 // lower than there, because objects are smaller in the simulation.
 func (f *simFile) WriteAt(b []byte, off int64) (int, error) {
-	return f.write(b, off, len(b) >= 4<<10 && strings.HasPrefix(path.Base(f.name), "pool-"))
+	direct := len(b) >= 4<<10 && strings.HasPrefix(path.Base(f.name), "pool-")
+	return f.write(b, off, direct)
 }
 
 // write writes to the file, with delays and faults. Now and then it writes only a part, and reports
 // a full disk. A direct write bypasses the host's cache.
 func (f *simFile) write(b []byte, off int64, direct bool) (int, error) {
+	// Copy the bytes, because the write may land after this call has returned.
 	data := append([]byte(nil), b...)
 	w := f.m.p.w
 	short := len(b) > 1 && w.faulty() && w.chance(0.0001*w.faultRate)
@@ -466,9 +493,12 @@ func (f *simFile) write(b []byte, off int64, direct bool) (int, error) {
 		data = data[:1+w.below(len(data)-1)]
 		w.n.short.Add(1)
 	}
+	// Runs with hintThaws may freeze the process before it writes the root of its tree.
 	if path.Base(f.name) == rootsFile {
 		f.m.p.stopBeforeRoot()
 	}
+
+	// land is the effect of the write on the storage and on the host's cache.
 	land := func() error {
 		return f.at(func() error {
 			s := f.m.p.w.storage
@@ -476,9 +506,12 @@ func (f *simFile) write(b []byte, off int64, direct bool) (int, error) {
 			if err := s.room(f.name); err != nil {
 				return err
 			}
+			// Remember the epoch of the first unsynced write, so that Datasync notices a power cut.
 			if f.dirty < 0 {
 				f.dirty = s.epoch
 			}
+			// After a sync that a full disk has refused, the log must write its records again. The
+			// mutant syncOnlyAgain skips that write.
 			if f.refused {
 				f.refused = false
 				if f.m.p.w.is(syncOnlyAgain) && strings.HasPrefix(path.Base(f.name), "log-") {
@@ -490,6 +523,8 @@ func (f *simFile) write(b []byte, off int64, direct bool) (int, error) {
 			return err
 		})
 	}
+
+	// This mutant reports success at once, but its manifest lands later or never.
 	if f.m.p.w.is(serveBeforeManifest) && path.Base(f.name) == fsbackend.ManifestName {
 		f.m.p.landLate(land)
 		return len(b), nil
@@ -503,9 +538,12 @@ func (f *simFile) write(b []byte, off int64, direct bool) (int, error) {
 	return len(b), nil
 }
 
-// Datasync fails if a power cut has lost writes to the file.
+// Datasync makes the writes to the file durable. It fails if there was a power cut since the first
+// unsynced write.
 func (f *simFile) Datasync() error {
 	w := f.m.p.w
+	// Two mutants skip syncs: those of files that are open only for reading, as for a seal, or
+	// those of a name server's log.
 	if w.is(sealWithoutSync) && !f.writable {
 		return nil
 	}
@@ -533,6 +571,7 @@ func (f *simFile) Datasync() error {
 
 func (f *simFile) Sync() error { return f.Datasync() }
 
+// Size returns the size of the file on the storage, without a delay.
 func (f *simFile) Size() (n int64, err error) {
 	if f.m.p.isDead() {
 		return 0, errDead
@@ -544,19 +583,25 @@ func (f *simFile) Size() (n int64, err error) {
 	return n, err
 }
 
+// Truncate sets the size of the file, with the delays and faults of any change. The host's page
+// cache forgets all bytes from the new end on.
 func (f *simFile) Truncate(size int64) error {
 	return f.m.change(func() error {
 		return f.at(func() error {
-			f.m.p.h.cache.Drop(f.id, size, math.MaxInt64-size)
+			host := f.m.p.h
+			host.cache.Drop(f.id, size, math.MaxInt64-size)
 			return f.under.Truncate(size)
 		})
 	})
 }
 
+// Allocate reserves space for a range of the file, with the delays and faults of any change. It
+// fails while the simulated disk reports that it is full.
 func (f *simFile) Allocate(off, length int64) error {
 	return f.m.change(func() error {
 		return f.at(func() error {
-			if err := f.m.p.w.storage.room(f.name); err != nil {
+			disk := f.m.p.w.storage
+			if err := disk.room(f.name); err != nil {
 				return err
 			}
 			return f.under.Allocate(off, length)
@@ -564,14 +609,19 @@ func (f *simFile) Allocate(off, length int64) error {
 	})
 }
 
+// PunchHole frees a range of the file, with the delays and faults of any change. The host's page
+// cache forgets that range.
 func (f *simFile) PunchHole(off, length int64) error {
-	// A third of the runs have no holes, so that the janitor moves objects and truncates files.
-	if f.m.p.w.seed%3 == 0 {
+	// In a third of the runs, the mount cannot punch holes. The janitor must then return space by
+	// moving objects and truncating files.
+	seed := f.m.p.w.seed
+	if seed%3 == 0 {
 		return fault.New(fault.NotSupported, "this mount has no holes")
 	}
 	return f.m.change(func() error {
 		return f.at(func() error {
-			f.m.p.h.cache.Drop(f.id, off, length)
+			host := f.m.p.h
+			host.cache.Drop(f.id, off, length)
 			return f.under.PunchHole(off, length)
 		})
 	})
@@ -580,10 +630,12 @@ func (f *simFile) PunchHole(off, length int64) error {
 // Lock takes no lock, because the worst mounts do not share locks.
 func (f *simFile) Lock() error { return nil }
 
+// Close marks the file as closed. The underlying file stays open, because the writes of a dead
+// process may still land in it.
 func (f *simFile) Close() error {
-	s := f.m.p.w.storage
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	disk := f.m.p.w.storage
+	disk.mu.Lock()
+	defer disk.mu.Unlock()
 	f.closed = true
 	return nil
 }

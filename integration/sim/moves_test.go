@@ -26,11 +26,14 @@ func (p *process) moves() *nameserver.Moves {
 	m.Send = func(ctx context.Context, to cluster.ServiceID, msg cluster.SlotMessage) (cluster.SlotReply, error) {
 		switch {
 		case p.w.is(openedUnasked) && msg.Step == cluster.SlotsTake:
+			// The receiver takes the slots, but the source does not learn of it.
 			_, _ = send(ctx, to, msg)
 			return cluster.SlotReply{}, fault.New(fault.Unavailable, "the reply was lost")
 		case p.w.is(openedUnasked) && msg.Step == cluster.SlotsCancel:
+			// The source believes that it has cancelled the move, although it has sent nothing.
 			return cluster.SlotReply{}, nil
 		case p.w.is(lastLost) && msg.Step == cluster.SlotsFill && len(msg.Entries) < 10:
+			// The last changes before a move come in small batches, so drop those.
 			msg.Entries = nil
 		}
 		return send(ctx, to, msg)
@@ -40,6 +43,7 @@ func (p *process) moves() *nameserver.Moves {
 
 // moveSome lets a name server move about half of its slots to another one.
 func (w *world) moveSome(ctx context.Context) {
+	// Choose two different name servers, and find the process that serves the first.
 	names := w.site.volume.Names
 	from := w.below(len(names))
 	to := names[(from+1+w.below(len(names)-1))%len(names)]
@@ -56,6 +60,7 @@ func (w *world) moveSome(ctx context.Context) {
 			slots := w.site.volume.KeySlotsOf(p.s.sid)
 			here := nameserver.MovesOf(p.topo, p.s.sid).Assigned()
 			slots.KeepAll(&here)
+			// Keep a random half of the slots. The set has one bit for each slot.
 			for i := range slots {
 				w.mu.Lock()
 				slots[i] &= w.rnd.Uint64()
@@ -70,7 +75,8 @@ func (w *world) moveSome(ctx context.Context) {
 	}
 }
 
-// endMoves waits until no slots move any more, and removes what moved names have left behind.
+// endMoves waits until no slots move any more. It then lets each name server delete the names of
+// the slots that it has given away.
 func (w *world) endMoves(ctx context.Context, live []*process) {
 	for _, p := range live {
 		if p.names == nil {

@@ -41,15 +41,20 @@ const (
 // clock is the clock that the lease of a process reads. Mutants make it lie to certain callers.
 type clock struct{ p *process }
 
+// Now returns the time on the process's host, except where a mutant lies to one function of package
+// lease.
 func (c clock) Now() time.Duration {
 	p := c.p
 	now := p.h.Now()
+	// caller(2) is the function that has called Now.
 	switch p.w.mutant {
 	case noWait:
+		// The wait for the former owners seems to be over at once.
 		if caller(2) == "lease.(*Lease).waitForFormerOwners" {
 			now += 1000 * unit
 		}
 	case waitFromSuspicion:
+		// The claim seems as old as the former owner's silence, which shortens the wait.
 		if caller(2) == "lease.(*Lease).createClaim" {
 			now -= p.silent
 		}
@@ -75,8 +80,10 @@ type owner struct {
 
 var _ store.Owner = owner{}
 
-// stillOwner is lease.Lease.Check, as the mutants of deadlines change it.
+// stillOwner returns nil if the process may act as the owner. It is lease.Lease.Check, except that
+// some mutants let an owner go on for too long.
 func (o owner) stillOwner() error {
+	// This mutant counts a validity of 8N from the end of the last renewal, and not from its start.
 	if o.p.w.is(deadlineFromEnd) && o.p.renewed.Load() {
 		if o.p.h.Now() < time.Duration(o.p.renewedAt.Load())+8*unit {
 			return nil
@@ -92,7 +99,7 @@ func (o owner) stillOwner() error {
 	return o.Lease.Check()
 }
 
-// waits reports whether stillOwner would wait.
+// waits reports whether stillOwner would block until the next renewal of the lease.
 func (o owner) waits() bool {
 	w := o.p.w
 	if o.repliesTooLong() || !o.Waits() {
@@ -102,8 +109,8 @@ func (o owner) waits() bool {
 	return !w.is(lapseWithoutWait) && !usesOwnDeadline
 }
 
-// Check is stillOwner, except where a mutant skips the check. The store calls it from its method
-// usable before a reply, and from elsewhere before it destroys something.
+// Check is stillOwner, except where a mutant skips the check. The store calls Check in Store.usable
+// before it replies, and in other functions before it destroys something.
 func (o owner) Check() error {
 	switch o.p.w.mutant {
 	case lostGenerationServed:
@@ -142,6 +149,8 @@ func (o owner) Inherits() (uint64, bool) {
 	prior := p.s.ended[newest]
 	p.s.mu.Unlock()
 
+	// The death of that process is proven if it was the previous owner, ran on this host, and ended
+	// without a release, and if the lease was acquired without a wait.
 	isPrevious := newest == p.gen.Load()-1
 	diedHere := prior != nil && prior.h == p.h && !prior.released.Load()
 	deathIsProven := isPrevious && diedHere && !p.waited
@@ -163,6 +172,7 @@ func (o owner) Inherits() (uint64, bool) {
 // mutateNames lets mutants change the listing of a directory before the lease sees it. It also
 // records when the lease was last renewed.
 func (p *process) mutateNames(dir string, names []string) []string {
+	// Once a process has its lease, each listing of the claims counts as a renewal.
 	isRenewal := strings.HasSuffix(dir, "/"+fsbackend.GenDir) && p.acquired.Load()
 	if isRenewal {
 		p.renewedAt.Store(int64(p.h.Now()))
@@ -176,7 +186,7 @@ func (p *process) mutateNames(dir string, names []string) []string {
 		if p.w.is(lapseWithoutLookUp) && !p.lease.Lapsed() {
 			return names
 		}
-		// Hide the claims of later generations.
+		// Hide the claims of later generations. The mutant lookAtNextOnly still sees the next one.
 		own := fsbackend.GenerationName(p.gen.Load())
 		next := fsbackend.GenerationName(p.gen.Load() + 1)
 		var kept []string

@@ -47,6 +47,7 @@ func (n *network) listen(p *process, addr string) *listener {
 	return l
 }
 
+// Accept waits for a connection. A frozen process gets it only when it runs again.
 func (l *listener) Accept() (net.Conn, error) {
 	select {
 	case c := <-l.conns:
@@ -92,6 +93,8 @@ func (n *network) dialer(p *process) rpc.Dialer {
 		if l.p.isDead() {
 			return nil, syscall.ECONNREFUSED
 		}
+
+		// Make a stream for each direction, and hand the server's end to the listener.
 		there := newStream()
 		here := newStream()
 		client := &simConn{n: n, p: p, peer: l.p, in: here, out: there}
@@ -135,6 +138,7 @@ func (h *host) isolatedFor() time.Duration {
 func (w *world) hop(a, b *process) time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	// One trip in 1000 takes up to 12N, and one in 50 up to N/10.
 	switch r := w.rnd.Float64(); {
 	case r < 0.001 && time.Now().Before(w.end()):
 		return time.Duration(w.rnd.Int64N(int64(12 * unit)))
@@ -149,12 +153,13 @@ type stream struct {
 	mu     sync.Mutex
 	chunks []chunk
 	closed bool
-	reset  bool
-	read   time.Time // deadline of the reader
-	write  time.Time // deadline of the writer
-	wake   chan struct{}
+	reset  bool          // the connection has broken, so the reader gets an error
+	read   time.Time     // deadline of the reader
+	write  time.Time     // deadline of the writer
+	wake   chan struct{} // tells a waiting reader that the stream has changed
 }
 
+// chunk is the bytes of one write, on their way to the reader.
 type chunk struct {
 	b  []byte
 	at time.Time // time of arrival
@@ -189,6 +194,8 @@ type simConn struct {
 
 var _ net.Conn = (*simConn)(nil)
 
+// Read waits until bytes have arrived, the connection has ended, or the deadline has passed. A
+// frozen process reads nothing.
 func (c *simConn) Read(b []byte) (int, error) {
 	for {
 		if err := c.p.pause(); err != nil {
@@ -211,8 +218,10 @@ func (c *simConn) Read(b []byte) (int, error) {
 			case <-c.p.dead:
 			}
 			if c.peer.h.answers() {
-				c.in.close(false)
+				const reset = false
+				c.in.close(reset)
 			} else if wait > unit/2 {
+				// The host is unreachable, so check again in a while.
 				select {
 				case <-time.After(unit / 2):
 				case <-c.p.dead:
@@ -223,19 +232,21 @@ func (c *simConn) Read(b []byte) (int, error) {
 	}
 }
 
-// take returns bytes that have arrived, or how long to wait for more.
+// take copies bytes that have arrived into b. If there are none, it returns how long to wait before
+// the next try, or the error with which the stream has ended.
 func (c *simConn) take(b []byte) (n int, wait time.Duration, err error) {
 	cut := c.n.delay(c.p, c.peer)
 	s := c.in
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := time.Now()
-	wait = time.Hour
+	wait = time.Hour // for an empty stream; a write wakes the reader earlier
 	switch {
 	case s.reset:
 		return 0, 0, syscall.ECONNRESET
 	case len(s.chunks) > 0:
 		first := &s.chunks[0]
+		// The bytes arrive when their trip is over, and no partition separates the hosts.
 		wait = max(first.at.Sub(now), cut)
 		if wait <= 0 {
 			n = copy(b, first.b)
@@ -248,6 +259,8 @@ func (c *simConn) take(b []byte) (n int, wait time.Duration, err error) {
 	case s.closed:
 		return 0, 0, io.EOF
 	}
+
+	// Wait no longer than until the reader's deadline.
 	if !s.read.IsZero() {
 		left := s.read.Sub(now)
 		if left <= 0 {
@@ -265,6 +278,8 @@ func (c *simConn) Write(b []byte) (int, error) {
 		return 0, err
 	}
 	w := c.n.w
+
+	// Decide whether the connection breaks, and whether and when the bytes arrive.
 	breakChance := 0.0008 * w.faultRate
 	if w.hint == hintBreaks {
 		breakChance = 0.01
@@ -292,6 +307,7 @@ func (c *simConn) Write(b []byte) (int, error) {
 	s.mu.Unlock()
 	if breaks {
 		w.n.broken.Add(1)
+		// The peer gets the bytes and then EOF, or a reset if they are lost. This end gets a reset.
 		s.close(!arrives)
 		c.in.close(true)
 		return 0, syscall.ECONNRESET
@@ -310,9 +326,12 @@ func (c *simConn) Pending() bool {
 	return s.closed || s.reset || len(s.chunks) > 0
 }
 
+// Close closes this end. The peer can still read what was sent, but unread bytes for this end are
+// dropped.
 func (c *simConn) Close() error {
-	c.out.close(false)
-	c.in.close(true)
+	const gracefully, withReset = false, true
+	c.out.close(gracefully)
+	c.in.close(withReset)
 	return nil
 }
 

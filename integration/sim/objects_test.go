@@ -24,14 +24,14 @@ const firstObjectKey = 1000
 
 // object is an object that clients know.
 type object struct {
-	key     int
+	key     int // the object's key in the history
 	id      cluster.ObjectID
-	value   int64
-	deleted bool
+	value   int64 // the number of the put that has created the object
+	deleted bool  // a delete of the object has begun
 
-	// Only a clone has the following fields. It has size bytes of the object from, beginning at
-	// offset. These bytes were first written with the value root, and begin at rootOffset in that
-	// first object.
+	// Only a clone has the following fields. The clone shares size bytes of the object with the id
+	// in from, beginning at offset. A chain of clones leads back to a first object: root is its
+	// value, and rootOffset is where the shared bytes begin in it.
 	from       cluster.ObjectID
 	offset     int
 	root       int64
@@ -41,6 +41,7 @@ type object struct {
 
 // bytes returns the content of an object.
 func (o *object) bytes() []byte {
+	// A clone has a range of the first object in its chain of clones.
 	if o.root != 0 {
 		return objectBytes(o.root)[o.rootOffset:][:o.size]
 	}
@@ -53,10 +54,13 @@ func (o *object) cloneOf(w *world, from *object) {
 	o.from = from.id
 	o.root = from.value
 	o.rootOffset = 0
+	// The source may be a clone itself.
 	if from.root != 0 {
 		o.root = from.root
 		o.rootOffset = from.rootOffset
 	}
+
+	// Half of the ranges begin at the start of the source, and half reach to its end.
 	if w.chance(0.5) {
 		o.offset = w.below(size)
 	}
@@ -77,6 +81,8 @@ func objectBytes(value int64) []byte {
 	return bytes.Repeat(fmt.Appendf(nil, "%019d.", value), size/20+1)[:size]
 }
 
+// openObjects opens an object server outside of a cluster. Its buffers and files are small, so that
+// a short run fills them.
 func (p *process) openObjects(l *lease.Lease) (*objserver.Server, error) {
 	return objserver.Open(p.ctx, objserver.Options{FS: p.fs, Dir: p.s.dir, Owner: owner{l, p}, ID: objectService,
 		SmallBytes: 2000, BufferBytes: 1 << 20, SegmentBytes: 64 << 10, LogBytes: 1 << 20,
@@ -94,6 +100,7 @@ func (s *service) objectRequest(ctx context.Context, p *process, kind opKind) {
 	switch n := len(s.objects); {
 	case kind == opPut || n == 0:
 		kind = opPut
+		// Each service has its own range of keys in the history.
 		o = object{key: firstObjectKey*(s.id+1)*1000 + n, id: cluster.NewObjectID()}
 		if from := w.below(n + 1); from < n && !s.objects[from].deleted && w.chance(0.4) {
 			o.cloneOf(w, &s.objects[from])
@@ -104,6 +111,7 @@ func (s *service) objectRequest(ctx context.Context, p *process, kind opKind) {
 			at = max(0, n-1-w.below(8))
 		}
 		o = s.objects[at]
+		// Each object is deleted only once.
 		if kind == opErase && o.deleted {
 			kind = opGet
 		}
@@ -118,7 +126,9 @@ func (s *service) objectRequest(ctx context.Context, p *process, kind opKind) {
 
 	w.n.ops.Add(1)
 	if p.pause() != nil || !p.admit() {
-		w.hist.fail(op, true)
+		// The process is dead or has stopped serving, so the request has not begun.
+		const hadNoEffect = true
+		w.hist.fail(op, hadNoEffect)
 		return
 	}
 	defer p.running.Add(-1)
@@ -128,7 +138,8 @@ func (s *service) objectRequest(ctx context.Context, p *process, kind opKind) {
 	}
 	if err != nil {
 		p.checkDamage(err, kindNames[kind]+" of an object")
-		w.hist.fail(op, kind == opGet)
+		hadNoEffect := kind == opGet // a failed write may still have happened
+		w.hist.fail(op, hadNoEffect)
 		return
 	}
 	s.replied(op, kind, found)
@@ -150,7 +161,8 @@ func (p *process) object(ctx context.Context, kind opKind, o *object) (int64, er
 		}
 		return o.value, nil
 	}
-	// These calls may wait while they hold the store's writer lock.
+	// The calls that write may sleep while they hold the store's writer lock, so they need
+	// lockWriter.
 	if !p.lockWriter() {
 		return 0, errDead
 	}
@@ -160,7 +172,7 @@ func (p *process) object(ctx context.Context, kind opKind, o *object) (int64, er
 	if kind == opErase {
 		return 0, p.objects.DeleteObjects(ctx, []cluster.ObjectID{o.id})
 	}
-	if o.root != 0 {
+	if isClone := o.root != 0; isClone {
 		_, err := p.objects.CloneObject(ctx, o.id, o.from, int64(o.offset), int64(o.size))
 		return 0, err
 	}
@@ -177,7 +189,7 @@ type engine interface {
 
 // open opens the store or server of the service, which recovers its data.
 func (p *process) open(l *lease.Lease) (err error) {
-	if p.s.sid != 0 {
+	if isInCluster := p.s.sid != 0; isInCluster {
 		return p.openCluster(l)
 	}
 	if p.s.isObjects() {
@@ -194,6 +206,8 @@ func (p *process) open(l *lease.Lease) (err error) {
 	return err
 }
 
+// isObjects reports whether a service outside of a cluster is an object server, and not a plain
+// store with keys.
 func (s *service) isObjects() bool { return s.id%2 == 1 }
 
 // drainAndLock waits until a process that admits no new requests has finished its running ones, and
@@ -204,6 +218,7 @@ func (p *process) drainAndLock(limit time.Duration) bool {
 			return false
 		}
 	}
+	// Sending takes the lock. Unlike lockWriter, this does not give up in a dead process.
 	p.writerLock <- struct{}{}
 	return true
 }

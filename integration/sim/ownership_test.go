@@ -26,8 +26,8 @@ var (
 )
 
 // budget sets how long a campaign runs. Usually that is a number of runs, so that the result does
-// not depend on the speed of the machine. SIM_RUNS sets that number, and the campaign divides it by
-// part. SIM_TIME sets a time instead, of which each of the two kinds of runs gets half.
+// not depend on the speed of the machine. The campaign makes SIM_RUNS divided by part runs.
+// SIM_TIME sets a time instead, of which TestOwnership and TestCluster each get half.
 func (c *campaign) budget(t *testing.T, part int) *campaign {
 	runs, _ := strconv.Atoi(os.Getenv("SIM_RUNS"))
 	limit, _ := time.ParseDuration(os.Getenv("SIM_TIME"))
@@ -78,6 +78,8 @@ type campaign struct {
 	bad   []string       // the errors of that run
 }
 
+// run simulates one seed after the other in two parallel subtests, and returns when both have
+// ended.
 func (c *campaign) run(t *testing.T) {
 	c.began = time.Now()
 	var next atomic.Uint64
@@ -122,8 +124,9 @@ func (c *campaign) one(t *testing.T, seed uint64) bool {
 	return len(c.bad) == 0
 }
 
-// hintOf returns the hint of a run: want, or one that depends on the seed if want is hintNone.
-// Short leases are what most clusters have, so they get a larger share than other hints.
+// hintOf returns the hint of a run: want, or one that depends on the seed if want is hintNone. A
+// sixth of the seeds get hintShort, because most clusters have short leases. Another third take all
+// hints in turn, and the rest get none.
 func hintOf(seed uint64, want hint) hint {
 	if want == hintNone && seed%6 == 2 {
 		return hintShort
@@ -222,8 +225,8 @@ func triesMutant(name string, quick bool) bool {
 var mutants = []struct {
 	name  string
 	hint  hint // the hint that helps to notice the mutant
-	runs  int  // it must be noticed within this many runs; 0 = too rare for a limit
-	quick bool // it is tried even without OSTOR_CRASH=long
+	runs  int  // the mutant must be noticed within this many runs; 0 = too rare for a limit
+	quick bool // the mutant is tried even without OSTOR_CRASH=long
 }{
 	{ackWithoutCheck, hintFreezes, 150, false},
 	{noWait, hintFreezes, 100, true},

@@ -39,7 +39,7 @@ type process struct {
 	stopOnce sync.Once
 	why      string // why the process has died; set before dead is closed
 
-	gen                         atomic.Uint64
+	gen                         atomic.Uint64 // the lease's generation; 0 before the process has one
 	acquired, serving, released atomic.Bool
 	waited                      bool          // Acquire has had to wait for a former owner
 	asked                       atomic.Int64  // requests that clients have sent and that have not ended
@@ -75,6 +75,7 @@ func (p *process) isDead() bool {
 	}
 }
 
+// kill ends the process at once, as kill -9 does. Only the first call has an effect.
 func (p *process) kill(why string) {
 	p.once.Do(func() {
 		p.w.logf("%v ends: %s", p, why)
@@ -84,14 +85,18 @@ func (p *process) kill(why string) {
 	})
 }
 
+// askToStop makes the process stop cleanly, as SIGTERM does.
 func (p *process) askToStop() { p.stopOnce.Do(func() { close(p.stopping) }) }
 
+// freeze stops the process for d from now. It replaces an earlier freeze, so 0 ends that.
 func (p *process) freeze(d time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.frozen = time.Now().Add(d)
 }
 
+// frozenFor returns for how much longer the process or its host is frozen. It is not positive while
+// the process runs.
 func (p *process) frozenFor() time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -141,6 +146,8 @@ func (p *process) live() {
 		p.kill("check: " + err.Error())
 		return
 	}
+
+	// Acquire the lease.
 	began := time.Now()
 	l, err := lease.Acquire(p.ctx, lease.Options{FS: p.leaseFS(), Dir: p.s.dir, Host: p.h.id, Boot: p.boot,
 		Local: p.h.local, Profile: profile, Short: p.h.short, Clock: clock{p}, MayLapse: !p.h.endsAtDeadline,
@@ -149,6 +156,7 @@ func (p *process) live() {
 		p.kill("acquire: " + err.Error())
 		return
 	}
+	// If that took more than 8N, it counts as a wait for a former owner.
 	p.waited = time.Since(began) > 8*unit
 	if p.waited {
 		w.n.waits.Add(1)
@@ -167,6 +175,7 @@ func (p *process) live() {
 		return
 	}
 
+	// Record the takeover, and for how long clients have had no reply.
 	if _, ok := l.Inherits(); ok {
 		w.n.inherited.Add(1)
 	}
@@ -205,6 +214,8 @@ func (p *process) checkPast() error {
 	return err
 }
 
+// openStore opens a plain store with keys. Its log and caches are small, so that a short run fills
+// them.
 func (p *process) openStore(l *lease.Lease) (*store.Store, error) {
 	return store.Open(p.ctx, store.Options{FS: p.fs, Dir: p.s.dir, Owner: owner{l, p}, SegmentBytes: 16 << 10,
 		LogBytes: 160 << 10, MemtableBytes: 24 << 10, CacheBytes: 64 << 10, Logger: quiet})
@@ -234,7 +245,8 @@ func (p *process) checkDamage(err error, where string) {
 	}
 }
 
-// checkpoints starts additional checkpoints now and then.
+// checkpoints makes checkpoints at random times, besides those that the store makes by itself. It
+// returns when the process dies or stops.
 func (p *process) checkpoints() {
 	first := true
 	for {
@@ -275,8 +287,10 @@ func (p *process) checkpoints() {
 	}
 }
 
-// admit counts a request that begins. It returns false when the process no longer serves.
+// admit counts a request as running. It returns false, and counts nothing, if the process does not
+// serve.
 func (p *process) admit() bool {
+	// Count first, so that a stop that has cleared serving cannot miss this request.
 	p.running.Add(1)
 	if !p.serving.Load() {
 		p.running.Add(-1)
@@ -285,9 +299,9 @@ func (p *process) admit() bool {
 	return true
 }
 
-// lockWriter takes writerLock, and returns false if the process dies first. Every call that takes
-// the store's writer lock must lock it first. So goroutines wait for a channel and not for that
-// mutex, which would stop the clock of synctest.
+// lockWriter takes writerLock, a channel that serves as a lock. It returns false if the process
+// dies first. Every call that takes the store's own writer lock must hold writerLock. Goroutines
+// then wait for the channel and not for the store's mutex, which would stop the clock of synctest.
 func (p *process) lockWriter() bool {
 	select {
 	case p.writerLock <- struct{}{}:
@@ -297,12 +311,14 @@ func (p *process) lockWriter() bool {
 	}
 }
 
+// unlockWriter releases the lock that lockWriter has taken.
 func (p *process) unlockWriter() { <-p.writerLock }
 
 // cleanStop lets running requests end and closes the store. It writes a release if that succeeds.
 func (p *process) cleanStop() {
 	p.w.logf("%v: stops", p)
 	p.lease.Hurry()
+	// This mutant writes its release while requests are still running.
 	if p.w.is(releaseWithoutDrain) {
 		p.release()
 		p.kill("stopped")
@@ -318,6 +334,8 @@ func (p *process) cleanStop() {
 		p.kill("stop takes too long")
 		return
 	}
+
+	// Close the RPC server and then the store. In a handover, running calls get only N/5 to end.
 	ctx, cancel := context.WithTimeout(p.ctx, 8*unit)
 	defer cancel()
 	grace := ctx
@@ -354,6 +372,8 @@ func (p *process) prepareHandover() {
 	p.names.AnnounceClose(ctx)
 }
 
+// release writes the release of the process's lease. If that fails, the process still counts as a
+// possible owner.
 func (p *process) release() {
 	// The process sends no more replies, so it stops counting as an owner even before its release
 	// is written. The mutant releaseWithoutDrain does go on replying.
@@ -386,6 +406,8 @@ func (p *process) cleanUp() {
 		_ = p.engine.Close(context.WithoutCancel(p.ctx))
 		p.unlockWriter()
 	}
+
+	// Move the process to the ended ones of its service, and let its host start another.
 	p.s.mu.Lock()
 	for i, q := range p.s.procs {
 		if q == p {
@@ -410,6 +432,7 @@ func (p *process) logger() *slog.Logger {
 	return slog.New(slog.NewTextHandler(traceWriter{p}, &slog.HandlerOptions{Level: slog.LevelDebug}))
 }
 
+// traceWriter adds the log lines of a process to the trace of the run.
 type traceWriter struct{ p *process }
 
 func (t traceWriter) Write(b []byte) (int, error) {

@@ -34,6 +34,8 @@ func (w *world) changeRecords(until time.Time) {
 		if d == nil {
 			continue
 		}
+
+		// Remember the highest known epoch of a random record. Then read the record, or change it.
 		name := counted[w.below(len(counted))]
 		h.mu.Lock()
 		before := h.highest[name]
@@ -44,6 +46,9 @@ func (w *world) changeRecords(until time.Time) {
 		if err != nil {
 			continue
 		}
+
+		// The epoch must not go back. A change must make an epoch that nobody has had before, or
+		// else an earlier change was lost.
 		h.mu.Lock()
 		if h.made[name] == nil {
 			h.made[name] = make(map[cluster.Epoch]bool)
@@ -65,12 +70,12 @@ func (w *world) changeRecords(until time.Time) {
 	}
 }
 
-// countOne reads a counted record, and also changes it if change is set. It returns the resulting
-// epoch, which is 0 if the record does not exist yet.
+// countOne reads one of the records that are listed in counted, and also changes it if change is
+// set. It returns the resulting epoch, which is 0 if the record does not exist yet.
 func countOne(ctx context.Context, t cluster.Topology, name string, change bool) (
 	epoch cluster.Epoch, changed bool, err error,
 ) {
-	if name[0] != '/' {
+	if isBucket := name[0] != '/'; isBucket {
 		return countBucket(ctx, t, name, change)
 	}
 	ns, err := t.NameServerOfRecord(name)
@@ -85,6 +90,7 @@ func countOne(ctx context.Context, t cluster.Topology, name string, change bool)
 	if err != nil || !change {
 		return r.Epoch, false, err
 	}
+	// Change a second record too, so that the change has several records.
 	err = ns.ApplyRecords(ctx, []cluster.RecordChange{
 		{Name: name, Value: []byte("x"), Expect: r.Epoch},
 		{Name: fmt.Sprintf("%s-%d", name, r.Epoch%3), Value: []byte("y"), Expect: cluster.AnyEpoch},
@@ -92,7 +98,8 @@ func countOne(ctx context.Context, t cluster.Topology, name string, change bool)
 	return r.Epoch + 1, true, err
 }
 
-// countBucket is countOne for a bucket.
+// countBucket reads the record of a bucket. If change is set, it creates the bucket or writes it
+// again, which raises its epoch. It returns the resulting epoch, or 0 if there is no bucket.
 func countBucket(ctx context.Context, t cluster.Topology, name string, change bool) (
 	epoch cluster.Epoch, changed bool, err error,
 ) {

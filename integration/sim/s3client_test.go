@@ -33,6 +33,7 @@ const (
 
 var s3buckets = [...]string{"plain", "versioned"}
 
+// versioned reports whether a key is in the bucket with versions.
 func versioned(key int) bool { return key >= plainKeys }
 
 func bucketOf(key int) string {
@@ -45,6 +46,7 @@ func bucketOf(key int) string {
 // keyIn returns the name of a key in its bucket: "a/k0", "b/k1", "k2", "a/k3" ...
 func keyIn(key int) string { return [...]string{"a/", "b/", ""}[key%3] + fmt.Sprintf("k%d", key) }
 
+// keyName returns the path of a key in a request, with its bucket.
 func keyName(key int) string { return "/" + bucketOf(key) + "/" + keyIn(key) }
 
 var s3signer = v4.NewSigner(func(o *v4.SignerOptions) { o.DisableURIPathEscaping = true })
@@ -107,6 +109,7 @@ const calmAfter = 35 * unit
 // request fails when it must not.
 func (c *s3client) do(method, target string, body []byte, headers ...string) (r reply) {
 	w := c.w
+	// Long after the last fault, every request must get a 2xx or a 4xx.
 	strict := time.Now().After(w.end().Add(calmAfter))
 	defer func() {
 		if r.status > 0 {
@@ -120,6 +123,7 @@ func (c *s3client) do(method, target string, body []byte, headers ...string) (r 
 		}
 	}()
 
+	// Wait up to 10N for a running gateway.
 	d := w.pickGateway()
 	for i := 0; d == nil && i < 20; i++ {
 		if !w.sleep(unit / 2) {
@@ -131,8 +135,9 @@ func (c *s3client) do(method, target string, body []byte, headers ...string) (r 
 		return reply{status: notSent}
 	}
 
+	// Run the request in the background. A gateway that has died meanwhile sends no reply.
 	w.n.ops.Add(1)
-	missed := d.topo.missed.Load()
+	missed := d.topo.missed.Load() // the gateway's late or lost lists of downloads so far
 	var logged lastCause
 	ctx, cancel := context.WithCancel(context.WithValue(d.p.ctx, causeKey{}, &logged))
 	defer cancel()
@@ -144,6 +149,8 @@ func (c *s3client) do(method, target string, body []byte, headers ...string) (r 
 			done <- a
 		}
 	})
+
+	// Wait for the reply, and for much longer if the gateway may hold the request.
 	timer := time.NewTimer(replyTimeout)
 	defer timer.Stop()
 	if w.holds() {
@@ -163,7 +170,8 @@ func (c *s3client) do(method, target string, body []byte, headers ...string) (r 
 			w.violation("%s %s was held in vain by host %d: %d, %v", method, target, d.p.h.id, r.status, cause)
 		}
 
-		// A short write reports ENOSPC too.
+		// A 507 needs a full disk, or a partial write, which the simulated mount also reports as
+		// ENOSPC.
 		diskWasFull := w.n.full.Load()+w.n.short.Load() > 0
 		if r.status == http.StatusInsufficientStorage && !diskWasFull {
 			w.violation("%s %s: %v, although the disk was never full", method, target, r)
@@ -178,6 +186,8 @@ func (c *s3client) do(method, target string, body []byte, headers ...string) (r 
 	return reply{}
 }
 
+// sign returns a request with the signature of the run's user. headers has names and values in
+// turn.
 func (c *s3client) sign(ctx context.Context, method, target string, body []byte, headers []string) *http.Request {
 	sum := sha256.Sum256(body)
 	hash := hex.EncodeToString(sum[:])
@@ -218,9 +228,11 @@ func serve(h http.Handler, q *http.Request) (r reply) {
 	return reply{status: rec.Code, header: header, body: rec.Body.Bytes()}
 }
 
-// setUpBuckets creates the user and the buckets before the faults begin.
+// setUpBuckets creates the user and the buckets before the faults begin. It returns false if the
+// run has ended meanwhile.
 func (w *world) setUpBuckets() bool {
 	c := &s3client{w: w}
+	// Create the user as soon as a gateway runs. A failed try may have created it all the same.
 	for {
 		if !w.sleep(unit) {
 			return false
@@ -251,6 +263,8 @@ func (w *world) setUpBuckets() bool {
 		w.violation("%s %s got no reply although there were no faults", method, target)
 		return false
 	}
+
+	// Both buckets get notifications. The second gets versions, and the first a lifecycle rule.
 	doc := "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
 	return try("PUT", "/"+s3buckets[0], "") && try("PUT", "/"+s3buckets[1], "") &&
 		w.wantEvents(s3buckets[0]) && w.wantEvents(s3buckets[1]) &&
@@ -274,8 +288,8 @@ func (c *s3client) work(until time.Time) {
 	}
 }
 
-// step rolls a number below 100 to choose an operation. Each of these constants is the first number
-// that chooses its operation.
+// s3client.step chooses an operation by a random number below 100. Each of these constants is the
+// first number that chooses its operation.
 const (
 	rollPut        = 0
 	rollPutIf      = 26
@@ -346,6 +360,8 @@ func (c *s3client) step() {
 func (c *s3client) newWrite() (id int64, body []byte) {
 	h := &c.w.site.s3
 	id = h.number()
+	// The size follows from the number: up to 2 kB for most writes, up to 63 kB for every 8th, and
+	// up to 266 kB for every 64th.
 	size := lineBytes + int(id*131%1900)
 	switch {
 	case id%64 == 0:
@@ -358,12 +374,16 @@ func (c *s3client) newWrite() (id int64, body []byte) {
 	}
 	b := &blob{seeds: []int64{id}, sizes: []int{size}}
 	h.addBlob(id, b)
-	h.writes(id, id)
+	h.writes(id, id) // the content has the same number as the write
 	return id, b.bytes()
 }
 
+// opHeader returns the name and the value of the header that stores the number of a write in its
+// object's metadata.
 func opHeader(id int64) []string { return []string{"X-Amz-Meta-Op", strconv.FormatInt(id, 10)} }
 
+// put writes a new object to a key, and records that in the history. Some objects get the tag that
+// makes them expire.
 func (c *s3client) put(key int) {
 	id, body := c.newWrite()
 	op := c.w.site.s3.begin(s3op{key: key, kind: s3Put, id: id})
@@ -386,7 +406,7 @@ func (c *s3client) putIf(key int) {
 		return
 	}
 	seen := c.get(key)
-	if seen <= 0 {
+	if seen <= 0 { // the key is absent, or its current write is not known
 		return
 	}
 	content := h.contentOf(seen)
@@ -395,8 +415,8 @@ func (c *s3client) putIf(key int) {
 		"put if match", key)
 }
 
-// wrote records the result of a write in the history. op is its index there, and id its number, or
-// 0 for a delete.
+// wrote records the result of a write in the history. op is the write's index in the history. id is
+// the write's number, or 0 for a delete. what names the request in messages.
 func (c *s3client) wrote(op int, id int64, r reply, what string, key int) {
 	h := &c.w.site.s3
 	switch {
@@ -407,7 +427,7 @@ func (c *s3client) wrote(op int, id int64, r reply, what string, key int) {
 			h.versions[id] = v
 			h.mu.Unlock()
 		}
-	case r.status == notSent, r.unguarded:
+	case r.status == notSent, r.unguarded: // the write has certainly not happened
 		h.void(op)
 	case r.unknown(): // the operation stays without a reply
 	case r.conditionFailed() && h.conditional(op):
@@ -417,17 +437,19 @@ func (c *s3client) wrote(op int, id int64, r reply, what string, key int) {
 	}
 }
 
+// remove deletes a key, and records that in the history.
 func (c *s3client) remove(key int) {
 	h := &c.w.site.s3
 	op := h.begin(s3op{key: key, kind: s3Delete, id: h.number()})
-	c.wrote(op, 0, c.do("DELETE", keyName(key), nil), "delete", key)
+	const noWrite = 0
+	c.wrote(op, noWrite, c.do("DELETE", keyName(key), nil), "delete", key)
 }
 
 // removeSome deletes three keys with one DeleteObjects request.
 func (c *s3client) removeSome() {
 	h := &c.w.site.s3
 	first := c.rnd.IntN(plainKeys)
-	ops := map[int]int{}
+	ops := map[int]int{} // the index of each key's delete in the history
 	var doc strings.Builder
 	doc.WriteString("<Delete>")
 	for _, key := range []int{first, (first + 3) % plainKeys, (first + 4) % plainKeys} {
@@ -468,7 +490,8 @@ func (c *s3client) get(key int) int64 {
 		h.done(op, 0)
 		return 0
 	case r.status == 416 && part:
-		// Only an empty object is too short for the range.
+		// Only an empty object is too short for the range. So the reply shows the content, but not
+		// which write has stored it.
 		h.void(op)
 		h.saw(s3op{key: key, kind: s3Seen, out: emptyContent}, call)
 		return -1
@@ -496,6 +519,7 @@ func (c *s3client) verify(key int, r reply, part bool) int64 {
 	}
 	want := b.bytes()
 	if part {
+		// The range of the method get is always the bytes 10 to 1500.
 		want = want[min(10, len(want)):min(1501, len(want))]
 	}
 	if !bytes.Equal(r.body, want) || strings.Trim(r.header.Get("Etag"), `"`) != b.etag {
@@ -505,20 +529,20 @@ func (c *s3client) verify(key int, r reply, part bool) int64 {
 	return id
 }
 
-// copy reads the key from, and copies it to the key to on the condition that it has not changed
-// since.
+// copy reads one key and copies it to another, on the condition that the source has not changed
+// since the read.
 func (c *s3client) copy(from, to int) {
 	h := &c.w.site.s3
 	seen := c.get(from)
-	if seen <= 0 || from == to {
+	if seen <= 0 || from == to { // seen is not positive if the source is absent or unknown
 		return
 	}
 	content := h.contentOf(seen)
 	id := h.number()
 	written := content
 	var algorithm []string
-	// The copy of a multipart object has one piece, and so another ETag, if it gets a new checksum.
-	// Ask for one always if the source has one part, and sometimes if it has more.
+	// If a copy of a multipart object asks for a new checksum, the result is a plain object with
+	// another ETag. Ask for one always if the source has one part, and sometimes if it has more.
 	b := h.blobOf(seen)
 	hasOnePart := strings.HasSuffix(b.etag, "-1")
 	if hasOnePart || (len(b.seeds) > 1 && c.rnd.IntN(2) == 0) {
@@ -533,8 +557,11 @@ func (c *s3client) copy(from, to int) {
 		"X-Amz-Copy-Source-If-Match", `"`+h.etagOf(content)+`"`, "X-Amz-Metadata-Directive", "REPLACE",
 		"X-Amz-Tagging-Directive", "REPLACE")...)
 	if r.failedLate() {
+		// An error in the body of a 200 counts like any failure of the server.
 		r.status = 500
 	}
+
+	// The outcome of the condition is also a read of the source.
 	switch {
 	case r.conditionFailed():
 		h.void(op)

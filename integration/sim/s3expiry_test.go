@@ -20,7 +20,7 @@ const (
 // expires reports whether a write gets the tag that makes it expire.
 func expires(key int, id int64) bool { return !versioned(key) && id%4 == 0 }
 
-// expireLater notes when a tagged write expires. From that time on, the history allows its
+// expireLater records when a tagged write expires. From that time on, the history allows its
 // deletion. put is the index of the write in the history, and id its number.
 func (c *s3client) expireLater(key, put int, id int64) {
 	const day = lifecycleDay * unit
@@ -44,6 +44,7 @@ func (h *s3history) mayExpire(key, put int, id int64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	written := h.ops[put].ret
+	// Look for a successful write or delete of the key that began after the put had returned.
 	for i := range h.ops[put:] {
 		o := &h.ops[put+i]
 		replaces := o.kind == s3Put || o.kind == s3Delete || o.kind == s3PutNew || o.kind == s3PutMatch

@@ -19,16 +19,16 @@ type s3kind uint8
 
 // Each kind of operation uses the fields id, arg, out and refused of an s3op in its own way.
 const (
-	s3Get           s3kind = iota // has seen the write out; 0 = no object
-	s3Seen                        // a listing or a copy has seen the content out; 0 = no object
-	s3NotSeen                     // has seen that arg is not the current content
-	s3Put                         // stores the write id
-	s3PutNew                      // stores the write id, or is refused if there is an object
-	s3PutMatch                    // stores the write id, or is refused unless arg is the current content
+	s3Get           s3kind = iota // a read; out is the write that it has seen, or 0 for no object
+	s3Seen                        // a listing or a copy; out is the content that it has seen, or 0
+	s3NotSeen                     // a refused copy, which shows that arg is not the current content
+	s3Put                         // stores a write, whose number is id
+	s3PutNew                      // like s3Put, but is refused if there is an object
+	s3PutMatch                    // like s3Put, but is refused unless arg is the current content
 	s3Delete                      // deletes the object, or adds a delete marker with the number id
-	s3GetVersion                  // reads the version of the write arg; out is arg, or 0 if it is gone
-	s3DeleteVersion               // deletes the version of the write arg
-	s3Expire                      // a lifecycle rule deletes the write arg
+	s3GetVersion                  // reads the version that write number arg made; out is 0 if gone
+	s3DeleteVersion               // deletes the version that write number arg made
+	s3Expire                      // a lifecycle rule deletes write number arg
 )
 
 var s3kindNames = [...]string{"get", "key in a list", "not there", "put", "put if none", "put if match", "delete",
@@ -85,12 +85,12 @@ func pieceBytes(seed int64, size int) []byte {
 // s3history records the operations of the S3 clients, and what each write has stored.
 type s3history struct {
 	mu       sync.Mutex
-	clock    int64
-	next     int64
+	clock    int64 // counts the calls and returns, and so orders them
+	next     int64 // the last number that a write or a part has got
 	ops      []s3op
-	contents map[int64]int64 // write -> content
-	blobs    map[int64]*blob
-	etags    map[string]int64
+	contents map[int64]int64     // number of a write -> number of its content
+	blobs    map[int64]*blob     // number of a content -> its pieces
+	etags    map[string]int64    // ETag -> number of the content
 	versions map[int64]string    // write -> version id
 	expiry   map[int64]time.Time // write -> when a lifecycle rule may delete it
 }
@@ -143,12 +143,15 @@ func (h *s3history) writes(id, content int64) {
 	h.contents[id] = content
 }
 
+// blobOf returns the content that the write with this number has stored, or nil if there is no such
+// write.
 func (h *s3history) blobOf(id int64) *blob {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.blobs[h.contents[id]]
 }
 
+// contentOf returns the number of the content that the write with this number has stored.
 func (h *s3history) contentOf(id int64) int64 {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -168,6 +171,7 @@ func (h *s3history) etagOf(content int64) string {
 	return h.blobs[content].etag
 }
 
+// tick advances the history's clock, and returns the new time.
 func (h *s3history) tick() int64 {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -175,6 +179,7 @@ func (h *s3history) tick() int64 {
 	return h.clock
 }
 
+// begin records the call of an operation, and returns its index in the history.
 func (h *s3history) begin(o s3op) int {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -191,6 +196,7 @@ func (h *s3history) done(i int, out int64) { h.finish(i, out, false) }
 // refuse records that operation i has returned because its condition was false.
 func (h *s3history) refuse(i int) { h.finish(i, 0, true) }
 
+// finish records that operation i returns now, with the result out, or refused by its condition.
 func (h *s3history) finish(i int, out int64, refused bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -224,8 +230,9 @@ func (h *s3history) saw(o s3op, call int64) {
 	h.ops = append(h.ops, o)
 }
 
-// plain is the model of a key in a bucket without versions. The state is the current write, an
-// int64. 0 means none.
+// plain is the model of a key in a bucket without versions. It reports whether an operation fits
+// the state, and returns the next state. The state is the number of the current write as an int64,
+// or 0 if there is none.
 func (h *s3history) plain(state any, o *s3op) (ok bool, next any) {
 	cur := state.(int64)
 	switch o.kind {
@@ -252,7 +259,7 @@ func (h *s3history) plain(state any, o *s3op) (ok bool, next any) {
 func (h *s3history) versioned(state any, o *s3op) (ok bool, next any) {
 	all := state.(string)
 	version := strconv.FormatInt(o.arg, 10) + ","
-	at := strings.Index(","+all, ","+version)
+	at := strings.Index(","+all, ","+version) // where the version o.arg is in the state, or -1
 	switch o.kind {
 	case s3Delete:
 		// Clients delete no markers, so a second marker would make no difference.
@@ -261,6 +268,7 @@ func (h *s3history) versioned(state any, o *s3op) (ok bool, next any) {
 		}
 		return true, all + "d,"
 	case s3GetVersion:
+		// The read must find the version if and only if it exists.
 		return (at >= 0) == (o.out != 0), state
 	case s3DeleteVersion:
 		if at >= 0 {
@@ -283,11 +291,12 @@ func (h *s3history) versioned(state any, o *s3op) (ok bool, next any) {
 	return ok, state
 }
 
-// apply reports whether the result of an operation fits a key whose current write and content are
-// given, and whether the operation then replaces that write.
+// apply is the model of reads and puts. cur is the number of the key's current write, and content
+// that of its content. apply reports whether the result of o fits them, and whether o then replaces
+// the current write.
 func (o *s3op) apply(cur, content int64) (ok, writes bool) {
 	unknown := o.ret == noReply
-	holds := true
+	holds := true // whether the condition of a put is met
 	switch o.kind {
 	case s3Get:
 		return o.out == cur, false
@@ -300,6 +309,8 @@ func (o *s3op) apply(cur, content int64) (ok, writes bool) {
 	case s3PutMatch:
 		holds = cur != 0 && content == o.arg
 	}
+	// A put without a reply fits any state. One with a reply must have been refused exactly if its
+	// condition is false.
 	if unknown {
 		return true, holds
 	}
@@ -319,6 +330,7 @@ func (o *s3op) String() string {
 
 // check returns the errors in the history, and the number of keys that were too hard to check.
 func (h *s3history) check() (bad []string, unchecked int) {
+	// Group the operations by key, and find out when each write was first seen.
 	byKey := make(map[int][]*s3op)
 	seen := make(map[int64]int64) // write -> earliest return of an operation that has seen it
 	for i := range h.ops {
@@ -348,6 +360,7 @@ func (h *s3history) check() (bad []string, unchecked int) {
 			}
 		}
 
+		// Choose the model, and its state for a key that was never written.
 		step := h.plain
 		initial := any(int64(0))
 		if versioned(key) {
@@ -405,10 +418,13 @@ func (h *s3history) explain(ops []*s3op, culprit *s3op) string {
 			before = append(before, o)
 		}
 	}
+	// Show the last 16 of the operations that began before the culprit returned.
 	for _, o := range before[max(0, len(before)-16):] {
 		b.WriteString("\n\t" + o.String())
 	}
 	b.WriteString("\n\tnothing fits at the return of " + culprit.String())
+
+	// Search all keys for the write or the content that the culprit has seen.
 	for i := range h.ops {
 		o := &h.ops[i]
 		wasSeen := o.id == culprit.out || h.contents[o.id] == culprit.out

@@ -28,8 +28,9 @@ func (c *s3client) list() {
 	delimiter := [...]string{"", "/"}[c.rnd.IntN(2)]
 	limit := [...]int{1000, 3, 5}[c.rnd.IntN(3)]
 	v2 := c.rnd.IntN(2) == 0
-	after := ""
+	after := "" // the last name that the pages so far have covered
 	token := ""
+	// A correct listing cannot have more pages than this.
 	for range allKeys + 2 {
 		q := url.Values{"max-keys": {fmt.Sprint(limit)}, "prefix": {prefix}, "delimiter": {delimiter}}
 		switch {
@@ -68,11 +69,13 @@ func (c *s3client) list() {
 	c.w.violation("list %s: more pages than keys", s3buckets[bucket])
 }
 
-// covered checks one page of a listing that continues behind the name after. For each key that the
-// page covers, it records in the history what the page shows of it. It returns the last name that
-// the page covers.
+// covered checks one page of a listing. after is the last name of the previous page, and call is
+// the history's time at which the request began. For each key that the page covers, covered records
+// in the history what the page shows of it. It returns the last name that the page covers.
 func (c *s3client) covered(bucket int, p *listPage, prefix, delimiter, after string, call int64) (last string) {
 	h := &c.w.site.s3
+
+	// Collect the keys and the common prefixes of the page.
 	contents := map[string]int64{}
 	for i := range p.Contents {
 		e := &p.Contents[i]
@@ -92,6 +95,8 @@ func (c *s3client) covered(bucket int, p *listPage, prefix, delimiter, after str
 		last = max(last, g.Prefix+"\xff") // the page covers all keys with this prefix
 	}
 
+	// Go through all keys that clients use. A covered key that the page does not show counts as
+	// read and absent. known counts the keys that the page shows.
 	known := 0
 	for key := range allKeys {
 		name := keyIn(key)
@@ -122,6 +127,7 @@ func (c *s3client) covered(bucket int, p *listPage, prefix, delimiter, after str
 		c.w.n.observed.Add(1)
 	}
 
+	// The page must show nothing but those keys and their prefixes.
 	if known < len(contents) {
 		c.w.violation("list %s shows a key that nobody wrote: %v", s3buckets[bucket], contents)
 	}

@@ -30,6 +30,8 @@ func (c *s3client) multipart(key int) {
 	if c.rnd.IntN(25) == 0 || (w.hint == hintCopies && c.rnd.IntN(6) == 0) {
 		sizes = append([]int{cluster.MinPartBytes}, sizes...)
 	}
+
+	// Send the parts, and compute the ETag that the whole object must get.
 	var sums []byte
 	var etags []string
 	for i, size := range sizes {
@@ -64,6 +66,7 @@ func (c *s3client) multipart(key int) {
 	total := md5.Sum(sums)
 	b.etag = fmt.Sprintf("%s-%d", hex.EncodeToString(total[:]), len(sizes))
 
+	// Choose how the upload ends. In three cases of eight, it is completed undisturbed.
 	fate := c.rnd.IntN(8)
 	w.logf("upload %d to %s: variant %d", id, keyName(key), fate)
 	refusal := 0 // the status with which the completion may fail
@@ -92,7 +95,8 @@ func (c *s3client) multipart(key int) {
 		refusal = http.StatusBadRequest
 		w.spawn(func() {
 			w.sleep(w.duration(unit / 20))
-			c.sendPart(key, made.UploadId, 1, h.number(), 777)
+			const firstPart, otherSize = 1, 777
+			c.sendPart(key, made.UploadId, firstPart, h.number(), otherSize)
 		})
 	}
 
@@ -107,6 +111,7 @@ func (c *s3client) multipart(key int) {
 	c.wrote(op, id, r, "complete upload", key)
 }
 
+// sendPart uploads a part with the bytes that pieceBytes makes of seed and size.
 func (c *s3client) sendPart(key int, upload string, number int, seed int64, size int) reply {
 	return c.do("PUT", fmt.Sprintf("%s?partNumber=%d&uploadId=%s", keyName(key), number, upload),
 		pieceBytes(seed, size))
@@ -125,6 +130,8 @@ func (c *s3client) copyPart(key int, upload string, number int) (part *blob, r r
 	if b.size() == 0 {
 		return nil, r, false
 	}
+
+	// Choose a piece of the source, and find its offset in the object.
 	piece := c.rnd.IntN(len(b.seeds))
 	offset := 0
 	for _, n := range b.sizes[:piece] {
@@ -151,6 +158,7 @@ func (c *s3client) copyPart(key int, upload string, number int) (part *blob, r r
 		"X-Amz-Copy-Source", keyName(from), "X-Amz-Copy-Source-If-Match", `"`+b.etag+`"`,
 		"X-Amz-Copy-Source-Range", fmt.Sprintf("bytes=%d-%d", offset+skip, offset+skip+size-1))
 	if r.failedLate() {
+		// An error in the body of a 200 counts like any failure of the server.
 		r.status = 500
 	}
 	if r.conditionFailed() {
@@ -160,6 +168,7 @@ func (c *s3client) copyPart(key int, upload string, number int) (part *blob, r r
 	return part, r, true
 }
 
+// abort aborts an upload. A 404 is no violation, because a completion may have come first.
 func (c *s3client) abort(key int, upload string) reply {
 	r := c.do("DELETE", keyName(key)+"?uploadId="+upload, nil)
 	if !r.ok() && r.status != 404 {
@@ -168,6 +177,8 @@ func (c *s3client) abort(key int, upload string) reply {
 	return r
 }
 
+// complete completes an upload with the parts that have these ETags. An error in the body of a 200
+// is returned as a 500.
 func (c *s3client) complete(key int, upload string, etags []string) reply {
 	var doc strings.Builder
 	doc.WriteString("<CompleteMultipartUpload>")
@@ -200,7 +211,8 @@ func (c *s3client) version(key int) {
 	target := keyName(key) + "?versionId=" + version
 	if c.rnd.IntN(3) == 0 {
 		op := h.begin(s3op{key: key, kind: s3DeleteVersion, arg: id})
-		c.wrote(op, 0, c.do("DELETE", target, nil), "delete version", key)
+		const noWrite = 0
+		c.wrote(op, noWrite, c.do("DELETE", target, nil), "delete version", key)
 		return
 	}
 	op := h.begin(s3op{key: key, kind: s3GetVersion, arg: id})
@@ -209,7 +221,8 @@ func (c *s3client) version(key int) {
 	case r.status == 404:
 		h.done(op, 0)
 	case r.ok():
-		if got := c.verify(key, r, false); got != id {
+		const hasRange = false
+		if got := c.verify(key, r, hasRange); got != id {
 			c.w.violation("version %s of %s is write %d, want %d", version, keyName(key), got, id)
 		}
 		h.done(op, id)

@@ -21,7 +21,8 @@ const (
 	renewalFromCache      = "S5:an evicted host renews from its cache"
 )
 
-// leaseFS returns the mount that the lease of a process gets.
+// leaseFS returns the mount as the lease of a process sees it. In runs with short leases, that
+// mount can serve a stale listing of the claims.
 func (p *process) leaseFS() fsbackend.FS {
 	if p.w.hint != hintShort {
 		return p.fs
@@ -36,6 +37,7 @@ type sessionFS struct {
 	claims atomic.Pointer[listing]
 }
 
+// listing is a cached listing of the claims, with the time at which it was made.
 type listing struct {
 	names []string
 	at    time.Time
@@ -50,7 +52,8 @@ func (m *sessionFS) Create(name string) (fsbackend.File, error) {
 	return f, err
 }
 
-// ConfirmSession implements fsbackend.SessionConfirmer.
+// ConfirmSession implements fsbackend.SessionConfirmer with a trip to the storage, which an evicted
+// host cannot make. The mutant renewalFromCache skips the trip.
 func (m *sessionFS) ConfirmSession(string) error {
 	if m.p.w.is(renewalFromCache) {
 		return nil
@@ -58,6 +61,8 @@ func (m *sessionFS) ConfirmSession(string) error {
 	return m.change(func() error { return nil })
 }
 
+// List lists a directory. It caches the listing of the claims, and returns the cached one while
+// isStale says so.
 func (m *sessionFS) List(dir string) ([]string, error) {
 	if !strings.HasSuffix(dir, "/"+fsbackend.GenDir) {
 		return m.procFS.List(dir)
@@ -109,8 +114,9 @@ func (h *host) suspend(d time.Duration) {
 	h.wakes = time.Now().Add(d)
 }
 
-// hasJustSleptSince reports whether the host has just woken from a suspension that ended after the
-// time listed. The mount's timers have stood still, so a listing from that time still seems fresh.
+// hasJustSleptSince reports whether the host has just woken from a suspension that ended after a
+// listing was made at the given time. The mount's timers have stood still, so that listing still
+// seems fresh.
 func (h *host) hasJustSleptSince(listed time.Time) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -130,8 +136,8 @@ func (c clock) Awake() time.Time {
 	return time.Now().Add(-h.slept)
 }
 
-// isOwner is like valid, but also accepts an idle owner with a short lease, which would need a
-// renewal before its next reply.
+// isOwner reports whether the process is the owner of its service. Unlike valid, it accepts an idle
+// owner with a short lease, which would need a renewal before its next reply.
 func (p *process) isOwner() bool {
 	p.mu.Lock()
 	l := p.lease
@@ -143,7 +149,8 @@ func (p *process) isOwner() bool {
 	return isIdle || p.valid()
 }
 
-// repliesTooLong reports whether a mutant of short leases lets the owner reply now.
+// repliesTooLong reports whether a mutant lets an owner with a short lease reply at this moment,
+// although it should wait for a renewal.
 func (o owner) repliesTooLong() bool {
 	p := o.p
 	switch {

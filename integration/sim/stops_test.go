@@ -35,8 +35,10 @@ func (p *process) stopBeforeRoot() {
 		for p.s.newest.Load() <= p.gen.Load() && w.faulty() && !p.isDead() && w.sleep(unit/10) {
 		}
 		w.sleep(w.duration(unit / 2))
-		p.freeze(0)
+		p.freeze(0) // this ends the freeze
 		w.logf("%v goes on", p)
+
+		// Soon afterwards, kill the successor in four cases of five.
 		w.sleep(unit/4 + w.duration(unit))
 		for _, next := range p.s.living() {
 			if w.faulty() && next.gen.Load() > p.gen.Load() && w.chance(0.8) {
@@ -51,6 +53,7 @@ func (p *process) stopBeforeRoot() {
 // as that claim is created.
 func (p *process) stopBeforeClaim() {
 	w := p.w
+	// Only a process that has no lease yet is making a claim.
 	if w.hint != hintClaims || !w.faulty() || p.gen.Load() > 0 {
 		return
 	}
@@ -59,6 +62,7 @@ func (p *process) stopBeforeClaim() {
 		if q.serving.Load() && q.valid() && strings.HasSuffix(p.claim, nextClaim) {
 			w.logf("%v stops before its claim is durable", p)
 			p.freeze(min(2*unit+w.duration(4*unit), time.Until(w.end())))
+			// The other hosts join a fresh suspicion, so one of them makes the next claim.
 			p.s.claimer.Store(p)
 			p.s.suspected.Store(time.Now().UnixNano())
 			return
@@ -78,8 +82,10 @@ func (s *service) stoppedClaimer() *process {
 // the gateways of other hosts. A host that wakes up gets its mount back only later, so its
 // processes learn late that they have lost their services.
 func (w *world) sleeper() {
+	// A host is frozen for the time asleep, and then runs without its mount for the time blind.
 	const asleep, blind = 18 * unit, 5 * unit
 	for w.sleep(unit+w.duration(3*unit)) && w.faulty() {
+		// Choose a host on which a name server serves.
 		var owners []*process
 		for _, s := range w.svcs {
 			for _, p := range s.living() {
@@ -132,16 +138,21 @@ const shortGuard = 2 * unit
 // delayNames wraps a name server in lateNames if the run has hintLate.
 func (p *process) delayNames(ns cluster.NameServer) cluster.NameServer {
 	if p.w.hint == hintLate {
+		// The real server fills the other embedded interfaces, whose calls lateNames does not
+		// change.
 		return &lateNames{ns, p.names, p.names, p.names, p.names, p.names, p}
 	}
 	return ns
 }
 
+// Guard makes a guard that lasts no longer than shortGuard.
 func (l *lateNames) Guard(ctx context.Context, g cluster.Guard) error {
 	g.Timeout = min(g.Timeout, shortGuard)
 	return l.NameServer.Guard(ctx, g)
 }
 
+// CreateEntry delays some calls until their guard has expired and its object may have been freed.
+// It reports a violation if the name server then accepts an entry for freed bytes.
 func (l *lateNames) CreateEntry(ctx context.Context, r cluster.CreateEntryRequest) (cluster.Entry, error) {
 	w := l.p.w
 	// The mutant guardMadeAgain does harm only if the bytes are gone while the gateway still waits.
@@ -178,6 +189,7 @@ func (l *lateNames) CreateEntry(ctx context.Context, r cluster.CreateEntryReques
 	return e, err
 }
 
+// namesFreedBytes is the text of the violation that an entry refers to freed bytes.
 const namesFreedBytes = "is acknowledged, although its bytes were freed"
 
 // isFreed reports whether an object server says that it does not have an object.

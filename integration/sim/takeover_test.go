@@ -20,7 +20,7 @@ func TestTakeoverTime(t *testing.T) {
 	for _, tc := range []struct {
 		name  string
 		fault func(p *process)
-		limit time.Duration
+		limit time.Duration // the longest allowed time without an acknowledged write
 	}{
 		{"kill -9", func(p *process) { p.kill("kill -9") }, 13 * unit / 2},
 		{"clean stop", func(p *process) { p.askToStop() }, 13 * unit / 2},
@@ -60,6 +60,7 @@ func TestTakeoverTime(t *testing.T) {
 // afterwards in which no write was acknowledged.
 func takeover(t *testing.T, seed uint64, fault func(p *process)) (took time.Duration) {
 	synctest.Test(t, func(t *testing.T) {
+		// Run one service with four clients, in a world without random faults.
 		w := newWorld(settings{seed: seed, hosts: 3})
 		s := w.svcs[0]
 		for _, h := range w.hosts {
@@ -73,6 +74,8 @@ func takeover(t *testing.T, seed uint64, fault func(p *process)) (took time.Dura
 			defer s.mu.Unlock()
 			return s.acked
 		}
+
+		// Wait until the service works, and then hit its owner.
 		for acked().IsZero() {
 			time.Sleep(unit)
 		}
@@ -82,6 +85,8 @@ func takeover(t *testing.T, seed uint64, fault func(p *process)) (took time.Dura
 				fault(p)
 			}
 		}
+
+		// Watch the acknowledged writes for 60N. A gap that has not ended yet counts too.
 		began := time.Now()
 		for last := began; time.Since(began) < 60*unit; time.Sleep(unit / 20) {
 			if a := acked(); a.After(last) {
@@ -91,6 +96,8 @@ func takeover(t *testing.T, seed uint64, fault func(p *process)) (took time.Dura
 				took = max(took, time.Since(last))
 			}
 		}
+
+		// The history must be correct in spite of the fault.
 		w.halt()
 		for _, p := range s.living() {
 			p.kill("the run ends")

@@ -23,9 +23,9 @@ import (
 const unit = time.Second
 
 // profile is the lease profile of all processes. It is a little quicker than lease.Fast on purpose.
-// A process then assumes its own profile for a claim that it cannot read, which suits a world with
-// one profile, and all time limits stay multiples of unit. The tests of package lease cover the
-// longer wait for an unknown profile.
+// A process that cannot read a claim then assumes that the claim has this profile too, and all time
+// limits stay multiples of unit. The tests of package lease cover the longer wait for an unknown
+// profile.
 var profile = lease.Profile{N: unit - time.Microsecond}
 
 // settings describe a run.
@@ -57,10 +57,10 @@ const (
 	hintFreezes         // owners freeze during checkpoints and when claims land
 	hintKills           // processes are killed
 	hintReboots         // hosts crash and boot again immediately
-	hintThaws           // owners stop before they write a root, see stopBeforeRoot
+	hintThaws           // owners freeze before they write a tree's root, see stopBeforeRoot
 	hintClaims          // a process stops before its claim is durable, see stopBeforeClaim
 	hintSleeps          // in a cluster: hosts of name servers stop during a takeover, see sleeper
-	hintLate            // in a cluster: guards are short and names come late, see lateNames
+	hintLate            // in a cluster: guards expire before entries are stored, see lateNames
 	hintMoves           // in a cluster: slots move often
 	hintCopies          // in a cluster: copies of large objects, which share their blocks, and deletions
 	hintShort           // short leases and evictions, see short_test.go
@@ -180,17 +180,20 @@ type service struct {
 	objects []object            // objects that clients know
 }
 
+// newRand returns a source of random numbers for a seed, apart from that of the world.
 func newRand(seed uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, 0x72656164)) }
 
 // is reports whether the run has this mutant.
 func (w *world) is(mutant string) bool { return w.mutant == mutant }
 
+// chance returns true with the probability p.
 func (w *world) chance(p float64) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.rnd.Float64() < p
 }
 
+// below returns a random number from 0 to n-1.
 func (w *world) below(n int) int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -208,11 +211,12 @@ func (w *world) duration(limit time.Duration) time.Duration {
 	return time.Duration(w.rnd.Int64N(int64(limit)))
 }
 
-// end returns the end of the faulty time.
+// end returns the time at which the run's faults stop.
 func (w *world) end() time.Time { return *w.endAt.Load() }
 
 func (w *world) setEnd(t time.Time) { w.endAt.Store(&t) }
 
+// faulty reports whether the run is still in its time with faults.
 func (w *world) faulty() bool { return time.Now().Before(w.end()) }
 
 // fault returns a random duration for a fault that begins now. The fault ends with the faulty time
@@ -234,6 +238,7 @@ func (w *world) violation(format string, args ...any) {
 	}
 }
 
+// logf adds a line to the trace, if the run keeps one.
 func (w *world) logf(format string, args ...any) {
 	if !w.trace {
 		return
@@ -249,6 +254,8 @@ func (w *world) latency(h *host) time.Duration {
 	slow := w.faulty() && time.Now().Before(h.slowUntil())
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	// Most operations are quick. While there are faults, one in 250 hangs for up to 16N, which is
+	// longer than a lease.
 	switch r := w.rnd.Float64(); {
 	case slow && r < 0.5:
 		return time.Duration(w.rnd.Int64N(int64(unit)))
@@ -272,6 +279,7 @@ func (w *world) sleep(d time.Duration) bool {
 	}
 }
 
+// spawn runs f in a goroutine, for which the end of the run waits.
 func (w *world) spawn(f func()) {
 	w.wg.Add(1)
 	go func() {
@@ -288,18 +296,21 @@ func simulate(t *testing.T, s settings) *world {
 	var w *world
 	synctest.Test(t, func(t *testing.T) {
 		w = newWorld(s)
+		// In some of the runs without a hint, all hosts pause now and then.
 		w.pauses = s.hint == hintNone && s.seed%4 == 1
 		if w.pauses {
 			w.faultRate /= 8 // with fewer other faults, owners live through the pauses
 		}
 		w.run(t.Context())
 	})
-	// A mutant that is already noticed needs no check of its history.
+	// Check the history, unless the run has a mutant and has noticed it already.
 	if len(w.bad) == 0 || s.mutant == "" {
 		bad, unchecked := w.hist.check()
 		w.bad = append(w.bad, bad...)
 		w.n.unchecked.Add(int64(unchecked))
 	}
+
+	// Count the checked operations by kind, for the report.
 	w.kinds = make(map[string]int)
 	for i := range w.hist.ops {
 		if o := &w.hist.ops[i]; !o.void {
@@ -334,12 +345,15 @@ func newWorld(s settings) *world {
 			sign := float64(1 - 2*w.below(2))
 			h.rate += drift * sign
 		}
+		// A fifth of the hosts run release 0.3.0, which has no short leases.
 		h.endsAtDeadline = w.chance(0.2)
 		h.short = w.hint == hintShort && !h.endsAtDeadline && w.chance(0.9)
 		h.base = time.Duration(w.below(1000)) * time.Hour
 		w.hosts = append(w.hosts, h)
 		dirs = append(dirs, h.dir())
 	}
+
+	// Make one or two services, and then the directories of the hosts and services.
 	for i := range 1 + w.below(2) {
 		sv := &service{w: w, id: i, dir: fmt.Sprintf("services/08%014x", i+1), ended: make(map[uint64]*process)}
 		w.svcs = append(w.svcs, sv)
@@ -441,6 +455,7 @@ func (s *service) checkProgress(ctx context.Context) {
 	}
 }
 
+// living returns the processes of the service that have not been cleaned up yet, oldest first.
 func (s *service) living() []*process {
 	s.mu.Lock()
 	defer s.mu.Unlock()
