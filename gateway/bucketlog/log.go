@@ -27,7 +27,7 @@ const (
 	keepFor       = 24 * time.Hour // how long the delivery of a batch is retried
 )
 
-// Batch has lines of one bucket and one day.
+// Batch has access log lines of one bucket and one day, which become one log object.
 type Batch struct {
 	Source *cluster.Bucket // the newest record of the bucket that the Log has seen; must not be modified
 	Day    time.Time       // midnight UTC
@@ -50,7 +50,7 @@ type Log struct {
 	o      Options
 	jobs   worker.Group
 	wake   chan struct{}   // wakes the job for a first line, or for a batch of largeBytes
-	due    time.Time       // when all batches are delivered next; zero = not planned. Only the job uses it
+	due    time.Time       // the next delivery of all batches, or zero; only the job uses it
 	ctx    context.Context // the context of deliveries
 	cancel context.CancelFunc
 	once   sync.Once // runs finish only once
@@ -71,6 +71,7 @@ type key struct {
 	day    time.Time // midnight UTC
 }
 
+// batch is a Batch with the state of its delivery.
 type batch struct {
 	key
 	Batch
@@ -119,12 +120,14 @@ func (l *Log) Close(ctx context.Context) {
 	}
 }
 
+// finish stops the job, makes a last delivery, and counts what is left as dropped.
 func (l *Log) finish() {
 	l.jobs.Stop()
 	l.mu.Lock()
 	l.closed = true
 	l.mu.Unlock()
-	_ = l.deliver(true) // deliver has logged the error
+	const all = true
+	_ = l.deliver(all) // deliver has logged the error
 	l.mu.Lock()
 	for _, b := range l.all {
 		l.drop(b)
@@ -133,7 +136,8 @@ func (l *Log) finish() {
 	l.warnDropped()
 }
 
-// Add adds a line, which ends with a line feed. at is the time of the request.
+// Add adds a line, which ends with a line feed, to the access log of the bucket source. at is the
+// time of the request.
 func (l *Log) Add(source *cluster.Bucket, at time.Time, line []byte) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -143,6 +147,8 @@ func (l *Log) Add(source *cluster.Bucket, at time.Time, line []byte) {
 	if l.bytes+batchBytes+len(line) > maxBytes {
 		l.makeRoom()
 	}
+
+	// Find or begin the batch for this bucket and day. The very first batch wakes the idle job.
 	k := key{source.ID, at.UTC().Truncate(24 * time.Hour)}
 	b := l.open[k]
 	if b == nil {
@@ -159,15 +165,16 @@ func (l *Log) Add(source *cluster.Bucket, at time.Time, line []byte) {
 	b.Lines = append(b.Lines, line...)
 	l.bytes += len(line)
 	if len(b.Lines) >= largeBytes {
+		// The batch is full: later lines begin a new one, and this one is delivered at once.
 		delete(l.open, k)
 		pause.Wake(l.wake)
 	}
 }
 
-// makeRoom drops the oldest batches until an eighth of the memory is free. It first drops batches
+// makeRoom drops the oldest batches until an eighth of maxBytes is free. It first drops batches
 // whose delivery has failed, so that a bucket with a bad target does not cost other buckets their
 // lines. Batches that are being delivered stay: these are at most maxDeliveries batches of about
-// largeBytes.
+// largeBytes. The caller holds l.mu.
 func (l *Log) makeRoom() {
 	for _, failed := range [...]bool{true, false} {
 		for _, b := range l.all {
@@ -179,7 +186,8 @@ func (l *Log) makeRoom() {
 	l.forgetEmpty()
 }
 
-// drop drops the lines of a batch. The caller must call forgetEmpty.
+// drop discards the lines of a batch, and counts them. The caller holds l.mu, and must call
+// forgetEmpty afterwards.
 func (l *Log) drop(b *batch) {
 	n := bytes.Count(b.Lines, []byte("\n"))
 	l.dropped += n
@@ -202,10 +210,11 @@ func (l *Log) forgetEmpty() {
 	})
 }
 
-// round delivers all batches once the interval Every has passed since the first line. Only large
-// batches are delivered earlier. The wait matters for a bucket that logs into itself: it gets one
-// log object in each interval, instead of a new one for each log object. Deliveries use l.ctx, so
-// that stopping the job does not interrupt them.
+// round is one run of the background job, and returns the time until the next. It delivers all
+// batches once the interval Options.Every has passed since the first line. Only large batches are
+// delivered earlier. The wait matters for a bucket that logs into itself: without it, each log
+// object would at once cause another. Deliveries use l.ctx, so that stopping the job does not
+// interrupt them.
 func (l *Log) round(context.Context) (time.Duration, error) {
 	all := !l.due.IsZero() && !time.Now().Before(l.due)
 	if l.due.IsZero() {
@@ -215,6 +224,9 @@ func (l *Log) round(context.Context) (time.Duration, error) {
 	if !all {
 		return time.Until(l.due), err
 	}
+
+	// The interval is over. The next one begins at once if lines are left, or else with the next
+	// line.
 	l.warnDropped()
 	l.due = time.Time{}
 	l.mu.Lock()
@@ -267,7 +279,7 @@ func (l *Log) deliver(all bool) error {
 			failed = fmt.Errorf("access log of bucket %s: %w", b.Source.Name, failures[i])
 		}
 	}
-	if all || failed != nil {
+	if all || failed != nil { // only a delivery of all batches can clear the trouble
 		l.trouble = failed
 	}
 	l.forgetEmpty()
@@ -293,6 +305,7 @@ func (l *Log) deliverOne(b *batch) error {
 	b.sending = false
 	switch {
 	case err == nil:
+		// Keep only the lines that were added during the delivery.
 		b.Lines = slices.Clone(b.Lines[len(what.Lines):])
 		b.begun = time.Now()
 		l.delivered++

@@ -32,8 +32,8 @@ type target struct {
 	warnings strings.Builder
 
 	mu      sync.Mutex
-	batches []string // bucket, day and lines
-	down    error
+	batches []string // the delivered batches, each as "bucket day lines"
+	down    error    // if set, deliveries fail with it, except for the bucket "healthy"
 	tries   int
 	onBatch func(Batch)
 }
@@ -90,6 +90,7 @@ func bucket(id int) *cluster.Bucket {
 	return &cluster.Bucket{ID: cluster.BucketID(id), Name: fmt.Sprintf("box%d", id)}
 }
 
+// add adds a line to the log of the bucket with the given id, at the present time.
 func (s *target) add(id int, line string) { s.Add(bucket(id), time.Now(), []byte(line)) }
 
 // wait sleeps, and then waits until the Log sleeps too.
@@ -105,6 +106,8 @@ func want(t *testing.T, got []string, want ...string) {
 	}
 }
 
+// TestDelivery checks that lines are delivered after exactly one interval, in one batch for each
+// bucket and day, and that Close delivers the rest.
 func TestDelivery(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -113,12 +116,14 @@ func TestDelivery(t *testing.T) {
 		s.add(2, "b\n")
 		s.add(1, "c\n")
 		s.Add(bucket(1), time.Now().Add(-24*time.Hour), []byte("old\n")) // a long request that began yesterday
-		wait(time.Minute - 1)
+		wait(time.Minute - 1)                                            // one nanosecond before the delivery
 		want(t, s.got())
 		wait(1)
 		want(t, s.got(), "box1 1999-12-31 old\n", "box1 2000-01-01 a\nc\n", "box2 2000-01-01 b\n")
 		wait(time.Hour)
 		want(t, s.got())
+
+		// Close delivers at once, and later lines are ignored.
 		s.add(1, "d\n")
 		s.Close(t.Context())
 		s.Close(t.Context()) // a gateway may be closed twice
@@ -151,6 +156,7 @@ func TestLargeBatch(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := start()
+		// Four of these lines fill a batch, and the fifth begins the next.
 		line := strings.Repeat("x", largeBytes/4-1) + "\n"
 		s.add(2, "b\n")
 		for range 5 {
@@ -181,6 +187,7 @@ func TestTargetGone(t *testing.T) {
 		wait(time.Minute)
 		want(t, s.got(), "box1 2000-01-01 0\n1\n2\n3\n4\n5\n6\n7\n8\n9\n")
 
+		// Lines are dropped after keepFor, and by a Close that cannot deliver them.
 		s.set(errors.New("no such bucket"))
 		s.add(1, "a\nb\n")
 		wait(keepFor + 2*time.Minute)
@@ -222,6 +229,7 @@ func TestBound(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := start()
 		s.set(errors.New("storage full"))
+		// Add twice as many bytes as the Log may keep.
 		line := strings.Repeat("x", 64<<10) + "\n"
 		const lines = 2 * maxBytes / (64 << 10)
 		for i := range lines {
@@ -230,6 +238,8 @@ func TestBound(t *testing.T) {
 				t.Fatalf("%d bytes after %d lines", n, i)
 			}
 		}
+
+		// Once deliveries work again, each line must be either counted as dropped or delivered.
 		wait(time.Minute)
 		dropped := s.dropped.n
 		s.set(nil)

@@ -43,7 +43,8 @@ type Exchange struct {
 	UserAgent  string
 }
 
-// Append appends the line, with a line feed. It leaves out secrets, as the trace does.
+// Append appends the record to b as a log line, with a line feed. It leaves out secrets, such as
+// the signature of a presigned URL.
 func (r *Record) Append(b []byte) []byte {
 	b = field(b, r.Owner)
 	b = field(b, r.Bucket)
@@ -68,10 +69,10 @@ func (r *Record) Append(b []byte) []byte {
 	} else {
 		b = field(b, "")
 		b = number(b, r.Size)
-		b = append(b, "- - - - "...)
+		b = append(b, "- - - - "...) // the two times, the referer and the user agent
 	}
 	const accessPoint, region = "", "" // ostor has no access points, and no regions of callers
-	required := ""
+	required := ""                     // the field aclRequired
 	if r.ByACL {
 		required = "Yes"
 	}
@@ -80,7 +81,7 @@ func (r *Record) Append(b []byte) []byte {
 	} {
 		b = field(b, s)
 	}
-	b[len(b)-1] = '\n'
+	b[len(b)-1] = '\n' // replaces the space after the last field
 	return b
 }
 
@@ -105,6 +106,7 @@ func (r *Record) key() string {
 
 func encode(key string) string { return strings.ReplaceAll(url.QueryEscape(key), "%2F", "/") }
 
+// orNone turns 0 into -1, which the log shows as "-".
 func orNone(n int64) int64 {
 	if n == 0 {
 		return -1
@@ -112,6 +114,7 @@ func orNone(n int64) int64 {
 	return n
 }
 
+// number appends n and a space. A negative number is written as "-".
 func number(b []byte, n int64) []byte {
 	if n < 0 {
 		return append(b, "- "...)
@@ -119,7 +122,7 @@ func number(b []byte, n int64) []byte {
 	return append(strconv.AppendInt(b, n, 10), ' ')
 }
 
-// field appends a text without quotes, and a space.
+// field appends a text without quotes, and a space. An empty text is written as "-".
 func field(b []byte, s string) []byte {
 	if s == "" {
 		s = "-"
@@ -127,6 +130,7 @@ func field(b []byte, s string) []byte {
 	return append(escape(b, redact.Text(s), ' '), ' ')
 }
 
+// quoted appends a text in quotes, and a space. An empty text is written as "-".
 func quoted(b []byte, s string) []byte {
 	if s == "" {
 		s = "-"

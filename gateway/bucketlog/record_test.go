@@ -53,7 +53,8 @@ OWNER amzn-s3-demo-bucket1 [06/Feb/2019:00:01:57 +0000] 192.0.2.3 OWNER DD6CC733
 	}
 }
 
-// TestParts writes lines about parts of a request, and keys with special characters.
+// TestParts checks the lines for one key of a batch delete and for the source of a copy, which lack
+// the fields of a whole request. The key has special characters.
 func TestParts(t *testing.T) {
 	t.Parallel()
 	r := Record{Owner: "o", Bucket: "b", Time: time.Date(2026, 1, 2, 3, 4, 5, 0, time.FixedZone("", 3600)),
@@ -80,6 +81,7 @@ func TestForgedLine(t *testing.T) {
 		Exchange: &Exchange{RequestURI: evil, Referer: evil, UserAgent: evil}}
 	line := string(r.Append(nil))
 	fields := strings.Split(line, `"`)
+	// Three quoted fields cut the line into seven pieces.
 	if strings.Count(line, "\n") != 1 || len(fields) != 7 || fields[1] != "a%22 200 - %22b%0Ac%00%C3%A9" {
 		t.Errorf("%q", line)
 	}
