@@ -1,6 +1,6 @@
-// Package changes reads the changes of names that name servers keep (cluster.Changes), and gives
-// them to a [Handler]. The handler sends them to its targets, for example as event notifications of
-// S3.
+// Package changes reads the changes of objects that name servers have recorded (cluster.Changes),
+// and gives them to a [Handler]. The handler sends them to its targets, for example as event
+// notifications of S3.
 //
 // # When changes are read
 //

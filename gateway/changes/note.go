@@ -40,8 +40,8 @@ type Copy struct {
 	Reason string `json:"reason,omitempty"` // why the destination has refused the copy
 }
 
-// Note is what a gateway stores with a change: the request that made the change, and the targets
-// that have got it already.
+// Note is what a gateway stores at the name server with the change of an object: the request that
+// made the change, and the targets that have got it already.
 type Note struct {
 	Event     string   `json:"event,omitempty"`
 	RequestID string   `json:"request,omitempty"`   // this and the fields below are empty for lifecycle rules

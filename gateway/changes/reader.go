@@ -17,18 +17,20 @@ import (
 )
 
 const (
+	// maxWorkers limits the workers for the queue, and those of a search for each name server.
 	maxWorkers = 32
 	// maxSearchWorkers limits the workers for all name servers together, including those of earlier
 	// searches that still run.
 	maxSearchWorkers = 8 * maxWorkers
 	// maxQueued limits the keys in the queue. The search finds the keys that did not fit.
 	maxQueued = 10_000
-	// handleTimeout makes a handler end before its reservation expires, and the name server gives
-	// the changes to another gateway.
+	// handleTimeout limits a call of the handler. The call must end before the gateway's
+	// reservation of the key expires, because the name server then gives the changes to another
+	// gateway.
 	handleTimeout = cluster.TakenFor * 3 / 4
-	// restAfterNothing is how long a worker of the search pauses after a key of which no change
-	// could be delivered. So a target that is unreachable for long costs little, even with a
-	// million changes.
+	// restAfterNothing is how long a worker of the search pauses if it could deliver none of a
+	// key's changes. So a target that is unreachable for long costs little, even with a million
+	// changes.
 	restAfterNothing = 50 * time.Millisecond
 	// renewEvery is the interval at which a slow handler's reservation is renewed. A name server
 	// that has moved waits for ReclaimFor, so several renewals can reach it in time.
@@ -53,9 +55,9 @@ type Deliverer interface {
 	// Deliver reports changes of one key, the oldest first. b is a recent record of their bucket.
 	// NoteOf explains the changes.
 	//
-	// notes has an element for each change. It is nil if the change is done, and otherwise the note
-	// with which the change is retried. After an error, all changes are retried with their old
-	// notes.
+	// notes has an element for each change. It is nil if the change is done. Otherwise it is an
+	// encoded Note, which is stored with the change for its retry. After an error, all changes are
+	// retried with their old notes.
 	Deliver(ctx context.Context, b *cluster.Bucket, changes []cluster.Change) (notes [][]byte, err error)
 }
 
@@ -74,7 +76,8 @@ type Options struct {
 	Logger  *slog.Logger
 }
 
-// Reader reads changes. It is safe for concurrent use.
+// Reader fetches the changes of objects from the name servers, and gives them to a handler. It is
+// safe for concurrent use.
 type Reader struct {
 	o      Options
 	ctx    context.Context
@@ -96,6 +99,7 @@ type Reader struct {
 	failure error // the last error of a worker since the current search began
 }
 
+// name identifies a key in a bucket.
 type name struct {
 	bucket cluster.BucketID
 	key    string
@@ -113,7 +117,7 @@ func New(o Options) *Reader {
 // Close.
 func (r *Reader) Start() {
 	r.begun.Store(true)
-	busy := make(chan struct{}, maxSearchWorkers)
+	busy := make(chan struct{}, maxSearchWorkers) // a semaphore for the workers of all searches
 	// Pause between the searches instead of using a ticker. A name server offers a change again
 	// only after its reservation of TakenFor, and a ticker could ask a moment too early.
 	r.jobs.Start(r.ctx, worker.Job{Name: jobNames[r.o.Queue], First: cluster.TakenFor, Report: r.describe,
@@ -125,6 +129,7 @@ var jobNames = map[cluster.Queue]string{cluster.QueueEvents: "events", cluster.Q
 // Jobs describes the search and the workers as one background job.
 func (r *Reader) Jobs() []worker.Status { return r.jobs.Status() }
 
+// describe returns the status of the search and the workers, for Jobs.
 func (r *Reader) describe() worker.Report {
 	report := worker.Count(r.reported.Load(), "changes")
 	report.Busy = r.reporting.Load() > 0
@@ -140,8 +145,8 @@ func (r *Reader) describe() worker.Report {
 // Started reports whether Start was called. Commands never call Start, only servers do.
 func (r *Reader) Started() bool { return r.begun.Load() }
 
-// Close ends the search, and reports the changes of keys that Add has got before. It returns when
-// ctx ends at the latest. Other gateways report the rest. Close may be called again.
+// Close ends the search, and delivers the changes of the keys that were passed to Add before. It
+// returns when ctx ends at the latest. Other gateways deliver the rest. Close may be called again.
 func (r *Reader) Close(ctx context.Context) {
 	r.mu.Lock()
 	if !r.closed {
@@ -162,7 +167,8 @@ func (r *Reader) Close(ctx context.Context) {
 	}
 }
 
-// Add reports the changes of a key soon. It does not wait.
+// Add queues a key, so that a worker soon delivers its changes. It does not wait. If the queue is
+// full, the key is left to the search.
 func (r *Reader) Add(bucket cluster.BucketID, key string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -176,7 +182,7 @@ func (r *Reader) Add(bucket cluster.BucketID, key string) {
 	}
 }
 
-// work reports the changes of the keys in the queue, until the queue is empty.
+// work delivers the changes of the keys in the queue, until the queue is empty.
 func (r *Reader) work() {
 	for {
 		r.mu.Lock()
@@ -195,12 +201,14 @@ func (r *Reader) work() {
 	}
 }
 
-// read reports all changes of a key that nobody else is reporting.
+// read takes the changes of a key from its name server and delivers them, unless another reader has
+// reserved the key.
 func (r *Reader) read(keys cluster.Keys, n name) error {
 	for more := true; more; {
 		changes, err := keys.TakeChanges(r.ctx,
 			cluster.TakeChangesRequest{Queue: r.o.Queue, Bucket: n.bucket, Key: n.key})
 		if fault.KindOf(err) == fault.Busy {
+			// The name server has just moved, and waits for the gateway that may have had the key.
 			r.addLater(n)
 			return nil
 		}
@@ -233,12 +241,14 @@ func (r *Reader) addLater(n name) {
 }
 
 // report gives changes of one key to the handler, and tells the name server the outcome. done is
-// how many of them need no retry. more says that the key has further changes to report now.
+// how many of them need no retry. more says that the key has further changes that can be taken at
+// once.
 func (r *Reader) report(changes []cluster.Change) (done int, more bool, err error) {
 	r.reporting.Add(1)
 	defer r.reporting.Add(-1)
 	first := &changes[0]
 	b, err := r.o.Bucket(r.ctx, first.BucketName)
+	// Another id means that the bucket was deleted, and a new one has its name.
 	if err == nil && b.ID != first.Bucket {
 		err = fault.New(fault.NoBucket, "bucket %s was deleted", first.BucketName)
 	}
@@ -249,6 +259,8 @@ func (r *Reader) report(changes []cluster.Change) (done int, more bool, err erro
 	if err != nil {
 		return 0, false, err
 	}
+
+	// The name server deletes each change without a note, and keeps the others for a retry.
 	finish := cluster.FinishChangesRequest{Queue: r.o.Queue, Bucket: first.Bucket, Key: first.Key,
 		Changes: make([]cluster.FinishedChange, len(changes))}
 	for i := range changes {
@@ -308,7 +320,8 @@ func (r *Reader) deliver(b *cluster.Bucket, changes []cluster.Change) (notes [][
 	}
 }
 
-// renew reserves the key of a change for another [cluster.TakenFor].
+// renew reserves the key of a change for another [cluster.TakenFor]. A request that finishes no
+// changes does that.
 func (r *Reader) renew(c *cluster.Change) error {
 	keys, err := r.o.Topology.KeysFor(c.Bucket, c.Key)
 	if err == nil {
@@ -317,8 +330,9 @@ func (r *Reader) renew(c *cluster.Change) error {
 	return err
 }
 
-// search looks for changes on all name servers, if there are any targets. It returns the last error
-// that it has logged.
+// search looks for undelivered changes on all name servers, if there are any targets. busy is the
+// semaphore for the workers of all searches. search returns the last error that was logged since it
+// began.
 func (r *Reader) search(busy chan struct{}) error {
 	r.mu.Lock()
 	r.failure = nil
@@ -331,8 +345,8 @@ func (r *Reader) search(busy chan struct{}) error {
 	err := r.o.Topology.EachNameServer(func(ns cluster.NameServer) error {
 		servers.Go(func() {
 			err := r.searchServer(ns, busy)
-			// Report an unreachable name server only if the previous search has missed one too. A
-			// server that moves is back by the next search. Until then the status reports the
+			// Log an unreachable name server only if the previous search has missed one too. A
+			// server that moves is back by the next search. Until then ostor status reports the
 			// server itself, and must not blame the targets.
 			if errors.Is(err, fault.Unavailable) {
 				missed.Store(true)
@@ -357,8 +371,9 @@ func (r *Reader) search(busy chan struct{}) error {
 // because one large copy would then delay the next search for all other keys. busy is the semaphore
 // for the workers of all searches.
 func (r *Reader) searchServer(ns cluster.NameServer, busy chan struct{}) error {
-	own := make(chan struct{}, maxWorkers)
+	own := make(chan struct{}, maxWorkers) // a semaphore for the workers of this call
 	for r.acquire(own) && r.acquire(busy) {
+		// Without a key in the request, the name server chooses one.
 		changes, err := ns.TakeChanges(r.ctx, cluster.TakeChangesRequest{Queue: r.o.Queue})
 		if err != nil || len(changes) == 0 {
 			<-busy
@@ -382,7 +397,8 @@ func (r *Reader) searchServer(ns cluster.NameServer, busy chan struct{}) error {
 	return nil
 }
 
-// acquire takes a slot of the semaphore workers. It returns false if the Reader is closed.
+// acquire waits for room in the semaphore workers, and takes it. It returns false if the Reader is
+// closed.
 func (r *Reader) acquire(workers chan struct{}) bool {
 	select {
 	case workers <- struct{}{}:
@@ -392,7 +408,8 @@ func (r *Reader) acquire(workers chan struct{}) bool {
 	}
 }
 
-// awaitMove pauses for a name server that moves. It returns false when the Reader is closed.
+// awaitMove pauses for againAfter, to give a name server time to move. It returns false if the
+// Reader is closed meanwhile.
 func (r *Reader) awaitMove() bool {
 	select {
 	case <-time.After(againAfter):
@@ -411,8 +428,8 @@ func (r *Reader) stopped() bool {
 	}
 }
 
-// warn logs an error, unless it only says that a bucket was deleted or a key has moved. The changes
-// are retried later.
+// warn logs an error and keeps it for the status, unless it is nil or only says that a bucket was
+// deleted or a key has moved. The changes are retried later.
 func (r *Reader) warn(err error) {
 	switch fault.KindOf(err) {
 	case fault.NoBucket, fault.Elsewhere:

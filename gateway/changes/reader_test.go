@@ -21,19 +21,20 @@ import (
 	"ostor/nameserver"
 )
 
-// volume is a volume with one name server, and a handler that keeps what it gets.
+// volume is both the topology and the handler of a Reader under test. It has one name server, and
+// records the changes that are delivered.
 type volume struct {
 	cluster.Topology // the other methods are not called
 	*nameserver.Server
 	calls   atomic.Int64 // how often EachNameServer was called
 	servers *testcluster.Cluster
 	moved   atomic.Pointer[nameserver.Server] // the successor of Server; nil: none
-	away    atomic.Bool
+	away    atomic.Bool                       // the name server is unreachable
 
 	mu      sync.Mutex
 	idle    bool                                             // Active returns false
 	deliver func(c *cluster.Change) (note []byte, err error) // nil: every change is delivered
-	heard   []string
+	heard   []string                                         // the delivered changes, each as "bucket/key ETag"
 }
 
 func (v *volume) KeysFor(cluster.BucketID, string) (cluster.Keys, error) { return v.now(), nil }
@@ -46,6 +47,7 @@ func (v *volume) now() cluster.NameServer {
 	return cmp.Or(v.moved.Load(), v.Server)
 }
 
+// absent is a name server that cannot be reached.
 type absent struct{ cluster.NameServer }
 
 func (absent) TakeChanges(context.Context, cluster.TakeChangesRequest) ([]cluster.Change, error) {
@@ -56,7 +58,8 @@ func (absent) FinishChanges(context.Context, cluster.FinishChangesRequest) (bool
 	return false, fault.Unavailable
 }
 
-// move replaces the name server by a successor, which answers after a time.
+// move replaces the name server by a successor, as in a takeover. In between, no name server
+// answers for the time after.
 func (v *volume) move(t *testing.T, after time.Duration) {
 	v.away.Store(true)
 	must.Succeed(t, v.servers.Abandon())
@@ -79,6 +82,7 @@ func (v *volume) Active() bool {
 	return !v.idle
 }
 
+// Deliver asks v.deliver about each change, and records those that need no retry.
 func (v *volume) Deliver(_ context.Context, b *cluster.Bucket, changes []cluster.Change) (notes [][]byte, err error) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -98,7 +102,8 @@ func (v *volume) Deliver(_ context.Context, b *cluster.Bucket, changes []cluster
 	return notes, nil
 }
 
-// set changes what the handler does.
+// set changes what the handler does. idle makes it say that there are no targets. deliver decides
+// about each change, and nil accepts all.
 func (v *volume) set(idle bool, deliver func(c *cluster.Change) (note []byte, err error)) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -119,7 +124,8 @@ func (v *volume) take() []string {
 
 const bucketID = 7
 
-// run runs a test in a bubble of its own, where waiting takes no time.
+// run runs a test with a volume and a started Reader. It uses a synctest bubble, where waiting
+// takes no time.
 func run(t *testing.T, test func(t *testing.T, v *volume, r *Reader)) {
 	synctest.Test(t, func(t *testing.T) {
 		c := testcluster.Start(t, testcluster.Options{Standalone: true, FakeObjects: clustertest.NewLinks(),
@@ -140,7 +146,7 @@ func run(t *testing.T, test func(t *testing.T, v *volume, r *Reader)) {
 	})
 }
 
-// write creates an object with a note.
+// write creates an object in the bucket photos, and makes the name server record that as a change.
 func (v *volume) write(t *testing.T, key, etag string) {
 	t.Helper()
 	_, err := v.now().CreateEntry(t.Context(), cluster.CreateEntryRequest{Bucket: bucketID,
@@ -151,6 +157,8 @@ func (v *volume) write(t *testing.T, key, etag string) {
 	}
 }
 
+// expect checks that exactly the changes want were delivered, in this order. when names the step of
+// the test.
 func expect(t *testing.T, when string, got []string, want ...string) {
 	t.Helper()
 	if !slices.Equal(got, want) {
@@ -185,31 +193,37 @@ func TestAdd(t *testing.T) {
 func TestTargetAway(t *testing.T) {
 	t.Parallel()
 	run(t, func(t *testing.T, v *volume, r *Reader) {
+		// A handler can ask for a retry with an error, or with a note for the change.
 		for name, answer := range map[string]func(*cluster.Change) ([]byte, error){
 			"an error": func(*cluster.Change) ([]byte, error) { return nil, fault.New(fault.Unavailable, "away") },
 			"a note":   func(*cluster.Change) ([]byte, error) { return []byte("later"), nil },
 		} {
-			v.set(false, answer)
+			const idle = false
+			v.set(idle, answer)
 			for i := range 3 {
 				v.write(t, "a", fmt.Sprint(i))
 				r.Add(bucketID, "a")
 				expect(t, name, v.take())
 			}
+
+			// The searches deliver nothing either, until the target accepts the changes.
 			time.Sleep(5 * cluster.TakenFor)
 			expect(t, name, v.take())
-			v.set(false, nil)
+			v.set(idle, nil)
 			time.Sleep(3 * cluster.TakenFor)
 			expect(t, name+", then it answers", v.take(), "photos/a 0", "photos/a 1", "photos/a 2")
 		}
 	})
 }
 
-// TestPartly lets one of two targets refuse the first change of a key. Only that change must be
-// retried, with its note.
+// TestPartly lets the handler ask once for a retry of the first change of a key, as if one of two
+// targets had refused it. Only that change must come again, with the note that the handler has
+// returned.
 func TestPartly(t *testing.T) {
 	t.Parallel()
 	run(t, func(t *testing.T, v *volume, r *Reader) {
-		v.set(false, func(c *cluster.Change) ([]byte, error) {
+		const idle = false
+		v.set(idle, func(c *cluster.Change) ([]byte, error) {
 			if c.ETag == "1" && string(c.Note) != "half" {
 				return []byte("half"), nil
 			}
@@ -224,13 +238,15 @@ func TestPartly(t *testing.T) {
 	})
 }
 
-// slowReader returns a Slow reader with the options of like. Its handler takes the time works for a
-// change with the ETag "1".
+// slowReader returns a second Reader with the options of like, and with Slow set. It makes the
+// handler of v sleep for the time works on a change with the ETag "1". calls counts the changes
+// that the handler gets.
 func slowReader(v *volume, like *Reader, works time.Duration) (_ *Reader, calls *int) {
 	o := like.o
 	o.Slow = true
 	calls = new(int)
-	v.set(false, func(c *cluster.Change) ([]byte, error) {
+	const idle = false
+	v.set(idle, func(c *cluster.Change) ([]byte, error) {
 		*calls++
 		if c.ETag == "1" {
 			v.mu.Unlock() // let other calls of Deliver run meanwhile
@@ -264,9 +280,10 @@ func TestSlow(t *testing.T) {
 }
 
 // TestNameServerMoves replaces the name server while a handler works. Another reader asks for the
-// key as soon as the successor answers. Each change must be heard once.
+// key as soon as the successor answers. Each change must be delivered exactly once.
 func TestNameServerMoves(t *testing.T) {
 	t.Parallel()
+	// works is how long the handler takes, and away is how long no name server answers.
 	for name, tc := range map[string]struct{ works, away time.Duration }{
 		"the handler ends meanwhile":    {time.Second, 20 * time.Second},
 		"the name server is long away":  {time.Second, time.Hour},
@@ -278,6 +295,9 @@ func TestNameServerMoves(t *testing.T) {
 				v.write(t, "a", "1")
 				r.Add(bucketID, "a")
 				synctest.Wait()
+
+				// The extra half second makes the successor start between two retries of the first
+				// reader.
 				v.move(t, tc.away+time.Second/2)
 				v.write(t, "a", "2")
 				other.Add(bucketID, "a")
@@ -300,6 +320,8 @@ func TestLeftByEarlierOwner(t *testing.T) {
 		r.Add(bucketID, "a")
 		r.Add(bucketID, "b")
 		expect(t, "at once", v.take(), "photos/b 2")
+		// The new name server withholds the key "a" for ReclaimFor, in case a gateway had reserved
+		// it.
 		time.Sleep(cluster.ReclaimFor + againAfter)
 		expect(t, "later", v.take(), "photos/a 1")
 	})
@@ -309,12 +331,13 @@ func TestLeftByEarlierOwner(t *testing.T) {
 func TestIdle(t *testing.T) {
 	t.Parallel()
 	run(t, func(t *testing.T, v *volume, _ *Reader) {
-		v.set(true, nil)
+		const noTargets, hasTargets = true, false
+		v.set(noTargets, nil)
 		time.Sleep(time.Hour)
 		if n := v.calls.Load(); n != 0 {
 			t.Errorf("the name servers were asked %d times in an hour", n)
 		}
-		v.set(false, nil)
+		v.set(hasTargets, nil)
 		time.Sleep(time.Hour)
 		if n := v.calls.Load(); n < 59 || n > 61 {
 			t.Errorf("the name servers were asked %d times in an hour, want 60", n)
@@ -345,6 +368,8 @@ func TestClose(t *testing.T) {
 	})
 }
 
+// TestNoteOf checks that the kind of a change decides the event in its note, and that the other
+// fields survive.
 func TestNoteOf(t *testing.T) {
 	t.Parallel()
 	n := Note{Event: ObjectHidden, RequestID: "r", SourceIP: "192.0.2.1", Done: []string{"hook"}}

@@ -13,7 +13,8 @@ func TestSearchGoesOn(t *testing.T) {
 	t.Parallel()
 	run(t, func(t *testing.T, v *volume, _ *Reader) {
 		first := true
-		v.set(false, func(c *cluster.Change) ([]byte, error) {
+		const idle = false
+		v.set(idle, func(c *cluster.Change) ([]byte, error) {
 			if c.Key == "large" && first {
 				first = false
 				v.mu.Unlock() // let other calls of Deliver run meanwhile
@@ -23,7 +24,7 @@ func TestSearchGoesOn(t *testing.T) {
 			return nil, nil
 		})
 		v.write(t, "large", "1")
-		time.Sleep(3 * cluster.TakenFor)
+		time.Sleep(3 * cluster.TakenFor) // the search finds the key, and the handler begins its hour
 		v.take()
 		v.write(t, "small", "2")
 		time.Sleep(2 * cluster.TakenFor)
@@ -36,7 +37,7 @@ func TestSearchGoesOn(t *testing.T) {
 func TestSearchMissesNameServer(t *testing.T) {
 	t.Parallel()
 	run(t, func(t *testing.T, v *volume, r *Reader) {
-		time.Sleep(time.Second)
+		time.Sleep(time.Second) // so that each check below comes just after a search
 		for i, round := range []struct{ away, fails bool }{{true, false}, {false, false}, {true, false}, {true, true},
 			{false, false}} {
 			v.away.Store(round.away)
