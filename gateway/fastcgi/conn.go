@@ -30,7 +30,7 @@ const (
 	version     = 1 // the first byte of each record
 	headerBytes = 8
 	maxContent  = 65535
-	responder   = 1 // the only role
+	responder   = 1 // the only FastCGI role that is supported
 	keepConn    = 1 // the flag of beginRequest that keeps the connection open
 
 	// The protocol statuses of endRequest.
@@ -50,7 +50,7 @@ const maxSmall = 1024
 // The replies to maxControls records are too small to fill the kernel's buffers, and a write that
 // blocks anyway ends after controlTimeout.
 const (
-	maxControls    = 16 // between two requests
+	maxControls    = 16 // the most control records between two requests
 	controlTimeout = 10 * time.Second
 )
 
@@ -72,7 +72,7 @@ func (l Listener) Accept() (net.Conn, error) {
 // at the same time.
 type Conn struct {
 	net.Conn
-	protocol atomic.Int32 // unknown until the first byte
+	protocol atomic.Int32 // unknown until the first byte, then plain or translated
 
 	// Only Read uses these.
 	in       *bufio.Reader
@@ -98,15 +98,15 @@ type Conn struct {
 
 // Values of Conn.protocol.
 const (
-	unknown = iota
-	plain
-	translated
+	unknown    = iota
+	plain      // the bytes pass unchanged
+	translated // the connection speaks FastCGI
 )
 
 // NetConn returns the underlying connection, for code that needs the socket.
 func (c *Conn) NetConn() net.Conn { return c.Conn }
 
-// Read returns a part of an HTTP request.
+// Read returns the next bytes of an HTTP request, which it translates from FastCGI if needed.
 //
 // A deadline may interrupt Read at any point, and the next call resumes there. The server relies on
 // that: it interrupts a running Read with a deadline when it has answered a request.
@@ -118,6 +118,7 @@ func (c *Conn) Read(p []byte) (int, error) {
 	case plain:
 		return c.Conn.Read(p)
 	case unknown:
+		// The first byte decides: a FastCGI record begins with its version.
 		n, err := c.Conn.Read(p)
 		if n == 0 {
 			return 0, err
@@ -129,6 +130,9 @@ func (c *Conn) Read(p []byte) (int, error) {
 		c.in = bufio.NewReader(io.MultiReader(bytes.NewReader(bytes.Clone(p[:n])), c.Conn))
 		c.protocol.Store(translated)
 	}
+
+	// Return translated bytes first, and then body bytes straight from the socket. If there are
+	// neither, parse more input.
 	for {
 		if len(c.out) > 0 {
 			n := copy(p, c.out)
@@ -142,11 +146,12 @@ func (c *Conn) Read(p []byte) (int, error) {
 			n, err := c.in.Read(p[:min(len(p), c.content)])
 			c.content -= n
 			if c.chunked && c.content == 0 {
-				c.out = append(c.out[:0], "\r\n"...)
+				c.out = append(c.out[:0], "\r\n"...) // ends the HTTP chunk
 			}
 			return n, err
 		}
 		if err := c.next(); err != nil {
+			// Every error but a timeout ends the connection.
 			var timeout net.Error
 			if !errors.As(err, &timeout) || !timeout.Timeout() {
 				c.err = err
@@ -156,8 +161,10 @@ func (c *Conn) Read(p []byte) (int, error) {
 	}
 }
 
-// next reads one step: parameters, padding, or the header of a record.
+// next consumes one piece of input: parameters, padding, or the header of a record. It leaves the
+// bytes of a body to Read.
 func (c *Conn) next() error {
+	// Collect what has arrived of a record with parameters.
 	if c.content > 0 {
 		if len(c.params)+c.content > maxParams {
 			return errMalformed
@@ -176,6 +183,8 @@ func (c *Conn) next() error {
 		c.padding -= n
 		return err
 	}
+
+	// Only peek at the header, and discard it at the end, so that a timeout loses nothing.
 	h, err := c.in.Peek(headerBytes)
 	if err != nil {
 		return err
@@ -190,6 +199,7 @@ func (c *Conn) next() error {
 	isKnownKind := kind == params || kind == stdin || kind == abortRequest
 	switch {
 	case id == 0 || kind == beginRequest:
+		// This is a control record. The id 0 means that it is about the connection.
 		if size > maxSmall {
 			return errMalformed
 		}
@@ -207,7 +217,7 @@ func (c *Conn) next() error {
 	case kind == abortRequest:
 		return io.EOF
 	case kind == params && !c.ready:
-		if size == 0 {
+		if size == 0 { // an empty record ends the parameters
 			if err := c.endParams(); err != nil {
 				return err
 			}
@@ -217,7 +227,7 @@ func (c *Conn) next() error {
 		c.inBody = false
 	case kind == params:
 		return errMalformed
-	default:
+	default: // stdin, which has the body
 		if err := c.beginBody(size); err != nil {
 			return err
 		}
@@ -244,6 +254,7 @@ func (c *Conn) control(kind byte, id uint16, content []byte) error {
 	}
 	switch {
 	case kind == getValues && id == 0:
+		// Answer those of the known variables that the web server has asked for.
 		var b []byte
 		for _, v := range []struct{ name, value string }{
 			{"FCGI_MAX_CONNS", "1024"}, {"FCGI_MAX_REQS", "1024"}, {"FCGI_MPXS_CONNS", "0"},
@@ -256,13 +267,15 @@ func (c *Conn) control(kind byte, id uint16, content []byte) error {
 		return c.send(getValuesResult, 0, b)
 	case id == 0:
 		return c.send(unknownType, 0, []byte{kind, 0, 0, 0, 0, 0, 0, 0})
-	case len(content) != 8:
+	case len(content) != 8: // all other cases are about a beginRequest, which has 8 bytes
 		return errMalformed
 	case c.request != 0:
 		return c.send(endRequest, id, []byte{0, 0, 0, 0, cannotMultiplex, 0, 0, 0})
 	case binary.BigEndian.Uint16(content) != responder:
 		return c.send(endRequest, id, []byte{0, 0, 0, 0, unknownRole, 0, 0, 0})
 	}
+
+	// Accept the request.
 	c.request = id
 	c.keep = content[2]&keepConn != 0
 	c.params = make([]byte, 0, 2048)
@@ -288,6 +301,7 @@ func (c *Conn) send(kind byte, id uint16, content []byte) error {
 	return nil
 }
 
+// appendHeader appends the header of a record with size bytes of content, and without padding.
 func appendHeader(b []byte, kind byte, id uint16, size int) []byte {
 	b = append(b, version, kind)
 	b = binary.BigEndian.AppendUint16(b, id)
@@ -303,12 +317,15 @@ func (c *Conn) beginBody(size int) (err error) {
 	if !c.ready {
 		return errMalformed
 	}
+
+	// A head that was held back can go out, because this record shows whether there is a body.
 	if c.begun != nil {
 		c.begun.chunked = size > 0
 		c.sendHead(c.begun)
 	}
 	switch {
 	case c.chunked:
+		// Each record becomes an HTTP chunk, and the empty one becomes the last chunk.
 		c.out = fmt.Appendf(c.out, "%x\r\n", size)
 		if size == 0 {
 			c.chunked = false
@@ -345,13 +362,14 @@ func (c *Conn) endParams() error {
 	return nil
 }
 
-// sendHead gives the server the head of a request.
+// sendHead puts the head of the HTTP request into c.out for the server to read, and prepares for
+// its body.
 func (c *Conn) sendHead(r *request) {
 	c.mu.Lock()
 	keep := c.keep
 	c.head = r.method == "HEAD"
 	c.mu.Unlock()
-	r.chunked = r.chunked && r.length < 0
+	r.chunked = r.chunked && r.length < 0 // a known length wins
 	c.left = max(r.length, 0)
 	c.chunked = r.chunked
 	c.out = r.append(c.out[:0], keep)

@@ -32,14 +32,15 @@ var dropped = map[string]bool{
 func parseParams(b []byte) (*request, error) {
 	r := &request{length: -1, header: make([]field, 0, 24)}
 	for len(b) > 0 {
-		n, rest, ok := cutLength(b)
-		m, rest, ok2 := cutLength(rest)
-		if !ok || !ok2 || n > len(rest) || m > len(rest)-n {
+		// Each parameter is the length of its name, the length of its value, and then both.
+		nameLen, rest, hasNameLen := cutLength(b)
+		valueLen, rest, hasValueLen := cutLength(rest)
+		if !hasNameLen || !hasValueLen || nameLen > len(rest) || valueLen > len(rest)-nameLen {
 			return nil, errMalformed
 		}
-		name := string(rest[:n])
-		value := string(rest[n : n+m])
-		b = rest[n+m:]
+		name := string(rest[:nameLen])
+		value := string(rest[nameLen : nameLen+valueLen])
+		b = rest[nameLen+valueLen:]
 		if strings.ContainsAny(name, "\r\n\x00: ") || strings.ContainsAny(value, "\r\n\x00") {
 			return nil, errMalformed // these characters could inject another header
 		}
@@ -64,6 +65,8 @@ func cutLength(b []byte) (n int, rest []byte, ok bool) {
 	return 0, nil, false
 }
 
+// set records one FastCGI parameter in the request. It ignores parameters that mean nothing for
+// HTTP.
 func (r *request) set(name, value string) (err error) {
 	switch name {
 	case "REQUEST_METHOD":
@@ -101,12 +104,15 @@ func (r *request) set(name, value string) (err error) {
 	return nil
 }
 
-// append appends the head of the HTTP request.
+// append appends the head of the HTTP request to b. keep says that the connection stays open after
+// the reply.
 func (r *request) append(b []byte, keep bool) []byte {
 	line := func(name, value string) {
 		b = append(append(append(append(b, name...), ": "...), value...), "\r\n"...)
 	}
 	b = append(append(append(append(b, r.method...), ' '), r.uri...), " HTTP/1.1\r\n"...)
+
+	// Turn HTTP_X_Y back into X-Y, unless the signature shows that the name had an underscore.
 	signed := r.signedNames()
 	for _, f := range r.header {
 		name, isParameter := strings.CutPrefix(f.name, "HTTP_")
@@ -142,6 +148,8 @@ func (r *request) append(b []byte, keep bool) []byte {
 // signedNames returns the signed metadata headers that have a "_" in their name. The map leads from
 // FastCGI's spelling to the original one.
 func (r *request) signedNames() map[string]string {
+	// The list of signed headers is in the Authorization header, or in the query of a presigned
+	// URL.
 	list := ""
 	for _, f := range r.header {
 		if f.name == "HTTP_AUTHORIZATION" {

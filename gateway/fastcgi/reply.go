@@ -31,7 +31,8 @@ const (
 	complete // the reply is sent, but its endRequest waits until the connection is closed
 )
 
-// Write takes a part of an HTTP reply.
+// Write takes the next bytes of an HTTP reply, and sends them as FastCGI records if the connection
+// needs that.
 func (c *Conn) Write(p []byte) (int, error) {
 	if c.protocol.Load() != translated {
 		return c.Conn.Write(p)
@@ -64,7 +65,8 @@ func writeBuffers(c net.Conn, b net.Buffers) (int64, error) {
 	return b.WriteTo(c)
 }
 
-// take translates the next step of a reply, and returns its length.
+// take translates a line or a piece of the body from the start of p, and returns how many bytes it
+// has used.
 func (c *Conn) take(p []byte) (n int, err error) {
 	r := &c.reply
 	switch r.state {
@@ -92,6 +94,8 @@ func (c *Conn) take(p []byte) (n int, err error) {
 		}
 		return n, nil
 	}
+
+	// The reply is complete, but the server writes more.
 	if c.head {
 		// Discard the body of a reply to HEAD. net/http sends one with its own errors, such as 431,
 		// and then closes the connection.
@@ -123,7 +127,7 @@ func (c *Conn) takeLine() error {
 	case inChunkEnd:
 		r.state = inChunkLine
 	case inTrailer: // FastCGI has no trailers
-		if len(r.line) == 2 {
+		if len(r.line) == 2 { // an empty line, just CRLF, ends the reply
 			c.end()
 		}
 	}
@@ -136,8 +140,11 @@ func (c *Conn) takeHead(head string) {
 	r := &c.reply
 	status, rest, _ := strings.Cut(strings.TrimPrefix(head, "HTTP/1.1 "), "\r\n")
 	if strings.HasPrefix(status, "1") {
-		return // the web server has sent its own 100 Continue
+		return // drop a 1xx reply: the web server has sent its own 100 Continue
 	}
+
+	// Copy the headers, except those about the HTTP connection, and learn from them how the body
+	// ends.
 	out := append(make([]byte, 0, len(head)+16), "Status: "+status+"\r\n"...)
 	r.left = -1
 	r.chunked = false
@@ -167,7 +174,8 @@ func (c *Conn) takeHead(head string) {
 	}
 }
 
-// emit sends bytes to the web server. They must not change before Write ends.
+// emit adds b to what the current Write sends to the web server, as stdout records. b must not
+// change before that Write ends.
 func (c *Conn) emit(b []byte) {
 	for len(b) > 0 {
 		n := min(len(b), maxContent)
@@ -177,7 +185,8 @@ func (c *Conn) emit(b []byte) {
 	}
 }
 
-// record adds the header of a record.
+// record adds the header of a record to what the current Write sends. The caller adds its size
+// bytes of content.
 func (c *Conn) record(kind byte, size int) {
 	r := &c.reply
 	at := len(r.headers)
@@ -188,8 +197,8 @@ func (c *Conn) record(kind byte, size int) {
 // requestEnded is the content of an endRequest.
 var requestEnded = []byte{0, 0, 0, 0, requestComplete, 0, 0, 0}
 
-// end sends the endRequest. If the server is about to close the connection, end leaves that to
-// finish.
+// end marks the reply as complete, and adds the endRequest record to the current Write. If the
+// server is about to close the connection, end leaves that record to finish.
 func (c *Conn) end() {
 	r := &c.reply
 	r.state = complete
@@ -224,7 +233,7 @@ func (c *Conn) finish() {
 		_, _ = c.Conn.Write(end) // the web server may have left
 		c.request = 0
 	} else if t, ok := c.Conn.(interface{ SetLinger(int) error }); ok && c.request != 0 {
-		_ = t.SetLinger(0) // fails when the connection is closed
+		_ = t.SetLinger(0) // makes Close reset; fails only if already closed
 	}
 }
 
