@@ -38,6 +38,7 @@ func (d *Drive) readConfig(name string) ([]byte, error) {
 
 // decryptConfig opens a file that is encrypted with a key of the KMS, or else with the root keys.
 func (d *Drive) decryptConfig(name string, b []byte) ([]byte, error) {
+	// A file for the KMS begins with the byte 1 and the length of a JSON header, which follows.
 	const headBytes = 5
 	var head struct {
 		KeyID, Algorithm string
@@ -48,6 +49,7 @@ func (d *Drive) decryptConfig(name string, b []byte) ([]byte, error) {
 		end = headBytes + int(min(binary.LittleEndian.Uint32(b[1:]), uint32(len(b)-headBytes)))
 	}
 	if end == 0 || json.Unmarshal(b[headBytes:end], &head) != nil {
+		// There is no such header, so try the root keys, and then those from before a rotation.
 		plain, err := envelope.Open(d.options.AccessKey+":"+d.options.SecretKey, b)
 		if err != nil && d.options.OldSecretKey != "" {
 			plain, err = envelope.Open(d.options.OldAccessKey+":"+d.options.OldSecretKey, b)
@@ -58,6 +60,8 @@ func (d *Drive) decryptConfig(name string, b []byte) ([]byte, error) {
 		}
 		return plain, nil
 	}
+
+	// The header has the encrypted data key, which is bound to the file's name.
 	key, err := d.kms.open(head.KeyID, head.KMSKey, map[string]string{SystemDir: path.Join(SystemDir, name)})
 	if err != nil {
 		return nil, err
@@ -117,6 +121,7 @@ func (c Config) section(name string) Config {
 	return section
 }
 
+// text returns the value of a setting as a string, or "" if it is not set.
 func (c Config) text(name string) string {
 	if c[name] == nil {
 		return ""
@@ -127,6 +132,7 @@ func (c Config) text(name string) string {
 // RootKeys returns the root keys that an old release has stored, or empty strings. MinIO uses the
 // stored keys unless its environment has others.
 func (c Config) RootKeys() (accessKey, secretKey string) {
+	// "_" is MinIO's name for the default subsection. Older releases use other names.
 	keys := c.section("credentials").section("_")
 	older := c.section("credential")
 	return cmp.Or(keys.text("access_key"), older.text("accessKey")),
@@ -143,10 +149,10 @@ func (d *Drive) RootKeys() (accessKey, secretKey string, err error) {
 	return accessKey, secretKey, err
 }
 
-// RootAccess returns the setting root_access, or "".
+// RootAccess returns MinIO's setting api root_access, or "" if it is not set.
 func (c Config) RootAccess() string { return c.section("api").section("_").text("root_access") }
 
-// UploadExpiry returns the setting stale_uploads_expiry, or "".
+// UploadExpiry returns MinIO's setting api stale_uploads_expiry, or "" if it is not set.
 func (c Config) UploadExpiry() string {
 	return c.section("api").section("_").text("stale_uploads_expiry")
 }
@@ -154,8 +160,8 @@ func (c Config) UploadExpiry() string {
 // IsNumbered reports whether c has the layout that MinIO wrote until 2019, with a version number.
 func (c Config) IsNumbered() bool { return c.text("version") != "" }
 
-// configLeftovers names the files and settings below config that an import does not bring over.
-// It leaves config/iam to Users.
+// configLeftovers names the files and settings in MinIO's config directory that an import does not
+// bring over. Drive.Users does the same for config/iam.
 func (d *Drive) configLeftovers() ([]Leftover, error) {
 	var all []Leftover
 	c, err := d.Config()
@@ -171,6 +177,8 @@ func (d *Drive) configLeftovers() ([]Leftover, error) {
 		all = append(all, Leftover{"MinIO's settings api", "root_access is not imported, so the root keys work"})
 	}
 	all = append(all, c.leftovers("")...)
+
+	// Report the other files in the directory.
 	err = fs.WalkDir(os.DirFS(filepath.Join(d.Dir, SystemDir)), "config", func(name string, e fs.DirEntry,
 		err error) error {
 		switch {
@@ -182,6 +190,7 @@ func (d *Drive) configLeftovers() ([]Leftover, error) {
 			all = append(all, Leftover{path.Join(SystemDir, name), classify(err).Error()})
 		case name == configFile, name == "config/iam", name == "config/history": // history has only former settings
 		case e.IsDir() && !exists(filepath.Join(d.Dir, SystemDir, name, metaFile)):
+			// This is a real directory, and no file in the format XL, so descend into it.
 			return nil
 		default:
 			all = append(all, Leftover{path.Join(SystemDir, name),
@@ -216,15 +225,17 @@ var defaultSettings = strings.Fields(`browser=on cors_allow_origin=*
 
 var emptyValues = []string{"", "off", "false", "0", "0s", "[]"}
 
-// leftovers names the settings of a section that differ from MinIO's defaults. It leaves out their
-// values, which may be secret. It ignores a section that is turned off.
+// leftovers names the settings of c and its subsections that differ from MinIO's defaults. section
+// is the path of c, such as "logger:http", or "" for the top. leftovers omits the values, which may
+// be secret, and ignores a section that is turned off.
 func (c Config) leftovers(section string) (all []Leftover) {
+	// The name and the value of the switch depend on the release.
 	if on := c.text("enable") + c.text("enabled") + c.text("state"); on == "off" || on == "false" {
 		return nil
 	}
 	var changed []string
 	for _, name := range slices.Sorted(maps.Keys(c)) {
-		full := strings.TrimSuffix(strings.TrimPrefix(section+":"+name, ":"), ":_")
+		full := strings.TrimSuffix(strings.TrimPrefix(section+":"+name, ":"), ":_") // such as "api:root_access"
 		value := c.text(name)
 		switch inner := c.section(name); {
 		case idleSettings.MatchString(full):

@@ -10,6 +10,9 @@ import (
 	"ostor/internal/testkit/must"
 )
 
+// wantConfigLeftovers checks what the import of d reports about MinIO's configuration. Each want
+// has the endings of a leftover's What and Reason, with " | " between them. The tests use "hidden"
+// for values that no report may show.
 func wantConfigLeftovers(t *testing.T, d *Drive, want ...string) {
 	t.Helper()
 	got, err := d.configLeftovers()
@@ -25,6 +28,7 @@ func wantConfigLeftovers(t *testing.T, d *Drive, want ...string) {
 	}
 }
 
+// driveWithConfig returns a drive of the format FS whose config.json has the given content.
 func driveWithConfig(t *testing.T, o Options, config string) *Drive {
 	t.Helper()
 	dir := t.TempDir()
@@ -33,6 +37,8 @@ func driveWithConfig(t *testing.T, o Options, config string) *Drive {
 	return open(t, dir, o)
 }
 
+// TestConfigFilesOfReleases checks that the default configuration of real drives causes no report,
+// once it can be decrypted, and that further files beside it are reported.
 func TestConfigFilesOfReleases(t *testing.T) {
 	t.Parallel()
 	for _, release := range releases {
@@ -49,8 +55,11 @@ func TestConfigFilesOfReleases(t *testing.T) {
 	}
 }
 
+// TestSettingsThatDiffer checks that the settings that differ from MinIO's defaults are reported by
+// name, and never with their values.
 func TestSettingsThatDiffer(t *testing.T) {
 	t.Parallel()
+	// pairs turns "a=b c=d" into the list of keys and values that config.json has since 2019.
 	pairs := func(text string) string {
 		var all []string
 		for pair := range strings.FieldsSeq(text) {
@@ -73,6 +82,7 @@ func TestSettingsThatDiffer(t *testing.T) {
 	wantConfigLeftovers(t, driveWithConfig(t, Options{NoRootAccess: true}, config),
 		append([]string{"root user | are not imported"}, others...)...)
 
+	// These are the layout from before 2019, and a file that is no configuration.
 	wantConfigLeftovers(t, driveWithConfig(t, Options{}, `{"version":"33","credential":{"secretKey":"hidden"},
 		"region":"hidden","worm":"off","browser":"on","cache":{"drives":[],"expiry":90},
 		"notify":{"amqp":{"1":{"enable":false,"url":"hidden"}},"redis":{"1":{"enable":true,"password":"hidden"}}},
@@ -81,6 +91,8 @@ func TestSettingsThatDiffer(t *testing.T) {
 	wantConfigLeftovers(t, driveWithConfig(t, Options{}, `["hidden"]`), "config.json | not the JSON of MinIO")
 }
 
+// TestUnfinishedRotation checks that a configuration that is still encrypted with the former root
+// keys can be read once these keys are given.
 func TestUnfinishedRotation(t *testing.T) {
 	t.Parallel()
 	sealed, err := envelope.Seal("old:old-secret", []byte(`{"region":"hidden"}`))

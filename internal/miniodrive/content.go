@@ -72,8 +72,8 @@ func (v *Version) Verify() error {
 	return err
 }
 
-// withHashes returns how many bytes of a file size bytes of data take, with the hashes of their
-// blocks.
+// withHashes returns the space that size bytes of data take in a file, where each block has a hash
+// before it.
 func (v *Version) withHashes(size int64) int64 {
 	if v.blockBytes == 0 || size == 0 {
 		return size
@@ -81,8 +81,9 @@ func (v *Version) withHashes(size int64) int64 {
 	return size + ((size-1)/v.blockBytes+1)*highwayhash.Size
 }
 
-// content reads the parts of a version, one after the other. It returns an error instead of the
-// last bytes of a part, never after them (rule 2 in doc.go).
+// content reads the parts of a version, one after the other. If a part is damaged, the error comes
+// in place of the part's last bytes, so that nobody gets a complete but wrong part (rule 2 in
+// doc.go).
 type content struct {
 	version *Version
 	parts   []Part
@@ -111,7 +112,9 @@ func (c *content) Read(p []byte) (int, error) {
 	return 0, c.err
 }
 
+// read does the work of Read, and returns errors as they come.
 func (c *content) read(p []byte) (int, error) {
+	// Skip empty parts, and open the next part if none is open.
 	for c.plain == nil && len(c.parts) > 0 && c.parts[0].Size == 0 {
 		c.parts = c.parts[1:]
 	}
@@ -139,6 +142,8 @@ func (c *content) read(p []byte) (int, error) {
 	return n, nil
 }
 
+// openPart opens the first of c.parts, and stacks the readers that check its hashes, decrypt it and
+// decompress it.
 func (c *content) openPart() (err error) {
 	v := c.version
 	p := &c.parts[0]
@@ -199,8 +204,8 @@ func (c *content) Close() error {
 var bitrotKey = []byte("\x4b\xe7\x34\xfa\x8e\x23\x8a\xcd\x26\x3e\x83\xe6\xbb\x96\x85\x52" +
 	"\x04\x0f\x93\x5d\xa3\x9f\x44\x14\x97\xe0\x9d\x13\x22\xde\x36\xa0")
 
-// blocks reads data in which each block follows its hash, and verifies the hashes. It needs no
-// buffer, because it hashes the bytes in the caller's buffer.
+// blocks reads MinIO's bitrot-protected data, in which each block follows its hash, and verifies
+// the hashes. It needs no buffer, because it hashes the bytes in the caller's buffer.
 type blocks struct {
 	from             io.Reader
 	blockBytes       int64
@@ -213,6 +218,7 @@ func (b *blocks) Read(p []byte) (int, error) {
 	if b.left == 0 {
 		return 0, io.EOF
 	}
+	// A new block begins with its hash.
 	if b.leftInside == 0 {
 		if err := readFull(b.from, b.want[:]); err != nil {
 			return 0, err

@@ -33,9 +33,11 @@ const (
 type Options struct {
 	// KMSKey has the values of MINIO_KMS_SECRET_KEY and MINIO_KMS_MASTER_KEY, one on each line.
 	KMSKey string
-	// The root keys, with which releases of 2019 to 2021 encrypt their users.
+	// AccessKey and SecretKey are MinIO's root keys, with which releases of 2019 to 2021 encrypt
+	// their users.
 	AccessKey, SecretKey string
-	// The root keys before a rotation, which MinIO may not have finished.
+	// OldAccessKey and OldSecretKey are the root keys before a rotation, which MinIO may not have
+	// finished.
 	OldAccessKey, OldSecretKey string
 	// NoRootAccess says that MinIO refused the root keys, and the root user's service accounts.
 	NoRootAccess bool
@@ -49,13 +51,14 @@ type Options struct {
 	MovedSince time.Time
 }
 
-// Drive is a directory with buckets.
+// Drive is the data directory of a MinIO, or a folder of plain files, whose subdirectories are
+// buckets.
 type Drive struct {
 	Dir    string // absolute
 	Format Format
 
 	options  Options
-	kms      *kmsKeys       // nil = none
+	kms      *kmsKeys       // nil without Options.KMSKey
 	settings *settingsCache // a pointer, so that Drive stays comparable for existing programs
 }
 
@@ -86,6 +89,8 @@ func Open(dir string, o Options) (*Drive, error) {
 const askMinIO = "start MinIO again, start ostor with another directory, and copy from server to server " +
 	"(see ostor migrate --help)"
 
+// formatOf returns the format of a directory, according to MinIO's format.json. A directory without
+// that file is a Folder.
 func formatOf(dir string) (Format, error) {
 	name := filepath.Join(dir, SystemDir, "format.json")
 	b, err := parse.ReadFile(name, parse.SettingsLimit)
@@ -149,7 +154,7 @@ func checkFolder(dir string) error {
 // Contents is what lies at the top of a drive.
 type Contents struct {
 	Buckets []string // in ascending order; the names may be invalid in S3
-	Strays  []string // files of a Folder, which are in no bucket
+	Strays  []string // the files at the top of a Folder, which are in no bucket
 }
 
 // Contents lists the top of the drive. As in MinIO, hidden directories are no buckets.
@@ -163,6 +168,7 @@ func (d *Drive) Contents() (c Contents, err error) {
 	}
 	for _, e := range entries {
 		name := e.Name()
+		// Skip what the file system puts there, such as lost+found, unless it could be a bucket.
 		mayBeBucket := e.IsDir() && s3.CheckExistingBucketName(name) == nil
 		isClutter := fsbackend.IsClutter(name) && !mayBeBucket
 		if strings.HasPrefix(name, ".") || isClutter {
@@ -199,10 +205,14 @@ func IsUnreadable(err error) bool {
 	return ok
 }
 
+// damaged returns the error for an object or a setting whose data is corrupt. IsUnreadable accepts
+// it.
 func damaged(format string, args ...any) error {
 	return unreadable{fault.New(fault.Corrupt, "it is damaged: "+format, args...)}
 }
 
+// unsupported returns the error for an object or a setting that is intact, but cannot be read here.
+// IsUnreadable accepts it.
 func unsupported(format string, args ...any) error {
 	return unreadable{fault.New(fault.NotSupported, format, args...)}
 }

@@ -21,6 +21,7 @@ import (
 	"ostor/internal/testkit/must"
 )
 
+// testKey is the KMS key of the drives in testdata.
 const testKey = "key:AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA="
 
 var releases = []string{"2023", "2025"}
@@ -43,9 +44,10 @@ func open(t testing.TB, dir string, o Options) *Drive {
 	return d
 }
 
-// lines returns the content of a file of testdata/fill.sh.
+// lines returns the content that testdata/fill.sh writes into an object of the given size.
 func lines(size int64) []byte { return bytes.Repeat([]byte("0123456789\n"), int(size/11+1))[:size] }
 
+// keys returns all keys of a bucket, by name.
 func keys(t testing.TB, d *Drive, bucket string) map[string]*Key {
 	t.Helper()
 	all := map[string]*Key{}
@@ -65,6 +67,8 @@ func read(v *Version) ([]byte, error) {
 	return io.ReadAll(r)
 }
 
+// write creates files below dir, from a map of paths to contents. A path that ends with a slash
+// becomes an empty directory.
 func write(t testing.TB, dir string, files map[string]string) {
 	t.Helper()
 	for name, content := range files {
@@ -75,6 +79,8 @@ func write(t testing.TB, dir string, files map[string]string) {
 	}
 }
 
+// TestDrivesOfMinIO reads the objects, bucket settings and users of drives that real releases of
+// MinIO have written.
 func TestDrivesOfMinIO(t *testing.T) {
 	t.Parallel()
 	for _, release := range releases {
@@ -98,6 +104,10 @@ func TestDrivesOfMinIO(t *testing.T) {
 				}
 			}
 		}
+
+		// Each line has the key, the length of the version id, whether it is a delete marker, the
+		// size, the number of parts, whether the ETag is the MD5, and then any metadata, tags and
+		// encryption.
 		want := []string{"a 4 false 100 1 true 12 a=b%20c", "a.b 4 false 100 1 true",
 			"dir/blocks 4 false 2500000 1 true", "dir/empty 4 false 0 1 true", "dir/parts.txt 4 false 17000000 2 false",
 			"folder/ 4 false 0 1 true", "sse-kms 4 false 100 1 false aws:kms",
@@ -119,6 +129,8 @@ func TestDrivesOfMinIO(t *testing.T) {
 	}
 }
 
+// TestWithoutTheKey checks that encrypted users and objects are unreadable if the KMS key is
+// missing or wrong, and that the error says which.
 func TestWithoutTheKey(t *testing.T) {
 	t.Parallel()
 	for key, want := range map[string]string{"": "set MINIO_KMS_SECRET_KEY", "key:B" + testKey[5:]: "is another one"} {
@@ -148,6 +160,8 @@ func TestDamage(t *testing.T) {
 			good, err := os.ReadFile(file)
 			must.Succeed(t, err)
 			for try := range 8 {
+				// The first two tries hit the last byte. Even tries truncate, and odd ones flip a
+				// bit.
 				bad := slices.Clone(good)
 				at := random.IntN(len(good))
 				if try < 2 {
@@ -171,6 +185,8 @@ func TestDamage(t *testing.T) {
 	}
 }
 
+// TestVersionsThatAreNotHere checks that a version is unreadable if its bytes are elsewhere or in
+// an unknown form. Each case changes a valid record, and names a part of the expected error.
 func TestVersionsThatAreNotHere(t *testing.T) {
 	t.Parallel()
 	for want, change := range map[string]func(*record){
@@ -192,12 +208,15 @@ func TestVersionsThatAreNotHere(t *testing.T) {
 			t.Errorf("got %v, want %q", err, want)
 		}
 	}
+
+	// An xl.meta of a newer format is refused too.
 	if _, err := readMeta(strings.NewReader("XL2 \x01\x00\x04\x00")); !IsUnreadable(err) ||
 		!strings.Contains(err.Error(), "version 1.4") {
 		t.Error(err)
 	}
 }
 
+// TestOpen checks that directories are refused if they are no complete drive of a known format.
 func TestOpen(t *testing.T) {
 	t.Parallel()
 	for format, want := range map[string]string{
@@ -207,6 +226,7 @@ func TestOpen(t *testing.T) {
 		`{"version`: "is damaged", "": "has no format.json",
 	} {
 		dir := t.TempDir()
+		// Without a format, the path ends with a slash, and only SystemDir is created.
 		write(t, dir, map[string]string{SystemDir + "/" + map[bool]string{true: "format.json"}[format != ""]: format})
 		if _, err := Open(dir, Options{}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %q", format, err, want)
@@ -215,6 +235,8 @@ func TestOpen(t *testing.T) {
 	if _, err := Open(unpack(t, "2025")+"/audit", Options{}); !errors.Is(err, fault.Invalid) {
 		t.Errorf("a bucket of a drive: %v", err)
 	}
+
+	// A drive that has lost SystemDir looks like a folder, until the walk meets an xl.meta.
 	dir := unpack(t, "2025")
 	must.Succeed(t, os.RemoveAll(dir+"/"+SystemDir))
 	var last error
@@ -234,6 +256,8 @@ func TestOrder(t *testing.T) {
 	random := rand.New(rand.NewPCG(3, 4))
 	for _, format := range []Format{XL, Folder} {
 		d := &Drive{Dir: t.TempDir(), Format: format, settings: new(settingsCache)}
+
+		// Write random keys, with characters that sort on both sides of "/" and of folderSuffix.
 		var want []string
 		for range 150 {
 			key := ""
@@ -256,6 +280,8 @@ func TestOrder(t *testing.T) {
 		}
 		slices.Sort(want)
 		want = slices.Compact(want)
+
+		// Walk from the start, and from behind each key.
 		for i, after := range append([]string{""}, want...) {
 			var got []string
 			w := &walk{Drive: d, ctx: t.Context(), bucket: "box", after: after, window: 1 + i%9,
@@ -271,6 +297,8 @@ func TestOrder(t *testing.T) {
 	}
 }
 
+// TestFolder reads a folder of plain files, with hidden files, an empty directory, symbolic links
+// and a pipe.
 func TestFolder(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -282,6 +310,8 @@ func TestFolder(t *testing.T) {
 	if top, err := d.Contents(); err != nil || fmt.Sprint(top) != "{[box thumbs.db] [top]}" {
 		t.Errorf("%v, %v", top, err)
 	}
+
+	// Each key has a part of the text "size, content type, whether it is linked, error".
 	want := map[string]string{".hidden": "0 application/octet-stream false", "a.png": "1 image/png false",
 		"d/e": "1", "d/up": "directory above it", "empty/": "0", "link": "1 application/octet-stream true",
 		"nowhere": "no such file", "pipe": "not a regular file"}
@@ -293,6 +323,8 @@ func TestFolder(t *testing.T) {
 			t.Errorf("%s, one of %d keys: %s", name, len(all), got)
 		}
 	}
+
+	// With Into, the whole folder is one bucket.
 	if all := keys(t, open(t, dir, Options{Into: "all"}), "all"); all["top"] == nil || all["box/d/e"] == nil {
 		t.Errorf("the whole folder has %v", all)
 	}
@@ -317,6 +349,8 @@ func TestLinkedKeys(t *testing.T) {
 	}
 }
 
+// TestRemove removes all keys but one, which lies inside the directory of another key. Only that
+// key and its directory may be left.
 func TestRemove(t *testing.T) {
 	t.Parallel()
 	d := open(t, unpack(t, "2025"), Options{KMSKey: testKey})
@@ -334,6 +368,7 @@ func TestRemove(t *testing.T) {
 	}
 }
 
+// TestRootKeys reads the root keys from both layouts of config.json.
 func TestRootKeys(t *testing.T) {
 	t.Parallel()
 	for _, config := range []string{`{"version":"33","credential":{"accessKey":"name","secretKey":"secret"}}`,
@@ -346,7 +381,8 @@ func TestRootKeys(t *testing.T) {
 	}
 }
 
-// TestSettingsAreReadOnce removes the file with the settings, so a second reading would find none.
+// TestSettingsAreReadOnce checks that the settings of a bucket are cached. It removes their file,
+// so a second read would find none.
 func TestSettingsAreReadOnce(t *testing.T) {
 	t.Parallel()
 	d := open(t, unpack(t, "2025"), Options{})
@@ -357,7 +393,7 @@ func TestSettingsAreReadOnce(t *testing.T) {
 	}
 	quota("audit")
 	must.Succeed(t, os.RemoveAll(filepath.Join(d.Dir, SystemDir, "buckets/audit/.metadata.bin")))
-	quota("history")
+	quota("history") // another bucket must not evict the first
 	if got := quota("audit"); got != 1<<30 {
 		t.Errorf("the quota is %d: the settings were read again", got)
 	}

@@ -26,7 +26,7 @@ import (
 	"ostor/internal/fault"
 )
 
-// The metadata of encrypted objects.
+// These are the names of the metadata of encrypted objects. MinIO calls an encrypted key "sealed".
 const (
 	sse           = internal + "server-side-encryption-"
 	metaIV        = sse + "iv"
@@ -35,7 +35,7 @@ const (
 	metaSealedS3  = sse + "s3-sealed-key"
 	metaSealedKMS = sse + "kms-sealed-key"
 	metaKeyName   = sse + "s3-kms-key-id"
-	metaDataKey   = sse + "s3-kms-sealed-key" // the key that seals the object's key
+	metaDataKey   = sse + "s3-kms-sealed-key" // the data key, which encrypts the object's key
 	metaContext   = sse + "context"
 	metaInParts   = internal + "encrypted-multipart"
 )
@@ -46,7 +46,8 @@ func (v *Version) isEncrypted() bool {
 	return v.meta[metaIV]+v.meta[metaSealedC]+v.meta[metaSealedS3]+v.meta[metaSealedKMS] != ""
 }
 
-// unlock finds the key of an encrypted version, and the ETag that clients see.
+// unlock decrypts the object key of an encrypted version into v.objectKey, and replaces v.ETag by
+// the ETag that clients see. It does nothing for a version that is not encrypted.
 func (d *Drive) unlock(v *Version, bucket, key string) (err error) {
 	const sealing, oldSealing = "DAREv2-HMAC-SHA256", "DARE-SHA256"
 	method := "SSE-S3"
@@ -63,6 +64,8 @@ func (d *Drive) unlock(v *Version, bucket, key string) (err error) {
 	case v.meta[metaSealing] != sealing && v.meta[metaSealing] != oldSealing:
 		return unsupported("its key is sealed with %.40q, which this ostor does not know", v.meta[metaSealing])
 	}
+
+	// The master key decrypts the data key, which is bound to a context that names the object.
 	var context map[string]string
 	if text := v.meta[metaContext]; text != "" && method == "SSE-KMS" {
 		if err := json.Unmarshal(fromBase64(text), &context); err != nil {
@@ -80,6 +83,8 @@ func (d *Drive) unlock(v *Version, bucket, key string) (err error) {
 	if err != nil {
 		return err
 	}
+
+	// A key that is derived from the data key decrypts the object key.
 	sealingKey := mac(dataKey, append(fromBase64(v.meta[metaIV]), method+sealing+name...))
 	if v.meta[metaSealing] == oldSealing {
 		sum := sha256.Sum256(append(dataKey, fromBase64(v.meta[metaIV])...))
@@ -90,9 +95,11 @@ func (d *Drive) unlock(v *Version, bucket, key string) (err error) {
 		return damaged("its key cannot be unsealed; was it moved or renamed on the drive?")
 	}
 	v.objectKey = objectKey
+
+	// MinIO stores the ETag encrypted. With SSE-KMS, clients see the end of the ciphertext.
 	const md5Digits = 32
 	switch {
-	case len(v.ETag) <= md5Digits, strings.Contains(v.ETag, "-"): // a plain MD5, or a multipart ETag, is not sealed
+	case len(v.ETag) <= md5Digits, strings.Contains(v.ETag, "-"): // a plain MD5 or a multipart ETag needs no decryption
 	case method == "SSE-KMS":
 		v.ETag = v.ETag[len(v.ETag)-md5Digits:]
 	default:
@@ -106,12 +113,14 @@ func (d *Drive) unlock(v *Version, bucket, key string) (err error) {
 	return nil
 }
 
-// fromBase64 ignores errors, because the decryption then fails on the wrong bytes.
+// fromBase64 decodes a key or an IV. It ignores errors, because wrong bytes make the decryption
+// fail anyway.
 func fromBase64(text string) []byte {
 	b, _ := base64.StdEncoding.DecodeString(text)
 	return b
 }
 
+// describeEncryption sets the S3 headers that say how the version is encrypted.
 func (v *Version) describeEncryption(h http.Header) {
 	const method = "X-Amz-Server-Side-Encryption"
 	switch {
@@ -123,7 +132,8 @@ func (v *Version) describeEncryption(h http.Header) {
 	}
 }
 
-// decrypt returns the plain bytes of a part.
+// decrypt returns a reader that decrypts r, the part with the given number. Each part of a
+// multipart object has its own key.
 func (v *Version) decrypt(r io.Reader, part int) (io.Reader, error) {
 	key := v.objectKey
 	if _, inParts := v.meta[metaInParts]; inParts {
@@ -132,6 +142,7 @@ func (v *Version) decrypt(r io.Reader, part int) (io.Reader, error) {
 	return sio.DecryptReader(r, sio.Config{Key: key})
 }
 
+// unseal decrypts a short secret in DARE, MinIO's format of encrypted data.
 func unseal(key, sealed []byte) ([]byte, error) {
 	r, err := sio.DecryptReader(bytes.NewReader(sealed), sio.Config{Key: key})
 	if err != nil {
@@ -151,9 +162,11 @@ func mac(key, text []byte) []byte {
 }
 
 // kmsKeys are the master keys of MinIO's built-in KMS. Each key is tried with both the old and the
-// new format of data keys, because users have moved the same key from one variable to the other.
+// new format of data keys, because users have moved the same key from MINIO_KMS_MASTER_KEY to
+// MINIO_KMS_SECRET_KEY.
 type kmsKeys struct{ secrets [][]byte }
 
+// parseKMSKeys parses lines of the form NAME:KEY, where KEY is in Base64 or hexadecimal.
 func parseKMSKeys(text string) (*kmsKeys, error) {
 	k := new(kmsKeys)
 	for line := range strings.FieldsFuncSeq(text, func(r rune) bool { return r == '\n' || r == '\r' }) {
@@ -171,7 +184,8 @@ func parseKMSKeys(text string) (*kmsKeys, error) {
 	return k, nil
 }
 
-// open decrypts a data key. k may be nil.
+// open decrypts a data key that was encrypted with the master key name, and bound to context. k is
+// nil if the user has given no master keys.
 func (k *kmsKeys) open(name string, sealed []byte, context map[string]string) ([]byte, error) {
 	const oldBytes = 64 // the size of a data key in the old format, which is one DARE package
 	variable := "MINIO_KMS_SECRET_KEY"
@@ -194,13 +208,14 @@ func (k *kmsKeys) open(name string, sealed []byte, context map[string]string) ([
 	return nil, unsupported("it is encrypted with the key %.80q, and %s is another one", name, variable)
 }
 
-// openDataKey opens a data key of the releases since April 2021.
+// openDataKey decrypts a data key of MinIO's releases since April 2021 with the master key secret.
 func openDataKey(secret []byte, _ string, sealed []byte, context map[string]string) ([]byte, error) {
 	const ivBytes, nonceBytes = 16, 12
 	var box struct {
 		AEAD             string
 		IV, Nonce, Bytes []byte
 	}
+	// The data key is either JSON, or the ciphertext followed by the IV and the nonce.
 	if n := len(sealed) - ivBytes - nonceBytes; json.Unmarshal(sealed, &box) != nil && n > 0 {
 		box.Bytes = sealed[:n]
 		box.IV = sealed[n : n+ivBytes]
@@ -216,8 +231,8 @@ func openDataKey(secret []byte, _ string, sealed []byte, context map[string]stri
 	return aead.Open(nil, box.Nonce, box.Bytes, []byte(contextText(context, escapeJSON)))
 }
 
-// openOldDataKey opens a data key of the releases before April 2021. Most of these releases do not
-// escape the context, so that is tried first.
+// openOldDataKey decrypts a data key of MinIO's releases before April 2021. Most of these releases
+// do not escape the context, so the unescaped form is tried first.
 func openOldDataKey(secret []byte, name string, sealed []byte, context map[string]string) ([]byte, error) {
 	if key, err := unseal(mac(secret, []byte(name+contextText(context, strings.Clone))), sealed); err == nil {
 		return key, nil
@@ -225,6 +240,8 @@ func openOldDataKey(secret []byte, name string, sealed []byte, context map[strin
 	return unseal(mac(secret, []byte(name+contextText(context, escapeJSON))), sealed)
 }
 
+// dataKeyCipher returns the named cipher, by default AES-GCM, with a key that is derived from the
+// master key secret and iv.
 func dataKeyCipher(name string, secret, iv []byte) (cipher.AEAD, error) {
 	if name == "ChaCha20Poly1305" {
 		key, err := chacha20.HChaCha20(secret, iv)
@@ -255,6 +272,7 @@ func escapeJSON(text string) string {
 	var b []byte
 	for at, r := range text {
 		isInvalid := r == utf8.RuneError && !strings.HasPrefix(text[at:], string(utf8.RuneError))
+		// Five characters have a short escape, such as \n. short is the index of r among them.
 		switch short := strings.IndexRune("\"\\\n\r\t", r); {
 		case short >= 0:
 			b = append(b, '\\', `"\nrt`[short])

@@ -14,6 +14,7 @@ import (
 	"ostor/internal/testkit/must"
 )
 
+// TestContextText checks that an encryption context is sorted and escaped exactly as MinIO does it.
 func TestContextText(t *testing.T) {
 	t.Parallel()
 	got := contextText(map[string]string{"z": "\f\b\x00\x1f\x7f", "<": "\"\\\n\r\t/", "A": ">&\u2028\u2029é\xff\ufffd"},
@@ -25,6 +26,8 @@ func TestContextText(t *testing.T) {
 	}
 }
 
+// TestGenerationsOfKeys decrypts an object key in each combination of the formats that MinIO has
+// used for data keys and for object keys.
 func TestGenerationsOfKeys(t *testing.T) {
 	t.Parallel()
 	secret := bytes.Repeat([]byte{1}, 32)
@@ -38,12 +41,16 @@ func TestGenerationsOfKeys(t *testing.T) {
 		must.Succeed(t, err)
 		return b.Bytes()
 	}
+
+	// raw and escaped are the two spellings of the encryption context for this key.
 	const key, raw, escaped = "a&\fb/", `{"box":"box/a&` + "\f" + `b"}`, `{"box":"box/a\u0026\u000cb"}`
 	aead, err := dataKeyCipher("", secret, iv[:16])
 	must.Succeed(t, err)
 	oldSealing := sha256.Sum256(slices.Concat(dataKey, iv))
 	sealingKeys := map[string][]byte{"DARE-SHA256": oldSealing[:],
 		"DAREv2-HMAC-SHA256": mac(dataKey, slices.Concat(iv, []byte("SSE-S3DAREv2-HMAC-SHA256box/a&\fb")))}
+
+	// The data key is in the old format with either spelling, or in the new format.
 	for _, c := range []struct {
 		variable string
 		sealed   []byte
@@ -52,6 +59,7 @@ func TestGenerationsOfKeys(t *testing.T) {
 		{"MINIO_KMS_MASTER_KEY", seal(mac(secret, []byte("name"+escaped)), dataKey)},
 		{"MINIO_KMS_SECRET_KEY", slices.Concat(aead.Seal(nil, iv[:12], dataKey, []byte(escaped)), iv[:16], iv[:12])},
 	} {
+		// The map leads from the user's master keys to a part of the error, or to "" for success.
 		for keys, want := range map[string]string{"": "set " + c.variable, testKey: c.variable + " is another one",
 			"name:" + hex.EncodeToString(secret): "", testKey + "\nrenamed:" + encode(secret): ""} {
 			for sealing, sealingKey := range sealingKeys {

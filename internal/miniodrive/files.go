@@ -49,6 +49,8 @@ func (w *walk) loadFile(f folder, name string) (n node, err error) {
 		return n, fault.New(fault.Invalid, "%s is a file of MinIO, but %s has no %s: copy that from the drive too",
 			file, w.Dir, SystemDir)
 	}
+
+	// The file is an object with a single version.
 	v := &Version{ID: s3.NullVersion, Modified: st.ModTime(), Parts: []Part{{Number: 1, file: file, stored: st.Size()}},
 		meta: metadata{}, inFolder: w.Format == Folder}
 	k := &Key{Name: f.prefix + name, Versions: []*Version{v}, Linked: f.linked || isLink, entry: file,
@@ -69,6 +71,7 @@ func (w *walk) loadFile(f folder, name string) (n node, err error) {
 	return node{key: k}, nil
 }
 
+// isXLMeta reports whether a file really is an xl.meta of MinIO, and does not just have that name.
 func isXLMeta(file string) bool {
 	f, _, err := openFile(file)
 	if err != nil {
@@ -116,7 +119,8 @@ var fsFields = []string{"version", "meta", "parts", "checksum", "format", "minio
 // order.
 const editedAfter = 2 * time.Second
 
-// readFSMeta adds what fs.json says about a file. Files that were put there by hand have none.
+// readFSMeta adds the metadata in a key's fs.json to its only version. Files that were put on the
+// drive by hand have no fs.json.
 func (w *walk) readFSMeta(k *Key) error {
 	f, st, err := openFile(filepath.Join(w.Dir, SystemDir, "buckets", w.bucket, k.Name, "fs.json"))
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) {
@@ -131,7 +135,8 @@ func (w *walk) readFSMeta(k *Key) error {
 		return err
 	}
 	v := k.Versions[0]
-	return v.applyFSMeta(b, v.Modified.Sub(st.ModTime()) > editedAfter)
+	younger := v.Modified.Sub(st.ModTime()) > editedAfter
+	return v.applyFSMeta(b, younger)
 }
 
 // applyFSMeta takes the metadata and the parts of a version from the content of its fs.json.
@@ -139,7 +144,9 @@ func (w *walk) readFSMeta(k *Key) error {
 func (v *Version) applyFSMeta(b []byte, younger bool) error {
 	var m fsMeta
 	switch err := json.Unmarshal(b, &m); {
-	case err != nil && bytes.Contains(bytes.ToLower(b), []byte(internal)): // the file is compressed or encrypted
+	case err != nil && bytes.Contains(bytes.ToLower(b), []byte(internal)):
+		// MinIO's internal entries show that the file is compressed or encrypted, and so is useless
+		// without them.
 		return damaged("its fs.json: %v", err)
 	case err != nil: // MinIO then serves the file without metadata
 		v.lost = append(v.lost, "its fs.json, which is damaged")
@@ -148,6 +155,8 @@ func (v *Version) applyFSMeta(b []byte, younger bool) error {
 	if !strings.HasPrefix(m.Version, "1.0.") {
 		return unsupported("its fs.json has version %.20q, which this ostor does not know", m.Version)
 	}
+
+	// Take over the metadata, and record unknown fields as lost.
 	for _, name := range slices.Sorted(maps.Keys(m.Meta)) {
 		v.lost = append(v.lost, v.meta.add(name, m.Meta[name])...)
 	}
@@ -166,13 +175,14 @@ func (v *Version) applyFSMeta(b []byte, younger bool) error {
 	at := int64(0)
 	for _, p := range m.Parts {
 		if p.Size < 0 || p.Size > whole.stored-at {
-			at = -1
+			at = -1 // the parts do not fit into the file
 			break
 		}
 		parts = append(parts, Part{Number: p.Number, Size: p.ActualSize, file: whole.file, offset: at, stored: p.Size})
 		at += p.Size
 	}
 
+	// A file that does not fit its fs.json was either replaced by hand, or is damaged.
 	encoded := v.meta[metaCompressed] != "" || v.isEncrypted()
 	sizeDiffers := len(m.Parts) > 0 && at != whole.stored
 	mayBeEdited := younger && !encoded

@@ -26,8 +26,8 @@ func seeds(f *testing.F, content func(d *Drive, name string) ([]byte, error), na
 	return d
 }
 
-// use reads the headers and bytes of a version, as an import does. Any error must be an unreadable
-// one.
+// use reads the headers and bytes of a version, as an import does. It fails the test for an error
+// that IsUnreadable rejects, or for a wrong number of bytes.
 func use(t *testing.T, v *Version) {
 	_, headerErr := v.Header()
 	r, _, err := v.Open(0)
@@ -47,12 +47,13 @@ func use(t *testing.T, v *Version) {
 	}
 }
 
+// FuzzXLMeta checks that any xl.meta either can be read, or makes only its own key unreadable.
 func FuzzXLMeta(f *testing.F) {
 	d := seeds(f, func(d *Drive, name string) ([]byte, error) { return os.ReadFile(d.Dir + "/" + name + "/xl.meta") },
 		"audit/a", "audit/dir/parts.txt", "audit/sse-kms", "audit/sse-s3.txt", "history/key")
 	f.Fuzz(func(t *testing.T, b []byte) {
-		// The versions begin at start. Correct their checksum, so that the input reaches their
-		// decoder.
+		// The records begin at start, after their length of 4 bytes. Correct the 5 bytes with their
+		// checksum, so that the input reaches the decoder.
 		const start = 13
 		b = bytes.Clone(b)
 		if len(b) > start {
@@ -70,6 +71,8 @@ func FuzzXLMeta(f *testing.F) {
 	})
 }
 
+// FuzzFSMeta checks that a file with any fs.json either can be read, or makes only its own key
+// unreadable.
 func FuzzFSMeta(f *testing.F) {
 	f.Add([]byte(`{"version":"1.0.2","meta":{"etag":"a-2","X-Minio-Internal-compression":"klauspost/compress/s2",`+
 		`"X-Minio-Internal-actual-size":"9"},"parts":[{"number":1,"size":4,"actualSize":9}]}`), []byte("text"))
@@ -78,7 +81,8 @@ func FuzzFSMeta(f *testing.F) {
 	f.Fuzz(func(t *testing.T, meta, content []byte) {
 		must.Succeed(t, os.WriteFile(file, content, 0o600))
 		v := &Version{meta: metadata{}, Parts: []Part{{Number: 1, file: file, stored: int64(len(content))}}}
-		v.Err = v.applyFSMeta(meta, len(content)%2 == 0)
+		younger := len(content)%2 == 0 // lets the fuzzer choose
+		v.Err = v.applyFSMeta(meta, younger)
 		if v.Err == nil {
 			v.Err = new(Drive).decode(v, "box", "key")
 		}
@@ -86,6 +90,8 @@ func FuzzFSMeta(f *testing.F) {
 	})
 }
 
+// FuzzSystemFiles gives arbitrary bytes to the parsers of bucket settings, users and encrypted
+// configuration files. None may panic.
 func FuzzSystemFiles(f *testing.F) {
 	const key = "config/iam/service-accounts/reader/identity.json"
 	seeds(f, (*Drive).readConfig, key)
@@ -96,7 +102,9 @@ func FuzzSystemFiles(f *testing.F) {
 		}
 		_, _ = (&userReader{}).serviceAccount(b)
 		_, _ = (&userReader{}).policy(b)
-		if len(b) > 32 && b[32] < 2 { // skip what looks sealed with the root keys: each try takes 64 MiB
+		// Skip input that looks encrypted with the root keys, with 0 or 1 as the algorithm behind
+		// the salt. Deriving the key takes 64 MiB each time.
+		if len(b) > 32 && b[32] < 2 {
 			return
 		}
 		if _, err := d.decryptConfig(key, b); err != nil && !IsUnreadable(err) {

@@ -45,6 +45,8 @@ func (d *Drive) Leftovers(ctx context.Context, found func(Leftover)) error {
 		_, ok := slices.BinarySearch(top.Buckets, name)
 		return ok
 	}
+
+	// Search the top of the drive, SystemDir, and the metadata of the buckets.
 	err = d.others("", "it is in no bucket", found, func(e fs.DirEntry) bool {
 		_, isStray := slices.BinarySearch(top.Strays, e.Name())
 		return isBucket(e.Name()) || isStray || isOneOf(e.Name(), []string{SystemDir, ".ostor.sys*"})
@@ -77,6 +79,8 @@ func (d *Drive) Leftovers(ctx context.Context, found func(Leftover)) error {
 			return err
 		}
 	}
+
+	// Report unfinished uploads, and the settings of the server.
 	if uploads, _ := fs.Glob(os.DirFS(d.Dir), SystemDir+"/multipart/*/*"); len(uploads) > 0 { // the pattern is valid
 		found(Leftover{SystemDir + "/multipart", "it has " + parse.FormatCount(len(uploads), "unfinished upload")})
 	}
@@ -87,6 +91,7 @@ func (d *Drive) Leftovers(ctx context.Context, found func(Leftover)) error {
 	return err
 }
 
+// hasSettings reports whether a directory below SystemDir has the settings of a bucket.
 func hasSettings(dir string) bool {
 	return exists(dir+"/.metadata.bin") ||
 		slices.ContainsFunc(documents, func(doc document) bool { return doc.file != "" && exists(dir+"/"+doc.file) })
@@ -96,6 +101,7 @@ func hasSettings(dir string) bool {
 // format FS it also descends into the subdirectories, of which there is one for each key and
 // folder.
 func (d *Drive) otherMetadata(ctx context.Context, dir string, found func(Leftover), isKnown func(string) bool) error {
+	// below is the first error in a subdirectory, or that of ctx.
 	below := ctx.Err()
 	if below != nil {
 		return below
@@ -112,9 +118,11 @@ func (d *Drive) otherMetadata(ctx context.Context, dir string, found func(Leftov
 	return errors.Join(err, below)
 }
 
+// isKeyMetadata reports whether name is the file with the metadata of a key in the format FS.
 func isKeyMetadata(name string) bool { return name == "fs.json" }
 
-// others calls found for the names in a directory of the drive that are not known.
+// others calls found, with the given reason, for each entry of a directory that isKnown rejects.
+// dir is relative to the drive, and need not exist.
 func (d *Drive) others(dir, reason string, found func(Leftover), isKnown func(fs.DirEntry) bool) error {
 	f, err := openDir(filepath.Join(d.Dir, dir))
 	if errors.Is(err, fs.ErrNotExist) {

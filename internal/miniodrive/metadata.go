@@ -59,6 +59,8 @@ var spentEntries = []string{
 	internal + "erasure-upgraded",
 }
 
+// isOneOf reports whether name matches one of the patterns. A * at the end of a pattern stands for
+// any ending.
 func isOneOf(name string, patterns []string) bool {
 	return slices.ContainsFunc(patterns, func(p string) bool {
 		prefix, open := strings.CutSuffix(p, "*")
@@ -66,8 +68,9 @@ func isOneOf(name string, patterns []string) bool {
 	})
 }
 
-// Header returns the headers of the reply to a GET, with the tags in X-Amz-Tagging. A gateway
-// accepts them all in an import, because what it would refuse is left out: see [Version.Losses].
+// Header returns the headers that a server would send for a GET of the version, with the tags in
+// X-Amz-Tagging. A gateway accepts them all in an import, because what it would refuse is left out:
+// see [Version.Losses].
 func (v *Version) Header() (http.Header, error) {
 	h, _ := v.describe()
 	return h, nil
@@ -116,7 +119,9 @@ func (v *Version) describe() (h http.Header, lost []string) {
 	return h, lost
 }
 
-// describeTags sets the tags. MinIO stores the header as its client has sent it.
+// describeTags sets the header X-Amz-Tagging from the stored tags, and describes the values that
+// are lost. MinIO stores that header as its client has sent it, so it may have bad escapes and
+// repeated keys.
 func describeTags(h http.Header, stored string) (lost []string) {
 	unescape := func(text string) string {
 		if plain, err := url.QueryUnescape(text); err == nil {
@@ -143,7 +148,8 @@ func describeTags(h http.Header, stored string) (lost []string) {
 	return lost
 }
 
-// fitLocks removes the locks that MinIO does not enforce.
+// fitLocks removes the retention and the legal hold from h if MinIO would not enforce them, and
+// describes what it has removed. lockable says that the bucket has object lock.
 func fitLocks(h http.Header, lockable bool) (lost []string) {
 	mode := strings.ToUpper(h.Get(lockMode))
 	until := h.Get(lockUntil)
@@ -155,6 +161,8 @@ func fitLocks(h http.Header, lockable bool) (lost []string) {
 	if !lockable {
 		why = "needs a bucket with object lock"
 	}
+
+	// Put back what is valid.
 	t, isTime := s3.ParseISOTime(until)
 	hasValidDate := isTime && t.UTC().Year() <= 9999
 	hasValidMode := mode == s3.Governance || mode == s3.Compliance
@@ -176,9 +184,11 @@ func fitLocks(h http.Header, lockable bool) (lost []string) {
 // request to a gateway. MinIO accepts only 8 KiB in headers, but more in a POST form.
 const maxHeaderBytes = 24 << 10
 
-// fitSize removes the largest headers until the others fit into a request. Locks stay.
+// fitSize removes the largest headers until the others fit into a request, and describes what it
+// has removed. It never removes the headers of object lock.
 func fitSize(h http.Header) (lost []string) {
-	size := func(name string) int { return 2*len(name) + len(h[name][0]) + 5 } // the signature repeats the name
+	// The name counts twice, because the signature repeats it. Separators add some bytes.
+	size := func(name string) int { return 2*len(name) + len(h[name][0]) + 5 }
 	total := 0
 	for name := range h {
 		total += size(name)
@@ -199,7 +209,8 @@ func fitSize(h http.Header) (lost []string) {
 	return lost
 }
 
-// fitIdentity replaces a time and an ETag that no version of ostor can have.
+// fitIdentity replaces a time or an ETag that ostor cannot store, and records the loss. The time
+// becomes the nearest valid one, and the ETag becomes empty.
 func (v *Version) fitIdentity() {
 	if t := v.Modified; t.Unix() < 0 || t.After(s3.LastImportTime()) {
 		v.Modified = s3.LastImportTime()

@@ -56,6 +56,7 @@ func (d *decoder) skip() {
 func (d *decoder) skipEmpty() bool {
 	value := d.rest
 	d.skip()
+	// These are the encodings of nil, false, 0, and of an empty string, binary, map and array.
 	return slices.Contains([]string{"\xc0", "\xc2", "\x00", "\xa0", "\xc4\x00", "\x80", "\x90"},
 		string(value[:len(value)-len(d.rest)]))
 }

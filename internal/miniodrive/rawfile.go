@@ -9,14 +9,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// rawFile is an open file or directory. An os.File would take twice as many system calls, which
+// rawFile is an open file or directory. An os.File would take twice as many system calls, and these
 // limit how fast small objects are read.
 type rawFile struct {
 	fd   int
 	name string // for errors
 }
 
-// openRaw opens a path that is relative to the directory at.
+// openRaw opens path for reading, relative to the directory with the descriptor at. name is the
+// path to show in errors.
 func openRaw(at int, path, name string, flags int) (rawFile, error) {
 	for {
 		fd, err := unix.Openat(at, path, unix.O_RDONLY|unix.O_CLOEXEC|flags, 0)
@@ -47,7 +48,7 @@ func (f rawFile) ReadAt(p []byte, offset int64) (n int, err error) {
 	return n, nil
 }
 
-// hasOthers reports whether a directory has a name that is not known.
+// hasOthers reports whether the directory f has an entry that isKnown rejects.
 func (f rawFile) hasOthers(isKnown func(name string) bool) (bool, error) {
 	buf := buffers.Get().(*[firstRead]byte)
 	defer buffers.Put(buf)
@@ -59,7 +60,7 @@ func (f rawFile) hasOthers(isKnown func(name string) bool) (bool, error) {
 		case n == 0:
 			return false, nil
 		default:
-			_, _, names := unix.ParseDirent(buf[:n], -1, nil)
+			_, _, names := unix.ParseDirent(buf[:n], -1, nil) // -1 asks for all names
 			if slices.ContainsFunc(names, func(name string) bool { return !isKnown(name) }) {
 				return true, nil
 			}

@@ -25,6 +25,8 @@ func (d *Drive) CheckStopped() error {
 	if d.Format == Folder {
 		return nil
 	}
+
+	// In the format FS, a running MinIO holds a lock on format.json.
 	f, err := os.Open(filepath.Join(d.Dir, SystemDir, "format.json"))
 	if err != nil {
 		return err
@@ -33,6 +35,8 @@ func (d *Drive) CheckStopped() error {
 	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); errors.Is(err, syscall.EWOULDBLOCK) {
 		return d.inUse("it has locked the drive")
 	}
+
+	// Otherwise look for a MinIO among the processes.
 	drive, err := os.Stat(d.Dir)
 	if err != nil {
 		return err
@@ -52,6 +56,8 @@ func (d *Drive) inUse(sign string) error {
 
 // serves reports whether a process is a MinIO server that uses the directory drive.
 func serves(pid string, drive os.FileInfo) bool {
+	// The process must be a "minio server". This program does not count, even if it is installed
+	// under that name.
 	line, _ := os.ReadFile("/proc/" + pid + "/cmdline") // empty if the process has exited
 	args := strings.Split(string(line), "\x00")
 	program, err := os.Readlink("/proc/" + pid + "/exe")
@@ -62,6 +68,8 @@ func serves(pid string, drive os.FileInfo) bool {
 		parse.SamePath("/proc/"+pid+"/exe", "/proc/self/exe") {
 		return false
 	}
+
+	// One of its arguments, or MINIO_VOLUMES, must name the drive, as that process sees the path.
 	environment, _ := os.ReadFile("/proc/" + pid + "/environ")
 	for variable := range bytes.SplitSeq(environment, []byte{0}) {
 		if dir, ok := bytes.CutPrefix(variable, []byte("MINIO_VOLUMES=")); ok {
@@ -85,7 +93,7 @@ func serves(pid string, drive os.FileInfo) bool {
 // zero time if there is no trace of that.
 func (d *Drive) LastWrite() (last time.Time) {
 	dir := filepath.Join(d.Dir, SystemDir, "tmp")
-	names := []string{""}
+	names := []string{""} // "" stands for the directory itself
 	if f, err := openDir(dir); err == nil {
 		// A sample is enough: an idle MinIO has few files here, and a busy one changes the time of
 		// the directory itself.

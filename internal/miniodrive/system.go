@@ -43,6 +43,8 @@ func (d *Drive) readSystem(name string) (b []byte, err error) {
 	return b, nil
 }
 
+// openObject opens the current version of one of MinIO's own files in the format XL. name is
+// relative to SystemDir, and path is the object's directory.
 func (d *Drive) openObject(name, path string) (io.ReadCloser, error) {
 	dir, err := openRaw(unix.AT_FDCWD, path, path, unix.O_DIRECTORY)
 	if err != nil {
@@ -69,6 +71,8 @@ type Bucket struct {
 	Losses    []string // its settings that are not imported
 }
 
+// document is a configuration of a bucket: its subresource in S3, its field in .metadata.bin, and
+// the file that older releases use for it, if any.
 type document struct{ name, field, file string }
 
 // documents are the fields of .metadata.bin, and the files that older releases have instead.
@@ -133,6 +137,7 @@ func (c *settingsCache) add(name string, s bucketSettings) {
 	c.bytes += size
 }
 
+// readBucket reads the settings of a bucket from the drive, bypassing the cache.
 func (d *Drive) readBucket(name string) (b Bucket, err error) {
 	st, err := os.Stat(d.bucketDir(name))
 	if err != nil {
@@ -173,6 +178,8 @@ func (d *Drive) readBucket(name string) (b Bucket, err error) {
 	return b, nil
 }
 
+// readQuota sets b.Quota from the quota document. It records a loss if the document asks for more
+// than a hard limit of the size.
 func (b *Bucket) readQuota() {
 	var quota struct {
 		Quota, Size, Rate, Requests int64
@@ -190,7 +197,9 @@ func (b *Bucket) readQuota() {
 	}
 }
 
+// decode fills b from the content of MinIO's .metadata.bin.
 func (b *Bucket) decode(content []byte) error {
+	// The file begins with its format and version, both 1 in 16 bits. A MessagePack map follows.
 	fields, ok := bytes.CutPrefix(content, []byte{1, 0, 1, 0})
 	if !ok {
 		return unsupported("it has a version that this ostor does not know")
@@ -212,6 +221,7 @@ func (b *Bucket) decode(content []byte) error {
 				b.Created = t
 			}
 		case "BucketTargetsConfigJSON":
+			// A document without targets ends with null or an empty list.
 			if doc := d.bytes(); len(doc) > 0 && !bytes.HasSuffix(doc, []byte(":null}")) &&
 				!bytes.HasSuffix(doc, []byte(":[]}")) {
 				b.Losses = append(b.Losses, "its remote targets")
@@ -227,6 +237,8 @@ func (b *Bucket) decode(content []byte) error {
 	if d.err != nil {
 		return damaged("%v", d.err)
 	}
+
+	// A bucket may have the flag for object lock without a document, so make one up.
 	if locked && len(b.Documents["object-lock"]) == 0 {
 		b.Documents["object-lock"] = []byte("<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled>" +
 			"</ObjectLockConfiguration>")

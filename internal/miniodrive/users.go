@@ -19,8 +19,8 @@ import (
 
 // Users has what `mc admin cluster iam export` would write. The outer map is indexed by the name of
 // a file in that archive, and the inner map has the JSON of each user, group, policy or service
-// account. A key that MinIO may have refused has the reason in its field "doubt". The entry
-// AboutDrive has the fields of a UsersOfDrive.
+// account. If MinIO may have refused an access key, its JSON has the reason in the field "doubt".
+// The entry AboutDrive has the fields of a UsersOfDrive.
 type Users map[string]map[string]json.RawMessage
 
 // AboutDrive is the entry of Users that no export has.
@@ -34,7 +34,8 @@ type UsersOfDrive struct {
 
 const usersDir = "config/iam/"
 
-// userFile is a kind of file below usersDir. A name stands between prefix and suffix.
+// userFile is a kind of file below usersDir. Its path has the name of a user, group or policy
+// between prefix and suffix. exported is the file of an export that gets its content.
 type userFile struct {
 	prefix, suffix, exported string
 	convert                  func(*userReader, []byte) (any, error) // nil if the file's content does not matter
@@ -94,6 +95,8 @@ func (d *Drive) UsersWith(ctx context.Context, environ []string) (Users, error) 
 			return nil, err
 		}
 	}
+
+	// Temporary keys get a single report, in the name of their directory.
 	r.file = "sts"
 	if r.temporary > 0 {
 		r.leave("temporary keys are not imported, so their holders must ask for new ones. It has %d", r.temporary)
@@ -112,6 +115,8 @@ func (d *Drive) UsersWith(ctx context.Context, environ []string) (Users, error) 
 	return r.all, nil
 }
 
+// readLayout sets r.oldLayout if the users' directory has no format.json. It refuses an unknown
+// version of that file.
 func (r *userReader) readLayout() error {
 	r.file = "format.json"
 	b, err := r.readConfig(usersDir + r.file)
@@ -140,6 +145,7 @@ func (r *userReader) read(k *Key) error {
 	switch err := k.Versions[0].Err; {
 	case strings.HasPrefix(k.Name, "sts/") && !isFolder:
 		r.temporary++
+		// The policy mapping of a temporary key needs no report of its own.
 		delete(r.all["stsuser_mappings.json"], strings.TrimPrefix(path.Dir(k.Name), "sts/"))
 	case err != nil: // an unreadable directory may hide files of users
 		return r.failed(err)
@@ -149,6 +155,7 @@ func (r *userReader) read(k *Key) error {
 	return nil
 }
 
+// export converts the current file, which is of the given kind, and stores the result in r.all.
 func (r *userReader) export(kind userFile) error {
 	if kind.convert == nil {
 		r.all[kind.exported][r.name] = json.RawMessage("{}")
@@ -172,6 +179,8 @@ func (r *userReader) export(kind userFile) error {
 	return nil
 }
 
+// group converts the members.json of a group. It also records when each member was added, and when
+// an earlier group of this name was deleted: see revocations.
 func (r *userReader) group(b []byte) (any, error) {
 	var g struct {
 		Status  string   `json:"status"`
@@ -195,7 +204,8 @@ func (r *userReader) group(b []byte) (any, error) {
 	return g, err
 }
 
-// policy takes a policy out of the record that releases since 2021 put around it.
+// policy converts a policy file. It unwraps the policy from the record that releases since 2021 put
+// around it.
 func (r *userReader) policy(b []byte) (any, error) {
 	var record struct{ Policy json.RawMessage }
 	if err := json.Unmarshal(b, &record); err != nil || record.Policy == nil {
@@ -204,6 +214,8 @@ func (r *userReader) policy(b []byte) (any, error) {
 	return record.Policy, r.decode(b, &record, "version policy createdate updatedate")
 }
 
+// mapping converts a file that attaches policies to a user or a group, and records when they were
+// granted.
 func (r *userReader) mapping(b []byte) (any, error) {
 	var m struct {
 		Policy    string `json:"policy"`
@@ -211,11 +223,14 @@ func (r *userReader) mapping(b []byte) (any, error) {
 	}
 	err := r.decode(b, &m, "version policy updatedat")
 	if m.Policy != "" {
+		// The file policydb/users/NAME.json gives "users/NAME", and likewise for a group.
 		r.grant(strings.TrimSuffix(strings.TrimPrefix(r.file, "policydb/"), ".json"), m.UpdatedAt)
 	}
 	return m, err
 }
 
+// oldMapping converts a user's policy.json from before August 2019, which has only the name of a
+// policy.
 func (r *userReader) oldMapping(b []byte) (any, error) {
 	if !r.oldLayout {
 		r.leave("MinIO has ignored this file since 2019")
@@ -226,8 +241,8 @@ func (r *userReader) oldMapping(b []byte) (any, error) {
 	return map[string]string{"policy": name}, err
 }
 
-// decode parses a JSON object. known lists the expected field names, in lower case. Every other
-// field with a value is recorded as a leftover.
+// decode parses a JSON object into to. known lists the expected field names, in lower case and
+// separated by spaces. Every other field with a value is recorded as a leftover.
 func (r *userReader) decode(b []byte, to any, known string) error {
 	var fields map[string]json.RawMessage
 	if err := errors.Join(json.Unmarshal(b, &fields), json.Unmarshal(b, to)); err != nil {
@@ -243,11 +258,13 @@ func (r *userReader) decode(b []byte, to any, known string) error {
 	return nil
 }
 
+// leave reports that the current file, or a part of it, is not imported, and why.
 func (r *userReader) leave(format string, args ...any) {
 	r.leftovers = append(r.leftovers,
 		Leftover{What: path.Join(SystemDir, usersDir, r.file), Reason: fmt.Sprintf(format, args...)})
 }
 
+// failed adds the path of the current file to err.
 func (r *userReader) failed(err error) error {
 	return fmt.Errorf("%s: %w", filepath.Join(r.Dir, SystemDir, usersDir, r.file), err)
 }

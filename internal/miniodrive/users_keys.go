@@ -18,14 +18,16 @@ import (
 // This file finds the reasons for which MinIO refuses a key, as far as only a drive shows them.
 // Package migrate/iam finds the reasons that an export shows too.
 
-// signOn is what MinIO's settings say about all keys.
+// signOn is what MinIO's settings say about the validity of all its access keys.
 type signOn struct {
-	root, password string // "" = unknown
-	// Why MinIO may have refused its own users, and the root user's service accounts.
+	root, password string // the keys of MinIO's root user; "" if unknown
+	// usersDoubt is why MinIO may have refused its own users, and rootDoubt is the same for the
+	// root user's service accounts. They are "" if there is no such reason.
 	usersDoubt, rootDoubt string
 }
 
-// readSignOn reads the settings. As in MinIO, a variable overrides config.json.
+// readSignOn finds MinIO's root keys, and the settings that make it ignore the users on the drive.
+// As in MinIO, a variable in environ overrides config.json.
 func (d *Drive) readSignOn(environ []string) (s signOn, err error) {
 	o := &d.options
 	s.root = o.AccessKey
@@ -110,6 +112,8 @@ func (r *userReader) identity(b []byte) (*identity, error) {
 	if err := json.Unmarshal(b, &record); err != nil {
 		return nil, err
 	}
+
+	// Releases since August 2019 wrap the credentials in a record.
 	if record.Credentials != nil {
 		if err := r.decode(b, &record, "version credentials updatedat revokedbefore"); err != nil {
 			return nil, err
@@ -138,10 +142,12 @@ func (r *userReader) identity(b []byte) (*identity, error) {
 	return k, err
 }
 
+// isStatus reports whether s is a status that MinIO writes for a user or a group.
 func isStatus(s string) bool {
 	return slices.Contains([]string{"", "on", "off", "enabled", "disabled"}, s)
 }
 
+// user converts the identity.json of a user, with the reason if MinIO may refuse the user.
 func (r *userReader) user(b []byte) (any, error) {
 	k, err := r.identity(b)
 	if err != nil {
@@ -157,6 +163,8 @@ func (r *userReader) user(b []byte) (any, error) {
 	return k, nil
 }
 
+// serviceAccount converts the identity.json of a service account, with the reason if MinIO may
+// refuse it.
 func (r *userReader) serviceAccount(b []byte) (any, error) {
 	k, err := r.identity(b)
 	if err != nil {
@@ -165,6 +173,9 @@ func (r *userReader) serviceAccount(b []byte) (any, error) {
 	if k.Parent == r.root {
 		k.doubt(r.rootDoubt)
 	}
+
+	// MinIO accepts a token that is signed with the account's own secret key, or with the root
+	// password.
 	switch {
 	case !k.readToken():
 		k.doubt("MinIO refuses it, because its token is damaged. It has no rights here")
@@ -177,15 +188,20 @@ func (r *userReader) serviceAccount(b []byte) (any, error) {
 	default:
 		k.doubt("MinIO refuses it, because another root password than this one has signed its token")
 	}
+
+	// A fork of MinIO puts the time of the parent's last deletion into the token. The service
+	// account was created after that time, so record it as a grant just after it.
 	claim, _ := k.Claims["siloParentRevocation"].(string)
 	deletion, _ := time.Parse(time.RFC3339Nano, claim) // zero without the claim
 	r.grant("users/"+k.Parent, deletion.Add(time.Nanosecond))
 	return k, nil
 }
 
-// readToken sets the claims and the policy, and reports whether MinIO can decode them.
+// readToken sets k.Claims and k.SessionPolicy from the session token, and reports whether MinIO can
+// decode them.
 func (k *identity) readToken() bool {
-	if !decodeToken(k.SessionToken, 1, &k.Claims) || k.Claims == nil {
+	const claimsPart = 1
+	if !decodeToken(k.SessionToken, claimsPart, &k.Claims) || k.Claims == nil {
 		return false
 	}
 	claim, found := k.Claims["sessionPolicy"]
@@ -198,7 +214,8 @@ func (k *identity) readToken() bool {
 	return json.Valid(policy)
 }
 
-// decodeToken parses the header (0) or the claims (1) of a JWT.
+// decodeToken parses the header (part 0) or the claims (part 1) of a JWT into to, and reports
+// whether that has worked.
 func decodeToken(token string, part int, to any) bool {
 	parts := strings.Split(token, ".")
 	if len(parts) != 3 {
@@ -212,7 +229,8 @@ func decodeToken(token string, part int, to any) bool {
 func hasSigned(secret, token string) bool {
 	var header struct{ Alg string }
 	methods := map[string]func() hash.Hash{"HS256": sha256.New, "HS384": sha512.New384, "HS512": sha512.New}
-	if !decodeToken(token, 0, &header) || methods[header.Alg] == nil {
+	const headerPart = 0
+	if !decodeToken(token, headerPart, &header) || methods[header.Alg] == nil {
 		return false
 	}
 	end := strings.LastIndexByte(token, '.')

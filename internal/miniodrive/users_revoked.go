@@ -8,19 +8,23 @@ import (
 // A fork of MinIO records when a user or a group was deleted. If it is created again, the rights
 // and service accounts from before the deletion do not count, although their files may stay.
 
-// revocations collects the times of grants and deletions. The files with the grants sort before
-// "users/", so they are all known when a user is read.
+// revocations collects when users and groups were granted something, such as a policy, a membership
+// or a service account, and when they were deleted. The files with the grants sort before "users/",
+// so all grants are known when a user is read.
 type revocations struct {
 	oldest map[string]time.Time // the time of the oldest grant, by "users/NAME" or "groups/NAME"
 	groups []revokedGroup
 }
 
+// revokedGroup is a group that was deleted at the time at, and created again.
 type revokedGroup struct {
 	name    string
 	at      time.Time
 	members []string
 }
 
+// grant records that identity, which is "users/NAME" or "groups/NAME", was granted something at the
+// time at.
 func (r *revocations) grant(identity string, at time.Time) {
 	if r.oldest == nil {
 		r.oldest = map[string]time.Time{}
@@ -30,12 +34,15 @@ func (r *revocations) grant(identity string, at time.Time) {
 	}
 }
 
+// isStale reports whether an identity has a grant from before its deletion at the time revoked. A
+// zero time means that it was never deleted.
 func (r *revocations) isStale(identity string, revoked time.Time) bool {
 	oldest, ok := r.oldest[identity]
 	return ok && !revoked.IsZero() && !oldest.After(revoked)
 }
 
-// hasStale reports whether a user has a grant that is older than a deletion.
+// hasStale reports whether a user, or one of their groups, has a grant from before its deletion.
+// revoked is when the user was deleted, or zero.
 func (r *revocations) hasStale(user string, revoked time.Time) bool {
 	return r.isStale("users/"+user, revoked) || slices.ContainsFunc(r.groups, func(g revokedGroup) bool {
 		return slices.Contains(g.members, user) && r.isStale("groups/"+g.name, g.at)

@@ -21,7 +21,7 @@ import (
 type Key struct {
 	Name     string
 	Versions []*Version // from new to old; at least one
-	Linked   bool       // a symbolic link leads to it, so another key may share its files
+	Linked   bool       // a symbolic link leads to the key, so another may share its files
 
 	entry    string   // the file or directory without which the key does not exist
 	rest     []string // the files of the key's parts
@@ -42,7 +42,7 @@ type Version struct {
 	Err error
 
 	meta       metadata
-	blockBytes int64    // each block of this size follows its hash; 0 = there are no hashes
+	blockBytes int64    // the size of the blocks that have a bitrot hash; 0 if none has
 	compressed bool     // with S2 or Snappy
 	objectKey  []byte   // nil = not encrypted
 	wantMD5    bool     // nothing but the ETag protects the bytes
@@ -72,7 +72,8 @@ func unreadableKey(name string, err error) (*Key, error) {
 }
 
 // decode works out the ETag, the encryption key and the sizes that clients see. v.Parts must
-// already say where the bytes are, and have the plain sizes that the drive has recorded, or 0.
+// already say where the bytes are. The Size of each part must be the uncompressed size that the
+// drive has recorded, or 0.
 func (d *Drive) decode(v *Version, bucket, key string) error {
 	v.ETag = s3.TrimETag(v.meta["etag"])
 	if err := d.unlock(v, bucket, key); err != nil {
@@ -85,12 +86,14 @@ func (d *Drive) decode(v *Version, bucket, key string) error {
 	default:
 		return unsupported("it is compressed with %.40q, which this ostor does not know", method)
 	}
+
+	// Find the size of each part as clients see it, and add them up.
 	total, totalErr := strconv.ParseInt(v.meta[metaSize], 10, 64)
 	for i := range v.Parts {
 		switch p := &v.Parts[i]; {
 		case v.compressed && len(v.Parts) == 1 && totalErr == nil:
 			p.Size = total
-		case v.compressed:
+		case v.compressed: // the part keeps its recorded size
 		case v.objectKey != nil:
 			size, err := sio.DecryptedSize(uint64(p.stored))
 			if err != nil {
@@ -125,7 +128,7 @@ const maxObjectBytes = 1 << 50
 
 // A stored checksum begins with a varint, which has these flags.
 const (
-	checksumInvalid = 1 << 5 // a sealed checksum begins with this byte too
+	checksumInvalid = 1 << 5 // an encrypted checksum begins with this byte too
 	checksumOfParts = 1 << 6
 	checksumOfWhole = 1 << 9
 )
@@ -140,6 +143,8 @@ func (v *Version) describeChecksum(h http.Header) bool {
 	if v.objectKey != nil && len(b) > 0 {
 		b, _ = unseal(mac(v.objectKey, []byte("object-checksum")), b) // nil after an error
 	}
+
+	// The flags name the algorithm, and the checksum follows them.
 	bits, n := binary.Uvarint(b)
 	for bit, a := range checksumBits {
 		if bits&bit == 0 || len(b) < n+a.Size() {
@@ -155,14 +160,15 @@ func (v *Version) describeChecksum(h http.Header) bool {
 		h.Set("X-Amz-Checksum-Type", kind)
 		return true
 	}
-	// A copied object can inherit a sealed checksum without its key. MinIO shows no checksum then,
-	// so nothing is lost.
+	// An object that MinIO has copied can inherit an encrypted checksum without its key. MinIO
+	// shows no checksum then, so nothing is lost.
 	return len(b) == 0 || bits&checksumInvalid != 0
 }
 
 // Remove deletes all versions of the key from the drive, and no other file. After a crash the key
 // is whole or gone, and at worst some of its files are left.
 func (k *Key) Remove() error {
+	// Make the key disappear durably before its parts go, so that no crash leaves it half deleted.
 	if err := os.Remove(k.entry); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}

@@ -31,6 +31,8 @@ func (d *Drive) Walk(ctx context.Context, bucket, after string, stray func(name 
 			top.linked = st.Mode()&fs.ModeSymlink != 0
 		}
 		w := &walk{Drive: d, ctx: ctx, bucket: bucket, after: after, window: maxNames, yield: yield, stray: stray}
+
+		// The locks of versions count only in a bucket with object lock.
 		if d.Format != Folder && !strings.HasPrefix(bucket, SystemDir) {
 			b, err := d.Bucket(bucket)
 			if err != nil && !IsUnreadable(err) {
@@ -58,7 +60,7 @@ type walk struct {
 	*Drive
 	ctx           context.Context
 	bucket, after string
-	window        int // maxNames, except in tests
+	window        int // how many names are sorted at once; maxNames, except in tests
 	yield         func(*Key, error) bool
 	stray         func(name string) // may be nil
 	lockable      bool              // the bucket has object lock
@@ -79,10 +81,10 @@ type node struct {
 	isStray bool
 }
 
-// visit yields the keys below a folder. A folder "a" waits until the keys before "a/" are yielded,
-// such as "a.txt".
+// visit yields the keys below a folder, in order. A subfolder "a" is entered only after the keys
+// that sort before "a/", such as "a.txt".
 func (w *walk) visit(f folder) error {
-	var waiting []folder // ascending
+	var waiting []folder // the subfolders that are not entered yet, by ascending prefix
 	// enterBefore visits the waiting folders that sort before key, or all of them.
 	enterBefore := func(key string, all bool) error {
 		for ; len(waiting) > 0; waiting = waiting[1:] {
@@ -99,6 +101,7 @@ func (w *walk) visit(f folder) error {
 		if err != nil {
 			return w.failed(f, err)
 		}
+		// Among plain files, an empty directory is a key itself, unless it is the bucket.
 		if len(names) == 0 && w.Format != XL && f.prefix != "" {
 			return w.emptyFolder(f)
 		}
@@ -107,7 +110,8 @@ func (w *walk) visit(f folder) error {
 			return err
 		}
 		for i, n := range nodes {
-			if err := enterBefore(f.prefix+w.keyName(names[i]), false); err != nil {
+			const all = false
+			if err := enterBefore(f.prefix+w.keyName(names[i]), all); err != nil {
 				return err
 			}
 			if err := w.emit(n.key); err != nil {
@@ -124,9 +128,12 @@ func (w *walk) visit(f folder) error {
 			}
 		}
 	}
-	return enterBefore("", true)
+	const all = true
+	return enterBefore("", all)
 }
 
+// emit yields a key to the caller of the walk, unless k is nil or the walk starts behind it. It
+// returns errStopped if the caller wants no more keys.
 func (w *walk) emit(k *Key) error {
 	if k == nil || k.Name <= w.after {
 		return nil
@@ -141,7 +148,8 @@ func (w *walk) emit(k *Key) error {
 	return nil
 }
 
-// failed yields a folder that cannot be read as one unreadable key.
+// failed handles a folder that cannot be read, by yielding it as one unreadable key. It returns err
+// if the folder is the bucket itself, or if err concerns more than this folder.
 func (w *walk) failed(f folder, err error) error {
 	if f.prefix == "" {
 		return err
@@ -173,6 +181,8 @@ func (w *walk) load(f folder, names []string) ([]node, error) {
 	if w.Format == XL {
 		load = w.loadXL
 	}
+
+	// run loads every step-th name, beginning at the index first.
 	run := func(first, step int) (err error) {
 		for i := first; i < len(names) && err == nil; i += step {
 			key := f.prefix + w.keyName(names[i])
@@ -193,6 +203,8 @@ func (w *walk) load(f folder, names []string) ([]node, error) {
 	if err := w.ctx.Err(); err != nil {
 		return nil, err
 	}
+
+	// Give each goroutine at least two names. A few names are loaded right here.
 	step := min(len(names)/2, readers)
 	if step < 2 {
 		return nodes, run(0, 1)
@@ -239,7 +251,7 @@ func (w *walk) names(f folder) iter.Seq2[[]string, error] {
 }
 
 // nextNames reads a whole directory, and returns the first names after last, in key order. It keeps
-// fewer than 2*w.window names, and more says whether it has left some out.
+// at most 2*w.window names in memory, and more says whether it has left some out.
 func (w *walk) nextNames(dir, last string) (names []string, more bool, err error) {
 	f, err := openDir(dir)
 	if err != nil {
@@ -270,6 +282,7 @@ func (w *walk) nextNames(dir, last string) (names []string, more bool, err error
 				continue
 			}
 			names = append(names, name)
+			// When the buffer is full, keep only its lower half.
 			if len(names) == 2*w.window {
 				slices.SortFunc(names, byKey)
 				names = names[:w.window]

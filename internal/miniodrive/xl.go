@@ -25,6 +25,8 @@ func (w *walk) loadXL(f folder, name string) (n node, err error) {
 	if f.owned.has(f.path, name) {
 		return n, nil
 	}
+
+	// Open the name as a directory. The first try refuses symbolic links, and so detects them.
 	dir, err := openRaw(unix.AT_FDCWD, path, path, unix.O_DIRECTORY|unix.O_NOFOLLOW)
 	isLink := errors.Is(err, unix.ENOTDIR) || errors.Is(err, unix.ELOOP) // a plain file then fails again
 	if isLink {
@@ -39,6 +41,8 @@ func (w *walk) loadXL(f folder, name string) (n node, err error) {
 		return n, err
 	}
 	defer dir.close()
+
+	// The directory is a key if it has an xl.meta.
 	key := f.prefix + w.keyName(name)
 	n.key, err = w.readKey(w.bucket, key, dir)
 	if err != nil {
@@ -47,6 +51,8 @@ func (w *walk) loadXL(f folder, name string) (n node, err error) {
 			return n, err
 		}
 	}
+
+	// It is also a folder, unless it has only the files of that key.
 	owned := f.owned
 	if n.key != nil {
 		n.key.Linked = f.linked || isLink
@@ -65,6 +71,7 @@ func (w *walk) loadXL(f folder, name string) (n node, err error) {
 // partFiles has the names of the parts of a key, by the paths of their directories.
 type partFiles map[string]map[string]bool
 
+// ownedBy returns the part files of all versions of a key.
 func ownedBy(k *Key) (owned partFiles) {
 	for _, file := range k.rest {
 		dir := filepath.Dir(file)
@@ -85,13 +92,16 @@ func (p partFiles) has(dir, name string) bool {
 	return p[dir][strings.TrimSuffix(name, ".meta")] || isBackupOfMeta
 }
 
-// hasOthers reports whether the directory of a key has anything besides the key's own files.
+// hasOthers reports whether dir, the directory of the key k, has anything besides the key's own
+// files. It sets k.Linked if a directory with parts is a symbolic link.
 func (p partFiles) hasOthers(k *Key, dir rawFile) (bool, error) {
 	return dir.hasOthers(func(name string) bool {
 		path := dir.name + "/" + name
 		if p[path] == nil {
 			return name == metaFile
 		}
+
+		// A directory with parts is the key's own only if it has nothing else.
 		parts, err := openRaw(dir.fd, name, path, unix.O_DIRECTORY|unix.O_NOFOLLOW)
 		if err != nil { // count the name as unknown, so that the walk examines it
 			k.Linked = k.Linked || errors.Is(err, unix.ENOTDIR) || errors.Is(err, unix.ELOOP)
@@ -135,7 +145,7 @@ func (d *Drive) readKey(bucket, key string, dir rawFile) (*Key, error) {
 		seen[v.ID] = true
 		k.Versions = append(k.Versions, v)
 		for _, p := range v.Parts {
-			if p.file != k.entry {
+			if p.file != k.entry { // inline data has no file of its own
 				k.rest = append(k.rest, p.file)
 			}
 		}
@@ -146,6 +156,8 @@ func (d *Drive) readKey(bucket, key string, dir rawFile) (*Key, error) {
 	return k, nil
 }
 
+// versionOf converts a record of the xl.meta in the directory dir into a version. If the version
+// cannot be read, its Err says why.
 func (d *Drive) versionOf(r *record, bucket, key, dir string) *Version {
 	v := &Version{ID: r.id, Marker: r.kind == deleteMarker, Modified: r.modified, meta: r.meta,
 		blockBytes: r.blockBytes, lost: r.lost}
@@ -197,7 +209,8 @@ func (r *record) check() error {
 	return nil
 }
 
-// locate returns where the parts of a version are.
+// locate returns the parts of a version, with the files that have their bytes. dir is the directory
+// of the key. A small object has its bytes inline, in xl.meta itself.
 func (r *record) locate(dir string) []Part {
 	parts := make([]Part, len(r.partNumbers))
 	for i, number := range r.partNumbers {

@@ -23,8 +23,8 @@ type record struct {
 	lost        []string
 
 	dataShards, blockBytes, hashKind   int64
-	size                               int64   // as stored: compressed and encrypted
-	partNumbers, partSizes, plainSizes []int64 // partSizes are as stored
+	size                               int64   // the size as stored, after compression and encryption
+	partNumbers, partSizes, plainSizes []int64 // partSizes are as stored, plainSizes as uploaded
 	inlineAt                           int64   // where the inline data begins in xl.meta; 0 = there is none
 	inline                             []byte  // the inline data, if it came with the first read
 }
@@ -52,6 +52,8 @@ func readMeta(f io.ReaderAt) ([]record, error) {
 	}
 	start := buf[:got]
 	file := &prefetched{from: f, first: start}
+
+	// The file begins with four magic bytes, and a major and a minor version of 16 bits each.
 	const magic = "XL2 "
 	if len(start) < len(magic)+4 || !bytes.HasPrefix(start, []byte(magic)) {
 		return nil, damaged("its xl.meta does not begin with %q", magic)
@@ -61,6 +63,8 @@ func readMeta(f io.ReaderAt) ([]record, error) {
 	if major != 1 || minor != 3 {
 		return nil, unsupported("its xl.meta has version %d.%d, which this ostor does not know", major, minor)
 	}
+
+	// The records follow as one MessagePack binary of n bytes, and then their checksum.
 	n, rest, err := msgp.ReadBytesHeader(start[8:])
 	if err != nil || n > maxRecordsBytes {
 		return nil, damaged("its xl.meta has no list of versions")
@@ -74,6 +78,8 @@ func readMeta(f io.ReaderAt) ([]record, error) {
 	if len(b) < int(n)+sumBytes || binary.BigEndian.Uint32(b[n+1:]) != uint32(xxhash.Sum64(b[:n])) {
 		return nil, damaged("its xl.meta does not match its checksum")
 	}
+
+	// The rest of the file is inline data.
 	records, err := parseRecords(b[:n])
 	if err != nil {
 		return nil, err
@@ -81,8 +87,11 @@ func readMeta(f io.ReaderAt) ([]record, error) {
 	return records, findInline(file, at+int64(len(b)), records)
 }
 
+// parseRecords decodes the list of versions in an xl.meta.
 func parseRecords(b []byte) (all []record, err error) {
 	d := &decoder{rest: b}
+	// The list begins with the layout numbers of the summaries and of the records, and then the
+	// count.
 	summaries := d.int()
 	records := d.int()
 	if summaries > newestLayout || records > newestLayout {
@@ -115,7 +124,7 @@ func parseRecords(b []byte) (all []record, err error) {
 	return all, nil
 }
 
-// read decodes the value of a field.
+// read decodes the value of the field name of an object or a delete marker into r.
 func (r *record) read(d *decoder, name []byte) {
 	switch string(name) {
 	case "ID":
@@ -140,21 +149,22 @@ func (r *record) read(d *decoder, name []byte) {
 		r.plainSizes = d.ints()
 	case "MetaSys", "MetaUsr":
 		d.fields(func(name []byte) { r.lost = append(r.lost, r.meta.add(string(name), string(d.bytes()))...) })
-		// These fields serve only erasure sets and seeking.
 	case "EcAlgo", "EcN", "EcIndex", "EcDist", "PartETags", "PartIdx":
+		// These fields serve only erasure sets and seeking.
 		d.skip()
 	default:
 		r.unknown(d, name)
 	}
 }
 
+// unknown skips the value of an unknown field, and records the field as lost unless it is empty.
 func (r *record) unknown(d *decoder, name []byte) {
 	if !d.skipEmpty() {
 		r.lost = append(r.lost, fmt.Sprintf("the field %.80q of its xl.meta", name))
 	}
 }
 
-// uuid returns 16 bytes as text, and s3.NullVersion for zeros.
+// uuid formats 16 bytes as a UUID. It returns s3.NullVersion if they are all zero.
 func uuid(b []byte) string {
 	var id [16]byte
 	copy(id[:], b)
@@ -165,19 +175,22 @@ func uuid(b []byte) string {
 	return h[:8] + "-" + h[8:12] + "-" + h[12:16] + "-" + h[16:20] + "-" + h[20:]
 }
 
-// findInline notes where the inline data of each version begins. The map from version ids to inline
-// data has no checksum. If the map is damaged, the versions that it does not lead to fail later,
-// because they have no part files.
+// findInline sets inlineAt in each record whose bytes are stored in xl.meta itself. at is the file
+// offset of the map from version ids to this inline data. The map has no checksum. If it is
+// damaged, the versions that it does not lead to fail later, because they have no part files.
 func findInline(file *prefetched, at int64, records []record) error {
 	const headBytes = 64 // enough for an id and two lengths
 	b, err := file.upTo(at, headBytes)
-	if err != nil || len(b) == 0 || b[0] != 1 {
+	if err != nil || len(b) == 0 || b[0] != 1 { // the map follows its format number, 1
 		return err
 	}
 	byID := make(map[string]*record, len(records))
 	for i := range records {
 		byID[records[i].id] = &records[i]
 	}
+
+	// Read the id and the size of each entry, and skip its data. A decoding error, bad, only ends
+	// the search.
 	n, rest, bad := msgp.ReadMapHeaderBytes(b[1:])
 	for at += int64(len(b) - len(rest)); n > 0 && bad == nil; n-- {
 		b, err = file.upTo(at, headBytes)
@@ -208,8 +221,9 @@ type prefetched struct {
 	first []byte
 }
 
-// upTo returns n bytes, or fewer at the end of the file.
+// upTo returns n bytes from offset on, or fewer at the end of the file.
 func (f *prefetched) upTo(offset, n int64) ([]byte, error) {
+	// If the first read was short, the whole file is in memory.
 	if have := int64(len(f.first)); offset+n <= have || have < firstRead {
 		return f.first[min(offset, have):min(offset+n, have)], nil
 	}
