@@ -53,13 +53,14 @@ type watcher struct {
 	Options
 	dir string // the watched directory: the store, or the drive that contains it
 
-	recent  map[string]time.Time // directories that wait for their removal, and when each got its bucket
+	recent  map[string]time.Time // when each directory that waits for its removal got its bucket
 	kept    []string             // directories that have got their bucket, and will not be removed
 	scanned time.Time            // the modification time of dir at the last complete scan
 }
 
-// Watch makes buckets of the empty directories in a store, or in its drive. It returns after the
-// first scan. A job in the group then polls four times a second, until stop is called.
+// Watch makes buckets of the empty directories in a store, or in the MinIO drive that contains the
+// store. It returns after the first scan. A job in the group then polls four times a second, until
+// stop is called.
 func Watch(ctx context.Context, group *worker.Group, o Options) (stop func()) {
 	w := &watcher{Options: o, dir: o.Store, recent: map[string]time.Time{}}
 	if filepath.Base(o.Store) == cli.DriveStore {
@@ -79,7 +80,8 @@ func Watch(ctx context.Context, group *worker.Group, o Options) (stop func()) {
 	}
 }
 
-// scriptTime is how long a start script may still use a directory that it has made.
+// scriptTime is how long a directory stays after it has become a bucket, because the start script
+// that has made it may still use it.
 const scriptTime = time.Minute
 
 // remove removes a directory that has become a bucket. The directory stays if it has got files, or
@@ -94,7 +96,8 @@ func (w *watcher) remove(name string) {
 	}
 }
 
-// poll removes the directories that are due, and scans w.dir if it has changed.
+// poll removes the directories whose scriptTime has passed or whose bucket is deleted, and scans
+// w.dir if it has changed.
 func (w *watcher) poll(ctx context.Context) error {
 	for name, made := range w.recent {
 		if time.Since(made) > scriptTime || w.IsDeleted(ctx, name) {
@@ -118,6 +121,8 @@ func (w *watcher) poll(ctx context.Context) error {
 // scan makes a bucket of each new empty directory. The first scan of a drive keeps the directories,
 // and lists them in driveDirsFile.
 func (w *watcher) scan(ctx context.Context) error {
+	// If the store is in a drive, read which directories the drive had. Without that list, this is
+	// the first scan.
 	list := filepath.Join(w.Store, driveDirsFile)
 	isFirst := false
 	var ofDrive []byte
@@ -158,9 +163,9 @@ func (w *watcher) isInUse(name string) bool {
 	return err == nil || w.IsInUse(filepath.Join(w.dir, name))
 }
 
-// List returns the names of the empty directories in dir that MinIO would take for buckets,
-// except those that a store has itself. A directory with only empty directories and clutter, such
-// as .gitkeep, is empty too. List leaves errors to whoever opens the store.
+// List returns the names of the empty directories in dir that MinIO would take for buckets, except
+// ostor's own directories. A directory with only empty directories and clutter, such as .gitkeep,
+// is empty too. List ignores errors: whoever opens the store will meet them.
 func List(dir string) (names []string) {
 	own := []string{audit.Dir, "control", "local", drivestore.ImportDir, "run", "services", traffic.Dir, "volumes"}
 	entries, _ := os.ReadDir(dir)
