@@ -15,14 +15,15 @@ import (
 	"ostor/internal/miniodrive"
 )
 
-// ImportDir is a directory in a store that began as a drive of MinIO. It has the notes of the
+// ImportDir is a directory in a store that began as a drive of MinIO. It has the records of the
 // import. UnfinishedFile exists until the import is complete.
 const (
 	ImportDir      = "minio-import"
 	UnfinishedFile = ImportDir + "/unfinished"
 )
 
-// CheckImported returns fault.Precondition if a store has only a part of its drive.
+// CheckImported returns fault.Precondition if the import of a MinIO drive into the store has begun,
+// but is not finished.
 func CheckImported(store string) error {
 	if _, err := os.Lstat(filepath.Join(store, UnfinishedFile)); err != nil {
 		return nil //nolint:nilerr // few stores have the file
@@ -31,8 +32,9 @@ func CheckImported(store string) error {
 		filepath.Dir(store))
 }
 
-// LocalDir returns where the container image's host-local directory, DIR/local, really is. If DIR
-// is a drive of MinIO, it is inside the drive's store, because DIR/local may be a bucket.
+// LocalDir returns the real path for local, the host-local directory. The container image names
+// DIR/local. If DIR is a drive of MinIO, DIR/local may be a bucket, so the directory is inside the
+// store in that drive instead.
 func LocalDir(local string) string {
 	if filepath.Base(local) != "local" {
 		return local
